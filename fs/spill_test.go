@@ -67,3 +67,31 @@ func TestSpillAfterPunch(t *testing.T) {
 	b.close()
 	w.fsck()
 }
+
+// TestSpillAfterFreeing: the same with a file that was emptied in steps, of which another server did the last.
+func TestSpillAfterFreeing(t *testing.T) {
+	w := newWorld(t, 1<<20)
+	w.walTarget = 1 // each step makes a record of its own
+	a := w.mount(Options{})
+	ino, h := a.create(RootIno, "f")
+	a.must(a.Allocate(ctx, h, 0, 300<<20, 0))
+	a.must(a.SyncAll(ctx))
+	w.disk.Keep()
+	_, _, err := a.Open(ctx, root, ino, syscall.O_RDWR|syscall.O_TRUNC)
+	a.must(err)
+	a.must(a.SyncAll(ctx))
+	for i, disk := range w.disk.Kept() {
+		after := newWorld(t, 1<<20)
+		after.disk = disk
+		b := after.mount(Options{})
+		b.must(b.cur.Load().sweepOnce(ctx))
+		h := h0(t, b, "f")
+		b.write(h, "hello", 0)
+		b.must(b.Allocate(ctx, h, 0, 1<<20, unix.FALLOC_FL_KEEP_SIZE))
+		if got := b.read(h, 5, 0); got != "hello" {
+			t.Errorf("left after record %d, the file begins with %q", i, got)
+		}
+		b.close()
+		after.fsck()
+	}
+}

@@ -77,7 +77,6 @@ func (ss *session) truncate(ctx context.Context, n *node, size uint64, means com
 	if size > old || dataBlocks(in) == 0 {
 		if size == 0 {
 			in.Flags |= layout.FlagInline
-			t.marks = append(t.marks, txMark{n: n, toEnd: true}) // or the store would be asked about block 0 when the data moves there
 		}
 		return commit()
 	}

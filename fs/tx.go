@@ -429,8 +429,8 @@ func (t *tx) swap() {
 			ti.n.in.Store(freedInode)
 			ti.n.pres.reset()
 		} else {
-			if ti.old == nil {
-				ti.n.pres.allAbsent()
+			if ti.old == nil || ti.new.Flags&^ti.old.Flags&layout.FlagInline != 0 {
+				ti.n.pres.allAbsent() // or the store would be asked about block 0 when the data moves there
 			}
 			ti.n.in.Store(ti.new)
 			kept := ti.new.Size
