@@ -208,6 +208,9 @@ func (ss *session) finishTruncate(ctx context.Context, n *node) error {
 			freed++
 		}
 		at.pos = next
+		if freed > 0 && n.rv.noting.Load() {
+			break // a revoke waits, and for the turn of every other operation that has the lock pinned, too
+		}
 	}
 	at.change = n.in.Load().Change
 	n.freeing = at
