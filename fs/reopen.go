@@ -20,7 +20,8 @@ const claimBatch = 256
 // claimOpen takes the locks of the inodes in use here. They are sticky: whoever wants one is told that the inode is open.
 func (ss *session) claimOpen(ctx context.Context) {
 	inos := slices.Concat(ss.s.handles.inodes(), ss.s.known.all())
-	for batch := range slices.Chunk(inos, claimBatch) {
+	slices.Sort(inos)
+	for batch := range slices.Chunk(slices.Compact(inos), claimBatch) { // a lock that is named twice is pinned once
 		reqs, ids := make([]lockserver.Request, len(batch)), make([]lockserver.LockID, len(batch))
 		for i, ino := range batch {
 			ids[i] = lockserver.LockID(ino)

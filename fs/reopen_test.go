@@ -63,3 +63,19 @@ func TestClosedUnderTheNextSession(t *testing.T) {
 	b.must(b.cur.Load().sweepOnce(ctx))
 	b.gone(ino)
 }
+
+// TestOpenAndKnownOverSessions: a file that a kernel has unlinked and keeps open is in use in two ways, and claimed once.
+func TestOpenAndKnownOverSessions(t *testing.T) {
+	w := newWorld(t, 1<<20)
+	m := w.mount(Options{})
+	_, h := m.create(RootIno, "f")
+	m.write(h, "hello", 0)
+	m.must(m.Unlink(ctx, kernelCaller, RootIno, "f"))
+	m.must(m.SyncAll(ctx))
+	m.clerk.End(errors.Of(errors.KindSessionEnded))
+	w.attach(m)
+	m.cur.Load().bg.Wait()
+	if got := m.read(h, 5, 0); got != "hello" {
+		t.Errorf("the file begins with %q", got)
+	}
+}
