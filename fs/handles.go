@@ -32,7 +32,7 @@ type handle struct {
 	ss   *session // whose node is n
 	n    *node    // referenced while ss is the session
 	over bool     // it was released: nothing is referenced or locked any more
-	lost error    // reported once: dirty data of the file was lost
+	lost loss
 	at   *entryAt // of the node of a session that ended
 	ra   readAhead
 	// owners are those that set a lock through it and may hold it still: flocks and open file description locks
@@ -59,18 +59,6 @@ func (h *handle) fail() error {
 		return errors.New(errors.KindIO, "the file lock held through this descriptor was lost with the session: close it")
 	}
 	return nil
-}
-
-// takeLost returns the report of lost data, once.
-func (h *handle) takeLost() error {
-	if err := h.fail(); err != nil {
-		return err
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	err := h.lost
-	h.lost = nil
-	return err
 }
 
 // hold keeps the node of a session alive for the handle.
@@ -329,7 +317,7 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 	s.dropLocks(h)
 	h.mu.Lock()
 	ss, n, lost := h.ss, h.n, h.lost
-	h.ss, h.n, h.lost = nil, nil, nil
+	h.ss, h.n, h.lost = nil, nil, lossNone
 	h.mu.Unlock()
 	if n != nil {
 		defer ss.put(n)
@@ -341,7 +329,13 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 		}
 		cur.closed(n, h.dir)
 	}
-	return lost
+	switch lost {
+	case lossUntold:
+		return errLost()
+	case lossToldAtClose:
+		s.untold.take(h.ino)
+	}
+	return nil
 }
 
 // closed looks whether the file that was closed last here has no name any more. Where the inode
@@ -402,7 +396,7 @@ func (s *Server) Flush(ctx context.Context, id Handle, owner uint64) error {
 		return err
 	}
 	s.dropPosix(h, owner)
-	return s.takeLost(h)
+	return h.tellLost(lossToldAtClose)
 }
 
 // Fsync makes the file's data and attributes durable (its names too: records are a prefix of what was done).

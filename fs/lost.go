@@ -60,9 +60,33 @@ func errLost() error {
 	return errors.New(errors.KindIO, "data written before the session with the cluster ended is lost: write it again")
 }
 
-// takeLost returns what a request about h is to report of lost data, once a descriptor.
+// loss says whether a descriptor has lost data to report.
+type loss uint8
+
+const (
+	lossNone loss = iota
+	lossUntold
+	// lossToldAtClose is still to be reported: what was closed may have been a copy of the descriptor, as each child process has one.
+	lossToldAtClose
+)
+
+// tellLost returns the report of lost data, if one is due, and leaves h in the state `then`.
+func (h *handle) tellLost(then loss) error {
+	if err := h.fail(); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.lost == lossNone {
+		return nil
+	}
+	h.lost = then
+	return errLost()
+}
+
+// takeLost returns what a write or an fsync through h is to report of lost data, once a descriptor.
 func (s *Server) takeLost(h *handle) error {
-	err := h.takeLost()
+	err := h.tellLost(lossNone)
 	if err != nil {
 		s.untold.take(h.ino)
 	}

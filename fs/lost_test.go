@@ -83,7 +83,7 @@ func TestLostByName(t *testing.T) {
 	check("…/saved ")
 	m.lookup(RootIno, "dir")
 	m.store.Hold(true)
-	want(t, "the loss", m.Flush(ctx, found, 0), syscall.EIO)
+	want(t, "the loss", m.Fsync(ctx, found, false), syscall.EIO)
 	m.write(found, "lost", 0)
 	check("/dir/saved ")
 }
@@ -138,7 +138,16 @@ func TestLossIsToldLater(t *testing.T) {
 
 	_, h = lose(false)
 	want(t, "close of a descriptor that was open", m.Flush(ctx, h, 0), syscall.EIO)
+	want(t, "its release", m.Release(ctx, h), 0)
 	want(t, "fsync of the root, the loss having been told", m.FsyncDir(ctx, dir), 0)
+
+	// Each child process closes a copy of the descriptor, and tells nobody what came of that.
+	_, h = lose(false)
+	want(t, "close of a copy", m.Flush(ctx, h, 1), syscall.EIO)
+	want(t, "close of another copy", m.Flush(ctx, h, 2), syscall.EIO)
+	want(t, "fsync of the root after that", m.FsyncDir(ctx, dir), syscall.EIO)
+	want(t, "fsync of the file after that", m.Fsync(ctx, h, false), syscall.EIO)
+	want(t, "close, the loss having been told", m.Flush(ctx, h, 0), 0)
 }
 
 // TestLossSinceOpen: between opening a directory and closing it a change of names is made durable, as a mount with the option dirsync does. That tells of

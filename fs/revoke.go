@@ -397,7 +397,7 @@ func (h *handle) sessionLost(ss *session, dirty bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if dirty && h.kernel { // a thin client is answered when it is durable: it has lost nothing
-		h.lost = errLost()
+		h.lost = lossUntold
 	}
 	if len(h.owners) > 0 {
 		h.broken = true
