@@ -39,10 +39,9 @@ type clerkLock struct {
 	pinned   uint64                // how often, ever
 	gone     uint64                // how often it was let go, ever
 	granted  time.Time             // when the grant held came; zero: by a range, or by claims
-	reads    []blockstore.ReadSpan // to be asked for with the lock; asking: they have been
-	asking   []blockstore.ReadSpan
-	brought  *Brought // what came with the grant, for who waits
-	number   uint64   // of the grant; 0 implicit
+	reads    []blockstore.ReadSpan // to be asked for with the lock
+	brought  *Brought              // what came with the grant, for who waits
+	number   uint64                // of the grant; 0 implicit
 	minIndex uint64
 	relIndex uint64 // of a release that waits for the claims to be accepted
 	waiters  []*lockWaiter

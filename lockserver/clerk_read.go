@@ -20,8 +20,8 @@ type FirstRead struct {
 type Brought struct {
 	ID     LockID
 	Number uint64
-	Index  uint64 // what the replica had applied
-	Spans  []blockstore.ReadSpan
+	Index  uint64                  // what the replica had applied
+	Spans  []blockstore.ReadSpan   // of several requests for the lock they may be those of any
 	Blocks []blockstore.ReadResult // of each span
 }
 
@@ -62,16 +62,15 @@ func (c *SessionClerk) AcquireReading(ctx context.Context, r Request, spans ...b
 func (c *SessionClerk) readAlongLocked(l *clerkLock) {
 	if len(l.reads) > 0 {
 		c.out.Reads = append(c.out.Reads, FirstRead{l.id, l.reads})
-		l.asking, l.reads = l.reads, nil
+		l.reads = nil
 	}
 }
 
 // broughtLocked takes what came along with a grant.
 func (c *SessionClerk) broughtLocked(b Brought) {
 	l := c.table.locks[b.ID]
-	if l == nil || l.number != b.Number || len(l.asking) == 0 || len(b.Blocks) != len(l.asking) {
+	if l == nil || l.number != b.Number || len(b.Spans) == 0 || len(b.Blocks) != len(b.Spans) {
 		return
 	}
-	b.Spans, l.asking = l.asking, nil
 	l.brought = &b
 }

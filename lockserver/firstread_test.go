@@ -2,6 +2,7 @@ package lockserver
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -59,5 +60,34 @@ func TestFirstReadHangs(t *testing.T) {
 			t.Error("the session did not outlive a disk that hangs")
 		}
 
+	})
+}
+
+// A lock is asked for again, in a greater mode and with other blocks, while its first grant is on its way: what comes is not taken for those.
+func TestFirstReadAskedTwice(t *testing.T) {
+	sim(t, 1, func(t *testing.T, c *fakeCluster) {
+		reading := make(chan struct{}, 2)
+		c.nodes[0].server.o.Read = func(_ context.Context, s []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
+			reading <- struct{}{}
+			time.Sleep(bringWithin / 2)
+			return []blockstore.ReadResult{{Data: []byte{byte(s[0].Block)}}}, minIndex, nil
+		}
+		k := c.client(ClerkOptions{})
+		ask := func(mode Mode, block uint64) {
+			got, err := k.AcquireReading(t.Context(), Request{1, mode}, blockstore.ReadSpan{Block: block, Count: 1})
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			if got != nil && uint64(got.Blocks[0].Data[0]) != got.Spans[0].Block {
+				t.Errorf("block %d came as block %d", got.Blocks[0].Data[0], got.Spans[0].Block)
+			}
+			k.Unpin(1)
+		}
+		var first sync.WaitGroup
+		first.Go(func() { ask(Shared, 3) })
+		<-reading
+		ask(Exclusive, 4)
+		first.Wait()
 	})
 }

@@ -57,7 +57,7 @@ func (st *serverStream) read(ctx context.Context, list []granted) []Brought {
 		var out []Brought
 		for _, g := range list[:min(len(list), bringMax)] {
 			if res, index, err := st.r.s.o.Read(ctx, g.Spans, g.minIndex); err == nil {
-				out = append(out, Brought{ID: g.ID, Number: g.number, Index: index, Blocks: res})
+				out = append(out, Brought{ID: g.ID, Number: g.number, Index: index, Spans: g.Spans, Blocks: res})
 			}
 		}
 		done <- out

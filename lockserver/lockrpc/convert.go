@@ -46,9 +46,7 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 		}),
 	}
 	w.Reads = each(m.Reads, func(f ls.FirstRead) *lockpb.FirstRead {
-		return &lockpb.FirstRead{Id: uint64(f.ID), Spans: each(f.Spans, func(s blockstore.ReadSpan) *lockpb.Span {
-			return &lockpb.Span{Vdisk: s.VDisk, Block: s.Block, Count: s.Count}
-		})}
+		return &lockpb.FirstRead{Id: uint64(f.ID), Spans: each(f.Spans, spanToWire)}
 	})
 	if h := m.Hello; h != nil {
 		w.Hello = &lockpb.Hello{Writer: uint64(h.Writer), Token: h.Token[:], Name: strings.ToValidUTF8(h.Name, "\uFFFD"), TtlMilli: ttlMilli(h.TTL)}
@@ -86,9 +84,7 @@ func clientFromWire(w *lockpb.ClientMessage) (*ls.ClientMsg, error) {
 		}),
 	}
 	m.Reads = each(w.Reads, func(f *lockpb.FirstRead) ls.FirstRead {
-		return ls.FirstRead{ID: ls.LockID(f.GetId()), Spans: each(f.GetSpans(), func(s *lockpb.Span) blockstore.ReadSpan {
-			return blockstore.ReadSpan{VDisk: s.GetVdisk(), Block: s.GetBlock(), Count: s.GetCount()}
-		})}
+		return ls.FirstRead{ID: ls.LockID(f.GetId()), Spans: each(f.GetSpans(), spanFromWire)}
 	})
 	if h := w.Hello; h != nil {
 		m.Hello = &ls.Hello{Writer: blockstore.WriterID(h.Writer), Name: h.Name, TTL: duration(h.TtlMilli)}
@@ -139,7 +135,7 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 		}),
 	}
 	w.Brought = each(m.Brought, func(b ls.Brought) *lockpb.Brought {
-		out := &lockpb.Brought{Id: uint64(b.ID), Number: b.Number, Index: b.Index}
+		out := &lockpb.Brought{Id: uint64(b.ID), Number: b.Number, Index: b.Index, Spans: each(b.Spans, spanToWire)}
 		for _, r := range b.Blocks {
 			out.Data, out.Present = append(out.Data, r.Data), append(out.Present, r.Present)
 		}
@@ -168,7 +164,7 @@ func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 		}),
 	}
 	m.Brought = each(w.Brought, func(b *lockpb.Brought) ls.Brought {
-		out := ls.Brought{ID: ls.LockID(b.GetId()), Number: b.GetNumber(), Index: b.GetIndex()}
+		out := ls.Brought{ID: ls.LockID(b.GetId()), Number: b.GetNumber(), Index: b.GetIndex(), Spans: each(b.GetSpans(), spanFromWire)}
 		for i := range min(len(b.GetData()), len(b.GetPresent())) {
 			out.Blocks = append(out.Blocks, blockstore.ReadResult{Data: b.GetData()[i], Present: b.GetPresent()[i]})
 		}
@@ -181,4 +177,12 @@ func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 		m.Claimed = &ls.Claimed{First: w.Claimed.First, Count: w.Claimed.Count}
 	}
 	return m
+}
+
+func spanToWire(s blockstore.ReadSpan) *lockpb.Span {
+	return &lockpb.Span{Vdisk: s.VDisk, Block: s.Block, Count: s.Count}
+}
+
+func spanFromWire(s *lockpb.Span) blockstore.ReadSpan {
+	return blockstore.ReadSpan{VDisk: s.GetVdisk(), Block: s.GetBlock(), Count: s.GetCount()}
 }

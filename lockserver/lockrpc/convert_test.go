@@ -53,7 +53,7 @@ func TestServerMessagesSurviveTheWire(t *testing.T) {
 			Grants:  []ls.Grant{{ID: 1, Number: 2, Mode: ls.Exclusive, MinIndex: 3, Open: true}},
 			Revokes: []ls.Revoke{{ID: 4, Number: 5, To: ls.Shared}},
 			Files:   []ls.FileReply{{Ref: 6, OK: true, Lock: file}, {Ref: 7, Kind: 1009}},
-			Brought: []ls.Brought{{ID: 1, Number: 2, Index: 3, Blocks: []blockstore.ReadResult{{Data: []byte{1, 2}, Present: []byte{3}}, {Data: []byte{4}, Present: []byte{5}}}}}},
+			Brought: []ls.Brought{{ID: 1, Number: 2, Index: 3, Spans: []blockstore.ReadSpan{{VDisk: 6, Block: 7, Count: 8}}, Blocks: []blockstore.ReadResult{{Data: []byte{1, 2}, Present: []byte{3}}, {Data: []byte{4}, Present: []byte{5}}}}}},
 	} {
 		b, err := proto.Marshal(serverToWire(m))
 		if err != nil {

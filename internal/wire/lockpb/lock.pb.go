@@ -1336,6 +1336,7 @@ type Brought struct {
 	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
 	Data          [][]byte               `protobuf:"bytes,4,rep,name=data,proto3" json:"data,omitempty"`       // of each span
 	Present       [][]byte               `protobuf:"bytes,5,rep,name=present,proto3" json:"present,omitempty"` // a bit for each block
+	Spans         []*Span                `protobuf:"bytes,6,rep,name=spans,proto3" json:"spans,omitempty"`     // that were read
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1401,6 +1402,13 @@ func (x *Brought) GetData() [][]byte {
 func (x *Brought) GetPresent() [][]byte {
 	if x != nil {
 		return x.Present
+	}
+	return nil
+}
+
+func (x *Brought) GetSpans() []*Span {
+	if x != nil {
+		return x.Spans
 	}
 	return nil
 }
@@ -1623,13 +1631,14 @@ const file_lock_proto_rawDesc = "" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12%\n" +
 	"\x04mode\x18\x03 \x01(\x0e2\x11.dfs.lock.v1.ModeR\x04mode\x12\x1b\n" +
 	"\tmin_index\x18\x04 \x01(\x04R\bminIndex\x12\x12\n" +
-	"\x04open\x18\x05 \x01(\bR\x04open\"u\n" +
+	"\x04open\x18\x05 \x01(\bR\x04open\"\x9e\x01\n" +
 	"\aBrought\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04data\x18\x04 \x03(\fR\x04data\x12\x18\n" +
-	"\apresent\x18\x05 \x03(\fR\apresent\"S\n" +
+	"\apresent\x18\x05 \x03(\fR\apresent\x12'\n" +
+	"\x05spans\x18\x06 \x03(\v2\x11.dfs.lock.v1.SpanR\x05spans\"S\n" +
 	"\x06Revoke\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12!\n" +
@@ -1722,15 +1731,16 @@ var file_lock_proto_depIdxs = []int32{
 	22, // 22: dfs.lock.v1.ServerMessage.files:type_name -> dfs.lock.v1.FileReply
 	20, // 23: dfs.lock.v1.ServerMessage.brought:type_name -> dfs.lock.v1.Brought
 	0,  // 24: dfs.lock.v1.Grant.mode:type_name -> dfs.lock.v1.Mode
-	0,  // 25: dfs.lock.v1.Revoke.to:type_name -> dfs.lock.v1.Mode
-	13, // 26: dfs.lock.v1.FileReply.lock:type_name -> dfs.lock.v1.FileLock
-	3,  // 27: dfs.lock.v1.Lock.Session:input_type -> dfs.lock.v1.ClientMessage
-	16, // 28: dfs.lock.v1.Lock.Session:output_type -> dfs.lock.v1.ServerMessage
-	28, // [28:29] is the sub-list for method output_type
-	27, // [27:28] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	11, // 25: dfs.lock.v1.Brought.spans:type_name -> dfs.lock.v1.Span
+	0,  // 26: dfs.lock.v1.Revoke.to:type_name -> dfs.lock.v1.Mode
+	13, // 27: dfs.lock.v1.FileReply.lock:type_name -> dfs.lock.v1.FileLock
+	3,  // 28: dfs.lock.v1.Lock.Session:input_type -> dfs.lock.v1.ClientMessage
+	16, // 29: dfs.lock.v1.Lock.Session:output_type -> dfs.lock.v1.ServerMessage
+	29, // [29:30] is the sub-list for method output_type
+	28, // [28:29] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_lock_proto_init() }
