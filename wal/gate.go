@@ -7,10 +7,19 @@ import "time"
 // keeps callers that are let in together from counting on the same room.
 const promiseFor = 50 * time.Millisecond
 
+// What is pending must be durable before a lock is given up, and a revoke that takes too long costs the session. So the bound follows the sink: it is what that
+// has lately taken in drainWithin, but pendingBytesLeast at least, and at first. Less than paceBytesLeast tell its latency, not its pace.
+const (
+	drainWithin       = 4 * time.Second
+	pendingBytesLeast = 4 << 20
+	paceBytesLeast    = 256 << 10
+)
+
 // gate bounds the bytes that are pending or promised: a queue, first come
 // first served. It has no lock of its own.
 type gate struct {
 	max     int64
+	drains  int64 // bytes that the sink takes in drainWithin; 0: not known
 	waiters []*admission
 	fresh   promises // of the current period of promiseFor
 	old     promises // of the one before
@@ -82,7 +91,14 @@ func (g *gate) turn(now time.Time) {
 // nothing is pending or promised.
 func (g *gate) fits(n, pending int64) bool {
 	inUse := pending + g.promised()
-	return inUse == 0 || inUse+n <= g.max
+	return inUse == 0 || inUse+n <= min(g.max, max(g.drains, pendingBytesLeast))
+}
+
+// drained notes how long the sink took for so many bytes.
+func (g *gate) drained(bytes int64, took time.Duration) {
+	if bytes >= paceBytesLeast {
+		g.drains = bytes * drainWithin.Microseconds() / max(took.Microseconds(), 1)
+	}
 }
 
 func (g *gate) promise(n int64) {

@@ -244,7 +244,7 @@ func insertPiece(list []piece, p piece) []piece {
 
 // seal takes the record out and leaves the transaction empty.
 func (t *txn) seal(gen Gen) sealed {
-	s := sealed{gen: gen, size: t.size(), work: t.work, buf: t.buf, extents: t.extents, trims: t.trims, zeros: t.zeros, alloc: t.alloc}
+	s := sealed{flight: flight{gen: gen, size: t.size(), work: t.work}, buf: t.buf, extents: t.extents, trims: t.trims, zeros: t.zeros, alloc: t.alloc}
 	if len(t.index) > indexKeepMax {
 		*t = txn{} // a map never shrinks, and clearing a huge one takes time
 		return s
@@ -257,13 +257,20 @@ func (t *txn) seal(gen Gen) sealed {
 // sealed is a transaction that is closed but not yet wholly encoded: what is
 // left takes time and needs no lock.
 type sealed struct {
-	gen          Gen
-	size         int
-	work         int64
+	flight
 	buf          []byte
 	extents      uint32
 	trims, zeros []Span
 	alloc        int64
+}
+
+// flight is what is kept of a sealed record until it is acknowledged.
+type flight struct {
+	gen  Gen
+	size int
+	work int64
+	at   time.Time // when it was sealed
+	load int64     // the Writer's then, with it
 }
 
 // finish returns the encoded record. Where the record fills less than half of

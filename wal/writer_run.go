@@ -51,8 +51,8 @@ func (w *Writer) step() (next time.Duration, more bool) {
 		if left != nil {
 			spare = left
 		}
-		gen, size, work := s.gen, int64(s.size), s.work
-		w.sink.Submit(record, func(index uint64, err error) { w.acknowledge(gen, size, work, index, err) })
+		f := s.flight
+		w.sink.Submit(record, func(index uint64, err error) { w.acknowledge(f, index, err) })
 	}
 	if needSpare && spare == nil {
 		spare = make([]byte, 0, w.opt.RecordBytesTarget)
@@ -88,8 +88,9 @@ func (w *Writer) ripen(now time.Time) time.Duration {
 	return min(next, left)
 }
 
-// acknowledge is the sink's answer to the record of gen.
-func (w *Writer) acknowledge(gen Gen, size, work int64, index uint64, err error) {
+// acknowledge is the sink's answer to a record.
+func (w *Writer) acknowledge(f flight, index uint64, err error) {
+	gen := f.gen
 	w.mu.Lock()
 	if w.err != nil {
 		w.mu.Unlock()
@@ -106,8 +107,9 @@ func (w *Writer) acknowledge(gen Gen, size, work int64, index uint64, err error)
 	w.lastIndex.Store(max(index, w.lastIndex.Load()))
 	w.durable.Store(uint64(gen))
 	w.inFlight--
-	w.pending -= size
-	w.work -= work
+	w.pending -= int64(f.size)
+	w.work -= f.work
+	w.gate.drained(f.load, time.Since(f.at))
 	if !w.closed {
 		if w.wanted && !w.running.empty() {
 			w.seal(&w.stats.SealedWanted)

@@ -1,0 +1,42 @@
+package wal
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// pacedSink acknowledges records at so many bytes a second.
+type pacedSink struct {
+	rate int
+	free time.Time // when it has done what it has
+}
+
+func (s *pacedSink) Submit(record []byte, done func(uint64, error)) {
+	wait := max(0, time.Until(s.free)) + time.Duration(len(record))*time.Second/time.Duration(s.rate)
+	s.free = time.Now().Add(wait)
+	time.AfterFunc(wait, func() { done(1, nil) })
+}
+
+// TestPendingFollowsTheSink: no more is pending than the sink takes in some seconds, from the start on, and a fast one is given all that may be.
+func TestPendingFollowsTheSink(t *testing.T) {
+	for rate, wantMiB := range map[int]int64{256 << 10: 4, 3 << 20: 12, 100 << 20: 32} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newTestWriter(t, &pacedSink{rate: rate}, Options{})
+			var most int64
+			for block := range uint64(48 << 20 / BlockSize) {
+				if err := w.Admit(t.Context(), BlockSize); err != nil {
+					t.Fatal(err)
+				}
+				put(t, w, block, BlockSize)
+				most = max(most, w.Stats().PendingBytes)
+			}
+			if got := (most + 1<<19) >> 20; got != wantMiB {
+				t.Errorf("at %d bytes a second %d MiB were pending, want %d", rate, got, wantMiB)
+			}
+			if err := w.Flush(t.Context(), 0); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+}
