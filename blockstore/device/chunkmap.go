@@ -21,6 +21,7 @@ type entry struct {
 	win     window
 	last    uint64  // index of its last change
 	present slotSet // the blocks that are present
+	counted uint32  // in their place in the first version: how many
 }
 
 // chunkMap is the durable map of chunks, as of the last commit.
@@ -48,7 +49,7 @@ type mapState struct {
 //	bucket "chunks": key   vdisk, chunk (big-endian: 16 bytes)
 //	                 value window, last index (8 bytes each), bitmap of present blocks (32),
 //	                       CRC32C of key and what precedes (4), little-endian
-//	                 first version: a count of 4 bytes in place of the bitmap (convert)
+//	                 first version: a count of 4 bytes in place of the bitmap (convert.go)
 //	bucket "state":  "state" -> index (8), incomplete (1), device id (16), meta, CRC32C of all that (4)
 var (
 	bucketChunks = []byte("chunks")
@@ -91,6 +92,8 @@ func decodeEntry(key, v []byte) (blockstore.ChunkID, entry, error) {
 		for i := range e.present {
 			e.present[i] = binary.LittleEndian.Uint64(v[16+8*i:])
 		}
+	} else {
+		e.counted = binary.LittleEndian.Uint32(v[16:])
 	}
 	if id.Chunk > chunkMax || e.win.number() >= windowMax || e.win.class() != classOf(id.Chunk) {
 		return id, e, errors.New(errors.KindCorrupt, "chunk map entry %x names an impossible chunk or window: rebuild this node from the others", key)

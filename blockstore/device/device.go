@@ -193,13 +193,8 @@ func (d *Device) open(opt *Options) error {
 	if err := d.files.openAll(); err != nil {
 		return err
 	}
-	if err := d.openWindows(); err != nil {
+	if err := d.openWindows(opt); err != nil {
 		return err
-	}
-	if d.first {
-		if err := d.convert(opt); err != nil {
-			return err
-		}
 	}
 	for c := range classes {
 		err := d.used[c].freeRuns(d.files.windows(c), func(lo, hi uint64) error { return d.files.scrape(c, lo, hi) })
@@ -210,30 +205,37 @@ func (d *Device) open(opt *Options) error {
 	return d.openDouble()
 }
 
-// openWindows marks the windows that the map names, and checks that the files hold them.
+// openWindows marks the windows that the map names, and checks that the files hold them. It converts a device of the first version.
 //
 // A chunk that was copied from a replica further on than the index of the copy has a last index beyond that of the map. Once the redo from there has begun
 // it is of neither index, and if the map had no checkpoint since then, nothing tells how far the redo came. A catch-up that compares by
 // last indices must not take such a chunk for the other replica's. So it has none, durably, until the redo comes to it.
-func (d *Device) openWindows() error {
+func (d *Device) openWindows(opt *Options) error {
 	var bad error
-	ahead := newDelta()
+	changed := newDelta()
 	err := d.store.ascend(blockstore.ChunkID{}, func(id blockstore.ChunkID, e entry) bool {
 		if e.last > d.index && !d.incomplete.Load() { // an incomplete device redoes nothing
 			e.last = 0
-			ahead.set(id, e)
+			changed.set(id, e)
 		}
 		bad = d.markUsed(e.win, fmt.Sprintf("chunk %d of vdisk %d", id.Chunk, id.VDisk))
 		if bad == nil && !d.files.covers(e.win) {
 			bad = errors.New(errors.KindCorrupt, "device %s: chunk %d of vdisk %d lies beyond the end of the %s files, or they are missing: put them back or rebuild this node",
 				d.dir, id.Chunk, id.VDisk, e.win.class())
 		}
+		if bad == nil && d.first {
+			e, bad = d.convertEntry(id, e)
+			changed.set(id, e)
+		}
 		return bad == nil
 	})
-	if err = stderrors.Join(err, bad); err != nil || len(ahead.entries) == 0 {
+	if err = stderrors.Join(err, bad); err == nil && len(changed.entries) > 0 {
+		err = d.store.commit(changed, mapState{index: d.index, meta: d.meta, deviceID: d.deviceID, incomplete: d.incomplete.Load()})
+	}
+	if err != nil || !d.first {
 		return err
 	}
-	return d.store.commit(ahead, mapState{index: d.index, meta: d.meta, deviceID: d.deviceID})
+	return d.convertHeader(opt)
 }
 
 // openHeader reads the header, or creates the device.
@@ -267,32 +269,6 @@ func (d *Device) openHeader(opt *Options) error {
 		return durable.SyncDir(d.dir)
 	}
 	return nil
-}
-
-// convert gives the chunk map of the first version what it lacks, which blocks are present, and then the header the present version: the program
-// of that time must not meet this map.
-func (d *Device) convert(opt *Options) error {
-	all := newDelta()
-	var bad error
-	err := d.store.ascend(blockstore.ChunkID{}, func(id blockstore.ChunkID, e entry) bool {
-		c := &chunk{id: id, entry: e, known: true}
-		bad = d.load(c)
-		all.set(id, c.entry)
-		return bad == nil
-	})
-	if err = stderrors.Join(err, bad); err != nil {
-		return err
-	}
-	if err := d.store.commit(all, mapState{index: d.index, meta: d.meta, deviceID: d.deviceID, incomplete: d.incomplete.Load()}); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(filepath.Join(d.dir, headerName), os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	h := header{deviceID: d.deviceID, nodeID: opt.NodeID, clusterID: opt.ClusterID}
-	_, err = f.WriteAt(h.encode(), 0) // in its place: it is less than a sector, and the disk may be full
-	return stderrors.Join(err, f.Sync(), f.Close())
 }
 
 // create makes an empty device: (1) the map under a name of its own, (2) the header, (3) the

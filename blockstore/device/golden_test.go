@@ -46,10 +46,9 @@ func firstEntry(key, value []byte, present uint32) []byte {
 	return binary.LittleEndian.AppendUint32(v, crc.Update(crc.Checksum(key), v))
 }
 
-// TestFirstVersion: a device that the first version has written is read, and refused by that version from then on. The map knows
-// which blocks are present.
-func TestFirstVersion(t *testing.T) {
-	vol := newFakeVolume(1)
+// firstDevice leaves a device as the first version wrote it, with 20 blocks of nines from block 256 of vdisk 5 on. now is its header in this version.
+func firstDevice(t *testing.T, vol *fakeVolume) (dir string, now []byte) {
+	t.Helper()
 	d := mustOpen(t, t.TempDir(), vol)
 	mustApply(t, d, whole(5, 256, 20, 9))
 	mustCheckpoint(t, d, "")
@@ -62,15 +61,33 @@ func TestFirstVersion(t *testing.T) {
 	}
 	d.Close()
 	path := filepath.Join(d.dir, headerName)
-	now, err := os.ReadFile(path)
+	now, err = os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(path, firstHeader(now), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d = mustOpen(t, d.dir, vol)
-	if b, err := os.ReadFile(path); err != nil || !bytes.Equal(b, now) {
+	return d.dir, now
+}
+
+// TestFirstVersionLostSums: blocks whose checksums were lost before the conversion are damaged, not absent.
+func TestFirstVersionLostSums(t *testing.T) {
+	vol := newFakeVolume(1)
+	dir, _ := firstDevice(t, vol)
+	clear(vol.files[fileName(large, 0, "sum")].pages[0][:512])
+	if _, bad := mustRead(t, mustOpen(t, dir, vol), 5, 256, 256); len(bad) != 20 {
+		t.Errorf("%d blocks are bad, 20 have lost their checksums", len(bad))
+	}
+}
+
+// TestFirstVersion: a device that the first version has written is read, and refused by that version from then on. The map knows
+// which blocks are present.
+func TestFirstVersion(t *testing.T) {
+	vol := newFakeVolume(1)
+	dir, now := firstDevice(t, vol)
+	d := mustOpen(t, dir, vol)
+	if b, err := os.ReadFile(filepath.Join(dir, headerName)); err != nil || !bytes.Equal(b, now) {
 		t.Errorf("the header is %x, want %x, %v", b, now, err)
 	}
 	if data, bad := mustRead(t, d, 5, 256, 20); len(bad) != 0 || bytes.Count(data, []byte{9}) != len(data) {
