@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -73,8 +74,19 @@ func (a *applier) die(err error) {
 	<-a.closing
 }
 
+// deviceDeadline is far beyond what a slow disk, or a hold, makes an entry wait.
+const deviceDeadline = 5 * time.Minute
+
+// watch stops this replica unless the timer is stopped in time. A leader whose block files hang, while its log does not, would stay leader and answer nothing.
+func (a *applier) watch() *time.Timer {
+	return time.AfterFunc(deviceDeadline, func() {
+		a.die(errors.New(errors.KindTimeout, "the block files have taken nothing for %v: the disk hangs; check it, then start this node again or replace it", deviceDeadline))
+	})
+}
+
 // apply applies one entry and returns its answer.
 func (a *applier) apply(l *raft.Log) *blockstore.Result {
+	defer a.watch().Stop()
 	entered := a.gate.enter(l.Index, &a.exclusive)
 	if !entered || a.dead.Load() != nil {
 		if entered {

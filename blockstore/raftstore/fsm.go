@@ -61,6 +61,7 @@ type checkpoint struct {
 
 // checkpoint begins a checkpoint of the device; nothing is applied meanwhile.
 func (a *applier) checkpoint() (*checkpoint, error) {
+	defer a.watch().Stop()
 	a.mu.RLock()
 	state := a.state.Encode()
 	a.mu.RUnlock()
