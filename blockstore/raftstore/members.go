@@ -68,7 +68,7 @@ func (n *Node) MembersAsked(ctx context.Context) []Member {
 		}
 		asked++
 		go func() {
-			if applied, err := n.opts.Peers.AppliedIndex(ctx, m.Address); err == nil {
+			if applied, err := n.opts.Peers.AppliedIndex(ctx, m.Address); err == nil && n.isThere(ctx, m) {
 				m.Applied, m.LastContact = applied, time.Now()
 			}
 			done <- struct{}{}
@@ -78,6 +78,12 @@ func (n *Node) MembersAsked(ctx context.Context) []Member {
 		<-done
 	}
 	return members
+}
+
+// isThere reports whether the node at m's address is m, and not one with another data directory.
+func (n *Node) isThere(ctx context.Context, m *Member) bool {
+	c, err := n.probe(ctx, m.Address)
+	return err == nil && c.Incarnation.String() == m.Incarnation
 }
 
 func (n *Node) serverID() raft.ServerID {
@@ -125,7 +131,7 @@ func (n *Node) sources() []string {
 
 // AddNonvoter adds the node at addr, which must be running with an empty data directory and waiting to join, or updates the
 // address of a member that moved. It gets a copy of everything; Promote makes it a voter then.
-// Only the leader does it (KindNotLeader). KindExist: a member of that id has another data directory; Remove it first.
+// Only the leader does it (KindNotLeader). KindExist: a member of that id has another data directory; Remove it first. KindNoSpace: its disk is too small.
 func (n *Node) AddNonvoter(ctx context.Context, id blockstore.NodeID, addr string) error {
 	r, err := n.leaderNow()
 	if err != nil {
@@ -161,6 +167,9 @@ func (n *Node) AddNonvoter(ctx context.Context, id blockstore.NodeID, addr strin
 	sid, saddr := serverID(id, c.Incarnation), serverAddress(addr, c.Incarnation)
 	if voter {
 		return n.configured(r.AddVoter(sid, saddr, 0, n.applyWait(ctx)))
+	}
+	if err := n.holdsAll(ctx, addr); err != nil {
+		return errors.New(errors.KindOf(err), "cannot add node %s: %w", id, err)
 	}
 	return n.configured(r.AddNonvoter(sid, saddr, 0, n.applyWait(ctx)))
 }

@@ -1,0 +1,44 @@
+package raftstore
+
+import (
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/errors"
+	"dfs/wal"
+)
+
+// tinyDevice is on a disk with room for ten blocks.
+type tinyDevice struct{ blockstore.Device }
+
+func (tinyDevice) Usage() (blockstore.DeviceUsage, error) {
+	return blockstore.DeviceUsage{Free: 10 * wal.BlockSize}, nil
+}
+
+// TestSmallNodeIsNotAdded: with a member that cannot hold what is stored, the store would be full for everybody.
+func TestSmallNodeIsNotAdded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, "a")
+		l := c.start("a")
+		c.writer('x').write(7, 0, 20, 'A', 20)
+		c.wrap = func(_ string, d blockstore.Device) blockstore.Device { return tinyDevice{d} }
+		c.startWith("b", joining(l))
+		checkRefusals(t, []refusal{{"adding it", l.AddNonvoter(c.ctx(time.Minute), "b", addrOf("b")), errors.KindNoSpace, "is its data disk mounted"}})
+	})
+}
+
+// TestEmptiedMemberIsSilent: a node that waits to join, where a member was, does not answer for that member: it has no vote.
+func TestEmptiedMemberIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, emptied, well := threeWithLimits(t)
+		l := c.leader()
+		c.stop(emptied.id)
+		must(t, os.RemoveAll(c.dirOf(emptied.id)))
+		emptied = c.startWith(emptied.id, joining(l))
+		c.eventually("it waits to be added", func() bool { return emptied.raft.Load() != nil })
+		checkRefusals(t, []refusal{{"removing the other follower", l.Remove(c.ctx(time.Minute), blockstore.NodeID(well.id)), errors.KindInvalid, "the cluster would stop"}})
+	})
+}
