@@ -339,12 +339,14 @@ func (w *appendWire) asked(rpc raft.RPC) raft.RPC {
 	if w.elections == nil {
 		return rpc
 	}
-	rpc.Command = w.elections.ballot(rpc.Command)
+	question := rpc.Command
+	rpc.Command = w.elections.ballot(question)
 	asker, got := rpc.RespChan, make(chan raft.RPCResponse, 1)
 	rpc.RespChan = got
 	w.wg.Go(func() {
 		select {
 		case r := <-got:
+			w.elections.breakTie(question, r.Response)
 			asker <- r // has room for the one answer
 			w.elections.answered(r.Response, w.closed)
 		case <-w.closed:

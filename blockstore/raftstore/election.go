@@ -17,7 +17,8 @@ import (
 //  2. it believes in its leader for one (lonely): a leader whose heartbeats arrive sends one at least every quarter, so who stands finds votes,
 //  3. a follower that refuses a candidate though it has no leader either stands five quarters after its last contact, or soon: as a rule its log has
 //     what the candidate's lacks (answered),
-//  4. a follower that has promised a candidate its vote leaves it a quarter of a heartbeat timeout to win: two candidates in one term take half the votes each.
+//  4. a follower that has promised a candidate its vote leaves it a quarter of a heartbeat timeout to win: two candidates in one term take half the votes each,
+//  5. of two with equal logs that ask each other at the same time, one is promised the vote: who asked first, or else has the lesser address (breakTie).
 //
 // None of it touches what makes elections safe: terms, votes and the comparison of logs are the library's. A follower that hears from
 // its leader refuses candidates; one that hears from it again while a question waits for raft may have promised a vote, which costs an election
@@ -29,6 +30,48 @@ type elections struct {
 	mu sync.Mutex // of the settings that raft reloads
 
 	promised atomic.Pointer[time.Time] // when a candidate was promised a vote last
+	bids     sync.Map                  // raft.ServerAddress to *bid: this node's last one with each member, unless that failed
+}
+
+// bid is a question for the promise of a vote.
+type bid struct {
+	*raft.RequestPreVoteRequest
+	at      time.Time
+	granted atomic.Bool
+}
+
+// ask is called before this node asks a member whether it would have its vote, done afterwards. Raft's own timer may have made it stand: rule 4 holds then, too.
+func (e *elections) ask(member raft.ServerAddress, req *raft.RequestPreVoteRequest, closed <-chan struct{}) (done func(granted bool)) {
+	select {
+	case <-time.After(e.due(time.Now(), 0)):
+	case <-closed:
+	}
+	b := &bid{RequestPreVoteRequest: req, at: time.Now()}
+	e.bids.Store(member, b)
+	return func(granted bool) {
+		if b.granted.Store(granted); !granted {
+			e.bids.CompareAndDelete(member, b)
+		}
+	}
+}
+
+// breakTie is rule 5: it may turn the answer of this node's raft to a question into a refusal. A bid counts for a heartbeat timeout, which is less than
+// the time until the next: who gets no answers keeps nobody from being elected.
+func (e *elections) breakTie(question, answer any) {
+	theirs, asked := question.(*raft.RequestPreVoteRequest)
+	resp, answered := answer.(*raft.RequestPreVoteResponse)
+	if !asked || !answered {
+		return
+	}
+	found, ok := e.bids.Load(raft.ServerAddress(theirs.Addr))
+	if !ok {
+		return
+	}
+	ours := found.(*bid)
+	equal := ours.Term == theirs.Term && ours.LastLogTerm == theirs.LastLogTerm && ours.LastLogIndex == theirs.LastLogIndex
+	if equal && time.Since(ours.at) < e.heartbeat && (ours.granted.Load() || string(ours.Addr) < string(theirs.Addr)) {
+		resp.Granted = false
+	}
 }
 
 // reload changes raft's settings. Who reads and writes them holds no other lock.

@@ -111,6 +111,27 @@ func TestPromiseLeavesTime(t *testing.T) {
 	})
 }
 
+// TestNoSplitVotes: rule 5 of elections. Over a network so slow that two followers often ask each other at the same time, each election takes one term.
+func TestNoSplitVotes(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		c, _, _, _ := threeWithLimits(t)
+		for _, n := range c.running() {
+			c.net.slowDown(addrOf(n.id), 8000) // a question takes some 20 ms
+		}
+		for i := range 60 {
+			old := c.leader()
+			term := old.raft.Load().CurrentTerm()
+			c.net.isolate(addrOf(old.id), true)
+			if now := c.leader().raft.Load().CurrentTerm(); now != term+1 {
+				t.Errorf("election %d took %d terms", i, now-term)
+			}
+			c.net.isolate(addrOf(old.id), false)
+			c.caughtUp(c.leader().Applied())
+			time.Sleep(2 * time.Second)
+		}
+	})
+}
+
 // threeWithLimits is a cluster with a leader, the default limits, one record written everywhere, and its two followers.
 func threeWithLimits(t *testing.T) (c *cluster, w *writer, b, d *testNode) {
 	c = newCluster(t, "a", "b", "c")
@@ -142,6 +163,22 @@ func TestAskedAfterARestart(t *testing.T) {
 		c.eventually("it is back", func() bool { return far.raft.Load() != nil })
 		c.caughtUp(w.last)
 		asks(t, near, far, question(near))
+	})
+}
+
+// TestAskedAgainBesideADial: nor does it if another node, the dead leader, is dialled in that moment.
+func TestAskedAgainBesideADial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for dialled, want := range map[raft.ServerAddress]int{"voter": 1, "leader": connsKept + 1} {
+			s, tries := &stream{}, 0
+			_ = s.again("voter", func() error {
+				tries++
+				return second(s.Dial(dialled, time.Second))
+			})
+			if tries != want {
+				t.Errorf("the %s is dialled: %d tries, want %d", dialled, tries, want)
+			}
+		}
 	})
 }
 

@@ -23,10 +23,10 @@ type stream struct {
 	dial    mux.Dialer
 	cluster mux.ClusterID
 	address raft.ServerAddress
-	dials   atomic.Int64
 
 	mu     sync.Mutex
 	conns  map[*streamConn]struct{} // open; raft leaves them open when it ends
+	dials  map[raft.ServerAddress]int
 	closed bool
 }
 
@@ -89,8 +89,11 @@ func (s *stream) Close() error {
 
 // Dial connects to a member.
 func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	s.dials.Add(1)
 	s.mu.Lock()
+	if s.dials == nil {
+		s.dials = make(map[raft.ServerAddress]int)
+	}
+	s.dials[address]++
 	closed := s.closed
 	s.mu.Unlock()
 	if closed {
@@ -109,6 +112,13 @@ func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 	return s.track(conn)
 }
 
+// dialled tells how often a member was.
+func (s *stream) dialled(address raft.ServerAddress) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.dials[address]
+}
+
 // Addr is the address by which members know this node.
 func (s *stream) Addr() net.Addr { return raftAddr(s.address) }
 
@@ -124,13 +134,13 @@ const connsKept = 3
 const leftWithin = 100 * time.Millisecond
 
 // again makes a request over and over while it may have gone over a connection that its other side had left: raft's transport keeps those to a node that
-// was restarted, and raft waits from half a second to an election timeout before it asks again. dials tells how often the transport has opened one: a new connection
+// was restarted, and raft waits from half a second to an election timeout before it asks again. A new connection to target
 // was not left. Only requests that may come twice are made so: for entries, votes, and promises of votes.
-func again(dials func() int64, request func() error) error {
+func (s *stream) again(target raft.ServerAddress, request func() error) error {
 	var err error
 	for range connsKept + 1 {
-		begun, before := time.Now(), dials()
-		if err = request(); err == nil || dials() != before || time.Since(begun) > leftWithin {
+		begun, before := time.Now(), s.dialled(target)
+		if err = request(); err == nil || s.dialled(target) != before || time.Since(begun) > leftWithin {
 			return err
 		}
 	}
@@ -143,7 +153,7 @@ type transport struct {
 	*raft.NetworkTransport
 	wire      *appendWire
 	early     earlyAppends
-	dials     func() int64      // how often NetworkTransport has dialled
+	own       *stream           // NetworkTransport's
 	raft      func() *raft.Raft // nil before it runs
 	followers *followers
 	hold      func()
@@ -205,7 +215,7 @@ func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 			return err
 		}
 	}
-	return again(t.dials, func() error { return t.NetworkTransport.AppendEntries(id, target, args, resp) })
+	return t.own.again(target, func() error { return t.NetworkTransport.AppendEntries(id, target, args, resp) })
 }
 
 // RequestVote asks for a vote without naming the candidate's id. Raft's library would refuse it to a
@@ -215,7 +225,7 @@ func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	nameless := *args
 	nameless.ID = nil
-	return again(t.dials, func() error { return t.NetworkTransport.RequestVote(id, target, &nameless, resp) })
+	return t.own.again(target, func() error { return t.NetworkTransport.RequestVote(id, target, &nameless, resp) })
 }
 
 // RequestPreVote asks in the same way. Where it is asked an id serves for nothing but a look whether it is a voter's, and the node that is asked puts one in that it
@@ -223,7 +233,10 @@ func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	asked := *args
 	asked.ID = []byte(id)
-	return again(t.dials, func() error { return t.NetworkTransport.RequestPreVote(id, target, &asked, resp) })
+	done := t.wire.elections.ask(target, args, t.wire.closed)
+	err := t.own.again(target, func() error { return t.NetworkTransport.RequestPreVote(id, target, &asked, resp) })
+	done(err == nil && resp.Granted)
+	return err
 }
 
 // Close ends both ways and every connection.
@@ -282,5 +295,5 @@ func newTransport(n *Node, cluster mux.ClusterID, address raft.ServerAddress) *t
 	wire := newAppendWire(streamOf(n.opts.Mux.Append(), mux.DialAppend), n.limits.RPCTimeout, n.log.With("part", "raft-entries"))
 	wire.covered, wire.has, wire.takes, wire.tellable, wire.elections = n.stores.snapshotIndex, n.has, n.takes, n.tellable, &n.elections
 	wire.start(nt.Consumer())
-	return &transport{NetworkTransport: nt, wire: wire, early: earlyAppends{send: wire.send}, dials: own.dials.Load, raft: n.raft.Load, followers: &n.followers, heartbeats: &n.heartbeats, hold: n.holdDeletes}
+	return &transport{NetworkTransport: nt, wire: wire, early: earlyAppends{send: wire.send}, own: own, raft: n.raft.Load, followers: &n.followers, heartbeats: &n.heartbeats, hold: n.holdDeletes}
 }
