@@ -36,6 +36,8 @@ type node struct {
 	// kept is the size without what the kernel may yet take back: see SetAttr.TakesBack.
 	kept atomic.Uint64
 
+	zeroed zeroedTails
+
 	rv revocation
 	// wrote: the inode was changed since its lock came; intent: it was in the time before that, see pinOne.
 	wrote, intent atomic.Bool

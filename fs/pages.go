@@ -211,6 +211,7 @@ func (ss *session) lockFill(ctx context.Context, h *handle, r span) (pin, error)
 		w := l.n.rv.fillOrWait(r, ss.s.handles.writable(h.ino))
 		if w == nil {
 			l.n.kernelPages.Store(true)
+			l.n.zeroed.filled(r)
 			l.n.rv.filled.Store(time.Now().UnixNano())
 			return l, nil
 		}

@@ -191,6 +191,11 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pendingWrite
 	if err := ss.settleTruncate(ctx, n, off+uint64(len(data))); err != nil {
 		return 0, ss.afterSteps(ctx, off, resumed, 0, err)
 	}
+	if u.kind == ioWriteBack {
+		if data, err = ss.keepTails(ctx, n, in, data, off); err != nil {
+			return 0, err
+		}
+	}
 	if wal.Gen(n.lastGen.Load()) <= ss.be.Log.Durable() {
 		n.pres.forget()
 	}
