@@ -220,7 +220,7 @@ func (ss *session) setAttr(ctx context.Context, c *Caller, n *node, a SetAttr) e
 	return t.commit(ctx)
 }
 
-// maySetAttr refuses what the type of the inode or (with Check) the caller's rights do not allow.
+// maySetAttr refuses what the type of the inode or the caller's rights do not allow.
 func (ss *session) maySetAttr(ctx context.Context, c *Caller, n *node, in *layout.Inode, h *handle, a SetAttr) error {
 	if a.Size != nil {
 		switch {
@@ -235,24 +235,10 @@ func (ss *session) maySetAttr(ctx context.Context, c *Caller, n *node, in *layou
 			}
 		}
 	}
-	if c == nil || !c.Check || c.UID == 0 {
-		return nil
+	if !c.mayChange(in, a) {
+		return errors.Of(errors.KindPermission)
 	}
-	owner := c.UID == in.UID
-	eperm := errors.Of(errors.KindPermission)
-	if a.Mode != nil && !owner {
-		return eperm
-	}
-	if a.UID != nil && (!owner || *a.UID != in.UID) {
-		return eperm
-	}
-	if a.GID != nil && (!owner || *a.GID != in.GID && !c.cred().InGroup(*a.GID)) {
-		return eperm
-	}
-	if (a.Atime != nil || a.Mtime != nil) && !owner {
-		return eperm
-	}
-	if (a.AtimeNow || a.MtimeNow) && !owner {
+	if (a.AtimeNow || a.MtimeNow) && c != nil && c.UID != in.UID {
 		return ss.check(ctx, c, n, in, layout.MayWrite)
 	}
 	return nil
@@ -300,11 +286,6 @@ func (ss *session) applyAttr(ctx context.Context, c *Caller, t *tx, n *node, a S
 	return nil
 }
 
-// outsideGroup reports whether a caller who wants checks may make nothing that runs with a group.
-func outsideGroup(c *Caller, gid uint32) bool {
-	return c != nil && c.Check && c.UID != 0 && !c.cred().InGroup(gid)
-}
-
 // setMode is chmod: the ACL's mask (or group entry) follows, and a caller outside of
 // the group loses the set-group-id bit.
 func setMode(ctx context.Context, c *Caller, t *tx, n *node, in *layout.Inode, mode uint32) error {
@@ -312,7 +293,7 @@ func setMode(ctx context.Context, c *Caller, t *tx, n *node, in *layout.Inode, m
 		return errors.Of(errors.KindNotSupported)
 	}
 	mode = in.Mode&syscall.S_IFMT | mode&0o7777
-	if outsideGroup(c, in.GID) {
+	if mode&syscall.S_ISGID != 0 && c.outsideGroup(in) {
 		mode &^= syscall.S_ISGID
 	}
 	in.Mode = mode

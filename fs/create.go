@@ -245,7 +245,7 @@ func (ss *session) newFile(ctx context.Context, t *tx, dir *node, din *layout.In
 		switch {
 		case in.IsDir():
 			in.Mode |= syscall.S_ISGID
-		case in.Mode&syscall.S_IXGRP != 0 && outsideGroup(k.c, in.GID):
+		case in.Mode&syscall.S_IXGRP != 0 && in.Mode&syscall.S_ISGID != 0 && k.c.outsideGroup(in):
 			in.Mode &^= syscall.S_ISGID // or it would run with a group that its maker is not in
 		}
 	}

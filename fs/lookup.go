@@ -248,9 +248,7 @@ func (ss *session) checkDirWrite(ctx context.Context, c *Caller, n *node, in *la
 // checkSticky is the sticky bit's rule for taking a name away. A kernel has applied it to what it had looked up, if to anything: by now the name may
 // be another's.
 func checkSticky(c *Caller, dir, victim *layout.Inode) error {
-	switch {
-	case c == nil || !c.Check && !c.Kernel || layout.MayDelete(c.cred(), dir.Mode, dir.UID, victim.UID):
-	case c.Overrules == nil || !c.Overrules(victim.UID, victim.GID):
+	if c.limited() && !layout.MayDelete(c.cred(), dir.Mode, dir.UID, victim.UID) && !c.owns(victim) {
 		return errors.Of(errors.KindPermission)
 	}
 	return nil

@@ -5,13 +5,19 @@ import (
 	"testing"
 )
 
+// overRoot is a Task with every capability over what is root's.
+type overRoot struct{}
+
+func (overRoot) Capable(_ int, uid, _ uint32) bool { return uid == 0 }
+func (overRoot) Groups() []uint32                  { return nil }
+
 // TestStickyForKernel: what a kernel asks to take away may be another's since it looked the name up.
 func TestStickyForKernel(t *testing.T) {
 	m := newWorld(t, 1<<20).mount(Options{})
 	tmp, err := m.Mkdir(ctx, root, RootIno, "tmp", 0o777|syscall.S_ISVTX)
 	m.must(err)
 	dir := tmp.Attr.Ino
-	user, capable := &Caller{UID: 7, Kernel: true}, &Caller{UID: 7, Kernel: true, Overrules: func(uid, _ uint32) bool { return uid == 0 }}
+	user, capable := &Caller{UID: 7, Kernel: true}, &Caller{UID: 7, Kernel: true, Task: overRoot{}}
 	_, err = m.Mknod(ctx, root, dir, "theirs", 0o644, 0)
 	m.must(err)
 	_, err = m.Mkdir(ctx, root, dir, "folder", 0o755)

@@ -20,8 +20,8 @@ type Handle uint64
 type Caller struct {
 	UID, GID uint32
 	Groups   []uint32 // supplementary groups; used only if Check
-	PID      uint32
-	Umask    uint32 // for creating operations; not yet applied to mode
+	Task     Task     // of a kernel; nil: none
+	Umask    uint32   // for creating operations; not yet applied to mode
 	// KillPriv: an Open with O_TRUNC clears set-id bits (HANDLE_KILLPRIV_V2), a SetXattr of an access ACL the set-group-id bit.
 	KillPriv bool
 	// Kernel: a kernel asks, which knows the inodes that it was told of until FileSystem.Forgotten.
@@ -31,14 +31,19 @@ type Caller struct {
 	Takes Ino
 	// Check asks the file server to check permissions (modes, ACLs, sticky
 	// bits) itself: for thin clients. Under a kernel mount with
-	// default_permissions the kernel has done so.
+	// default_permissions the kernel has done so, but for who owns a file, which it may know from before another mount changed that.
 	Check bool
-	// Overrules reports whether a kernel's caller may take a name of what is uid's and gid's away whatever the sticky bit says
-	// (CAP_FOWNER). It does not wait. nil: no.
-	Overrules func(uid, gid uint32) bool
 	// Reopens: an Open is of what a thin client has had open through another server. The owner may, as he may change the mode: it may be a new
 	// file's, which its maker opened whatever that says.
 	Reopens bool
+}
+
+// Task tells more of a kernel's caller, which waits for its answer meanwhile. It is asked only where the ids do not decide, and does not wait.
+type Task interface {
+	// Capable reports whether it has one of Linux's CAP_* over what is uid's and gid's.
+	Capable(capability int, uid, gid uint32) bool
+	// Groups lists its supplementary groups; none if they cannot be told.
+	Groups() []uint32
 }
 
 // Attr is what stat tells.

@@ -41,7 +41,7 @@ func xattrAllowed(c *Caller, in *layout.Inode, name string, write bool) error {
 		if in.IsSymlink() {
 			return errors.Of(errors.KindNotSupported)
 		}
-		if write && c != nil && c.Check && c.UID != 0 && c.UID != in.UID {
+		if write && !c.owns(in) {
 			return errors.Of(errors.KindPermission)
 		}
 	default:
@@ -154,7 +154,7 @@ func setACL(c *Caller, t *tx, n *node, in *layout.Inode, v layout.Blocks, name s
 		}
 	} else if !remove {
 		in.Mode, remove = acl.Mode(in.Mode)
-		if c != nil && (outsideGroup(c, in.GID) || !c.Check && c.KillPriv) {
+		if c != nil && in.Mode&0o2000 != 0 && (c.outsideGroup(in) || !c.Check && c.KillPriv) {
 			in.Mode &^= 0o2000
 		}
 	}

@@ -130,29 +130,6 @@ func readOnce(path string, buf []byte) ([]byte, error) {
 	return buf[:max(n, 0)], err
 }
 
-// overrules reports whether a task, which waits for an answer, may take away what is uid's and gid's in spite of the sticky bit: it has CAP_FOWNER, in
-// a user namespace that has both. Where that cannot be known the kernel is believed, which let it ask.
-func overrules(pid, uid, gid uint32) bool {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return true
-	}
-	set, err := maskOf(string(status), "CapEff")
-	return err != nil || set&(1<<unix.CAP_FOWNER) != 0 && belongs(pid, "uid_map", uid) && belongs(pid, "gid_map", gid)
-}
-
-// belongs reports whether the user namespace of a task has id, by its uid_map or gid_map.
-func belongs(pid uint32, table string, id uint32) bool {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, table))
-	for line := range strings.Lines(string(text)) {
-		var inside, first, count uint64
-		if _, err := fmt.Sscan(line, &inside, &first, &count); err == nil && uint64(id) >= first && uint64(id)-first < count {
-			return true
-		}
-	}
-	return false
-}
-
 // stringOf reads a path from the memory of a task; "" if that cannot be.
 func stringOf(pid uint32, at uint64) string {
 	buf := make([]byte, 0, unix.PathMax)

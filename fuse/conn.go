@@ -83,7 +83,7 @@ func (c *conn) begin(cancel <-chan struct{}, h *gofuse.InHeader, op string) *inf
 	r := &inflight{op: op, ino: h.NodeId, since: now, mark: c.names.begin()}
 	r.request.Context, r.request.cancel, r.request.pid = backgroundContext, cancel, h.Pid
 	r.anySignal = op == opLockWait
-	r.caller = fs.Caller{UID: h.Uid, GID: h.Gid, PID: h.Pid, Kernel: true}
+	r.caller = fs.Caller{UID: h.Uid, GID: h.Gid, Task: (*thread)(&r.pid), Kernel: true}
 	c.mu.Lock()
 	c.inflight[r] = struct{}{}
 	c.mu.Unlock()

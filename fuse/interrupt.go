@@ -6,7 +6,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -132,7 +131,5 @@ func killPending(status string) bool {
 
 // maskOf is a field of /proc/PID/status that is a hexadecimal mask.
 func maskOf(status, field string) (uint64, error) {
-	_, rest, _ := strings.Cut("\n"+status, "\n"+field+":")
-	mask, _, _ := strings.Cut(rest, "\n")
-	return strconv.ParseUint(strings.TrimSpace(mask), 16, 64)
+	return strconv.ParseUint(fieldOf(status, field), 16, 64)
 }

@@ -108,16 +108,10 @@ func (c *conn) making(r *inflight, dir uint64, name string, out *gofuse.EntryOut
 	return gofuse.OK
 }
 
-// takingAway is the caller of a request that takes a name away.
-func (c *conn) takingAway(r *inflight) *fs.Caller {
-	r.caller.Overrules = func(uid, gid uint32) bool { return overrules(r.pid, uid, gid) }
-	return &r.caller
-}
-
 func (c *conn) Unlink(cancel <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
 	r := c.begin(cancel, h, "unlink")
 	defer c.end(r)
-	return c.status(r, c.lasting(r, func() error { return c.fs.Unlink(r, c.takingAway(r), fs.Ino(h.NodeId), name) }))
+	return c.status(r, c.lasting(r, func() error { return c.fs.Unlink(r, &r.caller, fs.Ino(h.NodeId), name) }))
 }
 
 func (c *conn) Rmdir(cancel <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
@@ -126,7 +120,7 @@ func (c *conn) Rmdir(cancel <-chan struct{}, h *gofuse.InHeader, name string) go
 	at := entryName{h.NodeId, name}
 	r.caller.Takes = fs.Ino(c.passes.takes(h.Pid, at))
 	c.passes.over(h.Pid, at)
-	err := c.lasting(r, func() error { return c.fs.Rmdir(r, c.takingAway(r), fs.Ino(h.NodeId), name) })
+	err := c.lasting(r, func() error { return c.fs.Rmdir(r, &r.caller, fs.Ino(h.NodeId), name) })
 	if r.caller.Takes != 0 && errors.Is(err, errors.KindStale) {
 		c.passes.stale(h.Pid, at, ending)
 	}
@@ -154,7 +148,7 @@ func (c *conn) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, oldName, newN
 	c.names.move(from, to, in.Flags&unix.RENAME_EXCHANGE != 0)
 	defer c.names.moved(from, to)
 	err := c.lasting(r, func() error {
-		return c.fs.Rename(r, c.takingAway(r), fs.Ino(in.NodeId), oldName, fs.Ino(in.Newdir), newName, in.Flags)
+		return c.fs.Rename(r, &r.caller, fs.Ino(in.NodeId), oldName, fs.Ino(in.Newdir), newName, in.Flags)
 	})
 	if r.caller.Takes != 0 && errors.Is(err, errors.KindStale) {
 		c.passes.stale(in.Pid, to, refused)

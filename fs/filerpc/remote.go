@@ -1,12 +1,7 @@
 package filerpc
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"fmt"
-	"os"
-	"strconv"
 	"sync"
 	"time"
 
@@ -56,32 +51,10 @@ func caller(c *fs.Caller) *filepb.Caller {
 		return &filepb.Caller{}
 	}
 	groups := c.Groups
-	if groups == nil && c.PID != 0 {
-		groups = groupsOf(c.PID)
+	if groups == nil && c.Task != nil {
+		groups = c.Task.Groups()
 	}
 	return &filepb.Caller{Uid: c.UID, Gid: c.GID, Groups: groups, Umask: c.Umask}
-}
-
-// groupsOf is the supplementary groups of a process or thread, which waits for its answer meanwhile; none if it cannot be told.
-func groupsOf(pid uint32) (groups []uint32) {
-	f, err := os.Open(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		list, ok := bytes.CutPrefix(lines.Bytes(), []byte("Groups:"))
-		if !ok {
-			continue
-		}
-		for _, word := range bytes.Fields(list) {
-			if g, err := strconv.ParseUint(string(word), 10, 32); err == nil {
-				groups = append(groups, uint32(g))
-			}
-		}
-		break
-	}
-	return groups
 }
 
 // read runs a call that changes nothing.

@@ -121,3 +121,40 @@ func testSetUserID(t *testing.T, dirs []string) {
 		t.Errorf("it runs as %s", got)
 	}
 }
+
+// testDisowned: the kernel lets a user change a file by the owner and the group that it last heard of. What another mount has taken from him since, he
+// changes no more.
+func testDisowned(t *testing.T, dirs []string) {
+	const other = user + 1
+	// An access ACL that lets everybody read and write: its version, then the entries of owner, group and others.
+	openToAll := []byte{2, 0, 0, 0, 1, 0, 6, 0, 255, 255, 255, 255, 4, 0, 6, 0, 255, 255, 255, 255, 32, 0, 6, 0, 255, 255, 255, 255}
+	for name, c := range map[string]struct {
+		owner  uint32 // whom it is given to; the group is other's
+		change func(fd int) error
+		want   error
+	}{
+		"set-user-id":  {other, func(fd int) error { return unix.Fchmod(fd, 0o4755) }, unix.EPERM},
+		"owner":        {other, func(fd int) error { return unix.Fchown(fd, user, -1) }, unix.EPERM},
+		"group":        {other, func(fd int) error { return unix.Fchown(fd, -1, user) }, unix.EPERM},
+		"times":        {other, func(fd int) error { return unix.Futimes(fd, make([]unix.Timeval, 2)) }, unix.EPERM},
+		"acl":          {other, func(fd int) error { return unix.Fsetxattr(fd, "system.posix_acl_access", openToAll, 0) }, unix.EPERM},
+		"set-group-id": {user, func(fd int) error { return unix.Fchmod(fd, 0o2755) }, nil},
+	} {
+		must(t, withFile(filepath.Join(dirs[0], name), unix.O_CREAT|unix.O_RDWR, func(fd int) error {
+			must(t, unix.Fchown(fd, user, user))
+			must(t, unix.Fchmod(fd, 0o755))
+			must(t, os.Chown(filepath.Join(dirs[1], name), int(c.owner), other))
+			asUser(user, func() {
+				if err := c.change(fd); !errors.Is(err, c.want) {
+					t.Errorf("%s: %v, want %v", name, err, c.want)
+				}
+			})
+			var st unix.Stat_t
+			must(t, unix.Fstat(fd, &st))
+			if st.Mode&0o7777 != 0o755 || st.Uid != c.owner || st.Gid != other {
+				t.Errorf("%s: the file is %d:%d's, with mode %o", name, st.Uid, st.Gid, st.Mode)
+			}
+			return nil
+		}))
+	}
+}

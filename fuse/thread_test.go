@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // TestOverrules: root takes away what is anybody's, a user what is nobody else's, and who is root in a user namespace what belongs to those there.
@@ -37,7 +39,7 @@ func TestOverrules(t *testing.T) {
 		{"root of a namespace, of one there in another group", contained, 1235, 1236, false},
 		{"unknown", 0, 0, 0, true},
 	} {
-		if got := overrules(c.pid, c.uid, c.gid); got != c.want {
+		if got := thread(c.pid).Capable(unix.CAP_FOWNER, c.uid, c.gid); got != c.want {
 			t.Errorf("%s: %v", c.who, got)
 		}
 	}

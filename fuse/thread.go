@@ -1,0 +1,58 @@
+package fuse
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"dfs/fs"
+)
+
+// thread is the id of a task that waits for an answer. What a request does not tell of it, /proc does.
+type thread uint32
+
+var _ fs.Task = thread(0)
+
+// file reads one of the task's files in /proc; "" if that cannot be.
+func (t thread) file(name string) string {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", t, name))
+	return string(text)
+}
+
+// Capable implements fs.Task: it has the capability, in a user namespace that has both ids. Where that cannot be known the kernel is believed, which let it ask.
+func (t thread) Capable(capability int, uid, gid uint32) bool {
+	set, err := maskOf(t.file("status"), "CapEff")
+	return err != nil || set&(1<<capability) != 0 && t.maps("uid_map", uid) && t.maps("gid_map", gid)
+}
+
+// maps reports whether the task's user namespace has id, by its uid_map or gid_map.
+func (t thread) maps(table string, id uint32) bool {
+	for line := range strings.Lines(t.file(table)) {
+		var inside, first, count uint64
+		if _, err := fmt.Sscan(line, &inside, &first, &count); err == nil && uint64(id) >= first && uint64(id)-first < count {
+			return true
+		}
+	}
+	return false
+}
+
+// Groups implements fs.Task.
+func (t thread) Groups() (groups []uint32) {
+	for word := range strings.FieldsSeq(fieldOf(t.file("status"), "Groups")) {
+		if g, err := strconv.ParseUint(word, 10, 32); err == nil {
+			groups = append(groups, uint32(g))
+		}
+	}
+	return groups
+}
+
+// servesRing reports whether the task is a thread that the kernel runs for io_uring.
+func (t thread) servesRing() bool { return strings.HasPrefix(t.file("comm"), "iou-") }
+
+// fieldOf is a line of /proc/PID/status, without its name.
+func fieldOf(status, field string) string {
+	_, rest, _ := strings.Cut("\n"+status, "\n"+field+":")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(value)
+}

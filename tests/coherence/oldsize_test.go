@@ -1,0 +1,71 @@
+package coherence
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/tests/harness"
+)
+
+// A kernel does some things by the size that it last heard of, without asking. None may cost what another mount has added since.
+
+const (
+	oldPart   = "old part, "
+	addedPart = "added part"
+)
+
+// grownElsewhere opens a new file with oldPart on the first mount, and has the second add addedPart, durably. It returns the descriptor, and the path on the second.
+func grownElsewhere(t *testing.T, dirs []string, flags int) (fd int, there string) {
+	t.Helper()
+	here, there := filepath.Join(dirs[0], fmt.Sprint(flags)), filepath.Join(dirs[1], fmt.Sprint(flags))
+	must(t, os.WriteFile(here, []byte(oldPart), 0o644))
+	fd, err := unix.Open(here, unix.O_RDWR|unix.O_CLOEXEC|flags, 0)
+	must(t, err)
+	must(t, withFile(there, unix.O_WRONLY|unix.O_SYNC, func(fd int) error { return pwrite(fd, addedPart, int64(len(oldPart))) }))
+	return fd, there
+}
+
+func wantContent(t *testing.T, path, want string) {
+	t.Helper()
+	if got, err := os.ReadFile(path); string(got) != want {
+		t.Errorf("%s holds %q, %v; want %q", path, got, err, want)
+	}
+}
+
+// testUnreadableMemory: after a write past the page cache from memory that cannot be read, the kernel truncates the file, though it has sent no write.
+func testUnreadableMemory(t *testing.T, dirs []string) {
+	unreadable, async := harness.Aligned(4096), harness.NewAIO(t)
+	must(t, unix.Mprotect(unreadable, unix.PROT_NONE))
+	for flags, write := range map[int]func(fd int) error{
+		unix.O_DIRECT: func(fd int) error { _, err := unix.Pwrite(fd, unreadable, 4096); return err },
+		unix.O_APPEND: func(fd int) error { _, err := async.Write(fd, unreadable, 0); return err },
+	} {
+		fd, there := grownElsewhere(t, dirs, flags)
+		defer unix.Close(fd)
+		if write(fd) == nil {
+			t.Errorf("%#x: the write succeeds", flags)
+		}
+		wantContent(t, there, oldPart+addedPart)
+		must(t, unix.Ftruncate(fd, int64(len(oldPart))))
+		wantContent(t, there, oldPart)
+	}
+}
+
+// testMappedEnd: since Linux 6.17 the write-back of a page zeroes what it has behind the end of the file, and the next one may write those zeros.
+func testMappedEnd(t *testing.T, dirs []string) {
+	fd, there := grownElsewhere(t, dirs, 0)
+	defer unix.Close(fd)
+	page, err := unix.Mmap(fd, 0, 4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	must(t, err)
+	defer func() { must(t, unix.Munmap(page)) }()
+	page[0] = 'O'
+	must(t, unix.Msync(page, unix.MS_SYNC))
+	page[1] = 'L'
+	must(t, unix.Fstat(fd, new(unix.Stat_t)))
+	must(t, unix.Msync(page, unix.MS_SYNC))
+	wantContent(t, there, "OL"+oldPart[2:]+addedPart)
+}
