@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
@@ -69,4 +70,19 @@ func TestExpireOnlyWhenIdle(t *testing.T) {
 			t.Error("a name was expired though its timeout had been waited out")
 		}
 	}
+}
+
+// TestMovedWhileDropped: a name that is renamed before it could be expired is valid under its new name, in whichever directory.
+func TestMovedWhileDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, to := range []entryName{{1, "new"}, {2, "new"}} {
+			l := newLedger()
+			l.offer(l.begin(), 1, "old", time.Second, true)
+			l.take(1)
+			l.move(entryName{1, "old"}, to, false)
+			if left := l.take(to.dir).names; len(left) != 1 || left[0] != to.name {
+				t.Errorf("of directory %d these are left to expire: %q", to.dir, left)
+			}
+		}
+	})
 }

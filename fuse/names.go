@@ -73,6 +73,7 @@ type handed struct {
 type dirNames struct {
 	since  time.Time            // in use without a revoke
 	until  map[string]time.Time // when the kernel's copy runs out by itself, but for the answer's way
+	taken  map[string]time.Time // the same of the last take: those may not be expired yet
 	looked time.Time            // when a LOOKUP was last answered with a timeout
 	quiet  time.Time            // nothing is handed out with a timeout before
 	held   time.Time            // when all that was ever handed out runs out
@@ -297,7 +298,7 @@ func (l *ledger) take(dir uint64) taken {
 		}
 	}
 	l.count -= len(d.until)
-	d.until = map[string]time.Time{}
+	d.taken, d.until = d.until, map[string]time.Time{}
 	d.quietUntil(now.Add(l.sharedQuiet))
 	d.since = d.quiet
 	return t
@@ -362,10 +363,14 @@ func (l *ledger) moved(from, to entryName) {
 }
 
 func (l *ledger) untilOf(n entryName) time.Time {
-	if d := l.dirs[n.dir]; d != nil {
-		return d.until[n.name]
+	d := l.dirs[n.dir]
+	if d == nil {
+		return time.Time{}
 	}
-	return time.Time{}
+	if until := d.taken[n.name]; until.After(d.until[n.name]) {
+		return until
+	}
+	return d.until[n.name]
 }
 
 // noteUntil notes a validity of n, over the ledger's bounds if need be: renames in flight are few.
@@ -412,6 +417,9 @@ func (l *ledger) sweep(now time.Time) {
 				delete(d.until, name)
 				l.count--
 			}
+		}
+		if !d.quiet.After(now) {
+			d.taken = nil
 		}
 		if len(d.until) == 0 && !d.quiet.After(now) && !d.held.Add(arrivalSlack+tookFor).After(now) {
 			delete(l.dirs, dir)
