@@ -121,6 +121,25 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 	return ss.lookupLoose(ctx, dir, child, name, nameIndex)
 }
 
+// HoldNames implements NameHolder.
+func (s *Server) HoldNames(ctx context.Context, dir, other Ino) (release func(), err error) {
+	dirs := []uint64{uint64(dir), uint64(other)}
+	err = s.do(ctx, func(ss *session) (err error) {
+		bctx, cancel := ss.bound(ctx)
+		defer cancel()
+		if release, err = ss.pinShared(bctx, dirs); err != nil {
+			return ss.waited(ctx, err, "waiting for locks")
+		}
+		for _, ino := range dirs {
+			n := ss.node(ino)
+			n.rv.note(lockserver.Shared) // so a revoke, which waits for the pin, admits lookups
+			ss.put(n)
+		}
+		return nil
+	})
+	return release, err
+}
+
 // lookupName finds a name, "." and ".." among them, in n, locked.
 func (ss *session) lookupName(ctx context.Context, c *Caller, n *node, name string) (uint64, error) {
 	in, err := ss.load(ctx, n)

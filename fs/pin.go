@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -179,6 +180,20 @@ func (ss *session) warm(ctx context.Context, uses []use) error {
 	}
 	ss.be.Clerk.Unpin(ids...)
 	return nil
+}
+
+// pinShared pins the cluster locks of some inodes, which may be named twice, and takes no ilock.
+func (ss *session) pinShared(ctx context.Context, inos []uint64) (unpin func(), err error) {
+	var reqs []lockserver.Request
+	var ids []lockserver.LockID
+	for _, ino := range slices.Compact(slices.Sorted(slices.Values(inos))) {
+		ids = append(ids, lockserver.LockID(ino))
+		reqs = append(reqs, lockserver.Request{ID: lockserver.LockID(ino), Mode: lockserver.Shared})
+	}
+	if err := ss.be.Clerk.Acquire(ctx, reqs...); err != nil {
+		return nil, err
+	}
+	return func() { ss.be.Clerk.Unpin(ids...) }, nil
 }
 
 func (ss *session) lockOne(ctx context.Context, p *pins, u use) error {

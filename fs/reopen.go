@@ -3,8 +3,6 @@ package fs
 import (
 	"context"
 	"slices"
-
-	"dfs/lockserver"
 )
 
 // Unlinked files that are open, when a session ends. Who frees such a file asks the lock service whether it is open elsewhere, and that
@@ -20,20 +18,15 @@ const claimBatch = 256
 // claimOpen takes the locks of the inodes in use here. They are sticky: whoever wants one is told that the inode is open.
 func (ss *session) claimOpen(ctx context.Context) {
 	inos := slices.Concat(ss.s.handles.inodes(), ss.s.known.all())
-	slices.Sort(inos)
-	for batch := range slices.Chunk(slices.Compact(inos), claimBatch) { // a lock that is named twice is pinned once
-		reqs, ids := make([]lockserver.Request, len(batch)), make([]lockserver.LockID, len(batch))
-		for i, ino := range batch {
-			ids[i] = lockserver.LockID(ino)
-			reqs[i] = lockserver.Request{ID: ids[i], Mode: lockserver.Shared}
-		}
-		if err := ss.be.Clerk.Acquire(ctx, reqs...); err != nil {
+	for batch := range slices.Chunk(inos, claimBatch) {
+		unpin, err := ss.pinShared(ctx, batch)
+		if err != nil {
 			if ctx.Err() == nil {
 				ss.s.log.Warn("taking the locks of open files again; those without a name may be freed", "err", err)
 			}
 			return
 		}
-		ss.be.Clerk.Unpin(ids...)
+		unpin()
 	}
 }
 

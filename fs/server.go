@@ -18,6 +18,7 @@ var (
 	_ FileSystem        = (*Server)(nil)
 	_ KernelIO          = (*Server)(nil)
 	_ lockserver.Holder = (*Server)(nil)
+	_ NameHolder        = (*Server)(nil)
 	_ KernelVoider      = (*Server)(nil)
 )
 

@@ -269,6 +269,12 @@ type Knower interface{ Knows(ino Ino) bool }
 // and to keep mappings coherent with what is written so. Where it is, only descriptors to append are opened like that: through the cache those could write in the wrong place.
 type DirectMapper interface{ MapsDirect() bool }
 
+// NameHolder is a FileSystem that can keep other file servers from changing the names in two directories, which may be the same, until release is called, once. That must be soon,
+// whatever else happens: the caller's own changes of them may wait for it, too.
+type NameHolder interface {
+	HoldNames(ctx context.Context, dir, other Ino) (release func(), err error)
+}
+
 // KernelVoider is a FileSystem that can have its Invalidator drop all that a kernel may have been told. VoidKernel returns at once
 // and goes on in the background. It is called when the machine was suspended: the lease went on, the kernel's timeouts did not.
 type KernelVoider interface{ VoidKernel() }

@@ -15,7 +15,7 @@ import (
 //     but /proc does, of a task that waits for an answer (caller.go). Where it may not be read all is as it would be without this.
 //   - The kernel begins again once in a call: a second ESTALE would reach the program. So in the second pass none is given. It looks up
 //     other names first, the old one at least, and ends with the new one, or with one that is missing, or with the RENAME.
-//   - Where the old name may have changed in the second pass as well, the new one, unless it is a directory's or to be exchanged, is said to be missing:
+//   - In the second pass the directories are held (hold.go). Where the old name may have changed all the same, the new one, unless it is a directory's or to be exchanged, is said to be missing:
 //     the kernel then knows of nothing that it could answer by itself, and asks for the RENAME, which is right whatever there is. Not where the paths have
 //     that name elsewhere, too: it might be the old one, or a link on the way.
 //   - Where the kernel has an entry of that name, the LOOKUP revalidates it: any error, another inode, or none, only has it forget the entry and look up
@@ -172,6 +172,14 @@ func (t *task) missing(n entryName) {
 	} else {
 		t.pass = first
 	}
+}
+
+// awaits reports whether a task is in the second pass of a rename, and has not come to the new name, to.
+func (p *passes) awaits(pid uint32) (to entryName, is bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	t := p.tasks[pid]
+	return t.to, t.pass != first && t.pass != ending
 }
 
 // takes is the directory for which the kernel of a task takes n, if that is not its second pass.

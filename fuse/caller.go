@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,33 +25,35 @@ const (
 // this process may know: that takes the right to trace it. Where something is mounted on what has
 // that name, or below it, it is noRename: the kernel answers such a rename by itself (EBUSY), and would unmount it if the LOOKUP did not say what is there.
 func renameOf(pid uint32, name string) rename {
-	call, args, ok := callOf(pid)
-	if !ok {
+	from, to, how := renameCallOf(pid)
+	if how == noRename || path.Base(to) != name || holdsMounts(pid, name) {
 		return noRename
 	}
-	from, at, how := args[1], args[3], moves
+	if how == moves && (has(from, name) || has(strings.TrimSuffix(to, name), name)) {
+		return movesNamesake
+	}
+	return how
+}
+
+// renameCallOf is the paths of the rename that a task waits in.
+func renameCallOf(pid uint32) (from, to string, how rename) {
+	call, args, ok := callOf(pid)
+	if !ok {
+		return "", "", noRename
+	}
+	fromAt, toAt, how := args[1], args[3], moves
 	switch call {
 	case renameCall:
-		from, at = args[0], args[1]
+		fromAt, toAt = args[0], args[1]
 	case unix.SYS_RENAMEAT:
 	case unix.SYS_RENAMEAT2:
 		if args[4]&unix.RENAME_EXCHANGE != 0 {
 			how = exchanges
 		}
 	default:
-		return noRename
+		return "", "", noRename
 	}
-	to := strings.TrimRight(stringOf(pid, at), "/")
-	if to[strings.LastIndexByte(to, '/')+1:] != name {
-		return noRename
-	}
-	if holdsMounts(pid, name) {
-		return noRename
-	}
-	if how == moves && (has(stringOf(pid, from), name) || has(to[:len(to)-len(name)], name)) {
-		return movesNamesake
-	}
-	return how
+	return stringOf(pid, fromAt), strings.TrimRight(stringOf(pid, toAt), "/"), how
 }
 
 // has reports whether a path goes through a name.

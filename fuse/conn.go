@@ -33,6 +33,7 @@ type conn struct {
 	log    *slog.Logger
 
 	lookups  *lookups
+	holds    holds
 	vanished vanished
 	failed   sync.Map // handles through which a write has failed, until the next truncation
 

@@ -32,7 +32,13 @@ func (c *conn) Lookup(cancel <-chan struct{}, h *gofuse.InHeader, name string, o
 	r := c.begin(cancel, h, opLookup)
 	defer c.end(r)
 	lease := c.fs.LeaseLeft()
-	e, err := c.lookup(r, name)
+	at := entryName{h.NodeId, name}
+	var e fs.Entry
+	err := c.beforeLookup(r, at)
+	if err == nil {
+		e, err = c.lookup(r, name)
+	}
+	defer c.holds.lookedUp(h.Pid, at, err == nil)
 	switch c.passes.answer(h.Pid, c.names, c.lookedUp(r, name, &e, err, lease)) {
 	case stale:
 		return gofuse.Status(unix.ESTALE)
@@ -144,6 +150,7 @@ func (c *conn) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, oldName, newN
 		r.caller.Takes = fs.Ino(c.passes.takes(in.Pid, to))
 	}
 	hidden := c.passes.over(in.Pid, to)
+	c.holds.end(in.Pid)
 	c.concerns(r, in.Newdir)
 	c.names.move(from, to, in.Flags&unix.RENAME_EXCHANGE != 0)
 	defer c.names.moved(from, to)
