@@ -1,22 +1,32 @@
 #!/usr/bin/env bash
-# The fault and concurrency packages, again and again: scripts/repeat.sh GO TIMES
+# The fault and concurrency packages, again and again: scripts/repeat.sh GO TIMES JOBS
+# They are built once, and run JOBS at a time, the longest first: most wait more than they work.
 # Each round adds a line to docs/repeats.txt: when, at which commit, passed or which packages failed, seconds, and which seeds of the simulation, 500 that no round before had:
-# twenty rounds make 10,000. The first failure ends it; its output is kept in repeat-logs.
+# twenty rounds make 10,000. The first failure ends it. The output of each round, and the logs of clusters that failed, are kept in repeat-logs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-go=$1 times=$2
+go=$1 times=$2 jobs=$3
+packages=(tests/{sim,partition,coherence,rot,crash,replace,hostile,thin} blockstore/raftstore fs tests/enumerate fuse blockstore{,/device,/blockrpc} lockserver{,/lockrpc} wal{,/seglog})
+commit=$(git describe --always --exclude '*')
+git diff --quiet HEAD -- . ':!docs' || commit+=-dirty
+
 PATH=$(dirname "$go"):$PATH # tests run the go command, too
-export PATH
-packages=(./tests/{sim,partition,crash,coherence,hostile,rot,thin,replace,enumerate} ./lockserver/... ./blockstore/... ./wal/... ./fs ./fuse)
-commit=$(git describe --always --dirty --exclude '*')
-mkdir -p repeat-logs
+bin=$(mktemp -d)
+trap 'rm -rf "$bin"' EXIT
+chmod 755 "$bin" # tests run them as other users, too
+export PATH bin DFS_BINARY=$bin/dfs DFS_SIM_SEEDS=500 DFS_SIM_FROM DFS_LOGS
+"$go" build -o "$DFS_BINARY" ./cmd/dfs
+"$go" test -c -o "$bin/" "${packages[@]/#/./}"
+
+# run tests a package, and names it if it fails.
+run() { (cd "$1" && time "$bin/${1##*/}.test" -test.v -test.timeout 30m) >"$DFS_LOGS/${1##*/}.log" 2>&1 || echo "dfs/$1"; }
+export -f run
+
 for ((i = 1; i <= times; i++)); do
-	export DFS_SIM_SEEDS=500 DFS_SIM_FROM=$((1001 + 500 * $(wc -l <docs/repeats.txt)))
-	log=repeat-logs/$(date +%m%d-%H%M%S).log begin=$SECONDS result=passed
-	"$go" test -count=1 -timeout 30m -p 2 "${packages[@]}" >"$log" 2>&1 ||
-		result="FAILED: $(grep -o '^FAIL	dfs/[^	 ]*' "$log" | cut -f2 | paste -sd ' ')"
-	line="$(date -u +%FT%H:%MZ) $commit $result, $((SECONDS - begin)) s, seeds from $DFS_SIM_FROM on"
-	echo "$line" | tee -a docs/repeats.txt
-	[ "$result" = passed ] || exit 1
-	rm -f "$log"
+	DFS_SIM_FROM=$((1001 + 500 * $(wc -l <docs/repeats.txt))) DFS_LOGS=$PWD/repeat-logs/$(date +%m%d-%H%M%S) begin=$SECONDS
+	mkdir -p "$DFS_LOGS"
+	failed=$(xargs -n 1 -P "$jobs" bash -c 'run "$0"' <<<"${packages[*]}" | paste -sd ' ')
+	result=${failed:+FAILED: $failed}
+	echo "$(date -u +%FT%H:%MZ) $commit ${result:-passed}, $((SECONDS - begin)) s, seeds from $DFS_SIM_FROM on" | tee -a docs/repeats.txt
+	[ -z "$failed" ] || { echo "see $DFS_LOGS"; exit 1; }
 done
