@@ -33,6 +33,9 @@ func (s *Server) Allocate(ctx context.Context, id Handle, off, length uint64, mo
 		return err
 	}
 	a := &allocation{span: span{off, off + length}, at: off, mode: mode} // again, it goes on where it was: others may have written before that
+	if part, ok := partDone(ctx); ok {
+		a.at = max(a.at, part.At)
+	}
 	err = s.do(ctx, func(ss *session) error {
 		err := ss.allocateSteps(ctx, h, a)
 		if err != nil && !isSessionEnd(err) {
@@ -185,6 +188,7 @@ func (ss *session) roomFor(ctx context.Context, in *layout.Inode, blocks uint64)
 func (ss *session) allocateStep(ctx context.Context, n *node, off, end uint64, mode uint32, killPriv, last bool) error {
 	t := ss.newTx()
 	defer t.done()
+	t.completion = completion{state: layout.ClientPart, at: end}
 	if last {
 		t.completes(completion{})
 	}

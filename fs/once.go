@@ -90,6 +90,15 @@ func onceOf(ctx context.Context) *once {
 	return q
 }
 
+// partDone is what another server, before it failed, has noted of the request under way; false: nothing.
+func partDone(ctx context.Context) (layout.ClientSlot, bool) {
+	q := onceOf(ctx)
+	if q == nil {
+		return layout.ClientSlot{}, false
+	}
+	return q.found, q.found.State == layout.ClientPart && q.found.Number == q.r.Number
+}
+
 // besideOnce is ctx for what is right whoever does it, and no part of a thin client's request, which may be noted as done by then.
 func besideOnce(ctx context.Context) context.Context {
 	return context.WithValue(ctx, onceKey{}, (*once)(nil))

@@ -132,6 +132,42 @@ func testAppendThatCannotGoOn(t *testing.T) {
 	}
 }
 
+// TestPunchGoesOn: the next server goes on with a hole where the one that failed was: what another has written into its beginning since stays.
+func TestPunchGoesOn(t *testing.T) {
+	const size = 2 * trimWindow * blockSize
+	w := newWorld(t, 1<<20)
+	a := w.mount(Options{})
+	_, h := a.create(RootIno, "f")
+	a.write(h, "old", 0)
+	a.write(h, "old", size-3)
+	s, g, _, err := a.OpenSession(ctx, somebody, 0)
+	a.must(err)
+	a.must(a.SyncAll(ctx))
+	r := Request{Session: s, Who: somebody, Generation: g, Number: 1}
+	punch := func(m *mount, h Handle) {
+		_, err := m.Once(ctx, r, func(ctx context.Context) error { return m.Allocate(ctx, h, 0, size, fallocPunchHole|fallocKeepSize) })
+		m.must(err)
+	}
+	w.disk.Keep()
+	punch(a, h)
+	after := newWorld(t, 1<<20)
+	after.disk = w.disk.Kept()[1]
+	b := after.mount(Options{})
+	h = h0(t, b, "f")
+	ends := func(want string) {
+		t.Helper()
+		if got := b.read(h, 3, 0) + b.read(h, 3, size-3); got != want {
+			t.Fatalf("the file begins and ends with %q, want %q", got, want)
+		}
+	}
+	ends("\x00\x00\x00old")
+	b.write(h, "new", 0)
+	_, r.Generation, _, err = b.OpenSession(ctx, somebody, s)
+	b.must(err)
+	punch(b, h)
+	ends("new\x00\x00\x00")
+}
+
 func TestOnceRefuses(t *testing.T) {
 	w := newWorld(t, 1<<20)
 	m := w.mount(Options{})

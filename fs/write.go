@@ -247,14 +247,14 @@ func (ss *session) loadForWrite(ctx context.Context, n *node, data []byte, off u
 // resumedAppend is how many bytes of a thin client's append are the last ones of the file: another server wrote them, before it failed.
 // KindIO if the file went on growing since.
 func resumedAppend(ctx context.Context, size uint64, length int) (uint64, error) {
-	q := onceOf(ctx)
-	if q == nil || q.found.State != layout.ClientPart || q.found.Number != q.r.Number {
+	part, ok := partDone(ctx)
+	if !ok {
 		return 0, nil
 	}
-	if size != q.found.At+q.found.Done || q.found.Done > uint64(length) {
-		return 0, errors.New(errors.KindIO, "the first %d bytes of this append were written at %d before a file server failed, and the file has changed since: the rest was not", q.found.Done, q.found.At)
+	if size != part.At+part.Done || part.Done > uint64(length) {
+		return 0, errors.New(errors.KindIO, "the first %d bytes of this append were written at %d before a file server failed, and the file has changed since: the rest was not", part.Done, part.At)
 	}
-	return q.found.Done, nil
+	return part.Done, nil
 }
 
 // writeSteps writes data at off, behind the resumed bytes of an append. With an error it tells how many bytes were committed before.

@@ -41,7 +41,7 @@ type ClientState uint32
 const (
 	ClientNone ClientState = iota // never used
 	ClientDone                    // the whole of it
-	ClientPart                    // an append whose first Done bytes are written
+	ClientPart                    // an append whose first Done bytes are written, or an allocation that has come to At
 )
 
 // ClientSlot is what became of a request.
