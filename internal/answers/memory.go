@@ -28,6 +28,8 @@ const (
 	BytesMax = 128 << 20
 	// ConnBytesMax is the part of it that one connection may have. No network needs more on its way to be busy.
 	ConnBytesMax = 16 << 20
+	// loansMax bounds the answers, however small: each read that waits for a disk takes a thread, and Go ends a program with 10,000 of them.
+	loansMax = 4096
 	// collectAfter is how long a read waits for memory before the garbage collector is asked for some, and the least time between two such requests.
 	collectAfter = time.Second
 )
@@ -54,6 +56,7 @@ func NewMemory() *Memory {
 
 // Take waits for so many bytes, ConnBytesMax at most, for an answer to the client whose call ctx is.
 func (m *Memory) Take(ctx context.Context, bytes int64) (*Loan, error) {
+	bytes = max(bytes, BytesMax/loansMax)
 	conn := remoteOf(ctx)
 	c := m.join(conn)
 	if err := m.wait(ctx, c.left, bytes); err != nil {

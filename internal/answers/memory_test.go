@@ -190,3 +190,20 @@ func TestSmallAnswersGiveBack(t *testing.T) {
 		runtime.KeepAlive(loan)
 	}
 }
+
+// TestSmallAnswersAreCounted: a connection has its part of loansMax, and no more.
+func TestSmallAnswersAreCounted(t *testing.T) {
+	impatient, cancel := context.WithCancel(t.Context())
+	cancel()
+	m := NewMemory()
+	for range loansMax / (BytesMax / ConnBytesMax) {
+		loan, err := m.Take(impatient, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer loan.GiveBack()
+	}
+	if _, err := m.Take(impatient, 1); err == nil {
+		t.Error("one more does not wait")
+	}
+}
