@@ -49,11 +49,8 @@ repeat: ## the fault and concurrency packages TIMES=20 times in a row (JOBS=5 of
 spec: ## the lease and fencing protocol as a model, checked exhaustively (spec/README.md)
 	@set -e; scripts/setup.sh spec >/dev/null; spec/check.sh
 
-STORAGE := wal wal/seglog blockstore blockstore/device blockstore/raftstore blockstore/blockrpc
 errcover: ## which errors of the storage packages no test has produced
-	@set -e; go=$$(scripts/setup.sh build | tail -n 1); out=$$(mktemp); trap 'rm -f "$$out"' EXIT; \
-	"$$go" test -count=1 -coverpkg=./wal/...,./blockstore/... -coverprofile="$$out" ./wal/... ./blockstore/... >/dev/null; \
-	"$$go" run ./internal/errcover -list "$$out" $(STORAGE)
+	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/errcover.sh "$$go"
 
 clean:
 	rm -rf bin
