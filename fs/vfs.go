@@ -33,6 +33,8 @@ type Caller struct {
 	// bits) itself: for thin clients. Under a kernel mount with
 	// default_permissions the kernel has done so, but for who owns a file, which it may know from before another mount changed that.
 	Check bool
+	// Holds: it holds directories (NameHolder), so a Lookup waits for no lock that it can do without.
+	Holds bool
 	// Reopens: an Open is of what a thin client has had open through another server. The owner may, as he may change the mode: it may be a new
 	// file's, which its maker opened whatever that says.
 	Reopens bool

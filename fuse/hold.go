@@ -3,6 +3,7 @@ package fuse
 import (
 	"path"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"dfs/fs"
@@ -24,13 +25,17 @@ type holds struct {
 }
 
 type hold struct {
-	to   entryName
-	ends *time.Timer
+	to     entryName
+	until  time.Time // at the latest
+	ends   *time.Timer
+	looked atomic.Bool // for the new name, once
 }
 
 // beforeLookup begins a hold if r, a LOOKUP, is for the old name of a rename in its second pass.
 func (c *conn) beforeLookup(r *inflight, at entryName) error {
 	if h := c.holds.of(r.pid); h != nil && h.to == at {
+		h.ends.Reset(time.Until(h.until))
+		r.caller.Holds = true
 		return nil
 	}
 	c.holds.end(r.pid)
@@ -45,12 +50,13 @@ func (c *conn) beforeLookup(r *inflight, at entryName) error {
 	release, err := holder.HoldNames(r, fs.Ino(at.dir), fs.Ino(to.dir))
 	if err == nil {
 		c.holds.begin(r.pid, to, release)
+		r.caller.Holds = true
 	}
 	return err
 }
 
 func (s *holds) begin(pid uint32, to entryName, release func()) {
-	h := &hold{to: to}
+	h := &hold{to: to, until: time.Now().Add(holdForNewName)}
 	h.ends = time.AfterFunc(holdForNewName, sync.OnceFunc(func() {
 		s.tasks.CompareAndDelete(pid, h)
 		release()
@@ -67,9 +73,11 @@ func (s *holds) of(pid uint32) *hold {
 
 // lookedUp is called when a LOOKUP is answered. Without the old name the call is over.
 func (s *holds) lookedUp(pid uint32, at entryName, found bool) {
-	if h := s.of(pid); h != nil && h.to == at {
+	switch h := s.of(pid); {
+	case h == nil, h.to != at && found:
+	case h.to == at && !h.looked.Swap(true):
 		h.ends.Reset(holdAfterNewName)
-	} else if !found {
+	default:
 		s.end(pid)
 	}
 }
