@@ -58,14 +58,11 @@ func (c *conn) Knows(ino fs.Ino) bool { return c.notify.invalInode(uint64(ino), 
 // DropNames implements fs.Invalidator: the names are expired on a goroutine
 // of their own, because the kernel makes that wait for every LOOKUP and CREATE in flight in
 // the directory, and those may wait for this very revoke; then the timeouts handed out are waited out instead.
-// A rename meanwhile takes the validity of one name to another, which is then dropped in turn.
 func (c *conn) DropNames(dir fs.Ino) {
-	for t := c.names.take(uint64(dir)); len(t.names) > 0; t = c.names.take(uint64(dir)) {
-		c.dropTaken(dir, t)
+	t := c.names.take(uint64(dir))
+	if len(t.names) == 0 {
+		return
 	}
-}
-
-func (c *conn) dropTaken(dir fs.Ino, t taken) {
 	began := time.Now()
 	if wait := settle - began.Sub(t.looked); wait > 0 {
 		time.Sleep(wait)

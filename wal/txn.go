@@ -266,11 +266,11 @@ type sealed struct {
 
 // flight is what is kept of a sealed record until it is acknowledged.
 type flight struct {
-	gen  Gen
-	size int
-	work int64
-	at   time.Time // when it was sealed
-	load int64     // the Writer's then, with it
+	gen     Gen
+	size    int
+	work    int64
+	at      time.Time // when it was sealed
+	pending int64     // bytes then, with its own; not what spans cost, which crosses no link
 }
 
 // finish returns the encoded record. Where the record fills less than half of

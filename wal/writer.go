@@ -266,9 +266,9 @@ func (w *Writer) load() int64 { return w.pendingBytes() + spanBlockCost*(w.work+
 // seal closes the running transaction, which is not empty, and queues it for the sink.
 func (w *Writer) seal(reason *uint64) {
 	*reason++
-	load := w.load()
+	pending := w.pendingBytes()
 	s := w.running.seal(w.gen)
-	s.at, s.load = time.Now(), load
+	s.at, s.pending = time.Now(), pending
 	w.queue = append(w.queue, s)
 	w.inFlight++
 	w.pending += int64(s.size)
