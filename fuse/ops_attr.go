@@ -101,7 +101,7 @@ func (c *conn) SetAttr(cancel <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse
 func (c *conn) takesBack(pid uint32, h uint64) bool {
 	_, failed := c.failed.LoadAndDelete(h)
 	call, _, ok := callOf(pid)
-	return ok && slices.Contains(writeCalls[:], call) && (failed || !thread(pid).servesRing())
+	return ok && slices.Contains(writeCalls[:], call) && (failed || !thread{pid: pid}.servesRing())
 }
 
 // writeCalls are the system calls in which files are written past the page cache.

@@ -9,21 +9,27 @@ import (
 	"dfs/fs"
 )
 
-// thread is the id of a task that waits for an answer. What a request does not tell of it, /proc does.
-type thread uint32
+// thread is a task that waits for an answer. What a request does not tell of it, /proc does.
+type thread struct {
+	pid uint32
+	uid uint32 // in whose name it asks
+}
 
-var _ fs.Task = thread(0)
+var _ fs.Task = thread{}
 
 // file reads one of the task's files in /proc; "" if that cannot be.
 func (t thread) file(name string) string {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", t, name))
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", t.pid, name))
 	return string(text)
 }
 
 // Capable implements fs.Task: it has the capability, in a user namespace that has both ids. Where that cannot be known the kernel is believed, which let it ask.
+// So it is where the task asks with another's credentials, as below an overlay file system: /proc shows its own.
 func (t thread) Capable(capability int, uid, gid uint32) bool {
-	set, err := maskOf(t.file("status"), "CapEff")
-	return err != nil || set&(1<<capability) != 0 && t.maps("uid_map", uid) && t.maps("gid_map", gid)
+	status := t.file("status")
+	own := strings.HasSuffix(fieldOf(status, "Uid"), fmt.Sprintf("\t%d", t.uid)) // the last is that for file systems
+	set, err := maskOf(status, "CapEff")
+	return err != nil || !own || set&(1<<capability) != 0 && t.maps("uid_map", uid) && t.maps("gid_map", gid)
 }
 
 // maps reports whether the task's user namespace has id, by its uid_map or gid_map.

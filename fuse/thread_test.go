@@ -11,7 +11,7 @@ import (
 
 // TestOverrules: root takes away what is anybody's, a user what is nobody else's, and who is root in a user namespace what belongs to those there.
 func TestOverrules(t *testing.T) {
-	start := func(attr *syscall.SysProcAttr) uint32 {
+	start := func(attr *syscall.SysProcAttr) thread {
 		cmd := exec.Command("sleep", "1000")
 		attr.Pdeathsig = syscall.SIGKILL
 		cmd.SysProcAttr = attr
@@ -20,7 +20,7 @@ func TestOverrules(t *testing.T) {
 			_ = cmd.Process.Kill()
 			_ = cmd.Wait()
 		})
-		return uint32(cmd.Process.Pid)
+		return thread{uint32(cmd.Process.Pid), 1234}
 	}
 	own := []syscall.SysProcIDMap{{ContainerID: 0, HostID: 1234, Size: 2}}
 	user := start(&syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 1234, Gid: 1234}})
@@ -28,18 +28,20 @@ func TestOverrules(t *testing.T) {
 		Cloneflags: syscall.CLONE_NEWUSER, UidMappings: own, GidMappings: own, GidMappingsEnableSetgroups: true, Credential: &syscall.Credential{},
 	})
 	for _, c := range []struct {
-		who           string
-		pid, uid, gid uint32
-		want          bool
+		who      string
+		task     thread
+		uid, gid uint32
+		want     bool
 	}{
-		{"root", uint32(os.Getpid()), 1234, 1234, true},
+		{"root", thread{pid: uint32(os.Getpid())}, 1234, 1234, true},
 		{"a user", user, 0, 0, false},
 		{"root of a namespace, of root's", contained, 0, 0, false},
 		{"root of a namespace, of one there", contained, 1235, 1234, true},
 		{"root of a namespace, of one there in another group", contained, 1235, 1236, false},
-		{"unknown", 0, 0, 0, true},
+		{"a user with another's credentials", thread{user.pid, 234}, 0, 0, true},
+		{"unknown", thread{}, 0, 0, true},
 	} {
-		if got := thread(c.pid).Capable(unix.CAP_FOWNER, c.uid, c.gid); got != c.want {
+		if got := c.task.Capable(unix.CAP_FOWNER, c.uid, c.gid); got != c.want {
 			t.Errorf("%s: %v", c.who, got)
 		}
 	}
