@@ -101,6 +101,7 @@ func (ss *session) revokeServing(n *node, to lockserver.Mode) {
 		if len(ranges) == 0 {
 			if to == lockserver.None {
 				rv.forgetFills()
+				ss.dropNames(n) // those that renames have brought since step 1
 			}
 			return
 		}
@@ -114,8 +115,7 @@ func (ss *session) revokeServing(n *node, to lockserver.Mode) {
 // dropKernel drops the kernel's pages, or names, where the mode left needs it. Under a Shared lock clean pages and
 // names stay right; pages go only if they may turn dirty without a word.
 func (ss *session) dropKernel(n *node, to lockserver.Mode) {
-	inv := ss.s.opts.Invalidator
-	if inv == nil {
+	if ss.s.opts.Invalidator == nil {
 		return
 	}
 	if n.kernelPages.Load() && (to == lockserver.None || ss.s.handles.mayDirty(n.ino)) {
@@ -123,9 +123,14 @@ func (ss *session) dropKernel(n *node, to lockserver.Mode) {
 		ss.dropPages(n, wholeFile, 0)
 		n.kernelPages.Store(false)
 	}
-	if n.kernelNames.Load() && to == lockserver.None {
+	if to == lockserver.None {
+		ss.dropNames(n)
+	}
+}
+
+func (ss *session) dropNames(n *node) {
+	if inv := ss.s.opts.Invalidator; inv != nil && n.kernelNames.Swap(false) {
 		inv.DropNames(Ino(n.ino))
-		n.kernelNames.Store(false)
 	}
 }
 

@@ -3,6 +3,7 @@ package fs
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -204,5 +205,31 @@ func TestVoidMapped(t *testing.T) {
 		m.clerk.End(errors.Of(errors.KindSessionEnded))
 		d.until(t, "pages of an open file", func() bool { return d.data[ino] })
 		w.attach(m)
+	}
+}
+
+// onDropNames is an Invalidator that tells of directories alone.
+type onDropNames func(dir Ino)
+
+func (onDropNames) DropData(Ino, uint64, uint64) {}
+func (onDropNames) DropAttr(Ino)                 {}
+func (f onDropNames) DropNames(dir Ino)          { f(dir) }
+
+// TestRenamedUnderARevoke: a name that is renamed while those of its directory are dropped is dropped after them, before the lock goes.
+func TestRenamedUnderARevoke(t *testing.T) {
+	w := newWorld(t, 1<<20)
+	b := w.mount(Options{})
+	var a *mount
+	var drops atomic.Int32
+	a = w.mount(Options{Invalidator: onDropNames(func(Ino) {
+		if drops.Add(1) == 1 {
+			want(t, "the rename", a.Rename(ctx, kernelCaller, RootIno, "old", RootIno, "new", 0), 0)
+		}
+	})})
+	a.create(RootIno, "old")
+	b.must(b.clerk.Acquire(ctx, lockserver.Request{ID: lockserver.LockID(RootIno), Mode: lockserver.Exclusive}))
+	b.clerk.Unpin(lockserver.LockID(RootIno))
+	if drops.Load() != 2 {
+		t.Errorf("the names were dropped %d times", drops.Load())
 	}
 }

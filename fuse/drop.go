@@ -60,6 +60,7 @@ func (c *conn) Knows(ino fs.Ino) bool { return c.notify.invalInode(uint64(ino), 
 // the directory, and those may wait for this very revoke; then the timeouts handed out are waited out instead.
 func (c *conn) DropNames(dir fs.Ino) {
 	t := c.names.take(uint64(dir))
+	defer c.names.expired(uint64(dir))
 	if len(t.names) == 0 {
 		return
 	}

@@ -304,6 +304,15 @@ func (l *ledger) take(dir uint64) taken {
 	return t
 }
 
+// expired notes that what was taken of dir is valid no more.
+func (l *ledger) expired(dir uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if d := l.dirs[dir]; d != nil {
+		d.taken = nil
+	}
+}
+
 // changedSince reports whether dir may have been changed by others since a mark: at the latest, where that is not remembered.
 func (l *ledger) changedSince(dir, mark uint64) bool {
 	l.mu.Lock()
