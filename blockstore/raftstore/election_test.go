@@ -129,6 +129,8 @@ func TestNoSplitVotes(t *testing.T) {
 			c.caughtUp(c.leader().Applied())
 			time.Sleep(2 * time.Second)
 		}
+		c.closeAll()
+		time.Sleep(time.Second) // virtual time ends with the test: writes under way take theirs
 	})
 }
 
