@@ -63,7 +63,7 @@ func (d *Device) freeze() (round uint64) {
 }
 
 func (d *Device) finish(round uint64, st mapState) error {
-	if err := d.enterComplete(); err != nil {
+	if err := d.enter(); err != nil {
 		return err
 	}
 	defer d.leave()
@@ -73,7 +73,7 @@ func (d *Device) finish(round uint64, st mapState) error {
 	stale := d.frozen == nil || round != d.round
 	d.mapMu.Unlock()
 	if stale || d.incomplete.Load() {
-		return errors.New(errors.KindInvalid, "device %s: the checkpoint at %d was finished already, or given up for a newer one", d.dir, st.index)
+		return errors.New(errors.KindInvalid, "device %s: the checkpoint at %d was finished already, or given up for a newer one or a catch-up", d.dir, st.index)
 	}
 	return d.commit(st)
 }

@@ -87,8 +87,7 @@ func (a *applier) save() {
 // has come between: it is just not made then.
 func (c *checkpoint) finished() error {
 	err := c.finish()
-	overtaken := errors.Is(err, errors.KindInvalid) || c.applier.progress.copying.Load() && errors.Is(err, errors.KindUnavailable)
-	if err != nil && !overtaken {
+	if err != nil && !errors.Is(err, errors.KindInvalid) {
 		err = errors.New(errors.KindOf(err), "the checkpoint at log index %d failed: %w", c.manifest.Applied, err)
 		go c.applier.die(err)
 	}

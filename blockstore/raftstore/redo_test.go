@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -145,6 +146,30 @@ func testOvertakenCheckpointIsNotFatal(t *testing.T) {
 	if err := n.Status().Failure; err != "" {
 		t.Error(err)
 	}
+}
+
+// Nor is one that fails in the midst of a copy, and is released by raft when the copy is over. (TestPowerLoss, seed 7, once.)
+func TestCheckpointReleasedAfterACopy(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		c := newCluster(t, "a")
+		n := c.start("a")
+		c.writer('x').write(7, 0, 4, 'A', 4)
+		begun, err := fsm{n.Node}.Snapshot()
+		must(t, err)
+		chunk, _, err := n.dev.ReadChunk(blockstore.ChunkID{VDisk: 7})
+		must(t, err)
+		n.applier.progress.copying.Store(true)
+		must(t, n.dev.PutChunk(chunk))
+		if begun.Persist(nil) == nil {
+			t.Error("a checkpoint is made during a copy")
+		}
+		must(t, n.dev.ResetTo(n.Applied(), n.applier.state.Encode()))
+		n.applier.progress.copying.Store(false)
+		begun.Release()
+		if synctest.Wait(); len(n.fatal) > 0 {
+			t.Error(<-n.fatal)
+		}
+	})
 }
 
 // After a copy a follower's log begins behind its snapshot. If all that it holds there was never committed, a new leader must
