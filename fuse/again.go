@@ -79,6 +79,7 @@ func newPasses() *passes { return &passes{tasks: map[uint32]task{}, call: rename
 // looked is a LOOKUP.
 type looked struct {
 	entryName
+	unique uint64        // the kernel's number of the request
 	since  time.Time     // it began
 	lease  time.Duration // left then
 	mark   uint64        // ledger mark of that

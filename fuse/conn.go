@@ -65,6 +65,7 @@ type inflight struct {
 	request
 	caller fs.Caller
 	thread thread
+	unique uint64 // the kernel's number of it
 	mark   uint64 // ledger mark
 	op     string
 	ino    uint64
@@ -82,7 +83,7 @@ func newConn(fsys fs.FileSystem, n *notifier, opt Options) *conn {
 func (c *conn) begin(cancel <-chan struct{}, h *gofuse.InHeader, op string) *inflight {
 	now := time.Now()
 	c.lookForSleep()
-	r := &inflight{thread: thread{h.Pid, h.Uid}, op: op, ino: h.NodeId, since: now, mark: c.names.begin()}
+	r := &inflight{thread: thread{h.Pid, h.Uid}, unique: h.Unique, op: op, ino: h.NodeId, since: now, mark: c.names.begin()}
 	r.request.Context, r.request.cancel, r.request.pid = backgroundContext, cancel, h.Pid
 	r.anySignal = op == opLockWait
 	r.caller = fs.Caller{UID: h.Uid, GID: h.Gid, Task: &r.thread, Kernel: true}

@@ -15,7 +15,7 @@ import (
 //     last invalidation is ignored; but for SETATTR and LINK, which are answered with timeout 0.
 //   - Attributes of an inode that it does not know yet: the invalidation says so, and is tried again while an answer is on its way (DropAttr).
 //   - Names: the kernel's expiry waits for every LOOKUP, CREATE, READDIR in flight in the directory; but not for a LOOKUP that revalidates a
-//     name. So the last LOOKUP must be answered settle ago, and the names are expired twice more afterwards (DropNames).
+//     name. So its answer is waited for (arrival.go); for tasks that /proc does not show, the last LOOKUP must be answered settle ago, and the names are expired twice more afterwards (DropNames).
 
 const (
 	// settle is how long an answer may be on its way to the task that waits for it.
@@ -64,7 +64,10 @@ func (c *conn) DropNames(dir fs.Ino) {
 	if len(t.names) == 0 {
 		return
 	}
+	asked := time.Now()
+	c.awaitArrivals(uint64(dir))
 	began := time.Now()
+	t.until = t.until.Add(began.Sub(asked)) // a timeout counts from its arrival
 	if wait := settle - began.Sub(t.looked); wait > 0 {
 		time.Sleep(wait)
 	}

@@ -32,13 +32,21 @@ func (n *notifier) close() {
 
 // write sends one notification; code is FUSE_NOTIFY_*, positive on the wire. ENOENT (the kernel does not know the inode or
 // name) and ENOTDIR are the answers "nothing cached", not errors.
-func (n *notifier) write(code int32, body []byte) error {
+func (n *notifier) write(code int32, body []byte) error { return n.send(0, code, body) }
+
+// unanswered reports whether the kernel still waits for the answer to a request. It takes an empty answer to an interrupt of such a one, and does nothing.
+func (n *notifier) unanswered(unique uint64) bool {
+	const interrupt = 1 // FUSE_INT_REQ_BIT
+	return n.send(unique|interrupt, 0, nil) == nil
+}
+
+func (n *notifier) send(unique uint64, code int32, body []byte) error {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	if n.closed {
 		return syscall.ENODEV
 	}
-	head := gofuse.OutHeader{Length: uint32(int(unsafe.Sizeof(gofuse.OutHeader{})) + len(body)), Status: code}
+	head := gofuse.OutHeader{Length: uint32(int(unsafe.Sizeof(gofuse.OutHeader{})) + len(body)), Status: code, Unique: unique}
 	buf := append(bytesOf(&head), body...)
 	for {
 		_, err := syscall.Write(n.fd, buf)

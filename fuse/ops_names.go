@@ -135,7 +135,7 @@ func (c *conn) Rmdir(cancel <-chan struct{}, h *gofuse.InHeader, name string) go
 
 // lookedUp is a LOOKUP that began with so much of the lease left.
 func (c *conn) lookedUp(r *inflight, name string, e *fs.Entry, err error, lease time.Duration) looked {
-	n := looked{entryName: entryName{r.ino, name}, since: r.since, lease: lease, mark: r.mark, sure: e.NameCacheable, until: time.Now().Add(c.fs.LeaseLeft())}
+	n := looked{entryName: entryName{r.ino, name}, unique: r.unique, since: r.since, lease: lease, mark: r.mark, sure: e.NameCacheable, until: time.Now().Add(c.fs.LeaseLeft())}
 	if err == nil {
 		n.ino, n.folder = uint64(e.Attr.Ino), e.Attr.Mode&unix.S_IFMT == unix.S_IFDIR
 	}

@@ -56,6 +56,17 @@ func (t thread) Groups() (groups []uint32) {
 // servesRing reports whether the task is a thread that the kernel runs for io_uring.
 func (t thread) servesRing() bool { return strings.HasPrefix(t.file("comm"), "iou-") }
 
+// progress tells the processor time of the task, good for comparing alone, and whether it runs or waits for a processor. See proc_pid_stat(5).
+func (t thread) progress() (ran string, runnable bool) {
+	const state, utime, stime = 0, 11, 12 // fields behind the name
+	stat := t.file(fmt.Sprintf("task/%d/stat", t.pid))
+	f := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
+	if len(f) <= stime {
+		return "", false
+	}
+	return f[utime] + " " + f[stime], f[state] == "R"
+}
+
 // fieldOf is a line of /proc/PID/status, without its name.
 func fieldOf(status, field string) string {
 	_, rest, _ := strings.Cut("\n"+status, "\n"+field+":")
