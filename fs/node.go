@@ -48,6 +48,9 @@ type node struct {
 	kernelPages, kernelNames, kernelAttr atomic.Bool
 	atimeTried                           atomic.Int64 // unix seconds of the last relatime attempt
 
+	// renamed: since the directory's names were dropped a rename has moved entries of the kernel, which stay valid under their new names.
+	renamed atomic.Bool
+
 	ahead atomic.Pointer[ahead] // of a directory: see fetchAhead
 
 	brought atomic.Pointer[lockserver.Brought] // see loadBrought

@@ -20,7 +20,7 @@ var _ lockserver.RevokePreparer = (*Server)(nil)
 //     invalidation waits for them. Drop the kernel's pages or names; of what other requests that wait hold, see dropPages.
 //  2. Revoke, when no pin is left: such operations are still admitted. Drop the ranges noted; what was written back is part of the inode.
 //  3. Close the gate, let the admitted finish, drop what they touched since, admitting only writes of the same pages and truncations (until one is
-//     answered the kernel writes nothing back); until nothing did.
+//     answered the kernel writes nothing back); until nothing did. Drop the names again if any was renamed.
 //  4. Flush up to the inode's last generation.
 //  5. Drop the kernel's attributes, then the cached blocks and the inode.
 //  6. Return: the clerk releases, with the index and whether the inode is open here.
@@ -101,7 +101,7 @@ func (ss *session) revokeServing(n *node, to lockserver.Mode) {
 		if len(ranges) == 0 {
 			if to == lockserver.None {
 				rv.forgetFills()
-				ss.dropNames(n) // those that renames have brought since step 1
+				ss.dropNames(n, false) // those that renames have brought since step 1
 			}
 			return
 		}
@@ -124,12 +124,13 @@ func (ss *session) dropKernel(n *node, to lockserver.Mode) {
 		n.kernelPages.Store(false)
 	}
 	if to == lockserver.None {
-		ss.dropNames(n)
+		ss.dropNames(n, n.kernelNames.Swap(false))
 	}
 }
 
-func (ss *session) dropNames(n *node) {
-	if inv := ss.s.opts.Invalidator; inv != nil && n.kernelNames.Swap(false) {
+// dropNames drops the names of a directory if any were handed out, or renamed.
+func (ss *session) dropNames(n *node, handedOut bool) {
+	if inv := ss.s.opts.Invalidator; inv != nil && (n.renamed.Swap(false) || handedOut) {
 		inv.DropNames(Ino(n.ino))
 	}
 }
@@ -334,7 +335,7 @@ func (ss *session) voidKernel(open []uint64) {
 			}
 		}
 		for ino, n := range nodes {
-			if n == nil || n.kernelNames.Load() {
+			if n == nil || n.kernelNames.Load() || n.renamed.Load() {
 				inv.DropNames(Ino(ino))
 			}
 		}
