@@ -42,3 +42,40 @@ func TestEmptiedMemberIsSilent(t *testing.T) {
 		checkRefusals(t, []refusal{{"removing the other follower", l.Remove(c.ctx(time.Minute), blockstore.NodeID(well.id)), errors.KindInvalid, "the cluster would stop"}})
 	})
 }
+
+// TestMembersRefused: a new member that has gone away gets no vote, and its address is not given to another.
+func TestMembersRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, "a")
+		c.start("a")
+		l := c.leader()
+		c.joins("b", l)
+		c.stop("b")
+		checkRefusals(t, []refusal{{"promoting it", l.Promote(c.ctx(time.Minute), "b"), errors.KindBusy, "does not answer"}})
+		c.moved = map[string]string{"c": addrOf("b")}
+		c.startWith("c", joining(l))
+		checkRefusals(t, []refusal{{"adding another there", l.AddNonvoter(c.ctx(time.Minute), "c", addrOf("b")), errors.KindExist, "member b has the address"}})
+	})
+}
+
+// TestNothingToRecover lists the data directories from which no cluster is recovered.
+func TestNothingToRecover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, "a")
+		c.start("a")
+		only := c.leader()
+		waiting, astray := c.startWith("b", joining(only)), c.startWith("c", joining(&testNode{id: "nobody"}))
+		c.eventually("b waits to be added", func() bool { return waiting.raft.Load() != nil })
+		open := func(n *testNode) error { return second(OpenSurvivor(c.dirOf(n.id), n.dev, c.logger())) }
+		stopped := func(n *testNode) error {
+			must(t, n.Close())
+			return open(n)
+		}
+		checkRefusals(t, []refusal{
+			{"a node that runs", open(only), errors.KindBusy, "in use"},
+			{"one that never found its cluster", stopped(astray), errors.KindInvalid, "nothing to recover"},
+			{"one that was never added", stopped(waiting), errors.KindInvalid, "is no member"},
+			{"the only voter", stopped(only), errors.KindInvalid, "only voter"},
+		})
+	})
+}
