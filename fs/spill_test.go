@@ -70,17 +70,8 @@ func TestSpillAfterPunch(t *testing.T) {
 
 // TestSpillAfterFreeing: the same with a file that was emptied in steps, of which another server did the last.
 func TestSpillAfterFreeing(t *testing.T) {
-	w := newWorld(t, 1<<20)
-	w.walTarget = 1 // each step makes a record of its own
-	a := w.mount(Options{})
-	ino, h := a.create(RootIno, "f")
-	a.must(a.Allocate(ctx, h, 0, 300<<20, 0))
-	a.must(a.SyncAll(ctx))
-	w.disk.Keep()
-	_, _, err := a.Open(ctx, root, ino, syscall.O_RDWR|syscall.O_TRUNC)
-	a.must(err)
-	a.must(a.SyncAll(ctx))
-	for i, disk := range w.disk.Kept() {
+	_, disks := truncatedInSteps(t, 0)
+	for i, disk := range disks {
 		after := newWorld(t, 1<<20)
 		after.disk = disk
 		b := after.mount(Options{})

@@ -11,11 +11,11 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/fstest"
 )
 
-// TestTruncationLeftToAnother: a truncation in steps that a file server did not finish is finished by the next one that writes to the file.
-// That the orphan list of the first has the file until somebody looks at it is nothing wrong.
-func TestTruncationLeftToAnother(t *testing.T) {
+// truncatedInSteps truncates "f" from 300 MiB to size, and returns the disk as it is before that and after each step.
+func truncatedInSteps(t *testing.T, size uint64) (Ino, []*fstest.Disk) {
 	w := newWorld(t, 1<<20)
 	w.walTarget = 1 // each step makes a record of its own
 	a := w.mount(Options{})
@@ -23,11 +23,17 @@ func TestTruncationLeftToAnother(t *testing.T) {
 	a.must(a.Allocate(ctx, h, 0, 300<<20, 0))
 	a.must(a.SyncAll(ctx))
 	w.disk.Keep()
-	size := uint64(5000)
 	_, err := a.SetAttr(ctx, root, ino, h, SetAttr{Size: &size})
 	a.must(err)
 	a.must(a.SyncAll(ctx))
-	for _, disk := range w.disk.Kept() {
+	return ino, w.disk.Kept()
+}
+
+// TestTruncationLeftToAnother: a truncation in steps that a file server did not finish is finished by the next one that writes to the file.
+// That the orphan list of the first has the file until somebody looks at it is nothing wrong.
+func TestTruncationLeftToAnother(t *testing.T) {
+	ino, disks := truncatedInSteps(t, 5000)
+	for _, disk := range disks {
 		after := newWorld(t, 1<<20)
 		after.disk = disk
 		b := after.mount(Options{})
