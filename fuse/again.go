@@ -16,10 +16,11 @@ import (
 //   - The kernel begins again once in a call: a second ESTALE would reach the program. So in the second pass none is given. It looks up
 //     other names first, the old one at least, and ends with the new one, or with one that is missing, or with the RENAME.
 //   - In the second pass the directories are held (hold.go). Where the old name may have changed all the same, the new one, unless it is a directory's or to be exchanged, is said to be missing:
-//     the kernel then knows of nothing that it could answer by itself, and asks for the RENAME, which is right whatever there is. Not where the paths have
-//     that name elsewhere, too: it might be the old one, or a link on the way.
+//     the kernel then knows of nothing that it could answer by itself, and asks for the RENAME, which is right whatever there is. Not where both
+//     names are the same: it might be the old one.
 //   - Where the kernel has an entry of that name, the LOOKUP revalidates it: any error, another inode, or none, only has it forget the entry and look up
-//     again at once. That LOOKUP, of the same name, must be answered with ESTALE as well; and the old name is the one before both.
+//     again at once. That LOOKUP, of the same name, must be answered with ESTALE as well; and the old name is the one before both. But not where both
+//     names are the same: the second pass may begin with that very LOOKUP.
 const (
 	// tasksMax bounds the tasks remembered.
 	tasksMax = 1 << 12
@@ -40,10 +41,10 @@ type passes struct {
 type rename uint8
 
 const (
-	noRename      rename = iota // as far as is known
-	moves                       // a rename to the name, from another
-	movesNamesake               // which the paths have elsewhere, too: a LOOKUP may be of either
+	noRename rename = iota // as far as is known
+	moves                  // a rename to the name, from another
 	exchanges
+	namesakes // either, of two that both have the name: a LOOKUP may be of the old one
 )
 
 // verdict is how a LOOKUP that found a name is answered.
@@ -69,8 +70,7 @@ type pass uint8
 const (
 	first   pass = iota // in the first pass, or in no rename
 	refused             // to was answered with ESTALE
-	retried             // and once more
-	second              // other names were looked up since
+	second              // and once more, or other names were looked up since
 	ending              // and then to again
 )
 
@@ -136,9 +136,8 @@ func (p *passes) found(pid uint32, t *task, had, changed bool) verdict {
 	case again:
 		return stale
 	case t.pass == first:
-		if (had || changed) && p.call(pid, n.name) != noRename {
-			t.pass, t.to = refused, n.entryName
-			return stale
+		if had || changed {
+			return t.refuse(p.call(pid, n.name))
 		}
 	case t.pass == ending && !n.folder:
 		// At the second look it may be another call, with an old name that the kernel had.
@@ -150,17 +149,31 @@ func (p *passes) found(pid uint32, t *task, had, changed bool) verdict {
 	return tell
 }
 
+// refuse ends the first pass at the last LOOKUP, if that is a rename's.
+func (t *task) refuse(how rename) verdict {
+	switch how {
+	case noRename:
+		return tell
+	case namesakes:
+		t.pass = second
+	default:
+		t.pass = refused
+	}
+	t.to = t.last.entryName
+	return stale
+}
+
 // goOn takes a task to the pass that a LOOKUP of n shows it in, and reports whether that is to be answered with ESTALE as the one before was.
 func (t *task) goOn(n entryName) (again bool) {
 	switch {
 	case t.pass == refused && t.to == n:
-		t.pass = retried
+		t.pass = second
 		return true
-	case t.pass == refused || t.pass == retried && t.to != n:
+	case t.pass == refused:
 		t.pass = second
 	case t.pass == second && t.to == n:
 		t.pass = ending
-	case t.pass == ending && t.to.name != n.name, t.pass == retried: // the old name may be the same in another directory
+	case t.pass == ending && t.to.name != n.name: // the old name may be the same in another directory
 		t.pass = first
 	}
 	return false

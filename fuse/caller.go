@@ -24,13 +24,16 @@ const (
 // renameOf tells whether a task, which waits for an answer, is in a rename whose new name is name, as far as
 // this process may know: that takes the right to trace it. Where something is mounted on what has
 // that name, or below it, it is noRename: the kernel answers such a rename by itself (EBUSY), and would unmount it if the LOOKUP did not say what is there.
+// So it is where a directory on the way has that name, too: a LOOKUP may be of either.
 func renameOf(pid uint32, name string) rename {
 	from, to, how := renameCallOf(pid)
-	if how == noRename || path.Base(to) != name || holdsMounts(pid, name) {
+	fromDir, fromName := path.Split(from)
+	toDir, toName := path.Split(to)
+	if how == noRename || toName != name || has(fromDir, name) || has(toDir, name) || holdsMounts(pid, name) {
 		return noRename
 	}
-	if how == moves && (has(from, name) || has(strings.TrimSuffix(to, name), name)) {
-		return movesNamesake
+	if fromName == name {
+		return namesakes
 	}
 	return how
 }
@@ -53,7 +56,7 @@ func renameCallOf(pid uint32) (from, to string, how rename) {
 	default:
 		return "", "", noRename
 	}
-	return stringOf(pid, fromAt), strings.TrimRight(stringOf(pid, toAt), "/"), how
+	return strings.TrimRight(stringOf(pid, fromAt), "/"), strings.TrimRight(stringOf(pid, toAt), "/"), how
 }
 
 // has reports whether a path goes through a name.
@@ -62,8 +65,8 @@ func has(path, name string) bool { return strings.Contains("/"+path+"/", "/"+nam
 // holdsMounts reports whether something is mounted, as the task sees it, on a file or directory of that name in a dfs, or below one: the kernel
 // would unmount it if a LOOKUP of the name failed. Where that cannot be known it is taken to be so.
 func holdsMounts(pid uint32, name string) bool {
-	table, err := os.ReadFile(fmt.Sprintf("/proc/%d/mountinfo", pid))
-	return err != nil || mountsWithin(string(table), name)
+	table := thread{pid: pid}.file("mountinfo")
+	return table == "" || mountsWithin(table, name)
 }
 
 // mountsWithin is holdsMounts of a table as /proc/PID/mountinfo has it.

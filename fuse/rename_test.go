@@ -310,7 +310,7 @@ func TestHiddenTwice(t *testing.T) {
 // TestOldNameIsNotHidden: of a rename to the same name in another directory, which is in its second pass, the old name is told.
 func TestOldNameIsNotHidden(t *testing.T) {
 	l, p := newLedger(), newPasses()
-	p.call = func(uint32, string) rename { return movesNamesake }
+	p.call = func(uint32, string) rename { return namesakes }
 	for i, want := range []verdict{stale, tell, tell, tell} {
 		n := looked{entryName: entryName{2, "x"}, since: time.Now(), ino: 5} // as of a mount that never has a lease
 		if i == 1 {
@@ -391,7 +391,8 @@ func TestRenameOf(t *testing.T) {
 		{"rename with a slash", func() error { return unix.Rename(from, to+"//") }, moves},
 		{"renameat2", func() error { return at(0) }, moves},
 		{"renameat2 exchange", func() error { return at(unix.RENAME_EXCHANGE) }, exchanges},
-		{"rename to the same name", func() error { return unix.Rename(to, filepath.Dir(to)+"/./to/") }, movesNamesake},
+		{"rename to the same name", func() error { return unix.Rename(to, filepath.Dir(to)+"/./to/") }, namesakes},
+		{"rename through that name", func() error { return unix.Rename(from, to+"/to") }, noRename},
 		{"stat", func() error { return unix.Lstat(to, new(unix.Stat_t)) }, noRename},
 		{"rename of to", func() error { return unix.Rename(to, from+"other") }, noRename},
 		{"mkdir", func() error { return unix.Mkdir(to, 0o777) }, noRename},

@@ -10,14 +10,16 @@ import (
 )
 
 var nameScripts = map[string]func(*script){
-	"rename":   renaming,
-	"lengths":  lengths,
-	"symlinks": symlinks,
-	"tmpfile":  tmpfiles,
-	"links":    links,
-	"special":  special,
-	"opening":  opening,
-	"readdir":  readdir,
+	"rename":    renaming,
+	"paths":     renamePaths,
+	"namesakes": namesakes,
+	"lengths":   lengths,
+	"symlinks":  symlinks,
+	"tmpfile":   tmpfiles,
+	"links":     links,
+	"special":   special,
+	"opening":   opening,
+	"readdir":   readdir,
 }
 
 // list notes the sorted names of a directory with their types.
@@ -69,6 +71,9 @@ func renaming(s *script) {
 			}
 		}
 	}
+}
+
+func renamePaths(s *script) {
 	s.op("mkdir", os.MkdirAll("p/q/r", 0o755))
 	s.op("below itself", unix.Rename("p", "p/q/r/p"))
 	s.op("onto its parent", unix.Rename("p/q/r", "p/q"))
@@ -81,6 +86,29 @@ func renaming(s *script) {
 	s.file("f", "", 0o644)
 	s.op("trailing slash on a file", unix.Rename("f", "g/"))
 	s.op("file as directory", unix.Rename("f/x", "g"))
+}
+
+// namesakes renames to a name that the paths have elsewhere, too.
+func namesakes(s *script) {
+	s.op("mkdir", os.MkdirAll("p/q", 0o755))
+	for range 2 { // the second time the new name is there
+		s.file("x", "", 0o644)
+		s.op("to the name of its directory", unix.Rename("x", "p/p"))
+		s.file("p/q/x", "", 0o644)
+		s.op("to the name of the directory that it leaves", unix.Rename("p/q/x", "q"))
+		s.file("x", "", 0o644)
+		dir, err := unix.Open("p", unix.O_PATH, 0)
+		s.op("open", err)
+		s.op("into an open directory, as mv does", unix.Renameat(unix.AT_FDCWD, "x", dir, "x"))
+		s.file("x", "", 0o644)
+		s.op("exchange with an open directory", unix.Renameat2(unix.AT_FDCWD, "x", dir, "x", unix.RENAME_EXCHANGE))
+		s.op("close", unix.Close(dir))
+		s.op("into a directory", unix.Rename("x", "p/q/x"))
+		s.op("unlink", unix.Unlink("p/q/x"))
+		s.op("onto itself", unix.Rename("q", "q"))
+		s.op("through a file", unix.Rename("p/x", "q/q"))
+	}
+	s.list("p")
 }
 
 func makeKind(s *script, name, kind string) {
