@@ -119,7 +119,7 @@ func (n *Node) Checkpoint(ctx context.Context) error {
 		return errors.New(errors.KindUnavailable, "no checkpoint is made during a copy from another replica: %w", err)
 	}
 	n.stores.unread.Store(false)
-	trailing := n.stores.entries.TrailingFor(n.limits.TrailingBytes)
+	trailing := max(1, n.stores.entries.TrailingFor(n.limits.TrailingBytes)) // the removal of all entries is put off for nobody: see HoldDeletes
 	if err := n.elections.reload(r, func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return errors.New(errors.KindInvalid, "cannot set the trailing logs: %w", err)
 	}

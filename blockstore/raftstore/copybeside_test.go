@@ -76,6 +76,29 @@ func TestCopyingNodeTakesPart(t *testing.T) {
 	})
 }
 
+// TestOneCopyAtATime: while a node that copies makes the majority, the log is kept for the third, too, however little of it is kept otherwise. If that one
+// had to copy as well, a block that rots on the leader would be lost.
+func TestOneCopyAtATime(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		c := newCluster(t, "a", "b", "c")
+		c.limit.TrailingBytes = 1
+		w, behind := c.leaveBehind(4)
+		c.mute.Store(true)
+		n := c.start(behind)
+		c.eventually("it copies", func() bool { return n.CatchUp().Active })
+		away := c.third(n).id
+		c.stop(away)
+		w.write(7, 0, 1, 'B', 1)
+		w.write(7, 0, 1, 'C', 0)
+		c.checkpoint(c.leader())
+		back := c.start(away)
+		c.eventually("the third catches up", func() bool { return back.Applied() >= w.last || back.CatchUp().Active })
+		if p := back.CatchUp(); p.Active {
+			t.Errorf("two of three copy: %+v", p)
+		}
+	})
+}
+
 // TestCopyAfterAllHaveMoved: while a node was away in the midst of a copy, all nodes that it can copy from have moved, and the log that tells of it was cut.
 // It knows none of their addresses but that of the leader that it hears from.
 func TestCopyAfterAllHaveMoved(t *testing.T) {

@@ -95,9 +95,8 @@ func (s *siteRun) round(fault string, n int) (site string, hit bool) {
 	s.leader()
 	s.write(4)
 	for _, id := range []string{"a", "b"} {
-		if err := s.node(id).Checkpoint(s.ctx(10 * time.Second)); err != nil {
-			s.t.Fatal(err)
-		}
+		s.node(id).stores.unhold() // for the last copy
+		s.checkpoint(s.node(id))
 	}
 	s.write(1)
 	if fault == "error" {

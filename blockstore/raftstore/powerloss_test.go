@@ -103,6 +103,9 @@ func powerLoss(t *testing.T, seed uint64, sum *powerCounts) {
 	}
 	r.limit.HeartbeatTimeout = 100 * time.Millisecond
 	r.limit.TrailingBytes = []int64{1, 32 << 10, 8 << 20}[seed%3]
+	if r.limit.TrailingBytes == 1 {
+		r.limit.HoldLogBytes = 16 << 10 // so one copy follows another
+	}
 	r.recover(60)
 	for i := range 3 {
 		r.writers = append(r.writers, r.newWriter(byte('x'+i)))

@@ -376,7 +376,7 @@ func (s *schedule) failDisk() {
 
 // rot turns bits over on the one disk that rots.
 func (s *schedule) rot() {
-	if s.rots.gone {
+	if s.rots.gone || s.w.outrunsCopies() {
 		return
 	}
 	if what, ok := s.rots.disk.Rot(); ok {

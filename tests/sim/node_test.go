@@ -48,10 +48,18 @@ func addrOf(id string) string { return id + ":1" }
 
 // limits are small, so that checkpoints, cut logs and copies come in every run.
 func (w *world) limits() raftstore.Limits {
-	return raftstore.Limits{HeartbeatTimeout: 300 * time.Millisecond, CommitTimeout: 500 * time.Millisecond, RPCTimeout: 2 * time.Second,
+	l := raftstore.Limits{HeartbeatTimeout: 300 * time.Millisecond, CommitTimeout: 500 * time.Millisecond, RPCTimeout: 2 * time.Second,
 		CheckpointBytes: 1 << 20, TrailingBytes: []int64{1, 64 << 10, 8 << 20}[w.seed%3], ScrubPause: -1, HoldMax: 10 * time.Second,
 		DiskDeadline: 5 * time.Second}
+	if w.outrunsCopies() {
+		l.HoldLogBytes = 64 << 10
+	}
+	return l
 }
+
+// outrunsCopies tells whether more is written during a copy than the log keeps for it. Two nodes may then copy at once, and the third alone has
+// everything: so no disk rots.
+func (w *world) outrunsCopies() bool { return w.seed%6 == 3 }
 
 // start starts the node's process.
 func (n *node) start() error {

@@ -140,7 +140,7 @@ func supervise(t *testing.T) {
 // worker runs a process with the seeds from seed on; it returns the seed with which the next process goes on.
 func (s *totals) worker(t *testing.T, seed, step, end int, until time.Time) int {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestSimulation$", "-test.timeout=0")
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", fmt.Sprint("DFS_SIM_WORKER=", seed), fmt.Sprint("DFS_SIM_STEP=", step))
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", fmt.Sprint("DFS_SIM_WORKER=", seed), fmt.Sprint("DFS_SIM_STEP=", step))
 	base := ""
 	if _, err := os.Stat("/dev/shm"); err == nil {
 		base = "/dev/shm"
