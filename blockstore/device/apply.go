@@ -290,16 +290,20 @@ func (d *Device) writeNow(c *chunk, lo, hi int) error {
 		if err := d.writeSums(c, slot, end); err != nil {
 			return err
 		}
-		write := d.writeData
-		if len(b.bufs)*blockSize >= d.behind.min {
-			write = d.writeBehind
-		}
-		if err := write(c, slot, b.bufs); err != nil {
+		if err := d.writeBlocks(c, slot, b.bufs); err != nil {
 			return err
 		}
 		slot = end
 	}
 	return nil
+}
+
+// writeBlocks writes blocks from slot on: behind if they are many.
+func (d *Device) writeBlocks(c *chunk, slot int, blocks [][]byte) error {
+	if len(blocks)*blockSize >= d.behind.min {
+		return d.writeBehind(c, slot, blocks)
+	}
+	return d.writeData(c, slot, blocks)
 }
 
 // stage lays one range over the batch's content of slot.

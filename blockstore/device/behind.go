@@ -17,7 +17,7 @@ const (
 	behindSize = largeBlocks * blockSize
 )
 
-// behind is what Apply has not waited for: long runs of whole blocks are gathered into one buffer while one follows the other
+// behind is what Apply, or PutChunk in its place, has not waited for: long runs of whole blocks are gathered into one buffer while one follows the other
 // in their chunk (a file written in order), and go to the disk as one write, past the host's page cache. A gathered run
 // is sent off when it cannot grow, or when somebody wants its chunk; nothing is lost meanwhile that the log does not hold.
 //

@@ -2,6 +2,7 @@ package device
 
 import (
 	"math"
+	"slices"
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
@@ -59,21 +60,21 @@ func (d *Device) PutChunk(c blockstore.ChunkData) error {
 	}
 	d.commitMu.Lock()
 	defer d.commitMu.Unlock()
-	if err := d.beginCatchUp(); err != nil {
-		return err
+	if !d.incomplete.Load() {
+		if err := d.commitIncomplete(); err != nil {
+			return err
+		}
 	}
 	if err := d.putChunk(&c); err != nil {
 		return d.fail("catch-up", err)
 	}
 	d.mapMu.Lock()
 	many := len(d.delta.entries) >= putsPerCommit
-	index, meta := d.index, d.meta
 	d.mapMu.Unlock()
 	if !many {
 		return nil
 	}
-	d.freeze()
-	return d.commit(mapState{index: index, meta: meta, deviceID: d.deviceID, incomplete: true})
+	return d.commitIncomplete()
 }
 
 func checkChunk(c *blockstore.ChunkData) error {
@@ -91,12 +92,9 @@ func checkChunk(c *blockstore.ChunkData) error {
 	return nil
 }
 
-// beginCatchUp makes it durable that the content is no longer whole, before the first change of it, and everything applied before, with the last
+// commitIncomplete makes it durable that the content is no longer whole, and everything applied or put so far, with the last
 // indices of its chunks: by those a catch-up that goes on after a restart compares.
-func (d *Device) beginCatchUp() error {
-	if d.incomplete.Load() {
-		return nil
-	}
+func (d *Device) commitIncomplete() error {
 	if err := d.writeAll(); err != nil {
 		return err
 	}
@@ -121,7 +119,8 @@ func (d *Device) putChunk(in *blockstore.ChunkData) error {
 		return err
 	}
 	n, first := chunkBlocks(in.Chunk), chunkFirst(in.Chunk)
-	if !fresh && countBits(in.Lost) == 0 { // what is lost keeps its bytes, for a replica whose checksum they fit
+	// What is lost keeps its bytes, for a replica whose checksum they fit. What is written over as a whole keeps its place on the disk.
+	if !fresh && countBits(in.Lost) == 0 && len(in.Data) < n*blockSize {
 		if err := d.punch(c, 0, n); err != nil {
 			return err
 		}
@@ -141,20 +140,29 @@ func (d *Device) putChunk(in *blockstore.ChunkData) error {
 	if err := d.writeSums(c, 0, n); err != nil {
 		return err
 	}
-	for slot, data := 0, in.Data; slot < n; slot++ {
-		end := slot
-		for end < n && hasBit(in.Present, end) {
-			end++
-		}
-		if end > slot {
-			size := (end - slot) * blockSize
-			if err := d.writeData(c, slot, [][]byte{data[:size]}); err != nil {
-				return err
-			}
-			data, slot = data[size:], end
-		}
+	if err := d.putBlocks(c, in); err != nil {
+		return err
 	}
 	d.setEntry(c, in.LastIndex)
+	return nil
+}
+
+// putBlocks writes the present blocks of in, run by run.
+func (d *Device) putBlocks(c *chunk, in *blockstore.ChunkData) error {
+	blocks := slices.Collect(slices.Chunk(in.Data, blockSize))
+	for slot := 0; len(blocks) > 0; slot++ {
+		count := 0
+		for count < len(blocks) && hasBit(in.Present, slot+count) {
+			count++
+		}
+		if count == 0 {
+			continue
+		}
+		if err := d.writeBlocks(c, slot, blocks[:count]); err != nil {
+			return err
+		}
+		blocks, slot = blocks[count:], slot+count
+	}
 	return nil
 }
 
