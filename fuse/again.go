@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"maps"
 	"sync"
 	"time"
 )
@@ -19,10 +20,10 @@ import (
 //     the kernel then knows of nothing that it could answer by itself, and asks for the RENAME, which is right whatever there is. Not where both
 //     names are the same: it might be the old one.
 //   - Where the kernel has an entry of that name, the LOOKUP revalidates it: any error, another inode, or none, only has it forget the entry and look up
-//     again at once. That LOOKUP, of the same name, must be answered with ESTALE as well; and the old name is the one before both. But not where both
-//     names are the same: the second pass may begin with that very LOOKUP.
+//     again at once. That LOOKUP, of the same name, must be answered with ESTALE as well; and the old name is the one before both. But not where
+//     the second pass may begin with that very LOOKUP.
 const (
-	// tasksMax bounds the tasks remembered.
+	// tasksMax bounds the tasks remembered, but for those in a second pass.
 	tasksMax = 1 << 12
 	// tookFor is how long after a revoke, or a time without a lease, a task may have gone on with a name that the kernel had, until its next LOOKUP
 	// begins: it may have had to wait for a processor. (A time in which this process did not run is none: conn.awake.)
@@ -44,7 +45,8 @@ const (
 	noRename rename = iota // as far as is known
 	moves                  // a rename to the name, from another
 	exchanges
-	namesakes // either, of two that both have the name: a LOOKUP may be of the old one
+	namesakes     // either, of two that both have the name: a LOOKUP may be of the old one
+	bareNamesakes // and it may be the first of a pass: the paths need lead through no other name of this mount
 )
 
 // verdict is how a LOOKUP that found a name is answered.
@@ -121,10 +123,15 @@ func (p *passes) answer(pid uint32, l *ledger, n looked) verdict {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if _, known := p.tasks[pid]; !known && len(p.tasks) >= tasksMax {
-		clear(p.tasks) // most of them have ended long ago
+		p.forget(now)
 	}
 	p.tasks[pid] = t
 	return v
+}
+
+// forget makes room: most tasks have ended long ago. One in a second pass stays, or it would be refused again. Called with mu held.
+func (p *passes) forget(now time.Time) {
+	maps.DeleteFunc(p.tasks, func(_ uint32, t task) bool { return t.pass == first || now.Sub(t.last.since) > tookFor })
 }
 
 // found takes a task on with its last LOOKUP, which found something. The old name was one that the kernel had, and may have lost (had), or the
@@ -154,7 +161,7 @@ func (t *task) refuse(how rename) verdict {
 	switch how {
 	case noRename:
 		return tell
-	case namesakes:
+	case bareNamesakes:
 		t.pass = second
 	default:
 		t.pass = refused
@@ -210,7 +217,7 @@ func (p *passes) takes(pid uint32, n entryName) uint64 {
 func (p *passes) stale(pid uint32, n entryName, in pass) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.tasks[pid] = task{pass: in, to: n}
+	p.tasks[pid] = task{pass: in, to: n, last: looked{since: time.Now()}}
 }
 
 // over notes that a task is at the end of a call, with its last request about n, and returns the inode that was found there and that its kernel was

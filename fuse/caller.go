@@ -32,10 +32,22 @@ func renameOf(pid uint32, name string) rename {
 	if how == noRename || toName != name || has(fromDir, name) || has(toDir, name) || holdsMounts(pid, name) {
 		return noRename
 	}
-	if fromName == name {
-		return namesakes
+	if fromName != name {
+		return how
 	}
-	return how
+	if a, b := lastName(fromDir), lastName(toDir); a == "" || b == "" || a == b { // of two with different names, one at most is the mount's root
+		return bareNamesakes
+	}
+	return namesakes
+}
+
+// lastName is the name by which the path of a directory reaches it; "" if it may do so without one.
+func lastName(dir string) string {
+	name := path.Base(dir)
+	if name == "." || name == ".." || name == "/" || has(dir, "proc") || has(dir, "fd") {
+		return ""
+	}
+	return name
 }
 
 // renameCallOf is the paths of the rename that a task waits in.

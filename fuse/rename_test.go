@@ -322,6 +322,22 @@ func TestOldNameIsNotHidden(t *testing.T) {
 	}
 }
 
+// TestSecondPassIsNotForgotten: however many other tasks come between, a rename is refused in one pass only.
+func TestSecondPassIsNotForgotten(t *testing.T) {
+	l, p := newLedger(), newPasses()
+	p.call = func(_ uint32, name string) rename { return map[string]rename{"to": moves}[name] }
+	look := func(pid uint32, name string) verdict {
+		return p.answer(pid, l, looked{entryName: entryName{1, name}, since: time.Now(), ino: 5, folder: true})
+	}
+	refused := look(1, "to")
+	for pid := range uint32(2 * tasksMax) {
+		look(pid+1, "from")
+	}
+	if again := look(1, "to"); refused != stale || again != tell || len(p.tasks) > tasksMax {
+		t.Errorf("verdicts %d and %d; %d tasks", refused, again, len(p.tasks))
+	}
+}
+
 // TestCallOfBusyTask: a task that has asked, but has no processor to begin to wait with, is waited for.
 func TestCallOfBusyTask(t *testing.T) {
 	for tries := 0; ; tries++ {
@@ -391,7 +407,7 @@ func TestRenameOf(t *testing.T) {
 		{"rename with a slash", func() error { return unix.Rename(from, to+"//") }, moves},
 		{"renameat2", func() error { return at(0) }, moves},
 		{"renameat2 exchange", func() error { return at(unix.RENAME_EXCHANGE) }, exchanges},
-		{"rename to the same name", func() error { return unix.Rename(to, filepath.Dir(to)+"/./to/") }, namesakes},
+		{"rename to the same name", func() error { return unix.Rename(to, filepath.Dir(to)+"/./to/") }, bareNamesakes},
 		{"rename through that name", func() error { return unix.Rename(from, to+"/to") }, noRename},
 		{"stat", func() error { return unix.Lstat(to, new(unix.Stat_t)) }, noRename},
 		{"rename of to", func() error { return unix.Rename(to, from+"other") }, noRename},

@@ -104,7 +104,7 @@ func namesakes(s *script) {
 		s.op("exchange with an open directory", unix.Renameat2(unix.AT_FDCWD, "x", dir, "x", unix.RENAME_EXCHANGE))
 		s.op("close", unix.Close(dir))
 		s.op("into a directory", unix.Rename("x", "p/q/x"))
-		s.op("unlink", unix.Unlink("p/q/x"))
+		s.op("between directories", unix.Rename("p/q/x", "p/x"))
 		s.op("onto itself", unix.Rename("q", "q"))
 		s.op("through a file", unix.Rename("p/x", "q/q"))
 	}
