@@ -12,7 +12,7 @@
 //   - Indexes are consecutive. Only an empty log may be given any index next.
 //   - After a failed write, sync or rename the log is dead: nothing is tried again and
 //     every call but Stats, First, Last and Close returns that error. A failed
-//     preparation of a spare segment is only logged.
+//     preparation of a spare segment, or removal behind a large cut, is only logged.
 //   - Methods are safe for concurrent use; one Append or truncation runs at a time,
 //     and Get does not wait for them.
 //

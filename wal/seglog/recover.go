@@ -27,6 +27,9 @@ func (l *Log) recover() error {
 	if err := l.trimFree(); err != nil {
 		return err
 	}
+	if l.first != l.next {
+		void = append(void, l.beginAt(l.first)...)
+	}
 	return l.retire(void)
 }
 

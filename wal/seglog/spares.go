@@ -18,6 +18,11 @@ const (
 
 	fillPiece      = 1 << 20
 	fillRetryAfter = 10 * time.Second
+
+	// usualSegments is more than a log has between two cuts, unless it is kept for somebody. Beyond them it may grow by gigabytes, and lose them at once.
+	usualSegments = 10
+	// bulkEntryBytes: entries of this size gain less from a filled file than the filling costs, which writes as much again.
+	bulkEntryBytes = 64 << 10
 )
 
 func segName(n uint64) string { return fmt.Sprintf("%s%016x", segPrefix, n) }
@@ -33,18 +38,20 @@ func parseName(name string) (prefix string, n uint64, ok bool) {
 	return "", 0, false
 }
 
-// spares keeps files ready to become segments, and fills new ones with zeros in the background.
+// spares keeps files ready to become segments, and in the background fills new ones with zeros and removes what a large cut leaves.
 type spares struct {
 	mu      sync.Mutex
 	names   []string // filled files, their names durable
 	pending []string // renamed, the directory not synced yet
+	void    []string // segments to be removed, oldest first
 	counter uint64   // greatest number in any name so far
 	failed  time.Time
 
-	want chan struct{} // asks the goroutine to fill one
-	quit chan struct{}
-	done chan struct{}
-	buf  buffer // the goroutine's
+	want  chan struct{} // asks the goroutine to fill one
+	sweep chan struct{} // and to remove the void ones
+	quit  chan struct{}
+	done  chan struct{}
+	buf   buffer // the goroutine's
 }
 
 // spareFile is a file about to become a segment.
@@ -56,10 +63,11 @@ type spareFile struct {
 
 func (s *spares) init() {
 	s.want = make(chan struct{}, 1)
+	s.sweep = make(chan struct{}, 1)
 	s.quit = make(chan struct{})
 }
 
-// start runs the filling goroutine until stop.
+// start runs the goroutine until stop.
 func (s *spares) start(l *Log) {
 	s.done = make(chan struct{})
 	go func() {
@@ -70,6 +78,8 @@ func (s *spares) start(l *Log) {
 				return
 			case <-s.want:
 				l.fillSpare()
+			case <-s.sweep:
+				l.removeVoid()
 			}
 		}
 	}()
@@ -150,6 +160,41 @@ func (s *spares) give(l *Log, seg *segment) error {
 	return nil
 }
 
+// removeLater leaves void segments to the goroutine: no append waits for their removal, which takes seconds for some gigabytes. What a crash or Close leaves of them,
+// the next Open takes away.
+func (s *spares) removeLater(gone []*segment) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, seg := range gone {
+		s.void = append(s.void, seg.name)
+		signal(s.sweep)
+	}
+}
+
+// removeVoid removes the next of them.
+func (l *Log) removeVoid() {
+	s := &l.free
+	s.mu.Lock()
+	if len(s.void) == 0 {
+		s.mu.Unlock()
+		return
+	}
+	name := s.void[0]
+	s.void = s.void[1:]
+	s.mu.Unlock()
+	if err := l.fs.Remove(name); err != nil {
+		l.log.Warn("a void log segment cannot be removed; it stays until the next start", "file", name, "err", err)
+	}
+	signal(s.sweep)
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
 // roomShare: free files take that share at most of what would be free on the disk without them. The rest is for what the log is kept for.
 const roomShare = 4
 
@@ -186,14 +231,12 @@ func (s *spares) publish() {
 	s.pending = nil
 }
 
-// wantSpare asks for a filled file if there is none and the active segment is in use.
+// wantSpare asks for a filled file if there is none and the active segment is in use, unless bulk writes make a long log grow.
 func (l *Log) wantSpare() {
-	if l.active().end < l.opts.SpareAfter || l.opts.FreeMax == 0 || l.free.ready() > 0 {
-		return
-	}
-	select {
-	case l.free.want <- struct{}{}:
-	default:
+	seg := l.active()
+	bulk := len(l.segs) > usualSegments && seg.end >= int64(len(seg.ents))*bulkEntryBytes
+	if seg.end >= l.opts.SpareAfter && !bulk && l.opts.FreeMax > 0 && l.free.ready() == 0 {
+		signal(l.free.want)
 	}
 }
 

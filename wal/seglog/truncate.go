@@ -18,16 +18,20 @@ func (l *Log) TruncateFront(before uint64) error {
 	if err := l.recordFirst(before); err != nil {
 		return l.fail(err)
 	}
+	return l.retire(l.beginAt(before))
+}
+
+// beginAt makes first the log's first index, and returns the segments that are void by that.
+func (l *Log) beginAt(first uint64) (gone []*segment) {
 	l.mu.Lock()
-	l.first = before
+	defer l.mu.Unlock()
+	l.first = first
 	n := 0
-	for n < len(l.segs)-1 && l.segs[n].limit() <= before {
+	for n < len(l.segs)-1 && l.segs[n].limit() <= first {
 		n++
 	}
-	gone := l.segs[:n]
-	l.segs = append([]*segment(nil), l.segs[n:]...)
-	l.mu.Unlock()
-	return l.retire(gone)
+	gone, l.segs = l.segs[:n], append([]*segment(nil), l.segs[n:]...)
+	return gone
 }
 
 // recordFirst writes an empty group that carries the new first index. The
@@ -175,7 +179,8 @@ func (l *Log) retire(gone []*segment) error {
 	if err := l.shed(); err != nil {
 		return l.fail(err)
 	}
-	for _, seg := range gone {
+	now := min(len(gone), usualSegments)
+	for _, seg := range gone[:now] {
 		if err := l.free.give(l, seg); err != nil {
 			return l.fail(err)
 		}
@@ -184,5 +189,6 @@ func (l *Log) retire(gone []*segment) error {
 		return l.fail(errors.New(errors.KindIO, "sync the log directory: %w", err))
 	}
 	l.free.publish()
+	l.free.removeLater(gone[now:])
 	return nil
 }
