@@ -51,13 +51,18 @@ func (d *Device) chunks(after *blockstore.ChunkID, max int) ([]blockstore.ChunkI
 // incomplete, also after a restart, until ResetTo. Every 1024 they are made durable. After an
 // error the device is dead, but for KindInvalid: c is impossible and nothing was done.
 func (d *Device) PutChunk(c blockstore.ChunkData) error {
+	if err := checkChunk(&c); err != nil {
+		return err
+	}
+	return d.catchUp(func() error { return d.putChunk(&c) })
+}
+
+// catchUp makes one change of a catch-up.
+func (d *Device) catchUp(change func() error) error {
 	if err := d.enter(); err != nil {
 		return err
 	}
 	defer d.leave()
-	if err := checkChunk(&c); err != nil {
-		return err
-	}
 	d.commitMu.Lock()
 	defer d.commitMu.Unlock()
 	if !d.incomplete.Load() {
@@ -65,13 +70,13 @@ func (d *Device) PutChunk(c blockstore.ChunkData) error {
 			return err
 		}
 	}
-	if err := d.putChunk(&c); err != nil {
+	if err := change(); err != nil {
 		return d.fail("catch-up", err)
 	}
 	d.mapMu.Lock()
 	many := len(d.delta.entries) >= putsPerCommit
 	d.mapMu.Unlock()
-	if !many {
+	if !many && !d.CheckpointWanted() {
 		return nil
 	}
 	return d.commitIncomplete()
@@ -107,6 +112,9 @@ func (d *Device) commitIncomplete() error {
 func (d *Device) putChunk(in *blockstore.ChunkData) error {
 	if len(in.Data) == 0 && countBits(in.Lost) == 0 {
 		return d.dropChunk(in.ChunkID)
+	}
+	if err := d.forgetLastAbove(in.ChunkInfo); err != nil {
+		return err
 	}
 	c, err := d.lockAhead(in.ChunkID, 0, largeBlocks)
 	if err != nil {
@@ -145,6 +153,24 @@ func (d *Device) putChunk(in *blockstore.ChunkData) error {
 	}
 	d.setEntry(c, in.LastIndex)
 	return nil
+}
+
+// forgetLastAbove takes its last index from a chunk, durably, that is about to get older content: the source is behind the one before. After a crash that content
+// would pass for the newer.
+func (d *Device) forgetLastAbove(older blockstore.ChunkInfo) error {
+	c, err := d.lockAhead(older.ChunkID, 0, 0)
+	if err != nil {
+		return err
+	}
+	newer := c.entry.win != noWindow && c.entry.last > older.LastIndex
+	if newer {
+		d.setEntry(c, 0)
+	}
+	d.unlock(c)
+	if !newer {
+		return nil
+	}
+	return d.commitIncomplete()
 }
 
 // putBlocks writes the present blocks of in, run by run.

@@ -214,7 +214,7 @@ func (d *Device) openWindows(opt *Options) error {
 	var bad error
 	changed := newDelta()
 	err := d.store.ascend(blockstore.ChunkID{}, func(id blockstore.ChunkID, e entry) bool {
-		if e.last > d.index && !d.incomplete.Load() { // an incomplete device redoes nothing
+		if e.last > d.index && !d.incomplete.Load() { // an incomplete device takes no chunk back
 			e.last = 0
 			changed.set(id, e)
 		}

@@ -62,7 +62,8 @@
 //
 // The first PutChunk writes what is late or behind, and makes a mark durable, before it changes anything; from then on the device is
 // incomplete, also after a restart: it serves no reads and applies nothing until ResetTo has made the new content, index and
-// meta durable in one step.
+// meta durable in one step. Follow keeps the chunks that were put current meanwhile. No chunk of an incomplete device is ever older
+// than its durable last index says.
 //
 // # Locks
 //
