@@ -116,10 +116,10 @@ func (a *applier) applyLocked(l *raft.Log) (*blockstore.Result, error) {
 		return &blockstore.Result{Index: l.Index, Err: errStopped}, nil
 	}
 	res := &blockstore.Result{Index: l.Index}
-	if l.Type == raft.LogCommand && len(l.Data) > 0 {
-		cmd, err := blockstore.DecodeCommand(l.Data)
+	if isCommand(l) {
+		cmd, err := decodeEntry(l)
 		if err != nil {
-			return nil, &blockstore.UndecodableError{Index: l.Index, Cause: err}
+			return nil, err
 		}
 		a.checked.adopt(&cmd)
 		if *res, err = a.command(l.Index, cmd); err != nil {
@@ -133,6 +133,17 @@ func (a *applier) applyLocked(l *raft.Log) (*blockstore.Result, error) {
 	}
 	a.progress.note(l.Index, l.Term)
 	return res, nil
+}
+
+// isCommand tells whether an entry is for the state machine, and not raft's own.
+func isCommand(l *raft.Log) bool { return l.Type == raft.LogCommand && len(l.Data) > 0 }
+
+func decodeEntry(l *raft.Log) (blockstore.Command, error) {
+	cmd, err := blockstore.DecodeCommand(l.Data)
+	if err != nil {
+		return cmd, &blockstore.UndecodableError{Index: l.Index, Cause: err}
+	}
+	return cmd, nil
 }
 
 // command gives cmd to the state and what it yields to the device.
@@ -159,6 +170,18 @@ func (a *applier) command(index uint64, cmd blockstore.Command) (blockstore.Resu
 		}
 	}
 	return res, nil
+}
+
+// readChunk reads a chunk that holds all of the entry that its last index names: who copies it does not redo that one. Apply waits only where it has just
+// changed the chunk.
+func (a *applier) readChunk(id blockstore.ChunkID) (blockstore.ChunkData, []blockstore.BadBlock, error) {
+	applied := a.progress.applied.Load()
+	if c, bad, err := a.dev.ReadChunk(id); err != nil || c.LastIndex <= applied {
+		return c, bad, err
+	}
+	a.exclusive.RLock()
+	defer a.exclusive.RUnlock()
+	return a.dev.ReadChunk(id)
 }
 
 // view runs f on the state and its index.

@@ -149,18 +149,21 @@ func (n *Node) measureCapacity(ctx context.Context) (blocks uint64, all bool) {
 }
 
 // holdsAll refuses a node whose disk cannot hold what is stored (KindNoSpace): the smallest member sets the capacity, so the store would be full.
+// One that only just holds it is taken: a node of a full store must be replaceable by its like.
 func (n *Node) holdsAll(ctx context.Context, addr string) error {
 	u, err := n.opts.Peers.Usage(ctx, addr)
 	if err != nil {
 		return err
 	}
 	var stored uint64
-	n.View(func(s *blockstore.State, _ uint64) { stored = s.Space().UsedBlocks * wal.BlockSize })
+	n.View(func(s *blockstore.State, _ uint64) { stored = uint64(storedBytes(s)) })
 	if room := u.Used + u.Free; room < stored {
 		return errors.New(errors.KindNoSpace, "it has room for %d MiB, and %d MiB are stored: is its data disk mounted?", room>>20, stored>>20)
 	}
 	return nil
 }
+
+func storedBytes(s *blockstore.State) int64 { return int64(s.Space().UsedBlocks) * wal.BlockSize }
 
 // withSpare counts the log that this node, the leader, keeps for followers as free where it is: it goes as soon as the space is needed, and
 // what is admitted must not rise and fall with it.

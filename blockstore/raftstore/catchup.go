@@ -8,16 +8,18 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/wal"
 )
 
 // Catch-up makes this replica's device what a manifest says, by pulling from a replica that has applied at least as
 // much the chunks that differ. Steps, each of which may be repeated after a crash:
 //
 //  1. note, durably, that a copy is under way (catchup.json: copying)
-//  2. list the source's chunks, and for each page put those whose last index differs from ours and drop what it has not
+//  2. list the source's chunks, and for each page put those whose last index differs from ours and drop what it has not; between two pages, redo what was
+//     written meanwhile in the chunks that are done, which moves the goal on from the manifest's index (follow.go)
 //  3. note the floor: the greatest index that a source had applied when it answered
-//  4. ResetTo(manifest)
-//  5. note that the copy is done, and apply from the log what raft has handed over meanwhile (copying.go); reads are served once the floor is
+//  4. ResetTo(goal)
+//  5. note that the copy is done, and apply from the log what raft has handed over beyond it (copying.go); reads are served once the floor is
 //     applied, and then the note goes
 //
 // The copy is fuzzy: chunks hold bytes of entries up to the floor, which redo writes again. Two chunks of one last index
@@ -32,15 +34,15 @@ import (
 const lostAfter = 30 * time.Second
 
 // pullFromAny copies from one source after another, for as long as it takes, until one copy is whole, and returns the floor.
-func (n *Node) pullFromAny(m *manifest) (floor uint64, err error) {
+func (n *Node) pullFromAny(goal *copyGoal) (floor uint64, err error) {
 	ctx, cancel := n.runCtx()
 	defer cancel()
 	pause := 100 * time.Millisecond
 	var damaged time.Time // since when the sources have a block without a good copy
 	for {
 		takeLost, lacks := !damaged.IsZero() && time.Since(damaged) >= lostAfter, false
-		for _, source := range n.copySources(m) {
-			c := &pull{node: n, source: source, min: m.Applied, takeLost: takeLost}
+		for _, source := range n.copySources(goal) {
+			c := &pull{node: n, source: source, goal: goal, takeLost: takeLost}
 			err := c.run(ctx)
 			floor = max(floor, c.applied)
 			if err == nil {
@@ -72,10 +74,10 @@ func (n *Node) pullFromAny(m *manifest) (floor uint64, err error) {
 
 // copySources lists the replicas to try: the leader where it was heard from, the members as far as this node knows them, then those of the manifest. The
 // others may have moved since either was made.
-func (n *Node) copySources(m *manifest) []string {
+func (n *Node) copySources(goal *copyGoal) []string {
 	seen := map[string]bool{n.opts.Advertise: true, "": true}
 	var out []string
-	for _, s := range slices.Concat([]string{n.Leadership().Address}, n.peerAddresses(), m.Sources) {
+	for _, s := range slices.Concat([]string{n.Leadership().Address}, n.peerAddresses(), goal.sources) {
 		if !seen[s] {
 			seen[s] = true
 			out = append(out, s)
@@ -93,10 +95,10 @@ const (
 type pull struct {
 	node    *Node
 	source  string
-	min     uint64 // the source must have applied this
-	applied uint64 // the greatest index the source told
-	floor   uint64 // noted
-	local   bool   // the error is of this node's device
+	goal    *copyGoal // the source must have applied its index
+	applied uint64    // the greatest index the source told
+	floor   uint64    // noted
+	local   bool      // the error is of this node's device
 
 	takeLost bool // blocks without a good copy are no error
 }
@@ -109,69 +111,93 @@ func (c *pull) run(ctx context.Context) error {
 	if err := c.askApplied(ctx); err != nil {
 		return err
 	}
-	if c.applied < c.min {
-		return errors.New(errors.KindNotReached, "replica %s has applied %d, less than the snapshot's %d", c.source, c.applied, c.min)
-	}
 	c.node.copying.update(func(p *Progress) {
 		*p = Progress{Active: true, Source: c.source, Manifest: p.Manifest, Since: time.Now(), LastError: p.LastError}
 	})
-	var after *blockstore.ChunkID
-	for {
-		rctx, cancel := context.WithTimeout(ctx, pullTimeout)
-		page, applied, err := c.node.opts.Peers.FetchChunks(rctx, c.source, after, pullPage)
-		cancel()
+	var done *blockstore.ChunkID
+	for list := pullPage; ; {
+		pace := c.beginStep()
+		page, err := c.step(ctx, done, list)
 		if err != nil {
 			return err
 		}
-		c.applied = max(c.applied, applied)
-		c.node.copying.update(func(p *Progress) { p.ChunksListed += uint64(len(page)) })
-		if err := c.page(ctx, after, page); err != nil {
+		if len(page) == 0 {
+			return c.askApplied(ctx)
+		}
+		done, list = &page[len(page)-1].ChunkID, min(pullPage, 2*len(page))
+		c.yield(ctx, pace)
+		if err := c.follow(ctx, *done); err != nil {
 			return err
 		}
-		if len(page) == 0 {
-			break
-		}
-		last := page[len(page)-1].ChunkID
-		after = &last
 	}
-	return c.askApplied(ctx)
+}
+
+// step lists so many of the source's chunks behind `after`, and returns those that are the same here now: one at least, unless there are no more.
+func (c *pull) step(ctx context.Context, after *blockstore.ChunkID, list int) ([]blockstore.ChunkInfo, error) {
+	rctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	page, applied, err := c.node.opts.Peers.FetchChunks(rctx, c.source, after, list)
+	cancel()
+	if err == nil {
+		err = c.told(applied)
+	}
+	if err != nil {
+		return nil, err
+	}
+	mine, err := c.localChunks(after, page)
+	if err != nil {
+		c.local = true
+		return nil, err
+	}
+	want, count := differing(page, mine, c.node.limits.CatchUpStepBytes)
+	c.node.copying.update(func(p *Progress) {
+		p.ChunksListed += uint64(count)
+		p.ChunksDone += uint64(count - len(want))
+	})
+	for _, info := range page {
+		delete(mine, info.ChunkID)
+	}
+	for id, last := range mine { // not at the source: gone
+		gone := emptyChunk(id)
+		gone.LastIndex = max(last, c.goal.index)
+		if err := c.put(gone); err != nil {
+			return nil, err
+		}
+	}
+	return page[:count], c.fetch(ctx, want)
+}
+
+// differing lists the first chunks of page whose last index is not mine, until they may hold so many bytes, and tells how many it has looked at.
+func differing(page []blockstore.ChunkInfo, mine map[blockstore.ChunkID]uint64, bytes int64) (want []blockstore.ChunkID, count int) {
+	for ; count < len(page) && bytes > 0; count++ {
+		info := page[count]
+		if last, have := mine[info.ChunkID]; !have || last != info.LastIndex {
+			want = append(want, info.ChunkID)
+			bytes -= int64(info.Span().Count) * wal.BlockSize
+		}
+	}
+	return want, count
 }
 
 func (c *pull) askApplied(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
 	applied, err := c.node.opts.Peers.AppliedIndex(ctx, c.source)
-	c.applied = max(c.applied, applied)
-	return err
-}
-
-// page makes the chunks behind `after`, up to the page's last (an empty page: all the rest), the source's.
-func (c *pull) page(ctx context.Context, after *blockstore.ChunkID, page []blockstore.ChunkInfo) error {
-	mine, err := c.localChunks(after, page)
 	if err != nil {
-		c.local = true
 		return err
 	}
-	var want []blockstore.ChunkID
-	for _, info := range page {
-		last, have := mine[info.ChunkID]
-		delete(mine, info.ChunkID)
-		if !have || last != info.LastIndex {
-			want = append(want, info.ChunkID)
-		}
-	}
-	c.node.copying.update(func(p *Progress) { p.ChunksDone += uint64(len(page) - len(want)) })
-	for id, last := range mine { // not at the source: gone
-		gone := emptyChunk(id)
-		gone.LastIndex = max(last, c.min)
-		if err := c.put(gone); err != nil {
-			return err
-		}
-	}
-	return c.fetch(ctx, want)
+	return c.told(applied)
 }
 
-// localChunks lists this device's chunks in the range that page covers.
+// told notes what the source has applied. It is looked at in every answer: an emptied node in the source's place would list nothing.
+func (c *pull) told(applied uint64) error {
+	if applied < c.goal.index {
+		return errors.New(errors.KindNotReached, "replica %s has applied %d, less than the %d to be copied", c.source, applied, c.goal.index)
+	}
+	c.applied = max(c.applied, applied)
+	return nil
+}
+
+// localChunks lists this device's chunks behind `after`, up to the page's last (an empty page: all the rest).
 func (c *pull) localChunks(after *blockstore.ChunkID, page []blockstore.ChunkInfo) (map[blockstore.ChunkID]uint64, error) {
 	mine := make(map[blockstore.ChunkID]uint64)
 	for {
@@ -270,7 +296,7 @@ func (c *pull) fetchOne(ctx context.Context, id blockstore.ChunkID) (blockstore.
 	if from, ok := c.node.opts.Peers.(LostFetcher); ok && c.takeLost {
 		fetch = from.FetchWithLost
 	}
-	chunk, applied, err := fetch(ctx, c.source, id, c.min)
+	chunk, applied, err := fetch(ctx, c.source, id, c.goal.index)
 	if err == nil && chunk.ChunkID != id {
 		err = errors.New(errors.KindCorrupt, "asked for chunk %v, got %v", id, chunk.ChunkID)
 	}

@@ -347,7 +347,7 @@ func TestCopyThatOutlastsTheHeldLogStartsOver(t *testing.T) {
 func testCopyThatOutlastsTheHeldLogStartsOver(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.limit.TrailingBytes = 1
-	c.limit.HoldLogBytes = 1 << 20
+	c.limit.HoldLogBytes, c.limit.CopyLogBytes = 1<<20, 1<<20
 	w, behind := c.leaveBehind(10)
 	slow := make(chan struct{})
 	taps := c.tapped(func(d *tapDevice) { d.slow = slow })

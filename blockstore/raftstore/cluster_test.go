@@ -189,7 +189,7 @@ func (c *cluster) at(id string) string {
 
 func fastLimits() Limits {
 	return Limits{HeartbeatTimeout: 150 * time.Millisecond, CommitTimeout: 30 * time.Millisecond, RPCTimeout: 2 * time.Second,
-		ReadWait: 500 * time.Millisecond, ScrubPause: -1, HoldMax: 5 * time.Second}
+		ReadWait: 500 * time.Millisecond, ScrubPause: -1, HoldMax: 5 * time.Second, CatchUpStepBytes: 2 << 20}
 }
 
 func newCluster(t testing.TB, ids ...string) *cluster {

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -26,7 +27,8 @@ type Progress struct {
 }
 
 type copyState struct {
-	noting sync.Mutex // held while the note is changed, in its file and in mark
+	noting sync.Mutex   // held while the note is changed, in its file and in mark
+	stored atomic.Int64 // bytes of blocks, by the goal
 
 	mu     sync.Mutex // guards the rest
 	p      Progress
@@ -113,15 +115,18 @@ func (n *Node) beginCopy(m *manifest) error {
 	return nil
 }
 
-// copyGoal is what a copy makes of this replica.
+// copyGoal is what a copy makes of this replica: at first what a manifest says. Who copies moves it on (follow.go), and nobody else looks into it.
 type copyGoal struct {
-	*manifest
-	state *blockstore.State // the manifest's, decoded
+	index   uint64
+	term    uint64            // of the entry at index; 0: that is the manifest's
+	state   *blockstore.State // at index
+	sources []string
 }
 
 // aim sets what the copy is for. Called with mu held.
 func (c *copyState) aim(m *manifest, state *blockstore.State) {
-	c.goal, c.p.Manifest = &copyGoal{m, state}, m.Applied
+	c.goal, c.p.Manifest = &copyGoal{index: m.Applied, state: state, sources: m.Sources}, m.Applied
+	c.stored.Store(storedBytes(state))
 }
 
 func (n *Node) copyGoal() *copyGoal {
@@ -137,11 +142,11 @@ const (
 	neededFor = 10 * time.Second
 )
 
-// takes tells whether this replica stores the entries of a request now, whose leader has committed up to commit. During a copy its log is as long as
-// that for others at most: who is refused cuts its own one day and then sends a newer manifest, behind which this one begins anew. But where nothing is
+// takes tells whether this replica stores the entries of a request now, whose leader has committed up to commit. During a copy its log is bounded
+// (Limits.CopyLogBytes): who is refused cuts its own one day and then sends a newer manifest, behind which this one begins anew. But where nothing is
 // committed without this replica, it takes all. A leader with a majority beside it goes on, or has nothing to write and so little to send.
 func (n *Node) takes(commit uint64) bool {
-	if !n.applier.progress.copying.Load() || n.stores.entries.BytesSince(n.stores.snapshotIndex()+1) <= n.keep.copies.Load() {
+	if !n.applier.progress.copying.Load() || n.copyLogBytes() <= n.keep.copying.Load() {
 		return true
 	}
 	c, now := &n.copying, time.Now()
@@ -160,6 +165,9 @@ func (n *Node) takes(commit uint64) bool {
 	return true
 }
 
+// copyLogBytes is the log behind the manifest. None of it is cut during a copy: this replica may be half of the majority that has it.
+func (n *Node) copyLogBytes() int64 { return n.stores.entries.BytesSince(n.stores.snapshotIndex() + 1) }
+
 // runCopy copies until this replica is what the newest manifest says, and has applied what raft has handed over meanwhile.
 func (n *Node) runCopy(over chan struct{}) {
 	defer close(over)
@@ -169,7 +177,7 @@ func (n *Node) runCopy(over chan struct{}) {
 		if n.markCopying() != nil {
 			return
 		}
-		floor, err := n.pullFromAny(goal.manifest)
+		floor, err := n.pullFromAny(goal)
 		if err != nil {
 			return // the node closes, or a failure has ended this replica
 		}
@@ -183,7 +191,7 @@ func (n *Node) runCopy(over chan struct{}) {
 	}
 }
 
-// passOver tells raft's FSM to leave an entry to the copy that is under way, which reads it from the log when the rest is there. So raft, which hands
+// passOver tells raft's FSM to leave an entry to the copy that is under way, which reads it from the log in its time. So raft, which hands
 // over through a queue, never waits for a copy.
 func (n *Node) passOver(index uint64) bool {
 	if !n.applier.progress.copying.Load() {
@@ -201,26 +209,37 @@ func (n *Node) passOver(index uint64) bool {
 // applyPassed applies the entries behind goal that were passed over, and ends the copy. It is false if a newer manifest has come meanwhile.
 func (n *Node) applyPassed(goal *copyGoal) bool {
 	a, saved := n.applier, n.applier.volume.Load()
-	for next := goal.Applied + 1; ; next++ {
+	for next := goal.index + 1; ; next++ {
 		if more, newer := n.copying.passedFrom(next, goal, &a.progress); newer || !more {
 			return !newer
 		}
-		var l raft.Log
-		err := n.stores.entries.GetLog(next, &l)
-		if err != nil && n.copyGoal() != goal {
-			return false // the log was cut for the newer one
-		}
+		l, err := n.passedEntry(next, goal)
 		if err != nil {
-			a.die(errors.New(errors.KindOf(err), "log entry %d, the next to be applied behind a copy, cannot be read: %w", next, err))
-			return true
+			a.die(err)
 		}
-		if a.apply(&l); a.dead.Load() != nil || n.isClosing() {
+		if l == nil {
+			return err != nil
+		}
+		if a.apply(l); a.dead.Load() != nil || n.isClosing() {
 			return true
 		}
 		if a.volume.Load()-saved >= n.limits.CheckpointBytes || a.dev.CheckpointWanted() {
 			saved = a.volume.Load()
 			a.save()
 		}
+	}
+}
+
+// passedEntry reads an entry that was passed over for goal. It is nil, without an error, if the log was cut for a newer one.
+func (n *Node) passedEntry(index uint64, goal *copyGoal) (*raft.Log, error) {
+	l := new(raft.Log)
+	switch err := n.stores.entries.GetLog(index, l); {
+	case err == nil:
+		return l, nil
+	case n.copyGoal() != goal:
+		return nil, nil
+	default:
+		return nil, errors.New(errors.KindOf(err), "log entry %d, the next to be applied behind a copy, cannot be read: %w", index, err)
 	}
 }
 
@@ -257,7 +276,7 @@ func (n *Node) finishCopy(goal *copyGoal, floor uint64) error {
 	if err != nil {
 		return n.deadCopy(err)
 	}
-	if err := a.dev.ResetTo(goal.Applied, goal.State); err != nil {
+	if err := a.dev.ResetTo(goal.index, goal.state.Encode()); err != nil {
 		return n.deadCopy(errors.New(errors.KindOf(err), "the device failed at the end of a copy: %w", err))
 	}
 	if err := n.setCopyMark(&copyMark{Floor: floor}); err != nil {
@@ -268,11 +287,11 @@ func (n *Node) finishCopy(goal *copyGoal, floor uint64) error {
 	a.mu.Unlock()
 	a.progress.setCopyFloor(floor)
 	a.progress.setStart(0, 0) // what the device held before is gone
-	if a.progress.redoEnds(goal.Applied, 0) {
+	if a.progress.redoEnds(goal.index, 0) {
 		a.dev.EndRedo()
 	}
-	a.progress.note(goal.Applied, 0)
-	n.log.Info("the copy from another replica is complete", "index", goal.Applied, "floor", floor)
+	a.progress.note(goal.index, goal.term)
+	n.log.Info("the copy from another replica is complete", "index", goal.index, "floor", floor)
 	return nil
 }
 

@@ -19,7 +19,7 @@ func TestCopyingNodeTakesMore(t *testing.T) {
 
 func testCopyingNodeTakesMore(t *testing.T, newer bool, loss string) {
 	c := newCluster(t, "a", "b", "c")
-	c.limit.TrailingBytes, c.limit.HoldLogBytes = 1, 1<<20
+	c.limit.TrailingBytes, c.limit.HoldLogBytes, c.limit.CopyLogBytes = 1, 1<<20, 1<<20
 	w, behind := c.leaveBehind(4)
 	c.mute.Store(true)
 	n := c.start(behind)

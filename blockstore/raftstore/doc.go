@@ -38,7 +38,7 @@
 //  1. Check node.json, open the log and the snapshots; what the newest manifest contradicts leaves the log (LogStore.Agree).
 //  2. Take the state machine from the device's last finished checkpoint.
 //  3. If the device is behind the newest manifest, or a copy was cut short, copy (catchup.go). Raft runs beside it; what it hands over meanwhile
-//     is read from the log behind the copy (copying.go).
+//     is read from the log between its steps (follow.go) and behind it (copying.go).
 //  4. Raft replays the log from the newest manifest on; entries that the checkpoint covers are skipped.
 //  5. When it is readable again, repair the blocks that redo found damaged.
 //

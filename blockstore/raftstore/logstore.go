@@ -192,8 +192,8 @@ func (s *LogStore) overdue() bool {
 
 func (s *LogStore) outgrown(limit int64) bool { return s.back.bytesSince(0) > limit+limit/16 }
 
-// tooGreat tells whether the log has outgrown what is kept for a replica that copies: that one then misses entries at the end of its
-// copy, is sent a newer snapshot and copies what changed since.
+// tooGreat tells whether the log has outgrown what is kept for a replica that copies: if that one has not taken the entries
+// by then, it is sent a newer snapshot and copies what changed since.
 func (s *LogStore) tooGreat() bool {
 	limit := s.holdBytes()
 	if !s.outgrown(limit) {
@@ -201,7 +201,7 @@ func (s *LogStore) tooGreat() bool {
 	}
 	if !s.told {
 		s.told = true
-		s.log.Warn("the log that is kept for a replica that copies has become too long and is cut; the copy will have to go over what changed meanwhile", "bytes", s.back.bytesSince(0), "limit", limit)
+		s.log.Info("the log that is kept for a replica that copies has reached its limit and is cut", "bytes", s.back.bytesSince(0), "limit", limit)
 	}
 	return true
 }

@@ -67,7 +67,8 @@ type Limits struct {
 	CheckpointInterval  time.Duration // a checkpoint is made after this time, too, if 1 MiB was applied (5 min)
 	TrailingBytes       int64         // log kept behind a checkpoint for followers (128 MiB)
 	FollowerLogBytes    int64         // a log of this size is kept while a follower that answers still needs it (8 times TrailingBytes, so 1 GiB, half of HoldLogBytes at most; less if little of the disk is free); negative: none
-	HoldLogBytes        int64         // a log of this size is cut even while a replica copies, which then starts over (2 GiB; less if little of the disk is free)
+	HoldLogBytes        int64         // a log of this size is cut even while another replica copies (2 GiB; less if little of the disk is free)
+	CopyLogBytes        int64         // a replica that copies takes so much log, and goes over what changed again if more is written (16 GiB, HoldLogBytes at least; less if little of the disk is free)
 	BacklogEntries      uint64        // entries that a follower takes beyond what it has applied of the committed (128)
 	HeartbeatTimeout    time.Duration // without word from the leader for this long, a follower believes in none, and soon stands for election (800 ms)
 	CommitTimeout       time.Duration // an idle leader tells followers the commit index this often (500 ms)
@@ -75,6 +76,7 @@ type Limits struct {
 	ReadWait            time.Duration // the longest a local read waits for its index (300 ms)
 	HoldMax             time.Duration // the longest that apply may be held (60 s; less if CheckpointBytes are written meanwhile)
 	CatchUpParallel     int           // chunks fetched at a time (4)
+	CatchUpStepBytes    int64         // of chunks fetched before the copy looks at the log again (8 MiB)
 	ScrubBytesPerSecond int64         // pace of the background scrub (4 MiB/s)
 	ScrubPause          time.Duration // between two rounds of it (24 h); negative: no background scrub
 	CapacityInterval    time.Duration // between two looks at the members' disks (30 s)
@@ -95,6 +97,7 @@ func (l Limits) withDefaults() Limits {
 	setDefault(&l.CheckpointInterval, 5*time.Minute)
 	setDefault(&l.TrailingBytes, 128<<20)
 	setDefault(&l.HoldLogBytes, 2<<30)
+	setDefault(&l.CopyLogBytes, 16<<30)
 	setDefault(&l.FollowerLogBytes, min(8*l.TrailingBytes, l.HoldLogBytes/2))
 	setDefault(&l.BacklogEntries, 128)
 	setDefault(&l.HeartbeatTimeout, 800*time.Millisecond)
@@ -103,6 +106,7 @@ func (l Limits) withDefaults() Limits {
 	setDefault(&l.ReadWait, 300*time.Millisecond)
 	setDefault(&l.HoldMax, time.Minute)
 	setDefault(&l.CatchUpParallel, 4)
+	setDefault(&l.CatchUpStepBytes, 8<<20)
 	setDefault(&l.ScrubBytesPerSecond, 4<<20)
 	setDefault(&l.ScrubPause, 24*time.Hour)
 	setDefault(&l.CapacityInterval, 30*time.Second)

@@ -163,10 +163,11 @@ func (n *Node) tellKept(spare int64) {
 	}
 }
 
-// keepBytes is how great a log may be kept for others, by the free space of the last second.
+// keepBytes is how great a log may be kept, by the free space of the last second.
 type keepBytes struct {
 	followers atomic.Int64 // that are behind
 	copies    atomic.Int64 // for who copies from here, or compares, and while apply is held here
+	copying   atomic.Int64 // while this replica copies
 }
 
 // setKeepBytes looks at the free space. A disk that does not tell has room.
@@ -178,6 +179,16 @@ func (n *Node) setKeepBytes() {
 	log := n.stores.entries.Bytes()
 	n.keep.followers.Store(keepBound(n.limits.FollowerLogBytes, free, log))
 	n.keep.copies.Store(keepBound(n.limits.HoldLogBytes, free, log))
+	n.keep.copying.Store(max(n.keep.copies.Load(), keepBound(n.limits.CopyLogBytes, free-n.copyToCome(), log)))
+}
+
+// copyToCome is by how many bytes the copy that is under way will make the device grow yet.
+func (n *Node) copyToCome() int64 {
+	if !n.CatchUp().Active {
+		return 0
+	}
+	u, _ := n.opts.Device.Usage() // unknown: all is to come
+	return max(0, n.copying.stored.Load()-int64(u.Used))
 }
 
 // logDiskFree is what is free on the disk that the log is on, in bytes.

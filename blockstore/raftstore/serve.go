@@ -43,7 +43,7 @@ func (n *Node) serveChunk(ctx context.Context, id blockstore.ChunkID, minApplied
 	n.holdDeletes()
 	lost := map[wal.Addr]error{}
 	for try := 0; ; try++ {
-		c, bad, err := n.applier.dev.ReadChunk(id)
+		c, bad, err := n.applier.readChunk(id)
 		if err == nil {
 			err = n.repairs.keep(n.applier.dev) // who asks may overwrite what the repairs were made from
 		}

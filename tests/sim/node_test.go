@@ -50,9 +50,9 @@ func addrOf(id string) string { return id + ":1" }
 func (w *world) limits() raftstore.Limits {
 	l := raftstore.Limits{HeartbeatTimeout: 300 * time.Millisecond, CommitTimeout: 500 * time.Millisecond, RPCTimeout: 2 * time.Second,
 		CheckpointBytes: 1 << 20, TrailingBytes: []int64{1, 64 << 10, 8 << 20}[w.seed%3], ScrubPause: -1, HoldMax: 10 * time.Second,
-		DiskDeadline: 5 * time.Second}
+		DiskDeadline: 5 * time.Second, CatchUpStepBytes: 128 << 10}
 	if w.outrunsCopies() {
-		l.HoldLogBytes = 64 << 10
+		l.HoldLogBytes, l.CopyLogBytes = 64<<10, 64<<10
 	}
 	return l
 }

@@ -76,6 +76,9 @@ func (w *world) run() {
 
 	s := &schedule{w: w, rng: rand.New(rand.NewPCG(w.seed, 3)), end: make(chan struct{}), ill: map[*node]bool{}}
 	s.rots = w.nodes[s.rng.IntN(3)]
+	if w.outrunsCopies() {
+		w.moveApart()
+	}
 	s.run(faultsFor, faultsEvery)
 	close(s.end)
 	w.healed()
@@ -101,6 +104,17 @@ func (w *world) run() {
 		w.checkAtRest()
 	}
 	w.lasted = w.since()
+}
+
+// moveApart makes the links between nodes so slow that something is written during a copy.
+func (w *world) moveApart() {
+	for _, a := range w.nodes {
+		for _, b := range w.nodes {
+			if a != b {
+				w.net.slow(a.id, b.id, 10*time.Millisecond)
+			}
+		}
+	}
 }
 
 // healed waits until everything that was broken is repaired.
