@@ -89,37 +89,50 @@ func (w *world) nodeBack() {
 		}
 		return rates
 	}
-	some := func(count int) bool { return count == keptBytes/pieceBytes/4 }
-	pieces(func(int) bool { return written == keptBytes })
-	whole := pieces(some)
+	all := func(count int) bool { return count == keptBytes/pieceBytes }
+	pieces(all)
+	whole := pieces(all)
 
 	back, away := w.c.Followers()[0], time.Now()
 	back.Kill()
 	before := written
 	pieces(func(int) bool { return written-before >= keptBytes && time.Since(away) > min(soak.Time(), awayMost) })
 	missed, gone := written-before, time.Since(away)
-	var committed uint64
-	harness.Eventually(w.t, patience, "the leader to say what is committed", func() bool {
-		committed = w.c.StatusOf(w.c.WaitLeader()).Details.CommitIndex
-		return committed > 0
-	})
 	back.Start()
-	returned := time.Now()
-	var copied uint64
-	during := pieces(func(count int) bool {
-		s := w.c.StatusOf(back)
-		copied = max(copied, s.Details.CatchUp.Bytes) // which begins anew if so much is written meanwhile that the copy must go over it again
-		return count > 0 && s.Error == "" && s.Details.Ready && s.Applied >= committed || time.Since(returned) > backMost
-	})
-	took := time.Since(returned)
+	returned, caughtUp := time.Now(), make(chan uint64, 1)
+	go func() { caughtUp <- w.awaitCatchUp(back) }() // beside the writer, who must leave the copy no gaps
+	during := pieces(func(count int) bool { return count > 0 && len(caughtUp) > 0 })
+	took, copied := time.Since(returned), <-caughtUp
 	w.c.WaitReady()
-	whole = append(whole, pieces(some)...) // the machine may have become another meanwhile
 	w.t.Logf("a node missed %d MiB in %v, and copied %d MiB in %v; %.0f MiB/s with three nodes, %.0f MiB/s meanwhile",
 		missed>>20, gone.Round(time.Second), copied>>20, took.Round(time.Millisecond), mean(whole), mean(during))
+	if took > backMost {
+		w.t.Errorf("the node has not caught up after %v of writing", backMost)
+	}
 	if copied < keptBytes/2 { // all of the file is other than before, and the log is long cut
 		w.t.Errorf("a node that missed a change of %d MiB has copied %d MiB of them after %v", keptBytes>>20, copied>>20, took)
 	}
 	w.promise("throughput while a node catches up (% of before)", []float64{mean(during) / mean(whole)})
+}
+
+// awaitCatchUp returns when a node has applied what the others had a second before, or after backMost, and tells the bytes of its longest copy.
+func (w *world) awaitCatchUp(back *harness.Node) (copied uint64) {
+	var others uint64
+	for end := time.Now().Add(backMost); time.Now().Before(end) && w.t.Context().Err() == nil; time.Sleep(time.Second) {
+		s := w.c.StatusOf(back)
+		copied = max(copied, s.Details.CatchUp.Bytes)
+		if !s.Details.Ready {
+			others = 0
+			continue
+		}
+		if others > 0 && s.Applied >= others {
+			break
+		}
+		for _, n := range w.c.Nodes {
+			others = max(others, w.c.StatusOf(n).Applied)
+		}
+	}
+	return copied
 }
 
 // promise holds the median of what was left of throughput to 80%.
