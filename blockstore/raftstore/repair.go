@@ -140,6 +140,9 @@ func (n *Node) repairFromPeers(ctx context.Context, b blockstore.BadBlock) (done
 	if n.agreeOnSuspect(ctx, b) {
 		return false, nil
 	}
+	if ctx.Err() != nil { // as when a reader has got the block from another replica: that says nothing against the others' copies
+		return false, ctx.Err()
+	}
 	n.repairs.failed.Add(1)
 	if last == nil {
 		last = errors.New(errors.KindUnavailable, "there is no other replica")

@@ -60,6 +60,27 @@ type busyDevice struct{ blockstore.Device }
 
 func (busyDevice) Repair(blockstore.BadBlock, []byte, bool) (bool, error) { return false, nil }
 
+// TestRepairCalledOff: a repair that nobody waits for any more is not counted as one for which no replica had a good copy.
+func TestRepairCalledOff(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		c := newCluster(t, "a", "b", "c")
+		c.startAll()
+		w := c.writer('x')
+		w.write(7, 0, 1, 'A', 1)
+		c.caughtUp(w.last)
+		n := c.follower()
+		c.checkpoint(n)
+		c.rot(n.id, 0, 'A')
+		c.mute.Store(true)
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		_, err := n.repair(ctx, blockstore.BadBlock{Addr: wal.Addr{VDisk: 7}, LastIndex: w.last})
+		if failed := n.repairs.failed.Load(); err != context.Canceled || failed != 0 {
+			t.Errorf("%d failed repairs: %v", failed, err)
+		}
+	})
+}
+
 // TestScrubOfABusyChunk: a rotten block is repaired although its neighbours are written all the time.
 func TestScrubOfABusyChunk(t *testing.T) {
 	virtually(t, func(t *testing.T) { testScrubOfABusyChunk(t, false) })
