@@ -1,6 +1,10 @@
 package blockstore
 
-import "dfs/wal"
+import (
+	"cmp"
+
+	"dfs/wal"
+)
 
 // Sizes of chunks, in blocks; see ChunkID.
 const (
@@ -14,6 +18,11 @@ func ChunkOf(a wal.Addr) ChunkID {
 		return ChunkID{VDisk: a.VDisk}
 	}
 	return ChunkID{VDisk: a.VDisk, Chunk: a.Block/ChunkBlocks + 1}
+}
+
+// Compare orders chunks as they are listed, by vdisk and then by number: -1, 0 or +1.
+func (id ChunkID) Compare(other ChunkID) int {
+	return cmp.Or(cmp.Compare(id.VDisk, other.VDisk), cmp.Compare(id.Chunk, other.Chunk))
 }
 
 // Span is the blocks of the chunk.

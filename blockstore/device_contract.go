@@ -85,8 +85,8 @@ type Device interface {
 	ReadChunk(id ChunkID) (ChunkData, []BadBlock, error)
 	// PutChunk replaces a chunk's content (catch-up); a chunk with no present block is removed.
 	PutChunk(c ChunkData) error
-	// Follow redoes rec, in a catch-up, in the chunks up to upTo that do not hold it yet: those whose last index is below index. Applied stays.
-	Follow(index uint64, rec *wal.Record, upTo ChunkID) error
+	// Follow redoes rec, in a catch-up, in the chunks that are done and do not hold it yet: those whose last index is below index. Applied stays.
+	Follow(index uint64, rec *wal.Record, done func(ChunkID) bool) error
 	// ResetTo declares the device's content to be that of index with meta (end of a catch-up): a finished checkpoint.
 	ResetTo(index uint64, meta []byte) error
 	// ScrubNext checks the next few chunks after `after` and returns bad blocks and the next position (nil at the end).

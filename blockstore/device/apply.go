@@ -57,7 +57,7 @@ func checkRecord(rec *wal.Record) error {
 
 func (d *Device) apply(index uint64, rec *wal.Record) error {
 	for _, s := range rec.Trims {
-		if err := d.trim(index, s); err != nil {
+		if err := d.eachPiece(s, func(p piece) error { return d.trimPiece(index, p) }); err != nil {
 			return err
 		}
 	}
@@ -90,15 +90,15 @@ func (d *Device) apply(index uint64, rec *wal.Record) error {
 	return nil
 }
 
-// trim costs by the chunks that are there, not by the length of s.
-func (d *Device) trim(index uint64, s wal.Span) error {
+// eachPiece calls do for the pieces of s whose chunks may be there. It costs by those, not by the length of s.
+func (d *Device) eachPiece(s wal.Span, do func(piece) error) error {
 	if s.Count == 0 {
 		return nil
 	}
 	lo, hi := chunkSpan(s)
 	if hi-lo < probeMax {
 		for n := lo; n <= hi; n++ {
-			if err := d.trimPiece(index, pieceIn(s, n)); err != nil {
+			if err := do(pieceIn(s, n)); err != nil {
 				return err
 			}
 		}
@@ -111,7 +111,7 @@ func (d *Device) trim(index uint64, s wal.Span) error {
 			return err
 		}
 		for _, l := range page {
-			if err := d.trimPiece(index, pieceIn(s, l.id.Chunk)); err != nil {
+			if err := do(pieceIn(s, l.id.Chunk)); err != nil {
 				return err
 			}
 		}
@@ -205,7 +205,7 @@ type batch struct {
 // So a block that a record changes in several places is read, summed and written once.
 func (b *batch) group(rs []wal.Range) []wal.Range {
 	byChunk := func(x, y wal.Range) int {
-		return compareIDs(chunkOf(x.VDisk, x.Block), chunkOf(y.VDisk, y.Block))
+		return chunkOf(x.VDisk, x.Block).Compare(chunkOf(y.VDisk, y.Block))
 	}
 	if slices.IsSortedFunc(rs, byChunk) {
 		return rs

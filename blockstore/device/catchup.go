@@ -127,12 +127,6 @@ func (d *Device) putChunk(in *blockstore.ChunkData) error {
 		return err
 	}
 	n, first := chunkBlocks(in.Chunk), chunkFirst(in.Chunk)
-	// What is lost keeps its bytes, for a replica whose checksum they fit. What is written over as a whole keeps its place on the disk.
-	if !fresh && countBits(in.Lost) == 0 && len(in.Data) < n*blockSize {
-		if err := d.punch(c, 0, n); err != nil {
-			return err
-		}
-	}
 	d.suspects.forgetChunk(c.id)
 	for i, data := 0, in.Data; i < n; i++ {
 		switch {
@@ -148,7 +142,8 @@ func (d *Device) putChunk(in *blockstore.ChunkData) error {
 	if err := d.writeSums(c, 0, n); err != nil {
 		return err
 	}
-	if err := d.putBlocks(c, in); err != nil {
+	// What is lost keeps its bytes, for a replica whose checksum they fit.
+	if err := d.putBlocks(c, in, !fresh && countBits(in.Lost) == 0); err != nil {
 		return err
 	}
 	d.setEntry(c, in.LastIndex)
@@ -173,23 +168,21 @@ func (d *Device) forgetLastAbove(older blockstore.ChunkInfo) error {
 	return d.commitIncomplete()
 }
 
-// putBlocks writes the present blocks of in, run by run.
-func (d *Device) putBlocks(c *chunk, in *blockstore.ChunkData) error {
-	blocks := slices.Collect(slices.Chunk(in.Data, blockSize))
-	for slot := 0; len(blocks) > 0; slot++ {
-		count := 0
-		for count < len(blocks) && hasBit(in.Present, slot+count) {
-			count++
+// putBlocks writes the present blocks of in, run by run, over what is there, and may punch the others.
+func (d *Device) putBlocks(c *chunk, in *blockstore.ChunkData, punch bool) (err error) {
+	blocks, n := slices.Collect(slices.Chunk(in.Data, blockSize)), chunkBlocks(in.Chunk)
+	for slot, end := 0, 0; slot < n && err == nil; slot = end {
+		present := hasBit(in.Present, slot)
+		for end < n && hasBit(in.Present, end) == present {
+			end++
 		}
-		if count == 0 {
-			continue
+		if present {
+			err, blocks = d.writeBlocks(c, slot, blocks[:end-slot]), blocks[end-slot:]
+		} else if punch {
+			err = d.punch(c, slot, end)
 		}
-		if err := d.writeBlocks(c, slot, blocks[:count]); err != nil {
-			return err
-		}
-		blocks, slot = blocks[count:], slot+count
 	}
-	return nil
+	return err
 }
 
 // ResetTo declares that the content is that of index (or newer, to be brought to one index by redo from

@@ -225,7 +225,7 @@ func (m *boltMap) commit(d *delta, st mapState) (err error) {
 		for id := range d.entries {
 			ids = append(ids, id)
 		}
-		slices.SortFunc(ids, compareIDs)
+		slices.SortFunc(ids, blockstore.ChunkID.Compare)
 		for _, id := range ids {
 			e, key := d.entries[id], mapKey(id)
 			var err error
@@ -256,16 +256,6 @@ func (m *boltMap) usedBytes() (n uint64, err error) {
 }
 
 func (m *boltMap) close() error { return m.db.Close() }
-
-func compareIDs(a, b blockstore.ChunkID) int {
-	switch {
-	case less(a, b):
-		return -1
-	case less(b, a):
-		return 1
-	}
-	return 0
-}
 
 // delta holds changes of the map that are not committed yet; an entry with
 // noWindow is a removal. Trims ask for the chunks of one vdisk: those with low
@@ -368,7 +358,7 @@ func (d *Device) list(lo, hi blockstore.ChunkID, max int) ([]listed, error) {
 			out = append(out, listed{id, e})
 		}
 	}
-	slices.SortFunc(out, func(a, b listed) int { return compareIDs(a.id, b.id) })
+	slices.SortFunc(out, func(a, b listed) int { return a.id.Compare(b.id) })
 	return out[:min(len(out), max)], nil
 }
 

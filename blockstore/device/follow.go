@@ -1,20 +1,22 @@
 package device
 
 import (
+	"cmp"
+
 	"dfs/blockstore"
 	"dfs/wal"
 )
 
-// Follow keeps what a catch-up has copied so far current: it redoes rec in the chunks up to upTo whose last index is below index. The others are still to
+// Follow keeps what a catch-up has copied so far current: it redoes rec in the chunks that are done, be they absent, and whose last index is below index. The others are still to
 // be copied, or were copied with rec in them; a redo would take these back, and after a crash their last index would not tell. It is a change like
 // PutChunk's. After an error the device is dead.
-func (d *Device) Follow(index uint64, rec *wal.Record, upTo blockstore.ChunkID) error {
+func (d *Device) Follow(index uint64, rec *wal.Record, done func(blockstore.ChunkID) bool) error {
 	return d.catchUp(func() error {
 		if err := checkRecord(rec); err != nil {
 			return err
 		}
-		l := lacking{d: d, index: index, upTo: upTo}
-		part := wal.Record{Trims: l.spans(rec.Trims), Zeros: l.spans(rec.Zeros), Ranges: l.ranges(rec.Ranges)}
+		l := lacking{d: d, index: index, done: done}
+		part := wal.Record{Trims: l.trims(rec.Trims), Zeros: l.zeros(rec.Zeros), Ranges: l.ranges(rec.Ranges)}
 		if l.err != nil {
 			return l.err
 		}
@@ -26,8 +28,17 @@ func (d *Device) Follow(index uint64, rec *wal.Record, upTo blockstore.ChunkID) 
 type lacking struct {
 	d     *Device
 	index uint64
-	upTo  blockstore.ChunkID
+	done  func(blockstore.ChunkID) bool
 	err   error // of the map
+}
+
+func (l *lacking) lacks(id blockstore.ChunkID) bool {
+	if !l.done(id) {
+		return false
+	}
+	e, found, err := l.d.lookup(id)
+	l.err = cmp.Or(l.err, err)
+	return !found || e.last < l.index
 }
 
 func (l *lacking) ranges(all []wal.Range) (out []wal.Range) {
@@ -35,11 +46,7 @@ func (l *lacking) ranges(all []wal.Range) (out []wal.Range) {
 	lacks := false
 	for i, r := range all {
 		if id := chunkOf(r.VDisk, r.Block); i == 0 || id != at {
-			e, found, err := l.d.lookup(id)
-			if err != nil {
-				l.err = err
-			}
-			at, lacks = id, !less(l.upTo, id) && (!found || e.last < l.index)
+			at, lacks = id, l.lacks(id)
 		}
 		if lacks {
 			out = append(out, r)
@@ -48,47 +55,29 @@ func (l *lacking) ranges(all []wal.Range) (out []wal.Range) {
 	return out
 }
 
-func (l *lacking) spans(all []wal.Span) (out []wal.Span) {
+func (l *lacking) zeros(all []wal.Span) (out []wal.Span) {
 	for _, s := range all {
-		if s.Count == 0 || less(l.upTo, chunkOf(s.VDisk, s.Block)) {
-			continue
-		}
-		lo, hi := chunkSpan(s)
-		if s.VDisk == l.upTo.VDisk {
-			hi = min(hi, l.upTo.Chunk)
-		}
-		for _, gap := range append(l.holding(s.VDisk, lo, hi), hi+1) {
-			if lo < gap {
-				out = append(out, spanWithin(s, lo, gap-1))
-			}
-			lo = gap + 1
+		for n, last := chunkSpan(s); s.Count > 0 && n <= last; n++ {
+			out = l.appendPiece(out, pieceIn(s, n))
 		}
 	}
 	return out
 }
 
-// holding lists those of the chunks lo to hi that hold the record.
-func (l *lacking) holding(vdisk, lo, hi uint64) (chunks []uint64) {
-	for lo <= hi {
-		page, err := l.d.list(blockstore.ChunkID{VDisk: vdisk, Chunk: lo}, blockstore.ChunkID{VDisk: vdisk, Chunk: hi}, listPage)
-		if err != nil {
-			l.err = err
-		}
-		for _, c := range page {
-			if lo = c.id.Chunk + 1; c.e.last >= l.index {
-				chunks = append(chunks, c.id.Chunk)
-			}
-		}
-		if len(page) < listPage {
-			break
-		}
+func (l *lacking) trims(all []wal.Span) (out []wal.Span) {
+	for _, s := range all {
+		err := l.d.eachPiece(s, func(p piece) error {
+			out = l.appendPiece(out, p)
+			return nil
+		})
+		l.err = cmp.Or(l.err, err)
 	}
-	return chunks
+	return out
 }
 
-// spanWithin is the part of s in the chunks lo to hi, both of which it meets.
-func spanWithin(s wal.Span, lo, hi uint64) wal.Span {
-	first := max(s.Block, chunkFirst(lo))
-	last := min(s.Block+s.Count-1, chunkFirst(hi)+uint64(chunkBlocks(hi)-1))
-	return wal.Span{VDisk: s.VDisk, Block: first, Count: last - first + 1}
+func (l *lacking) appendPiece(out []wal.Span, p piece) []wal.Span {
+	if !l.lacks(p.id) {
+		return out
+	}
+	return append(out, wal.Span{VDisk: p.id.VDisk, Block: chunkFirst(p.id.Chunk) + uint64(p.lo), Count: uint64(p.hi - p.lo)})
 }

@@ -48,6 +48,10 @@ func (r *copyRun) lasts(d *Device, after *blockstore.ChunkID) map[blockstore.Chu
 	return lasts
 }
 
+func upTo(last blockstore.ChunkID) func(blockstore.ChunkID) bool {
+	return func(id blockstore.ChunkID) bool { return !less(last, id) }
+}
+
 // step copies the next chunk that either has, if it differs, follows a part of the log, and returns the chunk; nil at the end.
 func (r *copyRun) step(after *blockstore.ChunkID) *blockstore.ChunkID {
 	theirs, mine := r.lasts(r.source, after), r.lasts(r.d, after)
@@ -55,7 +59,7 @@ func (r *copyRun) step(after *blockstore.ChunkID) *blockstore.ChunkID {
 	if len(ids) == 0 {
 		return nil
 	}
-	id := slices.MinFunc(ids, compareIDs)
+	id := slices.MinFunc(ids, blockstore.ChunkID.Compare)
 	r.write(r.g.r.IntN(4))
 	if theirs[id] != mine[id] {
 		c, _, err := r.source.ReadChunk(id)
@@ -67,7 +71,7 @@ func (r *copyRun) step(after *blockstore.ChunkID) *blockstore.ChunkID {
 	}
 	for range r.g.r.IntN(len(r.log) - r.goal + 1) {
 		r.goal++
-		r.must(r.d.Follow(uint64(r.goal), r.log[r.goal-1], id))
+		r.must(r.d.Follow(uint64(r.goal), r.log[r.goal-1], upTo(id)))
 	}
 	return &id
 }
@@ -110,7 +114,7 @@ func TestFollowLeavesAlone(t *testing.T) {
 		r.must(r.d.Apply(1, part(5, 256, 0, "old")))
 		r.must(r.d.Apply(2, part(5, 768, 0, "old")))
 		r.must(r.d.Apply(9, part(5, 512, 0, "new")))
-		r.must(r.d.Follow(5, rec, ahead))
+		r.must(r.d.Follow(5, rec, upTo(ahead)))
 		if got := r.lasts(r.d, nil); !maps.Equal(got, map[blockstore.ChunkID]uint64{behind: 5, ahead: 9, later: 2}) {
 			t.Errorf("%s: last indices %v", what, got)
 		}

@@ -15,8 +15,8 @@ import (
 // much the chunks that differ. Steps, each of which may be repeated after a crash:
 //
 //  1. note, durably, that a copy is under way (catchup.json: copying)
-//  2. list the source's chunks, and for each page put those whose last index differs from ours and drop what it has not; between two pages, redo what was
-//     written meanwhile in the chunks that are done, which moves the goal on from the manifest's index (follow.go)
+//  2. list the source's chunks, drop what it has not, and put those whose last index differs from ours, in steps; between two steps, redo what was
+//     written meanwhile in all other chunks, which moves the goal on from the manifest's index (follow.go)
 //  3. note the floor: the greatest index that a source had applied when it answered
 //  4. ResetTo(goal)
 //  5. note that the copy is done, and apply from the log what raft has handed over beyond it (copying.go); reads are served once the floor is
@@ -96,9 +96,10 @@ type pull struct {
 	node    *Node
 	source  string
 	goal    *copyGoal // the source must have applied its index
-	applied uint64    // the greatest index the source told
-	floor   uint64    // noted
-	local   bool      // the error is of this node's device
+	work    pullWork
+	applied uint64 // the greatest index the source told
+	floor   uint64 // noted
+	local   bool   // the error is of this node's device
 
 	takeLost bool // blocks without a good copy are no error
 }
@@ -114,68 +115,96 @@ func (c *pull) run(ctx context.Context) error {
 	c.node.copying.update(func(p *Progress) {
 		*p = Progress{Active: true, Source: c.source, Manifest: p.Manifest, Since: time.Now(), LastError: p.LastError}
 	})
-	var done *blockstore.ChunkID
-	for list := pullPage; ; {
-		pace := c.beginStep()
-		page, err := c.step(ctx, done, list)
-		if err != nil {
-			return err
+	for !c.work.listedAll || len(c.work.pending) > 0 {
+		next := c.step
+		if !c.work.listedAll && len(c.work.pending) < c.node.limits.CatchUpPending {
+			next = c.list
 		}
-		if len(page) == 0 {
-			return c.askApplied(ctx)
-		}
-		done, list = &page[len(page)-1].ChunkID, min(pullPage, 2*len(page))
-		c.yield(ctx, pace)
-		if err := c.follow(ctx, *done); err != nil {
+		if err := next(ctx); err != nil {
 			return err
 		}
 	}
+	return c.askApplied(ctx)
 }
 
-// step lists so many of the source's chunks behind `after`, and returns those that are the same here now: one at least, unless there are no more.
-func (c *pull) step(ctx context.Context, after *blockstore.ChunkID, list int) ([]blockstore.ChunkInfo, error) {
-	rctx, cancel := context.WithTimeout(ctx, pullTimeout)
-	page, applied, err := c.node.opts.Peers.FetchChunks(rctx, c.source, after, list)
-	cancel()
+// list compares the next page of the source's chunks with this replica's. That goes far ahead of the fetching: what is made after it comes by the log, so
+// a copy does not run after a file that grows.
+func (c *pull) list(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	defer cancel()
+	page, applied, err := c.node.opts.Peers.FetchChunks(ctx, c.source, c.work.listed, pullPage)
 	if err == nil {
 		err = c.told(applied)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	mine, err := c.localChunks(after, page)
+	mine, err := c.localChunks(c.work.listed, page)
 	if err != nil {
 		c.local = true
-		return nil, err
+		return err
 	}
-	want, count := differing(page, mine, c.node.limits.CatchUpStepBytes)
+	same := c.work.add(page, mine)
 	c.node.copying.update(func(p *Progress) {
-		p.ChunksListed += uint64(count)
-		p.ChunksDone += uint64(count - len(want))
+		p.ChunksListed += uint64(len(page))
+		p.ChunksDone += same
 	})
-	for _, info := range page {
-		delete(mine, info.ChunkID)
-	}
 	for id, last := range mine { // not at the source: gone
 		gone := emptyChunk(id)
 		gone.LastIndex = max(last, c.goal.index)
 		if err := c.put(gone); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return page[:count], c.fetch(ctx, want)
+	return nil
 }
 
-// differing lists the first chunks of page whose last index is not mine, until they may hold so many bytes, and tells how many it has looked at.
-func differing(page []blockstore.ChunkInfo, mine map[blockstore.ChunkID]uint64, bytes int64) (want []blockstore.ChunkID, count int) {
-	for ; count < len(page) && bytes > 0; count++ {
-		info := page[count]
-		if last, have := mine[info.ChunkID]; !have || last != info.LastIndex {
-			want = append(want, info.ChunkID)
-			bytes -= int64(info.Span().Count) * wal.BlockSize
-		}
+// step fetches the next few chunks, and follows the log.
+func (c *pull) step(ctx context.Context) error {
+	start := c.beginStep()
+	if err := c.fetch(ctx, c.work.take(c.node.limits.CatchUpStepBytes)); err != nil {
+		return err
 	}
-	return want, count
+	c.yield(ctx, start)
+	return c.follow(ctx)
+}
+
+// pullWork is what a pull has still to do.
+type pullWork struct {
+	listed    *blockstore.ChunkID // the last chunk of the source that was compared; nil: none
+	listedAll bool
+	pending   []blockstore.ChunkID // those that differ and are not fetched yet, in order
+}
+
+// add notes the source's next page, takes its chunks out of mine, and tells how many had the same last index there.
+func (w *pullWork) add(page []blockstore.ChunkInfo, mine map[blockstore.ChunkID]uint64) (same uint64) {
+	w.listedAll = len(page) == 0
+	for i, info := range page {
+		if last, have := mine[info.ChunkID]; have && last == info.LastIndex {
+			same++
+		} else {
+			w.pending = append(w.pending, info.ChunkID)
+		}
+		delete(mine, info.ChunkID)
+		w.listed = &page[i].ChunkID
+	}
+	return same
+}
+
+// take takes the first pending chunks, until they may hold so many bytes.
+func (w *pullWork) take(bytes int64) (ids []blockstore.ChunkID) {
+	n := 0
+	for ; n < len(w.pending) && bytes > 0; n++ {
+		bytes -= int64(w.pending[n].Span().Count) * wal.BlockSize
+	}
+	ids, w.pending = w.pending[:n], w.pending[n:]
+	return ids
+}
+
+// done tells whether a chunk is as the source had it, or absent as it was there.
+func (w *pullWork) done(id blockstore.ChunkID) bool {
+	_, pending := slices.BinarySearchFunc(w.pending, id, blockstore.ChunkID.Compare)
+	return !pending && (w.listedAll || w.listed != nil && id.Compare(*w.listed) <= 0)
 }
 
 func (c *pull) askApplied(ctx context.Context) error {
@@ -206,7 +235,7 @@ func (c *pull) localChunks(after *blockstore.ChunkID, page []blockstore.ChunkInf
 			return nil, err
 		}
 		for i, info := range list {
-			if len(page) > 0 && chunkLess(page[len(page)-1].ChunkID, info.ChunkID) {
+			if len(page) > 0 && info.Compare(page[len(page)-1].ChunkID) > 0 {
 				return mine, nil
 			}
 			mine[info.ChunkID] = info.LastIndex
@@ -220,9 +249,6 @@ func (c *pull) localChunks(after *blockstore.ChunkID, page []blockstore.ChunkInf
 
 // fetch gets the chunks, several at a time, and puts them.
 func (c *pull) fetch(ctx context.Context, want []blockstore.ChunkID) error {
-	if len(want) == 0 {
-		return nil
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	out := make(chan fetched)
 	var wg sync.WaitGroup
@@ -328,10 +354,6 @@ func (c *pull) put(chunk blockstore.ChunkData) error {
 		return errors.New(errors.KindOf(err), "cannot put chunk %v: %w", chunk.ChunkID, err)
 	}
 	return nil
-}
-
-func chunkLess(a, b blockstore.ChunkID) bool {
-	return a.VDisk < b.VDisk || a.VDisk == b.VDisk && a.Chunk < b.Chunk
 }
 
 // emptyChunk is a chunk without a present block.

@@ -101,6 +101,7 @@ func (n *Node) beginCopy(m *manifest) error {
 	defer c.mu.Unlock()
 	if a.progress.copying.Load() {
 		c.aim(m, state)
+		c.goal.again = true
 		return nil
 	}
 	if m.Applied <= a.progress.applied.Load() && (c.mark == nil || !c.mark.Copying) && !incomplete(a.dev) {
@@ -121,6 +122,7 @@ type copyGoal struct {
 	term    uint64            // of the entry at index; 0: that is the manifest's
 	state   *blockstore.State // at index
 	sources []string
+	again   bool // it has taken another one's place
 }
 
 // aim sets what the copy is for. Called with mu held.

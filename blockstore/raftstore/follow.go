@@ -13,11 +13,11 @@ import (
 
 // A copy follows the log as it goes, so that nothing is left to catch up with at its end, and it need not be faster than the writers (decision 23).
 //
-// Invariant: the chunks that a pull is done with hold every entry up to the goal's index, and its source had applied that one before it listed the next.
+// Invariant: the chunks that a pull is done with hold every entry up to the goal's index, and its source had applied that one before it listed or gave the next.
 // None of this is durable: a restart, like another source, begins at the first chunk and compares.
 
-// follow moves the goal on, as far as raft has handed entries over and the source has applied them, and redoes them in the chunks up to done.
-func (c *pull) follow(ctx context.Context, done blockstore.ChunkID) error {
+// follow moves the goal on, as far as raft has handed entries over and the source has applied them, and redoes them in the chunks that are done.
+func (c *pull) follow(ctx context.Context) error {
 	n, goal := c.node, c.goal
 	passed := n.copying.passedFor(goal)
 	if passed > c.applied {
@@ -28,7 +28,7 @@ func (c *pull) follow(ctx context.Context, done blockstore.ChunkID) error {
 	for goal.index < min(passed, c.applied) && ctx.Err() == nil {
 		l, err := n.passedEntry(goal.index+1, goal)
 		if err == nil && l != nil {
-			err = c.followEntry(l, done)
+			err = c.followEntry(l)
 		}
 		if err != nil || l == nil {
 			c.local = err != nil
@@ -41,7 +41,7 @@ func (c *pull) follow(ctx context.Context, done blockstore.ChunkID) error {
 }
 
 // followEntry gives an entry to the goal's state, and what that yields to the device. An error is final.
-func (c *pull) followEntry(l *raft.Log, done blockstore.ChunkID) error {
+func (c *pull) followEntry(l *raft.Log) error {
 	if !isCommand(l) {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (c *pull) followEntry(l *raft.Log, done blockstore.ChunkID) error {
 	if err := c.noteFloor(c.applied); err != nil { // not its own index: a chunk that the source has dropped since comes back in part
 		return err
 	}
-	if err := c.node.applier.dev.Follow(l.Index, rec, done); err != nil {
+	if err := c.node.applier.dev.Follow(l.Index, rec, c.work.done); err != nil {
 		return errors.New(errors.KindOf(err), "the device failed at log index %d, during a copy: %w", l.Index, err)
 	}
 	return nil
@@ -91,7 +91,7 @@ func (c *pull) beginStep() stepStart {
 // has to come to an end.
 func (c *pull) yield(ctx context.Context, s stepStart) {
 	n := c.node
-	if n.copyGoal() != c.goal || n.copyLogBytes() > n.keep.copying.Load()/4*3 {
+	if n.copyGoal().again || n.copyLogBytes() > n.keep.copying.Load()/4*3 {
 		return
 	}
 	select {

@@ -13,57 +13,71 @@ import (
 	"dfs/wal"
 )
 
-// steppedPeers has every listing of a copy pass a function first, which may answer in the source's place that it has nothing.
-type steppedPeers struct {
-	PeerFetcher
-	step func(after *blockstore.ChunkID) (empty bool)
+// slowPeers take their time over each chunk.
+type slowPeers struct{ PeerFetcher }
+
+const chunkTakes = 100 * time.Millisecond
+
+func (p slowPeers) FetchChunk(ctx context.Context, addr string, id blockstore.ChunkID, min uint64) (blockstore.ChunkData, uint64, error) {
+	time.Sleep(chunkTakes)
+	return p.PeerFetcher.FetchChunk(ctx, addr, id, min)
 }
 
-func (p steppedPeers) FetchChunks(ctx context.Context, addr string, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
-	if p.step(after) {
-		return nil, 0, nil
-	}
-	return p.PeerFetcher.FetchChunks(ctx, addr, after, max)
-}
-
-func stepped(step func(after *blockstore.ChunkID) (empty bool)) func(*Options) {
-	return func(o *Options) { o.Peers = steppedPeers{o.Peers, step} }
-}
-
-// TestCopyFollowsTheLog: a copy that is much slower than the writers fetches each chunk once, and ends where they are; also if its node is started again
-// on the way.
+// TestCopyFollowsTheLog: a copy that is much slower than the writers fetches each chunk once, does not run after a file that grows, and ends where they are; also if its
+// node is started again on the way.
 func TestCopyFollowsTheLog(t *testing.T) {
 	t.Parallel()
-	const vdisks, stepTakes = 16, 100 * time.Millisecond
+	const vdisks, growing = 16, 108
 	for name, restartAt := range map[string]int{"at one go": -1, "with a restart": 45} {
 		inVirtualTime(t, name, func(t *testing.T) {
 			c := newCluster(t, "a", "b", "c")
 			c.limit.TrailingBytes, c.limit.HoldLogBytes = 1, 256<<10
 			w, behind := c.leaveBehind(vdisks)
-			slowly := stepped(func(*blockstore.ChunkID) bool { time.Sleep(stepTakes); return false })
+			slowly := func(o *Options) { o.Peers = slowPeers{o.Peers} }
 			n := c.startWith(behind, slowly)
 			c.eventually("it copies", func() bool { return n.CatchUp().Active })
 			tags, rng := map[uint64]byte{}, rand.New(rand.NewPCG(1, 1))
-			for i := 0; !n.applier.progress.settled(); i++ {
+			most, end := uint64(vdisks+2), uint64(512)
+			for i := 0; !n.applier.progress.settled() && i < 1000; i++ {
 				if i == restartAt {
 					c.stop(behind)
-					n = c.startWith(behind, slowly)
+					n, most = c.startWith(behind, slowly), most+end/256
 				}
 				vdisk := 100 + rng.Uint64N(vdisks)
 				tags[vdisk] = byte(i)
 				w.write(vdisk, 300, 4, byte(i), 0)
-				time.Sleep(stepTakes / 10)
+				if i%5 == 4 {
+					end += 256
+					w.write(growing, end, 1, 'G', 1)
+				}
+				time.Sleep(chunkTakes / 10)
 			}
 			p := n.CatchUp()
-			if end, _ := n.applier.dev.Meta(); w.last-end > (w.last-p.Manifest)/2 || p.ChunksPulled > vdisks+1 {
-				t.Errorf("the copy ended at %d of %d: %+v", end, w.last, p)
+			if at, _ := n.applier.dev.Meta(); w.last-at > (w.last-p.Manifest)/2 || p.ChunksPulled > most {
+				t.Errorf("the copy ended at %d of %d: %+v", at, w.last, p)
 			}
 			sameStates(t, c, w.last)
+			for ; end > 512; end -= 256 {
+				n.check(t, w.last, growing, end, 1, 'G')
+			}
 			for vdisk, tag := range tags {
 				n.check(t, w.last, vdisk, 300, 4, tag)
 			}
 		})
 	}
+}
+
+// emptiedPeers answer the first listing as a node that has nothing.
+type emptiedPeers struct {
+	PeerFetcher
+	asked atomic.Bool
+}
+
+func (p *emptiedPeers) FetchChunks(ctx context.Context, addr string, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
+	if !p.asked.Swap(true) {
+		return nil, 0, nil
+	}
+	return p.PeerFetcher.FetchChunks(ctx, addr, after, max)
 }
 
 // TestSourceEmptiedInACopy: a node that has taken the source's place, and has nothing, does not end a copy.
@@ -72,8 +86,7 @@ func TestSourceEmptiedInACopy(t *testing.T) {
 		c := newCluster(t, "a", "b", "c")
 		c.limit.TrailingBytes = 1
 		w, behind := c.leaveBehind(8)
-		var emptied atomic.Bool
-		n := c.startWith(behind, stepped(func(after *blockstore.ChunkID) bool { return after != nil && !emptied.Swap(true) }))
+		n := c.startWith(behind, func(o *Options) { o.Peers = &emptiedPeers{PeerFetcher: o.Peers} })
 		c.caughtUp(w.last)
 		n.check(t, w.last, 107, 300, 4, 'A')
 	})
@@ -95,7 +108,7 @@ func TestFloorOfWhatIsFollowed(t *testing.T) {
 		for i := uint64(1); i <= w.last && err == nil; i++ {
 			var l raft.Log
 			if err = n.stores.entries.GetLog(i, &l); err == nil {
-				err = p.followEntry(&l, blockstore.ChunkID{VDisk: 7})
+				err = p.followEntry(&l)
 			}
 		}
 		if err != nil || copier.copying.mark.Floor != p.applied {

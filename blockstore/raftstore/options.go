@@ -76,6 +76,7 @@ type Limits struct {
 	ReadWait            time.Duration // the longest a local read waits for its index (300 ms)
 	HoldMax             time.Duration // the longest that apply may be held (60 s; less if CheckpointBytes are written meanwhile)
 	CatchUpParallel     int           // chunks fetched at a time (4)
+	CatchUpPending      int           // chunks that a copy lists ahead of what it fetches, 16 bytes each (1 Mi, and a page)
 	CatchUpStepBytes    int64         // of chunks fetched before the copy looks at the log again (8 MiB)
 	ScrubBytesPerSecond int64         // pace of the background scrub (4 MiB/s)
 	ScrubPause          time.Duration // between two rounds of it (24 h); negative: no background scrub
@@ -106,6 +107,7 @@ func (l Limits) withDefaults() Limits {
 	setDefault(&l.ReadWait, 300*time.Millisecond)
 	setDefault(&l.HoldMax, time.Minute)
 	setDefault(&l.CatchUpParallel, 4)
+	setDefault(&l.CatchUpPending, 1<<20)
 	setDefault(&l.CatchUpStepBytes, 8<<20)
 	setDefault(&l.ScrubBytesPerSecond, 4<<20)
 	setDefault(&l.ScrubPause, 24*time.Hour)

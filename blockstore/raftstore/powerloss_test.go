@@ -106,6 +106,7 @@ func powerLoss(t *testing.T, seed uint64, sum *powerCounts) {
 	if r.limit.TrailingBytes == 1 {
 		r.limit.HoldLogBytes = 16 << 10 // so one copy follows another
 	}
+	r.limit.CatchUpPending = int(seed % 2) // 0: as usual
 	r.recover(60)
 	for i := range 3 {
 		r.writers = append(r.writers, r.newWriter(byte('x'+i)))
