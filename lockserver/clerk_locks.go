@@ -238,6 +238,9 @@ func (c *SessionClerk) askLocked(l *clerkLock, mode Mode) {
 
 // pinLocked pins one lock, waiting for it where it must; mu is let go meanwhile.
 func (c *SessionClerk) pinLocked(ctx context.Context, r Request) error {
+	if c.ended != nil { // while the lock before was waited for: nobody would end this wait
+		return c.ended
+	}
 	l := c.entryLocked(r.ID)
 	if l.pinnable(r.Mode) {
 		l.pin()
