@@ -183,8 +183,35 @@ func (c *SessionClerk) FileLock(ctx context.Context, id LockID, l FileLock, wait
 			return err
 		}
 	}
-	_, err := c.fileCall(ctx, FileRequest{Op: FileSet, ID: id, Lock: l, Wait: wait})
+	r := FileRequest{Op: FileSet, ID: id, Lock: l, Wait: wait}
+	if err := c.extendFirst(ctx, r); err != nil {
+		return err
+	}
+	_, err := c.fileCall(ctx, r)
 	return err
+}
+
+// extendFirst takes those bytes of a read lock that its owner has not, all or none, if it has a write lock on others. What is left is a mere lowering, which is
+// noted before it is asked for: of a request that does both, nobody could tell what to claim while it is not answered.
+func (c *SessionClerk) extendFirst(ctx context.Context, r FileRequest) error {
+	c.mu.Lock()
+	had := c.files.within(r)
+	c.mu.Unlock()
+	if r.Lock.Type != FileRead || !slices.ContainsFunc(had, func(l FileLock) bool { return l.Type == FileWrite }) {
+		return nil
+	}
+	parts := r.beyond(had)
+	for i, part := range parts {
+		r.Lock = part.FileLock
+		if _, err := c.fileCall(ctx, r); err != nil {
+			for _, got := range parts[:i] {
+				got.Type = FileUnlock
+				_ = c.FileLock(ctx, r.ID, got.FileLock, false) // it goes also if nobody waits for that
+			}
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *SessionClerk) convertsFlock(id LockID, l FileLock) bool {

@@ -108,6 +108,33 @@ func TestFileLockLoweredUnheard(t *testing.T) {
 	})
 }
 
+// TestFileLockLoweredAndExtended: so it is where the read lock covers more. If that is refused, all stays as it was.
+func TestFileLockLoweredAndExtended(t *testing.T) {
+	sim(t, 1, func(t *testing.T, c *fakeCluster) {
+		a, b := c.client(ClerkOptions{}), c.client(ClerkOptions{})
+		set := func(k *client, start, end uint64, typ FileLockType) bool {
+			return k.FileLock(t.Context(), 7, FileLock{Owner: 1, Start: start, End: end, Type: typ}, false) == nil
+		}
+		if !set(a, 10, 19, FileWrite) || !set(b, 90, 99, FileWrite) || set(a, 0, 99, FileRead) || set(b, 10, 19, FileRead) || !set(b, 0, 9, FileWrite) {
+			t.Fatal("a read lock that is refused has changed something")
+		}
+		b.ReleaseFileLocks(7, 1, false)
+		a.link.set(func(k *link) { k.onDown = func(m *ServerMsg) bool { return len(m.Files) == 0 } })
+		done := make(chan bool, 1)
+		go func() { done <- set(a, 0, 99, FileRead) }()
+		time.Sleep(100 * time.Millisecond)
+		set(b, 10, 19, FileRead) // if it is lowered already
+		c.breakStream(a)
+		a.link.set(func(k *link) { k.onDown = nil })
+		if !<-done || !set(b, 0, 99, FileRead) {
+			t.Error("the lock is not lowered")
+		}
+		if time.Sleep(20 * time.Second); a.h.endings()+b.h.endings() != 0 {
+			t.Error("a session is ended: it claims what it let go")
+		}
+	})
+}
+
 // TestFileLockReleaseUnheard: a lock that is let go before its grant is here is not claimed if the stream breaks between the two answers.
 func TestFileLockReleaseUnheard(t *testing.T) {
 	sim(t, 1, func(t *testing.T, c *fakeCluster) {
