@@ -203,6 +203,9 @@ func (q *once) enter(ctx context.Context, t *tx) error {
 	}
 	in := q.n.in.Load()
 	slot, err := q.check(in)
+	if err == nil && ctx.Err() != nil { // what the client has asked for since, in other slots, may be done
+		err = q.void("it was given up")
+	}
 	if err == nil && slot.Number == q.r.Number && slot.State == layout.ClientDone {
 		err = q.void("it was done meanwhile")
 	}

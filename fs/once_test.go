@@ -408,3 +408,22 @@ func TestSessionEndsBeneathARequest(t *testing.T) {
 		m.clerk.End(errors.Of(errors.KindSessionEnded))
 	}
 }
+
+// TestOnceGivenUp: a request that was held up until its client gave it up does not land over what that client has done since.
+func TestOnceGivenUp(t *testing.T) {
+	m := newWorld(t, 1<<16).mount(Options{})
+	_, h := m.create(RootIno, "f")
+	s, g, _, err := m.OpenSession(ctx, somebody, 0)
+	m.must(err)
+	asked, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	_, err = m.Once(asked, Request{Session: s, Who: somebody, Generation: g, Number: 1}, func(ctx context.Context) error {
+		giveUp()
+		m.write(h, "new", 0)
+		_, err := m.Write(ctx, h, []byte("old"), 0, false)
+		return err
+	})
+	if got := m.read(h, 10, 0); err == nil || got != "new" {
+		t.Errorf("%q is read; the request: %v", got, err)
+	}
+}
