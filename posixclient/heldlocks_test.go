@@ -108,3 +108,43 @@ func TestLockLetGoThroughAnotherDescriptor(t *testing.T) {
 		}
 	}
 }
+
+// TestLockAfterWhatWasLeft: a POSIX lock does not go with a descriptor that was closed before it, while the client was with another node.
+func TestLockAfterWhatWasLeft(t *testing.T) {
+	w, ctx := newWorld(t, 2, filerpc.Options{}), t.Context()
+	first, second := w.nodes[0], w.nodes[1]
+	second.kill()
+	r, err := filerpc.DialRemote(ctx, w.addrs(), 10*time.Second)
+	must(t, err)
+	defer r.Close(ctx)
+	openFile := func() dfsfs.Handle {
+		_, h, _, err := r.Create(ctx, nil, dfsfs.RootIno, "f", 0o600, uint32(os.O_RDWR))
+		must(t, err)
+		return h
+	}
+	moveOn := func(from, to *testNode) {
+		to.serve(t, to.addr)
+		from.kill()
+		_, err := r.GetAttr(ctx, nil, dfsfs.RootIno)
+		must(t, err)
+	}
+	lock := dfsfs.FileLock{Owner: 1, End: 9, Type: dfsfs.LockWrite}
+	slow, locked := openFile(), openFile()
+	must(t, r.SetLock(ctx, locked, lock, false))
+	moveOn(first, second)
+	_, _ = r.Release(ctx, slow), r.Release(ctx, locked)
+	closed := make(chan struct{})
+	defer close(closed)
+	first.hook.closed = func() { <-closed }
+	moveOn(second, first)
+	h, set := openFile(), make(chan error, 1)
+	go func() { set <- r.SetLock(ctx, h, lock, false) }()
+	time.Sleep(100 * time.Millisecond) // for it to overtake, if it can
+	closed <- struct{}{}
+	closed <- struct{}{}
+	must(t, <-set)
+	other := dfsfs.FileLock{Owner: 2, End: 9, Type: dfsfs.LockWrite}
+	if err := r.SetLock(ctx, h, other, false); !errors.Is(err, errors.KindAgain) {
+		t.Errorf("another owner's lock: %v", err)
+	}
+}

@@ -79,6 +79,9 @@ func setLock(ctx context.Context, o *fileconn.Open, l fs.FileLock, wait bool) er
 
 // set sets a lock on the node of a, or lets it go, and notes that.
 func set(ctx context.Context, o *fileconn.Open, a *fileconn.Attachment, r *filepb.LockRequest) error {
+	if err := a.AwaitTidy(ctx); err != nil {
+		return err
+	}
 	_, err := a.Files.SetLock(ctx, r)
 	if err == nil {
 		o.NoteLock(a, r.GetLock())

@@ -61,6 +61,7 @@ type Attachment struct {
 	Incarnation string // of what the node keeps for this client: handles belong to it
 	stop        context.CancelFunc
 	dead        chan struct{} // closed when the stream broke
+	tidy        chan struct{} // closed when what was left open there is closed
 
 	turn    Gate                    // held by who opens the session
 	session *filepb.SessionResponse // the client's, as opened here; nil: not yet
@@ -221,7 +222,7 @@ func (c *Conn) attach(ctx context.Context, addr string) (*Attachment, error) {
 		return nil, errors.New(errors.KindInvalid, "address %s: %w", addr, err)
 	}
 	life, stop := context.WithCancel(context.Background())
-	a := &Attachment{Addr: addr, CC: cc, Files: filepb.NewFilesClient(cc), stop: stop, dead: make(chan struct{}), turn: NewGate()}
+	a := &Attachment{Addr: addr, CC: cc, Files: filepb.NewFilesClient(cc), stop: stop, dead: make(chan struct{}), tidy: make(chan struct{}), turn: NewGate()}
 	first := make(chan attached, 1)
 	go a.listen(life, c.id, first)
 	timer := time.NewTimer(attachWait)

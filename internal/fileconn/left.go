@@ -1,6 +1,10 @@
 package fileconn
 
-import "context"
+import (
+	"context"
+
+	"dfs/internal/errors"
+)
 
 // Files that were closed while the node on which they are open was not in use. The node keeps them, and their locks, for as long as it keeps
 // the client: they are closed there if the client comes back.
@@ -65,11 +69,22 @@ func (o *Open) leave(a *Attachment, number uint64) *Attachment {
 
 // closeLeft closes what was left on the node of a.
 func (c *Conn) closeLeft(a *Attachment) {
+	defer close(a.tidy)
 	c.mu.Lock()
 	files := c.left[a.Incarnation]
 	c.left[a.Incarnation] = nil
 	c.mu.Unlock()
 	for _, f := range files {
 		_ = f.o.release(context.Background(), a, f.number, false) // it is left again if the node fails
+	}
+}
+
+// AwaitTidy waits until the files that were left open on the node are closed, or ctx ends. A POSIX lock that is set before would go with one of them.
+func (a *Attachment) AwaitTidy(ctx context.Context) error {
+	select {
+	case <-a.tidy:
+		return nil
+	case <-ctx.Done():
+		return errors.New(errors.KindOf(ctx.Err()), "waiting for %s to close files: %w", a.Addr, ctx.Err())
 	}
 }
