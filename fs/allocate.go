@@ -29,14 +29,14 @@ func (s *Server) Allocate(ctx context.Context, id Handle, off, length uint64, mo
 	if err := h.mayAllocate(off, length, mode); err != nil {
 		return err
 	}
-	if err := s.takeLost(h); err != nil {
+	if err := h.takeLostWrite(); err != nil {
 		return err
 	}
 	a := &allocation{span: span{off, off + length}, at: off, mode: mode} // again, it goes on where it was: others may have written before that
 	if part, ok := partDone(ctx); ok {
 		a.at = max(a.at, part.At)
 	}
-	err = s.do(ctx, func(ss *session) error {
+	err = s.doThrough(ctx, h, func(ss *session) error {
 		err := ss.allocateSteps(ctx, h, a)
 		if err != nil && !isSessionEnd(err) {
 			ss.dropAllocated(h.hold(ss), span{off, off + length})

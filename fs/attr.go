@@ -171,7 +171,7 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 			return e, errors.Of(errors.KindInvalid)
 		}
 	}
-	err = s.do(ctx, func(ss *session) error {
+	err = s.doThrough(ctx, hd, func(ss *session) error {
 		if err := ss.admit(ctx, admitSmall); err != nil {
 			return err
 		}

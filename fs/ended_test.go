@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
@@ -21,6 +22,39 @@ func (s *closingStore) Read(context.Context, []blockstore.ReadSpan, uint64) ([]b
 	close(s.asked)
 	<-s.closed
 	return nil, 0, errors.New(errors.KindUnavailable, "the client was closed")
+}
+
+// TestCopyOverSessionEnd: a copy whose first part is lost with the session ends short, without an error, as a write does that the kernel has split. The program goes on, and
+// must hear of the loss at its close or fsync.
+func TestCopyOverSessionEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1<<20)
+		a, b := w.mount(Options{}), w.mount(Options{ReadAheadBytes: -1})
+		_, h := a.create(RootIno, "f")
+		a.write(h, string(make([]byte, 2*copyStep)), 0)
+		from := h0(t, b, "f")
+		b.read(from, copyStep, 0)
+		_, to := b.create(RootIno, "copy")
+		b.must(b.SyncAll(ctx))
+		b.store.Hold(true)
+		ss := b.Server.cur.Load()
+		store := &closingStore{Store: ss.be.Store, asked: make(chan struct{}), closed: make(chan struct{})}
+		ss.be.Store = store
+		copied := make(chan error, 1)
+		go func() {
+			_, err := b.CopyRange(ctx, from, 0, to, 0, 2*copyStep)
+			copied <- err
+		}()
+		<-store.asked
+		b.clerk.End(errors.Of(errors.KindSessionEnded))
+		close(store.closed)
+		w.attach(b)
+		b.must(<-copied)
+		b.write(to, "the rest", copyStep)
+		want(t, "close", b.Flush(ctx, to, 0), syscall.EIO)
+		want(t, "fsync", b.Fsync(ctx, to, false), syscall.EIO)
+		want(t, "fsync, the loss having been told", b.Fsync(ctx, to, false), 0)
+	})
 }
 
 // TestReadOverSessionEnd: a read that waits for the store when the session ends is done in the next one.

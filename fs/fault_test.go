@@ -160,6 +160,7 @@ func TestSessionEnd(t *testing.T) {
 	if got := m.read(h, 10, 0); got != "saved" {
 		t.Errorf("read %q, want what was made durable", got)
 	}
+	want(t, "the first fsync after the loss", m.Fsync(ctx, h, false), syscall.EIO)
 	want(t, "fsync, the loss having been told", m.Fsync(ctx, h, false), 0)
 	_, err = m.Read(ctx, clean, make([]byte, 1), 0)
 	want(t, "a descriptor that lost its file lock", err, syscall.EIO)

@@ -40,7 +40,7 @@ func (s *Server) SetLock(ctx context.Context, id Handle, l FileLock, wait bool) 
 	if !l.Flock && (l.Type == LockRead && !h.mayRead() || l.Type == LockWrite && !h.mayWrite()) {
 		return errors.Of(errors.KindBadHandle)
 	}
-	return s.do(ctx, func(ss *session) error {
+	return s.doThrough(ctx, h, func(ss *session) error {
 		bctx, cancel := ctx, context.CancelFunc(func() {})
 		if !wait {
 			bctx, cancel = ss.bound(ctx)

@@ -61,6 +61,19 @@ func (h *handle) fail() error {
 	return nil
 }
 
+// doThrough is do for an operation through a descriptor (nil: none). One that has waited while the descriptor's file lock was lost is not done under the next session:
+// others may have had the lock since.
+func (s *Server) doThrough(ctx context.Context, h *handle, f func(*session) error) error {
+	return s.do(ctx, func(ss *session) error {
+		if h != nil {
+			if err := h.fail(); err != nil {
+				return err
+			}
+		}
+		return f(ss)
+	})
+}
+
 // hold keeps the node of a session alive for the handle.
 func (h *handle) hold(ss *session) *node {
 	h.mu.Lock()
@@ -270,7 +283,7 @@ func (s *Server) Open(ctx context.Context, c *Caller, ino Ino, flags uint32) (id
 		h := s.handles.add(ss, c, n.ino, flags, false, info.DirectIO)
 		// Pages filled under Shared may not stay where they can turn dirty.
 		dirty := s.handles.mayDirty(n.ino) && n.rv.held.Load() != uint32(lockserver.Exclusive)
-		info.KeepCache = n.kernelPages.Load() && p.cacheable(n.ino) && !dirty
+		info.KeepCache = !n.oldPages.Swap(false) && n.kernelPages.Load() && p.cacheable(n.ino) && !dirty
 		id = h.id
 		return nil
 	})
@@ -329,10 +342,10 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 		}
 		cur.closed(n, h.dir)
 	}
-	switch lost {
-	case lossUntold:
+	switch {
+	case lost&lossAtRelease != 0:
 		return errLost()
-	case lossToldAtClose:
+	case lost != lossNone:
 		s.untold.take(h.ino)
 	}
 	return nil
@@ -396,7 +409,7 @@ func (s *Server) Flush(ctx context.Context, id Handle, owner uint64) error {
 		return err
 	}
 	s.dropPosix(h, owner)
-	return h.tellLost(lossToldAtClose)
+	return h.tellLost(lossAtSync, lossAtRelease)
 }
 
 // Fsync makes the file's data and attributes durable (its names too: records are a prefix of what was done).

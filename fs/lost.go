@@ -60,43 +60,43 @@ func errLost() error {
 	return errors.New(errors.KindIO, "data written before the session with the cluster ended is lost: write it again")
 }
 
-// loss says whether a descriptor has lost data to report.
+// loss says which calls through a descriptor are still to report lost data. Only an fsync ends that, because the others' errors may reach nobody
+// (decision 24).
 type loss uint8
 
 const (
-	lossNone loss = iota
-	lossUntold
-	// lossToldAtClose is still to be reported: what was closed may have been a copy of the descriptor, as each child process has one.
-	lossToldAtClose
+	lossAtWrite   loss = 1 << iota // the next write
+	lossAtRelease                  // the release, unless a close comes first
+	lossAtSync                     // the next fsync, and each close before it
+
+	lossNone   loss = 0
+	lossUntold      = lossAtWrite | lossAtRelease | lossAtSync
 )
 
-// tellLost returns the report of lost data, if one is due, and leaves h in the state `then`.
-func (h *handle) tellLost(then loss) error {
+// tellLost returns the report of lost data if it is due at this call, after which it is due no more at those in `ends`.
+func (h *handle) tellLost(at, ends loss) error {
 	if err := h.fail(); err != nil {
 		return err
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.lost == lossNone {
+	if h.lost&at == 0 {
 		return nil
 	}
-	h.lost = then
+	h.lost &^= ends
 	return errLost()
 }
 
-// takeLost returns what a write or an fsync through h is to report of lost data, once a descriptor.
-func (s *Server) takeLost(h *handle) error {
-	err := h.tellLost(lossNone)
+// takeLostWrite returns what a write through h is to report of lost data, once a descriptor.
+func (h *handle) takeLostWrite() error { return h.tellLost(lossAtWrite, lossAtWrite) }
+
+// takeLostSync is the same for an fsync, which also reports what was lost before the file was opened. A thin client's numbered request is done
+// again, and what it was answered before is durable: it has lost nothing.
+func (s *Server) takeLostSync(ctx context.Context, h *handle) error {
+	err := h.tellLost(lossAtSync, lossUntold)
 	if err != nil {
 		s.untold.take(h.ino)
 	}
-	return err
-}
-
-// takeLostSync is takeLost of an fsync, which also reports what was lost before the file was opened. A thin client's numbered request is done
-// again, and what it was answered before is durable: it has lost nothing.
-func (s *Server) takeLostSync(ctx context.Context, h *handle) error {
-	err := s.takeLost(h)
 	if onceOf(ctx) != nil {
 		return h.fail()
 	}

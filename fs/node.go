@@ -46,6 +46,7 @@ type node struct {
 	single  atomic.Bool
 	// What the kernel may have of it since the last revoke.
 	kernelPages, kernelNames, kernelAttr atomic.Bool
+	oldPages                             atomic.Bool  // or of before a session ended, by when it was forgotten here: the next open drops them
 	atimeTried                           atomic.Int64 // unix seconds of the last relatime attempt
 
 	// renamed: since the directory's names were dropped a rename has moved entries of the kernel, which stay valid under their new names.
@@ -97,6 +98,7 @@ func (ss *session) node(ino uint64) *node {
 			n.kernelPages.Store(true)
 			n.kernelNames.Store(true)
 			n.kernelAttr.Store(true)
+			n.oldPages.Store(ss.s.voids.ever.Load())
 		}
 		t.nodes[ino] = n
 	} else if n.refs == 0 {

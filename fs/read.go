@@ -34,11 +34,11 @@ func (s *Server) ReadIO(ctx context.Context, id Handle, dst []byte, off uint64, 
 	if !h.mayRead() || h.dir {
 		return 0, errors.Of(errors.KindBadHandle)
 	}
-	if err := h.fail(); err != nil {
-		return 0, err
-	}
 	for {
 		ss, err := s.session(ctx)
+		if err == nil {
+			err = h.fail()
+		}
 		if err != nil {
 			return 0, err
 		}

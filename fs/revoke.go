@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"dfs/internal/errors"
@@ -355,6 +356,8 @@ func (ss *session) voidPages(ino uint64) {
 // voids are the files of which the kernel may have dirty pages from a session that ended. Others may have written the file since: such pages are
 // not written back, which the kernel tells at the next msync or fsync.
 type voids struct {
+	ever atomic.Bool // a session has ended
+
 	mu   sync.Mutex
 	inos map[uint64]*void
 }
@@ -365,6 +368,7 @@ type void struct {
 }
 
 func (v *voids) add(ss *session, inos []uint64) {
+	v.ever.Store(true)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.inos == nil {

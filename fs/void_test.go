@@ -233,3 +233,21 @@ func TestRenamedUnderARevoke(t *testing.T) {
 		t.Errorf("the names were dropped %d times", drops.Load())
 	}
 }
+
+// TestVoidForgotten: nobody drops the kernel's pages of a file that was forgotten here before the session ended. Its next open does not keep them.
+func TestVoidForgotten(t *testing.T) {
+	w := newWorld(t, 1<<20)
+	d := &dropped{attrs: map[Ino]bool{}, data: map[Ino]bool{}, names: map[Ino]bool{}, reads: make(chan struct{})}
+	close(d.reads)
+	m := w.mount(Options{Invalidator: d})
+	ino, h := m.create(RootIno, "f")
+	m.must(m.Release(ctx, h))
+	m.must(m.SyncAll(ctx))
+	m.clerk.End(errors.Of(errors.KindSessionEnded))
+	w.attach(m)
+	_, err := m.Lookup(ctx, kernelCaller, RootIno, "f")
+	m.must(err)
+	if _, info, err := m.Open(ctx, kernelCaller, ino, syscall.O_RDONLY); err != nil || info.KeepCache {
+		t.Errorf("%+v, %v", info, err)
+	}
+}

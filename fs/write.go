@@ -55,7 +55,7 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 	if !h.mayWrite() || h.dir {
 		return 0, errors.Of(errors.KindBadHandle)
 	}
-	if err := s.takeLost(h); err != nil {
+	if err := h.takeLostWrite(); err != nil {
 		return 0, err
 	}
 	at = off
@@ -63,7 +63,7 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 	for done := 0; done < len(data) || done == 0; {
 		piece := data[done:min(len(data), done+writeHold)]
 		var start uint64
-		err := s.do(ctx, func(ss *session) (err error) {
+		err := s.doThrough(ctx, h, func(ss *session) (err error) {
 			if w.kind == IOWriteBack && (s.voids.refuses(h.ino) || ss != live) {
 				return errors.New(errors.KindIO, "what was changed through a mapping before the session with the cluster ended is lost")
 			}
