@@ -159,14 +159,21 @@ func (c *pull) list(ctx context.Context) error {
 	return nil
 }
 
-// step fetches the next few chunks, and follows the log.
+// step fetches the next few chunks, and follows the log in the pause behind that.
 func (c *pull) step(ctx context.Context) error {
 	start := c.beginStep()
 	if err := c.fetch(ctx, c.work.take(c.node.limits.CatchUpStepBytes)); err != nil {
 		return err
 	}
-	c.yield(ctx, start)
-	return c.follow(ctx)
+	resume := time.After(c.pause(start))
+	if err := c.follow(ctx); err != nil {
+		return err
+	}
+	select {
+	case <-resume:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
 }
 
 // pullWork is what a pull has still to do.

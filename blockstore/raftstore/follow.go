@@ -87,17 +87,14 @@ func (c *pull) beginStep() stepStart {
 	return stepStart{time.Now(), logged, c.node.CatchUp().Bytes}
 }
 
-// yield leaves disks and network to the writers for a while after a step. Not when the log has taken three quarters of its room, or has outgrown it before: then the copy
+// pause is how long disks and network are left to the writers after a step. Not at all when the log has taken three quarters of its room, or has outgrown it before: then the copy
 // has to come to an end.
-func (c *pull) yield(ctx context.Context, s stepStart) {
+func (c *pull) pause(s stepStart) time.Duration {
 	n := c.node
 	if n.copyGoal().again || n.copyLogBytes() > n.keep.copying.Load()/4*3 {
-		return
+		return 0
 	}
-	select {
-	case <-time.After(pauseAfter(time.Since(s.at), int64(n.CatchUp().Bytes-s.copied), n.stores.entries.BytesSince(s.logged+1))):
-	case <-ctx.Done():
-	}
+	return pauseAfter(time.Since(s.at), int64(n.CatchUp().Bytes-s.copied), n.stores.entries.BytesSince(s.logged+1))
 }
 
 const (
