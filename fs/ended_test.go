@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
@@ -49,6 +50,7 @@ func TestCopyOverSessionEnd(t *testing.T) {
 		b.clerk.End(errors.Of(errors.KindSessionEnded))
 		close(store.closed)
 		w.attach(b)
+		defer time.Sleep(time.Second) // the old session is buried
 		b.must(<-copied)
 		b.write(to, "the rest", copyStep)
 		want(t, "close", b.Flush(ctx, to, 0), syscall.EIO)

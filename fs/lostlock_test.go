@@ -4,6 +4,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"dfs/internal/errors"
 )
@@ -37,6 +38,7 @@ func TestLockLostWhileWaiting(t *testing.T) {
 			other.must(other.setLock(theirs, flock))
 			other.write(theirs, "new", 0)
 			w.attach(m)
+			defer time.Sleep(time.Second) // the old session is buried
 			want(t, what, <-done, syscall.EIO)
 			if got := other.read(theirs, 10, 0); got != "new" {
 				t.Errorf("after the %s the lock's holder reads %q", what, got)
