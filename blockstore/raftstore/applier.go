@@ -38,7 +38,8 @@ type applier struct {
 	volume   atomic.Int64  // bytes applied since the start
 	wanted   chan struct{} // holds one token while the device wants a checkpoint
 	dead     atomic.Pointer[error]
-	died     chan struct{} // closed once dead is set
+	ended    chan struct{} // closed once dead is set, or the node closes
+	end      func()        // closes it
 }
 
 // entryOverhead is what an entry costs in the log besides its data, in bytes.
@@ -51,7 +52,8 @@ var (
 
 // newApplier takes over what the device's last checkpoint says.
 func newApplier(dev blockstore.Device, log *slog.Logger, fatal func(error), closing <-chan struct{}) (*applier, error) {
-	a := &applier{dev: dev, log: log, fatal: fatal, closing: closing, state: blockstore.NewState(), wanted: make(chan struct{}, 1), died: make(chan struct{})}
+	a := &applier{dev: dev, log: log, fatal: fatal, closing: closing, state: blockstore.NewState(), wanted: make(chan struct{}, 1), ended: make(chan struct{})}
+	a.end = sync.OnceFunc(func() { close(a.ended) })
 	if index, meta := dev.Meta(); index > 0 {
 		st, err := blockstore.DecodeState(meta)
 		if err != nil {
@@ -67,7 +69,7 @@ func newApplier(dev blockstore.Device, log *slog.Logger, fatal func(error), clos
 // die stops this replica: nothing is applied from now on. It returns when the node closes.
 func (a *applier) die(err error) {
 	if a.dead.CompareAndSwap(nil, &err) {
-		close(a.died)
+		a.end()
 		a.log.Error("this replica stops", "err", err)
 		go a.fatal(err)
 	}

@@ -276,7 +276,7 @@ func (n *Node) TransferLeadership(ctx context.Context, to blockstore.NodeID) err
 	if err != nil {
 		return err
 	}
-	err = answer(r.LeadershipTransferToServer(s.ID, s.Address), n.applier.died) // raft may wait for the applier, and answers nobody
+	err = answer(r.LeadershipTransferToServer(s.ID, s.Address), n.applier.ended) // raft may wait for the applier, or be over, and answers nobody
 	if stderrors.Is(err, raft.ErrRaftShutdown) {
 		err = errStopped
 	}

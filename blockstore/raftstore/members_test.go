@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"context"
 	"os"
 	"testing"
 	"testing/synctest"
@@ -78,4 +79,36 @@ func TestNothingToRecover(t *testing.T) {
 			{"the only voter", stopped(only), errors.KindInvalid, "only voter"},
 		})
 	})
+}
+
+// interruptedPeers do something, once, before they tell what another has applied.
+type interruptedPeers struct {
+	PeerFetcher
+	before chan func()
+}
+
+func (p interruptedPeers) AppliedIndex(ctx context.Context, addr string) (uint64, error) {
+	applied, err := p.PeerFetcher.AppliedIndex(ctx, addr)
+	select {
+	case do := <-p.before:
+		do()
+	default:
+	}
+	return applied, err
+}
+
+// TestTransferWhileClosing: a transfer of leadership ends with its node. Raft puts one in two into a queue that nobody reads any more.
+func TestTransferWhileClosing(t *testing.T) {
+	for range 10 {
+		synctest.Test(t, func(t *testing.T) {
+			c, before := newCluster(t, "a", "b"), make(chan func(), 1)
+			for id := range c.boot {
+				c.startWith(string(id), func(o *Options) { o.Peers = interruptedPeers{o.Peers, before} })
+			}
+			l, done := c.leader(), make(chan error, 1)
+			before <- func() { c.stop(l.id) }
+			go func() { done <- l.TransferLeadership(t.Context(), "") }()
+			c.eventually("the transfer ends", func() bool { return len(done) > 0 })
+		})
+	}
 }

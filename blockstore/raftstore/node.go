@@ -374,6 +374,7 @@ func (n *Node) Close() error {
 	n.ended.Do(func() {
 		n.handOver()
 		close(n.closing)
+		n.applier.end()
 		n.applier.gate.liftAny()
 		for _, disarm := range n.stores.disarm {
 			disarm()
