@@ -185,7 +185,7 @@ func (l *ledger) look(ctx context.Context, s *assembly.FileServer) (at uint64, e
 		if want%ledgerFiles != uint64(i) {
 			want = 0
 		}
-		if want == at && at == l.alone && v+ledgerFiles == at {
+		if want == l.alone && v+ledgerFiles == want { // until that file is written again
 			continue
 		}
 		if v != want && !(v == at+1 && v%ledgerFiles == uint64(i)) && v != l.stray[i] {
