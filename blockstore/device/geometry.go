@@ -60,9 +60,4 @@ func chunkSpan(s wal.Span) (lo, hi uint64) {
 }
 
 // less orders chunks by vdisk, then number.
-func less(a, b blockstore.ChunkID) bool {
-	if a.VDisk != b.VDisk {
-		return a.VDisk < b.VDisk
-	}
-	return a.Chunk < b.Chunk
-}
+func less(a, b blockstore.ChunkID) bool { return a.Compare(b) < 0 }

@@ -26,9 +26,7 @@ func TestCopyingNodeGathersNothing(t *testing.T) {
 			c := newCluster(t, "a", "b", "c")
 			c.limit = Limits{ScrubPause: -1, TrailingBytes: 1}
 			w, behind := c.leaveBehind(4)
-			c.mute.Store(true)
-			n := c.start(behind)
-			c.eventually("it copies", func() bool { return n.CatchUp().Active })
+			n := c.startStalledCopy(behind)
 			if restart {
 				c.stop(behind)
 				n = c.start(behind)

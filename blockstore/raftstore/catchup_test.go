@@ -207,6 +207,15 @@ func (c *cluster) leaveBehind(vdisks uint64) (w *writer, behind string) {
 	return w, behind
 }
 
+// startStalledCopy starts a node that was left behind, and returns when it copies. It gets no chunk until c.mute is cleared.
+func (c *cluster) startStalledCopy(id string) *testNode {
+	c.t.Helper()
+	c.mute.Store(true)
+	n := c.start(id)
+	c.eventually("it copies", func() bool { return n.CatchUp().Active })
+	return n
+}
+
 func TestFollowerThatMissedTooMuchCopies(t *testing.T) {
 	virtually(t, testFollowerThatMissedTooMuchCopies)
 }

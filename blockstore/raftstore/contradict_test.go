@@ -194,9 +194,7 @@ func TestEndInACopy(t *testing.T) {
 			c := newCluster(t, "a", "b", "c")
 			c.limit.TrailingBytes = 1
 			_, behind := c.leaveBehind(4)
-			c.mute.Store(true)
-			n := c.start(behind)
-			c.eventually("it copies", func() bool { return n.CatchUp().Active })
+			n := c.startStalledCopy(behind)
 			l, edge := c.leader(), n.stores.edge.Load()
 			term := l.raft.Load().CurrentTerm()
 			for range 8 {

@@ -17,9 +17,7 @@ func TestCopyWithoutTheThird(t *testing.T) {
 			c.limit.TrailingBytes = 1
 			w, behind := c.leaveBehind(4)
 			w.write(3, 0, 1, 'r', 0) // the others have something to redo
-			c.mute.Store(true)
-			n := c.start(behind)
-			c.eventually("it copies", func() bool { return n.CatchUp().Active })
+			c.startStalledCopy(behind)
 			left := c.leader().id
 			for _, n := range c.running() {
 				if n.id != behind || what != "it copies on" {
@@ -49,9 +47,7 @@ func TestCopyingNodeTakesPart(t *testing.T) {
 		c := newCluster(t, "a", "b", "c")
 		c.limit.TrailingBytes = 1
 		w, behind := c.leaveBehind(4)
-		c.mute.Store(true)
-		n := c.start(behind)
-		c.eventually("it copies", func() bool { return n.CatchUp().Active })
+		n := c.startStalledCopy(behind)
 		c.eventually("it was made the leader", func() bool {
 			return c.leader().TransferLeadership(t.Context(), n.opts.ID) == nil
 		})
@@ -83,9 +79,7 @@ func TestOneCopyAtATime(t *testing.T) {
 		c := newCluster(t, "a", "b", "c")
 		c.limit.TrailingBytes = 1
 		w, behind := c.leaveBehind(4)
-		c.mute.Store(true)
-		n := c.start(behind)
-		c.eventually("it copies", func() bool { return n.CatchUp().Active })
+		n := c.startStalledCopy(behind)
 		away := c.third(n).id
 		c.stop(away)
 		w.write(7, 0, 1, 'B', 1)
@@ -108,9 +102,7 @@ func TestCopyAfterAllHaveMoved(t *testing.T) {
 		c := newCluster(t, ids...)
 		c.limit.TrailingBytes = 1
 		w, behind := c.leaveBehind(4)
-		c.mute.Store(true)
-		n := c.start(behind)
-		c.eventually("it copies", func() bool { return n.CatchUp().Active })
+		n := c.startStalledCopy(behind)
 		c.stop(behind)
 		c.mute.Store(false)
 		c.moved = map[string]string{}

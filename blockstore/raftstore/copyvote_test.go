@@ -21,9 +21,7 @@ func testCopyingNodeTakesMore(t *testing.T, newer bool, loss string) {
 	c := newCluster(t, "a", "b", "c")
 	c.limit.TrailingBytes, c.limit.HoldLogBytes, c.limit.CopyLogBytes = 1, 1<<20, 1<<20
 	w, behind := c.leaveBehind(4)
-	c.mute.Store(true)
-	n := c.start(behind)
-	c.eventually("it copies", func() bool { return n.CatchUp().Active })
+	n := c.startStalledCopy(behind)
 	first := n.CatchUp().Manifest
 	c.net.isolate(addrOf(behind), newer)
 	for i := range 60 { // 4.7 MiB of log

@@ -26,9 +26,7 @@ func TestManifestOfACopyDamaged(t *testing.T) {
 		c.stop(behind)
 		w.write(7, 0, 1, 'A', 1)
 		c.cutLog(w)
-		c.mute.Store(true)
-		n := c.start(behind)
-		c.eventually("it copies", func() bool { return n.CatchUp().Active })
+		n := c.startStalledCopy(behind)
 		newest, err := n.stores.snapshots.List()
 		if err != nil || len(newest) != 2 {
 			t.Fatal(newest, err)
