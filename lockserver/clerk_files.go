@@ -194,10 +194,13 @@ func (c *SessionClerk) FileLock(ctx context.Context, id LockID, l FileLock, wait
 // extendFirst takes those bytes of a read lock that its owner has not, all or none, if it has a write lock on others. What is left is a mere lowering, which is
 // noted before it is asked for: of a request that does both, nobody could tell what to claim while it is not answered.
 func (c *SessionClerk) extendFirst(ctx context.Context, r FileRequest) error {
+	if r.Lock.Type != FileRead {
+		return nil
+	}
 	c.mu.Lock()
 	had := c.files.within(r)
 	c.mu.Unlock()
-	if r.Lock.Type != FileRead || !slices.ContainsFunc(had, func(l FileLock) bool { return l.Type == FileWrite }) {
+	if !slices.ContainsFunc(had, func(l FileLock) bool { return l.Type == FileWrite }) {
 		return nil
 	}
 	parts := r.beyond(had)
