@@ -2,6 +2,8 @@ package wal
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"math/rand/v2"
 	"testing"
 )
@@ -145,6 +147,30 @@ func (c *callDevice) Zero(Span) error { return nil }
 func (c *callDevice) Write(l []Range) error {
 	c.calls = append(c.calls, l)
 	return nil
+}
+
+// failingDevice fails its call number failAt.
+type failingDevice struct{ calls, failAt int }
+
+func (d *failingDevice) call() error {
+	if d.calls++; d.calls == d.failAt {
+		return io.ErrShortWrite
+	}
+	return nil
+}
+
+func (d *failingDevice) Trim(Span) error     { return d.call() }
+func (d *failingDevice) Zero(Span) error     { return d.call() }
+func (d *failingDevice) Write([]Range) error { return d.call() }
+
+func TestRedoStopsAtAnError(t *testing.T) {
+	rec := Record{Trims: make([]Span, 2), Zeros: make([]Span, 2), Ranges: make([]Range, 1)}
+	for at := 1; at <= 5; at++ {
+		dev := failingDevice{failAt: at}
+		if err := Redo(&rec, &dev); !errors.Is(err, io.ErrShortWrite) || dev.calls != at {
+			t.Errorf("call %d fails: %v after %d calls", at, err, dev.calls)
+		}
+	}
 }
 
 func TestRedoGroups(t *testing.T) {

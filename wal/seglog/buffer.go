@@ -3,6 +3,7 @@ package seglog
 import (
 	"sync/atomic"
 
+	"dfs/internal/errors"
 	"dfs/internal/pagemem"
 )
 
@@ -15,7 +16,7 @@ type buffer struct {
 // bufferUnit is what buffers are rounded up to, in bytes; those beyond half a huge page to whole huge pages.
 const bufferUnit = 256 << 10
 
-// grow returns at least n bytes; what they hold is undefined. Earlier slices die.
+// grow returns at least n bytes; what they hold is undefined. Earlier slices die. Errors: KindNoMemory.
 func (b *buffer) grow(n int64) ([]byte, error) {
 	if int64(len(b.mem)) >= n {
 		return b.mem[:n], nil
@@ -28,7 +29,7 @@ func (b *buffer) grow(n int64) ([]byte, error) {
 	size := (n + unit - 1) / unit * unit
 	mem, err := pagemem.Map(int(size))
 	if err != nil {
-		return nil, err
+		return nil, errors.New(errors.KindNoMemory, "buffer of %d bytes for the log: %w", size, err)
 	}
 	b.mem = mem
 	b.held.Store(size)

@@ -262,7 +262,7 @@ func (l *Log) writeGroup(seg *segment, entries []Entry, g groupHead) ([]entryRef
 	}
 	buf, err := l.wbuf.grow(g.span())
 	if err != nil {
-		return nil, errors.New(errors.KindNoMemory, "buffer of %d bytes for the log: %w", g.span(), err)
+		return nil, err
 	}
 	refs := make([]entryRef, len(entries))
 	off := g.metaBytes()
@@ -301,7 +301,7 @@ func (l *Log) writeAhead(seg *segment, off int64) error {
 	}
 	zeros, err := l.wbuf.grow(min(aheadBytes, int64(seg.segBytes)-off))
 	if err != nil {
-		return errors.New(errors.KindNoMemory, "buffer of %d bytes for the log: %w", aheadBytes, err)
+		return err
 	}
 	clear(zeros)
 	if _, err := seg.file.WriteAt(zeros, off); err != nil {

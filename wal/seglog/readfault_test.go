@@ -144,6 +144,12 @@ func lookEverywhere(o Options, s *script) error {
 			return err
 		}
 	}
+	if _, err := l.Prefix(l.First(), 8); err != nil {
+		return err
+	}
+	if _, err := l.Run(l.First(), l.Last(), 1<<20); err != nil {
+		return err
+	}
 	want := s.model.sure.upTo(41)
 	s.model.maybe = &want
 	if err := l.TruncateBack(42); err != nil {
@@ -153,10 +159,33 @@ func lookEverywhere(o Options, s *script) error {
 	return nil
 }
 
+// A segment that the scan reads in several pieces: a piece that cannot be read, in an entry or behind the last, is not taken for the log's end.
+func TestScanFailsEverywhere(t *testing.T) {
+	d := &readFaults{fakeDisk: newFakeDisk(1)}
+	o := still()
+	o.FS, o.SegmentBytes = d, 4*scanWindow
+	l := mustOpen(t, "fake", o)
+	appendN(t, l, 1, 3, 0, scanWindow/2)
+	l.Close()
+	for d.at = 1; ; d.at++ {
+		d.looks, d.site = 0, ""
+		l, err := Open("fake", o)
+		if d.site == "" && err == nil {
+			d.at = 0
+			check(t, l, 1, 3, 0, scanWindow/2)
+			l.Close()
+			return
+		}
+		if !errors.Is(err, errors.KindIO) || !stderrors.Is(err, errInjected) || d.opened != 0 {
+			t.Fatalf("look %d, a %s, fails: %v; %d files stay open", d.at, d.site, err, d.opened)
+		}
+	}
+}
+
 // TestOptionsThatCannotBe lists them.
 func TestOptionsThatCannotBe(t *testing.T) {
 	for _, o := range []Options{{SegmentBytes: 1}, {SegmentBytes: 64<<10 + 1}, {SegmentBytes: 2 << 30}, {FreeMax: -1}, {SpareAfter: -1}, {GroupBytes: -5}} {
-		if err := o.Validate(); !errors.Is(err, errors.KindInvalid) {
+		if _, err := Open(t.TempDir(), o); !errors.Is(err, errors.KindInvalid) {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}

@@ -95,7 +95,7 @@ func (l *Log) openSegment(name string, n uint64) (*segment, error) {
 	}
 	buf, err := l.window.buf.grow(Block)
 	if err != nil {
-		return seg, errors.New(errors.KindNoMemory, "buffer to read log segments: %w", err)
+		return seg, err
 	}
 	if _, err := f.ReadAt(buf, 0); err != nil {
 		return seg, errors.New(errors.KindIO, "read the header of log segment %s: %w", name, err)

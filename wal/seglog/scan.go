@@ -46,7 +46,7 @@ func (s *scanner) at(off, n int64) ([]byte, error) {
 		s.data = nil
 		buf, err := s.buf.grow(size)
 		if err != nil {
-			return nil, errors.New(errors.KindNoMemory, "buffer to read log segments: %w", err)
+			return nil, err
 		}
 		if _, err := s.seg.file.ReadAt(buf, from); err != nil {
 			return nil, errors.New(errors.KindIO, "read %d bytes at offset %d of log segment %s: %w", size, from, s.seg.name, err)
