@@ -5,14 +5,14 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1 minutes=$2 worlds=$3 only=${4:-} all=100
-forms='tests/partition TestNemesis 13
-tests/partition TestPauses 13
-tests/partition TestLossyDisks 7
-tests/partition TestFailover 12
-tests/sim TestSimulation 10
-tests/enumerate TestWrites 4
+forms='tests/partition TestNemesis 8
+tests/partition TestPauses 8
+tests/partition TestLossyDisks 4
+tests/partition TestFailover 28
+tests/sim TestSimulation 5
+tests/enumerate TestWrites 2
 tests/enumerate TestRecords 2
-tests/coherence TestMounts 8
+tests/coherence TestMounts 5
 tests/coherence TestManyMounts 3
 tests/coherence TestRaces 1
 tests/coherence TestPausedMount 1
@@ -26,8 +26,8 @@ blockstore/raftstore TestEverySite 1
 blockstore/raftstore TestPowerLoss 1
 fs TestMixed 1
 fs TestMixedCrash 1
-fs TestStripes 1' # and the fuzz targets 7
-[ -z "$only" ] || forms=$(grep partition <<<"$forms") all=45
+fs TestStripes 1' # and the fuzz targets 7; the rest is for starts and for what takes longer
+[ -z "$only" ] || forms=$(grep partition <<<"$forms") all=48
 
 PATH=$(dirname "$go"):$PATH # tests run the go command, too
 bin=$(mktemp -d)

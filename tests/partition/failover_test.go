@@ -26,7 +26,7 @@ func limit(promised time.Duration) time.Duration {
 // others when its lease is over. In a long run that has the machine for itself, and figuresTake, throughput is measured, too.
 func TestFailover(t *testing.T) {
 	w := start(t, 1, serverArgs, nil)
-	for i := range soak.Rounds(2, 0.3) {
+	for i := range soak.Rounds(2, 0.1) {
 		w.leaderDies(fmt.Sprintf("leader-%d", i))
 	}
 	w.clientDies()
@@ -79,7 +79,7 @@ func (w *world) leaderDies(name string) {
 	leader := w.c.WaitLeader()
 	died := time.Since(began)
 	leader.Kill()
-	harness.Eventually(w.t, limit(3*time.Second), "a write after the leader's death", written(died))
+	harness.Eventually(w.t, limit(3*time.Second), "a write after the leader's death", written(time.Since(began))) // not one that the dying leader served
 	w.tally.Most("longest pause of writes after a leader's death (ms)", (time.Since(began) - died).Milliseconds())
 	w.tally.Add("leaders killed under a writer", 1)
 	w.tally.Add("kills", 1)

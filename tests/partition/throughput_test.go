@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	figuresTake  = 3 * time.Minute
+	figuresTake  = 8 * time.Minute // at about 100 MiB/s; what a run has beyond that, a node is away for
 	figureRounds = 5
 	pieceBytes   = 64 << 20
 	keptBytes    = 4 << 30 // of the file that is overwritten while a node is away
@@ -96,7 +96,8 @@ func (w *world) nodeBack() {
 	back, away := w.c.Followers()[0], time.Now()
 	back.Kill()
 	before := written
-	pieces(func(int) bool { return written-before >= keptBytes && time.Since(away) > min(soak.Time(), awayMost) })
+	awayFor := min(soak.Time()-figuresTake, awayMost)
+	pieces(func(int) bool { return written-before >= keptBytes && time.Since(away) > awayFor })
 	missed, gone := written-before, time.Since(away)
 	back.Start()
 	returned, caughtUp := time.Now(), make(chan uint64, 1)
@@ -104,7 +105,7 @@ func (w *world) nodeBack() {
 	during := pieces(func(count int) bool { return count > 0 && len(caughtUp) > 0 })
 	took, copied := time.Since(returned), <-caughtUp
 	w.c.WaitReady()
-	w.t.Logf("a node missed %d MiB in %v, and copied %d MiB in %v; %.0f MiB/s with three nodes, %.0f MiB/s meanwhile",
+	soak.Figures(w.t, "a node missed %d MiB in %v, and copied %d MiB in %v; %.0f MiB/s with three nodes, %.0f MiB/s meanwhile",
 		missed>>20, gone.Round(time.Second), copied>>20, took.Round(time.Millisecond), mean(whole), mean(during))
 	if took > backMost {
 		w.t.Errorf("the node has not caught up after %v of writing", backMost)
