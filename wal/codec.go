@@ -165,7 +165,7 @@ func putRecordHeader(b []byte, allocDelta int64, extents, trims, zeros uint32) {
 
 // DecodeRecord decodes b, which holds one record and nothing else. The Data of
 // the ranges alias b: it must not change while the record is in use. The ranges
-// of one extent lie behind each other in b (see JoinRun). Errors: KindForeign
+// of one extent lie behind each other in b. Errors: KindForeign
 // (no record), KindTooNew, KindCorrupt. It never panics and allocates in
 // proportion to len(b). The bytes of whole blocks are summed once, for the record and for Range.Sum.
 func DecodeRecord(b []byte) (*Record, error) {

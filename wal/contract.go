@@ -1,6 +1,6 @@
 // Package wal is the data-mode write-ahead log of a file server: the record
 // and its codec, the running transaction into which operations put their block
-// changes, group commit, and redo of a record onto a device. It knows nothing
+// changes, and group commit. It knows nothing
 // of Raft, gRPC, files or locks.
 //
 // # Contract
@@ -36,7 +36,7 @@
 //  1. It finds the index of its last checkpoint.
 //  2. For each log entry behind it, in order, the state machine says whether the entry's record applies.
 //  3. DecodeRecord checks it; one that cannot be decoded stops the node.
-//  4. Redo puts it on the device. Redo is physical, hence idempotent, so a
+//  4. The device (blockstore/device) redoes it. Redo is physical, hence idempotent, so a
 //     device that was ahead of its checkpoint, even torn, ends up right in all bytes that the records name.
 //
 // The format of a record stands beside its encoder, in codec.go.
@@ -78,15 +78,4 @@ type Log interface {
 	Durable() Gen
 	// LastIndex is the greatest index that the sink has acknowledged.
 	LastIndex() uint64
-}
-
-// Device is where records are redone. Errors are final for the device.
-type Device interface {
-	// Trim makes the blocks absent.
-	Trim(Span) error
-	// Zero makes the blocks present, holding zeros.
-	Zero(Span) error
-	// Write applies ranges in order. Ranges that follow each other in address
-	// order and cover whole blocks may be written in one go.
-	Write([]Range) error
 }

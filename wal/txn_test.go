@@ -14,7 +14,7 @@ func checkIndex(t *testing.T, x *txn) {
 	b, _ := s.finish()
 	newest := disk{}
 	rec := decode(t, b)
-	_ = Redo(rec, newest)
+	newest.redo(rec)
 	if len(newest) != len(x.index) {
 		t.Fatalf("%d blocks in the record, %d in the index", len(newest), len(x.index))
 	}
@@ -39,15 +39,15 @@ func TestTxnRandom(t *testing.T) {
 		model, dev := disk{}, disk{}
 		seed := Op{}
 		seed.Zero(Span{1, 2, 5})
-		_ = Redo(&seed.Record, model)
-		_ = Redo(&seed.Record, dev)
+		model.redo(&seed.Record)
+		dev.redo(&seed.Record)
 		redo := func() {
 			s := x.seal(1)
 			b, _ := s.finish()
 			if len(b) != s.size {
 				t.Fatalf("size %d, encoded %d", s.size, len(b))
 			}
-			_ = Redo(decode(t, b), dev)
+			dev.redo(decode(t, b))
 			if !dev.equal(model) {
 				t.Fatalf("run %d: blocks differ", run)
 			}
@@ -112,7 +112,7 @@ func TestTxnAbsorbs(t *testing.T) {
 	s := x.seal(1)
 	b, _ := s.finish()
 	d := disk{}
-	_ = Redo(decode(t, b), d)
+	d.redo(decode(t, b))
 	if string(d[inode][128:384]) != string(fill(256, 99)) || string(d[dir][1980:2000]) != string(fill(20, 99)) {
 		t.Fatal("the newest bytes are not in the record")
 	}

@@ -56,7 +56,7 @@ func TestWriterPrefix(t *testing.T) {
 			if len(b) > RecordBytesMax {
 				t.Fatalf("a record of %d bytes", len(b))
 			}
-			_ = Redo(decode(t, b), dev)
+			dev.redo(decode(t, b))
 			if want, ok := after[Gen(i+1)]; ok && !dev.equal(want) {
 				t.Fatalf("target %d: blocks differ after record %d", target, i+1)
 			}
@@ -152,7 +152,7 @@ func TestWriterConcurrent(t *testing.T) {
 	for _, b := range s.records {
 		rec := decode(t, b)
 		alloc += rec.AllocDelta
-		_ = Redo(rec, dev)
+		dev.redo(rec)
 		for k := range uint64(workers) {
 			a, b := dev[Addr{k + 1, 1}], dev[Addr{k + 1, 9}]
 			if (a == nil) != (b == nil) || a != nil && *a != *b {

@@ -439,13 +439,17 @@ func TestOptionsValidate(t *testing.T) {
 
 // TestSpansAreBounded: records that zero or give back many blocks are small, but replicas need long for them: a record has a bounded number of such blocks,
 // and whoever goes on is held back until they are done.
-func TestSpansAreBounded(t *testing.T) {
+func TestSpansAreBounded(t *testing.T) { synctest.Test(t, testSpansAreBounded) }
+
+func testSpansAreBounded(t *testing.T) {
 	sink := &heldSink{}
 	w := newTestWriter(t, sink, Options{})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	commits := 0
-	for ; ; commits++ {
+	w.mu.Lock()
+	w.gate.drains = w.gate.max // a fast sink: more is let in than one record may have
+	w.mu.Unlock()
+	for commits := 0; ; commits++ {
 		short, stop := context.WithTimeout(ctx, 10*time.Millisecond)
 		err := w.Admit(short, 100)
 		stop()
@@ -467,6 +471,7 @@ func TestSpansAreBounded(t *testing.T) {
 			t.Fatal("a thousand operations with many blocks each are taken, and none is done")
 		}
 	}
+	synctest.Wait()
 	for i, b := range sink.records {
 		r, err := DecodeRecord(b)
 		if err != nil {
