@@ -7,6 +7,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"dfs/lockserver"
@@ -253,7 +254,9 @@ func TestWriteDropsOldPages(t *testing.T) {
 
 // TestNoVainDrop: a write through the page cache drops no page that was filled before the last request for which the kernel had the inode locked, as
 // it was sent later: where that has dropped the page the write holds it itself. What was filled since is dropped.
-func TestNoVainDrop(t *testing.T) {
+func TestNoVainDrop(t *testing.T) { synctest.Test(t, testNoVainDrop) }
+
+func testNoVainDrop(t *testing.T) {
 	w := newWorld(t, 1<<20)
 	k := &hook{f: func() {}}
 	m := w.mount(Options{Invalidator: k})
@@ -263,20 +266,25 @@ func TestNoVainDrop(t *testing.T) {
 	rv.handed[0] = time.Now() // others use it
 	drops := 0
 	k.f = func() { drops++ }
+	fill := func() { // at an instant of its own
+		time.Sleep(time.Microsecond)
+		m.read(h, 100, 4096)
+		time.Sleep(time.Microsecond)
+	}
 	size := uint64(5000)
 	for what, f := range map[string]func() error{
 		"truncate": func() error { _, err := m.SetAttr(ctx, root, ino, h, SetAttr{Size: &size}); return err },
 		"punch":    func() error { return m.Allocate(ctx, h, 0, 4096, fallocPunchHole|fallocKeepSize) },
 		"write":    func() error { _, err := m.Write(ctx, h, []byte("y"), 100, false); return err },
 	} {
-		m.read(h, 100, 4096)
+		fill()
 		m.must(f())
 		drops = 0
 		m.write(h, "new", 4200)
 		if drops != 0 {
 			t.Errorf("%s: a write looked %d times for what had been filled before that", what, drops)
 		}
-		m.read(h, 100, 4096)
+		fill()
 		drops = 0
 		m.write(h, "new", 4200)
 		if drops != 1 {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -124,7 +125,9 @@ func (m *ledgerModel) revoke(dir uint64) {
 
 // TestLedgerModel: after a revoke the kernel has no valid name of the directory, whatever was under way. It fails without the look at
 // the drops in offer, without what move notes, and without the names that it keeps from being handed out meanwhile.
-func TestLedgerModel(t *testing.T) {
+func TestLedgerModel(t *testing.T) { synctest.Test(t, testLedgerModel) }
+
+func testLedgerModel(t *testing.T) {
 	for seed := range int64(300) {
 		l := newLedger()
 		l.sharedQuiet = 0
@@ -184,7 +187,9 @@ func TestLedgerAttributes(t *testing.T) {
 	}
 }
 
-func TestLedgerTimeouts(t *testing.T) {
+func TestLedgerTimeouts(t *testing.T) { synctest.Test(t, testLedgerTimeouts) }
+
+func testLedgerTimeouts(t *testing.T) {
 	l := newLedger()
 	mark := l.begin()
 	if got := l.offer(mark, 1, "a", time.Hour, true); got != nameTimeoutMin {

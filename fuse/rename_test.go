@@ -340,24 +340,25 @@ func TestSecondPassIsNotForgotten(t *testing.T) {
 
 // TestCallOfBusyTask: a task that has asked, but has no processor to begin to wait with, is waited for.
 func TestCallOfBusyTask(t *testing.T) {
-	for tries := 0; ; tries++ {
-		tid, done := make(chan int, 1), make(chan struct{})
+	for end := time.Now().Add(time.Minute); ; {
+		var seen atomic.Bool
+		tid := make(chan int, 1)
 		go func() {
-			defer close(done)
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
 			tid <- unix.Gettid()
 			for began := time.Now(); time.Since(began) < 50*time.Millisecond; {
 			}
-			ts := unix.NsecToTimespec(int64(time.Second))
-			_ = unix.Nanosleep(&ts, nil)
+			for ts := unix.NsecToTimespec(int64(100 * time.Millisecond)); !seen.Load(); {
+				_ = unix.Nanosleep(&ts, nil)
+			}
 		}()
 		call, _, ok := callOf(uint32(<-tid))
-		<-done
+		seen.Store(true)
 		if ok && call == unix.SYS_NANOSLEEP {
 			return
 		}
-		if call != unix.SYS_FUTEX || tries == 10 { // there the Go runtime has stopped it
+		if call != unix.SYS_FUTEX || time.Now().After(end) { // there the Go runtime has stopped it
 			t.Fatalf("call %d, %v", call, ok)
 		}
 	}

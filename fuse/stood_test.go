@@ -2,11 +2,14 @@ package fuse
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // TestAskedBeforeAStop: a request that waited in the kernel's queue while this process stood still was asked before what was dropped right after that.
-func TestAskedBeforeAStop(t *testing.T) {
+func TestAskedBeforeAStop(t *testing.T) { synctest.Test(t, testAskedBeforeAStop) }
+
+func testAskedBeforeAStop(t *testing.T) {
 	l := newLedger()
 	l.runs()
 	l.drop(5) // by the session's end, before anybody noticed the stop

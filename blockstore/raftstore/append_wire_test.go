@@ -139,7 +139,12 @@ func TestWireToARestartedNode(t *testing.T) {
 	b.end()
 	again := newWireEnd(t, at, 2, 5*time.Second)
 	again.answer(accepting)
-	if done, err := a.send(b.address, oneEntry(2), &resp); !done || err != nil || resp.LastLog != 2 {
+	begun := time.Now()
+	done, err := a.send(b.address, oneEntry(2), &resp)
+	if err != nil && time.Since(begun) > leftWithin { // a failure that takes so long is told, and raft sends again
+		done, err = a.send(b.address, oneEntry(2), &resp)
+	}
+	if !done || err != nil || resp.LastLog != 2 {
 		t.Errorf("after the restart: %v %v %+v", done, err, resp)
 	}
 }

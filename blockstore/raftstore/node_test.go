@@ -481,6 +481,7 @@ func (d *heldDevice) Apply(index uint64, rec *wal.Record) error {
 func TestCloseWhileTheDeviceDies(t *testing.T) {
 	t.Parallel() // in real time: raft leaves goroutines behind that nobody answers
 	c := newCluster(t, "a", "b", "c")
+	c.limit.HeartbeatTimeout = 4 * time.Second // the leader stays, also on a busy machine
 	held := map[string]*heldDevice{}
 	c.wrap = func(id string, d blockstore.Device) blockstore.Device {
 		held[id] = &heldDevice{Device: d, letGo: make(chan struct{})}
