@@ -276,6 +276,9 @@ func (n *Node) TransferLeadership(ctx context.Context, to blockstore.NodeID) err
 	if err != nil {
 		return err
 	}
+	if !n.takesLog(ctx, r, s.ID) {
+		return errors.New(errors.KindUnavailable, "leadership was not handed over: member %s lacks the end of the log", to)
+	}
 	err = answer(r.LeadershipTransferToServer(s.ID, s.Address), n.applier.ended) // raft may wait for the applier, or be over, and answers nobody
 	if stderrors.Is(err, raft.ErrRaftShutdown) {
 		err = errStopped
@@ -284,6 +287,21 @@ func (n *Node) TransferLeadership(ctx context.Context, to blockstore.NodeID) err
 		return errors.New(errors.KindUnavailable, "leadership was not handed over: %w", err)
 	}
 	return nil
+}
+
+// takesLog tells whether a follower has, within a heartbeat timeout, all that the log has now. Raft is to hand over to no other: it refuses proposals while it tries, and
+// a second try at a follower to which it is not sending may never end (v1.7.3, triggerDeferErrorCh). Then it refuses them in all its later terms, too.
+func (n *Node) takesLog(ctx context.Context, r *raft.Raft, id raft.ServerID) bool {
+	ctx, cancel := context.WithTimeout(ctx, n.limits.HeartbeatTimeout)
+	defer cancel()
+	for term, last := r.CurrentTerm(), r.LastIndex(); !n.followers.has(id, term, last); {
+		select {
+		case <-time.After(5 * time.Millisecond):
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
 }
 
 // successor names the voter that has applied the most of those that answer and can be read; "": none does within a heartbeat timeout. Raft itself takes the

@@ -112,3 +112,22 @@ func TestTransferWhileClosing(t *testing.T) {
 		})
 	}
 }
+
+// TestTransfersToTheDead: a leader that has tried in vain to hand over still takes proposals.
+func TestTransfersToTheDead(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		c := newCluster(t, "a", "b", "c")
+		c.startAll()
+		l, dead := c.leader(), c.follower()
+		c.stop(dead.id)
+		must(t, l.commitOwn())
+		time.Sleep(time.Minute) // raft now pauses for seconds between its tries to reach that one
+		for range 4 {
+			if err := l.TransferLeadership(t.Context(), dead.opts.ID); !errors.Is(err, errors.KindUnavailable) {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			must(t, l.commitOwn())
+		}
+	})
+}

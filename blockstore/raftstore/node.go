@@ -393,7 +393,7 @@ func (n *Node) Close() error {
 	return err
 }
 
-// handOver gives leadership to another voter, within three heartbeat timeouts or so.
+// handOver gives leadership to another voter, within four heartbeat timeouts or so.
 func (n *Node) handOver() {
 	if !n.isRaftLeader() || n.voterCount() < 2 || n.applier.dead.Load() != nil {
 		return

@@ -86,6 +86,13 @@ func (f *followers) alive(id raft.ServerID, term uint64, now time.Time) bool {
 	return f.enter(term, now) && now.Sub(f.heard(id).answered) <= contactWithin
 }
 
+// has tells whether a follower is known to have the log of term's leader up to index.
+func (f *followers) has(id raft.ServerID, term, index uint64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.term == term && f.heard(id).match >= index
+}
+
 // heard returns what is known of a follower. Called with mu held.
 func (f *followers) heard(id raft.ServerID) position {
 	if p := f.at[id]; p != nil {
