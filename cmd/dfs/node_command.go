@@ -69,17 +69,22 @@ func (o *operator) leader(ctx context.Context) (blockpb.AdminClient, error) {
 	return blockpb.NewAdminClient(conn), nil
 }
 
-// atLeader runs f on the leader, searching again while leadership moves.
+// leaderTries is how often a request is made that fails as it does when its leader dies or is deposed.
+const leaderTries = 3
+
+// atLeader runs f on the leader, searching again while leadership moves. What f asks for may have been done by an earlier call.
 func (o *operator) atLeader(ctx context.Context, f func(ctx context.Context, admin blockpb.AdminClient) error) error {
 	ctx, cancel := context.WithTimeout(ctx, o.leaderWait+30*time.Second)
 	defer cancel()
-	for {
+	for tries := 1; ; {
 		admin, err := o.leader(ctx)
 		if err != nil {
 			return err
 		}
 		err = f(ctx, admin)
-		if !errors.Is(err, errors.KindNotLeader) {
+		if errors.Is(err, errors.KindUnavailable) && tries < leaderTries {
+			tries++
+		} else if !errors.Is(err, errors.KindNotLeader) {
 			return err
 		}
 		o.cluster.InvalidateLeader("")
@@ -216,7 +221,7 @@ func (o *operator) waitCaughtUp(ctx context.Context, id, addr string) error {
 			progress.show("node %s: %s", id, firstLine(err.Error()))
 		case s.CatchUp.Active:
 			progress.show("node %s copies from %s: %d chunks, %s", id, s.CatchUp.Source, s.CatchUp.ChunksDone, sizeText(s.CatchUp.Bytes))
-		case leader > 0 && s.Ready && s.AppliedIndex+64 >= leader:
+		case leader > 0 && s.Ready && s.AppliedIndex > 0 && s.AppliedIndex+64 >= leader: // an empty one is ready before it has joined
 			progress.end()
 			_, err := fmt.Fprintf(o.out, "node %s has caught up: %d chunks, %s copied, entry %d applied\n", id, s.CatchUp.ChunksDone, sizeText(s.CatchUp.Bytes), s.AppliedIndex)
 			return err
@@ -250,17 +255,20 @@ func mayRemove(members []*blockpb.AdminMember, id string) error {
 }
 
 func (o *operator) removeNode(ctx context.Context, id string, force bool) error {
+	wasMember := false
 	err := o.atLeader(ctx, func(ctx context.Context, admin blockpb.AdminClient) error {
-		if !force {
-			r, err := admin.Members(ctx, &blockpb.MembersRequest{})
-			if err != nil {
-				return err
-			}
-			if err := mayRemove(r.GetMembers(), id); err != nil {
-				return err
-			}
+		r, err := admin.Members(ctx, &blockpb.MembersRequest{})
+		if err == nil && !force {
+			err = mayRemove(r.GetMembers(), id)
 		}
-		_, err := admin.RemoveNode(ctx, &blockpb.RemoveNodeRequest{Node: id})
+		if err != nil {
+			return err
+		}
+		wasMember = wasMember || slices.ContainsFunc(r.GetMembers(), func(m *blockpb.AdminMember) bool { return m.GetNode() == id })
+		_, err = admin.RemoveNode(ctx, &blockpb.RemoveNodeRequest{Node: id})
+		if wasMember && errors.Is(err, errors.KindNotExist) { // the leader before has done it
+			return nil
+		}
 		return err
 	})
 	if err != nil {

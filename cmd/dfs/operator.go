@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -90,7 +91,7 @@ held still at its index (a follower, while the others go on). Exit code 1 if any
 }
 
 func (o *operator) fsck(ctx context.Context, node string) error {
-	addr, err := o.checkable(ctx, node)
+	addr, err := checkable(o.status(ctx), node)
 	if err != nil {
 		return err
 	}
@@ -125,26 +126,27 @@ func (o *operator) fsck(ctx context.Context, node string) error {
 	}
 }
 
-// checkable finds the node to hold: the one named, else a follower, else the only one.
-func (o *operator) checkable(ctx context.Context, node string) (string, error) {
-	var fallback string
-	list := o.status(ctx)
+// checkable finds the node to hold: the one named, else a follower that is ready, else one that replays its log and will be, else the only one.
+func checkable(list []nodeStatus, node string) (string, error) {
+	var leader, replaying string
 	for _, n := range list {
 		switch {
 		case n.Details == nil:
 		case node != "" && n.Node == node, node == "" && n.Role == "follower" && n.Details.Ready:
 			return n.Address, nil
-		case n.Role == "leader" && node == "":
-			fallback = n.Address
+		case n.Role == "follower" && !n.Details.CatchUp.Active:
+			replaying = n.Address
+		case n.Role == "leader":
+			leader = n.Address
 		}
 	}
 	if node != "" {
 		return "", errors.New(errors.KindNotExist, "no node %q answers; see dfs status", node)
 	}
-	if fallback == "" {
+	if leader == "" {
 		return "", checkLeader(list)
 	}
-	return fallback, nil
+	return cmp.Or(replaying, leader), nil
 }
 
 func newScrubCommand() *cobra.Command {
