@@ -77,20 +77,18 @@ func (w *world) watchLosses(end <-chan struct{}) {
 				k.since = old.alive
 				if k.writer == 0 { // between two sessions
 					k.writer = old.writer
+				} else if k.writer != old.writer { // just after the end of one
+					dying = append(dying, loss{k.m.owner(k.life), k.since, old.writer})
 				}
 			}
 			dying = append(dying, loss{k.m.owner(k.life), k.since, k.writer})
 		}
 		w.killed = nil
 	}
-	for {
+	for over := false; !over; {
 		select {
 		case <-end:
-			killed()
-			for _, l := range dying {
-				w.add(op{kind: opLose, owner: l.owner, sure: true, call: l.since, ret: w.since()}, nil)
-			}
-			return
+			over = true
 		case <-time.After(20 * time.Millisecond):
 		}
 		now := w.since()
@@ -116,7 +114,7 @@ func (w *world) watchLosses(end <-chan struct{}) {
 		}
 		kept := dying[:0]
 		for _, l := range dying {
-			if w.ended(l.writer) {
+			if over || w.ended(l.writer) {
 				w.add(op{kind: opLose, owner: l.owner, sure: true, call: l.since, ret: now}, nil)
 				continue
 			}
@@ -153,6 +151,7 @@ func (w *world) settled() []op {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	out := slices.Clone(w.history)
+	markSafe(out)
 	for _, l := range out {
 		if l.kind != opLose {
 			continue
@@ -165,4 +164,18 @@ func (w *world) settled() []op {
 		}
 	}
 	return out
+}
+
+// markSafe marks the writes that an fsync has vouched for.
+func markSafe(history []op) {
+	synced := map[uint64]bool{}
+	for i, o := range slices.Backward(history) {
+		switch {
+		case !o.sure:
+		case o.kind == opSync:
+			synced[o.val] = true
+		case o.kind == opWrite, o.kind == opAppend:
+			history[i].safe = o.safe || synced[o.val]
+		}
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -20,19 +21,24 @@ type ledger struct {
 	task
 	dir   fs.Ino
 	files [ledgerFiles]fs.Ino
-	owner int                 // the session that counted last; 0: none
-	ses   uint64              // and its writer
-	stray [ledgerFiles]uint64 // written while the session changed
-	alone uint64              // a step whose name may have changed under the next session, and its file not
-	doubt bool                // a step failed: look before going on
-	next  uint64              // the step to do next
-	sure  uint64              // steps up to this one are durable
-	tried uint64              // no step above this one was begun
+	owner int                   // the session that counted last; 0: none
+	ses   uint64                // and its writer
+	odd   [ledgerFiles]oddSteps // of each file, since it was last written and synced
+	doubt bool                  // a step failed: look before going on
+	next  uint64                // the step to do next
+	sure  uint64                // steps up to this one are durable
+	tried uint64                // no step above this one was begun
 
 	lost, kept uint64 // steps lost with sessions, sessions of which something was lost
 }
 
 const ledgerFiles = 3
+
+// oddSteps are those during which the session changed.
+type oddSteps struct {
+	stray []uint64 // may have written under the next session, to which the steps before are lost
+	alone []uint64 // may have renamed under the next session, to which their write is lost
+}
 
 // set makes the ledger's files.
 func (l *ledger) set(ctx context.Context, s *assembly.FileServer) error {
@@ -104,17 +110,18 @@ func (l *ledger) step(ctx context.Context, s *assembly.FileServer, owner int) er
 		l.owner, l.ses, l.next, l.doubt = owner, ses, found+1, false
 	}
 	n := l.next
+	odd := &l.odd[n%ledgerFiles]
 	l.tried = n
 	err := l.put(ctx, s, n)
 	if uint64(s.Clerk().Session().Writer) != ses {
-		l.stray[n%ledgerFiles] = n // under the next session, to which the steps before it are lost
+		odd.stray = append(odd.stray, n)
 	}
 	if err != nil {
 		return err
 	}
 	err = s.Rename(ctx, nobody, l.dir, fmt.Sprint("n", n-1), l.dir, fmt.Sprint("n", n), 0)
 	if uint64(s.Clerk().Session().Writer) != ses {
-		l.alone = n // what this step wrote may have been lost before that
+		odd.alone = append(odd.alone, n)
 	}
 	if err != nil {
 		return err
@@ -125,7 +132,7 @@ func (l *ledger) step(ctx context.Context, s *assembly.FileServer, owner int) er
 			return err
 		}
 		if uint64(s.Clerk().Session().Writer) == ses {
-			l.sure = n
+			l.sure, *odd = n, oddSteps{}
 		}
 	}
 	return nil
@@ -143,6 +150,7 @@ func (l *ledger) put(ctx context.Context, s *assembly.FileServer, n uint64) erro
 
 // look reads how far the ledger is. Its steps are whole only with the rename: one that has only begun is done again.
 func (l *ledger) look(ctx context.Context, s *assembly.FileServer) (at uint64, err error) {
+	ses := s.Clerk().Session().Writer
 	var vals [ledgerFiles]uint64
 	for i, ino := range l.files {
 		h, _, err := s.Open(ctx, nobody, ino, syscall.O_RDONLY)
@@ -172,6 +180,9 @@ func (l *ledger) look(ctx context.Context, s *assembly.FileServer) (at uint64, e
 	if err != nil {
 		return 0, err
 	}
+	if s.Clerk().Session().Writer != ses { // a part of it is from before a loss
+		return l.look(ctx, s)
+	}
 	if len(names) != 1 {
 		l.w.fail("%s's ledger has the names %v: a rename is not whole", l.m.name, names)
 		return 0, nil
@@ -185,10 +196,10 @@ func (l *ledger) look(ctx context.Context, s *assembly.FileServer) (at uint64, e
 		if want%ledgerFiles != uint64(i) {
 			want = 0
 		}
-		if want == l.alone && v+ledgerFiles == want { // until that file is written again
-			continue
+		for v != want && slices.Contains(l.odd[i].alone, want) {
+			want -= min(want, ledgerFiles)
 		}
-		if v != want && !(v == at+1 && v%ledgerFiles == uint64(i)) && v != l.stray[i] {
+		if v != want && !(v == at+1 && v%ledgerFiles == uint64(i)) && !slices.Contains(l.odd[i].stray, v) {
 			l.w.fail("%s's ledger: the name says step %d, the files say %v: not a prefix", l.m.name, at, vals)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -35,12 +36,13 @@ type op struct {
 	kind  kind
 	owner int    // the session (mount and life) that did it
 	obj   string // what it was done to; "" with opSync and opLose: everything
-	val   uint64 // written, appended, read, the inode number made or found; 0: none
+	val   uint64 // written, appended, read, the inode number made or found; of a sync: what its descriptor wrote; 0: none
 	slot  int    // of names: which
 	to    int    // of a rename: where to
 	text  string // of an append object: what was read
 	found bool   // of names: it was there (not with a create: it was not)
 	sure  bool   // the outcome is known
+	safe  bool   // a write with O_SYNC, or an fsync of its descriptor has succeeded: it is not lost, not before that either (R2, R5)
 
 	call, ret time.Duration
 }
@@ -62,6 +64,9 @@ func (o op) String() string {
 	if !o.sure {
 		s += " ?"
 	}
+	if o.safe {
+		s += " safe"
+	}
 	return s
 }
 
@@ -79,23 +84,13 @@ type content struct {
 
 const unknownIno = 1 << 63
 
-// pending is a change that is not known to be durable.
-type pending struct {
-	owner int
-	op    op
-}
-
 // state of an object.
 type state struct {
 	base content
-	pend []pending
+	pend []op // changes that are not known to be durable
 }
 
-func (s state) equal(t state) bool {
-	return s.base == t.base && slices.EqualFunc(s.pend, t.pend, func(a, b pending) bool {
-		return a.owner == b.owner && a.op.call == b.op.call && a.op.val == b.op.val && a.op.kind == b.op.kind
-	})
-}
+func (s state) equal(t state) bool { return s.base == t.base && slices.Equal(s.pend, t.pend) }
 
 // change applies a change to c.
 func (c *content) change(o op) {
@@ -123,7 +118,7 @@ func token(v uint64) string { return fmt.Sprintf("%08x", v) }
 func (s state) now() content {
 	c := s.base
 	for _, p := range s.pend {
-		c.change(p.op)
+		c.change(p)
 	}
 	return c
 }
@@ -156,7 +151,7 @@ func (s state) seen(o op) state {
 	count := map[int]int{}
 	for _, p := range s.pend {
 		count[p.owner]++
-		if p.owner != o.owner && touches(p.op, o) {
+		if p.owner != o.owner && touches(p, o) {
 			upto[p.owner] = count[p.owner]
 		}
 	}
@@ -172,7 +167,7 @@ func (s state) fold(upto map[int]int) state {
 	count := map[int]int{}
 	for _, p := range s.pend {
 		if count[p.owner]++; count[p.owner] <= upto[p.owner] {
-			out.base.change(p.op)
+			out.base.change(p)
 		} else {
 			out.pend = append(out.pend, p)
 		}
@@ -191,7 +186,7 @@ func step(s state, o op) []state {
 	before := s // an operation that failed may not even have looked
 	s = s.seen(o)
 	now := s.now()
-	did := state{base: s.base, pend: append(slices.Clip(slices.Clone(s.pend)), pending{o.owner, o})}
+	did := state{base: s.base, pend: append(slices.Clip(slices.Clone(s.pend)), o)}
 	switch o.kind {
 	case opRead:
 		if o.val == now.val && o.text == now.text {
@@ -237,16 +232,18 @@ func (s state) lookup(o op, now content) []state {
 	return nil
 }
 
-// lose keeps a prefix of what owner did.
+// lose keeps a prefix of what owner did, with all that is safe.
 func (s state) lose(owner int) []state {
 	var out []state
-	n := 0
+	n, least := 0, 0
 	for _, p := range s.pend {
 		if p.owner == owner {
-			n++
+			if n++; p.safe {
+				least = n
+			}
 		}
 	}
-	for keep := 0; keep <= n; keep++ {
+	for keep := least; keep <= n; keep++ {
 		t := state{base: s.base}
 		k := 0
 		for _, p := range s.pend {
@@ -254,7 +251,7 @@ func (s state) lose(owner int) []state {
 			case p.owner != owner:
 				t.pend = append(t.pend, p)
 			case k < keep:
-				t.base.change(p.op)
+				t.base.change(p)
 				k++
 			}
 		}
@@ -363,4 +360,34 @@ func describe(list []op) string {
 		fmt.Fprintf(&b, "    %s\n", o)
 	}
 	return b.String()
+}
+
+// TestModel has it judge histories whose verdict is known.
+func TestModel(t *testing.T) {
+	renames := func(found uint64) []op { // onto one name, at one instant
+		return []op{{kind: opCreate, val: 7, call: 1}, {kind: opCreate, slot: 1, val: 8, call: 3},
+			{kind: opRename, to: 2, found: true, call: 5}, {kind: opRename, slot: 1, to: 2, found: true, call: 5},
+			{kind: opLookup, slot: 2, val: found, found: true, call: 7}}
+	}
+	lost := func(safe bool) []op {
+		return []op{{kind: opWrite, val: 7, safe: safe, call: 1}, {kind: opLose, call: 3}, {kind: opSync, call: 5}, {kind: opRead, call: 7}}
+	}
+	for what, tc := range map[string]struct {
+		history []op
+		legal   bool
+	}{
+		"the first rename wins":                 {renames(7), true},
+		"the second rename wins":                {renames(8), true},
+		"neither rename wins":                   {renames(9), false},
+		"a write is lost before another's sync": {lost(false), true},
+		"a write is lost before its own fsync":  {lost(true), false},
+	} {
+		for i := range tc.history {
+			o := &tc.history[i]
+			o.obj, o.sure, o.ret = "x", true, o.call+1
+		}
+		if wrong, _ := checkHistory(tc.history, 0); (len(wrong) == 0) != tc.legal {
+			t.Errorf("%s: legal is %v", what, !tc.legal)
+		}
+	}
 }

@@ -83,7 +83,10 @@ func (n *node) start() error {
 		boot = n.w.boot
 	}
 	n.disk.mu.Lock()
-	n.disk.onOff = func() { go n.crash(life, true) }
+	n.disk.onOff = func() {
+		n.host.mute() // at once: it may be about to give a vote that it could not store
+		go n.crash(life, true)
+	}
 	n.disk.onEnd = func() {
 		n.host.mute()
 		go func() { // an error that the process can do without: of a spare segment

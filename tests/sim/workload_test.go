@@ -40,7 +40,10 @@ var registers = []struct {
 	off  uint64
 }{{"f0", 0}, {"f1", 4090}, {"f1", 0}, {"f2", 9000}, {"f2", 1 << 20}}
 
-var nobody = &fs.Caller{UID: 0}
+var (
+	nobody = &fs.Caller{UID: 0}
+	kernel = &fs.Caller{UID: 0, Kernel: true} // its descriptors tell of what was lost
+)
 
 const (
 	rdwr  = uint32(syscall.O_RDWR)
@@ -169,7 +172,7 @@ func (t *task) record(o op, call func(o *op) error) {
 
 func (t *task) open(ctx context.Context, s *assembly.FileServer, ino fs.Ino, flags uint32) (fs.Handle, bool) {
 	t.begin("open")
-	h, _, err := s.Open(ctx, nobody, ino, flags)
+	h, _, err := s.Open(ctx, kernel, ino, flags)
 	t.done()
 	if err != nil {
 		t.w.refused(err)
@@ -206,10 +209,11 @@ func (t *task) write(ctx context.Context, s *assembly.FileServer, owner int, r r
 	o := op{kind: opWrite, owner: owner, obj: r.obj(), val: v}
 	t.record(o, func(o *op) error {
 		_, err := s.Write(ctx, h, twice(v), r.off, false)
+		o.safe = err == nil && flags&osync != 0
 		return err
 	})
 	if t.rng.IntN(4) == 0 {
-		t.record(op{kind: opSync, owner: owner, obj: r.obj()}, func(*op) error { return s.Fsync(ctx, h, t.rng.IntN(2) == 0) })
+		t.record(op{kind: opSync, owner: owner, obj: r.obj(), val: v}, func(*op) error { return s.Fsync(ctx, h, t.rng.IntN(2) == 0) })
 	}
 	t.release(s, h)
 }
@@ -250,7 +254,7 @@ func (t *task) append(ctx context.Context, s *assembly.FileServer, owner int, f 
 		return err
 	})
 	if t.rng.IntN(4) == 0 {
-		t.record(op{kind: opSync, owner: owner, obj: f.name}, func(*op) error { return s.Fsync(ctx, h, false) })
+		t.record(op{kind: opSync, owner: owner, obj: f.name, val: v}, func(*op) error { return s.Fsync(ctx, h, false) })
 	}
 	t.release(s, h)
 }
