@@ -26,7 +26,7 @@ func TestMounts(t *testing.T) {
 		dirs = append(dirs, m.Dir)
 	}
 	w := &world{mounts: mounts, dirs: dirs}
-	w.run(t, "matrix", 0.2, matrixLimit, testMatrix)
+	w.run(t, "matrix", 0.2, 3*time.Minute, w.testMatrix)
 	w.run(t, "locks", 0.02, 3*time.Minute, testLocks)
 	w.run(t, "pingpong", 0.04, 3*time.Minute, testPingPong)
 	w.run(t, "handover", 0.02, 3*time.Minute, testHandOver)
@@ -47,7 +47,7 @@ func TestMounts(t *testing.T) {
 	thin := c.Mount("-o", "via")
 	mounts = append(mounts, thin)
 	beside := &world{mounts: mounts, dirs: []string{dirs[0], thin.Dir}}
-	beside.run(t, "thin", 0.15, matrixLimit, testThinMatrix)
+	beside.run(t, "thin", 0.15, 3*time.Minute, beside.testThinMatrix)
 	for _, m := range mounts {
 		m.Unmount()
 	}

@@ -26,8 +26,8 @@ func TestManyMounts(t *testing.T) {
 	}
 	w.run(t, "crowd", 0.3, 3*time.Minute, w.testCrowd)
 	w.run(t, "append", 0.2, 3*time.Minute, func(t *testing.T, dirs []string) { testAppend(t, dirs[:3]) })
-	w.run(t, "matrix", 0.25, matrixLimit, func(t *testing.T, dirs []string) {
-		(&matrix{dirs: dirs, thin: -1, rounds: 2, every: 12}).run(t)
+	w.run(t, "matrix", 0.25, 3*time.Minute, func(t *testing.T, dirs []string) {
+		(&matrix{steps: &w.steps, dirs: dirs, thin: -1, rounds: 2, every: 12}).run(t)
 	})
 	runs := fsxRuns{changing: 300, staying: 3000, part: 0.25}.asked()
 	w.run(t, "fsx", runs.part, runs.limit(), runs.test)

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -377,13 +378,11 @@ type matrix struct {
 	rounds int
 	every  int // one in so many cases a round, others each round
 	seen   map[string]bool
+	steps  *atomic.Int64 // the world's
 }
 
-// matrixLimit is how long two rounds of the matrix may take.
-const matrixLimit = 9 * time.Minute
-
-func testMatrix(t *testing.T, dirs []string) {
-	m := &matrix{dirs: dirs[:2], thin: -1, rounds: 2, every: 1}
+func (w *world) testMatrix(t *testing.T, dirs []string) {
+	m := &matrix{steps: &w.steps, dirs: dirs[:2], thin: -1, rounds: 2, every: 1}
 	if soak.Time() > 0 {
 		m.rounds, m.every = 1, 4 // as often as there is time for
 	}
@@ -396,8 +395,8 @@ func testMatrix(t *testing.T, dirs []string) {
 }
 
 // testThinMatrix has a thin mount, the second, change what an ordinary one sees, and the other way round.
-func testThinMatrix(t *testing.T, dirs []string) {
-	(&matrix{dirs: dirs, thin: 1, rounds: 1, every: 8}).run(t)
+func (w *world) testThinMatrix(t *testing.T, dirs []string) {
+	(&matrix{steps: &w.steps, dirs: dirs, thin: 1, rounds: 1, every: 8}).run(t)
 }
 
 func allChanges() []change { return append(changes[:len(changes):len(changes)], lockChanges...) }
@@ -446,6 +445,7 @@ func (m *matrix) round(t *testing.T, r *rand.Rand, round int) {
 		}
 	}
 	for _, c := range inOrder(cases, func(c *matrixCase) string { return c.a.dir }) {
+		m.steps.Add(1)
 		makeCase(t, c.a.dir, c.size)
 	}
 	// B takes the locks of all directories; then they rest, because names of a directory that was shared a moment ago are not cached.
@@ -453,10 +453,12 @@ func (m *matrix) round(t *testing.T, r *rand.Rand, round int) {
 		if _, err := os.ReadDir(c.b.dir); err != nil {
 			t.Fatal(err)
 		}
+		m.steps.Add(1)
 		_ = statText(c.b.path("sub/x"))
 	}
 	time.Sleep(2200 * time.Millisecond)
 	for _, c := range cases {
+		m.steps.Add(1)
 		if c.run(t) {
 			m.seen[c.ch.name] = true
 		}
@@ -465,6 +467,7 @@ func (m *matrix) round(t *testing.T, r *rand.Rand, round int) {
 		}
 	}
 	for _, c := range inOrder(cases, func(c *matrixCase) string { return c.b.dir }) {
+		m.steps.Add(1)
 		must(t, os.RemoveAll(c.b.dir))
 	}
 }

@@ -44,8 +44,11 @@ func TestOldDescriptor(t *testing.T) {
 		t.Error("the dead mount's session was ended though a file was open there")
 	}
 	_ = f.Close()
-	m.Kill()
-	m.Start()
+	for try := 0; try < 3 && !ended(); try++ { // it has to run out, too, if another mount of this machine takes the connection's number just then
+		put("newer")
+		m.Kill()
+		m.Start()
+	}
 	if !ended() {
 		t.Error("the dead mount's session was left to run out though nobody used the mount")
 	}

@@ -22,6 +22,7 @@ func TestOneWayCut(t *testing.T) {
 		t.Run(way, func(t *testing.T) {
 			name := way
 			defer net.Heal()
+			must(t, os.WriteFile(cut.Path("timed"), []byte(way), 0o666))
 			must(t, os.WriteFile(cut.Path(name), []byte("first "), 0o666))
 			f := open(t, cut.Path(name))
 			defer f.Close()
@@ -47,7 +48,7 @@ func TestOneWayCut(t *testing.T) {
 				}
 				return err
 			})
-			timed := waits(t, "a program with a timer on a mount that is cut off", func() error { return underTimer(cut.Path(name), cut.Path("moved")) })
+			timed := waits(t, "a program with a timer on a mount that is cut off", func() error { return underTimer(cut.Path("timed"), cut.Path("moved")) })
 			net.Heal()
 			arrives(t, "the program with a timer", timed)
 			arrives(t, "the read, after the network healed", read)

@@ -47,7 +47,8 @@ git clone -q repo.git first 2>/dev/null; cd first; git checkout -q -b main; echo
 	var g errgroup.Group
 	for i := range mounts {
 		g.Go(func() error {
-			_, err := sh(mounts[i].Path("git"), `git clone -q "$1" "work-$2"; cd "work-$2"
+			_, err := sh(mounts[i].Path("git"), `git clone -q --no-local "$1" "work-$2" # a local clone copies files that a push may remove
+cd "work-$2"
 for n in $(seq "$3"); do
 	echo "$2 $n" > "file-$2-$n"; echo "$2 $n" >> "log-$2"
 	git add .; git commit -q -m "commit $2 $n"

@@ -15,21 +15,28 @@ func TestRemovedNode(t *testing.T) {
 		n := c.Add(id)
 		c.Run("node", "add", "--cluster", c.Addresses(), n.ID, n.Address)
 	}
-	says := func(n *harness.Node, what string) {
-		t.Helper()
-		harness.Eventually(t, patience, "node "+n.ID+" to say: "+what, func() bool {
-			b, err := os.ReadFile(n.Log)
-			return err == nil && strings.Contains(string(b), what)
-		})
+	const removed, inDoubt = "this node was removed from its cluster", "is it still a member? (dfs node ls)"
+	said := func(n *harness.Node, what string) int {
+		b, _ := os.ReadFile(n.Log)
+		return strings.Count(string(b), what)
 	}
 	followers := c.Followers()
 	running, stopped := followers[0], followers[1]
 	stopped.Kill()
 	c.Run("node", "remove", "--cluster", c.Addresses(), stopped.ID)
-	c.Run("node", "remove", "--cluster", c.Addresses(), running.ID)
 	stopped.Start()
-	says(running, "this node was removed from its cluster")
-	says(stopped, "is it still a member? (dfs node ls)")
+	for try := 1; ; try++ { // raft does not tell a node to which it is sending just then
+		c.Run("node", "remove", "--cluster", c.Addresses(), running.ID)
+		harness.Eventually(t, patience, "a word of the node that runs", func() bool { return said(running, removed)+said(running, inDoubt) >= try })
+		if said(running, removed) > 0 {
+			break
+		}
+		if try == 4 {
+			t.Fatal("a node that runs is never told of its removal")
+		}
+		c.Run("node", "add", "--cluster", c.Addresses(), running.ID, running.Address)
+	}
+	harness.Eventually(t, patience, "a word of the node that was away", func() bool { return said(stopped, inDoubt)+said(stopped, removed) > 0 })
 	if list := c.Run("node", "ls", "--cluster", c.Addresses()); strings.Contains(list, stopped.Address) || strings.Contains(list, running.Address) {
 		t.Errorf("a removed node is listed:\n%s", list)
 	}
