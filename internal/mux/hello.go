@@ -36,6 +36,14 @@ const (
 	reasonReplaced // the right cluster, but not the incarnation of the node that was asked for
 )
 
+// refusals are the reasons as the acceptor logs them.
+var refusals = [...]string{
+	reasonForeign:  "it comes from another cluster",
+	reasonTooNew:   "it comes from a newer version of dfs",
+	reasonDamaged:  "its greeting is damaged",
+	reasonReplaced: "it is for a member that had this address and another disk",
+}
+
 // Dialer opens a connection; nil stands for plain TCP.
 type Dialer func(ctx context.Context, addr string) (net.Conn, error)
 
@@ -160,8 +168,10 @@ func (m *Mux) answerHello(conn net.Conn, b []byte) *branch {
 		return nil
 	}
 	switch {
+	case reason == reasonNotYet: // as at any start: the peer comes again
+		return nil
 	case reason != reasonWelcome:
-		m.log.Warn("refused a raft connection", "from", conn.RemoteAddr().String(), "reason", reason)
+		m.log.Warn("refused a raft connection", "from", conn.RemoteAddr().String(), "reason", refusals[reason])
 		return nil
 	case b[4] == helloAppend:
 		m.appendCount.Add(1)

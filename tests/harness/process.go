@@ -127,6 +127,16 @@ func Eventually(t testing.TB, d time.Duration, what string, ok func() bool) {
 	}
 }
 
+// LastWords is the error with which a process ended, from its log; other goroutines may log behind it. "": there is none.
+func LastWords(log string) (said string) {
+	for line := range strings.Lines(Tail(log, 4)) {
+		if strings.HasPrefix(line, "dfs: ") {
+			said = strings.TrimSpace(line)
+		}
+	}
+	return said
+}
+
 // Tail returns the last n lines of a file.
 func Tail(path string, n int) string {
 	b, err := os.ReadFile(path)

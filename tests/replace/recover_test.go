@@ -58,7 +58,7 @@ func TestRecover(t *testing.T) {
 	if !back.Process().Wait(patience) {
 		t.Fatal("a node of the old cluster runs beside the new one")
 	}
-	if said := harness.Tail(back.Log, 1); !strings.Contains(said, "belongs to cluster") || !strings.Contains(said, old) {
+	if said := harness.LastWords(back.Log); !strings.Contains(said, "belongs to cluster") || !strings.Contains(said, old) {
 		t.Errorf("a node of the old cluster said: %s", said)
 	}
 	address := harness.FreeAddress(t)

@@ -196,13 +196,13 @@ func TestDamagedFiles(t *testing.T) {
 // refused checks the last words of a node that did not start: they name what is damaged.
 func (d damage) refused(t *testing.T, n *harness.Node, path string) {
 	t.Helper()
-	said := harness.Tail(n.Log, 1)
+	said := harness.LastWords(n.Log)
 	t.Logf("the node said: %s", said)
 	names := []string{filepath.Base(path)}
 	if d.says != "" {
 		names = append(names, d.says)
 	}
-	if !strings.HasPrefix(said, "dfs: ") || !slices.ContainsFunc(names, func(s string) bool { return strings.Contains(said, s) }) ||
+	if !slices.ContainsFunc(names, func(s string) bool { return strings.Contains(said, s) }) ||
 		d.says != "" && !strings.Contains(said, d.says) {
 		t.Errorf("the node's last words name none of %q; its log ends with:\n%s", names, harness.Tail(n.Log, 12))
 	}

@@ -29,7 +29,7 @@ func TestForeignDirectories(t *testing.T) {
 			if !p.Wait(patience) {
 				t.Fatalf("it runs:\n%s", harness.Tail(log, 20))
 			}
-			said := harness.Tail(log, 1)
+			said := harness.LastWords(log)
 			t.Logf("it said: %s", said)
 			if p.ExitCode() == 0 || !strings.HasPrefix(said, "dfs: ") || !strings.Contains(said, says) {
 				t.Errorf("it ended with %d and did not say %q", p.ExitCode(), says)
