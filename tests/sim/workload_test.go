@@ -97,6 +97,7 @@ type task struct {
 	rng *rand.Rand
 	// pause is the longest between two operations.
 	pause time.Duration
+	kept  written
 
 	busySince time.Duration // of the operation under way; 0: none. Guarded by world.mu.
 	doing     string
@@ -190,6 +191,27 @@ func (t *task) release(s *assembly.FileServer, h fs.Handle) {
 	t.done()
 }
 
+// written is a descriptor that has written, and what an fsync of it would be in the history.
+type written struct {
+	s    *assembly.FileServer
+	h    fs.Handle
+	sync op
+}
+
+// finish closes a descriptor, now and then after an fsync. Every other one is kept until a later write, so that its session may end in between.
+func (t *task) finish(ctx context.Context, d written) {
+	s := d.s
+	if d.sync.val%2 == 0 {
+		if d, t.kept = t.kept, d; d.s != s { // none, or of a process that is dead
+			return
+		}
+	}
+	if t.rng.IntN(4) == 0 {
+		t.record(d.sync, func(*op) error { return s.Fsync(ctx, d.h, t.rng.IntN(2) == 0) })
+	}
+	t.release(s, d.h)
+}
+
 // twice is a register's content: the number, twice, so that a torn one is seen.
 func twice(v uint64) []byte {
 	b := binary.LittleEndian.AppendUint64(nil, v)
@@ -212,10 +234,7 @@ func (t *task) write(ctx context.Context, s *assembly.FileServer, owner int, r r
 		o.safe = err == nil && flags&osync != 0
 		return err
 	})
-	if t.rng.IntN(4) == 0 {
-		t.record(op{kind: opSync, owner: owner, obj: r.obj(), val: v}, func(*op) error { return s.Fsync(ctx, h, t.rng.IntN(2) == 0) })
-	}
-	t.release(s, h)
+	t.finish(ctx, written{s, h, op{kind: opSync, owner: owner, obj: r.obj(), val: v}})
 }
 
 func (t *task) read(ctx context.Context, s *assembly.FileServer, owner int, r register) {
@@ -253,10 +272,7 @@ func (t *task) append(ctx context.Context, s *assembly.FileServer, owner int, f 
 		_, err := s.Write(ctx, h, []byte(token(v)), 0, false)
 		return err
 	})
-	if t.rng.IntN(4) == 0 {
-		t.record(op{kind: opSync, owner: owner, obj: f.name, val: v}, func(*op) error { return s.Fsync(ctx, h, false) })
-	}
-	t.release(s, h)
+	t.finish(ctx, written{s, h, op{kind: opSync, owner: owner, obj: f.name, val: v}})
 }
 
 func (t *task) readAll(ctx context.Context, s *assembly.FileServer, owner int, f file) {
