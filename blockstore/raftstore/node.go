@@ -72,6 +72,7 @@ func Open(opts Options) (*Node, error) {
 	n.reign.init()
 	n.checkpoints.turn = make(chan struct{}, 1)
 	if err := n.open(); err != nil {
+		close(n.closing) // a failure of the log waits for it: storeFailed
 		n.release()
 		return nil, err
 	}
