@@ -232,3 +232,17 @@ func TestRecoveryFails(t *testing.T) {
 		s.hasAll()
 	})
 }
+
+// TestPathIsNoPattern: the path of a data directory may hold any character.
+func TestPathIsNoPattern(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		c := newCluster(t, "a")
+		c.dir = filepath.Join(c.dir, "disk[1]")
+		s := newStopped(c)
+		unfinished := s.path("raft/snapshots/1-2-3.tmp")
+		must(t, os.Mkdir(unfinished, 0o700))
+		if s.hasAll(); exists(unfinished) {
+			t.Error("an unfinished manifest stays")
+		}
+	})
+}

@@ -3,6 +3,7 @@ package raftstore
 import (
 	"bytes"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -121,10 +122,10 @@ func (n *Node) openStores() (*stores, error) {
 
 // removeUnfinished removes what crashes have left of manifests that were being written: raft passes it over, and would keep it for ever.
 func removeUnfinished(dir string) error {
-	left, err := filepath.Glob(filepath.Join(dir, "snapshots", "*.tmp"))
+	left, err := fs.Glob(os.DirFS(dir), "snapshots/*.tmp") // dir itself is no pattern
 	for _, path := range left {
 		if err == nil {
-			err = os.RemoveAll(path)
+			err = os.RemoveAll(filepath.Join(dir, path))
 		}
 	}
 	if err != nil {
@@ -161,8 +162,8 @@ func (n *Node) storesWhole(dir string) error {
 	if n.opts.Seg.FS != nil {
 		return nil // the log is not in this directory
 	}
-	for _, log := range []string{filepath.Join(dir, "log", "seg-*"), filepath.Join(dir, "log", "newest-*"), log} { // OpenLog refuses the wrong one, and one whose newest segment is gone
-		if files, err := filepath.Glob(log); err == nil && len(files) > 0 {
+	for _, log := range []string{"log/seg-*", "log/newest-*", boltLogFile} { // OpenLog refuses the wrong one, and one whose newest segment is gone
+		if files, err := fs.Glob(os.DirFS(dir), log); err == nil && len(files) > 0 {
 			return nil
 		}
 	}
