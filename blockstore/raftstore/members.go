@@ -206,10 +206,13 @@ func (n *Node) Promote(ctx context.Context, id blockstore.NodeID) error {
 	if err != nil || s.Suffrage == raft.Voter {
 		return err
 	}
-	addr, _, _ := splitServer(string(s.Address))
+	addr, inc, _ := splitServer(string(s.Address))
 	applied, err := n.opts.Peers.AppliedIndex(ctx, addr)
 	if err != nil {
 		return errors.New(errors.KindBusy, "member %s does not answer, or still copies; promote it later: %w", id, err)
+	}
+	if !n.isThere(ctx, &Member{Address: addr, Incarnation: inc.String()}) {
+		return errors.New(errors.KindBusy, "the node at %s does not answer as member %s; if its data directory was emptied, remove the member and add it anew", addr, id)
 	}
 	if now := n.Applied(); applied+promoteLag < now {
 		return errors.New(errors.KindBusy, "member %s has applied %d of %d entries; promote it later", id, applied, now)

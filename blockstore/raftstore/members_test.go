@@ -131,3 +131,20 @@ func TestTransfersToTheDead(t *testing.T) {
 		}
 	})
 }
+
+// TestEmptiedMemberGetsNoVote: the node at a new member's address has another data directory by now. The cluster would wait for the old one's vote for ever.
+func TestEmptiedMemberGetsNoVote(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		c := newCluster(t, "a")
+		c.start("a")
+		l := c.leader()
+		c.joins("b", l)
+		c.stop("b")
+		must(t, os.RemoveAll(c.dirOf("b")))
+		emptied := c.startWith("b", joining(l))
+		c.eventually("it waits to be added", func() bool { return emptied.raft.Load() != nil })
+		checkRefusals(t, []refusal{{"promoting it", l.Promote(t.Context(), "b"), errors.KindBusy, "add it anew"}})
+		time.Sleep(time.Second) // a leader without a majority has stepped down by now
+		must(t, l.Remove(t.Context(), "b"))
+	})
+}
