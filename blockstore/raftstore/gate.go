@@ -195,7 +195,7 @@ func (n *Node) holdAt(ctx context.Context, at uint64) (uint64, func(), error) {
 	return at, release, n.stillMayHold(release)
 }
 
-// waitHold waits until the hold is reached.
+// waitHold waits until the hold is reached, or lifted.
 func (n *Node) waitHold(ctx context.Context, h *hold, reached func() bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -204,10 +204,11 @@ func (n *Node) waitHold(ctx context.Context, h *hold, reached func() bool) error
 		case <-h.blocked:
 			n.applier.progress.wake()
 		case <-h.done:
+			n.applier.progress.wake()
 		case <-ctx.Done():
 		}
 	}()
-	err := n.applier.progress.wait(ctx, n.closing, reached)
+	err := n.applier.progress.wait(ctx, n.closing, func() bool { return reached() || isClosed(h.done) })
 	if err != nil {
 		return errors.New(errors.KindNotReached, "this replica did not reach the index to hold at: %w", err)
 	}

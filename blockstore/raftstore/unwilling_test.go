@@ -202,3 +202,12 @@ func TestCutShortUnderAChecksum(t *testing.T) {
 		{"the request", second(readAppend(bytes.NewReader(f), dontCare)), errors.KindCorrupt, errFrame.Error()},
 	})
 }
+
+// TestHoldLiftedOnTheWay: the wait for a hold's index ends with the hold.
+func TestHoldLiftedOnTheWay(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		c := newCluster(t, "a")
+		c.start("a")
+		checkRefusals(t, []refusal{{"the hold", second(c.leader().HoldAt(c.ctx(2*c.limit.HoldMax), 1<<40)), errors.KindNotReached, "was lifted"}})
+	})
+}
