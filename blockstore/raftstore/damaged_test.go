@@ -246,3 +246,18 @@ func TestPathIsNoPattern(t *testing.T) {
 		}
 	})
 }
+
+// TestRecoveredTwice: a log that has lost entries since the recovery does not start. Recovered again it does, also beside a node of the old cluster.
+func TestRecoveredTwice(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		s := newStopped(newCluster(t, "a", "b"))
+		must(t, s.asSurvivor(recovers))
+		s.changeLog(func(l *seglog.Log) error { return l.TruncateBack(s.last) })
+		checkRefusals(t, []refusal{{"the start", openAndStart(s.cluster, "a"), errors.KindCorrupt, "recover it again"}})
+		must(t, s.asSurvivor(recovers))
+		s.start("b")
+		a := s.start("a")
+		runsOn(t, a)
+		a.check(t, s.last, 1, 0, 1, 'b')
+	})
+}

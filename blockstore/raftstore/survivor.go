@@ -213,6 +213,9 @@ func (s *Survivor) Recover() (cluster string, err error) {
 	next := *s.n.ident
 	next.Cluster, next.Founders = hex.EncodeToString(id[:]), nil
 	next.Recovered = &recovered{Index: s.LastIndex + 1, Term: max(term, s.LastTerm) + 1, Address: s.self().Address, From: s.Cluster}
+	if before := s.n.ident.Recovered; before != nil && s.LastIndex < before.Index {
+		next.Recovered.From = before.From // the cluster of that recovery never ran
+	}
 	return next.Cluster, saveIdentity(s.n.opts.Dir, &next)
 }
 
@@ -231,7 +234,7 @@ func (n *Node) refound() error {
 	case last >= r.Index:
 		return nil
 	case last != r.Index-1:
-		return errors.New(errors.KindCorrupt, "this node was recovered with %d log entries, but only %d are there", r.Index-1, last)
+		return errors.New(errors.KindCorrupt, "this node was recovered with %d log entries, but only %d are there: recover it again to go on without the rest", r.Index-1, last)
 	}
 	n.log.Warn("this node is the one member of a recovered cluster", "cluster", n.ident.Cluster, "from", r.From, "entries", last)
 	if err := n.stores.stable.SetUint64(keyCurrentTerm, r.Term); err != nil {
