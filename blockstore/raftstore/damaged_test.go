@@ -261,3 +261,12 @@ func TestRecoveredTwice(t *testing.T) {
 		a.check(t, s.last, 1, 0, 1, 'b')
 	})
 }
+
+// TestLastCopyIsKept: what is advised for a damaged node needs a cluster that runs. Who recovers has none.
+func TestLastCopyIsKept(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		s := newStopped(newCluster(t, "a"))
+		must(t, os.Remove(s.path("raft/"+stableFile)))
+		checkRefusals(t, []refusal{{"a recovery", s.asSurvivor(recovers), errors.KindCorrupt, "do not empty"}})
+	})
+}

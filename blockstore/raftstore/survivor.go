@@ -82,6 +82,9 @@ func OpenSurvivor(dir string, dev blockstore.Device, log *slog.Logger) (*Survivo
 	s := &Survivor{n: n}
 	if err := s.open(); err != nil {
 		s.Close()
+		if errors.Is(err, errors.KindCorrupt) { // its advice is for a node whose cluster runs
+			err = errors.New(errors.KindCorrupt, "%w; but do not empty %s before a cluster runs again: it may hold the last copy", err, dir)
+		}
 		return nil, err
 	}
 	return s, nil
