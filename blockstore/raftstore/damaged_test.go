@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"golang.org/x/sys/unix"
 
 	"dfs/blockstore"
 	"dfs/blockstore/device"
@@ -269,4 +270,18 @@ func TestLastCopyIsKept(t *testing.T) {
 		must(t, os.Remove(s.path("raft/"+stableFile)))
 		checkRefusals(t, []refusal{{"a recovery", s.asSurvivor(recovers), errors.KindCorrupt, "do not empty"}})
 	})
+}
+
+// TestTermCutShort: the file is let go after the panic that reading it ends in.
+func TestTermCutShort(t *testing.T) {
+	path := filepath.Join(t.TempDir(), stableFile)
+	db, err := openStable(path)
+	must(t, err)
+	must(t, db.Set(keyCurrentTerm, []byte{1}))
+	must(t, db.Close())
+	checkRefusals(t, []refusal{{"opening it", second(openStable(path)), errors.KindCorrupt, rebuild}})
+	f, err := os.Open(path)
+	must(t, err)
+	defer f.Close()
+	must(t, unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB))
 }

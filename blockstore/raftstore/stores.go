@@ -171,11 +171,15 @@ func (n *Node) storesWhole(dir string) error {
 }
 
 // openStable opens the store of term and vote; a damaged page under bbolt's memory map is an error, not the process's end.
-func openStable(path string) (s *raftboltdb.BoltStore, err error) {
+func openStable(path string) (_ *raftboltdb.BoltStore, err error) {
+	var s *raftboltdb.BoltStore
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {
-			s, err = nil, errors.New(errors.KindCorrupt, "%s cannot be read; %s: %v", path, rebuild, r)
+			err = errors.New(errors.KindCorrupt, "%s cannot be read; %s: %v", path, rebuild, r)
+		}
+		if err != nil && s != nil {
+			_ = s.Close()
 		}
 	}()
 	if s, err = raftboltdb.New(raftboltdb.Options{Path: path}); err != nil {
