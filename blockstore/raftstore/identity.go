@@ -97,9 +97,7 @@ func loadIdentity(dir string, node blockstore.NodeID) (*identity, error) {
 	id, err := readIdentity(dir)
 	if errors.Is(err, errors.KindNotExist) {
 		var raw [8]byte
-		if _, err := rand.Read(raw[:]); err != nil {
-			return nil, err
-		}
+		_, _ = rand.Read(raw[:]) // never fails
 		id := &identity{Node: node, Incarnation: incarnation(binary.BigEndian.Uint64(raw[:]))}
 		return id, saveIdentity(dir, id)
 	}

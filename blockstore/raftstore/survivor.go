@@ -210,9 +210,7 @@ func (s *Survivor) Recover() (cluster string, err error) {
 		return "", errors.New(errors.KindIO, "cannot read the term in %s: %w", stableFile, err)
 	}
 	var id mux.ClusterID
-	if _, err := rand.Read(id[:]); err != nil {
-		return "", err
-	}
+	_, _ = rand.Read(id[:]) // never fails
 	next := *s.n.ident
 	next.Cluster, next.Founders = hex.EncodeToString(id[:]), nil
 	next.Recovered = &recovered{Index: s.LastIndex + 1, Term: max(term, s.LastTerm) + 1, Address: s.self().Address, From: s.Cluster}
