@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"bytes"
 	"context"
 	"os"
 	"path/filepath"
@@ -284,4 +285,26 @@ func TestTermCutShort(t *testing.T) {
 	must(t, err)
 	defer f.Close()
 	must(t, unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB))
+}
+
+// TestRottenEntry: an entry in a full segment is not checked before raft reads it, at its start or to have it applied. It would panic then.
+func TestRottenEntry(t *testing.T) {
+	for what, part := range map[string][]byte{"a configuration": []byte(addrOf("a") + "#"), "a write": fill(0, 'a')} {
+		inVirtualTime(t, what, func(t *testing.T) {
+			s := stopped{cluster: newCluster(t, "a")}
+			s.start("a")
+			w := s.writer('x')
+			for vdisk := range uint64(3) {
+				w.write(1+vdisk, 0, 100, 'a', 100)
+			}
+			s.stop("a")
+			segments, err := filepath.Glob(s.path("raft/log/seg-*"))
+			must(t, err)
+			b, err := os.ReadFile(segments[0])
+			must(t, err)
+			b[bytes.Index(b, part)+len(part)-1]++
+			must(t, os.WriteFile(segments[0], b, 0o600))
+			checkRefusals(t, []refusal{{"its end", <-s.start("a").fatal, errors.KindCorrupt, "fetch it anew"}})
+		})
+	}
 }

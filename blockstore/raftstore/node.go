@@ -290,7 +290,7 @@ func (n *Node) startRaft() (*raft.Raft, error) {
 	if err := n.stores.scanStarts(); err != nil {
 		return nil, err
 	}
-	r, err := raft.NewRaft(conf, fsm{n}, n.stores.log, n.stores.stable, n.stores.snapshots, trans)
+	r, err := raft.NewRaft(conf, fsm{n}, raftsLog{n.stores.log, n.closing}, n.stores.stable, n.stores.snapshots, trans)
 	n.stores.watched.scan.end()
 	if err != nil {
 		return nil, errors.New(errors.KindOf(err), "cannot start raft: %w", err)

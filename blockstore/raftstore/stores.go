@@ -268,6 +268,22 @@ func (w *watchedLog) StoreLogs(logs []*raft.Log) error {
 	return w.LogStore.StoreLogs(logs)
 }
 
+// raftsLog is the log as raft gets it. Raft panics where it cannot read an entry, so it is told of no such failure, as in watchedStable.write.
+type raftsLog struct {
+	raft.LogStore
+	closing <-chan struct{}
+}
+
+// GetLog reads one entry, or ends its caller with the node: the guard has told of the failure.
+func (l raftsLog) GetLog(index uint64, out *raft.Log) error {
+	err := l.LogStore.GetLog(index, out)
+	if err != nil && !isLogNotFound(err) {
+		<-l.closing
+		runtime.Goexit()
+	}
+	return err
+}
+
 // waitBacklog holds a follower's next entries back while it has committed ones to apply:
 // raft's own queue to the FSM is bounded by count alone and could take 1 GiB. Those entries are with the FSM, so
 // waiting for them waits for nothing that comes later. During a copy they do not queue there: see passOver.
