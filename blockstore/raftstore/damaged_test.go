@@ -224,7 +224,9 @@ func TestRecoveryFails(t *testing.T) {
 				{"a look without the term", left.n.checkLife(), errors.KindIO, "term"},
 				{"the switch without the term", recovers(left), errors.KindIO, stableFile},
 			})
-			return nil
+			must(t, os.Rename(s.path("raft/snapshots"), s.path("aside")))
+			checkRefusals(t, []refusal{{"without the manifests", left.readLog(), errors.KindIO, "cannot list the snapshots"}})
+			return os.Rename(s.path("aside"), s.path("raft/snapshots"))
 		}))
 		if id, err := readIdentity(s.dirOf("a")); err != nil || id.Recovered != nil {
 			t.Fatalf("the identity after that: %+v, %v", id, err)

@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"io"
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
@@ -17,6 +19,7 @@ import (
 	"dfs/internal/crc"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
+	"dfs/internal/simdisk"
 	"dfs/wal"
 )
 
@@ -209,5 +212,72 @@ func TestHoldLiftedOnTheWay(t *testing.T) {
 		c := newCluster(t, "a")
 		c.start("a")
 		checkRefusals(t, []refusal{{"the hold", second(c.leader().HoldAt(c.ctx(2*c.limit.HoldMax), 1<<40)), errors.KindNotReached, "was lifted"}})
+	})
+}
+
+// lameDevice cannot follow the log during a copy.
+type lameDevice struct{ blockstore.Device }
+
+func (lameDevice) Follow(uint64, *wal.Record, func(blockstore.ChunkID) bool) error { return errOdd }
+
+// TestFollowingFails: a copy does not pass an entry that it could not follow, and tries another source only where that is to blame.
+func TestFollowingFails(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		s, source := newStopped(newCluster(t, "a")), new(sourceAt)
+		s.wrap = func(_ string, d blockstore.Device) blockstore.Device { return lameDevice{d} }
+		n, end := source.opened(s.cluster)
+		defer end()
+		last, term, err := lastEntry(n.stores.log)
+		must(t, err)
+		must(t, n.stores.log.StoreLog(&raft.Log{Index: last + 1, Term: term, Data: []byte("x")}))
+		must(t, n.markCopying())
+		for _, tc := range []struct {
+			text             string
+			from, to, source uint64
+			power            Power
+			local            bool
+		}{
+			{"less than", s.covered, s.last, 1, nil, false},
+			{"input/output", s.covered, s.last, s.last, &dull{}, true},
+			{"the device failed", s.covered, s.last, s.last, nil, true},
+			{"decode", last, last + 1, last + 1, nil, true},
+			{"cannot be read", last + 1, last + 2, last + 2, nil, true},
+		} {
+			state, err := blockstore.DecodeState(n.applier.state.Encode())
+			must(t, err)
+			p := &pull{node: n.Node, goal: &copyGoal{index: tc.from, state: state}}
+			n.copying.goal, n.copying.passed, source.applied, n.opts.Power = p.goal, tc.to, tc.source, tc.power
+			if err := p.step(t.Context()); err == nil || !strings.Contains(err.Error(), tc.text) || p.local != tc.local || p.goal.index >= tc.to {
+				t.Errorf("%+v: %v, at index %d; this node's own fault: %v", tc, err, p.goal.index, p.local)
+			}
+		}
+	})
+}
+
+// TestChangedBehindAHold: a held replica takes no block from a chunk that its source has changed since.
+func TestChangedBehindAHold(t *testing.T) {
+	at := wal.Addr{VDisk: 7}
+	n := &Node{opts: Options{Peers: &sourceAt{chunks: []blockstore.ChunkInfo{{ChunkID: blockstore.ChunkOf(at), LastIndex: 9}}}}}
+	must(t, n.unchanged(t.Context(), "s:1", blockstore.BadBlock{Addr: at, LastIndex: 9}))
+	checkRefusals(t, []refusal{{"a newer one", n.unchanged(t.Context(), "s:1", blockstore.BadBlock{Addr: at, LastIndex: 8}), errors.KindNotReached, "apply is held"}})
+}
+
+// TestNoPlaceForAManifest: the checkpoint fails, and the next is made when there is a place again. One that waits for its turn ends with the node.
+func TestNoPlaceForAManifest(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		c := newCluster(t, "a")
+		n := c.startWith("a", func(o *Options) { o.Power = simdisk.New(newPower(1)) })
+		c.writer('x').write(1, 0, 1, 'a', 1)
+		snaps := filepath.Join(c.dirOf("a"), "raft", "snapshots")
+		must(t, os.Remove(snaps))
+		must(t, os.WriteFile(snaps, nil, 0o600))
+		checkRefusals(t, []refusal{{"a checkpoint", n.Checkpoint(t.Context()), errors.KindUnavailable, snaps}})
+		must(t, os.Remove(snaps))
+		c.checkpoint(n)
+		synctest.Wait() // checkpointLoop has had its first turn
+		n.checkpoints.turn <- struct{}{}
+		waiting := begun(func() error { return n.Checkpoint(t.Context()) })
+		c.stop("a")
+		checkRefusals(t, []refusal{{"one that waits", waiting(), errors.KindUnavailable, "stopped"}})
 	})
 }
