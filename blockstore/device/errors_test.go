@@ -5,9 +5,13 @@ import (
 	"encoding/binary"
 	stderrors "errors"
 	"log/slog"
+	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"dfs/blockstore"
 	"dfs/internal/crc"
@@ -45,6 +49,8 @@ var everyCall = map[string]func(d *Device) error{
 	"PutChunk": func(d *Device) error {
 		return d.PutChunk(blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: chunkOf(6, 0)}, Present: []byte{1, 0}, Data: make([]byte, blockSize)})
 	},
+	"Peek":    func(d *Device) error { return second(d.Peek(wal.Addr{VDisk: 5, Block: 16}, make([]byte, blockSize))) },
+	"Sync":    (*Device).Sync,
 	"ResetTo": func(d *Device) error { return d.ResetTo(d.Applied()+1, nil) },
 }
 
@@ -57,12 +63,18 @@ func TestClosed(t *testing.T) {
 			t.Errorf("%s of a closed device: %v", name, err)
 		}
 	}
+	d := mustOpen(t, t.TempDir(), newFakeVolume(1))
+	_, finish, err := d.Checkpoint(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.Close()
+	wantKind(t, finish(), errors.KindUnavailable, "closed")
 }
 
 // TestEveryCallFails fails each I/O operation of each call in turn: the error comes back, and nothing that was wrong is taken for content. What the
 // disk cannot read is damage; any other failure of a read is an error.
 func TestEveryCallFails(t *testing.T) {
-	errOdd := stderrors.New("an odd failure")
 	for name, call := range everyCall {
 		sites := 0
 		for n := 1; ; n++ {
@@ -74,10 +86,13 @@ func TestEveryCallFails(t *testing.T) {
 			mustApply(t, d, whole(5, 19, 1, 9))
 			if name == "Repair" || name == "Suspects" {
 				vol.files[fileName(large, 0, "data")].pages[0][7] ^= 1
-				d.suspects.add(chunkOf(5, 16), 0, 1)
+			}
+			if name == "ReadChunk" { // it has to try block by block
+				vol.files[fileName(large, 0, "data")].dead = map[int64]bool{1: true}
 			}
 			d.Close()
 			d = mustOpen(t, dir, vol) // nothing is in memory
+			d.suspects.add(chunkOf(5, 16), 0, 1)
 			d.store = &faultMap{d.store, vol}
 			vol.reads, vol.err, vol.ops, vol.fail = true, errOdd, 0, n
 			err := call(d)
@@ -95,8 +110,13 @@ func TestEveryCallFails(t *testing.T) {
 			if !stderrors.Is(err, errOdd) {
 				t.Errorf("%s with operation %d (%s) failed: %v", name, n, vol.site, err)
 			}
+			changes := slices.Contains([]string{"Apply", "Repair", "Checkpoint", "PutChunk", "Sync", "ResetTo"}, name)
+			if dead := d.alive() != nil; dead != changes {
+				t.Errorf("%s with operation %d (%s) failed: dead is %v", name, n, vol.site, dead)
+			}
+			mustCloseClean(t, d, vol)
 		}
-		if sites == 0 && name != "SkipAbsent" && name != "Chunks" && name != "Usage" && name != "Suspects" {
+		if sites == 0 {
 			t.Errorf("%s made no I/O", name)
 		}
 	}
@@ -116,6 +136,9 @@ func TestRefused(t *testing.T) {
 		"putting no such chunk":        d.PutChunk(blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: far}}),
 		"a chunk with less data":       d.PutChunk(blockstore.ChunkData{Present: []byte{3, 0}, Data: block}),
 		"half a block of repair":       second(d.Repair(BadBlock{}, block[:100], true)),
+		"a look at half a block":       second(d.Peek(wal.Addr{}, block[:100])),
+		"lost blocks that do not fit":  d.PutChunk(blockstore.ChunkData{Present: []byte{1, 0}, Data: block, Lost: bit}),
+		"opening without options":      second(Open(t.TempDir(), Options{})),
 		"no node id":                   (&Options{ClusterID: "c", Logger: quiet()}).Validate(),
 		"a node id too long":           (&Options{NodeID: strings.Repeat("x", headerIDMax+1), ClusterID: "c", Logger: quiet()}).Validate(),
 		"no logger":                    (&Options{NodeID: "n", ClusterID: "c"}).Validate(),
@@ -128,6 +151,7 @@ func TestRefused(t *testing.T) {
 	if err := d.Apply(1, whole(1, 0, 1, 1)); err != nil {
 		t.Error("after all of that:", err)
 	}
+	wantKind(t, d.Follow(2, part(1, 0, blockSize, "x"), upTo(lastID)), errors.KindInvalid, "must stop")
 }
 
 func second[A any](_ A, err error) error        { return err }
@@ -182,6 +206,23 @@ func TestHostErrors(t *testing.T) {
 	}
 }
 
+// TestShortWrite: a write of which the host takes only a part is an error.
+func TestShortWrite(t *testing.T) {
+	fd, err := unix.MemfdCreate("short", unix.MFD_ALLOW_SEALING|unix.MFD_CLOEXEC)
+	if err != nil {
+		t.Skip("no files in memory:", err)
+	}
+	f := &osFile{f: os.NewFile(uintptr(fd), "short")}
+	defer f.close()
+	const size = 2 << 20 // the host copies at most so much in one step
+	if err := stderrors.Join(f.grow(size), second(unix.FcntlInt(uintptr(fd), unix.F_ADD_SEALS, unix.F_SEAL_GROW))); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.writeAt([][]byte{{1}, {2, 3}}, size-2); !stderrors.Is(err, syscall.EPERM) {
+		t.Error("a write beyond the end of a file that cannot grow:", err)
+	}
+}
+
 // TestMissingFiles: a data file that is gone under a running device is an error of every call that needs it, not content.
 func TestMissingFiles(t *testing.T) {
 	part := &wal.Record{Ranges: []wal.Range{{Addr: wal.Addr{VDisk: 5, Block: 17}, Off: 3, Data: []byte{1}}}}
@@ -190,6 +231,10 @@ func TestMissingFiles(t *testing.T) {
 		"Apply of a run":  func(d *Device) error { return d.Apply(d.Applied()+1, whole(5, 16, 4, 4)) },
 		"Apply of a trim": func(d *Device) error {
 			return d.Apply(d.Applied()+1, &wal.Record{Trims: []wal.Span{{VDisk: 5, Block: 16, Count: 1}}})
+		},
+		"Checkpoint that frees a window": func(d *Device) error {
+			mustApply(t, d, trim(5, 16, 240))
+			return everyCall["Checkpoint"](d)
 		},
 		"Apply of zeros": func(d *Device) error {
 			return d.Apply(d.Applied()+1, &wal.Record{Zeros: []wal.Span{{VDisk: 5, Block: 16, Count: 1}}})

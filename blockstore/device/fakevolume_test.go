@@ -27,13 +27,17 @@ type fakeVolume struct {
 	crash bool  // and all after it fail; a write has done a part
 	rnd   *rand.Rand
 	site  string // the operation that failed
-	reads bool   // reads count as operations
+	reads bool   // reads, and questions for sizes, count as operations
 	room  uint64 // what it says is free: a sixteenth of that may be spare windows
+
+	during func() // runs within the operation that fails, with mu held
+	opened int    // files that are open
 }
 
 var (
 	errCrash = errors.New("crash")
 	errFault = fmt.Errorf("injected: %w", syscall.EIO)
+	errOdd   = errors.New("an odd failure") // of a read: not taken for damage, as errFault is
 )
 
 func newFakeVolume(seed uint64) *fakeVolume {
@@ -46,10 +50,23 @@ func (v *fakeVolume) op(site string) error {
 	if v.fail != 0 && (v.ops == v.fail || v.crash && v.ops > v.fail) {
 		if v.ops == v.fail {
 			v.site = site
+			if v.during != nil {
+				v.during()
+			}
 		}
 		return v.err
 	}
 	return nil
+}
+
+// ask is op for an operation that changes nothing. mu is not held.
+func (v *fakeVolume) ask(site string) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !v.reads {
+		return nil
+	}
+	return v.op(site)
 }
 
 type fakeFile struct {
@@ -77,10 +94,11 @@ func (v *fakeVolume) open(name string, create bool) (file, error) {
 		f = &fakeFile{v: v, name: name, pages: map[int64]*[pageSize]byte{}, versions: map[int64][][sector]byte{}}
 		v.files[name] = f
 	}
+	v.opened++
 	return f, nil
 }
 
-func (v *fakeVolume) free() (uint64, error) { return v.room, nil }
+func (v *fakeVolume) free() (uint64, error) { return v.room, v.ask("free") }
 
 // powerLoss leaves of every sector written since the last sync one of its versions;
 // processDeath leaves what was written.
@@ -245,7 +263,7 @@ func (f *fakeFile) punch(off, n int64) error {
 	return nil
 }
 
-func (f *fakeFile) size() (int64, error) { return f.length, nil }
+func (f *fakeFile) size() (int64, error) { return f.length, f.v.ask("size " + f.name) }
 
 func (f *fakeFile) grow(size int64) error {
 	f.v.mu.Lock()
@@ -269,8 +287,16 @@ func (f *fakeFile) sync() error {
 	return nil
 }
 
-func (f *fakeFile) used() (uint64, error) { return uint64(len(f.pages)) * pageSize, nil }
-func (f *fakeFile) close() error          { return nil }
+func (f *fakeFile) used() (uint64, error) {
+	return uint64(len(f.pages)) * pageSize, f.v.ask("used " + f.name)
+}
+
+func (f *fakeFile) close() error {
+	f.v.mu.Lock()
+	defer f.v.mu.Unlock()
+	f.v.opened--
+	return nil
+}
 
 // faultMap makes the chunk map's operations sites of the volume's faults. A commit that crashes was
 // made or not.
@@ -280,15 +306,17 @@ type faultMap struct {
 }
 
 func (m *faultMap) get(id blockstore.ChunkID) (entry, bool, error) {
-	m.v.mu.Lock()
-	if m.v.reads {
-		if err := m.v.op("map get"); err != nil {
-			m.v.mu.Unlock()
-			return entry{}, false, err
-		}
+	if err := m.v.ask("map get"); err != nil {
+		return entry{}, false, err
 	}
-	m.v.mu.Unlock()
 	return m.chunkMap.get(id)
+}
+
+func (m *faultMap) ascend(from blockstore.ChunkID, f func(blockstore.ChunkID, entry) bool) error {
+	if err := m.v.ask("map ascend"); err != nil {
+		return err
+	}
+	return m.chunkMap.ascend(from, f)
 }
 
 func (m *faultMap) commit(d *delta, st mapState) error {

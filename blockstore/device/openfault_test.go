@@ -1,7 +1,10 @@
 package device
 
 import (
+	"bytes"
+	"encoding/binary"
 	stderrors "errors"
+	"hash/fnv"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,9 +13,12 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/errors"
 	"dfs/wal"
+
+	bolt "go.etcd.io/bbolt"
 )
 
-// TestOpenFails fails each operation of an opening in turn, with windows in use, given up and in quarantine: it says so, and the next opening finds all.
+// TestOpenFails fails each operation of an opening in turn, with windows in use, given up and in quarantine, and a torn block: it says so,
+// leaves no file open, and the next opening finds all.
 func TestOpenFails(t *testing.T) {
 	sites := map[string]bool{}
 	for n := 1; ; n++ {
@@ -20,9 +26,13 @@ func TestOpenFails(t *testing.T) {
 		d := mustOpen(t, dir, vol)
 		mustApply(t, d, whole(5, 16, 4, 9), whole(6, 0, 1, 1), whole(7, 300, 1, 1))
 		mustCheckpoint(t, d, "")
-		mustApply(t, d, &wal.Record{Trims: []wal.Span{{VDisk: 6, Block: 0, Count: 1}}}, whole(8, 0, 16, 3), whole(9, 300, 3, 4))
+		mustApply(t, d, &wal.Record{Trims: []wal.Span{{VDisk: 6, Block: 0, Count: 1}}}, whole(8, 0, 16, 3), whole(9, 300, 3, 4), part(5, 16, 0, "x"))
+		if err := d.writeAll(); err != nil {
+			t.Fatal(err)
+		}
 		d.Close()
-		vol.reads, vol.err, vol.ops, vol.fail = true, errFault, 0, n
+		vol.files[fileName(large, 0, "data")].pages[0][7] ^= 1
+		vol.reads, vol.err, vol.ops, vol.fail = true, errOdd, 0, n
 		d, err := Open(dir, testOptions(vol))
 		if vol.site == "" {
 			if err != nil {
@@ -32,8 +42,8 @@ func TestOpenFails(t *testing.T) {
 			break
 		}
 		sites[vol.site] = true
-		if !stderrors.Is(err, errFault) {
-			t.Errorf("with operation %d (%s) failed: %v", n, vol.site, err)
+		if !stderrors.Is(err, errOdd) || vol.opened != 0 {
+			t.Errorf("with operation %d (%s) failed: %v, and %d files are open", n, vol.site, err, vol.opened)
 		}
 		vol.fail = 0
 		d = mustOpen(t, dir, vol)
@@ -50,6 +60,86 @@ func TestOpenFails(t *testing.T) {
 		t.Error("an opening makes no I/O")
 	}
 	t.Logf("%d sites: %v", len(sites), sites)
+}
+
+// TestConversionFails: a conversion from the first version that fails, before the map's commit or after it, is made again. Blocks that have lost
+// their checksums are not taken for absent ones then.
+func TestConversionFails(t *testing.T) {
+	vol := newFakeVolume(1)
+	dir, now := firstDevice(t, vol)
+	clear(vol.files[fileName(large, 0, "sum")].pages[0][:512])
+	for n := 1; vol.site != "read large.0000.data"; n++ {
+		vol.reads, vol.err, vol.ops, vol.fail = true, errOdd, 0, n
+		if _, err := Open(dir, testOptions(vol)); !stderrors.Is(err, errOdd) {
+			t.Fatalf("with operation %d (%s) failed: %v", n, vol.site, err)
+		}
+	}
+	path := filepath.Join(dir, headerName)
+	vol.err, vol.ops, vol.during = nil, 0, func() { os.Remove(path) }
+	if _, err := Open(dir, testOptions(vol)); !stderrors.Is(err, os.ErrNotExist) {
+		t.Fatal("with a header that cannot be written:", err)
+	}
+	if err := os.WriteFile(path, firstHeader(now), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	vol.fail = 0
+	if _, bad := mustRead(t, mustOpen(t, dir, vol), 5, 256, 256); len(bad) != 20 {
+		t.Errorf("%d blocks are bad, 20 have lost their checksums", len(bad))
+	}
+}
+
+// TestOpenDamagedMap: damage within a map file of the right length is told, with what to do, and the directory is given back.
+func TestOpenDamagedMap(t *testing.T) {
+	key := mapKey(chunkOf(5, 16))
+	for words, damage := range map[string]func(b []byte) []byte{
+		"lacks its buckets": func(b []byte) []byte { return bytes.ReplaceAll(b, bucketChunks, []byte("chunkz")) },
+		"device state":      func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("the meta"), []byte("the mesa")) },
+		"chunk map entry":   func(b []byte) []byte { return bytes.ReplaceAll(b, key, mapKey(chunkOf(4, 16))) },
+		"version mismatch": func(b []byte) []byte {
+			for page := range 2 { // see package boltfile
+				meta, h := b[page*os.Getpagesize()+16:], fnv.New64a()
+				meta[4]++
+				h.Write(meta[:56])
+				binary.NativeEndian.PutUint64(meta[56:], h.Sum64())
+			}
+			return b
+		},
+	} {
+		vol := newFakeVolume(1)
+		d := mustOpen(t, t.TempDir(), vol)
+		mustApply(t, d, whole(5, 16, 1, 9))
+		mustCheckpoint(t, d, "the meta")
+		d.Close()
+		path := filepath.Join(d.dir, mapName)
+		good, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, damage(bytes.Clone(good)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		wantKind(t, second(Open(d.dir, testOptions(vol))), errors.KindCorrupt, words, "rebuild this node")
+		if err := os.WriteFile(path, good, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if data, bad := mustRead(t, mustOpen(t, d.dir, vol), 5, 16, 1); len(bad) > 0 || data[0] != 9 {
+			t.Errorf("%s: with the map put back the block holds %d; bad: %v", words, data[0], bad)
+		}
+	}
+}
+
+// TestMapRefusesEntry: a checkpoint of which the map refuses one entry leaves nothing in it.
+func TestMapRefusesEntry(t *testing.T) {
+	d := mustOpen(t, t.TempDir(), newFakeVolume(1))
+	mustApply(t, d, whole(5, 0, 1, 9), whole(6, 0, 1, 9))
+	err := d.store.(*boltMap).db.Update(func(tx *bolt.Tx) error { return second(tx.Bucket(bucketChunks).CreateBucket(mapKey(chunkOf(6, 0)))) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantKind(t, everyCall["Checkpoint"](d), errors.KindIO, "must stop")
+	if _, found, err := d.store.get(chunkOf(5, 0)); found || err != nil {
+		t.Error("the entry before it:", found, err)
+	}
 }
 
 // TestMapFails: a chunk map that can be read no more is an error of every call that needs it.
