@@ -198,8 +198,8 @@ func (d *Device) ResetTo(index uint64, meta []byte) error {
 		return err
 	}
 	d.freeze()
-	if err := d.files.sync(); err != nil {
-		return d.fail("catch-up", err)
+	if err := d.syncFiles("catch-up"); err != nil {
+		return err
 	}
 	if err := d.emptyDouble(); err != nil {
 		return d.fail("catch-up", err)
@@ -241,10 +241,7 @@ func (d *Device) Sync() error {
 	defer d.leave()
 	d.commitMu.Lock()
 	defer d.commitMu.Unlock()
-	if err := d.files.sync(); err != nil {
-		return d.fail("repair", err)
-	}
-	return nil
+	return d.syncFiles("repair")
 }
 
 func (d *Device) repair(bad BadBlock, data []byte, present bool) (bool, error) {

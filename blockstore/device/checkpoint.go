@@ -78,10 +78,22 @@ func (d *Device) finish(round uint64, st mapState) error {
 	return d.commit(st)
 }
 
+// syncFiles makes the data and checksum files durable, or the device dead. commitMu is held. Who held it before may have failed to sync a file,
+// which then looks clean both to us and to the host: so the device must still be alive.
+func (d *Device) syncFiles(what string) error {
+	if err := d.alive(); err != nil {
+		return err
+	}
+	if err := d.files.sync(); err != nil {
+		return d.fail(what, err)
+	}
+	return nil
+}
+
 // commit makes the files and the frozen changes durable with st, and releases windows. commitMu is held.
 func (d *Device) commit(st mapState) error {
-	if err := d.files.sync(); err != nil {
-		return d.fail("checkpoint", err)
+	if err := d.syncFiles("checkpoint"); err != nil {
+		return err
 	}
 	if err := d.store.commit(d.frozen, st); err != nil {
 		return d.fail("checkpoint", err)
