@@ -284,9 +284,7 @@ func (d *Device) create(opt *Options) error {
 		return err
 	}
 	h := header{nodeID: opt.NodeID, clusterID: opt.ClusterID}
-	if _, err := rand.Read(h.deviceID[:]); err != nil {
-		return err
-	}
+	_, _ = rand.Read(h.deviceID[:]) // it never returns an error
 	m, err := openBolt(filepath.Join(d.dir, mapNewName), &mapState{deviceID: h.deviceID}, opt.noSync)
 	if err != nil {
 		return err
