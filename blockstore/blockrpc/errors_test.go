@@ -10,6 +10,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
+	"dfs/internal/rpcerr"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )
@@ -87,6 +88,8 @@ func TestErrorsOfPeers(t *testing.T) {
 			kind errors.Kind
 		}{
 			"a read of a failing disk":      {second(bs.Read(ctx, &blockpb.ReadRequest{Spans: []*blockpb.Span{span(1)}})), errors.KindIO},
+			"presence on a failing disk":    {second(bs.Presence(ctx, &blockpb.PresenceRequest{Span: span(1)})), errors.KindIO},
+			"skipping on a failing disk":    {second(bs.SkipAbsent(ctx, &blockpb.SkipAbsentRequest{})), errors.KindIO},
 			"a read without spans":          {second(bs.Read(ctx, &blockpb.ReadRequest{})), errors.KindInvalid},
 			"a read of a span of nothing":   {second(bs.Read(ctx, &blockpb.ReadRequest{Spans: []*blockpb.Span{span(0)}})), errors.KindInvalid},
 			"a read of two spans too great": {second(bs.Read(ctx, &blockpb.ReadRequest{Spans: []*blockpb.Span{span(1024), span(1)}})), errors.KindInvalid},
@@ -151,6 +154,57 @@ func TestCallsThatEnd(t *testing.T) {
 			if err := call(context.Background()); !errors.Is(err, errors.KindUnavailable) {
 				t.Errorf("%s of a client that is closed: %v", what, err)
 			}
+		}
+	})
+}
+
+// hastyPeer serves chunks without having applied what was asked for.
+type hastyPeer struct{ PeerSource }
+
+func (p hastyPeer) ServeChunk(ctx context.Context, id blockstore.ChunkID, _ uint64) (blockstore.ChunkData, uint64, error) {
+	return p.PeerSource.ServeChunk(ctx, id, 0)
+}
+
+// TestChunkTooOld: a chunk from before the index that was asked for is not taken.
+func TestChunkTooOld(t *testing.T) {
+	withPeer(t, func(n *fakeNode) PeerSource { return hastyPeer{n} }, func(t *testing.T, n *fakeNode, cl *cluster.Cluster) {
+		c, _, err := NewPeers(cl, func() string { return "" }).FetchChunk(t.Context(), "a:1", blockstore.ChunkID{}, n.applied+1)
+		if !errors.Is(err, errors.KindNotReached) || c.Data != nil {
+			t.Errorf("%d bytes, %v", len(c.Data), err)
+		}
+	})
+}
+
+// TestWhoIsNamedLeader: a node that refuses names the leader that it knows, but never itself, and not in the place of one that is named already.
+func TestWhoIsNamedLeader(t *testing.T) {
+	withClient(t, 2, 1, func(t *testing.T, g *group, _ *Client) {
+		follower, refusal := &blockServer{s: g.nodes[1].bs}, errors.Of(errors.KindNotLeader)
+		for what, c := range map[string]struct {
+			err    error
+			leader string
+		}{
+			"space":         {second(follower.Space(t.Context(), nil)), "a:1"},
+			"retired":       {second(follower.Retired(t.Context(), nil)), "a:1"},
+			"named already": {follower.s.withLeader(rpcerr.WithLeader(refusal, rpcerr.Leader{Node: "c", Address: "c:1"})), "c:1"},
+			"itself":        {g.nodes[0].bs.withLeader(refusal), ""},
+		} {
+			if l, _ := rpcerr.LeaderOf(c.err); !errors.Is(c.err, errors.KindNotLeader) || l.Address != c.leader {
+				t.Errorf("%s: %v, naming %q", what, c.err, l.Address)
+			}
+		}
+	})
+}
+
+// TestReadThatAllRefuse: it is not asked again, nor is the rest of a long one.
+func TestReadThatAllRefuse(t *testing.T) {
+	withClient(t, 2, 1, func(t *testing.T, g *group, c *Client) {
+		nearestFirst(t, g, c)
+		for _, r := range g.nodes {
+			r.set(func(r *fakeReplica) { r.reads, r.readError = 0, errors.Of(errors.KindInvalid) })
+		}
+		res, _, err := c.Read(t.Context(), []blockstore.ReadSpan{{VDisk: 1, Count: blockstore.ReadBlocksMax + 1}}, 0)
+		if n := g.nodes[0].readCount() + g.nodes[1].readCount(); !errors.Is(err, errors.KindInvalid) || res != nil || n != 2 {
+			t.Errorf("%d results after %d questions: %v", len(res), n, err)
 		}
 	})
 }

@@ -59,7 +59,7 @@ var _ blockstore.Replica = (*fakeReplica)(nil)
 
 // newGroup starts nodes a, b, c …, the first of them leading in term 1, with
 // writer 1 opened and attached to epoch 1.
-func newGroup(t testing.TB, n int) (*group, blockstore.Session) {
+func newGroup(t testing.TB, n int, opts ...grpc.ServerOption) (*group, blockstore.Session) {
 	g := &group{t: t, state: blockstore.NewState()}
 	for i := range n {
 		id := string(rune('a' + i))
@@ -67,7 +67,7 @@ func newGroup(t testing.TB, n int) (*group, blockstore.Session) {
 		g.nodes = append(g.nodes, &fakeReplica{g: g, id: blockstore.NodeID(id), addr: id + ":1", ln: ln})
 	}
 	for _, r := range g.nodes {
-		r.start()
+		r.start(opts...)
 	}
 	ses := blockstore.Session{Writer: 1, Token: blockstore.Token{1, 2, 3}}
 	g.apply(blockstore.Command{Kind: blockstore.CmdOpenWriter, Token: ses.Token, Name: "test"})
@@ -86,8 +86,8 @@ func withClient(t *testing.T, nodes int, epoch blockstore.Epoch, test func(t *te
 	})
 }
 
-func (r *fakeReplica) start() {
-	r.srv = grpc.NewServer(cluster.ServerOptions(nil)...)
+func (r *fakeReplica) start(opts ...grpc.ServerOption) {
+	r.srv = grpc.NewServer(append(cluster.ServerOptions(nil), opts...)...)
 	o := ServerOptions{Node: r.id, Replica: r}
 	bs, err := NewServer(o)
 	if err != nil {
@@ -322,12 +322,18 @@ func (r *fakeReplica) ReadLocal(ctx context.Context, spans []blockstore.ReadSpan
 	return out, at, nil
 }
 
+func (r *fakeReplica) readFailure() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.readError
+}
+
 // PresenceLocal implements blockstore.Replica.
 func (r *fakeReplica) PresenceLocal(ctx context.Context, span blockstore.ReadSpan, minIndex uint64) ([]byte, uint64, error) {
 	if r.applied() < minIndex {
 		return nil, 0, errors.Of(errors.KindNotReached)
 	}
-	return make([]byte, (span.Count+7)/8), r.applied(), nil
+	return make([]byte, (span.Count+7)/8), r.applied(), r.readFailure()
 }
 
 // SkipAbsentLocal implements blockstore.Replica: every 1000th block is present.
@@ -335,7 +341,7 @@ func (r *fakeReplica) SkipAbsentLocal(ctx context.Context, vdisk, block, minInde
 	if r.applied() < minIndex {
 		return 0, 0, errors.Of(errors.KindNotReached)
 	}
-	return (block + 999) / 1000 * 1000, r.applied(), nil
+	return (block + 999) / 1000 * 1000, r.applied(), r.readFailure()
 }
 
 // record makes a record that carries payload.
