@@ -275,7 +275,7 @@ func askRound[T any](ctx context.Context, c *Client, minIndex uint64, ask questi
 		case <-timer.C:
 			next()
 		case <-ctx.Done():
-			if failed == nil {
+			if failed == nil || finalForReader(errors.KindOf(failed)) { // one that refuses does not speak for the silent
 				failed = errors.New(errors.KindTimeout, "no node answered: %w", ctx.Err())
 			}
 			return none, failed

@@ -213,3 +213,16 @@ func TestReadsTakeMemory(t *testing.T) {
 		runtime.KeepAlive(loans)
 	})
 }
+
+// TestOneRefusalIsNotFinal: a node that refuses a read does not speak for one that has not answered yet.
+func TestOneRefusalIsNotFinal(t *testing.T) {
+	withClient(t, 2, 1, func(t *testing.T, g *group, c *Client) {
+		nearestFirst(t, g, c)
+		g.nodes[0].set(func(r *fakeReplica) { r.hang = make(chan struct{}) })
+		g.nodes[1].set(func(r *fakeReplica) { r.readError = errors.Of(errors.KindNotImpl) })
+		time.AfterFunc(c.opts.AttemptTimeout*7/2, func() { g.nodes[0].set(func(r *fakeReplica) { close(r.hang); r.hang = nil }) })
+		if _, _, err := c.Read(t.Context(), []blockstore.ReadSpan{{VDisk: 1, Count: 1}}, 1); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
