@@ -138,19 +138,15 @@ func openBolt(path string, first *mapState, noSync bool) (m *boltMap, err error)
 		if err := boltfile.Check(path); err != nil {
 			return nil, errors.New(errors.KindOf(err), "the chunk map cannot be used, rebuild this node from the others: %w", err)
 		}
-	}
-	db, err := bolt.Open(path, 0o600, &bolt.Options{NoFreelistSync: true, FreelistType: bolt.FreelistMapType, NoSync: noSync, NoGrowSync: noSync})
-	if err != nil {
-		if stderrors.Is(err, bolterrors.ErrInvalid) || stderrors.Is(err, bolterrors.ErrChecksum) || stderrors.Is(err, bolterrors.ErrVersionMismatch) {
-			return nil, errors.New(errors.KindCorrupt, "chunk map %s is damaged, rebuild this node from the others: %w", path, err)
+		if err := readThrough(path); err != nil {
+			return nil, err
 		}
-		return nil, err
 	}
-	m = &boltMap{db: db}
-	if first == nil {
-		return m, nil
+	m, err = openBoltFile(path, &bolt.Options{NoFreelistSync: true, FreelistType: bolt.FreelistMapType, NoSync: noSync, NoGrowSync: noSync})
+	if err != nil || first == nil {
+		return m, err
 	}
-	err = db.Update(func(tx *bolt.Tx) error {
+	err = m.db.Update(func(tx *bolt.Tx) error {
 		if _, err := tx.CreateBucket(bucketChunks); err != nil {
 			return err
 		}
@@ -161,9 +157,34 @@ func openBolt(path string, first *mapState, noSync bool) (m *boltMap, err error)
 		return b.Put(keyState, encodeState(*first))
 	})
 	if err != nil {
-		return nil, stderrors.Join(err, db.Close())
+		return nil, stderrors.Join(err, m.close())
 	}
 	return m, nil
+}
+
+func openBoltFile(path string, opt *bolt.Options) (*boltMap, error) {
+	db, err := bolt.Open(path, 0o600, opt)
+	if err != nil {
+		if stderrors.Is(err, bolterrors.ErrInvalid) || stderrors.Is(err, bolterrors.ErrChecksum) || stderrors.Is(err, bolterrors.ErrVersionMismatch) {
+			return nil, errors.New(errors.KindCorrupt, "chunk map %s is damaged, rebuild this node from the others: %w", path, err)
+		}
+		return nil, err
+	}
+	return &boltMap{db: db}, nil
+}
+
+// readThrough visits the pages of the map at path. bbolt does so, too, when it opens a file for writing, but in a goroutine of its own: there
+// a damaged page ends the process.
+func readThrough(path string) error {
+	m, err := openBoltFile(path, &bolt.Options{ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	err = m.ascend(blockstore.ChunkID{}, func(blockstore.ChunkID, entry) bool { return true })
+	if err == nil {
+		err = m.view(func(tx *bolt.Tx) error { tx.Bucket(bucketState).Get(keyState); return nil })
+	}
+	return stderrors.Join(err, m.close())
 }
 
 // recoverFault turns a fault or panic inside bbolt (a bad disk under its memory

@@ -95,6 +95,11 @@ func TestOpenDamagedMap(t *testing.T) {
 		"lacks its buckets": func(b []byte) []byte { return bytes.ReplaceAll(b, bucketChunks, []byte("chunkz")) },
 		"device state":      func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("the meta"), []byte("the mesa")) },
 		"chunk map entry":   func(b []byte) []byte { return bytes.ReplaceAll(b, key, mapKey(chunkOf(4, 16))) },
+		"cannot be read": func(b []byte) []byte {
+			size := os.Getpagesize()
+			clear(b[bytes.Index(b, key)/size*size:][:size])
+			return b
+		},
 		"version mismatch": func(b []byte) []byte {
 			for page := range 2 { // see package boltfile
 				meta, h := b[page*os.Getpagesize()+16:], fnv.New64a()
