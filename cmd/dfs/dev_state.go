@@ -105,10 +105,10 @@ func (s *devState) mounts(data string) []string {
 	if s.copied {
 		return nil
 	}
-	files, _ := filepath.Glob(filepath.Join(data, "mounts", "*"))
+	files, _ := os.ReadDir(filepath.Join(data, "mounts"))
 	var dirs []string
 	for _, f := range files {
-		if b, err := os.ReadFile(f); err == nil {
+		if b, err := os.ReadFile(filepath.Join(data, "mounts", f.Name())); err == nil {
 			dirs = append(dirs, strings.TrimSuffix(string(b), "\n"))
 		}
 	}

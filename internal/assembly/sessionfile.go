@@ -160,10 +160,12 @@ func (s *sessionFile) reused(r sessionRecord) bool {
 	if err != nil {
 		return false
 	}
-	names, _ := filepath.Glob(filepath.Join(filepath.Dir(s.f.Name()), "*.json"))
-	for _, name := range names {
+	dir := filepath.Dir(s.f.Name())
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		name := filepath.Join(dir, e.Name())
 		other, err := os.Stat(name)
-		if err != nil || !other.ModTime().After(own.ModTime()) || other.Size() > sessionFileMax {
+		if err != nil || filepath.Ext(name) != ".json" || !other.ModTime().After(own.ModTime()) || other.Size() > sessionFileMax {
 			continue
 		}
 		b, err := os.ReadFile(name)
