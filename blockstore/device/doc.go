@@ -13,7 +13,7 @@
 // their place (Repair), or they are rewritten whole or trimmed.
 //
 // A read checks every block. A block is never torn to a reader, nor seen with
-// the checksum of another version. Any error of a write, a sync or the map makes the
+// the checksum of another version. Any error of a write, a sync or a change of the map makes the
 // device dead: every later call returns that error, and the process must stop.
 //
 // # Layout

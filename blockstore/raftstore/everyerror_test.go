@@ -214,7 +214,9 @@ func testBeforeRaftRuns(t *testing.T) {
 }
 
 // TestFilesInTheWay puts what cannot be in a node's data directory, and has it opened: as a node, and as what is left of a cluster.
-func TestFilesInTheWay(t *testing.T) {
+func TestFilesInTheWay(t *testing.T) { virtually(t, testFilesInTheWay) }
+
+func testFilesInTheWay(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	c.limit.TrailingBytes = 1
 	c.startAll()
@@ -222,10 +224,11 @@ func TestFilesInTheWay(t *testing.T) {
 	for i := range uint64(5) {
 		w.write(1, i, 1, 'a', 1)
 	}
-	must(t, c.leader().Checkpoint(c.ctx(10*time.Second)))
+	const id = "a"
+	c.caughtUp(w.last)
+	c.checkpoint(c.node(id))
 	w.write(1, 9, 1, 'a', 1)
 	c.caughtUp(w.last)
-	id := c.leader().id
 	c.stop("a")
 	c.stop("b")
 	dir := c.dirOf(id)

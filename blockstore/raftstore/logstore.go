@@ -40,7 +40,7 @@ type LogOptions struct {
 //
 // After a snapshot was installed, raft appends far behind the old entries. It can be asked (raft.MonotonicLogStore)
 // to remove all entries first; then it would also remove entries above the snapshot, which
-// this node may have acknowledged. So IsMonotonic is false, and an append that leaves a gap
+// this node may have acknowledged. So it is not asked to, and an append that leaves a gap
 // resets the log: everything before the gap is covered by the snapshot. That
 // also mends the node that crashed between the two. Entries that are covered, but not those of everybody, go at once (Agree).
 type LogStore struct {
@@ -73,10 +73,7 @@ type logBack interface {
 	close() error
 }
 
-var (
-	_ raft.LogStore          = (*LogStore)(nil)
-	_ raft.MonotonicLogStore = (*LogStore)(nil)
-)
+var _ raft.LogStore = (*LogStore)(nil)
 
 // OpenLog opens the log of the given kind under dir (seglog: dir/log/, boltdb: dir/log.db), or makes an empty one.
 // A directory that holds a log of the other kind is refused (KindInvalid).
@@ -131,9 +128,6 @@ func (s *LogStore) coldLimit() uint64 {
 	}
 	return s.back.last() + 1
 }
-
-// IsMonotonic is false; see the type.
-func (s *LogStore) IsMonotonic() bool { return false }
 
 // FirstIndex is the index of the oldest entry, 0 if there is none.
 func (s *LogStore) FirstIndex() (uint64, error) { return s.back.first(), nil }

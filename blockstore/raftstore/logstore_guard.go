@@ -105,9 +105,8 @@ type GuardedStable struct {
 }
 
 var (
-	_ raft.LogStore          = (*GuardedLogStore)(nil)
-	_ raft.MonotonicLogStore = (*GuardedLogStore)(nil)
-	_ raft.StableStore       = (*GuardedStable)(nil)
+	_ raft.LogStore    = (*GuardedLogStore)(nil)
+	_ raft.StableStore = (*GuardedStable)(nil)
 )
 
 // NewGuardedLogStore wraps s.
@@ -118,12 +117,6 @@ func NewGuardedLogStore(s raft.LogStore, o GuardOptions) *GuardedLogStore {
 // NewGuardedStable wraps s.
 func NewGuardedStable(s raft.StableStore, o GuardOptions) *GuardedStable {
 	return &GuardedStable{guard: newGuard("the store of term and vote", o), store: s}
-}
-
-// IsMonotonic is the wrapped store's answer.
-func (s *GuardedLogStore) IsMonotonic() bool {
-	m, ok := s.store.(raft.MonotonicLogStore)
-	return ok && m.IsMonotonic()
 }
 
 // FirstIndex is raft.LogStore's.

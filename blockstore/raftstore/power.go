@@ -45,11 +45,6 @@ type poweredLog struct {
 	p Power
 }
 
-func (s poweredLog) IsMonotonic() bool {
-	m, ok := s.LogStore.(raft.MonotonicLogStore)
-	return ok && m.IsMonotonic()
-}
-
 func (s poweredLog) GetLog(index uint64, out *raft.Log) error {
 	err := s.LogStore.GetLog(index, out)
 	if err != nil && !isLogNotFound(err) && s.p.Off() {
