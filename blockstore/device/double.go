@@ -347,13 +347,12 @@ func (d *Device) emptyDouble() error {
 		if err != nil && !mediumError(err) {
 			return err
 		}
-		if err == nil && head == zeroBlock {
-			continue // maybe a hole
+		if err != nil || head != zeroBlock { // zeros may be a hole
+			if err := f.writeAt([][]byte{zeroBlock[:]}, 0); err != nil {
+				return err
+			}
 		}
-		if err := f.writeAt([][]byte{zeroBlock[:]}, 0); err != nil {
-			return err
-		}
-		if err := f.sync(); err != nil {
+		if err := f.sync(); err != nil { // or have been written by a process that was killed
 			return err
 		}
 	}

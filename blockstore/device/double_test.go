@@ -307,3 +307,16 @@ func TestDoubleBesideRepair(t *testing.T) {
 		t.Error("the block is taken for safe, with an image of what was bad")
 	}
 }
+
+// TestDoubleEmptiedAfterAKill: the zeros that a killed process has put on the area may be in the host's cache alone.
+func TestDoubleEmptiedAfterAKill(t *testing.T) {
+	vol := newFakeVolume(1)
+	d := mustOpen(t, t.TempDir(), vol)
+	f := vol.files[doubleName(0)]
+	if err := f.writeAt([][]byte{zeroBlock[:]}, 0); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.emptyDouble(); err != nil || len(f.versions) > 0 {
+		t.Errorf("%v; a power loss may bring %d sectors back", err, len(f.versions))
+	}
+}
