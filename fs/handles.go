@@ -330,7 +330,7 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 	s.dropLocks(h)
 	h.mu.Lock()
 	ss, n, lost := h.ss, h.n, h.lost
-	h.ss, h.n, h.lost = nil, nil, lossNone
+	h.ss, h.n = nil, nil // the loss stays, for an fsync under way
 	h.mu.Unlock()
 	if n != nil {
 		defer ss.put(n)

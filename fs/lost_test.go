@@ -148,6 +148,13 @@ func TestLossIsToldLater(t *testing.T) {
 	want(t, "fsync of the root after that", m.FsyncDir(ctx, dir), syscall.EIO)
 	want(t, "fsync of the file after that", m.Fsync(ctx, h, false), syscall.EIO)
 	want(t, "close, the loss having been told", m.Flush(ctx, h, 0), 0)
+
+	_, h = lose(false)
+	inUse, err := m.handles.get(h)
+	m.must(err)
+	want(t, "close", m.Flush(ctx, h, 0), syscall.EIO)
+	m.must(m.Release(ctx, h))
+	want(t, "an fsync that the release has overtaken, as at the server's end", m.fsync(ctx, inUse), syscall.EIO)
 }
 
 // TestLossSinceOpen: between opening a directory and closing it a change of names is made durable, as a mount with the option dirsync does. That tells of
