@@ -46,7 +46,7 @@ type applier struct {
 const entryOverhead = 64
 
 var (
-	errStopped = errors.New(errors.KindUnavailable, "this replica has stopped after a failure; see its log")
+	errStopped = errors.New(errors.KindUnavailable, "this replica has stopped; its log says why")
 	errCopying = errors.New(errors.KindUnavailable, "this replica copies from another; what was proposed here may take effect: send it again under the same number")
 )
 

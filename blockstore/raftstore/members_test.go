@@ -106,9 +106,14 @@ func TestTransferWhileClosing(t *testing.T) {
 				c.startWith(string(id), func(o *Options) { o.Peers = interruptedPeers{o.Peers, before} })
 			}
 			l, done := c.leader(), make(chan error, 1)
-			before <- func() { c.stop(l.id) }
+			before <- func() { // without a transfer of its own
+				synctest.Wait()
+				_ = l.raft.Load().Shutdown().Error()
+				c.stop(l.id)
+			}
 			go func() { done <- l.TransferLeadership(t.Context(), "") }()
 			c.eventually("the transfer ends", func() bool { return len(done) > 0 })
+			checkRefusals(t, []refusal{{"the transfer", <-done, errors.KindUnavailable, errStopped.Error()}})
 		})
 	}
 }
