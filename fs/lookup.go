@@ -108,10 +108,7 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 		if err == nil {
 			err = ss.answer(ctx, false)
 		}
-		if err != nil && errors.Is(err, errors.KindStale) {
-			return e, true, nil
-		}
-		return e, false, err
+		return e, false, err // KindStale, too: the directory is still locked, so another look would find the same
 	}
 	nameIndex := ss.minIndex(n.id())
 	p.unlock()
