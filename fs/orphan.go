@@ -386,6 +386,10 @@ func (ss *session) sweepClosed(ctx context.Context) {
 //  2. unlock it: another may want it, and the rest may take long. Flush, ForgetRetired;
 //  3. reap every orphan. One that is still open stays on the own list: whoever closes it last frees it, or a sweep.
 func (ss *session) adopt(ctx context.Context, w blockstore.WriterID) (damaged error) {
+	// The pages are read from the store, which may still lack the trim of an attempt that gave up: they would be counted as freed twice.
+	if err := ss.flush(ctx, 0); err != nil {
+		return err
+	}
 	id := lockserver.LockOrphans + lockserver.LockID(w)
 	if err := ss.be.Clerk.Acquire(ctx, lockserver.Request{ID: id, Mode: lockserver.Exclusive}); err != nil {
 		return err

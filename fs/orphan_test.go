@@ -201,3 +201,23 @@ func TestAdoptionWaits(t *testing.T) {
 		w.fsck()
 	})
 }
+
+// TestAdoptionWithoutQuorum: an adoption that is begun again, because its records got no answer in time, does not give the list's pages back a second time.
+func TestAdoptionWithoutQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1<<16)
+		a, b := w.mount(Options{}), w.mount(Options{})
+		a.create(RootIno, "f")
+		a.must(a.Unlink(ctx, root, RootIno, "f"))
+		a.must(a.SyncAll(ctx))
+		a.clerk.End(errors.Of(errors.KindSessionEnded))
+		b.store.Hold(true)
+		for range 2 {
+			want(t, "looking after orphans", b.cur.Load().sweepOnce(ctx), syscall.EIO)
+		}
+		b.store.Hold(false)
+		b.must(b.cur.Load().sweepOnce(ctx))
+		b.must(b.SyncAll(ctx))
+		w.fsck()
+	})
+}
