@@ -76,6 +76,8 @@ func (ss *session) readDirBatch(ctx context.Context, h *handle, cookie uint64, p
 			switch {
 			case errors.Is(err, errors.KindStale):
 				// Removed meanwhile: without attributes the kernel looks it up for itself.
+			case isDamage(err) && !h.check:
+				// Likewise, and is told then. A thin client does not ask again, and would take the file for empty.
 			case err != nil:
 				return nil, false, err
 			default:
