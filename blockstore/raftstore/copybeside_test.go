@@ -102,7 +102,7 @@ func TestCopyAfterAllHaveMoved(t *testing.T) {
 		c := newCluster(t, ids...)
 		c.limit.TrailingBytes = 1
 		w, behind := c.leaveBehind(4)
-		n := c.startStalledCopy(behind)
+		c.startStalledCopy(behind)
 		c.stop(behind)
 		c.mute.Store(false)
 		c.moved = map[string]string{}
@@ -118,7 +118,7 @@ func TestCopyAfterAllHaveMoved(t *testing.T) {
 			})
 		}
 		c.cutLog(w)
-		n = c.start(behind)
+		n := c.start(behind)
 		c.caughtUp(w.last)
 		n.check(t, w.last, 100, 300, 4, 'A')
 	})
