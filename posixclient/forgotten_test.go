@@ -96,8 +96,7 @@ func TestClosedWhereAnswerWasLost(t *testing.T) {
 		must(t, open(t, c, "/f", os.O_CREATE|os.O_RDWR).Close())
 		first, others := w.inUse(c)
 		closed := make(chan struct{}, 1)
-		leave := func() { first.hook.open, first.hook.create = nil, nil; c.conn.Leave() }
-		first.hook.open, first.hook.create = leave, leave
+		first.hook.opened = func() { first.hook.opened = nil; c.conn.Leave() }
 		f := open(t, c, tt.path, tt.flags)
 		if used, _ := w.inUse(c); used != others[0] {
 			t.Fatal("the client did not go on elsewhere")

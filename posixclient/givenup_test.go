@@ -24,8 +24,7 @@ func TestOpenGivenUp(t *testing.T) {
 		must(t, open(t, c, "/f", os.O_CREATE|os.O_RDWR).Close())
 		ctx, cancel := context.WithCancel(t.Context())
 		returned, closed := make(chan struct{}), make(chan struct{}, 1)
-		giveUp := func() { cancel(); <-returned }
-		n.hook.open, n.hook.create = giveUp, giveUp
+		n.hook.opened = func() { cancel(); <-returned }
 		n.hook.closed = func() { closed <- struct{}{} }
 		_, err := c.WithContext(ctx).Open(tt.path, tt.flags, 0o644)
 		want(t, "an open that was given up", err, syscall.EINTR)
@@ -68,8 +67,7 @@ func TestOpenAnswerLost(t *testing.T) {
 		must(t, err)
 		closed := make(chan struct{}, 1)
 		n.hook.closed = func() { closed <- struct{}{} }
-		lose := func() { _ = a.CC.Close() }
-		n.hook.open, n.hook.create = lose, lose
+		n.hook.opened = func() { _ = a.CC.Close() }
 		open(t, c, tt.path, tt.flags)
 		select {
 		case <-closed:

@@ -44,7 +44,7 @@ func TestNamelessFileOfABrokenConnection(t *testing.T) {
 	must(t, c.Mkdir("/d", 0o755))
 	a, err := c.conn.Live()
 	must(t, err)
-	w.nodes[0].hook.create = func() {
+	w.nodes[0].hook.opened = func() {
 		_ = a.CC.Close()
 		time.Sleep(100 * time.Millisecond) // the node hears of it
 	}

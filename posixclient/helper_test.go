@@ -137,8 +137,8 @@ type hooked struct {
 	filerpc.FileSystem
 	write  func() error // before a Write is done
 	mkdir  func()       // after a Mkdir was done
-	create func()       // after a Create or Tmpfile was done
 	open   func()       // before an Open or OpenDir is done
+	opened func()       // after one of them, a Create or a Tmpfile was done
 	waits  chan error   // an Open waits until its context ends, as one for a lock may, and says so here
 	flush  func()       // before a Flush is done
 	sync   func()       // before a SyncClient is done
@@ -202,6 +202,7 @@ func (h *hooked) Open(ctx context.Context, c *dfsfs.Caller, ino dfsfs.Ino, flags
 		h.waits <- ctx.Err()
 		return 0, dfsfs.OpenInfo{}, ctx.Err()
 	}
+	defer h.afterOpen()
 	return h.FileSystem.Open(ctx, c, ino, flags)
 }
 
@@ -209,7 +210,14 @@ func (h *hooked) OpenDir(ctx context.Context, c *dfsfs.Caller, ino dfsfs.Ino) (d
 	if h.open != nil {
 		h.open()
 	}
+	defer h.afterOpen()
 	return h.FileSystem.OpenDir(ctx, c, ino)
+}
+
+func (h *hooked) afterOpen() {
+	if f := h.opened; f != nil {
+		f()
+	}
 }
 
 func (h *hooked) SyncClient(ctx context.Context) error {
@@ -239,19 +247,13 @@ func (h *hooked) Release(ctx context.Context, fh dfsfs.Handle) error {
 func (h *hooked) ReleaseDir(ctx context.Context, fh dfsfs.Handle) error { return h.Release(ctx, fh) }
 
 func (h *hooked) Create(ctx context.Context, c *dfsfs.Caller, dir dfsfs.Ino, name string, mode, flags uint32) (dfsfs.Entry, dfsfs.Handle, dfsfs.OpenInfo, error) {
-	e, fh, info, err := h.FileSystem.Create(ctx, c, dir, name, mode, flags)
-	if h.create != nil {
-		h.create()
-	}
-	return e, fh, info, err
+	defer h.afterOpen()
+	return h.FileSystem.Create(ctx, c, dir, name, mode, flags)
 }
 
 func (h *hooked) Tmpfile(ctx context.Context, c *dfsfs.Caller, dir dfsfs.Ino, mode, flags uint32) (dfsfs.Entry, dfsfs.Handle, dfsfs.OpenInfo, error) {
-	e, fh, info, err := h.FileSystem.Tmpfile(ctx, c, dir, mode, flags)
-	if h.create != nil {
-		h.create()
-	}
-	return e, fh, info, err
+	defer h.afterOpen()
+	return h.FileSystem.Tmpfile(ctx, c, dir, mode, flags)
 }
 
 func (w *world) addrs() []string {
