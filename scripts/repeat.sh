@@ -6,7 +6,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1 times=$2 jobs=$3
-packages=(tests/{sim,partition,coherence,rot,crash,replace,hostile,thin} blockstore/raftstore fs tests/enumerate fuse blockstore{,/device,/blockrpc} lockserver{,/lockrpc} wal{,/seglog})
+packages=(tests/{sim,partition,coherence,rot,crash,replace,hostile,thin} blockstore/raftstore fs posixclient tests/enumerate fuse fs/filerpc
+	blockstore{,/device,/blockrpc} lockserver{,/lockrpc} wal{,/seglog} internal/{cluster,mux,answers,fileconn})
 commit=$(git describe --always --exclude '*')
 git diff --quiet HEAD -- . ':!docs' || commit+=-dirty
 
