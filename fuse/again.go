@@ -21,7 +21,8 @@ import (
 //     names are the same: it might be the old one.
 //   - Where the kernel has an entry of that name, the LOOKUP revalidates it: any error, another inode, or none, only has it forget the entry and look up
 //     again at once. That LOOKUP, of the same name, must be answered with ESTALE as well; and the old name is the one before both. But not where
-//     the second pass may begin with that very LOOKUP.
+//     the second pass may begin with that very LOOKUP. So, too, a name that is missing in the second pass may be looked up once more, and found.
+//   - The kernel does not tell when a call ends. A task that is in a rename to another name than the one refused is in a new call.
 const (
 	// tasksMax bounds the tasks remembered, but for those in a second pass.
 	tasksMax = 1 << 12
@@ -73,6 +74,7 @@ const (
 	first   pass = iota // in the first pass, or in no rename
 	refused             // to was answered with ESTALE
 	second              // and once more, or other names were looked up since
+	missed              // of which the last was not found: the call is over, unless the kernel looks for that once more
 	ending              // and then to again
 )
 
@@ -110,6 +112,12 @@ func (p *passes) answer(pid uint32, l *ledger, n looked) verdict {
 	// The kernel may have gone on with an old name that it had, and has lost since.
 	had := p.lapsed.After(n.since.Add(-tookFor)) || l.tookNames(n.since.Add(-tookFor))
 	p.mu.Unlock()
+	if t.pass == missed {
+		t.pass = first
+		if n.ino != 0 && t.last.entryName == n.entryName && p.call(pid, t.to.name) != noRename {
+			t.pass = second
+		}
+	}
 	if t.last.entryName != n.entryName {
 		t.before = t.last
 	}
@@ -142,7 +150,7 @@ func (p *passes) found(pid uint32, t *task, had, changed bool) verdict {
 	switch again := t.goOn(n.entryName); {
 	case again:
 		return stale
-	case t.pass == first:
+	case t.pass == first, t.pass == second && t.to.name != n.name:
 		if had || changed {
 			return t.refuse(p.call(pid, n.name))
 		}
@@ -186,11 +194,14 @@ func (t *task) goOn(n entryName) (again bool) {
 	return false
 }
 
-// missing takes a task on with a LOOKUP of n that found nothing: unless that is the new name, it ends the call.
+// missing takes a task on with a LOOKUP of n that found nothing.
 func (t *task) missing(n entryName) {
-	if t.to == n && (t.pass == second || t.pass == ending) {
+	switch {
+	case t.to == n && (t.pass == second || t.pass == ending):
 		t.pass = ending
-	} else {
+	case t.to != n && (t.pass == refused || t.pass == second):
+		t.pass = missed
+	default:
 		t.pass = first
 	}
 }

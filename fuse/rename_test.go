@@ -310,7 +310,7 @@ func TestHiddenTwice(t *testing.T) {
 // TestOldNameIsNotHidden: of a rename to the same name in another directory, which is in its second pass, the old name is told.
 func TestOldNameIsNotHidden(t *testing.T) {
 	l, p := newLedger(), newPasses()
-	p.call = func(uint32, string) rename { return namesakes }
+	p.call = func(_ uint32, name string) rename { return map[string]rename{"x": namesakes}[name] }
 	for i, want := range []verdict{stale, tell, tell, tell} {
 		n := looked{entryName: entryName{2, "x"}, since: time.Now(), ino: 5} // as of a mount that never has a lease
 		if i == 1 {
