@@ -30,8 +30,9 @@ type run struct {
 
 	answered time.Duration
 
-	mu   sync.Mutex
-	said []string // what is wrong whatever the order
+	mu     sync.Mutex
+	said   []string       // what is wrong whatever the order
+	failed map[string]int // how often which kind of client got which error
 }
 
 // behaviour is one kind of client.
@@ -58,7 +59,7 @@ type client struct {
 // clients makes the round's directory and starts one client of each kind on each mount.
 func (w *world) clients(seed uint64) *run {
 	w.t.Helper()
-	s := &run{w: w, dir: fmt.Sprintf("round-%d", w.rounds), history: &check.History{}}
+	s := &run{w: w, dir: fmt.Sprintf("round-%d", w.rounds), history: &check.History{}, failed: map[string]int{}}
 	m := w.mounts[0]
 	must(w.t, os.Mkdir(m.Path(s.dir), 0o755))
 	for _, name := range []string{"names", "existence"} {
@@ -125,7 +126,7 @@ func (c *client) work() {
 		err := next(c)
 		c.done.Add(1)
 		if err != nil {
-			c.fail()
+			c.fail(err)
 			continue
 		}
 		time.Sleep(time.Duration(c.r.IntN(20)) * time.Millisecond)
@@ -145,7 +146,7 @@ func (c *client) work() {
 			c.wrong("client %d can do nothing after the faults: %v", c.id, err)
 			return
 		}
-		c.fail()
+		c.fail(err)
 		time.Sleep(50 * time.Millisecond)
 	}
 }
@@ -167,8 +168,13 @@ func (c *client) sync() error {
 	return nil
 }
 
-// fail notes that anything since the last fsync may be lost.
-func (c *client) fail() {
+// fail notes an error, after which anything since the last fsync may be lost.
+func (c *client) fail(err error) {
+	if no, is := errors.AsType[unix.Errno](err); is {
+		c.mu.Lock()
+		c.failed[fmt.Sprintf("%T %s", c.what, unix.ErrnoName(no))]++
+		c.mu.Unlock()
+	}
 	c.unsynced.Lost()
 	if c.file != nil {
 		_ = c.file.Close()
@@ -359,7 +365,11 @@ func (namesClient) step(c *client) error {
 		})
 	case 2:
 		return c.do(check.Input{Kind: check.Rename, Text: name, To: other}, func() (check.Output, error) {
-			return answered(unix.Renameat(c.fd(), name, c.fd(), other), unix.ENOENT)
+			err := unix.Renameat(c.fd(), name, c.fd(), other)
+			if errors.Is(err, unix.ESTALE) { // which the mount means for the kernel alone
+				c.wrong("client %d: rename %s %s: %v", c.id, name, other, err)
+			}
+			return answered(err, unix.ENOENT)
 		})
 	case 3:
 		return c.do(check.Input{Kind: check.Unlink, To: name}, func() (check.Output, error) {

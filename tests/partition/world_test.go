@@ -269,6 +269,9 @@ func (w *world) judge(run *run) {
 			w.t.Error(got.Violation)
 		}
 	}
+	if len(run.failed) > 0 {
+		w.t.Logf("errors that the clients got: %v", run.failed)
+	}
 	for _, bad := range run.bad() {
 		w.t.Error(bad)
 	}
