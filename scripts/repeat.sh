@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # The fault and concurrency packages, again and again: scripts/repeat.sh GO TIMES JOBS
 # They are built once, and run JOBS at a time, the longest first: most wait more than they work.
-# Each round adds a line to docs/repeats.txt: when, at which commit, passed or which packages failed, seconds, and which seeds of the simulation, 500 that no round before had:
-# twenty rounds make 10,000. The first failure ends it. The output of each round, and the logs of clusters that failed, are kept in repeat-logs.
+# Each round adds a line to docs/repeats.txt: when, at which commit, passed or which packages failed, seconds, and which seeds of the simulation: as many as in `make test`,
+# but such that no round before had. The first failure ends it. The output of each round, and the logs of clusters that failed, are kept in repeat-logs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1 times=$2 jobs=$3
@@ -15,7 +15,7 @@ PATH=$(dirname "$go"):$PATH # tests run the go command, too
 bin=$(mktemp -d)
 trap 'rm -rf "$bin"' EXIT
 chmod 755 "$bin" # tests run them as other users, too
-export PATH bin DFS_BINARY=$bin/dfs DFS_SIM_SEEDS=500 DFS_SIM_FROM DFS_LOGS
+export PATH bin DFS_BINARY=$bin/dfs DFS_SIM_SEEDS=300 DFS_SIM_FROM DFS_LOGS
 "$go" build -o "$DFS_BINARY" ./cmd/dfs
 "$go" test -c -o "$bin/" "${packages[@]/#/./}"
 
@@ -24,10 +24,10 @@ run() { (cd "$1" && time "$bin/${1##*/}.test" -test.v -test.timeout 30m) >"$DFS_
 export -f run
 
 for ((i = 1; i <= times; i++)); do
-	DFS_SIM_FROM=$((1001 + 500 * $(wc -l <docs/repeats.txt))) DFS_LOGS=$PWD/repeat-logs/$(date +%m%d-%H%M%S) begin=$SECONDS
+	DFS_SIM_FROM=$((10001 + DFS_SIM_SEEDS * $(wc -l <docs/repeats.txt))) DFS_LOGS=$PWD/repeat-logs/$(date +%m%d-%H%M%S) begin=$SECONDS
 	mkdir -p "$DFS_LOGS"
 	failed=$(xargs -n 1 -P "$jobs" bash -c 'run "$0"' <<<"${packages[*]}" | paste -sd ' ')
 	result=${failed:+FAILED: $failed}
-	echo "$(date -u +%FT%H:%MZ) $commit ${result:-passed}, $((SECONDS - begin)) s, seeds from $DFS_SIM_FROM on" | tee -a docs/repeats.txt
+	echo "$(date -u +%FT%H:%MZ) $commit ${result:-passed}, $((SECONDS - begin)) s, $DFS_SIM_SEEDS seeds from $DFS_SIM_FROM on" | tee -a docs/repeats.txt
 	[ -z "$failed" ] || { echo "see $DFS_LOGS"; exit 1; }
 done
