@@ -14,7 +14,7 @@ func (c *Cluster) keepLogs() {
 	if dir == "" {
 		return
 	}
-	dir = filepath.Join(dir, fmt.Sprintf("%s-%d", strings.ReplaceAll(c.t.Name(), "/", "-"), os.Getpid()))
+	dir = filepath.Join(dir, fmt.Sprintf("%s-%d-%s", strings.ReplaceAll(c.t.Name(), "/", "-"), os.Getpid(), filepath.Base(c.Dir))) // a test may have several clusters
 	logs, err := filepath.Glob(filepath.Join(c.Dir, "*.log"))
 	if err == nil {
 		err = os.MkdirAll(dir, 0o755)
