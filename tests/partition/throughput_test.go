@@ -70,6 +70,7 @@ func (w *world) nodeGone() {
 }
 
 // nodeBack overwrites a large file for minutes while a node is away, and goes on while that node catches up: that must not slow writers down much.
+// It is compared with three nodes before and after: over so many minutes the disk of a virtual machine does not keep its speed.
 func (w *world) nodeBack() {
 	w.t.Helper()
 	f, err := os.Create(w.mounts[0].Path("kept"))
@@ -91,13 +92,13 @@ func (w *world) nodeBack() {
 	}
 	all := func(count int) bool { return count == keptBytes/pieceBytes }
 	pieces(all)
-	whole := pieces(all)
+	first := pieces(all)
 
 	back, away := w.c.Followers()[0], time.Now()
 	back.Kill()
 	before := written
 	awayFor := min(soak.Time()-figuresTake, awayMost)
-	pieces(func(int) bool { return written-before >= keptBytes && time.Since(away) > awayFor })
+	without := pieces(func(int) bool { return written-before >= keptBytes && time.Since(away) > awayFor })
 	missed, gone := written-before, time.Since(away)
 	back.Start()
 	returned, caughtUp := time.Now(), make(chan uint64, 1)
@@ -105,15 +106,17 @@ func (w *world) nodeBack() {
 	during := pieces(func(count int) bool { return count > 0 && len(caughtUp) > 0 })
 	took, copied := time.Since(returned), <-caughtUp
 	w.c.WaitReady()
-	soak.Figures(w.t, "a node missed %d MiB in %v, and copied %d MiB in %v; %.0f MiB/s with three nodes, %.0f MiB/s meanwhile",
-		missed>>20, gone.Round(time.Second), copied>>20, took.Round(time.Millisecond), mean(whole), mean(during))
+	last := pieces(all)
+	w.t.Logf("MiB/s of each GiB: before %.0f, while away %.0f, while it catches up %.0f, after %.0f", perGiB(first), perGiB(without), perGiB(during), perGiB(last))
+	soak.Figures(w.t, "a node missed %d MiB in %v, and copied %d MiB in %v; %.0f MiB/s with three nodes before, %.0f MiB/s meanwhile, %.0f MiB/s after",
+		missed>>20, gone.Round(time.Second), copied>>20, took.Round(time.Millisecond), mean(first), mean(during), mean(last))
 	if took > backMost {
 		w.t.Errorf("the node has not caught up after %v of writing", backMost)
 	}
 	if copied < keptBytes/2 { // all of the file is other than before, and the log is long cut
 		w.t.Errorf("a node that missed a change of %d MiB has copied %d MiB of them after %v", keptBytes>>20, copied>>20, took)
 	}
-	w.promise("throughput while a node catches up (% of before)", []float64{mean(during) / mean(whole)})
+	w.promise("throughput while a node catches up (% of before)", []float64{mean(during) / mean(slices.Concat(first, last))})
 }
 
 // awaitCatchUp returns when a node has applied what the others had a second before, or after backMost, and tells the bytes of its longest copy.
@@ -155,6 +158,14 @@ func mean(rates []float64) float64 {
 		sum += 1 / r
 	}
 	return float64(len(rates)) / sum
+}
+
+// perGiB joins the rates of pieces.
+func perGiB(rates []float64) (means []float64) {
+	for some := range slices.Chunk(rates, 1<<30/pieceBytes) {
+		means = append(means, mean(some))
+	}
+	return means
 }
 
 func (w *world) hostsBut(n *harness.Node) (list []*harness.Host) {
