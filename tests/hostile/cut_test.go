@@ -37,8 +37,10 @@ func TestOneWayCut(t *testing.T) {
 			_, err := f.WriteAt([]byte("second"), 0)
 			must(t, err)
 			began := time.Now()
-			within(t, "a write to what a mount that was cut off held", func() error { return os.WriteFile(other.Path(name), []byte("third "), 0o666) })
-			t.Logf("the others waited %v for a lease of %v", time.Since(began).Round(time.Millisecond), lease)
+			var found []byte
+			within(t, "a read of what a mount that was cut off held", func() (err error) { found, err = os.ReadFile(other.Path(name)); return err })
+			t.Logf("the others waited %v for a lease of %v, and found %q", time.Since(began).Round(time.Millisecond), lease, found)
+			within(t, "a write to it", func() error { return os.WriteFile(other.Path(name), []byte("third "), 0o666) })
 
 			// While it is cut off it answers nothing from its caches; what waits is answered, rightly, afterwards.
 			read := waits(t, "a read through a mount that is cut off", func() error {
@@ -60,8 +62,9 @@ func TestOneWayCut(t *testing.T) {
 					t.Errorf("fsync: %v", err)
 				}
 			}
-			if told != 1 {
-				t.Errorf("the loss of what was written was told %d times", told)
+			// What goes out may be stored. Then the answer may come yet, after the healing, and there is no loss to tell.
+			if lost := string(found) != "second"; told > 1 || lost && told == 0 {
+				t.Errorf("the others found %q, and a loss of what was written was told %d times", found, told)
 			}
 			within(t, "a write after the network healed", func() error { return os.WriteFile(cut.Path(name), []byte("fourth"), 0o666) })
 			if got, err := os.ReadFile(other.Path(name)); err != nil || string(got) != "fourth" {
