@@ -195,18 +195,6 @@ func (m *machine) propose(cmd blockstore.Command) (blockstore.Result, error) {
 	return res, err
 }
 
-// settle lets the file server take up what those before it left.
-func (m *machine) settle() error {
-	for range 60 {
-		time.Sleep(time.Second)
-		if left, err := m.store.Retired(m.ctx); err != nil || len(left) == 0 {
-			time.Sleep(time.Second) // what was on the lists is freed after them
-			return err
-		}
-	}
-	return errors.New(errors.KindTimeout, "orphan lists are left after a minute")
-}
-
 // check is fsck of the device, whose damaged blocks are mended first.
 func (m *machine) check(orphans bool) error {
 	if s, err := m.node.Scrub(background(), nil); err != nil || s.Failed > 0 {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/fs/fsck"
 	"dfs/internal/errors"
@@ -63,12 +64,13 @@ func (m *fileServer) close() error {
 	return err
 }
 
-// settle lets the file server take up what those before it left.
-func (m *fileServer) settle() error {
+// settle lets the file server of a store take up what those before it left.
+func settle(store blockstore.Store) error {
 	for range 60 {
 		time.Sleep(time.Second)
-		if left, err := m.store.Retired(m.ctx); err != nil || len(left) == 0 {
+		if left, err := store.Retired(background()); err != nil || len(left) == 0 {
 			time.Sleep(time.Second) // what was on the lists is freed after them
+			synctest.Wait()         // and flushed in this very instant: fsck must not read beside that
 			return err
 		}
 	}
@@ -135,7 +137,7 @@ func records(base *fstest.Disk, s sequence, n *counts) error {
 	if err != nil {
 		return err
 	}
-	if err := m.settle(); err != nil {
+	if err := settle(m.store); err != nil {
 		return err
 	}
 	d.Keep()
@@ -168,7 +170,7 @@ func afterCrash(d *fstest.Disk, o *oracle, writes int, clock *clock) error {
 	}
 	err = m.judge(o, writes)
 	if err == nil {
-		err = wrap(m.settle(), "orphans")
+		err = wrap(settle(m.store), "orphans")
 	}
 	if cerr := m.close(); err == nil {
 		err = cerr

@@ -115,7 +115,7 @@ func recorded(base *simdisk.Disk, s sequence, checkpoint int, clock *clock) (*or
 	if err := m.mount(clock); err != nil {
 		return nil, nil, nil, err
 	}
-	if err := m.settle(); err != nil {
+	if err := settle(m.store); err != nil {
 		return nil, nil, nil, err
 	}
 	before, err := d.Record()
@@ -149,7 +149,7 @@ func afterLoss(d *simdisk.Disk, o *oracle, writes int, clock *clock) error {
 	if err := m.judge(o, writes); err != nil {
 		return err
 	}
-	if err := m.settle(); err != nil {
+	if err := settle(m.store); err != nil {
 		return err
 	}
 	select {
