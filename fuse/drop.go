@@ -16,6 +16,9 @@ import (
 //   - Attributes of an inode that it does not know yet: the invalidation says so, and is tried again while an answer is on its way (DropAttr).
 //   - Names: the kernel's expiry waits for every LOOKUP, CREATE, READDIR in flight in the directory; but not for a LOOKUP that revalidates a
 //     name. So its answer is waited for (arrival.go); for tasks that /proc does not show, the last LOOKUP must be answered settle ago, and the names are expired twice more afterwards (DropNames).
+//
+// One instant has no guard: the kernel marks attributes valid before it stores those of an answer (fuse_change_attributes_common), and other tasks read them
+// without its lock. No notification ends the old timeout, so answering with timeout 0 would not close it either.
 
 const (
 	// settle is how long an answer may be on its way to the task that waits for it.

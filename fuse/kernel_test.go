@@ -139,15 +139,22 @@ func TestFirstAnswer(t *testing.T) {
 	}
 }
 
-// TestKnownAttributes revokes the attributes of one inode while tasks ask for them.
+// TestKnownAttributes revokes the attributes of one inode while tasks ask for them. The kernel takes an answer for valid before it has stored it, and stat takes no
+// lock (drop.go): so an old size counts only if it is there while no other task is in a call. One that the kernel was left with is, for the rest of its timeout.
 func TestKnownAttributes(t *testing.T) {
 	f := &fakeFS{}
 	m := mountFake(t, f)
 	path := filepath.Join(m.Dir(), "5")
-	whileLooking(t, path, func() {
+	whileLooking(t, path, func(alone sync.Locker) {
 		for i := range 2000 {
 			f.revoke(func() { m.conn.DropAttr(1005) })
-			if st := lstat(t, path); st.Size != int64(f.version) {
+			st := lstat(t, path)
+			if st.Size != int64(f.version) {
+				alone.Lock()
+				st = lstat(t, path)
+				alone.Unlock()
+			}
+			if st.Size != int64(f.version) {
 				t.Fatalf("round %d: size %d after the change to %d", i, st.Size, f.version)
 			}
 		}
@@ -159,7 +166,7 @@ func TestNames(t *testing.T) {
 	f := &fakeFS{perName: true}
 	m := mountFake(t, f)
 	path := filepath.Join(m.Dir(), "5")
-	whileLooking(t, path, func() {
+	whileLooking(t, path, func(sync.Locker) {
 		for i := range 300 {
 			f.revoke(func() { m.conn.DropNames(fs.RootIno) })
 			if st := lstat(t, path); st.Ino != 1000+f.version {
@@ -169,8 +176,10 @@ func TestNames(t *testing.T) {
 	})
 }
 
-func whileLooking(t *testing.T, path string, f func()) {
+// whileLooking runs f while two tasks stat path over and over. None of them is in a call while f holds alone.
+func whileLooking(t *testing.T, path string, f func(alone sync.Locker)) {
 	stop := make(chan struct{})
+	var calls sync.RWMutex
 	var wg sync.WaitGroup
 	for range 2 {
 		wg.Go(func() {
@@ -179,14 +188,16 @@ func whileLooking(t *testing.T, path string, f func()) {
 				case <-stop:
 					return
 				default:
+					calls.RLock()
 					_, _ = os.Lstat(path)
+					calls.RUnlock()
 				}
 			}
 		})
 	}
 	defer wg.Wait()
 	defer close(stop)
-	f()
+	f(&calls)
 }
 
 // stopped makes it look as if nothing had run for 5 s.
