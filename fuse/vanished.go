@@ -18,19 +18,23 @@ import (
 const (
 	// keepFor is how long a file is kept: until the request about it has come, and longer than a busy machine takes for that.
 	keepFor = time.Second
-	// keepWait bounds how long a LOOKUP waits for the file's lock: a revoke of the directory may wait for the LOOKUP.
-	keepWait = 100 * time.Millisecond
+	// keepWait bounds how long a LOOKUP waits for the file's lock: a revoke of the directory may wait for the LOOKUP. It is far above what the lock
+	// takes to come on a busy machine (up to 0.2 s were measured), and far below what a revoke may take.
+	keepWait = 2 * time.Second
+	// keepWaitHeld is that while the directories of a rename are held (hold.go): who has the lock may wait for them, and the hold must not run out.
+	keepWaitHeld = holdForNewName / 10
 	// keepMax bounds the files kept at a time, and the tasks remembered.
 	keepMax = 1 << 10
 )
 
 // vanished remembers the tasks that were answered with ESTALE.
 type vanished struct {
-	any  atomic.Bool // there are tasks
-	kept atomic.Int32
+	any atomic.Bool // there are tasks
 
 	mu    sync.Mutex
-	tasks map[uint32]time.Time
+	tasks map[uint32]time.Time // when it was, plus the time that its LOOKUPs took since
+	kept  [keepMax]*time.Timer // a ring of the releases of what is kept
+	next  int                  // the oldest in it
 }
 
 // met notes that a task is answered with ESTALE.
@@ -60,13 +64,39 @@ func (v *vanished) lately(pid uint32) bool {
 	return false
 }
 
+// waited takes the time since a LOOKUP of a task began off the time since its ESTALE: a slow answer does not end the call.
+func (v *vanished) waited(pid uint32, since time.Time) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if at, ok := v.tasks[pid]; ok && at.Before(since) { // the tasks of another name space are all 0, and their LOOKUPs overlap
+		v.tasks[pid] = at.Add(time.Since(since))
+	}
+}
+
+// later calls release after keepFor, or when keepMax others have come since: the file looked up last is the one that a request will be about.
+func (v *vanished) later(release func()) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if oldest := v.kept[v.next]; oldest != nil && oldest.Stop() {
+		oldest.Reset(0)
+	}
+	v.kept[v.next] = time.AfterFunc(keepFor, release)
+	v.next = (v.next + 1) % keepMax
+}
+
 // lookup asks the file system for a name, and keeps what is there where the task's call began again.
 func (c *conn) lookup(r *inflight, name string) (e fs.Entry, err error) {
+	again := c.vanished.lately(r.pid)
 	e, err = c.fs.Lookup(r, &r.caller, fs.Ino(r.ino), name)
-	if err != nil || !c.vanished.lately(r.pid) {
+	if !again {
 		return e, err
 	}
-	ctx, cancel := context.WithTimeout(r, keepWait)
+	defer c.vanished.waited(r.pid, r.since)
+	wait := keepWait
+	if r.caller.Holds {
+		wait = keepWaitHeld
+	}
+	ctx, cancel := context.WithTimeout(r, wait)
 	defer cancel()
 	for err == nil && !c.keep(ctx, r, e.Attr.Ino) {
 		e, err = c.fs.Lookup(r, &r.caller, fs.Ino(r.ino), name)
@@ -76,18 +106,10 @@ func (c *conn) lookup(r *inflight, name string) (e fs.Entry, err error) {
 
 // keep opens ino for keepFor, if that can be; false: it is gone, and there is time to look again.
 func (c *conn) keep(ctx context.Context, r *inflight, ino fs.Ino) bool {
-	if c.vanished.kept.Add(1) > keepMax {
-		c.vanished.kept.Add(-1)
-		return true
-	}
 	h, _, err := c.fs.Open(ctx, &r.caller, ino, unix.O_RDONLY)
 	if err != nil {
-		c.vanished.kept.Add(-1)
 		return !errors.Is(err, errors.KindStale) || ctx.Err() != nil
 	}
-	time.AfterFunc(keepFor, func() {
-		_ = c.fs.Release(backgroundContext, h)
-		c.vanished.kept.Add(-1)
-	})
+	c.vanished.later(func() { _ = c.fs.Release(backgroundContext, h) })
 	return true
 }
