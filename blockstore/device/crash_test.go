@@ -1,6 +1,8 @@
 package device
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -205,6 +207,40 @@ func TestCrash(t *testing.T) {
 		}
 		t.Logf("%s: %d suspects, %d blocks restored", what, suspects, restored)
 	}
+}
+
+// TestDataFileStaysShort: a loss of power takes back the growth of a data file, but not that of its checksum file, nor what was written there.
+// The chunk that gets the window next has none of the old one's blocks.
+func TestDataFileStaysShort(t *testing.T) {
+	dir, vol := t.TempDir(), newFakeVolume(1)
+	write := func(d *Device, block uint64) *model {
+		rec := &wal.Record{Ranges: []wal.Range{{Addr: wal.Addr{VDisk: 8, Block: block}, Data: bytes.Repeat([]byte{1}, blockSize)}}}
+		if err := errors.Join(d.Apply(1, rec), d.writeAll()); err != nil {
+			t.Fatal(err)
+		}
+		m := newModel()
+		m.apply(rec)
+		return m
+	}
+	d := mustOpen(t, dir, vol)
+	write(d, 3)
+	d.Close()
+	data := vol.files[fileName(small, 0, "data")]
+	data.length = 0
+	clear(data.pages)
+	vol.processDeath()
+
+	d = mustOpen(t, dir, vol)
+	m := write(d, 4)
+	_, finish, err := d.Checkpoint(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := finish(); err != nil {
+		t.Fatal(err)
+	}
+	d.Close()
+	mustEqual(t, mustOpen(t, dir, vol), m) // the checksums are read from the file now
 }
 
 // TestFaults fails each I/O operation of a fixed run once, and every one from there on: the error surfaces and the device is dead.

@@ -3,8 +3,10 @@ package device
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -103,8 +105,10 @@ func (v *fakeVolume) free() (uint64, error) { return v.room, v.ask("free") }
 // powerLoss leaves of every sector written since the last sync one of its versions;
 // processDeath leaves what was written.
 func (v *fakeVolume) powerLoss() {
-	for _, f := range v.files {
-		for s, vs := range f.versions {
+	for _, name := range slices.Sorted(maps.Keys(v.files)) { // in an order, so that a seed replays
+		f := v.files[name]
+		for _, s := range slices.Sorted(maps.Keys(f.versions)) {
+			vs := f.versions[s]
 			if i := v.rnd.IntN(len(vs) + 1); i < len(vs) {
 				f.put(s*sector, vs[i][:])
 			}

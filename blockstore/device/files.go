@@ -199,14 +199,15 @@ func (s *fileSet) covers(w window) bool {
 	return at.data+n*blockSize <= p.data.size && at.sum+n*sumSize <= p.sum.size
 }
 
-// windows returns how many windows of class c the files have room for.
+// windows returns how many windows of class c the files have room for, be it the data file or the checksum file alone: a loss of power may take
+// back the growth of either.
 func (s *fileSet) windows(c class) uint64 {
 	n := len(s.pairs[c])
 	if n == 0 {
 		return 0
 	}
-	size := int64(c.blocks()) * blockSize
-	return uint64(n-1)*(fileBytesMax/uint64(size)) + uint64((s.pairs[c][n-1].data.size+size-1)/size)
+	last, size, sums := s.pairs[c][n-1], int64(c.blocks())*blockSize, int64(c.blocks())*sumSize
+	return uint64(n-1)*(fileBytesMax/uint64(size)) + uint64(max((last.data.size+size-1)/size, (last.sum.size+sums-1)/sums))
 }
 
 // clearSums makes the checksums of the windows [lo, hi) of class c 0. What their data is does not matter then.
