@@ -305,7 +305,7 @@ func TestReadAheadTellsDamageWhereItIs(t *testing.T) {
 	s := openTestLog(t, LogSeg, dir, aheadOptions())
 	storeLarge(t, s, 1, 30, 1)
 	files, err := filepath.Glob(filepath.Join(dir, "log", "seg-*"))
-	if err != nil || len(files) != 1 {
+	if err != nil || len(files) == 0 { // there are two if a spare was ready in time: the first has the first MiB in any case
 		t.Fatal(files, err)
 	}
 	f, err := os.OpenFile(files[0], os.O_RDWR, 0)
