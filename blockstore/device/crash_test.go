@@ -2,7 +2,6 @@ package device
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -215,7 +214,8 @@ func TestDataFileStaysShort(t *testing.T) {
 	dir, vol := t.TempDir(), newFakeVolume(1)
 	write := func(d *Device, block uint64) *model {
 		rec := &wal.Record{Ranges: []wal.Range{{Addr: wal.Addr{VDisk: 8, Block: block}, Data: bytes.Repeat([]byte{1}, blockSize)}}}
-		if err := errors.Join(d.Apply(1, rec), d.writeAll()); err != nil {
+		mustApply(t, d, rec)
+		if err := d.writeAll(); err != nil {
 			t.Fatal(err)
 		}
 		m := newModel()
@@ -232,13 +232,7 @@ func TestDataFileStaysShort(t *testing.T) {
 
 	d = mustOpen(t, dir, vol)
 	m := write(d, 4)
-	_, finish, err := d.Checkpoint(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := finish(); err != nil {
-		t.Fatal(err)
-	}
+	mustCheckpoint(t, d, "")
 	d.Close()
 	mustEqual(t, mustOpen(t, dir, vol), m) // the checksums are read from the file now
 }
