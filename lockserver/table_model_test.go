@@ -2,8 +2,10 @@ package lockserver
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -22,6 +24,7 @@ import (
 //     write to what the lock guards.
 type world struct {
 	t       *testing.T
+	seed    uint64
 	r       *rand.Rand
 	now     time.Time
 	index   uint64
@@ -74,10 +77,10 @@ func (w *world) note(format string, args ...any) {
 
 func (w *world) fail(format string, args ...any) {
 	w.t.Helper()
-	for _, l := range w.log[max(0, len(w.log)-60):] {
+	for _, l := range w.log[max(0, len(w.log)-200):] {
 		w.t.Log(l)
 	}
-	w.t.Fatalf(format, args...)
+	w.t.Fatalf("DFS_LOCK_SEED=%d: %s", w.seed, fmt.Sprintf(format, args...))
 }
 
 func (w *world) leader() *Table { return w.tables[len(w.tables)-1] }
@@ -128,20 +131,21 @@ func (c *modelClient) attach() {
 	}
 	c.w.note("client %d attaches to %d on stream %d", c.id, t.epoch, streamNo)
 	claims := Claims{Floor: c.floor, Done: true}
-	for id, h := range c.held {
-		if h.number != 0 || c.given[id] || !c.owns(id) {
+	for _, id := range shuffled(c.w.r, c.held) {
+		if h := c.held[id]; h.number != 0 || c.given[id] || !c.owns(id) {
 			claims.Locks = append(claims.Locks, Claim{ID: id, Mode: h.mode})
 			c.await = append(c.await, id)
 		}
 	}
-	for id := range c.told {
+	for _, id := range shuffled(c.w.r, c.told) {
 		claims.Locks = append(claims.Locks, Claim{ID: id, Open: true})
 	}
-	for id := range c.given {
+	for _, id := range shuffled(c.w.r, c.given) {
 		claims.Given = append(claims.Given, IDRun{id, 1})
 	}
 	at, stream := t, streamNo
 	c.send(func() {
+		c.w.note("client %d claims %+v and has given up %v on stream %d", c.id, claims.Locks, claims.Given, stream)
 		answer, err := at.Claims(c.w.now, c.id, stream, &claims)
 		if err != nil {
 			if at.sessions[c.id] != nil && at.sessions[c.id].stream == stream && at.sessions[c.id].doomed == "" {
@@ -163,6 +167,13 @@ func (c *modelClient) attach() {
 }
 
 var streamNo uint64
+
+// shuffled lists the keys of m in an order that r decides.
+func shuffled[V any](r *rand.Rand, m map[LockID]V) []LockID {
+	ids := slices.Sorted(maps.Keys(m))
+	r.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+	return ids
+}
 
 func (c *modelClient) owns(id LockID) bool {
 	return uint64(id) >= c.own.First && uint64(id) < c.own.First+c.own.Count
@@ -237,6 +248,7 @@ func (c *modelClient) release(id LockID) {
 		return
 	}
 	rel := Release{ID: id, Epoch: c.epoch, Number: h.number, To: h.to, Index: h.dirty, Open: h.to == None && c.w.r.IntN(3) == 0}
+	c.w.note("client %d releases %+v", c.id, rel)
 	c.floor = max(c.floor, h.dirty)
 	if c.owns(id) {
 		c.given[id] = true
@@ -291,7 +303,7 @@ func (c *modelClient) act() {
 			c.stale = append(c.stale, f)
 		}
 	case k < 10:
-		for id := range c.held {
+		for _, id := range shuffled(w.r, c.held) {
 			if c.mode(id) == Exclusive && !c.dead && c.epoch == w.epoch {
 				w.index++
 				w.written[id], c.held[id].dirty, c.last = w.index, w.index, w.index
@@ -299,8 +311,8 @@ func (c *modelClient) act() {
 			}
 		}
 	case k < 14:
-		for id, h := range c.held {
-			if h.revoking {
+		for _, id := range shuffled(w.r, c.held) {
+			if c.held[id].revoking {
 				c.release(id)
 				break
 			}
@@ -355,7 +367,22 @@ func (w *world) live() (n int) {
 	return n
 }
 
+// unsettle changes the leader and the streams more often than step does by itself, so that revokes and releases are on their way meanwhile.
+func (w *world) unsettle() {
+	switch k := w.r.IntN(300); {
+	case k == 0:
+		w.begin()
+	case k < 15:
+		if c := w.clients[w.r.IntN(len(w.clients))]; !c.ended {
+			c.attach()
+		}
+	}
+}
+
 func (w *world) step() {
+	if w.seed%3 == 0 {
+		w.unsettle()
+	}
 	switch k := w.r.IntN(100); {
 	case k < 84:
 		if c := w.clients[w.r.IntN(len(w.clients))]; !c.ended {
@@ -429,7 +456,7 @@ func (w *world) checkHeld() {
 	}
 }
 
-// TestTableModel runs many random schedules. DFS_LOCK_SEED repeats one.
+// TestTableModel runs many random schedules. DFS_LOCK_SEED runs one; as the table ranges over maps, a failure may need a -count to show again.
 func TestTableModel(t *testing.T) {
 	runs, steps := 150, 4000
 	if testing.Short() {
@@ -442,12 +469,11 @@ func TestTableModel(t *testing.T) {
 	}
 	grants := 0
 	for seed := first; seed < first+uint64(runs); seed++ {
-		w := &world{t: t, r: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1000, 0), written: map[LockID]uint64{}}
+		w := &world{t: t, seed: seed, r: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1000, 0), written: map[LockID]uint64{}}
 		w.begin()
 		for range 3 {
 			w.open()
 		}
-		w.note("DFS_LOCK_SEED=%d", seed)
 		for range steps {
 			if w.step(); t.Failed() {
 				return

@@ -127,6 +127,9 @@ func (t *Table) settleClaims(now time.Time, s *session, c *Claims) (*Claimed, er
 		t.doom(s, err.Error())
 		return nil, err
 	}
+	if !first {
+		t.enterOwn(now, s, c.Locks)
+	}
 	if !t.takeGiven(s, c.Given) {
 		err := errors.New(errors.KindInvalid, "session %d tells more inodes given up than it ever had: the client is defective", s.id)
 		t.doom(s, err.Error())
@@ -180,6 +183,16 @@ func (t *Table) owned(s *session) (n uint64) {
 		}
 	}
 	return n
+}
+
+// enterOwn makes entries of the claimed locks that s holds by its ranges, for all the table knows: s may have lowered one, and
+// the release been lost. Once takeGiven has run, nothing else would tell that it was s's.
+func (t *Table) enterOwn(now time.Time, s *session, claims []Claim) {
+	for _, k := range claims {
+		if k.Mode != None && t.implicitHolder(k.ID) == s {
+			t.entry(now, k.ID)
+		}
+	}
 }
 
 // takeGiven notes which inodes of its own ranges s has given up, and reports whether it told not more than it had.

@@ -64,6 +64,32 @@ func TestOldRevoke(t *testing.T) {
 	}
 }
 
+// TestLostReleaseOfOwnInode: a session lowers a lock of its own range to Shared for a revoke of the reign before, so this table
+// has no entry of it, and the release is lost with its stream. The claim on the next stream stands in for the release.
+func TestLostReleaseOfOwnInode(t *testing.T) {
+	const owner, reader, inode, written = 1, 2, 100, 9
+	now := time.Unix(1000, 0)
+	table := NewTable(TableOptions{}, 2, 1)
+	all := attacher{t: t, table: table}
+	table.Expect(now, owner, 10*time.Second, true)
+	table.Expect(now, reader, 10*time.Second, true)
+	table.SetRanges(owner, []blockstore.InodeRange{{First: inode, Count: 2}})
+	all.attach(now, owner, Claims{})
+	onReader := all.attach(now, reader, Claims{})
+	all.attach(now, owner, Claims{Locks: []Claim{{ID: inode, Mode: Shared}}, Given: []IDRun{{inode, 1}}, Floor: written})
+	if err := table.Check(); err != nil {
+		t.Fatal(err)
+	}
+	table.Acquire(now, reader, onReader, []Request{{inode, Shared}})
+	if out := table.Drain(); len(out) != 1 || out[0].Grant == nil || out[0].Grant.MinIndex < written {
+		t.Fatalf("a reader is answered with %+v, want a grant from index %d on", out, written)
+	}
+	table.Acquire(now, reader, onReader, []Request{{inode, Exclusive}})
+	if out := table.Drain(); len(out) != 1 || out[0].Revoke == nil || out[0].Session != owner {
+		t.Fatalf("a writer is answered with %+v, want a revoke to the owner", out)
+	}
+}
+
 // TestManyGiven: a session that has made millions of files, every second of which went to others, can attach again.
 func TestManyGiven(t *testing.T) {
 	now := time.Unix(1000, 0)
