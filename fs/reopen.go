@@ -3,6 +3,10 @@ package fs
 import (
 	"context"
 	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"dfs/lockserver"
 )
 
 // Unlinked files that are open, when a session ends. Who frees such a file asks the lock service whether it is open elsewhere, and that
@@ -12,21 +16,29 @@ import (
 //   - is given time for that: others free what it had open at the second look at which nobody has it open (abandoned; the lists of
 //     retired writers are left alone for a round, too).
 
-// claimBatch is how many locks are asked for at once.
-const claimBatch = 256
+// claimsAtOnce is how many locks are waited for side by side.
+const claimsAtOnce = 256
 
 // claimOpen takes the locks of the inodes in use here. They are sticky: whoever wants one is told that the inode is open.
+// None stays pinned while another is waited for: sessions of thin clients are among them, which come first in the lock order whatever their numbers.
 func (ss *session) claimOpen(ctx context.Context) {
-	inos := slices.Concat(ss.s.handles.inodes(), ss.s.known.all())
-	for batch := range slices.Chunk(inos, claimBatch) {
-		unpin, err := ss.pinShared(ctx, batch)
-		if err != nil {
-			if ctx.Err() == nil {
-				ss.s.log.Warn("taking the locks of open files again; those without a name may be freed", "err", err)
-			}
-			return
+	var g errgroup.Group
+	g.SetLimit(claimsAtOnce)
+	for _, ino := range slices.Concat(ss.s.handles.inodes(), ss.s.known.all()) {
+		if ctx.Err() != nil {
+			break
 		}
-		unpin()
+		g.Go(func() error {
+			id := lockserver.LockID(ino)
+			err := ss.be.Clerk.Acquire(ctx, lockserver.Request{ID: id, Mode: lockserver.Shared})
+			if err == nil {
+				ss.be.Clerk.Unpin(id)
+			}
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil && ctx.Err() == nil {
+		ss.s.log.Warn("taking the locks of open files again; those without a name may be freed", "err", err)
 	}
 }
 

@@ -1,7 +1,10 @@
 package fs
 
 import (
+	"context"
+	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
@@ -78,4 +81,34 @@ func TestOpenAndKnownOverSessions(t *testing.T) {
 	if got := m.read(h, 5, 0); got != "hello" {
 		t.Errorf("the file begins with %q", got)
 	}
+}
+
+// TestClaimsPinNothingWhileTheyWait: a server that goes on under another session has a file open, and the session of a thin client that has gone to
+// another server. A request there, which has that session pinned, gets the file's lock, although its number is the lower one.
+func TestClaimsPinNothingWhileTheyWait(t *testing.T) {
+	synctest.Test(t, testClaimsPinNothingWhileTheyWait)
+}
+
+func testClaimsPinNothingWhileTheyWait(t *testing.T) {
+	w := newWorld(t, 1<<20)
+	a, b := w.mount(Options{}), w.mount(Options{})
+	ino, _ := a.create(RootIno, "f")
+	s, _, _, err := a.OpenSession(ctx, somebody, 0)
+	a.must(err)
+	if s < ino {
+		t.Fatalf("the session has inode %d, the file %d", s, ino)
+	}
+	a.clerk.End(errors.Of(errors.KindSessionEnded))
+	_, g, _, err := b.OpenSession(ctx, somebody, s)
+	b.must(err)
+	h, _, err := b.Open(ctx, root, ino, syscall.O_RDWR)
+	b.must(err)
+	_, err = b.Once(ctx, Request{Session: s, Who: somebody, Generation: g, Number: 1}, func(ctx context.Context) error {
+		w.attach(a)
+		synctest.Wait() // it has the file's lock, and waits for the session's
+		_, err := b.Write(ctx, h, []byte("hello"), 0, false)
+		return err
+	})
+	b.must(err)
+	a.cur.Load().bg.Wait()
 }
