@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"dfs/internal/errors"
+	"dfs/wal"
 )
 
 // What mixed does to the bytes and attributes of a file.
@@ -140,7 +141,8 @@ func (x *mixed) scan(f *mixedFile) {
 	x.ok(f, err)
 	f.write(0, data)
 	mode := fallocZeroRange | uint32(fallocKeepSize)
-	if x.r.Intn(3) > 0 { // the store is behind
+	// The store is behind. Not where the log may have to wait for it: freed blocks count towards what is pending, wal.SpanBlocksMax of them are all that is let in.
+	if x.r.Intn(3) > 0 && h.m.attr(f.ino).Blocks*512/blockSize < wal.SpanBlocksMax/2 {
 		mode = fallocPunchHole | fallocKeepSize
 		x.ok(f, h.m.SyncAll(ctx))
 		h.m.store.Hold(true)
