@@ -16,6 +16,14 @@ import (
 	"dfs/internal/wire/codec"
 )
 
+// A client pings only where a call or stream is open and nothing came for pingAfter: what finds a peer that vanished.
+const (
+	pingAfter = 10 * time.Second
+	pingWait  = 5 * time.Second
+	// SilenceMax is how long a peer may send nothing before a client's calls to it fail.
+	SilenceMax = pingAfter + pingWait
+)
+
 // The limits and sizes of every gRPC connection of dfs, in bytes.
 const (
 	// MessageBytesMax bounds one message: the largest are 4 MiB of read data.
@@ -64,8 +72,7 @@ func DialOptions(creds credentials.TransportCredentials, dial Dialer) []grpc.Dia
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 			MinConnectTimeout: 2 * time.Second,
 		}),
-		// A ping only where a call or stream is open and nothing came for 10 s: what finds a peer that vanished.
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingWait}),
 	}
 	if dial != nil {
 		opts = append(opts, grpc.WithContextDialer(dial))

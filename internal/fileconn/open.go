@@ -6,12 +6,13 @@ import (
 	"syscall"
 	"time"
 
+	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/wire/filepb"
 )
 
-// CloseWait bounds what Close of an Open waits for a node's answer.
-const CloseWait = 10 * time.Second
+// CloseWait bounds what Close of an Open waits for a node's answer. One that is stopped or cut off has been given up by then, which is no error.
+const CloseWait = cluster.SilenceMax + 5*time.Second
 
 // reopenFlags are the flags that a file keeps when it is opened again: not those that say how it was found or made (0x400000 is O_TMPFILE's own).
 const reopenFlags = ^uint32(syscall.O_CREAT | syscall.O_EXCL | syscall.O_TRUNC | syscall.O_DIRECTORY | 0x400000)

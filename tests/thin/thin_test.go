@@ -393,3 +393,13 @@ func TestStopServingNodes(t *testing.T) {
 		n.Process().Signal(syscall.SIGCONT)
 	})
 }
+
+// TestCloseOnStoppedNode: closing a file whose node has just stopped is no error, as it is none where the node is dead.
+func TestCloseOnStoppedNode(t *testing.T) {
+	c := start(t)
+	f, err := dial(t, strings.Split(c.Addresses(), ",")[0]).open("f", os.O_WRONLY|os.O_CREATE)
+	must(t, err)
+	c.Nodes[0].Process().Signal(syscall.SIGSTOP)
+	defer c.Nodes[0].Process().Signal(syscall.SIGCONT)
+	must(t, f.Close())
+}
