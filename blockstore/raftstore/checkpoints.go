@@ -4,6 +4,7 @@ import (
 	"context"
 	stderrors "errors"
 	"io"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -53,6 +54,16 @@ func (n *Node) checkpointLoop() {
 type watchedSnapshots struct {
 	raft.SnapshotStore
 	stores *stores
+	fatal  func(error) // stops the node
+}
+
+// Create begins a manifest. Where the disk fails the node stops: one that waits for the leader's manifest writes nothing else, and would seem to live.
+func (w watchedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	sink, err := w.SnapshotStore.Create(v, index, term, conf, confIndex, trans)
+	if stderrors.Is(err, syscall.EIO) || stderrors.Is(err, syscall.EROFS) {
+		w.fatal(errors.New(errors.KindIO, "cannot store the manifest of the checkpoint at log index %d; check the disk, then start this node again or replace it: %w", index, err))
+	}
+	return sink, err
 }
 
 // List lists the readable manifests, newest first. The one before the newest is of no use where that is missing: the log behind it may be gone.

@@ -4,7 +4,9 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -121,4 +123,34 @@ func TestBusyDevice(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// TestManifestOnAFailingDisk: a follower that is too far behind for the log writes nothing but the leader's manifest, so it must stop where its disk fails
+// at that. A want of space or of descriptors passes.
+func TestManifestOnAFailingDisk(t *testing.T) {
+	for no, stops := range map[syscall.Errno]bool{syscall.EIO: true, syscall.EROFS: true, syscall.ENOSPC: false, syscall.EMFILE: false} {
+		inVirtualTime(t, no.Error(), func(t *testing.T) {
+			c := newCluster(t, "a")
+			n := c.start("a")
+			c.leader()
+			w := n.stores.snapshots.(watchedSnapshots)
+			w.SnapshotStore = refusingSnapshots{err: &os.PathError{Op: "mkdir", Err: no}}
+			if _, err := w.Create(1, 5, 1, raft.Configuration{}, 1, nil); err == nil {
+				t.Error("raft is told no error")
+			}
+			synctest.Wait()
+			if stopped := len(n.fatal) > 0; stopped != stops {
+				t.Errorf("the node has stopped: %v", stopped)
+			}
+		})
+	}
+}
+
+type refusingSnapshots struct {
+	raft.SnapshotStore
+	err error
+}
+
+func (s refusingSnapshots) Create(raft.SnapshotVersion, uint64, uint64, raft.Configuration, uint64, raft.Transport) (raft.SnapshotSink, error) {
+	return nil, s.err
 }

@@ -89,7 +89,7 @@ func (n *Node) openStores() (*stores, error) {
 		return nil, errors.New(errors.KindIO, "cannot open the snapshots in %s: %w", dir, err)
 	}
 	s := new(stores)
-	s.snapshots = watchedSnapshots{snaps, s}
+	s.snapshots = watchedSnapshots{snaps, s, n.storeFailed}
 	if err := n.storesWhole(dir); err != nil {
 		return nil, err
 	}
@@ -191,7 +191,7 @@ func openStable(path string) (_ *raftboltdb.BoltStore, err error) {
 	return s, nil
 }
 
-// storeFailed stops the node after a failure of its log or stable store.
+// storeFailed stops the node after a failure of one of its stores.
 func (n *Node) storeFailed(err error) {
 	if a := n.applier; a != nil {
 		go a.die(err)
