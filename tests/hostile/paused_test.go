@@ -46,9 +46,10 @@ func (c *committer) run(stop <-chan struct{}) {
 	}
 }
 
+// commit runs one transaction. It is done when its journal is removed, which SQLite syncs only with synchronous=extra.
 func (c *committer) commit(n int) error {
 	_, err := sh("/", `sqlite3 -bail "$1" <<<"$2"`, c.db, fmt.Sprintf(
-		".timeout 100000\npragma synchronous=full;\nbegin immediate; insert into log values(%d, %d); update count set n = n + 1; commit;\n", c.who, n))
+		".timeout 100000\npragma synchronous=extra;\nbegin immediate; insert into log values(%d, %d); update count set n = n + 1; commit;\n", c.who, n))
 	return err
 }
 
