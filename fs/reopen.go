@@ -5,8 +5,6 @@ import (
 	"slices"
 
 	"golang.org/x/sync/errgroup"
-
-	"dfs/lockserver"
 )
 
 // Unlinked files that are open, when a session ends. Who frees such a file asks the lock service whether it is open elsewhere, and that
@@ -29,10 +27,9 @@ func (ss *session) claimOpen(ctx context.Context) {
 			break
 		}
 		g.Go(func() error {
-			id := lockserver.LockID(ino)
-			err := ss.be.Clerk.Acquire(ctx, lockserver.Request{ID: id, Mode: lockserver.Shared})
+			unpin, err := ss.pinShared(ctx, []uint64{ino})
 			if err == nil {
-				ss.be.Clerk.Unpin(id)
+				unpin()
 			}
 			return err
 		})
