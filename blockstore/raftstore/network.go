@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -201,6 +202,9 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 }
 
 func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if slices.ContainsFunc(args.Entries, isStandIn) { // raft asks again, misses the entries, and sends the snapshot
+		return errors.New(errors.KindStale, "the log was cut while entries for %s were read from it", target)
+	}
 	if len(args.Entries) > 0 {
 		if t.early.answer(target, args, resp) {
 			t.early.acknowledged(target, args)

@@ -203,9 +203,14 @@ func (n *Node) storeFailed(err error) {
 // noteSnapshot looks where the newest snapshot ends.
 func (s *stores) noteSnapshot() {
 	if list, err := s.snapshots.List(); err == nil && len(list) > 0 {
-		s.edge.Store(&raft.Log{Index: list[0].Index, Term: list[0].Term, Type: raft.LogNoop})
+		s.edge.Store(&raft.Log{Index: list[0].Index, Term: list[0].Term, Type: raft.LogNoop, Extensions: []byte(standInMark)})
 	}
 }
+
+// standInMark is on the stand-in for a snapshot's last entry, which has that entry's index and term alone.
+const standInMark = "stand-in"
+
+func isStandIn(l *raft.Log) bool { return string(l.Extensions) == standInMark }
 
 // agreeWithSnapshot removes what the newest snapshot contradicts, or may contradict, from the log: see LogStore.Agree.
 func (s *stores) agreeWithSnapshot() error {
