@@ -31,6 +31,11 @@ type earlyTarget struct {
 	sent  *earlyAppend              // not taken yet
 }
 
+// awaits tells whether the member, if anything is known of it, has acknowledged in term all before index, and no more.
+func (t *earlyTarget) awaits(term, index uint64) bool {
+	return t != nil && t.acked.Term == term && t.index+1 == index
+}
+
 // earlyAppend is a request that went early.
 type earlyAppend struct {
 	args     *raft.AppendEntriesRequest
@@ -48,7 +53,7 @@ func (e *earlyAppends) begin(logs []*raft.Log, commit uint64, targets []raft.Ser
 	defer e.mu.Unlock()
 	for _, s := range targets {
 		t := e.at[s.Address]
-		if t == nil || t.sent != nil || t.acked.Term != first.Term || t.index+1 != first.Index {
+		if !t.awaits(first.Term, first.Index) || t.sent != nil {
 			continue
 		}
 		args := t.acked
@@ -104,6 +109,13 @@ func (e *earlyAppends) acknowledged(target raft.ServerAddress, args *raft.Append
 	}
 	t.acked, t.index, t.term = *args, last.Index, last.Term
 	t.acked.Entries = nil
+}
+
+// awaits tells whether target has taken the request before args: it is alive, and their logs agree.
+func (e *earlyAppends) awaits(target raft.ServerAddress, args *raft.AppendEntriesRequest) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.at[target].awaits(args.Term, args.Entries[0].Index)
 }
 
 // forget drops what is known of target: a request failed.

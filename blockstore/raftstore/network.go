@@ -148,14 +148,15 @@ func (s *stream) again(target raft.ServerAddress, request func() error) error {
 	return err
 }
 
-// transport is raft's network transport with seven changes: entries go their own way (appendWire), new ones early (earlyAppends), votes are asked for
+// transport is raft's network transport with eight changes: entries go their own way (appendWire), new ones early (earlyAppends), old ones in longer requests (lengthen), votes are asked for
 // without an id, what fails on a connection that was left is asked again, only heartbeats that change nothing pass raft's main goroutine by, how far followers have come is noted, and while one installs a snapshot, and so pulls chunks, this node keeps the log behind the snapshot.
 type transport struct {
 	*raft.NetworkTransport
 	wire      *appendWire
 	early     earlyAppends
-	own       *stream           // NetworkTransport's
-	raft      func() *raft.Raft // nil before it runs
+	own       *stream                                 // NetworkTransport's
+	raft      func() *raft.Raft                       // nil before it runs
+	getLog    func(index uint64, out *raft.Log) error // gives no stand-in
 	followers *followers
 	hold      func()
 
@@ -209,6 +210,9 @@ func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 		if t.early.answer(target, args, resp) {
 			t.early.acknowledged(target, args)
 			return nil
+		}
+		if t.early.awaits(target, args) {
+			lengthen(args, t.getLog)
 		}
 		if done, err := t.wire.send(target, args, resp); done {
 			if err == nil && resp.Success {
@@ -299,5 +303,6 @@ func newTransport(n *Node, cluster mux.ClusterID, address raft.ServerAddress) *t
 	wire := newAppendWire(streamOf(n.opts.Mux.Append(), mux.DialAppend), n.limits.RPCTimeout, n.log.With("part", "raft-entries"))
 	wire.covered, wire.has, wire.takes, wire.tellable, wire.elections = n.stores.snapshotIndex, n.has, n.takes, n.tellable, &n.elections
 	wire.start(nt.Consumer())
-	return &transport{NetworkTransport: nt, wire: wire, early: earlyAppends{send: wire.send}, own: own, raft: n.raft.Load, followers: &n.followers, heartbeats: &n.heartbeats, hold: n.holdDeletes}
+	return &transport{NetworkTransport: nt, wire: wire, early: earlyAppends{send: wire.send}, own: own, raft: n.raft.Load, getLog: n.stores.watched.LogStore.GetLog,
+		followers: &n.followers, heartbeats: &n.heartbeats, hold: n.holdDeletes}
 }

@@ -25,7 +25,7 @@ const (
 // entryBytesMax bounds one encoded command: a whole record and the command around it.
 const entryBytesMax = wal.RecordBytesMax + 4096
 
-// raftEntriesMax bounds the entries that go to a follower at a time: 16 of 512 KiB.
+// raftEntriesMax bounds the entries that raft gives a follower at a time: 16 of 512 KiB. But see lengthen.
 const raftEntriesMax = 16
 
 // Options says what a node is and what it works with.
