@@ -2,6 +2,7 @@ package hostile
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -12,19 +13,22 @@ import (
 	"dfs/tests/soak"
 )
 
-// commit is a transaction that its program was told to be done.
+// commit is a transaction, and what its program was told.
 type commit struct {
 	who, n     int
 	began, end time.Time
+	err        error
 }
+
+func (c commit) runsAt(at time.Time) bool { return c.began.Before(at) && c.end.After(at) }
 
 // committer commits one transaction after the other to a database that others share.
 type committer struct {
-	who  int
-	db   string
-	mu   sync.Mutex
-	done []commit // guarded by mu
-	errs []error  // guarded by mu
+	who    int
+	db     string
+	mu     sync.Mutex
+	done   []commit // guarded by mu
+	failed []commit // guarded by mu
 }
 
 func (c *committer) run(stop <-chan struct{}) {
@@ -34,13 +38,14 @@ func (c *committer) run(stop <-chan struct{}) {
 			return
 		default:
 		}
-		began := time.Now()
-		err := c.commit(n)
+		next := commit{who: c.who, n: n, began: time.Now()}
+		next.err = c.commit(n)
+		next.end = time.Now()
 		c.mu.Lock()
-		if err == nil {
-			c.done = append(c.done, commit{c.who, n, began, time.Now()})
+		if next.err == nil {
+			c.done = append(c.done, next)
 		} else {
-			c.errs = append(c.errs, err)
+			c.failed = append(c.failed, next)
 		}
 		c.mu.Unlock()
 	}
@@ -61,7 +66,7 @@ func (c *committer) count() int {
 
 // TestPausedAndSharing stops one of four mounts that share a database for longer than its lease, in the midst of its transactions. The others go on
 // without an error, nothing that was committed is lost, and the mount works again once it goes on. What the program on it was at when it was stopped
-// may have failed or not: it lost its lock of the database.
+// may have failed or not: it lost its lock of the database. See lostItsJournal for what that may do to one other.
 func TestPausedAndSharing(t *testing.T) {
 	if soak.Time() < 30*time.Second { // it takes that long
 		return
@@ -104,22 +109,33 @@ func TestPausedAndSharing(t *testing.T) {
 	t.Cleanup(func() { mounts[3].Process().Signal(syscall.SIGCONT) })
 	time.Sleep(2 * lease)
 	progress("commits beside the mount that is stopped", counts(), all[:3]...)
-	mounts[3].Process().Signal(syscall.SIGCONT)
 	woken := time.Now()
+	mounts[3].Process().Signal(syscall.SIGCONT)
 	progress("commits on the mount that went on, too", counts(), all...)
 	close(stop)
 	wg.Wait()
 	for _, w := range all[:3] {
-		if len(w.errs) > 0 {
-			t.Errorf("%d transactions failed on mount %d, which was not stopped: %v", len(w.errs), w.who, w.errs[0])
+		for _, f := range w.failed {
+			if !lostItsJournal(f, all[3], woken) {
+				t.Fatalf("%d transactions failed on mount %d, which was not stopped: %v", len(w.failed), w.who, f.err)
+			}
+			t.Logf("transaction %d of mount %d failed beside the one that had lost its lock, and must be there: %v", f.n, f.who, f.err)
+			w.done = append(w.done, f)
 		}
 	}
-	t.Logf("commits: %v; %d failed on the mount that was stopped", counts(), len(all[3].errs))
+	t.Logf("commits: %v; %d failed on the mount that was stopped", counts(), len(all[3].failed))
 	for _, m := range mounts {
 		checkCommits(t, m, all, stopped, woken)
 		m.Unmount()
 	}
 	c.Check()
+}
+
+// lostItsJournal tells whether a transaction failed as in TestWokenBesideATransaction: with an I/O error, while the program that had lost its lock went on.
+func lostItsJournal(c commit, stopped *committer, woken time.Time) bool {
+	return strings.Contains(c.err.Error(), "disk I/O error") && slices.ContainsFunc(stopped.failed, func(lockless commit) bool {
+		return lockless.runsAt(woken) && c.began.Before(lockless.end) && c.end.After(woken)
+	})
 }
 
 // checkCommits looks that the database is whole, and has every transaction that was told to be done, but for one of the last mount's at the stop.
