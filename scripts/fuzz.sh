@@ -4,11 +4,15 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1 seconds=$2 failed=0
+# Go before 1.27 sometimes reports the end of -fuzztime as a failure, with this line alone (golang/go#75804).
+time_over=$'s)\n    context deadline exceeded\nFAIL\n'
 while IFS=: read -r file line; do
 	target=${line#func } target=${target%%(*}
 	echo "fuzzing $target in ${file%/*}"
 	if out=$("$go" test -run '^$' -fuzz "^$target\$" -fuzztime "${seconds}s" "${file%/*}" 2>&1); then
 		tail -n 1 <<<"$out"
+	elif [[ $out == *"$time_over"* ]]; then
+		echo "ok: nothing was found when the time was over"
 	else
 		echo "$out"
 		failed=1
