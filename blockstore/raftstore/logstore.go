@@ -16,7 +16,7 @@ import (
 // LogOptions of OpenLog; a zero field means its default.
 type LogOptions struct {
 	CacheBytes  int64         // newest entries kept in memory at most (32 MiB; negative: none)
-	AheadBytes  int64         // entries read ahead of those who read the log's files in order, at most about so much (8 MiB; negative: none)
+	AheadBytes  int64         // entries read ahead of those who read the log's files in order, at most about so much (24 MiB; negative: none)
 	IdleRelease time.Duration // what is kept in memory is dropped after this time without use (5 s)
 	Logger      *slog.Logger
 	// Covered tells the index up to which a snapshot holds everything. With it a gap in what raft appends is
@@ -82,7 +82,7 @@ func OpenLog(kind LogKind, dir string, o LogOptions) (*LogStore, error) {
 		o.CacheBytes = 32 << 20
 	}
 	if o.AheadBytes == 0 {
-		o.AheadBytes = 8 << 20
+		o.AheadBytes = behindBytes * 3 / 2 // the next request is read while one is under way
 	}
 	if o.IdleRelease == 0 {
 		o.IdleRelease = 5 * time.Second

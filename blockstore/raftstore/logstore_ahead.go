@@ -10,7 +10,7 @@ import (
 )
 
 // logAhead reads the log's files ahead of those who go through them in order: a follower that is behind by more than the cache, which raft
-// serves entry by entry, 16 entries, then an exchange with the follower, and the redo after a start. While they use
+// serves entry by entry, those of one request, then an exchange with the follower, and the redo after a start. While they use
 // what they have, the next entries are read in large pieces.
 //
 // A reader is who asks for the entry behind the one it got. Entries are read ahead for its third one on, up to those that the cache has.
@@ -46,12 +46,15 @@ type aheadReader struct {
 }
 
 const (
-	aheadPiece   = 1 << 20     // bytes read in one go
+	aheadPieces  = 6           // make up bytesMax. They are large: each read waits behind the writes of a busy disk
 	aheadReaders = 4           // at most
 	aheadStale   = time.Second // a reader that was away for so long makes room for a new one
 )
 
 func (a *logAhead) init(bytesMax int64, idle time.Duration) { a.bytesMax, a.idle = bytesMax, idle }
+
+// piece is the bytes that are read in one go.
+func (a *logAhead) piece() int64 { return a.bytesMax / aheadPieces }
 
 // get gives the entry at index if it has been read ahead, or is being. ok false: it was not; epoch is then for note.
 func (a *logAhead) get(index uint64, out *raft.Log) (ok bool, epoch uint64, err error) {
@@ -156,7 +159,7 @@ func (a *logAhead) fill(r *aheadReader) {
 // wants tells whether a piece should be read for r. What there is is shared by the readers.
 func (a *logAhead) wants(r *aheadReader) bool {
 	share := a.bytesMax / int64(max(1, len(a.readers)))
-	return !r.gone && r.err == nil && (len(r.ready) == 0 || r.bytes+aheadPiece <= share) && r.next+uint64(len(r.ready)) < a.limit()
+	return !r.gone && r.err == nil && (len(r.ready) == 0 || r.bytes+a.piece() <= share) && r.next+uint64(len(r.ready)) < a.limit()
 }
 
 // fillUp reads pieces for r while it wants any.
@@ -167,7 +170,7 @@ func (a *logAhead) fillUp(r *aheadReader) {
 	for {
 		from := r.next + uint64(len(r.ready))
 		a.mu.Unlock()
-		logs, err := a.read(from, a.limit(), aheadPiece)
+		logs, err := a.read(from, a.limit(), a.piece())
 		a.mu.Lock()
 		there := r.filling
 		a.add(r, logs, err)

@@ -18,9 +18,9 @@ import (
 	"dfs/wal/seglog"
 )
 
-// aheadOptions are those of a log whose entries all come from its files.
+// aheadOptions are those of a log whose entries all come from its files, in pieces of 1 MiB.
 func aheadOptions() LogOptions {
-	return LogOptions{CacheBytes: -1, Seg: seglog.Options{SegmentBytes: 4 << 20}}
+	return LogOptions{CacheBytes: -1, AheadBytes: aheadPieces << 20, Seg: seglog.Options{SegmentBytes: 4 << 20}}
 }
 
 // storeLarge appends entries of 64 KiB, whose content tells index and term.
@@ -54,7 +54,6 @@ func (a *logAhead) settle() { a.fills.Wait() }
 // TestReadAhead: a reader in order finds what it asks for read in large pieces, within the bound, also the entry that it got last.
 func TestReadAhead(t *testing.T) {
 	o := aheadOptions()
-	o.AheadBytes = 3 << 20
 	s := openTestLog(t, LogSeg, t.TempDir(), o)
 	storeLarge(t, s, 1, 200, 1)
 	before, _ := s.SegStats()
@@ -95,7 +94,7 @@ func TestReadAheadForSeveral(t *testing.T) {
 		}
 	}
 	s.ahead.settle()
-	if n := s.ahead.size(); n > o.AheadBytes+aheadReaders*(aheadPiece+(64<<10)) {
+	if n := s.ahead.size(); n > o.AheadBytes+aheadReaders*(s.ahead.piece()+(64<<10)) {
 		t.Fatalf("%d bytes are kept", n)
 	}
 }
