@@ -20,7 +20,8 @@ type commit struct {
 	err        error
 }
 
-func (c commit) runsAt(at time.Time) bool { return c.began.Before(at) && c.end.After(at) }
+// overlaps tells whether the transaction ran at some time between from and to.
+func (c commit) overlaps(from, to time.Time) bool { return c.began.Before(to) && c.end.After(from) }
 
 // committer commits one transaction after the other to a database that others share.
 type committer struct {
@@ -134,7 +135,7 @@ func TestPausedAndSharing(t *testing.T) {
 // lostItsJournal tells whether a transaction failed as in TestWokenBesideATransaction: with an I/O error, while the program that had lost its lock went on.
 func lostItsJournal(c commit, stopped *committer, woken time.Time) bool {
 	return strings.Contains(c.err.Error(), "disk I/O error") && slices.ContainsFunc(stopped.failed, func(lockless commit) bool {
-		return lockless.runsAt(woken) && c.began.Before(lockless.end) && c.end.After(woken)
+		return lockless.overlaps(woken, woken) && c.overlaps(woken, lockless.end)
 	})
 }
 
@@ -153,7 +154,7 @@ func checkCommits(t *testing.T, m *harness.Mount, all []*committer, stopped, wok
 	}
 	for _, w := range all {
 		for _, d := range w.done {
-			atStop := w.who == len(all)-1 && d.began.Before(woken) && d.end.After(stopped)
+			atStop := w.who == len(all)-1 && d.overlaps(stopped, woken)
 			if !there[fmt.Sprintf("%d.%d", d.who, d.n)] && !atStop {
 				t.Errorf("transaction %d of mount %d was done at %v, and is not there", d.n, d.who, d.end)
 			}
