@@ -16,7 +16,7 @@ linters:
         text: SA4000
   settings:
     staticcheck:
-      # ST1000: internal/tidy asks for package comments. ST1003: errno names and Linux's words keep their spelling.
+      # ST1000: internal/tools/tidy asks for package comments. ST1003: errno names and Linux's words keep their spelling.
       # ST1005: error texts are sentences that say what to do next. QF: matters of taste.
       checks: ["all", "-ST1000", "-ST1003", "-ST1005", "-QF1001", "-QF1003", "-QF1008"]
     errcheck:
@@ -35,7 +35,7 @@ linters:
         - fmt.Fprintln(*text/tabwriter.Writer)
     depguard:
       # Imports point down: wal, blockstore, lockserver, fs, then fuse and the services, then assembly and the command.
-      # internal/tidy holds the same directions for when this linter is not run.
+      # internal/tools/tidy holds the same directions for when this linter is not run.
       rules:
         errors: # everybody's, so it knows nobody
           files: ["**/internal/errors/**"]
@@ -103,8 +103,8 @@ linters:
         simdisk: # test support
           files: ["!$test"]
           deny:
-            - {pkg: "dfs/internal/simdisk", desc: "the simulated disk is for tests"}
-            - {pkg: "dfs/internal/smalldisk", desc: "the small disk is for tests"}
+            - {pkg: "dfs/internal/testing/simdisk", desc: "the simulated disk is for tests"}
+            - {pkg: "dfs/internal/testing/smalldisk", desc: "the small disk is for tests"}
         raft: # in raftstore and the yardstick alone
           files: ["!**/blockstore/raftstore/**", "!**/bench/**"]
           deny:
@@ -118,7 +118,7 @@ linters:
           deny:
             - {pkg: "github.com/hanwen/go-fuse", desc: "go-fuse belongs to fuse; its test suite to tests"}
         grpc: # blockrpc, lockrpc, filerpc; the client; what they share under internal; the command
-          files: ["!**/*rpc/**", "!**/internal/**", "!**/cmd/**", "!**/posixclient/**", "!$test"]
+          files: ["!**/*rpc/**", "!**/internal/**", "!**/cmd/**", "!**/posixclient/**", "!**/admin/**", "!$test"]
           deny:
             - {pkg: "google.golang.org/grpc", desc: "gRPC belongs to the *rpc packages, internal/cluster and the test cluster"}
             - {pkg: "google.golang.org/protobuf", desc: "protobuf belongs to internal/wire"}

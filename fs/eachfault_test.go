@@ -16,7 +16,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
-	"dfs/internal/fstest"
+	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
 	"dfs/wal"
 )

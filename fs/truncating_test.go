@@ -11,7 +11,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
-	"dfs/internal/fstest"
+	"dfs/internal/testing/fstest"
 )
 
 // truncatedInSteps truncates "f" from 300 MiB to size, and returns the disk as it is before that and after each step.

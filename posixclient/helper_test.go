@@ -19,7 +19,7 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
-	"dfs/internal/fstest"
+	"dfs/internal/testing/fstest"
 	"dfs/wal"
 )
 

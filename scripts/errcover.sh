@@ -13,4 +13,4 @@ mkdir "$out/counts"
 DFS_BINARY=$out/dfs GOCOVERDIR=$out/counts "$go" test -count=1 -timeout 30m ./tests/rot ./tests/replace
 "$go" tool covdata textfmt -i "$out/counts" -o "$out/processes"
 cat "$out/own" "$out/processes" >"$out/all"
-"$go" run ./internal/errcover -list "$out/all" wal{,/seglog} blockstore{,/device,/raftstore,/blockrpc} | tee docs/errors-unreached.txt
+"$go" run ./internal/tools/errcover -list "$out/all" wal{,/seglog} blockstore{,/device,/raftstore,/blockrpc} | tee docs/errors-unreached.txt

@@ -12,6 +12,6 @@ PATH=$(dirname "$go"):$PATH # tests run the go command, too
 export PATH
 report=$(mktemp)
 trap 'rm -f "$report"' EXIT
-"$go" build -o "$report" ./internal/testreport
+"$go" build -o "$report" ./internal/tools/testreport
 # Tests on real processes share two cores: few packages at a time.
 "$go" test -count=1 -timeout 20m -p 2 -json "$@" | "$report"

@@ -8,7 +8,7 @@ import (
 
 	"dfs/internal/crc"
 	"dfs/internal/errors"
-	"dfs/internal/golden"
+	"dfs/internal/testing/golden"
 	"dfs/wal"
 )
 

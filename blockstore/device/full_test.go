@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"dfs/blockstore"
-	"dfs/internal/smalldisk"
+	"dfs/internal/testing/smalldisk"
 	"dfs/wal"
 )
 

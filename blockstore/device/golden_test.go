@@ -9,7 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/crc"
-	"dfs/internal/golden"
+	"dfs/internal/testing/golden"
 
 	bolt "go.etcd.io/bbolt"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/internal/errors"
-	"dfs/internal/golden"
+	"dfs/internal/testing/golden"
 )
 
 func someBytes(rnd *rand.Rand, n int) []byte {

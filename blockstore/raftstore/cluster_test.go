@@ -18,7 +18,7 @@ import (
 	"dfs/blockstore/device"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
-	"dfs/internal/simdisk"
+	"dfs/internal/testing/simdisk"
 	"dfs/wal"
 	"dfs/wal/seglog"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/simdisk"
+	"dfs/internal/testing/simdisk"
 	"dfs/tests/soak"
 	"dfs/wal"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"dfs/internal/errors"
-	"dfs/internal/simdisk"
-	"dfs/internal/smalldisk"
+	"dfs/internal/testing/simdisk"
+	"dfs/internal/testing/smalldisk"
 )
 
 // A follower's disk fills: while a record is applied, while the log is appended to, while a spare segment is filled with zeros,

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/internal/errors"
-	"dfs/internal/golden"
+	"dfs/internal/testing/golden"
 )
 
 // TestGoldenFiles pins the log's entries, the identity file, the manifest, the note of a copy, and the card that answers probes.

@@ -19,7 +19,7 @@ import (
 	"dfs/internal/crc"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
-	"dfs/internal/simdisk"
+	"dfs/internal/testing/simdisk"
 	"dfs/wal"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"dfs/internal/errors"
-	"dfs/internal/golden"
+	"dfs/internal/testing/golden"
 )
 
 // TestGoldenDevState: dev.json is written as it always was, and read.

@@ -23,7 +23,7 @@ import (
 	"dfs/internal/answers"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
-	"dfs/internal/fstest"
+	"dfs/internal/testing/fstest"
 	"dfs/internal/wire/filepb"
 	"dfs/wal"
 )

@@ -11,7 +11,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
-	"dfs/internal/golden"
+	"dfs/internal/testing/golden"
 )
 
 var goldenSession = blockstore.Session{Writer: 7, Token: [16]byte{0: 1, 15: 0xff}}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"dfs/internal/errors"
-	"dfs/internal/golden"
+	"dfs/internal/testing/golden"
 )
 
 type thing struct {

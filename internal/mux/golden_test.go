@@ -3,7 +3,7 @@ package mux
 import (
 	"testing"
 
-	"dfs/internal/golden"
+	"dfs/internal/testing/golden"
 )
 
 // TestGoldenGreetings pins what two nodes say to each other first.

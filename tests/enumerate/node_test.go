@@ -17,7 +17,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
-	"dfs/internal/simdisk"
+	"dfs/internal/testing/simdisk"
 	"dfs/lockserver"
 	"dfs/wal"
 	"dfs/wal/seglog"

@@ -11,7 +11,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/fsck"
 	"dfs/internal/errors"
-	"dfs/internal/fstest"
+	"dfs/internal/testing/fstest"
 	"dfs/wal"
 )
 

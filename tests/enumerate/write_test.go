@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"dfs/fs/fsck"
-	"dfs/internal/simdisk"
+	"dfs/internal/testing/simdisk"
 )
 
 var fsckDevice = fsck.FromDevice

@@ -9,7 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
-	"dfs/internal/simdisk"
+	"dfs/internal/testing/simdisk"
 )
 
 // schedule puts faults in, by seed, one after another; many last while the next ones come.

@@ -12,7 +12,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/assembly"
-	"dfs/internal/simdisk"
+	"dfs/internal/testing/simdisk"
 	"dfs/wal/seglog"
 )
 

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/errors"
-	"dfs/internal/smalldisk"
+	"dfs/internal/testing/smalldisk"
 )
 
 func must(t *testing.T, err error) {

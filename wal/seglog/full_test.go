@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/errors"
-	"dfs/internal/smalldisk"
+	"dfs/internal/testing/smalldisk"
 )
 
 // A log on a disk on which nothing is free any more is opened again, and gives space back when it is cut.

@@ -3,7 +3,7 @@ package seglog
 import (
 	"testing"
 
-	"dfs/internal/golden"
+	"dfs/internal/testing/golden"
 )
 
 // TestGoldenSegment pins the segment's format: header, group, table, padding.

@@ -23,7 +23,7 @@ const (
 	funcLinesMax     = 60
 )
 
-const root = "../.."
+const root = "../../.."
 
 // source is one Go file of the tree.
 type source struct {
@@ -147,7 +147,7 @@ func TestLengths(t *testing.T) {
 			next[what] = now
 		}
 		if long[what] < n {
-			t.Logf("%s needs %d lines, %d are allowed: lower it in %s (UPDATE=1 go test ./internal/tidy)", what, long[what], n, allowanceFile)
+			t.Logf("%s needs %d lines, %d are allowed: lower it in %s (UPDATE=1 go test ./internal/tools/tidy)", what, long[what], n, allowanceFile)
 		}
 	}
 	if os.Getenv("UPDATE") != "" {

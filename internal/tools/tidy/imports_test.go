@@ -18,7 +18,7 @@ type direction struct {
 	why    string
 }
 
-var up = []string{"dfs/fuse", "dfs/posixclient", "dfs/internal/assembly", "dfs/cmd"}
+var up = []string{"dfs/admin", "dfs/fuse", "dfs/posixclient", "dfs/internal/assembly", "dfs/cmd"}
 
 var directions = []direction{
 	{from: []string{"dfs/internal/errors"}, deny: []string{"dfs/"}, why: "all import it"},
@@ -29,15 +29,14 @@ var directions = []direction{
 	{from: []string{"dfs/blockstore/raftstore"}, deny: []string{"dfs/blockstore/device", "dfs/blockstore/blockrpc"}, why: "raftstore works on interfaces"},
 	{from: []string{"dfs/lockserver"}, deny: append([]string{"dfs/fs", "dfs/wal", "dfs/blockstore/"}, up...), why: "lockserver imports blockstore's contract alone"},
 	{from: []string{"dfs/fs"}, deny: append([]string{"dfs/blockstore/", "dfs/lockserver/", "dfs/wal/seglog"}, up...), why: "the file server works on interfaces"},
-	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, allow: []string{"dfs/fs$", "dfs/internal/boottime", "dfs/internal/errors"}, why: "fuse knows the FileSystem interface alone, and the clock"},
+	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, allow: []string{"dfs/fs$", "dfs/fuse/internal", "dfs/internal/boottime", "dfs/internal/errors"}, why: "fuse knows the FileSystem interface alone, and the clock"},
 	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, allow: []string{"dfs/internal/cluster", "dfs/internal/errors", "dfs/internal/fileconn", "dfs/internal/wire"}, why: "posixclient imports the wire API only"},
 	{from: []string{"dfs/internal/fileconn"}, deny: []string{"dfs/"}, allow: []string{"dfs/internal/cluster", "dfs/internal/errors", "dfs/internal/wire"}, why: "a thin client's connection knows the wire alone"},
-	{from: []string{"dfs"}, except: []string{"dfs/internal/simdisk"}, deny: []string{"dfs/internal/simdisk"}, why: "the simulated disk is for tests"},
-	{from: []string{"dfs"}, except: []string{"dfs/internal/smalldisk"}, deny: []string{"dfs/internal/smalldisk"}, why: "the small disk is for tests"},
+	{from: []string{"dfs"}, except: []string{"dfs/internal/testing", "dfs/tests"}, deny: []string{"dfs/internal/testing"}, why: "test support is for tests"},
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore/raftstore", "dfs/bench"}, deny: []string{"github.com/hashicorp"}, why: "raft belongs to raftstore"},
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore/device", "dfs/blockstore/raftstore"}, deny: []string{"go.etcd.io/bbolt"}, why: "bbolt belongs to the device's map and to raftstore"},
 	{from: []string{"dfs"}, except: []string{"dfs/fuse", "dfs/bench", "dfs/tests"}, deny: []string{"github.com/hanwen/go-fuse"}, why: "go-fuse belongs to fuse"},
-	{from: []string{"dfs"}, except: []string{"dfs/blockstore/blockrpc", "dfs/lockserver/lockrpc", "dfs/fs/filerpc", "dfs/posixclient", "dfs/internal", "dfs/cmd"},
+	{from: []string{"dfs"}, except: []string{"dfs/blockstore/blockrpc", "dfs/lockserver/lockrpc", "dfs/fs/filerpc", "dfs/posixclient", "dfs/admin", "dfs/internal", "dfs/cmd"},
 		deny: []string{"google.golang.org/grpc", "google.golang.org/protobuf", "dfs/internal/wire"}, why: "gRPC belongs to the *rpc packages"},
 	{from: []string{"dfs"}, except: []string{"dfs/cmd"}, deny: []string{"github.com/spf13/cobra"}, why: "flags belong to cmd"},
 }
@@ -129,7 +128,7 @@ func TestDirections(t *testing.T) {
 		{"dfs/internal/fileconn", "dfs/fs", false},
 		{"dfs/fs", "github.com/hanwen/go-fuse/v2/fuse", false},
 		{"dfs/fs", "github.com/spf13/cobra", false},
-		{"dfs/blockstore/raftstore", "dfs/internal/simdisk", false},
+		{"dfs/blockstore/raftstore", "dfs/internal/testing/simdisk", false},
 	} {
 		if got := wrong(c.from, c.pkg) == ""; got != c.allowed {
 			t.Errorf("%s importing %s: allowed is %v", c.from, c.pkg, got)
