@@ -29,12 +29,17 @@ func (i fileInfo) ModTime() time.Time { return goTime(i.attr.GetMtime()) }
 func (i fileInfo) IsDir() bool        { return i.Mode().IsDir() }
 func (i fileInfo) Sys() any {
 	a := i.attr
-	return &syscall.Stat_t{
-		Ino: a.GetIno(), Nlink: uint64(a.GetNlink()), Mode: a.GetMode(), Uid: a.GetUid(), Gid: a.GetGid(), Rdev: uint64(a.GetRdev()),
+	st := &syscall.Stat_t{
+		Ino: a.GetIno(), Mode: a.GetMode(), Uid: a.GetUid(), Gid: a.GetGid(), Rdev: uint64(a.GetRdev()),
 		Size: int64(a.GetSize()), Blksize: 4096, Blocks: int64(a.GetBlocks()),
 		Atim: timespec(a.GetAtime()), Mtim: timespec(a.GetMtime()), Ctim: timespec(a.GetCtime()),
 	}
+	setNlink(&st.Nlink, a.GetNlink())
+	return st
 }
+
+// setNlink sets Stat_t.Nlink, whose width depends on the architecture.
+func setNlink[T uint32 | uint64](field *T, n uint32) { *field = T(n) }
 
 func goTime(t *filepb.Time) time.Time { return time.Unix(t.GetSeconds(), int64(t.GetNanos())) }
 
