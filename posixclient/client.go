@@ -31,9 +31,9 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/fileconn"
+	"dfs/internal/parse"
 	"dfs/internal/wire/filepb"
 )
 
@@ -77,7 +77,7 @@ func Dial(ctx context.Context, addrs []string, opt Options) (*Client, error) {
 }
 
 // ParseAddrs splits a CLUSTER argument.
-func ParseAddrs(s string) ([]string, error) { return cluster.ParseAddrs(s) }
+func ParseAddrs(s string) ([]string, error) { return parse.Addresses(s) }
 
 // WithContext returns a client whose calls end with ctx; it shares the connection.
 func (c *Client) WithContext(ctx context.Context) *Client {

@@ -11,11 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/internal/parse"
 	"dfs/posixclient"
 )
-
-// clusterVariable names the cluster for commands that are not told one.
-const clusterVariable = "DFS_CLUSTER"
 
 // clientFlags are the flags of every command that uses files without a mount.
 type clientFlags struct {
@@ -25,7 +23,7 @@ type clientFlags struct {
 
 func (f *clientFlags) register(c *cobra.Command) {
 	c.Flags().StringVarP(&f.cluster, "cluster", "c", os.Getenv(clusterVariable), "the nodes' addresses, host:port,host:port,… (default $"+clusterVariable+")")
-	c.Flags().DurationVar(&f.wait, "wait", 30*time.Second, "how long to wait for a node that answers")
+	durationVar(c.Flags(), &f.wait, "wait", 30*time.Second, "how long to wait for a node that answers")
 }
 
 // dial connects as the calling user.
@@ -47,18 +45,6 @@ func (f *clientFlags) dial(ctx context.Context) (*posixclient.Client, error) {
 		return nil, err
 	}
 	return c.WithContext(ctx), nil
-}
-
-// clusterAddrs parses a CLUSTER argument.
-func clusterAddrs(s string) ([]string, error) {
-	if s == "" {
-		return nil, usageError{fmt.Errorf("no cluster given: use --cluster host:port,… or set %s", clusterVariable)}
-	}
-	addrs, err := posixclient.ParseAddrs(s)
-	if err != nil {
-		return nil, usageError{err}
-	}
-	return addrs, nil
 }
 
 // clusterArg takes CLUSTER from args or the environment.
@@ -113,19 +99,13 @@ func parseMode(s string) (os.FileMode, error) {
 	return m, nil
 }
 
-// parseSize reads a byte count with an optional suffix K, M, G, T (powers of 1024; "iB" may follow).
+// parseSize is parse.Size, with a usage error.
 func parseSize(s string) (int64, error) {
-	number := strings.TrimSuffix(strings.TrimSuffix(strings.ToUpper(strings.TrimSpace(s)), "B"), "I")
-	shift := 0
-	if i := strings.IndexAny(number, "KMGT"); i >= 0 && i == len(number)-1 {
-		shift = 10 * (1 + strings.IndexByte("KMGT", number[i]))
-		number = number[:i]
+	n, err := parse.Size(s)
+	if err != nil {
+		return 0, usageError{err}
 	}
-	n, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
-	if err != nil || n < 0 || n > (1<<62)>>shift {
-		return 0, usageError{fmt.Errorf("size %q: want a number of bytes, or one with K, M, G or T such as 256M", s)}
-	}
-	return n << shift, nil
+	return n, nil
 }
 
 // modeText shows a mode as ls does.

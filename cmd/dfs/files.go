@@ -91,8 +91,8 @@ func newReadCommand() *cobra.Command {
 			_, err = io.CopyBuffer(struct{ io.Writer }{c.OutOrStdout()}, io.NewSectionReader(f, offset, length), make([]byte, 1<<20))
 			return err
 		})
-	cmd.Flags().Int64Var(&offset, "offset", 0, "first byte to read")
-	cmd.Flags().Int64Var(&length, "length", -1, "bytes to read at most (default: to the end)")
+	offsetVar(cmd.Flags(), &offset, "offset", 0, "first byte to read")
+	offsetVar(cmd.Flags(), &length, "length", -1, "bytes to read at most (default: to the end)")
 	return cmd
 }
 
@@ -140,8 +140,8 @@ func newWriteCommand() *cobra.Command {
 				return err
 			})
 		})
-	cmd.Flags().Int64Var(&offset, "offset", 0, "byte at which to write; the rest of the file stays")
-	cmd.Flags().Int64Var(&length, "length", -1, "bytes to write at most (default: all of standard input)")
+	offsetVar(cmd.Flags(), &offset, "offset", 0, "byte at which to write; the rest of the file stays")
+	offsetVar(cmd.Flags(), &length, "length", -1, "bytes to write at most (default: all of standard input)")
 	cmd.Flags().BoolVarP(&appending, "append", "a", false, "write at the end")
 	cmd.Flags().BoolVar(&noTrunc, "no-truncate", false, "keep what lies behind the written bytes")
 	cmd.Flags().BoolVar(&exclusive, "exclusive", false, "fail if the file exists")

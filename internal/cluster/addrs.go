@@ -9,26 +9,6 @@ import (
 	"dfs/internal/errors"
 )
 
-// ParseAddrs splits "host:port,host:port,…" into its addresses. Space
-// around them is ignored. Errors are of KindInvalid and name the faulty part:
-// an empty list or part, a missing host or port, a port out of range, a double.
-func ParseAddrs(s string) ([]string, error) {
-	if strings.TrimSpace(s) == "" {
-		return nil, errors.New(errors.KindInvalid, "no node addresses given; write them as host:port,host:port")
-	}
-	parts := strings.Split(s, ",")
-	for i, part := range parts {
-		parts[i] = strings.TrimSpace(part)
-		if parts[i] == "" {
-			return nil, errors.New(errors.KindInvalid, "address %d of %q is empty; write addresses as host:port,host:port", i+1, s)
-		}
-	}
-	if err := checkAddrs(parts); err != nil {
-		return nil, err
-	}
-	return parts, nil
-}
-
 func checkAddrs(addrs []string) error {
 	if len(addrs) == 0 {
 		return errors.New(errors.KindInvalid, "no node addresses given; write them as host:port,host:port")

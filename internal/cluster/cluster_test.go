@@ -112,21 +112,6 @@ func dialFake(t *testing.T, f *fakeNet, o Options, addrs ...string) *Cluster {
 	return c
 }
 
-func TestParseAddrs(t *testing.T) {
-	got, err := ParseAddrs(" a:1, 10.0.0.2:7000 ,[::1]:9 ")
-	if err != nil || strings.Join(got, "|") != "a:1|10.0.0.2:7000|[::1]:9" {
-		t.Fatalf("%q %v", got, err)
-	}
-	for bad, word := range map[string]string{
-		"": "no node addresses", " ": "no node addresses", "a:1,,b:1": "address 2", "a": "host:port", ":7": "lacks the host",
-		"a:1,b:1,a:1": "twice", "a:0": "port", "a:x": "port", "a:70000": "port", "a:1,": "empty", "::1:7": "host:port", "http://a:1": "host:port",
-	} {
-		if _, err := ParseAddrs(bad); !errors.Is(err, errors.KindInvalid) || !strings.Contains(err.Error(), word) {
-			t.Errorf("%q: %v, want %q", bad, err, word)
-		}
-	}
-}
-
 func TestLearnsMembersAndLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := three(t)

@@ -68,7 +68,7 @@ func TestBadUsage(t *testing.T) {
 		{"node bogus", 2, `unknown command`},
 		{"ls", 2, `no cluster given: use --cluster .* or set DFS_CLUSTER`},
 		{"status", 2, `no cluster given`},
-		{"ls -c nonsense /", 2, `"nonsense" is not host:port`},
+		{"ls -c non@sense /", 2, `"non@sense" is not host:port`},
 		{"ls -c a:1,a:1 /", 2, `given twice`},
 		{"ls -c a:99999 /", 2, `not a number from 1 to 65535`},
 		{"ls --wait 100ms -c " + nowhere, 3, `connection refused.*check that they run`},

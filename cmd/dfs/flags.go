@@ -1,0 +1,129 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"dfs/internal/parse"
+)
+
+// parsedValue is a flag whose text a function of package parse reads.
+type parsedValue[T any] struct {
+	target   *T
+	parse    func(string) (T, error)
+	typeName string
+	text     string // as typed, or the default
+}
+
+func (v *parsedValue[T]) String() string { return v.text }
+func (v *parsedValue[T]) Type() string   { return v.typeName }
+
+func (v *parsedValue[T]) Set(text string) error {
+	value, err := v.parse(text)
+	if err == nil {
+		*v.target, v.text = value, text
+	}
+	return err
+}
+
+// durationVar defines a flag that takes 30, 500ms, 1min or 1d.
+func durationVar(flags *pflag.FlagSet, target *time.Duration, name string, value time.Duration, usage string) {
+	*target = value
+	text := "0" // which --help leaves out
+	if value != 0 {
+		text = value.String()
+	}
+	flags.Var(&parsedValue[time.Duration]{target, parse.Duration, "duration", text}, name, usage)
+}
+
+// sizeVar defines a flag that takes 4096, 256M or 1.5G. An empty value, as default or as argument, is 0.
+func sizeVar(flags *pflag.FlagSet, target *int64, name, value, usage string) {
+	v := &parsedValue[int64]{target: target, typeName: "size", parse: func(text string) (int64, error) {
+		if text == "" && value == "" {
+			return 0, nil
+		}
+		return parse.Size(text)
+	}}
+	if err := v.Set(value); err != nil {
+		panic(fmt.Sprintf("the default of --%s: %v", name, err))
+	}
+	flags.Var(v, name, usage)
+}
+
+// offsetVar defines a flag for a position or length in a file. It takes a size, or an integer as Go writes it (0x200, -1).
+func offsetVar(flags *pflag.FlagSet, target *int64, name string, value int64, usage string) {
+	*target = value
+	flags.Var(&parsedValue[int64]{target: target, typeName: "size", parse: func(text string) (int64, error) {
+		if n, err := strconv.ParseInt(text, 0, 64); err == nil {
+			return n, nil
+		}
+		return parse.Size(text)
+	}}, name, usage)
+}
+
+// clusterVariable names the cluster for commands that are not given one.
+const clusterVariable = "DFS_CLUSTER"
+
+// addClusterFlag defines -c and --cluster, which takeCluster reads.
+func addClusterFlag(flags *pflag.FlagSet) {
+	flags.StringP("cluster", "c", "", "the nodes' addresses, host[:port],host[:port],… (default $"+clusterVariable+")")
+}
+
+// clusterAnd accepts an optional CLUSTER argument followed by n operands.
+func clusterAnd(n int) cobra.PositionalArgs { return rangeArgs(n, n+1) }
+
+// takeCluster returns the cluster's addresses and the command's n operands. The cluster is the argument before the
+// operands if there is one, else --cluster, else $DFS_CLUSTER.
+func takeCluster(c *cobra.Command, args []string, n int) (addrs, operands []string, err error) {
+	text, byFlag := presetCluster(c)
+	if len(args) <= n {
+		addrs, err = clusterAddrs(text)
+		return addrs, args, err
+	}
+	if addrs, err = clusterAddrs(args[0]); err != nil {
+		return nil, nil, usage(c, err)
+	}
+	switch preset, _ := parse.Addresses(text); {
+	case text == "" || slices.EqualFunc(addrs, preset, parse.SameAddress):
+	case byFlag:
+		return nil, nil, usage(c, fmt.Errorf("both --cluster %q and the argument %q name a cluster: give one", text, args[0]))
+	case n > 0 && !isAddressList(args[0]) && !strings.Contains(args[1], "/"):
+		// "dfs node remove b c" must not remove c from whichever cluster the host b belongs to.
+		return nil, nil, usage(c, fmt.Errorf("%q is one argument too many, or a cluster other than $%s: for a cluster write -c %s",
+			args[0], clusterVariable, args[0]))
+	}
+	return addrs, args[1:], nil
+}
+
+// presetCluster returns the text of --cluster if the flag was given, else that of $DFS_CLUSTER.
+func presetCluster(c *cobra.Command) (text string, byFlag bool) {
+	if f := c.Flag("cluster"); f != nil && f.Changed {
+		return f.Value.String(), true
+	}
+	return os.Getenv(clusterVariable), false
+}
+
+// isAddressList reports whether arg is a list of addresses and more than a bare name.
+func isAddressList(arg string) bool {
+	_, err := parse.Addresses(arg)
+	return err == nil && strings.ContainsAny(arg, ":,")
+}
+
+// clusterAddrs parses a list of node addresses from the command line.
+func clusterAddrs(text string) ([]string, error) {
+	if text == "" {
+		return nil, usageError{fmt.Errorf("no cluster given: use --cluster host:port,… or set %s", clusterVariable)}
+	}
+	addrs, err := parse.Addresses(text)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	return addrs, nil
+}
