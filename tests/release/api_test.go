@@ -1,0 +1,278 @@
+package release
+
+import (
+	"fmt"
+	"go/importer"
+	"go/token"
+	"go/types"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestGoAPI(t *testing.T) {
+	released := recorded(t, "api.txt", func() []string { return apiFacts(t, releaseSource(t), nil) })
+	checkKept(t, released, apiFacts(t, root, released))
+}
+
+// publicObjects returns the exported names of the importable packages of the module in dir, such as "dfs/fs.Attr".
+func publicObjects(t *testing.T, dir string) map[string]types.Object {
+	t.Helper()
+	const format = "{{if and .GoFiles (ne .Name `main`)}}{{.ImportPath}}{{end}}"
+	all, err := output(dir, "go", "list", "-buildvcs=false", "-f", format, "./...")
+	must(t, err)
+	public := slices.DeleteFunc(strings.Fields(all), isInternal)
+	args := []string{"list", "-buildvcs=false", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}
+	list, err := output(dir, "go", append(args, public...)...)
+	must(t, err)
+	exportFiles := map[string]string{}
+	for line := range strings.Lines(list) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		exportFiles[path] = file
+	}
+	compiled := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
+		return os.Open(exportFiles[path])
+	})
+	objects := map[string]types.Object{}
+	for _, path := range public {
+		pkg, err := compiled.Import(path)
+		must(t, err)
+		for _, name := range pkg.Scope().Names() {
+			if token.IsExported(name) {
+				objects[path+"."+name] = pkg.Scope().Lookup(name)
+			}
+		}
+	}
+	return objects
+}
+
+func isInternal(path string) bool { return strings.Contains(path+"/", "/internal/") }
+
+// api collects the facts of a module's exported API.
+//
+// A type is known by its first public name in alphabetical order, wherever it is declared. A type that moves into an
+// internal package and stays by alias therefore has the same facts. golang.org/x/exp/apidiff does not compare the
+// members of such a type.
+type api struct {
+	names map[*types.TypeName]string
+	facts []string
+}
+
+// apiFacts describes the module in dir. If released is not nil, names that it does not mention are left out.
+func apiFacts(t *testing.T, dir string, released []string) []string {
+	t.Helper()
+	objects := publicObjects(t, dir)
+	if released != nil {
+		subjects := map[string]bool{}
+		for _, fact := range released {
+			subject, _, _ := strings.Cut(fact, ": ")
+			subjects[subject] = true
+		}
+		maps.DeleteFunc(objects, func(name string, _ types.Object) bool { return !subjects[name] })
+	}
+	a := api{names: map[*types.TypeName]string{}}
+	names := slices.Sorted(maps.Keys(objects))
+	for _, name := range names {
+		_, isType := objects[name].(*types.TypeName)
+		if named, ok := types.Unalias(objects[name].Type()).(*types.Named); isType && ok && a.names[named.Obj()] == "" {
+			a.names[named.Obj()] = name
+		}
+	}
+	for _, name := range names {
+		switch o := objects[name].(type) {
+		case *types.Const:
+			a.add(name, "const %s = %s", a.text(o.Type()), o.Val().ExactString())
+		case *types.Var:
+			a.add(name, "var %s", a.text(o.Type()))
+		case *types.Func:
+			a.add(name, "%s", a.text(o.Type()))
+		case *types.TypeName:
+			if named, ok := types.Unalias(o.Type()).(*types.Named); ok && a.names[named.Obj()] == name {
+				a.addType(name, named)
+			} else {
+				a.add(name, "type = %s", a.text(o.Type()))
+			}
+		}
+	}
+	return a.facts
+}
+
+func (a *api) add(subject, format string, args ...any) {
+	a.facts = append(a.facts, subject+": "+fmt.Sprintf(format, args...))
+}
+
+func (a *api) addType(name string, named *types.Named) {
+	params := a.typeParams(named.TypeParams())
+	if s, ok := named.Underlying().(*types.Struct); ok {
+		a.add(name, "type%s struct", params)
+		if types.Comparable(named) {
+			a.add(name, "comparable")
+		}
+		for i := range s.NumFields() {
+			if f := s.Field(i); f.Exported() {
+				a.add(name+"."+f.Name(), "%s", a.field(f, s.Tag(i)))
+			}
+		}
+	} else {
+		a.add(name, "type%s %s", params, a.text(named.Underlying()))
+	}
+	for receiver, typ := range map[string]types.Type{"value": named, "pointer": types.NewPointer(named)} {
+		for m := range types.NewMethodSet(typ).Methods() {
+			if m.Obj().Exported() && !types.IsInterface(named) {
+				a.add(name+"."+m.Obj().Name(), "%s method %s", receiver, a.text(m.Type()))
+			}
+		}
+	}
+}
+
+// field includes the name in JSON, because some exported structs are also sent and printed as JSON.
+func (a *api) field(f *types.Var, tag string) string {
+	text := "field " + a.text(f.Type())
+	if f.Embedded() {
+		text = "embedded " + text
+	}
+	if name, _, _ := strings.Cut(reflect.StructTag(tag).Get("json"), ","); name != "" && name != f.Name() {
+		text += " json=" + name
+	}
+	return text
+}
+
+// text spells a type without aliases and parameter names.
+func (a *api) text(typ types.Type) string {
+	switch typ := types.Unalias(typ).(type) {
+	case *types.Basic:
+		return types.Typ[typ.Kind()].Name() // byte is uint8
+	case *types.Named:
+		return a.name(typ) + a.list("[", slices.Collect(typ.TypeArgs().Types()), "]")
+	case *types.TypeParam:
+		return fmt.Sprintf("$%d", typ.Index())
+	case *types.Pointer:
+		return "*" + a.text(typ.Elem())
+	case *types.Slice:
+		return "[]" + a.text(typ.Elem())
+	case *types.Array:
+		return fmt.Sprintf("[%d]%s", typ.Len(), a.text(typ.Elem()))
+	case *types.Map:
+		return "map[" + a.text(typ.Key()) + "]" + a.text(typ.Elem())
+	case *types.Chan:
+		arrows := map[types.ChanDir]string{types.SendRecv: "chan ", types.SendOnly: "chan<- ", types.RecvOnly: "<-chan "}
+		return arrows[typ.Dir()] + a.text(typ.Elem())
+	case *types.Signature:
+		return "func" + a.signature(typ)
+	case *types.Struct:
+		var fields []string
+		for i := range typ.NumFields() {
+			fields = append(fields, typ.Field(i).Name()+" "+a.field(typ.Field(i), typ.Tag(i)))
+		}
+		return "struct{" + strings.Join(fields, "; ") + "}"
+	case *types.Interface:
+		if !typ.IsMethodSet() {
+			return typ.String() // a constraint
+		}
+		var methods []string
+		for m := range typ.Methods() {
+			methods = append(methods, m.Name()+a.signature(m.Signature()))
+		}
+		return "interface{" + strings.Join(methods, "; ") + "}"
+	}
+	return typ.String()
+}
+
+// name leaves out the package of a type that callers cannot name, so that such a type may move.
+func (a *api) name(named *types.Named) string {
+	o := named.Obj()
+	switch {
+	case a.names[o] != "":
+		return a.names[o]
+	case o.Pkg() == nil:
+		return o.Name()
+	case isInternal(o.Pkg().Path()) || !o.Exported():
+		return "internal." + o.Name()
+	}
+	return o.Pkg().Path() + "." + o.Name()
+}
+
+func (a *api) signature(s *types.Signature) string {
+	typesOf := func(tuple *types.Tuple) (list []types.Type) {
+		for v := range tuple.Variables() {
+			list = append(list, v.Type())
+		}
+		return list
+	}
+	params := a.list("", typesOf(s.Params()), "")
+	if s.Variadic() {
+		params += "..."
+	}
+	return a.typeParams(s.TypeParams()) + "(" + params + ")" + a.list(" (", typesOf(s.Results()), ")")
+}
+
+func (a *api) typeParams(params *types.TypeParamList) string {
+	var constraints []types.Type
+	for p := range params.TypeParams() {
+		constraints = append(constraints, p.Constraint())
+	}
+	return a.list("[", constraints, "]")
+}
+
+// list spells types between brackets, and an empty list as nothing.
+func (a *api) list(opening string, list []types.Type, closing string) string {
+	if len(list) == 0 {
+		return ""
+	}
+	texts := make([]string, len(list))
+	for i, typ := range list {
+		texts[i] = a.text(typ)
+	}
+	return opening + strings.Join(texts, ", ") + closing
+}
+
+// TestAPIComparison applies compatible and incompatible changes to a small module.
+func TestAPIComparison(t *testing.T) {
+	const (
+		attr   = "type Attr struct{ Size int64 }\nfunc (Attr) Empty() bool { return true }\n"
+		others = "type Store interface{ Get(name string) Attr }\nconst Limit = 8\nfunc Open(s Store) *Attr { return nil }\n"
+		alias  = "import \"m/internal/q\"\ntype Attr = q.Moved\n"
+	)
+	facts := func(t *testing.T, public, internal string, released []string) []string {
+		dir := t.TempDir()
+		for name, text := range map[string]string{
+			"go.mod": "module m\ngo 1.26\n", "p/p.go": "package p\n" + public, "internal/q/q.go": "package q\n" + internal,
+		} {
+			must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
+			must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+		}
+		return apiFacts(t, dir, released)
+	}
+	released := facts(t, attr+others, "", nil)
+	moved := strings.ReplaceAll(attr, "Attr", "Moved")
+	edit := func(text, from, to string) string { return strings.Replace(text, from, to, 1) }
+	for _, c := range []struct{ name, public, internal, broken string }{
+		{"moved behind an alias", alias + others, moved, ""},
+		{"additions", edit(attr, "int64", "int64; Mode int") + edit(others, "name", "path") + "type A = Attr", "", ""},
+		{"field changed behind an alias", alias + others, edit(moved, "int64", "int32"), "m/p.Attr.Size"},
+		{"method lost behind an alias", alias + others, edit(moved, "Empty", "empty"), "m/p.Attr.Empty"},
+		{"receiver became a pointer", edit(attr, "(Attr)", "(*Attr)") + others, "", "m/p.Attr.Empty"},
+		{"JSON name changed", edit(attr, "int64", "int64 `json:\"size\"`") + others, "", "m/p.Attr.Size"},
+		{"no longer comparable", edit(attr, "int64", "int64; x []int") + others, "", "m/p.Attr"},
+		{"interface grew", attr + edit(others, "Attr }", "Attr; Close() }"), "", "m/p.Store"},
+		{"constant changed", attr + edit(others, "8", "9"), "", "m/p.Limit"},
+		{"parameter added", attr + edit(others, "s Store", "s Store, more ...int"), "", "m/p.Open"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			changes := broken(released, facts(t, c.public, c.internal, released))
+			if (len(changes) == 0) != (c.broken == "") {
+				t.Fatalf("want a break of %q, got %q", c.broken, changes)
+			}
+			for _, change := range changes {
+				if !strings.HasPrefix(change, "released: "+c.broken+": ") {
+					t.Errorf("want a break of %s only, got %s", c.broken, change)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,24 @@
+// Package release tests that this build stays compatible with the released commit, 0978fdd.
+//
+// # Interfaces
+//
+// The text files in testdata list what the release offered, one fact to a line: its exported Go API, commands and
+// flags, exit codes, JSON fields and RPCs. A test derives the same kind of facts from this build and fails for each
+// recorded line that is missing. Additions pass. An interface is a single line, so a new method changes that line.
+//
+// # Stored data
+//
+// Each archive in testdata holds the data directories of a cluster that the release wrote. This build must open them,
+// pass fsck and return the recorded contents. The release must do the same with directories that this build writes.
+//
+// # The wire
+//
+// Nodes, mounts, thin clients and operator commands of both builds run against each other.
+//
+// # The release's binary
+//
+// Tests that run the release build it from this repository's history and keep it in the user's cache directory.
+// Everything in testdata is derived from the release, never from this build, by
+//
+//	go test ./tests/release -record
+package release

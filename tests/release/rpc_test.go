@@ -1,0 +1,87 @@
+package release
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+func TestRPCs(t *testing.T) {
+	released := recorded(t, "rpc.txt", func() []string { return rpcFacts(t, releaseSource(t)) })
+	checkKept(t, released, rpcFacts(t, root))
+}
+
+// rpcFacts lists the methods, message fields and enum values of the source tree in dir.
+func rpcFacts(t *testing.T, dir string) (facts []string) {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(dir, "internal/wire/*/*.pb.go"))
+	must(t, err)
+	for _, path := range paths {
+		file := descriptorIn(t, path)
+		for _, s := range file.GetService() {
+			for _, m := range s.GetMethod() {
+				stream := map[bool]string{true: "stream "}
+				facts = append(facts, fmt.Sprintf("/%s.%s/%s: rpc (%s%s) returns (%s%s)", file.GetPackage(), s.GetName(),
+					m.GetName(), stream[m.GetClientStreaming()], m.GetInputType(), stream[m.GetServerStreaming()], m.GetOutputType()))
+			}
+		}
+		facts = append(facts, messageFacts(file.GetPackage(), file.GetMessageType(), file.GetEnumType())...)
+	}
+	return facts
+}
+
+// descriptorIn decodes the descriptor that protoc-gen-go embeds in a file. It is empty for a file of gRPC stubs.
+func descriptorIn(t *testing.T, path string) *descriptorpb.FileDescriptorProto {
+	t.Helper()
+	file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+	must(t, err)
+	var raw []byte
+	for node := range ast.Preorder(file) {
+		spec, ok := node.(*ast.ValueSpec)
+		if !ok || !strings.HasSuffix(spec.Names[0].Name, "_rawDesc") {
+			continue
+		}
+		for part := range ast.Preorder(spec) {
+			if literal, ok := part.(*ast.BasicLit); ok {
+				text, err := strconv.Unquote(literal.Value)
+				must(t, err)
+				raw = append(raw, text...)
+			}
+		}
+	}
+	var descriptor descriptorpb.FileDescriptorProto
+	must(t, proto.Unmarshal(raw, &descriptor))
+	return &descriptor
+}
+
+func messageFacts(scope string, messages []*descriptorpb.DescriptorProto, enums []*descriptorpb.EnumDescriptorProto) []string {
+	var facts []string
+	for _, e := range enums {
+		for _, v := range e.GetValue() {
+			facts = append(facts, fmt.Sprintf("%s.%s %d: %s", scope, e.GetName(), v.GetNumber(), v.GetName()))
+		}
+	}
+	for _, m := range messages {
+		name := scope + "." + m.GetName()
+		for _, f := range m.GetField() {
+			kind := strings.ToLower(strings.TrimPrefix(f.GetType().String(), "TYPE_")) + f.GetTypeName()
+			if f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED {
+				kind = "repeated " + kind
+			}
+			if f.OneofIndex != nil {
+				kind = "oneof " + kind
+			}
+			facts = append(facts, fmt.Sprintf("%s %d: %s %s", name, f.GetNumber(), kind, f.GetName()))
+		}
+		facts = append(facts, messageFacts(name, m.GetNestedType(), m.GetEnumType())...)
+	}
+	return facts
+}
