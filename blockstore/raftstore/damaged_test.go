@@ -278,11 +278,11 @@ func TestLastCopyIsKept(t *testing.T) {
 // TestTermCutShort: the file is let go after the panic that reading it ends in.
 func TestTermCutShort(t *testing.T) {
 	path := filepath.Join(t.TempDir(), stableFile)
-	db, err := openStable(path)
+	db, err := openStable(path, nil)
 	must(t, err)
 	must(t, db.Set(keyCurrentTerm, []byte{1}))
 	must(t, db.Close())
-	checkRefusals(t, []refusal{{"opening it", second(openStable(path)), errors.KindCorrupt, rebuild}})
+	checkRefusals(t, []refusal{{"opening it", second(openStable(path, nil)), errors.KindCorrupt, rebuild}})
 	f, err := os.Open(path)
 	must(t, err)
 	defer f.Close()

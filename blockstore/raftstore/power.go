@@ -24,14 +24,6 @@ func (s *stores) powered(p Power) {
 	s.log, s.snapshots = poweredLog{s.log, p}, poweredSnapshots{s.snapshots, p}
 }
 
-// poweredBy puts the store of term and vote under it.
-func poweredBy(p Power, s raft.StableStore) raft.StableStore {
-	if p == nil {
-		return s
-	}
-	return poweredStable{s, p}
-}
-
 // commitFile makes a change of one of this node's small files.
 func (n *Node) commitFile(change func() error) error {
 	if n.opts.Power == nil {
@@ -52,27 +44,6 @@ func (s poweredLog) GetLog(index uint64, out *raft.Log) error {
 		return nil
 	}
 	return err
-}
-
-type poweredStable struct {
-	raft.StableStore
-	p Power
-}
-
-func (s poweredStable) commit(change func() error) error {
-	err := s.p.Commit(change)
-	if err != nil && s.p.Off() {
-		return nil
-	}
-	return err
-}
-
-func (s poweredStable) Set(k, v []byte) error {
-	return s.commit(func() error { return s.StableStore.Set(k, v) })
-}
-
-func (s poweredStable) SetUint64(k []byte, v uint64) error {
-	return s.commit(func() error { return s.StableStore.SetUint64(k, v) })
 }
 
 type poweredSnapshots struct {

@@ -7,14 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
+	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/boltfile"
 	"dfs/internal/errors"
 )
@@ -93,7 +92,7 @@ func (n *Node) openStores() (*stores, error) {
 	if err := n.storesWhole(dir); err != nil {
 		return nil, err
 	}
-	bolt, err := openStable(filepath.Join(dir, stableFile))
+	bolt, err := openStable(filepath.Join(dir, stableFile), n.opts.Power)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +110,7 @@ func (n *Node) openStores() (*stores, error) {
 		return nil, err
 	}
 	guard := GuardOptions{Deadline: n.limits.DiskDeadline, Fatal: n.storeFailed}
-	log, stable := NewGuardedLogStore(s.entries, guard), NewGuardedStable(poweredBy(n.opts.Power, bolt), guard)
+	log, stable := NewGuardedLogStore(s.entries, guard), NewGuardedStable(bolt, guard)
 	s.disarm = []func(){log.Disarm, stable.Disarm}
 	s.watched = &watchedLog{LogStore: log, node: n}
 	s.log = s.watched
@@ -170,25 +169,21 @@ func (n *Node) storesWhole(dir string) error {
 	return errors.New(errors.KindCorrupt, "the raft log in %s is gone, so this node does not know what it has promised: %s", filepath.Join(dir, "log"), rebuild)
 }
 
-// openStable opens the store of term and vote; a damaged page under bbolt's memory map is an error, not the process's end.
-func openStable(path string) (_ *raftboltdb.BoltStore, err error) {
-	var s *raftboltdb.BoltStore
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if r := recover(); r != nil {
-			err = errors.New(errors.KindCorrupt, "%s cannot be read; %s: %v", path, rebuild, r)
+// openStable opens the store of term and vote under the given power, which may be nil.
+func openStable(path string, p Power) (*raftlog.Stable, error) {
+	s, err := raftlog.OpenStable(path, func(change func() error) error {
+		if p == nil {
+			return change()
 		}
-		if err != nil && s != nil {
-			_ = s.Close()
+		if err := p.Commit(change); err != nil && !p.Off() {
+			return err
 		}
-	}()
-	if s, err = raftboltdb.New(raftboltdb.Options{Path: path}); err != nil {
-		return nil, errors.New(errors.KindIO, "cannot open %s: %w", path, err)
+		return nil
+	})
+	if errors.Is(err, errors.KindCorrupt) {
+		return nil, errors.New(errors.KindCorrupt, "%w; %s", err, rebuild)
 	}
-	if _, err := s.GetUint64(keyCurrentTerm); err != nil && !isKeyNotFound(err) {
-		return nil, errors.New(errors.KindIO, "cannot read %s: %w", path, err)
-	}
-	return s, nil
+	return s, err
 }
 
 // storeFailed stops the node after a failure of one of its stores.
