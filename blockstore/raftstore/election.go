@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,8 @@ import (
 //  4. a follower that has promised a candidate its vote leaves it a quarter of a heartbeat timeout to win: two candidates in one term take half the votes each,
 //  5. of two with equal logs that ask each other at the same time, one is promised the vote: who asked first, or else has the lesser address (breakTie).
 //
+// The timeouts grow while elections fail: see backoff.
+//
 // None of it touches what makes elections safe: terms, votes and the comparison of logs are the library's. A follower that hears from
 // its leader refuses candidates; one that hears from it again while a question waits for raft may have promised a vote, which costs an election
 // at most.
@@ -27,7 +30,10 @@ type elections struct {
 	heartbeat time.Duration     // Limits.HeartbeatTimeout
 	raft      func() *raft.Raft // nil before it runs
 
-	mu sync.Mutex // of the settings that raft reloads
+	log *slog.Logger
+
+	mu      sync.Mutex // of the settings that raft reloads
+	backoff backoff
 
 	promised atomic.Pointer[time.Time] // when a candidate was promised a vote last
 	bids     sync.Map                  // raft.ServerAddress to *bid: this node's last one with each member, unless that failed
@@ -85,7 +91,7 @@ func (e *elections) reload(r *raft.Raft, change func(*raft.ReloadableConfig)) er
 
 // patience is after how long without its leader's word a follower may stand: what the library calls the heartbeat timeout. Leaders send ten times in it,
 // at random, so that two followers have last heard from a leader within a fifth of it.
-func (e *elections) patience() time.Duration { return e.heartbeat * 5 / 4 }
+func (e *elections) patience() time.Duration { return e.backoff.follower(e.heartbeat * 5 / 4) }
 
 // electionSlack is by how much the library's heartbeat timeout is put off and back to have it look at once (stand). Its rules want the election
 // timeout to be no shorter.
@@ -94,16 +100,15 @@ const electionSlack = time.Millisecond
 // stand has a follower look now whether its leader is still there, as it does whenever its heartbeat timeout is made shorter. A candidate or a leader
 // goes on as it was.
 func (e *elections) stand(r *raft.Raft) {
-	for _, timeout := range []time.Duration{e.patience() + electionSlack, e.patience()} {
-		_ = e.reload(r, func(c *raft.ReloadableConfig) { c.HeartbeatTimeout = timeout }) // the settings are valid: the library's own, and raftConfig's
-	}
+	e.setTimeouts(r, electionSlack)
+	e.setTimeouts(r, 0)
 }
 
 // due is for how long a follower still waits that heard of its leader when it did and has so much patience.
 func (e *elections) due(heard time.Time, patience time.Duration) time.Duration {
 	wait := time.Until(heard.Add(patience))
 	if at := e.promised.Load(); at != nil {
-		wait = max(wait, time.Until(at.Add(e.heartbeat/4)))
+		wait = max(wait, time.Until(at.Add(e.backoff.follower(e.heartbeat/4))))
 	}
 	return wait
 }
@@ -112,12 +117,20 @@ func (e *elections) due(heard time.Time, patience time.Duration) time.Duration {
 func (e *elections) loop(r *raft.Raft, closing <-chan struct{}) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	draw := func() time.Duration { return e.patience() + rand.N(e.heartbeat/2) }
-	heard, patience := time.Now(), draw() // heard: or began, or last led or stood
+	leaders := make(chan raft.Observation, 1)
+	observer := raft.NewObserver(leaders, false, func(o *raft.Observation) bool {
+		l, ok := o.Data.(raft.LeaderObservation)
+		return ok && l.LeaderID != ""
+	})
+	r.RegisterObserver(observer)
+	defer r.DeregisterObserver(observer)
+	heard, jitter := time.Now(), rand.N(e.heartbeat/2) // heard: or began, or last led or stood
 	for {
+		e.noteLeader(r)
 		if contact := r.LastContact(); contact.After(heard) {
-			heard, patience = contact, draw()
+			heard, jitter = contact, rand.N(e.heartbeat/2)
 		}
+		patience := e.patience() + e.backoff.follower(jitter)
 		if r.State() != raft.Follower {
 			heard = time.Now()
 		} else if e.due(heard, patience) <= 0 {
@@ -127,6 +140,7 @@ func (e *elections) loop(r *raft.Raft, closing <-chan struct{}) {
 		timer.Reset(e.due(heard, patience))
 		select {
 		case <-timer.C:
+		case <-leaders:
 		case <-closing:
 			return
 		}
@@ -183,6 +197,9 @@ func (e *elections) voter() raft.ServerID {
 
 // answered is rules 3 and 4: answer is what this node's raft gave a candidate that asked whether it would have its vote.
 func (e *elections) answered(answer any, closed <-chan struct{}) {
+	if vote, ok := answer.(*raft.RequestVoteResponse); ok {
+		e.noteElection(vote.Term)
+	}
 	resp, ok := answer.(*raft.RequestPreVoteResponse)
 	if !ok {
 		return

@@ -231,6 +231,7 @@ func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 // elect a leader between them, though they are a majority. Raft needs no such check (a log that lacks what was committed gets no
 // majority), and a removed node disturbs nobody: who hears from a leader refuses it in any case.
 func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	t.wire.elections.noteElection(args.Term)
 	nameless := *args
 	nameless.ID = nil
 	return t.own.again(target, func() error { return t.NetworkTransport.RequestVote(id, target, &nameless, resp) })

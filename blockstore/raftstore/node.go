@@ -68,7 +68,7 @@ func Open(opts Options) (*Node, error) {
 	n := &Node{opts: opts, limits: opts.Limits.withDefaults(), log: opts.Logger.With("node", string(opts.ID)), closing: make(chan struct{}), raftOver: make(chan struct{})}
 	n.inFlight = semaphore.NewWeighted(n.limits.InFlightBytes)
 	n.prover.commit = n.commitOwn
-	n.elections = elections{heartbeat: n.limits.HeartbeatTimeout, raft: n.raft.Load}
+	n.elections = elections{heartbeat: n.limits.HeartbeatTimeout, raft: n.raft.Load, log: n.log}
 	n.reign.init()
 	n.checkpoints.turn = make(chan struct{}, 1)
 	if err := n.open(); err != nil {
