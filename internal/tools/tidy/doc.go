@@ -9,7 +9,7 @@
 //   - Every package has a package comment, and every exported name of code that is neither generated nor a
 //     test has a comment.
 //   - No note of work left undone stands in the code.
-//   - Imports point down (go list's word for it; .golangci.yml has the same rules in more detail).
+//   - Imports point down (the rules are the table in imports_test.go).
 //   - Neither code nor documents name directories of the machine they were written on, and what a document
-//     links to is there.
+//     links to is there, headings included.
 package tidy

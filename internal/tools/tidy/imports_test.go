@@ -1,10 +1,9 @@
 package tidy
 
 import (
-	"bytes"
-	"encoding/json"
-	"io"
-	"os/exec"
+	"path"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -15,30 +14,51 @@ type direction struct {
 	except []string
 	deny   []string
 	allow  []string // of what deny names
+	tests  bool     // the rule holds for test files too
 	why    string
 }
 
-var up = []string{"dfs/admin", "dfs/fuse", "dfs/posixclient", "dfs/internal/assembly", "dfs/cmd"}
+var up = []string{"dfs/admin", "dfs/fuse", "dfs/posixclient", "dfs/cmd",
+	"dfs/internal/assembly", "dfs/internal/devcluster", "dfs/internal/shell", "dfs/internal/copytree"}
+
+// leaves are the helpers below all layers. Every package may import them, and they import only each other.
+var leaves = []string{
+	"dfs/internal/boottime", "dfs/internal/crc", "dfs/internal/diskspace", "dfs/internal/durable", "dfs/internal/errors",
+	"dfs/internal/lockfile", "dfs/internal/pagemem", "dfs/internal/parse", "dfs/internal/retry",
+}
+
+// network is what a client needs to reach a node.
+var network = []string{"dfs/internal/cluster", "dfs/internal/transport", "dfs/internal/wire"}
+
+func leavesAnd(more ...string) []string { return slices.Concat(leaves, more) }
 
 var directions = []direction{
-	{from: []string{"dfs/internal/errors"}, deny: []string{"dfs/"}, why: "all import it"},
-	{from: []string{"dfs/wal"}, deny: []string{"dfs/"}, allow: []string{"dfs/internal/crc", "dfs/internal/errors", "dfs/internal/pagemem", "dfs/wal"}, why: "wal knows nobody"},
+	{from: []string{"dfs/internal/errors"}, deny: []string{"dfs/"}, tests: true, why: "all import it"},
+	{from: leaves, deny: []string{"dfs/"}, allow: leaves, why: "a leaf knows no layer"},
+	{from: []string{"dfs/internal/transport"}, deny: []string{"dfs/"}, allow: leaves, why: "transport lies below the mux"},
+	{from: []string{"dfs/admin"}, deny: up, allow: []string{"dfs/admin"}, why: "admin reaches nodes over the wire"},
+	{from: []string{"dfs/internal/shell", "dfs/internal/copytree"}, deny: []string{"dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse"},
+		why: "the shell and the copier are thin clients"},
+	{from: []string{"dfs/wal"}, deny: []string{"dfs/"}, allow: leavesAnd("dfs/wal"), why: "wal knows nobody"},
 	{from: []string{"dfs/wal/seglog"}, deny: []string{"dfs/wal$"}, why: "the segmented log knows no records"},
 	{from: []string{"dfs/blockstore"}, deny: append([]string{"dfs/lockserver", "dfs/fs"}, up...), why: "imports point down"},
-	{from: []string{"dfs/blockstore/device"}, deny: []string{"dfs/blockstore/raftstore", "dfs/blockstore/blockrpc"}, why: "the device knows neither Raft nor the network"},
+	{from: []string{"dfs/blockstore/device"}, deny: []string{"dfs/blockstore/raftstore", "dfs/blockstore/blockrpc"}, tests: true, why: "the device knows neither Raft nor the network"},
 	{from: []string{"dfs/blockstore/raftstore"}, deny: []string{"dfs/blockstore/device", "dfs/blockstore/blockrpc"}, why: "raftstore works on interfaces"},
 	{from: []string{"dfs/lockserver"}, deny: append([]string{"dfs/fs", "dfs/wal", "dfs/blockstore/"}, up...), why: "lockserver imports blockstore's contract alone"},
 	{from: []string{"dfs/fs"}, deny: append([]string{"dfs/blockstore/", "dfs/lockserver/", "dfs/wal/seglog"}, up...), why: "the file server works on interfaces"},
-	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, allow: []string{"dfs/fs$", "dfs/fuse/internal", "dfs/internal/boottime", "dfs/internal/errors"}, why: "fuse knows the FileSystem interface alone, and the clock"},
-	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, allow: []string{"dfs/internal/cluster", "dfs/internal/errors", "dfs/internal/fileconn", "dfs/internal/wire"}, why: "posixclient imports the wire API only"},
-	{from: []string{"dfs/internal/fileconn"}, deny: []string{"dfs/"}, allow: []string{"dfs/internal/cluster", "dfs/internal/errors", "dfs/internal/wire"}, why: "a thin client's connection knows the wire alone"},
+	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, allow: leavesAnd("dfs/fs$", "dfs/fuse/internal"), why: "fuse knows the FileSystem interface alone, and the clock"},
+	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, allow: append(leavesAnd(network...), "dfs/internal/fileconn"), why: "posixclient imports the wire API only"},
+	{from: []string{"dfs/internal/fileconn"}, deny: []string{"dfs/"}, allow: leavesAnd(network...), why: "a thin client's connection knows the wire alone"},
 	{from: []string{"dfs"}, except: []string{"dfs/internal/testing", "dfs/tests"}, deny: []string{"dfs/internal/testing"}, why: "test support is for tests"},
-	{from: []string{"dfs"}, except: []string{"dfs/blockstore/raftstore", "dfs/bench"}, deny: []string{"github.com/hashicorp"}, why: "raft belongs to raftstore"},
+	{from: []string{"dfs"}, deny: []string{"dfs/internal/testing/simdisk", "dfs/internal/testing/smalldisk"}, why: "simulated disks are for test files"},
+	{from: []string{"dfs"}, except: []string{"dfs/blockstore/raftstore", "dfs/bench"}, deny: []string{"github.com/hashicorp"}, tests: true, why: "raft belongs to raftstore"},
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore/device", "dfs/blockstore/raftstore"}, deny: []string{"go.etcd.io/bbolt"}, why: "bbolt belongs to the device's map and to raftstore"},
-	{from: []string{"dfs"}, except: []string{"dfs/fuse", "dfs/bench", "dfs/tests"}, deny: []string{"github.com/hanwen/go-fuse"}, why: "go-fuse belongs to fuse"},
+	{from: []string{"dfs"}, except: []string{"dfs/blockstore", "dfs/internal/boltfile"}, deny: []string{"go.etcd.io/bbolt"}, tests: true,
+		why: "only tests of the block store open its bbolt files"},
+	{from: []string{"dfs"}, except: []string{"dfs/fuse", "dfs/bench", "dfs/tests"}, deny: []string{"github.com/hanwen/go-fuse"}, tests: true, why: "go-fuse belongs to fuse"},
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore/blockrpc", "dfs/lockserver/lockrpc", "dfs/fs/filerpc", "dfs/posixclient", "dfs/admin", "dfs/internal", "dfs/cmd"},
 		deny: []string{"google.golang.org/grpc", "google.golang.org/protobuf", "dfs/internal/wire"}, why: "gRPC belongs to the *rpc packages"},
-	{from: []string{"dfs"}, except: []string{"dfs/cmd"}, deny: []string{"github.com/spf13/cobra"}, why: "flags belong to cmd"},
+	{from: []string{"dfs"}, except: []string{"dfs/cmd"}, deny: []string{"github.com/spf13/cobra"}, tests: true, why: "flags belong to cmd"},
 }
 
 // under reports whether path is one of the list's, or below one ("x": x and below, "x/": below x, "x$": x).
@@ -54,10 +74,10 @@ func under(path string, list []string) bool {
 	return false
 }
 
-// wrong returns the reason why from may not import pkg, "" if it may.
-func wrong(from, pkg string) string {
+// wrong returns the reason why a file of from may not import pkg, "" if it may.
+func wrong(from, pkg string, testFile bool) string {
 	for _, d := range directions {
-		if !under(from, d.from) || under(from, d.except) {
+		if !under(from, d.from) || under(from, d.except) || testFile && !d.tests {
 			continue
 		}
 		if own := from == pkg; !own && under(pkg, d.deny) && !under(pkg, d.allow) {
@@ -68,33 +88,16 @@ func wrong(from, pkg string) string {
 }
 
 func TestImportsPointDown(t *testing.T) {
-	cmd := exec.Command("go", "list", "-buildvcs=false", "-json=ImportPath,Imports", "./...")
-	cmd.Dir = root
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%v: %s", err, stderr.String())
-	}
-	packages := 0
-	for d := json.NewDecoder(bytes.NewReader(out)); ; packages++ {
-		var p struct {
-			ImportPath string
-			Imports    []string
-		}
-		if err := d.Decode(&p); err == io.EOF {
-			break
-		} else if err != nil {
-			t.Fatal(err)
-		}
-		for _, i := range p.Imports {
-			if why := wrong(p.ImportPath, i); why != "" {
-				t.Errorf("%s imports %s: %s", p.ImportPath, i, why)
+	for _, s := range sources(t) {
+		for _, spec := range s.file.Imports {
+			pkg, err := strconv.Unquote(spec.Path.Value)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if why := wrong(path.Join("dfs", path.Dir(s.path)), pkg, s.test); why != "" {
+				t.Errorf("%s imports %s: %s", s.path, pkg, why)
 			}
 		}
-	}
-	if packages < 20 {
-		t.Fatalf("go list tells of %d packages only", packages)
 	}
 }
 
@@ -129,9 +132,20 @@ func TestDirections(t *testing.T) {
 		{"dfs/fs", "github.com/hanwen/go-fuse/v2/fuse", false},
 		{"dfs/fs", "github.com/spf13/cobra", false},
 		{"dfs/blockstore/raftstore", "dfs/internal/testing/simdisk", false},
+		{"dfs/tests/harness", "dfs/internal/testing/simdisk", false},
+		{"dfs/wal/seglog", "dfs/internal/lockfile", true},
+		{"dfs/internal/retry", "dfs/internal/cluster", false},
+		{"dfs/internal/transport", "dfs/internal/mux", false},
+		{"dfs/admin", "dfs/internal/assembly", false},
+		{"dfs/fs/internal/blockcache", "dfs/fuse", false},
+		{"dfs/fuse/internal/dcache", "dfs/fs/layout", false},
+		{"dfs/blockstore/raftstore/internal/raftnet", "github.com/hashicorp/raft", true},
 	} {
-		if got := wrong(c.from, c.pkg) == ""; got != c.allowed {
+		if got := wrong(c.from, c.pkg, false) == ""; got != c.allowed {
 			t.Errorf("%s importing %s: allowed is %v", c.from, c.pkg, got)
 		}
+	}
+	if wrong("dfs/fs", "dfs/blockstore/device", true) != "" || wrong("dfs/fs", "github.com/hashicorp/raft", true) == "" {
+		t.Error("a test may assemble other layers, but may not import their libraries")
 	}
 }

@@ -335,16 +335,3 @@ func documents(t *testing.T, patterns ...string) map[string]string {
 	}
 	return texts
 }
-
-var link = regexp.MustCompile(`\]\(([^)#:]+)(#[^)]*)?\)`)
-
-// TestLinks: what a document links to inside the tree is there.
-func TestLinks(t *testing.T) {
-	for p, text := range documents(t, "*.md", "docs/*.md", "docs/*/*.md") {
-		for _, m := range link.FindAllStringSubmatch(text, -1) {
-			if _, err := os.Stat(filepath.Join(filepath.Dir(p), m[1])); err != nil {
-				t.Errorf("%s links to %s, which is not there", p, m[1])
-			}
-		}
-	}
-}
