@@ -40,10 +40,10 @@ lint: ## gofmt, go vet, golangci-lint with the import rules
 bench: build ## the figures of docs/performance.md
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); "$$go" run ./bench -dfs "$(BIN)"
 
-soak: ## the long forms of the tests in about MINUTES=30, from where the last run ended (WORLDS=1 clusters under faults side by side); counts add up in docs/soak-results.json
+soak: ## the long forms of the tests in about MINUTES=30, from where the last run ended (WORLDS=1 clusters under faults side by side); counts add up in out/soak-results.json
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/soak.sh "$$go" $${MINUTES:-30} $${WORLDS:-1}
 
-repeat: ## the fault and concurrency packages TIMES=20 times in a row (JOBS=5 of them side by side), each round noted in docs/repeats.txt
+repeat: ## the fault and concurrency packages TIMES=20 times in a row (JOBS=5 of them side by side), each round noted in out/repeats.txt
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/repeat.sh "$$go" $${TIMES:-20} $${JOBS:-5}
 
 spec: ## the lease and fencing protocol as a model, checked exhaustively (spec/README.md)

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # The fault and concurrency packages, again and again: scripts/repeat.sh GO TIMES JOBS
 # They are built once, and run JOBS at a time, the longest first: most wait more than they work.
-# Each round adds a line to docs/repeats.txt: when, at which commit, passed or which packages failed, seconds, and which seeds of the simulation: as many as in `make test`,
-# but such that no round before had. The first failure ends it. The output of each round, and the logs of clusters that failed, are kept in repeat-logs.
+# Each round adds a line to out/repeats.txt: when, at which commit, passed or which packages failed, seconds, and which seeds of the simulation: as many as in `make test`,
+# but such that no round before had. The first failure ends it. The output of each round, and the logs of clusters that failed, are kept in out/repeat-logs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1 times=$2 jobs=$3
@@ -23,11 +23,13 @@ export PATH bin DFS_BINARY=$bin/dfs DFS_SIM_SEEDS=300 DFS_SIM_FROM DFS_LOGS
 run() { (cd "$1" && time "$bin/${1##*/}.test" -test.v -test.timeout 30m) >"$DFS_LOGS/${1##*/}.log" 2>&1 || echo "dfs/$1"; }
 export -f run
 
+mkdir -p out
+touch out/repeats.txt
 for ((i = 1; i <= times; i++)); do
-	DFS_SIM_FROM=$((10001 + DFS_SIM_SEEDS * $(wc -l <docs/repeats.txt))) DFS_LOGS=$PWD/repeat-logs/$(date +%m%d-%H%M%S) begin=$SECONDS
+	DFS_SIM_FROM=$((10001 + DFS_SIM_SEEDS * $(wc -l <out/repeats.txt))) DFS_LOGS=$PWD/out/repeat-logs/$(date +%m%d-%H%M%S) begin=$SECONDS
 	mkdir -p "$DFS_LOGS"
 	failed=$(xargs -n 1 -P "$jobs" bash -c 'run "$0"' <<<"${packages[*]}" | paste -sd ' ')
 	result=${failed:+FAILED: $failed}
-	echo "$(date -u +%FT%H:%MZ) $commit ${result:-passed}, $((SECONDS - begin)) s, $DFS_SIM_SEEDS seeds from $DFS_SIM_FROM on" | tee -a docs/repeats.txt
+	echo "$(date -u +%FT%H:%MZ) $commit ${result:-passed}, $((SECONDS - begin)) s, $DFS_SIM_SEEDS seeds from $DFS_SIM_FROM on" | tee -a out/repeats.txt
 	[ -z "$failed" ] || { echo "see $DFS_LOGS"; exit 1; }
 done

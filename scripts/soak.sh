@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The long forms of the tests: scripts/soak.sh GO MINUTES WORLDS [only]
 # One after the other, each for its part of the time (in hundredths), if that is enough to begin; those of tests/partition WORLDS times side by side, and with `only` nothing else.
-# What fails does not end the run, but is named at its end, after the figures. Counts add up in docs/soak-results.json, from where the next run goes on; logs are kept in soak-logs.
+# What fails does not end the run, but is named at its end, after the figures. Counts add up in out/soak-results.json, from where the next run goes on; logs are kept in out/soak-logs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1 minutes=$2 worlds=$3 only=${4:-} all=100
@@ -32,7 +32,7 @@ fs TestStripes 1' # and the fuzz targets 7; the rest is for starts and for what 
 PATH=$(dirname "$go"):$PATH # tests run the go command, too
 bin=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null || true; rm -rf "$bin"' EXIT
-export PATH DFS_BINARY=$bin/dfs DFS_LOGS=${DFS_LOGS:-$PWD/soak-logs} DFS_SOAK_RESULTS=${DFS_SOAK_RESULTS:-$PWD/docs/soak-results.json}
+export PATH DFS_BINARY=$bin/dfs DFS_LOGS=${DFS_LOGS:-$PWD/out/soak-logs} DFS_SOAK_RESULTS=${DFS_SOAK_RESULTS:-$PWD/out/soak-results.json}
 export DFS_SOAK_MINUTES DFS_SOAK_WORLDS
 mkdir -p "$DFS_LOGS"
 "$go" build -o "$DFS_BINARY" ./cmd/dfs

@@ -17,7 +17,7 @@ import (
 // wanted are the totals that runs should add up to.
 var wanted = map[string]int64{"leader pauses": 1000, "cuts": 300, "kills": 300, "power losses of all nodes": 50}
 
-// Tally counts what was done and found. That of a long run goes on from a file, DFS_SOAK_RESULTS or docs/soak-results.json, and is
+// Tally counts what was done and found. That of a long run goes on from a file, DFS_SOAK_RESULTS or out/soak-results.json, and is
 // added to it by each Save, so that runs of any length add up, one after the other or side by side.
 type Tally struct {
 	t      testing.TB
@@ -39,7 +39,7 @@ func Open(t testing.TB) *Tally {
 	y := &Tally{t: t, counts: map[string]int64{}}
 	if Time() > 0 {
 		if y.path = os.Getenv("DFS_SOAK_RESULTS"); y.path == "" {
-			y.path = filepath.Join("..", "..", "docs", "soak-results.json")
+			y.path = filepath.Join("..", "..", "out", "soak-results.json")
 		}
 	}
 	y.Save()
@@ -102,6 +102,9 @@ func (y *Tally) Save() {
 
 // save reads and writes the file as a whole under a lock of its directory.
 func (y *Tally) save() error {
+	if err := os.MkdirAll(filepath.Dir(y.path), 0o755); err != nil {
+		return err
+	}
 	dir, err := os.Open(filepath.Dir(y.path))
 	if err != nil {
 		return err
