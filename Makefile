@@ -38,7 +38,7 @@ lint: ## gofmt, go vet, golangci-lint with the import rules
 	@set -e; go=$$(scripts/setup.sh build | tail -n 1); scripts/lint.sh "$$go"
 
 bench: build ## the figures of docs/performance.md
-	@set -e; go=$$(scripts/setup.sh test | tail -n 1); "$$go" run ./bench -dfs "$(BIN)"
+	@set -e; go=$$(scripts/setup.sh test | tail -n 1); "$$go" -C bench run . -dfs "$(BIN)"
 
 soak: ## the long forms of the tests in about MINUTES=30, from where the last run ended (WORLDS=1 clusters under faults side by side); counts add up in out/soak-results.json
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/soak.sh "$$go" $${MINUTES:-30} $${WORLDS:-1}

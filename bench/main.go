@@ -2,9 +2,9 @@
 // same run, and the bound that docs/performance.md sets for it. It starts clusters of its own with
 // `dfs dev` in temporary directories, and ends and removes them.
 //
-//	go run ./bench -dfs bin/dfs            everything (about seven minutes)
-//	go run ./bench -dfs bin/dfs -run sync  one of: untar, sync, bulk, idle, memory, restart, and of
-//	                                       several mounts: beside, cached, walk, pingpong, append
+//	go -C bench run .            everything (about seven minutes)
+//	go -C bench run . -run sync  one of: untar, sync, bulk, idle, memory, restart, and of
+//	                             several mounts: beside, cached, walk, pingpong, append
 //
 // Every measurement through a mount ends with an fsync of the mount's root, because sync(2) does not reach a
 // FUSE server.
@@ -39,7 +39,7 @@ type result struct {
 
 func main() {
 	var c config
-	flag.StringVar(&c.dfs, "dfs", "bin/dfs", "the dfs binary")
+	flag.StringVar(&c.dfs, "dfs", "../bin/dfs", "the dfs binary")
 	flag.StringVar(&c.dir, "dir", "", "directory for the clusters' data (default: the system's temporary one)")
 	flag.StringVar(&c.only, "run", "", "only these measurements, joined by commas")
 	flag.IntVar(&c.rounds, "rounds", 3, "rounds of each measurement; the median counts")
@@ -118,7 +118,7 @@ type bareFigures struct{ oneMillis, bulkMBPerSecond float64 }
 
 // bare runs the three-process hashicorp/raft yardstick.
 func bare(c config) (f bareFigures, err error) {
-	out, err := exec.Command("go", "run", "./bench/bareraft", "-json", "-seconds", "2", "-rounds", fmt.Sprint(c.rounds), "-dir", c.dir).Output()
+	out, err := exec.Command("go", "run", "dfs/bench/bareraft", "-json", "-seconds", "2", "-rounds", fmt.Sprint(c.rounds), "-dir", c.dir).Output()
 	if err != nil {
 		return f, fmt.Errorf("bench/bareraft: %w", err)
 	}
