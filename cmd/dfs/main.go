@@ -4,7 +4,8 @@
 // (dfs status, node, fsck, scrub, compare). This package holds flags, logging,
 // signals and wiring, nothing else.
 //
-// Exit codes: 0 done; 1 failed; 2 wrong usage; 3 the cluster did not answer in time.
+// Exit codes: 0 done; 1 failed; 2 wrong usage; 3 the cluster did not answer in time;
+// 4 the cluster is degraded or full (dfs status --check).
 package main
 
 import (
@@ -31,10 +32,14 @@ const (
 	exitFailed      = 1
 	exitUsage       = 2
 	exitUnavailable = 3
+	exitDegraded    = 4
 )
 
 // usageError marks an error of the command line itself.
 type usageError struct{ error }
+
+// degradedError marks a failed health check.
+type degradedError struct{ error }
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == guardCommand {
@@ -59,8 +64,11 @@ func main() {
 
 func exitCode(err error) int {
 	var usage usageError
+	var degraded degradedError
 	var child *childError
 	switch {
+	case stderrors.As(err, &degraded):
+		return exitDegraded
 	case stderrors.As(err, &usage):
 		return exitUsage
 	case stderrors.As(err, &child):
