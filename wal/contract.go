@@ -8,7 +8,7 @@
 // An operation collects its changes in an Op and hands it to Log.Commit, which
 // adds the whole Op to the running transaction: never split over two
 // records. The running transaction is sealed into a record when it is full, when somebody
-// waits for it (Flush), or when it is old; sealed records go to the sink in
+// waits for it (Flush), when it is old, or when commits have stopped (Options.IdleFlush); sealed records go to the sink in
 // order, several in flight. So what survives a crash of the file server is a
 // prefix of its operations, each whole.
 //

@@ -16,6 +16,9 @@ type Options struct {
 	PendingBytesMax int64
 	// FlushAfter is the age at which the running transaction is sealed. Default 1 s, at most 4 s.
 	FlushAfter time.Duration
+	// IdleFlush is the longest time between the last Commit and the sealing of the running transaction.
+	// Commits that follow each other within half of it share a record. Default: FlushAfter alone decides.
+	IdleFlush time.Duration
 	// FlushesInFlight is the number of records in flight up to which a Flush seals at
 	// once; beyond, it waits for the next acknowledgement, so that more waiters share the record. Default 4.
 	FlushesInFlight int
@@ -34,6 +37,8 @@ func (o *Options) Validate() error {
 		return errors.New(errors.KindInvalid, "wal: PendingBytesMax %d is below two records of %d", o.PendingBytesMax, RecordBytesMax)
 	case o.FlushAfter < 0 || o.FlushAfter > 4*time.Second:
 		return errors.New(errors.KindInvalid, "wal: FlushAfter %v is not within 0 and 4s", o.FlushAfter)
+	case o.IdleFlush != 0 && o.IdleFlush < time.Millisecond:
+		return errors.New(errors.KindInvalid, "wal: IdleFlush %v is neither 0 nor at least 1ms", o.IdleFlush)
 	case o.FlushesInFlight < 0:
 		return errors.New(errors.KindInvalid, "wal: FlushesInFlight %d is negative", o.FlushesInFlight)
 	}
@@ -70,4 +75,5 @@ type Stats struct {
 	SealedConflict uint64 // ... because a trim or a zeroing met bytes in it
 	SealedWanted   uint64 // ... because of a Flush or an Admit
 	SealedOld      uint64 // ... because of their age
+	SealedIdle     uint64 // ... because no operation followed within IdleFlush
 }

@@ -41,6 +41,7 @@ type Writer struct {
 	wanted   bool     // somebody waits for the running transaction: seal it at the next acknowledgement
 	flushes  map[Gen]chan struct{}
 	gate     gate
+	idle     idleWatch
 	stats    Stats
 }
 

@@ -67,7 +67,7 @@ func (w *Writer) step() (next time.Duration, more bool) {
 	return 0, true
 }
 
-// ripen seals the running transaction if it is old, lets promises run out, and
+// ripen seals the running transaction if it is old or idle, lets promises run out, and
 // returns when to look again. Called with mu held.
 func (w *Writer) ripen(now time.Time) time.Duration {
 	next := time.Hour
@@ -84,6 +84,14 @@ func (w *Writer) ripen(now time.Time) time.Duration {
 	if left <= 0 {
 		w.sealWanted(&w.stats.SealedOld)
 		return next
+	}
+	if w.opt.IdleFlush > 0 {
+		busyFor := w.idle.sample(now, w.stats.Ops, w.opt.IdleFlush)
+		if busyFor <= 0 {
+			w.sealWanted(&w.stats.SealedIdle)
+			return next
+		}
+		left = min(left, busyFor)
 	}
 	return min(next, left)
 }
