@@ -27,6 +27,9 @@ const reopenPause = 500 * time.Millisecond
 // closeWait bounds the end of a session that nobody waits for any more.
 const closeWait = 20 * time.Second
 
+// idleFlush is how soon after its last change a file server sends what is dirty.
+const idleFlush = 50 * time.Millisecond
+
 // FileServerOptions says how a file server works.
 type FileServerOptions struct {
 	// Name tells people whose session it is: host and mount point.
@@ -184,36 +187,53 @@ func (f *FileServer) current() *backend {
 
 // attach opens a session and gives it to the file server.
 func (f *FileServer) attach(ctx context.Context) error {
-	h := &holder{server: f.Server}
-	clerk, err := lockrpc.Open(ctx, f.cluster, lockrpc.Options{Name: f.opt.Name, TTL: f.opt.TTL, Holder: h, Clock: f.opt.Clock, Logger: f.opt.Logger})
-	if err != nil {
-		return err
-	}
-	store, err := blockrpc.NewClient(f.cluster, clerk.Session(), clerk.Epoch(), blockrpc.ClientOptions{Log: f.opt.Logger})
-	if err != nil {
-		return err
-	}
-	clerk.SetOnEpoch(store.SetEpoch)
-	log, err := wal.NewWriter(store, wal.Options{PendingBytesMax: f.opt.PendingBytesMax})
+	be, err := openBackend(ctx, f.cluster, f.Server, f.opt)
 	if err != nil {
 		return err
 	}
 	if f.file != nil {
-		if err := f.file.write(f.cluster.ID(), clerk.Session()); err != nil {
+		if err := f.file.write(f.cluster.ID(), be.clerk.Session()); err != nil {
 			f.opt.Logger.Warn("the session could not be remembered; after a crash its lease must run out", "error", err)
 		}
 	}
-	be := &backend{holder: h, clerk: clerk, store: store, log: log}
-	be.end = be.abandon
 	f.mu.Lock()
 	f.now = be
 	f.mu.Unlock()
-	if err := f.Attach(ctx, fs.Backend{Store: store, Clerk: clerk, Log: log}); err != nil {
+	if err := f.Attach(ctx, be.parts()); err != nil {
 		f.leave(be)
 		return err
 	}
 	return nil
 }
+
+// openBackend opens a session whose locks s holds. After an error nothing is left open.
+func openBackend(ctx context.Context, cl *cluster.Cluster, s server, opt FileServerOptions) (_ *backend, err error) {
+	b := &backend{holder: &holder{server: s}}
+	b.end = b.abandon
+	b.clerk, err = lockrpc.Open(ctx, cl, lockrpc.Options{Name: opt.Name, TTL: opt.TTL, Holder: b.holder, Clock: opt.Clock, Logger: opt.Logger})
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			b.holder.over.Store(true)
+			_ = b.clerk.Close(ctx) // if this fails, the session runs out with its lease
+		}
+	}()
+	b.store, err = blockrpc.NewClient(cl, b.clerk.Session(), b.clerk.Epoch(), blockrpc.ClientOptions{Log: opt.Logger})
+	if err != nil {
+		return nil, err
+	}
+	b.log, err = wal.NewWriter(b.store, wal.Options{PendingBytesMax: opt.PendingBytesMax, IdleFlush: idleFlush})
+	if err != nil {
+		b.store.Close()
+		return nil, err
+	}
+	b.clerk.SetOnEpoch(b.store.SetEpoch)
+	return b, nil
+}
+
+func (b *backend) parts() fs.Backend { return fs.Backend{Store: b.store, Clerk: b.clerk, Log: b.log} }
 
 // heal opens a new session whenever the last one was lost.
 func (f *FileServer) heal() {
