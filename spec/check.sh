@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks lease.pml exhaustively: every run of the full model must hold, every guard taken out must be missed.
 #
-#   spec/check.sh              everything; prints the three tables of README.md
+#   spec/check.sh              everything; prints the three tables that README.md explains
 #   spec/check.sh NAME         one run or guard; prints the counter-example, if any
 #
 # Bounds: two at a time, 3.5 GB of memory and LIMIT seconds of processor time each (default 240), and 20 minutes of that in all: 10 minutes
