@@ -39,7 +39,15 @@ type AdminNode interface {
 	Maintenance
 }
 
-var _ AdminNode = (*raftstore.Node)(nil)
+// addressLearner is an AdminNode that can follow a member to a new address without a leader.
+type addressLearner interface {
+	LearnAddress(ctx context.Context, id blockstore.NodeID, addr string) error
+}
+
+var (
+	_ AdminNode      = (*raftstore.Node)(nil)
+	_ addressLearner = (*raftstore.Node)(nil)
+)
 
 const (
 	catchUpEvery  = 500 * time.Millisecond
@@ -92,8 +100,14 @@ func (a *adminServer) change(what, node string, mayBeEmpty bool, f func(id block
 	return err
 }
 
-// AddNode adds a non-voter.
+// AddNode adds a non-voter, or records a member's new address. A node that does not lead refuses, but first learns
+// the new address: members that have all moved need it to elect a leader.
 func (a *adminServer) AddNode(ctx context.Context, in *blockpb.AddNodeRequest) (*blockpb.AddNodeResponse, error) {
+	if learner, ok := a.node.(addressLearner); ok {
+		if err := learner.LearnAddress(ctx, blockstore.NodeID(in.Node), in.Address); err != nil {
+			return nil, err
+		}
+	}
 	return &blockpb.AddNodeResponse{}, a.change("add", in.Node, false, func(id blockstore.NodeID) error { return a.node.AddNonvoter(ctx, id, in.Address) })
 }
 

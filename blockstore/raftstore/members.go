@@ -1,8 +1,10 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +26,12 @@ type Member struct {
 	// node's own only; MembersAsked asks the others.
 	Applied     uint64
 	LastContact time.Time
+	// MovedTo is where this node reaches the member while its new address is not recorded yet; see LearnAddress.
+	MovedTo string `json:",omitempty"`
 }
+
+// reachedAt is the host:port to dial.
+func (m *Member) reachedAt() string { return cmp.Or(m.MovedTo, m.Address) }
 
 // configuration returns the newest configuration that this node knows, committed or not.
 func (n *Node) configuration() raft.Configuration {
@@ -47,7 +54,7 @@ func (n *Node) Members() []Member {
 		node, inc, _ := splitServer(string(s.ID))
 		addr, _, _ := splitServer(string(s.Address))
 		m := Member{ID: blockstore.NodeID(node), Address: addr, Incarnation: inc.String(), Voter: s.Suffrage == raft.Voter}
-		m.Leader = m.ID == leader.Leader
+		m.Leader, m.MovedTo = m.ID == leader.Leader, n.routes.lookup(s.Address)
 		if m.Self = s.ID == n.serverID(); m.Self {
 			m.Applied, m.LastContact = n.Applied(), time.Now()
 		}
@@ -68,7 +75,7 @@ func (n *Node) MembersAsked(ctx context.Context) []Member {
 		}
 		asked++
 		go func() {
-			if applied, err := n.opts.Peers.AppliedIndex(ctx, m.Address); err == nil && n.isThere(ctx, m) {
+			if applied, err := n.opts.Peers.AppliedIndex(ctx, m.reachedAt()); err == nil && n.isThere(ctx, m) {
 				m.Applied, m.LastContact = applied, time.Now()
 			}
 			done <- struct{}{}
@@ -82,7 +89,7 @@ func (n *Node) MembersAsked(ctx context.Context) []Member {
 
 // isThere reports whether the node at m's address is m, and not one with another data directory.
 func (n *Node) isThere(ctx context.Context, m *Member) bool {
-	c, err := n.probe(ctx, m.Address)
+	c, err := n.probe(ctx, m.reachedAt())
 	return err == nil && c.Incarnation.String() == m.Incarnation
 }
 
@@ -110,9 +117,9 @@ func (n *Node) peerAddresses() []string {
 		switch {
 		case m.Self:
 		case m.Leader:
-			out = append([]string{m.Address}, out...)
+			out = append([]string{m.reachedAt()}, out...)
 		default:
-			out = append(out, m.Address)
+			out = append(out, m.reachedAt())
 		}
 	}
 	return out
@@ -154,13 +161,15 @@ func (n *Node) AddNonvoter(ctx context.Context, id blockstore.NodeID, addr strin
 		return errors.New(errors.KindForeign, "cannot add node %s: it belongs to cluster %s, this one is %s", id, c.Cluster, mine)
 	}
 	voter := false
-	for _, m := range n.Members() {
+	members := n.Members()
+	moves := slices.ContainsFunc(members, func(m Member) bool { return m.ID == id }) // members may swap their addresses
+	for _, m := range members {
 		switch {
 		case m.ID == id && m.Incarnation != c.Incarnation.String():
 			return errors.New(errors.KindExist, "cannot add node %s: there is a member %s with another data directory; remove it first", id, id)
 		case m.ID == id:
 			voter = m.Voter
-		case m.Address == addr:
+		case m.Address == addr && !moves:
 			return errors.New(errors.KindExist, "cannot add node %s: member %s has the address %s", id, m.ID, addr)
 		}
 	}

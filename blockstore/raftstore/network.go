@@ -289,7 +289,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 
 func newTransport(n *Node, cluster mux.ClusterID, address raft.ServerAddress) *transport {
 	streamOf := func(l net.Listener, greet greeter) *stream {
-		return &stream{Listener: l, greet: greet, dial: n.opts.Dial, cluster: cluster, address: address}
+		return &stream{Listener: l, greet: n.routes.redirect(greet), dial: n.opts.Dial, cluster: cluster, address: address}
 	}
 	own := streamOf(n.opts.Mux.Raft(), mux.DialRaft)
 	nt := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{

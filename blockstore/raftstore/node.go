@@ -47,6 +47,7 @@ type Node struct {
 	capacity      capacityState
 	checkpoints   checkpointState
 	followers     followers
+	routes        routes
 	elections     elections
 	keep          keepBytes
 	heartbeats    atomic.Int32  // handled beside raft's main goroutine now
