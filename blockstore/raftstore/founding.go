@@ -13,6 +13,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
+	"dfs/internal/retry"
 )
 
 // card is what a node answers to a probe.
@@ -60,7 +61,7 @@ func (n *Node) probe(ctx context.Context, addr string) (*card, error) {
 
 // findCluster makes sure that this directory belongs to a cluster: it waits for the other founders, or for a member to join.
 func (n *Node) findCluster(ctx context.Context) error {
-	pause := 100 * time.Millisecond
+	backoff := retry.Backoff{Min: 100 * time.Millisecond, Max: time.Second}
 	for round := 0; ; round++ {
 		if n.ident.Cluster != "" {
 			return nil
@@ -81,12 +82,9 @@ func (n *Node) findCluster(ctx context.Context) error {
 		if round%20 == 3 {
 			n.log.Warn("waiting for other nodes before the first start", "because", missing)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := backoff.Wait(ctx); err != nil {
+			return err
 		}
-		pause = min(2*pause, time.Second)
 	}
 }
 

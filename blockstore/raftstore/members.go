@@ -12,6 +12,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/parse"
 )
 
 // Member is a node of the cluster, as this node knows it.
@@ -169,7 +170,7 @@ func (n *Node) AddNonvoter(ctx context.Context, id blockstore.NodeID, addr strin
 			return errors.New(errors.KindExist, "cannot add node %s: there is a member %s with another data directory; remove it first", id, id)
 		case m.ID == id:
 			voter = m.Voter
-		case m.Address == addr && !moves:
+		case parse.SameAddress(m.Address, addr) && !moves:
 			return errors.New(errors.KindExist, "cannot add node %s: member %s has the address %s", id, m.ID, addr)
 		}
 	}

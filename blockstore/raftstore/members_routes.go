@@ -11,6 +11,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
+	"dfs/internal/parse"
 )
 
 // A member's address is part of the Raft configuration, so changing it takes a leader. When a majority has moved at
@@ -79,7 +80,7 @@ func (n *Node) LearnAddress(ctx context.Context, id blockstore.NodeID, addr stri
 		return nil
 	}
 	recorded, inc, _ := splitServer(string(member.Address))
-	if recorded == addr {
+	if parse.SameAddress(recorded, addr) {
 		n.routes.set(member.Address, "")
 		return nil
 	}

@@ -56,6 +56,10 @@ func TestMembersRefused(t *testing.T) {
 		c.moved = map[string]string{"c": addrOf("b")}
 		c.startWith("c", joining(l))
 		checkRefusals(t, []refusal{{"adding another there", l.AddNonvoter(c.ctx(time.Minute), "c", addrOf("b")), errors.KindExist, "member b has the address"}})
+		c.stop("c")
+		c.moved["c"] = "B:1"
+		c.startWith("c", joining(l))
+		checkRefusals(t, []refusal{{"another spelling of it", l.AddNonvoter(c.ctx(time.Minute), "c", "B:1"), errors.KindExist, "member b has the address"}})
 	})
 }
 
