@@ -63,6 +63,7 @@ need fusermount3 fuse3
 need ip iproute2
 if [ "$purpose" = test ]; then
 	need git git
+	need xz xz-utils
 	need sqlite3 sqlite3
 	need python3 python3
 	need rsync rsync

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"context"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -9,14 +10,48 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"dfs/tests/harness"
 )
 
 func TestRPCs(t *testing.T) {
 	released := recorded(t, "rpc.txt", func() []string { return rpcFacts(t, releaseSource(t)) })
 	checkKept(t, released, rpcFacts(t, root))
+}
+
+// TestRPCsAreServed sends an empty request to each released method. Any reply but "unimplemented" will do.
+func TestRPCsAreServed(t *testing.T) {
+	released := recorded(t, "rpc.txt", func() []string { return rpcFacts(t, releaseSource(t)) })
+	t.Parallel()
+	c := startWith(t, harness.Binary(t), 1)
+	conn, err := grpc.NewClient(c.Addresses(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	must(t, err)
+	defer func() { must(t, conn.Close()) }()
+	call := func(method string) codes.Code {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		return status.Code(conn.Invoke(ctx, method, &emptypb.Empty{}, &emptypb.Empty{}))
+	}
+	if code := call("/dfs.block.v1.Admin/NoSuchMethod"); code != codes.Unimplemented {
+		t.Fatalf("an unknown method returns %v", code)
+	}
+	for _, fact := range released {
+		if method, _, isRPC := strings.Cut(fact, ": rpc "); isRPC && call(method) == codes.Unimplemented {
+			t.Errorf("a node no longer serves %s", method)
+		}
+	}
+	if c.Nodes[0].Process().Exited() {
+		t.Error("an empty request ended the node")
+	}
 }
 
 // rpcFacts lists the methods, message fields and enum values of the source tree in dir.

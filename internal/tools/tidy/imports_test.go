@@ -19,12 +19,12 @@ type direction struct {
 }
 
 var up = []string{"dfs/admin", "dfs/fuse", "dfs/posixclient", "dfs/cmd",
-	"dfs/internal/assembly", "dfs/internal/devcluster", "dfs/internal/shell", "dfs/internal/copytree"}
+	"dfs/internal/assembly", "dfs/internal/devcluster", "dfs/internal/shell", "dfs/internal/copytree", "dfs/internal/listing"}
 
 // leaves are the helpers below all layers. Every package may import them, and they import only each other.
 var leaves = []string{
 	"dfs/internal/boottime", "dfs/internal/crc", "dfs/internal/diskspace", "dfs/internal/durable", "dfs/internal/errors",
-	"dfs/internal/lockfile", "dfs/internal/pagemem", "dfs/internal/parse", "dfs/internal/retry",
+	"dfs/internal/escape", "dfs/internal/lockfile", "dfs/internal/pagemem", "dfs/internal/parse", "dfs/internal/retry",
 }
 
 // network is what a client needs to reach a node.
@@ -37,8 +37,8 @@ var directions = []direction{
 	{from: leaves, deny: []string{"dfs/"}, allow: leaves, why: "a leaf knows no layer"},
 	{from: []string{"dfs/internal/transport"}, deny: []string{"dfs/"}, allow: leaves, why: "transport lies below the mux"},
 	{from: []string{"dfs/admin"}, deny: up, allow: []string{"dfs/admin"}, why: "admin reaches nodes over the wire"},
-	{from: []string{"dfs/internal/shell", "dfs/internal/copytree"}, deny: []string{"dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse"},
-		why: "the shell and the copier are thin clients"},
+	{from: []string{"dfs/internal/shell", "dfs/internal/copytree", "dfs/internal/listing"}, deny: []string{"dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse"},
+		why: "these are thin clients"},
 	{from: []string{"dfs/wal"}, deny: []string{"dfs/"}, allow: leavesAnd("dfs/wal"), why: "wal knows nobody"},
 	{from: []string{"dfs/wal/seglog"}, deny: []string{"dfs/wal$"}, why: "the segmented log knows no records"},
 	{from: []string{"dfs/blockstore"}, deny: append([]string{"dfs/lockserver", "dfs/fs"}, up...), why: "imports point down"},

@@ -1,0 +1,177 @@
+package release
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/tests/harness"
+)
+
+// bothWays runs a test with the release as its first binary and this build as its second, and the other way round.
+func bothWays(t *testing.T, test func(t *testing.T, first, second string)) {
+	t.Parallel()
+	release, current := releaseBinary(t), harness.Binary(t)
+	for name, binaries := range map[string][2]string{"release first": {release, current}, "this build first": {current, release}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, binaries[0], binaries[1])
+		})
+	}
+}
+
+// checkSharing has each mount in turn overwrite and extend a file that all mounts then read.
+func checkSharing(t *testing.T, name string, mounts ...*harness.Mount) {
+	t.Helper()
+	for i, writer := range mounts {
+		data := pattern(fmt.Sprint(name, i), 70_000*(i+1))
+		must(t, os.WriteFile(writer.Path(name), data, 0o644))
+		for _, reader := range mounts {
+			checkFile(t, reader.Path(name), data)
+		}
+		writer.Sync()
+	}
+}
+
+// TestClients runs a mount, a thin mount and the commands of one build against a node of the other.
+func TestClients(t *testing.T) {
+	tree := expectedTree(t)
+	bothWays(t, func(t *testing.T, server, client string) {
+		c := startWith(t, server, 1)
+		native := c.Mount()
+		c.UseBinary(client)
+		full, thin := c.Mount(), c.Mount("-o", "via")
+		for name, m := range map[string]*harness.Mount{"full": full, "thin": thin} {
+			must(t, os.Mkdir(m.Path(name), 0o755))
+			writeLargeFiles(t, m.Path(name))
+			writeSmallChanges(t, m.Path(name))
+			checkTree(t, tree, native.Path(name))
+		}
+		checkTree(t, tree, thin.Path("full"))
+		checkTree(t, tree, full.Path("thin"))
+		checkSharing(t, "shared", native, full, thin)
+		checkFileLocks(t, "shared", native, full, thin)
+
+		local, data := filepath.Join(t.TempDir(), "local"), pattern("copied", 2<<20)
+		must(t, os.WriteFile(local, data, 0o644))
+		c.Run("cp", local, "dfs:/copied")
+		checkFile(t, native.Path("copied"), data)
+		if c.Run("read", "/copied") != string(data) {
+			t.Error("dfs read returns other bytes than dfs cp wrote")
+		}
+		if _, err := c.Try("stat", "/missing"); err == nil || !strings.Contains(err.Error(), "no such file") {
+			t.Errorf("dfs stat of a missing file: %v", err)
+		}
+		for _, m := range []*harness.Mount{native, full, thin} {
+			m.Unmount()
+		}
+		c.Run("status")
+		c.Run("scrub")
+		c.Check()
+	})
+}
+
+// checkFileLocks has each mount in turn take a lock that the others must then be refused.
+func checkFileLocks(t *testing.T, name string, mounts ...*harness.Mount) {
+	t.Helper()
+	var fds []int
+	for _, m := range mounts {
+		f, err := os.Open(m.Path(name))
+		must(t, err)
+		defer f.Close()
+		fds = append(fds, int(f.Fd()))
+	}
+	for i, holder := range fds {
+		must(t, unix.Flock(holder, unix.LOCK_EX|unix.LOCK_NB))
+		for j, other := range fds {
+			if err := unix.Flock(other, unix.LOCK_EX|unix.LOCK_NB); i != j && err != unix.EWOULDBLOCK {
+				t.Fatalf("flock on mount %d while mount %d holds the lock: %v", j, i, err)
+			}
+		}
+		must(t, unix.Flock(holder, unix.LOCK_UN))
+	}
+}
+
+// TestMountTakesOver replaces a killed mount with one of the other build. The new mount must understand the session
+// file that the old one left, and end that session. Otherwise the old locks would stay until the lease expires.
+func TestMountTakesOver(t *testing.T) {
+	bothWays(t, func(t *testing.T, first, second string) {
+		c := startWith(t, first, 1)
+		m := c.Mount("--lease", "2m")
+		checkSharing(t, "before", m)
+		m.Kill()
+		c.UseBinary(second)
+		m.Start()
+		_, err := output(".", "timeout", "1m", "touch", m.Path("before"))
+		must(t, err)
+		m.Unmount()
+	})
+}
+
+// TestMixedCluster takes a cluster from the first build to the second, with a mount of each build attached.
+// Each build has to vote for the other, and each has to acknowledge the other's writes.
+func TestMixedCluster(t *testing.T) {
+	bothWays(t, func(t *testing.T, first, second string) {
+		c := startWith(t, first, 3, smallLog...)
+		startAs := func(binary string, n *harness.Node) {
+			c.UseBinary(binary)
+			n.Start()
+		}
+		mounts := []*harness.Mount{c.Mount()}
+		c.UseBinary(second)
+		mounts = append(mounts, c.Mount())
+		leaving, changed, last := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+
+		// The changed node misses more than the log keeps, so it has to copy blocks from the first build.
+		stopCleanly(t, changed)
+		outrunLog(t, c, mounts[0])
+		stopCleanly(t, last)
+		startAs(second, changed) // only the leaving node has the last writes, so the first build is elected
+		c.WaitLeader()
+		checkSharing(t, "first leads", mounts...)
+		harness.Eventually(t, time.Minute, "the changed node to copy blocks", func() bool {
+			details := c.StatusOf(changed).Details
+			return details.Ready && details.CatchUp.ChunksPulled > 0
+		})
+
+		leaving.Kill()
+		startAs(first, last) // only the changed node has the last writes, so the second build is elected
+		checkSharing(t, "second leads", mounts...)
+
+		c.UseBinary(second)
+		added := c.Add("d", smallLog...)
+		c.UseBinary(first)
+		c.Run("node", "replace", leaving.ID, added.ID, added.Address)
+		c.Forget(leaving)
+		c.WaitReady()
+		c.Check()
+
+		stopCleanly(t, last)
+		startAs(second, last)
+		c.WaitReady()
+		checkSharing(t, "all changed", mounts...)
+		for _, m := range mounts {
+			checkFile(t, m.Path("filler"), filler)
+			m.Unmount()
+		}
+		c.Check()
+	})
+}
+
+var filler = pattern("filler", 2<<20)
+
+// outrunLog writes until no running node has the log entries that follow what is applied now.
+func outrunLog(t *testing.T, c *harness.Cluster, m *harness.Mount) {
+	t.Helper()
+	applied := c.StatusOf(c.WaitLeader()).Applied
+	harness.Eventually(t, time.Minute, "the log to be truncated", func() bool {
+		must(t, os.WriteFile(m.Path("filler"), filler, 0o644))
+		m.Sync()
+		return everyNode(c, func(s harness.Status) bool { return s.Error != "" || s.Details.FirstLogIndex > applied+1 })
+	})
+}
