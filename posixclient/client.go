@@ -363,6 +363,11 @@ func (c *Client) Chtimes(path string, atime, mtime time.Time) error {
 	return c.setAttr("chtimes", path, true, &filepb.SetAttrRequest{Atime: wireTime(atime), Mtime: wireTime(mtime)})
 }
 
+// Lchtimes is Chtimes of a symlink itself.
+func (c *Client) Lchtimes(path string, atime, mtime time.Time) error {
+	return c.setAttr("lchtimes", path, false, &filepb.SetAttrRequest{Atime: wireTime(atime), Mtime: wireTime(mtime)})
+}
+
 func wireTime(t time.Time) *filepb.Time {
 	return &filepb.Time{Seconds: t.Unix(), Nanos: uint32(t.Nanosecond())}
 }
