@@ -1,39 +1,21 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"os"
-	"strconv"
 	"syscall"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"dfs/internal/escape"
+	"dfs/internal/listing"
+	"dfs/internal/parse"
 	"dfs/posixclient"
 )
 
 // The commands that use files through the client library, without a mount.
-
-// fileCommand makes one: run gets a connected client.
-func fileCommand(use, short, example string, args cobra.PositionalArgs, run func(c *cobra.Command, client *posixclient.Client, args []string) error) *cobra.Command {
-	var flags clientFlags
-	cmd := &cobra.Command{
-		Use: use, Short: short, Example: example, Args: args,
-		RunE: func(c *cobra.Command, args []string) (err error) {
-			client, err := flags.dial(c.Context())
-			if err != nil {
-				return err
-			}
-			defer closing(&err, client.Close)
-			return run(c, client, args)
-		},
-	}
-	flags.register(cmd)
-	return cmd
-}
 
 func fileCommands() []*cobra.Command {
 	return []*cobra.Command{newOpenCommand(), newReadCommand(), newWriteCommand(), newLsCommand(), newStatCommand(),
@@ -43,15 +25,15 @@ func fileCommands() []*cobra.Command {
 func newOpenCommand() *cobra.Command {
 	var flagText, modeArg string
 	cmd := fileCommand("open FILE", "open a file with POSIX flags and tell the descriptor's facts",
-		"  dfs open --flags rw,creat,excl --mode 0600 /notes/new\n  dfs open --flags r /notes/new", exactArgs(1),
+		"  dfs open --flags rw,creat,excl --mode 0600 /notes/new\n  dfs open --flags r /notes/new", paths(1),
 		func(c *cobra.Command, client *posixclient.Client, args []string) (err error) {
-			flags, err := parseOpenFlags(flagText)
+			flags, err := parse.OpenFlags(flagText)
 			if err != nil {
-				return err
+				return usageError{err}
 			}
-			mode, err := parseMode(modeArg)
+			mode, err := parse.Mode(modeArg)
 			if err != nil {
-				return err
+				return usageError{err}
 			}
 			f, err := client.Open(args[0], flags, mode)
 			if err != nil {
@@ -62,9 +44,9 @@ func newOpenCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			st := statOf(info)
+			st := info.Sys().(*syscall.Stat_t)
 			_, err = fmt.Fprintf(c.OutOrStdout(), "path    %s\nflags   %s (%#o)\ninode   %d\nmode    %s (%#o)\nowner   %d:%d\nlinks   %d\nsize    %d\nblocks  %d of 512 bytes\noffset  0\n",
-				args[0], flagText, flags, st.Ino, modeText(st.Mode), st.Mode&0o7777, st.Uid, st.Gid, st.Nlink, st.Size, st.Blocks)
+				escape.NameFor(c.OutOrStdout(), args[0]), flagText, flags, st.Ino, listing.Mode(st.Mode), st.Mode&0o7777, st.Uid, st.Gid, st.Nlink, st.Size, st.Blocks)
 			return err
 		})
 	cmd.Flags().StringVar(&flagText, "flags", "r", "r, w or rw, and any of creat, excl, trunc, append, sync, dsync, directory, nofollow")
@@ -75,7 +57,7 @@ func newOpenCommand() *cobra.Command {
 func newReadCommand() *cobra.Command {
 	var offset, length int64
 	cmd := fileCommand("read FILE", "write a file's bytes to standard output",
-		"  dfs read /notes/today\n  dfs read --offset 4096 --length 512 /disk.img", exactArgs(1),
+		"  dfs read /notes/today\n  dfs read --offset 4096 --length 512 /disk.img", paths(1),
 		func(c *cobra.Command, client *posixclient.Client, args []string) (err error) {
 			if offset < 0 || length < -1 {
 				return usageError{fmt.Errorf("--offset and --length must not be negative")}
@@ -101,11 +83,11 @@ func newWriteCommand() *cobra.Command {
 	var appending, noTrunc, exclusive bool
 	var modeArg string
 	cmd := fileCommand("write FILE", "write standard input to a file, durably",
-		"  echo hello | dfs write /notes/today\n  dfs write --append /notes/today < more\n  dfs write --offset 4096 /disk.img < sector", exactArgs(1),
+		"  echo hello | dfs write /notes/today\n  dfs write --append /notes/today < more\n  dfs write --offset 4096 /disk.img < sector", paths(1),
 		func(c *cobra.Command, client *posixclient.Client, args []string) (err error) {
-			mode, err := parseMode(modeArg)
+			mode, err := parse.Mode(modeArg)
 			if err != nil {
-				return err
+				return usageError{err}
 			}
 			flags := os.O_WRONLY | os.O_CREATE
 			switch {
@@ -150,102 +132,54 @@ func newWriteCommand() *cobra.Command {
 }
 
 func newLsCommand() *cobra.Command {
-	var long bool
-	cmd := fileCommand("ls [PATH…]", "list directories", "  dfs ls /\n  dfs ls -l /notes", cobra.ArbitraryArgs,
+	var long, raw bool
+	cmd := fileCommand("ls [PATH…]", "list directories", "  dfs ls /\n  dfs ls -l /notes\n  dfs ls -0 /notes | xargs -0 -n1 echo", operands{variadic: true},
 		func(c *cobra.Command, client *posixclient.Client, args []string) error {
+			format := listing.Short
+			switch {
+			case raw && (long || len(args) > 1):
+				return usageError{fmt.Errorf("-0 prints only the names in one directory: leave out -l, and give one path")}
+			case raw:
+				format = listing.Raw
+			case long:
+				format = listing.Long
+			}
 			if len(args) == 0 {
 				args = []string{"/"}
 			}
+			out := c.OutOrStdout()
 			for i, path := range args {
 				if len(args) > 1 {
 					sep := ""
 					if i > 0 {
 						sep = "\n"
 					}
-					if _, err := fmt.Fprintf(c.OutOrStdout(), "%s%s:\n", sep, path); err != nil {
+					if _, err := fmt.Fprintf(out, "%s%s:\n", sep, escape.NameFor(out, path)); err != nil {
 						return err
 					}
 				}
-				if err := list(c.OutOrStdout(), client, path, long); err != nil {
+				if err := listing.Write(out, client, path, format); err != nil {
 					return err
 				}
 			}
 			return nil
 		})
 	cmd.Flags().BoolVarP(&long, "long", "l", false, "with mode, links, owner, size and time")
+	cmd.Flags().BoolVarP(&raw, "zero", "0", false, "for pipes: names as they are, each followed by a NUL byte")
 	return cmd
 }
 
-func list(out io.Writer, client *posixclient.Client, path string, long bool) error {
-	info, err := client.Lstat(path)
-	if err != nil {
-		return err
-	}
-	var infos []os.FileInfo
-	inside := info.IsDir()
-	if inside {
-		entries, err := client.ReadDir(path)
-		if err != nil {
-			return err
-		}
-		for _, e := range entries {
-			info, err := e.Info()
-			if err != nil {
-				return err
-			}
-			infos = append(infos, info)
-		}
-	} else {
-		infos = append(infos, info)
-	}
-	var table bytes.Buffer
-	w := tabwriter.NewWriter(&table, 0, 0, 1, ' ', tabwriter.AlignRight)
-	for _, info := range infos {
-		name := strconv.Quote(info.Name())
-		name = name[1 : len(name)-1]
-		if !long {
-			if _, err := fmt.Fprintln(out, name); err != nil {
-				return err
-			}
-			continue
-		}
-		st := statOf(info)
-		if info.Mode()&os.ModeSymlink != 0 {
-			at := path
-			if inside {
-				at += "/" + info.Name()
-			}
-			if target, err := client.Readlink(at); err == nil {
-				name += " -> " + target
-			}
-		}
-		if _, err := fmt.Fprintf(w, "%s %4d\t%d\t%d\t%d\t%s\t %s\n", modeText(st.Mode), st.Nlink, st.Uid, st.Gid, st.Size,
-			info.ModTime().Format("2006-01-02 15:04"), name); err != nil {
-			return err
-		}
-	}
-	if err := w.Flush(); err != nil {
-		return err
-	}
-	for line := range bytes.Lines(table.Bytes()) {
-		if _, err := out.Write(bytes.TrimLeft(line, " ")); err != nil { // the first column is padded, too
-			return err
-		}
-	}
-	return nil
-}
-
 func newStatCommand() *cobra.Command {
-	return fileCommand("stat FILE", "tell a file's attributes", "  dfs stat /notes/today", exactArgs(1),
+	return fileCommand("stat FILE", "tell a file's attributes", "  dfs stat /notes/today", paths(1),
 		func(c *cobra.Command, client *posixclient.Client, args []string) error {
 			info, err := client.Lstat(args[0])
 			if err != nil {
 				return err
 			}
-			st := statOf(info)
+			st := info.Sys().(*syscall.Stat_t)
 			t := func(ts syscall.Timespec) string { return time.Unix(ts.Sec, ts.Nsec).Format(time.RFC3339Nano) }
 			_, err = fmt.Fprintf(c.OutOrStdout(), "path    %s\ninode   %d\nmode    %s (%#o)\nowner   %d:%d\nlinks   %d\nsize    %d\nblocks  %d of 512 bytes\naccess  %s\nmodify  %s\nchange  %s\n",
-				args[0], st.Ino, modeText(st.Mode), st.Mode&0o7777, st.Uid, st.Gid, st.Nlink, st.Size, st.Blocks, t(st.Atim), t(st.Mtim), t(st.Ctim))
+				escape.NameFor(c.OutOrStdout(), args[0]), st.Ino, listing.Mode(st.Mode), st.Mode&0o7777, st.Uid, st.Gid, st.Nlink, st.Size, st.Blocks, t(st.Atim), t(st.Mtim), t(st.Ctim))
 			return err
 		})
 }
@@ -253,11 +187,11 @@ func newStatCommand() *cobra.Command {
 func newMkdirCommand() *cobra.Command {
 	var parents bool
 	var modeArg string
-	cmd := fileCommand("mkdir DIR", "make a directory", "  dfs mkdir -p /notes/2026", exactArgs(1),
+	cmd := fileCommand("mkdir DIR", "make a directory", "  dfs mkdir -p /notes/2026", paths(1),
 		func(c *cobra.Command, client *posixclient.Client, args []string) error {
-			mode, err := parseMode(modeArg)
+			mode, err := parse.Mode(modeArg)
 			if err != nil {
-				return err
+				return usageError{err}
 			}
 			if parents {
 				return client.MkdirAll(args[0], mode)
@@ -271,7 +205,7 @@ func newMkdirCommand() *cobra.Command {
 
 func newRmCommand() *cobra.Command {
 	var recursive bool
-	cmd := fileCommand("rm PATH…", "remove files, and directories with -r", "  dfs rm /notes/old\n  dfs rm -r /build", leastArgs(1),
+	cmd := fileCommand("rm PATH…", "remove files, and directories with -r", "  dfs rm /notes/old\n  dfs rm -r /build", operands{least: 1, variadic: true},
 		func(c *cobra.Command, client *posixclient.Client, args []string) error {
 			for _, path := range args {
 				remove := client.Unlink
@@ -293,7 +227,7 @@ func newRmCommand() *cobra.Command {
 
 func newMvCommand() *cobra.Command {
 	var noReplace, exchange bool
-	cmd := fileCommand("mv OLD NEW", "rename", "  dfs mv /notes/a /notes/b\n  dfs mv --exchange /live /next", exactArgs(2),
+	cmd := fileCommand("mv OLD NEW", "rename", "  dfs mv /notes/a /notes/b\n  dfs mv --exchange /live /next", paths(2),
 		func(c *cobra.Command, client *posixclient.Client, args []string) error {
 			var flags uint32
 			if noReplace {

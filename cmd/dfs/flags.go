@@ -85,10 +85,19 @@ func takeCluster(c *cobra.Command, args []string, n int) (addrs, operands []stri
 	text, byFlag := presetCluster(c)
 	if len(args) <= n {
 		addrs, err = clusterAddrs(text)
+		switch {
+		case text == "" && len(args) > 0 && isAddressList(args[0]) && !strings.Contains(args[0], "/"):
+			err = usage(c, fmt.Errorf("an argument is missing after the cluster %s", args[0]))
+		case text != "" && !byFlag && err != nil:
+			err = fmt.Errorf("$%s: %w", clusterVariable, err)
+		}
 		return addrs, args, err
 	}
 	if addrs, err = clusterAddrs(args[0]); err != nil {
-		return nil, nil, usage(c, err)
+		if n > 0 {
+			err = usage(c, fmt.Errorf("the first of %d arguments must be the cluster, but %w", len(args), err))
+		}
+		return nil, nil, err
 	}
 	switch preset, _ := parse.Addresses(text); {
 	case text == "" || slices.EqualFunc(addrs, preset, parse.SameAddress):

@@ -1,5 +1,5 @@
-// Package parse reads the addresses, sizes, durations and id lists that users type. Flags, mount options and the
-// environment all use it, so a form that works in one place works in all.
+// Package parse reads the addresses, sizes, durations, id lists, paths and file modes that users type. Flags, mount
+// options, the environment and the shell all use it, so a form that works in one place works in all.
 //
 // Every error is of KindInvalid, quotes the input, names the cause and shows a valid form. Input with two plausible
 // meanings is refused.
