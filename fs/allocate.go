@@ -5,6 +5,7 @@ import (
 	stderrors "errors"
 	"syscall"
 
+	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/wal"
@@ -32,14 +33,14 @@ func (s *Server) Allocate(ctx context.Context, id Handle, off, length uint64, mo
 	if err := h.takeLostWrite(); err != nil {
 		return err
 	}
-	a := &allocation{span: span{off, off + length}, at: off, mode: mode} // again, it goes on where it was: others may have written before that
+	a := &allocation{from: off, to: off + length, at: off, mode: mode} // again, it goes on where it was: others may have written before that
 	if part, ok := partDone(ctx); ok {
 		a.at = max(a.at, part.At)
 	}
 	err = s.doThrough(ctx, h, func(ss *session) error {
 		err := ss.allocateSteps(ctx, h, a)
 		if err != nil && !isSessionEnd(err) {
-			ss.dropAllocated(h.hold(ss), span{off, off + length})
+			ss.dropAllocated(h.hold(ss), pagecoherence.Span{From: off, To: off + length})
 		}
 		return err
 	})
@@ -51,19 +52,19 @@ func (s *Server) Allocate(ctx context.Context, id Handle, off, length uint64, mo
 
 // dropAllocated makes the kernel look anew at a file of which a part of r may have been allocated or zeroed: after an error it keeps the size and
 // the pages that it has.
-func (ss *session) dropAllocated(n *node, r span) {
+func (ss *session) dropAllocated(n *node, r pagecoherence.Span) {
 	if inv := ss.s.opts.Invalidator; inv != nil {
 		inv.DropAttr(Ino(n.ino))
-		ss.dropPages(n, r.pages(), settleLimit)
+		n.kernel.InvalidatePages(ss.s.kernel.PageSize.Pages(r), pagecoherence.LockedWait)
 	}
 }
 
 // allocation is an Allocate under way.
 type allocation struct {
-	span
-	at   uint64 // where the next step begins
-	mode uint32
-	done bool
+	from, to uint64
+	at       uint64 // where the next step begins
+	mode     uint32
+	done     bool
 }
 
 // allocateSteps does an allocation window by window. The lock is given back after each: all may take minutes, and who keeps a lock for so long
@@ -75,7 +76,7 @@ func (ss *session) allocateSteps(ctx context.Context, h *handle, a *allocation) 
 			return err
 		}
 		err := ss.do1(ctx, exclusive(h.ino), func(n *node) error {
-			defer n.rv.settle()
+			defer n.kernel.InodeUnlocks()
 			if err := ss.allocateNext(ctx, n, a, h.killPriv); err != nil || !a.done {
 				return err
 			}
@@ -100,7 +101,7 @@ func (ss *session) allocateNext(ctx context.Context, n *node, a *allocation, kil
 	if !in.IsRegular() {
 		return errors.Of(errors.KindNoDevice)
 	}
-	if err := ss.settleTruncate(ctx, n, wholeFile.to); err != nil {
+	if err := ss.settleTruncate(ctx, n, pagecoherence.WholeFile.To); err != nil {
 		return err
 	}
 	if err := ss.allocateFrom(ctx, n, a); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"syscall"
 
+	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/lockserver"
@@ -32,7 +33,7 @@ func sectors(in *layout.Inode) uint64 {
 func (ss *session) entryOf(p *pins, n *node, in *layout.Inode) Entry {
 	c := p.cacheable(n.ino)
 	if c {
-		n.kernelAttr.Store(true)
+		n.kernel.NoteAttrs()
 	}
 	return Entry{Attr: attrOf(in), AttrCacheable: c}
 }
@@ -178,7 +179,7 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 		var p pins
 		u := exclusive(uint64(ino))
 		if a.Size != nil {
-			u.kind = ioTruncate
+			u.io.Kind = pagecoherence.Truncate
 		}
 		if err := ss.lock(ctx, &p, u); err != nil {
 			return err
@@ -204,7 +205,7 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 // setAttr makes the change of SetAttr.
 func (ss *session) setAttr(ctx context.Context, c *Caller, n *node, a SetAttr) error {
 	if a.Size != nil {
-		defer n.rv.settle()
+		defer n.kernel.InodeUnlocks()
 		size := *a.Size
 		if a.TakesBack {
 			size = min(max(size, n.kept.Load()), n.in.Load().Size)

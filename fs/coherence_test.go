@@ -187,6 +187,13 @@ type kernel struct {
 	drops int
 }
 
+// span is the byte range [from, to).
+type span struct{ from, to uint64 }
+
+func (s span) pages() span {
+	return span{s.from / blockSize * blockSize, (s.to + blockSize - 1) / blockSize * blockSize}
+}
+
 func newKernel() *kernel {
 	k := &kernel{reads: map[span]int{}, names: map[Ino]int{}}
 	k.cond = sync.NewCond(&k.mu)

@@ -163,8 +163,7 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 		if !k.tmpfile {
 			n.met(entryAt{k.dir, k.name})
 		}
-		n.kernelPages.Store(false)
-		n.kernelNames.Store(false)
+		n.kernel.Created()
 		m.e = ss.entryOf(&p, n, in)
 		m.e.NameCacheable = ss.nameCacheable(&p, p.of(k.dir))
 		if k.open {

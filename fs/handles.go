@@ -6,11 +6,9 @@ import (
 	"slices"
 	"sync"
 	"syscall"
-	"time"
 
 	"dfs/fs/layout"
 	"dfs/internal/errors"
-	"dfs/lockserver"
 )
 
 // handle is an open file or directory.
@@ -279,11 +277,9 @@ func (s *Server) Open(ctx context.Context, c *Caller, ino Ino, flags uint32) (id
 		if err := ss.answer(ctx, flags&syscall.O_TRUNC != 0); err != nil {
 			return err
 		}
-		info = OpenInfo{DirectIO: appends(flags) || n.rv.shared(time.Now()) && s.mapsDirect()}
+		info = OpenInfo{DirectIO: appends(flags) || n.kernel.WriteShared() && s.mapsDirect()}
 		h := s.handles.add(ss, c, n.ino, flags, false, info.DirectIO)
-		// Pages filled under Shared may not stay where they can turn dirty.
-		dirty := s.handles.mayDirty(n.ino) && n.rv.held.Load() != uint32(lockserver.Exclusive)
-		info.KeepCache = !n.oldPages.Swap(false) && n.kernelPages.Load() && p.cacheable(n.ino) && !dirty
+		info.KeepCache = n.kernel.KeepPagesAtOpen() && p.cacheable(n.ino)
 		id = h.id
 		return nil
 	})

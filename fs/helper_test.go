@@ -48,6 +48,9 @@ func (w *world) mount(o Options) *mount {
 	if o.OrphanInterval == 0 {
 		o.OrphanInterval = -1
 	}
+	if o.PageBytes == 0 {
+		o.PageBytes = blockSize // that of the tests' fake kernels
+	}
 	if o.Logger == nil && testing.Verbose() {
 		o.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	}

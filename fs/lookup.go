@@ -129,7 +129,7 @@ func (s *Server) HoldNames(ctx context.Context, dir, other Ino) (release func(),
 		}
 		for _, ino := range dirs {
 			n := ss.node(ino)
-			n.rv.note(lockserver.Shared) // so a revoke, which waits for the pin, admits lookups
+			n.kernel.Pinned(lockserver.Shared) // so a revoke, which waits for the pin, admits lookups
 			ss.put(n)
 		}
 		return nil
@@ -160,7 +160,7 @@ func (ss *session) lookupName(ctx context.Context, c *Caller, n *node, name stri
 }
 
 func (ss *session) nameCacheable(p *pins, dir *node) bool {
-	dir.kernelNames.Store(true) // before the look: PrepareRevoke forbids first and looks at this afterwards
+	dir.kernel.NoteNames() // before the look: PrepareRevoke forbids first and looks at this afterwards
 	return p.cacheable(dir.ino)
 }
 
@@ -174,13 +174,13 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 	n := ss.node(ino)
 	defer ss.put(n)
 	n.met(at)
-	n.rv.note(lockserver.Shared)
+	n.kernel.Pinned(lockserver.Shared)
 	// The ilock of a child below the directory is out of order: it is not waited for.
 	if !n.lk.tryLock(false) {
 		// A committed inode never changes in place, so without the ilock its last committed state is right too.
 		if in := n.in.Load(); in != nil && in != freedInode {
-			n.kernelAttr.Store(true)
-			return Entry{Attr: attrOf(in), AttrCacheable: !n.rv.noting.Load()}, true, nil
+			n.kernel.NoteAttrs()
+			return Entry{Attr: attrOf(in), AttrCacheable: !n.kernel.Revoking()}, true, nil
 		}
 		return e, false, nil
 	}
@@ -189,8 +189,8 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 	if err != nil {
 		return e, false, err
 	}
-	n.kernelAttr.Store(true)
-	return Entry{Attr: attrOf(in), AttrCacheable: !n.rv.noting.Load()}, true, nil
+	n.kernel.NoteAttrs()
+	return Entry{Attr: attrOf(in), AttrCacheable: !n.kernel.Revoking()}, true, nil
 }
 
 // lookupBoth answers with both locks held.
@@ -249,7 +249,7 @@ func (ss *session) lookupLoose(ctx context.Context, dir, child uint64, name stri
 func (ss *session) loadLoose(ctx context.Context, ino, minIndex uint64) (*layout.Inode, error) {
 	n := ss.node(ino)
 	defer ss.put(n)
-	n.kernelAttr.Store(true) // a revoke under way drops them with the others
+	n.kernel.NoteAttrs() // a revoke under way drops them with the others
 	if in := n.in.Load(); in != nil && in != freedInode {
 		return in, nil
 	}

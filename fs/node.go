@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/lockserver"
@@ -36,21 +37,15 @@ type node struct {
 	// kept is the size without what the kernel may yet take back: see SetAttr.TakesBack.
 	kept atomic.Uint64
 
-	zeroed zeroedTails
+	kernel pagecoherence.File
 
-	rv revocation
 	// wrote: the inode was changed since its lock came; intent: it was in the time before that, see pinOne.
 	wrote, intent atomic.Bool
 	// changes counts those since the exclusive lock came; single: the last time there was one, and then the lock was taken away.
 	changes atomic.Uint32
 	single  atomic.Bool
-	// What the kernel may have of it since the last revoke.
-	kernelPages, kernelNames, kernelAttr atomic.Bool
-	oldPages                             atomic.Bool  // or of before a session ended, by when it was forgotten here: the next open drops them
-	atimeTried                           atomic.Int64 // unix seconds of the last relatime attempt
 
-	// renamed: since the directory's names were dropped a rename has moved entries of the kernel, which stay valid under their new names.
-	renamed atomic.Bool
+	atimeTried atomic.Int64 // unix seconds of the last relatime attempt
 
 	ahead atomic.Pointer[ahead] // of a directory: see fetchAhead
 
@@ -94,12 +89,7 @@ func (ss *session) node(ino uint64) *node {
 	if n == nil {
 		n = &node{ino: ino}
 		n.pres.reset()
-		if ss.be.Clerk.Held(n.id()) != lockserver.None { // known before, and forgotten
-			n.kernelPages.Store(true)
-			n.kernelNames.Store(true)
-			n.kernelAttr.Store(true)
-			n.oldPages.Store(ss.s.voids.ever.Load())
-		}
+		n.kernel.Init(&ss.s.kernel, ino, ss.be.Clerk.Held(n.id()) != lockserver.None)
 		t.nodes[ino] = n
 	} else if n.refs == 0 {
 		t.unlink(n)

@@ -2,6 +2,7 @@ package fs
 
 import (
 	"log/slog"
+	"os"
 	"time"
 
 	"dfs/fs/layout"
@@ -35,6 +36,8 @@ type Options struct {
 	NoAtime bool
 	// Invalidator drops kernel caches; nil: there is no kernel.
 	Invalidator Invalidator
+	// PageBytes is the size of that kernel's pages, a power of two from 4096 on (default: that of this machine).
+	PageBytes int
 	// SessionEnded, if not nil, is called (on a goroutine of its own) when the session was ended for good:
 	// open a new one and call Server.Attach.
 	SessionEnded func(cause error)
@@ -81,6 +84,12 @@ func (o *Options) Validate() error {
 	}
 	if o.OrphanInterval == 0 {
 		o.OrphanInterval = 30 * time.Second
+	}
+	if o.PageBytes == 0 {
+		o.PageBytes = os.Getpagesize()
+	}
+	if o.PageBytes < blockSize || o.PageBytes&(o.PageBytes-1) != 0 {
+		return errors.New(errors.KindInvalid, "fs: PageBytes %d is not a power of two from %d on", o.PageBytes, blockSize)
 	}
 	if o.Now == nil {
 		o.Now = time.Now

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/lockserver"
@@ -255,7 +256,7 @@ func (ss *session) reapTurn(ctx context.Context, ino uint64) error {
 			return ss.finishTruncate(ctx, n)
 		}
 	case !in.Freeing() && (ss.openAnywhere(n) || ss.keepsClient(in)):
-		return ss.settleTruncate(ctx, n, wholeFile.to)
+		return ss.settleTruncate(ctx, n, pagecoherence.WholeFile.To)
 	default:
 		if in.Blocks > freeWholeBlocks {
 			if err := ss.emptyOrphan(ctx, n); err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"dfs/fs/internal/pagecoherence"
 	"dfs/lockserver"
 )
 
@@ -56,7 +57,9 @@ func TestSharedFileMapped(t *testing.T) {
 
 // TestSharedFileIsDirect: a file that two mounts write in turn is opened for direct I/O, by both, until nobody else has asked for its
 // lock for a while; one that a single mount uses keeps its pages.
-func TestSharedFileIsDirect(t *testing.T) {
+func TestSharedFileIsDirect(t *testing.T) { synctest.Test(t, testSharedFileIsDirect) }
+
+func testSharedFileIsDirect(t *testing.T) {
 	w := newWorld(t, 1<<20)
 	a, b := w.mount(Options{Invalidator: newKernel()}), w.mount(Options{Invalidator: newKernel()})
 	ino, ha := a.create(RootIno, "f")
@@ -73,10 +76,9 @@ func TestSharedFileIsDirect(t *testing.T) {
 		if _, info := m.open(ino, syscall.O_RDONLY); !info.DirectIO {
 			t.Error("a file that two mounts write is opened for cached reads")
 		}
-		n := m.nodeOf(ino)
-		n.rv.mu.Lock()
-		n.rv.handed[0] = n.rv.handed[0].Add(-sharingQuiet)
-		n.rv.mu.Unlock()
+	}
+	time.Sleep(5 * time.Second)
+	for _, m := range []*mount{a, b} {
 		if _, info := m.open(ino, syscall.O_RDONLY); info.DirectIO {
 			t.Error("long after the sharing the file is still opened for direct I/O")
 		}
@@ -87,7 +89,7 @@ func TestSharedFileIsDirect(t *testing.T) {
 	if _, err := a.ReadIO(ctx, d, make([]byte, 1), 0, IODirect); err != nil {
 		t.Fatal(err)
 	}
-	if mode := b.clerk.Held(lockserver.LockID(ino)); mode != lockserver.Shared || a.nodeOf(ino).kernelPages.Load() {
+	if mode := b.clerk.Held(lockserver.LockID(ino)); mode != lockserver.Shared || a.nodeOf(ino).kernel.HasPages() {
 		t.Errorf("after a direct read the writer holds mode %d", mode)
 	}
 }
@@ -160,13 +162,9 @@ func TestFillWaitsForWrite(t *testing.T) {
 		var wg sync.WaitGroup
 		want := string([]byte{byte(i + 1)})
 		wg.Go(func() { a.write(h, want, 0) })
-		rv := &a.nodeOf(ino).rv
 		waiting := func(n int) {
-			for got := -1; got != n; {
+			for a.nodeOf(ino).kernel.Waiting() != n {
 				time.Sleep(50 * time.Microsecond)
-				rv.mu.Lock()
-				got = len(rv.waiters)
-				rv.mu.Unlock()
 			}
 		}
 		waiting(1)
@@ -182,7 +180,7 @@ func TestFillWaitsForWrite(t *testing.T) {
 }
 
 // TestWriteDropsFreshPages: a direct write drops the pages that a read sent after it may have filled before it.
-// (Taking fillsOn out of lockWrite makes it fail.)
+// (Taking Overtaken out of lockWrite makes it fail.)
 func TestWriteDropsFreshPages(t *testing.T) {
 	w := newWorld(t, 1<<20)
 	k := &hook{f: func() {}}
@@ -215,7 +213,9 @@ func TestWriteDropsFreshPages(t *testing.T) {
 
 // TestWriteDropsOldPages: a direct write drops pages that may have been filled after it was sent, whatever its descriptor was opened with
 // and however long it was on its way; and another to the same pages is not done before they are gone.
-func TestWriteDropsOldPages(t *testing.T) {
+func TestWriteDropsOldPages(t *testing.T) { synctest.Test(t, testWriteDropsOldPages) }
+
+func testWriteDropsOldPages(t *testing.T) {
 	w := newWorld(t, 1<<20)
 	began, goOn := make(chan struct{}), make(chan struct{})
 	k := &hook{f: func() { close(began); <-goOn }}
@@ -223,8 +223,7 @@ func TestWriteDropsOldPages(t *testing.T) {
 	ino, h := m.create(RootIno, "f")
 	m.write(h, "old", 0)
 	m.read(h, 3, 0)
-	rv := &m.nodeOf(ino).rv
-	rv.fills[0].at = rv.fills[0].at.Add(-time.Hour)
+	time.Sleep(time.Hour)
 	done := make(chan error, 2)
 	write := func() {
 		_, err := m.WriteIO(ctx, h, []byte("new"), 0, IODirect, false, false)
@@ -247,7 +246,8 @@ func TestWriteDropsOldPages(t *testing.T) {
 	close(goOn)
 	m.must(<-done)
 	m.must(<-done)
-	if got := rv.fillsOn(&pendingWrite{span: wholeFile}, true); got.to != 0 {
+	file := &m.nodeOf(ino).kernel
+	if got := file.Overtaken(file.BeginWrite(pagecoherence.IO{Kind: pagecoherence.DirectWrite, Bytes: pagecoherence.WholeFile})); !got.Empty() {
 		t.Errorf("%v is still taken for filled", got)
 	}
 }
@@ -262,8 +262,7 @@ func testNoVainDrop(t *testing.T) {
 	m := w.mount(Options{Invalidator: k})
 	ino, h := m.create(RootIno, "f")
 	m.write(h, strings.Repeat("x", 8192), 0)
-	rv := &m.nodeOf(ino).rv
-	rv.handed[0] = time.Now() // others use it
+	m.nodeOf(ino).kernel.NoteHandOver(lockserver.None, true) // others use it
 	drops := 0
 	k.f = func() { drops++ }
 	fill := func() { // at an instant of its own
@@ -417,68 +416,4 @@ func TestDirectWritesBesideFills(t *testing.T) {
 	writers.Wait()
 	close(stop)
 	readers.Wait()
-}
-
-// TestFillsAreKept: of random fills and drops, every page that was filled and not dropped since is known, and no more is kept than is bounded.
-func TestFillsAreKept(t *testing.T) {
-	const pages = 64
-	r := rand.New(rand.NewSource(testSeed(t)))
-	var rv revocation
-	var filled [pages]bool
-	for i := range 20_000 {
-		from := uint64(r.Intn(pages))
-		s := span{from * blockSize, (from + 1 + uint64(r.Intn(8))) * blockSize}
-		s.to = min(s.to, pages*blockSize)
-		if r.Intn(3) > 0 {
-			rv.fillOrWait(s, true)
-			for b := s.from / blockSize; b < s.to/blockSize; b++ {
-				filled[b] = true
-			}
-			if r.Intn(2) == 0 {
-				rv.fills[len(rv.fills)-1].at = time.Now().Add(-time.Minute)
-			}
-		} else {
-			drop := rv.fillsOn(&pendingWrite{span: s}, true)
-			rv.cutFills(drop)
-			for b := drop.from / blockSize; b < drop.to/blockSize; b++ {
-				filled[b] = false
-			}
-			for b := s.from / blockSize; b < s.to/blockSize; b++ {
-				if filled[b] {
-					t.Fatalf("step %d: page %d is left out of what fills have left of %v: %v", i, b, s, drop)
-				}
-			}
-		}
-		if len(rv.fills) > fillsMax {
-			t.Fatalf("step %d: %d fills are kept", i, len(rv.fills))
-		}
-	}
-}
-
-// TestAdmittedWhenFirstPinned: an operation that was not let in under a revoke, because the mode that it needs was not known to be held,
-// is told when that becomes known: the kernel's drop may wait for it. (A note that tells nobody leaves it waiting for the lock, and the lock
-// for the drop: TestRevokeWithKernel hangs once in twenty runs.)
-func TestAdmittedWhenFirstPinned(t *testing.T) {
-	var rv revocation
-	rv.beginServing()
-	told := make(chan struct{})
-	w := &waiter{use: use{mode: lockserver.Exclusive, io: span{0, blockSize}, kind: ioFill}, cancel: func() { close(told) }}
-	if rv.admitOrWait(w) {
-		t.Fatal("let in, although no pin was ever taken")
-	}
-	if held := rv.heldLocked(wholeFile); len(held) != 1 {
-		t.Fatalf("the pages that it holds are not spared: %v", held)
-	}
-	rv.note(lockserver.Exclusive)
-	if held := rv.heldLocked(wholeFile); len(held) != 0 {
-		t.Fatalf("pages are spared for an operation that is served: %v", held)
-	}
-	select {
-	case <-told:
-	default:
-		t.Fatal("it was not told that it is let in")
-	}
-	if !rv.stopWaiting(w) || !rv.admitOrWait(w) {
-		t.Error("told, it is not let in")
-	}
 }

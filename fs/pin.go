@@ -1,12 +1,11 @@
 package fs
 
 import (
+	"cmp"
 	"context"
 	"slices"
-	"sync"
-	"sync/atomic"
-	"time"
 
+	"dfs/fs/internal/pagecoherence"
 	"dfs/internal/errors"
 	"dfs/lockserver"
 )
@@ -15,78 +14,21 @@ import (
 // by a commit: see once.go). For every inode an operation takes first the cluster lock (a pin of the clerk), then the
 // node's ilock; inodes in ascending order of number; lockserver.LockRename before every inode. While it waits for
 // a lock it holds only those below. Under these come, each alone and never held while waiting for the
-// cluster: revocation.mu, session.commitMu, cache.mu, presence.mu, handle mutexes, nodeTable.mu.
+// cluster: the mutexes of node.kernel, session.commitMu, cache.mu, presence.mu, handle mutexes, nodeTable.mu.
 //
 // Exclusive use of an inode takes the pin Exclusive and the ilock exclusive; shared
 // use takes the ilock shared and the pin Shared or (reads through a writable handle) Exclusive.
-
-// revocation is a node's side of a revoke under way (see revoke.go).
-type revocation struct {
-	mu       sync.Mutex
-	serving  bool            // operations that the old mode allows are still admitted, without a pin
-	only     []span          // not nil: only those that touch these bytes
-	admitted int             // of them, not finished
-	drained  chan struct{}   // closed when admitted falls to 0 after serving ended
-	waiters  map[*waiter]int // operations waiting in Clerk.Acquire
-	served   []span          // byte ranges whose pages were filled or changed by operations under the revoke
-	parked   chan struct{}   // closed when an operation that holds pages begins to wait; nil: nobody looks
-	writes   []*pendingWrite // see pages.go, as the next
-	fills    []fill
-	settled  time.Time     // when something for which the kernel has the inode locked was last done
-	handed   [2]time.Time  // the last times that the lock was taken away while the file was in use here, newest first
-	filled   atomic.Int64  // when pages were filled last, unix nanoseconds
-	held     atomic.Uint32 // greatest mode pinned since the last revoke
-	noting   atomic.Bool   // a revoke is near or under way: note the ranges, answer uncacheable
-	prepared atomic.Uint32 // 0: PrepareRevoke was not called for it; else 1 + the mode that it was told
-}
-
-type waiter struct {
-	use
-	cancel context.CancelFunc
-	again  bool // cancelled in order to be admitted
-	never  bool // waits for something else than the lock
-}
-
-// span is a byte range [from, to).
-type span struct{ from, to uint64 }
 
 // use says how an operation uses an inode.
 type use struct {
 	ino       uint64
 	exclusive bool            // of the ilock
 	mode      lockserver.Mode // of the pin; 0: Exclusive or Shared as exclusive says
-	io        span            // bytes whose pages a Read or Write touches
-	kind      ioUse
+	io        pagecoherence.IO
 }
-
-// ioUse says what the kernel has of the pages of use.io while the operation waits.
-type ioUse uint8
-
-const (
-	ioNone      ioUse = iota
-	ioFill            // all are locked and not up to date
-	ioWrite           // one may be locked, and is then not up to date
-	ioPast            // none: they were dropped before
-	ioWriteBack       // all are up to date, and were dirty
-	// ioTruncate: the kernel sends no write-back until it is answered, so no drop of a dirty page ends before. It has no bytes.
-	ioTruncate
-)
 
 func shared(ino uint64) use    { return use{ino: ino} }
 func exclusive(ino uint64) use { return use{ino: ino, exclusive: true} }
-
-// leaves are the bytes whose pages the kernel has afterwards because of the operation.
-func (u use) leaves() span {
-	if u.kind == ioFill || u.kind == ioWrite {
-		return u.io
-	}
-	return span{}
-}
-
-// holds reports whether the kernel may have pages of u.io locked.
-func (u use) holds() bool {
-	return u.io.to > u.io.from && (u.kind == ioFill || u.kind == ioWrite || u.kind == ioWriteBack)
-}
 
 func (u use) pinMode() lockserver.Mode {
 	switch {
@@ -103,7 +45,7 @@ type pin struct {
 	n         *node
 	exclusive bool
 	admitted  bool
-	io        span
+	io        pagecoherence.Span
 }
 
 // pins are the locks that an operation holds.
@@ -126,17 +68,13 @@ next:
 		for i := range sorted {
 			if sorted[i].ino == u.ino {
 				sorted[i].exclusive = sorted[i].exclusive || u.exclusive
-				sorted[i].mode, sorted[i].kind = max(sorted[i].pinMode(), u.pinMode()), max(sorted[i].kind, u.kind)
+				sorted[i].mode, sorted[i].io.Kind = max(sorted[i].pinMode(), u.pinMode()), max(sorted[i].io.Kind, u.io.Kind)
 				continue next
 			}
 		}
 		sorted = append(sorted, u)
 	}
-	for i := 1; i < len(sorted); i++ {
-		for j := i; j > 0 && sorted[j].ino < sorted[j-1].ino; j-- {
-			sorted[j], sorted[j-1] = sorted[j-1], sorted[j]
-		}
-	}
+	slices.SortFunc(sorted, func(a, b use) int { return cmp.Compare(a.ino, b.ino) })
 	p.ss = ss
 	if p.list == nil {
 		p.list = p.arr[:0]
@@ -208,7 +146,7 @@ func (ss *session) lockOne(ctx context.Context, p *pins, u use) error {
 		ss.put(n)
 		return err
 	}
-	p.list = append(p.list, pin{n, u.exclusive, admitted, u.leaves()})
+	p.list = append(p.list, pin{n, u.exclusive, admitted, u.io.Leaves()})
 	return nil
 }
 
@@ -228,7 +166,7 @@ func (ss *session) pinOne(ctx context.Context, n *node, u use) (admitted bool, e
 	mode, clerk := u.pinMode(), ss.be.Clerk
 	req := lockserver.Request{ID: n.id(), Mode: mode}
 	if clerk.TryAcquire(req) {
-		n.rv.note(mode)
+		n.kernel.Pinned(mode)
 		return false, nil
 	}
 	if n.intent.Load() && clerk.Held(n.id()) == lockserver.None {
@@ -239,16 +177,16 @@ func (ss *session) pinOne(ctx context.Context, n *node, u use) (admitted bool, e
 	defer cancel()
 	for {
 		wctx, wcancel := context.WithCancel(bctx)
-		w := &waiter{use: u, cancel: wcancel}
-		if n.rv.admitOrWait(w) {
+		w := &pagecoherence.Waiter{Mode: u.pinMode(), IO: u.io, Wake: wcancel}
+		if n.kernel.Admit(w) {
 			wcancel()
 			return true, nil
 		}
 		err := ss.acquire(wctx, n, u, req)
-		again := n.rv.stopWaiting(w)
+		again := n.kernel.StopWaiting(w)
 		wcancel()
 		if err == nil {
-			n.rv.note(mode)
+			n.kernel.Pinned(mode)
 			return false, nil
 		}
 		// KindDeadlock: another operation here has had it pinned shared for long. That one does not wait for this one.
@@ -259,97 +197,11 @@ func (ss *session) pinOne(ctx context.Context, n *node, u use) (admitted bool, e
 	}
 }
 
-// note raises the mode that is known to be held. The first pin of a grant may come here only after a revoke of it has begun to serve,
-// and others, which were not let in while less was known to be held, wait by then: they are told.
-func (rv *revocation) note(mode lockserver.Mode) {
-	for {
-		old := rv.held.Load()
-		if uint32(mode) <= old {
-			return
-		}
-		if rv.held.CompareAndSwap(old, uint32(mode)) {
-			break
-		}
-	}
-	rv.mu.Lock()
-	defer rv.mu.Unlock()
-	rv.tellLocked()
-}
-
-// admits reports whether an operation of this mode is served under the revoke under way.
-func (rv *revocation) admits(w *waiter) bool {
-	if w.never || !rv.serving || uint32(w.pinMode()) > rv.held.Load() {
-		return false
-	}
-	switch {
-	case rv.only == nil || w.kind == ioTruncate:
-		return true
-	case w.kind == ioFill:
-		return false // it is not in the way: see dropPages
-	}
-	p := w.io.pages()
-	for _, s := range rv.only {
-		if s = s.pages(); s.from < p.to && p.from < s.to {
-			return true
-		}
-	}
-	return false
-}
-
-// pages is the range widened to whole pages.
-func (s span) pages() span {
-	return span{s.from / blockSize * blockSize, (s.to + blockSize - 1) / blockSize * blockSize}
-}
-
-func (rv *revocation) admitOrWait(w *waiter) (admitted bool) {
-	rv.mu.Lock()
-	defer rv.mu.Unlock()
-	if rv.admits(w) {
-		rv.admitted++
-		return true
-	}
-	rv.waitLocked(w)
-	return false
-}
-
-func (rv *revocation) waitLocked(w *waiter) {
-	if rv.waiters == nil {
-		rv.waiters = map[*waiter]int{}
-	}
-	rv.waiters[w] = 1
-	if rv.parked != nil && w.holds() {
-		close(rv.parked)
-		rv.parked = nil
-	}
-}
-
-func (rv *revocation) stopWaiting(w *waiter) (again bool) {
-	rv.mu.Lock()
-	defer rv.mu.Unlock()
-	delete(rv.waiters, w)
-	return w.again
-}
-
 // unpin undoes pinOne.
 func (ss *session) unpin(p pin) {
-	rv := &p.n.rv
+	p.n.kernel.Finish(p.io, p.admitted)
 	if !p.admitted {
-		if p.io.to > p.io.from && rv.noting.Load() {
-			rv.mu.Lock()
-			rv.served = append(rv.served, p.io)
-			rv.mu.Unlock()
-		}
 		ss.be.Clerk.Unpin(p.n.id())
-		return
-	}
-	rv.mu.Lock()
-	defer rv.mu.Unlock()
-	if p.io.to > p.io.from {
-		rv.served = append(rv.served, p.io)
-	}
-	if rv.admitted--; rv.admitted == 0 && !rv.serving && rv.drained != nil {
-		close(rv.drained)
-		rv.drained = nil
 	}
 }
 
@@ -379,7 +231,7 @@ func (p *pins) of(ino uint64) *node {
 func (p *pins) cacheable(ino uint64) bool {
 	for i := range p.list {
 		if p.list[i].n.ino == ino {
-			return !p.list[i].admitted && !p.list[i].n.rv.noting.Load()
+			return !p.list[i].admitted && !p.list[i].n.kernel.Revoking()
 		}
 	}
 	return false

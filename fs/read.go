@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/lockserver"
@@ -58,7 +59,7 @@ func (s *Server) ReadIO(ctx context.Context, id Handle, dst []byte, off uint64, 
 }
 
 // lockRead takes the lock of a read.
-func (ss *session) lockRead(ctx context.Context, h *handle, r span, kind IOKind) (pin, error) {
+func (ss *session) lockRead(ctx context.Context, h *handle, r pagecoherence.Span, kind IOKind) (pin, error) {
 	if kind == IOPages && ss.s.opts.Invalidator != nil {
 		return ss.lockFill(ctx, h, r)
 	}
@@ -66,7 +67,7 @@ func (ss *session) lockRead(ctx context.Context, h *handle, r span, kind IOKind)
 }
 
 func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off uint64, kind IOKind) (int, error) {
-	l, err := ss.lockRead(ctx, h, span{off, off + uint64(len(dst))}, kind)
+	l, err := ss.lockRead(ctx, h, pagecoherence.Span{From: off, To: off + uint64(len(dst))}, kind)
 	if err != nil {
 		return 0, err
 	}
@@ -110,7 +111,7 @@ func (ss *session) lockSingle(ctx context.Context, u use) (pin, error) {
 		ss.put(n)
 		return pin{}, err
 	}
-	return pin{n, u.exclusive, admitted, u.leaves()}, nil
+	return pin{n, u.exclusive, admitted, u.io.Leaves()}, nil
 }
 
 func (ss *session) unlockSingle(l pin) {
@@ -365,7 +366,7 @@ func (ss *session) touchAtime(ino uint64) {
 	defer ss.be.Clerk.Unpin(id)
 	n := ss.node(ino)
 	defer ss.put(n)
-	n.rv.note(lockserver.Exclusive)
+	n.kernel.Pinned(lockserver.Exclusive)
 	if !n.lk.tryLock(true) {
 		return
 	}

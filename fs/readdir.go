@@ -239,7 +239,7 @@ func (ss *session) loadMany(ctx context.Context, batch []DirEntry, dirIndex uint
 			ss.put(n)
 			continue
 		}
-		n.rv.note(lockserver.Shared)
+		n.kernel.Pinned(lockserver.Shared)
 		nodes = append(nodes, n)
 		a := layout.InodeAddr(n.ino)
 		spans = append(spans, blockstore.ReadSpan{VDisk: a.VDisk, Block: a.Block, Count: 1})

@@ -101,8 +101,8 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 	if err := t.commit(ctx); err != nil {
 		return false, err
 	}
-	r.dn.renamed.Store(true)
-	r.ndn.renamed.Store(true)
+	r.dn.kernel.NoteRename()
+	r.ndn.kernel.NoteRename()
 	r.cn.met(entryAt{r.newDir, r.newName})
 	if r.exch {
 		r.vn.met(entryAt{r.dir, r.name})

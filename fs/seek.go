@@ -3,6 +3,7 @@ package fs
 import (
 	"context"
 
+	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 )
@@ -22,23 +23,22 @@ func (s *Server) Seek(ctx context.Context, id Handle, off uint64, whence int) (a
 	}
 	err = s.do(ctx, func(ss *session) error {
 		n := h.hold(ss)
-		for written := (span{}); ; {
+		for written := (pagecoherence.Span{}); ; {
 			at, err = ss.seekPresent(ctx, n.ino, off, whence == seekData)
-			hole := span{off, at}
+			hole := pagecoherence.Span{From: off, To: at}
 			switch {
 			case errors.Is(err, errors.KindNoDevice):
-				hole.to = wholeFile.to
+				hole.To = pagecoherence.WholeFile.To
 			case err != nil:
 				return err
 			case whence == seekHole:
-				hole = span{at, at + seekStep}
+				hole = pagecoherence.Span{From: at, To: at + seekStep}
 			}
-			hole = hole.pages()
-			if hole.from == hole.to || written.from <= hole.from && hole.to <= written.to ||
-				s.opts.Invalidator == nil || !n.kernelPages.Load() || !s.handles.mayDirty(n.ino) {
+			hole = s.kernel.PageSize.Pages(hole)
+			if hole.Empty() || written.From <= hole.From && hole.To <= written.To || !n.kernel.MayHaveDirtyPages() {
 				return err
 			}
-			ss.dropPages(n, hole, 0)
+			n.kernel.InvalidatePages(hole, 0)
 			written = hole
 		}
 	})

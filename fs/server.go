@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/pagecoherence"
 	"dfs/internal/errors"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -58,7 +59,7 @@ type Server struct {
 	known   knownTable
 	given   given
 	untold  untold
-	voids   voids
+	kernel  pagecoherence.Kernel
 }
 
 // session is what a Server keeps for one Backend. Its caches die with it.
@@ -95,6 +96,7 @@ func New(opts Options) (*Server, error) {
 	}
 	s := &Server{opts: opts, log: opts.Logger, changed: make(chan struct{})}
 	s.handles.init()
+	s.initKernel()
 	return s, nil
 }
 

@@ -170,7 +170,7 @@ func (ss *session) flushTurn(ctx context.Context) error {
 func (ss *session) freeBefore(ctx context.Context, u use, end uint64) (err error) {
 	n := ss.node(u.ino)
 	defer ss.put(n)
-	n.rv.park(&waiter{use: u, never: true}, func() {
+	n.kernel.Park(u.io, func() {
 		for err = errUnfinished; stderrors.Is(err, errUnfinished); {
 			if err = ss.flushTurn(ctx); err != nil {
 				return
@@ -208,7 +208,7 @@ func (ss *session) finishTruncate(ctx context.Context, n *node) error {
 			freed++
 		}
 		at.pos = next
-		if freed > 0 && n.rv.noting.Load() {
+		if freed > 0 && n.kernel.Revoking() {
 			break // a revoke waits, and for the turn of every other operation that has the lock pinned, too
 		}
 	}

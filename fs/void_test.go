@@ -111,7 +111,7 @@ func TestOldPagesStayOut(t *testing.T) {
 		t.Errorf("the other server's durable bytes are %q", got)
 	}
 	close(drop)
-	for a.voids.refuses(uint64(ino)) {
+	for a.kernel.RefusesWriteBack(uint64(ino)) {
 		time.Sleep(time.Millisecond)
 	}
 	want(t, "writing new pages back", writeBack(), 0)
@@ -175,15 +175,11 @@ func TestWriteBackEndsWithSession(t *testing.T) {
 		_, err := a.WriteIO(ctx, h, []byte("old"), 0, IOWriteBack, false, false)
 		done <- err
 	}()
-	rv := &a.nodeOf(ino).rv
-	for waiting := 0; waiting == 0; {
+	for a.nodeOf(ino).kernel.Waiting() == 0 {
 		time.Sleep(50 * time.Microsecond)
-		rv.mu.Lock()
-		waiting = len(rv.waiters)
-		rv.mu.Unlock()
 	}
 	a.clerk.End(errors.Of(errors.KindSessionEnded))
-	for a.voids.refuses(uint64(ino)) {
+	for a.kernel.RefusesWriteBack(uint64(ino)) {
 		time.Sleep(time.Millisecond)
 	}
 	b.clerk.Unpin(id)

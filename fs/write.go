@@ -6,6 +6,7 @@ import (
 	stderrors "errors"
 	"syscall"
 
+	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/wal"
@@ -64,7 +65,7 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 		piece := data[done:min(len(data), done+writeHold)]
 		var start uint64
 		err := s.doThrough(ctx, h, func(ss *session) (err error) {
-			if w.kind == IOWriteBack && (s.voids.refuses(h.ino) || ss != live) {
+			if w.kind == IOWriteBack && (s.kernel.RefusesWriteBack(h.ino) || ss != live) {
 				return errors.New(errors.KindIO, "what was changed through a mapping before the session with the cluster ended is lost")
 			}
 			h.hold(ss)
@@ -109,52 +110,46 @@ func (s *Server) cutShort(ctx context.Context, h *handle, at uint64, done int, e
 	return at, &ShortWrite{At: at, Done: done, Cause: err}
 }
 
+var writeKinds = [...]pagecoherence.IOKind{
+	IOPages: pagecoherence.BufferedWrite, IODirect: pagecoherence.DirectWrite, IOWriteBack: pagecoherence.WriteBack,
+}
+
 // writeUse is how a write of these bytes uses the inode.
-func (ss *session) writeUse(h *handle, r span, w writing) use {
+func (ss *session) writeUse(h *handle, r pagecoherence.Span, w writing) use {
 	u := use{ino: h.ino, exclusive: true}
-	if ss.s.opts.Invalidator == nil || w.atEnd || r.from == r.to {
+	if ss.s.opts.Invalidator == nil || w.atEnd || r.Empty() {
 		return u
 	}
-	u.io = r
-	u.kind = [...]ioUse{IOPages: ioWrite, IODirect: ioPast, IOWriteBack: ioWriteBack}[w.kind]
+	u.io = pagecoherence.IO{Kind: writeKinds[w.kind], Bytes: r}
 	return u
 }
 
 func (ss *session) writePiece(ctx context.Context, h *handle, data []byte, off uint64, w writing) (at uint64, err error) {
 	end := off + uint64(len(data))
-	u := ss.writeUse(h, span{off, end}, w)
-	var pending *pendingWrite
-	if u.kind == ioWrite || u.kind == ioPast {
+	written := pagecoherence.Span{From: off, To: end}
+	u := ss.writeUse(h, written, w)
+	var pending *pagecoherence.Write
+	if u.io.Kind == pagecoherence.BufferedWrite || u.io.Kind == pagecoherence.DirectWrite {
 		n := ss.node(h.ino)
 		defer ss.put(n)
-		pending = n.rv.beginWrite(u.io)
-		defer n.rv.endWrite(pending)
-		if u.kind == ioWrite && !w.part {
-			defer n.rv.settle()
+		pending = n.kernel.BeginWrite(u.io)
+		defer n.kernel.EndWrite(pending)
+		if u.io.Kind == pagecoherence.BufferedWrite && !w.part {
+			defer n.kernel.InodeUnlocks()
 		}
 	}
 	for {
 		if at, err = ss.writeLocked(ctx, u, pending, h, data, off, w); !stderrors.Is(err, errUnfinished) {
 			return at, err
 		}
-		if err := ss.freeBefore(ctx, ss.writeUse(h, partPage(off, end), w), end); err != nil {
+		if err := ss.freeBefore(ctx, ss.writeUse(h, ss.s.kernel.PageSize.LastPartial(written), w), end); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// partPage is what a write of the bytes [off, end) has of its last page, the only one that the kernel may keep locked for it. Empty if that is all of
-// the page: it is up to date then, and not locked.
-func partPage(off, end uint64) span {
-	last := span{max(off, (end-1)/blockSize*blockSize), end}
-	if last.to-last.from == blockSize {
-		return span{}
-	}
-	return last
-}
-
 // writeLocked does a piece. errUnfinished: it must wait for freeBefore.
-func (ss *session) writeLocked(ctx context.Context, u use, pending *pendingWrite, h *handle, data []byte, off uint64, w writing) (uint64, error) {
+func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherence.Write, h *handle, data []byte, off uint64, w writing) (uint64, error) {
 	if err := ss.admit(ctx, len(data)+admitSmall); err != nil {
 		return 0, err
 	}
@@ -165,7 +160,7 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pendingWrite
 	defer ss.unlockSingle(l)
 	n := l.n
 	if w.kind == IOPages {
-		n.kernelPages.Store(true) // they stay there, without a read
+		n.kernel.NotePages() // they stay there, without a read
 	}
 	in, err := ss.loadForWrite(ctx, n, data, off, w.atEnd)
 	if err != nil {
@@ -191,8 +186,12 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pendingWrite
 	if err := ss.settleTruncate(ctx, n, off+uint64(len(data))); err != nil {
 		return 0, ss.afterSteps(ctx, off, resumed, 0, err)
 	}
-	if u.kind == ioWriteBack {
-		if data, err = ss.keepTails(ctx, n, in, data, off); err != nil {
+	if u.io.Kind == pagecoherence.WriteBack {
+		read := func(dst []byte, off uint64) error {
+			_, err := ss.readAt(ctx, n, in, dst, off)
+			return err
+		}
+		if data, err = n.kernel.RestoreTails(data, off, in.Size, read); err != nil {
 			return 0, err
 		}
 	}

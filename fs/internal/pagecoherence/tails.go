@@ -1,0 +1,77 @@
+package pagecoherence
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+)
+
+// This file protects the end of a mapped file. The race that it closes:
+//
+//  1. Another mount extends the file. A page fault here fills the last page, but does not update the kernel's size.
+//  2. The kernel writes the page back up to its old size. Since Linux 6.17 it zeroes the rest (iomap_writeback_handle_eof).
+//  3. The kernel learns the new size, and the next write-back stores those zeros.
+//
+// So a page whose write-back ends before the file does is invalidated. Until then, zeros in its tail change nothing.
+
+// zeroedTails lists the zeroed tails of a file whose pages may still be in the kernel.
+type zeroedTails struct {
+	mu   sync.Mutex
+	list []*Span
+}
+
+// RestoreTails returns the bytes to store for a write-back of data at off, to a file of the given size. It calls read for
+// the file's content where the kernel may have zeroed it.
+func (f *File) RestoreTails(data []byte, off, size uint64, read func(dst []byte, off uint64) error) ([]byte, error) {
+	written := Span{off, off + uint64(len(data))}
+	for _, part := range f.tails.within(written) {
+		stored := make([]byte, part.To-part.From)
+		if err := read(stored, part.From); err != nil {
+			return nil, err
+		}
+		data = bytes.Clone(data)
+		tail := data[part.From-off:]
+		for i, b := range stored {
+			if tail[i] == 0 {
+				tail[i] = b
+			}
+		}
+	}
+	pageSize := f.kernel.PageSize
+	if tail := (&Span{written.To, min(size, pageSize.Pages(written).To)}); !tail.Empty() {
+		f.tails.add(tail)
+		go func() {
+			<-f.startInvalidation(pageSize.Pages(*tail)) // ends after the reply to this write-back
+			f.tails.forget(func(other *Span) bool { return other == tail })
+		}()
+	}
+	return data, nil
+}
+
+func (z *zeroedTails) add(tail *Span) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	z.list = append(z.list, tail)
+}
+
+func (z *zeroedTails) forget(gone func(tail *Span) bool) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	z.list = slices.DeleteFunc(z.list, gone)
+}
+
+// filled forgets the tails in r, because the kernel reads those pages again.
+func (z *zeroedTails) filled(r Span) {
+	z.forget(func(tail *Span) bool { return r.From <= tail.From && tail.From < r.To })
+}
+
+func (z *zeroedTails) within(r Span) (parts []Span) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	for _, tail := range z.list {
+		if part := tail.intersect(r); !part.Empty() {
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}

@@ -1,0 +1,95 @@
+package fs
+
+import (
+	"context"
+	"syscall"
+
+	"dfs/fs/internal/pagecoherence"
+	"dfs/lockserver"
+)
+
+// This file takes the locks for requests that fill or change the kernel's pages. Package pagecoherence has the rules.
+
+// kernelInvalidator adapts an Invalidator to the plain inode numbers of package pagecoherence.
+type kernelInvalidator struct{ inv Invalidator }
+
+func (k kernelInvalidator) DropData(ino, off, length uint64) { k.inv.DropData(Ino(ino), off, length) }
+func (k kernelInvalidator) DropAttr(ino uint64)              { k.inv.DropAttr(Ino(ino)) }
+func (k kernelInvalidator) DropNames(dir uint64)             { k.inv.DropNames(Ino(dir)) }
+
+func (s *Server) initKernel() {
+	s.kernel.PageSize, s.kernel.MayDirty = pagecoherence.PageSize(s.opts.PageBytes), s.handles.mayDirty
+	if inv := s.opts.Invalidator; inv != nil {
+		s.kernel.Invalidator = kernelInvalidator{inv}
+	}
+}
+
+// mapsDirect reports whether the kernel allows shared mappings of files that are open for direct I/O.
+func (s *Server) mapsDirect() bool {
+	m, ok := s.opts.Invalidator.(DirectMapper)
+	return !ok || m.MapsDirect()
+}
+
+// appends reports whether a descriptor is opened to append. Such a descriptor needs direct I/O: the page cache would put
+// the data at the end that the kernel last saw, and would split a write at a page boundary.
+func appends(flags uint32) bool {
+	return flags&syscall.O_APPEND != 0 && flags&syscall.O_ACCMODE != syscall.O_RDONLY
+}
+
+// lockFill locks the file for a read that fills the pages of r. It waits for the writes to those pages, and takes the
+// Exclusive lock if the pages can turn dirty.
+func (ss *session) lockFill(ctx context.Context, h *handle, r pagecoherence.Span) (pin, error) {
+	for {
+		u := use{ino: h.ino, mode: lockserver.Shared, io: pagecoherence.IO{Kind: pagecoherence.Fill, Bytes: r}}
+		if ss.s.handles.mayDirty(h.ino) {
+			u.mode = lockserver.Exclusive
+		}
+		l, err := ss.lockSingle(ctx, u)
+		if err != nil {
+			return l, err
+		}
+		if u.mode == lockserver.Shared && ss.s.handles.mayDirty(h.ino) {
+			ss.unlockSingle(l) // the file was opened for writing meanwhile
+			continue
+		}
+		w := l.n.kernel.BeginFill(r, ss.s.handles.writable(h.ino))
+		if w == nil {
+			return l, nil
+		}
+		l.n.kernel.Park(u.io, func() {
+			ss.unlockSingle(l)
+			err = ss.waitWrite(ctx, w)
+		})
+		if err != nil {
+			return pin{}, err
+		}
+	}
+}
+
+func (ss *session) waitWrite(ctx context.Context, w *pagecoherence.Write) error {
+	bctx, cancel := ss.bound(ctx)
+	defer cancel()
+	select {
+	case <-w.Done():
+		return nil
+	case <-bctx.Done():
+		return ss.waited(ctx, bctx.Err(), "waiting for a write to the same page")
+	}
+}
+
+// lockWrite locks the file for a write. If w is not nil, it first invalidates the pages whose fill overtook the write.
+func (ss *session) lockWrite(ctx context.Context, u use, w *pagecoherence.Write) (pin, error) {
+	l, err := ss.lockSingle(ctx, u)
+	if err != nil || w == nil {
+		return l, err
+	}
+	pages := l.n.kernel.Overtaken(w)
+	if pages.Empty() {
+		return l, nil
+	}
+	n := ss.node(u.ino)
+	defer ss.put(n)
+	ss.unlockSingle(l)
+	n.kernel.InvalidateOvertaken(w, pages)
+	return ss.lockSingle(ctx, u)
+}
