@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sys/unix"
+
+	"dfs/internal/diskspace"
 )
 
 // contactWithin is how long after its last answer a follower counts as alive: the log is kept for it.
@@ -203,9 +204,7 @@ func (n *Node) logDiskFree() (int64, error) {
 	if fs := n.opts.Seg.FS; fs != nil {
 		return fs.FreeBytes()
 	}
-	var st unix.Statfs_t
-	err := unix.Statfs(filepath.Join(n.opts.Dir, "raft"), &st)
-	return int64(st.Bavail) * st.Bsize, err
+	return diskspace.Free(filepath.Join(n.opts.Dir, "raft"))
 }
 
 // keepBound: the log may have a quarter of what would be free without it. So however fast the disk fills, it is the log for others that

@@ -9,7 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/diskspace"
 	"dfs/internal/errors"
+	"dfs/internal/lockfile"
 )
 
 // FS is the one directory that a log lives in. Names are plain file names. A
@@ -66,13 +68,12 @@ func OpenDir(dir string, buffered bool) (FS, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, errors.New(errors.KindIO, "make the log directory %s: %w", dir, err)
 	}
-	d, err := os.Open(dir)
+	d, err := lockfile.LockDir(dir)
+	if errors.Is(err, errors.KindBusy) {
+		return nil, errors.New(errors.KindBusy, "the log directory %s is in use by another process: stop it first", dir)
+	}
 	if err != nil {
 		return nil, errors.New(errors.KindIO, "open the log directory %s: %w", dir, err)
-	}
-	if err := unix.Flock(int(d.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		_ = d.Close()
-		return nil, errors.New(errors.KindBusy, "the log directory %s is in use by another process: stop it first: %w", dir, err)
 	}
 	o := &osFS{dir: dir, lock: d, direct: !buffered}
 	if err := o.prepare(); err != nil {
@@ -185,13 +186,7 @@ func (o *osFS) Remove(name string) error     { return os.Remove(o.path(name)) }
 func (o *osFS) SyncDir() error               { return o.lock.Sync() }
 func (o *osFS) Close() error                 { return o.lock.Close() }
 
-func (o *osFS) FreeBytes() (int64, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(o.dir, &st); err != nil {
-		return 0, &os.PathError{Op: "statfs", Path: o.dir, Err: err}
-	}
-	return int64(st.Bavail) * st.Bsize, nil
-}
+func (o *osFS) FreeBytes() (int64, error) { return diskspace.Free(o.dir) }
 
 func (o *osFS) List() ([]string, error) {
 	ents, err := os.ReadDir(o.dir)
