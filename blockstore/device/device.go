@@ -150,6 +150,9 @@ func Open(dir string, opt Options) (*Device, error) {
 	}
 	d.behind.inline = d.files.vol != nil
 	if d.files.vol == nil {
+		if err := checkHoles(lock); err != nil {
+			return nil, stderrors.Join(err, lock.Close())
+		}
 		d.files.vol = &osVolume{dir: dir, direct: !opt.NoDirect}
 	}
 	d.cache = cache{max: opt.CacheChunks, m: map[blockstore.ChunkID]*chunk{}}

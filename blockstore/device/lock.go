@@ -3,10 +3,28 @@ package device
 import (
 	stderrors "errors"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
+
+	"dfs/internal/errors"
+	"dfs/internal/lockfile"
 )
+
+// lockDir takes the directory for this process. KindBusy, naming the holder, if another has it.
+func lockDir(dir string) (*os.File, error) {
+	path := filepath.Join(dir, lockName)
+	f, err := lockfile.Lock(path, 0o600)
+	if errors.Is(err, errors.KindBusy) {
+		pid, _ := os.ReadFile(path) // pidText copes with nothing
+		return nil, errors.New(errors.KindBusy, "device directory %s is in use by process %s: stop that node first", dir, pidText(pid))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return f, writePID(f)
+}
 
 func pidText(b []byte) string {
 	s := strings.TrimSpace(string(b))

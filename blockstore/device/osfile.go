@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/diskspace"
 	"dfs/internal/durable"
 	"dfs/internal/errors"
 	"dfs/internal/pagemem"
@@ -44,11 +45,8 @@ func (v *osVolume) open(name string, create bool) (file, error) {
 }
 
 func (v *osVolume) free() (uint64, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(v.dir, &st); err != nil {
-		return 0, &os.PathError{Op: "statfs", Path: v.dir, Err: err}
-	}
-	return st.Bavail * uint64(st.Bsize), nil
+	free, err := diskspace.Free(v.dir)
+	return uint64(free), err
 }
 
 // osFile is a host file, open twice where direct I/O is possible. The kernel
@@ -175,21 +173,13 @@ func (o *osFile) close() error {
 	return err
 }
 
-// lockDir takes the directory for this process. KindBusy, naming the holder, if another has it.
-func lockDir(dir string) (*os.File, error) {
-	path := filepath.Join(dir, lockName)
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, err
+// checkHoles refuses a file system that cannot punch holes. It punches beyond the end of f, which changes nothing
+// and needs no space.
+func checkHoles(f *os.File) error {
+	err := (&osFile{f: f}).punch(blockSize, blockSize)
+	if !stderrors.Is(err, stderrors.ErrUnsupported) {
+		return nil // any other failure is the disk's, and the first real write reports it
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		defer f.Close()
-		if err != unix.EWOULDBLOCK {
-			return nil, &os.PathError{Op: "flock", Path: path, Err: err}
-		}
-		pid := make([]byte, 32)
-		n, _ := f.ReadAt(pid, 0)
-		return nil, errors.New(errors.KindBusy, "device directory %s is in use by process %s: stop that node first", dir, pidText(pid[:n]))
-	}
-	return f, writePID(f)
+	return errors.New(errors.KindInvalid, "the file system of %s cannot punch holes, which a node needs to free space: "+
+		"put the data directory on ext4, XFS, btrfs or ZFS", filepath.Dir(f.Name()))
 }
