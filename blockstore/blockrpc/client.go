@@ -3,7 +3,6 @@ package blockrpc
 import (
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 )
 
 // ClientOptions of NewClient; the zero value is good.
@@ -121,23 +121,12 @@ func (c *Client) LastIndex() uint64 {
 	return c.w.lastIndex
 }
 
-// backoff waits longer and longer between tries, with jitter.
-type backoff struct{ wait time.Duration }
-
-func (b *backoff) sleep(ctx context.Context) error {
-	const least, greatest = 5 * time.Millisecond, 500 * time.Millisecond
-	b.wait = min(max(2*b.wait, least), greatest)
-	t := time.NewTimer(b.wait/2 + rand.N(b.wait/2))
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+// newBackoff returns the pauses between the attempts of one call.
+func newBackoff() retry.Backoff {
+	return retry.Backoff{Min: 5 * time.Millisecond, Max: 500 * time.Millisecond, Jitter: true}
 }
 
-func (b *backoff) reset() { b.wait = 0 }
+
 
 // retriable tells whether the same question may fare better later or elsewhere.
 func retriable(err error) bool {
@@ -150,7 +139,7 @@ func retriable(err error) bool {
 
 // onLeader calls f with the leader until it succeeds, fails for good, or ctx ends.
 func (c *Client) onLeader(ctx context.Context, what string, f func(ctx context.Context, cc *grpc.ClientConn) error) error {
-	var b backoff
+	b := newBackoff()
 	for {
 		conn, l, err := c.cluster.Leader(ctx)
 		if err != nil {
@@ -166,7 +155,7 @@ func (c *Client) onLeader(ctx context.Context, what string, f func(ctx context.C
 			return c.gaveUp(ctx, what, err)
 		}
 		c.cluster.Failed(l.Address, err)
-		if b.sleep(ctx) != nil {
+		if b.Wait(ctx) != nil {
 			return c.gaveUp(ctx, what, err)
 		}
 	}

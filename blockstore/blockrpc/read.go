@@ -205,7 +205,7 @@ type question[T any] func(ctx context.Context, cc *grpc.ClientConn, waitMillis u
 func anyReplica[T any](ctx context.Context, c *Client, what string, minIndex uint64, ask question[T]) (T, error) {
 	ctx, cancel := c.until(ctx)
 	defer cancel()
-	var b backoff
+	b := newBackoff()
 	var none T
 	for {
 		out, err := askRound(ctx, c, minIndex, ask)
@@ -215,7 +215,7 @@ func anyReplica[T any](ctx context.Context, c *Client, what string, minIndex uin
 		if ctx.Err() == nil && finalForReader(errors.KindOf(err)) {
 			return none, err
 		}
-		if ctx.Err() != nil || b.sleep(ctx) != nil {
+		if ctx.Err() != nil || b.Wait(ctx) != nil {
 			return none, c.gaveUp(ctx, what, err)
 		}
 	}

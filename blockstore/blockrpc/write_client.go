@@ -19,7 +19,7 @@ const damagedMax = 5
 
 // runWrites sends the records and calls their done functions until the client is closed.
 func (c *Client) runWrites() {
-	var b backoff
+	b := newBackoff()
 	damaged := 0 // times in a row
 	for {
 		switch c.w.next() {
@@ -37,7 +37,7 @@ func (c *Client) runWrites() {
 		}
 		acked, err := c.writeOnce()
 		if acked {
-			b.reset()
+			b.Reset()
 			damaged = 0
 		}
 		kind := errors.KindOf(err)
@@ -52,7 +52,7 @@ func (c *Client) runWrites() {
 		case kind == errors.KindStaleEpoch:
 			c.w.waitEpoch(stalePatience)
 		default:
-			_ = b.sleep(c.ctx) // the loop looks at the context
+			_ = b.Wait(c.ctx) // the loop looks at the context
 		}
 	}
 }

@@ -11,10 +11,10 @@ import (
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/semaphore"
-	"golang.org/x/sys/unix"
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/lockfile"
 )
 
 // Node is one replica: it owns the Raft instance, its log and the state machine. Build it with Open, run it with Start, end it with
@@ -166,13 +166,12 @@ func (n *Node) markAlive() error {
 }
 
 func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "node.lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := lockfile.Lock(filepath.Join(dir, "node.lock"), 0o600)
+	if errors.Is(err, errors.KindBusy) {
+		return nil, errors.New(errors.KindBusy, "data directory %s is in use by another process", dir)
+	}
 	if err != nil {
 		return nil, errors.New(errors.KindIO, "cannot use data directory %s: %w", dir, err)
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		return nil, errors.New(errors.KindBusy, "data directory %s is in use by another process: %w", dir, err)
 	}
 	return f, nil
 }
