@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"dfs/internal/rpcerr"
+	"dfs/internal/transport"
 	"dfs/internal/wire/codec"
 )
 
@@ -37,7 +39,7 @@ const (
 	bufferBytes = 128 << 10
 )
 
-// Dialer opens a connection; nil stands for plain TCP.
+// Dialer opens a connection; nil stands for transport.Dial.
 type Dialer func(ctx context.Context, addr string) (net.Conn, error)
 
 // TransportCredentials is the one place where credentials come from: those
@@ -51,7 +53,11 @@ func TransportCredentials(given credentials.TransportCredentials) credentials.Tr
 
 // DialOptions are the options of every client connection to a node.
 func DialOptions(creds credentials.TransportCredentials, dial Dialer) []grpc.DialOption {
-	opts := []grpc.DialOption{
+	if dial == nil {
+		dial = transport.Dial
+	}
+	return []grpc.DialOption{
+		grpc.WithContextDialer(dial),
 		grpc.WithTransportCredentials(TransportCredentials(creds)),
 		grpc.WithDefaultCallOptions(
 			grpc.ForceCodecV2(codec.Codec{}),
@@ -74,11 +80,10 @@ func DialOptions(creds credentials.TransportCredentials, dial Dialer) []grpc.Dia
 		}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingWait}),
 	}
-	if dial != nil {
-		opts = append(opts, grpc.WithContextDialer(dial))
-	}
-	return opts
 }
+
+// DialTarget is the gRPC target of the node at addr. It passes addr to the dialer unresolved, and escapes an IPv6 zone.
+func DialTarget(addr string) string { return "passthrough:///" + strings.ReplaceAll(addr, "%", "%25") }
 
 // ServerOptions are the options of every node's gRPC server.
 func ServerOptions(creds credentials.TransportCredentials) []grpc.ServerOption {

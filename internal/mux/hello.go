@@ -9,6 +9,7 @@ import (
 
 	"dfs/internal/crc"
 	"dfs/internal/errors"
+	"dfs/internal/transport"
 )
 
 const (
@@ -44,7 +45,7 @@ var refusals = [...]string{
 	reasonReplaced: "it is for a member that had this address and another disk",
 }
 
-// Dialer opens a connection; nil stands for plain TCP.
+// Dialer opens a connection; nil stands for transport.Dial.
 type Dialer func(ctx context.Context, addr string) (net.Conn, error)
 
 // DialRaft connects to the Raft side of the node at addr, which must be of cluster id and of
@@ -78,8 +79,7 @@ func dialPeer(ctx context.Context, dial Dialer, addr string, hello []byte) (net.
 // connect dials addr and lets talk run on the connection, whose reads and writes end with ctx.
 func connect(ctx context.Context, dial Dialer, addr string, talk func(net.Conn)) (net.Conn, error) {
 	if dial == nil {
-		var d net.Dialer
-		dial = func(ctx context.Context, addr string) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) }
+		dial = transport.Dial
 	}
 	conn, err := dial(ctx, addr)
 	if err != nil {

@@ -51,6 +51,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"dfs/internal/retry"
 )
 
 const (
@@ -150,7 +152,7 @@ func (m *Mux) Stats() Stats {
 
 // Serve accepts connections until Close; it returns nil then, or the listener's error.
 func (m *Mux) Serve() error {
-	pause := 5 * time.Millisecond
+	backoff := retry.Backoff{Min: 5 * time.Millisecond, Max: time.Second}
 	for {
 		conn, err := m.listener.Accept()
 		if err != nil {
@@ -161,16 +163,16 @@ func (m *Mux) Serve() error {
 				return err
 			}
 			// Out of descriptors, or a peer that was gone before we looked: go on, more slowly.
+			pause := backoff.Next()
 			m.log.Warn("cannot accept a connection; trying again", "err", err, "pause", pause)
 			select {
 			case <-time.After(pause):
 			case <-m.closed:
 				return nil
 			}
-			pause = min(2*pause, time.Second)
 			continue
 		}
-		pause = 5 * time.Millisecond
+		backoff.Reset()
 		m.admit(conn)
 	}
 }
