@@ -1,12 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"net"
 	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,16 +13,23 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/assembly"
-	"dfs/internal/errors"
+	"dfs/internal/parse"
 )
 
 // serverStopWait bounds a clean stop of a node.
 const serverStopWait = 25 * time.Second
 
+// The bounds of --heartbeat-timeout.
+const (
+	heartbeatTimeoutMin = 100 * time.Millisecond
+	heartbeatTimeoutMax = 10 * time.Second
+)
+
 type serverFlags struct {
-	checkpoint, keepLog                          string
 	id, listen, advertise, data, bootstrap, join string
-	log, logLevel, allowIDs, capacity, debug     string
+	log, logLevel, allowIDs, debug               string
+	capacity                                     string
+	limits                                       raftstore.Limits
 	insecure                                     bool
 }
 
@@ -49,9 +55,11 @@ cluster. A further node is started with --join and then added by "dfs node add".
 	c.Flags().StringVar(&f.join, "join", "", "members of the cluster to join: host:port,…")
 	c.Flags().StringVar(&f.log, "raft-log", string(raftstore.LogSeg), "the Raft log's form: seglog or boltdb")
 	c.Flags().StringVar(&f.capacity, "capacity", "", "admitted capacity of the whole cluster, such as 100G (default: 90% of what the smallest replica's disk can hold)")
-	c.Flags().StringVar(&f.checkpoint, "checkpoint", "256M", "how much is written between two checkpoints: what a start after a crash redoes at most")
-	c.Flags().StringVar(&f.keepLog, "keep-log", "128M", "how much of the log is kept behind a checkpoint, for nodes that were away")
-	c.Flags().StringVar(&f.allowIDs, "allow-ids", "", "user and group ids that thin clients may claim: all, or a list of numbers (default: none, they act as nobody)")
+	sizeVar(c.Flags(), &f.limits.CheckpointBytes, "checkpoint", "256M", "how much is written between two checkpoints: what a start after a crash redoes at most")
+	sizeVar(c.Flags(), &f.limits.TrailingBytes, "keep-log", "128M", "how much of the log is kept behind a checkpoint, for nodes that were away")
+	durationVar(c.Flags(), &f.limits.HeartbeatTimeout, "heartbeat-timeout", 800*time.Millisecond,
+		"how long the leader may be silent before an election; raise it on every node if disks or network are slow")
+	c.Flags().StringVar(&f.allowIDs, "allow-ids", "", "user and group ids that thin clients may claim: all, or a list such as 0,1000-2000 (default: none, they act as nobody)")
 	c.Flags().BoolVar(&f.insecure, "insecure-listen", false, "allow --listen on an address beyond loopback: traffic is neither encrypted nor authenticated yet")
 	addDebugFlag(c, &f.debug)
 	c.Flags().StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
@@ -67,7 +75,14 @@ func runServer(ctx context.Context, f serverFlags) error {
 	}
 	opt, err := f.options()
 	if err != nil {
-		return err
+		return usageError{err}
+	}
+	if err := checkReachable(ctx, opt, log); err != nil {
+		return usageError{err}
+	}
+	if !f.insecure && !isLoopback(opt.Listen) {
+		return usageError{fmt.Errorf("--listen %s is not localhost or a loopback IP address: traffic is not encrypted or "+
+			"authenticated yet, so listening there needs --insecure-listen, on a network you trust", opt.Listen)}
 	}
 	opt.Logger = log
 	if err := serveDebug(f.debug); err != nil {
@@ -89,7 +104,7 @@ func runServer(ctx context.Context, f serverFlags) error {
 	if err != nil {
 		return err
 	}
-	log.Info("node is up", "id", f.id, "listen", f.listen, "data", f.data)
+	log.Info("node is up", "id", f.id, "listen", opt.Listen, "data", f.data)
 	select {
 	case <-ctx.Done():
 		log.Info("stopping")
@@ -101,80 +116,69 @@ func runServer(ctx context.Context, f serverFlags) error {
 	return node.Close(stop)
 }
 
-func (f *serverFlags) options() (assembly.NodeOptions, error) {
-	bad := func(format string, args ...any) (assembly.NodeOptions, error) {
-		return assembly.NodeOptions{}, usageError{fmt.Errorf(format, args...)}
-	}
-	opt := assembly.NodeOptions{ID: blockstore.NodeID(f.id), Listen: f.listen, Advertise: f.advertise, Data: f.data, LogKind: raftstore.LogKind(f.log)}
-	if f.id == "" || f.data == "" {
-		return bad("--id and --data are needed")
-	}
-	host, _, err := net.SplitHostPort(f.listen)
-	if err != nil {
-		return bad("--listen %q: want host:port", f.listen)
-	}
-	if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) && !f.insecure {
-		return bad("--listen %s is not a loopback address: traffic is not encrypted or authenticated yet, so listening there needs --insecure-listen, on a network you trust", f.listen)
-	}
-	if f.bootstrap != "" && f.join != "" {
-		return bad("--bootstrap and --join exclude each other")
-	}
-	if f.bootstrap != "" {
-		opt.Bootstrap = map[blockstore.NodeID]string{}
-		for _, part := range strings.Split(f.bootstrap, ",") {
-			id, addr, ok := strings.Cut(strings.TrimSpace(part), "=")
-			if !ok || id == "" || addr == "" {
-				return bad("--bootstrap %q: want a=host:port,b=host:port,…", part)
-			}
-			if _, twice := opt.Bootstrap[blockstore.NodeID(id)]; twice {
-				return bad("--bootstrap names node %s twice", id)
-			}
-			opt.Bootstrap[blockstore.NodeID(id)] = addr
-		}
-	}
-	if f.join != "" {
-		if opt.Join, err = clusterAddrs(f.join); err != nil {
-			return opt, err
-		}
+// options parses the flags. It asks neither the network nor the disk.
+func (f *serverFlags) options() (opt assembly.NodeOptions, err error) {
+	opt = assembly.NodeOptions{ID: blockstore.NodeID(f.id), Data: f.data, LogKind: raftstore.LogKind(f.log), Limits: f.limits}
+	switch heartbeat := f.limits.HeartbeatTimeout; {
+	case f.id == "" || f.data == "":
+		return opt, errors.New("--id and --data are needed")
+	case f.bootstrap != "" && f.join != "":
+		return opt, errors.New("--bootstrap and --join exclude each other")
+	case f.limits.CheckpointBytes < 1<<20 || f.limits.TrailingBytes < 1<<20:
+		return opt, errors.New("--checkpoint and --keep-log must be 1M at least")
+	case heartbeat < heartbeatTimeoutMin || heartbeat > heartbeatTimeoutMax:
+		return opt, fmt.Errorf("--heartbeat-timeout %v is outside %v to %v; write it with a unit, such as 800ms or 2s",
+			heartbeat, heartbeatTimeoutMin, heartbeatTimeoutMax)
 	}
 	if f.capacity != "" {
-		bytes, err := parseSize(f.capacity)
+		bytes, err := parse.Size(f.capacity)
 		if err != nil {
-			return opt, err
+			return opt, fmt.Errorf("--capacity: %w", err)
 		}
-		opt.CapacityBlocks = uint64(bytes) / 4096
-		if opt.CapacityBlocks == 0 {
-			return bad("--capacity %s is less than a block", f.capacity)
+		if opt.CapacityBlocks = uint64(bytes) / 4096; opt.CapacityBlocks == 0 {
+			return opt, fmt.Errorf("--capacity %s is less than a block", f.capacity)
 		}
 	}
-	if opt.Limits.CheckpointBytes, err = parseSize(f.checkpoint); err != nil {
-		return opt, err
+	ids, err := parse.IDs(f.allowIDs)
+	if err != nil {
+		return opt, fmt.Errorf("--allow-ids %q: %w", f.allowIDs, err)
 	}
-	if opt.Limits.TrailingBytes, err = parseSize(f.keepLog); err != nil {
-		return opt, err
+	if ids != nil {
+		opt.Identity = func(uid, gid uint32) bool { return ids.Contains(uid) && ids.Contains(gid) }
 	}
-	if opt.Limits.CheckpointBytes < 1<<20 || opt.Limits.TrailingBytes < 1<<20 {
-		return bad("--checkpoint and --keep-log must be 1M at least")
-	}
-	opt.Identity, err = parseIDs(f.allowIDs)
+	err = f.parseAddresses(&opt)
 	return opt, err
 }
 
-// parseIDs makes the check of claimed user ids.
-func parseIDs(s string) (func(uid, gid uint32) bool, error) {
-	switch s {
-	case "":
-		return nil, nil
-	case "all":
-		return func(uint32, uint32) bool { return true }, nil
+// parseAddresses fills in the node's own addresses and those of its peers.
+func (f *serverFlags) parseAddresses(opt *assembly.NodeOptions) (err error) {
+	if opt.Listen, err = parse.ListenAddress(f.listen); err != nil {
+		return fmt.Errorf("--listen: %w", err)
 	}
-	allowed := map[uint32]bool{}
-	for _, word := range strings.Split(s, ",") {
-		id, err := strconv.ParseUint(strings.TrimSpace(word), 10, 32)
-		if err != nil {
-			return nil, usageError{errors.New(errors.KindInvalid, "--allow-ids %q: want all, or numbers joined by commas", s)}
+	if f.advertise != "" {
+		if opt.Advertise, err = parse.Address(f.advertise); err != nil {
+			return fmt.Errorf("--advertise: %w", err)
 		}
-		allowed[uint32(id)] = true
 	}
-	return func(uid, gid uint32) bool { return allowed[uid] && allowed[gid] }, nil
+	if f.join != "" {
+		if opt.Join, err = parse.Addresses(f.join); err != nil {
+			return fmt.Errorf("--join: %w", err)
+		}
+	}
+	if f.bootstrap == "" {
+		return nil
+	}
+	members, err := parse.Members(f.bootstrap)
+	if err != nil {
+		return fmt.Errorf("--bootstrap: %w", err)
+	}
+	opt.Bootstrap = map[blockstore.NodeID]string{}
+	for id, addr := range members {
+		opt.Bootstrap[blockstore.NodeID(id)] = addr
+	}
+	if listed := members[f.id]; parse.SameAddress(listed, cmp.Or(opt.Advertise, opt.Listen)) {
+		opt.Advertise = listed // the members know each other by the list's spelling
+	}
+	return nil
 }
+

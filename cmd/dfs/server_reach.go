@@ -1,0 +1,95 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"dfs/internal/assembly"
+	"dfs/internal/transport"
+)
+
+// reachLookupWait bounds the lookups of checkReachable. A name that takes longer is not judged.
+const reachLookupWait = 2 * time.Second
+
+// checkReachable looks for addresses at which other machines cannot reach the node. It refuses the first start of a
+// node whose peers are known to be on other machines. Otherwise it warns, since a cluster on one machine works.
+func checkReachable(ctx context.Context, opt assembly.NodeOptions, log *slog.Logger) error {
+	ctx, cancel := context.WithTimeout(ctx, reachLookupWait)
+	defer cancel()
+	advertised := cmp.Or(opt.Advertise, opt.Listen)
+	listed := opt.Bootstrap[opt.ID]
+	var problem error
+	var certain bool // the node cannot work, wherever its peers are
+	if host, port := splitAddress(advertised); isWildcard(host) {
+		example := "THIS_MACHINE:" + port
+		if listedHost, _ := splitAddress(listed); !isWildcard(listedHost) {
+			example, certain = listed, true
+		}
+		certain = certain || host == ""
+		problem = fmt.Errorf("%s stands for every interface, so it does not tell other machines where this node is: "+
+			"give --advertise %s", advertised, example)
+	} else if name, ip := loopbackName(ctx, opt.Listen); name != "" {
+		_, port := splitAddress(opt.Listen)
+		problem = fmt.Errorf("--listen %s would accept connections from this machine only, because %q resolves to %s here: "+
+			"correct its line in /etc/hosts, or give --listen 0.0.0.0:%s --advertise %s", opt.Listen, name, ip, port, advertised)
+	} else {
+		if _, err := transport.Resolve(ctx, host); err != nil && opt.Advertise != "" && opt.Advertise != opt.Listen {
+			log.Warn("this node cannot resolve its own --advertise address", "err", err)
+		}
+		return nil
+	}
+	if isFirstStart(opt.Data) && (certain || hasRemotePeer(ctx, opt)) {
+		return problem
+	}
+	log.Warn("other machines cannot reach this node", "because", problem)
+	return nil
+}
+
+// loopbackName returns addr's host and its IP address if the host is a name for loopback other than localhost.
+// Debian's /etc/hosts maps a machine's own name to 127.0.1.1.
+func loopbackName(ctx context.Context, addr string) (string, netip.Addr) {
+	if host, _ := splitAddress(addr); host != "" && !isLoopback(addr) {
+		if ips, err := transport.Resolve(ctx, host); err == nil && transport.ListenIP(ips).IsLoopback() {
+			return host, transport.ListenIP(ips)
+		}
+	}
+	return "", netip.Addr{}
+}
+
+// hasRemotePeer reports whether --bootstrap or --join names a host that resolves to an address beyond loopback.
+func hasRemotePeer(ctx context.Context, opt assembly.NodeOptions) bool {
+	return slices.ContainsFunc(slices.AppendSeq(slices.Clone(opt.Join), maps.Values(opt.Bootstrap)), func(addr string) bool {
+		host, _ := splitAddress(addr)
+		ips, err := transport.Resolve(ctx, host)
+		return err == nil && !isWildcard(host) && !transport.ListenIP(ips).IsLoopback()
+	})
+}
+
+func isFirstStart(dataDir string) bool {
+	_, err := os.Stat(filepath.Join(dataDir, "node.json"))
+	return err != nil
+}
+
+// splitAddress splits an address that package parse has accepted. An empty address gives empty parts.
+func splitAddress(addr string) (host, port string) {
+	host, port, _ = net.SplitHostPort(addr)
+	return host, port
+}
+
+func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+
+// isLoopback reports whether addr is on loopback whatever a name server says.
+func isLoopback(addr string) bool {
+	host, _ := splitAddress(addr)
+	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
+}
