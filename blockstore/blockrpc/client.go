@@ -126,8 +126,6 @@ func newBackoff() retry.Backoff {
 	return retry.Backoff{Min: 5 * time.Millisecond, Max: 500 * time.Millisecond, Jitter: true}
 }
 
-
-
 // retriable tells whether the same question may fare better later or elsewhere.
 func retriable(err error) bool {
 	switch errors.KindOf(err) {

@@ -181,4 +181,3 @@ func (f *serverFlags) parseAddresses(opt *assembly.NodeOptions) (err error) {
 	}
 	return nil
 }
-
