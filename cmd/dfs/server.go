@@ -77,12 +77,12 @@ func runServer(ctx context.Context, f serverFlags) error {
 	if err != nil {
 		return usageError{err}
 	}
-	if err := checkReachable(ctx, opt, log); err != nil {
-		return usageError{err}
-	}
 	if !f.insecure && !isLoopback(opt.Listen) {
 		return usageError{fmt.Errorf("--listen %s is not localhost or a loopback IP address: traffic is not encrypted or "+
 			"authenticated yet, so listening there needs --insecure-listen, on a network you trust", opt.Listen)}
+	}
+	if err := checkReachable(ctx, opt, log); err != nil {
+		return usageError{err}
 	}
 	opt.Logger = log
 	if err := serveDebug(f.debug); err != nil {

@@ -109,7 +109,7 @@ func TestSilentNameServer(t *testing.T) {
 	_, portA, _ := strings.Cut(harness.FreeAddress(t), ":")
 	_, portB, _ := strings.Cut(harness.FreeAddress(t), ":")
 	flags := func(host, port string) string {
-		return fmt.Sprintf("--listen 127.0.0.1:%s --advertise %s:%s --bootstrap a=boxa.test:%s,b=boxb.test:%s",
+		return fmt.Sprintf("--allow-ids all --listen 127.0.0.1:%s --advertise %s:%s --bootstrap a=boxa.test:%s,b=boxb.test:%s",
 			port, host, port, portA, portB)
 	}
 	write := func(addr string) {
