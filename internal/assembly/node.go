@@ -21,6 +21,7 @@ import (
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
+	"dfs/internal/transport"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
 	"dfs/wal/seglog"
@@ -65,7 +66,7 @@ func (h *Host) listen(addr string) (net.Listener, error) {
 	if h.Listen != nil {
 		return h.Listen(addr)
 	}
-	return net.Listen("tcp", addr)
+	return transport.Listen(addr)
 }
 
 // Node is a running node.
@@ -104,7 +105,7 @@ func StartNode(opt NodeOptions) (n *Node, err error) {
 		return n, errors.New(errors.KindOf(err), "the data directory: %w", err)
 	}
 	if n.listener, err = opt.Host.listen(opt.Listen); err != nil {
-		return n, errors.New(errors.KindBusy, "listening on %s: %w; is another node or program using that port?", opt.Listen, err)
+		return n, err
 	}
 	n.mux = mux.New(n.listener, opt.Logger)
 	if err := n.openReplica(); err != nil {

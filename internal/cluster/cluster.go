@@ -151,7 +151,7 @@ func (c *Cluster) addLocked(addr string) (*node, error) {
 		return nil, err
 	}
 	n := &node{addr: addr, sameHost: sameHost(addr), last: "not asked yet"}
-	conn, err := grpc.NewClient("passthrough:///"+addr, c.dialOptions(n)...)
+	conn, err := grpc.NewClient(DialTarget(addr), c.dialOptions(n)...)
 	if err != nil {
 		return nil, errors.New(errors.KindInvalid, "cannot make a connection to node address %q: %w", addr, err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"dfs/internal/errors"
 	"dfs/internal/rpcerr"
+	"dfs/internal/transport"
 	"dfs/internal/wire/clusterpb"
 )
 
@@ -18,9 +19,7 @@ import (
 func (c *Cluster) dialOptions(n *node) []grpc.DialOption {
 	dial := c.opts.Dialer
 	if dial == nil {
-		dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", addr)
-		}
+		dial = transport.Dial
 	}
 	counted := func(ctx context.Context, addr string) (net.Conn, error) {
 		n.dials.Add(1)
