@@ -55,7 +55,7 @@ func TestFollowerBehindGetsLongRequests(t *testing.T) {
 		}
 		f := c.start(id)
 		c.caughtUp(w.last)
-		if s, _ := f.stores.entries.SegStats(); s.Appends > 2*missed/behindEntriesMax || f.CatchUp().Manifest != 0 {
+		if s, _ := f.stores.Entries.SegStats(); s.Appends > 2*missed/behindEntriesMax || f.CatchUp().Manifest != 0 {
 			t.Errorf("%d entries came in %d requests; copy: %+v", missed, s.Appends, f.CatchUp())
 		}
 		f.check(t, w.last, 7, 0, 1, (missed-1)%256)

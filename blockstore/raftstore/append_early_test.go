@@ -2,69 +2,80 @@ package raftstore
 
 import (
 	"errors"
-	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/wal/seglog"
 )
 
-// A new entry is with the followers while the leader has not written it; it is committed only once the leader has.
-func TestEntriesGoEarly(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, "a", "b", "c")
-	c.limit.HeartbeatTimeout = 4 * time.Second // no election while the leader's log stands still
-	c.startAll()
-	w := c.writer('w')
-	w.write(1, 0, 1, 'x', 1)
-	l := c.leader()
-	early := &l.transport.early
-	c.eventually("both followers have acknowledged everything", func() bool {
-		last, _ := l.stores.entries.LastIndex()
-		early.mu.Lock()
-		defer early.mu.Unlock()
-		count := 0
-		for _, at := range early.at {
-			if at.index == last && at.sent == nil {
-				count++
-			}
-		}
-		return count == 2
-	})
+// stalledLog is a log directory whose durable writes wait while stall is set.
+type stalledLog struct {
+	seglog.FS
+	stall atomic.Pointer[chan struct{}]
+}
 
-	before, _ := l.stores.entries.LastIndex()
-	l.stores.entries.mu.Lock()
-	written := sync.OnceFunc(l.stores.entries.mu.Unlock)
-	defer written()
-	done := make(chan error, 1)
-	w.seq++
-	l.ProposeAsync(c.ctx(20*time.Second), w.command(w.seq, fullRecord(1, 1, 1, 'y', 1)), func(r blockstore.Result, err error) { done <- errors.Join(err, r.Err) })
-	c.eventually("the followers have the entry", func() bool {
+type stalledFile struct {
+	seglog.File
+	dir *stalledLog
+}
+
+func (d *stalledLog) Open(name string, create bool) (seglog.File, error) {
+	f, err := d.FS.Open(name, create)
+	return stalledFile{f, d}, err
+}
+
+func (f stalledFile) WriteDurable(p []byte, off int64) error {
+	if stall := f.dir.stall.Load(); stall != nil {
+		<-*stall
+	}
+	return f.File.WriteDurable(p, off)
+}
+
+// TestEntriesGoEarly: the followers get a new entry while the leader still writes it, but it is committed only
+// after that write.
+func TestEntriesGoEarly(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		c := newCluster(t, "a", "b", "c")
+		logs := map[string]*stalledLog{}
+		for _, id := range []string{"a", "b", "c"} {
+			dir, err := seglog.OpenDir(t.TempDir(), true)
+			must(t, err)
+			logs[id] = &stalledLog{FS: dir}
+			c.startWith(id, func(o *Options) { o.Seg.FS = logs[id] })
+		}
+		w := c.writer('w')
+		w.write(1, 0, 1, 'x', 1)
+		c.caughtUp(w.last)
+		l := c.leader()
+		synctest.Wait() // both followers have acknowledged everything
+
+		before, stall := l.Status().LastLogIndex, make(chan struct{})
+		logs[l.id].stall.Store(&stall)
+		done := make(chan error, 1)
+		w.seq++
+		l.ProposeAsync(c.ctx(20*time.Second), w.command(w.seq, fullRecord(1, 1, 1, 'y', 1)),
+			func(r blockstore.Result, err error) { done <- errors.Join(err, r.Err) })
+		synctest.Wait()
 		for _, n := range c.running() {
-			if last, _ := n.stores.entries.LastIndex(); n != l && last != before+1 {
-				return false
+			if n != l && n.Status().LastLogIndex != before+1 {
+				t.Errorf("follower %s lacks the entry", n.id)
 			}
 		}
-		return true
+		if at := l.raft.Load().CommitIndex(); at > before || len(done) > 0 {
+			t.Errorf("index %d is committed and %d replies were sent, but the leader has written %d", at, len(done), before)
+		}
+		close(stall)
+		must(t, <-done)
+		c.caughtUp(before + 1)
+		for _, n := range c.running() {
+			n.check(t, before+1, 1, 1, 1, 'y')
+		}
 	})
-	select {
-	case err := <-done:
-		t.Errorf("answered (%v) before the leader wrote it", err)
-	default:
-	}
-	if at := l.raft.Load().CommitIndex(); at > before {
-		t.Errorf("index %d is committed, the leader has written %d", at, before)
-	}
-	written()
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
-	c.caughtUp(before + 1)
-	for _, n := range c.running() {
-		n.check(t, before+1, 1, 1, 1, 'y')
-	}
 }
 
 // Only what raft would send next goes early, and what raft then sends is answered by it only if it is the same.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/crc"
 	"dfs/internal/errors"
 )
@@ -26,7 +27,7 @@ import (
 //	        16  u32  raft's protocol version             u64  index
 //	        20  u16  flags: 1 success, 2 no backoff      u32  length of what follows here
 //	        22  u16  length of the sender's id           u32  length of the data behind the body
-//	        24  u16  length of its address               the entry as it stands in the log (logstore_seg.go); its
+//	        24  u16  length of its address               the entry as it stands in the log (raftlog); its
 //	        26  u16  length of the error (0: none)       data is left out if there is any behind the body
 //	        28  id, address, error
 //
@@ -83,7 +84,7 @@ func encodeAppend(buf []byte, a *raft.AppendEntriesRequest, behind [][]byte) (fr
 	b = append(append(append(b, a.ID...), a.Addr...), a.Leader...)
 	for _, l := range a.Entries {
 		at := len(b)
-		b = appendLogHead(append(b, make([]byte, entryFixed)...), l)
+		b = raftlog.AppendEntryHead(append(b, make([]byte, entryFixed)...), l)
 		le.PutUint64(b[at:], l.Index)
 		if l.Type == raft.LogCommand && len(l.Data) > appendInlineMax {
 			le.PutUint32(b[at+12:], uint32(len(l.Data)))
@@ -207,7 +208,7 @@ func decodeAppend(b []byte) (a *raft.AppendEntriesRequest, behind []*raft.Log, s
 		if len(entry) == 0 {
 			return nil, nil, nil, errFrame
 		}
-		if err := decodeLog(index, entry, l); err != nil {
+		if err := raftlog.DecodeEntry(index, entry, l); err != nil {
 			return nil, nil, nil, err
 		}
 		if far > 0 {

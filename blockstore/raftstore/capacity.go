@@ -182,7 +182,7 @@ const logSlack = 192 << 20
 // logToCome is by how much the log may grow yet. What is kept for followers does not count: it goes when space gets short.
 func (n *Node) logToCome() uint64 {
 	most := n.limits.CheckpointBytes + n.limits.TrailingBytes + logSlack
-	return uint64(max(0, most-n.stores.entries.DiskBytes()))
+	return uint64(max(0, most-n.stores.Entries.DiskBytes()))
 }
 
 // capacityOf: a replica may hold what it uses and its share of what is free where it is, less what its log and its double-write area may yet take (but half of

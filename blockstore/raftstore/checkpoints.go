@@ -3,8 +3,6 @@ package raftstore
 import (
 	"context"
 	stderrors "errors"
-	"io"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -50,44 +48,6 @@ func (n *Node) checkpointLoop() {
 	}
 }
 
-// watchedSnapshots notes when raft cannot read the newest manifest, which a follower needs, and a checkpoint makes another. Raft asks again.
-type watchedSnapshots struct {
-	raft.SnapshotStore
-	stores *stores
-	fatal  func(error) // stops the node
-}
-
-// Create begins a manifest. Where the disk fails the node stops: one that waits for the leader's manifest writes nothing else, and would seem to live.
-func (w watchedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	sink, err := w.SnapshotStore.Create(v, index, term, conf, confIndex, trans)
-	if stderrors.Is(err, syscall.EIO) || stderrors.Is(err, syscall.EROFS) {
-		w.fatal(errors.New(errors.KindIO, "cannot store the manifest of the checkpoint at log index %d; check the disk, then start this node again or replace it: %w", index, err))
-	}
-	return sink, err
-}
-
-// List lists the readable manifests, newest first. The one before the newest is of no use where that is missing: the log behind it may be gone.
-func (w watchedSnapshots) List() ([]*raft.SnapshotMeta, error) {
-	list, err := w.SnapshotStore.List()
-	if newest := w.stores.snapshotIndex(); err == nil && newest > 0 && (len(list) == 0 || list[0].Index < newest) {
-		err = errors.New(errors.KindCorrupt, "the manifest of the checkpoint at log index %d is missing or damaged", newest)
-	}
-	return list, w.note(err)
-}
-
-// Open reads a manifest.
-func (w watchedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, r, err := w.SnapshotStore.Open(id)
-	return meta, r, w.note(err)
-}
-
-func (w watchedSnapshots) note(err error) error {
-	if err != nil {
-		w.stores.unread.Store(true)
-	}
-	return err
-}
-
 func (n *Node) checkpointDue() bool {
 	if n.applier.progress.copying.Load() {
 		return false
@@ -100,13 +60,13 @@ func (n *Node) checkpointDue() bool {
 		return false // one is being made
 	}
 	bytes := n.applier.volume.Load() - c.volume
-	return n.stores.unread.Load() || max(bytes, n.redoBytes()) >= n.limits.CheckpointBytes || bytes > 0 && n.applier.dev.CheckpointWanted() || bytes >= checkpointFloorBytes && time.Since(c.at) >= n.limits.CheckpointInterval
+	return n.stores.ManifestUnreadable.Load() || max(bytes, n.redoBytes()) >= n.limits.CheckpointBytes || bytes > 0 && n.applier.dev.CheckpointWanted() || bytes >= checkpointFloorBytes && time.Since(c.at) >= n.limits.CheckpointInterval
 }
 
 // redoBytes is how much of the log has been applied since the last checkpoint. A small entry that is written alone takes 4 KiB there, whatever is in it.
 func (n *Node) redoBytes() int64 {
-	entries := n.stores.entries
-	return entries.BytesSince(n.stores.snapshotIndex()+1) - entries.BytesSince(n.Applied()+1)
+	entries := n.stores.Entries
+	return entries.BytesSince(n.stores.SnapshotIndex()+1) - entries.BytesSince(n.Applied()+1)
 }
 
 // Checkpoint makes the device durable at what is applied now and cuts the log behind it, but for the last
@@ -129,8 +89,8 @@ func (n *Node) Checkpoint(ctx context.Context) error {
 	if err := p.wait(ctx, n.closing, func() bool { return !p.copying.Load() }); err != nil {
 		return errors.New(errors.KindUnavailable, "no checkpoint is made during a copy from another replica: %w", err)
 	}
-	n.stores.unread.Store(false)
-	trailing := max(1, n.stores.entries.TrailingFor(n.limits.TrailingBytes)) // the removal of all entries is put off for nobody: see HoldDeletes
+	n.stores.ManifestUnreadable.Store(false)
+	trailing := max(1, n.stores.Entries.TrailingFor(n.limits.TrailingBytes)) // the removal of all entries is put off for nobody: see HoldDeletes
 	if err := n.elections.reload(r, func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return errors.New(errors.KindInvalid, "cannot set the trailing logs: %w", err)
 	}
@@ -149,7 +109,7 @@ func (n *Node) Checkpoint(ctx context.Context) error {
 	}
 	c.volume, c.at = volume, time.Now()
 	if err == nil {
-		n.stores.noteSnapshot()
+		n.stores.NoteSnapshot()
 	}
 	return nil
 }

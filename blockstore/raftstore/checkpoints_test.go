@@ -4,9 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
-	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -33,7 +31,7 @@ func TestSmallRecordsAreCheckpointed(t *testing.T) {
 			rec := &wal.Record{Ranges: []wal.Range{{Addr: wal.Addr{VDisk: 7}, Data: fill(uint64(i), 'x')[:60]}}}
 			w.must(c.propose(w.command(w.seq, rec)))
 			time.Sleep(10 * time.Millisecond) // checkpoints are thought of every second: 0.4 MB of log
-			most = max(most, l.stores.entries.Bytes())
+			most = max(most, l.stores.Entries.Bytes())
 		}
 		if most > 2*c.limit.CheckpointBytes {
 			t.Errorf("the log grew to %d bytes, with a checkpoint after each %d", most, c.limit.CheckpointBytes)
@@ -77,7 +75,7 @@ func TestDamagedManifest(t *testing.T) {
 			c := newCluster(t, "a", "b", "c")
 			c.limit.TrailingBytes = 1
 			w, behind := c.leaveBehind(10)
-			newest, err := c.leader().stores.snapshots.List()
+			newest, err := c.leader().stores.Snapshots.List()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -123,34 +121,4 @@ func TestBusyDevice(t *testing.T) {
 			t.Error(err)
 		}
 	})
-}
-
-// TestManifestOnAFailingDisk: a follower that is too far behind for the log writes nothing but the leader's manifest, so it must stop where its disk fails
-// at that. A want of space or of descriptors passes.
-func TestManifestOnAFailingDisk(t *testing.T) {
-	for no, stops := range map[syscall.Errno]bool{syscall.EIO: true, syscall.EROFS: true, syscall.ENOSPC: false, syscall.EMFILE: false} {
-		inVirtualTime(t, no.Error(), func(t *testing.T) {
-			c := newCluster(t, "a")
-			n := c.start("a")
-			c.leader()
-			w := n.stores.snapshots.(watchedSnapshots)
-			w.SnapshotStore = refusingSnapshots{err: &os.PathError{Op: "mkdir", Err: no}}
-			if _, err := w.Create(1, 5, 1, raft.Configuration{}, 1, nil); err == nil {
-				t.Error("raft is told no error")
-			}
-			synctest.Wait()
-			if stopped := len(n.fatal) > 0; stopped != stops {
-				t.Errorf("the node has stopped: %v", stopped)
-			}
-		})
-	}
-}
-
-type refusingSnapshots struct {
-	raft.SnapshotStore
-	err error
-}
-
-func (s refusingSnapshots) Create(raft.SnapshotVersion, uint64, uint64, raft.Configuration, uint64, raft.Transport) (raft.SnapshotSink, error) {
-	return nil, s.err
 }

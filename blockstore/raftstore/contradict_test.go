@@ -79,9 +79,9 @@ func snapshotContradictsLog(t *testing.T, stale int, keeps int64) {
 // sameTerms checks that the committed entries that n has are those of terms, and adds what is not there.
 func sameTerms(t *testing.T, n *testNode, terms map[uint64]uint64) {
 	t.Helper()
-	for i := max(n.stores.entries.back.first(), 1); i <= min(n.stores.entries.back.last(), n.Status().CommitIndex); i++ {
+	for i := max(n.Status().FirstLogIndex, 1); i <= min(n.Status().LastLogIndex, n.Status().CommitIndex); i++ {
 		var l raft.Log
-		if err := n.stores.entries.GetLog(i, &l); err != nil {
+		if err := n.stores.Entries.GetLog(i, &l); err != nil {
 			t.Fatalf("%s: entry %d: %v", n.id, i, err)
 		}
 		if was, known := terms[i]; known && was != l.Term {
@@ -154,7 +154,7 @@ func TestOlderSnapshot(t *testing.T) {
 		if err := l.Checkpoint(c.ctx(time.Minute)); err != nil {
 			t.Fatal(err)
 		}
-		list, err := l.stores.snapshots.List()
+		list, err := l.stores.Snapshots.List()
 		if err != nil || len(list) == 0 {
 			t.Fatal(list, err)
 		}
@@ -165,7 +165,7 @@ func TestOlderSnapshot(t *testing.T) {
 		if err := f.Checkpoint(c.ctx(time.Minute)); err != nil {
 			t.Fatal(err)
 		}
-		meta, data, err := l.stores.snapshots.Open(list[0].ID)
+		meta, data, err := l.stores.Snapshots.Open(list[0].ID)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -195,7 +195,9 @@ func TestEndInACopy(t *testing.T) {
 			c.limit.TrailingBytes = 1
 			_, behind := c.leaveBehind(4)
 			n := c.startStalledCopy(behind)
-			l, edge := c.leader(), n.stores.edge.Load()
+			edge, err := n.stores.NewestSnapshot()
+			must(t, err)
+			l := c.leader()
 			term := l.raft.Load().CurrentTerm()
 			for range 8 {
 				go func() {

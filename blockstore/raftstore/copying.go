@@ -148,7 +148,7 @@ const (
 // (Limits.CopyLogBytes): who is refused cuts its own one day and then sends a newer manifest, behind which this one begins anew. But where nothing is
 // committed without this replica, it takes all. A leader with a majority beside it goes on, or has nothing to write and so little to send.
 func (n *Node) takes(commit uint64) bool {
-	if !n.applier.progress.copying.Load() || n.copyLogBytes() <= n.keep.copying.Load() {
+	if !n.applier.progress.copying.Load() || n.stores.BytesSinceSnapshot() <= n.stores.Budget.Copy.Load() {
 		return true
 	}
 	c, now := &n.copying, time.Now()
@@ -166,9 +166,6 @@ func (n *Node) takes(commit uint64) bool {
 	c.needed, c.since = now.Add(neededFor), time.Time{}
 	return true
 }
-
-// copyLogBytes is the log behind the manifest. None of it is cut during a copy: this replica may be half of the majority that has it.
-func (n *Node) copyLogBytes() int64 { return n.stores.entries.BytesSince(n.stores.snapshotIndex() + 1) }
 
 // runCopy copies until this replica is what the newest manifest says, and has applied what raft has handed over meanwhile.
 func (n *Node) runCopy(over chan struct{}) {
@@ -235,7 +232,7 @@ func (n *Node) applyPassed(goal *copyGoal) bool {
 // passedEntry reads an entry that was passed over for goal. It is nil, without an error, if the log was cut for a newer one.
 func (n *Node) passedEntry(index uint64, goal *copyGoal) (*raft.Log, error) {
 	l := new(raft.Log)
-	switch err := n.stores.entries.GetLog(index, l); {
+	switch err := n.stores.Entries.GetLog(index, l); {
 	case err == nil:
 		return l, nil
 	case n.copyGoal() != goal:

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/errors"
 	"dfs/internal/jsonfile"
 )
@@ -56,7 +57,7 @@ func loadCopyMark(dir string) (*copyMark, error) {
 	}
 	m, err := decodeCopyMark(b)
 	if err != nil {
-		return nil, errors.New(errors.KindOf(err), "the note of a copy from another replica, %s, cannot be read (if it is damaged: %s): %w", path, rebuild, err)
+		return nil, errors.New(errors.KindOf(err), "the note of a copy from another replica, %s, cannot be read (if it is damaged: %s): %w", path, raftlog.RebuildAdvice, err)
 	}
 	return m, nil
 }

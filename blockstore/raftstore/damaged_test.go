@@ -10,10 +10,10 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"golang.org/x/sys/unix"
 
 	"dfs/blockstore"
 	"dfs/blockstore/device"
+	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/errors"
 	"dfs/wal/seglog"
 )
@@ -30,7 +30,7 @@ func newStopped(c *cluster) stopped {
 	w.write(1, 0, 1, 'a', 1)
 	c.caughtUp(w.last)
 	c.checkpoint(c.node("a"))
-	covered := c.node("a").stores.snapshotIndex()
+	covered := c.node("a").stores.SnapshotIndex()
 	w.write(1, 0, 1, 'b', 0)
 	w.write(1, 0, 1, 'c', 0)
 	c.caughtUp(w.last)
@@ -102,7 +102,7 @@ func (s stopped) changeBolt(name string, change func(*raftboltdb.BoltStore) erro
 }
 
 func (s stopped) setTerm(raw []byte) {
-	s.changeBolt(stableFile, func(db *raftboltdb.BoltStore) error { return db.Set(keyCurrentTerm, raw) })
+	s.changeBolt(raftlog.StableFile, func(db *raftboltdb.BoltStore) error { return db.Set(keyCurrentTerm, raw) })
 }
 
 // TestDamageWithinFiles: files that look whole and hold what cannot be are refused by a start and by a recovery, which leave no lock and no goroutine behind.
@@ -118,8 +118,8 @@ func TestDamageWithinFiles(t *testing.T) {
 		{"the last entry", LogSeg, func(s stopped) { s.spoilEntry(0) }, errors.KindCorrupt, "makes no sense"},
 		{"the entry of the checkpoint", LogSeg, func(s stopped) { s.spoilEntry(s.covered) }, errors.KindCorrupt, "makes no sense"},
 		{"a hole in the log", LogBolt, func(s stopped) {
-			s.changeBolt(boltLogFile, func(db *raftboltdb.BoltStore) error { return db.DeleteRange(s.last-1, s.last-1) })
-		}, errors.KindIO, boltLogFile},
+			s.changeBolt(raftlog.BoltFile, func(db *raftboltdb.BoltStore) error { return db.DeleteRange(s.last-1, s.last-1) })
+		}, errors.KindIO, raftlog.BoltFile},
 		{"the cluster id", LogSeg, func(s stopped) {
 			must(s.t, saveIdentity(s.dirOf("a"), &identity{Node: "a", Cluster: "00"}))
 		}, errors.KindCorrupt, "32 hex digits"},
@@ -188,11 +188,18 @@ func (l *failingLog) FirstIndex() (uint64, error) { return l.answer(l.LogStore.F
 func (l *failingLog) LastIndex() (uint64, error)  { return l.answer(l.LogStore.LastIndex()) }
 
 func logFailsIn(in int) func(*testNode) {
-	return func(n *testNode) { n.stores.log = &failingLog{n.stores.log, in} }
+	return func(n *testNode) { n.stores.Log = &failingLog{n.stores.Log, in} }
 }
 
-// closeStable has every use of term and vote fail.
-func closeStable(n *Node) { _ = n.stores.closers[0].Close() }
+// unreadableStable fails every read of a number.
+type unreadableStable struct{ raft.StableStore }
+
+func (unreadableStable) GetUint64([]byte) (uint64, error) {
+	return 0, errors.New(errors.KindIO, "database not open")
+}
+
+// closeStable has every read of the term fail.
+func closeStable(n *Node) { n.stores.Stable = unreadableStable{n.stores.Stable} }
 
 // TestFoundingFails: a store that fails at the first start is not taken for an empty one, and the next start founds the cluster.
 func TestFoundingFails(t *testing.T) {
@@ -214,15 +221,15 @@ func TestRecoveryFails(t *testing.T) {
 		s := newStopped(newCluster(t, "a", "b"))
 		must(t, s.asSurvivor(func(left *Survivor) error {
 			readLog := func(failsIn int) error {
-				left.n.stores.log = &failingLog{left.n.stores.log, failsIn}
+				left.n.stores.Log = &failingLog{left.n.stores.Log, failsIn}
 				return left.readLog()
 			}
 			closeStable(left.n)
 			checkRefusals(t, []refusal{
 				{"without the log's beginning", readLog(2), errors.KindIO, errOdd.Error()},
 				{"without the log's end", readLog(3), errors.KindIO, errOdd.Error()},
-				{"a look without the term", left.n.checkLife(), errors.KindIO, "term"},
-				{"the switch without the term", recovers(left), errors.KindIO, stableFile},
+				{"a look without the term", left.n.stores.CheckState(), errors.KindIO, "term"},
+				{"the switch without the term", recovers(left), errors.KindIO, raftlog.StableFile},
 			})
 			must(t, os.Rename(s.path("raft/snapshots"), s.path("aside")))
 			checkRefusals(t, []refusal{{"without the manifests", left.readLog(), errors.KindIO, "cannot list the snapshots"}})
@@ -245,7 +252,8 @@ func TestPathIsNoPattern(t *testing.T) {
 		s := newStopped(c)
 		unfinished := s.path("raft/snapshots/1-2-3.tmp")
 		must(t, os.Mkdir(unfinished, 0o700))
-		if s.hasAll(); exists(unfinished) {
+		s.hasAll()
+		if _, err := os.Stat(unfinished); err == nil {
 			t.Error("an unfinished manifest stays")
 		}
 	})
@@ -270,23 +278,9 @@ func TestRecoveredTwice(t *testing.T) {
 func TestLastCopyIsKept(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		s := newStopped(newCluster(t, "a"))
-		must(t, os.Remove(s.path("raft/"+stableFile)))
+		must(t, os.Remove(s.path("raft/"+raftlog.StableFile)))
 		checkRefusals(t, []refusal{{"a recovery", s.asSurvivor(recovers), errors.KindCorrupt, "do not empty"}})
 	})
-}
-
-// TestTermCutShort: the file is let go after the panic that reading it ends in.
-func TestTermCutShort(t *testing.T) {
-	path := filepath.Join(t.TempDir(), stableFile)
-	db, err := openStable(path, nil)
-	must(t, err)
-	must(t, db.Set(keyCurrentTerm, []byte{1}))
-	must(t, db.Close())
-	checkRefusals(t, []refusal{{"opening it", second(openStable(path, nil)), errors.KindCorrupt, rebuild}})
-	f, err := os.Open(path)
-	must(t, err)
-	defer f.Close()
-	must(t, unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB))
 }
 
 // TestRottenEntry: an entry in a full segment is not checked before raft reads it, at its start or to have it applied. It would panic then.
@@ -310,3 +304,6 @@ func TestRottenEntry(t *testing.T) {
 		})
 	}
 }
+
+// keyCurrentTerm is where raft keeps the term in its stable store.
+var keyCurrentTerm = []byte("CurrentTerm")

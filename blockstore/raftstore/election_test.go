@@ -35,7 +35,7 @@ func TestElectionIsSoon(t *testing.T) {
 // question is one of a candidate's before an election, in the next term, with a log as long as that of n.
 func question(n *testNode) *raft.RequestPreVoteRequest {
 	r := n.raft.Load()
-	_, term, _ := lastEntry(n.stores.log)
+	_, term, _ := n.stores.LastEntry()
 	return &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(n.transport.LocalAddr())},
 		Term: r.CurrentTerm() + 1, LastLogIndex: r.LastIndex(), LastLogTerm: term}
 }

@@ -18,6 +18,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device"
+	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/crc"
 	"dfs/internal/errors"
 	"dfs/wal"
@@ -268,8 +269,8 @@ func testFilesInTheWay(t *testing.T) {
 		{"the identity is gone", func() error { return os.Remove(filepath.Join(dir, identityFile)) }, anyKind, errors.KindNotExist},
 		{"the identity is garbage", put(identityFile, "x"), errors.KindCorrupt, errors.KindCorrupt},
 		{"the identity is a directory", mkdir(identityFile), errors.KindIO, errors.KindIO},
-		{"the term is gone", func() error { return os.Remove(filepath.Join(dir, "raft", stableFile)) }, errors.KindCorrupt, errors.KindCorrupt},
-		{"the term is a directory", mkdir(filepath.Join("raft", stableFile)), errors.KindCorrupt, errors.KindCorrupt},
+		{"the term is gone", func() error { return os.Remove(filepath.Join(dir, "raft", raftlog.StableFile)) }, errors.KindCorrupt, errors.KindCorrupt},
+		{"the term is a directory", mkdir(filepath.Join("raft", raftlog.StableFile)), errors.KindCorrupt, errors.KindCorrupt},
 		{"the manifests are gone, and the log begins behind them", func() error { return os.RemoveAll(filepath.Join(dir, snapshots)) }, errors.KindCorrupt, errors.KindCorrupt},
 		{"the manifests are a file", func() error { _ = os.RemoveAll(filepath.Join(dir, snapshots)); return put(snapshots, "x")() }, errors.KindIO, errors.KindIO},
 		{"the log is a file", func() error {
@@ -334,29 +335,4 @@ func openAndStart(c *cluster, id string) error {
 		}
 	}
 	return fmt.Errorf("it neither starts nor ends")
-}
-
-// TestBoltLogFails: what the other kind of log says of a file that is closed, and of entries that do not follow.
-func TestBoltLogFails(t *testing.T) {
-	b, err := openBoltBack(filepath.Join(t.TempDir(), "log.db"))
-	must(t, err)
-	entry := func(i uint64) []*raft.Log { return []*raft.Log{{Index: i, Term: 1, Data: []byte("x")}} }
-	for i := uint64(1); i < 9; i++ {
-		must(t, b.append(entry(i)))
-	}
-	checkRefusals(t, []refusal{{"a gap", b.append(entry(12)), errors.KindInvalid, "index 12 where 9 is next"}})
-	must(t, b.db.Close())
-	for what, err := range map[string]error{"append": b.append(entry(9)), "front": b.deleteFront(3), "back": b.deleteBack(7), "get": b.get(5, new(raft.Log)), "count": b.count()} {
-		if err == nil {
-			t.Errorf("%s of a closed log succeeds", what)
-		}
-	}
-	if b.first() != 1 || b.last() != 8 {
-		t.Errorf("what failed is taken for done: %d to %d", b.first(), b.last())
-	}
-	dir := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(dir, "log.db"), bytes.Repeat([]byte("x"), 9000), 0o600))
-	if _, err := openBoltBack(filepath.Join(dir, "log.db")); !errors.Is(err, errors.KindIO) {
-		t.Errorf("garbage: %v", err)
-	}
 }

@@ -95,7 +95,7 @@ func (s *siteRun) round(fault string, n int) (site string, hit bool) {
 	s.leader()
 	s.write(4)
 	for _, id := range []string{"a", "b"} {
-		s.node(id).stores.unhold() // for the last copy
+		s.node(id).stores.Hold.Release() // for the last copy
 		s.checkpoint(s.node(id))
 	}
 	s.write(1)
@@ -236,7 +236,7 @@ func leaderWithTerm(t *testing.T) (*testNode, uint64) {
 	c := newCluster(t, "a")
 	a := c.start("a")
 	c.leader()
-	term, err := a.stores.stable.GetUint64(keyCurrentTerm)
+	term, err := a.stores.Stable.GetUint64(keyCurrentTerm)
 	if err != nil || term < 1 {
 		t.Fatal(term, err)
 	}
@@ -248,13 +248,13 @@ func TestTermNeverGoesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, term := leaderWithTerm(t)
 		returned := make(chan error, 1)
-		go func() { returned <- a.stores.stable.SetUint64(keyCurrentTerm, term-1) }()
+		go func() { returned <- a.stores.Stable.SetUint64(keyCurrentTerm, term-1) }()
 		select {
 		case <-a.fatal:
 		case err := <-returned:
 			t.Errorf("the term was set back: %v", err)
 		}
-		if now, err := a.stores.stable.GetUint64(keyCurrentTerm); err != nil || now != term {
+		if now, err := a.stores.Stable.GetUint64(keyCurrentTerm); err != nil || now != term {
 			t.Errorf("term %d became %d (%v)", term, now, err)
 		}
 	})
@@ -266,9 +266,9 @@ func TestLateHeartbeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, term := leaderWithTerm(t)
 		go func() {
-			a.heartbeats.Add(1)
-			defer a.heartbeats.Add(-1)
-			_ = a.stores.stable.SetUint64(keyCurrentTerm, term-1)
+			a.stores.Heartbeats.Add(1)
+			defer a.stores.Heartbeats.Add(-1)
+			_ = a.stores.Stable.SetUint64(keyCurrentTerm, term-1)
 			t.Error("raft was told that the term is lower now")
 		}()
 		synctest.Wait()
@@ -277,7 +277,7 @@ func TestLateHeartbeat(t *testing.T) {
 			t.Error(err)
 		default:
 		}
-		if now, err := a.stores.stable.GetUint64(keyCurrentTerm); err != nil || now != term {
+		if now, err := a.stores.Stable.GetUint64(keyCurrentTerm); err != nil || now != term {
 			t.Errorf("term %d became %d (%v)", term, now, err)
 		}
 	})

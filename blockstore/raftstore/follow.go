@@ -83,7 +83,7 @@ type stepStart struct {
 }
 
 func (c *pull) beginStep() stepStart {
-	logged, _ := c.node.stores.entries.LastIndex()
+	logged, _ := c.node.stores.Entries.LastIndex()
 	return stepStart{time.Now(), logged, c.node.CatchUp().Bytes}
 }
 
@@ -91,10 +91,10 @@ func (c *pull) beginStep() stepStart {
 // has to come to an end.
 func (c *pull) pause(s stepStart) time.Duration {
 	n := c.node
-	if n.copyGoal().again || n.copyLogBytes() > n.keep.copying.Load()/4*3 {
+	if n.copyGoal().again || n.stores.BytesSinceSnapshot() > n.stores.Budget.Copy.Load()/4*3 {
 		return 0
 	}
-	return pauseAfter(time.Since(s.at), int64(n.CatchUp().Bytes-s.copied), n.stores.entries.BytesSince(s.logged+1))
+	return pauseAfter(time.Since(s.at), int64(n.CatchUp().Bytes-s.copied), n.stores.Entries.BytesSince(s.logged+1))
 }
 
 const (

@@ -107,7 +107,7 @@ func TestFloorOfWhatIsFollowed(t *testing.T) {
 		p := &pull{node: copier.Node, goal: goal, floor: w.last, applied: w.last + 20}
 		for i := uint64(1); i <= w.last && err == nil; i++ {
 			var l raft.Log
-			if err = n.stores.entries.GetLog(i, &l); err == nil {
+			if err = n.stores.Entries.GetLog(i, &l); err == nil {
 				err = p.followEntry(&l)
 			}
 		}

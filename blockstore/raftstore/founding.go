@@ -242,15 +242,15 @@ func (n *Node) adopt(cluster string, founders []founder) error {
 // cluster lived has seen a term above 1.
 func (n *Node) found() error {
 	founders := n.ident.Founders
-	if len(founders) == 0 || n.stores.snapshotIndex() > 0 {
+	if len(founders) == 0 || n.stores.SnapshotIndex() > 0 {
 		return nil
 	}
-	last, err := n.stores.log.LastIndex()
+	last, err := n.stores.Log.LastIndex()
 	if err != nil {
 		return err
 	}
-	term, err := n.stores.stable.GetUint64(keyCurrentTerm)
-	if err != nil && !isKeyNotFound(err) {
+	term, err := n.stores.Term()
+	if err != nil {
 		return err
 	}
 	if last > 0 || term > 1 {
@@ -260,13 +260,5 @@ func (n *Node) found() error {
 	for _, f := range founders {
 		servers = append(servers, raft.Server{Suffrage: raft.Voter, ID: serverID(f.Node, f.Incarnation), Address: serverAddress(f.Address, f.Incarnation)})
 	}
-	// What raft.BootstrapCluster does, but repeatable when a crash came between the two steps.
-	if err := n.stores.stable.SetUint64(keyCurrentTerm, 1); err != nil {
-		return err
-	}
-	data := raft.EncodeConfiguration(raft.Configuration{Servers: servers})
-	return n.stores.log.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: data})
+	return n.stores.WriteConfiguration(1, 1, servers)
 }
-
-// keyCurrentTerm is where raft keeps the term in its stable store.
-var keyCurrentTerm = []byte("CurrentTerm")

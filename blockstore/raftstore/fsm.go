@@ -118,11 +118,11 @@ func (f fsm) Restore(r io.ReadCloser) error {
 		f.n.applier.die(err) // its file is there, and counts as the newest
 		return err
 	}
-	f.n.stores.noteSnapshot()                // its sink was closed before
+	f.n.stores.NoteSnapshot()                // its sink was closed before
 	if err := f.n.beginCopy(m); err != nil { // first: a copy under way may miss what the log loses next
 		return err
 	}
-	if err := f.n.stores.agreeWithSnapshot(); err != nil {
+	if err := f.n.stores.AgreeWithSnapshot(); err != nil {
 		f.n.applier.die(err)
 		return err
 	}

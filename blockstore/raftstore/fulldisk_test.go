@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/errors"
 	"dfs/internal/testing/simdisk"
 	"dfs/internal/testing/smalldisk"
@@ -102,7 +103,7 @@ func TestLogHeldForCopiesLeavesRoom(t *testing.T) {
 			w.write(7, 0, 1, byte(i), 0)
 			time.Sleep(10 * time.Millisecond)
 			for _, n := range c.running() {
-				held = held || n.Status().LogKept && n.stores.entries.Bytes() > 2*c.limit.CheckpointBytes
+				held = held || n.Status().LogKept && n.stores.Entries.Bytes() > 2*c.limit.CheckpointBytes
 				select {
 				case err := <-n.fatal:
 					t.Fatalf("after %d records node %s ends: %v", i, n.id, err)
@@ -167,7 +168,7 @@ func TestLostBoltLog(t *testing.T) {
 		c.start("a")
 		c.writer('x').write(7, 0, 1, 'A', 1)
 		c.stop("a")
-		if err := os.Truncate(filepath.Join(c.dirOf("a"), "raft", boltLogFile), size); err != nil {
+		if err := os.Truncate(filepath.Join(c.dirOf("a"), "raft", raftlog.BoltFile), size); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := c.open("a", nil); !errors.Is(err, errors.KindCorrupt) {

@@ -102,7 +102,7 @@ func (n *Node) tellable(commit uint64) uint64 {
 
 // backlogged tells whether raft may be waiting for the state machine: it was told to hand over more than the queue takes.
 func (n *Node) backlogged() bool {
-	last, _ := n.stores.entries.LastIndex()
+	last, _ := n.stores.Entries.LastIndex()
 	return n.Applied()+n.limits.BacklogEntries < min(n.told.Load(), last)
 }
 
@@ -112,7 +112,7 @@ func (n *Node) mayStayHeld() bool {
 	if !n.Held() {
 		return false
 	}
-	missed, limit := n.stores.entries.BytesSince(n.Applied()+1), min(n.limits.CheckpointBytes, n.keep.copies.Load())
+	missed, limit := n.stores.Entries.BytesSince(n.Applied()+1), min(n.limits.CheckpointBytes, n.stores.Budget.Hold.Load())
 	if missed <= limit {
 		return true
 	}

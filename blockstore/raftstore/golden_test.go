@@ -5,15 +5,12 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/hashicorp/raft"
 
 	"dfs/internal/errors"
 	"dfs/internal/testing/golden"
 )
 
-// TestGoldenFiles pins the log's entries, the identity file, the manifest, the note of a copy, and the card that answers probes.
+// TestGoldenFiles pins the identity file, the manifest, the note of a copy, and the card that answers probes.
 func TestGoldenFiles(t *testing.T) {
 	founders := []founder{{"a", "10.0.0.1:7470", 0x0123456789abcdef}, {"b", "10.0.0.2:7470", 2}}
 	cluster := clusterOf(founders)
@@ -30,7 +27,6 @@ func TestGoldenFiles(t *testing.T) {
 	golden.Check(t, "node-json-v2.hex", b)
 	m := manifest{Applied: 4711, Sources: []string{"10.0.0.1:7470", "10.0.0.2:7470"}, State: []byte("the state machine")}
 	golden.Check(t, "manifest-v1.hex", m.encode())
-	golden.Check(t, "log-entry-head-v1.hex", appendLogHead(nil, &raft.Log{Type: raft.LogCommand, Term: 3, AppendedAt: time.Unix(1700000000, 5), Extensions: []byte("ext")}))
 	if b, err = encodeCopyMark(&copyMark{Copying: true, Floor: 12}); err != nil {
 		t.Fatal(err)
 	}

@@ -97,11 +97,11 @@ func TestHoldEndsWhenTheLogGrows(t *testing.T) {
 		at := held.Applied()
 		for i := 0; held.Held(); i++ {
 			w.write(7, 0, 100, byte(i), map[bool]int64{true: 99}[i == 0])
-			if missed := held.stores.entries.BytesSince(at + 1); missed > limit+2<<20 {
+			if missed := held.stores.Entries.BytesSince(at + 1); missed > limit+2<<20 {
 				t.Fatalf("%d bytes were written, and the follower is held still", missed)
 			}
 		}
-		if missed := held.stores.entries.BytesSince(at + 1); missed < limit {
+		if missed := held.stores.Entries.BytesSince(at + 1); missed < limit {
 			t.Errorf("the hold ended after %d bytes, the limit is %d", missed, limit)
 		}
 		c.caughtUp(w.last)

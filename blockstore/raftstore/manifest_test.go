@@ -27,7 +27,7 @@ func TestManifestOfACopyDamaged(t *testing.T) {
 		w.write(7, 0, 1, 'A', 1)
 		c.cutLog(w)
 		n := c.startStalledCopy(behind)
-		newest, err := n.stores.snapshots.List()
+		newest, err := n.stores.Snapshots.List()
 		if err != nil || len(newest) != 2 {
 			t.Fatal(newest, err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
 )
@@ -203,7 +204,7 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 }
 
 func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if slices.ContainsFunc(args.Entries, isStandIn) { // raft asks again, misses the entries, and sends the snapshot
+	if slices.ContainsFunc(args.Entries, raftlog.IsSentinel) { // raft asks again, misses the entries, and sends the snapshot
 		return errors.New(errors.KindStale, "the log was cut while entries for %s were read from it", target)
 	}
 	if len(args.Entries) > 0 {
@@ -302,8 +303,8 @@ func newTransport(n *Node, cluster mux.ClusterID, address raft.ServerAddress) *t
 	})
 	nt.TimeoutScale = 1 // a manifest is small, but the answer comes when the copy is done
 	wire := newAppendWire(streamOf(n.opts.Mux.Append(), mux.DialAppend), n.limits.RPCTimeout, n.log.With("part", "raft-entries"))
-	wire.covered, wire.has, wire.takes, wire.tellable, wire.elections = n.stores.snapshotIndex, n.has, n.takes, n.tellable, &n.elections
+	wire.covered, wire.has, wire.takes, wire.tellable, wire.elections = n.stores.SnapshotIndex, n.has, n.takes, n.tellable, &n.elections
 	wire.start(nt.Consumer())
-	return &transport{NetworkTransport: nt, wire: wire, early: earlyAppends{send: wire.send}, own: own, raft: n.raft.Load, getLog: n.stores.watched.LogStore.GetLog,
-		followers: &n.followers, heartbeats: &n.heartbeats, hold: n.holdDeletes}
+	return &transport{NetworkTransport: nt, wire: wire, early: earlyAppends{send: wire.send}, own: own, raft: n.raft.Load, getLog: n.stores.ReadEntry,
+		followers: &n.followers, heartbeats: &n.stores.Heartbeats, hold: n.stores.Hold.Renew}
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/errors"
 	"dfs/internal/lockfile"
 )
@@ -33,7 +34,7 @@ type Node struct {
 	ident   *identity // guarded by identMu
 	lives   atomic.Bool
 
-	stores    *stores
+	stores    *raftlog.Stores
 	applier   *applier
 	raft      atomic.Pointer[raft.Raft]
 	transport *transport // set before raft
@@ -49,8 +50,6 @@ type Node struct {
 	followers     followers
 	routes        routes
 	elections     elections
-	keep          keepBytes
-	heartbeats    atomic.Int32  // handled beside raft's main goroutine now
 	told          atomic.Uint64 // see tellable
 	spareBytes    atomic.Int64  // of the log, kept for followers alone; as of the last second
 }
@@ -94,11 +93,12 @@ func (n *Node) open() error {
 	if n.ident.Cluster != "" && len(n.opts.Bootstrap)+len(n.opts.Join) > 0 {
 		n.log.Info("this node belongs to a cluster already; the bootstrap and join options are ignored", "cluster", n.ident.Cluster)
 	}
+	n.lives.Store(n.ident.Lives)
 	if n.stores, err = n.openStores(); err != nil {
 		return err
 	}
 	n.setKeepBytes()
-	if err := n.checkLife(); err != nil {
+	if err := n.stores.CheckState(); err != nil {
 		return err
 	}
 	if n.applier, err = newApplier(n.opts.Device, n.log, n.opts.Fatal, n.closing); err != nil {
@@ -109,7 +109,7 @@ func (n *Node) open() error {
 
 // noteStart notes from where on the device may be read: here, because reads may come before Raft runs.
 func (n *Node) noteStart() error {
-	last, lastTerm, err := lastEntry(n.stores.log)
+	last, lastTerm, err := n.stores.LastEntry()
 	if err != nil {
 		return err
 	}
@@ -125,27 +125,6 @@ func (n *Node) noteStart() error {
 	if mark != nil {
 		p.setCopyFloor(mark.Floor)
 		n.copying.mark = mark
-	}
-	return nil
-}
-
-// checkLife compares what the identity says with what the Raft stores hold.
-func (n *Node) checkLife() error {
-	has, err := raft.HasExistingState(n.stores.log, n.stores.stable, n.stores.snapshots)
-	if err != nil {
-		return errors.New(errors.KindIO, "cannot look into the raft log: %w", err)
-	}
-	term, err := n.stores.stable.GetUint64(keyCurrentTerm)
-	if err != nil && !isKeyNotFound(err) {
-		return errors.New(errors.KindIO, "cannot read the term in %s: %w", stableFile, err)
-	}
-	// Lives without anything in the stores is a start that ended before the first promise was stored: storesWhole saw the files.
-	if n.ident.Lives && has && term == 0 {
-		return errors.New(errors.KindCorrupt, "%s in %s holds no term, so this node does not know how it has voted: %s", stableFile, n.opts.Dir, rebuild)
-	}
-	n.lives.Store(n.ident.Lives)
-	if has {
-		return n.markAlive()
 	}
 	return nil
 }
@@ -287,11 +266,7 @@ func (n *Node) startRaft() (*raft.Raft, error) {
 	if err := n.refound(); err != nil {
 		return nil, errors.New(errors.KindOf(err), "cannot write the recovered cluster's configuration: %w", err)
 	}
-	if err := n.stores.scanStarts(); err != nil {
-		return nil, err
-	}
-	r, err := raft.NewRaft(conf, fsm{n}, raftsLog{n.stores.log, n.closing}, n.stores.stable, n.stores.snapshots, trans)
-	n.stores.watched.scan.end()
+	r, err := n.stores.NewRaft(conf, fsm{n}, trans)
 	if err != nil {
 		return nil, errors.New(errors.KindOf(err), "cannot start raft: %w", err)
 	}
@@ -301,48 +276,15 @@ func (n *Node) startRaft() (*raft.Raft, error) {
 
 // mustRestore tells whether the newest snapshot must be restored: the device is behind it, or a copy was cut short.
 func (n *Node) mustRestore() (bool, error) {
-	snaps, err := n.stores.snapshots.List()
-	if err != nil {
-		return false, errors.New(errors.KindIO, "cannot list the snapshots: %w", err)
-	}
-	if err := n.noGap(snaps); err != nil {
+	newest, err := n.stores.NewestSnapshot()
+	if err != nil || newest == nil {
 		return false, err
 	}
-	if len(snaps) == 0 {
-		return false, nil
-	}
-	behind := n.applier.progress.applied.Load() < snaps[0].Index
+	behind := n.applier.progress.applied.Load() < newest.Index
 	if !behind && (n.copying.mark == nil || !n.copying.mark.Copying) {
 		return false, nil
 	}
-	return true, n.restorable(snaps[0].ID)
-}
-
-// restorable refuses a damaged snapshot that must be restored: raft would restore the one before, and the log behind that may be gone.
-func (n *Node) restorable(id string) error {
-	_, r, err := n.stores.snapshots.Open(id)
-	if err != nil {
-		return errors.New(errors.KindCorrupt, "the manifest %s, which this node is to be made a copy by, cannot be read; %s: %w",
-			filepath.Join(n.opts.Dir, "raft", "snapshots", id), rebuild, err)
-	}
-	return r.Close()
-}
-
-// noGap refuses a log that begins behind the newest snapshot's end: a manifest is lost or damaged, and the list leaves it out.
-func (n *Node) noGap(snaps []*raft.SnapshotMeta) error {
-	first, err := n.stores.log.FirstIndex()
-	if err != nil {
-		return err
-	}
-	var covered uint64
-	if len(snaps) > 0 {
-		covered = snaps[0].Index
-	}
-	if first > covered+1 {
-		return errors.New(errors.KindCorrupt, "the raft log begins with entry %d, but the newest readable manifest in %s covers only the first %d: another is missing or damaged; %s",
-			first, filepath.Join(n.opts.Dir, "raft", "snapshots"), covered, rebuild)
-	}
-	return nil
+	return true, n.stores.CheckRestorable(newest.ID)
 }
 
 // raftNow returns Raft, or KindUnavailable while it is not running.
@@ -356,8 +298,6 @@ func (n *Node) raftNow() (*raft.Raft, error) {
 
 // isClosing tells whether Close was called.
 func (n *Node) isClosing() bool { return isClosed(n.closing) }
-
-func (n *Node) raftEnded() bool { return isClosed(n.raftOver) }
 
 func isClosed(c <-chan struct{}) bool {
 	select {
@@ -377,9 +317,7 @@ func (n *Node) Close() error {
 		close(n.closing)
 		n.applier.end()
 		n.applier.gate.liftAny()
-		for _, disarm := range n.stores.disarm {
-			disarm()
-		}
+		n.stores.Disarm()
 		n.wg.Wait() // also run, so n.raft is final now
 		if r := n.raft.Load(); r != nil {
 			down := r.Shutdown()
@@ -407,7 +345,7 @@ func (n *Node) handOver() {
 // release closes what open opened.
 func (n *Node) release() {
 	if n.stores != nil {
-		if err := n.stores.close(); err != nil {
+		if err := n.stores.Close(); err != nil {
 			n.log.Warn("closing the raft log", "err", err)
 		}
 	}

@@ -13,15 +13,6 @@ import (
 	"dfs/wal/seglog"
 )
 
-// LogKind names an implementation of the Raft log.
-type LogKind string
-
-// The kinds of log.
-const (
-	LogSeg  LogKind = "seglog" // segmented, recycled files (the default)
-	LogBolt LogKind = "boltdb" // hashicorp's raft-boltdb
-)
-
 // entryBytesMax bounds one encoded command: a whole record and the command around it.
 const entryBytesMax = wal.RecordBytesMax + 4096
 

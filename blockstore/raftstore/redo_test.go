@@ -34,7 +34,7 @@ func testDeviceIsToldOfTheEndOfTheRedo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	last, err := tn.stores.log.LastIndex()
+	last, err := tn.stores.Log.LastIndex()
 	if err != nil || last < w.last {
 		t.Fatal(last, err)
 	}
@@ -196,14 +196,14 @@ func testFollowerWithSnapshotAndForeignTailRejoins(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Entries of a leader that nobody else heard of, behind the snapshot.
-	from := tn.stores.edge.Load().Index
-	if last, _ := tn.stores.entries.LastIndex(); last > 0 {
-		if err := tn.stores.entries.DeleteRange(1, last); err != nil {
+	from := tn.stores.SnapshotIndex()
+	if last, _ := tn.stores.Entries.LastIndex(); last > 0 {
+		if err := tn.stores.Entries.DeleteRange(1, last); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for i := from + 1; i < from+4; i++ {
-		if err := tn.stores.entries.StoreLog(&raft.Log{Index: i, Term: term, Type: raft.LogNoop, Data: nil}); err != nil {
+		if err := tn.stores.Entries.StoreLog(&raft.Log{Index: i, Term: term, Type: raft.LogNoop, Data: nil}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/crc"
 	"dfs/internal/errors"
 	"dfs/wal"
@@ -79,7 +80,7 @@ func TestDataDirectoryRefused(t *testing.T) {
 	file := func(path, content string) func() error {
 		return func() error { return os.WriteFile(path, []byte(content), 0o600) }
 	}
-	identity, stable, log, snaps := filepath.Join(c.dirOf("a"), identityFile), filepath.Join(raftDir, stableFile), filepath.Join(raftDir, "log"), filepath.Join(raftDir, "snapshots")
+	identity, stable, log, snaps := filepath.Join(c.dirOf("a"), identityFile), filepath.Join(raftDir, raftlog.StableFile), filepath.Join(raftDir, "log"), filepath.Join(raftDir, "snapshots")
 	nothing := func() error { return nil }
 	for _, tc := range []struct {
 		what, path string

@@ -2,14 +2,10 @@ package raftstore
 
 import (
 	"math"
-	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"dfs/internal/diskspace"
 )
 
 // contactWithin is how long after its last answer a follower counts as alive: the log is kept for it.
@@ -148,7 +144,7 @@ func (n *Node) retainLoop() {
 	kept := false
 	for {
 		n.setKeepBytes()
-		if spare, done := n.stores.entries.Trim(); done {
+		if spare, done := n.stores.Entries.Trim(); done {
 			n.spareBytes.Store(spare)
 			if kept != (spare > 0) {
 				kept = !kept
@@ -165,29 +161,22 @@ func (n *Node) retainLoop() {
 
 func (n *Node) tellKept(spare int64) {
 	if spare > 0 {
-		n.log.Info("more of the log is kept: a follower is behind, and catches up from it", "bytes", spare, "limit", n.keep.followers.Load())
+		n.log.Info("more of the log is kept: a follower is behind, and catches up from it", "bytes", spare, "limit", n.stores.Budget.Followers.Load())
 	} else {
 		n.log.Info("no more of the log is kept than usual")
 	}
 }
 
-// keepBytes is how great a log may be kept, by the free space of the last second.
-type keepBytes struct {
-	followers atomic.Int64 // that are behind
-	copies    atomic.Int64 // for who copies from here, or compares, and while apply is held here
-	copying   atomic.Int64 // while this replica copies
-}
-
 // setKeepBytes looks at the free space. A disk that does not tell has room.
 func (n *Node) setKeepBytes() {
-	free, err := n.logDiskFree()
+	free, err := n.stores.FreeBytes()
 	if err != nil {
 		free = math.MaxInt64 / 2
 	}
-	log := n.stores.entries.Bytes()
-	n.keep.followers.Store(keepBound(n.limits.FollowerLogBytes, free, log))
-	n.keep.copies.Store(keepBound(n.limits.HoldLogBytes, free, log))
-	n.keep.copying.Store(max(n.keep.copies.Load(), keepBound(n.limits.CopyLogBytes, free-n.copyToCome(), log)))
+	log := n.stores.Entries.Bytes()
+	n.stores.Budget.Followers.Store(keepBound(n.limits.FollowerLogBytes, free, log))
+	n.stores.Budget.Hold.Store(keepBound(n.limits.HoldLogBytes, free, log))
+	n.stores.Budget.Copy.Store(max(n.stores.Budget.Hold.Load(), keepBound(n.limits.CopyLogBytes, free-n.copyToCome(), log)))
 }
 
 // copyToCome is by how many bytes the copy that is under way will make the device grow yet.
@@ -197,14 +186,6 @@ func (n *Node) copyToCome() int64 {
 	}
 	u, _ := n.opts.Device.Usage() // unknown: all is to come
 	return max(0, n.copying.stored.Load()-int64(u.Used))
-}
-
-// logDiskFree is what is free on the disk that the log is on, in bytes.
-func (n *Node) logDiskFree() (int64, error) {
-	if fs := n.opts.Seg.FS; fs != nil {
-		return fs.FreeBytes()
-	}
-	return diskspace.Free(filepath.Join(n.opts.Dir, "raft"))
 }
 
 // keepBound: the log may have a quarter of what would be free without it. So however fast the disk fills, it is the log for others that

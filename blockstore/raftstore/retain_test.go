@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/raftlog"
 )
 
 // slowRate is what a slow follower's network brings it: an append is not given up at this rate, and nothing is caught up in the
@@ -46,7 +47,7 @@ func (c *cluster) fillLog(w *writer, records int, but *testNode) {
 }
 
 func (n *testNode) firstIndex() uint64 {
-	first, _ := n.stores.entries.FirstIndex()
+	first, _ := n.stores.Entries.FirstIndex()
 	return first
 }
 
@@ -58,11 +59,11 @@ func TestSlowFollowerCatchesUpFromTheLog(t *testing.T) {
 		c, w, l, f := retaining(t, 64<<20)
 		c.net.slowDown(addrOf(f.id), slowRate)
 		c.fillLog(w, 40, f)
-		has, _ := f.stores.entries.LastIndex()
-		if lacks := l.stores.entries.BytesSince(has + 1); lacks < 8*c.limit.TrailingBytes || l.firstIndex() > has+1 {
+		has, _ := f.stores.Entries.LastIndex()
+		if lacks := l.stores.Entries.BytesSince(has + 1); lacks < 8*c.limit.TrailingBytes || l.firstIndex() > has+1 {
 			t.Fatalf("the follower is at %d and lacks %d bytes; the leader's log begins at %d", has, lacks, l.firstIndex())
 		}
-		if s := trimmed(l.stores.entries); s == 0 {
+		if s := trimmed(l.stores.Entries); s == 0 {
 			t.Error("nothing counts as kept for the follower")
 		}
 		c.net.slowDown(addrOf(f.id), 0)
@@ -71,8 +72,8 @@ func TestSlowFollowerCatchesUpFromTheLog(t *testing.T) {
 			t.Fatalf("the follower made a copy: %+v", p)
 		}
 		f.check(t, w.last, 7, 0, 60, 39)
-		c.eventually("the log is cut", func() bool { return l.stores.entries.Bytes() < 4*c.limit.TrailingBytes })
-		if s := trimmed(l.stores.entries); s != 0 {
+		c.eventually("the log is cut", func() bool { return l.stores.Entries.Bytes() < 4*c.limit.TrailingBytes })
+		if s := trimmed(l.stores.Entries); s != 0 {
 			t.Errorf("%d bytes count as kept when all have them", s)
 		}
 		sameStates(t, c, w.last)
@@ -88,7 +89,7 @@ func TestDeadFollowerHoldsNoLog(t *testing.T) {
 	} {
 		inVirtualTime(t, name, func(t *testing.T) {
 			c, w, l, f := retaining(t, 64<<20)
-			has, _ := f.stores.entries.LastIndex()
+			has, _ := f.stores.Entries.LastIndex()
 			end(c, f)
 			at := time.Now()
 			c.fillLog(w, 12, f)
@@ -96,15 +97,15 @@ func TestDeadFollowerHoldsNoLog(t *testing.T) {
 				t.Fatalf("a follower at %d that was heard a moment ago gets no log: it begins at %d", has, first)
 			}
 			time.Sleep(contactWithin + 2*time.Second - time.Since(at))
-			if first, bytes := l.firstIndex(), l.stores.entries.Bytes(); first <= has+1 || bytes > 8*c.limit.TrailingBytes {
+			if first, bytes := l.firstIndex(), l.stores.Entries.Bytes(); first <= has+1 || bytes > 8*c.limit.TrailingBytes {
 				t.Errorf("the log is kept for a follower that is %s: it begins at %d, %d bytes", name, first, bytes)
 			}
-			time.Sleep(2 * deleteHold) // raft tries to send it a snapshot now and then
+			time.Sleep(2 * raftlog.HoldFor) // raft tries to send it a snapshot now and then
 			c.fillLog(w, 12, f)
 			if l.Status().LogKept {
 				t.Error("the log is held for a copy that a follower makes that does not answer")
 			}
-			if bytes := l.stores.entries.Bytes(); bytes > 8*c.limit.TrailingBytes {
+			if bytes := l.stores.Entries.Bytes(); bytes > 8*c.limit.TrailingBytes {
 				t.Errorf("%d bytes of log with a follower that is %s", bytes, name)
 			}
 		})
@@ -121,12 +122,12 @@ func TestLogForFollowersIsBounded(t *testing.T) {
 		most := int64(0)
 		for range 40 {
 			c.fillLog(w, 1, nil)
-			if trimmed(l.stores.entries) == 0 || l.Applied()%8 == 0 {
+			if trimmed(l.stores.Entries) == 0 || l.Applied()%8 == 0 {
 				if err := l.Checkpoint(c.ctx(10 * time.Second)); err != nil {
 					t.Fatal(err)
 				}
 			}
-			most = max(most, l.stores.entries.Bytes())
+			most = max(most, l.stores.Entries.Bytes())
 		}
 		if most < limit/2 || most > limit+limit/16+slack {
 			t.Errorf("the log grew to %d bytes, the limit is %d", most, limit)
@@ -157,7 +158,7 @@ func TestDeposedLeaderKeepsNoLog(t *testing.T) {
 			return next.Leadership().Self || l.TransferLeadership(c.ctx(5*time.Second), blockstore.NodeID(next.id)) == nil
 		})
 		at := time.Now()
-		c.eventually("the old leader's log is cut", func() bool { return l.stores.entries.Bytes() < 8*c.limit.TrailingBytes })
+		c.eventually("the old leader's log is cut", func() bool { return l.stores.Entries.Bytes() < 8*c.limit.TrailingBytes })
 		if took := time.Since(at); took > contactWithin/2 {
 			t.Errorf("that took %v", took)
 		}
@@ -238,60 +239,6 @@ func TestCapacityWithSpareLog(t *testing.T) {
 	}
 	if got, want := capacityOf(withSpare(usage(gib), "x", gib)), capacityOf(usage(0)); got != want {
 		t.Errorf("%d blocks are admitted while 1 GiB of log is kept, %d else", got, want)
-	}
-}
-
-// Entries that others need stay when the front is removed, up to the limit, and go when they are needed no more.
-func TestLogKeepsWhatIsNeeded(t *testing.T) {
-	for _, kind := range []LogKind{LogSeg, LogBolt} {
-		need, limit := uint64(math.MaxUint64), int64(1<<40)
-		o := logOptions()
-		o.Needed = func(oldest uint64) uint64 { return max(need, oldest) }
-		o.NeededBytes = func() int64 { return limit }
-		s := openTestLog(t, kind, t.TempDir(), o)
-		begins := func(what string, want uint64) {
-			t.Helper()
-			if first, _ := s.FirstIndex(); first != want {
-				t.Fatalf("%s: %s: the log begins at %d, want %d", kind, what, first, want)
-			}
-		}
-		store(t, s, 1, 100, 1)
-		mustDelete(t, s, 1, 10)
-		begins("nobody needs any", 11)
-		need = 31
-		mustDelete(t, s, 11, 20)
-		begins("later ones are needed", 21)
-		mustDelete(t, s, 21, 60)
-		begins("needed", 31)
-		if got, want := trimmed(s), s.BytesSince(31)-s.BytesSince(61); got != want {
-			t.Errorf("%s: %d bytes to spare, want %d", kind, got, want)
-		}
-		need = 41
-		if trimmed(s) == 0 {
-			t.Error("nothing to spare")
-		}
-		begins("some were taken", 41)
-		release := s.HoldDeletes()
-		need = math.MaxUint64
-		trimmed(s)
-		begins("held for a copy", 41)
-		need = 45
-		release()
-		begins("no longer, but needed still", 45)
-		need, limit = 0, s.BytesSince(50)
-		if trimmed(s); s.Bytes() > limit+8192 || s.Bytes() < limit/2 {
-			t.Errorf("%s: the log has %d bytes, may have %d", kind, s.Bytes(), limit)
-		}
-		for i := uint64(101); i <= 400; i++ { // no removal is asked for, the limit holds as long as any was put off
-			store(t, s, i, i, 1)
-			if first, _ := s.FirstIndex(); first < 61 && s.Bytes() > limit+limit/16+8192 { // a cut is an entry of its own
-				t.Fatalf("%s: the log has %d bytes, may have %d", kind, s.Bytes(), limit)
-			}
-		}
-		begins("what was put off is gone", 61)
-		need = math.MaxUint64
-		mustDelete(t, s, 61, 400)
-		begins("all of it", 0)
 	}
 }
 

@@ -18,7 +18,7 @@ func (n *Node) ServeChunks(ctx context.Context, after *blockstore.ChunkID, max i
 	if err := n.waitReadable(ctx, 0); err != nil {
 		return nil, 0, err
 	}
-	n.holdDeletes()
+	n.stores.Hold.Renew()
 	list, err := n.applier.dev.Chunks(after, min(max, chunksPageMax))
 	if err != nil {
 		return nil, 0, err
@@ -40,7 +40,7 @@ func (n *Node) serveChunk(ctx context.Context, id blockstore.ChunkID, minApplied
 	if err := n.waitReadable(ctx, minApplied); err != nil {
 		return blockstore.ChunkData{}, 0, err
 	}
-	n.holdDeletes()
+	n.stores.Hold.Renew()
 	lost := map[wal.Addr]error{}
 	for try := 0; ; try++ {
 		c, bad, err := n.applier.readChunk(id)

@@ -72,7 +72,7 @@ func (n *Node) Status() Status {
 	a := n.applier
 	s := Status{Node: n.opts.ID, Address: n.opts.Advertise, Role: "Starting", Members: n.Members(), AppliedIndex: n.Applied(),
 		InFlightBytes: n.inFlightBytes.Load(), InFlightBytesMax: n.limits.InFlightBytes, BytesSinceRestart: a.volume.Load(),
-		LogBytes: n.stores.entries.Bytes(), LogCacheBytes: n.stores.entries.CacheBytes(), CatchUp: n.CatchUp(), Held: n.Held(), Net: n.opts.Mux.Stats()}
+		LogBytes: n.stores.Entries.Bytes(), LogCacheBytes: n.stores.Entries.CacheBytes(), CatchUp: n.CatchUp(), Held: n.Held(), Net: n.opts.Mux.Stats()}
 	n.identMu.Lock()
 	s.Incarnation = n.ident.Incarnation.String()
 	n.identMu.Unlock()
@@ -88,13 +88,11 @@ func (n *Node) Status() Status {
 			s.LastContact = r.LastContact()
 		}
 	}
-	s.FirstLogIndex, _ = n.stores.entries.FirstIndex()
-	s.LastLogIndex, _ = n.stores.entries.LastIndex()
-	n.stores.holdMu.Lock()
-	s.LogKept = n.stores.release != nil
-	n.stores.holdMu.Unlock()
-	s.LogSpareBytes, s.LogSpareBytesMax = n.spareBytes.Load(), n.keep.followers.Load()
-	s.LogKeptBytesMax = n.keep.copies.Load()
+	s.FirstLogIndex, _ = n.stores.Entries.FirstIndex()
+	s.LastLogIndex, _ = n.stores.Entries.LastIndex()
+	s.LogKept = n.stores.Hold.Active()
+	s.LogSpareBytes, s.LogSpareBytesMax = n.spareBytes.Load(), n.stores.Budget.Followers.Load()
+	s.LogKeptBytesMax = n.stores.Budget.Hold.Load()
 	s.CheckpointIndex, _ = a.dev.Meta()
 	if u, err := a.dev.Usage(); err == nil {
 		s.DeviceUsedBytes, s.DeviceFreeBytes = u.Used, u.Free

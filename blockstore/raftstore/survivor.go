@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
 )
@@ -105,13 +106,12 @@ func (s *Survivor) open() (err error) {
 	if n.ident.Cluster == "" || !n.ident.Lives {
 		return errors.New(errors.KindInvalid, "node %s in %s has never been part of a running cluster: there is nothing to recover", n.ident.Node, n.opts.Dir)
 	}
-	if exists(filepath.Join(n.opts.Dir, "raft", boltLogFile)) {
-		n.opts.LogKind = LogBolt
-	}
+	n.opts.LogKind = raftlog.KindIn(n.opts.Dir)
+	n.lives.Store(n.ident.Lives)
 	if n.stores, err = n.openStores(); err != nil {
 		return err
 	}
-	if err := n.checkLife(); err != nil {
+	if err := n.stores.CheckState(); err != nil {
 		return err
 	}
 	s.Node, s.Cluster = n.ident.Node, n.ident.Cluster
@@ -123,17 +123,14 @@ func (s *Survivor) open() (err error) {
 
 // readLog reads every entry: each must be good, and the last configuration among them counts.
 func (s *Survivor) readLog() error {
-	log := s.n.stores.log
-	snaps, err := s.n.stores.snapshots.List()
+	log := s.n.stores.Log
+	newest, err := s.n.stores.NewestSnapshot()
 	if err != nil {
-		return errors.New(errors.KindIO, "cannot list the snapshots: %w", err)
-	}
-	if err := s.n.noGap(snaps); err != nil {
 		return err
 	}
 	var conf raft.Configuration
-	if len(snaps) > 0 {
-		conf, s.LastIndex, s.LastTerm = snaps[0].Configuration, snaps[0].Index, snaps[0].Term
+	if newest != nil {
+		conf, s.LastIndex, s.LastTerm = newest.Configuration, newest.Index, newest.Term
 	}
 	first, err := log.FirstIndex()
 	if err != nil {
@@ -172,9 +169,8 @@ func (s *Survivor) checkWhole() error {
 	if err != nil {
 		return err
 	}
-	edge := s.n.stores.edge.Load()
 	switch {
-	case incomplete(dev) || mark != nil && (mark.Copying || mark.Floor > s.LastIndex) || edge != nil && s.Checkpoint < edge.Index:
+	case incomplete(dev) || mark != nil && (mark.Copying || mark.Floor > s.LastIndex) || s.Checkpoint < s.n.stores.SnapshotIndex():
 		return errors.New(errors.KindCorrupt, "node %s was copying from another node and does not hold everything: recover from another node's data directory", s.Node)
 	case s.self() == nil:
 		return errors.New(errors.KindInvalid, "node %s is no member of the cluster by the newest configuration that %s holds: recover from a member's data directory", s.Node, dir)
@@ -205,9 +201,9 @@ func (s *Survivor) voters() (count int) {
 // Recover makes the node the one member of a new cluster, durably, and returns that cluster's id. It takes
 // effect at the node's next start.
 func (s *Survivor) Recover() (cluster string, err error) {
-	term, err := s.n.stores.stable.GetUint64(keyCurrentTerm)
+	term, err := s.n.stores.Term()
 	if err != nil {
-		return "", errors.New(errors.KindIO, "cannot read the term in %s: %w", stableFile, err)
+		return "", err
 	}
 	var id mux.ClusterID
 	_, _ = rand.Read(id[:]) // never fails
@@ -226,11 +222,11 @@ func (n *Node) refound() error {
 	if r == nil {
 		return nil
 	}
-	last, err := n.stores.log.LastIndex()
+	last, err := n.stores.Log.LastIndex()
 	if err != nil {
 		return err
 	}
-	last = max(last, n.stores.snapshotIndex())
+	last = max(last, n.stores.SnapshotIndex())
 	switch {
 	case last >= r.Index:
 		return nil
@@ -238,10 +234,6 @@ func (n *Node) refound() error {
 		return errors.New(errors.KindCorrupt, "this node was recovered with %d log entries, but only %d are there: recover it again to go on without the rest", r.Index-1, last)
 	}
 	n.log.Warn("this node is the one member of a recovered cluster", "cluster", n.ident.Cluster, "from", r.From, "entries", last)
-	if err := n.stores.stable.SetUint64(keyCurrentTerm, r.Term); err != nil {
-		return err
-	}
 	self := raft.Server{Suffrage: raft.Voter, ID: n.ident.serverID(), Address: serverAddress(r.Address, n.ident.Incarnation)}
-	data := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})
-	return n.stores.log.StoreLog(&raft.Log{Index: r.Index, Term: r.Term, Type: raft.LogConfiguration, Data: data})
+	return n.stores.WriteConfiguration(r.Index, r.Term, []raft.Server{self})
 }

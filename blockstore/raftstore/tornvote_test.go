@@ -11,6 +11,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/errors"
 )
 
@@ -74,7 +75,7 @@ func (s *staleCandidate) crash() *raftboltdb.BoltStore {
 	s.net.isolate(addrOf("b"), true)
 	s.stop("v")
 	s.stop("b")
-	db, err := raftboltdb.NewBoltStore(filepath.Join(s.dirOf("v"), "raft", stableFile))
+	db, err := raftboltdb.NewBoltStore(filepath.Join(s.dirOf("v"), "raft", raftlog.StableFile))
 	must(s.t, err)
 	return db
 }

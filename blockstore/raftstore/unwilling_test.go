@@ -142,8 +142,11 @@ func TestHoldMeetsAPromotion(t *testing.T) {
 func TestOwnDiskFails(t *testing.T) {
 	for what, do := range map[string]func(n *testNode) error{
 		errOdd.Error(): func(n *testNode) error { n.dev.(*oddDevice).odd.Store(true); return copyAt(n, 5) },
-		"input/output": func(n *testNode) error { n.opts.Power = &dull{}; return n.stores.log.StoreLog(testLog(1, 1)) },
-		"manifest":     func(n *testNode) error { return fsm{n.Node}.Restore(io.NopCloser(iotest.ErrReader(errOdd))) },
+		"input/output": func(n *testNode) error {
+			n.opts.Power = &dull{}
+			return n.stores.Log.StoreLog(&raft.Log{Index: 1, Term: 1})
+		},
+		"manifest": func(n *testNode) error { return fsm{n.Node}.Restore(io.NopCloser(iotest.ErrReader(errOdd))) },
 	} {
 		inVirtualTime(t, what, func(t *testing.T) {
 			c := newCluster(t, "a")
@@ -227,9 +230,9 @@ func TestFollowingFails(t *testing.T) {
 		s.wrap = func(_ string, d blockstore.Device) blockstore.Device { return lameDevice{d} }
 		n, end := source.opened(s.cluster)
 		defer end()
-		last, term, err := lastEntry(n.stores.log)
+		last, term, err := n.stores.LastEntry()
 		must(t, err)
-		must(t, n.stores.log.StoreLog(&raft.Log{Index: last + 1, Term: term, Data: []byte("x")}))
+		must(t, n.stores.Log.StoreLog(&raft.Log{Index: last + 1, Term: term, Data: []byte("x")}))
 		must(t, n.markCopying())
 		for _, tc := range []struct {
 			text             string

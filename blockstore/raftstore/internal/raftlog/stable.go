@@ -1,4 +1,3 @@
-// Package raftlog holds what hashicorp/raft stores on disk.
 package raftlog
 
 import (

@@ -1,4 +1,4 @@
-package raftstore
+package raftlog
 
 import (
 	"testing"
@@ -12,7 +12,7 @@ import (
 // TestStartScan: in the order of raft's scan commands come without their data and everything else whole; out of that order, and
 // when the scan is over, everything comes whole.
 func TestStartScan(t *testing.T) {
-	l, err := OpenLog(LogSeg, t.TempDir(), LogOptions{CacheBytes: -1, Seg: seglog.Options{SegmentBytes: 1 << 20}})
+	l, err := Open(KindSeg, t.TempDir(), Options{CacheBytes: -1, Seg: seglog.Options{SegmentBytes: 1 << 20}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestStartScan(t *testing.T) {
 	if err := l.StoreLogs(entries); err != nil {
 		t.Fatal(err)
 	}
-	w := &watchedLog{LogStore: l, node: &Node{stores: &stores{entries: l}}}
+	w := watchedLog{l, &Stores{Entries: l}}
 	get := func(index uint64, whole bool) {
 		t.Helper()
 		var got raft.Log
@@ -51,14 +51,14 @@ func TestStartScan(t *testing.T) {
 			t.Errorf("entry %d comes with %q, want %q", index, got.Data, want.Data)
 		}
 	}
-	w.scan.begin(1, 6)
+	w.stores.scan.begin(1, 6)
 	get(6, true) // the last entry is asked for first
 	for i := uint64(1); i <= 6; i++ {
 		get(i, i != 2 && i != 6)
 	}
 	get(2, true)
 	get(6, true)
-	w.scan.begin(2, 6)
-	w.scan.end()
+	w.stores.scan.begin(2, 6)
+	w.stores.scan.end()
 	get(2, true)
 }

@@ -1,4 +1,4 @@
-package raftstore
+package raftlog
 
 import (
 	"sync"
@@ -6,30 +6,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Power is the power supply of the files that stay on the host when log and device are simulated: term and vote, and
-// the manifests. (Tests that lose power; nil: the host's.)
+// Power lets tests cut the power of the small files that stay on the host when log and device are simulated: term and
+// vote, identity, and manifests. Nil stands for the host's power.
 type Power interface {
-	// Commit makes one change of such a file: whole and durable, or not at all, with an error, where the power is off.
+	// Commit makes one change atomically and durably, or fails if the power is off.
 	Commit(change func() error) error
-	// Off tells that the power failed: nothing that this node says from now on reaches anybody. Raft, which panics where
-	// it cannot note its term or read its log, is then told what keeps it quiet until it is ended.
+	// Off reports that the power has failed, so nothing that the node sends arrives any more. Failed reads of the log
+	// and writes of the term then appear to succeed, because raft would panic on them.
 	Off() bool
 }
 
-// powered puts log and snapshots under the given power.
-func (s *stores) powered(p Power) {
+// Commit makes one change of a small file under p, which may be nil.
+func Commit(p Power, change func() error) error {
 	if p == nil {
-		return
-	}
-	s.log, s.snapshots = poweredLog{s.log, p}, poweredSnapshots{s.snapshots, p}
-}
-
-// commitFile makes a change of one of this node's small files.
-func (n *Node) commitFile(change func() error) error {
-	if n.opts.Power == nil {
 		return change()
 	}
-	return n.opts.Power.Commit(change)
+	return p.Commit(change)
 }
 
 type poweredLog struct {
@@ -77,7 +69,7 @@ func (s *poweredSink) Write(b []byte) (n int, err error) {
 func (s *poweredSink) Close() error {
 	s.once.Do(func() {
 		if s.err = s.p.Commit(s.SnapshotSink.Close); s.err != nil {
-			_ = s.Cancel() // nothing, if it was made
+			_ = s.Cancel() // does nothing if the snapshot was committed
 		}
 	})
 	return s.err

@@ -1,4 +1,4 @@
-package raftstore
+package raftlog
 
 import (
 	stderrors "errors"
@@ -11,16 +11,16 @@ import (
 	"dfs/internal/errors"
 )
 
-// GuardOptions of the guarded stores.
+// GuardOptions configures a guarded store.
 type GuardOptions struct {
 	Deadline time.Duration // the longest that one call may take (30 s)
-	// Fatal is called once, at the first error or call past its deadline, from any goroutine. It should
-	// end the process; it may return, and everything fails from then on.
+	// Fatal is called once, from any goroutine, at the first error or missed deadline. It should end the process. If
+	// it returns, every later call fails.
 	Fatal func(error)
 }
 
-// guard ends the node at the first failure of a store, because raft goes on after a failed
-// StoreLogs, and a leader with a hung disk stays leader.
+// guard stops the node at a store's first failure. Raft itself carries on after a failed StoreLogs, and a leader with
+// a hung disk stays leader.
 type guard struct {
 	what     string
 	deadline time.Duration
@@ -38,7 +38,7 @@ func newGuard(what string, o GuardOptions) *guard {
 	return &guard{what: what, deadline: o.Deadline, fatal: o.Fatal}
 }
 
-// Disarm makes the guard only pass errors on, before an orderly shutdown.
+// Disarm makes later errors harmless to the node. Call it before an orderly shutdown.
 func (g *guard) Disarm() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -51,7 +51,7 @@ func (g *guard) state() error {
 	return g.failed
 }
 
-// fail notes the first failure and tells of it.
+// fail records and reports the first failure.
 func (g *guard) fail(err error) {
 	g.mu.Lock()
 	first := g.failed == nil && !g.disarmed
@@ -64,7 +64,7 @@ func (g *guard) fail(err error) {
 	}
 }
 
-// call runs f under the deadline. harmless errors are answers, not failures.
+// call runs f under the deadline. Errors for which harmless is true are results, not failures.
 func (g *guard) call(op string, harmless func(error) bool, f func() error) error {
 	if err := g.state(); err != nil {
 		return err
@@ -86,7 +86,7 @@ func (g *guard) call(op string, harmless func(error) bool, f func() error) error
 
 func isLogNotFound(err error) bool { return stderrors.Is(err, raft.ErrLogNotFound) }
 
-// isKeyNotFound knows the answer that raft itself compares by its text.
+// isKeyNotFound also accepts the text that raft itself compares.
 func isKeyNotFound(err error) bool {
 	return stderrors.Is(err, raftboltdb.ErrKeyNotFound) || err.Error() == "not found"
 }
@@ -98,7 +98,7 @@ type GuardedLogStore struct {
 	store raft.LogStore
 }
 
-// GuardedStable wraps a raft.StableStore alike; "not found" is not an error.
+// GuardedStable guards a raft.StableStore in the same way. A missing key is no failure.
 type GuardedStable struct {
 	*guard
 	store raft.StableStore
@@ -119,55 +119,55 @@ func NewGuardedStable(s raft.StableStore, o GuardOptions) *GuardedStable {
 	return &GuardedStable{guard: newGuard("the store of term and vote", o), store: s}
 }
 
-// FirstIndex is raft.LogStore's.
+// FirstIndex implements raft.LogStore.
 func (s *GuardedLogStore) FirstIndex() (index uint64, err error) {
 	err = s.call("FirstIndex", nil, func() (err error) { index, err = s.store.FirstIndex(); return err })
 	return index, err
 }
 
-// LastIndex is raft.LogStore's.
+// LastIndex implements raft.LogStore.
 func (s *GuardedLogStore) LastIndex() (index uint64, err error) {
 	err = s.call("LastIndex", nil, func() (err error) { index, err = s.store.LastIndex(); return err })
 	return index, err
 }
 
-// GetLog is raft.LogStore's.
+// GetLog implements raft.LogStore.
 func (s *GuardedLogStore) GetLog(index uint64, out *raft.Log) error {
 	return s.call("GetLog", isLogNotFound, func() error { return s.store.GetLog(index, out) })
 }
 
-// StoreLog is raft.LogStore's.
+// StoreLog implements raft.LogStore.
 func (s *GuardedLogStore) StoreLog(l *raft.Log) error {
 	return s.call("StoreLog", nil, func() error { return s.store.StoreLog(l) })
 }
 
-// StoreLogs is raft.LogStore's.
+// StoreLogs implements raft.LogStore.
 func (s *GuardedLogStore) StoreLogs(logs []*raft.Log) error {
 	return s.call("StoreLogs", nil, func() error { return s.store.StoreLogs(logs) })
 }
 
-// DeleteRange is raft.LogStore's.
+// DeleteRange implements raft.LogStore.
 func (s *GuardedLogStore) DeleteRange(min, max uint64) error {
 	return s.call("DeleteRange", nil, func() error { return s.store.DeleteRange(min, max) })
 }
 
-// Set is raft.StableStore's.
+// Set implements raft.StableStore.
 func (s *GuardedStable) Set(key, val []byte) error {
 	return s.call("Set", nil, func() error { return s.store.Set(key, val) })
 }
 
-// Get is raft.StableStore's.
+// Get implements raft.StableStore.
 func (s *GuardedStable) Get(key []byte) (val []byte, err error) {
 	err = s.call("Get", isKeyNotFound, func() (err error) { val, err = s.store.Get(key); return err })
 	return val, err
 }
 
-// SetUint64 is raft.StableStore's.
+// SetUint64 implements raft.StableStore.
 func (s *GuardedStable) SetUint64(key []byte, val uint64) error {
 	return s.call("SetUint64", nil, func() error { return s.store.SetUint64(key, val) })
 }
 
-// GetUint64 is raft.StableStore's.
+// GetUint64 implements raft.StableStore.
 func (s *GuardedStable) GetUint64(key []byte) (val uint64, err error) {
 	err = s.call("GetUint64", isKeyNotFound, func() (err error) { val, err = s.store.GetUint64(key); return err })
 	return val, err

@@ -1,4 +1,4 @@
-package raftstore
+package raftlog
 
 import (
 	"bytes"
@@ -19,8 +19,8 @@ import (
 )
 
 // aheadOptions are those of a log whose entries all come from its files, in pieces of 1 MiB.
-func aheadOptions() LogOptions {
-	return LogOptions{CacheBytes: -1, AheadBytes: aheadPieces << 20, Seg: seglog.Options{SegmentBytes: 4 << 20}}
+func aheadOptions() Options {
+	return Options{CacheBytes: -1, AheadBytes: prefetchPieces << 20, Seg: seglog.Options{SegmentBytes: 4 << 20}}
 }
 
 // storeLarge appends entries of 64 KiB, whose content tells index and term.
@@ -37,7 +37,7 @@ func storeLarge(t testing.TB, s raft.LogStore, from, to, term uint64) {
 	}
 }
 
-func readLarge(t testing.TB, s *LogStore, index, term uint64) {
+func readLarge(t testing.TB, s *Store, index, term uint64) {
 	t.Helper()
 	var l raft.Log
 	if err := s.GetLog(index, &l); err != nil {
@@ -49,19 +49,19 @@ func readLarge(t testing.TB, s *LogStore, index, term uint64) {
 }
 
 // settle waits until nothing is being read ahead any more.
-func (a *logAhead) settle() { a.fills.Wait() }
+func (a *prefetcher) settle() { a.fills.Wait() }
 
 // TestReadAhead: a reader in order finds what it asks for read in large pieces, within the bound, also the entry that it got last.
 func TestReadAhead(t *testing.T) {
 	o := aheadOptions()
-	s := openTestLog(t, LogSeg, t.TempDir(), o)
+	s := openTestLog(t, KindSeg, t.TempDir(), o)
 	storeLarge(t, s, 1, 200, 1)
 	before, _ := s.SegStats()
 	for i := uint64(1); i <= 200; i++ {
 		readLarge(t, s, i, 1)
-		s.ahead.settle()
+		s.prefetch.settle()
 		readLarge(t, s, i, 1)
-		if n := s.ahead.size(); n > o.AheadBytes {
+		if n := s.prefetch.size(); n > o.AheadBytes {
 			t.Fatalf("%d bytes are kept, the bound is %d", n, o.AheadBytes)
 		}
 	}
@@ -69,7 +69,7 @@ func TestReadAhead(t *testing.T) {
 	if n := after.FileReads - before.FileReads; n > 25 { // 200 entries of 64 KiB, 16 in a piece, 4 segments
 		t.Fatalf("%d reads", n)
 	}
-	if n := s.ahead.size(); n != 0 {
+	if n := s.prefetch.size(); n != 0 {
 		t.Fatalf("%d bytes are kept at the end of the log", n)
 	}
 	var l raft.Log
@@ -86,15 +86,15 @@ func TestReadAhead(t *testing.T) {
 func TestReadAheadForSeveral(t *testing.T) {
 	o := aheadOptions()
 	o.AheadBytes = 4 << 20
-	s := openTestLog(t, LogSeg, t.TempDir(), o)
+	s := openTestLog(t, KindSeg, t.TempDir(), o)
 	storeLarge(t, s, 1, 200, 1)
 	for i := uint64(1); i <= 120; i++ {
-		for reader := range uint64(aheadReaders + 1) {
+		for reader := range uint64(cursorsMax + 1) {
 			readLarge(t, s, i+reader*16, 1)
 		}
 	}
-	s.ahead.settle()
-	if n := s.ahead.size(); n > o.AheadBytes+aheadReaders*(s.ahead.piece()+(64<<10)) {
+	s.prefetch.settle()
+	if n := s.prefetch.size(); n > o.AheadBytes+cursorsMax*(s.prefetch.piece()+(64<<10)) {
 		t.Fatalf("%d bytes are kept", n)
 	}
 }
@@ -142,7 +142,7 @@ func TestReadAheadOfWhatIsRemoved(t *testing.T) {
 					t.Fatal(err)
 				}
 				var l raft.Log
-				if err := s.GetLog(34, &l); err == nil || s.ahead.size() != 0 {
+				if err := s.GetLog(34, &l); err == nil || s.prefetch.size() != 0 {
 					t.Fatal("entries of a closed log")
 				}
 			})
@@ -152,21 +152,21 @@ func TestReadAheadOfWhatIsRemoved(t *testing.T) {
 
 // ahead is a log of 100 entries, read up to 32, with more read ahead; with under, that read has come back from the disk, and is handed over when
 // resume is called.
-func ahead(t *testing.T, under bool) (s *LogStore, resume func()) {
-	s = openTestLog(t, LogSeg, t.TempDir(), aheadOptions())
+func ahead(t *testing.T, under bool) (s *Store, resume func()) {
+	s = openTestLog(t, KindSeg, t.TempDir(), aheadOptions())
 	storeLarge(t, s, 1, 100, 1)
 	readLarge(t, s, 31, 1)
 	if !under {
 		readLarge(t, s, 32, 1)
-		s.ahead.settle()
-		if s.ahead.size() == 0 {
+		s.prefetch.settle()
+		if s.prefetch.size() == 0 {
 			t.Fatal("nothing was read ahead")
 		}
 		return s, func() {}
 	}
-	read, came, on := s.ahead.read, make(chan struct{}), make(chan struct{})
+	read, came, on := s.prefetch.read, make(chan struct{}), make(chan struct{})
 	var first sync.Once
-	s.ahead.read = func(index, limit uint64, bytes int64) ([]raft.Log, error) {
+	s.prefetch.read = func(index, limit uint64, bytes int64) ([]raft.Log, error) {
 		logs, err := read(index, limit, bytes)
 		first.Do(func() {
 			close(came)
@@ -183,7 +183,7 @@ func ahead(t *testing.T, under bool) (s *LogStore, resume func()) {
 	t.Cleanup(letOn)
 	return s, func() {
 		letOn()
-		s.ahead.settle()
+		s.prefetch.settle()
 	}
 }
 
@@ -193,7 +193,7 @@ func TestReadAheadModel(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 4))
 		o := aheadOptions()
 		o.CacheBytes = []int64{-1, 1 << 20}[seed%2]
-		s := openTestLog(t, LogSeg, t.TempDir(), o)
+		s := openTestLog(t, KindSeg, t.TempDir(), o)
 		terms := make([]uint64, 1000)
 		first, last, term := uint64(1), uint64(0), uint64(1)
 		at := []uint64{1, 1, 1}
@@ -236,7 +236,7 @@ func TestReadAheadModel(t *testing.T) {
 
 // TestReadAheadBesideChanges is for the race detector.
 func TestReadAheadBesideChanges(t *testing.T) {
-	s := openTestLog(t, LogSeg, t.TempDir(), aheadOptions())
+	s := openTestLog(t, KindSeg, t.TempDir(), aheadOptions())
 	storeLarge(t, s, 1, 100, 1)
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -275,7 +275,7 @@ func TestReadAheadBesideChanges(t *testing.T) {
 // TestReadAheadIsGivenUp: idle readers keep no memory.
 func TestReadAheadIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var a logAhead
+		var a prefetcher
 		a.init(8<<20, time.Second)
 		a.limit = func() uint64 { return 1000 }
 		a.read = func(index, _ uint64, _ int64) ([]raft.Log, error) {
@@ -291,7 +291,7 @@ func TestReadAheadIsGivenUp(t *testing.T) {
 			t.Fatalf("%d bytes are kept", n)
 		}
 		time.Sleep(3 * time.Second)
-		if a.size() != 0 || len(a.readers) != 0 {
+		if a.size() != 0 || len(a.cursors) != 0 {
 			t.Fatal("kept while idle")
 		}
 		a.close()
@@ -301,7 +301,7 @@ func TestReadAheadIsGivenUp(t *testing.T) {
 // TestReadAheadTellsDamageWhereItIs: the entries in front of a damaged one are given, and it is an error each time.
 func TestReadAheadTellsDamageWhereItIs(t *testing.T) {
 	dir := t.TempDir()
-	s := openTestLog(t, LogSeg, dir, aheadOptions())
+	s := openTestLog(t, KindSeg, dir, aheadOptions())
 	storeLarge(t, s, 1, 30, 1)
 	files, err := filepath.Glob(filepath.Join(dir, "log", "seg-*"))
 	if err != nil || len(files) == 0 { // there are two if a spare was ready in time: the first has the first MiB in any case
@@ -335,8 +335,8 @@ func BenchmarkFollowerFromFiles(b *testing.B) {
 	for _, ahead := range []int64{-1, 8 << 20} {
 		b.Run(fmt.Sprintf("ahead=%dMiB", max(0, ahead>>20)), func(b *testing.B) {
 			const entries, each = 512, 16
-			o := LogOptions{CacheBytes: -1, AheadBytes: ahead}
-			from := openTestLog(b, LogSeg, b.TempDir(), o)
+			o := Options{CacheBytes: -1, AheadBytes: ahead}
+			from := openTestLog(b, KindSeg, b.TempDir(), o)
 			data := make([]byte, 256<<10)
 			for i := uint64(1); i <= entries; i++ {
 				if err := from.StoreLog(&raft.Log{Index: i, Data: data}); err != nil {
@@ -344,7 +344,7 @@ func BenchmarkFollowerFromFiles(b *testing.B) {
 				}
 			}
 			b.SetBytes(entries * int64(len(data)))
-			to := openTestLog(b, LogSeg, b.TempDir(), o)
+			to := openTestLog(b, KindSeg, b.TempDir(), o)
 			for range b.N {
 				for i := uint64(1); i <= entries; i += each {
 					logs := make([]*raft.Log, each)

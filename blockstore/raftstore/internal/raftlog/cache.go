@@ -1,4 +1,4 @@
-package raftstore
+package raftlog
 
 import (
 	"sync"
@@ -7,14 +7,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// logCache keeps the newest entries, by reference. They are consecutive.
-// The oldest go when the bytes pass the bound, all after idle time without use.
-type logCache struct {
+// tailCache holds the newest consecutive entries by reference. It evicts the oldest when it exceeds bytesMax, and all
+// of them after an idle period.
+type tailCache struct {
 	bytesMax int64
 	idle     time.Duration
 
 	mu     sync.RWMutex
-	logs   []raft.Log // from start on; before it are cleared slots
+	logs   []raft.Log // the entries begin at start; earlier slots are cleared
 	start  int
 	bytes  int64
 	used   bool // since the timer last fired
@@ -22,15 +22,15 @@ type logCache struct {
 	closed bool
 }
 
-// cacheEntryBytes is about what an entry costs beside its data.
+// cacheEntryBytes is roughly the memory of an entry without its data.
 const cacheEntryBytes = 96
 
 func costOf(l *raft.Log) int64 { return int64(cap(l.Data)+cap(l.Extensions)) + cacheEntryBytes }
 
-func (c *logCache) init(bytesMax int64, idle time.Duration) { c.bytesMax, c.idle = bytesMax, idle }
+func (c *tailCache) init(bytesMax int64, idle time.Duration) { c.bytesMax, c.idle = bytesMax, idle }
 
-// add puts entries behind the newest; if they do not follow it, the cache begins anew.
-func (c *logCache) add(logs []*raft.Log) {
+// add appends entries. If they do not follow the newest one, the cache is emptied first.
+func (c *tailCache) add(logs []*raft.Log) {
 	if c.bytesMax <= 0 {
 		return
 	}
@@ -56,14 +56,14 @@ func (c *logCache) add(logs []*raft.Log) {
 	}
 }
 
-func (c *logCache) popFront() {
+func (c *tailCache) popFront() {
 	c.bytes -= costOf(&c.logs[c.start])
 	c.logs[c.start] = raft.Log{}
 	c.start++
 }
 
 // compact moves the entries to the front once more than half of the slots are empty.
-func (c *logCache) compact() {
+func (c *tailCache) compact() {
 	if c.start == len(c.logs) {
 		c.logs, c.start = c.logs[:0], 0
 	} else if c.start > 64 && c.start > len(c.logs)/2 {
@@ -73,9 +73,9 @@ func (c *logCache) compact() {
 	}
 }
 
-func (c *logCache) reset() { c.logs, c.start, c.bytes = nil, 0, 0 }
+func (c *tailCache) reset() { c.logs, c.start, c.bytes = nil, 0, 0 }
 
-func (c *logCache) get(index uint64, out *raft.Log) bool {
+func (c *tailCache) get(index uint64, out *raft.Log) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if c.start == len(c.logs) || index < c.logs[c.start].Index || index > c.logs[len(c.logs)-1].Index {
@@ -85,8 +85,8 @@ func (c *logCache) get(index uint64, out *raft.Log) bool {
 	return true
 }
 
-// first is the index of the oldest entry here, 0 if there is none.
-func (c *logCache) first() uint64 {
+// first returns the oldest cached index, or 0.
+func (c *tailCache) first() uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if c.start == len(c.logs) {
@@ -95,14 +95,14 @@ func (c *logCache) first() uint64 {
 	return c.logs[c.start].Index
 }
 
-func (c *logCache) drop() {
+func (c *tailCache) drop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reset()
 }
 
-// dropFrom forgets the entries from index from on.
-func (c *logCache) dropFrom(from uint64) {
+// dropFrom evicts the entries at and above from.
+func (c *tailCache) dropFrom(from uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := len(c.logs)
@@ -115,8 +115,8 @@ func (c *logCache) dropFrom(from uint64) {
 	c.compact()
 }
 
-// dropBefore forgets the entries below before.
-func (c *logCache) dropBefore(before uint64) {
+// dropBefore evicts the entries below before.
+func (c *tailCache) dropBefore(before uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.start < len(c.logs) && c.logs[c.start].Index < before {
@@ -125,8 +125,8 @@ func (c *logCache) dropBefore(before uint64) {
 	c.compact()
 }
 
-// expire drops everything if nothing was added for a whole idle time.
-func (c *logCache) expire() {
+// expire empties the cache if nothing was added for a whole idle period.
+func (c *tailCache) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -141,13 +141,13 @@ func (c *logCache) expire() {
 	c.reset()
 }
 
-func (c *logCache) size() int64 {
+func (c *tailCache) size() int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.bytes
 }
 
-func (c *logCache) close() {
+func (c *tailCache) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true

@@ -1,4 +1,4 @@
-package raftstore
+package raftlog
 
 import (
 	"sync"
@@ -11,32 +11,32 @@ import (
 	"dfs/internal/errors"
 )
 
-// boltBack keeps the entries in raft-boltdb. Sizes are those of the entries: the database does not tell its
-// own, so they are counted by reading all entries once when it is opened.
-type boltBack struct {
+// boltBackend stores the entries in raft-boltdb. The database reports no sizes, so opening it reads every entry once
+// to sum them up.
+type boltBackend struct {
 	db *raftboltdb.BoltStore
 
-	mu   sync.RWMutex
-	base uint64 // index of sums[0]; with no sums the log is empty
-	sums []int64
-	gone int64 // sum before sums[0]
+	mu      sync.RWMutex
+	base    uint64 // index of sums[0]; with no sums the log is empty
+	sums    []int64
+	removed int64 // sum before sums[0]
 }
 
-var _ logBack = (*boltBack)(nil)
+var _ backend = (*boltBackend)(nil)
 
-// boltLogFile is the log's file in the directory of raft's stores.
-const boltLogFile = "log.db"
+// BoltFile is the name of a KindBolt log in the stores' directory.
+const BoltFile = "log.db"
 
-// boltEntryBytes is about what raft-boltdb adds to an entry's data.
+// boltEntryBytes is roughly what raft-boltdb adds to an entry's data.
 const boltEntryBytes = 100
 
-func openBoltBack(file string) (*boltBack, error) {
+func openBoltBackend(file string) (*boltBackend, error) {
 	db, err := raftboltdb.New(raftboltdb.Options{Path: file,
 		BoltOptions: &bbolt.Options{Timeout: 5 * time.Second, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType}})
 	if err != nil {
 		return nil, errors.New(errors.KindIO, "open the log %s (is another process using it?): %w", file, err)
 	}
-	b := &boltBack{db: db}
+	b := &boltBackend{db: db}
 	if err := b.count(); err != nil {
 		_ = db.Close()
 		return nil, errors.New(errors.KindIO, "read the log %s: %w", file, err)
@@ -44,7 +44,7 @@ func openBoltBack(file string) (*boltBack, error) {
 	return b, nil
 }
 
-func (b *boltBack) count() error {
+func (b *boltBackend) count() error {
 	first, err := b.db.FirstIndex()
 	if err != nil || first == 0 {
 		return err
@@ -65,15 +65,15 @@ func (b *boltBack) count() error {
 }
 
 // note adds the size of the next entry.
-func (b *boltBack) note(l *raft.Log) {
-	sum := b.gone
+func (b *boltBackend) note(l *raft.Log) {
+	sum := b.removed
 	if n := len(b.sums); n > 0 {
 		sum = b.sums[n-1]
 	}
 	b.sums = append(b.sums, sum+int64(len(l.Data)+len(l.Extensions)+boltEntryBytes))
 }
 
-func (b *boltBack) first() uint64 {
+func (b *boltBackend) first() uint64 {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	if len(b.sums) == 0 {
@@ -82,7 +82,7 @@ func (b *boltBack) first() uint64 {
 	return b.base
 }
 
-func (b *boltBack) last() uint64 {
+func (b *boltBackend) last() uint64 {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	if len(b.sums) == 0 {
@@ -91,9 +91,9 @@ func (b *boltBack) last() uint64 {
 	return b.base + uint64(len(b.sums)) - 1
 }
 
-func (b *boltBack) get(index uint64, out *raft.Log) error { return b.db.GetLog(index, out) }
+func (b *boltBackend) get(index uint64, out *raft.Log) error { return b.db.GetLog(index, out) }
 
-func (b *boltBack) append(logs []*raft.Log) error {
+func (b *boltBackend) append(logs []*raft.Log) error {
 	want := b.last() + 1
 	if want == 1 {
 		want = logs[0].Index
@@ -109,7 +109,7 @@ func (b *boltBack) append(logs []*raft.Log) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.sums) == 0 {
-		b.base, b.gone = logs[0].Index, 0
+		b.base, b.removed = logs[0].Index, 0
 	}
 	for _, l := range logs {
 		b.note(l)
@@ -117,7 +117,7 @@ func (b *boltBack) append(logs []*raft.Log) error {
 	return nil
 }
 
-func (b *boltBack) deleteFront(before uint64) error {
+func (b *boltBackend) deleteFront(before uint64) error {
 	first, last := b.first(), b.last()
 	if first == 0 || before <= first {
 		return nil
@@ -129,13 +129,13 @@ func (b *boltBack) deleteFront(before uint64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	n := before - first
-	b.gone = b.sums[n-1]
+	b.removed = b.sums[n-1]
 	b.sums = append([]int64(nil), b.sums[n:]...)
 	b.base = before
 	return nil
 }
 
-func (b *boltBack) deleteBack(from uint64) error {
+func (b *boltBackend) deleteBack(from uint64) error {
 	first, last := b.first(), b.last()
 	if first == 0 || from > last {
 		return nil
@@ -150,9 +150,9 @@ func (b *boltBack) deleteBack(from uint64) error {
 	return nil
 }
 
-func (b *boltBack) diskBytes() int64 { return b.bytesSince(0) }
+func (b *boltBackend) diskBytes() int64 { return b.bytesSince(0) }
 
-func (b *boltBack) bytesSince(index uint64) int64 {
+func (b *boltBackend) bytesSince(index uint64) int64 {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	n := len(b.sums)
@@ -160,9 +160,9 @@ func (b *boltBack) bytesSince(index uint64) int64 {
 	case n == 0 || index >= b.base+uint64(n):
 		return 0
 	case index <= b.base:
-		return b.sums[n-1] - b.gone
+		return b.sums[n-1] - b.removed
 	}
 	return b.sums[n-1] - b.sums[index-b.base-1]
 }
 
-func (b *boltBack) close() error { return b.db.Close() }
+func (b *boltBackend) close() error { return b.db.Close() }

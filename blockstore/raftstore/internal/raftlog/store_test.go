@@ -1,12 +1,15 @@
-package raftstore
+package raftlog
 
 import (
 	"bytes"
 	stderrors "errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,13 +21,13 @@ import (
 	"dfs/wal/seglog"
 )
 
-func logOptions() LogOptions {
-	return LogOptions{Seg: seglog.Options{SegmentBytes: 128 << 10}}
+func logOptions() Options {
+	return Options{Seg: seglog.Options{SegmentBytes: 128 << 10}}
 }
 
-func openTestLog(t testing.TB, kind LogKind, dir string, o LogOptions) *LogStore {
+func openTestLog(t testing.TB, kind Kind, dir string, o Options) *Store {
 	t.Helper()
-	s, err := OpenLog(kind, dir, o)
+	s, err := Open(kind, dir, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,14 +61,14 @@ func store(t testing.TB, s raft.LogStore, from, to, term uint64) {
 
 // TestLogStoreModel compares both kinds with a map through random calls such as raft makes, and reopens.
 func TestLogStoreModel(t *testing.T) {
-	for _, kind := range []LogKind{LogSeg, LogBolt} {
+	for _, kind := range []Kind{KindSeg, KindBolt} {
 		for seed := range uint64(4) {
 			t.Run(fmt.Sprint(kind, seed), func(t *testing.T) { modelRun(t, kind, seed) })
 		}
 	}
 }
 
-func modelRun(t *testing.T, kind LogKind, seed uint64) {
+func modelRun(t *testing.T, kind Kind, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	dir := t.TempDir()
 	o := logOptions()
@@ -129,7 +132,7 @@ func mustDelete(t testing.TB, s raft.LogStore, from, to uint64) {
 	}
 }
 
-func compareModel(t *testing.T, s *LogStore, model map[uint64]uint64, first, last uint64) {
+func compareModel(t *testing.T, s *Store, model map[uint64]uint64, first, last uint64) {
 	t.Helper()
 	wantFirst, wantLast := first, last
 	if first == 0 {
@@ -176,7 +179,7 @@ func compareModel(t *testing.T, s *LogStore, model map[uint64]uint64, first, las
 }
 
 func TestDeleteFromTheMiddleIsRefused(t *testing.T) {
-	s := openTestLog(t, LogSeg, t.TempDir(), logOptions())
+	s := openTestLog(t, KindSeg, t.TempDir(), logOptions())
 	store(t, s, 1, 10, 1)
 	if err := s.DeleteRange(3, 5); !errors.Is(err, errors.KindInvalid) {
 		t.Fatal(err)
@@ -187,7 +190,7 @@ func TestGapMustBeCovered(t *testing.T) {
 	covered := uint64(0)
 	o := logOptions()
 	o.Covered = func() uint64 { return covered }
-	s := openTestLog(t, LogSeg, t.TempDir(), o)
+	s := openTestLog(t, KindSeg, t.TempDir(), o)
 	store(t, s, 1, 10, 1)
 	if err := s.StoreLog(testLog(21, 1)); !errors.Is(err, errors.KindInvalid) {
 		t.Fatal(err)
@@ -200,7 +203,7 @@ func TestGapMustBeCovered(t *testing.T) {
 }
 
 func TestHoldDeletes(t *testing.T) {
-	for _, kind := range []LogKind{LogSeg, LogBolt} {
+	for _, kind := range []Kind{KindSeg, KindBolt} {
 		s := openTestLog(t, kind, t.TempDir(), logOptions())
 		store(t, s, 1, 100, 1)
 		release1, release2 := s.HoldDeletes(), s.HoldDeletes()
@@ -226,7 +229,7 @@ func TestHoldDeletes(t *testing.T) {
 
 // What is held for a replica that copies is bounded in bytes, too.
 func TestHeldLogIsBoundedInBytes(t *testing.T) {
-	for _, kind := range []LogKind{LogSeg, LogBolt} {
+	for _, kind := range []Kind{KindSeg, KindBolt} {
 		o := logOptions()
 		limit := int64(1 << 20)
 		o.HoldBytes = func() int64 { return limit }
@@ -265,7 +268,7 @@ func TestHeldLogIsBoundedInBytes(t *testing.T) {
 
 func TestCacheIsBoundedAndDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c logCache
+		var c tailCache
 		c.init(10_000, time.Second)
 		for i := uint64(1); i <= 1000; i++ {
 			c.add([]*raft.Log{{Index: i, Data: make([]byte, 1000)}})
@@ -297,11 +300,11 @@ func TestCacheIsBoundedAndDropped(t *testing.T) {
 
 func TestKindsAreNotMixed(t *testing.T) {
 	dir := t.TempDir()
-	openTestLog(t, LogSeg, dir, logOptions()).Close()
-	if _, err := OpenLog(LogBolt, dir, logOptions()); !errors.Is(err, errors.KindInvalid) {
+	openTestLog(t, KindSeg, dir, logOptions()).Close()
+	if _, err := Open(KindBolt, dir, logOptions()); !errors.Is(err, errors.KindInvalid) {
 		t.Fatal(err)
 	}
-	if _, err := OpenLog("other", dir, logOptions()); !errors.Is(err, errors.KindInvalid) {
+	if _, err := Open("other", dir, logOptions()); !errors.Is(err, errors.KindInvalid) {
 		t.Fatal(err)
 	}
 }
@@ -310,29 +313,29 @@ func TestLogCodec(t *testing.T) {
 	for _, l := range []*raft.Log{testLog(5, 9), testLog(6, 1), {Index: 3, Type: raft.LogNoop}, {Index: 4, Extensions: []byte("x")},
 		{Index: 5, AppendedAt: time.Date(1910, 1, 1, 0, 0, 0, 7, time.UTC)}} {
 		var got raft.Log
-		if err := decodeLog(l.Index, append(appendLogHead(nil, l), l.Data...), &got); err != nil || !sameLog(l, &got) {
+		if err := DecodeEntry(l.Index, append(AppendEntryHead(nil, l), l.Data...), &got); err != nil || !sameLog(l, &got) {
 			t.Fatalf("%v: %+v != %+v", err, got, l)
 		}
 	}
 	var got raft.Log
-	b := appendLogHead(nil, testLog(1, 1))
+	b := AppendEntryHead(nil, testLog(1, 1))
 	b[0]++
-	if err := decodeLog(1, b, &got); !errors.Is(err, errors.KindTooNew) {
+	if err := DecodeEntry(1, b, &got); !errors.Is(err, errors.KindTooNew) {
 		t.Fatal(err)
 	}
 }
 
 func FuzzDecodeLog(f *testing.F) {
-	f.Add(append(appendLogHead(nil, testLog(5, 9)), 1, 2, 3))
+	f.Add(append(AppendEntryHead(nil, testLog(5, 9)), 1, 2, 3))
 	f.Add([]byte{})
 	f.Add(bytes.Repeat([]byte{0xff}, 40))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var l, again raft.Log
-		if decodeLog(7, b, &l) != nil {
+		if DecodeEntry(7, b, &l) != nil {
 			return
 		}
-		enc := append(appendLogHead(nil, &l), l.Data...)
-		if err := decodeLog(7, enc, &again); err != nil || !reflect.DeepEqual(l, again) {
+		enc := append(AppendEntryHead(nil, &l), l.Data...)
+		if err := DecodeEntry(7, enc, &again); err != nil || !reflect.DeepEqual(l, again) {
 			t.Fatalf("%v: %+v != %+v", err, l, again)
 		}
 	})
@@ -434,7 +437,7 @@ func TestGuardedStable(t *testing.T) {
 
 // TestRaftOverLogStore restarts a real raft over the guarded log and finds its entries.
 func TestRaftOverLogStore(t *testing.T) {
-	for _, kind := range []LogKind{LogSeg, LogBolt} {
+	for _, kind := range []Kind{KindSeg, KindBolt} {
 		dir := t.TempDir()
 		stable, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 		var total uint64
@@ -479,4 +482,95 @@ func runRaftOnce(t *testing.T, logs raft.LogStore, stable raft.StableStore, snap
 		}
 	}
 	return 50
+}
+
+// Entries that others need stay when the front is removed, up to the limit, and go when they are needed no more.
+func TestLogKeepsWhatIsNeeded(t *testing.T) {
+	for _, kind := range []Kind{KindSeg, KindBolt} {
+		need, limit := uint64(math.MaxUint64), int64(1<<40)
+		o := logOptions()
+		o.Needed = func(oldest uint64) uint64 { return max(need, oldest) }
+		o.NeededBytes = func() int64 { return limit }
+		s := openTestLog(t, kind, t.TempDir(), o)
+		begins := func(what string, want uint64) {
+			t.Helper()
+			if first, _ := s.FirstIndex(); first != want {
+				t.Fatalf("%s: %s: the log begins at %d, want %d", kind, what, first, want)
+			}
+		}
+		store(t, s, 1, 100, 1)
+		mustDelete(t, s, 1, 10)
+		begins("nobody needs any", 11)
+		need = 31
+		mustDelete(t, s, 11, 20)
+		begins("later ones are needed", 21)
+		mustDelete(t, s, 21, 60)
+		begins("needed", 31)
+		if got, want := trimmed(s), s.BytesSince(31)-s.BytesSince(61); got != want {
+			t.Errorf("%s: %d bytes to spare, want %d", kind, got, want)
+		}
+		need = 41
+		if trimmed(s) == 0 {
+			t.Error("nothing to spare")
+		}
+		begins("some were taken", 41)
+		release := s.HoldDeletes()
+		need = math.MaxUint64
+		trimmed(s)
+		begins("held for a copy", 41)
+		need = 45
+		release()
+		begins("no longer, but needed still", 45)
+		need, limit = 0, s.BytesSince(50)
+		if trimmed(s); s.Bytes() > limit+8192 || s.Bytes() < limit/2 {
+			t.Errorf("%s: the log has %d bytes, may have %d", kind, s.Bytes(), limit)
+		}
+		for i := uint64(101); i <= 400; i++ { // no removal is asked for, the limit holds as long as any was put off
+			store(t, s, i, i, 1)
+			if first, _ := s.FirstIndex(); first < 61 && s.Bytes() > limit+limit/16+8192 { // a cut is an entry of its own
+				t.Fatalf("%s: the log has %d bytes, may have %d", kind, s.Bytes(), limit)
+			}
+		}
+		begins("what was put off is gone", 61)
+		need = math.MaxUint64
+		mustDelete(t, s, 61, 400)
+		begins("all of it", 0)
+	}
+}
+
+// trimmed is Trim, when no entry is being written.
+func trimmed(s *Store) int64 {
+	for {
+		if spare, done := s.Trim(); done {
+			return spare
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// TestBoltLogFails: what the other kind of log says of a file that is closed, and of entries that do not follow.
+func TestBoltLogFails(t *testing.T) {
+	b, err := openBoltBackend(filepath.Join(t.TempDir(), "log.db"))
+	must(t, err)
+	entry := func(i uint64) []*raft.Log { return []*raft.Log{{Index: i, Term: 1, Data: []byte("x")}} }
+	for i := uint64(1); i < 9; i++ {
+		must(t, b.append(entry(i)))
+	}
+	if err := b.append(entry(12)); !errors.Is(err, errors.KindInvalid) || !strings.Contains(err.Error(), "index 12 where 9 is next") {
+		t.Errorf("a gap: %v", err)
+	}
+	must(t, b.db.Close())
+	for what, err := range map[string]error{"append": b.append(entry(9)), "front": b.deleteFront(3), "back": b.deleteBack(7), "get": b.get(5, new(raft.Log)), "count": b.count()} {
+		if err == nil {
+			t.Errorf("%s of a closed log succeeds", what)
+		}
+	}
+	if b.first() != 1 || b.last() != 8 {
+		t.Errorf("what failed is taken for done: %d to %d", b.first(), b.last())
+	}
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, "log.db"), bytes.Repeat([]byte("x"), 9000), 0o600))
+	if _, err := openBoltBackend(filepath.Join(dir, "log.db")); !errors.Is(err, errors.KindIO) {
+		t.Errorf("garbage: %v", err)
+	}
 }
