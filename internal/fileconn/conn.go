@@ -217,7 +217,7 @@ func (c *Conn) unreachable(ctx context.Context, last error) error {
 
 // attach opens the client's session on the node at addr.
 func (c *Conn) attach(ctx context.Context, addr string) (*Attachment, error) {
-	cc, err := grpc.NewClient(cluster.DialTarget(addr), cluster.DialOptions(nil, nil)...)
+	cc, err := grpc.NewClient(addr, cluster.DialOptions(nil, nil)...)
 	if err != nil {
 		return nil, errors.New(errors.KindInvalid, "address %s: %w", addr, err)
 	}

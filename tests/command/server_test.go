@@ -121,7 +121,7 @@ func TestSilentNameServer(t *testing.T) {
 	b.serve("a", flags("BOXA.test", portA))
 	nodeB, _ := b.serve("b", flags("boxb.test", portB))
 	harness.Eventually(t, 30*time.Second, "a leader", func() bool { return b.run("status boxa.test:"+portA).code == 0 })
-	write("boxa.test:" + portA)
+	write("localhost:" + portA)
 
 	second.silent.Store(true)
 	nodeB.Kill()
