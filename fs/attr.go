@@ -252,20 +252,20 @@ func (ss *session) applyAttr(ctx context.Context, c *Caller, t *tx, n *node, a S
 		return nil
 	}
 	in := t.edit(n)
-	if a.UID != nil {
-		in.UID = *a.UID
-	}
-	if a.GID != nil {
-		in.GID = *a.GID
-	}
 	if chown && a.Mode == nil || a.KillPriv {
-		// As Linux: a change of owner clears set-id bits, for root too.
-		in.Mode = layout.KillPriv(in.Mode)
+		// As Linux: a change of owner clears set-id bits, for root too. The group that counts is the old one.
+		in.Mode = c.clearSetID(in)
 		if chown {
 			if err := dropCapability(ctx, t, n, in); err != nil {
 				return err
 			}
 		}
+	}
+	if a.UID != nil {
+		in.UID = *a.UID
+	}
+	if a.GID != nil {
+		in.GID = *a.GID
 	}
 	if a.Mode != nil {
 		if err := setMode(ctx, c, t, n, in, *a.Mode); err != nil {

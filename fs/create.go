@@ -39,7 +39,7 @@ func (s *Server) Mknod(ctx context.Context, c *Caller, dir Ino, name string, mod
 	default:
 		return Entry{}, errors.Of(errors.KindInvalid)
 	}
-	if t := mode & typeMask; c != nil && c.Check && c.UID != 0 && (t == syscall.S_IFCHR || t == syscall.S_IFBLK) {
+	if t := mode & typeMask; c != nil && c.Check && c.UID != 0 && (t == syscall.S_IFCHR || t == syscall.S_IFBLK) && !isWhiteout(mode, rdev) {
 		return Entry{}, errors.Of(errors.KindPermission)
 	}
 	if t := mode & typeMask; t != syscall.S_IFCHR && t != syscall.S_IFBLK {

@@ -71,7 +71,7 @@ func TestErrnos(t *testing.T) {
 		{"rename over full", syscall.ENOTEMPTY, m.Rename(ctx, root, RootIno, "dir", RootIno, "full", 0)},
 		{"rename noreplace", syscall.EEXIST, m.Rename(ctx, root, RootIno, "file", RootIno, "fifo", renameNoReplace)},
 		{"rename exchange missing", syscall.ENOENT, m.Rename(ctx, root, RootIno, "file", RootIno, "none", renameExchange)},
-		{"rename flags", syscall.EINVAL, m.Rename(ctx, root, RootIno, "file", RootIno, "x", 4)},
+		{"rename flags", syscall.EINVAL, m.Rename(ctx, root, RootIno, "file", RootIno, "x", 8)},
 		{"open dir for writing", syscall.EISDIR, hnd(m.Open(ctx, root, dir, syscall.O_RDWR))},
 		{"open symlink", syscall.ELOOP, hnd(m.Open(ctx, root, link.Attr.Ino, syscall.O_RDONLY))},
 		{"open O_DIRECTORY", syscall.ENOTDIR, hnd(m.Open(ctx, root, file, syscall.O_DIRECTORY))},

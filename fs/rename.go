@@ -12,6 +12,7 @@ import (
 const (
 	renameNoReplace = 1
 	renameExchange  = 2
+	renameWhiteout  = 4
 )
 
 // renaming is a rename under way.
@@ -21,6 +22,7 @@ type renaming struct {
 	name, newName   string
 	noReplace, exch bool
 	child, victim   uint64 // victim 0: none
+	whiteout        uint64 // a fresh inode number for RENAME_WHITEOUT; 0: none is wanted, or it has been used
 	childDir        bool
 	victimDir       bool
 	dn, ndn, cn, vn *node
@@ -33,7 +35,7 @@ type renaming struct {
 // A directory that moves to another parent changes the tree, so LockRename is taken first of all: with it held no other such move is
 // under way, and the walk from the new parent up to the root, which refuses a move of a directory below itself, stays true.
 func (s *Server) Rename(ctx context.Context, c *Caller, dir Ino, name string, newDir Ino, newName string, flags uint32) error {
-	if flags&^(renameNoReplace|renameExchange) != 0 || flags == renameNoReplace|renameExchange {
+	if flags&^(renameNoReplace|renameWhiteout) != 0 && flags != renameExchange {
 		return errors.Of(errors.KindInvalid)
 	}
 	for _, x := range [...]string{name, newName} {
@@ -44,10 +46,18 @@ func (s *Server) Rename(ctx context.Context, c *Caller, dir Ino, name string, ne
 			return err
 		}
 	}
-	return s.do(ctx, func(ss *session) error {
+	return s.do(ctx, func(ss *session) (err error) {
 		r := renaming{c: c, dir: uint64(dir), name: name, newDir: uint64(newDir), newName: newName,
 			noReplace: flags&renameNoReplace != 0, exch: flags&renameExchange != 0}
+		if flags&renameWhiteout != 0 {
+			if r.whiteout, err = ss.newInode(ctx); err != nil {
+				return err
+			}
+		}
 		defer func() {
+			if r.whiteout != 0 {
+				ss.keepInode(r.whiteout)
+			}
 			if r.treeLock {
 				ss.treeMu.unlock(true)
 				ss.be.Clerk.Unpin(lockserver.LockRename)
@@ -75,7 +85,7 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 		}
 	}
 	var p pins
-	if err := ss.lock(ctx, &p, exclusive(r.dir), exclusive(r.newDir), exclusive(r.child), exclusive(r.victim)); err != nil {
+	if err := ss.lock(ctx, &p, exclusive(r.dir), exclusive(r.newDir), exclusive(r.child), exclusive(r.victim), exclusive(r.whiteout)); err != nil {
 		return false, err
 	}
 	defer p.unlock()
@@ -94,6 +104,9 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 	t := ss.newTx()
 	defer t.done()
 	later, err := ss.renameChange(ctx, t, r)
+	if err == nil && r.whiteout != 0 {
+		err = ss.leaveWhiteout(ctx, t, r, p.of(r.whiteout))
+	}
 	if err != nil {
 		return false, err
 	}
@@ -101,6 +114,7 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 	if err := t.commit(ctx); err != nil {
 		return false, err
 	}
+	r.whiteout = 0
 	r.dn.kernel.NoteRename()
 	r.ndn.kernel.NoteRename()
 	r.cn.met(entryAt{r.newDir, r.newName})
@@ -312,7 +326,7 @@ func (ss *session) renameChange(ctx context.Context, t *tx, r *renaming) (later 
 			return false, err
 		}
 	}
-	if !r.exch {
+	if !r.exch && r.whiteout == 0 {
 		if err := d.Remove(r.name); err != nil {
 			return false, err
 		}

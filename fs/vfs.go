@@ -76,7 +76,7 @@ type SetAttr struct {
 	Atime, Mtime *time.Time
 	AtimeNow     bool // set atime to the file server's now
 	MtimeNow     bool
-	KillPriv     bool // clear set-user-id, and set-group-id if group-executable (HANDLE_KILLPRIV_V2)
+	KillPriv     bool // clear set-user-id, and set-group-id if group-executable or the caller is outside the group (HANDLE_KILLPRIV_V2)
 	// TakesBack: nobody asked for Size. A kernel takes back what a failed write past its pages has added, to the size that it knew, which lacks
 	// what others have added, and appends behind that: those stay. Not through a thin client.
 	TakesBack bool
@@ -192,7 +192,7 @@ type FileSystem interface {
 	Link(ctx context.Context, c *Caller, ino, dir Ino, name string) (Entry, error)
 	Unlink(ctx context.Context, c *Caller, dir Ino, name string) error
 	Rmdir(ctx context.Context, c *Caller, dir Ino, name string) error
-	// Rename takes Linux's RENAME_NOREPLACE and RENAME_EXCHANGE; others are EINVAL.
+	// Rename takes Linux's RENAME_NOREPLACE, RENAME_EXCHANGE and RENAME_WHITEOUT; others are EINVAL.
 	Rename(ctx context.Context, c *Caller, dir Ino, name string, newDir Ino, newName string, flags uint32) error
 
 	// Open takes Linux's O_* flags (package syscall), as the others with flags of that name do.

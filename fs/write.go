@@ -313,7 +313,7 @@ func (ss *session) writeInto(ctx context.Context, t *tx, n *node, data []byte, o
 // clearPriv clears set-id bits (if asked) and file capabilities, as a change of content does.
 func (ss *session) clearPriv(ctx context.Context, t *tx, n *node, in *layout.Inode, killPriv bool) error {
 	if killPriv {
-		in.Mode = layout.KillPriv(in.Mode)
+		in.Mode = clearSetIDOnWrite(ctx, in)
 	}
 	if in.HasXattrs() {
 		return dropCapability(ctx, t, n, in)

@@ -31,6 +31,9 @@ func (c *conn) creating(r *inflight, mask uint32) *fs.Caller {
 func (c *conn) Lookup(cancel <-chan struct{}, h *gofuse.InHeader, name string, out *gofuse.EntryOut) gofuse.Status {
 	r := c.begin(cancel, h, opLookup)
 	defer c.end(r)
+	if name == "." || name == ".." {
+		return c.lookupByHandle(r, name, out)
+	}
 	lease := c.fs.LeaseLeft()
 	at := entryName{h.NodeId, name}
 	var e fs.Entry

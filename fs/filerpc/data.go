@@ -77,7 +77,7 @@ func (s *Server) Open(ctx context.Context, r *filepb.OpenRequest) (*filepb.OpenR
 		})
 	}
 	h, _, err := f.Open(ctx, who, fs.Ino(r.GetIno()), r.GetFlags())
-	return s.opened(wanted, handle{h: h, killPriv: who.KillPriv}, nil, err)
+	return s.opened(wanted, handle{h: h, opener: who}, nil, err)
 }
 
 // createFlags are the flags that mean nothing any more once the file is there (0x400000 is O_TMPFILE's own).
@@ -179,7 +179,7 @@ func (s *Server) Write(ctx context.Context, r *filepb.WriteRequest) (*filepb.Wri
 	}
 	out := &filepb.WriteResponse{}
 	done, err := s.once(ctx, func(ctx context.Context) (err error) {
-		out.At, err = s.write(ctx, open, r)
+		out.At, err = s.write(open.asWriter(ctx), open, r)
 		out.Missing = 0
 		if n := fs.Written(err); n > 0 && r.GetFlags()&filepb.WriteMayBeShort != 0 {
 			out.Missing, err = uint64(len(r.GetData())-n), nil
@@ -204,7 +204,7 @@ const (
 
 func (s *Server) write(ctx context.Context, open *handle, r *filepb.WriteRequest) (uint64, error) {
 	flags := r.GetFlags()
-	kill := open.killPriv || flags&writeKillPriv != 0
+	kill := open.opener.KillPriv || flags&writeKillPriv != 0
 	if flags&writeAs != 0 {
 		return s.fs.WriteAs(ctx, open.h, r.GetData(), r.GetOffset(), kill, flags&writeAtEnd != 0)
 	}
@@ -212,12 +212,12 @@ func (s *Server) write(ctx context.Context, open *handle, r *filepb.WriteRequest
 }
 
 func (s *Server) Allocate(ctx context.Context, r *filepb.RangeRequest) (*filepb.Empty, error) {
-	h, err := s.handle(r.GetHandle())
+	open, err := s.openFile(r.GetHandle())
 	if err != nil {
 		return nil, err
 	}
 	return s.changing(ctx, s.fs, func(ctx context.Context) error {
-		return s.fs.Allocate(ctx, h, r.GetOffset(), r.GetLength(), r.GetMode())
+		return s.fs.Allocate(open.asWriter(ctx), open.h, r.GetOffset(), r.GetLength(), r.GetMode())
 	})
 }
 
@@ -235,16 +235,16 @@ func (s *Server) CopyRange(ctx context.Context, r *filepb.CopyRequest) (*filepb.
 	if err != nil {
 		return nil, err
 	}
-	to, err := s.handle(r.GetTo())
+	to, err := s.openFile(r.GetTo())
 	if err != nil {
 		return nil, err
 	}
 	var n uint64
 	done, err := s.once(ctx, func(ctx context.Context) (err error) {
-		if n, err = s.fs.CopyRange(ctx, from, r.GetFromOffset(), to, r.GetToOffset(), r.GetLength()); err != nil {
+		if n, err = s.fs.CopyRange(to.asWriter(ctx), from, r.GetFromOffset(), to.h, r.GetToOffset(), r.GetLength()); err != nil {
 			return err
 		}
-		return s.fs.Fsync(ctx, to, false)
+		return s.fs.Fsync(ctx, to.h, false)
 	})
 	if done != nil {
 		n = done.At

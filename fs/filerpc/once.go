@@ -163,5 +163,5 @@ func (s *Server) openOnce(ctx context.Context, f FileSystem, wanted *filepb.Hand
 			err = errGone()
 		}
 	}
-	return s.opened(wanted, handle{h: h, killPriv: who.KillPriv}, e, err)
+	return s.opened(wanted, handle{h: h, opener: who}, e, err)
 }

@@ -110,8 +110,13 @@ type client struct {
 type handle struct {
 	h   fs.Handle
 	dir bool
-	// killPriv: writes clear the file's set-id bits.
-	killPriv bool
+	// opener is who opened a file. With its KillPriv, writes clear the file's set-id bits.
+	opener *fs.Caller
+}
+
+// asWriter names the opener as the writer behind a change of content.
+func (h *handle) asWriter(ctx context.Context) context.Context {
+	return context.WithValue(ctx, fs.WriterKey{}, h.opener)
 }
 
 // NewServer makes the service.
@@ -437,14 +442,20 @@ func (s *Server) find(h *filepb.Handle, drop bool) (*handle, error) {
 
 // handle finds an open file.
 func (s *Server) handle(h *filepb.Handle) (fs.Handle, error) {
-	open, err := s.find(h, false)
-	switch {
-	case err != nil:
+	open, err := s.openFile(h)
+	if err != nil {
 		return 0, err
-	case open.dir:
-		return 0, errors.Of(errors.KindIsDir)
 	}
 	return open.h, nil
+}
+
+// openFile finds what is kept of an open file.
+func (s *Server) openFile(h *filepb.Handle) (*handle, error) {
+	open, err := s.find(h, false)
+	if err == nil && open.dir {
+		return nil, errors.Of(errors.KindIsDir)
+	}
+	return open, err
 }
 
 // dirHandle finds an open directory.
