@@ -94,7 +94,7 @@ func (ss *session) statUse(ino uint64) use {
 
 // GetAttr tells the attributes.
 func (s *Server) GetAttr(ctx context.Context, c *Caller, ino Ino) (e Entry, err error) {
-	err = s.do(ctx, func(ss *session) error {
+	err = s.query(ctx, func(ss *session) error {
 		var p pins
 		if err := ss.lock(ctx, &p, ss.statUse(uint64(ino))); err != nil {
 			return err
@@ -116,7 +116,7 @@ func (s *Server) Access(ctx context.Context, c *Caller, ino Ino, mask uint32) er
 	if mask&^7 != 0 {
 		return errors.Of(errors.KindInvalid)
 	}
-	return s.do(ctx, func(ss *session) error {
+	return s.query(ctx, func(ss *session) error {
 		return ss.do1(ctx, shared(uint64(ino)), func(n *node) error {
 			in, err := ss.load(ctx, n)
 			if err != nil {
@@ -132,7 +132,7 @@ func (s *Server) Access(ctx context.Context, c *Caller, ino Ino, mask uint32) er
 
 // Readlink returns a symlink's target. KindInvalid if it is none.
 func (s *Server) Readlink(ctx context.Context, c *Caller, ino Ino) (target string, err error) {
-	err = s.do(ctx, func(ss *session) error {
+	err = s.query(ctx, func(ss *session) error {
 		return ss.do1(ctx, shared(uint64(ino)), func(n *node) error {
 			in, err := ss.load(ctx, n)
 			if err != nil {

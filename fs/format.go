@@ -18,15 +18,10 @@ import (
 func (ss *session) format(ctx context.Context) error {
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
+	if err := ss.checkFormat(bctx); !errors.Is(err, errors.KindNotExist) {
+		return err
+	}
 	var p pins
-	if err := ss.lock(bctx, &p, shared(layout.RootIno)); err != nil {
-		return err
-	}
-	_, err := ss.readSuper(bctx)
-	p.unlock()
-	if !errors.Is(err, errors.KindNotExist) {
-		return err
-	}
 	if err := ss.lock(bctx, &p, exclusive(layout.RootIno)); err != nil {
 		return err
 	}
@@ -51,6 +46,14 @@ func (ss *session) format(ctx context.Context) error {
 		return err
 	}
 	return ss.flush(bctx, t.gen)
+}
+
+// checkFormat returns nil if the store holds a file system that this program can use, KindNotExist if it holds none.
+func (ss *session) checkFormat(ctx context.Context) error {
+	return ss.do1(ctx, shared(layout.RootIno), func(*node) error {
+		_, err := ss.readSuper(ctx)
+		return err
+	})
 }
 
 func (ss *session) readSuper(ctx context.Context) (*layout.Super, error) {

@@ -361,7 +361,9 @@ func (ss *session) closed(n *node, dir bool) {
 		return
 	}
 	ino := n.ino
+	ss.reaps.begin()
 	ss.spawn(func(ctx context.Context) {
+		defer ss.reaps.end()
 		if err := ss.lookClosed(ctx, ino); err != nil {
 			ss.orph.lookLater(ino)
 		}
@@ -383,19 +385,6 @@ func (ss *session) lookClosed(ctx context.Context, ino uint64) error {
 		ss.reapLater(ino)
 	}
 	return err
-}
-
-// handlesClosed ends all handles of the kernel, and what that may still know, at Close. What thin clients have open they go on with through another
-// server: files without a name are left to the orphan lists, as if this one had failed.
-func (ss *session) handlesClosed(_ context.Context) {
-	ss.s.handles.each(func(h *handle) {
-		if h.kernel {
-			_ = ss.s.Release(context.Background(), h.id)
-		}
-	})
-	for _, ino := range ss.s.known.all() {
-		ss.s.Forgotten(Ino(ino))
-	}
 }
 
 // Flush is called at each close(2).
@@ -438,7 +427,7 @@ func (s *Server) fsync(ctx context.Context, h *handle) error {
 
 // OpenDir opens a directory.
 func (s *Server) OpenDir(ctx context.Context, c *Caller, ino Ino) (id Handle, err error) {
-	err = s.do(ctx, func(ss *session) error {
+	err = s.query(ctx, func(ss *session) error {
 		return ss.do1(ctx, shared(uint64(ino)), func(n *node) error {
 			in, err := ss.load(ctx, n)
 			if err != nil {

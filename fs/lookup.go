@@ -69,7 +69,7 @@ func (ss *session) peek(ctx context.Context, c *Caller, dir uint64, name string)
 // a lock, at an index at which the name is there. They may be old (another server may have newer ones in memory); the answer says that
 // they must not be kept, and the kernel then asks GetAttr before it uses them: a stat gets the right ones (R1). The type, all that it uses without asking, never changes.
 func (s *Server) Lookup(ctx context.Context, c *Caller, dir Ino, name string) (e Entry, err error) {
-	err = s.do(ctx, func(ss *session) error {
+	err = s.query(ctx, func(ss *session) error {
 		for first := c == nil || !c.Holds; ; first = false {
 			var again bool
 			e, again, err = ss.lookup(ctx, c, uint64(dir), name, first)

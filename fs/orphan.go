@@ -4,6 +4,7 @@ import (
 	"context"
 	stderrors "errors"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -420,6 +421,27 @@ func (ss *session) adopt(ctx context.Context, w blockstore.WriterID) (damaged er
 
 // adoptPages moves the orphans of a list that is locked to this writer's own, and returns them, and how many pages they had.
 func (ss *session) adoptPages(ctx context.Context, w blockstore.WriterID, id lockserver.LockID) (all []layout.Orphan, pages uint64, err error) {
+	if all, pages, err = ss.readOrphanList(ctx, w, id); err != nil || pages == 0 {
+		return nil, 0, err
+	}
+	for _, o := range all {
+		if err := ss.inherit(ctx, o); err != nil {
+			return nil, 0, err
+		}
+	}
+	t := ss.newTx()
+	defer t.done()
+	t.trims = append(t.trims, txTrim{span: orphanPages(w, pages)})
+	t.delta -= int64(pages)
+	return all, pages, t.commit(ctx)
+}
+
+func orphanPages(w blockstore.WriterID, pages uint64) wal.Span {
+	return wal.Span{VDisk: layout.OrphanAddr(uint64(w), 0).VDisk, Count: pages}
+}
+
+// readOrphanList reads the list of a retired writer, whose lock id is pinned.
+func (ss *session) readOrphanList(ctx context.Context, w blockstore.WriterID, id lockserver.LockID) (all []layout.Orphan, pages uint64, err error) {
 	for ; ; pages++ {
 		block, err := ss.fetchBlock(ctx, layout.OrphanAddr(uint64(w), pages), ss.minIndex(id))
 		if err != nil {
@@ -427,29 +449,39 @@ func (ss *session) adoptPages(ctx context.Context, w blockstore.WriterID, id loc
 		}
 		list, err := layout.DecodeOrphans(uint64(w), block)
 		if errors.Is(err, errors.KindNotExist) {
-			break
+			return all, pages, nil
 		}
 		if err != nil {
 			return nil, 0, err
 		}
-		for _, o := range list {
-			if o.Ino == 0 {
-				continue
-			}
-			if err := ss.inherit(ctx, o); err != nil {
-				return nil, 0, err
-			}
-			all = append(all, o)
-		}
+		all = append(all, slices.DeleteFunc(list, func(o layout.Orphan) bool { return o.Ino == 0 })...)
 	}
-	if pages == 0 {
-		return nil, 0, nil
+}
+
+// deleteEmptyOrphanList frees the pages of this writer's list if no orphan is on them, so that nobody has to adopt it.
+// The session has ended, so no transaction can take a slot any more.
+func (ss *session) deleteEmptyOrphanList() error {
+	ss.commitMu.Lock()
+	defer ss.commitMu.Unlock()
+	o := &ss.orph
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.pages == 0 || len(o.slots) > 0 {
+		return nil
 	}
-	t := ss.newTx()
-	defer t.done()
-	t.trims = append(t.trims, txTrim{span: wal.Span{VDisk: layout.OrphanAddr(uint64(w), 0).VDisk, Block: 0, Count: pages}})
-	t.delta -= int64(pages)
-	return all, pages, t.commit(ctx)
+	var op wal.Op
+	op.Trims, op.AllocDelta = []wal.Span{orphanPages(ss.be.Clerk.Session().Writer, o.pages)}, -int64(o.pages)
+	if _, err := ss.be.Log.Commit(&op); err != nil {
+		return err
+	}
+	o.pages, o.free = 0, nil
+	return nil
+}
+
+func (o *orphans) hasPages() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.pages > 0
 }
 
 // inherit puts an orphan of another list on this writer's. It does not look at the inode, which may need waiting: reap clears what is none any more.

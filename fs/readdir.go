@@ -32,7 +32,7 @@ func (s *Server) ReadDir(ctx context.Context, id Handle, cookie uint64, plus boo
 	for {
 		var batch []DirEntry
 		var end bool
-		err := s.do(ctx, func(ss *session) (err error) {
+		err := s.query(ctx, func(ss *session) (err error) {
 			batch, end, err = ss.readDirBatch(ctx, h, cookie, plus)
 			return err
 		})

@@ -60,6 +60,9 @@ type Server struct {
 	given   given
 	untold  untold
 	kernel  pagecoherence.Kernel
+	outage  outage
+
+	leftNoOrphans atomic.Bool // see OrphansLeft
 }
 
 // session is what a Server keeps for one Backend. Its caches die with it.
@@ -103,7 +106,27 @@ func New(opts Options) (*Server, error) {
 // Attach makes the Server work on be: the first time, and again after SessionEnded with a new
 // session. It makes the file system if the store holds none. The clerk's Holder must be this Server.
 func (s *Server) Attach(ctx context.Context, be Backend) error {
-	ss := &session{s: s, be: be, raSlots: make(chan struct{}, 8)}
+	ss, resumed, err := s.begin(be)
+	if err != nil {
+		return err
+	}
+	if err := ss.format(ctx); err != nil {
+		ss.end(err)
+		return err
+	}
+	s.publish(ss)
+	if resumed {
+		ss.spawn(ss.claimOpen)
+	}
+	if s.opts.OrphanInterval > 0 {
+		ss.spawn(ss.sweepOrphans)
+	}
+	return nil
+}
+
+// begin makes a session on be, which answers revokes but takes no operations yet. resumed: it replaces an ended one.
+func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
+	ss = &session{s: s, be: be, raSlots: make(chan struct{}, 8)}
 	ss.ctx, ss.end = context.WithCancelCause(context.Background())
 	ss.cache = newCache(s.opts.CacheBlocks, be.Log.Durable)
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
@@ -113,11 +136,11 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
-		return errors.New(errors.KindUnavailable, "the file server is closed")
+		return nil, false, errors.New(errors.KindUnavailable, "the file server is closed")
 	}
 	if s.cur.Load() != nil {
 		s.mu.Unlock()
-		return errors.New(errors.KindInvalid, "the file server has a live session already")
+		return nil, false, errors.New(errors.KindInvalid, "the file server has a live session already")
 	}
 	old := s.ss
 	s.ss = ss
@@ -126,23 +149,18 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 		old.stop()
 		go old.bury()
 	}
-	if err := ss.format(ctx); err != nil {
-		ss.end(err)
-		return err
-	}
+	return ss, old != nil, nil
+}
+
+// publish lets operations use ss, unless it has ended meanwhile.
+func (s *Server) publish(ss *session) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if ss.ctx.Err() == nil && !s.closed {
 		s.cur.Store(ss)
+		s.outage.on.Store(false)
 	}
 	s.signalLocked()
-	s.mu.Unlock()
-	if old != nil {
-		ss.spawn(ss.claimOpen)
-	}
-	if s.opts.OrphanInterval > 0 {
-		ss.spawn(ss.sweepOrphans)
-	}
-	return nil
 }
 
 // Live tells whether the Server has a session that has not ended.
@@ -182,10 +200,15 @@ func (ss *session) bury() {
 // stop waits for the background work of a session that ended.
 func (ss *session) stop() {
 	ss.end(errors.Of(errors.KindSessionEnded))
-	ss.bgMu.Lock()
-	ss.bgDone = true
-	ss.bgMu.Unlock()
+	ss.refuseBackground()
 	ss.bg.Wait()
+}
+
+// refuseBackground makes spawn start nothing more.
+func (ss *session) refuseBackground() {
+	ss.bgMu.Lock()
+	defer ss.bgMu.Unlock()
+	ss.bgDone = true
 }
 
 // spawn runs f in the background until the session ends.
@@ -200,45 +223,6 @@ func (ss *session) spawn(f func(ctx context.Context)) {
 		defer ss.bg.Done()
 		f(ss.ctx)
 	}()
-}
-
-// Close flushes everything, gives unused space back and stops background work. The clerk (which revokes what it
-// holds through this Server) is the caller's to close, after that.
-func (s *Server) Close(ctx context.Context) error {
-	ss := s.cur.Load()
-	if ss == nil {
-		s.mu.Lock()
-		s.closed = true
-		s.signalLocked()
-		s.mu.Unlock()
-		return nil
-	}
-	ss.handlesClosed(ctx)
-	err := ss.be.Log.Flush(ctx, 0)
-	ss.space.mu.Lock()
-	unused := ss.space.blocks
-	ss.space.blocks = 0
-	ss.space.mu.Unlock()
-	if unused > 0 && err == nil {
-		if uerr := ss.be.Store.Unreserve(ctx, uint64(unused)); uerr != nil {
-			s.log.Warn("giving reserved space back", "blocks", unused, "err", uerr)
-		}
-	}
-	ss.bgMu.Lock()
-	ss.bgDone = true
-	ss.bgMu.Unlock()
-	s.mu.Lock()
-	s.closed = true
-	s.cur.CompareAndSwap(ss, nil)
-	s.signalLocked()
-	s.mu.Unlock()
-	ss.end(errors.New(errors.KindUnavailable, "the file server is closed"))
-	ss.bg.Wait()
-	if err == nil { // what was freed in the background since: else the log is closed with that in it
-		err = ss.be.Log.Flush(ctx, 0)
-	}
-	go ss.bury()
-	return err
 }
 
 // session returns the live session, waiting for one for at most QuorumWait.
@@ -351,6 +335,7 @@ func (s *Server) waited(ctx context.Context, err error, what string) error {
 		return nil
 	}
 	if ctx.Err() == nil && (stderrors.Is(err, context.DeadlineExceeded) || errors.Is(err, errors.KindTimeout) || errors.Is(err, errors.KindUnavailable)) {
+		s.waitRanOut()
 		return errors.New(errors.KindIO, "%s: no answer from the cluster within %v: check that a majority of its nodes runs: %w", what, s.opts.QuorumWait, err)
 	}
 	return err

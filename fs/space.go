@@ -230,6 +230,17 @@ func (r *reaps) after(seen uint64) <-chan struct{} {
 	return r.next
 }
 
+// awaitAll waits until nothing is being freed, or ctx ends.
+func (r *reaps) awaitAll(ctx context.Context) {
+	for risen := r.after(r.turns.Load()); risen != nil; risen = r.after(r.turns.Load()) {
+		select {
+		case <-risen:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // awaitReap reports whether blocks are being freed in the background, and some are free now that were not when turns was seen. Nothing may be pinned:
 // while a thin client's request is done its session is, so there Once waits, and does it anew. The kernel may hold a page locked for a write that
 // waits here, so it gives up when a revoke has waited for long.
@@ -357,7 +368,7 @@ func (ss *session) fetchInodes(ctx context.Context) error {
 // StatFS tells sizes from the store's count.
 func (s *Server) StatFS(ctx context.Context) (StatFS, error) {
 	var out StatFS
-	err := s.do(ctx, func(ss *session) error {
+	err := s.query(ctx, func(ss *session) error {
 		bctx, cancel := ss.bound(ctx)
 		defer cancel()
 		sp, err := ss.be.Store.Space(bctx)

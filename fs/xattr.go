@@ -65,7 +65,7 @@ func (ss *session) checkXattr(ctx context.Context, c *Caller, n *node, in *layou
 
 // GetXattr returns a value. KindNoAttr.
 func (s *Server) GetXattr(ctx context.Context, c *Caller, ino Ino, name string) (value []byte, err error) {
-	err = s.do(ctx, func(ss *session) error {
+	err = s.query(ctx, func(ss *session) error {
 		return ss.do1(ctx, shared(uint64(ino)), func(n *node) error {
 			in, err := ss.load(ctx, n)
 			if err != nil {
@@ -169,7 +169,7 @@ func setACL(c *Caller, t *tx, n *node, in *layout.Inode, v layout.Blocks, name s
 
 // ListXattr lists the names.
 func (s *Server) ListXattr(ctx context.Context, c *Caller, ino Ino) (names []string, err error) {
-	err = s.do(ctx, func(ss *session) error {
+	err = s.query(ctx, func(ss *session) error {
 		return ss.do1(ctx, shared(uint64(ino)), func(n *node) error {
 			in, err := ss.load(ctx, n)
 			if err != nil {

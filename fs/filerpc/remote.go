@@ -118,7 +118,7 @@ func (r *Remote) changeThrough(ctx context.Context, h fs.Handle, what string, op
 
 // StatFS implements fs.FileSystem.
 func (r *Remote) StatFS(ctx context.Context) (s fs.StatFS, err error) {
-	err = r.read(ctx, "statfs", func(ctx context.Context, a *fileconn.Attachment) error {
+	err = r.conn.Query(ctx, "statfs", func(ctx context.Context, a *fileconn.Attachment) error {
 		st, err := a.Files.StatFS(ctx, &filepb.Empty{})
 		s = fs.StatFS{Blocks: st.GetBlocks(), Free: st.GetFree(), Avail: st.GetAvail(), Files: st.GetFiles(), FilesFree: st.GetFilesFree()}
 		return err
@@ -128,6 +128,9 @@ func (r *Remote) StatFS(ctx context.Context) (s fs.StatFS, err error) {
 
 // SyncAll implements fs.FileSystem.
 func (r *Remote) SyncAll(ctx context.Context) error {
+	if !r.conn.Attached() {
+		return nil // every change that was answered is durable, so no node has to be found
+	}
 	return r.read(ctx, "sync", func(ctx context.Context, a *fileconn.Attachment) error {
 		_, err := a.Files.SyncAll(ctx, &filepb.Empty{})
 		return err

@@ -212,7 +212,7 @@ func (r *Remote) Release(ctx context.Context, h fs.Handle) error {
 // OpenDir implements fs.FileSystem.
 func (r *Remote) OpenDir(ctx context.Context, c *fs.Caller, ino fs.Ino) (fs.Handle, error) {
 	o := r.conn.NewOpen(uint64(ino), syscall.O_RDONLY, true, caller(c))
-	err := r.read(ctx, "opendir", func(ctx context.Context, a *fileconn.Attachment) error { return o.First(ctx, a, 0) })
+	err := r.conn.Query(ctx, "opendir", func(ctx context.Context, a *fileconn.Attachment) error { return o.First(ctx, a, 0) })
 	if err != nil {
 		return 0, err
 	}

@@ -13,7 +13,7 @@ import (
 // Lookup implements fs.FileSystem.
 func (r *Remote) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name string) (e fs.Entry, err error) {
 	req := &filepb.NameRequest{Caller: caller(c), Dir: uint64(dir), Name: []byte(name)}
-	err = r.read(ctx, "lookup", func(ctx context.Context, a *fileconn.Attachment) error {
+	err = r.conn.Query(ctx, "lookup", func(ctx context.Context, a *fileconn.Attachment) error {
 		out, err := a.Files.Lookup(ctx, req)
 		e = entryOf(out)
 		return err
@@ -24,7 +24,7 @@ func (r *Remote) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name stri
 // GetAttr implements fs.FileSystem.
 func (r *Remote) GetAttr(ctx context.Context, c *fs.Caller, ino fs.Ino) (e fs.Entry, err error) {
 	req := &filepb.InodeRequest{Caller: caller(c), Ino: uint64(ino)}
-	err = r.read(ctx, "stat", func(ctx context.Context, a *fileconn.Attachment) error {
+	err = r.conn.Query(ctx, "stat", func(ctx context.Context, a *fileconn.Attachment) error {
 		out, err := a.Files.GetAttr(ctx, req)
 		e = entryOf(out)
 		return err
@@ -53,7 +53,7 @@ func (r *Remote) SetAttr(ctx context.Context, c *fs.Caller, ino fs.Ino, h fs.Han
 // Access implements fs.FileSystem.
 func (r *Remote) Access(ctx context.Context, c *fs.Caller, ino fs.Ino, mask uint32) error {
 	req := &filepb.AccessRequest{Caller: caller(c), Ino: uint64(ino), Mask: mask}
-	return r.read(ctx, "access", func(ctx context.Context, a *fileconn.Attachment) error {
+	return r.conn.Query(ctx, "access", func(ctx context.Context, a *fileconn.Attachment) error {
 		_, err := a.Files.Access(ctx, req)
 		return err
 	})
@@ -62,7 +62,7 @@ func (r *Remote) Access(ctx context.Context, c *fs.Caller, ino fs.Ino, mask uint
 // Readlink implements fs.FileSystem.
 func (r *Remote) Readlink(ctx context.Context, c *fs.Caller, ino fs.Ino) (target string, err error) {
 	req := &filepb.InodeRequest{Caller: caller(c), Ino: uint64(ino)}
-	err = r.read(ctx, "readlink", func(ctx context.Context, a *fileconn.Attachment) error {
+	err = r.conn.Query(ctx, "readlink", func(ctx context.Context, a *fileconn.Attachment) error {
 		out, err := a.Files.Readlink(ctx, req)
 		target = string(out.GetText())
 		return err
@@ -147,7 +147,7 @@ func (r *Remote) Rename(ctx context.Context, c *fs.Caller, dir fs.Ino, name stri
 // GetXattr implements fs.FileSystem.
 func (r *Remote) GetXattr(ctx context.Context, c *fs.Caller, ino fs.Ino, name string) (value []byte, err error) {
 	req := &filepb.XattrRequest{Caller: caller(c), Ino: uint64(ino), Name: []byte(name)}
-	err = r.read(ctx, "getxattr", func(ctx context.Context, a *fileconn.Attachment) error {
+	err = r.conn.Query(ctx, "getxattr", func(ctx context.Context, a *fileconn.Attachment) error {
 		out, err := a.Files.GetXattr(ctx, req)
 		value = out.GetData()
 		return err
@@ -167,7 +167,7 @@ func (r *Remote) SetXattr(ctx context.Context, c *fs.Caller, ino fs.Ino, name st
 // ListXattr implements fs.FileSystem.
 func (r *Remote) ListXattr(ctx context.Context, c *fs.Caller, ino fs.Ino) (names []string, err error) {
 	req := &filepb.InodeRequest{Caller: caller(c), Ino: uint64(ino)}
-	err = r.read(ctx, "listxattr", func(ctx context.Context, a *fileconn.Attachment) error {
+	err = r.conn.Query(ctx, "listxattr", func(ctx context.Context, a *fileconn.Attachment) error {
 		out, err := a.Files.ListXattr(ctx, req)
 		names = nil
 		for _, n := range out.GetNames() {

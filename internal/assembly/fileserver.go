@@ -108,6 +108,12 @@ func (h *holder) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64,
 	return h.server.Revoke(id, to)
 }
 
+// OrphansLeft passes on whether the session that is being closed leaves an orphan list.
+func (h *holder) OrphansLeft() bool {
+	reporter, ok := h.server.(lockserver.OrphanReporter)
+	return !ok || h.over.Load() || reporter.OrphansLeft()
+}
+
 // LeaseExpired passes on that a live session's lease ran out.
 func (h *holder) LeaseExpired() {
 	if !h.over.Load() {
@@ -320,8 +326,13 @@ func (f *FileServer) Close(ctx context.Context) error {
 	now := f.current() // heal has ended, so it is the last one
 	closing, cancel := context.WithTimeout(ctx, closeWait)
 	defer cancel()
-	if cerr := now.closeClerk(closing); err == nil && cerr != nil && !errors.Is(cerr, errors.KindSessionEnded) {
-		err = cerr
+	// The session ends by itself with its lease, so waiting longer for the cluster to confirm gains nothing.
+	leased, cancelLeased := context.WithTimeout(closing, now.clerk.LeaseLeft())
+	defer cancelLeased()
+	cerr := now.closeClerk(leased)
+	ended := cerr == nil || errors.Is(cerr, errors.KindSessionEnded)
+	if !ended {
+		f.opt.Logger.Warn("the cluster did not confirm the end of the session; its locks are free when its lease is over", "error", cerr)
 	}
 	if cerr := now.log.Close(); err == nil {
 		err = cerr
@@ -329,7 +340,7 @@ func (f *FileServer) Close(ctx context.Context) error {
 	now.store.Close()
 	f.awaitLeft(closing)
 	if f.file != nil {
-		f.file.close(err == nil)
+		f.file.close(err == nil && ended)
 	}
 	return err
 }

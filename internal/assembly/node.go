@@ -118,6 +118,7 @@ func StartNode(opt NodeOptions) (n *Node, err error) {
 	n.stop = stop
 	n.wg.Go(func() { n.serve("mux", n.mux.Serve) })
 	n.wg.Go(func() { n.serve("gRPC", func() error { return n.grpc.Serve(n.mux.GRPC()) }) })
+	n.wg.Go(func() { collectOrphans(ctx, n.replica, n.cluster, opt.Logger) })
 	n.wg.Go(func() {
 		if err := n.locks.Run(ctx); err != nil && ctx.Err() == nil {
 			opt.Fatal(err)

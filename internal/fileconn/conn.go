@@ -41,6 +41,7 @@ type Conn struct {
 
 	session session
 	opened  atomic.Uint64 // the last number given to an open file
+	outage  atomic.Bool   // see waitRanOut
 
 	mu      sync.Mutex
 	cluster string // the id of the nodes' cluster, "" while it is not known
@@ -212,12 +213,13 @@ func (c *Conn) unreachable(ctx context.Context, last error) error {
 	if err := ctx.Err(); err != nil {
 		return errors.New(errors.KindOf(err), "searching a node of %v: %w", c.addrs, err)
 	}
+	c.waitRanOut()
 	return errors.New(errors.KindUnavailable, "no file service of the nodes %v answers (%w); check that they run and that a majority of them is up (dfs status)", c.addrs, last)
 }
 
 // attach opens the client's session on the node at addr.
 func (c *Conn) attach(ctx context.Context, addr string) (*Attachment, error) {
-	cc, err := grpc.NewClient(addr, cluster.DialOptions(nil, nil)...)
+	cc, err := grpc.NewClient(cluster.DialTarget(addr), cluster.DialOptions(nil, nil)...)
 	if err != nil {
 		return nil, errors.New(errors.KindInvalid, "address %s: %w", addr, err)
 	}
@@ -352,6 +354,7 @@ func (c *Conn) call(ctx context.Context, what string, patient bool, doubt func()
 		}
 		c.failed(a)
 		if c.wait > 0 && time.Since(started) > c.wait {
+			c.waitRanOut()
 			return unsure(doubt(), what, errors.New(errors.KindUnavailable, "%s: no node could do it within %s: %w", what, c.wait, err))
 		}
 		if tries%len(c.addrs) != 0 {

@@ -1,0 +1,107 @@
+package fs
+
+import (
+	"context"
+	"time"
+
+	"dfs/internal/errors"
+	"dfs/lockserver"
+)
+
+var _ lockserver.OrphanReporter = (*Server)(nil)
+
+// closeReapWait bounds how long Close goes on freeing unlinked files. The leader frees the rest, see Collector.
+const closeReapWait = 2 * time.Second
+
+// SyncMount is an fsync of the root directory without a handle. It reports once that an ended session lost changes,
+// and makes all other changes durable. With nothing dirty it returns at once, whether or not the cluster answers.
+func (s *Server) SyncMount(ctx context.Context) error {
+	if ss := s.cur.Load(); ss != nil { // only a live session has dirty data
+		if err := ss.flush(ctx, 0); err != nil {
+			return err
+		}
+	}
+	if s.untold.take(uint64(RootIno)) {
+		return errLost()
+	}
+	return nil
+}
+
+// Close flushes everything, gives unused space back and stops background work. The clerk, which revokes its locks
+// through this Server, is the caller's to close after that. With nothing dirty, Close waits no longer than the lease.
+func (s *Server) Close(ctx context.Context) error {
+	ss := s.cur.Load()
+	if ss == nil {
+		s.markClosed(nil)
+		return nil
+	}
+	err := ss.be.Log.Flush(ctx, 0)
+	// Freeing makes dirty data, for which Close would have to wait. Without a cluster the orphan list keeps that work.
+	reachable := err == nil && ss.returnReservation(ctx)
+	if reachable {
+		s.releaseKernelFiles()
+		reaping, cancel := context.WithTimeout(ctx, closeReapWait)
+		ss.reaps.awaitAll(reaping)
+		cancel()
+	}
+	ss.refuseBackground()
+	s.markClosed(ss)
+	ss.end(errors.New(errors.KindUnavailable, "the file server is closed"))
+	ss.bg.Wait()
+	if reachable {
+		err = ss.deleteEmptyOrphanList()
+	}
+	if err == nil {
+		err = ss.be.Log.Flush(ctx, 0)
+	}
+	s.leftNoOrphans.Store(err == nil && !ss.orph.hasPages())
+	go ss.bury()
+	return err
+}
+
+// OrphansLeft implements lockserver.OrphanReporter. It is false after a Close that left no orphan list.
+func (s *Server) OrphansLeft() bool { return !s.leftNoOrphans.Load() }
+
+func (s *Server) markClosed(ss *session) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	s.cur.CompareAndSwap(ss, nil)
+	s.signalLocked()
+}
+
+// returnReservation gives unused blocks back, and reports whether the cluster seems to answer.
+// It waits no longer than the lease, because the end of the session frees the reservation too.
+func (ss *session) returnReservation(ctx context.Context) (reachable bool) {
+	lease := ss.be.Clerk.LeaseLeft()
+	if lease <= 0 {
+		return false
+	}
+	ss.space.mu.Lock()
+	unused := ss.space.blocks
+	ss.space.blocks = 0
+	ss.space.mu.Unlock()
+	if unused <= 0 {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, lease)
+	defer cancel()
+	err := ss.be.Store.Unreserve(ctx, uint64(unused))
+	if err != nil {
+		ss.s.log.Warn("giving reserved space back", "blocks", unused, "err", err)
+	}
+	return err == nil
+}
+
+// releaseKernelFiles closes the kernel's handles and forgets the unlinked inodes that the kernel still knew.
+// Thin clients reopen their files through another server, so their unlinked files stay on the orphan list.
+func (s *Server) releaseKernelFiles() {
+	s.handles.each(func(h *handle) {
+		if h.kernel {
+			_ = s.Release(context.Background(), h.id) // nobody is left to hear of lost data
+		}
+	})
+	for _, ino := range s.known.all() {
+		s.Forgotten(Ino(ino))
+	}
+}
