@@ -1,176 +1,163 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
-	"dfs/blockstore/raftstore"
-	"dfs/internal/errors"
-	"dfs/internal/wire/blockpb"
+	"dfs/admin"
+	"dfs/wal"
 )
 
-// nodeStatus is one node in `dfs status`.
-type nodeStatus struct {
-	Node    string            `json:"node"`
-	Address string            `json:"address"`
-	Role    string            `json:"role,omitempty"`
-	Applied uint64            `json:"applied"`
-	Error   string            `json:"error,omitempty"`
-	Details *raftstore.Status `json:"details,omitempty"`
-}
-
-// status asks every member.
-func (o *operator) status(ctx context.Context) []nodeStatus {
-	members := o.cluster.Members()
-	list := make([]nodeStatus, len(members))
-	var wg sync.WaitGroup
-	for i, m := range members {
-		list[i] = nodeStatus{Node: string(m.Node), Address: m.Address}
-		wg.Go(func() {
-			s, err := o.statusOf(ctx, m.Address)
-			if err != nil {
-				list[i].Error = err.Error()
-				return
-			}
-			list[i].Node, list[i].Role, list[i].Applied, list[i].Details = string(s.Node), strings.ToLower(s.Role), s.AppliedIndex, s
-		})
-	}
-	wg.Wait()
-	slices.SortFunc(list, func(a, b nodeStatus) int { return strings.Compare(a.Node+a.Address, b.Node+b.Address) })
-	return list
-}
-
-func (o *operator) statusOf(ctx context.Context, addr string) (*raftstore.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, askWait)
-	defer cancel()
-	admin, err := o.admin(addr)
-	if err != nil {
-		return nil, err
-	}
-	r, err := admin.Status(ctx, &blockpb.StatusRequest{})
-	if err != nil {
-		return nil, err
-	}
-	var s raftstore.Status
-	if err := json.Unmarshal(r.GetJson(), &s); err != nil {
-		return nil, errors.New(errors.KindCorrupt, "the status of %s does not parse: %w", addr, err)
-	}
-	return &s, nil
+type statusFlags struct {
+	json, check, waitHealthy bool
+	wait                     time.Duration
 }
 
 func newStatusCommand() *cobra.Command {
-	var asJSON bool
+	var f statusFlags
 	c := &cobra.Command{
-		Use: "status [CLUSTER]", Short: "tell how the nodes are", Args: rangeArgs(0, 1),
-		Example: "  dfs status 127.0.0.1:7470\n  dfs status --json | jq .",
-		RunE: func(c *cobra.Command, args []string) error {
-			return withOperator(c, args, func(ctx context.Context, o *operator) error {
-				list := o.status(ctx)
-				show := o.showStatus
-				if asJSON {
-					show = o.encodeStatus
-				}
-				if err := show(list); err != nil {
-					return err
-				}
-				return checkLeader(list)
-			})
+		Use: "status [CLUSTER]", Short: "report whether the cluster is healthy, degraded or down",
+		Long: `List the nodes and end with a verdict, its cause and the next step:
+
+  healthy    every member is up and votes
+  degraded   the file system works, but a node needs attention
+  down       there is no leader; exit code 3
+
+LAG is the number of log entries that the leader has applied and the node has not.`,
+		Example: `  dfs status 127.0.0.1:7470
+  dfs status --check || alert        # exit code 4 if degraded or full
+  dfs status --wait-healthy          # before restarting the next node
+  dfs status --json | jq -r .verdict`,
+		PreRunE: func(c *cobra.Command, _ []string) error {
+			if c.Flags().Changed("wait") && !f.waitHealthy {
+				return usage(c, fmt.Errorf("--wait limits --wait-healthy: write --wait-healthy --wait %v", f.wait))
+			}
+			return nil
 		},
 	}
-	c.Flags().BoolVar(&asJSON, "json", false, "everything, as JSON")
-	return c
+	c.Flags().BoolVar(&f.json, "json", false, "everything, as JSON")
+	c.Flags().BoolVar(&f.check, "check", false, "exit with 4 if the cluster is degraded or its store is full")
+	c.Flags().BoolVar(&f.waitHealthy, "wait-healthy", false, "wait until the cluster is healthy and every node has caught up; else exit with 3 or 4")
+	durationVar(c.Flags(), &f.wait, "wait", 5*time.Minute, "how long --wait-healthy waits")
+	return operate(c, 0, nil, f.run)
 }
 
-func (o *operator) encodeStatus(list []nodeStatus) error {
-	e := json.NewEncoder(o.out)
-	e.SetIndent("", "  ")
-	return e.Encode(struct {
-		Cluster string       `json:"cluster"`
-		Nodes   []nodeStatus `json:"nodes"`
-	}{o.cluster.ID(), list})
-}
-
-// checkLeader is the error of a cluster without a leader.
-func checkLeader(list []nodeStatus) error {
-	answered := 0
-	for _, n := range list {
-		if n.Role == "leader" {
-			return nil
-		}
-		if n.Details != nil {
-			answered++
-		}
+func (f *statusFlags) run(ctx context.Context, o *operator) (err error) {
+	var s *admin.Status
+	reached := true
+	if f.waitHealthy {
+		s, reached, err = o.client.WaitHealthy(ctx, f.wait, func(s *admin.Status) {
+			if s.Verdict != admin.Healthy {
+				o.progress.show("waiting; %s: %s", s.Verdict, s.Cause)
+			}
+		})
+	} else {
+		s, err = o.client.Status(ctx)
 	}
-	return errors.New(errors.KindUnavailable, "no leader: %d of %d nodes answer; a majority must run for the file system to work", answered, len(list))
-}
-
-func (o *operator) showStatus(list []nodeStatus) error {
-	w := tabwriter.NewWriter(o.out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "NODE\tADDRESS\tROLE\tAPPLIED\tLOG\tDISK USED\tDISK FREE\tBAD BLOCKS (REPAIRED)\tNOTE\n")
-	var leader *raftstore.Status
-	for _, n := range list {
-		if n.Details == nil {
-			fmt.Fprintf(w, "%s\t%s\tno answer\t\t\t\t\t\t%s\n", orDash(n.Node), n.Address, firstLine(n.Error))
-			continue
-		}
-		d := n.Details
-		if n.Role == "leader" {
-			leader = d
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\t%s\t%d (%d)\t%s\n", n.Node, n.Address, n.Role, n.Applied, sizeText(uint64(d.LogBytes)),
-			sizeText(d.DeviceUsedBytes), sizeText(d.DeviceFreeBytes), d.Repairs.Found, d.Repairs.Repaired, statusNote(d))
-	}
-	if err := w.Flush(); err != nil {
+	if err != nil {
 		return err
 	}
-	if leader == nil {
-		return nil
+	if err := f.print(o, s); err != nil {
+		return err
 	}
-	_, err := fmt.Fprintf(o.out, "\ncluster %s: %s of %s used, %d writers attached\n", leader.Cluster,
-		sizeText(leader.Space.UsedBlocks*4096), capacityText(leader.Space.CapacityBlocks), leader.Writers)
-	return err
+	switch {
+	case s.Verdict == admin.Down:
+		return s.Err()
+	case !reached:
+		return degradedError{fmt.Errorf("after %v, not every node is up and has caught up", f.wait)}
+	case f.check && s.Full:
+		return degradedError{fmt.Errorf("the store is full")}
+	case f.check && s.Verdict != admin.Healthy:
+		return degradedError{fmt.Errorf("the cluster is %s", s.Verdict)}
+	}
+	return nil
 }
 
-func capacityText(blocks uint64) string {
-	if blocks == 0 {
-		return "unmeasured capacity"
+func (f *statusFlags) print(o *operator, s *admin.Status) error {
+	if f.json {
+		o.progress.end()
+		e := json.NewEncoder(o.out)
+		e.SetIndent("", "  ")
+		return e.Encode(s)
 	}
-	return sizeText(blocks * 4096)
+	rows := []string{"NODE\tADDRESS\tROLE\tLAG\tLOG\tDISK USED\tDISK FREE\tBAD BLOCKS (REPAIRED)\tNOTE"}
+	for _, n := range slices.Concat(s.Nodes, s.Others) {
+		rows = append(rows, statusRow(n))
+	}
+	o.printTable(rows)
+	o.printf("\n")
+	if leader := s.Leader; leader != nil {
+		capacity := "unmeasured capacity"
+		if leader.Space.CapacityBlocks > 0 {
+			capacity = sizeText(leader.Space.CapacityBlocks * wal.BlockSize)
+		}
+		o.printf("cluster %s: %s of %s used, %d writers attached\n", leader.Cluster,
+			sizeText(leader.Space.UsedBlocks*wal.BlockSize), capacity, leader.Writers)
+	}
+	o.printf("%s\n", s.Summary())
+	return nil
 }
 
-// statusNote says what is special about a node now.
-func statusNote(d *raftstore.Status) string {
+// printTable aligns rows whose cells are separated by tabs.
+func (o *operator) printTable(rows []string) {
+	var table strings.Builder
+	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, strings.Join(rows, "\n"))
+	o.printErr = cmp.Or(o.printErr, w.Flush())
+	o.printf("%s", &table)
+}
+
+func statusRow(n admin.Node) string {
+	d := n.Details
+	if d == nil {
+		return fmt.Sprintf("%s\t%s\t%s\t\t\t\t\t\t%s", cmp.Or(n.ID, "?"), n.Address, roleText(n), firstLine(n.Error))
+	}
+	lag := "-"
+	if n.Lag != nil {
+		lag = fmt.Sprint(*n.Lag)
+	}
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d (%d)\t%s", n.ID, n.Address, roleText(n), lag, sizeText(uint64(d.LogBytes)),
+		sizeText(d.DeviceUsedBytes), sizeText(d.DeviceFreeBytes), d.Repairs.Found, d.Repairs.Repaired, statusNote(n))
+}
+
+func roleText(n admin.Node) string {
+	switch {
+	case n.State == admin.StateLost:
+		return "lost"
+	case n.State == admin.StateSilent:
+		return "no answer"
+	case !n.IsMember() && n.Details.Cluster != "":
+		return "not a member"
+	}
+	return n.Role
+}
+
+// statusNote says what is special about a node that answers.
+func statusNote(n admin.Node) string {
+	d := n.Details
 	var notes []string
-	if d.Failure != "" {
-		notes = append(notes, "FAILED: "+d.Failure)
+	note := func(applies bool, text string) {
+		if applies {
+			notes = append(notes, text)
+		}
 	}
-	if d.Cluster == "" {
-		notes = append(notes, "belongs to no cluster yet: waits for the nodes that its log names")
-	}
-	if d.CatchUp.Active {
-		notes = append(notes, "catching up")
-	}
-	if d.Held {
-		notes = append(notes, "held for a consistent read")
-	}
-	if !d.Ready && d.Failure == "" {
-		notes = append(notes, "not ready")
-	}
+	note(d.Failure != "", "FAILED: "+firstLine(d.Failure))
+	note(n.State == admin.StateMoved, "moved to "+n.MovedTo)
+	note(n.State == admin.StateClone, "runs on a copy of the member's data directory")
+	note(d.Cluster == "", "belongs to no cluster yet: waits for the nodes that its log names")
+	note(n.IsMember() && !n.Voter, "does not vote")
+	note(d.CatchUp.Active, "catching up")
+	note(d.Held, "held for a consistent read")
+	note(!d.Ready && d.Failure == "", "not ready")
 	return strings.Join(notes, ", ")
-}
-
-func orDash(s string) string {
-	if s == "" {
-		return "?"
-	}
-	return s
 }
 
 func firstLine(s string) string {

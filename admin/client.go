@@ -1,0 +1,162 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"dfs/blockstore/raftstore"
+	"dfs/internal/cluster"
+	"dfs/internal/errors"
+	"dfs/internal/retry"
+	"dfs/internal/wire/blockpb"
+)
+
+const (
+	requestTimeout = 5 * time.Second  // of one query of one node
+	changeTimeout  = 30 * time.Second // of one configuration change, once the leader is found
+	pollInterval   = 100 * time.Millisecond
+	// leaderAttempts is how often a request is sent that fails because its leader died or was deposed.
+	leaderAttempts = 3
+)
+
+// Options configures a Client. The zero value is ready for use.
+type Options struct {
+	// LeaderWait bounds each search for the leader. Zero means 30 s.
+	LeaderWait time.Duration
+	// Dial opens a connection to a node. Nil means TCP.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// Client is an administrator's connection to one cluster. It is safe for concurrent use.
+type Client struct {
+	seeds      []string // the addresses given to Dial
+	cluster    *cluster.Cluster
+	leaderWait time.Duration
+	ownDial    bool // host names mean whatever Options.Dial makes of them
+}
+
+// Dial returns a client for the cluster that has nodes at some of addrs (host:port). Nodes that do not reply are no
+// error. Nodes of several clusters are (KindForeign).
+func Dial(ctx context.Context, addrs []string, opt Options) (*Client, error) {
+	cl, err := cluster.Dial(addrs, cluster.Options{Dialer: opt.Dial})
+	if err != nil {
+		return nil, err
+	}
+	c := &Client{seeds: slices.Clone(addrs), cluster: cl, leaderWait: cmp.Or(opt.LeaderWait, 30*time.Second), ownDial: opt.Dial != nil}
+	if err := c.identify(ctx); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// Close closes the client's connections.
+func (c *Client) Close() { c.cluster.Close() }
+
+// identify learns the cluster's id, unless it is known. From then on, replies of other clusters' nodes are errors.
+func (c *Client) identify(ctx context.Context) error {
+	if c.cluster.ID() != "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := c.cluster.Refresh(ctx); errors.Is(err, errors.KindForeign) {
+		return err
+	}
+	return nil
+}
+
+// checkHosts fails if no node has ever replied and the name server knows none of the seeds' hosts.
+func (c *Client) checkHosts(ctx context.Context) error {
+	if c.ownDial || c.cluster.ID() != "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return cluster.CheckHosts(ctx, c.seeds)
+}
+
+// seedList is the cluster as a command line names it.
+func (c *Client) seedList() string { return strings.Join(c.seeds, ",") }
+
+func (c *Client) adminAt(addr string) (blockpb.AdminClient, error) {
+	conn, err := c.cluster.Conn(addr)
+	if err != nil {
+		return nil, err
+	}
+	return blockpb.NewAdminClient(conn), nil
+}
+
+// statusAt asks whichever node listens at addr for its status.
+func (c *Client) statusAt(ctx context.Context, addr string) (*raftstore.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	node, err := c.adminAt(addr)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := node.Status(ctx, &blockpb.StatusRequest{})
+	if err != nil {
+		return nil, err
+	}
+	var status raftstore.Status
+	if err := json.Unmarshal(reply.GetJson(), &status); err != nil {
+		return nil, errors.New(errors.KindCorrupt, "the status of %s does not parse: %w", addr, err)
+	}
+	return &status, nil
+}
+
+// leaderAddress waits for a leader and returns the address at which it replied.
+func (c *Client) leaderAddress(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.leaderWait)
+	defer cancel()
+	if err := c.checkHosts(ctx); err != nil {
+		return "", err
+	}
+	_, leader, err := c.cluster.Leader(ctx)
+	return leader.Address, err
+}
+
+// atLeader calls request with the leader, and again if leadership moves. An earlier call may have taken effect, so
+// request must be idempotent.
+func (c *Client) atLeader(ctx context.Context, request func(context.Context, blockpb.AdminClient) error) error {
+	ctx, cancel := context.WithTimeout(ctx, c.leaderWait+changeTimeout)
+	defer cancel()
+	for attempts := 1; ; {
+		addr, err := c.leaderAddress(ctx)
+		if err != nil {
+			return err
+		}
+		leader, err := c.adminAt(addr)
+		if err != nil {
+			return err
+		}
+		err = request(ctx, leader)
+		if errors.Is(err, errors.KindUnavailable) && attempts < leaderAttempts {
+			attempts++
+		} else if !errors.Is(err, errors.KindNotLeader) {
+			return err
+		}
+		c.cluster.InvalidateLeader("")
+		if retry.Sleep(ctx, pollInterval) != nil {
+			return err
+		}
+	}
+}
+
+// report calls a progress callback, which may be nil.
+func report[T any](progress func(T), value T) {
+	if progress != nil {
+		progress(value)
+	}
+}
+
+func firstLine(s string) string {
+	line, _, _ := strings.Cut(s, "\n")
+	return line
+}

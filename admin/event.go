@@ -1,0 +1,28 @@
+package admin
+
+import "dfs/blockstore/raftstore"
+
+// Step is the kind of an Event.
+type Step int
+
+// The first three steps repeat while they last. Each of the others is reported once for a node.
+const (
+	StepWaiting  Step = iota // the node does not reply yet; Err says why
+	StepCopying              // the node copies blocks; see CatchUp
+	StepApplying             // the node applies the log; see Applied and Target
+	StepCaughtUp             // see CatchUp and Applied
+	StepPromoted             // the node votes
+	StepRemoved              // the node is no member any more
+	StepVacated              // the node was removed first, because the new node needs its address or id
+	StepMoved                // the node's new address is recorded
+	StepSkipped              // the node does not reply and keeps its address
+)
+
+// Event reports the progress of a change of membership.
+type Event struct {
+	Step            Step
+	Node, Address   string
+	Err             error
+	CatchUp         raftstore.Progress
+	Applied, Target uint64 // log indexes: the node's and the leader's
+}

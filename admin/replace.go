@@ -1,0 +1,152 @@
+package admin
+
+import (
+	"context"
+	stderrors "errors"
+	"fmt"
+	"slices"
+
+	"dfs/internal/errors"
+	"dfs/internal/wire/blockpb"
+	"dfs/wal"
+)
+
+// ErrReplacesItself is wrapped by the error of a ReplaceNode whose old and new node are the same.
+var ErrReplacesItself = stderrors.New("cannot replace itself")
+
+// ReplaceNode puts the empty node id at addr in the place of member old. Usually the new node is added first. If it
+// has the address or the id of the old member, as after a change of disks, the old member is removed first. That
+// costs no redundancy, because the old member does not run.
+func (c *Client) ReplaceNode(ctx context.Context, old, id, addr string, progress func(Event)) error {
+	status, err := c.StatusWithLeader(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.checkReplaceable(status, old, id); err != nil {
+		return err
+	}
+	node, err := c.admit(ctx, status, id, addr, progress)
+	if err != nil {
+		return err
+	}
+	if node.is(*status.member(old)) {
+		return replacesItself(id)
+	}
+	blockers := node.blockers(status)
+	if other := find(blockers, func(m Node) bool { return m.ID != old }); other != nil {
+		return c.blockedBy(*other, node)
+	}
+	if len(blockers) > 0 {
+		return c.takeOver(ctx, status, old, node, progress)
+	}
+	if m := find(status.Nodes, node.is); m != nil && m.Voter && len(filter(status.Nodes, votes)) <= 3 {
+		return refused(errors.KindInvalid, fmt.Sprintf("node %s votes already, so only the removal of %s would be left", id, old),
+			"name a new node, or use dfs node remove")
+	}
+	if err := c.record(ctx, id, addr); err != nil {
+		return err
+	}
+	if err := c.promote(ctx, node, progress); err != nil {
+		return unfinished(err, "node "+id+" is a non-voter", fmt.Sprintf("dfs node replace -c %s %s %s %s", c.seedList(), old, id, addr))
+	}
+	if err := c.remove(ctx, old); err != nil {
+		return unfinished(err, "node "+id+" votes", fmt.Sprintf("dfs node remove --force -c %s %s", c.seedList(), old))
+	}
+	report(progress, Event{Step: StepRemoved, Node: old})
+	return nil
+}
+
+func replacesItself(id string) error {
+	return errors.New(errors.KindInvalid, "node %s %w: start the new node on an empty data directory, with dfs server --join and a new id",
+		id, ErrReplacesItself)
+}
+
+// checkReplaceable refuses an old node that is no member, or that still runs under the new node's id.
+func (c *Client) checkReplaceable(s *Status, old, id string) error {
+	member := s.member(old)
+	switch {
+	case old == id && (member == nil || replies(*member)):
+		return replacesItself(id)
+	case member != nil:
+		return nil
+	}
+	advice := fmt.Sprintf("the members are %s (see: dfs node ls)", names(s.Nodes))
+	if n := s.member(id); n != nil && !n.Voter {
+		advice += "; to finish adding the new node: " + c.addCommand(candidate{id: id, address: n.Address})
+	}
+	return refused(errors.KindNotExist, fmt.Sprintf("there is no node %q to replace", old), advice)
+}
+
+// takeOver removes member old and then adds the node that needs its address or id.
+func (c *Client) takeOver(ctx context.Context, s *Status, old string, n candidate, progress func(Event)) error {
+	if err := s.Err(); err != nil {
+		return err
+	}
+	// The leader's own checks must pass before the removal. The leader reaches the node and verifies its cluster, and
+	// only then refuses the id or address (KindExist). It would check the disk after that.
+	switch err := c.record(ctx, n.id, n.address); {
+	case err == nil: // another caller has removed the old member meanwhile
+		return unfinished(c.promote(ctx, n, progress), "node "+n.id+" is a non-voter", c.addCommand(n))
+	case !errors.Is(err, errors.KindExist):
+		return refused(errors.KindOf(err), err.Error(), "check that the other nodes reach "+n.address)
+	}
+	room, stored := n.status.DeviceUsedBytes+n.status.DeviceFreeBytes, s.Leader.Space.UsedBlocks*wal.BlockSize
+	if room < stored {
+		return refused(errors.KindNoSpace, fmt.Sprintf("node %s has room for %d MiB, but %d MiB are stored", n.id, room>>20, stored>>20),
+			"mount its data disk, or use a larger one")
+	}
+	if err := c.remove(ctx, old); err != nil {
+		return err
+	}
+	report(progress, Event{Step: StepVacated, Node: old})
+	err := c.record(ctx, n.id, n.address)
+	if err == nil {
+		err = c.promote(ctx, n, progress)
+	}
+	return unfinished(err, "the old node "+old+" is removed", c.addCommand(n))
+}
+
+// RemoveNode takes a member out of the cluster. Without force it refuses to leave fewer than three voters, unless the
+// member is lost. The leader always refuses a removal that would leave no majority running.
+func (c *Client) RemoveNode(ctx context.Context, id string, force bool) error {
+	if !force {
+		status, err := c.StatusWithLeader(ctx)
+		if err != nil {
+			return err
+		}
+		if err := checkRemoval(status, id); err != nil {
+			return err
+		}
+	}
+	return c.remove(ctx, id)
+}
+
+// checkRemoval refuses the removal of a voter that would leave fewer than three.
+func checkRemoval(s *Status, id string) error {
+	if !slices.ContainsFunc(s.Nodes, votes) { // no node has sent a member list
+		return s.Err()
+	}
+	member, remaining := s.member(id), len(filter(s.Nodes, votes))-1
+	if member == nil || !member.Voter || member.State == StateLost || remaining >= 3 {
+		return nil
+	}
+	return refused(errors.KindInvalid, fmt.Sprintf("removing node %s would leave %d of the 3 voters that it takes to survive a failure", id, remaining),
+		"add a node first, or use --force; for a new disk in the same machine, see: dfs node replace --help")
+}
+
+// remove has the leader remove a member.
+func (c *Client) remove(ctx context.Context, id string) error {
+	wasMember := false
+	return c.atLeader(ctx, func(ctx context.Context, leader blockpb.AdminClient) error {
+		list, err := leader.Members(ctx, &blockpb.MembersRequest{})
+		if err != nil {
+			return err
+		}
+		wasMember = wasMember || slices.ContainsFunc(list.GetMembers(), func(m *blockpb.AdminMember) bool { return m.GetNode() == id })
+		_, err = leader.RemoveNode(ctx, &blockpb.RemoveNodeRequest{Node: id})
+		if wasMember && errors.Is(err, errors.KindNotExist) { // the previous leader has removed it
+			return nil
+		}
+		return err
+	})
+}
