@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"os"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/fuse/internal/procfs"
 )
 
 // A task is looked at until it waits, first after callPauseMin, later at most every callPauseMax, for callLook at most. One that has asked and does not
@@ -74,33 +75,10 @@ func renameCallOf(pid uint32) (from, to string, how rename) {
 // has reports whether a path goes through a name.
 func has(path, name string) bool { return strings.Contains("/"+path+"/", "/"+name+"/") }
 
-// holdsMounts reports whether something is mounted, as the task sees it, on a file or directory of that name in a dfs, or below one: the kernel
-// would unmount it if a LOOKUP of the name failed. Where that cannot be known it is taken to be so.
+// holdsMounts reports whether the kernel would unmount something if the task's LOOKUP of name failed.
 func holdsMounts(pid uint32, name string) bool {
 	table := thread{pid: pid}.file("mountinfo")
-	return table == "" || mountsWithin(table, name)
-}
-
-// mountsWithin is holdsMounts of a table as /proc/PID/mountinfo has it.
-func mountsWithin(table, name string) bool {
-	type entry struct{ parent, point string }
-	var all []entry
-	dfs := map[string]string{} // id and mount point of each dfs
-	for line := range strings.Lines(table) {
-		left, right, _ := strings.Cut(line, " - ")
-		f := strings.Fields(left) // id, parent, device, root, mount point
-		if len(f) < 5 {
-			continue
-		}
-		e := entry{f[1], unescapeMount(f[4])}
-		if all = append(all, e); strings.HasPrefix(right, "fuse.dfs ") {
-			dfs[f[0]] = e.point
-		}
-	}
-	return slices.ContainsFunc(all, func(e entry) bool {
-		on, ok := dfs[e.parent]
-		return ok && has(strings.TrimPrefix(e.point, on), name)
-	})
+	return table == "" || procfs.MountsWithin(table, name)
 }
 
 // callOf is the system call that a task waits in, with its first arguments.

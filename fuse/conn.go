@@ -41,6 +41,7 @@ type conn struct {
 
 	mu       sync.Mutex
 	inflight map[*inflight]struct{}
+	ended    bool // the kernel has closed the connection
 
 	boot   func() time.Duration // CLOCK_BOOTTIME
 	waking sync.Mutex           // held over a look
@@ -83,14 +84,37 @@ func newConn(fsys fs.FileSystem, n *notifier, opt Options) *conn {
 func (c *conn) begin(cancel <-chan struct{}, h *gofuse.InHeader, op string) *inflight {
 	now := time.Now()
 	c.lookForSleep()
+	if h.NodeId == rootAlias {
+		h.NodeId = gofuse.FUSE_ROOT_ID
+	}
 	r := &inflight{thread: thread{h.Pid, h.Uid}, unique: h.Unique, op: op, ino: h.NodeId, since: now, mark: c.names.begin()}
 	r.request.Context, r.request.cancel, r.request.pid = backgroundContext, cancel, h.Pid
 	r.anySignal = op == opLockWait
 	r.caller = fs.Caller{UID: h.Uid, GID: h.Gid, Task: &r.thread, Kernel: true}
 	c.mu.Lock()
 	c.inflight[r] = struct{}{}
+	if c.ended {
+		r.abandon()
+	}
 	c.mu.Unlock()
 	return r
+}
+
+// disconnect cancels all requests, present and future: the kernel takes no more replies.
+func (c *conn) disconnect() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ended = true
+	for r := range c.inflight {
+		r.abandon()
+	}
+}
+
+// abandon cancels a request that nobody waits for any more. A RELEASE goes on, because its caller never waited.
+func (r *inflight) abandon() {
+	if r.op != "release" && r.op != "releasedir" {
+		r.stop()
+	}
 }
 
 func (c *conn) end(r *inflight) {

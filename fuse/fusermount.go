@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/fuse/internal/procfs"
 	"dfs/internal/errors"
 )
 
@@ -115,7 +116,14 @@ func inUse(dir string) error {
 }
 
 func fusermountPath() (string, error) {
-	for _, name := range []string{"fusermount3", "fusermount"} {
+	names := []string{"fusermount3", "fusermount"}
+	if os.Getenv("PATH") == "" { // mount(8) and umount(8) clear PATH when a user calls them
+		names = nil
+		for _, dir := range []string{"/usr/local/bin/", "/usr/bin/", "/bin/"} {
+			names = append(names, dir+"fusermount3", dir+"fusermount")
+		}
+	}
+	for _, name := range names {
 		if path, err := exec.LookPath(name); err == nil {
 			return path, nil
 		}
@@ -207,7 +215,7 @@ func unmount(dir string, lazy bool) error {
 // Unmount detaches the dfs mount at dir (see Mount.Unmount), from any process.
 // KindInvalid if there is no dfs mount.
 func Unmount(dir string, lazy bool) error {
-	if mounted, fstype, _ := mountedAt(dir); !mounted || fstype != "fuse.dfs" {
+	if !Mounted(dir) {
 		return errors.New(errors.KindInvalid, "%s is not a dfs mount point", dir)
 	}
 	return unmount(dir, lazy)
@@ -215,6 +223,6 @@ func Unmount(dir string, lazy bool) error {
 
 // Mounted reports whether a dfs mount is at dir (absolute).
 func Mounted(dir string) bool {
-	mounted, fstype, _ := mountedAt(dir)
-	return mounted && fstype == "fuse.dfs"
+	top, _ := procfs.MountAt(dir)
+	return top.IsDFS()
 }

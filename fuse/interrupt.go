@@ -37,6 +37,9 @@ func (r *request) Done() <-chan struct{} {
 	defer r.mu.Unlock()
 	if r.done == nil {
 		r.done = make(chan struct{})
+		if r.err != nil {
+			close(r.done)
+		}
 	}
 	return r.done
 }

@@ -70,6 +70,8 @@ func (f *fakeFS) Open(context.Context, *fs.Caller, fs.Ino, uint32) (fs.Handle, f
 	return 0, fs.OpenInfo{}, errors.Of(errors.KindAccess)
 }
 
+func (f *fakeFS) Flush(context.Context, fs.Handle, uint64) error { return nil }
+
 func (f *fakeFS) LeaseLeft() time.Duration { return 10 * time.Second }
 func (f *fakeFS) Forgotten(fs.Ino)         {}
 
@@ -354,7 +356,7 @@ func TestCheckMountPoint(t *testing.T) {
 		file:                          errors.KindNotDir,
 		dir:                           errors.KindNotEmpty,
 		m.Dir():                       errors.KindBusy,
-		"/proc":                       errors.KindBusy,
+		"/proc":                       errors.KindNotEmpty,
 	} {
 		if err := CheckMountPoint(path); !errors.Is(err, want) {
 			t.Errorf("%s: %v, want %v", path, err, want)
@@ -368,9 +370,6 @@ func TestCheckMountPoint(t *testing.T) {
 	}
 	if err := Unmount(dir, false); !errors.Is(err, errors.KindInvalid) {
 		t.Errorf("unmounting what is no mount: %v", err)
-	}
-	if got := unescapeMount(`/a\040b\011c\134d`); got != "/a b\tc\\d" {
-		t.Errorf("%q", got)
 	}
 }
 

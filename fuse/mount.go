@@ -30,6 +30,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
+	"dfs/fuse/internal/procfs"
 	"dfs/internal/boottime"
 	"dfs/internal/errors"
 )
@@ -54,6 +55,9 @@ type Options struct {
 	// Guard is the command line of a program that calls Guard, which turns the mount into errors when this
 	// process is killed; nil: the kernel does that, when it can (see guard.go).
 	Guard []string
+	// BlockDevice mounts with the type fuseblk.dfs, on a loop device. The kernel then waits for a flush in umount(2),
+	// and since Linux 6.18 in sync(2) and syncfs(2). Only root can mount so.
+	BlockDevice bool
 	// Trace logs every request.
 	Trace bool
 	// clock tells CLOCK_BOOTTIME; nil is the kernel's.
@@ -74,7 +78,7 @@ const maxBackground = 1024
 // Mount is a mounted file system.
 type Mount struct {
 	dir    string
-	server *gofuse.Server
+	loop   *requestLoop
 	conn   *conn
 	notify *notifier
 	done   chan struct{}
@@ -115,32 +119,42 @@ func New(dir string, fsys fs.FileSystem, opt Options) (*Mount, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	m := &Mount{dir: abs, notify: newNotifier(dup, opt.Logger), done: make(chan struct{}), stop: stop}
 	m.conn = newConn(fsys, m.notify, opt)
-	logger := log.New(&slogWriter{opt.Logger}, "", 0)
-	m.server, err = gofuse.NewServer(m.conn, fmt.Sprintf("/dev/fd/%d", fd), &gofuse.MountOptions{
-		MaxBackground: maxBackground, MaxWrite: maxWrite, MaxReadAhead: maxWrite,
-		EnableLocks: true, EnableAcl: !opt.Uncached, EnableSymlinkCaching: false, DisableSplice: true,
-		Name: "dfs", FsName: opt.Source, Logger: logger, Debug: opt.Trace,
-		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK | gofuse.CAP_READDIRPLUS_AUTO |
-			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_SETXATTR_EXT | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_EXPIRE_ONLY |
-			gofuse.CAP_ASYNC_DIO | gofuse.CAP_ABORT_ERROR,
-		DisabledCapabilities: opt.without,
-	})
+	m.loop = newRequestLoop(fd, newProtocolServer(m.conn), opt.Logger, m.conn.disconnect)
+	kernel, err := m.loop.handshake()
 	if err != nil {
 		stop()
 		m.notify.close()
+		_ = syscall.Close(fd)
 		_ = unmount(abs, true)
 		return nil, errors.New(errors.KindIO, "starting FUSE at %s: %w", abs, err)
 	}
-	m.conn.adapt(offerOf(m.server.KernelSettings(), opt.without))
+	m.conn.adapt(offerOf(kernel, opt.without))
 	m.protect(opt)
 	go m.serve()
 	go m.conn.watch(ctx, func() { m.abort() })
 	return m, nil
 }
 
+// newProtocolServer returns the decoder that turns requests into calls of c. It also chooses the capabilities.
+func newProtocolServer(c *conn) *gofuse.ProtocolServer {
+	syncer, _ := c.fs.(mountSyncer)
+	return gofuse.NewProtocolServer(syncingConn{c, syncer}, &gofuse.MountOptions{
+		MaxBackground: maxBackground, MaxWrite: maxWrite, MaxReadAhead: maxWrite,
+		EnableLocks: true, EnableAcl: !c.opt.Uncached, EnableSymlinkCaching: false,
+		Logger: log.New(&slogWriter{c.log}, "", 0), Debug: c.opt.Trace,
+		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK | gofuse.CAP_READDIRPLUS_AUTO |
+			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_SETXATTR_EXT | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_EXPIRE_ONLY |
+			gofuse.CAP_ASYNC_DIO | gofuse.CAP_ABORT_ERROR | gofuse.CAP_EXPORT_SUPPORT | capSyncFS,
+		DisabledCapabilities: c.opt.without,
+		// A handler that panics may hold locks or have made half a change. The process must end, as after any crash.
+		PanicHandler: func(cause any) gofuse.Status { panic(cause) },
+	})
+}
+
 // protect opens the connection's control file and starts the guard. A mount without them works.
 func (m *Mount) protect(opt Options) {
-	_, _, m.id = mountedAt(m.dir)
+	entry, _ := procfs.MountAt(m.dir)
+	m.id = entry.Device
 	var err error
 	if m.control, err = openControl(m.id); err == nil && len(opt.Guard) > 0 {
 		m.guard, err = startGuard(opt.Guard, m.control)
@@ -151,7 +165,8 @@ func (m *Mount) protect(opt Options) {
 }
 
 func (m *Mount) serve() {
-	m.server.Serve()
+	m.loop.run()
+	_ = syscall.Close(m.loop.fd)
 	m.stop()
 	m.notify.close()
 	m.Discharge()
@@ -174,6 +189,10 @@ func (m *Mount) Dir() string { return m.dir }
 // Done is closed when the mount has ended, whoever unmounted it.
 func (m *Mount) Done() <-chan struct{} { return m.done }
 
+// Aborted reports whether the mount has ended because its connection was aborted through fusectl. The mount point is
+// then still there, and the kernel answers from its caches until their timeouts run out.
+func (m *Mount) Aborted() bool { return m.loop.aborted.Load() }
+
 // Connection is the kernel's number of the mount's connection, see Lingers.
 func (m *Mount) Connection() int { return m.id }
 
@@ -182,7 +201,21 @@ func (m *Mount) Invalidator() fs.Invalidator { return m.conn }
 
 // Unmount detaches the mount point; KindBusy if it is in use. It does not
 // flush: see fs.FileSystem.SyncAll. With lazy it is detached at once and ends when its last user does.
-func (m *Mount) Unmount(lazy bool) error { return unmount(m.dir, lazy) }
+func (m *Mount) Unmount(lazy bool) error {
+	if !m.onTop() {
+		return errors.New(errors.KindInvalid, "%s is not mounted, or another mount covers it", m.dir)
+	}
+	return unmount(m.dir, lazy)
+}
+
+// onTop reports whether an unmount of the mount point would hit this mount, and not one above or below it.
+func (m *Mount) onTop() bool {
+	if m.id == 0 {
+		return true // the mount table does not know the path, which has a symbolic link
+	}
+	top, _ := procfs.MountAt(m.dir)
+	return top.Device == m.id
+}
 
 // abort breaks the connection: every waiting caller gets an error. It goes through the connection's control file,
 // or else through a forced unmount, which aborts even where the mount stays because it is in use. Neither looks into the mount.
@@ -191,7 +224,7 @@ func (m *Mount) abort() {
 	if m.control != nil {
 		err = abortBy(m.control)
 	}
-	if err != nil && os.Geteuid() == 0 {
+	if err != nil && os.Geteuid() == 0 && m.onTop() {
 		if err = unix.Unmount(m.dir, unix.MNT_FORCE|unix.UMOUNT_NOFOLLOW); err == unix.EBUSY {
 			err = nil
 		}
@@ -203,11 +236,17 @@ func (m *Mount) abort() {
 
 // CheckMountPoint says why abs cannot be mounted on, or nil.
 func CheckMountPoint(abs string) error {
-	if mounted, fstype, _ := mountedAt(abs); mounted {
-		if fstype == "fuse.dfs" {
-			return errors.New(errors.KindBusy, "%s is already a dfs mount; unmount it first (dfs umount %s)", abs, abs)
-		}
-		return errors.New(errors.KindBusy, "%s is already a mount point (%s); choose another directory", abs, fstype)
+	below, _ := procfs.MountAt(abs)
+	return checkMountPoint(abs, below)
+}
+
+// checkMountPoint is CheckMountPoint with the mount that is at abs now, if there is one.
+func checkMountPoint(abs string, below procfs.Mount) error {
+	switch {
+	case below.IsDFS():
+		return errors.New(errors.KindBusy, "%s is already a dfs mount; unmount it first (dfs umount %s)", abs, abs)
+	case below.Type == "autofs":
+		return nil // opening the directory would trigger the automount that is waiting for this process
 	}
 	st, err := os.Stat(abs)
 	switch {
@@ -228,33 +267,11 @@ func CheckMountPoint(abs string) error {
 	return nil
 }
 
-// mountedAt looks dir up in the kernel's mount table. The id is the minor device
-// number: of a FUSE mount, the number of its connection.
-func mountedAt(dir string) (mounted bool, fstype string, id int) {
-	table, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return false, "", 0
-	}
-	found, fstype, id := false, "", 0
-	for line := range strings.Lines(string(table)) {
-		left, right, ok := strings.Cut(line, " - ")
-		fields := strings.Fields(left)
-		if !ok || len(fields) < 5 || unescapeMount(fields[4]) != dir {
-			continue
-		}
-		found, fstype = true, strings.Fields(right)[0]
-		_, _ = fmt.Sscanf(fields[2], "0:%d", &id)
-	}
-	return found, fstype, id
-}
-
-// unescapeMount undoes the octal escapes of mountinfo.
-func unescapeMount(s string) string {
-	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(s)
-}
-
 func openAndMount(dir string, opt Options) (int, error) {
 	if os.Geteuid() != 0 {
+		if opt.BlockDevice {
+			return -1, errors.New(errors.KindPermission, "only root can mount with the option blkdev: leave it out, or mount as root")
+		}
 		return fusermount(dir, opt)
 	}
 	fd, err := syscall.Open("/dev/fuse", syscall.O_RDWR|syscall.O_CLOEXEC, 0)
@@ -271,7 +288,12 @@ func openAndMount(dir string, opt Options) (int, error) {
 	if !opt.OnlyMe {
 		data += ",allow_other"
 	}
-	if err := syscall.Mount(opt.Source, dir, "fuse.dfs", opt.MountFlags, data); err != nil {
+	if opt.BlockDevice {
+		err = mountOnBlockDevice(opt.Source, dir, opt.MountFlags, data)
+	} else {
+		err = syscall.Mount(opt.Source, dir, procfs.TypePlain, opt.MountFlags, data)
+	}
+	if err != nil {
 		_ = syscall.Close(fd)
 		return -1, errors.New(errors.KindOf(err), "mounting at %s: %w (it takes CAP_SYS_ADMIN; in a container, --cap-add SYS_ADMIN)", dir, err)
 	}

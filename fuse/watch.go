@@ -2,6 +2,8 @@ package fuse
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"dfs/fs"
@@ -109,15 +111,13 @@ func (c *conn) awake(gap time.Duration, suspended bool) {
 // interrupts ends the contexts of requests whose callers are being killed, or were interrupted while they wait for a lock.
 func (c *conn) interrupts() {
 	c.mu.Lock()
-	var list []*inflight
-	for r := range c.inflight {
-		if r.interrupted() {
-			list = append(list, r)
-		}
-	}
+	list := slices.Collect(maps.Keys(c.inflight))
 	c.mu.Unlock()
 	for _, r := range list {
 		r.poll(beingKilled)
+		if r.delaysUmount() {
+			r.stop()
+		}
 	}
 }
 

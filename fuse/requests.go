@@ -1,0 +1,223 @@
+package fuse
+
+import (
+	"bytes"
+	"log/slog"
+	"math/bits"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"unsafe"
+
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+)
+
+// Opcodes of <linux/fuse.h> that the request loop looks at. go-fuse does not export them.
+const (
+	opcodeForget      = 2
+	opcodeRead        = 15
+	opcodeGetXattr    = 22
+	opcodeListXattr   = 23
+	opcodeReadDir     = 28
+	opcodeFsyncDir    = 30
+	opcodeDestroy     = 38
+	opcodeIoctl       = 39
+	opcodeBatchForget = 42
+	opcodeReadDirPlus = 44
+	opcodeSyncFS      = 50
+)
+
+// Node ids that no inode has. The request loop puts them into requests before go-fuse decodes those.
+const (
+	// rootAlias replaces the root's id in a request that contains pollHackName. conn.begin restores the id.
+	rootAlias = ^uint64(1)
+	// wholeMount marks a SYNCFS or DESTROY that was turned into an FSYNCDIR.
+	wholeMount = ^uint64(2)
+)
+
+// pollHackName is the name in the root directory for which go-fuse answers by itself, with a phantom file.
+const pollHackName = ".go-fuse-epoll-hack"
+
+// requestLoop reads requests from /dev/fuse and writes the replies. go-fuse decodes and encodes them.
+//
+// go-fuse has such a loop too, but it answers SYNCFS, DESTROY and pollHackName without asking the file system, and it
+// does not cancel waiting requests when the connection is aborted.
+//
+// A worker serves the request that it has read. The last worker to leave read(2) starts another one first, so a request
+// that waits never blocks the connection.
+type requestLoop struct {
+	fd         int
+	protocol   *gofuse.ProtocolServer
+	log        *slog.Logger
+	disconnect func() // cancels all requests; called at least once when the connection has ended
+
+	readers    atomic.Int32 // workers that are in read(2), or about to be
+	readersMax int32
+	workers    sync.WaitGroup
+	buffers    bufferPool
+	aborted    atomic.Bool // the connection was ended through fusectl, not by an unmount
+}
+
+func newRequestLoop(fd int, protocol *gofuse.ProtocolServer, log *slog.Logger, disconnect func()) *requestLoop {
+	readersMax := int32(min(max(runtime.GOMAXPROCS(0), 2), 16)) + 1
+	return &requestLoop{fd: fd, protocol: protocol, log: log, disconnect: disconnect, readersMax: readersMax}
+}
+
+// handshake answers the first request of a connection, which is INIT, and returns that request.
+func (l *requestLoop) handshake() (*gofuse.InitIn, error) {
+	request, err := l.read()
+	if err != nil {
+		return nil, err
+	}
+	var init gofuse.InitIn
+	copy(unsafe.Slice((*byte)(unsafe.Pointer(&init)), unsafe.Sizeof(init)), *request)
+	return &init, l.answer(request)
+}
+
+// run serves requests until the connection has ended and every handler has returned.
+func (l *requestLoop) run() {
+	l.workers.Go(l.work)
+	l.workers.Wait()
+}
+
+func (l *requestLoop) work() {
+	for l.enterRead() {
+		request, err := l.read()
+		last := l.readers.Add(-1) == 0
+		if err != nil {
+			l.end(err)
+			return
+		}
+		// The kernel sends FORGET without waiting, so a worker for each one would let their number grow without bound.
+		if op := headerOf(*request).Opcode; last && op != opcodeForget && op != opcodeBatchForget {
+			l.workers.Go(l.work)
+		}
+		switch err := l.answer(request); err {
+		case nil, syscall.ENOENT, syscall.ENODEV: // ENOENT: the kernel no longer waits for this reply
+		default:
+			l.log.Warn("fuse: the kernel refused a reply", "error", err)
+		}
+	}
+}
+
+// enterRead counts the caller as a reader, unless there are enough readers.
+func (l *requestLoop) enterRead() bool {
+	for n := l.readers.Load(); n < l.readersMax; n = l.readers.Load() {
+		if l.readers.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+	return false
+}
+
+func (l *requestLoop) end(err error) {
+	switch err {
+	case syscall.ENODEV:
+	case syscall.ECONNABORTED:
+		l.aborted.Store(true)
+	default:
+		l.log.Error("fuse: cannot read requests any more", "error", err)
+	}
+	l.disconnect()
+}
+
+// read returns the next request in a pooled buffer. A small request is copied, so that a thousand waiting requests do
+// not hold a thousand buffers of maxWrite.
+func (l *requestLoop) read() (*[]byte, error) {
+	large := l.buffers.get(maxWrite)
+	n, err := syscall.Read(l.fd, *large)
+	for err == syscall.EINTR || err == syscall.ENOENT {
+		n, err = syscall.Read(l.fd, *large)
+	}
+	if err != nil {
+		l.buffers.put(large)
+		return nil, err
+	}
+	if n > smallPayload+headerRoom {
+		*large = (*large)[:n]
+		return large, nil
+	}
+	small := l.buffers.get(0)
+	*small = (*small)[:copy(*small, (*large)[:n])]
+	l.buffers.put(large)
+	return small, nil
+}
+
+// answer serves a request, writes the reply if there is one, and frees the request's buffer.
+func (l *requestLoop) answer(request *[]byte) error {
+	defer l.buffers.put(request)
+	reply := l.buffers.get(replyPayload(*request))
+	defer l.buffers.put(reply)
+	n, status := l.protocol.HandleRequest([][]byte{redirect(*request)}, [][]byte{*reply})
+	if !status.Ok() {
+		header := gofuse.OutHeader{Status: -int32(status), Unique: headerOf(*request).Unique}
+		header.Length = uint32(unsafe.Sizeof(header))
+		n = copy(*reply, bytesOf(&header))
+	}
+	if n == 0 {
+		return nil
+	}
+	for {
+		if _, err := syscall.Write(l.fd, (*reply)[:n]); err != syscall.EINTR {
+			return err
+		}
+	}
+}
+
+// redirect rewrites the requests that go-fuse would not pass on to the file system.
+func redirect(request []byte) []byte {
+	header := headerOf(request)
+	switch {
+	case header.Opcode == opcodeSyncFS, header.Opcode == opcodeDestroy:
+		in := gofuse.FsyncIn{InHeader: *header}
+		in.Opcode, in.NodeId, in.Length = opcodeFsyncDir, wholeMount, uint32(unsafe.Sizeof(in))
+		return bytesOf(&in)
+	case header.NodeId == gofuse.FUSE_ROOT_ID && bytes.Contains(request, []byte(pollHackName)):
+		header.NodeId = rootAlias
+	}
+	return request
+}
+
+func headerOf(request []byte) *gofuse.InHeader {
+	return (*gofuse.InHeader)(unsafe.Pointer(&request[0]))
+}
+
+// replyPayload is the number of bytes that a request asks for, beyond the fixed part of its reply.
+func replyPayload(request []byte) int {
+	in := unsafe.Pointer(&request[0])
+	switch headerOf(request).Opcode {
+	case opcodeRead, opcodeReadDir, opcodeReadDirPlus:
+		return int((*gofuse.ReadIn)(in).Size)
+	case opcodeGetXattr, opcodeListXattr:
+		return int((*gofuse.GetXAttrIn)(in).Size)
+	case opcodeIoctl:
+		return int((*gofuse.IoctlIn)(in).OutSize)
+	}
+	return 0
+}
+
+const (
+	// smallPayload is the payload of the smallest buffer. It holds a block, or the target of a symbolic link.
+	smallPayload = 4096
+	// headerRoom is more than the fixed part of any request or reply.
+	headerRoom = 4096
+)
+
+// bufferPool recycles buffers. Their sizes are headerRoom plus a power of two, which is the index here.
+type bufferPool [33]sync.Pool
+
+// get returns a buffer with room for the headers and for payload bytes.
+func (p *bufferPool) get(payload int) *[]byte {
+	class := bits.Len(uint(max(payload, smallPayload) - 1))
+	if buffer, ok := p[class].Get().(*[]byte); ok {
+		return buffer
+	}
+	buffer := make([]byte, headerRoom+1<<class)
+	return &buffer
+}
+
+func (p *bufferPool) put(buffer *[]byte) {
+	*buffer = (*buffer)[:cap(*buffer)]
+	p[bits.Len(uint(len(*buffer)-headerRoom-1))].Put(buffer)
+}
