@@ -18,8 +18,10 @@ import (
 
 // A command that goes to the background starts itself again with
 // readyVariable set to the number of a pipe's descriptor, and waits there for one line: "ready" and
-// text to show, or "failed", the exit code and the error.
+// text to show, or "failed", the exit code and the error. Lines that begin with warningPrefix may come first.
 const readyVariable = "DFS_READY_FD"
+
+const warningPrefix = "dfs: warning: "
 
 // background starts `dfs args…` as a daemon (its own session, output appended to logFile) and
 // waits until it says that it is ready, showing what it says.
@@ -60,6 +62,10 @@ func background(ctx context.Context, args []string, logFile string, out io.Write
 		return errors.New(errors.KindInterrupted, "interrupted while starting; the log is %s", logFile)
 	}
 	word, text, _ := strings.Cut(string(answer), "\n")
+	for strings.HasPrefix(word, warningPrefix) {
+		fmt.Fprintln(os.Stderr, word)
+		word, text, _ = strings.Cut(text, "\n")
+	}
 	switch word {
 	case "ready":
 		_, err := io.WriteString(out, text)
@@ -101,6 +107,13 @@ func newReadiness() *readiness {
 
 // daemon tells whether somebody waits for this process to get ready.
 func (r *readiness) daemon() bool { return r.pipe != nil }
+
+// warn passes one line of warning on to the user. It must come before ready.
+func (r *readiness) warn(text string) {
+	if r.pipe != nil {
+		_, _ = io.WriteString(r.pipe, warningPrefix+text+"\n")
+	}
+}
 
 // ready says that all is up; text is shown to the user.
 func (r *readiness) ready(text string) { r.say("ready\n" + text) }

@@ -16,6 +16,7 @@ import (
 
 	"dfs/fuse"
 	"dfs/internal/errors"
+	"dfs/internal/mounting"
 )
 
 // dfs dev: a whole cluster on this machine, to try and to develop with.
@@ -72,7 +73,7 @@ type devOptions struct {
 }
 
 func runDev(ctx context.Context, opt devOptions, out io.Writer) error {
-	dir, err := mountPoint(opt.dir)
+	dir, err := mounting.ResolvePoint(opt.dir)
 	if err != nil {
 		return err
 	}
@@ -297,7 +298,7 @@ func mountDev(ctx context.Context, data, dir string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if dir, err = mountPoint(dir); err != nil {
+	if dir, err = mounting.ResolvePoint(dir); err != nil {
 		return err
 	}
 	state, err := readDevState(data)
@@ -314,6 +315,6 @@ func mountDev(ctx context.Context, data, dir string, out io.Writer) error {
 		return errors.New(errors.KindOf(err), "the mount point %s cannot be made: %w", dir, err)
 	}
 	state.rememberMount(data, dir)
-	log := filepath.Join(data, mountFileName(dir, ".log"))
+	log := filepath.Join(data, mounting.FileName(dir, ".log"))
 	return background(ctx, []string{"mount", state.cluster(), dir}, log, out)
 }

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"dfs/internal/errors"
+	"dfs/internal/mounting"
 )
 
 // devStateVersion is the format of dev.json.
@@ -116,7 +117,7 @@ func (s *devState) mounts(data string) []string {
 }
 
 func mountRecord(data, dir string) string {
-	return filepath.Join(data, "mounts", escapePath(dir))
+	return filepath.Join(data, "mounts", mounting.EscapePath(dir))
 }
 
 func (s *devState) rememberMount(data, dir string) {

@@ -11,6 +11,7 @@ import (
 
 	"dfs/fuse"
 	"dfs/internal/errors"
+	"dfs/internal/mounting"
 )
 
 // stopDev unmounts and stops what dfs dev started on data, also a start that is under way.
@@ -62,19 +63,19 @@ func stopDev(ctx context.Context, data string, out io.Writer) error {
 // stopDevMounts ends the further mounts, and tells whether there were any. Without a majority of the nodes, which only the next start brings back,
 // they are given up.
 func stopDevMounts(ctx context.Context, data string, state *devState, out io.Writer) (ran bool, err error) {
-	opt := umountOptions{wait: devStopWait}
+	opt := mounting.UnmountOptions{Wait: devStopWait}
 	if checkDev(data, state) != nil {
-		opt = umountOptions{wait: time.Second, force: true}
+		opt = mounting.UnmountOptions{Wait: time.Second, Force: true}
 	}
 	for _, dir := range state.mounts(data) {
 		if fuse.Mounted(dir) { // else somebody has unmounted it
 			ran = true
-			if opt.force {
+			if opt.Force {
 				if _, err := fmt.Fprintf(out, "%s is given up: too few nodes run to flush it\n", dir); err != nil {
 					return ran, err
 				}
 			}
-			if err := umount(ctx, dir, opt); err != nil {
+			if err := mounting.Unmount(ctx, dir, opt); err != nil {
 				return ran, err
 			}
 		}

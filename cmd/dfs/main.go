@@ -22,6 +22,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/errors"
+	"dfs/internal/escape"
 )
 
 // version is set by the linker.
@@ -48,16 +49,8 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	root := newRoot()
-	if name := filepath.Base(os.Args[0]); name == "mount.dfs" || name == "mount.fuse.dfs" {
-		args, ok := mountHelperArgs(os.Args[1:])
-		if !ok {
-			return // mount -f: as if it were done
-		}
-		root.SetArgs(append([]string{"mount"}, args...))
-	}
-	if err := root.ExecuteContext(ctx); err != nil {
-		fmt.Fprintf(os.Stderr, "dfs: %v\n", err)
+	if err := commandFor(filepath.Base(os.Args[0])).ExecuteContext(ctx); err != nil {
+		fmt.Fprintf(os.Stderr, "dfs: %s\n", escape.Text(err.Error()))
 		os.Exit(exitCode(err))
 	}
 }
@@ -102,7 +95,7 @@ Try it on this machine:  dfs dev ./mnt`,
 		&cobra.Group{ID: "files", Title: "Use files without a mount:"},
 		&cobra.Group{ID: "operate", Title: "Look after it:"})
 	for group, commands := range map[string][]*cobra.Command{
-		"run":     {newServerCommand(), newDevCommand(), newMountCommand(), newUmountCommand()},
+		"run":     {newServerCommand(), newDevCommand(), newMountCommand(), newUmountCommand(), newInstallHelpersCommand()},
 		"files":   fileCommands(),
 		"operate": operatorCommands(),
 	} {

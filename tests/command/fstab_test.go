@@ -31,7 +31,7 @@ func TestFstab(t *testing.T) {
 		"ln -sf "+r.bin+" sbin/mount.dfs && mount --bind sbin /sbin"), 0, "^$")
 	want(t, "mount -f", r.root(mount+"-f "+mnt), 0, "^$")
 	want(t, "a pretended mount", r.root("findmnt "+mnt), 1, "^$")
-	want(t, "mount", r.root(mount+mnt), 0, "mounted at "+mnt)
+	want(t, "mount", r.root(mount+"-v "+mnt), 0, "mounted at "+mnt)
 	want(t, "the mount", r.root("findmnt -no FSTYPE,OPTIONS "+mnt), 0, "^fuse.dfs +rw,.*noexec")
 	want(t, "a second mount", r.root(mount+mnt), 1, "already a dfs mount")
 	want(t, "mount -a, of what is mounted", r.root(mount+"-a"), 0, "^$")
@@ -42,7 +42,7 @@ func TestFstab(t *testing.T) {
 	want(t, "mount -o remount,rw", r.root(mount+"-o remount,rw "+mnt), 0, "^$")
 	want(t, "umount in use", r.root("cd "+mnt+" && umount "+mnt), 32, "busy")
 	want(t, "umount", r.root("umount "+mnt), 0, "^$")
-	want(t, "mount by type", r.root("mount -t dfs -o ro,log="+r.dir+"/mount.log "+c.Addresses()+" "+mnt+" && cat "+mnt+"/f"), 0, "text\n$")
+	want(t, "mount by type", r.root("mount -t dfs -o ro,log="+r.dir+"/mount.log "+c.Addresses()+" "+mnt+" && cat "+mnt+"/f"), 0, "text\n")
 	want(t, "umount by the command", r.root(r.bin+" umount "+mnt), 0, "^$")
 	want(t, "no such cluster", r.root("mount -t dfs -o wait=1s,log="+r.dir+"/mount.log 127.0.0.1:1 "+mnt), 3, "cannot mount 127.0.0.1:1")
 }

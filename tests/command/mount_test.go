@@ -162,7 +162,7 @@ func TestMountHelper(t *testing.T) {
 	}
 	want(t, "an unknown option", helperRun("-o", "rw,nonsense"), 2, "unknown mount option")
 	want(t, "a remount of nothing", helperRun("-o", "remount,ro"), 1, "it is not a dfs mount point")
-	want(t, "mount.dfs", helperRun("-n", "-s", "-o", "rw,_netdev,nosuid,noauto,x-systemd.automount,nonsense,cache=8M,quorum-wait=1s,log="+log), 0, "mounted at")
+	want(t, "mount.dfs", helperRun("-v", "-n", "-s", "-o", "rw,_netdev,nosuid,noauto,x-systemd.automount,nonsense,cache=8M,quorum-wait=1s,log="+log), 0, "mounted at")
 	checkWorkingDirectories(t, mnt)
 	if err := os.WriteFile(mnt+"/f", []byte("x"), 0o644); err != nil {
 		t.Fatal(err)
@@ -182,11 +182,10 @@ func TestMountHelper(t *testing.T) {
 	if out, err := exec.Command("umount", mnt).CombinedOutput(); err != nil {
 		t.Fatalf("umount: %v %s", err, out)
 	}
-	want(t, "mounted again", helperRun("-o", "quorum-wait=1s,log="+log), 0, "mounted at")
-	if err := os.WriteFile(mnt+"/g", []byte("not flushed"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	want(t, "mounted again", helperRun("-v", "-o", "quorum-wait=1s,log="+log), 0, "mounted at")
+	want(t, "a write", run(t, "", nil, "sh", "-c", "echo flushed >"+mnt+"/g && sync "+mnt), 0, "^$")
 	c.Nodes[0].Kill()
+	want(t, "a write without a quorum", run(t, "", nil, "sh", "-c", "echo not flushed >>"+mnt+"/g"), 0, "^$")
 	want(t, "umount without a quorum", dfs(t, "", nil, "umount", "--wait", "5s", mnt), 1, "is still mounted: flushing it failed")
 	if !harness.Mounted(mnt) {
 		t.Error("it is not mounted any more")

@@ -1,4 +1,4 @@
-package main
+package mounting
 
 import (
 	"os"
@@ -8,9 +8,9 @@ import (
 // linksMax is how many symbolic links the path of a mount point may lead through, as in Linux.
 const linksMax = 40
 
-// mountPoint is the path by which the kernel's mount table knows dir: absolute and without symbolic links. What is mounted there is not asked: it may
-// be dead or stuck. What is missing of the path stays as it is.
-func mountPoint(dir string) (string, error) {
+// ResolvePoint returns the path by which the mount table knows dir: absolute and without symbolic links. It sends no
+// request to a file system mounted at dir, which may be dead or stuck. Missing parts of the path stay as they are.
+func ResolvePoint(dir string) (string, error) {
 	path, err := filepath.Abs(dir)
 	if err != nil {
 		return "", err

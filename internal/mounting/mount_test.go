@@ -1,4 +1,4 @@
-package main
+package mounting
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 )
 
 // unflushable is a file system whose changes reach no majority of the nodes.
-type unflushable struct{ mounted }
+type unflushable struct{ fileSystem }
 
 func (unflushable) SyncAll(context.Context) error { return errors.Of(errors.KindTimeout) }
 func (unflushable) LeaseLeft() time.Duration      { return 0 }
@@ -26,7 +26,8 @@ func TestStopWithoutFlush(t *testing.T) {
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
-	if err := serveMount(ctx, m, unflushable{}); !errors.Is(err, errors.KindTimeout) {
+	mount := &Mount{kernel: m, fs: unflushable{}, log: slog.New(slog.DiscardHandler)}
+	if err := mount.Wait(ctx); !errors.Is(err, errors.KindTimeout) {
 		t.Errorf("the end of the mount: %v", err)
 	}
 	if fuse.Mounted(m.Dir()) {

@@ -1,0 +1,97 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/tests/harness"
+)
+
+// TestSyncOnBlockDevice: with the option blkdev, what was written before a syncfs(2) survives a kill of the mount.
+func TestSyncOnBlockDevice(t *testing.T) {
+	c := harness.Start(t, harness.Options{Nodes: 1})
+	m := c.Mount("--lease", "1s", "-o", "blkdev")
+	f, err := os.Create(m.Path("f"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := f.WriteString("x"); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Syncfs(int(f.Fd())); err != nil {
+		t.Fatal(err)
+	}
+	m.Kill()
+	if got, err := c.Try("read", "/f"); got != "x" || err != nil {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+// TestStopWhileBusy: a busy mount that is told to stop keeps its data, and keeps writers off the directory below.
+func TestStopWhileBusy(t *testing.T) {
+	c := harness.Start(t, harness.Options{Nodes: 1})
+	m := c.Mount()
+	f, err := os.Create(m.Path("open"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := f.WriteString("kept"); err != nil {
+		t.Fatal(err)
+	}
+	m.Process().Stop()
+	if err := os.WriteFile(m.Path("f"), []byte("x"), 0o644); !errors.Is(err, syscall.ENOTCONN) {
+		t.Errorf("a write after the stop: %v, want ENOTCONN", err)
+	}
+	if log := harness.Tail(m.Log, 5); !strings.Contains(log, "dfs umount "+m.Dir) {
+		t.Errorf("the log does not say what to do:\n%s", log)
+	}
+	if got := c.Run("read", "/open"); got != "kept" {
+		t.Errorf("the open file holds %q", got)
+	}
+	c.Run("umount", m.Dir)
+}
+
+// TestAbortFreesLocks: a mount whose connection is aborted ends, although a program waits for a lock in it.
+func TestAbortFreesLocks(t *testing.T) {
+	c := harness.Start(t, harness.Options{Nodes: 1})
+	aborted, other := c.Mount("--lease", "1s"), c.Mount()
+	flock := func(path string, how int) error {
+		f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644)
+		if err != nil {
+			return err
+		}
+		t.Cleanup(func() { _ = f.Close() }) // it fails on the aborted mount
+		return unix.Flock(int(f.Fd()), how|unix.LOCK_NB)
+	}
+	if err := errors.Join(flock(aborted.Path("held"), unix.LOCK_EX), flock(other.Path("wanted"), unix.LOCK_EX)); err != nil {
+		t.Fatal(err)
+	}
+	var st unix.Stat_t
+	waiter := exec.Command("flock", aborted.Path("wanted"), "true")
+	if err := errors.Join(unix.Stat(aborted.Dir, &st), waiter.Start()); err != nil {
+		t.Fatal(err)
+	}
+	harness.Eventually(t, time.Minute, "flock to wait", func() bool {
+		call, err := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", waiter.Process.Pid))
+		return err == nil && strings.HasPrefix(string(call), fmt.Sprint(unix.SYS_FLOCK, " "))
+	})
+	abort := fmt.Sprintf("mount -t fusectl none %s && echo 1 >%[1]s/%d/abort", t.TempDir(), unix.Minor(st.Dev))
+	want(t, "the abort", run(t, "", nil, "unshare", "--mount", "sh", "-c", abort), 0, "^$")
+	if err := waiter.Wait(); err == nil {
+		t.Error("flock got the lock")
+	}
+	if !aborted.Process().Wait(20 * time.Second) {
+		t.Fatal("the mount's process goes on")
+	}
+	harness.Eventually(t, 20*time.Second, "the lock to be free", func() bool { return flock(other.Path("held"), unix.LOCK_EX) == nil })
+}
