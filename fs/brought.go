@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
 	"dfs/lockserver"
 )
@@ -39,10 +40,10 @@ func (ss *session) loadBrought(n *node, first, count uint64) *layout.Inode {
 			return nil
 		}
 	}
-	l := &load{done: make(chan struct{})}
-	var frames []*frame
+	l := blockcache.NewLoad(false)
+	var frames []*blockcache.Frame
 	if len(b.Spans) > 1 {
-		frames = ss.cache.claim(layout.DataAddr(n.ino, b.Spans[1].Block), int(b.Spans[1].Count), l)
+		frames = ss.cache.Claim(layout.DataAddr(n.ino, b.Spans[1].Block), int(b.Spans[1].Count), l)
 	}
 	in, _ := ss.keepAlong(n, b.Blocks, frames, l) // of an error tells whoever reads it again
 	return in

@@ -167,7 +167,7 @@ func TestConcurrentTree(t *testing.T) {
 	wg.Wait()
 	for _, m := range mounts {
 		m.must(m.Server.cur.Load().sweepOnce(ctx))
-		m.Server.cur.Load().cache.checkInvariants()
+		m.Server.cur.Load().cache.CheckInvariants()
 	}
 	if a, b := mounts[0].dump(), mounts[1].dump(); a != b {
 		t.Errorf("the servers differ:\n%s", diffLines(a, b))

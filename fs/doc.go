@@ -19,7 +19,7 @@
 //	operation ──► locks (pin.go, ilock.go) ──► tx (tx.go): copies of inodes and blocks
 //	                                             │ commit: reserve space, wal.Log.Commit, swap the copies in
 //	                                             ▼
-//	          cache (cache.go), nodes (node.go) ── answers, as long as the lease lives
+//	          blockcache, nodes (node.go) ── answers, as long as the lease lives
 //
 // Inodes, directories and attributes are encoded by package layout; a file's
 // bytes are block offset/4096 of the vdisk of its inode number, or stand in its inode while it is small.

@@ -312,13 +312,9 @@ func (m *mount) checkIdle(other *mount) {
 	if int64(sp.ReservedBlocks) != ss.space.blocks {
 		m.t.Errorf("%d blocks are reserved, the session knows of %d", sp.ReservedBlocks, ss.space.blocks)
 	}
-	ss.cache.checkInvariants()
-	for _, f := range ss.cache.vdisks {
-		for ; f != nil; f = f.vnext {
-			if f.refs != 0 || f.loading != nil {
-				m.t.Errorf("block %v is still in use", f.addr)
-			}
-		}
+	ss.cache.CheckInvariants()
+	if pinned := ss.cache.Pinned(); len(pinned) > 0 {
+		m.t.Errorf("blocks %v are still in use", pinned)
 	}
 	ids := []lockserver.LockID{lockserver.LockRename}
 	for ino, n := range ss.nodes.nodes {

@@ -308,10 +308,10 @@ func TestFsx(t *testing.T) {
 				}
 			}
 		}
-		if total, _ := m.Server.cur.Load().cache.usage(); total > max(blocks, 1)+64 {
+		if total := m.Server.cur.Load().cache.Len(); total > max(blocks, 1)+64 {
 			m.must(m.SyncAll(ctx))
-			m.Server.cur.Load().cache.shrinkNow()
-			if total, _ = m.Server.cur.Load().cache.usage(); total > blocks {
+			m.Server.cur.Load().cache.Unref() // evicts what has become durable
+			if total = m.Server.cur.Load().cache.Len(); total > blocks {
 				t.Errorf("%d frames in a cache of %d", total, blocks)
 			}
 		}

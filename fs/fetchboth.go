@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
 )
 
@@ -22,14 +23,14 @@ func (ss *session) loadAlong(ctx context.Context, n *node, first, count uint64) 
 	if err := ss.flushZeros(ctx, n); err != nil {
 		return nil, err
 	}
-	l := &load{done: make(chan struct{})}
-	frames := ss.cache.claim(layout.DataAddr(n.ino, first), int(min(count, alongMax)), l)
+	l := blockcache.NewLoad(false)
+	frames := ss.cache.Claim(layout.DataAddr(n.ino, first), int(min(count, alongMax)), l)
 	if len(frames) == 0 {
 		return ss.load(ctx, n)
 	}
 	res, err := ss.read(ctx, alongSpans(n.ino, first, uint64(len(frames))), ss.minIndex(n.id()))
 	if err != nil {
-		ss.cache.loaded(frames, l, err)
+		ss.cache.Loaded(frames, l, err)
 		return nil, err
 	}
 	return ss.keepAlong(n, res, frames, l)
@@ -46,12 +47,12 @@ func alongSpans(ino, first, count uint64) []blockstore.ReadSpan {
 }
 
 // keepAlong puts the blocks of an answer to alongSpans into their frames, which were claimed with l, and takes the inode.
-func (ss *session) keepAlong(n *node, res []blockstore.ReadResult, frames []*frame, l *load) (*layout.Inode, error) {
+func (ss *session) keepAlong(n *node, res []blockstore.ReadResult, frames []*blockcache.Frame, l *blockcache.Load) (*layout.Inode, error) {
 	for i, f := range frames {
-		copy(f.buf, res[1].Data[i*blockSize:])
+		copy(f.Data(), res[1].Data[i*blockSize:])
 	}
-	ss.cache.loaded(frames, l, nil)
-	ss.cache.unref(frames...)
+	ss.cache.Loaded(frames, l, nil)
+	ss.cache.Unref(frames...)
 	in, err := ss.decodeInode(n.ino, res[0].Data)
 	if err != nil {
 		return nil, err

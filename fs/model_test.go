@@ -500,7 +500,7 @@ func TestModel(t *testing.T) {
 				d.step()
 				if i%500 == 499 {
 					d.compare()
-					m.Server.cur.Load().cache.checkInvariants()
+					m.Server.cur.Load().cache.CheckInvariants()
 				}
 			}
 			m.close()

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"dfs/fs/internal/blockcache"
 	"dfs/internal/errors"
 	"dfs/lockserver"
 )
@@ -18,7 +19,7 @@ const (
 	// askPatience is the least time that a question to the store has: all replicas have been asked by then.
 	askPatience = 5 * time.Second
 	// joinPatience is how long one waits for a block together with others, of which one may be damaged, before it is asked for alone.
-	joinPatience = 2 * time.Second
+	joinPatience = blockcache.JoinTimeout
 )
 
 // wanted has the locks that are asked back while operations may have them pinned, and since when.

@@ -14,7 +14,7 @@ import (
 // by a commit: see once.go). For every inode an operation takes first the cluster lock (a pin of the clerk), then the
 // node's ilock; inodes in ascending order of number; lockserver.LockRename before every inode. While it waits for
 // a lock it holds only those below. Under these come, each alone and never held while waiting for the
-// cluster: the mutexes of node.kernel, session.commitMu, cache.mu, presence.mu, handle mutexes, nodeTable.mu.
+// cluster: the mutexes of node.kernel, session.commitMu, the block cache, presence.mu, handle mutexes, nodeTable.mu.
 //
 // Exclusive use of an inode takes the pin Exclusive and the ilock exclusive; shared
 // use takes the ilock shared and the pin Shared or (reads through a writable handle) Exclusive.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
@@ -17,7 +18,7 @@ import (
 const readRun = 256
 
 // frameRun is a scratch of frame references.
-type frameRun [readRun]*frame
+type frameRun [readRun]*blockcache.Frame
 
 var runPool = sync.Pool{New: func() any { return new(frameRun) }}
 
@@ -153,17 +154,17 @@ func (ss *session) readBlocks(ctx context.Context, n *node, dst []byte, off uint
 	count := int((off+uint64(len(dst))-1)/blockSize - first + 1)
 	run := runPool.Get().(*frameRun)
 	frames := run[:count]
-	hits := ss.cache.getRun(layout.DataAddr(n.ino, first), frames)
+	hits := ss.cache.GetRun(layout.DataAddr(n.ino, first), frames)
 	for i, f := range frames {
 		if f != nil {
-			copyBlock(dst, off, first+uint64(i), f.buf)
+			copyBlock(dst, off, first+uint64(i), f.Data())
 		}
 	}
 	var err error
 	if hits < count {
 		err = ss.readMisses(ctx, n, dst, off, first, frames)
 	}
-	ss.cache.unref(frames...)
+	ss.cache.Unref(frames...)
 	clear(frames)
 	runPool.Put(run)
 	return err
@@ -181,7 +182,7 @@ func copyBlock(dst []byte, off, block uint64, data []byte) {
 
 // readMisses reads the blocks without a frame: holes that are known are zeros, others come from the store,
 // in runs, one request for each block at a time.
-func (ss *session) readMisses(ctx context.Context, n *node, dst []byte, off, first uint64, frames []*frame) error {
+func (ss *session) readMisses(ctx context.Context, n *node, dst []byte, off, first uint64, frames []*blockcache.Frame) error {
 	for i := 0; i < len(frames); {
 		b := first + uint64(i)
 		if frames[i] != nil {
@@ -212,13 +213,13 @@ func (ss *session) fillRun(ctx context.Context, n *node, first uint64, want int,
 	bctx, cancel := ss.bound(ctx) // for the wait for another's read and one's own
 	defer cancel()
 	for {
-		f, late, err := ss.cache.get(bctx, a)
+		f, late, err := ss.cache.Get(bctx, a)
 		if err != nil {
 			return 0, ss.waited(ctx, err, "waiting for a read")
 		}
 		if f != nil {
-			see(0, f.buf)
-			ss.cache.unref(f)
+			see(0, f.Data())
+			ss.cache.Unref(f)
 			return 1, nil
 		}
 		if got, err := ss.fetchRun(bctx, n, first, want, late, see); got > 0 || err != nil {
@@ -228,7 +229,7 @@ func (ss *session) fillRun(ctx context.Context, n *node, first uint64, want int,
 }
 
 // fetchRun reads blocks that are neither cached nor being read, from first on, up to a hole that is known: what was freed there a moment
-// ago the store may have still. 0 if the first one is cached or being read. late: also those that are being read, see cache.get.
+// ago the store may have still. 0 if the first one is cached or being read. late: also those that are being read, see Cache.Get.
 func (ss *session) fetchRun(ctx context.Context, n *node, first uint64, want int, late bool, see func(i int, data []byte)) (int, error) {
 	for i := 1; i < want; i++ {
 		if n.pres.knownAbsent(first + uint64(i)) {
@@ -239,18 +240,18 @@ func (ss *session) fetchRun(ctx context.Context, n *node, first uint64, want int
 	if err := ss.flushZeros(ctx, n); err != nil {
 		return 0, err
 	}
-	l := &load{done: make(chan struct{}), late: late}
-	frames := ss.cache.claim(layout.DataAddr(n.ino, first), want, l)
+	l := blockcache.NewLoad(late)
+	frames := ss.cache.Claim(layout.DataAddr(n.ino, first), want, l)
 	if len(frames) == 0 {
 		return 0, nil
 	}
 	res, err := ss.read(ctx, []blockstore.ReadSpan{{VDisk: n.ino, Block: first, Count: uint64(len(frames))}}, ss.minIndex(n.id()))
 	if err == nil {
 		for i, f := range frames {
-			copy(f.buf, res[0].Data[i*blockSize:])
+			copy(f.Data(), res[0].Data[i*blockSize:])
 		}
 	}
-	ss.cache.loaded(frames, l, err)
+	ss.cache.Loaded(frames, l, err)
 	if err != nil {
 		return 0, err
 	}
@@ -259,7 +260,7 @@ func (ss *session) fetchRun(ctx context.Context, n *node, first uint64, want int
 			see(i, res[0].Data[i*blockSize:(i+1)*blockSize])
 		}
 	}
-	ss.cache.unref(frames...)
+	ss.cache.Unref(frames...)
 	return len(frames), nil
 }
 
@@ -311,7 +312,7 @@ func (ss *session) readAhead(h *handle, n *node, in *layout.Inode, off, got uint
 
 // prefetch reads blocks in the background if their lock is free to use. It does not wait for damaged ones, with the inode locked.
 func (ss *session) prefetch(ino, first, count uint64) {
-	if ss.cache.limit < 4*readRun {
+	if ss.cache.Limit() < 4*readRun {
 		return // a cache so small would lose them before they are read
 	}
 	select {
@@ -336,7 +337,7 @@ func (ss *session) prefetch(ino, first, count uint64) {
 		defer cancel()
 		for i := uint64(0); i < count; i++ {
 			b := first + i
-			if n.pres.knownAbsent(b) || ss.cache.has(layout.DataAddr(ino, b)) {
+			if n.pres.knownAbsent(b) || ss.cache.Has(layout.DataAddr(ino, b)) {
 				continue
 			}
 			got, err := ss.fetchRun(ctx, n, b, int(count-i), false, nil)

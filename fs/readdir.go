@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/lockserver"
@@ -145,7 +146,7 @@ func (ss *session) readAheadDir(ctx context.Context, n *node, d *layout.Dir, coo
 	blocks := d.BlocksAfter(cookie, 64)
 	for i := 0; i < len(blocks); i++ {
 		a := layout.DataAddr(n.ino, blocks[i])
-		if ss.cache.has(a) {
+		if ss.cache.Has(a) {
 			continue
 		}
 		// One missing: fetch all that miss.
@@ -156,11 +157,11 @@ func (ss *session) readAheadDir(ctx context.Context, n *node, d *layout.Dir, coo
 
 // fetchScattered brings blocks of n's vdisk into the cache in one request.
 func (ss *session) fetchScattered(ctx context.Context, n *node, blocks []uint64) error {
-	l := &load{done: make(chan struct{})}
-	var frames []*frame
+	l := blockcache.NewLoad(false)
+	var frames []*blockcache.Frame
 	var spans []blockstore.ReadSpan
 	for _, b := range blocks {
-		fs := ss.cache.claim(wal.Addr{VDisk: n.ino, Block: b}, 1, l)
+		fs := ss.cache.Claim(wal.Addr{VDisk: n.ino, Block: b}, 1, l)
 		if len(fs) == 0 {
 			continue
 		}
@@ -173,17 +174,17 @@ func (ss *session) fetchScattered(ctx context.Context, n *node, blocks []uint64)
 	res, err := ss.read(ctx, spans, ss.minIndex(n.id()))
 	if err == nil {
 		for i, f := range frames {
-			copy(f.buf, res[i].Data)
+			copy(f.Data(), res[i].Data)
 		}
 	}
-	ss.cache.loaded(frames, l, err)
+	ss.cache.Loaded(frames, l, err)
 	if err != nil {
 		return err
 	}
 	for _, f := range frames {
-		ss.cache.protect(f)
+		ss.cache.Protect(f)
 	}
-	ss.cache.unref(frames...)
+	ss.cache.Unref(frames...)
 	return nil
 }
 

@@ -78,7 +78,7 @@ func (ss *session) revokeCaches(n *node, to lockserver.Mode) {
 		n.brought.Store(nil)
 		n.intent.Store(n.wrote.Swap(false))
 		n.pres.reset()
-		ss.cache.drop(n.ino, 0, ^uint64(0))
+		ss.cache.Drop(n.ino, 0, ^uint64(0))
 	}
 	if c := n.changes.Swap(0); c > 0 {
 		n.single.Store(c == 1)

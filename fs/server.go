@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/internal/errors"
 	"dfs/lockserver"
@@ -74,7 +75,7 @@ type session struct {
 	lost atomic.Bool // SessionEnded was called
 	// active counts the operations that may hold frames of the cache: its memory goes when they are done.
 	active atomic.Int64
-	cache  *cache
+	cache  *blockcache.Cache
 	nodes  nodeTable
 	space  space
 	orph   orphans
@@ -128,7 +129,7 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
 	ss = &session{s: s, be: be, raSlots: make(chan struct{}, 8)}
 	ss.ctx, ss.end = context.WithCancelCause(context.Background())
-	ss.cache = newCache(s.opts.CacheBlocks, be.Log.Durable)
+	ss.cache = blockcache.New(s.opts.CacheBlocks, be.Log.Durable)
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
 	ss.orph.init()
 	ss.space.inodeTurn = make(chan struct{}, 1)
@@ -194,7 +195,7 @@ func (ss *session) bury() {
 	for ss.active.Load() > 0 {
 		time.Sleep(10 * time.Millisecond)
 	}
-	ss.cache.close()
+	ss.cache.Close()
 }
 
 // stop waits for the background work of a session that ended.
@@ -379,7 +380,7 @@ func (ss *session) admit(ctx context.Context, bytes int) error {
 	if err := ss.be.Log.Admit(bctx, bytes); err != nil {
 		return ss.waited(ctx, err, "waiting for dirty data to be written")
 	}
-	if ss.cache.overfull() {
+	if ss.cache.Overfull() {
 		return ss.waited(ctx, ss.be.Log.Flush(bctx, 0), "writing dirty data")
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"syscall"
 
+	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/wal"
@@ -26,7 +27,7 @@ type tx struct {
 	marks  []txMark
 	orph   []txOrphan
 	delta  int64 // beyond the changes of Inode.Blocks: inode blocks and orphan pages
-	refs   []*frame
+	refs   []*blockcache.Frame
 	bufs   []*[blockSize]byte
 	gen    wal.Gen
 	done_  bool
@@ -90,7 +91,7 @@ func (t *tx) done() {
 		return
 	}
 	if len(t.refs) > 0 {
-		t.ss.cache.unref(t.refs...)
+		t.ss.cache.Unref(t.refs...)
 	}
 	for _, b := range t.bufs {
 		bufPool.Put(b)
@@ -185,8 +186,8 @@ func (v *vdisk) Get(block uint64) ([]byte, error) {
 			return nil, err
 		}
 		v.t.refs = append(v.t.refs, f)
-		v.t.blocks = append(v.t.blocks, txBlock{addr: a, old: f.buf, meta: v.meta})
-		return f.buf, nil
+		v.t.blocks = append(v.t.blocks, txBlock{addr: a, old: f.Data(), meta: v.meta})
+		return f.Data(), nil
 	}
 	switch {
 	case b.data != nil:
@@ -223,27 +224,27 @@ func (v *vdisk) Free(block uint64) {
 var zeroBlock [blockSize]byte
 
 // fetchFrame returns block a of n's vdisk in the cache, with a reference.
-func (ss *session) fetchFrame(ctx context.Context, n *node, a wal.Addr, meta bool) (*frame, error) {
+func (ss *session) fetchFrame(ctx context.Context, n *node, a wal.Addr, meta bool) (*blockcache.Frame, error) {
 	for {
-		f, late, err := ss.cache.get(ctx, a)
+		f, late, err := ss.cache.Get(ctx, a)
 		if f != nil || err != nil {
 			return f, err
 		}
-		l := &load{done: make(chan struct{}), late: late}
-		frames := ss.cache.claim(a, 1, l)
+		l := blockcache.NewLoad(late)
+		frames := ss.cache.Claim(a, 1, l)
 		if len(frames) == 0 {
 			continue
 		}
 		data, err := ss.fetchBlock(ctx, a, ss.minIndex(n.id()))
 		if err == nil {
-			copy(frames[0].buf, data)
+			copy(frames[0].Data(), data)
 		}
-		ss.cache.loaded(frames, l, err)
+		ss.cache.Loaded(frames, l, err)
 		if err != nil {
 			return nil, err
 		}
 		if meta {
-			ss.cache.protect(frames[0])
+			ss.cache.Protect(frames[0])
 		}
 		return frames[0], nil
 	}
@@ -403,17 +404,17 @@ func (t *tx) swap() {
 				}
 			}
 		}
-		c.drop(tr.span.VDisk, tr.span.Block, tr.span.Block+tr.span.Count)
+		c.Drop(tr.span.VDisk, tr.span.Block, tr.span.Block+tr.span.Count)
 	}
 	for _, d := range t.data {
-		c.putRun(d.addr, d.data, t.gen)
+		c.PutRun(d.addr, d.data, t.gen)
 	}
 	for i := range t.blocks {
 		b := &t.blocks[i]
 		if b.freed {
-			c.drop(b.addr.VDisk, b.addr.Block, b.addr.Block+1)
+			c.Drop(b.addr.VDisk, b.addr.Block, b.addr.Block+1)
 		} else if b.data != nil {
-			c.put(b.addr, b.data, t.gen, b.meta)
+			c.Put(b.addr, b.data, t.gen, b.meta)
 		}
 	}
 	for _, m := range t.marks {

@@ -1,4 +1,4 @@
-package fs
+package blockcache
 
 import (
 	"math/rand/v2"
@@ -7,10 +7,10 @@ import (
 	"dfs/wal"
 )
 
-// TestFrameTableAgainstAMap: it holds what a map would, in whatever order frames come and go.
+// TestFrameTableAgainstAMap: the table agrees with a map under random inserts and removals.
 func TestFrameTableAgainstAMap(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
-	table, model := newFrameTable(), map[wal.Addr]*frame{}
+	table, model := newFrameTable(), map[wal.Addr]*Frame{}
 	for i := range 200_000 {
 		a := wal.Addr{VDisk: rnd.Uint64N(3), Block: rnd.Uint64N(100)}
 		if rnd.IntN(50) == 0 {
@@ -21,14 +21,14 @@ func TestFrameTableAgainstAMap(t *testing.T) {
 		case got != f:
 			t.Fatalf("step %d: %v is %p, want %p", i, a, got, f)
 		case f == nil && rnd.IntN(2) == 0:
-			model[a] = &frame{addr: a}
+			model[a] = &Frame{addr: a}
 			table.add(model[a])
 		case f != nil && rnd.IntN(2) == 0:
 			if !table.remove(f) || table.remove(f) {
 				t.Fatalf("step %d: %v is not removed once", i, a)
 			}
 			delete(model, a)
-		case f != nil && table.remove(&frame{addr: a}):
+		case f != nil && table.remove(&Frame{addr: a}):
 			t.Fatalf("step %d: another frame of %v is removed", i, a)
 		}
 		if table.n != len(model) {
@@ -45,12 +45,12 @@ func TestFrameTableAgainstAMap(t *testing.T) {
 
 // BenchmarkCachePutRun is a long write through a full cache, a step at a time.
 func BenchmarkCachePutRun(b *testing.B) {
-	c := newCache(64<<20/blockSize, func() wal.Gen { return 1 << 40 })
-	defer c.close()
-	data := make([]byte, writeStep)
+	c := New(64<<20/wal.BlockSize, func() wal.Gen { return 1 << 40 })
+	defer c.Close()
+	data := make([]byte, 256<<10)
 	b.SetBytes(int64(len(data)))
 	b.ReportAllocs()
 	for i := range b.N {
-		c.putRun(wal.Addr{VDisk: 7, Block: uint64(i) * uint64(len(data)/blockSize)}, data, wal.Gen(i+1))
+		c.PutRun(wal.Addr{VDisk: 7, Block: uint64(i) * uint64(len(data)/wal.BlockSize)}, data, wal.Gen(i+1))
 	}
 }

@@ -1,16 +1,16 @@
-package fs
+package blockcache
 
 import "dfs/wal"
 
 // groupBlocks is how many consecutive blocks share an entry of a frameTable's map; a power of two.
 const groupBlocks = 16
 
-// frameTable finds frames by address. Neighbours share an entry, and the groups last used are kept at hand, so a large
-// write or read looks into the map once in groupBlocks blocks. Not safe for concurrent use.
+// frameTable finds frames by address. Neighbouring blocks share a map entry, and two recent groups are cached, so a
+// large read or write does one map lookup per group. It is not safe for concurrent use.
 type frameTable struct {
 	groups map[wal.Addr]*frameGroup // by the address of the first block
-	near   *frameGroup              // the one last looked into
-	far    *frameGroup              // the one that a frame was last removed from: eviction goes elsewhere than reading
+	near   *frameGroup              // the group of the last lookup
+	far    *frameGroup              // the group of the last removal, since eviction and reading work in different places
 	n      int                      // frames
 }
 
@@ -18,19 +18,19 @@ type frameTable struct {
 type frameGroup struct {
 	at     wal.Addr
 	n      int
-	frames [groupBlocks]*frame
+	frames [groupBlocks]*Frame
 }
 
 func newFrameTable() frameTable { return frameTable{groups: make(map[wal.Addr]*frameGroup)} }
 
-// split gives the address of a's group, and a's place in it.
+// split returns the address of a's group, and a's place in it.
 func split(a wal.Addr) (at wal.Addr, i int) {
 	i = int(a.Block % groupBlocks)
 	a.Block -= uint64(i)
 	return a, i
 }
 
-// group gives the group at an address, nil if there is none.
+// group returns the group at an address, nil if there is none.
 func (t *frameTable) group(at wal.Addr) *frameGroup {
 	for _, g := range [...]*frameGroup{t.near, t.far} {
 		if g != nil && g.at == at {
@@ -40,8 +40,8 @@ func (t *frameTable) group(at wal.Addr) *frameGroup {
 	return t.groups[at]
 }
 
-// get gives the frame of a, nil if there is none.
-func (t *frameTable) get(a wal.Addr) *frame {
+// get returns the frame of a, nil if there is none.
+func (t *frameTable) get(a wal.Addr) *Frame {
 	at, i := split(a)
 	g := t.group(at)
 	if g == nil {
@@ -52,7 +52,7 @@ func (t *frameTable) get(a wal.Addr) *frame {
 }
 
 // add puts f, whose address has no frame yet, into the table.
-func (t *frameTable) add(f *frame) {
+func (t *frameTable) add(f *Frame) {
 	at, i := split(f.addr)
 	g := t.group(at)
 	if g == nil {
@@ -60,7 +60,7 @@ func (t *frameTable) add(f *frame) {
 		t.groups[at] = g
 	}
 	if g.frames[i] != nil {
-		panic("fs: a block has two frames")
+		panic("blockcache: a block has two frames")
 	}
 	g.frames[i] = f
 	g.n++
@@ -69,7 +69,7 @@ func (t *frameTable) add(f *frame) {
 }
 
 // remove takes f out; false if it is not the one in the table.
-func (t *frameTable) remove(f *frame) bool {
+func (t *frameTable) remove(f *Frame) bool {
 	at, i := split(f.addr)
 	g := t.group(at)
 	if g == nil || g.frames[i] != f {

@@ -1,13 +1,14 @@
-package fs
+package blockcache
 
 import (
 	"fmt"
 
 	"dfs/internal/pagemem"
+	"dfs/wal"
 )
 
-// slabBytes is what the arena asks of the kernel at a time: a huge page, which is there after one fault. Page by page a virtual machine may take as long
-// for the faults as for a write through the whole file system.
+// slabBytes is the size of one mapping. A huge page needs one fault. In a virtual machine the faults of small pages can
+// take as long as a write through the whole file system.
 const slabBytes = pagemem.HugePage
 
 // arena hands out 4 KiB buffers that the garbage collector does not see.
@@ -22,11 +23,11 @@ func (a *arena) get() []byte {
 	if len(a.free) == 0 {
 		slab, err := pagemem.Map(slabBytes)
 		if err != nil {
-			panic(fmt.Sprintf("fs: no memory for the block cache: %v", err))
+			panic(fmt.Sprintf("blockcache: no memory for the block cache: %v", err))
 		}
 		a.slabs = append(a.slabs, slab)
-		for off := slabBytes - blockSize; off >= 0; off -= blockSize {
-			a.free = append(a.free, slab[off:off+blockSize:off+blockSize])
+		for off := slabBytes - wal.BlockSize; off >= 0; off -= wal.BlockSize {
+			a.free = append(a.free, slab[off:off+wal.BlockSize:off+wal.BlockSize])
 		}
 	}
 	b := a.free[len(a.free)-1]

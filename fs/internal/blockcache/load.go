@@ -1,0 +1,94 @@
+package blockcache
+
+import (
+	"context"
+	"time"
+
+	"dfs/wal"
+)
+
+// JoinTimeout is how long Get waits for another caller's load. That load may be stuck on a damaged block beside
+// the wanted one.
+const JoinTimeout = 2 * time.Second
+
+// Load is a read from the store that fills one or more frames.
+type Load struct {
+	done     chan struct{} // closed by Loaded
+	err      error
+	takeOver bool
+}
+
+// NewLoad begins a load. With takeOver it also claims blocks that other loads have claimed, see Get.
+func NewLoad(takeOver bool) *Load { return &Load{done: make(chan struct{}), takeOver: takeOver} }
+
+// Get returns the frame of a with a reference, or nil on a miss. It waits for a load of a, at most JoinTimeout. After
+// that it reports takeOver, and the caller should load the block itself.
+func (c *Cache) Get(ctx context.Context, a wal.Addr) (f *Frame, takeOver bool, err error) {
+	var over <-chan time.Time
+	for {
+		c.mu.Lock()
+		f := c.table.get(a)
+		if f == nil {
+			c.mu.Unlock()
+			return nil, false, nil
+		}
+		if l := f.loading; l != nil {
+			c.mu.Unlock()
+			if over == nil {
+				over = time.After(JoinTimeout)
+			}
+			select {
+			case <-l.done:
+			case <-over:
+				return nil, true, nil
+			case <-ctx.Done():
+				return nil, false, ctx.Err()
+			}
+			if l.err != nil {
+				return nil, false, nil // a miss: the caller retries the read
+			}
+			continue
+		}
+		f.refs++
+		c.touch(f)
+		c.mu.Unlock()
+		return f, false, nil
+	}
+}
+
+// Claim returns empty frames for up to n blocks from a on, each with a reference. It stops at the first block that is
+// cached, or that is loading unless l takes over.
+func (c *Cache) Claim(a wal.Addr, n int, l *Load) []*Frame {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var out []*Frame
+	for i := 0; i < n; i++ {
+		if f := c.table.get(a); f != nil {
+			if f.loading == nil || !l.takeOver {
+				break
+			}
+			c.removeLocked(f) // the other load keeps its frame
+		}
+		f := c.insert(a, false)
+		f.loading, f.refs = l, 1
+		out = append(out, f)
+		a.Block++
+	}
+	return out
+}
+
+// Loaded ends l. Without an error its frames are valid, and the caller keeps their references. With an error they are
+// dropped.
+func (c *Cache) Loaded(frames []*Frame, l *Load, err error) {
+	c.mu.Lock()
+	l.err = err
+	for _, f := range frames {
+		f.loading = nil
+		if err != nil {
+			c.removeLocked(f)
+			c.unrefLocked(f)
+		}
+	}
+	c.mu.Unlock()
+	close(l.done)
+}
