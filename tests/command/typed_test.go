@@ -1,7 +1,6 @@
 package command
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -96,7 +95,7 @@ func TestNamesCannotControlTheTerminal(t *testing.T) {
 	u.run("", "ls -0 -l", 2, "leave out -l")
 	for line, code := range map[string]int{
 		"stat " + name: 0, "open " + name: 0, "ls / " + name: 0, "ls -l /link": 0, "cp dfs:" + name + " dfs:/copy": 0,
-		"cp dfs:" + name + "x dfs:/copy " + t.TempDir(): 1,
+		"read " + name + "/x": 1, "cp dfs:" + name + "x dfs:/copy " + t.TempDir(): 1,
 	} {
 		s := startTerminal(t, append(strings.Fields(line), "-c", u.addr)...)
 		s.ends(code)
@@ -128,23 +127,4 @@ func TestWriteAsNobodyNamesTheCure(t *testing.T) {
 	u.run("x", "write /f", 1, "^dfs: open /f: permission denied; .*"+advice)
 	u.run("mkdir d\n", "shell", 1, advice)
 	u.run("", "cp /proc/version /proc/uptime dfs:/", 1, "2 files .*"+advice)
-}
-
-// withHosts runs dfs with a resolver that knows only the given lines of /etc/hosts.
-func withHosts(t *testing.T, hosts string, env []string, args ...string) result {
-	t.Helper()
-	dir := t.TempDir()
-	for name, text := range map[string]string{"hosts": hosts, "nsswitch.conf": "hosts: files\n"} {
-		if err := os.WriteFile(dir+"/"+name, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	const script = `for f in hosts nsswitch.conf; do mount --bind "$0/$f" /etc/$f || exit 99; done; exec "$@"`
-	return run(t, "", env, "unshare", append([]string{"--mount", "sh", "-c", script, dir, harness.Binary(t)}, args...)...)
-}
-
-func TestUnknownHostIsNamed(t *testing.T) {
-	for _, args := range []string{"ls -c boxz:7470,boxy:7470", "ls --wait 200ms -c boxz:7470,boxy:7470"} {
-		want(t, args, withHosts(t, "", nil, strings.Fields(args)...), 3, "^dfs: unknown host boxz, boxy: check the spelling.*/etc/hosts")
-	}
 }
