@@ -129,7 +129,8 @@ func (n *testNode) serve(t *testing.T, addr string) {
 	n.grpc = grpc.NewServer(cluster.ServerOptions(nil)...)
 	n.rpc.Register(n.grpc)
 	cluster.Register(n.grpc, n)
-	go func() { _ = n.grpc.Serve(l) }()
+	server := n.grpc // the next serve replaces the field
+	go func() { _ = server.Serve(l) }()
 }
 
 // hooked lets a test do something in the midst of a call.
