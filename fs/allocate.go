@@ -6,6 +6,7 @@ import (
 	"syscall"
 
 	"dfs/fs/internal/pagecoherence"
+	"dfs/fs/internal/space"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/wal"
@@ -177,7 +178,7 @@ func (ss *session) roomFor(ctx context.Context, in *layout.Inode, blocks uint64)
 			return nil
 		}
 		if flushed {
-			return errors.New(errors.KindNoSpace, "an allocation of %d blocks where %d are free: %w", blocks, free, errFull)
+			return errors.New(errors.KindNoSpace, "an allocation of %d blocks where %d are free: %w", blocks, free, space.ErrFull)
 		}
 		if err := ss.be.Log.Flush(bctx, 0); err != nil { // as in reserve: what is pending may free blocks
 			return ss.waited(ctx, err, "flushing before the store is called full")

@@ -77,10 +77,7 @@ func (ss *session) returnReservation(ctx context.Context) (reachable bool) {
 	if lease <= 0 {
 		return false
 	}
-	ss.space.mu.Lock()
-	unused := ss.space.blocks
-	ss.space.blocks = 0
-	ss.space.mu.Unlock()
+	unused := ss.blocks.TakeAll()
 	if unused <= 0 {
 		return true
 	}

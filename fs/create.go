@@ -141,7 +141,7 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 		used := false
 		defer func() {
 			if !used {
-				ss.keepInode(ino)
+				ss.inodes.Return(ino)
 			}
 		}()
 		var p pins

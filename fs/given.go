@@ -62,7 +62,7 @@ func (s *Server) askGiven(ctx context.Context) error {
 		bctx, cancel := ss.bound(ctx)
 		defer cancel()
 		at := time.Now()
-		err := ss.fetchInodes(bctx)
+		err := ss.inodes.Refill(bctx)
 		if err == nil {
 			s.given.at = at
 		}

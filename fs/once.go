@@ -325,7 +325,7 @@ func (ss *session) newClient(ctx context.Context, who [16]byte) (*node, uint64, 
 		return t.commit(ctx)
 	})
 	if err != nil {
-		ss.keepInode(ino)
+		ss.inodes.Return(ino)
 		return nil, 0, err
 	}
 	return ss.node(ino), 1, nil

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"dfs/blockstore"
@@ -500,4 +501,88 @@ func (ss *session) do1(ctx context.Context, u use, f func(n *node) error) error 
 	}
 	defer p.unlock()
 	return f(p.of(u.ino))
+}
+
+// reaps counts the files whose blocks reapLater is to free.
+type reaps struct {
+	turns atomic.Uint64 // rises when some blocks are free
+	mu    sync.Mutex
+	n     int
+	next  chan struct{} // closed when turns rises; nil: nobody waits
+}
+
+func (r *reaps) begin() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.n++
+}
+
+func (r *reaps) end() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.n--
+	r.turnLocked()
+}
+
+// turn is called when some blocks are free.
+func (r *reaps) turn() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.turnLocked()
+}
+
+func (r *reaps) turnLocked() {
+	r.turns.Add(1)
+	if r.next != nil {
+		close(r.next)
+		r.next = nil
+	}
+}
+
+// after returns what is closed when turns has risen above seen. nil: it will not.
+func (r *reaps) after(seen uint64) <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.turns.Load() != seen {
+		risen := make(chan struct{})
+		close(risen)
+		return risen
+	}
+	if r.n > 0 && r.next == nil {
+		r.next = make(chan struct{})
+	}
+	return r.next
+}
+
+// awaitAll waits until nothing is being freed, or ctx ends.
+func (r *reaps) awaitAll(ctx context.Context) {
+	for risen := r.after(r.turns.Load()); risen != nil; risen = r.after(r.turns.Load()) {
+		select {
+		case <-risen:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// awaitReap reports whether blocks are being freed in the background, and some are free now that were not when turns was seen. Nothing may be pinned:
+// while a thin client's request is done its session is, so there Once waits, and does it anew. The kernel may hold a page locked for a write that
+// waits here, so it gives up when a revoke has waited for long.
+func (ss *session) awaitReap(ctx context.Context, seen uint64) bool {
+	if onceOf(ctx) != nil || ss.wanted.long() {
+		return false
+	}
+	risen := ss.reaps.after(seen)
+	if risen == nil {
+		return false
+	}
+	bctx, cancel := ss.bound(ctx)
+	defer cancel()
+	select {
+	case <-risen:
+		return true
+	case <-ss.ctx.Done(): // what was to be freed is left to others
+	case <-bctx.Done():
+	}
+	return false
 }

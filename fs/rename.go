@@ -56,7 +56,7 @@ func (s *Server) Rename(ctx context.Context, c *Caller, dir Ino, name string, ne
 		}
 		defer func() {
 			if r.whiteout != 0 {
-				ss.keepInode(r.whiteout)
+				ss.inodes.Return(r.whiteout)
 			}
 			if r.treeLock {
 				ss.treeMu.unlock(true)

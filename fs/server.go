@@ -11,6 +11,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/pagecoherence"
+	"dfs/fs/internal/space"
 	"dfs/internal/errors"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -77,7 +78,8 @@ type session struct {
 	active atomic.Int64
 	cache  *blockcache.Cache
 	nodes  nodeTable
-	space  space
+	blocks *space.Blocks
+	inodes *space.Inodes
 	orph   orphans
 	reaps  reaps
 	wanted wanted
@@ -132,7 +134,8 @@ func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
 	ss.cache = blockcache.New(s.opts.CacheBlocks, be.Log.Durable)
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
 	ss.orph.init()
-	ss.space.inodeTurn = make(chan struct{}, 1)
+	ss.blocks = space.NewBlocks(spaceSource{ss}, s.opts.ReserveBatch, ss.ctx.Done())
+	ss.inodes = space.NewInodes(spaceSource{ss}, s.opts.InodeBatch, s.log)
 
 	s.mu.Lock()
 	if s.closed {
@@ -273,7 +276,7 @@ func (s *Server) do(ctx context.Context, f func(*session) error) error {
 			}
 			continue
 		}
-		if stderrors.Is(err, errFull) && Written(err) == 0 && ss.awaitReap(ctx, reaped) {
+		if stderrors.Is(err, space.ErrFull) && Written(err) == 0 && ss.awaitReap(ctx, reaped) {
 			ss.leave()
 			continue
 		}

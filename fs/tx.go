@@ -266,19 +266,19 @@ func (t *tx) commit(ctx context.Context) error {
 	}
 	t.assemble()
 	taken := max(0, delta)
-	if err := ss.reserveFor(ctx, taken, t.needed); err != nil {
+	if err := ss.reserve(ctx, taken, t.needed); err != nil {
 		return err
 	}
 	missing, err := t.hand(delta, taken)
 	if missing > 0 {
 		// Whoever removes something from a full store may need a page for it, and gives back more later.
-		if err = ss.reserveFor(ctx, missing, true); err == nil {
+		if err = ss.reserve(ctx, missing, true); err == nil {
 			taken += missing
 			_, err = t.hand(delta, taken)
 		}
 	}
 	if err != nil {
-		ss.space.give(taken)
+		ss.blocks.Return(taken)
 		return err
 	}
 	t.swap()
@@ -388,7 +388,7 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 		return 0, err
 	}
 	t.gen = gen
-	ss.space.account(gen, delta+pages, taken)
+	ss.blocks.Committed(gen, delta+pages, taken)
 	ss.orph.committed(t, gen)
 	return 0, nil
 }

@@ -1,0 +1,193 @@
+// Package space keeps a session's stock of reserved blocks and of unused inode numbers.
+//
+// The replicated state machine hands out both in batches, so that most operations need no round trip. A stock is
+// refilled in the background when half a batch is left, and in the foreground when it is empty. What a session has
+// not used is free again when its writer ends (blocks) or is never used (inode numbers).
+//
+// Each type has one mutex, which is never held while the cluster is asked. The caller bounds all waits with its context.
+package space
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"dfs/internal/errors"
+	"dfs/wal"
+)
+
+// ErrFull is in the chain of every error for lack of free blocks. Other errors of KindNoSpace concern a directory or
+// an inode without room, and freeing blocks does not cure them.
+var ErrFull = errors.New(errors.KindNoSpace, "the block store is full: remove files or add capacity")
+
+// scarceFor is how long after a refusal only the needed blocks are requested, without a batch.
+const scarceFor = 2 * time.Second
+
+// BlockSource is what Blocks needs of its session.
+type BlockSource interface {
+	// Reserve reserves n more blocks for the session's writer. KindNoSpace if they are not free.
+	Reserve(ctx context.Context, n uint64) error
+	// Flush makes all committed operations durable.
+	Flush(ctx context.Context) error
+	// Go runs f in the background. It may drop f when the session is ending.
+	Go(f func(ctx context.Context))
+}
+
+// Blocks is the reserved space of one session. It is safe for concurrent use.
+//
+// Invariant: the stock is at most the writer's reservation, less what its pending records will use.
+type Blocks struct {
+	source BlockSource
+	batch  int64
+	ended  <-chan struct{}
+
+	mu          sync.Mutex
+	stock       int64
+	gen         wal.Gen       // the generation of the last committed operation
+	genSum      int64         // the sum of the deltas in gen
+	refill      chan struct{} // closed when the background refill ends; nil: none runs
+	scarceUntil time.Time
+}
+
+// NewBlocks returns an empty stock. ended is closed when the session ends.
+func NewBlocks(source BlockSource, batch uint64, ended <-chan struct{}) *Blocks {
+	return &Blocks{source: source, batch: int64(batch), ended: ended}
+}
+
+// TryTake takes n blocks if they are in stock. It does not wait.
+func (b *Blocks) TryTake(n int64) bool {
+	if n <= 0 {
+		return true
+	}
+	b.mu.Lock()
+	if b.stock < n {
+		b.mu.Unlock()
+		return false
+	}
+	b.stock -= n
+	low := b.stock < b.batch/2 && b.refill == nil && !b.scarceLocked()
+	if low {
+		b.refill = make(chan struct{})
+	}
+	b.mu.Unlock()
+	if low {
+		b.source.Go(b.runRefill)
+	}
+	return true
+}
+
+// Take gets n blocks from the cluster after TryTake has failed. ErrFull if there are not enough.
+func (b *Blocks) Take(ctx context.Context, n int64) error {
+	b.mu.Lock()
+	scarce := b.scarceLocked()
+	b.mu.Unlock()
+	if !scarce {
+		err := b.source.Reserve(ctx, uint64(n+b.batch))
+		if err == nil {
+			b.Return(b.batch)
+		}
+		if !errors.Is(err, errors.KindNoSpace) {
+			return err
+		}
+	}
+	return b.takeScarce(ctx, n)
+}
+
+// takeScarce tries everything before ErrFull: pending records may free blocks, a refill may be in flight, and the
+// stock may cover a part of n.
+func (b *Blocks) takeScarce(ctx context.Context, n int64) error {
+	if err := b.source.Flush(ctx); err != nil {
+		return err
+	}
+	if err := b.awaitRefill(ctx); err != nil {
+		return err
+	}
+	b.mu.Lock()
+	b.scarceUntil = time.Now().Add(scarceFor)
+	have := min(b.stock, n)
+	b.stock -= have
+	b.mu.Unlock()
+	if have == n {
+		return nil
+	}
+	err := b.source.Reserve(ctx, uint64(n-have))
+	if err != nil {
+		b.Return(have)
+	}
+	if errors.Is(err, errors.KindNoSpace) {
+		return ErrFull
+	}
+	return err
+}
+
+// Return puts back n blocks that an operation took and did not commit.
+func (b *Blocks) Return(n int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.stock += n
+}
+
+// Committed settles an operation that took some blocks and changed the used count by delta. Calls come in log order.
+// One generation is one record, and a record uses only the positive sum of its deltas. So an operation that frees
+// blocks returns to the stock what earlier operations of the same generation took.
+func (b *Blocks) Committed(gen wal.Gen, delta, taken int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if gen != b.gen {
+		b.gen, b.genSum = gen, 0
+	}
+	before := max(0, b.genSum)
+	b.genSum += delta
+	b.stock += taken - (max(0, b.genSum) - before)
+	if delta < 0 {
+		b.scarceUntil = time.Time{}
+	}
+}
+
+// Stock is the number of reserved blocks that no operation has taken.
+func (b *Blocks) Stock() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.stock
+}
+
+// TakeAll empties the stock and returns what it held.
+func (b *Blocks) TakeAll() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	n := b.stock
+	b.stock = 0
+	return n
+}
+
+func (b *Blocks) scarceLocked() bool { return time.Now().Before(b.scarceUntil) }
+
+func (b *Blocks) runRefill(ctx context.Context) {
+	err := b.source.Reserve(ctx, uint64(b.batch))
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	close(b.refill)
+	b.refill = nil
+	if err == nil {
+		b.stock += b.batch
+	} else if errors.Is(err, errors.KindNoSpace) {
+		b.scarceUntil = time.Now().Add(scarceFor)
+	}
+}
+
+func (b *Blocks) awaitRefill(ctx context.Context) error {
+	b.mu.Lock()
+	refill := b.refill
+	b.mu.Unlock()
+	if refill == nil {
+		return nil
+	}
+	select {
+	case <-refill:
+		return nil
+	case <-b.ended: // the refill may never have started
+		return errors.Of(errors.KindSessionEnded)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
