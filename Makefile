@@ -6,11 +6,11 @@ DIR ?= $(CURDIR)/mnt
 DEMO := $(CURDIR)/.demo
 BIN := $(CURDIR)/bin/dfs
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
-PKG ?= ./...
-# Nothing here is C: a Go toolchain is all that it takes.
+PKG ?=
+# Nothing here is C. Only the race detector needs cgo.
 export CGO_ENABLED := 0
 
-.PHONY: build demo demo-mount demo-stop demo-clean test lint bench soak repeat spec errcover clean
+.PHONY: build demo demo-mount demo-stop demo-clean test check race lint bench soak repeat spec errcover clean
 
 build: ## build bin/dfs
 	@set -e; go=$$(scripts/setup.sh build | tail -n 1); mkdir -p bin; \
@@ -31,11 +31,21 @@ demo-stop: ## unmount and stop everything the demo started
 demo-clean: demo-stop ## and remove its data
 	@rm -rf "$(DEMO)"; echo "the data is removed: $(DEMO)"
 
-test: ## all the tests that CI runs
+test: ## what CI runs: lint, race and all tests; with PKG=./wal/... only the tests of these packages
+ifeq ($(PKG),)
+	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/lint.sh "$$go"; scripts/test.sh "$$go" race; scripts/test.sh "$$go" all
+else
 	@set -e; go=$$(scripts/setup.sh test "$(PKG)" | tail -n 1); scripts/test.sh "$$go" $(PKG)
+endif
 
-lint: ## gofmt, go vet, golangci-lint with the import rules
-	@set -e; go=$$(scripts/setup.sh build | tail -n 1); scripts/lint.sh "$$go"
+check: ## the quick tests; needs no root
+	@set -e; go=$$(scripts/setup.sh check | tail -n 1); scripts/test.sh "$$go" quick
+
+race: ## the concurrent packages under the race detector
+	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/test.sh "$$go" race
+
+lint: ## gofmt, golangci-lint, and go vet and a build for arm64
+	@set -e; go=$$(scripts/setup.sh check | tail -n 1); scripts/lint.sh "$$go"
 
 bench: build ## the figures of docs/performance.md
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); "$$go" -C bench run . -dfs "$(BIN)"

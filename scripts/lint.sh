@@ -1,9 +1,26 @@
 #!/usr/bin/env bash
-# gofmt, go vet and golangci-lint (pinned in lint/go.mod, a module of its own).
+# The static checks of both modules: scripts/lint.sh GO
+# gofmt, golangci-lint (pinned in lint/go.mod; it includes go vet), and go vet and a build for arm64.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1
-unformatted=$("$(dirname "$("$go" env GOROOT)/bin/go")/gofmt" -l $(git ls-files '*.go'))
-[ -z "$unformatted" ] || { echo "gofmt: $unformatted"; exit 1; }
-"$go" vet ./...
-"$go" tool -modfile=lint/go.mod golangci-lint run ./...
+release=0978fdd # tests/release names it too
+git cat-file -e "$release^{commit}" 2>/dev/null || {
+	echo "lint compares with the release, commit $release, and cannot read that commit. In a shallow clone, run: git fetch --unshallow" >&2
+	exit 1
+}
+PATH=$(dirname "$go"):$PATH # golangci-lint runs the go command
+scripts/gofmt.sh "$go"
+golangci=$("$go" tool -n -modfile=lint/go.mod golangci-lint)
+failed=0
+lint() { (cd "$module" && "$golangci" run --allow-serial-runners --show-stats=false "$@" ./...) || failed=1; }
+for module in . bench; do
+	GOARCH=arm64 "$go" -C $module vet ./... || failed=1
+	lint --disable errcheck
+	# The release's tests leave errors unchecked, so errcheck reads only the newer lines of tests.
+	lint --enable-only errcheck --tests=false
+	lint --enable-only errcheck --new-from-rev $release
+done
+GOARCH=arm64 "$go" build -o /dev/null ./cmd/dfs
+[ $failed = 0 ] || exit 1
+echo "lint: no findings"

@@ -3,13 +3,14 @@
 # version in go.mod, and Debian/Ubuntu packages. Prints nothing when all is there.
 #
 #   scripts/setup.sh build     what `make build` and `make demo` need
+#   scripts/setup.sh check     what `make check` and `make lint` need
 #   scripts/setup.sh test [PACKAGES]   what `make test` needs on top, root among it
 #   scripts/setup.sh spec      what `make spec` needs
 #
 # The last line of its standard output is the go command to use.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-purpose=${1:?usage: scripts/setup.sh build|test|spec}
+purpose=${1:?usage: scripts/setup.sh build|check|test|spec}
 
 say() { echo "dfs setup: $*" >&2; }
 have() { command -v "$1" >/dev/null 2>&1; }
@@ -18,7 +19,7 @@ missing=()
 need() { have "$1" || missing+=("$2"); } # need COMMAND PACKAGE
 
 if [ "$purpose" = test ] && { [ "$(id -u)" -ne 0 ] || ! (: <>/dev/fuse) 2>/dev/null; }; then
-	say "the tests need root, and a /dev/fuse that can be opened: sudo make test. A part that needs neither: make test PKG=./wal/..."
+	say "the tests need root, and a /dev/fuse that can be opened: sudo make test. The quick tests need neither: make check"
 	[ "${2:-./...}" != ./... ] || exit 1
 fi
 
@@ -59,8 +60,12 @@ toolchain_by_module() {
 	echo "$dir/bin/go"
 }
 
-need fusermount3 fuse3
-need ip iproute2
+if [ "$purpose" = check ]; then
+	need git git
+else
+	need fusermount3 fuse3
+	need ip iproute2
+fi
 if [ "$purpose" = test ]; then
 	need git git
 	need xz xz-utils
@@ -73,6 +78,8 @@ if [ "$purpose" = test ]; then
 fi
 if [ "$purpose" = spec ]; then
 	need spin spin
+fi
+if [ "$purpose" = spec ] || [ "$purpose" = test ]; then # spin's verifier and the race detector are built with gcc
 	need gcc gcc
 	[ -e /usr/include/stdio.h ] || missing+=(libc6-dev)
 fi

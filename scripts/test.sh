@@ -1,17 +1,50 @@
 #!/usr/bin/env bash
-# Runs the tests: scripts/test.sh GO PACKAGES…
-# Fails if a test that should run here was skipped. Ends with go test's own closing lines.
+# Runs tests, and ends with go test's own closing lines. A skipped test counts as a failure.
+#
+#   scripts/test.sh GO all          every test of both modules
+#   scripts/test.sh GO race         the concurrent packages under the race detector, without their slow tests
+#   scripts/test.sh GO quick        the tests that are quick and need no root
+#   scripts/test.sh GO PACKAGES…    gofmt, go vet and every test of these packages
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1
 shift
-unformatted=$("$("$go" env GOROOT)/bin/gofmt" -l $(git ls-files '*.go'))
-[ -z "$unformatted" ] || { echo "gofmt: $unformatted"; exit 1; }
-"$go" vet "$@"
 PATH=$(dirname "$go"):$PATH # tests run the go command, too
 export PATH
 report=$(mktemp)
 trap 'rm -f "$report"' EXIT
 "$go" build -o "$report" ./internal/tools/testreport
+
+concurrent=(./blockstore/{blockrpc,raftstore}/... ./lockserver/... ./wal/... ./fs ./fs/{filerpc,internal}/... ./fuse/... ./posixclient
+	./internal/{answers,cluster,fileconn,mux})
+slow="^($(grep '^Test' scripts/slow-tests.txt | paste -sd '|'))\$"
 # Tests on real processes share two cores: few packages at a time.
-"$go" test -count=1 -timeout 20m -p 2 -json "$@" | "$report"
+flags=(-count=1 -timeout 20m -p 2 -json)
+
+case $1 in
+all)
+	{
+		failed=0
+		"$go" test "${flags[@]}" ./... || failed=1
+		"$go" -C bench test "${flags[@]}" ./... && exit $failed
+	} | "$report"
+	;;
+race)
+	echo "---- with the race detector"
+	CGO_ENABLED=1 "$go" test "${flags[@]}" -race -short -skip "$slow" "${concurrent[@]}" | "$report"
+	;;
+quick)
+	scripts/gofmt.sh "$go"
+	{
+		failed=0
+		# The packages under tests run clusters of processes, and the tests of fuse mount.
+		"$go" test -json -count=1 -short -skip "$slow" $("$go" list ./... | grep -v '^dfs/tests/\|^dfs/fuse$') || failed=1
+		"$go" test -json -count=1 -run '^Test(GoAPI|RPCs)$' ./tests/release && exit $failed
+	} | "$report" -without-root
+	;;
+*)
+	scripts/gofmt.sh "$go"
+	"$go" vet "$@"
+	"$go" test "${flags[@]}" "$@" | "$report"
+	;;
+esac

@@ -2,11 +2,13 @@
 // shows what a person wants of it: every package's closing line as go test wrote it, the whole
 // output of every test that failed, the tests that were skipped, and near its end again each failed test with its last lines. Its exit code
 // is 1 if a test failed, or if one was skipped whose reason does not say "long run": what should run must run.
+// With -without-root, the reason "needs root" is accepted too.
 package main
 
 import (
 	"bufio"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -32,10 +34,14 @@ type report struct {
 	broken  map[string]bool // packages with a test that failed
 	skipped []string        // "package test: reason" of those that should have run
 	closing []string        // the packages' own closing lines
+
+	withoutRoot bool // tests that need root may be skipped
 }
 
 func main() {
 	r := newReport(os.Stdout)
+	flag.BoolVar(&r.withoutRoot, "without-root", false, "accept tests that are skipped because they need root")
+	flag.Parse()
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {
@@ -68,7 +74,7 @@ func (r *report) take(e event) {
 	case "pass":
 		delete(r.output, key)
 	case "skip":
-		if text := strings.Join(r.output[key], ""); e.Test != "" && !strings.Contains(text, "long run") {
+		if text := strings.Join(r.output[key], ""); e.Test != "" && !r.maySkip(text) {
 			r.skipped = append(r.skipped, e.Package+" "+e.Test+":\n"+text)
 		}
 		delete(r.output, key)
@@ -80,6 +86,10 @@ func (r *report) take(e event) {
 		_, _ = fmt.Fprintf(r.out, "---- %s %s failed:\n%s", e.Package, e.Test, strings.Join(r.output[key], ""))
 		delete(r.output, key)
 	}
+}
+
+func (r *report) maySkip(reason string) bool {
+	return strings.Contains(reason, "long run") || r.withoutRoot && strings.Contains(reason, "needs root")
 }
 
 // Of a failed test so many lines are shown again, each no longer than so many bytes.

@@ -43,6 +43,22 @@ func TestReport(t *testing.T) {
 	}
 }
 
+func TestWithoutRoot(t *testing.T) {
+	for _, c := range []struct {
+		withoutRoot bool
+		reason      string
+		code        int
+	}{{false, "needs root", 1}, {true, "needs root", 0}, {true, "another reason", 1}} {
+		r := newReport(new(strings.Builder))
+		r.withoutRoot = c.withoutRoot
+		r.take(event{Action: "output", Package: "p", Test: "T", Output: c.reason})
+		r.take(event{Action: "skip", Package: "p", Test: "T"})
+		if code := r.end(nil); code != c.code {
+			t.Errorf("%+v: exit code %d", c, code)
+		}
+	}
+}
+
 // TestFailedAtTheEnd: each failed test is named again with its last lines, just before go test's own closing lines.
 func TestFailedAtTheEnd(t *testing.T) {
 	fail := func(pkg, test string, output ...string) (list []event) {
