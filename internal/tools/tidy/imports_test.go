@@ -19,7 +19,8 @@ type direction struct {
 }
 
 var up = []string{"dfs/admin", "dfs/fuse", "dfs/posixclient", "dfs/cmd",
-	"dfs/internal/assembly", "dfs/internal/devcluster", "dfs/internal/shell", "dfs/internal/copytree", "dfs/internal/listing"}
+	"dfs/internal/assembly", "dfs/internal/devcluster", "dfs/internal/mounting",
+	"dfs/internal/shell", "dfs/internal/copytree", "dfs/internal/listing"}
 
 // leaves are the helpers below all layers. Every package may import them, and they import only each other.
 var leaves = []string{
@@ -56,7 +57,7 @@ var directions = []direction{
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore", "dfs/internal/boltfile"}, deny: []string{"go.etcd.io/bbolt"}, tests: true,
 		why: "only tests of the block store open its bbolt files"},
 	{from: []string{"dfs"}, except: []string{"dfs/fuse", "dfs/bench", "dfs/tests"}, deny: []string{"github.com/hanwen/go-fuse"}, tests: true, why: "go-fuse belongs to fuse"},
-	{from: []string{"dfs"}, except: []string{"dfs/blockstore/blockrpc", "dfs/lockserver/lockrpc", "dfs/fs/filerpc", "dfs/posixclient", "dfs/admin", "dfs/internal", "dfs/cmd"},
+	{from: []string{"dfs"}, except: []string{"dfs/blockstore/blockrpc", "dfs/lockserver/lockrpc", "dfs/fs/filerpc", "dfs/posixclient", "dfs/admin", "dfs/internal"},
 		deny: []string{"google.golang.org/grpc", "google.golang.org/protobuf", "dfs/internal/wire"}, why: "gRPC belongs to the *rpc packages"},
 	{from: []string{"dfs"}, except: []string{"dfs/cmd"}, deny: []string{"github.com/spf13/cobra"}, tests: true, why: "flags belong to cmd"},
 }
@@ -137,6 +138,7 @@ func TestDirections(t *testing.T) {
 		{"dfs/internal/retry", "dfs/internal/cluster", false},
 		{"dfs/internal/transport", "dfs/internal/mux", false},
 		{"dfs/admin", "dfs/internal/assembly", false},
+		{"dfs/cmd/dfs", "dfs/internal/wire/blockpb", false},
 		{"dfs/fs/internal/blockcache", "dfs/fuse", false},
 		{"dfs/fuse/internal/dcache", "dfs/fs/layout", false},
 		{"dfs/blockstore/raftstore/internal/raftnet", "github.com/hashicorp/raft", true},
