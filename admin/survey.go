@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
+	"dfs/internal/cluster"
 	"dfs/internal/parse"
 )
 
@@ -32,15 +33,12 @@ type survey []reply
 func (c *Client) survey(ctx context.Context) survey {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	replies, asked := make(chan reply), map[string]bool{}
+	var search cluster.Search[string, reply]
 	ask := func(addr string) {
-		if key := parse.AddressKey(addr); !asked[key] {
-			asked[key] = true
-			go func() {
-				status, err := c.statusAt(ctx, addr)
-				replies <- reply{addr, status, err}
-			}()
-		}
+		search.Ask(parse.AddressKey(addr), func() reply {
+			status, err := c.statusAt(ctx, addr)
+			return reply{addr, status, err}
+		})
 	}
 	for _, addr := range c.seeds {
 		ask(addr)
@@ -49,22 +47,20 @@ func (c *Client) survey(ctx context.Context) survey {
 		ask(m.Address)
 	}
 	var s survey
-	var grace *time.Timer
-	for len(s) < len(asked) {
-		r := <-replies
+	var deadline time.Time
+	for r, ok := search.Next(deadline); ok; r, ok = search.Next(deadline) {
 		s = append(s, r)
 		if r.status != nil {
 			for _, m := range r.status.Members {
 				ask(m.Address)
 			}
 		}
-		if grace == nil && s.complete() {
-			grace = time.AfterFunc(surveyGrace, cancel)
+		if deadline.IsZero() && s.complete() {
+			deadline = time.Now().Add(surveyGrace)
 		}
 	}
-	if grace != nil {
-		grace.Stop()
-	}
+	cancel()
+	search.Drain(func(r reply) { s = append(s, r) })
 	slices.SortFunc(s, func(a, b reply) int { return cmp.Compare(a.address, b.address) })
 	return s
 }

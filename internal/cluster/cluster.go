@@ -32,6 +32,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 	"dfs/internal/rpcerr"
 )
 
@@ -86,6 +87,7 @@ type node struct {
 	last     string            // what it said last, for errors
 	fails    int               // questions or calls that failed since the last answer
 	retryAt  time.Time         // while fails > 0: when to ask again
+	backoff  retry.Backoff     // of retryAt
 	answered time.Time
 }
 
@@ -151,6 +153,7 @@ func (c *Cluster) addLocked(addr string) (*node, error) {
 		return nil, err
 	}
 	n := &node{addr: addr, sameHost: sameHost(addr), last: "not asked yet"}
+	n.backoff = retry.Backoff{Min: 250 * time.Millisecond, Max: 10 * time.Second}
 	conn, err := grpc.NewClient(DialTarget(addr), c.dialOptions(n)...)
 	if err != nil {
 		return nil, errors.New(errors.KindInvalid, "cannot make a connection to node address %q: %w", addr, err)
@@ -366,7 +369,7 @@ func (c *Cluster) KnownLeader() string {
 func (c *Cluster) failLocked(n *node, err error) {
 	n.fails++
 	n.last = err.Error()
-	n.retryAt = time.Now().Add(min(250*time.Millisecond<<min(n.fails-1, 6), 10*time.Second))
+	n.retryAt = time.Now().Add(n.backoff.Next())
 }
 
 // Close ends every connection and whatever is under way.

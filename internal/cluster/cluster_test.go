@@ -304,6 +304,7 @@ func TestStrangerAnswersNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		n["c"].srv.Stop()
+		synctest.Wait() // the client sees the old connection close
 		f.add("c:1", Info{Node: "z", ClusterID: "Y"})
 		if err := ask(); !errors.Is(err, errors.KindUnavailable) || !strings.Contains(err.Error(), "Y") {
 			t.Errorf("a stranger's answer: %v", err)

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 )
 
 const (
@@ -50,7 +50,8 @@ type answer struct {
 // (the nodes given are of several clusters, or all of another one).
 func (c *Cluster) Leader(ctx context.Context) (*grpc.ClientConn, blockstore.Leadership, error) {
 	start := time.Now()
-	for wait := backoffMin; ; wait = min(2*wait, backoffMax) {
+	backoff := retry.Backoff{Min: backoffMin, Max: backoffMax, Jitter: true}
+	for {
 		c.mu.Lock()
 		if c.closed {
 			c.mu.Unlock()
@@ -73,11 +74,7 @@ func (c *Cluster) Leader(ctx context.Context) (*grpc.ClientConn, blockstore.Lead
 		if c.knowsLeader() {
 			continue
 		}
-		t := time.NewTimer(wait/2 + rand.N(wait))
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
+		if backoff.Wait(ctx) != nil {
 			return nil, blockstore.Leadership{}, c.noLeader(ctx, start)
 		}
 	}
@@ -151,12 +148,10 @@ func (c *Cluster) startRoundLocked() *round {
 
 // asking is the state of one round; it belongs to the round's goroutine.
 type asking struct {
-	c       *Cluster
-	ctx     context.Context
-	asked   map[*node]bool
-	answers chan answer
-	left    int
-	best    *answer // who says that it leads, in the greatest term
+	c      *Cluster
+	ctx    context.Context
+	search Search[*node, answer]
+	best   *answer // who says that it leads, in the greatest term
 }
 
 // runRound asks the hinted leader, then all, those that the answers name too.
@@ -164,10 +159,9 @@ func (c *Cluster) runRound() error {
 	c.mu.Lock()
 	learning := c.id == ""
 	hint := c.hint
-	n := len(c.order)
 	c.mu.Unlock()
 	ctx, cancel := context.WithTimeout(c.ctx, c.opts.AskTimeout)
-	a := &asking{c: c, ctx: ctx, asked: map[*node]bool{}, answers: make(chan answer, n+8)}
+	a := &asking{c: c, ctx: ctx}
 	defer a.drain(cancel)
 	grace := selfGrace
 	if learning {
@@ -177,23 +171,20 @@ func (c *Cluster) runRound() error {
 		return nil
 	}
 	a.askAll()
-	var graceC, quietC <-chan time.Time
-	for waiting := true; waiting && a.left > 0; {
-		select {
-		case ans := <-a.answers:
-			a.left--
-			a.take(ans)
-			a.askAll()
-			if quietC == nil && ans.err == nil {
-				quietC = time.After(max(quietGrace, grace))
-			}
-			if graceC == nil && a.best != nil {
-				graceC = time.After(grace)
-			}
-		case <-graceC:
-			waiting = false
-		case <-quietC:
-			waiting = false
+	var deadline time.Time
+	endWithin := func(d time.Duration) {
+		if at := time.Now().Add(d); deadline.IsZero() || at.Before(deadline) {
+			deadline = at
+		}
+	}
+	for ans, ok := a.search.Next(deadline); ok; ans, ok = a.search.Next(deadline) {
+		a.take(ans)
+		a.askAll()
+		if ans.err == nil {
+			endWithin(max(quietGrace, grace))
+		}
+		if a.best != nil {
+			endWithin(grace)
 		}
 	}
 	a.c.settle(a.best)
@@ -202,21 +193,14 @@ func (c *Cluster) runRound() error {
 
 // drain takes in the answers that come after the round, in the background.
 func (a *asking) drain(cancel context.CancelFunc) {
-	if a.left == 0 {
-		cancel()
-		return
-	}
-	a.c.wg.Add(1)
-	go func() {
-		defer a.c.wg.Done()
+	a.c.wg.Go(func() {
 		defer cancel()
-		for ; a.left > 0; a.left-- {
-			ans := <-a.answers
+		a.search.Drain(func(ans answer) {
 			if a.c.note(ans) && ans.err == nil && ans.info.Leadership.Self {
 				a.c.settle(&ans)
 			}
-		}
-	}()
+		})
+	})
 }
 
 // askHint asks one node ahead of all; true: it leads.
@@ -229,18 +213,10 @@ func (a *asking) askHint(addr string) bool {
 		return false
 	}
 	a.ask(n)
-	t := time.NewTimer(hintHeadStart)
-	defer t.Stop()
-	select {
-	case ans := <-a.answers:
-		a.left--
+	if ans, ok := a.search.Next(time.Now().Add(hintHeadStart)); ok {
 		a.take(ans)
-		if a.best != nil {
-			return a.c.settle(a.best)
-		}
-	case <-t.C:
 	}
-	return false
+	return a.c.settle(a.best)
 }
 
 // askAll asks every node that was not asked in this round.
@@ -248,7 +224,7 @@ func (a *asking) askAll() {
 	a.c.mu.Lock()
 	var todo []*node
 	for _, addr := range a.c.order {
-		if n := a.c.nodes[addr]; !a.asked[n] && (n.static || a.c.usableLocked(n)) {
+		if n := a.c.nodes[addr]; n.static || a.c.usableLocked(n) {
 			todo = append(todo, n)
 		}
 	}
@@ -259,18 +235,11 @@ func (a *asking) askAll() {
 }
 
 func (a *asking) ask(n *node) {
-	if a.asked[n] {
-		return
-	}
-	a.asked[n] = true
-	a.left++
-	a.c.wg.Add(1)
-	go func() {
-		defer a.c.wg.Done()
+	a.search.Ask(n, func() answer {
 		start := time.Now()
 		info, err := Ask(a.ctx, n.conn)
-		a.answers <- answer{n, info, time.Since(start), err}
-	}()
+		return answer{n, info, time.Since(start), err}
+	})
 }
 
 // take notes an answer and remembers the best.
@@ -291,7 +260,7 @@ func (a *asking) verdict(learning bool) error {
 	defer c.mu.Unlock()
 	var foreign error
 	others := false
-	for n := range a.asked {
+	for n := range a.search.Asked() {
 		switch {
 		case n.foreign == nil:
 			others = true
@@ -305,7 +274,7 @@ func (a *asking) verdict(learning bool) error {
 	if learning {
 		// Which of the clusters is meant is not for a race to decide.
 		c.id, c.leader, c.members, c.membersIndex = c.opts.ClusterID, nil, nil, 0
-		for n := range a.asked {
+		for n := range a.search.Asked() {
 			n.foreign = nil
 		}
 	}
@@ -325,6 +294,7 @@ func (c *Cluster) note(ans answer) bool {
 	}
 	info := ans.info
 	n.id, n.fails, n.answered = info.Node, 0, time.Now()
+	n.backoff.Reset()
 	if n.latency == 0 {
 		n.latency = ans.took
 	} else {

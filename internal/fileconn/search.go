@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"dfs/internal/cluster"
 	"dfs/internal/errors"
 )
 
@@ -20,40 +21,29 @@ func (c *Conn) attachAny(ctx context.Context) (*Attachment, error) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan answer, len(c.addrs))
-	asked, open := 0, 0
-	ask := func() {
-		if asked < len(c.addrs) {
-			asked, open = asked+1, open+1
-			addr := c.addr()
-			go func() {
-				a, err := c.attach(ctx, addr)
-				answers <- answer{a, err}
-			}()
-		}
-	}
-	timer := time.NewTicker(askNextAfter)
-	defer timer.Stop()
+	var search cluster.Search[int, answer]
 	var said []string
-	for ask(); open > 0; {
-		select {
-		case <-timer.C:
-			ask()
-		case got := <-answers:
-			open--
-			if got.err == nil {
-				cancel()
-				go func() { // those that answer all the same
-					for range open {
-						if late := <-answers; late.err == nil {
-							late.a.close()
-						}
-					}
-				}()
-				return got.a, nil
-			}
+	for turn := 0; turn < len(c.addrs) || search.Pending() > 0; turn++ {
+		var deadline time.Time
+		if turn < len(c.addrs) {
+			addr := c.addr()
+			search.Ask(turn, func() answer {
+				a, err := c.attach(ctx, addr)
+				return answer{a, err}
+			})
+			deadline = time.Now().Add(askNextAfter)
+		}
+		switch got, ok := search.Next(deadline); {
+		case !ok:
+		case got.err != nil:
 			said = append(said, got.err.Error())
-			ask()
+		default:
+			go search.Drain(func(late answer) {
+				if late.err == nil {
+					late.a.close()
+				}
+			})
+			return got.a, nil
 		}
 	}
 	return nil, errors.New(errors.KindUnavailable, "%s", strings.Join(said, "; "))
