@@ -3,6 +3,8 @@ package fuse
 import (
 	"slices"
 	"time"
+
+	"dfs/fuse/internal/procfs"
 )
 
 // The task that revalidates a name sets its timeout itself, when it runs again after the answer, and holds no lock for which an expiry would wait. On a
@@ -38,7 +40,7 @@ func (c *conn) arrived(a *arrival) bool {
 	if c.notify.unanswered(a.unique) {
 		return false
 	}
-	ran, runnable := thread{pid: a.pid}.progress()
+	ran, runnable := procfs.Task{PID: a.pid}.Progress()
 	if a.ran == "" {
 		a.ran = ran
 	}

@@ -10,6 +10,7 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"dfs/fs"
+	"dfs/fuse/internal/procfs"
 	"dfs/internal/errors"
 )
 
@@ -65,7 +66,7 @@ const (
 type inflight struct {
 	request
 	caller fs.Caller
-	thread thread
+	task   procfs.Task
 	unique uint64 // the kernel's number of it
 	mark   uint64 // ledger mark
 	op     string
@@ -87,10 +88,10 @@ func (c *conn) begin(cancel <-chan struct{}, h *gofuse.InHeader, op string) *inf
 	if h.NodeId == rootAlias {
 		h.NodeId = gofuse.FUSE_ROOT_ID
 	}
-	r := &inflight{thread: thread{h.Pid, h.Uid}, unique: h.Unique, op: op, ino: h.NodeId, since: now, mark: c.names.begin()}
+	r := &inflight{task: procfs.Task{PID: h.Pid, UID: h.Uid}, unique: h.Unique, op: op, ino: h.NodeId, since: now, mark: c.names.begin()}
 	r.request.Context, r.request.cancel, r.request.pid = backgroundContext, cancel, h.Pid
 	r.anySignal = op == opLockWait
-	r.caller = fs.Caller{UID: h.Uid, GID: h.Gid, Task: &r.thread, Kernel: true}
+	r.caller = fs.Caller{UID: h.Uid, GID: h.Gid, Task: &r.task, Kernel: true}
 	c.mu.Lock()
 	c.inflight[r] = struct{}{}
 	if c.ended {

@@ -2,13 +2,7 @@ package fuse
 
 import (
 	"context"
-	"fmt"
-	"os"
-	"slices"
-	"strconv"
 	"sync"
-
-	"golang.org/x/sys/unix"
 )
 
 // request is the context of one FUSE request. It is done when the caller is
@@ -110,29 +104,4 @@ func (r *request) stop() {
 		go f()
 	}
 	r.after = nil
-}
-
-// beingKilled reports whether thread pid has SIGKILL pending, or is gone.
-func beingKilled(pid uint32) bool {
-	if pid == 0 {
-		return false // of another process namespace: nobody can tell
-	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return os.IsNotExist(err)
-	}
-	return killPending(string(status))
-}
-
-// killPending looks for SIGKILL in the masks of /proc/PID/status, the thread's and the process's.
-func killPending(status string) bool {
-	return slices.ContainsFunc([]string{"SigPnd", "ShdPnd"}, func(field string) bool {
-		mask, err := maskOf(status, field)
-		return err == nil && mask&(1<<(unix.SIGKILL-1)) != 0
-	})
-}
-
-// maskOf is a field of /proc/PID/status that is a hexadecimal mask.
-func maskOf(status, field string) (uint64, error) {
-	return strconv.ParseUint(fieldOf(status, field), 16, 64)
 }

@@ -2,8 +2,6 @@ package fuse
 
 import (
 	"context"
-	"os"
-	"os/exec"
 	"runtime"
 	"testing"
 	"time"
@@ -89,33 +87,5 @@ func TestDerivedContexts(t *testing.T) {
 	defer cancel()
 	if !ended(late) {
 		t.Error("a context made of an ended one goes on")
-	}
-}
-
-func TestKillPending(t *testing.T) {
-	for status, want := range map[string]bool{
-		"Name:\tx\nSigPnd:\t0000000000000100\nShdPnd:\t0000000000000000\n": true,
-		"SigPnd:\t0000000000000000\nShdPnd:\t0000000000000100\n":           true,
-		"SigPnd:\t0000000000002000\nShdPnd:\t0000000000000001\n":           false,
-		"SigPnd:\t\nShdPnd:\tzz\n":                                         false,
-		"SigQ:\t0/100\nSigBlk:\t0000000000000100\n":                        false,
-		"": false,
-	} {
-		if got := killPending(status); got != want {
-			t.Errorf("%q: %v, want %v", status, got, want)
-		}
-	}
-	if beingKilled(uint32(os.Getpid())) {
-		t.Error("this very process is being killed, it seems")
-	}
-	child := exec.Command("true")
-	if err := child.Run(); err != nil {
-		t.Fatal(err)
-	}
-	if !beingKilled(uint32(child.Process.Pid)) {
-		t.Error("a process that is gone counts as alive")
-	}
-	if beingKilled(0) {
-		t.Error("a caller of another process namespace is taken for dead")
 	}
 }

@@ -79,7 +79,7 @@ func (c *conn) SetAttr(cancel <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse
 		s.Mtime = &t
 	}
 	s.KillPriv = in.Valid&gofuse.FATTR_KILL_SUIDGID != 0
-	s.TakesBack = s.Size != nil && h != 0 && c.takesBack(r.pid, in.Fh)
+	s.TakesBack = s.Size != nil && h != 0 && c.takesBack(r, in.Fh)
 	var e fs.Entry
 	var err error
 	if s.TakesBack && c.opt.Uncached {
@@ -98,10 +98,10 @@ func (c *conn) SetAttr(cancel <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse
 // longer and failed it truncates the file to the size that it knows, which others may have changed since. It looks like an ftruncate(2).
 // No write need have come: it may have failed on the caller's memory. But a worker of io_uring shows the call in which it was made, whatever it does now: its
 // truncation is taken for the program's unless a write has failed here.
-func (c *conn) takesBack(pid uint32, h uint64) bool {
+func (c *conn) takesBack(r *inflight, h uint64) bool {
 	_, failed := c.failed.LoadAndDelete(h)
-	call, _, ok := callOf(pid)
-	return ok && slices.Contains(writeCalls[:], call) && (failed || !thread{pid: pid}.servesRing())
+	call, ok := r.task.Syscall()
+	return ok && slices.Contains(writeCalls[:], call.Number) && (failed || !r.task.IsRingWorker())
 }
 
 // writeCalls are the system calls in which files are written past the page cache.

@@ -63,7 +63,7 @@ func (c *conn) Lookup(cancel <-chan struct{}, h *gofuse.InHeader, name string, o
 // unmounts what is mounted there or below. ENOMEM it only reports.
 func (c *conn) lookupFailed(r *inflight, name string, err error) gofuse.Status {
 	status := c.status(r, err)
-	if status == gofuse.EIO && holdsMounts(r.pid, name) {
+	if status == gofuse.EIO && r.task.HasMountsBelow(name) {
 		return gofuse.Status(unix.ENOMEM)
 	}
 	return status

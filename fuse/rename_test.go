@@ -5,13 +5,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -338,32 +336,6 @@ func TestSecondPassIsNotForgotten(t *testing.T) {
 	}
 }
 
-// TestCallOfBusyTask: a task that has asked, but has no processor to begin to wait with, is waited for.
-func TestCallOfBusyTask(t *testing.T) {
-	for end := time.Now().Add(time.Minute); ; {
-		var seen atomic.Bool
-		tid := make(chan int, 1)
-		go func() {
-			runtime.LockOSThread()
-			defer runtime.UnlockOSThread()
-			tid <- unix.Gettid()
-			for began := time.Now(); time.Since(began) < 50*time.Millisecond; {
-			}
-			for ts := unix.NsecToTimespec(int64(100 * time.Millisecond)); !seen.Load(); {
-				_ = unix.Nanosleep(&ts, nil)
-			}
-		}()
-		call, _, ok := callOf(uint32(<-tid))
-		seen.Store(true)
-		if ok && call == unix.SYS_NANOSLEEP {
-			return
-		}
-		if call != unix.SYS_FUTEX || time.Now().After(end) { // there the Go runtime has stopped it
-			t.Fatalf("call %d, %v", call, ok)
-		}
-	}
-}
-
 // TestNoStale: the kernel does not begin mkdir, mknod, symlink, link again, so none of their lookups may be answered with ESTALE.
 func TestNoStale(t *testing.T) {
 	for what, call := range map[string]func(from, to string) error{
@@ -429,20 +401,6 @@ func TestRenameOf(t *testing.T) {
 		if has(path, "to") != want {
 			t.Errorf("%q: %v", path, !want)
 		}
-	}
-	long := make([]byte, 3*4096)
-	for i := range long {
-		long[i] = 'x'
-	}
-	for _, end := range []int{1, 100, 4000, 4095} {
-		long[end] = 0
-		if got := stringOf(uint32(os.Getpid()), uint64(uintptr(unsafe.Pointer(&long[0])))); got != string(long[:end]) {
-			t.Errorf("a string of %d bytes is read as %d", end, len(got))
-		}
-		long[end] = 'x'
-	}
-	if got := stringOf(uint32(os.Getpid()), uint64(uintptr(unsafe.Pointer(&long[0])))); got != "" {
-		t.Errorf("a string without end is read as %d bytes", len(got))
 	}
 }
 

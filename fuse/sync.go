@@ -3,12 +3,13 @@ package fuse
 import (
 	"context"
 	"os"
-	"strings"
 	"syscall"
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"dfs/fuse/internal/procfs"
 )
 
 // A whole mount is made durable in four ways:
@@ -101,9 +102,7 @@ func (r *inflight) delaysUmount() bool {
 // umountStatPatience is how long the stat(2) of umount(8) may wait.
 const umountStatPatience = 500 * time.Millisecond
 
-func isUmount(pid uint32) bool {
-	return strings.TrimSpace(thread{pid: pid}.file("comm")) == "umount"
-}
+func isUmount(pid uint32) bool { return procfs.Task{PID: pid}.Name() == "umount" }
 
 // Sync makes everything durable that was written through the dfs mount at dir. It may be called from any process but the
 // mount's own. It fails once if data was lost with an earlier session.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/fs"
+	"dfs/fuse/internal/procfs"
 )
 
 // backgroundContext is the root of every request's context.
@@ -114,7 +115,7 @@ func (c *conn) interrupts() {
 	list := slices.Collect(maps.Keys(c.inflight))
 	c.mu.Unlock()
 	for _, r := range list {
-		r.poll(beingKilled)
+		r.poll(procfs.BeingKilled)
 		if r.delaysUmount() {
 			r.stop()
 		}

@@ -61,8 +61,8 @@ func parseMounts(table string) (mounts []Mount) {
 	return mounts
 }
 
-// MountsWithin reports whether table has a mount inside a dfs mount whose path there goes through name.
-func MountsWithin(table, name string) bool {
+// mountsWithin reports whether table has a mount inside a dfs mount whose path there goes through name.
+func mountsWithin(table, name string) bool {
 	mounts := parseMounts(table)
 	dfsPoints := map[string]string{} // by mount id
 	for _, m := range mounts {

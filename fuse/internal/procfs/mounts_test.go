@@ -29,7 +29,7 @@ func TestMountsWithin(t *testing.T) {
 	for name, want := range map[string]bool{
 		"with blank": true, "hosts": true, "d": true, "elsewhere": false, "a dfs": false, "mnt": false, "blank": false,
 	} {
-		if got := MountsWithin(table, name); got != want {
+		if got := mountsWithin(table, name); got != want {
 			t.Errorf("%q: %v, want %v", name, got, want)
 		}
 	}

@@ -1,5 +1,0 @@
-package fuse
-
-import "golang.org/x/sys/unix"
-
-const renameCall = unix.SYS_RENAME
