@@ -157,8 +157,6 @@ func devBanner(data string, s *devcluster.State) string {
 
 func firstError(a, b error) error { return cmp.Or(a, b) }
 
-func takeLifeline() *os.File { return devcluster.TakeLifeline() }
-
 func underLifeline(ctx context.Context) (context.Context, context.CancelFunc) {
 	return devcluster.WithLifeline(ctx)
 }

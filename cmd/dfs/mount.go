@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"dfs/fuse"
+	"dfs/internal/devcluster"
 	"dfs/internal/mounting"
 )
 
@@ -137,7 +138,7 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 	if f.remount {
 		return mounting.Remount(ctx, c.Dir, c.Flags, c.Wait)
 	}
-	if line := takeLifeline(); line != nil {
+	if line := devcluster.TakeLifeline(); line != nil {
 		defer line.Close() // the nodes of dfs dev end after this process
 	}
 	ready := newReadiness()
