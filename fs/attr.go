@@ -31,11 +31,7 @@ func sectors(in *layout.Inode) uint64 {
 
 // entryOf is the answer about an inode locked by the operation.
 func (ss *session) entryOf(p *pins, n *node, in *layout.Inode) Entry {
-	c := p.cacheable(n.ino)
-	if c {
-		n.kernel.NoteAttrs()
-	}
-	return Entry{Attr: attrOf(in), AttrCacheable: c}
+	return Entry{Attr: attrOf(in), AttrCacheable: p.cacheable(n.ino) && n.kernel.CacheAttrs()}
 }
 
 func (ss *session) now() layout.Time { return layout.TimeOf(ss.s.opts.Now()) }
@@ -95,20 +91,33 @@ func (ss *session) statUse(ino uint64) use {
 // GetAttr tells the attributes.
 func (s *Server) GetAttr(ctx context.Context, c *Caller, ino Ino) (e Entry, err error) {
 	err = s.query(ctx, func(ss *session) error {
-		var p pins
-		if err := ss.lock(ctx, &p, ss.statUse(uint64(ino))); err != nil {
+		n := ss.node(uint64(ino))
+		defer ss.put(n)
+		var reply pagecoherence.SizeReply
+		if e, reply, err = ss.getAttr(ctx, n); err != nil {
 			return err
 		}
-		defer p.unlock()
-		n := p.of(uint64(ino))
-		in, err := ss.loadLikely(ctx, n)
-		if err != nil {
-			return err
+		if c != nil && c.UsesSize {
+			n.kernel.SyncSize(reply)
 		}
-		e = ss.entryOf(&p, n, in)
 		return ss.answer(ctx, false)
 	})
 	return e, err
+}
+
+func (ss *session) getAttr(ctx context.Context, n *node) (e Entry, reply pagecoherence.SizeReply, err error) {
+	began := n.kernel.AttrStamp()
+	var p pins
+	if err := ss.lock(ctx, &p, ss.statUse(n.ino)); err != nil {
+		return e, reply, err
+	}
+	defer p.unlock()
+	in, err := ss.loadLikely(ctx, n)
+	if err != nil {
+		return e, reply, err
+	}
+	e = ss.entryOf(&p, n, in)
+	return e, n.kernel.AttrsReplied(began, in.Size), nil
 }
 
 // Access checks as access(2) does, always.

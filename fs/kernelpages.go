@@ -22,12 +22,28 @@ func (s *Server) initKernel() {
 	if inv := s.opts.Invalidator; inv != nil {
 		s.kernel.Invalidator = kernelInvalidator{inv}
 	}
+	if r, ok := s.opts.Invalidator.(SizeRaiser); ok {
+		s.kernel.RaiseSize = func(ino, size uint64) { r.RaiseSize(Ino(ino), size) }
+	}
 }
 
 // mapsDirect reports whether the kernel allows shared mappings of files that are open for direct I/O.
 func (s *Server) mapsDirect() bool {
 	m, ok := s.opts.Invalidator.(DirectMapper)
 	return !ok || m.MapsDirect()
+}
+
+var _ ShrinkWatcher = (*Server)(nil)
+
+// Shrunk implements ShrinkWatcher.
+func (s *Server) Shrunk(ino Ino) bool {
+	ss := s.cur.Load()
+	if ss == nil {
+		return true
+	}
+	n := ss.node(uint64(ino))
+	defer ss.put(n)
+	return n.kernel.Shrunk()
 }
 
 // appends reports whether a descriptor is opened to append. Such a descriptor needs direct I/O: the page cache would put

@@ -179,8 +179,7 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 	if !n.lk.tryLock(false) {
 		// A committed inode never changes in place, so without the ilock its last committed state is right too.
 		if in := n.in.Load(); in != nil && in != freedInode {
-			n.kernel.NoteAttrs()
-			return Entry{Attr: attrOf(in), AttrCacheable: !n.kernel.Revoking()}, true, nil
+			return Entry{Attr: attrOf(in), AttrCacheable: n.kernel.CacheAttrs()}, true, nil
 		}
 		return e, false, nil
 	}
@@ -189,8 +188,7 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 	if err != nil {
 		return e, false, err
 	}
-	n.kernel.NoteAttrs()
-	return Entry{Attr: attrOf(in), AttrCacheable: !n.kernel.Revoking()}, true, nil
+	return Entry{Attr: attrOf(in), AttrCacheable: n.kernel.CacheAttrs()}, true, nil
 }
 
 // lookupBoth answers with both locks held.
@@ -249,11 +247,15 @@ func (ss *session) lookupLoose(ctx context.Context, dir, child uint64, name stri
 func (ss *session) loadLoose(ctx context.Context, ino, minIndex uint64) (*layout.Inode, error) {
 	n := ss.node(ino)
 	defer ss.put(n)
-	n.kernel.NoteAttrs() // a revoke under way drops them with the others
 	if in := n.in.Load(); in != nil && in != freedInode {
+		n.kernel.NoteAttrs() // a revoke under way drops them with the others
 		return in, nil
 	}
-	return ss.fetchInode(ctx, ino, max(minIndex, ss.minIndex(n.id()))) // that index is of after the look
+	in, err := ss.fetchInode(ctx, ino, max(minIndex, ss.minIndex(n.id()))) // that index is of after the look
+	if err == nil {
+		n.kernel.NoteSize(in.Size)
+	}
+	return in, err
 }
 
 // checkDirWrite is the permission to change entries of a directory.

@@ -89,6 +89,9 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 	if err != nil {
 		return 0, err
 	}
+	if got < len(dst) {
+		n.kernel.NoteSize(in.Size)
+	}
 	if in.Flags&layout.FlagInline == 0 {
 		ss.readAhead(h, n, in, off, uint64(got))
 	}

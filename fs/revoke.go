@@ -72,6 +72,9 @@ func (s *Server) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64,
 
 // revokeCaches does step 4.
 func (ss *session) revokeCaches(n *node, to lockserver.Mode) {
+	if in := n.in.Load(); in != nil {
+		n.kernel.NoteSize(in.Size)
+	}
 	n.kernel.EndRevoke(to)
 	if to == lockserver.None {
 		n.in.Store(nil)

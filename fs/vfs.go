@@ -38,6 +38,8 @@ type Caller struct {
 	// Reopens: an Open is of what a thin client has had open through another server. The owner may, as he may change the mode: it may be a new
 	// file's, which its maker opened whatever that says.
 	Reopens bool
+	// UsesSize: a GetAttr is for a read or a seek, which continues with the size that the kernel has afterwards.
+	UsesSize bool
 }
 
 // Task tells more of a kernel's caller, which waits for its answer meanwhile. It is asked only where the ids do not decide, and does not wait.
@@ -266,6 +268,13 @@ type Invalidator interface {
 
 // Knower is an Invalidator that can tell whether its kernel has an inode ino.
 type Knower interface{ Knows(ino Ino) bool }
+
+// SizeRaiser is an Invalidator that can make its kernel's size of a regular file at least size, which is not 0. RaiseSize
+// changes no cached data. It waits for the requests that have the file's last page locked.
+type SizeRaiser interface{ RaiseSize(ino Ino, size uint64) }
+
+// ShrinkWatcher is a FileSystem that knows, after a Read that ended early, whether its kernel may take the file for longer.
+type ShrinkWatcher interface{ Shrunk(ino Ino) bool }
 
 // DirectMapper is an Invalidator whose kernel may be unable to map a file shared that is open past its page cache (OpenInfo.DirectIO),
 // and to keep mappings coherent with what is written so. Where it is, only descriptors to append are opened like that: through the cache those could write in the wrong place.

@@ -74,6 +74,9 @@ func (s *Server) GetXattr(ctx context.Context, c *Caller, ino Ino, name string) 
 			if err := ss.checkXattr(ctx, c, n, in, name, layout.MayRead); err != nil {
 				return err
 			}
+			if isACL(name) {
+				n.kernel.NoteAttrs() // the kernel caches an ACL until the attributes are invalidated
+			}
 			t := ss.newTx()
 			defer t.done()
 			if value, err = in.XattrGet(t.vdisk(ctx, n), name); err != nil {

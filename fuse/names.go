@@ -190,12 +190,12 @@ func (l *ledger) fresh(mark, ino uint64, ttl time.Duration) time.Duration {
 }
 
 // askAgain tells whether the kernel should ask again for what the request that began at mark, and at since, has read of ino, up to its end: something of ino
-// was dropped since. Not so if it came within askedQuiet of such an answer, however long it took: it may be what that one had the kernel ask.
-func (l *ledger) askAgain(mark, ino uint64, since time.Time) bool {
+// was dropped since. Not so if a READ of one page came within askedQuiet of such an answer, however long it took: it may be what that one had the kernel ask.
+func (l *ledger) askAgain(mark, ino uint64, since time.Time, onePage bool) bool {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.dropped[ino] <= l.stood.askedAt(mark, since) || since.Sub(l.asked[ino]) < askedQuiet {
+	if l.dropped[ino] <= l.stood.askedAt(mark, since) || onePage && since.Sub(l.asked[ino]) < askedQuiet {
 		return false
 	}
 	l.asked[ino] = now

@@ -263,15 +263,18 @@ func TestAskedOnce(t *testing.T) {
 		return mark
 	}
 	began := time.Now()
-	if !l.askAgain(drops(), 5, began) {
+	if !l.askAgain(drops(), 5, began, true) {
 		t.Fatal("something was dropped since the question, and it is not asked again")
 	}
 	l.asked[5] = began.Add(-time.Second)
 	l.sweep(began)
-	if l.askAgain(drops(), 5, began.Add(-950*time.Millisecond)) {
+	if l.askAgain(drops(), 5, began.Add(-950*time.Millisecond), true) {
 		t.Error("what was asked 50 ms after such an answer is to be asked again, as its answer took a second")
 	}
-	if !l.askAgain(drops(), 5, began) {
+	if !l.askAgain(drops(), 5, began, true) {
 		t.Error("what was asked a second after such an answer is not to be asked again")
+	}
+	if !l.askAgain(drops(), 5, time.Now(), false) {
+		t.Error("a READ of several pages counts as a retry, although only a readahead is that long")
 	}
 }

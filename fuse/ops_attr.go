@@ -16,6 +16,7 @@ import (
 func (c *conn) GetAttr(cancel <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse.AttrOut) gofuse.Status {
 	r := c.begin(cancel, &in.InHeader, "getattr")
 	defer c.end(r)
+	r.caller.UsesSize = in.Flags()&gofuse.FUSE_GETATTR_FH != 0
 	e, err := c.fs.GetAttr(r, &r.caller, fs.Ino(in.NodeId))
 	if err != nil {
 		return c.status(r, err)

@@ -18,13 +18,13 @@ func testAskedBeforeAStop(t *testing.T) {
 	l.runs()
 	mark, since := l.begin(), time.Now()
 	for ino, want := range map[uint64]bool{5: true, 6: true, 7: false} {
-		if l.askAgain(mark, ino, since) != want {
+		if l.askAgain(mark, ino, since, true) != want {
 			t.Errorf("inode %d: to be asked again is %v, want %v", ino, !want, want)
 		}
 	}
 	l.stood.until = l.stood.until.Add(-queuedFor)
 	l.asked = map[uint64]time.Time{}
-	if l.askAgain(mark, 6, since) {
+	if l.askAgain(mark, 6, since, true) {
 		t.Error("a request that came long after the stop counts as one that waited for its end")
 	}
 	l.end(mark)

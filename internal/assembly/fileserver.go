@@ -369,6 +369,7 @@ var (
 	_ fs.Invalidator  = (*lateInvalidator)(nil)
 	_ fs.Knower       = (*lateInvalidator)(nil)
 	_ fs.DirectMapper = (*lateInvalidator)(nil)
+	_ fs.SizeRaiser   = (*lateInvalidator)(nil)
 )
 
 func (l *lateInvalidator) set(i fs.Invalidator) { l.to.Store(&i) }
@@ -395,6 +396,14 @@ func (l *lateInvalidator) MapsDirect() bool {
 	}
 	m, ok := (*to).(fs.DirectMapper)
 	return !ok || m.MapsDirect()
+}
+
+func (l *lateInvalidator) RaiseSize(ino fs.Ino, size uint64) {
+	if to := l.to.Load(); to != nil {
+		if r, ok := (*to).(fs.SizeRaiser); ok {
+			r.RaiseSize(ino, size)
+		}
+	}
 }
 
 func (l *lateInvalidator) DropAttr(ino fs.Ino) {

@@ -13,7 +13,9 @@ type Invalidator interface {
 type Kernel struct {
 	// Invalidator is nil if the file server has no kernel, as when it serves thin clients.
 	Invalidator Invalidator
-	PageSize    PageSize
+	// RaiseSize makes the kernel's size of a file at least size. It is nil if the kernel cannot do that.
+	RaiseSize func(ino, size uint64)
+	PageSize  PageSize
 	// MayDirty reports whether the file has a descriptor through which its pages can turn dirty.
 	MayDirty func(ino uint64) bool
 
@@ -29,6 +31,7 @@ type File struct {
 	fills     fillLog
 	tails     zeroedTails
 	handOvers handOvers
+	attrState attrState
 
 	// The kernel may have cached these since the last revoke.
 	pages, names, attrs atomic.Bool
@@ -42,6 +45,10 @@ type File struct {
 // The kernel may then hold anything.
 func (f *File) Init(k *Kernel, ino uint64, locked bool) {
 	f.kernel, f.ino, f.gate.pageSize = k, ino, k.PageSize
+	if k.void.wasOpen(ino) { // the kernel has the attributes from a session that ended
+		f.attrState.revoked()
+		f.attrState.sizeMax = WholeFile.To
+	}
 	if locked {
 		f.pages.Store(true)
 		f.names.Store(true)
@@ -54,6 +61,7 @@ func (f *File) Init(k *Kernel, ino uint64, locked bool) {
 func (f *File) Created() {
 	f.pages.Store(false)
 	f.names.Store(false)
+	f.attrState.reset()
 }
 
 // NotePages notes that the kernel keeps pages of the file.

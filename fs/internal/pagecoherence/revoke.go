@@ -81,6 +81,7 @@ func (f *File) EndRevoke(to lockserver.Mode) {
 		if inv := f.kernel.Invalidator; inv != nil && f.attrs.Load() {
 			inv.DropAttr(f.ino)
 		}
+		f.attrState.revoked()
 		f.attrs.Store(false)
 		f.pages.Store(false)
 		f.names.Store(false)

@@ -1,6 +1,7 @@
 package pagecoherence
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -16,6 +17,7 @@ type voidFiles struct {
 	mu    sync.Mutex
 	last  Loss
 	files map[uint64]*voidFile
+	open  []uint64 // the files that were open at the last loss, sorted
 }
 
 type voidFile struct {
@@ -33,6 +35,7 @@ func (k *Kernel) SessionLost(open []uint64) Loss {
 		v.files = map[uint64]*voidFile{}
 	}
 	v.last++
+	v.open = slices.Sorted(slices.Values(open))
 	for _, ino := range open {
 		v.files[ino] = &voidFile{loss: v.last}
 	}
@@ -90,6 +93,16 @@ func (k *Kernel) invalidateOpen(ino uint64, loss Loss) {
 		// A page that was filled and changed during the invalidation may have been refused. The kernel takes it for clean.
 		k.Invalidator.DropData(ino, 0, 0)
 	}
+}
+
+func (v *voidFiles) wasOpen(ino uint64) bool {
+	if !v.ever.Load() {
+		return false
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	_, found := slices.BinarySearch(v.open, ino)
+	return found
 }
 
 // end allows write-back of ino again, unless a later session has ended too. It reports whether any was refused.

@@ -1,0 +1,132 @@
+package pagecoherence
+
+import "sync"
+
+// This file keeps the kernel's copy of the attributes right although the kernel discards replies. The race:
+//
+//  1. Another mount changes the file. A task here calls read(2), lseek(2) or access(2), and the kernel sends a GETATTR.
+//  2. An invalidation, or the end of a local write, raises the inode's attr_version in the kernel.
+//  3. The reply arrives. fuse_change_attributes discards it, and the call continues with the size and mode from before 1.
+//
+// No notification sets attributes, and the kernel never repeats the request. But one notification raises the size, and
+// that one cannot be discarded. So a file that grew is always right (SyncSize). For the other attributes, revokes avoid
+// step 2: the attributes stay uncached, and need no invalidation, until the kernel has accepted a reply (CacheAttrs).
+
+// uncachedReplies is the number of consecutive GETATTR replies without a timeout after a revoke. The first request may
+// date from before the revoke's invalidation. The second one is later, so the kernel accepts its reply.
+const uncachedReplies = 2
+
+// attrState tracks how far the kernel's attributes of a file may be out of date.
+type attrState struct {
+	mu       sync.Mutex
+	stamp    AttrStamp
+	synced   uint64 // value of stamp.revokes at the last SyncSize
+	sizeMax  uint64 // the largest size that the kernel may have taken since then
+	tooLarge bool   // the file has shrunk, and the kernel may not have accepted a reply since
+}
+
+// AttrStamp changes with each revoke, and with each reply that counts toward uncachedReplies.
+type AttrStamp struct {
+	revokes  uint64
+	uncached int // replies that must still go without a timeout
+}
+
+// SizeReply is the size in one GETATTR reply.
+type SizeReply struct {
+	size, revokes uint64
+	shrunk        bool
+}
+
+// AttrStamp returns the stamp that a GETATTR takes before it waits for the lock.
+func (f *File) AttrStamp() AttrStamp {
+	a := &f.attrState
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.stamp
+}
+
+// CacheAttrs reports whether a reply may give the kernel a timeout for the attributes. The caller holds a pin.
+func (f *File) CacheAttrs() bool {
+	if f.Revoking() || f.AttrStamp().uncached > 0 {
+		return false
+	}
+	f.attrs.Store(true)
+	return true
+}
+
+// AttrsReplied notes a GETATTR reply, under the file's lock. Parallel requests count once: after the first reply, a
+// request counts only if it began later.
+func (f *File) AttrsReplied(began AttrStamp, size uint64) SizeReply {
+	a := &f.attrState
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.noteSizeLocked(size)
+	reply := SizeReply{size, a.stamp.revokes, size < a.sizeMax}
+	if a.stamp.uncached == uncachedReplies || a.stamp.uncached > 0 && began == a.stamp {
+		a.stamp.uncached--
+	}
+	if a.stamp.uncached == 0 {
+		a.sizeMax, a.tooLarge = size, false
+	}
+	return reply
+}
+
+// SyncSize makes the kernel's size at least that of the reply, once after each revoke. The caller holds no lock, because
+// the kernel waits for the requests on the file's last page.
+func (f *File) SyncSize(reply SizeReply) {
+	a := &f.attrState
+	a.mu.Lock()
+	synced := a.synced >= reply.revokes
+	a.mu.Unlock()
+	if synced || f.kernel.RaiseSize == nil {
+		return
+	}
+	if reply.size > 0 {
+		f.kernel.RaiseSize(f.ino, reply.size)
+		// A raise makes the kernel discard the reply, so do what the reply would have done. This also removes the empty
+		// page that the raise leaves. After a shrink only the reply can set the size, and an invalidation would discard it.
+		if !reply.shrunk {
+			f.InvalidatePages(WholeFile, LockedWait)
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.stamp.revokes == reply.revokes {
+		a.synced, a.sizeMax = reply.revokes, reply.size
+	}
+}
+
+// NoteSize notes the file's size, which the kernel may take.
+func (f *File) NoteSize(size uint64) {
+	a := &f.attrState
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.noteSizeLocked(size)
+}
+
+// Shrunk reports whether the kernel's size may exceed the last size that was noted.
+func (f *File) Shrunk() bool {
+	a := &f.attrState
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.tooLarge
+}
+
+func (a *attrState) noteSizeLocked(size uint64) {
+	a.tooLarge = a.tooLarge || size < a.sizeMax
+	a.sizeMax = max(a.sizeMax, size)
+}
+
+// revoked notes that other mounts may change the file from now on.
+func (a *attrState) revoked() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.stamp = AttrStamp{a.stamp.revokes + 1, uncachedReplies}
+}
+
+// reset is for a file that the kernel has never seen.
+func (a *attrState) reset() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.stamp.uncached, a.synced, a.sizeMax = 0, a.stamp.revokes, 0
+}
