@@ -26,7 +26,8 @@ func TestMounts(t *testing.T) {
 		dirs = append(dirs, m.Dir)
 	}
 	w := &world{mounts: mounts, dirs: dirs}
-	w.run(t, "matrix", 0.2, 3*time.Minute, w.testMatrix)
+	w.run(t, "matrix", 0.1, 3*time.Minute, w.testMatrix)
+	w.run(t, "racing", 0.1, 3*time.Minute, w.testRacingMatrix)
 	w.run(t, "locks", 0.02, 3*time.Minute, testLocks)
 	w.run(t, "pingpong", 0.04, 3*time.Minute, testPingPong)
 	w.run(t, "handover", 0.02, 3*time.Minute, testHandOver)
