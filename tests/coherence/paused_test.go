@@ -7,8 +7,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -29,13 +29,18 @@ func TestPausedMount(t *testing.T) {
 	c.WaitReady()
 	a, b := c.Mount("--lease", pausedLease.String()), c.Mount() // which is to live, however busy the machine is
 	for round := range soak.Rounds(2, 1) {
-		pauseRound(t, a, b, fmt.Sprintf("round%d", round))
+		// An idle mount flushes within 50 ms, so a stop that comes late loses nothing.
+		for try := 0; !pauseRound(t, a, b, fmt.Sprintf("round%d-%d", round, try)); try++ {
+			if try == 4 {
+				t.Fatal("five stops in a row lost no data")
+			}
+		}
 		if t.Failed() {
 			return
 		}
 	}
 	pausedMapping(t, a, b)
-	if log, err := os.ReadFile(a.Log); err != nil || !strings.Contains(string(log), `msg="unsaved changes of a file are lost" file="/round0/dirty (inode `) {
+	if log, err := os.ReadFile(a.Log); err != nil || !namesLostFile.Match(log) {
 		t.Errorf("the log of the mount that lost data does not name the file (%v)", err)
 	}
 	a.Unmount()
@@ -43,7 +48,10 @@ func TestPausedMount(t *testing.T) {
 	c.Check()
 }
 
-func pauseRound(t *testing.T, a, b *harness.Mount, dir string) {
+var namesLostFile = regexp.MustCompile(`msg="unsaved changes of a file are lost" file="/round0-\d/dirty \(inode `)
+
+// pauseRound reports whether the stop lost data.
+func pauseRound(t *testing.T, a, b *harness.Mount, dir string) bool {
 	must(t, os.Mkdir(a.Path(dir), 0o777))
 	must(t, os.WriteFile(a.Path(dir, "f"), bytes.Repeat([]byte("old"), 5000), 0o666))
 	must(t, os.WriteFile(a.Path(dir, "dirty"), []byte("durable"), 0o666))
@@ -137,7 +145,10 @@ func pauseRound(t *testing.T, a, b *harness.Mount, dir string) {
 	}
 	t.Logf("answers %v after it went on", time.Since(woken).Round(time.Millisecond))
 	if !lostSomething {
-		t.Fatalf("nothing was lost: the file holds %q", data)
+		if string(data) != "volatil" {
+			t.Fatalf("the file holds %q", data)
+		}
+		return false
 	}
 	for i, d := range []*os.File{f, other} {
 		if err := d.Sync(); !errors.Is(err, unix.EIO) {
@@ -158,6 +169,7 @@ func pauseRound(t *testing.T, a, b *harness.Mount, dir string) {
 	if _, err := os.Stat(b.Path(dir, "healed")); err != nil {
 		t.Error(err)
 	}
+	return true
 }
 
 // pausedMapping stops a mount while its kernel has a dirty page of a mapping, all else being durable: what another mount makes durable in the same
