@@ -45,7 +45,7 @@ func TestCopyKeepsHolesAndDirectoryModes(t *testing.T) {
 	}
 	c.must(os.Chmod(tree+"/closed", 0o555))
 	for _, root := range c.everyWay("-r") {
-		if mode := c.lstat(root + "/closed").Mode & 0o7777; mode != 0o555 {
+		if mode := c.lstat(root+"/closed").Mode & 0o7777; mode != 0o555 {
 			t.Errorf("%s/closed has the mode %o", root, mode)
 		}
 		for name := range files {

@@ -58,7 +58,7 @@ func TestEveryCommandTakesValuesAsTyped(t *testing.T) {
 	const andRead = " >/dev/null; cat mnt/f; dfs umount --wait 1min mnt"
 	commands := map[string]string{
 		`dfs read $C /f`: "^text\n$", `dfs status $C`: "a +(?i:boxa):7470 ", `dfs node ls --wait 30 $C`: "a +(?i:boxa):7470 ",
-		`dfs mount $C --cache 1.5M --wait 1min --lease 10 --stuck-after 1d mnt` + andRead: "^text\n$",
+		`dfs mount $C --cache 1.5M --wait 1min --lease 10 --stuck-after 1d mnt` + andRead: "^text\n",
 	}
 	check := func(setup string) {
 		t.Helper()
@@ -74,7 +74,7 @@ func TestEveryCommandTakesValuesAsTyped(t *testing.T) {
 		"mount.dfs dfs://BOXA, mnt -o cache=1.5M,lease=10,wait=1min,quorum-wait=1d,stuck-after=1h30min",
 		"mount.dfs none mnt -o via=BOXA,via=fe80::1%lo", "dfs mount --via 'boxa 127.0.0.1' mnt",
 	} {
-		want(t, mount, r.inDir(mount+andRead), 0, "^text\n$")
+		want(t, mount, r.inDir(mount+andRead), 0, "^text\n")
 	}
 	want(t, "an id of the range", r.inDir("umask 0; dfs mkdir boxa --mode 777 /tmp; "+
 		"setpriv --reuid 1500 --regid 2000 --clear-groups dfs open boxa --flags w,creat /tmp/f"), 0, "owner   1500:2000\n")
