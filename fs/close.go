@@ -41,7 +41,7 @@ func (s *Server) Close(ctx context.Context) error {
 	if reachable {
 		s.releaseKernelFiles()
 		reaping, cancel := context.WithTimeout(ctx, closeReapWait)
-		ss.reaps.awaitAll(reaping)
+		ss.reaper.awaitAll(reaping)
 		cancel()
 	}
 	ss.refuseBackground()

@@ -166,7 +166,7 @@ func TestConcurrentTree(t *testing.T) {
 	}
 	wg.Wait()
 	for _, m := range mounts {
-		m.must(m.Server.cur.Load().sweepOnce(ctx))
+		m.must(m.Server.cur.Load().sweeper.sweep(ctx, nil))
 		m.Server.cur.Load().cache.CheckInvariants()
 	}
 	if a, b := mounts[0].dump(), mounts[1].dump(); a != b {

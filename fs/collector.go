@@ -63,7 +63,7 @@ func (c *Collector) collectList(ctx context.Context, ss *session, w blockstore.W
 	if err := ss.be.Clerk.Acquire(ctx, lockserver.Request{ID: id, Mode: lockserver.Exclusive}); err != nil {
 		return err
 	}
-	list, pages, err := ss.readOrphanList(ctx, w, id)
+	list, pages, err := ss.sweeper.readOrphanList(ctx, w, id)
 	ss.be.Clerk.Unpin(id)
 	if err == nil && pages > 0 {
 		err = ss.checkFormat(ctx) // of a newer one, nothing may be changed
@@ -75,7 +75,7 @@ func (c *Collector) collectList(ctx context.Context, ss *session, w blockstore.W
 	for _, o := range list {
 		due, err := c.due(ctx, ss, listedOrphan{w, o.Ino})
 		if due {
-			err = ss.reap(ctx, o.Ino)
+			err = ss.reaper.reap(ctx, o.Ino)
 		}
 		if isDamage(err) {
 			damaged = err
@@ -87,7 +87,7 @@ func (c *Collector) collectList(ctx context.Context, ss *session, w blockstore.W
 	if waiting || damaged != nil {
 		return damaged
 	}
-	return ss.adopt(ctx, w)
+	return ss.sweeper.adopt(ctx, w)
 }
 
 // due reports whether an orphan may be reaped now.

@@ -49,7 +49,7 @@ func TestCollectorFinishesFreeing(t *testing.T) {
 		m.cur.Load().refuseBackground()
 		ino := m.lookup(RootIno, "big").Attr.Ino
 		m.must(m.Unlink(ctx, root, RootIno, "big"))
-		want(t, "the first turn", m.cur.Load().reapTurn(ctx, uint64(ino)), errors.Errno(errUnfinished))
+		want(t, "the first turn", m.cur.Load().reaper.reapTurn(ctx, uint64(ino)), errors.Errno(errUnfinished))
 		m.must(m.SyncAll(ctx))
 		m.clerk.End(errors.Of(errors.KindSessionEnded))
 		w.collect(new(Collector))

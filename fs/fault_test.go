@@ -70,7 +70,7 @@ func TestOrphans(t *testing.T) {
 	}
 	a.must(a.Release(ctx, h))
 	a.Server.cur.Load().bg.Wait() // the last close frees it in the background
-	b.must(b.Server.cur.Load().sweepOnce(ctx))
+	b.must(b.Server.cur.Load().sweeper.sweep(ctx, nil))
 	for _, n := range []string{"one", "two"} { // open and unlinked on one server that crashes
 		_, h := a.create(RootIno, n)
 		a.write(h, string(bytes.Repeat([]byte("y"), 50_000)), 0)
@@ -80,7 +80,7 @@ func TestOrphans(t *testing.T) {
 	a.must(err)
 	a.must(a.SyncAll(ctx))
 	a.clerk.End(errors.Of(errors.KindSessionEnded))
-	b.must(b.Server.cur.Load().sweepOnce(ctx))
+	b.must(b.Server.cur.Load().sweeper.sweep(ctx, nil))
 	b.must(b.SyncAll(ctx))
 	if left, _ := b.store.Retired(ctx); len(left) != 0 {
 		t.Errorf("writers %v still have an orphan list", left)
@@ -123,7 +123,7 @@ func TestLargeTruncate(t *testing.T) {
 			m.clerk.End(errors.Of(errors.KindSessionEnded))
 			w.disk.Crash()
 			m = w.mount(Options{})
-			m.must(m.Server.cur.Load().sweepOnce(ctx))
+			m.must(m.Server.cur.Load().sweeper.sweep(ctx, nil))
 			if a := m.attr(ino); a.Size != size && a.Size != 300<<20+4 {
 				t.Errorf("cut %d: size %d", cut, a.Size)
 			}

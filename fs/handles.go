@@ -336,7 +336,7 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 			n = cur.node(h.ino)
 			defer cur.put(n)
 		}
-		cur.closed(n, h.dir)
+		cur.sweeper.lastClose(n, h.dir)
 	}
 	switch {
 	case lost&lossAtRelease != 0:
@@ -345,46 +345,6 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 		s.untold.take(h.ino)
 	}
 	return nil
-}
-
-// closed looks whether the file that was closed last here has no name any more. Where the inode
-// is at hand its lock has been held, so its link count is right; else another server has had the lock since and
-// may have unlinked it, being told that it was open here: so it is looked at in the background. A directory waits for the next
-// sweep, because to list one that others change would else take its lock away from them a second time.
-func (ss *session) closed(n *node, dir bool) {
-	in := n.in.Load()
-	if in == freedInode || in != nil && in.Nlink > 0 || in == nil && dir && ss.orph.lookLater(n.ino) {
-		return
-	}
-	if in != nil {
-		ss.reapLater(n.ino)
-		return
-	}
-	ino := n.ino
-	ss.reaps.begin()
-	ss.spawn(func(ctx context.Context) {
-		defer ss.reaps.end()
-		if err := ss.lookClosed(ctx, ino); err != nil {
-			ss.orph.lookLater(ino)
-		}
-	})
-}
-
-// lookClosed takes the lock of an inode that is not open here any more, which tells the others so, and frees the inode if it has no name.
-func (ss *session) lookClosed(ctx context.Context, ino uint64) error {
-	linked := false
-	err := ss.do1(ctx, shared(ino), func(n *node) error {
-		in, err := ss.load(ctx, n)
-		linked = err == nil && in.Nlink > 0
-		return err
-	})
-	switch {
-	case errors.Is(err, errors.KindStale):
-		return nil
-	case err == nil && !linked:
-		ss.reapLater(ino)
-	}
-	return err
 }
 
 // Flush is called at each close(2).

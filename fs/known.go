@@ -68,6 +68,6 @@ func (s *Server) Forgotten(ino Ino) {
 		return
 	}
 	if ss := s.cur.Load(); ss != nil {
-		ss.reapLater(uint64(ino))
+		ss.reaper.reapLater(uint64(ino))
 	}
 }

@@ -77,9 +77,9 @@ func TestUnknownToKernel(t *testing.T) {
 	ino, h := m.create(RootIno, "x")
 	m.create(RootIno, "y")
 	m.must(m.Rename(ctx, &Caller{Kernel: true}, RootIno, "y", RootIno, "x", 0))
-	m.must(m.cur.Load().sweepOnce(ctx))
+	m.must(m.cur.Load().sweeper.sweep(ctx, nil))
 	m.attr(ino) // open, so it stays
 	m.must(m.Release(ctx, h))
-	m.must(m.cur.Load().sweepOnce(ctx))
+	m.must(m.cur.Load().sweeper.sweep(ctx, nil))
 	m.gone(ino)
 }

@@ -209,7 +209,7 @@ func (x *mixed) settle(f *mixedFile) {
 		m.cur.Load().bg.Wait()
 	case 2:
 		x.did(f, m, "sweep")
-		x.ok(f, m.cur.Load().sweepOnce(ctx))
+		x.ok(f, m.cur.Load().sweeper.sweep(ctx, nil))
 	default:
 		x.ok(f, m.SyncAll(ctx))
 	}
@@ -360,7 +360,7 @@ func TestMixedCrash(t *testing.T) {
 			after.disk = kept[i]
 			after.fsck()
 			m := after.mount(Options{})
-			m.must(m.cur.Load().sweepOnce(ctx))
+			m.must(m.cur.Load().sweeper.sweep(ctx, nil))
 			m.must(m.SyncAll(ctx))
 			if rep := after.fsck(); rep.Orphans > 0 {
 				t.Errorf("%d files without a name are left", rep.Orphans)

@@ -543,7 +543,7 @@ func TestCrashPrefix(t *testing.T) {
 		if at < 0 {
 			t.Fatalf("round %d (FS_SEED=%d): the tree after the crash is none that was there before\n%s", round, seed, diffLines(got, history[0]))
 		}
-		after.must(after.Server.cur.Load().sweepOnce(ctx))
+		after.must(after.Server.cur.Load().sweeper.sweep(ctx, nil))
 		after.close()
 		w.fsck()
 	}

@@ -229,7 +229,7 @@ func TestSessionsAreReclaimed(t *testing.T) {
 	s, _, h, err := m.OpenSession(ctx, somebody, 0)
 	m.must(err)
 	now = now.Add(time.Hour)
-	sweep := func() { m.must(m.cur.Load().sweepOnce(ctx)) }
+	sweep := func() { m.must(m.cur.Load().sweeper.sweep(ctx, nil)) }
 	sweep()
 	if gone(s) {
 		t.Fatal("a session that is open was freed")
@@ -270,11 +270,11 @@ func TestRetiredListsAreLeftOneRound(t *testing.T) {
 	a.must(a.SyncAll(ctx))
 	a.clerk.End(errors.Of(errors.KindSessionEnded))
 	seen := map[blockstore.WriterID]bool{}
-	b.must(b.cur.Load().sweep(ctx, seen))
+	b.must(b.cur.Load().sweeper.sweep(ctx, seen))
 	h, _, err := b.Open(ctx, root, ino, syscall.O_RDWR)
 	b.must(err)
 	for range 2 {
-		b.must(b.cur.Load().sweep(ctx, seen))
+		b.must(b.cur.Load().sweeper.sweep(ctx, seen))
 	}
 	if got := b.read(h, 10, 0); got != "here" {
 		t.Errorf("%q", got)

@@ -25,7 +25,7 @@ func TestOpenerDies(t *testing.T) {
 	b.must(b.Unlink(ctx, root, RootIno, "f"))
 	sweep := func() {
 		t.Helper()
-		b.must(b.Server.cur.Load().sweepOnce(ctx))
+		b.must(b.Server.cur.Load().sweeper.sweep(ctx, nil))
 		b.must(b.SyncAll(ctx))
 	}
 	sweep()
@@ -56,7 +56,7 @@ func TestRemovedWhileListed(t *testing.T) {
 	b.must(b.Rmdir(ctx, root, RootIno, "d"))
 	sweep := func() {
 		for _, m := range []*mount{a, b} {
-			m.must(m.cur.Load().sweepOnce(ctx))
+			m.must(m.cur.Load().sweeper.sweep(ctx, nil))
 		}
 	}
 	sweep()
@@ -81,7 +81,7 @@ func TestClosedWhileLockIsAway(t *testing.T) {
 		a.cur.Load().bg.Wait()
 		b.clerk.Unpin(lock.ID)
 		for _, m := range []*mount{a, b} {
-			m.must(m.cur.Load().sweepOnce(ctx))
+			m.must(m.cur.Load().sweeper.sweep(ctx, nil))
 		}
 		b.gone(ino)
 	})
@@ -104,10 +104,10 @@ func TestListsOfFormerSession(t *testing.T) {
 	if got := w.fsck(); got.Files != 1 || got.Orphans != 1 {
 		t.Errorf("%d files and %d orphans after the link", got.Files, got.Orphans)
 	}
-	m.must(m.cur.Load().inherit(ctx, layout.Orphan{Ino: uint64(open), Kind: layout.OrphanUnlinked})) // the old list is still there
+	m.must(m.cur.Load().sweeper.inherit(ctx, layout.Orphan{Ino: uint64(open), Kind: layout.OrphanUnlinked})) // the old list is still there
 	m.must(m.SyncAll(ctx))
 	w.fsck()
-	m.must(m.cur.Load().sweepOnce(ctx))
+	m.must(m.cur.Load().sweeper.sweep(ctx, nil))
 	m.must(m.SyncAll(ctx))
 	w.fsck()
 }
@@ -157,7 +157,7 @@ func TestDamagedOrphan(t *testing.T) {
 	})
 	c := w.mount(Options{})
 	for range 2 {
-		want(t, "looking after orphans", c.cur.Load().sweepOnce(ctx), errors.Errno(errors.Of(errors.KindCorrupt)))
+		want(t, "looking after orphans", c.cur.Load().sweeper.sweep(ctx, nil), errors.Errno(errors.Of(errors.KindCorrupt)))
 	}
 	c.must(c.SyncAll(ctx))
 	inodes := 0
@@ -184,7 +184,7 @@ func TestAdoptionWaits(t *testing.T) {
 		file := lockserver.LockID(ino)
 		c.must(c.clerk.Acquire(ctx, lockserver.Request{ID: file, Mode: lockserver.Exclusive}))
 		swept := make(chan error, 1)
-		go func() { swept <- b.cur.Load().sweepOnce(ctx) }()
+		go func() { swept <- b.cur.Load().sweeper.sweep(ctx, nil) }()
 		synctest.Wait()
 		short, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
@@ -213,10 +213,10 @@ func TestAdoptionWithoutQuorum(t *testing.T) {
 		a.clerk.End(errors.Of(errors.KindSessionEnded))
 		b.store.Hold(true)
 		for range 2 {
-			want(t, "looking after orphans", b.cur.Load().sweepOnce(ctx), syscall.EIO)
+			want(t, "looking after orphans", b.cur.Load().sweeper.sweep(ctx, nil), syscall.EIO)
 		}
 		b.store.Hold(false)
-		b.must(b.cur.Load().sweepOnce(ctx))
+		b.must(b.cur.Load().sweeper.sweep(ctx, nil))
 		b.must(b.SyncAll(ctx))
 		w.fsck()
 	})

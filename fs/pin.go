@@ -236,3 +236,13 @@ func (p *pins) cacheable(ino uint64) bool {
 	}
 	return false
 }
+
+// do1 runs f with one inode locked, nothing else held.
+func (ss *session) do1(ctx context.Context, u use, f func(n *node) error) error {
+	var p pins
+	if err := ss.lock(ctx, &p, u); err != nil {
+		return err
+	}
+	defer p.unlock()
+	return f(p.of(u.ino))
+}

@@ -89,7 +89,7 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 	ss.s.known.note(t, child)
 	dn.aheadOf().removed()
 	if later {
-		ss.reapLater(child)
+		ss.reaper.reapLater(child)
 	}
 	return false, ss.answer(ctx, true)
 }

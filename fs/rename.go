@@ -123,7 +123,7 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 	}
 	ss.s.known.note(t, r.victim)
 	if later {
-		ss.reapLater(r.victim)
+		ss.reaper.reapLater(r.victim)
 	}
 	return false, ss.answer(ctx, true)
 }

@@ -25,7 +25,7 @@ func TestOpenOverSessions(t *testing.T) {
 			seen := map[blockstore.WriterID]bool{}
 			sweep := func() {
 				t.Helper()
-				b.must(b.cur.Load().sweep(ctx, seen))
+				b.must(b.cur.Load().sweeper.sweep(ctx, seen))
 				b.must(b.SyncAll(ctx))
 			}
 			sweep()
@@ -59,11 +59,11 @@ func TestClosedUnderTheNextSession(t *testing.T) {
 	w.attach(a)
 	a.cur.Load().bg.Wait() // it tells what it has open
 	b.must(b.Unlink(ctx, root, RootIno, "f"))
-	b.must(b.cur.Load().sweepOnce(ctx))
+	b.must(b.cur.Load().sweeper.sweep(ctx, nil))
 	b.attr(ino)
 	a.must(a.Release(ctx, h))
 	a.cur.Load().bg.Wait()
-	b.must(b.cur.Load().sweepOnce(ctx))
+	b.must(b.cur.Load().sweeper.sweep(ctx, nil))
 	b.gone(ino)
 }
 

@@ -12,6 +12,7 @@ import (
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/internal/space"
+	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -75,14 +76,15 @@ type session struct {
 	end  context.CancelCauseFunc
 	lost atomic.Bool // SessionEnded was called
 	// active counts the operations that may hold frames of the cache: its memory goes when they are done.
-	active atomic.Int64
-	cache  *blockcache.Cache
-	nodes  nodeTable
-	blocks *space.Blocks
-	inodes *space.Inodes
-	orph   orphans
-	reaps  reaps
-	wanted wanted
+	active  atomic.Int64
+	cache   *blockcache.Cache
+	nodes   nodeTable
+	blocks  *space.Blocks
+	inodes  *space.Inodes
+	orph    orphans
+	reaper  reaper
+	sweeper sweeper
+	wanted  wanted
 	// treeMu is the ilock of LockRename.
 	treeMu ilock
 
@@ -119,10 +121,10 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 	}
 	s.publish(ss)
 	if resumed {
-		ss.spawn(ss.claimOpen)
+		ss.spawn(ss.sweeper.claimOpen)
 	}
 	if s.opts.OrphanInterval > 0 {
-		ss.spawn(ss.sweepOrphans)
+		ss.spawn(ss.sweeper.run)
 	}
 	return nil
 }
@@ -133,7 +135,8 @@ func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
 	ss.ctx, ss.end = context.WithCancelCause(context.Background())
 	ss.cache = blockcache.New(s.opts.CacheBlocks, be.Log.Durable)
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
-	ss.orph.init()
+	ss.orph.slots = map[layout.Orphan]orphanSlot{}
+	ss.reaper.ss, ss.sweeper.ss = ss, ss
 	ss.blocks = space.NewBlocks(spaceSource{ss}, s.opts.ReserveBatch, ss.ctx.Done())
 	ss.inodes = space.NewInodes(spaceSource{ss}, s.opts.InodeBatch, s.log)
 
@@ -266,7 +269,7 @@ func (s *Server) do(ctx context.Context, f func(*session) error) error {
 			s.cur.CompareAndSwap(ss, nil)
 			continue
 		}
-		reaped := ss.reaps.turns.Load()
+		reaped := ss.reaper.turns.Load()
 		err = f(ss)
 		if stderrors.Is(err, errUnfinished) {
 			err = ss.flushTurn(ctx)
@@ -276,7 +279,7 @@ func (s *Server) do(ctx context.Context, f func(*session) error) error {
 			}
 			continue
 		}
-		if stderrors.Is(err, space.ErrFull) && Written(err) == 0 && ss.awaitReap(ctx, reaped) {
+		if stderrors.Is(err, space.ErrFull) && Written(err) == 0 && ss.reaper.awaitSpace(ctx, reaped) {
 			ss.leave()
 			continue
 		}

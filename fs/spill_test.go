@@ -75,7 +75,7 @@ func TestSpillAfterFreeing(t *testing.T) {
 		after := newWorld(t, 1<<20)
 		after.disk = disk
 		b := after.mount(Options{})
-		b.must(b.cur.Load().sweepOnce(ctx))
+		b.must(b.cur.Load().sweeper.sweep(ctx, nil))
 		h := h0(t, b, "f")
 		b.write(h, "hello", 0)
 		b.must(b.Allocate(ctx, h, 0, 1<<20, unix.FALLOC_FL_KEEP_SIZE))

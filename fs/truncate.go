@@ -117,7 +117,7 @@ func (ss *session) shrink(ctx context.Context, t *tx, n *node, in *layout.Inode,
 	if err := ss.finishTruncate(ctx, n); err != nil {
 		// The rest. The file has its size, and after an error the kernel would keep the old one. Nor may a truncation begin anew when the
 		// session has ended: others may have written since.
-		ss.reapLater(n.ino)
+		ss.reaper.reapLater(n.ino)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func TestTruncationLeftToAnother(t *testing.T) {
 		b.write(h0(t, b, "f"), "x", 0)
 		b.must(b.SyncAll(ctx))
 		after.fsck()
-		b.must(b.cur.Load().sweepOnce(ctx))
+		b.must(b.cur.Load().sweeper.sweep(ctx, nil))
 		b.must(b.SyncAll(ctx))
 		if _, _, used := disk.Counts(); b.attr(ino).Size < 300<<20 && used > 10 {
 			t.Errorf("%d blocks are left", used)
@@ -72,7 +72,7 @@ func TestUnlinkLeftToAnother(t *testing.T) {
 		if err == nil && e.Attr.Size != 300<<20 {
 			t.Errorf("after record %d it has %d bytes", i, e.Attr.Size)
 		}
-		b.must(b.cur.Load().sweepOnce(ctx))
+		b.must(b.cur.Load().sweeper.sweep(ctx, nil))
 		b.must(b.SyncAll(ctx))
 		after.fsck()
 		if _, _, used := disk.Counts(); i > 0 && used > 10 {
@@ -86,12 +86,7 @@ func TestUnlinkLeftToAnother(t *testing.T) {
 
 // reaped waits until nothing is being freed in the background.
 func (m *mount) reaped() {
-	r := &m.cur.Load().reaps
-	for left := 1; left > 0; time.Sleep(time.Millisecond) {
-		r.mu.Lock()
-		left = r.n
-		r.mu.Unlock()
-	}
+	m.cur.Load().reaper.awaitAll(ctx)
 }
 
 // blindStore does not tell which blocks are present while blind is set.
@@ -315,7 +310,7 @@ func TestTruncatedWhileOpen(t *testing.T) {
 		b.reaped()
 		store.blind.Store(false)
 		b.write(h, "x", 0)
-		b.must(b.cur.Load().sweepOnce(ctx))
+		b.must(b.cur.Load().sweeper.sweep(ctx, nil))
 		b.must(b.SyncAll(ctx))
 		if _, _, used := w.disk.Counts(); used > 10 {
 			t.Errorf("unlinked %v: %d blocks are left", unlinked, used)

@@ -389,7 +389,7 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 	}
 	t.gen = gen
 	ss.blocks.Committed(gen, delta+pages, taken)
-	ss.orph.committed(t, gen)
+	ss.orph.committed(t)
 	return 0, nil
 }
 
