@@ -26,13 +26,13 @@ type handle struct {
 	killPriv bool
 	kernel   bool // a kernel has it open: else a thin client
 
-	mu   sync.Mutex
-	ss   *session // whose node is n
-	n    *node    // referenced while ss is the session
-	over bool     // it was released: nothing is referenced or locked any more
-	lost loss
-	at   *entryAt // of the node of a session that ended
-	ra   readAhead
+	mu     sync.Mutex
+	ss     *session // whose node is n
+	n      *node    // referenced while ss is the session
+	over   bool     // it was released: nothing is referenced or locked any more
+	lost   loss
+	at     *entryAt // of the node of a session that ended
+	window readWindow
 	// owners are those that set a lock through it and may hold it still: flocks and open file description locks
 	// go with the handle.
 	owners []lockOwner

@@ -98,9 +98,9 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 	if child == dir {
 		return ss.entryOf(&p, n, n.in.Load()), false, ss.answer(ctx, false)
 	}
-	if first && !ss.childAtHand(child, lockserver.Shared) {
+	if first && !ss.prefetch.cached(child, lockserver.Shared) {
 		p.unlock()
-		err := ss.fetchAhead(ctx, dir, name, lockserver.Shared)
+		err := ss.prefetch.afterMiss(ctx, dir, name, lockserver.Shared)
 		return e, err == nil, err
 	}
 	if e, ok, err := ss.childHeld(ctx, entryAt{dir, name}, child); ok || err != nil {

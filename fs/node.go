@@ -47,7 +47,7 @@ type node struct {
 
 	atimeTried atomic.Int64 // unix seconds of the last relatime attempt
 
-	ahead atomic.Pointer[ahead] // of a directory: see fetchAhead
+	statAhead atomic.Pointer[statAhead] // of a directory
 
 	brought atomic.Pointer[lockserver.Brought] // see loadBrought
 

@@ -93,7 +93,7 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 		n.kernel.NoteSize(in.Size)
 	}
 	if in.Flags&layout.FlagInline == 0 {
-		ss.readAhead(h, n, in, off, uint64(got))
+		ss.prefetch.afterRead(h, in, off, uint64(got))
 	}
 	if err := ss.answer(ctx, false); err != nil {
 		return 0, err
@@ -265,91 +265,6 @@ func (ss *session) fetchRun(ctx context.Context, n *node, first uint64, want int
 	}
 	ss.cache.Unref(frames...)
 	return len(frames), nil
-}
-
-// readAhead is a handle's guess at what comes next. Guarded by handle.mu.
-type readAhead struct {
-	next   uint64 // where the next sequential read begins
-	ahead  uint64 // up to where blocks were asked for
-	window uint64 // bytes
-}
-
-// The read-ahead window grows from raMin; a read this far from the expected place is still sequential (a kernel
-// sends its own read-ahead in parallel).
-const (
-	raMin   = 256 << 10
-	raSlack = 1 << 20
-)
-
-func (ss *session) readAhead(h *handle, n *node, in *layout.Inode, off, got uint64) {
-	limit := ss.s.opts.ReadAheadBytes
-	if limit <= 0 || got == 0 {
-		return
-	}
-	end := off + got
-	h.mu.Lock()
-	r := &h.ra
-	if off+raSlack < r.next || off > r.next+raSlack || off != 0 && r.next == 0 {
-		*r = readAhead{next: end}
-		h.mu.Unlock()
-		return
-	}
-	if end > r.next {
-		r.next = end
-	}
-	r.window = min(max(2*r.window, raMin), uint64(limit))
-	from, to := max(r.ahead, end), min(end+r.window, in.Size)
-	if from >= to || to-from < r.window/2 && to < in.Size {
-		h.mu.Unlock()
-		return
-	}
-	r.ahead = to
-	h.mu.Unlock()
-	first, last := from/blockSize, (to+blockSize-1)/blockSize
-	for first < last {
-		count := min(readRun-first%readRun, last-first)
-		ss.prefetch(n.ino, first, count)
-		first += count
-	}
-}
-
-// prefetch reads blocks in the background if their lock is free to use. It does not wait for damaged ones, with the inode locked.
-func (ss *session) prefetch(ino, first, count uint64) {
-	if ss.cache.Limit() < 4*readRun {
-		return // a cache so small would lose them before they are read
-	}
-	select {
-	case ss.raSlots <- struct{}{}:
-	default:
-		return
-	}
-	ss.spawn(func(ctx context.Context) {
-		defer func() { <-ss.raSlots }()
-		id := lockserver.LockID(ino)
-		if !ss.be.Clerk.TryAcquire(lockserver.Request{ID: id, Mode: lockserver.Shared}) {
-			return
-		}
-		defer ss.be.Clerk.Unpin(id)
-		n := ss.node(ino)
-		defer ss.put(n)
-		if !n.lk.tryLock(false) {
-			return
-		}
-		defer n.lk.unlock(false)
-		ctx, cancel := context.WithTimeout(ctx, askPatience)
-		defer cancel()
-		for i := uint64(0); i < count; i++ {
-			b := first + i
-			if n.pres.knownAbsent(b) || ss.cache.Has(layout.DataAddr(ino, b)) {
-				continue
-			}
-			got, err := ss.fetchRun(ctx, n, b, int(count-i), false, nil)
-			if err != nil {
-				return
-			}
-			i += uint64(max(got, 1)) - 1
-		}
-	})
 }
 
 // needsAtime is relatime: atime moves if it is not after mtime and ctime, or a day old.

@@ -48,8 +48,8 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 		return false, err
 	}
 	child := e.Ino
-	if first && !ss.childAtHand(child, lockserver.Exclusive) {
-		if err := ss.fetchAhead(ctx, dir, name, lockserver.Exclusive); err != nil {
+	if first && !ss.prefetch.cached(child, lockserver.Exclusive) {
+		if err := ss.prefetch.afterMiss(ctx, dir, name, lockserver.Exclusive); err != nil {
 			return false, err
 		}
 	}
@@ -87,7 +87,7 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 		return false, err
 	}
 	ss.s.known.note(t, child)
-	dn.aheadOf().removed()
+	dn.statAheadOf().removed()
 	if later {
 		ss.reaper.reapLater(child)
 	}

@@ -76,25 +76,25 @@ type session struct {
 	end  context.CancelCauseFunc
 	lost atomic.Bool // SessionEnded was called
 	// active counts the operations that may hold frames of the cache: its memory goes when they are done.
-	active  atomic.Int64
-	cache   *blockcache.Cache
-	nodes   nodeTable
-	blocks  *space.Blocks
-	inodes  *space.Inodes
-	orph    orphans
-	reaper  reaper
-	sweeper sweeper
-	wanted  wanted
+	active   atomic.Int64
+	cache    *blockcache.Cache
+	nodes    nodeTable
+	blocks   *space.Blocks
+	inodes   *space.Inodes
+	orph     orphans
+	reaper   reaper
+	sweeper  sweeper
+	prefetch prefetcher
+	wanted   wanted
 	// treeMu is the ilock of LockRename.
 	treeMu ilock
 
 	// commitMu makes the order of Log.Commit that of space accounting and orphan slots.
 	commitMu sync.Mutex
 
-	bg      sync.WaitGroup
-	bgMu    sync.Mutex
-	bgDone  bool
-	raSlots chan struct{} // bounds read-ahead under way
+	bg     sync.WaitGroup
+	bgMu   sync.Mutex
+	bgDone bool
 }
 
 // New makes a Server without a session; Attach gives it one.
@@ -131,11 +131,12 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 
 // begin makes a session on be, which answers revokes but takes no operations yet. resumed: it replaces an ended one.
 func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
-	ss = &session{s: s, be: be, raSlots: make(chan struct{}, 8)}
+	ss = &session{s: s, be: be}
 	ss.ctx, ss.end = context.WithCancelCause(context.Background())
 	ss.cache = blockcache.New(s.opts.CacheBlocks, be.Log.Durable)
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}
+	ss.prefetch = prefetcher{ss: ss, slots: make(chan struct{}, prefetchesMax)}
 	ss.reaper.ss, ss.sweeper.ss = ss, ss
 	ss.blocks = space.NewBlocks(spaceSource{ss}, s.opts.ReserveBatch, ss.ctx.Done())
 	ss.inodes = space.NewInodes(spaceSource{ss}, s.opts.InodeBatch, s.log)

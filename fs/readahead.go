@@ -1,0 +1,155 @@
+package fs
+
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/fs/internal/blockcache"
+	"dfs/fs/layout"
+	"dfs/lockserver"
+	"dfs/wal"
+)
+
+// prefetchesMax bounds the background reads of one session.
+const prefetchesMax = 8
+
+// prefetcher reads what is likely to be needed next: file data ahead of a sequential reader and the next buckets of
+// a directory (this file), and the inodes of a directory's children (statahead.go). It only fills the caches, so
+// correctness never depends on it.
+type prefetcher struct {
+	ss    *session
+	slots chan struct{} // one token for each background read
+}
+
+const (
+	// readAheadMin is the first size of the window, in bytes. It doubles with each sequential read.
+	readAheadMin = 256 << 10
+	// readAheadSlack is how far from the expected offset a read still counts as sequential, in bytes.
+	// The kernel sends its own read-ahead in parallel.
+	readAheadSlack = 1 << 20
+)
+
+// readWindow tracks the sequential reads through one handle, in bytes. handle.mu guards it.
+type readWindow struct {
+	next      uint64 // the expected offset of the next read
+	requested uint64 // the end of what has been prefetched
+	size      uint64
+}
+
+// advance records a read of [off, end) and returns the bytes to prefetch, if from < to.
+func (w *readWindow) advance(off, end, fileSize, limit uint64) (from, to uint64) {
+	if off+readAheadSlack < w.next || off > w.next+readAheadSlack || off != 0 && w.next == 0 {
+		*w = readWindow{next: end}
+		return 0, 0
+	}
+	w.next = max(w.next, end)
+	w.size = min(max(2*w.size, readAheadMin), limit)
+	from, to = max(w.requested, end), min(end+w.size, fileSize)
+	if from >= to || to-from < w.size/2 && to < fileSize {
+		return 0, 0
+	}
+	w.requested = to
+	return from, to
+}
+
+// afterRead prefetches behind a read of got bytes at off, if the reads through h are sequential.
+func (p *prefetcher) afterRead(h *handle, in *layout.Inode, off, got uint64) {
+	limit := p.ss.s.opts.ReadAheadBytes
+	if limit <= 0 || got == 0 {
+		return
+	}
+	h.mu.Lock()
+	from, to := h.window.advance(off, off+got, in.Size, uint64(limit))
+	h.mu.Unlock()
+	for first, last := from/blockSize, (to+blockSize-1)/blockSize; first < last; {
+		count := min(readRun-first%readRun, last-first)
+		p.blocks(h.ino, first, count)
+		first += count
+	}
+}
+
+// blocks reads file data in the background if the inode's locks can be had without a wait. It gives up on damaged
+// blocks after askPatience, because it holds those locks.
+func (p *prefetcher) blocks(ino, first, count uint64) {
+	ss := p.ss
+	if ss.cache.Limit() < 4*readRun {
+		return // so small a cache would evict them before they are read
+	}
+	select {
+	case p.slots <- struct{}{}:
+	default:
+		return
+	}
+	ss.spawn(func(ctx context.Context) {
+		defer func() { <-p.slots }()
+		id := lockserver.LockID(ino)
+		if !ss.be.Clerk.TryAcquire(lockserver.Request{ID: id, Mode: lockserver.Shared}) {
+			return
+		}
+		defer ss.be.Clerk.Unpin(id)
+		n := ss.node(ino)
+		defer ss.put(n)
+		if !n.lk.tryLock(false) {
+			return
+		}
+		defer n.lk.unlock(false)
+		ctx, cancel := context.WithTimeout(ctx, askPatience)
+		defer cancel()
+		for i := uint64(0); i < count; i++ {
+			b := first + i
+			if n.pres.knownAbsent(b) || ss.cache.Has(layout.DataAddr(ino, b)) {
+				continue
+			}
+			got, err := ss.fetchRun(ctx, n, b, int(count-i), false, nil)
+			if err != nil {
+				return
+			}
+			i += uint64(max(got, 1)) - 1
+		}
+	})
+}
+
+// buckets reads the directory's next buckets in one request, if any of them is not cached.
+func (p *prefetcher) buckets(ctx context.Context, n *node, d *layout.Dir, cookie uint64) error {
+	blocks := d.BlocksAfter(cookie, 64)
+	for i, b := range blocks {
+		if !p.ss.cache.Has(layout.DataAddr(n.ino, b)) {
+			return p.scattered(ctx, n, blocks[i:])
+		}
+	}
+	return nil
+}
+
+// scattered reads metadata blocks of n into the cache in one request.
+func (p *prefetcher) scattered(ctx context.Context, n *node, blocks []uint64) error {
+	ss := p.ss
+	l := blockcache.NewLoad(false)
+	var frames []*blockcache.Frame
+	var spans []blockstore.ReadSpan
+	for _, b := range blocks {
+		claimed := ss.cache.Claim(wal.Addr{VDisk: n.ino, Block: b}, 1, l)
+		if len(claimed) == 0 {
+			continue
+		}
+		frames = append(frames, claimed[0])
+		spans = append(spans, blockstore.ReadSpan{VDisk: n.ino, Block: b, Count: 1})
+	}
+	if len(frames) == 0 {
+		return nil
+	}
+	res, err := ss.read(ctx, spans, ss.minIndex(n.id()))
+	if err == nil {
+		for i, f := range frames {
+			copy(f.Data(), res[i].Data)
+		}
+	}
+	ss.cache.Loaded(frames, l, err)
+	if err != nil {
+		return err
+	}
+	for _, f := range frames {
+		ss.cache.Protect(f)
+	}
+	ss.cache.Unref(frames...)
+	return nil
+}
