@@ -110,7 +110,7 @@ func (ss *session) allocateNext(ctx context.Context, n *node, a *allocation, kil
 	}
 	if a.at >= a.to {
 		a.done = true
-		return ss.complete(ctx, 0)
+		return ss.replies.complete(ctx, 0)
 	}
 	stop := min(a.to, (a.at/(trimWindow*blockSize)+1)*(trimWindow*blockSize))
 	last := stop == a.to
@@ -398,8 +398,8 @@ func (s *Server) CopyRange(ctx context.Context, from Handle, fromOff uint64, to 
 
 // copiedInPart notes that a thin client's copy is done, which ended before the piece that was to be its last.
 func (s *Server) copiedInPart(ctx context.Context, done uint64) error {
-	if done == 0 || onceOf(ctx) == nil {
+	if done == 0 || clientRequestOf(ctx) == nil {
 		return nil
 	}
-	return s.do(ctx, func(ss *session) error { return ss.complete(ctx, done) })
+	return s.do(ctx, func(ss *session) error { return ss.replies.complete(ctx, done) })
 }

@@ -101,7 +101,7 @@ func (c *Collector) due(ctx context.Context, ss *session, o listedOrphan) (due b
 			return err
 		case in.Flags&layout.FlagOrphan == 0: // it has a name, and perhaps a truncation to finish
 			due = true
-		case ss.openAnywhere(n) || ss.keepsClient(in):
+		case ss.openAnywhere(n) || ss.replies.keeps(in):
 			delete(c.unopened, o)
 		case c.unopened[o].IsZero():
 			c.unopened[o] = time.Now()

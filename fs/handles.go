@@ -379,7 +379,7 @@ func (s *Server) fsync(ctx context.Context, h *handle) error {
 			err = ss.flushNode(ctx, n)
 		}
 		if !h.kernel {
-			return ss.askAgain(err)
+			return ss.replies.retryIfEnded(err)
 		}
 		return err
 	})

@@ -97,7 +97,7 @@ func (s *Server) takeLostSync(ctx context.Context, h *handle) error {
 	if err != nil {
 		s.untold.take(h.ino)
 	}
-	if onceOf(ctx) != nil {
+	if clientRequestOf(ctx) != nil {
 		return h.fail()
 	}
 	if err == nil && h.kernel && s.untold.take(h.ino) { // a thin client has no part in what others lost

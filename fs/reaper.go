@@ -83,7 +83,7 @@ func (r *reaper) reapTurn(ctx context.Context, ino uint64) error {
 		if in.Flags&layout.FlagTruncating != 0 {
 			return ss.finishTruncate(ctx, n)
 		}
-	case !in.Freeing() && (ss.openAnywhere(n) || ss.keepsClient(in)):
+	case !in.Freeing() && (ss.openAnywhere(n) || ss.replies.keeps(in)):
 		return ss.settleTruncate(ctx, n, pagecoherence.WholeFile.To)
 	default:
 		if in.Blocks > freeWholeBlocks {
@@ -156,7 +156,7 @@ func (r *reaper) awaitAll(ctx context.Context) {
 // runs. The caller must hold no pin. A thin client's request holds one, so Once waits instead and retries the request.
 // The kernel may keep a page locked for a waiting write, so there is no wait while a revoke is overdue.
 func (r *reaper) awaitSpace(ctx context.Context, seen uint64) bool {
-	if onceOf(ctx) != nil || r.ss.wanted.long() {
+	if clientRequestOf(ctx) != nil || r.ss.wanted.long() {
 		return false
 	}
 	risen := r.turnAfter(seen)

@@ -85,6 +85,7 @@ type session struct {
 	reaper   reaper
 	sweeper  sweeper
 	prefetch prefetcher
+	replies  replyCache
 	wanted   wanted
 	// treeMu is the ilock of LockRename.
 	treeMu ilock
@@ -137,7 +138,7 @@ func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}
 	ss.prefetch = prefetcher{ss: ss, slots: make(chan struct{}, prefetchesMax)}
-	ss.reaper.ss, ss.sweeper.ss = ss, ss
+	ss.reaper.ss, ss.sweeper.ss, ss.replies.ss = ss, ss, ss
 	ss.blocks = space.NewBlocks(spaceSource{ss}, s.opts.ReserveBatch, ss.ctx.Done())
 	ss.inodes = space.NewInodes(spaceSource{ss}, s.opts.InodeBatch, s.log)
 

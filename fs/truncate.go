@@ -34,7 +34,7 @@ func dataBlocks(in *layout.Inode) uint64 {
 }
 
 // truncate sets the size of n, a regular file locked exclusive and loaded. change, if not nil, changes the inode in the same record, after
-// the size and the times are set; means is what that record is for a thin client's request (once.go).
+// the size and the times are set; means is what that record is for a thin client's request (replycache.go).
 //
 // A large one goes in steps: the first record sets the size and FlagTruncating and puts the inode on the orphan list; the following ones
 // free a window each; the last one clears the flag and the list.
@@ -189,7 +189,7 @@ func (ss *session) freeBefore(ctx context.Context, u use, end uint64) (err error
 // finishTruncate frees the blocks from TrimFrom on, window by window, and clears FlagTruncating. n is locked exclusive. It may be
 // broken off anywhere and be called again, as after errUnfinished. Of a file that is being freed it leaves the last blocks.
 func (ss *session) finishTruncate(ctx context.Context, n *node) error {
-	ctx = besideOnce(ctx)
+	ctx = withoutClientRequest(ctx)
 	at := n.freeing
 	if in := n.in.Load(); at.change != in.Change {
 		below, err := ss.countPresent(ctx, n, 0, in.TrimFrom)

@@ -254,7 +254,7 @@ func (ss *session) fetchFrame(ctx context.Context, n *node, a wal.Addr, meta boo
 // before anything that is committed later. On an error nothing happened. KindNoSpace.
 func (t *tx) commit(ctx context.Context) error {
 	ss := t.ss
-	if q := onceOf(ctx); q != nil {
+	if q := clientRequestOf(ctx); q != nil {
 		if err := q.enter(ctx, t); err != nil {
 			return err
 		}

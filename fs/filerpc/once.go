@@ -12,7 +12,7 @@ import (
 	"dfs/internal/wire/filepb"
 )
 
-// Changes that are done once: see package fs, once.go.
+// Changes that are done once: see package fs, replycache.go.
 
 // Who is what stands for a client's secret name on disks.
 func Who(client []byte) (who [16]byte) {
