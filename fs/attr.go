@@ -112,7 +112,7 @@ func (ss *session) getAttr(ctx context.Context, n *node) (e Entry, reply pagecoh
 		return e, reply, err
 	}
 	defer p.unlock()
-	in, err := ss.loadLikely(ctx, n)
+	in, err := ss.handOver.loadLikely(ctx, n)
 	if err != nil {
 		return e, reply, err
 	}

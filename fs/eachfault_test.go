@@ -124,8 +124,8 @@ func (s scene) cold(m *mount) scene {
 	for _, ino := range []Ino{RootIno, s.dir, s.sparse, s.small} {
 		m.must(m.clerk.GiveBack(ctx, lockserver.LockID(ino)))
 	}
-	be := &m.cur.Load().be
-	*be = Backend{faultyStore{be.Store}, faultyClerk{be.Clerk}, faultyLog{be.Log}}
+	be := m.cur.Load().be
+	m.decorate(Backend{faultyStore{be.Store}, faultyClerk{be.Clerk}, faultyLog{be.Log}})
 	return s
 }
 

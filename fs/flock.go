@@ -73,8 +73,8 @@ func (s *Server) SetLock(ctx context.Context, id Handle, l FileLock, wait bool) 
 
 // holdsLock reports whether o holds a lock of ino still. A clerk that cannot tell has it hold one until its descriptor is closed.
 func (ss *session) holdsLock(ino uint64, o lockOwner) bool {
-	k, ok := ss.be.Clerk.(lockserver.FileLockKnower)
-	return !ok || k.HoldsFileLock(lockserver.LockID(ino), o.owner, o.flock)
+	k := ss.optional.fileLocks
+	return k == nil || k.HoldsFileLock(lockserver.LockID(ino), o.owner, o.flock)
 }
 
 // addOwner notes that o may hold a lock set through h; false: h was released meanwhile.

@@ -185,3 +185,9 @@ func (w *world) fsck() *fsck.Report {
 	}
 	return rep
 }
+
+// decorate makes the live session work through be, which wraps its backend.
+func (m *mount) decorate(be Backend) {
+	ss := m.cur.Load()
+	ss.be, ss.optional = be, optionalClerkOf(be.Clerk)
+}

@@ -22,15 +22,15 @@ func (s *Server) initKernel() {
 	if inv := s.opts.Invalidator; inv != nil {
 		s.kernel.Invalidator = kernelInvalidator{inv}
 	}
-	if r, ok := s.opts.Invalidator.(SizeRaiser); ok {
+	if r := s.optional.sizeRaiser; r != nil {
 		s.kernel.RaiseSize = func(ino, size uint64) { r.RaiseSize(Ino(ino), size) }
 	}
 }
 
 // mapsDirect reports whether the kernel allows shared mappings of files that are open for direct I/O.
 func (s *Server) mapsDirect() bool {
-	m, ok := s.opts.Invalidator.(DirectMapper)
-	return !ok || m.MapsDirect()
+	m := s.optional.mapper
+	return m == nil || m.MapsDirect()
 }
 
 var _ ShrinkWatcher = (*Server)(nil)

@@ -24,10 +24,6 @@ type node struct {
 	// in is the decoded inode as last committed; nil: not loaded. Loaded under lk shared,
 	// changed under lk exclusive. What it points to never changes.
 	in atomic.Pointer[layout.Inode]
-	// inBlocks: when the inode was read last, its bytes stood in blocks; tail: where the last write here ended; lastRead: see noteRead.
-	// Guesses, kept over a revoke.
-	inBlocks       atomic.Bool
-	tail, lastRead atomic.Uint64
 	// lastGen is the generation of the last record that touched this inode; 0: none in this session.
 	lastGen atomic.Uint64
 	pres    presence
@@ -39,11 +35,7 @@ type node struct {
 
 	kernel pagecoherence.File
 
-	// wrote: the inode was changed since its lock came; intent: it was in the time before that, see pinOne.
-	wrote, intent atomic.Bool
-	// changes counts those since the exclusive lock came; single: the last time there was one, and then the lock was taken away.
-	changes atomic.Uint32
-	single  atomic.Bool
+	hints handOverHints
 
 	atimeTried atomic.Int64 // unix seconds of the last relatime attempt
 
@@ -58,8 +50,7 @@ func (n *node) id() lockserver.LockID { return lockserver.LockID(n.ino) }
 
 // touched notes that gen changed the inode.
 func (n *node) touched(gen wal.Gen) {
-	n.wrote.Store(true)
-	n.changes.Add(1)
+	n.hints.noteChange()
 	for {
 		old := n.lastGen.Load()
 		if uint64(gen) <= old || n.lastGen.CompareAndSwap(old, uint64(gen)) {
@@ -164,7 +155,7 @@ func (ss *session) load(ctx context.Context, n *node) (*layout.Inode, error) {
 	if in := n.in.Load(); in != nil {
 		return n.found(in)
 	}
-	if in := ss.loadBrought(n, 0, 0); in != nil {
+	if in := ss.handOver.loadBrought(n, 0, 0); in != nil {
 		return in, nil
 	}
 	in, err := ss.fetchInode(ctx, n.ino, ss.minIndex(n.id()))
@@ -236,4 +227,14 @@ func (ss *session) read(ctx context.Context, spans []blockstore.ReadSpan, minInd
 		}
 	}
 	return res, nil
+}
+
+// loaded takes an inode that was read. The caller has n pinned and locked.
+func (n *node) loaded(in *layout.Inode) {
+	n.in.Store(in)
+	n.kept.Store(in.Size)
+	n.hints.inBlocks.Store(in.IsRegular() && in.Flags&layout.FlagInline == 0 && in.Blocks > 0)
+	if dataBlocks(in) == 0 { // those of attributes lie elsewhere
+		n.pres.allAbsent()
+	}
 }

@@ -158,10 +158,9 @@ func TestStatOfDamagedFile(t *testing.T) {
 		b.write(bh, strings.Repeat("x", 100_000), 0)
 		h, _, err := a.Open(ctx, root, ino, syscall.O_RDONLY)
 		a.must(err)
-		ss := a.cur.Load()
 		store := &deafStore{Store: a.store, only: blockstore.ReadSpan{VDisk: uint64(ino), Block: 5, Count: 1}}
 		store.deaf.Store(true)
-		ss.be.Store, ss.be.Clerk = store, plainClerk{a.clerk}
+		a.decorate(Backend{store, plainClerk{a.clerk}, a.log})
 		_, err = a.Read(ctx, h, make([]byte, 1), 5*blockSize)
 		want(t, "a read of the damaged block", err, syscall.EIO)
 		b.write(bh, "y", 0)

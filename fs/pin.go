@@ -169,7 +169,7 @@ func (ss *session) pinOne(ctx context.Context, n *node, u use) (admitted bool, e
 		n.kernel.Pinned(mode)
 		return false, nil
 	}
-	if n.intent.Load() && clerk.Held(n.id()) == lockserver.None {
+	if n.hints.likelyWrite() && clerk.Held(n.id()) == lockserver.None {
 		mode = lockserver.Exclusive
 		req.Mode = mode // a revoke admits it still in the mode that it needs
 	}
@@ -182,7 +182,7 @@ func (ss *session) pinOne(ctx context.Context, n *node, u use) (admitted bool, e
 			wcancel()
 			return true, nil
 		}
-		err := ss.acquire(wctx, n, u, req)
+		err := ss.handOver.acquire(wctx, n, u, req)
 		again := n.kernel.StopWaiting(w)
 		wcancel()
 		if err == nil {

@@ -32,7 +32,7 @@ func TestSharedPinTakesLong(t *testing.T) {
 	a, b := w.mount(Options{}), w.mount(Options{})
 	ino, h := a.create(RootIno, "f")
 	clerk := &impatient{Clerk: a.clerk}
-	a.cur.Load().be.Clerk = clerk
+	a.decorate(Backend{a.store, clerk, a.log})
 	away := func() { // the locks of the file and of its directory
 		_, err := b.Link(ctx, root, ino, RootIno, "g")
 		b.must(err)

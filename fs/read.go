@@ -80,11 +80,11 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 		}
 	}()
 	first, end := off/blockSize, (off+uint64(len(dst))+blockSize-1)/blockSize
-	in, err := ss.loadAlong(ctx, n, first, end-min(first, end))
+	in, err := ss.handOver.loadAlong(ctx, n, first, end-min(first, end))
 	if err != nil {
 		return 0, err
 	}
-	n.noteRead(first, end-min(first, end))
+	n.hints.noteRead(first, end-min(first, end))
 	got, err := ss.readAt(ctx, n, in, dst, off)
 	if err != nil {
 		return 0, err
@@ -298,7 +298,7 @@ func (ss *session) touchAtime(ino uint64) {
 	defer t.done()
 	e := t.edit(n)
 	e.Atime = layout.Later(e.Atime, ss.now())
-	defer n.wrote.Store(n.wrote.Load()) // reading makes no writer
+	defer n.hints.wrote.Store(n.hints.wrote.Load()) // reading makes no writer
 	if err := t.commit(ss.ctx); err != nil {
 		ss.s.log.Debug("setting an access time", "inode", ino, "err", err)
 	}

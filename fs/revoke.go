@@ -79,13 +79,10 @@ func (ss *session) revokeCaches(n *node, to lockserver.Mode) {
 	if to == lockserver.None {
 		n.in.Store(nil)
 		n.brought.Store(nil)
-		n.intent.Store(n.wrote.Swap(false))
 		n.pres.reset()
 		ss.cache.Drop(n.ino, 0, ^uint64(0))
 	}
-	if c := n.changes.Swap(0); c > 0 {
-		n.single.Store(c == 1)
-	}
+	n.hints.noteRevoke(to)
 }
 
 // revokeIndex is an index not below that of the last record that touched n.
@@ -103,7 +100,7 @@ func (ss *session) lastIndex() uint64 { return max(ss.be.Store.LastIndex(), ss.b
 // expectRevoke is called when a write is about to be answered. One whose lock was taken away after a single write the last time, as by
 // somebody who reads what is written here, is on its way before that is asked for.
 func (ss *session) expectRevoke(n *node) {
-	if n.single.Load() && n.changes.Load() == 1 {
+	if n.hints.likelyRevoke() {
 		ss.flushEarly(n)
 	}
 }

@@ -48,8 +48,9 @@ type Backend struct {
 //	commit      reserve space, hand the operation to the log, swap the copies into the caches
 //	answer      the lease is looked at now; unlock; reply
 type Server struct {
-	opts Options
-	log  *slog.Logger
+	opts     Options
+	optional optionalKernel
+	log      *slog.Logger
 
 	mu      sync.Mutex
 	ss      *session      // nil before the first Attach
@@ -70,11 +71,12 @@ type Server struct {
 
 // session is what a Server keeps for one Backend. Its caches die with it.
 type session struct {
-	s    *Server
-	be   Backend
-	ctx  context.Context // ends with the session
-	end  context.CancelCauseFunc
-	lost atomic.Bool // SessionEnded was called
+	s        *Server
+	be       Backend
+	optional optionalClerk
+	ctx      context.Context // ends with the session
+	end      context.CancelCauseFunc
+	lost     atomic.Bool // SessionEnded was called
 	// active counts the operations that may hold frames of the cache: its memory goes when they are done.
 	active   atomic.Int64
 	cache    *blockcache.Cache
@@ -86,6 +88,7 @@ type session struct {
 	sweeper  sweeper
 	prefetch prefetcher
 	replies  replyCache
+	handOver handOver
 	wanted   wanted
 	// treeMu is the ilock of LockRename.
 	treeMu ilock
@@ -103,7 +106,7 @@ func New(opts Options) (*Server, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{opts: opts, log: opts.Logger, changed: make(chan struct{})}
+	s := &Server{opts: opts, optional: optionalKernelOf(opts.Invalidator), log: opts.Logger, changed: make(chan struct{})}
 	s.handles.init()
 	s.initKernel()
 	return s, nil
@@ -132,13 +135,13 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 
 // begin makes a session on be, which answers revokes but takes no operations yet. resumed: it replaces an ended one.
 func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
-	ss = &session{s: s, be: be}
+	ss = &session{s: s, be: be, optional: optionalClerkOf(be.Clerk)}
 	ss.ctx, ss.end = context.WithCancelCause(context.Background())
 	ss.cache = blockcache.New(s.opts.CacheBlocks, be.Log.Durable)
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}
 	ss.prefetch = prefetcher{ss: ss, slots: make(chan struct{}, prefetchesMax)}
-	ss.reaper.ss, ss.sweeper.ss, ss.replies.ss = ss, ss, ss
+	ss.reaper.ss, ss.sweeper.ss, ss.replies.ss, ss.handOver.ss = ss, ss, ss, ss
 	ss.blocks = space.NewBlocks(spaceSource{ss}, s.opts.ReserveBatch, ss.ctx.Done())
 	ss.inodes = space.NewInodes(spaceSource{ss}, s.opts.InodeBatch, s.log)
 

@@ -199,7 +199,7 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 		n.pres.forget()
 	}
 	written, err := ss.writeSteps(ctx, n, data[resumed:], off, resumed, w)
-	n.tail.Store(off + written)
+	n.hints.tail.Store(off + written)
 	if err != nil {
 		return 0, ss.afterSteps(ctx, off, resumed, written, err)
 	}
@@ -226,19 +226,19 @@ func (ss *session) afterSteps(ctx context.Context, off, resumed, written uint64,
 // the last append here ended, and those that others may have filled since. Which blocks are present is asked at the same time.
 func (ss *session) loadForWrite(ctx context.Context, n *node, data []byte, off uint64, atEnd bool) (*layout.Inode, error) {
 	const filledMax = 8
-	if n.in.Load() != nil || !n.inBlocks.Load() || len(data) >= blockSize || len(data) == 0 {
+	if n.in.Load() != nil || !n.hints.inBlocks.Load() || len(data) >= blockSize || len(data) == 0 {
 		return ss.load(ctx, n)
 	}
 	first, count := off/blockSize, uint64(1)
 	if atEnd {
-		first, count = n.tail.Load()/blockSize, filledMax
+		first, count = n.hints.tail.Load()/blockSize, filledMax
 	}
 	asked := make(chan struct{})
 	go func() {
 		defer close(asked)
 		_, _ = ss.presenceOf(ctx, n, first/presenceChunkBlocks) // an error is met again by whoever needs it
 	}()
-	in, err := ss.loadAlong(ctx, n, first, count)
+	in, err := ss.handOver.loadAlong(ctx, n, first, count)
 	<-asked
 	return in, err
 }
