@@ -44,10 +44,8 @@ func (s *Server) Close(ctx context.Context) error {
 		ss.reaper.awaitAll(reaping)
 		cancel()
 	}
-	ss.refuseBackground()
 	s.markClosed(ss)
-	ss.end(errors.New(errors.KindUnavailable, "the file server is closed"))
-	ss.bg.Wait()
+	ss.stop(errors.New(errors.KindUnavailable, "the file server is closed"))
 	if reachable {
 		err = ss.deleteEmptyOrphanList()
 	}
@@ -55,7 +53,7 @@ func (s *Server) Close(ctx context.Context) error {
 		err = ss.be.Log.Flush(ctx, 0)
 	}
 	s.leftNoOrphans.Store(err == nil && !ss.orph.hasPages())
-	go ss.bury()
+	go ss.freeCache()
 	return err
 }
 

@@ -46,7 +46,7 @@ func TestCollectorFinishesFreeing(t *testing.T) {
 		m.must(m.Allocate(ctx, h, 0, 2<<30, 0))
 		m.must(m.Release(ctx, h))
 		m.must(m.SyncAll(ctx))
-		m.cur.Load().refuseBackground()
+		m.cur.Load().bg.refuse()
 		ino := m.lookup(RootIno, "big").Attr.Ino
 		m.must(m.Unlink(ctx, root, RootIno, "big"))
 		want(t, "the first turn", m.cur.Load().reaper.reapTurn(ctx, uint64(ino)), errors.Errno(errUnfinished))

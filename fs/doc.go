@@ -12,7 +12,8 @@
 //
 // Data that was acknowledged and then lost, because the session with the cluster was ended, is
 // told as EIO once to every descriptor of that file. A cluster that does not answer is waited for,
-// bounded by Options.QuorumWait; then the call fails with EIO and what is dirty stays.
+// bounded by Options.QuorumWait; then the call fails with EIO and what is dirty stays. From then on
+// lookups, stat and statfs fail at once until the cluster is back.
 //
 // # How it works
 //
@@ -23,12 +24,20 @@
 //
 // Inodes, directories and attributes are encoded by package layout; a file's
 // bytes are block offset/4096 of the vdisk of its inode number, or stand in its inode while it is small.
-// The template of every operation is at Server, the order of locks in pin.go, the steps of
-// a revoke in revoke.go, orphans in orphan.go.
+// The template of every operation is at Server, the order of locks in pin.go, and the steps of a revoke in revoke.go.
+//
+//	internal/blockcache      cached blocks and their replacement
+//	internal/pagecoherence   what the kernel may hold of a file
+//	internal/space           reserved blocks and unused inode numbers
+//	orphans, reaper, sweeper the orphan list, freeing in steps, and finding what to free
+//	Collector                the same for ended sessions, without a mount
+//	prefetcher               read-ahead and stat-ahead
+//	replyCache               exactly-once changes of thin clients
+//	handOver, handOverHints  fewer round trips when a lock moves between servers
 //
 // # Recovery
 //
 // A file server keeps nothing on a disk of its own. When its session was ended it drops its caches, tells
 // the loss, and goes on with the next Backend that Attach gives it; open files stay open. What a dead one left (unlinked files,
-// truncations in steps) stands in its orphan list, which any other adopts.
+// truncations in steps) stands in its orphan list, which any other adopts or a Collector frees.
 package fs

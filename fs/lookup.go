@@ -219,8 +219,6 @@ func (ss *session) lookupLoose(ctx context.Context, dir, child uint64, name stri
 	cancel()
 	if err == nil {
 		// Sticky: the next round finds it held, unless it goes at once.
-		var p pins
-		defer p.unlock()
 		defer ss.be.Clerk.Unpin(req.ID)
 		if e, ok, err := ss.childHeld(ctx, entryAt{dir, name}, child); ok {
 			return e, false, ss.answer(ctx, false)

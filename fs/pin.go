@@ -85,10 +85,12 @@ next:
 		}
 	}
 	for _, u := range sorted {
-		if err := ss.lockOne(ctx, p, u); err != nil {
+		l, err := ss.lockSingle(ctx, u)
+		if err != nil {
 			p.unlock()
 			return err
 		}
+		p.list = append(p.list, l)
 	}
 	return nil
 }
@@ -134,20 +136,26 @@ func (ss *session) pinShared(ctx context.Context, inos []uint64) (unpin func(), 
 	return func() { ss.be.Clerk.Unpin(ids...) }, nil
 }
 
-func (ss *session) lockOne(ctx context.Context, p *pins, u use) error {
+// lockSingle is lock for one inode.
+func (ss *session) lockSingle(ctx context.Context, u use) (pin, error) {
 	n := ss.node(u.ino)
 	admitted, err := ss.pinOne(ctx, n, u)
 	if err != nil {
 		ss.put(n)
-		return err
+		return pin{}, err
 	}
 	if err := ss.lockLocal(ctx, n, u.exclusive); err != nil {
 		ss.unpin(pin{n: n, admitted: admitted})
 		ss.put(n)
-		return err
+		return pin{}, err
 	}
-	p.list = append(p.list, pin{n, u.exclusive, admitted, u.io.Leaves()})
-	return nil
+	return pin{n, u.exclusive, admitted, u.io.Leaves()}, nil
+}
+
+func (ss *session) unlockSingle(l pin) {
+	l.n.lk.unlock(l.exclusive)
+	ss.unpin(l)
+	ss.put(l.n)
 }
 
 func (ss *session) lockLocal(ctx context.Context, n *node, exclusive bool) error {
@@ -208,10 +216,7 @@ func (ss *session) unpin(p pin) {
 // unlock lets everything go, in reverse order.
 func (p *pins) unlock() {
 	for i := len(p.list) - 1; i >= 0; i-- {
-		l := p.list[i]
-		l.n.lk.unlock(l.exclusive)
-		p.ss.unpin(l)
-		p.ss.put(l.n)
+		p.ss.unlockSingle(p.list[i])
 		p.list[i] = pin{}
 	}
 	p.list = p.list[:0]

@@ -102,28 +102,6 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 	return got, nil
 }
 
-// lockSingle is lock for one inode.
-func (ss *session) lockSingle(ctx context.Context, u use) (pin, error) {
-	n := ss.node(u.ino)
-	admitted, err := ss.pinOne(ctx, n, u)
-	if err != nil {
-		ss.put(n)
-		return pin{}, err
-	}
-	if err := ss.lockLocal(ctx, n, u.exclusive); err != nil {
-		ss.unpin(pin{n: n, admitted: admitted})
-		ss.put(n)
-		return pin{}, err
-	}
-	return pin{n, u.exclusive, admitted, u.io.Leaves()}, nil
-}
-
-func (ss *session) unlockSingle(l pin) {
-	l.n.lk.unlock(l.exclusive)
-	ss.unpin(l)
-	ss.put(l.n)
-}
-
 // readAt reads the bytes of a locked inode; it returns fewer than asked for only at the end.
 func (ss *session) readAt(ctx context.Context, n *node, in *layout.Inode, dst []byte, off uint64) (int, error) {
 	if in.IsDir() {

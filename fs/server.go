@@ -9,10 +9,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/internal/space"
-	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -69,38 +67,6 @@ type Server struct {
 	leftNoOrphans atomic.Bool // see OrphansLeft
 }
 
-// session is what a Server keeps for one Backend. Its caches die with it.
-type session struct {
-	s        *Server
-	be       Backend
-	optional optionalClerk
-	ctx      context.Context // ends with the session
-	end      context.CancelCauseFunc
-	lost     atomic.Bool // SessionEnded was called
-	// active counts the operations that may hold frames of the cache: its memory goes when they are done.
-	active   atomic.Int64
-	cache    *blockcache.Cache
-	nodes    nodeTable
-	blocks   *space.Blocks
-	inodes   *space.Inodes
-	orph     orphans
-	reaper   reaper
-	sweeper  sweeper
-	prefetch prefetcher
-	replies  replyCache
-	handOver handOver
-	wanted   wanted
-	// treeMu is the ilock of LockRename.
-	treeMu ilock
-
-	// commitMu makes the order of Log.Commit that of space accounting and orphan slots.
-	commitMu sync.Mutex
-
-	bg     sync.WaitGroup
-	bgMu   sync.Mutex
-	bgDone bool
-}
-
 // New makes a Server without a session; Attach gives it one.
 func New(opts Options) (*Server, error) {
 	if err := opts.Validate(); err != nil {
@@ -135,16 +101,7 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 
 // begin makes a session on be, which answers revokes but takes no operations yet. resumed: it replaces an ended one.
 func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
-	ss = &session{s: s, be: be, optional: optionalClerkOf(be.Clerk)}
-	ss.ctx, ss.end = context.WithCancelCause(context.Background())
-	ss.cache = blockcache.New(s.opts.CacheBlocks, be.Log.Durable)
-	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
-	ss.orph.slots = map[layout.Orphan]orphanSlot{}
-	ss.prefetch = prefetcher{ss: ss, slots: make(chan struct{}, prefetchesMax)}
-	ss.reaper.ss, ss.sweeper.ss, ss.replies.ss, ss.handOver.ss = ss, ss, ss, ss
-	ss.blocks = space.NewBlocks(spaceSource{ss}, s.opts.ReserveBatch, ss.ctx.Done())
-	ss.inodes = space.NewInodes(spaceSource{ss}, s.opts.InodeBatch, s.log)
-
+	ss = newSession(s, be)
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
@@ -158,8 +115,8 @@ func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
 	s.ss = ss
 	s.mu.Unlock()
 	if old != nil {
-		old.stop()
-		go old.bury()
+		old.stop(errors.Of(errors.KindSessionEnded))
+		go old.freeCache()
 	}
 	return ss, old != nil, nil
 }
@@ -187,54 +144,6 @@ func (s *Server) isClosed() bool {
 func (s *Server) signalLocked() {
 	close(s.changed)
 	s.changed = make(chan struct{})
-}
-
-// enter counts an operation in; false: the session has ended. leave counts it out.
-func (ss *session) enter() bool {
-	ss.active.Add(1)
-	if ss.ctx.Err() != nil {
-		ss.active.Add(-1)
-		return false
-	}
-	return true
-}
-
-func (ss *session) leave() { ss.active.Add(-1) }
-
-// bury gives the cache's memory back when the last operation of a session that ended has left.
-func (ss *session) bury() {
-	for ss.active.Load() > 0 {
-		time.Sleep(10 * time.Millisecond)
-	}
-	ss.cache.Close()
-}
-
-// stop waits for the background work of a session that ended.
-func (ss *session) stop() {
-	ss.end(errors.Of(errors.KindSessionEnded))
-	ss.refuseBackground()
-	ss.bg.Wait()
-}
-
-// refuseBackground makes spawn start nothing more.
-func (ss *session) refuseBackground() {
-	ss.bgMu.Lock()
-	defer ss.bgMu.Unlock()
-	ss.bgDone = true
-}
-
-// spawn runs f in the background until the session ends.
-func (ss *session) spawn(f func(ctx context.Context)) {
-	ss.bgMu.Lock()
-	defer ss.bgMu.Unlock()
-	if ss.bgDone {
-		return
-	}
-	ss.bg.Add(1)
-	go func() {
-		defer ss.bg.Done()
-		f(ss.ctx)
-	}()
 }
 
 // session returns the live session, waiting for one for at most QuorumWait.
@@ -321,6 +230,9 @@ func tellsState(err error) bool {
 
 // isSessionEnd recognizes the errors that mean that the session is over.
 func isSessionEnd(err error) bool {
+	if err == nil {
+		return false
+	}
 	switch errors.KindOf(err) {
 	case errors.KindSessionEnded, errors.KindDeadWriter, errors.KindWrongToken:
 		return true
@@ -405,13 +317,11 @@ func (ss *session) flush(ctx context.Context, gen wal.Gen) error {
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
 	err := ss.waited(ctx, ss.be.Log.Flush(bctx, gen), "flushing")
-	if isSessionEndErr(err) {
+	if isSessionEnd(err) {
 		return errors.New(errors.KindIO, "the session with the cluster ended: data written before may be lost: %w", err)
 	}
 	return err
 }
-
-func isSessionEndErr(err error) bool { return err != nil && isSessionEnd(err) }
 
 // SyncAll makes everything before it durable.
 func (s *Server) SyncAll(ctx context.Context) error {

@@ -159,7 +159,7 @@ func (ss *session) settleTruncate(ctx context.Context, n *node, end uint64) erro
 func (ss *session) flushTurn(ctx context.Context) error {
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
-	if err := ss.be.Log.Flush(bctx, 0); ss.ctx.Err() == nil && !isSessionEndErr(err) {
+	if err := ss.be.Log.Flush(bctx, 0); ss.ctx.Err() == nil && !isSessionEnd(err) {
 		return ss.waited(ctx, err, "flushing while blocks are freed")
 	}
 	return nil

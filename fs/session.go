@@ -1,0 +1,114 @@
+package fs
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"dfs/fs/internal/blockcache"
+	"dfs/fs/internal/space"
+	"dfs/fs/layout"
+)
+
+// session is what a Server keeps for one Backend. Its caches die with it. Its methods are the steps of operations:
+// locking, loading, transactions and waiting for the cluster. Each other mechanism is a field with a type of its own.
+type session struct {
+	s        *Server
+	be       Backend
+	optional optionalClerk
+
+	ctx    context.Context // ends with the session
+	end    context.CancelCauseFunc
+	lost   atomic.Bool  // SessionEnded was called
+	active atomic.Int64 // the operations in progress, which may hold frames of the cache
+	bg     background
+
+	cache  *blockcache.Cache
+	nodes  nodeTable
+	blocks *space.Blocks
+	inodes *space.Inodes
+	orph   orphans
+	wanted wanted
+
+	reaper   reaper
+	sweeper  sweeper
+	prefetch prefetcher
+	replies  replyCache
+	handOver handOver
+
+	treeMu   ilock      // the local lock of lockserver.LockRename
+	commitMu sync.Mutex // keeps space accounting and orphan slots in the order of Log.Commit
+}
+
+func newSession(s *Server, be Backend) *session {
+	ss := &session{s: s, be: be, optional: optionalClerkOf(be.Clerk)}
+	ss.ctx, ss.end = context.WithCancelCause(context.Background())
+	ss.cache = blockcache.New(s.opts.CacheBlocks, be.Log.Durable)
+	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
+	ss.blocks = space.NewBlocks(spaceSource{ss}, s.opts.ReserveBatch, ss.ctx.Done())
+	ss.inodes = space.NewInodes(spaceSource{ss}, s.opts.InodeBatch, s.log)
+	ss.orph.slots = map[layout.Orphan]orphanSlot{}
+	ss.reaper.ss = ss
+	ss.sweeper.ss = ss
+	ss.prefetch = prefetcher{ss: ss, slots: make(chan struct{}, prefetchesMax)}
+	ss.replies.ss = ss
+	ss.handOver.ss = ss
+	return ss
+}
+
+// enter counts an operation in, unless the session has ended. leave must follow a true result.
+func (ss *session) enter() bool {
+	ss.active.Add(1)
+	if ss.ctx.Err() != nil {
+		ss.active.Add(-1)
+		return false
+	}
+	return true
+}
+
+func (ss *session) leave() { ss.active.Add(-1) }
+
+// spawn runs f in the background with the session's context. Once the session is stopping, f is dropped.
+func (ss *session) spawn(f func(ctx context.Context)) { ss.bg.start(ss.ctx, f) }
+
+// stop ends the session and waits for its background work.
+func (ss *session) stop(cause error) {
+	ss.bg.refuse()
+	ss.end(cause)
+	ss.bg.Wait()
+}
+
+// freeCache returns the cache's memory once the last operation has left the ended session.
+func (ss *session) freeCache() {
+	for ss.active.Load() > 0 {
+		time.Sleep(10 * time.Millisecond)
+	}
+	ss.cache.Close()
+}
+
+// background is a group of goroutines that can be closed to new members, so that Wait ends.
+type background struct {
+	sync.WaitGroup
+	mu      sync.Mutex
+	refused bool
+}
+
+func (b *background) start(ctx context.Context, f func(ctx context.Context)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.refused {
+		return
+	}
+	b.Add(1)
+	go func() {
+		defer b.Done()
+		f(ctx)
+	}()
+}
+
+func (b *background) refuse() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.refused = true
+}
