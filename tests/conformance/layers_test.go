@@ -55,10 +55,8 @@ func whiteouts(s *script) {
 	})
 }
 
-// overlayUpper mounts an overlay whose upper layer is in the working directory, in a mount namespace of its own.
+// overlayUpper mounts an overlay whose upper layer is in the working directory.
 func overlayUpper(s *script) {
-	s.op("unshare", unix.Unshare(unix.CLONE_NEWNS))
-	s.op("make private", unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
 	for _, dir := range []string{"lower", "lower/dir", "upper", "work", "merged"} {
 		s.op("mkdir "+dir, unix.Mkdir(dir, 0o755))
 	}
