@@ -103,19 +103,20 @@ type SessionClerk struct {
 
 	leaseEnd atomic.Int64 // by Clock; 0: none
 
-	mu      sync.Mutex
-	holder  Holder
-	onEpoch func(blockstore.Epoch)
-	ses     blockstore.Session
-	ttl     time.Duration
-	epoch   blockstore.Epoch
-	newest  uint64 // greatest grant number seen in epoch
-	conn    *connection
-	out     ClientMsg // collects for conn; only while that is attached
-	lease   leaseState
-	closing bool
-	ended   error // final
-	done    chan struct{}
+	mu       sync.Mutex
+	holder   Holder
+	optional optionalHolder // of holder
+	onEpoch  func(blockstore.Epoch)
+	ses      blockstore.Session
+	ttl      time.Duration
+	epoch    blockstore.Epoch
+	newest   uint64 // greatest grant number seen in epoch
+	conn     *connection
+	out      ClientMsg // collects for conn; only while that is attached
+	lease    leaseState
+	closing  bool
+	ended    error // final
+	done     chan struct{}
 
 	table clerkTable
 	files clerkFiles
@@ -147,7 +148,7 @@ func NewClerk(t Transport, o ClerkOptions) (*SessionClerk, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	c := &SessionClerk{o: o, t: t, holder: o.Holder, onEpoch: o.OnEpoch, wake: make(chan struct{}, 1),
+	c := &SessionClerk{o: o, t: t, holder: o.Holder, optional: optionalHolderOf(o.Holder), onEpoch: o.OnEpoch, wake: make(chan struct{}, 1),
 		joined: make(chan struct{}), done: make(chan struct{})}
 	if _, err := rand.Read(c.ses.Token[:]); err != nil {
 		return nil, errors.New(errors.KindIO, "no random numbers for the session's token: %w", err)
@@ -165,7 +166,19 @@ var _ Clerk = (*SessionClerk)(nil)
 func (c *SessionClerk) SetHolder(h Holder) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.holder = h
+	c.holder, c.optional = h, optionalHolderOf(h)
+}
+
+// optionalHolder holds what a Holder offers beyond its interface. A field is nil if it is not offered.
+type optionalHolder struct {
+	preparer RevokePreparer
+	orphans  OrphanReporter
+}
+
+func optionalHolderOf(h Holder) (o optionalHolder) {
+	o.preparer, _ = h.(RevokePreparer)
+	o.orphans, _ = h.(OrphanReporter)
+	return o
 }
 
 // SetOnEpoch sets the callback for epochs and calls it with the current one, if any.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 )
 
 // OrphanReporter may be implemented by a Holder too: Close asks it, after everything has been
@@ -39,12 +40,11 @@ func (c *SessionClerk) Close(ctx context.Context) error {
 			held = append(held, l)
 		}
 	}
-	h := c.holder
+	h, reporter := c.holder, c.optional.orphans
 	c.mu.Unlock()
 	err := c.giveAllUp(ctx, held)
 	if err == nil {
-		r, ok := h.(OrphanReporter)
-		err = c.sayEnd(ctx, h == nil || ok && !r.OrphansLeft())
+		err = c.sayEnd(ctx, h == nil || reporter != nil && !reporter.OrphansLeft())
 	}
 	c.abandon()
 	return err
@@ -77,7 +77,8 @@ func (c *SessionClerk) notClosed(err error) error {
 
 // waitFor polls a condition under mu, for what is rare.
 func (c *SessionClerk) waitFor(ctx context.Context, cond func() bool) error {
-	for wait := 100 * time.Microsecond; ; wait = min(2*wait, 20*time.Millisecond) {
+	backoff := retry.Backoff{Min: 100 * time.Microsecond, Max: 20 * time.Millisecond}
+	for {
 		c.mu.Lock()
 		ok, ended := cond(), c.ended
 		c.mu.Unlock()
@@ -87,7 +88,7 @@ func (c *SessionClerk) waitFor(ctx context.Context, cond func() bool) error {
 		case ok:
 			return nil
 		}
-		if !sleep(ctx, wait) {
+		if backoff.Wait(ctx) != nil {
 			return errors.New(errors.KindOf(ctx.Err()), "waiting for lock session %d: %w", c.Session().Writer, ctx.Err())
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 )
 
 // connection is one stream as the clerk uses it. attached and claims are
@@ -69,7 +70,7 @@ func (c *SessionClerk) run() {
 		}
 		wait += rand.N(wait / 4)
 		c.o.Logger.Info("no stream to the lock service; trying again", "session", c.Session().Writer, "in", wait, "error", err)
-		if !sleep(c.ctx, wait) {
+		if retry.Sleep(c.ctx, wait) != nil {
 			return
 		}
 	}

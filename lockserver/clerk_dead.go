@@ -6,6 +6,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 )
 
 // EndDead ends a session whose process is known to be dead, as its owner: it
@@ -16,12 +17,13 @@ import (
 // stopped, not cut off), since it may answer from its caches until its lease ends. Its orphan list is left to be adopted.
 // A session that is over already is no error.
 func EndDead(ctx context.Context, t Transport, session blockstore.Session) error {
-	for wait := 20 * time.Millisecond; ; wait = min(2*wait, 500*time.Millisecond) {
+	backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: 500 * time.Millisecond}
+	for {
 		err := endDeadOnce(ctx, t, session)
 		if final(err) {
 			return nil
 		}
-		if !sleep(ctx, wait) {
+		if backoff.Wait(ctx) != nil {
 			return errors.New(errors.KindOf(ctx.Err()), "ending session %d of a dead process: %w", session.Writer, err)
 		}
 	}

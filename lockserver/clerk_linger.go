@@ -1,6 +1,10 @@
 package lockserver
 
-import "time"
+import (
+	"time"
+
+	"dfs/internal/retry"
+)
 
 // A lock that is wanted elsewhere is worth keeping a little while its holder is in the midst of using it: what giving it up costs
 // (a commit, the caches, two round trips) is then shared by many operations, as by tasks that append to one file or
@@ -43,7 +47,7 @@ func (c *SessionClerk) linger(l *clerkLock) {
 	for left := limit - time.Since(l.granted); left > 0 && !l.wantsMore() && !c.closing; left = limit - time.Since(l.granted) {
 		seen := l.pinned
 		c.mu.Unlock()
-		ok := sleep(c.ctx, min(left, step))
+		ok := retry.Sleep(c.ctx, min(left, step)) == nil
 		c.mu.Lock()
 		if !ok || l.pinned == seen && l.pins == 0 {
 			break

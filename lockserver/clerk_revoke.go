@@ -3,6 +3,8 @@ package lockserver
 import (
 	"context"
 	"time"
+
+	"dfs/internal/retry"
 )
 
 // grantLocked takes a grant. One that is not newer than the last seen is a
@@ -86,8 +88,8 @@ func (c *SessionClerk) startRevokeLocked(l *clerkLock, to Mode) {
 		return
 	}
 	l.revoke, l.to, l.again = revokeLingering, to, false
-	h := c.holder
-	c.wg.Go(func() { c.giveUp(l, h) })
+	h, preparer := c.holder, c.optional.preparer
+	c.wg.Go(func() { c.giveUp(l, h, preparer) })
 }
 
 // GiveBack lets a lock go unasked.
@@ -106,7 +108,7 @@ func (c *SessionClerk) GiveBack(ctx context.Context, id LockID) error {
 
 // giveUp runs one revoke: linger, prepare, drain the pins, have the holder commit and
 // drop, release.
-func (c *SessionClerk) giveUp(l *clerkLock, h Holder) {
+func (c *SessionClerk) giveUp(l *clerkLock, h Holder, preparer RevokePreparer) {
 	var at [5]time.Time // the ends of the steps
 	at[0] = time.Now()
 	c.mu.Lock()
@@ -117,8 +119,8 @@ func (c *SessionClerk) giveUp(l *clerkLock, h Holder) {
 	to := l.to
 	c.mu.Unlock()
 	at[1] = time.Now()
-	if p, ok := h.(RevokePreparer); ok {
-		p.PrepareRevoke(l.id, to)
+	if preparer != nil {
+		preparer.PrepareRevoke(l.id, to)
 	}
 	for again := true; again; {
 		at[2] = time.Now()
@@ -132,7 +134,7 @@ func (c *SessionClerk) giveUp(l *clerkLock, h Holder) {
 				break
 			}
 			c.o.Logger.Error("a lock could not be given up", "lock", l.id, "error", err)
-			if !sleep(c.ctx, 100*time.Millisecond) {
+			if retry.Sleep(c.ctx, 100*time.Millisecond) != nil {
 				return
 			}
 		}
@@ -231,9 +233,9 @@ func (c *SessionClerk) evictLocked() {
 		}
 		t.evicts++
 		l.revoke, l.to, l.again = revokePreparing, None, false
-		h := c.holder
+		h, preparer := c.holder, c.optional.preparer
 		c.wg.Go(func() {
-			c.giveUp(l, h)
+			c.giveUp(l, h, preparer)
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			t.evicts--

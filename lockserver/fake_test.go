@@ -11,6 +11,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 	"dfs/wal"
 )
 
@@ -108,7 +109,7 @@ func (n *fakeNode) leadership() blockstore.Leadership {
 }
 
 func (n *fakeNode) Propose(ctx context.Context, cmd blockstore.Command) (blockstore.Result, error) {
-	if !sleep(ctx, time.Millisecond) {
+	if retry.Sleep(ctx, time.Millisecond) != nil {
 		return blockstore.Result{}, errors.Of(errors.KindUnavailable)
 	}
 	for {
@@ -148,7 +149,7 @@ func (n *fakeNode) ProposeAsync(ctx context.Context, cmd blockstore.Command, don
 }
 
 func (n *fakeNode) ProveLeadership(ctx context.Context) error {
-	if !sleep(ctx, time.Millisecond) {
+	if retry.Sleep(ctx, time.Millisecond) != nil {
 		return errors.Of(errors.KindUnavailable)
 	}
 	for {

@@ -8,6 +8,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 )
 
 // Options of a Server; zero fields take the defaults.
@@ -194,20 +195,9 @@ func (s *Server) begin(ctx context.Context, epoch blockstore.Epoch) (index uint6
 			s.o.Logger.Warn("the epoch was refused", "epoch", epoch, "error", res.Err)
 			return 0, false
 		}
-		if !sleep(ctx, 20*time.Millisecond) {
+		if retry.Sleep(ctx, 20*time.Millisecond) != nil {
 			return 0, false
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 )
 
 // reign is everything a leader knows for as long as it leads. Its fields are
@@ -123,7 +124,7 @@ func (r *reign) fence(id blockstore.WriterID) {
 			r.log.Warn("a session's writer is fenced", "session", id, "index", res.Index)
 			return
 		}
-		if !sleep(r.ctx, 50*time.Millisecond) {
+		if retry.Sleep(r.ctx, 50*time.Millisecond) != nil {
 			return
 		}
 	}
@@ -218,7 +219,7 @@ func (r *reign) prover() {
 		r.s.mu.Unlock()
 		if err := r.s.p.ProveLeadership(r.ctx); err != nil {
 			r.retry(batch)
-			if !sleep(r.ctx, 50*time.Millisecond) {
+			if retry.Sleep(r.ctx, 50*time.Millisecond) != nil {
 				return
 			}
 			continue

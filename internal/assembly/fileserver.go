@@ -16,6 +16,7 @@ import (
 	"dfs/fuse"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
 	"dfs/wal"
@@ -89,6 +90,7 @@ type holder struct {
 type server interface {
 	lockserver.Holder
 	lockserver.RevokePreparer
+	lockserver.OrphanReporter
 }
 
 var _ server = (*fs.Server)(nil)
@@ -110,8 +112,7 @@ func (h *holder) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64,
 
 // OrphansLeft passes on whether the session that is being closed leaves an orphan list.
 func (h *holder) OrphansLeft() bool {
-	reporter, ok := h.server.(lockserver.OrphanReporter)
-	return !ok || h.over.Load() || reporter.OrphansLeft()
+	return h.over.Load() || h.server.OrphansLeft()
 }
 
 // LeaseExpired passes on that a live session's lease ran out.
@@ -286,10 +287,8 @@ func (h *healer) reopen(ctx context.Context) bool {
 			return false
 		}
 		h.log.Warn("no new session yet", "error", err)
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, reopenPause) != nil {
 			return false
-		case <-time.After(reopenPause):
 		}
 	}
 }
@@ -362,7 +361,14 @@ func (f *FileServer) awaitLeft(ctx context.Context) {
 // lateInvalidator passes on to an Invalidator that is known only after the file
 // server was built; until then there is no kernel that caches anything.
 type lateInvalidator struct {
-	to atomic.Pointer[fs.Invalidator]
+	to atomic.Pointer[kernel]
+}
+
+// kernel is an Invalidator with its optional interfaces, which are nil if it lacks them.
+type kernel struct {
+	fs.Invalidator
+	knower fs.Knower
+	mapper fs.DirectMapper
 }
 
 var (
@@ -372,30 +378,27 @@ var (
 	_ fs.SizeRaiser   = (*lateInvalidator)(nil)
 )
 
-func (l *lateInvalidator) set(i fs.Invalidator) { l.to.Store(&i) }
+func (l *lateInvalidator) set(i fs.Invalidator) {
+	k := &kernel{Invalidator: i}
+	k.knower, _ = i.(fs.Knower)
+	k.mapper, _ = i.(fs.DirectMapper)
+	l.to.Store(k)
+}
 
 func (l *lateInvalidator) DropData(ino fs.Ino, off, length uint64) {
 	if to := l.to.Load(); to != nil {
-		(*to).DropData(ino, off, length)
+		to.DropData(ino, off, length)
 	}
 }
 
 func (l *lateInvalidator) Knows(ino fs.Ino) bool {
 	to := l.to.Load()
-	if to == nil {
-		return false
-	}
-	k, ok := (*to).(fs.Knower)
-	return !ok || k.Knows(ino)
+	return to != nil && (to.knower == nil || to.knower.Knows(ino))
 }
 
 func (l *lateInvalidator) MapsDirect() bool {
 	to := l.to.Load()
-	if to == nil {
-		return true
-	}
-	m, ok := (*to).(fs.DirectMapper)
-	return !ok || m.MapsDirect()
+	return to == nil || to.mapper == nil || to.mapper.MapsDirect()
 }
 
 func (l *lateInvalidator) RaiseSize(ino fs.Ino, size uint64) {
@@ -408,12 +411,12 @@ func (l *lateInvalidator) RaiseSize(ino fs.Ino, size uint64) {
 
 func (l *lateInvalidator) DropAttr(ino fs.Ino) {
 	if to := l.to.Load(); to != nil {
-		(*to).DropAttr(ino)
+		to.DropAttr(ino)
 	}
 }
 
 func (l *lateInvalidator) DropNames(dir fs.Ino) {
 	if to := l.to.Load(); to != nil {
-		(*to).DropNames(dir)
+		to.DropNames(dir)
 	}
 }

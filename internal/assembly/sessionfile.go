@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"dfs/blockstore"
@@ -18,6 +17,7 @@ import (
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/jsonfile"
+	"dfs/internal/lockfile"
 	"dfs/lockserver/lockrpc"
 )
 
@@ -108,13 +108,12 @@ func openSessionFile(path string, log *slog.Logger) (*sessionFile, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, errors.New(errors.KindOf(err), "the session file's directory: %w", err)
 	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := lockfile.Lock(path, 0o600)
+	if errors.Is(err, errors.KindBusy) {
+		return nil, errors.New(errors.KindBusy, "%s is held by another process: this mount or node runs already", path)
+	}
 	if err != nil {
 		return nil, errors.New(errors.KindOf(err), "the session file: %w", err)
-	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		f.Close()
-		return nil, errors.New(errors.KindBusy, "%s is held by another process: this mount or node runs already", path)
 	}
 	return &sessionFile{f: f, log: log}, nil
 }

@@ -22,6 +22,7 @@ import (
 
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 	"dfs/internal/wire/filepb"
 )
 
@@ -177,10 +178,8 @@ func (c *Conn) Get(ctx context.Context) (*Attachment, error) {
 		if last == nil || search.Err() == nil { // else it says no more than that the time is over
 			last = err
 		}
-		select {
-		case <-search.Done():
+		if retry.Sleep(search, retryPause) != nil {
 			return nil, c.unreachable(ctx, last)
-		case <-time.After(retryPause):
 		}
 	}
 }
@@ -360,10 +359,8 @@ func (c *Conn) call(ctx context.Context, what string, patient bool, doubt func()
 		if tries%len(c.addrs) != 0 {
 			continue
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, retryPause) != nil {
 			return ended(ctx, what, doubt())
-		case <-time.After(retryPause):
 		}
 	}
 }
