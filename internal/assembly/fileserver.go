@@ -369,6 +369,7 @@ type kernel struct {
 	fs.Invalidator
 	knower fs.Knower
 	mapper fs.DirectMapper
+	raiser fs.SizeRaiser
 }
 
 var (
@@ -382,6 +383,7 @@ func (l *lateInvalidator) set(i fs.Invalidator) {
 	k := &kernel{Invalidator: i}
 	k.knower, _ = i.(fs.Knower)
 	k.mapper, _ = i.(fs.DirectMapper)
+	k.raiser, _ = i.(fs.SizeRaiser)
 	l.to.Store(k)
 }
 
@@ -402,10 +404,8 @@ func (l *lateInvalidator) MapsDirect() bool {
 }
 
 func (l *lateInvalidator) RaiseSize(ino fs.Ino, size uint64) {
-	if to := l.to.Load(); to != nil {
-		if r, ok := (*to).(fs.SizeRaiser); ok {
-			r.RaiseSize(ino, size)
-		}
+	if to := l.to.Load(); to != nil && to.raiser != nil {
+		to.raiser.RaiseSize(ino, size)
 	}
 }
 

@@ -30,3 +30,25 @@ func TestLateInvalidator(t *testing.T) {
 		t.Error("what the adapter tells is lost")
 	}
 }
+
+// sizeRecorder is an Invalidator that records the sizes that it is asked to raise.
+type sizeRecorder struct {
+	fs.Invalidator
+	sizes map[fs.Ino]uint64
+}
+
+func (r sizeRecorder) RaiseSize(ino fs.Ino, size uint64) { r.sizes[ino] = size }
+
+// TestLateInvalidatorRaisesSize: RaiseSize reaches the kernel's adapter. Without it, reads end early.
+func TestLateInvalidatorRaisesSize(t *testing.T) {
+	var l lateInvalidator
+	l.RaiseSize(1, 10)
+	l.set(plain{})
+	l.RaiseSize(2, 20)
+	r := sizeRecorder{sizes: map[fs.Ino]uint64{}}
+	l.set(r)
+	l.RaiseSize(3, 30)
+	if len(r.sizes) != 1 || r.sizes[3] != 30 {
+		t.Errorf("the adapter was asked for %v", r.sizes)
+	}
+}
