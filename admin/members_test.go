@@ -37,7 +37,11 @@ func TestRefusedTakeOverChangesNothing(t *testing.T) {
 		kind   errors.Kind
 		change func(f *fakeCluster)
 	}{
-		"mount its data disk":        {errors.KindNoSpace, func(f *fakeCluster) { f.reports["a:1"].Space.UsedBlocks = 1 << 20 }},
+		"mount its data disk": {errors.KindNoSpace, func(f *fakeCluster) { f.reports["a:1"].Space.UsedBlocks = 1 << 20 }},
+		"first record the move": {errors.KindInvalid, func(f *fakeCluster) {
+			f.reports["c:2"] = healthyReports("a", "b", "c")["c:1"]
+			f.reports["c:2"].Address = "c:2"
+		}},
 		"has not found this cluster": {errors.KindUnavailable, func(f *fakeCluster) { f.reports["c:1"].Cluster = "" }},
 		"the leader cannot connect": {errors.KindUnavailable, func(f *fakeCluster) {
 			f.change = func(call string) error {
