@@ -155,8 +155,6 @@ func devBanner(data string, s *devcluster.State) string {
 	return b.String()
 }
 
-func firstError(a, b error) error { return cmp.Or(a, b) }
-
 func underLifeline(ctx context.Context) (context.Context, context.CancelFunc) {
 	return devcluster.WithLifeline(ctx)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -47,7 +48,7 @@ func recoverNode(ctx context.Context, data string, yes bool, in io.Reader, out i
 	if err != nil {
 		return err
 	}
-	defer func() { err = firstError(err, s.Close()) }()
+	defer func() { err = cmp.Or(err, s.Close()) }()
 	if _, err := io.WriteString(out, survivorText(s, data)); err != nil {
 		return err
 	}
