@@ -14,6 +14,7 @@ func TestNewDiskAtTheSameAddress(t *testing.T) {
 		t.Run("as "+id, func(t *testing.T) {
 			o := newOperator(t, 3)
 			box, cluster := o.Nodes[2], o.Addresses()
+			m := o.Mount() // stays mounted through the repair
 			box.Kill()
 			if err := os.RemoveAll(box.Data); err != nil {
 				t.Fatal(err)
@@ -35,6 +36,10 @@ func TestNewDiskAtTheSameAddress(t *testing.T) {
 			o.refuse(1, "name a new node", fmt.Sprintf("node replace %s c b %s", cluster, o.Nodes[1].Address))
 
 			o.follow(v, "(?s)the lost node c is removed\n.*node "+id+" votes\n")
+			if err := os.WriteFile(m.Path("meanwhile"), []byte(content), 0o644); err != nil {
+				t.Fatal(err)
+			}
+			m.Unmount()
 			o.checkRedundant(o.Nodes[1])
 		})
 	}
