@@ -10,31 +10,28 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"dfs/fs"
+	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/procfs"
+	"dfs/fuse/internal/renamerace"
 	"dfs/internal/errors"
 )
 
 // watchTick is how often the watcher looks for a jump of the clock, for interrupts and for stuck requests.
 const watchTick = 100 * time.Millisecond
 
-// arrivalSlack is taken off every timeout: the kernel counts it from the
-// arrival of the reply, which is later than the look at the lease.
-const arrivalSlack = 50 * time.Millisecond
-
 // conn answers the requests of one kernel connection. It implements
 // gofuse.RawFileSystem (each method by name: a missing one would be ENOSYS in
 // silence) and fs.Invalidator.
 type conn struct {
-	fs     fs.FileSystem
-	io     fs.KernelIO // nil: the file system does not want to know
-	notify *notifier
-	names  *ledger
-	passes *passes
-	opt    Options
-	log    *slog.Logger
+	fs fs.FileSystem
+	optional
+	notify  *notifier
+	cache   *dcache.Cache
+	renames *renamerace.Tracker
+	holds   *renamerace.Holds
+	opt     Options
+	log     *slog.Logger
 
-	lookups  *lookups
-	holds    holds
 	vanished vanished
 	failed   sync.Map // handles through which a write has failed, until the next truncation
 
@@ -68,7 +65,7 @@ type inflight struct {
 	caller fs.Caller
 	task   procfs.Task
 	unique uint64 // the kernel's number of it
-	mark   uint64 // ledger mark
+	mark   dcache.Mark
 	op     string
 	ino    uint64
 	also   uint64 // another directory that it concerns
@@ -76,8 +73,14 @@ type inflight struct {
 }
 
 func newConn(fsys fs.FileSystem, n *notifier, opt Options) *conn {
-	c := &conn{fs: fsys, notify: n, names: newLedger(), passes: newPasses(), lookups: newLookups(), opt: opt, log: opt.Logger, inflight: map[*inflight]struct{}{}, boot: opt.clock, born: time.Now()}
-	c.io, _ = fsys.(fs.KernelIO)
+	c := &conn{fs: fsys, optional: optionalOf(fsys), notify: n, opt: opt, log: opt.Logger, inflight: map[*inflight]struct{}{}, boot: opt.clock, born: time.Now()}
+	ledger := dcache.NewLedger()
+	c.renames = renamerace.NewTracker(ledger, renamerace.Classify)
+	if opt.tracker != nil {
+		c.renames = opt.tracker(ledger)
+	}
+	c.holds = renamerace.NewHolds(c.renames, c.holder)
+	c.cache = dcache.New(ledger, n, c.renames, c.busy)
 	return c
 }
 
@@ -88,7 +91,7 @@ func (c *conn) begin(cancel <-chan struct{}, h *gofuse.InHeader, op string) *inf
 	if h.NodeId == rootAlias {
 		h.NodeId = gofuse.FUSE_ROOT_ID
 	}
-	r := &inflight{task: procfs.Task{PID: h.Pid, UID: h.Uid}, unique: h.Unique, op: op, ino: h.NodeId, since: now, mark: c.names.begin()}
+	r := &inflight{task: procfs.Task{PID: h.Pid, UID: h.Uid}, unique: h.Unique, op: op, ino: h.NodeId, since: now, mark: c.cache.Begin()}
 	r.request.Context, r.request.cancel, r.request.pid = backgroundContext, cancel, h.Pid
 	r.anySignal = op == opLockWait
 	r.caller = fs.Caller{UID: h.Uid, GID: h.Gid, Task: &r.task, Kernel: true}
@@ -122,7 +125,7 @@ func (c *conn) end(r *inflight) {
 	c.mu.Lock()
 	delete(c.inflight, r)
 	c.mu.Unlock()
-	c.names.end(r.mark)
+	c.cache.End(r.mark)
 }
 
 // status maps err to the errno the caller sees, and logs what it hides.
@@ -145,7 +148,7 @@ func (c *conn) ttl() time.Duration {
 	if c.opt.Uncached {
 		return 0
 	}
-	left := c.fs.LeaseLeft() - arrivalSlack
+	left := c.fs.LeaseLeft() - dcache.ArrivalSlack
 	if c.opt.TimeoutMax > 0 && left > c.opt.TimeoutMax {
 		left = c.opt.TimeoutMax
 	}
@@ -167,21 +170,21 @@ func fillAttr(a *fs.Attr, out *gofuse.Attr) {
 func (c *conn) fillAttrOut(r *inflight, e *fs.Entry, out *gofuse.AttrOut) {
 	fillAttr(&e.Attr, &out.Attr)
 	if e.AttrCacheable {
-		out.SetTimeout(c.names.fresh(r.mark, uint64(e.Attr.Ino), c.ttl()))
+		out.SetTimeout(c.cache.AttrTimeout(r.mark, uint64(e.Attr.Ino), c.ttl()))
 	}
 }
 
 // fillEntry makes the answer that names a child.
 func (c *conn) fillEntry(r *inflight, dir uint64, name string, e *fs.Entry, out *gofuse.EntryOut) {
 	out.NodeId, out.Generation = uint64(e.Attr.Ino), 1
-	c.lookups.named(out.NodeId)
+	c.cache.Referenced(out.NodeId)
 	fillAttr(&e.Attr, &out.Attr)
 	ttl := c.ttl()
 	if e.AttrCacheable {
-		out.SetAttrTimeout(c.names.fresh(r.mark, uint64(e.Attr.Ino), ttl))
+		out.SetAttrTimeout(c.cache.AttrTimeout(r.mark, uint64(e.Attr.Ino), ttl))
 	}
 	if e.NameCacheable {
-		out.SetEntryTimeout(c.names.offer(r.mark, dir, name, ttl, r.op == opLookup))
+		out.SetEntryTimeout(c.cache.NameTimeout(r.mark, dir, name, ttl, r.op == opLookup))
 	}
 }
 

@@ -30,8 +30,8 @@ func (c *conn) lookupByHandle(r *inflight, name string, out *gofuse.EntryOut) go
 func (c *conn) inodeOfHandle(r *inflight) (fs.Entry, error) {
 	ino := fs.Ino(r.ino)
 	// Asking for the lock of a number that was never allocated ends the session. Nodes check a thin mount's numbers.
-	if local, ok := c.fs.(fs.Sessions); ok {
-		if err := local.Given(r, ino); err != nil {
+	if c.sessions != nil {
+		if err := c.sessions.Given(r, ino); err != nil {
 			return fs.Entry{}, err
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 
 	"golang.org/x/sys/unix"
 
@@ -51,20 +50,4 @@ func TestSecondPassIsHeld(t *testing.T) {
 		}
 		<-f.released
 	}
-}
-
-// TestPollingEndsTheHold: a task that was refused the new name, and keeps looking whether it is free, does not keep others from freeing it.
-func TestPollingEndsTheHold(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var s holds
-		var released atomic.Bool
-		to := entryName{1, "lock"}
-		s.begin(7, to, func() { released.Store(true) })
-		for i, want := range []bool{false, true} {
-			s.lookedUp(7, to, true)
-			if synctest.Wait(); released.Load() != want {
-				t.Errorf("released after %d lookups: %v", i+1, !want)
-			}
-		}
-	})
 }

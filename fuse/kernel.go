@@ -70,7 +70,9 @@ func (o offer) worse(uncached bool) []string {
 // adapt has the connection do without what the kernel does not offer, and says so. It is called before the first request.
 func (c *conn) adapt(o offer) {
 	c.mapsDirect = o.mapsDirect()
-	c.names.uncached = !o.expires()
+	if !o.expires() {
+		c.cache.DisableNames()
+	}
 	if worse := o.worse(c.opt.Uncached); len(worse) > 0 {
 		c.log.Warn("fuse: this kernel lacks some of what dfs uses; Linux "+goodKernel+" or newer has all of it", "protocol", fmt.Sprintf("7.%d", o.minor), "worse", strings.Join(worse, "; "))
 	}

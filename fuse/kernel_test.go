@@ -96,9 +96,7 @@ func mountFakeWith(t *testing.T, f fs.FileSystem, o Options) *Mount {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.conn.names.mu.Lock()
-	m.conn.names.sharedQuiet = 0 // so that every round has names to drop
-	m.conn.names.mu.Unlock()
+	m.conn.cache.SetSharedQuiet(0) // so that every round has names to drop
 	t.Cleanup(func() {
 		if err := m.Unmount(true); err != nil {
 			t.Error(err)
@@ -142,7 +140,7 @@ func TestFirstAnswer(t *testing.T) {
 }
 
 // TestKnownAttributes revokes the attributes of one inode while tasks ask for them. The kernel takes an answer for valid before it has stored it, and stat takes no
-// lock (drop.go): so an old size counts only if it is there while no other task is in a call. One that the kernel was left with is, for the rest of its timeout.
+// lock (see package dcache): so an old size counts only if it is there while no other task is in a call. One that the kernel was left with is, for the rest of its timeout.
 func TestKnownAttributes(t *testing.T) {
 	f := &fakeFS{}
 	m := mountFake(t, f)
@@ -271,11 +269,6 @@ func TestSuspended(t *testing.T) {
 		return st.Size
 	}
 	fstat()
-	m.conn.names.mu.Lock() // it was told long ago
-	for i := range m.conn.names.recent {
-		m.conn.names.recent[i].at = m.conn.names.recent[i].at.Add(-5 * time.Second)
-	}
-	m.conn.names.mu.Unlock()
 	f.mu.Lock()
 	f.version = 77 // behind the kernel's back
 	f.mu.Unlock()
@@ -283,7 +276,7 @@ func TestSuspended(t *testing.T) {
 		t.Fatal("nothing was cached: this test shows nothing")
 	}
 	jumped.Store(int64(9 * time.Hour))
-	until("what an open file's kernel was told 5 s before the night is shown after it", func() bool { return fstat() == 77 })
+	until("what an open file's kernel was told before the night is shown after it", func() bool { return fstat() == 77 })
 	if n := f.voided.Load(); n != 1 {
 		t.Errorf("the file system was told %d times that its kernel knows old things", n)
 	}

@@ -8,8 +8,9 @@
 //   - Node id = inode number. Kernel caches (pages, attributes, names) are on; the
 //     file system says what may be cached, and nothing outlives its lease: every timeout handed out is at most
 //     what is left of the lease when the answer is made.
-//   - A name is remembered in a ledger while a kernel may hold it, so that a
-//     revoke of its directory can expire it (names.go).
+//   - Package internal/dcache tracks the names and attributes that the kernel may hold, and expires them at a revoke.
+//     Package internal/renamerace restarts a rename whose lookups raced with another mount.
+//   - Requests are read in requests.go. sync.go lists the ways in which a whole mount is flushed.
 //   - A request is interrupted (EINTR) only where a program expects it: a
 //     blocking lock request, or a caller that is being killed (interrupt.go).
 //   - The daemon never touches its own mount.
@@ -30,7 +31,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
+	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/procfs"
+	"dfs/fuse/internal/renamerace"
 	"dfs/internal/boottime"
 	"dfs/internal/errors"
 )
@@ -64,6 +67,8 @@ type Options struct {
 	clock func() time.Duration
 	// without are gofuse.CAP_* flags that the kernel is taken not to offer, for tests.
 	without uint64
+	// tracker replaces the connection's tracker of renames, for tests.
+	tracker func(*dcache.Ledger) *renamerace.Tracker
 
 	Logger *slog.Logger
 }
@@ -137,8 +142,7 @@ func New(dir string, fsys fs.FileSystem, opt Options) (*Mount, error) {
 
 // newProtocolServer returns the decoder that turns requests into calls of c. It also chooses the capabilities.
 func newProtocolServer(c *conn) *gofuse.ProtocolServer {
-	syncer, _ := c.fs.(mountSyncer)
-	return gofuse.NewProtocolServer(syncingConn{c, syncer}, &gofuse.MountOptions{
+	return gofuse.NewProtocolServer(syncingConn{c}, &gofuse.MountOptions{
 		MaxBackground: maxBackground, MaxWrite: maxWrite, MaxReadAhead: maxWrite,
 		EnableLocks: true, EnableAcl: !c.opt.Uncached, EnableSymlinkCaching: false,
 		Logger: log.New(&slogWriter{c.log}, "", 0), Debug: c.opt.Trace,

@@ -34,8 +34,8 @@ func (n *notifier) close() {
 // name) and ENOTDIR are the answers "nothing cached", not errors.
 func (n *notifier) write(code int32, body []byte) error { return n.send(0, code, body) }
 
-// unanswered reports whether the kernel still waits for the answer to a request. It takes an empty answer to an interrupt of such a one, and does nothing.
-func (n *notifier) unanswered(unique uint64) bool {
+// AwaitsReply reports whether the kernel still waits for the answer to a request. It takes an empty answer to an interrupt of such a one, and does nothing.
+func (n *notifier) AwaitsReply(unique uint64) bool {
 	const interrupt = 1 // FUSE_INT_REQ_BIT
 	return n.send(unique|interrupt, 0, nil) == nil
 }
@@ -66,16 +66,16 @@ func bytesOf[T any](v *T) []byte {
 	return append([]byte(nil), unsafe.Slice((*byte)(unsafe.Pointer(v)), unsafe.Sizeof(*v))...)
 }
 
-// invalInode drops pages [off, off+length) (length 0: to the end) and the attributes of
+// InvalidateInode drops pages [off, off+length) (length 0: to the end) and the attributes of
 // ino; with off < 0 the attributes only, which never waits. It reports whether the kernel has an inode ino.
-func (n *notifier) invalInode(ino uint64, off, length int64) (known bool) {
+func (n *notifier) InvalidateInode(ino uint64, off, length int64) (known bool) {
 	err := n.write(-gofuse.NOTIFY_INVAL_INODE, bytesOf(&gofuse.NotifyInvalInodeOut{Ino: ino, Off: off, Length: length}))
 	return err != syscall.ENOENT
 }
 
-// expireEntry makes the kernel look the name up again at its next use, leaving
+// ExpireName makes the kernel look the name up again at its next use, leaving
 // mounts below it alone.
-func (n *notifier) expireEntry(dir uint64, name string) {
+func (n *notifier) ExpireName(dir uint64, name string) {
 	body := bytesOf(&gofuse.NotifyInvalEntryOut{Parent: dir, NameLen: uint32(len(name)), Flags: gofuse.EXPIRE_ONLY})
 	body = append(body, name...)
 	_ = n.write(-gofuse.NOTIFY_INVAL_ENTRY, append(body, 0))

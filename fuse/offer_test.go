@@ -13,6 +13,7 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"dfs/fs"
+	"dfs/fuse/internal/dcache"
 )
 
 // kernels are offers of some Linux versions.
@@ -50,8 +51,9 @@ func TestWorse(t *testing.T) {
 			if lines := strings.Count(out.String(), "level=WARN"); lines != min(1, len(want)) {
 				t.Errorf("Linux %s, thin %v: %d warnings\n%s", k.version, uncached, lines, &out)
 			}
-			if c.names.uncached == k.offer.expires() || c.MapsDirect() != k.offer.mapsDirect() {
-				t.Errorf("Linux %s: names uncached %v, direct maps %v", k.version, c.names.uncached, c.MapsDirect())
+			cached := c.cache.NameTimeout(c.cache.Begin(), 1, "name", time.Second, true) > 0
+			if cached != k.offer.expires() || c.MapsDirect() != k.offer.mapsDirect() {
+				t.Errorf("Linux %s: names cached %v, direct maps %v", k.version, cached, c.MapsDirect())
 			}
 		}
 	}
@@ -115,8 +117,8 @@ func looksInTime(t *testing.T, f *countingFS, o Options) (m *Mount, lookups int6
 		for range 3 {
 			lstat(t, filepath.Join(m.Dir(), "5"))
 		}
-		lookups, names = f.lookups.Load()-before, m.conn.names.take(uint64(fs.RootIno)).names
-		if time.Since(began) < nameTimeoutMin {
+		lookups, names = f.lookups.Load()-before, m.conn.cache.Take(uint64(fs.RootIno)).Names
+		if time.Since(began) < dcache.NameTimeoutMin {
 			break
 		}
 	}

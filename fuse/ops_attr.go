@@ -40,7 +40,7 @@ func (c *conn) Statx(cancel <-chan struct{}, in *gofuse.StatxIn, out *gofuse.Sta
 		RdevMajor: unix.Major(uint64(a.Rdev)), RdevMinor: unix.Minor(uint64(a.Rdev)),
 	}
 	if e.AttrCacheable {
-		ttl := c.names.fresh(r.mark, uint64(a.Ino), c.ttl())
+		ttl := c.cache.AttrTimeout(r.mark, uint64(a.Ino), c.ttl())
 		out.AttrValid, out.AttrValidNsec = uint64(ttl/time.Second), uint32(ttl%time.Second)
 	}
 	return gofuse.OK
@@ -91,7 +91,7 @@ func (c *conn) SetAttr(cancel <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse
 	if err != nil {
 		return c.status(r, err)
 	}
-	fillAttr(&e.Attr, &out.Attr) // with timeout 0: the kernel takes them without a look at their age (drop.go)
+	fillAttr(&e.Attr, &out.Attr) // with timeout 0: the kernel takes them without a look at their age (see package dcache)
 	return gofuse.OK
 }
 

@@ -7,6 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
+	"dfs/fuse/internal/dcache"
+	"dfs/fuse/internal/renamerace"
 	"dfs/internal/errors"
 )
 
@@ -19,7 +21,7 @@ func (c *conn) OnUnmount()          {}
 
 // Forget comes once for an inode, when the kernel lets go of it: the counts add up to all there were.
 func (c *conn) Forget(nodeid, nlookup uint64) {
-	c.lookups.forgotten(nodeid, nlookup)
+	c.cache.Forgotten(nodeid, nlookup)
 	c.fs.Forgotten(fs.Ino(nodeid))
 }
 
@@ -35,21 +37,22 @@ func (c *conn) Lookup(cancel <-chan struct{}, h *gofuse.InHeader, name string, o
 		return c.lookupByHandle(r, name, out)
 	}
 	lease := c.fs.LeaseLeft()
-	at := entryName{h.NodeId, name}
+	at := dcache.Name{Dir: h.NodeId, Name: name}
 	var e fs.Entry
-	err := c.beforeLookup(r, at)
+	held, err := c.holds.BeforeLookup(r, h.Pid, at)
+	r.caller.Holds = held
 	if err == nil {
 		e, err = c.lookup(r, name)
 	}
-	defer c.holds.lookedUp(h.Pid, at, err == nil)
-	switch c.passes.answer(h.Pid, c.names, c.lookedUp(r, name, &e, err, lease)) {
-	case stale:
+	defer c.holds.AfterLookup(h.Pid, at, err == nil)
+	switch c.renames.Judge(h.Pid, c.lookedUp(r, name, &e, err, lease)) {
+	case renamerace.Restart:
 		return gofuse.Status(unix.ESTALE)
-	case hide:
+	case renamerace.Hide:
 		return gofuse.ENOENT
 	}
 	if errors.Is(err, errors.KindNotExist) && e.NameCacheable {
-		out.SetEntryTimeout(c.names.offer(r.mark, h.NodeId, name, c.ttl(), true)) // a negative entry: node id 0
+		out.SetEntryTimeout(c.cache.NameTimeout(r.mark, h.NodeId, name, c.ttl(), true)) // a negative entry: node id 0
 		return gofuse.OK
 	}
 	if err != nil {
@@ -98,7 +101,7 @@ func (c *conn) Link(cancel <-chan struct{}, in *gofuse.LinkIn, name string, out 
 	defer c.end(r)
 	return c.making(r, in.NodeId, name, out, func() (fs.Entry, error) {
 		e, err := c.fs.Link(r, &r.caller, fs.Ino(in.Oldnodeid), fs.Ino(in.NodeId), name)
-		e.AttrCacheable = false // the kernel takes them without a look at their age (drop.go)
+		e.AttrCacheable = false // the kernel takes them without a look at their age (see package dcache)
 		return e, err
 	})
 }
@@ -126,21 +129,24 @@ func (c *conn) Unlink(cancel <-chan struct{}, h *gofuse.InHeader, name string) g
 func (c *conn) Rmdir(cancel <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
 	r := c.begin(cancel, h, "rmdir")
 	defer c.end(r)
-	at := entryName{h.NodeId, name}
-	r.caller.Takes = fs.Ino(c.passes.takes(h.Pid, at))
-	c.passes.over(h.Pid, at)
+	at := dcache.Name{Dir: h.NodeId, Name: name}
+	r.caller.Takes = fs.Ino(c.renames.ExpectedDir(h.Pid, at))
+	c.renames.EndCall(h.Pid, at)
 	err := c.lasting(r, func() error { return c.fs.Rmdir(r, &r.caller, fs.Ino(h.NodeId), name) })
 	if r.caller.Takes != 0 && errors.Is(err, errors.KindStale) {
-		c.passes.stale(h.Pid, at, ending)
+		c.renames.RmdirRefused(h.Pid, at)
 	}
 	return c.status(r, err)
 }
 
 // lookedUp is a LOOKUP that began with so much of the lease left.
-func (c *conn) lookedUp(r *inflight, name string, e *fs.Entry, err error, lease time.Duration) looked {
-	n := looked{entryName: entryName{r.ino, name}, unique: r.unique, since: r.since, lease: lease, mark: r.mark, sure: e.NameCacheable, until: time.Now().Add(c.fs.LeaseLeft())}
+func (c *conn) lookedUp(r *inflight, name string, e *fs.Entry, err error, lease time.Duration) renamerace.Lookup {
+	n := renamerace.Lookup{
+		At: dcache.Name{Dir: r.ino, Name: name}, Unique: r.unique, Began: r.since, LeaseLeft: lease, Mark: r.mark,
+		Cacheable: e.NameCacheable, LeaseEnd: time.Now().Add(c.fs.LeaseLeft()),
+	}
 	if err == nil {
-		n.ino, n.folder = uint64(e.Attr.Ino), e.Attr.Mode&unix.S_IFMT == unix.S_IFDIR
+		n.Ino, n.IsDir = uint64(e.Attr.Ino), e.Attr.Mode&unix.S_IFMT == unix.S_IFDIR
 	}
 	return n
 }
@@ -148,24 +154,23 @@ func (c *conn) lookedUp(r *inflight, name string, e *fs.Entry, err error, lease 
 func (c *conn) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, oldName, newName string) gofuse.Status {
 	r := c.begin(cancel, &in.InHeader, "rename")
 	defer c.end(r)
-	from, to := entryName{in.NodeId, oldName}, entryName{in.Newdir, newName}
+	from, to := dcache.Name{Dir: in.NodeId, Name: oldName}, dcache.Name{Dir: in.Newdir, Name: newName}
 	if in.Flags&unix.RENAME_EXCHANGE == 0 {
-		r.caller.Takes = fs.Ino(c.passes.takes(in.Pid, to))
+		r.caller.Takes = fs.Ino(c.renames.ExpectedDir(in.Pid, to))
 	}
-	hidden := c.passes.over(in.Pid, to)
-	c.holds.end(in.Pid)
+	hidden := c.renames.EndCall(in.Pid, to)
+	c.holds.End(in.Pid)
 	c.concerns(r, in.Newdir)
-	c.names.move(from, to, in.Flags&unix.RENAME_EXCHANGE != 0)
-	defer c.names.moved(from, to)
+	c.cache.BeginMove(from, to, in.Flags&unix.RENAME_EXCHANGE != 0)
+	defer c.cache.EndMove(from, to)
 	err := c.lasting(r, func() error {
 		return c.fs.Rename(r, &r.caller, fs.Ino(in.NodeId), oldName, fs.Ino(in.Newdir), newName, in.Flags)
 	})
 	if r.caller.Takes != 0 && errors.Is(err, errors.KindStale) {
-		c.passes.stale(in.Pid, to, refused)
+		c.renames.RenameRefused(in.Pid, to)
 	}
 	if hidden != 0 && err == nil { // the kernel knows of nothing that was replaced
-		c.names.drop(hidden)
-		c.notify.invalInode(hidden, -1, 0)
+		c.cache.DropAttrOnce(hidden)
 	}
 	return c.status(r, err)
 }

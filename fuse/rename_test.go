@@ -2,9 +2,9 @@ package fuse
 
 import (
 	"context"
-	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -14,7 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
-	"dfs/internal/boottime"
+	"dfs/fuse/internal/dcache"
+	"dfs/fuse/internal/renamerace"
 	"dfs/internal/errors"
 )
 
@@ -114,9 +115,33 @@ func (f *raceFS) requests() (changes, lookups int) {
 }
 
 func mountRace(t *testing.T, torn bool) (f *raceFS, c *conn, from, to string) {
+	return mountRaceWith(t, torn, Options{})
+}
+
+// classifying returns options under which classify says what a task is in.
+func classifying(classify func(pid uint32, name string) renamerace.Kind) Options {
+	return Options{tracker: func(l *dcache.Ledger) *renamerace.Tracker { return renamerace.NewTracker(l, classify) }}
+}
+
+// onOtherThread runs f on a thread that makes no further call.
+func onOtherThread(f func() error) error {
+	done := make(chan error)
+	go func() {
+		runtime.LockOSThread() // never unlocked, so that the thread ends with this goroutine
+		done <- f()
+	}()
+	return <-done
+}
+
+// marksOnly is a history that shows a change by the marks alone.
+type marksOnly struct{ *dcache.Ledger }
+
+func (marksOnly) LostNamesAfter(time.Time) bool { return false }
+
+func mountRaceWith(t *testing.T, torn bool, opt Options) (f *raceFS, c *conn, from, to string) {
 	f = &raceFS{fakeFS: &fakeFS{}, torn: torn}
-	m := mountFakeWith(t, f, Options{})
-	f.take = func() { m.conn.names.take(1) }
+	m := mountFakeWith(t, f, opt)
+	f.take = func() { m.conn.cache.Take(1) }
 	return f, m.conn, filepath.Join(m.Dir(), "from"), filepath.Join(m.Dir(), "to")
 }
 
@@ -146,22 +171,18 @@ func TestRenameRace(t *testing.T) {
 		{"noreplace, blind", unix.RENAME_NOREPLACE, "", revoked, true, syscall.EEXIST},
 	} {
 		t.Run(c.what, func(t *testing.T) {
-			f, conn, from, to := mountRace(t, false)
+			var opt Options
 			if c.blind {
-				conn.passes.call = func(uint32, string) rename { return noRename } // before any request
+				opt = classifying(func(uint32, string) renamerace.Kind { return renamerace.None })
 			}
+			f, conn, from, to := mountRaceWith(t, false, opt)
 			f.set(c.known == "to", false, revoked)
 			if c.known == "shared" {
-				conn.names.mu.Lock()
-				conn.names.sharedQuiet = sharedQuiet
-				conn.names.mu.Unlock()
+				conn.cache.SetSharedQuiet(time.Minute)
 				f.take()
 			} else if c.known != "" {
-				must(t, unix.Lstat(filepath.Join(filepath.Dir(from), c.known), new(unix.Stat_t)))
+				must(t, onOtherThread(func() error { return unix.Lstat(filepath.Join(filepath.Dir(from), c.known), new(unix.Stat_t)) }))
 			}
-			conn.passes.mu.Lock()
-			clear(conn.passes.tasks) // another task has looked it up
-			conn.passes.mu.Unlock()
 			f.set(false, true, c.how)
 			err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, c.flags)
 			if asked, _ := f.requests(); err != c.want || asked != 0 {
@@ -174,15 +195,11 @@ func TestRenameRace(t *testing.T) {
 // TestRenameLookedUpTwice: a kernel that knows the new name, but finds that it is gone, looks it up a second time in the same pass. What another
 // mount does between these two is seen, too, by the mark of the old name alone.
 func TestRenameLookedUpTwice(t *testing.T) {
-	f, conn, from, to := mountRace(t, false)
+	f, _, from, to := mountRaceWith(t, false, Options{tracker: func(l *dcache.Ledger) *renamerace.Tracker {
+		return renamerace.NewTracker(marksOnly{l}, renamerace.Classify)
+	}})
 	f.set(true, false, revoked)
 	must(t, unix.Lstat(to, new(unix.Stat_t)))
-	f.take = func() {
-		conn.names.take(1)
-		conn.names.mu.Lock()
-		defer conn.names.mu.Unlock()
-		conn.names.took = time.Time{}
-	}
 	f.set(false, true, revoked)
 	f.mu.Lock()
 	f.away = true
@@ -235,107 +252,6 @@ func TestRenameTorn(t *testing.T) {
 	}
 }
 
-// TestLongOnTheWay: a LOOKUP may arrive long after its task went on with an old name that the kernel had: the task had no processor, or this process
-// did not run.
-func TestLongOnTheWay(t *testing.T) {
-	at := entryName{1, "to"}
-	for what, lose := range map[string]func(l *ledger, c *conn){
-		"a revoke": func(l *ledger, _ *conn) { l.take(1) },
-		"a revoke of names that had run out meanwhile": func(l *ledger, _ *conn) {
-			l.sweep(time.Now().Add(nameTimeoutMax + 2*arrivalSlack))
-			l.take(1)
-		},
-		"no lease": func(l *ledger, c *conn) {
-			c.passes.answer(8, l, looked{entryName: entryName{1, "x"}, since: time.Now(), ino: 5})
-		},
-		"a lease that ended before the answer": func(l *ledger, c *conn) {
-			c.passes.answer(8, l, looked{entryName: entryName{1, "x"}, since: time.Now().Add(-time.Second), lease: time.Millisecond, ino: 5})
-		},
-		"a stop": func(l *ledger, c *conn) {
-			const stop = 20 * time.Second
-			l.mu.Lock()
-			l.recent[0].at, l.dirs[1].held, l.dirs[1].until = l.recent[0].at.Add(-stop), l.dirs[1].held.Add(-stop), map[string]time.Time{}
-			l.mu.Unlock()
-			c.awake(stop, false)
-			l.take(1)
-		},
-		"": func(*ledger, *conn) {},
-	} {
-		c := newConn(&fakeFS{}, newNotifier(-1, slog.New(slog.DiscardHandler)), Options{Logger: slog.New(slog.DiscardHandler), clock: boottime.Now})
-		c.passes.call = func(uint32, string) rename { return moves }
-		l := c.names
-		mark := l.begin()
-		l.offer(mark, 1, "from", time.Hour, true)
-		lose(l, c)
-		l.end(mark)
-		n := looked{entryName: at, since: time.Now().Add(tookFor / 2), lease: time.Hour, mark: l.begin(), sure: true, until: time.Now().Add(time.Hour), ino: 5}
-		if v := c.passes.answer(7, l, n); (v == stale) != (what != "") {
-			t.Errorf("%q: verdict %d", what, v)
-		}
-	}
-}
-
-// TestHiddenTwice: what is not told of in the second pass is not told of when the kernel, which knows it, looks it up once more.
-func TestHiddenTwice(t *testing.T) {
-	l, p := newLedger(), newPasses()
-	p.call = func(uint32, string) rename { return moves }
-	look := func(name string) verdict {
-		mark := l.begin()
-		defer l.end(mark)
-		now := time.Now()
-		return p.answer(7, l, looked{entryName: entryName{1, name}, since: now, lease: time.Hour, mark: mark, sure: true, until: now.Add(time.Hour), ino: 5})
-	}
-	for i, step := range []struct {
-		name    string
-		changed bool // before it
-		want    verdict
-	}{
-		{"from", false, tell}, {"to", true, stale}, {"to", false, stale}, {"from", false, tell}, {"to", true, hide}, {"to", false, hide},
-		{"from", false, tell}, {"to", false, tell}, {"from", false, tell}, {"to", true, stale}, {"from", false, tell}, {"to", false, tell},
-	} {
-		if step.changed {
-			l.take(1)
-		}
-		if got := look(step.name); got != step.want {
-			t.Errorf("LOOKUP %d, of %s: verdict %d, want %d", i, step.name, got, step.want)
-		}
-	}
-	if p.over(7, entryName{1, "to"}) != 5 || len(p.tasks) != 0 {
-		t.Error("what was not told is not known at the end of the call")
-	}
-}
-
-// TestOldNameIsNotHidden: of a rename to the same name in another directory, which is in its second pass, the old name is told.
-func TestOldNameIsNotHidden(t *testing.T) {
-	l, p := newLedger(), newPasses()
-	p.call = func(_ uint32, name string) rename { return map[string]rename{"x": namesakes}[name] }
-	for i, want := range []verdict{stale, tell, tell, tell} {
-		n := looked{entryName: entryName{2, "x"}, since: time.Now(), ino: 5} // as of a mount that never has a lease
-		if i == 1 {
-			n.entryName = entryName{1, "directory"}
-		}
-		if got := p.answer(7, l, n); got != want {
-			t.Errorf("LOOKUP %d: verdict %d, want %d", i, got, want)
-		}
-	}
-}
-
-// TestSecondPassIsNotForgotten: however many other tasks come between, a rename is refused in one pass only.
-func TestSecondPassIsNotForgotten(t *testing.T) {
-	l, p := newLedger(), newPasses()
-	p.call = func(_ uint32, name string) rename { return map[string]rename{"to": moves}[name] }
-	look := func(pid uint32, name string) verdict {
-		return p.answer(pid, l, looked{entryName: entryName{1, name}, since: time.Now(), ino: 5, folder: true})
-	}
-	refused := look(1, "to")
-	for pid := range uint32(2 * tasksMax) {
-		look(pid+1, "from")
-	}
-	if again := look(1, "to"); refused != stale || again != tell || len(p.tasks) > tasksMax {
-		t.Errorf("verdicts %d and %d; %d tasks", refused, again, len(p.tasks))
-	}
-}
-
 // TestNoStale: the kernel does not begin mkdir, mknod, symlink, link again, so none of their lookups may be answered with ESTALE.
 func TestNoStale(t *testing.T) {
 	for what, call := range map[string]func(from, to string) error{
@@ -362,45 +278,39 @@ func TestNoStale(t *testing.T) {
 
 // TestRenameOf: what a task that waits for a LOOKUP of "to" is in.
 func TestRenameOf(t *testing.T) {
-	f, conn, from, to := mountRace(t, false)
 	var got atomic.Uint32
-	conn.passes.call = func(pid uint32, name string) rename {
+	f, _, from, to := mountRaceWith(t, false, classifying(func(pid uint32, name string) renamerace.Kind {
 		if name == "to" {
-			got.Store(uint32(renameOf(pid, name)))
+			got.Store(uint32(renamerace.Classify(pid, name)))
 		}
-		return noRename
-	}
+		return renamerace.None
+	}))
 	at := func(flags uint) error { return unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, flags) }
 	for _, c := range []struct {
 		what string
 		call func() error
-		want rename
+		want renamerace.Kind
 	}{
-		{"rename", func() error { return unix.Rename(from, to) }, moves},
-		{"rename with a slash", func() error { return unix.Rename(from, to+"//") }, moves},
-		{"renameat2", func() error { return at(0) }, moves},
-		{"renameat2 exchange", func() error { return at(unix.RENAME_EXCHANGE) }, exchanges},
-		{"rename to the same name", func() error { return unix.Rename(to, filepath.Dir(to)+"/./to/") }, bareNamesakes},
-		{"rename through that name", func() error { return unix.Rename(from, to+"/to") }, noRename},
-		{"stat", func() error { return unix.Lstat(to, new(unix.Stat_t)) }, noRename},
-		{"rename of to", func() error { return unix.Rename(to, from+"other") }, noRename},
-		{"mkdir", func() error { return unix.Mkdir(to, 0o777) }, noRename},
+		{"rename", func() error { return unix.Rename(from, to) }, renamerace.Move},
+		{"rename with a slash", func() error { return unix.Rename(from, to+"//") }, renamerace.Move},
+		{"renameat2", func() error { return at(0) }, renamerace.Move},
+		{"renameat2 exchange", func() error { return at(unix.RENAME_EXCHANGE) }, renamerace.Exchange},
+		{"rename to the same name", func() error { return unix.Rename(to, filepath.Dir(to)+"/./to/") }, renamerace.SameNameFirst},
+		{"rename through that name", func() error { return unix.Rename(from, to+"/to") }, renamerace.None},
+		{"stat", func() error { return unix.Lstat(to, new(unix.Stat_t)) }, renamerace.None},
+		{"rename of to", func() error { return unix.Rename(to, from+"other") }, renamerace.None},
+		{"mkdir", func() error { return unix.Mkdir(to, 0o777) }, renamerace.None},
 	} {
 		f.set(false, false, revoked)
 		must(t, unix.Lstat(from, new(unix.Stat_t)))
 		f.set(false, true, revoked)
-		got.Store(uint32(noRename))
-		if _ = c.call(); rename(got.Load()) != c.want {
+		got.Store(uint32(renamerace.None))
+		if _ = c.call(); renamerace.Kind(got.Load()) != c.want {
 			t.Errorf("%s: %v", c.what, got.Load())
 		}
 	}
-	if renameOf(uint32(os.Getpid()), "to") != noRename {
+	if renamerace.Classify(uint32(os.Getpid()), "to") != renamerace.None {
 		t.Error("this process renames nothing")
-	}
-	for path, want := range map[string]bool{"to": true, "a/to": true, "to/a": true, "/a/to//b": true, "": false, "tom": false, "a/into": false, "a/to.b": false} {
-		if has(path, "to") != want {
-			t.Errorf("%q: %v", path, !want)
-		}
 	}
 }
 

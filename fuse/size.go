@@ -17,8 +17,7 @@ func (c *conn) RaiseSize(ino fs.Ino, size uint64) { c.notify.raiseSize(uint64(in
 
 // mayHaveShrunk reports whether the kernel may take the file for longer than the last READ found it.
 func (c *conn) mayHaveShrunk(ino uint64) bool {
-	w, ok := c.fs.(fs.ShrinkWatcher)
-	return !ok || w.Shrunk(fs.Ino(ino))
+	return c.shrinks == nil || c.shrinks.Shrunk(fs.Ino(ino))
 }
 
 // raiseSize sends FUSE_NOTIFY_STORE for the last byte of the file. fuse_notify_store first extends the inode to cover

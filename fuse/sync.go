@@ -35,10 +35,7 @@ type mountSyncer interface {
 }
 
 // syncingConn adds the requests that concern the whole mount to a conn.
-type syncingConn struct {
-	*conn
-	syncer mountSyncer // nil if the file system is none
-}
+type syncingConn struct{ *conn }
 
 var _ gofuse.RawFileSystem = syncingConn{}
 

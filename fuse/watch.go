@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"dfs/fs"
 	"dfs/fuse/internal/procfs"
 )
 
@@ -32,7 +31,7 @@ func (c *conn) watch(ctx context.Context, abort func()) {
 		c.look()
 		c.interrupts()
 		if n%64 == 0 {
-			c.names.sweep(time.Now())
+			c.cache.Sweep(time.Now())
 		}
 		if c.opt.StuckAfter > 0 && !aborted && c.stuck() {
 			aborted = true
@@ -49,7 +48,7 @@ func (c *conn) look() {
 		ran := time.Since(c.born) - time.Duration(c.ran.Load())
 		c.awake(gap, gap-ran > asleepAfter/2)
 	}
-	c.names.runs()
+	c.cache.Heartbeat()
 	c.ran.Store(int64(time.Since(c.born)))
 	c.looked.Store(int64(c.boot()))
 }
@@ -69,44 +68,18 @@ func (c *conn) lookForSleep() {
 	}
 }
 
-// awake is called after a time of at least gap during which nothing ran. The kernel counts a timeout from the arrival of the
-// reply, so replies written now, but computed before, may carry validity that the lease no longer backs: what they may have named is
-// dropped now, and again when they have arrived. If the machine was suspended, the kernel's timeouts stood still while the lease ran
-// on: all that it was ever told is dropped.
+// awake is called after a time of at least gap during which nothing ran.
 func (c *conn) awake(gap time.Duration, suspended bool) {
-	c.names.lost() // requests may have waited all that time
-	c.log.Warn("fuse: this process did not run for a while; what the kernel was told last is dropped", "for", gap.Round(time.Millisecond), "suspended", suspended)
-	var inos, dirs map[uint64]bool
 	if suspended {
-		inos, dirs = c.names.since(time.Time{})
-		c.names.eachDir(func(dir uint64) { dirs[dir] = true })
-		if v, ok := c.fs.(fs.KernelVoider); ok {
-			v.VoidKernel() // the ledger remembers names, but not all attributes
-		}
+		c.cache.ResumeAfterSuspend(func() {
+			if c.voider != nil {
+				c.voider.VoidKernel()
+			}
+		})
 	} else {
-		inos, dirs = c.names.since(time.Now().Add(-gap - asleepAfter))
+		c.cache.ResumeAfterStop(time.Now().Add(-gap - asleepAfter))
 	}
-	names := map[uint64][]string{}
-	for dir := range dirs {
-		names[dir] = c.names.take(dir).names
-	}
-	attrs := func() {
-		for ino := range inos {
-			c.names.drop(ino)
-			c.notify.invalInode(ino, -1, 0)
-		}
-	}
-	all := func() {
-		attrs()
-		for dir, list := range names {
-			c.expire(dir, list, func() bool { return false })
-		}
-	}
-	attrs()
-	go all() // the names may wait for requests
-	for _, d := range expireAgain {
-		time.AfterFunc(d, all)
-	}
+	c.log.Warn("fuse: this process did not run for a while; what the kernel was told last is dropped", "for", gap.Round(time.Millisecond), "suspended", suspended)
 }
 
 // interrupts ends the contexts of requests whose callers are being killed, or were interrupted while they wait for a lock.

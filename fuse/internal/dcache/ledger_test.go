@@ -1,4 +1,4 @@
-package fuse
+package dcache
 
 import (
 	"fmt"
@@ -12,18 +12,18 @@ import (
 // and a reply may come in any order between the steps of a request.
 type ledgerModel struct {
 	t        *testing.T
-	l        *ledger
+	l        *Ledger
 	r        *rand.Rand
-	valid    map[entryName]bool // what the kernel takes without asking
-	held     map[uint64]bool    // the lock of a directory is held, so its names may be handed out
-	revokes  map[uint64]int     // of a directory so far
+	valid    map[Name]bool   // what the kernel takes without asking
+	held     map[uint64]bool // the lock of a directory is held, so its names may be handed out
+	revokes  map[uint64]int  // of a directory so far
 	requests []*modelRequest
 	rename   *modelRename
 }
 
 type modelRequest struct {
-	mark      uint64
-	name      entryName
+	mark      Mark
+	name      Name
 	computed  bool // the file server has answered
 	cacheable bool
 	offered   bool
@@ -32,24 +32,24 @@ type modelRequest struct {
 }
 
 type modelRename struct {
-	from, to entryName
+	from, to Name
 	exchange bool
 }
 
-func (m *ledgerModel) anyName() entryName {
-	return entryName{uint64(1 + m.r.Intn(3)), fmt.Sprint(m.r.Intn(3))}
+func (m *ledgerModel) anyName() Name {
+	return Name{uint64(1 + m.r.Intn(3)), fmt.Sprint(m.r.Intn(3))}
 }
 
 func (m *ledgerModel) step() {
 	switch k := m.r.Intn(10); {
 	case k < 2:
-		m.requests = append(m.requests, &modelRequest{mark: m.l.begin(), name: m.anyName()})
+		m.requests = append(m.requests, &modelRequest{mark: m.l.Begin(), name: m.anyName()})
 	case k < 6 && len(m.requests) > 0:
 		m.advance(m.r.Intn(len(m.requests)))
 	case k == 6:
 		if m.rename == nil {
 			m.rename = &modelRename{m.anyName(), m.anyName(), m.r.Intn(2) == 0}
-			m.l.move(m.rename.from, m.rename.to, m.rename.exchange)
+			m.l.BeginMove(m.rename.from, m.rename.to, m.rename.exchange)
 		} else {
 			m.endRename()
 		}
@@ -65,15 +65,15 @@ func (m *ledgerModel) advance(i int) {
 	r := m.requests[i]
 	switch {
 	case !r.computed:
-		r.computed, r.cacheable, r.revokes = true, m.held[r.name.dir], m.revokes[r.name.dir]
+		r.computed, r.cacheable, r.revokes = true, m.held[r.name.Dir], m.revokes[r.name.Dir]
 	case !r.offered:
 		r.offered = true
 		if r.cacheable {
-			r.ttl = m.l.offer(r.mark, r.name.dir, r.name.name, time.Minute, false)
+			r.ttl = m.l.NameTimeout(r.mark, r.name.Dir, r.name.Name, time.Minute, false)
 		}
 	default:
-		if r.ttl > 0 && r.revokes != m.revokes[r.name.dir] {
-			m.t.Fatalf("name %q of directory %d is handed out, computed before a revoke", r.name.name, r.name.dir)
+		if r.ttl > 0 && r.revokes != m.revokes[r.name.Dir] {
+			m.t.Fatalf("name %q of directory %d is handed out, computed before a revoke", r.name.Name, r.name.Dir)
 		}
 		m.deliver(r)
 		m.requests = append(m.requests[:i], m.requests[i+1:]...)
@@ -82,13 +82,13 @@ func (m *ledgerModel) advance(i int) {
 
 func (m *ledgerModel) deliver(r *modelRequest) {
 	m.valid[r.name] = r.ttl > 0
-	m.l.end(r.mark)
+	m.l.End(r.mark)
 }
 
 func (m *ledgerModel) endRename() {
 	n := m.rename
 	m.rename = nil
-	m.l.moved(n.from, n.to)
+	m.l.EndMove(n.from, n.to)
 	if n.from == n.to {
 		return
 	}
@@ -100,38 +100,38 @@ func (m *ledgerModel) endRename() {
 func (m *ledgerModel) revoke(dir uint64) {
 	m.held[dir] = false
 	m.revokes[dir]++
-	t := m.l.take(dir)
-	if m.rename != nil && (m.rename.from.dir == dir || m.rename.to.dir == dir) {
+	t := m.l.Take(dir)
+	if m.rename != nil && (m.rename.from.Dir == dir || m.rename.to.Dir == dir) {
 		m.endRename()
 	}
 	kept := m.requests[:0]
 	for _, r := range m.requests {
-		if r.offered && r.name.dir == dir {
+		if r.offered && r.name.Dir == dir {
 			m.deliver(r)
 		} else {
 			kept = append(kept, r)
 		}
 	}
 	m.requests = kept
-	for _, name := range t.names {
-		m.valid[entryName{dir, name}] = false
+	for _, name := range t.Names {
+		m.valid[Name{dir, name}] = false
 	}
 	for n, valid := range m.valid {
-		if n.dir == dir && valid {
-			m.t.Fatalf("name %q of directory %d is valid in the kernel after a revoke", n.name, dir)
+		if n.Dir == dir && valid {
+			m.t.Fatalf("name %q of directory %d is valid in the kernel after a revoke", n.Name, dir)
 		}
 	}
 }
 
-// TestLedgerModel: after a revoke the kernel has no valid name of the directory, whatever was under way. It fails without the look at
-// the drops in offer, without what move notes, and without the names that it keeps from being handed out meanwhile.
+// TestLedgerModel: after a revoke the kernel has no valid name of the directory, whatever was in flight. The test fails if
+// NameTimeout ignores drops or names being moved, or if BeginMove passes no deadline on.
 func TestLedgerModel(t *testing.T) { synctest.Test(t, testLedgerModel) }
 
 func testLedgerModel(t *testing.T) {
 	for seed := range int64(300) {
-		l := newLedger()
+		l := NewLedger()
 		l.sharedQuiet = 0
-		m := &ledgerModel{t: t, l: l, r: rand.New(rand.NewSource(seed)), valid: map[entryName]bool{}, held: map[uint64]bool{1: true, 2: true, 3: true},
+		m := &ledgerModel{t: t, l: l, r: rand.New(rand.NewSource(seed)), valid: map[Name]bool{}, held: map[uint64]bool{1: true, 2: true, 3: true},
 			revokes: map[uint64]int{}}
 		for range 400 {
 			m.step()
@@ -141,7 +141,7 @@ func testLedgerModel(t *testing.T) {
 		}
 		names := 0
 		for _, d := range l.dirs {
-			names += len(d.until)
+			names += len(d.valid)
 		}
 		if names != l.count {
 			t.Fatalf("seed %d: %d names are counted, %d there", seed, l.count, names)
@@ -153,35 +153,35 @@ func testLedgerModel(t *testing.T) {
 }
 
 func TestLedgerAttributes(t *testing.T) {
-	l := newLedger()
-	old := l.begin()
-	if got := l.fresh(old, 7, time.Second); got != time.Second {
+	l := NewLedger()
+	old := l.Begin()
+	if got := l.AttrTimeout(old, 7, time.Second); got != time.Second {
 		t.Errorf("nothing was dropped: %v", got)
 	}
 	l.drop(7)
-	if l.fresh(old, 7, time.Second) != 0 {
+	if l.AttrTimeout(old, 7, time.Second) != 0 {
 		t.Error("attributes computed before a drop are handed out after it")
 	}
-	if l.fresh(old, 8, time.Second) == 0 {
+	if l.AttrTimeout(old, 8, time.Second) == 0 {
 		t.Error("the drop of one inode keeps another's attributes")
 	}
-	young := l.begin()
-	if l.fresh(young, 7, time.Second) == 0 {
+	young := l.Begin()
+	if l.AttrTimeout(young, 7, time.Second) == 0 {
 		t.Error("a request after the drop may be cached")
 	}
-	if at := l.handedAt(7); time.Since(at) > time.Minute {
+	if at := l.lastAttrReply(7); time.Since(at) > time.Minute {
 		t.Errorf("inode 7 was handed out just now: %v", at)
 	}
-	if at := l.handedAt(9); !at.IsZero() {
+	if at := l.lastAttrReply(9); !at.IsZero() {
 		t.Errorf("inode 9 was never handed out: %v", at)
 	}
 	for i := range uint64(recentMax) {
-		l.fresh(young, 100+i, time.Second)
+		l.AttrTimeout(young, 100+i, time.Second)
 	}
-	if l.handedAt(7).IsZero() {
+	if l.lastAttrReply(7).IsZero() {
 		t.Error("what is no longer remembered must count as recent as the oldest remembered")
 	}
-	inos, _ := l.since(time.Now().Add(-time.Minute))
+	inos, _ := l.repliedSince(time.Now().Add(-time.Minute))
 	if len(inos) != recentMax || !inos[100] {
 		t.Errorf("%d answers remembered", len(inos))
 	}
@@ -190,91 +190,91 @@ func TestLedgerAttributes(t *testing.T) {
 func TestLedgerTimeouts(t *testing.T) { synctest.Test(t, testLedgerTimeouts) }
 
 func testLedgerTimeouts(t *testing.T) {
-	l := newLedger()
-	mark := l.begin()
-	if got := l.offer(mark, 1, "a", time.Hour, true); got != nameTimeoutMin {
-		t.Errorf("the timeout of the first name is %v, want %v", got, nameTimeoutMin)
+	l := NewLedger()
+	mark := l.Begin()
+	if got := l.NameTimeout(mark, 1, "a", time.Hour, true); got != NameTimeoutMin {
+		t.Errorf("the timeout of the first name is %v, want %v", got, NameTimeoutMin)
 	}
-	l.dirs[1].since = time.Now().Add(-time.Hour)
-	if got := l.offer(mark, 1, "a", time.Hour, true); got != nameTimeoutMax {
+	l.dirs[1].usedSince = time.Now().Add(-time.Hour)
+	if got := l.NameTimeout(mark, 1, "a", time.Hour, true); got != nameTimeoutMax {
 		t.Errorf("the timeout of a name is %v, want at most %v", got, nameTimeoutMax)
 	}
-	if got := l.offer(mark, 1, "a", time.Millisecond, true); got != time.Millisecond {
+	if got := l.NameTimeout(mark, 1, "a", time.Millisecond, true); got != time.Millisecond {
 		t.Errorf("a lease of a millisecond gives a timeout of %v", got)
 	}
-	l.offer(mark, 1, "a", time.Hour, true)
-	if l.offer(mark, 1, "a", -1, true) != 0 {
+	l.NameTimeout(mark, 1, "a", time.Hour, true)
+	if l.NameTimeout(mark, 1, "a", -1, true) != 0 {
 		t.Error("a timeout although the lease is over")
 	}
-	got := l.take(1)
-	if len(got.names) != 1 || time.Until(got.until) < nameTimeoutMax/2 || got.looked.IsZero() {
+	got := l.Take(1)
+	if len(got.Names) != 1 || time.Until(got.until) < nameTimeoutMax/2 || got.lastLookup.IsZero() {
 		t.Errorf("%+v", got)
 	}
-	mark = l.begin()
-	if l.offer(mark, 1, "a", time.Hour, false) != 0 {
+	mark = l.Begin()
+	if l.NameTimeout(mark, 1, "a", time.Hour, false) != 0 {
 		t.Error("a name of a directory shared a moment ago is handed out with a timeout")
 	}
-	if l.offer(mark, 2, "a", time.Hour, false) == 0 {
+	if l.NameTimeout(mark, 2, "a", time.Hour, false) == 0 {
 		t.Error("a name of another directory is not")
 	}
-	l.sweep(time.Now().Add(nameTimeoutMax + arrivalSlack + max(sharedQuiet, tookFor)))
+	l.Sweep(time.Now().Add(nameTimeoutMax + ArrivalSlack + max(sharedQuiet, LossMemory)))
 	if l.count != 0 || len(l.dirs) != 0 {
 		t.Errorf("after everything ran out: %d names, %d directories", l.count, len(l.dirs))
 	}
-	if l.take(1); l.offer(l.begin(), 1, "a", time.Hour, false) != 0 {
+	if l.Take(1); l.NameTimeout(l.Begin(), 1, "a", time.Hour, false) != 0 {
 		t.Error("a revoke of a directory without names does not count as sharing")
 	}
 	l.stalled(1)
-	if d := l.dirs[1]; time.Until(d.quiet) < stalledQuiet/2 {
-		t.Errorf("quiet for %v after a stalled revoke", time.Until(d.quiet))
+	if d := l.dirs[1]; time.Until(d.quietUntil) < stalledQuiet/2 {
+		t.Errorf("quiet for %v after a stalled revoke", time.Until(d.quietUntil))
 	}
 }
 
 func TestLedgerBound(t *testing.T) {
-	l := newLedger()
-	l.count = ledgerMax
-	mark := l.begin()
-	if l.offer(mark, 1, "a", time.Second, false) != 0 {
+	l := NewLedger()
+	l.count = namesMax
+	mark := l.Begin()
+	if l.NameTimeout(mark, 1, "a", time.Second, false) != 0 {
 		t.Error("a name beyond the bound is handed out with a timeout")
 	}
-	l.count = ledgerMax - 1
-	if l.offer(mark, 1, "a", time.Second, false) == 0 || l.offer(mark, 1, "a", time.Second, false) == 0 || l.offer(mark, 1, "b", time.Second, false) != 0 {
+	l.count = namesMax - 1
+	if l.NameTimeout(mark, 1, "a", time.Second, false) == 0 || l.NameTimeout(mark, 1, "a", time.Second, false) == 0 || l.NameTimeout(mark, 1, "b", time.Second, false) != 0 {
 		t.Error("the bound is not on names")
 	}
 }
 
 func BenchmarkRequest(b *testing.B) {
-	c := &conn{names: newLedger(), inflight: map[*inflight]struct{}{}}
+	l := NewLedger()
 	for b.Loop() {
-		mark := c.names.begin()
-		c.names.fresh(mark, 5, time.Second)
-		c.names.offer(mark, 1, "a", time.Second, true)
-		c.names.end(mark)
+		mark := l.Begin()
+		l.AttrTimeout(mark, 5, time.Second)
+		l.NameTimeout(mark, 1, "a", time.Second, true)
+		l.End(mark)
 	}
 }
 
-// TestAskedOnce: what the kernel was made to ask again is not refused once more, which a program would see, though the answer took long
-// and the inode was dropped meanwhile.
-func TestAskedOnce(t *testing.T) {
-	l := newLedger()
-	drops := func() (mark uint64) {
-		mark = l.begin()
+// TestRetryIsNotRefused: a program would see the failure of a retried READ. So the retry is served, even if it takes long and
+// the inode is dropped meanwhile.
+func TestRetryIsNotRefused(t *testing.T) {
+	l := NewLedger()
+	drops := func() (mark Mark) {
+		mark = l.Begin()
 		l.drop(5)
 		return mark
 	}
 	began := time.Now()
-	if !l.askAgain(drops(), 5, began, true) {
+	if !l.RefuseShortRead(drops(), 5, began, true) {
 		t.Fatal("something was dropped since the question, and it is not asked again")
 	}
-	l.asked[5] = began.Add(-time.Second)
-	l.sweep(began)
-	if l.askAgain(drops(), 5, began.Add(-950*time.Millisecond), true) {
+	l.refused[5] = began.Add(-time.Second)
+	l.Sweep(began)
+	if l.RefuseShortRead(drops(), 5, began.Add(-950*time.Millisecond), true) {
 		t.Error("what was asked 50 ms after such an answer is to be asked again, as its answer took a second")
 	}
-	if !l.askAgain(drops(), 5, began, true) {
+	if !l.RefuseShortRead(drops(), 5, began, true) {
 		t.Error("what was asked a second after such an answer is not to be asked again")
 	}
-	if !l.askAgain(drops(), 5, time.Now(), false) {
+	if !l.RefuseShortRead(drops(), 5, time.Now(), false) {
 		t.Error("a READ of several pages counts as a retry, although only a readahead is that long")
 	}
 }

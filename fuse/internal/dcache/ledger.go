@@ -1,0 +1,195 @@
+package dcache
+
+import (
+	"maps"
+	"sync"
+	"time"
+)
+
+const (
+	// retryQuiet is the time after a refused READ in which the kernel's retry may arrive.
+	retryQuiet = 100 * time.Millisecond
+	// retryMemory is how long a refused READ is remembered. Few READs take longer.
+	retryMemory = 10 * time.Second
+	// recentMax is the number of replies that are remembered.
+	recentMax = 1 << 12
+)
+
+// Mark is a point in the sequence of drops: the number of drops so far.
+type Mark uint64
+
+// Ledger records which names the kernel may hold and until when, which replies were recent, and what was dropped while
+// requests were in flight. It never talks to the kernel.
+//
+// Invariant: a name is in the ledger before its reply is written, or the reply's timeout is 0.
+type Ledger struct {
+	mu sync.Mutex
+
+	drops   Mark
+	dropped map[uint64]Mark // each inode's last drop, while an older request is in flight
+	active  map[Mark]int    // requests in flight, by their marks
+	pruned  Mark            // drops up to this one are forgotten
+	pause   pause
+	refused map[uint64]time.Time // when a READ of the inode was last refused; see RefuseShortRead
+
+	recent  [recentMax]reply // a ring of the last replies that had a timeout
+	replies uint64           // their total number
+
+	dirs     map[uint64]*dirNames
+	count    int          // of the names in dirs
+	lastLoss time.Time    // when a directory last lost names that the kernel had
+	moving   map[Name]int // the names of RENAMEs in flight
+
+	sharedQuiet time.Duration
+	noNames     bool
+}
+
+// reply is a reply that had a timeout, either for the attributes of ino or for a name in dir.
+type reply struct {
+	ino, dir uint64
+	at       time.Time
+}
+
+// NewLedger returns an empty ledger.
+func NewLedger() *Ledger {
+	return &Ledger{
+		dropped: map[uint64]Mark{}, active: map[Mark]int{}, refused: map[uint64]time.Time{},
+		dirs: map[uint64]*dirNames{}, moving: map[Name]int{}, sharedQuiet: sharedQuiet,
+	}
+}
+
+// Begin records the start of a request. End must follow.
+func (l *Ledger) Begin() Mark {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.active[l.drops]++
+	return l.drops
+}
+
+// End records the end of the request that began at mark.
+func (l *Ledger) End(mark Mark) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.endLocked(mark)
+}
+
+func (l *Ledger) endLocked(mark Mark) {
+	if l.active[mark]--; l.active[mark] <= 0 {
+		delete(l.active, mark)
+		l.prune()
+	}
+}
+
+// prune forgets the drops that are older than every request in flight.
+func (l *Ledger) prune() {
+	if len(l.dropped) == 0 {
+		return
+	}
+	oldest := l.drops
+	for mark := range l.active {
+		oldest = min(oldest, mark)
+	}
+	if oldest == l.pruned {
+		return
+	}
+	l.pruned = oldest
+	maps.DeleteFunc(l.dropped, func(_ uint64, at Mark) bool { return at <= oldest })
+}
+
+// AttrTimeout returns the timeout for the attributes of ino in the reply to the request that began at mark. That is ttl,
+// or 0 if the attributes were dropped since.
+func (l *Ledger) AttrTimeout(mark Mark, ino uint64, ttl time.Duration) time.Duration {
+	if ttl <= 0 {
+		return 0
+	}
+	now := time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.dropped[ino] > mark {
+		return 0
+	}
+	l.remember(reply{ino: ino, at: now})
+	return ttl
+}
+
+// RefuseShortRead reports whether a READ that ended at the end of the file must fail, so that the kernel retries it. The
+// request began at mark and at the time since.
+//
+// fuse_read_update_size ignores the shorter size if the inode was invalidated during the READ, so such a READ is refused.
+// But the retry reads one page, and a program would see its failure. So a READ of one page is served if it arrived within
+// retryQuiet of a refusal, however long it then took.
+func (l *Ledger) RefuseShortRead(mark Mark, ino uint64, since time.Time, onePage bool) bool {
+	now := time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.dropped[ino] <= l.pause.earliestMark(mark, since) || onePage && since.Sub(l.refused[ino]) < retryQuiet {
+		return false
+	}
+	l.refused[ino] = now
+	return true
+}
+
+func (l *Ledger) remember(r reply) {
+	l.recent[l.replies%recentMax] = r
+	l.replies++
+}
+
+// lastAttrReply returns when the attributes of ino last got a timeout. If the ring may have overwritten that reply, the
+// result is the time of the oldest reply in the ring.
+func (l *Ledger) lastAttrReply(ino uint64) time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var at time.Time
+	for i := uint64(1); i <= min(l.replies, recentMax); i++ {
+		r := l.recent[(l.replies-i)%recentMax]
+		if r.ino == ino {
+			return r.at
+		}
+		at = r.at
+	}
+	if l.replies <= recentMax {
+		return time.Time{}
+	}
+	return at
+}
+
+// repliedSince returns the inodes and directories of the remembered replies from t on.
+func (l *Ledger) repliedSince(t time.Time) (inos, dirs map[uint64]bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	inos, dirs = map[uint64]bool{}, map[uint64]bool{}
+	for i := uint64(1); i <= min(l.replies, recentMax); i++ {
+		r := l.recent[(l.replies-i)%recentMax]
+		if r.at.Before(t) {
+			break
+		}
+		if r.ino != 0 {
+			inos[r.ino] = true
+		} else {
+			dirs[r.dir] = true
+		}
+	}
+	return inos, dirs
+}
+
+// drop marks the attributes of ino as dropped for all requests in flight.
+func (l *Ledger) drop(ino uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.dropLocked(ino)
+}
+
+func (l *Ledger) dropLocked(ino uint64) {
+	l.drops++
+	if len(l.active) > 0 {
+		l.dropped[ino] = l.drops
+	}
+}
+
+// Sweep frees the entries that have run out by now.
+func (l *Ledger) Sweep(now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sweepNames(now)
+	maps.DeleteFunc(l.refused, func(_ uint64, at time.Time) bool { return now.Sub(at) > retryMemory })
+}

@@ -1,0 +1,279 @@
+package dcache
+
+import "time"
+
+const (
+	// namesMax and dirsMax bound the ledger. Further names get the timeout 0, which needs no entry.
+	namesMax = 1 << 20
+	dirsMax  = 1 << 18
+
+	// NameTimeoutMin is the timeout of a name in a directory that has just come into use. While no revoke comes, the timeout
+	// grows to nameTimeoutMax. Both are short, because a revoke that cannot expire the names waits until they run out.
+	NameTimeoutMin = 250 * time.Millisecond
+	nameTimeoutMax = time.Second
+
+	// A revoked directory is shared with other mounts. Its names get the timeout 0 for sharedQuiet, so that the next revoke
+	// takes microseconds. If the revoke had to wait, they do for stalledQuiet.
+	sharedQuiet  = 2 * time.Second
+	stalledQuiet = time.Minute
+
+	// ArrivalSlack allows for the way of a reply to the kernel, which counts a timeout from the reply's arrival.
+	ArrivalSlack = 50 * time.Millisecond
+
+	// LossMemory is how long after the loss of a name a task may still act on it. The task may be waiting for a CPU between
+	// using the cached name and sending its next request.
+	LossMemory = 10 * time.Second
+)
+
+// Name is a directory entry.
+type Name struct {
+	Dir  uint64
+	Name string
+}
+
+// dirNames is the ledger's record of one directory. Its deadlines do not include ArrivalSlack.
+type dirNames struct {
+	valid      map[string]time.Time // when each name runs out in the kernel
+	expiring   map[string]time.Time // the same for the names of a revoke that is under way
+	validUntil time.Time            // when the last name that ever had a timeout runs out
+	lastLookup time.Time            // the last LOOKUP reply that had a timeout
+	usedSince  time.Time            // the start of the time without a revoke
+	quietUntil time.Time            // until then, names get the timeout 0
+	lastDrop   Mark
+}
+
+func (d *dirNames) extendQuiet(t time.Time) {
+	if t.After(d.quietUntil) {
+		d.quietUntil = t
+	}
+}
+
+func (d *dirNames) extendValidity(t time.Time) {
+	if t.After(d.validUntil) {
+		d.validUntil = t
+	}
+}
+
+// mayBeInUse reports whether a task may still act on a name that the kernel had cached.
+func (d *dirNames) mayBeInUse(now time.Time) bool {
+	return d.validUntil.Add(ArrivalSlack + LossMemory).After(now)
+}
+
+// DisableNames gives every name the timeout 0, for a kernel that cannot expire names. Call it before the first request.
+func (l *Ledger) DisableNames() { l.noNames = true }
+
+// SetSharedQuiet changes how long a revoked directory's names get the timeout 0. Tests use it.
+func (l *Ledger) SetSharedQuiet(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sharedQuiet = d
+}
+
+// NameTimeout records a name for the reply to the request that began at mark, and returns its timeout, which is at most
+// ttl. lookup says that the request is a LOOKUP. The timeout is 0 if the directory was dropped since mark, if it is
+// shared, if the name is being renamed, or if the ledger is full.
+func (l *Ledger) NameTimeout(mark Mark, dir uint64, name string, ttl time.Duration, lookup bool) time.Duration {
+	if ttl <= 0 || l.noNames {
+		return 0
+	}
+	now := time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.dropped[dir] > mark || len(l.moving) > 0 && l.moving[Name{dir, name}] > 0 {
+		return 0
+	}
+	d := l.dirs[dir]
+	if d == nil {
+		if len(l.dirs) >= dirsMax {
+			return 0
+		}
+		d = l.addDir(dir, now)
+	}
+	if now.Before(d.quietUntil) {
+		return 0
+	}
+	ttl = min(ttl, max(NameTimeoutMin, min(nameTimeoutMax, now.Sub(d.usedSince))))
+	if _, known := d.valid[name]; !known {
+		if l.count >= namesMax {
+			return 0
+		}
+		l.count++
+	}
+	d.valid[name] = now.Add(ttl)
+	d.extendValidity(d.valid[name])
+	if lookup {
+		d.lastLookup = now
+	}
+	l.remember(reply{dir: dir, at: now})
+	return ttl
+}
+
+func (l *Ledger) addDir(dir uint64, usedSince time.Time) *dirNames {
+	d := &dirNames{usedSince: usedSince, valid: map[string]time.Time{}, lastDrop: l.drops}
+	l.dirs[dir] = d
+	return d
+}
+
+// addCachedDirs adds to set every directory of which the kernel may hold names.
+func (l *Ledger) addCachedDirs(set map[uint64]bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for dir, d := range l.dirs {
+		if len(d.valid) > 0 {
+			set[dir] = true
+		}
+	}
+}
+
+// Taken is the names of a directory that the kernel may still hold.
+type Taken struct {
+	Names      []string
+	until      time.Time // all have run out by then
+	lastLookup time.Time
+}
+
+// Take is the first step of a revoke. It removes the names of dir from the ledger and returns those that the kernel may
+// still hold. Requests in flight now give the directory's names the timeout 0, and so do later ones for a while.
+func (l *Ledger) Take(dir uint64) Taken {
+	now := time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.dropLocked(dir)
+	quietUntil := now.Add(l.sharedQuiet)
+	d := l.dirs[dir]
+	if d == nil {
+		if len(l.dirs) < dirsMax {
+			l.addDir(dir, quietUntil).quietUntil = quietUntil
+		}
+		return Taken{}
+	}
+	d.lastDrop = l.drops
+	if d.mayBeInUse(now) {
+		l.lastLoss = now
+	}
+	t := Taken{lastLookup: d.lastLookup}
+	for name, until := range d.valid {
+		until = until.Add(ArrivalSlack)
+		if until.After(now) {
+			t.Names = append(t.Names, name)
+		}
+		if until.After(t.until) {
+			t.until = until
+		}
+	}
+	l.count -= len(d.valid)
+	d.expiring, d.valid = d.valid, map[string]time.Time{}
+	d.extendQuiet(quietUntil)
+	d.usedSince = d.quietUntil
+	return t
+}
+
+// expired records that the names taken from dir are no longer valid in the kernel.
+func (l *Ledger) expired(dir uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if d := l.dirs[dir]; d != nil {
+		d.expiring = nil
+	}
+}
+
+// stalled records that a revoke of dir had to wait for its names.
+func (l *Ledger) stalled(dir uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if d := l.dirs[dir]; d != nil {
+		d.extendQuiet(time.Now().Add(stalledQuiet))
+	}
+}
+
+// ChangedSince reports whether another mount may have changed dir since mark. For a directory that the ledger does not
+// have, any drop counts.
+func (l *Ledger) ChangedSince(dir uint64, mark Mark) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if d := l.dirs[dir]; d != nil {
+		return d.lastDrop > mark
+	}
+	return l.drops > mark
+}
+
+// LostNamesAfter reports whether, after t, any directory has lost names that the kernel had cached.
+func (l *Ledger) LostNamesAfter(t time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lastLoss.After(t)
+}
+
+// BeginMove records the start of a RENAME. When the reply arrives, the kernel moves its entry to the new name and keeps the
+// entry's timeout. So the new name inherits the old name's deadline now; with exchange, each name inherits the other's.
+// Until EndMove, both names get the timeout 0.
+func (l *Ledger) BeginMove(from, to Name, exchange bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.moving[from]++
+	l.moving[to]++
+	fromDeadline, toDeadline := l.deadline(from), l.deadline(to)
+	l.extendDeadline(to, fromDeadline)
+	if exchange {
+		l.extendDeadline(from, toDeadline)
+	}
+}
+
+// EndMove records that the RENAME has succeeded or failed.
+func (l *Ledger) EndMove(from, to Name) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, n := range [2]Name{from, to} {
+		if l.moving[n]--; l.moving[n] <= 0 {
+			delete(l.moving, n)
+		}
+	}
+}
+
+func (l *Ledger) deadline(n Name) time.Time {
+	d := l.dirs[n.Dir]
+	if d == nil {
+		return time.Time{}
+	}
+	if until := d.expiring[n.Name]; until.After(d.valid[n.Name]) {
+		return until
+	}
+	return d.valid[n.Name]
+}
+
+// extendDeadline may exceed the ledger's bounds, since few renames are in flight at a time.
+func (l *Ledger) extendDeadline(n Name, until time.Time) {
+	if until.IsZero() {
+		return
+	}
+	d := l.dirs[n.Dir]
+	if d == nil {
+		d = l.addDir(n.Dir, time.Now())
+	}
+	old, known := d.valid[n.Name]
+	if !known {
+		l.count++
+	}
+	if until.After(old) {
+		d.valid[n.Name] = until
+		d.extendValidity(until)
+	}
+}
+
+func (l *Ledger) sweepNames(now time.Time) {
+	for dir, d := range l.dirs {
+		for name, until := range d.valid {
+			if !until.Add(ArrivalSlack).After(now) {
+				delete(d.valid, name)
+				l.count--
+			}
+		}
+		if d.quietUntil.After(now) {
+			continue
+		}
+		d.expiring = nil
+		if len(d.valid) == 0 && !d.mayBeInUse(now) {
+			delete(l.dirs, dir)
+		}
+	}
+}
