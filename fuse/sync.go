@@ -60,6 +60,8 @@ func (c syncingConn) GetXAttr(cancel <-chan struct{}, h *gofuse.InHeader, attr s
 	switch {
 	case attr != syncAttribute:
 		return c.conn.GetXAttr(cancel, h, attr, dest)
+	case h.Uid != 0 && int(h.Uid) != os.Geteuid():
+		return 0, gofuse.ENOTSUP // the kernel has checked no permission; other users must open the root
 	case c.opt.Uncached:
 		return 0, gofuse.OK
 	case c.syncer == nil:
@@ -108,7 +110,7 @@ func Sync(dir string) error {
 	if err != syscall.ENOTSUP && err != syscall.ENODATA {
 		return err
 	}
-	root, err := os.Open(dir) // the mount's process is an older dfs
+	root, err := os.Open(dir) // the mount is another user's, or its process is an older dfs
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func (u SystemUnmount) Run(ctx context.Context, dir string) error {
 	unflushed, busy := stderrors.Is(err, ErrUnflushed), errors.Is(err, errors.KindBusy)
 	switch {
 	case stderrors.Is(err, errForeignMount) && os.Geteuid() == 0:
-		// The kernel does not let root flush it. A shutdown must not stop at that; the mount's process flushes at its end.
+		// Root cannot flush the private mount of an older dfs. A shutdown must go on; the mount's process flushes at its end.
 		return fuse.Unmount(dir, u.Lazy || u.Force)
 	case busy && u.Force:
 		return abort(dir)
