@@ -19,10 +19,10 @@ import (
 func TestStackingCalls(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, Args: []string{"--allow-ids", "all"}})
 	for kind, m := range map[string]*harness.Mount{"own": c.Mount(), "thin": c.Mount("-o", "via")} {
+		t.Run(kind+"-handles", func(t *testing.T) { fileHandles(t, m) }) // first: a script's thread may keep the mount busy
 		compare(t, m, kind+"-whiteouts", whiteouts)
 		compare(t, m, kind+"-overlay", overlayUpper)
 		compare(t, m, kind+"-setgid", setGroupIDOutsideGroup)
-		t.Run(kind+"-handles", func(t *testing.T) { fileHandles(t, m) })
 		m.Sync()
 	}
 	c.Run("fsck", c.Addresses())
