@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/internal/crc"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
@@ -33,7 +34,7 @@ type wireEnd struct {
 	raftWay chan raft.RPC // stands for what raft's own transport brings
 }
 
-func newWireEnd(t *testing.T, at string, inc incarnation, timeout time.Duration) *wireEnd {
+func newWireEnd(t *testing.T, at string, inc identity.Incarnation, timeout time.Duration) *wireEnd {
 	t.Helper()
 	l, err := net.Listen("tcp", at)
 	if err != nil {
@@ -43,7 +44,7 @@ func newWireEnd(t *testing.T, at string, inc incarnation, timeout time.Duration)
 	e := &wireEnd{mux: mux.New(l, log), raftWay: make(chan raft.RPC)}
 	e.mux.SetCluster(wireCluster, uint64(inc))
 	go e.mux.Serve()
-	e.address = serverAddress(l.Addr().String(), inc)
+	e.address = identity.ServerAddress(l.Addr().String(), inc)
 	e.appendWire = newAppendWire(&stream{Listener: e.mux.Append(), greet: e.greet, cluster: wireCluster, address: e.address}, timeout, log)
 	e.start(e.raftWay)
 	t.Cleanup(e.end)
@@ -135,7 +136,7 @@ func TestWireToARestartedNode(t *testing.T) {
 	if _, err := a.send(b.address, oneEntry(1), &resp); err != nil {
 		t.Fatal(err)
 	}
-	at, _, _ := splitServer(string(b.address))
+	at, _, _ := identity.Split(string(b.address))
 	b.end()
 	again := newWireEnd(t, at, 2, 5*time.Second)
 	again.answer(accepting)
@@ -157,7 +158,7 @@ func TestWireAfterARestart(t *testing.T) {
 	if _, err := a.send(b.address, oneEntry(1), &resp); err != nil {
 		t.Fatal(err)
 	}
-	at, _, _ := splitServer(string(b.address))
+	at, _, _ := identity.Split(string(b.address))
 	b.end()
 	if done, err := a.send(b.address, oneEntry(2), &resp); !done || !errors.Is(err, errors.KindUnavailable) {
 		t.Fatalf("to a node that is gone: %v %v", done, err)
@@ -258,7 +259,7 @@ func TestWireBringsRaftsOwnRequests(t *testing.T) {
 func TestWireEndsConnectionsThatBringGarbage(t *testing.T) {
 	a, b := newWireEnd(t, "127.0.0.1:0", 1, 5*time.Second), newWireEnd(t, "127.0.0.1:0", 2, 5*time.Second)
 	b.answer(accepting)
-	at, inc, _ := splitServer(string(b.address))
+	at, inc, _ := identity.Split(string(b.address))
 	for _, garbage := range []string{"GET / HTTP/1.1\r\n\r\n1234567890", strings.Repeat("\xff", 1000)} {
 		conn, err := mux.DialAppend(context.Background(), nil, at, wireCluster, uint64(inc))
 		if err != nil {
@@ -286,7 +287,7 @@ func errIsTimeout(err error) bool {
 // TestWireServesNoMoreThanItsBound: connections above it are closed.
 func TestWireServesNoMoreThanItsBound(t *testing.T) {
 	b := newWireEnd(t, "127.0.0.1:0", 2, 5*time.Second)
-	at, inc, _ := splitServer(string(b.address))
+	at, inc, _ := identity.Split(string(b.address))
 	var open []net.Conn
 	defer func() {
 		for _, c := range open {

@@ -106,7 +106,7 @@ type pull struct {
 
 func (c *pull) run(ctx context.Context) error {
 	// A manifest from before a recovery names nodes of the old cluster, whose log went another way.
-	if card, err := c.node.probe(ctx, c.source); err == nil && card.Cluster != c.node.ClusterID() {
+	if card, err := c.node.discovery.Probe(ctx, c.source); err == nil && card.Cluster != c.node.ClusterID() {
 		return errors.New(errors.KindForeign, "the node at %s belongs to cluster %q", c.source, card.Cluster)
 	}
 	if err := c.askApplied(ctx); err != nil {

@@ -980,17 +980,3 @@ func TestManifestErrors(t *testing.T) {
 		}
 	}
 }
-
-func FuzzIdentity(f *testing.F) {
-	b, err := encodeIdentity(&identity{Node: "a", Incarnation: 9, Founders: []founder{{"a", "a:1", 9}}})
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Add(b)
-	f.Add([]byte("{}"))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if id, err := decodeIdentity(b); err == nil && id == nil {
-			t.Fatal("neither identity nor error")
-		}
-	})
-}

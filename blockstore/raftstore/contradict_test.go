@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/identity"
 )
 
 // TestSnapshotContradictsLog: a leader that was cut off has entries that nobody else has; the others go on without it, and keep none of the log that it
@@ -99,8 +100,8 @@ func lead(t *testing.T, c *cluster, id string) {
 		if l.id == id {
 			return true
 		}
-		inc := c.node(id).ident.Incarnation
-		_ = l.raft.Load().LeadershipTransferToServer(serverID(blockstore.NodeID(id), inc), serverAddress(addrOf(id), inc)).Error()
+		inc := c.node(id).self.Record().Incarnation
+		_ = l.raft.Load().LeadershipTransferToServer(identity.ServerID(blockstore.NodeID(id), inc), identity.ServerAddress(addrOf(id), inc)).Error()
 		return false
 	})
 }
@@ -170,11 +171,11 @@ func TestOlderSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer data.Close()
-		req := &raft.InstallSnapshotRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(blockstore.NodeID(l.id), l.ident.Incarnation)), Addr: []byte(serverAddress(addrOf(l.id), l.ident.Incarnation))},
+		req := &raft.InstallSnapshotRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(identity.ServerID(blockstore.NodeID(l.id), l.self.Record().Incarnation)), Addr: []byte(identity.ServerAddress(addrOf(l.id), l.self.Record().Incarnation))},
 			SnapshotVersion: meta.Version, Term: l.Leadership().Term, LastLogIndex: meta.Index, LastLogTerm: meta.Term, Size: meta.Size,
 			Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex}
 		var resp raft.InstallSnapshotResponse
-		if err := l.transport.InstallSnapshot(serverID(blockstore.NodeID(f.id), f.ident.Incarnation), serverAddress(addrOf(f.id), f.ident.Incarnation), req, &resp, data); err != nil || !resp.Success {
+		if err := l.transport.InstallSnapshot(identity.ServerID(blockstore.NodeID(f.id), f.self.Record().Incarnation), identity.ServerAddress(addrOf(f.id), f.self.Record().Incarnation), req, &resp, data); err != nil || !resp.Success {
 			t.Fatal(resp, err)
 		}
 		for i := range uint64(10) {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/internal/durable"
 	"dfs/internal/errors"
 	"dfs/internal/jsonfile"
 )
@@ -75,5 +76,12 @@ func (n *Node) setCopyMark(m *copyMark) error {
 	n.copying.mu.Lock()
 	n.copying.mark = m
 	n.copying.mu.Unlock()
+	return nil
+}
+
+func writeFile(dir, name string, b []byte) error {
+	if err := durable.WriteFile(dir, name, b); err != nil {
+		return errors.New(errors.KindIO, "cannot write %s: %w", name, err)
+	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device"
+	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/errors"
 	"dfs/wal/seglog"
@@ -121,7 +122,7 @@ func TestDamageWithinFiles(t *testing.T) {
 			s.changeBolt(raftlog.BoltFile, func(db *raftboltdb.BoltStore) error { return db.DeleteRange(s.last-1, s.last-1) })
 		}, errors.KindIO, raftlog.BoltFile},
 		{"the cluster id", LogSeg, func(s stopped) {
-			must(s.t, saveIdentity(s.dirOf("a"), &identity{Node: "a", Cluster: "00"}))
+			must(s.t, identity.Save(s.dirOf("a"), &identity.Record{Node: "a", Cluster: "00"}))
 		}, errors.KindCorrupt, "32 hex digits"},
 	} {
 		inVirtualTime(t, tc.what, func(t *testing.T) {
@@ -235,7 +236,7 @@ func TestRecoveryFails(t *testing.T) {
 			checkRefusals(t, []refusal{{"without the manifests", left.readLog(), errors.KindIO, "cannot list the snapshots"}})
 			return os.Rename(s.path("aside"), s.path("raft/snapshots"))
 		}))
-		if id, err := readIdentity(s.dirOf("a")); err != nil || id.Recovered != nil {
+		if id, err := identity.Read(s.dirOf("a")); err != nil || id.Recovered != nil {
 			t.Fatalf("the identity after that: %+v, %v", id, err)
 		}
 		must(t, s.asSurvivor(recovers))

@@ -48,12 +48,15 @@
 // others are held for a few instructions, but for checkpointState.mu, which is held over a checkpoint.
 package raftstore
 
-import "dfs/blockstore"
+import (
+	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/identity"
+)
 
 // Incarnation returns the incarnation of the data directory dir, making the directory's identity if it has
 // none: what the device beside it is to be bound to. KindForeign if dir is another node's.
 func Incarnation(dir string, id blockstore.NodeID) (string, error) {
-	ident, err := loadIdentity(dir, id)
+	ident, err := identity.Load(dir, id)
 	if err != nil {
 		return "", err
 	}

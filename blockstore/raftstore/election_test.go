@@ -44,7 +44,7 @@ func question(n *testNode) *raft.RequestPreVoteRequest {
 func asks(t *testing.T, from, to *testNode, q *raft.RequestPreVoteRequest) bool {
 	t.Helper()
 	var resp raft.RequestPreVoteResponse
-	if err := from.transport.RequestPreVote(to.serverID(), to.transport.LocalAddr(), q, &resp); err != nil {
+	if err := from.transport.RequestPreVote(to.self.ServerID(), to.transport.LocalAddr(), q, &resp); err != nil {
 		t.Fatal(err)
 	}
 	return resp.Granted
@@ -196,8 +196,8 @@ func TestHeartbeatsBesideRaft(t *testing.T) {
 		})
 		beat := func(term uint64) {
 			req := &raft.AppendEntriesRequest{RPCHeader: question(near).RPCHeader, Term: term}
-			req.ID = []byte(near.serverID())
-			if err := near.transport.AppendEntries(far.serverID(), far.transport.LocalAddr(), req, new(raft.AppendEntriesResponse)); err != nil {
+			req.ID = []byte(near.self.ServerID())
+			if err := near.transport.AppendEntries(far.self.ServerID(), far.transport.LocalAddr(), req, new(raft.AppendEntriesResponse)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -18,6 +18,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device"
+	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/crc"
 	"dfs/internal/errors"
@@ -266,9 +267,9 @@ func testFilesInTheWay(t *testing.T) {
 		{"the note of a copy is a directory", mkdir(copyMarkFile), errors.KindIO, errors.KindIO},
 		{"a copy is under way", put(copyMarkFile, string(mark)), anyKind, errors.KindCorrupt},
 		{"the lock is a directory", mkdir("node.lock"), errors.KindIO, errors.KindIO},
-		{"the identity is gone", func() error { return os.Remove(filepath.Join(dir, identityFile)) }, anyKind, errors.KindNotExist},
-		{"the identity is garbage", put(identityFile, "x"), errors.KindCorrupt, errors.KindCorrupt},
-		{"the identity is a directory", mkdir(identityFile), errors.KindIO, errors.KindIO},
+		{"the identity is gone", func() error { return os.Remove(filepath.Join(dir, identity.File)) }, anyKind, errors.KindNotExist},
+		{"the identity is garbage", put(identity.File, "x"), errors.KindCorrupt, errors.KindCorrupt},
+		{"the identity is a directory", mkdir(identity.File), errors.KindIO, errors.KindIO},
 		{"the term is gone", func() error { return os.Remove(filepath.Join(dir, "raft", raftlog.StableFile)) }, errors.KindCorrupt, errors.KindCorrupt},
 		{"the term is a directory", mkdir(filepath.Join("raft", raftlog.StableFile)), errors.KindCorrupt, errors.KindCorrupt},
 		{"the manifests are gone, and the log begins behind them", func() error { return os.RemoveAll(filepath.Join(dir, snapshots)) }, errors.KindCorrupt, errors.KindCorrupt},

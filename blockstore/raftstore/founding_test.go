@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device"
+	"dfs/blockstore/raftstore/internal/identity"
 )
 
 // runsOn fails the test if one of the nodes ends itself within half a minute.
@@ -76,7 +77,7 @@ func TestRecoveredBesideOldNode(t *testing.T) {
 		c.stop("b")
 		select {
 		case <-c.start("b").fatal:
-		case <-time.After(2 * membersWait):
+		case <-time.After(2 * identity.MembersWait):
 			t.Error("a node of the old cluster runs on beside the new one")
 		}
 	})
@@ -89,7 +90,7 @@ func TestFounderDiesAtTheFirstStart(t *testing.T) {
 		a, b := c.start("a"), c.start("b")
 		late, err := c.open("c", nil) // it can be asked, and does not ask yet
 		must(t, err)
-		late.mux.SetCard(late.card)
+		late.mux.SetCard(late.discovery.Card)
 		go late.mux.Serve()
 		c.eventually("two have made the cluster", func() bool { return a.ClusterID() != "" && b.ClusterID() != "" })
 		c.stop("a")

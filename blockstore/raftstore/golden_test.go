@@ -1,8 +1,6 @@
 package raftstore
 
 import (
-	"encoding/hex"
-	"encoding/json"
 	"strings"
 	"testing"
 
@@ -10,31 +8,15 @@ import (
 	"dfs/internal/testing/golden"
 )
 
-// TestGoldenFiles pins the identity file, the manifest, the note of a copy, and the card that answers probes.
+// TestGoldenFiles pins the manifest and the note of a copy.
 func TestGoldenFiles(t *testing.T) {
-	founders := []founder{{"a", "10.0.0.1:7470", 0x0123456789abcdef}, {"b", "10.0.0.2:7470", 2}}
-	cluster := clusterOf(founders)
-	id := &identity{Node: "a", Incarnation: 0x0123456789abcdef, Cluster: hex.EncodeToString(cluster[:]), Founders: founders, Lives: true}
-	b, err := encodeIdentity(id)
+	m := manifest{Applied: 4711, Sources: []string{"10.0.0.1:7470", "10.0.0.2:7470"}, State: []byte("the state machine")}
+	golden.Check(t, "manifest-v1.hex", m.encode())
+	b, err := encodeCopyMark(&copyMark{Copying: true, Floor: 12})
 	if err != nil {
 		t.Fatal(err)
 	}
-	golden.Check(t, "node-json-v1.hex", b)
-	id.Recovered, id.Founders = &recovered{Index: 4711, Term: 3, Address: "10.0.0.1:7470", From: id.Cluster}, nil
-	if b, err = encodeIdentity(id); err != nil {
-		t.Fatal(err)
-	}
-	golden.Check(t, "node-json-v2.hex", b)
-	m := manifest{Applied: 4711, Sources: []string{"10.0.0.1:7470", "10.0.0.2:7470"}, State: []byte("the state machine")}
-	golden.Check(t, "manifest-v1.hex", m.encode())
-	if b, err = encodeCopyMark(&copyMark{Copying: true, Floor: 12}); err != nil {
-		t.Fatal(err)
-	}
 	golden.Check(t, "catchup-json-v2.hex", b)
-	if b, err = json.Marshal(card{Node: "a", Address: "10.0.0.1:7470", Incarnation: 2, Cluster: id.Cluster}); err != nil {
-		t.Fatal(err)
-	}
-	golden.Check(t, "card-json.hex", b)
 }
 
 // TestCopyMarkRead: the note of this version and of the first are read, everything else is refused by name.

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/internal/errors"
 	"dfs/internal/parse"
 )
@@ -52,11 +53,11 @@ func (n *Node) Members() []Member {
 	leader := n.Leadership()
 	var out []Member
 	for _, s := range n.configuration().Servers {
-		node, inc, _ := splitServer(string(s.ID))
-		addr, _, _ := splitServer(string(s.Address))
+		node, inc, _ := identity.Split(string(s.ID))
+		addr, _, _ := identity.Split(string(s.Address))
 		m := Member{ID: blockstore.NodeID(node), Address: addr, Incarnation: inc.String(), Voter: s.Suffrage == raft.Voter}
 		m.Leader, m.MovedTo = m.ID == leader.Leader, n.routes.lookup(s.Address)
-		if m.Self = s.ID == n.serverID(); m.Self {
+		if m.Self = s.ID == n.self.ServerID(); m.Self {
 			m.Applied, m.LastContact = n.Applied(), time.Now()
 		}
 		out = append(out, m)
@@ -90,14 +91,8 @@ func (n *Node) MembersAsked(ctx context.Context) []Member {
 
 // isThere reports whether the node at m's address is m, and not one with another data directory.
 func (n *Node) isThere(ctx context.Context, m *Member) bool {
-	c, err := n.probe(ctx, m.reachedAt())
+	c, err := n.discovery.Probe(ctx, m.reachedAt())
 	return err == nil && c.Incarnation.String() == m.Incarnation
-}
-
-func (n *Node) serverID() raft.ServerID {
-	n.identMu.Lock()
-	defer n.identMu.Unlock()
-	return n.ident.serverID()
 }
 
 // voterCount is the number of voters that this node knows of.
@@ -148,16 +143,14 @@ func (n *Node) AddNonvoter(ctx context.Context, id blockstore.NodeID, addr strin
 	if err := checkAddress(addr); err != nil {
 		return err
 	}
-	c, err := n.probe(ctx, addr)
+	c, err := n.discovery.Probe(ctx, addr)
 	if err != nil {
 		return errors.New(errors.KindOf(err), "cannot add node %s: %w", id, err)
 	}
 	if c.Node != id {
 		return errors.New(errors.KindInvalid, "cannot add node %s: the node at %s calls itself %s", id, addr, c.Node)
 	}
-	n.identMu.Lock()
-	mine := n.ident.Cluster
-	n.identMu.Unlock()
+	mine := n.self.Cluster()
 	if c.Cluster != "" && c.Cluster != mine {
 		return errors.New(errors.KindForeign, "cannot add node %s: it belongs to cluster %s, this one is %s", id, c.Cluster, mine)
 	}
@@ -174,7 +167,7 @@ func (n *Node) AddNonvoter(ctx context.Context, id blockstore.NodeID, addr strin
 			return errors.New(errors.KindExist, "cannot add node %s: member %s has the address %s", id, m.ID, addr)
 		}
 	}
-	sid, saddr := serverID(id, c.Incarnation), serverAddress(addr, c.Incarnation)
+	sid, saddr := identity.ServerID(id, c.Incarnation), identity.ServerAddress(addr, c.Incarnation)
 	if voter {
 		return n.configured(r.AddVoter(sid, saddr, 0, n.applyWait(ctx)))
 	}
@@ -195,7 +188,7 @@ func (n *Node) configured(f raft.IndexFuture) error {
 // find returns the server of a member.
 func (n *Node) find(id blockstore.NodeID) (raft.Server, error) {
 	for _, s := range n.configuration().Servers {
-		if node, _, _ := splitServer(string(s.ID)); node == string(id) {
+		if node, _, _ := identity.Split(string(s.ID)); node == string(id) {
 			return s, nil
 		}
 	}
@@ -216,7 +209,7 @@ func (n *Node) Promote(ctx context.Context, id blockstore.NodeID) error {
 	if err != nil || s.Suffrage == raft.Voter {
 		return err
 	}
-	addr, inc, _ := splitServer(string(s.Address))
+	addr, inc, _ := identity.Split(string(s.Address))
 	applied, err := n.opts.Peers.AppliedIndex(ctx, addr)
 	if err != nil {
 		return errors.New(errors.KindBusy, "member %s does not answer, or still copies; promote it later: %w", id, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
 	"dfs/internal/parse"
@@ -64,7 +65,7 @@ type dialMember = func(ctx context.Context, dial mux.Dialer, addr string, id mux
 // redirect makes next follow the routes.
 func (r *routes) redirect(next dialMember) dialMember {
 	return func(ctx context.Context, dial mux.Dialer, addr string, id mux.ClusterID, inc uint64) (net.Conn, error) {
-		if moved := r.lookup(serverAddress(addr, incarnation(inc))); moved != "" {
+		if moved := r.lookup(identity.ServerAddress(addr, identity.Incarnation(inc))); moved != "" {
 			addr = moved
 		}
 		return next(ctx, dial, addr, id, inc)
@@ -79,7 +80,7 @@ func (n *Node) LearnAddress(ctx context.Context, id blockstore.NodeID, addr stri
 	if !known {
 		return nil
 	}
-	recorded, inc, _ := splitServer(string(member.Address))
+	recorded, inc, _ := identity.Split(string(member.Address))
 	if parse.SameAddress(recorded, addr) {
 		n.routes.set(member.Address, "")
 		return nil
@@ -87,7 +88,7 @@ func (n *Node) LearnAddress(ctx context.Context, id blockstore.NodeID, addr stri
 	if err := checkAddress(addr); err != nil {
 		return err
 	}
-	c, err := n.probe(ctx, addr)
+	c, err := n.discovery.Probe(ctx, addr)
 	if err != nil {
 		return errors.New(errors.KindOf(err), "node %s cannot reach node %s at %s: %w", n.opts.ID, id, addr, err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
@@ -101,7 +102,7 @@ func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 	if closed {
 		return nil, net.ErrClosed
 	}
-	addr, inc, ok := splitServer(string(address))
+	addr, inc, ok := identity.Split(string(address))
 	if !ok {
 		return nil, errors.New(errors.KindInvalid, "raft address %q names no incarnation", address)
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/errors"
 	"dfs/internal/lockfile"
@@ -30,9 +31,8 @@ type Node struct {
 	ended    sync.Once
 	wg       sync.WaitGroup
 
-	identMu sync.Mutex
-	ident   *identity // guarded by identMu
-	lives   atomic.Bool
+	self      *identity.Self
+	discovery *identity.Discovery
 
 	stores    *raftlog.Stores
 	applier   *applier
@@ -84,16 +84,18 @@ func (n *Node) open() error {
 	if n.lock, err = lockDir(n.opts.Dir); err != nil {
 		return err
 	}
-	if n.ident, err = loadIdentity(n.opts.Dir, n.opts.ID); err != nil {
+	record, err := identity.Load(n.opts.Dir, n.opts.ID)
+	if err != nil {
 		return err
 	}
-	if n.ident.Cluster == "" && len(n.opts.Bootstrap) == 0 && len(n.opts.Join) == 0 {
+	n.self = identity.NewSelf(n.opts.Dir, record, n.commitFile)
+	n.discovery = &identity.Discovery{Self: n.self, Advertise: n.opts.Advertise, Bootstrap: n.opts.Bootstrap, Join: n.opts.Join, Dial: n.opts.Dial, Log: n.log}
+	if record.Cluster == "" && len(n.opts.Bootstrap) == 0 && len(n.opts.Join) == 0 {
 		return errors.New(errors.KindInvalid, "data directory %s belongs to no cluster: start the node with the list of the first members (--bootstrap), or with a member to join (--join)", n.opts.Dir)
 	}
-	if n.ident.Cluster != "" && len(n.opts.Bootstrap)+len(n.opts.Join) > 0 {
-		n.log.Info("this node belongs to a cluster already; the bootstrap and join options are ignored", "cluster", n.ident.Cluster)
+	if record.Cluster != "" && len(n.opts.Bootstrap)+len(n.opts.Join) > 0 {
+		n.log.Info("this node belongs to a cluster already; the bootstrap and join options are ignored", "cluster", record.Cluster)
 	}
-	n.lives.Store(n.ident.Lives)
 	if n.stores, err = n.openStores(); err != nil {
 		return err
 	}
@@ -129,21 +131,6 @@ func (n *Node) noteStart() error {
 	return nil
 }
 
-// markAlive notes, durably and before the first entry or vote, that this directory makes promises.
-func (n *Node) markAlive() error {
-	if n.lives.Load() {
-		return nil
-	}
-	n.identMu.Lock()
-	defer n.identMu.Unlock()
-	n.ident.Lives = true
-	if err := n.commitFile(func() error { return saveIdentity(n.opts.Dir, n.ident) }); err != nil {
-		return err
-	}
-	n.lives.Store(true)
-	return nil
-}
-
 func lockDir(dir string) (*os.File, error) {
 	f, err := lockfile.Lock(filepath.Join(dir, "node.lock"), 0o600)
 	if errors.Is(err, errors.KindBusy) {
@@ -160,7 +147,7 @@ func (n *Node) Start(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	n.opts.Mux.SetCard(n.card)
+	n.opts.Mux.SetCard(n.discovery.Card)
 	n.spawn(n.run)
 	return nil
 }
@@ -190,8 +177,8 @@ func (n *Node) runCtx() (context.Context, context.CancelFunc) {
 func (n *Node) run() {
 	ctx, cancel := n.runCtx()
 	defer cancel()
-	own := n.ident.Cluster
-	if err := n.findCluster(ctx); err != nil {
+	own := n.self.Cluster()
+	if err := n.discovery.Find(ctx); err != nil {
 		n.startFailed(err)
 		return
 	}
@@ -203,7 +190,13 @@ func (n *Node) run() {
 	n.raft.Store(r)
 	n.applier.progress.wake()
 	if own != "" {
-		n.spawn(func() { n.checkListed(own) })
+		n.spawn(func() {
+			ctx, cancel := n.runCtx()
+			defer cancel()
+			if err := n.discovery.CheckListed(ctx, n.peerAddresses); err != nil {
+				n.startFailed(err)
+			}
+		})
 	}
 	n.spawn(func() { n.watchRaft(r) })
 	n.spawn(func() { n.elections.loop(r, n.closing) })
@@ -225,7 +218,7 @@ func (n *Node) startFailed(err error) {
 // raftConfig avoids the known traps of hashicorp/raft by its settings.
 func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
-	c.LocalID = n.ident.serverID()
+	c.LocalID = n.self.ServerID()
 	c.Logger = newRaftLogger(n.log, "raft")
 	c.HeartbeatTimeout = n.elections.patience()
 	c.ElectionTimeout = n.elections.patience() + electionSlack
@@ -245,25 +238,26 @@ func (n *Node) raftConfig() *raft.Config {
 // startRaft opens the network and Raft. If the device is behind the newest
 // snapshot, or a copy was cut short, that copy begins.
 func (n *Node) startRaft() (*raft.Raft, error) {
-	cluster, _ := n.ident.clusterID()
+	record := n.self.Record()
+	cluster, _ := record.ClusterID()
 	conf := n.raftConfig()
 	restore, err := n.mustRestore()
 	if err != nil {
 		return nil, err
 	}
 	conf.NoSnapshotRestoreOnStart = !restore
-	addr := serverAddress(n.opts.Advertise, n.ident.Incarnation)
+	addr := identity.ServerAddress(n.opts.Advertise, record.Incarnation)
 	trans := newTransport(n, cluster, addr)
 	defer func() {
 		if n.transport == nil { // also where what could not be noted ends this goroutine: watchedStable.write
 			_ = trans.Close()
 		}
 	}()
-	n.opts.Mux.SetCluster(cluster, uint64(n.ident.Incarnation))
-	if err := n.found(); err != nil {
+	n.opts.Mux.SetCluster(cluster, uint64(record.Incarnation))
+	if err := n.self.WriteFirstConfiguration(n.stores); err != nil {
 		return nil, errors.New(errors.KindOf(err), "cannot write the first configuration: %w", err)
 	}
-	if err := n.refound(); err != nil {
+	if err := n.self.WriteRecoveredConfiguration(n.stores, n.log); err != nil {
 		return nil, errors.New(errors.KindOf(err), "cannot write the recovered cluster's configuration: %w", err)
 	}
 	r, err := n.stores.NewRaft(conf, fsm{n}, trans)

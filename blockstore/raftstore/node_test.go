@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -377,7 +378,7 @@ func testForeignAndNewerIdentityIsRefused(t *testing.T) {
 	c.start("a")
 	c.leader()
 	c.stop("a")
-	path := filepath.Join(dir, identityFile)
+	path := filepath.Join(dir, identity.File)
 	good, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -386,7 +387,7 @@ func testForeignAndNewerIdentityIsRefused(t *testing.T) {
 		old, new string
 		kind     errors.Kind
 	}{
-		{identityMagic, "etcd-node", errors.KindForeign},
+		{"dfs-node", "etcd-node", errors.KindForeign},
 		{`"version": 1`, `"version": 99`, errors.KindTooNew},
 		{`"lives": true`, `"lives": false`, errors.KindCorrupt},
 	} {
@@ -395,12 +396,12 @@ func testForeignAndNewerIdentityIsRefused(t *testing.T) {
 			t.Fatalf("no %q in %s", tc.old, good)
 		}
 		os.WriteFile(path, []byte(bad), 0o600)
-		if _, err := loadIdentity(dir, "a"); !errors.Is(err, tc.kind) {
+		if _, err := identity.Load(dir, "a"); !errors.Is(err, tc.kind) {
 			t.Errorf("%s: %v", tc.new, err)
 		}
 	}
 	os.WriteFile(path, good, 0o600)
-	if _, err := loadIdentity(dir, "b"); !errors.Is(err, errors.KindForeign) {
+	if _, err := identity.Load(dir, "b"); !errors.Is(err, errors.KindForeign) {
 		t.Errorf("another node's directory: %v", err)
 	}
 	if err := os.RemoveAll(filepath.Join(dir, "raft")); err != nil {

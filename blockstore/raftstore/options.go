@@ -3,10 +3,10 @@ package raftstore
 import (
 	"log/slog"
 	"net"
-	"regexp"
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
 	"dfs/wal"
@@ -108,8 +108,6 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-var nodeIDForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-
 // Validate tells what is missing or wrong (KindInvalid).
 func (o *Options) Validate() error {
 	bad := func(format string, args ...any) error { return errors.New(errors.KindInvalid, format, args...) }
@@ -133,14 +131,14 @@ func (o *Options) Validate() error {
 // data directory: a new one is bound to the id as soon as its incarnation is made.
 func (o *Options) CheckNames() error {
 	bad := func(format string, args ...any) error { return errors.New(errors.KindInvalid, format, args...) }
-	if !nodeIDForm.MatchString(string(o.ID)) {
+	if !identity.ValidID(o.ID) {
 		return bad("node id %q: use up to 63 letters, digits, dots, dashes and underscores", o.ID)
 	}
 	if err := checkAddress(o.Advertise); err != nil {
 		return err
 	}
 	for id, addr := range o.Bootstrap {
-		if !nodeIDForm.MatchString(string(id)) {
+		if !identity.ValidID(id) {
 			return bad("node id %q in the bootstrap list", id)
 		}
 		if err := checkAddress(addr); err != nil {

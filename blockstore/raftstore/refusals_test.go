@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/crc"
 	"dfs/internal/errors"
@@ -80,7 +81,7 @@ func TestDataDirectoryRefused(t *testing.T) {
 	file := func(path, content string) func() error {
 		return func() error { return os.WriteFile(path, []byte(content), 0o600) }
 	}
-	identity, stable, log, snaps := filepath.Join(c.dirOf("a"), identityFile), filepath.Join(raftDir, raftlog.StableFile), filepath.Join(raftDir, "log"), filepath.Join(raftDir, "snapshots")
+	nodeJSON, stable, log, snaps := filepath.Join(c.dirOf("a"), identity.File), filepath.Join(raftDir, raftlog.StableFile), filepath.Join(raftDir, "log"), filepath.Join(raftDir, "snapshots")
 	nothing := func() error { return nil }
 	for _, tc := range []struct {
 		what, path string
@@ -88,8 +89,8 @@ func TestDataDirectoryRefused(t *testing.T) {
 		kind       errors.Kind
 		text       string
 	}{
-		{"identity is garbage", identity, file(identity, "{}"), errors.KindForeign, identity},
-		{"identity is a directory", identity, func() error { return os.Mkdir(identity, 0o700) }, errors.KindIO, "identity"},
+		{"identity is garbage", nodeJSON, file(nodeJSON, "{}"), errors.KindForeign, nodeJSON},
+		{"identity is a directory", nodeJSON, func() error { return os.Mkdir(nodeJSON, 0o700) }, errors.KindIO, "identity"},
 		{"no term and vote", stable, nothing, errors.KindCorrupt, "how it has voted"},
 		{"term and vote are garbage", stable, file(stable, "x"), errors.KindCorrupt, "how it has voted"},
 		{"no log", log, nothing, errors.KindCorrupt, "what it has promised"},
@@ -235,26 +236,13 @@ func TestCodecsRefuse(t *testing.T) {
 		_, err := decodeManifest(b)
 		return err
 	}
-	var i incarnation
 	checkRefusals(t, []refusal{
 		{"a manifest of too many sources", with(func(b []byte) []byte { le.PutUint32(b[manifestHead+8:], sourcesMax+1); return b }), errors.KindCorrupt, "sources"},
 		{"a manifest that ends in a source", with(func(b []byte) []byte { return b[:manifestHead+14] }), errors.KindCorrupt, "too early"},
 		{"a manifest that ends in its head", with(func(b []byte) []byte { return b[:manifestHead+4] }), errors.KindCorrupt, "too early"},
 		{"an address without an incarnation", second((&stream{}).Dial("a:1", time.Second)), errors.KindInvalid, "incarnation"},
 	})
-	if i.UnmarshalText([]byte("xyz")) == nil {
-		t.Error("an incarnation that is not hex is taken")
-	}
-	if _, err := decodeIdentity([]byte(strings.Replace(string(mustIdentity(t)), strings.Repeat("0", 32), "00", 1))); err == nil {
-		t.Error("a cluster id cut short is taken")
-	}
 	checkRefusals(t, []refusal{{"the applier over garbage", second(newApplier(metaDevice{}, nil, nil, nil)), errors.KindOf(second(blockstore.DecodeState([]byte("x")))), "index 7"}})
-}
-
-func mustIdentity(t *testing.T) []byte {
-	b, err := encodeIdentity(&identity{Node: "a", Cluster: strings.Repeat("0", 32)})
-	must(t, err)
-	return b
 }
 
 // metaDevice has a checkpoint whose state machine cannot be read.

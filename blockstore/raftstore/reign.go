@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/identity"
 )
 
 // reign follows who leads, and tells watchers. This node counts as leader (Self) of a term only after an entry
@@ -64,8 +65,8 @@ func (n *Node) Leadership() blockstore.Leadership {
 	}
 	term := r.CurrentTerm()
 	addr, id := r.LeaderWithID()
-	node, _, _ := splitServer(string(id))
-	host, _, _ := splitServer(string(addr))
+	node, _, _ := identity.Split(string(id))
+	host, _, _ := identity.Split(string(addr))
 	self := r.State() == raft.Leader && n.reign.confirmed.Load() == term && n.applier.dead.Load() == nil
 	return blockstore.Leadership{Leader: blockstore.NodeID(node), Address: host, Self: self, Term: term}
 }

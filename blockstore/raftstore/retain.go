@@ -127,7 +127,7 @@ func (n *Node) neededLog(oldest uint64) uint64 {
 	if r == nil || r.State() != raft.Leader {
 		return math.MaxUint64
 	}
-	self := n.serverID()
+	self := n.self.ServerID()
 	var ids []raft.ServerID
 	for _, s := range n.configuration().Servers {
 		if s.ID != self {

@@ -35,7 +35,7 @@ func TestStandInIsNotSent(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		id, address := f.serverID(), f.transport.LocalAddr()
+		id, address := f.self.ServerID(), f.transport.LocalAddr()
 		f = c.start(f.id)
 		synctest.Wait() // it runs, and raft has not asked again yet
 		if err := l.transport.AppendEntries(id, address, args, new(raft.AppendEntriesResponse)); err == nil {

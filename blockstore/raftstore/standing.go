@@ -19,7 +19,7 @@ type standing struct {
 
 // lookAround says, once each time, that this node was removed, or that it hears of no leader: raft itself goes on in silence.
 func (n *Node) lookAround(s *standing, now time.Time) {
-	id := n.serverID()
+	id := n.self.ServerID()
 	conf := n.configuration().Servers
 	removed := len(conf) > 0 && !slices.ContainsFunc(conf, func(m raft.Server) bool { return m.ID == id })
 	if removed && !s.removed {

@@ -62,9 +62,7 @@ type RepairCounts struct {
 
 // ClusterID is the cluster's id in 32 hex digits, "" while the node belongs to none. It answers at once, from memory.
 func (n *Node) ClusterID() string {
-	n.identMu.Lock()
-	defer n.identMu.Unlock()
-	return n.ident.Cluster
+	return n.self.Cluster()
 }
 
 // Status tells how this node is.
@@ -73,9 +71,7 @@ func (n *Node) Status() Status {
 	s := Status{Node: n.opts.ID, Address: n.opts.Advertise, Role: "Starting", Members: n.Members(), AppliedIndex: n.Applied(),
 		InFlightBytes: n.inFlightBytes.Load(), InFlightBytesMax: n.limits.InFlightBytes, BytesSinceRestart: a.volume.Load(),
 		LogBytes: n.stores.Entries.Bytes(), LogCacheBytes: n.stores.Entries.CacheBytes(), CatchUp: n.CatchUp(), Held: n.Held(), Net: n.opts.Mux.Stats()}
-	n.identMu.Lock()
-	s.Incarnation = n.ident.Incarnation.String()
-	n.identMu.Unlock()
+	s.Incarnation = n.self.Record().Incarnation.String()
 	s.Cluster = n.ClusterID()
 	l := n.Leadership()
 	s.Leader, s.LeaderAddr, s.Term = l.Leader, l.Address, l.Term

@@ -11,7 +11,7 @@ func (n *Node) openStores() (*raftlog.Stores, error) {
 	return raftlog.OpenStores(raftlog.Config{
 		Dir: n.opts.Dir, Kind: n.opts.LogKind, Seg: n.opts.Seg, Power: n.opts.Power, DiskDeadline: n.limits.DiskDeadline,
 		Logger: n.log, SnapshotLogger: newRaftLogger(n.log, "snapshots"),
-		Promised: n.ident.Lives, MarkPromised: n.markAlive, Needed: n.neededLog, Fail: n.storeFailed,
+		Promised: n.self.Record().Lives, MarkPromised: n.self.MarkPromised, Needed: n.neededLog, Fail: n.storeFailed,
 		BeforeAppend: func(logs []*raft.Log) {
 			n.waitBacklog()
 			n.sendEarly(logs)

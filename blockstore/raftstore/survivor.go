@@ -1,40 +1,26 @@
 package raftstore
 
 import (
-	"crypto/rand"
-	"encoding/hex"
-	stderrors "errors"
-	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/errors"
-	"dfs/internal/mux"
 )
 
 // Recovery of a cluster whose majority is lost for good, from the data directory of one node that is left:
 //
 //  1. OpenSurvivor looks whether the directory is whole, and tells what it holds. Nothing is changed.
 //  2. Recover replaces node.json: a new random cluster id, and a note (recovered) of the entry to come. That is the switch.
-//  3. At the next start, before Raft runs, refound appends that entry, in a new term: a configuration of this node alone.
+//  3. At the next start, before Raft runs, package identity appends that entry, in a new term: a configuration of this node alone.
 //     It is elected by itself, commits everything that its log holds, and goes on as a cluster of one.
 //
 // A node of the old cluster has the old cluster id, which the mux refuses on both sides; nodes are added to the
 // new one as to any other.
-
-// recovered is what the identity file says of a recovery.
-type recovered struct {
-	Index   uint64 `json:"index"` // of the new configuration in the log
-	Term    uint64 `json:"term"`
-	Address string `json:"address"` // host:port of the one member
-	From    string `json:"from"`    // the old cluster's id
-}
 
 // Survivor is the data directory of a stopped node, held. Close it.
 type Survivor struct {
@@ -52,28 +38,11 @@ type Survivor struct {
 
 // Identity tells whose data directory dir is. KindNotExist: nobody's.
 func Identity(dir string) (node blockstore.NodeID, incarnation string, err error) {
-	id, err := readIdentity(dir)
+	id, err := identity.Read(dir)
 	if err != nil {
 		return "", "", err
 	}
 	return id.Node, id.Incarnation.String(), nil
-}
-
-// readIdentity is loadIdentity that makes none.
-func readIdentity(dir string) (*identity, error) {
-	path := filepath.Join(dir, identityFile)
-	b, err := os.ReadFile(path)
-	if stderrors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New(errors.KindNotExist, "%s is not there: %s is not the data directory of a node", path, dir)
-	}
-	if err != nil {
-		return nil, errors.New(errors.KindIO, "cannot read the identity of the data directory: %w", err)
-	}
-	id, err := decodeIdentity(b)
-	if err != nil {
-		return nil, errors.New(errors.KindOf(err), "identity file %s: %w", path, err)
-	}
-	return id, nil
 }
 
 // OpenSurvivor looks into the data directory of a stopped node, whose opened device is dev, and holds it. KindBusy: the node
@@ -99,22 +68,23 @@ func (s *Survivor) open() (err error) {
 	if n.lock, err = lockDir(n.opts.Dir); err != nil {
 		return err
 	}
-	if n.ident, err = readIdentity(n.opts.Dir); err != nil {
+	record, err := identity.Read(n.opts.Dir)
+	if err != nil {
 		return err
 	}
-	n.opts.ID = n.ident.Node
-	if n.ident.Cluster == "" || !n.ident.Lives {
-		return errors.New(errors.KindInvalid, "node %s in %s has never been part of a running cluster: there is nothing to recover", n.ident.Node, n.opts.Dir)
+	n.self = identity.NewSelf(n.opts.Dir, record, n.commitFile)
+	n.opts.ID = record.Node
+	if record.Cluster == "" || !record.Lives {
+		return errors.New(errors.KindInvalid, "node %s in %s has never been part of a running cluster: there is nothing to recover", record.Node, n.opts.Dir)
 	}
 	n.opts.LogKind = raftlog.KindIn(n.opts.Dir)
-	n.lives.Store(n.ident.Lives)
 	if n.stores, err = n.openStores(); err != nil {
 		return err
 	}
 	if err := n.stores.CheckState(); err != nil {
 		return err
 	}
-	s.Node, s.Cluster = n.ident.Node, n.ident.Cluster
+	s.Node, s.Cluster = record.Node, record.Cluster
 	if err := s.readLog(); err != nil {
 		return err
 	}
@@ -153,10 +123,10 @@ func (s *Survivor) readLog() error {
 		}
 	}
 	for _, m := range conf.Servers {
-		node, inc, _ := splitServer(string(m.ID))
-		addr, _, _ := splitServer(string(m.Address))
+		node, inc, _ := identity.Split(string(m.ID))
+		addr, _, _ := identity.Split(string(m.Address))
 		s.Members = append(s.Members, Member{ID: blockstore.NodeID(node), Address: addr, Incarnation: inc.String(),
-			Voter: m.Suffrage == raft.Voter, Self: m.ID == s.n.ident.serverID()})
+			Voter: m.Suffrage == raft.Voter, Self: m.ID == s.n.self.ServerID()})
 	}
 	return nil
 }
@@ -205,35 +175,6 @@ func (s *Survivor) Recover() (cluster string, err error) {
 	if err != nil {
 		return "", err
 	}
-	var id mux.ClusterID
-	_, _ = rand.Read(id[:]) // never fails
-	next := *s.n.ident
-	next.Cluster, next.Founders = hex.EncodeToString(id[:]), nil
-	next.Recovered = &recovered{Index: s.LastIndex + 1, Term: max(term, s.LastTerm) + 1, Address: s.self().Address, From: s.Cluster}
-	if before := s.n.ident.Recovered; before != nil && s.LastIndex < before.Index {
-		next.Recovered.From = before.From // the cluster of that recovery never ran
-	}
-	return next.Cluster, saveIdentity(s.n.opts.Dir, &next)
-}
-
-// refound writes the configuration that a recovery asks for, once.
-func (n *Node) refound() error {
-	r := n.ident.Recovered
-	if r == nil {
-		return nil
-	}
-	last, err := n.stores.Log.LastIndex()
-	if err != nil {
-		return err
-	}
-	last = max(last, n.stores.SnapshotIndex())
-	switch {
-	case last >= r.Index:
-		return nil
-	case last != r.Index-1:
-		return errors.New(errors.KindCorrupt, "this node was recovered with %d log entries, but only %d are there: recover it again to go on without the rest", r.Index-1, last)
-	}
-	n.log.Warn("this node is the one member of a recovered cluster", "cluster", n.ident.Cluster, "from", r.From, "entries", last)
-	self := raft.Server{Suffrage: raft.Voter, ID: n.ident.serverID(), Address: serverAddress(r.Address, n.ident.Incarnation)}
-	return n.stores.WriteConfiguration(r.Index, r.Term, []raft.Server{self})
+	next := s.n.self.Record().Recover(s.self().Address, s.LastIndex, max(term, s.LastTerm))
+	return next.Cluster, identity.Save(s.n.opts.Dir, next)
 }

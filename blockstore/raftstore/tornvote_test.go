@@ -86,7 +86,7 @@ func (s *staleCandidate) checkBlockSurvives() {
 	s.eventually("v runs", func() bool { return v.raft.Load() != nil })
 	s.net.isolate(addrOf("a"), false)
 	req := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-	must(s.t, v.transport.TimeoutNow(s.a.serverID(), s.a.transport.LocalAddr(), req, new(raft.TimeoutNowResponse)))
+	must(s.t, v.transport.TimeoutNow(s.a.self.ServerID(), s.a.transport.LocalAddr(), req, new(raft.TimeoutNowResponse)))
 	l := s.leader()
 	if l != v {
 		s.t.Fatalf("%s leads, but its log lacks the acknowledged entry %d", l.id, s.acked)
@@ -108,7 +108,7 @@ func TestTornVote(t *testing.T) {
 				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(bAddr)},
 				Term:      s.term + 1, LastLogTerm: s.term, LastLogIndex: s.b.raft.Load().LastIndex(),
 			}
-			must(t, s.b.transport.RequestVote(v.serverID(), v.transport.LocalAddr(), req, new(raft.RequestVoteResponse)))
+			must(t, s.b.transport.RequestVote(v.self.ServerID(), v.transport.LocalAddr(), req, new(raft.RequestVoteResponse)))
 
 			db := s.crash()
 			term, err := db.GetUint64([]byte("LastVoteTerm"))

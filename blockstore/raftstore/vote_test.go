@@ -58,7 +58,7 @@ func testVoteBeforeItKnows(t *testing.T) {
 	d := c.joins("d", l)
 	c.caughtUp(w.last)
 	c.net.isolate(addrOf("d"), true)
-	if err := l.raft.Load().AddVoter(d.serverID(), d.transport.LocalAddr(), 0, 0).Error(); err != nil {
+	if err := l.raft.Load().AddVoter(d.self.ServerID(), d.transport.LocalAddr(), 0, 0).Error(); err != nil {
 		t.Fatal(err)
 	}
 	c.net.isolate(addrOf(l.id), true)

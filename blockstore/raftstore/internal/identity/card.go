@@ -1,0 +1,53 @@
+package identity
+
+import (
+	"context"
+	"encoding/json"
+
+	"dfs/blockstore"
+	"dfs/internal/errors"
+	"dfs/internal/mux"
+)
+
+// Card is a node's reply to a probe. It needs neither raft nor a cluster.
+type Card struct {
+	Node        blockstore.NodeID `json:"node"`
+	Address     string            `json:"address"`
+	Incarnation Incarnation       `json:"incarnation"`
+	Cluster     string            `json:"cluster,omitempty"` // in hex; "" while the node has none
+	// List is the hash of the bootstrap list of a node that waits to found a cluster.
+	List string `json:"list,omitempty"`
+	// Founders is set by a founder, unless the list is too long for a card.
+	Founders []Founder `json:"founders,omitempty"`
+}
+
+// Card returns this node's encoded card, for mux.Mux.SetCard.
+func (d *Discovery) Card() []byte {
+	r := d.Self.Record()
+	c := Card{Node: r.Node, Address: d.Advertise, Incarnation: r.Incarnation, Cluster: r.Cluster, Founders: r.Founders}
+	if c.Cluster == "" && len(d.Bootstrap) > 0 {
+		c.List = listSum(d.Bootstrap)
+	}
+	b, err := json.Marshal(c)
+	if len(b) > mux.CardBytesMax {
+		c.Founders = nil
+		b, err = json.Marshal(c)
+	}
+	if err != nil {
+		d.Log.Error("cannot make the card that tells others of this node", "err", err)
+	}
+	return b
+}
+
+// Probe fetches the card of the node at addr.
+func (d *Discovery) Probe(ctx context.Context, addr string) (*Card, error) {
+	b, err := mux.Probe(ctx, d.Dial, addr)
+	if err != nil {
+		return nil, err
+	}
+	c := new(Card)
+	if err := json.Unmarshal(b, c); err != nil || !ValidID(c.Node) {
+		return nil, errors.New(errors.KindCorrupt, "node %s says of itself what this one cannot read: %q", addr, b)
+	}
+	return c, nil
+}
