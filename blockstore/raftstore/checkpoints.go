@@ -91,7 +91,7 @@ func (n *Node) Checkpoint(ctx context.Context) error {
 	}
 	n.stores.ManifestUnreadable.Store(false)
 	trailing := max(1, n.stores.Entries.TrailingFor(n.limits.TrailingBytes)) // the removal of all entries is put off for nobody: see HoldDeletes
-	if err := n.elections.reload(r, func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
+	if err := n.elections.Reload(r, func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return errors.New(errors.KindInvalid, "cannot set the trailing logs: %w", err)
 	}
 	volume := n.applier.volume.Load()

@@ -89,24 +89,9 @@ func TestBetterCandidateStands(t *testing.T) {
 		if asks(t, short, long, old) {
 			t.Error("a candidate that lacks an entry was promised a vote")
 		}
-		time.Sleep(time.Until(long.raft.Load().LastContact().Add(long.elections.patience() + long.limits.HeartbeatTimeout/8 + 10*time.Millisecond)))
+		time.Sleep(time.Until(long.raft.Load().LastContact().Add(long.limits.HeartbeatTimeout*5/4 + long.limits.HeartbeatTimeout/8 + 10*time.Millisecond)))
 		if !long.Leadership().Self {
 			t.Error("whose log is longer does not lead soon after a heartbeat timeout without its leader")
-		}
-	})
-}
-
-// TestPromiseLeavesTime: rule 4 of elections.
-func TestPromiseLeavesTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		e := &elections{heartbeat: time.Second, raft: func() *raft.Raft { return nil }}
-		heard := time.Now()
-		time.Sleep(time.Second)
-		for i, want := range []time.Duration{100 * time.Millisecond, 250 * time.Millisecond} {
-			e.answered(&raft.RequestPreVoteResponse{Granted: i == 1}, nil)
-			if got := e.due(heard, 1100*time.Millisecond); got != want {
-				t.Errorf("promised %v: it stands in %v, want %v", i == 1, got, want)
-			}
 		}
 	})
 }
@@ -165,22 +150,6 @@ func TestAskedAfterARestart(t *testing.T) {
 		c.eventually("it is back", func() bool { return far.raft.Load() != nil })
 		c.caughtUp(w.last)
 		asks(t, near, far, question(near))
-	})
-}
-
-// TestAskedAgainBesideADial: nor does it if another node, the dead leader, is dialled in that moment.
-func TestAskedAgainBesideADial(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for dialled, want := range map[raft.ServerAddress]int{"voter": 1, "leader": connsKept + 1} {
-			s, tries := &stream{}, 0
-			_ = s.again("voter", func() error {
-				tries++
-				return second(s.Dial(dialled, time.Second))
-			})
-			if tries != want {
-				t.Errorf("the %s is dialled: %d tries, want %d", dialled, tries, want)
-			}
-		}
 	})
 }
 

@@ -3,7 +3,6 @@ package raftstore
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	stderrors "errors"
 	"fmt"
 	"log/slog"
@@ -14,69 +13,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"dfs/blockstore"
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/crc"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
 
 var errOdd = stderrors.New("test: an odd failure")
-
-// TestFramesThatMakeNoSense: frames whose checksums fit and whose bodies cannot be.
-func TestFramesThatMakeNoSense(t *testing.T) {
-	le := binary.LittleEndian
-	frame := encoded(t, &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("a"), Addr: []byte("a:1")},
-		Entries: []*raft.Log{{Index: 1, Term: 1, Data: []byte("one")}, {Index: 2, Term: 1, Data: bytes.Repeat([]byte("x"), appendInlineMax+1)}}})
-	body := frame[appendHead : appendHead+int(le.Uint32(frame[8:]))]
-	if _, behind, _, err := decodeAppend(bytes.Clone(body)); err != nil || len(behind) != 1 {
-		t.Fatal(behind, err)
-	}
-	first := requestFixed + int(le.Uint16(body[36:])) + int(le.Uint16(body[38:])) + int(le.Uint16(body[40:]))
-	second := first + entryFixed + int(le.Uint32(body[first+8:]))
-	for what, change := range map[string]func(b []byte) []byte{
-		"nothing":                          func([]byte) []byte { return nil },
-		"a head cut off":                   func(b []byte) []byte { return b[:requestFixed-1] },
-		"a name longer than the frame":     func(b []byte) []byte { le.PutUint16(b[36:], 60000); return b },
-		"more entries than there may be":   func(b []byte) []byte { le.PutUint16(b[42:], 60000); return b },
-		"more entries than have room":      func(b []byte) []byte { le.PutUint16(b[42:], 16); return b },
-		"an entry more than there are":     func(b []byte) []byte { le.PutUint16(b[42:], 3); return b },
-		"an entry longer than the frame":   func(b []byte) []byte { le.PutUint32(b[first+8:], 1<<30); return b },
-		"an entry of nothing":              func(b []byte) []byte { le.PutUint32(b[second+8:], 0); return b[:second+entryFixed] },
-		"an entry that no log holds":       func(b []byte) []byte { le.PutUint32(b[second+8:], 1); return b[:second+entryFixed+1] },
-		"data behind an entry that has it": func(b []byte) []byte { le.PutUint32(b[first+12:], 5); return b },
-		"data behind of too many bytes":    func(b []byte) []byte { le.PutUint32(b[second+12:], entryBytesMax+1); return b },
-		"bytes too many":                   func(b []byte) []byte { return append(b, 0) },
-	} {
-		if _, _, _, err := decodeAppend(change(bytes.Clone(body))); !errors.Is(err, errors.KindCorrupt) {
-			t.Errorf("%s: %v", what, err)
-		}
-	}
-	answer := func(b []byte) []byte {
-		f := make([]byte, appendHead, appendHead+len(b))
-		le.PutUint32(f, appendMagic)
-		f[4], f[5] = appendVersion, appendAnswer
-		le.PutUint32(f[8:], uint32(len(b)))
-		le.PutUint32(f[12:], crc.Checksum(b))
-		le.PutUint32(f[16:], crc.Checksum(f[:16]))
-		return append(f, b...)
-	}
-	flags, long := make([]byte, answerFixed), make([]byte, answerFixed)
-	le.PutUint16(flags[20:], 1<<15)
-	le.PutUint16(long[22:], 9)
-	for what, b := range map[string][]byte{"an answer cut off": make([]byte, answerFixed-1), "unknown flags": flags, "a name longer than the answer": long} {
-		if _, err := readAppended(bytes.NewReader(answer(b)), new(raft.AppendEntriesResponse)); !errors.Is(err, errors.KindCorrupt) {
-			t.Errorf("%s: %v", what, err)
-		}
-	}
-	if _, err := readAppended(bytes.NewReader(answer(make([]byte, answerFixed))), new(raft.AppendEntriesResponse)); err != nil {
-		t.Errorf("a good answer: %v", err)
-	}
-}
 
 // oddDevice fails every read once it is told to, or calls a block damaged whatever is done about it.
 type oddDevice struct {

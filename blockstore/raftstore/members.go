@@ -12,6 +12,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/internal/errors"
 	"dfs/internal/parse"
 )
@@ -56,7 +57,7 @@ func (n *Node) Members() []Member {
 		node, inc, _ := identity.Split(string(s.ID))
 		addr, _, _ := identity.Split(string(s.Address))
 		m := Member{ID: blockstore.NodeID(node), Address: addr, Incarnation: inc.String(), Voter: s.Suffrage == raft.Voter}
-		m.Leader, m.MovedTo = m.ID == leader.Leader, n.routes.lookup(s.Address)
+		m.Leader, m.MovedTo = m.ID == leader.Leader, n.routes.Lookup(s.Address)
 		if m.Self = s.ID == n.self.ServerID(); m.Self {
 			m.Applied, m.LastContact = n.Applied(), time.Now()
 		}
@@ -179,7 +180,7 @@ func (n *Node) AddNonvoter(ctx context.Context, id blockstore.NodeID, addr strin
 
 // configured waits for a change of the membership.
 func (n *Node) configured(f raft.IndexFuture) error {
-	if err := answer(f, n.raftOver); err != nil {
+	if err := raftnet.Await(f, n.raftOver); err != nil {
 		return n.proposeError(err)
 	}
 	return nil
@@ -285,7 +286,7 @@ func (n *Node) TransferLeadership(ctx context.Context, to blockstore.NodeID) err
 	if !n.takesLog(ctx, r, s.ID) {
 		return errors.New(errors.KindUnavailable, "leadership was not handed over: member %s lacks the end of the log", to)
 	}
-	err = answer(r.LeadershipTransferToServer(s.ID, s.Address), n.applier.ended) // raft may wait for the applier, or be over, and answers nobody
+	err = raftnet.Await(r.LeadershipTransferToServer(s.ID, s.Address), n.applier.ended) // raft may wait for the applier, or be over, and answers nobody
 	if stderrors.Is(err, raft.ErrRaftShutdown) {
 		err = errStopped
 	}
@@ -300,7 +301,7 @@ func (n *Node) TransferLeadership(ctx context.Context, to blockstore.NodeID) err
 func (n *Node) takesLog(ctx context.Context, r *raft.Raft, id raft.ServerID) bool {
 	ctx, cancel := context.WithTimeout(ctx, n.limits.HeartbeatTimeout)
 	defer cancel()
-	for term, last := r.CurrentTerm(), r.LastIndex(); !n.followers.has(id, term, last); {
+	for term, last := r.CurrentTerm(), r.LastIndex(); !n.followers.Has(id, term, last); {
 		select {
 		case <-time.After(5 * time.Millisecond):
 		case <-ctx.Done():

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/raftnet"
 )
 
 // restartAt stops every node and starts it at its new address.
@@ -91,7 +92,7 @@ func TestRoutesAreCheckedAndExpire(t *testing.T) {
 		if got := routed(); !slices.Equal(got, []string{"b:2"}) {
 			t.Fatalf("routes to %v", got)
 		}
-		time.Sleep(routeLifetime)
+		time.Sleep(raftnet.RouteLifetime)
 		if got := routed(); len(got) > 0 {
 			t.Errorf("routes to %v have not expired", got)
 		}

@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/internal/errors"
 	"dfs/internal/lockfile"
 )
@@ -37,7 +38,7 @@ type Node struct {
 	stores    *raftlog.Stores
 	applier   *applier
 	raft      atomic.Pointer[raft.Raft]
-	transport *transport // set before raft
+	transport *raftnet.Transport // set before raft
 
 	inFlight      *semaphore.Weighted
 	inFlightBytes atomic.Int64
@@ -47,9 +48,9 @@ type Node struct {
 	repairs       repairs
 	capacity      capacityState
 	checkpoints   checkpointState
-	followers     followers
-	routes        routes
-	elections     elections
+	followers     raftnet.Followers
+	routes        raftnet.Routes
+	elections     *raftnet.Elections
 	told          atomic.Uint64 // see tellable
 	spareBytes    atomic.Int64  // of the log, kept for followers alone; as of the last second
 }
@@ -65,10 +66,13 @@ func Open(opts Options) (*Node, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
 	}
+	if err := raftnet.CheckLibrary(); err != nil {
+		return nil, err
+	}
 	n := &Node{opts: opts, limits: opts.Limits.withDefaults(), log: opts.Logger.With("node", string(opts.ID)), closing: make(chan struct{}), raftOver: make(chan struct{})}
 	n.inFlight = semaphore.NewWeighted(n.limits.InFlightBytes)
 	n.prover.commit = n.commitOwn
-	n.elections = elections{heartbeat: n.limits.HeartbeatTimeout, raft: n.raft.Load, log: n.log}
+	n.elections = raftnet.NewElections(n.limits.HeartbeatTimeout, n.raft.Load, n.log)
 	n.reign.init()
 	n.checkpoints.turn = make(chan struct{}, 1)
 	if err := n.open(); err != nil {
@@ -199,7 +203,7 @@ func (n *Node) run() {
 		})
 	}
 	n.spawn(func() { n.watchRaft(r) })
-	n.spawn(func() { n.elections.loop(r, n.closing) })
+	n.spawn(func() { n.elections.Run(r, n.closing) })
 	n.spawn(n.checkpointLoop)
 	n.spawn(n.retainLoop)
 	n.spawn(n.capacityLoop)
@@ -220,11 +224,9 @@ func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = n.self.ServerID()
 	c.Logger = newRaftLogger(n.log, "raft")
-	c.HeartbeatTimeout = n.elections.patience()
-	c.ElectionTimeout = n.elections.patience() + electionSlack
-	c.LeaderLeaseTimeout = n.limits.HeartbeatTimeout
+	n.elections.Configure(c)
 	c.CommitTimeout = n.limits.CommitTimeout
-	c.MaxAppendEntries = raftEntriesMax
+	c.MaxAppendEntries = raftnet.EntriesMax
 	c.BatchApplyCh = true
 	c.SnapshotInterval = 100000 * time.Hour // checkpoints go by bytes: see checkpointLoop
 	c.SnapshotThreshold = 1 << 62
@@ -247,7 +249,11 @@ func (n *Node) startRaft() (*raft.Raft, error) {
 	}
 	conf.NoSnapshotRestoreOnStart = !restore
 	addr := identity.ServerAddress(n.opts.Advertise, record.Incarnation)
-	trans := newTransport(n, cluster, addr)
+	trans := raftnet.New(raftnet.Config{
+		Mux: n.opts.Mux, Dial: n.opts.Dial, Cluster: cluster, Address: addr, Timeout: n.limits.RPCTimeout,
+		Logger: n.log, RaftLogger: newRaftLogger(n.log, "raft-net"), Raft: n.raft.Load, Stores: n.stores, Replica: intake{n},
+		Elections: n.elections, Followers: &n.followers, Routes: &n.routes,
+	})
 	defer func() {
 		if n.transport == nil { // also where what could not be noted ends this goroutine: watchedStable.write
 			_ = trans.Close()

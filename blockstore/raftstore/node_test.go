@@ -14,6 +14,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -199,7 +200,7 @@ func TestInFlightBytesAreBounded(t *testing.T) { virtually(t, testInFlightBytesA
 
 func testInFlightBytesAreBounded(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
-	c.limit.InFlightBytes = entryBytesMax
+	c.limit.InFlightBytes = raftnet.EntryBytesMax
 	c.startAll()
 	w := c.writer('x')
 	l := c.leader()

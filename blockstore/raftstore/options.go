@@ -7,17 +7,11 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
-	"dfs/wal"
 	"dfs/wal/seglog"
 )
-
-// entryBytesMax bounds one encoded command: a whole record and the command around it.
-const entryBytesMax = wal.RecordBytesMax + 4096
-
-// raftEntriesMax bounds the entries that raft gives a follower at a time: 16 of 512 KiB. But see lengthen.
-const raftEntriesMax = 16
 
 // Options says what a node is and what it works with.
 type Options struct {
@@ -118,8 +112,8 @@ func (o *Options) Validate() error {
 		return bad("a raft node needs Mux, Device, Peers, Logger and Fatal")
 	case o.LogKind != LogSeg && o.LogKind != LogBolt:
 		return bad("unknown kind of log %q: use %q or %q", o.LogKind, LogSeg, LogBolt)
-	case o.Limits.InFlightBytes != 0 && o.Limits.InFlightBytes < entryBytesMax:
-		return bad("InFlightBytes is %d, but one entry may be %d", o.Limits.InFlightBytes, entryBytesMax)
+	case o.Limits.InFlightBytes != 0 && o.Limits.InFlightBytes < raftnet.EntryBytesMax:
+		return bad("InFlightBytes is %d, but one entry may be %d", o.Limits.InFlightBytes, raftnet.EntryBytesMax)
 	}
 	if l := o.Limits.withDefaults(); l.FollowerLogBytes > l.HoldLogBytes {
 		return bad("FollowerLogBytes is %d, but a log of HoldLogBytes (%d) is cut in any case", l.FollowerLogBytes, l.HoldLogBytes)

@@ -3,13 +3,13 @@ package raftstore
 import (
 	"context"
 	stderrors "errors"
-	"reflect"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/internal/errors"
 )
 
@@ -41,8 +41,8 @@ func (n *Node) ProposeAsync(ctx context.Context, cmd blockstore.Command, done fu
 		return
 	}
 	size := int64(cmd.EncodedSize())
-	if size > entryBytesMax {
-		done(blockstore.Result{}, errors.New(errors.KindTooBig, "a command of %d bytes; at most %d are allowed", size, entryBytesMax))
+	if size > raftnet.EntryBytesMax {
+		done(blockstore.Result{}, errors.New(errors.KindTooBig, "a command of %d bytes; at most %d are allowed", size, raftnet.EntryBytesMax))
 		return
 	}
 	if err := n.inFlight.Acquire(ctx, size); err != nil {
@@ -53,7 +53,7 @@ func (n *Node) ProposeAsync(ctx context.Context, cmd blockstore.Command, done fu
 	forget := n.applier.checked.note(&cmd)
 	f := r.Apply(cmd.Encode(), n.applyWait(ctx))
 	go func() {
-		err := answer(f, n.raftOver)
+		err := raftnet.Await(f, n.raftOver)
 		forget()
 		n.inFlightBytes.Add(-size)
 		n.inFlight.Release(size)
@@ -119,21 +119,10 @@ func (n *Node) commitOwn() error {
 	if err != nil {
 		return err
 	}
-	if err := answer(r.Apply(nil, n.limits.ProposeWait), n.closing); err != nil { // before raft is ended, which nothing may keep from happening
+	if err := raftnet.Await(r.Apply(nil, n.limits.ProposeWait), n.closing); err != nil { // before raft is ended, which nothing may keep from happening
 		return n.proposeError(err)
 	}
 	return nil
-}
-
-// answer returns raft's answer, or ErrRaftShutdown if giveUp is closed before it comes. Raft itself answers nothing that stands in one of its queues when it
-// ends, or whose replica has died: its futures have a channel for that, which it sets in few (hashicorp/raft, deferError.ShutdownCh).
-func answer(f raft.Future, giveUp chan struct{}) error {
-	if v := reflect.Indirect(reflect.ValueOf(f)); v.Kind() == reflect.Struct {
-		if ch := v.FieldByName("ShutdownCh"); ch.CanSet() {
-			ch.Set(reflect.ValueOf(giveUp))
-		}
-	}
-	return f.Error()
 }
 
 // ProveLeadership is blockstore.Proposer's: an entry of the own term, appended after the call began, was committed.

@@ -239,8 +239,8 @@ func TestCodecsRefuse(t *testing.T) {
 	checkRefusals(t, []refusal{
 		{"a manifest of too many sources", with(func(b []byte) []byte { le.PutUint32(b[manifestHead+8:], sourcesMax+1); return b }), errors.KindCorrupt, "sources"},
 		{"a manifest that ends in a source", with(func(b []byte) []byte { return b[:manifestHead+14] }), errors.KindCorrupt, "too early"},
+		{"a manifest without its last byte", with(func(b []byte) []byte { return b[:len(b)-1] }), errors.KindCorrupt, "too early"},
 		{"a manifest that ends in its head", with(func(b []byte) []byte { return b[:manifestHead+4] }), errors.KindCorrupt, "too early"},
-		{"an address without an incarnation", second((&stream{}).Dial("a:1", time.Second)), errors.KindInvalid, "incarnation"},
 	})
 	checkRefusals(t, []refusal{{"the applier over garbage", second(newApplier(metaDevice{}, nil, nil, nil)), errors.KindOf(second(blockstore.DecodeState([]byte("x")))), "index 7"}})
 }

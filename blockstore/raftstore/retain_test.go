@@ -1,19 +1,17 @@
 package raftstore
 
 import (
-	"math"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/blockstore/raftstore/internal/raftnet"
 )
 
 // slowRate is what a slow follower's network brings it: an append is not given up at this rate, and nothing is caught up in the
 // milliseconds of virtual time that all the writing takes.
-const slowRate = appendRate
+const slowRate = 1 << 20
 
 // retaining is a cluster that keeps little log behind a checkpoint, and one of its followers.
 func retaining(t *testing.T, limit int64) (c *cluster, w *writer, leader, behind *testNode) {
@@ -93,10 +91,10 @@ func TestDeadFollowerHoldsNoLog(t *testing.T) {
 			end(c, f)
 			at := time.Now()
 			c.fillLog(w, 12, f)
-			if first := l.firstIndex(); time.Since(at) < contactWithin && first > has+1 {
+			if first := l.firstIndex(); time.Since(at) < raftnet.ContactWithin && first > has+1 {
 				t.Fatalf("a follower at %d that was heard a moment ago gets no log: it begins at %d", has, first)
 			}
-			time.Sleep(contactWithin + 2*time.Second - time.Since(at))
+			time.Sleep(raftnet.ContactWithin + 2*time.Second - time.Since(at))
 			if first, bytes := l.firstIndex(), l.stores.Entries.Bytes(); first <= has+1 || bytes > 8*c.limit.TrailingBytes {
 				t.Errorf("the log is kept for a follower that is %s: it begins at %d, %d bytes", name, first, bytes)
 			}
@@ -159,65 +157,13 @@ func TestDeposedLeaderKeepsNoLog(t *testing.T) {
 		})
 		at := time.Now()
 		c.eventually("the old leader's log is cut", func() bool { return l.stores.Entries.Bytes() < 8*c.limit.TrailingBytes })
-		if took := time.Since(at); took > contactWithin/2 {
+		if took := time.Since(at); took > raftnet.ContactWithin/2 {
 			t.Errorf("that took %v", took)
 		}
 		c.net.slowDown(addrOf(f.id), 0)
 		c.caughtUp(w.last)
 		sameStates(t, c, w.last)
 	})
-}
-
-func TestFollowersPositions(t *testing.T) {
-	at := time.Unix(1000, 0)
-	request := func(term, prev, entries uint64) *raft.AppendEntriesRequest {
-		r := &raft.AppendEntriesRequest{Term: term, PrevLogEntry: prev}
-		for i := range entries {
-			r.Entries = append(r.Entries, &raft.Log{Index: prev + 1 + i})
-		}
-		return r
-	}
-	yes := func(term uint64) *raft.AppendEntriesResponse {
-		return &raft.AppendEntriesResponse{Term: term, Success: true}
-	}
-	no := func(term, last uint64) *raft.AppendEntriesResponse {
-		return &raft.AppendEntriesResponse{Term: term, LastLog: last}
-	}
-	const none, oldest = math.MaxUint64, 50
-	var f followers
-	for i, step := range []struct {
-		what string
-		do   func()
-		term uint64
-		ids  []raft.ServerID
-		want uint64
-	}{
-		{"nobody else", func() {}, 3, nil, none},
-		{"a term begins: who knows", func() {}, 3, []raft.ServerID{"b"}, oldest},
-		{"a heartbeat tells nothing", func() { f.answered("b", request(3, 0, 0), yes(3), at) }, 3, []raft.ServerID{"b"}, oldest},
-		{"took entries", func() { f.answered("b", request(3, 99, 5), yes(3), at) }, 3, []raft.ServerID{"b"}, 104},
-		{"a heartbeat changes nothing", func() { f.answered("b", request(3, 0, 0), yes(3), at) }, 3, []raft.ServerID{"b"}, 104},
-		{"has what came before", func() { f.answered("b", request(3, 120, 0), yes(3), at) }, 3, []raft.ServerID{"b"}, 120},
-		{"the slowest counts", func() { f.answered("c", request(3, 99, 1), yes(3), at) }, 3, []raft.ServerID{"b", "c"}, 100},
-		{"but members alone", func() {}, 3, []raft.ServerID{"b"}, 120},
-		{"refused: its log ends earlier", func() { f.answered("b", request(3, 120, 4), no(3, 70), at) }, 3, []raft.ServerID{"b"}, 70},
-		{"refused: another entry is there", func() { f.answered("b", request(3, 70, 4), no(3, 90), at) }, 3, []raft.ServerID{"b"}, 69},
-		{"of a later term: no position", func() { f.answered("b", request(3, 88, 1), no(4, 88), at) }, 3, []raft.ServerID{"b"}, 69},
-		{"refused down to nothing: must copy", func() { f.answered("b", request(3, 69, 1), no(3, 0), at) }, 3, []raft.ServerID{"b", "c"}, 100},
-		{"has copied", func() { f.installed("b", 3, 77, at) }, 3, []raft.ServerID{"b", "c"}, 77},
-		{"just before what may be kept", func() { f.installed("b", 3, 49, at) }, 3, []raft.ServerID{"b", "c"}, oldest},
-		{"further back: must copy", func() { f.installed("b", 3, 48, at) }, 3, []raft.ServerID{"b", "c"}, 100},
-		{"the next term begins", func() { at = at.Add(time.Hour); f.answered("c", request(5, 99, 9), yes(5), at) }, 5, []raft.ServerID{"b", "c"}, oldest},
-		{"an answer from the term before", func() { f.answered("b", request(3, 300, 1), yes(3), at) }, 5, []raft.ServerID{"b", "c"}, oldest},
-		{"asked for the term before", func() {}, 3, []raft.ServerID{"b", "c"}, none},
-		{"never heard in time", func() { at = at.Add(contactWithin); f.answered("c", request(5, 0, 0), yes(5), at); at = at.Add(1) }, 5, []raft.ServerID{"b", "c"}, 108},
-		{"nor the other", func() { at = at.Add(contactWithin) }, 5, []raft.ServerID{"b", "c"}, none},
-	} {
-		step.do()
-		if got := f.needed(step.term, step.ids, oldest, at); got != step.want {
-			t.Fatalf("%d, %s: %d, want %d", i, step.what, int64(got), int64(step.want))
-		}
-	}
 }
 
 func TestKeepBound(t *testing.T) {

@@ -14,7 +14,9 @@ func (n *Node) openStores() (*raftlog.Stores, error) {
 		Promised: n.self.Record().Lives, MarkPromised: n.self.MarkPromised, Needed: n.neededLog, Fail: n.storeFailed,
 		BeforeAppend: func(logs []*raft.Log) {
 			n.waitBacklog()
-			n.sendEarly(logs)
+			if r := n.raft.Load(); r != nil {
+				n.transport.SendEarly(r, logs)
+			}
 		},
 		Closing: n.closing, RaftEnded: n.raftOver,
 	})
@@ -59,3 +61,11 @@ func (n *Node) waitBacklog() {
 	defer cancel()
 	_ = p.wait(ctx, n.closing, keepsUp)
 }
+
+// intake is the replica as the transport sees it.
+type intake struct{ n *Node }
+
+func (i intake) SnapshotIndex() uint64             { return i.n.stores.SnapshotIndex() }
+func (i intake) Has(index uint64) bool             { return i.n.has(index) }
+func (i intake) AcceptsEntries(commit uint64) bool { return i.n.takes(commit) }
+func (i intake) LimitCommit(commit uint64) uint64  { return i.n.tellable(commit) }

@@ -1,9 +1,6 @@
 package raftstore
 
 import (
-	"bytes"
-	"context"
-	"encoding/binary"
 	"io"
 	"os"
 	"path/filepath"
@@ -16,7 +13,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
-	"dfs/internal/crc"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
 	"dfs/internal/testing/simdisk"
@@ -179,34 +175,9 @@ func TestClosedAndGone(t *testing.T) {
 	})
 }
 
-// TestRaftIsBusy: what raft does not take is refused as such, while who asked still waits.
+// TestRaftIsBusy: a proposal that raft did not take is known not to have happened.
 func TestRaftIsBusy(t *testing.T) {
-	virtually(t, func(t *testing.T) {
-		w := &appendWire{timeout: time.Second}
-		ctx, cancel := context.WithTimeout(t.Context(), w.timeout)
-		defer cancel()
-		answers, body := make(chan raft.RPCResponse, 1), bytes.NewBufferString("x")
-		w.give(raft.RPC{Command: &raft.InstallSnapshotRequest{Size: 1}, Reader: body, RespChan: answers})
-		if err := (<-answers).Error; err != errBusy || body.Len() > 0 || ctx.Err() != nil {
-			t.Errorf("a snapshot: %v, with %d bytes left before the next request; who asked: %v", err, body.Len(), ctx.Err())
-		}
-		checkRefusals(t, []refusal{{"a proposal", new(Node).proposeError(raft.ErrEnqueueTimeout), errors.KindUnavailable, "nothing was proposed"}})
-	})
-}
-
-// TestCutShortUnderAChecksum: a manifest and a request that lack their last byte, though their checksums fit.
-func TestCutShortUnderAChecksum(t *testing.T) {
-	le := binary.LittleEndian
-	m, f := (&manifest{State: []byte("s")}).encode(), encoded(t, &raft.AppendEntriesRequest{})
-	m, f = m[:len(m)-1], f[:len(f)-1]
-	le.PutUint32(m[8:], crc.Checksum(m[manifestHead:]))
-	le.PutUint32(f[8:], uint32(len(f)-appendHead))
-	le.PutUint32(f[12:], crc.Checksum(f[appendHead:]))
-	le.PutUint32(f[16:], crc.Checksum(f[:16]))
-	checkRefusals(t, []refusal{
-		{"the manifest", second(decodeManifest(m)), errors.KindCorrupt, "too early"},
-		{"the request", second(readAppend(bytes.NewReader(f), dontCare)), errors.KindCorrupt, errFrame.Error()},
-	})
+	checkRefusals(t, []refusal{{"a proposal", new(Node).proposeError(raft.ErrEnqueueTimeout), errors.KindUnavailable, "nothing was proposed"}})
 }
 
 // TestHoldLiftedOnTheWay: the wait for a hold's index ends with the hold.

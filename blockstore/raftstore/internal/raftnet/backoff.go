@@ -1,4 +1,4 @@
-package raftstore
+package raftnet
 
 import (
 	"sync"
@@ -60,7 +60,7 @@ func (b *backoff) candidate(d time.Duration) time.Duration {
 }
 
 // noteElection is called when this node has requested a vote in term, or has replied to such a request.
-func (e *elections) noteElection(term uint64) {
+func (e *Elections) noteElection(term uint64) {
 	r := e.raft()
 	if r == nil || hasLeader(r) {
 		return
@@ -72,12 +72,12 @@ func (e *elections) noteElection(term uint64) {
 	e.setTimeouts(r, 0)
 	if failed > 1 {
 		e.log.Warn("elections keep failing, so their timeout grows; if disks or network are slow, raise --heartbeat-timeout on every node",
-			"failed", failed, "timeout", e.patience())
+			"failed", failed, "timeout", e.followerTimeout())
 	}
 }
 
 // noteLeader restores the timeouts if there is a leader.
-func (e *elections) noteLeader(r *raft.Raft) {
+func (e *Elections) noteLeader(r *raft.Raft) {
 	if term := r.CurrentTerm(); hasLeader(r) && e.backoff.reset(term) {
 		e.setTimeouts(r, 0)
 	}
@@ -89,10 +89,10 @@ func hasLeader(r *raft.Raft) bool {
 }
 
 // setTimeouts gives raft the current timeouts, with extra added to the heartbeat timeout.
-func (e *elections) setTimeouts(r *raft.Raft, extra time.Duration) {
+func (e *Elections) setTimeouts(r *raft.Raft, extra time.Duration) {
 	// Raft accepts these: the election timeout is never the shorter one, and neither is below the leader's lease.
-	_ = e.reload(r, func(c *raft.ReloadableConfig) {
-		c.HeartbeatTimeout = e.patience() + extra
+	_ = e.Reload(r, func(c *raft.ReloadableConfig) {
+		c.HeartbeatTimeout = e.followerTimeout() + extra
 		c.ElectionTimeout = max(e.backoff.candidate(e.heartbeat*5/4)+electionSlack, c.HeartbeatTimeout)
 	})
 }

@@ -1,4 +1,4 @@
-package raftstore
+package raftnet
 
 import (
 	"encoding/binary"
@@ -11,49 +11,48 @@ import (
 	"dfs/internal/errors"
 )
 
-// Entries travel from the leader to a follower in frames of our own. A frame is a head, a body, and behind a
-// request's body the data of its large entries, as they are. All integers are little-endian.
+// A frame is a head and a body. In a request, the data of large entries follows the body unchanged, as payloads.
+// All integers are little-endian.
 //
 //	head     0  u32  magic "dfsA"            request  0  u64  term
 //	         4  u8   version (1)                      8  u64  index of the entry before the first
-//	         5  u8   1 request, 2 answer             16  u64  and its term
+//	         5  u8   1 request, 2 reply              16  u64  and its term
 //	         6  u16  zero                            24  u64  the leader's commit index
 //	         8  u32  length of the body              32  u32  raft's protocol version
 //	        12  u32  CRC32C of the body              36  u16  length of the sender's id
 //	        16  u32  CRC32C of the head so far       38  u16  length of its address
 //	                                                 40  u16  length of the leader's address
-//	answer   0  u64  term                            42  u16  number of entries
+//	reply    0  u64  term                            42  u16  number of entries
 //	         8  u64  index of the last entry         44  id, address, leader, then the entries, each:
 //	        16  u32  raft's protocol version             u64  index
 //	        20  u16  flags: 1 success, 2 no backoff      u32  length of what follows here
-//	        22  u16  length of the sender's id           u32  length of the data behind the body
-//	        24  u16  length of its address               the entry as it stands in the log (raftlog); its
-//	        26  u16  length of the error (0: none)       data is left out if there is any behind the body
+//	        22  u16  length of the sender's id           u32  length of its payload
+//	        24  u16  length of its address               the entry as raftlog encodes it; its
+//	        26  u16  length of the error (0: none)       data is left out if it has a payload
 //	        28  id, address, error
 //
-// The data behind the body has no checksum here: it is that of commands, which have theirs, and those are checked when they
-// are applied. Everything else is in the body.
+// Payloads have no checksum here. They are commands, whose own checksums are verified when they are applied.
 const (
 	appendMagic    = 0x41736664 // "dfsA"
 	appendVersion  = 1
 	appendHead     = 20
 	appendRequest  = 1
-	appendAnswer   = 2
+	appendReply    = 2
 	requestFixed   = 44
-	answerFixed    = 28
+	replyFixed     = 28
 	entryFixed     = 16
 	flagSuccess    = 1
 	flagNoBackoff  = 2
 	appendErrorMax = 4096
 
-	// appendInlineMax: a command up to this size stands in the body, which saves a small batch the reads of its own.
+	// A command up to appendInlineMax is part of the body, which saves a small batch a read per entry.
 	appendInlineMax = 4096
 	appendBodyMax   = 1 << 20
 	appendCountMax  = 128
-	appendDataMax   = 32 << 20 // of one frame, behind its body
+	appendDataMax   = 32 << 20 // bounds the payloads of one frame
 )
 
-// sealFrame fills in the head of b, which has room for it in front of its body.
+// sealFrame fills in the head, for which b has room before its body.
 func sealFrame(b []byte, kind byte) {
 	le := binary.LittleEndian
 	le.PutUint32(b, appendMagic)
@@ -64,11 +63,11 @@ func sealFrame(b []byte, kind byte) {
 	le.PutUint32(b[16:], crc.Checksum(b[:16]))
 }
 
-// encodeAppend puts the frame of a request up to the end of its body into buf, which it may grow, and gives the data that
-// follows: the entries' own. ok is false if a frame cannot hold the request.
-func encodeAppend(buf []byte, a *raft.AppendEntriesRequest, behind [][]byte) (frame []byte, data [][]byte, size int, ok bool) {
+// encodeAppend encodes a request's head and body into buf, which it may grow, and returns the payloads uncopied. It
+// returns false if a frame cannot hold the request.
+func encodeAppend(buf []byte, a *raft.AppendEntriesRequest, payloads [][]byte) (frame []byte, data [][]byte, size int, ok bool) {
 	if len(a.ID) > 0xffff || len(a.Addr) > 0xffff || len(a.Leader) > 0xffff || len(a.Entries) > appendCountMax || a.ProtocolVersion < 0 {
-		return buf, behind, 0, false
+		return buf, payloads, 0, false
 	}
 	le := binary.LittleEndian
 	b := append(buf[:0], make([]byte, appendHead)...)
@@ -88,25 +87,25 @@ func encodeAppend(buf []byte, a *raft.AppendEntriesRequest, behind [][]byte) (fr
 		le.PutUint64(b[at:], l.Index)
 		if l.Type == raft.LogCommand && len(l.Data) > appendInlineMax {
 			le.PutUint32(b[at+12:], uint32(len(l.Data)))
-			behind = append(behind, l.Data)
+			payloads = append(payloads, l.Data)
 			size += len(l.Data)
-			if len(l.Data) > entryBytesMax {
-				return b, behind, 0, false
+			if len(l.Data) > EntryBytesMax {
+				return b, payloads, 0, false
 			}
 		} else {
 			b = append(b, l.Data...)
 		}
 		le.PutUint32(b[at+8:], uint32(len(b)-at-entryFixed))
 		if len(b) > appendHead+appendBodyMax || size > appendDataMax {
-			return b, behind, 0, false
+			return b, payloads, 0, false
 		}
 	}
 	sealFrame(b, appendRequest)
-	return b, behind, size + len(b), true
+	return b, payloads, size + len(b), true
 }
 
-// encodeAppended is the frame of an answer.
-func encodeAppended(buf []byte, resp *raft.AppendEntriesResponse, problem string) []byte {
+// encodeReply encodes a reply into buf. A non-empty problem is the text of raft's error.
+func encodeReply(buf []byte, resp *raft.AppendEntriesResponse, problem string) []byte {
 	if resp == nil {
 		resp = new(raft.AppendEntriesResponse)
 	}
@@ -131,12 +130,12 @@ func encodeAppended(buf []byte, resp *raft.AppendEntriesResponse, problem string
 	b = le.AppendUint16(b, uint16(len(addr)))
 	b = le.AppendUint16(b, uint16(len(problem)))
 	b = append(append(append(b, id...), addr...), problem...)
-	sealFrame(b, appendAnswer)
+	sealFrame(b, appendReply)
 	return b
 }
 
-// readFrame reads the head and the body of a frame. Errors: the reader's, io.EOF if it ends before the frame begins; KindForeign,
-// KindTooNew, KindCorrupt. It takes memory for a body only when the head's checksum fits.
+// readFrame reads a frame's head and returns its body. It allocates the body only after the head's checksum has
+// matched. Errors: the reader's (io.EOF only before the frame), KindForeign, KindTooNew, KindCorrupt.
 func readFrame(r io.Reader, kind byte) ([]byte, error) {
 	le := binary.LittleEndian
 	var head [appendHead]byte
@@ -163,7 +162,7 @@ func readFrame(r io.Reader, kind byte) ([]byte, error) {
 	return body, nil
 }
 
-// noEOF tells the end inside a frame from the end behind one.
+// noEOF marks an end of input inside a frame as unexpected.
 func noEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
@@ -173,9 +172,9 @@ func noEOF(err error) error {
 
 var errFrame = errors.New(errors.KindCorrupt, "a frame of log entries makes no sense")
 
-// decodeAppend decodes the body of a request, which it keeps: what stands in it is not copied. The entries behind are still without
-// their data, of which sizes tells the lengths.
-func decodeAppend(b []byte) (a *raft.AppendEntriesRequest, behind []*raft.Log, sizes []int, err error) {
+// decodeAppend decodes a request's body; the result points into b. It also returns the entries that still lack their
+// payloads, and the payloads' sizes.
+func decodeAppend(b []byte) (a *raft.AppendEntriesRequest, payloads []*raft.Log, sizes []int, err error) {
 	le := binary.LittleEndian
 	if len(b) < requestFixed {
 		return nil, nil, nil, errFrame
@@ -199,7 +198,7 @@ func decodeAppend(b []byte) (a *raft.AppendEntriesRequest, behind []*raft.Log, s
 		if len(rest) < entryFixed {
 			return nil, nil, nil, errFrame
 		}
-		index, far := le.Uint64(rest), le.Uint32(rest[12:])
+		index, payloadBytes := le.Uint64(rest), le.Uint32(rest[12:])
 		var entry []byte
 		if entry, rest, ok = cut(rest[entryFixed:], uint64(le.Uint32(rest[8:]))); !ok {
 			return nil, nil, nil, errFrame
@@ -211,18 +210,18 @@ func decodeAppend(b []byte) (a *raft.AppendEntriesRequest, behind []*raft.Log, s
 		if err := raftlog.DecodeEntry(index, entry, l); err != nil {
 			return nil, nil, nil, err
 		}
-		if far > 0 {
-			if total += int(far); len(l.Data) > 0 || far > entryBytesMax || total > appendDataMax {
+		if payloadBytes > 0 {
+			if total += int(payloadBytes); len(l.Data) > 0 || payloadBytes > EntryBytesMax || total > appendDataMax {
 				return nil, nil, nil, errFrame
 			}
-			behind, sizes = append(behind, l), append(sizes, int(far))
+			payloads, sizes = append(payloads, l), append(sizes, int(payloadBytes))
 		}
 		a.Entries[i] = l
 	}
 	if len(rest) > 0 {
 		return nil, nil, nil, errFrame
 	}
-	return a, behind, sizes, nil
+	return a, payloads, sizes, nil
 }
 
 // cut takes n bytes off the front of b.
@@ -233,14 +232,14 @@ func cut(b []byte, n uint64) (front, rest []byte, ok bool) {
 	return b[:n:n], b[n:], true
 }
 
-// readAppend reads one request; follows is told, once head and body are there, how many bytes of data are still to come. Each large
-// entry is read straight into a buffer of its own, which is taken when it is that entry's turn.
-func readAppend(r io.Reader, follows func(bytes int)) (*raft.AppendEntriesRequest, error) {
+// readAppend reads one request. After the body it calls onPayload with the bytes still to come. Each payload is read
+// straight into its own buffer, which is allocated only then.
+func readAppend(r io.Reader, onPayload func(bytes int)) (*raft.AppendEntriesRequest, error) {
 	b, err := readFrame(r, appendRequest)
 	if err != nil {
 		return nil, err
 	}
-	a, behind, sizes, err := decodeAppend(b)
+	a, payloads, sizes, err := decodeAppend(b)
 	if err != nil {
 		return nil, err
 	}
@@ -248,8 +247,8 @@ func readAppend(r io.Reader, follows func(bytes int)) (*raft.AppendEntriesReques
 	for _, n := range sizes {
 		left += n
 	}
-	follows(left)
-	for i, l := range behind {
+	onPayload(left)
+	for i, l := range payloads {
 		l.Data = make([]byte, sizes[i])
 		if _, err := io.ReadFull(r, l.Data); err != nil {
 			return nil, noEOF(err)
@@ -258,24 +257,24 @@ func readAppend(r io.Reader, follows func(bytes int)) (*raft.AppendEntriesReques
 	return a, nil
 }
 
-// readAppended reads an answer into resp; problem is the error of the other side, "" if none.
-func readAppended(r io.Reader, resp *raft.AppendEntriesResponse) (problem string, err error) {
-	b, err := readFrame(r, appendAnswer)
+// readReply reads a reply into resp, and returns the text of the peer's error, if any.
+func readReply(r io.Reader, resp *raft.AppendEntriesResponse) (problem string, err error) {
+	b, err := readFrame(r, appendReply)
 	if err != nil {
 		return "", noEOF(err)
 	}
 	le := binary.LittleEndian
-	if len(b) < answerFixed {
+	if len(b) < replyFixed {
 		return "", errFrame
 	}
 	id, addr, text := uint64(le.Uint16(b[22:])), uint64(le.Uint16(b[24:])), uint64(le.Uint16(b[26:]))
 	flags := le.Uint16(b[20:])
-	if uint64(len(b)) != answerFixed+id+addr+text || flags&^(flagSuccess|flagNoBackoff) != 0 {
+	if uint64(len(b)) != replyFixed+id+addr+text || flags&^(flagSuccess|flagNoBackoff) != 0 {
 		return "", errFrame
 	}
 	*resp = raft.AppendEntriesResponse{Term: le.Uint64(b), LastLog: le.Uint64(b[8:]), Success: flags&flagSuccess != 0, NoRetryBackoff: flags&flagNoBackoff != 0}
 	resp.ProtocolVersion = raft.ProtocolVersion(le.Uint32(b[16:]))
-	b = b[answerFixed:]
+	b = b[replyFixed:]
 	resp.ID, resp.Addr = b[:id:id], b[id:id+addr:id+addr]
 	return string(b[id+addr:]), nil
 }

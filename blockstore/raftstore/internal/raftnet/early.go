@@ -1,20 +1,21 @@
-package raftstore
+package raftnet
 
 import (
 	"runtime"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
 )
 
-// earlyAppends sends new entries to the followers while this node, their leader, still writes them to its own log: the two writes then take
-// the time of the longer one, not of both (Ongaro, Consensus: Bridging Theory and Practice, 10.2.1). Raft's library writes first; what it sends
-// then is taken for what went early, and gets its answer.
+// earlyAppends sends new entries to the followers while the leader still writes them, so the two writes overlap
+// (Ongaro, Consensus: Bridging Theory and Practice, 10.2.1). When raft sends the same request after its write, it gets
+// the early request's reply.
 //
-// A request goes early only if raft would send the very same one next: to a member that has acknowledged in this term
-// all that comes before. No more is committed than ever: raft hears of a follower's answer only after its own write.
-// What a leader sent and lost in a crash before it wrote it, it makes no second entry of under the same index and term: it has noted its vote
-// in that term, and leads again only in a later one.
+// A request goes early only to a member that has acknowledged all previous entries in this term, so it is the request
+// that raft would send next. Raft sees the reply only after its own write and commits no more than usual. A leader
+// that crashes before the write never creates another entry with that index and term: its vote in the term is durable,
+// so it can only lead a later one.
 type earlyAppends struct {
 	send func(target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (done bool, err error)
 	wg   sync.WaitGroup
@@ -23,20 +24,20 @@ type earlyAppends struct {
 	at map[raft.ServerAddress]*earlyTarget
 }
 
-// earlyTarget is what this node, as the leader, has heard from a member.
+// earlyTarget is what the leader knows of one member.
 type earlyTarget struct {
-	acked raft.AppendEntriesRequest // the last request with entries that succeeded, without them
-	index uint64                    // of its last entry
-	term  uint64                    // of that
-	sent  *earlyAppend              // not taken yet
+	acked raft.AppendEntriesRequest // the last successful request with entries, minus the entries
+	index uint64                    // of that request's last entry
+	term  uint64                    // of that entry
+	sent  *earlyAppend              // an early request that raft has not caught up with
 }
 
-// awaits tells whether the member, if anything is known of it, has acknowledged in term all before index, and no more.
+// awaits reports whether the member has acknowledged, in term, exactly the entries before index. t may be nil.
 func (t *earlyTarget) awaits(term, index uint64) bool {
 	return t != nil && t.acked.Term == term && t.index+1 == index
 }
 
-// earlyAppend is a request that went early.
+// earlyAppend is a request that was sent early.
 type earlyAppend struct {
 	args     *raft.AppendEntriesRequest
 	answered chan struct{} // closed when resp and ok are set
@@ -44,10 +45,10 @@ type earlyAppend struct {
 	ok       bool
 }
 
-// begin sends logs, which raft is about to write, to those of targets that have all before them: as many as raft sends next. It writes up to one more at
-// a time than it sends.
+// begin sends logs to the targets that have all previous entries. Raft writes up to one entry more than it sends in a
+// request, so logs is cut to match.
 func (e *earlyAppends) begin(logs []*raft.Log, commit uint64, targets []raft.Server) {
-	logs = logs[:min(len(logs), raftEntriesMax)]
+	logs = logs[:min(len(logs), EntriesMax)]
 	first := logs[0]
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -68,8 +69,8 @@ func (e *earlyAppends) begin(logs []*raft.Log, commit uint64, targets []raft.Ser
 	}
 }
 
-// answer waits for the answer to what went early to target, if that is not over, and gives it if args is the same request and it succeeded: else args
-// is to be sent.
+// answer waits for a pending early request to target. If that succeeded and equals args, answer copies its reply and
+// returns true. Otherwise args must be sent.
 func (e *earlyAppends) answer(target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) bool {
 	e.mu.Lock()
 	var a *earlyAppend
@@ -80,7 +81,7 @@ func (e *earlyAppends) answer(target raft.ServerAddress, args *raft.AppendEntrie
 	if a == nil {
 		return false
 	}
-	<-a.answered // for as long as args could take
+	<-a.answered // bounded by the same timeout as args would be
 	if !a.ok || !sameEntries(a.args, args) {
 		return false
 	}
@@ -88,13 +89,13 @@ func (e *earlyAppends) answer(target raft.ServerAddress, args *raft.AppendEntrie
 	return true
 }
 
-// sameEntries tells whether two requests of one leader bring the same entries behind the same one.
+// sameEntries reports whether two requests of one leader carry the same entries after the same previous entry.
 func sameEntries(a, b *raft.AppendEntriesRequest) bool {
 	return a.Term == b.Term && a.PrevLogEntry == b.PrevLogEntry && a.PrevLogTerm == b.PrevLogTerm && len(a.Entries) == len(b.Entries) &&
 		a.Entries[0].Index == b.Entries[0].Index && a.Entries[len(a.Entries)-1].Term == b.Entries[len(b.Entries)-1].Term
 }
 
-// acknowledged notes that target has the entries of args, and so all before them.
+// acknowledged records that target has the entries of args, and so all earlier ones.
 func (e *earlyAppends) acknowledged(target raft.ServerAddress, args *raft.AppendEntriesRequest) {
 	last := args.Entries[len(args.Entries)-1]
 	e.mu.Lock()
@@ -111,35 +112,30 @@ func (e *earlyAppends) acknowledged(target raft.ServerAddress, args *raft.Append
 	t.acked.Entries = nil
 }
 
-// awaits tells whether target has taken the request before args: it is alive, and their logs agree.
+// awaits reports whether target has acknowledged the request before args, so it is alive and its log matches.
 func (e *earlyAppends) awaits(target raft.ServerAddress, args *raft.AppendEntriesRequest) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.at[target].awaits(args.Term, args.Entries[0].Index)
 }
 
-// forget drops what is known of target: a request failed.
+// forget clears what is known of target after a failed request.
 func (e *earlyAppends) forget(target raft.ServerAddress) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.at, target)
 }
 
-// sendEarly lets the followers have logs while this node writes them, if it leads.
-func (n *Node) sendEarly(logs []*raft.Log) {
-	r := n.raft.Load()
-	if r == nil || r.State() != raft.Leader { // raft's one main goroutine, which is here, alone makes it another
+// SendEarly sends logs to the followers if this node leads. Raft's main goroutine must call it, just before it
+// writes logs. Only that goroutine changes raft's state, so the node stays leader during the call.
+func (t *Transport) SendEarly(r *raft.Raft, logs []*raft.Log) {
+	if r.State() != raft.Leader || slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand }) {
 		return
-	}
-	for _, l := range logs {
-		if l.Type != raft.LogCommand {
-			return
-		}
 	}
 	members := r.GetConfiguration()
 	if members.Error() != nil {
 		return
 	}
-	n.transport.early.begin(logs, r.CommitIndex(), members.Configuration().Servers)
-	runtime.Gosched() // to the sockets before the disk: a write to disk keeps its processor
+	t.early.begin(logs, r.CommitIndex(), members.Configuration().Servers)
+	runtime.Gosched() // lets the senders run first, because a disk write keeps its processor
 }

@@ -1,7 +1,8 @@
-package raftstore
+package raftnet
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"dfs/internal/crc"
 	"dfs/internal/errors"
 	"dfs/internal/testing/golden"
 )
@@ -32,7 +34,7 @@ func someRequest(rnd *rand.Rand) *raft.AppendEntriesRequest {
 	a := &raft.AppendEntriesRequest{Term: u(), PrevLogEntry: u(), PrevLogTerm: u(), LeaderCommitIndex: u(), Entries: []*raft.Log{}}
 	a.ProtocolVersion = raft.ProtocolVersion(rnd.IntN(4))
 	a.ID, a.Addr, a.Leader = append([]byte{}, someBytes(rnd, rnd.IntN(30))...), []byte("10.0.0.1:7470/1"), []byte{}
-	sizes := []int{0, 1, 100, appendInlineMax, appendInlineMax + 1, 70_000, entryBytesMax}
+	sizes := []int{0, 1, 100, appendInlineMax, appendInlineMax + 1, 70_000, EntryBytesMax}
 	for range rnd.IntN(17) {
 		l := &raft.Log{Index: u(), Term: u(), Type: raft.LogType(rnd.IntN(6)), Data: someBytes(rnd, sizes[rnd.IntN(len(sizes))])}
 		if l.Type != raft.LogCommand {
@@ -89,7 +91,7 @@ func TestAppendFramesComeBackAsTheyWere(t *testing.T) {
 		{RPCHeader: raft.RPCHeader{ID: []byte{}, Addr: []byte{}}, NoRetryBackoff: true},
 	} {
 		var got raft.AppendEntriesResponse
-		problem, err := readAppended(bytes.NewReader(encodeAppended(nil, want, "why not")), &got)
+		problem, err := readReply(bytes.NewReader(encodeReply(nil, want, "why not")), &got)
 		if err != nil || problem != "why not" || !reflect.DeepEqual(&got, want) {
 			t.Fatalf("%+v came back as %+v, %q, %v", want, got, problem, err)
 		}
@@ -142,11 +144,11 @@ func TestNoFrameForTheTooGreat(t *testing.T) {
 	}
 	wide := make([]*raft.Log, appendCountMax)
 	for i := range wide {
-		wide[i] = &raft.Log{Data: make([]byte, entryBytesMax)}
+		wide[i] = &raft.Log{Data: make([]byte, EntryBytesMax)}
 	}
 	for name, entries := range map[string][]*raft.Log{
 		"count":         many,
-		"entry":         {{Data: make([]byte, entryBytesMax+1)}},
+		"entry":         {{Data: make([]byte, EntryBytesMax+1)}},
 		"configuration": {{Type: raft.LogConfiguration, Data: make([]byte, appendBodyMax)}},
 		"extensions":    {{Extensions: make([]byte, appendBodyMax)}},
 		"data":          wide,
@@ -155,9 +157,9 @@ func TestNoFrameForTheTooGreat(t *testing.T) {
 			t.Errorf("%s: a frame was made", name)
 		}
 	}
-	most := make([]*raft.Log, raftEntriesMax)
+	most := make([]*raft.Log, EntriesMax)
 	for i := range most {
-		most[i] = &raft.Log{Data: make([]byte, entryBytesMax)}
+		most[i] = &raft.Log{Data: make([]byte, EntryBytesMax)}
 	}
 	encoded(t, &raft.AppendEntriesRequest{Entries: most})
 }
@@ -174,7 +176,7 @@ func FuzzAppendFrame(f *testing.F) {
 	for range 4 {
 		f.Add(encoded(f, small(someRequest(rnd))))
 	}
-	f.Add(encodeAppended(nil, &raft.AppendEntriesResponse{Success: true}, "no"))
+	f.Add(encodeReply(nil, &raft.AppendEntriesResponse{Success: true}, "no"))
 	f.Add([]byte("dfsA"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) >= appendHead { // let changed bytes past the checksums, too
@@ -205,9 +207,9 @@ func check(t *testing.T, b []byte) {
 		}
 	}
 	var resp raft.AppendEntriesResponse
-	if problem, err := readAppended(bytes.NewReader(b), &resp); err == nil && len(problem) <= appendErrorMax {
+	if problem, err := readReply(bytes.NewReader(b), &resp); err == nil && len(problem) <= appendErrorMax {
 		var again raft.AppendEntriesResponse
-		if p, err := readAppended(bytes.NewReader(encodeAppended(nil, &resp, problem)), &again); err != nil || p != problem || !reflect.DeepEqual(again, resp) {
+		if p, err := readReply(bytes.NewReader(encodeReply(nil, &resp, problem)), &again); err != nil || p != problem || !reflect.DeepEqual(again, resp) {
 			t.Fatalf("%+v came back as %+v, %v", resp, again, err)
 		}
 	}
@@ -222,5 +224,66 @@ func TestGoldenAppendFrames(t *testing.T) {
 	a.RPCHeader = raft.RPCHeader{ProtocolVersion: 3, ID: []byte("a/1"), Addr: []byte("10.0.0.1:7470/1")}
 	golden.Check(t, "append-request-v1.hex", encoded(t, a))
 	resp := &raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("b/2"), Addr: []byte("10.0.0.2:7470/2")}, Term: 7, LastLog: 43, Success: true}
-	golden.Check(t, "append-answer-v1.hex", encodeAppended(nil, resp, "told"))
+	golden.Check(t, "append-answer-v1.hex", encodeReply(nil, resp, "told"))
+}
+
+// TestFramesThatMakeNoSense: frames whose checksums fit and whose bodies cannot be.
+func TestFramesThatMakeNoSense(t *testing.T) {
+	le := binary.LittleEndian
+	frame := encoded(t, &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("a"), Addr: []byte("a:1")},
+		Entries: []*raft.Log{{Index: 1, Term: 1, Data: []byte("one")}, {Index: 2, Term: 1, Data: bytes.Repeat([]byte("x"), appendInlineMax+1)}}})
+	body := frame[appendHead : appendHead+int(le.Uint32(frame[8:]))]
+	if _, behind, _, err := decodeAppend(bytes.Clone(body)); err != nil || len(behind) != 1 {
+		t.Fatal(behind, err)
+	}
+	first := requestFixed + int(le.Uint16(body[36:])) + int(le.Uint16(body[38:])) + int(le.Uint16(body[40:]))
+	second := first + entryFixed + int(le.Uint32(body[first+8:]))
+	for what, change := range map[string]func(b []byte) []byte{
+		"nothing":                          func([]byte) []byte { return nil },
+		"a head cut off":                   func(b []byte) []byte { return b[:requestFixed-1] },
+		"a name longer than the frame":     func(b []byte) []byte { le.PutUint16(b[36:], 60000); return b },
+		"more entries than there may be":   func(b []byte) []byte { le.PutUint16(b[42:], 60000); return b },
+		"more entries than have room":      func(b []byte) []byte { le.PutUint16(b[42:], 16); return b },
+		"an entry more than there are":     func(b []byte) []byte { le.PutUint16(b[42:], 3); return b },
+		"an entry longer than the frame":   func(b []byte) []byte { le.PutUint32(b[first+8:], 1<<30); return b },
+		"an entry of nothing":              func(b []byte) []byte { le.PutUint32(b[second+8:], 0); return b[:second+entryFixed] },
+		"an entry that no log holds":       func(b []byte) []byte { le.PutUint32(b[second+8:], 1); return b[:second+entryFixed+1] },
+		"data behind an entry that has it": func(b []byte) []byte { le.PutUint32(b[first+12:], 5); return b },
+		"data behind of too many bytes":    func(b []byte) []byte { le.PutUint32(b[second+12:], EntryBytesMax+1); return b },
+		"bytes too many":                   func(b []byte) []byte { return append(b, 0) },
+	} {
+		if _, _, _, err := decodeAppend(change(bytes.Clone(body))); !errors.Is(err, errors.KindCorrupt) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	answer := func(b []byte) []byte {
+		f := make([]byte, appendHead, appendHead+len(b))
+		le.PutUint32(f, appendMagic)
+		f[4], f[5] = appendVersion, appendReply
+		le.PutUint32(f[8:], uint32(len(b)))
+		le.PutUint32(f[12:], crc.Checksum(b))
+		le.PutUint32(f[16:], crc.Checksum(f[:16]))
+		return append(f, b...)
+	}
+	flags, long := make([]byte, replyFixed), make([]byte, replyFixed)
+	le.PutUint16(flags[20:], 1<<15)
+	le.PutUint16(long[22:], 9)
+	for what, b := range map[string][]byte{"an answer cut off": make([]byte, replyFixed-1), "unknown flags": flags, "a name longer than the answer": long} {
+		if _, err := readReply(bytes.NewReader(answer(b)), new(raft.AppendEntriesResponse)); !errors.Is(err, errors.KindCorrupt) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	if _, err := readReply(bytes.NewReader(answer(make([]byte, replyFixed))), new(raft.AppendEntriesResponse)); err != nil {
+		t.Errorf("a good answer: %v", err)
+	}
+}
+
+// TestCutShortUnderAChecksum: a request that lacks its last byte is refused, although its checksums match.
+func TestCutShortUnderAChecksum(t *testing.T) {
+	f := encoded(t, &raft.AppendEntriesRequest{})
+	f = f[:len(f)-1]
+	sealFrame(f, appendRequest)
+	if _, err := readAppend(bytes.NewReader(f), dontCare); err != errFrame {
+		t.Error(err)
+	}
 }

@@ -1,0 +1,2 @@
+// Package raftnet is raft's transport.
+package raftnet

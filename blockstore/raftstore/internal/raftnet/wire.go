@@ -1,0 +1,257 @@
+package raftnet
+
+import (
+	"bufio"
+	stderrors "errors"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"dfs/internal/errors"
+)
+
+const (
+	// appendRate is the slowest transfer, in bytes per second, that a frame's deadline allows on top of the timeout.
+	appendRate = 1 << 20
+	// appendConnsMax bounds the connections that are served.
+	appendConnsMax = 64
+	// olderFor is how long a node that refused the wire's greeting as too new is not asked again.
+	olderFor = time.Minute
+	// appendReadBytes is the read buffer for heads and bodies. Large entries bypass it.
+	appendReadBytes = 16 << 10
+)
+
+// appendWire carries the AppendEntries requests that have entries, on connections of its own.
+//
+// Raft's transport copies each entry through two buffers on either side. Here the data goes from the log's cache to
+// the socket, and from the socket into the entry. A connection carries one request at a time.
+type appendWire struct {
+	stream  *stream
+	inbox   *inbox
+	timeout time.Duration
+	log     *slog.Logger
+	once    sync.Once
+	wg      sync.WaitGroup
+	slots   chan struct{} // one for each served connection
+
+	mu    sync.Mutex
+	idle  map[raft.ServerAddress]*appendConn // at most one per target
+	older map[raft.ServerAddress]time.Time   // until when a node that lacks the wire is not asked again
+}
+
+func newAppendWire(s *stream, in *inbox, log *slog.Logger) *appendWire {
+	return &appendWire{stream: s, inbox: in, timeout: in.timeout, log: log, slots: make(chan struct{}, appendConnsMax),
+		idle: map[raft.ServerAddress]*appendConn{}, older: map[raft.ServerAddress]time.Time{}}
+}
+
+// start serves the wire's connections, and forwards the requests of raft's own transport to the inbox.
+func (w *appendWire) start(other <-chan raft.RPC) {
+	w.inbox.wg.Go(func() { w.inbox.forward(other) })
+	w.wg.Go(w.accept)
+}
+
+// close ends every connection and waits for the goroutines.
+func (w *appendWire) close() {
+	w.once.Do(func() {
+		close(w.inbox.closed)
+		_ = w.stream.Close()
+	})
+	w.wg.Wait()
+	w.inbox.wg.Wait()
+}
+
+// limit returns the deadline for a transfer of that many bytes.
+func (w *appendWire) limit(bytes int) time.Time {
+	return time.Now().Add(w.timeout + time.Duration(bytes)*time.Second/appendRate)
+}
+
+// appendConn is a connection to a follower, used by one request at a time.
+type appendConn struct {
+	conn     net.Conn
+	raw      net.Conn // conn without its wrapper, for writev
+	r        *bufio.Reader
+	frame    []byte
+	payloads [][]byte
+}
+
+// send sends a request and waits for the reply. If done is false the request must use raft's transport, because the
+// target is older or no frame can hold the request. An error is either the peer's, or that of the connection, which is
+// then closed. A request that fails on a stale connection is sent once more.
+func (w *appendWire) send(target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (done bool, err error) {
+	for range 2 {
+		var stale bool
+		if done, stale, err = w.attempt(target, args, resp); !stale {
+			break
+		}
+	}
+	return done, err
+}
+
+// attempt is send on one connection. It sets stale if a reused connection failed as if the peer had closed it.
+func (w *appendWire) attempt(target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (done, stale bool, err error) {
+	c, reused, err := w.take(target)
+	if c == nil {
+		return err != nil, false, err
+	}
+	var size int
+	var ok bool
+	c.frame, c.payloads, size, ok = encodeAppend(c.frame, args, c.payloads[:0])
+	if !ok {
+		clear(c.payloads)
+		w.giveBack(target, c)
+		return false, false, nil
+	}
+	begun := time.Now()
+	problem, err := c.exchange(size, w.limit(size), resp)
+	if err != nil {
+		c.conn.Close()
+		return true, reused && time.Since(begun) <= staleWithin, errors.New(errors.KindUnavailable, "cannot send %d log entries to %s: %w", len(args.Entries), target, err)
+	}
+	w.giveBack(target, c)
+	if problem != "" {
+		return true, false, stderrors.New(problem)
+	}
+	return true, false, nil
+}
+
+// exchange writes the frame and its payloads, and reads the reply.
+func (c *appendConn) exchange(size int, deadline time.Time, resp *raft.AppendEntriesResponse) (problem string, err error) {
+	if err := c.conn.SetDeadline(deadline); err != nil {
+		return "", err
+	}
+	c.payloads = append(c.payloads, nil)
+	copy(c.payloads[1:], c.payloads)
+	c.payloads[0] = c.frame
+	out := net.Buffers(c.payloads) // consumed: its elements become nil
+	n, err := out.WriteTo(c.raw)
+	if err == nil && n != int64(size) {
+		err = io.ErrShortWrite
+	}
+	if err != nil {
+		return "", err
+	}
+	return readReply(c.r, resp)
+}
+
+// take returns an idle or new connection to target. It returns nil without an error if target lacks the wire.
+func (w *appendWire) take(target raft.ServerAddress) (c *appendConn, reused bool, err error) {
+	w.mu.Lock()
+	until := w.older[target]
+	c = w.idle[target]
+	delete(w.idle, target)
+	w.mu.Unlock()
+	if c != nil {
+		return c, true, nil
+	}
+	if time.Now().Before(until) {
+		return nil, false, nil
+	}
+	conn, err := w.stream.Dial(target, w.timeout)
+	if errors.Is(err, errors.KindTooNew) {
+		w.log.Info("a member runs an older binary; its entries go the older way", "target", target)
+		w.mu.Lock()
+		w.older[target] = time.Now().Add(olderFor)
+		w.mu.Unlock()
+		return nil, false, nil
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	w.mu.Lock()
+	delete(w.older, target)
+	w.mu.Unlock()
+	return &appendConn{conn: conn, raw: rawConn(conn), r: bufio.NewReaderSize(conn, 1024)}, false, nil
+}
+
+// rawConn removes the stream's wrapper, because net.Buffers uses writev only on the system's own connections.
+func rawConn(conn net.Conn) net.Conn {
+	if s, ok := conn.(*streamConn); ok {
+		return s.Conn
+	}
+	return conn
+}
+
+// giveBack keeps c for the next request. A second connection to the same target, from a request that outlived its
+// term, is closed.
+func (w *appendWire) giveBack(target raft.ServerAddress, c *appendConn) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.idle[target] != nil {
+		c.conn.Close()
+		return
+	}
+	w.idle[target] = c // closing the stream closes c
+}
+
+// accept serves what members open, until the stream is closed.
+func (w *appendWire) accept() {
+	for {
+		conn, err := w.stream.Accept()
+		if err != nil {
+			return // only closing the stream ends the listener
+		}
+		select {
+		case w.slots <- struct{}{}:
+		default:
+			w.log.Error("too many connections bring log entries; the newest is closed", "from", conn.RemoteAddr().String(), "limit", appendConnsMax)
+			conn.Close()
+			continue
+		}
+		w.wg.Add(1)
+		go func() {
+			defer w.wg.Done()
+			defer func() { <-w.slots }()
+			defer conn.Close()
+			if err := w.serve(conn); err != nil {
+				w.log.Warn("a connection that brings log entries ends", "from", conn.RemoteAddr().String(), "err", err)
+			}
+		}()
+	}
+}
+
+// serve handles the requests on conn in sequence. It returns nil if conn ends between two requests or this node
+// closes.
+func (w *appendWire) serve(conn net.Conn) error {
+	r := bufio.NewReaderSize(conn, appendReadBytes)
+	var answer []byte
+	for {
+		if err := conn.SetDeadline(time.Time{}); err != nil {
+			return w.unlessClosed(err)
+		}
+		if _, err := r.Peek(1); err != nil { // an idle connection has no deadline
+			return nil
+		}
+		if err := conn.SetReadDeadline(w.limit(appendBodyMax)); err != nil {
+			return w.unlessClosed(err)
+		}
+		req, err := readAppend(r, func(bytes int) { _ = conn.SetReadDeadline(w.limit(bytes)) })
+		if err != nil {
+			return w.unlessClosed(err)
+		}
+		resp, problem, err := w.inbox.deliver(req)
+		if err != nil {
+			return w.unlessClosed(err)
+		}
+		answer = encodeReply(answer, resp, problem)
+		if err := conn.SetWriteDeadline(w.limit(len(answer))); err != nil {
+			return w.unlessClosed(err)
+		}
+		if _, err := conn.Write(answer); err != nil {
+			return w.unlessClosed(err)
+		}
+	}
+}
+
+// unlessClosed ignores the error of a connection that the wire's own Close has ended.
+func (w *appendWire) unlessClosed(err error) error {
+	select {
+	case <-w.inbox.closed:
+		return nil
+	default:
+		return err
+	}
+}
