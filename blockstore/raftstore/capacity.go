@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"sync"
 	"time"
@@ -11,27 +12,42 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
 
-// capacityState is what the leader knows of the members' disks.
-type capacityState struct {
+// usageDevice is the part of blockstore.Device that reports its use of the disk.
+type usageDevice interface {
+	Usage() (blockstore.DeviceUsage, error)
+}
+
+// capacity measures the members' disks, and on the leader sets the admitted capacity.
+type capacity struct {
+	view      *clusterView
+	proposer  *proposer
+	applier   *applier.Applier
+	retention *retention
+	dev       usageDevice
+	peers     PeerFetcher
+	dir       string
+	fixed     uint64 // Options.CapacityBlocks
+	limits    Limits
+	log       *slog.Logger
+	wake      chan struct{}
+
 	mu    sync.Mutex
 	usage map[string]PeerUsage // by incarnation, of this reign; guarded by mu
-	wake  chan struct{}
 }
 
 // kick makes the leader look at once, and forget what it heard in an earlier reign.
-func (c *capacityState) kick() {
+func (c *capacity) kick() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.usage = nil
-	if c.wake != nil {
-		select {
-		case c.wake <- struct{}{}:
-		default:
-		}
+	select {
+	case c.wake <- struct{}{}:
+	default:
 	}
 }
 
@@ -49,24 +65,18 @@ func hostFileSystem(dir string) (string, error) {
 }
 
 // capacityLoop lets the leader set the admitted capacity.
-func (n *Node) capacityLoop() {
-	ctx, cancel := n.runCtx()
-	defer cancel()
-	wake := make(chan struct{}, 1)
-	n.capacity.mu.Lock()
-	n.capacity.wake = wake
-	n.capacity.mu.Unlock()
-	tick := time.NewTicker(n.limits.CapacityInterval)
+func (c *capacity) capacityLoop(ctx context.Context) {
+	tick := time.NewTicker(c.limits.CapacityInterval)
 	defer tick.Stop()
 	for {
-		if n.Leadership().Self {
-			if err := n.setCapacity(ctx); err != nil && n.Leadership().Self && ctx.Err() == nil {
-				n.log.Warn("cannot set the capacity; trying again later", "err", err)
+		if c.view.Leadership().Self {
+			if err := c.setCapacity(ctx); err != nil && c.view.Leadership().Self && ctx.Err() == nil {
+				c.log.Warn("cannot set the capacity; trying again later", "err", err)
 			}
 		}
 		select {
 		case <-tick.C:
-		case <-wake:
+		case <-c.wake:
 		case <-ctx.Done():
 			return
 		}
@@ -74,24 +84,24 @@ func (n *Node) capacityLoop() {
 }
 
 // setCapacity measures and, if it is worth it, proposes the capacity.
-func (n *Node) setCapacity(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, n.limits.CapacityInterval)
+func (c *capacity) setCapacity(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, c.limits.CapacityInterval)
 	defer cancel()
 	var now uint64
-	n.View(func(s *blockstore.State, _ uint64) { now = s.Capacity() })
-	want, all := n.opts.CapacityBlocks, true
+	c.applier.View(func(s *blockstore.State, _ uint64) { now = s.Capacity() })
+	want, all := c.fixed, true
 	if want == 0 {
-		want, all = n.measureCapacity(ctx)
+		want, all = c.measureCapacity(ctx)
 	}
-	if !worthSetting(now, want, all, n.opts.CapacityBlocks != 0) {
+	if !worthSetting(now, want, all, c.fixed != 0) {
 		return nil
 	}
-	res, err := n.Propose(ctx, blockstore.Command{Kind: blockstore.CmdSetSetting, Name: blockstore.SettingCapacityBlocks, Value: want})
+	res, err := c.proposer.Propose(ctx, blockstore.Command{Kind: blockstore.CmdSetSetting, Name: blockstore.SettingCapacityBlocks, Value: want})
 	if err == nil {
 		err = res.Err
 	}
 	if err == nil {
-		n.log.Info("set the admitted capacity", "blocks", want, "before", now)
+		c.log.Info("set the admitted capacity", "blocks", want, "before", now)
 	}
 	return err
 }
@@ -112,8 +122,8 @@ func worthSetting(now, want uint64, all, exact bool) bool {
 }
 
 // measureCapacity returns 90% of the smallest replica, in blocks, and whether every member was heard in this reign.
-func (n *Node) measureCapacity(ctx context.Context) (blocks uint64, all bool) {
-	members := n.Members()
+func (c *capacity) measureCapacity(ctx context.Context) (blocks uint64, all bool) {
+	members := c.view.Members()
 	all = true
 	var list []PeerUsage
 	var here string
@@ -121,49 +131,32 @@ func (n *Node) measureCapacity(ctx context.Context) (blocks uint64, all bool) {
 		var u PeerUsage
 		var err error
 		if m.Self {
-			u, err = n.ServeUsage(ctx)
+			u, err = c.ServeUsage(ctx)
 			here = u.FSID
 		} else {
 			rctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-			u, err = n.opts.Peers.Usage(rctx, m.Address)
+			u, err = c.peers.Usage(rctx, m.Address)
 			cancel()
 		}
-		n.capacity.mu.Lock()
-		if n.capacity.usage == nil {
-			n.capacity.usage = make(map[string]PeerUsage)
+		c.mu.Lock()
+		if c.usage == nil {
+			c.usage = make(map[string]PeerUsage)
 		}
 		known := true
 		if err == nil {
-			n.capacity.usage[m.Incarnation] = u
+			c.usage[m.Incarnation] = u
 		} else {
-			u, known = n.capacity.usage[m.Incarnation]
+			u, known = c.usage[m.Incarnation]
 		}
-		n.capacity.mu.Unlock()
+		c.mu.Unlock()
 		if !known {
 			all = false
 			continue
 		}
 		list = append(list, u)
 	}
-	return capacityOf(withSpare(list, here, uint64(n.spareBytes.Load()))), all
+	return capacityOf(withSpare(list, here, uint64(c.retention.spareBytes.Load()))), all
 }
-
-// holdsAll refuses a node whose disk cannot hold what is stored (KindNoSpace): the smallest member sets the capacity, so the store would be full.
-// One that only just holds it is taken: a node of a full store must be replaceable by its like.
-func (n *Node) holdsAll(ctx context.Context, addr string) error {
-	u, err := n.opts.Peers.Usage(ctx, addr)
-	if err != nil {
-		return err
-	}
-	var stored uint64
-	n.View(func(s *blockstore.State, _ uint64) { stored = uint64(storedBytes(s)) })
-	if room := u.Used + u.Free; room < stored {
-		return errors.New(errors.KindNoSpace, "it has room for %d MiB, and %d MiB are stored: is its data disk mounted?", room>>20, stored>>20)
-	}
-	return nil
-}
-
-func storedBytes(s *blockstore.State) int64 { return int64(s.Space().UsedBlocks) * wal.BlockSize }
 
 // withSpare counts the log that this node, the leader, keeps for followers as free where it is: it goes as soon as the space is needed, and
 // what is admitted must not rise and fall with it.
@@ -180,9 +173,9 @@ func withSpare(list []PeerUsage, here string, spare uint64) []PeerUsage {
 const logSlack = 192 << 20
 
 // logToCome is by how much the log may grow yet. What is kept for followers does not count: it goes when space gets short.
-func (n *Node) logToCome() uint64 {
-	most := n.limits.CheckpointBytes + n.limits.TrailingBytes + logSlack
-	return uint64(max(0, most-n.stores.Entries.DiskBytes()))
+func (c *capacity) logToCome() uint64 {
+	most := c.limits.CheckpointBytes + c.limits.TrailingBytes + logSlack
+	return uint64(max(0, most-c.retention.stores.Entries.DiskBytes()))
 }
 
 // capacityOf: a replica may hold what it uses and its share of what is free where it is, less what its log and its double-write area may yet take (but half of
@@ -201,4 +194,14 @@ func capacityOf(list []PeerUsage) uint64 {
 		}
 	}
 	return least / wal.BlockSize / 10 * 9
+}
+
+// ServeUsage serves PeerFetcher.Usage.
+func (c *capacity) ServeUsage(context.Context) (PeerUsage, error) {
+	u, err := c.dev.Usage()
+	if err != nil {
+		return PeerUsage{}, err
+	}
+	fsid, err := hostFileSystem(c.dir)
+	return PeerUsage{Used: u.Used - u.Scratch, Free: u.Free, FSID: fsid, LogToCome: c.logToCome() + u.ScratchMax - u.Scratch}, err
 }

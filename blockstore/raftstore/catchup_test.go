@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -56,6 +57,8 @@ func (d *tapDevice) Advance(index uint64) {
 }
 
 func (d *tapDevice) Incomplete() bool { return incomplete(d.Device) }
+
+func incomplete(d blockstore.Device) bool { return d.(interface{ Incomplete() bool }).Incomplete() }
 
 func (d *tapDevice) Apply(index uint64, rec *wal.Record) error {
 	d.mu.Lock()
@@ -258,7 +261,7 @@ func testFollowerThatMissedTooMuchCopies(t *testing.T) {
 		t.Fatalf("trimmed blocks are present after the copy: %x %v", present, err)
 	}
 	c.eventually("the note of the copy is gone", func() bool {
-		m, err := loadCopyMark(c.dirOf(behind))
+		m, err := replsync.LoadMark(c.dirOf(behind))
 		return err == nil && m == nil
 	})
 	sameStates(t, c, w.last)
@@ -388,36 +391,6 @@ func testCopyThatOutlastsTheHeldLogStartsOver(t *testing.T) {
 	sameStates(t, c, w.last)
 }
 
-func TestReadsWaitForTheFloorOfTheCopy(t *testing.T) {
-	var p progress
-	p.init(10)
-	p.copying.Store(true)
-	if p.settled() {
-		t.Fatal("readable while copying")
-	}
-	p.copying.Store(false)
-	p.setCopyFloor(12)
-	if p.settled() {
-		t.Fatal("readable below the floor of a copy")
-	}
-	p.note(12, 1)
-	if !p.settled() {
-		t.Fatal("not readable at the floor")
-	}
-	p.setStart(20, 3)
-	if p.settled() {
-		t.Fatal("readable before the log was replayed")
-	}
-	p.note(13, 3)
-	if p.settled() {
-		t.Fatal("an entry of the same term does not stand behind all that was there at the start")
-	}
-	p.note(14, 4)
-	if !p.settled() {
-		t.Fatal("an entry of a later term does")
-	}
-}
-
 // eightBlocks is a cluster of three whose replicas all have blocks 0 to 7 of vdisk 7, and whose devices can be spoilt.
 func eightBlocks(t *testing.T) (*cluster, map[string]*tapDevice, *writer) {
 	c := newCluster(t, "a", "b", "c")
@@ -527,11 +500,11 @@ func testSuspectOnAllReplicas(t *testing.T) {
 		taps[f.id].spoil(wal.Addr{VDisk: 7, Block: block}, true)
 		taps[l.id].spoil(wal.Addr{VDisk: 7, Block: block}, true)
 	}
-	third.applier.progress.copying.Store(true)
+	third.applier.BeginCopy()
 	if err := read(5); err != nil {
 		t.Errorf("suspect on all that have content: %v", err)
 	}
-	l.applier.progress.copying.Store(true)
+	l.applier.BeginCopy()
 	if err := read(6); !errors.Is(err, errors.KindCorrupt) {
 		t.Errorf("accepted by one of three: %v", err)
 	}
@@ -568,7 +541,7 @@ func testRottenTornAndCopying(t *testing.T) {
 	for _, tap := range taps {
 		tap.turn(wal.Addr{}) // none, but from here on a repair's content is looked at
 	}
-	copying.applier.progress.copying.Store(true)
+	copying.applier.BeginCopy()
 	taps[copying.id].bare.Store(true)
 	read := func(n *testNode, block uint64) error {
 		_, _, err := n.ReadLocal(c.ctx(5*time.Second), []wal.Span{{VDisk: 7, Block: block, Count: 1}}, 0)
@@ -646,9 +619,9 @@ func testEntriesThatTheCheckpointCoversAreSkipped(t *testing.T) {
 	w := c.writer('x')
 	w.write(7, 0, 4, 'A', 4)
 	w.write(7, 0, 4, 'B', 0)
-	n.applier.exclusive.RLock()
-	_, finish, err := taps["a"].Checkpoint(n.applier.state.Encode())
-	n.applier.exclusive.RUnlock()
+	var finish func() error
+	var err error
+	n.applier.Read(nil, true, func() { _, finish, err = taps["a"].Checkpoint(n.encodedState()) })
 	if err == nil {
 		err = finish()
 	}
@@ -953,30 +926,4 @@ func testMembersKnownToAll(t *testing.T) {
 		return f.Leadership().Self || c.leader().TransferLeadership(c.ctx(5*time.Second), blockstore.NodeID(f.id)) == nil
 	})
 	c.eventually("leads", func() bool { return f.Leadership().Self })
-}
-
-func FuzzManifest(f *testing.F) {
-	f.Add((&manifest{Applied: 7, Sources: []string{"a:1", "b:2"}, State: []byte("state")}).encode())
-	f.Add((&manifest{}).encode())
-	f.Add([]byte("dfsM"))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		m, err := decodeManifest(b)
-		if err == nil && len(b) > 8 && b[4] == manifestVersion && !bytes.Equal(m.encode(), b) {
-			t.Fatalf("%x does not come back", b)
-		}
-	})
-}
-
-func TestManifestErrors(t *testing.T) {
-	good := (&manifest{Applied: 7, Sources: []string{"a:1"}, State: []byte("state")}).encode()
-	for _, tc := range []struct {
-		at   int
-		kind errors.Kind
-	}{{0, errors.KindForeign}, {5, errors.KindTooNew}, {9, errors.KindCorrupt}, {14, errors.KindCorrupt}, {len(good) - 1, errors.KindCorrupt}} {
-		b := bytes.Clone(good)
-		b[tc.at] ^= 0x10
-		if _, err := decodeManifest(b); !errors.Is(err, tc.kind) {
-			t.Errorf("byte %d: %v", tc.at, err)
-		}
-	}
 }

@@ -3,15 +3,27 @@ package raftstore
 import (
 	"context"
 	stderrors "errors"
+	"log/slog"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"dfs/blockstore/raftstore/internal/applier"
+	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/internal/errors"
 )
 
-// checkpointState remembers the last checkpoint.
-type checkpointState struct {
+// checkpointer decides when to make a checkpoint, and has raft make it.
+type checkpointer struct {
+	view      *clusterView
+	applier   *applier.Applier
+	stores    *raftlog.Stores
+	elections *raftnet.Elections // serializes changes of raft's settings
+	limits    Limits
+	log       *slog.Logger
+	closing   <-chan struct{}
+
 	turn   chan struct{} // holds one token while one is made
 	volume int64         // applied bytes at the last one; belongs to who has the turn
 	at     time.Time     // likewise
@@ -21,95 +33,89 @@ type checkpointState struct {
 const checkpointFloorBytes = 1 << 20
 
 // checkpointLoop makes checkpoints by bytes, by time and when the device wants one, and keeps small things in order.
-func (n *Node) checkpointLoop() {
+func (c *checkpointer) checkpointLoop(everySecond func()) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	n.checkpoints.turn <- struct{}{}
-	n.checkpoints.at = time.Now()
-	<-n.checkpoints.turn
-	var standing standing
+	c.turn <- struct{}{}
+	c.at = time.Now()
+	<-c.turn
 	for {
 		select {
 		case <-tick.C:
-			n.lookAround(&standing, time.Now())
-			if n.applier.progress.settled() {
-				n.clearCopyMark()
-			}
-		case <-n.applier.wanted:
-		case <-n.closing:
+			everySecond()
+		case <-c.applier.CheckpointRequests():
+		case <-c.closing:
 			return
 		}
-		if !n.checkpointDue() {
+		if !c.checkpointDue() {
 			continue
 		}
-		if err := n.Checkpoint(context.Background()); err != nil && !n.isClosing() {
-			n.log.Warn("no checkpoint was made; trying again", "err", err)
+		if err := c.Checkpoint(context.Background()); err != nil && !c.view.isClosing() {
+			c.log.Warn("no checkpoint was made; trying again", "err", err)
 		}
 	}
 }
 
-func (n *Node) checkpointDue() bool {
-	if n.applier.progress.copying.Load() {
+func (c *checkpointer) checkpointDue() bool {
+	if c.applier.Copying() {
 		return false
 	}
-	c := &n.checkpoints
 	select {
 	case c.turn <- struct{}{}:
 		defer func() { <-c.turn }()
 	default:
 		return false // one is being made
 	}
-	bytes := n.applier.volume.Load() - c.volume
-	return n.stores.ManifestUnreadable.Load() || max(bytes, n.redoBytes()) >= n.limits.CheckpointBytes || bytes > 0 && n.applier.dev.CheckpointWanted() || bytes >= checkpointFloorBytes && time.Since(c.at) >= n.limits.CheckpointInterval
+	bytes := c.applier.Volume() - c.volume
+	return c.stores.ManifestUnreadable.Load() || max(bytes, c.redoBytes()) >= c.limits.CheckpointBytes || bytes > 0 && c.applier.CheckpointWanted() || bytes >= checkpointFloorBytes && time.Since(c.at) >= c.limits.CheckpointInterval
 }
 
 // redoBytes is how much of the log has been applied since the last checkpoint. A small entry that is written alone takes 4 KiB there, whatever is in it.
-func (n *Node) redoBytes() int64 {
-	entries := n.stores.Entries
-	return entries.BytesSince(n.stores.SnapshotIndex()+1) - entries.BytesSince(n.Applied()+1)
+func (c *checkpointer) redoBytes() int64 {
+	entries := c.stores.Entries
+	return entries.BytesSince(c.stores.SnapshotIndex()+1) - entries.BytesSince(c.applier.Applied()+1)
 }
 
 // Checkpoint makes the device durable at what is applied now and cuts the log behind it, but for the last
 // Limits.TrailingBytes, and on the leader what followers that are behind still need (retain.go).
-func (n *Node) Checkpoint(ctx context.Context) error {
-	r, err := n.raftNow()
+func (c *checkpointer) Checkpoint(ctx context.Context) error {
+	r, err := c.view.raftNow()
 	if err != nil {
 		return err
 	}
-	c := &n.checkpoints
 	select {
 	case c.turn <- struct{}{}:
 		defer func() { <-c.turn }()
 	case <-ctx.Done():
 		return errors.New(errors.KindUnavailable, "another checkpoint is being made: %w", ctx.Err())
-	case <-n.closing:
-		return errStopped
+	case <-c.closing:
+		return applier.ErrStopped
 	}
-	p := &n.applier.progress
-	if err := p.wait(ctx, n.closing, func() bool { return !p.copying.Load() }); err != nil {
+	p := &c.applier.Progress
+	if err := p.Wait(ctx, func() bool { return !c.applier.Copying() }); err != nil {
 		return errors.New(errors.KindUnavailable, "no checkpoint is made during a copy from another replica: %w", err)
 	}
-	n.stores.ManifestUnreadable.Store(false)
-	trailing := max(1, n.stores.Entries.TrailingFor(n.limits.TrailingBytes)) // the removal of all entries is put off for nobody: see HoldDeletes
-	if err := n.elections.Reload(r, func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
+	c.stores.ManifestUnreadable.Store(false)
+	trailing := max(1, c.stores.Entries.TrailingFor(c.limits.TrailingBytes)) // the removal of all entries is put off for nobody: see HoldDeletes
+	if err := c.elections.Reload(r, func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return errors.New(errors.KindInvalid, "cannot set the trailing logs: %w", err)
 	}
-	volume := n.applier.volume.Load()
+	volume := c.applier.Volume()
 	made := make(chan error, 1)
 	go func() { made <- r.Snapshot().Error() }() // ends with raft at the latest
 	select {
 	case err = <-made:
 	case <-ctx.Done():
 		err = ctx.Err()
-	case <-n.closing: // a replica that has failed makes none, and must not keep Close from ending raft
-		err = errStopped
+	case <-c.closing: // a replica that has failed makes none, and must not keep Close from ending raft
+		err = applier.ErrStopped
 	}
 	if err != nil && !stderrors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return errors.New(errors.KindUnavailable, "the checkpoint failed: %w", err)
 	}
 	c.volume, c.at = volume, time.Now()
 	if err == nil {
-		n.stores.NoteSnapshot()
+		c.stores.NoteSnapshot()
 	}
 	return nil
 }

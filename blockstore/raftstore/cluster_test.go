@@ -418,7 +418,7 @@ func (c *cluster) caughtUp(index uint64) {
 	c.t.Helper()
 	c.eventually(fmt.Sprintf("all at %d", index), func() bool {
 		for _, n := range c.running() {
-			if n.Applied() < index || !n.applier.progress.settled() {
+			if n.Applied() < index || !n.applier.Progress.Settled() {
 				return false
 			}
 		}
@@ -609,4 +609,10 @@ func (n *testNode) check(t testing.TB, min, vdisk, block, count uint64, tag byte
 			t.Fatalf("%s: block %d of vdisk %d is absent", n.id, block+i, vdisk)
 		}
 	}
+}
+
+// encodedState returns the node's state machine as a checkpoint holds it.
+func (n *testNode) encodedState() (state []byte) {
+	n.View(func(s *blockstore.State, _ uint64) { state = s.Encode() })
+	return state
 }

@@ -1,10 +1,12 @@
 package raftstore
 
 import (
+	"strings"
 	"testing"
+	"testing/synctest"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/blockstore/raftstore/internal/replsync"
 )
 
 // TestCopyWithoutTheThird: while a node copies, the two that have everything lose power, and one of them does not come back. The other cannot be copied from
@@ -135,8 +137,11 @@ func TestNoCopyFromAnotherCluster(t *testing.T) {
 		b := c.start("b")
 		c.eventually("b leads its own", func() bool { return b.Leadership().Self })
 		c.mute.Store(true) // it is not to be asked for anything
-		if err := (&pull{node: b.Node, source: addrOf("a")}).run(t.Context()); !errors.Is(err, errors.KindForeign) {
-			t.Errorf("node %s copies from node %s: %v", b.id, a.id, err)
+		m := &replsync.Manifest{Applied: 1000, State: blockstore.NewState().Encode(), Sources: []string{addrOf("a")}}
+		must(t, b.replica.Copier.Begin(m))
+		synctest.Wait()
+		if p := b.CatchUp(); !strings.Contains(p.LastError, "belongs to cluster") {
+			t.Errorf("node %s copies from node %s: %+v", b.id, a.id, p)
 		}
 	})
 }

@@ -3,12 +3,14 @@ package raftstore
 import (
 	"bytes"
 	"context"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/applier"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -45,7 +47,7 @@ func (s *sourceAt) FetchChunk(ctx context.Context, _ string, id blockstore.Chunk
 			return blockstore.ChunkData{ChunkInfo: info, Present: present, Data: bytes.Repeat([]byte{byte(info.LastIndex)}, wal.BlockSize)}, s.applied, nil
 		}
 	}
-	return emptyChunk(id), s.applied, nil
+	return blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: id}}, s.applied, nil
 }
 
 // opened gives node a, which does not run, and what ends it.
@@ -63,11 +65,11 @@ func (s *sourceAt) opened(c *cluster) (n *testNode, end func()) {
 }
 
 func copyAt(n *testNode, index uint64) error {
-	if err := n.beginCopy(&manifest{Applied: index, State: blockstore.NewState().Encode(), Sources: []string{"s:1"}}); err != nil {
+	if err := n.replica.Copier.Begin(&replsync.Manifest{Applied: index, State: blockstore.NewState().Encode(), Sources: []string{"s:1"}}); err != nil {
 		return err
 	}
-	if n.awaitCopy(); n.applier.progress.copying.Load() {
-		return errStopped
+	if n.replica.Copier.Wait(); n.applier.Copying() {
+		return applier.ErrStopped
 	}
 	return nil
 }
@@ -122,75 +124,11 @@ func TestFloorOfTheCopyBefore(t *testing.T) {
 		if _, err := n.dev.Read(wal.Span{VDisk: 7, Block: 256, Count: 1}, data, make([]byte, 1)); err != nil {
 			t.Fatal(err)
 		}
-		n.applier.progress.note(80, 1)
-		if got := data[wal.BlockSize-1]; got > 80 && n.applier.progress.settled() {
+		n.applier.Apply(&raft.Log{Index: 80, Term: 1, Type: raft.LogNoop})
+		if got := data[wal.BlockSize-1]; got > 80 && n.applier.Progress.Settled() {
 			t.Errorf("%s: what is read at index 80 is of index %d", what, got)
 		}
 		end()
-	}
-}
-
-// slowPower takes its time for the first change of a file.
-type slowPower struct {
-	second  atomic.Bool
-	begun   chan struct{}
-	goingOn chan struct{}
-}
-
-func (p *slowPower) Off() bool { return false }
-func (p *slowPower) Commit(change func() error) error {
-	if !p.second.Swap(true) {
-		close(p.begun)
-		<-p.goingOn
-	}
-	return change()
-}
-
-// TestNoteOfTheNextCopy: the note of a finished copy is removed while the next copy begins, whose note stays.
-func TestNoteOfTheNextCopy(t *testing.T) {
-	n, end := new(sourceAt).opened(newCluster(t, "a"))
-	defer end()
-	if err := n.setCopyMark(&copyMark{}); err != nil {
-		t.Fatal(err)
-	}
-	slow := &slowPower{begun: make(chan struct{}), goingOn: make(chan struct{})}
-	n.opts.Power = slow
-	var both sync.WaitGroup
-	both.Go(n.clearCopyMark)
-	<-slow.begun
-	noted := make(chan error, 1)
-	both.Go(func() { noted <- n.setCopyMark(&copyMark{Copying: true, Floor: 7}) })
-	select {
-	case err := <-noted: // too early, which must do no harm
-		noted <- err
-	case <-time.After(50 * time.Millisecond):
-	}
-	close(slow.goingOn)
-	both.Wait()
-	if err := <-noted; err != nil {
-		t.Fatal(err)
-	}
-	if m, err := loadCopyMark(n.opts.Dir); err != nil || m == nil || m.Floor != 7 || n.copying.mark == nil {
-		t.Errorf("the note of the copy that began: %+v, %v; in memory %+v", m, err, n.copying.mark)
-	}
-}
-
-// TestRepairAsACopyBegins: what another replica answers for a damaged block may come when a copy has begun, which brings the block, too.
-func TestRepairAsACopyBegins(t *testing.T) {
-	c := newCluster(t, "a")
-	n, end := (&sourceAt{}).opened(c)
-	defer end()
-	if err := n.dev.PutChunk(emptyChunk(blockstore.ChunkID{VDisk: 7, Chunk: 2})); err != nil {
-		t.Fatal(err)
-	}
-	bad := blockstore.BadBlock{Addr: wal.Addr{VDisk: 7, Block: 256}}
-	if err := n.putRepair(bad, PeerBlock{}, "s:1"); !errors.Is(err, errors.KindUnavailable) {
-		t.Errorf("a repair during a copy: %v", err)
-	}
-	select {
-	case err := <-n.fatal:
-		t.Errorf("it ends the node: %v", err)
-	case <-time.After(50 * time.Millisecond):
 	}
 }
 
@@ -199,7 +137,7 @@ func TestCopyEndsAHold(t *testing.T) {
 	c := newCluster(t, "a")
 	n, end := (&sourceAt{applied: 50}).opened(c)
 	defer end()
-	if err := n.applier.gate.set(&hold{done: make(chan struct{})}); err != nil {
+	if _, _, err := n.applier.Hold(t.Context(), 0, time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	if err := copyAt(n, 50); err != nil || n.Held() {

@@ -200,7 +200,7 @@ func (unreadableStable) GetUint64([]byte) (uint64, error) {
 }
 
 // closeStable has every read of the term fail.
-func closeStable(n *Node) { n.stores.Stable = unreadableStable{n.stores.Stable} }
+func closeStable(s *raftlog.Stores) { s.Stable = unreadableStable{s.Stable} }
 
 // TestFoundingFails: a store that fails at the first start is not taken for an empty one, and the next start founds the cluster.
 func TestFoundingFails(t *testing.T) {
@@ -209,7 +209,7 @@ func TestFoundingFails(t *testing.T) {
 		checkRefusals(t, []refusal{
 			{"the log's beginning", s.startAfter(t.Context(), logFailsIn(1)), errors.KindIO, errOdd.Error()},
 			{"the log's end", s.startAfter(t.Context(), logFailsIn(2)), errors.KindIO, "first configuration"},
-			{"the term", s.startAfter(t.Context(), func(n *testNode) { closeStable(n.Node) }), errors.KindIO, "not open"},
+			{"the term", s.startAfter(t.Context(), func(n *testNode) { closeStable(n.stores) }), errors.KindIO, "not open"},
 		})
 		s.start("a")
 		s.leader()
@@ -222,14 +222,14 @@ func TestRecoveryFails(t *testing.T) {
 		s := newStopped(newCluster(t, "a", "b"))
 		must(t, s.asSurvivor(func(left *Survivor) error {
 			readLog := func(failsIn int) error {
-				left.n.stores.Log = &failingLog{left.n.stores.Log, failsIn}
+				left.stores.Log = &failingLog{left.stores.Log, failsIn}
 				return left.readLog()
 			}
-			closeStable(left.n)
+			closeStable(left.stores)
 			checkRefusals(t, []refusal{
 				{"without the log's beginning", readLog(2), errors.KindIO, errOdd.Error()},
 				{"without the log's end", readLog(3), errors.KindIO, errOdd.Error()},
-				{"a look without the term", left.n.stores.CheckState(), errors.KindIO, "term"},
+				{"a look without the term", left.stores.CheckState(), errors.KindIO, "term"},
 				{"the switch without the term", recovers(left), errors.KindIO, raftlog.StableFile},
 			})
 			must(t, os.Rename(s.path("raft/snapshots"), s.path("aside")))

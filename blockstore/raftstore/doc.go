@@ -12,40 +12,41 @@
 // that it has not applied again: after a restart until the end of the log as it was then (or an entry of a later term) is
 // applied, after a copy until the source's index is.
 //
+// # Parts
+//
+// Node wires these packages, under internal/, to hashicorp/raft:
+//
+//	raftlog   the log, term and vote, and snapshots on disk
+//	raftnet   the transport and elections, with the table of all interventions in raft
+//	applier   committed entries reach the state machine and the device
+//	replsync  catch-up, repair and scrub
+//	identity  node.json, founding, joining and recovery
+//
+// A write goes from proposer to raft, through raftlog here and raftnet to the followers, and then through fsm to
+// applier. A read goes through reader. A catch-up begins in fsm.Restore and runs in replsync.
+//
 // # Data directory
 //
-//	<dir>/node.lock      locked while the node is open
-//	<dir>/node.json      who this is: node id, random incarnation, cluster (identity.go)
-//	<dir>/catchup.json   there while a copy from another replica is under way or fresh (catchup.go)
-//	<dir>/raft/stable.db term and vote
-//	<dir>/raft/log…      the log (logstore.go)
-//	<dir>/raft/snapshots manifests of the newest checkpoints (manifest.go)
+//	<dir>/node.lock     locked while the node is open
+//	<dir>/node.json     node id, incarnation and cluster (identity)
+//	<dir>/catchup.json  exists during and shortly after a copy from another replica (replsync)
+//	<dir>/raft/         the log, term and vote, and manifests (raftlog)
 //
-// The device's files are the caller's to place; bind them to the incarnation (see Incarnation).
-//
-// # Incarnations
-//
-// A data directory gets a random number when it is made: its incarnation. Members are known to Raft by node id and
-// incarnation, a Raft connection names the incarnation that it is meant for, and a node refuses one meant for another
-// (package mux). So a node whose disk was emptied is a stranger to its old cluster: it gets no entries, and can neither vote nor
-// acknowledge under its old id; it must be removed and added anew. Nor can it found the cluster a second time: the first
-// start needs an answer from every node of the bootstrap list, and one that lives in a cluster already ends it. (The
-// cluster's id is a hash of the founders' ids, addresses and incarnations, the same on all of them.) A directory that made
-// promises and lost its Raft log does not start. Only a recovery (survivor.go) gives a directory another cluster.
+// The device's files are the caller's to place; bind them to the incarnation (see Incarnation). A node whose disk was
+// emptied has a new incarnation, and must be removed from the cluster and added again.
 //
 // # Recovery
 //
-//  1. Check node.json, open the log and the snapshots; what the newest manifest contradicts leaves the log (LogStore.Agree).
+//  1. Check node.json and open the stores. Entries that the newest manifest contradicts leave the log.
 //  2. Take the state machine from the device's last finished checkpoint.
-//  3. If the device is behind the newest manifest, or a copy was cut short, copy (catchup.go). Raft runs beside it; what it hands over meanwhile
-//     is read from the log between its steps (follow.go) and behind it (copying.go).
+//  3. If the device is behind the newest manifest, or a copy was interrupted, start a copy. Raft runs beside it.
 //  4. Raft replays the log from the newest manifest on; entries that the checkpoint covers are skipped.
-//  5. When it is readable again, repair the blocks that redo found damaged.
+//  5. When the device is readable again, repair the blocks that the redo found damaged.
 //
 // # Locks
 //
-// Order: gate.mu alone; LogStore.mu before followers.mu and identMu; applier.exclusive before applier.mu; checkpointState.mu, copyState.mu, progress.mu, identMu and the
-// others are held for a few instructions, but for checkpointState.mu, which is held over a checkpoint.
+// Each package documents its own. Across packages, the log's lock comes before those of raftnet.Followers and
+// identity.Self. Only checkpointer.turn is held for long, over a checkpoint.
 package raftstore
 
 import (

@@ -17,6 +17,7 @@ import (
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -190,7 +191,7 @@ func testFilesInTheWay(t *testing.T) {
 		must(t, os.CopyFS(dir, os.DirFS(kept)))
 		must(t, os.Rename(aside, blocks))
 	}
-	mark, err := encodeCopyMark(&copyMark{Copying: true})
+	mark, err := replsync.EncodeMark(&replsync.Mark{Copying: true})
 	must(t, err)
 	put := func(name, text string) func() error {
 		return func() error { return os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600) }
@@ -207,10 +208,10 @@ func testFilesInTheWay(t *testing.T) {
 		do           func() error
 		node, remain errors.Kind // what the opening as either says
 	}{
-		{"the note of a copy is garbage", put(copyMarkFile, "x"), errors.KindCorrupt, errors.KindCorrupt},
-		{"the note of a copy is of a newer version", put(copyMarkFile, string(bytes.Replace(mark, []byte(`"version": 2`), []byte(`"version": 9`), 1))), errors.KindTooNew, errors.KindTooNew},
-		{"the note of a copy is a directory", mkdir(copyMarkFile), errors.KindIO, errors.KindIO},
-		{"a copy is under way", put(copyMarkFile, string(mark)), anyKind, errors.KindCorrupt},
+		{"the note of a copy is garbage", put(replsync.MarkFile, "x"), errors.KindCorrupt, errors.KindCorrupt},
+		{"the note of a copy is of a newer version", put(replsync.MarkFile, string(bytes.Replace(mark, []byte(`"version": 2`), []byte(`"version": 9`), 1))), errors.KindTooNew, errors.KindTooNew},
+		{"the note of a copy is a directory", mkdir(replsync.MarkFile), errors.KindIO, errors.KindIO},
+		{"a copy is under way", put(replsync.MarkFile, string(mark)), anyKind, errors.KindCorrupt},
 		{"the lock is a directory", mkdir("node.lock"), errors.KindIO, errors.KindIO},
 		{"the identity is gone", func() error { return os.Remove(filepath.Join(dir, identity.File)) }, anyKind, errors.KindNotExist},
 		{"the identity is garbage", put(identity.File, "x"), errors.KindCorrupt, errors.KindCorrupt},

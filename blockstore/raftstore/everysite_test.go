@@ -141,7 +141,7 @@ func (s *siteRun) comeBack() *testNode {
 	if err := c.Start(s.ctx(time.Minute)); err != nil {
 		s.t.Fatal(err)
 	}
-	there := func() bool { return c.Applied() >= s.w.last && c.applier.progress.settled() }
+	there := func() bool { return c.Applied() >= s.w.last && c.applier.Progress.Settled() }
 	s.eventually("c is back", func() bool { return met() || there() })
 	if c.CatchUp().Manifest > 0 {
 		s.copies++
@@ -151,7 +151,7 @@ func (s *siteRun) comeBack() *testNode {
 		s.eventually("c follows", func() bool { return met() || there() })
 	}
 	if !met() {
-		c.clearCopyMark()
+		c.replica.Copier.ClearMark()
 		if err := c.Checkpoint(s.ctx(10 * time.Second)); err != nil && !met() {
 			s.t.Fatalf("a checkpoint on c, without a fault: %v", err)
 		}
@@ -167,14 +167,14 @@ func (s *siteRun) fell(c *testNode, fault, site string) {
 	before := s.w.last
 	s.write(1)
 	s.eventually(fmt.Sprintf("c ends itself, or goes on, after an error of a %s", site), func() bool {
-		return len(c.fatal) > 0 || c.Applied() > before && c.applier.progress.settled()
+		return len(c.fatal) > 0 || c.Applied() > before && c.applier.Progress.Settled()
 	})
 }
 
 // verify compares c with what was written.
 func (s *siteRun) verify(c *testNode, what string) {
 	s.t.Helper()
-	s.eventually("c is where the others are, after "+what, func() bool { return c.Applied() >= s.w.last && c.applier.progress.settled() })
+	s.eventually("c is where the others are, after "+what, func() bool { return c.Applied() >= s.w.last && c.applier.Progress.Settled() })
 	s.heal(c)
 	s.compare(c, s.want)
 	c.View(func(st *blockstore.State, _ uint64) {

@@ -7,10 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"dfs/blockstore"
-	"dfs/wal"
 )
 
 // slowPeers take their time over each chunk.
@@ -38,7 +35,7 @@ func TestCopyFollowsTheLog(t *testing.T) {
 			c.eventually("it copies", func() bool { return n.CatchUp().Active })
 			tags, rng := map[uint64]byte{}, rand.New(rand.NewPCG(1, 1))
 			most, end := uint64(vdisks+2), uint64(512)
-			for i := 0; !n.applier.progress.settled() && i < 1000; i++ {
+			for i := 0; !n.applier.Progress.Settled() && i < 1000; i++ {
 				if i == restartAt {
 					c.stop(behind)
 					n, most = c.startWith(behind, slowly), most+end/256
@@ -53,7 +50,7 @@ func TestCopyFollowsTheLog(t *testing.T) {
 				time.Sleep(chunkTakes / 10)
 			}
 			p := n.CatchUp()
-			if at, _ := n.applier.dev.Meta(); w.last-at > (w.last-p.Manifest)/2 || p.ChunksPulled > most {
+			if at, _ := n.dev.Meta(); w.last-at > (w.last-p.Manifest)/2 || p.ChunksPulled > most {
 				t.Errorf("the copy ended at %d of %d: %+v", at, w.last, p)
 			}
 			sameStates(t, c, w.last)
@@ -90,73 +87,4 @@ func TestSourceEmptiedInACopy(t *testing.T) {
 		c.caughtUp(w.last)
 		n.check(t, w.last, 107, 300, 4, 'A')
 	})
-}
-
-// TestFloorOfWhatIsFollowed: an entry may bring back a part of a chunk that the source has dropped since. That is not read before the source's index is applied,
-// whichever source ends the copy.
-func TestFloorOfWhatIsFollowed(t *testing.T) {
-	virtually(t, func(t *testing.T) {
-		c := newCluster(t, "a")
-		n := c.start("a")
-		w := c.writer('x')
-		w.write(7, 0, 1, 'A', 1)
-		goal := &copyGoal{state: blockstore.NewState()}
-		copier, end := new(sourceAt).opened(newCluster(t, "a"))
-		defer end()
-		err := copier.markCopying()
-		p := &pull{node: copier.Node, goal: goal, floor: w.last, applied: w.last + 20}
-		for i := uint64(1); i <= w.last && err == nil; i++ {
-			var l raft.Log
-			if err = n.stores.Entries.GetLog(i, &l); err == nil {
-				err = p.followEntry(&l)
-			}
-		}
-		if err != nil || copier.copying.mark.Floor != p.applied {
-			t.Errorf("the floor is %d, the source at %d: %v", copier.copying.mark.Floor, p.applied, err)
-		}
-	})
-}
-
-// midEntry is a device whose chunks are read in the midst of entry 8, unless apply is kept out.
-type midEntry struct {
-	blockstore.Device
-	a *applier
-}
-
-func (d midEntry) ReadChunk(blockstore.ChunkID) (c blockstore.ChunkData, _ []blockstore.BadBlock, _ error) {
-	c.LastIndex = 8
-	if d.a.exclusive.TryLock() {
-		d.a.exclusive.Unlock()
-		return c, nil, nil // trimmed, and not yet written
-	}
-	c.Data = make([]byte, wal.BlockSize)
-	return c, nil, nil
-}
-
-func TestChunkHoldsAllOfItsLastEntry(t *testing.T) {
-	a := new(applier)
-	a.dev = midEntry{a: a}
-	a.progress.init(7)
-	if c, _, err := a.readChunk(blockstore.ChunkID{}); err != nil || c.Data == nil {
-		t.Errorf("half of an entry is given for all of it: %v", err)
-	}
-}
-
-func TestPauseAfter(t *testing.T) {
-	const ms = time.Millisecond
-	for what, c := range map[string]struct {
-		took            time.Duration
-		copied, written int64
-		want            time.Duration
-	}{
-		"nobody writes":    {100 * ms, 64, 0, 0},
-		"few write":        {100 * ms, 64, 2, 25 * ms},
-		"many write":       {100 * ms, 64, 640, 200 * ms},
-		"nothing differed": {100 * ms, 0, 64, 0},
-		"the source hung":  {time.Minute, 64, 64, yieldMax},
-	} {
-		if got := pauseAfter(c.took, c.copied, c.written); got != c.want {
-			t.Errorf("%s: %v, want %v", what, got, c.want)
-		}
-	}
 }

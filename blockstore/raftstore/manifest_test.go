@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 )
 
@@ -58,12 +59,12 @@ func TestManifestOfACopyDamaged(t *testing.T) {
 func TestManifestNotUnderstood(t *testing.T) {
 	for what, m := range map[string][]byte{
 		"a manifest": []byte("of another kind"),
-		"a state":    (&manifest{Applied: 50, State: []byte("of another kind")}).encode(),
+		"a state":    (&replsync.Manifest{Applied: 50, State: []byte("of another kind")}).Encode(),
 	} {
 		inVirtualTime(t, what, func(t *testing.T) {
 			n, end := new(sourceAt).opened(newCluster(t, "a"))
 			restored := make(chan error)
-			go func() { restored <- fsm{n.Node}.Restore(io.NopCloser(bytes.NewReader(m))) }()
+			go func() { restored <- n.fsm().Restore(io.NopCloser(bytes.NewReader(m))) }()
 			select {
 			case err := <-n.fatal:
 				if !errors.Is(err, errors.KindForeign) {

@@ -11,8 +11,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftnet"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 	"dfs/internal/parse"
 )
@@ -36,39 +38,20 @@ type Member struct {
 // reachedAt is the host:port to dial.
 func (m *Member) reachedAt() string { return cmp.Or(m.MovedTo, m.Address) }
 
-// configuration returns the newest configuration that this node knows, committed or not.
-func (n *Node) configuration() raft.Configuration {
-	r := n.raft.Load()
-	if r == nil {
-		return raft.Configuration{}
-	}
-	f := r.GetConfiguration()
-	if f.Error() != nil {
-		return raft.Configuration{}
-	}
-	return f.Configuration()
-}
-
-// Members lists the members that this node knows. It asks nobody.
-func (n *Node) Members() []Member {
-	leader := n.Leadership()
-	var out []Member
-	for _, s := range n.configuration().Servers {
-		node, inc, _ := identity.Split(string(s.ID))
-		addr, _, _ := identity.Split(string(s.Address))
-		m := Member{ID: blockstore.NodeID(node), Address: addr, Incarnation: inc.String(), Voter: s.Suffrage == raft.Voter}
-		m.Leader, m.MovedTo = m.ID == leader.Leader, n.routes.Lookup(s.Address)
-		if m.Self = s.ID == n.self.ServerID(); m.Self {
-			m.Applied, m.LastContact = n.Applied(), time.Now()
-		}
-		out = append(out, m)
-	}
-	return out
+// membership changes who is a member and who leads.
+type membership struct {
+	view      *clusterView
+	proposer  *proposer
+	applier   *applier.Applier
+	discovery *identity.Discovery
+	peers     PeerFetcher
+	followers *raftnet.Followers
+	heartbeat time.Duration // Limits.HeartbeatTimeout
 }
 
 // MembersAsked is Members, with what each member that answers until ctx ends says it has applied.
-func (n *Node) MembersAsked(ctx context.Context) []Member {
-	members := n.Members()
+func (ms *membership) MembersAsked(ctx context.Context) []Member {
+	members := ms.view.Members()
 	done := make(chan struct{}, len(members))
 	asked := 0
 	for i := range members {
@@ -78,7 +61,7 @@ func (n *Node) MembersAsked(ctx context.Context) []Member {
 		}
 		asked++
 		go func() {
-			if applied, err := n.opts.Peers.AppliedIndex(ctx, m.reachedAt()); err == nil && n.isThere(ctx, m) {
+			if applied, err := ms.peers.AppliedIndex(ctx, m.reachedAt()); err == nil && ms.isThere(ctx, m) {
 				m.Applied, m.LastContact = applied, time.Now()
 			}
 			done <- struct{}{}
@@ -91,72 +74,35 @@ func (n *Node) MembersAsked(ctx context.Context) []Member {
 }
 
 // isThere reports whether the node at m's address is m, and not one with another data directory.
-func (n *Node) isThere(ctx context.Context, m *Member) bool {
-	c, err := n.discovery.Probe(ctx, m.reachedAt())
+func (ms *membership) isThere(ctx context.Context, m *Member) bool {
+	c, err := ms.discovery.Probe(ctx, m.reachedAt())
 	return err == nil && c.Incarnation.String() == m.Incarnation
-}
-
-// voterCount is the number of voters that this node knows of.
-func (n *Node) voterCount() int {
-	count := 0
-	for _, s := range n.configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			count++
-		}
-	}
-	return count
-}
-
-// peerAddresses lists the other members, the leader first: it has applied the most.
-func (n *Node) peerAddresses() []string {
-	var out []string
-	for _, m := range n.Members() {
-		switch {
-		case m.Self:
-		case m.Leader:
-			out = append([]string{m.reachedAt()}, out...)
-		default:
-			out = append(out, m.reachedAt())
-		}
-	}
-	return out
-}
-
-// sources lists the members' addresses for a manifest.
-func (n *Node) sources() []string {
-	var out []string
-	for _, m := range n.Members() {
-		if len(out) < sourcesMax {
-			out = append(out, m.Address)
-		}
-	}
-	return out
 }
 
 // AddNonvoter adds the node at addr, which must be running with an empty data directory and waiting to join, or updates the
 // address of a member that moved. It gets a copy of everything; Promote makes it a voter then.
 // Only the leader does it (KindNotLeader). KindExist: a member of that id has another data directory; Remove it first. KindNoSpace: its disk is too small.
-func (n *Node) AddNonvoter(ctx context.Context, id blockstore.NodeID, addr string) error {
-	r, err := n.leaderNow()
+func (ms *membership) AddNonvoter(ctx context.Context, id blockstore.NodeID, addr string) error {
+	r, err := ms.view.leaderNow()
 	if err != nil {
 		return err
 	}
 	if err := checkAddress(addr); err != nil {
 		return err
 	}
-	c, err := n.discovery.Probe(ctx, addr)
+	c, err := ms.discovery.Probe(ctx, addr)
 	if err != nil {
 		return errors.New(errors.KindOf(err), "cannot add node %s: %w", id, err)
 	}
 	if c.Node != id {
 		return errors.New(errors.KindInvalid, "cannot add node %s: the node at %s calls itself %s", id, addr, c.Node)
 	}
-	mine := n.self.Cluster()
+	mine := ms.view.self.Cluster()
 	if c.Cluster != "" && c.Cluster != mine {
 		return errors.New(errors.KindForeign, "cannot add node %s: it belongs to cluster %s, this one is %s", id, c.Cluster, mine)
 	}
 	voter := false
-	members := n.Members()
+	members := ms.view.Members()
 	moves := slices.ContainsFunc(members, func(m Member) bool { return m.ID == id }) // members may swap their addresses
 	for _, m := range members {
 		switch {
@@ -170,30 +116,20 @@ func (n *Node) AddNonvoter(ctx context.Context, id blockstore.NodeID, addr strin
 	}
 	sid, saddr := identity.ServerID(id, c.Incarnation), identity.ServerAddress(addr, c.Incarnation)
 	if voter {
-		return n.configured(r.AddVoter(sid, saddr, 0, n.applyWait(ctx)))
+		return ms.configured(r.AddVoter(sid, saddr, 0, ms.proposer.applyWait(ctx)))
 	}
-	if err := n.holdsAll(ctx, addr); err != nil {
+	if err := ms.holdsAll(ctx, addr); err != nil {
 		return errors.New(errors.KindOf(err), "cannot add node %s: %w", id, err)
 	}
-	return n.configured(r.AddNonvoter(sid, saddr, 0, n.applyWait(ctx)))
+	return ms.configured(r.AddNonvoter(sid, saddr, 0, ms.proposer.applyWait(ctx)))
 }
 
 // configured waits for a change of the membership.
-func (n *Node) configured(f raft.IndexFuture) error {
-	if err := raftnet.Await(f, n.raftOver); err != nil {
-		return n.proposeError(err)
+func (ms *membership) configured(f raft.IndexFuture) error {
+	if err := raftnet.Await(f, ms.proposer.raftOver); err != nil {
+		return ms.proposer.proposeError(err)
 	}
 	return nil
-}
-
-// find returns the server of a member.
-func (n *Node) find(id blockstore.NodeID) (raft.Server, error) {
-	for _, s := range n.configuration().Servers {
-		if node, _, _ := identity.Split(string(s.ID)); node == string(id) {
-			return s, nil
-		}
-	}
-	return raft.Server{}, errors.New(errors.KindNotExist, "there is no member %s", id)
 }
 
 // promoteLag is how many entries a member may lack when it becomes a voter.
@@ -201,58 +137,58 @@ const promoteLag = 1000
 
 // Promote makes a member a voter. It is refused (KindBusy) while the member is still far behind, because the
 // group could wait for it.
-func (n *Node) Promote(ctx context.Context, id blockstore.NodeID) error {
-	r, err := n.leaderNow()
+func (ms *membership) Promote(ctx context.Context, id blockstore.NodeID) error {
+	r, err := ms.view.leaderNow()
 	if err != nil {
 		return err
 	}
-	s, err := n.find(id)
+	s, err := ms.view.find(id)
 	if err != nil || s.Suffrage == raft.Voter {
 		return err
 	}
 	addr, inc, _ := identity.Split(string(s.Address))
-	applied, err := n.opts.Peers.AppliedIndex(ctx, addr)
+	applied, err := ms.peers.AppliedIndex(ctx, addr)
 	if err != nil {
 		return errors.New(errors.KindBusy, "member %s does not answer, or still copies; promote it later: %w", id, err)
 	}
-	if !n.isThere(ctx, &Member{Address: addr, Incarnation: inc.String()}) {
+	if !ms.isThere(ctx, &Member{Address: addr, Incarnation: inc.String()}) {
 		return errors.New(errors.KindBusy, "the node at %s does not answer as member %s; if its data directory was emptied, remove the member and add it anew", addr, id)
 	}
-	if now := n.Applied(); applied+promoteLag < now {
+	if now := ms.applier.Applied(); applied+promoteLag < now {
 		return errors.New(errors.KindBusy, "member %s has applied %d of %d entries; promote it later", id, applied, now)
 	}
-	return n.configured(r.AddVoter(s.ID, s.Address, 0, n.applyWait(ctx)))
+	return ms.configured(r.AddVoter(s.ID, s.Address, 0, ms.proposer.applyWait(ctx)))
 }
 
 // Remove takes a member out of the cluster. Its data directory cannot come back: empty it, and add the node anew. It is refused (KindInvalid) where
 // too few of the other voters answer: they could not even commit it, and the cluster would have no leader until more of them are back.
-func (n *Node) Remove(ctx context.Context, id blockstore.NodeID) error {
-	r, err := n.leaderNow()
+func (ms *membership) Remove(ctx context.Context, id blockstore.NodeID) error {
+	r, err := ms.view.leaderNow()
 	if err != nil {
 		return err
 	}
-	s, err := n.find(id)
+	s, err := ms.view.find(id)
 	if err != nil {
 		return err
 	}
-	if s.Suffrage == raft.Voter && n.voterCount() == 1 {
+	if s.Suffrage == raft.Voter && ms.view.voterCount() == 1 {
 		return errors.New(errors.KindInvalid, "member %s is the only voter: nothing would be left", id)
 	}
-	if err := n.bearsLossOf(ctx, id); err != nil {
+	if err := ms.bearsLossOf(ctx, id); err != nil {
 		return err
 	}
-	return n.configured(r.RemoveServer(s.ID, 0, n.applyWait(ctx)))
+	return ms.configured(r.RemoveServer(s.ID, 0, ms.proposer.applyWait(ctx)))
 }
 
 // removeAskWait bounds the look at who answers before a removal.
 const removeAskWait = 3 * time.Second
 
 // bearsLossOf reports that the voters but id have no majority now.
-func (n *Node) bearsLossOf(ctx context.Context, id blockstore.NodeID) error {
+func (ms *membership) bearsLossOf(ctx context.Context, id blockstore.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, removeAskWait)
 	defer cancel()
 	voters, silent := 0, []string{}
-	for _, m := range n.MembersAsked(ctx) {
+	for _, m := range ms.MembersAsked(ctx) {
 		if !m.Voter || m.ID == id {
 			continue
 		}
@@ -268,27 +204,27 @@ func (n *Node) bearsLossOf(ctx context.Context, id blockstore.NodeID) error {
 }
 
 // TransferLeadership hands leadership to another voter ("": to the most up to date).
-func (n *Node) TransferLeadership(ctx context.Context, to blockstore.NodeID) error {
-	r, err := n.leaderNow()
+func (ms *membership) TransferLeadership(ctx context.Context, to blockstore.NodeID) error {
+	r, err := ms.view.leaderNow()
 	if err != nil {
 		return err
 	}
 	if to == "" {
-		to = n.successor(ctx)
+		to = ms.successor(ctx)
 	}
 	if to == "" {
 		return errors.New(errors.KindUnavailable, "leadership was not handed over: no other voter answers that is ready to lead")
 	}
-	s, err := n.find(to)
+	s, err := ms.view.find(to)
 	if err != nil {
 		return err
 	}
-	if !n.takesLog(ctx, r, s.ID) {
+	if !ms.takesLog(ctx, r, s.ID) {
 		return errors.New(errors.KindUnavailable, "leadership was not handed over: member %s lacks the end of the log", to)
 	}
-	err = raftnet.Await(r.LeadershipTransferToServer(s.ID, s.Address), n.applier.ended) // raft may wait for the applier, or be over, and answers nobody
+	err = raftnet.Await(r.LeadershipTransferToServer(s.ID, s.Address), ms.applier.Ended()) // raft may wait for the applier, or be over, and answers nobody
 	if stderrors.Is(err, raft.ErrRaftShutdown) {
-		err = errStopped
+		err = applier.ErrStopped
 	}
 	if err != nil {
 		return errors.New(errors.KindUnavailable, "leadership was not handed over: %w", err)
@@ -298,10 +234,10 @@ func (n *Node) TransferLeadership(ctx context.Context, to blockstore.NodeID) err
 
 // takesLog tells whether a follower has, within a heartbeat timeout, all that the log has now. Raft is to hand over to no other: it refuses proposals while it tries, and
 // a second try at a follower to which it is not sending may never end (v1.7.3, triggerDeferErrorCh). Then it refuses them in all its later terms, too.
-func (n *Node) takesLog(ctx context.Context, r *raft.Raft, id raft.ServerID) bool {
-	ctx, cancel := context.WithTimeout(ctx, n.limits.HeartbeatTimeout)
+func (ms *membership) takesLog(ctx context.Context, r *raft.Raft, id raft.ServerID) bool {
+	ctx, cancel := context.WithTimeout(ctx, ms.heartbeat)
 	defer cancel()
-	for term, last := r.CurrentTerm(), r.LastIndex(); !n.followers.Has(id, term, last); {
+	for term, last := r.CurrentTerm(), r.LastIndex(); !ms.followers.Has(id, term, last); {
 		select {
 		case <-time.After(5 * time.Millisecond):
 		case <-ctx.Done():
@@ -313,11 +249,11 @@ func (n *Node) takesLog(ctx context.Context, r *raft.Raft, id raft.ServerID) boo
 
 // successor names the voter that has applied the most of those that answer and can be read; "": none does within a heartbeat timeout. Raft itself takes the
 // first whose log is as long as any, though it may be dead, or copy from others, and so lead nobody.
-func (n *Node) successor(ctx context.Context) (id blockstore.NodeID) {
-	ctx, cancel := context.WithTimeout(ctx, n.limits.HeartbeatTimeout)
+func (ms *membership) successor(ctx context.Context) (id blockstore.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, ms.heartbeat)
 	defer cancel()
 	for applied := uint64(0); ; {
-		for _, m := range n.MembersAsked(ctx) {
+		for _, m := range ms.MembersAsked(ctx) {
 			if m.Voter && !m.Self && !m.LastContact.IsZero() && m.Applied >= applied {
 				id, applied = m.ID, m.Applied
 			}
@@ -331,4 +267,20 @@ func (n *Node) successor(ctx context.Context) (id blockstore.NodeID) {
 			return ""
 		}
 	}
+}
+
+// holdsAll refuses a node whose disk cannot hold the stored data (KindNoSpace), because the smallest member sets the
+// capacity. A disk that only just holds it is accepted, so that a node of a full store can be replaced by an equal
+// one.
+func (ms *membership) holdsAll(ctx context.Context, addr string) error {
+	u, err := ms.peers.Usage(ctx, addr)
+	if err != nil {
+		return err
+	}
+	var stored uint64
+	ms.applier.View(func(s *blockstore.State, _ uint64) { stored = uint64(replsync.StoredBytes(s)) })
+	if room := u.Used + u.Free; room < stored {
+		return errors.New(errors.KindNoSpace, "it has room for %d MiB, and %d MiB are stored: is its data disk mounted?", room>>20, stored>>20)
+	}
+	return nil
 }

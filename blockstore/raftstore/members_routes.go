@@ -24,31 +24,31 @@ import (
 // LearnAddress makes this node reach member id at addr for the next minute, or until the leader has recorded a new
 // address. It needs no leader and stores nothing. It does nothing if id is this node or no member, or if the node at
 // addr is not that member. It fails if nobody answers at addr.
-func (n *Node) LearnAddress(ctx context.Context, id blockstore.NodeID, addr string) error {
-	member, known := n.otherMember(id)
+func (ms *membership) LearnAddress(ctx context.Context, id blockstore.NodeID, addr string) error {
+	member, known := ms.otherMember(id)
 	if !known {
 		return nil
 	}
 	recorded, inc, _ := identity.Split(string(member.Address))
 	if parse.SameAddress(recorded, addr) {
-		n.routes.Set(member.Address, "")
+		ms.view.routes.Set(member.Address, "")
 		return nil
 	}
 	if err := checkAddress(addr); err != nil {
 		return err
 	}
-	c, err := n.discovery.Probe(ctx, addr)
+	c, err := ms.discovery.Probe(ctx, addr)
 	if err != nil {
-		return errors.New(errors.KindOf(err), "node %s cannot reach node %s at %s: %w", n.opts.ID, id, addr, err)
+		return errors.New(errors.KindOf(err), "node %s cannot reach node %s at %s: %w", ms.view.id, id, addr, err)
 	}
-	if c.Node == id && c.Incarnation == inc && c.Cluster == n.ClusterID() {
-		n.routes.Set(member.Address, addr)
+	if c.Node == id && c.Incarnation == inc && c.Cluster == ms.view.self.Cluster() {
+		ms.view.routes.Set(member.Address, addr)
 	}
 	return nil
 }
 
 // otherMember returns the server of member id, unless that member is this node.
-func (n *Node) otherMember(id blockstore.NodeID) (raft.Server, bool) {
-	server, err := n.find(id)
-	return server, err == nil && id != n.opts.ID
+func (ms *membership) otherMember(id blockstore.NodeID) (raft.Server, bool) {
+	server, err := ms.view.find(id)
+	return server, err == nil && id != ms.view.id
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -117,7 +118,7 @@ func TestTransferWhileClosing(t *testing.T) {
 			}
 			go func() { done <- l.TransferLeadership(t.Context(), "") }()
 			c.eventually("the transfer ends", func() bool { return len(done) > 0 })
-			checkRefusals(t, []refusal{{"the transfer", <-done, errors.KindUnavailable, errStopped.Error()}})
+			checkRefusals(t, []refusal{{"the transfer", <-done, errors.KindUnavailable, applier.ErrStopped.Error()}})
 		})
 	}
 }

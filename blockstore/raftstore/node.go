@@ -4,55 +4,68 @@ import (
 	"context"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sync/semaphore"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
-	"dfs/internal/lockfile"
 )
 
 // Node is one replica: it owns the Raft instance, its log and the state machine. Build it with Open, run it with Start, end it with
 // Close. All methods are safe for concurrent use; before Raft runs (the node waits for its first members) they answer KindUnavailable.
 type Node struct {
-	opts     Options
-	limits   Limits
-	log      *slog.Logger
-	lock     *os.File // the data directory's
-	closing  chan struct{}
-	raftOver chan struct{} // closed once raft has ended, if it ran
-	ended    sync.Once
-	wg       sync.WaitGroup
+	// These parts provide the exported methods.
+	*clusterView
+	*proposer
+	*reader
+	*membership
+	*reign
+	*holder
+	*checkpointer
+	*capacity
 
-	self      *identity.Self
+	opts   Options
+	limits Limits
+	log    *slog.Logger
+	life   lifetime
+
+	lock      *os.File // the data directory's
 	discovery *identity.Discovery
-
+	elections *raftnet.Elections
+	followers *raftnet.Followers
 	stores    *raftlog.Stores
-	applier   *applier
+	applier   *applier.Applier
+	replica   *replsync.Replica
 	raft      atomic.Pointer[raft.Raft]
 	transport *raftnet.Transport // set before raft
+}
 
-	inFlight      *semaphore.Weighted
-	inFlightBytes atomic.Int64
-	prover        prover
-	reign         reign
-	copying       copyState
-	repairs       repairs
-	capacity      capacityState
-	checkpoints   checkpointState
-	followers     raftnet.Followers
-	routes        raftnet.Routes
-	elections     *raftnet.Elections
-	told          atomic.Uint64 // see tellable
-	spareBytes    atomic.Int64  // of the log, kept for followers alone; as of the last second
+// lifetime is how a node's goroutines learn of its end.
+type lifetime struct {
+	closing  chan struct{}
+	ctx      context.Context // ends just after closing is closed
+	cancel   context.CancelFunc
+	raftOver chan struct{} // closed once raft has ended, if it ran
+	once     sync.Once
+	wg       sync.WaitGroup
+}
+
+func (l *lifetime) init() {
+	l.closing, l.raftOver = make(chan struct{}), make(chan struct{})
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+}
+
+func (l *lifetime) end() {
+	close(l.closing)
+	l.cancel()
 }
 
 var (
@@ -69,81 +82,14 @@ func Open(opts Options) (*Node, error) {
 	if err := raftnet.CheckLibrary(); err != nil {
 		return nil, err
 	}
-	n := &Node{opts: opts, limits: opts.Limits.withDefaults(), log: opts.Logger.With("node", string(opts.ID)), closing: make(chan struct{}), raftOver: make(chan struct{})}
-	n.inFlight = semaphore.NewWeighted(n.limits.InFlightBytes)
-	n.prover.commit = n.commitOwn
-	n.elections = raftnet.NewElections(n.limits.HeartbeatTimeout, n.raft.Load, n.log)
-	n.reign.init()
-	n.checkpoints.turn = make(chan struct{}, 1)
+	n := &Node{opts: opts, limits: opts.Limits.withDefaults(), log: opts.Logger.With("node", string(opts.ID))}
+	n.life.init()
 	if err := n.open(); err != nil {
-		close(n.closing) // a failure of the log waits for it: storeFailed
-		n.release()
+		n.life.end() // a failure of the log waits for it: storeFailed
+		releaseDir(n.stores, n.lock, n.log)
 		return nil, err
 	}
 	return n, nil
-}
-
-func (n *Node) open() error {
-	var err error
-	if n.lock, err = lockDir(n.opts.Dir); err != nil {
-		return err
-	}
-	record, err := identity.Load(n.opts.Dir, n.opts.ID)
-	if err != nil {
-		return err
-	}
-	n.self = identity.NewSelf(n.opts.Dir, record, n.commitFile)
-	n.discovery = &identity.Discovery{Self: n.self, Advertise: n.opts.Advertise, Bootstrap: n.opts.Bootstrap, Join: n.opts.Join, Dial: n.opts.Dial, Log: n.log}
-	if record.Cluster == "" && len(n.opts.Bootstrap) == 0 && len(n.opts.Join) == 0 {
-		return errors.New(errors.KindInvalid, "data directory %s belongs to no cluster: start the node with the list of the first members (--bootstrap), or with a member to join (--join)", n.opts.Dir)
-	}
-	if record.Cluster != "" && len(n.opts.Bootstrap)+len(n.opts.Join) > 0 {
-		n.log.Info("this node belongs to a cluster already; the bootstrap and join options are ignored", "cluster", record.Cluster)
-	}
-	if n.stores, err = n.openStores(); err != nil {
-		return err
-	}
-	n.setKeepBytes()
-	if err := n.stores.CheckState(); err != nil {
-		return err
-	}
-	if n.applier, err = newApplier(n.opts.Device, n.log, n.opts.Fatal, n.closing); err != nil {
-		return err
-	}
-	return n.noteStart()
-}
-
-// noteStart notes from where on the device may be read: here, because reads may come before Raft runs.
-func (n *Node) noteStart() error {
-	last, lastTerm, err := n.stores.LastEntry()
-	if err != nil {
-		return err
-	}
-	p := &n.applier.progress
-	p.setStart(last, lastTerm)
-	if p.redoEnds(p.applied.Load(), 0) {
-		n.opts.Device.EndRedo()
-	}
-	mark, err := loadCopyMark(n.opts.Dir)
-	if err != nil {
-		return err
-	}
-	if mark != nil {
-		p.setCopyFloor(mark.Floor)
-		n.copying.mark = mark
-	}
-	return nil
-}
-
-func lockDir(dir string) (*os.File, error) {
-	f, err := lockfile.Lock(filepath.Join(dir, "node.lock"), 0o600)
-	if errors.Is(err, errors.KindBusy) {
-		return nil, errors.New(errors.KindBusy, "data directory %s is in use by another process", dir)
-	}
-	if err != nil {
-		return nil, errors.New(errors.KindIO, "cannot use data directory %s: %w", dir, err)
-	}
-	return f, nil
 }
 
 // Start begins to run the node and returns at once. It ends with Close; ctx bounds nothing but the start itself.
@@ -152,35 +98,13 @@ func (n *Node) Start(ctx context.Context) error {
 		return err
 	}
 	n.opts.Mux.SetCard(n.discovery.Card)
-	n.spawn(n.run)
+	n.life.wg.Go(n.run)
 	return nil
-}
-
-func (n *Node) spawn(f func()) {
-	n.wg.Add(1)
-	go func() {
-		defer n.wg.Done()
-		f()
-	}()
-}
-
-// runCtx is a context that ends with the node.
-func (n *Node) runCtx() (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(context.Background())
-	go func() {
-		select {
-		case <-n.closing:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, cancel
 }
 
 // run brings the node up: who am I, Raft, then the background work.
 func (n *Node) run() {
-	ctx, cancel := n.runCtx()
-	defer cancel()
+	ctx, spawn := n.life.ctx, n.life.wg.Go
 	own := n.self.Cluster()
 	if err := n.discovery.Find(ctx); err != nil {
 		n.startFailed(err)
@@ -192,27 +116,33 @@ func (n *Node) run() {
 		return
 	}
 	n.raft.Store(r)
-	n.applier.progress.wake()
+	n.applier.Progress.Wake()
 	if own != "" {
-		n.spawn(func() {
-			ctx, cancel := n.runCtx()
-			defer cancel()
+		spawn(func() {
 			if err := n.discovery.CheckListed(ctx, n.peerAddresses); err != nil {
 				n.startFailed(err)
 			}
 		})
 	}
-	n.spawn(func() { n.watchRaft(r) })
-	n.spawn(func() { n.elections.Run(r, n.closing) })
-	n.spawn(n.checkpointLoop)
-	n.spawn(n.retainLoop)
-	n.spawn(n.capacityLoop)
-	n.spawn(n.scrubLoop)
+	spawn(func() { n.watchRaft(ctx, r) })
+	spawn(func() { n.elections.Run(r, n.life.closing) })
+	standing := &standing{view: n.clusterView, address: n.opts.Advertise, log: n.log}
+	spawn(func() {
+		n.checkpointLoop(func() {
+			standing.lookAround(time.Now())
+			if n.applier.Progress.Settled() {
+				n.replica.Copier.ClearMark()
+			}
+		})
+	})
+	spawn(func() { n.retention.retainLoop(ctx) })
+	spawn(func() { n.capacityLoop(ctx) })
+	spawn(func() { n.replica.Run(ctx) })
 }
 
 func (n *Node) startFailed(err error) {
 	select {
-	case <-n.closing:
+	case <-n.life.closing:
 	default:
 		n.log.Error("this node cannot start", "err", err)
 		n.opts.Fatal(err)
@@ -251,11 +181,11 @@ func (n *Node) startRaft() (*raft.Raft, error) {
 	addr := identity.ServerAddress(n.opts.Advertise, record.Incarnation)
 	trans := raftnet.New(raftnet.Config{
 		Mux: n.opts.Mux, Dial: n.opts.Dial, Cluster: cluster, Address: addr, Timeout: n.limits.RPCTimeout,
-		Logger: n.log, RaftLogger: newRaftLogger(n.log, "raft-net"), Raft: n.raft.Load, Stores: n.stores, Replica: intake{n},
-		Elections: n.elections, Followers: &n.followers, Routes: &n.routes,
+		Logger: n.log, RaftLogger: newRaftLogger(n.log, "raft-net"), Raft: n.raft.Load, Stores: n.stores, Replica: n.intake,
+		Elections: n.elections, Followers: n.followers, Routes: &n.routes,
 	})
 	defer func() {
-		if n.transport == nil { // also where what could not be noted ends this goroutine: watchedStable.write
+		if n.transport == nil { // also where what could not be noted ends this goroutine: see raftlog
 			_ = trans.Close()
 		}
 	}()
@@ -266,7 +196,7 @@ func (n *Node) startRaft() (*raft.Raft, error) {
 	if err := n.self.WriteRecoveredConfiguration(n.stores, n.log); err != nil {
 		return nil, errors.New(errors.KindOf(err), "cannot write the recovered cluster's configuration: %w", err)
 	}
-	r, err := n.stores.NewRaft(conf, fsm{n}, trans)
+	r, err := n.stores.NewRaft(conf, n.fsm(), trans)
 	if err != nil {
 		return nil, errors.New(errors.KindOf(err), "cannot start raft: %w", err)
 	}
@@ -280,76 +210,42 @@ func (n *Node) mustRestore() (bool, error) {
 	if err != nil || newest == nil {
 		return false, err
 	}
-	behind := n.applier.progress.applied.Load() < newest.Index
-	if !behind && (n.copying.mark == nil || !n.copying.mark.Copying) {
+	behind := n.applier.Applied() < newest.Index
+	if !behind && !n.replica.Copier.Marked() {
 		return false, nil
 	}
 	return true, n.stores.CheckRestorable(newest.ID)
-}
-
-// raftNow returns Raft, or KindUnavailable while it is not running.
-func (n *Node) raftNow() (*raft.Raft, error) {
-	r := n.raft.Load()
-	if r == nil {
-		return nil, errors.New(errors.KindUnavailable, "node %s is starting: it waits for the other members", n.opts.ID)
-	}
-	return r, nil
-}
-
-// isClosing tells whether Close was called.
-func (n *Node) isClosing() bool { return isClosed(n.closing) }
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
 
 // Close hands leadership over if this node has it, stops everything and releases the
 // data directory. The device stays open: it is the caller's.
 func (n *Node) Close() error {
 	var err error
-	n.ended.Do(func() {
+	n.life.once.Do(func() {
 		n.handOver()
-		close(n.closing)
-		n.applier.end()
-		n.applier.gate.liftAny()
+		n.life.end()
+		n.applier.Close()
 		n.stores.Disarm()
-		n.wg.Wait() // also run, so n.raft is final now
+		n.life.wg.Wait() // also run, so n.raft is final now
 		if r := n.raft.Load(); r != nil {
 			down := r.Shutdown()
 			_ = n.transport.Close() // ends what raft waits for: an answer to a snapshot comes when the follower's copy is done
 			err = down.Error()
-			close(n.raftOver)
+			close(n.life.raftOver)
 		}
-		n.awaitCopy()
+		n.replica.Copier.Wait()
 		n.reign.close()
-		n.release()
+		releaseDir(n.stores, n.lock, n.log)
 	})
 	return err
 }
 
 // handOver gives leadership to another voter, within four heartbeat timeouts or so.
 func (n *Node) handOver() {
-	if !n.isRaftLeader() || n.voterCount() < 2 || n.applier.dead.Load() != nil {
+	if !n.isRaftLeader() || n.voterCount() < 2 || n.applier.Failure() != nil {
 		return
 	}
 	if err := n.TransferLeadership(context.Background(), ""); err != nil {
 		n.log.Warn("the others will elect a leader after the heartbeat timeout", "err", err)
-	}
-}
-
-// release closes what open opened.
-func (n *Node) release() {
-	if n.stores != nil {
-		if err := n.stores.Close(); err != nil {
-			n.log.Warn("closing the raft log", "err", err)
-		}
-	}
-	if n.lock != nil {
-		n.lock.Close()
 	}
 }

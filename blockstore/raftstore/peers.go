@@ -4,57 +4,64 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/wal"
 )
 
-// PeerBlock is a block as a replica holds it.
-type PeerBlock struct {
-	Data    []byte // 4096 bytes, or nil if the block is absent
-	Present bool
-	Applied uint64 // what the replica had applied when it read the block
-	// Unproven, of FetchSuspect alone: Data is damaged, or of no known index, as the replica is being made a copy of others. It says nothing
-	// unless it fits a checksum.
-	Unproven bool
+type (
+	// PeerFetcher reads from other replicas, whose nodes reply with their Serve methods.
+	PeerFetcher = replsync.PeerFetcher
+	// SuspectFetcher is optional for a PeerFetcher. It repairs blocks that were torn on every replica.
+	SuspectFetcher = replsync.SuspectFetcher
+	// LostFetcher is optional for a PeerFetcher. It lets a copy pass blocks without a good copy.
+	LostFetcher = replsync.LostFetcher
+	// PeerBlock is a block as a replica holds it.
+	PeerBlock = replsync.PeerBlock
+	// PeerUsage describes a replica's disk.
+	PeerUsage = replsync.PeerUsage
+	// Progress describes a copy from another replica.
+	Progress = replsync.Progress
+	// ScrubProgress describes a scrub.
+	ScrubProgress = replsync.ScrubProgress
+	// RepairCounts counts damaged blocks and scrubs since the start.
+	RepairCounts = replsync.RepairCounts
+)
+
+// CatchUp describes the running copy from another replica, or the last one.
+func (n *Node) CatchUp() Progress { return n.replica.Copier.Progress() }
+
+// Scrub verifies every block of this replica once, as fast as the disk allows, and repairs damaged ones. It calls
+// progress, if not nil, from time to time.
+func (n *Node) Scrub(ctx context.Context, progress func(ScrubProgress)) (ScrubProgress, error) {
+	return n.replica.Scrubber.Scrub(ctx, 0, progress)
 }
 
-// PeerUsage tells how full a replica is.
-type PeerUsage struct {
-	Used uint64 // bytes of the host's disk that the replica's device uses for blocks
-	Free uint64 // bytes free there
-	FSID string // names the host file system; replicas with the same one share its free space
-	// LogToCome is how many of the free bytes this replica's log, and its device's double-write area, may yet take.
-	LogToCome uint64
+// ServeChunks serves PeerFetcher.FetchChunks.
+func (n *Node) ServeChunks(ctx context.Context, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
+	return n.replica.Source.Chunks(ctx, after, max)
 }
 
-// PeerFetcher reads from other replicas. blockrpc implements it over gRPC; its server answers with the
-// Node's Serve methods, which have the same shapes. addr is a node's host:port. Calls are bounded by ctx alone. Errors:
-// KindUnavailable, KindNotReached (the replica has not applied minApplied), KindCorrupt (it has no good copy itself).
-type PeerFetcher interface {
-	// FetchChunks lists up to max chunks after `after` (nil: from the start), ascending, and what the replica had applied
-	// after it made the list.
-	FetchChunks(ctx context.Context, addr string, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error)
-	// FetchChunk returns one chunk, every block checked, and what the replica had applied
-	// after it read it. A chunk without a present block comes back empty.
-	FetchChunk(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error)
-	// FetchBlock returns one block, checked.
-	FetchBlock(ctx context.Context, addr string, block wal.Addr, minApplied uint64) (PeerBlock, error)
-	// AppliedIndex tells what the replica has applied (and may be read at).
-	AppliedIndex(ctx context.Context, addr string) (uint64, error)
-	// Usage tells how full the replica is.
-	Usage(ctx context.Context, addr string) (PeerUsage, error)
+// ServeChunk serves PeerFetcher.FetchChunk.
+func (n *Node) ServeChunk(ctx context.Context, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error) {
+	return n.replica.Source.Chunk(ctx, id, minApplied, false)
 }
 
-// SuspectFetcher is what a PeerFetcher may offer besides: without it a block that a power failure tore on all
-// replicas stays damaged.
-type SuspectFetcher interface {
-	// FetchSuspect returns a block even if it is suspect there (torn by a crash, then redone): its content is what redo
-	// made of it. Where it is damaged otherwise, or the replica is being made a copy of others, its bytes are unproven. Node.ServeSuspect answers it.
-	FetchSuspect(ctx context.Context, addr string, block wal.Addr, minApplied uint64) (PeerBlock, error)
+// ServeWithLost serves LostFetcher.FetchWithLost.
+func (n *Node) ServeWithLost(ctx context.Context, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error) {
+	return n.replica.Source.Chunk(ctx, id, minApplied, true)
 }
 
-// LostFetcher is what a PeerFetcher may offer besides: without it a replica whose only sources have a block without a good copy is never copied.
-type LostFetcher interface {
-	// FetchWithLost is FetchChunk, but blocks that no replica gave a good copy of are told in Lost. An older replica answers with KindCorrupt
-	// all the same.
-	FetchWithLost(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error)
+// ServeBlock serves PeerFetcher.FetchBlock. A block that is damaged here too is KindCorrupt.
+func (n *Node) ServeBlock(ctx context.Context, a wal.Addr, minApplied uint64) (PeerBlock, error) {
+	return n.replica.Source.Block(ctx, a, minApplied)
+}
+
+// ServeSuspect serves SuspectFetcher.FetchSuspect.
+func (n *Node) ServeSuspect(ctx context.Context, a wal.Addr, minApplied uint64) (PeerBlock, error) {
+	return n.replica.Source.Suspect(ctx, a, minApplied)
+}
+
+// ServeApplied serves PeerFetcher.AppliedIndex.
+func (n *Node) ServeApplied(ctx context.Context) (uint64, error) {
+	return n.replica.Source.Applied(ctx)
 }

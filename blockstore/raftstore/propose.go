@@ -4,23 +4,39 @@ import (
 	"context"
 	stderrors "errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/internal/errors"
 )
 
+// proposer gives commands to raft and bounds the bytes in flight.
+type proposer struct {
+	view     *clusterView
+	applier  *applier.Applier
+	limits   Limits
+	closing  chan struct{}
+	raftOver chan struct{}
+
+	inFlight      *semaphore.Weighted
+	inFlightBytes atomic.Int64
+	prover        prover
+}
+
 // Propose is blockstore.Proposer's.
-func (n *Node) Propose(ctx context.Context, cmd blockstore.Command) (blockstore.Result, error) {
+func (p *proposer) Propose(ctx context.Context, cmd blockstore.Command) (blockstore.Result, error) {
 	type answer struct {
 		res blockstore.Result
 		err error
 	}
 	got := make(chan answer, 1)
-	n.ProposeAsync(ctx, cmd, func(r blockstore.Result, err error) { got <- answer{r, err} })
+	p.ProposeAsync(ctx, cmd, func(r blockstore.Result, err error) { got <- answer{r, err} })
 	select {
 	case a := <-got:
 		return a.res, a.err
@@ -31,8 +47,8 @@ func (n *Node) Propose(ctx context.Context, cmd blockstore.Command) (blockstore.
 
 // ProposeAsync is blockstore.Proposer's. A command that blockstore would not decode is refused here (its Validate's kinds):
 // in the log it would stop every node.
-func (n *Node) ProposeAsync(ctx context.Context, cmd blockstore.Command, done func(blockstore.Result, error)) {
-	r, err := n.leaderNow()
+func (p *proposer) ProposeAsync(ctx context.Context, cmd blockstore.Command, done func(blockstore.Result, error)) {
+	r, err := p.view.leaderNow()
 	if err == nil {
 		err = cmd.Validate()
 	}
@@ -45,24 +61,24 @@ func (n *Node) ProposeAsync(ctx context.Context, cmd blockstore.Command, done fu
 		done(blockstore.Result{}, errors.New(errors.KindTooBig, "a command of %d bytes; at most %d are allowed", size, raftnet.EntryBytesMax))
 		return
 	}
-	if err := n.inFlight.Acquire(ctx, size); err != nil {
+	if err := p.inFlight.Acquire(ctx, size); err != nil {
 		done(blockstore.Result{}, errors.New(errors.KindUnavailable, "too many bytes are in flight; nothing was proposed: %w", err))
 		return
 	}
-	n.inFlightBytes.Add(size)
-	forget := n.applier.checked.note(&cmd)
-	f := r.Apply(cmd.Encode(), n.applyWait(ctx))
+	p.inFlightBytes.Add(size)
+	forget := p.applier.NoteChecked(&cmd)
+	f := r.Apply(cmd.Encode(), p.applyWait(ctx))
 	go func() {
-		err := raftnet.Await(f, n.raftOver)
+		err := raftnet.Await(f, p.raftOver)
 		forget()
-		n.inFlightBytes.Add(-size)
-		n.inFlight.Release(size)
+		p.inFlightBytes.Add(-size)
+		p.inFlight.Release(size)
 		if err != nil {
-			done(blockstore.Result{}, n.proposeError(err))
+			done(blockstore.Result{}, p.proposeError(err))
 			return
 		}
 		res := f.Response().(*blockstore.Result)
-		if res.Err == errStopped || res.Err == errCopying {
+		if res.Err == applier.ErrStopped || res.Err == applier.ErrCopying {
 			done(blockstore.Result{}, res.Err)
 			return
 		}
@@ -71,42 +87,19 @@ func (n *Node) ProposeAsync(ctx context.Context, cmd blockstore.Command, done fu
 }
 
 // applyWait bounds how long raft.Apply waits to hand an entry to raft.
-func (n *Node) applyWait(ctx context.Context) time.Duration {
-	wait := n.limits.ProposeWait
+func (p *proposer) applyWait(ctx context.Context) time.Duration {
+	wait := p.limits.ProposeWait
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline))
 	}
 	return max(wait, time.Millisecond) // 0 would be for ever
 }
 
-// leaderNow returns Raft if this node is its leader and works.
-func (n *Node) leaderNow() (*raft.Raft, error) {
-	r, err := n.raftNow()
-	if err != nil {
-		return nil, err
-	}
-	if n.applier.dead.Load() != nil || n.isClosing() {
-		return nil, errStopped
-	}
-	if r.State() != raft.Leader {
-		return nil, n.notLeader()
-	}
-	return r, nil
-}
-
-func (n *Node) notLeader() error {
-	l := n.Leadership()
-	if l.Leader == "" {
-		return errors.New(errors.KindNotLeader, "node %s is not the leader, and knows of none now", n.opts.ID)
-	}
-	return errors.New(errors.KindNotLeader, "node %s is not the leader; %s at %s is", n.opts.ID, l.Leader, l.Address)
-}
-
 // proposeError gives raft's errors their kinds.
-func (n *Node) proposeError(err error) error {
+func (p *proposer) proposeError(err error) error {
 	switch {
 	case stderrors.Is(err, raft.ErrNotLeader):
-		return n.notLeader()
+		return p.view.notLeader()
 	case stderrors.Is(err, raft.ErrEnqueueTimeout), stderrors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return errors.New(errors.KindUnavailable, "nothing was proposed; try again: %w", err)
 	}
@@ -114,23 +107,23 @@ func (n *Node) proposeError(err error) error {
 }
 
 // commitOwn commits an empty entry in this node's own term.
-func (n *Node) commitOwn() error {
-	r, err := n.leaderNow()
+func (p *proposer) commitOwn() error {
+	r, err := p.view.leaderNow()
 	if err != nil {
 		return err
 	}
-	if err := raftnet.Await(r.Apply(nil, n.limits.ProposeWait), n.closing); err != nil { // before raft is ended, which nothing may keep from happening
-		return n.proposeError(err)
+	if err := raftnet.Await(r.Apply(nil, p.limits.ProposeWait), p.closing); err != nil { // before raft is ended, which nothing may keep from happening
+		return p.proposeError(err)
 	}
 	return nil
 }
 
 // ProveLeadership is blockstore.Proposer's: an entry of the own term, appended after the call began, was committed.
-func (n *Node) ProveLeadership(ctx context.Context) error {
-	if _, err := n.leaderNow(); err != nil {
+func (p *proposer) ProveLeadership(ctx context.Context) error {
+	if _, err := p.view.leaderNow(); err != nil {
 		return err
 	}
-	return n.prover.prove(ctx)
+	return p.prover.prove(ctx)
 }
 
 // prover shares proofs: callers that arrive while one is under way all take the next.
@@ -181,20 +174,4 @@ func (p *prover) run() {
 		mine.err = p.commit()
 		close(mine.done)
 	}
-}
-
-// View is blockstore.Proposer's.
-func (n *Node) View(f func(s *blockstore.State, applied uint64)) { n.applier.view(f) }
-
-// Applied is the index up to which this replica has applied the log.
-func (n *Node) Applied() uint64 { return n.applier.progress.applied.Load() }
-
-// WaitApplied is blockstore.Proposer's.
-func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
-	p := &n.applier.progress
-	err := p.wait(ctx, n.closing, func() bool { return p.applied.Load() >= index })
-	if err != nil {
-		return errors.New(errors.KindNotReached, "this replica has applied index %d, not yet %d: %w", p.applied.Load(), index, err)
-	}
-	return nil
 }

@@ -2,42 +2,57 @@ package raftstore
 
 import (
 	"context"
+	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/applier"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
 
-const (
-	presenceBlocksMax = 1 << 20
-	// readRetries is how often a read is tried again because a record changed what it read, before it holds apply up.
-	readRetries = 3
-)
+const presenceBlocksMax = 1 << 20
+
+// readDevice is the part of blockstore.Device that serves clients' reads.
+type readDevice interface {
+	Read(span wal.Span, dst, present []byte) (bad []blockstore.BadBlock, err error)
+	Presence(span wal.Span, present []byte) error
+	SkipAbsent(vdisk, block uint64) (uint64, error)
+}
+
+// reader serves reads of the local replica, each at one applied index.
+type reader struct {
+	view     *clusterView
+	applier  *applier.Applier
+	dev      readDevice
+	repairer *replsync.Repairer
+	wait     time.Duration // Limits.ReadWait
+}
 
 // waitReadable waits, at most Limits.ReadWait, until this replica may be read at index. KindNotReached.
-func (n *Node) waitReadable(ctx context.Context, index uint64) error {
-	p := &n.applier.progress
+func (r *reader) waitReadable(ctx context.Context, index uint64) error {
+	p := &r.applier.Progress
 	// Without Raft there are no members, hence nobody to repair a damaged block from.
-	ready := func() bool { return p.applied.Load() >= index && p.settled() && n.raft.Load() != nil }
+	ready := func() bool { return r.applier.Applied() >= index && p.Settled() && r.view.raft() != nil }
 	if ready() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.limits.ReadWait)
+	ctx, cancel := context.WithTimeout(ctx, r.wait)
 	defer cancel()
-	if err := p.wait(ctx, n.closing, ready); err != nil {
-		if p.copying.Load() {
-			return errors.New(errors.KindNotReached, "node %s is copying from another replica; read elsewhere", n.opts.ID)
+	if err := p.Wait(ctx, ready); err != nil {
+		if r.applier.Copying() {
+			return errors.New(errors.KindNotReached, "node %s is copying from another replica; read elsewhere", r.view.id)
 		}
-		if n.raft.Load() == nil {
-			return errors.New(errors.KindNotReached, "node %s is starting; read elsewhere", n.opts.ID)
+		if r.view.raft() == nil {
+			return errors.New(errors.KindNotReached, "node %s is starting; read elsewhere", r.view.id)
 		}
-		return errors.New(errors.KindNotReached, "node %s has applied index %d, not yet what may be read at %d; read from the leader", n.opts.ID, p.applied.Load(), index)
+		return errors.New(errors.KindNotReached, "node %s has applied index %d, not yet what may be read at %d; read from the leader", r.view.id, r.applier.Applied(), index)
 	}
 	return nil
 }
 
 // ReadLocal is blockstore.Replica's.
-func (n *Node) ReadLocal(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
+func (r *reader) ReadLocal(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
 	total := uint64(0)
 	for _, s := range spans {
 		if s.Count == 0 || s.Count > blockstore.ReadBlocksMax || s.Block+s.Count < s.Block {
@@ -48,17 +63,17 @@ func (n *Node) ReadLocal(ctx context.Context, spans []blockstore.ReadSpan, minIn
 	if total == 0 || total > blockstore.ReadBlocksMax {
 		return nil, 0, errors.New(errors.KindInvalid, "one read may ask for 1 to %d blocks, not %d", blockstore.ReadBlocksMax, total)
 	}
-	if err := n.waitReadable(ctx, minIndex); err != nil {
+	if err := r.waitReadable(ctx, minIndex); err != nil {
 		return nil, 0, err
 	}
 	out := make([]blockstore.ReadResult, len(spans))
 	for i, s := range spans {
 		out[i] = blockstore.ReadResult{Data: make([]byte, s.Count*wal.BlockSize), Present: make([]byte, (s.Count+7)/8)}
 	}
-	index, err := n.steady(ctx, spans, func() ([]blockstore.BadBlock, error) {
+	index, err := r.steady(ctx, spans, func() ([]blockstore.BadBlock, error) {
 		var bad []blockstore.BadBlock
 		for i, s := range spans {
-			b, err := n.applier.dev.Read(s, out[i].Data, out[i].Present)
+			b, err := r.dev.Read(s, out[i].Data, out[i].Present)
 			if err != nil {
 				return nil, err
 			}
@@ -73,16 +88,16 @@ func (n *Node) ReadLocal(ctx context.Context, spans []blockstore.ReadSpan, minIn
 }
 
 // PresenceLocal is blockstore.Replica's.
-func (n *Node) PresenceLocal(ctx context.Context, span blockstore.ReadSpan, minIndex uint64) ([]byte, uint64, error) {
+func (r *reader) PresenceLocal(ctx context.Context, span blockstore.ReadSpan, minIndex uint64) ([]byte, uint64, error) {
 	if span.Count == 0 || span.Count > presenceBlocksMax || span.Block+span.Count < span.Block {
 		return nil, 0, errors.New(errors.KindInvalid, "cannot tell the presence of %d blocks from block %d on; at most %d", span.Count, span.Block, presenceBlocksMax)
 	}
-	if err := n.waitReadable(ctx, minIndex); err != nil {
+	if err := r.waitReadable(ctx, minIndex); err != nil {
 		return nil, 0, err
 	}
 	present := make([]byte, (span.Count+7)/8)
-	index, err := n.steady(ctx, []wal.Span{span}, func() ([]blockstore.BadBlock, error) {
-		return nil, n.applier.dev.Presence(span, present)
+	index, err := r.steady(ctx, []wal.Span{span}, func() ([]blockstore.BadBlock, error) {
+		return nil, r.dev.Presence(span, present)
 	})
 	if err != nil {
 		return nil, 0, err
@@ -91,12 +106,12 @@ func (n *Node) PresenceLocal(ctx context.Context, span blockstore.ReadSpan, minI
 }
 
 // SkipAbsentLocal is blockstore.Replica's.
-func (n *Node) SkipAbsentLocal(ctx context.Context, vdisk, block, minIndex uint64) (next, index uint64, err error) {
-	if err := n.waitReadable(ctx, minIndex); err != nil {
+func (r *reader) SkipAbsentLocal(ctx context.Context, vdisk, block, minIndex uint64) (next, index uint64, err error) {
+	if err := r.waitReadable(ctx, minIndex); err != nil {
 		return 0, 0, err
 	}
-	index, err = n.steady(ctx, []wal.Span{{VDisk: vdisk, Block: block, Count: 1}}, func() (_ []blockstore.BadBlock, err error) {
-		next, err = n.applier.dev.SkipAbsent(vdisk, block)
+	index, err = r.steady(ctx, []wal.Span{{VDisk: vdisk, Block: block, Count: 1}}, func() (_ []blockstore.BadBlock, err error) {
+		next, err = r.dev.SkipAbsent(vdisk, block)
 		return nil, err
 	})
 	return next, index, err
@@ -104,30 +119,22 @@ func (n *Node) SkipAbsentLocal(ctx context.Context, vdisk, block, minIndex uint6
 
 // steady runs read until no record touched the spans meanwhile and no block was bad, repairing bad ones,
 // and returns the index that the result is of.
-func (n *Node) steady(ctx context.Context, spans []wal.Span, read func() ([]blockstore.BadBlock, error)) (uint64, error) {
-	a := n.applier
+func (r *reader) steady(ctx context.Context, spans []wal.Span, read func() ([]blockstore.BadBlock, error)) (uint64, error) {
+	a := r.applier
 	for try, repairs := 0, 0; ; try++ {
-		alone := try >= readRetries
-		if alone {
-			a.exclusive.RLock()
-		}
-		since := a.recent.start()
-		bad, err := read()
-		index := a.progress.applied.Load()
-		disturbed := a.recent.disturbed(since, spans)
-		if alone {
-			a.exclusive.RUnlock()
-		}
+		var bad []blockstore.BadBlock
+		var err error
+		index, disturbed := a.Read(spans, try >= replsync.Retries, func() { bad, err = read() })
 		switch {
-		case a.progress.copying.Load():
-			return 0, errors.New(errors.KindNotReached, "node %s is copying from another replica; read elsewhere", n.opts.ID)
+		case a.Copying():
+			return 0, errors.New(errors.KindNotReached, "node %s is copying from another replica; read elsewhere", r.view.id)
 		case err != nil:
-			return 0, errors.New(errors.KindOf(err), "node %s cannot read its device: %w", n.opts.ID, err)
+			return 0, errors.New(errors.KindOf(err), "node %s cannot read its device: %w", r.view.id, err)
 		case len(bad) > 0:
-			if repairs++; repairs > readRetries {
-				return 0, errors.New(errors.KindCorrupt, "block %d of vdisk %d stays damaged on node %s", bad[0].Block, bad[0].VDisk, n.opts.ID)
+			if repairs++; repairs > replsync.Retries {
+				return 0, errors.New(errors.KindCorrupt, "block %d of vdisk %d stays damaged on node %s", bad[0].Block, bad[0].VDisk, r.view.id)
 			}
-			if err := n.repairAll(ctx, bad); err != nil {
+			if err := r.repairer.RepairAll(ctx, bad); err != nil {
 				return 0, err
 			}
 		case !disturbed:
@@ -137,4 +144,20 @@ func (n *Node) steady(ctx context.Context, spans []wal.Span, read func() ([]bloc
 			return 0, err
 		}
 	}
+}
+
+// View is blockstore.Proposer's.
+func (r *reader) View(f func(s *blockstore.State, applied uint64)) { r.applier.View(f) }
+
+// Applied is the index up to which this replica has applied the log.
+func (r *reader) Applied() uint64 { return r.applier.Applied() }
+
+// WaitApplied is blockstore.Proposer's.
+func (r *reader) WaitApplied(ctx context.Context, index uint64) error {
+	p := &r.applier.Progress
+	err := p.Wait(ctx, func() bool { return r.applier.Applied() >= index })
+	if err != nil {
+		return errors.New(errors.KindNotReached, "this replica has applied index %d, not yet %d: %w", r.applier.Applied(), index, err)
+	}
+	return nil
 }

@@ -103,27 +103,6 @@ func testLostChecksumsAreNotMasked(t *testing.T, redone wal.Addr) {
 	}
 }
 
-func TestRedoEndsOnce(t *testing.T) {
-	for _, tc := range []struct {
-		what        string
-		index, term uint64
-		want        bool
-	}{
-		{"below the end", 19, 3, false}, {"an unknown term", 19, 0, false}, {"at the end", 20, 0, true}, {"beyond", 21, 3, true},
-		{"before an entry of a later term", 15, 4, true},
-	} {
-		var p progress
-		p.init(10)
-		p.setStart(20, 3)
-		if got := p.redoEnds(tc.index, tc.term); got != tc.want {
-			t.Errorf("%s: %v", tc.what, got)
-		}
-		if tc.want && p.redoEnds(tc.index, tc.term) {
-			t.Errorf("%s: told twice", tc.what)
-		}
-	}
-}
-
 // A checkpoint that something newer has overtaken is given up; the replica lives.
 func TestOvertakenCheckpointIsNotFatal(t *testing.T) { virtually(t, testOvertakenCheckpointIsNotFatal) }
 
@@ -132,14 +111,14 @@ func testOvertakenCheckpointIsNotFatal(t *testing.T) {
 	n := c.start("a")
 	w := c.writer('x')
 	w.write(7, 0, 4, 'A', 4)
-	first, err := fsm{n.Node}.Snapshot()
+	first, err := n.fsm().Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.dev.ResetTo(n.Applied(), n.applier.state.Encode()); err != nil {
+	if err := n.dev.ResetTo(n.Applied(), n.encodedState()); err != nil {
 		t.Fatal(err)
 	}
-	if err := first.(*checkpoint).finished(); !errors.Is(err, errors.KindInvalid) {
+	if err := first.(*checkpoint).Finish(); !errors.Is(err, errors.KindInvalid) {
 		t.Errorf("an overtaken checkpoint: %v", err)
 	}
 	w.write(7, 0, 4, 'B', 0)
@@ -154,17 +133,17 @@ func TestCheckpointReleasedAfterACopy(t *testing.T) {
 		c := newCluster(t, "a")
 		n := c.start("a")
 		c.writer('x').write(7, 0, 4, 'A', 4)
-		begun, err := fsm{n.Node}.Snapshot()
+		begun, err := n.fsm().Snapshot()
 		must(t, err)
 		chunk, _, err := n.dev.ReadChunk(blockstore.ChunkID{VDisk: 7})
 		must(t, err)
-		n.applier.progress.copying.Store(true)
+		n.applier.BeginCopy()
 		must(t, n.dev.PutChunk(chunk))
 		if begun.Persist(nil) == nil {
 			t.Error("a checkpoint is made during a copy")
 		}
-		must(t, n.dev.ResetTo(n.Applied(), n.applier.state.Encode()))
-		n.applier.progress.copying.Store(false)
+		must(t, n.dev.ResetTo(n.Applied(), n.encodedState()))
+		n.applier.EndCopy()
 		begun.Release()
 		if synctest.Wait(); len(n.fatal) > 0 {
 			t.Error(<-n.fatal)

@@ -2,7 +2,6 @@ package raftstore
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,7 +14,6 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/crc"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -102,7 +100,7 @@ func TestDataDirectoryRefused(t *testing.T) {
 		back()
 	}
 	n := c.start("a") // nothing was lost by all of that
-	c.eventually("the block is there", func() bool { return n.Applied() >= w.last && n.applier.progress.settled() })
+	c.eventually("the block is there", func() bool { return n.Applied() >= w.last && n.applier.Progress.Settled() })
 	n.check(t, w.last, 1, 0, 1, 'a')
 }
 
@@ -224,25 +222,6 @@ func testOtherClusterIsNotAdded(t *testing.T) {
 	case <-time.After(10 * time.Second):
 		t.Error("a list that calls node a by another name is taken")
 	}
-}
-
-// TestCodecsRefuse: what is read back and makes no sense, though its checksum fits.
-func TestCodecsRefuse(t *testing.T) {
-	le := binary.LittleEndian
-	good := (&manifest{Applied: 3, State: []byte("s"), Sources: []string{"a:1"}}).encode()
-	with := func(change func(b []byte) []byte) error {
-		b := change(append([]byte(nil), good...))
-		le.PutUint32(b[8:], crc.Checksum(b[manifestHead:]))
-		_, err := decodeManifest(b)
-		return err
-	}
-	checkRefusals(t, []refusal{
-		{"a manifest of too many sources", with(func(b []byte) []byte { le.PutUint32(b[manifestHead+8:], sourcesMax+1); return b }), errors.KindCorrupt, "sources"},
-		{"a manifest that ends in a source", with(func(b []byte) []byte { return b[:manifestHead+14] }), errors.KindCorrupt, "too early"},
-		{"a manifest without its last byte", with(func(b []byte) []byte { return b[:len(b)-1] }), errors.KindCorrupt, "too early"},
-		{"a manifest that ends in its head", with(func(b []byte) []byte { return b[:manifestHead+4] }), errors.KindCorrupt, "too early"},
-	})
-	checkRefusals(t, []refusal{{"the applier over garbage", second(newApplier(metaDevice{}, nil, nil, nil)), errors.KindOf(second(blockstore.DecodeState([]byte("x")))), "index 7"}})
 }
 
 // metaDevice has a checkpoint whose state machine cannot be read.

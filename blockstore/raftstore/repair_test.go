@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -74,8 +75,8 @@ func TestRepairCalledOff(t *testing.T) {
 		c.mute.Store(true)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		_, err := n.repair(ctx, blockstore.BadBlock{Addr: wal.Addr{VDisk: 7}, LastIndex: w.last})
-		if failed := n.repairs.failed.Load(); err != context.Canceled || failed != 0 {
+		err := n.replica.Repairer.RepairAll(ctx, []blockstore.BadBlock{{Addr: wal.Addr{VDisk: 7}, LastIndex: w.last}})
+		if failed := n.Status().Repairs.Failed; err != context.Canceled || failed != 0 {
 			t.Errorf("%d failed repairs: %v", failed, err)
 		}
 	})
@@ -235,8 +236,8 @@ func TestLastGoodCopyIsBehind(t *testing.T) {
 		w, behind := c.behindRotten(1, 3)
 		c.stop(c.follower().id) // it would know block 3
 		c.start(behind)
-		end := time.Now().Add(2 * lostAfter)
-		for n := c.node(behind); time.Now().Before(end) && (n.CatchUp().Manifest == 0 || !n.applier.progress.settled()); {
+		end := time.Now().Add(2 * replsync.LostAfter)
+		for n := c.node(behind); time.Now().Before(end) && (n.CatchUp().Manifest == 0 || !n.applier.Progress.Settled()); {
 			w.write(7, 2, 1, 'B', 0)
 			time.Sleep(50 * time.Millisecond)
 		}
@@ -259,7 +260,7 @@ func TestLastGoodCopyStarts(t *testing.T) {
 		other := c.follower().id
 		c.stop(other)
 		c.start(behind)
-		time.Sleep(lostAfter / 2)
+		time.Sleep(replsync.LostAfter / 2)
 		c.start(other)
 		c.caughtUp(w.last)
 		c.stop(other)

@@ -52,14 +52,6 @@ type Status struct {
 	Failure string // why this replica stopped, "" if it works
 }
 
-// RepairCounts count damaged blocks since the start.
-type RepairCounts struct {
-	Found, Repaired, Failed uint64
-	ChunksScrubbed          uint64
-	ScrubRounds             uint64
-	LastScrub               time.Time // end of the last whole round, zero if none
-}
-
 // ClusterID is the cluster's id in 32 hex digits, "" while the node belongs to none. It answers at once, from memory.
 func (n *Node) ClusterID() string {
 	return n.self.Cluster()
@@ -69,13 +61,13 @@ func (n *Node) ClusterID() string {
 func (n *Node) Status() Status {
 	a := n.applier
 	s := Status{Node: n.opts.ID, Address: n.opts.Advertise, Role: "Starting", Members: n.Members(), AppliedIndex: n.Applied(),
-		InFlightBytes: n.inFlightBytes.Load(), InFlightBytesMax: n.limits.InFlightBytes, BytesSinceRestart: a.volume.Load(),
+		InFlightBytes: n.inFlightBytes.Load(), InFlightBytesMax: n.limits.InFlightBytes, BytesSinceRestart: a.Volume(),
 		LogBytes: n.stores.Entries.Bytes(), LogCacheBytes: n.stores.Entries.CacheBytes(), CatchUp: n.CatchUp(), Held: n.Held(), Net: n.opts.Mux.Stats()}
 	s.Incarnation = n.self.Record().Incarnation.String()
 	s.Cluster = n.ClusterID()
 	l := n.Leadership()
 	s.Leader, s.LeaderAddr, s.Term = l.Leader, l.Address, l.Term
-	s.Ready = a.progress.settled() && a.dead.Load() == nil
+	s.Ready = a.Progress.Settled() && a.Failure() == nil
 	if r := n.raft.Load(); r != nil {
 		s.Role, s.CommitIndex = r.State().String(), r.CommitIndex()
 		if r.State() == raft.Leader {
@@ -87,27 +79,18 @@ func (n *Node) Status() Status {
 	s.FirstLogIndex, _ = n.stores.Entries.FirstIndex()
 	s.LastLogIndex, _ = n.stores.Entries.LastIndex()
 	s.LogKept = n.stores.Hold.Active()
-	s.LogSpareBytes, s.LogSpareBytesMax = n.spareBytes.Load(), n.stores.Budget.Followers.Load()
+	s.LogSpareBytes, s.LogSpareBytesMax = n.retention.spareBytes.Load(), n.stores.Budget.Followers.Load()
 	s.LogKeptBytesMax = n.stores.Budget.Hold.Load()
-	s.CheckpointIndex, _ = a.dev.Meta()
-	if u, err := a.dev.Usage(); err == nil {
+	s.CheckpointIndex, _ = n.opts.Device.Meta()
+	if u, err := n.opts.Device.Usage(); err == nil {
 		s.DeviceUsedBytes, s.DeviceFreeBytes = u.Used, u.Free
 	}
 	n.View(func(st *blockstore.State, _ uint64) {
 		s.Space, s.Writers, s.Epoch = st.Space(), st.WriterCount(), st.Epoch()
 	})
-	s.Repairs = n.repairs.counts()
-	if err := a.dead.Load(); err != nil {
-		s.Failure = (*err).Error()
+	s.Repairs = n.replica.Scrubber.Counts()
+	if err := a.Failure(); err != nil {
+		s.Failure = err.Error()
 	}
 	return s
-}
-
-func (r *repairs) counts() RepairCounts {
-	c := RepairCounts{Found: r.found.Load(), Repaired: r.repaired.Load(), Failed: r.failed.Load(),
-		ChunksScrubbed: r.scrubbed.Load(), ScrubRounds: r.rounds.Load()}
-	if at := r.lastEnd.Load(); at != 0 {
-		c.LastScrub = time.Unix(at, 0)
-	}
-	return c
 }

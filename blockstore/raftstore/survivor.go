@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"log/slog"
+	"os"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -9,6 +10,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 )
 
@@ -33,7 +35,12 @@ type Survivor struct {
 	LastIndex, LastTerm uint64
 	LastTime            time.Time
 
-	n *Node
+	dir    string
+	dev    blockstore.Device
+	log    *slog.Logger
+	lock   *os.File
+	record *identity.Record
+	stores *raftlog.Stores
 }
 
 // Identity tells whose data directory dir is. KindNotExist: nobody's.
@@ -48,8 +55,7 @@ func Identity(dir string) (node blockstore.NodeID, incarnation string, err error
 // OpenSurvivor looks into the data directory of a stopped node, whose opened device is dev, and holds it. KindBusy: the node
 // runs. KindInvalid: there is nothing to recover here. KindCorrupt: it does not hold everything up to its newest entry.
 func OpenSurvivor(dir string, dev blockstore.Device, log *slog.Logger) (*Survivor, error) {
-	n := &Node{opts: Options{Dir: dir, Device: dev, Logger: log, LogKind: LogSeg, Fatal: func(error) {}}, limits: Limits{}.withDefaults(), log: log, closing: make(chan struct{})}
-	s := &Survivor{n: n}
+	s := &Survivor{dir: dir, dev: dev, log: log}
 	if err := s.open(); err != nil {
 		s.Close()
 		if errors.Is(err, errors.KindCorrupt) { // its advice is for a node whose cluster runs
@@ -61,30 +67,28 @@ func OpenSurvivor(dir string, dev blockstore.Device, log *slog.Logger) (*Survivo
 }
 
 // Close lets the directory go.
-func (s *Survivor) Close() { s.n.release() }
+func (s *Survivor) Close() { releaseDir(s.stores, s.lock, s.log) }
 
 func (s *Survivor) open() (err error) {
-	n := s.n
-	if n.lock, err = lockDir(n.opts.Dir); err != nil {
+	if s.lock, err = lockDir(s.dir); err != nil {
 		return err
 	}
-	record, err := identity.Read(n.opts.Dir)
+	if s.record, err = identity.Read(s.dir); err != nil {
+		return err
+	}
+	if s.record.Cluster == "" || !s.record.Lives {
+		return errors.New(errors.KindInvalid, "node %s in %s has never been part of a running cluster: there is nothing to recover", s.record.Node, s.dir)
+	}
+	// Raft does not run here, so every failure of a store reaches its caller.
+	s.stores, err = raftlog.OpenStores(raftlog.Config{Dir: s.dir, Kind: raftlog.KindIn(s.dir), Logger: s.log,
+		SnapshotLogger: newRaftLogger(s.log, "snapshots"), Promised: true, MarkPromised: func() error { return nil }, Fail: func(error) {}})
 	if err != nil {
 		return err
 	}
-	n.self = identity.NewSelf(n.opts.Dir, record, n.commitFile)
-	n.opts.ID = record.Node
-	if record.Cluster == "" || !record.Lives {
-		return errors.New(errors.KindInvalid, "node %s in %s has never been part of a running cluster: there is nothing to recover", record.Node, n.opts.Dir)
-	}
-	n.opts.LogKind = raftlog.KindIn(n.opts.Dir)
-	if n.stores, err = n.openStores(); err != nil {
+	if err := s.stores.CheckState(); err != nil {
 		return err
 	}
-	if err := n.stores.CheckState(); err != nil {
-		return err
-	}
-	s.Node, s.Cluster = record.Node, record.Cluster
+	s.Node, s.Cluster = s.record.Node, s.record.Cluster
 	if err := s.readLog(); err != nil {
 		return err
 	}
@@ -93,8 +97,8 @@ func (s *Survivor) open() (err error) {
 
 // readLog reads every entry: each must be good, and the last configuration among them counts.
 func (s *Survivor) readLog() error {
-	log := s.n.stores.Log
-	newest, err := s.n.stores.NewestSnapshot()
+	log := s.stores.Log
+	newest, err := s.stores.NewestSnapshot()
 	if err != nil {
 		return err
 	}
@@ -122,25 +126,24 @@ func (s *Survivor) readLog() error {
 			s.LastIndex, s.LastTerm, s.LastTime = l.Index, l.Term, l.AppendedAt
 		}
 	}
-	for _, m := range conf.Servers {
-		node, inc, _ := identity.Split(string(m.ID))
-		addr, _, _ := identity.Split(string(m.Address))
-		s.Members = append(s.Members, Member{ID: blockstore.NodeID(node), Address: addr, Incarnation: inc.String(),
-			Voter: m.Suffrage == raft.Voter, Self: m.ID == s.n.self.ServerID()})
+	for _, server := range conf.Servers {
+		m := memberOf(server)
+		m.Self = server.ID == s.record.ServerID()
+		s.Members = append(s.Members, m)
 	}
 	return nil
 }
 
 // checkWhole refuses what cannot, or need not, be recovered.
 func (s *Survivor) checkWhole() error {
-	dev, dir := s.n.opts.Device, s.n.opts.Dir
+	dev, dir := s.dev, s.dir
 	s.Checkpoint, _ = dev.Meta()
-	mark, err := loadCopyMark(dir)
+	copying, err := replsync.CopyUnfinished(dir, dev, s.LastIndex)
 	if err != nil {
 		return err
 	}
 	switch {
-	case incomplete(dev) || mark != nil && (mark.Copying || mark.Floor > s.LastIndex) || s.Checkpoint < s.n.stores.SnapshotIndex():
+	case copying || s.Checkpoint < s.stores.SnapshotIndex():
 		return errors.New(errors.KindCorrupt, "node %s was copying from another node and does not hold everything: recover from another node's data directory", s.Node)
 	case s.self() == nil:
 		return errors.New(errors.KindInvalid, "node %s is no member of the cluster by the newest configuration that %s holds: recover from a member's data directory", s.Node, dir)
@@ -171,10 +174,10 @@ func (s *Survivor) voters() (count int) {
 // Recover makes the node the one member of a new cluster, durably, and returns that cluster's id. It takes
 // effect at the node's next start.
 func (s *Survivor) Recover() (cluster string, err error) {
-	term, err := s.n.stores.Term()
+	term, err := s.stores.Term()
 	if err != nil {
 		return "", err
 	}
-	next := s.n.self.Record().Recover(s.self().Address, s.LastIndex, max(term, s.LastTerm))
-	return next.Cluster, identity.Save(s.n.opts.Dir, next)
+	next := s.record.Recover(s.self().Address, s.LastIndex, max(term, s.LastTerm))
+	return next.Cluster, identity.Save(s.dir, next)
 }

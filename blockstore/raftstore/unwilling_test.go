@@ -4,7 +4,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
@@ -84,7 +83,7 @@ func TestRefusedDuringACopy(t *testing.T) {
 		checkRefusals(t, []refusal{
 			{"a second checkpoint", n.Checkpoint(c.ctx(time.Millisecond)), errors.KindUnavailable, "another checkpoint"},
 			{"the first", first(), errors.KindUnavailable, "during a copy"},
-			{"one that raft had been asked for", second(fsm{n.Node}.Snapshot()), errors.KindUnavailable, "copies"},
+			{"one that raft had been asked for", second(n.fsm().Snapshot()), errors.KindUnavailable, "copies"},
 			{"a hold", third(n.HoldApply(c.ctx(time.Millisecond))), errors.KindNotReached, "catching up"},
 			{"a scrub", second(n.Scrub(t.Context(), nil)), errors.KindNotReached, "copying"},
 			{"a read that had begun", second(n.steady(t.Context(), nil, func() ([]blockstore.BadBlock, error) { return nil, nil })), errors.KindNotReached, "read elsewhere"},
@@ -142,7 +141,7 @@ func TestOwnDiskFails(t *testing.T) {
 			n.opts.Power = &dull{}
 			return n.stores.Log.StoreLog(&raft.Log{Index: 1, Term: 1})
 		},
-		"manifest": func(n *testNode) error { return fsm{n.Node}.Restore(io.NopCloser(iotest.ErrReader(errOdd))) },
+		"manifest": func(n *testNode) error { return n.fsm().Restore(io.NopCloser(iotest.ErrReader(errOdd))) },
 	} {
 		inVirtualTime(t, what, func(t *testing.T) {
 			c := newCluster(t, "a")
@@ -168,8 +167,7 @@ func TestClosedAndGone(t *testing.T) {
 		must(t, n.Close())
 		must(t, os.RemoveAll(c.dirOf("a")))
 		checkRefusals(t, []refusal{
-			{"a snapshot", fsm{n.Node}.Restore(nil), errors.KindUnavailable, "stopped"},
-			{"a copy", second(n.pullFromAny(&copyGoal{sources: []string{"s:1"}})), errors.KindUnavailable, "shutting down"},
+			{"a snapshot", n.fsm().Restore(nil), errors.KindUnavailable, "stopped"},
 			{"its file system", second(hostFileSystem(c.dirOf("a"))), errors.KindIO, c.dirOf("a")},
 		})
 	})
@@ -177,7 +175,7 @@ func TestClosedAndGone(t *testing.T) {
 
 // TestRaftIsBusy: a proposal that raft did not take is known not to have happened.
 func TestRaftIsBusy(t *testing.T) {
-	checkRefusals(t, []refusal{{"a proposal", new(Node).proposeError(raft.ErrEnqueueTimeout), errors.KindUnavailable, "nothing was proposed"}})
+	checkRefusals(t, []refusal{{"a proposal", new(proposer).proposeError(raft.ErrEnqueueTimeout), errors.KindUnavailable, "nothing was proposed"}})
 }
 
 // TestHoldLiftedOnTheWay: the wait for a hold's index ends with the hold.
@@ -187,53 +185,6 @@ func TestHoldLiftedOnTheWay(t *testing.T) {
 		c.start("a")
 		checkRefusals(t, []refusal{{"the hold", second(c.leader().HoldAt(c.ctx(2*c.limit.HoldMax), 1<<40)), errors.KindNotReached, "was lifted"}})
 	})
-}
-
-// lameDevice cannot follow the log during a copy.
-type lameDevice struct{ blockstore.Device }
-
-func (lameDevice) Follow(uint64, *wal.Record, func(blockstore.ChunkID) bool) error { return errOdd }
-
-// TestFollowingFails: a copy does not pass an entry that it could not follow, and tries another source only where that is to blame.
-func TestFollowingFails(t *testing.T) {
-	virtually(t, func(t *testing.T) {
-		s, source := newStopped(newCluster(t, "a")), new(sourceAt)
-		s.wrap = func(_ string, d blockstore.Device) blockstore.Device { return lameDevice{d} }
-		n, end := source.opened(s.cluster)
-		defer end()
-		last, term, err := n.stores.LastEntry()
-		must(t, err)
-		must(t, n.stores.Log.StoreLog(&raft.Log{Index: last + 1, Term: term, Data: []byte("x")}))
-		must(t, n.markCopying())
-		for _, tc := range []struct {
-			text             string
-			from, to, source uint64
-			power            Power
-			local            bool
-		}{
-			{"less than", s.covered, s.last, 1, nil, false},
-			{"input/output", s.covered, s.last, s.last, &dull{}, true},
-			{"the device failed", s.covered, s.last, s.last, nil, true},
-			{"decode", last, last + 1, last + 1, nil, true},
-			{"cannot be read", last + 1, last + 2, last + 2, nil, true},
-		} {
-			state, err := blockstore.DecodeState(n.applier.state.Encode())
-			must(t, err)
-			p := &pull{node: n.Node, goal: &copyGoal{index: tc.from, state: state}}
-			n.copying.goal, n.copying.passed, source.applied, n.opts.Power = p.goal, tc.to, tc.source, tc.power
-			if err := p.step(t.Context()); err == nil || !strings.Contains(err.Error(), tc.text) || p.local != tc.local || p.goal.index >= tc.to {
-				t.Errorf("%+v: %v, at index %d; this node's own fault: %v", tc, err, p.goal.index, p.local)
-			}
-		}
-	})
-}
-
-// TestChangedBehindAHold: a held replica takes no block from a chunk that its source has changed since.
-func TestChangedBehindAHold(t *testing.T) {
-	at := wal.Addr{VDisk: 7}
-	n := &Node{opts: Options{Peers: &sourceAt{chunks: []blockstore.ChunkInfo{{ChunkID: blockstore.ChunkOf(at), LastIndex: 9}}}}}
-	must(t, n.unchanged(t.Context(), "s:1", blockstore.BadBlock{Addr: at, LastIndex: 9}))
-	checkRefusals(t, []refusal{{"a newer one", n.unchanged(t.Context(), "s:1", blockstore.BadBlock{Addr: at, LastIndex: 8}), errors.KindNotReached, "apply is held"}})
 }
 
 // TestNoPlaceForAManifest: the checkpoint fails, and the next is made when there is a place again. One that waits for its turn ends with the node.
@@ -249,7 +200,7 @@ func TestNoPlaceForAManifest(t *testing.T) {
 		must(t, os.Remove(snaps))
 		c.checkpoint(n)
 		synctest.Wait() // checkpointLoop has had its first turn
-		n.checkpoints.turn <- struct{}{}
+		n.checkpointer.turn <- struct{}{}
 		waiting := begun(func() error { return n.Checkpoint(t.Context()) })
 		c.stop("a")
 		checkRefusals(t, []refusal{{"one that waits", waiting(), errors.KindUnavailable, "stopped"}})

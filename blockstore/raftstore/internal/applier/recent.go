@@ -1,4 +1,4 @@
-package raftstore
+package applier
 
 import (
 	"sync"
@@ -8,11 +8,10 @@ import (
 
 const (
 	recentMax      = 256 // records remembered
-	recentSpansMax = 16  // spans a record is summed up as; one with more counts as touching all
+	recentSpansMax = 16  // spans per record; a record with more counts as touching everything
 )
 
-// recentWrites remembers what the last records touched, so that a read can tell
-// afterwards whether what it saw is of one index.
+// recentWrites remembers which blocks the last records changed, so a read can check afterwards that it saw one index.
 type recentWrites struct {
 	mu    sync.Mutex
 	begun uint64 // records begun
@@ -20,7 +19,7 @@ type recentWrites struct {
 	ring  [recentMax]touched
 }
 
-// touched sums up which blocks a record changes.
+// touched summarizes the blocks that a record changes.
 type touched struct {
 	all   bool
 	spans []wal.Span
@@ -58,7 +57,7 @@ func (t *touched) overlaps(spans []wal.Span) bool {
 	return false
 }
 
-// begin notes what rec is about to change.
+// begin records what rec is about to change.
 func (r *recentWrites) begin(rec *wal.Record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -79,21 +78,21 @@ func (r *recentWrites) begin(rec *wal.Record) {
 	r.begun++
 }
 
-// end notes that the record begun last is on the device.
+// end records that the last record has reached the device.
 func (r *recentWrites) end() {
 	r.mu.Lock()
 	r.ended = r.begun
 	r.mu.Unlock()
 }
 
-// start is called before a read; its result goes to disturbed afterwards.
+// start is called before a read, and its result is passed to disturbed afterwards.
 func (r *recentWrites) start() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.ended
 }
 
-// disturbed tells whether any record since start may have touched the spans.
+// disturbed reports whether a record may have changed the spans since start.
 func (r *recentWrites) disturbed(since uint64, spans []wal.Span) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -108,7 +107,7 @@ func (r *recentWrites) disturbed(since uint64, spans []wal.Span) bool {
 	return false
 }
 
-// disturb spoils every read that is under way: the device's content is about to be replaced.
+// disturb spoils every running read, because the device's content is about to be replaced.
 func (r *recentWrites) disturb() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,4 +1,4 @@
-package raftstore
+package replsync
 
 import (
 	"encoding/binary"
@@ -8,16 +8,16 @@ import (
 	"dfs/internal/errors"
 )
 
-// A manifest is all that a Raft snapshot holds: the blocks stay on the devices, and
-// a replica that is too far behind pulls them from one of the sources.
+// Manifest is the whole content of a raft snapshot. The blocks stay on the devices, and a replica that is too far
+// behind pulls them from one of the sources.
 //
 //	0   4         8      16        24            28
 //	+---+---------+------+---------+-------------+----------------------+---------------+-------+
 //	|dfsM| version | CRC32C | applied | sources | (u16 length, bytes)…  | u32 length    | state |
 //	+---+---------+------+---------+-------------+----------------------+---------------+-------+
 //
-// all little-endian; the CRC32C covers everything behind it.
-type manifest struct {
+// Integers are little-endian. The CRC32C covers everything after it.
+type Manifest struct {
 	Applied uint64   // the index of the checkpoint
 	Sources []string // addresses (host:port) of replicas
 	State   []byte   // the encoded state machine at Applied
@@ -28,10 +28,11 @@ const (
 	manifestVersion  = 1
 	manifestBytesMax = 256 << 20
 	manifestHead     = 12
-	sourcesMax       = 1024
+	SourcesMax       = 1024 // bounds Manifest.Sources
 )
 
-func (m *manifest) encode() []byte {
+// Encode returns the snapshot's content.
+func (m *Manifest) Encode() []byte {
 	le := binary.LittleEndian
 	b := make([]byte, manifestHead, manifestHead+16+len(m.State)+64*len(m.Sources))
 	b = le.AppendUint64(b, m.Applied)
@@ -48,8 +49,8 @@ func (m *manifest) encode() []byte {
 	return b
 }
 
-// readManifest reads what a snapshot holds.
-func readManifest(r io.Reader) (*manifest, error) {
+// ReadManifest reads a snapshot's content. Errors: KindIO, KindForeign, KindTooNew, KindCorrupt.
+func ReadManifest(r io.Reader) (*Manifest, error) {
 	b, err := io.ReadAll(io.LimitReader(r, manifestBytesMax+1))
 	if err != nil {
 		return nil, errors.New(errors.KindIO, "cannot read the snapshot's manifest: %w", err)
@@ -57,8 +58,8 @@ func readManifest(r io.Reader) (*manifest, error) {
 	return decodeManifest(b)
 }
 
-// decodeManifest: KindForeign, KindTooNew, KindCorrupt. State aliases b.
-func decodeManifest(b []byte) (*manifest, error) {
+// decodeManifest returns a manifest whose State points into b.
+func decodeManifest(b []byte) (*Manifest, error) {
 	le := binary.LittleEndian
 	if len(b) < manifestHead || le.Uint32(b) != manifestMagic {
 		return nil, errors.New(errors.KindForeign, "the snapshot is not a manifest of dfs")
@@ -69,7 +70,7 @@ func decodeManifest(b []byte) (*manifest, error) {
 	if le.Uint32(b[8:]) != crc.Checksum(b[manifestHead:]) {
 		return nil, errors.New(errors.KindCorrupt, "the snapshot's manifest is damaged: its checksum does not fit")
 	}
-	m := new(manifest)
+	m := new(Manifest)
 	b = b[manifestHead:]
 	short := errors.New(errors.KindCorrupt, "the snapshot's manifest ends too early")
 	if len(b) < 12 {
@@ -78,7 +79,7 @@ func decodeManifest(b []byte) (*manifest, error) {
 	m.Applied = le.Uint64(b)
 	count := le.Uint32(b[8:])
 	b = b[12:]
-	if count > sourcesMax {
+	if count > SourcesMax {
 		return nil, errors.New(errors.KindCorrupt, "the snapshot's manifest names %d sources", count)
 	}
 	for range count {

@@ -1,4 +1,4 @@
-package raftstore
+package replsync
 
 import (
 	"strings"
@@ -8,27 +8,27 @@ import (
 	"dfs/internal/testing/golden"
 )
 
-// TestGoldenFiles pins the manifest and the note of a copy.
+// TestGoldenFiles pins the manifest and catchup.json.
 func TestGoldenFiles(t *testing.T) {
-	m := manifest{Applied: 4711, Sources: []string{"10.0.0.1:7470", "10.0.0.2:7470"}, State: []byte("the state machine")}
-	golden.Check(t, "manifest-v1.hex", m.encode())
-	b, err := encodeCopyMark(&copyMark{Copying: true, Floor: 12})
+	m := Manifest{Applied: 4711, Sources: []string{"10.0.0.1:7470", "10.0.0.2:7470"}, State: []byte("the state machine")}
+	golden.Check(t, "manifest-v1.hex", m.Encode())
+	b, err := EncodeMark(&Mark{Copying: true, Floor: 12})
 	if err != nil {
 		t.Fatal(err)
 	}
 	golden.Check(t, "catchup-json-v2.hex", b)
 }
 
-// TestCopyMarkRead: the note of this version and of the first are read, everything else is refused by name.
+// TestCopyMarkRead: both versions of the mark are read, and anything else is refused with its kind.
 func TestCopyMarkRead(t *testing.T) {
-	now, err := encodeCopyMark(&copyMark{Copying: true, Floor: 12})
+	now, err := EncodeMark(&Mark{Copying: true, Floor: 12})
 	if err != nil {
 		t.Fatal(err)
 	}
 	const first = `{"version":1,"copying":true,"floor":12}`
 	golden.Check(t, "catchup-json-v1.hex", []byte(first)) // what the first version wrote
 	for _, b := range []string{string(now), first} {
-		if m, err := decodeCopyMark([]byte(b)); err != nil || *m != (copyMark{Copying: true, Floor: 12}) {
+		if m, err := decodeMark([]byte(b)); err != nil || *m != (Mark{Copying: true, Floor: 12}) {
 			t.Errorf("%s: %+v, %v", b, m, err)
 		}
 	}
@@ -39,7 +39,7 @@ func TestCopyMarkRead(t *testing.T) {
 		first[:20]:                errors.KindCorrupt,
 		`{"version":2,"floor":1}`: errors.KindForeign,
 	} {
-		if _, err := decodeCopyMark([]byte(b)); !errors.Is(err, kind) {
+		if _, err := decodeMark([]byte(b)); !errors.Is(err, kind) {
 			t.Errorf("%s: %v, want %v", b, err, kind)
 		}
 	}

@@ -1,0 +1,58 @@
+package applier
+
+import (
+	"sync"
+
+	"dfs/internal/errors"
+)
+
+// Checkpoint is a checkpoint of the device that has begun.
+type Checkpoint struct {
+	Index uint64
+	State []byte // the encoded state machine at Index
+
+	applier *Applier
+	finish  func() error
+}
+
+// BeginCheckpoint starts a checkpoint at the applied index. It must run between two calls of Apply.
+// KindBusy means that an earlier checkpoint is unfinished.
+func (a *Applier) BeginCheckpoint() (*Checkpoint, error) {
+	defer a.watch().Stop()
+	a.mu.RLock()
+	state := a.state.Encode()
+	a.mu.RUnlock()
+	index, finish, err := a.dev.Checkpoint(state)
+	if err != nil {
+		return nil, errors.New(errors.KindOf(err), "cannot begin a checkpoint: %w", err)
+	}
+	return &Checkpoint{Index: index, State: state, applier: a, finish: sync.OnceValue(finish)}, nil
+}
+
+// Finish makes the checkpoint durable, and may be called more than once. KindInvalid means that a copy or a newer
+// checkpoint has superseded it. Any other failure stops the replica.
+func (c *Checkpoint) Finish() error {
+	err := c.finish()
+	if err != nil && !errors.Is(err, errors.KindInvalid) {
+		err = errors.New(errors.KindOf(err), "the checkpoint at log index %d failed: %w", c.Index, err)
+		go c.applier.Die(err)
+	}
+	return err
+}
+
+// Save makes a checkpoint without a raft snapshot. It must run between two calls of Apply.
+func (a *Applier) Save() {
+	c, err := a.BeginCheckpoint()
+	switch {
+	case err == nil:
+		_ = c.Finish() // a real failure has stopped the replica
+	case !errors.Is(err, errors.KindBusy):
+		a.Die(err)
+	}
+}
+
+// CheckpointWanted reports whether the device asks for a checkpoint to free space.
+func (a *Applier) CheckpointWanted() bool { return a.dev.CheckpointWanted() }
+
+// CheckpointRequests delivers a token after an entry has made CheckpointWanted true.
+func (a *Applier) CheckpointRequests() <-chan struct{} { return a.wanted }

@@ -1,0 +1,31 @@
+package applier
+
+import (
+	"testing"
+
+	"dfs/blockstore"
+	"dfs/wal"
+)
+
+// midEntry is a device whose chunks are read in the midst of entry 8, unless apply is kept out.
+type midEntry struct {
+	a *Applier
+}
+
+func (d midEntry) ReadChunk(blockstore.ChunkID) (c blockstore.ChunkData, _ []blockstore.BadBlock, _ error) {
+	c.LastIndex = 8
+	if d.a.exclusive.TryLock() {
+		d.a.exclusive.Unlock()
+		return c, nil, nil // trimmed, and not yet written
+	}
+	c.Data = make([]byte, wal.BlockSize)
+	return c, nil, nil
+}
+
+func TestChunkHoldsAllOfItsLastEntry(t *testing.T) {
+	a := new(Applier)
+	a.Progress.init(7, nil)
+	if c, _, err := a.ReadChunk(midEntry{a}, blockstore.ChunkID{}); err != nil || c.Data == nil {
+		t.Errorf("half of an entry is given for all of it: %v", err)
+	}
+}
