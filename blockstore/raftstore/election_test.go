@@ -185,3 +185,29 @@ func TestHeartbeatsBesideRaft(t *testing.T) {
 		}
 	})
 }
+
+// TestNoSplitVotesAmongFive is for rule 4 of the elections. Among five nodes, a follower that has just granted a
+// pre-vote could win one itself without asking that candidate, so the tie-break of rule 5 does not stop it.
+func TestNoSplitVotesAmongFive(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		c := newCluster(t, "a", "b", "c", "d", "e")
+		c.limit = Limits{ScrubPause: -1}
+		disks := new(slowCommits)
+		for id := range c.boot {
+			c.startWith(string(id), func(o *Options) { o.Power = disks })
+		}
+		c.caughtUp(c.leader().Applied())
+		disks.delay.Store(int64(150 * time.Millisecond))
+		for i := range 15 {
+			old := c.leader()
+			term := old.raft.Load().CurrentTerm()
+			c.net.isolate(addrOf(old.id), true)
+			if now := c.leader().raft.Load().CurrentTerm(); now != term+1 {
+				t.Errorf("election %d took %d terms", i, now-term)
+			}
+			c.net.isolate(addrOf(old.id), false)
+			c.caughtUp(c.leader().Applied())
+			time.Sleep(2 * time.Second)
+		}
+	})
+}

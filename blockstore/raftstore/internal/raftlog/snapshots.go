@@ -13,23 +13,16 @@ import (
 	"dfs/internal/errors"
 )
 
-// sentinelMark is in the Extensions of the entry that stands for a snapshot's last one.
-const sentinelMark = "sentinel"
-
-// IsSentinel reports whether l only stands for a snapshot's last entry. It has that entry's index and term but not
-// its data, so it must never be sent.
-func IsSentinel(l *raft.Log) bool { return string(l.Extensions) == sentinelMark }
-
-// NoteSnapshot updates SnapshotIndex and the sentinel. Call it after a snapshot was stored.
+// NoteSnapshot updates SnapshotIndex. Call it after a snapshot was stored.
 func (s *Stores) NoteSnapshot() {
 	if list, err := s.Snapshots.List(); err == nil && len(list) > 0 {
-		s.sentinel.Store(&raft.Log{Index: list[0].Index, Term: list[0].Term, Type: raft.LogNoop, Extensions: []byte(sentinelMark)})
+		s.newest.Store(list[0])
 	}
 }
 
 // SnapshotIndex returns the last index of the newest snapshot, or 0.
 func (s *Stores) SnapshotIndex() uint64 {
-	if last := s.sentinel.Load(); last != nil {
+	if last := s.newest.Load(); last != nil {
 		return last.Index
 	}
 	return 0
@@ -40,7 +33,7 @@ func (s *Stores) BytesSinceSnapshot() int64 { return s.Entries.BytesSince(s.Snap
 
 // AgreeWithSnapshot removes the entries that the newest snapshot may contradict; see Store.Agree.
 func (s *Stores) AgreeWithSnapshot() error {
-	last := s.sentinel.Load()
+	last := s.newest.Load()
 	if last == nil {
 		return nil
 	}

@@ -48,7 +48,7 @@ type Config struct {
 
 // Stores are raft's three stores with their wrappers.
 type Stores struct {
-	Log       raft.LogStore // Entries, guarded, and with the snapshot's sentinel
+	Log       raft.LogStore // Entries with its wrappers
 	Entries   *Store
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
@@ -60,12 +60,12 @@ type Stores struct {
 	// ManifestUnreadable is set when raft could not read the newest manifest. A new checkpoint replaces the manifest.
 	ManifestUnreadable atomic.Bool
 
-	cfg      Config
-	stable   *Stable
-	guardLog *GuardedLogStore
-	guardKey *GuardedStable
-	scan     startScan
-	sentinel atomic.Pointer[raft.Log] // stands for the last entry that the newest snapshot covers
+	cfg         Config
+	stable      *Stable
+	guardLog    *GuardedLogStore
+	guardStable *GuardedStable
+	scan        startScan
+	newest      atomic.Pointer[raft.SnapshotMeta]
 }
 
 // OpenStores opens the stores in <cfg.Dir>/raft, and removes the entries that the newest snapshot may contradict.
@@ -98,8 +98,8 @@ func OpenStores(cfg Config) (*Stores, error) {
 		return nil, err
 	}
 	guard := GuardOptions{Deadline: cfg.DiskDeadline, Fatal: cfg.Fail}
-	s.guardLog, s.guardKey = NewGuardedLogStore(s.Entries, guard), NewGuardedStable(s.stable, guard)
-	s.Log, s.Stable = watchedLog{s.guardLog, s}, &watchedStable{StableStore: s.guardKey, stores: s}
+	s.guardLog, s.guardStable = NewGuardedLogStore(s.Entries, guard), NewGuardedStable(s.stable, guard)
+	s.Log, s.Stable = watchedLog{s.guardLog, s}, &watchedStable{StableStore: s.guardStable, stores: s}
 	if cfg.Power != nil {
 		s.Log, s.Snapshots = poweredLog{s.Log, cfg.Power}, poweredSnapshots{s.Snapshots, cfg.Power}
 	}
@@ -113,7 +113,7 @@ func (s *Stores) path(names ...string) string {
 // Disarm keeps later failures from stopping the node. Call it before an orderly shutdown.
 func (s *Stores) Disarm() {
 	s.guardLog.Disarm()
-	s.guardKey.Disarm()
+	s.guardStable.Disarm()
 }
 
 // Close closes the files.
@@ -131,7 +131,7 @@ func (s *Stores) NewRaft(conf *raft.Config, fsm raft.FSM, trans raft.Transport) 
 	return raft.NewRaft(conf, fsm, infallibleLog{s.Log, s.cfg.Closing}, s.Stable, s.Snapshots, trans)
 }
 
-// ReadEntry reads a real entry, never the sentinel. Any failure but raft.ErrLogNotFound stops the node.
+// ReadEntry reads a whole entry, outside raft. Any failure but raft.ErrLogNotFound stops the node.
 func (s *Stores) ReadEntry(index uint64, out *raft.Log) error { return s.guardLog.GetLog(index, out) }
 
 // LastEntry returns the index and term of the log's last entry, or zeros if the log is empty.

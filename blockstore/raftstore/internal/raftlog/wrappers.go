@@ -9,25 +9,17 @@ import (
 	"dfs/internal/errors"
 )
 
-// watchedLog runs the node's hooks before an append, and serves the start scan and the sentinel.
+// watchedLog runs the node's hooks before an append, and serves the start scan.
 type watchedLog struct {
 	raft.LogStore
 	stores *Stores
 }
 
-// GetLog reads one entry. If the log no longer has the newest snapshot's last entry, the sentinel is returned.
-// Raft's appendEntries compares the leader's previous entry with the log alone. Without the sentinel it would never
-// find the common point for a follower whose entries after its snapshot were all uncommitted.
 func (w watchedLog) GetLog(index uint64, out *raft.Log) error {
 	if w.stores.scan.take(index) && w.stores.Entries.commandHead(index, out) {
 		return nil
 	}
-	err := w.LogStore.GetLog(index, out)
-	if last := w.stores.sentinel.Load(); isLogNotFound(err) && last != nil && last.Index == index {
-		*out = *last
-		return nil
-	}
-	return err
+	return w.LogStore.GetLog(index, out)
 }
 
 func (w watchedLog) StoreLog(l *raft.Log) error { return w.StoreLogs([]*raft.Log{l}) }

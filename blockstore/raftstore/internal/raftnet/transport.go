@@ -4,14 +4,12 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/errors"
 	"dfs/internal/mux"
 	"dfs/wal"
 )
@@ -117,9 +115,6 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 }
 
 func (t *Transport) append(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if slices.ContainsFunc(args.Entries, raftlog.IsSentinel) { // raft retries, misses the entries and sends the snapshot
-		return errors.New(errors.KindStale, "the log was cut while entries for %s were read from it", target)
-	}
 	if len(args.Entries) > 0 {
 		if t.early.answer(target, args, resp) {
 			t.early.acknowledged(target, args)
@@ -151,13 +146,10 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 	return t.own.retryStale(target, func() error { return t.NetworkTransport.RequestVote(id, target, &anonymous, resp) })
 }
 
-// RequestPreVote sends the receiver's own id for the same reason. Current receivers replace it anyway
-// (Elections.adjustRequest).
+// RequestPreVote sends a pre-vote request when Elections allows it.
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	asked := *args
-	asked.ID = []byte(id)
 	done := t.elections.beforePreVote(target, args, t.wire.inbox.closed)
-	err := t.own.retryStale(target, func() error { return t.NetworkTransport.RequestPreVote(id, target, &asked, resp) })
+	err := t.own.retryStale(target, func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
 	done(err == nil && resp.Granted)
 	return err
 }
