@@ -287,3 +287,17 @@ func TestCutShortUnderAChecksum(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestFramesCoverRaftsFields fails when a version of raft adds a field that the frames would drop.
+func TestFramesCoverRaftsFields(t *testing.T) {
+	for typ, want := range map[reflect.Type]int{
+		reflect.TypeFor[raft.RPCHeader]():             3,
+		reflect.TypeFor[raft.AppendEntriesRequest]():  7,
+		reflect.TypeFor[raft.AppendEntriesResponse](): 5,
+		reflect.TypeFor[raft.Log]():                   6,
+	} {
+		if typ.NumField() != want {
+			t.Errorf("%v has %d fields, and the frames carry %d", typ, typ.NumField(), want)
+		}
+	}
+}
