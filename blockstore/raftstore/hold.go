@@ -57,7 +57,8 @@ func (h *holder) holdAt(ctx context.Context, at uint64) (uint64, func(), error) 
 
 func (h *holder) mayHold() error {
 	if h.view.isRaftLeader() && h.view.voterCount() > 1 {
-		return errors.New(errors.KindBusy, "node %s is the leader: holding its apply would stop the group; ask a follower", h.view.id)
+		return errors.New(errors.KindBusy, "node %s is the leader: holding its apply would stop the group; ask a "+
+			"follower", h.view.id)
 	}
 	return nil
 }

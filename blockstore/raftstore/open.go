@@ -57,7 +57,8 @@ func (n *Node) openIdentity() error {
 		return errors.New(errors.KindInvalid, "data directory %s belongs to no cluster: start the node with the list of the "+
 			"first members (--bootstrap), or with a member to join (--join)", o.Dir)
 	case record.Cluster != "" && hasPeers:
-		n.log.Info("this node belongs to a cluster already; the bootstrap and join options are ignored", "cluster", record.Cluster)
+		n.log.Info("this node belongs to a cluster already; the bootstrap and join options are ignored", "cluster",
+			record.Cluster)
 	}
 	n.discovery = &identity.Discovery{Self: identity.NewSelf(o.Dir, record, n.commitFile), Advertise: o.Advertise,
 		Bootstrap: o.Bootstrap, Join: o.Join, Dial: o.Dial, Log: n.log}
@@ -91,8 +92,9 @@ func (n *Node) openReplica() (err error) {
 	n.reader = &reader{view: n.clusterView, applier: n.applier, dev: o.Device, wait: l.ReadWait}
 	n.replica, err = replsync.New(n.life.ctx, replsync.Config{
 		Dir: o.Dir, Device: o.Device, Fetcher: o.Peers, Applier: n.applier, Stores: n.stores, Discovery: n.discovery, Logger: n.log,
-		Limits: replsync.Limits{CatchUpParallel: l.CatchUpParallel, CatchUpPending: l.CatchUpPending, CatchUpStepBytes: l.CatchUpStepBytes,
-			CheckpointBytes: l.CheckpointBytes, ScrubBytesPerSecond: l.ScrubBytesPerSecond, ScrubPause: l.ScrubPause},
+		Limits: replsync.Limits{CatchUpParallel: l.CatchUpParallel, CatchUpPending: l.CatchUpPending,
+			CatchUpStepBytes: l.CatchUpStepBytes,
+			CheckpointBytes:  l.CheckpointBytes, ScrubBytesPerSecond: l.ScrubBytesPerSecond, ScrubPause: l.ScrubPause},
 		Commit: n.commitFile, PeerAddresses: n.peerAddresses, WaitReadable: n.waitReadable,
 		LeaderAddress: func() string { return n.Leadership().Address },
 	})
@@ -117,7 +119,8 @@ func (n *Node) buildParts() {
 		closing: n.life.closing, turn: make(chan struct{}, 1)}
 	n.capacity = &capacity{view: view, proposer: n.proposer, applier: a, dev: o.Device, peers: o.Peers, dir: o.Dir,
 		fixed: o.CapacityBlocks, limits: limits, log: log, wake: make(chan struct{}, 1),
-		retention: &retention{view: view, stores: n.stores, followers: n.followers, copier: copier, dev: o.Device, limits: limits, log: log}}
+		retention: &retention{view: view, stores: n.stores, followers: n.followers, copier: copier, dev: o.Device,
+			limits: limits, log: log}}
 	n.reign = &reign{view: view, proposer: n.proposer, membership: n.membership, applier: a, onLead: n.capacity.kick, log: log,
 		watchers: map[chan blockstore.Leadership]struct{}{}}
 }

@@ -47,7 +47,8 @@ func (n *Node) ServeChunk(ctx context.Context, id blockstore.ChunkID, minApplied
 }
 
 // ServeWithLost serves LostFetcher.FetchWithLost.
-func (n *Node) ServeWithLost(ctx context.Context, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error) {
+func (n *Node) ServeWithLost(ctx context.Context, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData,
+	uint64, error) {
 	return n.replica.Source.Chunk(ctx, id, minApplied, true)
 }
 

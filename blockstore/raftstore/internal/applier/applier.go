@@ -67,17 +67,20 @@ var (
 	// ErrStopped is the result of an entry that a failed or closing replica did not apply.
 	ErrStopped = errors.New(errors.KindUnavailable, "this replica has stopped; its log says why")
 	// ErrCopying is the result of an entry that was left to a running copy.
-	ErrCopying = errors.New(errors.KindUnavailable, "this replica copies from another; what was proposed here may take effect: send it again under the same number")
+	ErrCopying = errors.New(errors.KindUnavailable, "this replica copies from another; what was proposed here may take "+
+		"effect: send it again under the same number")
 )
 
 // New resumes from the device's last checkpoint. The function fatal is called once if the replica must stop.
 func New(dev Device, log *slog.Logger, fatal func(error), closing <-chan struct{}) (*Applier, error) {
-	a := &Applier{dev: dev, log: log, fatal: fatal, closing: closing, state: blockstore.NewState(), wanted: make(chan struct{}, 1), ended: make(chan struct{})}
+	a := &Applier{dev: dev, log: log, fatal: fatal, closing: closing, state: blockstore.NewState(),
+		wanted: make(chan struct{}, 1), ended: make(chan struct{})}
 	a.end = sync.OnceFunc(func() { close(a.ended) })
 	if index, meta := dev.Meta(); index > 0 {
 		st, err := blockstore.DecodeState(meta)
 		if err != nil {
-			return nil, errors.New(errors.KindOf(err), "the state machine in the device's checkpoint (index %d) cannot be read: %w", index, err)
+			return nil, errors.New(errors.KindOf(err), "the state machine in the device's checkpoint (index %d) cannot "+
+				"be read: %w", index, err)
 		}
 		a.state = st
 	}
@@ -103,7 +106,8 @@ const deviceDeadline = 5 * time.Minute
 // log would otherwise stay leader and serve nothing.
 func (a *Applier) watch() *time.Timer {
 	return time.AfterFunc(deviceDeadline, func() {
-		a.Die(errors.New(errors.KindTimeout, "the block files have taken nothing for %v: the disk hangs; check it, then start this node again or replace it", deviceDeadline))
+		a.Die(errors.New(errors.KindTimeout, "the block files have taken nothing for %v: the disk hangs; check it, "+
+			"then start this node again or replace it", deviceDeadline))
 	})
 }
 

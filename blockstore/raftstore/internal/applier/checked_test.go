@@ -7,7 +7,8 @@ import (
 	"dfs/wal"
 )
 
-// TestCheckedRecordsAreForgotten: a record is known as checked from the proposal to its outcome, and only where it stood.
+// TestCheckedRecordsAreForgotten: a record counts as verified only at its address in memory, and only until its
+// proposal ends.
 func TestCheckedRecordsAreForgotten(t *testing.T) {
 	var c checkedRecords
 	rec := (&wal.Record{Ranges: []wal.Range{{Data: make([]byte, wal.BlockSize)}}}).AppendTo(make([]byte, blockstore.CommandOverheadMax))

@@ -60,7 +60,8 @@ func (g *gate) set(h *hold) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.current != nil {
-		return errors.New(errors.KindBusy, "this replica is already held for another consistent read; try again later, or on another replica")
+		return errors.New(errors.KindBusy, "this replica is already held for another consistent read; try again later, "+
+			"or on another replica")
 	}
 	g.current = h
 	return nil
@@ -129,7 +130,8 @@ func (a *Applier) Hold(ctx context.Context, at uint64, limit time.Duration) (uin
 	}
 	if index > at {
 		release()
-		return 0, nil, errors.New(errors.KindStale, "this replica has applied index %d already, beyond %d: choose a later one", index, at)
+		return 0, nil, errors.New(errors.KindStale, "this replica has applied index %d already, beyond %d: choose a "+
+			"later one", index, at)
 	}
 	reached := func() bool {
 		return isClosed(h.blocked) || a.Applied() >= at

@@ -7,7 +7,7 @@ import (
 	"dfs/wal"
 )
 
-// midEntry is a device whose chunks are read in the midst of entry 8, unless apply is kept out.
+// midEntry is a device that shows entry 8 half applied unless apply is paused.
 type midEntry struct {
 	a *Applier
 }

@@ -85,13 +85,15 @@ func (d *Discovery) tryFound(ctx context.Context) (missing string, err error) {
 			continue
 		}
 		if c.Node != id {
-			return "", errors.New(errors.KindForeign, "the bootstrap list says that node %s is at %s, but there is node %s: correct the list", id, addr, c.Node)
+			return "", errors.New(errors.KindForeign, "the bootstrap list says that node %s is at %s, but there is "+
+				"node %s: correct the list", id, addr, c.Node)
 		}
 		if slices.Contains(c.Founders, Founder{self.Node, d.Bootstrap[self.Node], self.Incarnation}) {
 			return "", d.adopt(c.Cluster, c.Founders)
 		}
 		if c.List != "" && c.List != listSum(d.Bootstrap) {
-			return fmt.Sprintf("node %s at %s was started with another --bootstrap list than this node: start each with the same list", id, addr), nil
+			return fmt.Sprintf("node %s at %s was started with another --bootstrap list than this node: start each "+
+				"with the same list", id, addr), nil
 		}
 		all = append(all, Founder{id, addr, c.Incarnation})
 		cards = append(cards, c)
@@ -104,8 +106,9 @@ func (d *Discovery) tryFound(ctx context.Context) (missing string, err error) {
 	name := hex.EncodeToString(cluster[:])
 	for _, c := range cards {
 		if c.Cluster != "" && c.Cluster != name {
-			return "", errors.New(errors.KindForeign, "node %s already belongs to cluster %s, in which this node's empty data directory (%s) has no part: "+
-				"remove the member %s there and let this node join as a new one, or correct the bootstrap list", c.Node, c.Cluster, d.Self.dir, self.Node)
+			return "", errors.New(errors.KindForeign, "node %s already belongs to cluster %s, in which this node's "+
+				"empty data directory (%s) has no part: remove the member %s there and let this node join as a "+
+				"new one, or correct the bootstrap list", c.Node, c.Cluster, d.Self.dir, self.Node)
 		}
 	}
 	return "", d.adopt(name, all)
@@ -147,12 +150,14 @@ func (d *Discovery) CheckListed(ctx context.Context, members func() []string) er
 			return nil
 		}
 		if silent && !warned {
-			d.Log.Warn("a node that this one was told of belongs to another cluster; unless a member of its own answers, this node ends", "node", other.Node,
+			d.Log.Warn("a node that this one was told of belongs to another cluster; unless a member of its own "+
+				"answers, this node ends", "node", other.Node,
 				"at", other.Address, "cluster", other.Cluster, "own", own, "in", MembersWait)
 		}
 		if !silent || time.Since(begun) >= MembersWait {
-			return errors.New(errors.KindForeign, "data directory %s belongs to cluster %s, but node %s at %s, which this node was told of, to cluster %s: "+
-				"start with the directory or the list of nodes that was meant", d.Self.dir, own, other.Node, other.Address, other.Cluster)
+			return errors.New(errors.KindForeign, "data directory %s belongs to cluster %s, but node %s at %s, which "+
+				"this node was told of, to cluster %s: start with the directory or the list of nodes that was meant",
+				d.Self.dir, own, other.Node, other.Address, other.Cluster)
 		}
 		if err := retry.Sleep(ctx, time.Second); err != nil {
 			return err

@@ -93,7 +93,8 @@ func Load(dir string, node blockstore.NodeID) (*Record, error) {
 		return nil, err
 	}
 	if id.Node != node {
-		return nil, errors.New(errors.KindForeign, "data directory %s belongs to node %q, not %q: start with that id, or with another directory", dir, id.Node, node)
+		return nil, errors.New(errors.KindForeign, "data directory %s belongs to node %q, not %q: start with that id, "+
+			"or with another directory", dir, id.Node, node)
 	}
 	return id, nil
 }

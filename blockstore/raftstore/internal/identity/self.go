@@ -37,7 +37,11 @@ func (s *Self) Record() *Record {
 }
 
 // Cluster returns the cluster id in hex, or "" while there is none.
-func (s *Self) Cluster() string { return s.Record().Cluster }
+func (s *Self) Cluster() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.record.Cluster
+}
 
 // ServerID returns the node's Raft id.
 func (s *Self) ServerID() raft.ServerID { return s.Record().ServerID() }
@@ -112,5 +116,6 @@ func (s *Self) WriteRecoveredConfiguration(stores *raftlog.Stores, log *slog.Log
 }
 
 func (f Founder) voter() raft.Server {
-	return raft.Server{Suffrage: raft.Voter, ID: ServerID(f.Node, f.Incarnation), Address: ServerAddress(f.Address, f.Incarnation)}
+	return raft.Server{Suffrage: raft.Voter, ID: ServerID(f.Node, f.Incarnation),
+		Address: ServerAddress(f.Address, f.Incarnation)}
 }

@@ -45,7 +45,8 @@ func AppendEntryHead(dst []byte, l *raft.Log) []byte {
 // DecodeEntry decodes the entry at index; out's slices point into b. Errors: KindTooNew, KindCorrupt.
 func DecodeEntry(index uint64, b []byte, out *raft.Log) error {
 	if len(b) > 0 && b[0] != entryVersion {
-		return errors.New(errors.KindTooNew, "log entry %d has version %d, this binary knows %d: use a newer binary", index, b[0], entryVersion)
+		return errors.New(errors.KindTooNew, "log entry %d has version %d, this binary knows %d: use a newer binary",
+			index, b[0], entryVersion)
 	}
 	if len(b) < entryHeadBytes || b[2]&^flagsKnown != 0 || b[3] != 0 {
 		return errors.New(errors.KindCorrupt, "log entry %d of %d bytes makes no sense", index, len(b))
@@ -53,7 +54,8 @@ func DecodeEntry(index uint64, b []byte, out *raft.Log) error {
 	ext := uint64(binary.LittleEndian.Uint32(b[4:]))
 	nsec := binary.LittleEndian.Uint32(b[24:])
 	if ext > uint64(len(b)-entryHeadBytes) || nsec >= 1e9 {
-		return errors.New(errors.KindCorrupt, "log entry %d of %d bytes makes no sense (%d bytes of extensions)", index, len(b), ext)
+		return errors.New(errors.KindCorrupt, "log entry %d of %d bytes makes no sense (%d bytes of extensions)",
+			index, len(b), ext)
 	}
 	*out = raft.Log{Index: index, Type: raft.LogType(b[1]), Term: binary.LittleEndian.Uint64(b[8:])}
 	if b[2]&flagZeroTime == 0 {

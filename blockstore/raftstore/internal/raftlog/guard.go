@@ -70,7 +70,8 @@ func (g *guard) call(op string, harmless func(error) bool, f func() error) error
 		return err
 	}
 	timer := time.AfterFunc(g.deadline, func() {
-		g.fail(errors.New(errors.KindTimeout, "%s: %s has not returned for %v: the disk hangs, and this node must not go on as if it did not", g.what, op, g.deadline))
+		g.fail(errors.New(errors.KindTimeout, "%s: %s has not returned for %v: the disk hangs, and this node must not "+
+			"go on as if it did not", g.what, op, g.deadline))
 	})
 	err := f()
 	timer.Stop()

@@ -43,7 +43,8 @@ type poweredSnapshots struct {
 	p Power
 }
 
-func (s poweredSnapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+func (s poweredSnapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft.Configuration,
+	confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.SnapshotStore.Create(v, index, term, conf, confIndex, trans)
 	if err != nil {
 		return nil, err

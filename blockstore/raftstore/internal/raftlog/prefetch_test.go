@@ -18,12 +18,12 @@ import (
 	"dfs/wal/seglog"
 )
 
-// aheadOptions are those of a log whose entries all come from its files, in pieces of 1 MiB.
+// aheadOptions describes a log without a cache that prefetches in pieces of 1 MiB.
 func aheadOptions() Options {
 	return Options{CacheBytes: -1, AheadBytes: prefetchPieces << 20, Seg: seglog.Options{SegmentBytes: 4 << 20}}
 }
 
-// storeLarge appends entries of 64 KiB, whose content tells index and term.
+// storeLarge appends entries of 64 KiB whose content encodes index and term.
 func storeLarge(t testing.TB, s raft.LogStore, from, to, term uint64) {
 	t.Helper()
 	for i := from; i <= to; i += 8 {
@@ -51,7 +51,7 @@ func readLarge(t testing.TB, s *Store, index, term uint64) {
 // settle waits until nothing is being read ahead any more.
 func (a *prefetcher) settle() { a.fills.Wait() }
 
-// TestReadAhead: a reader in order finds what it asks for read in large pieces, within the bound, also the entry that it got last.
+// TestReadAhead: a sequential reader is served from large reads within the memory bound, including its previous entry.
 func TestReadAhead(t *testing.T) {
 	o := aheadOptions()
 	s := openTestLog(t, KindSeg, t.TempDir(), o)
@@ -82,7 +82,7 @@ func TestReadAhead(t *testing.T) {
 	}
 }
 
-// TestReadAheadForSeveral: each of more readers than there may be gets what it asks for, and no more memory is used.
+// TestReadAheadForSeveral: more readers than cursors all get their entries, within the same memory bound.
 func TestReadAheadForSeveral(t *testing.T) {
 	o := aheadOptions()
 	o.AheadBytes = 4 << 20
@@ -99,7 +99,7 @@ func TestReadAheadForSeveral(t *testing.T) {
 	}
 }
 
-// TestReadAheadOfWhatIsRemoved: what was read ahead, and what is being read at the time, is not handed out once it has been removed.
+// TestReadAheadOfWhatIsRemoved: a removed entry is returned neither from a finished nor from a pending prefetch.
 func TestReadAheadOfWhatIsRemoved(t *testing.T) {
 	for _, under := range []bool{false, true} {
 		t.Run(fmt.Sprintf("under a read %v", under), func(t *testing.T) {
@@ -298,7 +298,7 @@ func TestReadAheadIsGivenUp(t *testing.T) {
 	})
 }
 
-// TestReadAheadTellsDamageWhereItIs: the entries in front of a damaged one are given, and it is an error each time.
+// TestReadAheadTellsDamageWhereItIs: the entries before a damaged one are returned, and that one fails every time.
 func TestReadAheadTellsDamageWhereItIs(t *testing.T) {
 	dir := t.TempDir()
 	s := openTestLog(t, KindSeg, dir, aheadOptions())

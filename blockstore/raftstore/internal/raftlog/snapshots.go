@@ -94,10 +94,12 @@ type watchedSnapshots struct {
 
 // Create starts a manifest. A disk failure stops the node: a follower that waits for a snapshot writes nothing else
 // and would otherwise look healthy.
-func (w watchedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+func (w watchedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft.Configuration,
+	confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := w.SnapshotStore.Create(v, index, term, conf, confIndex, trans)
 	if stderrors.Is(err, syscall.EIO) || stderrors.Is(err, syscall.EROFS) {
-		w.stores.cfg.Fail(errors.New(errors.KindIO, "cannot store the manifest of the checkpoint at log index %d; check the disk, then start this node again or replace it: %w", index, err))
+		w.stores.cfg.Fail(errors.New(errors.KindIO, "cannot store the manifest of the checkpoint at log index %d; "+
+			"check the disk, then start this node again or replace it: %w", index, err))
 	}
 	return sink, err
 }

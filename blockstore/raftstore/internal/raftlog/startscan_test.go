@@ -9,8 +9,7 @@ import (
 	"dfs/wal/seglog"
 )
 
-// TestStartScan: in the order of raft's scan commands come without their data and everything else whole; out of that order, and
-// when the scan is over, everything comes whole.
+// TestStartScan: during the scan, and only in its order, commands come without their data.
 func TestStartScan(t *testing.T) {
 	l, err := Open(KindSeg, t.TempDir(), Options{CacheBytes: -1, Seg: seglog.Options{SegmentBytes: 1 << 20}})
 	if err != nil {

@@ -104,7 +104,8 @@ func Open(kind Kind, dir string, o Options) (*Store, error) {
 		return nil, errors.New(errors.KindInvalid, "unknown kind of log %q: use %q or %q", kind, KindSeg, KindBolt)
 	}
 	if exists(other) {
-		return nil, errors.New(errors.KindInvalid, "the log under %s is of another kind than %q (%s is there): start with the kind it was made with", dir, kind, other)
+		return nil, errors.New(errors.KindInvalid, "the log under %s is of another kind than %q (%s is there): start "+
+			"with the kind it was made with", dir, kind, other)
 	}
 	var back backend
 	var err error
@@ -117,7 +118,8 @@ func Open(kind Kind, dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{back: back, log: o.Logger, covered: o.Covered, needed: o.Needed, neededBytes: o.NeededBytes, holdBytes: o.HoldBytes}
+	s := &Store{back: back, log: o.Logger, covered: o.Covered, needed: o.Needed, neededBytes: o.NeededBytes,
+		holdBytes: o.HoldBytes}
 	s.cache.init(o.CacheBytes, o.IdleRelease)
 	s.prefetch.init(o.AheadBytes, o.IdleRelease)
 	if b, ok := back.(*segBackend); ok {
@@ -201,7 +203,8 @@ func (s *Store) exceedsHoldLimit() bool {
 	}
 	if !s.loggedCut {
 		s.loggedCut = true
-		s.log.Info("the log that is kept for a replica that copies has reached its limit and is cut", "bytes", s.back.bytesSince(0), "limit", limit)
+		s.log.Info("the log that is kept for a replica that copies has reached its limit and is cut", "bytes",
+			s.back.bytesSince(0), "limit", limit)
 	}
 	return true
 }
@@ -223,7 +226,8 @@ func (s *Store) Agree(index, term uint64) error {
 			return err
 		}
 	}
-	s.log.Info("log entries that may not be what the snapshot covers are removed", "first", first, "last", last, "snapshot", index)
+	s.log.Info("log entries that may not be what the snapshot covers are removed", "first", first, "last", last,
+		"snapshot", index)
 	if last <= index {
 		return s.reset()
 	}
@@ -241,7 +245,8 @@ func (s *Store) reset() error {
 
 func (s *Store) skipGap(last, next uint64) error {
 	if s.covered != nil && s.covered() < next-1 {
-		return errors.New(errors.KindInvalid, "raft appends entry %d to a log that ends at %d, but the snapshot only reaches %d: this node must fetch its state anew", next, last, s.covered())
+		return errors.New(errors.KindInvalid, "raft appends entry %d to a log that ends at %d, but the snapshot only "+
+			"reaches %d: this node must fetch its state anew", next, last, s.covered())
 	}
 	s.log.Info("the log begins anew behind a snapshot", "oldLast", last, "next", next)
 	return s.reset()
@@ -268,7 +273,8 @@ func (s *Store) DeleteRange(lo, hi uint64) error {
 		}
 		return s.deleteFront(max(s.deferred, hi+1))
 	}
-	return errors.New(errors.KindInvalid, "delete log entries %d to %d out of the middle of %d to %d: a log has no holes", lo, hi, first, last)
+	return errors.New(errors.KindInvalid, "delete log entries %d to %d out of the middle of %d to %d: a log has no "+
+		"holes", lo, hi, first, last)
 }
 
 // deleteFront removes the entries below before, and defers the removal of those that followers need.

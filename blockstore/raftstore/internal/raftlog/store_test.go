@@ -227,7 +227,7 @@ func TestHoldDeletes(t *testing.T) {
 	}
 }
 
-// What is held for a replica that copies is bounded in bytes, too.
+// TestHeldLogIsBoundedInBytes: the log kept for a copying replica has a limit.
 func TestHeldLogIsBoundedInBytes(t *testing.T) {
 	for _, kind := range []Kind{KindSeg, KindBolt} {
 		o := logOptions()
@@ -300,7 +300,7 @@ func TestCacheIsBoundedAndDropped(t *testing.T) {
 
 func TestKindsAreNotMixed(t *testing.T) {
 	dir := t.TempDir()
-	openTestLog(t, KindSeg, dir, logOptions()).Close()
+	must(t, openTestLog(t, KindSeg, dir, logOptions()).Close())
 	if _, err := Open(KindBolt, dir, logOptions()); !errors.Is(err, errors.KindInvalid) {
 		t.Fatal(err)
 	}
@@ -341,7 +341,7 @@ func FuzzDecodeLog(f *testing.F) {
 	})
 }
 
-// fakeStore fails or hangs when told to.
+// fakeStore fails or hangs on demand.
 type fakeStore struct {
 	raft.InmemStore
 	err   error
@@ -484,7 +484,8 @@ func runRaftOnce(t *testing.T, logs raft.LogStore, stable raft.StableStore, snap
 	return 50
 }
 
-// Entries that others need stay when the front is removed, up to the limit, and go when they are needed no more.
+// TestLogKeepsWhatIsNeeded: entries that followers need survive compaction up to the limit, and go once they are not
+// needed.
 func TestLogKeepsWhatIsNeeded(t *testing.T) {
 	for _, kind := range []Kind{KindSeg, KindBolt} {
 		need, limit := uint64(math.MaxUint64), int64(1<<40)
@@ -538,7 +539,7 @@ func TestLogKeepsWhatIsNeeded(t *testing.T) {
 	}
 }
 
-// trimmed is Trim, when no entry is being written.
+// trimmed retries Trim until no append is in progress.
 func trimmed(s *Store) int64 {
 	for {
 		if spare, done := s.Trim(); done {
@@ -548,7 +549,7 @@ func trimmed(s *Store) int64 {
 	}
 }
 
-// TestBoltLogFails: what the other kind of log says of a file that is closed, and of entries that do not follow.
+// TestBoltLogFails: the errors of the bolt log for a gap, a closed file and garbage.
 func TestBoltLogFails(t *testing.T) {
 	b, err := openBoltBackend(filepath.Join(t.TempDir(), "log.db"))
 	must(t, err)

@@ -71,7 +71,8 @@ func (e *Elections) noteElection(term uint64) {
 	}
 	e.setTimeouts(r, 0)
 	if failed > 1 {
-		e.log.Warn("elections keep failing, so their timeout grows; if disks or network are slow, raise --heartbeat-timeout on every node",
+		e.log.Warn("elections keep failing, so their timeout grows; if disks or network are slow, raise "+
+			"--heartbeat-timeout on every node",
 			"failed", failed, "timeout", e.followerTimeout())
 	}
 }

@@ -91,7 +91,8 @@ func (e *earlyAppends) answer(target raft.ServerAddress, args *raft.AppendEntrie
 
 // sameEntries reports whether two requests of one leader carry the same entries after the same previous entry.
 func sameEntries(a, b *raft.AppendEntriesRequest) bool {
-	return a.Term == b.Term && a.PrevLogEntry == b.PrevLogEntry && a.PrevLogTerm == b.PrevLogTerm && len(a.Entries) == len(b.Entries) &&
+	return a.Term == b.Term && a.PrevLogEntry == b.PrevLogEntry && a.PrevLogTerm == b.PrevLogTerm &&
+		len(a.Entries) == len(b.Entries) &&
 		a.Entries[0].Index == b.Entries[0].Index && a.Entries[len(a.Entries)-1].Term == b.Entries[len(b.Entries)-1].Term
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Only what raft would send next goes early, and what raft then sends is answered by it only if it is the same.
+// TestEarlyRequests: only raft's next request goes early, and its reply serves only an identical request.
 func TestEarlyRequests(t *testing.T) {
 	entry := func(index, term uint64) *raft.Log {
 		return &raft.Log{Index: index, Term: term, Type: raft.LogCommand}
@@ -59,8 +59,8 @@ func TestEarlyRequests(t *testing.T) {
 	}
 }
 
-// TestEarlyRequestsAreAsLongAsRafts: under load raft writes one entry more than it sends in a request. What went early answers that request all the same,
-// so nothing is sent twice.
+// TestEarlyRequestsAreAsLongAsRafts: under load raft writes one entry more than it sends. The early request still
+// matches, so nothing is sent twice.
 func TestEarlyRequestsAreAsLongAsRafts(t *testing.T) {
 	written := make([]*raft.Log, EntriesMax+1) // raft takes one proposal, then up to MaxAppendEntries that wait
 	for i := range written {

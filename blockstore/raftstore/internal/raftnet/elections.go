@@ -61,7 +61,8 @@ type preVote struct {
 
 // beforePreVote is called before a pre-vote request is sent, and done after the reply. It enforces rule 4 for a
 // candidacy that raft's own timer started.
-func (e *Elections) beforePreVote(member raft.ServerAddress, req *raft.RequestPreVoteRequest, closed <-chan struct{}) (done func(granted bool)) {
+func (e *Elections) beforePreVote(member raft.ServerAddress, req *raft.RequestPreVoteRequest,
+	closed <-chan struct{}) (done func(granted bool)) {
 	select {
 	case <-time.After(e.remaining(time.Now(), 0)):
 	case <-closed:

@@ -66,7 +66,8 @@ func sealFrame(b []byte, kind byte) {
 // encodeAppend encodes a request's head and body into buf, which it may grow, and returns the payloads uncopied. It
 // returns false if a frame cannot hold the request.
 func encodeAppend(buf []byte, a *raft.AppendEntriesRequest, payloads [][]byte) (frame []byte, data [][]byte, size int, ok bool) {
-	if len(a.ID) > 0xffff || len(a.Addr) > 0xffff || len(a.Leader) > 0xffff || len(a.Entries) > appendCountMax || a.ProtocolVersion < 0 {
+	if len(a.ID) > 0xffff || len(a.Addr) > 0xffff || len(a.Leader) > 0xffff || len(a.Entries) > appendCountMax ||
+		a.ProtocolVersion < 0 {
 		return buf, payloads, 0, false
 	}
 	le := binary.LittleEndian
@@ -146,10 +147,12 @@ func readFrame(r io.Reader, kind byte) ([]byte, error) {
 		return nil, errors.New(errors.KindForeign, "what arrives is no frame of log entries")
 	}
 	if head[4] > appendVersion {
-		return nil, errors.New(errors.KindTooNew, "a frame of log entries has version %d, this program knows %d: upgrade this node", head[4], appendVersion)
+		return nil, errors.New(errors.KindTooNew, "a frame of log entries has version %d, this program knows %d: "+
+			"upgrade this node", head[4], appendVersion)
 	}
 	size := le.Uint32(head[8:])
-	if le.Uint32(head[16:]) != crc.Checksum(head[:16]) || head[4] == 0 || head[5] != kind || le.Uint16(head[6:]) != 0 || size > appendBodyMax {
+	if le.Uint32(head[16:]) != crc.Checksum(head[:16]) || head[4] == 0 || head[5] != kind ||
+		le.Uint16(head[6:]) != 0 || size > appendBodyMax {
 		return nil, errors.New(errors.KindCorrupt, "the head of a frame of log entries is damaged")
 	}
 	body := make([]byte, size)
@@ -179,7 +182,8 @@ func decodeAppend(b []byte) (a *raft.AppendEntriesRequest, payloads []*raft.Log,
 	if len(b) < requestFixed {
 		return nil, nil, nil, errFrame
 	}
-	a = &raft.AppendEntriesRequest{Term: le.Uint64(b), PrevLogEntry: le.Uint64(b[8:]), PrevLogTerm: le.Uint64(b[16:]), LeaderCommitIndex: le.Uint64(b[24:])}
+	a = &raft.AppendEntriesRequest{Term: le.Uint64(b), PrevLogEntry: le.Uint64(b[8:]), PrevLogTerm: le.Uint64(b[16:]),
+		LeaderCommitIndex: le.Uint64(b[24:])}
 	a.ProtocolVersion = raft.ProtocolVersion(le.Uint32(b[32:]))
 	names := [...]*[]byte{&a.ID, &a.Addr, &a.Leader}
 	var ok bool
@@ -272,7 +276,8 @@ func readReply(r io.Reader, resp *raft.AppendEntriesResponse) (problem string, e
 	if uint64(len(b)) != replyFixed+id+addr+text || flags&^(flagSuccess|flagNoBackoff) != 0 {
 		return "", errFrame
 	}
-	*resp = raft.AppendEntriesResponse{Term: le.Uint64(b), LastLog: le.Uint64(b[8:]), Success: flags&flagSuccess != 0, NoRetryBackoff: flags&flagNoBackoff != 0}
+	*resp = raft.AppendEntriesResponse{Term: le.Uint64(b), LastLog: le.Uint64(b[8:]), Success: flags&flagSuccess != 0,
+		NoRetryBackoff: flags&flagNoBackoff != 0}
 	resp.ProtocolVersion = raft.ProtocolVersion(le.Uint32(b[16:]))
 	b = b[replyFixed:]
 	resp.ID, resp.Addr = b[:id:id], b[id:id+addr:id+addr]

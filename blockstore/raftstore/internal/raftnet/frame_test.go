@@ -98,7 +98,7 @@ func TestAppendFramesComeBackAsTheyWere(t *testing.T) {
 	}
 }
 
-// TestAppendFrameCutShortIsNoRequest: wherever the bytes end, it is no request; only before the first it is a plain end.
+// TestAppendFrameCutShortIsNoRequest: a truncated frame is an error; only an end before its first byte is io.EOF.
 func TestAppendFrameCutShortIsNoRequest(t *testing.T) {
 	a := &raft.AppendEntriesRequest{Term: 3, Entries: []*raft.Log{{Index: 1, Data: []byte("small")}, {Index: 2, Data: make([]byte, appendInlineMax+9)}}}
 	b := encoded(t, a)
@@ -110,8 +110,8 @@ func TestAppendFrameCutShortIsNoRequest(t *testing.T) {
 	}
 }
 
-// TestDamagedAppendFrameIsRefused: a bit that is wrong anywhere but in data with a checksum of its own is noticed, and in the
-// head before memory is taken.
+// TestDamagedAppendFrameIsRefused: a flipped bit outside the payloads is detected, and in the head before any
+// allocation.
 func TestDamagedAppendFrameIsRefused(t *testing.T) {
 	a := &raft.AppendEntriesRequest{Term: 3, Entries: []*raft.Log{{Index: 1, Type: raft.LogConfiguration, Data: make([]byte, 2*appendInlineMax)}, {Index: 2, Data: make([]byte, appendInlineMax+9)}}}
 	frame, _, _, ok := encodeAppend(nil, a, nil)
@@ -136,7 +136,7 @@ func TestDamagedAppendFrameIsRefused(t *testing.T) {
 	}
 }
 
-// TestNoFrameForTheTooGreat: what a frame's reader would refuse is not sent in one.
+// TestNoFrameForTheTooGreat: a request that the reader would refuse is not encoded.
 func TestNoFrameForTheTooGreat(t *testing.T) {
 	many := make([]*raft.Log, appendCountMax+1)
 	for i := range many {
@@ -227,7 +227,7 @@ func TestGoldenAppendFrames(t *testing.T) {
 	golden.Check(t, "append-answer-v1.hex", encodeReply(nil, resp, "told"))
 }
 
-// TestFramesThatMakeNoSense: frames whose checksums fit and whose bodies cannot be.
+// TestFramesThatMakeNoSense: malformed bodies with matching checksums are refused.
 func TestFramesThatMakeNoSense(t *testing.T) {
 	le := binary.LittleEndian
 	frame := encoded(t, &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("a"), Addr: []byte("a:1")},

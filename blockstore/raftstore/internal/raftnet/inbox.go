@@ -33,7 +33,8 @@ type inbox struct {
 }
 
 func newInbox(timeout time.Duration, replica Replica, elections *Elections) *inbox {
-	return &inbox{timeout: timeout, replica: replica, elections: elections, rpcs: make(chan raft.RPC), closed: make(chan struct{})}
+	return &inbox{timeout: timeout, replica: replica, elections: elections, rpcs: make(chan raft.RPC),
+		closed: make(chan struct{})}
 }
 
 // forward passes on the requests that raft's own transport has received.

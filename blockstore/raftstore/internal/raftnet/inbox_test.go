@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestTrimToSnapshot: what a snapshot covers is taken out of a leader's request, and nothing else is.
+// TestTrimToSnapshot: exactly what the snapshot covers is removed from a request.
 func TestTrimToSnapshot(t *testing.T) {
 	for _, tc := range []struct{ prev, first, last, covered, wantPrev, wantFirst uint64 }{
 		{9, 10, 12, 0, 9, 10},  // no snapshot

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A request is lengthened by what is committed and can be read, within its bounds.
+// TestLengthen: only committed, readable entries are added, within the bounds.
 func TestLengthen(t *testing.T) {
 	for _, tt := range []struct {
 		name                    string

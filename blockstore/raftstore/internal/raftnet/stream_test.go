@@ -10,7 +10,7 @@ import (
 	"dfs/internal/errors"
 )
 
-// TestAskedAgainBesideADial: nor does it if another node, the dead leader, is dialled in that moment.
+// TestAskedAgainBesideADial: a dial to another member does not end the retries on stale connections.
 func TestAskedAgainBesideADial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for dialled, want := range map[raft.ServerAddress]int{"voter": 1, "leader": connsKept + 1} {

@@ -91,7 +91,8 @@ func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	}
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		r := t.raft()
-		if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r != nil && r.State() == raft.Follower && r.CurrentTerm() == req.Term {
+		if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r != nil && r.State() == raft.Follower &&
+			r.CurrentTerm() == req.Term {
 			t.stores.Heartbeats.Add(1)
 			defer t.stores.Heartbeats.Add(-1)
 			handle(rpc)
@@ -106,7 +107,8 @@ func (t *Transport) Consumer() <-chan raft.RPC { return t.wire.inbox.rpcs }
 
 // AppendEntries sends entries over the append wire. Requests without entries, and those to an older node, use raft's
 // transport.
-func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse) error {
 	err := t.append(id, target, args, resp)
 	if err == nil {
 		t.followers.answered(id, args, resp, time.Now())
@@ -114,7 +116,8 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	return err
 }
 
-func (t *Transport) append(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *Transport) append(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse) error {
 	if len(args.Entries) > 0 {
 		if t.early.answer(target, args, resp) {
 			t.early.acknowledged(target, args)
@@ -139,7 +142,8 @@ func (t *Transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 // member. If a node was replaced while another was away, those two could not elect a leader although they are a
 // majority. The Raft algorithm needs no such check: a stale log gets no majority, and a follower that hears from its
 // leader refuses anyway.
-func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest,
+	resp *raft.RequestVoteResponse) error {
 	t.elections.noteElection(args.Term)
 	anonymous := *args
 	anonymous.ID = nil
@@ -147,7 +151,8 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 }
 
 // RequestPreVote sends a pre-vote request when Elections allows it.
-func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest,
+	resp *raft.RequestPreVoteResponse) error {
 	done := t.elections.beforePreVote(target, args, t.wire.inbox.closed)
 	err := t.own.retryStale(target, func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
 	done(err == nil && resp.Granted)
@@ -164,7 +169,8 @@ func (t *Transport) Close() error {
 
 // InstallSnapshot sends a manifest, and defers log compaction for the follower's copy. Raft also calls it again and
 // again for a dead follower, so the log is kept only for one that replies to heartbeats.
-func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
+	resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	hold := func() {
 		if t.followers.alive(id, args.Term, time.Now()) {
 			t.stores.Hold.Renew()

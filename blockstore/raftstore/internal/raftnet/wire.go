@@ -81,7 +81,8 @@ type appendConn struct {
 // send sends a request and waits for the reply. If done is false the request must use raft's transport, because the
 // target is older or no frame can hold the request. An error is either the peer's, or that of the connection, which is
 // then closed. A request that fails on a stale connection is sent once more.
-func (w *appendWire) send(target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (done bool, err error) {
+func (w *appendWire) send(target raft.ServerAddress, args *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse) (done bool, err error) {
 	for range 2 {
 		var stale bool
 		if done, stale, err = w.attempt(target, args, resp); !stale {
@@ -92,7 +93,8 @@ func (w *appendWire) send(target raft.ServerAddress, args *raft.AppendEntriesReq
 }
 
 // attempt is send on one connection. It sets stale if a reused connection failed as if the peer had closed it.
-func (w *appendWire) attempt(target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (done, stale bool, err error) {
+func (w *appendWire) attempt(target raft.ServerAddress, args *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse) (done, stale bool, err error) {
 	c, reused, err := w.take(target)
 	if c == nil {
 		return err != nil, false, err
@@ -109,7 +111,8 @@ func (w *appendWire) attempt(target raft.ServerAddress, args *raft.AppendEntries
 	problem, err := c.exchange(size, w.limit(size), resp)
 	if err != nil {
 		c.conn.Close()
-		return true, reused && time.Since(begun) <= staleWithin, errors.New(errors.KindUnavailable, "cannot send %d log entries to %s: %w", len(args.Entries), target, err)
+		return true, reused && time.Since(begun) <= staleWithin, errors.New(errors.KindUnavailable, "cannot send %d "+
+			"log entries to %s: %w", len(args.Entries), target, err)
 	}
 	w.giveBack(target, c)
 	if problem != "" {
@@ -197,7 +200,8 @@ func (w *appendWire) accept() {
 		select {
 		case w.slots <- struct{}{}:
 		default:
-			w.log.Error("too many connections bring log entries; the newest is closed", "from", conn.RemoteAddr().String(), "limit", appendConnsMax)
+			w.log.Error("too many connections bring log entries; the newest is closed", "from",
+				conn.RemoteAddr().String(), "limit", appendConnsMax)
 			conn.Close()
 			continue
 		}

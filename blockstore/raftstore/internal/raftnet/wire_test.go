@@ -22,7 +22,7 @@ import (
 
 var wireCluster = mux.ClusterID{1, 2, 3}
 
-// wireEnd is one node's end of the wire, over real TCP. Its raft is the test.
+// wireEnd is one node's end of the wire over TCP. The test plays raft.
 type wireEnd struct {
 	*appendWire
 	mux     *mux.Mux
@@ -40,7 +40,7 @@ func newWireEnd(t *testing.T, at string, inc identity.Incarnation, timeout time.
 	log := slog.New(slog.DiscardHandler)
 	e := &wireEnd{mux: mux.New(l, log), raftWay: make(chan raft.RPC)}
 	e.mux.SetCluster(wireCluster, uint64(inc))
-	go e.mux.Serve()
+	go func() { _ = e.mux.Serve() }() // ends with e.end
 	e.address = identity.ServerAddress(l.Addr().String(), inc)
 	e.appendWire = newAppendWire(&stream{Listener: e.mux.Append(), greet: e.greet, cluster: wireCluster, address: e.address},
 		newInbox(timeout, nil, nil), log)
@@ -56,7 +56,7 @@ func (e *wireEnd) greet(ctx context.Context, d mux.Dialer, addr string, id mux.C
 
 func (e *wireEnd) end() {
 	e.close()
-	e.mux.Close()
+	_ = e.mux.Close()
 }
 
 // answer answers what arrives with f, until the end is closed.
@@ -111,7 +111,7 @@ func TestWireCarriesRequestsAndAnswers(t *testing.T) {
 	}
 }
 
-// TestWireTellsTheOtherSidesErrors: they leave the connection as it is.
+// TestWireTellsTheOtherSidesErrors: a peer's error leaves the connection usable.
 func TestWireTellsTheOtherSidesErrors(t *testing.T) {
 	a, b := newWireEnd(t, "127.0.0.1:0", 1, 5*time.Second), newWireEnd(t, "127.0.0.1:0", 2, 5*time.Second)
 	b.answer(func(*raft.AppendEntriesRequest) (*raft.AppendEntriesResponse, error) { return nil, io.ErrNoProgress })
@@ -126,7 +126,7 @@ func TestWireTellsTheOtherSidesErrors(t *testing.T) {
 	}
 }
 
-// TestWireToARestartedNode: the connection that is kept is one that the node has left; the next request goes over another, and no error is told.
+// TestWireToARestartedNode: a request on a stale connection is repeated on a new one, without an error.
 func TestWireToARestartedNode(t *testing.T) {
 	a, b := newWireEnd(t, "127.0.0.1:0", 1, 5*time.Second), newWireEnd(t, "127.0.0.1:0", 2, 5*time.Second)
 	b.answer(accepting)
@@ -148,7 +148,7 @@ func TestWireToARestartedNode(t *testing.T) {
 	}
 }
 
-// TestWireAfterARestart: the old connection breaks, which is told, and the next request finds the new process.
+// TestWireAfterARestart: a request to a stopped node fails, and the next one finds its new process.
 func TestWireAfterARestart(t *testing.T) {
 	a, b := newWireEnd(t, "127.0.0.1:0", 1, 5*time.Second), newWireEnd(t, "127.0.0.1:0", 2, 5*time.Second)
 	b.answer(accepting)
@@ -175,8 +175,7 @@ func TestWireAfterARestart(t *testing.T) {
 	}
 }
 
-// TestWireGivesUpOnASilentNode: the answer is waited for within bounds, and the connection, on which it may
-// still come, is not used again.
+// TestWireGivesUpOnASilentNode: a request times out, and its connection is not reused, since the reply may still come.
 func TestWireGivesUpOnASilentNode(t *testing.T) {
 	a, b := newWireEnd(t, "127.0.0.1:0", 1, 100*time.Millisecond), newWireEnd(t, "127.0.0.1:0", 2, 5*time.Second)
 	arrived := make(chan raft.RPC)
@@ -208,7 +207,7 @@ func TestWireGivesUpOnASilentNode(t *testing.T) {
 	}
 }
 
-// TestWireCloses: with requests in every state, and nothing is left running.
+// TestWireCloses: closing ends requests in every state.
 func TestWireCloses(t *testing.T) {
 	a, b := newWireEnd(t, "127.0.0.1:0", 1, time.Minute), newWireEnd(t, "127.0.0.1:0", 2, time.Minute)
 	results := make(chan error, 3)
@@ -253,7 +252,7 @@ func TestWireBringsRaftsOwnRequests(t *testing.T) {
 	}
 }
 
-// TestWireEndsConnectionsThatBringGarbage: and says so, and others go on.
+// TestWireEndsConnectionsThatBringGarbage: other connections keep working.
 func TestWireEndsConnectionsThatBringGarbage(t *testing.T) {
 	a, b := newWireEnd(t, "127.0.0.1:0", 1, 5*time.Second), newWireEnd(t, "127.0.0.1:0", 2, 5*time.Second)
 	b.answer(accepting)
@@ -302,7 +301,7 @@ func TestWireServesNoMoreThanItsBound(t *testing.T) {
 	ended := make(chan struct{}, len(open))
 	for _, c := range open {
 		go func() {
-			c.Read(make([]byte, 1))
+			_, _ = c.Read(make([]byte, 1)) // returns when the connection is closed
 			ended <- struct{}{}
 		}()
 	}

@@ -78,7 +78,8 @@ func (c *Copier) readDeferred(index uint64, goal *copyGoal) (*raft.Log, error) {
 	case c.currentGoal() != goal:
 		return nil, nil
 	default:
-		return nil, errors.New(errors.KindOf(err), "log entry %d, the next to be applied behind a copy, cannot be read: %w", index, err)
+		return nil, errors.New(errors.KindOf(err), "log entry %d, the next to be applied behind a copy, cannot be "+
+			"read: %w", index, err)
 	}
 }
 

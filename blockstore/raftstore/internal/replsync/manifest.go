@@ -65,7 +65,8 @@ func decodeManifest(b []byte) (*Manifest, error) {
 		return nil, errors.New(errors.KindForeign, "the snapshot is not a manifest of dfs")
 	}
 	if v := le.Uint32(b[4:]); v > manifestVersion {
-		return nil, errors.New(errors.KindTooNew, "the snapshot's manifest has version %d, this program knows %d: upgrade this node", v, manifestVersion)
+		return nil, errors.New(errors.KindTooNew, "the snapshot's manifest has version %d, this program knows %d: "+
+			"upgrade this node", v, manifestVersion)
 	}
 	if le.Uint32(b[8:]) != crc.Checksum(b[manifestHead:]) {
 		return nil, errors.New(errors.KindCorrupt, "the snapshot's manifest is damaged: its checksum does not fit")

@@ -56,5 +56,6 @@ type SuspectFetcher interface {
 type LostFetcher interface {
 	// FetchWithLost is FetchChunk, but reports blocks without a good copy in Lost. An older replica still fails with
 	// KindCorrupt.
-	FetchWithLost(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error)
+	FetchWithLost(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData,
+		uint64, error)
 }

@@ -223,7 +223,8 @@ func (c *pull) askApplied(ctx context.Context) error {
 // source's address would list nothing.
 func (c *pull) noteApplied(applied uint64) error {
 	if applied < c.goal.index {
-		return errors.New(errors.KindNotReached, "replica %s has applied %d, less than the %d to be copied", c.source, applied, c.goal.index)
+		return errors.New(errors.KindNotReached, "replica %s has applied %d, less than the %d to be copied", c.source,
+			applied, c.goal.index)
 	}
 	c.applied = max(c.applied, applied)
 	return nil
@@ -331,7 +332,8 @@ func (c *pull) fetchOne(ctx context.Context, id blockstore.ChunkID) (blockstore.
 		err = errors.New(errors.KindCorrupt, "asked for chunk %v, got %v", id, chunk.ChunkID)
 	}
 	if err == nil && len(chunk.Lost) > 0 {
-		c.copier.log.Error("blocks are copied as damaged: no replica gave a good copy", "vdisk", id.VDisk, "chunk", id.Chunk, "source", c.source)
+		c.copier.log.Error("blocks are copied as damaged: no replica gave a good copy", "vdisk", id.VDisk, "chunk",
+			id.Chunk, "source", c.source)
 	}
 	if err == nil && len(chunk.Data)+len(chunk.Lost) == 0 {
 		last := chunk.LastIndex

@@ -165,7 +165,8 @@ func (r *Repairer) repairFromPeers(ctx context.Context, b blockstore.BadBlock) (
 	if last == nil {
 		last = errors.New(errors.KindUnavailable, "there is no other replica")
 	}
-	return false, errors.New(errors.KindCorrupt, "block %d of vdisk %d is damaged on node %s, and no replica gave a good copy: %w", b.Block, b.VDisk, r.node, last)
+	return false, errors.New(errors.KindCorrupt, "block %d of vdisk %d is damaged on node %s, and no replica gave a "+
+		"good copy: %w", b.Block, b.VDisk, r.node, last)
 }
 
 // beyondHold reports whether apply is held and p may be newer than the held index.
@@ -264,7 +265,8 @@ func (r *Repairer) agreeOnSuspect(ctx context.Context, b blockstore.BadBlock) bo
 	votes := map[string]int{}
 	vote := func(data []byte) bool {
 		votes[string(data)]++
-		return 2*votes[string(data)] > members && r.putRepair(b, PeerBlock{Data: data, Present: true}, "agreement of a majority") == nil
+		return 2*votes[string(data)] > members && r.putRepair(b, PeerBlock{Data: data, Present: true}, "agreement of a "+
+			"majority") == nil
 	}
 	if b.Suspect && vote(mine) {
 		return true
@@ -285,7 +287,8 @@ func (r *Repairer) agreeOnSuspect(ctx context.Context, b blockstore.BadBlock) bo
 			return r.putRepair(b, p, a.addr) == nil
 		}
 		if !p.Unproven && p.Applied >= b.LastIndex && !r.beyondHold(b, p) && vote(p.Data) {
-			r.log.Warn("accepted the redone content of a block that was torn on every replica", "vdisk", b.VDisk, "block", b.Block)
+			r.log.Warn("accepted the redone content of a block that was torn on every replica", "vdisk", b.VDisk,
+				"block", b.Block)
 			return true
 		}
 	}

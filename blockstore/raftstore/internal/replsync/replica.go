@@ -94,7 +94,8 @@ type optional struct {
 	suspectFetcher SuspectFetcher // may be nil
 }
 
-type fetchChunk func(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error)
+type fetchChunk func(ctx context.Context, addr string, id blockstore.ChunkID,
+	minApplied uint64) (blockstore.ChunkData, uint64, error)
 
 // suspectLister is a device that lists the blocks which the redo found damaged.
 type suspectLister interface {

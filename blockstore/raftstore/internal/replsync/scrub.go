@@ -94,7 +94,8 @@ func (s *Scrubber) Scrub(ctx context.Context, bytesPerSecond int64, progress fun
 }
 
 // scrubNext verifies the next batch of chunks, and repeats that while a repair leaves a block unresolved.
-func (s *Scrubber) scrubNext(ctx context.Context, after *blockstore.ChunkID, sum *ScrubProgress) (next *blockstore.ChunkID, err error) {
+func (s *Scrubber) scrubNext(ctx context.Context, after *blockstore.ChunkID,
+	sum *ScrubProgress) (next *blockstore.ChunkID, err error) {
 	found, lost := map[wal.Addr]bool{}, map[wal.Addr]error{}
 	for try := 0; ; try++ {
 		bad, next, err := s.dev.ScrubNext(after, scrubChunks)

@@ -47,7 +47,8 @@ func (s *Source) Chunks(ctx context.Context, after *blockstore.ChunkID, max int)
 }
 
 // Chunk serves PeerFetcher.FetchChunk, or LostFetcher.FetchWithLost if withLost is set.
-func (s *Source) Chunk(ctx context.Context, id blockstore.ChunkID, minApplied uint64, withLost bool) (blockstore.ChunkData, uint64, error) {
+func (s *Source) Chunk(ctx context.Context, id blockstore.ChunkID, minApplied uint64,
+	withLost bool) (blockstore.ChunkData, uint64, error) {
 	if err := s.waitReadable(ctx, minApplied); err != nil {
 		return blockstore.ChunkData{}, 0, err
 	}
@@ -67,7 +68,8 @@ func (s *Source) Chunk(ctx context.Context, id blockstore.ChunkID, minApplied ui
 			return c, s.applier.UpperBound(), nil
 		}
 		if try == Retries {
-			return blockstore.ChunkData{}, 0, errors.New(errors.KindCorrupt, "chunk %v is damaged on node %s: copy it from another", id, s.node)
+			return blockstore.ChunkData{}, 0, errors.New(errors.KindCorrupt,
+				"chunk %v is damaged on node %s: copy it from another", id, s.node)
 		}
 		clear(lost)
 		s.repairer.repairEach(ctx, bad, lost)
@@ -131,7 +133,8 @@ func (s *Source) block(ctx context.Context, a wal.Addr, minApplied uint64, suspe
 			break
 		}
 		if agreed || suspect || !s.repairer.agreeOnSuspect(ctx, bad[0]) {
-			return PeerBlock{}, errors.New(errors.KindCorrupt, "block %d of vdisk %d is damaged on node %s, too", a.Block, a.VDisk, s.node)
+			return PeerBlock{}, errors.New(errors.KindCorrupt, "block %d of vdisk %d is damaged on node %s, too",
+				a.Block, a.VDisk, s.node)
 		}
 	}
 	if b.Present = present[0]&1 != 0; b.Present {
