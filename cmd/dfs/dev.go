@@ -154,7 +154,3 @@ func devBanner(data string, s *devcluster.State) string {
 	fmt.Fprintf(&b, "stop\n  %s dev stop --data %s   (or Ctrl-C where it runs in the foreground)\n\n", self, data)
 	return b.String()
 }
-
-func underLifeline(ctx context.Context) (context.Context, context.CancelFunc) {
-	return devcluster.WithLifeline(ctx)
-}

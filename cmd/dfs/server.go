@@ -13,6 +13,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/assembly"
+	"dfs/internal/devcluster"
 	"dfs/internal/parse"
 )
 
@@ -67,7 +68,7 @@ cluster. A further node is started with --join and then added by "dfs node add".
 }
 
 func runServer(ctx context.Context, f serverFlags) error {
-	ctx, cancel := underLifeline(ctx)
+	ctx, cancel := devcluster.WithLifeline(ctx)
 	defer cancel()
 	log, err := newLogger(f.logLevel)
 	if err != nil {

@@ -64,10 +64,10 @@ func (r *resolver) resolve(ctx context.Context, host string) ([]netip.Addr, erro
 	}
 	if dns := new(net.DNSError); stderrors.As(err, &dns) && dns.IsNotFound {
 		return nil, errors.New(errors.KindUnavailable,
-			"unknown host %q: check the spelling, add the name to DNS or /etc/hosts, or use an IP address", host)
+			"unknown host %s: check the spelling, add the name to DNS or /etc/hosts, or use an IP address", host)
 	}
 	return nil, errors.New(errors.KindUnavailable,
-		"no name server has resolved %q (%v): check /etc/resolv.conf, or use an IP address", host, err)
+		"no name server has resolved %s (%v): check /etc/resolv.conf, or use an IP address", host, err)
 }
 
 func (r *resolver) lastGood(name string) []netip.Addr {

@@ -60,7 +60,7 @@ func TestResolver(t *testing.T) {
 
 		check("an IP address", "fe80::1%eth0", addrs("fe80::1%eth0"), "", 0)
 		script.replies <- nil
-		check("an unknown name", "boxa", nil, `unknown host "boxa"`, 0)
+		check("an unknown name", "boxa", nil, `unknown host boxa`, 0)
 		check("a slow lookup", "boxa", nil, "no name server has resolved", 2*time.Second)
 		check("a second dial during it", "BOXA", nil, "no name server has resolved", 2*time.Second)
 		if calls := script.calls.Load(); calls != 2 {

@@ -121,7 +121,7 @@ func TestSilentNameServer(t *testing.T) {
 	b.serve("a", flags("BOXA.test", portA))
 	nodeB, _ := b.serve("b", flags("boxb.test", portB))
 	harness.Eventually(t, 30*time.Second, "a leader", func() bool { return b.run("status boxa.test:"+portA).code == 0 })
-	write("localhost:" + portA)
+	write("boxa.test:" + portA)
 
 	second.silent.Store(true)
 	nodeB.Kill()
@@ -141,7 +141,7 @@ func TestUnreachableAddresses(t *testing.T) {
 		"--listen 0.0.0.0 --bootstrap a=boxa,b=boxb":         "give --advertise boxa:7470",
 		"--listen [::]:7000 --join boxb":                     "give --advertise THIS_MACHINE:7000",
 		"--listen :7000 --join localhost":                    "give --advertise THIS_MACHINE:7000",
-		"--listen nowhere.test --bootstrap a=nowhere.test":   `unknown host "nowhere.test": check the spelling`,
+		"--listen nowhere.test --bootstrap a=nowhere.test":   `unknown host nowhere.test: check the spelling`,
 		"--listen boxb --bootstrap a=boxb":                   "192.0.2.2 is not an address of this machine",
 		"--heartbeat-timeout 800 --bootstrap a=127.0.0.1":    "13m20s is outside 100ms to 10s",
 		"--heartbeat-timeout 10ms --bootstrap a=127.0.0.1":   "10ms is outside 100ms to 10s",
@@ -171,5 +171,5 @@ func TestClusterOnOneMachine(t *testing.T) {
 		awaitLog(t, log, "this node leads")
 	}
 	_, log := b.serve("c", "--listen "+harness.FreeAddress(t)+" --join nowhere.test")
-	awaitLog(t, log, `unknown host \"nowhere.test\"`)
+	awaitLog(t, log, `unknown host nowhere.test`)
 }
