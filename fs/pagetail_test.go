@@ -3,6 +3,8 @@ package fs
 import "testing"
 
 // TestZeroedTail: zeros behind the end of a page's last write-back are the kernel's until it has read the page anew, however long its drop takes.
+// Since Linux 6.17, write-back zeroes a page beyond the file size that the kernel knows. Those zeros must not replace
+// what another mount has appended.
 func TestZeroedTail(t *testing.T) {
 	k := &lockedPage{0, make(chan struct{})}
 	defer close(k.answered)

@@ -85,6 +85,7 @@ func TestOpenAndKnownOverSessions(t *testing.T) {
 
 // TestClaimsPinNothingWhileTheyWait: a server that goes on under another session has a file open, and the session of a thin client that has gone to
 // another server. A request there, which has that session pinned, gets the file's lock, although its number is the lower one.
+// Pinning the file while waiting for the client's session would deadlock, because requests lock the session first.
 func TestClaimsPinNothingWhileTheyWait(t *testing.T) {
 	synctest.Test(t, testClaimsPinNothingWhileTheyWait)
 }

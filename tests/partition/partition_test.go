@@ -82,6 +82,8 @@ func TestPauses(t *testing.T) {
 }
 
 // TestLossyDisks: disks forget or tear at a loss of power what was not synced, and die.
+// Only this test here catches a missing sync of the log: on ext4 over a loop device, O_DIRECT writes survive the
+// simulated power loss.
 func TestLossyDisks(t *testing.T) {
 	seed := firstSeed(t)
 	w := start(t, seed, eagerArgs, lossyDisks)

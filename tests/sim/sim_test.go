@@ -31,6 +31,7 @@ const (
 // TestSimulation runs seeds, each a cluster of its own that is broken about a hundred times, and prints what they came to.
 // Seeds run in processes of one processor each: so a run is as alike from one time to the next as Go's scheduler allows, and a
 // panic or a hang is one seed's.
+// Bits flip on one node only, and the others are scrubbed before a node is removed: three replicas cannot promise more.
 func TestSimulation(t *testing.T) {
 	switch {
 	case os.Getenv("DFS_SIM_WORKER") != "":

@@ -395,6 +395,7 @@ func TestStopServingNodes(t *testing.T) {
 }
 
 // TestCloseOnStoppedNode: closing a file whose node has just stopped is no error, as it is none where the node is dead.
+// Close must wait longer than the 15 s after which a silent node is given up.
 func TestCloseOnStoppedNode(t *testing.T) {
 	c := start(t)
 	f, err := dial(t, strings.Split(c.Addresses(), ",")[0]).open("f", os.O_WRONLY|os.O_CREATE)
