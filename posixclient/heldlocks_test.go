@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -91,9 +92,9 @@ func TestLockLetGoThroughAnotherDescriptor(t *testing.T) {
 		r, err := filerpc.DialRemote(t.Context(), w.addrs(), 10*time.Second)
 		must(t, err)
 		defer r.Close(t.Context())
-		var used *testNode // which node that is, its first answer decided
+		var used atomic.Pointer[testNode] // which node that is, its first answer decided
 		for _, n := range w.nodes {
-			n.hook.open = func() { used = n }
+			n.hook.open = func() { used.Store(n) }
 		}
 		var fds [2]dfsfs.Handle
 		for i := range fds {
@@ -102,7 +103,7 @@ func TestLockLetGoThroughAnotherDescriptor(t *testing.T) {
 		}
 		must(t, r.SetLock(t.Context(), fds[0], dfsfs.FileLock{Owner: program, End: 9, Type: dfsfs.LockWrite}, false))
 		must(t, letGo(r, fds[1]))
-		used.kill()
+		used.Load().kill()
 		if _, err = r.Write(t.Context(), fds[0], []byte("x"), 0, false); errors.Is(err, errors.KindIO) != (how == "kept") {
 			t.Errorf("%s through another descriptor; a write after the failure of the node: %v", how, err)
 		}
