@@ -37,8 +37,8 @@ quick)
 	scripts/gofmt.sh "$go"
 	{
 		failed=0
-		# The packages under tests run clusters of processes. The tests of fuse and internal/mounting mount.
-		"$go" test -json -count=1 -short -skip "$slow" $("$go" list ./... | grep -v '^dfs/tests/\|^dfs/fuse$\|^dfs/internal/mounting$') || failed=1
+		# The packages under tests run clusters of processes. The other three mount or change their user.
+		"$go" test -json -count=1 -short -skip "$slow" $("$go" list ./... | grep -Ev '^dfs/(tests/.*|fuse|fuse/internal/procfs|internal/mounting)$') || failed=1
 		"$go" test -json -count=1 -run '^Test(GoAPI|RPCs)$' ./tests/release && exit $failed
 	} | "$report" -without-root
 	;;
