@@ -28,6 +28,8 @@ func (f *failingFS) Lookup(context.Context, *fs.Caller, fs.Ino, string) (fs.Entr
 }
 
 // TestMountedBelowFailure: what is mounted on a directory stays there when that cannot be looked up for a while.
+// The kernel forgets a name whose LOOKUP fails, and unmounts what is below it. ENOMEM is the only error that it merely
+// reports.
 func TestMountedBelowFailure(t *testing.T) {
 	f := &failingFS{fakeFS: &fakeFS{}}
 	m := mountFakeWith(t, f, Options{})

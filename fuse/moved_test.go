@@ -74,6 +74,8 @@ func (f *movedFS) Mkdir(context.Context, *fs.Caller, fs.Ino, string, uint32) (fs
 }
 
 // TestMovedAlive: a directory in use, which another mount moves away while its name is removed or replaced here, is not dead for the kernel.
+// The kernel treats the directory that it looked up as the removed one. If another directory has the name by then, the
+// reply is ESTALE and the kernel looks again.
 func TestMovedAlive(t *testing.T) {
 	for what, call := range map[string]func(dir string) error{
 		"rmdir":  func(dir string) error { return unix.Rmdir(filepath.Join(dir, "d")) },

@@ -62,6 +62,7 @@ func (f *fleetingFS) Release(context.Context, fs.Handle) error {
 }
 
 // TestVanished: a name that others replace all the time can be asked about, as on a local file system.
+// The kernel retries a call only once after ESTALE, so the mount keeps the file of the second lookup open for a moment.
 func TestVanished(t *testing.T) {
 	for _, c := range []struct {
 		name  string

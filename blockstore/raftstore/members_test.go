@@ -124,6 +124,8 @@ func TestTransferWhileClosing(t *testing.T) {
 }
 
 // TestTransfersToTheDead: a leader that has tried in vain to hand over still takes proposals.
+// After two failed transfers to one follower, hashicorp/raft refuses all proposals. So a transfer starts only if the
+// follower has just accepted entries.
 func TestTransfersToTheDead(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		c := newCluster(t, "a", "b", "c")

@@ -71,6 +71,7 @@ func TestExpireOnlyWhenIdle(t *testing.T) {
 }
 
 // TestExpireAfterArrival: a name is expired after the reply about it has arrived, and twice more later.
+// A LOOKUP reply that reaches its task after the name was expired would set the timeout again.
 func TestExpireAfterArrival(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, k := newFakeCache()

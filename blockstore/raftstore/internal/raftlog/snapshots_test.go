@@ -10,6 +10,7 @@ import (
 
 // TestManifestOnAFailingDisk: a follower that is too far behind writes nothing but the leader's manifest, so a disk
 // failure there must stop it. A lack of space or descriptors is temporary.
+// hashicorp/raft itself only logs a failure to store a snapshot.
 func TestManifestOnAFailingDisk(t *testing.T) {
 	for errno, stops := range map[syscall.Errno]bool{syscall.EIO: true, syscall.EROFS: true, syscall.ENOSPC: false, syscall.EMFILE: false} {
 		stopped := false
