@@ -42,7 +42,7 @@ func (c *Client) MoveNodes(ctx context.Context, progress func(Event)) (int, erro
 
 // waitStarted gives the nodes at the seeds time to start, and returns the status after that.
 func (c *Client) waitStarted(ctx context.Context, progress func(Event)) (*Status, error) {
-	running := func(n Node) bool { return replies(n) && n.Role != "starting" }
+	running := func(n Node) bool { return replies(n) && n.IsMember() && n.Role != "starting" }
 	for deadline := time.Now().Add(min(startWait, c.leaderWait)); ; {
 		s, err := c.Status(ctx)
 		if err != nil {
