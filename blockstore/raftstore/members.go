@@ -152,7 +152,7 @@ func (ms *membership) Promote(ctx context.Context, id blockstore.NodeID) error {
 		return errors.New(errors.KindBusy, "member %s does not answer, or still copies; promote it later: %w", id, err)
 	}
 	if !ms.isThere(ctx, &Member{Address: addr, Incarnation: inc.String()}) {
-		return errors.New(errors.KindBusy, "the node at %s does not answer as member %s; if its data directory was emptied, remove the member and add it anew", addr, id)
+		return errors.New(errors.KindBusy, "the node at %s does not answer as member %s; if its data directory was emptied, add it anew with dfs node replace", addr, id)
 	}
 	if now := ms.applier.Applied(); applied+promoteLag < now {
 		return errors.New(errors.KindBusy, "member %s has applied %d of %d entries; promote it later", id, applied, now)

@@ -72,7 +72,7 @@ held still at its index (a follower, while the others go on). Exit code 1 if any
 	}
 	c.Flags().StringVar(&node, "node", "", "the node to check on (default: a follower)")
 	return operate(c, 0, nil, func(ctx context.Context, o *operator) error {
-		report, err := o.client.Fsck(ctx, node, func(p admin.FsckProgress) { o.progress.show("%s: %d", p.Step, p.Done) })
+		report, err := o.client.Fsck(ctx, node, func(p admin.FsckProgress) { o.progress.show("checking %s: %d so far", p.Step, p.Done) })
 		if err != nil {
 			return err
 		}
@@ -93,7 +93,7 @@ func newScrubCommand() *cobra.Command {
 			if r.Done {
 				o.printf("node %s: %d chunks checked, %d bad blocks, %d repaired\n", r.Node, r.Chunks, r.Bad, r.Repaired)
 			} else {
-				o.progress.show("node %s: %d chunks, %d bad blocks, %d repaired", r.Node, r.Chunks, r.Bad, r.Repaired)
+				o.progress.show("checking node %s: %d chunks so far, %d bad blocks, %d repaired", r.Node, r.Chunks, r.Bad, r.Repaired)
 			}
 		})
 		return err

@@ -8,12 +8,13 @@ import (
 	"dfs/internal/escape"
 )
 
-// stepLine shows progress. On a terminal it rewrites one line. Elsewhere it prints a line every two seconds.
+// stepLine shows progress. On a terminal it rewrites one line. Elsewhere it prints a changed line every two seconds.
 type stepLine struct {
 	out   io.Writer
 	tty   bool
 	shown bool
 	last  time.Time
+	text  string // the last line
 	form  string // the format of the last line; a line of another format is printed at once
 }
 
@@ -27,9 +28,9 @@ func (s *stepLine) show(format string, args ...any) {
 	case s.tty:
 		_, _ = fmt.Fprintf(s.out, "\r\x1b[K\x1b[?7l%s\x1b[?7h", text) // unwrapped, so that the next line replaces all of it
 		s.shown = true
-	case time.Since(s.last) > 2*time.Second || format != s.form:
+	case time.Since(s.last) > 2*time.Second && text != s.text || format != s.form:
 		_, _ = fmt.Fprintln(s.out, text)
-		s.last, s.form = time.Now(), format
+		s.last, s.text, s.form = time.Now(), text, format
 	}
 }
 

@@ -99,7 +99,7 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 		if leader.Space.CapacityBlocks > 0 {
 			capacity = sizeText(leader.Space.CapacityBlocks * wal.BlockSize)
 		}
-		o.printf("cluster %s: %s of %s used, %d writers attached\n", leader.Cluster,
+		o.printf("cluster %s: %s of %s used, writers attached: %d\n", leader.Cluster,
 			sizeText(leader.Space.UsedBlocks*wal.BlockSize), capacity, leader.Writers)
 	}
 	o.printf("%s\n", s.Summary())

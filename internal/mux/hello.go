@@ -147,7 +147,7 @@ func decodeAnswer(b []byte, addr string) error {
 		return errors.New(errors.KindCorrupt, "node %s got a damaged greeting", addr)
 	}
 	if b[5] == reasonReplaced {
-		return errors.New(errors.KindForeign, "the node at %s has another disk than the member it was: remove the member and add the node again", addr)
+		return errors.New(errors.KindForeign, "the node at %s has another disk than the member it was: replace the member (dfs status prints the command)", addr)
 	}
 	return errors.New(errors.KindUnavailable, "node %s refused the connection (reason %d)", addr, b[5])
 }

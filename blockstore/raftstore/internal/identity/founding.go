@@ -107,8 +107,8 @@ func (d *Discovery) tryFound(ctx context.Context) (missing string, err error) {
 	for _, c := range cards {
 		if c.Cluster != "" && c.Cluster != name {
 			return "", errors.New(errors.KindForeign, "node %s already belongs to cluster %s, in which this node's "+
-				"empty data directory (%s) has no part: remove the member %s there and let this node join as a "+
-				"new one, or correct the bootstrap list", c.Node, c.Cluster, d.Self.dir, self.Node)
+				"empty data directory (%s) has no part: let this node join as a new one (--join, then "+
+				"dfs node replace %s), or correct the bootstrap list", c.Node, c.Cluster, d.Self.dir, self.Node)
 		}
 	}
 	return "", d.adopt(name, all)
