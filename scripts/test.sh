@@ -19,7 +19,7 @@ concurrent=(./blockstore/{blockrpc,raftstore}/... ./lockserver/... ./wal/... ./f
 	./internal/{answers,cluster,fileconn,mux})
 slow="^($(grep '^Test' scripts/slow-tests.txt | paste -sd '|'))\$"
 # Tests on real processes share two cores: few packages at a time.
-flags=(-count=1 -timeout 20m -p 2 -json)
+flags=(-count=1 -timeout 20m -p 3 -json)
 
 case $1 in
 all)
