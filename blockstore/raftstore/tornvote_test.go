@@ -43,14 +43,16 @@ type staleCandidate struct {
 func newStaleCandidate(t *testing.T) *staleCandidate {
 	s := &staleCandidate{cluster: newCluster(t, "a", "b", "v"), power: new(fuse)}
 	s.a, s.b = s.start("a"), s.start("b")
-	s.startWith("v", func(o *Options) { o.Power = s.power })
+	s.start("v")
 	w := s.writer('x')
 	w.write(7, 0, 1, 'A', 1)
 	s.makeLeader("b")
-	s.makeLeader("a")
-	s.net.isolate(addrOf("v"), true)
-	s.makeLeader("b")
-	s.net.isolate(addrOf("v"), false)
+	s.stop("v") // an election can end without v's vote, so the vote for a is planted
+	db := s.openStable()
+	must(t, db.SetUint64([]byte("LastVoteTerm"), 1))
+	must(t, db.Set([]byte("LastVoteCand"), []byte(s.a.transport.LocalAddr())))
+	must(t, db.Close())
+	s.startWith("v", func(o *Options) { o.Power = s.power })
 	w.write(7, 1, 1, 'A', 1)
 	s.caughtUp(w.last)
 	s.net.isolate(addrOf("a"), true)
@@ -70,11 +72,16 @@ func (s *staleCandidate) makeLeader(id string) {
 	})
 }
 
-// crash stops b and v, and opens v's stable store with the library that released builds use.
+// crash stops b and v, and opens v's stable store.
 func (s *staleCandidate) crash() *raftboltdb.BoltStore {
 	s.net.isolate(addrOf("b"), true)
 	s.stop("v")
 	s.stop("b")
+	return s.openStable()
+}
+
+// openStable opens v's stable store with the library that released builds use.
+func (s *staleCandidate) openStable() *raftboltdb.BoltStore {
 	db, err := raftboltdb.NewBoltStore(filepath.Join(s.dirOf("v"), "raft", raftlog.StableFile))
 	must(s.t, err)
 	return db
