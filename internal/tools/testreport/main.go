@@ -79,12 +79,27 @@ func (r *report) take(e event) {
 		}
 		delete(r.output, key)
 	case "fail":
+		if e.Test == "" {
+			r.adoptUnfinished(e.Package)
+		}
 		if end := lastLines(r.output[key]); end != "" || e.Test == "" && !r.broken[e.Package] {
 			r.failed = append(r.failed, strings.TrimSpace(e.Package+" "+e.Test)+"\n"+end)
 		}
 		r.broken[e.Package] = true
 		_, _ = fmt.Fprintf(r.out, "---- %s %s failed:\n%s", e.Package, e.Test, strings.Join(r.output[key], ""))
 		delete(r.output, key)
+	}
+}
+
+// adoptUnfinished moves the output of a package's unfinished tests to the package. When a test binary crashes, go test
+// attributes the crash to the test that ran last, and reports no outcome for that test.
+func (r *report) adoptUnfinished(pkg string) {
+	own := [2]string{pkg, ""}
+	for key, lines := range r.output {
+		if key[0] == pkg && key != own {
+			r.output[own] = append(r.output[own], lines...)
+			delete(r.output, key)
+		}
 	}
 }
 

@@ -24,6 +24,8 @@ func TestReport(t *testing.T) {
 			{Action: "output", Package: "p", Test: "T", Output: "long run only\n"}, {Action: "skip", Package: "p", Test: "T"}}, 0, "", "should have run"},
 		{"skipped", []event{
 			{Action: "output", Package: "p", Test: "T", Output: "no /dev/fuse\n"}, {Action: "skip", Package: "p", Test: "T"}}, 1, "no /dev/fuse", "xx"},
+		{"crashed", []event{
+			{Action: "output", Package: "p", Test: "T", Output: "panic: why\n"}, {Action: "fail", Package: "p"}}, 1, "panic: why", "xx"},
 		{"no tests", []event{{Action: "skip", Package: "p"}}, 0, "", "should have run"},
 		{"does not build", []event{{Action: "build-output", ImportPath: "p", Output: "undefined: x\n"}, {Action: "fail", Package: "p"}}, 1, "undefined: x", "xx"},
 	} {
