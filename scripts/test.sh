@@ -31,7 +31,9 @@ all)
 	;;
 race)
 	echo "---- with the race detector"
-	CGO_ENABLED=1 "$go" test "${flags[@]}" -race -short -skip "$slow" "${concurrent[@]}" | "$report"
+	# When a member's address changes, hashicorp/raft rewrites the peer while updateLastAppended reads its unchanged id.
+	library_race='^(TestAllMembersMove|TestCopyAfterAllHaveMoved)$'
+	CGO_ENABLED=1 "$go" test "${flags[@]}" -race -short -skip "$slow|$library_race" "${concurrent[@]}" | "$report"
 	;;
 quick)
 	scripts/gofmt.sh "$go"
