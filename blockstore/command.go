@@ -15,7 +15,7 @@ type Command struct {
 	Token  Token
 	Epoch  Epoch  // Write, AttachWriter, BeginEpoch
 	Seq    uint64 // Write: the record's number, from 1
-	Record []byte // Write: the encoded wal.Record
+	Record []byte // Write: the encoded wal.Record; ChangeCatalog: the encoded operations
 	// Room, if not nil, is the buffer that Record is the end of, with CommandOverheadMax bytes or more before it that
 	// nobody uses: Encode puts the command there, around the record, and so need not copy it.
 	Room []byte
@@ -26,7 +26,7 @@ type Command struct {
 	Count    uint64 // TakeInodes: inodes; Reserve, Unreserve, ReserveBeyond: blocks; ForgetRetired: the writer; CloseWriter: 1 if no orphan list is left
 	Name     string // OpenWriter: for people (host, mount point); SetSetting: its name
 	TTLMilli uint64 // OpenWriter: the lease
-	Value    uint64 // SetSetting
+	Value    uint64 // SetSetting; OpenWriter: the Features that the writer supports; ActivateFeatures: those to activate
 
 	checked *wal.Record // what CheckRecord decoded
 }
@@ -48,14 +48,16 @@ const (
 	CmdForgetRetired
 	CmdSetSetting
 	CmdReserveBeyond
+	CmdActivateFeatures
+	CmdChangeCatalog
 
-	commandKindLast = CmdReserveBeyond
+	commandKindLast = CmdChangeCatalog
 )
 
 // String names the kind for logs.
 func (k CommandKind) String() string {
 	names := [...]string{"", "OpenWriter", "CloseWriter", "FenceWriter", "BeginEpoch", "AttachWriter", "Write",
-		"TakeInodes", "Reserve", "Unreserve", "ForgetRetired", "SetSetting", "ReserveBeyond"}
+		"TakeInodes", "Reserve", "Unreserve", "ForgetRetired", "SetSetting", "ReserveBeyond", "ActivateFeatures", "ChangeCatalog"}
 	if k == 0 || int(k) >= len(names) {
 		return fmt.Sprintf("command kind %d", uint8(k))
 	}
@@ -65,7 +67,7 @@ func (k CommandKind) String() string {
 // The settings.
 const (
 	SettingCapacityBlocks = "capacity-blocks" // admitted capacity, in blocks; 0 or never set: reservations are not limited
-	SettingFeatures       = "features"        // bit set of format features in use
+	SettingFeatures       = "features"        // never read; see State.Features
 )
 
 // Result is the state machine's answer to a command.

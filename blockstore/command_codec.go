@@ -165,6 +165,13 @@ func (c *Command) Validate() error {
 	if len(c.Name) > nameMax {
 		return errors.New(errors.KindNameTooLong, "blockstore: the name in a %v command has %d bytes, at most %d are allowed", c.Kind, len(c.Name), nameMax)
 	}
+	if c.Kind == CmdChangeCatalog {
+		_, err := decodeCatalogOps(c.Record)
+		return err
+	}
+	if unknown := Features(c.Value) &^ knownFeatures; c.Kind == CmdActivateFeatures && unknown != 0 {
+		return errors.New(errors.KindInvalid, "blockstore: cannot activate %v, which this binary does not know", unknown)
+	}
 	if len(c.Record) > 0 && c.Kind != CmdWrite {
 		return errors.New(errors.KindInvalid, "blockstore: a %v command carries a record", c.Kind)
 	}
@@ -229,6 +236,7 @@ func (c *Command) outOfBounds() string {
 		if c.Name == "" {
 			return "the setting has no name"
 		}
+	case CmdActivateFeatures, CmdChangeCatalog: // no writer sends them
 	default:
 		if c.Writer == 0 {
 			return "writer 0 is none"

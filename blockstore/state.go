@@ -47,6 +47,8 @@ type State struct {
 	retired    []WriterID // ascending
 	writers    []*writer  // by id
 	byToken    map[Token]*writer
+	features   Features
+	catalog    catalog
 }
 
 // writer is a live writer.
@@ -214,7 +216,7 @@ func (s *State) live(id WriterID, token Token) (*writer, error) {
 // outcome that is remembered. If Result.Err is ErrUndecodable the node must
 // stop: it cannot know what the other replicas did.
 //
-//	OpenWriter     a live writer of the same token, else a new one
+//	OpenWriter     a live writer of the same token, else a new one if it supports the active features
 //	CloseWriter    ends it; Count 1 says that its orphan list is empty. Done already if not live
 //	FenceWriter    ends it. Done already if not live
 //	BeginEpoch     Epoch becomes the current one, if not less than it
@@ -226,6 +228,8 @@ func (s *State) live(id WriterID, token Token) (*writer, error) {
 //	ForgetRetired  strikes writer Count from the retired ones, if it is there
 //	SetSetting     sets Name to Value
 //	ReserveBeyond  reserves Count blocks, be the store full or not
+//	ActivateFeatures  activates the features in Value, unless a writer above Writer is live
+//	ChangeCatalog     see CatalogCommand
 func (s *State) Apply(index uint64, cmd Command) (Result, *wal.Record) {
 	if index <= s.applied {
 		return Result{Index: index, Err: errors.New(errors.KindInvalid,
@@ -256,6 +260,10 @@ func (s *State) Apply(index uint64, cmd Command) (Result, *wal.Record) {
 		return s.numbered(index, &cmd), nil
 	case CmdSetSetting:
 		res.Err = s.setSetting(cmd.Name, cmd.Value)
+	case CmdActivateFeatures:
+		res.Err = s.activateFeatures(index, &cmd)
+	case CmdChangeCatalog:
+		res.Err = s.changeCatalog(index, &cmd)
 	}
 	return res, nil
 }

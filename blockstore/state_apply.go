@@ -35,6 +35,9 @@ func (s *State) openWriter(index uint64, cmd *Command) (WriterID, error) {
 	if w := s.byToken[cmd.Token]; w != nil {
 		return w.id, nil
 	}
+	if missing := s.features &^ Features(cmd.Value); missing != 0 {
+		return 0, errors.New(errors.KindTooNew, "the cluster uses features that this client lacks (%v): upgrade the client", missing)
+	}
 	if len(cmd.Name) > NameBytesMax {
 		return 0, errors.New(errors.KindNameTooLong, "blockstore: a writer's name of %d bytes; at most %d are allowed", len(cmd.Name), NameBytesMax)
 	}

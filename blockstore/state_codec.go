@@ -13,7 +13,7 @@ import (
 // have the same bytes.
 //
 //	 0  u32  magic "dfsS"
-//	 4  u16  version (1)
+//	 4  u16  version (1; state_sections.go describes 2)
 //	 6  u16  zero
 //	 8  u32  CRC32C of every byte from 12 to the end
 //	12  uv   applied, last write, epoch, index of the epoch, next writer, next inode, used, reserved
@@ -48,6 +48,10 @@ func (s *State) Encode() []byte {
 	e = appendUvarints(e, uint64(len(s.writers)))
 	for _, w := range s.writers {
 		e = w.appendTo(e)
+	}
+	if s.features != 0 {
+		binary.LittleEndian.PutUint16(e[4:], stateVersionFeatures)
+		e = s.appendSections(e)
 	}
 	binary.LittleEndian.PutUint32(e[8:], crc.Checksum(e[stateHeaderLen:]))
 	return e
@@ -88,8 +92,8 @@ func DecodeState(b []byte) (*State, error) {
 	if len(b) < 8 || le.Uint32(b) != stateMagic {
 		return nil, errors.New(errors.KindForeign, "blockstore: %d bytes that are not a state (no magic)", len(b))
 	}
-	if v := le.Uint16(b[4:]); v > stateVersion {
-		return nil, errors.New(errors.KindTooNew, "blockstore: a state of version %d; this binary knows versions up to %d: upgrade it", v, stateVersion)
+	if v := le.Uint16(b[4:]); v > stateVersionFeatures {
+		return nil, errors.New(errors.KindTooNew, "blockstore: a state of version %d; this binary knows versions up to %d: upgrade it", v, stateVersionFeatures)
 	}
 	if le.Uint16(b[4:]) == 0 || le.Uint16(b[6:]) != 0 || len(b) < stateHeaderLen {
 		return nil, errors.New(errors.KindCorrupt, "blockstore: damaged state: its header does not fit its %d bytes", len(b))
@@ -100,6 +104,11 @@ func DecodeState(b []byte) (*State, error) {
 	s := NewState()
 	r := reader{b: b[stateHeaderLen:]}
 	s.readFrom(&r)
+	if le.Uint16(b[4:]) == stateVersionFeatures {
+		if err := s.readSections(&r); err != nil {
+			return nil, err
+		}
+	}
 	if r.bad || len(r.b) != 0 {
 		return nil, errors.New(errors.KindCorrupt, "blockstore: damaged state: its fields do not fit its %d bytes", len(b))
 	}
@@ -182,6 +191,11 @@ func (s *State) broken() string {
 	}
 	if s.lastWrite > s.applied || s.epochIndex > s.applied || s.rangeCount > InodeRangesMax || len(s.byToken) != len(s.writers) {
 		return "an index, a token or a count is out of bounds"
+	}
+	for _, sec := range s.sections() {
+		if what := sec.broken(s.applied); what != "" {
+			return what
+		}
 	}
 	for i, g := range s.settings {
 		if g.Name == "" || i > 0 && s.settings[i-1].Name >= g.Name {

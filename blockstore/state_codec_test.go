@@ -43,7 +43,7 @@ func TestDecodeStateRefuses(t *testing.T) {
 	}{
 		{"nothing", errors.KindForeign, func([]byte) []byte { return nil }},
 		{"magic", errors.KindForeign, func(b []byte) []byte { b[1]++; return b }},
-		{"newer", errors.KindTooNew, func(b []byte) []byte { b[4]++; return b }},
+		{"newer", errors.KindTooNew, func(b []byte) []byte { b[4] = stateVersionFeatures + 1; return b }},
 		{"version 0", errors.KindCorrupt, func(b []byte) []byte { b[4] = 0; return b }},
 		{"reserved", errors.KindCorrupt, func(b []byte) []byte { b[7] = 1; return b }},
 		{"header alone", errors.KindCorrupt, func(b []byte) []byte { return b[:10] }},
@@ -106,6 +106,7 @@ func FuzzDecodeState(f *testing.F) {
 	for seed := range uint64(4) {
 		f.Add(grownState(f, seed).Encode())
 	}
+	f.Add(sampleCatalog(f).Encode())
 	f.Add([]byte("dfsS\x02\x00\x00\x00"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = DecodeState(b)
