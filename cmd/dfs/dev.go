@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/internal/config"
 	"dfs/internal/devcluster"
 	"dfs/internal/mounting"
 )
@@ -34,6 +35,8 @@ there again at the next start.`,
   dfs dev mount /mnt/second       # one more mount of the same cluster
   dfs dev stop`,
 		Args: rangeArgs(0, 1),
+		// The nodes and mounts inherit this, so that they stay plain whatever the machine is configured for.
+		PersistentPreRunE: func(*cobra.Command, []string) error { return os.Setenv(config.Variable, config.None) },
 		RunE: func(c *cobra.Command, args []string) error {
 			opt.Dir, opt.Out = "mnt", c.OutOrStdout()
 			if len(args) == 1 {

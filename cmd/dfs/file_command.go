@@ -60,7 +60,7 @@ func fileCommand(use, short, example string, want operands, run func(*cobra.Comm
 func (o operands) take(c *cobra.Command, args []string) (addrs, rest []string, err error) {
 	n := o.least
 	if o.variadic {
-		if n = len(args); n > o.least && o.isCluster(c, args[0]) {
+		if n = len(args); n > o.least && o.isCluster(c, args) {
 			n--
 		}
 	}
@@ -77,7 +77,10 @@ func (o operands) take(c *cobra.Command, args []string) (addrs, rest []string, e
 
 // isCluster decides whether the first of any number of arguments names the cluster. A file may be named like a host, so
 // an argument that can be a path stays one if --cluster or the environment names another cluster.
-func (o operands) isCluster(c *cobra.Command, arg string) bool {
+//
+// With a configuration, a bare name is a cluster only if it is a configured node or if an absolute path follows.
+func (o operands) isCluster(c *cobra.Command, args []string) bool {
+	arg := args[0]
 	addrs, err := parse.Addresses(arg)
 	isURL := strings.Contains(arg, "://")
 	if err != nil || strings.HasPrefix(arg, parse.PathPrefix+"/") && !isURL { // dfs:/ also reads as the host "dfs"
@@ -88,8 +91,15 @@ func (o operands) isCluster(c *cobra.Command, arg string) bool {
 		_, err := os.Lstat(arg)
 		return err != nil && (preset == "" || isAddressList(arg))
 	}
+	if preset == "" && hasConfig(c) {
+		return isURL || isAddressList(arg) || len(args) > 1 && isRooted(args[1]) || isConfiguredNode(c, addrs)
+	}
 	presetAddrs, _ := parse.Addresses(preset)
 	return preset == "" || isURL || isAddressList(arg) && slices.EqualFunc(addrs, presetAddrs, parse.SameAddress)
+}
+
+func isRooted(path string) bool {
+	return strings.HasPrefix(path, "/") || strings.HasPrefix(path, parse.PathPrefix)
 }
 
 // dialFiles connects as the calling user. Unknown host names end the wait at once, unless awaitNames is set.

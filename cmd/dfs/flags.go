@@ -71,23 +71,27 @@ func offsetVar(flags *pflag.FlagSet, target *int64, name string, value int64, us
 // clusterVariable names the cluster for commands that are not given one.
 const clusterVariable = "DFS_CLUSTER"
 
-// addClusterFlag defines -c and --cluster, which takeCluster reads.
+// addClusterFlag defines -c, --cluster and --config, which takeTarget reads.
 func addClusterFlag(flags *pflag.FlagSet) {
-	flags.StringP("cluster", "c", "", "the nodes' addresses, host[:port],host[:port],… (default $"+clusterVariable+")")
+	flags.StringP("cluster", "c", "", "the nodes' addresses, host[:port],host[:port],… (default $"+clusterVariable+", or the configured ones)")
+	addConfigFlag(flags)
 }
 
 // clusterAnd accepts an optional CLUSTER argument followed by n operands.
 func clusterAnd(n int) cobra.PositionalArgs { return rangeArgs(n, n+1) }
 
 // takeCluster returns the cluster's addresses and the command's n operands. The cluster is the argument before the
-// operands if there is one, else --cluster, else $DFS_CLUSTER.
+// operands if there is one, else --cluster, else $DFS_CLUSTER. If only a configuration names it, addrs is nil.
 func takeCluster(c *cobra.Command, args []string, n int) (addrs, operands []string, err error) {
 	text, byFlag := presetCluster(c)
+	configured := text == "" && hasConfig(c)
 	if len(args) <= n {
 		addrs, err = clusterAddrs(text)
 		switch {
 		case text == "" && len(args) > 0 && isAddressList(args[0]) && !strings.Contains(args[0], "/"):
 			err = usage(c, fmt.Errorf("an argument is missing after the cluster %s", args[0]))
+		case configured:
+			err = nil
 		case text != "" && !byFlag && err != nil:
 			err = fmt.Errorf("$%s: %w", clusterVariable, err)
 		}
@@ -100,13 +104,17 @@ func takeCluster(c *cobra.Command, args []string, n int) (addrs, operands []stri
 		return nil, nil, err
 	}
 	switch preset, _ := parse.Addresses(text); {
-	case text == "" || slices.EqualFunc(addrs, preset, parse.SameAddress):
-	case byFlag:
+	case text == "" && !configured || slices.EqualFunc(addrs, preset, parse.SameAddress):
+	case byFlag && !configured:
 		return nil, nil, usage(c, fmt.Errorf("both --cluster %q and the argument %q name a cluster: give one", text, args[0]))
 	case n > 0 && !isAddressList(args[0]) && !strings.Contains(args[1], "/"):
 		// "dfs node remove b c" must not remove c from whichever cluster the host b belongs to.
-		return nil, nil, usage(c, fmt.Errorf("%q is one argument too many, or a cluster other than $%s: for a cluster write -c %s",
-			args[0], clusterVariable, args[0]))
+		other := "$" + clusterVariable
+		if configured {
+			other = "the configured one"
+		}
+		return nil, nil, usage(c, fmt.Errorf("%q is one argument too many, or a cluster other than %s: for a cluster write -c %s",
+			args[0], other, args[0]))
 	}
 	return addrs, args[1:], nil
 }
@@ -128,7 +136,7 @@ func isAddressList(arg string) bool {
 // clusterAddrs parses a list of node addresses from the command line.
 func clusterAddrs(text string) ([]string, error) {
 	if text == "" {
-		return nil, usageError{fmt.Errorf("no cluster given: use --cluster host:port,… or set %s", clusterVariable)}
+		return nil, usageError{fmt.Errorf("no cluster given: use --cluster host:port,… or set %s, or run dfs login TOKEN", clusterVariable)}
 	}
 	addrs, err := parse.Addresses(text)
 	if err != nil {

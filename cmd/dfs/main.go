@@ -104,7 +104,7 @@ Try it on this machine:  dfs dev ./mnt`,
 			root.AddCommand(c)
 		}
 	}
-	root.AddCommand(newVersionCommand())
+	root.AddCommand(newVersionCommand(), newConfigCommand())
 	return root
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/internal/config"
 	"dfs/internal/escape"
 )
 
@@ -23,6 +24,7 @@ func operatorCommands() []*cobra.Command {
 // operator is one run of such a command.
 type operator struct {
 	client   *admin.Client
+	target   *config.Target
 	operands []string // the arguments after CLUSTER
 	out      io.Writer
 	progress *stepLine
@@ -34,20 +36,21 @@ func operate(c *cobra.Command, n int, leaderWait *time.Duration, run func(contex
 	addClusterFlag(c.Flags())
 	c.Args = clusterAnd(n)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		addrs, operands, err := takeCluster(c, args, n)
+		target, operands, err := takeTarget(c, args, n)
 		if err != nil {
 			return err
 		}
-		var opt admin.Options
+		defer target.Follow()()
+		opt := admin.Options{Dial: target.Dial}
 		if leaderWait != nil {
 			opt.LeaderWait = max(*leaderWait, time.Nanosecond) // 0 would be the default
 		}
-		client, err := admin.Dial(c.Context(), addrs, opt)
+		client, err := admin.Dial(c.Context(), target.Addrs, opt)
 		if err != nil {
 			return err
 		}
 		defer client.Close()
-		o := &operator{client: client, operands: operands, out: c.OutOrStdout(), progress: newStepLine(c.ErrOrStderr())}
+		o := &operator{client: client, target: target, operands: operands, out: c.OutOrStdout(), progress: newStepLine(c.ErrOrStderr())}
 		defer o.progress.end()
 		err = run(c.Context(), o)
 		return cmp.Or(err, o.printErr)

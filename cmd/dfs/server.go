@@ -48,6 +48,12 @@ cluster. A further node is started with --join and then added by "dfs node add".
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runServer(c.Context(), f) },
 	}
+	f.register(c)
+	return c
+}
+
+func (f *serverFlags) register(c *cobra.Command) {
+	addConfigFlag(c.Flags())
 	c.Flags().StringVar(&f.id, "id", "", "this node's name in the cluster (needed)")
 	c.Flags().StringVar(&f.listen, "listen", "127.0.0.1:7470", "host:port to listen on")
 	c.Flags().StringVar(&f.advertise, "advertise", "", "host:port at which the others reach this node (default: --listen)")
@@ -64,7 +70,6 @@ cluster. A further node is started with --join and then added by "dfs node add".
 	c.Flags().BoolVar(&f.insecure, "insecure-listen", false, "allow --listen on an address beyond loopback: traffic is neither encrypted nor authenticated yet")
 	addDebugFlag(c, &f.debug)
 	c.Flags().StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
-	return c
 }
 
 func runServer(ctx context.Context, f serverFlags) error {

@@ -32,6 +32,7 @@ func Main(m *testing.M) {
 		launch(os.Stdin, os.Stdout)
 		os.Exit(0)
 	}
+	IgnoreMachineConfig()
 	code := m.Run()
 	_ = os.RemoveAll(binaryDir(os.Getpid()))
 	os.Exit(code)

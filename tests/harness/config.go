@@ -1,0 +1,14 @@
+package harness
+
+import (
+	"os"
+
+	"dfs/internal/config"
+)
+
+// IgnoreMachineConfig keeps this process and its children from using the configuration or the cluster of the person who
+// runs the tests. Main calls it.
+func IgnoreMachineConfig() {
+	_ = os.Setenv(config.Variable, config.None) // fails only for an invalid name
+	_ = os.Unsetenv("DFS_CLUSTER")
+}
