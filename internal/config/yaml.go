@@ -76,12 +76,12 @@ func (c *Config) decode(text []byte) error {
 	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
 		return errors.New("the file is empty; it needs at least a line such as cluster: [10.0.0.1:7470]")
 	} else if err != nil {
-		return err
+		return explainSyntax(text, err)
 	}
 	if err := decoder.Decode(&second); err == nil {
 		return fmt.Errorf("line %d: a second YAML document begins; remove the ---", second.Line)
 	} else if !errors.Is(err, io.EOF) {
-		return err
+		return explainSyntax(text, err)
 	}
 	return eachEntry(document.Content[0], []string{"cluster", "server"}, func(key, value *yaml.Node) error {
 		if key.Value == "server" {
@@ -93,6 +93,22 @@ func (c *Config) decode(text []byte) error {
 		}
 		return at(key, err)
 	})
+}
+
+// explainSyntax adds to a syntax error the likely cause, if that is one of the traces which copying text leaves.
+func explainSyntax(text []byte, err error) error {
+	for i, line := range strings.Split(string(text), "\n") {
+		line, _, _ = strings.Cut(line, "#")
+		switch line = strings.TrimLeft(line, " "); {
+		case strings.HasPrefix(line, "\t"):
+			return fmt.Errorf("line %d is indented with a tab; use spaces (%w)", i+1, err)
+		case strings.Contains(line, "\u00a0"):
+			return fmt.Errorf("line %d has a no-break space; use an ordinary one (%w)", i+1, err)
+		case strings.HasPrefix(line, "```"):
+			return fmt.Errorf("line %d is a Markdown fence; remove it (%w)", i+1, err)
+		}
+	}
+	return err
 }
 
 func (c *Config) decodeSetting(key, value *yaml.Node) error {
