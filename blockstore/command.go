@@ -50,14 +50,18 @@ const (
 	CmdReserveBeyond
 	CmdActivateFeatures
 	CmdChangeCatalog
+	CmdCreateSnapshot
+	CmdDeleteSnapshot
+	CmdSetHeld
 
-	commandKindLast = CmdChangeCatalog
+	commandKindLast = CmdSetHeld
 )
 
 // String names the kind for logs.
 func (k CommandKind) String() string {
 	names := [...]string{"", "OpenWriter", "CloseWriter", "FenceWriter", "BeginEpoch", "AttachWriter", "Write",
-		"TakeInodes", "Reserve", "Unreserve", "ForgetRetired", "SetSetting", "ReserveBeyond", "ActivateFeatures", "ChangeCatalog"}
+		"TakeInodes", "Reserve", "Unreserve", "ForgetRetired", "SetSetting", "ReserveBeyond", "ActivateFeatures", "ChangeCatalog",
+		"CreateSnapshot", "DeleteSnapshot", "SetHeld"}
 	if k == 0 || int(k) >= len(names) {
 		return fmt.Sprintf("command kind %d", uint8(k))
 	}

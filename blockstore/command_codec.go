@@ -161,6 +161,11 @@ func (c *Command) Validate() error {
 		nameMax = NameBytesMax
 	case CmdSetSetting:
 		nameMax = SettingNameBytesMax
+	case CmdCreateSnapshot:
+		if err := CheckSnapshotName(c.Name); err != nil {
+			return err
+		}
+		nameMax = SnapshotNameBytesMax
 	}
 	if len(c.Name) > nameMax {
 		return errors.New(errors.KindNameTooLong, "blockstore: the name in a %v command has %d bytes, at most %d are allowed", c.Kind, len(c.Name), nameMax)
@@ -236,7 +241,7 @@ func (c *Command) outOfBounds() string {
 		if c.Name == "" {
 			return "the setting has no name"
 		}
-	case CmdActivateFeatures, CmdChangeCatalog: // no writer sends them
+	case CmdActivateFeatures, CmdChangeCatalog, CmdCreateSnapshot, CmdDeleteSnapshot, CmdSetHeld: // no writer sends them
 	default:
 		if c.Writer == 0 {
 			return "writer 0 is none"

@@ -97,7 +97,7 @@ type Sink interface {
 // Space is what Store.Space tells, in blocks of 4 KiB.
 type Space struct {
 	CapacityBlocks uint64 // admitted capacity (about 90% of the smallest replica)
-	UsedBlocks     uint64 // present blocks, counted exactly by the state machine
+	UsedBlocks     uint64 // present blocks, counted exactly by the state machine, plus State.Held
 	ReservedBlocks uint64 // reserved by live writers and not used yet
 }
 

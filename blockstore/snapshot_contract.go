@@ -41,6 +41,25 @@ type SnapshotReader interface {
 	At(v View) Reader
 	// Changes returns one page of the changes from one snapshot to a newer one, in the order of chunks. With a from of 0,
 	// the changes lead from an empty store. The first call passes a nil after, and each later call passes the previous
-	// next. The last page has a nil next. A page may be empty.
+	// next. The last page has a nil next. A page may be empty. If to is Live, each page reflects at least the
+	// records that were acknowledged before the call.
 	Changes(ctx context.Context, from, to View, after *ChunkID) (page []Change, next *ChunkID, err error)
+}
+
+// LocalReader is the reading part of a Replica.
+type LocalReader interface {
+	ReadLocal(ctx context.Context, spans []ReadSpan, minIndex uint64) ([]ReadResult, uint64, error)
+	PresenceLocal(ctx context.Context, span ReadSpan, minIndex uint64) ([]byte, uint64, error)
+	SkipAbsentLocal(ctx context.Context, vdisk, block, minIndex uint64) (next, index uint64, err error)
+}
+
+// SnapshotReplica is optional for a Replica. Without it a node serves no snapshots.
+type SnapshotReplica interface {
+	// LocalAt returns a reader of this replica at a view. A snapshot that was removed gives KindStale, and one that this
+	// replica has not applied yet gives KindNotReached.
+	LocalAt(v View) LocalReader
+	// ChangesLocal is SnapshotReader.Changes on this replica.
+	ChangesLocal(ctx context.Context, from, to View, after *ChunkID) (page []Change, next *ChunkID, err error)
+	// SettleHeld, on the leader, replaces State.Held with what the replicas measure now.
+	SettleHeld(ctx context.Context) error
 }

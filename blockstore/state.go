@@ -49,6 +49,7 @@ type State struct {
 	byToken    map[Token]*writer
 	features   Features
 	catalog    catalog
+	snapshots  snapshotTable
 }
 
 // writer is a live writer.
@@ -127,7 +128,7 @@ func (s *State) Capacity() uint64 { return s.Setting(SettingCapacityBlocks) }
 
 // Space tells capacity and use.
 func (s *State) Space() Space {
-	return Space{CapacityBlocks: s.Capacity(), UsedBlocks: s.used, ReservedBlocks: s.reserved}
+	return Space{CapacityBlocks: s.Capacity(), UsedBlocks: s.used + s.snapshots.held, ReservedBlocks: s.reserved}
 }
 
 // Setting is the value of a setting, 0 if it was never set.
@@ -223,13 +224,14 @@ func (s *State) live(id WriterID, token Token) (*writer, error) {
 //	AttachWriter   attaches the writer to Epoch, if that is the current one
 //	Write          see write
 //	TakeInodes     gives Count fresh inode numbers
-//	Reserve        reserves Count blocks, if used + reserved stay within the capacity
+//	Reserve        reserves Count blocks, if used + held + reserved stay within the capacity
 //	Unreserve      gives back up to Count reserved blocks
 //	ForgetRetired  strikes writer Count from the retired ones, if it is there
 //	SetSetting     sets Name to Value
 //	ReserveBeyond  reserves Count blocks, be the store full or not
 //	ActivateFeatures  activates the features in Value, unless a writer above Writer is live
 //	ChangeCatalog     see CatalogCommand
+//	CreateSnapshot, DeleteSnapshot, SetHeld  see CreateSnapshotCommand, DeleteSnapshotCommand, SetHeldCommand
 func (s *State) Apply(index uint64, cmd Command) (Result, *wal.Record) {
 	if index <= s.applied {
 		return Result{Index: index, Err: errors.New(errors.KindInvalid,
@@ -264,6 +266,8 @@ func (s *State) Apply(index uint64, cmd Command) (Result, *wal.Record) {
 		res.Err = s.activateFeatures(index, &cmd)
 	case CmdChangeCatalog:
 		res.Err = s.changeCatalog(index, &cmd)
+	case CmdCreateSnapshot, CmdDeleteSnapshot, CmdSetHeld:
+		return s.applySnapshotCommand(index, &cmd), nil
 	}
 	return res, nil
 }

@@ -136,6 +136,7 @@ func (s *State) write(index uint64, cmd *Command) (Result, *wal.Record) {
 	if err := s.account(w, rec.AllocDelta); err != nil {
 		return refuse(err)
 	}
+	s.snapshots.charge(rec)
 	w.seq, w.lastWrite, s.lastWrite = cmd.Seq, index, index
 	if len(rec.Trims)+len(rec.Zeros)+len(rec.Ranges) == 0 {
 		rec = nil
@@ -231,9 +232,9 @@ func (s *State) takeInodes(w *writer, n uint64) (InodeRange, error) {
 
 // reserve adds n blocks to the writer's reservation if all that is used and reserved stays within limit; 0: none.
 func (s *State) reserve(w *writer, n, limit uint64) error {
-	total := s.used + s.reserved + n // each below 2^62: no overflow
+	total := s.used + s.snapshots.held + s.reserved + n // each below 2^62: no overflow
 	if total > reservedMax || limit > 0 && total > limit {
-		return errors.New(errors.KindNoSpace, "blockstore: %d blocks are not free: %d used, %d reserved, capacity %d", n, s.used, s.reserved, limit)
+		return errors.New(errors.KindNoSpace, "blockstore: %d blocks are not free: %d used, %d reserved, capacity %d", n, s.used+s.snapshots.held, s.reserved, limit)
 	}
 	w.reserved += n
 	s.reserved += n

@@ -24,6 +24,9 @@ func (s *State) sections() []section {
 	if s.features.Has(FeatureCatalog) {
 		list = append(list, &s.catalog)
 	}
+	if s.features.Has(FeatureSnapshots) {
+		list = append(list, &s.snapshots)
+	}
 	return list
 }
 

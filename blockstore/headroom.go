@@ -1,0 +1,50 @@
+package blockstore
+
+import (
+	"context"
+	"math"
+)
+
+// Headroom limits a writer's overwrites. While a snapshot holds the old block, an overwrite takes a new one, although
+// its AllocDelta is 0 and no reservation covers it.
+//
+// The state machine cannot refuse such a record, because the write has already returned. So every acknowledgement
+// carries the Headroom, and the writer refuses the write itself. A writer that acts on an outdated Headroom exceeds the
+// capacity by at most its Window. The windows together fit into the disk space that the capacity leaves free.
+type Headroom struct {
+	// Window is the number of overwritten blocks that may be unacknowledged.
+	Window int64
+	// Free is the number of blocks that are neither used, held by snapshots, nor reserved. It may be negative.
+	Free int64
+}
+
+// Unlimited is the Headroom of a store that cannot have snapshots.
+var Unlimited = Headroom{Window: math.MaxInt32, Free: math.MaxInt64 / 2}
+
+// HeadroomSource is optional for a Store. Without it the headroom is Unlimited.
+type HeadroomSource interface {
+	// Headroom returns the newest value that the leader has reported. The value counts every acknowledged record.
+	Headroom() Headroom
+	// SettleHeadroom has the leader measure what the snapshots hold, and updates the value of Headroom.
+	SettleHeadroom(ctx context.Context) error
+}
+
+const (
+	// A window is 1 to 32 MiB.
+	windowMin, windowMax = 256, 8192
+	// The windows together take 1/windowShare of the capacity, which is about half of what it leaves free on the disks.
+	windowShare = 20
+)
+
+// Headroom returns the limits for each live writer.
+func (s *State) Headroom() Headroom {
+	h, capacity := Unlimited, s.Capacity()
+	if capacity == 0 || !s.features.Has(FeatureSnapshots) {
+		return h
+	}
+	h.Window = int64(min(max(capacity/windowShare/uint64(max(1, len(s.writers))), windowMin), windowMax))
+	if len(s.snapshots.list) > 0 {
+		h.Free = int64(min(capacity, reservedMax)) - int64(s.used+s.snapshots.held+s.reserved)
+	}
+	return h
+}

@@ -1,0 +1,54 @@
+package blockstore
+
+import "time"
+
+// The state's section of FeatureSnapshots:
+//
+//	uv  held blocks
+//	uv  charged blocks
+//	uv  number of snapshots; for each, oldest first:
+//	    uv  view
+//	    uv  time, in nanoseconds since 1970
+//	    uv  used blocks
+//	    uv  next inode number
+//	    uv  next writer
+//	    uv  length of the name, then the name
+
+var _ section = (*snapshotTable)(nil)
+
+// snapshotBytesMin is the least encoded size of a snapshot.
+const snapshotBytesMin = 7
+
+func (t *snapshotTable) appendTo(b []byte) []byte {
+	b = appendUvarints(b, t.held, t.charged, uint64(len(t.list)))
+	for _, x := range t.list {
+		b = appendUvarints(b, uint64(x.View), uint64(x.Time.UnixNano()), x.UsedBlocks, x.NextInode, uint64(x.NextWriter))
+		b = appendString(b, x.Name)
+	}
+	return b
+}
+
+func (t *snapshotTable) readFrom(r *reader) {
+	t.held, t.charged = r.small(reservedMax), r.uvarint()
+	for range r.count(snapshotBytesMin, SnapshotsMax) {
+		t.list = append(t.list, Snapshot{
+			View: View(r.uvarint()), Time: time.Unix(0, int64(r.uvarint())).UTC(), UsedBlocks: r.uvarint(),
+			NextInode: r.uvarint(), NextWriter: WriterID(r.uvarint()), Name: r.string(SnapshotNameBytesMax),
+		})
+	}
+}
+
+func (t *snapshotTable) broken(applied uint64) string {
+	var previous View
+	names := map[string]bool{}
+	for _, x := range t.list {
+		if x.View <= previous || uint64(x.View) > applied {
+			return "a snapshot's index is out of order"
+		}
+		if names[x.Name] || CheckSnapshotName(x.Name) != nil {
+			return "a snapshot's name is invalid or repeated"
+		}
+		previous, names[x.Name] = x.View, true
+	}
+	return ""
+}
