@@ -54,15 +54,14 @@ func (o *ClientOptions) Validate() error {
 // of a cluster. All methods are safe for concurrent use. It runs one goroutine
 // while idle.
 type Client struct {
-	cluster *cluster.Cluster
+	viewReader // of the live store; its context ends with Close
+
 	session blockstore.Session
-	opts    ClientOptions
-	ctx     context.Context // ends with Close
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
 
-	w  writeQueue
-	rd readHistory
+	w        writeQueue
+	headroom headroomReport
 
 	commands chan struct{} // holds one token: who has it may send a command
 	op       uint64        // number of the newest command; belongs to who has the token
@@ -79,7 +78,7 @@ func NewClient(cl *cluster.Cluster, session blockstore.Session, epoch blockstore
 	if session.Writer == 0 {
 		return nil, errors.New(errors.KindInvalid, "block store client: a session without a writer")
 	}
-	c := &Client{cluster: cl, session: session, opts: o, commands: make(chan struct{}, 1)}
+	c := &Client{viewReader: viewReader{caller: &caller{cluster: cl, opts: o}}, session: session, commands: make(chan struct{}, 1)}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.w.init(epoch)
 	c.commands <- struct{}{}
@@ -88,6 +87,7 @@ func NewClient(cl *cluster.Cluster, session blockstore.Session, epoch blockstore
 		defer c.wg.Done()
 		c.runWrites()
 	}()
+	c.wg.Go(c.learnHeadroom)
 	return c, nil
 }
 
@@ -136,7 +136,7 @@ func retriable(err error) bool {
 }
 
 // onLeader calls f with the leader until it succeeds, fails for good, or ctx ends.
-func (c *Client) onLeader(ctx context.Context, what string, f func(ctx context.Context, cc *grpc.ClientConn) error) error {
+func (c *caller) onLeader(ctx context.Context, what string, f func(ctx context.Context, cc *grpc.ClientConn) error) error {
 	b := newBackoff()
 	for {
 		conn, l, err := c.cluster.Leader(ctx)
@@ -160,7 +160,7 @@ func (c *Client) onLeader(ctx context.Context, what string, f func(ctx context.C
 }
 
 // gaveUp is the error of a call whose time is over; last is what the last try said.
-func (c *Client) gaveUp(ctx context.Context, what string, last error) error {
+func (c *caller) gaveUp(ctx context.Context, what string, last error) error {
 	switch {
 	case c.ctx.Err() != nil:
 		return errors.New(errors.KindUnavailable, "block store: %s: the client was closed", what)

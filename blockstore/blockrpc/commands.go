@@ -34,7 +34,7 @@ func (c *Client) command(ctx context.Context, what string, kind blockpb.CommandR
 }
 
 // until gives a context that ends with ctx or with the client.
-func (c *Client) until(ctx context.Context) (context.Context, context.CancelFunc) {
+func (c *caller) until(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(c.ctx, cancel)
 	return ctx, func() { stop(); cancel() }
@@ -76,11 +76,18 @@ func (c *Client) ForgetRetired(ctx context.Context, w blockstore.WriterID) error
 }
 
 // Space implements blockstore.Store.
-func (c *Client) Space(ctx context.Context) (sp blockstore.Space, err error) {
+func (c *Client) Space(ctx context.Context) (blockstore.Space, error) { return c.space(ctx, false) }
+
+// space also updates the headroom.
+func (c *Client) space(ctx context.Context, settle bool) (sp blockstore.Space, err error) {
 	ctx, cancel := c.until(ctx)
 	defer cancel()
 	err = c.onLeader(ctx, "asking for space", func(ctx context.Context, cc *grpc.ClientConn) error {
-		r, err := blockpb.NewBlockStoreClient(cc).Space(ctx, &blockpb.SpaceRequest{})
+		record := c.headroom.expect()
+		r, err := blockpb.NewBlockStoreClient(cc).Space(ctx, &blockpb.SpaceRequest{Settle: settle})
+		if err == nil {
+			record(r.Headroom)
+		}
 		sp = blockstore.Space{CapacityBlocks: r.GetCapacityBlocks(), UsedBlocks: r.GetUsedBlocks(), ReservedBlocks: r.GetReservedBlocks()}
 		return err
 	})

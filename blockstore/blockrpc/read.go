@@ -86,7 +86,7 @@ func (h *readHistory) noteLocked(addr string, n lagNote) {
 
 // Read implements blockstore.Reader. More blocks than ReadBlocksMax are read in
 // several steps, each as of its own index, and the least of these is returned.
-func (c *Client) Read(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
+func (c viewReader) Read(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
 	total := uint64(0)
 	for _, sp := range spans {
 		if err := checkSpan(sp, 1<<40); err != nil {
@@ -104,7 +104,7 @@ func (c *Client) Read(ctx context.Context, spans []blockstore.ReadSpan, minIndex
 }
 
 // readSteps reads what is too much for one question.
-func (c *Client) readSteps(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
+func (c viewReader) readSteps(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
 	results := make([]blockstore.ReadResult, len(spans))
 	index := uint64(0)
 	for i, sp := range spans {
@@ -128,13 +128,14 @@ func (c *Client) readSteps(ctx context.Context, spans []blockstore.ReadSpan, min
 }
 
 // readStep asks one question.
-func (c *Client) readStep(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
+func (c viewReader) readStep(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
 	req := make([]*blockpb.Span, len(spans))
 	for i, sp := range spans {
 		req[i] = &blockpb.Span{Vdisk: sp.VDisk, Block: sp.Block, Count: sp.Count}
 	}
-	resp, err := anyReplica(ctx, c, "reading blocks", minIndex, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.ReadResponse, error) {
-		resp, err := blockpb.NewBlockStoreClient(cc).Read(ctx, &blockpb.ReadRequest{Spans: req, MinIndex: minIndex, WaitMillis: wait})
+	minIndex = max(minIndex, uint64(c.view))
+	resp, err := anyReplica(ctx, c.caller, "reading blocks", minIndex, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.ReadResponse, error) {
+		resp, err := blockpb.NewBlockStoreClient(cc).Read(ctx, &blockpb.ReadRequest{Spans: req, MinIndex: minIndex, WaitMillis: wait, View: uint64(c.view)})
 		if err != nil {
 			return nil, err
 		}
@@ -163,13 +164,14 @@ func checkRead(resp *blockpb.ReadResponse, spans []blockstore.ReadSpan, minIndex
 }
 
 // Presence implements blockstore.Reader.
-func (c *Client) Presence(ctx context.Context, span blockstore.ReadSpan, minIndex uint64) ([]byte, uint64, error) {
+func (c viewReader) Presence(ctx context.Context, span blockstore.ReadSpan, minIndex uint64) ([]byte, uint64, error) {
 	if err := checkSpan(span, presenceBlocksMax); err != nil {
 		return nil, 0, err
 	}
 	req := &blockpb.Span{Vdisk: span.VDisk, Block: span.Block, Count: span.Count}
-	resp, err := anyReplica(ctx, c, "asking for the presence of blocks", minIndex, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.PresenceResponse, error) {
-		resp, err := blockpb.NewBlockStoreClient(cc).Presence(ctx, &blockpb.PresenceRequest{Span: req, MinIndex: minIndex, WaitMillis: wait})
+	minIndex = max(minIndex, uint64(c.view))
+	resp, err := anyReplica(ctx, c.caller, "asking for the presence of blocks", minIndex, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.PresenceResponse, error) {
+		resp, err := blockpb.NewBlockStoreClient(cc).Presence(ctx, &blockpb.PresenceRequest{Span: req, MinIndex: minIndex, WaitMillis: wait, View: uint64(c.view)})
 		if err == nil && (uint64(len(resp.Present)) < (span.Count+7)/8 || resp.Index < minIndex) {
 			err = errors.New(errors.KindCorrupt, "the answer about %d blocks at index %d does not fit the question", span.Count, minIndex)
 		}
@@ -182,9 +184,10 @@ func (c *Client) Presence(ctx context.Context, span blockstore.ReadSpan, minInde
 }
 
 // SkipAbsent implements blockstore.Reader.
-func (c *Client) SkipAbsent(ctx context.Context, vdisk, block, minIndex uint64) (uint64, error) {
-	resp, err := anyReplica(ctx, c, "asking for the next present block", minIndex, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.SkipAbsentResponse, error) {
-		resp, err := blockpb.NewBlockStoreClient(cc).SkipAbsent(ctx, &blockpb.SkipAbsentRequest{Vdisk: vdisk, Block: block, MinIndex: minIndex, WaitMillis: wait})
+func (c viewReader) SkipAbsent(ctx context.Context, vdisk, block, minIndex uint64) (uint64, error) {
+	minIndex = max(minIndex, uint64(c.view))
+	resp, err := anyReplica(ctx, c.caller, "asking for the next present block", minIndex, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.SkipAbsentResponse, error) {
+		resp, err := blockpb.NewBlockStoreClient(cc).SkipAbsent(ctx, &blockpb.SkipAbsentRequest{Vdisk: vdisk, Block: block, MinIndex: minIndex, WaitMillis: wait, View: uint64(c.view)})
 		if err == nil && (resp.Block < block || resp.Index < minIndex) {
 			err = errors.New(errors.KindCorrupt, "the answer about the first present block from %d on at index %d does not fit the question", block, minIndex)
 		}
@@ -202,7 +205,7 @@ type question[T any] func(ctx context.Context, cc *grpc.ClientConn, waitMillis u
 // anyReplica asks the nearest replica, then the leader, then the others: the
 // next as soon as one fails or takes too long. The first answer wins; when all
 // have failed it begins anew, until ctx ends.
-func anyReplica[T any](ctx context.Context, c *Client, what string, minIndex uint64, ask question[T]) (T, error) {
+func anyReplica[T any](ctx context.Context, c *caller, what string, minIndex uint64, ask question[T]) (T, error) {
 	ctx, cancel := c.until(ctx)
 	defer cancel()
 	b := newBackoff()
@@ -221,9 +224,9 @@ func anyReplica[T any](ctx context.Context, c *Client, what string, minIndex uin
 	}
 }
 
-// finalForReader: the question itself is wrong.
+// finalForReader: the question itself is wrong, or its snapshot is gone.
 func finalForReader(k errors.Kind) bool {
-	return k == errors.KindInvalid || k == errors.KindForeign || k == errors.KindNotImpl
+	return k == errors.KindInvalid || k == errors.KindForeign || k == errors.KindNotImpl || k == errors.KindStale
 }
 
 // outcome is how one question of a round ended.
@@ -234,7 +237,7 @@ type outcome[T any] struct {
 }
 
 // askRound asks each candidate at most once.
-func askRound[T any](ctx context.Context, c *Client, minIndex uint64, ask question[T]) (T, error) {
+func askRound[T any](ctx context.Context, c *caller, minIndex uint64, ask question[T]) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.AttemptTimeout)
 	defer cancel()
 	cand := c.candidates(minIndex)
@@ -293,7 +296,7 @@ type candidate struct {
 
 // candidates lists whom to ask: the nearest, the leader (if it is not the
 // nearest), the others; the leader first where the nearest is known to lag.
-func (c *Client) candidates(minIndex uint64) []candidate {
+func (c *caller) candidates(minIndex uint64) []candidate {
 	near := c.cluster.ByNearness()
 	leader := c.cluster.KnownLeader()
 	out := make([]candidate, 0, len(near)+1)
@@ -317,7 +320,7 @@ func (c *Client) candidates(minIndex uint64) []candidate {
 }
 
 // askOne asks one candidate and notes what the answer tells about it.
-func askOne[T any](ctx context.Context, c *Client, t candidate, minIndex uint64, ask question[T]) (val T, err error) {
+func askOne[T any](ctx context.Context, c *caller, t candidate, minIndex uint64, ask question[T]) (val T, err error) {
 	if t.Conn != nil {
 		return askNode(ctx, c, t.Conn, t.Address, t.waitMillis, minIndex, ask)
 	}
@@ -335,7 +338,7 @@ func askOne[T any](ctx context.Context, c *Client, t candidate, minIndex uint64,
 }
 
 // askNode asks the node at addr.
-func askNode[T any](ctx context.Context, c *Client, conn *grpc.ClientConn, addr string, wait uint32, minIndex uint64, ask question[T]) (val T, err error) {
+func askNode[T any](ctx context.Context, c *caller, conn *grpc.ClientConn, addr string, wait uint32, minIndex uint64, ask question[T]) (val T, err error) {
 	start := time.Now()
 	val, err = ask(ctx, conn, wait)
 	switch {
@@ -354,7 +357,7 @@ func askNode[T any](ctx context.Context, c *Client, conn *grpc.ClientConn, addr 
 
 // demote tells the cluster of nodes that were asked earlier than the one that
 // answered and are silent still: the next reads go elsewhere until they answer.
-func (c *Client) demote(earlier []candidate, answered []bool) {
+func (c *caller) demote(earlier []candidate, answered []bool) {
 	for i, t := range earlier {
 		if !answered[i] && t.Conn != nil {
 			c.rd.noteSilence(t.Address)

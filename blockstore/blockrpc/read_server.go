@@ -22,14 +22,15 @@ func (b *blockServer) read(ctx context.Context, in *blockpb.ReadRequest) (*answe
 	if err != nil {
 		return nil, err
 	}
-	if err := b.waitApplied(ctx, in.MinIndex, in.WaitMillis); err != nil {
+	local, err := b.readerAt(ctx, in.View, in.MinIndex, in.WaitMillis)
+	if err != nil {
 		return nil, err
 	}
 	loan, err := b.s.answers.Take(ctx, bytesOf(spans))
 	if err != nil {
 		return nil, err
 	}
-	results, index, err := b.replica().ReadLocal(ctx, spans, in.MinIndex)
+	results, index, err := local.ReadLocal(ctx, spans, in.MinIndex)
 	if err != nil {
 		loan.GiveBack()
 		return nil, err

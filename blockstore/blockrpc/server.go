@@ -182,10 +182,11 @@ func (b *blockServer) Presence(ctx context.Context, in *blockpb.PresenceRequest)
 	if err := checkSpan(span, presenceBlocksMax); err != nil {
 		return nil, err
 	}
-	if err := b.waitApplied(ctx, in.MinIndex, in.WaitMillis); err != nil {
+	local, err := b.readerAt(ctx, in.View, in.MinIndex, in.WaitMillis)
+	if err != nil {
 		return nil, err
 	}
-	present, index, err := b.replica().PresenceLocal(ctx, span, in.MinIndex)
+	present, index, err := local.PresenceLocal(ctx, span, in.MinIndex)
 	if err != nil {
 		return nil, err
 	}
@@ -194,10 +195,11 @@ func (b *blockServer) Presence(ctx context.Context, in *blockpb.PresenceRequest)
 
 // SkipAbsent answers from this node's device.
 func (b *blockServer) SkipAbsent(ctx context.Context, in *blockpb.SkipAbsentRequest) (*blockpb.SkipAbsentResponse, error) {
-	if err := b.waitApplied(ctx, in.MinIndex, in.WaitMillis); err != nil {
+	local, err := b.readerAt(ctx, in.View, in.MinIndex, in.WaitMillis)
+	if err != nil {
 		return nil, err
 	}
-	next, index, err := b.replica().SkipAbsentLocal(ctx, in.Vdisk, in.Block, in.MinIndex)
+	next, index, err := local.SkipAbsentLocal(ctx, in.Vdisk, in.Block, in.MinIndex)
 	if err != nil {
 		return nil, err
 	}
@@ -229,6 +231,9 @@ func (b *blockServer) Command(ctx context.Context, in *blockpb.CommandRequest) (
 	if err := b.s.mustLead(); err != nil {
 		return nil, err
 	}
+	if kind == blockstore.CmdReserve {
+		b.settleBefore(ctx, in.Count)
+	}
 	res, err := b.replica().Propose(ctx, blockstore.Command{Kind: kind, Writer: ses.Writer, Token: ses.Token, Op: in.Op, Count: in.Count})
 	if err == nil {
 		err = res.Err
@@ -249,13 +254,19 @@ func sessionOf(writer uint64, token []byte) (blockstore.Session, error) {
 }
 
 // Space tells what the leader has applied.
-func (b *blockServer) Space(context.Context, *blockpb.SpaceRequest) (*blockpb.SpaceResponse, error) {
+func (b *blockServer) Space(ctx context.Context, in *blockpb.SpaceRequest) (out *blockpb.SpaceResponse, err error) {
 	if err := b.s.mustLead(); err != nil {
 		return nil, err
 	}
-	var sp blockstore.Space
-	b.replica().View(func(st *blockstore.State, _ uint64) { sp = st.Space() })
-	return &blockpb.SpaceResponse{CapacityBlocks: sp.CapacityBlocks, UsedBlocks: sp.UsedBlocks, ReservedBlocks: sp.ReservedBlocks}, nil
+	if in.Settle {
+		b.settle(ctx)
+	}
+	b.replica().View(func(st *blockstore.State, _ uint64) {
+		sp := st.Space()
+		out = &blockpb.SpaceResponse{CapacityBlocks: sp.CapacityBlocks, UsedBlocks: sp.UsedBlocks, ReservedBlocks: sp.ReservedBlocks,
+			Headroom: headroomMessage(st)}
+	})
+	return out, nil
 }
 
 // Retired tells what the leader has applied.

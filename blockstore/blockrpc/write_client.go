@@ -117,6 +117,7 @@ func (c *Client) streamTo(ctx context.Context, conn *grpc.ClientConn, st *client
 			}
 			return acked, err
 		}
+		c.headroom.acknowledged(in.Headroom)
 		for _, a := range in.Acks {
 			r, ok := c.w.acked(a.Seq, a.Index)
 			if !ok {

@@ -127,6 +127,7 @@ func (p *proposer) answer() error {
 			slot, err = p.next(ctx, false)
 		}
 		if len(out.Acks) > 0 {
+			p.b.replica().View(func(st *blockstore.State, _ uint64) { out.Headroom = headroomMessage(st) })
 			if serr := p.stream.Send(out); serr != nil {
 				return serr
 			}

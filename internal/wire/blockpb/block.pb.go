@@ -79,7 +79,7 @@ func (x CommandRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CommandRequest_Kind.Descriptor instead.
 func (CommandRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_block_proto_rawDescGZIP(), []int{10, 0}
+	return file_block_proto_rawDescGZIP(), []int{11, 0}
 }
 
 type Span struct {
@@ -147,6 +147,7 @@ type ReadRequest struct {
 	Spans         []*Span                `protobuf:"bytes,1,rep,name=spans,proto3" json:"spans,omitempty"`
 	MinIndex      uint64                 `protobuf:"varint,2,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
 	WaitMillis    uint32                 `protobuf:"varint,3,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"` // how long to wait for min_index
+	View          uint64                 `protobuf:"varint,4,opt,name=view,proto3" json:"view,omitempty"`                               // a snapshot's log index; 0: the live store
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -198,6 +199,13 @@ func (x *ReadRequest) GetMinIndex() uint64 {
 func (x *ReadRequest) GetWaitMillis() uint32 {
 	if x != nil {
 		return x.WaitMillis
+	}
+	return 0
+}
+
+func (x *ReadRequest) GetView() uint64 {
+	if x != nil {
+		return x.View
 	}
 	return 0
 }
@@ -267,6 +275,7 @@ type PresenceRequest struct {
 	Span          *Span                  `protobuf:"bytes,1,opt,name=span,proto3" json:"span,omitempty"`
 	MinIndex      uint64                 `protobuf:"varint,2,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
 	WaitMillis    uint32                 `protobuf:"varint,3,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"`
+	View          uint64                 `protobuf:"varint,4,opt,name=view,proto3" json:"view,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -318,6 +327,13 @@ func (x *PresenceRequest) GetMinIndex() uint64 {
 func (x *PresenceRequest) GetWaitMillis() uint32 {
 	if x != nil {
 		return x.WaitMillis
+	}
+	return 0
+}
+
+func (x *PresenceRequest) GetView() uint64 {
+	if x != nil {
+		return x.View
 	}
 	return 0
 }
@@ -380,6 +396,7 @@ type SkipAbsentRequest struct {
 	Block         uint64                 `protobuf:"varint,2,opt,name=block,proto3" json:"block,omitempty"`
 	MinIndex      uint64                 `protobuf:"varint,3,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
 	WaitMillis    uint32                 `protobuf:"varint,4,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"`
+	View          uint64                 `protobuf:"varint,5,opt,name=view,proto3" json:"view,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -438,6 +455,13 @@ func (x *SkipAbsentRequest) GetMinIndex() uint64 {
 func (x *SkipAbsentRequest) GetWaitMillis() uint32 {
 	if x != nil {
 		return x.WaitMillis
+	}
+	return 0
+}
+
+func (x *SkipAbsentRequest) GetView() uint64 {
+	if x != nil {
+		return x.View
 	}
 	return 0
 }
@@ -573,6 +597,7 @@ func (x *WriteRequest) GetRecord() []byte {
 type WriteResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Acks          []*Ack                 `protobuf:"bytes,1,rep,name=acks,proto3" json:"acks,omitempty"`
+	Headroom      *Headroom              `protobuf:"bytes,2,opt,name=headroom,proto3" json:"headroom,omitempty"` // counts the acknowledged records; absent: unlimited
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -614,6 +639,66 @@ func (x *WriteResponse) GetAcks() []*Ack {
 	return nil
 }
 
+func (x *WriteResponse) GetHeadroom() *Headroom {
+	if x != nil {
+		return x.Headroom
+	}
+	return nil
+}
+
+// Headroom is blockstore.Headroom.
+type Headroom struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	WindowBlocks  int64                  `protobuf:"varint,1,opt,name=window_blocks,json=windowBlocks,proto3" json:"window_blocks,omitempty"`
+	FreeBlocks    int64                  `protobuf:"zigzag64,2,opt,name=free_blocks,json=freeBlocks,proto3" json:"free_blocks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Headroom) Reset() {
+	*x = Headroom{}
+	mi := &file_block_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Headroom) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Headroom) ProtoMessage() {}
+
+func (x *Headroom) ProtoReflect() protoreflect.Message {
+	mi := &file_block_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Headroom.ProtoReflect.Descriptor instead.
+func (*Headroom) Descriptor() ([]byte, []int) {
+	return file_block_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Headroom) GetWindowBlocks() int64 {
+	if x != nil {
+		return x.WindowBlocks
+	}
+	return 0
+}
+
+func (x *Headroom) GetFreeBlocks() int64 {
+	if x != nil {
+		return x.FreeBlocks
+	}
+	return 0
+}
+
 type Ack struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
@@ -624,7 +709,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_block_proto_msgTypes[9]
+	mi := &file_block_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -636,7 +721,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_block_proto_msgTypes[9]
+	mi := &file_block_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -649,7 +734,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_block_proto_rawDescGZIP(), []int{9}
+	return file_block_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Ack) GetSeq() uint64 {
@@ -679,7 +764,7 @@ type CommandRequest struct {
 
 func (x *CommandRequest) Reset() {
 	*x = CommandRequest{}
-	mi := &file_block_proto_msgTypes[10]
+	mi := &file_block_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -691,7 +776,7 @@ func (x *CommandRequest) String() string {
 func (*CommandRequest) ProtoMessage() {}
 
 func (x *CommandRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_block_proto_msgTypes[10]
+	mi := &file_block_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -704,7 +789,7 @@ func (x *CommandRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandRequest.ProtoReflect.Descriptor instead.
 func (*CommandRequest) Descriptor() ([]byte, []int) {
-	return file_block_proto_rawDescGZIP(), []int{10}
+	return file_block_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CommandRequest) GetKind() CommandRequest_Kind {
@@ -753,7 +838,7 @@ type CommandResponse struct {
 
 func (x *CommandResponse) Reset() {
 	*x = CommandResponse{}
-	mi := &file_block_proto_msgTypes[11]
+	mi := &file_block_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -765,7 +850,7 @@ func (x *CommandResponse) String() string {
 func (*CommandResponse) ProtoMessage() {}
 
 func (x *CommandResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_block_proto_msgTypes[11]
+	mi := &file_block_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -778,7 +863,7 @@ func (x *CommandResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResponse.ProtoReflect.Descriptor instead.
 func (*CommandResponse) Descriptor() ([]byte, []int) {
-	return file_block_proto_rawDescGZIP(), []int{11}
+	return file_block_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CommandResponse) GetIndex() uint64 {
@@ -804,13 +889,14 @@ func (x *CommandResponse) GetInodeCount() uint64 {
 
 type SpaceRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Settle        bool                   `protobuf:"varint,1,opt,name=settle,proto3" json:"settle,omitempty"` // first measure what the snapshots hold
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SpaceRequest) Reset() {
 	*x = SpaceRequest{}
-	mi := &file_block_proto_msgTypes[12]
+	mi := &file_block_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -822,7 +908,7 @@ func (x *SpaceRequest) String() string {
 func (*SpaceRequest) ProtoMessage() {}
 
 func (x *SpaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_block_proto_msgTypes[12]
+	mi := &file_block_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -835,7 +921,14 @@ func (x *SpaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceRequest.ProtoReflect.Descriptor instead.
 func (*SpaceRequest) Descriptor() ([]byte, []int) {
-	return file_block_proto_rawDescGZIP(), []int{12}
+	return file_block_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *SpaceRequest) GetSettle() bool {
+	if x != nil {
+		return x.Settle
+	}
+	return false
 }
 
 type SpaceResponse struct {
@@ -843,13 +936,14 @@ type SpaceResponse struct {
 	CapacityBlocks uint64                 `protobuf:"varint,1,opt,name=capacity_blocks,json=capacityBlocks,proto3" json:"capacity_blocks,omitempty"`
 	UsedBlocks     uint64                 `protobuf:"varint,2,opt,name=used_blocks,json=usedBlocks,proto3" json:"used_blocks,omitempty"`
 	ReservedBlocks uint64                 `protobuf:"varint,3,opt,name=reserved_blocks,json=reservedBlocks,proto3" json:"reserved_blocks,omitempty"`
+	Headroom       *Headroom              `protobuf:"bytes,4,opt,name=headroom,proto3" json:"headroom,omitempty"` // absent: unlimited
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SpaceResponse) Reset() {
 	*x = SpaceResponse{}
-	mi := &file_block_proto_msgTypes[13]
+	mi := &file_block_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -861,7 +955,7 @@ func (x *SpaceResponse) String() string {
 func (*SpaceResponse) ProtoMessage() {}
 
 func (x *SpaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_block_proto_msgTypes[13]
+	mi := &file_block_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -874,7 +968,7 @@ func (x *SpaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceResponse.ProtoReflect.Descriptor instead.
 func (*SpaceResponse) Descriptor() ([]byte, []int) {
-	return file_block_proto_rawDescGZIP(), []int{13}
+	return file_block_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SpaceResponse) GetCapacityBlocks() uint64 {
@@ -898,6 +992,13 @@ func (x *SpaceResponse) GetReservedBlocks() uint64 {
 	return 0
 }
 
+func (x *SpaceResponse) GetHeadroom() *Headroom {
+	if x != nil {
+		return x.Headroom
+	}
+	return nil
+}
+
 type RetiredRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -906,7 +1007,7 @@ type RetiredRequest struct {
 
 func (x *RetiredRequest) Reset() {
 	*x = RetiredRequest{}
-	mi := &file_block_proto_msgTypes[14]
+	mi := &file_block_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -918,7 +1019,7 @@ func (x *RetiredRequest) String() string {
 func (*RetiredRequest) ProtoMessage() {}
 
 func (x *RetiredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_block_proto_msgTypes[14]
+	mi := &file_block_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -931,7 +1032,7 @@ func (x *RetiredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetiredRequest.ProtoReflect.Descriptor instead.
 func (*RetiredRequest) Descriptor() ([]byte, []int) {
-	return file_block_proto_rawDescGZIP(), []int{14}
+	return file_block_proto_rawDescGZIP(), []int{15}
 }
 
 type RetiredResponse struct {
@@ -943,7 +1044,7 @@ type RetiredResponse struct {
 
 func (x *RetiredResponse) Reset() {
 	*x = RetiredResponse{}
-	mi := &file_block_proto_msgTypes[15]
+	mi := &file_block_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -955,7 +1056,7 @@ func (x *RetiredResponse) String() string {
 func (*RetiredResponse) ProtoMessage() {}
 
 func (x *RetiredResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_block_proto_msgTypes[15]
+	mi := &file_block_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -968,12 +1069,418 @@ func (x *RetiredResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetiredResponse.ProtoReflect.Descriptor instead.
 func (*RetiredResponse) Descriptor() ([]byte, []int) {
-	return file_block_proto_rawDescGZIP(), []int{15}
+	return file_block_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RetiredResponse) GetWriters() []uint64 {
 	if x != nil {
 		return x.Writers
+	}
+	return nil
+}
+
+type SnapshotsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotsRequest) Reset() {
+	*x = SnapshotsRequest{}
+	mi := &file_block_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotsRequest) ProtoMessage() {}
+
+func (x *SnapshotsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_block_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotsRequest.ProtoReflect.Descriptor instead.
+func (*SnapshotsRequest) Descriptor() ([]byte, []int) {
+	return file_block_proto_rawDescGZIP(), []int{17}
+}
+
+type SnapshotsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Snapshots     []*StoredSnapshot      `protobuf:"bytes,1,rep,name=snapshots,proto3" json:"snapshots,omitempty"` // oldest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotsResponse) Reset() {
+	*x = SnapshotsResponse{}
+	mi := &file_block_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotsResponse) ProtoMessage() {}
+
+func (x *SnapshotsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_block_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotsResponse.ProtoReflect.Descriptor instead.
+func (*SnapshotsResponse) Descriptor() ([]byte, []int) {
+	return file_block_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *SnapshotsResponse) GetSnapshots() []*StoredSnapshot {
+	if x != nil {
+		return x.Snapshots
+	}
+	return nil
+}
+
+// StoredSnapshot is blockstore.Snapshot.
+type StoredSnapshot struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	View          uint64                 `protobuf:"varint,1,opt,name=view,proto3" json:"view,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	UnixNanos     int64                  `protobuf:"varint,3,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
+	UsedBlocks    uint64                 `protobuf:"varint,4,opt,name=used_blocks,json=usedBlocks,proto3" json:"used_blocks,omitempty"`
+	NextInode     uint64                 `protobuf:"varint,5,opt,name=next_inode,json=nextInode,proto3" json:"next_inode,omitempty"`
+	NextWriter    uint64                 `protobuf:"varint,6,opt,name=next_writer,json=nextWriter,proto3" json:"next_writer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredSnapshot) Reset() {
+	*x = StoredSnapshot{}
+	mi := &file_block_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredSnapshot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredSnapshot) ProtoMessage() {}
+
+func (x *StoredSnapshot) ProtoReflect() protoreflect.Message {
+	mi := &file_block_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredSnapshot.ProtoReflect.Descriptor instead.
+func (*StoredSnapshot) Descriptor() ([]byte, []int) {
+	return file_block_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *StoredSnapshot) GetView() uint64 {
+	if x != nil {
+		return x.View
+	}
+	return 0
+}
+
+func (x *StoredSnapshot) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *StoredSnapshot) GetUnixNanos() int64 {
+	if x != nil {
+		return x.UnixNanos
+	}
+	return 0
+}
+
+func (x *StoredSnapshot) GetUsedBlocks() uint64 {
+	if x != nil {
+		return x.UsedBlocks
+	}
+	return 0
+}
+
+func (x *StoredSnapshot) GetNextInode() uint64 {
+	if x != nil {
+		return x.NextInode
+	}
+	return 0
+}
+
+func (x *StoredSnapshot) GetNextWriter() uint64 {
+	if x != nil {
+		return x.NextWriter
+	}
+	return 0
+}
+
+type ChangesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"` // 0: an empty store
+	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	After         *ChunkCursor           `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"` // absent: from the start
+	WaitMillis    uint32                 `protobuf:"varint,4,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangesRequest) Reset() {
+	*x = ChangesRequest{}
+	mi := &file_block_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangesRequest) ProtoMessage() {}
+
+func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_block_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangesRequest.ProtoReflect.Descriptor instead.
+func (*ChangesRequest) Descriptor() ([]byte, []int) {
+	return file_block_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ChangesRequest) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *ChangesRequest) GetTo() uint64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *ChangesRequest) GetAfter() *ChunkCursor {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *ChangesRequest) GetWaitMillis() uint32 {
+	if x != nil {
+		return x.WaitMillis
+	}
+	return 0
+}
+
+type ChunkCursor struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Vdisk         uint64                 `protobuf:"varint,1,opt,name=vdisk,proto3" json:"vdisk,omitempty"`
+	Chunk         uint64                 `protobuf:"varint,2,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChunkCursor) Reset() {
+	*x = ChunkCursor{}
+	mi := &file_block_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChunkCursor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChunkCursor) ProtoMessage() {}
+
+func (x *ChunkCursor) ProtoReflect() protoreflect.Message {
+	mi := &file_block_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChunkCursor.ProtoReflect.Descriptor instead.
+func (*ChunkCursor) Descriptor() ([]byte, []int) {
+	return file_block_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ChunkCursor) GetVdisk() uint64 {
+	if x != nil {
+		return x.Vdisk
+	}
+	return 0
+}
+
+func (x *ChunkCursor) GetChunk() uint64 {
+	if x != nil {
+		return x.Chunk
+	}
+	return 0
+}
+
+type ChangesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Changes       []*ChunkChange         `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	Next          *ChunkCursor           `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"` // absent: this is the last page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangesResponse) Reset() {
+	*x = ChangesResponse{}
+	mi := &file_block_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangesResponse) ProtoMessage() {}
+
+func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_block_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangesResponse.ProtoReflect.Descriptor instead.
+func (*ChangesResponse) Descriptor() ([]byte, []int) {
+	return file_block_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ChangesResponse) GetChanges() []*ChunkChange {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *ChangesResponse) GetNext() *ChunkCursor {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+// ChunkChange is blockstore.Change.
+type ChunkChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Vdisk         uint64                 `protobuf:"varint,1,opt,name=vdisk,proto3" json:"vdisk,omitempty"`
+	Chunk         uint64                 `protobuf:"varint,2,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	Written       []byte                 `protobuf:"bytes,3,opt,name=written,proto3" json:"written,omitempty"`
+	Trimmed       []byte                 `protobuf:"bytes,4,opt,name=trimmed,proto3" json:"trimmed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChunkChange) Reset() {
+	*x = ChunkChange{}
+	mi := &file_block_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChunkChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChunkChange) ProtoMessage() {}
+
+func (x *ChunkChange) ProtoReflect() protoreflect.Message {
+	mi := &file_block_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChunkChange.ProtoReflect.Descriptor instead.
+func (*ChunkChange) Descriptor() ([]byte, []int) {
+	return file_block_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ChunkChange) GetVdisk() uint64 {
+	if x != nil {
+		return x.Vdisk
+	}
+	return 0
+}
+
+func (x *ChunkChange) GetChunk() uint64 {
+	if x != nil {
+		return x.Chunk
+	}
+	return 0
+}
+
+func (x *ChunkChange) GetWritten() []byte {
+	if x != nil {
+		return x.Written
+	}
+	return nil
+}
+
+func (x *ChunkChange) GetTrimmed() []byte {
+	if x != nil {
+		return x.Trimmed
 	}
 	return nil
 }
@@ -986,30 +1493,33 @@ const file_block_proto_rawDesc = "" +
 	"\x04Span\x12\x14\n" +
 	"\x05vdisk\x18\x01 \x01(\x04R\x05vdisk\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\x04R\x05block\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x04R\x05count\"u\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\"\x89\x01\n" +
 	"\vReadRequest\x12(\n" +
 	"\x05spans\x18\x01 \x03(\v2\x12.dfs.block.v1.SpanR\x05spans\x12\x1b\n" +
 	"\tmin_index\x18\x02 \x01(\x04R\bminIndex\x12\x1f\n" +
 	"\vwait_millis\x18\x03 \x01(\rR\n" +
-	"waitMillis\"R\n" +
+	"waitMillis\x12\x12\n" +
+	"\x04view\x18\x04 \x01(\x04R\x04view\"R\n" +
 	"\fReadResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04data\x18\x02 \x03(\fR\x04data\x12\x18\n" +
-	"\apresent\x18\x03 \x03(\fR\apresent\"w\n" +
+	"\apresent\x18\x03 \x03(\fR\apresent\"\x8b\x01\n" +
 	"\x0fPresenceRequest\x12&\n" +
 	"\x04span\x18\x01 \x01(\v2\x12.dfs.block.v1.SpanR\x04span\x12\x1b\n" +
 	"\tmin_index\x18\x02 \x01(\x04R\bminIndex\x12\x1f\n" +
 	"\vwait_millis\x18\x03 \x01(\rR\n" +
-	"waitMillis\"B\n" +
+	"waitMillis\x12\x12\n" +
+	"\x04view\x18\x04 \x01(\x04R\x04view\"B\n" +
 	"\x10PresenceResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x18\n" +
-	"\apresent\x18\x02 \x01(\fR\apresent\"}\n" +
+	"\apresent\x18\x02 \x01(\fR\apresent\"\x91\x01\n" +
 	"\x11SkipAbsentRequest\x12\x14\n" +
 	"\x05vdisk\x18\x01 \x01(\x04R\x05vdisk\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\x04R\x05block\x12\x1b\n" +
 	"\tmin_index\x18\x03 \x01(\x04R\bminIndex\x12\x1f\n" +
 	"\vwait_millis\x18\x04 \x01(\rR\n" +
-	"waitMillis\"@\n" +
+	"waitMillis\x12\x12\n" +
+	"\x04view\x18\x05 \x01(\x04R\x04view\"@\n" +
 	"\x12SkipAbsentResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\x04R\x05block\"|\n" +
@@ -1018,9 +1528,14 @@ const file_block_proto_rawDesc = "" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x10\n" +
 	"\x03seq\x18\x04 \x01(\x04R\x03seq\x12\x16\n" +
-	"\x06record\x18\x05 \x01(\fR\x06record\"6\n" +
+	"\x06record\x18\x05 \x01(\fR\x06record\"j\n" +
 	"\rWriteResponse\x12%\n" +
-	"\x04acks\x18\x01 \x03(\v2\x11.dfs.block.v1.AckR\x04acks\"-\n" +
+	"\x04acks\x18\x01 \x03(\v2\x11.dfs.block.v1.AckR\x04acks\x122\n" +
+	"\bheadroom\x18\x02 \x01(\v2\x16.dfs.block.v1.HeadroomR\bheadroom\"P\n" +
+	"\bHeadroom\x12#\n" +
+	"\rwindow_blocks\x18\x01 \x01(\x03R\fwindowBlocks\x12\x1f\n" +
+	"\vfree_blocks\x18\x02 \x01(\x12R\n" +
+	"freeBlocks\"-\n" +
 	"\x03Ack\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\x82\x02\n" +
@@ -1042,16 +1557,49 @@ const file_block_proto_rawDesc = "" +
 	"\vfirst_inode\x18\x02 \x01(\x04R\n" +
 	"firstInode\x12\x1f\n" +
 	"\vinode_count\x18\x03 \x01(\x04R\n" +
-	"inodeCount\"\x0e\n" +
-	"\fSpaceRequest\"\x82\x01\n" +
+	"inodeCount\"&\n" +
+	"\fSpaceRequest\x12\x16\n" +
+	"\x06settle\x18\x01 \x01(\bR\x06settle\"\xb6\x01\n" +
 	"\rSpaceResponse\x12'\n" +
 	"\x0fcapacity_blocks\x18\x01 \x01(\x04R\x0ecapacityBlocks\x12\x1f\n" +
 	"\vused_blocks\x18\x02 \x01(\x04R\n" +
 	"usedBlocks\x12'\n" +
-	"\x0freserved_blocks\x18\x03 \x01(\x04R\x0ereservedBlocks\"\x10\n" +
+	"\x0freserved_blocks\x18\x03 \x01(\x04R\x0ereservedBlocks\x122\n" +
+	"\bheadroom\x18\x04 \x01(\v2\x16.dfs.block.v1.HeadroomR\bheadroom\"\x10\n" +
 	"\x0eRetiredRequest\"+\n" +
 	"\x0fRetiredResponse\x12\x18\n" +
-	"\awriters\x18\x01 \x03(\x04R\awriters2\xff\x03\n" +
+	"\awriters\x18\x01 \x03(\x04R\awriters\"\x12\n" +
+	"\x10SnapshotsRequest\"O\n" +
+	"\x11SnapshotsResponse\x12:\n" +
+	"\tsnapshots\x18\x01 \x03(\v2\x1c.dfs.block.v1.StoredSnapshotR\tsnapshots\"\xb8\x01\n" +
+	"\x0eStoredSnapshot\x12\x12\n" +
+	"\x04view\x18\x01 \x01(\x04R\x04view\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"unix_nanos\x18\x03 \x01(\x03R\tunixNanos\x12\x1f\n" +
+	"\vused_blocks\x18\x04 \x01(\x04R\n" +
+	"usedBlocks\x12\x1d\n" +
+	"\n" +
+	"next_inode\x18\x05 \x01(\x04R\tnextInode\x12\x1f\n" +
+	"\vnext_writer\x18\x06 \x01(\x04R\n" +
+	"nextWriter\"\x86\x01\n" +
+	"\x0eChangesRequest\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\x04R\x02to\x12/\n" +
+	"\x05after\x18\x03 \x01(\v2\x19.dfs.block.v1.ChunkCursorR\x05after\x12\x1f\n" +
+	"\vwait_millis\x18\x04 \x01(\rR\n" +
+	"waitMillis\"9\n" +
+	"\vChunkCursor\x12\x14\n" +
+	"\x05vdisk\x18\x01 \x01(\x04R\x05vdisk\x12\x14\n" +
+	"\x05chunk\x18\x02 \x01(\x04R\x05chunk\"u\n" +
+	"\x0fChangesResponse\x123\n" +
+	"\achanges\x18\x01 \x03(\v2\x19.dfs.block.v1.ChunkChangeR\achanges\x12-\n" +
+	"\x04next\x18\x02 \x01(\v2\x19.dfs.block.v1.ChunkCursorR\x04next\"m\n" +
+	"\vChunkChange\x12\x14\n" +
+	"\x05vdisk\x18\x01 \x01(\x04R\x05vdisk\x12\x14\n" +
+	"\x05chunk\x18\x02 \x01(\x04R\x05chunk\x12\x18\n" +
+	"\awritten\x18\x03 \x01(\fR\awritten\x12\x18\n" +
+	"\atrimmed\x18\x04 \x01(\fR\atrimmed2\x95\x05\n" +
 	"\n" +
 	"BlockStore\x12=\n" +
 	"\x04Read\x12\x19.dfs.block.v1.ReadRequest\x1a\x1a.dfs.block.v1.ReadResponse\x12I\n" +
@@ -1061,7 +1609,9 @@ const file_block_proto_rawDesc = "" +
 	"\x05Write\x12\x1a.dfs.block.v1.WriteRequest\x1a\x1b.dfs.block.v1.WriteResponse(\x010\x01\x12F\n" +
 	"\aCommand\x12\x1c.dfs.block.v1.CommandRequest\x1a\x1d.dfs.block.v1.CommandResponse\x12@\n" +
 	"\x05Space\x12\x1a.dfs.block.v1.SpaceRequest\x1a\x1b.dfs.block.v1.SpaceResponse\x12F\n" +
-	"\aRetired\x12\x1c.dfs.block.v1.RetiredRequest\x1a\x1d.dfs.block.v1.RetiredResponseB\x1bZ\x19dfs/internal/wire/blockpbb\x06proto3"
+	"\aRetired\x12\x1c.dfs.block.v1.RetiredRequest\x1a\x1d.dfs.block.v1.RetiredResponse\x12L\n" +
+	"\tSnapshots\x12\x1e.dfs.block.v1.SnapshotsRequest\x1a\x1f.dfs.block.v1.SnapshotsResponse\x12F\n" +
+	"\aChanges\x12\x1c.dfs.block.v1.ChangesRequest\x1a\x1d.dfs.block.v1.ChangesResponseB\x1bZ\x19dfs/internal/wire/blockpbb\x06proto3"
 
 var (
 	file_block_proto_rawDescOnce sync.Once
@@ -1076,7 +1626,7 @@ func file_block_proto_rawDescGZIP() []byte {
 }
 
 var file_block_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_block_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_block_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_block_proto_goTypes = []any{
 	(CommandRequest_Kind)(0),   // 0: dfs.block.v1.CommandRequest.Kind
 	(*Span)(nil),               // 1: dfs.block.v1.Span
@@ -1088,38 +1638,56 @@ var file_block_proto_goTypes = []any{
 	(*SkipAbsentResponse)(nil), // 7: dfs.block.v1.SkipAbsentResponse
 	(*WriteRequest)(nil),       // 8: dfs.block.v1.WriteRequest
 	(*WriteResponse)(nil),      // 9: dfs.block.v1.WriteResponse
-	(*Ack)(nil),                // 10: dfs.block.v1.Ack
-	(*CommandRequest)(nil),     // 11: dfs.block.v1.CommandRequest
-	(*CommandResponse)(nil),    // 12: dfs.block.v1.CommandResponse
-	(*SpaceRequest)(nil),       // 13: dfs.block.v1.SpaceRequest
-	(*SpaceResponse)(nil),      // 14: dfs.block.v1.SpaceResponse
-	(*RetiredRequest)(nil),     // 15: dfs.block.v1.RetiredRequest
-	(*RetiredResponse)(nil),    // 16: dfs.block.v1.RetiredResponse
+	(*Headroom)(nil),           // 10: dfs.block.v1.Headroom
+	(*Ack)(nil),                // 11: dfs.block.v1.Ack
+	(*CommandRequest)(nil),     // 12: dfs.block.v1.CommandRequest
+	(*CommandResponse)(nil),    // 13: dfs.block.v1.CommandResponse
+	(*SpaceRequest)(nil),       // 14: dfs.block.v1.SpaceRequest
+	(*SpaceResponse)(nil),      // 15: dfs.block.v1.SpaceResponse
+	(*RetiredRequest)(nil),     // 16: dfs.block.v1.RetiredRequest
+	(*RetiredResponse)(nil),    // 17: dfs.block.v1.RetiredResponse
+	(*SnapshotsRequest)(nil),   // 18: dfs.block.v1.SnapshotsRequest
+	(*SnapshotsResponse)(nil),  // 19: dfs.block.v1.SnapshotsResponse
+	(*StoredSnapshot)(nil),     // 20: dfs.block.v1.StoredSnapshot
+	(*ChangesRequest)(nil),     // 21: dfs.block.v1.ChangesRequest
+	(*ChunkCursor)(nil),        // 22: dfs.block.v1.ChunkCursor
+	(*ChangesResponse)(nil),    // 23: dfs.block.v1.ChangesResponse
+	(*ChunkChange)(nil),        // 24: dfs.block.v1.ChunkChange
 }
 var file_block_proto_depIdxs = []int32{
 	1,  // 0: dfs.block.v1.ReadRequest.spans:type_name -> dfs.block.v1.Span
 	1,  // 1: dfs.block.v1.PresenceRequest.span:type_name -> dfs.block.v1.Span
-	10, // 2: dfs.block.v1.WriteResponse.acks:type_name -> dfs.block.v1.Ack
-	0,  // 3: dfs.block.v1.CommandRequest.kind:type_name -> dfs.block.v1.CommandRequest.Kind
-	2,  // 4: dfs.block.v1.BlockStore.Read:input_type -> dfs.block.v1.ReadRequest
-	4,  // 5: dfs.block.v1.BlockStore.Presence:input_type -> dfs.block.v1.PresenceRequest
-	6,  // 6: dfs.block.v1.BlockStore.SkipAbsent:input_type -> dfs.block.v1.SkipAbsentRequest
-	8,  // 7: dfs.block.v1.BlockStore.Write:input_type -> dfs.block.v1.WriteRequest
-	11, // 8: dfs.block.v1.BlockStore.Command:input_type -> dfs.block.v1.CommandRequest
-	13, // 9: dfs.block.v1.BlockStore.Space:input_type -> dfs.block.v1.SpaceRequest
-	15, // 10: dfs.block.v1.BlockStore.Retired:input_type -> dfs.block.v1.RetiredRequest
-	3,  // 11: dfs.block.v1.BlockStore.Read:output_type -> dfs.block.v1.ReadResponse
-	5,  // 12: dfs.block.v1.BlockStore.Presence:output_type -> dfs.block.v1.PresenceResponse
-	7,  // 13: dfs.block.v1.BlockStore.SkipAbsent:output_type -> dfs.block.v1.SkipAbsentResponse
-	9,  // 14: dfs.block.v1.BlockStore.Write:output_type -> dfs.block.v1.WriteResponse
-	12, // 15: dfs.block.v1.BlockStore.Command:output_type -> dfs.block.v1.CommandResponse
-	14, // 16: dfs.block.v1.BlockStore.Space:output_type -> dfs.block.v1.SpaceResponse
-	16, // 17: dfs.block.v1.BlockStore.Retired:output_type -> dfs.block.v1.RetiredResponse
-	11, // [11:18] is the sub-list for method output_type
-	4,  // [4:11] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	11, // 2: dfs.block.v1.WriteResponse.acks:type_name -> dfs.block.v1.Ack
+	10, // 3: dfs.block.v1.WriteResponse.headroom:type_name -> dfs.block.v1.Headroom
+	0,  // 4: dfs.block.v1.CommandRequest.kind:type_name -> dfs.block.v1.CommandRequest.Kind
+	10, // 5: dfs.block.v1.SpaceResponse.headroom:type_name -> dfs.block.v1.Headroom
+	20, // 6: dfs.block.v1.SnapshotsResponse.snapshots:type_name -> dfs.block.v1.StoredSnapshot
+	22, // 7: dfs.block.v1.ChangesRequest.after:type_name -> dfs.block.v1.ChunkCursor
+	24, // 8: dfs.block.v1.ChangesResponse.changes:type_name -> dfs.block.v1.ChunkChange
+	22, // 9: dfs.block.v1.ChangesResponse.next:type_name -> dfs.block.v1.ChunkCursor
+	2,  // 10: dfs.block.v1.BlockStore.Read:input_type -> dfs.block.v1.ReadRequest
+	4,  // 11: dfs.block.v1.BlockStore.Presence:input_type -> dfs.block.v1.PresenceRequest
+	6,  // 12: dfs.block.v1.BlockStore.SkipAbsent:input_type -> dfs.block.v1.SkipAbsentRequest
+	8,  // 13: dfs.block.v1.BlockStore.Write:input_type -> dfs.block.v1.WriteRequest
+	12, // 14: dfs.block.v1.BlockStore.Command:input_type -> dfs.block.v1.CommandRequest
+	14, // 15: dfs.block.v1.BlockStore.Space:input_type -> dfs.block.v1.SpaceRequest
+	16, // 16: dfs.block.v1.BlockStore.Retired:input_type -> dfs.block.v1.RetiredRequest
+	18, // 17: dfs.block.v1.BlockStore.Snapshots:input_type -> dfs.block.v1.SnapshotsRequest
+	21, // 18: dfs.block.v1.BlockStore.Changes:input_type -> dfs.block.v1.ChangesRequest
+	3,  // 19: dfs.block.v1.BlockStore.Read:output_type -> dfs.block.v1.ReadResponse
+	5,  // 20: dfs.block.v1.BlockStore.Presence:output_type -> dfs.block.v1.PresenceResponse
+	7,  // 21: dfs.block.v1.BlockStore.SkipAbsent:output_type -> dfs.block.v1.SkipAbsentResponse
+	9,  // 22: dfs.block.v1.BlockStore.Write:output_type -> dfs.block.v1.WriteResponse
+	13, // 23: dfs.block.v1.BlockStore.Command:output_type -> dfs.block.v1.CommandResponse
+	15, // 24: dfs.block.v1.BlockStore.Space:output_type -> dfs.block.v1.SpaceResponse
+	17, // 25: dfs.block.v1.BlockStore.Retired:output_type -> dfs.block.v1.RetiredResponse
+	19, // 26: dfs.block.v1.BlockStore.Snapshots:output_type -> dfs.block.v1.SnapshotsResponse
+	23, // 27: dfs.block.v1.BlockStore.Changes:output_type -> dfs.block.v1.ChangesResponse
+	19, // [19:28] is the sub-list for method output_type
+	10, // [10:19] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_block_proto_init() }
@@ -1133,7 +1701,7 @@ func file_block_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_block_proto_rawDesc), len(file_block_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -29,6 +29,8 @@ const (
 	BlockStore_Command_FullMethodName    = "/dfs.block.v1.BlockStore/Command"
 	BlockStore_Space_FullMethodName      = "/dfs.block.v1.BlockStore/Space"
 	BlockStore_Retired_FullMethodName    = "/dfs.block.v1.BlockStore/Retired"
+	BlockStore_Snapshots_FullMethodName  = "/dfs.block.v1.BlockStore/Snapshots"
+	BlockStore_Changes_FullMethodName    = "/dfs.block.v1.BlockStore/Changes"
 )
 
 // BlockStoreClient is the client API for BlockStore service.
@@ -52,6 +54,11 @@ type BlockStoreClient interface {
 	Command(ctx context.Context, in *CommandRequest, opts ...grpc.CallOption) (*CommandResponse, error)
 	Space(ctx context.Context, in *SpaceRequest, opts ...grpc.CallOption) (*SpaceResponse, error)
 	Retired(ctx context.Context, in *RetiredRequest, opts ...grpc.CallOption) (*RetiredResponse, error)
+	// Snapshots lists the snapshots, on a leader that has proven its leadership.
+	Snapshots(ctx context.Context, in *SnapshotsRequest, opts ...grpc.CallOption) (*SnapshotsResponse, error)
+	// Changes lists the blocks that differ between two snapshots, on any replica that has applied the newer one.
+	// With a "to" of 0 the leader lists the changes up to the live store.
+	Changes(ctx context.Context, in *ChangesRequest, opts ...grpc.CallOption) (*ChangesResponse, error)
 }
 
 type blockStoreClient struct {
@@ -135,6 +142,26 @@ func (c *blockStoreClient) Retired(ctx context.Context, in *RetiredRequest, opts
 	return out, nil
 }
 
+func (c *blockStoreClient) Snapshots(ctx context.Context, in *SnapshotsRequest, opts ...grpc.CallOption) (*SnapshotsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SnapshotsResponse)
+	err := c.cc.Invoke(ctx, BlockStore_Snapshots_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *blockStoreClient) Changes(ctx context.Context, in *ChangesRequest, opts ...grpc.CallOption) (*ChangesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangesResponse)
+	err := c.cc.Invoke(ctx, BlockStore_Changes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // BlockStoreServer is the server API for BlockStore service.
 // All implementations must embed UnimplementedBlockStoreServer
 // for forward compatibility.
@@ -156,6 +183,11 @@ type BlockStoreServer interface {
 	Command(context.Context, *CommandRequest) (*CommandResponse, error)
 	Space(context.Context, *SpaceRequest) (*SpaceResponse, error)
 	Retired(context.Context, *RetiredRequest) (*RetiredResponse, error)
+	// Snapshots lists the snapshots, on a leader that has proven its leadership.
+	Snapshots(context.Context, *SnapshotsRequest) (*SnapshotsResponse, error)
+	// Changes lists the blocks that differ between two snapshots, on any replica that has applied the newer one.
+	// With a "to" of 0 the leader lists the changes up to the live store.
+	Changes(context.Context, *ChangesRequest) (*ChangesResponse, error)
 	mustEmbedUnimplementedBlockStoreServer()
 }
 
@@ -186,6 +218,12 @@ func (UnimplementedBlockStoreServer) Space(context.Context, *SpaceRequest) (*Spa
 }
 func (UnimplementedBlockStoreServer) Retired(context.Context, *RetiredRequest) (*RetiredResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Retired not implemented")
+}
+func (UnimplementedBlockStoreServer) Snapshots(context.Context, *SnapshotsRequest) (*SnapshotsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Snapshots not implemented")
+}
+func (UnimplementedBlockStoreServer) Changes(context.Context, *ChangesRequest) (*ChangesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Changes not implemented")
 }
 func (UnimplementedBlockStoreServer) mustEmbedUnimplementedBlockStoreServer() {}
 func (UnimplementedBlockStoreServer) testEmbeddedByValue()                    {}
@@ -323,6 +361,42 @@ func _BlockStore_Retired_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _BlockStore_Snapshots_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SnapshotsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BlockStoreServer).Snapshots(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: BlockStore_Snapshots_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BlockStoreServer).Snapshots(ctx, req.(*SnapshotsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _BlockStore_Changes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BlockStoreServer).Changes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: BlockStore_Changes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BlockStoreServer).Changes(ctx, req.(*ChangesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // BlockStore_ServiceDesc is the grpc.ServiceDesc for BlockStore service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -353,6 +427,14 @@ var BlockStore_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Retired",
 			Handler:    _BlockStore_Retired_Handler,
+		},
+		{
+			MethodName: "Snapshots",
+			Handler:    _BlockStore_Snapshots_Handler,
+		},
+		{
+			MethodName: "Changes",
+			Handler:    _BlockStore_Changes_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

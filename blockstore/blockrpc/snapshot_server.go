@@ -1,0 +1,95 @@
+package blockrpc
+
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/internal/errors"
+	"dfs/internal/wire/blockpb"
+)
+
+func (b *blockServer) snapshotReplica() (blockstore.SnapshotReplica, error) {
+	if r, ok := b.replica().(blockstore.SnapshotReplica); ok {
+		return r, nil
+	}
+	return nil, errors.New(errors.KindNotImpl, "node %s serves no snapshots", b.s.opts.Node)
+}
+
+// readerAt waits for minIndex as waitApplied does, and returns this node's reader of a view.
+func (b *blockServer) readerAt(ctx context.Context, view, minIndex uint64, waitMillis uint32) (blockstore.LocalReader, error) {
+	if err := b.waitApplied(ctx, max(view, minIndex), waitMillis); err != nil {
+		return nil, err
+	}
+	if blockstore.View(view) == blockstore.Live {
+		return b.replica(), nil
+	}
+	r, err := b.snapshotReplica()
+	if err != nil {
+		return nil, err
+	}
+	return r.LocalAt(blockstore.View(view)), nil
+}
+
+// proveLeadership returns once this node's state includes every command that was acknowledged before the call.
+func (b *blockServer) proveLeadership(ctx context.Context) error {
+	if err := b.s.mustLead(); err != nil {
+		return err
+	}
+	return b.s.withLeader(b.replica().ProveLeadership(ctx))
+}
+
+// Snapshots lists the snapshots.
+func (b *blockServer) Snapshots(ctx context.Context, _ *blockpb.SnapshotsRequest) (*blockpb.SnapshotsResponse, error) {
+	if err := b.proveLeadership(ctx); err != nil {
+		return nil, err
+	}
+	out := &blockpb.SnapshotsResponse{}
+	b.replica().View(func(st *blockstore.State, _ uint64) {
+		for _, s := range st.Snapshots() {
+			out.Snapshots = append(out.Snapshots, &blockpb.StoredSnapshot{View: uint64(s.View), Name: s.Name,
+				UnixNanos: s.Time.UnixNano(), UsedBlocks: s.UsedBlocks, NextInode: s.NextInode, NextWriter: uint64(s.NextWriter)})
+		}
+	})
+	return out, nil
+}
+
+// Changes returns one page of changes from this node's device.
+func (b *blockServer) Changes(ctx context.Context, in *blockpb.ChangesRequest) (*blockpb.ChangesResponse, error) {
+	from, to := blockstore.View(in.From), blockstore.View(in.To)
+	r, err := b.snapshotReplica()
+	switch {
+	case err != nil:
+	case to == blockstore.Live:
+		err = b.proveLeadership(ctx)
+	case from >= to:
+		err = errors.New(errors.KindInvalid, "changes lead from an older snapshot to a newer one, not from %d to %d", from, to)
+	default:
+		err = b.waitApplied(ctx, in.To, in.WaitMillis)
+	}
+	if err != nil {
+		return nil, err
+	}
+	page, next, err := r.ChangesLocal(ctx, from, to, chunkAt(in.After))
+	if err != nil {
+		return nil, err
+	}
+	out := &blockpb.ChangesResponse{Next: cursorOf(next), Changes: make([]*blockpb.ChunkChange, len(page))}
+	for i, c := range page {
+		out.Changes[i] = &blockpb.ChunkChange{Vdisk: c.VDisk, Chunk: c.Chunk, Written: c.Written, Trimmed: c.Trimmed}
+	}
+	return out, nil
+}
+
+func chunkAt(c *blockpb.ChunkCursor) *blockstore.ChunkID {
+	if c == nil {
+		return nil
+	}
+	return &blockstore.ChunkID{VDisk: c.Vdisk, Chunk: c.Chunk}
+}
+
+func cursorOf(id *blockstore.ChunkID) *blockpb.ChunkCursor {
+	if id == nil {
+		return nil
+	}
+	return &blockpb.ChunkCursor{Vdisk: id.VDisk, Chunk: id.Chunk}
+}
