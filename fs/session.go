@@ -31,6 +31,8 @@ type session struct {
 	orph   orphans
 	wanted wanted
 
+	overwrites *space.Overwrites
+
 	reaper   reaper
 	sweeper  sweeper
 	prefetch prefetcher
@@ -47,6 +49,7 @@ func newSession(s *Server, be Backend) *session {
 	ss.cache = blockcache.New(s.opts.CacheBlocks, be.Log.Durable)
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
 	ss.blocks = space.NewBlocks(spaceSource{ss}, s.opts.ReserveBatch, ss.ctx.Done())
+	ss.overwrites = newOverwrites(ss)
 	ss.inodes = space.NewInodes(spaceSource{ss}, s.opts.InodeBatch, s.log)
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}
 	ss.reaper.ss = ss

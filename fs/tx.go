@@ -6,6 +6,7 @@ import (
 	"syscall"
 
 	"dfs/fs/internal/blockcache"
+	"dfs/fs/internal/space"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/wal"
@@ -36,6 +37,8 @@ type tx struct {
 	past   bool // of a write past the kernel's pages that may fail yet, and be taken back
 	// completion is what it means for the thin client's request that it is part of.
 	completion completion
+	overwrite  space.Overwrite // what admitOverwrites took
+	optional   bool            // the operation fails rather than waits for room
 }
 
 type txInode struct {
@@ -269,6 +272,10 @@ func (t *tx) commit(ctx context.Context) error {
 	if err := ss.reserve(ctx, taken, t.needed); err != nil {
 		return err
 	}
+	if err := t.admitOverwrites(ctx, delta); err != nil {
+		ss.blocks.Return(taken)
+		return err
+	}
 	missing, err := t.hand(delta, taken)
 	if missing > 0 {
 		// Whoever removes something from a full store may need a page for it, and gives back more later.
@@ -279,6 +286,7 @@ func (t *tx) commit(ctx context.Context) error {
 	}
 	if err != nil {
 		ss.blocks.Return(taken)
+		ss.overwrites.Return(t.overwrite)
 		return err
 	}
 	t.swap()
@@ -388,7 +396,8 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 		return 0, err
 	}
 	t.gen = gen
-	ss.blocks.Committed(gen, delta+pages, taken)
+	reserved := ss.blocks.Committed(gen, delta+pages, taken)
+	ss.overwrites.Committed(gen, t.overwrite, t.op.BlocksWritten()-reserved)
 	ss.orph.committed(t)
 	return 0, nil
 }

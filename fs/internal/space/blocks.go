@@ -1,4 +1,5 @@
-// Package space keeps a session's stock of reserved blocks and of unused inode numbers.
+// Package space keeps a session's stock of reserved blocks and of unused inode numbers. It also limits the
+// session's overwrites, which take space while snapshots exist.
 //
 // The replicated state machine hands out both in batches, so that most operations need no round trip. A stock is
 // refilled in the background when half a batch is left, and in the foreground when it is empty. What a session has
@@ -129,8 +130,9 @@ func (b *Blocks) Return(n int64) {
 
 // Committed settles an operation that took some blocks and changed the used count by delta. Calls come in log order.
 // One generation is one record, and a record uses only the positive sum of its deltas. So an operation that frees
-// blocks returns to the stock what earlier operations of the same generation took.
-func (b *Blocks) Committed(gen wal.Gen, delta, taken int64) {
+// blocks returns to the stock what earlier operations of the same generation took. The result is the change in
+// the record's use of the reservation.
+func (b *Blocks) Committed(gen wal.Gen, delta, taken int64) (used int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if gen != b.gen {
@@ -138,10 +140,12 @@ func (b *Blocks) Committed(gen wal.Gen, delta, taken int64) {
 	}
 	before := max(0, b.genSum)
 	b.genSum += delta
-	b.stock += taken - (max(0, b.genSum) - before)
+	used = max(0, b.genSum) - before
+	b.stock += taken - used
 	if delta < 0 {
 		b.scarceUntil = time.Time{}
 	}
+	return used
 }
 
 // Stock is the number of reserved blocks that no operation has taken.
