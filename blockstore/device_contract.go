@@ -36,6 +36,13 @@ type BadBlock struct {
 	LastIndex uint64 // of its chunk when it was found
 	Suspect   bool   // a redo met it already damaged (torn by a crash): content is known to be incomplete
 	Sum       uint32 // the stored checksum that its content does not fit, for Fits; 0: it is not known
+
+	// View is the oldest snapshot that contains this version of the block. A repair must take the block from that
+	// snapshot. If View is Live, no snapshot contains the version yet. The peer must then read its oldest snapshot
+	// above LastIndex, or its live view if it has none.
+	View View
+	// Layer identifies the layer within this device, for Fits.
+	Layer uint64
 }
 
 // Device is a node's local store of blocks: what raftstore drives. *device.Device implements
@@ -90,6 +97,7 @@ type Device interface {
 	// ResetTo declares the device's content to be that of index with meta (end of a catch-up): a finished checkpoint.
 	ResetTo(index uint64, meta []byte) error
 	// ScrubNext checks the next few chunks after `after` and returns bad blocks and the next position (nil at the end).
+	// It checks the blocks of all snapshots too.
 	ScrubNext(after *ChunkID, maxChunks int) (bad []BadBlock, next *ChunkID, err error)
 	// Usage tells what the device takes on the host's disk.
 	Usage() (DeviceUsage, error)
