@@ -15,8 +15,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"runtime"
-	"runtime/debug"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -24,9 +22,6 @@ import (
 	"dfs/internal/errors"
 	"dfs/internal/escape"
 )
-
-// version is set by the linker.
-var version = "unknown"
 
 // Exit codes.
 const (
@@ -83,7 +78,7 @@ machines mount it: what one has written, all read, at once.
 
 Try it on this machine:  dfs dev ./mnt`,
 		SilenceUsage: true, SilenceErrors: true,
-		Version: version,
+		Version: buildSource().Version,
 		Args:    func(c *cobra.Command, args []string) error { return usage(c, cobra.NoArgs(c, args)) },
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
@@ -104,26 +99,8 @@ Try it on this machine:  dfs dev ./mnt`,
 			root.AddCommand(c)
 		}
 	}
-	root.AddCommand(newVersionCommand(), newConfigCommand())
+	root.AddCommand(newVersionCommand(), newConfigCommand(), newManPagesCommand())
 	return root
-}
-
-func newVersionCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "version", Short: "tell the version", Args: noArgs, Example: "  dfs version",
-		RunE: func(c *cobra.Command, _ []string) error {
-			revision := ""
-			if info, ok := debug.ReadBuildInfo(); ok {
-				for _, s := range info.Settings {
-					if s.Key == "vcs.revision" {
-						revision = " " + s.Value
-					}
-				}
-			}
-			_, err := fmt.Fprintf(c.OutOrStdout(), "dfs %s%s %s %s/%s\n", version, revision, runtime.Version(), runtime.GOOS, runtime.GOARCH)
-			return err
-		},
-	}
 }
 
 // noArgs, exactArgs and rangeArgs are cobra's checks, told as usage errors.
