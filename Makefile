@@ -5,17 +5,38 @@ SHELL := /bin/bash
 DIR ?= $(CURDIR)/mnt
 DEMO := $(CURDIR)/.demo
 BIN := $(CURDIR)/bin/dfs
-VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+DIST := $(CURDIR)/dist
+ARCHS := amd64 arm64
+VERSION := $(shell packaging/version.sh)
+BUILDFLAGS := -trimpath
+BUILD = build $(BUILDFLAGS) -ldflags "-X main.version=$(VERSION)"
 PKG ?=
 # Nothing here is C. Only the race detector needs cgo.
 export CGO_ENABLED := 0
 
-.PHONY: build demo demo-mount demo-stop demo-clean test check race lint bench soak repeat spec errcover clean
+.PHONY: build install uninstall deb demo demo-mount demo-stop demo-clean
+.PHONY: test test-vm check race lint bench soak repeat spec errcover clean
 
 build: ## build bin/dfs
 	@set -e; go=$$(scripts/setup.sh build | tail -n 1); mkdir -p bin; \
 	[ -x "$(BIN)" ] || echo "building dfs: the first time this takes a minute or two" >&2; \
-	"$$go" build -trimpath -ldflags "-X main.version=$(VERSION)" -o "$(BIN)" ./cmd/dfs
+	"$$go" $(BUILD) -o "$(BIN)" ./cmd/dfs
+
+install: build ## the binary, mount helpers, systemd units, man pages and completions (PREFIX=/usr/local, DESTDIR=)
+	@packaging/install.sh install "$(BIN)"
+
+uninstall: ## remove them again; configuration, keys and data stay
+	@packaging/install.sh uninstall
+
+deb: build ## Debian packages in dist/ (ARCHS="amd64 arm64")
+	@set -e; go=$$(scripts/setup.sh deb | tail -n 1); \
+	for arch in $(ARCHS); do \
+		binary="$(BIN)"; \
+		if [ $$arch != "$$("$$go" env GOHOSTARCH)" ]; then \
+			binary="$(BIN)-$$arch"; GOARCH=$$arch "$$go" $(BUILD) -o "$$binary" ./cmd/dfs; \
+		fi; \
+		packaging/deb.sh "$(DIST)" $$arch "$$binary" "$(BIN)"; \
+	done
 
 demo: build ## three nodes on this machine and a mount at mnt/ (DIR= overrides)
 	@"$(BIN)" dev --background --data "$(DEMO)" "$(DIR)"
@@ -63,4 +84,4 @@ errcover: ## which errors of the storage packages no test has produced
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/errcover.sh "$$go"
 
 clean:
-	rm -rf bin
+	rm -rf bin dist

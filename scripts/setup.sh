@@ -6,11 +6,13 @@
 #   scripts/setup.sh check     what `make check` and `make lint` need
 #   scripts/setup.sh test [PACKAGES]   what `make test` needs on top, root among it
 #   scripts/setup.sh spec      what `make spec` needs
+#   scripts/setup.sh deb       what `make deb` needs
+#   scripts/setup.sh vm        what `make test-vm` needs, root among it
 #
 # The last line of its standard output is the go command to use.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-purpose=${1:?usage: scripts/setup.sh build|check|test|spec}
+purpose=${1:?usage: scripts/setup.sh build|check|test|spec|deb|vm}
 
 say() { echo "dfs setup: $*" >&2; }
 have() { command -v "$1" >/dev/null 2>&1; }
@@ -75,6 +77,19 @@ if [ "$purpose" = test ]; then
 	need setfacl acl
 	need setfattr attr
 	need mkfs.ext4 e2fsprogs
+	need make make
+	need man man-db
+	need systemd-analyze systemd
+fi
+if [ "$purpose" = deb ] || [ "$purpose" = test ] || [ "$purpose" = vm ]; then
+	need dpkg-deb dpkg
+fi
+if [ "$purpose" = vm ]; then
+	[ "$(id -u)" -eq 0 ] || { say "debootstrap needs root: sudo make test-vm"; exit 1; }
+	need qemu-system-x86_64 qemu-system-x86
+	need debootstrap debootstrap
+	need mkfs.ext4 e2fsprogs
+	[ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || missing+=(debian-archive-keyring)
 fi
 if [ "$purpose" = spec ]; then
 	need spin spin
