@@ -1,6 +1,8 @@
 package filerpc
 
 import (
+	"context"
+	"crypto/sha256"
 	"encoding/binary"
 	"time"
 
@@ -28,11 +30,10 @@ func attrToWire(a *fs.Attr) *filepb.Attr {
 }
 
 // ownerOf is the owner that the file server sees: those of different clients differ, whatever they call themselves.
-func ownerOf(client []byte, owner uint64) uint64 {
-	if len(client) < 8 {
-		return owner
-	}
-	return owner ^ binary.LittleEndian.Uint64(client)
+// It is a hash, so that a client cannot compute the number that would stand for another client's owner.
+func ownerOf(ctx context.Context, client []byte, owner uint64) uint64 {
+	sum := sha256.Sum256(append(binary.LittleEndian.AppendUint64(nil, owner), clientKey(ctx, client)...))
+	return binary.LittleEndian.Uint64(sum[:])
 }
 
 func lockFromWire(l *filepb.Lock) fs.FileLock {

@@ -13,26 +13,31 @@ import (
 // Calls about attributes, open files and their data.
 
 func (s *Server) GetAttr(ctx context.Context, r *filepb.InodeRequest) (*filepb.EntryResponse, error) {
-	f, err := s.files(ctx, r.GetIno())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetIno())
 	if err != nil {
 		return nil, err
 	}
-	e, err := f.GetAttr(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetIno()))
+	e, err := f.GetAttr(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()))
 	return entry(e, err)
 }
 
 func (s *Server) SetAttr(ctx context.Context, r *filepb.SetAttrRequest) (*filepb.EntryResponse, error) {
-	f, err := s.files(ctx, r.GetIno())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetIno())
 	if err != nil {
 		return nil, err
 	}
 	var h fs.Handle
 	if r.GetHandle() != nil {
-		if h, err = s.handle(r.GetHandle()); err != nil {
+		open, err := s.openFile(ctx, r.GetHandle())
+		if err != nil {
 			return nil, err
 		}
+		if !open.live() {
+			return nil, errors.Of(errors.KindReadOnly)
+		}
+		h = open.h
 	}
-	who := s.caller(r.GetCaller())
+	who := s.caller(ctx, r.GetCaller())
 	change := fs.SetAttr{
 		Mode: r.Mode, UID: r.Uid, GID: r.Gid, Size: r.Size, Atime: timeFromWire(r.GetAtime()), Mtime: timeFromWire(r.GetMtime()),
 		AtimeNow: r.GetAtimeNow(), MtimeNow: r.GetMtimeNow(), KillPriv: r.GetKillPriv() || r.Size != nil && who.KillPriv,
@@ -43,41 +48,41 @@ func (s *Server) SetAttr(ctx context.Context, r *filepb.SetAttrRequest) (*filepb
 }
 
 func (s *Server) Access(ctx context.Context, r *filepb.AccessRequest) (*filepb.Empty, error) {
-	f, err := s.files(ctx, r.GetIno())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetIno())
 	if err != nil {
 		return nil, err
 	}
-	return &filepb.Empty{}, f.Access(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetIno()), r.GetMask())
+	return &filepb.Empty{}, f.Access(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()), r.GetMask())
 }
 
 func (s *Server) Readlink(ctx context.Context, r *filepb.InodeRequest) (*filepb.TextResponse, error) {
-	f, err := s.files(ctx, r.GetIno())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetIno())
 	if err != nil {
 		return nil, err
 	}
-	target, err := f.Readlink(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetIno()))
+	target, err := f.Readlink(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()))
 	return &filepb.TextResponse{Text: []byte(target)}, err
 }
 
 func (s *Server) Open(ctx context.Context, r *filepb.OpenRequest) (*filepb.OpenResponse, error) {
-	f, err := s.files(ctx, r.GetIno())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetIno())
 	if err != nil {
 		return nil, err
 	}
 	if r.GetReopen() && r.GetFlags()&(syscall.O_TRUNC|syscall.O_EXCL|syscall.O_CREAT) != 0 {
 		return nil, errors.New(errors.KindInvalid, "opening again with O_TRUNC, O_EXCL or O_CREAT")
 	}
-	who := s.caller(r.GetCaller())
+	who := s.caller(ctx, r.GetCaller())
 	who.Reopens = r.GetReopen()
 	wanted := wantedHandle(r)
 	if r.GetFlags()&syscall.O_TRUNC != 0 {
-		return s.openOnce(ctx, f, wanted, who, r.GetFlags(), func(ctx context.Context) (*fs.Entry, fs.Handle, error) {
+		return s.openOnce(ctx, f, wanted, who, fs.Ino(r.GetIno()), r.GetFlags(), func(ctx context.Context) (*fs.Entry, fs.Handle, error) {
 			h, _, err := f.Open(ctx, who, fs.Ino(r.GetIno()), r.GetFlags())
 			return nil, h, err
 		})
 	}
 	h, _, err := f.Open(ctx, who, fs.Ino(r.GetIno()), r.GetFlags())
-	return s.opened(wanted, handle{h: h, opener: who}, nil, err)
+	return s.opened(ctx, wanted, handle{files: f, h: h, ino: fs.Ino(r.GetIno()), flags: r.GetFlags(), opener: who}, nil, err)
 }
 
 // createFlags are the flags that mean nothing any more once the file is there (0x400000 is O_TMPFILE's own).
@@ -85,12 +90,12 @@ const createFlags = syscall.O_CREAT | syscall.O_EXCL | syscall.O_TRUNC | syscall
 
 // Create implements filepb.FilesServer.
 func (s *Server) Create(ctx context.Context, r *filepb.MakeRequest) (*filepb.OpenResponse, error) {
-	f, err := s.files(ctx, r.GetDir())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetDir())
 	if err != nil {
 		return nil, err
 	}
-	who := s.caller(r.GetCaller())
-	return s.openOnce(ctx, f, wantedHandle(r), who, r.GetFlags(), func(ctx context.Context) (*fs.Entry, fs.Handle, error) {
+	who := s.caller(ctx, r.GetCaller())
+	return s.openOnce(ctx, f, wantedHandle(r), who, 0, r.GetFlags(), func(ctx context.Context) (*fs.Entry, fs.Handle, error) {
 		e, h, _, err := f.Create(ctx, who, fs.Ino(r.GetDir()), string(r.GetName()), r.GetMode(), r.GetFlags())
 		return &e, h, err
 	})
@@ -98,12 +103,12 @@ func (s *Server) Create(ctx context.Context, r *filepb.MakeRequest) (*filepb.Ope
 
 // Tmpfile implements filepb.FilesServer.
 func (s *Server) Tmpfile(ctx context.Context, r *filepb.MakeRequest) (*filepb.OpenResponse, error) {
-	f, err := s.files(ctx, r.GetDir())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetDir())
 	if err != nil {
 		return nil, err
 	}
-	who := s.caller(r.GetCaller())
-	return s.openOnce(ctx, f, wantedHandle(r), who, r.GetFlags(), func(ctx context.Context) (*fs.Entry, fs.Handle, error) {
+	who := s.caller(ctx, r.GetCaller())
+	return s.openOnce(ctx, f, wantedHandle(r), who, 0, r.GetFlags(), func(ctx context.Context) (*fs.Entry, fs.Handle, error) {
 		e, h, _, err := f.Tmpfile(ctx, who, fs.Ino(r.GetDir()), r.GetMode(), r.GetFlags())
 		return &e, h, err
 	})
@@ -121,11 +126,11 @@ func wantedHandle(r opens) *filepb.Handle {
 }
 
 // opened numbers what was opened with err, and answers.
-func (s *Server) opened(wanted *filepb.Handle, h handle, e *fs.Entry, err error) (*filepb.OpenResponse, error) {
+func (s *Server) opened(ctx context.Context, wanted *filepb.Handle, h handle, e *fs.Entry, err error) (*filepb.OpenResponse, error) {
 	var n uint64
 	twice := false
 	if err == nil {
-		n, twice, err = s.keep(wanted, h)
+		n, twice, err = s.keep(ctx, wanted, h)
 	}
 	if h.h != 0 && (err != nil || twice) {
 		s.release([]*handle{&h})
@@ -134,6 +139,9 @@ func (s *Server) opened(wanted *filepb.Handle, h handle, e *fs.Entry, err error)
 		return nil, err
 	}
 	out := &filepb.OpenResponse{Number: n}
+	if c, ok := h.files.(*confined); ok && !h.dir {
+		out.Ticket = c.ticket(h.ino, rightsOf(h.flags))
+	}
 	if e != nil {
 		out.Attr = attrToWire(&e.Attr)
 	}
@@ -145,12 +153,12 @@ func (s *Server) read(ctx context.Context, r *filepb.ReadRequest) (*answers.Lent
 	if err := checkLength(uint64(r.GetLength())); err != nil {
 		return nil, err
 	}
-	h, err := s.handle(r.GetHandle())
+	open, err := s.openFile(ctx, r.GetHandle())
 	if err != nil {
 		return nil, err
 	}
 	// A read of nothing waits for the file's lock, which may take long, while others use the memory.
-	if _, err := s.fs.Read(ctx, h, nil, r.GetOffset()); err != nil {
+	if _, err := open.files.Read(ctx, open.h, nil, r.GetOffset()); err != nil {
 		return nil, err
 	}
 	loan, err := s.answers.Take(ctx, int64(r.GetLength()))
@@ -158,7 +166,7 @@ func (s *Server) read(ctx context.Context, r *filepb.ReadRequest) (*answers.Lent
 		return nil, err
 	}
 	buf := make([]byte, r.GetLength())
-	n, err := s.fs.Read(ctx, h, buf, r.GetOffset())
+	n, err := open.files.Read(ctx, open.h, buf, r.GetOffset())
 	if err != nil {
 		loan.GiveBack()
 		return nil, err
@@ -170,11 +178,11 @@ func (s *Server) Write(ctx context.Context, r *filepb.WriteRequest) (*filepb.Wri
 	if err := checkLength(uint64(len(r.GetData()))); err != nil {
 		return nil, err
 	}
-	open, err := s.find(r.GetHandle(), false)
+	open, err := s.find(ctx, r.GetHandle(), false)
 	if err != nil {
 		return nil, err
 	}
-	if open.dir {
+	if open.dir || !open.live() {
 		return nil, errors.Of(errors.KindBadHandle)
 	}
 	out := &filepb.WriteResponse{}
@@ -212,36 +220,39 @@ func (s *Server) write(ctx context.Context, open *handle, r *filepb.WriteRequest
 }
 
 func (s *Server) Allocate(ctx context.Context, r *filepb.RangeRequest) (*filepb.Empty, error) {
-	open, err := s.openFile(r.GetHandle())
+	open, err := s.openFile(ctx, r.GetHandle())
 	if err != nil {
 		return nil, err
 	}
 	return s.changing(ctx, s.fs, func(ctx context.Context) error {
-		return s.fs.Allocate(open.asWriter(ctx), open.h, r.GetOffset(), r.GetLength(), r.GetMode())
+		return open.files.Allocate(open.asWriter(ctx), open.h, r.GetOffset(), r.GetLength(), r.GetMode())
 	})
 }
 
 func (s *Server) Seek(ctx context.Context, r *filepb.SeekRequest) (*filepb.NumberResponse, error) {
-	h, err := s.handle(r.GetHandle())
+	open, err := s.openFile(ctx, r.GetHandle())
 	if err != nil {
 		return nil, err
 	}
-	at, err := s.fs.Seek(ctx, h, r.GetOffset(), int(r.GetWhence()))
+	at, err := open.files.Seek(ctx, open.h, r.GetOffset(), int(r.GetWhence()))
 	return &filepb.NumberResponse{Number: at}, err
 }
 
 func (s *Server) CopyRange(ctx context.Context, r *filepb.CopyRequest) (*filepb.NumberResponse, error) {
-	from, err := s.handle(r.GetFrom())
+	from, err := s.openFile(ctx, r.GetFrom())
 	if err != nil {
 		return nil, err
 	}
-	to, err := s.openFile(r.GetTo())
+	to, err := s.openFile(ctx, r.GetTo())
 	if err != nil {
 		return nil, err
+	}
+	if !from.live() || !to.live() {
+		return nil, errors.Of(errors.KindCrossDevice)
 	}
 	var n uint64
 	done, err := s.once(ctx, func(ctx context.Context) (err error) {
-		if n, err = s.fs.CopyRange(to.asWriter(ctx), from, r.GetFromOffset(), to.h, r.GetToOffset(), r.GetLength()); err != nil {
+		if n, err = s.fs.CopyRange(to.asWriter(ctx), from.h, r.GetFromOffset(), to.h, r.GetToOffset(), r.GetLength()); err != nil {
 			return err
 		}
 		return s.fs.Fsync(ctx, to.h, false)
@@ -253,19 +264,19 @@ func (s *Server) CopyRange(ctx context.Context, r *filepb.CopyRequest) (*filepb.
 }
 
 func (s *Server) Fsync(ctx context.Context, r *filepb.HandleRequest) (*filepb.Empty, error) {
-	h, err := s.handle(r.GetHandle())
+	open, err := s.openFile(ctx, r.GetHandle())
 	if err != nil {
 		return nil, err
 	}
-	return &filepb.Empty{}, s.fs.Fsync(ctx, h, r.GetDataOnly())
+	return &filepb.Empty{}, open.files.Fsync(ctx, open.h, r.GetDataOnly())
 }
 
 func (s *Server) Flush(ctx context.Context, r *filepb.HandleRequest) (*filepb.Empty, error) {
-	h, err := s.handle(r.GetHandle())
+	open, err := s.openFile(ctx, r.GetHandle())
 	if err != nil {
 		return nil, err
 	}
-	return &filepb.Empty{}, s.fs.Flush(ctx, h, ownerOf(r.GetHandle().GetClient(), r.GetOwner()))
+	return &filepb.Empty{}, open.files.Flush(ctx, open.h, ownerOf(ctx, r.GetHandle().GetClient(), r.GetOwner()))
 }
 
 func (s *Server) Release(ctx context.Context, r *filepb.HandleRequest) (*filepb.Empty, error) {
@@ -273,30 +284,30 @@ func (s *Server) Release(ctx context.Context, r *filepb.HandleRequest) (*filepb.
 }
 
 func (s *Server) GetXattr(ctx context.Context, r *filepb.XattrRequest) (*filepb.DataResponse, error) {
-	f, err := s.files(ctx, r.GetIno())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetIno())
 	if err != nil {
 		return nil, err
 	}
-	value, err := f.GetXattr(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetIno()), string(r.GetName()))
+	value, err := f.GetXattr(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()), string(r.GetName()))
 	return &filepb.DataResponse{Data: value}, err
 }
 
 func (s *Server) SetXattr(ctx context.Context, r *filepb.XattrRequest) (*filepb.Empty, error) {
-	f, err := s.files(ctx, r.GetIno())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetIno())
 	if err != nil {
 		return nil, err
 	}
 	return s.changing(ctx, f, func(ctx context.Context) error {
-		return f.SetXattr(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetIno()), string(r.GetName()), r.GetValue(), r.GetFlags())
+		return f.SetXattr(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()), string(r.GetName()), r.GetValue(), r.GetFlags())
 	})
 }
 
 func (s *Server) ListXattr(ctx context.Context, r *filepb.InodeRequest) (*filepb.NamesResponse, error) {
-	f, err := s.files(ctx, r.GetIno())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetIno())
 	if err != nil {
 		return nil, err
 	}
-	names, err := f.ListXattr(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetIno()))
+	names, err := f.ListXattr(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()))
 	out := &filepb.NamesResponse{}
 	for _, n := range names {
 		out.Names = append(out.Names, []byte(n))
@@ -305,11 +316,11 @@ func (s *Server) ListXattr(ctx context.Context, r *filepb.InodeRequest) (*filepb
 }
 
 func (s *Server) RemoveXattr(ctx context.Context, r *filepb.XattrRequest) (*filepb.Empty, error) {
-	f, err := s.files(ctx, r.GetIno())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetIno())
 	if err != nil {
 		return nil, err
 	}
 	return s.changing(ctx, f, func(ctx context.Context) error {
-		return f.RemoveXattr(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetIno()), string(r.GetName()))
+		return f.RemoveXattr(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()), string(r.GetName()))
 	})
 }

@@ -47,39 +47,39 @@ func (s *Server) beginLock(ctx context.Context, owner uint64) (done func(), err 
 }
 
 func (s *Server) TestLock(ctx context.Context, r *filepb.LockRequest) (*filepb.LockResponse, error) {
-	h, err := s.handle(r.GetHandle())
+	open, err := s.openFile(ctx, r.GetHandle())
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.fs.TestLock(ctx, h, lockOf(r))
+	found, err := open.files.TestLock(ctx, open.h, lockOf(ctx, r))
 	return &filepb.LockResponse{Lock: lockToWire(found)}, err
 }
 
 // lockOf is the lock that a request is about.
-func lockOf(r *filepb.LockRequest) fs.FileLock {
+func lockOf(ctx context.Context, r *filepb.LockRequest) fs.FileLock {
 	l := lockFromWire(r.GetLock())
-	l.Owner = ownerOf(r.GetHandle().GetClient(), l.Owner)
+	l.Owner = ownerOf(ctx, r.GetHandle().GetClient(), l.Owner)
 	return l
 }
 
 func (s *Server) SetLock(ctx context.Context, r *filepb.LockRequest) (*filepb.Empty, error) {
-	h, err := s.handle(r.GetHandle())
+	open, err := s.openFile(ctx, r.GetHandle())
 	if err != nil {
 		return nil, err
 	}
-	l := lockOf(r)
+	l := lockOf(ctx, r)
 	done, err := s.beginLock(ctx, l.Owner)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	err = s.fs.SetLock(ctx, h, l, r.GetWait())
+	err = open.files.SetLock(ctx, open.h, l, r.GetWait())
 	if err == nil && ctx.Err() != nil && l.Type != fs.LockUnlock {
 		// Whoever asked has gone, and lets go what it was granted, too, if this is what it is told by (Remote.SetLock).
 		l.Type = fs.LockUnlock
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseWait)
 		defer cancel()
-		err = s.fs.SetLock(undo, h, l, false)
+		err = open.files.SetLock(undo, open.h, l, false)
 	}
 	return &filepb.Empty{}, err
 }

@@ -19,102 +19,102 @@ func entry(e fs.Entry, err error) (*filepb.EntryResponse, error) {
 }
 
 func (s *Server) Lookup(ctx context.Context, r *filepb.NameRequest) (*filepb.EntryResponse, error) {
-	f, err := s.files(ctx, r.GetDir())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetDir())
 	if err != nil {
 		return nil, err
 	}
-	e, err := f.Lookup(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()))
+	e, err := f.Lookup(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()))
 	return entry(e, err)
 }
 
 func (s *Server) Mknod(ctx context.Context, r *filepb.MakeRequest) (*filepb.EntryResponse, error) {
-	f, err := s.files(ctx, r.GetDir())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetDir())
 	if err != nil {
 		return nil, err
 	}
 	return s.making(ctx, f, 0, func(ctx context.Context) (fs.Entry, error) {
-		return f.Mknod(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()), r.GetMode(), r.GetRdev())
+		return f.Mknod(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()), r.GetMode(), r.GetRdev())
 	})
 }
 
 func (s *Server) Mkdir(ctx context.Context, r *filepb.MakeRequest) (*filepb.EntryResponse, error) {
-	f, err := s.files(ctx, r.GetDir())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetDir())
 	if err != nil {
 		return nil, err
 	}
 	return s.making(ctx, f, 0, func(ctx context.Context) (fs.Entry, error) {
-		return f.Mkdir(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()), r.GetMode())
+		return f.Mkdir(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()), r.GetMode())
 	})
 }
 
 func (s *Server) Symlink(ctx context.Context, r *filepb.MakeRequest) (*filepb.EntryResponse, error) {
-	f, err := s.files(ctx, r.GetDir())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetDir())
 	if err != nil {
 		return nil, err
 	}
 	return s.making(ctx, f, 0, func(ctx context.Context) (fs.Entry, error) {
-		return f.Symlink(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()), string(r.GetTarget()))
+		return f.Symlink(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()), string(r.GetTarget()))
 	})
 }
 
 func (s *Server) Link(ctx context.Context, r *filepb.LinkRequest) (*filepb.EntryResponse, error) {
-	f, err := s.files(ctx, r.GetIno(), r.GetDir())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetIno(), r.GetDir())
 	if err != nil {
 		return nil, err
 	}
 	return s.making(ctx, f, r.GetIno(), func(ctx context.Context) (fs.Entry, error) {
-		return f.Link(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetIno()), fs.Ino(r.GetDir()), string(r.GetName()))
+		return f.Link(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()), fs.Ino(r.GetDir()), string(r.GetName()))
 	})
 }
 
 func (s *Server) Unlink(ctx context.Context, r *filepb.NameRequest) (*filepb.Empty, error) {
-	f, err := s.files(ctx, r.GetDir())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetDir())
 	if err != nil {
 		return nil, err
 	}
 	return s.changing(ctx, f, func(ctx context.Context) error {
-		return f.Unlink(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()))
+		return f.Unlink(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()))
 	})
 }
 
 func (s *Server) Rmdir(ctx context.Context, r *filepb.NameRequest) (*filepb.Empty, error) {
-	f, err := s.files(ctx, r.GetDir())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetDir())
 	if err != nil {
 		return nil, err
 	}
 	return s.changing(ctx, f, func(ctx context.Context) error {
-		return f.Rmdir(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()))
+		return f.Rmdir(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()))
 	})
 }
 
 func (s *Server) Rename(ctx context.Context, r *filepb.RenameRequest) (*filepb.Empty, error) {
-	f, err := s.files(ctx, r.GetDir(), r.GetNewDir())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetDir(), r.GetNewDir())
 	if err != nil {
 		return nil, err
 	}
 	return s.changing(ctx, f, func(ctx context.Context) error {
-		return f.Rename(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()),
+		return f.Rename(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetDir()), string(r.GetName()),
 			fs.Ino(r.GetNewDir()), string(r.GetNewName()), r.GetFlags())
 	})
 }
 
 func (s *Server) OpenDir(ctx context.Context, r *filepb.InodeRequest) (*filepb.OpenResponse, error) {
-	f, err := s.files(ctx, r.GetIno())
+	f, err := s.tree(ctx, r.GetCaller(), r.GetIno())
 	if err != nil {
 		return nil, err
 	}
-	h, err := f.OpenDir(ctx, s.caller(r.GetCaller()), fs.Ino(r.GetIno()))
+	h, err := f.OpenDir(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()))
 	if err != nil {
 		return nil, err
 	}
-	return s.opened(wantedHandle(r), handle{h: h, dir: true}, nil, nil)
+	return s.opened(ctx, wantedHandle(r), handle{files: f, h: h, ino: fs.Ino(r.GetIno()), dir: true}, nil, nil)
 }
 
 // entriesMax bounds one ReadDir answer.
 const entriesMax = 4096
 
 func (s *Server) ReadDir(ctx context.Context, r *filepb.ReadDirRequest) (*filepb.ReadDirResponse, error) {
-	h, err := s.dirHandle(r.GetHandle())
+	open, err := s.openDir(ctx, r.GetHandle())
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,13 @@ func (s *Server) ReadDir(ctx context.Context, r *filepb.ReadDirRequest) (*filepb
 		most = entriesMax
 	}
 	out := &filepb.ReadDirResponse{End: true}
-	err = s.fs.ReadDir(ctx, h, r.GetCookie(), r.GetPlus(), func(d fs.DirEntry) bool {
+	f := open.files
+	if c, ok := f.(*confined); ok {
+		if f, err = c.revisit(ctx, open.ino); err != nil {
+			return nil, err
+		}
+	}
+	err = f.ReadDir(ctx, open.h, r.GetCookie(), r.GetPlus(), func(d fs.DirEntry) bool {
 		if len(out.Entries) == most {
 			out.End = false
 			return false
@@ -142,11 +148,11 @@ func (s *Server) ReadDir(ctx context.Context, r *filepb.ReadDirRequest) (*filepb
 }
 
 func (s *Server) FsyncDir(ctx context.Context, r *filepb.HandleRequest) (*filepb.Empty, error) {
-	h, err := s.dirHandle(r.GetHandle())
+	open, err := s.openDir(ctx, r.GetHandle())
 	if err != nil {
 		return nil, err
 	}
-	return &filepb.Empty{}, s.fs.FsyncDir(ctx, h)
+	return &filepb.Empty{}, open.files.FsyncDir(ctx, open.h)
 }
 
 func (s *Server) ReleaseDir(ctx context.Context, r *filepb.HandleRequest) (*filepb.Empty, error) {

@@ -23,6 +23,9 @@ func Who(client []byte) (who [16]byte) {
 
 // OpenSession implements filepb.FilesServer.
 func (s *Server) OpenSession(ctx context.Context, r *filepb.SessionRequest) (*filepb.SessionResponse, error) {
+	if err := mayWrite(ctx); err != nil {
+		return nil, err
+	}
 	f, err := s.fileSystem(ctx)
 	old := fs.Ino(r.GetSession())
 	if err == nil && old != 0 {
@@ -34,12 +37,12 @@ func (s *Server) OpenSession(ctx context.Context, r *filepb.SessionRequest) (*fi
 	if err != nil {
 		return nil, err
 	}
-	ino, generation, h, err := f.OpenSession(ctx, Who(r.GetClient()), old)
+	ino, generation, h, err := f.OpenSession(ctx, Who(clientKey(ctx, r.GetClient())), old)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.keepSession(r.GetClient(), &handle{h: h}); err != nil {
-		s.release([]*handle{{h: h}})
+	if err := s.keepSession(ctx, r.GetClient(), &handle{files: f, h: h}); err != nil {
+		s.release([]*handle{{files: f, h: h}})
 		return nil, err
 	}
 	return &filepb.SessionResponse{Session: uint64(ino), Generation: generation}, nil
@@ -51,16 +54,16 @@ func (s *Server) CloseSession(ctx context.Context, r *filepb.SessionRequest) (*f
 	if err != nil {
 		return nil, err
 	}
-	if err := f.CloseSession(ctx, Who(r.GetClient()), fs.Ino(r.GetSession())); err != nil {
+	if err := f.CloseSession(ctx, Who(clientKey(ctx, r.GetClient())), fs.Ino(r.GetSession())); err != nil {
 		return nil, err
 	}
-	return &filepb.Empty{}, s.keepSession(r.GetClient(), nil)
+	return &filepb.Empty{}, s.keepSession(ctx, r.GetClient(), nil)
 }
 
 // keepSession makes h the session of a client that is attached, and lets the one before it go.
-func (s *Server) keepSession(id []byte, h *handle) error {
+func (s *Server) keepSession(ctx context.Context, id []byte, h *handle) error {
 	s.mu.Lock()
-	c := s.clients[string(id)]
+	c := s.clients[string(clientKey(ctx, id))]
 	if c == nil {
 		s.mu.Unlock()
 		return errors.New(errors.KindUnavailable, "this client is not attached to node %s", s.opt.Node)
@@ -79,6 +82,9 @@ const onceKey = "dfs-once-bin"
 
 // once runs a changing request, unless it was done already: then it tells what came of it. f makes it durable.
 func (s *Server) once(ctx context.Context, f func(ctx context.Context) error) (done *fs.Outcome, err error) {
+	if err := mayWrite(ctx); err != nil {
+		return nil, err
+	}
 	values := metadata.ValueFromIncomingContext(ctx, onceKey)
 	if len(values) == 0 {
 		return nil, f(ctx)
@@ -94,7 +100,7 @@ func (s *Server) once(ctx context.Context, f func(ctx context.Context) error) (d
 	if err != nil {
 		return nil, err
 	}
-	return server.Once(ctx, fs.Request{Session: fs.Ino(o.GetSession()), Who: Who(o.GetClient()), Generation: o.GetGeneration(),
+	return server.Once(ctx, fs.Request{Session: fs.Ino(o.GetSession()), Who: Who(clientKey(ctx, o.GetClient())), Generation: o.GetGeneration(),
 		Slot: o.GetSlot(), Number: o.GetNumber()}, f)
 }
 
@@ -124,7 +130,10 @@ func (s *Server) making(ctx context.Context, f FileSystem, ino uint64, change fu
 	})
 	if err == nil && done != nil {
 		if done.Ino != 0 {
-			ino = uint64(done.Ino)
+			ino, f = uint64(done.Ino), withOutcome(f, done)
+		}
+		if ino == 0 {
+			return nil, errOtherRequest()
 		}
 		if e, err = f.GetAttr(ctx, nil, fs.Ino(ino)); errors.Is(err, errors.KindStale) {
 			return &filepb.EntryResponse{}, nil
@@ -141,9 +150,10 @@ func errGone() error {
 	return errors.New(errors.KindNotExist, "it was done, and others have removed the file since")
 }
 
-// openOnce answers a request that opens a file, and changes something by it. flags are those of the open.
-func (s *Server) openOnce(ctx context.Context, f FileSystem, wanted *filepb.Handle, who *fs.Caller, flags uint32, open func(ctx context.Context) (*fs.Entry, fs.Handle, error)) (*filepb.OpenResponse, error) {
-	defer s.begin(wanted)()
+// openOnce answers a request that opens a file, and changes something by it. ino is 0 if the request
+// creates the file. flags are those of the open.
+func (s *Server) openOnce(ctx context.Context, f FileSystem, wanted *filepb.Handle, who *fs.Caller, ino fs.Ino, flags uint32, open func(ctx context.Context) (*fs.Entry, fs.Handle, error)) (*filepb.OpenResponse, error) {
+	defer s.begin(ctx, wanted)()
 	var e *fs.Entry
 	var h fs.Handle
 	done, err := s.once(ctx, func(ctx context.Context) (err error) {
@@ -153,9 +163,12 @@ func (s *Server) openOnce(ctx context.Context, f FileSystem, wanted *filepb.Hand
 		return f.SyncAll(context.WithoutCancel(ctx)) // a client whose connection broke asks again: a file without a name must be open until then
 	})
 	if err == nil && done != nil {
-		// As the one who made it opened it: whoever may open it now.
+		if done.Ino == 0 {
+			return nil, errOtherRequest()
+		}
+		f = withOutcome(f, done)
 		var found fs.Entry
-		if h, _, err = f.Open(ctx, &fs.Caller{UID: who.UID, GID: who.GID}, done.Ino, flags&^createFlags); err == nil {
+		if h, _, err = f.Open(ctx, reopener(ctx, who), done.Ino, flags&^createFlags); err == nil {
 			found, err = f.GetAttr(ctx, nil, done.Ino)
 			e = &found
 		}
@@ -163,5 +176,13 @@ func (s *Server) openOnce(ctx context.Context, f FileSystem, wanted *filepb.Hand
 			err = errGone()
 		}
 	}
-	return s.opened(wanted, handle{h: h, opener: who}, e, err)
+	if e != nil {
+		ino = e.Attr.Ino
+	}
+	return s.opened(ctx, wanted, handle{files: f, h: h, ino: ino, flags: flags, opener: who}, e, err)
+}
+
+// errOtherRequest is the error for a request that reuses the number of a request of another kind.
+func errOtherRequest() error {
+	return errors.New(errors.KindInvalid, "the number of this request was used for another request")
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/errors"
 	"dfs/internal/fileconn"
@@ -20,6 +21,7 @@ import (
 // time. A descriptor with a file lock fails then (EIO), because the lock is lost.
 type Remote struct {
 	conn  *fileconn.Conn
+	view  blockstore.View
 	waits chan struct{} // one of each call that waits for a lock on a node
 
 	mu    sync.Mutex
@@ -46,15 +48,15 @@ func (r *Remote) Close(context.Context) error {
 }
 
 // caller is the identity that the nodes are told.
-func caller(c *fs.Caller) *filepb.Caller {
+func (r *Remote) caller(c *fs.Caller) *filepb.Caller {
 	if c == nil {
-		return &filepb.Caller{}
+		return &filepb.Caller{View: uint64(r.view)}
 	}
 	groups := c.Groups
 	if groups == nil && c.Task != nil {
 		groups = c.Task.Groups()
 	}
-	return &filepb.Caller{Uid: c.UID, Gid: c.GID, Groups: groups, Umask: c.Umask}
+	return &filepb.Caller{Uid: c.UID, Gid: c.GID, Groups: groups, Umask: c.Umask, View: uint64(r.view)}
 }
 
 // read runs a call that changes nothing.

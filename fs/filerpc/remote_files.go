@@ -17,7 +17,7 @@ var direct = fs.OpenInfo{DirectIO: true}
 
 // Open implements fs.FileSystem.
 func (r *Remote) Open(ctx context.Context, c *fs.Caller, ino fs.Ino, flags uint32) (fs.Handle, fs.OpenInfo, error) {
-	o := r.conn.NewOpen(uint64(ino), flags, false, caller(c))
+	o := r.conn.NewOpen(uint64(ino), flags, false, r.caller(c))
 	run := r.read
 	if flags&syscall.O_TRUNC != 0 {
 		run = r.change
@@ -51,7 +51,7 @@ func (r *Remote) createOpen(ctx context.Context, what string, req *filepb.MakeRe
 
 // Create implements fs.FileSystem.
 func (r *Remote) Create(ctx context.Context, c *fs.Caller, dir fs.Ino, name string, mode, flags uint32) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
-	req := &filepb.MakeRequest{Caller: caller(c), Dir: uint64(dir), Name: []byte(name), Mode: mode, Flags: flags}
+	req := &filepb.MakeRequest{Caller: r.caller(c), Dir: uint64(dir), Name: []byte(name), Mode: mode, Flags: flags}
 	return r.createOpen(ctx, "create", req, func(f filepb.FilesClient, ctx context.Context, req *filepb.MakeRequest) (*filepb.OpenResponse, error) {
 		return f.Create(ctx, req)
 	})
@@ -59,7 +59,7 @@ func (r *Remote) Create(ctx context.Context, c *fs.Caller, dir fs.Ino, name stri
 
 // Tmpfile implements fs.FileSystem.
 func (r *Remote) Tmpfile(ctx context.Context, c *fs.Caller, dir fs.Ino, mode, flags uint32) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
-	req := &filepb.MakeRequest{Caller: caller(c), Dir: uint64(dir), Mode: mode, Flags: flags}
+	req := &filepb.MakeRequest{Caller: r.caller(c), Dir: uint64(dir), Mode: mode, Flags: flags}
 	return r.createOpen(ctx, "tmpfile", req, func(f filepb.FilesClient, ctx context.Context, req *filepb.MakeRequest) (*filepb.OpenResponse, error) {
 		return f.Tmpfile(ctx, req)
 	})
@@ -211,7 +211,7 @@ func (r *Remote) Release(ctx context.Context, h fs.Handle) error {
 
 // OpenDir implements fs.FileSystem.
 func (r *Remote) OpenDir(ctx context.Context, c *fs.Caller, ino fs.Ino) (fs.Handle, error) {
-	o := r.conn.NewOpen(uint64(ino), syscall.O_RDONLY, true, caller(c))
+	o := r.conn.NewOpen(uint64(ino), syscall.O_RDONLY, true, r.caller(c))
 	err := r.conn.Query(ctx, "opendir", func(ctx context.Context, a *fileconn.Attachment) error { return o.First(ctx, a, 0) })
 	if err != nil {
 		return 0, err

@@ -3,10 +3,10 @@
 //
 // # Contract
 //
-// A changing call is answered once it is durable on a majority of the nodes. Who
-// asks is claimed by the client until certificates come: a claimed uid and
-// gid is squashed to nobody unless Options.Identity allows it, and the file
-// server checks every permission itself. Handles belong to a client (16
+// A changing call is answered once it is durable on a majority of the nodes. The file server checks every
+// permission itself. A certificate decides for whom (identity.go), and may confine the client to a subtree (confined.go).
+// On a plain cluster a claimed uid and gid is squashed to nobody unless Options.Identity allows it.
+// Handles belong to a client (16
 // random bytes that nobody else knows) and live as long as its Attach stream, and Options.Grace
 // after it broke. A node whose file server is without its lease for Options.LeaseWait (it is cut off
 // from the others) ends its Attach streams and takes no new ones, so that clients go on elsewhere.
@@ -51,8 +51,12 @@ type Options struct {
 	// Open gives the file system; it is called when the first client comes, so that a node without
 	// thin clients runs no file server, and again by a later one if it failed. ctx ends after openWait, and with Close.
 	Open func(ctx context.Context) (FileSystem, error)
-	// Identity says whether a client may act as this claimed uid and gid; nil: nobody may.
+	// Identity says whether a client may act as this claimed uid and gid; nil: nobody may. It is not asked about
+	// a client that has a certificate.
 	Identity func(uid, gid uint32) bool
+	// Secret returns a key that all nodes share and no client knows. It signs the tickets with which a confined client
+	// reopens its files on another node. With nil, tickets are valid on this Server only.
+	Secret func() []byte
 	// Node is this node's id.
 	Node string
 	// Grace is how long handles outlive their client's stream; 0 means 30 s.
@@ -63,7 +67,7 @@ type Options struct {
 	StopWait time.Duration
 	// HandlesMax bounds the open handles of one client; 0 means 65,536.
 	HandlesMax int
-	// ClientsMax bounds the clients; 0 means 10,000.
+	// ClientsMax bounds the clients; 0 means 10,000. One certificate of the role client may have a quarter of them.
 	ClientsMax int
 
 	Logger *slog.Logger
@@ -89,6 +93,7 @@ type Server struct {
 
 	mu      sync.Mutex
 	clients map[string]*client
+	holders map[string]int         // the number of clients of each client certificate
 	locking map[uint64][]*lockCall // by owner
 	closed  bool
 }
@@ -98,6 +103,7 @@ var _ filepb.FilesServer = (*Server)(nil)
 // client is one thin client's state.
 type client struct {
 	incarnation []byte // random: one that was forgotten meanwhile has another, and none of its handles
+	holder      string // its certificate, if that has the role client
 	streams     int
 	expiry      *time.Timer
 	handles     map[uint64]*handle
@@ -108,8 +114,11 @@ type client struct {
 
 // handle is an open file or directory.
 type handle struct {
-	h   fs.Handle
-	dir bool
+	files FileSystem // through which it was opened
+	h     fs.Handle
+	ino   fs.Ino // as the client names it
+	flags uint32 // O_*
+	dir   bool
 	// opener is who opened a file. With its KillPriv, writes clear the file's set-id bits.
 	opener *fs.Caller
 }
@@ -139,7 +148,11 @@ func NewServer(opt Options) *Server {
 	if opt.Logger == nil {
 		opt.Logger = slog.Default()
 	}
-	return &Server{opt: opt, stop: make(chan struct{}), answers: answers.NewMemory(), clients: map[string]*client{}, locking: map[uint64][]*lockCall{}}
+	if opt.Secret == nil {
+		secret := []byte(rand.Text())
+		opt.Secret = func() []byte { return secret }
+	}
+	return &Server{opt: opt, holders: map[string]int{}, stop: make(chan struct{}), answers: answers.NewMemory(), clients: map[string]*client{}, locking: map[uint64][]*lockCall{}}
 }
 
 // Register adds the service to a gRPC server. The answers to Read take memory that is lent.
@@ -248,22 +261,6 @@ func (s *Server) errStopping() error {
 	return errors.New(errors.KindUnavailable, "node %s is shutting down; go on with another", s.opt.Node)
 }
 
-// caller makes the identity under which a request runs.
-func (s *Server) caller(c *filepb.Caller) *fs.Caller {
-	out := &fs.Caller{UID: c.GetUid(), GID: c.GetGid(), Umask: c.GetUmask() & 0o777, Check: true}
-	if s.opt.Identity == nil || !s.opt.Identity(out.UID, out.GID) {
-		out.UID, out.GID, out.KillPriv = Nobody, Nobody, true
-		return out
-	}
-	out.KillPriv = out.UID != 0 // as without CAP_FSETID
-	for _, g := range c.GetGroups() {
-		if s.opt.Identity(out.UID, g) {
-			out.Groups = append(out.Groups, g)
-		}
-	}
-	return out
-}
-
 // Attach implements filepb.FilesServer.
 func (s *Server) Attach(req *filepb.AttachRequest, stream grpc.ServerStreamingServer[filepb.AttachResponse]) error {
 	id := string(req.GetClient())
@@ -277,12 +274,14 @@ func (s *Server) Attach(req *filepb.AttachRequest, stream grpc.ServerStreamingSe
 	if f.LeaseLeft() <= 0 {
 		return s.errNoLease()
 	}
-	incarnation, err := s.attach(id)
+	id = string(clientKey(stream.Context(), req.GetClient()))
+	certificate, confined := clientOf(stream.Context())
+	incarnation, err := s.attach(id, holderOf(certificate))
 	if err != nil {
 		return err
 	}
 	defer s.detach(id)
-	if err := stream.Send(&filepb.AttachResponse{Incarnation: incarnation, Node: s.opt.Node}); err != nil {
+	if err := stream.Send(&filepb.AttachResponse{Incarnation: incarnation, Node: s.opt.Node, Confined: confined}); err != nil {
 		return err
 	}
 	return s.watch(stream.Context(), f)
@@ -315,7 +314,7 @@ func (s *Server) errNoLease() error {
 }
 
 // attach counts one more stream of a client, and tells the incarnation of its state.
-func (s *Server) attach(id string) ([]byte, error) {
+func (s *Server) attach(id, holder string) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -326,7 +325,11 @@ func (s *Server) attach(id string) ([]byte, error) {
 		if len(s.clients) >= s.opt.ClientsMax {
 			return nil, errors.New(errors.KindTooManyFiles, "node %s serves %d clients already, its limit; go on with another node", s.opt.Node, len(s.clients))
 		}
-		c = &client{incarnation: make([]byte, 16), handles: map[uint64]*handle{}, opening: map[uint64]bool{}}
+		if holder != "" && s.holders[holder] >= max(1, s.opt.ClientsMax/4) {
+			return nil, errors.New(errors.KindTooManyFiles, "node %s serves %d clients with this certificate, the limit", s.opt.Node, s.holders[holder])
+		}
+		s.holders[holder]++
+		c = &client{holder: holder, incarnation: make([]byte, 16), handles: map[uint64]*handle{}, opening: map[uint64]bool{}}
 		_, _ = rand.Read(c.incarnation) // never fails: crypto/rand
 		s.clients[id] = c
 	}
@@ -357,6 +360,9 @@ func (s *Server) expire(id string, c *client) {
 		return
 	}
 	delete(s.clients, id)
+	if s.holders[c.holder]--; s.holders[c.holder] == 0 {
+		delete(s.holders, c.holder)
+	}
 	open := c.all()
 	s.mu.Unlock()
 	s.release(open)
@@ -390,107 +396,7 @@ func (s *Server) release(open []*handle) {
 
 func (s *Server) closeHandle(ctx context.Context, h *handle) error {
 	if h.dir {
-		return s.fs.ReleaseDir(ctx, h.h)
+		return h.files.ReleaseDir(ctx, h.h)
 	}
-	return s.fs.Release(ctx, h.h)
-}
-
-// keep notes an open handle under the number that its client wants, or under one of its own for 0. twice: the file is open under that number already, as the
-// client did not get the answer, and h is not needed.
-func (s *Server) keep(wanted *filepb.Handle, h handle) (number uint64, twice bool, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	c := s.clients[string(wanted.GetClient())]
-	if c == nil {
-		return 0, false, errors.New(errors.KindUnavailable, "this client is not attached to node %s", s.opt.Node)
-	}
-	if number = wanted.GetNumber(); number == 0 {
-		c.next++
-		number = c.next
-	}
-	if c.opening[number] {
-		return 0, false, errors.New(errors.KindInterrupted, "the client has given this up")
-	}
-	if c.handles[number] != nil {
-		return number, true, nil
-	}
-	if len(c.handles) >= s.opt.HandlesMax {
-		return 0, false, errors.New(errors.KindTooManyFiles, "%d files open, the limit of one client", len(c.handles))
-	}
-	c.handles[number] = &h
-	return number, false, nil
-}
-
-// find finds an open handle, and forgets it if drop is set; KindStale where this incarnation does not
-// know it (the client opens it again).
-func (s *Server) find(h *filepb.Handle, drop bool) (*handle, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if c := s.clients[string(h.GetClient())]; c != nil {
-		if open := c.handles[h.GetNumber()]; open != nil {
-			if drop {
-				delete(c.handles, h.GetNumber())
-			}
-			return open, nil
-		}
-		if _, under := c.opening[h.GetNumber()]; under && drop {
-			c.opening[h.GetNumber()] = true
-		}
-	}
-	return nil, errors.New(errors.KindStale, "node %s has no open file number %d of this client", s.opt.Node, h.GetNumber())
-}
-
-// handle finds an open file.
-func (s *Server) handle(h *filepb.Handle) (fs.Handle, error) {
-	open, err := s.openFile(h)
-	if err != nil {
-		return 0, err
-	}
-	return open.h, nil
-}
-
-// openFile finds what is kept of an open file.
-func (s *Server) openFile(h *filepb.Handle) (*handle, error) {
-	open, err := s.find(h, false)
-	if err == nil && open.dir {
-		return nil, errors.Of(errors.KindIsDir)
-	}
-	return open, err
-}
-
-// dirHandle finds an open directory.
-func (s *Server) dirHandle(h *filepb.Handle) (fs.Handle, error) {
-	open, err := s.find(h, false)
-	switch {
-	case err != nil:
-		return 0, err
-	case !open.dir:
-		return 0, errors.Of(errors.KindNotDir)
-	}
-	return open.h, nil
-}
-
-// begin notes a change under way that opens a file, until done: its client may give it up, and close the file before it is open.
-func (s *Server) begin(wanted *filepb.Handle) (done func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	c, number := s.clients[string(wanted.GetClient())], wanted.GetNumber()
-	if c == nil || number == 0 {
-		return func() {}
-	}
-	c.opening[number] = false
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(c.opening, number)
-	}
-}
-
-// closing closes what a client has open.
-func (s *Server) closing(ctx context.Context, h *filepb.Handle) (*filepb.Empty, error) {
-	open, err := s.find(h, true)
-	if err != nil {
-		return nil, err
-	}
-	return &filepb.Empty{}, s.closeHandle(ctx, open)
+	return h.files.Release(ctx, h.h)
 }

@@ -41,6 +41,7 @@ type Conn struct {
 	turn  Gate // held by who searches a node
 
 	session session
+	proofs  proofs
 	opened  atomic.Uint64 // the last number given to an open file
 	outage  atomic.Bool   // see waitRanOut
 
@@ -244,12 +245,16 @@ func (c *Conn) attach(ctx context.Context, addr string) (*Attachment, error) {
 		return nil, got.err
 	}
 	a.Incarnation = got.incarnation
+	if got.confined {
+		a.Files = filepb.NewFilesClient(provingConn{cc, &c.proofs})
+	}
 	return a, nil
 }
 
 // attached is the first answer of an Attach stream.
 type attached struct {
 	incarnation string
+	confined    bool
 	err         error
 }
 
@@ -259,7 +264,7 @@ func (a *Attachment) listen(life context.Context, id []byte, first chan<- attach
 	if err == nil {
 		var answer *filepb.AttachResponse
 		answer, err = stream.Recv()
-		first <- attached{string(answer.GetIncarnation()), err}
+		first <- attached{string(answer.GetIncarnation()), answer.GetConfined(), err}
 	} else {
 		first <- attached{err: err}
 	}

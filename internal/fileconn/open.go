@@ -50,17 +50,18 @@ func (o *Open) Flags() uint32 { return o.flags }
 // Made notes the answer of node a to a call that made the file and opened it.
 func (o *Open) Made(a *Attachment, r *filepb.OpenResponse) {
 	o.ino = r.GetAttr().GetIno()
-	_ = o.setNumber(a, r.GetNumber()) // it is new, so nobody has closed it
+	_ = o.setNumber(a, r) // it is new, so nobody has closed it
 }
 
 // setNumber notes the file's number on the node of a; after Close it returns what that was told.
-func (o *Open) setNumber(a *Attachment, n uint64) error {
+func (o *Open) setNumber(a *Attachment, r *filepb.OpenResponse) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.closed != nil {
 		return o.closed
 	}
-	o.numbers[a.Incarnation] = n
+	o.numbers[a.Incarnation] = r.GetNumber()
+	o.c.proofs.addTicket(o, r.GetTicket())
 	o.c.mu.Lock()
 	defer o.c.mu.Unlock()
 	o.c.opens[o] = struct{}{}
@@ -223,7 +224,7 @@ func (o *Open) open(ctx context.Context, a *Attachment, flags uint32, again bool
 		o.unanswered(a, err)
 		return nil, err
 	}
-	if err := o.setNumber(a, r.GetNumber()); err != nil { // closed meanwhile, by who did not know of this number
+	if err := o.setNumber(a, r); err != nil { // closed meanwhile, by who did not know of this number
 		_ = o.release(ctx, a, r.GetNumber(), false)
 		return nil, err
 	}
@@ -277,6 +278,7 @@ func (o *Open) Close(ctx context.Context, flush bool, after error) error {
 	o.mu.Lock()
 	closed := o.closed
 	o.closed = after
+	o.c.proofs.removeTicket(o)
 	o.c.mu.Lock()
 	delete(o.c.opens, o)
 	o.forgetLocks()

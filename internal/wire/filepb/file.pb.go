@@ -109,6 +109,7 @@ type AttachResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Incarnation   []byte                 `protobuf:"bytes,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of what this node keeps for the client
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Confined      bool                   `protobuf:"varint,3,opt,name=confined,proto3" json:"confined,omitempty"` // the node wants a Proof for each inode that is not a directory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -155,6 +156,13 @@ func (x *AttachResponse) GetNode() string {
 		return x.Node
 	}
 	return ""
+}
+
+func (x *AttachResponse) GetConfined() bool {
+	if x != nil {
+		return x.Confined
+	}
+	return false
 }
 
 type SessionRequest struct {
@@ -339,6 +347,68 @@ func (x *Once) GetNumber() uint64 {
 	return 0
 }
 
+// Proof shows that a file lies in the subtree of a confined client. It travels in the metadata "dfs-proof-bin" of a
+// call that names the file's inode. A directory needs no proof, because it has a pointer to its parent.
+type Proof struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dir           uint64                 `protobuf:"varint,1,opt,name=dir,proto3" json:"dir,omitempty"` // the directory in which the file has the name below
+	Name          []byte                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Tickets       [][]byte               `protobuf:"bytes,3,rep,name=tickets,proto3" json:"tickets,omitempty"` // from the replies that opened the file
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proof) Reset() {
+	*x = Proof{}
+	mi := &file_file_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proof) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proof) ProtoMessage() {}
+
+func (x *Proof) ProtoReflect() protoreflect.Message {
+	mi := &file_file_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proof.ProtoReflect.Descriptor instead.
+func (*Proof) Descriptor() ([]byte, []int) {
+	return file_file_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Proof) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *Proof) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Proof) GetTickets() [][]byte {
+	if x != nil {
+		return x.Tickets
+	}
+	return nil
+}
+
 // Caller is who asks, as claimed; squashed unless the server allows it.
 type Caller struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -346,13 +416,14 @@ type Caller struct {
 	Gid           uint32                 `protobuf:"varint,2,opt,name=gid,proto3" json:"gid,omitempty"`
 	Groups        []uint32               `protobuf:"varint,3,rep,packed,name=groups,proto3" json:"groups,omitempty"`
 	Umask         uint32                 `protobuf:"varint,4,opt,name=umask,proto3" json:"umask,omitempty"`
+	View          uint64                 `protobuf:"varint,5,opt,name=view,proto3" json:"view,omitempty"` // the snapshot in which the request names inodes; 0: the live file system
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_file_proto_msgTypes[6]
+	mi := &file_file_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -364,7 +435,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[6]
+	mi := &file_file_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -377,7 +448,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{6}
+	return file_file_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Caller) GetUid() uint32 {
@@ -408,6 +479,13 @@ func (x *Caller) GetUmask() uint32 {
 	return 0
 }
 
+func (x *Caller) GetView() uint64 {
+	if x != nil {
+		return x.View
+	}
+	return 0
+}
+
 type InodeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Caller        *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
@@ -420,7 +498,7 @@ type InodeRequest struct {
 
 func (x *InodeRequest) Reset() {
 	*x = InodeRequest{}
-	mi := &file_file_proto_msgTypes[7]
+	mi := &file_file_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -432,7 +510,7 @@ func (x *InodeRequest) String() string {
 func (*InodeRequest) ProtoMessage() {}
 
 func (x *InodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[7]
+	mi := &file_file_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -445,7 +523,7 @@ func (x *InodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InodeRequest.ProtoReflect.Descriptor instead.
 func (*InodeRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{7}
+	return file_file_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InodeRequest) GetCaller() *Caller {
@@ -487,7 +565,7 @@ type NameRequest struct {
 
 func (x *NameRequest) Reset() {
 	*x = NameRequest{}
-	mi := &file_file_proto_msgTypes[8]
+	mi := &file_file_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -499,7 +577,7 @@ func (x *NameRequest) String() string {
 func (*NameRequest) ProtoMessage() {}
 
 func (x *NameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[8]
+	mi := &file_file_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -512,7 +590,7 @@ func (x *NameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameRequest.ProtoReflect.Descriptor instead.
 func (*NameRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{8}
+	return file_file_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *NameRequest) GetCaller() *Caller {
@@ -547,7 +625,7 @@ type AccessRequest struct {
 
 func (x *AccessRequest) Reset() {
 	*x = AccessRequest{}
-	mi := &file_file_proto_msgTypes[9]
+	mi := &file_file_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +637,7 @@ func (x *AccessRequest) String() string {
 func (*AccessRequest) ProtoMessage() {}
 
 func (x *AccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[9]
+	mi := &file_file_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +650,7 @@ func (x *AccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessRequest.ProtoReflect.Descriptor instead.
 func (*AccessRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{9}
+	return file_file_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AccessRequest) GetCaller() *Caller {
@@ -613,7 +691,7 @@ type MakeRequest struct {
 
 func (x *MakeRequest) Reset() {
 	*x = MakeRequest{}
-	mi := &file_file_proto_msgTypes[10]
+	mi := &file_file_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -625,7 +703,7 @@ func (x *MakeRequest) String() string {
 func (*MakeRequest) ProtoMessage() {}
 
 func (x *MakeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[10]
+	mi := &file_file_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -638,7 +716,7 @@ func (x *MakeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeRequest.ProtoReflect.Descriptor instead.
 func (*MakeRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{10}
+	return file_file_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MakeRequest) GetCaller() *Caller {
@@ -716,7 +794,7 @@ type LinkRequest struct {
 
 func (x *LinkRequest) Reset() {
 	*x = LinkRequest{}
-	mi := &file_file_proto_msgTypes[11]
+	mi := &file_file_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -728,7 +806,7 @@ func (x *LinkRequest) String() string {
 func (*LinkRequest) ProtoMessage() {}
 
 func (x *LinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[11]
+	mi := &file_file_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -741,7 +819,7 @@ func (x *LinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkRequest.ProtoReflect.Descriptor instead.
 func (*LinkRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{11}
+	return file_file_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LinkRequest) GetCaller() *Caller {
@@ -786,7 +864,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_file_proto_msgTypes[12]
+	mi := &file_file_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +876,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[12]
+	mi := &file_file_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +889,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{12}
+	return file_file_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RenameRequest) GetCaller() *Caller {
@@ -866,7 +944,7 @@ type Time struct {
 
 func (x *Time) Reset() {
 	*x = Time{}
-	mi := &file_file_proto_msgTypes[13]
+	mi := &file_file_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -878,7 +956,7 @@ func (x *Time) String() string {
 func (*Time) ProtoMessage() {}
 
 func (x *Time) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[13]
+	mi := &file_file_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -891,7 +969,7 @@ func (x *Time) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Time.ProtoReflect.Descriptor instead.
 func (*Time) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{13}
+	return file_file_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Time) GetSeconds() int64 {
@@ -928,7 +1006,7 @@ type Attr struct {
 
 func (x *Attr) Reset() {
 	*x = Attr{}
-	mi := &file_file_proto_msgTypes[14]
+	mi := &file_file_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -940,7 +1018,7 @@ func (x *Attr) String() string {
 func (*Attr) ProtoMessage() {}
 
 func (x *Attr) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[14]
+	mi := &file_file_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -953,7 +1031,7 @@ func (x *Attr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attr.ProtoReflect.Descriptor instead.
 func (*Attr) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{14}
+	return file_file_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Attr) GetIno() uint64 {
@@ -1049,7 +1127,7 @@ type EntryResponse struct {
 
 func (x *EntryResponse) Reset() {
 	*x = EntryResponse{}
-	mi := &file_file_proto_msgTypes[15]
+	mi := &file_file_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1061,7 +1139,7 @@ func (x *EntryResponse) String() string {
 func (*EntryResponse) ProtoMessage() {}
 
 func (x *EntryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[15]
+	mi := &file_file_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1074,7 +1152,7 @@ func (x *EntryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryResponse.ProtoReflect.Descriptor instead.
 func (*EntryResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{15}
+	return file_file_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *EntryResponse) GetAttr() *Attr {
@@ -1093,7 +1171,7 @@ type TextResponse struct {
 
 func (x *TextResponse) Reset() {
 	*x = TextResponse{}
-	mi := &file_file_proto_msgTypes[16]
+	mi := &file_file_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1183,7 @@ func (x *TextResponse) String() string {
 func (*TextResponse) ProtoMessage() {}
 
 func (x *TextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[16]
+	mi := &file_file_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1196,7 @@ func (x *TextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TextResponse.ProtoReflect.Descriptor instead.
 func (*TextResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{16}
+	return file_file_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TextResponse) GetText() []byte {
@@ -1137,7 +1215,7 @@ type DataResponse struct {
 
 func (x *DataResponse) Reset() {
 	*x = DataResponse{}
-	mi := &file_file_proto_msgTypes[17]
+	mi := &file_file_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1149,7 +1227,7 @@ func (x *DataResponse) String() string {
 func (*DataResponse) ProtoMessage() {}
 
 func (x *DataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[17]
+	mi := &file_file_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1162,7 +1240,7 @@ func (x *DataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataResponse.ProtoReflect.Descriptor instead.
 func (*DataResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{17}
+	return file_file_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DataResponse) GetData() []byte {
@@ -1181,7 +1259,7 @@ type NamesResponse struct {
 
 func (x *NamesResponse) Reset() {
 	*x = NamesResponse{}
-	mi := &file_file_proto_msgTypes[18]
+	mi := &file_file_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1271,7 @@ func (x *NamesResponse) String() string {
 func (*NamesResponse) ProtoMessage() {}
 
 func (x *NamesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[18]
+	mi := &file_file_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1284,7 @@ func (x *NamesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamesResponse.ProtoReflect.Descriptor instead.
 func (*NamesResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{18}
+	return file_file_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NamesResponse) GetNames() [][]byte {
@@ -1225,7 +1303,7 @@ type NumberResponse struct {
 
 func (x *NumberResponse) Reset() {
 	*x = NumberResponse{}
-	mi := &file_file_proto_msgTypes[19]
+	mi := &file_file_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1315,7 @@ func (x *NumberResponse) String() string {
 func (*NumberResponse) ProtoMessage() {}
 
 func (x *NumberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[19]
+	mi := &file_file_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1328,7 @@ func (x *NumberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NumberResponse.ProtoReflect.Descriptor instead.
 func (*NumberResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{19}
+	return file_file_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NumberResponse) GetNumber() uint64 {
@@ -1280,7 +1358,7 @@ type SetAttrRequest struct {
 
 func (x *SetAttrRequest) Reset() {
 	*x = SetAttrRequest{}
-	mi := &file_file_proto_msgTypes[20]
+	mi := &file_file_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1292,7 +1370,7 @@ func (x *SetAttrRequest) String() string {
 func (*SetAttrRequest) ProtoMessage() {}
 
 func (x *SetAttrRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[20]
+	mi := &file_file_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1305,7 +1383,7 @@ func (x *SetAttrRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAttrRequest.ProtoReflect.Descriptor instead.
 func (*SetAttrRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{20}
+	return file_file_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetAttrRequest) GetCaller() *Caller {
@@ -1403,7 +1481,7 @@ type Handle struct {
 
 func (x *Handle) Reset() {
 	*x = Handle{}
-	mi := &file_file_proto_msgTypes[21]
+	mi := &file_file_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1493,7 @@ func (x *Handle) String() string {
 func (*Handle) ProtoMessage() {}
 
 func (x *Handle) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[21]
+	mi := &file_file_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1506,7 @@ func (x *Handle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Handle.ProtoReflect.Descriptor instead.
 func (*Handle) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{21}
+	return file_file_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Handle) GetClient() []byte {
@@ -1463,7 +1541,7 @@ type OpenRequest struct {
 
 func (x *OpenRequest) Reset() {
 	*x = OpenRequest{}
-	mi := &file_file_proto_msgTypes[22]
+	mi := &file_file_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1475,7 +1553,7 @@ func (x *OpenRequest) String() string {
 func (*OpenRequest) ProtoMessage() {}
 
 func (x *OpenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[22]
+	mi := &file_file_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1488,7 +1566,7 @@ func (x *OpenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRequest.ProtoReflect.Descriptor instead.
 func (*OpenRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{22}
+	return file_file_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *OpenRequest) GetCaller() *Caller {
@@ -1536,14 +1614,15 @@ func (x *OpenRequest) GetNumber() uint64 {
 type OpenResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	Attr          *Attr                  `protobuf:"bytes,2,opt,name=attr,proto3" json:"attr,omitempty"` // Create, Tmpfile
+	Attr          *Attr                  `protobuf:"bytes,2,opt,name=attr,proto3" json:"attr,omitempty"`     // Create, Tmpfile
+	Ticket        []byte                 `protobuf:"bytes,3,opt,name=ticket,proto3" json:"ticket,omitempty"` // for a confined client; see Proof
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OpenResponse) Reset() {
 	*x = OpenResponse{}
-	mi := &file_file_proto_msgTypes[23]
+	mi := &file_file_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1555,7 +1634,7 @@ func (x *OpenResponse) String() string {
 func (*OpenResponse) ProtoMessage() {}
 
 func (x *OpenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[23]
+	mi := &file_file_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1568,7 +1647,7 @@ func (x *OpenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenResponse.ProtoReflect.Descriptor instead.
 func (*OpenResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{23}
+	return file_file_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *OpenResponse) GetNumber() uint64 {
@@ -1585,6 +1664,13 @@ func (x *OpenResponse) GetAttr() *Attr {
 	return nil
 }
 
+func (x *OpenResponse) GetTicket() []byte {
+	if x != nil {
+		return x.Ticket
+	}
+	return nil
+}
+
 type HandleRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Handle        *Handle                `protobuf:"bytes,1,opt,name=handle,proto3" json:"handle,omitempty"`
@@ -1596,7 +1682,7 @@ type HandleRequest struct {
 
 func (x *HandleRequest) Reset() {
 	*x = HandleRequest{}
-	mi := &file_file_proto_msgTypes[24]
+	mi := &file_file_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +1694,7 @@ func (x *HandleRequest) String() string {
 func (*HandleRequest) ProtoMessage() {}
 
 func (x *HandleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[24]
+	mi := &file_file_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +1707,7 @@ func (x *HandleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandleRequest.ProtoReflect.Descriptor instead.
 func (*HandleRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{24}
+	return file_file_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HandleRequest) GetHandle() *Handle {
@@ -1656,7 +1742,7 @@ type ReadRequest struct {
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_file_proto_msgTypes[25]
+	mi := &file_file_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1668,7 +1754,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[25]
+	mi := &file_file_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1681,7 +1767,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{25}
+	return file_file_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReadRequest) GetHandle() *Handle {
@@ -1719,7 +1805,7 @@ type WriteRequest struct {
 
 func (x *WriteRequest) Reset() {
 	*x = WriteRequest{}
-	mi := &file_file_proto_msgTypes[26]
+	mi := &file_file_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1731,7 +1817,7 @@ func (x *WriteRequest) String() string {
 func (*WriteRequest) ProtoMessage() {}
 
 func (x *WriteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[26]
+	mi := &file_file_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1744,7 +1830,7 @@ func (x *WriteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteRequest.ProtoReflect.Descriptor instead.
 func (*WriteRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{26}
+	return file_file_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *WriteRequest) GetHandle() *Handle {
@@ -1785,7 +1871,7 @@ type WriteResponse struct {
 
 func (x *WriteResponse) Reset() {
 	*x = WriteResponse{}
-	mi := &file_file_proto_msgTypes[27]
+	mi := &file_file_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1797,7 +1883,7 @@ func (x *WriteResponse) String() string {
 func (*WriteResponse) ProtoMessage() {}
 
 func (x *WriteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[27]
+	mi := &file_file_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1810,7 +1896,7 @@ func (x *WriteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteResponse.ProtoReflect.Descriptor instead.
 func (*WriteResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{27}
+	return file_file_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *WriteResponse) GetAt() uint64 {
@@ -1839,7 +1925,7 @@ type RangeRequest struct {
 
 func (x *RangeRequest) Reset() {
 	*x = RangeRequest{}
-	mi := &file_file_proto_msgTypes[28]
+	mi := &file_file_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +1937,7 @@ func (x *RangeRequest) String() string {
 func (*RangeRequest) ProtoMessage() {}
 
 func (x *RangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[28]
+	mi := &file_file_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1864,7 +1950,7 @@ func (x *RangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeRequest.ProtoReflect.Descriptor instead.
 func (*RangeRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{28}
+	return file_file_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RangeRequest) GetHandle() *Handle {
@@ -1906,7 +1992,7 @@ type SeekRequest struct {
 
 func (x *SeekRequest) Reset() {
 	*x = SeekRequest{}
-	mi := &file_file_proto_msgTypes[29]
+	mi := &file_file_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +2004,7 @@ func (x *SeekRequest) String() string {
 func (*SeekRequest) ProtoMessage() {}
 
 func (x *SeekRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[29]
+	mi := &file_file_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2017,7 @@ func (x *SeekRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeekRequest.ProtoReflect.Descriptor instead.
 func (*SeekRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{29}
+	return file_file_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SeekRequest) GetHandle() *Handle {
@@ -1968,7 +2054,7 @@ type CopyRequest struct {
 
 func (x *CopyRequest) Reset() {
 	*x = CopyRequest{}
-	mi := &file_file_proto_msgTypes[30]
+	mi := &file_file_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1980,7 +2066,7 @@ func (x *CopyRequest) String() string {
 func (*CopyRequest) ProtoMessage() {}
 
 func (x *CopyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[30]
+	mi := &file_file_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1993,7 +2079,7 @@ func (x *CopyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRequest.ProtoReflect.Descriptor instead.
 func (*CopyRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{30}
+	return file_file_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CopyRequest) GetFrom() *Handle {
@@ -2043,7 +2129,7 @@ type ReadDirRequest struct {
 
 func (x *ReadDirRequest) Reset() {
 	*x = ReadDirRequest{}
-	mi := &file_file_proto_msgTypes[31]
+	mi := &file_file_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2055,7 +2141,7 @@ func (x *ReadDirRequest) String() string {
 func (*ReadDirRequest) ProtoMessage() {}
 
 func (x *ReadDirRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[31]
+	mi := &file_file_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2068,7 +2154,7 @@ func (x *ReadDirRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDirRequest.ProtoReflect.Descriptor instead.
 func (*ReadDirRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{31}
+	return file_file_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReadDirRequest) GetHandle() *Handle {
@@ -2112,7 +2198,7 @@ type DirEntry struct {
 
 func (x *DirEntry) Reset() {
 	*x = DirEntry{}
-	mi := &file_file_proto_msgTypes[32]
+	mi := &file_file_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2124,7 +2210,7 @@ func (x *DirEntry) String() string {
 func (*DirEntry) ProtoMessage() {}
 
 func (x *DirEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[32]
+	mi := &file_file_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2137,7 +2223,7 @@ func (x *DirEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirEntry.ProtoReflect.Descriptor instead.
 func (*DirEntry) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{32}
+	return file_file_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DirEntry) GetName() []byte {
@@ -2185,7 +2271,7 @@ type ReadDirResponse struct {
 
 func (x *ReadDirResponse) Reset() {
 	*x = ReadDirResponse{}
-	mi := &file_file_proto_msgTypes[33]
+	mi := &file_file_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2197,7 +2283,7 @@ func (x *ReadDirResponse) String() string {
 func (*ReadDirResponse) ProtoMessage() {}
 
 func (x *ReadDirResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[33]
+	mi := &file_file_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2210,7 +2296,7 @@ func (x *ReadDirResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDirResponse.ProtoReflect.Descriptor instead.
 func (*ReadDirResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{33}
+	return file_file_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReadDirResponse) GetEntries() []*DirEntry {
@@ -2240,7 +2326,7 @@ type XattrRequest struct {
 
 func (x *XattrRequest) Reset() {
 	*x = XattrRequest{}
-	mi := &file_file_proto_msgTypes[34]
+	mi := &file_file_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2252,7 +2338,7 @@ func (x *XattrRequest) String() string {
 func (*XattrRequest) ProtoMessage() {}
 
 func (x *XattrRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[34]
+	mi := &file_file_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2265,7 +2351,7 @@ func (x *XattrRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XattrRequest.ProtoReflect.Descriptor instead.
 func (*XattrRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{34}
+	return file_file_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *XattrRequest) GetCaller() *Caller {
@@ -2314,7 +2400,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_file_proto_msgTypes[35]
+	mi := &file_file_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +2412,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[35]
+	mi := &file_file_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +2425,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{35}
+	return file_file_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LockRequest) GetHandle() *Handle {
@@ -2377,7 +2463,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_file_proto_msgTypes[36]
+	mi := &file_file_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2389,7 +2475,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[36]
+	mi := &file_file_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2402,7 +2488,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{36}
+	return file_file_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Lock) GetOwner() uint64 {
@@ -2456,7 +2542,7 @@ type LockResponse struct {
 
 func (x *LockResponse) Reset() {
 	*x = LockResponse{}
-	mi := &file_file_proto_msgTypes[37]
+	mi := &file_file_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2468,7 +2554,7 @@ func (x *LockResponse) String() string {
 func (*LockResponse) ProtoMessage() {}
 
 func (x *LockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[37]
+	mi := &file_file_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2481,7 +2567,7 @@ func (x *LockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockResponse.ProtoReflect.Descriptor instead.
 func (*LockResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{37}
+	return file_file_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LockResponse) GetLock() *Lock {
@@ -2504,7 +2590,7 @@ type StatFSResponse struct {
 
 func (x *StatFSResponse) Reset() {
 	*x = StatFSResponse{}
-	mi := &file_file_proto_msgTypes[38]
+	mi := &file_file_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2516,7 +2602,7 @@ func (x *StatFSResponse) String() string {
 func (*StatFSResponse) ProtoMessage() {}
 
 func (x *StatFSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[38]
+	mi := &file_file_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2529,7 +2615,7 @@ func (x *StatFSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSResponse.ProtoReflect.Descriptor instead.
 func (*StatFSResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{38}
+	return file_file_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StatFSResponse) GetBlocks() uint64 {
@@ -2567,6 +2653,110 @@ func (x *StatFSResponse) GetFilesFree() uint64 {
 	return 0
 }
 
+type Snapshot struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	View          uint64                 `protobuf:"varint,1,opt,name=view,proto3" json:"view,omitempty"`
+	Name          []byte                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Time          *Time                  `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Snapshot) Reset() {
+	*x = Snapshot{}
+	mi := &file_file_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Snapshot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Snapshot) ProtoMessage() {}
+
+func (x *Snapshot) ProtoReflect() protoreflect.Message {
+	mi := &file_file_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
+func (*Snapshot) Descriptor() ([]byte, []int) {
+	return file_file_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *Snapshot) GetView() uint64 {
+	if x != nil {
+		return x.View
+	}
+	return 0
+}
+
+func (x *Snapshot) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Snapshot) GetTime() *Time {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+type SnapshotsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Snapshots     []*Snapshot            `protobuf:"bytes,1,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotsResponse) Reset() {
+	*x = SnapshotsResponse{}
+	mi := &file_file_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotsResponse) ProtoMessage() {}
+
+func (x *SnapshotsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_file_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotsResponse.ProtoReflect.Descriptor instead.
+func (*SnapshotsResponse) Descriptor() ([]byte, []int) {
+	return file_file_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *SnapshotsResponse) GetSnapshots() []*Snapshot {
+	if x != nil {
+		return x.Snapshots
+	}
+	return nil
+}
+
 var File_file_proto protoreflect.FileDescriptor
 
 const file_file_proto_rawDesc = "" +
@@ -2575,10 +2765,11 @@ const file_file_proto_rawDesc = "" +
 	"file.proto\x12\vdfs.file.v1\"\a\n" +
 	"\x05Empty\"'\n" +
 	"\rAttachRequest\x12\x16\n" +
-	"\x06client\x18\x01 \x01(\fR\x06client\"F\n" +
+	"\x06client\x18\x01 \x01(\fR\x06client\"b\n" +
 	"\x0eAttachResponse\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\fR\vincarnation\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"B\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1a\n" +
+	"\bconfined\x18\x03 \x01(\bR\bconfined\"B\n" +
 	"\x0eSessionRequest\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\"K\n" +
@@ -2594,12 +2785,17 @@ const file_file_proto_rawDesc = "" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\x12\x12\n" +
 	"\x04slot\x18\x04 \x01(\rR\x04slot\x12\x16\n" +
-	"\x06number\x18\x05 \x01(\x04R\x06number\"Z\n" +
+	"\x06number\x18\x05 \x01(\x04R\x06number\"G\n" +
+	"\x05Proof\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\x04R\x03dir\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\fR\x04name\x12\x18\n" +
+	"\atickets\x18\x03 \x03(\fR\atickets\"n\n" +
 	"\x06Caller\x12\x10\n" +
 	"\x03uid\x18\x01 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\x02 \x01(\rR\x03gid\x12\x16\n" +
 	"\x06groups\x18\x03 \x03(\rR\x06groups\x12\x14\n" +
-	"\x05umask\x18\x04 \x01(\rR\x05umask\"}\n" +
+	"\x05umask\x18\x04 \x01(\rR\x05umask\x12\x12\n" +
+	"\x04view\x18\x05 \x01(\x04R\x04view\"}\n" +
 	"\fInodeRequest\x12+\n" +
 	"\x06caller\x18\x01 \x01(\v2\x13.dfs.file.v1.CallerR\x06caller\x12\x10\n" +
 	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x16\n" +
@@ -2689,10 +2885,11 @@ const file_file_proto_rawDesc = "" +
 	"\x05flags\x18\x03 \x01(\rR\x05flags\x12\x16\n" +
 	"\x06client\x18\x04 \x01(\fR\x06client\x12\x16\n" +
 	"\x06reopen\x18\x05 \x01(\bR\x06reopen\x12\x16\n" +
-	"\x06number\x18\x06 \x01(\x04R\x06number\"M\n" +
+	"\x06number\x18\x06 \x01(\x04R\x06number\"e\n" +
 	"\fOpenResponse\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12%\n" +
-	"\x04attr\x18\x02 \x01(\v2\x11.dfs.file.v1.AttrR\x04attr\"o\n" +
+	"\x04attr\x18\x02 \x01(\v2\x11.dfs.file.v1.AttrR\x04attr\x12\x16\n" +
+	"\x06ticket\x18\x03 \x01(\fR\x06ticket\"o\n" +
 	"\rHandleRequest\x12+\n" +
 	"\x06handle\x18\x01 \x01(\v2\x13.dfs.file.v1.HandleR\x06handle\x12\x1b\n" +
 	"\tdata_only\x18\x02 \x01(\bR\bdataOnly\x12\x14\n" +
@@ -2764,7 +2961,13 @@ const file_file_proto_rawDesc = "" +
 	"\x05avail\x18\x03 \x01(\x04R\x05avail\x12\x14\n" +
 	"\x05files\x18\x04 \x01(\x04R\x05files\x12\x1d\n" +
 	"\n" +
-	"files_free\x18\x05 \x01(\x04R\tfilesFree2\xcb\x12\n" +
+	"files_free\x18\x05 \x01(\x04R\tfilesFree\"Y\n" +
+	"\bSnapshot\x12\x12\n" +
+	"\x04view\x18\x01 \x01(\x04R\x04view\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\fR\x04name\x12%\n" +
+	"\x04time\x18\x03 \x01(\v2\x11.dfs.file.v1.TimeR\x04time\"H\n" +
+	"\x11SnapshotsResponse\x123\n" +
+	"\tsnapshots\x18\x01 \x03(\v2\x15.dfs.file.v1.SnapshotR\tsnapshots2\x90\x13\n" +
 	"\x05Files\x12C\n" +
 	"\x06Attach\x12\x1a.dfs.file.v1.AttachRequest\x1a\x1b.dfs.file.v1.AttachResponse0\x01\x12H\n" +
 	"\vOpenSession\x12\x1b.dfs.file.v1.SessionRequest\x1a\x1c.dfs.file.v1.SessionResponse\x12?\n" +
@@ -2804,7 +3007,8 @@ const file_file_proto_rawDesc = "" +
 	"\bTestLock\x12\x18.dfs.file.v1.LockRequest\x1a\x19.dfs.file.v1.LockResponse\x127\n" +
 	"\aSetLock\x12\x18.dfs.file.v1.LockRequest\x1a\x12.dfs.file.v1.Empty\x129\n" +
 	"\x06StatFS\x12\x12.dfs.file.v1.Empty\x1a\x1b.dfs.file.v1.StatFSResponse\x121\n" +
-	"\aSyncAll\x12\x12.dfs.file.v1.Empty\x1a\x12.dfs.file.v1.EmptyB\x1aZ\x18dfs/internal/wire/filepbb\x06proto3"
+	"\aSyncAll\x12\x12.dfs.file.v1.Empty\x1a\x12.dfs.file.v1.Empty\x12C\n" +
+	"\rListSnapshots\x12\x12.dfs.file.v1.Empty\x1a\x1e.dfs.file.v1.SnapshotsResponseB\x1aZ\x18dfs/internal/wire/filepbb\x06proto3"
 
 var (
 	file_file_proto_rawDescOnce sync.Once
@@ -2818,161 +3022,168 @@ func file_file_proto_rawDescGZIP() []byte {
 	return file_file_proto_rawDescData
 }
 
-var file_file_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_file_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_file_proto_goTypes = []any{
-	(*Empty)(nil),           // 0: dfs.file.v1.Empty
-	(*AttachRequest)(nil),   // 1: dfs.file.v1.AttachRequest
-	(*AttachResponse)(nil),  // 2: dfs.file.v1.AttachResponse
-	(*SessionRequest)(nil),  // 3: dfs.file.v1.SessionRequest
-	(*SessionResponse)(nil), // 4: dfs.file.v1.SessionResponse
-	(*Once)(nil),            // 5: dfs.file.v1.Once
-	(*Caller)(nil),          // 6: dfs.file.v1.Caller
-	(*InodeRequest)(nil),    // 7: dfs.file.v1.InodeRequest
-	(*NameRequest)(nil),     // 8: dfs.file.v1.NameRequest
-	(*AccessRequest)(nil),   // 9: dfs.file.v1.AccessRequest
-	(*MakeRequest)(nil),     // 10: dfs.file.v1.MakeRequest
-	(*LinkRequest)(nil),     // 11: dfs.file.v1.LinkRequest
-	(*RenameRequest)(nil),   // 12: dfs.file.v1.RenameRequest
-	(*Time)(nil),            // 13: dfs.file.v1.Time
-	(*Attr)(nil),            // 14: dfs.file.v1.Attr
-	(*EntryResponse)(nil),   // 15: dfs.file.v1.EntryResponse
-	(*TextResponse)(nil),    // 16: dfs.file.v1.TextResponse
-	(*DataResponse)(nil),    // 17: dfs.file.v1.DataResponse
-	(*NamesResponse)(nil),   // 18: dfs.file.v1.NamesResponse
-	(*NumberResponse)(nil),  // 19: dfs.file.v1.NumberResponse
-	(*SetAttrRequest)(nil),  // 20: dfs.file.v1.SetAttrRequest
-	(*Handle)(nil),          // 21: dfs.file.v1.Handle
-	(*OpenRequest)(nil),     // 22: dfs.file.v1.OpenRequest
-	(*OpenResponse)(nil),    // 23: dfs.file.v1.OpenResponse
-	(*HandleRequest)(nil),   // 24: dfs.file.v1.HandleRequest
-	(*ReadRequest)(nil),     // 25: dfs.file.v1.ReadRequest
-	(*WriteRequest)(nil),    // 26: dfs.file.v1.WriteRequest
-	(*WriteResponse)(nil),   // 27: dfs.file.v1.WriteResponse
-	(*RangeRequest)(nil),    // 28: dfs.file.v1.RangeRequest
-	(*SeekRequest)(nil),     // 29: dfs.file.v1.SeekRequest
-	(*CopyRequest)(nil),     // 30: dfs.file.v1.CopyRequest
-	(*ReadDirRequest)(nil),  // 31: dfs.file.v1.ReadDirRequest
-	(*DirEntry)(nil),        // 32: dfs.file.v1.DirEntry
-	(*ReadDirResponse)(nil), // 33: dfs.file.v1.ReadDirResponse
-	(*XattrRequest)(nil),    // 34: dfs.file.v1.XattrRequest
-	(*LockRequest)(nil),     // 35: dfs.file.v1.LockRequest
-	(*Lock)(nil),            // 36: dfs.file.v1.Lock
-	(*LockResponse)(nil),    // 37: dfs.file.v1.LockResponse
-	(*StatFSResponse)(nil),  // 38: dfs.file.v1.StatFSResponse
+	(*Empty)(nil),             // 0: dfs.file.v1.Empty
+	(*AttachRequest)(nil),     // 1: dfs.file.v1.AttachRequest
+	(*AttachResponse)(nil),    // 2: dfs.file.v1.AttachResponse
+	(*SessionRequest)(nil),    // 3: dfs.file.v1.SessionRequest
+	(*SessionResponse)(nil),   // 4: dfs.file.v1.SessionResponse
+	(*Once)(nil),              // 5: dfs.file.v1.Once
+	(*Proof)(nil),             // 6: dfs.file.v1.Proof
+	(*Caller)(nil),            // 7: dfs.file.v1.Caller
+	(*InodeRequest)(nil),      // 8: dfs.file.v1.InodeRequest
+	(*NameRequest)(nil),       // 9: dfs.file.v1.NameRequest
+	(*AccessRequest)(nil),     // 10: dfs.file.v1.AccessRequest
+	(*MakeRequest)(nil),       // 11: dfs.file.v1.MakeRequest
+	(*LinkRequest)(nil),       // 12: dfs.file.v1.LinkRequest
+	(*RenameRequest)(nil),     // 13: dfs.file.v1.RenameRequest
+	(*Time)(nil),              // 14: dfs.file.v1.Time
+	(*Attr)(nil),              // 15: dfs.file.v1.Attr
+	(*EntryResponse)(nil),     // 16: dfs.file.v1.EntryResponse
+	(*TextResponse)(nil),      // 17: dfs.file.v1.TextResponse
+	(*DataResponse)(nil),      // 18: dfs.file.v1.DataResponse
+	(*NamesResponse)(nil),     // 19: dfs.file.v1.NamesResponse
+	(*NumberResponse)(nil),    // 20: dfs.file.v1.NumberResponse
+	(*SetAttrRequest)(nil),    // 21: dfs.file.v1.SetAttrRequest
+	(*Handle)(nil),            // 22: dfs.file.v1.Handle
+	(*OpenRequest)(nil),       // 23: dfs.file.v1.OpenRequest
+	(*OpenResponse)(nil),      // 24: dfs.file.v1.OpenResponse
+	(*HandleRequest)(nil),     // 25: dfs.file.v1.HandleRequest
+	(*ReadRequest)(nil),       // 26: dfs.file.v1.ReadRequest
+	(*WriteRequest)(nil),      // 27: dfs.file.v1.WriteRequest
+	(*WriteResponse)(nil),     // 28: dfs.file.v1.WriteResponse
+	(*RangeRequest)(nil),      // 29: dfs.file.v1.RangeRequest
+	(*SeekRequest)(nil),       // 30: dfs.file.v1.SeekRequest
+	(*CopyRequest)(nil),       // 31: dfs.file.v1.CopyRequest
+	(*ReadDirRequest)(nil),    // 32: dfs.file.v1.ReadDirRequest
+	(*DirEntry)(nil),          // 33: dfs.file.v1.DirEntry
+	(*ReadDirResponse)(nil),   // 34: dfs.file.v1.ReadDirResponse
+	(*XattrRequest)(nil),      // 35: dfs.file.v1.XattrRequest
+	(*LockRequest)(nil),       // 36: dfs.file.v1.LockRequest
+	(*Lock)(nil),              // 37: dfs.file.v1.Lock
+	(*LockResponse)(nil),      // 38: dfs.file.v1.LockResponse
+	(*StatFSResponse)(nil),    // 39: dfs.file.v1.StatFSResponse
+	(*Snapshot)(nil),          // 40: dfs.file.v1.Snapshot
+	(*SnapshotsResponse)(nil), // 41: dfs.file.v1.SnapshotsResponse
 }
 var file_file_proto_depIdxs = []int32{
-	6,  // 0: dfs.file.v1.InodeRequest.caller:type_name -> dfs.file.v1.Caller
-	6,  // 1: dfs.file.v1.NameRequest.caller:type_name -> dfs.file.v1.Caller
-	6,  // 2: dfs.file.v1.AccessRequest.caller:type_name -> dfs.file.v1.Caller
-	6,  // 3: dfs.file.v1.MakeRequest.caller:type_name -> dfs.file.v1.Caller
-	6,  // 4: dfs.file.v1.LinkRequest.caller:type_name -> dfs.file.v1.Caller
-	6,  // 5: dfs.file.v1.RenameRequest.caller:type_name -> dfs.file.v1.Caller
-	13, // 6: dfs.file.v1.Attr.atime:type_name -> dfs.file.v1.Time
-	13, // 7: dfs.file.v1.Attr.mtime:type_name -> dfs.file.v1.Time
-	13, // 8: dfs.file.v1.Attr.ctime:type_name -> dfs.file.v1.Time
-	13, // 9: dfs.file.v1.Attr.btime:type_name -> dfs.file.v1.Time
-	14, // 10: dfs.file.v1.EntryResponse.attr:type_name -> dfs.file.v1.Attr
-	6,  // 11: dfs.file.v1.SetAttrRequest.caller:type_name -> dfs.file.v1.Caller
-	21, // 12: dfs.file.v1.SetAttrRequest.handle:type_name -> dfs.file.v1.Handle
-	13, // 13: dfs.file.v1.SetAttrRequest.atime:type_name -> dfs.file.v1.Time
-	13, // 14: dfs.file.v1.SetAttrRequest.mtime:type_name -> dfs.file.v1.Time
-	6,  // 15: dfs.file.v1.OpenRequest.caller:type_name -> dfs.file.v1.Caller
-	14, // 16: dfs.file.v1.OpenResponse.attr:type_name -> dfs.file.v1.Attr
-	21, // 17: dfs.file.v1.HandleRequest.handle:type_name -> dfs.file.v1.Handle
-	21, // 18: dfs.file.v1.ReadRequest.handle:type_name -> dfs.file.v1.Handle
-	21, // 19: dfs.file.v1.WriteRequest.handle:type_name -> dfs.file.v1.Handle
-	21, // 20: dfs.file.v1.RangeRequest.handle:type_name -> dfs.file.v1.Handle
-	21, // 21: dfs.file.v1.SeekRequest.handle:type_name -> dfs.file.v1.Handle
-	21, // 22: dfs.file.v1.CopyRequest.from:type_name -> dfs.file.v1.Handle
-	21, // 23: dfs.file.v1.CopyRequest.to:type_name -> dfs.file.v1.Handle
-	21, // 24: dfs.file.v1.ReadDirRequest.handle:type_name -> dfs.file.v1.Handle
-	14, // 25: dfs.file.v1.DirEntry.attr:type_name -> dfs.file.v1.Attr
-	32, // 26: dfs.file.v1.ReadDirResponse.entries:type_name -> dfs.file.v1.DirEntry
-	6,  // 27: dfs.file.v1.XattrRequest.caller:type_name -> dfs.file.v1.Caller
-	21, // 28: dfs.file.v1.LockRequest.handle:type_name -> dfs.file.v1.Handle
-	36, // 29: dfs.file.v1.LockRequest.lock:type_name -> dfs.file.v1.Lock
-	36, // 30: dfs.file.v1.LockResponse.lock:type_name -> dfs.file.v1.Lock
-	1,  // 31: dfs.file.v1.Files.Attach:input_type -> dfs.file.v1.AttachRequest
-	3,  // 32: dfs.file.v1.Files.OpenSession:input_type -> dfs.file.v1.SessionRequest
-	3,  // 33: dfs.file.v1.Files.CloseSession:input_type -> dfs.file.v1.SessionRequest
-	8,  // 34: dfs.file.v1.Files.Lookup:input_type -> dfs.file.v1.NameRequest
-	7,  // 35: dfs.file.v1.Files.GetAttr:input_type -> dfs.file.v1.InodeRequest
-	20, // 36: dfs.file.v1.Files.SetAttr:input_type -> dfs.file.v1.SetAttrRequest
-	9,  // 37: dfs.file.v1.Files.Access:input_type -> dfs.file.v1.AccessRequest
-	7,  // 38: dfs.file.v1.Files.Readlink:input_type -> dfs.file.v1.InodeRequest
-	10, // 39: dfs.file.v1.Files.Mknod:input_type -> dfs.file.v1.MakeRequest
-	10, // 40: dfs.file.v1.Files.Mkdir:input_type -> dfs.file.v1.MakeRequest
-	10, // 41: dfs.file.v1.Files.Symlink:input_type -> dfs.file.v1.MakeRequest
-	11, // 42: dfs.file.v1.Files.Link:input_type -> dfs.file.v1.LinkRequest
-	8,  // 43: dfs.file.v1.Files.Unlink:input_type -> dfs.file.v1.NameRequest
-	8,  // 44: dfs.file.v1.Files.Rmdir:input_type -> dfs.file.v1.NameRequest
-	12, // 45: dfs.file.v1.Files.Rename:input_type -> dfs.file.v1.RenameRequest
-	22, // 46: dfs.file.v1.Files.Open:input_type -> dfs.file.v1.OpenRequest
-	10, // 47: dfs.file.v1.Files.Create:input_type -> dfs.file.v1.MakeRequest
-	10, // 48: dfs.file.v1.Files.Tmpfile:input_type -> dfs.file.v1.MakeRequest
-	25, // 49: dfs.file.v1.Files.Read:input_type -> dfs.file.v1.ReadRequest
-	26, // 50: dfs.file.v1.Files.Write:input_type -> dfs.file.v1.WriteRequest
-	28, // 51: dfs.file.v1.Files.Allocate:input_type -> dfs.file.v1.RangeRequest
-	29, // 52: dfs.file.v1.Files.Seek:input_type -> dfs.file.v1.SeekRequest
-	30, // 53: dfs.file.v1.Files.CopyRange:input_type -> dfs.file.v1.CopyRequest
-	24, // 54: dfs.file.v1.Files.Fsync:input_type -> dfs.file.v1.HandleRequest
-	24, // 55: dfs.file.v1.Files.Flush:input_type -> dfs.file.v1.HandleRequest
-	24, // 56: dfs.file.v1.Files.Release:input_type -> dfs.file.v1.HandleRequest
-	7,  // 57: dfs.file.v1.Files.OpenDir:input_type -> dfs.file.v1.InodeRequest
-	31, // 58: dfs.file.v1.Files.ReadDir:input_type -> dfs.file.v1.ReadDirRequest
-	24, // 59: dfs.file.v1.Files.FsyncDir:input_type -> dfs.file.v1.HandleRequest
-	24, // 60: dfs.file.v1.Files.ReleaseDir:input_type -> dfs.file.v1.HandleRequest
-	34, // 61: dfs.file.v1.Files.GetXattr:input_type -> dfs.file.v1.XattrRequest
-	34, // 62: dfs.file.v1.Files.SetXattr:input_type -> dfs.file.v1.XattrRequest
-	7,  // 63: dfs.file.v1.Files.ListXattr:input_type -> dfs.file.v1.InodeRequest
-	34, // 64: dfs.file.v1.Files.RemoveXattr:input_type -> dfs.file.v1.XattrRequest
-	35, // 65: dfs.file.v1.Files.TestLock:input_type -> dfs.file.v1.LockRequest
-	35, // 66: dfs.file.v1.Files.SetLock:input_type -> dfs.file.v1.LockRequest
-	0,  // 67: dfs.file.v1.Files.StatFS:input_type -> dfs.file.v1.Empty
-	0,  // 68: dfs.file.v1.Files.SyncAll:input_type -> dfs.file.v1.Empty
-	2,  // 69: dfs.file.v1.Files.Attach:output_type -> dfs.file.v1.AttachResponse
-	4,  // 70: dfs.file.v1.Files.OpenSession:output_type -> dfs.file.v1.SessionResponse
-	0,  // 71: dfs.file.v1.Files.CloseSession:output_type -> dfs.file.v1.Empty
-	15, // 72: dfs.file.v1.Files.Lookup:output_type -> dfs.file.v1.EntryResponse
-	15, // 73: dfs.file.v1.Files.GetAttr:output_type -> dfs.file.v1.EntryResponse
-	15, // 74: dfs.file.v1.Files.SetAttr:output_type -> dfs.file.v1.EntryResponse
-	0,  // 75: dfs.file.v1.Files.Access:output_type -> dfs.file.v1.Empty
-	16, // 76: dfs.file.v1.Files.Readlink:output_type -> dfs.file.v1.TextResponse
-	15, // 77: dfs.file.v1.Files.Mknod:output_type -> dfs.file.v1.EntryResponse
-	15, // 78: dfs.file.v1.Files.Mkdir:output_type -> dfs.file.v1.EntryResponse
-	15, // 79: dfs.file.v1.Files.Symlink:output_type -> dfs.file.v1.EntryResponse
-	15, // 80: dfs.file.v1.Files.Link:output_type -> dfs.file.v1.EntryResponse
-	0,  // 81: dfs.file.v1.Files.Unlink:output_type -> dfs.file.v1.Empty
-	0,  // 82: dfs.file.v1.Files.Rmdir:output_type -> dfs.file.v1.Empty
-	0,  // 83: dfs.file.v1.Files.Rename:output_type -> dfs.file.v1.Empty
-	23, // 84: dfs.file.v1.Files.Open:output_type -> dfs.file.v1.OpenResponse
-	23, // 85: dfs.file.v1.Files.Create:output_type -> dfs.file.v1.OpenResponse
-	23, // 86: dfs.file.v1.Files.Tmpfile:output_type -> dfs.file.v1.OpenResponse
-	17, // 87: dfs.file.v1.Files.Read:output_type -> dfs.file.v1.DataResponse
-	27, // 88: dfs.file.v1.Files.Write:output_type -> dfs.file.v1.WriteResponse
-	0,  // 89: dfs.file.v1.Files.Allocate:output_type -> dfs.file.v1.Empty
-	19, // 90: dfs.file.v1.Files.Seek:output_type -> dfs.file.v1.NumberResponse
-	19, // 91: dfs.file.v1.Files.CopyRange:output_type -> dfs.file.v1.NumberResponse
-	0,  // 92: dfs.file.v1.Files.Fsync:output_type -> dfs.file.v1.Empty
-	0,  // 93: dfs.file.v1.Files.Flush:output_type -> dfs.file.v1.Empty
-	0,  // 94: dfs.file.v1.Files.Release:output_type -> dfs.file.v1.Empty
-	23, // 95: dfs.file.v1.Files.OpenDir:output_type -> dfs.file.v1.OpenResponse
-	33, // 96: dfs.file.v1.Files.ReadDir:output_type -> dfs.file.v1.ReadDirResponse
-	0,  // 97: dfs.file.v1.Files.FsyncDir:output_type -> dfs.file.v1.Empty
-	0,  // 98: dfs.file.v1.Files.ReleaseDir:output_type -> dfs.file.v1.Empty
-	17, // 99: dfs.file.v1.Files.GetXattr:output_type -> dfs.file.v1.DataResponse
-	0,  // 100: dfs.file.v1.Files.SetXattr:output_type -> dfs.file.v1.Empty
-	18, // 101: dfs.file.v1.Files.ListXattr:output_type -> dfs.file.v1.NamesResponse
-	0,  // 102: dfs.file.v1.Files.RemoveXattr:output_type -> dfs.file.v1.Empty
-	37, // 103: dfs.file.v1.Files.TestLock:output_type -> dfs.file.v1.LockResponse
-	0,  // 104: dfs.file.v1.Files.SetLock:output_type -> dfs.file.v1.Empty
-	38, // 105: dfs.file.v1.Files.StatFS:output_type -> dfs.file.v1.StatFSResponse
-	0,  // 106: dfs.file.v1.Files.SyncAll:output_type -> dfs.file.v1.Empty
-	69, // [69:107] is the sub-list for method output_type
-	31, // [31:69] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	7,  // 0: dfs.file.v1.InodeRequest.caller:type_name -> dfs.file.v1.Caller
+	7,  // 1: dfs.file.v1.NameRequest.caller:type_name -> dfs.file.v1.Caller
+	7,  // 2: dfs.file.v1.AccessRequest.caller:type_name -> dfs.file.v1.Caller
+	7,  // 3: dfs.file.v1.MakeRequest.caller:type_name -> dfs.file.v1.Caller
+	7,  // 4: dfs.file.v1.LinkRequest.caller:type_name -> dfs.file.v1.Caller
+	7,  // 5: dfs.file.v1.RenameRequest.caller:type_name -> dfs.file.v1.Caller
+	14, // 6: dfs.file.v1.Attr.atime:type_name -> dfs.file.v1.Time
+	14, // 7: dfs.file.v1.Attr.mtime:type_name -> dfs.file.v1.Time
+	14, // 8: dfs.file.v1.Attr.ctime:type_name -> dfs.file.v1.Time
+	14, // 9: dfs.file.v1.Attr.btime:type_name -> dfs.file.v1.Time
+	15, // 10: dfs.file.v1.EntryResponse.attr:type_name -> dfs.file.v1.Attr
+	7,  // 11: dfs.file.v1.SetAttrRequest.caller:type_name -> dfs.file.v1.Caller
+	22, // 12: dfs.file.v1.SetAttrRequest.handle:type_name -> dfs.file.v1.Handle
+	14, // 13: dfs.file.v1.SetAttrRequest.atime:type_name -> dfs.file.v1.Time
+	14, // 14: dfs.file.v1.SetAttrRequest.mtime:type_name -> dfs.file.v1.Time
+	7,  // 15: dfs.file.v1.OpenRequest.caller:type_name -> dfs.file.v1.Caller
+	15, // 16: dfs.file.v1.OpenResponse.attr:type_name -> dfs.file.v1.Attr
+	22, // 17: dfs.file.v1.HandleRequest.handle:type_name -> dfs.file.v1.Handle
+	22, // 18: dfs.file.v1.ReadRequest.handle:type_name -> dfs.file.v1.Handle
+	22, // 19: dfs.file.v1.WriteRequest.handle:type_name -> dfs.file.v1.Handle
+	22, // 20: dfs.file.v1.RangeRequest.handle:type_name -> dfs.file.v1.Handle
+	22, // 21: dfs.file.v1.SeekRequest.handle:type_name -> dfs.file.v1.Handle
+	22, // 22: dfs.file.v1.CopyRequest.from:type_name -> dfs.file.v1.Handle
+	22, // 23: dfs.file.v1.CopyRequest.to:type_name -> dfs.file.v1.Handle
+	22, // 24: dfs.file.v1.ReadDirRequest.handle:type_name -> dfs.file.v1.Handle
+	15, // 25: dfs.file.v1.DirEntry.attr:type_name -> dfs.file.v1.Attr
+	33, // 26: dfs.file.v1.ReadDirResponse.entries:type_name -> dfs.file.v1.DirEntry
+	7,  // 27: dfs.file.v1.XattrRequest.caller:type_name -> dfs.file.v1.Caller
+	22, // 28: dfs.file.v1.LockRequest.handle:type_name -> dfs.file.v1.Handle
+	37, // 29: dfs.file.v1.LockRequest.lock:type_name -> dfs.file.v1.Lock
+	37, // 30: dfs.file.v1.LockResponse.lock:type_name -> dfs.file.v1.Lock
+	14, // 31: dfs.file.v1.Snapshot.time:type_name -> dfs.file.v1.Time
+	40, // 32: dfs.file.v1.SnapshotsResponse.snapshots:type_name -> dfs.file.v1.Snapshot
+	1,  // 33: dfs.file.v1.Files.Attach:input_type -> dfs.file.v1.AttachRequest
+	3,  // 34: dfs.file.v1.Files.OpenSession:input_type -> dfs.file.v1.SessionRequest
+	3,  // 35: dfs.file.v1.Files.CloseSession:input_type -> dfs.file.v1.SessionRequest
+	9,  // 36: dfs.file.v1.Files.Lookup:input_type -> dfs.file.v1.NameRequest
+	8,  // 37: dfs.file.v1.Files.GetAttr:input_type -> dfs.file.v1.InodeRequest
+	21, // 38: dfs.file.v1.Files.SetAttr:input_type -> dfs.file.v1.SetAttrRequest
+	10, // 39: dfs.file.v1.Files.Access:input_type -> dfs.file.v1.AccessRequest
+	8,  // 40: dfs.file.v1.Files.Readlink:input_type -> dfs.file.v1.InodeRequest
+	11, // 41: dfs.file.v1.Files.Mknod:input_type -> dfs.file.v1.MakeRequest
+	11, // 42: dfs.file.v1.Files.Mkdir:input_type -> dfs.file.v1.MakeRequest
+	11, // 43: dfs.file.v1.Files.Symlink:input_type -> dfs.file.v1.MakeRequest
+	12, // 44: dfs.file.v1.Files.Link:input_type -> dfs.file.v1.LinkRequest
+	9,  // 45: dfs.file.v1.Files.Unlink:input_type -> dfs.file.v1.NameRequest
+	9,  // 46: dfs.file.v1.Files.Rmdir:input_type -> dfs.file.v1.NameRequest
+	13, // 47: dfs.file.v1.Files.Rename:input_type -> dfs.file.v1.RenameRequest
+	23, // 48: dfs.file.v1.Files.Open:input_type -> dfs.file.v1.OpenRequest
+	11, // 49: dfs.file.v1.Files.Create:input_type -> dfs.file.v1.MakeRequest
+	11, // 50: dfs.file.v1.Files.Tmpfile:input_type -> dfs.file.v1.MakeRequest
+	26, // 51: dfs.file.v1.Files.Read:input_type -> dfs.file.v1.ReadRequest
+	27, // 52: dfs.file.v1.Files.Write:input_type -> dfs.file.v1.WriteRequest
+	29, // 53: dfs.file.v1.Files.Allocate:input_type -> dfs.file.v1.RangeRequest
+	30, // 54: dfs.file.v1.Files.Seek:input_type -> dfs.file.v1.SeekRequest
+	31, // 55: dfs.file.v1.Files.CopyRange:input_type -> dfs.file.v1.CopyRequest
+	25, // 56: dfs.file.v1.Files.Fsync:input_type -> dfs.file.v1.HandleRequest
+	25, // 57: dfs.file.v1.Files.Flush:input_type -> dfs.file.v1.HandleRequest
+	25, // 58: dfs.file.v1.Files.Release:input_type -> dfs.file.v1.HandleRequest
+	8,  // 59: dfs.file.v1.Files.OpenDir:input_type -> dfs.file.v1.InodeRequest
+	32, // 60: dfs.file.v1.Files.ReadDir:input_type -> dfs.file.v1.ReadDirRequest
+	25, // 61: dfs.file.v1.Files.FsyncDir:input_type -> dfs.file.v1.HandleRequest
+	25, // 62: dfs.file.v1.Files.ReleaseDir:input_type -> dfs.file.v1.HandleRequest
+	35, // 63: dfs.file.v1.Files.GetXattr:input_type -> dfs.file.v1.XattrRequest
+	35, // 64: dfs.file.v1.Files.SetXattr:input_type -> dfs.file.v1.XattrRequest
+	8,  // 65: dfs.file.v1.Files.ListXattr:input_type -> dfs.file.v1.InodeRequest
+	35, // 66: dfs.file.v1.Files.RemoveXattr:input_type -> dfs.file.v1.XattrRequest
+	36, // 67: dfs.file.v1.Files.TestLock:input_type -> dfs.file.v1.LockRequest
+	36, // 68: dfs.file.v1.Files.SetLock:input_type -> dfs.file.v1.LockRequest
+	0,  // 69: dfs.file.v1.Files.StatFS:input_type -> dfs.file.v1.Empty
+	0,  // 70: dfs.file.v1.Files.SyncAll:input_type -> dfs.file.v1.Empty
+	0,  // 71: dfs.file.v1.Files.ListSnapshots:input_type -> dfs.file.v1.Empty
+	2,  // 72: dfs.file.v1.Files.Attach:output_type -> dfs.file.v1.AttachResponse
+	4,  // 73: dfs.file.v1.Files.OpenSession:output_type -> dfs.file.v1.SessionResponse
+	0,  // 74: dfs.file.v1.Files.CloseSession:output_type -> dfs.file.v1.Empty
+	16, // 75: dfs.file.v1.Files.Lookup:output_type -> dfs.file.v1.EntryResponse
+	16, // 76: dfs.file.v1.Files.GetAttr:output_type -> dfs.file.v1.EntryResponse
+	16, // 77: dfs.file.v1.Files.SetAttr:output_type -> dfs.file.v1.EntryResponse
+	0,  // 78: dfs.file.v1.Files.Access:output_type -> dfs.file.v1.Empty
+	17, // 79: dfs.file.v1.Files.Readlink:output_type -> dfs.file.v1.TextResponse
+	16, // 80: dfs.file.v1.Files.Mknod:output_type -> dfs.file.v1.EntryResponse
+	16, // 81: dfs.file.v1.Files.Mkdir:output_type -> dfs.file.v1.EntryResponse
+	16, // 82: dfs.file.v1.Files.Symlink:output_type -> dfs.file.v1.EntryResponse
+	16, // 83: dfs.file.v1.Files.Link:output_type -> dfs.file.v1.EntryResponse
+	0,  // 84: dfs.file.v1.Files.Unlink:output_type -> dfs.file.v1.Empty
+	0,  // 85: dfs.file.v1.Files.Rmdir:output_type -> dfs.file.v1.Empty
+	0,  // 86: dfs.file.v1.Files.Rename:output_type -> dfs.file.v1.Empty
+	24, // 87: dfs.file.v1.Files.Open:output_type -> dfs.file.v1.OpenResponse
+	24, // 88: dfs.file.v1.Files.Create:output_type -> dfs.file.v1.OpenResponse
+	24, // 89: dfs.file.v1.Files.Tmpfile:output_type -> dfs.file.v1.OpenResponse
+	18, // 90: dfs.file.v1.Files.Read:output_type -> dfs.file.v1.DataResponse
+	28, // 91: dfs.file.v1.Files.Write:output_type -> dfs.file.v1.WriteResponse
+	0,  // 92: dfs.file.v1.Files.Allocate:output_type -> dfs.file.v1.Empty
+	20, // 93: dfs.file.v1.Files.Seek:output_type -> dfs.file.v1.NumberResponse
+	20, // 94: dfs.file.v1.Files.CopyRange:output_type -> dfs.file.v1.NumberResponse
+	0,  // 95: dfs.file.v1.Files.Fsync:output_type -> dfs.file.v1.Empty
+	0,  // 96: dfs.file.v1.Files.Flush:output_type -> dfs.file.v1.Empty
+	0,  // 97: dfs.file.v1.Files.Release:output_type -> dfs.file.v1.Empty
+	24, // 98: dfs.file.v1.Files.OpenDir:output_type -> dfs.file.v1.OpenResponse
+	34, // 99: dfs.file.v1.Files.ReadDir:output_type -> dfs.file.v1.ReadDirResponse
+	0,  // 100: dfs.file.v1.Files.FsyncDir:output_type -> dfs.file.v1.Empty
+	0,  // 101: dfs.file.v1.Files.ReleaseDir:output_type -> dfs.file.v1.Empty
+	18, // 102: dfs.file.v1.Files.GetXattr:output_type -> dfs.file.v1.DataResponse
+	0,  // 103: dfs.file.v1.Files.SetXattr:output_type -> dfs.file.v1.Empty
+	19, // 104: dfs.file.v1.Files.ListXattr:output_type -> dfs.file.v1.NamesResponse
+	0,  // 105: dfs.file.v1.Files.RemoveXattr:output_type -> dfs.file.v1.Empty
+	38, // 106: dfs.file.v1.Files.TestLock:output_type -> dfs.file.v1.LockResponse
+	0,  // 107: dfs.file.v1.Files.SetLock:output_type -> dfs.file.v1.Empty
+	39, // 108: dfs.file.v1.Files.StatFS:output_type -> dfs.file.v1.StatFSResponse
+	0,  // 109: dfs.file.v1.Files.SyncAll:output_type -> dfs.file.v1.Empty
+	41, // 110: dfs.file.v1.Files.ListSnapshots:output_type -> dfs.file.v1.SnapshotsResponse
+	72, // [72:111] is the sub-list for method output_type
+	33, // [33:72] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_file_proto_init() }
@@ -2980,14 +3191,14 @@ func file_file_proto_init() {
 	if File_file_proto != nil {
 		return
 	}
-	file_file_proto_msgTypes[20].OneofWrappers = []any{}
+	file_file_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_file_proto_rawDesc), len(file_file_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   39,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,44 +23,45 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Files_Attach_FullMethodName       = "/dfs.file.v1.Files/Attach"
-	Files_OpenSession_FullMethodName  = "/dfs.file.v1.Files/OpenSession"
-	Files_CloseSession_FullMethodName = "/dfs.file.v1.Files/CloseSession"
-	Files_Lookup_FullMethodName       = "/dfs.file.v1.Files/Lookup"
-	Files_GetAttr_FullMethodName      = "/dfs.file.v1.Files/GetAttr"
-	Files_SetAttr_FullMethodName      = "/dfs.file.v1.Files/SetAttr"
-	Files_Access_FullMethodName       = "/dfs.file.v1.Files/Access"
-	Files_Readlink_FullMethodName     = "/dfs.file.v1.Files/Readlink"
-	Files_Mknod_FullMethodName        = "/dfs.file.v1.Files/Mknod"
-	Files_Mkdir_FullMethodName        = "/dfs.file.v1.Files/Mkdir"
-	Files_Symlink_FullMethodName      = "/dfs.file.v1.Files/Symlink"
-	Files_Link_FullMethodName         = "/dfs.file.v1.Files/Link"
-	Files_Unlink_FullMethodName       = "/dfs.file.v1.Files/Unlink"
-	Files_Rmdir_FullMethodName        = "/dfs.file.v1.Files/Rmdir"
-	Files_Rename_FullMethodName       = "/dfs.file.v1.Files/Rename"
-	Files_Open_FullMethodName         = "/dfs.file.v1.Files/Open"
-	Files_Create_FullMethodName       = "/dfs.file.v1.Files/Create"
-	Files_Tmpfile_FullMethodName      = "/dfs.file.v1.Files/Tmpfile"
-	Files_Read_FullMethodName         = "/dfs.file.v1.Files/Read"
-	Files_Write_FullMethodName        = "/dfs.file.v1.Files/Write"
-	Files_Allocate_FullMethodName     = "/dfs.file.v1.Files/Allocate"
-	Files_Seek_FullMethodName         = "/dfs.file.v1.Files/Seek"
-	Files_CopyRange_FullMethodName    = "/dfs.file.v1.Files/CopyRange"
-	Files_Fsync_FullMethodName        = "/dfs.file.v1.Files/Fsync"
-	Files_Flush_FullMethodName        = "/dfs.file.v1.Files/Flush"
-	Files_Release_FullMethodName      = "/dfs.file.v1.Files/Release"
-	Files_OpenDir_FullMethodName      = "/dfs.file.v1.Files/OpenDir"
-	Files_ReadDir_FullMethodName      = "/dfs.file.v1.Files/ReadDir"
-	Files_FsyncDir_FullMethodName     = "/dfs.file.v1.Files/FsyncDir"
-	Files_ReleaseDir_FullMethodName   = "/dfs.file.v1.Files/ReleaseDir"
-	Files_GetXattr_FullMethodName     = "/dfs.file.v1.Files/GetXattr"
-	Files_SetXattr_FullMethodName     = "/dfs.file.v1.Files/SetXattr"
-	Files_ListXattr_FullMethodName    = "/dfs.file.v1.Files/ListXattr"
-	Files_RemoveXattr_FullMethodName  = "/dfs.file.v1.Files/RemoveXattr"
-	Files_TestLock_FullMethodName     = "/dfs.file.v1.Files/TestLock"
-	Files_SetLock_FullMethodName      = "/dfs.file.v1.Files/SetLock"
-	Files_StatFS_FullMethodName       = "/dfs.file.v1.Files/StatFS"
-	Files_SyncAll_FullMethodName      = "/dfs.file.v1.Files/SyncAll"
+	Files_Attach_FullMethodName        = "/dfs.file.v1.Files/Attach"
+	Files_OpenSession_FullMethodName   = "/dfs.file.v1.Files/OpenSession"
+	Files_CloseSession_FullMethodName  = "/dfs.file.v1.Files/CloseSession"
+	Files_Lookup_FullMethodName        = "/dfs.file.v1.Files/Lookup"
+	Files_GetAttr_FullMethodName       = "/dfs.file.v1.Files/GetAttr"
+	Files_SetAttr_FullMethodName       = "/dfs.file.v1.Files/SetAttr"
+	Files_Access_FullMethodName        = "/dfs.file.v1.Files/Access"
+	Files_Readlink_FullMethodName      = "/dfs.file.v1.Files/Readlink"
+	Files_Mknod_FullMethodName         = "/dfs.file.v1.Files/Mknod"
+	Files_Mkdir_FullMethodName         = "/dfs.file.v1.Files/Mkdir"
+	Files_Symlink_FullMethodName       = "/dfs.file.v1.Files/Symlink"
+	Files_Link_FullMethodName          = "/dfs.file.v1.Files/Link"
+	Files_Unlink_FullMethodName        = "/dfs.file.v1.Files/Unlink"
+	Files_Rmdir_FullMethodName         = "/dfs.file.v1.Files/Rmdir"
+	Files_Rename_FullMethodName        = "/dfs.file.v1.Files/Rename"
+	Files_Open_FullMethodName          = "/dfs.file.v1.Files/Open"
+	Files_Create_FullMethodName        = "/dfs.file.v1.Files/Create"
+	Files_Tmpfile_FullMethodName       = "/dfs.file.v1.Files/Tmpfile"
+	Files_Read_FullMethodName          = "/dfs.file.v1.Files/Read"
+	Files_Write_FullMethodName         = "/dfs.file.v1.Files/Write"
+	Files_Allocate_FullMethodName      = "/dfs.file.v1.Files/Allocate"
+	Files_Seek_FullMethodName          = "/dfs.file.v1.Files/Seek"
+	Files_CopyRange_FullMethodName     = "/dfs.file.v1.Files/CopyRange"
+	Files_Fsync_FullMethodName         = "/dfs.file.v1.Files/Fsync"
+	Files_Flush_FullMethodName         = "/dfs.file.v1.Files/Flush"
+	Files_Release_FullMethodName       = "/dfs.file.v1.Files/Release"
+	Files_OpenDir_FullMethodName       = "/dfs.file.v1.Files/OpenDir"
+	Files_ReadDir_FullMethodName       = "/dfs.file.v1.Files/ReadDir"
+	Files_FsyncDir_FullMethodName      = "/dfs.file.v1.Files/FsyncDir"
+	Files_ReleaseDir_FullMethodName    = "/dfs.file.v1.Files/ReleaseDir"
+	Files_GetXattr_FullMethodName      = "/dfs.file.v1.Files/GetXattr"
+	Files_SetXattr_FullMethodName      = "/dfs.file.v1.Files/SetXattr"
+	Files_ListXattr_FullMethodName     = "/dfs.file.v1.Files/ListXattr"
+	Files_RemoveXattr_FullMethodName   = "/dfs.file.v1.Files/RemoveXattr"
+	Files_TestLock_FullMethodName      = "/dfs.file.v1.Files/TestLock"
+	Files_SetLock_FullMethodName       = "/dfs.file.v1.Files/SetLock"
+	Files_StatFS_FullMethodName        = "/dfs.file.v1.Files/StatFS"
+	Files_SyncAll_FullMethodName       = "/dfs.file.v1.Files/SyncAll"
+	Files_ListSnapshots_FullMethodName = "/dfs.file.v1.Files/ListSnapshots"
 )
 
 // FilesClient is the client API for Files service.
@@ -110,6 +111,8 @@ type FilesClient interface {
 	SetLock(ctx context.Context, in *LockRequest, opts ...grpc.CallOption) (*Empty, error)
 	StatFS(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*StatFSResponse, error)
 	SyncAll(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*Empty, error)
+	// ListSnapshots reflects every creation and removal that returned before the call began.
+	ListSnapshots(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*SnapshotsResponse, error)
 }
 
 type filesClient struct {
@@ -509,6 +512,16 @@ func (c *filesClient) SyncAll(ctx context.Context, in *Empty, opts ...grpc.CallO
 	return out, nil
 }
 
+func (c *filesClient) ListSnapshots(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*SnapshotsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SnapshotsResponse)
+	err := c.cc.Invoke(ctx, Files_ListSnapshots_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // FilesServer is the server API for Files service.
 // All implementations must embed UnimplementedFilesServer
 // for forward compatibility.
@@ -556,6 +569,8 @@ type FilesServer interface {
 	SetLock(context.Context, *LockRequest) (*Empty, error)
 	StatFS(context.Context, *Empty) (*StatFSResponse, error)
 	SyncAll(context.Context, *Empty) (*Empty, error)
+	// ListSnapshots reflects every creation and removal that returned before the call began.
+	ListSnapshots(context.Context, *Empty) (*SnapshotsResponse, error)
 	mustEmbedUnimplementedFilesServer()
 }
 
@@ -679,6 +694,9 @@ func (UnimplementedFilesServer) StatFS(context.Context, *Empty) (*StatFSResponse
 }
 func (UnimplementedFilesServer) SyncAll(context.Context, *Empty) (*Empty, error) {
 	return nil, status.Error(codes.Unimplemented, "method SyncAll not implemented")
+}
+func (UnimplementedFilesServer) ListSnapshots(context.Context, *Empty) (*SnapshotsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListSnapshots not implemented")
 }
 func (UnimplementedFilesServer) mustEmbedUnimplementedFilesServer() {}
 func (UnimplementedFilesServer) testEmbeddedByValue()               {}
@@ -1378,6 +1396,24 @@ func _Files_SyncAll_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Files_ListSnapshots_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(Empty)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FilesServer).ListSnapshots(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Files_ListSnapshots_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FilesServer).ListSnapshots(ctx, req.(*Empty))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Files_ServiceDesc is the grpc.ServiceDesc for Files service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1532,6 +1568,10 @@ var Files_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SyncAll",
 			Handler:    _Files_SyncAll_Handler,
+		},
+		{
+			MethodName: "ListSnapshots",
+			Handler:    _Files_ListSnapshots_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

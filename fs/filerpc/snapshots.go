@@ -1,0 +1,85 @@
+package filerpc
+
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/fs"
+	"dfs/internal/errors"
+	"dfs/internal/fileconn"
+	"dfs/internal/wire/filepb"
+)
+
+// snapshotter is a FileSystem that can also serve snapshots. Without it the service lists none.
+type snapshotter interface {
+	Snapshots(ctx context.Context) ([]blockstore.Snapshot, error)
+	// At returns the read-only file system of a snapshot. Its calls fail with KindStale if there is no such snapshot.
+	At(v blockstore.View) fs.FileSystem
+}
+
+var _ snapshotter = (*Remote)(nil)
+
+// snapshotFiles is the file system of a snapshot. Client sessions stay in the live file system.
+type snapshotFiles struct {
+	fs.FileSystem
+	fs.Sessions
+}
+
+// inView returns the file system that a request with this view is about.
+func inView(live FileSystem, v blockstore.View) (FileSystem, error) {
+	if v == blockstore.Live {
+		return live, nil
+	}
+	source, ok := live.(snapshotter)
+	if !ok {
+		return nil, errors.New(errors.KindStale, "there is no snapshot at index %d", v)
+	}
+	return snapshotFiles{source.At(v), live}, nil
+}
+
+// live reports whether the handle belongs to the live file system. The handles of snapshots are numbered separately.
+func (h *handle) live() bool {
+	f := h.files
+	if c, ok := f.(*confined); ok {
+		f = c.FileSystem
+	}
+	_, snapshot := f.(snapshotFiles)
+	return !snapshot
+}
+
+// ListSnapshots implements filepb.FilesServer.
+func (s *Server) ListSnapshots(ctx context.Context, _ *filepb.Empty) (*filepb.SnapshotsResponse, error) {
+	f, err := s.files(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var list []blockstore.Snapshot
+	if source, ok := f.(snapshotter); ok {
+		if list, err = source.Snapshots(ctx); err != nil {
+			return nil, err
+		}
+	}
+	reply := &filepb.SnapshotsResponse{}
+	for _, snapshot := range list {
+		reply.Snapshots = append(reply.Snapshots,
+			&filepb.Snapshot{View: uint64(snapshot.View), Name: []byte(snapshot.Name), Time: timeToWire(snapshot.Time)})
+	}
+	return reply, nil
+}
+
+// Snapshots lists the cluster's snapshots, oldest first. Only View, Name and Time are set.
+func (r *Remote) Snapshots(ctx context.Context) ([]blockstore.Snapshot, error) {
+	found, err := r.conn.Snapshots(ctx)
+	var list []blockstore.Snapshot
+	for _, s := range found {
+		list = append(list,
+			blockstore.Snapshot{View: blockstore.View(s.GetView()), Name: string(s.GetName()), Time: timeOf(s.GetTime())})
+	}
+	return list, err
+}
+
+// At returns the read-only file system of a snapshot. It shares r's connection. Its calls fail with KindStale once the
+// snapshot is removed.
+func (r *Remote) At(v blockstore.View) fs.FileSystem {
+	return &Remote{conn: r.conn, view: v, waits: r.waits, table: map[fs.Handle]*fileconn.Open{}}
+}

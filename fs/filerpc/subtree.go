@@ -1,0 +1,201 @@
+package filerpc
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/binary"
+	"strings"
+	"syscall"
+
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	"dfs/blockstore"
+	"dfs/fs"
+	"dfs/fs/layout"
+	"dfs/internal/errors"
+	"dfs/internal/pki"
+	"dfs/internal/wire/filepb"
+)
+
+const (
+	// proofKey is the metadata that carries a filepb.Proof.
+	proofKey = "dfs-proof-bin"
+	// ticketsMax bounds the tickets of one request that are verified.
+	ticketsMax = 8
+	// depthMax is the greatest number of directories between a confined client's root and a directory that it uses.
+	depthMax = 4096
+)
+
+// rights is a set of uses of a file.
+type rights uint8
+
+// The values are part of tickets, which nodes of different versions exchange.
+const (
+	mayUseAttrs rights = 1 // attributes, extended attributes and the target of a symbolic link
+	mayReadData rights = 2
+	mayEditData rights = 4
+	mayLink     rights = 8 // no ticket has this right
+)
+
+// rightsOf returns the rights that an open with these O_* flags needs, and that its ticket grants.
+func rightsOf(flags uint32) rights {
+	r := mayUseAttrs
+	if flags&syscall.O_ACCMODE != syscall.O_WRONLY {
+		r |= mayReadData
+	}
+	if flags&syscall.O_ACCMODE != syscall.O_RDONLY || flags&syscall.O_TRUNC != 0 {
+		r |= mayEditData
+	}
+	return r
+}
+
+// subtree decides, for one request, which inodes a client with a certificate may name. The node keeps no state for
+// that, so every node gives the same answer. An inode is admitted in one of three ways:
+//
+//   - A directory is admitted if its parent pointers lead to the subtree's root.
+//   - A file is admitted if the request gives a name of the file in such a directory.
+//   - An open file is admitted by the ticket that its open returned, even if the file has lost its name since.
+//
+// The client must be allowed to search each directory on the way. A guessed inode number therefore reaches no more than
+// a path would.
+type subtree struct {
+	files  fs.FileSystem
+	view   blockstore.View
+	id     pki.Identity
+	secret func() []byte
+	proof  *filepb.Proof
+	root   fs.Ino // 0 until findRoot has run
+	known  fs.Ino // an inode that is admitted without a proof; 0: none
+}
+
+// superuser makes the lookups that only follow the tree.
+var superuser = &fs.Caller{Check: true}
+
+// errOutside is the error for an inode that is not admitted. A client cannot tell such an inode from a removed one.
+func errOutside(ino fs.Ino) error {
+	return errors.New(errors.KindStale, "inode %d does not exist any more", ino)
+}
+
+// proofOf decodes the proof of a request. The result is nil if there is none.
+func proofOf(ctx context.Context) (*filepb.Proof, error) {
+	values := metadata.ValueFromIncomingContext(ctx, proofKey)
+	if len(values) == 0 {
+		return nil, nil
+	}
+	var p filepb.Proof
+	if err := proto.Unmarshal([]byte(values[0]), &p); err != nil {
+		return nil, errors.New(errors.KindInvalid, "the proof of a request: %w", err)
+	}
+	return &p, nil
+}
+
+// findRoot resolves the certificate's path. It follows no symbolic link, because another client may have made the link.
+func (t *subtree) findRoot(ctx context.Context) error {
+	if t.root != 0 {
+		return nil
+	}
+	at := fs.RootIno
+	for name := range strings.FieldsFuncSeq(t.id.Subtree, func(r rune) bool { return r == '/' }) {
+		e, err := t.files.Lookup(ctx, superuser, at, name)
+		if errors.Is(err, errors.KindNotExist) || err == nil && e.Attr.Mode&syscall.S_IFMT != syscall.S_IFDIR {
+			return errors.New(errors.KindNotExist, "the certificate of %s is for the subtree %q, which is not a directory",
+				t.id, t.id.Subtree)
+		}
+		if err != nil {
+			return err
+		}
+		at = e.Attr.Ino
+	}
+	t.root = at
+	return nil
+}
+
+// admitDir returns the inode number of a directory that the client names. The client's number of its root is RootIno.
+func (t *subtree) admitDir(ctx context.Context, dir fs.Ino) (fs.Ino, error) {
+	if err := t.findRoot(ctx); err != nil {
+		return 0, err
+	}
+	if dir == fs.RootIno {
+		return t.root, nil
+	}
+	user := &fs.Caller{UID: t.id.UID, GID: t.id.GID, Groups: t.id.Groups, Check: true}
+	var denied error // reported only for a directory inside the subtree
+	for at, depth := dir, 0; at != t.root; depth++ {
+		if at == fs.RootIno || depth == depthMax {
+			return 0, errOutside(dir)
+		}
+		parent, err := t.files.Lookup(ctx, superuser, at, "..")
+		if errors.Is(err, errors.KindNotDir) || errors.Is(err, errors.KindStale) {
+			return 0, errOutside(dir)
+		}
+		if err != nil {
+			return 0, err
+		}
+		if at = parent.Attr.Ino; denied == nil {
+			denied = t.files.Access(ctx, user, at, layout.MayExec)
+		}
+	}
+	return dir, denied
+}
+
+// admit returns the inode number of a file or directory that the client names for these uses.
+func (t *subtree) admit(ctx context.Context, ino fs.Ino, needs rights) (fs.Ino, error) {
+	if ino != fs.RootIno && (ino == t.known || t.hasTicket(ino, needs)) {
+		return ino, nil
+	}
+	if ino != fs.RootIno && t.proof.GetDir() != 0 {
+		return ino, t.checkName(ctx, ino)
+	}
+	return t.admitDir(ctx, ino)
+}
+
+// checkName verifies that the name in the proof leads to ino.
+func (t *subtree) checkName(ctx context.Context, ino fs.Ino) error {
+	name := string(t.proof.GetName())
+	if name == ".." {
+		return errOutside(ino)
+	}
+	dir, err := t.admitDir(ctx, fs.Ino(t.proof.GetDir()))
+	if err != nil {
+		return err
+	}
+	e, err := t.files.Lookup(ctx, &fs.Caller{UID: t.id.UID, GID: t.id.GID, Groups: t.id.Groups, Check: true}, dir, name)
+	if errors.Is(err, errors.KindNotExist) || err == nil && e.Attr.Ino != ino {
+		return errOutside(ino)
+	}
+	return err
+}
+
+// ticket returns the rights as one byte, followed by a MAC over the holder, the file and the rights.
+func (t *subtree) ticket(ino fs.Ino, r rights) []byte {
+	message := binary.LittleEndian.AppendUint64([]byte(holderOf(t.id)), uint64(t.view))
+	message = binary.LittleEndian.AppendUint64(message, uint64(ino))
+	mac := hmac.New(sha256.New, t.secret())
+	mac.Write(append(message, byte(r)))
+	return mac.Sum([]byte{byte(r)})
+}
+
+func (t *subtree) hasTicket(ino fs.Ino, needs rights) bool {
+	tickets := t.proof.GetTickets()
+	for _, ticket := range tickets[:min(len(tickets), ticketsMax)] {
+		if len(ticket) > 0 && rights(ticket[0])&needs == needs && hmac.Equal(ticket, t.ticket(ino, rights(ticket[0]))) {
+			return true
+		}
+	}
+	return false
+}
+
+// shown returns the number by which the client knows an inode.
+func (t *subtree) shown(ino fs.Ino) fs.Ino {
+	if ino == t.root {
+		return fs.RootIno
+	}
+	return ino
+}
+
+func (t *subtree) shownEntry(e fs.Entry, err error) (fs.Entry, error) {
+	e.Attr.Ino = t.shown(e.Attr.Ino)
+	return e, err
+}
