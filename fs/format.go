@@ -58,7 +58,9 @@ func (ss *session) checkFormat(ctx context.Context) error {
 
 func (ss *session) readSuper(ctx context.Context) (*layout.Super, error) {
 	a := layout.SuperAddr()
-	res, err := ss.read(ctx, []blockstore.ReadSpan{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, ss.minIndex(lockserver.LockID(layout.RootIno)))
+	index := ss.minIndex(lockserver.LockID(layout.RootIno))
+	ss.superIndex.Store(index)
+	res, err := ss.read(ctx, []blockstore.ReadSpan{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, index)
 	if err != nil {
 		return nil, err
 	}

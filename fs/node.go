@@ -146,7 +146,7 @@ func (t *nodeTable) unlink(n *node) {
 
 // minIndex is the least index at which a replica must be read by the holder of id.
 func (ss *session) minIndex(id lockserver.LockID) uint64 {
-	return max(ss.be.Clerk.MinIndex(id), ss.be.Store.LastIndex(), ss.be.Log.LastIndex())
+	return max(ss.be.Clerk.MinIndex(id), ss.superIndex.Load(), ss.be.Store.LastIndex(), ss.be.Log.LastIndex())
 }
 
 // load returns the inode, from the store if need be. The caller has n pinned and

@@ -24,6 +24,9 @@ type session struct {
 	active atomic.Int64 // the operations in progress, which may hold frames of the cache
 	bg     background
 
+	// superIndex is the least index of every read. A restore writes all blocks under the superblock's lock alone.
+	superIndex atomic.Uint64
+
 	cache  *blockcache.Cache
 	nodes  nodeTable
 	blocks *space.Blocks

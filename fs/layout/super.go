@@ -21,6 +21,8 @@ const (
 	superCRC     = BlockSize - 4
 	// FeaturesKnown are the bits of Super.Features that this binary knows.
 	FeaturesKnown uint64 = 0
+	// FeatureRestoring in Super.Features marks a store that a restore has begun to fill. No binary mounts such a store.
+	FeatureRestoring uint64 = 1 << 63
 )
 
 // Super is the superblock. It is written when the file system is made, in the
@@ -51,7 +53,7 @@ func (s *Super) Encode() []byte {
 }
 
 // DecodeSuper decodes the superblock. KindNotExist (all zeros: no file system yet),
-// KindForeign, KindTooNew, KindCorrupt.
+// KindBusy (FeatureRestoring), KindForeign, KindTooNew, KindCorrupt.
 func DecodeSuper(block []byte) (*Super, error) {
 	if len(block) != BlockSize {
 		return nil, errors.New(errors.KindCorrupt, "superblock of %d bytes", len(block))
@@ -73,6 +75,9 @@ func DecodeSuper(block []byte) (*Super, error) {
 	s := &Super{
 		UUID: [16]byte(b[16:32]), Features: le.Uint64(b[32:]), FeaturesOptional: le.Uint64(b[40:]),
 		Made: Time{int64(le.Uint64(b[48:])), le.Uint32(b[56:])}, RootMade: flags&superRoot != 0,
+	}
+	if s.Features == FeatureRestoring {
+		return nil, errors.New(errors.KindBusy, "the cluster holds an unfinished restore; wait for dfs restore to end, or run it again")
 	}
 	if unknown := s.Features &^ FeaturesKnown; unknown != 0 {
 		return nil, errors.New(errors.KindTooNew, "the file system uses features %#x that this binary does not know: upgrade it", unknown)
