@@ -1,0 +1,31 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"dfs/blockstore/raftstore"
+	"dfs/internal/assembly"
+	"dfs/internal/systemd"
+)
+
+// superviseNode reports on node to systemd until ctx ends. The probe is Status, which takes the locks of the Raft log,
+// the state machine and the device, and queries the data's file system.
+func superviseNode(ctx context.Context, node *assembly.Node, log *slog.Logger) {
+	systemd.Supervise(ctx, func() systemd.Health { return healthOf(node.Replica().Status()) }, log)
+}
+
+func healthOf(s raftstore.Status) systemd.Health {
+	switch {
+	case s.Failure != "":
+		return systemd.Health{Failed: true, Summary: "failed: " + s.Failure}
+	case s.Leader == "":
+		return systemd.Health{Summary: fmt.Sprintf("node %s is waiting for a majority", s.Node)}
+	case !s.Ready:
+		return systemd.Health{Summary: fmt.Sprintf("node %s is catching up", s.Node)}
+	case s.Leader == s.Node:
+		return systemd.Health{Serving: true, Summary: fmt.Sprintf("node %s is the leader", s.Node)}
+	}
+	return systemd.Health{Serving: true, Summary: fmt.Sprintf("node %s follows %s", s.Node, s.Leader)}
+}
