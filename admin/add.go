@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -72,7 +73,7 @@ func (c *Client) admit(ctx context.Context, s *Status, id, addr string, progress
 	for deadline := time.Now().Add(startWait); ; {
 		var err error
 		if node.status, err = c.joinerAt(ctx, id, addr); err == nil {
-			return node, node.reaches(s, c.seedList())
+			return node, cmp.Or(node.hasFeatures(s), node.reaches(s, c.seedList()))
 		}
 		if kind := errors.KindOf(err); kind == errors.KindForeign || kind == errors.KindExist {
 			return node, err

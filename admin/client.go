@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"dfs/blockstore/raftstore"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
@@ -125,14 +127,21 @@ func (c *Client) leaderAddress(ctx context.Context) (string, error) {
 // atLeader calls request with the leader, and again if leadership moves. An earlier call may have taken effect, so
 // request must be idempotent.
 func (c *Client) atLeader(ctx context.Context, request func(context.Context, blockpb.AdminClient) error) error {
-	ctx, cancel := context.WithTimeout(ctx, c.leaderWait+changeTimeout)
+	return c.callLeader(ctx, changeTimeout, func(ctx context.Context, conn *grpc.ClientConn) error {
+		return request(ctx, blockpb.NewAdminClient(conn))
+	})
+}
+
+// callLeader is atLeader for any service. The request gets timeout, plus the time that it may take to find the leader.
+func (c *Client) callLeader(ctx context.Context, timeout time.Duration, request func(context.Context, *grpc.ClientConn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, c.leaderWait+timeout)
 	defer cancel()
 	for attempts := 1; ; {
 		addr, err := c.leaderAddress(ctx)
 		if err != nil {
 			return err
 		}
-		leader, err := c.adminAt(addr)
+		leader, err := c.cluster.Conn(addr)
 		if err != nil {
 			return err
 		}

@@ -120,6 +120,7 @@ type SessionClerk struct {
 
 	table clerkTable
 	files clerkFiles
+	sync  clerkSync
 }
 
 // leaseState is what the clerk knows of its lease besides its end.
@@ -173,11 +174,13 @@ func (c *SessionClerk) SetHolder(h Holder) {
 type optionalHolder struct {
 	preparer RevokePreparer
 	orphans  OrphanReporter
+	syncer   Syncer
 }
 
 func optionalHolderOf(h Holder) (o optionalHolder) {
 	o.preparer, _ = h.(RevokePreparer)
 	o.orphans, _ = h.(OrphanReporter)
+	o.syncer, _ = h.(Syncer)
 	return o
 }
 

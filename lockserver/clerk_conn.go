@@ -121,8 +121,9 @@ func ctxFree(err error) bool {
 
 // attach says hello and takes the welcome: the session has left its older epoch.
 func (c *SessionClerk) attach(k *connection) error {
-	ses := c.Session()
-	if err := k.stream.Send(&ClientMsg{Hello: &Hello{Writer: ses.Writer, Token: ses.Token, Name: c.o.Name, TTL: c.o.TTL}}); err != nil {
+	h := newHello(c.Session())
+	h.Name, h.TTL = c.o.Name, c.o.TTL
+	if err := k.stream.Send(&ClientMsg{Hello: h}); err != nil {
 		return err
 	}
 	m, err := k.stream.Recv()
@@ -340,6 +341,9 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 	for _, f := range m.Files {
 		c.files.replied(f, &c.out)
 	}
+	if m.Sync != 0 {
+		c.syncLocked(syncRequest{k, m.Sync})
+	}
 	h := c.holder
 	c.mu.Unlock()
 	wake(c.wake)
@@ -437,15 +441,15 @@ func (c *SessionClerk) collect(keepAlive bool) *ClientMsg {
 func sendClientPieces(stream ClientStream, m *ClientMsg) error {
 	end := m.End
 	for {
-		piece := ClientMsg{KeepAlive: m.KeepAlive}
-		m.KeepAlive = 0
+		piece := ClientMsg{KeepAlive: m.KeepAlive, Synced: m.Synced}
+		m.KeepAlive, m.Synced = 0, 0
 		piece.Releases, m.Releases = split(m.Releases)
 		if len(m.Releases) == 0 {
 			piece.Acquires, m.Acquires = split(m.Acquires)
 			piece.Files, m.Files = split(m.Files)
 			piece.Reads, m.Reads = split(m.Reads)
 		}
-		if piece.KeepAlive != 0 || len(piece.Releases)+len(piece.Acquires)+len(piece.Files) > 0 {
+		if piece.KeepAlive != 0 || piece.Synced != 0 || len(piece.Releases)+len(piece.Acquires)+len(piece.Files) > 0 {
 			if err := stream.Send(&piece); err != nil {
 				return err
 			}

@@ -38,7 +38,7 @@ func endDeadOnce(ctx context.Context, t Transport, session blockstore.Session) e
 		return err
 	}
 	defer func() { stream.Close(err) }()
-	if err = stream.Send(&ClientMsg{Hello: &Hello{Writer: session.Writer, Token: session.Token}}); err != nil {
+	if err = stream.Send(&ClientMsg{Hello: newHello(session)}); err != nil {
 		return err
 	}
 	if _, err = stream.Recv(); err != nil {

@@ -14,6 +14,10 @@ type Hello struct {
 	Token  blockstore.Token
 	Name   string        // open: for people
 	TTL    time.Duration // open: the lease asked for
+
+	// The client's binary. The first release announces neither.
+	Version  string
+	Features blockstore.Features
 }
 
 // Claim tells one lock at an attach: held in Mode, or (Mode None, Open) let go while
@@ -96,6 +100,7 @@ type ClientMsg struct {
 	Files     []FileRequest
 	End       *End
 	Reads     []FirstRead // beside the Acquires of the same locks
+	Synced    uint64      // the newest Sync that was served, 0 none
 }
 
 // End tells that the client has let go everything and answers nothing from
@@ -143,6 +148,7 @@ type ServerMsg struct {
 	Revokes []Revoke
 	Files   []FileReply
 	Brought []Brought // beside the Grants of the same numbers
+	Sync    uint64    // if not 0, the client is to flush and reply with this number; see Server.Barrier
 }
 
 // Limits of one message; a stream that sends more is refused.

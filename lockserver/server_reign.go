@@ -29,6 +29,8 @@ type reign struct {
 	wakeProver chan struct{}
 	wakeTimer  chan struct{}
 	fences     sync.WaitGroup
+
+	lastBarrier uint64
 }
 
 // keepAlive is one that arrived and waits for a proof of leadership that

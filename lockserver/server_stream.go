@@ -157,6 +157,7 @@ func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream,
 	if err := r.table.Attach(received, writer, r.lastStream); err != nil {
 		return nil, nil, err
 	}
+	r.table.announced(writer, h)
 	if old := r.streams[writer]; old != nil {
 		old.close(errors.New(errors.KindUnavailable, "session %d has opened a newer stream", writer))
 	}
@@ -187,7 +188,7 @@ func hello(ctx context.Context, stream ServerStream) (*Hello, error) {
 			return nil, g.err
 		}
 		h := g.m.Hello
-		if h == nil || h.Token == (blockstore.Token{}) || len(h.Name) > nameBytesMax {
+		if h == nil || h.Token == (blockstore.Token{}) || len(h.Name) > nameBytesMax || len(h.Version) > versionBytesMax {
 			return nil, errors.New(errors.KindInvalid, "the stream does not begin with a proper hello: the client is defective")
 		}
 		return h, nil
@@ -208,8 +209,11 @@ func (s *Server) writerOf(ctx context.Context, h *Hello) (blockstore.WriterID, e
 		})
 		return h.Writer, err
 	}
+	if err := s.checkFeatures(h); err != nil {
+		return 0, err
+	}
 	res, err := s.p.Propose(ctx, blockstore.Command{Kind: blockstore.CmdOpenWriter, Token: h.Token, Name: h.Name,
-		TTLMilli: uint64(s.o.lease(h.TTL).Milliseconds())})
+		TTLMilli: uint64(s.o.lease(h.TTL).Milliseconds()), Value: uint64(h.Features)})
 	if err == nil {
 		err = res.Err
 	}
@@ -268,6 +272,10 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 			return err
 		}
 		st.out.Claimed = answer
+		st.requestSync()
+	}
+	if m.Synced != 0 {
+		st.noteSynced(m.Synced)
 	}
 	if m.KeepAlive != 0 {
 		r.table.Received(now, st.writer, st.number)
@@ -369,7 +377,7 @@ func sendPieces(stream ServerStream, m *ServerMsg) error {
 			piece.Files, m.Files = split(m.Files)
 			more = len(m.Revokes)+len(m.Files) > 0
 		}
-		if piece.Claimed != nil || piece.Seen+piece.Renewed > 0 || len(piece.Grants)+len(piece.Revokes)+len(piece.Files) > 0 {
+		if piece.Claimed != nil || piece.Seen+piece.Renewed+piece.Sync > 0 || len(piece.Grants)+len(piece.Revokes)+len(piece.Files) > 0 {
 			if err := stream.Send(&piece); err != nil {
 				return err
 			}
@@ -377,7 +385,7 @@ func sendPieces(stream ServerStream, m *ServerMsg) error {
 		if !more {
 			return nil
 		}
-		m.Claimed, m.Seen, m.Renewed, m.Brought = nil, 0, 0, nil
+		m.Claimed, m.Seen, m.Renewed, m.Brought, m.Sync = nil, 0, 0, nil, 0
 	}
 }
 

@@ -103,6 +103,10 @@ type session struct {
 	locks   map[LockID]*lock // held, waited for or told open
 	age     list.List        // of *lock held by an explicit grant, oldest first
 	fileCnt int
+
+	version            string // as announced; "" before the first attach in this reign
+	features           blockstore.Features
+	syncWanted, synced uint64 // the newest barrier that waits for it, and the newest that it has flushed for
 }
 
 // ownRange is a live writer's inode range; given has a bit set for each inode

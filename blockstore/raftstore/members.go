@@ -6,6 +6,7 @@ import (
 	stderrors "errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -47,6 +48,7 @@ type membership struct {
 	peers     PeerFetcher
 	followers *raftnet.Followers
 	heartbeat time.Duration // Limits.HeartbeatTimeout
+	admitting sync.Mutex    // orders new members against the activation of features
 }
 
 // MembersAsked is Members, with what each member that answers until ctx ends says it has applied.
@@ -120,6 +122,11 @@ func (ms *membership) AddNonvoter(ctx context.Context, id blockstore.NodeID, add
 	}
 	if err := ms.holdsAll(ctx, addr); err != nil {
 		return errors.New(errors.KindOf(err), "cannot add node %s: %w", id, err)
+	}
+	ms.admitting.Lock()
+	defer ms.admitting.Unlock()
+	if err := ms.checkFeatures(ctx, c); err != nil {
+		return err
 	}
 	return ms.configured(r.AddNonvoter(sid, saddr, 0, ms.proposer.applyWait(ctx)))
 }

@@ -35,6 +35,9 @@ type Options struct {
 	Bootstrap map[blockstore.NodeID]string
 	// Join lists addresses of members of the cluster that a node without one belongs to.
 	Join []string
+	// FoundingFeatures are active from the start of a cluster that this node founds, as far as all founders name them.
+	// A command that opens a writer must then announce them.
+	FoundingFeatures blockstore.Features
 
 	// CapacityBlocks, if not 0, is the admitted capacity instead of the measured one.
 	CapacityBlocks uint64

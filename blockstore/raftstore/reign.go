@@ -138,7 +138,7 @@ func (g *reign) beginReign(ctx context.Context, r *raft.Raft, term uint64) {
 		if g.applier.Copying() { // nothing is applied here for as long as that takes: another is to lead
 			_ = g.proposer.commitOwn() // others that were restarted are ready to lead, and to be copied from, behind an entry of this term
 			_ = g.membership.TransferLeadership(ctx, "")
-		} else if err := g.proposer.commitOwn(); err == nil && r.State() == raft.Leader && r.CurrentTerm() == term {
+		} else if err := g.membership.openTerm(ctx); err == nil && r.State() == raft.Leader && r.CurrentTerm() == term {
 			// Had the entry been of a later term, that term would be the current one now.
 			g.view.confirmedTerm.Store(term)
 			g.log.Info("this node leads", "term", term, "applied", g.applier.Applied())

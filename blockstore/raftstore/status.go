@@ -7,6 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/mux"
+	"dfs/internal/version"
 )
 
 // Status is what `dfs status` tells of a node.
@@ -50,6 +51,10 @@ type Status struct {
 	Repairs RepairCounts
 	Net     mux.Stats
 	Failure string // why this replica stopped, "" if it works
+
+	Version           string // of the node's binary; the first release reports none
+	SupportedFeatures blockstore.Features
+	ActiveFeatures    blockstore.Features // as far as this node has applied the log
 }
 
 // ClusterID is the cluster's id in 32 hex digits, "" while the node belongs to none. It answers at once, from memory.
@@ -87,7 +92,9 @@ func (n *Node) Status() Status {
 	}
 	n.View(func(st *blockstore.State, _ uint64) {
 		s.Space, s.Writers, s.Epoch = st.Space(), st.WriterCount(), st.Epoch()
+		s.ActiveFeatures = st.Features()
 	})
+	s.Version, s.SupportedFeatures = version.Current(), blockstore.SupportedFeatures
 	s.Repairs = n.replica.Scrubber.Counts()
 	if err := a.Failure(); err != nil {
 		s.Failure = err.Error()

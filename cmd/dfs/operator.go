@@ -18,7 +18,8 @@ import (
 // The commands that look after a cluster. Package admin does their work.
 
 func operatorCommands() []*cobra.Command {
-	return []*cobra.Command{newStatusCommand(), newNodeCommand(), newFsckCommand(), newScrubCommand(), newCompareCommand()}
+	return []*cobra.Command{newStatusCommand(), newNodeCommand(), newFsckCommand(), newScrubCommand(), newCompareCommand(),
+		newUpgradeCommand()}
 }
 
 // operator is one run of such a command.

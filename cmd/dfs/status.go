@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -83,10 +82,7 @@ func (f *statusFlags) run(ctx context.Context, o *operator) (err error) {
 
 func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	if f.json {
-		o.progress.end()
-		e := json.NewEncoder(o.out)
-		e.SetIndent("", "  ")
-		return e.Encode(s)
+		return o.printJSON(s)
 	}
 	rows := []string{"NODE\tADDRESS\tROLE\tLAG\tLOG\tDISK USED\tDISK FREE\tBAD BLOCKS (REPAIRED)\tNOTE"}
 	for _, n := range slices.Concat(s.Nodes, s.Others) {

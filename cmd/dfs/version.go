@@ -8,12 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/buildinfo"
+	"dfs/internal/version"
 )
 
-// version is set by the linker in a build by make. Use buildSource, which knows the other kinds of build.
-var version string
-
-func buildSource() buildinfo.Source { return buildinfo.Read(version) }
+func buildSource() buildinfo.Source { return version.Source() }
 
 func newVersionCommand() *cobra.Command {
 	return &cobra.Command{

@@ -91,6 +91,7 @@ type server interface {
 	lockserver.Holder
 	lockserver.RevokePreparer
 	lockserver.OrphanReporter
+	lockserver.Syncer
 }
 
 var _ server = (*fs.Server)(nil)

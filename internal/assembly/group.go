@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"dfs/blockstore"
 	"dfs/blockstore/blockrpc"
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore"
@@ -16,6 +17,7 @@ import (
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
+	"dfs/internal/upgrade"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
 )
@@ -52,6 +54,7 @@ func (g *group) openReplica(opt *NodeOptions, m *mux.Mux) (err error) {
 		ID: opt.ID, Dir: opt.Data, Advertise: opt.Advertise, Bootstrap: opt.Bootstrap, Join: opt.Join,
 		LogKind: opt.LogKind, CapacityBlocks: opt.CapacityBlocks, Limits: opt.Limits, Logger: opt.Logger, Fatal: opt.Fatal,
 		Mux: m, Dial: opt.Host.Dial, Seg: opt.Host.Seg, Power: opt.Host.Power,
+		FoundingFeatures: blockstore.SupportedFeatures,
 	}
 	// A start with a wrong id must not bind an empty directory to that id, so this comes before any write.
 	if err := opts.CheckNames(); err != nil {
@@ -92,6 +95,7 @@ func (g *group) register(opt *NodeOptions, server *grpc.Server) error {
 	blocks.Register(server)
 	cluster.Register(server, blockrpc.NewInfoSource(options, g.replica.ClusterID, g.members))
 	lockrpc.Register(server, g.locks, g.replica.Leadership)
+	upgrade.Register(server, g.replica, g.locks, g.log)
 	filerpc.NewChecker(g.replica, g.device).Register(server)
 	return nil
 }

@@ -34,7 +34,7 @@ func mode(m lockpb.Mode) ls.Mode { return ls.Mode(min(uint32(m), 255)) }
 
 func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 	w := &lockpb.ClientMessage{
-		KeepAlive: m.KeepAlive,
+		KeepAlive: m.KeepAlive, Synced: m.Synced,
 		Releases: each(m.Releases, func(r ls.Release) *lockpb.Release {
 			return &lockpb.Release{Id: uint64(r.ID), Epoch: uint64(r.Epoch), Number: r.Number, To: lockpb.Mode(r.To), Index: r.Index, Open: r.Open}
 		}),
@@ -49,7 +49,8 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 		return &lockpb.FirstRead{Id: uint64(f.ID), Spans: each(f.Spans, spanToWire)}
 	})
 	if h := m.Hello; h != nil {
-		w.Hello = &lockpb.Hello{Writer: uint64(h.Writer), Token: h.Token[:], Name: strings.ToValidUTF8(h.Name, "\uFFFD"), TtlMilli: ttlMilli(h.TTL)}
+		w.Hello = &lockpb.Hello{Writer: uint64(h.Writer), Token: h.Token[:], Name: strings.ToValidUTF8(h.Name, "\uFFFD"), TtlMilli: ttlMilli(h.TTL),
+			Version: h.Version, Features: uint64(h.Features)}
 	}
 	if c := m.Claims; c != nil {
 		w.Claims = &lockpb.Claims{
@@ -72,7 +73,7 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 // clientFromWire checks form only; what a message may say, lockserver decides.
 func clientFromWire(w *lockpb.ClientMessage) (*ls.ClientMsg, error) {
 	m := &ls.ClientMsg{
-		KeepAlive: w.KeepAlive,
+		KeepAlive: w.KeepAlive, Synced: w.Synced,
 		Releases: each(w.Releases, func(r *lockpb.Release) ls.Release {
 			return ls.Release{ID: ls.LockID(r.GetId()), Epoch: blockstore.Epoch(r.GetEpoch()), Number: r.GetNumber(), To: mode(r.GetTo()), Index: r.GetIndex(), Open: r.GetOpen()}
 		}),
@@ -87,7 +88,8 @@ func clientFromWire(w *lockpb.ClientMessage) (*ls.ClientMsg, error) {
 		return ls.FirstRead{ID: ls.LockID(f.GetId()), Spans: each(f.GetSpans(), spanFromWire)}
 	})
 	if h := w.Hello; h != nil {
-		m.Hello = &ls.Hello{Writer: blockstore.WriterID(h.Writer), Name: h.Name, TTL: duration(h.TtlMilli)}
+		m.Hello = &ls.Hello{Writer: blockstore.WriterID(h.Writer), Name: h.Name, TTL: duration(h.TtlMilli),
+			Version: h.Version, Features: blockstore.Features(h.Features)}
 		if copy(m.Hello.Token[:], h.Token) != len(m.Hello.Token) || len(h.Token) != len(m.Hello.Token) {
 			return nil, errors.New(errors.KindInvalid, "a session token of %d bytes, %d are due: the client is defective", len(h.Token), len(m.Hello.Token))
 		}
@@ -123,7 +125,7 @@ func fileFromWire(w *lockpb.FileLock) ls.FileLock {
 
 func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 	w := &lockpb.ServerMessage{
-		Epoch: uint64(m.Epoch), Seen: m.Seen, Renewed: m.Renewed,
+		Epoch: uint64(m.Epoch), Seen: m.Seen, Renewed: m.Renewed, Sync: m.Sync,
 		Grants: each(m.Grants, func(g ls.Grant) *lockpb.Grant {
 			return &lockpb.Grant{Id: uint64(g.ID), Number: g.Number, Mode: lockpb.Mode(g.Mode), MinIndex: g.MinIndex, Open: g.Open}
 		}),
@@ -152,7 +154,7 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 
 func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 	m := &ls.ServerMsg{
-		Epoch: blockstore.Epoch(w.Epoch), Seen: w.Seen, Renewed: w.Renewed,
+		Epoch: blockstore.Epoch(w.Epoch), Seen: w.Seen, Renewed: w.Renewed, Sync: w.Sync,
 		Grants: each(w.Grants, func(g *lockpb.Grant) ls.Grant {
 			return ls.Grant{ID: ls.LockID(g.GetId()), Number: g.GetNumber(), Mode: mode(g.GetMode()), MinIndex: g.GetMinIndex(), Open: g.GetOpen()}
 		}),

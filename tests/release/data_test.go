@@ -173,7 +173,8 @@ func TestReleaseOpensNewData(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 			release := releaseBinary(t)
-			c := f.start(t, harness.Binary(t), t.TempDir(), nil)
+			c := f.start(t, release, t.TempDir(), nil) // a cluster that this build founds has no way back
+			changeAll(t, c, harness.Binary(t))
 			f.write(t, c)
 			c.UseBinary(release)
 			for _, n := range c.Nodes {

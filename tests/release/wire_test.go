@@ -42,7 +42,7 @@ func checkSharing(t *testing.T, name string, mounts ...*harness.Mount) {
 func TestClients(t *testing.T) {
 	tree := expectedTree(t)
 	bothWays(t, func(t *testing.T, server, client string) {
-		c := startWith(t, server, 1)
+		c := startUnfinished(t, server, 1)
 		native := c.Mount()
 		c.UseBinary(client)
 		full, thin := c.Mount(), c.Mount("-o", "via")
@@ -101,7 +101,7 @@ func checkFileLocks(t *testing.T, name string, mounts ...*harness.Mount) {
 // file that the old one left, and end that session. Otherwise the old locks would stay until the lease expires.
 func TestMountTakesOver(t *testing.T) {
 	bothWays(t, func(t *testing.T, first, second string) {
-		c := startWith(t, first, 1)
+		c := startUnfinished(t, first, 1)
 		m := c.Mount("--lease", "2m")
 		checkSharing(t, "before", m)
 		m.Kill()
@@ -117,7 +117,7 @@ func TestMountTakesOver(t *testing.T) {
 // Each build has to vote for the other, and each has to acknowledge the other's writes.
 func TestMixedCluster(t *testing.T) {
 	bothWays(t, func(t *testing.T, first, second string) {
-		c := startWith(t, first, 3, smallLog...)
+		c := startUnfinished(t, first, 3, smallLog...)
 		startAs := func(binary string, n *harness.Node) {
 			c.UseBinary(binary)
 			n.Start()

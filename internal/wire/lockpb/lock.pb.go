@@ -186,7 +186,8 @@ type ClientMessage struct {
 	Acquires      []*Acquire             `protobuf:"bytes,5,rep,name=acquires,proto3" json:"acquires,omitempty"`
 	Files         []*FileRequest         `protobuf:"bytes,6,rep,name=files,proto3" json:"files,omitempty"`
 	End           *End                   `protobuf:"bytes,7,opt,name=end,proto3" json:"end,omitempty"`
-	Reads         []*FirstRead           `protobuf:"bytes,8,rep,name=reads,proto3" json:"reads,omitempty"` // beside the acquires of the same locks
+	Reads         []*FirstRead           `protobuf:"bytes,8,rep,name=reads,proto3" json:"reads,omitempty"`    // beside the acquires of the same locks
+	Synced        uint64                 `protobuf:"varint,9,opt,name=synced,proto3" json:"synced,omitempty"` // the newest sync that was served, 0: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,12 +278,21 @@ func (x *ClientMessage) GetReads() []*FirstRead {
 	return nil
 }
 
+func (x *ClientMessage) GetSynced() uint64 {
+	if x != nil {
+		return x.Synced
+	}
+	return 0
+}
+
 type Hello struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Writer        uint64                 `protobuf:"varint,1,opt,name=writer,proto3" json:"writer,omitempty"` // 0: open a new one
 	Token         []byte                 `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`    // 16 bytes
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	TtlMilli      uint64                 `protobuf:"varint,4,opt,name=ttl_milli,json=ttlMilli,proto3" json:"ttl_milli,omitempty"` // 0: the server's default
+	Version       string                 `protobuf:"bytes,5,opt,name=version,proto3" json:"version,omitempty"`                    // of the client's binary; the first release sends neither this nor features
+	Features      uint64                 `protobuf:"varint,6,opt,name=features,proto3" json:"features,omitempty"`                 // that the binary supports, as in blockstore.Features
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -341,6 +351,20 @@ func (x *Hello) GetName() string {
 func (x *Hello) GetTtlMilli() uint64 {
 	if x != nil {
 		return x.TtlMilli
+	}
+	return 0
+}
+
+func (x *Hello) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Hello) GetFeatures() uint64 {
+	if x != nil {
+		return x.Features
 	}
 	return 0
 }
@@ -1051,6 +1075,7 @@ type ServerMessage struct {
 	Revokes       []*Revoke              `protobuf:"bytes,7,rep,name=revokes,proto3" json:"revokes,omitempty"`
 	Files         []*FileReply           `protobuf:"bytes,8,rep,name=files,proto3" json:"files,omitempty"`
 	Brought       []*Brought             `protobuf:"bytes,9,rep,name=brought,proto3" json:"brought,omitempty"` // beside the grants of the same numbers
+	Sync          uint64                 `protobuf:"varint,10,opt,name=sync,proto3" json:"sync,omitempty"`     // if not 0: flush everything, then reply with this number in synced
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1146,6 +1171,13 @@ func (x *ServerMessage) GetBrought() []*Brought {
 		return x.Brought
 	}
 	return nil
+}
+
+func (x *ServerMessage) GetSync() uint64 {
+	if x != nil {
+		return x.Sync
+	}
+	return 0
 }
 
 type Welcome struct {
@@ -1546,7 +1578,7 @@ var File_lock_proto protoreflect.FileDescriptor
 const file_lock_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"lock.proto\x12\vdfs.lock.v1\"\xeb\x02\n" +
+	"lock.proto\x12\vdfs.lock.v1\"\x83\x03\n" +
 	"\rClientMessage\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.dfs.lock.v1.HelloR\x05hello\x12+\n" +
 	"\x06claims\x18\x02 \x01(\v2\x13.dfs.lock.v1.ClaimsR\x06claims\x12\x1d\n" +
@@ -1556,12 +1588,15 @@ const file_lock_proto_rawDesc = "" +
 	"\bacquires\x18\x05 \x03(\v2\x14.dfs.lock.v1.AcquireR\bacquires\x12.\n" +
 	"\x05files\x18\x06 \x03(\v2\x18.dfs.lock.v1.FileRequestR\x05files\x12\"\n" +
 	"\x03end\x18\a \x01(\v2\x10.dfs.lock.v1.EndR\x03end\x12,\n" +
-	"\x05reads\x18\b \x03(\v2\x16.dfs.lock.v1.FirstReadR\x05reads\"f\n" +
+	"\x05reads\x18\b \x03(\v2\x16.dfs.lock.v1.FirstReadR\x05reads\x12\x16\n" +
+	"\x06synced\x18\t \x01(\x04R\x06synced\"\x9c\x01\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1b\n" +
-	"\tttl_milli\x18\x04 \x01(\x04R\bttlMilli\"\xb2\x01\n" +
+	"\tttl_milli\x18\x04 \x01(\x04R\bttlMilli\x12\x18\n" +
+	"\aversion\x18\x05 \x01(\tR\aversion\x12\x1a\n" +
+	"\bfeatures\x18\x06 \x01(\x04R\bfeatures\"\xb2\x01\n" +
 	"\x06Claims\x12(\n" +
 	"\x05locks\x18\x01 \x03(\v2\x12.dfs.lock.v1.ClaimR\x05locks\x12&\n" +
 	"\x05given\x18\x02 \x03(\v2\x10.dfs.lock.v1.RunR\x05given\x12,\n" +
@@ -1609,7 +1644,7 @@ const file_lock_proto_rawDesc = "" +
 	"\x02op\x18\x02 \x01(\x0e2\x13.dfs.lock.v1.FileOpR\x02op\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12)\n" +
 	"\x04lock\x18\x04 \x01(\v2\x15.dfs.lock.v1.FileLockR\x04lock\x12\x12\n" +
-	"\x04wait\x18\x05 \x01(\bR\x04wait\"\xec\x02\n" +
+	"\x04wait\x18\x05 \x01(\bR\x04wait\"\x80\x03\n" +
 	"\rServerMessage\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12.\n" +
 	"\awelcome\x18\x02 \x01(\v2\x14.dfs.lock.v1.WelcomeR\awelcome\x12.\n" +
@@ -1619,7 +1654,9 @@ const file_lock_proto_rawDesc = "" +
 	"\x06grants\x18\x06 \x03(\v2\x12.dfs.lock.v1.GrantR\x06grants\x12-\n" +
 	"\arevokes\x18\a \x03(\v2\x13.dfs.lock.v1.RevokeR\arevokes\x12,\n" +
 	"\x05files\x18\b \x03(\v2\x16.dfs.lock.v1.FileReplyR\x05files\x12.\n" +
-	"\abrought\x18\t \x03(\v2\x14.dfs.lock.v1.BroughtR\abrought\">\n" +
+	"\abrought\x18\t \x03(\v2\x14.dfs.lock.v1.BroughtR\abrought\x12\x12\n" +
+	"\x04sync\x18\n" +
+	" \x01(\x04R\x04sync\">\n" +
 	"\aWelcome\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x1b\n" +
 	"\tttl_milli\x18\x02 \x01(\x04R\bttlMilli\"5\n" +

@@ -7,6 +7,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
+	"dfs/internal/version"
 )
 
 // Card is a node's reply to a probe. It needs neither raft nor a cluster.
@@ -19,14 +20,20 @@ type Card struct {
 	List string `json:"list,omitempty"`
 	// Founders is set by a founder, unless the list is too long for a card.
 	Founders []Founder `json:"founders,omitempty"`
+	// Version and Features describe the node's binary. The first release announces neither.
+	Version  string              `json:"version,omitempty"`
+	Features blockstore.Features `json:"features,omitempty"`
+	// Founding is Discovery.Founding while the node waits to found a cluster, and Record.Features afterwards.
+	Founding blockstore.Features `json:"founding,omitempty"`
 }
 
 // Card returns this node's encoded card, for mux.Mux.SetCard.
 func (d *Discovery) Card() []byte {
 	r := d.Self.Record()
-	c := Card{Node: r.Node, Address: d.Advertise, Incarnation: r.Incarnation, Cluster: r.Cluster, Founders: r.Founders}
+	c := Card{Node: r.Node, Address: d.Advertise, Incarnation: r.Incarnation, Cluster: r.Cluster, Founders: r.Founders,
+		Version: version.Current(), Features: blockstore.SupportedFeatures, Founding: r.Features}
 	if c.Cluster == "" && len(d.Bootstrap) > 0 {
-		c.List = listSum(d.Bootstrap)
+		c.List, c.Founding = listSum(d.Bootstrap), d.Founding
 	}
 	b, err := json.Marshal(c)
 	if len(b) > mux.CardBytesMax {

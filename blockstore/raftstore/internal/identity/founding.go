@@ -20,6 +20,7 @@ type Discovery struct {
 	Advertise string                       // this node's host:port
 	Bootstrap map[blockstore.NodeID]string // the founders' addresses
 	Join      []string                     // addresses of members, if Bootstrap is empty
+	Founding  blockstore.Features          // what this node offers to start a new cluster with
 	Dial      mux.Dialer
 	Log       *slog.Logger
 }
@@ -89,7 +90,7 @@ func (d *Discovery) tryFound(ctx context.Context) (missing string, err error) {
 				"node %s: correct the list", id, addr, c.Node)
 		}
 		if slices.Contains(c.Founders, Founder{self.Node, d.Bootstrap[self.Node], self.Incarnation}) {
-			return "", d.adopt(c.Cluster, c.Founders)
+			return "", d.adopt(c.Cluster, c.Founders, c.Founding&d.Founding)
 		}
 		if c.List != "" && c.List != listSum(d.Bootstrap) {
 			return fmt.Sprintf("node %s at %s was started with another --bootstrap list than this node: start each "+
@@ -104,14 +105,16 @@ func (d *Discovery) tryFound(ctx context.Context) (missing string, err error) {
 	sortFounders(all)
 	cluster := clusterOf(all)
 	name := hex.EncodeToString(cluster[:])
+	features := d.Founding
 	for _, c := range cards {
+		features &= c.Founding
 		if c.Cluster != "" && c.Cluster != name {
 			return "", errors.New(errors.KindForeign, "node %s already belongs to cluster %s, in which this node's "+
 				"empty data directory (%s) has no part: let this node join as a new one (--join, then "+
 				"dfs node replace %s), or correct the bootstrap list", c.Node, c.Cluster, d.Self.dir, self.Node)
 		}
 	}
-	return "", d.adopt(name, all)
+	return "", d.adopt(name, all, features)
 }
 
 // tryJoin learns the cluster id from a member.
@@ -125,7 +128,7 @@ func (d *Discovery) tryJoin(ctx context.Context) (missing string, err error) {
 		case c.Cluster == "":
 			missing = "node " + string(c.Node) + " has no cluster yet"
 		default:
-			return "", d.adopt(c.Cluster, nil)
+			return "", d.adopt(c.Cluster, nil, 0)
 		}
 	}
 	return missing, nil
@@ -194,11 +197,11 @@ func (d *Discovery) askListed(ctx context.Context, own string, members []string)
 }
 
 // adopt binds the data directory to a cluster, durably.
-func (d *Discovery) adopt(cluster string, founders []Founder) error {
+func (d *Discovery) adopt(cluster string, founders []Founder, features blockstore.Features) error {
 	if _, ok := (&Record{Cluster: cluster}).ClusterID(); !ok {
 		return errors.New(errors.KindCorrupt, "a member named its cluster %q, which is no cluster id", cluster)
 	}
-	if err := d.Self.update(func(r *Record) { r.Cluster, r.Founders = cluster, founders }); err != nil {
+	if err := d.Self.update(func(r *Record) { r.Cluster, r.Founders, r.Features = cluster, founders, features }); err != nil {
 		return err
 	}
 	d.Log.Info("this node belongs to a cluster now", "cluster", cluster)

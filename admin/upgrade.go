@@ -1,0 +1,145 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"dfs/blockstore"
+	"dfs/internal/errors"
+	"dfs/internal/retry"
+	"dfs/internal/version"
+	"dfs/internal/wire/upgradepb"
+)
+
+// sessionWait is how long FinishUpgrade waits for sessions that have not reached the leader. It covers the default
+// lease, after which a dead mount's session ends.
+const sessionWait = 15 * time.Second
+
+// Participant is a node or a session, and what its binary supports.
+type Participant struct {
+	Name     string   `json:"name"`
+	Version  string   `json:"version"` // "" if it does not reply
+	Features []string `json:"features"`
+}
+
+// UpgradeStatus says how far an upgrade has come.
+type UpgradeStatus struct {
+	Active  []string `json:"active"`  // the features that the cluster uses
+	Pending []string `json:"pending"` // the features that FinishUpgrade would activate
+	// Blockers names the nodes and sessions that keep FinishUpgrade from doing so, for people.
+	Blockers []string      `json:"blockers"`
+	Nodes    []Participant `json:"nodes"`
+	// Sessions lists the full mounts and the nodes' file services. It is empty while the first release leads.
+	Sessions []Participant `json:"sessions"`
+}
+
+// UpgradeStatus reports the active features, and which features each member and session supports.
+func (c *Client) UpgradeStatus(ctx context.Context) (*UpgradeStatus, error) {
+	return c.askUpgrade(ctx, func(ctx context.Context, leader upgradepb.UpgradeClient) (*upgradepb.StatusResponse, error) {
+		return leader.Status(ctx, &upgradepb.StatusRequest{})
+	})
+}
+
+// FinishUpgrade activates the features of the leader's binary. That cannot be undone: older nodes and full mounts are
+// refused from then on. If a member or session lacks a feature or does not reply, FinishUpgrade changes nothing and
+// fails with KindBusy.
+func (c *Client) FinishUpgrade(ctx context.Context) (*UpgradeStatus, error) {
+	finish := func(ctx context.Context, leader upgradepb.UpgradeClient) (*upgradepb.StatusResponse, error) {
+		return leader.Finish(ctx, &upgradepb.FinishRequest{})
+	}
+	for deadline := time.Now().Add(sessionWait); ; {
+		s, err := c.askUpgrade(ctx, finish)
+		transient := errors.Is(err, errors.KindAgain)
+		if err == nil {
+			if len(s.Pending) == 0 {
+				return s, nil
+			}
+			transient = !slices.ContainsFunc(s.Nodes, isSilent) && slices.ContainsFunc(s.Sessions, isSilent)
+			err = errors.New(errors.KindBusy, "cannot finish the upgrade, and nothing was changed:\n  %s\n"+
+				"Run the new binary on every node and mount, then repeat this command.", strings.Join(s.Blockers, "\n  "))
+		}
+		if !transient || time.Now().After(deadline) || retry.Sleep(ctx, pollInterval) != nil {
+			return nil, err
+		}
+	}
+}
+
+func isSilent(p Participant) bool { return p.Version == "" }
+
+// askUpgrade sends a request to the leader's upgrade service. The first release has no such service, so while that
+// release leads, the nodes' own reports stand in for the reply.
+func (c *Client) askUpgrade(ctx context.Context,
+	request func(context.Context, upgradepb.UpgradeClient) (*upgradepb.StatusResponse, error),
+) (*UpgradeStatus, error) {
+	var reply *upgradepb.StatusResponse
+	err := c.callLeader(ctx, changeTimeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		reply, err = request(ctx, upgradepb.NewUpgradeClient(conn))
+		return err
+	})
+	if errors.Is(err, errors.KindNotImpl) {
+		reply, err = c.surveyVersions(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return upgradeStatusOf(reply), nil
+}
+
+func (c *Client) surveyVersions(ctx context.Context) (*upgradepb.StatusResponse, error) {
+	status, err := c.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	reply := &upgradepb.StatusResponse{Supported: uint64(blockstore.SupportedFeatures)}
+	for _, n := range status.Nodes {
+		p := &upgradepb.Participant{Name: n.ID}
+		if replies(n) {
+			p.Version, p.Features = version.OfPeer(n.Details.Version), uint64(n.Details.SupportedFeatures)
+		}
+		reply.Nodes = append(reply.Nodes, p)
+	}
+	return reply, nil
+}
+
+func upgradeStatusOf(reply *upgradepb.StatusResponse) *UpgradeStatus {
+	active := blockstore.Features(reply.GetActive())
+	pending := blockstore.Features(reply.GetSupported()) &^ active
+	s := &UpgradeStatus{Active: active.Names(), Pending: pending.Names(), Blockers: []string{}}
+	convert := func(format string, in []*upgradepb.Participant) []Participant {
+		out := []Participant{}
+		slices.SortStableFunc(in, func(a, b *upgradepb.Participant) int { return cmp.Compare(a.GetName(), b.GetName()) })
+		for _, p := range in {
+			features, name := blockstore.Features(p.GetFeatures()), fmt.Sprintf(format, p.GetName())
+			out = append(out, Participant{Name: p.GetName(), Version: p.GetVersion(), Features: features.Names()})
+			switch {
+			case features.Has(pending):
+			case p.GetVersion() == "":
+				s.Blockers = append(s.Blockers, name+" does not reply")
+			default:
+				s.Blockers = append(s.Blockers, name+" runs dfs "+p.GetVersion())
+			}
+		}
+		return out
+	}
+	s.Nodes = convert("node %s", reply.GetNodes())
+	s.Sessions = convert("session %q", reply.GetSessions())
+	return s
+}
+
+// hasFeatures refuses a node that lacks an active feature. The leader would refuse it too, but a replacement may have
+// removed the old member by then.
+func (n candidate) hasFeatures(s *Status) error {
+	if s.Leader == nil || n.status.SupportedFeatures.Has(s.Leader.ActiveFeatures) {
+		return nil
+	}
+	return refused(errors.KindTooNew,
+		fmt.Sprintf("node %s runs dfs %s, which lacks features that the cluster uses (%v)",
+			n.id, version.OfPeer(n.status.Version), s.Leader.ActiveFeatures&^n.status.SupportedFeatures),
+		fmt.Sprintf("restart the node with dfs %s, which the leader runs", s.Leader.Version))
+}

@@ -1,0 +1,210 @@
+package release
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"dfs/admin"
+	"dfs/tests/harness"
+)
+
+// restartAs restarts nodes with another binary, one at a time. The cluster's commands then use that binary too.
+func restartAs(t *testing.T, c *harness.Cluster, binary string, nodes ...*harness.Node) {
+	t.Helper()
+	c.UseBinary(binary)
+	for _, n := range nodes {
+		stopCleanly(t, n)
+		n.Start()
+		c.WaitReady()
+	}
+}
+
+// startUnfinished starts a cluster of one binary that has no active features, because the release has founded it.
+func startUnfinished(t *testing.T, binary string, nodes int, args ...string) *harness.Cluster {
+	t.Helper()
+	c := startWith(t, releaseBinary(t), nodes, args...)
+	changeAll(t, c, binary)
+	return c
+}
+
+// changeAll restarts the release's nodes with binary, all at once.
+func changeAll(t *testing.T, c *harness.Cluster, binary string) {
+	t.Helper()
+	if binary == releaseBinary(t) {
+		return
+	}
+	c.UseBinary(binary)
+	for _, n := range c.Nodes {
+		n.Kill()
+		n.Start()
+	}
+	c.WaitReady()
+}
+
+func upgradeStatus(t *testing.T, c *harness.Cluster) (s admin.UpgradeStatus) {
+	t.Helper()
+	must(t, json.Unmarshal([]byte(c.Run("upgrade", "status", "--json")), &s))
+	return s
+}
+
+// mustRefuse runs a command that has to fail with exit code 1 and name each of the texts.
+func mustRefuse(t *testing.T, c *harness.Cluster, command []string, texts ...string) {
+	t.Helper()
+	code, out := c.Exit(command...)
+	for _, text := range texts {
+		if code != 1 || !strings.Contains(out, text) {
+			t.Fatalf("dfs %s: exit code %d, want 1 and %q in:\n%s", strings.Join(command, " "), code, text, out)
+		}
+	}
+}
+
+// appendRecords appends numbered records to a file and syncs each, until the returned function is called. That
+// function returns all that was written.
+func appendRecords(t *testing.T, path string) (stop func() []byte) {
+	t.Helper()
+	f, err := os.Create(path)
+	must(t, err)
+	var written []byte
+	var wg sync.WaitGroup
+	stopped := make(chan struct{})
+	wg.Go(func() {
+		pace := time.NewTicker(5 * time.Millisecond)
+		defer pace.Stop()
+		for i := 0; err == nil; i++ {
+			record := pattern(fmt.Sprint("record", i), 5000)
+			if _, err = f.Write(record); err == nil {
+				written, err = append(written, record...), f.Sync()
+			}
+			select {
+			case <-stopped:
+				return
+			case <-pace.C:
+			}
+		}
+	})
+	stop = sync.OnceValue(func() []byte {
+		close(stopped)
+		wg.Wait()
+		if closeErr := f.Close(); err != nil || closeErr != nil {
+			t.Errorf("the writer failed after %d bytes: %v; closing: %v", len(written), err, closeErr)
+		}
+		return written
+	})
+	t.Cleanup(func() { stop() })
+	return stop
+}
+
+// TestRollingUpgrade takes the release's cluster to this build under a writer, back, and forward again. Then it
+// finishes the upgrade, after which only the release's thin clients are served.
+func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	release, current := releaseBinary(t), harness.Binary(t)
+	c := startWith(t, release, 3, smallLog...)
+	finish := []string{"upgrade", "finish", c.Addresses()}
+	old := c.Mount()
+	stop := appendRecords(t, old.Path("first"))
+
+	c.UseBinary(current)
+	mustRefuse(t, c, finish, "node a runs dfs 0978fdd", "nothing was changed")
+	restartAs(t, c, current, c.Nodes[:2]...)
+	mustRefuse(t, c, finish, "node c runs dfs 0978fdd")
+	restartAs(t, c, current, c.Nodes[2])
+	mustRefuse(t, c, finish, old.Dir, "runs dfs 0978fdd")
+	upgraded := c.Mount()
+	restartAs(t, c, release, c.Nodes...)
+	c.Run("fsck")
+	restartAs(t, c, current, c.Nodes...)
+	first := stop()
+	old.Unmount()
+
+	stop = appendRecords(t, upgraded.Path("second"))
+	absent := c.Followers()[0]
+	absent.Kill()
+	mustRefuse(t, c, finish, "node "+absent.ID+" does not reply")
+	absent.Start()
+	c.WaitReady()
+	if s := upgradeStatus(t, c); len(s.Active) > 0 || len(s.Sessions) == 0 {
+		t.Fatalf("before the finish: %+v", s)
+	}
+	c.Run(finish...)
+	c.Run(finish...)
+	if s := upgradeStatus(t, c); len(s.Active) == 0 || len(s.Pending) > 0 {
+		t.Fatalf("after the finish: %+v", s)
+	}
+	checkReleaseIsRefused(t, c)
+	second := stop()
+
+	c.UseBinary(release)
+	thin := c.Mount("-o", "via")
+	checkFile(t, thin.Path("first"), first)
+	checkFile(t, thin.Path("second"), second)
+	checkSharing(t, "shared", upgraded, thin)
+	thin.Unmount()
+	upgraded.Unmount()
+	c.Check()
+}
+
+// checkReleaseIsRefused tries the release as a full mount, as a new member, and in the place of a member.
+func checkReleaseIsRefused(t *testing.T, c *harness.Cluster) {
+	t.Helper()
+	release, current := releaseBinary(t), harness.Binary(t)
+	versions := []string{"runs dfs 0978fdd", "dfs " + upgradeStatus(t, c).Nodes[0].Version}
+	c.UseBinary(release)
+	mustRefuse(t, c, []string{"mount", "--foreground", c.Addresses(), t.TempDir()}, versions...)
+
+	members, added := c.Addresses(), c.Add("d")
+	for _, binary := range []string{release, current} { // the release's command leaves the check to the leader
+		c.UseBinary(binary)
+		mustRefuse(t, c, []string{"node", "add", "-c", members, added.ID, added.Address}, versions...)
+	}
+	c.Forget(added)
+
+	c.UseBinary(release)
+	member := c.Followers()[0]
+	stopCleanly(t, member)
+	member.Start()
+	if p := member.Process(); !p.Wait(time.Minute) || p.ExitCode() != 1 || !strings.Contains(harness.Tail(member.Log, 5), "upgrade it") {
+		t.Fatalf("the release on a member's data directory:\n%s", harness.Tail(member.Log, 5))
+	}
+	c.UseBinary(current)
+	member.Start()
+	c.WaitReady()
+}
+
+// TestFoundingFeatures checks that a new cluster starts with the features that all of its founders support.
+func TestFoundingFeatures(t *testing.T) {
+	t.Parallel()
+	c := startWith(t, harness.Binary(t), 2)
+	if s := upgradeStatus(t, c); len(s.Active) == 0 || len(s.Pending) > 0 {
+		t.Errorf("founded by this build: %+v", s)
+	}
+	c.UseBinary(releaseBinary(t))
+	c.Run("mkdir", "/thin")
+	c.Run("status", "--json")
+	c.Check()
+
+	for _, n := range c.Nodes {
+		n.Kill()
+		must(t, os.RemoveAll(n.Data))
+	}
+	c.Nodes[0].Start()
+	c.UseBinary(harness.Binary(t))
+	c.Nodes[1].Start()
+	harness.Eventually(t, time.Minute, "this build to lead beside the release", func() bool {
+		c.WaitReady()
+		if c.WaitLeader() == c.Nodes[1] {
+			return true
+		}
+		restartAs(t, c, releaseBinary(t), c.Nodes[0]) // a leader that stops hands over
+		return false
+	})
+	c.UseBinary(harness.Binary(t))
+	if s := upgradeStatus(t, c); len(s.Active) > 0 {
+		t.Errorf("founded by both builds: %+v", s)
+	}
+}
