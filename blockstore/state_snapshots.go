@@ -23,6 +23,7 @@ type snapshotTable struct {
 	list    []Snapshot // oldest first
 	held    uint64     // blocks
 	charged uint64     // the sum of all charges; dates a measurement
+	deleted uint64     // the log index of the last deletion
 }
 
 // CheckSnapshotName returns an error of KindInvalid or KindNameTooLong unless name can be a snapshot's. The state
@@ -87,6 +88,9 @@ func (s *State) Held() uint64 { return s.snapshots.held }
 // Charged is the sum of all additions to Held by records.
 func (s *State) Charged() uint64 { return s.snapshots.charged }
 
+// LastDeletion is the log index at which a snapshot was last deleted, or 0.
+func (s *State) LastDeletion() uint64 { return s.snapshots.deleted }
+
 // applySnapshotCommand applies CmdCreateSnapshot, CmdDeleteSnapshot or CmdSetHeld.
 func (s *State) applySnapshotCommand(index uint64, cmd *Command) Result {
 	res, t := Result{Index: index, Err: s.Require(FeatureSnapshots)}, &s.snapshots
@@ -96,7 +100,9 @@ func (s *State) applySnapshotCommand(index uint64, cmd *Command) Result {
 		return t.create(Snapshot{View: View(index), Name: cmd.Name, Time: time.Unix(0, int64(cmd.Value)).UTC(),
 			UsedBlocks: s.used, NextInode: s.nextInode, NextWriter: s.nextWriter})
 	case cmd.Kind == CmdDeleteSnapshot:
-		t.list = slices.DeleteFunc(t.list, func(x Snapshot) bool { return x.View == View(cmd.Value) })
+		if i := slices.IndexFunc(t.list, func(x Snapshot) bool { return x.View == View(cmd.Value) }); i >= 0 {
+			t.list, t.deleted = slices.Delete(t.list, i, i+1), index
+		}
 	case cmd.Value > t.charged || cmd.Count > reservedMax:
 		res.Err = errors.New(errors.KindInvalid, "blockstore: a measurement of %d held blocks at charge %d cannot be "+
 			"right at charge %d", cmd.Count, cmd.Value, t.charged)

@@ -6,6 +6,7 @@ import "time"
 //
 //	uv  held blocks
 //	uv  charged blocks
+//	uv  log index of the last deletion
 //	uv  number of snapshots; for each, oldest first:
 //	    uv  view
 //	    uv  time, in nanoseconds since 1970
@@ -20,7 +21,7 @@ var _ section = (*snapshotTable)(nil)
 const snapshotBytesMin = 7
 
 func (t *snapshotTable) appendTo(b []byte) []byte {
-	b = appendUvarints(b, t.held, t.charged, uint64(len(t.list)))
+	b = appendUvarints(b, t.held, t.charged, t.deleted, uint64(len(t.list)))
 	for _, x := range t.list {
 		b = appendUvarints(b, uint64(x.View), uint64(x.Time.UnixNano()), x.UsedBlocks, x.NextInode, uint64(x.NextWriter))
 		b = appendString(b, x.Name)
@@ -29,7 +30,7 @@ func (t *snapshotTable) appendTo(b []byte) []byte {
 }
 
 func (t *snapshotTable) readFrom(r *reader) {
-	t.held, t.charged = r.small(reservedMax), r.uvarint()
+	t.held, t.charged, t.deleted = r.small(reservedMax), r.uvarint(), r.uvarint()
 	for range r.count(snapshotBytesMin, SnapshotsMax) {
 		t.list = append(t.list, Snapshot{
 			View: View(r.uvarint()), Time: time.Unix(0, int64(r.uvarint())).UTC(), UsedBlocks: r.uvarint(),
@@ -39,6 +40,9 @@ func (t *snapshotTable) readFrom(r *reader) {
 }
 
 func (t *snapshotTable) broken(applied uint64) string {
+	if t.deleted > applied {
+		return "a snapshot's deletion lies in the future"
+	}
 	var previous View
 	names := map[string]bool{}
 	for _, x := range t.list {

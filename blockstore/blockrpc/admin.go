@@ -175,8 +175,7 @@ func (a *adminServer) CatchUp(_ *blockpb.CatchUpRequest, stream grpc.ServerStrea
 // ChunkHashes walks this node's chunks.
 func (a *adminServer) ChunkHashes(in *blockpb.ChunkHashesRequest, stream grpc.ServerStreamingServer[blockpb.ChunkHashesResponse]) error {
 	ctx := stream.Context()
-	src := a.s.opts.Peer
-	if src == nil {
+	if a.s.opts.Peer == nil {
 		return errors.New(errors.KindNotSupported, "node %s does not serve its chunks", a.s.opts.Node)
 	}
 	held, release, err := a.hold(ctx, in)
@@ -184,23 +183,24 @@ func (a *adminServer) ChunkHashes(in *blockpb.ChunkHashesRequest, stream grpc.Se
 		return err
 	}
 	defer release()
+	src := layersOf(a.s.opts.Peer, true)
 	var after *blockstore.ChunkID
 	for {
-		list, _, err := src.ServeChunks(ctx, after, hashPage)
+		list, _, err := src.ServeStacks(ctx, after, hashPage)
 		if err != nil {
 			return err
 		}
 		out := &blockpb.ChunkHashesResponse{Index: held}
 		for _, info := range list {
-			c, applied, err := src.ServeChunk(ctx, info.ChunkID, 0)
+			h, applied, err := hashStack(ctx, src, info.ChunkID)
 			if err != nil {
 				return err
 			}
 			if !in.Hold {
 				out.Index = applied
 			}
-			if h := ChunkHash(&c); h != nil {
-				out.Chunks = append(out.Chunks, &blockpb.ChunkHash{Vdisk: info.VDisk, Chunk: info.Chunk, Hash: h, LastIndex: c.LastIndex})
+			if h != nil {
+				out.Chunks = append(out.Chunks, h)
 			}
 		}
 		if in.Hold && !a.node.Held() {

@@ -46,7 +46,7 @@ func (p *peerServer) FetchChunks(ctx context.Context, in *blockpb.FetchChunksReq
 	if in.Max == 0 {
 		return nil, errors.New(errors.KindInvalid, "a list of no chunks was asked for")
 	}
-	list, applied, err := p.src.ServeChunks(ctx, after, int(min(in.Max, 1<<16)))
+	list, applied, err := layersOf(p.src, in.Stacks).ServeStacks(ctx, after, int(min(in.Max, 1<<16)))
 	if err != nil {
 		return nil, err
 	}
@@ -60,20 +60,18 @@ func (p *peerServer) FetchChunks(ctx context.Context, in *blockpb.FetchChunksReq
 // FetchChunk gives one chunk.
 func (p *peerServer) FetchChunk(ctx context.Context, in *blockpb.FetchChunkRequest) (*blockpb.FetchChunkResponse, error) {
 	id := blockstore.ChunkID{VDisk: in.GetId().GetVdisk(), Chunk: in.GetId().GetChunk()}
-	serve := p.src.ServeChunk
-	if in.TakeLost {
-		serve = p.src.ServeWithLost
-	}
-	c, applied, err := serve(ctx, id, in.MinApplied)
+	l, err := layersOf(p.src, in.Layers).ServeLayer(ctx,
+		raftstore.LayerRequest{Chunk: id, From: blockstore.View(in.From), MinApplied: in.MinApplied, WithLost: in.TakeLost})
 	if err != nil {
 		return nil, err
 	}
-	return &blockpb.FetchChunkResponse{LastIndex: c.LastIndex, Applied: applied, Present: c.Present, Data: c.Data, Lost: c.Lost}, nil
+	return &blockpb.FetchChunkResponse{LastIndex: l.LastIndex, Applied: l.Applied, Present: l.Present, Data: l.Data, Lost: l.Lost,
+		Holes: l.Holes, Birth: uint64(l.Birth), Next: uint64(l.Next), LastDeletion: l.LastDeletion}, nil
 }
 
 // FetchBlock gives one block.
 func (p *peerServer) FetchBlock(ctx context.Context, in *blockpb.FetchBlockRequest) (*blockpb.FetchBlockResponse, error) {
-	b, err := p.src.ServeBlock(ctx, wal.Addr{VDisk: in.Vdisk, Block: in.Block}, in.MinApplied)
+	b, err := p.serveBlock(ctx, in, false)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +80,7 @@ func (p *peerServer) FetchBlock(ctx context.Context, in *blockpb.FetchBlockReque
 
 // FetchSuspect gives one block, be it suspect.
 func (p *peerServer) FetchSuspect(ctx context.Context, in *blockpb.FetchSuspectRequest) (*blockpb.FetchSuspectResponse, error) {
-	b, err := p.src.ServeSuspect(ctx, wal.Addr{VDisk: in.Vdisk, Block: in.Block}, in.MinApplied)
+	b, err := p.serveBlock(ctx, in, true)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +102,7 @@ func (p *peerServer) Usage(ctx context.Context, _ *blockpb.UsageRequest) (*block
 	if err != nil {
 		return nil, err
 	}
-	return &blockpb.UsageResponse{UsedBytes: u.Used, FreeBytes: u.Free, Fsid: u.FSID, LogToComeBytes: u.LogToCome}, nil
+	return &blockpb.UsageResponse{UsedBytes: u.Used, FreeBytes: u.Free, Fsid: u.FSID, LogToComeBytes: u.LogToCome, UnreclaimedBlocks: u.Unreclaimed}, nil
 }
 
 // Peers asks other nodes: raftstore.PeerFetcher over the connections of a
@@ -131,6 +129,11 @@ func (p *Peers) client(addr string) (blockpb.PeerClient, error) {
 
 // FetchChunks implements raftstore.PeerFetcher.
 func (p *Peers) FetchChunks(ctx context.Context, addr string, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
+	return p.fetchChunks(ctx, addr, after, max, false)
+}
+
+func (p *Peers) fetchChunks(ctx context.Context, addr string, after *blockstore.ChunkID, max int,
+	stacks bool) ([]blockstore.ChunkInfo, uint64, error) {
 	cl, err := p.client(addr)
 	if err != nil {
 		return nil, 0, err
@@ -138,7 +141,7 @@ func (p *Peers) FetchChunks(ctx context.Context, addr string, after *blockstore.
 	if max <= 0 {
 		return nil, 0, errors.New(errors.KindInvalid, "a list of %d chunks was asked for", max)
 	}
-	req := &blockpb.FetchChunksRequest{Max: uint32(min(max, 1<<16))}
+	req := &blockpb.FetchChunksRequest{Max: uint32(min(max, 1<<16)), Stacks: stacks}
 	if after != nil {
 		req.After = &blockpb.ChunkID{Vdisk: after.VDisk, Chunk: after.Chunk}
 	}
@@ -164,29 +167,43 @@ func (p *Peers) FetchWithLost(ctx context.Context, addr string, id blockstore.Ch
 }
 
 func (p *Peers) fetchChunk(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64, takeLost bool) (blockstore.ChunkData, uint64, error) {
-	out := blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: id}}
+	l, err := p.fetchLayer(ctx, addr, raftstore.LayerRequest{Chunk: id, MinApplied: minApplied, WithLost: takeLost}, false)
+	return l.ChunkData, l.Applied, err
+}
+
+// fetchLayer fetches a layer, or the whole live chunk unless layers is set.
+func (p *Peers) fetchLayer(ctx context.Context, addr string, q raftstore.LayerRequest, layers bool) (out raftstore.PeerLayer, err error) {
+	out.ChunkID, out.From = q.Chunk, q.From
 	cl, err := p.client(addr)
 	if err != nil {
-		return out, 0, err
+		return out, err
 	}
-	in, err := cl.FetchChunk(ctx, &blockpb.FetchChunkRequest{Id: &blockpb.ChunkID{Vdisk: id.VDisk, Chunk: id.Chunk}, MinApplied: minApplied, TakeLost: takeLost})
+	in, err := cl.FetchChunk(ctx, &blockpb.FetchChunkRequest{Id: &blockpb.ChunkID{Vdisk: q.Chunk.VDisk, Chunk: q.Chunk.Chunk},
+		MinApplied: q.MinApplied, TakeLost: q.WithLost, Layers: layers, From: uint64(q.From)})
 	if err != nil {
-		return out, 0, err
+		return out, err
 	}
-	if in.Applied < minApplied {
-		return out, 0, errors.New(errors.KindNotReached, "the node at %s has applied %d, not %d", addr, in.Applied, minApplied)
+	if in.Applied < q.MinApplied {
+		return out, errors.New(errors.KindNotReached, "the node at %s has applied %d, not %d", addr, in.Applied, q.MinApplied)
 	}
 	out.LastIndex, out.Present, out.Data, out.Lost = in.LastIndex, in.Present, in.Data, in.Lost
-	return out, in.Applied, nil
+	out.Holes, out.Birth, out.Next = in.Holes, blockstore.View(in.Birth), blockstore.View(in.Next)
+	out.Applied, out.LastDeletion = in.Applied, in.LastDeletion
+	return out, nil
 }
 
 // FetchBlock implements raftstore.PeerFetcher.
 func (p *Peers) FetchBlock(ctx context.Context, addr string, block wal.Addr, minApplied uint64) (raftstore.PeerBlock, error) {
+	return p.fetchBlock(ctx, addr, block, minApplied, nil)
+}
+
+func (p *Peers) fetchBlock(ctx context.Context, addr string, block wal.Addr, minApplied uint64,
+	version *blockpb.BlockVersion) (raftstore.PeerBlock, error) {
 	cl, err := p.client(addr)
 	if err != nil {
 		return raftstore.PeerBlock{}, err
 	}
-	in, err := cl.FetchBlock(ctx, &blockpb.FetchBlockRequest{Vdisk: block.VDisk, Block: block.Block, MinApplied: minApplied})
+	in, err := cl.FetchBlock(ctx, &blockpb.FetchBlockRequest{Vdisk: block.VDisk, Block: block.Block, MinApplied: minApplied, Version: version})
 	if err != nil {
 		return raftstore.PeerBlock{}, err
 	}
@@ -195,11 +212,16 @@ func (p *Peers) FetchBlock(ctx context.Context, addr string, block wal.Addr, min
 
 // FetchSuspect implements raftstore.SuspectFetcher.
 func (p *Peers) FetchSuspect(ctx context.Context, addr string, block wal.Addr, minApplied uint64) (raftstore.PeerBlock, error) {
+	return p.fetchSuspect(ctx, addr, block, minApplied, nil)
+}
+
+func (p *Peers) fetchSuspect(ctx context.Context, addr string, block wal.Addr, minApplied uint64,
+	version *blockpb.BlockVersion) (raftstore.PeerBlock, error) {
 	cl, err := p.client(addr)
 	if err != nil {
 		return raftstore.PeerBlock{}, err
 	}
-	in, err := cl.FetchSuspect(ctx, &blockpb.FetchSuspectRequest{Vdisk: block.VDisk, Block: block.Block, MinApplied: minApplied})
+	in, err := cl.FetchSuspect(ctx, &blockpb.FetchSuspectRequest{Vdisk: block.VDisk, Block: block.Block, MinApplied: minApplied, Version: version})
 	if err != nil {
 		return raftstore.PeerBlock{}, err
 	}
@@ -237,5 +259,6 @@ func (p *Peers) Usage(ctx context.Context, addr string) (raftstore.PeerUsage, er
 		return raftstore.PeerUsage{}, err
 	}
 	in, err := cl.Usage(ctx, &blockpb.UsageRequest{})
-	return raftstore.PeerUsage{Used: in.GetUsedBytes(), Free: in.GetFreeBytes(), FSID: in.GetFsid(), LogToCome: in.GetLogToComeBytes()}, err
+	return raftstore.PeerUsage{Used: in.GetUsedBytes(), Free: in.GetFreeBytes(), FSID: in.GetFsid(), LogToCome: in.GetLogToComeBytes(),
+		Unreclaimed: in.GetUnreclaimedBlocks()}, err
 }

@@ -13,6 +13,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
+	"dfs/blockstore/raftstore/internal/layered"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -28,7 +29,7 @@ type capacity struct {
 	proposer  *proposer
 	applier   *applier.Applier
 	retention *retention
-	dev       usageDevice
+	dev       layered.Device
 	peers     PeerFetcher
 	dir       string
 	fixed     uint64 // Options.CapacityBlocks
@@ -203,5 +204,6 @@ func (c *capacity) ServeUsage(context.Context) (PeerUsage, error) {
 		return PeerUsage{}, err
 	}
 	fsid, err := hostFileSystem(c.dir)
-	return PeerUsage{Used: u.Used - u.Scratch, Free: u.Free, FSID: fsid, LogToCome: c.logToCome() + u.ScratchMax - u.Scratch}, err
+	return PeerUsage{Used: u.Used - u.Scratch, Free: u.Free, FSID: fsid, LogToCome: c.logToCome() + u.ScratchMax - u.Scratch,
+		Unreclaimed: c.dev.SnapshotUsage().Unreclaimed}, err
 }

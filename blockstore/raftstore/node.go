@@ -13,6 +13,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/blockstore/raftstore/internal/layered"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
@@ -31,6 +32,7 @@ type Node struct {
 	*holder
 	*checkpointer
 	*capacity
+	*heldSpace
 
 	opts   Options
 	limits Limits
@@ -42,6 +44,7 @@ type Node struct {
 	elections *raftnet.Elections
 	followers *raftnet.Followers
 	stores    *raftlog.Stores
+	device    layered.Device
 	applier   *applier.Applier
 	replica   *replsync.Replica
 	raft      atomic.Pointer[raft.Raft]
@@ -137,6 +140,8 @@ func (n *Node) run() {
 	})
 	spawn(func() { n.retention.retainLoop(ctx) })
 	spawn(func() { n.capacityLoop(ctx) })
+	spawn(func() { n.reclaimLoop(ctx) })
+	spawn(func() { n.settleLoop(ctx) })
 	spawn(func() { n.replica.Run(ctx) })
 }
 

@@ -11,6 +11,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/blockstore/raftstore/internal/layered"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
@@ -30,7 +31,8 @@ func (n *Node) open() (err error) {
 	if err := n.openStores(); err != nil {
 		return err
 	}
-	if n.applier, err = applier.New(n.opts.Device, n.log, n.opts.Fatal, n.life.closing); err != nil {
+	n.device = layered.Of(n.opts.Device)
+	if n.applier, err = applier.New(n.device, n.log, n.opts.Fatal, n.life.closing); err != nil {
 		return err
 	}
 	last, lastTerm, err := n.stores.LastEntry()
@@ -118,7 +120,9 @@ func (n *Node) buildParts() {
 		intake: &intake{life: n.life.ctx, applier: a, stores: n.stores, copier: copier, limits: limits, log: log}}
 	n.checkpointer = &checkpointer{view: view, applier: a, stores: n.stores, elections: n.elections, limits: limits, log: log,
 		closing: n.life.closing, turn: make(chan struct{}, 1)}
-	n.capacity = &capacity{view: view, proposer: n.proposer, applier: a, dev: o.Device, peers: o.Peers, dir: o.Dir,
+	n.heldSpace = &heldSpace{view: view, proposer: n.proposer, applier: a, dev: n.device, peers: o.Peers,
+		checkpoint: n.Checkpoint, log: log}
+	n.capacity = &capacity{view: view, proposer: n.proposer, applier: a, dev: n.device, peers: o.Peers, dir: o.Dir,
 		fixed: o.CapacityBlocks, limits: limits, log: log, wake: make(chan struct{}, 1),
 		retention: &retention{view: view, stores: n.stores, followers: n.followers, copier: copier, dev: o.Device,
 			limits: limits, log: log}}

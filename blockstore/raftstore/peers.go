@@ -54,12 +54,12 @@ func (n *Node) ServeWithLost(ctx context.Context, id blockstore.ChunkID, minAppl
 
 // ServeBlock serves PeerFetcher.FetchBlock. A block that is damaged here too is KindCorrupt.
 func (n *Node) ServeBlock(ctx context.Context, a wal.Addr, minApplied uint64) (PeerBlock, error) {
-	return n.replica.Source.Block(ctx, a, minApplied)
+	return n.replica.Source.Block(ctx, a, minApplied, false)
 }
 
 // ServeSuspect serves SuspectFetcher.FetchSuspect.
 func (n *Node) ServeSuspect(ctx context.Context, a wal.Addr, minApplied uint64) (PeerBlock, error) {
-	return n.replica.Source.Suspect(ctx, a, minApplied)
+	return n.replica.Source.Block(ctx, a, minApplied, true)
 }
 
 // ServeApplied serves PeerFetcher.AppliedIndex.

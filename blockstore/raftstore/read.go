@@ -26,12 +26,13 @@ type reader struct {
 	applier  *applier.Applier
 	dev      readDevice
 	repairer *replsync.Repairer
-	wait     time.Duration // Limits.ReadWait
+	wait     time.Duration   // Limits.ReadWait
+	snapshot blockstore.View // that dev reads
 }
 
 // waitReadable waits, at most Limits.ReadWait, until this replica may be read at index. KindNotReached.
 func (r *reader) waitReadable(ctx context.Context, index uint64) error {
-	p := &r.applier.Progress
+	p, index := &r.applier.Progress, max(index, uint64(r.snapshot))
 	// Without Raft there are no members, hence nobody to repair a damaged block from.
 	ready := func() bool { return r.applier.Applied() >= index && p.Settled() && r.view.raft() != nil }
 	if ready() {
@@ -128,6 +129,8 @@ func (r *reader) steady(ctx context.Context, spans []wal.Span, read func() ([]bl
 		switch {
 		case a.Copying():
 			return 0, errors.New(errors.KindNotReached, "node %s is copying from another replica; read elsewhere", r.view.id)
+		case errors.Is(err, errors.KindStale):
+			return 0, err
 		case err != nil:
 			return 0, errors.New(errors.KindOf(err), "node %s cannot read its device: %w", r.view.id, err)
 		case len(bad) > 0:
@@ -137,7 +140,7 @@ func (r *reader) steady(ctx context.Context, spans []wal.Span, read func() ([]bl
 			if err := r.repairer.RepairAll(ctx, bad); err != nil {
 				return 0, err
 			}
-		case !disturbed:
+		case !disturbed || r.snapshot != blockstore.Live && a.Progress.Settled(): // no record changes a snapshot
 			return index, nil
 		}
 		if err := ctx.Err(); err != nil {

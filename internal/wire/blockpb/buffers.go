@@ -115,11 +115,15 @@ func (m *ReadResponse) UnmarshalBuffers(data mem.BufferSlice) error {
 
 // MarshalBuffers implements codec.BufferMarshaler.
 func (m *FetchChunkResponse) MarshalBuffers() mem.BufferSlice {
-	b := make([]byte, 0, 50+len(m.Present)+len(m.Lost))
+	b := make([]byte, 0, 90+len(m.Present)+len(m.Lost)+len(m.Holes))
 	b = codec.AppendUint(b, 1, m.LastIndex)
 	b = codec.AppendUint(b, 2, m.Applied)
 	b = codec.AppendBytes(b, 3, m.Present)
 	b = codec.AppendBytes(b, 5, m.Lost)
+	b = codec.AppendBytes(b, 6, m.Holes)
+	b = codec.AppendUint(b, 7, m.Birth)
+	b = codec.AppendUint(b, 8, m.Next)
+	b = codec.AppendUint(b, 9, m.LastDeletion)
 	if len(m.Data) > 0 {
 		b = codec.AppendBytesHead(b, 4, len(m.Data))
 	}
@@ -140,6 +144,14 @@ func (m *FetchChunkResponse) UnmarshalBuffers(data mem.BufferSlice) error {
 			return true, codec.ReadBytes(r, typ, &m.Data)
 		case 5:
 			return true, codec.ReadBytes(r, typ, &m.Lost)
+		case 6:
+			return true, codec.ReadBytes(r, typ, &m.Holes)
+		case 7:
+			return true, codec.ReadUint(r, typ, &m.Birth)
+		case 8:
+			return true, codec.ReadUint(r, typ, &m.Next)
+		case 9:
+			return true, codec.ReadUint(r, typ, &m.LastDeletion)
 		}
 		return false, nil
 	})

@@ -139,6 +139,7 @@ type FetchChunksRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	After         *ChunkID               `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"` // absent: from the start
 	Max           uint32                 `protobuf:"varint,2,opt,name=max,proto3" json:"max,omitempty"`
+	Stacks        bool                   `protobuf:"varint,3,opt,name=stacks,proto3" json:"stacks,omitempty"` // include the chunks that only snapshots contain
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -185,6 +186,13 @@ func (x *FetchChunksRequest) GetMax() uint32 {
 		return x.Max
 	}
 	return 0
+}
+
+func (x *FetchChunksRequest) GetStacks() bool {
+	if x != nil {
+		return x.Stacks
+	}
+	return false
 }
 
 type FetchChunksResponse struct {
@@ -244,6 +252,8 @@ type FetchChunkRequest struct {
 	Id            *ChunkID               `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	MinApplied    uint64                 `protobuf:"varint,2,opt,name=min_applied,json=minApplied,proto3" json:"min_applied,omitempty"`
 	TakeLost      bool                   `protobuf:"varint,3,opt,name=take_lost,json=takeLost,proto3" json:"take_lost,omitempty"` // who asks takes a chunk with lost blocks; else it is an error
+	Layers        bool                   `protobuf:"varint,4,opt,name=layers,proto3" json:"layers,omitempty"`                     // reply with one layer (blockstore.Layer), not with the live view
+	From          uint64                 `protobuf:"varint,5,opt,name=from,proto3" json:"from,omitempty"`                         // the snapshot after which the layer begins
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -299,6 +309,20 @@ func (x *FetchChunkRequest) GetTakeLost() bool {
 	return false
 }
 
+func (x *FetchChunkRequest) GetLayers() bool {
+	if x != nil {
+		return x.Layers
+	}
+	return false
+}
+
+func (x *FetchChunkRequest) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
 type FetchChunkResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	LastIndex     uint64                 `protobuf:"varint,1,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
@@ -306,6 +330,10 @@ type FetchChunkResponse struct {
 	Present       []byte                 `protobuf:"bytes,3,opt,name=present,proto3" json:"present,omitempty"`  // a bit for each block of the chunk, LSB first
 	Data          []byte                 `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`        // the present blocks in order
 	Lost          []byte                 `protobuf:"bytes,5,opt,name=lost,proto3" json:"lost,omitempty"`        // a bit for each block that no replica gave a good copy of; empty: none
+	Holes         []byte                 `protobuf:"bytes,6,opt,name=holes,proto3" json:"holes,omitempty"`      // this field and the next two are those of blockstore.Layer
+	Birth         uint64                 `protobuf:"varint,7,opt,name=birth,proto3" json:"birth,omitempty"`
+	Next          uint64                 `protobuf:"varint,8,opt,name=next,proto3" json:"next,omitempty"`
+	LastDeletion  uint64                 `protobuf:"varint,9,opt,name=last_deletion,json=lastDeletion,proto3" json:"last_deletion,omitempty"` // the log index at which a snapshot was last deleted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -375,18 +403,100 @@ func (x *FetchChunkResponse) GetLost() []byte {
 	return nil
 }
 
+func (x *FetchChunkResponse) GetHoles() []byte {
+	if x != nil {
+		return x.Holes
+	}
+	return nil
+}
+
+func (x *FetchChunkResponse) GetBirth() uint64 {
+	if x != nil {
+		return x.Birth
+	}
+	return 0
+}
+
+func (x *FetchChunkResponse) GetNext() uint64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+func (x *FetchChunkResponse) GetLastDeletion() uint64 {
+	if x != nil {
+		return x.LastDeletion
+	}
+	return 0
+}
+
+// BlockVersion selects the version of a block that is damaged on the requester (raftstore.VersionRequest).
+type BlockVersion struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	View             uint64                 `protobuf:"varint,1,opt,name=view,proto3" json:"view,omitempty"`
+	RequesterApplied uint64                 `protobuf:"varint,2,opt,name=requester_applied,json=requesterApplied,proto3" json:"requester_applied,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *BlockVersion) Reset() {
+	*x = BlockVersion{}
+	mi := &file_peer_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlockVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlockVersion) ProtoMessage() {}
+
+func (x *BlockVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlockVersion.ProtoReflect.Descriptor instead.
+func (*BlockVersion) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *BlockVersion) GetView() uint64 {
+	if x != nil {
+		return x.View
+	}
+	return 0
+}
+
+func (x *BlockVersion) GetRequesterApplied() uint64 {
+	if x != nil {
+		return x.RequesterApplied
+	}
+	return 0
+}
+
 type FetchBlockRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Vdisk         uint64                 `protobuf:"varint,1,opt,name=vdisk,proto3" json:"vdisk,omitempty"`
 	Block         uint64                 `protobuf:"varint,2,opt,name=block,proto3" json:"block,omitempty"`
 	MinApplied    uint64                 `protobuf:"varint,3,opt,name=min_applied,json=minApplied,proto3" json:"min_applied,omitempty"`
+	Version       *BlockVersion          `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"` // absent: the live view
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FetchBlockRequest) Reset() {
 	*x = FetchBlockRequest{}
-	mi := &file_peer_proto_msgTypes[6]
+	mi := &file_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -398,7 +508,7 @@ func (x *FetchBlockRequest) String() string {
 func (*FetchBlockRequest) ProtoMessage() {}
 
 func (x *FetchBlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[6]
+	mi := &file_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -411,7 +521,7 @@ func (x *FetchBlockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchBlockRequest.ProtoReflect.Descriptor instead.
 func (*FetchBlockRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{6}
+	return file_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FetchBlockRequest) GetVdisk() uint64 {
@@ -435,6 +545,13 @@ func (x *FetchBlockRequest) GetMinApplied() uint64 {
 	return 0
 }
 
+func (x *FetchBlockRequest) GetVersion() *BlockVersion {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
 type FetchBlockResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Present       bool                   `protobuf:"varint,1,opt,name=present,proto3" json:"present,omitempty"`
@@ -446,7 +563,7 @@ type FetchBlockResponse struct {
 
 func (x *FetchBlockResponse) Reset() {
 	*x = FetchBlockResponse{}
-	mi := &file_peer_proto_msgTypes[7]
+	mi := &file_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -458,7 +575,7 @@ func (x *FetchBlockResponse) String() string {
 func (*FetchBlockResponse) ProtoMessage() {}
 
 func (x *FetchBlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[7]
+	mi := &file_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -471,7 +588,7 @@ func (x *FetchBlockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchBlockResponse.ProtoReflect.Descriptor instead.
 func (*FetchBlockResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{7}
+	return file_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FetchBlockResponse) GetPresent() bool {
@@ -500,13 +617,14 @@ type FetchSuspectRequest struct {
 	Vdisk         uint64                 `protobuf:"varint,1,opt,name=vdisk,proto3" json:"vdisk,omitempty"`
 	Block         uint64                 `protobuf:"varint,2,opt,name=block,proto3" json:"block,omitempty"`
 	MinApplied    uint64                 `protobuf:"varint,3,opt,name=min_applied,json=minApplied,proto3" json:"min_applied,omitempty"`
+	Version       *BlockVersion          `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"` // absent: the live view
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FetchSuspectRequest) Reset() {
 	*x = FetchSuspectRequest{}
-	mi := &file_peer_proto_msgTypes[8]
+	mi := &file_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -518,7 +636,7 @@ func (x *FetchSuspectRequest) String() string {
 func (*FetchSuspectRequest) ProtoMessage() {}
 
 func (x *FetchSuspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[8]
+	mi := &file_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -531,7 +649,7 @@ func (x *FetchSuspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSuspectRequest.ProtoReflect.Descriptor instead.
 func (*FetchSuspectRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{8}
+	return file_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FetchSuspectRequest) GetVdisk() uint64 {
@@ -555,6 +673,13 @@ func (x *FetchSuspectRequest) GetMinApplied() uint64 {
 	return 0
 }
 
+func (x *FetchSuspectRequest) GetVersion() *BlockVersion {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
 type FetchSuspectResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Present       bool                   `protobuf:"varint,1,opt,name=present,proto3" json:"present,omitempty"`
@@ -567,7 +692,7 @@ type FetchSuspectResponse struct {
 
 func (x *FetchSuspectResponse) Reset() {
 	*x = FetchSuspectResponse{}
-	mi := &file_peer_proto_msgTypes[9]
+	mi := &file_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +704,7 @@ func (x *FetchSuspectResponse) String() string {
 func (*FetchSuspectResponse) ProtoMessage() {}
 
 func (x *FetchSuspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[9]
+	mi := &file_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +717,7 @@ func (x *FetchSuspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSuspectResponse.ProtoReflect.Descriptor instead.
 func (*FetchSuspectResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{9}
+	return file_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FetchSuspectResponse) GetPresent() bool {
@@ -631,7 +756,7 @@ type AppliedIndexRequest struct {
 
 func (x *AppliedIndexRequest) Reset() {
 	*x = AppliedIndexRequest{}
-	mi := &file_peer_proto_msgTypes[10]
+	mi := &file_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +768,7 @@ func (x *AppliedIndexRequest) String() string {
 func (*AppliedIndexRequest) ProtoMessage() {}
 
 func (x *AppliedIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[10]
+	mi := &file_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +781,7 @@ func (x *AppliedIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedIndexRequest.ProtoReflect.Descriptor instead.
 func (*AppliedIndexRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{10}
+	return file_peer_proto_rawDescGZIP(), []int{11}
 }
 
 type AppliedIndexResponse struct {
@@ -668,7 +793,7 @@ type AppliedIndexResponse struct {
 
 func (x *AppliedIndexResponse) Reset() {
 	*x = AppliedIndexResponse{}
-	mi := &file_peer_proto_msgTypes[11]
+	mi := &file_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -680,7 +805,7 @@ func (x *AppliedIndexResponse) String() string {
 func (*AppliedIndexResponse) ProtoMessage() {}
 
 func (x *AppliedIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[11]
+	mi := &file_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -693,7 +818,7 @@ func (x *AppliedIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedIndexResponse.ProtoReflect.Descriptor instead.
 func (*AppliedIndexResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{11}
+	return file_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AppliedIndexResponse) GetApplied() uint64 {
@@ -711,7 +836,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_peer_proto_msgTypes[12]
+	mi := &file_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -723,7 +848,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[12]
+	mi := &file_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -736,22 +861,23 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{12}
+	return file_peer_proto_rawDescGZIP(), []int{13}
 }
 
 type UsageResponse struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	UsedBytes      uint64                 `protobuf:"varint,1,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
-	FreeBytes      uint64                 `protobuf:"varint,2,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
-	Fsid           string                 `protobuf:"bytes,3,opt,name=fsid,proto3" json:"fsid,omitempty"`                                                // names the host file system
-	LogToComeBytes uint64                 `protobuf:"varint,4,opt,name=log_to_come_bytes,json=logToComeBytes,proto3" json:"log_to_come_bytes,omitempty"` // of the free bytes: what the log may yet take
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	UsedBytes         uint64                 `protobuf:"varint,1,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
+	FreeBytes         uint64                 `protobuf:"varint,2,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	Fsid              string                 `protobuf:"bytes,3,opt,name=fsid,proto3" json:"fsid,omitempty"`                                                     // names the host file system
+	LogToComeBytes    uint64                 `protobuf:"varint,4,opt,name=log_to_come_bytes,json=logToComeBytes,proto3" json:"log_to_come_bytes,omitempty"`      // of the free bytes: what the log may yet take
+	UnreclaimedBlocks uint64                 `protobuf:"varint,5,opt,name=unreclaimed_blocks,json=unreclaimedBlocks,proto3" json:"unreclaimed_blocks,omitempty"` // of deleted snapshots
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *UsageResponse) Reset() {
 	*x = UsageResponse{}
-	mi := &file_peer_proto_msgTypes[13]
+	mi := &file_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -763,7 +889,7 @@ func (x *UsageResponse) String() string {
 func (*UsageResponse) ProtoMessage() {}
 
 func (x *UsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[13]
+	mi := &file_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -776,7 +902,7 @@ func (x *UsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageResponse.ProtoReflect.Descriptor instead.
 func (*UsageResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{13}
+	return file_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UsageResponse) GetUsedBytes() uint64 {
@@ -807,6 +933,13 @@ func (x *UsageResponse) GetLogToComeBytes() uint64 {
 	return 0
 }
 
+func (x *UsageResponse) GetUnreclaimedBlocks() uint64 {
+	if x != nil {
+		return x.UnreclaimedBlocks
+	}
+	return 0
+}
+
 var File_peer_proto protoreflect.FileDescriptor
 
 const file_peer_proto_rawDesc = "" +
@@ -820,39 +953,51 @@ const file_peer_proto_rawDesc = "" +
 	"\x05vdisk\x18\x01 \x01(\x04R\x05vdisk\x12\x14\n" +
 	"\x05chunk\x18\x02 \x01(\x04R\x05chunk\x12\x1d\n" +
 	"\n" +
-	"last_index\x18\x03 \x01(\x04R\tlastIndex\"S\n" +
+	"last_index\x18\x03 \x01(\x04R\tlastIndex\"k\n" +
 	"\x12FetchChunksRequest\x12+\n" +
 	"\x05after\x18\x01 \x01(\v2\x15.dfs.block.v1.ChunkIDR\x05after\x12\x10\n" +
-	"\x03max\x18\x02 \x01(\rR\x03max\"`\n" +
+	"\x03max\x18\x02 \x01(\rR\x03max\x12\x16\n" +
+	"\x06stacks\x18\x03 \x01(\bR\x06stacks\"`\n" +
 	"\x13FetchChunksResponse\x12/\n" +
 	"\x06chunks\x18\x01 \x03(\v2\x17.dfs.block.v1.ChunkInfoR\x06chunks\x12\x18\n" +
-	"\aapplied\x18\x02 \x01(\x04R\aapplied\"x\n" +
+	"\aapplied\x18\x02 \x01(\x04R\aapplied\"\xa4\x01\n" +
 	"\x11FetchChunkRequest\x12%\n" +
 	"\x02id\x18\x01 \x01(\v2\x15.dfs.block.v1.ChunkIDR\x02id\x12\x1f\n" +
 	"\vmin_applied\x18\x02 \x01(\x04R\n" +
 	"minApplied\x12\x1b\n" +
-	"\ttake_lost\x18\x03 \x01(\bR\btakeLost\"\x8f\x01\n" +
+	"\ttake_lost\x18\x03 \x01(\bR\btakeLost\x12\x16\n" +
+	"\x06layers\x18\x04 \x01(\bR\x06layers\x12\x12\n" +
+	"\x04from\x18\x05 \x01(\x04R\x04from\"\xf4\x01\n" +
 	"\x12FetchChunkResponse\x12\x1d\n" +
 	"\n" +
 	"last_index\x18\x01 \x01(\x04R\tlastIndex\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\x04R\aapplied\x12\x18\n" +
 	"\apresent\x18\x03 \x01(\fR\apresent\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\x12\x12\n" +
-	"\x04lost\x18\x05 \x01(\fR\x04lost\"`\n" +
+	"\x04lost\x18\x05 \x01(\fR\x04lost\x12\x14\n" +
+	"\x05holes\x18\x06 \x01(\fR\x05holes\x12\x14\n" +
+	"\x05birth\x18\a \x01(\x04R\x05birth\x12\x12\n" +
+	"\x04next\x18\b \x01(\x04R\x04next\x12#\n" +
+	"\rlast_deletion\x18\t \x01(\x04R\flastDeletion\"O\n" +
+	"\fBlockVersion\x12\x12\n" +
+	"\x04view\x18\x01 \x01(\x04R\x04view\x12+\n" +
+	"\x11requester_applied\x18\x02 \x01(\x04R\x10requesterApplied\"\x96\x01\n" +
 	"\x11FetchBlockRequest\x12\x14\n" +
 	"\x05vdisk\x18\x01 \x01(\x04R\x05vdisk\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\x04R\x05block\x12\x1f\n" +
 	"\vmin_applied\x18\x03 \x01(\x04R\n" +
-	"minApplied\"\\\n" +
+	"minApplied\x124\n" +
+	"\aversion\x18\x04 \x01(\v2\x1a.dfs.block.v1.BlockVersionR\aversion\"\\\n" +
 	"\x12FetchBlockResponse\x12\x18\n" +
 	"\apresent\x18\x01 \x01(\bR\apresent\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x18\n" +
-	"\aapplied\x18\x03 \x01(\x04R\aapplied\"b\n" +
+	"\aapplied\x18\x03 \x01(\x04R\aapplied\"\x98\x01\n" +
 	"\x13FetchSuspectRequest\x12\x14\n" +
 	"\x05vdisk\x18\x01 \x01(\x04R\x05vdisk\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\x04R\x05block\x12\x1f\n" +
 	"\vmin_applied\x18\x03 \x01(\x04R\n" +
-	"minApplied\"x\n" +
+	"minApplied\x124\n" +
+	"\aversion\x18\x04 \x01(\v2\x1a.dfs.block.v1.BlockVersionR\aversion\"x\n" +
 	"\x14FetchSuspectResponse\x12\x18\n" +
 	"\apresent\x18\x01 \x01(\bR\apresent\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x18\n" +
@@ -861,14 +1006,15 @@ const file_peer_proto_rawDesc = "" +
 	"\x13AppliedIndexRequest\"0\n" +
 	"\x14AppliedIndexResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\"\x0e\n" +
-	"\fUsageRequest\"\x8c\x01\n" +
+	"\fUsageRequest\"\xbb\x01\n" +
 	"\rUsageResponse\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x01 \x01(\x04R\tusedBytes\x12\x1d\n" +
 	"\n" +
 	"free_bytes\x18\x02 \x01(\x04R\tfreeBytes\x12\x12\n" +
 	"\x04fsid\x18\x03 \x01(\tR\x04fsid\x12)\n" +
-	"\x11log_to_come_bytes\x18\x04 \x01(\x04R\x0elogToComeBytes2\xec\x03\n" +
+	"\x11log_to_come_bytes\x18\x04 \x01(\x04R\x0elogToComeBytes\x12-\n" +
+	"\x12unreclaimed_blocks\x18\x05 \x01(\x04R\x11unreclaimedBlocks2\xec\x03\n" +
 	"\x04Peer\x12R\n" +
 	"\vFetchChunks\x12 .dfs.block.v1.FetchChunksRequest\x1a!.dfs.block.v1.FetchChunksResponse\x12O\n" +
 	"\n" +
@@ -891,7 +1037,7 @@ func file_peer_proto_rawDescGZIP() []byte {
 	return file_peer_proto_rawDescData
 }
 
-var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_peer_proto_goTypes = []any{
 	(*ChunkID)(nil),              // 0: dfs.block.v1.ChunkID
 	(*ChunkInfo)(nil),            // 1: dfs.block.v1.ChunkInfo
@@ -899,36 +1045,39 @@ var file_peer_proto_goTypes = []any{
 	(*FetchChunksResponse)(nil),  // 3: dfs.block.v1.FetchChunksResponse
 	(*FetchChunkRequest)(nil),    // 4: dfs.block.v1.FetchChunkRequest
 	(*FetchChunkResponse)(nil),   // 5: dfs.block.v1.FetchChunkResponse
-	(*FetchBlockRequest)(nil),    // 6: dfs.block.v1.FetchBlockRequest
-	(*FetchBlockResponse)(nil),   // 7: dfs.block.v1.FetchBlockResponse
-	(*FetchSuspectRequest)(nil),  // 8: dfs.block.v1.FetchSuspectRequest
-	(*FetchSuspectResponse)(nil), // 9: dfs.block.v1.FetchSuspectResponse
-	(*AppliedIndexRequest)(nil),  // 10: dfs.block.v1.AppliedIndexRequest
-	(*AppliedIndexResponse)(nil), // 11: dfs.block.v1.AppliedIndexResponse
-	(*UsageRequest)(nil),         // 12: dfs.block.v1.UsageRequest
-	(*UsageResponse)(nil),        // 13: dfs.block.v1.UsageResponse
+	(*BlockVersion)(nil),         // 6: dfs.block.v1.BlockVersion
+	(*FetchBlockRequest)(nil),    // 7: dfs.block.v1.FetchBlockRequest
+	(*FetchBlockResponse)(nil),   // 8: dfs.block.v1.FetchBlockResponse
+	(*FetchSuspectRequest)(nil),  // 9: dfs.block.v1.FetchSuspectRequest
+	(*FetchSuspectResponse)(nil), // 10: dfs.block.v1.FetchSuspectResponse
+	(*AppliedIndexRequest)(nil),  // 11: dfs.block.v1.AppliedIndexRequest
+	(*AppliedIndexResponse)(nil), // 12: dfs.block.v1.AppliedIndexResponse
+	(*UsageRequest)(nil),         // 13: dfs.block.v1.UsageRequest
+	(*UsageResponse)(nil),        // 14: dfs.block.v1.UsageResponse
 }
 var file_peer_proto_depIdxs = []int32{
 	0,  // 0: dfs.block.v1.FetchChunksRequest.after:type_name -> dfs.block.v1.ChunkID
 	1,  // 1: dfs.block.v1.FetchChunksResponse.chunks:type_name -> dfs.block.v1.ChunkInfo
 	0,  // 2: dfs.block.v1.FetchChunkRequest.id:type_name -> dfs.block.v1.ChunkID
-	2,  // 3: dfs.block.v1.Peer.FetchChunks:input_type -> dfs.block.v1.FetchChunksRequest
-	4,  // 4: dfs.block.v1.Peer.FetchChunk:input_type -> dfs.block.v1.FetchChunkRequest
-	6,  // 5: dfs.block.v1.Peer.FetchBlock:input_type -> dfs.block.v1.FetchBlockRequest
-	8,  // 6: dfs.block.v1.Peer.FetchSuspect:input_type -> dfs.block.v1.FetchSuspectRequest
-	10, // 7: dfs.block.v1.Peer.AppliedIndex:input_type -> dfs.block.v1.AppliedIndexRequest
-	12, // 8: dfs.block.v1.Peer.Usage:input_type -> dfs.block.v1.UsageRequest
-	3,  // 9: dfs.block.v1.Peer.FetchChunks:output_type -> dfs.block.v1.FetchChunksResponse
-	5,  // 10: dfs.block.v1.Peer.FetchChunk:output_type -> dfs.block.v1.FetchChunkResponse
-	7,  // 11: dfs.block.v1.Peer.FetchBlock:output_type -> dfs.block.v1.FetchBlockResponse
-	9,  // 12: dfs.block.v1.Peer.FetchSuspect:output_type -> dfs.block.v1.FetchSuspectResponse
-	11, // 13: dfs.block.v1.Peer.AppliedIndex:output_type -> dfs.block.v1.AppliedIndexResponse
-	13, // 14: dfs.block.v1.Peer.Usage:output_type -> dfs.block.v1.UsageResponse
-	9,  // [9:15] is the sub-list for method output_type
-	3,  // [3:9] is the sub-list for method input_type
-	3,  // [3:3] is the sub-list for extension type_name
-	3,  // [3:3] is the sub-list for extension extendee
-	0,  // [0:3] is the sub-list for field type_name
+	6,  // 3: dfs.block.v1.FetchBlockRequest.version:type_name -> dfs.block.v1.BlockVersion
+	6,  // 4: dfs.block.v1.FetchSuspectRequest.version:type_name -> dfs.block.v1.BlockVersion
+	2,  // 5: dfs.block.v1.Peer.FetchChunks:input_type -> dfs.block.v1.FetchChunksRequest
+	4,  // 6: dfs.block.v1.Peer.FetchChunk:input_type -> dfs.block.v1.FetchChunkRequest
+	7,  // 7: dfs.block.v1.Peer.FetchBlock:input_type -> dfs.block.v1.FetchBlockRequest
+	9,  // 8: dfs.block.v1.Peer.FetchSuspect:input_type -> dfs.block.v1.FetchSuspectRequest
+	11, // 9: dfs.block.v1.Peer.AppliedIndex:input_type -> dfs.block.v1.AppliedIndexRequest
+	13, // 10: dfs.block.v1.Peer.Usage:input_type -> dfs.block.v1.UsageRequest
+	3,  // 11: dfs.block.v1.Peer.FetchChunks:output_type -> dfs.block.v1.FetchChunksResponse
+	5,  // 12: dfs.block.v1.Peer.FetchChunk:output_type -> dfs.block.v1.FetchChunkResponse
+	8,  // 13: dfs.block.v1.Peer.FetchBlock:output_type -> dfs.block.v1.FetchBlockResponse
+	10, // 14: dfs.block.v1.Peer.FetchSuspect:output_type -> dfs.block.v1.FetchSuspectResponse
+	12, // 15: dfs.block.v1.Peer.AppliedIndex:output_type -> dfs.block.v1.AppliedIndexResponse
+	14, // 16: dfs.block.v1.Peer.Usage:output_type -> dfs.block.v1.UsageResponse
+	11, // [11:17] is the sub-list for method output_type
+	5,  // [5:11] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_peer_proto_init() }
@@ -942,7 +1091,7 @@ func file_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_peer_proto_rawDesc), len(file_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -33,6 +33,7 @@ type CheckpointDevice interface {
 type Device interface {
 	RedoDevice
 	CheckpointDevice
+	SnapshotSetter
 }
 
 // Applier decodes committed entries, applies them to the state machine, and gives the resulting records to the device.
@@ -58,6 +59,8 @@ type Applier struct {
 	dead     atomic.Pointer[error]
 	ended    chan struct{} // closed once dead is set or the node closes
 	end      func()        // closes ended
+
+	snapshotsChanged chan struct{} // holds a token after a snapshot was created or deleted
 }
 
 // entryOverhead is roughly the log's bytes per entry without its data.
@@ -74,7 +77,7 @@ var (
 // New resumes from the device's last checkpoint. The function fatal is called once if the replica must stop.
 func New(dev Device, log *slog.Logger, fatal func(error), closing <-chan struct{}) (*Applier, error) {
 	a := &Applier{dev: dev, log: log, fatal: fatal, closing: closing, state: blockstore.NewState(),
-		wanted: make(chan struct{}, 1), ended: make(chan struct{})}
+		wanted: make(chan struct{}, 1), ended: make(chan struct{}), snapshotsChanged: make(chan struct{}, 1)}
 	a.end = sync.OnceFunc(func() { close(a.ended) })
 	if index, meta := dev.Meta(); index > 0 {
 		st, err := blockstore.DecodeState(meta)
@@ -83,6 +86,9 @@ func New(dev Device, log *slog.Logger, fatal func(error), closing <-chan struct{
 				"be read: %w", index, err)
 		}
 		a.state = st
+	}
+	if err := SetSnapshots(dev, dev.Applied(), a.state); err != nil {
+		return nil, err
 	}
 	a.gate.closing = closing
 	a.Progress.init(dev.Applied(), closing)
@@ -181,6 +187,11 @@ func (a *Applier) command(index uint64, cmd blockstore.Command) (blockstore.Resu
 	a.mu.Unlock()
 	if stderrors.Is(res.Err, blockstore.ErrUndecodable) {
 		return res, res.Err
+	}
+	if ChangesSnapshots(&cmd) {
+		if err := a.followSnapshots(index); err != nil {
+			return res, err
+		}
 	}
 	if rec == nil {
 		a.dev.Advance(index)

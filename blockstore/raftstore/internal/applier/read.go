@@ -18,21 +18,19 @@ func (a *Applier) Read(spans []wal.Span, pause bool, read func()) (index uint64,
 	return index, a.recent.disturbed(since, spans)
 }
 
-// ChunkReader is the part of blockstore.Device that ReadChunk uses.
-type ChunkReader interface {
-	ReadChunk(id blockstore.ChunkID) (blockstore.ChunkData, []blockstore.BadBlock, error)
-}
+// LayerRead reads a chunk, or one of its layers, from the device.
+type LayerRead func() (blockstore.Layer, []blockstore.BadBlock, error)
 
-// ReadChunk reads a chunk that holds the whole entry at its LastIndex, which a copying replica will not redo.
+// ReadLayer reads a layer that holds the whole entry at its LastIndex, which a copying replica will not redo.
 // It pauses apply only if the chunk has just changed.
-func (a *Applier) ReadChunk(dev ChunkReader, id blockstore.ChunkID) (blockstore.ChunkData, []blockstore.BadBlock, error) {
+func (a *Applier) ReadLayer(read LayerRead) (blockstore.Layer, []blockstore.BadBlock, error) {
 	applied := a.Applied()
-	if c, bad, err := dev.ReadChunk(id); err != nil || c.LastIndex <= applied {
-		return c, bad, err
+	if l, bad, err := read(); err != nil || l.LastIndex <= applied {
+		return l, bad, err
 	}
 	a.exclusive.RLock()
 	defer a.exclusive.RUnlock()
-	return dev.ReadChunk(id)
+	return read()
 }
 
 // UpperBound waits for the entry being applied and returns the applied index. Nothing read from the device before

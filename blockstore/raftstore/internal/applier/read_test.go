@@ -12,7 +12,7 @@ type midEntry struct {
 	a *Applier
 }
 
-func (d midEntry) ReadChunk(blockstore.ChunkID) (c blockstore.ChunkData, _ []blockstore.BadBlock, _ error) {
+func (d midEntry) read() (c blockstore.Layer, _ []blockstore.BadBlock, _ error) {
 	c.LastIndex = 8
 	if d.a.exclusive.TryLock() {
 		d.a.exclusive.Unlock()
@@ -25,7 +25,7 @@ func (d midEntry) ReadChunk(blockstore.ChunkID) (c blockstore.ChunkData, _ []blo
 func TestChunkHoldsAllOfItsLastEntry(t *testing.T) {
 	a := new(Applier)
 	a.Progress.init(7, nil)
-	if c, _, err := a.ReadChunk(midEntry{a}, blockstore.ChunkID{}); err != nil || c.Data == nil {
+	if c, _, err := a.ReadLayer(midEntry{a}.read); err != nil || c.Data == nil {
 		t.Errorf("half of an entry is given for all of it: %v", err)
 	}
 }

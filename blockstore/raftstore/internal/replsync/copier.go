@@ -27,10 +27,11 @@ type Progress struct {
 	LastError    string // why the previous source was abandoned
 }
 
-// copyTarget is the part of blockstore.Device that receives a copy.
+// copyTarget is the part of the device that receives a copy.
 type copyTarget interface {
-	Chunks(after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, error)
-	PutChunk(c blockstore.ChunkData) error
+	applier.SnapshotSetter
+	Stacks(after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, error)
+	PutLayer(l blockstore.Layer) error
 	Follow(index uint64, rec *wal.Record, done func(blockstore.ChunkID) bool) error
 	ResetTo(index uint64, meta []byte) error
 }
@@ -153,7 +154,11 @@ func (c *Copier) run(done chan struct{}) {
 	defer c.update(func(p *Progress) { p.Active = false })
 	for finished := false; !finished; {
 		goal := c.currentGoal()
-		if err := c.mark.begin(); err != nil {
+		err := c.mark.begin()
+		if err == nil {
+			err = applier.SetSnapshots(c.dev, goal.index, goal.state)
+		}
+		if err != nil {
 			c.applier.Die(err)
 			return
 		}

@@ -20,6 +20,9 @@
 // at a crash, or whose redo is unfinished: it may also hold later bytes. So the floor is recorded before a chunk beyond
 // it is stored, and a later copy never lowers it.
 //
+// A chunk is copied with all its layers (blockstore.StackDevice). The layers lack the snapshots that the source has
+// deleted, so the floor also covers the source's last deletion.
+//
 // Raft keeps running during a copy, and the replica votes and stores entries. A source that has lost power is
 // unreadable until there is a leader, whose election may need the vote of the copying replica.
 //
@@ -27,6 +30,7 @@
 //
 // A damaged block is replaced by another replica's verified copy, by any content that matches its checksum, or by the
 // result of the redo on which a majority agrees. A block without such a replacement stays an error.
+// A request names the version of the block, so that no later bytes get into a snapshot (Source.viewFor).
 //
 // # Locks
 //

@@ -54,6 +54,9 @@ func (c *pull) followEntry(l *raft.Log) error {
 	if stderrors.Is(res.Err, blockstore.ErrUndecodable) {
 		return res.Err
 	}
+	if applier.ChangesSnapshots(&cmd) {
+		return applier.SetSnapshots(c.copier.dev, l.Index, c.goal.state)
+	}
 	if rec == nil {
 		return nil
 	}

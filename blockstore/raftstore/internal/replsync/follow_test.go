@@ -43,7 +43,7 @@ func TestFollowingFails(t *testing.T) {
 		"input/output": {func(r *testReplica, _ *pull, _ uint64) {
 			r.Copier.mark.commit = func(func() error) error { return syscall.EIO }
 		}, true},
-		"the device failed": {func(r *testReplica, _ *pull, _ uint64) { r.Copier.dev = cannotFollow{r.dev} }, true},
+		"the device failed": {func(r *testReplica, _ *pull, _ uint64) { r.Copier.dev = cannotFollow{r.Copier.dev} }, true},
 		"decode": {func(r *testReplica, p *pull, last uint64) {
 			must(t, r.Copier.stores.Entries.StoreLog(&raft.Log{Index: last + 1, Term: 1, Data: []byte("x")}))
 			p.goal.index, r.Copier.deferred = last, last+1

@@ -24,6 +24,8 @@ type PeerUsage struct {
 	FSID string // identifies the host file system; replicas with the same one share its free space
 	// LogToCome is how much of Free the log and the device's double-write area may still take.
 	LogToCome uint64
+	// Unreclaimed is the number of blocks of deleted snapshots that the replica still stores.
+	Unreclaimed uint64
 }
 
 // PeerFetcher reads from other replicas; addr is a node's host:port. Package blockrpc implements it over gRPC. Only

@@ -3,7 +3,6 @@ package replsync
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"dfs/blockstore"
@@ -19,11 +18,11 @@ const LostAfter = 30 * time.Second
 
 // sources is the copier's access to the other replicas.
 type sources struct {
-	fetcher       PeerFetcher
-	fetchWithLost fetchChunk
-	discovery     *identity.Discovery
-	leader        func() string
-	peers         func() []string
+	fetcher   PeerFetcher
+	layers    LayerFetcher
+	discovery *identity.Discovery
+	leader    func() string
+	peers     func() []string
 }
 
 // list returns the addresses to try: the leader's, the known members', then the manifest's. The latter two may be out
@@ -126,7 +125,7 @@ func (c *pull) run(ctx context.Context) error {
 func (c *pull) list(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
-	page, applied, err := c.copier.sources.fetcher.FetchChunks(ctx, c.source, c.work.listed, pullPage)
+	page, applied, err := c.copier.sources.layers.FetchStacks(ctx, c.source, c.work.listed, pullPage)
 	if err == nil {
 		err = c.noteApplied(applied)
 	}
@@ -146,7 +145,7 @@ func (c *pull) list(ctx context.Context) error {
 	for id, last := range local { // the source no longer has these
 		gone := emptyChunk(id)
 		gone.LastIndex = max(last, c.goal.index)
-		if err := c.put(gone); err != nil {
+		if err := c.put(blockstore.Layer{ChunkData: gone}); err != nil {
 			return err
 		}
 	}
@@ -235,7 +234,7 @@ func (c *pull) noteApplied(applied uint64) error {
 func (c *pull) localChunks(after *blockstore.ChunkID, page []blockstore.ChunkInfo) (map[blockstore.ChunkID]uint64, error) {
 	local := make(map[blockstore.ChunkID]uint64)
 	for {
-		list, err := c.copier.dev.Chunks(after, pullPage)
+		list, err := c.copier.dev.Stacks(after, pullPage)
 		if err != nil {
 			return nil, err
 		}
@@ -252,97 +251,6 @@ func (c *pull) localChunks(after *blockstore.ChunkID, page []blockstore.ChunkInf
 	}
 }
 
-// fetch fetches the chunks in parallel and stores them.
-func (c *pull) fetch(ctx context.Context, want []blockstore.ChunkID) error {
-	ctx, cancel := context.WithCancel(ctx)
-	out := make(chan fetched)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
-	c.startFetching(ctx, &wg, want, out)
-	for range want {
-		var f fetched
-		select {
-		case f = <-out:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		if f.err != nil {
-			return f.err
-		}
-		c.applied = max(c.applied, f.applied)
-		if err := c.noteFloor(f.chunk.LastIndex); err != nil {
-			return err
-		}
-		if err := c.put(f.chunk); err != nil {
-			return err
-		}
-		c.copier.update(func(p *Progress) {
-			p.ChunksDone++
-			p.ChunksPulled++
-			p.Bytes += uint64(len(f.chunk.Data))
-		})
-	}
-	return nil
-}
-
-// fetched is a source's reply for one chunk.
-type fetched struct {
-	chunk   blockstore.ChunkData
-	applied uint64
-	err     error
-}
-
-// startFetching fetches the chunks in parallel into out, until ctx ends.
-func (c *pull) startFetching(ctx context.Context, wg *sync.WaitGroup, want []blockstore.ChunkID, out chan<- fetched) {
-	ids := make(chan blockstore.ChunkID)
-	for range min(c.copier.limits.CatchUpParallel, len(want)) {
-		wg.Go(func() {
-			for id := range ids {
-				var f fetched
-				f.chunk, f.applied, f.err = c.fetchOne(ctx, id)
-				select {
-				case out <- f:
-				case <-ctx.Done():
-				}
-			}
-		})
-	}
-	wg.Go(func() {
-		defer close(ids)
-		for _, id := range want {
-			select {
-			case ids <- id:
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
-}
-
-func (c *pull) fetchOne(ctx context.Context, id blockstore.ChunkID) (blockstore.ChunkData, uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
-	defer cancel()
-	fetch := c.copier.sources.fetcher.FetchChunk
-	if c.takeLost {
-		fetch = c.copier.sources.fetchWithLost
-	}
-	chunk, applied, err := fetch(ctx, c.source, id, c.goal.index)
-	if err == nil && chunk.ChunkID != id {
-		err = errors.New(errors.KindCorrupt, "asked for chunk %v, got %v", id, chunk.ChunkID)
-	}
-	if err == nil && len(chunk.Lost) > 0 {
-		c.copier.log.Error("blocks are copied as damaged: no replica gave a good copy", "vdisk", id.VDisk, "chunk",
-			id.Chunk, "source", c.source)
-	}
-	if err == nil && len(chunk.Data)+len(chunk.Lost) == 0 {
-		last := chunk.LastIndex
-		chunk = emptyChunk(id)
-		chunk.LastIndex = last
-	}
-	return chunk, applied, err
-}
-
 // noteFloor must precede storing a chunk that changed at index. It rarely writes, because it records the source's
 // applied index and few chunks change after that.
 func (c *pull) noteFloor(index uint64) error {
@@ -354,8 +262,8 @@ func (c *pull) noteFloor(index uint64) error {
 	return err
 }
 
-func (c *pull) put(chunk blockstore.ChunkData) error {
-	if err := c.copier.dev.PutChunk(chunk); err != nil {
+func (c *pull) put(chunk blockstore.Layer) error {
+	if err := c.copier.dev.PutLayer(chunk); err != nil {
 		// KindInvalid blames the source's data. Anything else is the local disk.
 		c.local = !errors.Is(err, errors.KindInvalid)
 		return errors.New(errors.KindOf(err), "cannot put chunk %v: %w", chunk.ChunkID, err)

@@ -19,29 +19,37 @@ import (
 // Retries is how often a read is repeated after a repair or a concurrent change.
 const Retries = 3
 
-// repairTarget is the part of blockstore.Device that repairs use.
+// repairTarget is the part of the device that repairs use.
 type repairTarget interface {
-	Read(span wal.Span, dst, present []byte) (bad []blockstore.BadBlock, err error)
+	At(v blockstore.View) blockstore.ViewReader
 	Fits(bad blockstore.BadBlock, data []byte) bool
 	Repair(bad blockstore.BadBlock, data []byte, present bool) (done bool, err error)
 	Sync() error
 }
 
+// version names a block in one view. Snapshots may hold other versions of the same block.
+type version struct {
+	wal.Addr
+	view blockstore.View
+}
+
+func versionOf(b blockstore.BadBlock) version { return version{b.Addr, b.View} }
+
 // Repairer replaces damaged blocks with other replicas' copies. One goroutine at a time repairs a given block.
 type Repairer struct {
-	node     blockstore.NodeID
-	dev      repairTarget
-	fetcher  PeerFetcher
-	suspects SuspectFetcher // may be nil
-	peers    func() []string
-	applier  *applier.Applier
-	copier   *Copier
-	log      *slog.Logger
+	node    blockstore.NodeID
+	dev     repairTarget
+	fetcher PeerFetcher
+	layers  LayerFetcher
+	peers   func() []string
+	applier *applier.Applier
+	copier  *Copier
+	log     *slog.Logger
 
 	found, repaired, failed atomic.Uint64
 
 	mu   sync.Mutex
-	busy map[wal.Addr]chan struct{} // closed when that block's repair ends
+	busy map[version]chan struct{} // closed when that block's repair ends
 
 	syncing  sync.RWMutex // shared by repairs, exclusive for a sync
 	unsynced atomic.Bool  // there was a repair since the last sync
@@ -63,7 +71,7 @@ const repairTimeout = 10 * time.Second // of one request
 
 // RepairAll repairs bad blocks, or returns the error of one that has no good copy. The caller reads the blocks again.
 func (r *Repairer) RepairAll(ctx context.Context, bad []blockstore.BadBlock) error {
-	lost := map[wal.Addr]error{}
+	lost := map[version]error{}
 	r.repairEach(ctx, bad, lost)
 	for _, err := range lost {
 		return err
@@ -76,13 +84,13 @@ const repairsAtOnce = 64
 
 // repairEach repairs the bad blocks that are not in lost, and adds those without a good copy to lost. It returns the
 // number of blocks that must be read again to know whether they are good.
-func (r *Repairer) repairEach(ctx context.Context, bad []blockstore.BadBlock, lost map[wal.Addr]error) (unresolved int) {
+func (r *Repairer) repairEach(ctx context.Context, bad []blockstore.BadBlock, lost map[version]error) (unresolved int) {
 	var g errgroup.Group
 	g.SetLimit(repairsAtOnce)
 	var mu sync.Mutex
 	for _, b := range bad {
 		mu.Lock()
-		known := lost[b.Addr] != nil
+		known := lost[versionOf(b)] != nil
 		mu.Unlock()
 		if known {
 			continue
@@ -92,7 +100,7 @@ func (r *Repairer) repairEach(ctx context.Context, bad []blockstore.BadBlock, lo
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				lost[b.Addr] = err
+				lost[versionOf(b)] = err
 			} else if !done {
 				unresolved++
 			}
@@ -107,7 +115,7 @@ func (r *Repairer) repairEach(ctx context.Context, bad []blockstore.BadBlock, lo
 // may be good now, or its chunk may have changed during the repair.
 func (r *Repairer) repair(ctx context.Context, b blockstore.BadBlock) (done bool, err error) {
 	r.mu.Lock()
-	if other := r.busy[b.Addr]; other != nil {
+	if other := r.busy[versionOf(b)]; other != nil {
 		r.mu.Unlock()
 		select {
 		case <-other:
@@ -117,14 +125,14 @@ func (r *Repairer) repair(ctx context.Context, b blockstore.BadBlock) (done bool
 		}
 	}
 	if r.busy == nil {
-		r.busy = make(map[wal.Addr]chan struct{})
+		r.busy = make(map[version]chan struct{})
 	}
 	mine := make(chan struct{})
-	r.busy[b.Addr] = mine
+	r.busy[versionOf(b)] = mine
 	r.mu.Unlock()
 	done, err = r.repairFromPeers(ctx, b)
 	r.mu.Lock()
-	delete(r.busy, b.Addr)
+	delete(r.busy, versionOf(b))
 	r.mu.Unlock()
 	close(mine)
 	return done, err
@@ -140,7 +148,7 @@ func (r *Repairer) repairFromPeers(ctx context.Context, b blockstore.BadBlock) (
 	actx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	for a := range r.askPeers(actx, func(ctx context.Context, addr string) (PeerBlock, error) {
-		p, err := r.fetcher.FetchBlock(ctx, addr, b.Addr, b.LastIndex)
+		p, err := r.layers.FetchVersion(ctx, addr, r.request(b, false))
 		if err == nil && r.beyondHold(b, p) {
 			err = r.checkUnchanged(ctx, addr, b)
 		}
@@ -169,9 +177,13 @@ func (r *Repairer) repairFromPeers(ctx context.Context, b blockstore.BadBlock) (
 		"good copy: %w", b.Block, b.VDisk, r.node, last)
 }
 
+func (r *Repairer) request(b blockstore.BadBlock, suspect bool) VersionRequest {
+	return VersionRequest{Block: b.Addr, View: b.View, LastIndex: b.LastIndex, Applied: r.applier.Applied(), Suspect: suspect}
+}
+
 // beyondHold reports whether apply is held and p may be newer than the held index.
 func (r *Repairer) beyondHold(b blockstore.BadBlock, p PeerBlock) bool {
-	return r.applier.Held() && p.Applied > r.applier.Applied() && !r.dev.Fits(b, p.Data)
+	return b.View == blockstore.Live && r.applier.Held() && p.Applied > r.applier.Applied() && !r.dev.Fits(b, p.Data)
 }
 
 // checkUnchanged fails if the replica at addr has changed b's chunk after b's last index.
@@ -253,7 +265,7 @@ func (r *Repairer) tryRepair(b blockstore.BadBlock, p PeerBlock, from string) (d
 func (r *Repairer) agreeOnSuspect(ctx context.Context, b blockstore.BadBlock) bool {
 	var present [1]byte
 	mine := make([]byte, wal.BlockSize)
-	bad, err := r.dev.Read(wal.Span{VDisk: b.VDisk, Block: b.Block, Count: 1}, mine, present[:])
+	bad, err := r.dev.At(b.View).Read(wal.Span{VDisk: b.VDisk, Block: b.Block, Count: 1}, mine, present[:])
 	if err != nil {
 		return false
 	}
@@ -271,13 +283,10 @@ func (r *Repairer) agreeOnSuspect(ctx context.Context, b blockstore.BadBlock) bo
 	if b.Suspect && vote(mine) {
 		return true
 	}
-	if r.suspects == nil {
-		return false
-	}
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	for a := range r.askPeers(ctx, func(ctx context.Context, addr string) (PeerBlock, error) {
-		return r.suspects.FetchSuspect(ctx, addr, b.Addr, b.LastIndex)
+		return r.layers.FetchVersion(ctx, addr, r.request(b, true))
 	}) {
 		p := a.block
 		if a.err != nil || !p.Present || len(p.Data) != wal.BlockSize {

@@ -8,6 +8,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/blockstore/raftstore/internal/layered"
 	"dfs/blockstore/raftstore/internal/raftlog"
 )
 
@@ -57,19 +58,20 @@ func New(life context.Context, cfg Config) (*Replica, error) {
 	if mark != nil {
 		cfg.Applier.Progress.RaiseCopyFloor(mark.Floor)
 	}
-	node, opt := cfg.Discovery.Self.Record().Node, resolveOptional(cfg.Device, cfg.Fetcher)
-	copier := &Copier{life: life, dev: cfg.Device, incomplete: opt.incomplete, applier: cfg.Applier, stores: cfg.Stores,
+	node, opt := cfg.Discovery.Self.Record().Node, resolveOptional(cfg.Device)
+	dev, layers := layered.Of(cfg.Device), layerFetcherOf(cfg.Fetcher)
+	copier := &Copier{life: life, dev: dev, incomplete: opt.incomplete, applier: cfg.Applier, stores: cfg.Stores,
 		limits: cfg.Limits, log: cfg.Logger, mark: markFile{dir: cfg.Dir, commit: cfg.Commit, current: mark},
-		sources: sources{fetcher: cfg.Fetcher, fetchWithLost: opt.fetchWithLost, discovery: cfg.Discovery,
+		sources: sources{fetcher: cfg.Fetcher, layers: layers, discovery: cfg.Discovery,
 			leader: cfg.LeaderAddress, peers: cfg.PeerAddresses}}
-	repairer := &Repairer{node: node, dev: cfg.Device, fetcher: cfg.Fetcher, suspects: opt.suspectFetcher,
+	repairer := &Repairer{node: node, dev: dev, fetcher: cfg.Fetcher, layers: layers,
 		peers: cfg.PeerAddresses, applier: cfg.Applier, copier: copier, log: cfg.Logger}
 	return &Replica{
 		Copier:   copier,
 		Repairer: repairer,
-		Scrubber: &Scrubber{dev: cfg.Device, suspects: opt.suspectLister, repairer: repairer, waitReadable: cfg.WaitReadable,
+		Scrubber: &Scrubber{dev: dev, suspects: opt.suspectLister, repairer: repairer, waitReadable: cfg.WaitReadable,
 			limits: cfg.Limits, log: cfg.Logger},
-		Source: &Source{node: node, dev: cfg.Device, applier: cfg.Applier, hold: &cfg.Stores.Hold, copier: copier,
+		Source: &Source{node: node, dev: dev, applier: cfg.Applier, hold: &cfg.Stores.Hold, copier: copier,
 			repairer: repairer, waitReadable: cfg.WaitReadable},
 	}, nil
 }
@@ -86,35 +88,23 @@ func (r *Replica) Run(ctx context.Context) {
 	r.Scrubber.loop(ctx)
 }
 
-// optional holds what a device or a fetcher may offer beyond its interface.
+// optional holds what a device may offer beyond its interface.
 type optional struct {
-	incomplete     func() bool    // never nil
-	fetchWithLost  fetchChunk     // never nil; FetchChunk if the fetcher is no LostFetcher
-	suspectLister  suspectLister  // may be nil
-	suspectFetcher SuspectFetcher // may be nil
+	incomplete    func() bool   // never nil
+	suspectLister suspectLister // may be nil
 }
-
-type fetchChunk func(ctx context.Context, addr string, id blockstore.ChunkID,
-	minApplied uint64) (blockstore.ChunkData, uint64, error)
 
 // suspectLister is a device that lists the blocks which the redo found damaged.
 type suspectLister interface {
 	Suspects(max int) ([]blockstore.BadBlock, error)
 }
 
-// resolveOptional makes all type assertions for optional interfaces. The fetcher may be nil.
-func resolveOptional(dev blockstore.Device, fetcher PeerFetcher) optional {
+func resolveOptional(dev blockstore.Device) optional {
 	o := optional{incomplete: func() bool { return false }}
 	if d, ok := dev.(interface{ Incomplete() bool }); ok {
 		o.incomplete = d.Incomplete
 	}
-	if f, ok := fetcher.(LostFetcher); ok {
-		o.fetchWithLost = f.FetchWithLost
-	} else if fetcher != nil {
-		o.fetchWithLost = fetcher.FetchChunk
-	}
 	o.suspectLister, _ = dev.(suspectLister)
-	o.suspectFetcher, _ = fetcher.(SuspectFetcher)
 	return o
 }
 
@@ -124,5 +114,5 @@ func CopyUnfinished(dir string, dev blockstore.Device, lastIndex uint64) (bool, 
 	if err != nil {
 		return false, err
 	}
-	return resolveOptional(dev, nil).incomplete() || mark != nil && (mark.Copying || mark.Floor > lastIndex), nil
+	return resolveOptional(dev).incomplete() || mark != nil && (mark.Copying || mark.Floor > lastIndex), nil
 }

@@ -16,6 +16,7 @@ import (
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/blockstore/raftstore/internal/layered"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/wal"
 	"dfs/wal/seglog"
@@ -57,7 +58,7 @@ func newTestReplica(t *testing.T) *testReplica {
 	must(t, err)
 	t.Cleanup(func() { must(t, stderrors.Join(stores.Close(), dev.Close())) })
 	r := &testReplica{dev: dev, source: new(fixedSource), fatal: make(chan error, 1)}
-	a, err := applier.New(dev, log, func(err error) { r.fatal <- err }, t.Context().Done())
+	a, err := applier.New(layered.Of(dev), log, func(err error) { r.fatal <- err }, t.Context().Done())
 	must(t, err)
 	commit := func(change func() error) error { return change() }
 	r.Replica, err = New(t.Context(), Config{Dir: dir, Device: dev, Fetcher: r.source, Applier: a, Stores: stores, Logger: log,
@@ -96,7 +97,7 @@ func (r *testReplica) newPull(t *testing.T, from, to uint64) *pull {
 func TestOptionalInterfaces(t *testing.T) {
 	r := newTestReplica(t)
 	must(t, r.dev.PutChunk(emptyChunk(blockstore.ChunkID{VDisk: 7})))
-	if o := resolveOptional(r.dev, r.source); !o.incomplete() || o.suspectLister == nil {
+	if o := resolveOptional(r.dev); !o.incomplete() || o.suspectLister == nil {
 		t.Errorf("incomplete: %v, suspects: %v", o.incomplete(), o.suspectLister)
 	}
 }

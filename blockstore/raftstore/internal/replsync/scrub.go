@@ -96,14 +96,14 @@ func (s *Scrubber) Scrub(ctx context.Context, bytesPerSecond int64, progress fun
 // scrubNext verifies the next batch of chunks, and repeats that while a repair leaves a block unresolved.
 func (s *Scrubber) scrubNext(ctx context.Context, after *blockstore.ChunkID,
 	sum *ScrubProgress) (next *blockstore.ChunkID, err error) {
-	found, lost := map[wal.Addr]bool{}, map[wal.Addr]error{}
+	found, lost := map[version]bool{}, map[version]error{}
 	for try := 0; ; try++ {
 		bad, next, err := s.dev.ScrubNext(after, scrubChunks)
 		if err != nil {
 			return nil, err
 		}
 		for _, b := range bad {
-			found[b.Addr] = true
+			found[versionOf(b)] = true
 		}
 		unresolved := s.repairer.repairEach(ctx, bad, lost)
 		if unresolved > 0 && try < Retries {
@@ -156,7 +156,7 @@ func (s *Scrubber) repairSuspects(ctx context.Context) {
 		if err != nil || len(bad) == 0 {
 			return
 		}
-		lost := map[wal.Addr]error{}
+		lost := map[version]error{}
 		unresolved := s.repairer.repairEach(ctx, bad, lost)
 		failed := len(lost)
 		if failed+unresolved == 0 {

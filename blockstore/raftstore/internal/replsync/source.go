@@ -8,15 +8,15 @@ import (
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/errors"
-	"dfs/wal"
 )
 
-// sourceDevice is the part of blockstore.Device that serves other replicas.
+// sourceDevice is the part of the device that serves other replicas.
 type sourceDevice interface {
-	applier.ChunkReader
-	Chunks(after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, error)
-	Read(span wal.Span, dst, present []byte) (bad []blockstore.BadBlock, err error)
-	Peek(a wal.Addr, dst []byte) (present bool, err error)
+	Chunks(after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, error)
+	ReadChunk(id blockstore.ChunkID) (blockstore.ChunkData, []blockstore.BadBlock, error)
+	Stacks(after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, error)
+	ReadLayer(id blockstore.ChunkID, from blockstore.View) (blockstore.Layer, []blockstore.BadBlock, error)
+	At(v blockstore.View) blockstore.ViewReader
 }
 
 // Source is the serving side of PeerFetcher. While others list and fetch chunks, it defers log compaction.
@@ -34,12 +34,21 @@ type Source struct {
 const chunksPageMax = 4096
 
 // Chunks serves PeerFetcher.FetchChunks.
-func (s *Source) Chunks(ctx context.Context, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
+func (s *Source) Chunks(ctx context.Context, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error) {
+	return s.list(ctx, func() ([]blockstore.ChunkInfo, error) { return s.dev.Chunks(after, min(limit, chunksPageMax)) })
+}
+
+// Stacks serves LayerFetcher.FetchStacks.
+func (s *Source) Stacks(ctx context.Context, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error) {
+	return s.list(ctx, func() ([]blockstore.ChunkInfo, error) { return s.dev.Stacks(after, min(limit, chunksPageMax)) })
+}
+
+func (s *Source) list(ctx context.Context, page func() ([]blockstore.ChunkInfo, error)) ([]blockstore.ChunkInfo, uint64, error) {
 	if err := s.waitReadable(ctx, 0); err != nil {
 		return nil, 0, err
 	}
 	s.hold.Renew()
-	list, err := s.dev.Chunks(after, min(max, chunksPageMax))
+	list, err := page()
 	if err != nil {
 		return nil, 0, err
 	}
@@ -49,33 +58,51 @@ func (s *Source) Chunks(ctx context.Context, after *blockstore.ChunkID, max int)
 // Chunk serves PeerFetcher.FetchChunk, or LostFetcher.FetchWithLost if withLost is set.
 func (s *Source) Chunk(ctx context.Context, id blockstore.ChunkID, minApplied uint64,
 	withLost bool) (blockstore.ChunkData, uint64, error) {
-	if err := s.waitReadable(ctx, minApplied); err != nil {
-		return blockstore.ChunkData{}, 0, err
+	q := LayerRequest{Chunk: id, MinApplied: minApplied, WithLost: withLost}
+	l, err := s.verifiedLayer(ctx, q, func() (blockstore.Layer, []blockstore.BadBlock, error) {
+		c, bad, err := s.dev.ReadChunk(id)
+		return blockstore.Layer{ChunkData: c}, bad, err
+	})
+	return l.ChunkData, l.Applied, err
+}
+
+// Layer serves LayerFetcher.FetchLayer.
+func (s *Source) Layer(ctx context.Context, q LayerRequest) (PeerLayer, error) {
+	return s.verifiedLayer(ctx, q, func() (blockstore.Layer, []blockstore.BadBlock, error) {
+		return s.dev.ReadLayer(q.Chunk, q.From)
+	})
+}
+
+// verifiedLayer reads a layer and has its damaged blocks repaired.
+func (s *Source) verifiedLayer(ctx context.Context, q LayerRequest, read applier.LayerRead) (PeerLayer, error) {
+	if err := s.waitReadable(ctx, q.MinApplied); err != nil {
+		return PeerLayer{}, err
 	}
 	s.hold.Renew()
-	lost := map[wal.Addr]error{}
+	lost := map[version]error{}
 	for try := 0; ; try++ {
-		c, bad, err := s.applier.ReadChunk(s.dev, id)
+		l, bad, err := s.applier.ReadLayer(read)
 		if err == nil {
 			err = s.repairer.sync() // the caller may overwrite the copies that the repairs came from
 		}
 		if err != nil {
-			return blockstore.ChunkData{}, 0, err
+			return PeerLayer{}, err
 		}
-		needsRepair := func(b blockstore.BadBlock) bool { return !withLost || lost[b.Addr] == nil }
+		needsRepair := func(b blockstore.BadBlock) bool { return !q.WithLost || lost[versionOf(b)] == nil }
 		if !slices.ContainsFunc(bad, needsRepair) {
-			c.Lost = bitmapOf(bad, id)
-			return c, s.applier.UpperBound(), nil
+			out := PeerLayer{Layer: l}
+			out.Lost = bitmapOf(bad, q.Chunk)
+			s.applier.Paused(func(st *blockstore.State) { out.Applied, out.LastDeletion = s.applier.Applied(), st.LastDeletion() })
+			return out, nil
 		}
 		if try == Retries {
-			return blockstore.ChunkData{}, 0, errors.New(errors.KindCorrupt,
-				"chunk %v is damaged on node %s: copy it from another", id, s.node)
+			return PeerLayer{}, errors.New(errors.KindCorrupt, "chunk %v is damaged on node %s: copy it from another", q.Chunk, s.node)
 		}
 		clear(lost)
 		s.repairer.repairEach(ctx, bad, lost)
 		for _, err := range lost {
-			if !withLost || ctx.Err() != nil {
-				return blockstore.ChunkData{}, 0, err
+			if !q.WithLost || ctx.Err() != nil {
+				return PeerLayer{}, err
 			}
 		}
 	}
@@ -93,54 +120,6 @@ func bitmapOf(bad []blockstore.BadBlock, id blockstore.ChunkID) []byte {
 		out[i/8] |= 1 << (i % 8)
 	}
 	return out
-}
-
-// Suspect serves SuspectFetcher.FetchSuspect.
-func (s *Source) Suspect(ctx context.Context, a wal.Addr, minApplied uint64) (PeerBlock, error) {
-	if !s.copier.replacing() {
-		b, err := s.block(ctx, a, minApplied, true)
-		if !errors.Is(err, errors.KindCorrupt) {
-			return b, err
-		}
-	}
-	data := make([]byte, wal.BlockSize)
-	present, err := s.dev.Peek(a, data)
-	if !present {
-		data = nil
-	}
-	return PeerBlock{Unproven: true, Present: present, Data: data}, err
-}
-
-// Block serves PeerFetcher.FetchBlock. A block that is damaged here too is KindCorrupt, so that replicas do not ask
-// each other in circles. Only agreeOnSuspect is tried, whose requests go to Suspect and cause no further ones.
-func (s *Source) Block(ctx context.Context, a wal.Addr, minApplied uint64) (PeerBlock, error) {
-	return s.block(ctx, a, minApplied, false)
-}
-
-func (s *Source) block(ctx context.Context, a wal.Addr, minApplied uint64, suspect bool) (PeerBlock, error) {
-	if err := s.waitReadable(ctx, minApplied); err != nil {
-		return PeerBlock{}, err
-	}
-	b := PeerBlock{Applied: s.applier.Applied()}
-	var present [1]byte
-	data := make([]byte, wal.BlockSize)
-	for agreed := false; ; agreed = true {
-		bad, err := s.dev.Read(wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}, data, present[:])
-		if err != nil {
-			return PeerBlock{}, err
-		}
-		if len(bad) == 0 || suspect && bad[0].Suspect {
-			break
-		}
-		if agreed || suspect || !s.repairer.agreeOnSuspect(ctx, bad[0]) {
-			return PeerBlock{}, errors.New(errors.KindCorrupt, "block %d of vdisk %d is damaged on node %s, too",
-				a.Block, a.VDisk, s.node)
-		}
-	}
-	if b.Present = present[0]&1 != 0; b.Present {
-		b.Data = data
-	}
-	return b, nil
 }
 
 // Applied serves PeerFetcher.AppliedIndex.
