@@ -92,7 +92,7 @@ Try it on this machine:  dfs dev ./mnt`,
 	for group, commands := range map[string][]*cobra.Command{
 		"run":     {newServerCommand(), newDevCommand(), newMountCommand(), newUmountCommand(), newInstallHelpersCommand()},
 		"files":   fileCommands(),
-		"operate": operatorCommands(),
+		"operate": append(operatorCommands(), newTokenCommand(), newCertCommand()),
 	} {
 		for _, c := range commands {
 			c.GroupID = group

@@ -12,6 +12,7 @@ import (
 
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/clusterpb"
+	"dfs/internal/wire/enrolpb"
 	"dfs/internal/wire/errpb"
 	"dfs/internal/wire/filepb"
 	"dfs/internal/wire/lockpb"
@@ -19,6 +20,7 @@ import (
 )
 
 var files = []protoreflect.FileDescriptor{
+	enrolpb.File_enrol_proto,
 	blockpb.File_block_proto, blockpb.File_peer_proto, blockpb.File_admin_proto, clusterpb.File_cluster_proto,
 	errpb.File_err_proto, filepb.File_file_proto, filepb.File_check_proto, lockpb.File_lock_proto,
 	upgradepb.File_upgrade_proto,

@@ -18,13 +18,21 @@ const (
 	TokenRetention = 24 * time.Hour
 )
 
-// AddToken records a new token and returns it without addresses. If the list is full, a spent token makes room.
-func (r *Roster) AddToken(g Grant, uses int, ttl time.Duration, creator string, now time.Time) (token.Token, error) {
+// CheckTokenLimits returns an error of KindInvalid unless a token can have that many uses and last that long.
+func CheckTokenLimits(uses int, ttl time.Duration) error {
 	switch {
 	case uses < 1 || uses > UsesMax:
-		return token.Token{}, errors.New(errors.KindInvalid, "a token cannot have %d uses: give 1 to %d", uses, UsesMax)
+		return errors.New(errors.KindInvalid, "a token cannot have %d uses: give 1 to %d", uses, UsesMax)
 	case ttl < time.Second || ttl > TTLMax:
-		return token.Token{}, errors.New(errors.KindInvalid, "a token cannot last %v: give 1s to 365d, such as 1h", ttl)
+		return errors.New(errors.KindInvalid, "a token cannot last %v: give 1s to 365d, such as 1h", ttl)
+	}
+	return nil
+}
+
+// AddToken records a new token and returns it without addresses. If the list is full, a spent token makes room.
+func (r *Roster) AddToken(g Grant, uses int, ttl time.Duration, creator string, now time.Time) (token.Token, error) {
+	if err := CheckTokenLimits(uses, ttl); err != nil {
+		return token.Token{}, err
 	}
 	if err := g.Identity(r.Cluster, "new").Validate(); err != nil {
 		return token.Token{}, err

@@ -1,0 +1,127 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"dfs/internal/errors"
+	"dfs/internal/wire/enrolpb"
+)
+
+// Grant is what the holder of a certificate may do.
+type Grant struct {
+	Role string `json:"role"` // node, admin, mount, client or monitor
+
+	// The remaining fields are for the role client only.
+	UID      uint32   `json:"uid"`
+	GID      uint32   `json:"gid"`
+	Groups   []uint32 `json:"groups,omitempty"`  // supplementary groups
+	Subtree  string   `json:"subtree,omitempty"` // a clean absolute path; "" is the whole file system
+	ReadOnly bool     `json:"read_only,omitempty"`
+}
+
+// TokenOptions describes a new token.
+type TokenOptions struct {
+	Grant
+	TTL  time.Duration // zero means one hour
+	Uses int           // how many machines may enrol with it; zero means one
+}
+
+// Token is the cluster's record of a token. It does not hold the secret.
+type Token struct {
+	ID string `json:"id"`
+	Grant
+	State   string    `json:"state"`   // valid, used or expired
+	Creator string    `json:"creator"` // name of the identity that created it
+	Expires time.Time `json:"expires"`
+	Uses    int       `json:"uses"` // allowed
+	Used    int       `json:"used"`
+}
+
+// CreateToken returns a new token, which is a secret. Like the other calls about tokens and certificates, it fails on
+// a cluster without TLS (KindNotSupported).
+func (c *Client) CreateToken(ctx context.Context, opt TokenOptions) (line string, err error) {
+	request := &enrolpb.CreateTokenRequest{
+		Grant: &enrolpb.Grant{
+			Role: opt.Role, Uid: opt.UID, Gid: opt.GID, Groups: opt.Groups, Subtree: opt.Subtree, ReadOnly: opt.ReadOnly},
+		TtlNanos: int64(cmp.Or(opt.TTL, time.Hour)), Uses: int64(cmp.Or(opt.Uses, 1)),
+	}
+	// A repeated call may leave a second token, whose secret nobody has.
+	err = c.atIssuer(ctx, func(ctx context.Context, leader enrolpb.EnrolmentClient) error {
+		reply, err := leader.CreateToken(ctx, request)
+		line = reply.GetToken()
+		return err
+	})
+	return line, err
+}
+
+// Tokens lists the tokens by their expiry. A token stays listed for a day after it has expired.
+func (c *Client) Tokens(ctx context.Context) ([]Token, error) {
+	var reply *enrolpb.ListTokensResponse
+	err := c.atIssuer(ctx, func(ctx context.Context, leader enrolpb.EnrolmentClient) (err error) {
+		reply, err = leader.ListTokens(ctx, &enrolpb.ListTokensRequest{})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	tokens := []Token{}
+	for _, t := range reply.GetTokens() {
+		state := "valid"
+		if t.GetUsed() >= t.GetUses() {
+			state = "used"
+		} else if t.GetExpired() {
+			state = "expired"
+		}
+		tokens = append(tokens, Token{
+			ID: t.GetId(), Grant: grantOf(t.GetGrant()), State: state, Creator: t.GetCreator(),
+			Expires: time.Unix(t.GetExpires(), 0).UTC(), Uses: int(t.GetUses()), Used: int(t.GetUsed()),
+		})
+	}
+	slices.SortStableFunc(tokens, func(a, b Token) int { return a.Expires.Compare(b.Expires) })
+	return tokens, nil
+}
+
+// RemoveToken deletes the token with that id. What was enrolled with it stays enrolled.
+func (c *Client) RemoveToken(ctx context.Context, id string) error {
+	return c.deleteAtIssuer(ctx, func(ctx context.Context, leader enrolpb.EnrolmentClient) error {
+		_, err := leader.RemoveToken(ctx, &enrolpb.RemoveTokenRequest{Id: id})
+		return err
+	})
+}
+
+func grantOf(g *enrolpb.Grant) Grant {
+	return Grant{
+		Role: g.GetRole(), UID: g.GetUid(), GID: g.GetGid(), Groups: g.GetGroups(),
+		Subtree: g.GetSubtree(), ReadOnly: g.GetReadOnly(),
+	}
+}
+
+// atIssuer is atLeader for the Enrolment service.
+func (c *Client) atIssuer(ctx context.Context, request func(context.Context, enrolpb.EnrolmentClient) error) error {
+	err := c.callLeader(ctx, changeTimeout, func(ctx context.Context, leader *grpc.ClientConn) error {
+		return request(ctx, enrolpb.NewEnrolmentClient(leader))
+	})
+	if errors.Is(err, errors.KindNotImpl) {
+		return errors.New(errors.KindNotSupported,
+			"the cluster at %s does not use TLS, so it has no tokens or certificates (see: dfs init --help)", c.seedList())
+	}
+	return err
+}
+
+// deleteAtIssuer is atIssuer for a deletion. After an attempt with an unknown outcome, an absent item is a success.
+func (c *Client) deleteAtIssuer(ctx context.Context, request func(context.Context, enrolpb.EnrolmentClient) error) error {
+	uncertain := false
+	return c.atIssuer(ctx, func(ctx context.Context, leader enrolpb.EnrolmentClient) error {
+		err := request(ctx, leader)
+		if uncertain && errors.Is(err, errors.KindNotExist) {
+			return nil
+		}
+		uncertain = uncertain || errors.Is(err, errors.KindUnavailable)
+		return err
+	})
+}

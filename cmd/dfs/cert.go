@@ -1,0 +1,141 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/admin"
+	"dfs/internal/enrol"
+	"dfs/internal/errors"
+	"dfs/internal/pki"
+)
+
+const rotateAdvice = "it still has the CA's key, with which it could pose as a node to clients: run dfs cert rotate-ca"
+
+func newCertCommand() *cobra.Command {
+	c := &cobra.Command{Use: "cert", Short: "list, revoke and renew certificates, and replace the CA", Args: noArgs,
+		Example: "  dfs cert ls\n  dfs cert revoke mount@desk",
+		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() }}
+	wait := new(time.Duration)
+	addClusterFlag(c.PersistentFlags())
+	durationVar(c.PersistentFlags(), wait, "wait", 30*time.Second, "how long to wait for a leader")
+	c.AddCommand(newCertListCommand(wait),
+		operate(&cobra.Command{Use: "revoke [CLUSTER] NAME", Short: "shut a machine out",
+			Long: `Revoke every certificate of the identity NAME, as dfs cert ls shows it. Its connections end within seconds.
+A member's certificates are revoked by dfs node remove.`,
+			Example: "  dfs cert revoke mount@desk",
+		}, 1, wait, revokeCertificate),
+		operate(&cobra.Command{Use: "renew [CLUSTER]", Short: "renew this machine's certificate now",
+			Long: `Get a new certificate for this machine's key, and trust only the current CA from then on.
+Running mounts use it without a restart. Certificates also renew themselves after half of their time.`,
+			Example: "  dfs cert renew",
+		}, 0, wait, renewCertificate),
+		operate(&cobra.Command{Use: "rotate-ca [CLUSTER]", Short: "replace the cluster's CA",
+			Long: `Replace the CA while the cluster runs. Do it after a node was removed or a node's disk was lost, because
+every node has the CA's key. All tokens are removed. Nodes and running mounts switch by themselves. Other
+machines keep working, but trust the old CA until they run dfs cert renew.`,
+			Example: "  dfs cert rotate-ca",
+		}, 0, wait, rotateCA))
+	return c
+}
+
+func newCertListCommand(wait *time.Duration) *cobra.Command {
+	var asJSON bool
+	c := &cobra.Command{Use: "ls [CLUSTER]", Short: "list who is enrolled", Example: "  dfs cert ls\n  dfs cert ls --json"}
+	c.Flags().BoolVar(&asJSON, "json", false, "everything, as JSON")
+	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		list, err := o.client.Certificates(ctx)
+		if err != nil {
+			return err
+		}
+		if asJSON {
+			return o.printJSON(list)
+		}
+		rows := []string{"NAME\tROLE\tENROLLED\tEXPIRES\tNOTE"}
+		for _, c := range list {
+			rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%s", c.Name, c.Role,
+				c.Enrolled.Local().Format(time.DateOnly), c.Expires.Local().Format(time.DateOnly), certificateNote(c)))
+		}
+		o.printTable(rows)
+		return nil
+	})
+}
+
+func certificateNote(c admin.Certificate) string {
+	var notes []string
+	if c.Expired {
+		notes = append(notes, "expired")
+	}
+	if c.OldCA {
+		notes = append(notes, "trusts an old CA")
+	}
+	if c.Role == string(pki.RoleNode) && !c.Member {
+		notes = append(notes, "not a member")
+	}
+	if limits := limitsText(c.Grant); limits != "" {
+		notes = append(notes, limits)
+	}
+	return strings.Join(notes, "; ")
+}
+
+func revokeCertificate(ctx context.Context, o *operator) error {
+	name := o.operands[0]
+	if err := o.client.Revoke(ctx, name); err != nil {
+		return err
+	}
+	if strings.Contains(name, "@") {
+		o.printf("%s is revoked\n", name)
+	} else {
+		o.printf("node %s and its admin identity are revoked; %s\n", name, rotateAdvice)
+	}
+	return nil
+}
+
+func renewCertificate(ctx context.Context, o *operator) error {
+	if o.target.Config == nil {
+		return errors.New(errors.KindNotSupported, "this machine has no certificate for that cluster (see: dfs login --help)")
+	}
+	creds, err := enrol.Open(o.target.Config.CredentialsDir())
+	if err != nil {
+		return err
+	}
+	renewer := enrol.Renewer{Credentials: creds, Addrs: func() []string { return o.target.Addrs }, Dial: o.target.Dial}
+	if err := renewer.Renew(ctx); err != nil {
+		return err
+	}
+	o.printf("the certificate of %s is valid until %s\n",
+		creds.Identity().Name, creds.Material().Certificate.NotAfter.Local().Format(time.DateOnly))
+	return nil
+}
+
+func rotateCA(ctx context.Context, o *operator) error {
+	list, err := o.client.RotateCA(ctx)
+	if err != nil {
+		return err
+	}
+	o.printf("the CA is replaced, and all tokens are removed\n")
+	var nodes, clients []string
+	for _, c := range list {
+		switch {
+		case !c.OldCA || c.Expired && c.Node == "":
+		case c.Node == "":
+			clients = append(clients, c.Name)
+		case !slices.Contains(nodes, c.Node):
+			nodes = append(nodes, c.Node)
+		}
+	}
+	if len(nodes) > 0 {
+		o.printf("these nodes switch as soon as they reach the cluster: %s\n", strings.Join(nodes, ", "))
+	}
+	if len(clients) > 0 {
+		o.printf("these clients keep working, but still trust the old CA: %s\n"+
+			"A running mount renews within a minute. On the other machines, run: dfs cert renew\n"+
+			"dfs cert ls shows who is left.\n", strings.Join(clients, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,166 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/admin"
+	"dfs/internal/enrol/roster"
+	"dfs/internal/enrol/token"
+	"dfs/internal/pki"
+)
+
+// nobody is the uid of a client whose token names none.
+const nobody = 65534
+
+func newTokenCommand() *cobra.Command {
+	c := &cobra.Command{Use: "token", Short: "create, list and remove the tokens that let machines in", Args: noArgs,
+		Example: "  dfs token create --role mount\n  dfs token ls",
+		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() }}
+	wait := new(time.Duration)
+	addClusterFlag(c.PersistentFlags())
+	durationVar(c.PersistentFlags(), wait, "wait", 30*time.Second, "how long to wait for a leader")
+	c.AddCommand(newTokenCreateCommand(wait), newTokenListCommand(wait),
+		operate(&cobra.Command{Use: "rm [CLUSTER] ID", Short: "remove a token",
+			Long: `Remove the token with that id. The token itself may stand for its id.
+Machines that have enrolled with it stay enrolled; see dfs cert revoke.`,
+			Example: "  dfs token rm 3f9a1c07b2e4",
+		}, 1, wait, removeToken))
+	return c
+}
+
+func newTokenCreateCommand(wait *time.Duration) *cobra.Command {
+	var opt admin.TokenOptions
+	var groups []uint
+	c := &cobra.Command{Use: "create [CLUSTER] --role ROLE", Short: "print a token for dfs join or dfs login",
+		Long: `Print a token, and nothing else, on standard output. Whoever has it can enrol in its role:
+
+  node     a further node (dfs join); it may do everything
+  admin    every command, and all files as root
+  mount    mounts; it can read and write all files, but cannot change the cluster
+  client   thin mounts and file commands as one user, optionally in one subtree or read-only
+  monitor  dfs status`,
+		Example: `  dfs token create --role node
+  dfs token create --role mount --uses 10 --ttl 1d
+  dfs token create --role client --uid 1000 --gid 1000 --subtree /home/ann --read-only`}
+	flags := c.Flags()
+	flags.StringVar(&opt.Role, "role", "", "node, admin, mount, client or monitor")
+	durationVar(flags, &opt.TTL, "ttl", time.Hour, "how long the token is valid")
+	flags.IntVar(&opt.Uses, "uses", 1, "how many machines may enrol with it")
+	flags.Uint32Var(&opt.UID, "uid", 0, "client: its user id (default 65534, nobody)")
+	flags.Uint32Var(&opt.GID, "gid", 0, "client: its group id (default: the user id)")
+	flags.UintSliceVar(&groups, "groups", nil, "client: its supplementary group ids, such as 24,100")
+	flags.StringVar(&opt.Subtree, "subtree", "", "client: the directory that it sees as the root")
+	flags.BoolVar(&opt.ReadOnly, "read-only", false, "client: it cannot change anything")
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return usage(c, completeTokenOptions(c, &opt, groups)) }
+	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		line, err := o.client.CreateToken(ctx, opt)
+		if err == nil {
+			o.printf("%s\n", line)
+		}
+		return err
+	})
+}
+
+// completeTokenOptions checks the flags of dfs token create, and fills in a client's defaults.
+func completeTokenOptions(c *cobra.Command, opt *admin.TokenOptions, groups []uint) error {
+	if opt.Role == "" {
+		return fmt.Errorf("--role is missing: give node, admin, mount, client or monitor")
+	}
+	role, err := pki.ParseRole(opt.Role)
+	if err != nil {
+		return err
+	}
+	if err := roster.CheckTokenLimits(opt.Uses, opt.TTL); err != nil {
+		return err
+	}
+	if role != pki.RoleClient {
+		for _, name := range []string{"uid", "gid", "groups", "subtree", "read-only"} {
+			if c.Flags().Changed(name) {
+				return fmt.Errorf("--%s needs --role client, because the role %s cannot be limited", name, role)
+			}
+		}
+		return nil
+	}
+	if !c.Flags().Changed("uid") {
+		opt.UID = nobody
+	}
+	if !c.Flags().Changed("gid") {
+		opt.GID = opt.UID
+	}
+	for _, g := range groups {
+		if uint(uint32(g)) != g {
+			return fmt.Errorf("--groups: %d is too large for a group id", g)
+		}
+		opt.Groups = append(opt.Groups, uint32(g))
+	}
+	if c.Flags().Changed("subtree") {
+		// An empty variable, or a path with "..", must not grant more than was meant.
+		if !path.IsAbs(opt.Subtree) || strings.Contains(opt.Subtree+"/", "/../") {
+			return fmt.Errorf("--subtree %q: give a path from the root of the file system, such as /home/ann", opt.Subtree)
+		}
+		opt.Subtree = strings.TrimSuffix(path.Clean(opt.Subtree), "/")
+	}
+	return nil
+}
+
+func newTokenListCommand(wait *time.Duration) *cobra.Command {
+	var asJSON bool
+	c := &cobra.Command{Use: "ls [CLUSTER]", Short: "list the tokens", Example: "  dfs token ls\n  dfs token ls --json"}
+	c.Flags().BoolVar(&asJSON, "json", false, "everything, as JSON")
+	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		tokens, err := o.client.Tokens(ctx)
+		if err != nil {
+			return err
+		}
+		if asJSON {
+			return o.printJSON(tokens)
+		}
+		rows := []string{"ID\tROLE\tSTATE\tUSED\tEXPIRES\tCREATED BY\tLIMITS"}
+		for _, t := range tokens {
+			rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%d of %d\t%s\t%s\t%s",
+				t.ID, t.Role, t.State, t.Used, t.Uses, t.Expires.Local().Format(time.DateTime), t.Creator, limitsText(t.Grant)))
+		}
+		o.printTable(rows)
+		return nil
+	})
+}
+
+// limitsText describes a client's limits in one line. Other roles have none.
+func limitsText(g admin.Grant) string {
+	if g.Role != string(pki.RoleClient) {
+		return ""
+	}
+	text := fmt.Sprintf("uid %d, gid %d", g.UID, g.GID)
+	if len(g.Groups) > 0 {
+		text += fmt.Sprintf(", groups %v", g.Groups)
+	}
+	if g.Subtree != "" {
+		text += fmt.Sprintf(", subtree %q", g.Subtree)
+	}
+	if g.ReadOnly {
+		text += ", read-only"
+	}
+	return text
+}
+
+func removeToken(ctx context.Context, o *operator) error {
+	id := o.operands[0]
+	if len(id) > 2*token.IDDigits {
+		t, err := token.Parse(id)
+		if err != nil {
+			return usageError{err}
+		}
+		id = t.Secret.ID()
+	}
+	err := o.client.RemoveToken(ctx, id)
+	if err == nil {
+		o.printf("token %s is removed\n", id)
+	}
+	return err
+}
