@@ -71,6 +71,8 @@ type Status struct {
 	Nodes []Node `json:"nodes"`
 	// Others lists the nodes that replied and are no members.
 	Others []Node `json:"others,omitempty"`
+	// Snapshots is nil if the cluster has no such feature, or if the leader did not report on it.
+	Snapshots *SnapshotStatus `json:"snapshots,omitempty"`
 	// Leader is the leader's own report, or nil.
 	Leader *raftstore.Status `json:"-"`
 }
@@ -86,6 +88,7 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 	}
 	status := replies.status(c.seeds)
 	status.Cluster = c.cluster.ID()
+	status.addSnapshots(c.snapshotStatusOf(ctx, status))
 	if err := c.checkHosts(ctx); err != nil {
 		status.Cause, status.Next = status.noLeader(err.Error()), ""
 	}

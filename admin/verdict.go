@@ -70,7 +70,7 @@ func (s *Status) judge(seeds string) {
 	}
 	if s.Full {
 		causes = slices.Insert(causes, 0, "the store is full, so writes fail with ENOSPC")
-		s.Next = cmp.Or(s.Next, "remove files, raise --capacity, or move to larger disks with dfs node replace")
+		s.Next = cmp.Or(s.Next, fullRemedy)
 	}
 	s.Cause = strings.Join(causes, "; ")
 }
@@ -80,6 +80,16 @@ const (
 	fullBlocksMin = 512   // 2 MiB: more than the largest write
 	fullBlocksMax = 16384 // 64 MiB
 )
+
+const fullRemedy = "remove files, raise --capacity, or move to larger disks with dfs node replace"
+
+// addSnapshots completes a judged status. Removing files frees nothing while a snapshot contains them.
+func (s *Status) addSnapshots(snapshots *SnapshotStatus) {
+	s.Snapshots = snapshots
+	if snapshots != nil && snapshots.Count > 0 && s.Next == fullRemedy {
+		s.Next = "remove snapshots (see dfs snapshot ls), " + fullRemedy
+	}
+}
 
 // isFull reports whether the store has no room left. Mounts reserve space ahead of their writes, so in a small store
 // that is mostly unused, reservations alone do not count.

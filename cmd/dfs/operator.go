@@ -19,7 +19,7 @@ import (
 
 func operatorCommands() []*cobra.Command {
 	return []*cobra.Command{newStatusCommand(), newNodeCommand(), newFsckCommand(), newScrubCommand(), newCompareCommand(),
-		newUpgradeCommand()}
+		newUpgradeCommand(), newSnapshotCommand()}
 }
 
 // operator is one run of such a command.

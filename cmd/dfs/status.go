@@ -98,6 +98,7 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 		o.printf("cluster %s: %s of %s used, writers attached: %d\n", leader.Cluster,
 			sizeText(leader.Space.UsedBlocks*wal.BlockSize), capacity, leader.Writers)
 	}
+	o.printSnapshotStatus(s.Snapshots)
 	o.printf("%s\n", s.Summary())
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
+	"dfs/internal/snapshots"
 	"dfs/internal/upgrade"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
@@ -29,6 +30,8 @@ type group struct {
 	peers   *cluster.Cluster // connections to the members, this node included
 	replica *raftstore.Node
 	locks   *lockserver.Server
+
+	snapshots *snapshots.Manager
 
 	cancel context.CancelFunc // of the background work; nil before start
 	wg     sync.WaitGroup
@@ -96,6 +99,8 @@ func (g *group) register(opt *NodeOptions, server *grpc.Server) error {
 	cluster.Register(server, blockrpc.NewInfoSource(options, g.replica.ClusterID, g.members))
 	lockrpc.Register(server, g.locks, g.replica.Leadership)
 	upgrade.Register(server, g.replica, g.locks, g.log)
+	g.snapshots = snapshots.NewManager(g.replica, g.locks.Barrier, g.log)
+	g.snapshots.Register(server)
 	filerpc.NewChecker(g.replica, g.device).Register(server)
 	return nil
 }
@@ -113,6 +118,7 @@ func (g *group) members() ([]cluster.Member, uint64) {
 func (g *group) start(fatal func(error)) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
+	g.wg.Go(func() { g.snapshots.Run(ctx) })
 	g.wg.Go(func() { collectOrphans(ctx, g.replica, g.peers, g.log) })
 	g.wg.Go(func() {
 		if err := g.locks.Run(ctx); err != nil && ctx.Err() == nil {

@@ -1,0 +1,128 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"dfs/blockstore"
+	"dfs/internal/errors"
+	"dfs/internal/snapshots"
+	"dfs/internal/wire/snapshotpb"
+	"dfs/wal"
+)
+
+// Snapshot is a read-only version of the whole file system.
+type Snapshot struct {
+	Name      string    `json:"name"`
+	Index     uint64    `json:"index"` // in the log; its blockstore.View
+	Time      time.Time `json:"time"`  // on the leader's clock
+	UsedBytes uint64    `json:"used_bytes"`
+	// HeldBytes is the space that only this snapshot needs, and that its removal frees.
+	HeldBytes uint64 `json:"held_bytes"`
+}
+
+// CreateSnapshot takes a snapshot that holds every operation that had returned on any mount. It waits until each
+// mount has flushed or is fenced. An empty name stands for one made from the current time.
+//
+// Errors: KindExist and KindInvalid for the name, KindTooManyFiles if there are blockstore.SnapshotsMax snapshots,
+// KindNotSupported if the feature is not active, KindTimeout if a mount does not flush.
+func (c *Client) CreateSnapshot(ctx context.Context, name string) (Snapshot, error) {
+	if name != "" {
+		return c.createSnapshot(ctx, name)
+	}
+	stamp := time.Now().UTC().Format("2006-01-02T150405Z")
+	name = stamp
+	for n := 2; ; n++ {
+		s, err := c.createSnapshot(ctx, name)
+		if !errors.Is(err, errors.KindExist) || n > blockstore.SnapshotsMax {
+			return s, err
+		}
+		name = fmt.Sprintf("%s-%d", stamp, n)
+	}
+}
+
+func (c *Client) createSnapshot(ctx context.Context, name string) (Snapshot, error) {
+	if err := blockstore.CheckSnapshotName(name); err != nil { // protobuf cannot carry every bad name
+		return Snapshot{}, err
+	}
+	if _, err := c.findSnapshot(ctx, name); err == nil {
+		return Snapshot{}, errors.New(errors.KindExist, "a snapshot named %q exists already: choose another name, or remove it", name)
+	} else if !errors.Is(err, errors.KindNotExist) {
+		return Snapshot{}, err
+	}
+	var reply *snapshotpb.Snapshot
+	unknownOutcome := false
+	err := c.askSnapshots(ctx, snapshots.BarrierWait+changeTimeout, func(ctx context.Context, leader snapshotpb.SnapshotsClient) (err error) {
+		reply, err = leader.Create(ctx, &snapshotpb.CreateRequest{Name: name})
+		unknownOutcome = unknownOutcome || errors.Is(err, errors.KindUnavailable)
+		return err
+	})
+	switch {
+	case unknownOutcome && errors.Is(err, errors.KindExist): // an earlier attempt succeeded, but its reply was lost
+		return c.findSnapshot(ctx, name)
+	case err != nil:
+		return Snapshot{}, err
+	}
+	return snapshotOf(reply), nil
+}
+
+// RemoveSnapshot removes a snapshot, or fails with KindNotExist. Its readers get ESTALE. The nodes free its space in
+// the background.
+func (c *Client) RemoveSnapshot(ctx context.Context, name string) error {
+	s, err := c.findSnapshot(ctx, name)
+	if err != nil {
+		return err
+	}
+	return c.askSnapshots(ctx, changeTimeout, func(ctx context.Context, leader snapshotpb.SnapshotsClient) error {
+		_, err := leader.Remove(ctx, &snapshotpb.RemoveRequest{Name: s.Name, Index: s.Index})
+		return err
+	})
+}
+
+// Snapshots lists the snapshots, oldest first.
+func (c *Client) Snapshots(ctx context.Context) ([]Snapshot, error) {
+	list := []Snapshot{}
+	err := c.askSnapshots(ctx, changeTimeout, func(ctx context.Context, leader snapshotpb.SnapshotsClient) error {
+		reply, err := leader.List(ctx, &snapshotpb.ListRequest{})
+		for _, s := range reply.GetSnapshots() {
+			list = append(list, snapshotOf(s))
+		}
+		return err
+	})
+	return list, err
+}
+
+func (c *Client) findSnapshot(ctx context.Context, name string) (Snapshot, error) {
+	list, err := c.Snapshots(ctx)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	i := slices.IndexFunc(list, func(s Snapshot) bool { return s.Name == name })
+	if i < 0 {
+		return Snapshot{}, errors.New(errors.KindNotExist, "there is no snapshot named %q; dfs snapshot ls lists them", name)
+	}
+	return list[i], nil
+}
+
+func snapshotOf(s *snapshotpb.Snapshot) Snapshot {
+	return Snapshot{Name: s.GetName(), Index: s.GetIndex(), Time: time.Unix(0, s.GetUnixNanos()).UTC(),
+		UsedBytes: s.GetUsedBlocks() * wal.BlockSize, HeldBytes: s.GetHeldBlocks() * wal.BlockSize}
+}
+
+// askSnapshots is callLeader for the snapshot service.
+func (c *Client) askSnapshots(ctx context.Context, timeout time.Duration,
+	request func(context.Context, snapshotpb.SnapshotsClient) error,
+) error {
+	err := c.callLeader(ctx, timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
+		return request(ctx, snapshotpb.NewSnapshotsClient(conn))
+	})
+	if errors.Is(err, errors.KindNotImpl) {
+		return errors.New(errors.KindNotSupported,
+			"the leader runs a version without snapshots: upgrade every node and mount, then run dfs upgrade finish")
+	}
+	return err
+}

@@ -1,0 +1,78 @@
+package admin
+
+import (
+	"context"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/wire/snapshotpb"
+	"dfs/wal"
+)
+
+// SnapshotSchedule says how many scheduled snapshots of each period the cluster keeps. 0 turns a period off, and
+// leaves its snapshots alone.
+type SnapshotSchedule struct {
+	Hourly int `json:"hourly"`
+	Daily  int `json:"daily"`
+	Weekly int `json:"weekly"`
+}
+
+// SnapshotStatus sums up the snapshots and their schedule.
+type SnapshotStatus struct {
+	Count int `json:"count"`
+	// HeldBytes is the part of the used space that only snapshots need. It is an upper bound while files are written.
+	HeldBytes uint64           `json:"held_bytes"`
+	Schedule  SnapshotSchedule `json:"schedule"`
+	// Error says why the schedule's last run failed, and FailingSince is the time of the first failure in a row.
+	Error        string    `json:"error,omitempty"`
+	FailingSince time.Time `json:"failing_since,omitzero"`
+}
+
+// SetSnapshotSchedule replaces the schedule. The leader at once takes the snapshots that are due, and removes the
+// scheduled ones beyond the new numbers.
+func (c *Client) SetSnapshotSchedule(ctx context.Context, s SnapshotSchedule) error {
+	return c.askSnapshots(ctx, changeTimeout, func(ctx context.Context, leader snapshotpb.SnapshotsClient) error {
+		_, err := leader.SetSchedule(ctx, &snapshotpb.Schedule{Hourly: int64(s.Hourly), Daily: int64(s.Daily), Weekly: int64(s.Weekly)})
+		return err
+	})
+}
+
+// SnapshotStatus reports the schedule, its last failure, and the space that the snapshots hold.
+func (c *Client) SnapshotStatus(ctx context.Context) (status *SnapshotStatus, err error) {
+	err = c.askSnapshots(ctx, changeTimeout, func(ctx context.Context, leader snapshotpb.SnapshotsClient) (err error) {
+		status, err = askOverview(ctx, leader)
+		return err
+	})
+	return status, err
+}
+
+// snapshotStatusOf asks the leader that s has found, once. It returns nil if there is no reply, because a status has
+// to work on a cluster in trouble.
+func (c *Client) snapshotStatusOf(ctx context.Context, s *Status) *SnapshotStatus {
+	leader := find(s.Nodes, func(n Node) bool { return replies(n) && n.Details == s.Leader })
+	if leader == nil || !s.Leader.ActiveFeatures.Has(blockstore.FeatureSnapshots) {
+		return nil
+	}
+	conn, err := c.cluster.Conn(leader.reachedAt)
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	status, _ := askOverview(ctx, snapshotpb.NewSnapshotsClient(conn))
+	return status
+}
+
+func askOverview(ctx context.Context, leader snapshotpb.SnapshotsClient) (*SnapshotStatus, error) {
+	reply, err := leader.Overview(ctx, &snapshotpb.OverviewRequest{})
+	if err != nil {
+		return nil, err
+	}
+	keep := reply.GetSchedule()
+	s := &SnapshotStatus{Count: int(reply.GetCount()), HeldBytes: reply.GetHeldBlocks() * wal.BlockSize,
+		Schedule: SnapshotSchedule{Hourly: int(keep.GetHourly()), Daily: int(keep.GetDaily()), Weekly: int(keep.GetWeekly())}}
+	if f := reply.GetFailure(); f != nil {
+		s.Error, s.FailingSince = f.GetError(), time.Unix(0, f.GetSinceUnixNanos()).UTC()
+	}
+	return s, nil
+}

@@ -1,0 +1,168 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/admin"
+)
+
+// timeLayout shows a point in time for people.
+const timeLayout = "2006-01-02 15:04:05 MST"
+
+func newSnapshotCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "snapshot", Short: "create, list, schedule and remove snapshots", Args: noArgs,
+		Long: `A snapshot is a read-only version of the whole file system. Every mount shows it under
+.dfs/snapshots/NAME. It takes space only for what is overwritten or deleted afterwards.`,
+		Example: "  dfs snapshot create before-cleanup\n  cp -a /mnt/dfs/.dfs/snapshots/before-cleanup/photos /mnt/dfs/",
+		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	wait := new(time.Duration)
+	addClusterFlag(c.PersistentFlags())
+	durationVar(c.PersistentFlags(), wait, "wait", 30*time.Second, "how long to wait for a leader")
+	c.AddCommand(newSnapshotCreateCommand(wait), newSnapshotListCommand(wait), newSnapshotRemoveCommand(wait),
+		newSnapshotScheduleCommand(wait))
+	return c
+}
+
+func newSnapshotCreateCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{
+		Use: "create [CLUSTER] [NAME]", Short: "take a snapshot and print its name",
+		Long: `Take a snapshot. It holds every operation that has returned on any mount, synced or not.
+Writers do not pause. A dead mount delays the command until its lease has expired.
+
+The default NAME is the current time in UTC. A single argument is the NAME, unless it has the form
+host:port and no cluster is given in another way.`,
+		Example: "  dfs snapshot create\n  dfs snapshot create -c 127.0.0.1:7470 before-cleanup",
+	}
+	asJSON := c.Flags().Bool("json", false, "print the snapshot as JSON")
+	withName := operate(c, 1, wait, func(ctx context.Context, o *operator) error {
+		s, err := o.client.CreateSnapshot(ctx, o.operands[0])
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			return o.printJSON(s)
+		}
+		o.printf("%s\n", s.Name)
+		return nil
+	}).RunE
+	c.Args = rangeArgs(0, 2)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		preset, _ := presetCluster(c)
+		switch {
+		case len(args) == 0, len(args) == 1 && preset == "" && !hasConfig(c) && isAddressList(args[0]):
+			args = append(args, "") // the default name
+		case args[len(args)-1] == "":
+			return usage(c, fmt.Errorf("the snapshot's name is empty"))
+		}
+		return withName(c, args)
+	}
+	return c
+}
+
+func newSnapshotListCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{
+		Use: "ls [CLUSTER]", Short: "list the snapshots and the space that each holds",
+		Long: `List the snapshots, oldest first. SIZE is the space that the file system used at that time.
+HOLDS is the space that only this snapshot needs, which its removal frees. Space that several
+snapshots share is in no row; dfs status shows the total.`,
+		Example: "  dfs snapshot ls 127.0.0.1:7470\n  dfs snapshot ls --json | jq -r '.[].name'",
+	}
+	asJSON := c.Flags().Bool("json", false, "print the list as JSON")
+	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		list, err := o.client.Snapshots(ctx)
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			return o.printJSON(list)
+		}
+		rows := []string{"NAME\tCREATED\tSIZE\tHOLDS"}
+		for _, s := range list {
+			rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s",
+				s.Name, s.Time.Local().Format(timeLayout), sizeText(s.UsedBytes), sizeText(s.HeldBytes)))
+		}
+		o.printTable(rows)
+		return nil
+	})
+}
+
+func newSnapshotRemoveCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{
+		Use: "rm [CLUSTER] NAME", Short: "remove a snapshot",
+		Long:    "Remove a snapshot. Programs that are reading it get ESTALE. Its space is freed in the background.",
+		Example: "  dfs snapshot rm before-cleanup",
+	}
+	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
+		return o.client.RemoveSnapshot(ctx, o.operands[0])
+	})
+}
+
+func newSnapshotScheduleCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{
+		Use: "schedule [CLUSTER]", Short: "show or change the schedule of automatic snapshots",
+		Long: `The leader takes a snapshot each hour, day or week (in UTC), and keeps the newest N of each kind.
+Their names begin with auto-hourly-, auto-daily- and auto-weekly-.
+
+A flag that is left out keeps its value. A lower N removes the oldest snapshots of that kind at once,
+but 0 only stops taking them. Without flags, the command shows the schedule.`,
+		Example: "  dfs snapshot schedule --hourly 24 --daily 7 --weekly 4\n  dfs snapshot schedule --hourly 0\n  dfs snapshot schedule",
+	}
+	hourly := c.Flags().Int("hourly", 0, "keep `N` hourly snapshots")
+	daily := c.Flags().Int("daily", 0, "keep `N` daily snapshots")
+	weekly := c.Flags().Int("weekly", 0, "keep `N` weekly snapshots")
+	asJSON := c.Flags().Bool("json", false, "print the schedule as JSON")
+	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		s, err := o.client.SnapshotStatus(ctx)
+		if err != nil {
+			return err
+		}
+		before := s.Schedule
+		update := func(flag string, keep *int, value int) {
+			if c.Flags().Changed(flag) {
+				*keep = value
+			}
+		}
+		update("hourly", &s.Schedule.Hourly, *hourly)
+		update("daily", &s.Schedule.Daily, *daily)
+		update("weekly", &s.Schedule.Weekly, *weekly)
+		if s.Schedule != before {
+			if err := o.client.SetSnapshotSchedule(ctx, s.Schedule); err != nil {
+				return err
+			}
+		}
+		if *asJSON {
+			return o.printJSON(s)
+		}
+		o.printf("%s\n", scheduleText(s.Schedule))
+		o.printScheduleFailure(s)
+		return nil
+	})
+}
+
+func scheduleText(s admin.SnapshotSchedule) string {
+	if s == (admin.SnapshotSchedule{}) {
+		return "no snapshots are scheduled"
+	}
+	return fmt.Sprintf("the schedule keeps %d hourly, %d daily and %d weekly snapshots", s.Hourly, s.Daily, s.Weekly)
+}
+
+func (o *operator) printScheduleFailure(s *admin.SnapshotStatus) {
+	if s.Error != "" {
+		o.printf("scheduled snapshots have been failing since %s: %s\n", s.FailingSince.Local().Format(timeLayout), firstLine(s.Error))
+	}
+}
+
+// printSnapshotStatus adds the snapshots to the output of dfs status, if there is anything to say.
+func (o *operator) printSnapshotStatus(s *admin.SnapshotStatus) {
+	if s == nil || *s == (admin.SnapshotStatus{}) {
+		return
+	}
+	o.printf("snapshots: %d, holding %s of the used space; %s\n", s.Count, sizeText(s.HeldBytes), scheduleText(s.Schedule))
+	o.printScheduleFailure(s)
+}
