@@ -15,7 +15,8 @@ type SnapshotDevice interface {
 	// A device that has ever had a snapshot refuses Apply and Follow before the first call. The first snapshot raises
 	// the format version of the device. After an error other than KindInvalid the device is dead.
 	SetSnapshots(index uint64, views []View) error
-	// SnapshotUsage counts from memory, without a walk of the map. Call it between two Applies.
+	// SnapshotUsage counts from memory, without a walk of the map. It is safe beside every other call, and exact between
+	// two Applies.
 	SnapshotUsage() SnapshotUsage
 	// Reclaim does a bounded part of the work that frees the blocks of deleted snapshots, and is cheap if there is no
 	// work. It may run beside every other call. If more is false, it is done or waits for a checkpoint, in which case
@@ -48,7 +49,7 @@ type ViewDevice interface {
 	// At returns a reader of a snapshot, or of the live view.
 	At(v View) ViewReader
 	// Changes is SnapshotReader.Changes from the local map. A page covers at most limit chunks, changed or not.
-	// KindStale if from or to does not exist; KindInvalid unless from < to.
+	// KindStale if from or to does not exist; KindInvalid unless from < to or to is Live.
 	Changes(from, to View, after *ChunkID, limit int) (page []Change, next *ChunkID, err error)
 }
 

@@ -56,6 +56,9 @@ func checkRecord(rec *wal.Record) error {
 }
 
 func (d *Device) apply(index uint64, rec *wal.Record) error {
+	if err := d.checkGeneration(index); err != nil {
+		return err
+	}
 	for _, s := range rec.Trims {
 		if err := d.eachPiece(s, func(p piece) error { return d.trimPiece(index, p) }); err != nil {
 			return err
@@ -123,24 +126,34 @@ func (d *Device) eachPiece(s wal.Span, do func(piece) error) error {
 }
 
 func (d *Device) trimPiece(index uint64, p piece) error {
-	if p.whole() {
-		return d.dropChunk(p.id)
-	}
-	c, err := d.lockAhead(p.id, 0, largeBlocks)
+	c, err := d.lockEntry(p.id)
 	if err != nil {
 		return err
 	}
 	defer d.unlock(c)
-	if c.entry.win == noWindow {
+	if !c.entry.exists() {
+		return nil
+	}
+	if writable, err := d.openTop(c, index); !writable {
+		return err
+	}
+	if !p.whole() {
+		if err := d.load(c); err != nil {
+			return err
+		}
+	}
+	c.entry.holes = c.entry.holes.or(c.entry.visible(len(c.entry.below)).and(slotRange(p.lo, p.hi)))
+	if p.whole() || c.entry.win == noWindow {
+		d.dropTop(c, index)
 		return nil
 	}
 	d.dropLate(c, p.lo, p.hi)
 	for slot := p.lo; slot < p.hi; slot++ {
 		c.setSum(slot, sumAbsent)
-		d.suspects.forget(c.id, slot)
+		d.suspects.forget(c.top(), slot)
 	}
 	if c.empty() {
-		d.drop(c)
+		d.dropTop(c, index)
 		return nil
 	}
 	if err := d.writeSums(c, p.lo, p.hi); err != nil {
@@ -159,6 +172,9 @@ func (d *Device) zeroPiece(index uint64, p piece) error {
 		return err
 	}
 	defer d.unlock(c)
+	if writable, err := d.openTop(c, index); !writable {
+		return err
+	}
 	fresh, err := d.ensureWindow(c)
 	if err != nil {
 		return err
@@ -168,7 +184,7 @@ func (d *Device) zeroPiece(index uint64, p piece) error {
 	first := chunkFirst(p.id.Chunk)
 	for slot := p.lo; slot < p.hi; slot++ {
 		c.setSum(slot, sumOf(p.id.VDisk, first+uint64(slot), zeroSum))
-		d.suspects.forget(c.id, slot)
+		d.suspects.forget(c.top(), slot)
 		c.setSafe(slot, round)
 	}
 	if err := d.writeSums(c, p.lo, p.hi); err != nil {
@@ -228,6 +244,9 @@ func (d *Device) write(index uint64, id blockstore.ChunkID, rs []wal.Range) erro
 		return err
 	}
 	defer d.unlock(c)
+	if writable, err := d.openTop(c, index); !writable {
+		return err
+	}
 	if _, err := d.ensureWindow(c); err != nil {
 		return err
 	}
@@ -319,7 +338,7 @@ func (d *Device) stage(c *chunk, slot int, r *wal.Range) error {
 	own := b.arena[slot*blockSize : (slot+1)*blockSize]
 	switch {
 	case b.data[slot] == nil:
-		f, err := d.readSlot(c, slot, own, false)
+		f, err := d.readBase(c, slot, own)
 		if err != nil {
 			return err
 		}
@@ -371,10 +390,10 @@ func (d *Device) sealSlot(c *chunk, slot int) {
 		b.crc[slot] = crc.Checksum(b.data[slot])
 	}
 	s := sumOf(c.id.VDisk, chunkFirst(c.id.Chunk)+uint64(slot), b.crc[slot])
-	entry := d.suspects.judge(c.id, slot, old, s, b.state[slot], d.redone.Load())
+	entry := d.suspects.judge(c.top(), slot, old, s, b.state[slot], d.redone.Load())
 	c.setSum(slot, entry)
 	if entry != s && d.redone.Load() {
-		d.suspects.carry(c.id, slot, old, b.was[slot], s, b.state[slot] == unfit)
+		d.suspects.carry(c.top(), slot, old, b.was[slot], s, b.state[slot] == unfit)
 	}
 }
 
@@ -392,56 +411,13 @@ func (d *Device) ensureWindow(c *chunk) (fresh bool, err error) {
 	if err := d.files.reach(w); err != nil {
 		return false, err
 	}
-	c.entry = entry{win: w}
+	c.entry.win = w
 	c.allSafe(d.double.round.Load())
 	c.sums = make([]byte, chunkBlocks(c.id.Chunk)*sumSize)
+	if spare && len(c.entry.below) > 0 { // most upper layers stay small, and would keep the whole window allocated
+		return true, d.punch(c, 0, int(cl.blocks()))
+	}
 	return !spare, nil
-}
-
-// setEntry notes that c was changed by index. c is locked.
-func (d *Device) setEntry(c *chunk, index uint64) {
-	c.entry.last = index
-	d.mapMu.Lock()
-	d.delta.set(c.id, c.entry)
-	d.mapMu.Unlock()
-}
-
-// dropChunk removes a chunk without a look at its checksums.
-func (d *Device) dropChunk(id blockstore.ChunkID) error {
-	c := d.cache.pin(id)
-	defer d.cache.unpin(c)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := d.await(c); err != nil { // the window is another chunk's one day
-		return err
-	}
-	if !c.known {
-		e, found, err := d.lookup(id)
-		if err != nil {
-			return err
-		}
-		if !found {
-			e = entry{win: noWindow}
-		}
-		c.entry, c.known = e, true
-	}
-	if c.entry.win != noWindow {
-		d.drop(c)
-	}
-	return nil
-}
-
-// drop removes c, which is locked. Its window goes into quarantine until a checkpoint that does not name it
-// is finished: until then a restart would still look for the chunk there.
-func (d *Device) drop(c *chunk) {
-	d.mapMu.Lock()
-	d.freed = append(d.freed, c.entry.win)
-	d.delta.set(c.id, entry{win: noWindow})
-	d.mapMu.Unlock()
-	d.quarantine.Add(int64(c.entry.win.class().blocks()) * blockSize)
-	d.suspects.forgetChunk(c.id)
-	d.forgetLate(c)
-	c.entry, c.sums = entry{win: noWindow}, nil
 }
 
 // writeSums writes the entries of slots [lo, hi).

@@ -13,17 +13,21 @@ import (
 // Invariant: sums is what the checksum file holds for the window, but for blocks that are late, and those that the file has lost; entry is what
 // the map (with what is not committed yet) says, but for what a crash left newer in the file.
 type chunk struct {
-	id   blockstore.ChunkID
-	pins int           // guarded by cache.mu
-	elem *list.Element // guarded by cache.mu
+	id    blockstore.ChunkID
+	pins  int           // guarded by cache.mu
+	elem  *list.Element // guarded by cache.mu
+	extra int           // its memory beyond that of a plain chunk, in such chunks; written with both mu and cache.mu held
 
 	mu    sync.RWMutex
 	known bool   // entry is loaded
-	entry entry  // win == noWindow: there is none
+	entry entry  // win == noWindow: the top layer has no blocks
 	sums  []byte // nil: not loaded, or no window
 	ahead ahead
 	late  lateBlocks
 	saved saved
+
+	counted   slotSet // the top layer's cover as the ledger knows it
+	inherited inheritedSums
 }
 
 // ready tells whether c can be used; loading is needed otherwise.
@@ -31,10 +35,11 @@ func (c *chunk) ready() bool { return c.known && (c.entry.win == noWindow || c.s
 
 // cache keeps chunk objects, the most recently used up to max; pinned ones stay beyond that.
 type cache struct {
-	mu  sync.Mutex
-	max int
-	m   map[blockstore.ChunkID]*chunk
-	lru list.List // front: newest
+	mu    sync.Mutex
+	max   int
+	m     map[blockstore.ChunkID]*chunk
+	lru   list.List // front: newest
+	extra int       // the sum of the chunks' extra
 }
 
 func (k *cache) pin(id blockstore.ChunkID) *chunk {
@@ -62,7 +67,7 @@ func (k *cache) unpin(c *chunk) {
 }
 
 func (k *cache) shrink() {
-	for e, tries := k.lru.Back(), 0; e != nil && len(k.m) > k.max && tries < 64; tries++ {
+	for e, tries := k.lru.Back(), 0; e != nil && len(k.m)+k.extra > k.max && tries < 64; tries++ {
 		c := e.Value.(*chunk)
 		e = e.Prev()
 		if c.pins > 0 {
@@ -71,45 +76,81 @@ func (k *cache) shrink() {
 		}
 		k.lru.Remove(c.elem)
 		delete(k.m, c.id)
+		k.extra -= c.extra
 	}
 }
 
-// load brings c's entry, and its sums if it has a window, into memory. c is locked.
-func (d *Device) load(c *chunk) error {
-	if !c.known {
-		e, found, err := d.lookup(c.id)
-		if err != nil {
-			return err
-		}
-		if !found {
-			e = entry{win: noWindow}
-		}
-		c.entry, c.known = e, true
+// layersPerChunk is how many lower layers take about the memory of a plain chunk.
+const layersPerChunk = 10
+
+// weigh accounts for the lower layers of c and their checksums. c is pinned and locked.
+func (k *cache) weigh(c *chunk) {
+	extra := 0
+	if n := len(c.entry.below); n > 0 {
+		extra = 1 + n/layersPerChunk
 	}
-	if c.entry.win == noWindow || c.sums != nil {
+	if extra == c.extra {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.extra += extra - c.extra
+	c.extra = extra
+	k.shrink()
+}
+
+// loadEntry brings c's entry into memory. c is locked.
+func (d *Device) loadEntry(c *chunk) error {
+	if c.known {
 		return nil
 	}
-	f, at, err := d.files.sums(c.entry.win)
+	e, found, err := d.lookup(c.id)
 	if err != nil {
 		return err
 	}
-	sums := make([]byte, chunkBlocks(c.id.Chunk)*sumSize)
-	if err := f.readAt(sums, at); mediumError(err) {
-		d.log.Error("checksums cannot be read; other replicas are asked for their blocks", "vdisk", c.id.VDisk, "chunk", c.id.Chunk, "err", err)
-		clear(sums)
-	} else if err != nil {
+	if !found {
+		e = entry{win: noWindow}
+	}
+	d.setStack(c, e)
+	return nil
+}
+
+// load brings c's entry, and its sums if it has a window, into memory. c is locked.
+func (d *Device) load(c *chunk) (err error) {
+	if err := d.loadEntry(c); err != nil || c.entry.win == noWindow || c.sums != nil {
 		return err
 	}
-	c.sums = sums
-	was := c.entry.present
+	if c.sums, err = d.readSums(c.id, c.entry.win); err != nil {
+		return err
+	}
+	was, layered := c.entry.present, d.layered.Load()
 	for slot := range chunkBlocks(c.id.Chunk) {
-		s := sumAt(sums, slot)
-		if s == sumAbsent && was.has(slot) {
+		s := sumAt(c.sums, slot)
+		switch {
+		case s == sumAbsent && was.has(slot):
 			s = sumLost // or trimmed since the checkpoint: the redo does that again
+		case layered && !was.has(slot):
+			s = sumAbsent // pruned, or written since the checkpoint
 		}
 		c.setSum(slot, s)
 	}
 	return nil
+}
+
+// readSums returns the checksum entries of a window as its file has them.
+func (d *Device) readSums(id blockstore.ChunkID, w window) ([]byte, error) {
+	f, at, err := d.files.sums(w)
+	if err != nil {
+		return nil, err
+	}
+	sums := make([]byte, chunkBlocks(id.Chunk)*sumSize)
+	if err := f.readAt(sums, at); mediumError(err) {
+		d.log.Error("checksums cannot be read; other replicas are asked for their blocks", "vdisk", id.VDisk, "chunk", id.Chunk, "err", err)
+		clear(sums)
+	} else if err != nil {
+		return nil, err
+	}
+	return sums, nil
 }
 
 // setSum changes the checksum entry of a slot. c is locked alone.
@@ -119,6 +160,7 @@ func (c *chunk) setSum(slot int, s uint32) {
 		c.entry.present.remove(slot)
 	} else {
 		c.entry.present.add(slot)
+		c.entry.holes.remove(slot)
 	}
 }
 

@@ -20,31 +20,15 @@ func (d *Device) Chunks(after *blockstore.ChunkID, max int) ([]blockstore.ChunkI
 		return nil, err
 	}
 	defer d.leave()
-	return d.chunks(after, max)
-}
-
-func (d *Device) chunks(after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, error) {
-	var from blockstore.ChunkID
-	if after != nil {
-		from = *after
-		if from.Chunk++; from.Chunk == 0 {
-			if from.VDisk++; from.VDisk == 0 {
-				return nil, nil
-			}
-		}
-	}
-	if max <= 0 {
+	from, ok := successor(after)
+	if !ok || max <= 0 {
 		return nil, nil
 	}
-	page, err := d.list(from, lastID, max)
+	page, err := d.listVisible(blockstore.Live, from, lastID, max)
 	if err != nil {
 		return nil, err
 	}
-	infos := make([]blockstore.ChunkInfo, len(page))
-	for i, l := range page {
-		infos[i] = blockstore.ChunkInfo{ChunkID: l.id, LastIndex: l.e.last}
-	}
-	return infos, nil
+	return chunkInfos(page), nil
 }
 
 // PutChunk replaces a chunk's content by another replica's. What is lost there is bad here, until it is repaired or written whole. From the first one on the device is
@@ -121,13 +105,25 @@ func (d *Device) putChunk(in *blockstore.ChunkData) error {
 		return err
 	}
 	defer d.unlock(c)
+	if !c.entry.plain() {
+		d.dropStack(c)
+	}
 	d.forgetLate(c)
+	if err := d.fillTop(c, in); err != nil {
+		return err
+	}
+	d.setEntry(c, in.LastIndex)
+	return nil
+}
+
+// fillTop replaces the blocks of the top layer of c, which is locked and has nothing late.
+func (d *Device) fillTop(c *chunk, in *blockstore.ChunkData) error {
 	fresh, err := d.ensureWindow(c)
 	if err != nil {
 		return err
 	}
 	n, first := chunkBlocks(in.Chunk), chunkFirst(in.Chunk)
-	d.suspects.forgetChunk(c.id)
+	d.suspects.forgetLayer(c.top())
 	for i, data := 0, in.Data; i < n; i++ {
 		switch {
 		case hasBit(in.Present, i):
@@ -143,11 +139,7 @@ func (d *Device) putChunk(in *blockstore.ChunkData) error {
 		return err
 	}
 	// What is lost keeps its bytes, for a replica whose checksum they fit.
-	if err := d.putBlocks(c, in, !fresh && countBits(in.Lost) == 0); err != nil {
-		return err
-	}
-	d.setEntry(c, in.LastIndex)
-	return nil
+	return d.putBlocks(c, in, !fresh && countBits(in.Lost) == 0)
 }
 
 // forgetLastAbove takes its last index from a chunk, durably, that is about to get older content: the source is behind the one before. After a crash that content
@@ -157,7 +149,7 @@ func (d *Device) forgetLastAbove(older blockstore.ChunkInfo) error {
 	if err != nil {
 		return err
 	}
-	newer := c.entry.win != noWindow && c.entry.last > older.LastIndex
+	newer := c.entry.exists() && c.entry.plain() && c.entry.last > older.LastIndex
 	if newer {
 		d.setEntry(c, 0)
 	}
@@ -209,6 +201,9 @@ func (d *Device) ResetTo(index uint64, meta []byte) error {
 	}
 	d.applied.Store(index)
 	d.incomplete.Store(false)
+	if d.layered.Load() {
+		d.reclaimer.schedule()
+	}
 	return nil
 }
 
@@ -244,69 +239,25 @@ func (d *Device) Sync() error {
 	return d.syncFiles("repair")
 }
 
-func (d *Device) repair(bad BadBlock, data []byte, present bool) (bool, error) {
-	id := chunkOf(bad.VDisk, bad.Block)
-	c, err := d.lock(id)
-	if err != nil {
-		return false, err
-	}
-	defer d.unlock(c)
-	if c.entry.win == noWindow {
-		return false, nil
-	}
-	slot := int(bad.Block - chunkFirst(id.Chunk))
-	if c.entry.last != bad.LastIndex && !(present && sumAt(c.sums, slot) == bad.Sum && d.Fits(bad, data)) {
-		return false, nil // data may be of before the change
-	}
-	buf := pagemem.Make(blockSize)
-	f, err := d.readSlot(c, slot, buf, false)
-	if err == nil && f == fits {
-		f, err = d.readSlot(c, slot, buf, true)
-	}
-	if err != nil || f == fits {
-		return false, err
-	}
-	d.suspects.forget(id, slot)
-	c.saved = saved{} // an image may be of what is bad
-	if present {
-		setSumAt(c.sums, slot, blockSum(bad.VDisk, bad.Block, data))
-		if err := d.writeData(c, slot, [][]byte{data}); err != nil {
-			return false, err
-		}
-		return true, d.writeSums(c, slot, slot+1)
-	}
-	if c.setSum(slot, sumAbsent); c.empty() {
-		d.drop(c)
-		return true, nil
-	}
-	if err := d.writeSums(c, slot, slot+1); err != nil {
-		return false, err
-	}
-	if err := d.punch(c, slot, slot+1); err != nil {
-		return false, err
-	}
-	d.setEntry(c, c.entry.last)
-	return true, nil
-}
-
 // ScrubNext reads the next chunks after `after` (nil: from the start), at most maxChunks, from the disk itself, and
-// returns their bad blocks and where to go on (nil at the end).
+// returns their bad blocks and where to go on (nil at the end). It covers all views.
 func (d *Device) ScrubNext(after *blockstore.ChunkID, maxChunks int) (bad []BadBlock, next *blockstore.ChunkID, err error) {
 	if err := d.enterComplete(); err != nil {
 		return nil, nil, err
 	}
 	defer d.leave()
-	infos, err := d.chunks(after, max(maxChunks, 1))
+	infos, err := d.listAfter(after, max(maxChunks, 1))
 	if err != nil {
 		return nil, nil, err
 	}
+	buf := pagemem.Make(largeBlocks * blockSize)
 	for i := range infos {
-		_, b, err := d.readChunk(infos[i].ChunkID, true)
+		b, err := d.scrubStack(infos[i].id, buf)
 		if err != nil {
 			return nil, nil, err
 		}
 		bad = append(bad, b...)
-		next = &infos[i].ChunkID
+		next = &infos[i].id
 	}
 	if next != nil && next.VDisk == math.MaxUint64 && next.Chunk == chunkMax {
 		next = nil

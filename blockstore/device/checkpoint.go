@@ -13,8 +13,9 @@ func (d *Device) Meta() (index uint64, meta []byte) {
 const quarantineFull = 128 << 20
 
 // CheckpointWanted tells that so much was given up, or that the double-write area has grown so large, that a checkpoint should be made.
+// Reclaim may be waiting for one, too.
 func (d *Device) CheckpointWanted() bool {
-	return d.double.bytes.Load() >= d.double.keep || d.quarantine.Load() >= quarantineFull
+	return d.double.bytes.Load() >= d.double.keep || d.quarantine.Load() >= quarantineFull || d.reclaimer.wantsCheckpoint()
 }
 
 // Checkpoint begins to make everything applied so far durable, together with
@@ -95,13 +96,14 @@ func (d *Device) commit(st mapState) error {
 	if err := d.syncFiles("checkpoint"); err != nil {
 		return err
 	}
+	st.layered = d.layered.Load()
 	if err := d.store.commit(d.frozen, st); err != nil {
 		return d.fail("checkpoint", err)
 	}
 	d.mapMu.Lock()
 	d.frozen = nil
 	d.index, d.meta = st.index, st.meta
-	free := d.freeing
+	free, round := d.freeing, d.round
 	d.freeing = nil
 	d.mapMu.Unlock()
 	var bytes int64
@@ -112,6 +114,7 @@ func (d *Device) commit(st mapState) error {
 		return d.fail("checkpoint", err)
 	}
 	d.quarantine.Add(-bytes)
+	d.committed.Store(round)
 	if err := d.double.giveBack(); err != nil {
 		return d.fail("checkpoint", err)
 	}

@@ -1,6 +1,7 @@
 package device
 
 import (
+	"bytes"
 	"encoding/binary"
 	stderrors "errors"
 	"math"
@@ -16,12 +17,16 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// entry is what the map tells of a chunk.
+// entry is what the map tells of a chunk: its top layer, and the layers below that (layers.go).
 type entry struct {
 	win     window
 	last    uint64  // index of its last change
 	present slotSet // the blocks that are present
 	counted uint32  // in their place in the first version: how many
+	flags   layerFlags
+	birth   uint64  // the layer holds changes after the snapshot at this index
+	holes   slotSet // blocks of lower layers that were trimmed
+	below   []entry // oldest first, each without a below of its own; shared and never changed
 }
 
 // chunkMap is the durable map of chunks, as of the last commit.
@@ -42,6 +47,7 @@ type mapState struct {
 	incomplete bool
 	meta       []byte
 	deviceID   [16]byte
+	layered    bool // the map may have more than plain entries; not stored
 }
 
 // The chunk map is a bbolt file, map.db:
@@ -50,6 +56,7 @@ type mapState struct {
 //	                 value window, last index (8 bytes each), bitmap of present blocks (32),
 //	                       CRC32C of key and what precedes (4), little-endian
 //	                 first version: a count of 4 bytes in place of the bitmap (convert.go)
+//	                 layers of a device with snapshots: layer_codec.go
 //	bucket "state":  "state" -> index (8), incomplete (1), device id (16), meta, CRC32C of all that (4)
 var (
 	bucketChunks = []byte("chunks")
@@ -209,12 +216,12 @@ func (m *boltMap) view(f func(tx *bolt.Tx) error) (err error) {
 func (m *boltMap) get(id blockstore.ChunkID) (e entry, found bool, err error) {
 	key := mapKey(id)
 	err = m.view(func(tx *bolt.Tx) error {
-		v := tx.Bucket(bucketChunks).Get(key)
-		if v == nil {
+		c := seekStack(tx, key)
+		if !bytes.HasPrefix(c.key, key) {
 			return nil
 		}
 		var err error
-		_, e, err = decodeEntry(key, v)
+		_, e, err = c.next()
 		found = err == nil
 		return err
 	})
@@ -223,9 +230,8 @@ func (m *boltMap) get(id blockstore.ChunkID) (e entry, found bool, err error) {
 
 func (m *boltMap) ascend(from blockstore.ChunkID, f func(blockstore.ChunkID, entry) bool) error {
 	return m.view(func(tx *bolt.Tx) error {
-		c := tx.Bucket(bucketChunks).Cursor()
-		for k, v := c.Seek(mapKey(from)); k != nil; k, v = c.Next() {
-			id, e, err := decodeEntry(k, v)
+		for c := seekStack(tx, mapKey(from)); c.key != nil; {
+			id, e, err := c.next()
 			if err != nil {
 				return err
 			}
@@ -250,9 +256,12 @@ func (m *boltMap) commit(d *delta, st mapState) (err error) {
 		for _, id := range ids {
 			e, key := d.entries[id], mapKey(id)
 			var err error
-			if e.win == noWindow {
+			switch {
+			case st.layered:
+				err = putStack(b, id, &e)
+			case !e.exists():
 				err = b.Delete(key)
-			} else {
+			default:
 				err = b.Put(key, encodeEntry(key, e))
 			}
 			if err != nil {
@@ -278,8 +287,8 @@ func (m *boltMap) usedBytes() (n uint64, err error) {
 
 func (m *boltMap) close() error { return m.db.Close() }
 
-// delta holds changes of the map that are not committed yet; an entry with
-// noWindow is a removal. Trims ask for the chunks of one vdisk: those with low
+// delta holds changes of the map that are not committed yet; an entry that
+// does not exist is a removal. Trims ask for the chunks of one vdisk: those with low
 // numbers are probed, those from farChunk on stand in far as well.
 type delta struct {
 	entries map[blockstore.ChunkID]entry
@@ -337,7 +346,7 @@ func (d *Device) lookup(id blockstore.ChunkID) (entry, bool, error) {
 		}
 		if e, ok := dl.entries[id]; ok {
 			d.mapMu.Unlock()
-			return e, e.win != noWindow, nil
+			return e, e.exists(), nil
 		}
 	}
 	d.mapMu.Unlock()
@@ -375,7 +384,7 @@ func (d *Device) list(lo, hi blockstore.ChunkID, max int) ([]listed, error) {
 		return nil, err
 	}
 	for id, e := range fresh {
-		if e.win != noWindow && !less(bound, id) {
+		if e.exists() && !less(bound, id) {
 			out = append(out, listed{id, e})
 		}
 	}

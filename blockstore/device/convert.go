@@ -10,14 +10,13 @@ import (
 
 // The chunk map of the first version tells how many blocks of a chunk are present, not which. It is converted when the device is opened.
 
-// convertHeader gives the header the present version, once the map has it: the program of that time must not meet this map.
-func (d *Device) convertHeader(opt *Options) error {
+// rewriteHeader stores the header with its present version, so that an older program refuses the device.
+func (d *Device) rewriteHeader() error {
 	f, err := os.OpenFile(filepath.Join(d.dir, headerName), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	h := header{deviceID: d.deviceID, nodeID: opt.NodeID, clusterID: opt.ClusterID}
-	_, err = f.WriteAt(h.encode(), 0) // in its place: it is less than a sector, and the disk may be full
+	_, err = f.WriteAt(d.header.encode(), 0) // in its place: it is less than a sector, and the disk may be full
 	return stderrors.Join(err, f.Sync(), f.Close())
 }
 

@@ -82,6 +82,7 @@ type Device struct {
 	log      *slog.Logger
 	lockFile *os.File
 	deviceID [16]byte
+	header   header
 
 	life   sync.RWMutex // held shared by every call; Close takes it alone
 	closed bool
@@ -92,6 +93,7 @@ type Device struct {
 	cache    cache
 	suspects suspects
 	mapping
+	layering
 
 	applied    atomic.Uint64
 	incomplete atomic.Bool
@@ -101,6 +103,14 @@ type Device struct {
 	behind     behind
 	late       late
 	double     double
+}
+
+// layering is what a device needs for snapshots.
+type layering struct {
+	layered   atomic.Bool // the header's version allows layers
+	snapshots atomic.Pointer[snapshotSet]
+	ledger    ledger
+	reclaimer reclaimer
 }
 
 // mapping is the part of the chunk map that is not committed, and the windows' use.
@@ -113,7 +123,8 @@ type mapping struct {
 	freed   []window        // quarantine: given up since the last checkpoint began
 	freeing []window        // quarantine: given up before that
 
-	quarantine atomic.Int64 // bytes of freed and freeing
+	quarantine atomic.Int64  // bytes of freed and freeing
+	committed  atomic.Uint64 // the round of the last finished checkpoint
 
 	commitMu sync.Mutex // held while a commit is made; before mapMu
 	round    uint64     // counts checkpoints begun; guarded by mapMu
@@ -160,6 +171,9 @@ func Open(dir string, opt Options) (*Device, error) {
 	d.late.max = opt.lateMax
 	d.behind.free = make(chan []byte, behindMax)
 	d.delta = newDelta()
+	d.snapshots.Store(&snapshotSet{})
+	d.ledger.rebase(d.snapshots.Load())
+	d.reclaimer.d = d
 	if err := d.open(&opt); err != nil {
 		return nil, stderrors.Join(err, d.release())
 	}
@@ -196,7 +210,7 @@ func (d *Device) open(opt *Options) error {
 	if err := d.files.openAll(); err != nil {
 		return err
 	}
-	if err := d.openWindows(opt); err != nil {
+	if err := d.openWindows(); err != nil {
 		return err
 	}
 	for c := range classes {
@@ -213,7 +227,7 @@ func (d *Device) open(opt *Options) error {
 // A chunk that was copied from a replica further on than the index of the copy has a last index beyond that of the map. Once the redo from there has begun
 // it is of neither index, and if the map had no checkpoint since then, nothing tells how far the redo came. A catch-up that compares by
 // last indices must not take such a chunk for the other replica's. So it has none, durably, until the redo comes to it.
-func (d *Device) openWindows(opt *Options) error {
+func (d *Device) openWindows() error {
 	var bad error
 	changed := newDelta()
 	err := d.store.ascend(blockstore.ChunkID{}, func(id blockstore.ChunkID, e entry) bool {
@@ -221,10 +235,12 @@ func (d *Device) openWindows(opt *Options) error {
 			e.last = 0
 			changed.set(id, e)
 		}
-		bad = d.markUsed(e.win, fmt.Sprintf("chunk %d of vdisk %d", id.Chunk, id.VDisk))
-		if bad == nil && !d.files.covers(e.win) {
-			bad = errors.New(errors.KindCorrupt, "device %s: chunk %d of vdisk %d lies beyond the end of the %s files, or they are missing: put them back or rebuild this node",
-				d.dir, id.Chunk, id.VDisk, e.win.class())
+		if !e.plain() && !d.layered.Load() {
+			bad = errors.New(errors.KindCorrupt, "device %s: the chunk map has layers, but %s is from before the first snapshot: "+
+				"rebuild this node", d.dir, headerName)
+		}
+		for i := 0; i < e.depth() && bad == nil; i++ {
+			bad = d.claimWindow(id, e.layer(i).win)
 		}
 		if bad == nil && d.first {
 			e, bad = d.convertEntry(id, e)
@@ -233,12 +249,26 @@ func (d *Device) openWindows(opt *Options) error {
 		return bad == nil
 	})
 	if err = stderrors.Join(err, bad); err == nil && len(changed.entries) > 0 {
-		err = d.store.commit(changed, mapState{index: d.index, meta: d.meta, deviceID: d.deviceID, incomplete: d.incomplete.Load()})
+		err = d.store.commit(changed, mapState{index: d.index, meta: d.meta, deviceID: d.deviceID, incomplete: d.incomplete.Load(),
+			layered: d.layered.Load()})
 	}
 	if err != nil || !d.first {
 		return err
 	}
-	return d.convertHeader(opt)
+	return d.rewriteHeader()
+}
+
+// claimWindow marks the window of one layer as used.
+func (d *Device) claimWindow(id blockstore.ChunkID, w window) error {
+	if w == noWindow {
+		return nil
+	}
+	err := d.markUsed(w, fmt.Sprintf("chunk %d of vdisk %d", id.Chunk, id.VDisk))
+	if err == nil && !d.files.covers(w) {
+		err = errors.New(errors.KindCorrupt, "device %s: chunk %d of vdisk %d lies beyond the end of the %s files, or they are missing: put them back or rebuild this node",
+			d.dir, id.Chunk, id.VDisk, w.class())
+	}
+	return err
 }
 
 // openHeader reads the header, or creates the device.
@@ -262,7 +292,8 @@ func (d *Device) openHeader(opt *Options) error {
 		return errors.New(errors.KindForeign, "device %s belongs to node %q of cluster %q, not to node %q of cluster %q: give this node a directory of its own",
 			d.dir, h.nodeID, h.clusterID, opt.NodeID, opt.ClusterID)
 	}
-	d.deviceID = h.deviceID
+	d.deviceID, d.header = h.deviceID, *h
+	d.layered.Store(h.layered)
 	d.first = !bytes.Equal(h.encode(), b)
 	// A crash between the last two steps of create.
 	if _, err := os.Stat(filepath.Join(d.dir, mapName)); stderrors.Is(err, os.ErrNotExist) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -31,6 +32,9 @@ import (
 //	48  8  index: what had been applied when the images were taken; they are as of that index or newer
 //	56     for each image: vdisk (8), block (8), its entry in the checksum file (4), with which the data is checked
 //
+// A device with layers writes version 2. Each image there also has its layer's window (8) and birth (8), and a frame has
+// at most 112 images.
+//
 // Frames end where the head is none, or of another device, salt or number. A frame whose data is torn was not synced, so none of its blocks had been written
 // to its place.
 //
@@ -48,6 +52,9 @@ const (
 	doubleFixed     = 56
 	doubleImageSize = 20
 	doubleFrameMax  = 128 // images of a frame
+
+	doubleLayerVersion   = 2
+	doubleLayerImageSize = 36
 )
 
 // doubleFull is how many bytes of images are a reason for a checkpoint, which makes them needless; on a small disk, a thirty-second of what it had
@@ -61,6 +68,27 @@ type image struct {
 	wal.Addr
 	entry uint32
 	data  []byte
+
+	layered bool // win and birth are valid; the same for all images of a frame
+	win     window
+	birth   uint64
+}
+
+// frameFormat returns the version of a frame, the size of an image's description, and the most images that fit.
+func frameFormat(layered bool) (version uint32, imageSize, imagesMax int) {
+	if layered {
+		return doubleLayerVersion, doubleLayerImageSize, (blockSize - doubleFixed) / doubleLayerImageSize
+	}
+	return doubleVersion, doubleImageSize, doubleFrameMax
+}
+
+// belongsTo reports whether x is an image of a block of the committed layer l. A fold since the checkpoint may have
+// raised the birth of l's window. An image with a lower birth is from before a committed fold.
+func (x *image) belongsTo(l *entry) bool {
+	if !x.layered {
+		return l.birth == 0 && l.win != noWindow
+	}
+	return l.win == x.win && l.birth <= x.birth && l.win != noWindow
 }
 
 // double is the area. Its lock comes behind a chunk's.
@@ -121,7 +149,8 @@ func (d *Device) save(images []image) error {
 	var bufs [][]byte
 	size := int64(0)
 	for len(images) > 0 {
-		n := min(len(images), doubleFrameMax)
+		_, _, imagesMax := frameFormat(images[0].layered)
+		n := min(len(images), imagesMax)
 		bufs = append(bufs, encodeDoubleHead(d.deviceID, a.salt, a.frame, index, images[:n]))
 		for i := range images[:n] {
 			bufs = append(bufs, images[i].data)
@@ -174,17 +203,22 @@ func (a *double) giveBack() error {
 func encodeDoubleHead(device [16]byte, salt uint64, frame uint32, index uint64, images []image) []byte {
 	b := make([]byte, blockSize)
 	copy(b, doubleMagic)
-	binary.LittleEndian.PutUint32(b[8:], doubleVersion)
+	version, imageSize, _ := frameFormat(images[0].layered)
+	binary.LittleEndian.PutUint32(b[8:], version)
 	copy(b[16:], device[:])
 	binary.LittleEndian.PutUint64(b[32:], salt)
 	binary.LittleEndian.PutUint32(b[40:], frame)
 	binary.LittleEndian.PutUint32(b[44:], uint32(len(images)))
 	binary.LittleEndian.PutUint64(b[48:], index)
 	for i, x := range images {
-		p := b[doubleFixed+i*doubleImageSize:]
+		p := b[doubleFixed+i*imageSize:]
 		binary.LittleEndian.PutUint64(p, x.VDisk)
 		binary.LittleEndian.PutUint64(p[8:], x.Block)
 		binary.LittleEndian.PutUint32(p[16:], x.entry)
+		if x.layered {
+			binary.LittleEndian.PutUint64(p[20:], uint64(x.win))
+			binary.LittleEndian.PutUint64(p[28:], x.birth)
+		}
 	}
 	binary.LittleEndian.PutUint32(b[12:], crc.Checksum(b[16:]))
 	return b
@@ -204,21 +238,28 @@ func decodeDoubleHead(b []byte) (h doubleHead, ok bool, err error) {
 	if len(b) != blockSize || !bytes.HasPrefix(b, []byte(doubleMagic)) || binary.LittleEndian.Uint32(b[12:]) != crc.Checksum(b[16:]) {
 		return h, false, nil
 	}
-	if v := binary.LittleEndian.Uint32(b[8:]); v > doubleVersion {
-		return h, false, errors.New(errors.KindTooNew, "the double-write area has format version %d; this program knows up to %d: use a newer dfs", v, doubleVersion)
+	v := binary.LittleEndian.Uint32(b[8:])
+	if v > doubleLayerVersion {
+		return h, false, errors.New(errors.KindTooNew, "the double-write area has format version %d; this program knows up to %d: use a newer dfs", v, doubleLayerVersion)
 	}
 	n := binary.LittleEndian.Uint32(b[44:])
-	if n == 0 || n > doubleFrameMax {
+	layered := v == doubleLayerVersion
+	_, imageSize, imagesMax := frameFormat(layered)
+	if n == 0 || n > uint32(imagesMax) {
 		return h, false, nil
 	}
 	copy(h.device[:], b[16:])
 	h.salt, h.frame, h.index = binary.LittleEndian.Uint64(b[32:]), binary.LittleEndian.Uint32(b[40:]), binary.LittleEndian.Uint64(b[48:])
 	for i := range int(n) {
-		p := b[doubleFixed+i*doubleImageSize:]
-		h.images = append(h.images, image{
+		p := b[doubleFixed+i*imageSize:]
+		x := image{
 			Addr:  wal.Addr{VDisk: binary.LittleEndian.Uint64(p), Block: binary.LittleEndian.Uint64(p[8:])},
 			entry: binary.LittleEndian.Uint32(p[16:]),
-		})
+		}
+		if layered {
+			x.layered, x.win, x.birth = true, window(binary.LittleEndian.Uint64(p[20:])), binary.LittleEndian.Uint64(p[28:])
+		}
+		h.images = append(h.images, x)
 	}
 	return h, true, nil
 }
@@ -317,9 +358,13 @@ func (d *Device) restore(x *image) error {
 	if err != nil || !found { // the redo makes the chunk anew
 		return err
 	}
-	e.present = slotSet{} // an absent block was trimmed after the checkpoint: that is no tearing
-	c := &chunk{id: id, entry: e, known: true}
-	if err := d.load(c); err != nil {
+	layers := e.layers()
+	i := slices.IndexFunc(layers, func(l entry) bool { return x.belongsTo(&l) })
+	if i < 0 { // the redo makes the layer anew
+		return nil
+	}
+	c := &chunk{id: id, entry: layers[i], known: true}
+	if c.sums, err = d.readSums(id, c.entry.win); err != nil { // an absent block was trimmed after the checkpoint: that is no tearing
 		return err
 	}
 	slot := int(x.Block - chunkFirst(id.Chunk))

@@ -202,7 +202,7 @@ func TestDoubleTooNew(t *testing.T) {
 	f := vol.files[doubleName(d.double.cur)]
 	head := make([]byte, blockSize)
 	f.get(head, 0)
-	binary.LittleEndian.PutUint32(head[8:], doubleVersion+1)
+	binary.LittleEndian.PutUint32(head[8:], doubleLayerVersion+1)
 	f.put(0, head)
 	_, err := Open(d.dir, testOptions(vol))
 	wantKind(t, err, errors.KindTooNew, "double-write", "newer dfs")

@@ -92,7 +92,7 @@ func TestEveryCallFails(t *testing.T) {
 			}
 			d.Close()
 			d = mustOpen(t, dir, vol) // nothing is in memory
-			d.suspects.add(chunkOf(5, 16), 0, 1)
+			d.suspects.add(layerID{ChunkID: chunkOf(5, 16)}, 0, 1)
 			d.store = &faultMap{d.store, vol}
 			vol.reads, vol.err, vol.ops, vol.fail = true, errOdd, 0, n
 			err := call(d)

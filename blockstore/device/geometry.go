@@ -54,6 +54,13 @@ func pieceIn(s wal.Span, n uint64) piece {
 	return p
 }
 
+// pieceAt returns the piece that is one block.
+func pieceAt(a wal.Addr) piece {
+	id := chunkOf(a.VDisk, a.Block)
+	slot := int(a.Block - chunkFirst(id.Chunk))
+	return piece{id: id, lo: slot, hi: slot + 1}
+}
+
 // chunkSpan returns the first and last chunk that s touches. s must be valid and not empty.
 func chunkSpan(s wal.Span) (lo, hi uint64) {
 	return chunkOf(s.VDisk, s.Block).Chunk, chunkOf(s.VDisk, s.Block+s.Count-1).Chunk

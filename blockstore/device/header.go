@@ -18,6 +18,7 @@ import (
 const (
 	headerMagic   = "dfs\x89dev\n"
 	headerVersion = 2    // 1: the chunk map told how many blocks are present, not which
+	headerLayers  = 3    // the version from the first snapshot on
 	headerIDMax   = 1024 // longest node or cluster id, bytes
 	headerFixed   = 32
 )
@@ -26,12 +27,16 @@ type header struct {
 	deviceID  [16]byte
 	nodeID    string
 	clusterID string
+	layered   bool // the version is headerLayers
 }
 
 func (h *header) encode() []byte {
 	b := make([]byte, headerFixed, headerFixed+4+len(h.nodeID)+len(h.clusterID))
 	copy(b, headerMagic)
 	binary.LittleEndian.PutUint32(b[8:], headerVersion)
+	if h.layered {
+		binary.LittleEndian.PutUint32(b[8:], headerLayers)
+	}
 	copy(b[16:], h.deviceID[:])
 	for _, s := range []string{h.nodeID, h.clusterID} {
 		b = binary.LittleEndian.AppendUint16(b, uint16(len(s)))
@@ -49,15 +54,15 @@ func decodeHeader(b []byte) (*header, error) {
 	if len(b) < headerFixed {
 		return nil, errors.New(errors.KindCorrupt, "device header is cut off at %d bytes", len(b))
 	}
-	if v := binary.LittleEndian.Uint32(b[8:]); v > headerVersion {
-		return nil, errors.New(errors.KindTooNew, "device format version %d; this program knows up to %d: use a newer dfs", v, headerVersion)
+	if v := binary.LittleEndian.Uint32(b[8:]); v > headerLayers {
+		return nil, errors.New(errors.KindTooNew, "device format version %d; this program knows up to %d: use a newer dfs", v, headerLayers)
 	} else if v == 0 {
 		return nil, errors.New(errors.KindCorrupt, "device header names format version 0")
 	}
 	if binary.LittleEndian.Uint32(b[12:]) != crc.Checksum(b[16:]) {
 		return nil, errors.New(errors.KindCorrupt, "device header does not fit its checksum")
 	}
-	h := &header{}
+	h := &header{layered: binary.LittleEndian.Uint32(b[8:]) == headerLayers}
 	copy(h.deviceID[:], b[16:])
 	rest := b[headerFixed:]
 	for _, s := range []*string{&h.nodeID, &h.clusterID} {

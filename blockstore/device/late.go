@@ -120,11 +120,13 @@ func (d *Device) dropLate(c *chunk, lo, hi int) {
 
 // unsafe returns images of the late blocks of c that cannot be written to their place without.
 func (d *Device) unsafe(c *chunk) (images []image) {
+	layered := d.layered.Load()
 	for _, slot := range slices.Sorted(maps.Keys(c.late.data)) {
 		if !d.safe(c, slot) {
 			images = append(images, image{
 				Addr:  wal.Addr{VDisk: c.id.VDisk, Block: chunkFirst(c.id.Chunk) + uint64(slot)},
 				entry: sumAt(c.sums, slot), data: c.late.data[slot],
+				layered: layered, win: c.entry.win, birth: c.entry.birth,
 			})
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"dfs/blockstore"
 	"dfs/wal"
 )
 
@@ -116,7 +117,7 @@ func mustOpen(t testing.TB, dir string, v volume) *Device {
 }
 
 // differs compares d with m over all that gen can touch, except for blocks in skip. It returns the bad blocks.
-func differs(d *Device, m *model, skip map[wal.Addr]bool) ([]BadBlock, error) {
+func differs(d blockstore.ViewReader, m *model, skip map[wal.Addr]bool) ([]BadBlock, error) {
 	var all []BadBlock
 	for _, v := range genDisks {
 		for _, span := range genSpans {

@@ -27,20 +27,47 @@ func checkSpan(s wal.Span, countMax uint64, present []byte) error {
 	return nil
 }
 
+// viewReader reads one view. A read checks that the view exists before it begins, and again after it has seen the map:
+// until then a deletion may have freed the view's blocks.
+type viewReader struct {
+	d    *Device
+	view blockstore.View
+}
+
+// At is blockstore.ViewDevice's.
+func (d *Device) At(v blockstore.View) blockstore.ViewReader { return viewReader{d, v} }
+
+func (r viewReader) check() error { return r.d.snapshots.Load().check(r.view) }
+
+func (r viewReader) enter() error {
+	if err := r.d.enterComplete(); err != nil {
+		return err
+	}
+	err := r.check()
+	if err != nil {
+		r.d.leave()
+	}
+	return err
+}
+
 // Read reads span into dst (its bytes exactly) and checks every block; absent ones are zeros. present gets a bit for
 // each block, LSB first. Each chunk is read as of one index; blocks that do not fit are in
 // bad, in order, and their bytes in dst undefined.
 func (d *Device) Read(span wal.Span, dst, present []byte) (bad []BadBlock, err error) {
+	return viewReader{d, blockstore.Live}.Read(span, dst, present)
+}
+
+func (r viewReader) Read(span wal.Span, dst, present []byte) (bad []BadBlock, err error) {
 	if err := checkSpan(span, uint64(len(dst)/blockSize), present); err != nil {
 		return nil, err
 	}
 	if uint64(len(dst)) != span.Count*blockSize {
 		return nil, errors.New(errors.KindInvalid, "device: a read of %d blocks into %d bytes", span.Count, len(dst))
 	}
-	if err := d.enterComplete(); err != nil {
+	if err := r.enter(); err != nil {
 		return nil, err
 	}
-	defer d.leave()
+	defer r.d.leave()
 	clear(present)
 	if span.Count == 0 {
 		return nil, nil
@@ -48,7 +75,7 @@ func (d *Device) Read(span wal.Span, dst, present []byte) (bad []BadBlock, err e
 	lo, hi := chunkSpan(span)
 	for n, done := lo, 0; n <= hi; n++ {
 		p := pieceIn(span, n)
-		b, err := d.readPiece(p, dst[done*blockSize:(done+p.hi-p.lo)*blockSize], present, done)
+		b, err := r.readPiece(p, dst[done*blockSize:(done+p.hi-p.lo)*blockSize], present, done)
 		if err != nil {
 			return nil, err
 		}
@@ -60,6 +87,11 @@ func (d *Device) Read(span wal.Span, dst, present []byte) (bad []BadBlock, err e
 
 // Peek is blockstore.Device's.
 func (d *Device) Peek(a wal.Addr, dst []byte) (present bool, err error) {
+	return d.At(blockstore.Live).Peek(a, dst)
+}
+
+func (r viewReader) Peek(a wal.Addr, dst []byte) (present bool, err error) {
+	d := r.d
 	if len(dst) != blockSize {
 		return false, errors.New(errors.KindInvalid, "device: a look at a block with %d bytes", len(dst))
 	}
@@ -67,85 +99,46 @@ func (d *Device) Peek(a wal.Addr, dst []byte) (present bool, err error) {
 		return false, err
 	}
 	defer d.leave()
-	v, err := d.readView(pieceIn(wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}, chunkOf(a.VDisk, a.Block).Chunk), dst, false)
+	v, err := d.readView(r.view, pieceAt(a), dst)
 	return err == nil && v.sums[0] != sumAbsent && !v.failed[0], err
 }
 
-// readPiece reads p into dst and, if present is not nil, sets its bits from bit `from` on.
-func (d *Device) readPiece(p piece, dst, present []byte, from int) ([]BadBlock, error) {
-	v, err := d.readView(p, dst, false)
+// readPiece reads p into dst and sets its bits in present from bit `from` on.
+func (r viewReader) readPiece(p piece, dst, present []byte, from int) ([]BadBlock, error) {
+	v, err := r.d.readView(r.view, p, dst)
+	if err == nil {
+		err = v.snapshots.check(r.view)
+	}
 	if err != nil {
 		return nil, err
 	}
-	bad := v.check(dst)
-	if present != nil {
-		for i := range v.sums[:p.hi-p.lo] {
-			if v.sums[i] != sumAbsent {
-				present[(from+i)/8] |= 1 << ((from + i) % 8)
-			}
+	for i := range v.sums[:p.hi-p.lo] {
+		if v.sums[i] != sumAbsent {
+			present[(from+i)/8] |= 1 << ((from + i) % 8)
 		}
 	}
-	return bad, nil
+	return v.check(dst), nil
 }
 
 // view is a piece as it was at one moment: what its checksums said while its data was read.
 type view struct {
-	p      piece
-	last   uint64
-	sums   [largeBlocks]uint32 // entry i is slot p.lo+i
-	failed [largeBlocks]bool   // the disk could not read it
+	p         piece
+	stack     entry
+	layers    int // the read saw the layers below this one
+	snapshots *snapshotSet
+	sums      [largeBlocks]uint32 // entry i is slot p.lo+i
+	failed    [largeBlocks]bool   // the disk could not read it
 }
 
-// readView reads the data of p into dst under the chunk's lock. What is absent becomes zeros.
-func (d *Device) readView(p piece, dst []byte, medium bool) (*view, error) {
+// readView reads the data of p into dst under the chunk's lock. What is absent becomes zeros. The result is valid only
+// if its snapshots include at.
+func (d *Device) readView(at blockstore.View, p piece, dst []byte) (*view, error) {
 	c, err := d.lockShared(p.id)
 	if err != nil {
 		return nil, err
 	}
 	defer d.unlockShared(c)
-	v := &view{p: p, last: c.entry.last}
-	first, end, written := p.hi-p.lo, 0, false
-	if c.entry.win != noWindow {
-		for i := range p.hi - p.lo {
-			if v.sums[i] = sumAt(c.sums, p.lo+i); v.sums[i] != sumAbsent {
-				first, end = min(first, i), i+1
-				written = written || c.late.data[p.lo+i] == nil
-			}
-		}
-	}
-	if first >= end {
-		clear(dst)
-		return v, nil
-	}
-	clear(dst[:first*blockSize])
-	clear(dst[end*blockSize:])
-	f, at, err := d.files.data(c.entry.win)
-	if err != nil {
-		return nil, err
-	}
-	at += int64(p.lo) * blockSize
-	if written {
-		err = f.read(dst[first*blockSize:end*blockSize], at+int64(first)*blockSize, medium)
-	}
-	if err != nil && !mediumError(err) {
-		return nil, err
-	}
-	for i := first; i < end; i++ {
-		own := dst[i*blockSize : (i+1)*blockSize]
-		switch {
-		case v.sums[i] == sumAbsent:
-			clear(own)
-		case c.late.data[p.lo+i] != nil:
-			copy(own, c.late.data[p.lo+i])
-		case err != nil: // one of them cannot be read: find out which
-			if e := f.read(own, at+int64(i)*blockSize, medium); mediumError(e) {
-				v.failed[i] = true
-			} else if e != nil {
-				return nil, e
-			}
-		}
-	}
-	return v, nil
+	return d.readLayers(c, p, 0, c.entry.seenBy(at), dst, false)
 }
 
 // check compares dst, which readView filled, with the checksums.
@@ -160,9 +153,11 @@ func (v *view) check(dst []byte) (bad []BadBlock) {
 			f = compareSum(v.sums[i], blockSum(v.p.id.VDisk, block+uint64(i), dst[i*blockSize:(i+1)*blockSize]))
 		}
 		if f != fits {
+			birth := v.stack.layer(v.stack.provider(v.layers, v.p.lo+i)).birth
 			bad = append(bad, BadBlock{
 				Addr:      wal.Addr{VDisk: v.p.id.VDisk, Block: block + uint64(i)},
-				LastIndex: v.last, Suspect: f == fitsInPart, Sum: v.sums[i],
+				LastIndex: v.stack.last, Suspect: f == fitsInPart, Sum: v.sums[i],
+				View: v.snapshots.oldestSeeing(birth), Layer: birth,
 			})
 		}
 	}
@@ -175,7 +170,7 @@ func (d *Device) Fits(bad BadBlock, data []byte) bool {
 	want := bad.Sum
 	if bad.Suspect || bad.Sum == sumLost {
 		id := chunkOf(bad.VDisk, bad.Block)
-		want = d.suspects.whole(id, int(bad.Block-chunkFirst(id.Chunk)))
+		want = d.suspects.whole(layerID{id, bad.Layer}, int(bad.Block-chunkFirst(id.Chunk)))
 	}
 	return want != sumAbsent && len(data) == blockSize && compareSum(want, blockSum(bad.VDisk, bad.Block, data)) == fits
 }
@@ -183,28 +178,37 @@ func (d *Device) Fits(bad BadBlock, data []byte) bool {
 // SkipAbsent returns the first block at or after block that may be present: no block before it is, from block on. MaxUint64
 // if there is none.
 func (d *Device) SkipAbsent(vdisk, block uint64) (uint64, error) {
-	if err := d.enterComplete(); err != nil {
+	return d.At(blockstore.Live).SkipAbsent(vdisk, block)
+}
+
+func (r viewReader) SkipAbsent(vdisk, block uint64) (uint64, error) {
+	if err := r.enter(); err != nil {
 		return 0, err
 	}
-	defer d.leave()
-	there, err := d.list(chunkOf(vdisk, block), blockstore.ChunkID{VDisk: vdisk, Chunk: chunkMax}, 1)
+	defer r.d.leave()
+	there, err := r.d.listVisible(r.view, chunkOf(vdisk, block), blockstore.ChunkID{VDisk: vdisk, Chunk: chunkMax}, 1)
 	if err != nil {
 		return 0, err
 	}
 	if len(there) == 0 {
-		return math.MaxUint64, nil
+		return math.MaxUint64, r.check()
 	}
-	return max(block, chunkFirst(there[0].id.Chunk)), nil
+	return max(block, chunkFirst(there[0].id.Chunk)), r.check()
 }
 
 // Presence sets a bit of present for each block of span (at most PresenceMax) that is present, LSB first.
 func (d *Device) Presence(span wal.Span, present []byte) error {
+	return d.At(blockstore.Live).Presence(span, present)
+}
+
+func (r viewReader) Presence(span wal.Span, present []byte) error {
 	if err := checkSpan(span, PresenceMax, present); err != nil {
 		return err
 	}
-	if err := d.enterComplete(); err != nil {
+	if err := r.enter(); err != nil {
 		return err
 	}
+	d := r.d
 	defer d.leave()
 	clear(present)
 	if span.Count == 0 {
@@ -221,18 +225,14 @@ func (d *Device) Presence(span wal.Span, present []byte) error {
 		if err != nil {
 			return err
 		}
-		if c.entry.win != noWindow {
-			at := int(chunkFirst(l.id.Chunk) + uint64(p.lo) - span.Block)
-			for slot := p.lo; slot < p.hi; slot++ {
-				if sumAt(c.sums, slot) != sumAbsent {
-					i := at + slot - p.lo
-					present[i/8] |= 1 << (i % 8)
-				}
-			}
-		}
+		slots := c.entry.visible(c.entry.seenBy(r.view)).and(slotRange(p.lo, p.hi))
 		d.unlockShared(c)
+		for slot := range slots.all {
+			i := chunkFirst(l.id.Chunk) + uint64(slot) - span.Block
+			present[i/8] |= 1 << (i % 8)
+		}
 	}
-	return nil
+	return r.check()
 }
 
 // ReadChunk returns a chunk's content, checked. Bad blocks are left out of it and listed. A chunk that
@@ -242,22 +242,28 @@ func (d *Device) ReadChunk(id blockstore.ChunkID) (blockstore.ChunkData, []BadBl
 		return blockstore.ChunkData{}, nil, err
 	}
 	defer d.leave()
-	return d.readChunk(id, false)
-}
-
-func (d *Device) readChunk(id blockstore.ChunkID, medium bool) (blockstore.ChunkData, []BadBlock, error) {
 	if id.Chunk > chunkMax {
 		return blockstore.ChunkData{}, nil, errors.New(errors.KindInvalid, "device: there is no chunk %d", id.Chunk)
 	}
 	n := chunkBlocks(id.Chunk)
 	buf := pagemem.Make(n * blockSize)
-	v, err := d.readView(piece{id: id, hi: n}, buf, medium)
+	v, err := d.readView(blockstore.Live, piece{id: id, hi: n}, buf)
 	if err != nil {
 		return blockstore.ChunkData{}, nil, err
 	}
+	c, bad := v.pack(buf)
+	if len(c.Data) == 0 && len(bad) == 0 {
+		c.LastIndex = 0 // only snapshots may have the chunk
+	}
+	return c, bad, nil
+}
+
+// pack checks the view of a whole chunk, and moves its good blocks to the front of buf.
+func (v *view) pack(buf []byte) (blockstore.ChunkData, []BadBlock) {
+	id, n := v.p.id, v.p.hi
 	bad := v.check(buf)
 	c := blockstore.ChunkData{Present: make([]byte, (n+7)/8)}
-	c.ChunkID, c.LastIndex = id, v.last
+	c.ChunkID, c.LastIndex = id, v.stack.last
 	keep, skip := 0, bad
 	for i := range n {
 		if len(skip) > 0 && skip[0].Block == chunkFirst(id.Chunk)+uint64(i) {
@@ -274,7 +280,7 @@ func (d *Device) readChunk(id blockstore.ChunkID, medium bool) (blockstore.Chunk
 		keep++
 	}
 	c.Data = buf[:keep*blockSize]
-	return c, bad, nil
+	return c, bad
 }
 
 // ChunkHash returns a hash of a chunk's presence and data, the same on every replica whose chunk

@@ -86,6 +86,9 @@ func (d *Device) spareRoom() (uint64, error) {
 		return 0, err
 	}
 	limit := min(spareBytesMax, free/16)
+	if d.reclaimer.active() { // a snapshot is deleted to get space
+		limit = 0
+	}
 	for {
 		d.mapMu.Lock()
 		c, size := small, uint64(0)

@@ -23,7 +23,7 @@ const suspectsMax = 1 << 16
 // replica's content can be compared with it (Fits). Where the change met the very bytes that had rotted, nothing fits.
 type suspects struct {
 	mu sync.Mutex
-	m  map[blockstore.ChunkID]map[int]suspect
+	m  map[layerID]map[int]suspect
 	n  int
 }
 
@@ -34,7 +34,7 @@ type suspect struct {
 
 // judge returns the entry to store for a slot whose new content has sum s and whose old content compared
 // with the entry old as was. Once the redo is over, no crash has torn that: it has rotted, and nobody may take it for what a redo made of it.
-func (q *suspects) judge(id blockstore.ChunkID, slot int, old, s uint32, was fit, redone bool) uint32 {
+func (q *suspects) judge(id layerID, slot int, old, s uint32, was fit, redone bool) uint32 {
 	switch was {
 	case fits:
 		q.forget(id, slot)
@@ -72,7 +72,7 @@ func (q *suspects) judge(id blockstore.ChunkID, slot int, old, s uint32, was fit
 }
 
 // add remembers a suspect, keeping what was expected before unless there is something new.
-func (q *suspects) add(id blockstore.ChunkID, slot int, expected uint32) {
+func (q *suspects) add(id layerID, slot int, expected uint32) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	slots := q.m[id]
@@ -86,7 +86,7 @@ func (q *suspects) add(id blockstore.ChunkID, slot int, expected uint32) {
 		q.n++
 	}
 	if q.m == nil {
-		q.m = map[blockstore.ChunkID]map[int]suspect{}
+		q.m = map[layerID]map[int]suspect{}
 	}
 	if slots == nil {
 		slots = map[int]suspect{}
@@ -97,7 +97,7 @@ func (q *suspects) add(id blockstore.ChunkID, slot int, expected uint32) {
 
 // carry notes that the content of a slot that is suspect or lost has changed: its sum was before and is after. The stored entry was old, which it
 // had come to be unfit for if rotten.
-func (q *suspects) carry(id blockstore.ChunkID, slot int, old, before, after uint32, rotten bool) {
+func (q *suspects) carry(id layerID, slot int, old, before, after uint32, rotten bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	s, ok := q.m[id][slot]
@@ -118,20 +118,20 @@ func (q *suspects) carry(id blockstore.ChunkID, slot int, old, before, after uin
 }
 
 // whole returns the sum of what a suspect or lost slot ought to hold; sumAbsent: unknown.
-func (q *suspects) whole(id blockstore.ChunkID, slot int) uint32 {
+func (q *suspects) whole(id layerID, slot int) uint32 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.m[id][slot].whole
 }
 
 // expected returns the entry that stood when the slot was first seen unfit; sumAbsent: unknown.
-func (q *suspects) expected(id blockstore.ChunkID, slot int) uint32 {
+func (q *suspects) expected(id layerID, slot int) uint32 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.m[id][slot].expected
 }
 
-func (q *suspects) forget(id blockstore.ChunkID, slot int) {
+func (q *suspects) forget(id layerID, slot int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.n == 0 {
@@ -148,11 +148,29 @@ func (q *suspects) forget(id blockstore.ChunkID, slot int) {
 	}
 }
 
-func (q *suspects) forgetChunk(id blockstore.ChunkID) {
+func (q *suspects) forgetLayer(id layerID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.n -= len(q.m[id])
 	delete(q.m, id)
+}
+
+// copySlots gives one layer what is known of some slots of another.
+func (q *suspects) copySlots(from, to layerID, slots slotSet) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for slot, s := range q.m[from] {
+		if !slots.has(slot) || q.n >= suspectsMax {
+			continue
+		}
+		if q.m[to] == nil {
+			q.m[to] = map[int]suspect{}
+		}
+		if _, known := q.m[to][slot]; !known {
+			q.n++
+		}
+		q.m[to][slot] = s
+	}
 }
 
 // Suspects returns up to max blocks that redo found damaged since the device was opened and that
@@ -162,24 +180,30 @@ func (d *Device) Suspects(max int) ([]BadBlock, error) {
 		return nil, err
 	}
 	defer d.leave()
-	var at []wal.Addr
+	type place struct {
+		wal.Addr
+		view blockstore.View
+	}
+	at, set := map[place]bool{}, d.snapshots.Load()
 	d.suspects.mu.Lock()
 	for id, slots := range d.suspects.m {
 		for slot := range slots {
 			if len(at) < max {
-				at = append(at, wal.Addr{VDisk: id.VDisk, Block: chunkFirst(id.Chunk) + uint64(slot)})
+				at[place{wal.Addr{VDisk: id.VDisk, Block: chunkFirst(id.Chunk) + uint64(slot)}, set.oldestSeeing(id.birth)}] = true
 			}
 		}
 	}
 	d.suspects.mu.Unlock()
 	var bad []BadBlock
 	var dst [blockSize]byte
-	for _, a := range at {
-		b, err := d.readPiece(pieceIn(wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}, chunkOf(a.VDisk, a.Block).Chunk), dst[:], nil, 0)
+	for a := range at {
+		v, err := d.readView(a.view, pieceAt(a.Addr), dst[:])
 		if err != nil {
 			return nil, err
 		}
-		bad = append(bad, b...)
+		if v.snapshots.has(a.view) {
+			bad = append(bad, v.check(dst[:])...)
+		}
 	}
 	return bad, nil
 }

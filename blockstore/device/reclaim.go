@@ -1,0 +1,157 @@
+package device
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"dfs/blockstore"
+)
+
+const (
+	reclaimPage        = 1024    // stacks that one step looks at
+	reclaimStepStacks  = 64      // stacks that one step changes
+	reclaimStepBytes   = 4 << 20 // bytes that one step copies
+	reclaimDirtyStacks = 8192    // changed stacks that make a pass wait for a checkpoint
+)
+
+// reclaimer frees the blocks of deleted snapshots. It walks the map in passes, and gives each stack to a folder.
+//
+// A pass changes the map through the delta, like a record. So the checkpoint that commits a change also covers the
+// deletion and the records that made the blocks needless. Space is freed only after that checkpoint: windows through
+// the quarantine, and single slots by the next pass. A pass therefore starts only when the previous one is committed.
+type reclaimer struct {
+	d *Device
+
+	scheduled atomic.Bool   // another pass is needed
+	busy      atomic.Bool   // a pass is running, or its changes are not committed
+	awaited   atomic.Uint64 // the checkpoint round that must finish before the work continues
+	pending   atomic.Uint64 // blocks that have left the map and may still take space
+
+	mu          sync.Mutex // held by a step; guards the rest
+	walking     bool
+	after       *blockstore.ChunkID
+	passBlocks  uint64 // the part of pending that the current pass has added
+	dirtyStacks int    // changed since the last wait for a checkpoint
+	dirtyBytes  int64  // copied since then
+}
+
+func (r *reclaimer) schedule() { r.scheduled.Store(true) }
+
+// active reports whether freed windows should go back to the host instead of becoming spares.
+func (r *reclaimer) active() bool { return r.busy.Load() }
+
+func (r *reclaimer) wantsCheckpoint() bool { return r.d.committed.Load() < r.awaited.Load() }
+
+func (r *reclaimer) pendingBlocks() uint64 { return r.pending.Load() }
+
+// Reclaim is blockstore.SnapshotDevice's. It does nothing during a catch-up.
+func (d *Device) Reclaim() (more bool, err error) {
+	if err := d.enter(); err != nil {
+		return false, err
+	}
+	defer d.leave()
+	if more, err = d.reclaimer.step(); err != nil {
+		return false, d.fail("reclaim", err)
+	}
+	return more, nil
+}
+
+// settled returns the snapshots, or nil while the next checkpoint might not include their latest change.
+func (r *reclaimer) settled() *snapshotSet {
+	set := r.d.snapshots.Load()
+	if !set.declared || set.index > r.d.applied.Load() || r.d.incomplete.Load() {
+		return nil
+	}
+	return set
+}
+
+func (r *reclaimer) step() (more bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	set := r.settled()
+	if set == nil || r.wantsCheckpoint() || !r.walking && !r.beginPass() {
+		return false, nil
+	}
+	page, err := r.d.listAfter(r.after, reclaimPage)
+	if err != nil {
+		return false, err
+	}
+	done, err := r.foldSome(set, page)
+	if err != nil {
+		return false, err
+	}
+	if done > 0 {
+		last := page[done-1].id
+		r.after = &last
+	}
+	r.walking = done < len(page) || len(page) == reclaimPage
+	if r.dirtyStacks > 0 && !r.walking || r.dirtyStacks >= reclaimDirtyStacks || r.dirtyBytes >= r.d.double.keep {
+		r.awaitCheckpoint()
+		return false, nil
+	}
+	// A pass that has changed nothing and is scheduled again lacks room for its copies, and must not spin.
+	return r.walking || !r.scheduled.Load(), nil
+}
+
+// beginPass starts a pass if one is scheduled. All earlier changes are committed.
+func (r *reclaimer) beginPass() bool {
+	r.walking, r.after = r.scheduled.Swap(false), nil
+	if !r.walking {
+		r.passBlocks = 0
+	}
+	r.pending.Store(r.passBlocks)
+	r.passBlocks = 0
+	r.busy.Store(r.walking)
+	return r.walking
+}
+
+func (r *reclaimer) awaitCheckpoint() {
+	r.d.mapMu.Lock()
+	defer r.d.mapMu.Unlock()
+	r.awaited.Store(r.d.round + 1)
+	r.dirtyStacks, r.dirtyBytes = 0, 0
+}
+
+// foldSome folds the stacks of a page until the step's limits are reached, and returns how many it has passed.
+func (r *reclaimer) foldSome(set *snapshotSet, page []listed) (done int, err error) {
+	var copied int64
+	for changed := 0; done < len(page) && changed < reclaimStepStacks && copied < reclaimStepBytes; done++ {
+		if !foldable(&page[done].e, set) {
+			continue
+		}
+		f, err := r.fold(page[done].id)
+		if err != nil {
+			return done, err
+		}
+		if f.unfinished {
+			r.schedule()
+		}
+		if f.changed {
+			r.dirtyStacks++
+		}
+		changed++
+		copied += f.copiedBytes
+		r.passBlocks += f.prunedBlocks
+		r.pending.Add(f.prunedBlocks)
+	}
+	r.dirtyBytes += copied
+	return done, nil
+}
+
+func (r *reclaimer) fold(id blockstore.ChunkID) (*folder, error) {
+	free, err := r.d.files.vol.free()
+	if err != nil {
+		return nil, err
+	}
+	c, err := r.d.lock(id)
+	if err != nil {
+		return nil, err
+	}
+	defer r.d.unlock(c)
+	f := &folder{d: r.d, c: c, roomBytes: int64(free / 2)}
+	if set := r.settled(); set != nil {
+		return f, f.run(set)
+	}
+	f.unfinished = true
+	return f, nil
+}

@@ -1,0 +1,174 @@
+package device
+
+import (
+	"dfs/blockstore"
+	"dfs/internal/errors"
+	"dfs/internal/pagemem"
+)
+
+var _ blockstore.StackDevice = (*Device)(nil)
+
+// Stacks is blockstore.StackDevice's. It also works on an incomplete device.
+func (d *Device) Stacks(after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, error) {
+	if err := d.enter(); err != nil {
+		return nil, err
+	}
+	defer d.leave()
+	page, err := d.listAfter(after, limit)
+	return chunkInfos(page), err
+}
+
+// nextGeneration returns the first run [lo, hi) of layers from start on that no snapshot separates and that changes a
+// block. The run is empty if there is none.
+func (e *entry) nextGeneration(set *snapshotSet, start int) (lo, hi int) {
+	for lo = start; lo < e.depth(); lo = hi {
+		hi = e.generationEnd(set, lo)
+		if present, holes := e.changes(lo, hi); !present.or(holes).empty() {
+			return lo, hi
+		}
+	}
+	return lo, lo
+}
+
+// ReadLayer is blockstore.StackDevice's. It returns the layers of one generation as a single layer, so the result does
+// not depend on what has been folded.
+func (d *Device) ReadLayer(id blockstore.ChunkID, from blockstore.View) (blockstore.Layer, []BadBlock, error) {
+	if id.Chunk > chunkMax {
+		return blockstore.Layer{}, nil, errors.New(errors.KindInvalid, "device: there is no chunk %d", id.Chunk)
+	}
+	if err := d.enterComplete(); err != nil {
+		return blockstore.Layer{}, nil, err
+	}
+	defer d.leave()
+	buf := pagemem.Make(chunkBlocks(id.Chunk) * blockSize)
+	l, v, err := d.readGeneration(id, from, buf)
+	if err != nil {
+		return blockstore.Layer{}, nil, err
+	}
+	var bad []BadBlock
+	l.ChunkData, bad = v.pack(buf)
+	return l, bad, nil
+}
+
+func (d *Device) readGeneration(id blockstore.ChunkID, from blockstore.View, buf []byte) (blockstore.Layer, *view, error) {
+	l := blockstore.Layer{From: from, Birth: from}
+	c, err := d.lockShared(id)
+	if err != nil {
+		return l, nil, err
+	}
+	defer d.unlockShared(c)
+	e, set, n := &c.entry, d.snapshots.Load(), chunkBlocks(id.Chunk)
+	if err := set.check(from); err != nil {
+		return l, nil, err
+	}
+	if e.birth > set.index {
+		return l, nil, errors.New(errors.KindUnavailable, "device %s: chunk %d of vdisk %d is ahead of the declared "+
+			"snapshots: let the redo finish first", d.dir, id.Chunk, id.VDisk)
+	}
+	lo, hi := e.nextGeneration(set, e.bornBefore(uint64(from)))
+	if lo < hi {
+		l.Birth = blockstore.View(set.generationOf(e.layer(lo).birth))
+	}
+	if _, holes := e.changes(lo, hi); !holes.empty() {
+		l.Holes = holes.bitmap(n)
+	}
+	if nextLo, nextHi := e.nextGeneration(set, hi); nextLo < nextHi {
+		l.Next = set.oldestSeeing(uint64(l.Birth))
+	}
+	v, err := d.readLayers(c, piece{id: id, hi: n}, lo, hi, buf, false)
+	return l, v, err
+}
+
+// scrubStack reads every block of a chunk that some view contains from the disk itself, and returns the bad ones. It
+// locks the chunk for one generation at a time.
+func (d *Device) scrubStack(id blockstore.ChunkID, buf []byte) (bad []BadBlock, err error) {
+	p := piece{id: id, hi: chunkBlocks(id.Chunk)}
+	for birth := uint64(0); ; {
+		c, err := d.lockShared(id)
+		if err != nil {
+			return nil, err
+		}
+		lo, hi := c.entry.nextGeneration(d.snapshots.Load(), c.entry.bornBefore(birth))
+		v, err := d.readLayers(c, p, lo, hi, buf, true)
+		d.unlockShared(c)
+		if err != nil {
+			return nil, err
+		}
+		if bad = append(bad, v.check(buf)...); hi == v.stack.depth() {
+			return bad, nil
+		}
+		birth = v.stack.layer(hi).birth
+	}
+}
+
+// PutLayer is blockstore.StackDevice's. Its errors are those of PutChunk.
+//
+// A stack is written to new windows, so a crash leaves either the old stack or a part of the new one with last index 0.
+func (d *Device) PutLayer(l blockstore.Layer) error {
+	if err := d.checkLayer(&l); err != nil {
+		return err
+	}
+	if l.Birth == 0 && l.Next == 0 {
+		return d.PutChunk(l.ChunkData)
+	}
+	return d.catchUp(func() error { return d.putLayer(&l) })
+}
+
+// checkLayer returns KindInvalid for a layer that is impossible or out of order.
+func (d *Device) checkLayer(l *blockstore.Layer) error {
+	if err := checkChunk(&l.ChunkData); err != nil {
+		return err
+	}
+	invalid := errors.New(errors.KindInvalid, "device: layer %d of chunk %d of vdisk %d is impossible or out of order",
+		l.Birth, l.Chunk, l.VDisk)
+	if len(l.Holes) != 0 && len(l.Holes) != len(l.Present) || l.Birth < l.From || l.Next != 0 && l.Next <= l.Birth {
+		return invalid
+	}
+	written, holes := slotsOf(l.Present).or(slotsOf(l.Lost)), slotsOf(l.Holes)
+	if !written.and(holes).empty() || l.Next != 0 && written.or(holes).empty() || l.From == 0 && !holes.empty() {
+		return invalid
+	}
+	if l.From == 0 {
+		return nil
+	}
+	if err := d.enter(); err != nil {
+		return err
+	}
+	defer d.leave()
+	e, found, err := d.lookup(l.ChunkID)
+	if err == nil && (!found || e.last != 0 || e.birth >= uint64(l.From) || !d.incomplete.Load()) {
+		return invalid
+	}
+	return err
+}
+
+func (d *Device) putLayer(l *blockstore.Layer) error {
+	if err := d.allowLayers(); err != nil {
+		return err
+	}
+	c, err := d.lockEntry(l.ChunkID)
+	if err != nil {
+		return err
+	}
+	defer d.unlock(c)
+	if l.From == 0 {
+		d.dropStack(c)
+	}
+	if err := d.push(c, uint64(l.Birth)); err != nil {
+		return err
+	}
+	c.entry.holes = slotsOf(l.Holes)
+	last := l.LastIndex
+	if l.Next != 0 {
+		last = 0
+	}
+	if len(l.Data) == 0 && countBits(l.Lost) == 0 {
+		d.dropTop(c, last)
+		return nil
+	}
+	if err := d.fillTop(c, &l.ChunkData); err != nil {
+		return err
+	}
+	d.setEntry(c, last)
+	return nil
+}
