@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"dfs/internal/enrol"
 	"dfs/internal/errors"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
@@ -95,7 +96,11 @@ func (c *Client) takeOver(ctx context.Context, s *Status, old string, n candidat
 		return refused(errors.KindNoSpace, fmt.Sprintf("node %s has room for %d MiB, but %d MiB are stored", n.id, room>>20, stored>>20),
 			"mount its data disk, or use a larger one")
 	}
-	if err := c.remove(ctx, old); err != nil {
+	removing := ctx
+	if old == n.id {
+		removing = enrol.WithKeepKey(ctx)
+	}
+	if err := c.remove(removing, old); err != nil {
 		return err
 	}
 	report(progress, Event{Step: StepVacated, Node: old})
