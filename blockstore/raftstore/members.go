@@ -6,10 +6,10 @@ import (
 	stderrors "errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
@@ -47,8 +47,8 @@ type membership struct {
 	discovery *identity.Discovery
 	peers     PeerFetcher
 	followers *raftnet.Followers
-	heartbeat time.Duration // Limits.HeartbeatTimeout
-	admitting sync.Mutex    // orders new members against the activation of features
+	heartbeat time.Duration       // Limits.HeartbeatTimeout
+	admitting *semaphore.Weighted // orders new members against the activation of features
 }
 
 // MembersAsked is Members, with what each member that answers until ctx ends says it has applied.
@@ -123,8 +123,10 @@ func (ms *membership) AddNonvoter(ctx context.Context, id blockstore.NodeID, add
 	if err := ms.holdsAll(ctx, addr); err != nil {
 		return errors.New(errors.KindOf(err), "cannot add node %s: %w", id, err)
 	}
-	ms.admitting.Lock()
-	defer ms.admitting.Unlock()
+	if err := ms.admitting.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer ms.admitting.Release(1)
 	if err := ms.checkFeatures(ctx, c); err != nil {
 		return err
 	}

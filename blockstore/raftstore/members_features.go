@@ -52,8 +52,10 @@ func (ms *membership) MemberFeatures(ctx context.Context) []MemberFeatures {
 // ActivateFeatures activates features for good, if every member replies and supports them (KindBusy otherwise).
 // The caller has checked the same of the live writers up to lastWriter. KindAgain means that a later writer is live.
 func (ms *membership) ActivateFeatures(ctx context.Context, features blockstore.Features, lastWriter blockstore.WriterID) error {
-	ms.admitting.Lock()
-	defer ms.admitting.Unlock()
+	if err := ms.admitting.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer ms.admitting.Release(1)
 	term := ms.view.Leadership().Term
 	members := ms.MemberFeatures(ctx)
 	if i := slices.IndexFunc(members, func(m MemberFeatures) bool { return !m.Features.Has(features) }); i >= 0 {

@@ -115,7 +115,7 @@ func (n *Node) buildParts() {
 		inFlight: semaphore.NewWeighted(limits.InFlightBytes)}
 	n.prover.commit = n.commitOwn
 	n.membership = &membership{view: view, proposer: n.proposer, applier: a, discovery: n.discovery, peers: o.Peers,
-		followers: n.followers, heartbeat: limits.HeartbeatTimeout}
+		followers: n.followers, heartbeat: limits.HeartbeatTimeout, admitting: semaphore.NewWeighted(1)}
 	n.holder = &holder{view: view, applier: a, limit: limits.HoldMax,
 		intake: &intake{life: n.life.ctx, applier: a, stores: n.stores, copier: copier, limits: limits, log: log}}
 	n.checkpointer = &checkpointer{view: view, applier: a, stores: n.stores, elections: n.elections, limits: limits, log: log,
