@@ -2,15 +2,19 @@ package assembly
 
 import (
 	"context"
+	"crypto/tls"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"dfs/internal/access"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
+	"dfs/internal/pki"
+	"dfs/internal/transport"
 )
 
 // drainWait is how long calls in flight may still take when a node stops.
@@ -21,17 +25,66 @@ type host struct {
 	mux  *mux.Mux
 	grpc *grpc.Server
 
+	guard     *transport.Guard // nil on a plain node
+	enrolment atomic.Pointer[enrolment]
+
 	closing atomic.Bool
 	wg      sync.WaitGroup
 }
 
-// openHost opens the port. Nothing is accepted before serve.
+// openHost opens the port. Nothing is accepted before serve. With credentials, it makes opt.Host.Dial use TLS.
 func openHost(opt *NodeOptions) (*host, error) {
+	if err := checkCredentials(opt); err != nil {
+		return nil, err
+	}
 	listener, err := opt.Host.listen(opt.Listen)
 	if err != nil {
 		return nil, err
 	}
-	return &host{mux: mux.New(listener, opt.Logger), grpc: grpc.NewServer(cluster.ServerOptions(nil)...)}, nil
+	h, options := &host{}, cluster.ServerOptions(nil)
+	if opt.Credentials != nil {
+		h.guard = transport.NewGuard(opt.Credentials, h.admit, opt.Logger)
+		listener = h.guard.Listen(listener, transport.ListenOptions{Enrol: h.enrol, Plain: mux.RefusePlain})
+		opt.Host.Dial = h.guard.Dialer(opt.Host.Dial)
+		options = append(options, access.ServerOptions(opt.Logger)...)
+	}
+	h.mux, h.grpc = mux.New(listener, opt.Logger), grpc.NewServer(options...)
+	return h, nil
+}
+
+func checkCredentials(opt *NodeOptions) error {
+	if opt.Credentials == nil {
+		return nil
+	}
+	if id := opt.Credentials.Identity(); id.Role != pki.RoleNode || id.Node != string(opt.ID) {
+		return errors.New(errors.KindInvalid, "node %q cannot run with the certificate of %s: "+
+			"use the configuration that dfs init or dfs join wrote for this node", opt.ID, id)
+	}
+	return nil
+}
+
+// enrolment is what a TLS host needs from the enrolment service.
+type enrolment struct {
+	registry access.Registry
+	handle   func(*tls.Conn)
+}
+
+// setEnrolment must precede serve. Without it, the host admits every certificate of its CA and enrols nobody.
+func (h *host) setEnrolment(registry access.Registry, handle func(*tls.Conn)) {
+	h.enrolment.Store(&enrolment{registry: registry, handle: handle})
+}
+
+func (h *host) admit(ctx context.Context, p pki.Peer) (pki.Identity, error) {
+	if e := h.enrolment.Load(); e != nil {
+		return e.registry.Enrolled(ctx, p)
+	}
+	return p.Identity, nil
+}
+
+func (h *host) enrol(conn *tls.Conn) {
+	if e := h.enrolment.Load(); e != nil {
+		e.handle(conn)
+	}
 }
 
 // serve starts accepting connections. If a listener ends before the host is closed, serve calls fatal: the node could
@@ -65,4 +118,7 @@ func (h *host) close(ctx context.Context) {
 	}
 	_ = h.mux.Close() // it fails only if the listener has ended already
 	h.wg.Wait()
+	if h.guard != nil {
+		h.guard.Close()
+	}
 }

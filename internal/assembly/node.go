@@ -12,6 +12,7 @@ import (
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/errors"
+	"dfs/internal/pki"
 	"dfs/internal/transport"
 	"dfs/lockserver"
 	"dfs/wal/seglog"
@@ -36,6 +37,9 @@ type NodeOptions struct {
 	Identity func(uid, gid uint32) bool
 	// CacheBytes bounds the cache of the node's own file server, which runs once a thin client comes.
 	CacheBytes int64
+
+	// Credentials, if not nil, make every connection TLS. They must have the role node and name ID.
+	Credentials *pki.Credentials
 
 	// Host is what the node stands on; the zero value is this machine.
 	Host Host

@@ -28,7 +28,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
@@ -41,9 +40,7 @@ type Options struct {
 	// ClusterID, if set, is the id that every node must have. Otherwise it is
 	// learned from the first answer.
 	ClusterID string
-	// Credentials of the transport; nil is plain text.
-	Credentials credentials.TransportCredentials
-	// Dialer opens connections; nil is TCP.
+	// Dialer opens connections; nil is plain TCP. For TLS, use transport.Dialer.
 	Dialer Dialer
 	// Log gets warnings; nil discards them.
 	Log *slog.Logger
@@ -80,7 +77,9 @@ type node struct {
 
 	dials atomic.Uint64 // connections opened
 	same  atomic.Uint64 // of which this one was found to lead to a node of the cluster
+	watch RefusalWatch
 
+	refusal  error             // why it refused the last question, or nil
 	id       blockstore.NodeID // "" until it answered
 	latency  time.Duration     // moving average of answers, 0 before the first
 	foreign  error             // it is of another cluster
@@ -111,6 +110,7 @@ type Cluster struct {
 	hint         string // address of the likely leader, "" if none
 	round        *round // a search under way
 	refreshed    time.Time
+	reached      bool // a node has answered
 }
 
 // Target is a node that may be called.

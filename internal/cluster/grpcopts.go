@@ -57,7 +57,7 @@ func DialOptions(creds credentials.TransportCredentials, dial Dialer) []grpc.Dia
 		dial = transport.Dial
 	}
 	return []grpc.DialOption{
-		grpc.WithContextDialer(dial),
+		grpc.WithContextDialer(withUserTimeout(dial)),
 		grpc.WithTransportCredentials(TransportCredentials(creds)),
 		grpc.WithDefaultCallOptions(
 			grpc.ForceCodecV2(codec.Codec{}),

@@ -47,7 +47,8 @@ type answer struct {
 // Leader gives the connection to the node that leads, asking for it where it
 // is not known, again and again until ctx ends. Errors: KindUnavailable (ctx's deadline:
 // the text tells what each node said), KindInterrupted, KindForeign
-// (the nodes given are of several clusters, or all of another one).
+// (the nodes given are of several clusters, or all of another one; or no node has
+// ever answered, and one refuses the client's certificate or the lack of one).
 func (c *Cluster) Leader(ctx context.Context) (*grpc.ClientConn, blockstore.Leadership, error) {
 	start := time.Now()
 	backoff := retry.Backoff{Min: backoffMin, Max: backoffMax, Jitter: true}
@@ -260,6 +261,9 @@ func (a *asking) verdict(learning bool) error {
 	defer c.mu.Unlock()
 	var foreign error
 	others := false
+	if err := c.refusalLocked(); err != nil {
+		return err
+	}
 	for n := range a.search.Asked() {
 		switch {
 		case n.foreign == nil:
@@ -286,6 +290,7 @@ func (c *Cluster) note(ans answer) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := ans.n
+	c.noteRefusalLocked(n, ans.err)
 	if ans.err != nil {
 		if c.ctx.Err() == nil {
 			c.failLocked(n, ans.err)

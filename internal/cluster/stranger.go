@@ -8,7 +8,6 @@ import (
 
 	"dfs/internal/errors"
 	"dfs/internal/rpcerr"
-	"dfs/internal/transport"
 	"dfs/internal/wire/clusterpb"
 )
 
@@ -17,15 +16,12 @@ import (
 
 // dialOptions are DialOptions for n, with that look.
 func (c *Cluster) dialOptions(n *node) []grpc.DialOption {
-	dial := c.opts.Dialer
-	if dial == nil {
-		dial = transport.Dial
-	}
+	dial := n.watch.Dialer(c.opts.Dialer)
 	counted := func(ctx context.Context, addr string) (net.Conn, error) {
 		n.dials.Add(1)
 		return dial(ctx, addr)
 	}
-	return append(DialOptions(c.opts.Credentials, counted),
+	return append(DialOptions(nil, counted),
 		grpc.WithUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 			err := rpcerr.UnaryClient(ctx, method, req, reply, cc, invoke, opts...)
 			if err == nil && method != clusterpb.Cluster_Info_FullMethodName {

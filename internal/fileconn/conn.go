@@ -36,7 +36,8 @@ const retryPause = 200 * time.Millisecond
 // when that node fails, the next call goes to another.
 type Conn struct {
 	addrs []string
-	id    []byte // this client's secret name
+	dial  cluster.Dialer // nil: plain TCP
+	id    []byte         // this client's secret name
 	wait  time.Duration
 	turn  Gate // held by who searches a node
 
@@ -83,7 +84,14 @@ func New(addrs []string, wait time.Duration) *Conn {
 
 // Dial is New, with a node that answers. KindUnavailable if none does; KindForeign if the nodes are of several clusters.
 func Dial(ctx context.Context, addrs []string, wait time.Duration) (*Conn, error) {
+	return DialWith(ctx, addrs, wait, nil)
+}
+
+// DialWith is Dial through a dialer, such as transport.Dialer. It fails at once with KindForeign if no node accepts
+// the client and one refuses its certificate, or the lack of one.
+func DialWith(ctx context.Context, addrs []string, wait time.Duration, dial cluster.Dialer) (*Conn, error) {
 	c := New(addrs, wait)
+	c.dial = dial
 	a, err := c.Get(ctx)
 	if err == nil {
 		err = c.learnCluster(ctx, a)
@@ -98,7 +106,7 @@ func Dial(ctx context.Context, addrs []string, wait time.Duration) (*Conn, error
 // learnCluster asks all nodes of which cluster they are, and that of a, which is in use, if need be again: the others do not wait for a slow one. From
 // then on a node of another cluster is not used, whoever has its address.
 func (c *Conn) learnCluster(ctx context.Context, a *Attachment) error {
-	cl, err := cluster.Dial(c.addrs, cluster.Options{})
+	cl, err := cluster.Dial(c.addrs, cluster.Options{Dialer: c.dial})
 	if err != nil {
 		return err
 	}
@@ -176,6 +184,9 @@ func (c *Conn) Get(ctx context.Context) (*Attachment, error) {
 		if err == nil {
 			return c.use(a)
 		}
+		if errors.Is(err, errors.KindForeign) {
+			return nil, err
+		}
 		if last == nil || search.Err() == nil { // else it says no more than that the time is over
 			last = err
 		}
@@ -219,7 +230,8 @@ func (c *Conn) unreachable(ctx context.Context, last error) error {
 
 // attach opens the client's session on the node at addr.
 func (c *Conn) attach(ctx context.Context, addr string) (*Attachment, error) {
-	cc, err := grpc.NewClient(cluster.DialTarget(addr), cluster.DialOptions(nil, nil)...)
+	var watch cluster.RefusalWatch
+	cc, err := grpc.NewClient(cluster.DialTarget(addr), cluster.DialOptions(nil, watch.Dialer(c.dial))...)
 	if err != nil {
 		return nil, errors.New(errors.KindInvalid, "address %s: %w", addr, err)
 	}
@@ -242,6 +254,9 @@ func (c *Conn) attach(ctx context.Context, addr string) (*Attachment, error) {
 	}
 	if got.err != nil {
 		a.close()
+		if refusal := watch.Refusal(addr, got.err); refusal != nil {
+			return nil, refusedError{refusal}
+		}
 		return nil, got.err
 	}
 	a.Incarnation = got.incarnation

@@ -24,17 +24,19 @@ const (
 
 var (
 	helloMagic  = [4]byte{'D', 'F', 'S', 'R'}
-	answerMagic = [4]byte{'D', 'F', 'S', 'A'}
+	answerMagic = [4]byte([]byte(transport.PlainNodeMagic))
 )
 
 // The reasons of an answer; part of the wire format.
 const (
-	reasonWelcome  = iota
-	reasonForeign  // another cluster
-	reasonTooNew   // the hello's version is newer than the acceptor's
-	reasonNotYet   // the acceptor does not know its cluster yet
-	reasonDamaged  // the hello's checksum does not fit
-	reasonReplaced // the right cluster, but not the incarnation of the node that was asked for
+	reasonWelcome   = iota
+	reasonForeign   // another cluster
+	reasonTooNew    // the hello's version is newer than the acceptor's
+	reasonNotYet    // the acceptor does not know its cluster yet
+	reasonDamaged   // the hello's checksum does not fit
+	reasonReplaced  // the right cluster, but not the incarnation of the node that was asked for
+	reasonTLSOnly   // the acceptor takes only TLS
+	reasonPlainOnly // the acceptor got a TLS handshake and has no certificate
 )
 
 // refusals are the reasons as the acceptor logs them.
@@ -143,6 +145,8 @@ func decodeAnswer(b []byte, addr string) error {
 		return errors.New(errors.KindTooNew, "node %s is older than this one and does not take this kind of connection: upgrade that node", addr)
 	case reasonNotYet:
 		return errors.New(errors.KindUnavailable, "node %s is starting and does not know its cluster yet", addr)
+	case reasonTLSOnly:
+		return errNeedsTLS(addr)
 	case reasonDamaged:
 		return errors.New(errors.KindCorrupt, "node %s got a damaged greeting", addr)
 	}

@@ -39,7 +39,8 @@
 // Bounds: a connection must be decided and taken over within
 // DecideTimeout, at most UndecidedMax may be undecided at a time, and one above
 // that is closed. Keys and certificates are the business of the net.Listener
-// that New is given and of the Dialer.
+// that New is given and of the Dialer. A TLS peer whose role is not node goes to GRPC
+// whatever it sends, so it can neither speak Raft nor probe, nor stay undecided.
 package mux
 
 import (
@@ -52,7 +53,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"dfs/internal/pki"
 	"dfs/internal/retry"
+	"dfs/internal/transport"
 )
 
 const (
@@ -257,6 +260,10 @@ func (m *Mux) decide(conn net.Conn) {
 
 // classify returns the branch that conn belongs to and the connection to hand over, or nil.
 func (m *Mux) classify(conn net.Conn) (*branch, net.Conn) {
+	if peer, ok := transport.PeerOf(conn); ok && peer.Role != pki.RoleNode {
+		m.grpcCount.Add(1)
+		return m.grpc, conn
+	}
 	first := make([]byte, helloSize)
 	if _, err := io.ReadFull(conn, first[:4]); err != nil {
 		m.garbage.Add(1)
@@ -276,6 +283,8 @@ func (m *Mux) classify(conn net.Conn) (*branch, net.Conn) {
 		}
 		m.grpcCount.Add(1)
 		return m.grpc, &prefixed{Conn: conn, prefix: first[:n]}
+	case isTLS(first):
+		refuseTLS(conn, first)
 	}
 	m.garbage.Add(1)
 	return nil, nil
@@ -312,6 +321,9 @@ type prefixed struct {
 	net.Conn
 	prefix []byte
 }
+
+// Peer serves transport.PeerOf.
+func (p *prefixed) Peer() (pki.Peer, bool) { return transport.PeerOf(p.Conn) }
 
 func (p *prefixed) Read(b []byte) (int, error) {
 	if len(p.prefix) > 0 {

@@ -47,6 +47,9 @@ func readCard(r io.Reader, addr string) ([]byte, error) {
 	if _, err := io.ReadFull(r, b); err != nil {
 		return nil, errors.New(errors.KindUnavailable, "node %s did not say who it is: %w", addr, err)
 	}
+	if [4]byte(b[:4]) == answerMagic && b[5] == reasonTLSOnly {
+		return nil, errNeedsTLS(addr)
+	}
 	if [4]byte(b[:4]) != cardMagic {
 		return nil, errors.New(errors.KindForeign, "%s is not a dfs node: it answered a probe with something else", addr)
 	}

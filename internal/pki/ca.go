@@ -3,7 +3,9 @@ package pki
 import (
 	"cmp"
 	"crypto"
+	"crypto/hkdf"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
@@ -130,6 +132,15 @@ func (ca *CA) Certificate() *x509.Certificate { return ca.cert }
 
 // Fingerprint identifies the CA's key.
 func (ca *CA) Fingerprint() Fingerprint { return FingerprintOf(ca.cert) }
+
+// Secret derives 32 bytes for the purpose that label names. Every holder of this CA's key gets the same.
+func (ca *CA) Secret(label string) ([]byte, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(ca.key)
+	if err != nil {
+		return nil, err
+	}
+	return hkdf.Key(sha256.New, der, nil, label, sha256.Size)
+}
 
 // Cluster returns the name that the CA puts into Identity.Cluster.
 func (ca *CA) Cluster() string { return ClusterOf(ca.cert) }

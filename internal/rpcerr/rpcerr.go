@@ -14,6 +14,7 @@ import (
 	"context"
 	stderrors "errors"
 	"io"
+	"strconv"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -134,7 +135,13 @@ func textOf(st *status.Status) string {
 		return "rpc failed: " + st.Code().String()
 	}
 	if _, dialing, ok := strings.Cut(st.Message(), `"transport: Error while dialing: `); ok {
+		if text, err := strconv.Unquote(`"` + dialing); err == nil { // gRPC quotes the dialer's error
+			return text
+		}
 		return strings.TrimSuffix(dialing, `"`)
+	}
+	if st.Code() == codes.Unauthenticated { // a TLS port's reply to a plain client
+		return st.Message()
 	}
 	return "rpc failed: " + st.Code().String() + ": " + st.Message()
 }

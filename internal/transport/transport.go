@@ -1,6 +1,17 @@
 // Package transport opens the TCP connections between dfs processes: Listen for a node's port, and Dial for Raft and
 // for every gRPC client. It lies below package mux.
 //
+// # TLS
+//
+// A cluster with certificates uses TLS 1.3 on every connection. A client connects through Dialer, and a node through
+// its Guard:
+//
+//  1. The client checks the node's certificate: the CA, the cluster, the dates and the role node. No host name counts.
+//  2. The node checks the client's certificate in the same way, for any role, and asks whether its key is enrolled.
+//  3. The node sends a verdict, which names the cause of a refusal.
+//  4. The node checks the certificate's end and the enrolment again every second, and closes the connection if
+//     either fails.
+//
 // # Host names
 //
 // A dial is limited to a few seconds, but the system's resolver waits 5 seconds for a silent name server before it

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/internal/errors"
+	"dfs/internal/transport"
 )
 
 const (
@@ -129,8 +130,7 @@ func (c *appendConn) exchange(size int, deadline time.Time, resp *raft.AppendEnt
 	c.payloads = append(c.payloads, nil)
 	copy(c.payloads[1:], c.payloads)
 	c.payloads[0] = c.frame
-	out := net.Buffers(c.payloads) // consumed: its elements become nil
-	n, err := out.WriteTo(c.raw)
+	n, err := transport.WriteBuffers(c.raw, c.payloads)
 	if err == nil && n != int64(size) {
 		err = io.ErrShortWrite
 	}
@@ -170,7 +170,7 @@ func (w *appendWire) take(target raft.ServerAddress) (c *appendConn, reused bool
 	return &appendConn{conn: conn, raw: rawConn(conn), r: bufio.NewReaderSize(conn, 1024)}, false, nil
 }
 
-// rawConn removes the stream's wrapper, because net.Buffers uses writev only on the system's own connections.
+// rawConn removes the stream's wrapper, because transport.WriteBuffers batches only on a bare TCP or TLS connection.
 func rawConn(conn net.Conn) net.Conn {
 	if s, ok := conn.(*streamConn); ok {
 		return s.Conn

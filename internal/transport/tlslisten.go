@@ -1,0 +1,168 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	stderrors "errors"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"dfs/internal/errors"
+)
+
+const (
+	// EnrolTimeout is the deadline of an enrolment connection, unless its handler sets another.
+	EnrolTimeout = 30 * time.Second
+	// recordHandshake is the first byte of every TLS connection.
+	recordHandshake = 0x16
+)
+
+// ListenOptions has the handlers of connections that are not admitted. A handler runs on its own goroutine, and the
+// connection is closed when it returns. It can read handshakeBytesMax bytes. A nil handler does nothing.
+type ListenOptions struct {
+	Enrol func(*tls.Conn) // for EnrolProtocol; the peer is not verified
+	Plain func(net.Conn)  // tells a peer without TLS what is wrong
+}
+
+// Listen returns a listener that yields only connections of type *Conn, whose peers are admitted. Closing it closes
+// inner and the connections that it has not yielded.
+func (g *Guard) Listen(inner net.Listener, opt ListenOptions) net.Listener {
+	l := &listener{Listener: inner, guard: g, opt: opt, config: baseConfig(), results: make(chan accepted)}
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+	l.config.NextProtos = []string{Protocol, EnrolProtocol}
+	l.config.ClientAuth = tls.RequestClientCert // TLS checks that the peer has the key, and admit checks the rest
+	l.config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return g.creds.TLSCertificate(), nil }
+	return l
+}
+
+type listener struct {
+	net.Listener
+	guard  *Guard
+	opt    ListenOptions
+	config *tls.Config
+
+	start    sync.Once // nothing is accepted before the first Accept
+	results  chan accepted
+	lobby    lobby
+	refusals LogLimit
+
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+}
+
+type accepted struct {
+	conn net.Conn
+	err  error
+}
+
+func (l *listener) Accept() (net.Conn, error) {
+	l.start.Do(func() { l.wg.Go(l.acceptAll) })
+	select {
+	case r := <-l.results:
+		return r.conn, r.err
+	case <-l.ctx.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *listener) Close() error {
+	l.start.Do(func() {})
+	l.cancel()
+	err := l.Listener.Close()
+	l.wg.Wait()
+	return err
+}
+
+// acceptAll passes errors on to Accept, whose caller decides how long to pause.
+func (l *listener) acceptAll() {
+	for l.ctx.Err() == nil {
+		raw, err := l.Listener.Accept()
+		if err != nil {
+			l.yield(accepted{err: err})
+			continue
+		}
+		leave := l.lobby.enter(raw)
+		l.wg.Go(func() {
+			stop := context.AfterFunc(l.ctx, func() { raw.Close() })
+			conn := l.handshake(raw)
+			stop()
+			leave()
+			if conn == nil {
+				raw.Close()
+			} else if !l.yield(accepted{conn: conn}) {
+				conn.Close()
+			}
+		})
+	}
+}
+
+func (l *listener) yield(r accepted) bool {
+	select {
+	case l.results <- r:
+		return true
+	case <-l.ctx.Done():
+		return false
+	}
+}
+
+// handshake returns the connection of an admitted peer, or nil.
+func (l *listener) handshake(raw net.Conn) *Conn {
+	var first [1]byte
+	if err := raw.SetDeadline(time.Now().Add(HandshakeTimeout)); err != nil {
+		return nil
+	}
+	if _, err := io.ReadFull(raw, first[:]); err != nil {
+		return nil
+	}
+	conn := newConn(raw, tls.Server, l.config)
+	conn.socket.unread = first[:]
+	if first[0] != recordHandshake {
+		l.logRefusal(raw, stderrors.New("it does not use TLS"))
+		if l.opt.Plain != nil {
+			l.opt.Plain(conn.socket)
+		}
+		return nil
+	}
+	if err := conn.tls.Handshake(); err != nil {
+		l.logRefusal(raw, err)
+		return nil
+	}
+	if conn.tls.ConnectionState().NegotiatedProtocol == EnrolProtocol {
+		if l.opt.Enrol != nil && raw.SetDeadline(time.Now().Add(EnrolTimeout)) == nil {
+			l.opt.Enrol(conn.tls)
+		}
+		return nil
+	}
+	cause := l.admit(conn)
+	if cause != nil {
+		l.logRefusal(raw, cause)
+	}
+	if _, err := conn.tls.Write(encodeVerdict(cause)); stderrors.Join(cause, err, raw.SetDeadline(time.Time{})) != nil {
+		conn.Close()
+		return nil
+	}
+	conn.socket.admit()
+	return conn
+}
+
+func (l *listener) admit(conn *Conn) (err error) {
+	if len(conn.presented()) == 0 {
+		return errors.New(errors.KindPermission, "no certificate was presented: get one with dfs login")
+	}
+	if conn.peer, err = verifyPeer(conn.presented(), l.guard.creds); err != nil {
+		return err
+	}
+	return l.guard.track(l.ctx, conn)
+}
+
+func (l *listener) logRefusal(raw net.Conn, cause error) {
+	if stderrors.Is(cause, net.ErrClosed) { // by this side
+		return
+	}
+	if skipped, ok := l.refusals.Allow(); ok {
+		l.guard.log.Warn("refused a connection", "from", raw.RemoteAddr().String(), "cause", cause, "not_logged", skipped)
+	}
+}
