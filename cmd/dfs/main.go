@@ -76,7 +76,8 @@ func newRoot() *cobra.Command {
 		Long: `dfs keeps every block of a file system on several machines and lets any number of
 machines mount it: what one has written, all read, at once.
 
-Try it on this machine:  dfs dev ./mnt`,
+Try it on this machine:  dfs dev ./mnt
+Make a cluster:          dfs init`,
 		SilenceUsage: true, SilenceErrors: true,
 		Version: buildSource().Version,
 		Args:    func(c *cobra.Command, args []string) error { return usage(c, cobra.NoArgs(c, args)) },
@@ -86,10 +87,12 @@ Try it on this machine:  dfs dev ./mnt`,
 		return usageError{fmt.Errorf("%w (see: %s --help)", err, c.CommandPath())}
 	})
 	root.AddGroup(
+		&cobra.Group{ID: "setup", Title: "Set it up:"},
 		&cobra.Group{ID: "run", Title: "Run it:"},
 		&cobra.Group{ID: "files", Title: "Use files without a mount:"},
 		&cobra.Group{ID: "operate", Title: "Look after it:"})
 	for group, commands := range map[string][]*cobra.Command{
+		"setup":   setupCommands(),
 		"run":     {newServerCommand(), newDevCommand(), newMountCommand(), newUmountCommand(), newInstallHelpersCommand()},
 		"files":   fileCommands(),
 		"operate": append(operatorCommands(), newTokenCommand(), newCertCommand()),

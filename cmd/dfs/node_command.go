@@ -23,14 +23,18 @@ func newNodeCommand() *cobra.Command {
 		operate(&cobra.Command{Use: "ls [CLUSTER]", Short: "list the nodes", Example: "  dfs node ls 127.0.0.1:7470"}, 0, wait, listNodes),
 		operate(&cobra.Command{Use: "add [CLUSTER] ID ADDRESS", Short: "add a node that was started with dfs server --join",
 			Long: `Add a node: it first copies every block as a non-voter, with its progress shown here, and then becomes a voter.
-To grow one node to three, add two nodes, one after the other.`,
+To grow one node to three, add two nodes, one after the other.
+
+A node that dfs join has made does all this by itself; for such a node, this command only shows the progress.`,
 			Example: "  dfs server --id d --listen 127.0.0.1:7480 --data /srv/d --join 127.0.0.1:7470 &\n  dfs node add d 127.0.0.1:7480",
 		}, 2, wait, addNode),
 		operate(&cobra.Command{Use: "replace [CLUSTER] OLD NEW ADDRESS", Short: "put a new, empty node in the place of a lost one",
 			Long: `Add the node NEW, started on an empty data directory with dfs server --join, wait until it has caught up
 and votes, then remove OLD.
 
-After a change of disks NEW may have the address of OLD, and its id, too. OLD is then removed first.`,
+After a change of disks NEW may have the address of OLD, and its id, too. OLD is then removed first.
+
+With TLS, make NEW with dfs join. After a change of disks, start the node with its old configuration instead.`,
 			Example: "  dfs server --id d --listen 127.0.0.1:7480 --data /srv/d --join 127.0.0.1:7470 &\n  dfs node replace c d 127.0.0.1:7480",
 		}, 3, wait, replaceNode),
 		operate(&cobra.Command{Use: "move [CLUSTER]", Short: "record the new addresses of nodes that have moved",
@@ -118,9 +122,16 @@ func (o *operator) showEvent(e admin.Event) {
 	case admin.StepPromoted:
 		o.printf("node %s votes\n", e.Node)
 	case admin.StepRemoved:
-		o.printf("node %s is removed: stop it, or add it again as it is (dfs node add)\n", e.Node)
+		if o.usesTLS() {
+			o.printf("node %s is removed, and its certificates are revoked: stop it; %s\n", e.Node, rotateAdvice)
+		} else {
+			o.printf("node %s is removed: stop it, or add it again as it is (dfs node add)\n", e.Node)
+		}
 	case admin.StepVacated:
 		o.printf("the lost node %s is removed\n", e.Node)
+		if o.usesTLS() {
+			o.printf("if its old disk held the configuration, that disk has the CA's key: wipe it, or run dfs cert rotate-ca\n")
+		}
 	case admin.StepMoved:
 		o.printf("node %s is now at %s\n", e.Node, e.Address)
 	case admin.StepSkipped:

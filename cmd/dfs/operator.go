@@ -59,6 +59,8 @@ func operate(c *cobra.Command, n int, leaderWait *time.Duration, run func(contex
 	return c
 }
 
+func (o *operator) usesTLS() bool { return o.target != nil && o.target.Config != nil }
+
 // printf writes a result. Most of the text comes from the nodes, so control characters are escaped.
 func (o *operator) printf(format string, args ...any) {
 	o.progress.end()

@@ -15,7 +15,9 @@ import (
 	"golang.org/x/term"
 
 	"dfs/internal/assembly"
+	"dfs/internal/config"
 	"dfs/internal/errors"
+	"dfs/internal/setup"
 )
 
 // newRecoverCommand makes dfs node recover: it works on a data directory, not on a cluster.
@@ -23,7 +25,7 @@ func newRecoverCommand() *cobra.Command {
 	var data string
 	var yes bool
 	c := &cobra.Command{
-		Use: "recover --data DIR", Short: "go on with one node after the majority was lost for good", Args: noArgs,
+		Use: "recover [--data DIR]", Short: "go on with one node after the majority was lost for good", Args: noArgs,
 		Long: `Make a stopped node the one member of a new cluster, with all that its data directory holds: for when
 the majority of the nodes is lost for good. What the lost nodes acknowledged without this one is
 lost, so it tells first what this node has, and asks. The nodes of the old cluster never belong to the new one.
@@ -33,12 +35,19 @@ log entry has the greatest term, and of those the greatest number.`,
 		Example: "  dfs node recover --data /srv/dfs        # tells, and asks\n  dfs node recover --data /srv/dfs --yes",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if data == "" {
+				if configured, err := config.Find(configDir(c)); err != nil {
+					return err
+				} else if configured != nil {
+					data = configured.ServerValue("data")
+				}
+			}
+			if data == "" {
 				return usageError{fmt.Errorf("--data is needed: the data directory of the stopped node")}
 			}
-			return recoverNode(c.Context(), data, yes, c.InOrStdin(), c.OutOrStdout())
+			return cmp.Or(recoverNode(c.Context(), data, yes, c.InOrStdin(), c.OutOrStdout()), setup.ReturnToOwner(data))
 		},
 	}
-	c.Flags().StringVar(&data, "data", "", "the data directory of the stopped node (needed)")
+	c.Flags().StringVar(&data, "data", "", "the data directory of the stopped node (default: the configured one)")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
 	return c
 }
@@ -76,7 +85,8 @@ func recoverNode(ctx context.Context, data string, yes bool, in io.Reader, out i
 Node %s is the one member of the new cluster %s.
   1. start it as before; what the mounts of before had open is free when their lease is over (10 s)
   2. dfs fsck; mount again (the mounts of before belong to the old cluster)
-  3. add two nodes, with empty data directories: dfs server --id NEW --join …, then dfs node add NEW HOST:PORT
+  3. add two nodes, with empty data directories: dfs join TOKEN (from dfs token create --role node);
+     in a plain cluster, dfs server --id NEW --join …, then dfs node add NEW HOST:PORT
 `, s.Node, cluster)
 	return err
 }

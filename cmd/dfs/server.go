@@ -13,8 +13,10 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/assembly"
+	"dfs/internal/config"
 	"dfs/internal/devcluster"
 	"dfs/internal/parse"
+	"dfs/internal/setup"
 )
 
 // serverStopWait bounds a clean stop of a node.
@@ -39,14 +41,25 @@ func newServerCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "server",
 		Short: "run a node of a cluster",
-		Long: `Run a node: it keeps a replica of every block. A cluster comes to life when each of its
-first nodes is started with the same --bootstrap list; the list is ignored once the node belongs to a
-cluster. A further node is started with --join and then added by "dfs node add".`,
-		Example: `  dfs server --id a --listen 10.0.0.1:7470 --data /srv/dfs --insecure-listen \
+		Long: `Run a node: it keeps a replica of every block.
+
+A node that dfs init or dfs join has made needs only --config. It uses TLS, and flags override its settings.
+
+With --id and --data instead, the node is plain: neither encrypted nor authenticated. A plain cluster is founded
+when each of its first nodes is started with the same --bootstrap list; the list is ignored once the node belongs
+to a cluster. A further plain node is started with --join and then added by "dfs node add".`,
+		Example: `  dfs server --config /etc/dfs
+  dfs server --id a --listen 10.0.0.1:7470 --data /srv/dfs --insecure-listen \
       --bootstrap a=10.0.0.1:7470,b=10.0.0.2:7470,c=10.0.0.3:7470
   dfs server --id d --listen 10.0.0.4:7470 --data /srv/dfs --insecure-listen --join 10.0.0.1:7470`,
 		Args: noArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return runServer(c.Context(), f) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			configured, err := f.takeConfig(c)
+			if err != nil {
+				return err
+			}
+			return runServer(c.Context(), f, configured)
+		},
 	}
 	f.register(c)
 	return c
@@ -54,10 +67,10 @@ cluster. A further node is started with --join and then added by "dfs node add".
 
 func (f *serverFlags) register(c *cobra.Command) {
 	addConfigFlag(c.Flags())
-	c.Flags().StringVar(&f.id, "id", "", "this node's name in the cluster (needed)")
+	c.Flags().StringVar(&f.id, "id", "", "this node's name in the cluster (needed without a configuration)")
 	c.Flags().StringVar(&f.listen, "listen", "127.0.0.1:7470", "host:port to listen on")
 	c.Flags().StringVar(&f.advertise, "advertise", "", "host:port at which the others reach this node (default: --listen)")
-	c.Flags().StringVar(&f.data, "data", "", "data directory (needed)")
+	c.Flags().StringVar(&f.data, "data", "", "data directory (needed without a configuration)")
 	c.Flags().StringVar(&f.bootstrap, "bootstrap", "", "the first members, the same list on each: a=host:port,b=host:port,…")
 	c.Flags().StringVar(&f.join, "join", "", "members of the cluster to join: host:port,…")
 	c.Flags().StringVar(&f.log, "raft-log", string(raftstore.LogSeg), "the Raft log's form: seglog or boltdb")
@@ -67,12 +80,13 @@ func (f *serverFlags) register(c *cobra.Command) {
 	durationVar(c.Flags(), &f.limits.HeartbeatTimeout, "heartbeat-timeout", 800*time.Millisecond,
 		"how long the leader may be silent before an election; raise it on every node if disks or network are slow")
 	c.Flags().StringVar(&f.allowIDs, "allow-ids", "", "user and group ids that thin clients may claim: all, or a list such as 0,1000-2000 (default: none, they act as nobody)")
-	c.Flags().BoolVar(&f.insecure, "insecure-listen", false, "allow --listen on an address beyond loopback: traffic is neither encrypted nor authenticated yet")
+	c.Flags().BoolVar(&f.insecure, "insecure-listen", false, "allow --listen on an address beyond loopback: traffic is neither encrypted nor authenticated")
 	addDebugFlag(c, &f.debug)
 	c.Flags().StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 }
 
-func runServer(ctx context.Context, f serverFlags) error {
+// runServer runs a node until ctx ends. configured is nil for a plain node.
+func runServer(ctx context.Context, f serverFlags, configured *config.Config) error {
 	ctx, cancel := devcluster.WithLifeline(ctx)
 	defer cancel()
 	log, err := newLogger(f.logLevel)
@@ -83,9 +97,13 @@ func runServer(ctx context.Context, f serverFlags) error {
 	if err != nil {
 		return usageError{err}
 	}
-	if !f.insecure && !isLoopback(opt.Listen) {
+	if configured != nil {
+		if err := setup.Configure(&opt, configured); err != nil {
+			return err
+		}
+	} else if !f.insecure && !isLoopback(opt.Listen) {
 		return usageError{fmt.Errorf("--listen %s is not localhost or a loopback IP address: traffic is not encrypted or "+
-			"authenticated yet, so listening there needs --insecure-listen, on a network you trust", opt.Listen)}
+			"authenticated, so listening there needs --insecure-listen, on a network you trust; dfs init makes a cluster with TLS", opt.Listen)}
 	}
 	if err := checkReachable(ctx, opt, log); err != nil {
 		return usageError{err}
@@ -94,6 +112,12 @@ func runServer(ctx context.Context, f serverFlags) error {
 	if err := serveDebug(f.debug); err != nil {
 		return err
 	}
+	return serveNode(ctx, opt, configured)
+}
+
+// serveNode runs a node until ctx ends or the node fails.
+func serveNode(ctx context.Context, opt assembly.NodeOptions, configured *config.Config) error {
+	log := opt.Logger
 	fatal := make(chan error, 1)
 	opt.Fatal = func(err error) {
 		select {
@@ -110,7 +134,11 @@ func runServer(ctx context.Context, f serverFlags) error {
 	if err != nil {
 		return err
 	}
-	log.Info("node is up", "id", f.id, "listen", opt.Listen, "data", f.data)
+	log.Info("node is up", "id", opt.ID, "listen", opt.Listen, "data", opt.Data, "tls", configured != nil)
+	go superviseNode(ctx, node, log)
+	if configured != nil {
+		go setup.Attend(ctx, node.Replica(), configured, log)
+	}
 	select {
 	case <-ctx.Done():
 		log.Info("stopping")
@@ -127,7 +155,7 @@ func (f *serverFlags) options() (opt assembly.NodeOptions, err error) {
 	opt = assembly.NodeOptions{ID: blockstore.NodeID(f.id), Data: f.data, LogKind: raftstore.LogKind(f.log), Limits: f.limits}
 	switch heartbeat := f.limits.HeartbeatTimeout; {
 	case f.id == "" || f.data == "":
-		return opt, errors.New("--id and --data are needed")
+		return opt, errors.New("--id and --data are needed, or a configuration from dfs init or dfs join")
 	case f.bootstrap != "" && f.join != "":
 		return opt, errors.New("--bootstrap and --join exclude each other")
 	case f.limits.CheckpointBytes < 1<<20 || f.limits.TrailingBytes < 1<<20:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"dfs/internal/cluster"
+	"dfs/internal/enrol"
 	"dfs/internal/retry"
 )
 
@@ -15,12 +16,14 @@ const (
 	firstQueryWait = 500 * time.Millisecond
 )
 
-// Follow keeps the configuration's member list current until stop is called. It does nothing for a plain cluster.
-// Failures are not reported: the list is a cache, and the caller's own calls show what is wrong with the cluster.
+// Follow keeps the configuration's member list and certificate current until stop is called. It does nothing for a plain
+// cluster. Failures are not reported: both are tried again, and the caller's own calls show what is wrong.
 func (t *Target) Follow() (stop func()) {
 	if t.Config == nil {
 		return func() {}
 	}
+	known := func() []string { return distinct(t.Addrs, t.Config.Addresses()) }
+	stopRenewing := (&enrol.Renewer{Credentials: t.Credentials, Addrs: known, Dial: t.Dial}).Start()
 	ctx, cancel := context.WithCancel(context.Background())
 	first, done := make(chan struct{}), make(chan struct{})
 	deadline := time.After(firstQueryWait)
@@ -29,7 +32,7 @@ func (t *Target) Follow() (stop func()) {
 		_ = t.learnMembers(ctx, t.Addrs)
 		close(first)
 		for retry.Sleep(ctx, followEvery) == nil {
-			_ = t.learnMembers(ctx, distinct(t.Config.Addresses(), t.Addrs))
+			_ = t.learnMembers(ctx, known())
 		}
 	}()
 	return func() {
@@ -39,6 +42,7 @@ func (t *Target) Follow() (stop func()) {
 		}
 		cancel()
 		<-done
+		stopRenewing()
 	}
 }
 

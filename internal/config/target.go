@@ -4,14 +4,18 @@ import (
 	"context"
 	"net"
 
+	"dfs/internal/enrol"
 	"dfs/internal/errors"
+	"dfs/internal/pki"
+	"dfs/internal/transport"
 )
 
 // Target is a cluster and the way to reach it.
 type Target struct {
 	Addrs []string // of some nodes; never empty
-	// Config is the configuration whose credentials are used. It is nil for a plain cluster.
-	Config *Config
+	// Config is the configuration that Credentials come from. Both are nil for a plain cluster.
+	Config      *Config
+	Credentials *pki.Credentials
 	// Dial opens a TLS connection to a node. It is nil for a plain cluster.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 }
@@ -29,9 +33,14 @@ type Target struct {
 // that cannot be read is an error even if addrs are given.
 func Resolve(dir string, addrs []string) (*Target, error) {
 	c, err := Find(dir)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	return resolve(c, addrs)
+}
+
+func resolve(c *Config, addrs []string) (*Target, error) {
+	switch {
 	case c == nil && len(addrs) == 0:
 		return nil, errors.New(errors.KindInvalid, "no node addresses given, and this machine has no configuration: "+
 			"write the addresses as host:port,host:port, or run dfs login TOKEN")
@@ -49,13 +58,11 @@ func (c *Config) Target(addrs []string) (*Target, error) {
 	if len(addrs) == 0 {
 		return nil, errors.New(errors.KindInvalid, "%s names no node: add a line such as cluster: [10.0.0.1:7470]", c.File())
 	}
-	t := &Target{Addrs: addrs, Config: c}
-	if err := t.loadCredentials(); err != nil {
+	creds, err := enrol.Open(c.CredentialsDir())
+	if errors.Is(err, errors.KindAccess) {
+		return nil, errors.New(errors.KindAccess, "%w; run the command with sudo, or get credentials of your own with dfs login TOKEN", err)
+	} else if err != nil {
 		return nil, err
 	}
-	return t, nil
-}
-
-func (t *Target) loadCredentials() error {
-	return errors.New(errors.KindNotSupported, "%s asks for TLS, which this build lacks", t.Config.File())
+	return &Target{Addrs: addrs, Config: c, Credentials: creds, Dial: transport.Dialer(creds)}, nil
 }

@@ -1,0 +1,273 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"dfs/admin"
+	"dfs/internal/config"
+	"dfs/internal/enrol/token"
+	"dfs/internal/escape"
+	"dfs/internal/pki"
+	"dfs/internal/setup"
+)
+
+// The commands that make a machine part of a cluster. Package setup does their work.
+
+func setupCommands() []*cobra.Command {
+	return []*cobra.Command{newInitCommand(), newJoinCommand(), newLoginCommand(), newSecureCommand()}
+}
+
+func addDirToWriteFlag(c *cobra.Command) {
+	c.Flags().String("config", "", "the configuration `DIR` to write (default $"+config.Variable+", else "+config.SystemDir+
+		" for root and ~/.config/dfs for others)")
+}
+
+// addNodeFlags defines the flags of init and join. They fill in opt before the command runs.
+func addNodeFlags(c *cobra.Command, opt *setup.NodeOptions) {
+	addDirToWriteFlag(c)
+	c.Flags().StringVar(&opt.ID, "id", "", "this node's name in the cluster (default: the host name)")
+	c.Flags().StringVar(&opt.Data, "data", "", "the data `DIR` (default: /var/lib/dfs/node, ~/.local/share/dfs/node, or data below --config)")
+	c.Flags().StringVar(&opt.Listen, "listen", "", "`HOST:PORT` to listen on (default: every interface, port 7470)")
+	c.Flags().StringVar(&opt.Advertise, "advertise", "", "`HOST:PORT` at which others reach this node (default: --listen, or this machine's main address)")
+	c.Flags().BoolVar(&opt.NoStart, "no-start", false, "write the configuration, but do not start the service")
+	c.PreRunE = func(c *cobra.Command, _ []string) (err error) {
+		opt.ConfigDir, err = config.DirToWrite(configDir(c))
+		return err
+	}
+}
+
+func newInitCommand() *cobra.Command {
+	var opt setup.NodeOptions
+	var from string
+	c := &cobra.Command{
+		Use: "init", Short: "make this machine the first node of a new, private cluster", Args: noArgs,
+		Long: `Make a new cluster with a certificate authority of its own, write this machine's configuration, and start the
+service. The output ends with the line to run on two more machines.
+
+Without systemd, or with a --config other than /etc/dfs, the output says how to start the node.`,
+		Example: "  dfs init\n  dfs init --data /srv/dfs --listen 10.0.0.1\n  dfs init --config ./a --listen 127.0.0.1:7471 --no-start",
+		RunE: func(c *cobra.Command, _ []string) error {
+			if from != "" {
+				return runInstall(c, from, opt)
+			}
+			node, line, err := setup.Init(c.Context(), opt)
+			if err != nil {
+				return err
+			}
+			next := "For more nodes, make a token: dfs token create --role node --uses 2\n"
+			if line != "" {
+				next = "On each of two more machines, run this within an hour:\n\n  dfs join " + line + "\n\n"
+			}
+			return say(c, "This machine is the first node of a new cluster.\n"+nodeText(node)+next+
+				"For a machine that only mounts, make a token for dfs login: dfs token create --role mount"+configArgument(c)+"\n")
+		},
+	}
+	addNodeFlags(c, &opt)
+	c.Flags().StringVar(&from, "from", "", "make no new cluster: install the `DIR` that dfs secure wrote for the node in --data")
+	return c
+}
+
+func runInstall(c *cobra.Command, from string, opt setup.NodeOptions) error {
+	if opt.ID != "" || opt.Advertise != "" || opt.Data == "" {
+		return usage(c, fmt.Errorf("--from needs --data, and sets --id and --advertise itself"))
+	}
+	node, err := setup.Install(c.Context(), from, opt)
+	if err != nil {
+		return err
+	}
+	return say(c, "This node uses TLS from now on.\n"+nodeText(node)+"Delete "+from+", which holds the cluster's keys.\n")
+}
+
+func newJoinCommand() *cobra.Command {
+	var opt setup.NodeOptions
+	var force bool
+	c := &cobra.Command{
+		Use: "join TOKEN", Short: "make this machine a further node of a cluster",
+		Long: `Enrol this machine with a token from dfs init or dfs token create --role node, write its configuration, and start
+the service. The node copies the data and then votes. If this command is interrupted, repeat it.
+
+With - as TOKEN, the token is read from standard input, where other users of the machine cannot see it.`,
+		Example: "  dfs join TOKEN\n  dfs join --data /srv/dfs TOKEN\n  ssh box1 dfs token create --role node | dfs join -",
+		RunE: func(c *cobra.Command, args []string) error {
+			t, err := takeToken(c, args)
+			if err != nil {
+				return err
+			}
+			node, err := setup.Join(c.Context(), t, opt, force)
+			if err != nil {
+				return err
+			}
+			return awaitVote(c, node)
+		},
+	}
+	addNodeFlags(c, &opt)
+	c.Flags().BoolVar(&force, "force", false, "replace this machine's configuration; the old one is kept beside the new")
+	return c
+}
+
+// awaitVote describes a node that has joined, and follows its copy if it runs.
+func awaitVote(c *cobra.Command, node *setup.Node) error {
+	text := "This machine is enrolled as a node.\n"
+	if node.Resumed {
+		text = "This machine was enrolled as a node before, so the token was not used.\n"
+	}
+	if text += nodeText(node); !node.Started {
+		return say(c, text+"It then copies the data and becomes a voter by itself.\n")
+	}
+	if err := say(c, text); err != nil {
+		return err
+	}
+	o := &operator{out: c.OutOrStdout(), progress: newStepLine(c.ErrOrStderr())}
+	defer o.progress.end()
+	err := node.AwaitVote(c.Context(), func(p setup.Progress) {
+		switch p.Step {
+		case admin.StepCopying:
+			o.progress.show("copying %s %s of %s", barText(p.CatchUp.Bytes, p.StoredBytes), sizeText(p.CatchUp.Bytes), sizeText(p.StoredBytes))
+		case admin.StepApplying:
+			o.progress.show("copying %s %d of %d log entries", barText(p.Applied, p.Target), p.Applied, p.Target)
+		default:
+			o.showEvent(p.Event)
+		}
+	})
+	return cmp.Or(err, o.printErr)
+}
+
+// barText draws a progress bar. done may exceed total, which is an estimate.
+func barText(done, total uint64) string {
+	const width = 30
+	part := min(float64(done)/float64(max(total, 1)), 1)
+	return fmt.Sprintf("[%-*s] %3.0f%%", width, strings.Repeat("#", int(part*width)), part*100)
+}
+
+// nodeText describes a node, and says how to start it if it does not run.
+func nodeText(n *setup.Node) string {
+	text := fmt.Sprintf("  node           %s\n  address        %s\n  configuration  %s\n  data           %s\n\n",
+		n.ID, n.Address, n.Config.Dir, n.Data)
+	if n.Started {
+		return text
+	}
+	return text + "The node is not running yet. Start it with:\n\n  " + n.StartCommand() + "\n\n"
+}
+
+func newLoginCommand() *cobra.Command {
+	var name string
+	var force bool
+	c := &cobra.Command{
+		Use: "login TOKEN", Short: "let this machine use a cluster",
+		Long: `Trade a token from dfs token create for a certificate, and write the configuration. From then on, no command
+needs the cluster's addresses. The token's role decides what this machine may do.
+
+With - as TOKEN, the token is read from standard input, where other users of the machine cannot see it.`,
+		Example: "  dfs login TOKEN && dfs mount /mnt/dfs\n  ssh box1 dfs token create --role mount | dfs login -",
+		RunE: func(c *cobra.Command, args []string) error {
+			t, err := takeToken(c, args)
+			if err != nil {
+				return err
+			}
+			dir, err := config.DirToWrite(configDir(c))
+			if err != nil {
+				return err
+			}
+			id, err := setup.Login(c.Context(), t, dir, name, force)
+			if err != nil {
+				return err
+			}
+			return say(c, fmt.Sprintf("Logged in as %s; the configuration is in %s.\nTry: %s%s\n", id.Name, dir, firstUse(id.Role), configArgument(c)))
+		},
+	}
+	addDirToWriteFlag(c)
+	c.Flags().StringVar(&name, "name", "", "this machine's name in dfs cert ls (default: the host name)")
+	c.Flags().BoolVar(&force, "force", false, "replace an earlier login; the old one is kept beside the new")
+	return c
+}
+
+// firstUse returns a command that the role may run.
+func firstUse(role pki.Role) string {
+	switch role {
+	case pki.RoleMount:
+		return "dfs mount /mnt/dfs"
+	case pki.RoleClient:
+		return "dfs ls /"
+	}
+	return "dfs status"
+}
+
+func newSecureCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "secure [CLUSTER] DIR", Short: "prepare the move of a plain cluster to TLS",
+		Long: `Make a certificate authority for a running plain cluster, and write DIR/ID for each of its nodes. This changes
+nothing in the cluster. The output lists the remaining steps, which need a short stop of all nodes and keep all data.`,
+		Example: "  dfs secure 10.0.0.1:7470 ./keys",
+	}
+	return operate(c, 1, nil, func(ctx context.Context, o *operator) error {
+		if o.usesTLS() {
+			return fmt.Errorf("the cluster in %s uses TLS already; for a plain one, give its addresses and --config none", o.target.Config.Dir)
+		}
+		dir := o.operands[0]
+		ids, err := setup.Secure(ctx, o.client, dir)
+		if err != nil {
+			return err
+		}
+		o.printf(`Wrote the keys of %s to %s. The cluster is still plain. To move it to TLS:
+  1. copy each directory to its node, privately:  scp -rp %[2]s/%[3]s HOST:
+  2. unmount everywhere, and stop every node
+  3. on each node:                                dfs init --from %[3]s --data DATA
+  4. on each machine that mounts:                 dfs login TOKEN    (from dfs token create --role mount)
+  5. delete %[2]s and its copies
+`, strings.Join(ids, ", "), dir, ids[0])
+		return nil
+	})
+}
+
+// tokenBytesMax bounds what is read from standard input.
+const tokenBytesMax = 64 << 10
+
+// takeToken reads the token from the arguments, which a pasted space may have split, or from standard input.
+func takeToken(c *cobra.Command, args []string) (token.Token, error) {
+	text := strings.Join(args, " ")
+	file, isFile := c.InOrStdin().(*os.File)
+	typed := isFile && term.IsTerminal(int(file.Fd()))
+	if text == "-" || text == "" && !typed {
+		in := bufio.NewReader(io.LimitReader(c.InOrStdin(), tokenBytesMax))
+		var read []byte
+		err := untilStopped(c.Context(), func() (err error) {
+			if !typed {
+				read, err = io.ReadAll(in)
+			} else if _, err = fmt.Fprint(c.ErrOrStderr(), "token: "); err == nil {
+				read, err = in.ReadBytes('\n')
+			}
+			return err
+		})
+		if err != nil && err != io.EOF {
+			return token.Token{}, err
+		}
+		text = string(read)
+	}
+	if strings.TrimSpace(text) == "" {
+		return token.Token{}, usage(c, fmt.Errorf("no token given: dfs token create prints one on a node"))
+	}
+	return token.Parse(text)
+}
+
+// configArgument returns the --config that a suggested command needs, with a space before it, or "".
+func configArgument(c *cobra.Command) string {
+	if dir := configDir(c); dir != "" {
+		return " --config " + setup.ShellWord(dir)
+	}
+	return ""
+}
+
+// say writes a result that may hold text from the user or the cluster.
+func say(c *cobra.Command, text string) error {
+	_, err := io.WriteString(c.OutOrStdout(), escape.Text(text))
+	return err
+}

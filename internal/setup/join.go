@@ -1,0 +1,151 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/x509"
+	"slices"
+	"strings"
+
+	"dfs/internal/config"
+	"dfs/internal/enrol"
+	"dfs/internal/enrol/token"
+	"dfs/internal/errors"
+	"dfs/internal/parse"
+	"dfs/internal/pki"
+)
+
+// Join makes this machine a node of the token's cluster. The node adds itself when it runs; see Node.AwaitVote.
+//
+// If the machine is a node of that cluster already, Join uses no token and only starts the node. With force, Join
+// replaces any configuration, and keeps the old one beside the new.
+func Join(ctx context.Context, t token.Token, opt NodeOptions, force bool) (*Node, error) {
+	if t.Role != pki.RoleNode {
+		return nil, errors.New(errors.KindInvalid, "this token is for the role %s, not for a node: use it with dfs login, "+
+			"or make one with dfs token create --role node", t.Role)
+	}
+	s, err := openStaging(opt.ConfigDir)
+	if err != nil {
+		return nil, err
+	}
+	defer s.close()
+	if !force {
+		current, err := s.current()
+		if err != nil {
+			return nil, err
+		}
+		if current != nil {
+			return resumeJoin(ctx, t, opt, current)
+		}
+	}
+	if err := s.enrolNode(ctx, t, opt); err != nil {
+		return nil, err
+	}
+	node := nodeOf(&s.Config)
+	return node, node.handOver(ctx, opt.NoStart)
+}
+
+// enrolNode writes the configuration and the data directory of a further node.
+func (s *staging) enrolNode(ctx context.Context, t token.Token, opt NodeOptions) error {
+	p, err := makePlan(ctx, opt, s.Dir, t.Addrs)
+	if err != nil {
+		return err
+	}
+	if err := checkUnused(p.data, s.resumed); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(t.Addrs, func(addr string) bool { return parse.SameAddress(addr, p.advertise) }) {
+		return errors.New(errors.KindExist, "a node of the cluster has the address %s: run dfs join on another machine, "+
+			"or give another port with --listen", p.advertise)
+	}
+	if err := p.prepare(s.Dir); err != nil {
+		return err
+	}
+	identity, err := s.enrol(ctx, t, opt.ID)
+	if err != nil {
+		return err
+	}
+	p.id = identity.Node
+	if err := claimData(p.data, p.id, false); err != nil {
+		return err
+	}
+	s.Server = p.settings()
+	return s.commit()
+}
+
+// resumeJoin goes on with a join whose configuration is in place.
+func resumeJoin(ctx context.Context, t token.Token, opt NodeOptions, current *config.Config) (*Node, error) {
+	const advice = "--force replaces it, and --config DIR names another directory"
+	if !trusts(current, t.CA) {
+		return nil, errors.New(errors.KindForeign, "the token is of another cluster: %w", alreadyConfigured(current, advice))
+	}
+	node := nodeOf(current)
+	if !current.IsNode() || isFounder(node.Data) || !node.matches(opt) {
+		return nil, alreadyConfigured(current, advice)
+	}
+	node.Resumed = true
+	if errors.Is(addresses{listen: current.ServerValue("listen")}.checkFree(), errors.KindBusy) && hasRun(node.Data) {
+		node.Started = true
+		return node, nil
+	}
+	return node, node.handOver(ctx, opt.NoStart)
+}
+
+// trusts reports whether the configuration's cluster has the CA with that fingerprint. It gives unreadable credentials
+// the benefit of the doubt, since their own error says more.
+func trusts(c *config.Config, ca pki.Fingerprint) bool {
+	creds, err := pki.LoadCredentials(c.CredentialsDir())
+	return err != nil || slices.ContainsFunc(creds.Material().CAs, func(cert *x509.Certificate) bool { return pki.FingerprintOf(cert) == ca })
+}
+
+// Login gives this machine credentials for commands and mounts. name is the host part of the identity's name, or "".
+// With force, it replaces an earlier login, and keeps that beside the new one. It never replaces a node's configuration.
+func Login(ctx context.Context, t token.Token, configDir, name string, force bool) (pki.Identity, error) {
+	if t.Role == pki.RoleNode {
+		return pki.Identity{}, errors.New(errors.KindInvalid, "this token is for a node: use it with dfs join, "+
+			"or make another with dfs token create --role mount")
+	}
+	s, err := openStaging(configDir)
+	if err != nil {
+		return pki.Identity{}, err
+	}
+	defer s.close()
+	switch current, err := s.current(); {
+	case err != nil:
+		return pki.Identity{}, err
+	case current == nil:
+	case current.IsNode():
+		return pki.Identity{}, alreadyConfigured(current, "commands here act as admin without a login; for another identity, give --config DIR")
+	case !force:
+		return pki.Identity{}, alreadyConfigured(current, "--force replaces it, and --config DIR names another directory")
+	}
+	identity, err := s.enrol(ctx, t, name)
+	if err != nil {
+		return pki.Identity{}, err
+	}
+	return identity, s.commit()
+}
+
+// enrol trades t for credentials in keysDir, and notes the cluster's addresses. An empty name stands for the host name.
+// That gets a random suffix if it is taken, because machines that come from one image share their name.
+func (s *staging) enrol(ctx context.Context, t token.Token, name string) (pki.Identity, error) {
+	leftByNode := exists(enrol.AdminDir(s.keysDir()))
+	if err := s.makeKeysDir(leftByNode && t.Role != pki.RoleNode); err != nil {
+		return pki.Identity{}, err
+	}
+	host := enrol.HostName()
+	result, err := enrol.Enrol(ctx, t, s.keysDir(), enrol.Options{Name: cmp.Or(name, host)})
+	if name == "" && errors.Is(err, errors.KindExist) {
+		const hostBytesMax, suffixBytes = 50, 4
+		unique := host[:min(len(host), hostBytesMax)] + "-" + strings.ToLower(rand.Text()[:suffixBytes])
+		result, err = enrol.Enrol(ctx, t, s.keysDir(), enrol.Options{Name: unique})
+	}
+	if err != nil {
+		return pki.Identity{}, err
+	}
+	if s.Cluster = result.Addrs; len(s.Cluster) == 0 {
+		s.Cluster = t.Addrs
+	}
+	return result.Identity, nil
+}
