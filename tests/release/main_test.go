@@ -8,14 +8,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"dfs/tests/harness"
 )
-
-// commit is the release. scripts/lint.sh names it too.
-const commit = "0978fdd7a9cb5fc62bb2cbd400128722997325b2"
 
 // root is the top of this source tree.
 const root = "../.."
@@ -24,58 +20,8 @@ var record = flag.Bool("record", false, "write testdata anew from the release")
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// releaseSource returns a directory with the release's source tree and, in bin/dfs, its binary.
-func releaseSource(t *testing.T) string {
-	t.Helper()
-	dir, err := cachedRelease()
-	must(t, err)
-	return dir
-}
-
-func releaseBinary(t *testing.T) string {
-	t.Helper()
-	return filepath.Join(releaseSource(t), "bin", "dfs")
-}
-
-// cachedRelease builds the release unless the cache has it. The final rename keeps half-built trees out of the cache.
-var cachedRelease = sync.OnceValues(func() (string, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(cache, "dfs-release", commit)
-	if _, err := os.Stat(dir); err == nil {
-		return dir, nil
-	}
-	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
-		return "", err
-	}
-	work, err := os.MkdirTemp(filepath.Dir(dir), "building-")
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = os.RemoveAll(work) }()
-	if err := buildRelease(work); err != nil {
-		return "", err
-	}
-	if err := os.Rename(work, dir); err != nil && !os.IsExist(err) { // another test process may have been faster
-		return "", err
-	}
-	return dir, nil
-})
-
-func buildRelease(dir string) error {
-	archive := filepath.Join(dir, "source.tar")
-	if _, err := output(root, "git", "archive", "-o", archive, commit); err != nil {
-		return fmt.Errorf("this test builds the release, commit %.7s, from git history, and cannot read that commit. "+
-			"In a shallow clone, run: git fetch --unshallow\n%w", commit, err)
-	}
-	if _, err := output(dir, "tar", "-xf", archive); err != nil {
-		return err
-	}
-	_, err := output(dir, "go", "build", "-buildvcs=false", "-ldflags=-X main.version="+commit[:7], "-o", "bin/dfs", "./cmd/dfs")
-	return err
-}
+func releaseSource(t *testing.T) string { return harness.ReleaseSource(t) }
+func releaseBinary(t *testing.T) string { return harness.ReleaseBinary(t) }
 
 // output runs a program in dir and returns its standard output. The error includes its standard error.
 func output(dir, program string, args ...string) (string, error) {
