@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/fs/filerpc"
 	"dfs/internal/cluster"
+	"dfs/internal/enrol/issuer"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
 	"dfs/internal/snapshots"
@@ -30,6 +31,7 @@ type group struct {
 	peers   *cluster.Cluster // connections to the members, this node included
 	replica *raftstore.Node
 	locks   *lockserver.Server
+	issuer  *issuer.Issuer // nil without a credentials directory
 
 	snapshots *snapshots.Manager
 
@@ -41,6 +43,9 @@ type group struct {
 func openGroup(opt *NodeOptions, h *host) (*group, error) {
 	g := &group{log: opt.Logger}
 	err := g.openReplica(opt, h.mux)
+	if err == nil {
+		err = g.openIssuer(opt, h)
+	}
 	if err == nil {
 		err = g.register(opt, h.grpc)
 	}
@@ -85,7 +90,7 @@ func (g *group) openReplica(opt *NodeOptions, m *mux.Mux) (err error) {
 }
 
 func (g *group) register(opt *NodeOptions, server *grpc.Server) error {
-	options := blockrpc.ServerOptions{Node: opt.ID, Replica: g.replica, Peer: g.replica, Admin: g.replica, Log: g.log}
+	options := blockrpc.ServerOptions{Node: opt.ID, Replica: g.replica, Peer: g.replica, Admin: g.adminNode(), Log: g.log}
 	blocks, err := blockrpc.NewServer(options)
 	if err != nil {
 		return err
@@ -125,6 +130,9 @@ func (g *group) start(fatal func(error)) error {
 			fatal(err)
 		}
 	})
+	if g.issuer != nil {
+		g.wg.Go(func() { g.issuer.Run(ctx) })
+	}
 	return g.replica.Start(ctx)
 }
 

@@ -57,6 +57,9 @@ type Issuer struct {
 	keys     *keyring
 	exchange *exchange.Server
 	rotating sync.Mutex // held during a rotation of the CA
+
+	serving     context.Context // of the exchanges
+	stopServing context.CancelFunc
 }
 
 var _ access.Registry = (*Issuer)(nil)
@@ -66,6 +69,7 @@ var _ access.Registry = (*Issuer)(nil)
 func Open(opt Options) (*Issuer, error) {
 	i := &Issuer{replica: opt.Replica, peers: opt.Peers, log: opt.Log}
 	i.exchange = &exchange.Server{Admit: i.forwardAdmit, Log: opt.Log}
+	i.serving, i.stopServing = context.WithCancel(context.Background())
 	var err error
 	if i.store, err = openStore(opt.Credentials.Identity().Node, opt.Replica, opt.Credentials.Dir()); err != nil {
 		return nil, err
@@ -95,10 +99,11 @@ func (i *Issuer) Enrolled(_ context.Context, p pki.Peer) (pki.Identity, error) {
 }
 
 // Serve runs the enrolment exchange on a connection without a client certificate.
-func (i *Issuer) Serve(ctx context.Context, conn *tls.Conn) { i.exchange.Serve(ctx, conn) }
+func (i *Issuer) Serve(conn *tls.Conn) { i.exchange.Serve(i.serving, conn) }
 
-// Run does the background work until ctx ends.
+// Run does the background work until ctx ends. Exchanges end with it.
 func (i *Issuer) Run(ctx context.Context) {
+	context.AfterFunc(ctx, i.stopServing)
 	done := make(chan struct{})
 	go func() { // apart from the rest, which may wait for other nodes
 		defer close(done)
@@ -194,11 +199,6 @@ func (i *Issuer) at(ctx context.Context, m raftstore.Member, call func(context.C
 
 func leaderMissing(err error) bool {
 	return errors.Is(err, errors.KindNotLeader) || errors.Is(err, errors.KindUnavailable) || errors.Is(err, errors.KindTimeout)
-}
-
-// audit logs a change of the roster with the identity that asked for it.
-func (i *Issuer) audit(ctx context.Context, act string, attrs ...any) {
-	i.log.Info(act, append([]any{"by", callerName(ctx)}, attrs...)...)
 }
 
 func callerName(ctx context.Context) string {

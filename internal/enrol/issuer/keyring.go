@@ -58,7 +58,7 @@ func (k *keyring) reissue(trust roster.Trust, now time.Time) error {
 		}
 		if now.Before(old.Certificate.NotBefore) {
 			k.log.Warn("this node's certificate dates from the future, so its clock is wrong or was; see timedatectl",
-				"clock", now, "valid from", old.Certificate.NotBefore)
+				"clock", now, "valid_from", old.Certificate.NotBefore)
 		}
 		cert, err := renewed(ca, creds.Identity(), old.Certificate, now)
 		if err != nil {

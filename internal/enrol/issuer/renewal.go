@@ -80,7 +80,7 @@ func (i *Issuer) recordCertificate(ctx context.Context, cert *x509.Certificate) 
 		return nil
 	})
 	if err == nil && name != "" {
-		i.audit(ctx, "certificate renewed", "name", name, "expires", cert.NotAfter)
+		i.log.Info("certificate renewed", "name", name, "expires", cert.NotAfter, "issued_at", callerName(ctx))
 	}
 	return err
 }

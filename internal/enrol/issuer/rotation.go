@@ -46,7 +46,7 @@ func (i *Issuer) rotate(ctx context.Context, from string) error {
 		return err
 	})
 	if err == nil {
-		i.audit(ctx, "CA rotated", "from", from, "to", next.Fingerprint().String())
+		i.log.Info("CA rotated", "from", from, "to", next.Fingerprint().String(), "by", callerName(ctx))
 	}
 	return err
 }

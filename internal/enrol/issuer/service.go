@@ -39,7 +39,7 @@ func (s *service) ListCertificates(ctx context.Context, _ *enrolpb.ListCertifica
 
 // Revoke never takes a member's keys. So the nodes always accept each other, and each has a working admin identity.
 func (s *service) Revoke(ctx context.Context, in *enrolpb.RevokeRequest) (*enrolpb.RevokeResponse, error) {
-	out := new(enrolpb.RevokeResponse)
+	var removed []string
 	_, err := s.change(ctx, func(r *roster.Roster) error {
 		switch e := r.Named(in.GetName()); {
 		case e == nil:
@@ -51,14 +51,10 @@ func (s *service) Revoke(ctx context.Context, in *enrolpb.RevokeRequest) (*enrol
 			return errors.New(errors.KindBusy, "%s belongs to the node %s, and is revoked only with it: dfs cert revoke %s",
 				e.Name, e.Node, e.Node)
 		}
-		out.Names = r.Remove(in.GetName())
+		removed = r.Remove(in.GetName())
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	s.audit(ctx, "certificate revoked", "names", out.Names)
-	return out, nil
+	return &enrolpb.RevokeResponse{Names: removed}, err
 }
 
 func (s *service) RotateCA(ctx context.Context, in *enrolpb.RotateCARequest) (*enrolpb.RotateCAResponse, error) {

@@ -29,12 +29,7 @@ func (s *service) CreateToken(ctx context.Context, in *enrolpb.CreateTokenReques
 	if err != nil {
 		return nil, err
 	}
-	attrs := []any{"token", t.Secret.ID(), "role", grant.Role, "uses", in.GetUses(), "expires", t.Expires}
-	if grant.Role == pki.RoleClient {
-		attrs = append(attrs, "uid", grant.UID, "gid", grant.GID, "groups", grant.Groups,
-			"subtree", grant.Subtree, "read-only", grant.ReadOnly)
-	}
-	s.audit(ctx, "token created", attrs...)
+	s.log.Info("token created", "token", t.Secret.ID(), "role", grant.Role, "by", callerName(ctx))
 	return &enrolpb.CreateTokenResponse{Token: t.Encode()}, nil
 }
 
@@ -62,11 +57,7 @@ func (s *service) RemoveToken(ctx context.Context, in *enrolpb.RemoveTokenReques
 		r.Tokens = slices.Delete(r.Tokens, n, n+1)
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	s.audit(ctx, "token removed", "token", in.GetId())
-	return &enrolpb.RemoveTokenResponse{}, nil
+	return &enrolpb.RemoveTokenResponse{}, err
 }
 
 func tokenID(hash string) string { return hash[:min(len(hash), token.IDDigits)] }

@@ -1,0 +1,43 @@
+package assembly
+
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/blockstore/blockrpc"
+	"dfs/blockstore/raftstore"
+	"dfs/internal/enrol/issuer"
+)
+
+// openIssuer makes h accept only enrolled keys, and serve enrolments. That takes a credentials directory, so a plain
+// node has no issuer, and neither has one whose credentials are only in memory.
+func (g *group) openIssuer(opt *NodeOptions, h *host) (err error) {
+	if opt.Credentials == nil || opt.Credentials.Dir() == "" {
+		return nil
+	}
+	g.issuer, err = issuer.Open(issuer.Options{Credentials: opt.Credentials, Replica: g.replica, Peers: g.peers, Log: g.log})
+	if err != nil {
+		return err
+	}
+	g.issuer.Register(h.grpc)
+	h.setEnrolment(g.issuer, g.issuer.Serve)
+	return nil
+}
+
+// adminNode returns what the Admin service acts on.
+func (g *group) adminNode() blockrpc.AdminNode {
+	if g.issuer == nil {
+		return g.replica
+	}
+	return revokingNode{Node: g.replica, issuer: g.issuer}
+}
+
+// revokingNode is a replica that revokes the keys of the members that it removes.
+type revokingNode struct {
+	*raftstore.Node
+	issuer *issuer.Issuer
+}
+
+func (n revokingNode) Remove(ctx context.Context, id blockstore.NodeID) error {
+	return n.issuer.RemoveMember(ctx, id, n.Node.Remove)
+}
