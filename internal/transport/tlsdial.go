@@ -92,7 +92,7 @@ func dialTLS(ctx context.Context, dial DialFunc, creds *pki.Credentials, addr st
 	}
 }
 
-const plainCure = "to reach a plain cluster, give its addresses and use no configuration (--config, DFS_CONFIG)"
+const plainCure = "to reach a plain cluster, give its addresses and --config none"
 
 var errHungUp = stderrors.New("the peer hung up")
 
