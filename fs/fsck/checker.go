@@ -29,11 +29,12 @@ type node struct {
 type nodeState uint8
 
 const (
-	damaged  nodeState = 1 << iota // the inode block does not decode: nothing else is said of it
-	linked                         // reaches the root
-	visiting                       // on the way up from some directory
-	cutOff                         // does not reach the root
-	hasVDisk                       // has present blocks
+	damaged    nodeState = 1 << iota // the inode block does not decode: nothing else is said of it
+	linked                           // reaches the root
+	visiting                         // on the way up from some directory
+	cutOff                           // does not reach the root
+	hasVDisk                         // has present blocks
+	unreadable                       // damaged, and its block does not fit its checksum
 )
 
 func (n *node) typ() uint32 { return n.mode & syscall.S_IFMT }
@@ -53,6 +54,7 @@ type checker struct {
 	rep     *Report
 	nodes   []node // ascending by ino
 	orphans map[uint64]orphanState
+	repairs repairPlan
 }
 
 func (c *checker) problem(k Kind, ino uint64, format string, args ...any) {
@@ -157,6 +159,7 @@ func (c *checker) super() error {
 		}
 		if err != nil {
 			c.problem(BadSuper, 0, "%v", err)
+			c.repairs.unsafe = true
 		}
 		return nil
 	}
@@ -180,7 +183,8 @@ func (c *checker) tables() error {
 				return
 			}
 			if data == nil { // reported
-				c.nodes = append(c.nodes, node{ino: ino, state: damaged})
+				c.nodes = append(c.nodes, node{ino: ino, state: damaged | unreadable})
+				c.repairs.add(Repair{Action: Salvage, Ino: ino, Unreadable: true})
 				return
 			}
 			c.inode(ino, data)
@@ -194,6 +198,8 @@ func (c *checker) inode(ino uint64, data []byte) {
 	if err != nil {
 		c.problem(BadInode, ino, "%v", err)
 		c.nodes = append(c.nodes, node{ino: ino, state: damaged})
+		c.repairs.add(Repair{Action: Salvage, Ino: ino})
+		c.repairs.unsafe = c.repairs.unsafe || errors.Is(err, errors.KindTooNew)
 		return
 	}
 	n := node{ino: ino, blocks: in.Blocks, size: in.Size, parent: in.Parent, mode: in.Mode, nlink: in.Nlink, flags: in.Flags}

@@ -3,7 +3,7 @@
 //
 // # Contract
 //
-// The blocks must not change during a check: check a stopped node's device, or a replica
+// The blocks must not change during a check: check a snapshot, a stopped node's device, or a replica
 // whose applying is held. Check looks at
 //
 //  1. the superblock;
@@ -111,6 +111,8 @@ func (p Problem) String() string {
 type Report struct {
 	Problems []Problem
 	Dropped  uint64 // problems beyond Options.ProblemsMax
+	// Repairs are the changes to make next, in order. Another check may propose more once they are made.
+	Repairs []Repair
 
 	Files, Dirs, Symlinks, Others uint64 // linked inodes
 	Orphans                       uint64 // inodes that are unlinked and listed
@@ -172,6 +174,7 @@ func Check(ctx context.Context, r Reader, o Options) (*Report, error) {
 	if o.UsedBlocks != nil && *o.UsedBlocks != c.rep.UsedBlocks {
 		c.problem(UsedCount, 0, "the state machine counts %d blocks, %d are present", *o.UsedBlocks, c.rep.UsedBlocks)
 	}
+	c.rep.Repairs = c.repairs.next()
 	return c.rep, nil
 }
 

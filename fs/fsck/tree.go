@@ -94,6 +94,7 @@ func (c *checker) entry(dir *node, e layout.Entry) {
 	n := c.node(e.Ino)
 	if n == nil {
 		c.problem(Dangling, dir.ino, "its name %q leads to inode %d, which is free", e.Name, e.Ino)
+		c.repairs.add(Repair{Action: RemoveName, Ino: e.Ino, Dir: dir.ino, Name: e.Name})
 		return
 	}
 	n.refs++
@@ -101,6 +102,7 @@ func (c *checker) entry(dir *node, e layout.Entry) {
 		n.from = dir.ino
 	}
 	if n.state&damaged != 0 {
+		c.repairs.add(Repair{Action: RemoveName, Ino: e.Ino, Dir: dir.ino, Name: e.Name, Unreadable: n.state&unreadable != 0})
 		return
 	}
 	if e.Type != n.typ() {
@@ -157,6 +159,11 @@ func (c *checker) linkCount(n *node) {
 	}
 	if n.refs == 0 && n.nlink > 0 && !root {
 		c.problem(Unreferenced, n.ino, "its link count is %d, but no name leads to it", n.nlink)
+		repair := Repair{Action: Reattach, Ino: n.ino}
+		if !n.dir() {
+			repair.Links = 1 - int64(n.nlink)
+		}
+		c.repairs.add(repair)
 		return
 	}
 	want := n.refs
@@ -165,6 +172,9 @@ func (c *checker) linkCount(n *node) {
 	}
 	if n.nlink != want {
 		c.problem(LinkCount, n.ino, "its link count is %d, it should be %d", n.nlink, want)
+		if n.nlink > 0 {
+			c.repairs.add(Repair{Action: AdjustLinks, Ino: n.ino, Links: int64(want) - int64(n.nlink)})
+		}
 	}
 }
 
@@ -173,6 +183,9 @@ func (c *checker) reachable() error {
 	root := c.node(layout.RootIno)
 	if root == nil || root.state&damaged == 0 && !root.dir() {
 		c.problem(BadInode, layout.RootIno, "the root directory is missing")
+	}
+	if root == nil { // first, because the others need lost+found
+		c.repairs.lists[Salvage] = slices.Insert(c.repairs.lists[Salvage], 0, Repair{Action: Salvage, Ino: layout.RootIno})
 	}
 	if root != nil {
 		root.state |= linked

@@ -114,6 +114,7 @@ func (c *checker) vdiskDone(n *node, r regions) {
 	if n == nil {
 		if total > 0 {
 			c.problem(Ownerless, 0, "vdisk %d has %d blocks, but inode %d is free", r.vdisk, total, r.vdisk)
+			c.repairs.add(Repair{Action: Salvage, Ino: r.vdisk})
 		}
 		return
 	}

@@ -1,0 +1,53 @@
+package fsck
+
+import "slices"
+
+// repairsMax bounds Report.Repairs.
+const repairsMax = 8192
+
+// Action is what a Repair does. The numbers travel in RPCs.
+type Action uint8
+
+// The actions. A lost inode is one whose block is absent, unreadable or not an inode.
+const (
+	RemoveName  Action = iota + 1 // remove Name from Dir, where it leads to the lost inode Ino
+	Salvage                       // free the lost inode Ino, and keep its data as a file in lost+found
+	Reattach                      // give Ino, which has no name, one in lost+found, and add Links to its link count
+	AdjustLinks                   // add Links to the link count of Ino
+)
+
+// Repair is one change that removes a problem. It stays right while the file system is in use, as long as no other
+// repair runs: ordinary operations change a link count and the names together, and cannot reach a lost inode.
+type Repair struct {
+	Action     Action
+	Ino        uint64
+	Dir        uint64
+	Name       string
+	Links      int64
+	Unreadable bool // the block of Ino does not fit its checksum
+}
+
+// repairPlan collects repairs by action.
+type repairPlan struct {
+	lists  [AdjustLinks + 1][]Repair
+	unsafe bool // the file system has formats that this binary cannot judge
+}
+
+func (p *repairPlan) add(r Repair) {
+	if list := &p.lists[r.Action]; len(*list) < repairsMax {
+		*list = append(*list, r)
+	}
+}
+
+// next returns the repairs that are due first. Links are repaired only when no inode is lost, because the children of a
+// directory that turns out to be readable would get a second name. No inode is salvaged before all its names are gone.
+func (p *repairPlan) next() []Repair {
+	if p.unsafe {
+		return nil
+	}
+	list := slices.Concat(p.lists[RemoveName], p.lists[Salvage])
+	if len(list) == 0 {
+		list = slices.Concat(p.lists[AdjustLinks], p.lists[Reattach])
+	}
+	return list[:min(len(list), repairsMax)]
+}
