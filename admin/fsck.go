@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 
+	"dfs/fs/fsck"
 	"dfs/internal/errors"
+	"dfs/internal/maintenance"
 	"dfs/internal/wire/filepb"
 )
 
@@ -23,10 +25,14 @@ type FsckProblem struct {
 // FsckReport is the result of a check.
 type FsckReport struct {
 	Address  string // of the node that was checked
-	Index    uint64 // the log index at which it was held
+	Index    uint64 // the log index of the snapshot, or at which the node was held
 	Problems []FsckProblem
 	Omitted  uint64 // further problems that are not listed
 	Text     string // the whole report, for people
+	// HeldBecause says why no snapshot could be taken. It is nil if a snapshot was checked.
+	HeldBecause error
+	// Repairs are the changes that dfs fsck --repair would make first. A held replica proposes none.
+	Repairs []fsck.Repair
 }
 
 // Err returns an error of KindCorrupt if the check found problems, else nil.
@@ -37,8 +43,9 @@ func (r *FsckReport) Err() error {
 	return nil
 }
 
-// Fsck checks the file system on one replica, which is held at its log index meanwhile. An empty node picks a
-// follower. Problems are in the report and are no error.
+// Fsck checks the file system on one replica. It takes a temporary snapshot for that. If it cannot, the replica is held
+// at its log index meanwhile, which limits the check in time. An empty node picks a follower. Problems are in the report
+// and are no error.
 func (c *Client) Fsck(ctx context.Context, node string, progress func(FsckProgress)) (*FsckReport, error) {
 	status, err := c.Status(ctx)
 	if err != nil {
@@ -48,13 +55,54 @@ func (c *Client) Fsck(ctx context.Context, node string, progress func(FsckProgre
 	if err != nil {
 		return nil, err
 	}
+	heldBecause := errors.New(errors.KindUnavailable, "the cluster has no leader")
+	if status.Leader != nil {
+		snapshots := maintenance.Snapshots{Remove: c.RemoveSnapshot}
+		var taken Snapshot
+		snapshots.Create = func(ctx context.Context, name string) (err error) {
+			taken, err = c.CreateSnapshot(ctx, name)
+			return err
+		}
+		var release func()
+		if _, release, heldBecause = snapshots.Temporary(ctx, c.cluster, "fsck"); heldBecause == nil {
+			defer release()
+			return c.fsckAt(ctx, addr, taken.Index, progress)
+		}
+	}
+	result, err := c.fsckAt(ctx, addr, 0, progress)
+	if err != nil {
+		return nil, errors.New(errors.KindOf(err), "%w (no snapshot could be taken for the check: %v)", err, heldBecause)
+	}
+	result.HeldBecause = heldBecause
+	return result, nil
+}
+
+// FsckSnapshot is Fsck of an existing snapshot.
+func (c *Client) FsckSnapshot(ctx context.Context, node, snapshot string, progress func(FsckProgress)) (*FsckReport, error) {
+	s, err := c.findSnapshot(ctx, snapshot)
+	if err != nil {
+		return nil, err
+	}
+	status, err := c.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	addr, err := status.checkable(node)
+	if err != nil {
+		return nil, err
+	}
+	return c.fsckAt(ctx, addr, s.Index, progress)
+}
+
+// fsckAt has the node at addr check a snapshot, or hold itself if view is 0.
+func (c *Client) fsckAt(ctx context.Context, addr string, view uint64, progress func(FsckProgress)) (*FsckReport, error) {
 	conn, err := c.cluster.Conn(addr)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := filepb.NewCheckerClient(conn).Fsck(ctx, &filepb.FsckRequest{})
+	stream, err := filepb.NewCheckerClient(conn).Fsck(ctx, &filepb.FsckRequest{View: view})
 	if err != nil {
 		return nil, err
 	}
@@ -72,11 +120,15 @@ func (c *Client) Fsck(ctx context.Context, node string, progress func(FsckProgre
 		for _, p := range r.GetProblems() {
 			result.Problems = append(result.Problems, FsckProblem{Kind: p.GetKind(), Path: p.GetPath(), Text: p.GetText(), Ino: p.GetIno()})
 		}
+		for _, x := range r.GetRepairs() {
+			result.Repairs = append(result.Repairs, fsck.Repair{Action: fsck.Action(x.GetAction()), Ino: x.GetIno(),
+				Dir: x.GetDir(), Name: string(x.GetName()), Links: x.GetLinks(), Unreadable: x.GetUnreadable()})
+		}
 		return result, nil
 	}
 }
 
-// checkable returns the address of the node to hold: the named one, else a follower that is ready, else a follower
+// checkable returns the address of the node to check on: the named one, else a follower that is ready, else a follower
 // that replays its log, else the leader. A leader refuses to be held unless it is the only voter.
 func (s *Status) checkable(node string) (string, error) {
 	var leader, replaying string

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"google.golang.org/grpc"
@@ -39,28 +40,50 @@ func NewChecker(replica Holdable, device blockstore.Device) *Checker {
 // Register adds the service to a gRPC server.
 func (c *Checker) Register(g *grpc.Server) { filepb.RegisterCheckerServer(g, c) }
 
+// progressInterval is the least time between two progress messages.
+const progressInterval = 100 * time.Millisecond
+
 // Fsck implements filepb.CheckerServer.
-func (c *Checker) Fsck(_ *filepb.FsckRequest, stream grpc.ServerStreamingServer[filepb.FsckResponse]) error {
-	index, release, err := c.replica.HoldApply(stream.Context())
-	if err != nil {
-		return err
-	}
-	defer release()
-	var used uint64
-	c.replica.View(func(s *blockstore.State, _ uint64) { used = s.Space().UsedBlocks })
-	report, err := fsck.Check(stream.Context(), fsck.FromDevice(c.device), fsck.Options{
-		UsedBlocks: &used,
-		Progress: func(step string, done uint64) {
+func (c *Checker) Fsck(request *filepb.FsckRequest, stream grpc.ServerStreamingServer[filepb.FsckResponse]) error {
+	var lastStep string
+	var lastSent time.Time
+	o := fsck.Options{Progress: func(step string, done uint64) {
+		if step != lastStep || time.Since(lastSent) >= progressInterval {
+			lastStep, lastSent = step, time.Now()
 			_ = stream.Send(&filepb.FsckResponse{Step: step, Done: done}) // a lost client ends the check by its context
-		},
-	})
+		}
+	}}
+	var report *fsck.Report
+	var err error
+	index := request.GetView()
+	if index != 0 {
+		report, err = c.checkSnapshot(stream.Context(), blockstore.View(index), o)
+	} else {
+		index, report, err = c.checkHeld(stream.Context(), o)
+	}
 	if err != nil {
 		return err
-	}
-	if !c.replica.Held() {
-		return errors.New(errors.KindTimeout, "the check took longer than this replica may be held still, so its result is worth nothing; try when the cluster is less busy")
 	}
 	return stream.Send(&filepb.FsckResponse{Report: reportToWire(index, report)})
+}
+
+// checkHeld checks the live view while the replica applies nothing.
+func (c *Checker) checkHeld(ctx context.Context, o fsck.Options) (uint64, *fsck.Report, error) {
+	index, release, err := c.replica.HoldApply(ctx)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer release()
+	c.replica.View(func(s *blockstore.State, _ uint64) { o.UsedBlocks = new(s.Used()) })
+	report, err := fsck.Check(ctx, fsck.FromDevice(c.device), o)
+	if err != nil {
+		return 0, nil, err
+	}
+	if !c.replica.Held() {
+		return 0, nil, errors.New(errors.KindTimeout, "the check took longer than this replica may be held still, so its result is worth nothing; try when the cluster is less busy")
+	}
+	report.Repairs = nil // another replica may have a good copy of what is damaged here
+	return index, report, nil
 }
 
 func reportToWire(index uint64, r *fsck.Report) *filepb.FsckReport {
@@ -70,6 +93,10 @@ func reportToWire(index uint64, r *fsck.Report) *filepb.FsckReport {
 		Orphans: r.Orphans, Bytes: r.Bytes, UsedBlocks: r.UsedBlocks, Text: readable(text.String())}
 	for _, p := range r.Problems {
 		out.Problems = append(out.Problems, &filepb.FsckProblem{Kind: string(p.Kind), Ino: p.Ino, Path: readable(p.Path), Text: readable(p.Text)})
+	}
+	for _, x := range r.Repairs {
+		out.Repairs = append(out.Repairs, &filepb.FsckRepair{
+			Action: uint32(x.Action), Ino: x.Ino, Dir: x.Dir, Name: []byte(x.Name), Links: x.Links, Unreadable: x.Unreadable})
 	}
 	return out
 }

@@ -17,6 +17,7 @@ import (
 	"dfs/internal/cluster"
 	"dfs/internal/enrol/issuer"
 	"dfs/internal/errors"
+	"dfs/internal/maintenance"
 	"dfs/internal/mux"
 	"dfs/internal/snapshots"
 	"dfs/internal/upgrade"
@@ -106,6 +107,7 @@ func (g *group) register(opt *NodeOptions, server *grpc.Server) error {
 	upgrade.Register(server, g.replica, g.locks, g.log)
 	g.snapshots = snapshots.NewManager(g.replica, g.locks.Barrier, g.log)
 	g.snapshots.Register(server)
+	maintenance.Register(server, g.replica, g.log)
 	filerpc.NewChecker(g.replica, g.device).Register(server)
 	return nil
 }
@@ -124,6 +126,7 @@ func (g *group) start(fatal func(error)) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
 	g.wg.Go(func() { g.snapshots.Run(ctx) })
+	g.wg.Go(func() { maintenance.RemoveAbandoned(ctx, g.replica, g.log) })
 	g.wg.Go(func() { collectOrphans(ctx, g.replica, g.peers, g.log) })
 	g.wg.Go(func() {
 		if err := g.locks.Run(ctx); err != nil && ctx.Err() == nil {

@@ -25,6 +25,7 @@ const (
 
 type FsckRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	View          uint64                 `protobuf:"varint,1,opt,name=view,proto3" json:"view,omitempty"` // the snapshot to check; 0 holds the replica
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -57,6 +58,13 @@ func (x *FsckRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use FsckRequest.ProtoReflect.Descriptor instead.
 func (*FsckRequest) Descriptor() ([]byte, []int) {
 	return file_check_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *FsckRequest) GetView() uint64 {
+	if x != nil {
+		return x.View
+	}
+	return 0
 }
 
 type FsckResponse struct {
@@ -131,7 +139,8 @@ type FsckReport struct {
 	Orphans       uint64                 `protobuf:"varint,8,opt,name=orphans,proto3" json:"orphans,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,9,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	UsedBlocks    uint64                 `protobuf:"varint,10,opt,name=used_blocks,json=usedBlocks,proto3" json:"used_blocks,omitempty"`
-	Text          string                 `protobuf:"bytes,11,opt,name=text,proto3" json:"text,omitempty"` // the report for people
+	Text          string                 `protobuf:"bytes,11,opt,name=text,proto3" json:"text,omitempty"`       // the report for people
+	Repairs       []*FsckRepair          `protobuf:"bytes,12,rep,name=repairs,proto3" json:"repairs,omitempty"` // only for a snapshot
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -243,6 +252,98 @@ func (x *FsckReport) GetText() string {
 	return ""
 }
 
+func (x *FsckReport) GetRepairs() []*FsckRepair {
+	if x != nil {
+		return x.Repairs
+	}
+	return nil
+}
+
+// FsckRepair is fsck.Repair.
+type FsckRepair struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Action        uint32                 `protobuf:"varint,1,opt,name=action,proto3" json:"action,omitempty"`
+	Ino           uint64                 `protobuf:"varint,2,opt,name=ino,proto3" json:"ino,omitempty"`
+	Dir           uint64                 `protobuf:"varint,3,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name          []byte                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	Links         int64                  `protobuf:"zigzag64,5,opt,name=links,proto3" json:"links,omitempty"`
+	Unreadable    bool                   `protobuf:"varint,6,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FsckRepair) Reset() {
+	*x = FsckRepair{}
+	mi := &file_check_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FsckRepair) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FsckRepair) ProtoMessage() {}
+
+func (x *FsckRepair) ProtoReflect() protoreflect.Message {
+	mi := &file_check_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FsckRepair.ProtoReflect.Descriptor instead.
+func (*FsckRepair) Descriptor() ([]byte, []int) {
+	return file_check_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *FsckRepair) GetAction() uint32 {
+	if x != nil {
+		return x.Action
+	}
+	return 0
+}
+
+func (x *FsckRepair) GetIno() uint64 {
+	if x != nil {
+		return x.Ino
+	}
+	return 0
+}
+
+func (x *FsckRepair) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *FsckRepair) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *FsckRepair) GetLinks() int64 {
+	if x != nil {
+		return x.Links
+	}
+	return 0
+}
+
+func (x *FsckRepair) GetUnreadable() bool {
+	if x != nil {
+		return x.Unreadable
+	}
+	return false
+}
+
 type FsckProblem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -255,7 +356,7 @@ type FsckProblem struct {
 
 func (x *FsckProblem) Reset() {
 	*x = FsckProblem{}
-	mi := &file_check_proto_msgTypes[3]
+	mi := &file_check_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -267,7 +368,7 @@ func (x *FsckProblem) String() string {
 func (*FsckProblem) ProtoMessage() {}
 
 func (x *FsckProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_check_proto_msgTypes[3]
+	mi := &file_check_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -280,7 +381,7 @@ func (x *FsckProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FsckProblem.ProtoReflect.Descriptor instead.
 func (*FsckProblem) Descriptor() ([]byte, []int) {
-	return file_check_proto_rawDescGZIP(), []int{3}
+	return file_check_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FsckProblem) GetKind() string {
@@ -315,12 +416,13 @@ var File_check_proto protoreflect.FileDescriptor
 
 const file_check_proto_rawDesc = "" +
 	"\n" +
-	"\vcheck.proto\x12\vdfs.file.v1\"\r\n" +
-	"\vFsckRequest\"g\n" +
+	"\vcheck.proto\x12\vdfs.file.v1\"!\n" +
+	"\vFsckRequest\x12\x12\n" +
+	"\x04view\x18\x01 \x01(\x04R\x04view\"g\n" +
 	"\fFsckResponse\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\x04R\x04done\x12/\n" +
-	"\x06report\x18\x03 \x01(\v2\x17.dfs.file.v1.FsckReportR\x06report\"\xb5\x02\n" +
+	"\x06report\x18\x03 \x01(\v2\x17.dfs.file.v1.FsckReportR\x06report\"\xe8\x02\n" +
 	"\n" +
 	"FsckReport\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x124\n" +
@@ -335,7 +437,18 @@ const file_check_proto_rawDesc = "" +
 	"\vused_blocks\x18\n" +
 	" \x01(\x04R\n" +
 	"usedBlocks\x12\x12\n" +
-	"\x04text\x18\v \x01(\tR\x04text\"[\n" +
+	"\x04text\x18\v \x01(\tR\x04text\x121\n" +
+	"\arepairs\x18\f \x03(\v2\x17.dfs.file.v1.FsckRepairR\arepairs\"\x92\x01\n" +
+	"\n" +
+	"FsckRepair\x12\x16\n" +
+	"\x06action\x18\x01 \x01(\rR\x06action\x12\x10\n" +
+	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x10\n" +
+	"\x03dir\x18\x03 \x01(\x04R\x03dir\x12\x12\n" +
+	"\x04name\x18\x04 \x01(\fR\x04name\x12\x14\n" +
+	"\x05links\x18\x05 \x01(\x12R\x05links\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x06 \x01(\bR\n" +
+	"unreadable\"[\n" +
 	"\vFsckProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x10\n" +
 	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x12\n" +
@@ -356,23 +469,25 @@ func file_check_proto_rawDescGZIP() []byte {
 	return file_check_proto_rawDescData
 }
 
-var file_check_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_check_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_check_proto_goTypes = []any{
 	(*FsckRequest)(nil),  // 0: dfs.file.v1.FsckRequest
 	(*FsckResponse)(nil), // 1: dfs.file.v1.FsckResponse
 	(*FsckReport)(nil),   // 2: dfs.file.v1.FsckReport
-	(*FsckProblem)(nil),  // 3: dfs.file.v1.FsckProblem
+	(*FsckRepair)(nil),   // 3: dfs.file.v1.FsckRepair
+	(*FsckProblem)(nil),  // 4: dfs.file.v1.FsckProblem
 }
 var file_check_proto_depIdxs = []int32{
 	2, // 0: dfs.file.v1.FsckResponse.report:type_name -> dfs.file.v1.FsckReport
-	3, // 1: dfs.file.v1.FsckReport.problems:type_name -> dfs.file.v1.FsckProblem
-	0, // 2: dfs.file.v1.Checker.Fsck:input_type -> dfs.file.v1.FsckRequest
-	1, // 3: dfs.file.v1.Checker.Fsck:output_type -> dfs.file.v1.FsckResponse
-	3, // [3:4] is the sub-list for method output_type
-	2, // [2:3] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	4, // 1: dfs.file.v1.FsckReport.problems:type_name -> dfs.file.v1.FsckProblem
+	3, // 2: dfs.file.v1.FsckReport.repairs:type_name -> dfs.file.v1.FsckRepair
+	0, // 3: dfs.file.v1.Checker.Fsck:input_type -> dfs.file.v1.FsckRequest
+	1, // 4: dfs.file.v1.Checker.Fsck:output_type -> dfs.file.v1.FsckResponse
+	4, // [4:5] is the sub-list for method output_type
+	3, // [3:4] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_check_proto_init() }
@@ -386,7 +501,7 @@ func file_check_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_check_proto_rawDesc), len(file_check_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -28,8 +28,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type CheckerClient interface {
-	// Fsck holds this replica at its index, checks the file system there, and
-	// tells its progress and at last the report.
+	// Fsck checks a snapshot, or else holds this replica at its index and checks the file system there.
+	// It reports its progress and at last the result.
 	Fsck(ctx context.Context, in *FsckRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FsckResponse], error)
 }
 
@@ -64,8 +64,8 @@ type Checker_FsckClient = grpc.ServerStreamingClient[FsckResponse]
 // All implementations must embed UnimplementedCheckerServer
 // for forward compatibility.
 type CheckerServer interface {
-	// Fsck holds this replica at its index, checks the file system there, and
-	// tells its progress and at last the report.
+	// Fsck checks a snapshot, or else holds this replica at its index and checks the file system there.
+	// It reports its progress and at last the result.
 	Fsck(*FsckRequest, grpc.ServerStreamingServer[FsckResponse]) error
 	mustEmbedUnimplementedCheckerServer()
 }

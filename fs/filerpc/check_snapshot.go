@@ -1,0 +1,79 @@
+package filerpc
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/fs/fsck"
+	"dfs/internal/errors"
+	"dfs/wal"
+)
+
+// snapshotWait is how long a replica that is behind may take to reach the snapshot.
+const snapshotWait = time.Minute
+
+// snapshotHolder is a replica that serves snapshots.
+type snapshotHolder interface {
+	blockstore.SnapshotReplica
+	WaitApplied(ctx context.Context, index uint64) error
+}
+
+// checkSnapshot checks a snapshot while the replica goes on applying.
+func (c *Checker) checkSnapshot(ctx context.Context, view blockstore.View, o fsck.Options) (*fsck.Report, error) {
+	replica, ok := c.replica.(snapshotHolder)
+	if !ok {
+		return nil, errors.New(errors.KindNotSupported, "this node does not serve snapshots")
+	}
+	waiting, cancel := context.WithTimeout(ctx, snapshotWait)
+	defer cancel()
+	if err := replica.WaitApplied(waiting, uint64(view)); err != nil {
+		return nil, err
+	}
+	var snapshots []blockstore.Snapshot
+	c.replica.View(func(s *blockstore.State, _ uint64) { snapshots = s.Snapshots() })
+	i := slices.IndexFunc(snapshots, func(s blockstore.Snapshot) bool { return s.View == view })
+	if i < 0 {
+		return nil, errors.New(errors.KindStale, "the snapshot was removed before it could be checked")
+	}
+	o.UsedBlocks = &snapshots[i].UsedBlocks
+	return fsck.Check(ctx, snapshotBlocks{replica, replica.LocalAt(view), view}, o)
+}
+
+// snapshotBlocks is the fsck.Reader of a snapshot. Like any read, it repairs a damaged block from another replica.
+type snapshotBlocks struct {
+	replica blockstore.SnapshotReplica
+	local   blockstore.LocalReader
+	view    blockstore.View
+}
+
+func (b snapshotBlocks) Chunks(ctx context.Context, after *blockstore.ChunkID, limit int) (chunks []blockstore.ChunkInfo, err error) {
+	for {
+		var page []blockstore.Change
+		if page, after, err = b.replica.ChangesLocal(ctx, 0, b.view, after); err != nil {
+			return nil, err
+		}
+		for _, c := range page {
+			if len(chunks) < limit && slices.ContainsFunc(c.Written, func(bits byte) bool { return bits != 0 }) {
+				chunks = append(chunks, blockstore.ChunkInfo{ChunkID: c.ChunkID})
+			}
+		}
+		if len(chunks) > 0 || after == nil {
+			return chunks, nil
+		}
+	}
+}
+
+func (b snapshotBlocks) Presence(ctx context.Context, span wal.Span) ([]byte, error) {
+	present, _, err := b.local.PresenceLocal(ctx, span, uint64(b.view))
+	return present, err
+}
+
+func (b snapshotBlocks) Read(ctx context.Context, span wal.Span) (data, present []byte, err error) {
+	results, _, err := b.local.ReadLocal(ctx, []wal.Span{span}, uint64(b.view))
+	if err != nil {
+		return nil, nil, err
+	}
+	return results[0].Data, results[0].Present, nil
+}
