@@ -57,7 +57,7 @@ func (f *File) readIndex(headerLen, size int64) error {
 // Place locates a frame in a File.
 type Place struct {
 	First, Last wal.Addr
-	head        head
+	offset      int64
 }
 
 // ErrPastEnd reports that an archive has no block at or after an address.
@@ -78,7 +78,7 @@ func (f *File) Find(a wal.Addr) (Place, error) {
 			return Place{}, damagedAt(offset, "a frame overlaps the index")
 		}
 		if Compare(h.Last, a) >= 0 {
-			return Place{First: h.First, Last: h.Last, head: h}, nil
+			return Place{First: h.First, Last: h.Last, offset: offset}, nil
 		}
 		offset = h.end()
 	}
@@ -87,5 +87,10 @@ func (f *File) Find(a wal.Addr) (Place, error) {
 
 // Read returns the frame at a place that Find gave.
 func (f *File) Read(p Place) (Frame, error) {
-	return p.head.readPayload(io.NewSectionReader(f.in, p.head.offset+headLen, p.head.payloadLen))
+	r := io.NewSectionReader(f.in, p.offset, f.end-p.offset)
+	h, err := f.readHead(r, p.offset)
+	if err != nil {
+		return Frame{}, err
+	}
+	return h.readPayload(r)
 }

@@ -1,0 +1,150 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+
+	"dfs/blockstore"
+	"dfs/internal/backup/archive"
+	"dfs/internal/errors"
+	"dfs/wal"
+)
+
+// dump writes the frames of one archive. A frame ends only between chunks, so a dump can continue after any frame.
+type dump struct {
+	snapshots blockstore.SnapshotReader
+	header    archive.Header
+	out       *archive.Writer
+	encoder   *archive.Encoder
+	// wrote is called after each frame with the bytes of blocks that were read for it.
+	wrote func(read uint64)
+}
+
+// plan is what one frame will cover: ascending extents of kinds Data, still without bytes, and Trim.
+type plan struct {
+	extents []archive.Extent
+	written uint64 // blocks to read
+	changed uint64 // bounds the frame's extents: one for each block to read and each run of trims
+}
+
+type encodedFrame struct {
+	frame archive.Frame
+	read  uint64 // bytes
+}
+
+// run writes all frames after those that out has, and the index.
+func (d *dump) run(ctx context.Context) error {
+	err := pipeline(ctx, d.planFrames, d.encode, func(_ context.Context, e encodedFrame) error {
+		if err := d.out.Append(e.frame); err != nil {
+			return err
+		}
+		d.wrote(e.read)
+		return nil
+	})
+	if errors.Is(err, errors.KindStale) {
+		return errors.New(errors.KindStale, "a snapshot was removed while the backup read it; run the backup again: %w", err)
+	} else if err != nil {
+		return err
+	}
+	return d.out.Finish()
+}
+
+func (d *dump) planFrames(ctx context.Context, emit func(plan) error) error {
+	var after *blockstore.ChunkID
+	if last, ok := d.out.Last(); ok {
+		after = new(blockstore.ChunkOf(last))
+	}
+	var p plan
+	err := eachChange(ctx, d.snapshots, d.header.Base.View, d.header.Snapshot.View, after, func(c blockstore.Change) error {
+		if p.written+countBits(c.Written, 0, c.Span().Count) > archive.DataBlocksMax ||
+			p.changed+blockstore.ChunkBlocks > archive.ExtentsMax {
+			if err := emit(p); err != nil {
+				return err
+			}
+			p = plan{}
+		}
+		p.add(c)
+		return nil
+	})
+	if err != nil || len(p.extents) == 0 {
+		return err
+	}
+	return emit(p)
+}
+
+func (p *plan) add(c blockstore.Change) {
+	span := c.Span()
+	for i := range span.Count {
+		a, before := wal.Addr{VDisk: span.VDisk, Block: span.Block + i}, len(p.extents)
+		if hasBit(c.Written, i) {
+			p.extents = appendBlock(p.extents, archive.Data, a, nil)
+			p.written++
+			p.changed++
+		} else if hasBit(c.Trimmed, i) {
+			p.extents = appendBlock(p.extents, archive.Trim, a, nil)
+			p.changed += uint64(len(p.extents) - before)
+		}
+	}
+}
+
+// encode reads the blocks of a plan and makes its frame.
+func (d *dump) encode(ctx context.Context, p plan) (encodedFrame, error) {
+	var spans []blockstore.ReadSpan
+	for _, e := range p.extents {
+		if e.Kind == archive.Data {
+			spans = append(spans, e.Span)
+		}
+	}
+	var results []blockstore.ReadResult
+	if len(spans) > 0 {
+		if err := bounded(ctx, func(ctx context.Context) (err error) {
+			results, _, err = d.snapshots.At(d.header.Snapshot.View).Read(ctx, spans, 0)
+			return err
+		}); err != nil {
+			return encodedFrame{}, err
+		}
+	}
+	var extents []archive.Extent
+	for _, e := range p.extents {
+		if e.Kind == archive.Data {
+			extents, results = appendRead(extents, e.Span, results[0]), results[1:]
+		} else {
+			extents = append(extents, e)
+		}
+	}
+	frame, err := d.encoder.Encode(extents)
+	return encodedFrame{frame, p.written * wal.BlockSize}, err
+}
+
+var zeroBlock [wal.BlockSize]byte
+
+// appendRead splits the blocks of one span into runs of one kind.
+func appendRead(extents []archive.Extent, span wal.Span, r blockstore.ReadResult) []archive.Extent {
+	var runs []archive.Extent
+	for i := range span.Count {
+		a, block := wal.Addr{VDisk: span.VDisk, Block: span.Block + i}, r.Data[i*wal.BlockSize:][:wal.BlockSize]
+		switch {
+		case !hasBit(r.Present, i):
+			runs = appendBlock(runs, archive.Trim, a, nil)
+		case bytes.Equal(block, zeroBlock[:]):
+			runs = appendBlock(runs, archive.Zero, a, nil)
+		default:
+			runs = appendBlock(runs, archive.Data, a, block)
+		}
+	}
+	return append(extents, runs...)
+}
+
+// appendBlock extends the last extent by one block if it can. The data of consecutive blocks must be consecutive in
+// one buffer.
+func appendBlock(extents []archive.Extent, kind archive.Kind, a wal.Addr, data []byte) []archive.Extent {
+	if n := len(extents); n > 0 {
+		e := &extents[n-1]
+		if e.Kind == kind && e.VDisk == a.VDisk && e.Block+e.Count == a.Block && e.Count < archive.ExtentBlocksMax {
+			e.Count++
+			e.Data = e.Data[:len(e.Data)+len(data)]
+			return extents
+		}
+	}
+	return append(extents, archive.Extent{Kind: kind, Span: wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}, Data: data})
+}

@@ -1,0 +1,274 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	stderrors "errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"dfs/blockstore"
+	"dfs/internal/backup/archive"
+	"dfs/internal/durable"
+	"dfs/internal/errors"
+)
+
+// run is one call of ToDirectory.
+type run struct {
+	job
+	dir       string
+	prefix    string // of the names of this directory's snapshots
+	listing   *Listing
+	snapshots []blockstore.Snapshot
+}
+
+// ToDirectory adds a backup to dir, which it creates if needed:
+//
+//  1. Finish an interrupted backup, or discard it if it no longer fits.
+//  2. Take a snapshot, unless one is named.
+//  3. Write the changes since the newest backup whose snapshot still exists, or else a full backup.
+//  4. Remove this directory's snapshots, except the one that the next run needs.
+func ToDirectory(ctx context.Context, c Cluster, dir string, o Options) (Result, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return Result{}, err
+	}
+	_ = durable.SyncDir(filepath.Join(dir, "..")) // the parent need not be readable
+	lock, err := lockDirectory(dir)
+	if err != nil {
+		return Result{}, err
+	}
+	defer lock.Close()
+	r := &run{job: job{cluster: c, options: o}, dir: dir}
+	err = r.steps(ctx)
+	switch local, _ := stderrors.AsType[*os.PathError](err); {
+	case local != nil && (stderrors.Is(local, syscall.ENOSPC) || stderrors.Is(local, syscall.EDQUOT)):
+		err = errors.New(errors.KindNoSpace, "the disk of %s is full; earlier backups are intact, "+
+			"and the same command continues once there is room: %w", dir, err)
+	case err != nil && ctx.Err() != nil:
+		err = errors.New(errors.KindInterrupted, "the backup was interrupted; the same command continues it")
+	}
+	return r.result, err
+}
+
+func (r *run) steps(ctx context.Context) (err error) {
+	if err := r.refresh(ctx); err != nil {
+		return err
+	}
+	if err := r.checkRequest(); err != nil {
+		return err
+	}
+	if r.prefix, err = snapshotPrefix(r.dir); err != nil {
+		return err
+	}
+	for _, p := range r.listing.Partial {
+		if err := r.resume(ctx, p); err != nil {
+			return err
+		}
+	}
+	if err := r.removeSnapshots(ctx); err != nil {
+		return err
+	}
+	if r.result.Resumed && r.options.Snapshot != "" {
+		return nil
+	}
+	return cmp.Or(r.addBackup(ctx), r.removeSnapshots(ctx))
+}
+
+func (r *run) refresh(ctx context.Context) (err error) {
+	if r.listing, err = List(r.dir); err != nil {
+		return err
+	}
+	r.snapshots, err = listSnapshots(ctx, r.cluster.Reader)
+	return err
+}
+
+// checkRequest refuses a snapshot that does not exist, and what would change the nature of the directory unnoticed.
+func (r *run) checkRequest() error {
+	if r.options.Snapshot != "" {
+		if _, err := FindSnapshot(r.snapshots, r.options.Snapshot); err != nil {
+			return err
+		}
+	}
+	if r.options.Full {
+		return nil
+	}
+	for _, e := range slices.Backward(r.listing.Entries) {
+		const remedy = "or start a new chain with --full"
+		switch h := e.Header; {
+		case errors.Is(e.Err, errors.KindTooNew):
+			return e.Err
+		case h == archive.Header{}:
+			continue
+		case h.Cluster != r.cluster.ID:
+			return errors.New(errors.KindForeign, "%s holds backups of cluster %s, and this is cluster %s; "+
+				"use another directory, %s", r.dir, h.Cluster, r.cluster.ID, remedy)
+		case h.Recipients == r.options.Recipients.Digest():
+			return nil
+		case h.Encrypted():
+			return errors.New(errors.KindInvalid, "the backups in %s are encrypted; "+
+				"give the same --recipient as before, %s", r.dir, remedy)
+		default:
+			return errors.New(errors.KindInvalid, "the backups in %s are not encrypted; leave out --recipient, %s", r.dir, remedy)
+		}
+	}
+	return nil
+}
+
+func (r *run) exists(p archive.Point) bool {
+	return slices.ContainsFunc(r.snapshots, func(s blockstore.Snapshot) bool { return archive.PointOf(s) == p })
+}
+
+// resume finishes or discards an interrupted backup.
+func (r *run) resume(ctx context.Context, e *Entry) error {
+	p, err := openPartial(e.Path)
+	if err != nil {
+		return err
+	}
+	defer p.file.Close()
+	reader, err := archive.NewReader(p.file)
+	why := "its header is damaged"
+	switch {
+	case err == nil:
+		why = r.whyNotResume(e.Number, reader.Header)
+	case !stderrors.Is(err, io.EOF) && !errors.Is(err, errors.KindCorrupt) && !errors.Is(err, errors.KindForeign):
+		return inFile(e.Path, err)
+	}
+	if why != "" {
+		r.options.notice("discarding the unfinished backup %d: %s", e.Number, why)
+		return os.Remove(e.Path)
+	}
+	r.options.notice("resuming backup %d, of snapshot %q", e.Number, reader.Header.Name)
+	w, err := p.resume(ctx, reader)
+	if err != nil {
+		return err
+	}
+	r.result.Resumed = true
+	r.options.Full = false // the resumed backup is the full one
+	return r.complete(ctx, e.Number, reader.Header, p, w)
+}
+
+func (r *run) whyNotResume(number int, h archive.Header) string {
+	o := r.options
+	switch base := r.listing.baseOf(h); {
+	case h.Cluster != r.cluster.ID:
+		return "it is of another cluster"
+	case !r.exists(h.Snapshot) || !h.Full() && !r.exists(h.Base):
+		return "a snapshot that it needs is gone"
+	case number < r.listing.nextNumber() || !h.Full() && (base == nil || base.Err != nil):
+		return "it does not fit the other backups"
+	case h.Recipients != o.Recipients.Digest() || o.Full && !h.Full() || o.Snapshot != "" && o.Snapshot != h.Name:
+		return "it was begun with other options"
+	}
+	return ""
+}
+
+func (r *run) addBackup(ctx context.Context) error {
+	number, name := r.listing.nextNumber(), r.options.Snapshot
+	if name == "" {
+		name = fmt.Sprintf("%s%06d", r.prefix, number)
+		if err := r.cluster.CreateSnapshot(ctx, name); err != nil {
+			return err
+		}
+		if err := r.refresh(ctx); err != nil {
+			return err
+		}
+	}
+	s, err := FindSnapshot(r.snapshots, name)
+	if err != nil {
+		return err
+	}
+	header, err := r.header(ctx, s)
+	if err != nil {
+		return err
+	}
+	if base := r.chooseBase(header); base != nil && base.Header.Snapshot == header.Snapshot {
+		r.options.notice("backup %d already holds snapshot %q", base.Number, name)
+		r.result.Header, r.result.Number, r.result.Path = base.Header, base.Number, base.Path
+		return nil
+	} else if base != nil {
+		header.Base = base.Header.Snapshot
+	}
+	p, err := openPartial(fileOf(r.dir, number, partialSuffix))
+	if err != nil {
+		return err
+	}
+	defer p.file.Close()
+	w, err := archive.NewWriter(p, header)
+	if err != nil {
+		return err
+	}
+	r.result.Written += uint64(w.Size())
+	return r.complete(ctx, number, header, p, w)
+}
+
+// chooseBase returns the newest backup that h can follow, or nil. It reports why that is not the newest of all.
+func (r *run) chooseBase(h archive.Header) *Entry {
+	if r.options.Full || len(r.listing.Entries) == 0 {
+		return nil
+	}
+	newest := r.listing.Entries[len(r.listing.Entries)-1]
+	for _, e := range slices.Backward(r.listing.Entries) {
+		if r.whyNotBase(e, h) == "" {
+			if e != newest {
+				r.options.notice("%s; using backup %d as the base", r.whyNotBase(newest, h), e.Number)
+			}
+			return e
+		}
+	}
+	r.options.notice("%s; making a full backup", r.whyNotBase(newest, h))
+	return nil
+}
+
+func (r *run) whyNotBase(e *Entry, h archive.Header) string {
+	switch {
+	case e.Err != nil:
+		return e.Err.Error()
+	case e.Header.Cluster != h.Cluster || e.Header.Recipients != h.Recipients:
+		return fmt.Sprintf("backup %d has another cluster or other recipients", e.Number)
+	case !r.exists(e.Header.Snapshot):
+		return fmt.Sprintf("snapshot %q of backup %d is gone", e.Header.Name, e.Number)
+	case e.Header.Snapshot.View > h.Snapshot.View:
+		return fmt.Sprintf("backup %d is of a newer snapshot", e.Number)
+	}
+	return ""
+}
+
+func (r *run) complete(ctx context.Context, number int, h archive.Header, p *partial, w *archive.Writer) (err error) {
+	if err := r.dump(ctx, h, w); err != nil {
+		return err
+	}
+	r.result.Number = number
+	r.result.Path, err = p.commit()
+	return err
+}
+
+// removeSnapshots removes this directory's snapshots, except that of the newest usable backup. It removes none while
+// an unfinished backup may need them.
+func (r *run) removeSnapshots(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return nil // the next run removes them
+	}
+	if err := r.refresh(ctx); err != nil || len(r.listing.Partial) > 0 {
+		return err
+	}
+	var needed archive.Point
+	for _, e := range r.listing.Entries {
+		if e.Err == nil && r.exists(e.Header.Snapshot) {
+			needed = e.Header.Snapshot
+		}
+	}
+	for _, s := range r.snapshots {
+		if !strings.HasPrefix(s.Name, r.prefix) || archive.PointOf(s) == needed || s.Name == r.options.Snapshot {
+			continue
+		}
+		if err := r.cluster.RemoveSnapshot(ctx, s.Name); err != nil && !errors.Is(err, errors.KindNotExist) {
+			return errors.New(errors.KindOf(err), "removing snapshot %q, which is no longer needed: %w", s.Name, err)
+		}
+	}
+	return r.refresh(ctx)
+}
