@@ -19,7 +19,7 @@ import (
 
 func operatorCommands() []*cobra.Command {
 	return []*cobra.Command{newStatusCommand(), newNodeCommand(), newFsckCommand(), newScrubCommand(), newCompareCommand(),
-		newUpgradeCommand(), newSnapshotCommand()}
+		newUpgradeCommand(), newBackupCommand(), newRestoreCommand(), newSnapshotCommand()}
 }
 
 // operator is one run of such a command.
@@ -66,25 +66,6 @@ func (o *operator) printf(format string, args ...any) {
 	o.progress.end()
 	_, err := io.WriteString(o.out, escape.Text(fmt.Sprintf(format, args...)))
 	o.printErr = cmp.Or(o.printErr, err)
-}
-
-func newFsckCommand() *cobra.Command {
-	var node string
-	c := &cobra.Command{
-		Use: "fsck [CLUSTER]", Short: "check the file system while it runs",
-		Long: `Check reachability, link counts, sizes, orphans and the accounting of space, on one replica
-held still at its index (a follower, while the others go on). Exit code 1 if anything is wrong.`,
-		Example: "  dfs fsck 127.0.0.1:7470\n  dfs fsck --node b 127.0.0.1:7470",
-	}
-	c.Flags().StringVar(&node, "node", "", "the node to check on (default: a follower)")
-	return operate(c, 0, nil, func(ctx context.Context, o *operator) error {
-		report, err := o.client.Fsck(ctx, node, func(p admin.FsckProgress) { o.progress.show("checking %s: %d so far", p.Step, p.Done) })
-		if err != nil {
-			return err
-		}
-		o.printf("checked %s at index %d\n%s", report.Address, report.Index, report.Text)
-		return report.Err()
-	})
 }
 
 func newScrubCommand() *cobra.Command {

@@ -25,7 +25,7 @@ func newSnapshotCommand() *cobra.Command {
 	addClusterFlag(c.PersistentFlags())
 	durationVar(c.PersistentFlags(), wait, "wait", 30*time.Second, "how long to wait for a leader")
 	c.AddCommand(newSnapshotCreateCommand(wait), newSnapshotListCommand(wait), newSnapshotRemoveCommand(wait),
-		newSnapshotScheduleCommand(wait))
+		newSnapshotDiffCommand(wait), newSnapshotScheduleCommand(wait))
 	return c
 }
 

@@ -1,0 +1,136 @@
+package main
+
+import (
+	"context"
+	stderrors "errors"
+	"fmt"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/internal/backup"
+	"dfs/internal/backup/archive"
+	"dfs/internal/escape"
+)
+
+// backupFlags are the flags of dfs backup.
+type backupFlags struct {
+	options    backup.Options
+	recipients []string
+	since      string
+	json       bool
+}
+
+// backupReport is the output of dfs backup --json.
+type backupReport struct {
+	Number       int       `json:"number,omitempty"`
+	File         string    `json:"file,omitempty"`
+	Snapshot     string    `json:"snapshot"`
+	Time         time.Time `json:"time"`
+	Full         bool      `json:"full"`
+	Resumed      bool      `json:"resumed"`
+	BytesRead    uint64    `json:"bytes_read"`
+	BytesWritten uint64    `json:"bytes_written"`
+	Seconds      float64   `json:"seconds"`
+}
+
+func newBackupCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "backup [CLUSTER] DIR", Short: "back up the file system, and list, verify or prune backups",
+		Long: `Back up a snapshot of the whole file system into the directory DIR, or to standard output if DIR is -.
+
+The first run into a directory is a full backup, and later runs write only what has changed. For
+that, dfs keeps one snapshot named backup-… for each directory. After an interruption, the same
+command continues where it stopped.`,
+		Example: `  dfs backup /backup/dfs
+  dfs backup --recipient age1… /backup/encrypted
+  dfs backup - | ssh vault 'cat > dfs.dfsb'`,
+	}
+	var f backupFlags
+	flags := c.Flags()
+	flags.StringVar(&f.options.Snapshot, "snapshot", "", "back up this snapshot (default: take one)")
+	flags.BoolVar(&f.options.Full, "full", false, "make a full backup, which starts a new chain")
+	flags.StringArrayVarP(&f.recipients, "recipient", "r", nil, "encrypt to this age public `KEY`; may be repeated")
+	flags.StringVar(&f.since, "since", "", "with -: write only the changes since this snapshot")
+	flags.BoolVar(&f.json, "json", false, "print the result as JSON (with -: to standard error)")
+	c.PreRunE = func(c *cobra.Command, args []string) error { return f.check(c, args[len(args)-1]) }
+	c.AddCommand(newBackupListCommand(), newBackupVerifyCommand(), newBackupPruneCommand(), newBackupExtractCommand(),
+		newBackupKeygenCommand())
+	return operate(c, 1, nil, f.run)
+}
+
+func (f *backupFlags) check(c *cobra.Command, dir string) (err error) {
+	switch {
+	case dir == "":
+		err = stderrors.New("DIR is empty")
+	case c.Flags().Changed("snapshot") && f.options.Snapshot == "":
+		err = stderrors.New("the name after --snapshot is empty")
+	case dir != standardStream && f.since != "":
+		err = stderrors.New("--since is only for standard output; a directory knows its own base")
+	case dir == standardStream && escape.IsTerminal(c.OutOrStdout()):
+		err = stderrors.New("standard output is a terminal; redirect it to a file or a pipe")
+	default:
+		f.options.Recipients, err = archive.ParseRecipients(f.recipients)
+	}
+	if err != nil {
+		return usage(c, err)
+	}
+	return exclusiveFlags(c, "full", "since")
+}
+
+func (f *backupFlags) run(ctx context.Context, o *operator) error {
+	source, err := o.openSnapshots(ctx)
+	if err != nil {
+		return err
+	}
+	defer source.close()
+	start := time.Now()
+	f.options.Reporter = o.reporter("backing up")
+	var result backup.Result
+	if dir := o.operands[0]; dir == standardStream {
+		result, err = f.toOutput(ctx, o, source)
+	} else {
+		result, err = backup.ToDirectory(ctx, source.Cluster, dir, f.options)
+	}
+	if err != nil {
+		return err
+	}
+	h, took := result.Header, time.Since(start)
+	if f.json {
+		return o.printJSON(backupReport{Number: result.Number, File: result.Path, Snapshot: h.Name, Time: h.Snapshot.Time(),
+			Full: h.Full(), Resumed: result.Resumed, BytesRead: result.Read, BytesWritten: result.Written, Seconds: took.Seconds()})
+	}
+	if result.Path != "" {
+		o.printf("%s: ", result.Path)
+	}
+	o.printf("%s backup of snapshot %s; %s read, %s written in %v\n",
+		backupKind(h), h.Name, sizeText(result.Read), sizeText(result.Written), took.Round(100*time.Millisecond))
+	return nil
+}
+
+// toOutput writes the backup to standard output, and sends later results to standard error.
+func (f *backupFlags) toOutput(ctx context.Context, o *operator, source *snapshotSource) (backup.Result, error) {
+	name, release, err := source.namedOrTemporary(ctx, f.options.Snapshot, "backup")
+	if err != nil {
+		return backup.Result{}, err
+	}
+	defer release()
+	out := o.out
+	o.out, f.options.Snapshot = o.progress.out, name
+	result, err := backup.ToStream(ctx, source.Cluster, interruptibleOutput{ctx, out}, f.since, f.options)
+	if file, ok := out.(*os.File); ok && err == nil {
+		if err := file.Sync(); err != nil && !stderrors.Is(err, syscall.EINVAL) { // a pipe cannot be synced
+			return result, fmt.Errorf("the backup may be incomplete: %w", err)
+		}
+	}
+	return result, err
+}
+
+func backupKind(h archive.Header) string {
+	if h.Full() {
+		return "full"
+	}
+	return "incremental"
+}

@@ -1,0 +1,291 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	stderrors "errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/internal/backup"
+	"dfs/internal/backup/archive"
+	"dfs/internal/durable"
+	"dfs/internal/errors"
+	"dfs/internal/escape"
+	"dfs/wal"
+)
+
+// The subcommands of dfs backup. None needs a cluster.
+
+// backupRow is one backup in the output of dfs backup ls --json.
+type backupRow struct {
+	Number    int       `json:"number"`
+	File      string    `json:"file"`
+	Bytes     int64     `json:"bytes"`
+	Cluster   string    `json:"cluster"`
+	Volume    uint64    `json:"volume"`
+	Snapshot  string    `json:"snapshot"`
+	Time      time.Time `json:"time,omitzero"`
+	Full      bool      `json:"full"`
+	Base      int       `json:"base,omitempty"`
+	UsedBytes uint64    `json:"used_bytes"`
+	Encrypted bool      `json:"encrypted"`
+	Error     string    `json:"error,omitempty"`
+}
+
+func rowOf(e *backup.Entry) backupRow {
+	row := backupRow{Number: e.Number, File: e.Path, Bytes: e.Size}
+	if h := e.Header; h != (archive.Header{}) {
+		row.Cluster, row.Volume, row.Snapshot, row.Time = h.Cluster, h.Volume, h.Name, h.Snapshot.Time()
+		row.Full, row.UsedBytes, row.Encrypted = h.Full(), h.UsedBlocks*wal.BlockSize, h.Encrypted()
+	}
+	if e.Base != nil {
+		row.Base = e.Base.Number
+	}
+	if e.Err != nil {
+		row.Error = e.Err.Error()
+	}
+	return row
+}
+
+func (r backupRow) line() string {
+	kind := "full"
+	switch {
+	case r.Error != "":
+		kind = "unusable"
+	case !r.Full:
+		kind = fmt.Sprintf("since %d", r.Base)
+	}
+	if r.Encrypted {
+		kind += ", encrypted"
+	}
+	taken := "-"
+	if !r.Time.IsZero() {
+		taken = r.Time.Local().Format(timeLayout)
+	}
+	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s", r.Number, taken, kind, sizeText(uint64(r.Bytes)), sizeText(r.UsedBytes),
+		escape.Name(r.Snapshot))
+}
+
+func newBackupListCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "ls DIR", Aliases: []string{"list"}, Short: "list the backups in a directory",
+		Long: `List the backups in DIR, oldest first. SIZE is that of the backup's file, and RESTORES is the space
+that a restore to that point needs. Only headers are read; dfs backup verify reads everything.`,
+		Example: "  dfs backup ls /backup/dfs",
+	}
+	asJSON := c.Flags().Bool("json", false, "print the list as JSON")
+	return offline(c, 1, func(_ context.Context, o *operator) error {
+		listing, err := backup.List(o.operands[0])
+		if err != nil {
+			return err
+		}
+		rows, lines := []backupRow{}, []string{"NUMBER\tTAKEN\tKIND\tSIZE\tRESTORES\tSNAPSHOT"}
+		for _, e := range listing.Entries {
+			rows = append(rows, rowOf(e))
+			lines = append(lines, rowOf(e).line())
+		}
+		if *asJSON {
+			return o.printJSON(rows)
+		}
+		o.printTable(lines)
+		for _, e := range listing.Entries {
+			if e.Err != nil {
+				o.notice(e.Err.Error())
+			}
+		}
+		for _, e := range listing.Partial {
+			o.notice(fmt.Sprintf("backup %d is unfinished, with %s so far", e.Number, sizeText(uint64(e.Size))))
+		}
+		return nil
+	})
+}
+
+func newBackupVerifyCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "verify DIR", Short: "check every byte of the backups, and their chains",
+		Long: `Check the backups in DIR, which may also be a file or - for standard input. The exit code is 1 if
+any backup cannot be restored. Without its key, an encrypted backup is checked only for damage.`,
+		Example: "  dfs backup verify /backup/dfs\n  dfs backup verify --identity backup.key /backup/encrypted",
+	}
+	newDecoder := addIdentityFlag(c)
+	return offline(c, 1, func(ctx context.Context, o *operator) error {
+		decoder, err := newDecoder()
+		if err != nil {
+			return err
+		}
+		path := o.operands[0]
+		if isDirectory(path) {
+			return o.verifyDirectory(ctx, path, decoder)
+		}
+		source, done, err := openStream(ctx, c, path)
+		if err != nil {
+			return err
+		}
+		defer done()
+		return o.verify(ctx, path, source, decoder)
+	})
+}
+
+func (o *operator) verify(ctx context.Context, name string, source backup.Source, d *archive.Decoder) error {
+	good, err := backup.Verify(ctx, source, d, o.reporter("verifying"))
+	for _, v := range good {
+		note := ""
+		if !v.Decoded {
+			note = " (not decrypted: no --identity)"
+		}
+		o.printf("%s: the %s backup of snapshot %s is intact%s\n", name, backupKind(v.Header), escape.Name(v.Header.Name), note)
+	}
+	return err
+}
+
+func (o *operator) verifyDirectory(ctx context.Context, dir string, d *archive.Decoder) error {
+	listing, err := backup.List(dir)
+	if err == nil {
+		_, err = listing.Find("")
+	}
+	if err != nil {
+		return err
+	}
+	bad := map[*backup.Entry]bool{}
+	for _, e := range listing.Entries {
+		err := e.Err
+		if err == nil && bad[e.Base] {
+			err = fmt.Errorf("%s needs %s, which cannot be restored", e.Path, e.Base.Path)
+		} else if err == nil {
+			err = o.verify(ctx, e.Path, backup.FromChain([]*backup.Entry{e}), d)
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			bad[e] = true
+			o.printf("%v\n", err)
+		}
+	}
+	if len(bad) > 0 {
+		return errors.New(errors.KindCorrupt, "%d of %d backups cannot be restored; dfs backup --full starts a new chain",
+			len(bad), len(listing.Entries))
+	}
+	return nil
+}
+
+func newBackupPruneCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "prune --keep N DIR", Short: "remove old backups",
+		Long: `Keep the newest N backups and all that they need, and remove the others. An incremental backup
+needs its whole chain, so old backups can go only after dfs backup --full has started a new one.`,
+		Example: "  dfs backup prune --keep 14 /backup/dfs",
+	}
+	keep := c.Flags().Int("keep", 0, "how many of the newest backups stay restorable")
+	dryRun := c.Flags().BoolP("dry-run", "n", false, "only print what would be removed")
+	return offline(c, 1, func(_ context.Context, o *operator) error {
+		if *keep < 1 {
+			return usage(c, stderrors.New("--keep must be 1 or more"))
+		}
+		removed, err := backup.Prune(o.operands[0], *keep, *dryRun)
+		verb := "removed"
+		if *dryRun {
+			verb = "would remove"
+		}
+		for _, e := range slices.Backward(removed) {
+			o.printf("%s %s (%s)\n", verb, e.Path, sizeText(uint64(e.Size)))
+		}
+		if len(removed) == 0 && err == nil {
+			o.printf("nothing to remove: every backup is among the newest %d, or in the chain of one\n", *keep)
+		}
+		return err
+	})
+}
+
+func newBackupExtractCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "extract DIR PATH DEST", Short: "copy a file or tree out of a backup, without a cluster",
+		Long: `Copy PATH, which starts at the root of the file system, from a backup to the local path DEST, or
+into DEST if that is a directory. Modes, times, links, holes and extended attributes are kept, and
+owners if root runs the command. Nothing is overwritten. DIR may be the file of a full backup.`,
+		Example: "  dfs backup extract /backup/dfs /home/ann/thesis.tex .\n  dfs backup extract --at 3 /backup/dfs /photos /tmp/photos",
+	}
+	newDecoder, at := addIdentityFlag(c), addAtFlag(c)
+	return offline(c, 3, func(ctx context.Context, o *operator) error {
+		if o.operands[0] == standardStream || o.operands[2] == standardStream || slices.Contains(o.operands, "") {
+			return usage(c, stderrors.New("DIR, PATH and DEST must be paths; extract reads no pipe and writes none"))
+		}
+		decoder, err := newDecoder()
+		if err != nil {
+			return err
+		}
+		chain, err := findChain(o.operands[0], *at)
+		if err != nil {
+			return err
+		}
+		result, err := backup.Extract(ctx, chain, decoder, o.operands[1], o.operands[2], o.reporter("extracting"))
+		if err == nil {
+			o.printf("%s: %d files, %s\n", result.Path, result.Files, sizeText(result.Bytes))
+		}
+		return err
+	})
+}
+
+func newBackupKeygenCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "keygen FILE", Short: "make a key for encrypted backups",
+		Long: `Write a new age private key to FILE, and print its public key, which --recipient takes. Keys of
+age-keygen work too. Keep FILE away from the cluster: without it, nobody can read the backups.`,
+		Example: "  dfs backup keygen backup.key",
+	}
+	return offline(c, 1, func(_ context.Context, o *operator) error {
+		key, recipient, err := archive.GenerateKey()
+		if err != nil {
+			return err
+		}
+		path := o.operands[0]
+		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		_, err = f.Write(key)
+		if err := cmp.Or(err, f.Sync(), f.Close(), durable.SyncDir(filepath.Dir(path))); err != nil {
+			return stderrors.Join(err, os.Remove(path))
+		}
+		o.printf("%s\n", recipient)
+		return nil
+	})
+}
+
+func isDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return path != standardStream && err == nil && info.IsDir()
+}
+
+func findChain(dir, at string) ([]*backup.Entry, error) {
+	listing, err := backup.List(dir)
+	if err != nil {
+		return nil, err
+	}
+	entry, err := listing.Find(at)
+	if err != nil {
+		return nil, err
+	}
+	return entry.Chain()
+}
+
+// openStream opens a file of concatenated backups, or standard input.
+func openStream(ctx context.Context, c *cobra.Command, path string) (_ backup.Source, done func(), _ error) {
+	if path == standardStream {
+		if f, ok := c.InOrStdin().(*os.File); ok && escape.IsTerminal(f) {
+			return nil, nil, usage(c, stderrors.New("standard input is a terminal; redirect it from a file or a pipe"))
+		}
+		return backup.FromStream(interruptibleInput(ctx, c.InOrStdin()), "standard input"), func() {}, nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	return backup.FromStream(f, path), func() { _ = f.Close() }, nil
+}

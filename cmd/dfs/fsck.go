@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"dfs/admin"
+	"dfs/internal/repair"
+)
+
+func newFsckCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "fsck [CLUSTER]", Short: "check the file system while it runs",
+		Long: `Check reachability, link counts, sizes, orphans and the accounting of space, on a temporary
+snapshot. If no snapshot can be taken, one follower is held at its log index instead.
+The exit code is 1 if anything is wrong.
+
+--repair removes the names of lost inodes, moves files without a name to /lost+found, and corrects
+link counts. It takes a snapshot before its first change. The file system may stay in use.`,
+		Example: "  dfs fsck 127.0.0.1:7470\n  dfs fsck --node b 127.0.0.1:7470\n  dfs fsck --repair",
+	}
+	node := c.Flags().String("node", "", "the node to check on (default: a follower)")
+	snapshot := c.Flags().String("snapshot", "", "check this snapshot instead of the current state")
+	repairing := c.Flags().Bool("repair", false, "repair the damage that no replica can")
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return exclusiveFlags(c, "snapshot", "repair") }
+	return operate(c, 0, nil, func(ctx context.Context, o *operator) (err error) {
+		progress := func(p admin.FsckProgress) { o.progress.show("checking %s: %d so far", p.Step, p.Done) }
+		var report *admin.FsckReport
+		switch {
+		case *repairing:
+			report, err = o.repair(ctx, *node, progress)
+		case *snapshot != "":
+			report, err = o.client.FsckSnapshot(ctx, *node, *snapshot, progress)
+		default:
+			report, err = o.client.Fsck(ctx, *node, progress)
+		}
+		if err != nil {
+			return err
+		}
+		if report.HeldBecause != nil {
+			o.notice("the node was held for the check, because no snapshot could be taken: " + report.HeldBecause.Error())
+		}
+		o.printf("checked %s at index %d\n%s", report.Address, report.Index, report.Text)
+		if len(report.Repairs) > 0 && !*repairing && *snapshot == "" {
+			o.notice("dfs fsck --repair can repair some or all of this")
+		}
+		return report.Err()
+	})
+}
+
+func (o *operator) repair(ctx context.Context, node string, progress func(admin.FsckProgress)) (*admin.FsckReport, error) {
+	cl, err := o.dialCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	log := func(text string) { o.printf("%s\n", text) }
+	return repair.Run(ctx, o.client, cl, repair.Options{Node: node, Progress: progress, Log: log})
+}

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"context"
+	stderrors "errors"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/blockstore"
+	"dfs/internal/backup"
+	"dfs/internal/backup/archive"
+	"dfs/internal/errors"
+	"dfs/internal/escape"
+	"dfs/internal/maintenance"
+)
+
+// restoreReport is the output of dfs restore --json.
+type restoreReport struct {
+	Snapshot     string    `json:"snapshot"`
+	Time         time.Time `json:"time"`
+	Backups      int       `json:"backups"`
+	BytesWritten uint64    `json:"bytes_written"`
+	Seconds      float64   `json:"seconds"`
+}
+
+func newRestoreCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "restore [CLUSTER] DIR", Short: "fill an empty cluster from a backup",
+		Long: `Restore the whole file system from the backups in DIR into a cluster that has no files and no
+snapshots. DIR may also be a file, or - for standard input, that holds a full backup followed by
+any incremental ones.
+
+The cluster cannot be mounted until the restore is complete. After an interruption, run the command
+again. To get single files back, use dfs backup extract.`,
+		Example: "  dfs restore /backup/dfs\n  dfs restore --at 3 /backup/dfs\n  ssh vault cat dfs.dfsb | dfs restore -",
+	}
+	newDecoder, at := addIdentityFlag(c), addAtFlag(c)
+	asJSON := c.Flags().Bool("json", false, "print the result as JSON")
+	return operate(c, 1, nil, func(ctx context.Context, o *operator) error {
+		decoder, err := newDecoder()
+		if err != nil {
+			return err
+		}
+		source, done, err := openRestoreSource(ctx, c, o.operands[0], *at)
+		if err != nil {
+			return err
+		}
+		defer done()
+		start := time.Now()
+		result, err := o.restore(ctx, source, decoder)
+		if err != nil {
+			return err
+		}
+		h, took := result.Header, time.Since(start)
+		if *asJSON {
+			return o.printJSON(restoreReport{h.Name, h.Snapshot.Time(), result.Backups, result.Written, took.Seconds()})
+		}
+		o.printf("restored snapshot %s of %s; %s written in %v\n", escape.Name(h.Name),
+			h.Snapshot.Time().Local().Format(timeLayout), sizeText(result.Written), took.Round(100*time.Millisecond))
+		return nil
+	})
+}
+
+func openRestoreSource(ctx context.Context, c *cobra.Command, path, at string) (_ backup.Source, done func(), _ error) {
+	if isDirectory(path) {
+		chain, err := findChain(path, at)
+		return backup.FromChain(chain), func() {}, err
+	}
+	if at != "" {
+		return nil, nil, usage(c, stderrors.New("--at needs a directory; a file or pipe is restored to its end"))
+	}
+	return openStream(ctx, c, path)
+}
+
+func (o *operator) restore(ctx context.Context, source backup.Source, d *archive.Decoder) (backup.Restored, error) {
+	upgrade, err := o.client.UpgradeStatus(ctx)
+	if err != nil {
+		return backup.Restored{}, err
+	}
+	if !slices.Contains(upgrade.Active, blockstore.FeatureSnapshots.String()) {
+		return backup.Restored{}, errors.New(errors.KindNotSupported,
+			"this cluster has not activated snapshots, which a restore needs: upgrade every node, then run dfs upgrade finish")
+	}
+	cl, err := o.dialCluster(ctx)
+	if err != nil {
+		return backup.Restored{}, err
+	}
+	defer cl.Close()
+	s, err := maintenance.Open(ctx, cl, "dfs restore", nil)
+	if err != nil {
+		return backup.Restored{}, err
+	}
+	defer s.Close()
+	target := backup.Target{Store: s.Store, Clerk: s.Clerk, Log: s.Log, Reader: s.Store, FenceOthers: s.FenceOthers}
+	return backup.Restore(ctx, target, source, d, o.reporter("restoring"))
+}

@@ -1,0 +1,160 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	stderrors "errors"
+	"fmt"
+	"io"
+	"strings"
+	"syscall"
+	"time"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"dfs/blockstore"
+	"dfs/internal/backup"
+	"dfs/internal/backup/snapdiff"
+	"dfs/internal/escape"
+)
+
+func newSnapshotDiffCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{
+		Use: "diff [CLUSTER] A [B]", Short: "list the paths that differ between two snapshots",
+		Long: `List the paths that were added (+), removed (-) or changed (M) from snapshot A to snapshot B.
+Without B, compare with the current state. Directories end with a slash. A rename shows as a
+removal and an addition.`,
+		Example: "  dfs snapshot diff monday tuesday\n  dfs snapshot diff --json before-cleanup",
+	}
+	asJSON := c.Flags().Bool("json", false, "print the differences as JSON")
+	withBoth := operate(c, 2, wait, func(ctx context.Context, o *operator) error {
+		out := bufio.NewWriter(o.out)
+		printer := &diffPrinter{out: out, json: *asJSON}
+		if err := o.diff(ctx, o.operands[0], o.operands[1], printer.print); err != nil {
+			return stderrors.Join(err, out.Flush())
+		}
+		printer.end()
+		return out.Flush()
+	}).RunE
+	c.Args = rangeArgs(1, 3)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		preset, _ := presetCluster(c)
+		switch {
+		case args[len(args)-1] == "":
+			return usage(c, stderrors.New("a snapshot's name is empty"))
+		case len(args) == 1, len(args) == 2 && preset == "" && !hasConfig(c) && isAddressList(args[0]):
+			args = append(args, "") // the current state
+		}
+		return withBoth(c, args)
+	}
+	return c
+}
+
+func (o *operator) diff(ctx context.Context, from, to string, yield func(snapdiff.Difference) error) error {
+	source, err := o.openSnapshots(ctx)
+	if err != nil {
+		return err
+	}
+	defer source.close()
+	fromView, err := source.view(ctx, from)
+	if err != nil {
+		return err
+	}
+	to, release, err := source.namedOrTemporary(ctx, to, "diff")
+	if err != nil {
+		return err
+	}
+	defer release()
+	toView, err := source.view(ctx, to)
+	if err != nil {
+		return err
+	}
+	return snapdiff.Diff(ctx, source.Reader, fromView, toView, yield)
+}
+
+func (s *snapshotSource) view(ctx context.Context, name string) (blockstore.View, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialWait)
+	defer cancel()
+	snapshots, err := s.Reader.Snapshots(ctx)
+	if err != nil {
+		return 0, err
+	}
+	found, err := backup.FindSnapshot(snapshots, name)
+	return found.View, err
+}
+
+// diffRow is one element in the output of dfs snapshot diff --json.
+type diffRow struct {
+	Change snapdiff.Kind `json:"change"`
+	Type   string        `json:"type"`
+	Path   string        `json:"path"`
+	// PathBase64 has the exact bytes of a path that is not UTF-8.
+	PathBase64 []byte `json:"path_base64,omitempty"`
+}
+
+// diffPrinter prints each difference as it comes, so that a long list takes no memory.
+type diffPrinter struct {
+	out   io.Writer
+	json  bool
+	count int
+}
+
+var (
+	diffMarks = map[snapdiff.Kind]string{snapdiff.Added: "+", snapdiff.Removed: "-", snapdiff.Changed: "M"}
+	fileTypes = map[uint32]string{
+		syscall.S_IFREG: "file", syscall.S_IFDIR: "directory", syscall.S_IFLNK: "symlink", syscall.S_IFIFO: "fifo",
+		syscall.S_IFSOCK: "socket", syscall.S_IFCHR: "character device", syscall.S_IFBLK: "block device",
+	}
+)
+
+func (p *diffPrinter) print(d snapdiff.Difference) error {
+	if !p.json {
+		if d.Type == syscall.S_IFDIR && d.Path != "/" {
+			d.Path += "/"
+		}
+		_, err := fmt.Fprintf(p.out, "%s %s\n", diffMarks[d.Kind], escape.Name(d.Path))
+		return err
+	}
+	row := diffRow{Change: d.Kind, Type: fileTypes[d.Type], Path: d.Path}
+	if !utf8.ValidString(d.Path) {
+		row.PathBase64 = []byte(d.Path)
+	}
+	encoded, err := json.Marshal(row)
+	if err != nil {
+		return err
+	}
+	separator := ","
+	if p.count++; p.count == 1 {
+		separator = "["
+	}
+	_, err = fmt.Fprintf(p.out, "%s\n  %s", separator, printableJSON(encoded))
+	return err
+}
+
+// end completes the JSON array. The caller's Flush reports a failed write.
+func (p *diffPrinter) end() {
+	if p.json && p.count == 0 {
+		_, _ = io.WriteString(p.out, "[]\n")
+	} else if p.json {
+		_, _ = io.WriteString(p.out, "\n]\n")
+	}
+}
+
+// printableJSON escapes the control and format characters that encoding/json leaves raw.
+func printableJSON(encoded []byte) string {
+	var out strings.Builder
+	for _, r := range string(encoded) {
+		if unicode.IsGraphic(r) {
+			out.WriteRune(r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			fmt.Fprintf(&out, `\u%04x`, unit)
+		}
+	}
+	return out.String()
+}
