@@ -7,6 +7,7 @@ import (
 	"dfs/internal/wire/enrolpb"
 	"dfs/internal/wire/filepb"
 	"dfs/internal/wire/lockpb"
+	"dfs/internal/wire/maintenancepb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/upgradepb"
 )
@@ -85,6 +86,8 @@ var table = map[string]rule{
 	blockpb.Peer_Usage_FullMethodName:        nodesOnly,
 
 	filepb.Checker_Fsck_FullMethodName: adminAct,
+
+	maintenancepb.Maintenance_FenceOthers_FullMethodName: adminAct,
 
 	filepb.Files_Attach_FullMethodName:        files,
 	filepb.Files_OpenSession_FullMethodName:   files,
