@@ -32,8 +32,7 @@ import (
 //	48  8  index: what had been applied when the images were taken; they are as of that index or newer
 //	56     for each image: vdisk (8), block (8), its entry in the checksum file (4), with which the data is checked
 //
-// A device with layers writes version 2. Each image there also has its layer's window (8) and birth (8), and a frame has
-// at most 112 images.
+// A device with layers writes version 2. Each image there ends with the window of its layer (8).
 //
 // Frames end where the head is none, or of another device, salt or number. A frame whose data is torn was not synced, so none of its blocks had been written
 // to its place.
@@ -54,7 +53,7 @@ const (
 	doubleFrameMax  = 128 // images of a frame
 
 	doubleLayerVersion   = 2
-	doubleLayerImageSize = 36
+	doubleLayerImageSize = 28
 )
 
 // doubleFull is how many bytes of images are a reason for a checkpoint, which makes them needless; on a small disk, a thirty-second of what it had
@@ -69,26 +68,22 @@ type image struct {
 	entry uint32
 	data  []byte
 
-	layered bool // win and birth are valid; the same for all images of a frame
-	win     window
-	birth   uint64
+	layered bool   // win is valid; the same for all images of a frame
+	win     window // of the block's layer
 }
 
-// frameFormat returns the version of a frame, the size of an image's description, and the most images that fit.
-func frameFormat(layered bool) (version uint32, imageSize, imagesMax int) {
+// frameFormat returns the version of a frame and the size of an image's description.
+func frameFormat(layered bool) (version uint32, imageSize int) {
 	if layered {
-		return doubleLayerVersion, doubleLayerImageSize, (blockSize - doubleFixed) / doubleLayerImageSize
+		return doubleLayerVersion, doubleLayerImageSize
 	}
-	return doubleVersion, doubleImageSize, doubleFrameMax
+	return doubleVersion, doubleImageSize
 }
 
-// belongsTo reports whether x is an image of a block of the committed layer l. A fold since the checkpoint may have
-// raised the birth of l's window. An image with a lower birth is from before a committed fold.
+// belongsTo reports whether x is an image of a block of layer l. The window names the layer, because a fold since the
+// checkpoint may have changed its birth.
 func (x *image) belongsTo(l *entry) bool {
-	if !x.layered {
-		return l.birth == 0 && l.win != noWindow
-	}
-	return l.win == x.win && l.birth <= x.birth && l.win != noWindow
+	return l.win != noWindow && (x.layered && l.win == x.win || !x.layered && l.birth == 0)
 }
 
 // double is the area. Its lock comes behind a chunk's.
@@ -149,8 +144,7 @@ func (d *Device) save(images []image) error {
 	var bufs [][]byte
 	size := int64(0)
 	for len(images) > 0 {
-		_, _, imagesMax := frameFormat(images[0].layered)
-		n := min(len(images), imagesMax)
+		n := min(len(images), doubleFrameMax)
 		bufs = append(bufs, encodeDoubleHead(d.deviceID, a.salt, a.frame, index, images[:n]))
 		for i := range images[:n] {
 			bufs = append(bufs, images[i].data)
@@ -203,7 +197,7 @@ func (a *double) giveBack() error {
 func encodeDoubleHead(device [16]byte, salt uint64, frame uint32, index uint64, images []image) []byte {
 	b := make([]byte, blockSize)
 	copy(b, doubleMagic)
-	version, imageSize, _ := frameFormat(images[0].layered)
+	version, imageSize := frameFormat(images[0].layered)
 	binary.LittleEndian.PutUint32(b[8:], version)
 	copy(b[16:], device[:])
 	binary.LittleEndian.PutUint64(b[32:], salt)
@@ -217,7 +211,6 @@ func encodeDoubleHead(device [16]byte, salt uint64, frame uint32, index uint64, 
 		binary.LittleEndian.PutUint32(p[16:], x.entry)
 		if x.layered {
 			binary.LittleEndian.PutUint64(p[20:], uint64(x.win))
-			binary.LittleEndian.PutUint64(p[28:], x.birth)
 		}
 	}
 	binary.LittleEndian.PutUint32(b[12:], crc.Checksum(b[16:]))
@@ -244,8 +237,8 @@ func decodeDoubleHead(b []byte) (h doubleHead, ok bool, err error) {
 	}
 	n := binary.LittleEndian.Uint32(b[44:])
 	layered := v == doubleLayerVersion
-	_, imageSize, imagesMax := frameFormat(layered)
-	if n == 0 || n > uint32(imagesMax) {
+	_, imageSize := frameFormat(layered)
+	if n == 0 || n > doubleFrameMax {
 		return h, false, nil
 	}
 	copy(h.device[:], b[16:])
@@ -257,7 +250,7 @@ func decodeDoubleHead(b []byte) (h doubleHead, ok bool, err error) {
 			entry: binary.LittleEndian.Uint32(p[16:]),
 		}
 		if layered {
-			x.layered, x.win, x.birth = true, window(binary.LittleEndian.Uint64(p[20:])), binary.LittleEndian.Uint64(p[28:])
+			x.layered, x.win = true, window(binary.LittleEndian.Uint64(p[20:]))
 		}
 		h.images = append(h.images, x)
 	}

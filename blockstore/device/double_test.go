@@ -28,6 +28,7 @@ func TestGoldenDouble(t *testing.T) {
 
 func FuzzDoubleHead(f *testing.F) {
 	f.Add(encodeDoubleHead([16]byte{1}, 2, 3, 4, []image{{Addr: wal.Addr{VDisk: 5, Block: 6}, entry: 7}}))
+	f.Add(encodeDoubleHead([16]byte{1}, 2, 3, 4, []image{{entry: 7, layered: true, win: 8}}))
 	f.Add(make([]byte, blockSize))
 	f.Add([]byte(doubleMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -42,7 +43,8 @@ func FuzzDoubleHead(f *testing.F) {
 			return
 		}
 		again := encodeDoubleHead(h.device, h.salt, h.frame, h.index, h.images)
-		if n := doubleFixed + len(h.images)*doubleImageSize; !bytes.Equal(again[16:n], b[16:n]) {
+		_, imageSize := frameFormat(h.images[0].layered)
+		if n := doubleFixed + len(h.images)*imageSize; !bytes.Equal(again[16:n], b[16:n]) {
 			t.Fatal("a head that is not what was read")
 		}
 	})

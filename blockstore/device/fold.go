@@ -25,8 +25,7 @@ func foldable(e *entry, set *snapshotSet) bool {
 //
 // A slot that was pruned in this pass may still be needed after a crash. So its window is no target for a copy.
 //
-// The result has the birth of the generation's highest layer. A window's birth thus rises whenever a slot of it gets
-// another layer's block, which invalidates older double-write images of that slot.
+// The result has the birth of the generation's highest layer.
 type folder struct {
 	d         *Device
 	c         *chunk

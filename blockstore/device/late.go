@@ -126,7 +126,7 @@ func (d *Device) unsafe(c *chunk) (images []image) {
 			images = append(images, image{
 				Addr:  wal.Addr{VDisk: c.id.VDisk, Block: chunkFirst(c.id.Chunk) + uint64(slot)},
 				entry: sumAt(c.sums, slot), data: c.late.data[slot],
-				layered: layered, win: c.entry.win, birth: c.entry.birth,
+				layered: layered, win: c.entry.win,
 			})
 		}
 	}

@@ -30,6 +30,7 @@ type reclaimer struct {
 	mu          sync.Mutex // held by a step; guards the rest
 	walking     bool
 	after       *blockstore.ChunkID
+	passChanged bool   // the current pass has changed a stack
 	passBlocks  uint64 // the part of pending that the current pass has added
 	dirtyStacks int    // changed since the last wait for a checkpoint
 	dirtyBytes  int64  // copied since then
@@ -90,7 +91,7 @@ func (r *reclaimer) step() (more bool, err error) {
 		return false, nil
 	}
 	// A pass that has changed nothing and is scheduled again lacks room for its copies, and must not spin.
-	return r.walking || !r.scheduled.Load(), nil
+	return r.walking || r.passChanged || !r.scheduled.Load(), nil
 }
 
 // beginPass starts a pass if one is scheduled. All earlier changes are committed.
@@ -100,7 +101,7 @@ func (r *reclaimer) beginPass() bool {
 		r.passBlocks = 0
 	}
 	r.pending.Store(r.passBlocks)
-	r.passBlocks = 0
+	r.passBlocks, r.passChanged = 0, false
 	r.busy.Store(r.walking)
 	return r.walking
 }
@@ -128,6 +129,7 @@ func (r *reclaimer) foldSome(set *snapshotSet, page []listed) (done int, err err
 		}
 		if f.changed {
 			r.dirtyStacks++
+			r.passChanged = true
 		}
 		changed++
 		copied += f.copiedBytes

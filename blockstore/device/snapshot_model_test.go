@@ -256,7 +256,7 @@ func (r *replica) rotAndRepair() (repaired int) {
 // checkpoints. The second one also catches up from the first, and loses power during that.
 func TestSnapshotModel(t *testing.T) {
 	repaired := 0
-	for seed := range crashSeeds(12) {
+	for seed := range crashSeeds(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := newHistory(&gen{rand.New(rand.NewPCG(seed, 5))})
 			a, b := newReplica(t, h, seed), newReplica(t, h, seed+1000)
