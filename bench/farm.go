@@ -46,28 +46,47 @@ func startFarm(c config, name string) (*farm, error) {
 		fmt.Fprintf(os.Stderr, "%s: mounts share the machine's network: %v\n", name, err)
 		f.unbridge()
 	}
-	var boot []string
-	for i := range farmNodes {
+	return f, f.startPlainNodes()
+}
+
+// chooseAddresses finds a free port for each node.
+func (f *farm) chooseAddresses() error {
+	for range farmNodes {
 		l, err := net.Listen("tcp", f.host+":0")
 		if err != nil {
-			return f, err
+			return err
 		}
+		defer l.Close()
 		f.addrs = append(f.addrs, l.Addr().String())
-		boot = append(boot, fmt.Sprintf("n%d=%s", i, l.Addr()))
-		if err := l.Close(); err != nil {
-			return f, err
-		}
+	}
+	return nil
+}
+
+func (f *farm) startPlainNodes() error {
+	if err := f.chooseAddresses(); err != nil {
+		return err
+	}
+	var founders []string
+	for i, addr := range f.addrs {
+		founders = append(founders, fmt.Sprintf("n%d=%s", i, addr))
 	}
 	for i, addr := range f.addrs {
-		args := []string{"server", "--insecure-listen", "--id", fmt.Sprintf("n%d", i), "--listen", addr,
-			"--data", filepath.Join(f.dir, fmt.Sprintf("n%d", i)), "--bootstrap", strings.Join(boot, ",")}
-		cmd, err := f.spawn(fmt.Sprintf("n%d.log", i), c.dfs, args...)
+		id := fmt.Sprintf("n%d", i)
+		err := f.startNode(id, "--insecure-listen", "--id", id, "--listen", addr, "--data", filepath.Join(f.dir, id),
+			"--bootstrap", strings.Join(founders, ","))
 		if err != nil {
-			return f, err
+			return err
 		}
+	}
+	return nil
+}
+
+func (f *farm) startNode(id string, flags ...string) error {
+	cmd, err := f.spawn(id+".log", f.c.dfs, append([]string{"server"}, flags...)...)
+	if err == nil {
 		f.nodes = append(f.nodes, cmd)
 	}
-	return f, nil
+	return err
 }
 
 // where says how the mounts are connected, for the report.

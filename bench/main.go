@@ -3,7 +3,7 @@
 // `dfs dev` in temporary directories, and ends and removes them.
 //
 //	go -C bench run .            everything (about seven minutes)
-//	go -C bench run . -run sync  one of: untar, sync, bulk, idle, memory, restart, and of
+//	go -C bench run . -run sync  one of: untar, sync, bulk, idle, memory, restart, tls, and of
 //	                             several mounts: beside, cached, walk, pingpong, append
 //
 // Every measurement through a mount ends with an fsync of the mount's root, because sync(2) does not reach a
@@ -78,7 +78,8 @@ func run(c config) error {
 		name string
 		run  func(config) ([]result, error)
 	}{{"untar", benchUntar}, {"sync", benchSync}, {"bulk", benchBulk}, {"idle", benchIdle}, {"memory", benchMemory}, {"restart", benchRestart},
-		{"beside", benchBeside}, {"cached", benchCached}, {"walk", benchWalk}, {"pingpong", benchPingPong}, {"append", benchAppend}}
+		{"beside", benchBeside}, {"cached", benchCached}, {"walk", benchWalk}, {"pingpong", benchPingPong}, {"append", benchAppend},
+		{"tls", benchTLS}}
 	speed, err := machine()
 	if err != nil {
 		return err
