@@ -21,7 +21,7 @@ const (
 )
 
 // SupportedFeatures is the set that this binary announces. A node or session that announces nothing supports none.
-const SupportedFeatures = FeatureCatalog
+const SupportedFeatures = FeatureCatalog | FeatureSnapshots
 
 // Has reports whether f includes every feature in want.
 func (f Features) Has(want Features) bool { return f&want == want }
