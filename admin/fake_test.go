@@ -47,6 +47,8 @@ type fakeCluster struct {
 	change  func(call string) error
 	changes []string // accepted so far, such as "remove c"
 	chunks  func(addr string) ([]*blockpb.ChunkHash, error)
+
+	services func(*grpc.Server) // registers further services on each node; may be nil
 }
 
 func (f *fakeCluster) update(change func()) {
@@ -64,6 +66,9 @@ func (f *fakeCluster) dial(t *testing.T) *Client {
 		l, server, node := bufconn.Listen(1<<16), grpc.NewServer(cluster.ServerOptions(nil)...), &fakeNode{f: f, addr: addr}
 		cluster.Register(server, node)
 		blockpb.RegisterAdminServer(server, node)
+		if f.services != nil {
+			f.services(server)
+		}
 		go func() { _ = server.Serve(l) }()
 		t.Cleanup(server.Stop)
 		listeners[addr], seeds = l, append(seeds, addr)
