@@ -121,11 +121,19 @@ func (d *Device) allowLayers() error {
 		return nil
 	}
 	d.header.layered = true
-	if err := d.rewriteHeader(); err != nil {
+	if err := d.commitOnHost(d.rewriteHeader); err != nil {
 		return err
 	}
 	d.layered.Store(true)
 	return nil
+}
+
+// commitOnHost runs a durable change of a file that stays on the host. A given volume counts it as an operation.
+func (d *Device) commitOnHost(change func() error) error {
+	if given, ok := d.files.vol.(givenVolume); ok {
+		return given.v.CommitMap(change)
+	}
+	return change()
 }
 
 // checkGeneration fails if the device cannot know which layers the record at index may change.

@@ -15,6 +15,9 @@
 // After each: the mount works, what it shows is one of the oracle's states, not older than what an fsync had acknowledged (R2, R3);
 // fsck finds nothing, before the orphans are freed and behind it.
 //
+// Every sixth sequence of TestWrites starts with a snapshot, takes another before its last operation, and ends by deleting one
+// of them and reclaiming its blocks. After each crash the acknowledged snapshots exist, and every block in them is unchanged.
+//
 // The short run takes all sequences of length one, and some of length two, by a seed that is printed. With DFS_SOAK_MINUTES set all of length two
 // are taken (no longer than that), seed after seed: each long run goes on where the one before it ended, as the file of results says (tests/soak).
 package enumerate

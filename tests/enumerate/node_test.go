@@ -165,7 +165,8 @@ func (m *machine) mount(clock *clock) error {
 		}
 	}
 	m.store = &store{m: m, epoch: blockstore.Epoch(m.node.Leadership().Term), ses: blockstore.Session{Token: blockstore.Token{byte(clock.ticks.Add(1)), 1}}, in: make(chan *submission, 1024)}
-	res, err := m.propose(blockstore.Command{Kind: blockstore.CmdOpenWriter, Token: m.store.ses.Token, Name: "enumerate", TTLMilli: 10000})
+	res, err := m.propose(blockstore.Command{Kind: blockstore.CmdOpenWriter, Token: m.store.ses.Token, Name: "enumerate", TTLMilli: 10000,
+		Value: uint64(blockstore.SupportedFeatures)})
 	if err != nil {
 		return wrap(err, "opening a session")
 	}

@@ -2,6 +2,7 @@ package enumerate
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -22,10 +23,11 @@ func TestWrites(t *testing.T) {
 	if end.IsZero() && len(list) > shortWrites {
 		list = append(sample(rng, list[:len(list)-shortWrites], shortWrites), list[len(list)-shortWrites:]...)
 	}
-	var bases [2]*simdisk.Disk // without a checkpoint, and with one
+	var bases [4]*simdisk.Disk // without a checkpoint, and with one; then both with a snapshot
+	snapshots := [4]snapshotOracles{2: {}, 3: {}}
 	for i := range bases {
 		inBubble(t, func() (err error) {
-			bases[i], err = baseDisk(i > 0)
+			bases[i], err = baseDisk(i%2 > 0, snapshots[i])
 			return err
 		})
 	}
@@ -34,13 +36,17 @@ func TestWrites(t *testing.T) {
 	}
 	each(t, place, list, end, "writes", func(nth int, s sequence, n *counts) (err error) {
 		r := rand.New(rand.NewPCG(uint64(place.seed), uint64(nth)+2))
-		inBubble(t, func() error { err = writes(t, bases[r.IntN(2)], s, r, n); return nil })
+		base := r.IntN(2)
+		if nth%snapshotEvery == 0 {
+			base += 2
+		}
+		inBubble(t, func() error { err = writes(bases[base], maps.Clone(snapshots[base]), s, r, n); return nil })
 		return wrap(err, "DFS_SEED=%d DFS_FROM=%d draws the same again", place.seed, nth)
 	})
 }
 
-// baseDisk is the disk of a node with the tree that sequences begin with.
-func baseDisk(checkpoint bool) (*simdisk.Disk, error) {
+// baseDisk is the disk of a node with the tree that sequences begin with. It has a snapshot unless snapshots is nil.
+func baseDisk(checkpoint bool, snapshots snapshotOracles) (*simdisk.Disk, error) {
 	m, err := start(simdisk.New(simdisk.NewPower(nil)))
 	if err != nil {
 		return nil, err
@@ -52,6 +58,11 @@ func baseDisk(checkpoint bool) (*simdisk.Disk, error) {
 	if err := m.setUp(); err != nil {
 		return nil, err
 	}
+	if snapshots != nil {
+		if err := m.setUpSnapshot(snapshots); err != nil {
+			return nil, err
+		}
+	}
 	time.Sleep(10 * time.Second) // a spare segment is filled
 	if checkpoint {
 		if err := m.node.Checkpoint(background()); err != nil {
@@ -62,9 +73,9 @@ func baseDisk(checkpoint bool) (*simdisk.Disk, error) {
 }
 
 // writes runs one sequence and all its crashes.
-func writes(t *testing.T, base *simdisk.Disk, s sequence, rng *rand.Rand, n *counts) error {
+func writes(base *simdisk.Disk, snapshots snapshotOracles, s sequence, rng *rand.Rand, n *counts) error {
 	clock := laterClock()
-	o, at, ops, err := recorded(base, s, rng.IntN(3), clock) // at: with all operations below i
+	o, at, ops, err := recorded(base, snapshots, s, rng, clock) // at: with all operations below i
 	if err != nil {
 		return err
 	}
@@ -90,7 +101,7 @@ func writes(t *testing.T, base *simdisk.Disk, s sequence, rng *rand.Rand, n *cou
 				seen[sum] = true
 			}
 			n.points.Add(1)
-			if err := afterLoss(d, o, i, clock); err != nil {
+			if err := afterLoss(d, o, snapshots, i, clock); err != nil {
 				return fmt.Errorf("%s, %v: %w", what, l, err)
 			}
 		}
@@ -102,7 +113,9 @@ func writes(t *testing.T, base *simdisk.Disk, s sequence, rng *rand.Rand, n *cou
 }
 
 // recorded runs a sequence, with a checkpoint before its last operation (1) or its end (2), and returns the disk from before, and what was done to it.
-func recorded(base *simdisk.Disk, s sequence, checkpoint int, clock *clock) (*oracle, *simdisk.Disk, []simdisk.Op, error) {
+func recorded(base *simdisk.Disk, snapshots snapshotOracles, s sequence, rng *rand.Rand,
+	clock *clock) (*oracle, *simdisk.Disk, []simdisk.Op, error) {
+	checkpoint, victim := rng.IntN(3), rng.IntN(2)
 	d, err := base.Clone(nil)
 	if err != nil {
 		return nil, nil, nil, err
@@ -124,9 +137,11 @@ func recorded(base *simdisk.Disk, s sequence, checkpoint int, clock *clock) (*or
 	}
 	m.client.before = func(nth int) error {
 		if checkpoint == 1 && nth == len(s)-1 || checkpoint == 2 && nth == len(s) {
-			return m.node.Checkpoint(background())
+			if err := m.node.Checkpoint(background()); err != nil {
+				return err
+			}
 		}
-		return nil
+		return m.snapshotStep(nth, len(s), victim, snapshots)
 	}
 	o, err := s.run(m.client, d.Recorded)
 	m.closeAll()
@@ -134,7 +149,7 @@ func recorded(base *simdisk.Disk, s sequence, checkpoint int, clock *clock) (*or
 }
 
 // afterLoss starts the node from what a loss of power left, and mounts.
-func afterLoss(d *simdisk.Disk, o *oracle, writes int, clock *clock) error {
+func afterLoss(d *simdisk.Disk, o *oracle, snapshots snapshotOracles, writes int, clock *clock) error {
 	m, err := start(d)
 	if err != nil {
 		return wrap(err, "start")
@@ -142,6 +157,9 @@ func afterLoss(d *simdisk.Disk, o *oracle, writes int, clock *clock) error {
 	defer m.stop()
 	if err := m.check(true); err != nil {
 		return wrap(err, "before anybody mounts it")
+	}
+	if err := m.judgeSnapshots(snapshots, writes); err != nil {
+		return err
 	}
 	if err := m.mount(clock); err != nil {
 		return wrap(err, "mount")
@@ -156,6 +174,9 @@ func afterLoss(d *simdisk.Disk, o *oracle, writes int, clock *clock) error {
 	case err := <-m.fatal:
 		return wrap(err, "the node ended itself")
 	default:
+	}
+	if err := m.judgeSnapshots(snapshots, writes); err != nil {
+		return wrap(err, "at the end")
 	}
 	return wrap(m.check(false), "at the end")
 }
