@@ -97,12 +97,9 @@ func revokeCertificate(ctx context.Context, o *operator) error {
 }
 
 func renewCertificate(ctx context.Context, o *operator) error {
-	if o.target.Config == nil {
+	creds := o.target.Credentials
+	if creds == nil {
 		return errors.New(errors.KindNotSupported, "this machine has no certificate for that cluster (see: dfs login --help)")
-	}
-	creds, err := enrol.Open(o.target.Config.CredentialsDir())
-	if err != nil {
-		return err
 	}
 	renewer := enrol.Renewer{Credentials: creds, Addrs: func() []string { return o.target.Addrs }, Dial: o.target.Dial}
 	if err := renewer.Renew(ctx); err != nil {

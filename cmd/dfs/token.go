@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
 	"path"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,7 +38,6 @@ Machines that have enrolled with it stay enrolled; see dfs cert revoke.`,
 
 func newTokenCreateCommand(wait *time.Duration) *cobra.Command {
 	var opt admin.TokenOptions
-	var groups []uint
 	c := &cobra.Command{Use: "create [CLUSTER] --role ROLE", Short: "print a token for dfs join or dfs login",
 		Long: `Print a token, and nothing else, on standard output. Whoever has it can enrol in its role:
 
@@ -52,12 +53,15 @@ func newTokenCreateCommand(wait *time.Duration) *cobra.Command {
 	flags.StringVar(&opt.Role, "role", "", "node, admin, mount, client or monitor")
 	durationVar(flags, &opt.TTL, "ttl", time.Hour, "how long the token is valid")
 	flags.IntVar(&opt.Uses, "uses", 1, "how many machines may enrol with it")
-	flags.Uint32Var(&opt.UID, "uid", 0, "client: its user id (default 65534, nobody)")
-	flags.Uint32Var(&opt.GID, "gid", 0, "client: its group id (default: the user id)")
-	flags.UintSliceVar(&groups, "groups", nil, "client: its supplementary group ids, such as 24,100")
+	flags.Var(&parsedValue[uint32]{target: &opt.UID, parse: parseOwnerID, typeName: "id"}, "uid",
+		"client: its user id (default 65534, nobody)")
+	flags.Var(&parsedValue[uint32]{target: &opt.GID, parse: parseOwnerID, typeName: "id"}, "gid",
+		"client: its group id (default: the user id)")
+	flags.Var(&parsedValue[[]uint32]{target: &opt.Groups, parse: parseGroups, typeName: "ids"}, "groups",
+		"client: its supplementary group ids, such as 24,100")
 	flags.StringVar(&opt.Subtree, "subtree", "", "client: the directory that it sees as the root")
 	flags.BoolVar(&opt.ReadOnly, "read-only", false, "client: it cannot change anything")
-	c.PreRunE = func(c *cobra.Command, _ []string) error { return usage(c, completeTokenOptions(c, &opt, groups)) }
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return usage(c, completeTokenOptions(c, &opt)) }
 	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
 		line, err := o.client.CreateToken(ctx, opt)
 		if err == nil {
@@ -67,8 +71,28 @@ func newTokenCreateCommand(wait *time.Duration) *cobra.Command {
 	})
 }
 
+// parseOwnerID reads a user or group id. The largest number is no id: chown(2) takes it for "unchanged".
+func parseOwnerID(text string) (uint32, error) {
+	id, err := strconv.ParseUint(strings.TrimSpace(text), 10, 32)
+	if err != nil || id == math.MaxUint32 {
+		return 0, fmt.Errorf("%q is not a numeric id: give one such as 1000, as the command id prints it", text)
+	}
+	return uint32(id), nil
+}
+
+func parseGroups(text string) (groups []uint32, err error) {
+	for field := range strings.SplitSeq(text, ",") {
+		id, err := parseOwnerID(field)
+		if err != nil {
+			return nil, err
+		}
+		groups = append(groups, id)
+	}
+	return groups, nil
+}
+
 // completeTokenOptions checks the flags of dfs token create, and fills in a client's defaults.
-func completeTokenOptions(c *cobra.Command, opt *admin.TokenOptions, groups []uint) error {
+func completeTokenOptions(c *cobra.Command, opt *admin.TokenOptions) error {
 	if opt.Role == "" {
 		return fmt.Errorf("--role is missing: give node, admin, mount, client or monitor")
 	}
@@ -92,12 +116,6 @@ func completeTokenOptions(c *cobra.Command, opt *admin.TokenOptions, groups []ui
 	}
 	if !c.Flags().Changed("gid") {
 		opt.GID = opt.UID
-	}
-	for _, g := range groups {
-		if uint(uint32(g)) != g {
-			return fmt.Errorf("--groups: %d is too large for a group id", g)
-		}
-		opt.Groups = append(opt.Groups, uint32(g))
 	}
 	if c.Flags().Changed("subtree") {
 		// An empty variable, or a path with "..", must not grant more than was meant.

@@ -36,6 +36,18 @@ func Open(dir string) (*pki.Credentials, error) {
 	return pki.LoadCredentials(AdminDir(dir))
 }
 
+// NewAdminKey stores a new key for the admin identity with that name in a node's directory. The node has to enrol it.
+func NewAdminKey(dir string, ca *pki.CA, name string) (*pki.Credentials, error) {
+	creds, err := ca.NewCredentials(pki.Identity{Name: name, Role: pki.RoleAdmin})
+	if err != nil {
+		return nil, err
+	}
+	if err := makeDir(AdminDir(dir)); err != nil {
+		return nil, err
+	}
+	return creds, creds.Save(AdminDir(dir))
+}
+
 // content is what a credentials directory is filled with. A node has two keys: its own, and its admin identity's.
 type content struct {
 	keys   []crypto.Signer

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/x509"
 	"log/slog"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,18 +101,28 @@ func (r *Renewer) run(ctx context.Context, first chan<- struct{}) {
 	}
 }
 
-// ask tries the nodes in turn.
+// ask tries the nodes in turn, until one sends a certificate. An empty reply does not end the search: it may come
+// from a removed node, which never learns of a rotation.
 func (r *Renewer) ask(ctx context.Context, request *enrolpb.RenewRequest) error {
 	kind, failures := errors.KindUnavailable, []string{}
-	for _, addr := range r.Addrs() {
+	addrs := slices.Clone(r.Addrs())
+	if request.GetUnlessCa() == "" { // or a silent first node would use up the time of every short command
+		rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
+	}
+	for _, addr := range addrs {
 		reply, err := r.askNode(ctx, addr, request)
-		if err == nil {
+		switch {
+		case err == nil && len(reply.GetCertificate()) == 0:
+			continue
+		case err == nil:
 			return r.install(reply)
-		}
-		if !transient(err) {
+		case !transient(err):
 			kind = errors.KindOf(err)
 		}
 		failures = append(failures, addr+": "+err.Error())
+	}
+	if request.GetUnlessCa() != "" && len(failures) == 0 {
+		return nil
 	}
 	return errors.New(kind, "cannot renew the certificate at %s", strings.Join(failures, "; nor at "))
 }
@@ -127,9 +139,6 @@ func (r *Renewer) askNode(ctx context.Context, addr string, request *enrolpb.Ren
 }
 
 func (r *Renewer) install(reply *enrolpb.RenewResponse) error {
-	if len(reply.GetCertificate()) == 0 {
-		return nil
-	}
 	cert, err := x509.ParseCertificate(reply.GetCertificate())
 	if err != nil {
 		return errors.New(errors.KindCorrupt, "the renewed certificate is damaged: %w", err)

@@ -13,6 +13,7 @@ import (
 	"dfs/internal/enrol/token"
 	"dfs/internal/errors"
 	"dfs/internal/pki"
+	"dfs/internal/transport"
 )
 
 const handshakeWait = 5 * time.Second
@@ -60,7 +61,7 @@ func (n *Newcomer) Ask(ctx context.Context, raw net.Conn) (*Reply, error) {
 func (n *Newcomer) handshake(ctx context.Context, raw net.Conn) (*tls.Conn, error) {
 	var untrusted error
 	conn := tls.Client(raw, &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{Protocol},
+		MinVersion: tls.VersionTLS13, NextProtos: []string{transport.EnrolProtocol},
 		InsecureSkipVerify: true, // nodes have no host names; VerifyConnection does the check
 		VerifyConnection: func(state tls.ConnectionState) error {
 			untrusted = n.verify(state.PeerCertificates)

@@ -20,6 +20,7 @@ import (
 	"dfs/internal/errors"
 	"dfs/internal/pki"
 	"dfs/internal/testing/golden"
+	"dfs/internal/transport"
 )
 
 func must[T any](value T, err error) T {
@@ -64,7 +65,7 @@ func (c hostConn) RemoteAddr() net.Addr {
 func (b *bench) connect(host byte) net.Conn {
 	near, far := net.Pipe()
 	config := &tls.Config{
-		Certificates: []tls.Certificate{*b.creds.TLSCertificate()}, NextProtos: []string{Protocol}, SessionTicketsDisabled: true,
+		Certificates: []tls.Certificate{*b.creds.TLSCertificate()}, NextProtos: []string{transport.EnrolProtocol}, SessionTicketsDisabled: true,
 	}
 	b.wg.Go(func() {
 		defer far.Close()

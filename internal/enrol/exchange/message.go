@@ -1,7 +1,7 @@
 // Package exchange is the protocol by which a machine without a certificate enrols.
 //
-//  1. The newcomer opens a TLS connection with the ALPN name Protocol and no client certificate. It verifies that the
-//     peer is a node, certified by the CA in its token.
+//  1. The newcomer opens a TLS connection for transport.EnrolProtocol, without a client certificate. It verifies
+//     that the peer is a node, certified by the CA in its token.
 //  2. It sends a Request. Each of its keys signs a secret of the TLS session, which proves that it holds the key.
 //  3. The node sends a Reply and closes the connection.
 //
@@ -21,9 +21,6 @@ import (
 	"dfs/internal/jsonfile"
 	"dfs/internal/pki"
 )
-
-// Protocol is the ALPN name of the exchange.
-const Protocol = "dfs-enrol/1"
 
 const (
 	requestBytesMax = 8 << 10

@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/errors"
 	"dfs/internal/retry"
+	"dfs/internal/transport"
 )
 
 const (
@@ -30,6 +31,8 @@ type Server struct {
 	Admit func(ctx context.Context, r *Request, from string) (*Reply, error)
 	Log   *slog.Logger
 
+	refusals transport.LogLimit
+
 	mu     sync.Mutex
 	active map[string]int // by host
 	total  int
@@ -46,7 +49,9 @@ func (s *Server) Serve(ctx context.Context, conn *tls.Conn) {
 	defer s.release(host)
 	reply, refused := s.decide(ctx, conn, from)
 	if refused != nil {
-		s.Log.Warn("enrolment refused", "from", from, "error", refused)
+		if skipped, ok := s.refusals.Allow(); ok {
+			s.Log.Warn("refused an enrolment", "from", from, "cause", refused, "not_logged", skipped)
+		}
 		reply = &Reply{Refusal: &Refusal{Kind: errors.KindOf(refused), Text: refused.Error()}}
 	}
 	_ = conn.SetDeadline(time.Now().Add(replyWait)) // fails only on a closed connection, as the write then does

@@ -74,10 +74,10 @@ func Open(opt Options) (*Issuer, error) {
 	if i.store, err = openStore(opt.Credentials.Identity().Node, opt.Replica, opt.Credentials.Dir()); err != nil {
 		return nil, err
 	}
-	if i.keys, err = openKeyring(opt.Credentials, opt.Log); err != nil {
+	known := i.store.known.Load()
+	if i.keys, err = openKeyring(opt.Credentials, known, opt.Log); err != nil {
 		return nil, err
 	}
-	known := i.store.known.Load()
 	if own := i.keys.authority().Cluster(); own != known.Cluster || own != opt.Credentials.Identity().Cluster {
 		return nil, errors.New(errors.KindForeign, "the files in %s belong to different clusters: "+
 			"repeat the dfs init or dfs join that was interrupted", opt.Credentials.Dir())

@@ -27,12 +27,17 @@ type keyring struct {
 	mu          sync.Mutex // orders the writes of files
 }
 
-func openKeyring(node *pki.Credentials, log *slog.Logger) (*keyring, error) {
+// openKeyring makes a new key for the admin identity if its file is missing.
+func openKeyring(node *pki.Credentials, known *roster.Roster, log *slog.Logger) (*keyring, error) {
 	ca, err := pki.LoadCA(node.Dir())
 	if err != nil {
 		return nil, err
 	}
 	admin, err := pki.LoadCredentials(enrol.AdminDir(node.Dir()))
+	if e := known.AdminOf(node.Identity().Node); errors.Is(err, errors.KindNotExist) && e != nil {
+		log.Warn("the key of this node's admin identity is missing; a new one replaces it", "name", e.Name)
+		admin, err = enrol.NewAdminKey(node.Dir(), ca, e.Name)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -44,14 +49,12 @@ func openKeyring(node *pki.Credentials, log *slog.Logger) (*keyring, error) {
 // authority returns the newest CA whose key this node has.
 func (k *keyring) authority() *pki.CA { return k.ca.Load() }
 
-func (k *keyring) both() []*pki.Credentials { return []*pki.Credentials{k.node, k.admin} }
-
 // reissue renews the node's certificates that are due, or that an earlier CA has signed.
 func (k *keyring) reissue(trust roster.Trust, now time.Time) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	ca := k.authority()
-	for _, creds := range k.both() {
+	for _, creds := range []*pki.Credentials{k.node, k.admin} {
 		old := creds.Material()
 		if issuedBy(old.Certificate, ca) && !enrol.Due(old.Certificate, now) {
 			continue

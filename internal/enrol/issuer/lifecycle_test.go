@@ -3,10 +3,12 @@ package issuer_test
 import (
 	"crypto/x509"
 	"fmt"
+	"os"
 	"testing"
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/assembly"
 	"dfs/internal/enrol"
 	"dfs/internal/enrol/roster"
 	"dfs/internal/errors"
@@ -49,9 +51,11 @@ func TestNodeCatchesUpFromLaterMembers(t *testing.T) {
 	}
 }
 
-func TestChangeOfDisksKeepsTheKey(t *testing.T) {
+// A change of disks keeps the key. A removal does not, and the removed node does not hold up a rotation.
+func TestReplacementAndRemoval(t *testing.T) {
 	s := startSite(t, "a", "b", "c")
 	operator := s.admin("a")
+	mount := must(login(t, newToken(t, operator, pki.RoleMount), "desk"))
 	before := certificate(t, operator, "c")
 	s.stop("c")
 	c := &s.nodes["c"].opt
@@ -65,6 +69,31 @@ func TestChangeOfDisksKeepsTheKey(t *testing.T) {
 	if certificate(t, operator, "c") != nil {
 		t.Error("c stays enrolled after its removal")
 	}
+
+	must(operator.RotateCA(t.Context()))
+	removedFirst := []string{s.addr("c"), s.addr("a")}
+	defer (&enrol.Renewer{
+		Credentials: mount, Addrs: func() []string { return removedFirst }, Dial: transport.Dialer(mount), Every: 50 * time.Millisecond,
+	}).Start()()
+	eventually(t, "the mount switches", func() bool { return !certificate(t, operator, "mount@desk").OldCA })
+}
+
+// The only survivor has also lost the key of its admin identity.
+func TestRecovery(t *testing.T) {
+	s := startSite(t, "a", "b")
+	mount := must(login(t, newToken(t, s.admin("a"), pki.RoleMount), "desk"))
+	a := s.nodes["a"]
+	lost := []*pki.Credentials{must(enrol.Open(a.dir)), must(pki.LoadCredentials(s.nodes["b"].dir))}
+	s.stop("a", "b")
+	survivor := must(assembly.OpenSurvivor(a.opt.Data, a.opt.Logger))
+	must(survivor.Recover())
+	noError(t, survivor.Close())
+	lost[0] = must(pki.NewCredentials(lost[0].Material())) // so that it does not follow the file
+	noError(t, os.RemoveAll(enrol.AdminDir(a.dir)))
+	s.start("a")
+	eventually(t, "the lost keys are revoked", func() bool { return refuses(t, lost[0], s.addr("a")) && refuses(t, lost[1], s.addr("a")) })
+	noError(t, reach(t, mount, s.addr("a")))
+	s.join("c", newToken(t, s.admin("a"), pki.RoleNode))
 }
 
 func TestRotation(t *testing.T) {

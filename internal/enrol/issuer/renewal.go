@@ -24,10 +24,12 @@ func (i *Issuer) refreshOwn(ctx context.Context) error {
 	if fetching != nil {
 		return fetching
 	}
-	for _, creds := range i.keys.both() {
-		cert := creds.Material().Certificate
-		if e := known.WithKey(pki.FingerprintOf(cert)); e != nil && !isRecorded(e, cert, known.Trust.Current()) {
-			if err := i.reportCertificate(ctx, cert); err != nil {
+	for creds, e := range map[*pki.Credentials]*roster.Entry{
+		i.keys.node: known.Named(i.store.node), i.keys.admin: known.AdminOf(i.store.node),
+	} {
+		if cert := creds.Material().Certificate; e != nil && !isRecorded(e, cert, known.Trust.Current()) {
+			request := &enrolpb.RecordCertificateRequest{Certificate: cert.Raw, OwnAdmin: creds == i.keys.admin}
+			if err := i.reportCertificate(ctx, request); err != nil {
 				return err
 			}
 		}
@@ -49,18 +51,19 @@ func (i *Issuer) renew(ctx context.Context, peer pki.Peer, known *roster.Roster)
 	if err != nil {
 		return nil, err
 	}
-	return cert, i.reportCertificate(ctx, cert)
+	return cert, i.reportCertificate(ctx, &enrolpb.RecordCertificateRequest{Certificate: cert.Raw})
 }
 
-func (i *Issuer) reportCertificate(ctx context.Context, cert *x509.Certificate) error {
+func (i *Issuer) reportCertificate(ctx context.Context, request *enrolpb.RecordCertificateRequest) error {
 	return i.atLeader(ctx, func(ctx context.Context, leader enrolpb.EnrolmentClient) error {
-		_, err := leader.RecordCertificate(ctx, &enrolpb.RecordCertificateRequest{Certificate: cert.Raw})
+		_, err := leader.RecordCertificate(ctx, request)
 		return err
 	})
 }
 
-// recordCertificate enters cert in the roster as the newest of its key.
-func (i *Issuer) recordCertificate(ctx context.Context, cert *x509.Certificate) error {
+// recordCertificate enters cert in the roster as the newest of its key. With ownAdmin, that key becomes the one of
+// the calling node's admin identity, unless it is enrolled.
+func (i *Issuer) recordCertificate(ctx context.Context, cert *x509.Certificate, ownAdmin bool) error {
 	name := ""
 	_, err := i.change(ctx, func(r *roster.Roster) error {
 		cas, _, err := r.Trust.Parse()
@@ -68,6 +71,9 @@ func (i *Issuer) recordCertificate(ctx context.Context, cert *x509.Certificate) 
 			return err
 		}
 		e, current := r.WithKey(pki.FingerprintOf(cert)), pki.FingerprintOf(cas[0])
+		if e == nil && ownAdmin {
+			e = r.AdminOf(callerName(ctx))
+		}
 		switch name = ""; {
 		case e == nil:
 			return errors.New(errors.KindPermission, "the certificate is revoked: enrol again with a new token")
@@ -80,11 +86,13 @@ func (i *Issuer) recordCertificate(ctx context.Context, cert *x509.Certificate) 
 		return nil
 	})
 	if err == nil && name != "" {
-		i.log.Info("certificate renewed", "name", name, "expires", cert.NotAfter, "issued_at", callerName(ctx))
+		i.log.Info("certificate renewed", "name", name, "key", pki.FingerprintOf(cert).String()[:16],
+			"expires", cert.NotAfter, "by", callerName(ctx))
 	}
 	return err
 }
 
 func isRecorded(e *roster.Entry, cert *x509.Certificate, issuer pki.Fingerprint) bool {
-	return e.Issuer == issuer.String() && e.Expires.Sub(cert.NotAfter).Abs() < recordAccuracy
+	return e.Key == pki.FingerprintOf(cert).String() && e.Issuer == issuer.String() &&
+		e.Expires.Sub(cert.NotAfter).Abs() < recordAccuracy
 }

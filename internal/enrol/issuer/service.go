@@ -96,7 +96,7 @@ func (s *service) RecordCertificate(ctx context.Context, in *enrolpb.RecordCerti
 	if err != nil {
 		return nil, errors.New(errors.KindInvalid, "the certificate is damaged: %w", err)
 	}
-	return &enrolpb.RecordCertificateResponse{}, s.recordCertificate(ctx, cert)
+	return &enrolpb.RecordCertificateResponse{}, s.recordCertificate(ctx, cert, in.GetOwnAdmin())
 }
 
 func (s *service) OfferCA(_ context.Context, in *enrolpb.OfferCARequest) (*enrolpb.OfferCAResponse, error) {

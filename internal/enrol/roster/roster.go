@@ -127,6 +127,11 @@ func (r *Roster) WithKey(key pki.Fingerprint) *Entry {
 	return find(r.Entries, func(e *Entry) bool { return e.Key == text })
 }
 
+// AdminOf returns the entry of a node's admin identity, or nil.
+func (r *Roster) AdminOf(node string) *Entry {
+	return find(r.Entries, func(e *Entry) bool { return node != "" && e.Node == node && e.Role == pki.RoleAdmin })
+}
+
 // Token returns the token with that hash, or nil.
 func (r *Roster) Token(hash string) *Token {
 	return find(r.Tokens, func(t *Token) bool { return t.Hash == hash })
@@ -145,6 +150,9 @@ func find[T any](list []T, match func(*T) bool) *T {
 func Load(dir string) (*Roster, error) {
 	file := filepath.Join(dir, File)
 	data, err := pki.ReadSecret(file)
+	if errors.Is(err, errors.KindNotExist) {
+		return nil, errors.New(errors.KindNotExist, "the file %s is missing: copy it from another node", file)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -169,5 +177,5 @@ func (r *Roster) Save(dir string) error {
 
 // Issued records cert as the entry's newest certificate.
 func (e *Entry) Issued(cert *x509.Certificate, issuer pki.Fingerprint) {
-	e.Expires, e.Issuer = cert.NotAfter.UTC(), issuer.String()
+	e.Key, e.Expires, e.Issuer = pki.FingerprintOf(cert).String(), cert.NotAfter.UTC(), issuer.String()
 }

@@ -3,6 +3,7 @@ package roster
 import (
 	"bytes"
 	"crypto/x509"
+	"encoding/asn1"
 	"fmt"
 	"maps"
 	"os"
@@ -55,6 +56,7 @@ func TestGolden(t *testing.T) {
 	}
 	golden.Check(t, "roster-v1.hex", must(os.ReadFile(filepath.Join(dir, File))))
 	golden.Check(t, "statement-v1.hex", statement(sample().Entries[1].Identity("c1", "client@b"), pki.Fingerprint{1}, 7))
+	golden.Check(t, "voucher-v1.hex", must(asn1.Marshal(voucher{version, []link{{7, "a", []byte{1}, []byte{2}}}})))
 }
 
 // history is a cluster's rosters, one for each change.

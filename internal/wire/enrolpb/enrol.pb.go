@@ -1040,6 +1040,7 @@ func (x *AdmitResponse) GetReply() []byte {
 type RecordCertificateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Certificate   []byte                 `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	OwnAdmin      bool                   `protobuf:"varint,2,opt,name=own_admin,json=ownAdmin,proto3" json:"own_admin,omitempty"` // it is for the caller's admin identity, whose key it may replace
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1079,6 +1080,13 @@ func (x *RecordCertificateRequest) GetCertificate() []byte {
 		return x.Certificate
 	}
 	return nil
+}
+
+func (x *RecordCertificateRequest) GetOwnAdmin() bool {
+	if x != nil {
+		return x.OwnAdmin
+	}
+	return false
 }
 
 type RecordCertificateResponse struct {
@@ -1342,9 +1350,10 @@ const file_enrol_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\fR\arequest\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\"%\n" +
 	"\rAdmitResponse\x12\x14\n" +
-	"\x05reply\x18\x01 \x01(\fR\x05reply\"<\n" +
+	"\x05reply\x18\x01 \x01(\fR\x05reply\"Y\n" +
 	"\x18RecordCertificateRequest\x12 \n" +
-	"\vcertificate\x18\x01 \x01(\fR\vcertificate\"\x1b\n" +
+	"\vcertificate\x18\x01 \x01(\fR\vcertificate\x12\x1b\n" +
+	"\town_admin\x18\x02 \x01(\bR\bownAdmin\"\x1b\n" +
 	"\x19RecordCertificateResponse\" \n" +
 	"\x0eOfferCARequest\x12\x0e\n" +
 	"\x02ca\x18\x01 \x01(\fR\x02ca\"\x11\n" +
