@@ -169,7 +169,9 @@ func TestTLSCluster(t *testing.T) {
 
 // forbidden states the policy independently of the table. A role may also lack calls that are not listed.
 var forbidden = map[pki.Role]func(method string) bool{
-	pki.RoleAdmin: func(m string) bool { return hasAny(m, ".Peer/", "/Admit", "/RecordCertificate", "/OfferCA", "/FetchCA") },
+	pki.RoleAdmin: func(m string) bool {
+		return hasAny(m, ".Peer/", "/Admit", "/RecordCertificate", "/OfferCA", "/FetchCA")
+	},
 	pki.RoleMount: func(m string) bool {
 		return !hasAny(m, ".BlockStore/", ".Lock/", ".Files/") && !isStatusCall(m)
 	},

@@ -70,7 +70,7 @@ func (g *Guard) Dialer(dial DialFunc) DialFunc {
 		if err == nil {
 			return conn, nil
 		}
-		conn.Close()
+		_ = conn.Close()
 		if isUndecided(err) {
 			return nil, errors.New(errors.KindUnavailable, "cannot check the node at %s now: %w", addr, err)
 		}
@@ -177,7 +177,7 @@ func (g *Guard) recheck(h *holder) {
 		}
 		if cause != nil {
 			g.log.Warn("closing a connection", "peer", conn.peer.String(), "address", conn.RemoteAddr().String(), "cause", cause)
-			conn.Close()
+			_ = conn.Close()
 		}
 	}
 }

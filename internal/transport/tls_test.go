@@ -123,7 +123,7 @@ func TestWritesAreGathered(t *testing.T) {
 	n := startEchoNode(t, must(pki.NewCA()), nodeID)
 	raw := &countingConn{Conn: must(Dial(t.Context(), n.addr))}
 	conn := must(clientHandshake(t.Context(), raw, must(n.ca.NewCredentials(mountID)), n.addr))
-	defer conn.Close()
+	defer raw.Close()
 	for size, wantWrites := range map[int]int64{4096: 1, 272 << 10: 1, 1 << 20: 4} {
 		sent := make([]byte, size)
 		must(rand.Read(sent))
@@ -159,7 +159,7 @@ func TestListenerChecksCertificates(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		defer conn.Close()
+		defer func() { _ = conn.Close() }()
 		return readVerdict(conn, n.addr)
 	}
 	with := func(ca *pki.CA) []tls.Certificate {
@@ -188,7 +188,7 @@ func TestEnrolmentIsBounded(t *testing.T) {
 		_, _ = conn.Write(make([]byte, sent)) // the node may hang up
 		_ = conn.CloseWrite()
 		reply, _ := io.ReadAll(conn)
-		conn.Close()
+		_ = conn.Close()
 		if all := string(reply) == fmt.Sprint(sent); all != wantAll {
 			t.Errorf("of %d bytes the handler read %q", sent, reply)
 		}
@@ -305,7 +305,7 @@ func TestConnectionsPerKeyAreBounded(t *testing.T) {
 	if _, err := open(); !errors.Is(err, errors.KindUnavailable) {
 		t.Errorf("one above the limit: %v", err)
 	}
-	first.Close()
+	_ = first.Close()
 	must(open())
 }
 
@@ -318,7 +318,7 @@ func TestPeersWithoutTLS(t *testing.T) {
 			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 				_, _ = conn.Read(make([]byte, 4)) // as much as a released node reads
 				_, _ = io.WriteString(conn, reply)
-				conn.Close()
+				_ = conn.Close()
 			}
 		}()
 		_, err := Dialer(creds)(t.Context(), l.Addr().String())

@@ -93,7 +93,7 @@ func (l *listener) acceptAll() {
 			if conn == nil {
 				raw.Close()
 			} else if !l.yield(accepted{conn: conn}) {
-				conn.Close()
+				_ = conn.Close()
 			}
 		})
 	}
@@ -141,7 +141,7 @@ func (l *listener) handshake(raw net.Conn) *Conn {
 		l.logRefusal(raw, cause)
 	}
 	if _, err := conn.tls.Write(encodeVerdict(cause)); stderrors.Join(cause, err, raw.SetDeadline(time.Time{})) != nil {
-		conn.Close()
+		_ = conn.Close()
 		return nil
 	}
 	conn.socket.admit()
