@@ -22,15 +22,19 @@
 // An open file is opened again on another node by its inode number, with the permissions as they
 // are then (its owner needs none), as soon as the node in use fails. One without a name (unlinked, or made with O_TMPFILE) stays by that; if the
 // client finds no node within half a minute it is gone, and calls say so (ENOENT or ESTALE).
+//
+// The path /.dfs/snapshots/NAME leads to a snapshot, which is read-only. A listing of the root does not show .dfs.
 package posixclient
 
 import (
 	"context"
 	stderrors "errors"
 	"os"
+	"sync"
 	"syscall"
 	"time"
 
+	"dfs/internal/config"
 	"dfs/internal/errors"
 	"dfs/internal/fileconn"
 	"dfs/internal/parse"
@@ -45,7 +49,12 @@ const transferMax = 1 << 20
 
 // Options says who the client is and how long it waits.
 type Options struct {
-	// UID, GID, Groups are claimed; the nodes squash them to nobody unless they allow them.
+	// Config is the configuration directory with the cluster's addresses and the client's credentials, as dfs login
+	// writes it. If it is empty, $DFS_CONFIG and the default directories are tried as by the dfs command. The word "none"
+	// means that no configuration is used.
+	Config string
+	// UID, GID, Groups are claimed. A certificate of the role client overrides them, and one of the role admin or mount
+	// may claim any. A plain cluster squashes them to nobody unless its nodes allow them.
 	UID, GID uint32
 	Groups   []uint32
 	Umask    uint32
@@ -55,25 +64,29 @@ type Options struct {
 
 // Client is a connection to a cluster.
 type Client struct {
-	conn *fileconn.Conn
-	opt  Options
-	ctx  context.Context
+	conn     *fileconn.Conn
+	opt      Options
+	ctx      context.Context
+	view     uint64 // the snapshot in which requests name inodes; see tree.go
+	unfollow func() // ends the updates of the configuration's member list
 }
 
 // Dial makes a client of the cluster with these nodes ("host:port,host:port,…"
 // split; any of them will do), and checks that one answers, and that they are of one cluster (KindForeign).
+// Without addrs it uses those of the configuration.
 func Dial(ctx context.Context, addrs []string, opt Options) (*Client, error) {
-	if len(addrs) == 0 {
-		return nil, errors.New(errors.KindInvalid, "no node addresses given; write them as host:port,host:port")
+	target, err := config.Resolve(opt.Config, addrs)
+	if err != nil {
+		return nil, err
 	}
 	if opt.Wait == 0 {
 		opt.Wait = 30 * time.Second
 	}
-	conn, err := fileconn.Dial(ctx, addrs, opt.Wait)
+	conn, err := fileconn.DialWith(ctx, target.Addrs, opt.Wait, target.Dial)
 	if err != nil {
 		return nil, err
 	}
-	return &Client{conn: conn, opt: opt, ctx: context.Background()}, nil
+	return &Client{conn: conn, opt: opt, ctx: context.Background(), unfollow: sync.OnceFunc(target.Follow())}, nil
 }
 
 // ParseAddrs splits a CLUSTER argument.
@@ -89,11 +102,12 @@ func (c *Client) WithContext(ctx context.Context) *Client {
 // Close gives the connection up; open files become unusable.
 func (c *Client) Close() error {
 	c.conn.Close()
+	c.unfollow()
 	return nil
 }
 
 func (c *Client) caller() *filepb.Caller {
-	return &filepb.Caller{Uid: c.opt.UID, Gid: c.opt.GID, Groups: c.opt.Groups, Umask: c.opt.Umask}
+	return &filepb.Caller{Uid: c.opt.UID, Gid: c.opt.GID, Groups: c.opt.Groups, Umask: c.opt.Umask, View: c.view}
 }
 
 // pathError wraps err as os functions do.
@@ -136,15 +150,15 @@ func (c *Client) Stat(path string) (os.FileInfo, error) { return c.stat("stat", 
 func (c *Client) Lstat(path string) (os.FileInfo, error) { return c.stat("lstat", path, false) }
 
 func (c *Client) stat(op, path string, follow bool) (os.FileInfo, error) {
-	var a *filepb.Attr
+	var n node
 	err := anew(func() (err error) {
-		a, err = c.resolve(path, follow)
+		n, err = c.walk(path, follow)
 		return err
 	})
 	if err != nil {
 		return nil, pathError(op, path, err)
 	}
-	return fileInfo{name: baseName(path), attr: a}, nil
+	return n.info(baseName(path)), nil
 }
 
 // Mkdir makes a directory.
@@ -170,6 +184,9 @@ func (c *Client) mkdir(path string, perm os.FileMode) error {
 func (c *Client) MkdirAll(path string, perm os.FileMode) error {
 	info, err := c.Stat(path)
 	if err != nil {
+		if c.leadsIntoTree(path) { // or the loop below would hide the tree behind a real directory
+			return &os.PathError{Op: "mkdir", Path: path, Err: syscall.EROFS}
+		}
 		for _, prefix := range prefixes(path) {
 			if err := c.Mkdir(prefix, perm); err != nil && !c.isDir(prefix) {
 				if stderrors.Is(err, os.ErrExist) {
@@ -225,11 +242,11 @@ func (c *Client) Mknod(path string, mode, dev uint32) error {
 // Link gives the file at path one more name. A symlink at path is not followed.
 func (c *Client) Link(path, newPath string) error {
 	return linkError("link", path, newPath, anew(func() error {
-		old, err := c.resolve(path, false)
+		old, err := c.walk(path, false)
 		if err != nil {
 			return err
 		}
-		return c.link(old.GetIno(), newPath)
+		return old.c.link(old.GetIno(), newPath)
 	}))
 }
 
@@ -237,6 +254,9 @@ func (c *Client) link(ino uint64, newPath string) error {
 	p, err := c.newName(newPath)
 	if err != nil {
 		return err
+	}
+	if c.view != liveView {
+		return errors.Of(errors.KindCrossDevice)
 	}
 	return c.change("link "+newPath, func(ctx context.Context, files filepb.FilesClient) error {
 		_, err := files.Link(ctx, &filepb.LinkRequest{Caller: c.caller(), Ino: ino, Dir: p.dir, Name: []byte(p.name)})
@@ -296,9 +316,13 @@ func linkError(op, path, newPath string, err error) error {
 // Readlink returns a symlink's target.
 func (c *Client) Readlink(path string) (target string, err error) {
 	err = anew(func() error {
-		a, err := c.resolve(path, false)
-		if err == nil {
-			target, err = c.readlink(a.GetIno())
+		n, err := c.walk(path, false)
+		switch {
+		case err != nil:
+		case n.virtual():
+			err = errors.Of(errors.KindInvalid)
+		default:
+			target, err = n.c.readlink(n.GetIno())
 		}
 		return err
 	})
@@ -384,12 +408,15 @@ func (c *Client) Truncate(path string, size int64) error {
 // Access checks as access(2) does: mask of 4 read, 2 write, 1 execute.
 func (c *Client) Access(path string, mask uint32) error {
 	return pathError("access", path, anew(func() error {
-		attr, err := c.resolve(path, true)
+		n, err := c.walk(path, true)
 		if err != nil {
 			return err
 		}
+		if n.virtual() {
+			return accessVirtual(mask)
+		}
 		return c.conn.Call(c.ctx, "access "+path, func(ctx context.Context, a *fileconn.Attachment) error {
-			_, err := a.Files.Access(ctx, &filepb.AccessRequest{Caller: c.caller(), Ino: attr.GetIno(), Mask: mask})
+			_, err := a.Files.Access(ctx, &filepb.AccessRequest{Caller: n.c.caller(), Ino: n.GetIno(), Mask: mask})
 			return err
 		})
 	}))

@@ -18,6 +18,7 @@ import (
 type fileInfo struct {
 	name string
 	attr *filepb.Attr
+	view uint64
 }
 
 var _ os.FileInfo = fileInfo{}
@@ -30,7 +31,7 @@ func (i fileInfo) IsDir() bool        { return i.Mode().IsDir() }
 func (i fileInfo) Sys() any {
 	a := i.attr
 	st := &syscall.Stat_t{
-		Ino: a.GetIno(), Mode: a.GetMode(), Uid: a.GetUid(), Gid: a.GetGid(), Rdev: uint64(a.GetRdev()),
+		Dev: i.view, Ino: shownIno(i.view, a.GetIno()), Mode: a.GetMode(), Uid: a.GetUid(), Gid: a.GetGid(), Rdev: uint64(a.GetRdev()),
 		Size: int64(a.GetSize()), Blksize: 4096, Blocks: int64(a.GetBlocks()),
 		Atim: timespec(a.GetAtime()), Mtim: timespec(a.GetMtime()), Ctim: timespec(a.GetCtime()),
 	}
@@ -113,6 +114,9 @@ func (f *File) ReadDir(n int) ([]os.DirEntry, error) {
 	if err := f.open.Alive(); err != nil {
 		return nil, pathError("readdir", f.path, err)
 	}
+	if f.c.view == virtualView {
+		return f.readVirtualDir(n)
+	}
 	var list []os.DirEntry
 	for !f.ended && (n <= 0 || len(list) < n) {
 		most := 0 // as many as the node gives
@@ -126,7 +130,7 @@ func (f *File) ReadDir(n int) ([]os.DirEntry, error) {
 		for _, e := range entries {
 			f.cookie = e.GetCookie()
 			if name := string(e.GetName()); name != "." && name != ".." {
-				list = append(list, dirEntry{fileInfo{name, attrOf(e)}})
+				list = append(list, dirEntry{fileInfo{name, attrOf(e), f.c.view}})
 			}
 		}
 		f.ended = end || len(entries) == 0

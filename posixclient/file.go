@@ -19,6 +19,7 @@ type File struct {
 	open  *fileconn.Open
 	flags uint32 // as opened, less O_CREAT, O_EXCL, O_TRUNC
 	dir   bool
+	owner uint64 // of its file locks
 
 	position fileconn.Gate // held by who moves off or cookie
 
@@ -39,11 +40,17 @@ func errClosed() error { return errors.New(errors.KindBadHandle, "%w", os.ErrClo
 
 // call runs one operation that changes nothing on the open file, opening it again first where the node changed.
 func (f *File) call(what string, op func(ctx context.Context, a *fileconn.Attachment, h *filepb.Handle) error) error {
+	if f.c.view == virtualView { // no node has it open
+		return errors.Of(errors.KindInvalid)
+	}
 	return f.open.Call(f.c.ctx, what+" "+f.path, op)
 }
 
 // change is call of what changes something: it is done once.
 func (f *File) change(what string, op func(ctx context.Context, a *fileconn.Attachment, h *filepb.Handle) error) error {
+	if f.c.view != liveView {
+		return errors.Of(errors.KindBadHandle)
+	}
 	return f.open.Change(f.c.ctx, what+" "+f.path, op)
 }
 
@@ -227,7 +234,7 @@ func (f *File) Stat() (os.FileInfo, error) {
 	if err != nil {
 		return nil, pathError("stat", f.path, err)
 	}
-	return fileInfo{name: baseName(f.path), attr: attr}, nil
+	return node{attr, f.c}.info(baseName(f.path)), nil
 }
 
 // Truncate sets the size.

@@ -33,7 +33,7 @@ func (c *Client) Open(path string, flags int, perm os.FileMode) (*File, error) {
 // fileOf is a File of an inode, open nowhere yet.
 func (c *Client) fileOf(path string, flags uint32, ino uint64, dir bool) *File {
 	o := c.conn.NewOpen(ino, flags, dir, c.caller())
-	return &File{c: c, path: path, open: o, flags: o.Flags(), dir: dir, position: fileconn.NewGate()}
+	return &File{c: c, path: path, open: o, flags: o.Flags(), dir: dir, position: fileconn.NewGate(), owner: o.Wanted()}
 }
 
 func (c *Client) open(path string, flags uint32, perm os.FileMode) (*File, error) {
@@ -43,11 +43,11 @@ func (c *Client) open(path string, flags uint32, perm os.FileMode) (*File, error
 	case flags&syscall.O_CREAT != 0:
 		return c.create(path, flags, perm)
 	}
-	attr, err := c.resolve(path, flags&syscall.O_NOFOLLOW == 0)
+	n, err := c.walk(path, flags&syscall.O_NOFOLLOW == 0)
 	if err != nil {
 		return nil, err
 	}
-	return c.openFound(path, attr, flags)
+	return n.c.openFound(path, n.Attr, flags)
 }
 
 // openFound opens the inode that path led to.
@@ -63,6 +63,9 @@ func (c *Client) openFound(path string, attr *filepb.Attr, flags uint32) (*File,
 		return nil, errors.Of(errors.KindNoDevice)
 	}
 	f := c.fileOf(path, flags, attr.GetIno(), isDir(attr))
+	if c.view == virtualView {
+		return f, nil
+	}
 	run := c.conn.Call
 	if flags&syscall.O_TRUNC != 0 {
 		run = c.conn.Change

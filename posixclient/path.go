@@ -31,7 +31,7 @@ func anew(f func() error) error {
 
 // walkState is a path being resolved: the directories walked so far, and what is left.
 type walkState struct {
-	stack []*filepb.Attr // from the root to where we are
+	stack []node // from the root to where we are
 	rest  []string
 	links int
 }
@@ -97,29 +97,39 @@ func checkPath(path string) error {
 	return nil
 }
 
-// resolve returns the attributes of what path names. All paths begin at the root.
+// resolve returns the attributes of what path names, for a change. KindReadOnly if that is not in the live file system.
 func (c *Client) resolve(path string, follow bool) (*filepb.Attr, error) {
-	if err := checkPath(path); err != nil {
-		return nil, err
+	n, err := c.walk(path, follow)
+	if err == nil && n.c.view != liveView {
+		return nil, errors.Of(errors.KindReadOnly)
 	}
-	w := &walkState{stack: []*filepb.Attr{{Ino: rootIno, Mode: syscall.S_IFDIR}}, rest: split(path)}
+	return n.Attr, err
+}
+
+// walk returns what path names. All paths begin at the root.
+func (c *Client) walk(path string, follow bool) (node, error) {
+	if err := checkPath(path); err != nil {
+		return node{}, err
+	}
+	c = c.at(liveView)
+	w := &walkState{stack: []node{{&filepb.Attr{Ino: rootIno, Mode: syscall.S_IFDIR}, c}}, rest: split(path)}
 	for len(w.rest) > 0 {
-		if err := c.step(w, follow || len(w.rest) > 1); err != nil {
-			return nil, err
+		if err := w.step(follow || len(w.rest) > 1); err != nil {
+			return node{}, err
 		}
 	}
 	if len(w.stack) == 1 {
-		return c.getAttr(rootIno)
+		return c.root()
 	}
 	return w.stack[len(w.stack)-1], nil
 }
 
 // step walks one component.
-func (c *Client) step(w *walkState, follow bool) error {
+func (w *walkState) step(follow bool) error {
 	name := w.rest[0]
 	w.rest = w.rest[1:]
 	here := w.stack[len(w.stack)-1]
-	if !isDir(here) {
+	if !isDir(here.Attr) {
 		return errors.Of(errors.KindNotDir)
 	}
 	switch name {
@@ -129,18 +139,18 @@ func (c *Client) step(w *walkState, follow bool) error {
 		w.stack = w.stack[:max(1, len(w.stack)-1)]
 		return nil
 	}
-	child, err := c.lookup(here.GetIno(), name)
+	child, err := here.child(name)
 	if err != nil {
 		return err
 	}
-	if !isLink(child) || !follow {
+	if !isLink(child.Attr) || !follow {
 		w.stack = append(w.stack, child)
 		return nil
 	}
 	if w.links++; w.links > symlinksMax {
 		return errors.Of(errors.KindLoop)
 	}
-	target, err := c.readlink(child.GetIno())
+	target, err := child.c.readlink(child.GetIno())
 	if err != nil {
 		return err
 	}
@@ -200,6 +210,9 @@ func (c *Client) newName(path string) (place, error) {
 }
 
 func (c *Client) getAttr(ino uint64) (attr *filepb.Attr, err error) {
+	if c.view == virtualView {
+		return virtualAttr(ino), nil
+	}
 	err = c.conn.Call(c.ctx, "stat", func(ctx context.Context, a *fileconn.Attachment) error {
 		r, err := a.Files.GetAttr(ctx, &filepb.InodeRequest{Caller: c.caller(), Ino: ino})
 		attr = r.GetAttr()

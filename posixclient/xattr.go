@@ -3,53 +3,155 @@ package posixclient
 import (
 	"context"
 
+	"google.golang.org/grpc"
+
+	"dfs/internal/errors"
 	"dfs/internal/fileconn"
 	"dfs/internal/wire/filepb"
 )
 
-// Llistxattr returns the names of the extended attributes of path. A symlink at path is not followed.
-func (c *Client) Llistxattr(path string) (names []string, err error) {
-	err = c.onInode("llistxattr", path, func(ino uint64) error {
-		return c.conn.Call(c.ctx, "llistxattr "+path, func(ctx context.Context, a *fileconn.Attachment) error {
-			reply, err := a.Files.ListXattr(ctx, &filepb.InodeRequest{Caller: c.caller(), Ino: ino})
+// Flags of Setxattr, as in setxattr(2).
+const (
+	XattrCreate  = 1 // fail with EEXIST if the attribute exists
+	XattrReplace = 2 // fail with ENODATA if it does not
+)
+
+// Listxattr returns the names of the extended attributes of path.
+func (c *Client) Listxattr(path string) ([]string, error) {
+	return c.named(path, true).list("listxattr")
+}
+
+// Llistxattr is Listxattr of a symlink itself.
+func (c *Client) Llistxattr(path string) ([]string, error) {
+	return c.named(path, false).list("llistxattr")
+}
+
+// Listxattr returns the names of the file's extended attributes.
+func (f *File) Listxattr() ([]string, error) { return f.xattrs().list("flistxattr") }
+
+// Getxattr returns the value of an extended attribute, or ENODATA.
+func (c *Client) Getxattr(path, name string) ([]byte, error) {
+	return c.named(path, true).get("getxattr", name)
+}
+
+// Lgetxattr is Getxattr of a symlink itself.
+func (c *Client) Lgetxattr(path, name string) ([]byte, error) {
+	return c.named(path, false).get("lgetxattr", name)
+}
+
+// Getxattr returns the value of an extended attribute, or ENODATA.
+func (f *File) Getxattr(name string) ([]byte, error) { return f.xattrs().get("fgetxattr", name) }
+
+// Setxattr sets an extended attribute to a value of at most 64 KiB. flags is 0, XattrCreate or XattrReplace.
+func (c *Client) Setxattr(path, name string, value []byte, flags int) error {
+	return c.named(path, true).set("setxattr", name, value, flags)
+}
+
+// Lsetxattr is Setxattr of a symlink itself.
+func (c *Client) Lsetxattr(path, name string, value []byte, flags int) error {
+	return c.named(path, false).set("lsetxattr", name, value, flags)
+}
+
+// Setxattr is Client.Setxattr of the open file.
+func (f *File) Setxattr(name string, value []byte, flags int) error {
+	return f.xattrs().set("fsetxattr", name, value, flags)
+}
+
+// Removexattr removes an extended attribute, or fails with ENODATA.
+func (c *Client) Removexattr(path, name string) error {
+	return c.named(path, true).remove("removexattr", name)
+}
+
+// Lremovexattr is Removexattr of a symlink itself.
+func (c *Client) Lremovexattr(path, name string) error {
+	return c.named(path, false).remove("lremovexattr", name)
+}
+
+// Removexattr removes an extended attribute, or fails with ENODATA.
+func (f *File) Removexattr(name string) error { return f.xattrs().remove("fremovexattr", name) }
+
+// xattrs is the file whose extended attributes a call is about.
+type xattrs struct {
+	path string
+	// with finds the file and calls use with it.
+	with func(use func(node) error) error
+}
+
+func (c *Client) named(path string, follow bool) xattrs {
+	return xattrs{path, func(use func(node) error) error {
+		return anew(func() error {
+			n, err := c.walk(path, follow)
+			if err != nil {
+				return err
+			}
+			return use(n)
+		})
+	}}
+}
+
+func (f *File) xattrs() xattrs {
+	return xattrs{f.path, func(use func(node) error) error {
+		if err := f.open.Alive(); err != nil {
+			return err
+		}
+		return use(node{&filepb.Attr{Ino: f.open.Ino()}, f.c})
+	}}
+}
+
+func (x xattrs) list(op string) (names []string, err error) {
+	err = x.with(func(n node) error {
+		if n.virtual() {
+			return nil
+		}
+		return n.c.conn.Call(n.c.ctx, op+" "+x.path, func(ctx context.Context, a *fileconn.Attachment) error {
+			reply, err := a.Files.ListXattr(ctx, &filepb.InodeRequest{Caller: n.c.caller(), Ino: n.GetIno()})
 			for _, name := range reply.GetNames() {
 				names = append(names, string(name))
 			}
 			return err
 		})
 	})
-	return names, err
+	return names, pathError(op, x.path, err)
 }
 
-// Lgetxattr returns the value of an extended attribute, or ENODATA. A symlink at path is not followed.
-func (c *Client) Lgetxattr(path, name string) (value []byte, err error) {
-	err = c.onInode("lgetxattr", path, func(ino uint64) error {
-		return c.conn.Call(c.ctx, "lgetxattr "+path, func(ctx context.Context, a *fileconn.Attachment) error {
-			reply, err := a.Files.GetXattr(ctx, &filepb.XattrRequest{Caller: c.caller(), Ino: ino, Name: []byte(name)})
+func (x xattrs) get(op, name string) (value []byte, err error) {
+	err = x.with(func(n node) error {
+		if n.virtual() {
+			return errors.Of(errors.KindNoAttr)
+		}
+		return n.c.conn.Call(n.c.ctx, op+" "+x.path, func(ctx context.Context, a *fileconn.Attachment) error {
+			reply, err := a.Files.GetXattr(ctx, &filepb.XattrRequest{Caller: n.c.caller(), Ino: n.GetIno(), Name: []byte(name)})
 			value = reply.GetData()
 			return err
 		})
 	})
-	return value, err
+	return value, pathError(op, x.path, err)
 }
 
-// Lsetxattr creates or replaces an extended attribute. A symlink at path is not followed.
-func (c *Client) Lsetxattr(path, name string, value []byte) error {
-	return c.onInode("lsetxattr", path, func(ino uint64) error {
-		return c.change("lsetxattr "+path, func(ctx context.Context, files filepb.FilesClient) error {
-			_, err := files.SetXattr(ctx, &filepb.XattrRequest{Caller: c.caller(), Ino: ino, Name: []byte(name), Value: value})
+func (x xattrs) set(op, name string, value []byte, flags int) error {
+	const valueBytesMax = 64 << 10
+	if len(value) > valueBytesMax { // a value beyond gRPC's limit would look like a failure of the node
+		return pathError(op, x.path, errors.Of(errors.KindTooBig))
+	}
+	return x.change(op, filepb.FilesClient.SetXattr, &filepb.XattrRequest{Name: []byte(name), Value: value, Flags: uint32(flags)})
+}
+
+func (x xattrs) remove(op, name string) error {
+	return x.change(op, filepb.FilesClient.RemoveXattr, &filepb.XattrRequest{Name: []byte(name)})
+}
+
+// xattrChange is the RPC SetXattr or RemoveXattr.
+type xattrChange func(filepb.FilesClient, context.Context, *filepb.XattrRequest, ...grpc.CallOption) (*filepb.Empty, error)
+
+func (x xattrs) change(op string, call xattrChange, r *filepb.XattrRequest) error {
+	return pathError(op, x.path, x.with(func(n node) error {
+		if n.c.view != liveView {
+			return errors.Of(errors.KindReadOnly)
+		}
+		r.Caller, r.Ino = n.c.caller(), n.GetIno()
+		return n.c.change(op+" "+x.path, func(ctx context.Context, files filepb.FilesClient) error {
+			_, err := call(files, ctx, r)
 			return err
 		})
-	})
-}
-
-// onInode calls f with the inode number of path, without following a symlink at path.
-func (c *Client) onInode(op, path string, f func(ino uint64) error) error {
-	return pathError(op, path, anew(func() error {
-		attr, err := c.resolve(path, false)
-		if err != nil {
-			return err
-		}
-		return f(attr.GetIno())
 	}))
 }

@@ -25,7 +25,7 @@ import (
 )
 
 var (
-	ann   = pki.Identity{Name: "ann", Role: pki.RoleClient, UID: 1000, GID: 100, Groups: []uint32{7}, Subtree: "/home/ann"}
+	ann   = pki.Identity{Name: "ann", Role: pki.RoleClient, UID: 1000, GID: 100, Groups: []uint32{7}, Subtree: "/users/ann"}
 	bob   = pki.Identity{Name: "bob", Role: pki.RoleClient, UID: 1001, GID: 100}
 	admin = pki.Identity{Name: "boss", Role: pki.RoleAdmin}
 	root  = &fs.Caller{}
@@ -33,7 +33,7 @@ var (
 
 // home is a file service over this tree, in which everybody may read and write everything:
 //
-//	/secret  /outside/  /outside/file  /home/ann/  /home/ann/dir/  /home/ann/dir/file
+//	/secret  /outside/  /outside/file  /users/ann/  /users/ann/dir/  /users/ann/dir/file
 type home struct {
 	*service
 	ino map[string]fs.Ino
@@ -48,7 +48,7 @@ func newHome(t *testing.T) *home {
 		isDir          bool
 	}{
 		{"secret", "/", "secret", false}, {"outside", "/", "outside", true}, {"outside/file", "outside", "file", false},
-		{"home", "/", "home", true}, {"ann", "home", "ann", true}, {"dir", "ann", "dir", true}, {"file", "dir", "file", false},
+		{"users", "/", "users", true}, {"ann", "users", "ann", true}, {"dir", "ann", "dir", true}, {"file", "dir", "file", false},
 	} {
 		var e fs.Entry
 		var err error
@@ -187,7 +187,7 @@ func TestEveryCallRefusesOutsideInodes(t *testing.T) {
 					request.Set(field, value)
 				}
 			}
-			for _, target := range []string{"secret", "outside", "outside/file", "home"} {
+			for _, target := range []string{"secret", "outside", "outside/file", "users"} {
 				request.Set(fields.ByName(attacked), protoreflect.ValueOfUint64(uint64(h.ino[target])))
 				for _, proof := range proofs {
 					err := s.conn.Invoke(withMetadata(t, "dfs-proof-bin", proof), "/dfs.file.v1.Files/"+string(method.Name()),
@@ -227,7 +227,7 @@ func TestSubtreeIsTheRoot(t *testing.T) {
 	_, err = r.Symlink(ctx, root, fs.RootIno, "link", "/outside")
 	must(t, err)
 	linked := ann
-	linked.Subtree = "/home/ann/link"
+	linked.Subtree = "/users/ann/link"
 	_, err = h.remote(linked).GetAttr(ctx, root, fs.RootIno)
 	wantKind(t, "a subtree that is a symbolic link", err, errors.KindNotExist)
 }
@@ -264,7 +264,7 @@ func TestDirectoryMovedOut(t *testing.T) {
 func TestGuessedInodeNeedsSearchPermission(t *testing.T) {
 	h := newHome(t)
 	private := uint32(0o700)
-	_, err := h.files.SetAttr(ctx, root, h.ino["home"], 0, fs.SetAttr{Mode: &private})
+	_, err := h.files.SetAttr(ctx, root, h.ino["users"], 0, fs.SetAttr{Mode: &private})
 	must(t, err)
 	s := h.raw(bob)
 	_, err = s.Lookup(ctx, &filepb.NameRequest{Dir: uint64(h.ino["dir"]), Name: []byte("file")})

@@ -2,6 +2,7 @@ package filerpc
 
 import (
 	"context"
+	"net"
 	"sync"
 	"time"
 
@@ -20,9 +21,8 @@ import (
 // What was open on a node that died is open on the next: a file that lost its name meanwhile, if somebody has it open in
 // time. A descriptor with a file lock fails then (EIO), because the lock is lost.
 type Remote struct {
-	conn  *fileconn.Conn
-	view  blockstore.View
-	waits chan struct{} // one of each call that waits for a lock on a node
+	conn *fileconn.Conn
+	view blockstore.View
 
 	mu    sync.Mutex
 	last  fs.Handle
@@ -34,11 +34,18 @@ var _ fs.FileSystem = (*Remote)(nil)
 // DialRemote connects to the file service of one of the nodes at addrs ("host:port"). wait bounds the search for a node that
 // answers, now and whenever one fails; not above 0: for ever. KindUnavailable if none answers, KindForeign if they are of several clusters.
 func DialRemote(ctx context.Context, addrs []string, wait time.Duration) (*Remote, error) {
-	conn, err := fileconn.Dial(ctx, addrs, wait)
+	return DialRemoteWith(ctx, addrs, wait, nil)
+}
+
+// DialRemoteWith is DialRemote with a function that opens the connections, such as TLS ones. With nil they are plain.
+func DialRemoteWith(ctx context.Context, addrs []string, wait time.Duration,
+	dial func(ctx context.Context, addr string) (net.Conn, error),
+) (*Remote, error) {
+	conn, err := fileconn.DialWith(ctx, addrs, wait, dial)
 	if err != nil {
 		return nil, err
 	}
-	return &Remote{conn: conn, waits: make(chan struct{}, lockWaitsMax), table: map[fs.Handle]*fileconn.Open{}}, nil
+	return &Remote{conn: conn, table: map[fs.Handle]*fileconn.Open{}}, nil
 }
 
 // Close gives the connection up. There is nothing to flush, so it does not fail.

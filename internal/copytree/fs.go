@@ -41,7 +41,7 @@ type attributes interface {
 	Lchtimes(name string, atime, mtime time.Time) error
 	Llistxattr(name string) ([]string, error)
 	Lgetxattr(name, attr string) ([]byte, error)
-	Lsetxattr(name, attr string, value []byte) error
+	Lsetxattr(name, attr string, value []byte, flags int) error
 }
 
 type file interface {
@@ -112,8 +112,8 @@ func (localFS) Lgetxattr(name, attr string) ([]byte, error) {
 	return buf[:n], nil
 }
 
-func (localFS) Lsetxattr(name, attr string, value []byte) error {
-	return pathError("lsetxattr", name, unix.Lsetxattr(name, attr, value, 0))
+func (localFS) Lsetxattr(name, attr string, value []byte, flags int) error {
+	return pathError("lsetxattr", name, unix.Lsetxattr(name, attr, value, flags))
 }
 
 func pathError(op, name string, err error) error {

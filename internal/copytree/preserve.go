@@ -87,7 +87,7 @@ func (c *copier) copyXattrs(from, to Path) error {
 			}
 			value, err := from.FS.Lgetxattr(from.Name, name)
 			if err == nil {
-				err = to.FS.Lsetxattr(to.Name, name, value)
+				err = to.FS.Lsetxattr(to.Name, name, value, 0)
 			}
 			if err != nil && (acls || !isDenied(err) && !errors.Is(err, errors.KindNotSupported)) {
 				return fmt.Errorf("keeping the attribute %s: %w", name, err)

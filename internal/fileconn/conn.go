@@ -43,8 +43,11 @@ type Conn struct {
 
 	session session
 	proofs  proofs
-	opened  atomic.Uint64 // the last number given to an open file
-	outage  atomic.Bool   // see waitRanOut
+
+	lockWaits chan struct{} // a token for each call that waits for a file lock on a node
+
+	opened atomic.Uint64 // the last number given to an open file
+	outage atomic.Bool   // see waitRanOut
 
 	mu      sync.Mutex
 	cluster string // the id of the nodes' cluster, "" while it is not known
@@ -79,6 +82,7 @@ func New(addrs []string, wait time.Duration) *Conn {
 	_, _ = rand.Read(c.id)  // never fails: crypto/rand
 	c.opened.Store(1 << 32) // nodes of older versions number files themselves, from 1 on
 	c.session.init()
+	c.lockWaits = make(chan struct{}, lockWaitsMax)
 	return c
 }
 

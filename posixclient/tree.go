@@ -1,0 +1,155 @@
+package posixclient
+
+import (
+	"io"
+	"math"
+	"os"
+	"slices"
+	"syscall"
+
+	"dfs/internal/errors"
+	"dfs/internal/wire/filepb"
+)
+
+// The virtual tree /.dfs, as a mount has it (internal/router). Paths are resolved in this package, so the tree is too.
+// A Client's view says where the inode numbers of its requests belong.
+
+// The views that are not snapshots. The view of a snapshot is its log index.
+const (
+	liveView    = 0
+	virtualView = math.MaxUint64 // the two directories above the snapshots; no request has this view
+)
+
+// The virtual directories.
+const (
+	treeName      = ".dfs"
+	snapshotsName = "snapshots"
+
+	treeIno      = 1
+	snapshotsIno = 2
+)
+
+// node is a file that a path has led to, with the client of its view.
+type node struct {
+	*filepb.Attr
+	c *Client
+}
+
+func (n node) virtual() bool { return n.c.view == virtualView }
+
+func (n node) info(name string) fileInfo { return fileInfo{name, n.Attr, n.c.view} }
+
+// shownIno is st_ino. Outside the live file system its upper 16 bits are not 0. Together with st_dev it is unique.
+func shownIno(view, ino uint64) uint64 {
+	if view == liveView {
+		return ino
+	}
+	return ino | (view%math.MaxUint16+1)<<48
+}
+
+// at returns a client whose requests name inodes of a view.
+func (c *Client) at(view uint64) *Client {
+	if c.view == view {
+		return c
+	}
+	d := *c
+	d.view = view
+	return &d
+}
+
+func (c *Client) root() (node, error) {
+	attr, err := c.getAttr(rootIno)
+	return node{attr, c}, err
+}
+
+func virtualAttr(ino uint64) *filepb.Attr {
+	return &filepb.Attr{Ino: ino, Mode: syscall.S_IFDIR | 0o555, Nlink: 1}
+}
+
+func accessVirtual(mask uint32) error {
+	const mayWrite = 2
+	if mask&mayWrite != 0 {
+		return errors.Of(errors.KindReadOnly)
+	}
+	return nil
+}
+
+// child looks a name up in the directory n. A real entry hides the virtual tree.
+func (n node) child(name string) (node, error) {
+	if n.virtual() {
+		entries, err := n.c.virtualEntries(n.GetIno(), 0, name)
+		if err != nil {
+			return node{}, err
+		}
+		if len(entries) == 0 {
+			return node{}, errors.Of(errors.KindNotExist)
+		}
+		return entries[0].node, nil
+	}
+	attr, err := n.c.lookup(n.GetIno(), name)
+	if name == treeName && n.c.view == liveView && n.GetIno() == rootIno && errors.Is(err, errors.KindNotExist) {
+		return node{virtualAttr(treeIno), n.c.at(virtualView)}, nil
+	}
+	return node{attr, n.c}, err
+}
+
+// leadsIntoTree reports whether path goes through the virtual directory of the snapshots.
+func (c *Client) leadsIntoTree(path string) bool {
+	parts := slices.DeleteFunc(split(path), func(name string) bool { return name == "." })
+	if len(parts) < 2 || parts[0] != treeName || parts[1] != snapshotsName {
+		return false
+	}
+	n, err := c.walk(treeName, false)
+	return err == nil && n.virtual()
+}
+
+// virtualEntry is an entry of a virtual directory. Cookies rise, and begin above 0.
+type virtualEntry struct {
+	node
+	name   string
+	cookie uint64
+}
+
+// virtualEntries returns the entries of a virtual directory after cookie. If only is not "", it returns that entry only.
+func (c *Client) virtualEntries(dir, cookie uint64, only string) ([]virtualEntry, error) {
+	wanted := func(name string, at uint64) bool { return at > cookie && (only == "" || only == name) }
+	var entries []virtualEntry
+	if dir == treeIno {
+		if wanted(snapshotsName, 1) {
+			entries = append(entries, virtualEntry{node{virtualAttr(snapshotsIno), c}, snapshotsName, 1})
+		}
+		return entries, nil
+	}
+	snapshots, err := c.conn.Snapshots(c.ctx)
+	for _, s := range snapshots {
+		if !wanted(string(s.GetName()), s.GetView()) {
+			continue
+		}
+		switch top, err := c.at(s.GetView()).root(); {
+		case err == nil:
+			entries = append(entries, virtualEntry{top, string(s.GetName()), s.GetView()})
+		case errors.Is(err, errors.KindNotExist), errors.Is(err, errors.KindStale): // it lacks the subtree, or is removed
+		default:
+			return nil, err
+		}
+	}
+	return entries, err
+}
+
+// readVirtualDir is ReadDir of a virtual directory. The caller holds f.position.
+func (f *File) readVirtualDir(n int) ([]os.DirEntry, error) {
+	entries, err := f.c.virtualEntries(f.open.Ino(), f.cookie, "")
+	switch {
+	case err != nil:
+		return nil, pathError("readdir", f.path, err)
+	case n > 0 && len(entries) == 0:
+		return nil, io.EOF
+	case n > 0:
+		entries = entries[:min(n, len(entries))]
+	}
+	var list []os.DirEntry
+	for _, e := range entries {
+		list, f.cookie = append(list, dirEntry{e.info(e.name)}), e.cookie
+	}
+	return list, nil
+}
