@@ -1,11 +1,18 @@
 package fuse
 
 import (
+	"context"
+
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"dfs/fs"
 	"dfs/internal/errors"
 )
+
+// inodeChecker is a file system that must see an inode number from outside before any other call names that number.
+type inodeChecker interface {
+	Given(ctx context.Context, ino fs.Ino) error
+}
 
 // lookupByHandle answers the LOOKUP of "." or "..", which the kernel sends only to resolve a file handle whose inode
 // it has evicted (fuse_get_dentry, fuse_get_parent). Inode numbers never repeat, so the number identifies the file.
@@ -30,8 +37,8 @@ func (c *conn) lookupByHandle(r *inflight, name string, out *gofuse.EntryOut) go
 func (c *conn) inodeOfHandle(r *inflight) (fs.Entry, error) {
 	ino := fs.Ino(r.ino)
 	// Asking for the lock of a number that was never allocated ends the session. Nodes check a thin mount's numbers.
-	if c.sessions != nil {
-		if err := c.sessions.Given(r, ino); err != nil {
+	if c.inodes != nil {
+		if err := c.inodes.Given(r, ino); err != nil {
 			return fs.Entry{}, err
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	"dfs/fuse"
 	"dfs/internal/devcluster"
 	"dfs/internal/mounting"
+	"dfs/internal/router"
+	"dfs/internal/systemd"
 )
 
 // mountMemoryBytes is what a mount's process may use beside its cache.
@@ -38,20 +40,26 @@ const viaSource = "*"
 func newMountCommand() *cobra.Command {
 	var f mountFlags
 	c := &cobra.Command{
-		Use:   "mount [CLUSTER] DIR | mount --via NODE,NODE DIR",
+		Use:   "mount [CLUSTER[:/PATH]] DIR | mount --via NODE,NODE DIR",
 		Short: "mount a cluster at DIR",
 		Long: `Mount the file system of a cluster at DIR. CLUSTER is a list of addresses, host:port,host:port,…,
-of any of its nodes (default: --cluster, or $DFS_CLUSTER).
+of any of its nodes (default: --cluster, $DFS_CLUSTER, or the configured cluster; the word none means the same).
+With :/PATH or --subdir only that directory is mounted.
 The mount goes on in the background once it is ready; --foreground keeps it here.
 
 With --via the mount is a thin client: it holds no blocks, no locks and no cache, and each call goes to the file service of
-one of these nodes, of another when that fails. The nodes check every permission and take the user for nobody unless they were started with
+one of these nodes, of another when that fails. The nodes check every permission. Those of a plain cluster take the user for nobody unless they were started with
 --allow-ids. For machines that should not, or cannot, reach the blocks; slower, as nothing is cached.
+A certificate of the role client always gives a thin mount.
+
+Snapshots are in DIR/.dfs/snapshots, which ls does not list.
 
 In /etc/fstab, after dfs install-helpers:
+  none                         /mnt/dfs  dfs  _netdev           0 0   (the configured cluster; or add config=DIR)
+  none:/projects               /mnt/dfs  dfs  _netdev           0 0
   10.0.0.1:7470,10.0.0.2:7470  /mnt/dfs  dfs  _netdev,cache=1G  0 0
   10.0.0.1:7470,10.0.0.2:7470  /mnt/dfs  dfs  _netdev,via        0 0   (or via=NODE, once for each)`,
-		Example: "  dfs mount 127.0.0.1:7470 /mnt/dfs\n  dfs mount --cache 1G -o ro 10.0.0.1:7470,10.0.0.2:7470 /mnt/dfs\n  dfs mount --via 10.0.0.1:7470,10.0.0.2:7470 /mnt/dfs",
+		Example: "  dfs mount /mnt/dfs\n  dfs mount --subdir /projects /mnt/projects\n  dfs mount 127.0.0.1:7470 /mnt/dfs\n  dfs mount --cache 1G -o ro 10.0.0.1:7470,10.0.0.2:7470 /mnt/dfs\n  dfs mount --via 10.0.0.1:7470,10.0.0.2:7470 /mnt/dfs",
 		Args:    clusterAnd(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := f.resolve(c, args); err != nil {
@@ -71,6 +79,8 @@ func (f *mountFlags) register(flags *pflag.FlagSet) {
 	flags.BoolVarP(&f.foreground, "foreground", "f", false, "stay in the foreground; Ctrl-C unmounts")
 	flags.StringArrayVarP(&f.options, "option", "o", nil, "mount options as in fstab: ro, nosuid, nodev, noexec, noatime, sync, dirsync, cache=SIZE, lease=TIME, quorum-wait=TIME, …")
 	flags.StringVar(&f.via, "via", "", "mount through the file service of these nodes, host:port,host:port,…, as a thin client")
+	flags.StringVar(&c.Subdir, "subdir", "", "mount this directory of the file system instead of its root")
+	flags.StringVar(&c.Tree, "tree-name", router.DefaultTree, "the name of the hidden directory that holds the snapshots; empty: none")
 	sizeVar(flags, &c.CacheBytes, "cache", "256M", "memory for cached blocks, 4K at least")
 	flags.IntVar(&c.CacheBlocks, "cache-blocks", 0, "the same as a number of 4 KiB blocks; 1 is the least")
 	durationVar(flags, &c.Wait, "wait", 30*time.Second, "how long to wait for the cluster")
@@ -91,7 +101,7 @@ func (f *mountFlags) resolve(cmd *cobra.Command, args []string) (err error) {
 	if err := f.applyOptions(cmd.Flags()); err != nil {
 		return err
 	}
-	if err := f.resolveCluster(cmd, args); err != nil {
+	if err := f.resolveSource(cmd, args); err != nil {
 		return err
 	}
 	c, dir := &f.config, args[len(args)-1]
@@ -111,25 +121,6 @@ func (f *mountFlags) resolve(cmd *cobra.Command, args []string) (err error) {
 	}
 	c.Dir, err = mounting.ResolvePoint(dir)
 	c.Guard = guardOf(c.Dir)
-	return err
-}
-
-// resolveCluster sets the nodes to connect to, and the source that the mount table shows.
-func (f *mountFlags) resolveCluster(cmd *cobra.Command, args []string) (err error) {
-	c := &f.config
-	c.Thin = f.via != ""
-	switch {
-	case f.remount: // it connects to nothing
-	case c.Thin && f.via != viaSource:
-		c.Source = f.via
-		c.Addrs, err = clusterAddrs(f.via)
-	default:
-		c.Source, _ = presetCluster(cmd)
-		c.Addrs, _, err = takeCluster(cmd, args, 1)
-	}
-	if len(args) == 2 {
-		c.Source = args[0]
-	}
 	return err
 }
 
@@ -167,5 +158,9 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 		ready.warn(warning)
 	}
 	ready.ready(fmt.Sprintf("mounted at %s\n", c.Dir))
+	if f.foreground {
+		systemd.Ready(log)
+	}
+	defer c.Target.Follow()()
 	return m.Wait(ctx)
 }

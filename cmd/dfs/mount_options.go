@@ -21,6 +21,7 @@ var kernelOptions = map[string]uintptr{
 var flagOptions = map[string]string{
 	"cache": "=SIZE", "cache-blocks": "=N", "lease": "=TIME", "quorum-wait": "=TIME", "wait": "=TIME", "stuck-after": "=TIME",
 	"log": "=FILE", "log-level": "=LEVEL", "only-me": "", "blkdev": "", "trace": "",
+	"config": "=DIR", "subdir": "=PATH", "tree-name": "=NAME",
 }
 
 // ignoredOptions state a default, or are meant for mount(8) and systemd.

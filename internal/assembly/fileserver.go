@@ -17,6 +17,7 @@ import (
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/retry"
+	"dfs/internal/snapview"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
 	"dfs/wal"
@@ -56,6 +57,7 @@ type FileServer struct {
 	cluster *cluster.Cluster
 	opt     FileServerOptions
 	inval   lateInvalidator
+	views   *snapview.Pool
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
@@ -152,6 +154,9 @@ func OpenFileServer(ctx context.Context, cl *cluster.Cluster, opt FileServerOpti
 	if f.Server, err = fs.New(o); err != nil {
 		return nil, err
 	}
+	if f.views, err = newViews(cl, o); err != nil {
+		return nil, err
+	}
 	if opt.SessionFile != "" {
 		if f.file, err = takeSessionFile(ctx, opt.SessionFile, cl, opt.Logger); err != nil {
 			opt.Logger.Warn("after a crash this file server's lease must run out", "error", err)
@@ -168,8 +173,10 @@ func OpenFileServer(ctx context.Context, cl *cluster.Cluster, opt FileServerOpti
 	return f, nil
 }
 
-// SetKernel tells the file server of the kernel's mount that caches its answers.
-func (f *FileServer) SetKernel(m *fuse.Mount) {
+// SetKernel tells the file server of the kernel's mount that caches its answers. node returns the kernel's node id
+// for an inode.
+func (f *FileServer) SetKernel(m *fuse.Mount, node func(fs.Ino) fs.Ino) {
+	f.inval.node = node
 	f.inval.set(m.Invalidator())
 	if f.file == nil {
 		return
@@ -322,6 +329,7 @@ func (b *backend) closeClerk(ctx context.Context) error {
 func (f *FileServer) Close(ctx context.Context) error {
 	f.stop()
 	f.wg.Wait()
+	f.views.Close()
 	err := f.Server.Close(ctx)
 	now := f.current() // heal has ended, so it is the last one
 	closing, cancel := context.WithTimeout(ctx, closeWait)
@@ -362,7 +370,8 @@ func (f *FileServer) awaitLeft(ctx context.Context) {
 // lateInvalidator passes on to an Invalidator that is known only after the file
 // server was built; until then there is no kernel that caches anything.
 type lateInvalidator struct {
-	to atomic.Pointer[kernel]
+	to   atomic.Pointer[kernel]
+	node func(fs.Ino) fs.Ino // set before to; nil: node ids are inode numbers
 }
 
 // kernel is an Invalidator with its optional interfaces, which are nil if it lacks them.
@@ -388,15 +397,22 @@ func (l *lateInvalidator) set(i fs.Invalidator) {
 	l.to.Store(k)
 }
 
+func (l *lateInvalidator) nodeOf(ino fs.Ino) fs.Ino {
+	if l.node == nil {
+		return ino
+	}
+	return l.node(ino)
+}
+
 func (l *lateInvalidator) DropData(ino fs.Ino, off, length uint64) {
 	if to := l.to.Load(); to != nil {
-		to.DropData(ino, off, length)
+		to.DropData(l.nodeOf(ino), off, length)
 	}
 }
 
 func (l *lateInvalidator) Knows(ino fs.Ino) bool {
 	to := l.to.Load()
-	return to != nil && (to.knower == nil || to.knower.Knows(ino))
+	return to != nil && (to.knower == nil || to.knower.Knows(l.nodeOf(ino)))
 }
 
 func (l *lateInvalidator) MapsDirect() bool {
@@ -406,18 +422,18 @@ func (l *lateInvalidator) MapsDirect() bool {
 
 func (l *lateInvalidator) RaiseSize(ino fs.Ino, size uint64) {
 	if to := l.to.Load(); to != nil && to.raiser != nil {
-		to.raiser.RaiseSize(ino, size)
+		to.raiser.RaiseSize(l.nodeOf(ino), size)
 	}
 }
 
 func (l *lateInvalidator) DropAttr(ino fs.Ino) {
 	if to := l.to.Load(); to != nil {
-		to.DropAttr(ino)
+		to.DropAttr(l.nodeOf(ino))
 	}
 }
 
 func (l *lateInvalidator) DropNames(dir fs.Ino) {
 	if to := l.to.Load(); to != nil {
-		to.DropNames(dir)
+		to.DropNames(l.nodeOf(dir))
 	}
 }

@@ -29,7 +29,8 @@ func newFileService(opt *NodeOptions, cl *cluster.Cluster) *fileService {
 		FS:          fs.Options{CacheBytes: opt.CacheBytes},
 		Logger:      opt.Logger,
 	}}
-	s.rpc = filerpc.NewServer(filerpc.Options{Node: string(opt.ID), Open: s.open, Identity: opt.Identity, Logger: opt.Logger})
+	s.rpc = filerpc.NewServer(filerpc.Options{Node: string(opt.ID), Open: s.open, Identity: opt.Identity,
+		Secret: ticketSecretOf(opt), Logger: opt.Logger})
 	return s
 }
 

@@ -15,7 +15,9 @@ import (
 	"dfs/fuse"
 	"dfs/internal/assembly"
 	"dfs/internal/cluster"
+	"dfs/internal/config"
 	"dfs/internal/errors"
+	"dfs/internal/router"
 	"dfs/lockserver"
 )
 
@@ -24,10 +26,12 @@ const stopWait = time.Minute
 
 // Config says what to mount, and how.
 type Config struct {
-	Source string   // the cluster as the user wrote it; the mount table shows this text
-	Addrs  []string // the nodes to connect to
-	Dir    string   // the mount point, from ResolvePoint
-	Flags  uintptr  // MS_* flags of mount(2)
+	Source string         // the cluster as the user wrote it; the mount table shows this text
+	Target *config.Target // the nodes to connect to, and how
+	Subdir string         // the directory to mount, as a clean absolute path
+	Tree   string         // the name of the virtual tree at the mount's root; "": none
+	Dir    string         // the mount point, from ResolvePoint
+	Flags  uintptr        // MS_* flags of mount(2)
 
 	Thin        bool // use the nodes' file service instead of a file server in this process
 	OnlyMe      bool
@@ -45,7 +49,7 @@ type Config struct {
 
 // fileSystem is what serves a mount: a file server in this process, or the file service of a node.
 type fileSystem interface {
-	fs.FileSystem
+	router.Source
 	// Close flushes and ends the session. The error says what could not be flushed.
 	Close(ctx context.Context) error
 }
@@ -81,30 +85,68 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 	if err != nil {
 		return nil, c.explain(ctx, err)
 	}
-	kernel, err := fuse.New(c.Dir, fsys, fuse.Options{
-		Source: c.Source, MountFlags: c.Flags, OnlyMe: c.OnlyMe, Uncached: c.Thin, BlockDevice: c.BlockDevice,
-		StuckAfter: c.StuckAfter, Guard: c.Guard, Trace: c.Trace, Logger: log,
-	})
+	var kernel *fuse.Mount
+	routes, err := c.route(ctx, fsys)
+	if err == nil {
+		kernel, err = fuse.New(c.Dir, routes.ForKernel(), fuse.Options{
+			Source: c.Source, MountFlags: c.Flags, OnlyMe: c.OnlyMe, Uncached: c.Thin, BlockDevice: c.BlockDevice,
+			StuckAfter: c.StuckAfter, Guard: c.Guard, Trace: c.Trace, Logger: log,
+		})
+	}
 	if err != nil {
 		closing, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		return nil, cmp.Or(err, fsys.Close(closing))
 	}
 	m := &Mount{kernel: kernel, fs: fsys, log: log}
+	if knower, ok := kernel.Invalidator().(fs.Knower); ok {
+		routes.SetKernel(knower)
+	}
 	if server, ok := fsys.(localServer); ok {
-		server.SetKernel(kernel)
+		server.SetKernel(kernel, routes.Node)
 		m.Warnings = c.warnings(server)
 	}
 	return m, nil
+}
+
+// route finds the directory to mount.
+func (c Config) route(ctx context.Context, fsys fileSystem) (*router.Router, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Wait)
+	defer cancel()
+	owner := &fs.Caller{Check: true} // a file server in this process reads every block anyway
+	if c.Thin {
+		owner = processCaller()
+	}
+	var err error
+	if c.Thin && c.Target.Config != nil { // the certificate's subtree may be missing
+		_, err = fsys.GetAttr(ctx, owner, fs.RootIno)
+	}
+	var routes *router.Router
+	if err == nil {
+		routes, err = router.New(ctx, fsys, router.Options{Subdir: c.Subdir, Tree: c.Tree, Owner: owner})
+	}
+	if err != nil {
+		return nil, errors.New(errors.KindOf(err), "cannot mount %s: %w", c.Source, err)
+	}
+	return routes, nil
+}
+
+func processCaller() *fs.Caller {
+	c := &fs.Caller{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid())}
+	groups, _ := os.Getgroups() // without them the caller has fewer rights, not more
+	for _, g := range groups {
+		c.Groups = append(c.Groups, uint32(g))
+	}
+	return c
 }
 
 func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Wait)
 	defer cancel()
 	if c.Thin {
-		return filerpc.DialRemote(ctx, c.Addrs, c.QuorumWait)
+		return filerpc.DialRemoteWith(ctx, c.Target.Addrs, c.QuorumWait, c.Target.Dial)
 	}
-	cl, err := cluster.Dial(c.Addrs, cluster.Options{Log: log})
+	cl, err := cluster.Dial(c.Target.Addrs, cluster.Options{Log: log, Dialer: c.Target.Dial})
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +173,7 @@ func (c Config) explain(ctx context.Context, err error) error {
 	if errors.Is(err, errors.KindForeign) {
 		return errors.New(errors.KindForeign, "cannot mount %s: %w", c.Source, err)
 	}
-	if unknown := cluster.CheckHosts(ctx, c.Addrs); unknown != nil {
+	if unknown := cluster.CheckHosts(ctx, c.Target.Addrs); unknown != nil {
 		return errors.New(errors.KindOf(err), "cannot mount %s: %v", c.Source, unknown)
 	}
 	return errors.New(errors.KindOf(err),

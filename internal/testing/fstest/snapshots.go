@@ -1,0 +1,54 @@
+package fstest
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"dfs/blockstore"
+)
+
+// Snapshots keeps snapshots of a Disk as copies. A reader of a removed snapshot keeps working, like a cache would.
+type Snapshots struct {
+	disk *Disk
+
+	mu      sync.Mutex
+	list    []blockstore.Snapshot
+	readers []blockstore.Reader // the reader of view v is at v-1
+}
+
+// NewSnapshots returns an empty table of d's snapshots.
+func NewSnapshots(d *Disk) *Snapshots { return &Snapshots{disk: d} }
+
+// Create copies what is durable on the disk.
+func (s *Snapshots) Create(name string) blockstore.View {
+	store := s.disk.Clone().Open()
+	store.Close() // reads need no goroutine
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.readers = append(s.readers, store)
+	v := blockstore.View(len(s.readers))
+	s.list = append(s.list, blockstore.Snapshot{View: v, Name: name})
+	return v
+}
+
+// Remove removes a snapshot from the list.
+func (s *Snapshots) Remove(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = slices.DeleteFunc(s.list, func(snapshot blockstore.Snapshot) bool { return snapshot.Name == name })
+}
+
+// Snapshots lists the snapshots, oldest first.
+func (s *Snapshots) Snapshots(context.Context) ([]blockstore.Snapshot, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.list), nil
+}
+
+// At returns the reader of a view that Create has returned.
+func (s *Snapshots) At(v blockstore.View) blockstore.Reader {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.readers[v-1]
+}
