@@ -53,7 +53,8 @@ func (c *Client) listCertificates(ctx context.Context) (list []Certificate, ca s
 }
 
 // Revoke ends the enrolment with that name, which covers all its certificates. Its connections end within seconds.
-// A node's admin identity is revoked with the node. A member's keys cannot be revoked (KindBusy); RemoveNode does that.
+// The tokens that it has created are removed, and a node's admin identity is revoked with the node.
+// A member's keys cannot be revoked (KindBusy); RemoveNode does that.
 func (c *Client) Revoke(ctx context.Context, name string) error {
 	return c.deleteAtIssuer(ctx, func(ctx context.Context, leader enrolpb.EnrolmentClient) error {
 		_, err := leader.Revoke(ctx, &enrolpb.RevokeRequest{Name: name})

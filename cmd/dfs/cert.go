@@ -27,7 +27,7 @@ func newCertCommand() *cobra.Command {
 	c.AddCommand(newCertListCommand(wait),
 		operate(&cobra.Command{Use: "revoke [CLUSTER] NAME", Short: "shut a machine out",
 			Long: `Revoke every certificate of the identity NAME, as dfs cert ls shows it. Its connections end within seconds.
-A member's certificates are revoked by dfs node remove.`,
+The tokens that it has created are removed. A member's certificates are revoked by dfs node remove.`,
 			Example: "  dfs cert revoke mount@desk",
 		}, 1, wait, revokeCertificate),
 		operate(&cobra.Command{Use: "renew [CLUSTER]", Short: "renew this machine's certificate now",

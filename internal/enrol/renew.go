@@ -134,7 +134,7 @@ func (r *Renewer) askNode(ctx context.Context, addr string, request *enrolpb.Ren
 	if err != nil {
 		return nil, err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	return enrolpb.NewEnrolmentClient(conn).Renew(ctx, request)
 }
 

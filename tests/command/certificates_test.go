@@ -36,7 +36,8 @@ func TestTokenAndCertCommands(t *testing.T) {
 	} {
 		want(t, flags, on("a", append([]string{"token", "create"}, strings.Fields(flags)...)...), 2, says)
 	}
-	created := on("a", "token", "create", "--role", "client", "--uid", "7", "--subtree", "/home//ann/", "--read-only", "--uses", "2")
+	created := on("a", "token", "create", "--role", "client", "--uid", "7",
+		"--subtree", "/home//ann/", "--read-only", "--uses", "2")
 	if !regexp.MustCompile(`^dfs1[a-z2-7]+\n$`).MatchString(created.out) {
 		t.Fatalf("token create: %+v", created)
 	}

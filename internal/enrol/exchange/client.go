@@ -82,7 +82,8 @@ func (n *Newcomer) handshake(ctx context.Context, raw net.Conn) (*tls.Conn, erro
 func (n *Newcomer) verify(chain []*x509.Certificate) error {
 	i := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return c.IsCA && pki.FingerprintOf(c) == n.Token.CA })
 	if i < 0 {
-		return errors.New(errors.KindForeign, "the token belongs to another cluster: create one on this cluster (dfs token create)")
+		return errors.New(errors.KindForeign,
+			"the token belongs to another cluster: create one on this cluster (dfs token create)")
 	}
 	peer, err := pki.Verify(chain, chain[i:i+1])
 	if err != nil {

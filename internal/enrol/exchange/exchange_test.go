@@ -42,13 +42,14 @@ type bench struct {
 func newBench(t *testing.T) *bench {
 	b := &bench{ca: must(pki.NewCA())}
 	b.creds = must(b.ca.NewCredentials(pki.Identity{Name: "a", Role: pki.RoleNode, Node: "a"}))
-	b.server = &Server{Log: slog.New(slog.DiscardHandler), Admit: func(_ context.Context, r *Request, _ string) (*Reply, error) {
+	b.server = &Server{Log: slog.New(slog.DiscardHandler)}
+	b.server.Admit = func(_ context.Context, r *Request, _ string) (*Reply, error) {
 		b.admitted.Add(1)
 		if r.Name == "bad" {
 			return nil, errors.New(errors.KindPermission, "no")
 		}
 		return &Reply{Addrs: []string{r.Name}}, nil
-	}}
+	}
 	t.Cleanup(b.wg.Wait)
 	return b
 }

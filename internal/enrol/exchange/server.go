@@ -40,7 +40,7 @@ type Server struct {
 
 // Serve runs one exchange on conn, whose handshake is complete. It returns early if ctx ends.
 func (s *Server) Serve(ctx context.Context, conn *tls.Conn) {
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	from := conn.RemoteAddr().String()
 	host, _, _ := net.SplitHostPort(from)
 	if !s.acquire(host) {

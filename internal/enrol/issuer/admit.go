@@ -21,11 +21,12 @@ const (
 )
 
 // forwardAdmit has the leader decide about a newcomer's request.
-func (i *Issuer) forwardAdmit(ctx context.Context, request *exchange.Request, from string) (reply *exchange.Reply, err error) {
+func (i *Issuer) forwardAdmit(ctx context.Context, request *exchange.Request, from string) (*exchange.Reply, error) {
 	encoded, err := exchange.Encode(request)
 	if err != nil {
 		return nil, err
 	}
+	var reply *exchange.Reply
 	err = i.atLeader(ctx, func(ctx context.Context, leader enrolpb.EnrolmentClient) error {
 		out, err := leader.Admit(ctx, &enrolpb.AdmitRequest{Request: encoded, From: from})
 		if err == nil {

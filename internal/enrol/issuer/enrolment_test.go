@@ -41,6 +41,7 @@ func TestEnrolment(t *testing.T) {
 		"one use admits one":             testOneUse,
 		"lagging follower":               testLaggingFollower,
 		"revocation":                     testRevocation,
+		"a revoked admin's tokens":       testRevokedAdminsTokens,
 		"no lock-out":                    testNoLockOut,
 		"renewal":                        testRenewal,
 	} {
@@ -220,6 +221,17 @@ func testRevocation(t *testing.T, s *site, operator *admin.Client) {
 	if !s.logged("Revoke", "by=admin@b", "mount@thief") {
 		t.Error("the revocation is not logged")
 	}
+}
+
+func testRevokedAdminsTokens(t *testing.T, s *site, operator *admin.Client) {
+	creds := must(login(t, newToken(t, operator, pki.RoleAdmin), "stolen"))
+	stolen := must(admin.Dial(t.Context(), s.addrs(), admin.Options{Dial: transport.Dialer(creds)}))
+	defer stolen.Close()
+	theirs, ours := newToken(t, stolen, pki.RoleAdmin), newToken(t, operator, pki.RoleMonitor)
+	noError(t, operator.Revoke(t.Context(), "admin@stolen"))
+	_, err := login(t, theirs, "stolen")
+	wantError(t, err, errors.KindNotExist, "it was removed")
+	must(login(t, ours, "screen"))
 }
 
 func testNoLockOut(t *testing.T, _ *site, operator *admin.Client) {

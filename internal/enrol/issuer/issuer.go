@@ -162,8 +162,11 @@ func (i *Issuer) change(ctx context.Context, edit func(*roster.Roster) error) (*
 	return r, err
 }
 
+// nodeCall is a call of another node's Enrolment service.
+type nodeCall func(context.Context, enrolpb.EnrolmentClient) error
+
 // atLeader makes an idempotent call at the leader, which may be this node, and follows a change of leaders.
-func (i *Issuer) atLeader(ctx context.Context, call func(context.Context, enrolpb.EnrolmentClient) error) error {
+func (i *Issuer) atLeader(ctx context.Context, call nodeCall) error {
 	ctx, cancel := context.WithTimeout(ctx, callWait)
 	defer cancel()
 	backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: 500 * time.Millisecond}
@@ -183,7 +186,7 @@ func (i *Issuer) atLeader(ctx context.Context, call func(context.Context, enrolp
 }
 
 // at makes a call at one member.
-func (i *Issuer) at(ctx context.Context, m raftstore.Member, call func(context.Context, enrolpb.EnrolmentClient) error) error {
+func (i *Issuer) at(ctx context.Context, m raftstore.Member, call nodeCall) error {
 	ctx, cancel := context.WithTimeout(ctx, callWait)
 	defer cancel()
 	addr := m.Address

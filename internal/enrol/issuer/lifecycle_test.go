@@ -73,7 +73,8 @@ func TestReplacementAndRemoval(t *testing.T) {
 	must(operator.RotateCA(t.Context()))
 	removedFirst := []string{s.addr("c"), s.addr("a")}
 	defer (&enrol.Renewer{
-		Credentials: mount, Addrs: func() []string { return removedFirst }, Dial: transport.Dialer(mount), Every: 50 * time.Millisecond,
+		Credentials: mount, Addrs: func() []string { return removedFirst }, Dial: transport.Dialer(mount),
+		Every: 50 * time.Millisecond,
 	}).Start()()
 	eventually(t, "the mount switches", func() bool { return !certificate(t, operator, "mount@desk").OldCA })
 }
@@ -91,7 +92,9 @@ func TestRecovery(t *testing.T) {
 	lost[0] = must(pki.NewCredentials(lost[0].Material())) // so that it does not follow the file
 	noError(t, os.RemoveAll(enrol.AdminDir(a.dir)))
 	s.start("a")
-	eventually(t, "the lost keys are revoked", func() bool { return refuses(t, lost[0], s.addr("a")) && refuses(t, lost[1], s.addr("a")) })
+	eventually(t, "the lost keys are revoked", func() bool {
+		return refuses(t, lost[0], s.addr("a")) && refuses(t, lost[1], s.addr("a"))
+	})
 	noError(t, reach(t, mount, s.addr("a")))
 	s.join("c", newToken(t, s.admin("a"), pki.RoleNode))
 }
@@ -105,7 +108,8 @@ func TestRotation(t *testing.T) {
 	idle := must(login(t, newToken(t, operator, pki.RoleMount), "idle"))
 	addrs := s.addrs()
 	defer (&enrol.Renewer{
-		Credentials: running, Addrs: func() []string { return addrs }, Dial: transport.Dialer(running), Every: 100 * time.Millisecond,
+		Credentials: running, Addrs: func() []string { return addrs }, Dial: transport.Dialer(running),
+		Every: 100 * time.Millisecond,
 	}).Start()()
 
 	s.stop("c")
@@ -119,7 +123,9 @@ func TestRotation(t *testing.T) {
 		noError(t, reach(t, idle, s.addr("b")))
 		return certificate(t, operator, "mount@idle").OldCA && !certificate(t, operator, name).OldCA
 	}
-	eventually(t, "the running machines switch", func() bool { return switched("a") && switched("b") && switched("mount@running") })
+	eventually(t, "the running machines switch", func() bool {
+		return switched("a") && switched("b") && switched("mount@running")
+	})
 	s.start("c")
 	noError(t, <-rotated)
 	eventually(t, "c fetches the CA", func() bool { return switched("c") && switched("admin@c") })

@@ -3,6 +3,7 @@ package issuer
 import (
 	"context"
 	"crypto/x509"
+	"slices"
 	"time"
 
 	"dfs/internal/access"
@@ -52,6 +53,8 @@ func (s *service) Revoke(ctx context.Context, in *enrolpb.RevokeRequest) (*enrol
 				e.Name, e.Node, e.Node)
 		}
 		removed = r.Remove(in.GetName())
+		// Whoever has stolen an admin's key could otherwise come back with a token made in advance.
+		r.Tokens = slices.DeleteFunc(r.Tokens, func(t roster.Token) bool { return slices.Contains(removed, t.Creator) })
 		return nil
 	})
 	return &enrolpb.RevokeResponse{Names: removed}, err
@@ -127,5 +130,7 @@ func callerOf(ctx context.Context) (pki.Peer, error) {
 }
 
 func grantMessage(g roster.Grant) *enrolpb.Grant {
-	return &enrolpb.Grant{Role: string(g.Role), Uid: g.UID, Gid: g.GID, Groups: g.Groups, Subtree: g.Subtree, ReadOnly: g.ReadOnly}
+	return &enrolpb.Grant{
+		Role: string(g.Role), Uid: g.UID, Gid: g.GID, Groups: g.Groups, Subtree: g.Subtree, ReadOnly: g.ReadOnly,
+	}
 }

@@ -67,7 +67,8 @@ func (r *Roster) Add(t Token, name string, keys []pki.Fingerprint, now time.Time
 	}
 	switch {
 	case len(keys) != len(grants):
-		return errors.New(errors.KindInvalid, "the token is for the role %s: a node uses dfs join, any other role dfs login", t.Role)
+		return errors.New(errors.KindInvalid,
+			"the token is for the role %s: a node uses dfs join, any other role dfs login", t.Role)
 	case node != "" && r.Named(node) != nil:
 		return errors.New(errors.KindExist, "the node id %s is taken by a node that has enrolled but is no member: "+
 			"choose another id, or free this one with dfs cert revoke %s", node, node)
