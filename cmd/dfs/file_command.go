@@ -14,8 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/cluster"
+	"dfs/internal/config"
 	"dfs/internal/errors"
 	"dfs/internal/parse"
+	"dfs/internal/pki"
 	"dfs/posixclient"
 )
 
@@ -40,12 +42,17 @@ func fileCommand(use, short, example string, want operands, run func(*cobra.Comm
 			if err != nil {
 				return err
 			}
-			client, err := dialFiles(c.Context(), addrs, wait, c.Flags().Changed("wait"))
+			target, err := config.Resolve(configDir(c), addrs)
+			if err != nil {
+				return err
+			}
+			c.SetContext(context.WithValue(c.Context(), targetKey{}, target))
+			client, err := dialFiles(c.Context(), target, wait, c.Flags().Changed("wait"))
 			if err != nil {
 				return err
 			}
 			defer closing(&err, client.Close)
-			return explainDenied(explainAddressAsPath(run(c, client, args)))
+			return explainDenied(c.Context(), explainAddressAsPath(run(c, client, args)))
 		},
 	}
 	if want.variadic {
@@ -103,8 +110,12 @@ func isRooted(path string) bool {
 }
 
 // dialFiles connects as the calling user. Unknown host names end the wait at once, unless awaitNames is set.
-func dialFiles(ctx context.Context, addrs []string, wait time.Duration, awaitNames bool) (*posixclient.Client, error) {
-	opt := posixclient.Options{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid()), Wait: wait}
+func dialFiles(ctx context.Context, target *config.Target, wait time.Duration, awaitNames bool) (*posixclient.Client, error) {
+	addrs := target.Addrs
+	opt := posixclient.Options{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid()), Wait: wait, Config: config.None}
+	if target.Config != nil {
+		opt.Config = target.Config.Dir
+	}
 	groups, err := os.Getgroups()
 	if err != nil {
 		return nil, err
@@ -133,9 +144,18 @@ func dialFiles(ctx context.Context, addrs []string, wait time.Duration, awaitNam
 	return nil, cmp.Or(<-unknown, err)
 }
 
+// targetKey is the context key of a file command's *config.Target.
+type targetKey struct{}
+
 // explainDenied adds the usual cause to a permission error. The nodes do not report whom they take a client for.
-func explainDenied(err error) error {
+func explainDenied(ctx context.Context, err error) error {
 	if !stderrors.Is(err, os.ErrPermission) {
+		return err
+	}
+	if target, ok := ctx.Value(targetKey{}).(*config.Target); ok && target.Credentials != nil {
+		if id := target.Credentials.Identity(); id.Role == pki.RoleClient {
+			return fmt.Errorf("%w; your certificate makes you uid %d, gid %d", err, id.UID, id.GID)
+		}
 		return err
 	}
 	ids := fmt.Sprint(os.Geteuid())

@@ -26,7 +26,8 @@ func runShell(c *cobra.Command, client *posixclient.Client, _ []string) error {
 			return err
 		}
 		defer func() { _ = term.Restore(int(keyboard.Fd()), state) }()
-		run = func() error { return console.RunTerminal(keyboard, explainDenied) }
+		explain := func(err error) error { return explainDenied(c.Context(), err) }
+		run = func() error { return console.RunTerminal(keyboard, explain) }
 	}
 	err := untilStopped(c.Context(), run)
 	if errors.As(err, new(shell.UsageError)) {
