@@ -1,12 +1,11 @@
 package setup
 
 import (
-	"cmp"
 	"context"
-	"crypto/rand"
+	"crypto/sha256"
 	"crypto/x509"
+	"fmt"
 	"slices"
-	"strings"
 
 	"dfs/internal/config"
 	"dfs/internal/enrol"
@@ -56,13 +55,20 @@ func (s *staging) enrolNode(ctx context.Context, t token.Token, opt NodeOptions)
 		return err
 	}
 	if slices.ContainsFunc(t.Addrs, func(addr string) bool { return parse.SameAddress(addr, p.advertise) }) {
-		return errors.New(errors.KindExist, "a node of the cluster has the address %s: run dfs join on another machine, "+
-			"or give another port with --listen", p.advertise)
+		advice := "run dfs join on another machine"
+		if isLoopback(p.advertise) {
+			advice = "other machines can join only after that node has moved off loopback (see: dfs node move --help)"
+		}
+		return errors.New(errors.KindExist, "a node of the cluster has the address %s: %s; "+
+			"for a second node on one machine, give another port with --listen", p.advertise, advice)
 	}
 	if err := p.prepare(s.Dir); err != nil {
 		return err
 	}
-	identity, err := s.enrol(ctx, t, opt.ID)
+	identity, err := s.enrol(ctx, t, p.id)
+	if opt.ID == "" && errors.Is(err, errors.KindExist) {
+		identity, err = s.enrol(ctx, t, distinctID(p.id, p.advertise))
+	}
 	if err != nil {
 		return err
 	}
@@ -72,6 +78,14 @@ func (s *staging) enrolNode(ctx context.Context, t token.Token, opt NodeOptions)
 	}
 	s.Server = p.settings()
 	return s.commit()
+}
+
+// distinctID returns an id for a machine whose host name is taken, as happens with machines that come from one image.
+// It depends only on the arguments, so that a repeated join asks for the same id.
+func distinctID(host, addr string) string {
+	const hostBytesMax = 58
+	sum := sha256.Sum256([]byte(addr))
+	return fmt.Sprintf("%s-%x", host[:min(len(host), hostBytesMax)], sum[:2])
 }
 
 // resumeJoin goes on with a join whose configuration is in place.
@@ -128,19 +142,12 @@ func Login(ctx context.Context, t token.Token, configDir, name string, force boo
 }
 
 // enrol trades t for credentials in keysDir, and notes the cluster's addresses. An empty name stands for the host name.
-// That gets a random suffix if it is taken, because machines that come from one image share their name.
 func (s *staging) enrol(ctx context.Context, t token.Token, name string) (pki.Identity, error) {
 	leftByNode := exists(enrol.AdminDir(s.keysDir()))
 	if err := s.makeKeysDir(leftByNode && t.Role != pki.RoleNode); err != nil {
 		return pki.Identity{}, err
 	}
-	host := enrol.HostName()
-	result, err := enrol.Enrol(ctx, t, s.keysDir(), enrol.Options{Name: cmp.Or(name, host)})
-	if name == "" && errors.Is(err, errors.KindExist) {
-		const hostBytesMax, suffixBytes = 50, 4
-		unique := host[:min(len(host), hostBytesMax)] + "-" + strings.ToLower(rand.Text()[:suffixBytes])
-		result, err = enrol.Enrol(ctx, t, s.keysDir(), enrol.Options{Name: unique})
-	}
+	result, err := enrol.Enrol(ctx, t, s.keysDir(), enrol.Options{Name: name})
 	if err != nil {
 		return pki.Identity{}, err
 	}
