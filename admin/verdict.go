@@ -168,7 +168,7 @@ func (s *Status) remedy(n Node, seeds string) string {
 		}
 		return fmt.Sprintf("dfs node replace -c %s %s %s %s", seeds, n.ID, heir.ID, n.Address)
 	case n.State == StateFailed || n.State == StateSilent:
-		return fmt.Sprintf("start node %s, or if its disk is lost, an empty node with dfs server --join and then: "+
+		return fmt.Sprintf("start node %s, or if its disk is lost, an empty node with dfs join (plain: dfs server --join) and then: "+
 			"dfs node replace -c %s %s NEW ADDRESS", n.ID, seeds, n.ID)
 	case !n.Voter:
 		return fmt.Sprintf("dfs node add -c %s %s %s", seeds, n.ID, n.Address)
@@ -183,7 +183,7 @@ func (s *Status) addCommand(seeds string) string {
 	if n := find(s.Others, in(StateOutside)); n != nil {
 		return fmt.Sprintf("dfs node add -c %s %s %s", seeds, n.ID, n.Address)
 	}
-	return fmt.Sprintf("start a third node with dfs server --join and then: dfs node add -c %s NEW ADDRESS", seeds)
+	return fmt.Sprintf("add a third node with dfs join; in a plain cluster, start it with dfs server --join and then: dfs node add -c %s NEW ADDRESS", seeds)
 }
 
 func (s *Status) noLeader(cause string) string {
