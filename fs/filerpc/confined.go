@@ -38,7 +38,7 @@ func (s *Server) tree(ctx context.Context, caller *filepb.Caller, inodes ...uint
 	if f, err = inView(f, view); err != nil || !untrusted {
 		return f, err
 	}
-	return &confined{f, subtree{files: f, view: view, id: id, secret: s.opt.Secret, proof: proof}}, nil
+	return &confined{f, subtree{files: f, view: view, id: id, tickets: &s.tickets, proof: proof}}, nil
 }
 
 // withOutcome admits the inode that an earlier request of the client's own session has made or opened.

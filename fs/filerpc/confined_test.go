@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -21,6 +22,8 @@ import (
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/pki"
+	"dfs/internal/snapview"
+	"dfs/internal/testing/fstest"
 	"dfs/internal/wire/filepb"
 )
 
@@ -301,6 +304,70 @@ func TestConfinedFailover(t *testing.T) {
 	must(t, err)
 	_, err = r.GetAttr(ctx, root, closed.Attr.Ino)
 	must(t, err)
+}
+
+// withSnapshots is the file server of one node.
+type withSnapshots struct {
+	*fs.Server
+	*snapview.Pool
+}
+
+func TestSnapshotFailover(t *testing.T) {
+	h := newHome(t)
+	live, _, err := h.files.Open(ctx, root, h.ino["file"], syscall.O_WRONLY|syscall.O_SYNC)
+	must(t, err)
+	_, err = h.files.Write(ctx, live, []byte("old"), 0, false)
+	must(t, err)
+	snapshots := fstest.NewSnapshots(h.disk)
+	view := snapshots.Create("s")
+	_, err = h.files.Write(ctx, live, []byte("new"), 0, false)
+	must(t, err)
+	node := func() (addr string, stop func()) {
+		files := withSnapshots{h.files, snapview.NewPool(snapshots, snapview.Options{})}
+		rpc := filerpc.NewServer(filerpc.Options{Secret: sharedSecret, StopWait: time.Nanosecond,
+			Open: func(context.Context) (filerpc.FileSystem, error) { return files, nil }})
+		t.Cleanup(files.Pool.Close)
+		t.Cleanup(rpc.Close)
+		return listen(t, rpc, ann)
+	}
+	first, stopFirst := node()
+	second, _ := node()
+	old := dialRemote(t, first, second).At(view)
+
+	open, _, err := old.Open(ctx, root, walk(t, old, "dir", "file"), syscall.O_RDONLY)
+	must(t, err)
+	stopFirst()
+	got := make([]byte, 3)
+	if _, err := old.Read(ctx, open, got, 0); string(got) != "old" {
+		t.Errorf("read %q, %v", got, err)
+	}
+	_, err = old.Write(ctx, open, []byte("bad"), 0, false) // the node has a live handle with the same number
+	wantKind(t, "a write", err, errors.KindBadHandle)
+	_, err = old.GetAttr(ctx, root, h.ino["secret"])
+	wantKind(t, "an inode outside the subtree", err, errors.KindStale)
+	wantKind(t, "an unlink", old.Unlink(ctx, root, h.ino["dir"], "file"), errors.KindReadOnly)
+}
+
+func TestOpenFileSurvivesNewSecret(t *testing.T) {
+	var rotations atomic.Int32
+	h := &home{service: serve(t, filerpc.Options{StopWait: time.Nanosecond, Secret: func() []byte { return []byte{byte(rotations.Load())} }})}
+	_, err := h.files.SetAttr(ctx, root, fs.RootIno, 0, fs.SetAttr{UID: &bob.UID})
+	must(t, err)
+	s := h.raw(bob)
+	id, _ := s.attach(1)
+	open, err := s.Tmpfile(ctx, &filepb.MakeRequest{Dir: 1, Mode: 0o600, Flags: syscall.O_RDWR, Client: id})
+	must(t, err)
+	_, _, err = h.files.Open(ctx, root, fs.Ino(open.GetAttr().GetIno()), syscall.O_RDONLY) // the file outlives its ticket
+	must(t, err)
+	rotations.Add(1)
+
+	ticket := withMetadata(t, "dfs-proof-bin", &filepb.Proof{Tickets: [][]byte{open.GetTicket()}})
+	_, err = s.GetAttr(ticket, &filepb.InodeRequest{Ino: open.GetAttr().GetIno()})
+	must(t, err)
+	_, err = s.Release(ctx, &filepb.HandleRequest{Handle: &filepb.Handle{Client: id, Number: open.GetNumber()}})
+	must(t, err)
+	_, err = s.GetAttr(ticket, &filepb.InodeRequest{Ino: open.GetAttr().GetIno()})
+	wantKind(t, "an old ticket of a closed file", err, errors.KindStale)
 }
 
 func TestAnotherClientsStateIsUseless(t *testing.T) {

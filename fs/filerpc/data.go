@@ -130,6 +130,11 @@ func (s *Server) opened(ctx context.Context, wanted *filepb.Handle, h handle, e 
 	var n uint64
 	twice := false
 	if err == nil {
+		if c, ok := h.files.(*confined); ok && !h.dir {
+			g := c.grant(h.ino, rightsOf(h.flags))
+			h.grant = &g
+			s.tickets.count(g, 1)
+		}
 		n, twice, err = s.keep(ctx, wanted, h)
 	}
 	if h.h != 0 && (err != nil || twice) {
@@ -139,8 +144,8 @@ func (s *Server) opened(ctx context.Context, wanted *filepb.Handle, h handle, e 
 		return nil, err
 	}
 	out := &filepb.OpenResponse{Number: n}
-	if c, ok := h.files.(*confined); ok && !h.dir {
-		out.Ticket = c.ticket(h.ino, rightsOf(h.flags))
+	if h.grant != nil {
+		out.Ticket = s.tickets.sign(*h.grant)
 	}
 	if e != nil {
 		out.Attr = attrToWire(&e.Attr)

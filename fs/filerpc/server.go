@@ -85,6 +85,7 @@ type Server struct {
 	opt     Options
 	stop    chan struct{}
 	answers *answers.Memory
+	tickets tickets
 
 	openMu  sync.Mutex
 	fs      FileSystem
@@ -121,6 +122,7 @@ type handle struct {
 	dir   bool
 	// opener is who opened a file. With its KillPriv, writes clear the file's set-id bits.
 	opener *fs.Caller
+	grant  *grant // of its ticket; nil: it has none
 }
 
 // asWriter names the opener as the writer behind a change of content.
@@ -152,7 +154,8 @@ func NewServer(opt Options) *Server {
 		secret := []byte(rand.Text())
 		opt.Secret = func() []byte { return secret }
 	}
-	return &Server{opt: opt, holders: map[string]int{}, stop: make(chan struct{}), answers: answers.NewMemory(), clients: map[string]*client{}, locking: map[uint64][]*lockCall{}}
+	return &Server{opt: opt, tickets: tickets{secret: opt.Secret, open: map[grant]int{}},
+		holders: map[string]int{}, stop: make(chan struct{}), answers: answers.NewMemory(), clients: map[string]*client{}, locking: map[uint64][]*lockCall{}}
 }
 
 // Register adds the service to a gRPC server. The answers to Read take memory that is lent.
@@ -395,6 +398,9 @@ func (s *Server) release(open []*handle) {
 }
 
 func (s *Server) closeHandle(ctx context.Context, h *handle) error {
+	if h.grant != nil {
+		s.tickets.count(*h.grant, -1)
+	}
 	if h.dir {
 		return h.files.ReleaseDir(ctx, h.h)
 	}

@@ -2,9 +2,6 @@ package filerpc
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
-	"encoding/binary"
 	"strings"
 	"syscall"
 
@@ -22,37 +19,12 @@ import (
 const (
 	// proofKey is the metadata that carries a filepb.Proof.
 	proofKey = "dfs-proof-bin"
-	// ticketsMax bounds the tickets of one request that are verified.
-	ticketsMax = 8
 	// depthMax is the greatest number of directories between a confined client's root and a directory that it uses.
 	depthMax = 4096
 )
 
-// rights is a set of uses of a file.
-type rights uint8
-
-// The values are part of tickets, which nodes of different versions exchange.
-const (
-	mayUseAttrs rights = 1 // attributes, extended attributes and the target of a symbolic link
-	mayReadData rights = 2
-	mayEditData rights = 4
-	mayLink     rights = 8 // no ticket has this right
-)
-
-// rightsOf returns the rights that an open with these O_* flags needs, and that its ticket grants.
-func rightsOf(flags uint32) rights {
-	r := mayUseAttrs
-	if flags&syscall.O_ACCMODE != syscall.O_WRONLY {
-		r |= mayReadData
-	}
-	if flags&syscall.O_ACCMODE != syscall.O_RDONLY || flags&syscall.O_TRUNC != 0 {
-		r |= mayEditData
-	}
-	return r
-}
-
-// subtree decides, for one request, which inodes a client with a certificate may name. The node keeps no state for
-// that, so every node gives the same answer. An inode is admitted in one of three ways:
+// subtree decides, for one request, which inodes a client with a certificate may name. The request carries
+// all that is needed, so every node gives the same answer. An inode is admitted in one of three ways:
 //
 //   - A directory is admitted if its parent pointers lead to the subtree's root.
 //   - A file is admitted if the request gives a name of the file in such a directory.
@@ -61,13 +33,13 @@ func rightsOf(flags uint32) rights {
 // The client must be allowed to search each directory on the way. A guessed inode number therefore reaches no more than
 // a path would.
 type subtree struct {
-	files  fs.FileSystem
-	view   blockstore.View
-	id     pki.Identity
-	secret func() []byte
-	proof  *filepb.Proof
-	root   fs.Ino // 0 until findRoot has run
-	known  fs.Ino // an inode that is admitted without a proof; 0: none
+	files   fs.FileSystem
+	view    blockstore.View
+	id      pki.Identity
+	tickets *tickets
+	proof   *filepb.Proof
+	root    fs.Ino // 0 until findRoot has run
+	known   fs.Ino // an inode that is admitted without a proof; 0: none
 }
 
 // superuser makes the lookups that only follow the tree.
@@ -168,24 +140,11 @@ func (t *subtree) checkName(ctx context.Context, ino fs.Ino) error {
 	return err
 }
 
-// ticket returns the rights as one byte, followed by a MAC over the holder, the file and the rights.
-func (t *subtree) ticket(ino fs.Ino, r rights) []byte {
-	message := binary.LittleEndian.AppendUint64([]byte(holderOf(t.id)), uint64(t.view))
-	message = binary.LittleEndian.AppendUint64(message, uint64(ino))
-	mac := hmac.New(sha256.New, t.secret())
-	mac.Write(append(message, byte(r)))
-	return mac.Sum([]byte{byte(r)})
+func (t *subtree) hasTicket(ino fs.Ino, needs rights) bool {
+	return t.tickets.verify(t.proof.GetTickets(), t.grant(ino, needs))
 }
 
-func (t *subtree) hasTicket(ino fs.Ino, needs rights) bool {
-	tickets := t.proof.GetTickets()
-	for _, ticket := range tickets[:min(len(tickets), ticketsMax)] {
-		if len(ticket) > 0 && rights(ticket[0])&needs == needs && hmac.Equal(ticket, t.ticket(ino, rights(ticket[0]))) {
-			return true
-		}
-	}
-	return false
-}
+func (t *subtree) grant(ino fs.Ino, r rights) grant { return grant{holderOf(t.id), t.view, ino, r} }
 
 // shown returns the number by which the client knows an inode.
 func (t *subtree) shown(ino fs.Ino) fs.Ino {
