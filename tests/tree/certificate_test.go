@@ -1,0 +1,171 @@
+package tree
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"dfs/tests/harness"
+)
+
+// private is a cluster of one node with TLS. Each machine is a configuration directory below dir.
+type private struct {
+	t   *testing.T
+	dir string
+}
+
+func (p private) path(names ...string) string {
+	return filepath.Join(append([]string{p.dir}, names...)...)
+}
+
+// run runs a program in p.dir with the configuration of a machine, and returns its standard output.
+func (p private) run(machine, program string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir, cmd.Env = p.dir, append(os.Environ(), "DFS_CONFIG="+p.path(machine))
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("%s %q: %w: %s", program, args, err, &stderr)
+	}
+	return strings.TrimSpace(string(out)), err
+}
+
+func (p private) dfs(machine string, args ...string) string {
+	p.t.Helper()
+	out, err := p.run(machine, harness.Binary(p.t), args...)
+	must(p.t, err)
+	return out
+}
+
+func (p private) login(machine string, tokenFlags ...string) {
+	p.t.Helper()
+	p.dfs(machine, "login", p.dfs("node", append([]string{"token", "create"}, tokenFlags...)...))
+}
+
+// mount calls the helper as mount(8) does for the line "SOURCE DIR dfs config=MACHINE" of fstab.
+func (p private) mount(machine, source string) (dir string, err error) {
+	dir = p.path("mnt-" + machine)
+	must(p.t, os.MkdirAll(dir, 0o755))
+	options := "rw,_netdev,config=" + p.path(machine) + ",log=" + dir + ".log"
+	if _, err = p.run("no such machine", p.path("mount.dfs"), source, dir, "-o", options); err == nil {
+		p.t.Cleanup(func() { p.dfs(machine, "umount", "--lazy", dir) })
+	}
+	return dir, err
+}
+
+func startPrivate(t *testing.T) private {
+	p := private{t, t.TempDir()}
+	must(t, os.Symlink(harness.Binary(t), p.path("mount.dfs")))
+	p.dfs("node", "init", "--no-start", "--data", p.path("data"), "--listen", harness.FreeAddress(t))
+	node := harness.StartProcess(t, p.path("node.log"), harness.Binary(t), "server", "--config", p.path("node"))
+	t.Cleanup(node.Kill)
+	return p
+}
+
+func TestCertificates(t *testing.T) {
+	p := startPrivate(t)
+	whole, err := p.mount("node", "none")
+	must(t, err)
+	write(t, whole+"/secret", "secret")
+	p.dfs("node", "snapshot", "create", "before")
+	must(t, os.MkdirAll(whole+"/users/ann/dir", 0o755))
+	must(t, os.Chown(whole+"/users/ann", 1000, 100))
+	write(t, whole+"/users/ann/dir/f", "old")
+	p.dfs("node", "snapshot", "create", "after")
+	limits := []string{"--role", "client", "--uid", "1000", "--gid", "100", "--subtree", "/users/ann"}
+	p.login("ann", limits...)
+
+	t.Run("read-only subdirectory", func(t *testing.T) {
+		p.login("reader", append(limits, "--read-only")...)
+		dir, err := p.mount("reader", "none:/dir")
+		must(t, err)
+		wantContent(t, dir+"/f", "old")
+		wantContent(t, dir+"/.dfs/snapshots/after/f", "old")
+		wantError(t, "a write", os.WriteFile(dir+"/g", nil, 0o644), syscall.EROFS)
+	})
+	t.Run("subtree", func(t *testing.T) {
+		dir, err := p.mount("ann", "none")
+		must(t, err)
+		useSubtree(t, dir, whole)
+	})
+	t.Run("refusals", func(t *testing.T) {
+		p.login("lost", "--role", "client", "--uid", "1000", "--gid", "100", "--subtree", "/missing")
+		p.login("monitor", "--role", "monitor")
+		for machine, message := range map[string]string{"lost": `"/missing", which is not a directory`, "monitor": "no access to files"} {
+			if _, err := p.mount(machine, "none"); err == nil || !strings.Contains(err.Error(), message) {
+				t.Errorf("%s: %v", machine, err)
+			}
+		}
+	})
+	t.Run("outside program", func(t *testing.T) {
+		out, err := p.run("ann", buildOutside(t))
+		must(t, err)
+		wantContent(t, whole+"/users/ann/hello.txt", out)
+	})
+}
+
+func useSubtree(t *testing.T, dir, whole string) {
+	wantNames(t, dir, "dir")
+	wantNames(t, dir+"/.dfs/snapshots", "after")
+	wantNames(t, dir+"/.dfs/snapshots/after", "dir")
+	wantContent(t, dir+"/.dfs/snapshots/after/dir/f", "old")
+	wantError(t, "a write to root's file", os.WriteFile(dir+"/dir/f", nil, 0o644), os.ErrPermission)
+
+	f, err := os.Create(dir + "/mine")
+	must(t, err)
+	defer func() { must(t, f.Close()) }()
+	var st syscall.Stat_t
+	must(t, syscall.Stat(whole+"/users/ann/mine", &st))
+	if st.Uid != 1000 || st.Gid != 100 {
+		t.Errorf("the client's file belongs to %d:%d", st.Uid, st.Gid)
+	}
+	must(t, os.Link(dir+"/mine", dir+"/twin"))
+	must(t, os.Remove(dir+"/twin"))
+	must(t, os.Remove(dir+"/mine"))
+	must(t, f.Truncate(5))
+
+	inside, err := os.OpenRoot(dir + "/dir")
+	must(t, err)
+	defer func() { must(t, inside.Close()) }()
+	must(t, os.Rename(whole+"/users/ann/dir", whole+"/taken"))
+	_, err = inside.ReadFile("f")
+	wantError(t, "a file in a directory that was moved out", err, syscall.ESTALE)
+}
+
+// buildOutside follows docs/library.md in a new module, and returns the program.
+func buildOutside(t *testing.T) string {
+	clone, err := filepath.Abs("../..")
+	must(t, err)
+	page, err := os.ReadFile(clone + "/docs/library.md")
+	must(t, err)
+	edits := regexp.MustCompile(`(?m)^    go (mod edit .*)$`).FindAllStringSubmatch(string(page), -1)
+	program := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(string(page))
+	if len(edits) != 2 || program == nil {
+		t.Fatalf("the page has %d lines with go mod edit, and the program %q", len(edits), program)
+	}
+	dir := t.TempDir()
+	write(t, dir+"/main.go", program[1])
+	must(t, harness.CopyFile(clone+"/go.sum", dir+"/go.sum")) // with it, and with -mod=mod for go mod tidy, no network is needed
+	for _, line := range []string{"mod init example.com/outside", edits[0][1], edits[1][1], "build -mod=mod -o outside"} {
+		args := strings.Fields(line)
+		for i := range args {
+			args[i] = strings.Replace(args[i], "/path/to/clone", clone, 1)
+		}
+		cmd := exec.Command("go", args...)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOPROXY=off", "GOWORK=off")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("go %s: %v\n%s", line, err, out)
+		}
+	}
+	return dir + "/outside"
+}
