@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -66,20 +67,29 @@ func newHome(t *testing.T) *home {
 	return h
 }
 
+// identified gives the caller of ctx a certificate, and keeps its address.
+func identified(ctx context.Context, id pki.Identity) context.Context {
+	from, _ := peer.FromContext(ctx)
+	ctx = access.WithCaller(ctx, pki.Peer{Identity: id})
+	certified, _ := peer.FromContext(ctx)
+	certified.Addr = from.Addr
+	return ctx
+}
+
 type identifiedStream struct {
 	grpc.ServerStream
 	id pki.Identity
 }
 
 func (s identifiedStream) Context() context.Context {
-	return access.WithCaller(s.ServerStream.Context(), pki.Peer{Identity: s.id})
+	return identified(s.ServerStream.Context(), s.id)
 }
 
 // listen serves rpc on a port on which every caller has the certificate id.
 func listen(t *testing.T, rpc *filerpc.Server, id pki.Identity) (addr string, stop func()) {
 	g := grpc.NewServer(append(cluster.ServerOptions(nil),
 		grpc.ChainUnaryInterceptor(func(ctx context.Context, r any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-			return next(access.WithCaller(ctx, pki.Peer{Identity: id}), r)
+			return next(identified(ctx, id), r)
 		}),
 		grpc.ChainStreamInterceptor(func(srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 			return next(srv, identifiedStream{s, id})
