@@ -16,7 +16,7 @@ import (
 func Example() {
 	client, err := posixclient.Dial(context.Background(), addrs, posixclient.Options{})
 	check(err)
-	defer client.Close()
+	defer func() { check(client.Close()) }()
 
 	check(client.WriteFile("/hello.txt", []byte("durable on a majority"), 0o644))
 	text, err := client.ReadFile("/hello.txt")
@@ -34,7 +34,7 @@ func Example() {
 func ExampleClient_Rename() {
 	client, err := posixclient.Dial(context.Background(), addrs, posixclient.Options{})
 	check(err)
-	defer client.Close()
+	defer func() { check(client.Close()) }()
 
 	check(client.WriteFile("/settings.new", []byte("version 2"), 0o644))
 	check(client.Rename("/settings.new", "/settings"))
@@ -47,7 +47,7 @@ func ExampleClient_Rename() {
 func ExampleClient_Setxattr() {
 	client, err := posixclient.Dial(context.Background(), addrs, posixclient.Options{})
 	check(err)
-	defer client.Close()
+	defer func() { check(client.Close()) }()
 
 	check(client.WriteFile("/photo.jpg", nil, 0o644))
 	check(client.Setxattr("/photo.jpg", "user.place", []byte("Lisbon"), 0))
@@ -60,7 +60,7 @@ func ExampleClient_Setxattr() {
 func ExampleClient_FS() {
 	client, err := posixclient.Dial(context.Background(), addrs, posixclient.Options{})
 	check(err)
-	defer client.Close()
+	defer func() { check(client.Close()) }()
 
 	check(client.MkdirAll("/site/docs", 0o755))
 	check(client.WriteFile("/site/docs/index.html", nil, 0o644))
@@ -78,7 +78,7 @@ func ExampleClient_FS() {
 func ExampleFile_Flock() {
 	client, err := posixclient.Dial(context.Background(), addrs, posixclient.Options{})
 	check(err)
-	defer client.Close()
+	defer func() { check(client.Close()) }()
 
 	first, err := client.Open("/job.lock", os.O_RDWR|os.O_CREATE, 0o644)
 	check(err)
@@ -86,7 +86,7 @@ func ExampleFile_Flock() {
 
 	second, err := client.Open("/job.lock", os.O_RDWR, 0)
 	check(err)
-	defer second.Close()
+	defer func() { check(second.Close()) }()
 	fmt.Println(second.Flock(syscall.LOCK_EX | syscall.LOCK_NB))
 
 	check(first.Close())
