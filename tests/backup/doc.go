@@ -1,0 +1,2 @@
+// Package backup holds black-box tests of backup, restore and repair with real dfs processes.
+package backup

@@ -1,0 +1,170 @@
+package backup
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"dfs/tests/harness"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantText(t *testing.T, got, want string) {
+	t.Helper()
+	if !strings.Contains(got, want) {
+		t.Fatalf("no %q in:\n%s", want, got)
+	}
+}
+
+func wantFailure(t *testing.T, c *harness.Cluster, want string, args ...string) {
+	t.Helper()
+	out, err := c.Try(args...)
+	if err == nil {
+		t.Fatalf("dfs %v succeeded:\n%s", args, out)
+	}
+	wantText(t, out+err.Error(), want)
+}
+
+// command prepares a dfs process whose input or output the test connects.
+func command(t *testing.T, c *harness.Cluster, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(t.Context(), harness.Binary(t), args...)
+	cmd.Env = append(os.Environ(), "DFS_CLUSTER="+c.Addresses())
+	return cmd
+}
+
+type backupReport struct {
+	File     string `json:"file"`
+	Full     bool   `json:"full"`
+	Read     int64  `json:"bytes_read"`
+	Written  int64  `json:"bytes_written"`
+	Snapshot string `json:"snapshot"`
+}
+
+func backUp(t *testing.T, c *harness.Cluster, args ...string) (r backupReport) {
+	t.Helper()
+	must(t, json.Unmarshal([]byte(c.Run(append([]string{"backup", "--json"}, args...)...)), &r))
+	return r
+}
+
+// work fills a directory of each mount, without syncing the small files.
+func work(t *testing.T, mounts []*harness.Mount) {
+	for i, m := range mounts {
+		dir := m.Path(fmt.Sprint("user", i))
+		must(t, os.MkdirAll(dir+"/notes", 0o755))
+		harness.WriteRandom(t, dir+"/data", dir, 1, 4<<20)
+		for k := range 30 {
+			must(t, os.WriteFile(fmt.Sprint(dir, "/notes/", k), bytes.Repeat([]byte{byte(i + k)}, 300*k), 0o644))
+		}
+	}
+}
+
+func undelete(t *testing.T, c *harness.Cluster, mounts []*harness.Mount) {
+	c.Run("snapshot", "create", "before")
+	want := harness.Hashes(t, mounts[0].Dir)
+	must(t, os.RemoveAll(mounts[1].Path("user2")))
+	must(t, os.WriteFile(mounts[2].Path("odd\x1b[2J\n\xff"), nil, 0o644))
+	diff := c.Run("snapshot", "diff", "before")
+	wantText(t, diff, "+ /odd\\x1b[2J\\n\\xff\n- /user2/\n- /user2/data\n")
+	var rows []struct {
+		Change, Type string
+		Exact        []byte `json:"path_base64"`
+	}
+	must(t, json.Unmarshal([]byte(c.Run("snapshot", "diff", "--json", "before")), &rows))
+	if len(rows) != 34 || string(rows[0].Exact) != "/odd\x1b[2J\n\xff" || rows[1].Change != "removed" || rows[1].Type != "directory" {
+		t.Fatalf("the diff has %d rows: %+v", len(rows), rows)
+	}
+	must(t, os.Remove(mounts[2].Path("odd\x1b[2J\n\xff")))
+	if out, err := exec.Command("cp", "-a", mounts[0].Path(".dfs/snapshots/before/user2"), mounts[0].Dir).CombinedOutput(); err != nil {
+		t.Fatalf("cp: %v: %s", err, out)
+	}
+	harness.SameTree(t, "after the copy", want, harness.Hashes(t, mounts[2].Dir))
+}
+
+func TestStory(t *testing.T) {
+	t.Parallel()
+	old := harness.Start(t, harness.Options{})
+	mounts := []*harness.Mount{old.Mount(), old.Mount(), old.Mount()}
+	work(t, mounts)
+	undelete(t, old, mounts)
+
+	dir, key := filepath.Join(t.TempDir(), "backups"), filepath.Join(t.TempDir(), "key")
+	recipient := strings.TrimSpace(old.Run("backup", "keygen", key))
+	full := backUp(t, old, "-r", recipient, dir)
+	first := harness.Hashes(t, mounts[0].Dir)
+	f, err := os.OpenFile(mounts[1].Path("user0/data"), os.O_WRONLY, 0)
+	must(t, err)
+	_, err = f.WriteAt(bytes.Repeat([]byte("edit"), 30<<10), 1<<20)
+	must(t, err)
+	second := backUp(t, old, "-r", recipient, dir)
+	must(t, f.Close())
+	must(t, os.RemoveAll(mounts[2].Path("user1/notes")))
+	must(t, os.Rename(mounts[0].Path("user2"), mounts[0].Path("renamed")))
+	third := backUp(t, old, "-r", recipient, dir)
+	if !full.Full || second.Full || third.Full || second.Read*100 > full.Read*3 || full.Written < 12<<20 {
+		t.Fatalf("backups %+v, %+v, %+v", full, second, third)
+	}
+	if list := old.Run("snapshot", "ls"); strings.Count(list, "\n") != 3 || !strings.Contains(list, third.Snapshot) {
+		t.Errorf("snapshots:\n%s", list)
+	}
+	want := harness.Hashes(t, mounts[0].Dir)
+	wantFailure(t, old, "the cluster is not empty", "restore", "-i", key, dir)
+	for _, m := range mounts {
+		m.Unmount()
+	}
+	for _, n := range append([]*harness.Node(nil), old.Nodes...) {
+		old.Forget(n)
+		must(t, os.RemoveAll(n.Data))
+	}
+
+	fresh := harness.Start(t, harness.Options{})
+	wantText(t, fresh.Run("backup", "verify", "-i", key, dir), "000003.dfsb: the incremental backup of snapshot "+third.Snapshot+" is intact")
+	out := filepath.Join(t.TempDir(), "out")
+	fresh.Run("backup", "extract", "-i", key, "--at", "1", dir, "/", out)
+	harness.SameTree(t, "extracted from the first backup", first, harness.Hashes(t, out))
+	interruptRestore(t, fresh, key, full.File)
+	fresh.Run("restore", "-i", key, dir)
+	wantText(t, fresh.Run("ls", "/"), "renamed")
+	restored := fresh.Mount()
+	harness.SameTree(t, "restored", want, harness.Hashes(t, restored.Dir))
+	must(t, os.WriteFile(restored.Path("new"), []byte("new"), 0o644))
+	fresh.Check()
+}
+
+// interruptRestore lets a node's file service make and cache a file system, then feeds a restore half a backup.
+func interruptRestore(t *testing.T, c *harness.Cluster, key, file string) {
+	c.Run("ls", "/")
+	whole, err := os.ReadFile(file)
+	must(t, err)
+	restore := command(t, c, "restore", "-i", key, "-")
+	var messages bytes.Buffer
+	restore.Stderr = &messages
+	pipe, err := restore.StdinPipe()
+	must(t, err)
+	must(t, restore.Start())
+	_, err = pipe.Write(whole[:len(whole)/2])
+	must(t, err)
+	harness.Eventually(t, time.Minute, "the restore to begin", func() bool {
+		out, _ := c.Try("fsck") // fails while the restore is unfinished
+		return strings.Contains(out, "unfinished restore")
+	})
+	must(t, pipe.Close())
+	if restore.Wait() == nil {
+		t.Fatal("half a backup was restored")
+	}
+	wantText(t, messages.String(), "truncated")
+	wantFailure(t, c, "unfinished restore", "mount", c.Addresses(), t.TempDir())
+}
