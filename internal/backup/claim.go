@@ -2,12 +2,14 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"math"
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/backup/archive"
 	"dfs/internal/errors"
+	"dfs/internal/maintenance"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -120,8 +122,10 @@ func (l *loader) checkEmpty(ctx context.Context, minIndex uint64) error {
 		block += blockstore.ChunkBlocks
 	}
 	snapshots, err := listSnapshots(ctx, l.Reader)
-	if err == nil && len(snapshots) > 0 {
-		return notEmpty("it has snapshots")
+	for _, s := range snapshots {
+		if !maintenance.IsTemporary(s.Name) {
+			return notEmpty(fmt.Sprintf("it has snapshots, such as %q", s.Name))
+		}
 	}
 	return err
 }

@@ -102,6 +102,7 @@ func TestRestoredClusterGivesOutNewInodesAndFreesOrphans(t *testing.T) {
 	early := fresh.mount()
 	early.openFile("session")
 	early.unlink("session")
+	must(t, fresh.create(ctx, "temporary-fsck-w7"))
 	must(t, fresh.restore(FromChain(chainAt(t, dir, ""))))
 	fresh.wantBlocks(w.copies[1])
 	if early.Live() {

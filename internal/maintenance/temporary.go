@@ -19,6 +19,9 @@ var temporaryName = regexp.MustCompile(`^temporary-[a-z]+-w([1-9][0-9]{0,17})$`)
 
 const abandonedPoll = time.Second
 
+// IsTemporary reports whether the snapshot with this name ends with its command.
+func IsTemporary(name string) bool { return temporaryName.MatchString(name) }
+
 // Snapshots creates and removes snapshots by name.
 type Snapshots struct {
 	Create func(ctx context.Context, name string) error
