@@ -239,7 +239,11 @@ func (r *run) whyNotBase(e *Entry, h archive.Header) string {
 }
 
 func (r *run) complete(ctx context.Context, number int, h archive.Header, p *partial, w *archive.Writer) (err error) {
-	if err := r.dump(ctx, h, w); err != nil {
+	if err := r.dump(ctx, h, w); errors.Is(err, errors.KindTimeout) {
+		// A block without a good copy also ends here, and stays in this snapshot even after the file is replaced.
+		return errors.New(errors.KindTimeout,
+			"%w. The same command continues this backup; to start afresh instead, remove snapshot %q", err, h.Name)
+	} else if err != nil {
 		return err
 	}
 	r.result.Number = number
