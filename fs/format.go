@@ -15,9 +15,15 @@ import (
 
 // format makes the superblock and the root directory, in one record, if the store
 // holds no file system; the lock of the root's inode guards it. A store of another or newer format is refused.
-func (ss *session) format(ctx context.Context) error {
+func (ss *session) format(ctx context.Context) (err error) {
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
+	defer func() {
+		// A refused session is abandoned. The running restore needs this lock, and would wait for the session's lease.
+		if errors.Is(err, errors.KindBusy) {
+			_ = ss.be.Clerk.GiveBack(bctx, lockserver.LockID(layout.RootIno))
+		}
+	}()
 	if err := ss.checkFormat(bctx); !errors.Is(err, errors.KindNotExist) {
 		return err
 	}

@@ -286,6 +286,9 @@ func (w *world) tryMount() (*mount, error) {
 	m := &mount{Server: server, session: w.open(server), t: w.t}
 	w.t.Cleanup(func() { _ = server.Close(ctx) })
 	if err := server.Attach(ctx, fs.Backend{Store: m.store, Clerk: m.clerk, Log: m.log}); err != nil {
+		if m.clerk.Held(lockserver.LockID(layout.RootIno)) != lockserver.None {
+			w.t.Error("a refused mount keeps the root's lock, so the restore would wait for its lease")
+		}
 		m.clerk.End(err)
 		return nil, err
 	}
