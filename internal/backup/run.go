@@ -149,7 +149,11 @@ func (r *run) resume(ctx context.Context, e *Entry) error {
 	}
 	r.result.Resumed = true
 	r.options.Full = false // the resumed backup is the full one
-	return r.complete(ctx, e.Number, reader.Header, p, w)
+	if err := r.complete(ctx, e.Number, reader.Header, p, w); err != nil {
+		return err
+	}
+	r.options.notice("backup %d is complete", e.Number)
+	return nil
 }
 
 func (r *run) whyNotResume(number int, h archive.Header) string {
