@@ -16,12 +16,12 @@ import (
 
 // TestMounts shares one cluster and its four mounts among the tests of live sharing.
 func TestMounts(t *testing.T) {
-	c := harness.Start(t, harness.Options{Args: []string{"--allow-ids", "all"}})
+	c := harness.Start(t, harness.Options{Nodes: nodeCount(), Args: []string{"--allow-ids", "all"}})
 	c.WaitReady()
 	var dirs []string
 	var mounts []*harness.Mount
 	for range 4 {
-		m := c.Mount()
+		m := c.Mount(steadyLease()...)
 		mounts = append(mounts, m)
 		dirs = append(dirs, m.Dir)
 	}
@@ -41,7 +41,7 @@ func TestMounts(t *testing.T) {
 	w.run(t, "mappedend", 0.005, 3*time.Minute, testMappedEnd)
 	w.run(t, "hammer", 0.1, 3*time.Minute, testHammer)
 	w.run(t, "crossed", 0.1, 3*time.Minute, testCrossed)
-	runs := fsxRuns{changing: 1000, staying: 19_000, part: 0.15}.asked()
+	runs := fsxRuns{changing: 1000 / shorter(), staying: 19_000 / shorter(), part: 0.15}.asked()
 	w.run(t, "fsx", runs.part, runs.limit(), runs.test)
 	w.run(t, "tmpfs", 0.01, 3*time.Minute, testMountBelow)
 	w.run(t, "signals", 0.01, 3*time.Minute, testSignals)
@@ -131,7 +131,32 @@ func rounds(n int) int {
 	if soak.Time() > 0 {
 		return longer * n
 	}
-	return n
+	return max(1, n/shorter())
+}
+
+// shorter is the factor by which -short reduces the rounds and cases of a test, so that it can run under emulation.
+func shorter() int {
+	if testing.Short() {
+		return 12
+	}
+	return 1
+}
+
+// nodeCount is the size of a cluster in which no node fails.
+func nodeCount() int {
+	if testing.Short() {
+		return 1
+	}
+	return 3
+}
+
+// steadyLease returns the flags of a mount that must not lose its session. An emulated machine can stall for longer
+// than the default lease.
+func steadyLease() []string {
+	if testing.Short() {
+		return []string{"--lease", "2m"}
+	}
+	return nil
 }
 
 // drawnSeed is the seed of a test's random choices, and is told.

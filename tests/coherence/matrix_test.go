@@ -385,6 +385,8 @@ func (w *world) testMatrix(t *testing.T, dirs []string) {
 	m := &matrix{steps: &w.steps, dirs: dirs[:2], thin: -1, rounds: 2, every: 1}
 	if soak.Time() > 0 {
 		m.rounds, m.every = 1, 4 // as often as there is time for
+	} else if testing.Short() {
+		m.rounds, m.every = 1, shorter()
 	}
 	m.run(t)
 	for _, ch := range allChanges() {
@@ -396,7 +398,7 @@ func (w *world) testMatrix(t *testing.T, dirs []string) {
 
 // testThinMatrix has a thin mount, the second, change what an ordinary one sees, and the other way round.
 func (w *world) testThinMatrix(t *testing.T, dirs []string) {
-	(&matrix{steps: &w.steps, dirs: dirs, thin: 1, rounds: 1, every: 8}).run(t)
+	(&matrix{steps: &w.steps, dirs: dirs, thin: 1, rounds: 1, every: max(8, 2*shorter())}).run(t)
 }
 
 func allChanges() []change { return append(changes[:len(changes):len(changes)], lockChanges...) }

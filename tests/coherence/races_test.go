@@ -20,11 +20,11 @@ import (
 // TestRaces has tasks on two mounts make, move, exchange and remove the same few names of files and directories at the same time, and looks for
 // an order of all they did that explains every answer, as a local file system would have given it.
 func TestRaces(t *testing.T) {
-	c := harness.Start(t, harness.Options{})
+	c := harness.Start(t, harness.Options{Nodes: nodeCount()})
 	c.WaitReady()
 	w := &world{}
 	for range 2 {
-		m := c.Mount()
+		m := c.Mount(steadyLease()...)
 		w.mounts, w.dirs = append(w.mounts, m), append(w.dirs, m.Dir)
 	}
 	w.run(t, "races", 1, 3*time.Minute, testRaces)

@@ -62,9 +62,13 @@ func racingPairs() (pairs []*racingPair) {
 
 func (w *world) testRacingMatrix(t *testing.T, dirs []string) {
 	seed, pairs := drawnSeed(t), racingPairs()
+	draw := rand.New(rand.NewSource(seed))
 	slots := make(chan struct{}, racingParallel)
 	var wg sync.WaitGroup
 	for i, p := range pairs {
+		if draw.Intn(shorter()) != 0 {
+			continue
+		}
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
@@ -99,7 +103,7 @@ func (p *racingPair) run(t *testing.T, writerDir, readerDir string, seed int64) 
 	}
 	wg.Go(func() { p.write(t, w, rand.New(rand.NewSource(seed))) })
 	pace := rand.New(rand.NewSource(-seed))
-	for range rounds(racingLooks) {
+	for range max(racingLooks, rounds(racingLooks)) {
 		p.observe(t, r)
 		time.Sleep(time.Duration(pace.Intn(2)*pace.Intn(6000)) * time.Microsecond)
 	}
