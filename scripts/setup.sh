@@ -78,7 +78,7 @@ if [ "$purpose" = test ]; then
 	need setfattr attr
 	need mkfs.ext4 e2fsprogs
 	need make make
-	need man man-db
+	need groff groff-base
 	need systemd-analyze systemd
 fi
 if [ "$purpose" = deb ] || [ "$purpose" = test ] || [ "$purpose" = vm ]; then

@@ -17,9 +17,12 @@ func newVersionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "print the version", Args: noArgs, Example: "  dfs version",
 		RunE: func(c *cobra.Command, _ []string) error {
-			source := buildSource()
-			_, err := fmt.Fprintf(c.OutOrStdout(), "dfs %s %s %s/%s\n",
-				strings.TrimSpace(source.Version+" "+source.Commit), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			source, note := buildSource(), ""
+			if source.Version == "unknown" {
+				note = " (built without git's data; make in a clone records the version)"
+			}
+			_, err := fmt.Fprintf(c.OutOrStdout(), "dfs %s %s %s/%s%s\n",
+				strings.TrimSpace(source.Version+" "+source.Commit), runtime.Version(), runtime.GOOS, runtime.GOARCH, note)
 			return err
 		},
 	}

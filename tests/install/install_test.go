@@ -1,0 +1,197 @@
+package install
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"dfs/internal/mounting"
+	"dfs/internal/systemd"
+)
+
+// maker runs make with a binary of its own. Without -trimpath the build finds the other tests' packages in the cache.
+type maker struct{ binary string }
+
+func (m maker) words(args ...string) []string {
+	return append([]string{"make", "BIN=" + m.binary, "BUILDFLAGS="}, args...)
+}
+
+func (m maker) make(t *testing.T, args ...string) string {
+	t.Helper()
+	return run(t, checkout, m.words(args...)...)
+}
+
+func TestInstall(t *testing.T) {
+	m := maker{t.TempDir() + "/dfs"}
+	t.Run("staged", m.testStaged)
+	t.Run("prefix", m.testPrefix)
+	t.Run("package", m.testPackage)
+}
+
+// layout says where an installation puts its files.
+type layout struct{ prefix, helpers, helperTarget, zsh, manSuffix string }
+
+// files lists what an installation holds, in the form of listTree.
+func (l layout) files(t *testing.T, binary string) map[string]string {
+	want := map[string]string{l.prefix + "/bin/dfs": "-rwxr-xr-x"}
+	for _, name := range slices.Concat(mounting.MountHelpers, mounting.UmountHelpers) {
+		want[l.helpers+"/"+name] = "-> " + l.helperTarget
+	}
+	plain := []string{"lib/systemd/system/" + systemd.Unit, "lib/systemd/system/dfs-mount@.service", "lib/sysusers.d/dfs.conf",
+		"share/bash-completion/completions/dfs", "share/fish/vendor_completions.d/dfs.fish", "share/zsh/" + l.zsh + "/_dfs",
+		"share/man/man8/mount.dfs.8" + l.manSuffix, "share/man/man8/umount.dfs.8" + l.manSuffix}
+	for _, page := range commandPages(t, binary) {
+		plain = append(plain, "share/man/man1/"+page+".1"+l.manSuffix)
+	}
+	for _, path := range plain {
+		want[l.prefix+"/"+path] = "-rw-r--r--"
+	}
+	return want
+}
+
+// commandPages returns the page names of a command and of all those that the shell's completion offers below it.
+func commandPages(t *testing.T, binary string, command ...string) []string {
+	pages := []string{strings.Join(append([]string{"dfs"}, command...), "-")}
+	for line := range strings.Lines(run(t, "/", slices.Concat([]string{binary, "__complete"}, command, []string{""})...)) {
+		if name, _, described := strings.Cut(line, "\t"); described && name != "help" && name[0] != '-' {
+			pages = append(pages, commandPages(t, binary, append(slices.Clone(command), name)...)...)
+		}
+	}
+	return pages
+}
+
+func compareTrees(t *testing.T, got, want map[string]string) {
+	t.Helper()
+	all := maps.Clone(got)
+	maps.Copy(all, want)
+	for path := range all {
+		if got[path] != want[path] {
+			t.Errorf("%s is %q, want %q", path, got[path], want[path])
+		}
+	}
+}
+
+func (m maker) testStaged(t *testing.T) {
+	stage := t.TempDir() + "/with space"
+	foreign := map[string]string{"/usr/local/share/man/man1/dfs-other-program.1": "-rw-r--r--"}
+	for path := range foreign {
+		write(t, stage+path, ".TH OTHER 1\n")
+		check(t, os.Chmod(stage+path, 0o644))
+	}
+	m.make(t, "install", "DESTDIR="+stage)
+	want := layout{"/usr/local", "/sbin", "/usr/local/bin/dfs", "site-functions", ""}.files(t, m.binary)
+	maps.Copy(want, foreign)
+	compareTrees(t, listTree(t, stage), want)
+
+	unit := read(t, stage+"/usr/local/lib/systemd/system/"+systemd.Unit)
+	for _, line := range []string{"ExecStart=/usr/local/bin/dfs server --config " + systemd.ConfigDir, "User=" + systemd.User,
+		"ReadWritePaths=" + systemd.CredentialsDir, "StateDirectory=" + strings.TrimPrefix(systemd.DataDir, "/var/lib/")} {
+		if !strings.Contains(unit, "\n"+line+"\n") {
+			t.Errorf("the node's unit lacks the line %s", line)
+		}
+	}
+
+	m.make(t, "uninstall", "DESTDIR="+stage)
+	compareTrees(t, listTree(t, stage), foreign)
+
+	if out, err := try(checkout, m.words("uninstall", "PREFIX=relative")...); err == nil || !strings.Contains(out, "absolute") {
+		t.Errorf("a relative PREFIX: %v\n%s", err, out)
+	}
+}
+
+func (m maker) testPrefix(t *testing.T) {
+	prefix := t.TempDir()
+	if out := m.make(t, "install", "PREFIX="+prefix); !strings.Contains(out, "install-helpers") {
+		t.Errorf("mount(8) will not find these helpers, but make says only: %s", out)
+	}
+	checkManPages(t, prefix+"/share/man")
+	checkUnits(t, prefix+"/lib/systemd/system")
+	run(t, "/", "bash", "-c", `. "$0" && complete -p dfs`, prefix+"/share/bash-completion/completions/dfs")
+	runDev(t, prefix+"/bin/dfs", func() { m.make(t, "install", "PREFIX="+prefix) })
+}
+
+func checkManPages(t *testing.T, dir string) {
+	pages, err := filepath.Glob(dir + "/man?/*")
+	check(t, err)
+	if warnings := run(t, "/", append([]string{"groff", "-man", "-Tutf8", "-ww", "-z"}, pages...)...); warnings != "" {
+		t.Errorf("groff warns:\n%s", warnings)
+	}
+	page := run(t, "/", "groff", "-man", "-Tutf8", "-P-cbou", dir+"/man1/dfs-umount.1")
+	for _, text := range []string{"dfs-umount - flush", "dfs umount DIR", "--wait duration", "dfs umount --wait 10s /mnt/dfs"} {
+		if !strings.Contains(page, text) {
+			t.Errorf("the page lacks %q:\n%s", text, page)
+		}
+	}
+}
+
+func checkUnits(t *testing.T, dir string) {
+	node, mount := dir+"/"+systemd.Unit, dir+"/dfs-mount@mnt-dfs.service"
+	// systemd-analyze also reports on the machine's own units, and succeeds despite an unknown key.
+	if out := run(t, "/", "systemd-analyze", "verify", "--man=no", node, mount); strings.Contains(out, "dfs") {
+		t.Errorf("systemd-analyze verify:\n%s", out)
+	}
+}
+
+// runDev runs `dfs dev` outside the checkout, and calls upgrade while a file is open in the mount.
+func runDev(t *testing.T, binary string, upgrade func()) {
+	dir := t.TempDir()
+	if got, want := run(t, dir, binary, "--version"), "dfs version "+run(t, checkout, "packaging/version.sh"); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	defer run(t, dir, binary, "dev", "stop", "--data", "data")
+	run(t, dir, binary, "dev", "--background", "--nodes", "1", "--data", "data", "mnt")
+	file, err := os.Create(dir + "/mnt/file")
+	check(t, err)
+	defer file.Close()
+	upgrade()
+	_, err = file.WriteString("written")
+	check(t, err)
+	check(t, file.Sync())
+	if got := read(t, file.Name()); got != "written" {
+		t.Errorf("read %q", got)
+	}
+}
+
+func (m maker) testPackage(t *testing.T) {
+	dist, unpacked, root := t.TempDir(), t.TempDir(), t.TempDir()
+	m.make(t, "deb", "ARCHS="+runtime.GOARCH, "DIST="+dist, "DEB_COMPRESSION=none")
+	deb := dist + "/dfs_" + run(t, checkout, "packaging/version.sh", "debian") + "_" + runtime.GOARCH + ".deb"
+	run(t, "/", "dpkg-deb", "--extract", deb, unpacked)
+	want := layout{"/usr", "/usr/sbin", "../bin/dfs", "vendor-completions", ".gz"}.files(t, m.binary)
+	want["/usr/share/doc/dfs/copyright"], want["/usr/share/doc/dfs/changelog.gz"] = "-rw-r--r--", "-rw-r--r--"
+	compareTrees(t, listTree(t, unpacked), want)
+
+	// The maintainer scripts get root in DPKG_ROOT, and then leave this machine's users and services alone.
+	write(t, root+"/var/lib/dpkg/status", "")
+	write(t, root+"/etc/passwd", "")
+	dpkg := func(args ...string) {
+		run(t, "/", append([]string{"dpkg", "--root", root, "--log", root + "/log", "--force-depends",
+			"--force-script-chrootless"}, args...)...)
+	}
+	dpkg("--install", deb)
+	if passwd := read(t, root+"/etc/passwd"); !strings.HasPrefix(passwd, systemd.User+":") {
+		t.Errorf("the service's user is missing in %q", passwd)
+	}
+	runDev(t, root+"/usr/bin/dfs", func() { dpkg("--install", deb) })
+
+	kept := []string{systemd.ConfigDir + "/dfs.yaml", systemd.CredentialsDir + "/key", systemd.DataDir + "/node.json"}
+	for _, path := range kept {
+		write(t, root+path, "kept")
+	}
+	dpkg("--purge", "dfs")
+	left := listTree(t, root)
+	for _, path := range kept {
+		if left[path] == "" {
+			t.Errorf("the purge removed %s", path)
+		}
+	}
+	for path := range want {
+		if left[path] != "" {
+			t.Errorf("the purge left %s", path)
+		}
+	}
+}

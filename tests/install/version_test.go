@@ -1,0 +1,70 @@
+package install
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+const versionProgram = `package main
+
+import "dfs/internal/version"
+
+func main() { print(version.Current()) }
+`
+
+// TestVersion builds a small program from the files that decide the version, in a repository of its own.
+func TestVersion(t *testing.T) {
+	repo := t.TempDir()
+	run(t, checkout, "cp", "-r", "--parents", ".gitattributes", "packaging/version.sh", "internal/version",
+		"internal/buildinfo", repo)
+	write(t, repo+"/go.mod", "module dfs\n\ngo 1.26.0\n")
+	write(t, repo+"/main.go", versionProgram)
+	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+	t.Setenv("GOFLAGS", "-buildvcs=auto") // the default, which a machine may have changed
+	git := func(args ...string) string {
+		return run(t, repo, append([]string{"git", "-c", "user.name=test", "-c", "user.email=test@localhost"}, args...)...)
+	}
+	commit := func(date string) string {
+		t.Setenv("GIT_COMMITTER_DATE", date)
+		git("commit", "--quiet", "--allow-empty", "--message", "change")
+		return git("rev-parse", "--short", "HEAD")
+	}
+	// expect checks make's version and that of a plain go build, and returns the package's.
+	expect := func(dir, want string) string {
+		t.Helper()
+		binary := t.TempDir() + "/program"
+		run(t, dir, "go", "build", "-o", binary, ".")
+		if byMake, byGo := run(t, dir, "packaging/version.sh"), run(t, dir, binary); byMake != want || byGo != want {
+			t.Errorf("make has version %q and go build %q, want %q", byMake, byGo, want)
+		}
+		return run(t, dir, "packaging/version.sh", "debian")
+	}
+	// unpack returns a source archive of HEAD. It lies inside the repository, whose version must not count.
+	unpack := func(name string) string {
+		run(t, repo, "sh", "-c", "git archive --prefix "+name+"/ HEAD | tar -x")
+		return repo + "/" + name
+	}
+
+	git("init", "--quiet")
+	git("add", ".")
+	first := commit("2020-01-02T03:04:05Z")
+	packages := []string{expect(repo, first)}
+	untagged := unpack("untagged")
+	second := commit("2020-01-03T03:04:05Z")
+	if got := expect(untagged, first); got != packages[0] {
+		t.Errorf("the archive's package has version %s, and the clone's %s", got, packages[0])
+	}
+	write(t, repo+"/main.go", versionProgram+"\n")
+	packages = append(packages, expect(repo, second+"-dirty"))
+	for _, tag := range []string{"v1.0.0-rc1", "v1.0.0"} {
+		commit("2020-01-04T03:04:05Z")
+		git("tag", tag)
+		packages = append(packages, expect(unpack(tag), tag))
+	}
+	for i := 1; i < len(packages); i++ {
+		if out, err := try("/", "dpkg", "--compare-versions", packages[i-1], "lt", packages[i]); err != nil || out != "" {
+			t.Errorf("dpkg does not see these versions rise: %s\n%s", strings.Join(packages, " "), out)
+		}
+	}
+}
