@@ -23,7 +23,7 @@ const readyVariable = "DFS_READY_FD"
 
 const warningPrefix = "dfs: warning: "
 
-// background starts `dfs args…` as a daemon (its own session, output appended to logFile) and
+// background starts `dfs args…` as a daemon (output appended to logFile; see detach for its session) and
 // waits until it says that it is ready, showing what it says.
 func background(ctx context.Context, args []string, logFile string, out io.Writer) error {
 	if err := os.MkdirAll(filepath.Dir(logFile), 0o755); err != nil {
@@ -48,7 +48,6 @@ func background(ctx context.Context, args []string, logFile string, out io.Write
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.ExtraFiles = []*os.File{w}
 	cmd.Env = append(os.Environ(), readyVariable+"=3")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	err = cmd.Start()
 	_ = w.Close()
 	if err != nil {
@@ -115,8 +114,19 @@ func (r *readiness) warn(text string) {
 	}
 }
 
+// detach gives a background process a session of its own. A mount must not do that before it is mounted: while an
+// automount is pending, autofs blocks every access to the mount point from outside the automounter's process group.
+func (r *readiness) detach() {
+	if r.daemon() {
+		_, _ = syscall.Setsid() // fails only if this process has detached already
+	}
+}
+
 // ready says that all is up; text is shown to the user.
-func (r *readiness) ready(text string) { r.say("ready\n" + text) }
+func (r *readiness) ready(text string) {
+	r.detach()
+	r.say("ready\n" + text)
+}
 
 // failed passes err on (if not ready yet) and returns it.
 func (r *readiness) failed(err error) error {

@@ -69,6 +69,7 @@ func runDev(ctx context.Context, opt devcluster.Options, inBackground bool) (err
 		return usageError{fmt.Errorf("--nodes %d: want 1 to %d", opt.Nodes, devcluster.NodesMax)}
 	}
 	ready := newReadiness()
+	ready.detach() // before the nodes start, which inherit the session
 	supervisor, err := devcluster.Acquire(ctx, opt)
 	var running *devcluster.RunningError
 	if inBackground && errors.As(err, &running) {
