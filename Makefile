@@ -59,6 +59,9 @@ else
 	@set -e; go=$$(scripts/setup.sh test "$(PKG)" | tail -n 1); scripts/test.sh "$$go" $(PKG)
 endif
 
+test-vm: ## the package on Debian 12's kernel and systemd, under qemu (STEPS="coherence service"); not part of CI
+	@set -e; go=$$(scripts/setup.sh vm | tail -n 1); tests/vm/run.sh "$$go"
+
 check: ## the quick tests; needs no root
 	@set -e; go=$$(scripts/setup.sh check | tail -n 1); scripts/test.sh "$$go" quick
 

@@ -1,0 +1,55 @@
+#!/usr/bin/env bash
+# Tests the Debian package in an emulated machine without a network: tests/vm/run.sh GO
+#
+#   STEPS       what runs: "coherence", "service", or both (the default)
+#   COHERENCE   the -run pattern of the coherence tests (default: TestMounts and TestRaces)
+#   MINUTES     the limit for the guest (default: 25)
+#   CPUS        the processors of the guest (default: 1; more are very slow on a busy machine)
+#   MIRROR      the Debian mirror of the base image
+#   HOLD=1      after a failure the guest stays up, with a root shell at the socket out/vm/shell
+#
+# The base image is kept in out/vm/base. The guest's output is in out/vm/test.log, and its console in out/vm/console.log.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+go=$1
+steps=${STEPS:-coherence service}
+for step in $steps; do
+	[[ $step =~ ^(coherence|service)$ ]] || { echo "STEPS: unknown step $step; known are coherence and service" >&2; exit 2; }
+done
+[ "$(uname -m)" = x86_64 ] || { echo "make test-vm needs an amd64 machine, on which debootstrap can build the guest" >&2; exit 1; }
+out=out/vm base=out/vm/base payload=out/vm/payload
+mkdir -p $out
+exec 9>$out/lock
+flock -n 9 || { echo "another make test-vm is running in this directory" >&2; exit 1; }
+
+if ! cmp -s tests/vm/base-image.sh $base/built-by; then
+	echo "building the base image, once; see $out/base.log"
+	tests/vm/base-image.sh "$PWD/$base" >$out/base.log 2>&1 || { tail $out/base.log >&2; exit 1; }
+	cp tests/vm/base-image.sh $base/built-by
+fi
+
+# The second package has the same files and a higher version, for the upgrade.
+rm -rf $payload $payload.img
+for version in 1 2; do
+	DEB_VERSION=$version DEB_COMPRESSION=none make --no-print-directory deb ARCHS=amd64 DIST=$payload >/dev/null
+done
+"$go" test -c -o $payload/coherence.test ./tests/coherence
+cp tests/vm/guest.sh $payload/start
+printf 'steps=%q\ncoherence=%q\nhold=%q\n' "$steps" "${COHERENCE:-^(TestMounts|TestRaces)\$}" "${HOLD:-}" >$payload/settings
+mkfs.ext4 -q -d $payload $payload.img 512M >/dev/null
+
+# Without the TSC, each reading of the clock is a system call and an access to an emulated device.
+fast='mitigations=off tsc=reliable clocksource=tsc init_on_alloc=0'
+# With snapshot=on the guest's writes outlast its reboot, and leave the base image as it is.
+: >$out/test.log
+timeout --foreground "${MINUTES:-25}m" qemu-system-x86_64 -accel tcg -cpu Westmere -smp "${CPUS:-1}" -m 3G \
+	-nodefaults -display none -nic none -device virtio-rng-pci \
+	-kernel $base/vmlinuz -initrd $base/initrd.img -append "root=/dev/vda rw console=ttyS0 quiet $fast systemd.debug_shell=ttyS2" \
+	-drive file=$base/root.img,format=raw,if=virtio,snapshot=on -drive file=$payload.img,format=raw,if=virtio,readonly=on \
+	-serial file:$out/console.log -serial file:$out/test.log -serial unix:$out/shell,server=on,wait=off </dev/null &
+guest=$!
+trap 'kill $guest 2>/dev/null || true' EXIT
+tail -n +1 -f --pid $guest $out/test.log
+wait $guest || echo "qemu ended with code $? (124: the limit of MINUTES=${MINUTES:-25})" >&2
+grep -q '^ALL STEPS PASSED' $out/test.log || { echo "test-vm: FAILED; see $out/test.log and $out/console.log" >&2; exit 1; }
+echo "test-vm: passed in $SECONDS s"
