@@ -20,7 +20,7 @@
 //
 //	lock            held by flock while the device is open; names the process
 //	device.meta     header: which node of which cluster (header.go)
-//	map.db          bbolt: (vdisk, chunk) -> window, last index, which blocks are present; index and
+//	map.db          bbolt: (vdisk, chunk, birth) -> window, last index, which blocks are present; index and
 //	                meta of the last checkpoint (chunkmap.go)
 //	small.NNNN.data windows of 16 blocks, for chunk 0 of each vdisk; 1 TiB a file
 //	large.NNNN.data windows of 256 blocks, for all other chunks; 1 TiB a file
@@ -44,6 +44,27 @@
 //   - The sums may be ahead of the map after a crash. A block that is present by the map alone was trimmed since the checkpoint, or the disk has
 //     lost its sum. It is taken as lost: bad until it is repaired. The redo trims the others again.
 //
+// # Snapshots
+//
+// A snapshot is a log index, and a chunk is a stack of layers (layers.go). A layer has a birth, which is the newest
+// snapshot at the time it was made. It also has a window for its blocks, and holes for the lower blocks that were trimmed.
+// A chunk that no snapshot has split is one layer of birth 0.
+//
+//	birth 90   . . W . H .   top: records change it       live view:   a b W d - F
+//	birth 40   . b . . . F                                snapshot 90: a b c d e F
+//	birth 0    a B c d e .                                snapshot 40: a B c d e -
+//
+//   - A view reads each block from the highest layer that is born before the view and has the block or its hole.
+//   - A record changes only the top layer. If that is older than the newest snapshot, the record first pushes an empty
+//     layer (top.go). A partial write copies the rest of its block from below.
+//   - The redo runs in order, so a lower layer is final before anything is copied from it.
+//   - From the first snapshot on, the map alone says which blocks are present. Checksums of other slots are ignored.
+//   - The layers that no snapshot separates are one generation. The reclaimer folds them into one layer, and frees their
+//     hidden blocks once a checkpoint has committed that (reclaim.go, fold.go).
+//   - A ledger in memory counts the hidden blocks by the snapshots that contain them (ledger.go).
+//
+// Until its first snapshot a device writes only the formats of header version 2.
+//
 // # Recovery
 //
 //  1. Lock the directory, check the header against node and cluster.
@@ -65,9 +86,13 @@
 // meta durable in one step. Follow keeps the chunks that were put current meanwhile. No chunk of an incomplete device is ever older
 // than its durable last index says.
 //
+// PutLayer copies a stack one generation at a time, into new windows (stacks.go). The stack may have layers that are born after
+// the applied index. The redo skips such a stack until it reaches the top layer's birth, and the reclaimer leaves those layers alone.
+//
 // # Locks
 //
-// Order: Device.life (shared; alone in Close), commitMu, a chunk's mu, double.mu (over the I/O of a save), then any one of behind.mu, cache.mu, late.mu, mapMu, suspects.mu,
+// Order: Device.life (shared; alone in Close), commitMu or reclaimer.mu, a chunk's mu, double.mu (over the I/O of a save) or
+// inheritedSums.mu (over a read of checksums), then any one of behind.mu, cache.mu, late.mu, ledger.mu, mapMu, suspects.mu,
 // fileSet.mu, which are held for a few instructions. A chunk's lock is held over the I/O of that chunk alone, never two at once.
 //
 // # Direct I/O

@@ -169,14 +169,13 @@ func (f *folder) gather(layers []entry, target int) error {
 }
 
 func (f *folder) copyRun(from, to *chunk, lo, hi int) error {
-	p := piece{id: from.id, lo: lo, hi: hi}
-	r := layerRead{d: f.d, c: from, v: &view{p: p}, dst: pagemem.Make((hi - lo) * blockSize)}
-	if err := r.readExtent(from.entry.win, lo, hi, from.entry.present); err != nil {
+	v := view{p: piece{id: from.id, lo: lo, hi: hi}, data: pagemem.Make((hi - lo) * blockSize)}
+	if err := v.readSparse(f.d, extent{from.entry.win, lo, hi}); err != nil {
 		return err
 	}
 	for slot := lo; slot < hi; slot++ {
 		to.setSum(slot, sumAt(from.sums, slot)) // a block that the disk could not read no longer fits
 	}
-	f.copiedBytes += int64(len(r.dst))
-	return f.d.writeData(to, lo, [][]byte{r.dst})
+	f.copiedBytes += int64(len(v.data))
+	return f.d.writeData(to, lo, [][]byte{v.data})
 }

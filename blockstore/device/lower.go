@@ -71,10 +71,18 @@ func (d *Device) readBase(c *chunk, slot int, buf []byte) (fit, error) {
 	if err != nil {
 		return unfit, err
 	}
-	lower := chunk{id: c.id, entry: c.entry.below[i], sums: sums}
-	c.setSum(slot, sumAt(sums, slot))
-	d.suspects.copySlots(lower.top(), c.top(), only)
-	return d.readSlot(&lower, slot, buf, false)
+	lower, stored := &c.entry.below[i], sumAt(sums, slot)
+	c.setSum(slot, stored)
+	d.suspects.copySlots(layerID{c.id, lower.birth}, c.top(), only)
+	v := view{p: piece{id: c.id, lo: slot, hi: slot + 1}, data: buf}
+	if err := v.readSparse(d, extent{lower.win, slot, slot + 1}); err != nil {
+		return unfit, err
+	}
+	if v.failed[0] {
+		clear(buf)
+		return unread, nil
+	}
+	return compareSum(stored, blockSum(c.id.VDisk, chunkFirst(c.id.Chunk)+uint64(slot), buf)), nil
 }
 
 // punchSlots gives the space of some slots of a window back to the host.

@@ -34,7 +34,7 @@ func (v *osVolume) open(name string, create bool) (file, error) {
 	if err != nil {
 		return nil, err
 	}
-	of := &osFile{vol: v, f: f}
+	of := &osFile{vol: v, f: f, scattered: openScattered(path)}
 	if v.direct {
 		// A host file system without direct I/O refuses the open; the page cache does then.
 		if d, err := os.OpenFile(path, os.O_RDWR|unix.O_DIRECT, 0); err == nil {
@@ -55,6 +55,8 @@ type osFile struct {
 	vol    *osVolume
 	f      *os.File
 	direct *os.File // nil: not available
+
+	scattered *os.File // for small reads of sparse layers (prefetch.go); nil: not available
 }
 
 func (o *osFile) readAt(p []byte, off int64) error { return readFull(o.f, p, off) }
@@ -169,6 +171,9 @@ func (o *osFile) close() error {
 	err := o.f.Close()
 	if o.direct != nil {
 		err = stderrors.Join(err, o.direct.Close())
+	}
+	if o.scattered != nil {
+		err = stderrors.Join(err, o.scattered.Close())
 	}
 	return err
 }

@@ -99,13 +99,15 @@ func (r viewReader) Peek(a wal.Addr, dst []byte) (present bool, err error) {
 		return false, err
 	}
 	defer d.leave()
-	v, err := d.readView(r.view, pieceAt(a), dst)
+	v := view{p: pieceAt(a), data: dst}
+	err = v.read(d, r.view)
 	return err == nil && v.sums[0] != sumAbsent && !v.failed[0], err
 }
 
 // readPiece reads p into dst and sets its bits in present from bit `from` on.
 func (r viewReader) readPiece(p piece, dst, present []byte, from int) ([]BadBlock, error) {
-	v, err := r.d.readView(r.view, p, dst)
+	v := view{p: p, data: dst}
+	err := v.read(r.d, r.view)
 	if err == nil {
 		err = v.snapshots.check(r.view)
 	}
@@ -117,32 +119,35 @@ func (r viewReader) readPiece(p piece, dst, present []byte, from int) ([]BadBloc
 			present[(from+i)/8] |= 1 << ((from + i) % 8)
 		}
 	}
-	return v.check(dst), nil
+	return v.check(), nil
 }
 
 // view is a piece as it was at one moment: what its checksums said while its data was read.
 type view struct {
-	p         piece
-	stack     entry
-	layers    int // the read saw the layers below this one
-	snapshots *snapshotSet
-	sums      [largeBlocks]uint32 // entry i is slot p.lo+i
-	failed    [largeBlocks]bool   // the disk could not read it
+	p      piece
+	data   []byte // of the piece
+	medium bool   // read from the disk itself
+
+	stack      entry
+	layers     int // the read saw the layers below this one
+	snapshots  *snapshotSet
+	prefetched []extent            // still to be read
+	sums       [largeBlocks]uint32 // entry i is slot p.lo+i
+	failed     [largeBlocks]bool   // the disk could not read it
 }
 
-// readView reads the data of p into dst under the chunk's lock. What is absent becomes zeros. The result is valid only
-// if its snapshots include at.
-func (d *Device) readView(at blockstore.View, p piece, dst []byte) (*view, error) {
-	c, err := d.lockShared(p.id)
+// read fills v under the chunk's lock. What is absent becomes zeros. The result is valid only if v.snapshots has at.
+func (v *view) read(d *Device, at blockstore.View) error {
+	c, err := d.lockShared(v.p.id)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer d.unlockShared(c)
-	return d.readLayers(c, p, 0, c.entry.seenBy(at), dst, false)
+	return v.readLayers(d, c, 0, c.entry.seenBy(at))
 }
 
-// check compares dst, which readView filled, with the checksums.
-func (v *view) check(dst []byte) (bad []BadBlock) {
+// check compares the data with the checksums.
+func (v *view) check() (bad []BadBlock) {
 	block := chunkFirst(v.p.id.Chunk) + uint64(v.p.lo)
 	for i := range v.p.hi - v.p.lo {
 		if v.sums[i] == sumAbsent {
@@ -150,7 +155,7 @@ func (v *view) check(dst []byte) (bad []BadBlock) {
 		}
 		f := unfit
 		if !v.failed[i] {
-			f = compareSum(v.sums[i], blockSum(v.p.id.VDisk, block+uint64(i), dst[i*blockSize:(i+1)*blockSize]))
+			f = compareSum(v.sums[i], blockSum(v.p.id.VDisk, block+uint64(i), v.data[i*blockSize:(i+1)*blockSize]))
 		}
 		if f != fits {
 			birth := v.stack.layer(v.stack.provider(v.layers, v.p.lo+i)).birth
@@ -246,22 +251,21 @@ func (d *Device) ReadChunk(id blockstore.ChunkID) (blockstore.ChunkData, []BadBl
 		return blockstore.ChunkData{}, nil, errors.New(errors.KindInvalid, "device: there is no chunk %d", id.Chunk)
 	}
 	n := chunkBlocks(id.Chunk)
-	buf := pagemem.Make(n * blockSize)
-	v, err := d.readView(blockstore.Live, piece{id: id, hi: n}, buf)
-	if err != nil {
+	v := view{p: piece{id: id, hi: n}, data: pagemem.Make(n * blockSize)}
+	if err := v.read(d, blockstore.Live); err != nil {
 		return blockstore.ChunkData{}, nil, err
 	}
-	c, bad := v.pack(buf)
+	c, bad := v.pack()
 	if len(c.Data) == 0 && len(bad) == 0 {
 		c.LastIndex = 0 // only snapshots may have the chunk
 	}
 	return c, bad, nil
 }
 
-// pack checks the view of a whole chunk, and moves its good blocks to the front of buf.
-func (v *view) pack(buf []byte) (blockstore.ChunkData, []BadBlock) {
-	id, n := v.p.id, v.p.hi
-	bad := v.check(buf)
+// pack checks the view of a whole chunk, and moves its good blocks to the front of its data.
+func (v *view) pack() (blockstore.ChunkData, []BadBlock) {
+	id, n, buf := v.p.id, v.p.hi, v.data
+	bad := v.check()
 	c := blockstore.ChunkData{Present: make([]byte, (n+7)/8)}
 	c.ChunkID, c.LastIndex = id, v.stack.last
 	keep, skip := 0, bad

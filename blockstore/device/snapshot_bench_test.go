@@ -5,23 +5,25 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"dfs/wal"
 )
 
 const layeredBlocks = 64 * largeBlocks
 
-// layeredDevice returns a device with one file, in which each of 100 rounds has changed one block of every chunk. With
-// snapshots, each round ends with one, so every chunk has 100 layers.
-func layeredDevice(b *testing.B, snapshots bool) *Device {
-	d := benchDevice(b, false)
+// layeredDevice returns a device with one file of 64 chunks, after 100 rounds that each change some random blocks. With
+// snapshots, each round ends with one.
+func layeredDevice(b *testing.B, changes int, snapshots bool) *Device {
+	d := benchDevice(b, true)
 	buf := make([]byte, 64*blockSize)
 	for at := uint64(0); at < layeredBlocks; at += 64 {
 		mustApply(b, d, streamRecord(buf, largeBlocks+at))
 	}
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for range 100 {
-		for at := uint64(0); at < layeredBlocks; at += largeBlocks {
-			mustApply(b, d, streamRecord(buf[:blockSize], largeBlocks+at+rnd.Uint64N(largeBlocks)))
+		for range changes {
+			mustApply(b, d, streamRecord(buf[:blockSize], largeBlocks+rnd.Uint64N(layeredBlocks)))
 		}
 		if snapshots {
 			mustSnapshot(b, d)
@@ -31,44 +33,75 @@ func layeredDevice(b *testing.B, snapshots bool) *Device {
 	return d
 }
 
-// BenchmarkSnapshots compares reads and writes without snapshots and with 100. Reads come from the host's page cache,
-// so they show the cost of the layers undiluted by the disk.
-func BenchmarkSnapshots(b *testing.B) {
-	for _, snapshots := range []int{0, 100} {
-		d := layeredDevice(b, snapshots > 0)
-		rnd := rand.New(rand.NewPCG(2, 2))
-		buf, present := make([]byte, largeBlocks*blockSize), make([]byte, largeBlocks/8)
-		run := func(name string, blocks uint64, op func(b *testing.B, at uint64)) {
-			b.Run(fmt.Sprintf("%s/snapshots=%d", name, snapshots), func(b *testing.B) {
-				b.SetBytes(int64(blocks) * blockSize)
-				for i := uint64(0); b.Loop(); i++ {
-					at := i * blocks % layeredBlocks
-					if blocks == 1 {
-						at = rnd.Uint64N(layeredBlocks)
-					}
-					op(b, largeBlocks+at)
-					if d.CheckpointWanted() {
-						mustCheckpoint(b, d, "")
-					}
-				}
-			})
-		}
-		for _, n := range []uint64{1, largeBlocks} {
-			run(fmt.Sprintf("read%d", n), n, func(b *testing.B, at uint64) {
-				if bad, err := d.Read(wal.Span{VDisk: 7, Block: at, Count: n}, buf[:n*blockSize], present); err != nil || len(bad) > 0 {
-					b.Fatal(bad, err)
-				}
-			})
-		}
-		run("writePart", 1, func(b *testing.B, at uint64) { mustApply(b, d, part(7, at, 100, "some bytes")) })
-		run("write1", 1, func(b *testing.B, at uint64) { mustApply(b, d, streamRecord(buf[:blockSize], at)) })
-		run("write64", 64, func(b *testing.B, at uint64) { mustApply(b, d, streamRecord(buf[:64*blockSize], at)) })
+// dropCaches empties the device's cache, and the host's of the device's files.
+func dropCaches(b testing.TB, d *Device) {
+	mustCheckpoint(b, d, "")
+	for _, f := range d.files.all() {
+		check(b, unix.Fadvise(int(f.file.(*osFile).f.Fd()), 0, 0, unix.FADV_DONTNEED))
 	}
+	clear(d.cache.m)
+	d.cache.lru.Init()
+	d.cache.extra = 0
+}
+
+// BenchmarkSnapshots compares reads and writes without snapshots and with 100. Between two snapshots 4 blocks change,
+// which leaves about 7 layers in a chunk, or 256 blocks, which leaves about 100.
+func BenchmarkSnapshots(b *testing.B) {
+	for _, changes := range []int{4, 256} {
+		for _, snapshots := range []int{0, 100} {
+			b.Run(fmt.Sprintf("changes=%d/snapshots=%d", changes, snapshots), func(b *testing.B) {
+				benchmarkLayers(b, layeredDevice(b, changes, snapshots > 0))
+			})
+		}
+	}
+}
+
+func benchmarkLayers(b *testing.B, d *Device) {
+	rnd := rand.New(rand.NewPCG(2, 2))
+	buf, present := make([]byte, largeBlocks*blockSize), make([]byte, largeBlocks/8)
+	run := func(name string, blocks uint64, op func(b *testing.B, at, blocks uint64)) {
+		b.Run(name, func(b *testing.B) {
+			b.SetBytes(int64(blocks) * blockSize)
+			start := cpu()
+			for i := uint64(0); b.Loop(); i++ {
+				at := i * blocks % layeredBlocks
+				if blocks == 1 {
+					at = rnd.Uint64N(layeredBlocks)
+				}
+				if op(b, at, blocks); d.CheckpointWanted() {
+					mustCheckpoint(b, d, "")
+				}
+			}
+			b.ReportMetric(float64(cpu()-start)/float64(b.N), "cpu-ns/op")
+		})
+	}
+	read := func(b *testing.B, at, blocks uint64) {
+		span := wal.Span{VDisk: 7, Block: largeBlocks + at, Count: blocks}
+		if bad, err := d.Read(span, buf[:blocks*blockSize], present); err != nil || len(bad) > 0 {
+			b.Fatal(bad, err)
+		}
+	}
+	write := func(b *testing.B, at, blocks uint64) {
+		mustApply(b, d, streamRecord(buf[:blocks*blockSize], largeBlocks+at))
+	}
+	run("coldRead256", largeBlocks, func(b *testing.B, at, blocks uint64) {
+		if at == 0 {
+			b.StopTimer()
+			dropCaches(b, d)
+			b.StartTimer()
+		}
+		read(b, at, blocks)
+	})
+	run("cachedRead256", largeBlocks, read)
+	run("cachedRead1", 1, read)
+	run("writePart", 1, func(b *testing.B, at, _ uint64) { mustApply(b, d, part(7, largeBlocks+at, 100, "some bytes")) })
+	run("write1", 1, write)
+	run("write64", 64, write)
 }
 
 // BenchmarkCreateSnapshot measures the pause of Apply when the write-back buffer is full of partly changed blocks.
 func BenchmarkCreateSnapshot(b *testing.B) {
-	d := layeredDevice(b, false)
+	d := layeredDevice(b, 0, false)
 	for b.Loop() {
 		b.StopTimer()
 		mustCheckpoint(b, d, "")

@@ -96,7 +96,18 @@ func TestDeletionFreesDisk(t *testing.T) {
 	if !d.CheckpointWanted() {
 		t.Error("the reclaimer does not ask for a checkpoint")
 	}
+	wantFile := func() {
+		t.Helper()
+		dropCaches(t, d)
+		want := slices.Concat(bytes.Repeat(filled(2), 100), bytes.Repeat(filled(1), 156), bytes.Repeat(filled(2), 256),
+			make([]byte, 200*blockSize), bytes.Repeat(filled(1), 56))
+		if got, bad := mustRead(t, d, 5, 256, 768); len(bad) > 0 || !bytes.Equal(got, want) {
+			t.Errorf("the file differs; bad: %v", bad)
+		}
+	}
+	wantFile()
 	check(t, reclaimAll(d))
+	wantFile()
 	if n, u := dataBytes(t, d), d.SnapshotUsage(); n > 568*blockSize+slack || u.Unreclaimed != 0 || d.CheckpointWanted() {
 		t.Errorf("568 blocks take %d bytes; usage %+v, checkpoint wanted %v", n, u, d.CheckpointWanted())
 	}

@@ -157,7 +157,7 @@ func (d *Device) recount() error {
 	}
 	d.ledger.reset()
 	for after := (*blockstore.ChunkID)(nil); ; {
-		page, err := d.listAfter(after, listPage)
+		page, err := d.listAfter(after, reclaimPage)
 		if err != nil {
 			return d.fail("snapshot", err)
 		}
@@ -165,7 +165,7 @@ func (d *Device) recount() error {
 			d.ledger.addStack(&page[i].e, 1)
 			after = &page[i].id
 		}
-		if len(page) < listPage {
+		if len(page) < reclaimPage {
 			return nil
 		}
 	}

@@ -40,29 +40,30 @@ func (d *Device) ReadLayer(id blockstore.ChunkID, from blockstore.View) (blockst
 		return blockstore.Layer{}, nil, err
 	}
 	defer d.leave()
-	buf := pagemem.Make(chunkBlocks(id.Chunk) * blockSize)
-	l, v, err := d.readGeneration(id, from, buf)
+	n := chunkBlocks(id.Chunk)
+	v := view{p: piece{id: id, hi: n}, data: pagemem.Make(n * blockSize)}
+	l, err := d.readGeneration(&v, from)
 	if err != nil {
 		return blockstore.Layer{}, nil, err
 	}
 	var bad []BadBlock
-	l.ChunkData, bad = v.pack(buf)
+	l.ChunkData, bad = v.pack()
 	return l, bad, nil
 }
 
-func (d *Device) readGeneration(id blockstore.ChunkID, from blockstore.View, buf []byte) (blockstore.Layer, *view, error) {
-	l := blockstore.Layer{From: from, Birth: from}
+func (d *Device) readGeneration(v *view, from blockstore.View) (blockstore.Layer, error) {
+	id, l := v.p.id, blockstore.Layer{From: from, Birth: from}
 	c, err := d.lockShared(id)
 	if err != nil {
-		return l, nil, err
+		return l, err
 	}
 	defer d.unlockShared(c)
 	e, set, n := &c.entry, d.snapshots.Load(), chunkBlocks(id.Chunk)
 	if err := set.check(from); err != nil {
-		return l, nil, err
+		return l, err
 	}
 	if e.birth > set.index {
-		return l, nil, errors.New(errors.KindUnavailable, "device %s: chunk %d of vdisk %d is ahead of the declared "+
+		return l, errors.New(errors.KindUnavailable, "device %s: chunk %d of vdisk %d is ahead of the declared "+
 			"snapshots: let the redo finish first", d.dir, id.Chunk, id.VDisk)
 	}
 	lo, hi := e.nextGeneration(set, e.bornBefore(uint64(from)))
@@ -75,8 +76,7 @@ func (d *Device) readGeneration(id blockstore.ChunkID, from blockstore.View, buf
 	if nextLo, nextHi := e.nextGeneration(set, hi); nextLo < nextHi {
 		l.Next = set.oldestSeeing(uint64(l.Birth))
 	}
-	v, err := d.readLayers(c, piece{id: id, hi: n}, lo, hi, buf, false)
-	return l, v, err
+	return l, v.readLayers(d, c, lo, hi)
 }
 
 // scrubStack reads every block of a chunk that some view contains from the disk itself, and returns the bad ones. It
@@ -89,12 +89,13 @@ func (d *Device) scrubStack(id blockstore.ChunkID, buf []byte) (bad []BadBlock, 
 			return nil, err
 		}
 		lo, hi := c.entry.nextGeneration(d.snapshots.Load(), c.entry.bornBefore(birth))
-		v, err := d.readLayers(c, p, lo, hi, buf, true)
+		v := view{p: p, data: buf, medium: true}
+		err = v.readLayers(d, c, lo, hi)
 		d.unlockShared(c)
 		if err != nil {
 			return nil, err
 		}
-		if bad = append(bad, v.check(buf)...); hi == v.stack.depth() {
+		if bad = append(bad, v.check()...); hi == v.stack.depth() {
 			return bad, nil
 		}
 		birth = v.stack.layer(hi).birth

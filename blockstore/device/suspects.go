@@ -197,12 +197,12 @@ func (d *Device) Suspects(max int) ([]BadBlock, error) {
 	var bad []BadBlock
 	var dst [blockSize]byte
 	for a := range at {
-		v, err := d.readView(a.view, pieceAt(a.Addr), dst[:])
-		if err != nil {
+		v := view{p: pieceAt(a.Addr), data: dst[:]}
+		if err := v.read(d, a.view); err != nil {
 			return nil, err
 		}
 		if v.snapshots.has(a.view) {
-			bad = append(bad, v.check(dst[:])...)
+			bad = append(bad, v.check()...)
 		}
 	}
 	return bad, nil
