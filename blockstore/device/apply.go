@@ -56,7 +56,7 @@ func checkRecord(rec *wal.Record) error {
 }
 
 func (d *Device) apply(index uint64, rec *wal.Record) error {
-	if err := d.checkGeneration(index); err != nil {
+	if err := (snapshotKeeper{d}).checkGeneration(index); err != nil {
 		return err
 	}
 	for _, s := range rec.Trims {
@@ -338,7 +338,7 @@ func (d *Device) stage(c *chunk, slot int, r *wal.Range) error {
 	own := b.arena[slot*blockSize : (slot+1)*blockSize]
 	switch {
 	case b.data[slot] == nil:
-		f, err := d.readBase(c, slot, own)
+		f, err := c.readBase(d, slot, own)
 		if err != nil {
 			return err
 		}

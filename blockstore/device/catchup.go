@@ -218,7 +218,7 @@ func (d *Device) Repair(bad BadBlock, data []byte, present bool) (done bool, err
 		return false, err
 	}
 	defer d.leave()
-	done, err = d.repair(bad, data, present)
+	done, err = repairer{d}.repair(bad, data, present)
 	if err != nil {
 		return false, d.fail("repair", err)
 	}
@@ -252,7 +252,7 @@ func (d *Device) ScrubNext(after *blockstore.ChunkID, maxChunks int) (bad []BadB
 	}
 	buf := pagemem.Make(largeBlocks * blockSize)
 	for i := range infos {
-		b, err := d.scrubStack(infos[i].id, buf)
+		b, err := repairer{d}.scrubStack(infos[i].id, buf)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -54,6 +54,8 @@
 //	birth 40   . b . . . F                                snapshot 90: a b c d e F
 //	birth 0    a B c d e .                                snapshot 40: a B c d e -
 //
+// The rules:
+//
 //   - A view reads each block from the highest layer that is born before the view and has the block or its hole.
 //   - A record changes only the top layer. If that is older than the newest snapshot, the record first pushes an empty
 //     layer (top.go). A partial write copies the rest of its block from below.

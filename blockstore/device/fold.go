@@ -93,8 +93,10 @@ func (f *folder) punch(layers []entry) (found bool, err error) {
 		if l.flags&flagUnpunched == 0 {
 			continue
 		}
-		if err := f.d.punchSlots(l.win, slotRange(0, chunkBlocks(f.c.id.Chunk)).without(l.present)); err != nil {
-			return false, err
+		for lo, hi := range slotRange(0, chunkBlocks(f.c.id.Chunk)).without(l.present).runs {
+			if err := f.d.punch(&chunk{entry: *l}, lo, hi); err != nil {
+				return false, err
+			}
 		}
 		l.flags &^= flagUnpunched
 		found, f.changed = true, true

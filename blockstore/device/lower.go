@@ -30,7 +30,7 @@ func (d *Device) openLayer(id blockstore.ChunkID, l *entry) (*chunk, error) {
 
 // sumsOf returns checksums that are valid for the given slots of layer i of c. None of the layers below n hides these
 // slots.
-func (d *Device) sumsOf(c *chunk, i, n int, slots slotSet) ([]byte, error) {
+func (c *chunk) sumsOf(d *Device, i, n int, slots slotSet) ([]byte, error) {
 	top := len(c.entry.below)
 	if i == top {
 		return c.sums, nil
@@ -61,13 +61,13 @@ func (d *Device) sumsOf(c *chunk, i, n int, slots slotSet) ([]byte, error) {
 
 // readBase reads the block that a partial write changes, and reports how it fits. If the block comes from a lower layer,
 // the top layer takes over its checksum and what is known of its damage.
-func (d *Device) readBase(c *chunk, slot int, buf []byte) (fit, error) {
+func (c *chunk) readBase(d *Device, slot int, buf []byte) (fit, error) {
 	i := c.entry.provider(c.entry.depth(), slot)
 	if i < 0 || i == len(c.entry.below) {
 		return d.readSlot(c, slot, buf, false)
 	}
 	only := slotRange(slot, slot+1)
-	sums, err := d.sumsOf(c, i, c.entry.depth(), only)
+	sums, err := c.sumsOf(d, i, c.entry.depth(), only)
 	if err != nil {
 		return unfit, err
 	}
@@ -83,14 +83,4 @@ func (d *Device) readBase(c *chunk, slot int, buf []byte) (fit, error) {
 		return unread, nil
 	}
 	return compareSum(stored, blockSum(c.id.VDisk, chunkFirst(c.id.Chunk)+uint64(slot), buf)), nil
-}
-
-// punchSlots gives the space of some slots of a window back to the host.
-func (d *Device) punchSlots(w window, slots slotSet) error {
-	for lo, hi := range slots.runs {
-		if err := d.punch(&chunk{entry: entry{win: w}}, lo, hi); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -53,7 +53,7 @@ func (v *view) buffer(lo, hi int) []byte {
 // readShare reads the blocks of one layer. The first share takes a single read across its gaps, which the later shares
 // overwrite.
 func (v *view) readShare(d *Device, c *chunk, s share, first bool) error {
-	sums, err := d.sumsOf(c, s.layer, v.layers, s.slots)
+	sums, err := c.sumsOf(d, s.layer, v.layers, s.slots)
 	if err != nil {
 		return err
 	}

@@ -73,6 +73,9 @@ func (s *snapshotSet) lacksAnyOf(other *snapshotSet) bool {
 	return slices.ContainsFunc(other.views, func(v blockstore.View) bool { return !s.has(v) })
 }
 
+// snapshotKeeper keeps the header, the ledger and the records consistent with the set of snapshots.
+type snapshotKeeper struct{ d *Device }
+
 // SetSnapshots is blockstore.SnapshotDevice's.
 func (d *Device) SetSnapshots(index uint64, views []blockstore.View) error {
 	for i, v := range views {
@@ -82,11 +85,12 @@ func (d *Device) SetSnapshots(index uint64, views []blockstore.View) error {
 	}
 	set, old := &snapshotSet{declared: true, index: index, views: slices.Clone(views)}, d.snapshots.Load()
 	recount := d.layered.Load() && (!old.declared || index < old.index)
-	if err := d.switchSnapshots(old, set); err != nil {
+	k := snapshotKeeper{d}
+	if err := k.switchSnapshots(old, set); err != nil {
 		return err
 	}
 	if recount {
-		if err := d.recount(); err != nil {
+		if err := k.recount(); err != nil {
 			return err
 		}
 	}
@@ -96,50 +100,50 @@ func (d *Device) SetSnapshots(index uint64, views []blockstore.View) error {
 	return nil
 }
 
-func (d *Device) switchSnapshots(old, set *snapshotSet) error {
-	if err := d.enter(); err != nil {
+func (k snapshotKeeper) switchSnapshots(old, set *snapshotSet) error {
+	if err := k.d.enter(); err != nil {
 		return err
 	}
-	defer d.leave()
+	defer k.d.leave()
 	if old.lacksAnyOf(set) {
-		if err := d.allowLayers(); err != nil {
-			return d.fail("snapshot", err)
+		if err := k.allowLayers(); err != nil {
+			return k.d.fail("snapshot", err)
 		}
 		// A layer is flushed before it is frozen. Doing that for all at once takes one sync instead of one per chunk.
-		if err := d.writeAll(); err != nil {
+		if err := k.d.writeAll(); err != nil {
 			return err
 		}
 	}
-	d.ledger.rebase(set)
-	d.snapshots.Store(set)
+	k.d.ledger.rebase(set)
+	k.d.snapshots.Store(set)
 	return nil
 }
 
 // allowLayers raises the header's version durably. It must precede the first layered structure.
-func (d *Device) allowLayers() error {
-	if d.layered.Load() {
+func (k snapshotKeeper) allowLayers() error {
+	if k.d.layered.Load() {
 		return nil
 	}
-	d.header.layered = true
-	if err := d.commitOnHost(d.rewriteHeader); err != nil {
+	k.d.header.layered = true
+	if err := k.commitOnHost(k.d.rewriteHeader); err != nil {
 		return err
 	}
-	d.layered.Store(true)
+	k.d.layered.Store(true)
 	return nil
 }
 
 // commitOnHost runs a durable change of a file that stays on the host. A given volume counts it as an operation.
-func (d *Device) commitOnHost(change func() error) error {
-	if given, ok := d.files.vol.(givenVolume); ok {
+func (k snapshotKeeper) commitOnHost(change func() error) error {
+	if given, ok := k.d.files.vol.(givenVolume); ok {
 		return given.v.CommitMap(change)
 	}
 	return change()
 }
 
 // checkGeneration fails if the device cannot know which layers the record at index may change.
-func (d *Device) checkGeneration(index uint64) error {
-	set := d.snapshots.Load()
-	if d.layered.Load() && !set.declared {
+func (k snapshotKeeper) checkGeneration(index uint64) error {
+	set := k.d.snapshots.Load()
+	if k.d.layered.Load() && !set.declared {
 		return errors.New(errors.KindInvalid, "the device has layers, but its snapshots have not been declared")
 	}
 	if set.generation() >= index && len(set.views) > 0 {
@@ -149,20 +153,20 @@ func (d *Device) checkGeneration(index uint64) error {
 }
 
 // recount rebuilds the ledger from the map. It excludes all other calls.
-func (d *Device) recount() error {
-	d.life.Lock()
-	defer d.life.Unlock()
-	if d.closed {
+func (k snapshotKeeper) recount() error {
+	k.d.life.Lock()
+	defer k.d.life.Unlock()
+	if k.d.closed {
 		return nil
 	}
-	d.ledger.reset()
+	k.d.ledger.reset()
 	for after := (*blockstore.ChunkID)(nil); ; {
-		page, err := d.listAfter(after, reclaimPage)
+		page, err := k.d.listAfter(after, reclaimPage)
 		if err != nil {
-			return d.fail("snapshot", err)
+			return k.d.fail("snapshot", err)
 		}
 		for i := range page {
-			d.ledger.addStack(&page[i].e, 1)
+			k.d.ledger.addStack(&page[i].e, 1)
 			after = &page[i].id
 		}
 		if len(page) < reclaimPage {

@@ -8,6 +8,9 @@ import (
 
 var _ blockstore.StackDevice = (*Device)(nil)
 
+// stackCopier reads and writes stacks for a catch-up.
+type stackCopier struct{ d *Device }
+
 // Stacks is blockstore.StackDevice's. It also works on an incomplete device.
 func (d *Device) Stacks(after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, error) {
 	if err := d.enter(); err != nil {
@@ -42,7 +45,7 @@ func (d *Device) ReadLayer(id blockstore.ChunkID, from blockstore.View) (blockst
 	defer d.leave()
 	n := chunkBlocks(id.Chunk)
 	v := view{p: piece{id: id, hi: n}, data: pagemem.Make(n * blockSize)}
-	l, err := d.readGeneration(&v, from)
+	l, err := stackCopier{d}.readGeneration(&v, from)
 	if err != nil {
 		return blockstore.Layer{}, nil, err
 	}
@@ -51,20 +54,20 @@ func (d *Device) ReadLayer(id blockstore.ChunkID, from blockstore.View) (blockst
 	return l, bad, nil
 }
 
-func (d *Device) readGeneration(v *view, from blockstore.View) (blockstore.Layer, error) {
+func (s stackCopier) readGeneration(v *view, from blockstore.View) (blockstore.Layer, error) {
 	id, l := v.p.id, blockstore.Layer{From: from, Birth: from}
-	c, err := d.lockShared(id)
+	c, err := s.d.lockShared(id)
 	if err != nil {
 		return l, err
 	}
-	defer d.unlockShared(c)
-	e, set, n := &c.entry, d.snapshots.Load(), chunkBlocks(id.Chunk)
+	defer s.d.unlockShared(c)
+	e, set, n := &c.entry, s.d.snapshots.Load(), chunkBlocks(id.Chunk)
 	if err := set.check(from); err != nil {
 		return l, err
 	}
 	if e.birth > set.index {
 		return l, errors.New(errors.KindUnavailable, "device %s: chunk %d of vdisk %d is ahead of the declared "+
-			"snapshots: let the redo finish first", d.dir, id.Chunk, id.VDisk)
+			"snapshots: let the redo finish first", s.d.dir, id.Chunk, id.VDisk)
 	}
 	lo, hi := e.nextGeneration(set, e.bornBefore(uint64(from)))
 	if lo < hi {
@@ -76,47 +79,25 @@ func (d *Device) readGeneration(v *view, from blockstore.View) (blockstore.Layer
 	if nextLo, nextHi := e.nextGeneration(set, hi); nextLo < nextHi {
 		l.Next = set.oldestSeeing(uint64(l.Birth))
 	}
-	return l, v.readLayers(d, c, lo, hi)
-}
-
-// scrubStack reads every block of a chunk that some view contains from the disk itself, and returns the bad ones. It
-// locks the chunk for one generation at a time.
-func (d *Device) scrubStack(id blockstore.ChunkID, buf []byte) (bad []BadBlock, err error) {
-	p := piece{id: id, hi: chunkBlocks(id.Chunk)}
-	for birth := uint64(0); ; {
-		c, err := d.lockShared(id)
-		if err != nil {
-			return nil, err
-		}
-		lo, hi := c.entry.nextGeneration(d.snapshots.Load(), c.entry.bornBefore(birth))
-		v := view{p: p, data: buf, medium: true}
-		err = v.readLayers(d, c, lo, hi)
-		d.unlockShared(c)
-		if err != nil {
-			return nil, err
-		}
-		if bad = append(bad, v.check()...); hi == v.stack.depth() {
-			return bad, nil
-		}
-		birth = v.stack.layer(hi).birth
-	}
+	return l, v.readLayers(s.d, c, lo, hi)
 }
 
 // PutLayer is blockstore.StackDevice's. Its errors are those of PutChunk.
 //
 // A stack is written to new windows, so a crash leaves either the old stack or a part of the new one with last index 0.
 func (d *Device) PutLayer(l blockstore.Layer) error {
-	if err := d.checkLayer(&l); err != nil {
+	s := stackCopier{d}
+	if err := s.checkLayer(&l); err != nil {
 		return err
 	}
 	if l.Birth == 0 && l.Next == 0 {
 		return d.PutChunk(l.ChunkData)
 	}
-	return d.catchUp(func() error { return d.putLayer(&l) })
+	return d.catchUp(func() error { return s.putLayer(&l) })
 }
 
 // checkLayer returns KindInvalid for a layer that is impossible or out of order.
-func (d *Device) checkLayer(l *blockstore.Layer) error {
+func (s stackCopier) checkLayer(l *blockstore.Layer) error {
 	if err := checkChunk(&l.ChunkData); err != nil {
 		return err
 	}
@@ -132,30 +113,30 @@ func (d *Device) checkLayer(l *blockstore.Layer) error {
 	if l.From == 0 {
 		return nil
 	}
-	if err := d.enter(); err != nil {
+	if err := s.d.enter(); err != nil {
 		return err
 	}
-	defer d.leave()
-	e, found, err := d.lookup(l.ChunkID)
-	if err == nil && (!found || e.last != 0 || e.birth >= uint64(l.From) || !d.incomplete.Load()) {
+	defer s.d.leave()
+	e, found, err := s.d.lookup(l.ChunkID)
+	if err == nil && (!found || e.last != 0 || e.birth >= uint64(l.From) || !s.d.incomplete.Load()) {
 		return invalid
 	}
 	return err
 }
 
-func (d *Device) putLayer(l *blockstore.Layer) error {
-	if err := d.allowLayers(); err != nil {
+func (s stackCopier) putLayer(l *blockstore.Layer) error {
+	if err := (snapshotKeeper{s.d}).allowLayers(); err != nil {
 		return err
 	}
-	c, err := d.lockEntry(l.ChunkID)
+	c, err := s.d.lockEntry(l.ChunkID)
 	if err != nil {
 		return err
 	}
-	defer d.unlock(c)
+	defer s.d.unlock(c)
 	if l.From == 0 {
-		d.dropStack(c)
+		s.d.dropStack(c)
 	}
-	if err := d.push(c, uint64(l.Birth)); err != nil {
+	if err := s.d.push(c, uint64(l.Birth)); err != nil {
 		return err
 	}
 	c.entry.holes = slotsOf(l.Holes)
@@ -164,12 +145,12 @@ func (d *Device) putLayer(l *blockstore.Layer) error {
 		last = 0
 	}
 	if len(l.Data) == 0 && countBits(l.Lost) == 0 {
-		d.dropTop(c, last)
+		s.d.dropTop(c, last)
 		return nil
 	}
-	if err := d.fillTop(c, &l.ChunkData); err != nil {
+	if err := s.d.fillTop(c, &l.ChunkData); err != nil {
 		return err
 	}
-	d.setEntry(c, last)
+	s.d.setEntry(c, last)
 	return nil
 }
