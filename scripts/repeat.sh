@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The fault and concurrency packages, again and again: scripts/repeat.sh GO TIMES JOBS
 # They are built once, and run JOBS at a time, the longest first: most wait more than they work.
-# Each round adds a line to out/repeats.txt: when, at which commit, passed or which packages failed, seconds, and which seeds of the simulation: as many as in `make test`,
+# Each round adds a line to out/repeats.txt: when, at which commit, passed or which packages failed, seconds, and which seeds of the simulation: 300 of them,
 # but such that no round before had. The first failure ends it. The output of each round, and the logs of clusters that failed, are kept in out/repeat-logs.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -93,6 +93,7 @@ func (s *schedule) machines() []string {
 	for _, n := range s.w.members() {
 		out = append(out, n.id)
 	}
+	out = append(out, operatorHost)
 	for _, m := range s.w.mounts {
 		out = append(out, m.name)
 	}

@@ -70,6 +70,7 @@ func (w *world) run() {
 	for _, l := range w.ledgers {
 		tasks.Go(func() { l.run(end) })
 	}
+	tasks.Go(func() { w.operator.run(end) })
 	stop := make(chan struct{})
 	watchers.Go(func() { w.watch(stop) })
 	watchers.Go(func() { w.watchLosses(stop) })
@@ -102,6 +103,7 @@ func (w *world) run() {
 	}
 	if w.ok() {
 		w.checkAtRest()
+		w.operator.checkAtRest()
 	}
 	w.lasted = w.since()
 }

@@ -22,6 +22,7 @@ type outcome struct {
 	Errors   int
 	Faults   map[string]int
 	Compared int
+	Snaps    snapshotCounts
 	Lost     uint64   // ledger steps lost with sessions
 	Late     []string `json:",omitempty"` // objects whose history was not decided in time
 	Failed   []string `json:",omitempty"`
@@ -91,7 +92,7 @@ func runSeed(t *testing.T, seed uint64) (out outcome) {
 			w.run()
 		})
 		out = outcome{Seed: seed, Virtual: w.lasted, Ran: cpu() - begin, Ops: len(w.history), Errors: w.errors, Faults: w.faults, Compared: w.compared,
-			Failed: w.failed, trace: w.trace}
+			Snaps: w.operator.counts, Failed: w.failed, trace: w.trace}
 		for _, l := range w.ledgers {
 			out.Lost += l.lost
 		}

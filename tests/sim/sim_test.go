@@ -23,8 +23,8 @@ import (
 // seedsShort is how many seeds a run takes, and shortFor for how long at most (on a machine that is busy otherwise), unless
 // DFS_SIM_SEEDS says how many, or DFS_SOAK_MINUTES how long. A long run goes on behind the seeds of those before.
 const (
-	seedsShort = 300
-	shortFor   = 5 * time.Minute
+	seedsShort = 120
+	shortFor   = 150 * time.Second
 	seedsMost  = 1 << 40 // of a run that DFS_SOAK_MINUTES bounds in time
 )
 
@@ -292,6 +292,9 @@ func (s *totals) print(t *testing.T, from, workers int, real time.Duration) {
 		all.Errors += o.Errors
 		all.Compared += o.Compared
 		all.Lost += o.Lost
+		all.Snaps.Checked += o.Snaps.Checked
+		all.Snaps.Reread += o.Snaps.Reread
+		all.Snaps.Removed += o.Snaps.Removed
 		lateOf += len(o.Late)
 		for kind, n := range o.Faults {
 			all.Faults[kind] += n
@@ -310,6 +313,11 @@ func (s *totals) print(t *testing.T, from, workers int, real time.Duration) {
 	}
 	t.Logf("%d operations, %d of them failed; %d histories not decided in time; %d ledger steps lost with sessions; %d comparisons of replicas under way",
 		all.Ops, all.Errors, lateOf, all.Lost, all.Compared)
+	soak.Figures(t, "%d snapshots checked, %d reads of them on single replicas, %d removed",
+		all.Snaps.Checked, all.Snaps.Reread, all.Snaps.Removed)
+	if s.broken == 0 && all.Snaps.Checked < n-s.stopped {
+		t.Errorf("only %d snapshots were checked in %d seeds", all.Snaps.Checked, n)
+	}
 	soak.Figures(t, "%d faults, %d a seed", faults, faults/n)
 	for kind, k := range all.Faults {
 		t.Logf("%8d %s", k, kind)

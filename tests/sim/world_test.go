@@ -46,6 +46,7 @@ type world struct {
 	space    *space
 	tasks    []*task
 	ledgers  []*ledger
+	operator *operator
 	repairs  sync.WaitGroup // of faults
 }
 
@@ -53,6 +54,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), dir: t.TempDir(), begun: time.Now(),
 		boot: map[blockstore.NodeID]string{}, faults: map[string]int{}, leaders: map[uint64]string{}}
 	w.net = newNetwork(rand.New(rand.NewPCG(seed, 2)))
+	w.operator = w.newOperator()
 	for _, id := range []string{"a", "b", "c"} {
 		w.boot[blockstore.NodeID(id)] = addrOf(id)
 		w.newNode(id)
