@@ -2,8 +2,8 @@
 // same run, and the bound that docs/performance.md sets for it. It starts clusters of its own with
 // `dfs dev` in temporary directories, and ends and removes them.
 //
-//	go -C bench run .            everything (about seven minutes)
-//	go -C bench run . -run sync  one of: untar, sync, bulk, idle, memory, restart, tls, and of
+//	go -C bench run .            everything (about ten minutes)
+//	go -C bench run . -run sync  one of: untar, sync, bulk, idle, memory, restart, tls, snapshots, backup, and of
 //	                             several mounts: beside, cached, walk, pingpong, append
 //
 // Every measurement through a mount ends with an fsync of the mount's root, because sync(2) does not reach a
@@ -26,6 +26,7 @@ type config struct {
 	dfs, dir string
 	rounds   int
 	only     string
+	shrink   int64 // divides the sizes of the snapshots and backup measurements
 }
 
 // result is one line of the report.
@@ -43,6 +44,7 @@ func main() {
 	flag.StringVar(&c.dir, "dir", "", "directory for the clusters' data (default: the system's temporary one)")
 	flag.StringVar(&c.only, "run", "", "only these measurements, joined by commas")
 	flag.IntVar(&c.rounds, "rounds", 3, "rounds of each measurement; the median counts")
+	flag.Int64Var(&c.shrink, "shrink", 1, "divide the sizes of snapshots and backup by this, from 1 to 100, for a quick trial")
 	loopback := flag.String("loopback", "", "internal: serve a loopback mount of the directory FROM at TO (FROM:TO)")
 	flag.Parse()
 	if *loopback != "" {
@@ -61,6 +63,9 @@ func exit(err error) {
 }
 
 func run(c config) error {
+	if c.shrink < 1 || c.shrink > 100 {
+		return fmt.Errorf("-shrink is %d; give a number from 1 to 100", c.shrink)
+	}
 	path, err := filepath.Abs(c.dfs)
 	if err != nil {
 		return err
@@ -79,7 +84,7 @@ func run(c config) error {
 		run  func(config) ([]result, error)
 	}{{"untar", benchUntar}, {"sync", benchSync}, {"bulk", benchBulk}, {"idle", benchIdle}, {"memory", benchMemory}, {"restart", benchRestart},
 		{"beside", benchBeside}, {"cached", benchCached}, {"walk", benchWalk}, {"pingpong", benchPingPong}, {"append", benchAppend},
-		{"tls", benchTLS}}
+		{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}}
 	speed, err := machine()
 	if err != nil {
 		return err
