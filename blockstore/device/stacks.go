@@ -125,7 +125,7 @@ func (s stackCopier) checkLayer(l *blockstore.Layer) error {
 }
 
 func (s stackCopier) putLayer(l *blockstore.Layer) error {
-	if err := (snapshotKeeper{s.d}).allowLayers(); err != nil {
+	if err := snapshotKeeper(s).allowLayers(); err != nil {
 		return err
 	}
 	c, err := s.d.lockEntry(l.ChunkID)
