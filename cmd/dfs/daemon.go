@@ -145,11 +145,17 @@ func (r *readiness) say(s string) {
 	r.pipe = nil
 }
 
-// newLogger logs text to standard error at the level named (debug, info, warn, error).
-func newLogger(level string) (*slog.Logger, error) {
+// newLogger logs to standard error at the level named (debug, info, warn, error), as text or json.
+func newLogger(level, format string) (*slog.Logger, error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
 		return nil, usageError{fmt.Errorf("--log-level %q: want debug, info, warn or error", level)}
 	}
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: l})), nil
+	switch options := (&slog.HandlerOptions{Level: l}); format {
+	case "text":
+		return slog.New(slog.NewTextHandler(os.Stderr, options)), nil
+	case "json":
+		return slog.New(slog.NewJSONHandler(os.Stderr, options)), nil
+	}
+	return nil, usageError{fmt.Errorf("--log-format %q: want text or json", format)}
 }

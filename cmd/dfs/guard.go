@@ -21,7 +21,7 @@ func guardOf(dir string) []string {
 
 // runGuard waits for the death of the mount's process; started by hand it says so and ends.
 func runGuard() {
-	log, err := newLogger("info")
+	log, err := newLogger("info", "text")
 	if err != nil {
 		return
 	}

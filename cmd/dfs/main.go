@@ -102,7 +102,7 @@ Make a cluster:          dfs init`,
 			root.AddCommand(c)
 		}
 	}
-	root.AddCommand(newVersionCommand(), newConfigCommand(), newManPagesCommand())
+	root.AddCommand(newVersionCommand(), newConfigCommand(), newConsoleCommand(), newManPagesCommand())
 	return root
 }
 

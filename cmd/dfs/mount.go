@@ -28,6 +28,8 @@ type mountFlags struct {
 	options    []string
 	logFile    string
 	logLevel   string
+	logFormat  string
+	http       string
 	sloppy     bool
 	remount    bool // only the kernel's flags change
 	debug      string
@@ -89,6 +91,8 @@ func (f *mountFlags) register(flags *pflag.FlagSet) {
 	durationVar(flags, &c.StuckAfter, "stuck-after", 15*time.Minute, "age at which a request counts as stuck and the mount is turned into errors; 0: never")
 	flags.StringVar(&f.logFile, "log", "", "log file of a background mount (default: /var/log/dfs/…, or ~/.local/state/dfs/… for users)")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
+	flags.StringVar(&f.logFormat, "log-format", "text", "text or json")
+	addHTTPFlag(flags, &f.http, "/metrics, /healthz and /readyz")
 	flags.BoolVar(&c.OnlyMe, "only-me", false, "keep other users (root too) out")
 	flags.BoolVar(&c.BlockDevice, "blkdev", false, "mount as fuseblk.dfs on a loop device, so that sync(2) waits until everything is durable (root, Linux 6.18)")
 	flags.BoolVar(&f.sloppy, "sloppy", false, "ignore unknown mount options, as mount -s does")
@@ -133,7 +137,7 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 		defer line.Close() // the nodes of dfs dev end after this process
 	}
 	ready := newReadiness()
-	log, err := newLogger(f.logLevel)
+	log, err := newLogger(f.logLevel, f.logFormat)
 	if err != nil {
 		return ready.failed(err)
 	}
@@ -146,11 +150,19 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 	if err := serveDebug(f.debug); err != nil {
 		return ready.failed(err)
 	}
+	server, err := listenHTTP(f.http, c.Target.Credentials, log)
+	if err != nil {
+		return ready.failed(err)
+	}
 	debug.SetMemoryLimit(c.CacheBytes + mountMemoryBytes)
 	debug.SetGCPercent(50)
 	m, err := mounting.Start(ctx, c, log)
 	if err != nil {
 		return ready.failed(err)
+	}
+	if server != nil {
+		startMountHTTP(server, m, c.Target, log)
+		defer server.Close()
 	}
 	log.Info("mounted", "cluster", c.Source, "dir", c.Dir)
 	for _, warning := range m.Warnings {

@@ -20,7 +20,7 @@ var kernelOptions = map[string]uintptr{
 // flagOptions are the mount options that stand for the flag of the same name, each with the form of its value.
 var flagOptions = map[string]string{
 	"cache": "=SIZE", "cache-blocks": "=N", "lease": "=TIME", "quorum-wait": "=TIME", "wait": "=TIME", "stuck-after": "=TIME",
-	"log": "=FILE", "log-level": "=LEVEL", "only-me": "", "blkdev": "", "trace": "",
+	"log": "=FILE", "log-level": "=LEVEL", "log-format": "=FORMAT", "http": "=ADDR", "only-me": "", "blkdev": "", "trace": "",
 	"config": "=DIR", "subdir": "=PATH", "tree-name": "=NAME",
 }
 

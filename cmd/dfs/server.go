@@ -17,6 +17,7 @@ import (
 	"dfs/internal/devcluster"
 	"dfs/internal/parse"
 	"dfs/internal/setup"
+	"dfs/internal/web"
 )
 
 // serverStopWait bounds a clean stop of a node.
@@ -31,7 +32,7 @@ const (
 type serverFlags struct {
 	id, listen, advertise, data, bootstrap, join string
 	log, logLevel, allowIDs, debug               string
-	capacity                                     string
+	capacity, logFormat, http                    string
 	limits                                       raftstore.Limits
 	insecure                                     bool
 }
@@ -83,13 +84,15 @@ func (f *serverFlags) register(c *cobra.Command) {
 	c.Flags().BoolVar(&f.insecure, "insecure-listen", false, "allow --listen on an address beyond loopback: traffic is neither encrypted nor authenticated")
 	addDebugFlag(c, &f.debug)
 	c.Flags().StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
+	c.Flags().StringVar(&f.logFormat, "log-format", "text", "text or json")
+	addHTTPFlag(c.Flags(), &f.http, "the web console, /metrics, /healthz and /readyz")
 }
 
 // runServer runs a node until ctx ends. configured is nil for a plain node.
 func runServer(ctx context.Context, f serverFlags, configured *config.Config) error {
 	ctx, cancel := devcluster.WithLifeline(ctx)
 	defer cancel()
-	log, err := newLogger(f.logLevel)
+	log, err := newLogger(f.logLevel, f.logFormat)
 	if err != nil {
 		return err
 	}
@@ -112,11 +115,15 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 	if err := serveDebug(f.debug); err != nil {
 		return err
 	}
-	return serveNode(ctx, opt, configured)
+	server, err := listenHTTP(f.http, opt.Credentials, log, opt.Listen, opt.Advertise)
+	if err != nil {
+		return err
+	}
+	return serveNode(ctx, opt, configured, server)
 }
 
-// serveNode runs a node until ctx ends or the node fails.
-func serveNode(ctx context.Context, opt assembly.NodeOptions, configured *config.Config) error {
+// serveNode runs a node until ctx ends or the node fails. server is nil without --http.
+func serveNode(ctx context.Context, opt assembly.NodeOptions, configured *config.Config, server *web.Server) error {
 	log := opt.Logger
 	fatal := make(chan error, 1)
 	opt.Fatal = func(err error) {
@@ -135,6 +142,10 @@ func serveNode(ctx context.Context, opt assembly.NodeOptions, configured *config
 		return err
 	}
 	log.Info("node is up", "id", opt.ID, "listen", opt.Listen, "data", opt.Data, "tls", configured != nil)
+	if server != nil {
+		startNodeHTTP(server, node, opt)
+		defer server.Close()
+	}
 	go superviseNode(ctx, node, log)
 	if configured != nil {
 		go setup.Attend(ctx, node.Replica(), configured, log)
@@ -172,6 +183,9 @@ func (f *serverFlags) options() (opt assembly.NodeOptions, err error) {
 		if opt.CapacityBlocks = uint64(bytes) / 4096; opt.CapacityBlocks == 0 {
 			return opt, fmt.Errorf("--capacity %s is less than a block", f.capacity)
 		}
+	}
+	if _, err := web.CheckAddress(f.http, true); f.http != "" && err != nil {
+		return opt, err
 	}
 	ids, err := parse.IDs(f.allowIDs)
 	if err != nil {

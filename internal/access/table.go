@@ -10,6 +10,7 @@ import (
 	"dfs/internal/wire/maintenancepb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/upgradepb"
+	"dfs/internal/wire/webpb"
 )
 
 // rule says who may make a call. The role node may make every call that has a rule.
@@ -84,6 +85,8 @@ var table = map[string]rule{
 	blockpb.Peer_FetchSuspect_FullMethodName: nodesOnly,
 	blockpb.Peer_AppliedIndex_FullMethodName: nodesOnly,
 	blockpb.Peer_Usage_FullMethodName:        nodesOnly,
+
+	webpb.Visitors_Check_FullMethodName: files, // whoever may mount
 
 	filepb.Checker_Fsck_FullMethodName: adminAct,
 

@@ -3,6 +3,7 @@ package assembly
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"log/slog"
 	"net"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"dfs/internal/errors"
 	"dfs/internal/pki"
 	"dfs/internal/transport"
+	"dfs/internal/web"
 	"dfs/lockserver"
 	"dfs/wal/seglog"
 )
@@ -96,6 +98,7 @@ func StartNode(opt NodeOptions) (*Node, error) {
 	}
 	n := &Node{host: h, group: g, files: newFileService(&opt, g.peers)}
 	n.files.rpc.Register(h.grpc)
+	web.RegisterVisitors(h.grpc, opt.Credentials, n.Admit)
 	h.serve(opt.Fatal)
 	if err := g.start(opt.Fatal); err != nil {
 		return nil, cmp.Or(err, n.Close(context.Background()))
@@ -105,6 +108,11 @@ func StartNode(opt NodeOptions) (*Node, error) {
 
 // Replica is the node's replica of the block store.
 func (n *Node) Replica() *raftstore.Node { return n.group.replica }
+
+// Admit is the web.Admit of this node.
+func (n *Node) Admit(ctx context.Context, p pki.Peer, _ []*x509.Certificate) (pki.Identity, error) {
+	return n.host.admit(ctx, p)
+}
 
 // Close stops the node: the file service flushes and ends its session, then the replica hands over and closes. Bounded by ctx.
 func (n *Node) Close(ctx context.Context) error {

@@ -33,6 +33,8 @@ var serverKeys = []serverKey{
 	{name: "raft-log", check: oneOf("seglog", "boltdb")},
 	{name: "allow-ids", check: parsedBy(parse.IDs), list: true},
 	{name: "log-level", check: oneOf("debug", "info", "warn", "error")},
+	{name: "log-format", check: oneOf("text", "json")},
+	{name: "http", check: anyText},
 }
 
 // ServerKeys lists the keys of the server section.

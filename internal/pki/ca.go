@@ -192,11 +192,16 @@ func (ca *CA) Issue(id Identity, key crypto.PublicKey, opt IssueOptions) (*x509.
 		voucher := base64.RawURLEncoding.EncodeToString(opt.Voucher)
 		template.URIs = append(template.URIs, &url.URL{Scheme: voucherScheme, Opaque: voucher})
 	}
-	if id.Role == RoleNode {
+	if id.Role != RoleMonitor { // the others run a node or a mount, which may serve HTTP
+		template.DNSNames = []string{ServerName(id.Role)}
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 	}
 	return sign(template, key, ca.cert, ca.key)
 }
+
+// ServerName is the DNS name in the certificates of a role. dfs ignores it, but a client such as Prometheus needs a
+// name to verify, and a certificate must stay valid when its holder's address changes.
+func ServerName(role Role) string { return string(role) + ".dfs.internal" }
 
 // NewCredentials makes a key and a certificate for id that lasts for Lifetime. The credentials trust only this CA.
 func (ca *CA) NewCredentials(id Identity) (*Credentials, error) {

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"log/slog"
+	"slices"
+
+	"github.com/spf13/pflag"
+
+	"dfs/internal/assembly"
+	"dfs/internal/config"
+	"dfs/internal/mounting"
+	"dfs/internal/pki"
+	"dfs/internal/web"
+)
+
+// addHTTPFlag defines --http.
+func addHTTPFlag(flags *pflag.FlagSet, addr *string, content string) {
+	flags.StringVar(addr, "http", "", "serve "+content+" on this host:port; beyond loopback only with TLS (default: off)")
+}
+
+// listenHTTP opens the port of --http. It returns nil if addr is empty. names are further names of this machine.
+func listenHTTP(addr string, creds *pki.Credentials, log *slog.Logger, names ...string) (*web.Server, error) {
+	if addr == "" {
+		return nil, nil
+	}
+	addr, err := web.CheckAddress(addr, creds != nil)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	return web.Listen(web.Options{Addr: addr, Credentials: creds, Names: names, Log: log})
+}
+
+// startNodeHTTP adds a node's routes to server, and starts it.
+func startNodeHTTP(server *web.Server, node *assembly.Node, opt assembly.NodeOptions) {
+	server.Start(node.Admit)
+	opt.Logger.Info("serving HTTP", "address", server.Addr())
+}
+
+// startMountHTTP adds a mount's routes to server, and starts it.
+func startMountHTTP(server *web.Server, m *mounting.Mount, target *config.Target, log *slog.Logger) {
+	visitors := &web.Visitors{Dial: target.Dial, Addrs: func() []string {
+		addrs := slices.Concat(target.Addrs, target.Config.Addresses())
+		slices.Sort(addrs)
+		return slices.Compact(addrs)
+	}}
+	server.Start(visitors.Admit)
+	log.Info("serving HTTP", "address", server.Addr())
+}

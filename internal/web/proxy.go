@@ -1,0 +1,118 @@
+package web
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"crypto/tls"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"time"
+
+	"golang.org/x/net/netutil"
+
+	"dfs/internal/errors"
+	"dfs/internal/pki"
+)
+
+// Proxy lets a browser on this machine reach a node's server with the caller's credentials. Other users of the machine
+// can reach its port too, so every path begins with a secret. A cookie would not do: browsers send it to all ports.
+type Proxy struct {
+	URL string // for the browser; it contains the secret
+
+	http      *http.Server
+	transport *http.Transport
+}
+
+// StartProxy checks that the node's server at target accepts creds, and then serves on the loopback address listen.
+func StartProxy(ctx context.Context, listen, target string, creds *pki.Credentials, log *slog.Logger) (*Proxy, error) {
+	if _, _, err := net.SplitHostPort(listen); err != nil || !isLoopback(hostOf(listen)) {
+		return nil, errors.New(errors.KindInvalid, "--listen %q is not a loopback host:port, such as 127.0.0.1:7481", listen)
+	}
+	p := &Proxy{http: newHTTPServer(log), transport: nodeTransport(creds)}
+	if err := p.probe(ctx, target); err != nil {
+		return nil, err
+	}
+	listener, err := net.Listen("tcp", listen)
+	if err != nil {
+		return nil, errors.New(errors.KindOf(err), "--listen %s: %w", listen, err)
+	}
+	secret := rand.Text()
+	p.URL = "http://" + listener.Addr().String() + "/" + secret + "/"
+	p.http.Handler = newGate(Options{}, nil, requireSecret(secret, &httputil.ReverseProxy{
+		Transport: p.transport, ErrorLog: p.http.ErrorLog,
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(&url.URL{Scheme: "https", Host: target})
+			r.Out.Host = pki.ServerName(pki.RoleNode)
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			http.Error(w, "the node at "+target+" does not reply: "+err.Error(), http.StatusBadGateway)
+		},
+	}))
+	go func() { _ = p.http.Serve(netutil.LimitListener(listener, ConnsMax)) }() // it ends with Close
+	return p, nil
+}
+
+// Close closes the port and all connections.
+func (p *Proxy) Close() {
+	_ = p.http.Close() // its only error is the listener's
+	p.transport.CloseIdleConnections()
+}
+
+func (p *Proxy) probe(ctx context.Context, target string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+target+"/healthz", nil)
+	if err != nil {
+		return errors.New(errors.KindInvalid, "%q is not host:port: %w", target, err)
+	}
+	request.Host = pki.ServerName(pki.RoleNode)
+	reply, err := p.transport.RoundTrip(request)
+	if err != nil {
+		return errors.New(errors.KindUnavailable, "no console at %s: %w; is that the --http address of a node?", target, err)
+	}
+	defer reply.Body.Close()
+	if reply.StatusCode == http.StatusForbidden {
+		text, _ := io.ReadAll(io.LimitReader(reply.Body, 1024)) // a part of the reason is better than none
+		return errors.New(errors.KindPermission, "the node at %s refuses: %s", target, strings.TrimSpace(string(text)))
+	}
+	return nil
+}
+
+func requireSecret(secret string, next http.Handler) http.Handler {
+	next = http.StripPrefix("/"+secret, next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		given, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+		if subtle.ConstantTimeCompare([]byte(given), []byte(secret)) != 1 {
+			refuse(w, http.StatusForbidden, "open the whole address that dfs console has printed")
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// nodeTransport presents creds, and talks only to nodes of their cluster.
+func nodeTransport(creds *pki.Credentials) *http.Transport {
+	return &http.Transport{
+		DialContext:         (&net.Dialer{Timeout: ReadTimeout}).DialContext,
+		TLSHandshakeTimeout: ReadTimeout, ResponseHeaderTimeout: WriteTimeout, IdleConnTimeout: IdleTimeout / 2,
+		TLSClientConfig: &tls.Config{
+			MinVersion:           tls.VersionTLS13,
+			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return creds.TLSCertificate(), nil },
+			InsecureSkipVerify:   true, // VerifyConnection checks the CA, the cluster and the role instead of a host name
+			VerifyConnection: func(state tls.ConnectionState) error {
+				peer, err := pki.Verify(state.PeerCertificates, creds.Material().CAs)
+				if err != nil {
+					return err
+				}
+				if peer.Role != pki.RoleNode {
+					return errors.New(errors.KindForeign, "it has the certificate of %s", peer.Identity)
+				}
+				return peer.CheckDates(time.Now())
+			},
+		},
+	}
+}
