@@ -97,6 +97,8 @@ func resolve(ctx context.Context, files fs.FileSystem, o Options) (fs.Ino, error
 		walked += "/" + name
 		e, err := files.Lookup(ctx, o.Owner, at, name)
 		switch kind := e.Attr.Mode & syscall.S_IFMT; {
+		case errors.Is(err, errors.KindNotExist) && walked == "/"+o.Tree:
+			return 0, errors.New(errors.KindNotExist, "%q exists only inside a mount: mount the root, then use mount --bind", walked)
 		case errors.Is(err, errors.KindNotExist):
 			return 0, errors.New(errors.KindNotExist, "the file system has no directory %q: make it with dfs mkdir -p", walked)
 		case err != nil:

@@ -50,6 +50,7 @@ func TestSubdirectory(t *testing.T) {
 	must(t, os.Symlink("full", whole.Path("link")))
 	for source, message := range map[string]string{
 		":/full/missing": `no directory "/full/missing"`, ":/file": `"/file" is not a directory`, ":/link/x": "symbolic link",
+		":/.dfs/snapshots/s": "only inside a mount",
 	} {
 		dir := t.TempDir()
 		out, err := c.TryBoth("mount", "--log", t.TempDir()+"/log", c.Addresses()+source, dir)
