@@ -10,6 +10,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/errors"
+	"dfs/internal/loglimit"
 )
 
 // What a session that ended has lost is told by the name under which this server met the file last. Names are not kept for anything
@@ -149,7 +150,7 @@ func (ss *session) tellLost(lost map[uint64]bool) {
 			ss.s.log.Warn("unsaved changes of more files are lost", "more", len(lines)-i)
 			return
 		}
-		ss.s.log.Warn("unsaved changes of a file are lost", slog.String("file", file))
+		ss.s.log.WarnContext(loglimit.Exempt(ss.ctx), "unsaved changes of a file are lost", slog.String("file", file))
 	}
 }
 

@@ -26,7 +26,7 @@ var up = []string{"dfs/admin", "dfs/fuse", "dfs/posixclient", "dfs/cmd",
 var leaves = []string{
 	"dfs/internal/boottime", "dfs/internal/crc", "dfs/internal/diskspace", "dfs/internal/durable", "dfs/internal/errors",
 	"dfs/internal/escape", "dfs/internal/lockfile", "dfs/internal/pagemem", "dfs/internal/parse", "dfs/internal/retry",
-	"dfs/internal/buildinfo", "dfs/internal/version",
+	"dfs/internal/buildinfo", "dfs/internal/version", "dfs/internal/lockstate", "dfs/internal/loglimit",
 	"dfs/internal/pki", "dfs/internal/stats",
 }
 
