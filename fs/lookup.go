@@ -110,6 +110,7 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 		}
 		return e, false, err // KindStale, too: the directory is still locked, so another look would find the same
 	}
+	ss.noteEntry(child, entryAt{dir, name})
 	nameIndex := ss.minIndex(n.id())
 	p.unlock()
 	if c != nil && c.Check {

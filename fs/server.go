@@ -12,6 +12,7 @@ import (
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/internal/space"
 	"dfs/internal/errors"
+	"dfs/internal/lockstate"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -259,6 +260,9 @@ func (s *Server) waited(ctx context.Context, err error, what string) error {
 		return nil
 	}
 	if ctx.Err() == nil && (stderrors.Is(err, context.DeadlineExceeded) || errors.Is(err, errors.KindTimeout) || errors.Is(err, errors.KindUnavailable)) {
+		if blocked := new(lockstate.WaitError); stderrors.As(err, &blocked) {
+			return errors.New(errors.KindIO, "timed out after %v: %w", s.opts.QuorumWait, err)
+		}
 		s.waitRanOut()
 		return errors.New(errors.KindIO, "%s: no answer from the cluster within %v: check that a majority of its nodes runs: %w", what, s.opts.QuorumWait, err)
 	}

@@ -1,6 +1,7 @@
 package lockserver
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"crypto/rand"
@@ -103,24 +104,26 @@ type SessionClerk struct {
 
 	leaseEnd atomic.Int64 // by Clock; 0: none
 
-	mu       sync.Mutex
-	holder   Holder
-	optional optionalHolder // of holder
-	onEpoch  func(blockstore.Epoch)
-	ses      blockstore.Session
-	ttl      time.Duration
-	epoch    blockstore.Epoch
-	newest   uint64 // greatest grant number seen in epoch
-	conn     *connection
-	out      ClientMsg // collects for conn; only while that is attached
-	lease    leaseState
-	closing  bool
-	ended    error // final
-	done     chan struct{}
+	mu         sync.Mutex
+	holder     Holder
+	optional   optionalHolder // of holder
+	onEpoch    func(blockstore.Epoch)
+	ses        blockstore.Session
+	ttl        time.Duration
+	epoch      blockstore.Epoch
+	newest     uint64 // greatest grant number seen in epoch
+	conn       *connection
+	connectErr error     // why the last connection failed; nil while attached
+	out        ClientMsg // collects for conn; only while that is attached
+	lease      leaseState
+	closing    bool
+	ended      error // final
+	done       chan struct{}
 
-	table clerkTable
-	files clerkFiles
-	sync  clerkSync
+	table  clerkTable
+	files  clerkFiles
+	sync   clerkSync
+	report clerkReport
 }
 
 // leaseState is what the clerk knows of its lease besides its end.
@@ -158,6 +161,7 @@ func NewClerk(t Transport, o ClerkOptions) (*SessionClerk, error) {
 	c.lease = leaseState{sent: map[uint64]time.Duration{}, changed: make(chan struct{})}
 	c.table.locks, c.table.early, c.table.habits = map[LockID]*clerkLock{}, map[LockID]struct{}{}, map[LockID]habit{}
 	c.files.init()
+	c.report = clerkReport{opened: time.Now(), waits: map[LockID]*lockWait{}}
 	return c, nil
 }
 
@@ -292,7 +296,10 @@ func (c *SessionClerk) WaitLease(ctx context.Context) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return errors.New(errors.KindOf(ctx.Err()), "waiting for the lock service's lease: %w", ctx.Err())
+			c.mu.Lock()
+			why := c.disconnectedLocked()
+			c.mu.Unlock()
+			return errors.New(errors.KindOf(ctx.Err()), "waiting for the lock service's lease: %w%s", ctx.Err(), why)
 		}
 	}
 }
@@ -322,6 +329,9 @@ func (c *SessionClerk) renewedLocked(seq uint64) (unnoticed bool) {
 	return unnoticed
 }
 
+// errNotRenewed is the cause of a lease that expired although no connection failed.
+var errNotRenewed = errors.New(errors.KindUnavailable, "the leader did not reply in time, or this process was paused")
+
 // watchLease calls LeaseExpired when the lease has run out.
 func (c *SessionClerk) watchLease() {
 	t := time.NewTimer(0)
@@ -348,10 +358,10 @@ func (c *SessionClerk) watchLease() {
 		c.mu.Lock()
 		tell := !c.lease.expired && c.ended == nil && !c.closing
 		c.lease.expired = true
-		h := c.holder
+		h, cause := c.holder, c.connectErr
 		c.mu.Unlock()
 		if tell {
-			c.o.Logger.Warn("the lock lease ran out: nothing is served from caches until it is back")
+			c.o.Logger.Warn("the lease has expired; calls wait until it is renewed", "cause", cmp.Or(cause, errNotRenewed))
 			if h != nil {
 				h.LeaseExpired()
 			}

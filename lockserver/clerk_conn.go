@@ -61,6 +61,9 @@ func (c *SessionClerk) run() {
 			c.end(err)
 			return
 		}
+		c.mu.Lock()
+		c.connectErr = err
+		c.mu.Unlock()
 		if fails++; attached {
 			fails = 0
 		}
@@ -258,7 +261,7 @@ func (c *SessionClerk) claimed(k *connection, m *ServerMsg) error {
 	if m.Epoch != c.epoch || c.conn != k || m.Claimed.Count != uint64(len(k.claims)) {
 		return errors.New(errors.KindUnavailable, "the lock service accepted %d of %d claims in epoch %d: claiming again", m.Claimed.Count, len(k.claims), m.Epoch)
 	}
-	k.attached = true
+	k.attached, c.connectErr = true, nil
 	for i, l := range k.claims {
 		if l.number == 0 {
 			c.leaveRangeLocked(l)
@@ -344,9 +347,11 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 	if m.Sync != 0 {
 		c.syncLocked(syncRequest{k, m.Sync})
 	}
+	long := c.noteBlockersLocked(m.Blockers)
 	h := c.holder
 	c.mu.Unlock()
 	wake(c.wake)
+	c.logLongWaits(long)
 	if unnoticed && h != nil {
 		c.wg.Go(h.LeaseExpired) // it had run out while this process was paused, and is back
 	}
@@ -375,7 +380,7 @@ func (c *SessionClerk) sender(ctx context.Context, k *connection) error {
 		}
 		m := c.collect(now.Sub(kept) >= every)
 		if m.KeepAlive != 0 {
-			kept = now
+			kept, m.Report = now, c.nextReport(now)
 		}
 		if err := sendClientPieces(k.stream, m); err != nil {
 			return err
@@ -441,8 +446,8 @@ func (c *SessionClerk) collect(keepAlive bool) *ClientMsg {
 func sendClientPieces(stream ClientStream, m *ClientMsg) error {
 	end := m.End
 	for {
-		piece := ClientMsg{KeepAlive: m.KeepAlive, Synced: m.Synced}
-		m.KeepAlive, m.Synced = 0, 0
+		piece := ClientMsg{KeepAlive: m.KeepAlive, Synced: m.Synced, Report: m.Report}
+		m.KeepAlive, m.Synced, m.Report = 0, 0, nil
 		piece.Releases, m.Releases = split(m.Releases)
 		if len(m.Releases) == 0 {
 			piece.Acquires, m.Acquires = split(m.Acquires)

@@ -279,6 +279,7 @@ func (c *SessionClerk) fileCall(ctx context.Context, r FileRequest) (FileReply, 
 	call := &fileCall{req: r, done: make(chan struct{})}
 	c.files.calls[r.Ref] = call
 	c.files.note(call)
+	c.report.noteRequest(r.ID)
 	c.sendFileLocked(r)
 	c.mu.Unlock()
 	select {

@@ -231,6 +231,7 @@ func (c *SessionClerk) askLocked(l *clerkLock, mode Mode) {
 		return
 	}
 	l.asked = mode
+	c.report.noteRequest(l.id)
 	c.out.Acquires = append(c.out.Acquires, Request{l.id, mode})
 	c.readAlongLocked(l)
 	wake(c.wake)
@@ -251,20 +252,26 @@ func (c *SessionClerk) pinLocked(ctx context.Context, r Request) error {
 	if l.revoke == revokeNone {
 		c.askLocked(l, r.Mode)
 	}
+	begun := c.o.Clock()
+	c.report.beginWait(r.ID)
+	defer c.report.endWait(r.ID)
 	var err error
 	for waiting := true; waiting; {
 		c.mu.Unlock()
+		expired := false
 		t := time.NewTimer(c.o.DeadlockAfter)
 		select {
 		case <-w.done:
 			waiting, err = false, w.err
 		case <-ctx.Done():
-			waiting = false
-			err = errors.New(errors.KindOf(ctx.Err()), "waiting for lock %d: %w", r.ID, ctx.Err())
+			expired = true
 		case <-t.C:
 		}
 		t.Stop()
 		c.mu.Lock()
+		if expired {
+			waiting, err = false, c.waitErrorLocked(ctx, r.ID, begun)
+		}
 		if waiting && r.Mode == Exclusive && l.mode == Shared && l.pins > 0 && l.revoke == revokeDraining {
 			waiting, err = false, errors.New(errors.KindDeadlock, "lock %d is pinned shared here, asked for exclusive, and revoked: let the pin go and acquire again", r.ID)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/lockstate"
 )
 
 // Hello is the first message of a stream. Writer 0 opens a new session with
@@ -99,8 +100,9 @@ type ClientMsg struct {
 	Acquires  []Request
 	Files     []FileRequest
 	End       *End
-	Reads     []FirstRead // beside the Acquires of the same locks
-	Synced    uint64      // the newest Sync that was served, 0 none
+	Reads     []FirstRead       // beside the Acquires of the same locks
+	Synced    uint64            // the newest Sync that was served, 0 none
+	Report    *lockstate.Report // for operators; only beside a KeepAlive
 }
 
 // End tells that the client has let go everything and answers nothing from
@@ -149,6 +151,8 @@ type ServerMsg struct {
 	Files   []FileReply
 	Brought []Brought // beside the Grants of the same numbers
 	Sync    uint64    // if not 0, the client is to flush and reply with this number; see Server.Barrier
+
+	Blockers []lockstate.Blocker // in reply to a Report
 }
 
 // Limits of one message; a stream that sends more is refused.
@@ -164,6 +168,9 @@ func (m *ClientMsg) validate() error {
 	}
 	if items > 4*messageItemsMax {
 		return errors.New(errors.KindInvalid, "lock message of %d items is over the limit of %d: the client is defective", items, 4*messageItemsMax)
+	}
+	if m.Report != nil && !m.Report.Valid() {
+		return errors.New(errors.KindInvalid, "a session's report exceeds the size limits: the client is defective")
 	}
 	for _, r := range m.Acquires {
 		if r.Mode != Shared && r.Mode != Exclusive {

@@ -62,6 +62,7 @@ func (r *reign) refresh(now time.Time, begins bool) bool {
 	for _, w := range writers {
 		live[w.ID] = true
 		r.table.Expect(now, w.ID, r.s.o.lease(time.Duration(w.TTLMilli)*time.Millisecond), begins)
+		r.table.setName(w.ID, w.Name)
 		r.table.SetRanges(w.ID, w.Inodes)
 	}
 	var gone []blockstore.WriterID

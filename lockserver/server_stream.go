@@ -152,6 +152,7 @@ func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream,
 	}
 	ttl := s.o.lease(time.Duration(info.TTLMilli) * time.Millisecond)
 	r.table.Expect(received, writer, ttl, false)
+	r.table.setName(writer, info.Name)
 	r.table.SetRanges(writer, info.Inodes)
 	r.lastStream++
 	if err := r.table.Attach(received, writer, r.lastStream); err != nil {
@@ -287,6 +288,9 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 	r.table.Release(now, st.writer, st.number, m.Releases)
 	r.table.Acquire(now, st.writer, st.number, m.Acquires)
 	r.table.Files(st.writer, st.number, m.Files)
+	if m.Report != nil {
+		st.out.Blockers = r.table.report(now, st.writer, st.number, m.Report)
+	}
 	r.flush()
 	if len(m.Acquires) > 0 {
 		wake(r.wakeTimer)
@@ -385,7 +389,7 @@ func sendPieces(stream ServerStream, m *ServerMsg) error {
 		if !more {
 			return nil
 		}
-		m.Claimed, m.Seen, m.Renewed, m.Brought, m.Sync = nil, 0, 0, nil, 0
+		m.Claimed, m.Seen, m.Renewed, m.Brought, m.Sync, m.Blockers = nil, 0, 0, nil, 0, nil
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/lockstate"
 )
 
 // TableOptions bounds a Table. Zero fields take the defaults.
@@ -85,6 +86,9 @@ type Table struct {
 	lastTick time.Time
 	proving  time.Time // when the first proof of leadership began of those since the last that succeeded; zero: none
 	out      []Output
+
+	contention contention
+	entries    map[uint64]lockstate.Entry // by inode: where sessions saw contended files
 }
 
 type session struct {
@@ -103,6 +107,7 @@ type session struct {
 	locks   map[LockID]*lock // held, waited for or told open
 	age     list.List        // of *lock held by an explicit grant, oldest first
 	fileCnt int
+	label   sessionLabel
 
 	version            string // as announced; "" before the first attach in this reign
 	features           blockstore.Features
@@ -140,8 +145,9 @@ type hold struct {
 }
 
 type waiter struct {
-	s    *session
-	mode Mode
+	s     *session
+	mode  Mode
+	since time.Time
 }
 
 // NewTable makes the table of a reign that began with BeginEpoch applied at
@@ -151,7 +157,7 @@ func NewTable(o TableOptions, epoch blockstore.Epoch, begin uint64) *Table {
 	return &Table{
 		o: o, epoch: epoch, common: begin, locks: map[LockID]*lock{}, idle: list.New(),
 		sessions: map[blockstore.WriterID]*session{}, waiting: map[*lock]struct{}{}, files: map[LockID]*fileLocks{},
-		blocked: map[fileOwner][]*fileWait{},
+		blocked: map[fileOwner][]*fileWait{}, entries: map[uint64]lockstate.Entry{},
 	}
 }
 

@@ -27,7 +27,8 @@ type fileHold struct {
 
 type fileWait struct {
 	fileOwner
-	req FileRequest
+	req   FileRequest
+	since time.Time // of the last Tick before the request
 }
 
 // Files takes file requests of a session. Each is answered once, unless the
@@ -80,7 +81,7 @@ func (t *Table) fileRequest(s *session, r FileRequest) {
 		t.replyFile(s, FileReply{Ref: r.Ref, Kind: errors.KindInvalid})
 		return
 	}
-	w := &fileWait{fileOwner{s, r.Lock.Owner}, r}
+	w := &fileWait{fileOwner{s, r.Lock.Owner}, r, t.lastTick}
 	if s.fileCnt >= t.o.FileLocksMax && (r.Lock.Type != FileUnlock || t.files[r.ID].cuts(w.fileOwner, r.Lock)) {
 		t.replyFile(s, FileReply{Ref: r.Ref, Kind: errors.KindNoLocks})
 		return

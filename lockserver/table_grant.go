@@ -28,7 +28,7 @@ func (t *Table) Acquire(now time.Time, id blockstore.WriterID, stream uint64, re
 			}
 		}
 		if !queued {
-			l.queue = append(l.queue, waiter{s, r.Mode})
+			l.queue = append(l.queue, waiter{s, r.Mode, now})
 			s.locks[l.id] = l
 		}
 		t.advance(now, l)
@@ -122,6 +122,9 @@ func (t *Table) revoke(now time.Time, l *lock, h *hold, to Mode) {
 		return
 	}
 	h.revoking, h.to = true, to
+	if len(l.queue) > 0 && !l.id.Fixed() {
+		t.contention.add(now, l.id)
+	}
 	t.emit(h.s, Output{Revoke: &Revoke{ID: l.id, Number: h.number, To: to}})
 }
 

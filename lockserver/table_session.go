@@ -300,7 +300,7 @@ func (t *Table) takeClaims(now time.Time, s *session, c *Claims, first bool) (*C
 			continue
 		}
 		h := l.holdOf(s)
-		w := waiter{s, k.Mode}
+		w := waiter{s: s, mode: k.Mode}
 		if k.Mode > Exclusive || !l.fits(w) || !first && (h == nil || h.mode != k.Mode) {
 			t.settle(l)
 			conflict = errors.New(errors.KindSessionEnded, "conflict: session %d claims lock %d in mode %d, which it cannot have: it is ended", s.id, k.ID, k.Mode)

@@ -8,6 +8,7 @@ import (
 	"dfs/internal/wire/filepb"
 	"dfs/internal/wire/lockpb"
 	"dfs/internal/wire/maintenancepb"
+	"dfs/internal/wire/sessionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/upgradepb"
 	"dfs/internal/wire/webpb"
@@ -48,6 +49,11 @@ var table = map[string]rule{
 
 	upgradepb.Upgrade_Status_FullMethodName: status,
 	upgradepb.Upgrade_Finish_FullMethodName: adminAct,
+
+	sessionpb.Sessions_List_FullMethodName:  status,
+	sessionpb.Sessions_Locks_FullMethodName: status,
+	sessionpb.Sessions_Paths_FullMethodName: adminQuery,
+	sessionpb.Sessions_Evict_FullMethodName: adminAct,
 
 	snapshotpb.Snapshots_Overview_FullMethodName:    status,
 	snapshotpb.Snapshots_List_FullMethodName:        adminQuery,

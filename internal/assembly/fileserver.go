@@ -16,6 +16,7 @@ import (
 	"dfs/fuse"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
+	"dfs/internal/lockstate"
 	"dfs/internal/retry"
 	"dfs/internal/snapview"
 	"dfs/lockserver"
@@ -65,6 +66,8 @@ type FileServer struct {
 	lost chan error
 
 	file *sessionFile // nil: none
+
+	counters atomic.Pointer[func() lockstate.Counters] // see SetCounters
 
 	mu  sync.Mutex
 	now *backend
@@ -206,6 +209,7 @@ func (f *FileServer) attach(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	be.clerk.SetReportSource(reportSource{f, be.log})
 	if f.file != nil {
 		if err := f.file.write(f.cluster.ID(), be.clerk.Session()); err != nil {
 			f.opt.Logger.Warn("the session could not be remembered; after a crash its lease must run out", "error", err)

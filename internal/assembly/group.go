@@ -19,6 +19,7 @@ import (
 	"dfs/internal/errors"
 	"dfs/internal/maintenance"
 	"dfs/internal/mux"
+	"dfs/internal/sessions"
 	"dfs/internal/snapshots"
 	"dfs/internal/upgrade"
 	"dfs/lockserver"
@@ -104,6 +105,7 @@ func (g *group) register(opt *NodeOptions, server *grpc.Server) error {
 	blocks.Register(server)
 	cluster.Register(server, blockrpc.NewInfoSource(options, g.replica.ClusterID, g.members))
 	lockrpc.Register(server, g.locks, g.replica.Leadership)
+	sessions.Register(server, g.locks.Inspector(), g.replica.ReadLocal)
 	upgrade.Register(server, g.replica, g.locks, g.log)
 	g.snapshots = snapshots.NewManager(g.replica, g.locks.Barrier, g.log)
 	g.snapshots.Register(server)

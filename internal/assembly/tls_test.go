@@ -180,7 +180,8 @@ var forbidden = map[pki.Role]func(method string) bool{
 }
 
 func isStatusCall(method string) bool {
-	return hasAny(method, ".Cluster/Info", "/Status", ".Admin/Members", ".Admin/CatchUp", "/Renew", ".Snapshots/Overview")
+	return hasAny(method, ".Cluster/Info", "/Status", ".Admin/Members", ".Admin/CatchUp", "/Renew", ".Snapshots/Overview",
+		".Sessions/List", ".Sessions/Locks")
 }
 
 func hasAny(s string, parts ...string) bool {

@@ -17,6 +17,7 @@ import (
 	"dfs/internal/cluster"
 	"dfs/internal/config"
 	"dfs/internal/errors"
+	"dfs/internal/lockstate"
 	"dfs/internal/router"
 	"dfs/lockserver"
 )
@@ -156,7 +157,7 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 	}
 	host, _ := os.Hostname() // the name only labels the session
 	server, err := assembly.OpenFileServer(ctx, cl, assembly.FileServerOptions{
-		Name: fmt.Sprintf("%s:%s (pid %d)", host, c.Dir, os.Getpid()), TTL: c.Lease, Logger: log,
+		Name: lockstate.MountName(host, c.Dir, os.Getpid()), TTL: c.Lease, Logger: log,
 		SessionFile: sessionFile(c.Dir),
 		FS: fs.Options{CacheBytes: c.CacheBytes, CacheBlocks: c.CacheBlocks, QuorumWait: c.QuorumWait,
 			NoAtime: c.Flags&(unix.MS_NOATIME|unix.MS_RDONLY) != 0},

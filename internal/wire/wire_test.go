@@ -17,6 +17,7 @@ import (
 	"dfs/internal/wire/filepb"
 	"dfs/internal/wire/lockpb"
 	"dfs/internal/wire/maintenancepb"
+	"dfs/internal/wire/sessionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/upgradepb"
 )
@@ -25,7 +26,7 @@ var files = []protoreflect.FileDescriptor{
 	enrolpb.File_enrol_proto,
 	blockpb.File_block_proto, blockpb.File_peer_proto, blockpb.File_admin_proto, clusterpb.File_cluster_proto,
 	errpb.File_err_proto, filepb.File_file_proto, filepb.File_check_proto, lockpb.File_lock_proto,
-	maintenancepb.File_maintenance_proto,
+	maintenancepb.File_maintenance_proto, sessionpb.File_session_proto,
 	upgradepb.File_upgrade_proto, snapshotpb.File_snapshot_proto,
 }
 

@@ -34,7 +34,7 @@ func mode(m lockpb.Mode) ls.Mode { return ls.Mode(min(uint32(m), 255)) }
 
 func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 	w := &lockpb.ClientMessage{
-		KeepAlive: m.KeepAlive, Synced: m.Synced,
+		KeepAlive: m.KeepAlive, Synced: m.Synced, Report: reportToWire(m.Report),
 		Releases: each(m.Releases, func(r ls.Release) *lockpb.Release {
 			return &lockpb.Release{Id: uint64(r.ID), Epoch: uint64(r.Epoch), Number: r.Number, To: lockpb.Mode(r.To), Index: r.Index, Open: r.Open}
 		}),
@@ -73,7 +73,7 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 // clientFromWire checks form only; what a message may say, lockserver decides.
 func clientFromWire(w *lockpb.ClientMessage) (*ls.ClientMsg, error) {
 	m := &ls.ClientMsg{
-		KeepAlive: w.KeepAlive, Synced: w.Synced,
+		KeepAlive: w.KeepAlive, Synced: w.Synced, Report: reportFromWire(w.Report),
 		Releases: each(w.Releases, func(r *lockpb.Release) ls.Release {
 			return ls.Release{ID: ls.LockID(r.GetId()), Epoch: blockstore.Epoch(r.GetEpoch()), Number: r.GetNumber(), To: mode(r.GetTo()), Index: r.GetIndex(), Open: r.GetOpen()}
 		}),
@@ -125,7 +125,7 @@ func fileFromWire(w *lockpb.FileLock) ls.FileLock {
 
 func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 	w := &lockpb.ServerMessage{
-		Epoch: uint64(m.Epoch), Seen: m.Seen, Renewed: m.Renewed, Sync: m.Sync,
+		Epoch: uint64(m.Epoch), Seen: m.Seen, Renewed: m.Renewed, Sync: m.Sync, Blockers: each(m.Blockers, blockerToWire),
 		Grants: each(m.Grants, func(g ls.Grant) *lockpb.Grant {
 			return &lockpb.Grant{Id: uint64(g.ID), Number: g.Number, Mode: lockpb.Mode(g.Mode), MinIndex: g.MinIndex, Open: g.Open}
 		}),
@@ -154,7 +154,7 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 
 func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 	m := &ls.ServerMsg{
-		Epoch: blockstore.Epoch(w.Epoch), Seen: w.Seen, Renewed: w.Renewed, Sync: w.Sync,
+		Epoch: blockstore.Epoch(w.Epoch), Seen: w.Seen, Renewed: w.Renewed, Sync: w.Sync, Blockers: each(w.Blockers, blockerFromWire),
 		Grants: each(w.Grants, func(g *lockpb.Grant) ls.Grant {
 			return ls.Grant{ID: ls.LockID(g.GetId()), Number: g.GetNumber(), Mode: mode(g.GetMode()), MinIndex: g.GetMinIndex(), Open: g.GetOpen()}
 		}),

@@ -188,6 +188,7 @@ type ClientMessage struct {
 	End           *End                   `protobuf:"bytes,7,opt,name=end,proto3" json:"end,omitempty"`
 	Reads         []*FirstRead           `protobuf:"bytes,8,rep,name=reads,proto3" json:"reads,omitempty"`    // beside the acquires of the same locks
 	Synced        uint64                 `protobuf:"varint,9,opt,name=synced,proto3" json:"synced,omitempty"` // the newest sync that was served, 0: none
+	Report        *Report                `protobuf:"bytes,10,opt,name=report,proto3" json:"report,omitempty"` // beside a keep-alive; the first release neither sends nor reads it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -285,6 +286,331 @@ func (x *ClientMessage) GetSynced() uint64 {
 	return 0
 }
 
+func (x *ClientMessage) GetReport() *Report {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+// Report is for operators; see package lockstate.
+type Report struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Usage         *Usage                 `protobuf:"bytes,1,opt,name=usage,proto3" json:"usage,omitempty"`
+	Wants         []*Want                `protobuf:"bytes,2,rep,name=wants,proto3" json:"wants,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Report) Reset() {
+	*x = Report{}
+	mi := &file_lock_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Report) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Report) ProtoMessage() {}
+
+func (x *Report) ProtoReflect() protoreflect.Message {
+	mi := &file_lock_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Report.ProtoReflect.Descriptor instead.
+func (*Report) Descriptor() ([]byte, []int) {
+	return file_lock_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Report) GetUsage() *Usage {
+	if x != nil {
+		return x.Usage
+	}
+	return nil
+}
+
+func (x *Report) GetWants() []*Want {
+	if x != nil {
+		return x.Wants
+	}
+	return nil
+}
+
+type Usage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DirtyBytes    uint64                 `protobuf:"varint,1,opt,name=dirty_bytes,json=dirtyBytes,proto3" json:"dirty_bytes,omitempty"`
+	UptimeMilli   uint64                 `protobuf:"varint,2,opt,name=uptime_milli,json=uptimeMilli,proto3" json:"uptime_milli,omitempty"`
+	Counters      *Counters              `protobuf:"bytes,3,opt,name=counters,proto3" json:"counters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Usage) Reset() {
+	*x = Usage{}
+	mi := &file_lock_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Usage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Usage) ProtoMessage() {}
+
+func (x *Usage) ProtoReflect() protoreflect.Message {
+	mi := &file_lock_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Usage.ProtoReflect.Descriptor instead.
+func (*Usage) Descriptor() ([]byte, []int) {
+	return file_lock_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Usage) GetDirtyBytes() uint64 {
+	if x != nil {
+		return x.DirtyBytes
+	}
+	return 0
+}
+
+func (x *Usage) GetUptimeMilli() uint64 {
+	if x != nil {
+		return x.UptimeMilli
+	}
+	return 0
+}
+
+func (x *Usage) GetCounters() *Counters {
+	if x != nil {
+		return x.Counters
+	}
+	return nil
+}
+
+type Counters struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	ReadBytes       uint64                 `protobuf:"varint,1,opt,name=read_bytes,json=readBytes,proto3" json:"read_bytes,omitempty"`
+	WrittenBytes    uint64                 `protobuf:"varint,2,opt,name=written_bytes,json=writtenBytes,proto3" json:"written_bytes,omitempty"`
+	LatencyCounts   []uint64               `protobuf:"varint,3,rep,packed,name=latency_counts,json=latencyCounts,proto3" json:"latency_counts,omitempty"` // the buckets of package stats
+	LatencySumNanos int64                  `protobuf:"varint,4,opt,name=latency_sum_nanos,json=latencySumNanos,proto3" json:"latency_sum_nanos,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Counters) Reset() {
+	*x = Counters{}
+	mi := &file_lock_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Counters) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Counters) ProtoMessage() {}
+
+func (x *Counters) ProtoReflect() protoreflect.Message {
+	mi := &file_lock_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Counters.ProtoReflect.Descriptor instead.
+func (*Counters) Descriptor() ([]byte, []int) {
+	return file_lock_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Counters) GetReadBytes() uint64 {
+	if x != nil {
+		return x.ReadBytes
+	}
+	return 0
+}
+
+func (x *Counters) GetWrittenBytes() uint64 {
+	if x != nil {
+		return x.WrittenBytes
+	}
+	return 0
+}
+
+func (x *Counters) GetLatencyCounts() []uint64 {
+	if x != nil {
+		return x.LatencyCounts
+	}
+	return nil
+}
+
+func (x *Counters) GetLatencySumNanos() int64 {
+	if x != nil {
+		return x.LatencySumNanos
+	}
+	return 0
+}
+
+type Want struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Dir           uint64                 `protobuf:"varint,2,opt,name=dir,proto3" json:"dir,omitempty"` // where the inode was last seen; 0: unknown
+	Name          []byte                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Want) Reset() {
+	*x = Want{}
+	mi := &file_lock_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Want) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Want) ProtoMessage() {}
+
+func (x *Want) ProtoReflect() protoreflect.Message {
+	mi := &file_lock_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Want.ProtoReflect.Descriptor instead.
+func (*Want) Descriptor() ([]byte, []int) {
+	return file_lock_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Want) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Want) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *Want) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+// Blocker names the session that a Want waits for.
+type Blocker struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Id             uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Session        uint64                 `protobuf:"varint,2,opt,name=session,proto3" json:"session,omitempty"`
+	Name           []byte                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	State          string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	LeaseLeftMilli uint64                 `protobuf:"varint,5,opt,name=lease_left_milli,json=leaseLeftMilli,proto3" json:"lease_left_milli,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Blocker) Reset() {
+	*x = Blocker{}
+	mi := &file_lock_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Blocker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Blocker) ProtoMessage() {}
+
+func (x *Blocker) ProtoReflect() protoreflect.Message {
+	mi := &file_lock_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Blocker.ProtoReflect.Descriptor instead.
+func (*Blocker) Descriptor() ([]byte, []int) {
+	return file_lock_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Blocker) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Blocker) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *Blocker) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Blocker) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Blocker) GetLeaseLeftMilli() uint64 {
+	if x != nil {
+		return x.LeaseLeftMilli
+	}
+	return 0
+}
+
 type Hello struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Writer        uint64                 `protobuf:"varint,1,opt,name=writer,proto3" json:"writer,omitempty"` // 0: open a new one
@@ -299,7 +625,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_lock_proto_msgTypes[1]
+	mi := &file_lock_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -311,7 +637,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[1]
+	mi := &file_lock_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -324,7 +650,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{1}
+	return file_lock_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Hello) GetWriter() uint64 {
@@ -383,7 +709,7 @@ type Claims struct {
 
 func (x *Claims) Reset() {
 	*x = Claims{}
-	mi := &file_lock_proto_msgTypes[2]
+	mi := &file_lock_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -395,7 +721,7 @@ func (x *Claims) String() string {
 func (*Claims) ProtoMessage() {}
 
 func (x *Claims) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[2]
+	mi := &file_lock_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -408,7 +734,7 @@ func (x *Claims) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claims.ProtoReflect.Descriptor instead.
 func (*Claims) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{2}
+	return file_lock_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Claims) GetLocks() []*Claim {
@@ -457,7 +783,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_lock_proto_msgTypes[3]
+	mi := &file_lock_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -469,7 +795,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[3]
+	mi := &file_lock_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -482,7 +808,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{3}
+	return file_lock_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Claim) GetId() uint64 {
@@ -516,7 +842,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_lock_proto_msgTypes[4]
+	mi := &file_lock_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -528,7 +854,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[4]
+	mi := &file_lock_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -541,7 +867,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{4}
+	return file_lock_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Run) GetFirst() uint64 {
@@ -572,7 +898,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_lock_proto_msgTypes[5]
+	mi := &file_lock_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +910,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[5]
+	mi := &file_lock_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +923,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{5}
+	return file_lock_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Release) GetId() uint64 {
@@ -652,7 +978,7 @@ type Acquire struct {
 
 func (x *Acquire) Reset() {
 	*x = Acquire{}
-	mi := &file_lock_proto_msgTypes[6]
+	mi := &file_lock_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -664,7 +990,7 @@ func (x *Acquire) String() string {
 func (*Acquire) ProtoMessage() {}
 
 func (x *Acquire) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[6]
+	mi := &file_lock_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -677,7 +1003,7 @@ func (x *Acquire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquire.ProtoReflect.Descriptor instead.
 func (*Acquire) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{6}
+	return file_lock_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Acquire) GetId() uint64 {
@@ -705,7 +1031,7 @@ type FirstRead struct {
 
 func (x *FirstRead) Reset() {
 	*x = FirstRead{}
-	mi := &file_lock_proto_msgTypes[7]
+	mi := &file_lock_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -717,7 +1043,7 @@ func (x *FirstRead) String() string {
 func (*FirstRead) ProtoMessage() {}
 
 func (x *FirstRead) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[7]
+	mi := &file_lock_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -730,7 +1056,7 @@ func (x *FirstRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirstRead.ProtoReflect.Descriptor instead.
 func (*FirstRead) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{7}
+	return file_lock_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FirstRead) GetId() uint64 {
@@ -758,7 +1084,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_lock_proto_msgTypes[8]
+	mi := &file_lock_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -770,7 +1096,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[8]
+	mi := &file_lock_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -783,7 +1109,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{8}
+	return file_lock_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Span) GetVdisk() uint64 {
@@ -816,7 +1142,7 @@ type End struct {
 
 func (x *End) Reset() {
 	*x = End{}
-	mi := &file_lock_proto_msgTypes[9]
+	mi := &file_lock_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -828,7 +1154,7 @@ func (x *End) String() string {
 func (*End) ProtoMessage() {}
 
 func (x *End) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[9]
+	mi := &file_lock_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -841,7 +1167,7 @@ func (x *End) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use End.ProtoReflect.Descriptor instead.
 func (*End) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{9}
+	return file_lock_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *End) GetClean() bool {
@@ -865,7 +1191,7 @@ type FileLock struct {
 
 func (x *FileLock) Reset() {
 	*x = FileLock{}
-	mi := &file_lock_proto_msgTypes[10]
+	mi := &file_lock_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -877,7 +1203,7 @@ func (x *FileLock) String() string {
 func (*FileLock) ProtoMessage() {}
 
 func (x *FileLock) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[10]
+	mi := &file_lock_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -890,7 +1216,7 @@ func (x *FileLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileLock.ProtoReflect.Descriptor instead.
 func (*FileLock) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{10}
+	return file_lock_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FileLock) GetOwner() uint64 {
@@ -945,7 +1271,7 @@ type FileClaim struct {
 
 func (x *FileClaim) Reset() {
 	*x = FileClaim{}
-	mi := &file_lock_proto_msgTypes[11]
+	mi := &file_lock_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1283,7 @@ func (x *FileClaim) String() string {
 func (*FileClaim) ProtoMessage() {}
 
 func (x *FileClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[11]
+	mi := &file_lock_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1296,7 @@ func (x *FileClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileClaim.ProtoReflect.Descriptor instead.
 func (*FileClaim) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{11}
+	return file_lock_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FileClaim) GetId() uint64 {
@@ -1000,7 +1326,7 @@ type FileRequest struct {
 
 func (x *FileRequest) Reset() {
 	*x = FileRequest{}
-	mi := &file_lock_proto_msgTypes[12]
+	mi := &file_lock_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1338,7 @@ func (x *FileRequest) String() string {
 func (*FileRequest) ProtoMessage() {}
 
 func (x *FileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[12]
+	mi := &file_lock_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1351,7 @@ func (x *FileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileRequest.ProtoReflect.Descriptor instead.
 func (*FileRequest) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{12}
+	return file_lock_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FileRequest) GetRef() uint64 {
@@ -1074,15 +1400,16 @@ type ServerMessage struct {
 	Grants        []*Grant               `protobuf:"bytes,6,rep,name=grants,proto3" json:"grants,omitempty"`
 	Revokes       []*Revoke              `protobuf:"bytes,7,rep,name=revokes,proto3" json:"revokes,omitempty"`
 	Files         []*FileReply           `protobuf:"bytes,8,rep,name=files,proto3" json:"files,omitempty"`
-	Brought       []*Brought             `protobuf:"bytes,9,rep,name=brought,proto3" json:"brought,omitempty"` // beside the grants of the same numbers
-	Sync          uint64                 `protobuf:"varint,10,opt,name=sync,proto3" json:"sync,omitempty"`     // if not 0: flush everything, then reply with this number in synced
+	Brought       []*Brought             `protobuf:"bytes,9,rep,name=brought,proto3" json:"brought,omitempty"`    // beside the grants of the same numbers
+	Sync          uint64                 `protobuf:"varint,10,opt,name=sync,proto3" json:"sync,omitempty"`        // if not 0: flush everything, then reply with this number in synced
+	Blockers      []*Blocker             `protobuf:"bytes,11,rep,name=blockers,proto3" json:"blockers,omitempty"` // only in reply to a report
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ServerMessage) Reset() {
 	*x = ServerMessage{}
-	mi := &file_lock_proto_msgTypes[13]
+	mi := &file_lock_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1421,7 @@ func (x *ServerMessage) String() string {
 func (*ServerMessage) ProtoMessage() {}
 
 func (x *ServerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[13]
+	mi := &file_lock_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1434,7 @@ func (x *ServerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerMessage.ProtoReflect.Descriptor instead.
 func (*ServerMessage) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{13}
+	return file_lock_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ServerMessage) GetEpoch() uint64 {
@@ -1180,6 +1507,13 @@ func (x *ServerMessage) GetSync() uint64 {
 	return 0
 }
 
+func (x *ServerMessage) GetBlockers() []*Blocker {
+	if x != nil {
+		return x.Blockers
+	}
+	return nil
+}
+
 type Welcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Writer        uint64                 `protobuf:"varint,1,opt,name=writer,proto3" json:"writer,omitempty"`
@@ -1190,7 +1524,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_lock_proto_msgTypes[14]
+	mi := &file_lock_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1202,7 +1536,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[14]
+	mi := &file_lock_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1215,7 +1549,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{14}
+	return file_lock_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Welcome) GetWriter() uint64 {
@@ -1242,7 +1576,7 @@ type Claimed struct {
 
 func (x *Claimed) Reset() {
 	*x = Claimed{}
-	mi := &file_lock_proto_msgTypes[15]
+	mi := &file_lock_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1254,7 +1588,7 @@ func (x *Claimed) String() string {
 func (*Claimed) ProtoMessage() {}
 
 func (x *Claimed) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[15]
+	mi := &file_lock_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1267,7 +1601,7 @@ func (x *Claimed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claimed.ProtoReflect.Descriptor instead.
 func (*Claimed) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{15}
+	return file_lock_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Claimed) GetFirst() uint64 {
@@ -1297,7 +1631,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_lock_proto_msgTypes[16]
+	mi := &file_lock_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1643,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[16]
+	mi := &file_lock_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,7 +1656,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{16}
+	return file_lock_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Grant) GetId() uint64 {
@@ -1375,7 +1709,7 @@ type Brought struct {
 
 func (x *Brought) Reset() {
 	*x = Brought{}
-	mi := &file_lock_proto_msgTypes[17]
+	mi := &file_lock_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1387,7 +1721,7 @@ func (x *Brought) String() string {
 func (*Brought) ProtoMessage() {}
 
 func (x *Brought) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[17]
+	mi := &file_lock_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1400,7 +1734,7 @@ func (x *Brought) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Brought.ProtoReflect.Descriptor instead.
 func (*Brought) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{17}
+	return file_lock_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Brought) GetId() uint64 {
@@ -1456,7 +1790,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_lock_proto_msgTypes[18]
+	mi := &file_lock_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1802,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[18]
+	mi := &file_lock_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1815,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{18}
+	return file_lock_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Revoke) GetId() uint64 {
@@ -1517,7 +1851,7 @@ type FileReply struct {
 
 func (x *FileReply) Reset() {
 	*x = FileReply{}
-	mi := &file_lock_proto_msgTypes[19]
+	mi := &file_lock_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1863,7 @@ func (x *FileReply) String() string {
 func (*FileReply) ProtoMessage() {}
 
 func (x *FileReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[19]
+	mi := &file_lock_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1876,7 @@ func (x *FileReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileReply.ProtoReflect.Descriptor instead.
 func (*FileReply) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{19}
+	return file_lock_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FileReply) GetRef() uint64 {
@@ -1578,7 +1912,7 @@ var File_lock_proto protoreflect.FileDescriptor
 const file_lock_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"lock.proto\x12\vdfs.lock.v1\"\x83\x03\n" +
+	"lock.proto\x12\vdfs.lock.v1\"\xb0\x03\n" +
 	"\rClientMessage\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.dfs.lock.v1.HelloR\x05hello\x12+\n" +
 	"\x06claims\x18\x02 \x01(\v2\x13.dfs.lock.v1.ClaimsR\x06claims\x12\x1d\n" +
@@ -1589,7 +1923,33 @@ const file_lock_proto_rawDesc = "" +
 	"\x05files\x18\x06 \x03(\v2\x18.dfs.lock.v1.FileRequestR\x05files\x12\"\n" +
 	"\x03end\x18\a \x01(\v2\x10.dfs.lock.v1.EndR\x03end\x12,\n" +
 	"\x05reads\x18\b \x03(\v2\x16.dfs.lock.v1.FirstReadR\x05reads\x12\x16\n" +
-	"\x06synced\x18\t \x01(\x04R\x06synced\"\x9c\x01\n" +
+	"\x06synced\x18\t \x01(\x04R\x06synced\x12+\n" +
+	"\x06report\x18\n" +
+	" \x01(\v2\x13.dfs.lock.v1.ReportR\x06report\"[\n" +
+	"\x06Report\x12(\n" +
+	"\x05usage\x18\x01 \x01(\v2\x12.dfs.lock.v1.UsageR\x05usage\x12'\n" +
+	"\x05wants\x18\x02 \x03(\v2\x11.dfs.lock.v1.WantR\x05wants\"~\n" +
+	"\x05Usage\x12\x1f\n" +
+	"\vdirty_bytes\x18\x01 \x01(\x04R\n" +
+	"dirtyBytes\x12!\n" +
+	"\fuptime_milli\x18\x02 \x01(\x04R\vuptimeMilli\x121\n" +
+	"\bcounters\x18\x03 \x01(\v2\x15.dfs.lock.v1.CountersR\bcounters\"\xa1\x01\n" +
+	"\bCounters\x12\x1d\n" +
+	"\n" +
+	"read_bytes\x18\x01 \x01(\x04R\treadBytes\x12#\n" +
+	"\rwritten_bytes\x18\x02 \x01(\x04R\fwrittenBytes\x12%\n" +
+	"\x0elatency_counts\x18\x03 \x03(\x04R\rlatencyCounts\x12*\n" +
+	"\x11latency_sum_nanos\x18\x04 \x01(\x03R\x0flatencySumNanos\"<\n" +
+	"\x04Want\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x10\n" +
+	"\x03dir\x18\x02 \x01(\x04R\x03dir\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\fR\x04name\"\x87\x01\n" +
+	"\aBlocker\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
+	"\asession\x18\x02 \x01(\x04R\asession\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\fR\x04name\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\tR\x05state\x12(\n" +
+	"\x10lease_left_milli\x18\x05 \x01(\x04R\x0eleaseLeftMilli\"\x9c\x01\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x12\n" +
@@ -1644,7 +2004,7 @@ const file_lock_proto_rawDesc = "" +
 	"\x02op\x18\x02 \x01(\x0e2\x13.dfs.lock.v1.FileOpR\x02op\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12)\n" +
 	"\x04lock\x18\x04 \x01(\v2\x15.dfs.lock.v1.FileLockR\x04lock\x12\x12\n" +
-	"\x04wait\x18\x05 \x01(\bR\x04wait\"\x80\x03\n" +
+	"\x04wait\x18\x05 \x01(\bR\x04wait\"\xb2\x03\n" +
 	"\rServerMessage\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12.\n" +
 	"\awelcome\x18\x02 \x01(\v2\x14.dfs.lock.v1.WelcomeR\awelcome\x12.\n" +
@@ -1656,7 +2016,8 @@ const file_lock_proto_rawDesc = "" +
 	"\x05files\x18\b \x03(\v2\x16.dfs.lock.v1.FileReplyR\x05files\x12.\n" +
 	"\abrought\x18\t \x03(\v2\x14.dfs.lock.v1.BroughtR\abrought\x12\x12\n" +
 	"\x04sync\x18\n" +
-	" \x01(\x04R\x04sync\">\n" +
+	" \x01(\x04R\x04sync\x120\n" +
+	"\bblockers\x18\v \x03(\v2\x14.dfs.lock.v1.BlockerR\bblockers\">\n" +
 	"\aWelcome\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x1b\n" +
 	"\tttl_milli\x18\x02 \x01(\x04R\bttlMilli\"5\n" +
@@ -1716,68 +2077,78 @@ func file_lock_proto_rawDescGZIP() []byte {
 }
 
 var file_lock_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_lock_proto_goTypes = []any{
 	(Mode)(0),             // 0: dfs.lock.v1.Mode
 	(FileLockType)(0),     // 1: dfs.lock.v1.FileLockType
 	(FileOp)(0),           // 2: dfs.lock.v1.FileOp
 	(*ClientMessage)(nil), // 3: dfs.lock.v1.ClientMessage
-	(*Hello)(nil),         // 4: dfs.lock.v1.Hello
-	(*Claims)(nil),        // 5: dfs.lock.v1.Claims
-	(*Claim)(nil),         // 6: dfs.lock.v1.Claim
-	(*Run)(nil),           // 7: dfs.lock.v1.Run
-	(*Release)(nil),       // 8: dfs.lock.v1.Release
-	(*Acquire)(nil),       // 9: dfs.lock.v1.Acquire
-	(*FirstRead)(nil),     // 10: dfs.lock.v1.FirstRead
-	(*Span)(nil),          // 11: dfs.lock.v1.Span
-	(*End)(nil),           // 12: dfs.lock.v1.End
-	(*FileLock)(nil),      // 13: dfs.lock.v1.FileLock
-	(*FileClaim)(nil),     // 14: dfs.lock.v1.FileClaim
-	(*FileRequest)(nil),   // 15: dfs.lock.v1.FileRequest
-	(*ServerMessage)(nil), // 16: dfs.lock.v1.ServerMessage
-	(*Welcome)(nil),       // 17: dfs.lock.v1.Welcome
-	(*Claimed)(nil),       // 18: dfs.lock.v1.Claimed
-	(*Grant)(nil),         // 19: dfs.lock.v1.Grant
-	(*Brought)(nil),       // 20: dfs.lock.v1.Brought
-	(*Revoke)(nil),        // 21: dfs.lock.v1.Revoke
-	(*FileReply)(nil),     // 22: dfs.lock.v1.FileReply
+	(*Report)(nil),        // 4: dfs.lock.v1.Report
+	(*Usage)(nil),         // 5: dfs.lock.v1.Usage
+	(*Counters)(nil),      // 6: dfs.lock.v1.Counters
+	(*Want)(nil),          // 7: dfs.lock.v1.Want
+	(*Blocker)(nil),       // 8: dfs.lock.v1.Blocker
+	(*Hello)(nil),         // 9: dfs.lock.v1.Hello
+	(*Claims)(nil),        // 10: dfs.lock.v1.Claims
+	(*Claim)(nil),         // 11: dfs.lock.v1.Claim
+	(*Run)(nil),           // 12: dfs.lock.v1.Run
+	(*Release)(nil),       // 13: dfs.lock.v1.Release
+	(*Acquire)(nil),       // 14: dfs.lock.v1.Acquire
+	(*FirstRead)(nil),     // 15: dfs.lock.v1.FirstRead
+	(*Span)(nil),          // 16: dfs.lock.v1.Span
+	(*End)(nil),           // 17: dfs.lock.v1.End
+	(*FileLock)(nil),      // 18: dfs.lock.v1.FileLock
+	(*FileClaim)(nil),     // 19: dfs.lock.v1.FileClaim
+	(*FileRequest)(nil),   // 20: dfs.lock.v1.FileRequest
+	(*ServerMessage)(nil), // 21: dfs.lock.v1.ServerMessage
+	(*Welcome)(nil),       // 22: dfs.lock.v1.Welcome
+	(*Claimed)(nil),       // 23: dfs.lock.v1.Claimed
+	(*Grant)(nil),         // 24: dfs.lock.v1.Grant
+	(*Brought)(nil),       // 25: dfs.lock.v1.Brought
+	(*Revoke)(nil),        // 26: dfs.lock.v1.Revoke
+	(*FileReply)(nil),     // 27: dfs.lock.v1.FileReply
 }
 var file_lock_proto_depIdxs = []int32{
-	4,  // 0: dfs.lock.v1.ClientMessage.hello:type_name -> dfs.lock.v1.Hello
-	5,  // 1: dfs.lock.v1.ClientMessage.claims:type_name -> dfs.lock.v1.Claims
-	8,  // 2: dfs.lock.v1.ClientMessage.releases:type_name -> dfs.lock.v1.Release
-	9,  // 3: dfs.lock.v1.ClientMessage.acquires:type_name -> dfs.lock.v1.Acquire
-	15, // 4: dfs.lock.v1.ClientMessage.files:type_name -> dfs.lock.v1.FileRequest
-	12, // 5: dfs.lock.v1.ClientMessage.end:type_name -> dfs.lock.v1.End
-	10, // 6: dfs.lock.v1.ClientMessage.reads:type_name -> dfs.lock.v1.FirstRead
-	6,  // 7: dfs.lock.v1.Claims.locks:type_name -> dfs.lock.v1.Claim
-	7,  // 8: dfs.lock.v1.Claims.given:type_name -> dfs.lock.v1.Run
-	14, // 9: dfs.lock.v1.Claims.files:type_name -> dfs.lock.v1.FileClaim
-	0,  // 10: dfs.lock.v1.Claim.mode:type_name -> dfs.lock.v1.Mode
-	0,  // 11: dfs.lock.v1.Release.to:type_name -> dfs.lock.v1.Mode
-	0,  // 12: dfs.lock.v1.Acquire.mode:type_name -> dfs.lock.v1.Mode
-	11, // 13: dfs.lock.v1.FirstRead.spans:type_name -> dfs.lock.v1.Span
-	1,  // 14: dfs.lock.v1.FileLock.type:type_name -> dfs.lock.v1.FileLockType
-	13, // 15: dfs.lock.v1.FileClaim.lock:type_name -> dfs.lock.v1.FileLock
-	2,  // 16: dfs.lock.v1.FileRequest.op:type_name -> dfs.lock.v1.FileOp
-	13, // 17: dfs.lock.v1.FileRequest.lock:type_name -> dfs.lock.v1.FileLock
-	17, // 18: dfs.lock.v1.ServerMessage.welcome:type_name -> dfs.lock.v1.Welcome
-	18, // 19: dfs.lock.v1.ServerMessage.claimed:type_name -> dfs.lock.v1.Claimed
-	19, // 20: dfs.lock.v1.ServerMessage.grants:type_name -> dfs.lock.v1.Grant
-	21, // 21: dfs.lock.v1.ServerMessage.revokes:type_name -> dfs.lock.v1.Revoke
-	22, // 22: dfs.lock.v1.ServerMessage.files:type_name -> dfs.lock.v1.FileReply
-	20, // 23: dfs.lock.v1.ServerMessage.brought:type_name -> dfs.lock.v1.Brought
-	0,  // 24: dfs.lock.v1.Grant.mode:type_name -> dfs.lock.v1.Mode
-	11, // 25: dfs.lock.v1.Brought.spans:type_name -> dfs.lock.v1.Span
-	0,  // 26: dfs.lock.v1.Revoke.to:type_name -> dfs.lock.v1.Mode
-	13, // 27: dfs.lock.v1.FileReply.lock:type_name -> dfs.lock.v1.FileLock
-	3,  // 28: dfs.lock.v1.Lock.Session:input_type -> dfs.lock.v1.ClientMessage
-	16, // 29: dfs.lock.v1.Lock.Session:output_type -> dfs.lock.v1.ServerMessage
-	29, // [29:30] is the sub-list for method output_type
-	28, // [28:29] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	9,  // 0: dfs.lock.v1.ClientMessage.hello:type_name -> dfs.lock.v1.Hello
+	10, // 1: dfs.lock.v1.ClientMessage.claims:type_name -> dfs.lock.v1.Claims
+	13, // 2: dfs.lock.v1.ClientMessage.releases:type_name -> dfs.lock.v1.Release
+	14, // 3: dfs.lock.v1.ClientMessage.acquires:type_name -> dfs.lock.v1.Acquire
+	20, // 4: dfs.lock.v1.ClientMessage.files:type_name -> dfs.lock.v1.FileRequest
+	17, // 5: dfs.lock.v1.ClientMessage.end:type_name -> dfs.lock.v1.End
+	15, // 6: dfs.lock.v1.ClientMessage.reads:type_name -> dfs.lock.v1.FirstRead
+	4,  // 7: dfs.lock.v1.ClientMessage.report:type_name -> dfs.lock.v1.Report
+	5,  // 8: dfs.lock.v1.Report.usage:type_name -> dfs.lock.v1.Usage
+	7,  // 9: dfs.lock.v1.Report.wants:type_name -> dfs.lock.v1.Want
+	6,  // 10: dfs.lock.v1.Usage.counters:type_name -> dfs.lock.v1.Counters
+	11, // 11: dfs.lock.v1.Claims.locks:type_name -> dfs.lock.v1.Claim
+	12, // 12: dfs.lock.v1.Claims.given:type_name -> dfs.lock.v1.Run
+	19, // 13: dfs.lock.v1.Claims.files:type_name -> dfs.lock.v1.FileClaim
+	0,  // 14: dfs.lock.v1.Claim.mode:type_name -> dfs.lock.v1.Mode
+	0,  // 15: dfs.lock.v1.Release.to:type_name -> dfs.lock.v1.Mode
+	0,  // 16: dfs.lock.v1.Acquire.mode:type_name -> dfs.lock.v1.Mode
+	16, // 17: dfs.lock.v1.FirstRead.spans:type_name -> dfs.lock.v1.Span
+	1,  // 18: dfs.lock.v1.FileLock.type:type_name -> dfs.lock.v1.FileLockType
+	18, // 19: dfs.lock.v1.FileClaim.lock:type_name -> dfs.lock.v1.FileLock
+	2,  // 20: dfs.lock.v1.FileRequest.op:type_name -> dfs.lock.v1.FileOp
+	18, // 21: dfs.lock.v1.FileRequest.lock:type_name -> dfs.lock.v1.FileLock
+	22, // 22: dfs.lock.v1.ServerMessage.welcome:type_name -> dfs.lock.v1.Welcome
+	23, // 23: dfs.lock.v1.ServerMessage.claimed:type_name -> dfs.lock.v1.Claimed
+	24, // 24: dfs.lock.v1.ServerMessage.grants:type_name -> dfs.lock.v1.Grant
+	26, // 25: dfs.lock.v1.ServerMessage.revokes:type_name -> dfs.lock.v1.Revoke
+	27, // 26: dfs.lock.v1.ServerMessage.files:type_name -> dfs.lock.v1.FileReply
+	25, // 27: dfs.lock.v1.ServerMessage.brought:type_name -> dfs.lock.v1.Brought
+	8,  // 28: dfs.lock.v1.ServerMessage.blockers:type_name -> dfs.lock.v1.Blocker
+	0,  // 29: dfs.lock.v1.Grant.mode:type_name -> dfs.lock.v1.Mode
+	16, // 30: dfs.lock.v1.Brought.spans:type_name -> dfs.lock.v1.Span
+	0,  // 31: dfs.lock.v1.Revoke.to:type_name -> dfs.lock.v1.Mode
+	18, // 32: dfs.lock.v1.FileReply.lock:type_name -> dfs.lock.v1.FileLock
+	3,  // 33: dfs.lock.v1.Lock.Session:input_type -> dfs.lock.v1.ClientMessage
+	21, // 34: dfs.lock.v1.Lock.Session:output_type -> dfs.lock.v1.ServerMessage
+	34, // [34:35] is the sub-list for method output_type
+	33, // [33:34] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_lock_proto_init() }
@@ -1791,7 +2162,7 @@ func file_lock_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lock_proto_rawDesc), len(file_lock_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   20,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
