@@ -42,7 +42,7 @@ With TLS, make NEW with dfs join. After a change of disks, start the node with i
 addresses. One node may have moved, or all at once. A majority must run. Every node keeps its data.`,
 			Example: "  dfs node move 10.1.0.1,10.1.0.2,10.1.0.3",
 		}, 0, wait, moveNodes),
-		newRemoveCommand(wait), newRecoverCommand())
+		newRemoveCommand(wait), newStepDownCommand(wait), newRecoverCommand())
 	return c
 }
 

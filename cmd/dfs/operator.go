@@ -19,7 +19,7 @@ import (
 
 func operatorCommands() []*cobra.Command {
 	return []*cobra.Command{newStatusCommand(), newNodeCommand(), newFsckCommand(), newScrubCommand(), newCompareCommand(),
-		newUpgradeCommand(), newBackupCommand(), newRestoreCommand(), newSnapshotCommand()}
+		newUpgradeCommand(), newBackupCommand(), newRestoreCommand(), newSnapshotCommand(), newSessionCommand(), newLockCommand()}
 }
 
 // operator is one run of such a command.

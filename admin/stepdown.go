@@ -1,0 +1,79 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+
+	"dfs/internal/errors"
+	"dfs/internal/retry"
+	"dfs/internal/wire/blockpb"
+)
+
+// StepDown has the leader pass leadership to the voter to, or to the most current voter if to is empty. It returns
+// the id of the new leader. If to leads already, nothing changes.
+func (c *Client) StepDown(ctx context.Context, to string) (string, error) {
+	status, err := c.StatusWithLeader(ctx)
+	if err != nil {
+		return "", err
+	}
+	old := find(status.Nodes, leads(status))
+	if old == nil {
+		return "", errors.New(errors.KindUnavailable, "the cluster has no leader that could step down; see dfs status")
+	}
+	if to == old.ID {
+		return to, nil
+	}
+	if err := checkSuccessor(status, to); err != nil {
+		return "", err
+	}
+	// The request goes to that one node. A retry at the next leader would pass leadership on again.
+	node, err := c.adminAt(old.reachedAt)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout+c.leaderWait)
+	defer cancel()
+	if _, err := node.TransferLeadership(ctx, &blockpb.TransferLeadershipRequest{Node: to}); err != nil {
+		return "", err
+	}
+	return c.awaitSuccessor(ctx, old.ID, to)
+}
+
+func leads(s *Status) func(Node) bool {
+	return func(n Node) bool { return s.Leader != nil && n.ID == string(s.Leader.Node) }
+}
+
+func checkSuccessor(s *Status, to string) error {
+	voters := filter(s.Nodes, votes)
+	switch member := s.member(to); {
+	case len(voters) == 1:
+		return refused(errors.KindInvalid, "the leader is the only voter", "add a node first")
+	case to == "":
+		return nil
+	case member == nil || !member.Voter:
+		return refused(errors.KindNotExist, fmt.Sprintf("there is no voter %q", to), "the voters are "+names(voters))
+	case !replies(*member):
+		return refused(errors.KindUnavailable, fmt.Sprintf("node %s does not answer", to), "start it, or leave --to out")
+	}
+	return nil
+}
+
+func (c *Client) awaitSuccessor(ctx context.Context, old, to string) (string, error) {
+	for {
+		c.cluster.InvalidateLeader("")
+		status, err := c.StatusWithLeader(ctx)
+		if err != nil {
+			return "", err
+		}
+		switch n := find(status.Nodes, leads(status)); {
+		case n == nil || n.ID == old:
+		case to != "" && n.ID != to:
+			return "", errors.New(errors.KindAgain, "node %s won the election instead of node %s: repeat the command", n.ID, to)
+		default:
+			return n.ID, nil
+		}
+		if err := retry.Sleep(ctx, pollInterval); err != nil {
+			return "", errors.New(errors.KindOf(err), "no other node than %s has become the leader: %w", old, err)
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/admin"
+	"dfs/internal/escape"
+)
+
+// newLeaderGroup returns a command whose subcommands ask the leader, and their --wait.
+func newLeaderGroup(use, short, example string) (*cobra.Command, *time.Duration) {
+	c := &cobra.Command{Use: use, Short: short, Example: example, Args: noArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
+	wait := new(time.Duration)
+	addClusterFlag(c.PersistentFlags())
+	durationVar(c.PersistentFlags(), wait, "wait", 30*time.Second, "how long to wait for a leader")
+	return c, wait
+}
+
+func newSessionCommand() *cobra.Command {
+	c, wait := newLeaderGroup("session", "list and evict the sessions of mounts", "  dfs session ls\n  dfs session evict 7")
+	c.AddCommand(newSessionListCommand(wait), newSessionEvictCommand(wait))
+	return c
+}
+
+func newSessionListCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{
+		Use: "ls [CLUSTER]", Short: "list the sessions",
+		Long: `List the sessions: one for each mount, and one for each node that serves thin clients.
+
+LEASE is the time left and the full length. DIRTY is the data that is not durable yet, as of the
+session's last report. A dash means that the session has reported nothing, as older versions do.`,
+		Example: "  dfs session ls 127.0.0.1:7470\n  dfs session ls --json | jq '.[] | select(.state != \"active\")'",
+	}
+	asJSON := c.Flags().Bool("json", false, "print the list as JSON")
+	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		list, err := o.client.Sessions(ctx)
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			return o.printJSON(list)
+		}
+		rows := []string{"SESSION\tHOST\tMOUNT POINT\tPID\tVERSION\tSTATE\tLEASE\tLOCKS\tDIRTY"}
+		for _, s := range list {
+			rows = append(rows, sessionRow(s))
+		}
+		o.printTable(rows)
+		return nil
+	})
+}
+
+func sessionRow(s admin.Session) string {
+	host, dir, pid, dirty := "-", "("+s.Name+")", "-", "-"
+	if s.MountPoint != "" {
+		host, dir, pid = cmp.Or(s.Host, "-"), s.MountPoint, strconv.Itoa(s.PID)
+	}
+	if s.Usage != nil {
+		dirty = sizeText(s.Usage.DirtyBytes)
+	}
+	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s\t%v of %v\t%d\t%s", s.ID, escape.Name(host), escape.Name(dir), pid,
+		escape.Name(cmp.Or(s.Version, "-")), s.State, s.LeaseLeft.Round(time.Second), s.Lease, s.Locks, dirty)
+}
+
+func newSessionEvictCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{
+		Use: "evict [CLUSTER] SESSION", Short: "end a session and free its locks",
+		Long: `End a session. The leader stops renewing its lease, waits until the lease has expired, and then
+fences the session and frees its locks. The wait cannot be skipped: until the lease expires, the
+mount may still serve reads from its caches.
+
+The mount loses its flock and fcntl locks, and the changes that it has not flushed by then. Programs
+with such changes get EIO. A mount that still runs opens a new session; to keep it out, unmount it or
+revoke its certificate.`,
+		Example: "  dfs session evict 7",
+	}
+	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
+		id, err := strconv.ParseUint(o.operands[0], 10, 64)
+		if err != nil {
+			return usage(c, fmt.Errorf("%q is not a session's number, such as 7 in the first column of dfs session ls", o.operands[0]))
+		}
+		list, err := o.client.Sessions(ctx)
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(list, func(s admin.Session) bool { return s.ID == id }); i >= 0 {
+			o.printf("evicting session %d %q: its lease expires in %v\n", id, list[i].Name, list[i].LeaseLeft.Round(time.Second))
+		}
+		if err := o.client.EvictSession(ctx, id); err != nil {
+			return err
+		}
+		o.printf("session %d is evicted and its locks are free; it has lost its file locks and any unflushed changes\n", id)
+		return nil
+	})
+}

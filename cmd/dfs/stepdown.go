@@ -1,0 +1,25 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+func newStepDownCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{
+		Use: "stepdown [CLUSTER]", Short: "pass leadership to another node",
+		Long: `Pass leadership to another voter, for example away from a node with a slow disk or link.
+Calls pause while the mounts reconnect. They keep their sessions, locks and dirty data.`,
+		Example: "  dfs node stepdown\n  dfs node stepdown --to b",
+	}
+	to := c.Flags().String("to", "", "the `ID` of the next leader (default: the most current voter)")
+	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		leader, err := o.client.StepDown(ctx, *to)
+		if err == nil {
+			o.printf("node %s is the leader\n", leader)
+		}
+		return err
+	})
+}
