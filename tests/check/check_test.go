@@ -32,6 +32,17 @@ func TestVerdicts(t *testing.T) {
 			did(h, w(2), ok)
 			did(h, r(), Output{Value: 2})
 		}},
+		"all links at once": {Names(), true, func(h *History) {
+			did(h, Input{Kind: Symlink, To: "b", Value: 7}, ok)
+			did(h, Input{Kind: Symlink, To: "a", Value: 8}, ok)
+			did(h, Input{Kind: ReadLinks}, Output{Text: "a=8;b=7;"})
+		}},
+		"all links in the middle of a rename": {Names(), false, func(h *History) {
+			did(h, Input{Kind: Symlink, To: "a", Value: 7}, ok)
+			o := h.Begin(1, Input{Kind: Rename, Text: "a", To: "b"})
+			did(h, Input{Kind: ReadLinks}, Output{Text: "a=7;b=7;"})
+			o.Done(ok)
+		}},
 		"stale read": {Registers(), false, func(h *History) {
 			did(h, w(1), ok)
 			did(h, w(2), ok)

@@ -39,10 +39,12 @@ const (
 	MoveNew  // RENAME_NOREPLACE
 	Exchange // RENAME_EXCHANGE
 	Look
+
+	ReadLinks // Key: directory; Output.Text: each of its links as "name=target;", in the order of names
 )
 
 var kindNames = []string{"write", "read", "append", "read all", "create", "stat", "remove", "symlink", "rename", "unlink", "readlink", "increment",
-	"make file", "make dir", "remove file", "remove dir", "move", "move new", "exchange", "look"}
+	"make file", "make dir", "remove file", "remove dir", "move", "move new", "exchange", "look", "read links"}
 
 func (k Kind) String() string { return kindNames[k] }
 
@@ -118,7 +120,7 @@ func (o *Operation) Void() {
 
 func (o *Operation) readOnly() bool {
 	switch o.Input.Kind {
-	case Read, ReadAll, Stat, Readlink, Look:
+	case Read, ReadAll, Stat, Readlink, Look, ReadLinks:
 		return true
 	}
 	return false
@@ -238,7 +240,7 @@ func (h *History) describe(m Model, key string, ops []porcupine.Operation) strin
 		some := slices.Clone(ops[:n])
 		for _, o := range ops[n:] {
 			in := o.Input.(Input)
-			if o.Call < ops[n-1].Return && !slices.Contains([]Kind{Read, ReadAll, Stat, Readlink, Look}, in.Kind) {
+			if o.Call < ops[n-1].Return && !slices.Contains([]Kind{Read, ReadAll, Stat, Readlink, Look, ReadLinks}, in.Kind) {
 				in.unknown = true
 				o.Input = in
 				some = append(some, o)

@@ -67,7 +67,7 @@ func Existence() Model {
 
 // Names is a directory of symbolic links.
 func Names() Model {
-	return Model{Name: "names", kinds: []Kind{Symlink, Rename, Readlink, Unlink}, init: "", step: func(state any, in Input, out Output) (bool, any) {
+	return Model{Name: "names", kinds: []Kind{Symlink, Rename, Readlink, Unlink, ReadLinks}, init: "", step: func(state any, in Input, out Output) (bool, any) {
 		dir := state.(string)
 		switch in.Kind {
 		case Symlink:
@@ -81,6 +81,8 @@ func Names() Model {
 				return in.unknown || !out.OK, dir
 			}
 			return in.unknown || out.OK, set(set(dir, in.Text, 0), in.To, from)
+		case ReadLinks:
+			return out.Text == dir, dir
 		case Unlink:
 			if target(dir, in.To) == 0 {
 				return in.unknown || !out.OK, dir
