@@ -7,5 +7,8 @@
 // prints the command that runs the same round again. What the nemesis does and what each client asks follow from the
 // seed; how they interleave does not.
 //
+// An operator takes and removes snapshots before and during the faults. Their contents are judged as reads in the same
+// histories, and must stay the same in later rounds.
+//
 // With DFS_SOAK_MINUTES set, the rounds of each test go on for that long with longer faults, and their counts are added to a file of results (tests/soak).
 package partition

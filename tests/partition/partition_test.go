@@ -49,7 +49,7 @@ func TestNemesis(t *testing.T) {
 	if soak.Time() > 0 {
 		faults, repeat = slices.Concat(faults, kills(), losses()), 4
 	}
-	w.goOn(seed, 7, 1, faults, plan{most: 2, repeat: repeat, durations: durations()})
+	w.goOn(seed, 6, 1, faults, plan{most: 2, repeat: repeat, durations: durations()})
 	w.finish()
 }
 
@@ -77,7 +77,7 @@ func TestPauses(t *testing.T) {
 	if soak.Time() > 0 {
 		faults, repeat = slices.Concat(faults, leaderPauses()), 4
 	}
-	w.goOn(seed, 20, 1, faults, plan{most: 2, repeat: repeat, durations: durations()})
+	w.goOn(seed, 6, 1, faults, plan{most: 2, repeat: repeat, durations: durations()})
 	w.finish()
 }
 

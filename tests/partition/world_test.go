@@ -45,6 +45,7 @@ type world struct {
 	growing   sync.WaitGroup // what grow writes
 	slowest   time.Duration  // answer after healing
 	undecided int            // histories that took too long to judge
+	snapshots []*snapshot    // that exist or may exist, oldest first
 
 	lead   *harness.Node // the leader as the faults of a round begin
 	others []*harness.Node
@@ -60,6 +61,7 @@ var (
 // start starts three nodes and the mounts, all on hosts of their own. With prepare, it is called before the nodes are started.
 func start(t *testing.T, seed uint64, args []string, prepare func(w *world, c *harness.Cluster)) *world {
 	t.Helper()
+	t.Parallel() // a world mostly waits: for a fault to end, a lease to expire, or the leader to notice a full disk
 	w := &world{t: t, net: harness.NewNetwork(t, seed), disks: map[*harness.Node]*disk{}, lossy: map[*harness.Node]*lossy.Disk{},
 		dark: map[*harness.Node]bool{}, tally: soak.Open(t)}
 	w.tally.Add("violations", 0)
@@ -95,6 +97,7 @@ func (w *world) finish() {
 		m.Unmount()
 	}
 	w.c.Check()
+	w.removeSnapshots()
 	w.tally.Log()
 }
 
@@ -115,11 +118,13 @@ func (w *world) round(seed uint64, faults []fault, plan plan) {
 	}()
 	run := w.clients(seed)
 	run.warm()
+	operator := run.operate(seed)
 	begun := time.Now()
 	names := w.disturb(r, faults, plan)
 	healed := time.Now()
 	w.answers(run, healed)
 	run.end(healed)
+	operator.end()
 	w.within(run, "the end of what was written beside full disks", time.Now(), func() {
 		w.growing.Wait()
 		if err := os.RemoveAll(w.mounts[0].Path(grown)); err != nil {
@@ -128,6 +133,7 @@ func (w *world) round(seed uint64, faults []fault, plan plan) {
 	})
 	w.judge(run)
 	w.whole()
+	w.fsckSnapshot()
 	w.tally.Add("rounds of "+w.t.Name(), 1)
 	w.t.Logf("DFS_SEED=%d: %s; %d operations, slowest %v; faults lasted %v, all mounts answered after %v, checked after %v", seed, strings.Join(names, ", "),
 		run.done.Load(), run.history.Slowest().Round(time.Millisecond), healed.Sub(begun).Round(time.Millisecond), run.answered.Round(time.Millisecond), time.Since(healed).Round(time.Millisecond))
