@@ -221,7 +221,10 @@ func (r *repair) salvage(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	for _, span := range []wal.Span{{VDisk: a.VDisk, Block: a.Block, Count: 1}, {VDisk: r.Ino, Block: keepBelow, Count: wal.BlocksMax - keepBelow}} {
+	for _, span := range []wal.Span{
+		{VDisk: a.VDisk, Block: a.Block, Count: 1},
+		{VDisk: r.Ino, Block: keepBelow, Count: wal.BlocksMax - keepBelow},
+	} {
 		count, _, err := r.countPresent(ctx, span)
 		if err != nil {
 			return false, err
@@ -284,7 +287,8 @@ func (r *repair) countPresent(ctx context.Context, span wal.Span) (count, end ui
 		var bitmap []byte
 		if err := r.ss.ask(ctx, "counting the blocks of a lost inode", func(ctx context.Context) (err error) {
 			if block, err = store.SkipAbsent(ctx, span.VDisk, block, minIndex); err == nil && block < limit {
-				bitmap, _, err = store.Presence(ctx, wal.Span{VDisk: span.VDisk, Block: block, Count: min(stepBlocks, limit-block)}, minIndex)
+				step := wal.Span{VDisk: span.VDisk, Block: block, Count: min(stepBlocks, limit-block)}
+				bitmap, _, err = store.Presence(ctx, step, minIndex)
 			}
 			return err
 		}); err != nil || block >= limit {

@@ -209,7 +209,8 @@ func newBackupExtractCommand() *cobra.Command {
 		Long: `Copy PATH, which starts at the root of the file system, from a backup to the local path DEST, or
 into DEST if that is a directory. Modes, times, links, holes and extended attributes are kept, and
 owners if root runs the command. Nothing is overwritten. DIR may be the file of a full backup.`,
-		Example: "  dfs backup extract /backup/dfs /home/ann/thesis.tex .\n  dfs backup extract --at 3 /backup/dfs /photos /tmp/photos",
+		Example: "  dfs backup extract /backup/dfs /papers/thesis.tex .\n" +
+			"  dfs backup extract --at 3 /backup/dfs /photos /tmp/photos",
 	}
 	newDecoder, at := addIdentityFlag(c), addAtFlag(c)
 	return offline(c, 3, func(ctx context.Context, o *operator) error {

@@ -65,7 +65,7 @@ func Extract(ctx context.Context, chain []*Entry, d *archive.Decoder, source, de
 	if x.top, err = os.OpenRoot(filepath.Dir(dest)); err != nil {
 		return Extracted{}, err
 	}
-	defer x.top.Close()
+	defer func() { _ = x.top.Close() }() // a directory has nothing to flush
 	x.result.Path = dest
 	err = x.create(ctx, place{x.top, filepath.Base(dest)}, in)
 	if err == nil && x.damaged > 0 {
@@ -137,7 +137,7 @@ func (x *extraction) createDir(ctx context.Context, p place, in *layout.Inode) e
 	if err != nil {
 		return err
 	}
-	defer dir.Close()
+	defer func() { _ = dir.Close() }()
 	for cookie := uint64(0); ; {
 		entries, listErr := x.tree.Entries(ctx, in, cookie, entriesAtOnce)
 		if len(entries) > 0 {

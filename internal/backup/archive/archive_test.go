@@ -245,9 +245,8 @@ func FuzzArchive(f *testing.F) {
 }
 
 func FuzzContent(f *testing.F) {
-	for _, extents := range sampleFrames() {
-		f.Add(appendContent(nil, extents))
-	}
+	f.Add(appendContent(nil, sampleFrames()[0]))
+	f.Add(appendContent(nil, append(sampleFrames()[0][1:], sampleFrames()[1]...)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if extents, err := decodeContent(b); err == nil && !bytes.Equal(appendContent(nil, extents), b) {
 			t.Fatal("accepted content encodes differently")
