@@ -213,7 +213,7 @@ func (s *State) numbered(index uint64, cmd *Command) Result {
 }
 
 func (s *State) takeInodes(w *writer, n uint64) (InodeRange, error) {
-	if s.nextInode+n > InodeMax {
+	if s.nextInode+n > s.inodeLimit() {
 		return InodeRange{}, errors.New(errors.KindNoSpace, "blockstore: inode numbers are used up")
 	}
 	r := InodeRange{First: s.nextInode, Count: n}

@@ -91,6 +91,14 @@ func (s *State) Charged() uint64 { return s.snapshots.charged }
 // LastDeletion is the log index at which a snapshot was last deleted, or 0.
 func (s *State) LastDeletion() uint64 { return s.snapshots.deleted }
 
+// inodeLimit bounds the inode numbers that are given out. With snapshots, a mount needs the upper 16 bits to name a view.
+func (s *State) inodeLimit() uint64 {
+	if s.features.Has(FeatureSnapshots) {
+		return 1 << 48
+	}
+	return InodeMax
+}
+
 // applySnapshotCommand applies CmdCreateSnapshot, CmdDeleteSnapshot or CmdSetHeld.
 func (s *State) applySnapshotCommand(index uint64, cmd *Command) Result {
 	res, t := Result{Index: index, Err: s.Require(FeatureSnapshots)}, &s.snapshots

@@ -80,6 +80,13 @@ func TestHeldIsChargedAndSettled(t *testing.T) {
 	want(4, -1)
 }
 
+func TestInodeNumbersLeaveRoomForViews(t *testing.T) {
+	p, ses := snapshotScript(t)
+	p.s.nextInode = 1<<48 - 1
+	p.ok(numbered(CmdTakeInodes, ses, 2, 1))
+	p.refused(errors.KindNoSpace, numbered(CmdTakeInodes, ses, 3, 1))
+}
+
 func TestSnapshotsGolden(t *testing.T) {
 	p, ses := snapshotScript(t)
 	create := CreateSnapshotCommand("monday", snapshotTime)
