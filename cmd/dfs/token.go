@@ -48,7 +48,7 @@ func newTokenCreateCommand(wait *time.Duration) *cobra.Command {
   monitor  dfs status`,
 		Example: `  dfs token create --role node
   dfs token create --role mount --uses 10 --ttl 1d
-  dfs token create --role client --uid 1000 --gid 1000 --subtree /home/ann --read-only`}
+  dfs token create --role client --uid 1000 --gid 1000 --subtree /photos --read-only`}
 	flags := c.Flags()
 	flags.StringVar(&opt.Role, "role", "", "node, admin, mount, client or monitor")
 	durationVar(flags, &opt.TTL, "ttl", time.Hour, "how long the token is valid")
@@ -120,7 +120,7 @@ func completeTokenOptions(c *cobra.Command, opt *admin.TokenOptions) error {
 	if c.Flags().Changed("subtree") {
 		// An empty variable, or a path with "..", must not grant more than was meant.
 		if !path.IsAbs(opt.Subtree) || strings.Contains(opt.Subtree+"/", "/../") {
-			return fmt.Errorf("--subtree %q: give a path from the root of the file system, such as /home/ann", opt.Subtree)
+			return fmt.Errorf("--subtree %q: give a path from the root of the file system, such as /photos", opt.Subtree)
 		}
 		opt.Subtree = strings.TrimSuffix(path.Clean(opt.Subtree), "/")
 	}

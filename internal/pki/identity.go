@@ -109,7 +109,7 @@ func (id Identity) Validate() error {
 		return invalid("the subtree's path has %d bytes: the limit is %d", len(id.Subtree), SubtreeBytesMax)
 	case id.Subtree != "" && (!path.IsAbs(id.Subtree) || path.Clean(id.Subtree) != id.Subtree ||
 		strings.ContainsRune(id.Subtree, 0)):
-		return invalid("the subtree %q is not a clean absolute path, such as /home/ann", id.Subtree)
+		return invalid("the subtree %q is not a clean absolute path, such as /photos", id.Subtree)
 	}
 	return nil
 }

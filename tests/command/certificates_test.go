@@ -31,8 +31,8 @@ func TestTokenAndCertCommands(t *testing.T) {
 		"--role mount --ttl 0":            "such as 1h",
 		"--role client --uid ann":         "not a numeric id",
 		"--role client --gid 4294967295":  "not a numeric id",
-		"--role client --subtree=":        "such as /home/ann",
-		"--role client --subtree /a/../b": "such as /home/ann",
+		"--role client --subtree=":        "such as /photos",
+		"--role client --subtree /a/../b": "such as /photos",
 	} {
 		want(t, flags, on("a", append([]string{"token", "create"}, strings.Fields(flags)...)...), 2, says)
 	}
@@ -45,7 +45,7 @@ func TestTokenAndCertCommands(t *testing.T) {
 	var tokens []admin.Token
 	if err := json.Unmarshal([]byte(on("a", "token", "ls", "--json").out), &tokens); err != nil || !slices.ContainsFunc(tokens,
 		func(t admin.Token) bool {
-			return t.GID == 7 && t.Subtree == "/home/ann" && t.ReadOnly && t.Used == 1 && t.Uses == 2
+			return t.GID == 7 && t.Subtree == "/photos" && t.ReadOnly && t.Used == 1 && t.Uses == 2
 		}) {
 		t.Errorf("token ls --json: %+v, %v", tokens, err)
 	}

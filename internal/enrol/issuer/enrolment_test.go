@@ -50,14 +50,14 @@ func TestEnrolment(t *testing.T) {
 }
 
 func testIdentity(t *testing.T, s *site, operator *admin.Client) {
-	grant := admin.Grant{Role: "client", UID: 7, GID: 8, Groups: []uint32{9}, Subtree: "/home/ann", ReadOnly: true}
+	grant := admin.Grant{Role: "client", UID: 7, GID: 8, Groups: []uint32{9}, Subtree: "/photos", ReadOnly: true}
 	line := must(operator.CreateToken(t.Context(), admin.TokenOptions{Grant: grant, Uses: 2}))
 	with := must(token.Parse(line))
 	with.Role, with.Addrs = pki.RoleAdmin, []string{s.addr(s.follower())}
 	for _, name := range []string{"client@ann", "client@ann-2"} {
 		creds := must(login(t, with, "ann"))
 		want := pki.Identity{Cluster: creds.Identity().Cluster, Name: name, Role: pki.RoleClient,
-			UID: 7, GID: 8, Groups: []uint32{9}, Subtree: "/home/ann", ReadOnly: true}
+			UID: 7, GID: 8, Groups: []uint32{9}, Subtree: "/photos", ReadOnly: true}
 		if !creds.Identity().Equal(want) {
 			t.Errorf("enrolled as %#v", creds.Identity())
 		}
