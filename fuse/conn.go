@@ -13,6 +13,7 @@ import (
 	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/procfs"
 	"dfs/fuse/internal/renamerace"
+	"dfs/internal/activity"
 	"dfs/internal/errors"
 )
 
@@ -73,6 +74,9 @@ type inflight struct {
 }
 
 func newConn(fsys fs.FileSystem, n *notifier, opt Options) *conn {
+	if opt.Monitor == nil {
+		opt.Monitor = activity.NewMonitor()
+	}
 	c := &conn{fs: fsys, optional: optionalOf(fsys), notify: n, opt: opt, log: opt.Logger, inflight: map[*inflight]struct{}{}, boot: opt.clock, born: time.Now()}
 	ledger := dcache.NewLedger()
 	c.renames = renamerace.NewTracker(ledger, renamerace.Classify)
@@ -93,7 +97,7 @@ func (c *conn) begin(cancel <-chan struct{}, h *gofuse.InHeader, op string) *inf
 	}
 	r := &inflight{task: procfs.Task{PID: h.Pid, UID: h.Uid}, unique: h.Unique, op: op, ino: h.NodeId, since: now, mark: c.cache.Begin()}
 	r.request.Context, r.request.cancel, r.request.pid = backgroundContext, cancel, h.Pid
-	r.anySignal = op == opLockWait
+	r.anySignal = op == opLockWait || isLog(c.opt.Monitor, h)
 	r.caller = fs.Caller{UID: h.Uid, GID: h.Gid, Task: &r.task, Kernel: true}
 	c.mu.Lock()
 	c.inflight[r] = struct{}{}

@@ -15,7 +15,7 @@ type request struct {
 	context.Context // values and no deadline
 	cancel          <-chan struct{}
 	pid             uint32
-	anySignal       bool // a blocking lock request
+	anySignal       bool // a blocking lock request, or a read of the access log
 
 	mu    sync.Mutex
 	done  chan struct{}         // nil until somebody waits

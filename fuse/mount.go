@@ -12,7 +12,7 @@
 //     Package internal/renamerace restarts a rename whose lookups raced with another mount.
 //   - Requests are read in requests.go. sync.go lists the ways in which a whole mount is flushed.
 //   - A request is interrupted (EINTR) only where a program expects it: a
-//     blocking lock request, or a caller that is being killed (interrupt.go).
+//     blocking lock request, a read of the access log, or a caller that is being killed (interrupt.go).
 //   - The daemon never touches its own mount.
 package fuse
 
@@ -34,6 +34,7 @@ import (
 	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/procfs"
 	"dfs/fuse/internal/renamerace"
+	"dfs/internal/activity"
 	"dfs/internal/boottime"
 	"dfs/internal/errors"
 )
@@ -63,6 +64,8 @@ type Options struct {
 	BlockDevice bool
 	// Trace logs every request.
 	Trace bool
+	// Monitor records the requests for the dfs command. Other programs leave it nil.
+	Monitor *activity.Monitor
 	// clock tells CLOCK_BOOTTIME; nil is the kernel's.
 	clock func() time.Duration
 	// without are gofuse.CAP_* flags that the kernel is taken not to offer, for tests.
@@ -124,7 +127,7 @@ func New(dir string, fsys fs.FileSystem, opt Options) (*Mount, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	m := &Mount{dir: abs, notify: newNotifier(dup, opt.Logger), done: make(chan struct{}), stop: stop}
 	m.conn = newConn(fsys, m.notify, opt)
-	m.loop = newRequestLoop(fd, newProtocolServer(m.conn), opt.Logger, m.conn.disconnect)
+	m.loop = newRequestLoop(fd, m.conn)
 	kernel, err := m.loop.handshake()
 	if err != nil {
 		stop()
@@ -209,6 +212,7 @@ func (m *Mount) Unmount(lazy bool) error {
 	if !m.onTop() {
 		return errors.New(errors.KindInvalid, "%s is not mounted, or another mount covers it", m.dir)
 	}
+	m.conn.opt.Monitor.Log.EndReaders(logReaderWait)
 	return unmount(m.dir, lazy)
 }
 

@@ -11,6 +11,8 @@ import (
 	"unsafe"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+
+	"dfs/internal/activity"
 )
 
 // Opcodes of <linux/fuse.h> that the request loop looks at. go-fuse does not export them.
@@ -50,6 +52,7 @@ type requestLoop struct {
 	fd         int
 	protocol   *gofuse.ProtocolServer
 	log        *slog.Logger
+	monitor    *activity.Monitor
 	disconnect func() // cancels all requests; called at least once when the connection has ended
 
 	readers    atomic.Int32 // workers that are in read(2), or about to be
@@ -59,9 +62,10 @@ type requestLoop struct {
 	aborted    atomic.Bool // the connection was ended through fusectl, not by an unmount
 }
 
-func newRequestLoop(fd int, protocol *gofuse.ProtocolServer, log *slog.Logger, disconnect func()) *requestLoop {
+func newRequestLoop(fd int, c *conn) *requestLoop {
 	readersMax := int32(min(max(runtime.GOMAXPROCS(0), 2), 16)) + 1
-	return &requestLoop{fd: fd, protocol: protocol, log: log, disconnect: disconnect, readersMax: readersMax}
+	return &requestLoop{fd: fd, protocol: newProtocolServer(c), log: c.log, monitor: c.opt.Monitor,
+		disconnect: c.disconnect, readersMax: readersMax}
 }
 
 // handshake answers the first request of a connection, which is INIT, and returns that request.
@@ -149,6 +153,7 @@ func (l *requestLoop) answer(request *[]byte) error {
 	defer l.buffers.put(request)
 	reply := l.buffers.get(replyPayload(*request))
 	defer l.buffers.put(reply)
+	start := l.monitor.Uptime()
 	n, status := l.protocol.HandleRequest([][]byte{redirect(*request)}, [][]byte{*reply})
 	if !status.Ok() {
 		header := gofuse.OutHeader{Status: -int32(status), Unique: headerOf(*request).Unique}
@@ -158,6 +163,7 @@ func (l *requestLoop) answer(request *[]byte) error {
 	if n == 0 {
 		return nil
 	}
+	record(l.monitor, *request, (*reply)[:n], l.monitor.Uptime()-start)
 	for {
 		if _, err := syscall.Write(l.fd, (*reply)[:n]); err != syscall.EINTR {
 			return err

@@ -26,6 +26,8 @@ const (
 	capSyncFS = 1 << 43
 	// umountStatWait bounds the flush in the statfs(2) of umount(8). The helper that runs next has its own bound.
 	umountStatWait = 10 * time.Second
+	// logReaderWait is how long an unmount waits for the readers of the access log to close it.
+	logReaderWait = time.Second
 )
 
 // mountSyncer is a file system that can do an fsync of its root without opening the root.
@@ -62,6 +64,9 @@ func (c syncingConn) GetXAttr(cancel <-chan struct{}, h *gofuse.InHeader, attr s
 		return c.conn.GetXAttr(cancel, h, attr, dest)
 	case h.Uid != 0 && int(h.Uid) != os.Geteuid():
 		return 0, gofuse.ENOTSUP // the kernel has checked no permission; other users must open the root
+	}
+	c.opt.Monitor.Log.EndReaders(logReaderWait) // an unmount follows
+	switch {
 	case c.opt.Uncached:
 		return 0, gofuse.OK
 	case c.syncer == nil:
@@ -80,6 +85,9 @@ func (c syncingConn) GetXAttr(cancel <-chan struct{}, h *gofuse.InHeader, attr s
 func (c syncingConn) StatFs(cancel <-chan struct{}, h *gofuse.InHeader, out *gofuse.StatfsOut) gofuse.Status {
 	if !isUmount(h.Pid) {
 		return c.conn.StatFs(cancel, h, out)
+	}
+	if h.Uid == 0 {
+		c.opt.Monitor.Log.EndReaders(logReaderWait)
 	}
 	r := c.begin(cancel, h, "umount")
 	defer c.end(r)
@@ -104,7 +112,8 @@ const umountStatPatience = 500 * time.Millisecond
 func isUmount(pid uint32) bool { return procfs.Task{PID: pid}.Name() == "umount" }
 
 // Sync makes everything durable that was written through the dfs mount at dir. It may be called from any process but the
-// mount's own. It fails once if data was lost with an earlier session.
+// mount's own. It fails once if data was lost with an earlier session. It prepares for an unmount, so it also ends the
+// streams of the access log.
 func Sync(dir string) error {
 	_, err := unix.Getxattr(dir, syncAttribute, nil)
 	if err != syscall.ENOTSUP && err != syscall.ENODATA {

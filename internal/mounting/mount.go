@@ -13,6 +13,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/fuse"
+	"dfs/internal/activity"
 	"dfs/internal/assembly"
 	"dfs/internal/cluster"
 	"dfs/internal/config"
@@ -72,9 +73,10 @@ type Mount struct {
 	// Warnings are sentences for the user about a mount that works, but not quite as the user may expect.
 	Warnings []string
 
-	kernel *fuse.Mount
-	fs     fileSystem
-	log    *slog.Logger
+	kernel  *fuse.Mount
+	fs      fileSystem
+	monitor *activity.Monitor
+	log     *slog.Logger
 }
 
 // Start connects to the cluster and mounts it. The caller must call Wait.
@@ -87,11 +89,12 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 		return nil, c.explain(ctx, err)
 	}
 	var kernel *fuse.Mount
-	routes, err := c.route(ctx, fsys)
+	monitor := newMonitor(fsys)
+	routes, err := c.route(ctx, fsys, monitor)
 	if err == nil {
 		kernel, err = fuse.New(c.Dir, routes.ForKernel(), fuse.Options{
 			Source: c.Source, MountFlags: c.Flags, OnlyMe: c.OnlyMe, Uncached: c.Thin, BlockDevice: c.BlockDevice,
-			StuckAfter: c.StuckAfter, Guard: c.Guard, Trace: c.Trace, Logger: log,
+			StuckAfter: c.StuckAfter, Guard: c.Guard, Trace: c.Trace, Monitor: monitor, Logger: log,
 		})
 	}
 	if err != nil {
@@ -99,7 +102,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 		defer cancel()
 		return nil, cmp.Or(err, fsys.Close(closing))
 	}
-	m := &Mount{kernel: kernel, fs: fsys, log: log}
+	m := &Mount{kernel: kernel, fs: fsys, monitor: monitor, log: log}
 	if knower, ok := kernel.Invalidator().(fs.Knower); ok {
 		routes.SetKernel(knower)
 	}
@@ -111,7 +114,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 }
 
 // route finds the directory to mount.
-func (c Config) route(ctx context.Context, fsys fileSystem) (*router.Router, error) {
+func (c Config) route(ctx context.Context, fsys fileSystem, monitor *activity.Monitor) (*router.Router, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Wait)
 	defer cancel()
 	owner := &fs.Caller{Check: true} // a file server in this process reads every block anyway
@@ -124,7 +127,7 @@ func (c Config) route(ctx context.Context, fsys fileSystem) (*router.Router, err
 	}
 	var routes *router.Router
 	if err == nil {
-		routes, err = router.New(ctx, fsys, router.Options{Subdir: c.Subdir, Tree: c.Tree, Owner: owner})
+		routes, err = router.New(ctx, fsys, router.Options{Subdir: c.Subdir, Tree: c.Tree, Owner: owner, Monitor: monitor})
 	}
 	if err != nil {
 		return nil, errors.New(errors.KindOf(err), "cannot mount %s: %w", c.Source, err)

@@ -1,12 +1,12 @@
 // Package router joins what a mount shows into one fs.FileSystem: a directory of the live file system, and a virtual
-// tree at its root that holds the snapshots.
+// tree at its root that holds the snapshots, the mount's counters and its access log.
 //
 // # Node ids
 //
 // The upper 16 bits of a node id or a handle name a branch. The lower 48 bits belong to the branch's file system.
 //
 //	0           the live file system
-//	1           the virtual directories (tree.go)
+//	1           the virtual directories and files (tree.go, files.go)
 //	2..0xfffe   snapshots, numbered as this mount meets them (snapshots.go)
 //	0xffff      handles of a mounted subdirectory itself; package fuse uses node ids of this branch
 //
@@ -24,6 +24,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/activity"
 	"dfs/internal/errors"
 )
 
@@ -55,6 +56,8 @@ type Options struct {
 	Subdir string     // the directory that becomes the root, as a clean absolute path; "" is "/"
 	Tree   string     // the name of the virtual tree; "" leaves the tree out
 	Owner  *fs.Caller // who resolves Subdir
+
+	Monitor *activity.Monitor // what the virtual files show; nil: an idle mount
 }
 
 // Router implements fs.FileSystem. It is safe for concurrent use.
@@ -86,7 +89,7 @@ func New(ctx context.Context, source Source, o Options) (*Router, error) {
 	r.top = r.live
 	r.top.number = topBranch
 	r.snapshots.init(source, o)
-	r.tree = branch{files: newTree(&r.snapshots), number: treeBranch, root: fs.RootIno} // it uses whole node ids
+	r.tree = branch{files: newTree(&r.snapshots, o.Monitor), number: treeBranch, root: fs.RootIno} // it uses whole node ids
 	return r, nil
 }
 

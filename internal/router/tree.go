@@ -8,7 +8,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/fs/layout"
+	"dfs/internal/activity"
 	"dfs/internal/errors"
 	"dfs/internal/snapview"
 )
@@ -17,6 +17,9 @@ import (
 const (
 	treeNode      fs.Ino = treeBranch<<branchShift | 1
 	snapshotsNode fs.Ino = treeBranch<<branchShift | 2
+	statsNode     fs.Ino = treeBranch<<branchShift | 3
+	// AccessLogNode is the node id of the access log.
+	AccessLogNode fs.Ino = treeBranch<<branchShift | 4
 )
 
 // The cookies of a virtual directory. The entries of treeEntries and the snapshots' log indexes follow cookieDotDot.
@@ -26,19 +29,29 @@ const (
 )
 
 // treeEntries are the entries of the virtual tree's top directory.
-var treeEntries = []fs.DirEntry{{Name: "snapshots", Ino: snapshotsNode, Type: syscall.S_IFDIR, Cookie: cookieDotDot + 1}}
+var treeEntries = []fs.DirEntry{
+	{Name: "accesslog", Ino: AccessLogNode, Type: syscall.S_IFREG, Cookie: cookieDotDot + 1},
+	{Name: "snapshots", Ino: snapshotsNode, Type: syscall.S_IFDIR, Cookie: cookieDotDot + 2},
+	{Name: "stats", Ino: statsNode, Type: syscall.S_IFREG, Cookie: cookieDotDot + 3},
+}
 
-// tree is the file system of the virtual directories. Everybody may read them, and the kernel may cache nothing of them.
-// A handle is the lower part of its node id.
+// tree is the file system of the virtual directories and files. The kernel may cache nothing of them.
+// The handle of a directory is the lower part of its node id.
 type tree struct {
 	snapview.ReadOnly
+	*virtualFiles
 	snapshots *snapshots
 	made      time.Time
 }
 
 var _ fs.FileSystem = tree{}
 
-func newTree(s *snapshots) tree { return tree{snapshots: s, made: time.Now()} }
+func newTree(s *snapshots, m *activity.Monitor) tree {
+	if m == nil {
+		m = activity.NewMonitor()
+	}
+	return tree{virtualFiles: &virtualFiles{monitor: m, open: map[fs.Handle]openFile{}}, snapshots: s, made: time.Now()}
+}
 
 func parentOf(dir fs.Ino) fs.Ino {
 	if dir == treeNode {
@@ -48,8 +61,15 @@ func parentOf(dir fs.Ino) fs.Ino {
 }
 
 func (t tree) GetAttr(_ context.Context, _ *fs.Caller, node fs.Ino) (fs.Entry, error) {
+	mode := uint32(syscall.S_IFDIR | 0o555)
+	switch node {
+	case statsNode:
+		mode = syscall.S_IFREG | 0o444
+	case AccessLogNode:
+		mode = syscall.S_IFREG | 0o400
+	}
 	// A link count of 1 tells programs such as find that the subdirectories are not counted.
-	return fs.Entry{Attr: fs.Attr{Ino: node, Mode: syscall.S_IFDIR | 0o555, Nlink: 1,
+	return fs.Entry{Attr: fs.Attr{Ino: node, Mode: mode, Nlink: 1,
 		Atime: t.made, Mtime: t.made, Ctime: t.made, Btime: t.made}}, nil
 }
 
@@ -126,11 +146,8 @@ func (t tree) listSnapshots(ctx context.Context, cookie uint64, yield func(fs.Di
 	return err
 }
 
-func (tree) Access(_ context.Context, _ *fs.Caller, _ fs.Ino, mask uint32) error {
-	if mask&layout.MayWrite != 0 {
-		return errors.Of(errors.KindReadOnly)
-	}
-	return nil
+func (tree) Access(_ context.Context, c *fs.Caller, node fs.Ino, mask uint32) error {
+	return mayUse(c, node, mask)
 }
 
 func (tree) Readlink(context.Context, *fs.Caller, fs.Ino) (string, error) {
@@ -143,17 +160,4 @@ func (tree) GetXattr(context.Context, *fs.Caller, fs.Ino, string) ([]byte, error
 
 func (tree) ListXattr(context.Context, *fs.Caller, fs.Ino) ([]string, error) { return nil, nil }
 
-func (tree) Open(context.Context, *fs.Caller, fs.Ino, uint32) (fs.Handle, fs.OpenInfo, error) {
-	return 0, fs.OpenInfo{}, errors.Of(errors.KindIsDir)
-}
-
-func (tree) Read(context.Context, fs.Handle, []byte, uint64) (int, error) {
-	return 0, errors.Of(errors.KindIsDir)
-}
-
-func (tree) Seek(context.Context, fs.Handle, uint64, int) (uint64, error) {
-	return 0, errors.Of(errors.KindIsDir)
-}
-
-func (tree) Release(context.Context, fs.Handle) error    { return nil }
 func (tree) ReleaseDir(context.Context, fs.Handle) error { return nil }

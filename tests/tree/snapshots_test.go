@@ -62,7 +62,7 @@ func inode(t *testing.T, stat func(string) (os.FileInfo, error), path string) ui
 func readSnapshot(t *testing.T, m *harness.Mount) {
 	old := m.Path(".dfs/snapshots/old/dir")
 	wantNames(t, m.Dir, "dir")
-	wantNames(t, m.Path(".dfs"), "snapshots")
+	wantNames(t, m.Path(".dfs"), "accesslog", "snapshots", "stats")
 	wantNames(t, m.Path(".dfs/snapshots"), "old")
 	wantContent(t, m.Path("dir/large"), "new")
 	wantContent(t, old+"/link", large)
@@ -145,7 +145,7 @@ func makeRealName(t *testing.T, m, other *harness.Mount) {
 		},
 		"another mount": func() error { return os.Mkdir(other.Path(".dfs"), 0o755) },
 	} {
-		wantNames(t, name, "snapshots")
+		wantNames(t, name, "accesslog", "snapshots", "stats")
 		if err := create(); err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}

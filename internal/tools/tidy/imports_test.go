@@ -27,7 +27,7 @@ var leaves = []string{
 	"dfs/internal/boottime", "dfs/internal/crc", "dfs/internal/diskspace", "dfs/internal/durable", "dfs/internal/errors",
 	"dfs/internal/escape", "dfs/internal/lockfile", "dfs/internal/pagemem", "dfs/internal/parse", "dfs/internal/retry",
 	"dfs/internal/buildinfo", "dfs/internal/version", "dfs/internal/lockstate", "dfs/internal/loglimit",
-	"dfs/internal/pki", "dfs/internal/stats",
+	"dfs/internal/activity", "dfs/internal/pki", "dfs/internal/stats",
 }
 
 // network is what a client needs to reach a node.
