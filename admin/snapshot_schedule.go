@@ -26,6 +26,9 @@ type SnapshotStatus struct {
 	// Error says why the schedule's last run failed, and FailingSince is the time of the first failure in a row.
 	Error        string    `json:"error,omitempty"`
 	FailingSince time.Time `json:"failing_since,omitzero"`
+	// BackupID is the id of the backup directory that has gone longest without a backup, and BackupTime dates that backup.
+	BackupID   string    `json:"backup_id,omitempty"`
+	BackupTime time.Time `json:"backup_time,omitzero"`
 }
 
 // SetSnapshotSchedule replaces the schedule. The leader at once takes the snapshots that are due, and removes the
@@ -73,6 +76,9 @@ func askOverview(ctx context.Context, leader snapshotpb.SnapshotsClient) (*Snaps
 		Schedule: SnapshotSchedule{Hourly: int(keep.GetHourly()), Daily: int(keep.GetDaily()), Weekly: int(keep.GetWeekly())}}
 	if f := reply.GetFailure(); f != nil {
 		s.Error, s.FailingSince = f.GetError(), time.Unix(0, f.GetSinceUnixNanos()).UTC()
+	}
+	if b := reply.GetStalestBackup(); b != nil {
+		s.BackupID, s.BackupTime = b.GetDirectoryId(), time.Unix(0, b.GetUnixNanos()).UTC()
 	}
 	return s, nil
 }

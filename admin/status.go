@@ -67,6 +67,8 @@ type Status struct {
 	Full  bool   `json:"full"`
 	Cause string `json:"cause"`          // of the verdict, for people
 	Next  string `json:"next,omitempty"` // what to do about it
+	// Warnings lists what is slow or will soon fail. They do not affect Verdict.
+	Warnings []Warning `json:"warnings,omitempty"`
 	// Nodes lists the members by id. If no node knows a member list, it lists the addresses given to Dial.
 	Nodes []Node `json:"nodes"`
 	// Others lists the nodes that replied and are no members.
@@ -89,6 +91,7 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 	status := replies.status(c.seeds)
 	status.Cluster = c.cluster.ID()
 	status.addSnapshots(c.snapshotStatusOf(ctx, status))
+	status.addWarnings(time.Now())
 	if err := c.checkHosts(ctx); err != nil {
 		status.Cause, status.Next = status.noLeader(err.Error()), ""
 	}

@@ -81,13 +81,16 @@ const (
 	fullBlocksMax = 16384 // 64 MiB
 )
 
-const fullRemedy = "remove files, raise --capacity, or move to larger disks with dfs node replace"
+const (
+	fullRemedy      = "remove files, raise --capacity, or move to larger disks with dfs node replace"
+	snapshotsRemedy = "remove snapshots (see dfs snapshot ls), "
+)
 
 // addSnapshots completes a judged status. Removing files frees nothing while a snapshot contains them.
 func (s *Status) addSnapshots(snapshots *SnapshotStatus) {
 	s.Snapshots = snapshots
 	if snapshots != nil && snapshots.Count > 0 && s.Next == fullRemedy {
-		s.Next = "remove snapshots (see dfs snapshot ls), " + fullRemedy
+		s.Next = snapshotsRemedy + fullRemedy
 	}
 }
 

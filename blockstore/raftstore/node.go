@@ -38,6 +38,7 @@ type Node struct {
 	limits Limits
 	log    *slog.Logger
 	life   lifetime
+	meters meters
 
 	lock      *os.File // the data directory's
 	discovery *identity.Discovery
@@ -87,6 +88,7 @@ func Open(opts Options) (*Node, error) {
 	}
 	n := &Node{opts: opts, limits: opts.Limits.withDefaults(), log: opts.Logger.With("node", string(opts.ID))}
 	n.life.init()
+	n.meters.started = time.Now()
 	if err := n.open(); err != nil {
 		n.life.end() // a failure of the log waits for it: storeFailed
 		releaseDir(n.stores, n.lock, n.log)
@@ -187,7 +189,7 @@ func (n *Node) startRaft() (*raft.Raft, error) {
 	trans := raftnet.New(raftnet.Config{
 		Mux: n.opts.Mux, Dial: n.opts.Dial, Cluster: cluster, Address: addr, Timeout: n.limits.RPCTimeout,
 		Logger: n.log, RaftLogger: newRaftLogger(n.log, "raft-net"), Raft: n.raft.Load, Stores: n.stores, Replica: n.intake,
-		Elections: n.elections, Followers: n.followers, Routes: &n.routes,
+		Elections: n.elections, Followers: n.followers, Routes: &n.routes, Meter: &n.meters.net,
 	})
 	defer func() {
 		if n.transport == nil { // also where what could not be noted ends this goroutine: see raftlog

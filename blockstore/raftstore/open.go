@@ -92,7 +92,7 @@ func (n *Node) openStores() (err error) {
 func (n *Node) openReplica() (err error) {
 	o, l := &n.opts, n.limits
 	n.clusterView = &clusterView{id: o.ID, raft: n.raft.Load, self: n.discovery.Self, applier: n.applier}
-	n.reader = &reader{view: n.clusterView, applier: n.applier, dev: o.Device, wait: l.ReadWait}
+	n.reader = &reader{view: n.clusterView, applier: n.applier, dev: o.Device, wait: l.ReadWait, readBytes: &n.meters.readBytes}
 	n.replica, err = replsync.New(n.life.ctx, replsync.Config{
 		Dir: o.Dir, Device: o.Device, Fetcher: o.Peers, Applier: n.applier, Stores: n.stores, Discovery: n.discovery, Logger: n.log,
 		Limits: replsync.Limits{CatchUpParallel: l.CatchUpParallel, CatchUpPending: l.CatchUpPending,

@@ -14,6 +14,7 @@ import (
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/internal/errors"
+	"dfs/internal/stats"
 )
 
 // proposer gives commands to raft and bounds the bytes in flight.
@@ -27,6 +28,7 @@ type proposer struct {
 	inFlight      *semaphore.Weighted
 	inFlightBytes atomic.Int64
 	prover        prover
+	commits       stats.Histogram
 }
 
 // Propose is blockstore.Proposer's.
@@ -67,6 +69,7 @@ func (p *proposer) ProposeAsync(ctx context.Context, cmd blockstore.Command, don
 	}
 	p.inFlightBytes.Add(size)
 	forget := p.applier.NoteChecked(&cmd)
+	begun := time.Now()
 	f := r.Apply(cmd.Encode(), p.applyWait(ctx))
 	go func() {
 		err := raftnet.Await(f, p.raftOver)
@@ -77,6 +80,7 @@ func (p *proposer) ProposeAsync(ctx context.Context, cmd blockstore.Command, don
 			done(blockstore.Result{}, p.proposeError(err))
 			return
 		}
+		p.commits.Since(begun)
 		res := f.Response().(*blockstore.Result)
 		if res.Err == applier.ErrStopped || res.Err == applier.ErrCopying {
 			done(blockstore.Result{}, res.Err)

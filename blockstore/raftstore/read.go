@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"dfs/blockstore"
@@ -28,6 +29,8 @@ type reader struct {
 	repairer *replsync.Repairer
 	wait     time.Duration   // Limits.ReadWait
 	snapshot blockstore.View // that dev reads
+
+	readBytes *atomic.Uint64
 }
 
 // waitReadable waits, at most Limits.ReadWait, until this replica may be read at index. KindNotReached.
@@ -67,6 +70,7 @@ func (r *reader) ReadLocal(ctx context.Context, spans []blockstore.ReadSpan, min
 	if err := r.waitReadable(ctx, minIndex); err != nil {
 		return nil, 0, err
 	}
+	r.readBytes.Add(total * wal.BlockSize)
 	out := make([]blockstore.ReadResult, len(spans))
 	for i, s := range spans {
 		out[i] = blockstore.ReadResult{Data: make([]byte, s.Count*wal.BlockSize), Present: make([]byte, (s.Count+7)/8)}

@@ -55,6 +55,10 @@ type Status struct {
 	Version           string // of the node's binary; the first release reports none
 	SupportedFeatures blockstore.Features
 	ActiveFeatures    blockstore.Features // as far as this node has applied the log
+
+	Stats              *Stats    `json:",omitempty"` // the first release reports none
+	CertificateExpires time.Time `json:",omitzero"`  // set by the host of a node that uses TLS
+	Clock              time.Time `json:",omitzero"`  // the node's time when it began this report
 }
 
 // ClusterID is the cluster's id in 32 hex digits, "" while the node belongs to none. It answers at once, from memory.
@@ -64,7 +68,7 @@ func (n *Node) ClusterID() string {
 
 // Status tells how this node is.
 func (n *Node) Status() Status {
-	a := n.applier
+	a, now := n.applier, time.Now()
 	s := Status{Node: n.opts.ID, Address: n.opts.Advertise, Role: "Starting", Members: n.Members(), AppliedIndex: n.Applied(),
 		InFlightBytes: n.inFlightBytes.Load(), InFlightBytesMax: n.limits.InFlightBytes, BytesSinceRestart: a.Volume(),
 		LogBytes: n.stores.Entries.Bytes(), LogCacheBytes: n.stores.Entries.CacheBytes(), CatchUp: n.CatchUp(), Held: n.Held(), Net: n.opts.Mux.Stats()}
@@ -95,6 +99,7 @@ func (n *Node) Status() Status {
 		s.ActiveFeatures = st.Features()
 	})
 	s.Version, s.SupportedFeatures = version.Current(), blockstore.SupportedFeatures
+	s.Stats, s.Clock = new(n.Stats()), now
 	s.Repairs = n.replica.Scrubber.Counts()
 	if err := a.Failure(); err != nil {
 		s.Failure = err.Error()

@@ -4,10 +4,12 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 
 	"dfs/internal/assembly"
 	"dfs/internal/config"
+	"dfs/internal/metrics"
 	"dfs/internal/mounting"
 	"dfs/internal/pki"
 	"dfs/internal/web"
@@ -32,6 +34,7 @@ func listenHTTP(addr string, creds *pki.Credentials, log *slog.Logger, names ...
 
 // startNodeHTTP adds a node's routes to server, and starts it.
 func startNodeHTTP(server *web.Server, node *assembly.Node, opt assembly.NodeOptions) {
+	metrics.Serve(server, prometheus.NewRegistry(), node.Stats)
 	server.Start(node.Admit)
 	opt.Logger.Info("serving HTTP", "address", server.Addr())
 }

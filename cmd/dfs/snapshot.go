@@ -164,5 +164,4 @@ func (o *operator) printSnapshotStatus(s *admin.SnapshotStatus) {
 		return
 	}
 	o.printf("snapshots: %d, holding %s of the used space; %s\n", s.Count, sizeText(s.HeldBytes), scheduleText(s.Schedule))
-	o.printScheduleFailure(s)
 }

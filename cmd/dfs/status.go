@@ -12,12 +12,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/internal/errors"
 	"dfs/wal"
 )
 
 type statusFlags struct {
-	json, check, waitHealthy bool
-	wait                     time.Duration
+	json, check, strict, waitHealthy bool
+	wait                             time.Duration
 }
 
 func newStatusCommand() *cobra.Command {
@@ -29,6 +30,9 @@ func newStatusCommand() *cobra.Command {
   healthy    every member is up and votes
   degraded   the file system works, but a node needs attention
   down       there is no leader; exit code 3
+
+Warnings come before the verdict and do not change it: a slow disk or link, a lagging node, a store that is
+filling up, a certificate near its end, a failing snapshot schedule, an overdue backup.
 
 LAG is the number of log entries that the leader has applied and the node has not.`,
 		Example: `  dfs status 127.0.0.1:7470
@@ -44,6 +48,7 @@ LAG is the number of log entries that the leader has applied and the node has no
 	}
 	c.Flags().BoolVar(&f.json, "json", false, "everything, as JSON")
 	c.Flags().BoolVar(&f.check, "check", false, "exit with 4 if the cluster is degraded or its store is full")
+	c.Flags().BoolVar(&f.strict, "strict", false, "like --check, and also exit with 4 if there is a warning")
 	c.Flags().BoolVar(&f.waitHealthy, "wait-healthy", false, "wait until the cluster is healthy and every node has caught up; else exit with 3 or 4")
 	durationVar(c.Flags(), &f.wait, "wait", 5*time.Minute, "how long --wait-healthy waits")
 	return operate(c, 0, nil, f.run)
@@ -67,15 +72,19 @@ func (f *statusFlags) run(ctx context.Context, o *operator) (err error) {
 	if err := f.print(o, s); err != nil {
 		return err
 	}
-	switch {
-	case s.Verdict == admin.Down:
+	switch check := f.check || f.strict; {
+	case s.Verdict == admin.Down && f.json:
 		return s.Err()
+	case s.Verdict == admin.Down: // the last line has the cause
+		return errors.New(errors.KindUnavailable, "the cluster is down")
 	case !reached:
 		return degradedError{fmt.Errorf("after %v, not every node is up and has caught up", f.wait)}
-	case f.check && s.Full:
+	case check && s.Full:
 		return degradedError{fmt.Errorf("the store is full")}
-	case f.check && s.Verdict != admin.Healthy:
+	case check && s.Verdict != admin.Healthy:
 		return degradedError{fmt.Errorf("the cluster is %s", s.Verdict)}
+	case f.strict && len(s.Warnings) > 0:
+		return degradedError{fmt.Errorf("the cluster is healthy, but there are warnings")}
 	}
 	return nil
 }
@@ -99,6 +108,9 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 			sizeText(leader.Space.UsedBlocks*wal.BlockSize), capacity, leader.Writers)
 	}
 	o.printSnapshotStatus(s.Snapshots)
+	for _, w := range s.Warnings {
+		o.printf("warning: %s. Next: %s\n", w.Cause, w.Next)
+	}
 	o.printf("%s\n", s.Summary())
 	return nil
 }

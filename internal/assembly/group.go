@@ -19,6 +19,7 @@ import (
 	"dfs/internal/errors"
 	"dfs/internal/maintenance"
 	"dfs/internal/mux"
+	"dfs/internal/pki"
 	"dfs/internal/sessions"
 	"dfs/internal/snapshots"
 	"dfs/internal/upgrade"
@@ -33,7 +34,8 @@ type group struct {
 	peers   *cluster.Cluster // connections to the members, this node included
 	replica *raftstore.Node
 	locks   *lockserver.Server
-	issuer  *issuer.Issuer // nil without a credentials directory
+	issuer  *issuer.Issuer   // nil without a credentials directory
+	creds   *pki.Credentials // set with issuer
 
 	snapshots *snapshots.Manager
 

@@ -25,6 +25,8 @@ type host struct {
 	mux  *mux.Mux
 	grpc *grpc.Server
 
+	fileCalls fileCalls
+
 	guard     *transport.Guard // nil on a plain node
 	enrolment atomic.Pointer[enrolment]
 
@@ -41,13 +43,14 @@ func openHost(opt *NodeOptions) (*host, error) {
 	if err != nil {
 		return nil, err
 	}
-	h, options := &host{}, cluster.ServerOptions(nil)
+	h, options := &host{fileCalls: newFileCalls()}, cluster.ServerOptions(nil)
 	if opt.Credentials != nil {
 		h.guard = transport.NewGuard(opt.Credentials, h.admit, opt.Logger)
 		listener = h.guard.Listen(listener, transport.ListenOptions{Enrol: h.enrol, Plain: mux.RefusePlain})
 		opt.Host.Dial = h.guard.Dialer(opt.Host.Dial)
 		options = append(options, access.ServerOptions(opt.Logger)...)
 	}
+	options = append(options, grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
 	h.mux, h.grpc = mux.New(listener, opt.Logger), grpc.NewServer(options...)
 	return h, nil
 }

@@ -7,6 +7,7 @@ import (
 	"dfs/blockstore/blockrpc"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/enrol/issuer"
+	"dfs/internal/pki"
 )
 
 // openIssuer makes h accept only enrolled keys, and serve enrolments. That takes a credentials directory, so a plain
@@ -19,6 +20,7 @@ func (g *group) openIssuer(opt *NodeOptions, h *host) (err error) {
 	if err != nil {
 		return err
 	}
+	g.creds = opt.Credentials
 	g.issuer.Register(h.grpc)
 	h.setEnrolment(g.issuer, g.issuer.Serve)
 	return nil
@@ -29,15 +31,22 @@ func (g *group) adminNode() blockrpc.AdminNode {
 	if g.issuer == nil {
 		return g.replica
 	}
-	return revokingNode{Node: g.replica, issuer: g.issuer}
+	return enrolledNode{Node: g.replica, issuer: g.issuer, creds: g.creds}
 }
 
-// revokingNode is a replica that revokes the keys of the members that it removes.
-type revokingNode struct {
+// enrolledNode is a replica with a certificate. It revokes the keys of the members that it removes.
+type enrolledNode struct {
 	*raftstore.Node
 	issuer *issuer.Issuer
+	creds  *pki.Credentials
 }
 
-func (n revokingNode) Remove(ctx context.Context, id blockstore.NodeID) error {
+func (n enrolledNode) Remove(ctx context.Context, id blockstore.NodeID) error {
 	return n.issuer.RemoveMember(ctx, id, n.Node.Remove)
+}
+
+func (n enrolledNode) Status() raftstore.Status {
+	s := n.Node.Status()
+	s.CertificateExpires = n.creds.Material().Certificate.NotAfter
+	return s
 }

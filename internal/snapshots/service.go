@@ -69,22 +69,28 @@ func (s service) SetSchedule(ctx context.Context, in *snapshotpb.Schedule) (*sna
 
 // Overview implements snapshotpb.SnapshotsServer.
 func (s service) Overview(context.Context, *snapshotpb.OverviewRequest) (*snapshotpb.OverviewResponse, error) {
-	if !s.m.replica.Leadership().Self {
+	return s.m.Overview()
+}
+
+// Overview sums up the snapshots from the memory of the leader.
+func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
+	if !m.replica.Leadership().Self {
 		return nil, errors.New(errors.KindNotLeader, "this node is not the leader")
 	}
 	var err error
 	out := &snapshotpb.OverviewResponse{}
-	s.m.replica.View(func(state *blockstore.State, _ uint64) {
+	m.replica.View(func(state *blockstore.State, _ uint64) {
 		out.Count, out.HeldBlocks, err = uint64(len(state.Views())), state.Held(), state.Require(blockstore.FeatureSnapshots)
+		out.StalestBackup = stalestBackup(state.Snapshots())
 	})
 	if err != nil {
 		return nil, err
 	}
-	keep, err := scheduleDocument.load(s.m)
+	keep, err := scheduleDocument.load(m)
 	if err != nil {
 		return nil, err
 	}
-	runs, err := historyDocument.load(s.m)
+	runs, err := historyDocument.load(m)
 	if err != nil {
 		return nil, err
 	}

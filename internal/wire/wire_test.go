@@ -20,13 +20,14 @@ import (
 	"dfs/internal/wire/sessionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/upgradepb"
+	"dfs/internal/wire/webpb"
 )
 
 var files = []protoreflect.FileDescriptor{
 	enrolpb.File_enrol_proto,
 	blockpb.File_block_proto, blockpb.File_peer_proto, blockpb.File_admin_proto, clusterpb.File_cluster_proto,
 	errpb.File_err_proto, filepb.File_file_proto, filepb.File_check_proto, lockpb.File_lock_proto,
-	maintenancepb.File_maintenance_proto, sessionpb.File_session_proto,
+	maintenancepb.File_maintenance_proto, webpb.File_web_proto, sessionpb.File_session_proto,
 	upgradepb.File_upgrade_proto, snapshotpb.File_snapshot_proto,
 }
 

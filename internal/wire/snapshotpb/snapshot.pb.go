@@ -449,7 +449,8 @@ type OverviewResponse struct {
 	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
 	HeldBlocks    uint64                 `protobuf:"varint,2,opt,name=held_blocks,json=heldBlocks,proto3" json:"held_blocks,omitempty"` // as counted against the capacity
 	Schedule      *Schedule              `protobuf:"bytes,3,opt,name=schedule,proto3" json:"schedule,omitempty"`
-	Failure       *Failure               `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"` // absent unless the schedule's last run failed
+	Failure       *Failure               `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"`                                  // absent unless the schedule's last run failed
+	StalestBackup *Backup                `protobuf:"bytes,5,opt,name=stalest_backup,json=stalestBackup,proto3" json:"stalest_backup,omitempty"` // absent unless a snapshot belongs to a backup directory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -512,6 +513,66 @@ func (x *OverviewResponse) GetFailure() *Failure {
 	return nil
 }
 
+func (x *OverviewResponse) GetStalestBackup() *Backup {
+	if x != nil {
+		return x.StalestBackup
+	}
+	return nil
+}
+
+// Backup is the last finished backup into one directory.
+type Backup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DirectoryId   string                 `protobuf:"bytes,1,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
+	UnixNanos     int64                  `protobuf:"varint,2,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Backup) Reset() {
+	*x = Backup{}
+	mi := &file_snapshot_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Backup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Backup) ProtoMessage() {}
+
+func (x *Backup) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshot_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Backup.ProtoReflect.Descriptor instead.
+func (*Backup) Descriptor() ([]byte, []int) {
+	return file_snapshot_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Backup) GetDirectoryId() string {
+	if x != nil {
+		return x.DirectoryId
+	}
+	return ""
+}
+
+func (x *Backup) GetUnixNanos() int64 {
+	if x != nil {
+		return x.UnixNanos
+	}
+	return 0
+}
+
 type Failure struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	SinceUnixNanos int64                  `protobuf:"varint,1,opt,name=since_unix_nanos,json=sinceUnixNanos,proto3" json:"since_unix_nanos,omitempty"`
@@ -522,7 +583,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_snapshot_proto_msgTypes[10]
+	mi := &file_snapshot_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +595,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[10]
+	mi := &file_snapshot_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +608,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{10}
+	return file_snapshot_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Failure) GetSinceUnixNanos() int64 {
@@ -592,13 +653,18 @@ const file_snapshot_proto_rawDesc = "" +
 	"\x05daily\x18\x02 \x01(\x03R\x05daily\x12\x16\n" +
 	"\x06weekly\x18\x03 \x01(\x03R\x06weekly\"\x15\n" +
 	"\x13SetScheduleResponse\"\x11\n" +
-	"\x0fOverviewRequest\"\xb4\x01\n" +
+	"\x0fOverviewRequest\"\xf4\x01\n" +
 	"\x10OverviewResponse\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x1f\n" +
 	"\vheld_blocks\x18\x02 \x01(\x04R\n" +
 	"heldBlocks\x125\n" +
 	"\bschedule\x18\x03 \x01(\v2\x19.dfs.snapshot.v1.ScheduleR\bschedule\x122\n" +
-	"\afailure\x18\x04 \x01(\v2\x18.dfs.snapshot.v1.FailureR\afailure\"I\n" +
+	"\afailure\x18\x04 \x01(\v2\x18.dfs.snapshot.v1.FailureR\afailure\x12>\n" +
+	"\x0estalest_backup\x18\x05 \x01(\v2\x17.dfs.snapshot.v1.BackupR\rstalestBackup\"J\n" +
+	"\x06Backup\x12!\n" +
+	"\fdirectory_id\x18\x01 \x01(\tR\vdirectoryId\x12\x1d\n" +
+	"\n" +
+	"unix_nanos\x18\x02 \x01(\x03R\tunixNanos\"I\n" +
 	"\aFailure\x12(\n" +
 	"\x10since_unix_nanos\x18\x01 \x01(\x03R\x0esinceUnixNanos\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error2\x81\x03\n" +
@@ -621,7 +687,7 @@ func file_snapshot_proto_rawDescGZIP() []byte {
 	return file_snapshot_proto_rawDescData
 }
 
-var file_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_snapshot_proto_goTypes = []any{
 	(*Snapshot)(nil),            // 0: dfs.snapshot.v1.Snapshot
 	(*CreateRequest)(nil),       // 1: dfs.snapshot.v1.CreateRequest
@@ -633,27 +699,29 @@ var file_snapshot_proto_goTypes = []any{
 	(*SetScheduleResponse)(nil), // 7: dfs.snapshot.v1.SetScheduleResponse
 	(*OverviewRequest)(nil),     // 8: dfs.snapshot.v1.OverviewRequest
 	(*OverviewResponse)(nil),    // 9: dfs.snapshot.v1.OverviewResponse
-	(*Failure)(nil),             // 10: dfs.snapshot.v1.Failure
+	(*Backup)(nil),              // 10: dfs.snapshot.v1.Backup
+	(*Failure)(nil),             // 11: dfs.snapshot.v1.Failure
 }
 var file_snapshot_proto_depIdxs = []int32{
 	0,  // 0: dfs.snapshot.v1.ListResponse.snapshots:type_name -> dfs.snapshot.v1.Snapshot
 	6,  // 1: dfs.snapshot.v1.OverviewResponse.schedule:type_name -> dfs.snapshot.v1.Schedule
-	10, // 2: dfs.snapshot.v1.OverviewResponse.failure:type_name -> dfs.snapshot.v1.Failure
-	1,  // 3: dfs.snapshot.v1.Snapshots.Create:input_type -> dfs.snapshot.v1.CreateRequest
-	2,  // 4: dfs.snapshot.v1.Snapshots.Remove:input_type -> dfs.snapshot.v1.RemoveRequest
-	4,  // 5: dfs.snapshot.v1.Snapshots.List:input_type -> dfs.snapshot.v1.ListRequest
-	6,  // 6: dfs.snapshot.v1.Snapshots.SetSchedule:input_type -> dfs.snapshot.v1.Schedule
-	8,  // 7: dfs.snapshot.v1.Snapshots.Overview:input_type -> dfs.snapshot.v1.OverviewRequest
-	0,  // 8: dfs.snapshot.v1.Snapshots.Create:output_type -> dfs.snapshot.v1.Snapshot
-	3,  // 9: dfs.snapshot.v1.Snapshots.Remove:output_type -> dfs.snapshot.v1.RemoveResponse
-	5,  // 10: dfs.snapshot.v1.Snapshots.List:output_type -> dfs.snapshot.v1.ListResponse
-	7,  // 11: dfs.snapshot.v1.Snapshots.SetSchedule:output_type -> dfs.snapshot.v1.SetScheduleResponse
-	9,  // 12: dfs.snapshot.v1.Snapshots.Overview:output_type -> dfs.snapshot.v1.OverviewResponse
-	8,  // [8:13] is the sub-list for method output_type
-	3,  // [3:8] is the sub-list for method input_type
-	3,  // [3:3] is the sub-list for extension type_name
-	3,  // [3:3] is the sub-list for extension extendee
-	0,  // [0:3] is the sub-list for field type_name
+	11, // 2: dfs.snapshot.v1.OverviewResponse.failure:type_name -> dfs.snapshot.v1.Failure
+	10, // 3: dfs.snapshot.v1.OverviewResponse.stalest_backup:type_name -> dfs.snapshot.v1.Backup
+	1,  // 4: dfs.snapshot.v1.Snapshots.Create:input_type -> dfs.snapshot.v1.CreateRequest
+	2,  // 5: dfs.snapshot.v1.Snapshots.Remove:input_type -> dfs.snapshot.v1.RemoveRequest
+	4,  // 6: dfs.snapshot.v1.Snapshots.List:input_type -> dfs.snapshot.v1.ListRequest
+	6,  // 7: dfs.snapshot.v1.Snapshots.SetSchedule:input_type -> dfs.snapshot.v1.Schedule
+	8,  // 8: dfs.snapshot.v1.Snapshots.Overview:input_type -> dfs.snapshot.v1.OverviewRequest
+	0,  // 9: dfs.snapshot.v1.Snapshots.Create:output_type -> dfs.snapshot.v1.Snapshot
+	3,  // 10: dfs.snapshot.v1.Snapshots.Remove:output_type -> dfs.snapshot.v1.RemoveResponse
+	5,  // 11: dfs.snapshot.v1.Snapshots.List:output_type -> dfs.snapshot.v1.ListResponse
+	7,  // 12: dfs.snapshot.v1.Snapshots.SetSchedule:output_type -> dfs.snapshot.v1.SetScheduleResponse
+	9,  // 13: dfs.snapshot.v1.Snapshots.Overview:output_type -> dfs.snapshot.v1.OverviewResponse
+	9,  // [9:14] is the sub-list for method output_type
+	4,  // [4:9] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_snapshot_proto_init() }
@@ -667,7 +735,7 @@ func file_snapshot_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_snapshot_proto_rawDesc), len(file_snapshot_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -55,6 +55,7 @@ type Stores struct {
 
 	Budget Budget
 	Hold   DeleteHold
+	Syncs  SyncMeter
 	// Heartbeats counts the heartbeats that are being handled outside raft's main goroutine.
 	Heartbeats atomic.Int32
 	// ManifestUnreadable is set when raft could not read the newest manifest. A new checkpoint replaces the manifest.

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"runtime"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -31,6 +32,7 @@ func (w watchedLog) StoreLogs(logs []*raft.Log) error {
 	if hook := w.stores.cfg.BeforeAppend; hook != nil {
 		hook(logs)
 	}
+	defer w.stores.Syncs.observe(logs, time.Now())
 	return w.LogStore.StoreLogs(logs)
 }
 

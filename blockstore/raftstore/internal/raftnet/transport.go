@@ -36,6 +36,7 @@ type Config struct {
 	Elections *Elections
 	Followers *Followers // updated from the replies
 	Routes    *Routes
+	Meter     *Meter
 }
 
 // Transport is raft's network transport with the interventions that the package comment lists.
@@ -68,6 +69,7 @@ func New(cfg Config) *Transport {
 	nt.TimeoutScale = 1 // grants a snapshot one Timeout per byte of its manifest
 	in := newInbox(cfg.Timeout, cfg.Replica, cfg.Elections)
 	wire := newAppendWire(streamOf(cfg.Mux.Append(), mux.DialAppend), in, cfg.Logger.With("part", "raft-entries"))
+	wire.meter = cfg.Meter
 	wire.start(nt.Consumer())
 	return &Transport{NetworkTransport: nt, own: own, wire: wire, early: earlyAppends{send: wire.send},
 		raft: cfg.Raft, stores: cfg.Stores, elections: cfg.Elections, followers: cfg.Followers}
@@ -135,7 +137,10 @@ func (t *Transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 			return err
 		}
 	}
-	return t.own.retryStale(target, func() error { return t.NetworkTransport.AppendEntries(id, target, args, resp) })
+	begun := time.Now()
+	err := t.own.retryStale(target, func() error { return t.NetworkTransport.AppendEntries(id, target, args, resp) })
+	t.wire.meter.sent(target, args, begun, err)
+	return err
 }
 
 // RequestVote omits the candidate's id, because raft's requestVote refuses an id that the voter does not know as a

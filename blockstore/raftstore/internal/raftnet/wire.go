@@ -35,6 +35,7 @@ type appendWire struct {
 	inbox   *inbox
 	timeout time.Duration
 	log     *slog.Logger
+	meter   *Meter
 	once    sync.Once
 	wg      sync.WaitGroup
 	slots   chan struct{} // one for each served connection
@@ -110,6 +111,9 @@ func (w *appendWire) attempt(target raft.ServerAddress, args *raft.AppendEntries
 	}
 	begun := time.Now()
 	problem, err := c.exchange(size, w.limit(size), resp)
+	if problem == "" {
+		w.meter.sent(target, args, begun, err)
+	}
 	if err != nil {
 		c.conn.Close()
 		return true, reused && time.Since(begun) <= staleWithin, errors.New(errors.KindUnavailable, "cannot send %d "+
@@ -236,7 +240,9 @@ func (w *appendWire) serve(conn net.Conn) error {
 		if err != nil {
 			return w.unlessClosed(err)
 		}
+		bytes, begun := entryBytes(req.Entries), time.Now()
 		resp, problem, err := w.inbox.deliver(req)
+		w.meter.received(bytes, begun)
 		if err != nil {
 			return w.unlessClosed(err)
 		}
