@@ -117,7 +117,8 @@ func (s *Status) warnOfLinks(n Node) {
 
 // isSlowReceiver reports whether n itself accounts for a good part of the slow requests that it was sent.
 func isSlowReceiver(n *Node, requests stats.Slow) bool {
-	return n.figures().SlowIntake.Time >= requests.Time/3
+	own := n.figures().SlowIntake
+	return own.Time >= requests.Time/3 && own.Mean() >= requests.Mean()/3
 }
 
 // warnOfLag reports a follower that does not keep up. One that copies, replays or is held lags by design.

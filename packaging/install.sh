@@ -31,6 +31,8 @@ each_file() {
 	$1 644 "$prefix/share/bash-completion/completions/dfs" "$native" completion bash
 	$1 644 "$zshdir/_dfs" "$native" completion zsh
 	$1 644 "$prefix/share/fish/vendor_completions.d/dfs.fish" "$native" completion fish
+	$1 644 "$prefix/share/dfs/alerts.yml" cat "$here/monitoring/alerts.yml"
+	$1 644 "$prefix/share/dfs/dashboard.json" cat "$here/monitoring/dashboard.json"
 }
 
 unit() { sed "s|@BINDIR@|$prefix/bin|" "$here/systemd/$1"; }

@@ -62,6 +62,15 @@ toolchain_by_module() {
 	echo "$dir/bin/go"
 }
 
+# unpack_promtool takes the program out of Debian's package, because installing the package would start a server.
+unpack_promtool() (
+	dir=$(mktemp -d) && trap 'rm -rf "$dir"' EXIT || exit
+	say "unpacking promtool into bin/"
+	download() { (cd "$dir" && { apt-get download -qq promtool || apt-get download -qq prometheus; }) &>/dev/null; }
+	download || { apt-get update -qq >&2 && download; } || exit
+	dpkg-deb --fsys-tarfile "$dir"/*.deb | tar -xO ./usr/bin/promtool >"$dir/promtool" && install -D "$dir/promtool" bin/promtool
+)
+
 if [ "$purpose" = check ]; then
 	need git git
 else
@@ -112,6 +121,9 @@ if [ ${#missing[@]} -gt 0 ]; then
 	export DEBIAN_FRONTEND=noninteractive
 	apt-get update -qq >&2 || true
 	apt-get install -y -qq --no-install-recommends ca-certificates "${missing[@]}" >&2
+fi
+if [ "$purpose" = test ] && ! have promtool && [ ! -x bin/promtool ]; then
+	unpack_promtool || say "promtool could not be fetched, so tests/monitoring will fail: install Prometheus"
 fi
 if [ -z "$gocmd" ]; then
 	gocmd=$(find_go || true)

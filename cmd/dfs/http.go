@@ -46,6 +46,13 @@ func startMountHTTP(server *web.Server, m *mounting.Mount, target *config.Target
 		slices.Sort(addrs)
 		return slices.Compact(addrs)
 	}}
+	metrics.Serve(server, prometheus.NewRegistry(), func() metrics.Mount {
+		reading := metrics.Mount{Stats: m.Stats(), Connected: m.Connected()}
+		if target.Credentials != nil {
+			reading.CertificateExpires = target.Credentials.Material().Certificate.NotAfter
+		}
+		return reading
+	})
 	server.Start(visitors.Admit)
 	log.Info("serving HTTP", "address", server.Addr())
 }

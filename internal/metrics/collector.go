@@ -79,12 +79,3 @@ func (s sink) histogram(name, help string, h stats.Snapshot) {
 	m, err := prometheus.NewConstHistogram(desc, h.Count(), h.Sum.Seconds(), buckets)
 	s.send(desc, m, err)
 }
-
-// operations exports the operations that have occurred, so that an idle process has few series.
-func (s sink) operations(name, help string, operations map[string]stats.Snapshot) {
-	for op, h := range operations {
-		if h.Count() > 0 {
-			s.with("op", op).histogram(name, help, h)
-		}
-	}
-}

@@ -61,7 +61,11 @@ func (n Node) export(out sink) {
 	out.gauge("store_used_bytes", "Used space of the store.", float64(s.Space.UsedBlocks)*wal.BlockSize)
 	out.gauge("sessions", "Live sessions of file servers.", float64(s.Writers))
 	out.certificate(s.CertificateExpires)
-	out.operations("file_service_duration_seconds", "Duration of the calls of thin clients.", n.Operations)
+	for op, h := range n.Operations {
+		if h.Count() > 0 { // so that a node without thin clients has few series
+			out.with("op", op).histogram("file_service_duration_seconds", "Duration of the calls of thin clients.", h)
+		}
+	}
 	exportSpeed(out, s.Stats)
 	exportSnapshots(out, n.Snapshots)
 }

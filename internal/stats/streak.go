@@ -8,6 +8,8 @@ import (
 const (
 	// fastToEnd is the number of fast operations in a row that end a streak.
 	fastToEnd = 3
+	// telltaleBytes is the least size at which a fast operation counts. A smaller one is fast on a narrow link too.
+	telltaleBytes = 4096
 	// streakExpiry is how long a streak lasts after its last slow operation.
 	streakExpiry = time.Minute
 )
@@ -48,7 +50,9 @@ func (s *Streak) Observe(limit Limit, took time.Duration, bytes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !limit.Exceeded(took, bytes) {
-		s.fast = min(s.fast+1, fastToEnd)
+		if bytes >= telltaleBytes {
+			s.fast = min(s.fast+1, fastToEnd)
+		}
 		return
 	}
 	before := s.current()

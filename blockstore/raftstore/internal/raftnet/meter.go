@@ -19,12 +19,8 @@ var (
 	intakeLimit = stats.Limit{Latency: linkLimit.Latency / 2, BytesPerSecond: linkLimit.BytesPerSecond * 2}
 )
 
-const (
-	// telltaleBytes is the least size at which a fast request shows that a link is fast.
-	telltaleBytes = 4096
-	// silenceMax is the longest time without a reply to a heartbeat in which a follower counts as reachable.
-	silenceMax = 3 * time.Second
-)
+// silenceMax is the longest time without a reply to a heartbeat in which a follower counts as reachable.
+const silenceMax = 3 * time.Second
 
 // Meter times the requests between this node and its peers. The zero value is ready for use, and nil measures nothing.
 type Meter struct {
@@ -87,15 +83,15 @@ func (m *Meter) sent(target raft.ServerAddress, args *raft.AppendEntriesRequest,
 		l.sentBytes.Add(uint64(bytes))
 	}
 	reachable := !silent && !begun.Before(l.reachedFrom)
-	if slow := linkLimit.Exceeded(took, bytes); slow && reachable || !slow && err == nil && bytes >= telltaleBytes {
+	if slow := linkLimit.Exceeded(took, bytes); slow && reachable || !slow && err == nil {
 		l.streak.Observe(linkLimit, took, bytes)
 	}
 }
 
 // received records how long this node took to store the entries of a request.
 func (m *Meter) received(bytes int, begun time.Time) {
-	if took := time.Since(begun); m != nil && (bytes >= telltaleBytes || intakeLimit.Exceeded(took, bytes)) {
-		m.intake.Observe(intakeLimit, took, bytes)
+	if m != nil {
+		m.intake.Observe(intakeLimit, time.Since(begun), bytes)
 	}
 }
 

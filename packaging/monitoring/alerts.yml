@@ -1,0 +1,108 @@
+# Alert rules for Prometheus. Give the nodes of each cluster a scrape job of their own, whose name begins with dfs.
+groups:
+  - name: dfs
+    rules:
+      - alert: DfsTargetDown
+        expr: up{job=~"dfs.*"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: Run dfs status.
+      - alert: DfsNoLeader
+        expr: dfs_node_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader"
+          description: Run dfs status.
+      - alert: DfsNodeNotReady
+        expr: dfs_node_ready == 0 and dfs_node_has_leader == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: Run dfs status.
+      - alert: DfsFrequentElections
+        expr: delta(dfs_raft_term[15m]) > 3 and dfs_node_is_leader == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "the leader changes often"
+          description: Look for a slow disk or link in dfs status, or raise --heartbeat-timeout.
+      - alert: DfsSlowDisk
+        expr: dfs_disk_slow_streak_seconds >= 3
+          or histogram_quantile(0.99, rate(dfs_disk_sync_duration_seconds_bucket[5m])) > 0.5
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "the disk of {{ $labels.instance }} is slow"
+          description: Look for other load or errors on that disk.
+      - alert: DfsSlowPeer
+        expr: dfs_peer_slow_streak_seconds >= 3
+          or histogram_quantile(0.9, rate(dfs_peer_round_trip_seconds_bucket[5m])) > 0.1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "requests from {{ $labels.instance }} to node {{ $labels.peer }} are slow"
+          description: Run dfs status, which tells a slow link from a slow node.
+      - alert: DfsFollowerLagging
+        expr: (max by (job) (dfs_raft_applied_index offset 2m) - on (job) group_right dfs_raft_applied_index) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is more than 2 minutes behind"
+          description: Run dfs status.
+      - alert: DfsStoreFilling
+        expr: dfs_store_used_bytes / (dfs_store_capacity_bytes > 0) > 0.85 and dfs_node_is_leader == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the store is {{ $value | humanizePercentage }} full"
+          description: Remove files or snapshots, or move to larger disks.
+      - alert: DfsStoreFullSoon
+        expr: predict_linear(dfs_store_used_bytes[1h], 4 * 3600) > (dfs_store_capacity_bytes > 0)
+          and dfs_node_is_leader == 1
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "at this rate the store is full within 4 hours"
+          description: Find the writer with dfs top.
+      - alert: DfsNodeDiskFull
+        expr: dfs_node_disk_free_bytes < 256 * 1024 * 1024
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "the disk of {{ $labels.instance }} is nearly full"
+          description: Free space on that disk. A node stops when its disk is full.
+      - alert: DfsDamagedBlocks
+        expr: increase(dfs_node_bad_blocks_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged blocks"
+          description: Check that disk, and run dfs scrub.
+      - alert: DfsCertificateExpiring
+        expr: dfs_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "the certificate of {{ $labels.instance }} expires within 30 days"
+          description: Its renewal fails. Read the log of that process.
+      - alert: DfsSnapshotScheduleFailing
+        expr: dfs_snapshot_schedule_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "scheduled snapshots fail"
+          description: Run dfs status for the cause.
+      - alert: DfsBackupOverdue
+        expr: time() - dfs_backup_timestamp_seconds > 8 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "the last backup is more than 8 days old"
+          description: Run dfs backup.
+      - alert: DfsMountDisconnected
+        expr: dfs_mount_ready == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "the mount {{ $labels.instance }} has no contact with the cluster"
+          description: Run dfs status on that machine.

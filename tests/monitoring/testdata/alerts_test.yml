@@ -1,0 +1,66 @@
+# Tests of the shipped alert rules, for promtool. Samples are a minute apart.
+rule_files: [../../../packaging/monitoring/alerts.yml]
+tests:
+  - name: a healthy cluster raises nothing
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dfs", instance="a"}', values: 1x90}
+      - {series: 'dfs_node_has_leader{job="dfs", instance="a"}', values: 1x90}
+      - {series: 'dfs_node_ready{job="dfs", instance="a"}', values: 1x90}
+      - {series: 'dfs_node_is_leader{job="dfs", instance="a"}', values: 1x90}
+      - {series: 'dfs_raft_term{job="dfs", instance="a"}', values: 2x90}
+      - {series: 'dfs_disk_slow_streak_seconds{job="dfs", instance="a"}', values: 0x90}
+      - {series: 'dfs_raft_applied_index{job="dfs", instance="a"}', values: 0+90000x90}
+      - {series: 'dfs_store_used_bytes{job="dfs", instance="a"}', values: 50x90}
+      - {series: 'dfs_store_capacity_bytes{job="dfs", instance="a"}', values: 100x90}
+      - {series: 'dfs_node_disk_free_bytes{job="dfs", instance="a"}', values: 1000000000x90}
+      - {series: 'dfs_node_bad_blocks_total{job="dfs", instance="a"}', values: 3x90}
+      - {series: 'dfs_certificate_expiry_timestamp_seconds{job="dfs", instance="a"}', values: 9000000x90}
+      - {series: 'dfs_snapshot_schedule_failing{job="dfs", instance="a"}', values: 0x90}
+      - {series: 'dfs_backup_timestamp_seconds{job="dfs", instance="a"}', values: 0x90}
+      - {series: 'dfs_mount_ready{job="dfs", instance="a"}', values: 1x90}
+      - {series: 'dfs_raft_applied_index{job="dfs", instance="b"}', values: -20000+90000x90}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 80m, exp_samples: []}
+  - name: each fault raises its alert for the instance that has it
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dfs", instance="a"}', values: 0x90}
+      - {series: 'dfs_node_has_leader{job="dfs", instance="a"}', values: 1x90}
+      - {series: 'dfs_node_ready{job="dfs", instance="a"}', values: 0x90}
+      - {series: 'dfs_node_is_leader{job="dfs", instance="a"}', values: 1x90}
+      - {series: 'dfs_raft_term{job="dfs", instance="a"}', values: 2+1x90}
+      - {series: 'dfs_disk_slow_streak_seconds{job="dfs", instance="a"}', values: 9x90}
+      - {series: 'dfs_raft_applied_index{job="dfs", instance="a"}', values: 0+90000x90}
+      - {series: 'dfs_store_used_bytes{job="dfs", instance="a"}', values: 10+1x90}
+      - {series: 'dfs_store_capacity_bytes{job="dfs", instance="a"}', values: 100x90}
+      - {series: 'dfs_node_disk_free_bytes{job="dfs", instance="a"}', values: 1000x90}
+      - {series: 'dfs_node_bad_blocks_total{job="dfs", instance="a"}', values: 3+1x90}
+      - {series: 'dfs_certificate_expiry_timestamp_seconds{job="dfs", instance="a"}', values: 90000x90}
+      - {series: 'dfs_snapshot_schedule_failing{job="dfs", instance="a"}', values: 1x90}
+      - {series: 'dfs_backup_timestamp_seconds{job="dfs", instance="a"}', values: -900000x90}
+      - {series: 'dfs_mount_ready{job="dfs", instance="a"}', values: 0x90}
+      - {series: 'dfs_raft_applied_index{job="dfs", instance="b"}', values: 5x90}
+      - {series: 'dfs_node_has_leader{job="dfs", instance="b"}', values: 0x90}
+      - {series: 'dfs_peer_round_trip_seconds_bucket{job="dfs", instance="a", peer="b", le="0.065536"}', values: 0x90}
+      - {series: 'dfs_peer_round_trip_seconds_bucket{job="dfs", instance="a", peer="b", le="0.262144"}', values: 0+60x90}
+      - {series: 'dfs_peer_round_trip_seconds_bucket{job="dfs", instance="a", peer="b", le="+Inf"}', values: 0+60x90}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 88m
+        exp_samples:
+          - {labels: '{alertname="DfsTargetDown", instance="a"}', value: 1}
+          - {labels: '{alertname="DfsNoLeader", instance="b"}', value: 1}
+          - {labels: '{alertname="DfsNodeNotReady", instance="a"}', value: 1}
+          - {labels: '{alertname="DfsFrequentElections", instance="a"}', value: 1}
+          - {labels: '{alertname="DfsSlowDisk", instance="a"}', value: 1}
+          - {labels: '{alertname="DfsSlowPeer", instance="a"}', value: 1}
+          - {labels: '{alertname="DfsFollowerLagging", instance="b"}', value: 1}
+          - {labels: '{alertname="DfsStoreFilling", instance="a"}', value: 1}
+          - {labels: '{alertname="DfsStoreFullSoon", instance="a"}', value: 1}
+          - {labels: '{alertname="DfsNodeDiskFull", instance="a"}', value: 1}
+          - {labels: '{alertname="DfsDamagedBlocks", instance="a"}', value: 1}
+          - {labels: '{alertname="DfsCertificateExpiring", instance="a"}', value: 1}
+          - {labels: '{alertname="DfsSnapshotScheduleFailing", instance="a"}', value: 1}
+          - {labels: '{alertname="DfsBackupOverdue", instance="a"}', value: 1}
+          - {labels: '{alertname="DfsMountDisconnected", instance="a"}', value: 1}
