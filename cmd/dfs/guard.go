@@ -11,17 +11,24 @@ import (
 const guardCommand = "mount-guard"
 
 // guardOf is the command line of the guard of a mount at dir, which is there for people who look at the process list.
-func guardOf(dir string) []string {
+func guardOf(dir, logFormat string) []string {
 	self, err := os.Executable()
 	if err != nil {
 		return nil
+	}
+	if logFormat != "text" {
+		return []string{self, guardCommand, dir, logFormat}
 	}
 	return []string{self, guardCommand, dir}
 }
 
 // runGuard waits for the death of the mount's process; started by hand it says so and ends.
 func runGuard() {
-	log, err := newLogger("info", "text")
+	format := "text"
+	if len(os.Args) > 3 {
+		format = os.Args[3]
+	}
+	log, err := newLogger("info", format)
 	if err != nil {
 		return
 	}

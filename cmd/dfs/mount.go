@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"runtime/debug"
 	"time"
@@ -124,7 +125,7 @@ func (f *mountFlags) resolve(cmd *cobra.Command, args []string) (err error) {
 		return usageError{fmt.Errorf("--cache %s holds no block of 4 KiB, and a mount cannot do without one; the least is --cache-blocks 1", cmd.Flag("cache").Value)}
 	}
 	c.Dir, err = mounting.ResolvePoint(dir)
-	c.Guard = guardOf(c.Dir)
+	c.Guard = guardOf(c.Dir, f.logFormat)
 	return err
 }
 
@@ -140,6 +141,9 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 	log, err := newLogger(f.logLevel, f.logFormat)
 	if err != nil {
 		return ready.failed(err)
+	}
+	if f.logFormat == "json" {
+		slog.SetDefault(log) // the renewal of the certificate logs there
 	}
 	if err := fuse.CheckMountPoint(c.Dir); err != nil {
 		return ready.failed(err)
