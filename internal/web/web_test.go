@@ -95,7 +95,8 @@ func TestServerAndProxy(t *testing.T) {
 		p.URL[:len(p.URL)-2] + "/": "403 open the whole address",
 	} {
 		reply := must(http.DefaultClient.Do(must(http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil))))
-		if got := fmt.Sprint(reply.StatusCode, " ", string(must(io.ReadAll(reply.Body)))); !strings.HasPrefix(got, want) {
+		body, _ := io.ReadAll(reply.Body) // the connection is reset after the reply to an overlong request
+		if got := fmt.Sprint(reply.StatusCode, " ", string(body)); !strings.HasPrefix(got, want) {
 			t.Errorf("%.80s: got %s, want %s", url, got, want)
 		}
 		reply.Body.Close()
