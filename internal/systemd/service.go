@@ -143,7 +143,7 @@ func giveTree(dir string, uid, gid int) error {
 	if err != nil {
 		return err
 	}
-	defer root.Close()
+	defer func() { _ = root.Close() }()
 	if err := root.Chmod(".", 0o700); err != nil {
 		return err
 	}

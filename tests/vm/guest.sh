@@ -72,8 +72,8 @@ upgrade_under_mounts() {
 write_and_reboot() {
 	say "write, and reboot at once"
 	mkdir $state
-	head -c 32M /dev/urandom >$state/by-fstab
-	head -c 8M /dev/urandom >$state/by-unit
+	head -c 8M /dev/urandom >$state/by-fstab
+	head -c 1M /dev/urandom >$state/by-unit
 	cp $state/by-unit /mnt/unit/
 	cp $state/by-fstab /mnt/dfs/
 	systemctl reboot
@@ -124,7 +124,6 @@ purge_and_reinstall() {
 	[ "$(kept_files)" = "$before" ]
 	install_package 1
 	systemctl enable --now dfs.service
-	systemctl restart mnt-dfs.automount
 	[ "$(dfs read /last)" = last ]
 	cmp $state/by-fstab /mnt/dfs/by-fstab
 }

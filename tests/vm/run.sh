@@ -4,7 +4,6 @@
 #   STEPS       what runs: "coherence", "service", or both (the default)
 #   COHERENCE   the -run pattern of the coherence tests (default: TestMounts and TestRaces)
 #   MINUTES     the limit for the guest (default: 25)
-#   CPUS        the processors of the guest (default: 1; more are very slow on a busy machine)
 #   MIRROR      the Debian mirror of the base image
 #   HOLD=1      after a failure the guest stays up, with a root shell at the socket out/vm/shell
 #
@@ -40,9 +39,11 @@ mkfs.ext4 -q -d $payload $payload.img 512M >/dev/null
 
 # Without the TSC, each reading of the clock is a system call and an access to an emulated device.
 fast='mitigations=off tsc=reliable clocksource=tsc init_on_alloc=0'
+fast+=' systemd.mask=e2scrub_reap.service systemd.mask=getty.target udev.children_max=2'
+# With -icount the guest's clock advances by 4 ns for each instruction. So a busy host causes no timeout in the guest.
 # With snapshot=on the guest's writes outlast its reboot, and leave the base image as it is.
 : >$out/test.log
-timeout --foreground "${MINUTES:-25}m" qemu-system-x86_64 -accel tcg -cpu Westmere -smp "${CPUS:-1}" -m 3G \
+timeout --foreground "${MINUTES:-25}m" qemu-system-x86_64 -accel tcg -cpu Westmere -icount shift=2 -m 2G \
 	-nodefaults -display none -nic none -device virtio-rng-pci \
 	-kernel $base/vmlinuz -initrd $base/initrd.img -append "root=/dev/vda rw console=ttyS0 quiet $fast systemd.debug_shell=ttyS2" \
 	-drive file=$base/root.img,format=raw,if=virtio,snapshot=on -drive file=$payload.img,format=raw,if=virtio,readonly=on \
