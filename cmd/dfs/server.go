@@ -14,6 +14,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/assembly"
 	"dfs/internal/config"
+	"dfs/internal/console"
 	"dfs/internal/devcluster"
 	"dfs/internal/parse"
 	"dfs/internal/setup"
@@ -124,6 +125,10 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 
 // serveNode runs a node until ctx ends or the node fails. server is nil without --http.
 func serveNode(ctx context.Context, opt assembly.NodeOptions, configured *config.Config, server *web.Server) error {
+	var events console.Events
+	if server != nil {
+		opt.Logger = events.Tee(opt.Logger)
+	}
 	log := opt.Logger
 	fatal := make(chan error, 1)
 	opt.Fatal = func(err error) {
@@ -143,6 +148,7 @@ func serveNode(ctx context.Context, opt assembly.NodeOptions, configured *config
 	}
 	log.Info("node is up", "id", opt.ID, "listen", opt.Listen, "data", opt.Data, "tls", configured != nil)
 	if server != nil {
+		defer addConsole(ctx, server, node, opt, &events)()
 		startNodeHTTP(server, node, opt)
 		defer server.Close()
 	}

@@ -1,0 +1,31 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"dfs/admin"
+	"dfs/internal/assembly"
+	"dfs/internal/console"
+	"dfs/internal/transport"
+	"dfs/internal/web"
+)
+
+// consoleLeaderWait is short, so that the page soon says why a view is missing.
+const consoleLeaderWait = 2 * time.Second
+
+// addConsole serves the node's web console at the root of server, and takes its samples until stop is called.
+func addConsole(ctx context.Context, server *web.Server, node *assembly.Node, opt assembly.NodeOptions, events *console.Events) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	cluster := &console.Connection{
+		Addr:    node.Replica().Status().Address,
+		Options: admin.Options{LeaderWait: consoleLeaderWait, Dial: transport.Dialer(opt.Credentials)},
+	}
+	c := console.New(ctx, string(opt.ID), cluster, events)
+	server.Handle("/", c)
+	go c.Sample(ctx)
+	return func() {
+		cancel()
+		cluster.Close()
+	}
+}

@@ -1,0 +1,193 @@
+// Polls the node's overview and draws it. Addresses are relative, because dfs console serves the page below a prefix.
+import { drawCharts } from "./charts.js";
+import { badge, bytes, count, duration, el, icon, moment, replace, seconds, sentence, svg } from "./text.js";
+
+const pollMillis = 2000;
+const requestMillis = 5000;
+const slowMillis = 1500; // a query that takes longer is marked
+const staleMillis = 15000; // an older verdict is withdrawn
+const rowsFolded = 6;
+
+const state = { overview: null, receivedAt: 0, failure: "", unfolded: new Set() };
+const find = (selector) => document.querySelector(selector);
+
+const verdicts = {
+  healthy: ["good", "Healthy"],
+  degraded: ["warn", "Degraded"],
+  down: ["bad", "Down"],
+};
+const nodeTones = { up: "good", behind: "warn", detached: "warn", moved: "warn", outside: "unknown" };
+
+function meter(used, total, label) {
+  const percent = total ? Math.min(100, (100 * used) / total) : 0;
+  return svg("svg", { class: "meter", role: "img", "aria-label": `${label}: ${Math.round(percent)}% used` },
+    svg("rect", { width: `${used ? Math.max(percent, 1).toFixed(1) : 0}%`, height: "100%" }));
+}
+
+function judge(part) {
+  const s = part?.data;
+  if (state.failure || !s || part.age_ms > staleMillis) {
+    const why = state.failure || part?.error || "waiting for the nodes to reply";
+    const last = s ? ` The figures below are stale. The last verdict was: ${s.verdict}.` : "";
+    return { tone: "unknown", title: "Unknown", cause: `${why}.${last}` };
+  }
+  let [tone, title] = verdicts[s.verdict];
+  const warnings = s.warnings ?? [];
+  if (s.full) title += tone === "good" ? ", but full" : " and full";
+  else if (tone === "good" && warnings.length) title += `, with ${count(warnings.length, "warning")}`;
+  if (tone === "good" && (s.full || warnings.length)) tone = "warn";
+  return { tone, title, cause: s.cause + ".", next: s.next, warnings, space: s.capacity_bytes > 0 && s };
+}
+
+function drawVerdict(part) {
+  const { tone, title, cause, next, warnings = [], space } = judge(part);
+  const step = (text) => text && el("p.next", "Next: ", el("code", text));
+  document.title = `${title} · dfs`;
+  find("#verdict").className = tone;
+  document.body.classList.toggle("stale", tone === "unknown");
+  if (!find("#verdict .words")) {
+    find("#verdict").append(el("div.sign"), el("div.words"), el("div.space"));
+    find("#verdict .space").setAttribute("aria-live", "off");
+  }
+  replace(find("#verdict .sign"), icon(tone));
+  replace(find("#verdict .words"), el("h1", title), el("p", sentence(cause)), step(next),
+    warnings.map((w) => el("div.warning", el("p", icon("warn"), sentence(w.cause)), step(w.next))));
+  replace(find("#verdict .space"), space && [
+    el("p", el("b", bytes(space.used_bytes)), ` of ${bytes(space.capacity_bytes)} used`),
+    meter(space.used_bytes, space.capacity_bytes, "Store")]);
+}
+
+function drawNode(n) {
+  const tone = nodeTones[n.state] ?? "bad";
+  const fact = (name, value) => el("div", el("dt", name), el("dd", value));
+  const role = [n.role, n.replies && !n.voter && "no vote"].filter(Boolean).join(", ");
+  return el(`li.card.node.${tone}`,
+    el("div.title", el("h3", n.id || "?"), role && el(n.role === "leader" ? "span.role.leader" : "span.role", role),
+      badge(tone, n.state)),
+    el("p.muted", n.address, n.version && ` · version ${n.version}`),
+    n.replies && [
+      el("dl", fact("Lag", n.lag === null ? "unknown" : count(n.lag, "entry", "entries")),
+        fact("Stored", bytes(n.used_bytes)), fact("Disk free", bytes(n.free_bytes))),
+      meter(n.used_bytes, n.used_bytes + n.free_bytes, "Disk")],
+    !n.replies && el("p.absent", "No reply: lag and space are unknown."),
+    n.error && el("p.muted.reason", n.error));
+}
+
+// folded draws the first rows of a list, and a button for the rest.
+function folded(id, rows, wrap) {
+  const open = state.unfolded.has(id);
+  return [wrap(open ? rows : rows.slice(0, rowsFolded)),
+    rows.length > rowsFolded && el("button", open ? "Show fewer" : `Show ${rows.length - rowsFolded} more`)];
+}
+
+// A heading that begins with ">" is that of a column of numbers.
+function table(headings, rows) {
+  const cell = (tag, i, content) => {
+    const element = el(headings[i].startsWith(">") ? `${tag}.number` : tag, content);
+    element.dataset.label = headings[i].replace(">", "");
+    return element;
+  };
+  return el("table", el("thead", el("tr", headings.map((h, i) => cell("th", i, h.replace(">", ""))))),
+    el("tbody", rows.map((row) => el("tr", row.map((content, i) => cell("td", i, content))))));
+}
+
+const empty = (text) => el("p.muted", text);
+const sessionBadge = (s) => badge(s.state === "active" ? "good" : "warn", s.state);
+
+function drawSessions({ total, rows }) {
+  if (!total) return empty("Nothing is mounted.");
+  const row = (s) => [
+    [el("span.name", s.mount_point || s.name), el("small", [s.host, `session ${s.id}`, s.version && `version ${s.version}`].filter(Boolean).join(" · "))],
+    sessionBadge(s), s.lease_left_ns > 0 ? seconds(s.lease_left_ns / 1e6) : "expired",
+    s.dirty_bytes === null ? "unknown" : bytes(s.dirty_bytes)];
+  return [folded("sessions", rows, (shown) => table(["Mount", "State", ">Lease", ">Dirty"], shown.map(row))),
+    total > rowsFolded && empty(count(total, "session") + (total > rows.length ? "; dfs session ls lists them all." : "."))];
+}
+
+function drawLocks({ locks, awaited, contended, truncated }) {
+  const subject = (l) => l.path || (l.inode ? `inode ${l.inode}` : `${l.kind} lock`);
+  const party = (p) => el("p", el("span.name", p.name), ` · session ${p.id} `, p.state !== "active" && sessionBadge(p));
+  const parties = (label, list, total) => list?.length > 0 &&
+    [el("dt", label), el("dd", list.map(party), total > list.length && `and ${total - list.length} more`)];
+  const wait = (l) => el("li",
+    el("div.title", el("b.name", subject(l)), badge("warn", duration(Math.max(...l.waiters.map((p) => p.waiting_ns))))),
+    el("dl.parties", parties("Held by", l.holders, l.holder_count), parties("Waiting", l.waiters, l.waiter_count)));
+  const waits = (locks ?? []).filter((l) => l.waiters?.length);
+  return [
+    awaited?.length > 0 && [el("p", "All grants wait for these sessions to reconnect:"), awaited.map(party)],
+    waits.length ? folded("locks", waits, (shown) => el("ul.rows", shown.map(wait))) :
+      !awaited?.length && empty("Nobody waits for a lock."),
+    truncated && empty("The list of locks is cut short."),
+    contended?.length > 0 && table(["Most contended", ">Revokes per minute"],
+      contended.slice(0, 3).map((f) => [el("span.name", subject(f)), f.revokes]))];
+}
+
+function drawSnapshots(list) {
+  const summary = state.overview.status.data?.snapshots;
+  const kept = Object.entries(summary?.schedule ?? {}).filter(([, n]) => n).map(([period, n]) => `${n} ${period}`);
+  const row = (s) => [[el("span.name", s.name || moment(s.time)), s.name && el("small", moment(s.time))],
+    bytes(s.used_bytes), bytes(s.held_bytes)];
+  return [
+    summary?.error && el("p", badge("warn", "The schedule fails"), " ", summary.error),
+    list.length ? folded("snapshots", list, (shown) => table(["Snapshot", ">Size", ">Held alone"], shown.map(row))) :
+      empty("There are no snapshots."),
+    summary && empty(kept.length ? `The schedule keeps ${kept.join(", ")}.` : "No schedule is set.")];
+}
+
+function drawEvents(events) {
+  const level = { warn: badge.bind(null, "warn", "warning"), error: badge.bind(null, "bad", "error") };
+  const row = (e) => el("li.event", el("time", moment(e.time)),
+    el("div", level[e.level]?.(), " ", e.message, e.count > 1 && el("span.muted", ` ×${e.count}`),
+      e.details && el("small", e.details.map((d) => `${d.key}=${d.value}`).join(" "))));
+  return events?.length ? folded("events", events, (shown) => el("ul.rows", shown.map(row))) : empty("Nothing has happened yet.");
+}
+
+// drawPart shows what a part has, and marks what is old or missing.
+function drawPart(id, part, draw) {
+  const late = part.error || part.pending_ms > slowMillis || part.age_ms > staleMillis;
+  const label = part.data ? `As of ${seconds(part.age_ms)} ago` : "Unavailable";
+  replace(find(`#${id} .note`), late && [badge("warn", label), " ", part.error || "waiting for a reply"]);
+  replace(find(`#${id} .content`), part.data ? draw(part.data) : !late && empty("Loading…"));
+}
+
+function draw() {
+  const o = state.overview;
+  drawVerdict(o?.status);
+  replace(find("#freshness"), state.failure ?
+    badge("warn", o ? `Stale since ${moment(state.receivedAt)}` : "No reply") : `Updated ${moment(state.receivedAt)}`);
+  if (!o) return;
+  const cluster = o.status.data?.cluster;
+  replace(find("#identity"), cluster && `cluster ${cluster.slice(0, 8)} · `, `seen from node ${o.node}`);
+  replace(find("#role"), o.admin ? "Read-only, with the role admin." :
+    "Read-only, with the role monitor. Paths, snapshot names and the text of logged errors are for admins only.");
+  drawPart("nodes", o.status, (s) => el("ul.nodes", s.nodes.map(drawNode)));
+  replace(find("#charts .content"), drawCharts(o.history ?? []));
+  drawPart("sessions", o.sessions, drawSessions);
+  drawPart("locks", o.locks, drawLocks);
+  drawPart("snapshots", o.snapshots, drawSnapshots);
+  replace(find("#events .content"), drawEvents(o.events));
+}
+
+let timer;
+
+async function poll() {
+  try {
+    const reply = await fetch("api/overview", { signal: AbortSignal.timeout(requestMillis) });
+    if (reply.ok) Object.assign(state, { overview: await reply.json(), receivedAt: Date.now(), failure: "" });
+    else state.failure = (await reply.text()).trim().slice(0, 300) || `status ${reply.status}`;
+  } catch {
+    state.failure = `${state.overview ? "node " + state.overview.node : "the node"} does not reply; try another node's console`;
+  }
+  clearTimeout(timer);
+  timer = setTimeout(poll, document.hidden ? 15 * pollMillis : pollMillis);
+  draw();
+}
+
+document.addEventListener("visibilitychange", () => document.hidden || poll());
+document.addEventListener("click", ({ target }) => {
+  const id = target.closest("button")?.closest("section").id;
+  if (!id) return;
+  if (!state.unfolded.delete(id)) state.unfolded.add(id);
+  draw();
+});
+poll();
