@@ -89,6 +89,9 @@ if [ "$purpose" = test ]; then
 	need make make
 	need groff groff-base
 	need systemd-analyze systemd
+	need chromium chromium
+	need chromedriver chromium-driver
+	[ -d /usr/share/fonts/truetype/dejavu ] || missing+=(fonts-dejavu-core)
 fi
 if [ "$purpose" = deb ] || [ "$purpose" = test ] || [ "$purpose" = vm ]; then
 	need dpkg-deb dpkg

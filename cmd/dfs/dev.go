@@ -148,7 +148,11 @@ func devBanner(data string, s *devcluster.State) string {
 		fmt.Fprintf(&b, "\ndfs is NOT ready: node %s ended, and a majority must run; stop it (below) and start it again.\n\n", strings.Join(dead, ", "))
 	}
 	fmt.Fprintf(&b, "  mount    %s\n  cluster  %s\n%s", s.Dir, s.Addresses(), rows.String())
-	fmt.Fprintf(&b, "  data     %s\n\ntry\n", data)
+	fmt.Fprintf(&b, "  data     %s\n", data)
+	if url := s.Console(); url != "" {
+		fmt.Fprintf(&b, "  console  %s\n", url)
+	}
+	fmt.Fprintf(&b, "\ntry\n")
 	fmt.Fprintf(&b, "  echo hello > %s/hello && cat %s/hello\n", s.Dir, s.Dir)
 	fmt.Fprintf(&b, "  %s status %s\n", self, s.Addresses())
 	if len(dead) == 0 {

@@ -21,12 +21,9 @@ const firstPort = 7470
 func newState(opt Options) (*State, error) {
 	state := &State{Version: stateVersion, data: opt.Data}
 	for i := range opt.Nodes {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", firstPort+i))
+		l, err := listenPreferring(firstPort + i)
 		if err != nil {
-			l, err = net.Listen("tcp", "127.0.0.1:0")
-		}
-		if err != nil {
-			return nil, errors.New(errors.KindBusy, "finding a free port: %w", err)
+			return nil, err
 		}
 		defer l.Close() // only at the end, so that no port is chosen twice
 		id := string(rune('a' + i))
@@ -34,6 +31,39 @@ func newState(opt Options) (*State, error) {
 		state.Nodes = append(state.Nodes, Node{ID: id, Address: l.Addr().String(), Data: dir, Log: dir + ".log"})
 	}
 	return state, nil
+}
+
+// firstHTTPPort is the preferred --http port of node a.
+const firstHTTPPort = 7480
+
+// chooseHTTPPorts gives each node a free port for --http.
+func chooseHTTPPorts(state *State) error {
+	for _, n := range state.Nodes { // held meanwhile, so that none of them is chosen
+		if l, err := net.Listen("tcp", n.Address); err == nil {
+			defer l.Close()
+		}
+	}
+	for i := range state.Nodes {
+		l, err := listenPreferring(firstHTTPPort + i)
+		if err != nil {
+			return err
+		}
+		defer l.Close()
+		state.Nodes[i].HTTP = l.Addr().String()
+	}
+	return nil
+}
+
+// listenPreferring listens on that port of loopback, or else on any.
+func listenPreferring(port int) (net.Listener, error) {
+	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+	if err != nil {
+		l, err = net.Listen("tcp", "127.0.0.1:0")
+	}
+	if err != nil {
+		return nil, errors.New(errors.KindBusy, "finding a free port: %w", err)
+	}
+	return l, nil
 }
 
 // lockPorts keeps other starts in this network namespace from choosing ports, since a chosen port looks free until its

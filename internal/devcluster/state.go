@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"dfs/internal/errors"
@@ -31,6 +32,7 @@ type Node struct {
 	PID     int    `json:"pid"`
 	Data    string `json:"data"`
 	Log     string `json:"log"`
+	HTTP    string `json:"http,omitempty"` // the address of --http, chosen anew at each start
 }
 
 // Addresses returns the cluster as dfs commands take it.
@@ -58,6 +60,17 @@ func (s *State) Dead() (ids []string) {
 		}
 	}
 	return ids
+}
+
+// Console returns the URL of the console of the last node that runs, or "". The first node is the one that users are
+// invited to kill.
+func (s *State) Console() string {
+	for _, n := range slices.Backward(s.Nodes) {
+		if n.HTTP != "" && alive(n.PID, n.Data) {
+			return "http://" + n.HTTP + "/"
+		}
+	}
+	return ""
 }
 
 // CheckMajority returns an error of KindUnavailable unless a majority of the nodes runs.

@@ -145,14 +145,17 @@ func (s *Supervisor) loadState() (*State, error) {
 		}
 	}
 	state.Dir = s.opt.Dir
-	return state, checkPortsFree(state)
+	if err := checkPortsFree(state); err != nil {
+		return nil, err
+	}
+	return state, chooseHTTPPorts(state)
 }
 
 // start records the pids as soon as it has them, so that Stop and the next start find the processes.
 func (s *Supervisor) start(state *State, children *children) (err error) {
 	for i := range state.Nodes {
 		n := &state.Nodes[i]
-		n.PID, err = children.start(n.Log, "server", "--id", n.ID, "--listen", n.Address, "--data", n.Data,
+		n.PID, err = children.start(n.Log, "server", "--id", n.ID, "--listen", n.Address, "--data", n.Data, "--http", n.HTTP,
 			"--bootstrap", state.bootstrap(), "--log-level", s.opt.LogLevel, "--allow-ids", "all") // they listen on loopback
 		if err != nil {
 			return err

@@ -1,0 +1,181 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"dfs/admin"
+	"dfs/internal/console"
+	"dfs/internal/lockstate"
+	"dfs/internal/pki"
+	"dfs/internal/web"
+	"dfs/tests/harness"
+)
+
+func TestMain(m *testing.M) { harness.MainInOwnNetwork(m) }
+
+const (
+	markup         = `<img src=x onerror=alert(1)><b id=injected>`
+	desktop, phone = 1200, 360
+)
+
+func TestInBrowser(t *testing.T) {
+	url := startBrowser(t).url
+	t.Run("dev cluster", func(t *testing.T) { testDevCluster(browser{t, url}) })
+	t.Run("hostile text", func(t *testing.T) { testHostileText(browser{t, url}) })
+}
+
+func dfs(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := exec.Command(harness.Binary(t), args...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("dfs %v: %v\n%s", args, err, out)
+	}
+	return string(out)
+}
+
+// startDev returns the console's address as dfs dev prints it, and a function that kills a node.
+func startDev(t *testing.T, data, dir string) (url string, kill func(node int)) {
+	t.Cleanup(func() { dfs(t, "dev", "stop", "--data", data) })
+	banner := dfs(t, "dev", "--background", "--data", data, dir)
+	printed := regexp.MustCompile(`(?m)^  console  (http://127\.0\.0\.1:\d+/)$`).FindStringSubmatch(banner)
+	if printed == nil {
+		t.Fatalf("dfs dev prints no console:\n%s", banner)
+	}
+	var state struct{ Nodes []struct{ PID int } }
+	content, err := os.ReadFile(filepath.Join(data, "dev.json"))
+	if err := errors.Join(err, json.Unmarshal(content, &state)); err != nil {
+		t.Fatal(err)
+	}
+	return printed[1], func(node int) {
+		if err := syscall.Kill(state.Nodes[node].PID, syscall.SIGKILL); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// testDevCluster loads the page once, and watches it follow the cluster from healthy to gone.
+func testDevCluster(b browser) {
+	t, base := b.t, b.t.TempDir()
+	data := filepath.Join(base, "data")
+	url, kill := startDev(t, data, filepath.Join(base, markup))
+	b.emulate(desktop, "light")
+	b.open(url)
+	b.await("#verdict", "Healthy", "ll 3 nodes are up")
+	b.await("#nodes", "leader", "follower", "Disk free")
+	b.await("#sessions", markup, "active")
+	b.await("#locks", "Nobody waits")
+	b.click("#events button")
+	b.await("#events", "node is up")
+	if text := b.text("body"); strings.Contains(text, data) {
+		t.Errorf("a monitor sees the data directory:\n%s", text)
+	}
+	b.inspect("healthy")
+
+	const brightness = `Number(getComputedStyle(document.body).backgroundColor.match(/\d+/)[0])`
+	light := evaluate[int](b, brightness)
+	b.emulate(desktop, "dark")
+	if dark := evaluate[int](b, brightness); light < 200 || dark > 50 {
+		t.Errorf("the background's brightness is %d when light and %d when dark", light, dark)
+	}
+
+	kill(0)
+	b.await("#verdict", "Degraded", "node a does not answer", "Next:")
+	b.await("#nodes li", "silent", "unknown")
+	b.await("#events", "node a is silent")
+	b.inspect("degraded-dark")
+	b.emulate(phone, "light")
+	b.inspect("degraded-phone")
+
+	b.emulate(desktop, "light")
+	kill(1)
+	b.await("#verdict", "Down", "1 of 3 nodes answer")
+	b.await("#sessions", "As of", markup)
+	b.inspect("down")
+
+	kill(2)
+	b.await("#verdict", "Unknown", "does not reply", "stale")
+	b.await("#freshness", "Stale since")
+	b.screenshot("stale")
+	b.open("about:blank")
+	b.errors() // discards the failed polls
+}
+
+// hostile is a cluster in which every text is markup, is too long for a line, and tries to reverse what follows.
+type hostile struct{}
+
+func nasty(what string) string { return what + markup + "\u202e" + strings.Repeat("W", 60) }
+
+func (hostile) client(id uint64, state lockstate.State) lockstate.Client {
+	return lockstate.Client{ID: id, Name: nasty("name"), State: state, LeaseLeft: 7 * time.Second}
+}
+
+func (hostile) Status(context.Context) (*admin.Status, error) {
+	return &admin.Status{Verdict: admin.Degraded, Cause: nasty("cause"), Next: nasty("next"),
+		Warnings: []admin.Warning{{Cause: nasty("warning"), Next: nasty("remedy")}},
+		Nodes:    []admin.Node{{ID: nasty("node"), Address: nasty("address"), State: admin.StateSilent, Error: nasty("error")}}}, nil
+}
+
+func (h hostile) Sessions(context.Context) (list []admin.Session, _ error) {
+	for id := range uint64(1000) {
+		list = append(list, admin.Session{Client: h.client(id, lockstate.Active), Host: nasty("host"), MountPoint: nasty("/mnt/")})
+	}
+	list[999].State = lockstate.Disconnected
+	return list, nil
+}
+
+func (h hostile) Locks(context.Context, bool) (*admin.Locks, error) {
+	return &admin.Locks{
+		Contended: []admin.ContendedFile{{Inode: 8, Path: nasty("/contended"), Revokes: 90}},
+		Locks: []admin.Lock{{Inode: 7, Path: nasty("/locked"), HolderCount: 1, WaiterCount: 3,
+			Holders: []admin.LockParty{{Client: h.client(999, lockstate.Disconnected)}},
+			Waiters: []admin.LockParty{{Client: h.client(1, lockstate.Active), Waiting: 4 * time.Second}}}},
+	}, nil
+}
+
+func (hostile) Snapshots(context.Context) ([]admin.Snapshot, error) {
+	return []admin.Snapshot{{Name: nasty("snapshot"), Time: time.Now(), UsedBytes: 5 << 30}}, nil
+}
+
+// testHostileText views the page as an admin, and below a prefix as dfs console serves it.
+func testHostileText(b browser) {
+	var events console.Events
+	events.Tee(slog.New(slog.DiscardHandler)).Error(nasty("message"), "file", nasty("/file"))
+	c := http.StripPrefix("/prefix", console.New(b.t.Context(), nasty("self"), hostile{}, &events))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), pki.RoleAdmin)))
+	}))
+	defer server.Close()
+	b.emulate(desktop, "light")
+	b.open(server.URL + "/prefix/")
+	const shown = markup + `\u202e`
+	b.await("#verdict", "Cause"+shown, "next"+shown, "Warning"+shown, "remedy"+shown)
+	b.await("#nodes", "node"+shown, "address"+shown, "error"+shown)
+	b.await("#sessions", "/mnt/"+shown, "host"+shown, "1,000 sessions")
+	b.await("#sessions tbody tr", "disconnected")
+	b.await("#locks", "/locked"+shown, "/contended"+shown, "session 999", "disconnected", "4 s", "and 2 more")
+	b.await("#snapshots", "snapshot"+shown, "5 GiB")
+	b.await("#events", "message"+shown, "/file"+shown)
+	if evaluate[bool](b, `document.querySelector("#injected, main img") !== null`) {
+		b.t.Error("a name has become an element")
+	}
+	b.inspect("hostile")
+	b.emulate(phone, "dark")
+	b.inspect("hostile-phone")
+	b.click("#sessions button")
+	if rows := evaluate[int](b, `document.querySelectorAll("#sessions tbody tr").length`); rows != 200 {
+		b.t.Errorf("the unfolded list has %d sessions", rows)
+	}
+}
