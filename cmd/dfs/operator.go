@@ -19,7 +19,8 @@ import (
 
 func operatorCommands() []*cobra.Command {
 	return []*cobra.Command{newStatusCommand(), newNodeCommand(), newFsckCommand(), newScrubCommand(), newCompareCommand(),
-		newUpgradeCommand(), newBackupCommand(), newRestoreCommand(), newSnapshotCommand(), newSessionCommand(), newLockCommand()}
+		newUpgradeCommand(), newBackupCommand(), newRestoreCommand(), newSnapshotCommand(), newSessionCommand(), newLockCommand(),
+		newTopCommand(), newDoctorCommand(), newDebugCommand()}
 }
 
 // operator is one run of such a command.

@@ -14,11 +14,14 @@ import (
 // DefaultLog returns the log file of a background mount at dir.
 func DefaultLog(dir string) string {
 	name := FileName(dir, ".log")
-	if parent := stateDir("/var/log/dfs"); parent != "" {
+	if parent := LogDir(); parent != "" {
 		return filepath.Join(parent, name)
 	}
 	return filepath.Join(os.TempDir(), "dfs-"+name)
 }
+
+// LogDir returns the directory of the logs of this user's background mounts, or "" if there is none.
+func LogDir() string { return stateDir("/var/log/dfs") }
 
 // sessionFile returns the file in which a mount at dir remembers its session across a crash, or "" if it has none.
 func sessionFile(dir string) string {
