@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/errors"
 	"dfs/wal"
 )
 
@@ -73,10 +72,8 @@ func (f *statusFlags) run(ctx context.Context, o *operator) (err error) {
 		return err
 	}
 	switch check := f.check || f.strict; {
-	case s.Verdict == admin.Down && f.json:
+	case s.Verdict == admin.Down:
 		return s.Err()
-	case s.Verdict == admin.Down: // the last line has the cause
-		return errors.New(errors.KindUnavailable, "the cluster is down")
 	case !reached:
 		return degradedError{fmt.Errorf("after %v, not every node is up and has caught up", f.wait)}
 	case check && s.Full:
@@ -111,7 +108,11 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	for _, w := range s.Warnings {
 		o.printf("warning: %s. Next: %s\n", w.Cause, w.Next)
 	}
-	o.printf("%s\n", s.Summary())
+	last := *s
+	if s.Verdict == admin.Down { // the command's error has the cause
+		last.Cause = "the file system is unavailable"
+	}
+	o.printf("%s\n", last.Summary())
 	return nil
 }
 

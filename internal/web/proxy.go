@@ -102,7 +102,8 @@ func nodeTransport(creds *pki.Credentials) *http.Transport {
 		TLSClientConfig: &tls.Config{
 			MinVersion:           tls.VersionTLS13,
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return creds.TLSCertificate(), nil },
-			InsecureSkipVerify:   true, // VerifyConnection checks the CA, the cluster and the role instead of a host name
+			NextProtos:           []string{"http/1.1"}, // the cluster's own port then refuses the handshake
+			InsecureSkipVerify:   true,                 // VerifyConnection checks the CA, the cluster and the role instead of a host name
 			VerifyConnection: func(state tls.ConnectionState) error {
 				peer, err := pki.Verify(state.PeerCertificates, creds.Material().CAs)
 				if err != nil {
