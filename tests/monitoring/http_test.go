@@ -33,11 +33,13 @@ func promtool(t *testing.T, input string, args ...string) {
 }
 
 func TestAlertRules(t *testing.T) {
+	t.Parallel()
 	promtool(t, "", "check", "rules", "../../packaging/monitoring/alerts.yml")
 	promtool(t, "", "test", "rules", "testdata/alerts_test.yml")
 }
 
 func TestDashboardQueriesParse(t *testing.T) {
+	t.Parallel()
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
 	}
@@ -94,6 +96,7 @@ func succeed(t *testing.T, args ...string) string {
 }
 
 func TestScrapingANodeAndAMount(t *testing.T) {
+	t.Parallel()
 	dir, nodeAddr, mountAddr := t.TempDir(), harness.FreeAddress(t), harness.FreeAddress(t)
 	in := func(name string) string { return filepath.Join(dir, name) }
 	start := func(name string, args ...string) *harness.Process {

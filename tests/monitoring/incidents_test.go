@@ -110,6 +110,7 @@ func lacks(text string) func(string) bool {
 }
 
 func TestStatusNamesTheCause(t *testing.T) {
+	t.Parallel()
 	s := startSite(t)
 	t.Run("slow disk", func(t *testing.T) {
 		_, slow := s.roles(t)
