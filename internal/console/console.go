@@ -102,6 +102,7 @@ func (c *Console) Sample(ctx context.Context) {
 	}
 }
 
+// ServeHTTP serves the files of the page, and the overview for the role of the request.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Security-Policy", policy)
 	switch r.URL.Path {

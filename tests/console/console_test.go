@@ -54,11 +54,15 @@ func startDev(t *testing.T, data, dir string) (url string, kill func(node int)) 
 	if printed == nil {
 		t.Fatalf("dfs dev prints no console:\n%s", banner)
 	}
-	var state struct{ Nodes []struct{ PID int } }
+	var state struct {
+		MountPID int `json:"mount_pid"`
+		Nodes    []struct{ PID int }
+	}
 	content, err := os.ReadFile(filepath.Join(data, "dev.json"))
 	if err := errors.Join(err, json.Unmarshal(content, &state)); err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = syscall.Kill(state.MountPID, syscall.SIGKILL) }) // without nodes, its clean end is slow
 	return printed[1], func(node int) {
 		if err := syscall.Kill(state.Nodes[node].PID, syscall.SIGKILL); err != nil {
 			t.Fatal(err)
@@ -177,5 +181,18 @@ func testHostileText(b browser) {
 	b.click("#sessions button")
 	if rows := evaluate[int](b, `document.querySelectorAll("#sessions tbody tr").length`); rows != 200 {
 		b.t.Errorf("the unfolded list has %d sessions", rows)
+	}
+	checkChart(b)
+}
+
+// checkChart draws an hour of rising throughput with one figure missing.
+func checkChart(b browser) {
+	got := evaluate[string](b, `import("./charts.js").then(({ drawCharts }) => {
+		const hour = Array.from({ length: 360 }, (_, i) => ({ time: i * 1e4, committed: i === 100 ? undefined : i * 1024 }));
+		const [chart] = drawCharts(hour);
+		return chart.querySelector("svg").ariaLabel + "; lines: " + chart.querySelectorAll(".line").length;
+	})`)
+	if want := "Throughput in the last 60 minutes: peak 359 KiB/s; lines: 2"; got != want {
+		b.t.Errorf("the chart is %q, want %q", got, want)
 	}
 }

@@ -69,7 +69,7 @@ function draw(chart, points, end, span) {
 export function drawCharts(history) {
   const end = history.at(-1)?.time ?? 0;
   const covered = end - (history[0]?.time ?? 0);
-  const span = [2, 5, 15, 30].map((n) => n * minute).find((span) => span >= covered) ?? 60 * minute;
+  const span = Math.min(60, Math.max(2, Math.ceil((covered - 1000) / minute))) * minute;
   const points = history.filter((p) => end - p.time <= span);
   return charts.map((chart) => draw(chart, points, end, span));
 }

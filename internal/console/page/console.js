@@ -64,7 +64,7 @@ function drawNode(n) {
   return el(`li.card.node.${tone}`,
     el("div.title", el("h3", n.id || "?"), role && el(n.role === "leader" ? "span.role.leader" : "span.role", role),
       badge(tone, n.state)),
-    el("p.muted", n.address, n.version && ` · version ${n.version}`),
+    el("p.muted", n.address, n.version && n.version !== "unknown" && ` · ${n.version}`),
     n.replies && [
       el("dl", fact("Lag", n.lag === null ? "unknown" : count(n.lag, "entry", "entries")),
         fact("Stored", bytes(n.used_bytes)), fact("Disk free", bytes(n.free_bytes))),
@@ -96,8 +96,9 @@ const sessionBadge = (s) => badge(s.state === "active" ? "good" : "warn", s.stat
 
 function drawSessions({ total, rows }) {
   if (!total) return empty("Nothing is mounted.");
+  const about = (s) => [s.host, `session ${s.id}`, s.version !== "unknown" && s.version].filter(Boolean).join(" · ");
   const row = (s) => [
-    [el("span.name", s.mount_point || s.name), el("small", [s.host, `session ${s.id}`, s.version && `version ${s.version}`].filter(Boolean).join(" · "))],
+    [el("span.name", s.mount_point || s.name), el("small", about(s))],
     sessionBadge(s), s.lease_left_ns > 0 ? seconds(s.lease_left_ns / 1e6) : "expired",
     s.dirty_bytes === null ? "unknown" : bytes(s.dirty_bytes)];
   return [folded("sessions", rows, (shown) => table(["Mount", "State", ">Lease", ">Dirty"], shown.map(row))),
@@ -146,7 +147,9 @@ function drawEvents(events) {
 function drawPart(id, part, draw) {
   const late = part.error || part.pending_ms > slowMillis || part.age_ms > staleMillis;
   const label = part.data ? `As of ${seconds(part.age_ms)} ago` : "Unavailable";
-  replace(find(`#${id} .note`), late && [badge("warn", label), " ", part.error || "waiting for a reply"]);
+  const reason = part.error?.split(". ")[0] ?? "waiting for a reply"; // the verdict has the rest
+  find(`#${id}`).classList.toggle("stale", Boolean(late));
+  replace(find(`#${id} .note`), late && [badge("warn", label), " ", reason]);
   replace(find(`#${id} .content`), part.data ? draw(part.data) : !late && empty("Loading…"));
 }
 
