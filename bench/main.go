@@ -3,8 +3,8 @@
 // `dfs dev` in temporary directories, and ends and removes them.
 //
 //	go -C bench run .            everything (about ten minutes)
-//	go -C bench run . -run sync  one of: untar, sync, bulk, idle, memory, restart, tls, snapshots, backup, and of
-//	                             several mounts: beside, cached, walk, pingpong, append
+//	go -C bench run . -run sync  one of: untar, sync, bulk, idle, memory, restart, tls, snapshots, backup, console,
+//	                             and of several mounts: beside, cached, walk, pingpong, append
 //
 // Every measurement through a mount ends with an fsync of the mount's root, because sync(2) does not reach a
 // FUSE server.
@@ -84,7 +84,7 @@ func run(c config) error {
 		run  func(config) ([]result, error)
 	}{{"untar", benchUntar}, {"sync", benchSync}, {"bulk", benchBulk}, {"idle", benchIdle}, {"memory", benchMemory}, {"restart", benchRestart},
 		{"beside", benchBeside}, {"cached", benchCached}, {"walk", benchWalk}, {"pingpong", benchPingPong}, {"append", benchAppend},
-		{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}}
+		{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}, {"console", benchConsole}}
 	speed, err := machine()
 	if err != nil {
 		return err

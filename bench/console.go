@@ -1,0 +1,204 @@
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+const (
+	consoleSessions  = 1000
+	consoleMillisMax = 200
+	consoleSamples   = 10
+	// consolePause outlasts the console's cache, so that every request makes the node query the cluster.
+	consolePause     = 1100 * time.Millisecond
+	scrapedFactorMax = 1.02
+	scrapedSeconds   = 3
+)
+
+// watched is a dev cluster with the addresses of its nodes.
+type watched struct {
+	*dev
+	Nodes []struct{ Address, HTTP string }
+}
+
+// benchConsole measures what it costs to watch a cluster.
+func benchConsole(c config) (r []result, err error) {
+	d, err := startDev(c, "console")
+	defer func() { err = first(err, d.stop()) }()
+	if err != nil {
+		return nil, err
+	}
+	w := watched{dev: d}
+	state, err := os.ReadFile(filepath.Join(d.data, "dev.json"))
+	if err := first(err, json.Unmarshal(state, &w)); err != nil {
+		return nil, err
+	}
+	scraped, err := w.costOfScrapes()
+	if err != nil {
+		return nil, err
+	}
+	r, err = w.withSessions()
+	return append(r, scraped), err
+}
+
+func (w watched) get(node int, path string) ([]byte, error) {
+	reply, err := (&http.Client{Timeout: farmWait}).Get("http://" + w.Nodes[node].HTTP + path)
+	if err != nil {
+		return nil, err
+	}
+	defer reply.Body.Close()
+	if reply.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s: %s", path, reply.Status)
+	}
+	return io.ReadAll(reply.Body)
+}
+
+// withSessions times dfs status and the console, each without and with consoleSessions further sessions.
+func (w watched) withSessions() (r []result, err error) {
+	queries := []struct {
+		name string
+		run  func(sessions int) error
+		few  []float64
+	}{
+		{name: "dfs status", run: func(int) error { return exec.Command(w.c.dfs, "status", w.Nodes[0].Address).Run() }},
+		{name: "the console's JSON", run: w.overview},
+	}
+	for i, q := range queries {
+		if queries[i].few, err = timeQuery(q.run, 1); err != nil {
+			return nil, fmt.Errorf("%s: %w", q.name, err)
+		}
+	}
+	stop, err := w.openSessions()
+	if err != nil {
+		return nil, err
+	}
+	defer stop()
+	for _, q := range queries {
+		many, err := timeQuery(q.run, 1+consoleSessions)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", q.name, err)
+		}
+		r = append(r, result{
+			name:    fmt.Sprintf("%s, %d idle sessions", q.name, consoleSessions),
+			value:   fmt.Sprintf("%.0f ms, slowest of %d: %.0f ms", median(many), consoleSamples, slices.Max(many)),
+			against: fmt.Sprintf("1 session: %.0f ms", median(q.few)),
+			bound:   fmt.Sprintf("slowest at most %d ms", consoleMillisMax), met: slices.Max(many) <= consoleMillisMax,
+		})
+	}
+	return r, nil
+}
+
+func timeQuery(query func(sessions int) error, sessions int) (millis []float64, err error) {
+	_ = query(sessions) // warms up; the console may still have its list from before the sessions
+	for range consoleSamples {
+		time.Sleep(consolePause)
+		start := time.Now()
+		if err := query(sessions); err != nil {
+			return nil, err
+		}
+		millis = append(millis, time.Since(start).Seconds()*1000)
+	}
+	return millis, nil
+}
+
+// overview fails unless the console knows of that many sessions.
+func (w watched) overview(sessions int) error {
+	body, err := w.get(0, "/api/overview")
+	var o struct {
+		Sessions struct{ Data struct{ Total int } }
+	}
+	if err := first(err, json.Unmarshal(body, &o)); err != nil {
+		return err
+	}
+	if o.Sessions.Data.Total < sessions {
+		return fmt.Errorf("it shows %d sessions of %d", o.Sessions.Data.Total, sessions)
+	}
+	return nil
+}
+
+func (w watched) openSessions() (stop func(), err error) {
+	tool := filepath.Join(w.c.dir, "idlesessions")
+	if out, err := exec.Command("go", "-C", "..", "build", "-o", tool, "./internal/tools/idlesessions").CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("building idlesessions: %w\n%s", err, out)
+	}
+	cmd := exec.Command(tool, "-n", fmt.Sprint(consoleSessions), w.Nodes[0].Address)
+	cmd.Stderr = os.Stderr
+	stdin, inErr := cmd.StdinPipe()
+	stdout, outErr := cmd.StdoutPipe()
+	if err := first(first(inErr, outErr), cmd.Start()); err != nil {
+		return nil, err
+	}
+	stop = func() { _, _ = stdin.Close(), cmd.Wait() }
+	if _, err := bufio.NewReader(stdout).ReadString('\n'); err != nil {
+		stop()
+		return nil, fmt.Errorf("idlesessions has ended: %w", err)
+	}
+	return stop, nil
+}
+
+// costOfScrapes compares small durable writes while every node is scraped each second, and while none is.
+func (w watched) costOfScrapes() (result, error) {
+	var quiet, scraped []float64
+	for range 2 * w.c.rounds {
+		without, err := w.syncedWrites()
+		if err != nil {
+			return result{}, err
+		}
+		done, failure := make(chan struct{}), make(chan error)
+		go func() { failure <- w.scrape(done) }()
+		with, err := w.syncedWrites()
+		close(done)
+		if err := first(err, <-failure); err != nil {
+			return result{}, err
+		}
+		quiet, scraped = append(quiet, without), append(scraped, with)
+	}
+	factor := median(scraped) / median(quiet)
+	return result{
+		name:    "4 KiB write + fsync, every node scraped each second",
+		value:   fmt.Sprintf("%.3f ms = %.3f x (%.3f)", median(scraped), factor, scraped),
+		against: fmt.Sprintf("not scraped: %.3f ms (%.3f)", median(quiet), quiet),
+		bound:   fmt.Sprintf("at most %.2f x", scrapedFactorMax), met: factor <= scrapedFactorMax,
+	}, nil
+}
+
+func (w watched) scrape(done <-chan struct{}) error {
+	for tick := time.Tick(time.Second); ; {
+		for node := range w.Nodes {
+			if _, err := w.get(node, "/metrics"); err != nil {
+				return err
+			}
+		}
+		select {
+		case <-done:
+			return nil
+		case <-tick:
+		}
+	}
+}
+
+// syncedWrites returns the mean in milliseconds. The median would miss the few writes that meet a scrape.
+func (w watched) syncedWrites() (float64, error) {
+	f, err := os.Create(filepath.Join(w.mnt, "synced"))
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	block, start, n := make([]byte, 4096), time.Now(), 0
+	for ; time.Since(start) < scrapedSeconds*time.Second; n++ {
+		block[0] = byte(n) | 1
+		_, err := f.WriteAt(block, 0)
+		if err := first(err, f.Sync()); err != nil {
+			return 0, err
+		}
+	}
+	return time.Since(start).Seconds() * 1000 / float64(n), nil
+}
