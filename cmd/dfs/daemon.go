@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"dfs/internal/errors"
+	"dfs/internal/loglimit"
 )
 
 // A command that goes to the background starts itself again with
@@ -153,9 +154,9 @@ func newLogger(level, format string) (*slog.Logger, error) {
 	}
 	switch options := (&slog.HandlerOptions{Level: l}); format {
 	case "text":
-		return slog.New(slog.NewTextHandler(os.Stderr, options)), nil
+		return slog.New(loglimit.New(slog.NewTextHandler(os.Stderr, options))), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(os.Stderr, options)), nil
+		return slog.New(loglimit.New(slog.NewJSONHandler(os.Stderr, options))), nil
 	}
 	return nil, usageError{fmt.Errorf("--log-format %q: want text or json", format)}
 }
