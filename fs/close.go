@@ -83,7 +83,7 @@ func (ss *session) returnReservation(ctx context.Context) (reachable bool) {
 	defer cancel()
 	err := ss.be.Store.Unreserve(ctx, uint64(unused))
 	if err != nil {
-		ss.s.log.Warn("giving reserved space back", "blocks", unused, "err", err)
+		ss.s.log.Warn("could not release reserved space", "blocks", unused, "err", err)
 	}
 	return err == nil
 }

@@ -27,7 +27,7 @@ type reaper struct {
 func (r *reaper) reapLater(ino uint64) {
 	r.background(func(ctx context.Context) {
 		if err := r.reap(ctx, ino); err != nil && ctx.Err() == nil {
-			r.ss.s.log.Warn("freeing the blocks of a file that was unlinked or truncated; it is tried again later", "inode", ino, "err", err)
+			r.ss.s.log.Warn("could not free the blocks of an unlinked or truncated file; will retry", "inode", ino, "err", err)
 		}
 	})
 }

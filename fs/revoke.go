@@ -120,14 +120,14 @@ func (ss *session) revokeFlush(gen wal.Gen) error {
 		if err == nil || isSessionEnd(err) || ss.lost.Load() || errors.Is(err, errors.KindUnavailable) && ss.s.isClosed() {
 			return err
 		}
-		ss.s.log.Warn("flushing for a revoke; trying again", "err", err)
+		ss.s.log.Warn("could not flush dirty data before releasing a lock; retrying", "err", err)
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
 // LeaseExpired is called when the lease ran out: every operation looks at the lease when it answers, so there is nothing to do but to say so.
 func (s *Server) LeaseExpired() {
-	s.log.Warn("the lease ran out; operations wait until it is renewed")
+	s.log.Warn("caches are suspended until the lease is renewed")
 }
 
 // SessionEnded drops the session: what was not durable is lost and reported once by every descriptor of such a file,
@@ -148,7 +148,7 @@ func (s *Server) SessionEnded(cause error) {
 	lost := ss.lostInodes()
 	s.untold.add(lost)
 	s.handles.each(func(h *handle) { h.sessionLost(ss, lost[h.ino]) })
-	s.log.Error("the session with the cluster was ended: its caches are void, unsaved changes are lost", "cause", cause, "files", len(lost))
+	s.log.Error("the session with the cluster was ended: caches are invalidated, and unsaved changes are lost", "cause", cause, "files", len(lost))
 	ss.tellLost(lost)
 	ss.voidKernel(open, loss)
 	if f := s.opts.SessionEnded; f != nil {

@@ -263,7 +263,11 @@ func (s *Server) waited(ctx context.Context, err error, what string) error {
 		if blocked := new(lockstate.WaitError); stderrors.As(err, &blocked) {
 			return errors.New(errors.KindIO, "timed out after %v: %w", s.opts.QuorumWait, err)
 		}
-		s.waitRanOut()
+		if refusal := new(errors.Refusal); stderrors.As(err, &refusal) {
+			s.waitRanOut(refusal)
+			return errors.New(errors.KindIO, "%s: %w", what, refusal)
+		}
+		s.waitRanOut(nil)
 		return errors.New(errors.KindIO, "%s: no answer from the cluster within %v: check that a majority of its nodes runs: %w", what, s.opts.QuorumWait, err)
 	}
 	return err

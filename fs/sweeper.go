@@ -47,7 +47,7 @@ func (w *sweeper) run(ctx context.Context) {
 	seen := map[blockstore.WriterID]bool{}
 	for {
 		if err := w.sweep(ctx, seen); err != nil && ctx.Err() == nil {
-			w.ss.s.log.Warn("looking after orphans; tried again later", "err", err)
+			w.ss.s.log.Warn("could not free unlinked files; will retry", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -215,6 +215,6 @@ func (w *sweeper) claimOpen(ctx context.Context) {
 		})
 	}
 	if err := g.Wait(); err != nil && ctx.Err() == nil {
-		ss.s.log.Warn("taking the locks of open files again; those without a name may be freed", "err", err)
+		ss.s.log.Warn("could not reacquire the locks of open files; unlinked ones may be freed", "err", err)
 	}
 }

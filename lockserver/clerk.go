@@ -243,7 +243,7 @@ func (c *SessionClerk) finishLocked(cause error) bool {
 
 // end is the end of the session by the server: final.
 func (c *SessionClerk) end(cause error) {
-	cause = errors.New(errors.KindSessionEnded, "lock session %d is over: %w", c.Session().Writer, cause)
+	cause = errors.New(errors.KindSessionEnded, "session %d has ended: %w", c.Session().Writer, cause)
 	c.mu.Lock()
 	first := c.finishLocked(cause)
 	tell := first && !c.closing
@@ -251,7 +251,7 @@ func (c *SessionClerk) end(cause error) {
 	c.mu.Unlock()
 	c.stop()
 	if tell {
-		c.o.Logger.Error("the lock session is over: caches are void, dirty data is lost", "cause", cause)
+		c.o.Logger.Error("the leader has ended this session", "cause", cause)
 		if h != nil {
 			h.SessionEnded(cause)
 		}
@@ -297,9 +297,9 @@ func (c *SessionClerk) WaitLease(ctx context.Context) error {
 		case <-changed:
 		case <-ctx.Done():
 			c.mu.Lock()
-			why := c.disconnectedLocked()
+			err := c.unreachedLocked(ctx, "a lease renewal")
 			c.mu.Unlock()
-			return errors.New(errors.KindOf(ctx.Err()), "waiting for the lock service's lease: %w%s", ctx.Err(), why)
+			return err
 		}
 	}
 }

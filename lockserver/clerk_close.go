@@ -72,7 +72,7 @@ func (c *SessionClerk) giveAllUp(ctx context.Context, held []*clerkLock) error {
 }
 
 func (c *SessionClerk) notClosed(err error) error {
-	return errors.New(errors.KindOf(err), "lock session %d is not closed, it is left to run out and be fenced: %w", c.Session().Writer, err)
+	return errors.New(errors.KindOf(err), "could not close session %d, so its locks stay until its lease expires: %w", c.Session().Writer, err)
 }
 
 // waitFor polls a condition under mu, for what is rare.

@@ -72,7 +72,7 @@ func (c *SessionClerk) run() {
 			wait = latest
 		}
 		wait += rand.N(wait / 4)
-		c.o.Logger.Info("no stream to the lock service; trying again", "session", c.Session().Writer, "in", wait, "error", err)
+		c.o.Logger.Info("not connected to the lock service; retrying", "session", c.Session().Writer, "in", wait, "error", err)
 		if retry.Sleep(c.ctx, wait) != nil {
 			return
 		}
@@ -137,7 +137,7 @@ func (c *SessionClerk) attach(k *connection) error {
 	w := m.Welcome
 	if w == nil || w.Writer == 0 || w.TTL <= 0 || c.ses.Writer != 0 && w.Writer != c.ses.Writer || m.Epoch < c.epoch || m.Epoch == 0 {
 		c.mu.Unlock()
-		return errors.New(errors.KindUnavailable, "the lock service's welcome is of an older epoch or of another session: it no longer leads")
+		return errors.New(errors.KindUnavailable, "the lock service replied for an older term or another session: that node is no longer the leader")
 	}
 	if m.Epoch > c.epoch {
 		c.epoch, c.newest = m.Epoch, 0
@@ -285,7 +285,7 @@ func (c *SessionClerk) claimed(k *connection, m *ServerMsg) error {
 	}
 	c.files.resend(&c.out)
 	wake(c.wake)
-	c.o.Logger.Info("attached to the lock service", "session", c.ses.Writer, "epoch", c.epoch, "claims", m.Claimed.Count)
+	c.o.Logger.Info("connected to the lock service", "session", c.ses.Writer, "epoch", c.epoch, "claims", m.Claimed.Count)
 	return nil
 }
 
@@ -373,7 +373,7 @@ func (c *SessionClerk) sender(ctx context.Context, k *connection) error {
 		}
 		awake = now
 		if k.silence() > c.o.SilenceMax {
-			return errors.New(errors.KindUnavailable, "nothing came from the lock service for %v", c.o.SilenceMax)
+			return errors.New(errors.KindUnavailable, "the lock service has not replied for %v", c.o.SilenceMax)
 		}
 		if err := c.stillLeads(ctx, k, patience); err != nil {
 			return err

@@ -263,7 +263,7 @@ func (c *SessionClerk) ReleaseFileLocks(id LockID, owner uint64, flock bool) {
 	defer cancel()
 	_, err := c.fileCall(ctx, FileRequest{Op: FileReleaseOwner, ID: id, Lock: l})
 	if err != nil {
-		c.o.Logger.Info("file locks are let go with the next attach", "inode", id, "error", err)
+		c.o.Logger.Info("file locks will be released after reconnecting", "inode", id, "error", err)
 	}
 }
 

@@ -2,6 +2,7 @@ package lockserver
 
 import (
 	"context"
+	stderrors "errors"
 	"fmt"
 	"slices"
 	"time"
@@ -142,15 +143,19 @@ func (c *SessionClerk) waitErrorLocked(ctx context.Context, id LockID, begun tim
 	if kind == errors.KindTimeout && c.LeaseLeft() > 0 && (cause.Blocker != nil || renewalSent > begun) {
 		return errors.New(kind, "%w", cause)
 	}
-	return errors.New(kind, "waiting for %s: %w%s", cause.Lock, ctx.Err(), c.disconnectedLocked())
+	return c.unreachedLocked(ctx, cause.Lock)
 }
 
-// disconnectedLocked returns the reason why the clerk has no connection as the end of a message, or "".
-func (c *SessionClerk) disconnectedLocked() string {
-	if c.connectErr == nil {
-		return ""
+// unreachedLocked is the error of a wait that ctx has ended. It says why the clerk has no connection, if it has none.
+func (c *SessionClerk) unreachedLocked(ctx context.Context, what string) error {
+	kind := errors.KindOf(ctx.Err())
+	if refusal := new(errors.Refusal); stderrors.As(c.connectErr, &refusal) {
+		return errors.New(kind, "waiting for %s: %w", what, refusal)
 	}
-	return fmt.Sprintf("; the last attempt to reach the lock service failed: %v", c.connectErr)
+	if c.connectErr != nil {
+		return errors.New(kind, "waiting for %s: %w; the last connection failed: %v", what, ctx.Err(), c.connectErr)
+	}
+	return errors.New(kind, "waiting for %s: %w", what, ctx.Err())
 }
 
 // describe names a lock for people.

@@ -133,7 +133,7 @@ func (c *SessionClerk) giveUp(l *clerkLock, h Holder, preparer RevokePreparer) {
 			if index, open, err = h.Revoke(l.id, to); err == nil {
 				break
 			}
-			c.o.Logger.Error("a lock could not be given up", "lock", l.id, "error", err)
+			c.o.Logger.Error("could not release a lock", "lock", l.id, "error", err)
 			if retry.Sleep(c.ctx, 100*time.Millisecond) != nil {
 				return
 			}

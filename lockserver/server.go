@@ -147,7 +147,7 @@ func (s *Server) drop() {
 }
 
 func errNotLeader() error {
-	return errors.New(errors.KindNotLeader, "this node does not lead, or its reign has not begun yet: ask the leader, or again shortly")
+	return errors.New(errors.KindNotLeader, "this node is not the leader, or its lock service is still starting: retry at the leader")
 }
 
 // rule is one reign: (1) BeginEpoch is committed; (2) the writers are taken
@@ -174,10 +174,10 @@ func (s *Server) rule(ctx context.Context, epoch blockstore.Epoch) {
 	awaited := r.table.Awaited()
 	s.mu.Unlock()
 	if !current {
-		log.Warn("a newer epoch has begun: this node no longer leads")
+		log.Warn("the lock service did not start: another node has become the leader")
 		return
 	}
-	log.Info("the lock service's reign begins", "index", begin, "writers awaited", awaited)
+	log.Info("the lock service has started on this leader", "index", begin, "sessions_awaited", awaited)
 	var wg sync.WaitGroup
 	wg.Go(r.prover)
 	wg.Go(r.timer)
@@ -192,7 +192,7 @@ func (s *Server) begin(ctx context.Context, epoch blockstore.Epoch) (index uint6
 		case err == nil && res.Err == nil:
 			return res.Index, true
 		case err == nil:
-			s.o.Logger.Warn("the epoch was refused", "epoch", epoch, "error", res.Err)
+			s.o.Logger.Warn("the lock service did not start: its term is out of date", "epoch", epoch, "error", res.Err)
 			return 0, false
 		}
 		if retry.Sleep(ctx, 20*time.Millisecond) != nil {
@@ -210,7 +210,7 @@ func (s *Server) EndSession(id blockstore.WriterID, why string) error {
 		return errNotLeader()
 	}
 	if !s.reign.table.Has(id) {
-		return errors.New(errors.KindDeadWriter, "no session %d is live", id)
+		return errors.New(errors.KindDeadWriter, "there is no session %d", id)
 	}
 	s.reign.table.End(id, why)
 	s.reign.flush()

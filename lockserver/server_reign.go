@@ -82,7 +82,8 @@ func (r *reign) refresh(now time.Time, begins bool) bool {
 func (r *reign) flush() {
 	for _, o := range r.table.Drain() {
 		if o.Fence {
-			r.fences.Go(func() { r.fence(o.Session) })
+			name := r.table.name(o.Session)
+			r.fences.Go(func() { r.fence(o.Session, name) })
 			continue
 		}
 		st := r.streams[o.Session]
@@ -98,7 +99,7 @@ func (r *reign) flush() {
 		case o.File != nil:
 			st.out.Files = append(st.out.Files, *o.File)
 		case o.Close != nil:
-			r.log.Log(r.ctx, o.closeLevel(), "a lock session is ended", "session", o.Session, "why", o.Close)
+			r.log.Log(r.ctx, o.closeLevel(), "ending a session", "session", o.Session, "cause", o.Close)
 			st.close(o.Close)
 		}
 		st.queued()
@@ -118,13 +119,13 @@ func (o *Output) closeLevel() slog.Level {
 }
 
 // fence proposes the end of a session until the outcome is known.
-func (r *reign) fence(id blockstore.WriterID) {
-	r.log.Warn("a session's lease ran out: fencing its writer", "session", id)
+func (r *reign) fence(id blockstore.WriterID, name string) {
+	r.log.Warn("a session's lease has expired; fencing the session", "session", id, "name", name)
 	for {
 		res, err := r.s.p.Propose(r.ctx, blockstore.Command{Kind: blockstore.CmdFenceWriter, Writer: id})
 		if err == nil {
 			r.do(func(now time.Time) { r.table.Ended(now, id, res.Index, false) })
-			r.log.Warn("a session's writer is fenced", "session", id, "index", res.Index)
+			r.log.Warn("fenced a session and released its locks", "session", id, "name", name, "index", res.Index)
 			return
 		}
 		if retry.Sleep(r.ctx, 50*time.Millisecond) != nil {

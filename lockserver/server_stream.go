@@ -51,7 +51,7 @@ func (st *serverStream) close(err error) {
 // queued wakes the sender, and ends a stream whose client does not read.
 func (st *serverStream) queued() {
 	if n := len(st.out.Grants) + len(st.out.Revokes) + len(st.out.Files); n > st.r.s.o.QueueMax {
-		st.close(errors.New(errors.KindUnavailable, "session %d: %d messages wait to be read: the stream is ended", st.writer, n))
+		st.close(errors.New(errors.KindUnavailable, "session %d has %d unread messages: closing its connection", st.writer, n))
 	}
 	wake(st.wake)
 }
@@ -111,7 +111,7 @@ func (s *Server) Serve(ctx context.Context, stream ServerStream) error {
 	case err := <-sent:
 		return err
 	case <-t.C: // the client does not read: Send ends with the stream
-		return errors.New(errors.KindUnavailable, "session %d does not read what it is sent: its stream is ended", st.writer)
+		return errors.New(errors.KindUnavailable, "session %d does not read its messages: closing its connection", st.writer)
 	}
 }
 
@@ -148,7 +148,7 @@ func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream,
 	var live bool
 	s.p.View(func(state *blockstore.State, _ uint64) { info, live = state.Writer(writer) })
 	if !live {
-		return nil, nil, errors.New(errors.KindDeadWriter, "writer %d is not live: open a new session", writer)
+		return nil, nil, errors.New(errors.KindDeadWriter, "session %d has expired or was evicted: open a new session", writer)
 	}
 	ttl := s.o.lease(time.Duration(info.TTLMilli) * time.Millisecond)
 	r.table.Expect(received, writer, ttl, false)
@@ -160,7 +160,7 @@ func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream,
 	}
 	r.table.announced(writer, h)
 	if old := r.streams[writer]; old != nil {
-		old.close(errors.New(errors.KindUnavailable, "session %d has opened a newer stream", writer))
+		old.close(errors.New(errors.KindUnavailable, "session %d has reconnected", writer))
 	}
 	st := &serverStream{r: r, number: r.lastStream, writer: writer, token: h.Token, wake: make(chan struct{}, 1), over: make(chan struct{}),
 		reads: map[LockID][]blockstore.ReadSpan{}}
@@ -194,7 +194,7 @@ func hello(ctx context.Context, stream ServerStream) (*Hello, error) {
 		}
 		return h, nil
 	case <-t.C:
-		return nil, errors.New(errors.KindTimeout, "no hello came on the stream within 10s")
+		return nil, errors.New(errors.KindTimeout, "the client sent no hello within 10s")
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -262,7 +262,7 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 	}
 	now := time.Now()
 	if why := r.suspicious(now, m); why != "" {
-		r.table.End(st.writer, fmt.Sprintf("session %d %s: it is ended", st.writer, why))
+		r.table.End(st.writer, fmt.Sprintf("protocol violation: session %d %s", st.writer, why))
 		r.flush()
 		return st.err
 	}
@@ -312,7 +312,7 @@ func (r *reign) suspicious(now time.Time, m *ClientMsg) string {
 	if newest > r.applied {
 		r.s.p.View(func(_ *blockstore.State, applied uint64) { r.applied = max(r.applied, applied) })
 		if newest > r.applied {
-			return fmt.Sprintf("tells of index %d, which has not been applied", newest)
+			return fmt.Sprintf("reported index %d, which has not been applied", newest)
 		}
 	}
 	for _, a := range m.Acquires {
@@ -321,7 +321,7 @@ func (r *reign) suspicious(now time.Time, m *ClientMsg) string {
 		}
 		r.refresh(now, false) // its range may be new
 		if uint64(a.ID) >= r.nextInode {
-			return fmt.Sprintf("asks for the lock of inode %d, which has never been given out", a.ID)
+			return fmt.Sprintf("requested the lock on inode %d, which was never allocated", a.ID)
 		}
 	}
 	return ""

@@ -345,7 +345,7 @@ func (t *Table) takeFileClaims(s *session, claims []FileClaim) error {
 		o, l := fileOwner{s, c.Lock.Owner}, c.Lock.normal()
 		f := t.fileEntry(c.ID)
 		if l.Start > l.End || l.Type >= FileUnlock || f.blocker(o, l) != nil {
-			conflict = errors.New(errors.KindSessionEnded, "conflict: session %d claims a file lock of inode %d that another holds: it is ended", s.id, c.ID)
+			conflict = errors.New(errors.KindSessionEnded, "conflict: session %d claims a file lock of inode %d that another session holds", s.id, c.ID)
 			t.setFile(f, o, FileLock{Start: 1, End: 0, Type: FileUnlock})
 			continue
 		}

@@ -16,7 +16,7 @@ func (t *Table) Acquire(now time.Time, id blockstore.WriterID, stream uint64, re
 	}
 	for _, r := range reqs {
 		if len(s.locks) >= 2*t.o.SessionLocksMax || len(t.locks) >= 2*t.o.LocksMax+t.o.RememberMax {
-			t.doom(s, fmt.Sprintf("session %d asked for more locks than the table may hold (it has %d): it does not answer revokes of idle locks; it is ended", id, len(s.locks)))
+			t.doom(s, fmt.Sprintf("session %d exceeds the limit on locks (it has %d), and does not release idle ones", id, len(s.locks)))
 			return
 		}
 		l := t.entry(now, r.ID)
@@ -290,7 +290,7 @@ func (t *Table) Tick(now time.Time) time.Time {
 		for _, h := range l.holders {
 			switch due := h.granted.Add(t.o.MinHold); {
 			case t.overdue(now, h):
-				t.doom(h.s, fmt.Sprintf("session %d did not give lock %d up within %v: it is ended", h.s.id, l.id, t.o.RevokeTimeout))
+				t.doom(h.s, fmt.Sprintf("session %d %q did not release %s within %v", h.s.id, h.s.label.name, describe(l.id), t.o.RevokeTimeout))
 			case !h.revoking && due.After(now) && due.Before(next):
 				next = due
 			}

@@ -29,6 +29,14 @@ type sessionLabel struct {
 // setName names a session that is in the table.
 func (t *Table) setName(id blockstore.WriterID, name string) { t.sessions[id].label.name = name }
 
+// name returns a session's name, or "" if the session is not in the table.
+func (t *Table) name(id blockstore.WriterID) string {
+	if s := t.sessions[id]; s != nil {
+		return s.label.name
+	}
+	return ""
+}
+
 func (s *session) client(now time.Time) lockstate.Client {
 	c := lockstate.Client{ID: uint64(s.id), Name: s.label.name, State: lockstate.Active, LeaseLeft: max(s.expires.Sub(now), 0)}
 	switch {

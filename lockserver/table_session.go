@@ -29,11 +29,11 @@ func (t *Table) Attach(received time.Time, id blockstore.WriterID, stream uint64
 func (s *session) refuse(id blockstore.WriterID) error {
 	switch {
 	case s == nil || s.over:
-		return errors.New(errors.KindDeadWriter, "writer %d is not live: open a new session", id)
+		return errors.New(errors.KindDeadWriter, "session %d has expired or was evicted: open a new session", id)
 	case s.doomed != "":
 		return errors.New(errors.KindUnavailable, "%s", s.doomed)
 	case s.fencing:
-		return errors.New(errors.KindUnavailable, "writer %d is about to be fenced, the outcome is not known yet: try again", id)
+		return errors.New(errors.KindUnavailable, "the lease of session %d has expired, and the session is being fenced", id)
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (t *Table) settleClaims(now time.Time, s *session, c *Claims) (*Claimed, er
 	}
 	first := !s.ready
 	if why := s.forged(c); why != "" {
-		err := errors.New(errors.KindSessionEnded, "conflict: session %d claims %s: it is ended", s.id, why)
+		err := errors.New(errors.KindSessionEnded, "conflict: session %d claims %s", s.id, why)
 		s.ready = true // it is given nothing any more
 		t.doom(s, err.Error())
 		return nil, err
@@ -131,7 +131,7 @@ func (t *Table) settleClaims(now time.Time, s *session, c *Claims) (*Claimed, er
 		t.enterOwn(now, s, c.Locks)
 	}
 	if !t.takeGiven(s, c.Given) {
-		err := errors.New(errors.KindInvalid, "session %d tells more inodes given up than it ever had: the client is defective", s.id)
+		err := errors.New(errors.KindInvalid, "session %d reports more released inodes than it was allocated: the client is defective", s.id)
 		t.doom(s, err.Error())
 		return nil, err
 	}
@@ -166,11 +166,11 @@ func (s *session) forged(c *Claims) string {
 	}
 	for _, k := range c.Locks {
 		if k.Mode != None {
-			return fmt.Sprintf("lock %d, but was opened in this reign and has been given nothing", k.ID)
+			return fmt.Sprintf("lock %d, but was opened under this leader and was granted nothing", k.ID)
 		}
 	}
 	if len(c.Files) > 0 {
-		return fmt.Sprintf("a file lock of inode %d, but was opened in this reign and has been given nothing", c.Files[0].ID)
+		return fmt.Sprintf("a file lock of inode %d, but was opened under this leader and was granted nothing", c.Files[0].ID)
 	}
 	return ""
 }
@@ -303,7 +303,7 @@ func (t *Table) takeClaims(now time.Time, s *session, c *Claims, first bool) (*C
 		w := waiter{s: s, mode: k.Mode}
 		if k.Mode > Exclusive || !l.fits(w) || !first && (h == nil || h.mode != k.Mode) {
 			t.settle(l)
-			conflict = errors.New(errors.KindSessionEnded, "conflict: session %d claims lock %d in mode %d, which it cannot have: it is ended", s.id, k.ID, k.Mode)
+			conflict = errors.New(errors.KindSessionEnded, "conflict: session %d claims lock %d in mode %d, which it cannot hold", s.id, k.ID, k.Mode)
 			continue // what else it claims stays its own until it is fenced and its lease over
 		}
 		if h == nil {
@@ -352,7 +352,7 @@ func (t *Table) Ended(now time.Time, id blockstore.WriterID, index uint64, quiet
 	if s == nil || s.over {
 		return
 	}
-	how := "its lease ran out, or it was ended by its owner's successor"
+	how := "its lease expired, or it was evicted, or its mount was restarted"
 	if quiet {
 		how = "it was closed"
 	}

@@ -47,7 +47,7 @@ func (c *Client) runWrites() {
 		switch {
 		case c.ctx.Err() != nil:
 		case finalForWriter(kind), damaged == damagedMax:
-			c.opts.Log.Error("the writer can write no more", "writer", c.session.Writer, "err", err)
+			c.opts.Log.Error("write-back has stopped: the cluster refuses this session's writes", "writer", c.session.Writer, "err", err)
 			c.w.fail(err)
 		case kind == errors.KindStaleEpoch:
 			c.w.waitEpoch(stalePatience)
@@ -77,7 +77,7 @@ func (c *Client) writeOnce() (acked bool, err error) {
 	conn, l, err := c.cluster.Leader(lctx)
 	lcancel()
 	if err != nil {
-		c.opts.Log.Warn("no leader to write to; the records are kept", "writer", c.session.Writer, "err", err)
+		c.opts.Log.Warn("write-back is waiting for a leader; dirty data is kept", "writer", c.session.Writer, "err", err)
 		return false, errors.New(errors.KindUnavailable, "%w", err)
 	}
 	st := &clientStream{addr: l.Address, cancel: cancel}
@@ -168,7 +168,7 @@ func (c *Client) watch(ctx context.Context, st *clientStream) {
 		_, l, err := c.cluster.Leader(lctx)
 		cancel()
 		if err == nil && l.Address != st.addr {
-			c.opts.Log.Warn("the leader does not answer and another leads", "writer", c.session.Writer, "silent", st.addr, "leader", l.Address)
+			c.opts.Log.Warn("write-back is switching to the new leader", "writer", c.session.Writer, "silent", st.addr, "leader", l.Address)
 			st.cancel()
 			return
 		}

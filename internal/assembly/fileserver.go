@@ -111,7 +111,7 @@ func (h *holder) PrepareRevoke(id lockserver.LockID, to lockserver.Mode) {
 // Revoke passes on what a live session's clerk asks.
 func (h *holder) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64, open bool, err error) {
 	if h.over.Load() {
-		return 0, false, errors.New(errors.KindSessionEnded, "revoke of %d: its session is over", id)
+		return 0, false, errors.New(errors.KindSessionEnded, "cannot revoke lock %d: the session has ended", id)
 	}
 	return h.server.Revoke(id, to)
 }
@@ -162,7 +162,7 @@ func OpenFileServer(ctx context.Context, cl *cluster.Cluster, opt FileServerOpti
 	}
 	if opt.SessionFile != "" {
 		if f.file, err = takeSessionFile(ctx, opt.SessionFile, cl, opt.Logger); err != nil {
-			opt.Logger.Warn("after a crash this file server's lease must run out", "error", err)
+			opt.Logger.Warn("cannot use the session file; after a crash, other mounts will wait for this lease to expire", "error", err)
 		}
 	}
 	if err := f.attach(ctx); err != nil {
@@ -185,7 +185,7 @@ func (f *FileServer) SetKernel(m *fuse.Mount, node func(fs.Ino) fs.Ino) {
 		return
 	}
 	if err := f.file.cachedBy(m.Connection()); err != nil {
-		f.opt.Logger.Warn("the session file does not name the mount", "error", err)
+		f.opt.Logger.Warn("could not record the mount in the session file", "error", err)
 	}
 }
 
@@ -212,7 +212,7 @@ func (f *FileServer) attach(ctx context.Context) error {
 	be.clerk.SetReportSource(reportSource{f, be.log})
 	if f.file != nil {
 		if err := f.file.write(f.cluster.ID(), be.clerk.Session()); err != nil {
-			f.opt.Logger.Warn("the session could not be remembered; after a crash its lease must run out", "error", err)
+			f.opt.Logger.Warn("could not write the session file; after a crash, other mounts will wait for this lease to expire", "error", err)
 		}
 	}
 	f.mu.Lock()
@@ -278,7 +278,7 @@ func (h *healer) run(ctx context.Context) {
 			if h.live() { // said of a session that was lost while it was being opened: another has come since
 				continue
 			}
-			h.log.Error("the session with the cluster was lost: what was not flushed is lost and told to its users; opening a new one", "cause", cause)
+			h.log.Error("the session was lost; opening a new one", "cause", cause)
 		}
 		h.leave()
 		if !h.reopen(ctx) {
@@ -298,7 +298,7 @@ func (h *healer) reopen(ctx context.Context) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		h.log.Warn("no new session yet", "error", err)
+		h.log.Warn("could not open a new session; retrying", "error", err)
 		if retry.Sleep(ctx, reopenPause) != nil {
 			return false
 		}
@@ -344,7 +344,7 @@ func (f *FileServer) Close(ctx context.Context) error {
 	cerr := now.closeClerk(leased)
 	ended := cerr == nil || errors.Is(cerr, errors.KindSessionEnded)
 	if !ended {
-		f.opt.Logger.Warn("the cluster did not confirm the end of the session; its locks are free when its lease is over", "error", cerr)
+		f.opt.Logger.Warn("the cluster did not confirm the end of the session; its locks stay until its lease expires", "error", cerr)
 	}
 	if cerr := now.log.Close(); err == nil {
 		err = cerr
@@ -367,7 +367,7 @@ func (f *FileServer) awaitLeft(ctx context.Context) {
 	select {
 	case <-left:
 	case <-ctx.Done():
-		f.opt.Logger.Warn("a session that was over is not given up in full: the kernel does not answer")
+		f.opt.Logger.Warn("could not finish cleaning up an ended session: the kernel does not reply to cache invalidations")
 	}
 }
 

@@ -56,7 +56,7 @@ func collectOrphans(ctx context.Context, replica retiredSource, cl *cluster.Clus
 		}
 		own, err := collectRound(ctx, &collector, cl, log)
 		if err != nil && ctx.Err() == nil {
-			log.Warn("freeing the files that ended sessions left; it is tried again later", "error", err)
+			log.Warn("could not free the unlinked files of ended sessions; will retry", "error", err)
 		}
 		visited = append(retired, own)
 		slices.Sort(visited)

@@ -130,13 +130,13 @@ func (s *sessionFile) endPredecessor(ctx context.Context, cl *cluster.Cluster) e
 	case errors.Is(err, errors.KindTooNew), errors.Is(err, errors.KindForeign):
 		return errors.New(errors.KindOf(err), "the session file %s is left alone: %w", s.f.Name(), err)
 	case err != nil:
-		s.log.Warn("the session file is damaged; the session it names runs out by itself", "file", s.f.Name(), "error", err)
+		s.log.Warn("the session file is damaged; the previous session ends when its lease expires", "file", s.f.Name(), "error", err)
 		return nil
 	case r.Boot != "" && r.Boot != bootID():
-		s.log.Info("the session file is from before this machine's start, or from another machine; the session it names runs out by itself", "file", s.f.Name())
+		s.log.Info("the session file is from before this machine's start, or from another machine; the previous session ends when its lease expires", "file", s.f.Name())
 		return nil
 	case r.Kernel != 0 && fuse.Lingers(r.Kernel) && !s.reused(r):
-		s.log.Info("programs have something open in the mount that died, and may read what the kernel has cached: its session runs out by itself", "session", session.Writer)
+		s.log.Info("programs still use the dead mount and may read its page cache; its session ends when its lease expires", "session", session.Writer)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, deadSessionWait)
@@ -145,10 +145,10 @@ func (s *sessionFile) endPredecessor(ctx context.Context, cl *cluster.Cluster) e
 		return nil // another cluster's: nothing to end here
 	}
 	if err := lockrpc.EndDead(ctx, cl, session); err != nil {
-		s.log.Warn("the session of this mount's dead predecessor could not be ended; it runs out by itself", "session", session.Writer, "error", err)
+		s.log.Warn("could not end the session of the previous process; it ends when its lease expires", "session", session.Writer, "error", err)
 		return nil
 	}
-	s.log.Info("ended the session that a dead process had left", "session", session.Writer)
+	s.log.Info("ended the session of the previous process", "session", session.Writer)
 	return nil
 }
 

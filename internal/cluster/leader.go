@@ -104,6 +104,9 @@ func (c *Cluster) noLeader(ctx context.Context, start time.Time) error {
 	if ctx.Err() == context.Canceled {
 		kind = errors.KindInterrupted
 	}
+	if refusal := c.refusedByMajorityLocked(); refusal != nil {
+		return errors.New(kind, "%w", refusal)
+	}
 	return errors.New(kind, "no leader found in %v. Asked %s. Check that a majority of the nodes runs and that these addresses are reached from here (%w)",
 		time.Since(start).Round(time.Millisecond), strings.Join(said, "; "), ctx.Err())
 }

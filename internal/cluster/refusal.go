@@ -62,6 +62,19 @@ func (c *Cluster) refusalLocked() error {
 	return nil
 }
 
+// refusedByMajorityLocked returns a node's reason if most of the known nodes refuse this client, or else nil.
+func (c *Cluster) refusedByMajorityLocked() *errors.Refusal {
+	refusing := 0
+	for _, addr := range c.order {
+		if n := c.nodes[addr]; n.refusal != nil {
+			if refusing++; 2*refusing > len(c.order) {
+				return &errors.Refusal{Reason: n.refusal.Error()}
+			}
+		}
+	}
+	return nil
+}
+
 // withUserTimeout makes the kernel close a TLS connection whose data stays unacknowledged for pingWait. gRPC does
 // that by itself only for a bare TCP connection.
 func withUserTimeout(dial Dialer) Dialer {

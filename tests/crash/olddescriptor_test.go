@@ -21,7 +21,7 @@ func TestOldDescriptor(t *testing.T) {
 	}
 	ended := func() bool {
 		log, err := os.ReadFile(m.Log)
-		return err == nil && strings.Contains(string(log), "ended the session that a dead process had left")
+		return err == nil && strings.Contains(string(log), "ended the session of the previous process")
 	}
 	put("old")
 	m.Sync()

@@ -86,7 +86,7 @@ func TestQuorumLost(t *testing.T) {
 	killable(t, patient.Path("by-dd"))
 	harness.Eventually(t, time.Minute, "the end of the lease", func() bool {
 		log, err := os.ReadFile(hasty.Log)
-		return err == nil && strings.Contains(string(log), "the lock lease ran out")
+		return err == nil && strings.Contains(string(log), "the lease has expired")
 	})
 
 	for _, n := range gone {

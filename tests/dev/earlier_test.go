@@ -74,7 +74,7 @@ func TestSupervisorKilled(t *testing.T) {
 	if b, err := os.ReadFile(filepath.Join(mnt, "file")); err != nil || string(b) != "not fsynced" {
 		t.Fatalf("after the next start: %q, %v", b, err)
 	}
-	if log, err := os.ReadFile(filepath.Join(data, "mount.log")); err != nil || strings.Contains(string(log), "lease ran out") || strings.Contains(string(log), "could not be flushed") {
+	if log, err := os.ReadFile(filepath.Join(data, "mount.log")); err != nil || strings.Contains(string(log), "lease has expired") || strings.Contains(string(log), "could not be flushed") {
 		t.Errorf("the mount lost its nodes before it had ended: %v\n%s", err, log)
 	}
 	if stateOf(t, data).PID == pid {

@@ -104,7 +104,7 @@ func (s *Inodes) Refill(ctx context.Context) error {
 
 func (s *Inodes) runRefill(ctx context.Context) {
 	if err := s.Refill(ctx); err != nil {
-		s.log.Warn("taking inode numbers in advance", "err", err)
+		s.log.Warn("could not preallocate inode numbers", "err", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
