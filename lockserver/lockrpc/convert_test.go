@@ -8,6 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"dfs/blockstore"
+	"dfs/internal/lockstate"
+	"dfs/internal/stats"
 	"dfs/internal/wire/lockpb"
 	ls "dfs/lockserver"
 )
@@ -20,6 +22,9 @@ func clientMessages() []*ls.ClientMsg {
 		{Hello: &ls.Hello{Writer: 3, Token: blockstore.Token{1, 15: 2}, Name: "host:/mnt", TTL: 10 * time.Second}},
 		{Hello: &ls.Hello{Version: "v2", Features: blockstore.FeatureCatalog}},
 		{Synced: 3},
+		{KeepAlive: 1, Report: &lockstate.Report{Wants: []lockstate.Want{{Lock: 7, Entry: lockstate.Entry{Dir: 1, Name: "\xff"}}},
+			Usage: &lockstate.Usage{DirtyBytes: 2, Uptime: time.Second, Counters: &lockstate.Counters{ReadBytes: 3, WrittenBytes: 4,
+				Latency: stats.Snapshot{Counts: [stats.Buckets]uint64{5, stats.Buckets - 1: 6}, Sum: 7}}}}},
 		{Claims: &ls.Claims{Locks: []ls.Claim{{ID: 1 << 63, Mode: ls.Exclusive}, {ID: 4, Open: true}}, Given: []ls.IDRun{{First: 9, Count: 3}},
 			Files: []ls.FileClaim{{ID: 5, Lock: file}}, Floor: 99, Done: true}},
 		{KeepAlive: 4, Releases: []ls.Release{{ID: 1, Epoch: 2, Number: 3, To: ls.Shared, Index: 5, Open: true}},
@@ -51,6 +56,8 @@ func TestServerMessagesSurviveTheWire(t *testing.T) {
 	for _, m := range []*ls.ServerMsg{
 		{Epoch: 1},
 		{Epoch: 1, Sync: 3},
+		{Epoch: 1, Blockers: []lockstate.Blocker{{Lock: 2,
+			Client: lockstate.Client{ID: 3, Name: "a", State: lockstate.Ending, LeaseLeft: time.Second}}}},
 		{Epoch: 2, Welcome: &ls.Welcome{Writer: 3, TTL: time.Second}},
 		{Epoch: 2, Claimed: &ls.Claimed{First: 8, Count: 9}, Seen: 4, Renewed: 3,
 			Grants:  []ls.Grant{{ID: 1, Number: 2, Mode: ls.Exclusive, MinIndex: 3, Open: true}},
