@@ -46,7 +46,7 @@ func (v *virtualFiles) Open(_ context.Context, c *fs.Caller, node fs.Ino, flags 
 	if !isFile(node) {
 		return 0, fs.OpenInfo{}, errors.Of(errors.KindIsDir)
 	}
-	mask := uint32(layout.MayRead)
+	mask := layout.MayRead
 	if flags&(syscall.O_ACCMODE|syscall.O_TRUNC) != syscall.O_RDONLY {
 		mask |= layout.MayWrite
 	}
