@@ -146,7 +146,7 @@ function drawEvents(events) {
 // drawPart shows what a part has, and marks what is old or missing.
 function drawPart(id, part, draw) {
   const late = part.error || part.pending_ms > slowMillis || part.age_ms > staleMillis;
-  const label = part.data ? `As of ${seconds(part.age_ms)} ago` : "Unavailable";
+  const label = part.data ? `As of ${seconds(part.age_ms + Date.now() - state.receivedAt)} ago` : "Unavailable";
   const reason = part.error?.split(". ")[0] ?? "waiting for a reply"; // the verdict has the rest
   find(`#${id}`).classList.toggle("stale", Boolean(late));
   replace(find(`#${id} .note`), late && [badge("warn", label), " ", reason]);
