@@ -43,6 +43,7 @@ func run(addrs []string, n int) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), openTimeout)
 	defer cancel()
 	var nodes *cluster.Cluster
+	opened := make(chan error, n)
 	for i := range n {
 		if i%sessionsPerConnection == 0 {
 			if nodes, err = cluster.Dial(addrs, cluster.Options{}); err != nil {
@@ -50,8 +51,14 @@ func run(addrs []string, n int) (err error) {
 			}
 		}
 		name := lockstate.MountName(fmt.Sprintf("host-%04d", i), "/mnt/dfs", os.Getpid())
-		if _, err := lockrpc.Open(ctx, nodes, lockrpc.Options{Name: name, Holder: idle{}}); err != nil {
-			return fmt.Errorf("session %d of %d: %w", i+1, n, err)
+		go func(nodes *cluster.Cluster) {
+			_, err := lockrpc.Open(ctx, nodes, lockrpc.Options{Name: name, Holder: idle{}})
+			opened <- err
+		}(nodes)
+	}
+	for i := range n {
+		if err := <-opened; err != nil {
+			return fmt.Errorf("after %d of %d sessions: %w", i, n, err)
 		}
 	}
 	fmt.Println("ready")
