@@ -23,9 +23,18 @@ flags=(-count=1 -timeout 20m -p 3 -json)
 
 case $1 in
 all)
+	# Link dfs once for all packages. The harness knows this directory's name, and cleans up after a killed run.
+	if [ -z "${DFS_BINARY:-}" ]; then
+		shared=${TMPDIR:-/tmp}/dfs-test-bin-$$
+		mkdir -m 755 "$shared"
+		trap 'rm -rf "$report" "$shared"' EXIT
+		export DFS_BINARY=$shared/dfs
+		"$go" build -o "$DFS_BINARY" ./cmd/dfs
+	fi
 	{
 		failed=0
-		"$go" test "${flags[@]}" ./... || failed=1
+		# The slow packages start first, so that the quick ones fill the end.
+		"$go" test "${flags[@]}" ./tests/... ./... || failed=1
 		"$go" -C bench test "${flags[@]}" ./... && exit $failed
 	} | "$report"
 	;;
