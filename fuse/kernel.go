@@ -62,7 +62,7 @@ func (o offer) worse(uncached bool) []string {
 		list = append(list, "files cannot be mapped shared: mmap with MAP_SHARED is ENODEV (Linux 6.6 can)")
 	default:
 		list = append(list, "files that several mounts write stay in the page cache, which makes each hand-over drop their pages; "+
-			"a file opened to append cannot be mapped shared, and mappings may miss what is appended on this machine (Linux 6.6 is better)")
+			"a file opened to append cannot be mapped shared (Linux 6.6 is better)")
 	}
 	return list
 }

@@ -84,6 +84,10 @@ func (c *conn) Write(cancel <-chan struct{}, in *gofuse.WriteIn, data []byte) (u
 	defer c.end(r)
 	atEnd := in.Flags&syscall.O_APPEND != 0 && in.WriteFlags&gofuse.WRITE_CACHE == 0
 	killPriv := in.WriteFlags&gofuse.WRITE_KILL_SUIDGID != 0
+	if c.leavesStalePages(in) {
+		c.DropData(fs.Ino(in.NodeId), in.Offset, uint64(len(data)))
+		defer c.DropData(fs.Ino(in.NodeId), in.Offset, uint64(len(data))) // a mapping may have read them again
+	}
 	var err error
 	if c.io == nil {
 		_, err = c.fs.WriteAs(r, fs.Handle(in.Fh), data, in.Offset, killPriv, atEnd)
@@ -105,6 +109,17 @@ func (c *conn) Write(cancel <-chan struct{}, in *gofuse.WriteIn, data []byte) (u
 		return 0, c.status(r, err)
 	}
 	return uint32(len(data)), gofuse.OK
+}
+
+// leavesStalePages reports whether the kernel ignores the cached pages that a write covers. Before Linux 6.6,
+// fuse_direct_io does so for a file opened with FOPEN_DIRECT_IO, as each O_APPEND descriptor is. This would lose data:
+//
+//  1. A mapping dirties the file's last page.
+//  2. An append fills the rest of that page, but not in the page cache.
+//  3. The kernel writes the page back up to the new size, with zeros in place of the append.
+func (c *conn) leavesStalePages(in *gofuse.WriteIn) bool {
+	return !c.mapsDirect && !c.opt.Uncached && writeKind(in) == fs.IODirect &&
+		(in.Flags&syscall.O_APPEND != 0 || in.Flags&syscall.O_DIRECT == 0)
 }
 
 // syncs tells whether a write is to be durable when it is answered: by RWF_DSYNC, the mount option sync, or how the file was opened. Behind a write through

@@ -39,6 +39,7 @@ func TestMounts(t *testing.T) {
 	w.run(t, "disowned", 0.005, 3*time.Minute, testDisowned)
 	w.run(t, "efault", 0.005, 3*time.Minute, testUnreadableMemory)
 	w.run(t, "mappedend", 0.005, 3*time.Minute, testMappedEnd)
+	w.run(t, "mappedappend", 0.005, 3*time.Minute, testAppendBesideMapping)
 	w.run(t, "hammer", 0.1, 3*time.Minute, testHammer)
 	w.run(t, "crossed", 0.1, 3*time.Minute, testCrossed)
 	runs := fsxRuns{changing: 1000 / shorter(), staying: 19_000 / shorter(), part: 0.15}.asked()

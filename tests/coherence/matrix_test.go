@@ -47,7 +47,7 @@ func (v *view) open(t *testing.T) {
 	var err error
 	v.fd, err = unix.Open(v.path("f"), flags, 0)
 	must(t, err)
-	v.mapping, err = unix.Mmap(v.fd, 0, mappedBytes, prot, unix.MAP_SHARED)
+	v.mapping, err = unix.Mmap(v.fd, 0, mappedBytes, prot, v.sharing())
 	must(t, err)
 	flags = unix.O_RDONLY | unix.O_CLOEXEC
 	if v.locks == unix.F_WRLCK {
@@ -55,6 +55,19 @@ func (v *view) open(t *testing.T) {
 	}
 	v.probe, err = unix.Open(v.path("f"), flags, 0)
 	must(t, err)
+}
+
+// sharing returns the kind of the view's mappings. Before Linux 6.6 a thin mount has only private ones.
+func (v *view) sharing() int {
+	var system unix.Utsname
+	if v.thin && unix.Uname(&system) == nil {
+		var major, minor int
+		_, err := fmt.Sscanf(unix.ByteSliceToString(system.Release[:]), "%d.%d", &major, &minor)
+		if err == nil && (major < 6 || major == 6 && minor < 6) {
+			return unix.MAP_PRIVATE
+		}
+	}
+	return unix.MAP_SHARED
 }
 
 func (v *view) close() {
@@ -160,7 +173,7 @@ var observations = []observation{
 	}},
 	{name: "mapped read", look: func(v *view) string {
 		if v.thin {
-			m, err := unix.Mmap(v.fd, 0, mappedBytes, unix.PROT_READ, unix.MAP_SHARED)
+			m, err := unix.Mmap(v.fd, 0, mappedBytes, unix.PROT_READ, v.sharing())
 			if err != nil {
 				return err.Error()
 			}
