@@ -29,7 +29,7 @@ func TestTokenAndCertCommands(t *testing.T) {
 		"--role mount --read-only":        "needs --role client",
 		"--role mount --uses 0":           "give 1 to",
 		"--role mount --ttl 0":            "such as 1h",
-		"--role client --uid ann":         "not a numeric id",
+		"--role client --uid www":         "not a numeric id",
 		"--role client --gid 4294967295":  "not a numeric id",
 		"--role client --subtree=":        "such as /photos",
 		"--role client --subtree /a/../b": "such as /photos",
@@ -37,11 +37,11 @@ func TestTokenAndCertCommands(t *testing.T) {
 		want(t, flags, on("a", append([]string{"token", "create"}, strings.Fields(flags)...)...), 2, says)
 	}
 	created := on("a", "token", "create", "--role", "client", "--uid", "7",
-		"--subtree", "/home//ann/", "--read-only", "--uses", "2")
+		"--subtree", "//photos/", "--read-only", "--uses", "2")
 	if !regexp.MustCompile(`^dfs1[a-z2-7]+\n$`).MatchString(created.out) {
 		t.Fatalf("token create: %+v", created)
 	}
-	want(t, "login", on("ann", "login", created.out), 0, "")
+	want(t, "login", on("laptop", "login", created.out), 0, "")
 	var tokens []admin.Token
 	if err := json.Unmarshal([]byte(on("a", "token", "ls", "--json").out), &tokens); err != nil || !slices.ContainsFunc(tokens,
 		func(t admin.Token) bool {
@@ -50,7 +50,7 @@ func TestTokenAndCertCommands(t *testing.T) {
 		t.Errorf("token ls --json: %+v, %v", tokens, err)
 	}
 	want(t, "token ls", on("a", "token", "ls"), 0, "1 of 2")
-	want(t, "token ls as a client", on("ann", "token", "ls"), 1, "needs the role admin")
+	want(t, "token ls as a client", on("laptop", "token", "ls"), 1, "needs the role admin")
 	want(t, "token rm", on("a", "token", "rm", created.out), 0, "is removed")
 	want(t, "login with a removed token", on("bob", "login", created.out), 1, "it was removed")
 
@@ -61,14 +61,14 @@ func TestTokenAndCertCommands(t *testing.T) {
 	client := certs[2].Name
 	want(t, "rotate-ca", on("a", "cert", "rotate-ca"), 0, "still trust the old CA: "+client)
 	want(t, "cert ls", on("a", "cert", "ls"), 0, "trusts an old CA")
-	want(t, "cert renew", on("ann", "cert", "renew"), 0, "valid until")
+	want(t, "cert renew", on("laptop", "cert", "renew"), 0, "valid until")
 	if listed := on("a", "cert", "ls"); strings.Contains(listed.out, "old CA") {
 		t.Errorf("after the renewal: %+v", listed)
 	}
 	want(t, "revoking the only admin", on("a", "cert", "revoke", "admin@a"), 1, "dfs node remove a")
 	want(t, "cert revoke", on("a", "cert", "revoke", client), 0, "is revoked")
 	harness.Eventually(t, time.Minute, "the client is refused", func() bool {
-		r := on("ann", "cert", "renew")
+		r := on("laptop", "cert", "renew")
 		return r.code == 1 && strings.Contains(r.errors, "is revoked")
 	})
 }
