@@ -95,6 +95,7 @@ func (c *checkpointer) Checkpoint(ctx context.Context) error {
 	if err := p.Wait(ctx, func() bool { return !c.applier.Copying() }); err != nil {
 		return errors.New(errors.KindUnavailable, "no checkpoint is made during a copy from another replica: %w", err)
 	}
+	time.Sleep(time.Until(c.at.Add(time.Millisecond))) // raft names a snapshot by its index and the millisecond
 	c.stores.ManifestUnreadable.Store(false)
 	trailing := max(1, c.stores.Entries.TrailingFor(c.limits.TrailingBytes)) // the removal of all entries is put off for nobody: see HoldDeletes
 	if err := c.elections.Reload(r, func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
