@@ -196,20 +196,8 @@ func (r *reign) prover() {
 			return
 		case <-r.wakeProver:
 		}
-		r.s.mu.Lock()
-		urgent := false
-		for _, k := range r.pending {
-			urgent = urgent || k.urgent
-		}
-		r.s.mu.Unlock()
-		if wait := r.s.o.ProveEvery - time.Since(last); !urgent && wait > 0 {
-			t := time.NewTimer(wait)
-			select {
-			case <-r.ctx.Done():
-				t.Stop()
-				return
-			case <-t.C:
-			}
+		if !r.awaitProofTime(last.Add(r.s.o.ProveEvery)) {
+			return
 		}
 		r.s.mu.Lock()
 		batch := r.pending
@@ -230,6 +218,33 @@ func (r *reign) prover() {
 		}
 		r.renew(batch)
 	}
+}
+
+// awaitProofTime waits until due, or until an urgent keep-alive is pending. It returns false if the reign ends first.
+func (r *reign) awaitProofTime(due time.Time) bool {
+	t := time.NewTimer(time.Until(due))
+	defer t.Stop()
+	for !r.hasUrgent() {
+		select {
+		case <-r.ctx.Done():
+			return false
+		case <-t.C:
+			return true
+		case <-r.wakeProver:
+		}
+	}
+	return true
+}
+
+func (r *reign) hasUrgent() bool {
+	r.s.mu.Lock()
+	defer r.s.mu.Unlock()
+	for _, k := range r.pending {
+		if k.urgent {
+			return true
+		}
+	}
+	return false
 }
 
 // unproven reports whether a proof is due that no keep-alive waits for, the last one having begun at last: clients that wait to attach send
