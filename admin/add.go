@@ -79,14 +79,19 @@ func (c *Client) admit(ctx context.Context, s *Status, id, addr string, progress
 			return node, err
 		}
 		if time.Now().After(deadline) {
-			return node, errors.New(errors.KindUnavailable, "node %s does not answer at %s: start it first, with dfs server --id %s --join %s (%w)",
-				id, addr, id, c.seedList(), err)
+			return node, errors.New(errors.KindUnavailable, "node %s does not answer at %s: start it first, with %s (%w)",
+				id, addr, c.joinCommand(id), err)
 		}
 		report(progress, Event{Step: StepWaiting, Node: id, Address: addr, Err: err})
 		if retry.Sleep(ctx, pollInterval) != nil {
 			return node, errors.New(errors.KindInterrupted, "interrupted while waiting for node %s", id)
 		}
 	}
+}
+
+// joinCommand tells an operator how to start a new node. The client does not know whether its dialer uses TLS.
+func (c *Client) joinCommand(id string) string {
+	return fmt.Sprintf("dfs join, or in a plain cluster with dfs server --id %s --join %s", id, c.seedList())
 }
 
 // joinerAt returns the status of node id at addr. KindExist: another node is there. KindForeign: the node belongs to
@@ -99,7 +104,7 @@ func (c *Client) joinerAt(ctx context.Context, id, addr string) (*raftstore.Stat
 		return nil, err
 	}
 	info, err := cluster.Ask(ctx, conn)
-	start := fmt.Sprintf("start node %s there on an empty data directory, with dfs server --id %s --join %s", id, id, c.seedList())
+	start := fmt.Sprintf("start node %s there on an empty data directory, with %s", id, c.joinCommand(id))
 	switch {
 	case err != nil:
 		return nil, err
