@@ -149,9 +149,16 @@ func (f *farm) spawn(log, path string, args ...string) (*exec.Cmd, error) {
 		return nil, err
 	}
 	defer out.Close()
+	if f.c.profiles != "" {
+		addr, err := f.debugAddr()
+		if err != nil {
+			return nil, err
+		}
+		args = append(args, debugFlag, addr)
+	}
 	cmd := exec.Command(path, args...)
 	cmd.Stdout, cmd.Stderr = out, out
-	return cmd, cmd.Start()
+	return cmd, startChild(cmd)
 }
 
 // mount adds a mount in a namespace of its own and waits for it; more are flags of dfs mount.

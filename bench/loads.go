@@ -4,18 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 )
 
 // Bounds, as docs/performance.md states them.
 const (
-	untarFactorMax   = 2.0
-	syncFactorMax    = 2.0
-	bulkShareMin     = 0.5
 	idleBytesMax     = 150 << 20
 	idleCPUMax       = 0.04
 	mountExtraMax    = 100 << 20
@@ -23,80 +18,12 @@ const (
 	mountCacheBytes  = 256 << 20
 	idleWatch        = 20 * time.Second
 	syncWrites       = 1500
-	bulkBytes        = 1 << 30
 	memoryBytes      = 4 << 30
 	mebi             = 1 << 20
 	restartLogMiB    = 1024
 	restartFileBytes = 4096
 	warmBytes        = 512 << 20 // what bench/bareraft writes before it measures, too
 )
-
-// sourceTar makes a tar of the Go source tree once; it is read from the page cache.
-func sourceTar(c config) (string, error) {
-	path := filepath.Join(c.dir, "src.tar")
-	if _, err := os.Stat(path); err == nil {
-		return path, nil
-	}
-	root, err := exec.Command("go", "env", "GOROOT").Output()
-	if err != nil {
-		return "", err
-	}
-	out, err := exec.Command("tar", "-C", strings.TrimSpace(string(root)), "-cf", path, "src").CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("tar: %w\n%s", err, out)
-	}
-	return path, nil
-}
-
-// untar unpacks the tar in a new directory of mnt and fsyncs the root; then it removes it, untimed.
-func untar(tar, mnt string) (time.Duration, error) {
-	dir := filepath.Join(mnt, "untar")
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		return 0, err
-	}
-	start := time.Now()
-	if out, err := exec.Command("tar", "-C", dir, "-xf", tar).CombinedOutput(); err != nil {
-		return 0, fmt.Errorf("tar: %w\n%s", err, out)
-	}
-	if err := fsync(mnt); err != nil {
-		return 0, err
-	}
-	took := time.Since(start)
-	return took, os.RemoveAll(dir)
-}
-
-func benchUntar(c config) (r []result, err error) {
-	tar, err := sourceTar(c)
-	if err != nil {
-		return nil, err
-	}
-	d, err := startDev(c, "untar")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = first(err, d.stop()) }()
-	var ours, theirs []time.Duration
-	err = withLoopback(c.dir, func(mnt string) error {
-		for range c.rounds {
-			took, err := untar(tar, d.mnt)
-			if err != nil {
-				return err
-			}
-			ours = append(ours, took)
-			if took, err = untar(tar, mnt); err != nil {
-				return err
-			}
-			theirs = append(theirs, took)
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	factor := float64(median(ours)) / float64(median(theirs))
-	return []result{{"unpack the Go source tree", fmt.Sprintf("%.2f x (%s)", factor, timesText(ours)),
-		"go-fuse loopback mount of a local directory: " + timesText(theirs), fmt.Sprintf("at most %.0f x", untarFactorMax), factor <= untarFactorMax}}, nil
-}
 
 // syncedWrites is the median of some 4 KiB writes to the file at path, each with its fdatasync.
 func syncedWrites(path string) (time.Duration, error) {
@@ -118,32 +45,6 @@ func syncedWrites(path string) (time.Duration, error) {
 		times = append(times, time.Since(start))
 	}
 	return median(times), nil
-}
-
-func benchSync(c config) (r []result, err error) {
-	b, err := bare(c)
-	if err != nil {
-		return nil, err
-	}
-	d, err := startDev(c, "sync")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = first(err, d.stop()) }()
-	if err := warm(d.mnt); err != nil {
-		return nil, err
-	}
-	var millis []float64
-	for range c.rounds {
-		took, err := syncedWrites(filepath.Join(d.mnt, "file"))
-		if err != nil {
-			return nil, err
-		}
-		millis = append(millis, float64(took)/1e6)
-	}
-	factor := median(millis) / b.oneMillis
-	return []result{{"4 KiB write + fdatasync, median", fmt.Sprintf("%.2f ms = %.2f x (%.2f)", median(millis), factor, millis),
-		fmt.Sprintf("bare raft on the same log, the median of as many rounds: %.2f ms", b.oneMillis), fmt.Sprintf("at most %.0f x", syncFactorMax), factor <= syncFactorMax}}, nil
 }
 
 // warm writes and removes what the yardstick writes before it measures: the log has segments to use again then.
@@ -183,36 +84,6 @@ func writeFile(mnt, name string, n int64) (time.Duration, error) {
 		return 0, err
 	}
 	return time.Since(start), nil
-}
-
-func benchBulk(c config) (r []result, err error) {
-	b, err := bare(c)
-	if err != nil {
-		return nil, err
-	}
-	d, err := startDev(c, "bulk")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = first(err, d.stop()) }()
-	if err := warm(d.mnt); err != nil {
-		return nil, err
-	}
-	var rates []float64
-	for i := range c.rounds {
-		name := fmt.Sprintf("big%d", i)
-		took, err := writeFile(d.mnt, name, bulkBytes)
-		if err != nil {
-			return nil, err
-		}
-		rates = append(rates, float64(bulkBytes)/1e6/took.Seconds())
-		if err := removeSynced(d.mnt, name); err != nil {
-			return nil, err
-		}
-	}
-	share := median(rates) / b.bulkMBPerSecond
-	return []result{{"write 1 GiB in order + fsync", fmt.Sprintf("%.0f MB/s = %.2f (%.0f)", median(rates), share, rates),
-		fmt.Sprintf("bare raft, 512 KiB entries: %.0f MB/s", b.bulkMBPerSecond), fmt.Sprintf("at least %.1f", bulkShareMin), share >= bulkShareMin}}, nil
 }
 
 func benchIdle(c config) (r []result, err error) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -19,49 +20,81 @@ func serveLoopback(from, to string) error {
 	if err != nil {
 		return err
 	}
+	end := make(chan os.Signal, 1)
+	signal.Notify(end, syscall.SIGTERM)
 	second := time.Second
 	server, err := gofs.Mount(to, root, &gofs.Options{AttrTimeout: &second, EntryTimeout: &second,
 		MountOptions: gofuse.MountOptions{DirectMountStrict: true, MaxWrite: 1 << 20, MaxBackground: 1024, FsName: "loopback"}})
 	if err != nil {
 		return err
 	}
-	end := make(chan os.Signal, 1)
-	signal.Notify(end, syscall.SIGTERM)
 	<-end
 	return server.Unmount()
 }
 
-// withLoopback runs f on a loopback mount of a new directory below base.
-func withLoopback(base string, f func(mnt string) error) error {
-	from, to := filepath.Join(base, "loopback-data"), filepath.Join(base, "loopback-mnt")
-	for _, d := range []string{from, to} {
-		if err := os.MkdirAll(d, 0o755); err != nil {
-			return err
-		}
+// loopbackSystem is a loopback mount of a local directory, served by a child of this program.
+type loopbackSystem struct {
+	data, mountPoint string
+	server           *exec.Cmd
+}
+
+func (s *loopbackSystem) start(dir string) error {
+	s.data, s.mountPoint = filepath.Join(dir, "loopback-data"), filepath.Join(dir, "loopback-mnt")
+	return first(os.MkdirAll(s.data, 0o755), os.MkdirAll(s.mountPoint, 0o755))
+}
+
+func (s *loopbackSystem) mount(int) (string, error) {
+	var local, now syscall.Stat_t
+	if err := syscall.Stat(s.data, &local); err != nil {
+		return "", err
 	}
-	defer func() { _ = os.RemoveAll(from) }()
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	cmd := exec.Command(self, "-loopback", from+":"+to)
+	cmd := exec.Command("/proc/self/exe", "-loopback", s.data+":"+s.mountPoint)
 	cmd.Stderr = os.Stderr
-	if err := cmd.Start(); err != nil {
-		return err
+	if err := startChild(cmd); err != nil {
+		return "", err
 	}
-	defer func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		_ = cmd.Wait()
-	}()
-	var before, now syscall.Stat_t
-	if err := syscall.Stat(filepath.Dir(to), &before); err != nil {
-		return err
-	}
-	for range 500 {
-		if err := syscall.Stat(to, &now); err == nil && now.Dev != before.Dev {
-			break
+	s.server = cmd
+	for range 1000 {
+		if err := syscall.Stat(s.mountPoint, &now); err == nil && now.Dev != local.Dev {
+			return s.mountPoint, nil
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
-	return f(to)
+	return "", fmt.Errorf("no loopback mount appeared at %s", s.mountPoint)
+}
+
+func (s *loopbackSystem) unmount(int) error {
+	if s.server == nil {
+		return nil
+	}
+	_ = s.server.Process.Signal(syscall.SIGTERM)
+	err := s.server.Wait()
+	if s.server = nil; err != nil {
+		_ = syscall.Unmount(s.mountPoint, syscall.MNT_DETACH)
+		return fmt.Errorf("the loopback server: %w", err)
+	}
+	return nil
+}
+
+func (s *loopbackSystem) processes() []process {
+	if s.server == nil {
+		return nil
+	}
+	return []process{{name: "mount", pid: s.server.Process.Pid}}
+}
+
+func (s *loopbackSystem) stop() error { return first(s.unmount(0), os.RemoveAll(s.data)) }
+
+// withLoopback runs f on a loopback mount of a new directory below base.
+func withLoopback(base string, f func(mnt string) error) (err error) {
+	var s loopbackSystem
+	defer func() { err = first(err, s.stop()) }()
+	if err := s.start(base); err != nil {
+		return err
+	}
+	mnt, err := s.mount(0)
+	if err != nil {
+		return err
+	}
+	return f(mnt)
 }

@@ -1,24 +1,28 @@
-// Command bench measures dfs on this machine and prints each figure beside a yardstick measured in the
-// same run, and the bound that docs/performance.md sets for it. It starts clusters of its own with
-// `dfs dev` in temporary directories, and ends and removes them.
+// Command bench measures dfs on this machine. It prints each figure beside a baseline from the same run, and the
+// target that docs/performance.md sets for it. It starts its own clusters in a temporary directory and removes them.
 //
-//	go -C bench run .            everything (about ten minutes)
-//	go -C bench run . -run sync  one of: untar, sync, bulk, idle, memory, restart, tls, snapshots, backup, console,
-//	                             and of several mounts: beside, cached, walk, pingpong, append
+//	go -C bench run .                                       everything
+//	go -C bench run . -run stat -systems dfs,L -shrink 4    one row, quickly
+//	go -C bench run . -help                                 the rows, the systems and the flags
+//
+// There are two kinds of measurement. The rows of internal/workload and rows.go run on several systems in turn, and
+// their figures can be saved as JSON. The others, listed in scenarios, each build the dfs cluster that they need.
 //
 // Every measurement through a mount ends with an fsync of the mount's root, because sync(2) does not reach a
 // FUSE server.
 package main
 
 import (
-	"encoding/json"
+	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -26,7 +30,15 @@ type config struct {
 	dfs, dir string
 	rounds   int
 	only     string
-	shrink   int64 // divides the sizes of the snapshots and backup measurements
+	shrink   int64 // divides the sizes of the rows, and of the snapshots and backup measurements
+
+	systems  string
+	before   string // the binary of the system "before"
+	tree     string
+	seconds  float64
+	warmMiB  int64
+	json     string
+	profiles string
 }
 
 // result is one line of the report.
@@ -38,20 +50,43 @@ type result struct {
 	met     bool
 }
 
+// scenario is a measurement that builds its own cluster.
+type scenario struct {
+	name string
+	run  func(config) ([]result, error)
+}
+
+var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"restart", benchRestart},
+	{"beside", benchBeside}, {"cached", benchCached}, {"walk", benchWalk}, {"pingpong", benchPingPong}, {"append", benchAppend},
+	{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}, {"console", benchConsole}}
+
 func main() {
 	var c config
 	flag.StringVar(&c.dfs, "dfs", "../bin/dfs", "the dfs binary")
 	flag.StringVar(&c.dir, "dir", "", "directory for the clusters' data (default: the system's temporary one)")
-	flag.StringVar(&c.only, "run", "", "only these measurements, joined by commas")
+	flag.StringVar(&c.only, "run", "", "only these measurements or sets, joined by commas:\n"+describeSets())
 	flag.IntVar(&c.rounds, "rounds", 3, "rounds of each measurement; the median counts")
-	flag.Int64Var(&c.shrink, "shrink", 1, "divide the sizes of snapshots and backup by this, from 1 to 100, for a quick trial")
+	flag.Int64Var(&c.shrink, "shrink", 1, "divide the sizes of the rows, snapshots and backup by this, from 1 to 100, for a quick trial")
+	flag.StringVar(&c.systems, "systems", "dfs,tls,L,E,raft", "the systems that the rows run on: dfs, tls (dfs with TLS), before (see -before),\n"+
+		"L (a go-fuse loopback mount), E (a local directory), raft (bare Raft)")
+	flag.StringVar(&c.before, "before", "", "another dfs binary, measured as the system \"before\"")
+	flag.StringVar(&c.tree, "tree", "", "the source tree to unpack (default: Go's)")
+	flag.Float64Var(&c.seconds, "seconds", 2, "the length of the rows that are bounded by time")
+	flag.Int64Var(&c.warmMiB, "warm", -1, "MiB that each system writes before the rows write, sync and sync16 (-1: 512 divided by -shrink)")
+	flag.StringVar(&c.json, "json", "", "add the rows' figures to this file as they are measured")
+	flag.StringVar(&c.profiles, "profiles", "", "save CPU profiles of the rows' timed parts in this directory, as ROW-SYSTEM-PROCESS.pprof")
 	loopback := flag.String("loopback", "", "internal: serve a loopback mount of the directory FROM at TO (FROM:TO)")
 	flag.Parse()
 	if *loopback != "" {
 		from, to, _ := strings.Cut(*loopback, ":")
 		exit(serveLoopback(from, to))
 	}
-	exit(run(c))
+	if flag.NArg() > 0 {
+		exit(fmt.Errorf("unexpected argument %q; choose measurements with -run", flag.Arg(0)))
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	defer stop()
+	exit(run(ctx, c))
 }
 
 func exit(err error) {
@@ -62,95 +97,89 @@ func exit(err error) {
 	os.Exit(0)
 }
 
-func run(c config) error {
-	if c.shrink < 1 || c.shrink > 100 {
+// complete checks the flags, fills in the defaults that depend on others, and makes the paths absolute.
+func (c *config) complete() (err error) {
+	switch {
+	case c.shrink < 1 || c.shrink > 100:
 		return fmt.Errorf("-shrink is %d; give a number from 1 to 100", c.shrink)
+	case c.rounds < 1:
+		return fmt.Errorf("-rounds is %d; give at least 1", c.rounds)
+	case !(c.seconds > 0 && c.seconds <= 600):
+		return fmt.Errorf("-seconds is %v; give more than 0 and at most 600", c.seconds)
 	}
-	path, err := filepath.Abs(c.dfs)
-	if err != nil {
-		return err
+	if c.warmMiB < 0 {
+		c.warmMiB = warmBytes / mebi / c.shrink
 	}
-	c.dfs = path
+	for _, path := range []*string{&c.dfs, &c.before, &c.dir} {
+		if *path != "" {
+			if *path, err = filepath.Abs(*path); err != nil {
+				return err
+			}
+		}
+	}
 	if _, err := os.Stat(c.dfs); err != nil {
 		return fmt.Errorf("%w (build it first: make build)", err)
+	}
+	if c.profiles != "" {
+		return os.MkdirAll(c.profiles, 0o755)
+	}
+	return nil
+}
+
+func run(ctx context.Context, c config) error {
+	selected, err := selection(c.only)
+	if err = first(err, c.complete()); err != nil {
+		return err
 	}
 	c.dir, err = os.MkdirTemp(c.dir, "dfs-bench-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(c.dir) }()
-	all := []struct {
-		name string
-		run  func(config) ([]result, error)
-	}{{"untar", benchUntar}, {"sync", benchSync}, {"bulk", benchBulk}, {"idle", benchIdle}, {"memory", benchMemory}, {"restart", benchRestart},
-		{"beside", benchBeside}, {"cached", benchCached}, {"walk", benchWalk}, {"pingpong", benchPingPong}, {"append", benchAppend},
-		{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}, {"console", benchConsole}}
 	speed, err := machine()
 	if err != nil {
 		return err
 	}
-	var lines []result
-	for _, b := range all {
-		if c.only != "" && !slices.Contains(strings.Split(c.only, ","), b.name) {
+	fmt.Printf("This machine: %s.\n\n", speed)
+	rowsErr := runRows(ctx, c, speed, selected)
+	err = errors.Join(rowsErr, runScenarios(ctx, c, selected))
+	if ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
+	return err
+}
+
+// runScenarios prints each result as soon as it is known. An interrupt takes effect when the current scenario ends.
+func runScenarios(ctx context.Context, c config, selected map[string]bool) error {
+	var failures []error
+	lines, missed := 0, 0
+	for _, s := range scenarios {
+		if !selected[s.name] || ctx.Err() != nil {
 			continue
 		}
 		start := time.Now()
-		r, err := b.run(c)
+		results, err := s.run(c)
 		if err != nil {
-			return fmt.Errorf("%s: %w", b.name, err)
+			failures = append(failures, fmt.Errorf("%s: %w", s.name, err))
+			continue
 		}
-		fmt.Fprintf(os.Stderr, "%s measured in %s\n", b.name, time.Since(start).Round(time.Second))
-		lines = append(lines, r...)
-	}
-	fmt.Printf("This machine: %s.\n\n", speed)
-	fmt.Printf("| measurement | dfs | yardstick | bound | met |\n| --- | --- | --- | --- | --- |\n")
-	missed := 0
-	for _, l := range lines {
-		met := "yes"
-		if !l.met {
-			met = "NO"
-			missed++
+		fmt.Fprintf(os.Stderr, "%s measured in %s\n", s.name, time.Since(start).Round(time.Second))
+		for _, l := range results {
+			if lines++; lines == 1 {
+				fmt.Printf("| measurement | dfs | yardstick | bound | met |\n| --- | --- | --- | --- | --- |\n")
+			}
+			met := "yes"
+			if !l.met {
+				met = "NO"
+				missed++
+			}
+			fmt.Printf("| %s | %s | %s | %s | %s |\n", l.name, l.value, l.against, l.bound, met)
 		}
-		fmt.Printf("| %s | %s | %s | %s | %s |\n", l.name, l.value, l.against, l.bound, met)
 	}
 	if missed > 0 {
-		return fmt.Errorf("%d of %d bounds missed", missed, len(lines))
+		failures = append(failures, fmt.Errorf("%d of %d bounds missed", missed, lines))
 	}
-	return nil
-}
-
-// bareFigures is what bench/bareraft makes on the same log store: medians of as many rounds as dfs has, after as many bytes to warm up (warm).
-type bareFigures struct{ oneMillis, bulkMBPerSecond float64 }
-
-// bare runs the three-process hashicorp/raft yardstick.
-func bare(c config) (f bareFigures, err error) {
-	out, err := exec.Command("go", "run", "dfs/bench/bareraft", "-json", "-seconds", "2", "-rounds", fmt.Sprint(c.rounds), "-dir", c.dir).Output()
-	if err != nil {
-		return f, fmt.Errorf("bench/bareraft: %w", err)
-	}
-	var report struct {
-		Rounds []struct {
-			Load     string  `json:"load"`
-			MedianMS float64 `json:"median_ms"`
-			MBPerS   float64 `json:"mb_per_s"`
-		} `json:"rounds"`
-	}
-	if err := json.Unmarshal(out, &report); err != nil {
-		return f, err
-	}
-	var one, bulk []float64
-	for _, r := range report.Rounds {
-		switch r.Load {
-		case "one":
-			one = append(one, r.MedianMS)
-		case "bulk":
-			bulk = append(bulk, r.MBPerS)
-		}
-	}
-	if len(one) == 0 || len(bulk) == 0 {
-		return f, fmt.Errorf("bench/bareraft printed no rounds: %s", out)
-	}
-	return bareFigures{oneMillis: median(one), bulkMBPerSecond: median(bulk)}, nil
+	return errors.Join(failures...)
 }
 
 func median[T float64 | time.Duration](list []T) T {

@@ -29,6 +29,7 @@ type config struct {
 	rounds  int
 	warmMiB int
 	json    bool
+	serve   bool
 }
 
 func main() {
@@ -42,6 +43,7 @@ func main() {
 	flag.IntVar(&c.rounds, "rounds", 3, "rounds of each load; the best counts")
 	flag.IntVar(&c.warmMiB, "warm", 512, "MiB written before measuring")
 	flag.BoolVar(&c.json, "json", false, "print JSON")
+	flag.BoolVar(&c.serve, "serve", false, "run the loads that standard input requests, one JSON object a line (for bench)")
 	flag.Parse()
 	if flag.NArg() > 0 || c.seconds <= 0 || c.seconds > 600 || c.rounds < 1 || c.rounds > 100 || c.warmMiB < 0 {
 		fmt.Fprintln(os.Stderr, "bareraft: bad arguments; see --help")
@@ -102,6 +104,9 @@ func run(c config) error {
 		if _, err := g.load(request{Load: "bulk", Seconds: 30, BytesMax: int64(c.warmMiB) << 20}); err != nil {
 			return err
 		}
+	}
+	if c.serve {
+		return serve(g, os.Stdin, os.Stdout)
 	}
 	for range c.rounds {
 		for _, name := range []string{"one", "sixteen", "bulk"} {

@@ -1,0 +1,166 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"dfs/internal/workload"
+)
+
+// The sets of rows that -run accepts.
+const (
+	setSpeed     = "speed"     // rows that run on any directory
+	setSharing   = "sharing"   // rows that need two mounts
+	setTools     = "tools"     // rows that only dfs has
+	setScale     = "scale"     // rows of dfs with many files; they take minutes and run once
+	setScenarios = "scenarios" // not rows; see scenario
+)
+
+// rowSpec is what the benchmark adds to a workload.
+type rowSpec struct {
+	name, set string
+	target    target
+	title     string // replaces the workload's title, to name the sizes
+}
+
+var rowSpecs = []rowSpec{
+	{"write", setSpeed, target{systemRaft, 0.85}, "write 1 GiB in order + fsync"},
+	{"read", setSpeed, target{systemLoopback, 0.6}, "read 1 GiB in order"},
+	{"randread", setSpeed, target{systemLoopback, 0.5}, ""},
+	{"randrw", setSpeed, target{systemLoopback, 1}, "random 4 KiB I/O, 90% reads, in a 512 MiB file"},
+	{"sync", setSpeed, target{systemRaft, 0.8}, ""},
+	{"sync16", setSpeed, target{systemLocal, 0.4}, ""},
+	{"sqlite", setSpeed, target{systemLoopback, 1}, ""},
+	{"create", setSpeed, target{systemLoopback, 1.5}, "create 5,000 files of 4 KiB in 50 directories"},
+	{"stat", setSpeed, target{systemLoopback, 1}, "stat them"},
+	{"list", setSpeed, target{systemLoopback, 1}, ""},
+	{"readsmall", setSpeed, target{systemLoopback, 1}, ""},
+	{"readwarm", setSpeed, target{systemLoopback, 3}, ""},
+	{"rename", setSpeed, target{systemLoopback, 1}, ""},
+	{"create8", setSpeed, target{systemLoopback, 1}, "create them with 8 threads"},
+	{"createsync", setSpeed, target{systemLoopback, 1}, "create files, each with fsync"},
+	{"unpack", setSpeed, target{systemLoopback, 1.5}, "unpack the Go source tree"},
+	{"grep", setSpeed, target{systemLoopback, 1}, ""},
+	{"gitadd", setSpeed, target{systemLoopback, 1.25}, ""},
+	{"gitstatus", setSpeed, target{systemLoopback, 2}, ""},
+	{"rm", setSpeed, target{systemLoopback, 1.5}, ""},
+	{"readcpu", setTools, target{systemBefore, 3}, ""},
+	{"cp", setTools, target{Value: 1.5}, ""},
+	{"follow", setSharing, target{Value: 10}, ""},
+	{"uploadls", setSharing, target{Value: 0.3}, ""},
+	{"findmem", setScale, target{Value: 100}, ""},
+	{"findscale", setScale, target{Value: 1.3}, ""},
+	{"rmscale", setScale, target{Value: 1.3}, ""},
+}
+
+// specOf returns the zero rowSpec for a step that only prepares rows.
+func specOf(name string) rowSpec {
+	if i := slices.IndexFunc(rowSpecs, func(s rowSpec) bool { return s.name == name }); i >= 0 {
+		return rowSpecs[i]
+	}
+	return rowSpec{}
+}
+
+func describeRow(row workload.Row) rowResult {
+	spec := specOf(row.Name)
+	title := cmp.Or(spec.title, row.Title)
+	if row.Cold && spec.set == setSpeed {
+		title += ", cold"
+	}
+	return rowResult{Name: row.Name, Title: title, Unit: string(row.Unit), LowerIsBetter: row.Unit.LowerIsBetter(), Target: spec.target}
+}
+
+func rowRunsOn(row, system string) bool {
+	switch specOf(row).set {
+	case setSharing:
+		return system != systemLoopback && system != systemLocal
+	case setTools:
+		return system == systemDFS || system == systemTLS || system == systemBefore
+	case setScale:
+		return system == systemDFS || system == systemBefore
+	}
+	return true
+}
+
+func singleRound(plan workload.Group) bool { return specOf(plan[len(plan)-1].Name).set == setScale }
+
+// groups returns all rows, bound to the file system m.
+func (m *mounted) groups() []workload.Group {
+	groups := workload.Groups(m.tree)
+	// readcpu reports the costs of read, so it follows that row directly.
+	read := slices.IndexFunc(groups[0], func(row workload.Row) bool { return row.Name == "read" })
+	groups[0] = slices.Insert(groups[0], read+1, m.readCPURow())
+	return slices.Concat(groups, []workload.Group{m.copyRows()}, workload.SharingGroups(m.withSecondMount), []workload.Group{m.scaleRows()})
+}
+
+// setMembers returns the names in a set, or nil if there is no such set.
+func setMembers(set string) (names []string) {
+	for _, spec := range rowSpecs {
+		if spec.set == set {
+			names = append(names, spec.name)
+		}
+	}
+	if set == setScenarios {
+		for _, s := range scenarios {
+			names = append(names, s.name)
+		}
+	}
+	return names
+}
+
+var allSets = []string{setSpeed, setSharing, setTools, setScale, setScenarios}
+
+func describeSets() string {
+	var lines []string
+	for _, set := range allSets {
+		lines = append(lines, set+": "+strings.Join(setMembers(set), " "))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// selection returns the names of the measurements that -run selects.
+func selection(list string) (map[string]bool, error) {
+	meanings := map[string][]string{"untar": {"unpack"}, "bulk": {"write"}}
+	for _, set := range allSets {
+		meanings[set] = setMembers(set)
+		for _, name := range meanings[set] {
+			meanings[name] = []string{name}
+		}
+	}
+	selected := map[string]bool{}
+	for word := range strings.SplitSeq(cmp.Or(list, strings.Join(allSets, ",")), ",") {
+		if meanings[word] == nil {
+			return nil, fmt.Errorf("-run: there is no measurement %q; choose from\n%s", word, describeSets())
+		}
+		for _, name := range meanings[word] {
+			selected[name] = true
+		}
+	}
+	return selected, nil
+}
+
+func (c config) sizes() workload.Sizes {
+	return workload.Sizes{
+		LargeBytes: gibi / c.shrink &^ (2*mebi - 1),
+		Files:      5000 / int(c.shrink),
+		Duration:   time.Duration(c.seconds * float64(time.Second)),
+	}
+}
+
+func (c config) packTree() (*workload.Tree, error) {
+	dir := c.tree
+	if dir == "" {
+		root, err := exec.Command("go", "env", "GOROOT").Output()
+		if err != nil {
+			return nil, fmt.Errorf("finding the Go source tree (or name a tree with -tree): %w", err)
+		}
+		dir = filepath.Join(strings.TrimSpace(string(root)), "src")
+	}
+	return workload.PackTree(os.DirFS(dir), int(c.shrink))
+}

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+)
+
+// system is a file system that the workloads run on.
+type system interface {
+	// start starts the servers, with their data below the empty directory dir.
+	start(dir string) error
+	// mount starts a new client for mount n, which is 0 or 1. The directory of a mount is always the same.
+	mount(n int) (dir string, err error)
+	// unmount ends the client of mount n.
+	unmount(n int) error
+	// processes lists the running servers and clients.
+	processes() []process
+	// stop ends all clients and servers. It is also called after a failed start.
+	stop() error
+}
+
+// process is a server or a client of a system. The client of mount 0 has the name "mount".
+type process struct {
+	name      string
+	pid       int
+	debugAddr string // where it serves net/http/pprof, if it does
+}
+
+// The names of the systems.
+const (
+	systemDFS      = "dfs"
+	systemTLS      = "tls"
+	systemBefore   = "before"
+	systemLoopback = "L"
+	systemLocal    = "E"
+	systemRaft     = "raft" // no file system; see bareRaft
+)
+
+func newSystem(c config, name string) (system, error) {
+	switch name {
+	case systemDFS:
+		return &dfsSystem{c: c}, nil
+	case systemTLS:
+		return &dfsSystem{c: c, tls: true}, nil
+	case systemBefore:
+		if c.dfs = c.before; c.dfs == "" {
+			return nil, fmt.Errorf("name its dfs binary with -before")
+		}
+		return &dfsSystem{c: c}, nil
+	case systemLoopback:
+		return &loopbackSystem{}, nil
+	case systemLocal:
+		return &localSystem{}, nil
+	}
+	return nil, fmt.Errorf("there is no such system; see -help")
+}
+
+// startChild starts a process in a group of its own. Ctrl-C then reaches only the benchmark, which ends its children
+// in order. The child gets SIGTERM if the benchmark is killed.
+func startChild(cmd *exec.Cmd) error {
+	if cmd.SysProcAttr == nil {
+		cmd.SysProcAttr = &syscall.SysProcAttr{}
+	}
+	cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Pdeathsig = true, syscall.SIGTERM
+	return cmd.Start()
+}
+
+// dropKernelCaches empties the page cache and the caches of names and inodes, for the whole machine.
+func dropKernelCaches() error {
+	syscall.Sync()
+	return os.WriteFile("/proc/sys/vm/drop_caches", []byte("3"), 0)
+}
+
+// localSystem is a directory on the disk that holds the other systems' data.
+type localSystem struct{ dir string }
+
+func (s *localSystem) start(dir string) error    { s.dir = dir; return nil }
+func (s *localSystem) mount(int) (string, error) { return s.dir, nil }
+func (s *localSystem) unmount(int) error         { return nil }
+func (s *localSystem) processes() []process      { return nil }
+func (s *localSystem) stop() error               { return nil }

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+)
+
+// dfsSystem is a cluster of three nodes on loopback. Nodes and mounts have their default options.
+type dfsSystem struct {
+	c    config
+	tls  bool
+	farm *farm
+}
+
+func (s *dfsSystem) start(dir string) error {
+	s.farm = &farm{c: s.c, dir: dir, host: "127.0.0.1"}
+	if s.tls {
+		return s.farm.startTLSNodes()
+	}
+	return s.farm.startPlainNodes()
+}
+
+// clientConfig returns the value of --config for a mount or a file command.
+func (s *dfsSystem) clientConfig() string {
+	if s.tls {
+		return s.farm.configOf("desk")
+	}
+	return "none"
+}
+
+// clientFlags returns the flags that connect a file command to the cluster.
+func (s *dfsSystem) clientFlags() []string {
+	return []string{"--config", s.clientConfig(), "--cluster", strings.Join(s.farm.addrs, ",")}
+}
+
+func (s *dfsSystem) mount(n int) (string, error) {
+	if n < len(s.farm.mounts) {
+		m := s.farm.mounts[n]
+		return m.dir, s.farm.remount(m, "--config", s.clientConfig())
+	}
+	m, err := s.farm.mount("--config", s.clientConfig())
+	return m.dir, err
+}
+
+func (s *dfsSystem) unmount(n int) error { return s.farm.unmount(s.farm.mounts[n]) }
+
+func (s *dfsSystem) processes() []process {
+	var list []process
+	add := func(name string, cmd *exec.Cmd) {
+		if cmd != nil {
+			list = append(list, process{name: name, pid: cmd.Process.Pid, debugAddr: debugAddrOf(cmd)})
+		}
+	}
+	for i, m := range s.farm.mounts {
+		add([]string{"mount", "mount2"}[i], m.cmd)
+	}
+	for i, node := range s.farm.nodes {
+		add(fmt.Sprint("n", i), node)
+	}
+	return list
+}
+
+func (s *dfsSystem) stop() error { return s.farm.stop() }
