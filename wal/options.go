@@ -72,7 +72,7 @@ type Stats struct {
 	Records        uint64 // sealed
 	RecordBytes    uint64 // of those, encoded
 	SealedFull     uint64 // records sealed because they were full
-	SealedConflict uint64 // ... because a trim or a zeroing met bytes in it
+	SealedConflict uint64 // ... because a trim met blocks that they zero
 	SealedWanted   uint64 // ... because of a Flush or an Admit
 	SealedOld      uint64 // ... because of their age
 	SealedIdle     uint64 // ... because no operation followed within IdleFlush

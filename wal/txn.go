@@ -12,7 +12,7 @@ import (
 // a hundred times is logged once.
 //
 // Invariant: index names, for every byte of a block that some extent in buf
-// holds, the newest extent that does. So a change made in place is never hidden
+// holds and that was not discarded since, the newest extent that does. So a change made in place is never hidden
 // by an older one that is redone later.
 type txn struct {
 	buf     []byte // room for the header, then extents; its capacity is never exceeded
@@ -30,6 +30,8 @@ type txn struct {
 
 	index  map[Addr]int // to blocks
 	blocks [][]piece    // by offset, disjoint; memory is used again by the next transaction
+
+	discarded bool // buf has bytes of blocks that have left the index; see compact
 }
 
 // piece is a run of bytes of one block, [off, end), that stands at buf[pos:].
@@ -64,8 +66,7 @@ func (t *txn) begin(buf []byte, now time.Time) {
 	}
 }
 
-// conflicts reports whether op cannot join: it trims or zeroes a block of
-// which the transaction holds bytes, or trims one that it zeroes, and the order of
+// conflicts reports whether op cannot join: it trims a block that the transaction zeroes, and the order of
 // a record (trims, zeros, ranges) would turn that round. It may err on the side of yes.
 func (t *txn) conflicts(op *Op) bool {
 	for _, s := range op.Trims {
@@ -75,28 +76,7 @@ func (t *txn) conflicts(op *Op) bool {
 			}
 		}
 	}
-	if (len(op.Trims)+len(op.Zeros))*len(t.index) > 1<<14 {
-		return true // finding out would take longer than a record more
-	}
-	return slices.ContainsFunc(op.Trims, t.holdsAny) || slices.ContainsFunc(op.Zeros, t.holdsAny)
-}
-
-// holdsAny reports whether the transaction holds bytes of a block of s.
-func (t *txn) holdsAny(s Span) bool {
-	if s.Count > uint64(len(t.index)) {
-		for a := range t.index {
-			if spanHas(s, a) {
-				return true
-			}
-		}
-		return false
-	}
-	for i := range s.Count {
-		if _, ok := t.index[Addr{s.VDisk, s.Block + i}]; ok {
-			return true
-		}
-	}
-	return false
+	return (len(op.Trims)+len(op.Zeros))*len(t.index) > 1<<14 // searching the index would take longer than a record more
 }
 
 // add takes op in and returns how many of its bytes were absorbed, made in
@@ -105,21 +85,7 @@ func (t *txn) add(op *Op) (absorbed int) {
 	t.ops++
 	t.alloc += op.AllocDelta
 	t.work += op.spanBlocks()
-	if len(op.Trims)+len(op.Zeros) > 0 {
-		t.spans = 0
-		for _, s := range op.Trims {
-			t.trims = addSpan(t.trims, s)
-		}
-		for _, s := range op.Zeros {
-			t.zeros = addSpan(t.zeros, s)
-		}
-		for _, s := range t.trims {
-			t.spans += spanLen(s)
-		}
-		for _, s := range t.zeros {
-			t.spans += spanLen(s)
-		}
-	}
+	t.addSpans(op)
 	for i := range op.Ranges {
 		absorbed += t.put(&op.Ranges[i])
 	}
@@ -244,8 +210,9 @@ func insertPiece(list []piece, p piece) []piece {
 
 // seal takes the record out and leaves the transaction empty.
 func (t *txn) seal(gen Gen) sealed {
+	t.compact()
 	s := sealed{flight: flight{gen: gen, size: t.size(), work: t.work}, buf: t.buf, extents: t.extents, trims: t.trims, zeros: t.zeros, alloc: t.alloc}
-	if len(t.index) > indexKeepMax {
+	if len(t.blocks) > indexKeepMax {
 		*t = txn{} // a map never shrinks, and clearing a huge one takes time
 		return s
 	}

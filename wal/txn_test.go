@@ -10,6 +10,7 @@ import (
 // checkIndex checks the invariant of txn: the pieces of a block are in order and disjoint, and name the newest bytes.
 func checkIndex(t *testing.T, x *txn) {
 	t.Helper()
+	x.compact()
 	s := sealed{buf: slices.Clone(x.buf), extents: x.extents}
 	b, _ := s.finish()
 	newest := disk{}
@@ -76,7 +77,12 @@ func TestTxnRandom(t *testing.T) {
 			if grown := x.size() - was; grown > op.Bytes()-recordHeaderLen {
 				t.Fatalf("run %d: grown by %d, the operation has %d", run, grown, op.Bytes()-recordHeaderLen)
 			}
-			checkIndex(t, &x)
+			if r.IntN(4) == 0 {
+				was = x.size()
+				if checkIndex(t, &x); x.size() > was {
+					t.Fatalf("run %d: compacted from %d to %d bytes", run, was, x.size())
+				}
+			}
 		}
 		redo()
 	}
@@ -161,9 +167,9 @@ func TestTxnConflicts(t *testing.T) {
 		change func(op *Op)
 		want   bool
 	}{
-		{"trim of bytes", func(op *Op) { op.Trim(Span{5, 50, 1}) }, true},
+		{"trim of bytes", func(op *Op) { op.Trim(Span{5, 50, 1}) }, false},
 		{"trim of everything", func(op *Op) { op.Trim(Span{5, 0, 1 << 63}) }, true},
-		{"zero of bytes", func(op *Op) { op.Zero(Span{5, 45, 10}) }, true},
+		{"zero of bytes", func(op *Op) { op.Zero(Span{5, 45, 10}) }, false},
 		{"trim of zeros", func(op *Op) { op.Trim(Span{5, 209, 1}) }, true},
 		{"zero of zeros", func(op *Op) { op.Zero(Span{5, 205, 100}) }, false},
 		{"zero of trimmed", func(op *Op) { op.Zero(Span{5, 105, 1}) }, false},
