@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	stderrors "errors"
 	"math"
+	"math/bits"
 	"runtime/debug"
 	"slices"
 
@@ -289,23 +290,24 @@ func (m *boltMap) close() error { return m.db.Close() }
 
 // delta holds changes of the map that are not committed yet; an entry that
 // does not exist is a removal. Trims ask for the chunks of one vdisk: those with low
-// numbers are probed, those from farChunk on stand in far as well.
+// numbers are bits of near, those from farChunk on stand in far.
 type delta struct {
 	entries map[blockstore.ChunkID]entry
+	near    map[uint64]uint64
 	far     map[uint64][]uint64
 }
 
 const farChunk = 64
 
 func newDelta() *delta {
-	return &delta{entries: map[blockstore.ChunkID]entry{}, far: map[uint64][]uint64{}}
+	return &delta{entries: map[blockstore.ChunkID]entry{}, near: map[uint64]uint64{}, far: map[uint64][]uint64{}}
 }
 
 func (dl *delta) set(id blockstore.ChunkID, e entry) {
-	if id.Chunk >= farChunk {
-		if _, ok := dl.entries[id]; !ok {
-			dl.far[id.VDisk] = append(dl.far[id.VDisk], id.Chunk)
-		}
+	if id.Chunk < farChunk {
+		dl.near[id.VDisk] |= 1 << id.Chunk
+	} else if _, ok := dl.entries[id]; !ok {
+		dl.far[id.VDisk] = append(dl.far[id.VDisk], id.Chunk)
 	}
 	dl.entries[id] = e
 }
@@ -327,8 +329,10 @@ func (dl *delta) collect(lo, hi blockstore.ChunkID, into map[blockstore.ChunkID]
 		}
 		return
 	}
-	for n := lo.Chunk; n <= hi.Chunk && n < farChunk; n++ {
-		add(blockstore.ChunkID{VDisk: lo.VDisk, Chunk: n})
+	for set := dl.near[lo.VDisk]; set != 0; set &= set - 1 {
+		if n := uint64(bits.TrailingZeros64(set)); n >= lo.Chunk && n <= hi.Chunk {
+			add(blockstore.ChunkID{VDisk: lo.VDisk, Chunk: n})
+		}
 	}
 	for _, n := range dl.far[lo.VDisk] {
 		if n >= lo.Chunk && n <= hi.Chunk {
