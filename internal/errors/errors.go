@@ -123,8 +123,7 @@ func Of(k Kind) error { return &Error{Kind: k} }
 // context errors (deadline: KindTimeout, cancel: KindInterrupted) and errnos.
 // KindOf(nil) must not be asked.
 func KindOf(err error) Kind {
-	var e *Error
-	if stderrors.As(err, &e) {
+	if e, ok := stderrors.AsType[*Error](err); ok {
 		return e.Kind
 	}
 	var no syscall.Errno
