@@ -36,6 +36,8 @@ type conn struct {
 	vanished vanished
 	failed   sync.Map // handles through which a write has failed, until the next truncation
 
+	beforeWait func() // see request.beforeWait
+
 	mapsDirect bool // the kernel's (kernel.go)
 
 	mu       sync.Mutex
@@ -97,6 +99,7 @@ func (c *conn) begin(cancel <-chan struct{}, h *gofuse.InHeader, op string) *inf
 	}
 	r := &inflight{task: procfs.Task{PID: h.Pid, UID: h.Uid}, unique: h.Unique, op: op, ino: h.NodeId, since: now, mark: c.cache.Begin()}
 	r.request.Context, r.request.cancel, r.request.pid = backgroundContext, cancel, h.Pid
+	r.beforeWait = c.beforeWait
 	r.anySignal = op == opLockWait || isLog(c.opt.Monitor, h)
 	r.caller = fs.Caller{UID: h.Uid, GID: h.Gid, Task: &r.task, Kernel: true}
 	c.mu.Lock()

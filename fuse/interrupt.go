@@ -15,7 +15,8 @@ type request struct {
 	context.Context // values and no deadline
 	cancel          <-chan struct{}
 	pid             uint32
-	anySignal       bool // a blocking lock request, or a read of the access log
+	anySignal       bool   // a blocking lock request, or a read of the access log
+	beforeWait      func() // called at the first Done, unless nil; it must not block
 
 	mu    sync.Mutex
 	done  chan struct{}         // nil until somebody waits
@@ -33,6 +34,8 @@ func (r *request) Done() <-chan struct{} {
 		r.done = make(chan struct{})
 		if r.err != nil {
 			close(r.done)
+		} else if r.beforeWait != nil {
+			r.beforeWait()
 		}
 	}
 	return r.done

@@ -45,9 +45,6 @@ const pollHackName = ".go-fuse-epoll-hack"
 //
 // go-fuse has such a loop too, but it answers SYNCFS, DESTROY and pollHackName without asking the file system, and it
 // does not cancel waiting requests when the connection is aborted.
-//
-// A worker serves the request that it has read. The last worker to leave read(2) starts another one first, so a request
-// that waits never blocks the connection.
 type requestLoop struct {
 	fd         int
 	protocol   *gofuse.ProtocolServer
@@ -55,17 +52,16 @@ type requestLoop struct {
 	monitor    *activity.Monitor
 	disconnect func() // cancels all requests; called at least once when the connection has ended
 
-	readers    atomic.Int32 // workers that are in read(2), or about to be
-	readersMax int32
-	workers    sync.WaitGroup
-	buffers    bufferPool
-	aborted    atomic.Bool // the connection was ended through fusectl, not by an unmount
+	pool    workerPool
+	buffers bufferPool
+	aborted atomic.Bool // the connection was ended through fusectl, not by an unmount
 }
 
 func newRequestLoop(fd int, c *conn) *requestLoop {
-	readersMax := int32(min(max(runtime.GOMAXPROCS(0), 2), 16)) + 1
-	return &requestLoop{fd: fd, protocol: newProtocolServer(c), log: c.log, monitor: c.opt.Monitor,
-		disconnect: c.disconnect, readersMax: readersMax}
+	l := &requestLoop{fd: fd, protocol: newProtocolServer(c), log: c.log, monitor: c.opt.Monitor, disconnect: c.disconnect}
+	l.pool.work, l.pool.processors = l.work, int32(runtime.GOMAXPROCS(0))
+	c.beforeWait = l.pool.share
+	return l
 }
 
 // handshake answers the first request of a connection, which is INIT, and returns that request.
@@ -80,39 +76,22 @@ func (l *requestLoop) handshake() (*gofuse.InitIn, error) {
 }
 
 // run serves requests until the connection has ended and every handler has returned.
-func (l *requestLoop) run() {
-	l.workers.Go(l.work)
-	l.workers.Wait()
-}
+func (l *requestLoop) run() { l.pool.run() }
 
 func (l *requestLoop) work() {
-	for l.enterRead() {
+	for reading := true; reading; reading = l.pool.enterRead() {
 		request, err := l.read()
-		last := l.readers.Add(-1) == 0
 		if err != nil {
 			l.end(err)
 			return
 		}
-		// The kernel sends FORGET without waiting, so a worker for each one would let their number grow without bound.
-		if op := headerOf(*request).Opcode; last && op != opcodeForget && op != opcodeBatchForget {
-			l.workers.Go(l.work)
-		}
+		l.pool.leaveRead(*request)
 		switch err := l.answer(request); err {
 		case nil, syscall.ENOENT, syscall.ENODEV: // ENOENT: the kernel no longer waits for this reply
 		default:
 			l.log.Warn("fuse: the kernel refused a reply", "error", err)
 		}
 	}
-}
-
-// enterRead counts the caller as a reader, unless there are enough readers.
-func (l *requestLoop) enterRead() bool {
-	for n := l.readers.Load(); n < l.readersMax; n = l.readers.Load() {
-		if l.readers.CompareAndSwap(n, n+1) {
-			return true
-		}
-	}
-	return false
 }
 
 func (l *requestLoop) end(err error) {
@@ -123,6 +102,7 @@ func (l *requestLoop) end(err error) {
 	default:
 		l.log.Error("fuse: cannot read requests any more", "error", err)
 	}
+	l.pool.end()
 	l.disconnect()
 }
 
