@@ -20,7 +20,7 @@ import (
 func operatorCommands() []*cobra.Command {
 	return []*cobra.Command{newStatusCommand(), newNodeCommand(), newFsckCommand(), newScrubCommand(), newCompareCommand(),
 		newUpgradeCommand(), newBackupCommand(), newRestoreCommand(), newSnapshotCommand(), newSessionCommand(), newLockCommand(),
-		newTopCommand(), newDoctorCommand(), newDebugCommand()}
+		newTopCommand(), newDoctorCommand(), newDebugCommand(), newBenchCommand()}
 }
 
 // operator is one run of such a command.

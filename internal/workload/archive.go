@@ -27,6 +27,7 @@ const (
 // Tree is a tar archive of a source tree. It lies in memory, so dropping the kernel's caches does not affect it.
 type Tree struct {
 	archive *os.File
+	flags   []string // for tar
 	files   int
 	matches int // the number of files that contain the needle
 }
@@ -59,6 +60,7 @@ func PackTree(source fs.FS, every int) (*Tree, error) {
 // GenerateTree packs a tree of text files, ten to a directory. Their sizes range from 256 bytes to 32 KiB.
 func GenerateTree(files int) (*Tree, error) {
 	return pack(func(p *packer) error {
+		p.tree.flags = []string{"--no-same-owner"} // a mount may treat root as nobody
 		random := rand.New(rand.NewPCG(4, 4))
 		for i := range files {
 			data := fmt.Appendf(nil, "file %d\n", i)

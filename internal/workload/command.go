@@ -12,6 +12,8 @@ import (
 	"syscall"
 )
 
+var errNotInstalled = errors.New("not installed")
+
 // command prepares a program that runs in the trial's directory. The user's settings for git, tar and grep do not
 // apply: they would change the figures, and GIT_DIR would direct a commit to the user's own repository.
 func (t *Trial) command(name string, args ...string) *exec.Cmd {
@@ -46,7 +48,7 @@ func output(cmd *exec.Cmd) ([]byte, error) {
 func commandError(cmd *exec.Cmd, err error, stderr []byte) error {
 	name := filepath.Base(cmd.Args[0])
 	if errors.Is(err, exec.ErrNotFound) {
-		return fmt.Errorf("%s is not installed", name)
+		return fmt.Errorf("%s is %w", name, errNotInstalled)
 	}
 	if line, _, _ := strings.Cut(strings.TrimSpace(string(stderr)), "\n"); line != "" {
 		return fmt.Errorf("%s: %s", name, strings.TrimPrefix(line, name+": "))

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+
+	"golang.org/x/sys/unix"
 )
 
 func largeFileRows() Group {
@@ -18,7 +20,9 @@ func largeFileRows() Group {
 	}
 }
 
-func (t *Trial) largePath() string { return filepath.Join(t.Dir, "large") }
+const largeName = "large"
+
+func (t *Trial) largePath() string { return filepath.Join(t.Dir, largeName) }
 
 // WriteFile writes size bytes to a new file in pieces of 1 MiB, and fsyncs the file.
 func WriteFile(ctx context.Context, path string, size int64) error {
@@ -59,7 +63,14 @@ func readPieces(ctx context.Context, f *os.File, size int64) error {
 	return ctx.Err()
 }
 
+// writeLarge does not start a write that would fill the file system, which others may be using.
 func writeLarge(t *Trial) (float64, error) {
+	var space unix.Statfs_t
+	if err := unix.Statfs(t.Dir, &space); err == nil && space.Blocks > 0 {
+		if free := int64(space.Bavail) * space.Bsize; free < t.LargeBytes+t.LargeBytes/8 {
+			return 0, fmt.Errorf("not enough space for a file of %d MiB: %d MiB are free", t.LargeBytes>>20, free>>20)
+		}
+	}
 	seconds, err := t.TimeDurable(func() error { return WriteFile(t.Context, t.largePath(), t.LargeBytes) })
 	return float64(t.LargeBytes) / 1e6 / seconds, err
 }

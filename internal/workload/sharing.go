@@ -19,7 +19,7 @@ const (
 	followReadPause = 10 * time.Millisecond
 
 	uploads        = 4
-	uploadBytesMax = 4 << 30
+	uploadBytesMax = 1 << 30 // for each file
 	uploadListings = 3
 )
 

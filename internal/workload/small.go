@@ -21,10 +21,10 @@ func smallFileRows() []Group {
 	return []Group{{
 		{Name: "create", Title: "create small files, 1 thread", Unit: unit, Run: createSmall(1)},
 		{Name: "stat", Title: "stat the small files", Unit: unit, Cold: true, Needs: "create", Run: visitSmall(FileSet.stat)},
-		{Name: "list", Title: "list and stat them", Unit: unit, Cold: true, Needs: "create", Run: listSmall},
-		{Name: "readsmall", Title: "read them", Unit: unit, Cold: true, Needs: "create", Run: visitSmall(FileSet.read)},
-		{Name: "readwarm", Title: "read them again, warm", Unit: unit, Needs: "readsmall", Run: visitSmall(FileSet.read)},
-		{Name: "rename", Title: "rename them", Unit: unit, Needs: "create", After: "readwarm", Run: renameSmall},
+		{Name: "list", Title: "list and stat the small files", Unit: unit, Cold: true, Needs: "create", Run: listSmall},
+		{Name: "readsmall", Title: "read the small files", Unit: unit, Cold: true, Needs: "create", Run: visitSmall(FileSet.read)},
+		{Name: "readwarm", Title: "read the small files, warm", Unit: unit, Needs: "readsmall", Run: visitSmall(FileSet.read)},
+		{Name: "rename", Title: "rename the small files", Unit: unit, Needs: "create", After: "readwarm", Run: renameSmall},
 	}, {
 		{Name: "create8", Title: "create small files, 8 threads", Unit: unit, Run: createSmall(8)},
 	}, {

@@ -2,8 +2,10 @@ package workload
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
+	"os/exec"
 	"slices"
 )
 
@@ -30,7 +32,7 @@ func unpack(t *Trial, tree *Tree) (float64, error) {
 	if _, err := tree.archive.Seek(0, io.SeekStart); err != nil {
 		return 0, err
 	}
-	cmd := t.command("tar", "-xf", "-")
+	cmd := t.command("tar", append([]string{"-xf", "-"}, tree.flags...)...)
 	cmd.Stdin = tree.archive
 	return t.TimeDurable(func() error {
 		_, err := output(cmd)
@@ -43,6 +45,9 @@ func grep(t *Trial, tree *Tree) (float64, error) {
 	var out []byte
 	seconds, err := t.Time(func() (err error) {
 		out, err = t.Output("grep", "-rcaF", needle, treeRoot)
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 1 {
+			return nil // no file matches
+		}
 		return err
 	})
 	if err != nil {

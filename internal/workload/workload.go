@@ -2,13 +2,14 @@
 // directory, so it runs alike on every file system. It verifies what it reads.
 //
 // A Row is one figure. The rows of a Group share their files and run in order, in a temporary directory that is
-// removed afterwards. A row that changes files ends with an fsync of the site's directory, inside the timed part,
+// removed afterwards. A row that changes files ends with an fsync of the mount's root, inside the timed part,
 // because sync(2) does not reach a FUSE server.
 package workload
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -82,6 +83,7 @@ func (g Group) Plan(selected func(name string) bool) Group {
 // Site is a directory to measure.
 type Site struct {
 	Dir   string
+	Root  string // the root of the FUSE mount that holds Dir; empty means Dir
 	Sizes Sizes
 	// Cold empties the caches of the files below dir, as far as the caller can. No file is open during the call.
 	Cold func(dir string) error
@@ -98,6 +100,7 @@ type Site struct {
 func (s *Site) Run(ctx context.Context, g Group, report func(Row, float64, error)) error {
 	dir, err := os.MkdirTemp(s.Dir, "dfs-bench-")
 	if err != nil {
+		err = fmt.Errorf("cannot create a directory in %s: %w", s.Dir, cmp.Or(errors.Unwrap(err), err))
 		for _, row := range g {
 			report(row, 0, err)
 		}
@@ -121,9 +124,12 @@ func (s *Site) Run(ctx context.Context, g Group, report func(Row, float64, error
 	if err := os.RemoveAll(dir); err != nil {
 		return fmt.Errorf("cannot remove the benchmark's files in %s: %w", dir, err)
 	}
-	_ = syncPath(s.Dir) // keeps the removal out of the next group's time
+	_ = s.sync() // keeps the removal out of the next group's time
 	return nil
 }
+
+// sync makes all changes of a dfs mount durable. An fsync of any other directory would cover only that directory.
+func (s *Site) sync() error { return syncPath(cmp.Or(s.Root, s.Dir)) }
 
 func (s *Site) runRow(t *Trial) (float64, error) {
 	if s.Starting != nil {
@@ -163,12 +169,9 @@ func (t *Trial) TimeDurable(work func() error) (float64, error) {
 		if err := work(); err != nil {
 			return err
 		}
-		return t.Sync()
+		return t.site.sync()
 	})
 }
-
-// Sync fsyncs the site's directory. On dfs that makes all changes of the mount durable.
-func (t *Trial) Sync() error { return syncPath(t.site.Dir) }
 
 // repeat calls op with 0, 1, 2 and so on for the trial's duration, and at least once. It returns the number of calls.
 func (t *Trial) repeat(op func(i int) error) (int, error) { return t.repeatUpTo(math.MaxInt, op) }
