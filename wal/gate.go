@@ -7,19 +7,11 @@ import "time"
 // keeps callers that are let in together from counting on the same room.
 const promiseFor = 50 * time.Millisecond
 
-// What is pending must be durable before a lock is given up, and a revoke that takes too long costs the session. So the bound follows the sink: it is what that
-// has lately taken in drainWithin, but pendingBytesLeast at least, and at first. Less than paceBytesLeast tell its latency, not its pace.
-const (
-	drainWithin       = 4 * time.Second
-	pendingBytesLeast = 4 << 20
-	paceBytesLeast    = 256 << 10
-)
-
 // gate bounds the bytes that are pending or promised: a queue, first come
 // first served. It has no lock of its own.
 type gate struct {
 	max     int64
-	drains  int64 // bytes that the sink takes in drainWithin; 0: not known
+	pace    pace
 	waiters []*admission
 	fresh   promises // of the current period of promiseFor
 	old     promises // of the one before
@@ -57,7 +49,7 @@ func (g *gate) leave(a *admission) {
 // try grants n bytes beside pending ones at once, if nobody waits and they fit.
 func (g *gate) try(n, pending int64, now time.Time) bool {
 	g.turn(now)
-	if len(g.waiters) > 0 || !g.fits(n, pending) {
+	if len(g.waiters) > 0 || !g.fits(n, pending, now) {
 		return false
 	}
 	g.promise(n)
@@ -67,7 +59,7 @@ func (g *gate) try(n, pending int64, now time.Time) bool {
 // admit grants the requests at the head of the queue that fit beside pending bytes.
 func (g *gate) admit(pending int64, now time.Time) {
 	g.turn(now)
-	for len(g.waiters) > 0 && g.fits(g.waiters[0].bytes, pending) {
+	for len(g.waiters) > 0 && g.fits(g.waiters[0].bytes, pending, now) {
 		a := g.waiters[0]
 		g.promise(a.bytes)
 		a.granted = true
@@ -89,16 +81,9 @@ func (g *gate) turn(now time.Time) {
 
 // fits reports whether n bytes more stay within the bound; anything fits when
 // nothing is pending or promised.
-func (g *gate) fits(n, pending int64) bool {
+func (g *gate) fits(n, pending int64, now time.Time) bool {
 	inUse := pending + g.promised()
-	return inUse == 0 || inUse+n <= min(g.max, max(g.drains, pendingBytesLeast))
-}
-
-// drained notes how long the sink took for so many bytes.
-func (g *gate) drained(bytes int64, took time.Duration) {
-	if bytes >= paceBytesLeast {
-		g.drains = bytes * drainWithin.Microseconds() / max(took.Microseconds(), 1)
-	}
+	return inUse == 0 || inUse+n <= min(g.max, g.pace.limit(now))
 }
 
 func (g *gate) promise(n int64) {

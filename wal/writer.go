@@ -168,6 +168,9 @@ func (w *Writer) Flush(ctx context.Context, gen Gen) error {
 		w.mu.Unlock()
 		return nil
 	}
+	if len(w.gate.waiters) > 0 {
+		w.gate.pace.noteContention(time.Now())
+	}
 	if gen == w.gen {
 		w.sealWanted(&w.stats.SealedWanted)
 	}

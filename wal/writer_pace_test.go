@@ -18,9 +18,9 @@ func (s *pacedSink) Submit(record []byte, done func(uint64, error)) {
 	time.AfterFunc(wait, func() { done(1, nil) })
 }
 
-// TestPendingFollowsTheSink: no more is pending than the sink takes in some seconds, from the start on, and a fast one is given all that may be.
+// TestPendingFollowsTheSink: no more is pending than the sink takes in drainTime, from the start on, and a fast one is given all that may be.
 func TestPendingFollowsTheSink(t *testing.T) {
-	for rate, wantMiB := range map[int]int64{256 << 10: 4, 3 << 20: 12, 100 << 20: 32} {
+	for rate, wantMiB := range map[int]int64{256 << 10: 4, 120 << 20: 12, 1 << 30: 32} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestWriter(t, &pacedSink{rate: rate}, Options{})
 			var most int64
@@ -39,4 +39,42 @@ func TestPendingFollowsTheSink(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A Flush behind a busy writer shortens the queue for a while. A writer's own Flush does not.
+func TestContendedFlushShortensTheQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestWriter(t, &pacedSink{rate: 100 << 20}, Options{})
+		write := func(mib uint64) (peakMiB int64) {
+			for step := range mib * 4 {
+				if err := w.Admit(t.Context(), 64*BlockSize); err != nil {
+					t.Error(err)
+				}
+				put(t, w, step*64, 64*BlockSize)
+				peakMiB = max(peakMiB, (w.Stats().PendingBytes+1<<19)>>20)
+			}
+			return peakMiB
+		}
+		flush := func() {
+			if err := w.Flush(t.Context(), 0); err != nil {
+				t.Fatal(err)
+			}
+		}
+		expectPeak := func(when string, wantMiB int64) {
+			if got := write(16); got != wantMiB {
+				t.Errorf("%s: %d MiB were pending, want %d", when, got, wantMiB)
+			}
+			flush()
+		}
+		expectPeak("at first", 10)
+		expectPeak("after the writer's own flush", 10)
+
+		go write(16)
+		synctest.Wait()
+		flush()
+		time.Sleep(contentionLasts / 2)
+		expectPeak("after a contended flush", 2)
+		time.Sleep(contentionLasts)
+		expectPeak("after the contention", 10)
+	})
 }

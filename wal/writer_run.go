@@ -117,7 +117,7 @@ func (w *Writer) acknowledge(f flight, index uint64, err error) {
 	w.inFlight--
 	w.pending -= int64(f.size)
 	w.work -= f.work
-	w.gate.drained(f.pending, time.Since(f.at))
+	w.gate.pace.sample(f.pending, time.Since(f.at))
 	if !w.closed {
 		if w.wanted && !w.running.empty() {
 			w.seal(&w.stats.SealedWanted)

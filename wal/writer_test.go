@@ -447,7 +447,7 @@ func testSpansAreBounded(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	w.mu.Lock()
-	w.gate.drains = w.gate.max // a fast sink: more is let in than one record may have
+	w.gate.pace.bytesPerSecond = 1 << 30 // a fast sink: more is let in than one record may have
 	w.mu.Unlock()
 	for commits := 0; ; commits++ {
 		short, stop := context.WithTimeout(ctx, 10*time.Millisecond)

@@ -1,0 +1,44 @@
+package wal
+
+import "time"
+
+// Records become durable in order, so an fsync or a revoke waits for everything that is queued before it. The queue is
+// therefore limited by the time that it takes to drain. The minimum sizes keep a sink with a long round trip busy.
+const (
+	drainTime     = 100 * time.Millisecond
+	queueBytesMin = 4 << 20
+
+	// The contended limits apply for contentionLasts after a Flush has found the queue full, because more usually follow.
+	contendedDrainTime     = 15 * time.Millisecond
+	contendedQueueBytesMin = 2 << 20
+	contentionLasts        = time.Second
+
+	// A sample below sampleBytesMin measures the sink's latency, not its throughput.
+	sampleBytesMin = 256 << 10
+)
+
+// pace derives the limit on pending bytes from the sink's throughput. It has no lock of its own.
+type pace struct {
+	bytesPerSecond int64 // 0 before the first sample
+	contendedUntil time.Time
+}
+
+// sample records how long the sink took to drain a queue of that many bytes.
+func (p *pace) sample(bytes int64, took time.Duration) {
+	if bytes >= sampleBytesMin {
+		p.bytesPerSecond = bytes * time.Second.Microseconds() / max(took.Microseconds(), 1)
+	}
+}
+
+// noteContention records that a Flush waits while other callers fill the queue.
+func (p *pace) noteContention(now time.Time) { p.contendedUntil = now.Add(contentionLasts) }
+
+// limit returns how many bytes may be pending.
+func (p *pace) limit(now time.Time) int64 {
+	if now.Before(p.contendedUntil) {
+		return max(p.bytesIn(contendedDrainTime), contendedQueueBytesMin)
+	}
+	return max(p.bytesIn(drainTime), queueBytesMin)
+}
+
+func (p *pace) bytesIn(d time.Duration) int64 { return p.bytesPerSecond * d.Milliseconds() / 1000 }
