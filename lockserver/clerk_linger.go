@@ -24,6 +24,9 @@ const (
 	holdCosts, stepCosts = 24, 2
 	// lingerSharedPart is how much shorter a shared lock is kept: who waits for it wants to change something.
 	lingerSharedPart = 5
+	// A writer delays a reader by at most MinHold / lingerDowngradePart. The reader returns the lock without a commit,
+	// so a longer delay would save little.
+	lingerDowngradePart = 3
 	// habitsMax bounds the locks whose habits are known.
 	habitsMax = 4096
 	// habitFailsMax bounds the revokes without a wait to 1<<habitFailsMax - 1.
@@ -37,8 +40,11 @@ type habit struct{ fails, skip uint8 }
 func (c *SessionClerk) linger(l *clerkLock) {
 	limit := min(max(c.o.MinHold, holdCosts*c.table.cost), minHoldGrowth*c.o.MinHold)
 	step := min(max(lingerStep, stepCosts*c.table.cost), lingerStepMax)
-	if l.mode != Exclusive {
+	switch {
+	case l.mode != Exclusive:
 		limit /= lingerSharedPart
+	case l.to == Shared:
+		limit = c.o.MinHold / lingerDowngradePart
 	}
 	if l.granted.IsZero() || time.Since(l.granted) >= limit || !c.expectsUse(l.id) {
 		return

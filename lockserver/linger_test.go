@@ -135,3 +135,29 @@ func TestLingerNotForOneself(t *testing.T) {
 		}
 	})
 }
+
+// A reader waits briefly for a busy writer, even where another writer would wait for several times MinHold.
+func TestLingerIsShortForAReader(t *testing.T) {
+	sim(t, 1, func(t *testing.T, c *fakeCluster) {
+		const pause, flush, limit = 2 * time.Millisecond, 2 * time.Millisecond, 10 * time.Millisecond
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		writer, reader := c.client(ClerkOptions{}), c.client(ClerkOptions{})
+		writer.h.inRevoke = func(LockID, Mode) { time.Sleep(flush) }
+		writes := make(chan int)
+		go func() {
+			n, _ := busy(ctx, writer, 1, pause)
+			writes <- n
+		}()
+		var longest time.Duration
+		for ctx.Err() == nil {
+			time.Sleep(pause)
+			start := time.Now()
+			reader.must(1, Shared)
+			longest = max(longest, time.Since(start))
+		}
+		if n := <-writes; longest > limit || n < 100 {
+			t.Errorf("the reader waited up to %v, want at most %v; the writer had %d turns, want 100", longest, limit, n)
+		}
+	})
+}
