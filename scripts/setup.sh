@@ -8,11 +8,12 @@
 #   scripts/setup.sh spec      what `make spec` needs
 #   scripts/setup.sh deb       what `make deb` needs
 #   scripts/setup.sh vm        what `make test-vm` needs, root among it
+#   scripts/setup.sh peers     MooseFS and GlusterFS for `make bench-peers`; their services stay off
 #
 # The last line of its standard output is the go command to use.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-purpose=${1:?usage: scripts/setup.sh build|check|test|spec|deb|vm}
+purpose=${1:?usage: scripts/setup.sh build|check|test|spec|deb|vm|peers}
 
 say() { echo "dfs setup: $*" >&2; }
 have() { command -v "$1" >/dev/null 2>&1; }
@@ -71,6 +72,29 @@ unpack_promtool() (
 	dpkg-deb --fsys-tarfile "$dir"/*.deb | tar -xO ./usr/bin/promtool >"$dir/promtool" && install -D "$dir/promtool" bin/promtool
 )
 
+# install_peer COMMAND PACKAGE ["UNITS"] installs a part of a peer, unless COMMAND is there. Some releases'
+# packages enable and start their services, which listen on every interface. So the units are masked during the
+# installation and disabled after it. A failure is not fatal: the benchmark reports the peer as missing.
+# shellcheck disable=SC2086 # UNITS is a list
+install_peer() (
+	! have "$1" || exit 0
+	[ "$(id -u)" -eq 0 ] && have apt-get || { say "$2 cannot be installed without root and apt-get"; exit 0; }
+	units=${3:-}
+	if [ -n "$units" ] && [ -d /run/systemd/system ]; then
+		systemctl mask --quiet --runtime $units || { say "$2 is not installed, because its services could not be masked"; exit 0; }
+		trap 'systemctl unmask --quiet --runtime $units && systemctl disable --quiet $units || true' EXIT
+	fi
+	say "installing $2"
+	apt-get update -qq || true
+	DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$2" || say "$2 could not be installed"
+) >&2
+
+if [ "$purpose" = peers ]; then
+	install_peer mfsmaster moosefs-master moosefs-master.service
+	install_peer mfschunkserver moosefs-chunkserver moosefs-chunkserver.service
+	install_peer mfsmount moosefs-client
+	install_peer glusterd glusterfs-server "glusterd.service glustereventsd.service"
+fi
 if [ "$purpose" = check ]; then
 	need git git
 else
