@@ -67,8 +67,9 @@ type Client struct {
 	conn     *fileconn.Conn
 	opt      Options
 	ctx      context.Context
-	view     uint64 // the snapshot in which requests name inodes; see tree.go
-	unfollow func() // ends the updates of the configuration's member list
+	view     uint64       // the snapshot in which requests name inodes; see tree.go
+	dir      *resolvedDir // of WithDir, or nil
+	unfollow func()       // ends the updates of the configuration's member list
 }
 
 // Dial makes a client of the cluster with these nodes ("host:port,host:port,…"
@@ -151,7 +152,7 @@ func (c *Client) Lstat(path string) (os.FileInfo, error) { return c.stat("lstat"
 
 func (c *Client) stat(op, path string, follow bool) (os.FileInfo, error) {
 	var n node
-	err := anew(func() (err error) {
+	err := c.anew(func() (err error) {
 		n, err = c.walk(path, follow)
 		return err
 	})
@@ -163,7 +164,7 @@ func (c *Client) stat(op, path string, follow bool) (os.FileInfo, error) {
 
 // Mkdir makes a directory.
 func (c *Client) Mkdir(path string, perm os.FileMode) error {
-	return pathError("mkdir", path, anew(func() error { return c.mkdir(path, perm) }))
+	return pathError("mkdir", path, c.anew(func() error { return c.mkdir(path, perm) }))
 }
 
 func (c *Client) mkdir(path string, perm os.FileMode) error {
@@ -219,7 +220,7 @@ func (c *Client) Symlink(target, path string) error {
 
 // makeNode runs a call that makes path, no directory: f completes the request and sends it.
 func (c *Client) makeNode(what, path string, f func(ctx context.Context, files filepb.FilesClient, r *filepb.MakeRequest) error) error {
-	return anew(func() error {
+	return c.anew(func() error {
 		p, err := c.newName(path)
 		if err != nil {
 			return err
@@ -241,7 +242,7 @@ func (c *Client) Mknod(path string, mode, dev uint32) error {
 
 // Link gives the file at path one more name. A symlink at path is not followed.
 func (c *Client) Link(path, newPath string) error {
-	return linkError("link", path, newPath, anew(func() error {
+	return linkError("link", path, newPath, c.anew(func() error {
 		old, err := c.walk(path, false)
 		if err != nil {
 			return err
@@ -275,7 +276,7 @@ func (c *Client) Rename(path, newPath string) error { return c.Rename2(path, new
 
 // Rename2 is Rename with flags.
 func (c *Client) Rename2(path, newPath string, flags uint32) error {
-	return linkError("rename", path, newPath, anew(func() error { return c.rename(path, newPath, flags) }))
+	return linkError("rename", path, newPath, c.anew(func() error { return c.rename(path, newPath, flags) }))
 }
 
 func (c *Client) rename(path, newPath string, flags uint32) error {
@@ -315,7 +316,7 @@ func linkError(op, path, newPath string, err error) error {
 
 // Readlink returns a symlink's target.
 func (c *Client) Readlink(path string) (target string, err error) {
-	err = anew(func() error {
+	err = c.anew(func() error {
 		n, err := c.walk(path, false)
 		switch {
 		case err != nil:
@@ -340,7 +341,7 @@ func (c *Client) readlink(ino uint64) (target string, err error) {
 
 // setAttr changes attributes of the file at path.
 func (c *Client) setAttr(op, path string, follow bool, r *filepb.SetAttrRequest) error {
-	return pathError(op, path, anew(func() error {
+	return pathError(op, path, c.anew(func() error {
 		attr, err := c.resolve(path, follow)
 		if err != nil {
 			return err
@@ -407,7 +408,7 @@ func (c *Client) Truncate(path string, size int64) error {
 
 // Access checks as access(2) does: mask of 4 read, 2 write, 1 execute.
 func (c *Client) Access(path string, mask uint32) error {
-	return pathError("access", path, anew(func() error {
+	return pathError("access", path, c.anew(func() error {
 		n, err := c.walk(path, true)
 		if err != nil {
 			return err

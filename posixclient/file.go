@@ -62,7 +62,7 @@ func (f *File) Ino() uint64 { return f.open.Ino() }
 
 // Link gives the file a (further) name: the way to keep a file made with O_TMPFILE.
 func (f *File) Link(newPath string) error {
-	return linkError("link", f.path, newPath, anew(func() error { return f.c.link(f.open.Ino(), newPath) }))
+	return linkError("link", f.path, newPath, f.c.anew(func() error { return f.c.link(f.open.Ino(), newPath) }))
 }
 
 // ReadAt implements io.ReaderAt.

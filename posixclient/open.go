@@ -20,7 +20,7 @@ const createTries = 100
 // O_APPEND, O_EXCL, O_TRUNC, O_TMPFILE, O_SYNC and O_DSYNC mean what they do in open(2). A FIFO, socket or device cannot be opened (ENXIO).
 func (c *Client) Open(path string, flags int, perm os.FileMode) (*File, error) {
 	var f *File
-	err := anew(func() (err error) {
+	err := c.anew(func() (err error) {
 		f, err = c.open(path, uint32(flags), perm)
 		return err
 	})
@@ -94,17 +94,18 @@ func (c *Client) create(path string, flags uint32, perm os.FileMode) (*File, err
 		if !p.normal() || p.slash {
 			return nil, errors.Of(errors.KindIsDir)
 		}
+		if exclusive {
+			return c.createExclusive(path, p, flags, perm)
+		}
 		attr, err := c.lookup(p.dir, p.name)
 		switch {
 		case errors.Is(err, errors.KindNotExist):
 			f, err := c.createAt(path, p, flags, perm)
-			if exclusive || !errors.Is(err, errors.KindExist) {
+			if !errors.Is(err, errors.KindExist) {
 				return f, err
 			}
 		case err != nil:
 			return nil, err
-		case exclusive:
-			return nil, errors.Of(errors.KindExist)
 		case isLink(attr) && flags&syscall.O_NOFOLLOW == 0:
 			if links++; links > symlinksMax {
 				return nil, errors.Of(errors.KindLoop)
@@ -120,6 +121,18 @@ func (c *Client) create(path string, flags uint32, perm os.FileMode) (*File, err
 		}
 	}
 	return nil, errors.New(errors.KindAgain, "%s comes and goes all the time", path)
+}
+
+// createExclusive creates the file without a lookup first. As in open(2), EEXIST comes before a refusal to write.
+func (c *Client) createExclusive(path string, p place, flags uint32, perm os.FileMode) (*File, error) {
+	f, err := c.createAt(path, p, flags, perm)
+	switch errors.Errno(err) {
+	case syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.ENOSPC:
+		if _, lookupErr := c.lookup(p.dir, p.name); lookupErr == nil {
+			return nil, errors.Of(errors.KindExist)
+		}
+	}
+	return f, err
 }
 
 // createAt makes the file; KindExist where it is there already.

@@ -21,10 +21,13 @@ const walksMax = 100
 
 // anew runs f, which walks a path and then works on the inodes it found by their numbers, and again where one of them is gone by then: what
 // replaces it atomically has the name at every moment.
-func anew(f func() error) error {
+func (c *Client) anew(f func() error) error {
 	for walks := 1; ; walks++ {
 		if err := f(); !errors.Is(err, errors.KindStale) || walks == walksMax {
 			return err
+		}
+		if c.dir != nil {
+			c.dir.stale.Store(true)
 		}
 	}
 }
@@ -111,6 +114,11 @@ func (c *Client) walk(path string, follow bool) (node, error) {
 	if err := checkPath(path); err != nil {
 		return node{}, err
 	}
+	if dir, name, ok := c.resolvedParent(path); ok {
+		if n, err := dir.child(name); err != nil || !follow || !isLink(n.Attr) {
+			return n, err
+		}
+	}
 	c = c.at(liveView)
 	w := &walkState{stack: []node{{&filepb.Attr{Ino: rootIno, Mode: syscall.S_IFDIR}, c}}, rest: split(path)}
 	for len(w.rest) > 0 {
@@ -176,6 +184,9 @@ func (p place) normal() bool { return p.name != "." && p.name != ".." && p.name 
 func (c *Client) parent(path string) (place, error) {
 	if err := checkPath(path); err != nil {
 		return place{}, err
+	}
+	if dir, name, ok := c.resolvedParent(path); ok && dir.c.view == liveView {
+		return place{dir: dir.GetIno(), path: c.dir.prefix, name: name}, nil
 	}
 	p := place{dir: rootIno, path: "/"}
 	var above string

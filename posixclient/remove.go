@@ -12,7 +12,7 @@ import (
 
 // Unlink removes a name that is no directory.
 func (c *Client) Unlink(path string) error {
-	return pathError("unlink", path, anew(func() error { return c.unlink(path) }))
+	return pathError("unlink", path, c.anew(func() error { return c.unlink(path) }))
 }
 
 func (c *Client) unlink(path string) error {
@@ -41,7 +41,7 @@ func (c *Client) unlink(path string) error {
 
 // Rmdir removes an empty directory.
 func (c *Client) Rmdir(path string) error {
-	return pathError("rmdir", path, anew(func() error { return c.rmdir(path) }))
+	return pathError("rmdir", path, c.anew(func() error { return c.rmdir(path) }))
 }
 
 func (c *Client) rmdir(path string) error {

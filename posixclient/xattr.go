@@ -79,7 +79,7 @@ type xattrs struct {
 
 func (c *Client) named(path string, follow bool) xattrs {
 	return xattrs{path, func(use func(node) error) error {
-		return anew(func() error {
+		return c.anew(func() error {
 			n, err := c.walk(path, follow)
 			if err != nil {
 				return err

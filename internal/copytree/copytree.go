@@ -3,6 +3,8 @@
 // Holes stay holes. A file is never copied onto itself, nor a directory into itself, even when one side is a mount of
 // the other. When one file of several fails, the failure is reported and the rest is copied. Only an interrupt or an
 // unreachable cluster ends a copy early.
+//
+// The small files of a tree are copied concurrently (pipeline.go). Messages still come in the order of the walk.
 package copytree
 
 import (
@@ -37,6 +39,7 @@ type Path struct {
 // child does not clean the name: after a symlink, ".." is not the parent that the text suggests.
 func (p Path) child(name string) Path { return Path{p.FS, strings.TrimRight(p.Name, "/") + "/" + name} }
 
+func (p Path) resolved() Path              { return Path{p.FS.withDir(p.Name), p.Name} }
 func (p Path) String() string              { return p.Name }
 func (p Path) stat() (os.FileInfo, error)  { return p.FS.Stat(p.Name) }
 func (p Path) lstat() (os.FileInfo, error) { return p.FS.Lstat(p.Name) }
@@ -46,12 +49,14 @@ func statOf(info os.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat
 // copier is the state of one call of Copy.
 type copier struct {
 	Options
-	ctx       context.Context
-	buf       []byte
-	targets   map[string]bool // where the sources so far went
-	firstCopy map[fileID]Path // of each file that has several hard links
-	skipped   int
-	denied    bool // a file was skipped for lack of permission
+	ctx        context.Context
+	buf        []byte
+	targets    map[string]bool // where the sources so far went
+	firstCopy  map[fileID]Path // of each file that has several hard links
+	skipped    int
+	denied     bool // a file was skipped for lack of permission
+	pipeline   pipeline
+	expectsNew bool // the target is known to be absent
 }
 
 // Copy copies each source into target if that is a directory. Otherwise the only source gets the name target.
@@ -59,6 +64,7 @@ type copier struct {
 func Copy(ctx context.Context, sources []Path, target Path, opt Options) error {
 	opt.Recursive, opt.Preserve = opt.Recursive || opt.Archive, opt.Preserve || opt.Archive
 	c := &copier{Options: opt, ctx: ctx, buf: make([]byte, 1<<20), targets: map[string]bool{}, firstCopy: map[fileID]Path{}}
+	defer c.pipeline.workers.Wait()
 	info, err := target.stat()
 	into := err == nil && info.IsDir()
 	if len(sources) > 1 && !into {
@@ -187,36 +193,53 @@ func (c *copier) creationMode(info os.FileInfo) os.FileMode {
 	return info.Mode().Perm()
 }
 
-// copyDir keeps a new directory writable while it is filled, and sets the final mode afterwards.
 func (c *copier) copyDir(from, to Path, info os.FileInfo) error {
-	existing, err := to.lstat()
-	isNew := err != nil
-	if !isNew && !existing.IsDir() {
-		return fmt.Errorf("%s is not a directory: the directory %s is not copied there", to, from)
+	finish, err := c.startDir(from, to, info, false)
+	if err := cmp.Or(c.finishSteps(0), err); err != nil {
+		return err
 	}
-	if isNew {
-		if err := makeDir(to, c.creationMode(info)|info.Mode()&os.ModeSticky|0o700); err != nil {
-			return err
-		}
+	return finish()
+}
+
+// startDir makes the directory and starts the copies of its entries. It keeps a new directory writable. finish sets
+// the final mode, and must run after those copies have ended.
+func (c *copier) startDir(from, to Path, info os.FileInfo, inNewDir bool) (finish func() error, err error) {
+	isNew, err := ensureDir(from, to, c.creationMode(info)|info.Mode()&os.ModeSticky|0o700, inNewDir)
+	if err != nil {
+		return nil, err
 	}
 	entries, readErr := from.FS.ReadDir(from.Name)
+	source, target := from.resolved(), to.resolved()
 	for _, e := range entries {
-		child := from.child(e.Name())
-		childInfo, err := child.lstat()
-		if err == nil {
-			err = c.copy(child, to.child(e.Name()), childInfo)
-		}
-		if err := c.skipOrStop(child, err); err != nil {
-			return err
+		child := source.child(e.Name())
+		if err := c.reportInOrder(child, c.startEntry(child, target.child(e.Name()), isNew)); err != nil {
+			return nil, err
 		}
 	}
-	switch added := 0o700 &^ info.Mode(); {
-	case c.Preserve:
-		return cmp.Or(readErr, c.preserve(from, to, info))
-	case isNew && added != 0:
-		return cmp.Or(readErr, clearMode(to, added))
+	return func() error {
+		switch added := 0o700 &^ info.Mode(); {
+		case c.Preserve:
+			return cmp.Or(readErr, c.preserve(from, to, info))
+		case isNew && added != 0:
+			return cmp.Or(readErr, clearMode(to, added))
+		}
+		return readErr
+	}, nil
+}
+
+// ensureDir makes the directory to, unless it exists.
+func ensureDir(from, to Path, mode os.FileMode, inNewDir bool) (isNew bool, err error) {
+	if inNewDir && to.FS.Mkdir(to.Name, mode) == nil {
+		return true, nil
 	}
-	return readErr
+	existing, err := to.lstat()
+	if err != nil {
+		return true, makeDir(to, mode)
+	}
+	if !existing.IsDir() {
+		return false, fmt.Errorf("%s is not a directory: the directory %s is not copied there", to, from)
+	}
+	return false, nil
 }
 
 // makeDir also makes missing parents, which get the default mode.

@@ -13,18 +13,29 @@ import (
 	"dfs/internal/escape"
 )
 
+// copyFile skips the look at a target that is expected to be absent. If another program has created the target
+// meanwhile, the exclusive create fails and the usual way is taken.
 func (c *copier) copyFile(from, to Path, info os.FileInfo) error {
+	if c.expectsNew {
+		if err := c.copyData(from, to, info, os.O_EXCL, true); !errors.Is(err, errors.KindExist) {
+			return err
+		}
+	}
 	existing, err := to.stat()
 	if err == nil && idOf(from, info).same(idOf(to, existing)) {
 		return errSameFile(from, to)
 	}
 	holdsHoles := err != nil || existing.Mode().IsRegular() // a FIFO or a device must get the zeros
+	return c.copyData(from, to, info, os.O_TRUNC, holdsHoles)
+}
+
+func (c *copier) copyData(from, to Path, info os.FileInfo, createFlag int, holdsHoles bool) error {
 	in, err := from.FS.open(from.Name, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = in.Close() }() // it was only read
-	out, err := to.FS.open(to.Name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, c.creationMode(info))
+	out, err := to.FS.open(to.Name, os.O_WRONLY|os.O_CREATE|createFlag, c.creationMode(info))
 	if err != nil {
 		return err
 	}

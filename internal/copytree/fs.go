@@ -17,6 +17,10 @@ type FS interface {
 	creator
 	attributes
 	open(name string, flags int, perm os.FileMode) (file, error)
+	// withDir returns the same file system, with faster access to the entries of one directory.
+	withDir(name string) FS
+	// side is equal for all values that withDir derives from one FS.
+	side() FS
 }
 
 type reader interface {
@@ -28,6 +32,7 @@ type reader interface {
 
 // creator takes permission bits before the umask.
 type creator interface {
+	Mkdir(name string, perm os.FileMode) error
 	MkdirAll(name string, perm os.FileMode) error
 	Symlink(target, name string) error
 	Link(name, newName string) error
@@ -51,9 +56,22 @@ type file interface {
 }
 
 // Cluster is the file system that client is connected to.
-func Cluster(client *posixclient.Client) FS { return clusterFS{client} }
+func Cluster(client *posixclient.Client) FS { return clusterFS{client, client} }
 
-type clusterFS struct{ *posixclient.Client }
+type clusterFS struct {
+	*posixclient.Client
+	origin *posixclient.Client
+}
+
+func (c clusterFS) side() FS { return Cluster(c.origin) }
+
+func (c clusterFS) withDir(name string) FS {
+	client, err := c.WithDir(name)
+	if err != nil {
+		return c // each entry reports the error
+	}
+	return clusterFS{client, c.origin}
+}
 
 func (c clusterFS) open(name string, flags int, perm os.FileMode) (file, error) {
 	return c.Open(name, flags, perm)
@@ -71,12 +89,16 @@ func (localFS) Stat(name string) (os.FileInfo, error)        { return os.Stat(na
 func (localFS) Lstat(name string) (os.FileInfo, error)       { return os.Lstat(name) }
 func (localFS) ReadDir(name string) ([]os.DirEntry, error)   { return os.ReadDir(name) }
 func (localFS) Readlink(name string) (string, error)         { return os.Readlink(name) }
+func (localFS) Mkdir(name string, perm os.FileMode) error    { return os.Mkdir(name, perm) }
 func (localFS) MkdirAll(name string, perm os.FileMode) error { return os.MkdirAll(name, perm) }
 func (localFS) Symlink(target, name string) error            { return os.Symlink(target, name) }
 func (localFS) Link(name, newName string) error              { return os.Link(name, newName) }
 func (localFS) Unlink(name string) error                     { return os.Remove(name) }
 func (localFS) Chmod(name string, mode os.FileMode) error    { return os.Chmod(name, mode) }
 func (localFS) Lchown(name string, uid, gid int) error       { return os.Lchown(name, uid, gid) }
+
+func (l localFS) side() FS          { return l }
+func (l localFS) withDir(string) FS { return l }
 
 func (localFS) open(name string, flags int, perm os.FileMode) (file, error) {
 	return os.OpenFile(name, flags, perm)

@@ -17,7 +17,7 @@ type fileID struct {
 
 func idOf(p Path, info os.FileInfo) fileID {
 	st := statOf(info)
-	return fileID{p.FS, st.Dev, st.Ino, st.Ctim}
+	return fileID{p.FS.side(), st.Dev, st.Ino, st.Ctim}
 }
 
 // same reports whether a and b are one file. This machine may have the cluster mounted, and device numbers do not show
