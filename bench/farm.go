@@ -22,6 +22,8 @@ type farm struct {
 	addrs  []string
 	mounts []*farmMount
 	spaces int
+
+	namespaceOf map[string]string // the path of a process's network namespace, by the name of its log
 }
 
 // farmMount is one mount of a farm.
@@ -66,6 +68,11 @@ func (f *farm) startPlainNodes() error {
 	if err := f.chooseAddresses(); err != nil {
 		return err
 	}
+	return f.startFounders()
+}
+
+// startFounders starts a plain node at each of f.addrs.
+func (f *farm) startFounders() error {
 	var founders []string
 	for i, addr := range f.addrs {
 		founders = append(founders, fmt.Sprintf("n%d=%s", i, addr))
@@ -155,6 +162,9 @@ func (f *farm) spawn(log, path string, args ...string) (*exec.Cmd, error) {
 			return nil, err
 		}
 		args = append(args, debugFlag, addr)
+	}
+	if namespace := f.namespaceOf[log]; namespace != "" {
+		path, args = "nsenter", append([]string{"--net=" + namespace, path}, args...)
 	}
 	cmd := exec.Command(path, args...)
 	cmd.Stdout, cmd.Stderr = out, out

@@ -68,7 +68,8 @@ func main() {
 	flag.IntVar(&c.rounds, "rounds", 3, "rounds of each measurement; the median counts")
 	flag.Int64Var(&c.shrink, "shrink", 1, "divide the sizes of the rows, snapshots and backup by this, from 1 to 100, for a quick trial")
 	flag.StringVar(&c.systems, "systems", "dfs,tls,L,E,raft", "the systems that the rows run on: dfs, tls (dfs with TLS), before (see -before),\n"+
-		"L (a go-fuse loopback mount), E (a local directory), raft (bare Raft)")
+		"L (a go-fuse loopback mount), E (a local directory), raft (bare Raft),\n"+
+		"dfs-0.5ms (dfs with a round trip of 0.5 ms between its machines), moosefs, glusterfs")
 	flag.StringVar(&c.before, "before", "", "another dfs binary, measured as the system \"before\"")
 	flag.StringVar(&c.tree, "tree", "", "the source tree to unpack (default: Go's)")
 	flag.Float64Var(&c.seconds, "seconds", 2, "the length of the rows that are bounded by time")
@@ -76,7 +77,15 @@ func main() {
 	flag.StringVar(&c.json, "json", "", "add the rows' figures to this file as they are measured")
 	flag.StringVar(&c.profiles, "profiles", "", "save CPU profiles of the rows' timed parts in this directory, as ROW-SYSTEM-PROCESS.pprof")
 	loopback := flag.String("loopback", "", "internal: serve a loopback mount of the directory FROM at TO (FROM:TO)")
+	netSwitch := flag.Bool("switch", false, "internal: run the switch of the system dfs-0.5ms")
+	mountOwner := flag.Int("take-mount", 0, "internal: move the mount of a peer's client with this pid to the directory of -dir")
 	flag.Parse()
+	switch {
+	case *netSwitch:
+		exit(serveSwitch())
+	case *mountOwner != 0:
+		exit(takeMount(*mountOwner, peerMountPoint, c.dir))
+	}
 	if *loopback != "" {
 		from, to, _ := strings.Cut(*loopback, ":")
 		exit(serveLoopback(from, to))

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,8 +14,10 @@ import (
 
 // results is the JSON file of -json. A run replaces the figures that it measures and keeps the others.
 type results struct {
-	Machine string      `json:"machine"`
-	Rows    []rowResult `json:"rows"`
+	Machine string `json:"machine"`
+	// RoundTripMillis is the measured round trip between the machines of the system dfs-0.5ms.
+	RoundTripMillis float64     `json:"round_trip_ms,omitempty"`
+	Rows            []rowResult `json:"rows"`
 }
 
 // rowResult is one workload, measured on several systems.
@@ -72,6 +75,7 @@ func (r results) addTo(path string) error {
 		return err
 	}
 	merged.Machine = r.Machine
+	merged.RoundTripMillis = cmp.Or(r.RoundTripMillis, merged.RoundTripMillis)
 	for _, row := range r.Rows {
 		for name, f := range row.Systems {
 			merged.set(row, name, f)

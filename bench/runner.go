@@ -56,6 +56,9 @@ func runRows(ctx context.Context, c config, machine string, selected map[string]
 		starting.Go(func() { e.startErr = e.start(ctx) })
 	}
 	starting.Wait()
+	for _, e := range entrants {
+		r.results.RoundTripMillis = max(r.results.RoundTripMillis, float64(roundTripOf(e.subject).Microseconds())/1000)
+	}
 	for group := range entrants[0].plans {
 		for round := range c.rounds {
 			for turn := range entrants {
@@ -123,7 +126,7 @@ func (r *runner) record(row workload.Row, system string, value float64, used cos
 	outcome := row.Unit.Format(value) + describeCosts(used)
 	switch {
 	case err != nil:
-		f, outcome = figure{Error: err.Error()}, "failed: "+err.Error()
+		f, outcome = figure{Error: strings.ReplaceAll(err.Error(), r.c.dir+"/", "")}, "failed: "+err.Error()
 	case f.Error == "":
 		f.Rounds = append(f.Rounds, value)
 		f.Median, f.Shrink = median(f.Rounds), r.c.shrink

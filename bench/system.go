@@ -49,6 +49,12 @@ func newSystem(c config, name string) (system, error) {
 			return nil, fmt.Errorf("name its dfs binary with -before")
 		}
 		return &dfsSystem{c: c}, nil
+	case systemDistant:
+		return &distantSystem{dfsSystem: dfsSystem{c: c}}, nil
+	case systemMooseFS:
+		return &peerSystem{peer: mooseFS}, nil
+	case systemGlusterFS:
+		return &peerSystem{peer: glusterFS}, nil
 	case systemLoopback:
 		return &loopbackSystem{}, nil
 	case systemLocal:

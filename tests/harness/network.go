@@ -36,6 +36,7 @@ type Host struct {
 	net       *Network
 	namespace *os.File
 	device    *os.File
+	delayed   delayQueue
 }
 
 // Line is what one direction between two hosts does to packets. The zero Line does nothing to them.
@@ -44,6 +45,8 @@ type Line struct {
 	Loss   float64       // this part of them is lost
 	Double float64       // this part of them comes twice
 	Delay  time.Duration // each comes so late at most, chosen evenly, so that they overtake one another
+	// Latency delays every packet by this time and keeps their order. It replaces Delay and Double.
+	Latency time.Duration
 }
 
 // hostMTU is large, because each packet costs the switch two system calls.
@@ -60,16 +63,25 @@ func NewNetwork(t testing.TB, seed uint64) *Network {
 // Host makes a further host.
 func (n *Network) Host(name string) *Host {
 	n.t.Helper()
+	h, err := n.AddHost(name)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return h
+}
+
+// AddHost is Host for a program that is not a test.
+func (n *Network) AddHost(name string) (*Host, error) {
 	h := &Host{Name: name, net: n, index: len(n.hosts) + 1}
 	h.Address = fmt.Sprintf("10.77.0.%d", h.index)
 	if err := h.make(); err != nil {
-		n.t.Fatalf("making the network namespace of host %s (this takes root and /dev/net/tun): %v", name, err)
+		return nil, fmt.Errorf("making the network namespace of host %s (this takes root and /dev/net/tun): %w", name, err)
 	}
 	n.mu.Lock()
 	n.hosts = append(n.hosts, h)
 	n.mu.Unlock()
 	go h.forward(rand.New(rand.NewPCG(n.seed, uint64(h.index))))
-	return h
+	return h, nil
 }
 
 // make makes the namespace and its interface, on a thread that ends with it.
@@ -128,6 +140,10 @@ func (h *Host) forward(r *rand.Rand) {
 		}
 		to, line := h.net.line(h.index, int(buf[19]))
 		if to == nil || line.Cut || r.Float64() < line.Loss {
+			continue
+		}
+		if line.Latency > 0 {
+			to.deliverAfter(buf[:size], line.Latency)
 			continue
 		}
 		if r.Float64() < line.Double {
@@ -189,6 +205,7 @@ func (n *Network) Heal() {
 
 func (n *Network) close() {
 	for _, h := range n.hosts {
+		h.delayed.close()
 		_ = h.device.Close()
 		_ = h.namespace.Close()
 	}
