@@ -31,7 +31,8 @@
 //	internal/space           reserved blocks and unused inode numbers
 //	orphans, reaper, sweeper the orphan list, freeing in steps, and finding what to free
 //	Collector                the same for ended sessions, without a mount
-//	prefetcher               read-ahead and stat-ahead
+//	prefetcher               read-ahead
+//	siblings                 prefetch of nearby inodes and small files, chosen by internal/locality
 //	replyCache               exactly-once changes of thin clients
 //	handOver, handOverHints  fewer round trips when a lock moves between servers
 //

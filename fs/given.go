@@ -11,7 +11,7 @@ import (
 
 // Inode numbers are given out in rising order, and never again. The lock service takes whoever asks for the lock of an inode that never was
 // for defective, and ends the session. Most numbers come from a directory or an inode; others are looked at here before they are used:
-// those that a thin client names, and those that are guessed (statahead.go).
+// those that a thin client names.
 type given struct {
 	upTo atomic.Uint64 // the greatest number of which it is known
 	mu   sync.Mutex

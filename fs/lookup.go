@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"time"
 
+	"dfs/fs/internal/locality"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/lockserver"
@@ -88,7 +89,8 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 	}
 	defer func() { p.unlock() }()
 	n := p.of(dir)
-	child, err := ss.lookupName(ctx, c, n, name)
+	found, err := ss.lookupName(ctx, c, n, name)
+	child := found.Ino
 	if err != nil {
 		if errors.Is(err, errors.KindNotExist) {
 			e.NameCacheable = ss.nameCacheable(&p, n) // that there is none
@@ -98,10 +100,12 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 	if child == dir {
 		return ss.entryOf(&p, n, n.in.Load()), false, ss.answer(ctx, false)
 	}
-	if first && !ss.prefetch.cached(child, lockserver.Shared) {
-		p.unlock()
-		err := ss.prefetch.afterMiss(ctx, dir, name, lockserver.Shared)
-		return e, err == nil, err
+	if first {
+		if b := ss.siblings.access(placeOf(dir, found), locality.Attrs); b != nil {
+			p.unlock()
+			b.Wait(ctx)
+			return e, true, nil
+		}
 	}
 	if e, ok, err := ss.childHeld(ctx, entryAt{dir, name}, child); ok || err != nil {
 		e.NameCacheable = ss.nameCacheable(&p, n)
@@ -139,25 +143,24 @@ func (s *Server) HoldNames(ctx context.Context, dir, other Ino) (release func(),
 }
 
 // lookupName finds a name, "." and ".." among them, in n, locked.
-func (ss *session) lookupName(ctx context.Context, c *Caller, n *node, name string) (uint64, error) {
+func (ss *session) lookupName(ctx context.Context, c *Caller, n *node, name string) (e layout.Entry, err error) {
 	in, err := ss.load(ctx, n)
 	if err != nil {
-		return 0, err
+		return e, err
 	}
 	if !in.IsDir() {
-		return 0, errors.Of(errors.KindNotDir)
+		return e, errors.Of(errors.KindNotDir)
 	}
 	if err := ss.check(ctx, c, n, in, layout.MayExec); err != nil {
-		return 0, err
+		return e, err
 	}
 	switch name {
 	case ".":
-		return n.ino, nil
+		return layout.Entry{Ino: n.ino}, nil
 	case "..":
-		return in.Parent, nil
+		return layout.Entry{Ino: in.Parent}, nil
 	}
-	e, err := ss.find(ctx, n, name)
-	return e.Ino, err
+	return ss.find(ctx, n, name)
 }
 
 func (ss *session) nameCacheable(p *pins, dir *node) bool {
@@ -200,7 +203,7 @@ func (ss *session) lookupBoth(ctx context.Context, c *Caller, dir, child uint64,
 	}
 	defer p.unlock()
 	now, err := ss.lookupName(ctx, c, p.of(dir), name)
-	if err != nil || now != child {
+	if err != nil || now.Ino != child {
 		return e, err == nil, err
 	}
 	in, err := ss.load(ctx, p.of(child))
@@ -216,7 +219,9 @@ func (ss *session) lookupBoth(ctx context.Context, c *Caller, dir, child uint64,
 func (ss *session) lookupLoose(ctx context.Context, dir, child uint64, name string, nameIndex uint64) (e Entry, again bool, err error) {
 	wctx, cancel := context.WithTimeout(ctx, childWait)
 	req := lockserver.Request{ID: lockserver.LockID(child), Mode: lockserver.Shared}
-	err = ss.be.Clerk.Acquire(wctx, req)
+	n := ss.node(child)
+	defer ss.put(n)
+	err = ss.handOver.acquire(wctx, n, shared(child), req)
 	cancel()
 	if err == nil {
 		// Sticky: the next round finds it held, unless it goes at once.

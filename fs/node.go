@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/locality"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
@@ -39,7 +40,7 @@ type node struct {
 
 	atimeTried atomic.Int64 // unix seconds of the last relatime attempt
 
-	statAhead atomic.Pointer[statAhead] // of a directory
+	prefetched locality.Marks
 
 	brought atomic.Pointer[lockserver.Brought] // see loadBrought
 
@@ -87,6 +88,13 @@ func (ss *session) node(ino uint64) *node {
 	}
 	n.refs++
 	return n
+}
+
+// peek returns the node of ino if the table has it. It takes no reference, so the result is only a hint.
+func (t *nodeTable) peek(ino uint64) *node {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.nodes[ino]
 }
 
 // put gives a reference back.

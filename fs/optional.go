@@ -8,11 +8,13 @@ import "dfs/lockserver"
 type optionalClerk struct {
 	reading   lockserver.ReadingClerk   // without it, the inode is read after the grant
 	fileLocks lockserver.FileLockKnower // without it, an owner counts as holding its lock until it closes the file
+	prefetch  lockPrefetcher            // without it, only inodes whose locks are held are prefetched
 }
 
 func optionalClerkOf(c lockserver.Clerk) (o optionalClerk) {
 	o.reading, _ = c.(lockserver.ReadingClerk)
 	o.fileLocks, _ = c.(lockserver.FileLockKnower)
+	o.prefetch, _ = c.(lockPrefetcher)
 	return o
 }
 

@@ -68,6 +68,9 @@ func (ss *session) lockRead(ctx context.Context, h *handle, r pagecoherence.Span
 }
 
 func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off uint64, kind IOKind) (int, error) {
+	if off == 0 {
+		ss.siblings.beforeRead(ctx, h.ino)
+	}
 	l, err := ss.lockRead(ctx, h, pagecoherence.Span{From: off, To: off + uint64(len(dst))}, kind)
 	if err != nil {
 		return 0, err

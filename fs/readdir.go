@@ -3,13 +3,13 @@ package fs
 import (
 	"context"
 
+	"dfs/fs/internal/locality"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
-	"dfs/lockserver"
 )
 
 const (
-	// readDirBatch is how many entries are looked at under one holding of the directory's lock, and how many children are fetched at once.
+	// readDirBatch is how many entries are looked at under one holding of the directory's lock.
 	readDirBatch = 256
 	// plusStep is how many children are told of at once: a kernel asks for 20 to 200.
 	plusStep = 64
@@ -47,22 +47,20 @@ func (s *Server) ReadDir(ctx context.Context, id Handle, cookie uint64, plus boo
 	}
 }
 
-// readDirBatch returns the next entries, and whether they are the last. Where a child is not at hand, those behind it are fetched with it.
+// readDirBatch returns the next entries, and whether they are the last.
 func (ss *session) readDirBatch(ctx context.Context, h *handle, cookie uint64, plus bool) (out []DirEntry, end bool, err error) {
-	batch, dirIndex, nameCacheable, err := ss.listNames(ctx, h.ino, cookie)
-	end = len(batch) < readDirBatch
+	limit := readDirBatch
+	if plus {
+		limit = plusStep
+	}
+	batch, dirIndex, nameCacheable, err := ss.listNames(ctx, h.ino, cookie, limit)
+	end = len(batch) < limit
 	if err != nil || !plus {
 		return batch, end, err
 	}
-	step := batch[:min(len(batch), plusStep)]
-	if !ss.prefetch.allCached(step) {
-		ahead := batch
-		if ss.nodes.limit < 2*readDirBatch {
-			ahead = step // a cache so small would lose them before they are told of
-		}
-		if err := ss.prefetch.inodes(ctx, ahead, lockserver.Shared, dirIndex); err != nil {
-			return nil, false, err
-		}
+	step, err := ss.loadListed(ctx, h.ino, batch, dirIndex)
+	if err != nil {
+		return nil, false, err
 	}
 	end = end && len(step) == len(batch)
 	out = step[:0]
@@ -86,8 +84,56 @@ func (ss *session) readDirBatch(ctx context.Context, h *handle, cookie uint64, p
 	return out, end, ss.answer(ctx, false)
 }
 
+// loadListed loads the inodes of a prefix of entries, and returns that prefix. The caller may stop at any entry. So locks
+// are requested from other mounts only when the very next entry needs one.
+func (ss *session) loadListed(ctx context.Context, dir uint64, entries []DirEntry, dirIndex uint64) ([]DirEntry, error) {
+	var missing []uint64
+	cached := func(ino uint64) bool {
+		n := ss.nodes.peek(ino)
+		return n != nil && n.in.Load() != nil
+	}
+	for _, e := range entries {
+		if e.Name != "." && e.Name != ".." {
+			ss.siblings.access(locality.Place{Ino: uint64(e.Ino), Dir: dir, Cookie: e.Cookie}, locality.Attrs).Wait(ctx)
+		}
+	}
+	progress := false
+	for i, e := range entries {
+		switch {
+		case e.Name == "." || e.Name == "..":
+		case cached(uint64(e.Ino)):
+			progress = len(missing) == 0
+		case progress:
+			return entries[:i], nil
+		default:
+			missing = append(missing, uint64(e.Ino))
+		}
+	}
+	return entries, ss.loadAll(ctx, missing, dirIndex)
+}
+
+// loadAll loads inodes with one Acquire and one read. It waits only briefly for locks that others use: see plusEntry.
+func (ss *session) loadAll(ctx context.Context, inos []uint64, index uint64) error {
+	if len(inos) == 0 {
+		return nil
+	}
+	nodes := make([]*node, len(inos))
+	for i, ino := range inos {
+		nodes[i] = ss.node(ino)
+	}
+	defer ss.putAll(nodes)
+	wctx, cancel := context.WithTimeout(ctx, 5*childWait)
+	defer cancel()
+	if unpin, err := ss.pinShared(wctx, inos); err == nil {
+		defer unpin()
+	} else if isSessionEnd(err) || ctx.Err() != nil {
+		return err
+	}
+	return ss.siblings.loadInodes(ctx, nodes, index)
+}
+
 // listNames collects entries under the directory's lock. index is one at which all of them are there.
-func (ss *session) listNames(ctx context.Context, ino, cookie uint64) (batch []DirEntry, index uint64, nameCacheable bool, err error) {
+func (ss *session) listNames(ctx context.Context, ino, cookie uint64, limit int) (batch []DirEntry, index uint64, nameCacheable bool, err error) {
 	var p pins
 	if err := ss.lock(ctx, &p, shared(ino)); err != nil {
 		return nil, 0, false, err
@@ -108,7 +154,7 @@ func (ss *session) listNames(ctx context.Context, ino, cookie uint64) (batch []D
 	}
 	err = d.Iterate(cookie, func(e layout.Entry) bool {
 		batch = append(batch, DirEntry{Name: e.Name, Ino: Ino(e.Ino), Type: e.Type & typeMask, Cookie: e.Cookie})
-		return len(batch) < readDirBatch
+		return len(batch) < limit
 	})
 	if err == nil {
 		err = ss.answer(ctx, false)

@@ -5,7 +5,6 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/errors"
-	"dfs/lockserver"
 )
 
 // Unlink removes a name of an inode that is no directory. With the last name the inode goes, or
@@ -48,10 +47,8 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 		return false, err
 	}
 	child := e.Ino
-	if first && !ss.prefetch.cached(child, lockserver.Exclusive) {
-		if err := ss.prefetch.afterMiss(ctx, dir, name, lockserver.Exclusive); err != nil {
-			return false, err
-		}
+	if first {
+		ss.siblings.beforeChange(ctx, dir, e)
 	}
 	var p pins
 	if err := ss.lock(ctx, &p, exclusive(dir), exclusive(child)); err != nil {
@@ -87,7 +84,6 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 		return false, err
 	}
 	ss.s.known.note(t, child)
-	dn.statAheadOf().removed()
 	if later {
 		ss.reaper.reapLater(child)
 	}

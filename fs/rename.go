@@ -134,6 +134,7 @@ func (ss *session) renamePeek(ctx context.Context, r *renaming) error {
 	if err != nil {
 		return err
 	}
+	ss.siblings.beforeChange(ctx, r.dir, e)
 	r.child, r.childDir = e.Ino, isDirType(e.Type)
 	e, err = ss.peek(ctx, r.c, r.newDir, r.newName)
 	if errors.Is(err, errors.KindNotExist) {

@@ -39,6 +39,7 @@ type session struct {
 	reaper   reaper
 	sweeper  sweeper
 	prefetch prefetcher
+	siblings siblings
 	replies  replyCache
 	handOver handOver
 
@@ -58,6 +59,7 @@ func newSession(s *Server, be Backend) *session {
 	ss.reaper.ss = ss
 	ss.sweeper.ss = ss
 	ss.prefetch = prefetcher{ss: ss, slots: make(chan struct{}, prefetchesMax)}
+	ss.siblings.init(ss)
 	ss.replies.ss = ss
 	ss.handOver.ss = ss
 	return ss

@@ -10,12 +10,13 @@ import (
 	"dfs/internal/retry"
 )
 
-// connection is one stream as the clerk uses it. attached and claims are
+// connection is one stream as the clerk uses it. attached, claims and prefetch are
 // guarded by SessionClerk.mu.
 type connection struct {
 	stream   ClientStream
 	attached bool // its claims are accepted
 	claims   []*clerkLock
+	prefetch prefetchState
 	heard    atomic.Int64 // when something came last, as time since begun
 	renewed  atomic.Int64 // when the lease was renewed on it, likewise
 	begun    time.Time
@@ -143,7 +144,7 @@ func (c *SessionClerk) attach(k *connection) error {
 		c.epoch, c.newest = m.Epoch, 0
 	}
 	c.ses.Writer, c.ttl = w.Writer, w.TTL
-	c.conn = k
+	c.conn, k.prefetch.offered = k, w.Prefetch
 	c.out = ClientMsg{}
 	clear(c.lease.sent)
 	onEpoch := c.onEpoch
@@ -297,6 +298,7 @@ func (c *SessionClerk) detach(k *connection) {
 		return
 	}
 	c.conn = nil
+	k.prefetch.finish(k.prefetch.sent)
 	c.out = ClientMsg{}
 	for _, l := range k.claims {
 		l.claimed = None
@@ -341,6 +343,7 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 	for _, r := range m.Revokes {
 		c.revokeLocked(r)
 	}
+	k.prefetch.finish(m.Prefetched)
 	for _, f := range m.Files {
 		c.files.replied(f, &c.out)
 	}
@@ -461,6 +464,11 @@ func sendClientPieces(stream ClientStream, m *ClientMsg) error {
 		}
 		if len(m.Releases)+len(m.Acquires)+len(m.Files) == 0 {
 			break
+		}
+	}
+	for i := range m.Prefetches {
+		if err := stream.Send(&ClientMsg{Prefetches: m.Prefetches[i : i+1]}); err != nil {
+			return err
 		}
 	}
 	if end != nil {

@@ -19,7 +19,10 @@ func (c *SessionClerk) grantLocked(g Grant) {
 		c.giveLocked(g.ID)
 	}
 	l.mode, l.number, l.minIndex = g.Mode, g.Number, max(l.minIndex, g.MinIndex)
-	l.elsewhere, l.toldOpen, l.granted = g.Open, false, time.Now()
+	l.elsewhere, l.toldOpen, l.granted = g.Open, false, time.Time{}
+	if l.asked != None { // a prefetched lock does not delay a revoke
+		l.granted = time.Now()
+	}
 	if l.asked <= g.Mode {
 		l.asked = None
 	}

@@ -103,6 +103,15 @@ type ClientMsg struct {
 	Reads     []FirstRead       // beside the Acquires of the same locks
 	Synced    uint64            // the newest Sync that was served, 0 none
 	Report    *lockstate.Report // for operators; only beside a KeepAlive
+
+	Prefetches []Prefetch // only to a leader whose Welcome offers them
+}
+
+// Prefetch asks for those of the locks that can be granted without a revoke or a wait.
+type Prefetch struct {
+	Number uint64 // rises within a stream
+	Mode   Mode
+	IDs    []LockID
 }
 
 // End tells that the client has let go everything and answers nothing from
@@ -116,6 +125,8 @@ type End struct {
 type Welcome struct {
 	Writer blockstore.WriterID
 	TTL    time.Duration
+
+	Prefetch bool // the leader serves ClientMsg.Prefetches
 }
 
 // Claimed accepts claims: the claims with a mode have become, in their order, the Count
@@ -153,6 +164,8 @@ type ServerMsg struct {
 	Sync    uint64    // if not 0, the client is to flush and reply with this number; see Server.Barrier
 
 	Blockers []lockstate.Blocker // in reply to a Report
+
+	Prefetched uint64 // the newest Prefetch whose grants have all been sent, 0 none
 }
 
 // Limits of one message; a stream that sends more is refused.
@@ -165,6 +178,12 @@ func (m *ClientMsg) validate() error {
 	items := len(m.Releases) + len(m.Acquires) + len(m.Files) + len(m.Reads)
 	if c := m.Claims; c != nil {
 		items += len(c.Locks) + len(c.Given) + len(c.Files)
+	}
+	for _, p := range m.Prefetches {
+		if p.Mode != Shared && p.Mode != Exclusive {
+			return errors.New(errors.KindInvalid, "prefetch of locks in mode %d: the client is defective", p.Mode)
+		}
+		items += 1 + len(p.IDs)
 	}
 	if items > 4*messageItemsMax {
 		return errors.New(errors.KindInvalid, "lock message of %d items is over the limit of %d: the client is defective", items, 4*messageItemsMax)

@@ -167,7 +167,7 @@ func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream,
 	st.out.Epoch = r.epoch
 	r.streams[writer] = st
 	r.flush()
-	return st, &ServerMsg{Epoch: r.epoch, Welcome: &Welcome{Writer: writer, TTL: ttl}}, nil
+	return st, &ServerMsg{Epoch: r.epoch, Welcome: &Welcome{Writer: writer, TTL: ttl, Prefetch: true}}, nil
 }
 
 // hello waits for a stream's first message, not for ever.
@@ -288,6 +288,10 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 	r.table.Release(now, st.writer, st.number, m.Releases)
 	r.table.Acquire(now, st.writer, st.number, m.Acquires)
 	r.table.Files(st.writer, st.number, m.Files)
+	for _, p := range m.Prefetches {
+		r.table.prefetch(now, st.writer, st.number, p, LockID(r.nextInode))
+		st.out.Prefetched = max(st.out.Prefetched, p.Number)
+	}
 	if m.Report != nil {
 		st.out.Blockers = r.table.report(now, st.writer, st.number, m.Report)
 	}
@@ -375,13 +379,13 @@ func sendPieces(stream ServerStream, m *ServerMsg) error {
 		piece.Grants, m.Grants = split(m.Grants)
 		more := len(m.Grants) > 0
 		if more {
-			piece.Revokes, piece.Files = nil, nil
+			piece.Revokes, piece.Files, piece.Prefetched = nil, nil, 0
 		} else {
 			piece.Revokes, m.Revokes = split(m.Revokes)
 			piece.Files, m.Files = split(m.Files)
 			more = len(m.Revokes)+len(m.Files) > 0
 		}
-		if piece.Claimed != nil || piece.Seen+piece.Renewed+piece.Sync > 0 || len(piece.Grants)+len(piece.Revokes)+len(piece.Files) > 0 {
+		if piece.Claimed != nil || piece.Seen+piece.Renewed+piece.Sync+piece.Prefetched > 0 || len(piece.Grants)+len(piece.Revokes)+len(piece.Files) > 0 {
 			if err := stream.Send(&piece); err != nil {
 				return err
 			}

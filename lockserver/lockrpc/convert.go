@@ -48,6 +48,10 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 	w.Reads = each(m.Reads, func(f ls.FirstRead) *lockpb.FirstRead {
 		return &lockpb.FirstRead{Id: uint64(f.ID), Spans: each(f.Spans, spanToWire)}
 	})
+	w.Prefetches = each(m.Prefetches, func(p ls.Prefetch) *lockpb.Prefetch {
+		ids := each(p.IDs, func(id ls.LockID) uint64 { return uint64(id) })
+		return &lockpb.Prefetch{Number: p.Number, Mode: lockpb.Mode(p.Mode), Ids: ids}
+	})
 	if h := m.Hello; h != nil {
 		w.Hello = &lockpb.Hello{Writer: uint64(h.Writer), Token: h.Token[:], Name: strings.ToValidUTF8(h.Name, "\uFFFD"), TtlMilli: ttlMilli(h.TTL),
 			Version: h.Version, Features: uint64(h.Features)}
@@ -86,6 +90,10 @@ func clientFromWire(w *lockpb.ClientMessage) (*ls.ClientMsg, error) {
 	}
 	m.Reads = each(w.Reads, func(f *lockpb.FirstRead) ls.FirstRead {
 		return ls.FirstRead{ID: ls.LockID(f.GetId()), Spans: each(f.GetSpans(), spanFromWire)}
+	})
+	m.Prefetches = each(w.Prefetches, func(p *lockpb.Prefetch) ls.Prefetch {
+		ids := each(p.GetIds(), func(id uint64) ls.LockID { return ls.LockID(id) })
+		return ls.Prefetch{Number: p.GetNumber(), Mode: mode(p.GetMode()), IDs: ids}
 	})
 	if h := w.Hello; h != nil {
 		m.Hello = &ls.Hello{Writer: blockstore.WriterID(h.Writer), Name: h.Name, TTL: duration(h.TtlMilli),
@@ -126,6 +134,7 @@ func fileFromWire(w *lockpb.FileLock) ls.FileLock {
 func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 	w := &lockpb.ServerMessage{
 		Epoch: uint64(m.Epoch), Seen: m.Seen, Renewed: m.Renewed, Sync: m.Sync, Blockers: each(m.Blockers, blockerToWire),
+		Prefetched: m.Prefetched,
 		Grants: each(m.Grants, func(g ls.Grant) *lockpb.Grant {
 			return &lockpb.Grant{Id: uint64(g.ID), Number: g.Number, Mode: lockpb.Mode(g.Mode), MinIndex: g.MinIndex, Open: g.Open}
 		}),
@@ -144,7 +153,7 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 		return out
 	})
 	if m.Welcome != nil {
-		w.Welcome = &lockpb.Welcome{Writer: uint64(m.Welcome.Writer), TtlMilli: ttlMilli(m.Welcome.TTL)}
+		w.Welcome = &lockpb.Welcome{Writer: uint64(m.Welcome.Writer), TtlMilli: ttlMilli(m.Welcome.TTL), Prefetch: m.Welcome.Prefetch}
 	}
 	if m.Claimed != nil {
 		w.Claimed = &lockpb.Claimed{First: m.Claimed.First, Count: m.Claimed.Count}
@@ -155,6 +164,7 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 	m := &ls.ServerMsg{
 		Epoch: blockstore.Epoch(w.Epoch), Seen: w.Seen, Renewed: w.Renewed, Sync: w.Sync, Blockers: each(w.Blockers, blockerFromWire),
+		Prefetched: w.Prefetched,
 		Grants: each(w.Grants, func(g *lockpb.Grant) ls.Grant {
 			return ls.Grant{ID: ls.LockID(g.GetId()), Number: g.GetNumber(), Mode: mode(g.GetMode()), MinIndex: g.GetMinIndex(), Open: g.GetOpen()}
 		}),
@@ -173,7 +183,7 @@ func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 		return out
 	})
 	if w.Welcome != nil {
-		m.Welcome = &ls.Welcome{Writer: blockstore.WriterID(w.Welcome.Writer), TTL: duration(w.Welcome.TtlMilli)}
+		m.Welcome = &ls.Welcome{Writer: blockstore.WriterID(w.Welcome.Writer), TTL: duration(w.Welcome.TtlMilli), Prefetch: w.Welcome.Prefetch}
 	}
 	if w.Claimed != nil {
 		m.Claimed = &ls.Claimed{First: w.Claimed.First, Count: w.Claimed.Count}

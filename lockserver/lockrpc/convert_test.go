@@ -22,6 +22,7 @@ func clientMessages() []*ls.ClientMsg {
 		{Hello: &ls.Hello{Writer: 3, Token: blockstore.Token{1, 15: 2}, Name: "host:/mnt", TTL: 10 * time.Second}},
 		{Hello: &ls.Hello{Version: "v2", Features: blockstore.FeatureCatalog}},
 		{Synced: 3},
+		{Prefetches: []ls.Prefetch{{Number: 2, Mode: ls.Exclusive, IDs: []ls.LockID{4, 1 << 40}}}},
 		{KeepAlive: 1, Report: &lockstate.Report{Wants: []lockstate.Want{{Lock: 7, Entry: lockstate.Entry{Dir: 1, Name: "\xff"}}},
 			Usage: &lockstate.Usage{DirtyBytes: 2, Uptime: time.Second, Counters: &lockstate.Counters{ReadBytes: 3, WrittenBytes: 4,
 				Latency: stats.Snapshot{Counts: [stats.Buckets]uint64{5, stats.Buckets - 1: 6}, Sum: 7}}}}},
@@ -56,6 +57,7 @@ func TestServerMessagesSurviveTheWire(t *testing.T) {
 	for _, m := range []*ls.ServerMsg{
 		{Epoch: 1},
 		{Epoch: 1, Sync: 3},
+		{Epoch: 1, Prefetched: 3, Welcome: &ls.Welcome{Prefetch: true}},
 		{Epoch: 1, Blockers: []lockstate.Blocker{{Lock: 2,
 			Client: lockstate.Client{ID: 3, Name: "a", State: lockstate.Ending, LeaseLeft: time.Second}}}},
 		{Epoch: 2, Welcome: &ls.Welcome{Writer: 3, TTL: time.Second}},

@@ -178,6 +178,32 @@ func (c *Clerk) AcquireReading(ctx context.Context, r lockserver.Request, spans 
 	return &lockserver.Brought{ID: r.ID, Index: index, Spans: spans, Blocks: c.store.d.readLocked(spans, index)}, nil
 }
 
+// Prefetch takes those of the locks that need no revoke and no wait, as lockserver.SessionClerk does.
+func (c *Clerk) Prefetch(_ context.Context, mode lockserver.Mode, ids []lockserver.LockID) {
+	c.store.d.mu.Lock()
+	end := lockserver.LockID(c.store.d.nextIno)
+	c.store.d.mu.Unlock()
+	c.t.mu.Lock()
+	defer c.t.mu.Unlock()
+	for _, id := range ids {
+		if c.ended || id >= end {
+			continue
+		}
+		c.t.ownAll(id, c.t.clerksOf(id)...)
+		st := c.t.state(id)
+		free := len(st.queue) == 0
+		for other, h := range st.holders {
+			shares := mode == lockserver.Shared && h.mode == lockserver.Shared
+			free = free && !h.asked && (other == c && h.mode < mode || other != c && shares)
+		}
+		if free {
+			st.queue = append(st.queue, &request{c: c, mode: mode, got: make(chan struct{})})
+			c.t.grant(id, st)
+			st.holders[c].pins--
+		}
+	}
+}
+
 // checkGiven notes a request for the lock of an inode that does not exist yet: the real lock service ends a session for it.
 func (d *Disk) checkGiven(id lockserver.LockID) {
 	d.mu.Lock()

@@ -186,9 +186,10 @@ type ClientMessage struct {
 	Acquires      []*Acquire             `protobuf:"bytes,5,rep,name=acquires,proto3" json:"acquires,omitempty"`
 	Files         []*FileRequest         `protobuf:"bytes,6,rep,name=files,proto3" json:"files,omitempty"`
 	End           *End                   `protobuf:"bytes,7,opt,name=end,proto3" json:"end,omitempty"`
-	Reads         []*FirstRead           `protobuf:"bytes,8,rep,name=reads,proto3" json:"reads,omitempty"`    // beside the acquires of the same locks
-	Synced        uint64                 `protobuf:"varint,9,opt,name=synced,proto3" json:"synced,omitempty"` // the newest sync that was served, 0: none
-	Report        *Report                `protobuf:"bytes,10,opt,name=report,proto3" json:"report,omitempty"` // beside a keep-alive; the first release neither sends nor reads it
+	Reads         []*FirstRead           `protobuf:"bytes,8,rep,name=reads,proto3" json:"reads,omitempty"`            // beside the acquires of the same locks
+	Synced        uint64                 `protobuf:"varint,9,opt,name=synced,proto3" json:"synced,omitempty"`         // the newest sync that was served, 0: none
+	Report        *Report                `protobuf:"bytes,10,opt,name=report,proto3" json:"report,omitempty"`         // beside a keep-alive; the first release neither sends nor reads it
+	Prefetches    []*Prefetch            `protobuf:"bytes,11,rep,name=prefetches,proto3" json:"prefetches,omitempty"` // only to a leader whose welcome offers them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -293,6 +294,74 @@ func (x *ClientMessage) GetReport() *Report {
 	return nil
 }
 
+func (x *ClientMessage) GetPrefetches() []*Prefetch {
+	if x != nil {
+		return x.Prefetches
+	}
+	return nil
+}
+
+// Prefetch asks for those of the locks that can be granted without a revoke or a wait.
+type Prefetch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"` // rises within a stream
+	Mode          Mode                   `protobuf:"varint,2,opt,name=mode,proto3,enum=dfs.lock.v1.Mode" json:"mode,omitempty"`
+	Ids           []uint64               `protobuf:"varint,3,rep,packed,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Prefetch) Reset() {
+	*x = Prefetch{}
+	mi := &file_lock_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Prefetch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Prefetch) ProtoMessage() {}
+
+func (x *Prefetch) ProtoReflect() protoreflect.Message {
+	mi := &file_lock_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Prefetch.ProtoReflect.Descriptor instead.
+func (*Prefetch) Descriptor() ([]byte, []int) {
+	return file_lock_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Prefetch) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Prefetch) GetMode() Mode {
+	if x != nil {
+		return x.Mode
+	}
+	return Mode_MODE_NONE
+}
+
+func (x *Prefetch) GetIds() []uint64 {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
 // Report is for operators; see package lockstate.
 type Report struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -304,7 +373,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_lock_proto_msgTypes[1]
+	mi := &file_lock_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -316,7 +385,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[1]
+	mi := &file_lock_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -329,7 +398,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{1}
+	return file_lock_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Report) GetUsage() *Usage {
@@ -357,7 +426,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_lock_proto_msgTypes[2]
+	mi := &file_lock_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -369,7 +438,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[2]
+	mi := &file_lock_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -382,7 +451,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{2}
+	return file_lock_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Usage) GetDirtyBytes() uint64 {
@@ -418,7 +487,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_lock_proto_msgTypes[3]
+	mi := &file_lock_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -430,7 +499,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[3]
+	mi := &file_lock_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -443,7 +512,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{3}
+	return file_lock_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Counters) GetReadBytes() uint64 {
@@ -485,7 +554,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_lock_proto_msgTypes[4]
+	mi := &file_lock_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -497,7 +566,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[4]
+	mi := &file_lock_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -510,7 +579,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{4}
+	return file_lock_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Want) GetId() uint64 {
@@ -548,7 +617,7 @@ type Blocker struct {
 
 func (x *Blocker) Reset() {
 	*x = Blocker{}
-	mi := &file_lock_proto_msgTypes[5]
+	mi := &file_lock_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +629,7 @@ func (x *Blocker) String() string {
 func (*Blocker) ProtoMessage() {}
 
 func (x *Blocker) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[5]
+	mi := &file_lock_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +642,7 @@ func (x *Blocker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Blocker.ProtoReflect.Descriptor instead.
 func (*Blocker) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{5}
+	return file_lock_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Blocker) GetId() uint64 {
@@ -625,7 +694,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_lock_proto_msgTypes[6]
+	mi := &file_lock_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -637,7 +706,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[6]
+	mi := &file_lock_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -650,7 +719,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{6}
+	return file_lock_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Hello) GetWriter() uint64 {
@@ -709,7 +778,7 @@ type Claims struct {
 
 func (x *Claims) Reset() {
 	*x = Claims{}
-	mi := &file_lock_proto_msgTypes[7]
+	mi := &file_lock_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +790,7 @@ func (x *Claims) String() string {
 func (*Claims) ProtoMessage() {}
 
 func (x *Claims) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[7]
+	mi := &file_lock_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +803,7 @@ func (x *Claims) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claims.ProtoReflect.Descriptor instead.
 func (*Claims) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{7}
+	return file_lock_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Claims) GetLocks() []*Claim {
@@ -783,7 +852,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_lock_proto_msgTypes[8]
+	mi := &file_lock_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -795,7 +864,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[8]
+	mi := &file_lock_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -808,7 +877,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{8}
+	return file_lock_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Claim) GetId() uint64 {
@@ -842,7 +911,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_lock_proto_msgTypes[9]
+	mi := &file_lock_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -854,7 +923,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[9]
+	mi := &file_lock_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -867,7 +936,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{9}
+	return file_lock_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Run) GetFirst() uint64 {
@@ -898,7 +967,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_lock_proto_msgTypes[10]
+	mi := &file_lock_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -910,7 +979,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[10]
+	mi := &file_lock_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -923,7 +992,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{10}
+	return file_lock_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Release) GetId() uint64 {
@@ -978,7 +1047,7 @@ type Acquire struct {
 
 func (x *Acquire) Reset() {
 	*x = Acquire{}
-	mi := &file_lock_proto_msgTypes[11]
+	mi := &file_lock_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -990,7 +1059,7 @@ func (x *Acquire) String() string {
 func (*Acquire) ProtoMessage() {}
 
 func (x *Acquire) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[11]
+	mi := &file_lock_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1003,7 +1072,7 @@ func (x *Acquire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquire.ProtoReflect.Descriptor instead.
 func (*Acquire) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{11}
+	return file_lock_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Acquire) GetId() uint64 {
@@ -1031,7 +1100,7 @@ type FirstRead struct {
 
 func (x *FirstRead) Reset() {
 	*x = FirstRead{}
-	mi := &file_lock_proto_msgTypes[12]
+	mi := &file_lock_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1043,7 +1112,7 @@ func (x *FirstRead) String() string {
 func (*FirstRead) ProtoMessage() {}
 
 func (x *FirstRead) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[12]
+	mi := &file_lock_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1056,7 +1125,7 @@ func (x *FirstRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirstRead.ProtoReflect.Descriptor instead.
 func (*FirstRead) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{12}
+	return file_lock_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FirstRead) GetId() uint64 {
@@ -1084,7 +1153,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_lock_proto_msgTypes[13]
+	mi := &file_lock_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1096,7 +1165,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[13]
+	mi := &file_lock_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1109,7 +1178,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{13}
+	return file_lock_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Span) GetVdisk() uint64 {
@@ -1142,7 +1211,7 @@ type End struct {
 
 func (x *End) Reset() {
 	*x = End{}
-	mi := &file_lock_proto_msgTypes[14]
+	mi := &file_lock_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1154,7 +1223,7 @@ func (x *End) String() string {
 func (*End) ProtoMessage() {}
 
 func (x *End) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[14]
+	mi := &file_lock_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1167,7 +1236,7 @@ func (x *End) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use End.ProtoReflect.Descriptor instead.
 func (*End) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{14}
+	return file_lock_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *End) GetClean() bool {
@@ -1191,7 +1260,7 @@ type FileLock struct {
 
 func (x *FileLock) Reset() {
 	*x = FileLock{}
-	mi := &file_lock_proto_msgTypes[15]
+	mi := &file_lock_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1203,7 +1272,7 @@ func (x *FileLock) String() string {
 func (*FileLock) ProtoMessage() {}
 
 func (x *FileLock) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[15]
+	mi := &file_lock_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1216,7 +1285,7 @@ func (x *FileLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileLock.ProtoReflect.Descriptor instead.
 func (*FileLock) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{15}
+	return file_lock_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FileLock) GetOwner() uint64 {
@@ -1271,7 +1340,7 @@ type FileClaim struct {
 
 func (x *FileClaim) Reset() {
 	*x = FileClaim{}
-	mi := &file_lock_proto_msgTypes[16]
+	mi := &file_lock_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1283,7 +1352,7 @@ func (x *FileClaim) String() string {
 func (*FileClaim) ProtoMessage() {}
 
 func (x *FileClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[16]
+	mi := &file_lock_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1296,7 +1365,7 @@ func (x *FileClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileClaim.ProtoReflect.Descriptor instead.
 func (*FileClaim) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{16}
+	return file_lock_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FileClaim) GetId() uint64 {
@@ -1326,7 +1395,7 @@ type FileRequest struct {
 
 func (x *FileRequest) Reset() {
 	*x = FileRequest{}
-	mi := &file_lock_proto_msgTypes[17]
+	mi := &file_lock_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1338,7 +1407,7 @@ func (x *FileRequest) String() string {
 func (*FileRequest) ProtoMessage() {}
 
 func (x *FileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[17]
+	mi := &file_lock_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1351,7 +1420,7 @@ func (x *FileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileRequest.ProtoReflect.Descriptor instead.
 func (*FileRequest) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{17}
+	return file_lock_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FileRequest) GetRef() uint64 {
@@ -1400,16 +1469,17 @@ type ServerMessage struct {
 	Grants        []*Grant               `protobuf:"bytes,6,rep,name=grants,proto3" json:"grants,omitempty"`
 	Revokes       []*Revoke              `protobuf:"bytes,7,rep,name=revokes,proto3" json:"revokes,omitempty"`
 	Files         []*FileReply           `protobuf:"bytes,8,rep,name=files,proto3" json:"files,omitempty"`
-	Brought       []*Brought             `protobuf:"bytes,9,rep,name=brought,proto3" json:"brought,omitempty"`    // beside the grants of the same numbers
-	Sync          uint64                 `protobuf:"varint,10,opt,name=sync,proto3" json:"sync,omitempty"`        // if not 0: flush everything, then reply with this number in synced
-	Blockers      []*Blocker             `protobuf:"bytes,11,rep,name=blockers,proto3" json:"blockers,omitempty"` // only in reply to a report
+	Brought       []*Brought             `protobuf:"bytes,9,rep,name=brought,proto3" json:"brought,omitempty"`         // beside the grants of the same numbers
+	Sync          uint64                 `protobuf:"varint,10,opt,name=sync,proto3" json:"sync,omitempty"`             // if not 0: flush everything, then reply with this number in synced
+	Blockers      []*Blocker             `protobuf:"bytes,11,rep,name=blockers,proto3" json:"blockers,omitempty"`      // only in reply to a report
+	Prefetched    uint64                 `protobuf:"varint,12,opt,name=prefetched,proto3" json:"prefetched,omitempty"` // the newest prefetch whose grants have all been sent, 0: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ServerMessage) Reset() {
 	*x = ServerMessage{}
-	mi := &file_lock_proto_msgTypes[18]
+	mi := &file_lock_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1491,7 @@ func (x *ServerMessage) String() string {
 func (*ServerMessage) ProtoMessage() {}
 
 func (x *ServerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[18]
+	mi := &file_lock_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1504,7 @@ func (x *ServerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerMessage.ProtoReflect.Descriptor instead.
 func (*ServerMessage) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{18}
+	return file_lock_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ServerMessage) GetEpoch() uint64 {
@@ -1514,17 +1584,25 @@ func (x *ServerMessage) GetBlockers() []*Blocker {
 	return nil
 }
 
+func (x *ServerMessage) GetPrefetched() uint64 {
+	if x != nil {
+		return x.Prefetched
+	}
+	return 0
+}
+
 type Welcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Writer        uint64                 `protobuf:"varint,1,opt,name=writer,proto3" json:"writer,omitempty"`
 	TtlMilli      uint64                 `protobuf:"varint,2,opt,name=ttl_milli,json=ttlMilli,proto3" json:"ttl_milli,omitempty"`
+	Prefetch      bool                   `protobuf:"varint,3,opt,name=prefetch,proto3" json:"prefetch,omitempty"` // the leader serves prefetches; the first release does not
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_lock_proto_msgTypes[19]
+	mi := &file_lock_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1536,7 +1614,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[19]
+	mi := &file_lock_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1549,7 +1627,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{19}
+	return file_lock_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Welcome) GetWriter() uint64 {
@@ -1566,6 +1644,13 @@ func (x *Welcome) GetTtlMilli() uint64 {
 	return 0
 }
 
+func (x *Welcome) GetPrefetch() bool {
+	if x != nil {
+		return x.Prefetch
+	}
+	return false
+}
+
 type Claimed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
@@ -1576,7 +1661,7 @@ type Claimed struct {
 
 func (x *Claimed) Reset() {
 	*x = Claimed{}
-	mi := &file_lock_proto_msgTypes[20]
+	mi := &file_lock_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1673,7 @@ func (x *Claimed) String() string {
 func (*Claimed) ProtoMessage() {}
 
 func (x *Claimed) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[20]
+	mi := &file_lock_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1686,7 @@ func (x *Claimed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claimed.ProtoReflect.Descriptor instead.
 func (*Claimed) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{20}
+	return file_lock_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Claimed) GetFirst() uint64 {
@@ -1631,7 +1716,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_lock_proto_msgTypes[21]
+	mi := &file_lock_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +1728,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[21]
+	mi := &file_lock_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,7 +1741,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{21}
+	return file_lock_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Grant) GetId() uint64 {
@@ -1709,7 +1794,7 @@ type Brought struct {
 
 func (x *Brought) Reset() {
 	*x = Brought{}
-	mi := &file_lock_proto_msgTypes[22]
+	mi := &file_lock_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1806,7 @@ func (x *Brought) String() string {
 func (*Brought) ProtoMessage() {}
 
 func (x *Brought) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[22]
+	mi := &file_lock_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1819,7 @@ func (x *Brought) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Brought.ProtoReflect.Descriptor instead.
 func (*Brought) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{22}
+	return file_lock_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Brought) GetId() uint64 {
@@ -1790,7 +1875,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_lock_proto_msgTypes[23]
+	mi := &file_lock_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1802,7 +1887,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[23]
+	mi := &file_lock_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1815,7 +1900,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{23}
+	return file_lock_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Revoke) GetId() uint64 {
@@ -1851,7 +1936,7 @@ type FileReply struct {
 
 func (x *FileReply) Reset() {
 	*x = FileReply{}
-	mi := &file_lock_proto_msgTypes[24]
+	mi := &file_lock_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1863,7 +1948,7 @@ func (x *FileReply) String() string {
 func (*FileReply) ProtoMessage() {}
 
 func (x *FileReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[24]
+	mi := &file_lock_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1876,7 +1961,7 @@ func (x *FileReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileReply.ProtoReflect.Descriptor instead.
 func (*FileReply) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{24}
+	return file_lock_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FileReply) GetRef() uint64 {
@@ -1912,7 +1997,7 @@ var File_lock_proto protoreflect.FileDescriptor
 const file_lock_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"lock.proto\x12\vdfs.lock.v1\"\xb0\x03\n" +
+	"lock.proto\x12\vdfs.lock.v1\"\xe7\x03\n" +
 	"\rClientMessage\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.dfs.lock.v1.HelloR\x05hello\x12+\n" +
 	"\x06claims\x18\x02 \x01(\v2\x13.dfs.lock.v1.ClaimsR\x06claims\x12\x1d\n" +
@@ -1925,7 +2010,14 @@ const file_lock_proto_rawDesc = "" +
 	"\x05reads\x18\b \x03(\v2\x16.dfs.lock.v1.FirstReadR\x05reads\x12\x16\n" +
 	"\x06synced\x18\t \x01(\x04R\x06synced\x12+\n" +
 	"\x06report\x18\n" +
-	" \x01(\v2\x13.dfs.lock.v1.ReportR\x06report\"[\n" +
+	" \x01(\v2\x13.dfs.lock.v1.ReportR\x06report\x125\n" +
+	"\n" +
+	"prefetches\x18\v \x03(\v2\x15.dfs.lock.v1.PrefetchR\n" +
+	"prefetches\"[\n" +
+	"\bPrefetch\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12%\n" +
+	"\x04mode\x18\x02 \x01(\x0e2\x11.dfs.lock.v1.ModeR\x04mode\x12\x10\n" +
+	"\x03ids\x18\x03 \x03(\x04R\x03ids\"[\n" +
 	"\x06Report\x12(\n" +
 	"\x05usage\x18\x01 \x01(\v2\x12.dfs.lock.v1.UsageR\x05usage\x12'\n" +
 	"\x05wants\x18\x02 \x03(\v2\x11.dfs.lock.v1.WantR\x05wants\"~\n" +
@@ -2004,7 +2096,7 @@ const file_lock_proto_rawDesc = "" +
 	"\x02op\x18\x02 \x01(\x0e2\x13.dfs.lock.v1.FileOpR\x02op\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12)\n" +
 	"\x04lock\x18\x04 \x01(\v2\x15.dfs.lock.v1.FileLockR\x04lock\x12\x12\n" +
-	"\x04wait\x18\x05 \x01(\bR\x04wait\"\xb2\x03\n" +
+	"\x04wait\x18\x05 \x01(\bR\x04wait\"\xd2\x03\n" +
 	"\rServerMessage\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12.\n" +
 	"\awelcome\x18\x02 \x01(\v2\x14.dfs.lock.v1.WelcomeR\awelcome\x12.\n" +
@@ -2017,10 +2109,14 @@ const file_lock_proto_rawDesc = "" +
 	"\abrought\x18\t \x03(\v2\x14.dfs.lock.v1.BroughtR\abrought\x12\x12\n" +
 	"\x04sync\x18\n" +
 	" \x01(\x04R\x04sync\x120\n" +
-	"\bblockers\x18\v \x03(\v2\x14.dfs.lock.v1.BlockerR\bblockers\">\n" +
+	"\bblockers\x18\v \x03(\v2\x14.dfs.lock.v1.BlockerR\bblockers\x12\x1e\n" +
+	"\n" +
+	"prefetched\x18\f \x01(\x04R\n" +
+	"prefetched\"Z\n" +
 	"\aWelcome\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x1b\n" +
-	"\tttl_milli\x18\x02 \x01(\x04R\bttlMilli\"5\n" +
+	"\tttl_milli\x18\x02 \x01(\x04R\bttlMilli\x12\x1a\n" +
+	"\bprefetch\x18\x03 \x01(\bR\bprefetch\"5\n" +
 	"\aClaimed\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\"\x87\x01\n" +
@@ -2077,78 +2173,81 @@ func file_lock_proto_rawDescGZIP() []byte {
 }
 
 var file_lock_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_lock_proto_goTypes = []any{
 	(Mode)(0),             // 0: dfs.lock.v1.Mode
 	(FileLockType)(0),     // 1: dfs.lock.v1.FileLockType
 	(FileOp)(0),           // 2: dfs.lock.v1.FileOp
 	(*ClientMessage)(nil), // 3: dfs.lock.v1.ClientMessage
-	(*Report)(nil),        // 4: dfs.lock.v1.Report
-	(*Usage)(nil),         // 5: dfs.lock.v1.Usage
-	(*Counters)(nil),      // 6: dfs.lock.v1.Counters
-	(*Want)(nil),          // 7: dfs.lock.v1.Want
-	(*Blocker)(nil),       // 8: dfs.lock.v1.Blocker
-	(*Hello)(nil),         // 9: dfs.lock.v1.Hello
-	(*Claims)(nil),        // 10: dfs.lock.v1.Claims
-	(*Claim)(nil),         // 11: dfs.lock.v1.Claim
-	(*Run)(nil),           // 12: dfs.lock.v1.Run
-	(*Release)(nil),       // 13: dfs.lock.v1.Release
-	(*Acquire)(nil),       // 14: dfs.lock.v1.Acquire
-	(*FirstRead)(nil),     // 15: dfs.lock.v1.FirstRead
-	(*Span)(nil),          // 16: dfs.lock.v1.Span
-	(*End)(nil),           // 17: dfs.lock.v1.End
-	(*FileLock)(nil),      // 18: dfs.lock.v1.FileLock
-	(*FileClaim)(nil),     // 19: dfs.lock.v1.FileClaim
-	(*FileRequest)(nil),   // 20: dfs.lock.v1.FileRequest
-	(*ServerMessage)(nil), // 21: dfs.lock.v1.ServerMessage
-	(*Welcome)(nil),       // 22: dfs.lock.v1.Welcome
-	(*Claimed)(nil),       // 23: dfs.lock.v1.Claimed
-	(*Grant)(nil),         // 24: dfs.lock.v1.Grant
-	(*Brought)(nil),       // 25: dfs.lock.v1.Brought
-	(*Revoke)(nil),        // 26: dfs.lock.v1.Revoke
-	(*FileReply)(nil),     // 27: dfs.lock.v1.FileReply
+	(*Prefetch)(nil),      // 4: dfs.lock.v1.Prefetch
+	(*Report)(nil),        // 5: dfs.lock.v1.Report
+	(*Usage)(nil),         // 6: dfs.lock.v1.Usage
+	(*Counters)(nil),      // 7: dfs.lock.v1.Counters
+	(*Want)(nil),          // 8: dfs.lock.v1.Want
+	(*Blocker)(nil),       // 9: dfs.lock.v1.Blocker
+	(*Hello)(nil),         // 10: dfs.lock.v1.Hello
+	(*Claims)(nil),        // 11: dfs.lock.v1.Claims
+	(*Claim)(nil),         // 12: dfs.lock.v1.Claim
+	(*Run)(nil),           // 13: dfs.lock.v1.Run
+	(*Release)(nil),       // 14: dfs.lock.v1.Release
+	(*Acquire)(nil),       // 15: dfs.lock.v1.Acquire
+	(*FirstRead)(nil),     // 16: dfs.lock.v1.FirstRead
+	(*Span)(nil),          // 17: dfs.lock.v1.Span
+	(*End)(nil),           // 18: dfs.lock.v1.End
+	(*FileLock)(nil),      // 19: dfs.lock.v1.FileLock
+	(*FileClaim)(nil),     // 20: dfs.lock.v1.FileClaim
+	(*FileRequest)(nil),   // 21: dfs.lock.v1.FileRequest
+	(*ServerMessage)(nil), // 22: dfs.lock.v1.ServerMessage
+	(*Welcome)(nil),       // 23: dfs.lock.v1.Welcome
+	(*Claimed)(nil),       // 24: dfs.lock.v1.Claimed
+	(*Grant)(nil),         // 25: dfs.lock.v1.Grant
+	(*Brought)(nil),       // 26: dfs.lock.v1.Brought
+	(*Revoke)(nil),        // 27: dfs.lock.v1.Revoke
+	(*FileReply)(nil),     // 28: dfs.lock.v1.FileReply
 }
 var file_lock_proto_depIdxs = []int32{
-	9,  // 0: dfs.lock.v1.ClientMessage.hello:type_name -> dfs.lock.v1.Hello
-	10, // 1: dfs.lock.v1.ClientMessage.claims:type_name -> dfs.lock.v1.Claims
-	13, // 2: dfs.lock.v1.ClientMessage.releases:type_name -> dfs.lock.v1.Release
-	14, // 3: dfs.lock.v1.ClientMessage.acquires:type_name -> dfs.lock.v1.Acquire
-	20, // 4: dfs.lock.v1.ClientMessage.files:type_name -> dfs.lock.v1.FileRequest
-	17, // 5: dfs.lock.v1.ClientMessage.end:type_name -> dfs.lock.v1.End
-	15, // 6: dfs.lock.v1.ClientMessage.reads:type_name -> dfs.lock.v1.FirstRead
-	4,  // 7: dfs.lock.v1.ClientMessage.report:type_name -> dfs.lock.v1.Report
-	5,  // 8: dfs.lock.v1.Report.usage:type_name -> dfs.lock.v1.Usage
-	7,  // 9: dfs.lock.v1.Report.wants:type_name -> dfs.lock.v1.Want
-	6,  // 10: dfs.lock.v1.Usage.counters:type_name -> dfs.lock.v1.Counters
-	11, // 11: dfs.lock.v1.Claims.locks:type_name -> dfs.lock.v1.Claim
-	12, // 12: dfs.lock.v1.Claims.given:type_name -> dfs.lock.v1.Run
-	19, // 13: dfs.lock.v1.Claims.files:type_name -> dfs.lock.v1.FileClaim
-	0,  // 14: dfs.lock.v1.Claim.mode:type_name -> dfs.lock.v1.Mode
-	0,  // 15: dfs.lock.v1.Release.to:type_name -> dfs.lock.v1.Mode
-	0,  // 16: dfs.lock.v1.Acquire.mode:type_name -> dfs.lock.v1.Mode
-	16, // 17: dfs.lock.v1.FirstRead.spans:type_name -> dfs.lock.v1.Span
-	1,  // 18: dfs.lock.v1.FileLock.type:type_name -> dfs.lock.v1.FileLockType
-	18, // 19: dfs.lock.v1.FileClaim.lock:type_name -> dfs.lock.v1.FileLock
-	2,  // 20: dfs.lock.v1.FileRequest.op:type_name -> dfs.lock.v1.FileOp
-	18, // 21: dfs.lock.v1.FileRequest.lock:type_name -> dfs.lock.v1.FileLock
-	22, // 22: dfs.lock.v1.ServerMessage.welcome:type_name -> dfs.lock.v1.Welcome
-	23, // 23: dfs.lock.v1.ServerMessage.claimed:type_name -> dfs.lock.v1.Claimed
-	24, // 24: dfs.lock.v1.ServerMessage.grants:type_name -> dfs.lock.v1.Grant
-	26, // 25: dfs.lock.v1.ServerMessage.revokes:type_name -> dfs.lock.v1.Revoke
-	27, // 26: dfs.lock.v1.ServerMessage.files:type_name -> dfs.lock.v1.FileReply
-	25, // 27: dfs.lock.v1.ServerMessage.brought:type_name -> dfs.lock.v1.Brought
-	8,  // 28: dfs.lock.v1.ServerMessage.blockers:type_name -> dfs.lock.v1.Blocker
-	0,  // 29: dfs.lock.v1.Grant.mode:type_name -> dfs.lock.v1.Mode
-	16, // 30: dfs.lock.v1.Brought.spans:type_name -> dfs.lock.v1.Span
-	0,  // 31: dfs.lock.v1.Revoke.to:type_name -> dfs.lock.v1.Mode
-	18, // 32: dfs.lock.v1.FileReply.lock:type_name -> dfs.lock.v1.FileLock
-	3,  // 33: dfs.lock.v1.Lock.Session:input_type -> dfs.lock.v1.ClientMessage
-	21, // 34: dfs.lock.v1.Lock.Session:output_type -> dfs.lock.v1.ServerMessage
-	34, // [34:35] is the sub-list for method output_type
-	33, // [33:34] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	10, // 0: dfs.lock.v1.ClientMessage.hello:type_name -> dfs.lock.v1.Hello
+	11, // 1: dfs.lock.v1.ClientMessage.claims:type_name -> dfs.lock.v1.Claims
+	14, // 2: dfs.lock.v1.ClientMessage.releases:type_name -> dfs.lock.v1.Release
+	15, // 3: dfs.lock.v1.ClientMessage.acquires:type_name -> dfs.lock.v1.Acquire
+	21, // 4: dfs.lock.v1.ClientMessage.files:type_name -> dfs.lock.v1.FileRequest
+	18, // 5: dfs.lock.v1.ClientMessage.end:type_name -> dfs.lock.v1.End
+	16, // 6: dfs.lock.v1.ClientMessage.reads:type_name -> dfs.lock.v1.FirstRead
+	5,  // 7: dfs.lock.v1.ClientMessage.report:type_name -> dfs.lock.v1.Report
+	4,  // 8: dfs.lock.v1.ClientMessage.prefetches:type_name -> dfs.lock.v1.Prefetch
+	0,  // 9: dfs.lock.v1.Prefetch.mode:type_name -> dfs.lock.v1.Mode
+	6,  // 10: dfs.lock.v1.Report.usage:type_name -> dfs.lock.v1.Usage
+	8,  // 11: dfs.lock.v1.Report.wants:type_name -> dfs.lock.v1.Want
+	7,  // 12: dfs.lock.v1.Usage.counters:type_name -> dfs.lock.v1.Counters
+	12, // 13: dfs.lock.v1.Claims.locks:type_name -> dfs.lock.v1.Claim
+	13, // 14: dfs.lock.v1.Claims.given:type_name -> dfs.lock.v1.Run
+	20, // 15: dfs.lock.v1.Claims.files:type_name -> dfs.lock.v1.FileClaim
+	0,  // 16: dfs.lock.v1.Claim.mode:type_name -> dfs.lock.v1.Mode
+	0,  // 17: dfs.lock.v1.Release.to:type_name -> dfs.lock.v1.Mode
+	0,  // 18: dfs.lock.v1.Acquire.mode:type_name -> dfs.lock.v1.Mode
+	17, // 19: dfs.lock.v1.FirstRead.spans:type_name -> dfs.lock.v1.Span
+	1,  // 20: dfs.lock.v1.FileLock.type:type_name -> dfs.lock.v1.FileLockType
+	19, // 21: dfs.lock.v1.FileClaim.lock:type_name -> dfs.lock.v1.FileLock
+	2,  // 22: dfs.lock.v1.FileRequest.op:type_name -> dfs.lock.v1.FileOp
+	19, // 23: dfs.lock.v1.FileRequest.lock:type_name -> dfs.lock.v1.FileLock
+	23, // 24: dfs.lock.v1.ServerMessage.welcome:type_name -> dfs.lock.v1.Welcome
+	24, // 25: dfs.lock.v1.ServerMessage.claimed:type_name -> dfs.lock.v1.Claimed
+	25, // 26: dfs.lock.v1.ServerMessage.grants:type_name -> dfs.lock.v1.Grant
+	27, // 27: dfs.lock.v1.ServerMessage.revokes:type_name -> dfs.lock.v1.Revoke
+	28, // 28: dfs.lock.v1.ServerMessage.files:type_name -> dfs.lock.v1.FileReply
+	26, // 29: dfs.lock.v1.ServerMessage.brought:type_name -> dfs.lock.v1.Brought
+	9,  // 30: dfs.lock.v1.ServerMessage.blockers:type_name -> dfs.lock.v1.Blocker
+	0,  // 31: dfs.lock.v1.Grant.mode:type_name -> dfs.lock.v1.Mode
+	17, // 32: dfs.lock.v1.Brought.spans:type_name -> dfs.lock.v1.Span
+	0,  // 33: dfs.lock.v1.Revoke.to:type_name -> dfs.lock.v1.Mode
+	19, // 34: dfs.lock.v1.FileReply.lock:type_name -> dfs.lock.v1.FileLock
+	3,  // 35: dfs.lock.v1.Lock.Session:input_type -> dfs.lock.v1.ClientMessage
+	22, // 36: dfs.lock.v1.Lock.Session:output_type -> dfs.lock.v1.ServerMessage
+	36, // [36:37] is the sub-list for method output_type
+	35, // [35:36] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_lock_proto_init() }
@@ -2162,7 +2261,7 @@ func file_lock_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lock_proto_rawDesc), len(file_lock_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,233 @@
+// Package locality decides which inodes a file server prefetches. It does no I/O.
+//
+// Every inode belongs to two groups. Its range is a run of consecutive inode numbers, which holds files that were
+// created together. Its slice is an interval of its directory's cookies, which holds files that are listed together.
+// A small directory is a single slice. Two rules start a batch, which fetches one group:
+//
+//  1. Two of the recent cache misses lie in one group. Their order does not matter.
+//  2. A quarter of a batch has been used. The groups after it are then fetched before they are missed.
+//
+// The rules apply to each [Need] separately, so a program that only calls stat fetches no data and no exclusive lock.
+package locality
+
+import (
+	"context"
+	"math/bits"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// RangeInodes is the size of a range.
+	RangeInodes = 128
+	// GroupMax is the largest number of inodes in a batch.
+	GroupMax = 256
+	// RunningMax bounds the batches in progress.
+	RunningMax = 8
+	// CookieEnd is the end of a directory's last slice.
+	CookieEnd = 1 << 62
+
+	missesKept  = 8
+	batchesKept = 32
+	// groupsAhead is how many groups rule 2 fetches.
+	groupsAhead = 2
+	// Rule 2 applies when one part in usedPart of a batch has been used, and at least usedMin inodes.
+	usedPart, usedMin = 4, 8
+	// refetchAfter is the least time between two batches of one group. It limits the cost of groups that other mounts hold.
+	refetchAfter = time.Second
+	// waitMax is how long after its start a batch is waited for. It may be stuck on a block that the waiter does not need.
+	waitMax = 250 * time.Millisecond
+)
+
+// Need is what an operation needs of an inode.
+type Need uint8
+
+// The needs. Data and Exclusive include Attrs.
+const (
+	Attrs     Need = iota // the shared lock and the inode
+	Data                  // the content of a small file
+	Exclusive             // the exclusive lock
+	needs
+)
+
+// Place says where an inode is. Dir is 0 if its directory is not known.
+type Place struct{ Ino, Dir, Cookie uint64 }
+
+// Group is the cookies [From, To) of a directory, or the inode numbers [From, To) if Dir is 0.
+type Group struct{ Dir, From, To uint64 }
+
+func (g Group) has(p Place) bool {
+	if g.Dir == 0 {
+		return g.From <= p.Ino && p.Ino < g.To
+	}
+	return g.Dir == p.Dir && g.From <= p.Cookie && p.Cookie < g.To
+}
+
+func (g Group) next() Group { return Group{g.Dir, g.To, 2*g.To - g.From} }
+
+// aligned returns the group around position whose width is the largest power of two up to width.
+func aligned(dir, position, width uint64) Group {
+	width = 1 << (bits.Len64(width|1) - 1)
+	from := position &^ (width - 1)
+	return Group{dir, from, from + width}
+}
+
+// Batch is the prefetch of one group for one need.
+type Batch struct {
+	Group Group
+	Need  Need
+
+	started    time.Time
+	after      *Batch // a running batch of the same group, or nil
+	done       chan struct{}
+	size, used atomic.Int32
+}
+
+// Wait returns when the batch has finished or is overdue, or when ctx ends. b may be nil.
+func (b *Batch) Wait(ctx context.Context) {
+	if b == nil || b.finished() {
+		return
+	}
+	overdue := time.NewTimer(waitMax - time.Since(b.started))
+	defer overdue.Stop()
+	select {
+	case <-b.done:
+	case <-overdue.C:
+	case <-ctx.Done():
+	}
+}
+
+func (b *Batch) finished() bool {
+	select {
+	case <-b.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// Run calls fetch and finishes the batch. It first waits for an earlier batch of the group, which reads the same inodes.
+func (b *Batch) Run(ctx context.Context, fetch func()) {
+	defer close(b.done)
+	b.after.Wait(ctx)
+	b.after = nil
+	fetch()
+}
+
+// Marks is the state that is kept with each cached inode.
+type Marks struct {
+	unused      [needs]atomic.Pointer[Batch] // the batch that brought the inode, until its first use
+	dir, cookie atomic.Uint64
+}
+
+// Brought records that b has made the inode ready for b's need.
+func (m *Marks) Brought(b *Batch) {
+	b.size.Add(1)
+	m.unused[b.Need].Store(b)
+}
+
+// SetPlace records where the inode was found.
+func (m *Marks) SetPlace(p Place) {
+	if m.cookie.Load() != p.Cookie {
+		m.dir.Store(p.Dir)
+		m.cookie.Store(p.Cookie)
+	}
+}
+
+// Place returns where the inode was last found.
+func (m *Marks) Place(ino uint64) Place { return Place{ino, m.dir.Load(), m.cookie.Load()} }
+
+// Tracker applies the rules to the accesses of one session.
+type Tracker struct {
+	// Start must have the batch run in the background. It must not block or call the Tracker.
+	Start func(*Batch)
+
+	mu      sync.Mutex
+	misses  [needs][missesKept]Place // newest first
+	batches [batchesKept]*Batch      // newest first
+}
+
+// Hit records an access to a cached inode.
+func (t *Tracker) Hit(m *Marks, need Need) {
+	if m.unused[need].Load() == nil {
+		return
+	}
+	b := m.unused[need].Swap(nil)
+	if b == nil || b.used.Add(1) != max(b.size.Load()/usedPart, usedMin) {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	g := b.Group
+	for range groupsAhead {
+		if g = g.next(); g.From >= CookieEnd {
+			return
+		}
+		t.start(g, need)
+	}
+}
+
+// Miss records an access to an inode that is not cached. sliceWidth is about how many cookies a slice of its directory
+// spans. It returns a running batch that covers the inode, or nil.
+func (t *Tracker) Miss(p Place, sliceWidth uint64, need Need) *Batch {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, b := range t.batches {
+		if b != nil && (b.Need == need || need == Attrs) && b.Group.has(p) && !b.finished() {
+			return b
+		}
+	}
+	byNumber, slice := aligned(0, p.Ino, RangeInodes), aligned(p.Dir, p.Cookie, sliceWidth)
+	var inRange, inSlice bool
+	recent := &t.misses[need]
+	for _, q := range recent {
+		switch {
+		case q.Ino == 0 || q.Ino == p.Ino:
+		case p.Dir != 0 && slice.has(q): // explains the miss without fetching the files of other directories
+			inSlice = true
+		case byNumber.has(q):
+			inRange = true
+		}
+	}
+	if recent[0] != p {
+		copy(recent[1:], recent[:])
+		recent[0] = p
+	}
+	var b *Batch
+	if inRange {
+		b = t.start(byNumber, need)
+	}
+	if inSlice && b == nil {
+		b = t.start(slice, need)
+	}
+	return b
+}
+
+// start returns a new batch, or nil if the group was fetched recently or too many batches are running.
+func (t *Tracker) start(g Group, need Need) *Batch {
+	now, running := time.Now(), 0
+	var after *Batch
+	for _, b := range t.batches {
+		if b == nil {
+			break
+		}
+		if b.Group == g && b.Need == need && now.Sub(b.started) < refetchAfter {
+			return nil
+		}
+		if !b.finished() {
+			running++
+			if b.Group == g {
+				after = b
+			}
+		}
+	}
+	if oldest := t.batches[batchesKept-1]; running >= RunningMax || oldest != nil && !oldest.finished() {
+		return nil
+	}
+	b := &Batch{Group: g, Need: need, started: now, after: after, done: make(chan struct{})}
+	copy(t.batches[1:], t.batches[:])
+	t.batches[0] = b
+	t.Start(b)
+	return b
+}

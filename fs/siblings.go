@@ -1,0 +1,195 @@
+package fs
+
+import (
+	"context"
+	"time"
+
+	"dfs/fs/internal/locality"
+	"dfs/fs/layout"
+	"dfs/lockserver"
+)
+
+const (
+	// sliceBuckets is the largest number of hash buckets in a slice of a directory.
+	sliceBuckets = 4
+	// batchTimeout bounds one batch.
+	batchTimeout = 2 * time.Second
+)
+
+// lockPrefetcher is a clerk that can take free locks without causing a revoke.
+type lockPrefetcher interface {
+	Prefetch(ctx context.Context, mode lockserver.Mode, ids []lockserver.LockID)
+}
+
+var _ lockPrefetcher = (*lockserver.SessionClerk)(nil)
+
+// siblings prefetches the locks, inodes and small contents of files that lie near the ones in use. Package locality
+// chooses the batches. A batch takes only free locks, and pins none while it waits, so it neither causes nor delays a
+// revoke. What it brings is cached under its lock, and is invalidated like everything else.
+type siblings struct {
+	ss      *session
+	tracker locality.Tracker
+}
+
+func (s *siblings) init(ss *session) {
+	s.ss = ss
+	s.tracker.Start = func(b *locality.Batch) {
+		ss.spawn(func(ctx context.Context) {
+			ctx, cancel := context.WithTimeout(ctx, batchTimeout)
+			defer cancel()
+			b.Run(ctx, func() { s.fetch(ctx, b) })
+		})
+	}
+}
+
+func placeOf(dir uint64, e layout.Entry) locality.Place {
+	return locality.Place{Ino: e.Ino, Dir: dir, Cookie: e.Cookie}
+}
+
+// beforeChange is called, with nothing locked, by an operation that will lock the entry's inode exclusively.
+func (s *siblings) beforeChange(ctx context.Context, dir uint64, e layout.Entry) {
+	s.access(placeOf(dir, e), locality.Exclusive).Wait(ctx)
+}
+
+// beforeRead is called, with nothing locked, by a read of the start of a file.
+func (s *siblings) beforeRead(ctx context.Context, ino uint64) {
+	// An open file without an inode has lost its lock. Another mount uses it, which says nothing about its siblings.
+	if n := s.ss.nodes.peek(ino); n != nil && n.in.Load() != nil {
+		s.access(n.prefetched.Place(ino), locality.Data).Wait(ctx)
+	}
+}
+
+// access records that an operation needs an inode. It does not block. It returns a batch that will probably bring the
+// inode, or nil. The caller waits for the batch with nothing locked.
+func (s *siblings) access(at locality.Place, need locality.Need) *locality.Batch {
+	ss := s.ss
+	if ss.nodes.limit < 2*locality.GroupMax {
+		return nil // so small a cache would evict a batch before its use
+	}
+	n := ss.node(at.Ino)
+	defer ss.put(n)
+	n.prefetched.SetPlace(at)
+	if s.ready(n, need) {
+		s.tracker.Hit(&n.prefetched, need)
+		return nil
+	}
+	return s.tracker.Miss(at, s.sliceWidth(at.Dir), need)
+}
+
+// ready reports whether a batch would have nothing to fetch for n.
+func (s *siblings) ready(n *node, need locality.Need) bool {
+	in := n.in.Load() // an inode is cached only under its lock
+	switch {
+	case in == nil:
+		return false
+	case need == locality.Exclusive:
+		return s.ss.be.Clerk.Held(n.id()) == lockserver.Exclusive
+	case need == locality.Data:
+		return s.smallBlocks(in, need) == 0 || s.ss.cache.Has(layout.DataAddr(n.ino, 0))
+	}
+	return true
+}
+
+func (s *siblings) sliceWidth(dir uint64) uint64 {
+	if n := s.ss.nodes.peek(dir); n != nil {
+		if in := n.in.Load(); in != nil {
+			return sliceBuckets * min(layout.OpenDir(in, nil).BucketWidth(), locality.CookieEnd/sliceBuckets)
+		}
+	}
+	return 0
+}
+
+// fetch runs a batch. It ignores errors, because the operation that needs an inode meets them again.
+func (s *siblings) fetch(ctx context.Context, b *locality.Batch) {
+	ss := s.ss
+	nodes := s.members(ctx, b.Group)
+	defer ss.putAll(nodes)
+	mode := lockserver.Shared
+	if b.Need == locality.Exclusive {
+		mode = lockserver.Exclusive
+	}
+	if clerk := ss.optional.prefetch; clerk != nil {
+		clerk.Prefetch(ctx, mode, lockIDs(nodes))
+	}
+	if s.loadInodes(ctx, nodes, 0) != nil {
+		return
+	}
+	s.loadSmall(ctx, nodes, b.Need)
+	for _, n := range nodes {
+		if in := n.in.Load(); in != freedInode && s.ready(n, b.Need) {
+			n.prefetched.Brought(b)
+		}
+	}
+}
+
+// members returns the nodes of a group, each with a reference.
+func (s *siblings) members(ctx context.Context, g locality.Group) (nodes []*node) {
+	if g.Dir != 0 {
+		return s.children(ctx, g)
+	}
+	for ino := max(g.From, layout.FirstIno); ino < g.To; ino++ {
+		nodes = append(nodes, s.ss.node(ino))
+	}
+	return nodes
+}
+
+// children is members for a slice of a directory. It lists the slice from the cache, after reading its buckets.
+func (s *siblings) children(ctx context.Context, g locality.Group) (nodes []*node) {
+	ss := s.ss
+	dir := ss.node(g.Dir)
+	defer ss.put(dir)
+	in := dir.in.Load()
+	if in == nil || !in.IsDir() {
+		return nil
+	}
+	var buckets []blockRun
+	for _, b := range layout.OpenDir(in, nil).BlocksAfter(g.From, 2*sliceBuckets) {
+		buckets = s.appendMissing(buckets, dir, b, 1)
+	}
+	s.loadRuns(ctx, buckets)
+	s.ifIdle(dir, func() {
+		t := ss.newTx()
+		defer t.done()
+		d, err := ss.openDir(ctx, t, dir)
+		if err != nil {
+			return
+		}
+		d.B = cachedBlocks{d.B, ss, dir.ino}
+		// The listing stops early at a bucket that is not cached.
+		_ = d.Iterate(max(g.From, 1)-1, func(e layout.Entry) bool {
+			if e.Cookie < g.To && e.Name != "." && e.Name != ".." {
+				nodes = append(nodes, ss.node(e.Ino))
+			}
+			return e.Cookie < g.To && len(nodes) < locality.GroupMax
+		})
+	})
+	return nodes
+}
+
+// ifIdle calls f with n locked shared, if that needs no message and no wait.
+func (s *siblings) ifIdle(n *node, f func()) {
+	clerk := s.ss.be.Clerk
+	if !clerk.TryAcquire(lockserver.Request{ID: n.id(), Mode: lockserver.Shared}) {
+		return
+	}
+	defer clerk.Unpin(n.id())
+	n.kernel.Pinned(lockserver.Shared)
+	if n.lk.tryLock(false) {
+		defer n.lk.unlock(false)
+		f()
+	}
+}
+
+func lockIDs(nodes []*node) []lockserver.LockID {
+	ids := make([]lockserver.LockID, len(nodes))
+	for i, n := range nodes {
+		ids[i] = n.id()
+	}
+	return ids
+}
+
+func (ss *session) putAll(nodes []*node) {
+	for _, n := range nodes {
+		ss.put(n)
+	}
+}

@@ -1,0 +1,163 @@
+package fs
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"dfs/blockstore"
+	"dfs/fs/internal/blockcache"
+	"dfs/fs/internal/locality"
+	"dfs/fs/layout"
+	"dfs/internal/errors"
+	"dfs/lockserver"
+)
+
+// The functions here read without pins. They pin each inode afterwards, and cache what they have read only if nobody can
+// have changed it meanwhile. Their callers hold references, so the nodes keep the evidence of a local change.
+
+const (
+	// smallFileBlocks and smallDirBuckets are the sizes up to which contents are prefetched, in blocks.
+	smallFileBlocks, smallDirBuckets = 32, 8
+	// batchBlocksMax bounds the contents in one batch, in blocks.
+	batchBlocksMax = blockstore.ReadBlocksMax
+)
+
+// loadInodes reads, in one request, those inodes that are not cached and whose locks are held. The read is at index or later.
+func (s *siblings) loadInodes(ctx context.Context, nodes []*node, index uint64) error {
+	ss, clerk := s.ss, s.ss.be.Clerk
+	missing := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool {
+		return n.in.Load() != nil || clerk.Held(n.id()) == lockserver.None
+	})
+	if len(missing) == 0 {
+		return nil
+	}
+	slices.SortFunc(missing, func(a, b *node) int { return cmp.Compare(a.ino, b.ino) })
+	var spans []blockstore.ReadSpan
+	for _, n := range missing {
+		index = max(index, clerk.MinIndex(n.id()))
+		a := layout.InodeAddr(n.ino)
+		if last := len(spans) - 1; last >= 0 && spans[last].VDisk == a.VDisk && spans[last].Block+spans[last].Count == a.Block {
+			spans[last].Count++
+		} else {
+			spans = append(spans, blockstore.ReadSpan{VDisk: a.VDisk, Block: a.Block, Count: 1})
+		}
+	}
+	index = max(index, ss.minIndex(missing[0].id()))
+	res, err := ss.read(ctx, spans, index)
+	if err != nil {
+		return err
+	}
+	for _, r := range res {
+		for block := range slices.Chunk(r.Data, blockSize) {
+			s.keepInode(missing[0], block, index)
+			missing = missing[1:]
+		}
+	}
+	return nil
+}
+
+// keepInode caches an inode that was read at index or later. If the lock has been elsewhere since, and the inode has
+// changed there, the new grant carries a higher index. A local change leaves the inode cached.
+func (s *siblings) keepInode(n *node, block []byte, index uint64) {
+	in, err := s.ss.decodeInode(n.ino, block)
+	if err != nil {
+		return
+	}
+	s.ifIdle(n, func() {
+		if n.in.Load() == nil && s.ss.be.Clerk.MinIndex(n.id()) <= index {
+			n.loaded(in)
+		}
+	})
+}
+
+// smallBlocks is how many blocks of an inode's content are prefetched for a need.
+func (s *siblings) smallBlocks(in *layout.Inode, need locality.Need) uint64 {
+	switch {
+	case in.Flags != 0 || s.ss.cache.Limit() < 4*batchBlocksMax: // inline or being freed, or the cache is too small
+	case in.IsDir() && in.Dir.Buckets <= smallDirBuckets:
+		return in.Dir.Buckets
+	case in.IsRegular() && need == locality.Data && in.Blocks > 0 && in.Size <= smallFileBlocks*blockSize:
+		return (in.Size + blockSize - 1) / blockSize
+	}
+	return 0
+}
+
+// loadSmall reads the contents of the small files and directories among the cached inodes.
+func (s *siblings) loadSmall(ctx context.Context, nodes []*node, need locality.Need) {
+	var runs []blockRun
+	total := uint64(0)
+	for _, n := range nodes {
+		if in := n.in.Load(); in != nil {
+			if count := s.smallBlocks(in, need); count > 0 && total+count <= batchBlocksMax {
+				runs, total = s.appendMissing(runs, n, 0, count), total+count
+			}
+		}
+	}
+	s.loadRuns(ctx, runs)
+}
+
+// blockRun is a run of an inode's blocks, with the state of the inode before the run is read.
+type blockRun struct {
+	n            *node
+	in           *layout.Inode
+	gen          uint64
+	first, count uint64
+}
+
+// appendMissing adds a run unless its first block is cached, or the store does not have the inode's last change yet.
+func (s *siblings) appendMissing(runs []blockRun, n *node, first, count uint64) []blockRun {
+	r := blockRun{n: n, in: n.in.Load(), gen: n.lastGen.Load(), first: first, count: count}
+	if r.in == nil || r.gen > uint64(s.ss.be.Log.Durable()) || s.ss.cache.Has(layout.DataAddr(n.ino, first)) {
+		return runs
+	}
+	return append(runs, r)
+}
+
+// loadRuns reads runs in one request. A revoke or a local change replaces the node's inode, which discards its run.
+func (s *siblings) loadRuns(ctx context.Context, runs []blockRun) {
+	if len(runs) == 0 {
+		return
+	}
+	spans, index := make([]blockstore.ReadSpan, len(runs)), uint64(0)
+	for i, r := range runs {
+		spans[i] = blockstore.ReadSpan{VDisk: r.n.ino, Block: r.first, Count: r.count}
+		index = max(index, s.ss.minIndex(r.n.id()))
+	}
+	res, err := s.ss.read(ctx, spans, index)
+	if err != nil {
+		return
+	}
+	for i, r := range runs {
+		s.ifIdle(r.n, func() {
+			if r.n.in.Load() == r.in && r.n.lastGen.Load() == r.gen {
+				s.keepRun(r, res[i].Data)
+			}
+		})
+	}
+}
+
+func (s *siblings) keepRun(r blockRun, data []byte) {
+	cache, l := s.ss.cache, blockcache.NewLoad(false)
+	frames := cache.Claim(layout.DataAddr(r.n.ino, r.first), int(r.count), l)
+	for i, f := range frames {
+		copy(f.Data(), data[i*blockSize:])
+	}
+	cache.Loaded(frames, l, nil)
+	cache.Unref(frames...)
+}
+
+// cachedBlocks gives a directory only its cached blocks, so that listing it under a pin does not wait for the store.
+type cachedBlocks struct {
+	layout.Blocks
+	ss  *session
+	dir uint64
+}
+
+// Get implements layout.Blocks.
+func (c cachedBlocks) Get(block uint64) ([]byte, error) {
+	if !c.ss.cache.Has(layout.DataAddr(c.dir, block)) {
+		return nil, errors.Of(errors.KindAgain)
+	}
+	return c.Blocks.Get(block)
+}

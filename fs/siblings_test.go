@@ -1,0 +1,195 @@
+package fs
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"dfs/blockstore"
+	"dfs/fs/internal/locality"
+	"dfs/lockserver"
+)
+
+type smallFile struct {
+	dir  Ino
+	name string
+	ino  Ino
+}
+
+func (f smallFile) content() string { return strings.Repeat(f.name, blockSize/len(f.name)) }
+
+// smallFiles creates durable files of one block each, in directories of perDir files.
+func smallFiles(m *mount, count, perDir int) (files []smallFile) {
+	var dir Ino
+	for i := range count {
+		if i%perDir == 0 {
+			e, err := m.Mkdir(ctx, root, RootIno, fmt.Sprint("dir", i), 0o755)
+			m.must(err)
+			dir = e.Attr.Ino
+		}
+		f := smallFile{dir: dir, name: fmt.Sprintf("file%04d", i)}
+		var h Handle
+		f.ino, h = m.create(dir, f.name)
+		m.write(h, f.content(), 0)
+		m.must(m.Release(ctx, h))
+		files = append(files, f)
+	}
+	m.must(m.SyncAll(ctx))
+	return files
+}
+
+// coldFiles is smallFiles on a mount that then releases all its locks.
+func coldFiles(w *world, count, perDir int) []smallFile {
+	m := w.mount(Options{})
+	files := smallFiles(m, count, perDir)
+	m.clerk.End(nil)
+	return files
+}
+
+func (m *mount) readFile(f smallFile) string {
+	h, _ := m.open(m.lookup(f.dir, f.name).Attr.Ino, syscall.O_RDONLY)
+	defer func() { m.must(m.Release(ctx, h)) }()
+	return m.read(h, blockSize, 0)
+}
+
+// countingClerk counts the calls that wait for a single lock.
+type countingClerk struct {
+	lockserver.Clerk
+	lockPrefetcher
+	waits int
+}
+
+func (c *countingClerk) Acquire(ctx context.Context, reqs ...lockserver.Request) error {
+	if slices.ContainsFunc(reqs, func(r lockserver.Request) bool { return c.Held(r.ID) < r.Mode }) {
+		c.waits++
+	}
+	return c.Clerk.Acquire(ctx, reqs...)
+}
+
+func TestColdFilesComeInBatches(t *testing.T) {
+	const count = 600
+	orders := map[string]func([]smallFile){
+		"created":  func([]smallFile) {},
+		"reversed": slices.Reverse[[]smallFile],
+		"random": func(files []smallFile) {
+			rand.New(rand.NewPCG(1, 2)).Shuffle(count, func(i, j int) { files[i], files[j] = files[j], files[i] })
+		},
+	}
+	for name, order := range orders {
+		for _, perDir := range []int{50, count} {
+			t.Run(fmt.Sprint(name, "/", perDir), func(t *testing.T) {
+				w := newWorld(t, 1<<20)
+				files := coldFiles(w, count, perDir)
+				order(files)
+				m := w.mount(Options{NoAtime: true})
+				clerk := &countingClerk{Clerk: m.clerk, lockPrefetcher: m.clerk}
+				m.decorate(Backend{m.store, clerk, m.log})
+				each := func(what string, op func(smallFile)) {
+					clerk.waits = 0
+					reads := w.reads(func() {
+						for _, f := range files {
+							op(f)
+						}
+					})
+					if reads > count/10 || clerk.waits > count/10 {
+						t.Errorf("%s of %d files took %d reads and %d lock requests", what, count, reads, clerk.waits)
+					}
+				}
+				each("stat", func(f smallFile) { m.lookup(f.dir, f.name) })
+				if blocks, _, _ := w.disk.Counts(); blocks > 2*count {
+					t.Errorf("stat of %d files read %d blocks", count, blocks)
+				}
+				each("read", func(f smallFile) {
+					if m.readFile(f) != f.content() {
+						t.Errorf("%s has the wrong content", f.name)
+					}
+				})
+				each("rename", func(f smallFile) { m.must(m.Rename(ctx, root, f.dir, f.name, f.dir, f.name+"~", 0)) })
+			})
+		}
+	}
+}
+
+func TestScatteredLookupsPrefetchLittle(t *testing.T) {
+	w := newWorld(t, 1<<20)
+	files := coldFiles(w, 6*locality.RangeInodes, 100)
+	m := w.mount(Options{})
+	before, _, _ := w.disk.Counts()
+	for range 5 {
+		for i := 50; i < len(files); i += 2 * locality.RangeInodes {
+			m.lookup(files[i].dir, files[i].name)
+		}
+	}
+	if blocks, _, _ := w.disk.Counts(); blocks-before > 20 {
+		t.Errorf("lookups of three distant files read %d blocks", blocks-before)
+	}
+}
+
+func TestPrefetchRevokesNothing(t *testing.T) {
+	w := newWorld(t, 1<<20)
+	a, b := w.mount(Options{}), w.mount(Options{})
+	files := smallFiles(a, 100, 100)
+	for _, f := range files[:10] {
+		b.readFile(f)
+		b.must(b.Unlink(ctx, root, f.dir, f.name))
+	}
+	for _, f := range files[10:] {
+		if mode := a.clerk.Held(lockserver.LockID(f.ino)); mode != lockserver.Exclusive {
+			t.Fatalf("the creator holds %s in mode %d, although no other mount used the file", f.name, mode)
+		}
+	}
+}
+
+// interleavedStore calls during once, after the first read for which match is true and before that read returns.
+type interleavedStore struct {
+	blockstore.Store
+	match  func([]blockstore.ReadSpan) bool
+	during func()
+	once   sync.Once
+}
+
+func (s *interleavedStore) Read(ctx context.Context, spans []blockstore.ReadSpan, index uint64) ([]blockstore.ReadResult, uint64, error) {
+	res, index, err := s.Store.Read(ctx, spans, index)
+	if s.match(spans) {
+		s.once.Do(s.during)
+	}
+	return res, index, err
+}
+
+// A batch delays no revoke while it reads, and does not cache what was changed meanwhile.
+func TestChangeDuringPrefetch(t *testing.T) {
+	reads := map[string]func([]blockstore.ReadSpan) bool{
+		"inodes":   func(spans []blockstore.ReadSpan) bool { return spans[0].Count > 4 },
+		"contents": func(spans []blockstore.ReadSpan) bool { return len(spans) > 4 },
+	}
+	for name, match := range reads {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 1<<20)
+			files := coldFiles(w, 20, 20)
+			changed := files[19]
+			a, b := w.mount(Options{}), w.mount(Options{})
+			done := make(chan struct{})
+			b.decorate(Backend{&interleavedStore{Store: b.store, match: match, during: func() {
+				defer close(done)
+				h, _ := a.open(changed.ino, syscall.O_WRONLY|syscall.O_TRUNC)
+				a.write(h, strings.Repeat("n", blockSize-1), 0)
+				// The reader holds the lock again when the old blocks arrive.
+				id := lockserver.LockID(changed.ino)
+				b.must(b.clerk.Acquire(ctx, lockserver.Request{ID: id, Mode: lockserver.Shared}))
+				b.clerk.Unpin(id)
+			}}, b.clerk, b.log})
+			for _, f := range files[:5] {
+				b.readFile(f)
+			}
+			<-done
+			if got := b.readFile(changed); got != strings.Repeat("n", blockSize-1) {
+				t.Errorf("read %d bytes that begin with %.8q after another mount rewrote the file", len(got), got)
+			}
+		})
+	}
+}
