@@ -72,6 +72,7 @@ type inflight struct {
 	op     string
 	ino    uint64
 	also   uint64 // another directory that it concerns
+	parked bool   // it waits at a barrier; guarded by conn.mu
 	since  time.Time
 }
 
@@ -176,9 +177,7 @@ func fillAttr(a *fs.Attr, out *gofuse.Attr) {
 // fillAttrOut makes the answer to GETATTR; the timeout is computed last.
 func (c *conn) fillAttrOut(r *inflight, e *fs.Entry, out *gofuse.AttrOut) {
 	fillAttr(&e.Attr, &out.Attr)
-	if e.AttrCacheable {
-		out.SetTimeout(c.cache.AttrTimeout(r.mark, uint64(e.Attr.Ino), c.ttl()))
-	}
+	out.SetTimeout(c.attrTimeout(r, e, c.ttl()))
 }
 
 // fillEntry makes the answer that names a child.
@@ -187,9 +186,7 @@ func (c *conn) fillEntry(r *inflight, dir uint64, name string, e *fs.Entry, out 
 	c.cache.Referenced(out.NodeId)
 	fillAttr(&e.Attr, &out.Attr)
 	ttl := c.ttl()
-	if e.AttrCacheable {
-		out.SetAttrTimeout(c.cache.AttrTimeout(r.mark, uint64(e.Attr.Ino), ttl))
-	}
+	out.SetAttrTimeout(c.attrTimeout(r, e, ttl))
 	if e.NameCacheable {
 		out.SetEntryTimeout(c.cache.NameTimeout(r.mark, dir, name, ttl, r.op == opLookup))
 	}

@@ -21,7 +21,7 @@ func (c *conn) busy(dir uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for r := range c.inflight {
-		if r.ino == dir || r.also == dir {
+		if (r.ino == dir || r.also == dir) && !r.parked {
 			return true
 		}
 	}

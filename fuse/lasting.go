@@ -9,6 +9,7 @@ import (
 // lasting does a change of names in the directory that r is about. On a mount with the option sync or dirsync it makes it durable, too: the
 // kernel leaves that to the file system. What a thin client is answered is durable.
 func (c *conn) lasting(r *inflight, change func() error) error {
+	c.cache.Changing(r.ino)
 	if c.opt.MountFlags&(unix.MS_SYNCHRONOUS|unix.MS_DIRSYNC) == 0 || c.opt.Uncached {
 		return change()
 	}

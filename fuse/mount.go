@@ -147,7 +147,7 @@ func New(dir string, fsys fs.FileSystem, opt Options) (*Mount, error) {
 func newProtocolServer(c *conn) *gofuse.ProtocolServer {
 	return gofuse.NewProtocolServer(syncingConn{c}, &gofuse.MountOptions{
 		MaxBackground: maxBackground, MaxWrite: maxWrite, MaxReadAhead: maxWrite,
-		EnableLocks: true, EnableAcl: !c.opt.Uncached, EnableSymlinkCaching: false,
+		EnableLocks: true, EnableAcl: !c.opt.Uncached, EnableSymlinkCaching: !c.opt.Uncached,
 		Logger: log.New(&slogWriter{c.log}, "", 0), Debug: c.opt.Trace,
 		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK | gofuse.CAP_READDIRPLUS_AUTO |
 			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_SETXATTR_EXT | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_EXPIRE_ONLY |

@@ -17,6 +17,9 @@ func (c *conn) GetAttr(cancel <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse
 	r := c.begin(cancel, &in.InHeader, "getattr")
 	defer c.end(r)
 	r.caller.UsesSize = in.Flags()&gofuse.FUSE_GETATTR_FH != 0
+	if err := c.passBarrier(r); err != nil {
+		return c.status(r, err)
+	}
 	e, err := c.fs.GetAttr(r, &r.caller, fs.Ino(in.NodeId))
 	if err != nil {
 		return c.status(r, err)
@@ -39,11 +42,20 @@ func (c *conn) Statx(cancel <-chan struct{}, in *gofuse.StatxIn, out *gofuse.Sta
 		Atime: sxTime(a.Atime), Btime: sxTime(a.Btime), Ctime: sxTime(a.Ctime), Mtime: sxTime(a.Mtime),
 		RdevMajor: unix.Major(uint64(a.Rdev)), RdevMinor: unix.Minor(uint64(a.Rdev)),
 	}
-	if e.AttrCacheable {
-		ttl := c.cache.AttrTimeout(r.mark, uint64(a.Ino), c.ttl())
-		out.AttrValid, out.AttrValidNsec = uint64(ttl/time.Second), uint32(ttl%time.Second)
-	}
+	ttl := c.attrTimeout(r, &e, c.ttl())
+	out.AttrValid, out.AttrValidNsec = uint64(ttl/time.Second), uint32(ttl%time.Second)
 	return gofuse.OK
+}
+
+// attrTimeout returns for how long the kernel may cache the attributes of e. That is at most ttl.
+func (c *conn) attrTimeout(r *inflight, e *fs.Entry, ttl time.Duration) time.Duration {
+	if !e.AttrCacheable {
+		ttl = 0
+	}
+	if e.Attr.Mode&unix.S_IFMT == unix.S_IFDIR {
+		return c.cache.DirAttrTimeout(r.mark, uint64(e.Attr.Ino), e.Attr.Ctime, ttl)
+	}
+	return c.cache.AttrTimeout(r.mark, uint64(e.Attr.Ino), ttl)
 }
 
 func sxTime(t time.Time) gofuse.SxTime {

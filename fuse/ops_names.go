@@ -169,6 +169,12 @@ func (c *conn) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, oldName, newN
 	if r.caller.Takes != 0 && errors.Is(err, errors.KindStale) {
 		c.renames.RenameRefused(in.Pid, to)
 	}
+	if err == nil {
+		c.cache.Moved(from, to)
+		if in.Flags&unix.RENAME_EXCHANGE != 0 {
+			c.cache.Moved(to, from)
+		}
+	}
 	if hidden != 0 && err == nil { // the kernel knows of nothing that was replaced
 		c.cache.DropAttrOnce(hidden)
 	}
@@ -180,13 +186,16 @@ func (c *conn) OpenDir(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse.Op
 	defer c.end(r)
 	h, err := c.fs.OpenDir(r, &r.caller, fs.Ino(in.NodeId))
 	out.Fh = uint64(h)
+	if err == nil && c.cache.OpenListing(in.NodeId, out.Fh) {
+		out.OpenFlags = gofuse.FOPEN_CACHE_DIR | gofuse.FOPEN_KEEP_CACHE
+	}
 	return c.status(r, err)
 }
 
 func (c *conn) ReadDir(cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList) gofuse.Status {
 	r := c.begin(cancel, &in.InHeader, "readdir")
 	defer c.end(r)
-	return c.status(r, c.fs.ReadDir(r, fs.Handle(in.Fh), in.Offset, false, func(d fs.DirEntry) bool {
+	return c.status(r, c.readDir(r, in, false, func(d fs.DirEntry) bool {
 		return out.AddDirEntry(gofuse.DirEntry{Name: d.Name, Ino: uint64(d.Ino), Mode: d.Type, Off: d.Cookie})
 	}))
 }
@@ -194,7 +203,7 @@ func (c *conn) ReadDir(cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.Di
 func (c *conn) ReadDirPlus(cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList) gofuse.Status {
 	r := c.begin(cancel, &in.InHeader, "readdirplus")
 	defer c.end(r)
-	return c.status(r, c.fs.ReadDir(r, fs.Handle(in.Fh), in.Offset, true, func(d fs.DirEntry) bool {
+	return c.status(r, c.readDir(r, in, true, func(d fs.DirEntry) bool {
 		entry := out.AddDirLookupEntry(gofuse.DirEntry{Name: d.Name, Ino: uint64(d.Ino), Mode: d.Type, Off: d.Cookie})
 		if entry == nil {
 			return false
@@ -206,9 +215,23 @@ func (c *conn) ReadDirPlus(cancel <-chan struct{}, in *gofuse.ReadIn, out *gofus
 	}))
 }
 
+// readDir passes entries to add until the reply is full, and records them for the kernel's cached listing.
+func (c *conn) readDir(r *inflight, in *gofuse.ReadIn, plus bool, add func(fs.DirEntry) bool) error {
+	entries := 0
+	defer func() { c.cache.Listed(in.NodeId, in.Fh, entries) }()
+	return c.fs.ReadDir(r, fs.Handle(in.Fh), in.Offset, plus, func(d fs.DirEntry) bool {
+		if !add(d) {
+			return false
+		}
+		entries++
+		return true
+	})
+}
+
 func (c *conn) ReleaseDir(in *gofuse.ReleaseIn) {
 	r := c.begin(nil, &in.InHeader, "releasedir")
 	defer c.end(r)
+	c.cache.CloseListing(in.Fh)
 	c.status(r, c.fs.ReleaseDir(r, fs.Handle(in.Fh)))
 }
 

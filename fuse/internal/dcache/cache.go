@@ -1,7 +1,7 @@
 package dcache
 
 import (
-	"sync/atomic"
+	"context"
 	"time"
 )
 
@@ -12,6 +12,8 @@ const (
 	lostAfter = 5 * time.Second
 	// stallAfter is the duration from which a revoke of a directory counts as stalled.
 	stallAfter = 50 * time.Millisecond
+	// barrierAfter is how long a revoke waits for names with long timeouts before it raises a barrier.
+	barrierAfter = 2 * stallAfter
 	// idlePoll is the interval at which a directory is checked for requests in flight.
 	idlePoll = 200 * time.Microsecond
 )
@@ -55,7 +57,11 @@ func (c *Cache) DropData(ino, off, length uint64) {
 // its way, DropAttr waits for that reply.
 func (c *Cache) DropAttr(ino uint64) {
 	c.drop(ino)
-	for retries := 0; !c.kernel.InvalidateInode(ino, -1, 0); retries++ {
+	off := int64(-1)
+	if c.hasReaders(ino) {
+		off = 0 // the pages of a cached listing, too
+	}
+	for retries := 0; !c.kernel.InvalidateInode(ino, off, 0); retries++ {
 		if retries >= c.refs.retries(ino) || retries == 0 && time.Since(c.lastAttrReply(ino)) > lostAfter {
 			return
 		}
@@ -83,19 +89,7 @@ func (c *Cache) DropNames(dir uint64) {
 	if wait := settle - began.Sub(t.lastLookup); wait > 0 {
 		time.Sleep(wait)
 	}
-	done := make(chan struct{})
-	var ranOut atomic.Bool
-	go func() {
-		defer close(done)
-		c.expire(dir, t.Names, ranOut.Load)
-	}()
-	timeouts := time.NewTimer(time.Until(t.until))
-	defer timeouts.Stop()
-	select {
-	case <-done:
-	case <-timeouts.C:
-		ranOut.Store(true)
-	}
+	c.awaitInvalid(c.startExpiry(dir, t.Names, t.until), dir)
 	if time.Since(began) > stallAfter {
 		c.stalled(dir)
 	} else if began.Sub(t.lastLookup) < expireAgain[1] {
@@ -104,6 +98,31 @@ func (c *Cache) DropNames(dir uint64) {
 				c.expire(dir, t.Names, func() bool { return time.Since(began) > d+nameTimeoutMax+ArrivalSlack })
 			})
 		}
+	}
+}
+
+// startExpiry expires names in the background. The result is done when all are expired, or when they run out at until.
+func (c *Cache) startExpiry(dir uint64, names []string, until time.Time) context.Context {
+	invalid, expired := context.WithDeadline(context.Background(), until)
+	go func() {
+		defer expired()
+		c.expire(dir, names, func() bool { return invalid.Err() != nil })
+	}()
+	return invalid
+}
+
+// awaitInvalid returns when invalid is done, or when a barrier guards dir until then. Names that run out within
+// nameTimeoutMax are not worth a barrier.
+func (c *Cache) awaitInvalid(invalid context.Context, dir uint64) {
+	var patience <-chan time.Time
+	if until, _ := invalid.Deadline(); time.Until(until) > nameTimeoutMax+ArrivalSlack {
+		patience = time.After(barrierAfter)
+	}
+	select {
+	case <-invalid.Done():
+	case <-patience:
+		c.raiseBarrier(dir)
+		context.AfterFunc(invalid, func() { c.liftBarrier(dir) })
 	}
 }
 

@@ -3,6 +3,7 @@ package dcache
 import (
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -40,6 +41,10 @@ type Ledger struct {
 	lastLoss time.Time    // when a directory last lost names that the kernel had
 	moving   map[Name]int // the names of RENAMEs in flight
 
+	stability
+	barriers       map[uint64]*barrier
+	barriersRaised atomic.Int32
+
 	sharedQuiet time.Duration
 	noNames     bool
 }
@@ -55,6 +60,7 @@ func NewLedger() *Ledger {
 	return &Ledger{
 		dropped: map[uint64]Mark{}, active: map[Mark]int{}, refused: map[uint64]time.Time{},
 		dirs: map[uint64]*dirNames{}, moving: map[Name]int{}, sharedQuiet: sharedQuiet,
+		stability: stability{states: map[uint64]*dirState{}, readers: map[uint64]*reader{}}, barriers: map[uint64]*barrier{},
 	}
 }
 
@@ -183,6 +189,10 @@ func (l *Ledger) dropLocked(ino uint64) {
 	l.drops++
 	if len(l.active) > 0 {
 		l.dropped[ino] = l.drops
+	}
+	if d := l.states[ino]; d != nil {
+		d.watched = false
+		d.changed(time.Now())
 	}
 }
 

@@ -11,6 +11,9 @@ const (
 	// grows to nameTimeoutMax. Both are short, because a revoke that cannot expire the names waits until they run out.
 	NameTimeoutMin = 250 * time.Millisecond
 	nameTimeoutMax = time.Second
+	// A name in a stable directory is cached for as long as the directory has been unchanged, up to stableTimeoutMax. A
+	// revoke does not wait for such a name to run out; see barrier.go.
+	stableTimeoutMax = 10 * time.Second
 
 	// A revoked directory is shared with other mounts. Its names get the timeout 0 for sharedQuiet, so that the next revoke
 	// takes microseconds. If the revoke had to wait, they do for stalledQuiet.
@@ -92,15 +95,18 @@ func (l *Ledger) NameTimeout(mark Mark, dir uint64, name string, ttl time.Durati
 	if now.Before(d.quietUntil) {
 		return 0
 	}
-	ttl = min(ttl, max(NameTimeoutMin, min(nameTimeoutMax, now.Sub(d.usedSince))))
-	if _, known := d.valid[name]; !known {
+	ttl = min(ttl, max(NameTimeoutMin, min(nameTimeoutMax, now.Sub(d.usedSince)), min(stableTimeoutMax, l.stableFor(dir, now))))
+	old, known := d.valid[name]
+	if !known {
 		if l.count >= namesMax {
 			return 0
 		}
 		l.count++
 	}
-	d.valid[name] = now.Add(ttl)
-	d.extendValidity(d.valid[name])
+	if until := now.Add(ttl); until.After(old) { // an earlier reply may reach the kernel after this one
+		d.valid[name] = until
+		d.extendValidity(until)
+	}
 	if lookup {
 		d.lastLookup = now
 	}
@@ -168,6 +174,15 @@ func (l *Ledger) Take(dir uint64) Taken {
 	return t
 }
 
+// keep puts taken names back into the ledger.
+func (l *Ledger) keep(dir uint64, t Taken) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, name := range t.Names {
+		l.extendDeadline(Name{dir, name}, t.until)
+	}
+}
+
 // expired records that the names taken from dir are no longer valid in the kernel.
 func (l *Ledger) expired(dir uint64) {
 	l.mu.Lock()
@@ -212,6 +227,10 @@ func (l *Ledger) BeginMove(from, to Name, exchange bool) {
 	defer l.mu.Unlock()
 	l.moving[from]++
 	l.moving[to]++
+	if from.Dir != to.Dir {
+		l.moves++
+		l.changingLocked(to.Dir, time.Now())
+	}
 	fromDeadline, toDeadline := l.deadline(from), l.deadline(to)
 	l.extendDeadline(to, fromDeadline)
 	if exchange {

@@ -66,7 +66,9 @@ func (c *Cache) ResumeAfterSuspend(dropAttrs func()) {
 func (c *Cache) invalidateRepeatedly(inos, dirs map[uint64]bool) {
 	names := map[uint64][]string{}
 	for dir := range dirs {
-		names[dir] = c.Take(dir).Names
+		t := c.Take(dir)
+		c.keep(dir, t) // a revoke must not overtake their expiry
+		names[dir] = t.Names
 	}
 	attrs := func() {
 		for ino := range inos {

@@ -39,8 +39,11 @@ func (c *Cache) Forgotten(ino, n uint64) {
 	defer r.mu.Unlock()
 	if count := r.counts[ino]; count > n {
 		r.counts[ino] = count - n
-	} else {
-		delete(r.counts, ino)
+		return
+	}
+	delete(r.counts, ino)
+	if !r.overflow { // otherwise the kernel may have the inode again already
+		c.forgetDir(ino)
 	}
 }
 

@@ -1,0 +1,86 @@
+package dcache
+
+import "time"
+
+// listingStable is how long a directory must have been unchanged before the kernel may cache its listing.
+const listingStable = time.Second
+
+// stability records since when each directory has been unchanged. Ledger.mu guards it.
+type stability struct {
+	states  map[uint64]*dirState // at most dirsMax
+	readers map[uint64]*reader   // by handle
+	moves   uint64               // the number of renames from one directory to another
+}
+
+// dirState describes a directory whose attributes the kernel has cached. It lasts until the kernel forgets the inode.
+type dirState struct {
+	ctime       int64     // of the last reply that had a timeout, in Unix nanoseconds
+	stableSince time.Time // no change and no revoke is known since then
+	watched     bool      // that reply is still valid, so a revoke will call DropAttr
+	version     uint64    // rises whenever the listing may have changed; at least 1
+	listing     listing
+}
+
+func (d *dirState) changed(at time.Time) {
+	d.version++
+	if at.After(d.stableSince) {
+		d.stableSince = at
+	}
+}
+
+// DirAttrTimeout is AttrTimeout for a directory. The directory's ctime says for how long its names have been stable.
+func (l *Ledger) DirAttrTimeout(mark Mark, dir uint64, ctime time.Time, ttl time.Duration) time.Duration {
+	now := time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	d := l.states[dir]
+	if ttl <= 0 || l.dropped[dir] > mark || l.barriers[dir] != nil {
+		if d != nil {
+			d.watched = false
+		}
+		return 0
+	}
+	l.remember(reply{ino: dir, at: now})
+	if d == nil {
+		if len(l.states) >= dirsMax {
+			return ttl
+		}
+		d = &dirState{}
+		l.states[dir] = d
+	}
+	if d.version == 0 || d.ctime != ctime.UnixNano() {
+		d.ctime = ctime.UnixNano()
+		d.changed(now.Add(-max(now.Sub(ctime), 0))) // another machine's clock may be ahead
+	}
+	d.watched = true
+	return ttl
+}
+
+// Changing records that this mount is about to change the names of dir.
+func (l *Ledger) Changing(dir uint64) {
+	now := time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.changingLocked(dir, now)
+}
+
+func (l *Ledger) changingLocked(dir uint64, now time.Time) {
+	if d := l.states[dir]; d != nil {
+		d.changed(now)
+	}
+}
+
+// stableFor returns for how long dir is known to have been neither changed nor revoked.
+func (l *Ledger) stableFor(dir uint64, now time.Time) time.Duration {
+	if d := l.states[dir]; d != nil && d.watched {
+		return now.Sub(d.stableSince)
+	}
+	return 0
+}
+
+// forgetDir frees the state of an inode that the kernel has evicted, along with its listing.
+func (l *Ledger) forgetDir(ino uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.states, ino)
+}
