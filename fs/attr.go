@@ -31,6 +31,7 @@ func sectors(in *layout.Inode) uint64 {
 
 // entryOf is the answer about an inode locked by the operation.
 func (ss *session) entryOf(p *pins, n *node, in *layout.Inode) Entry {
+	n.kernel.Replying(permissionsOf(in), in.Size)
 	return Entry{Attr: attrOf(in), AttrCacheable: p.cacheable(n.ino) && n.kernel.CacheAttrs()}
 }
 

@@ -128,7 +128,10 @@ func (t *handleTable) add(ss *session, c *Caller, ino uint64, flags uint32, dir,
 	if c != nil {
 		h.check, h.killPriv, h.kernel = c.Check, c.UID != 0, c.Kernel
 	}
-	h.hold(ss)
+	n := h.hold(ss)
+	if in := n.in.Load(); in != nil && h.kernel && h.mayWrite() && !t.writable(ino) {
+		n.kernel.FirstWriter(permissionsOf(in), in.Size)
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.last++

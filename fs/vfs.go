@@ -266,7 +266,8 @@ type Invalidator interface {
 	DropNames(dir Ino)
 }
 
-// Knower is an Invalidator that can tell whether its kernel has an inode ino.
+// Knower is an Invalidator that can tell whether its kernel has an inode ino. Knows never waits. It asks by invalidating the
+// inode's attributes, so the kernel also discards those of the replies in flight.
 type Knower interface{ Knows(ino Ino) bool }
 
 // SizeRaiser is an Invalidator that can make its kernel's size of a regular file at least size, which is not 0. RaiseSize

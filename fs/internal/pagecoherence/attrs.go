@@ -47,7 +47,7 @@ func (f *File) AttrStamp() AttrStamp {
 
 // CacheAttrs reports whether a reply may give the kernel a timeout for the attributes. The caller holds a pin.
 func (f *File) CacheAttrs() bool {
-	if f.Revoking() || f.AttrStamp().uncached > 0 {
+	if f.Revoking() || f.AttrStamp().uncached > 0 || f.discardsReply() {
 		return false
 	}
 	f.attrs.Store(true)

@@ -10,6 +10,7 @@
 //     lock (gate.go), or its pages are left out because they are not up to date (invalidate.go).
 //   - A page is never filled with bytes older than a write that the kernel had sent (fills.go).
 //   - A read or a seek never ends before data whose write has returned on another mount (attrs.go).
+//   - A large file keeps its pages across this mount's own writes (ownwrites.go).
 //
 // A File is safe for concurrent use. Its mutexes are leaves of the file server's lock order: none is held during a call
 // to the kernel or a wait for the cluster.

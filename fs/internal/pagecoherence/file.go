@@ -15,7 +15,10 @@ type Kernel struct {
 	Invalidator Invalidator
 	// RaiseSize makes the kernel's size of a file at least size. It is nil if the kernel cannot do that.
 	RaiseSize func(ino, size uint64)
-	PageSize  PageSize
+	// DiscardReplies makes the kernel discard the attributes of a file in the replies in flight. It never waits, and reports
+	// whether it has done so. It is nil if the kernel cannot do that.
+	DiscardReplies func(ino uint64) bool
+	PageSize       PageSize
 	// MayDirty reports whether the file has a descriptor through which its pages can turn dirty.
 	MayDirty func(ino uint64) bool
 
@@ -32,6 +35,7 @@ type File struct {
 	tails     zeroedTails
 	handOvers handOvers
 	attrState attrState
+	ownWrites ownWrites
 
 	// The kernel may have cached these since the last revoke.
 	pages, names, attrs atomic.Bool

@@ -75,6 +75,9 @@ func (f *File) InodeUnlocks() {
 // BeginWrite makes fills of the pages of io wait until EndWrite.
 func (f *File) BeginWrite(io IO) *Write {
 	w := &Write{f.kernel.PageSize.Pages(io.Bytes), io.Kind == DirectWrite, time.Now().Add(-fillRecent), make(chan struct{})}
+	if io.Kind == BufferedWrite {
+		f.ownWrites.written(io.Bytes.To)
+	}
 	l := &f.fills
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -86,6 +86,7 @@ func (f *File) EndRevoke(to lockserver.Mode) {
 		f.pages.Store(false)
 		f.names.Store(false)
 	}
+	f.ownWrites.revoked(to == lockserver.None)
 	f.gate.held.Store(uint32(to))
 	f.gate.revoking.Store(false)
 	f.gate.prepared.Store(0)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Loss identifies the end of one session. The zero value means that no session ended.
@@ -12,7 +13,8 @@ type Loss uint64
 // voidFiles lists the files whose dirty pages may date from a session that ended. Other mounts may have written those
 // files since. So their write-back is refused, which the kernel reports at the next msync or fsync.
 type voidFiles struct {
-	ever atomic.Bool // a session has ended
+	ever  atomic.Bool               // a session has ended
+	began atomic.Pointer[time.Time] // the start of the last InvalidateAll
 
 	mu    sync.Mutex
 	last  Loss
@@ -61,6 +63,8 @@ func (k *Kernel) InvalidateAll(files []*File, open []uint64, loss Loss) {
 	if inv == nil {
 		return
 	}
+	now := time.Now()
+	k.void.began.Store(&now)
 	all, isOpen := map[uint64]*File{}, map[uint64]bool{}
 	for _, ino := range open {
 		all[ino], isOpen[ino] = nil, true
@@ -93,6 +97,12 @@ func (k *Kernel) invalidateOpen(ino uint64, loss Loss) {
 		// A page that was filled and changed during the invalidation may have been refused. The kernel takes it for clean.
 		k.Invalidator.DropData(ino, 0, 0)
 	}
+}
+
+// recent reports whether an InvalidateAll began within the last d.
+func (v *voidFiles) recent(d time.Duration) bool {
+	began := v.began.Load()
+	return began != nil && time.Since(*began) < d
 }
 
 func (v *voidFiles) wasOpen(ino uint64) bool {
