@@ -229,23 +229,42 @@ func (ss *session) fetchRun(ctx context.Context, n *node, first uint64, want int
 	if len(frames) == 0 {
 		return 0, nil
 	}
-	res, err := ss.read(ctx, []blockstore.ReadSpan{{VDisk: n.ino, Block: first, Count: uint64(len(frames))}}, ss.minIndex(n.id()))
-	if err == nil {
-		for i, f := range frames {
-			copy(f.Data(), res[0].Data[i*blockSize:])
-		}
-	}
+	span := blockstore.ReadSpan{VDisk: n.ino, Block: first, Count: uint64(len(frames))}
+	err := ss.readInto(ctx, []blockstore.ReadSpan{span}, ss.minIndex(n.id()), frames)
 	ss.cache.Loaded(frames, l, err)
 	if err != nil {
 		return 0, err
 	}
 	if see != nil {
-		for i := range frames {
-			see(i, res[0].Data[i*blockSize:(i+1)*blockSize])
+		for i, f := range frames {
+			see(i, f.Data())
 		}
 	}
 	ss.cache.Unref(frames...)
 	return len(frames), nil
+}
+
+// bufferReader is optional for a blockstore.Store. It reads each block into a buffer of the caller.
+type bufferReader interface {
+	ReadInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, blocks [][]byte) error
+}
+
+// readInto reads the blocks of spans, at most blockstore.ReadBlocksMax, into frames that the caller has claimed.
+func (ss *session) readInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, frames []*blockcache.Frame) error {
+	if store, ok := ss.be.Store.(bufferReader); ok {
+		blocks := make([][]byte, len(frames))
+		for i, f := range frames {
+			blocks[i] = f.Data()
+		}
+		return ss.ask(ctx, "reading blocks", func(ctx context.Context) error { return store.ReadInto(ctx, spans, minIndex, blocks) })
+	}
+	results, err := ss.read(ctx, spans, minIndex)
+	for _, result := range results {
+		for data := result.Data; len(data) > 0; frames = frames[1:] {
+			data = data[copy(frames[0].Data(), data):]
+		}
+	}
+	return err
 }
 
 // needsAtime is relatime: atime moves if it is not after mtime and ctime, or a day old.

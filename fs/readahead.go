@@ -137,12 +137,7 @@ func (p *prefetcher) scattered(ctx context.Context, n *node, blocks []uint64) er
 	if len(frames) == 0 {
 		return nil
 	}
-	res, err := ss.read(ctx, spans, ss.minIndex(n.id()))
-	if err == nil {
-		for i, f := range frames {
-			copy(f.Data(), res[i].Data)
-		}
-	}
+	err := ss.readInto(ctx, spans, ss.minIndex(n.id()), frames)
 	ss.cache.Loaded(frames, l, err)
 	if err != nil {
 		return err

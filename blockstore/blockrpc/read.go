@@ -10,6 +10,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
+	"dfs/internal/readconn"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )
@@ -129,16 +130,27 @@ func (c viewReader) readSteps(ctx context.Context, spans []blockstore.ReadSpan, 
 
 // readStep asks one question.
 func (c viewReader) readStep(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
+	r := c.request(spans, minIndex)
+	data := make([]byte, r.Blocks()*wal.BlockSize)
+	if reply, ok := c.readNearest(ctx, r, [][]byte{data}); ok {
+		return r.Results(data, reply.Bitmaps), reply.Index, nil
+	}
+	return c.readAnywhere(ctx, r)
+}
+
+// readAnywhere reads over gRPC, from the first replica that replies.
+func (c viewReader) readAnywhere(ctx context.Context, r readconn.Request) ([]blockstore.ReadResult, uint64, error) {
+	spans, minIndex := r.Spans, r.MinIndex
 	req := make([]*blockpb.Span, len(spans))
 	for i, sp := range spans {
 		req[i] = &blockpb.Span{Vdisk: sp.VDisk, Block: sp.Block, Count: sp.Count}
 	}
-	minIndex = max(minIndex, uint64(c.view))
 	resp, err := anyReplica(ctx, c.caller, "reading blocks", minIndex, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.ReadResponse, error) {
 		resp, err := blockpb.NewBlockStoreClient(cc).Read(ctx, &blockpb.ReadRequest{Spans: req, MinIndex: minIndex, WaitMillis: wait, View: uint64(c.view)})
 		if err != nil {
 			return nil, err
 		}
+		c.cluster.OfferReadConns(cc, resp.Instance)
 		return resp, checkRead(resp, spans, minIndex)
 	})
 	if err != nil {

@@ -36,6 +36,7 @@ func (b *blockServer) read(ctx context.Context, in *blockpb.ReadRequest) (*answe
 		return nil, err
 	}
 	out := &blockpb.ReadResponse{Index: index, Data: make([][]byte, len(results)), Present: make([][]byte, len(results))}
+	out.Instance = b.s.opts.ReadConns.Instance()
 	for i, r := range results {
 		out.Data[i], out.Present[i] = r.Data, r.Present
 	}

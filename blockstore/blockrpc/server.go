@@ -12,6 +12,7 @@ import (
 	"dfs/internal/answers"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
+	"dfs/internal/readconn"
 	"dfs/internal/rpcerr"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
@@ -37,6 +38,8 @@ type ServerOptions struct {
 	Peer  PeerSource
 	Admin AdminNode
 	Log   *slog.Logger
+	// ReadConns serves the read connections of the dfs command's nodes. Other programs leave it nil.
+	ReadConns *readconn.Server
 }
 
 // Validate refuses what is incomplete with KindInvalid.
@@ -63,7 +66,11 @@ func NewServer(o ServerOptions) (*Server, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	return &Server{opts: o, answers: answers.NewMemory()}, nil
+	s := &Server{opts: o, answers: answers.NewMemory()}
+	if o.ReadConns != nil {
+		o.ReadConns.Handle((&blockServer{s: s}).readInto, s.answers)
+	}
+	return s, nil
 }
 
 // Register puts the services onto r, which must have been made with
@@ -120,7 +127,7 @@ func (b *blockServer) replica() blockstore.Replica { return b.s.opts.Replica }
 // KindNotReached if this node does not get there; KindNotLeader instead, naming the leader, if
 // the caller took it for the leader (who alone is asked to wait).
 func (b *blockServer) waitApplied(ctx context.Context, minIndex uint64, waitMillis uint32) error {
-	if minIndex == 0 {
+	if r, ok := b.replica().(interface{ Applied() uint64 }); minIndex == 0 || ok && r.Applied() >= minIndex {
 		return nil
 	}
 	leads := waitMillis == 0 || b.replica().Leadership().Self

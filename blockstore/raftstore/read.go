@@ -57,28 +57,37 @@ func (r *reader) waitReadable(ctx context.Context, index uint64) error {
 
 // ReadLocal is blockstore.Replica's.
 func (r *reader) ReadLocal(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
-	total := uint64(0)
-	for _, s := range spans {
-		if s.Count == 0 || s.Count > blockstore.ReadBlocksMax || s.Block+s.Count < s.Block {
-			return nil, 0, errors.New(errors.KindInvalid, "cannot read %d blocks from block %d on", s.Count, s.Block)
-		}
-		total += s.Count
-	}
-	if total == 0 || total > blockstore.ReadBlocksMax {
-		return nil, 0, errors.New(errors.KindInvalid, "one read may ask for 1 to %d blocks, not %d", blockstore.ReadBlocksMax, total)
-	}
-	if err := r.waitReadable(ctx, minIndex); err != nil {
+	if _, err := countBlocks(spans); err != nil {
 		return nil, 0, err
 	}
-	r.readBytes.Add(total * wal.BlockSize)
 	out := make([]blockstore.ReadResult, len(spans))
 	for i, s := range spans {
 		out[i] = blockstore.ReadResult{Data: make([]byte, s.Count*wal.BlockSize), Present: make([]byte, (s.Count+7)/8)}
 	}
-	index, err := r.steady(ctx, spans, func() ([]blockstore.BadBlock, error) {
+	index, err := r.ReadLocalInto(ctx, spans, minIndex, out)
+	if err != nil {
+		return nil, 0, err
+	}
+	return out, index, nil
+}
+
+// ReadLocalInto is ReadLocal into the caller's buffers. results has one element of the right sizes for each span.
+func (r *reader) ReadLocalInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, results []blockstore.ReadResult) (uint64, error) {
+	total, err := countBlocks(spans)
+	if err != nil {
+		return 0, err
+	}
+	if len(results) != len(spans) {
+		return 0, errors.New(errors.KindInvalid, "cannot read %d spans into %d results", len(spans), len(results))
+	}
+	if err := r.waitReadable(ctx, minIndex); err != nil {
+		return 0, err
+	}
+	r.readBytes.Add(total * wal.BlockSize)
+	return r.steady(ctx, spans, func() ([]blockstore.BadBlock, error) {
 		var bad []blockstore.BadBlock
 		for i, s := range spans {
-			b, err := r.dev.Read(s, out[i].Data, out[i].Present)
+			b, err := r.dev.Read(s, results[i].Data, results[i].Present)
 			if err != nil {
 				return nil, err
 			}
@@ -86,10 +95,20 @@ func (r *reader) ReadLocal(ctx context.Context, spans []blockstore.ReadSpan, min
 		}
 		return bad, nil
 	})
-	if err != nil {
-		return nil, 0, err
+}
+
+// countBlocks checks the spans of a read and returns the number of their blocks.
+func countBlocks(spans []blockstore.ReadSpan) (total uint64, err error) {
+	for _, s := range spans {
+		if s.Count == 0 || s.Count > blockstore.ReadBlocksMax || s.Block+s.Count < s.Block {
+			return 0, errors.New(errors.KindInvalid, "cannot read %d blocks from block %d on", s.Count, s.Block)
+		}
+		total += s.Count
 	}
-	return out, index, nil
+	if total == 0 || total > blockstore.ReadBlocksMax {
+		return 0, errors.New(errors.KindInvalid, "one read may ask for 1 to %d blocks, not %d", blockstore.ReadBlocksMax, total)
+	}
+	return total, nil
 }
 
 // PresenceLocal is blockstore.Replica's.

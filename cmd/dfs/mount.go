@@ -20,9 +20,6 @@ import (
 	"dfs/internal/systemd"
 )
 
-// mountMemoryBytes is what a mount's process may use beside its cache.
-const mountMemoryBytes = 64 << 20
-
 type mountFlags struct {
 	config     mounting.Config
 	foreground bool
@@ -158,7 +155,6 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return ready.failed(err)
 	}
-	debug.SetMemoryLimit(c.CacheBytes + mountMemoryBytes)
 	debug.SetGCPercent(50)
 	m, err := mounting.Start(ctx, c, log)
 	if err != nil {

@@ -16,6 +16,9 @@ type passThrough struct{}
 
 var _ credentials.TransportCredentials = passThrough{}
 
+// Credentials returns the credentials that ServerOptions sets.
+func Credentials() credentials.TransportCredentials { return passThrough{} }
+
 func (passThrough) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	peer, ok := transport.PeerOf(conn)
 	if !ok {

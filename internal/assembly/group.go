@@ -20,6 +20,7 @@ import (
 	"dfs/internal/maintenance"
 	"dfs/internal/mux"
 	"dfs/internal/pki"
+	"dfs/internal/readconn"
 	"dfs/internal/sessions"
 	"dfs/internal/snapshots"
 	"dfs/internal/upgrade"
@@ -51,7 +52,7 @@ func openGroup(opt *NodeOptions, h *host) (*group, error) {
 		err = g.openIssuer(opt, h)
 	}
 	if err == nil {
-		err = g.register(opt, h.grpc)
+		err = g.register(opt, h.grpc, h.reads)
 	}
 	if err != nil {
 		_ = g.stop() // a replica that has not started has nothing to report
@@ -93,8 +94,9 @@ func (g *group) openReplica(opt *NodeOptions, m *mux.Mux) (err error) {
 	return err
 }
 
-func (g *group) register(opt *NodeOptions, server *grpc.Server) error {
+func (g *group) register(opt *NodeOptions, server *grpc.Server, reads *readconn.Server) error {
 	options := blockrpc.ServerOptions{Node: opt.ID, Replica: g.replica, Peer: g.replica, Admin: g.adminNode(), Log: g.log}
+	options.ReadConns = reads
 	blocks, err := blockrpc.NewServer(options)
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/errors"
 	"dfs/internal/mux"
 	"dfs/internal/pki"
+	"dfs/internal/readconn"
 	"dfs/internal/transport"
 )
 
@@ -22,8 +23,9 @@ const drainWait = time.Second
 
 // host is the network side of a node: its one port, the mux that divides it, and the gRPC server.
 type host struct {
-	mux  *mux.Mux
-	grpc *grpc.Server
+	mux   *mux.Mux
+	grpc  *grpc.Server
+	reads *readconn.Server
 
 	fileCalls fileCalls
 
@@ -43,14 +45,15 @@ func openHost(opt *NodeOptions) (*host, error) {
 	if err != nil {
 		return nil, err
 	}
-	h, options := &host{fileCalls: newFileCalls()}, cluster.ServerOptions(nil)
+	h, options := &host{reads: readconn.NewServer(), fileCalls: newFileCalls()}, cluster.ServerOptions(nil)
+	creds := cluster.TransportCredentials(nil)
 	if opt.Credentials != nil {
 		h.guard = transport.NewGuard(opt.Credentials, h.admit, opt.Logger)
 		listener = h.guard.Listen(listener, transport.ListenOptions{Enrol: h.enrol, Plain: mux.RefusePlain})
 		opt.Host.Dial = h.guard.Dialer(opt.Host.Dial)
-		options = append(options, access.ServerOptions(opt.Logger)...)
+		options, creds = append(options, access.ServerOptions(opt.Logger)...), access.Credentials()
 	}
-	options = append(options, grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
+	options = append(options, grpc.Creds(readConnDispatcher{creds, h.reads}), grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
 	h.mux, h.grpc = mux.New(listener, opt.Logger), grpc.NewServer(options...)
 	return h, nil
 }
@@ -119,6 +122,7 @@ func (h *host) close(ctx context.Context) {
 	case <-ctx.Done():
 		h.grpc.Stop()
 	}
+	h.reads.Close()
 	_ = h.mux.Close() // it fails only if the listener has ended already
 	h.wg.Wait()
 	if h.guard != nil {

@@ -31,6 +31,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/readconn"
 	"dfs/internal/retry"
 	"dfs/internal/rpcerr"
 )
@@ -72,6 +73,7 @@ func (o *Options) Validate() error {
 type node struct {
 	addr     string
 	conn     *grpc.ClientConn
+	reads    *readconn.Pool
 	sameHost bool
 	static   bool // given to Dial: never forgotten
 
@@ -158,7 +160,7 @@ func (c *Cluster) addLocked(addr string) (*node, error) {
 	if err != nil {
 		return nil, errors.New(errors.KindInvalid, "cannot make a connection to node address %q: %w", addr, err)
 	}
-	n.conn = conn
+	n.conn, n.reads = conn, c.newReadConns(addr)
 	c.nodes[addr] = n
 	c.order = append(c.order, addr)
 	return n, nil
@@ -382,6 +384,7 @@ func (c *Cluster) Close() {
 	c.mu.Unlock()
 	for _, n := range nodes {
 		_ = n.conn.Close()
+		n.reads.Close()
 	}
 	c.wg.Wait()
 }

@@ -4,8 +4,8 @@
 // # Contract
 //
 // A gRPC client begins with the HTTP/2 preface; its connection is handed, with
-// nothing missing, to the listener GRPC. A Raft peer begins with a hello and
-// waits for the answer:
+// nothing missing, to the listener GRPC. So is a read connection (package readconn).
+// A Raft peer begins with a hello and waits for the answer:
 //
 //	hello   0      4         5             21            29        33
 //	        +------+---------+-------------+-------------+---------+
@@ -54,6 +54,7 @@ import (
 	"time"
 
 	"dfs/internal/pki"
+	"dfs/internal/readconn"
 	"dfs/internal/retry"
 	"dfs/internal/transport"
 )
@@ -283,6 +284,9 @@ func (m *Mux) classify(conn net.Conn) (*branch, net.Conn) {
 		}
 		m.grpcCount.Add(1)
 		return m.grpc, &prefixed{Conn: conn, prefix: first[:n]}
+	case string(first[:4]) == readconn.Magic:
+		m.grpcCount.Add(1)
+		return m.grpc, Unread(conn, first[:4])
 	case isTLS(first):
 		refuseTLS(conn, first)
 	}
@@ -315,6 +319,9 @@ func (b *branch) Close() error {
 }
 
 func (b *branch) Addr() net.Addr { return b.mux.Addr() }
+
+// Unread returns conn with the bytes that were read from it put back.
+func Unread(conn net.Conn, first []byte) net.Conn { return &prefixed{Conn: conn, prefix: first} }
 
 // prefixed gives the bytes back that were read to decide.
 type prefixed struct {

@@ -212,9 +212,10 @@ func (x *ReadRequest) GetView() uint64 {
 
 type ReadResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`    // as of which the blocks were read
-	Data          [][]byte               `protobuf:"bytes,2,rep,name=data,proto3" json:"data,omitempty"`       // one for each span: count * 4096 bytes
-	Present       [][]byte               `protobuf:"bytes,3,rep,name=present,proto3" json:"present,omitempty"` // one for each span: a bit for each block, LSB first
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`       // as of which the blocks were read
+	Data          [][]byte               `protobuf:"bytes,2,rep,name=data,proto3" json:"data,omitempty"`          // one for each span: count * 4096 bytes
+	Present       [][]byte               `protobuf:"bytes,3,rep,name=present,proto3" json:"present,omitempty"`    // one for each span: a bit for each block, LSB first
+	Instance      uint64                 `protobuf:"varint,4,opt,name=instance,proto3" json:"instance,omitempty"` // offers read connections (package readconn); 0: no offer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -268,6 +269,13 @@ func (x *ReadResponse) GetPresent() [][]byte {
 		return x.Present
 	}
 	return nil
+}
+
+func (x *ReadResponse) GetInstance() uint64 {
+	if x != nil {
+		return x.Instance
+	}
+	return 0
 }
 
 type PresenceRequest struct {
@@ -1499,11 +1507,12 @@ const file_block_proto_rawDesc = "" +
 	"\tmin_index\x18\x02 \x01(\x04R\bminIndex\x12\x1f\n" +
 	"\vwait_millis\x18\x03 \x01(\rR\n" +
 	"waitMillis\x12\x12\n" +
-	"\x04view\x18\x04 \x01(\x04R\x04view\"R\n" +
+	"\x04view\x18\x04 \x01(\x04R\x04view\"n\n" +
 	"\fReadResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04data\x18\x02 \x03(\fR\x04data\x12\x18\n" +
-	"\apresent\x18\x03 \x03(\fR\apresent\"\x8b\x01\n" +
+	"\apresent\x18\x03 \x03(\fR\apresent\x12\x1a\n" +
+	"\binstance\x18\x04 \x01(\x04R\binstance\"\x8b\x01\n" +
 	"\x0fPresenceRequest\x12&\n" +
 	"\x04span\x18\x01 \x01(\v2\x12.dfs.block.v1.SpanR\x04span\x12\x1b\n" +
 	"\tmin_index\x18\x02 \x01(\x04R\bminIndex\x12\x1f\n" +

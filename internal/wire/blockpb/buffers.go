@@ -73,11 +73,12 @@ func (m *WriteRequest) unmarshal(data mem.BufferSlice, room int) (buffer []byte,
 
 // MarshalBuffers implements codec.BufferMarshaler.
 func (m *ReadResponse) MarshalBuffers() mem.BufferSlice {
-	n := 16
+	n := 32
 	for _, p := range m.Present {
 		n += len(p) + 8
 	}
 	head := codec.AppendUint(make([]byte, 0, n), 1, m.Index)
+	head = codec.AppendUint(head, 4, m.Instance)
 	for _, p := range m.Present {
 		head = append(codec.AppendBytesHead(head, 3, len(p)), p...)
 	}
@@ -108,6 +109,8 @@ func (m *ReadResponse) UnmarshalBuffers(data mem.BufferSlice) error {
 		case 3:
 			m.Present = append(m.Present, nil)
 			return true, codec.ReadBytes(r, typ, &m.Present[len(m.Present)-1])
+		case 4:
+			return true, codec.ReadUint(r, typ, &m.Instance)
 		}
 		return false, nil
 	})

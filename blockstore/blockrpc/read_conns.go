@@ -1,0 +1,92 @@
+package blockrpc
+
+import (
+	"context"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/errors"
+	"dfs/internal/readconn"
+	"dfs/wal"
+)
+
+// ReadInto is Read into the caller's buffers, one for each block, of at most blockstore.ReadBlocksMax blocks. After an
+// error their content is undefined.
+func (c viewReader) ReadInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, blocks [][]byte) error {
+	r := c.request(spans, minIndex)
+	if err := checkBuffers(r, blocks); err != nil {
+		return err
+	}
+	if _, ok := c.readNearest(ctx, r, blocks); ok {
+		return nil
+	}
+	results, _, err := c.readAnywhere(ctx, r)
+	for _, result := range results {
+		for data := result.Data; len(data) > 0; blocks = blocks[1:] {
+			data = data[copy(blocks[0], data):]
+		}
+	}
+	return err
+}
+
+func checkBuffers(r readconn.Request, blocks [][]byte) error {
+	for _, s := range r.Spans {
+		if err := checkSpan(s, blockstore.ReadBlocksMax); err != nil {
+			return err
+		}
+	}
+	if n := r.Blocks(); n != len(blocks) || n == 0 || n > blockstore.ReadBlocksMax {
+		return errors.New(errors.KindInvalid, "a read of %d blocks into %d buffers: both must be the same number from 1 to %d",
+			n, len(blocks), blockstore.ReadBlocksMax)
+	}
+	for _, b := range blocks {
+		if len(b) != wal.BlockSize {
+			return errors.New(errors.KindInvalid, "a read of a block into a buffer of %d bytes", len(b))
+		}
+	}
+	return nil
+}
+
+func (c viewReader) request(spans []blockstore.ReadSpan, minIndex uint64) readconn.Request {
+	return readconn.Request{Spans: spans, MinIndex: max(minIndex, uint64(c.view)), View: c.view}
+}
+
+// readNearest tries r once on a read connection to the first candidate. It waits no longer than a read over gRPC waits
+// before it asks a second node.
+func (c *caller) readNearest(ctx context.Context, r readconn.Request, data [][]byte) (readconn.Reply, bool) {
+	addr := c.candidates(r.MinIndex)[0].Address
+	if addr == "" {
+		addr = c.cluster.KnownLeader()
+	}
+	pool := c.cluster.ReadConns(addr)
+	if pool == nil || ctx.Err() != nil || c.ctx.Err() != nil {
+		return readconn.Reply{}, false
+	}
+	start := time.Now()
+	reply, err := pool.Read(ctx, r, data, c.rd.hedge(&c.opts))
+	switch {
+	case err == nil:
+		c.rd.took(addr, time.Since(start))
+	case errors.Is(err, errors.KindNotReached):
+		c.rd.noteLag(addr, r.MinIndex)
+	}
+	return reply, err == nil
+}
+
+// bufferReader is a blockstore.LocalReader that can fill the caller's buffers.
+type bufferReader interface {
+	ReadLocalInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, results []blockstore.ReadResult) (uint64, error)
+}
+
+// readInto is the readconn.ReadFunc of this node.
+func (b *blockServer) readInto(ctx context.Context, r readconn.Request, results []blockstore.ReadResult) (uint64, error) {
+	local, err := b.readerAt(ctx, uint64(r.View), r.MinIndex, 0)
+	if err != nil {
+		return 0, err
+	}
+	reader, ok := local.(bufferReader)
+	if !ok {
+		return 0, errors.New(errors.KindNotImpl, "node %s serves no read connections", b.s.opts.Node)
+	}
+	return reader.ReadLocalInto(ctx, r.Spans, r.MinIndex, results)
+}
