@@ -15,7 +15,7 @@ PKG ?=
 export CGO_ENABLED := 0
 
 .PHONY: build install uninstall deb demo demo-mount demo-stop demo-clean
-.PHONY: test test-vm check race lint bench soak repeat spec errcover clean
+.PHONY: test test-vm check race lint bench bench-peers bench-docs bench-report soak repeat spec errcover clean
 
 build: ## build bin/dfs
 	@set -e; go=$$(scripts/setup.sh build | tail -n 1); mkdir -p bin; \
@@ -71,8 +71,30 @@ race: ## the concurrent packages under the race detector
 lint: ## gofmt, golangci-lint, and go vet and a build for arm64
 	@set -e; go=$$(scripts/setup.sh check | tail -n 1); scripts/lint.sh "$$go"
 
-bench: build ## the figures of docs/performance.md
-	@set -e; go=$$(scripts/setup.sh test | tail -n 1); "$$go" -C bench run . -dfs "$(BIN)"
+# The benchmarks take RUN=stat,sharing to choose rows, ROUNDS=3, and further flags in BENCHFLAGS.
+ROUNDS ?= 3
+BENCH = "$$go" -C bench run . -dfs "$(BIN)" -rounds $(ROUNDS) $(BENCHFLAGS)
+FIGURES := $(CURDIR)/docs/performance.json
+ALL_SYSTEMS := dfs,tls,dfs-0.5ms,L,E,raft,moosefs,glusterfs
+
+bench: build ## measure dfs and its baselines, and print the figures of docs/performance.md
+	@set -e; go=$$(scripts/setup.sh test | tail -n 1); $(BENCH) -run "$(RUN)" -systems dfs,tls,dfs-0.5ms,L,E,raft
+
+bench-peers: RUN ?= speed,sharing
+bench-peers: build ## the same beside MooseFS and GlusterFS, which it installs
+	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh test | tail -n 1); \
+	$(BENCH) -run "$(RUN)" -systems dfs,L,E,raft,moosefs,glusterfs
+
+# A missed target fails a run of the benchmark, but belongs in the report.
+bench-docs: RUN ?= speed,sharing,tools,scale
+bench-docs: build ## measure all systems into docs/performance.json, then bench-report (BEFORE= the last release's binary, for readcpu)
+	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh test | tail -n 1); \
+	$(BENCH) -json "$(FIGURES)" -run "$(RUN)" -systems $(ALL_SYSTEMS) || true; \
+	[ -z "$(BEFORE)" ] || $(BENCH) -json "$(FIGURES)" -run readcpu -systems dfs,before -before "$(abspath $(BEFORE))" || true
+	@$(MAKE) --no-print-directory bench-report
+
+bench-report: ## rewrite the tables and plots of docs/performance.md from docs/performance.json
+	@set -e; go=$$(scripts/setup.sh check | tail -n 1); "$$go" -C bench run . -json "$(FIGURES)" -report "$(CURDIR)/docs/performance.md"
 
 soak: ## the long forms of the tests in about MINUTES=30, from where the last run ended (WORLDS=1 clusters under faults side by side); counts add up in out/soak-results.json
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/soak.sh "$$go" $${MINUTES:-30} $${WORLDS:-1}

@@ -76,11 +76,14 @@ func main() {
 	flag.Int64Var(&c.warmMiB, "warm", -1, "MiB that each system writes before the rows write, sync and sync16 (-1: 512 divided by -shrink)")
 	flag.StringVar(&c.json, "json", "", "add the rows' figures to this file as they are measured")
 	flag.StringVar(&c.profiles, "profiles", "", "save CPU profiles of the rows' timed parts in this directory, as ROW-SYSTEM-PROCESS.pprof")
+	report := flag.String("report", "", "measure nothing; rewrite the tables of this Markdown page, and the plots beside it, from -json")
 	loopback := flag.String("loopback", "", "internal: serve a loopback mount of the directory FROM at TO (FROM:TO)")
 	netSwitch := flag.Bool("switch", false, "internal: run the switch of the system dfs-0.5ms")
 	mountOwner := flag.Int("take-mount", 0, "internal: move the mount of a peer's client with this pid to the directory of -dir")
 	flag.Parse()
 	switch {
+	case *report != "":
+		exit(writeReport(c.json, *report))
 	case *netSwitch:
 		exit(serveSwitch())
 	case *mountOwner != 0:

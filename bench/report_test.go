@@ -1,0 +1,92 @@
+package main
+
+import (
+	"encoding/xml"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func oneRound(value float64) figure {
+	return figure{Median: value, Rounds: []float64{value}, Shrink: 1}
+}
+
+func reportedResults() results {
+	return results{Machine: "a system call takes 1µs", RoundTripMillis: 0.619, Rows: []rowResult{
+		{Name: "unpack", Title: "tar <&>", Unit: "s", LowerIsBetter: true, Target: target{systemLoopback, 1.5}, Systems: map[string]figure{
+			systemDFS: oneRound(2), systemLoopback: oneRound(4), systemMooseFS: oneRound(8), systemGlusterFS: oneRound(1)}},
+		{Name: "read", Title: "read", Unit: "MB/s", Target: target{systemLoopback, 0.6}, Systems: map[string]figure{
+			systemDFS: oneRound(599), systemTLS: oneRound(500), systemLoopback: oneRound(1000),
+			systemMooseFS: oneRound(200), systemGlusterFS: {Error: "glusterd is not installed"}}},
+		{Name: "follow", Title: "follow", Unit: "ms", LowerIsBetter: true, Target: target{Value: 10},
+			Systems: map[string]figure{systemDFS: oneRound(5)}},
+	}}
+}
+
+// The report is written into a copy of the real page, which must keep its markers.
+func TestReport(t *testing.T) {
+	dir := t.TempDir()
+	resultsPath, pagePath := filepath.Join(dir, "results.json"), filepath.Join(dir, "page.md")
+	page, err := os.ReadFile("../docs/performance.md")
+	if err := first(err, first(os.WriteFile(pagePath, page, 0o644), reportedResults().addTo(resultsPath))); err != nil {
+		t.Fatal(err)
+	}
+	var reports []string
+	for range 2 {
+		if err := writeReport(resultsPath, pagePath); err != nil {
+			t.Fatal(err)
+		}
+		page, _ = os.ReadFile(pagePath)
+		reports = append(reports, string(page))
+	}
+	if reports[0] != reports[1] {
+		t.Error("a second report changed the page")
+	}
+	for _, want := range []string{
+		"round trip is 0.62 ms",
+		"| `read` | read | 599 MB/s | 0.59 × L | 0.6 × L | **missed** | 500 MB/s | - | 2.99 × MooseFS |\n| `unpack` |",
+		"| 2.00 s | 2.00 × L | 1.5 × L | **missed**: trails a peer | - | - | **0.50 × GlusterFS** |",
+		"| `follow` | follow | 5.00 ms | at most 10 ms | met |",
+		"`read` failed on `glusterfs`: glusterd is not installed.",
+		"## Profiling",
+	} {
+		if !strings.Contains(reports[0], want) {
+			t.Errorf("the page lacks %q", want)
+		}
+	}
+	for _, name := range []string{targetsPlotFile, peersPlotFile} {
+		var plot struct {
+			Texts []string `xml:"text"`
+		}
+		data, _ := os.ReadFile(filepath.Join(dir, name))
+		if err := xml.Unmarshal(data, &plot); err != nil || !strings.Contains(strings.Join(plot.Texts, ""), "tar <&>") {
+			t.Errorf("%s has the texts %q: %v", name, plot.Texts, err)
+		}
+	}
+}
+
+func TestTicksEncloseAllMarks(t *testing.T) {
+	if got, want := peersPlot(reportedResults().Rows).ticks(), []float64{0.5, 1, 2, 5}; !slices.Equal(got, want) {
+		t.Errorf("the ticks are %v, want %v", got, want)
+	}
+}
+
+func TestReportNeedsMarkers(t *testing.T) {
+	if _, err := replacePart("<!-- begin generated: speed -->\nprose", "speed", "table"); err == nil {
+		t.Error("a part without an end was replaced")
+	}
+}
+
+func TestMissingPeerIsReported(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	s, dir := &peerSystem{peer: mooseFS}, t.TempDir()
+	if err := s.start(dir); err == nil || !strings.Contains(err.Error(), "mfsmaster is not installed") {
+		t.Errorf("start returned %v", err)
+	}
+	left, _ := os.ReadDir(dir)
+	if err := s.stop(); err != nil || len(left) > 0 {
+		t.Errorf("stop returned %v, and %d files are left", err, len(left))
+	}
+}
