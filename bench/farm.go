@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"dfs/internal/mounting"
 )
 
 // farm is a cluster of three nodes with mounts that stand in network namespaces of their own, joined by a bridge, as
@@ -231,6 +233,7 @@ func (f *farm) unmount(m *farmMount) error {
 func (f *farm) stop() (err error) {
 	for _, m := range f.mounts {
 		err = first(err, f.unmount(m))
+		_ = os.Remove(filepath.Join("/var/lib/dfs", mounting.FileName(m.dir, ".json"))) // the mount's session file
 		if m.space != "" {
 			_ = ip("netns", "del", m.space)
 		}

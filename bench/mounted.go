@@ -17,6 +17,7 @@ type mounted struct {
 	tree   func() (*workload.Tree, error)
 	system system
 	dir    string // of mount 0
+	lost   error  // why mount 0 is gone; rows would then measure the directory beneath it
 	warmed bool
 	last   costs // of the latest timed part
 }
@@ -48,13 +49,12 @@ func (m *mounted) stop() error {
 func (m *mounted) supports(row workload.Row) bool { return rowRunsOn(row.Name, m.name) }
 
 // cold replaces mount 0 by a new one, and drops the kernel's caches in between.
-func (m *mounted) cold(string) error {
-	if err := m.system.unmount(0); err != nil {
-		return err
-	}
-	dropErr := dropKernelCaches()
-	_, err := m.system.mount(0)
-	return first(err, dropErr)
+func (m *mounted) cold(string) error { return m.remount(dropKernelCaches) }
+
+func (m *mounted) remount(between func() error) error {
+	err := first(m.system.unmount(0), between())
+	_, m.lost = m.system.mount(0)
+	return first(err, m.lost)
 }
 
 // warm writes and removes as much as bare Raft writes before it is measured. Both logs then reuse their segments.
@@ -66,6 +66,12 @@ func (m *mounted) warm(ctx context.Context) {
 }
 
 func (m *mounted) measure(ctx context.Context, plan workload.Group, report reporter) error {
+	if m.lost != nil {
+		for _, row := range plan {
+			report(row, 0, costs{}, m.lost)
+		}
+		return nil
+	}
 	if !m.warmed && slices.ContainsFunc(plan, func(row workload.Row) bool { return raftLoads[row.Name] != "" }) {
 		m.warm(ctx)
 	}

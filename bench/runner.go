@@ -43,6 +43,11 @@ type runner struct {
 
 // runRows measures and prints the selected rows. It fails if a row fails or misses its target on dfs.
 func runRows(ctx context.Context, c config, machine string, selected map[string]bool) error {
+	for name := range strings.SplitSeq(c.systems, ",") {
+		if _, err := newSystem(c, name); name != systemRaft && errors.Is(err, errNoSuchSystem) {
+			return fmt.Errorf("-systems %q: %w", name, err)
+		}
+	}
 	r := &runner{c: c, selected: selected, results: results{Machine: machine}}
 	entrants := r.entrants()
 	if len(entrants) == 0 {

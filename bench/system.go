@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -38,6 +39,8 @@ const (
 	systemRaft     = "raft" // no file system; see bareRaft
 )
 
+var errNoSuchSystem = errors.New("there is no such system; see -help")
+
 func newSystem(c config, name string) (system, error) {
 	switch name {
 	case systemDFS:
@@ -60,7 +63,7 @@ func newSystem(c config, name string) (system, error) {
 	case systemLocal:
 		return &localSystem{}, nil
 	}
-	return nil, fmt.Errorf("there is no such system; see -help")
+	return nil, errNoSuchSystem
 }
 
 // startChild starts a process in a group of its own. Ctrl-C then reaches only the benchmark, which ends its children

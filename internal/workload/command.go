@@ -44,13 +44,16 @@ func output(cmd *exec.Cmd) ([]byte, error) {
 	return out, nil
 }
 
-// commandError names the cause of a program's failure: its absence, or the first line of its error output.
+// commandError names the cause of a program's failure: its absence, or one line of its error output.
 func commandError(cmd *exec.Cmd, err error, stderr []byte) error {
 	name := filepath.Base(cmd.Args[0])
 	if errors.Is(err, exec.ErrNotFound) {
 		return fmt.Errorf("%s is %w", name, errNotInstalled)
 	}
-	if line, _, _ := strings.Cut(strings.TrimSpace(string(stderr)), "\n"); line != "" {
+	lines := strings.Split(strings.TrimSpace(string(stderr)), "\n")
+	// On a full disk, tar first reports a short write without its cause.
+	full := slices.IndexFunc(lines, func(line string) bool { return strings.HasSuffix(line, "No space left on device") })
+	if line := lines[max(full, 0)]; line != "" {
 		return fmt.Errorf("%s: %s", name, strings.TrimPrefix(line, name+": "))
 	}
 	return fmt.Errorf("%s: %w", name, err)

@@ -70,8 +70,6 @@ func TestQuickGoesOnWhenSpaceRunsOut(t *testing.T) {
 			return "not enough space for a file of 2 mib"
 		case "sqlite":
 			return "full"
-		case "unpack", "grep", "gitadd", "gitstatus", "rm":
-			return "tar: "
 		}
 		return "no space left on device"
 	})
