@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	"encoding/binary"
 	"math/bits"
 	"sync"
 
@@ -25,7 +26,22 @@ type presence struct {
 // presenceChunkBlocks is the number of blocks of a chunk (128 MiB of a file).
 const presenceChunkBlocks = 1 << 15
 
-type presenceChunk [presenceChunkBlocks / 64]uint64
+// presenceChunk has a bit for each block. It ends after the last word that ever had a bit set, so a small file costs one word.
+type presenceChunk []uint64
+
+func (c *presenceChunk) word(i uint64) uint64 {
+	if i >= uint64(len(*c)) {
+		return 0
+	}
+	return (*c)[i]
+}
+
+// grow makes room for the bits below to.
+func (c *presenceChunk) grow(to uint64) {
+	if missing := int(to+63)/64 - len(*c); missing > 0 {
+		*c = append(*c, make([]uint64, missing)...)
+	}
+}
 
 const unknownFrom = ^uint64(0)
 
@@ -80,9 +96,10 @@ func (ss *session) presenceOf(ctx context.Context, n *node, i uint64) (*presence
 		return nil, errors.New(errors.KindIO, "the store answered a short presence bitmap of inode %d", n.ino)
 	}
 	c := new(presenceChunk)
-	for j := range c {
-		for k := range 8 {
-			c[j] |= uint64(bitmap[j*8+k]) << (8 * k)
+	for j := range uint64(presenceChunkBlocks / 64) {
+		if w := binary.LittleEndian.Uint64(bitmap[j*8:]); w != 0 {
+			c.grow((j + 1) * 64)
+			(*c)[j] = w
 		}
 	}
 	n.pres.mu.Lock()
@@ -164,7 +181,7 @@ func (ss *session) isPresent(ctx context.Context, n *node, block uint64) (bool, 
 		return false, err
 	}
 	b := block % presenceChunkBlocks
-	return c[b/64]>>(b%64)&1 != 0, nil
+	return c.word(b/64)>>(b%64)&1 != 0, nil
 }
 
 func (c *presenceChunk) count(from, to uint64) uint64 {
@@ -174,6 +191,9 @@ func (c *presenceChunk) count(from, to uint64) uint64 {
 }
 
 func (c *presenceChunk) set(from, to uint64, v bool) {
+	if v {
+		c.grow(to)
+	}
 	c.words(from, to, func(w *uint64, mask uint64) {
 		if v {
 			*w |= mask
@@ -184,14 +204,14 @@ func (c *presenceChunk) set(from, to uint64, v bool) {
 }
 
 func (c *presenceChunk) words(from, to uint64, f func(w *uint64, mask uint64)) {
-	for from < to {
+	for to = min(to, 64*uint64(len(*c))); from < to; {
 		w := from / 64
 		end := min(to, (w+1)*64)
 		mask := ^uint64(0) << (from % 64)
 		if end%64 != 0 {
 			mask &= 1<<(end%64) - 1
 		}
-		f(&c[w], mask)
+		f(&(*c)[w], mask)
 		from = end
 	}
 }
@@ -199,7 +219,7 @@ func (c *presenceChunk) words(from, to uint64, f func(w *uint64, mask uint64)) {
 // next is the first bit at or after from, below to, that is v; to if none.
 func (c *presenceChunk) next(from, to uint64, v bool) uint64 {
 	for from < to {
-		w := c[from/64]
+		w := c.word(from / 64)
 		if !v {
 			w = ^w
 		}
@@ -274,7 +294,7 @@ func (p *presence) knownAbsent(block uint64) bool {
 	i := block / presenceChunkBlocks
 	if c := p.chunks[i]; c != nil {
 		b := block % presenceChunkBlocks
-		return c[b/64]>>(b%64)&1 == 0
+		return c.word(b/64)>>(b%64)&1 == 0
 	}
 	return i*presenceChunkBlocks >= p.absentFrom
 }
