@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"runtime/debug"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +14,7 @@ import (
 
 	"dfs/fuse"
 	"dfs/internal/devcluster"
+	"dfs/internal/gcpace"
 	"dfs/internal/mounting"
 	"dfs/internal/router"
 	"dfs/internal/systemd"
@@ -155,7 +155,7 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return ready.failed(err)
 	}
-	debug.SetGCPercent(50)
+	gcpace.Start()
 	m, err := mounting.Start(ctx, c, log)
 	if err != nil {
 		return ready.failed(err)
