@@ -122,7 +122,8 @@ func (v *view) readExtent(d *Device, x extent, wanted slotSet) error {
 	if err != nil {
 		return err
 	}
-	if err := f.read(v.buffer(x.lo, x.hi), at+int64(x.lo)*blockSize, v.medium); !mediumError(err) {
+	p, off := v.buffer(x.lo, x.hi), at+int64(x.lo)*blockSize
+	if err := f.read(p, off, v.medium || f.bypassesCache(p, off)); !mediumError(err) {
 		return err
 	}
 	for slot := range wanted.and(slotRange(x.lo, x.hi)).all {

@@ -21,6 +21,9 @@ type readDevice interface {
 	SkipAbsent(vdisk, block uint64) (uint64, error)
 }
 
+// prefetchDevice is optional for a readDevice. It lets the disk work on all spans of a read at once.
+type prefetchDevice interface{ Prefetch(span wal.Span) }
+
 // reader serves reads of the local replica, each at one applied index.
 type reader struct {
 	view     *clusterView
@@ -84,6 +87,11 @@ func (r *reader) ReadLocalInto(ctx context.Context, spans []blockstore.ReadSpan,
 		return 0, err
 	}
 	r.readBytes.Add(total * wal.BlockSize)
+	if dev, ok := r.dev.(prefetchDevice); ok && len(spans) > 1 {
+		for _, s := range spans {
+			dev.Prefetch(s)
+		}
+	}
 	return r.steady(ctx, spans, func() ([]blockstore.BadBlock, error) {
 		var bad []blockstore.BadBlock
 		for i, s := range spans {

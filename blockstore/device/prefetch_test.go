@@ -1,0 +1,93 @@
+package device
+
+import (
+	"bytes"
+	"testing"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/internal/pagemem"
+	"dfs/wal"
+)
+
+// coldChunk is a whole chunk on the host's disk, of which the host has cached nothing.
+type coldChunk struct {
+	*Device
+	span wal.Span
+	file *osFile
+}
+
+func newColdChunk(t *testing.T) coldChunk {
+	d := mustOpen(t, t.TempDir(), nil)
+	span := wal.Span{VDisk: 5, Block: largeBlocks, Count: largeBlocks}
+	mustApply(t, d, whole(span.VDisk, span.Block, largeBlocks, 9))
+	if err := d.writeAll(); err != nil {
+		t.Fatal(err)
+	}
+	c := coldChunk{d, span, d.files.pairs[large][0].data.file.(*osFile)}
+	if err := c.file.sync(); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Fadvise(int(c.file.f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
+		t.Fatal(err)
+	}
+	if c.file.direct == nil || c.cachedPages(t) > 0 {
+		t.Skip("the temporary directory is not on a disk with direct I/O")
+	}
+	return c
+}
+
+func (c coldChunk) cachedPages(t *testing.T) (n int) {
+	mapped, err := unix.Mmap(int(c.file.f.Fd()), 0, largeBlocks*blockSize, unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pagemem.Unmap(mapped)
+	pages := make([]byte, len(mapped)/unix.Getpagesize())
+	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)),
+		uintptr(unsafe.Pointer(&pages[0]))); errno != 0 {
+		t.Fatal(errno)
+	}
+	for _, p := range pages {
+		n += int(p & 1)
+	}
+	return n
+}
+
+// eventually repeats try until it succeeds. The host reads in the background, and may evict a page at any time.
+func eventually(t *testing.T, what string, try func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(20 * time.Second); !try(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("never: %s", what)
+		}
+	}
+}
+
+func TestLongRunIsCachedOnlyWhenReadAgain(t *testing.T) {
+	c := newColdChunk(t)
+	read := func() int {
+		data := pagemem.Make(largeBlocks * blockSize)
+		bad, err := c.Read(c.span, data, make([]byte, largeBlocks/8))
+		if err != nil || len(bad) > 0 || !bytes.Equal(data, bytes.Repeat([]byte{9}, len(data))) {
+			t.Fatalf("%d bad blocks: %v", len(bad), err)
+		}
+		return c.cachedPages(t)
+	}
+	eventually(t, "a first read leaves the chunk uncached", func() bool {
+		return unix.Fadvise(int(c.file.f.Fd()), 0, 0, unix.FADV_DONTNEED) == nil && read() <= 1
+	})
+	eventually(t, "a repeated read caches the chunk", func() bool { return read() > 1 })
+}
+
+func TestPrefetchFetchesItsSpan(t *testing.T) {
+	c := newColdChunk(t)
+	c.Prefetch(wal.Span{VDisk: 6, Count: 1}) // absent
+	c.Prefetch(wal.Span{VDisk: 5, Block: 1<<64 - 1, Count: 2})
+	eventually(t, "one page is cached", func() bool {
+		c.Prefetch(wal.Span{VDisk: c.span.VDisk, Block: c.span.Block + 100, Count: 1})
+		return c.cachedPages(t) == 1
+	})
+}
