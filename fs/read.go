@@ -88,6 +88,7 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 		return 0, err
 	}
 	n.hints.noteRead(first, end-min(first, end))
+	streaming := ss.prefetch.beforeRead(h, in, off, uint64(len(dst)))
 	got, err := ss.readAt(ctx, n, in, dst, off)
 	if err != nil {
 		return 0, err
@@ -95,8 +96,9 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 	if got < len(dst) {
 		n.kernel.NoteSize(in.Size)
 	}
-	if in.Flags&layout.FlagInline == 0 {
-		ss.prefetch.afterRead(h, in, off, uint64(got))
+	if streaming && kind == IOPages && ss.s.opts.Invalidator != nil {
+		// The kernel caches these blocks now. Here they would be gone before a second pass, and push others out.
+		ss.cache.Evict(layout.DataAddr(h.ino, first), got/blockSize)
 	}
 	if err := ss.answer(ctx, false); err != nil {
 		return 0, err
@@ -204,12 +206,26 @@ func (ss *session) fillRun(ctx context.Context, n *node, first uint64, want int,
 		if f != nil {
 			see(0, f.Data())
 			ss.cache.Unref(f)
-			return 1, nil
+			return 1 + ss.seeCached(n, first+1, want-1, func(i int, data []byte) { see(1+i, data) }), nil
 		}
 		if got, err := ss.fetchRun(bctx, n, first, want, late, see); got > 0 || err != nil {
 			return got, ss.waited(ctx, err, "reading")
 		}
 	}
+}
+
+// seeCached shows the blocks from first on to see, up to the first that is not cached, and returns their number.
+func (ss *session) seeCached(n *node, first uint64, want int, see func(i int, data []byte)) (seen int) {
+	run := runPool.Get().(*frameRun)
+	frames := run[:want]
+	ss.cache.GetRun(layout.DataAddr(n.ino, first), frames)
+	for ; seen < want && frames[seen] != nil; seen++ {
+		see(seen, frames[seen].Data())
+	}
+	ss.cache.Unref(frames...)
+	clear(frames)
+	runPool.Put(run)
+	return seen
 }
 
 // fetchRun reads blocks that are neither cached nor being read, from first on, up to a hole that is known: what was freed there a moment

@@ -14,8 +14,7 @@ import (
 const prefetchesMax = 8
 
 // prefetcher reads what is likely to be needed next: file data ahead of a sequential reader and the next buckets of
-// a directory (this file), and the inodes of a directory's children (statahead.go). It only fills the caches, so
-// correctness never depends on it.
+// a directory. It only fills the caches, so correctness never depends on it.
 type prefetcher struct {
 	ss    *session
 	slots chan struct{} // one token for each background read
@@ -24,9 +23,8 @@ type prefetcher struct {
 const (
 	// readAheadMin is the first size of the window, in bytes. It doubles with each sequential read.
 	readAheadMin = 256 << 10
-	// readAheadSlack is how far from the expected offset a read still counts as sequential, in bytes.
-	// The kernel sends its own read-ahead in parallel.
-	readAheadSlack = 1 << 20
+	// readAheadSlackMin is the least distance from the expected offset at which a read still counts as sequential.
+	readAheadSlackMin = 128 << 10
 )
 
 // readWindow tracks the sequential reads through one handle, in bytes. handle.mu guards it.
@@ -38,34 +36,37 @@ type readWindow struct {
 
 // advance records a read of [off, end) and returns the bytes to prefetch, if from < to.
 func (w *readWindow) advance(off, end, fileSize, limit uint64) (from, to uint64) {
-	if off+readAheadSlack < w.next || off > w.next+readAheadSlack || off != 0 && w.next == 0 {
+	slack := max(readAheadSlackMin, 2*(end-off), w.size) // the kernel's read-ahead arrives in any order
+	if off+slack < w.next || off > w.next+slack || off != 0 && w.next == 0 {
 		*w = readWindow{next: end}
 		return 0, 0
 	}
 	w.next = max(w.next, end)
 	w.size = min(max(2*w.size, readAheadMin), limit)
-	from, to = max(w.requested, end), min(end+w.size, fileSize)
-	if from >= to || to-from < w.size/2 && to < fileSize {
-		return 0, 0
-	}
-	w.requested = to
+	step := max(min(w.size/2, readRun*blockSize), 1) // a large window advances by whole chunks of the store
+	from, to = max(w.requested, w.next), min((w.next+w.size)/step*step, fileSize)
+	w.requested = max(w.requested, to)
 	return from, to
 }
 
-// afterRead prefetches behind a read of got bytes at off, if the reads through h are sequential.
-func (p *prefetcher) afterRead(h *handle, in *layout.Inode, off, got uint64) {
-	limit := p.ss.s.opts.ReadAheadBytes
-	if limit <= 0 || got == 0 {
-		return
+// beforeRead prefetches behind a read of n bytes at off, if the reads through h are sequential. It reports whether they
+// stream a file that is larger than the cache.
+func (p *prefetcher) beforeRead(h *handle, in *layout.Inode, off, n uint64) (streaming bool) {
+	cacheBytes := p.ss.cache.Limit() * blockSize
+	limit := min(p.ss.s.opts.ReadAheadBytes, cacheBytes/4)
+	if limit <= 0 || n == 0 || off >= in.Size || in.Flags&layout.FlagInline != 0 {
+		return false
 	}
 	h.mu.Lock()
-	from, to := h.window.advance(off, off+got, in.Size, uint64(limit))
+	from, to := h.window.advance(off, off+n, in.Size, uint64(limit))
+	streaming = h.window.size == uint64(limit) && in.Size > uint64(cacheBytes)
 	h.mu.Unlock()
-	for first, last := from/blockSize, (to+blockSize-1)/blockSize; first < last; {
+	for first, last := from/blockSize, (to+blockSize-1)/blockSize; from < to && first < last; {
 		count := min(readRun-first%readRun, last-first)
 		p.blocks(h.ino, first, count)
 		first += count
 	}
+	return streaming
 }
 
 // blocks reads file data in the background if the inode's locks can be had without a wait. It gives up on damaged

@@ -1,50 +1,56 @@
 package fs
 
 import (
-	"runtime"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
 
-	"golang.org/x/sys/unix"
+	"dfs/fs/layout"
 )
 
-// TestReadAheadBesideHoles: what is read ahead shows no bytes that were freed a moment ago, and that the store has still.
-func TestReadAheadBesideHoles(t *testing.T) {
-	const size, hole, step = 4 << 20, 2176 << 10, 128 << 10
-	for what, free := range map[string]func(m *mount, ino Ino, h Handle){
-		"punched": func(m *mount, _ Ino, h Handle) {
-			m.must(m.Allocate(ctx, h, hole, size-hole, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE))
-		},
-		"cut off": func(m *mount, ino Ino, h Handle) {
-			for _, s := range []uint64{hole, size} {
-				_, err := m.SetAttr(ctx, root, ino, h, SetAttr{Size: &s})
-				m.must(err)
-			}
-		},
+func TestWindowSurvivesReorderedReads(t *testing.T) {
+	const mib, limit = 1 << 20, 4 << 20
+	var w readWindow
+	requested := uint64(0)
+	for i, piece := range []uint64{0, 1, 2, 3, 4, 6, 5, 8, 7, 11, 10, 9, 12} {
+		from, to := w.advance(piece*mib, (piece+1)*mib, 1<<30, limit)
+		if i >= 4 && (w.size != limit || from < to && (from < requested || to%mib != 0)) {
+			t.Fatalf("read %d: window of %d bytes, prefetch of [%d, %d) after %d", i, w.size, from, to, requested)
+		}
+		requested = max(requested, to)
+	}
+	if from, to := w.advance(100*mib, 100*mib+blockSize, 1<<30, limit); from < to || w.size != 0 {
+		t.Fatalf("after a seek: window of %d bytes, prefetch of [%d, %d)", w.size, from, to)
+	}
+}
+
+func TestStreamedBlocksLeaveTheCache(t *testing.T) {
+	const cacheBytes, piece = 4 << 20, 128 << 10
+	for name, c := range map[string]struct {
+		size   uint64
+		kernel Invalidator
+		stays  bool
+	}{
+		"large file":            {cacheBytes + piece, &hook{f: func() {}}, false},
+		"file that fits":        {cacheBytes / 2, &hook{f: func() {}}, true},
+		"large file, no kernel": {cacheBytes + piece, nil, true},
 	} {
-		t.Run(what, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 1<<20)
-			a := w.mount(Options{})
-			_, h := a.create(RootIno, "f")
-			a.write(h, strings.Repeat("x", size), 0)
-			a.close()
-			b := w.mount(Options{})
-			ino := b.lookup(RootIno, "f").Attr.Ino
-			h = h0(t, b, "f")
-			b.store.Hold(true)
-			defer b.store.Hold(false)
-			free(b, ino, h)
-			for off := uint64(0); off < size; off += step {
-				want := "x"
-				if off >= hole {
-					want = "\x00"
+			a, b := w.mount(Options{}), w.mount(Options{CacheBytes: cacheBytes, Invalidator: c.kernel})
+			ino, h := a.create(RootIno, "f")
+			a.write(h, strings.Repeat("x", int(c.size)), 0)
+			g, _, err := b.Open(ctx, root, ino, syscall.O_RDONLY)
+			b.must(err)
+			for off := uint64(0); off < c.size; off += piece {
+				if b.read(g, piece, off) != strings.Repeat("x", piece) {
+					t.Fatalf("%s: wrong data at %d", name, off)
 				}
-				if got := b.read(h, step, off); got != strings.Repeat(want, step) {
-					t.Fatalf("at %d there is %q, want %q", off, got[:1], want)
-				}
-				for len(b.cur.Load().prefetch.slots) > 0 { // what comes next is read ahead before it is read
-					runtime.Gosched()
-				}
+				synctest.Wait()
+			}
+			if got := b.cur.Load().cache.Has(layout.DataAddr(uint64(ino), c.size/blockSize-1)); got != c.stays {
+				t.Errorf("%s: the last block is cached: %v", name, got)
 			}
 		})
 	}

@@ -35,8 +35,6 @@ func (a *arena) get() []byte {
 	return b
 }
 
-func (a *arena) put(b []byte) { a.free = append(a.free, b) }
-
 // close gives everything back; no buffer may be used any more.
 func (a *arena) close() {
 	for _, s := range a.slabs {

@@ -38,6 +38,7 @@ type Cache struct {
 	dirty     frameList         // not yet durable, newest first
 	inserts   uint64
 	arena     arena
+	spare     *Frame // unused frames with their buffers, linked by next, the most recently freed first
 }
 
 // Frame is the memory of one cached block.
@@ -111,9 +112,24 @@ func (c *Cache) unrefLocked(f *Frame) {
 		panic("blockcache: frame reference count below zero")
 	}
 	if f.gone && f.refs == 0 {
-		c.arena.put(f.buf)
-		f.buf = nil
+		c.recycle(f)
 	}
+}
+
+// recycle keeps a frame that is neither in the table nor referenced for the next insert.
+func (c *Cache) recycle(f *Frame) {
+	*f = Frame{buf: f.buf, next: c.spare}
+	c.spare = f
+}
+
+// newFrame returns a zero frame with a buffer of unspecified content.
+func (c *Cache) newFrame() *Frame {
+	f := c.spare
+	if f == nil {
+		return &Frame{buf: c.arena.get()}
+	}
+	c.spare, f.next = f.next, nil
+	return f
 }
 
 // Put stores one block, which is dirty until gen is durable. Metadata is protected at once. The caller holds the
@@ -151,7 +167,8 @@ func (c *Cache) PutRun(a wal.Addr, data []byte, gen wal.Gen) {
 func (c *Cache) insert(a wal.Addr, meta bool) *Frame {
 	c.makeRoom()
 	c.inserts++
-	f := &Frame{addr: a, buf: c.arena.get(), stamp: c.inserts, protected: meta}
+	f := c.newFrame()
+	f.addr, f.stamp, f.protected = a, c.inserts, meta
 	c.table.add(f)
 	c.home(f).pushFront(f)
 	if h := c.vdisks[a.VDisk]; h != nil {
@@ -185,9 +202,8 @@ func (c *Cache) removeLocked(f *Frame) {
 
 func (c *Cache) dropFrame(f *Frame) {
 	c.removeLocked(f)
-	if f.refs == 0 && f.buf != nil {
-		c.arena.put(f.buf)
-		f.buf = nil
+	if f.refs == 0 {
+		c.recycle(f)
 	}
 }
 
@@ -217,5 +233,5 @@ func (c *Cache) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.arena.close()
-	c.table, c.vdisks = newFrameTable(), map[uint64]*Frame{}
+	c.table, c.vdisks, c.spare = newFrameTable(), map[uint64]*Frame{}, nil
 }

@@ -1,5 +1,7 @@
 package blockcache
 
+import "dfs/wal"
+
 // frameList is a doubly linked list of frames.
 type frameList struct {
 	head, tail *Frame
@@ -91,14 +93,23 @@ func (c *Cache) evictOne() bool {
 	for _, l := range lists {
 		for f := l.tail; f != nil; f = f.prev {
 			if f.refs == 0 && f.loading == nil {
-				c.removeLocked(f)
-				c.arena.put(f.buf)
-				f.buf = nil
+				c.dropFrame(f)
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// Evict evicts the n blocks from a on, except those that are referenced or not yet durable.
+func (c *Cache) Evict(a wal.Addr, n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := n - 1; i >= 0; i-- { // backwards, so that the next inserts get the buffers in their order
+		if f := c.table.get(wal.Addr{VDisk: a.VDisk, Block: a.Block + uint64(i)}); f != nil && f.refs == 0 && f.list != &c.dirty {
+			c.dropFrame(f)
+		}
+	}
 }
 
 // settle moves frames that have become durable to their clean lists.

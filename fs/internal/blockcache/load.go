@@ -61,7 +61,7 @@ func (c *Cache) Get(ctx context.Context, a wal.Addr) (f *Frame, takeOver bool, e
 func (c *Cache) Claim(a wal.Addr, n int, l *Load) []*Frame {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var out []*Frame
+	out := make([]*Frame, 0, n)
 	for i := 0; i < n; i++ {
 		if f := c.table.get(a); f != nil {
 			if f.loading == nil || !l.takeOver {
