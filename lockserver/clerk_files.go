@@ -14,6 +14,7 @@ type clerkFiles struct {
 	ref   uint64
 	calls map[uint64]*fileCall
 	held  map[LockID][]fileHold // fileOwner.s is nil
+	uses  map[LockID]*fileUse   // at most delegationsMax
 }
 
 type fileCall struct {
@@ -29,6 +30,7 @@ type fileCall struct {
 
 func (f *clerkFiles) init() {
 	f.calls, f.held = map[uint64]*fileCall{}, map[LockID][]fileHold{}
+	f.uses = map[LockID]*fileUse{}
 }
 
 func (f *clerkFiles) set(id LockID, l FileLock) {
@@ -72,6 +74,7 @@ func (f *clerkFiles) resend(out *ClientMsg) {
 func (f *clerkFiles) replied(r FileReply, out *ClientMsg) {
 	call := f.calls[r.Ref]
 	if call == nil {
+		f.delegationReplied(r, out)
 		return
 	}
 	delete(f.calls, r.Ref)
@@ -146,6 +149,7 @@ func (f *clerkFiles) note(call *fileCall) {
 
 // claiming is called before held is claimed: what calls have let go or lowered is told by that, and they cannot take it back.
 func (f *clerkFiles) claiming() {
+	clear(f.uses) // claims end all delegations
 	for ref, call := range f.calls {
 		if call.had = nil; call.req.letsGo() {
 			f.set(call.req.ID, call.req.Lock) // again: what was granted just before may have been noted since
@@ -273,6 +277,10 @@ func (c *SessionClerk) fileCall(ctx context.Context, r FileRequest) (FileReply, 
 	if err := c.refusedLocked(); err != nil {
 		c.mu.Unlock()
 		return FileReply{}, err
+	}
+	if reply, ok := c.decideLocked(r); ok {
+		c.mu.Unlock()
+		return reply, nil
 	}
 	c.files.ref++
 	r.Ref = c.files.ref

@@ -83,9 +83,11 @@ type Table struct {
 	waiting  map[*lock]struct{} // locks with a queue
 	files    map[LockID]*fileLocks
 	blocked  map[fileOwner][]*fileWait // POSIX owners that wait
-	lastTick time.Time
-	proving  time.Time // when the first proof of leadership began of those since the last that succeeded; zero: none
-	out      []Output
+
+	delegations map[LockID]*delegation
+	lastTick    time.Time
+	proving     time.Time // when the first proof of leadership began of those since the last that succeeded; zero: none
+	out         []Output
 
 	contention contention
 	entries    map[uint64]lockstate.Entry // by inode: where sessions saw contended files
@@ -107,7 +109,9 @@ type session struct {
 	locks   map[LockID]*lock // held, waited for or told open
 	age     list.List        // of *lock held by an explicit grant, oldest first
 	fileCnt int
-	label   sessionLabel
+
+	delegated map[LockID]struct{} // the files whose delegation it has
+	label     sessionLabel
 
 	version            string // as announced; "" before the first attach in this reign
 	features           blockstore.Features
@@ -157,7 +161,7 @@ func NewTable(o TableOptions, epoch blockstore.Epoch, begin uint64) *Table {
 	return &Table{
 		o: o, epoch: epoch, common: begin, locks: map[LockID]*lock{}, idle: list.New(),
 		sessions: map[blockstore.WriterID]*session{}, waiting: map[*lock]struct{}{}, files: map[LockID]*fileLocks{},
-		blocked: map[fileOwner][]*fileWait{}, entries: map[uint64]lockstate.Entry{},
+		blocked: map[fileOwner][]*fileWait{}, entries: map[uint64]lockstate.Entry{}, delegations: map[LockID]*delegation{},
 	}
 }
 

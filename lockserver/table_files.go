@@ -40,7 +40,14 @@ func (t *Table) Files(id blockstore.WriterID, stream uint64, reqs []FileRequest)
 	}
 	for _, r := range reqs {
 		r.Lock = r.Lock.normal()
+		if t.deferForRecall(s, r) {
+			continue
+		}
 		switch r.Op {
+		case fileDelegate:
+			t.delegate(s, r)
+		case fileReturn:
+			t.endDelegation(s, r.ID)
 		case FileCancel:
 			t.cancelFile(s, r)
 		case FileReleaseOwner:
@@ -82,7 +89,7 @@ func (t *Table) fileRequest(s *session, r FileRequest) {
 		return
 	}
 	w := &fileWait{fileOwner{s, r.Lock.Owner}, r, t.lastTick}
-	if s.fileCnt >= t.o.FileLocksMax && (r.Lock.Type != FileUnlock || t.files[r.ID].cuts(w.fileOwner, r.Lock)) {
+	if s.fileCnt >= t.fileLimit(s, r.ID) && (r.Lock.Type != FileUnlock || t.files[r.ID].cuts(w.fileOwner, r.Lock)) {
 		t.replyFile(s, FileReply{Ref: r.Ref, Kind: errors.KindNoLocks})
 		return
 	}
@@ -352,6 +359,7 @@ func (t *Table) takeFileClaims(s *session, claims []FileClaim) error {
 		t.setFile(f, o, l)
 	}
 	t.advanceFiles()
+	t.endDelegations(s)
 	return conflict
 }
 
@@ -359,6 +367,7 @@ func (t *Table) freeFiles(s *session) {
 	t.dropFileWaits(s)
 	t.dropFileHolds(s)
 	t.advanceFiles()
+	t.endDelegations(s)
 }
 
 // oldestRevoke tells how long a lock's oldest revoke has been out; for the

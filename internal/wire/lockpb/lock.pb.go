@@ -129,6 +129,8 @@ const (
 	FileOp_FILE_OP_TEST          FileOp = 2
 	FileOp_FILE_OP_RELEASE_OWNER FileOp = 3
 	FileOp_FILE_OP_CANCEL        FileOp = 4
+	FileOp_FILE_OP_DELEGATE      FileOp = 5 // a second reply recalls the delegation
+	FileOp_FILE_OP_RETURN        FileOp = 6 // of the delegation; has no reply
 )
 
 // Enum value maps for FileOp.
@@ -139,6 +141,8 @@ var (
 		2: "FILE_OP_TEST",
 		3: "FILE_OP_RELEASE_OWNER",
 		4: "FILE_OP_CANCEL",
+		5: "FILE_OP_DELEGATE",
+		6: "FILE_OP_RETURN",
 	}
 	FileOp_value = map[string]int32{
 		"FILE_OP_NONE":          0,
@@ -146,6 +150,8 @@ var (
 		"FILE_OP_TEST":          2,
 		"FILE_OP_RELEASE_OWNER": 3,
 		"FILE_OP_CANCEL":        4,
+		"FILE_OP_DELEGATE":      5,
+		"FILE_OP_RETURN":        6,
 	}
 )
 
@@ -2150,13 +2156,15 @@ const file_lock_proto_rawDesc = "" +
 	"\tFILE_READ\x10\x00\x12\x0e\n" +
 	"\n" +
 	"FILE_WRITE\x10\x01\x12\x0f\n" +
-	"\vFILE_UNLOCK\x10\x02*l\n" +
+	"\vFILE_UNLOCK\x10\x02*\x96\x01\n" +
 	"\x06FileOp\x12\x10\n" +
 	"\fFILE_OP_NONE\x10\x00\x12\x0f\n" +
 	"\vFILE_OP_SET\x10\x01\x12\x10\n" +
 	"\fFILE_OP_TEST\x10\x02\x12\x19\n" +
 	"\x15FILE_OP_RELEASE_OWNER\x10\x03\x12\x12\n" +
-	"\x0eFILE_OP_CANCEL\x10\x042M\n" +
+	"\x0eFILE_OP_CANCEL\x10\x04\x12\x14\n" +
+	"\x10FILE_OP_DELEGATE\x10\x05\x12\x12\n" +
+	"\x0eFILE_OP_RETURN\x10\x062M\n" +
 	"\x04Lock\x12E\n" +
 	"\aSession\x12\x1a.dfs.lock.v1.ClientMessage\x1a\x1a.dfs.lock.v1.ServerMessage(\x010\x01B\x1aZ\x18dfs/internal/wire/lockpbb\x06proto3"
 

@@ -1,0 +1,102 @@
+package lockserver
+
+import "time"
+
+// This file is the clerk's side of delegations. table_delegation.go has the protocol.
+
+const (
+	// delegateAfter is the number of requests about a file after which the clerk asks for its delegation.
+	delegateAfter = 32
+	// delegateQuiet is how long the clerk does not ask again after a refusal or a recall.
+	delegateQuiet = 5 * time.Second
+	// delegatedLocksMax bounds the locks of one file that the clerk grants itself.
+	delegatedLocksMax = 64
+	// lateRequestsMax is the number of queued requests at which the sender is woken. Fewer go with its next message.
+	lateRequestsMax = 256
+)
+
+// fileUse is the clerk's record of a file whose locks were used lately.
+type fileUse struct {
+	requests   int
+	ref        uint64 // of the fileDelegate that was sent or granted; 0: none
+	delegated  bool
+	quietUntil time.Time
+}
+
+// decideLocked serves r without the server if the session has the file's delegation and r meets no other lock.
+func (c *SessionClerk) decideLocked(r FileRequest) (reply FileReply, ok bool) {
+	if c.conn == nil || !c.conn.attached {
+		return reply, false
+	}
+	f := &c.files
+	use := f.use(r.ID, &c.out)
+	if !use.delegated {
+		if use.requests++; use.requests >= delegateAfter && use.ref == 0 && time.Now().After(use.quietUntil) {
+			f.ref++
+			use.ref = f.ref
+			c.sendFileLocked(FileRequest{Ref: use.ref, Op: fileDelegate, ID: r.ID})
+		}
+		return reply, false
+	}
+	held := fileLocks{held: f.held[r.ID]}
+	if c.LeaseLeft() <= 0 || f.awaitsReply(r.ID) || len(held.held) >= delegatedLocksMax ||
+		r.Lock.Type != FileUnlock && held.blocker(fileOwner{owner: r.Lock.Owner}, r.Lock) != nil {
+		return reply, false
+	}
+	if r.Op == FileTest {
+		r.Lock.Type = FileUnlock
+		return FileReply{OK: true, Lock: r.Lock}, true
+	}
+	f.set(r.ID, r.Lock)
+	if c.out.Files = append(c.out.Files, r); len(c.out.Files) >= lateRequestsMax {
+		wake(c.wake)
+	}
+	return FileReply{OK: true}, true
+}
+
+// awaitsReply reports whether a request about id is unanswered. The server may then know of locks that held lacks.
+func (f *clerkFiles) awaitsReply(id LockID) bool {
+	for _, call := range f.calls {
+		if call.req.ID == id {
+			return true
+		}
+	}
+	return false
+}
+
+// use returns the record of a file. A new record may replace another one, whose delegation is then returned through out.
+func (f *clerkFiles) use(id LockID, out *ClientMsg) *fileUse {
+	if use := f.uses[id]; use != nil {
+		return use
+	}
+	for other, use := range f.uses {
+		if len(f.uses) < delegationsMax {
+			break
+		}
+		if use.ref != 0 {
+			out.Files = append(out.Files, FileRequest{Op: fileReturn, ID: other})
+		}
+		delete(f.uses, other)
+	}
+	f.uses[id] = &fileUse{}
+	return f.uses[id]
+}
+
+// delegationReplied takes r if it is the grant, the refusal or the recall of a delegation.
+func (f *clerkFiles) delegationReplied(r FileReply, out *ClientMsg) {
+	if r.Ref == 0 {
+		return // to a request that was decided here
+	}
+	for id, use := range f.uses {
+		switch {
+		case use.ref != r.Ref:
+		case r.OK:
+			use.delegated = true
+		default:
+			if use.delegated {
+				out.Files = append(out.Files, FileRequest{Op: fileReturn, ID: id})
+			}
+			*use = fileUse{quietUntil: time.Now().Add(delegateQuiet)}
+		}
+	}
+}
