@@ -127,7 +127,7 @@ func TestRowsNoticeWrongData(t *testing.T) {
 	tree, err := PackTree(fstest.MapFS{"a/one": {Data: []byte(needle)}, "a/two": {}}, 1)
 	must(t, err)
 	defer func() { must(t, tree.Close()) }()
-	rows := Group(slices.Concat(Groups(func() (*Tree, error) { return tree, nil })...))
+	rows := slices.Concat(Groups(func() (*Tree, error) { return tree, nil })...)
 	for _, c := range []struct {
 		row, file string
 		damage    func(string) error
