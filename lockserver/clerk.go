@@ -145,6 +145,10 @@ type clerkTable struct {
 	evicts int // evictions under way
 	habits map[LockID]habit
 	cost   time.Duration // of giving an exclusive lock up: a moving average
+
+	dormant   dormantLocks // held locks that are not in locks and held
+	keepAwake bool         // no lock becomes dormant: Close is going through them
+	evictors  int          // goroutines in evictExcess
 }
 
 // NewClerk makes a clerk with a random token; Start opens the session.

@@ -28,7 +28,8 @@ func (c *SessionClerk) Close(ctx context.Context) error {
 		c.wg.Wait()
 		return err
 	}
-	c.closing = true
+	c.closing, c.table.keepAwake = true, true
+	c.table.wakeAll()
 	refusal := c.refusedLocked()
 	var held []*clerkLock
 	for _, l := range c.table.locks {

@@ -191,6 +191,7 @@ func (c *SessionClerk) claims(k *connection) []Claims {
 		}
 		return &pieces[len(pieces)-1]
 	}
+	c.table.wakeAll()
 	for _, l := range c.table.locks {
 		l.asked, l.relIndex, l.untold = None, 0, false
 		switch {
@@ -283,6 +284,9 @@ func (c *SessionClerk) claimed(k *connection, m *ServerMsg) error {
 			c.tidyLocked(l)
 		}
 		c.serveLocked(l)
+	}
+	for range c.table.held.Len() { // the claims have woken all locks
+		c.table.trim()
 	}
 	c.files.resend(&c.out)
 	wake(c.wake)

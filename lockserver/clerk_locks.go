@@ -34,6 +34,7 @@ type clerkLock struct {
 	toldOpen, // released, still open here
 	untold, // of a range, given up while the claims, which do not name it, are not accepted
 	again, // while the revoke ran, more was asked back
+	evicted, // being given back without a revoke from the leader
 	used bool // pinned since it was looked at for eviction
 	pins     int
 	pinned   uint64                // how often, ever
@@ -85,7 +86,7 @@ func (c *SessionClerk) implicit(id LockID) bool {
 
 // entryLocked finds or makes the entry of id.
 func (c *SessionClerk) entryLocked(id LockID) *clerkLock {
-	l := c.table.locks[id]
+	l := c.table.find(id)
 	if l == nil {
 		l = &clerkLock{id: id}
 		if c.implicit(id) {
@@ -130,7 +131,7 @@ func (l *clerkLock) pin() {
 func (c *SessionClerk) TryAcquire(req Request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := c.table.locks[req.ID]
+	l := c.table.find(req.ID)
 	if l == nil {
 		if !c.implicit(req.ID) {
 			return false
@@ -198,7 +199,7 @@ func inOrder(list []Request) []Request {
 // pinAllLocked pins all of list if none of it needs a message or waiting.
 func (c *SessionClerk) pinAllLocked(list []Request) bool {
 	for i, r := range list {
-		l := c.table.locks[r.ID]
+		l := c.table.find(r.ID)
 		if l == nil && c.implicit(r.ID) {
 			l = c.entryLocked(r.ID)
 		}
@@ -330,7 +331,7 @@ func (c *SessionClerk) Unpin(ids ...LockID) {
 }
 
 func (c *SessionClerk) unpinLocked(id LockID) {
-	l := c.table.locks[id]
+	l := c.table.find(id)
 	if l == nil || l.pins == 0 {
 		if c.ended == nil {
 			panic("lockserver: unpin of a lock that is not pinned")
@@ -356,7 +357,7 @@ func (c *SessionClerk) Held(id LockID) Mode {
 	if c.ended != nil {
 		return None
 	}
-	if l := c.table.locks[id]; l != nil {
+	if l := c.table.find(id); l != nil {
 		return l.mode
 	}
 	if c.implicit(id) {
@@ -369,7 +370,7 @@ func (c *SessionClerk) Held(id LockID) Mode {
 func (c *SessionClerk) MinIndex(id LockID) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l := c.table.locks[id]; l != nil {
+	if l := c.table.find(id); l != nil {
 		return l.minIndex
 	}
 	return 0
@@ -379,7 +380,7 @@ func (c *SessionClerk) MinIndex(id LockID) uint64 {
 func (c *SessionClerk) OpenElsewhere(id LockID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := c.table.locks[id]
+	l := c.table.find(id)
 	return l != nil && l.elsewhere
 }
 

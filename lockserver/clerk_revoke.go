@@ -2,6 +2,7 @@ package lockserver
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"dfs/internal/retry"
@@ -54,7 +55,7 @@ func (c *SessionClerk) leaveRangeLocked(l *clerkLock) {
 // revokeLocked takes a revoke. One that does not name the grant that is held is
 // late: what it wanted has been done.
 func (c *SessionClerk) revokeLocked(r Revoke) {
-	l := c.table.locks[r.ID]
+	l := c.table.find(r.ID)
 	if l == nil || l.mode == None && l.number == 0 { // as good as none: it may have been asked for
 		switch {
 		case r.Number != 0:
@@ -82,6 +83,7 @@ func (c *SessionClerk) revokeLocked(r Revoke) {
 }
 
 func (c *SessionClerk) startRevokeLocked(l *clerkLock, to Mode) {
+	l.evicted = false
 	if l.revoke != revokeNone {
 		if l.revoke != revokeRunning {
 			l.to = min(l.to, to)
@@ -98,7 +100,7 @@ func (c *SessionClerk) startRevokeLocked(l *clerkLock, to Mode) {
 // GiveBack lets a lock go unasked.
 func (c *SessionClerk) GiveBack(ctx context.Context, id LockID) error {
 	c.mu.Lock()
-	l := c.table.locks[id]
+	l := c.table.find(id)
 	if c.ended != nil || c.closing || l == nil || l.mode == None {
 		defer c.mu.Unlock()
 		return c.refusedLocked()
@@ -143,8 +145,10 @@ func (c *SessionClerk) giveUp(l *clerkLock, h Holder, preparer RevokePreparer) {
 		}
 		at[4] = time.Now()
 		again = c.released(l, to, index, open, at[4].Sub(at[3]))
-		c.o.Logger.Debug("a lock is given up", "lock", l.id, "to", to, "lingered", at[1].Sub(at[0]), "prepared", at[2].Sub(at[1]),
-			"drained", at[3].Sub(at[2]), "revoked", at[4].Sub(at[3]))
+		if c.o.Logger.Enabled(c.ctx, slog.LevelDebug) {
+			c.o.Logger.Debug("a lock is given up", "lock", l.id, "to", to, "lingered", at[1].Sub(at[0]), "prepared", at[2].Sub(at[1]),
+				"drained", at[3].Sub(at[2]), "revoked", at[4].Sub(at[3]))
+		}
 	}
 }
 
@@ -217,34 +221,8 @@ func (c *SessionClerk) released(l *clerkLock, to Mode, index uint64, open bool, 
 
 func (c *SessionClerk) tellReleaseLocked(l *clerkLock) {
 	c.out.Releases = append(c.out.Releases, Release{ID: l.id, Epoch: c.epoch, Number: l.number, To: l.mode, Index: l.relIndex, Open: l.toldOpen})
-	l.relIndex, l.untold = 0, false
-	wake(c.wake)
-}
-
-// evictLocked gives locks back that were not used for long, while there are
-// too many.
-func (c *SessionClerk) evictLocked() {
-	const atOnce, looks = 64, 16
-	t := &c.table
-	for n := 0; t.held.Len()-t.evicts > c.o.LocksMax && t.evicts < atOnce && n < looks; n++ {
-		e := t.held.Front()
-		l := e.Value.(*clerkLock)
-		t.held.MoveToBack(e)
-		if l.used || l.pins > 0 || l.revoke != revokeNone || len(l.waiters) > 0 {
-			l.used = false
-			continue
-		}
-		t.evicts++
-		l.revoke, l.to, l.again = revokePreparing, None, false
-		h, preparer := c.holder, c.optional.preparer
-		c.wg.Go(func() {
-			c.giveUp(l, h, preparer)
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			t.evicts--
-			if c.ended == nil {
-				c.evictLocked()
-			}
-		})
+	if !l.evicted { // evictions are reported together; a revoke that arrives meanwhile wakes the sender
+		wake(c.wake)
 	}
+	l.relIndex, l.untold, l.evicted = 0, false, false
 }

@@ -33,7 +33,7 @@ func (c *SessionClerk) requestPrefetch(mode Mode, ids []LockID) <-chan struct{} 
 	}
 	var missing []LockID
 	for _, id := range ids[:min(len(ids), messageItemsMax)] {
-		l := c.table.locks[id]
+		l := c.table.find(id)
 		if l == nil && !c.implicit(id) || l != nil && l.mode < mode && l.asked == None && l.revoke == revokeNone {
 			missing = append(missing, id)
 		}

@@ -1,0 +1,60 @@
+package lockserver
+
+const (
+	// evictorsMax bounds the goroutines that give back locks beyond ClerkOptions.LocksMax.
+	evictorsMax = 64
+	// evictorBacklog is the number of excess locks for each of those goroutines. Most evictions wait for nothing, so one
+	// goroutine keeps up.
+	evictorBacklog = 256
+)
+
+// excessLocked is how many locks beyond the limit are held and not being evicted.
+func (c *SessionClerk) excessLocked() int {
+	t := &c.table
+	return t.held.Len() + len(t.dormant.locks) - t.evicts - c.o.LocksMax
+}
+
+// evictLocked keeps the table within its limits after a grant.
+func (c *SessionClerk) evictLocked() {
+	t := &c.table
+	t.trim()
+	if t.evictors < evictorsMax && c.excessLocked() > t.evictors*evictorBacklog {
+		t.evictors++
+		c.wg.Go(c.evictExcess)
+	}
+}
+
+// evictExcess gives back idle locks, one after another, while there are too many.
+func (c *SessionClerk) evictExcess() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t := &c.table
+	for c.excessLocked() > 0 && c.refusedLocked() == nil {
+		l := t.victim()
+		if l == nil {
+			break
+		}
+		t.evicts++
+		l.revoke, l.to, l.again, l.evicted = revokePreparing, None, false, true
+		h, preparer := c.holder, c.optional.preparer
+		c.mu.Unlock()
+		c.giveUp(l, h, preparer)
+		c.mu.Lock()
+		t.evicts--
+	}
+	t.evictors--
+	wake(c.wake)
+}
+
+// victim returns an idle lock, or nil if it finds none.
+func (t *clerkTable) victim() *clerkLock {
+	if id, ok := t.dormant.oldest(); ok {
+		return t.wake(id)
+	}
+	for range 2 * t.held.Len() { // the first round may only clear the marks of use
+		if l := t.nextIdle(); l != nil {
+			return l
+		}
+	}
+	return nil
+}
