@@ -71,6 +71,9 @@ type nodeTable struct {
 	tail  *node
 	// forgot is set once a node that had changes was forgotten: a revoke of an unknown inode then answers with floor.
 	floor uint64
+	// attrsOnly has forgotten inodes whose locks are held, and of which the kernel has neither pages nor names. Their
+	// revokes need less work than those of other forgotten inodes.
+	attrsOnly inodeSet
 }
 
 func (ss *session) node(ino uint64) *node {
@@ -81,7 +84,11 @@ func (ss *session) node(ino uint64) *node {
 	if n == nil {
 		n = &node{ino: ino}
 		n.pres.reset()
-		n.kernel.Init(&ss.s.kernel, ino, ss.be.Clerk.Held(n.id()) != lockserver.None)
+		attrsOnly := t.attrsOnly.remove(ino)
+		n.kernel.Init(&ss.s.kernel, ino, !attrsOnly && ss.be.Clerk.Held(n.id()) != lockserver.None)
+		if attrsOnly {
+			n.kernel.NoteAttrs()
+		}
 		t.nodes[ino] = n
 	} else if n.refs == 0 {
 		t.unlink(n)
@@ -118,6 +125,9 @@ func (ss *session) put(n *node) {
 		if v.lastGen.Load() <= durable {
 			if v.lastGen.Load() != 0 {
 				t.floor = max(t.floor, ss.be.Store.LastIndex(), ss.be.Log.LastIndex())
+			}
+			if v.in.Load() != nil && v.kernel.AttrsOnly() {
+				t.attrsOnly.add(v.ino)
 			}
 			t.unlink(v)
 			delete(t.nodes, v.ino)
