@@ -267,17 +267,22 @@ type bufferReader interface {
 
 // readInto reads the blocks of spans, at most blockstore.ReadBlocksMax, into frames that the caller has claimed.
 func (ss *session) readInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, frames []*blockcache.Frame) error {
+	blocks := make([][]byte, len(frames))
+	for i, f := range frames {
+		blocks[i] = f.Data()
+	}
+	return ss.readBuffers(ctx, spans, minIndex, blocks)
+}
+
+// readBuffers is readInto with one buffer for each block.
+func (ss *session) readBuffers(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, blocks [][]byte) error {
 	if store, ok := ss.be.Store.(bufferReader); ok {
-		blocks := make([][]byte, len(frames))
-		for i, f := range frames {
-			blocks[i] = f.Data()
-		}
 		return ss.ask(ctx, "reading blocks", func(ctx context.Context) error { return store.ReadInto(ctx, spans, minIndex, blocks) })
 	}
 	results, err := ss.read(ctx, spans, minIndex)
 	for _, result := range results {
-		for data := result.Data; len(data) > 0; frames = frames[1:] {
-			data = data[copy(frames[0].Data(), data):]
+		for data := result.Data; len(data) > 0; blocks = blocks[1:] {
+			data = data[copy(blocks[0], data):]
 		}
 	}
 	return err

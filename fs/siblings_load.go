@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 
 	"dfs/blockstore"
 	"dfs/fs/internal/blockcache"
@@ -44,17 +45,33 @@ func (s *siblings) loadInodes(ctx context.Context, nodes []*node, index uint64) 
 		}
 	}
 	index = max(index, ss.minIndex(missing[0].id()))
-	res, err := ss.read(ctx, spans, index)
-	if err != nil {
-		return err
-	}
-	for _, r := range res {
-		for block := range slices.Chunk(r.Data, blockSize) {
-			s.keepInode(missing[0], block, index)
-			missing = missing[1:]
+	return s.readScratch(ctx, spans, index, func(blocks [][]byte) {
+		for i, n := range missing {
+			s.keepInode(n, blocks[i], index)
 		}
+	})
+}
+
+// scratchBlocks holds the buffers of readScratch. An inode takes a whole block, which is garbage once it is decoded.
+var scratchBlocks = sync.Pool{New: func() any { return new([][]byte) }}
+
+// readScratch reads spans and, if that succeeds, calls use with their blocks. use must not keep them.
+func (s *siblings) readScratch(ctx context.Context, spans []blockstore.ReadSpan, index uint64, use func(blocks [][]byte)) error {
+	count := 0
+	for _, span := range spans {
+		count += int(span.Count)
 	}
-	return nil
+	scratch := scratchBlocks.Get().(*[][]byte)
+	defer scratchBlocks.Put(scratch)
+	if lack := count - len(*scratch); lack > 0 {
+		*scratch = slices.AppendSeq(*scratch, slices.Chunk(make([]byte, lack*blockSize), blockSize))
+	}
+	blocks := (*scratch)[:count]
+	err := s.ss.readBuffers(ctx, spans, index, blocks)
+	if err == nil {
+		use(blocks)
+	}
+	return err
 }
 
 // keepInode caches an inode that was read at index or later. If the lock has been elsewhere since, and the inode has
@@ -124,24 +141,24 @@ func (s *siblings) loadRuns(ctx context.Context, runs []blockRun) {
 		spans[i] = blockstore.ReadSpan{VDisk: r.n.ino, Block: r.first, Count: r.count}
 		index = max(index, s.ss.minIndex(r.n.id()))
 	}
-	res, err := s.ss.read(ctx, spans, index)
-	if err != nil {
-		return
-	}
-	for i, r := range runs {
-		s.ifIdle(r.n, func() {
-			if r.n.in.Load() == r.in && r.n.lastGen.Load() == r.gen {
-				s.keepRun(r, res[i].Data)
-			}
-		})
-	}
+	// The operation that needs a block meets a read error again.
+	_ = s.readScratch(ctx, spans, index, func(blocks [][]byte) {
+		for _, r := range runs {
+			s.ifIdle(r.n, func() {
+				if r.n.in.Load() == r.in && r.n.lastGen.Load() == r.gen {
+					s.keepRun(r, blocks)
+				}
+			})
+			blocks = blocks[r.count:]
+		}
+	})
 }
 
-func (s *siblings) keepRun(r blockRun, data []byte) {
+func (s *siblings) keepRun(r blockRun, blocks [][]byte) {
 	cache, l := s.ss.cache, blockcache.NewLoad(false)
 	frames := cache.Claim(layout.DataAddr(r.n.ino, r.first), int(r.count), l)
 	for i, f := range frames {
-		copy(f.Data(), data[i*blockSize:])
+		copy(f.Data(), blocks[i])
 	}
 	cache.Loaded(frames, l, nil)
 	cache.Unref(frames...)
