@@ -20,7 +20,7 @@ type Options struct {
 	// Commits that follow each other within half of it share a record. Default: FlushAfter alone decides.
 	IdleFlush time.Duration
 	// FlushesInFlight is the number of records in flight up to which a Flush seals at
-	// once; beyond, it waits for the next acknowledgement, so that more waiters share the record. Default 4.
+	// once; beyond, it waits for the next acknowledgement, so that more waiters share the record. Default 1.
 	FlushesInFlight int
 	// OnDurable, if set, is called with each generation that became durable, in order, from the sink's
 	// goroutine and with no lock held. Durable tells of the generation then already; Flush returns afterwards. It must be
@@ -56,7 +56,7 @@ func (o *Options) setDefaults() {
 		o.FlushAfter = time.Second
 	}
 	if o.FlushesInFlight == 0 {
-		o.FlushesInFlight = 4
+		o.FlushesInFlight = 1
 	}
 }
 
