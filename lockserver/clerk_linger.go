@@ -13,7 +13,7 @@ import (
 //
 // So a revoke first waits while pins keep coming, at most until the grant has a certain age, and looks at them now and then. Both
 // times follow what it takes to give a lock up here: on a fast machine they are ClerkOptions.MinHold and lingerStep. A lock on which
-// no pin came is given up at once the next times: 1, then 3, 7, … up to 63 revokes.
+// no pin came twice in a row is given up at once the next times: 1, then 3, 7, … up to 63 revokes.
 
 const (
 	lingerStep, lingerStepMax = time.Millisecond, 5 * time.Millisecond
@@ -29,8 +29,8 @@ const (
 	lingerDowngradePart = 3
 	// habitsMax bounds the locks whose habits are known.
 	habitsMax = 4096
-	// habitFailsMax bounds the revokes without a wait to 1<<habitFailsMax - 1.
-	habitFailsMax = 6
+	// habitFailsMax bounds the revokes without a wait to 1<<(habitFailsMax-1) - 1.
+	habitFailsMax = 7
 )
 
 // habit is what waiting brought at the last revokes of a lock.
@@ -42,7 +42,7 @@ func (c *SessionClerk) linger(l *clerkLock) {
 	step := min(max(lingerStep, stepCosts*c.table.cost), lingerStepMax)
 	switch {
 	case l.mode != Exclusive:
-		limit /= lingerSharedPart
+		limit = max(limit/lingerSharedPart, c.o.MinHold/2)
 	case l.to == Shared:
 		limit = c.o.MinHold / lingerDowngradePart
 	}
@@ -104,6 +104,6 @@ func (c *SessionClerk) learn(id LockID, used bool) {
 		clear(c.table.habits)
 	}
 	h.fails = min(h.fails+1, habitFailsMax)
-	h.skip = 1<<h.fails - 1
+	h.skip = 1<<(h.fails-1) - 1
 	c.table.habits[id] = h
 }
