@@ -38,6 +38,7 @@ type segment struct {
 	end   int64      // where the next group goes; changed under wmu and mu
 	chain uint32     // under wmu
 	ahead int64      // of a sparse file: written with zeros up to here; under wmu
+	whole bool       // a sparse file has been written over its whole length; under wmu
 
 	retired bool // under rmu: the file may be gone
 }
@@ -211,7 +212,10 @@ func (l *Log) appendGroup(entries []Entry) (int, error) {
 	seg := l.active()
 	n := l.groupFit(entries, seg)
 	if n == 0 || (!seg.filled && seg.end >= l.opts.SpareAfter && l.free.ready() > 0) {
-		var err error
+		err := l.fillTail(seg)
+		if err != nil {
+			return 0, err
+		}
 		if seg, err = l.rotate(l.next, seg); err != nil {
 			return 0, err
 		}

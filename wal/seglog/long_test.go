@@ -2,6 +2,7 @@ package seglog
 
 import (
 	"path/filepath"
+	"syscall"
 	"testing"
 	"testing/synctest"
 )
@@ -47,4 +48,26 @@ func TestLongLogIsNotFilledForBulk(t *testing.T) {
 	if appendN(t, l, usualSegments+2, usualSegments+5, 0, 100); len(l.free.want) == 0 {
 		t.Error("no file is to be filled for small entries")
 	}
+}
+
+// Large entries need no file of zeros even in a new log, and the segments that they have filled are recycled.
+func TestBulkSegmentsAreRecycled(t *testing.T) {
+	o := still()
+	o.SegmentBytes = 4 * bulkEntryBytes
+	dir := t.TempDir()
+	l := mustOpen(t, dir, o)
+	if appendN(t, l, 1, 7, 0, bulkEntryBytes); len(l.free.want) != 0 {
+		t.Error("a file of zeros was requested for large entries")
+	}
+	var st syscall.Stat_t
+	if err := syscall.Stat(filepath.Join(dir, l.segs[0].name), &st); err != nil || st.Blocks*512 < o.SegmentBytes {
+		t.Errorf("a sealed segment has %d of %d bytes allocated: %v", st.Blocks*512, o.SegmentBytes, err)
+	}
+	if err := l.TruncateFront(7); err != nil || l.Stats().FreeSegments != 2 {
+		t.Fatalf("%d free segments after the cut, want 2: %v", l.Stats().FreeSegments, err)
+	}
+	if appendN(t, l, 8, 9, 0, bulkEntryBytes); !l.active().filled {
+		t.Error("the log does not continue in a recycled segment")
+	}
+	check(t, l, 7, 9, 0, bulkEntryBytes)
 }

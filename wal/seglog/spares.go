@@ -144,7 +144,7 @@ func (s *spares) give(l *Log, seg *segment) error {
 	s.mu.Lock()
 	have := len(s.names) + len(s.pending)
 	s.mu.Unlock()
-	if !seg.filled || int64(seg.segBytes) != l.opts.SegmentBytes || have >= l.opts.FreeMax || !l.roomFor(have+1, have+1) {
+	if !seg.filled && !seg.whole || int64(seg.segBytes) != l.opts.SegmentBytes || have >= l.opts.FreeMax || !l.roomFor(have+1, have+1) {
 		if err := l.fs.Remove(seg.name); err != nil {
 			return errors.New(errors.KindIO, "remove log segment %s: %w", seg.name, err)
 		}
@@ -231,10 +231,10 @@ func (s *spares) publish() {
 	s.pending = nil
 }
 
-// wantSpare asks for a filled file if there is none and the active segment is in use, unless bulk writes make a long log grow.
+// wantSpare asks for a filled file if there is none and the active segment is in use, unless its entries are large.
 func (l *Log) wantSpare() {
 	seg := l.active()
-	bulk := len(l.segs) > usualSegments && seg.end >= int64(len(seg.ents))*bulkEntryBytes
+	bulk := seg.end >= int64(len(seg.ents))*bulkEntryBytes
 	if seg.end >= l.opts.SpareAfter && !bulk && l.opts.FreeMax > 0 && l.free.ready() == 0 {
 		signal(l.free.want)
 	}
@@ -311,4 +311,25 @@ func (l *Log) fillZeros(f File) error {
 		}
 	}
 	return f.Sync()
+}
+
+// fillTail writes zeros over the short rest of a sparse segment that is about to be sealed, so that the file can be
+// recycled. Bulk writes thus produce filled files without writing everything twice. The caller holds wmu.
+func (l *Log) fillTail(seg *segment) error {
+	rest := int64(seg.segBytes) - seg.end
+	if seg.filled || rest > fillPiece {
+		return nil
+	}
+	if rest > 0 {
+		zeros, err := l.wbuf.grow(rest)
+		if err != nil {
+			return err
+		}
+		clear(zeros)
+		if err := seg.file.WriteDurable(zeros, seg.end); err != nil {
+			return errors.New(errors.KindOf(err), "write %d zeros at the end of log segment %s: %w", rest, seg.name, err)
+		}
+	}
+	seg.whole = true
+	return nil
 }
