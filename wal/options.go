@@ -12,7 +12,7 @@ type Options struct {
 	// greater than it goes in a record of its own, up to RecordBytesMax. Default 272 KiB:
 	// two writes of 128 KiB, or one of 256 KiB, with their metadata.
 	RecordBytesTarget int
-	// PendingBytesMax bounds the bytes that are not durable yet, through Admit. Default 32 MiB. Of more than 4 MiB only as much is used as the sink takes in 0.1 s.
+	// PendingBytesMax bounds the bytes that are not durable yet, through Admit. Default 32 MiB. A slow sink gets less, down to 2 MiB.
 	PendingBytesMax int64
 	// FlushAfter is the age at which the running transaction is sealed. Default 1 s, at most 4 s.
 	FlushAfter time.Duration

@@ -7,6 +7,9 @@ import "time"
 const (
 	drainTime     = 100 * time.Millisecond
 	queueBytesMin = 4 << 20
+	// A slow disk needs full batches, so the queue may reach batchedBytes if that much drains in batchedDrainTime.
+	batchedBytes     = 12 << 20
+	batchedDrainTime = time.Second
 
 	// The contended limits apply for contentionLasts after a Flush has found the queue full, because more usually follow.
 	contendedDrainTime     = 15 * time.Millisecond
@@ -38,7 +41,7 @@ func (p *pace) limit(now time.Time) int64 {
 	if now.Before(p.contendedUntil) {
 		return max(p.bytesIn(contendedDrainTime), contendedQueueBytesMin)
 	}
-	return max(p.bytesIn(drainTime), queueBytesMin)
+	return max(p.bytesIn(drainTime), min(p.bytesIn(batchedDrainTime), batchedBytes), queueBytesMin)
 }
 
 func (p *pace) bytesIn(d time.Duration) int64 { return p.bytesPerSecond * d.Milliseconds() / 1000 }

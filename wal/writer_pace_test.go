@@ -20,7 +20,7 @@ func (s *pacedSink) Submit(record []byte, done func(uint64, error)) {
 
 // TestPendingFollowsTheSink: no more is pending than the sink takes in drainTime, from the start on, and a fast one is given all that may be.
 func TestPendingFollowsTheSink(t *testing.T) {
-	for rate, wantMiB := range map[int]int64{256 << 10: 4, 120 << 20: 12, 1 << 30: 32} {
+	for rate, wantMiB := range map[int]int64{256 << 10: 4, 8 << 20: 8, 50 << 20: 12, 200 << 20: 20, 1 << 30: 32} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestWriter(t, &pacedSink{rate: rate}, Options{})
 			var most int64
@@ -66,8 +66,8 @@ func TestContendedFlushShortensTheQueue(t *testing.T) {
 			}
 			flush()
 		}
-		expectPeak("at first", 10)
-		expectPeak("after the writer's own flush", 10)
+		expectPeak("at first", 12)
+		expectPeak("after the writer's own flush", 12)
 
 		go write(16)
 		synctest.Wait()
@@ -75,6 +75,6 @@ func TestContendedFlushShortensTheQueue(t *testing.T) {
 		time.Sleep(contentionLasts / 2)
 		expectPeak("after a contended flush", 2)
 		time.Sleep(contentionLasts)
-		expectPeak("after the contention", 10)
+		expectPeak("after the contention", 12)
 	})
 }
