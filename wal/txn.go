@@ -236,6 +236,7 @@ type flight struct {
 	gen     Gen
 	size    int
 	work    int64
+	waiters int       // Flush calls that waited for it when it was sealed
 	at      time.Time // when it was sealed
 	pending int64     // bytes then, with its own; not what spans cost, which crosses no link
 }

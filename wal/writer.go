@@ -38,9 +38,10 @@ type Writer struct {
 	pending  int64    // their bytes
 	work     int64    // the blocks that they zero or give back
 	notified Gen      // OnDurable has returned for it
-	wanted   bool     // somebody waits for the running transaction: seal it at the next acknowledgement
+	wanted   bool     // somebody waits for the running transaction: seal it at the next acknowledgement, or when gather's delay ends
 	flushes  map[Gen]chan struct{}
 	gate     gate
+	gather   gatherer
 	idle     idleWatch
 	stats    Stats
 }
@@ -172,6 +173,7 @@ func (w *Writer) Flush(ctx context.Context, gen Gen) error {
 		w.gate.pace.noteContention(time.Now())
 	}
 	if gen == w.gen {
+		w.gather.waiting++
 		w.sealWanted(&w.stats.SealedWanted)
 	}
 	ch := w.flushes[gen]
@@ -272,7 +274,7 @@ func (w *Writer) seal(reason *uint64) {
 	*reason++
 	pending := w.pendingBytes()
 	s := w.running.seal(w.gen)
-	s.at, s.pending = time.Now(), pending
+	s.at, s.pending, s.waiters = time.Now(), pending, w.gather.sealed()
 	w.queue = append(w.queue, s)
 	w.inFlight++
 	w.pending += int64(s.size)
@@ -287,10 +289,14 @@ func (w *Writer) seal(reason *uint64) {
 // sealWanted seals at once while few records are in flight; else the next
 // acknowledgement does, and whoever comes until then shares the record.
 func (w *Writer) sealWanted(reason *uint64) {
-	if w.inFlight < w.opt.FlushesInFlight {
-		w.seal(reason)
-	} else {
+	switch {
+	case w.inFlight >= w.opt.FlushesInFlight:
 		w.wanted = true
+	case w.gather.delay(time.Now()) <= 0:
+		w.seal(reason)
+	case !w.wanted:
+		w.wanted = true
+		w.signal() // the goroutine ends the delay
 	}
 }
 

@@ -77,6 +77,12 @@ func (w *Writer) ripen(now time.Time) time.Duration {
 			next = promiseFor
 		}
 	}
+	if w.wanted && w.inFlight == 0 {
+		if delay := w.gather.delay(now); delay > 0 {
+			return min(next, delay)
+		}
+		w.seal(&w.stats.SealedWanted)
+	}
 	if w.running.empty() || w.wanted {
 		return next
 	}
@@ -117,9 +123,15 @@ func (w *Writer) acknowledge(f flight, index uint64, err error) {
 	w.inFlight--
 	w.pending -= int64(f.size)
 	w.work -= f.work
-	w.gate.pace.sample(f.pending, time.Since(f.at))
+	now := time.Now()
+	w.gate.pace.sample(f.pending, now.Sub(f.at))
+	if w.inFlight == 0 {
+		w.gather.committed(f.waiters, now.Sub(f.at), now)
+	}
 	if !w.closed {
-		if w.wanted && !w.running.empty() {
+		if w.wanted && w.gather.delay(now) > 0 {
+			w.signal() // the goroutine ends the delay
+		} else if w.wanted {
 			w.seal(&w.stats.SealedWanted)
 		}
 		w.admitMore()

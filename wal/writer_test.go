@@ -318,7 +318,7 @@ func TestSinkErrorIsFinal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := context.Background()
 		s := &heldSink{}
-		w := newTestWriter(t, s, Options{PendingBytesMax: 1 << 20, OnDurable: func(g Gen) {
+		w := newTestWriter(t, s, Options{FlushesInFlight: 4, PendingBytesMax: 1 << 20, OnDurable: func(g Gen) {
 			if g != 1 {
 				t.Errorf("told of %d", g)
 			}
