@@ -122,7 +122,7 @@ func (ss *session) loadAll(ctx context.Context, inos []uint64, index uint64) err
 		nodes[i] = ss.node(ino)
 	}
 	defer ss.putAll(nodes)
-	wctx, cancel := context.WithTimeout(ctx, 5*childWait)
+	wctx, cancel := context.WithTimeout(ctx, handOverWait)
 	defer cancel()
 	if unpin, err := ss.pinShared(wctx, inos); err == nil {
 		defer unpin()

@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"dfs/fs/internal/locality"
@@ -14,6 +15,10 @@ const (
 	sliceBuckets = 4
 	// batchTimeout bounds one batch.
 	batchTimeout = 2 * time.Second
+	// handOverWait bounds the wait for a batch of locks that other mounts hold. Later grants are still kept.
+	handOverWait = 5 * childWait
+	// busyFor is how long after a change a takeover leaves a file alone.
+	busyFor = time.Second
 )
 
 // lockPrefetcher is a clerk that can take free locks without causing a revoke.
@@ -24,8 +29,8 @@ type lockPrefetcher interface {
 var _ lockPrefetcher = (*lockserver.SessionClerk)(nil)
 
 // siblings prefetches the locks, inodes and small contents of files that lie near the ones in use. Package locality
-// chooses the batches. A batch takes only free locks, and pins none while it waits, so it neither causes nor delays a
-// revoke. What it brings is cached under its lock, and is invalidated like everything else.
+// chooses the batches. A batch pins no lock while it reads, so it does not delay a revoke. Only a takeover causes
+// revokes. What a batch brings is cached under its lock, and is invalidated like everything else.
 type siblings struct {
 	ss      *session
 	tracker locality.Tracker
@@ -111,6 +116,9 @@ func (s *siblings) fetch(ctx context.Context, b *locality.Batch) {
 	if clerk := ss.optional.prefetch; clerk != nil {
 		clerk.Prefetch(ctx, mode, lockIDs(nodes))
 	}
+	if b.Takeover {
+		s.takeOver(ctx, nodes, mode)
+	}
 	if s.loadInodes(ctx, nodes, 0) != nil {
 		return
 	}
@@ -120,6 +128,38 @@ func (s *siblings) fetch(ctx context.Context, b *locality.Batch) {
 			n.prefetched.Brought(b)
 		}
 	}
+}
+
+// takeOver requests the missing locks from their holders, with one message. It first reads the inodes without locks, to
+// leave out busy files and numbers that their owner has not used yet.
+func (s *siblings) takeOver(ctx context.Context, nodes []*node, mode lockserver.Mode) {
+	ss, clerk := s.ss, s.ss.be.Clerk
+	wanted := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return clerk.Held(n.id()) >= mode })
+	if len(wanted) == 0 {
+		return
+	}
+	slices.SortFunc(wanted, byIno)
+	wanted = slices.Compact(wanted) // Acquire pins a file with several links once
+	var reqs []lockserver.Request
+	var ids []lockserver.LockID
+	err := s.readScratch(ctx, inodeSpans(wanted), ss.lastIndex(), func(blocks [][]byte) {
+		for i, n := range wanted {
+			if in, err := ss.decodeInode(n.ino, blocks[i]); err == nil && !busy(in, ss.s.opts.Now()) {
+				reqs, ids = append(reqs, lockserver.Request{ID: n.id(), Mode: mode}), append(ids, n.id())
+			}
+		}
+	})
+	ctx, cancel := context.WithTimeout(ctx, handOverWait)
+	defer cancel()
+	if err == nil && clerk.Acquire(ctx, reqs...) == nil {
+		clerk.Unpin(ids...)
+	}
+}
+
+// busy guesses whether an inode is in use: it is an orphan, or it is still being changed well after its creation.
+func busy(in *layout.Inode, now time.Time) bool {
+	changed := in.Ctime.Time()
+	return in.Nlink == 0 || now.Sub(changed) < busyFor && changed.Sub(in.Btime.Time()) > busyFor
 }
 
 // members returns the nodes of a group, each with a reference.

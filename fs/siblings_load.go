@@ -33,10 +33,23 @@ func (s *siblings) loadInodes(ctx context.Context, nodes []*node, index uint64) 
 	if len(missing) == 0 {
 		return nil
 	}
-	slices.SortFunc(missing, func(a, b *node) int { return cmp.Compare(a.ino, b.ino) })
-	var spans []blockstore.ReadSpan
+	slices.SortFunc(missing, byIno)
 	for _, n := range missing {
 		index = max(index, clerk.MinIndex(n.id()))
+	}
+	index = max(index, ss.minIndex(missing[0].id()))
+	return s.readScratch(ctx, inodeSpans(missing), index, func(blocks [][]byte) {
+		for i, n := range missing {
+			s.keepInode(n, blocks[i], index)
+		}
+	})
+}
+
+func byIno(a, b *node) int { return cmp.Compare(a.ino, b.ino) }
+
+// inodeSpans lists the blocks of the nodes' inodes, and joins neighbours.
+func inodeSpans(nodes []*node) (spans []blockstore.ReadSpan) {
+	for _, n := range nodes {
 		a := layout.InodeAddr(n.ino)
 		if last := len(spans) - 1; last >= 0 && spans[last].VDisk == a.VDisk && spans[last].Block+spans[last].Count == a.Block {
 			spans[last].Count++
@@ -44,12 +57,7 @@ func (s *siblings) loadInodes(ctx context.Context, nodes []*node, index uint64) 
 			spans = append(spans, blockstore.ReadSpan{VDisk: a.VDisk, Block: a.Block, Count: 1})
 		}
 	}
-	index = max(index, ss.minIndex(missing[0].id()))
-	return s.readScratch(ctx, spans, index, func(blocks [][]byte) {
-		for i, n := range missing {
-			s.keepInode(n, blocks[i], index)
-		}
-	})
+	return spans
 }
 
 // scratchBlocks holds the buffers of readScratch. An inode takes a whole block, which is garbage once it is decoded.

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/fs/internal/locality"
@@ -57,16 +59,16 @@ func (m *mount) readFile(f smallFile) string {
 	return m.read(h, blockSize, 0)
 }
 
-// countingClerk counts the calls that wait for a single lock.
+// countingClerk counts the calls that wait for locks.
 type countingClerk struct {
 	lockserver.Clerk
 	lockPrefetcher
-	waits int
+	waits atomic.Int32
 }
 
 func (c *countingClerk) Acquire(ctx context.Context, reqs ...lockserver.Request) error {
 	if slices.ContainsFunc(reqs, func(r lockserver.Request) bool { return c.Held(r.ID) < r.Mode }) {
-		c.waits++
+		c.waits.Add(1)
 	}
 	return c.Clerk.Acquire(ctx, reqs...)
 }
@@ -90,14 +92,14 @@ func TestColdFilesComeInBatches(t *testing.T) {
 				clerk := &countingClerk{Clerk: m.clerk, lockPrefetcher: m.clerk}
 				m.decorate(Backend{m.store, clerk, m.log})
 				each := func(what string, op func(smallFile)) {
-					clerk.waits = 0
+					clerk.waits.Store(0)
 					reads := w.reads(func() {
 						for _, f := range files {
 							op(f)
 						}
 					})
-					if reads > count/10 || clerk.waits > count/10 {
-						t.Errorf("%s of %d files took %d reads and %d lock requests", what, count, reads, clerk.waits)
+					if reads > count/10 || clerk.waits.Load() > count/10 {
+						t.Errorf("%s of %d files took %d reads and %d lock requests", what, count, reads, clerk.waits.Load())
 					}
 				}
 				each("stat", func(f smallFile) { m.lookup(f.dir, f.name) })
@@ -130,17 +132,48 @@ func TestScatteredLookupsPrefetchLittle(t *testing.T) {
 	}
 }
 
-func TestPrefetchRevokesNothing(t *testing.T) {
+func TestFewMissesRevokeNoSiblings(t *testing.T) {
 	w := newWorld(t, 1<<20)
 	a, b := w.mount(Options{}), w.mount(Options{})
 	files := smallFiles(a, 100, 100)
-	for _, f := range files[:10] {
+	for _, f := range files[:4] {
 		b.readFile(f)
 		b.must(b.Unlink(ctx, root, f.dir, f.name))
 	}
-	for _, f := range files[10:] {
+	for _, f := range files[4:] {
 		if mode := a.clerk.Held(lockserver.LockID(f.ino)); mode != lockserver.Exclusive {
 			t.Fatalf("the creator holds %s in mode %d, although no other mount used the file", f.name, mode)
+		}
+	}
+}
+
+// Files that another mount has just created are handed over in batches, except those that it keeps changing.
+func TestTakeover(t *testing.T) {
+	const count = 300
+	w := newWorld(t, 1<<20)
+	var clock atomic.Int64
+	opts := Options{Now: func() time.Time { return time.Unix(1e9+clock.Load(), 0) }}
+	a, b := w.mount(opts), w.mount(opts)
+	files := smallFiles(a, count, 100)
+	clock.Add(60)
+	log, unused := files[150], files[count-1].ino+1
+	h, _ := a.open(log.ino, syscall.O_WRONLY)
+	a.write(h, "x", 0)
+	a.must(a.SyncAll(ctx))
+	clerk := &countingClerk{Clerk: b.clerk, lockPrefetcher: b.clerk}
+	b.decorate(Backend{b.store, clerk, b.log})
+	for _, f := range slices.Backward(files) {
+		if f != log {
+			b.lookup(f.dir, f.name)
+			b.must(b.Unlink(ctx, root, f.dir, f.name))
+		}
+	}
+	if waits := clerk.waits.Load(); waits > count/3 {
+		t.Errorf("the removal of %d files took %d lock requests", count, waits)
+	}
+	for _, ino := range []Ino{log.ino, unused} {
+		if mode := a.clerk.Held(lockserver.LockID(ino)); mode != lockserver.Exclusive {
+			t.Errorf("the creator holds inode %d in mode %d", ino, mode)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func manyFiles(a *mount, files int) (dir Ino, names []string) {
 }
 
 // Removing many files is no question to the store for each, whatever order they are removed in, and whether the mount that does it
-// has forgotten them or has never seen them.
+// has forgotten them, has never seen them, or takes them from another.
 func TestRemoveManyInFewReads(t *testing.T) {
 	const files, cache = 1200, 600
 	for _, order := range []string{"made", "listed", "by four"} {
@@ -35,7 +35,6 @@ func TestRemoveManyInFewReads(t *testing.T) {
 				dir, names := manyFiles(a, files)
 				m := a
 				if other {
-					a.clerk.End(nil) // a prefetch takes only free locks
 					m = w.mount(Options{CacheInodes: cache})
 				}
 				if order == "listed" {

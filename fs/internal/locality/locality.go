@@ -2,10 +2,12 @@
 //
 // Every inode belongs to two groups. Its range is a run of consecutive inode numbers, which holds files that were
 // created together. Its slice is an interval of its directory's cookies, which holds files that are listed together.
-// A small directory is a single slice. Two rules start a batch, which fetches one group:
+// A small directory is a single slice. Three rules start a batch, which fetches one group:
 //
 //  1. Two of the recent cache misses lie in one group. Their order does not matter.
 //  2. A quarter of a batch has been used. The groups after it are then fetched before they are missed.
+//  3. Four more files of a group are missed after its batch, so another mount holds their locks. The group is then
+//     fetched again as a takeover, which may revoke locks. Rule 2 continues a takeover by one group.
 //
 // The rules apply to each [Need] separately, so a program that only calls stat fetches no data and no exclusive lock.
 package locality
@@ -13,6 +15,7 @@ package locality
 import (
 	"context"
 	"math/bits"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,6 +37,8 @@ const (
 	groupsAhead = 2
 	// Rule 2 applies when one part in usedPart of a batch has been used, and at least usedMin inodes.
 	usedPart, usedMin = 4, 8
+	// takeoverMisses is the number of misses in rule 3.
+	takeoverMisses = 4
 	// refetchAfter is the least time between two batches of one group. It limits the cost of groups that other mounts hold.
 	refetchAfter = time.Second
 	// waitMax is how long after its start a batch is waited for. It may be stuck on a block that the waiter does not need.
@@ -77,11 +82,14 @@ func aligned(dir, position, width uint64) Group {
 type Batch struct {
 	Group Group
 	Need  Need
+	// Takeover allows the batch to revoke locks. Other batches take only free ones.
+	Takeover bool
 
 	started    time.Time
 	after      *Batch // a running batch of the same group, or nil
 	done       chan struct{}
 	size, used atomic.Int32
+	missed     int // files of the group that were missed after the batch; guarded by Tracker.mu
 }
 
 // Wait returns when the batch has finished or is overdue, or when ctx ends. b may be nil.
@@ -164,7 +172,9 @@ func (t *Tracker) Hit(m *Marks, need Need) {
 		if g = g.next(); g.From >= CookieEnd {
 			return
 		}
-		t.start(g, need)
+		if t.start(g, need, b.Takeover); b.Takeover {
+			return
+		}
 	}
 }
 
@@ -190,29 +200,42 @@ func (t *Tracker) Miss(p Place, sliceWidth uint64, need Need) *Batch {
 			inRange = true
 		}
 	}
-	if recent[0] != p {
+	var b *Batch
+	if !slices.Contains(recent[:], p) { // a file that keeps moving between mounts counts once
 		copy(recent[1:], recent[:])
 		recent[0] = p
+		b = t.takeOver(p, need)
 	}
-	var b *Batch
-	if inRange {
-		b = t.start(byNumber, need)
+	if inRange && b == nil {
+		b = t.start(byNumber, need, false)
 	}
 	if inSlice && b == nil {
-		b = t.start(slice, need)
+		b = t.start(slice, need, false)
 	}
 	return b
 }
 
+// takeOver applies rule 3 to a miss.
+func (t *Tracker) takeOver(p Place, need Need) *Batch {
+	for _, b := range t.batches {
+		if b != nil && b.Need == need && b.Group.has(p) && time.Since(b.started) < refetchAfter {
+			if b.missed++; b.missed == takeoverMisses {
+				return t.start(b.Group, need, true)
+			}
+		}
+	}
+	return nil
+}
+
 // start returns a new batch, or nil if the group was fetched recently or too many batches are running.
-func (t *Tracker) start(g Group, need Need) *Batch {
+func (t *Tracker) start(g Group, need Need, takeover bool) *Batch {
 	now, running := time.Now(), 0
 	var after *Batch
 	for _, b := range t.batches {
 		if b == nil {
 			break
 		}
-		if b.Group == g && b.Need == need && now.Sub(b.started) < refetchAfter {
+		if b.Group == g && b.Need == need && (b.Takeover || !takeover) && now.Sub(b.started) < refetchAfter {
 			return nil
 		}
 		if !b.finished() {
@@ -225,7 +248,7 @@ func (t *Tracker) start(g Group, need Need) *Batch {
 	if oldest := t.batches[batchesKept-1]; running >= RunningMax || oldest != nil && !oldest.finished() {
 		return nil
 	}
-	b := &Batch{Group: g, Need: need, started: now, after: after, done: make(chan struct{})}
+	b := &Batch{Group: g, Need: need, Takeover: takeover, started: now, after: after, done: make(chan struct{})}
 	copy(t.batches[1:], t.batches[:])
 	t.batches[0] = b
 	t.Start(b)
