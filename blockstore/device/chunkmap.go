@@ -135,7 +135,10 @@ func decodeState(b []byte) (mapState, error) {
 }
 
 // boltMap is the chunkMap on a bbolt file.
-type boltMap struct{ db *bolt.DB }
+type boltMap struct {
+	db  *bolt.DB
+	gap gapCache
+}
 
 var _ chunkMap = (*boltMap)(nil)
 
@@ -216,9 +219,14 @@ func (m *boltMap) view(f func(tx *bolt.Tx) error) (err error) {
 
 func (m *boltMap) get(id blockstore.ChunkID) (e entry, found bool, err error) {
 	key := mapKey(id)
+	absent, commits := m.gap.contains(key)
+	if absent {
+		return e, false, nil
+	}
 	err = m.view(func(tx *bolt.Tx) error {
 		c := seekStack(tx, key)
 		if !bytes.HasPrefix(c.key, key) {
+			m.gap.remember(commits, key, c.key)
 			return nil
 		}
 		var err error
@@ -245,6 +253,7 @@ func (m *boltMap) ascend(from blockstore.ChunkID, f func(blockstore.ChunkID, ent
 }
 
 func (m *boltMap) commit(d *delta, st mapState) (err error) {
+	defer m.gap.invalidate()
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer recoverFault(&err)
 	return m.db.Update(func(tx *bolt.Tx) error {
