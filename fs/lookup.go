@@ -23,8 +23,7 @@ func (ss *session) openDir(ctx context.Context, t *tx, n *node) (*layout.Dir, er
 	if !in.IsDir() {
 		return nil, errors.Of(errors.KindNotDir)
 	}
-	c := *in
-	return layout.OpenDir(&c, t.vdisk(ctx, n)), nil
+	return layout.OpenDir(in, t.vdisk(ctx, n)), nil
 }
 
 // find looks a name up in a locked directory.
