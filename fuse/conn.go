@@ -36,7 +36,7 @@ type conn struct {
 	vanished vanished
 	failed   sync.Map // handles through which a write has failed, until the next truncation
 
-	beforeWait func() // see request.beforeWait
+	beforeWait func() // makes sure that other requests are read meanwhile; see workerPool
 
 	mapsDirect bool // the kernel's (kernel.go)
 
@@ -81,6 +81,7 @@ func newConn(fsys fs.FileSystem, n *notifier, opt Options) *conn {
 		opt.Monitor = activity.NewMonitor()
 	}
 	c := &conn{fs: fsys, optional: optionalOf(fsys), notify: n, opt: opt, log: opt.Logger, inflight: map[*inflight]struct{}{}, boot: opt.clock, born: time.Now()}
+	c.beforeWait = func() {}
 	ledger := dcache.NewLedger()
 	c.renames = renamerace.NewTracker(ledger, renamerace.Classify)
 	if opt.tracker != nil {

@@ -5,7 +5,10 @@ import "dfs/fs"
 // The file system invalidates the kernel's caches through these methods. Package dcache does the work.
 
 // DropData implements fs.Invalidator.
-func (c *conn) DropData(ino fs.Ino, off, length uint64) { c.cache.DropData(uint64(ino), off, length) }
+func (c *conn) DropData(ino fs.Ino, off, length uint64) {
+	c.beforeWait()
+	c.cache.DropData(uint64(ino), off, length)
+}
 
 // DropAttr implements fs.Invalidator.
 func (c *conn) DropAttr(ino fs.Ino) { c.cache.DropAttr(uint64(ino)) }

@@ -13,7 +13,10 @@ import (
 var _ fs.SizeRaiser = (*conn)(nil)
 
 // RaiseSize implements fs.SizeRaiser.
-func (c *conn) RaiseSize(ino fs.Ino, size uint64) { c.notify.raiseSize(uint64(ino), size) }
+func (c *conn) RaiseSize(ino fs.Ino, size uint64) {
+	c.beforeWait()
+	c.notify.raiseSize(uint64(ino), size)
+}
 
 // mayHaveShrunk reports whether the kernel may take the file for longer than the last READ found it.
 func (c *conn) mayHaveShrunk(ino uint64) bool {

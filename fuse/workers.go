@@ -11,7 +11,7 @@ const (
 	soloAfter = 16
 	// stallTick is the interval of the stall check. A solo worker that blocks unannounced delays other requests by at
 	// most two ticks.
-	stallTick = 2 * time.Millisecond
+	stallTick = 5 * time.Millisecond
 	// quickPayloadMax is the most data, in bytes, that a quick request or its reply carries.
 	quickPayloadMax = 32 << 10
 	// soloProcessorsMax is the number of processors up to which one worker also serves concurrent callers best. The
@@ -28,7 +28,7 @@ const (
 // After soloAfter quick requests the pool is therefore in solo mode: the spare workers end, and nobody reads while the
 // remaining worker serves a request. A request that waits still never blocks the connection:
 //
-//   - A handler calls share before it waits for its context.
+//   - A handler calls share before it waits for its context, and before a notification that waits for other requests.
 //   - The stall check calls share if a handler blocks on anything else.
 type workerPool struct {
 	work       func() // the loop of one worker
