@@ -29,6 +29,7 @@ var changes = []struct {
 		}
 		return err
 	}},
+	{"create with content", func(c *Client, _ *File) error { return c.CreateFile("/whole", make([]byte, 9000), 0o640) }},
 	{"append", func(_ *Client, f *File) error { _, err := f.Write([]byte("line\n")); return err }},
 	{"long append", func(_ *Client, f *File) error {
 		_, err := f.Write([]byte(strings.Repeat("x", 700<<10)))

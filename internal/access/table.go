@@ -115,6 +115,7 @@ var table = map[string]rule{
 	filepb.Files_Rename_FullMethodName:        files,
 	filepb.Files_Open_FullMethodName:          files,
 	filepb.Files_Create_FullMethodName:        files,
+	filepb.Files_CreateFile_FullMethodName:    files,
 	filepb.Files_Tmpfile_FullMethodName:       files,
 	filepb.Files_Read_FullMethodName:          files,
 	filepb.Files_Write_FullMethodName:         files,

@@ -123,13 +123,17 @@ func (c *copier) skipOrStop(from Path, err error) error {
 	switch {
 	case c.ctx.Err() != nil:
 		return errors.New(errors.KindInterrupted, "interrupted while copying %s", from)
-	case err == nil || errors.Is(err, errors.KindUnavailable) || errors.Is(err, errors.KindTimeout):
+	case err == nil || isUnreachable(err):
 		return err
 	}
 	c.skipped++
 	c.denied = c.denied || isDenied(err)
 	_, err = fmt.Fprintf(c.Messages, "dfs: %s\n", escape.Text(err.Error()))
 	return err
+}
+
+func isUnreachable(err error) bool {
+	return errors.Is(err, errors.KindUnavailable) || errors.Is(err, errors.KindTimeout)
 }
 
 func isDenied(err error) bool {

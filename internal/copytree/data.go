@@ -2,6 +2,7 @@ package copytree
 
 import (
 	"cmp"
+	stderrors "errors"
 	"io"
 	"math"
 	"os"
@@ -13,11 +14,9 @@ import (
 	"dfs/internal/escape"
 )
 
-// copyFile skips the look at a target that is expected to be absent. If another program has created the target
-// meanwhile, the exclusive create fails and the usual way is taken.
 func (c *copier) copyFile(from, to Path, info os.FileInfo) error {
-	if c.expectsNew {
-		if err := c.copyData(from, to, info, os.O_EXCL, true); !errors.Is(err, errors.KindExist) {
+	if c.expectsNew && !isSparse(info) {
+		if done, err := c.copyWhole(from, to, info); done {
 			return err
 		}
 	}
@@ -26,21 +25,17 @@ func (c *copier) copyFile(from, to Path, info os.FileInfo) error {
 		return errSameFile(from, to)
 	}
 	holdsHoles := err != nil || existing.Mode().IsRegular() // a FIFO or a device must get the zeros
-	return c.copyData(from, to, info, os.O_TRUNC, holdsHoles)
-}
-
-func (c *copier) copyData(from, to Path, info os.FileInfo, createFlag int, holdsHoles bool) error {
 	in, err := from.FS.open(from.Name, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = in.Close() }() // it was only read
-	out, err := to.FS.open(to.Name, os.O_WRONLY|os.O_CREATE|createFlag, c.creationMode(info))
+	out, err := to.FS.open(to.Name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, c.creationMode(info))
 	if err != nil {
 		return err
 	}
 	t := transfer{in, out, c.buf, newProgress(c.Messages, info)}
-	if holdsHoles && statOf(info).Blocks*512 < info.Size() {
+	if holdsHoles && isSparse(info) {
 		err = t.copySparse()
 	} else {
 		_, err = t.copyUpTo(math.MaxInt64)
@@ -48,6 +43,24 @@ func (c *copier) copyData(from, to Path, info os.FileInfo, createFlag int, holds
 	err = cmp.Or(err, out.Close())
 	t.progress.end(err)
 	return err
+}
+
+func isSparse(info os.FileInfo) bool { return statOf(info).Blocks*512 < info.Size() }
+
+// copyWhole copies a file that is shorter than the buffer to a new name, which takes a cluster one request. If that
+// fails for a reason other than an unreachable cluster, it is not done: the copy by single calls then finds the cause.
+func (c *copier) copyWhole(from, to Path, info os.FileInfo) (done bool, err error) {
+	in, err := from.FS.open(from.Name, os.O_RDONLY, 0)
+	if err != nil {
+		return true, err
+	}
+	n, err := io.ReadFull(in, c.buf)
+	_ = in.Close() // it was only read
+	if !stderrors.Is(err, io.EOF) && !stderrors.Is(err, io.ErrUnexpectedEOF) {
+		return isUnreachable(err), err
+	}
+	err = to.FS.CreateFile(to.Name, c.buf[:n], c.creationMode(info))
+	return err == nil || isUnreachable(err), err
 }
 
 // transfer copies the contents of one file.

@@ -1,6 +1,7 @@
 package copytree
 
 import (
+	"cmp"
 	"io"
 	"os"
 	"strings"
@@ -32,6 +33,7 @@ type reader interface {
 
 // creator takes permission bits before the umask.
 type creator interface {
+	CreateFile(name string, data []byte, perm os.FileMode) error
 	Mkdir(name string, perm os.FileMode) error
 	MkdirAll(name string, perm os.FileMode) error
 	Symlink(target, name string) error
@@ -102,6 +104,15 @@ func (l localFS) withDir(string) FS { return l }
 
 func (localFS) open(name string, flags int, perm os.FileMode) (file, error) {
 	return os.OpenFile(name, flags, perm)
+}
+
+func (localFS) CreateFile(name string, data []byte, perm os.FileMode) error {
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	return cmp.Or(err, f.Close())
 }
 
 func (localFS) Mknod(name string, mode, dev uint32) error {

@@ -13,8 +13,8 @@ const (
 	stepsMax = 63
 	// smallFileBytesMax is the size of the largest file that is copied in the background.
 	smallFileBytesMax = 256 << 10
-	// bufferBytesMin serves files that are longer than their size, as those in /proc are.
-	bufferBytesMin = 4 << 10
+	// spareBytes of a buffer show whether a file is longer than its size, as those in /proc are.
+	spareBytes = 512
 )
 
 // pipeline lets the walk run ahead of the copies. The cluster replies to a change only after a commit, and concurrent
@@ -63,7 +63,7 @@ func isAbsent(p Path) bool {
 }
 
 func (c *copier) copyInBackground(from, to Path, info os.FileInfo) step {
-	worker := &copier{Options: c.Options, ctx: c.ctx, buf: make([]byte, max(info.Size(), bufferBytesMin)), expectsNew: true}
+	worker := &copier{Options: c.Options, ctx: c.ctx, buf: make([]byte, info.Size()+spareBytes), expectsNew: true}
 	worker.Messages = io.Discard
 	result := make(chan error, 1)
 	c.pipeline.workers.Go(func() { result <- worker.copy(from, to, info) })

@@ -29,6 +29,13 @@ func (h *hookedFS) open(name string, flags int, perm os.FileMode) (file, error) 
 	return h.localFS.open(name, flags, perm)
 }
 
+func (h *hookedFS) CreateFile(name string, data []byte, perm os.FileMode) error {
+	if err := h.beforeOpen(name); err != nil {
+		return err
+	}
+	return h.localFS.CreateFile(name, data, perm)
+}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -110,5 +117,15 @@ func TestTargetCreatedMeanwhileIsReplaced(t *testing.T) {
 	must(t, err)
 	if data, _ := os.ReadFile(filepath.Join(target, "d00/000")); string(data) != "000" {
 		t.Errorf("the copy holds %q", data)
+	}
+}
+
+func TestFileLongerThanItsSize(t *testing.T) {
+	source, target := numberedTree(t, 1), filepath.Join(t.TempDir(), "copy")
+	grown := strings.Repeat("grown", spareBytes)
+	from := &hookedFS{beforeOpen: func(name string) error { return os.WriteFile(name, []byte(grown), 0o644) }}
+	must(t, Copy(t.Context(), []Path{{from, source}}, Path{Local(), target}, Options{Recursive: true, Messages: os.Stderr}))
+	if data, _ := os.ReadFile(filepath.Join(target, "d00/000")); string(data) != grown {
+		t.Errorf("the copy has %d bytes of %d", len(data), len(grown))
 	}
 }

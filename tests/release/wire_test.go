@@ -64,6 +64,10 @@ func TestClients(t *testing.T) {
 		if c.Run("read", "/copied") != string(data) {
 			t.Error("dfs read returns other bytes than dfs cp wrote")
 		}
+		small := pattern("small", 5000)
+		must(t, os.WriteFile(local, small, 0o644))
+		c.Run("cp", "-r", filepath.Dir(local), "dfs:/tree")
+		checkFile(t, native.Path("tree/local"), small)
 		if _, err := c.Try("stat", "/missing"); err == nil || !strings.Contains(err.Error(), "no such file") {
 			t.Errorf("dfs stat of a missing file: %v", err)
 		}

@@ -782,6 +782,82 @@ func (x *MakeRequest) GetNumber() uint64 {
 	return 0
 }
 
+type CreateFileRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Caller        *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	Dir           uint64                 `protobuf:"varint,2,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name          []byte                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Mode          uint32                 `protobuf:"varint,4,opt,name=mode,proto3" json:"mode,omitempty"`
+	Data          []byte                 `protobuf:"bytes,5,opt,name=data,proto3" json:"data,omitempty"` // at most 1 MiB
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateFileRequest) Reset() {
+	*x = CreateFileRequest{}
+	mi := &file_file_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateFileRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateFileRequest) ProtoMessage() {}
+
+func (x *CreateFileRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_file_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateFileRequest.ProtoReflect.Descriptor instead.
+func (*CreateFileRequest) Descriptor() ([]byte, []int) {
+	return file_file_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *CreateFileRequest) GetCaller() *Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+func (x *CreateFileRequest) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *CreateFileRequest) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *CreateFileRequest) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *CreateFileRequest) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 type LinkRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Caller        *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
@@ -794,7 +870,7 @@ type LinkRequest struct {
 
 func (x *LinkRequest) Reset() {
 	*x = LinkRequest{}
-	mi := &file_file_proto_msgTypes[12]
+	mi := &file_file_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +882,7 @@ func (x *LinkRequest) String() string {
 func (*LinkRequest) ProtoMessage() {}
 
 func (x *LinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[12]
+	mi := &file_file_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +895,7 @@ func (x *LinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkRequest.ProtoReflect.Descriptor instead.
 func (*LinkRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{12}
+	return file_file_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *LinkRequest) GetCaller() *Caller {
@@ -864,7 +940,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_file_proto_msgTypes[13]
+	mi := &file_file_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -876,7 +952,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[13]
+	mi := &file_file_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -889,7 +965,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{13}
+	return file_file_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RenameRequest) GetCaller() *Caller {
@@ -944,7 +1020,7 @@ type Time struct {
 
 func (x *Time) Reset() {
 	*x = Time{}
-	mi := &file_file_proto_msgTypes[14]
+	mi := &file_file_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -956,7 +1032,7 @@ func (x *Time) String() string {
 func (*Time) ProtoMessage() {}
 
 func (x *Time) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[14]
+	mi := &file_file_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -969,7 +1045,7 @@ func (x *Time) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Time.ProtoReflect.Descriptor instead.
 func (*Time) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{14}
+	return file_file_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Time) GetSeconds() int64 {
@@ -1006,7 +1082,7 @@ type Attr struct {
 
 func (x *Attr) Reset() {
 	*x = Attr{}
-	mi := &file_file_proto_msgTypes[15]
+	mi := &file_file_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1094,7 @@ func (x *Attr) String() string {
 func (*Attr) ProtoMessage() {}
 
 func (x *Attr) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[15]
+	mi := &file_file_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1107,7 @@ func (x *Attr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attr.ProtoReflect.Descriptor instead.
 func (*Attr) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{15}
+	return file_file_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Attr) GetIno() uint64 {
@@ -1127,7 +1203,7 @@ type EntryResponse struct {
 
 func (x *EntryResponse) Reset() {
 	*x = EntryResponse{}
-	mi := &file_file_proto_msgTypes[16]
+	mi := &file_file_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1215,7 @@ func (x *EntryResponse) String() string {
 func (*EntryResponse) ProtoMessage() {}
 
 func (x *EntryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[16]
+	mi := &file_file_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1228,7 @@ func (x *EntryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryResponse.ProtoReflect.Descriptor instead.
 func (*EntryResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{16}
+	return file_file_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *EntryResponse) GetAttr() *Attr {
@@ -1171,7 +1247,7 @@ type TextResponse struct {
 
 func (x *TextResponse) Reset() {
 	*x = TextResponse{}
-	mi := &file_file_proto_msgTypes[17]
+	mi := &file_file_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1183,7 +1259,7 @@ func (x *TextResponse) String() string {
 func (*TextResponse) ProtoMessage() {}
 
 func (x *TextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[17]
+	mi := &file_file_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1196,7 +1272,7 @@ func (x *TextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TextResponse.ProtoReflect.Descriptor instead.
 func (*TextResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{17}
+	return file_file_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TextResponse) GetText() []byte {
@@ -1215,7 +1291,7 @@ type DataResponse struct {
 
 func (x *DataResponse) Reset() {
 	*x = DataResponse{}
-	mi := &file_file_proto_msgTypes[18]
+	mi := &file_file_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1227,7 +1303,7 @@ func (x *DataResponse) String() string {
 func (*DataResponse) ProtoMessage() {}
 
 func (x *DataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[18]
+	mi := &file_file_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1240,7 +1316,7 @@ func (x *DataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataResponse.ProtoReflect.Descriptor instead.
 func (*DataResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{18}
+	return file_file_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DataResponse) GetData() []byte {
@@ -1259,7 +1335,7 @@ type NamesResponse struct {
 
 func (x *NamesResponse) Reset() {
 	*x = NamesResponse{}
-	mi := &file_file_proto_msgTypes[19]
+	mi := &file_file_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1347,7 @@ func (x *NamesResponse) String() string {
 func (*NamesResponse) ProtoMessage() {}
 
 func (x *NamesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[19]
+	mi := &file_file_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1360,7 @@ func (x *NamesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamesResponse.ProtoReflect.Descriptor instead.
 func (*NamesResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{19}
+	return file_file_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NamesResponse) GetNames() [][]byte {
@@ -1303,7 +1379,7 @@ type NumberResponse struct {
 
 func (x *NumberResponse) Reset() {
 	*x = NumberResponse{}
-	mi := &file_file_proto_msgTypes[20]
+	mi := &file_file_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1391,7 @@ func (x *NumberResponse) String() string {
 func (*NumberResponse) ProtoMessage() {}
 
 func (x *NumberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[20]
+	mi := &file_file_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1404,7 @@ func (x *NumberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NumberResponse.ProtoReflect.Descriptor instead.
 func (*NumberResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{20}
+	return file_file_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *NumberResponse) GetNumber() uint64 {
@@ -1358,7 +1434,7 @@ type SetAttrRequest struct {
 
 func (x *SetAttrRequest) Reset() {
 	*x = SetAttrRequest{}
-	mi := &file_file_proto_msgTypes[21]
+	mi := &file_file_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1370,7 +1446,7 @@ func (x *SetAttrRequest) String() string {
 func (*SetAttrRequest) ProtoMessage() {}
 
 func (x *SetAttrRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[21]
+	mi := &file_file_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1383,7 +1459,7 @@ func (x *SetAttrRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAttrRequest.ProtoReflect.Descriptor instead.
 func (*SetAttrRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{21}
+	return file_file_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetAttrRequest) GetCaller() *Caller {
@@ -1481,7 +1557,7 @@ type Handle struct {
 
 func (x *Handle) Reset() {
 	*x = Handle{}
-	mi := &file_file_proto_msgTypes[22]
+	mi := &file_file_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1569,7 @@ func (x *Handle) String() string {
 func (*Handle) ProtoMessage() {}
 
 func (x *Handle) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[22]
+	mi := &file_file_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1582,7 @@ func (x *Handle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Handle.ProtoReflect.Descriptor instead.
 func (*Handle) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{22}
+	return file_file_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Handle) GetClient() []byte {
@@ -1541,7 +1617,7 @@ type OpenRequest struct {
 
 func (x *OpenRequest) Reset() {
 	*x = OpenRequest{}
-	mi := &file_file_proto_msgTypes[23]
+	mi := &file_file_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +1629,7 @@ func (x *OpenRequest) String() string {
 func (*OpenRequest) ProtoMessage() {}
 
 func (x *OpenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[23]
+	mi := &file_file_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1642,7 @@ func (x *OpenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRequest.ProtoReflect.Descriptor instead.
 func (*OpenRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{23}
+	return file_file_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *OpenRequest) GetCaller() *Caller {
@@ -1622,7 +1698,7 @@ type OpenResponse struct {
 
 func (x *OpenResponse) Reset() {
 	*x = OpenResponse{}
-	mi := &file_file_proto_msgTypes[24]
+	mi := &file_file_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1634,7 +1710,7 @@ func (x *OpenResponse) String() string {
 func (*OpenResponse) ProtoMessage() {}
 
 func (x *OpenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[24]
+	mi := &file_file_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1647,7 +1723,7 @@ func (x *OpenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenResponse.ProtoReflect.Descriptor instead.
 func (*OpenResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{24}
+	return file_file_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *OpenResponse) GetNumber() uint64 {
@@ -1682,7 +1758,7 @@ type HandleRequest struct {
 
 func (x *HandleRequest) Reset() {
 	*x = HandleRequest{}
-	mi := &file_file_proto_msgTypes[25]
+	mi := &file_file_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1694,7 +1770,7 @@ func (x *HandleRequest) String() string {
 func (*HandleRequest) ProtoMessage() {}
 
 func (x *HandleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[25]
+	mi := &file_file_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1707,7 +1783,7 @@ func (x *HandleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandleRequest.ProtoReflect.Descriptor instead.
 func (*HandleRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{25}
+	return file_file_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HandleRequest) GetHandle() *Handle {
@@ -1742,7 +1818,7 @@ type ReadRequest struct {
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_file_proto_msgTypes[26]
+	mi := &file_file_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +1830,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[26]
+	mi := &file_file_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +1843,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{26}
+	return file_file_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReadRequest) GetHandle() *Handle {
@@ -1805,7 +1881,7 @@ type WriteRequest struct {
 
 func (x *WriteRequest) Reset() {
 	*x = WriteRequest{}
-	mi := &file_file_proto_msgTypes[27]
+	mi := &file_file_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1817,7 +1893,7 @@ func (x *WriteRequest) String() string {
 func (*WriteRequest) ProtoMessage() {}
 
 func (x *WriteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[27]
+	mi := &file_file_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1830,7 +1906,7 @@ func (x *WriteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteRequest.ProtoReflect.Descriptor instead.
 func (*WriteRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{27}
+	return file_file_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *WriteRequest) GetHandle() *Handle {
@@ -1871,7 +1947,7 @@ type WriteResponse struct {
 
 func (x *WriteResponse) Reset() {
 	*x = WriteResponse{}
-	mi := &file_file_proto_msgTypes[28]
+	mi := &file_file_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1883,7 +1959,7 @@ func (x *WriteResponse) String() string {
 func (*WriteResponse) ProtoMessage() {}
 
 func (x *WriteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[28]
+	mi := &file_file_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1896,7 +1972,7 @@ func (x *WriteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteResponse.ProtoReflect.Descriptor instead.
 func (*WriteResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{28}
+	return file_file_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *WriteResponse) GetAt() uint64 {
@@ -1925,7 +2001,7 @@ type RangeRequest struct {
 
 func (x *RangeRequest) Reset() {
 	*x = RangeRequest{}
-	mi := &file_file_proto_msgTypes[29]
+	mi := &file_file_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1937,7 +2013,7 @@ func (x *RangeRequest) String() string {
 func (*RangeRequest) ProtoMessage() {}
 
 func (x *RangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[29]
+	mi := &file_file_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1950,7 +2026,7 @@ func (x *RangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeRequest.ProtoReflect.Descriptor instead.
 func (*RangeRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{29}
+	return file_file_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RangeRequest) GetHandle() *Handle {
@@ -1992,7 +2068,7 @@ type SeekRequest struct {
 
 func (x *SeekRequest) Reset() {
 	*x = SeekRequest{}
-	mi := &file_file_proto_msgTypes[30]
+	mi := &file_file_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2004,7 +2080,7 @@ func (x *SeekRequest) String() string {
 func (*SeekRequest) ProtoMessage() {}
 
 func (x *SeekRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[30]
+	mi := &file_file_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2017,7 +2093,7 @@ func (x *SeekRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeekRequest.ProtoReflect.Descriptor instead.
 func (*SeekRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{30}
+	return file_file_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SeekRequest) GetHandle() *Handle {
@@ -2054,7 +2130,7 @@ type CopyRequest struct {
 
 func (x *CopyRequest) Reset() {
 	*x = CopyRequest{}
-	mi := &file_file_proto_msgTypes[31]
+	mi := &file_file_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2066,7 +2142,7 @@ func (x *CopyRequest) String() string {
 func (*CopyRequest) ProtoMessage() {}
 
 func (x *CopyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[31]
+	mi := &file_file_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2079,7 +2155,7 @@ func (x *CopyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRequest.ProtoReflect.Descriptor instead.
 func (*CopyRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{31}
+	return file_file_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CopyRequest) GetFrom() *Handle {
@@ -2129,7 +2205,7 @@ type ReadDirRequest struct {
 
 func (x *ReadDirRequest) Reset() {
 	*x = ReadDirRequest{}
-	mi := &file_file_proto_msgTypes[32]
+	mi := &file_file_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2141,7 +2217,7 @@ func (x *ReadDirRequest) String() string {
 func (*ReadDirRequest) ProtoMessage() {}
 
 func (x *ReadDirRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[32]
+	mi := &file_file_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2154,7 +2230,7 @@ func (x *ReadDirRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDirRequest.ProtoReflect.Descriptor instead.
 func (*ReadDirRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{32}
+	return file_file_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReadDirRequest) GetHandle() *Handle {
@@ -2198,7 +2274,7 @@ type DirEntry struct {
 
 func (x *DirEntry) Reset() {
 	*x = DirEntry{}
-	mi := &file_file_proto_msgTypes[33]
+	mi := &file_file_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2286,7 @@ func (x *DirEntry) String() string {
 func (*DirEntry) ProtoMessage() {}
 
 func (x *DirEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[33]
+	mi := &file_file_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2299,7 @@ func (x *DirEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirEntry.ProtoReflect.Descriptor instead.
 func (*DirEntry) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{33}
+	return file_file_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DirEntry) GetName() []byte {
@@ -2271,7 +2347,7 @@ type ReadDirResponse struct {
 
 func (x *ReadDirResponse) Reset() {
 	*x = ReadDirResponse{}
-	mi := &file_file_proto_msgTypes[34]
+	mi := &file_file_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2283,7 +2359,7 @@ func (x *ReadDirResponse) String() string {
 func (*ReadDirResponse) ProtoMessage() {}
 
 func (x *ReadDirResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[34]
+	mi := &file_file_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2296,7 +2372,7 @@ func (x *ReadDirResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDirResponse.ProtoReflect.Descriptor instead.
 func (*ReadDirResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{34}
+	return file_file_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReadDirResponse) GetEntries() []*DirEntry {
@@ -2326,7 +2402,7 @@ type XattrRequest struct {
 
 func (x *XattrRequest) Reset() {
 	*x = XattrRequest{}
-	mi := &file_file_proto_msgTypes[35]
+	mi := &file_file_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2414,7 @@ func (x *XattrRequest) String() string {
 func (*XattrRequest) ProtoMessage() {}
 
 func (x *XattrRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[35]
+	mi := &file_file_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2427,7 @@ func (x *XattrRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XattrRequest.ProtoReflect.Descriptor instead.
 func (*XattrRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{35}
+	return file_file_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *XattrRequest) GetCaller() *Caller {
@@ -2400,7 +2476,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_file_proto_msgTypes[36]
+	mi := &file_file_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2412,7 +2488,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[36]
+	mi := &file_file_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2425,7 +2501,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{36}
+	return file_file_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LockRequest) GetHandle() *Handle {
@@ -2463,7 +2539,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_file_proto_msgTypes[37]
+	mi := &file_file_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2475,7 +2551,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[37]
+	mi := &file_file_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2488,7 +2564,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{37}
+	return file_file_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Lock) GetOwner() uint64 {
@@ -2542,7 +2618,7 @@ type LockResponse struct {
 
 func (x *LockResponse) Reset() {
 	*x = LockResponse{}
-	mi := &file_file_proto_msgTypes[38]
+	mi := &file_file_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2554,7 +2630,7 @@ func (x *LockResponse) String() string {
 func (*LockResponse) ProtoMessage() {}
 
 func (x *LockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[38]
+	mi := &file_file_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2567,7 +2643,7 @@ func (x *LockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockResponse.ProtoReflect.Descriptor instead.
 func (*LockResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{38}
+	return file_file_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *LockResponse) GetLock() *Lock {
@@ -2590,7 +2666,7 @@ type StatFSResponse struct {
 
 func (x *StatFSResponse) Reset() {
 	*x = StatFSResponse{}
-	mi := &file_file_proto_msgTypes[39]
+	mi := &file_file_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2602,7 +2678,7 @@ func (x *StatFSResponse) String() string {
 func (*StatFSResponse) ProtoMessage() {}
 
 func (x *StatFSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[39]
+	mi := &file_file_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2615,7 +2691,7 @@ func (x *StatFSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSResponse.ProtoReflect.Descriptor instead.
 func (*StatFSResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{39}
+	return file_file_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StatFSResponse) GetBlocks() uint64 {
@@ -2664,7 +2740,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_file_proto_msgTypes[40]
+	mi := &file_file_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2676,7 +2752,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[40]
+	mi := &file_file_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2689,7 +2765,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{40}
+	return file_file_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Snapshot) GetView() uint64 {
@@ -2722,7 +2798,7 @@ type SnapshotsResponse struct {
 
 func (x *SnapshotsResponse) Reset() {
 	*x = SnapshotsResponse{}
-	mi := &file_file_proto_msgTypes[41]
+	mi := &file_file_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2734,7 +2810,7 @@ func (x *SnapshotsResponse) String() string {
 func (*SnapshotsResponse) ProtoMessage() {}
 
 func (x *SnapshotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_file_proto_msgTypes[41]
+	mi := &file_file_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2747,7 +2823,7 @@ func (x *SnapshotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotsResponse) Descriptor() ([]byte, []int) {
-	return file_file_proto_rawDescGZIP(), []int{41}
+	return file_file_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SnapshotsResponse) GetSnapshots() []*Snapshot {
@@ -2818,7 +2894,13 @@ const file_file_proto_rawDesc = "" +
 	"\x06target\x18\x06 \x01(\fR\x06target\x12\x14\n" +
 	"\x05flags\x18\a \x01(\rR\x05flags\x12\x16\n" +
 	"\x06client\x18\b \x01(\fR\x06client\x12\x16\n" +
-	"\x06number\x18\t \x01(\x04R\x06number\"r\n" +
+	"\x06number\x18\t \x01(\x04R\x06number\"\x8e\x01\n" +
+	"\x11CreateFileRequest\x12+\n" +
+	"\x06caller\x18\x01 \x01(\v2\x13.dfs.file.v1.CallerR\x06caller\x12\x10\n" +
+	"\x03dir\x18\x02 \x01(\x04R\x03dir\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\fR\x04name\x12\x12\n" +
+	"\x04mode\x18\x04 \x01(\rR\x04mode\x12\x12\n" +
+	"\x04data\x18\x05 \x01(\fR\x04data\"r\n" +
 	"\vLinkRequest\x12+\n" +
 	"\x06caller\x18\x01 \x01(\v2\x13.dfs.file.v1.CallerR\x06caller\x12\x10\n" +
 	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x10\n" +
@@ -2967,7 +3049,7 @@ const file_file_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12%\n" +
 	"\x04time\x18\x03 \x01(\v2\x11.dfs.file.v1.TimeR\x04time\"H\n" +
 	"\x11SnapshotsResponse\x123\n" +
-	"\tsnapshots\x18\x01 \x03(\v2\x15.dfs.file.v1.SnapshotR\tsnapshots2\x90\x13\n" +
+	"\tsnapshots\x18\x01 \x03(\v2\x15.dfs.file.v1.SnapshotR\tsnapshots2\xd2\x13\n" +
 	"\x05Files\x12C\n" +
 	"\x06Attach\x12\x1a.dfs.file.v1.AttachRequest\x1a\x1b.dfs.file.v1.AttachResponse0\x01\x12H\n" +
 	"\vOpenSession\x12\x1b.dfs.file.v1.SessionRequest\x1a\x1c.dfs.file.v1.SessionResponse\x12?\n" +
@@ -2986,7 +3068,9 @@ const file_file_proto_rawDesc = "" +
 	"\x06Rename\x12\x1a.dfs.file.v1.RenameRequest\x1a\x12.dfs.file.v1.Empty\x12;\n" +
 	"\x04Open\x12\x18.dfs.file.v1.OpenRequest\x1a\x19.dfs.file.v1.OpenResponse\x12=\n" +
 	"\x06Create\x12\x18.dfs.file.v1.MakeRequest\x1a\x19.dfs.file.v1.OpenResponse\x12>\n" +
-	"\aTmpfile\x12\x18.dfs.file.v1.MakeRequest\x1a\x19.dfs.file.v1.OpenResponse\x12;\n" +
+	"\aTmpfile\x12\x18.dfs.file.v1.MakeRequest\x1a\x19.dfs.file.v1.OpenResponse\x12@\n" +
+	"\n" +
+	"CreateFile\x12\x1e.dfs.file.v1.CreateFileRequest\x1a\x12.dfs.file.v1.Empty\x12;\n" +
 	"\x04Read\x12\x18.dfs.file.v1.ReadRequest\x1a\x19.dfs.file.v1.DataResponse\x12>\n" +
 	"\x05Write\x12\x19.dfs.file.v1.WriteRequest\x1a\x1a.dfs.file.v1.WriteResponse\x129\n" +
 	"\bAllocate\x12\x19.dfs.file.v1.RangeRequest\x1a\x12.dfs.file.v1.Empty\x12=\n" +
@@ -3022,7 +3106,7 @@ func file_file_proto_rawDescGZIP() []byte {
 	return file_file_proto_rawDescData
 }
 
-var file_file_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_file_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_file_proto_goTypes = []any{
 	(*Empty)(nil),             // 0: dfs.file.v1.Empty
 	(*AttachRequest)(nil),     // 1: dfs.file.v1.AttachRequest
@@ -3036,154 +3120,158 @@ var file_file_proto_goTypes = []any{
 	(*NameRequest)(nil),       // 9: dfs.file.v1.NameRequest
 	(*AccessRequest)(nil),     // 10: dfs.file.v1.AccessRequest
 	(*MakeRequest)(nil),       // 11: dfs.file.v1.MakeRequest
-	(*LinkRequest)(nil),       // 12: dfs.file.v1.LinkRequest
-	(*RenameRequest)(nil),     // 13: dfs.file.v1.RenameRequest
-	(*Time)(nil),              // 14: dfs.file.v1.Time
-	(*Attr)(nil),              // 15: dfs.file.v1.Attr
-	(*EntryResponse)(nil),     // 16: dfs.file.v1.EntryResponse
-	(*TextResponse)(nil),      // 17: dfs.file.v1.TextResponse
-	(*DataResponse)(nil),      // 18: dfs.file.v1.DataResponse
-	(*NamesResponse)(nil),     // 19: dfs.file.v1.NamesResponse
-	(*NumberResponse)(nil),    // 20: dfs.file.v1.NumberResponse
-	(*SetAttrRequest)(nil),    // 21: dfs.file.v1.SetAttrRequest
-	(*Handle)(nil),            // 22: dfs.file.v1.Handle
-	(*OpenRequest)(nil),       // 23: dfs.file.v1.OpenRequest
-	(*OpenResponse)(nil),      // 24: dfs.file.v1.OpenResponse
-	(*HandleRequest)(nil),     // 25: dfs.file.v1.HandleRequest
-	(*ReadRequest)(nil),       // 26: dfs.file.v1.ReadRequest
-	(*WriteRequest)(nil),      // 27: dfs.file.v1.WriteRequest
-	(*WriteResponse)(nil),     // 28: dfs.file.v1.WriteResponse
-	(*RangeRequest)(nil),      // 29: dfs.file.v1.RangeRequest
-	(*SeekRequest)(nil),       // 30: dfs.file.v1.SeekRequest
-	(*CopyRequest)(nil),       // 31: dfs.file.v1.CopyRequest
-	(*ReadDirRequest)(nil),    // 32: dfs.file.v1.ReadDirRequest
-	(*DirEntry)(nil),          // 33: dfs.file.v1.DirEntry
-	(*ReadDirResponse)(nil),   // 34: dfs.file.v1.ReadDirResponse
-	(*XattrRequest)(nil),      // 35: dfs.file.v1.XattrRequest
-	(*LockRequest)(nil),       // 36: dfs.file.v1.LockRequest
-	(*Lock)(nil),              // 37: dfs.file.v1.Lock
-	(*LockResponse)(nil),      // 38: dfs.file.v1.LockResponse
-	(*StatFSResponse)(nil),    // 39: dfs.file.v1.StatFSResponse
-	(*Snapshot)(nil),          // 40: dfs.file.v1.Snapshot
-	(*SnapshotsResponse)(nil), // 41: dfs.file.v1.SnapshotsResponse
+	(*CreateFileRequest)(nil), // 12: dfs.file.v1.CreateFileRequest
+	(*LinkRequest)(nil),       // 13: dfs.file.v1.LinkRequest
+	(*RenameRequest)(nil),     // 14: dfs.file.v1.RenameRequest
+	(*Time)(nil),              // 15: dfs.file.v1.Time
+	(*Attr)(nil),              // 16: dfs.file.v1.Attr
+	(*EntryResponse)(nil),     // 17: dfs.file.v1.EntryResponse
+	(*TextResponse)(nil),      // 18: dfs.file.v1.TextResponse
+	(*DataResponse)(nil),      // 19: dfs.file.v1.DataResponse
+	(*NamesResponse)(nil),     // 20: dfs.file.v1.NamesResponse
+	(*NumberResponse)(nil),    // 21: dfs.file.v1.NumberResponse
+	(*SetAttrRequest)(nil),    // 22: dfs.file.v1.SetAttrRequest
+	(*Handle)(nil),            // 23: dfs.file.v1.Handle
+	(*OpenRequest)(nil),       // 24: dfs.file.v1.OpenRequest
+	(*OpenResponse)(nil),      // 25: dfs.file.v1.OpenResponse
+	(*HandleRequest)(nil),     // 26: dfs.file.v1.HandleRequest
+	(*ReadRequest)(nil),       // 27: dfs.file.v1.ReadRequest
+	(*WriteRequest)(nil),      // 28: dfs.file.v1.WriteRequest
+	(*WriteResponse)(nil),     // 29: dfs.file.v1.WriteResponse
+	(*RangeRequest)(nil),      // 30: dfs.file.v1.RangeRequest
+	(*SeekRequest)(nil),       // 31: dfs.file.v1.SeekRequest
+	(*CopyRequest)(nil),       // 32: dfs.file.v1.CopyRequest
+	(*ReadDirRequest)(nil),    // 33: dfs.file.v1.ReadDirRequest
+	(*DirEntry)(nil),          // 34: dfs.file.v1.DirEntry
+	(*ReadDirResponse)(nil),   // 35: dfs.file.v1.ReadDirResponse
+	(*XattrRequest)(nil),      // 36: dfs.file.v1.XattrRequest
+	(*LockRequest)(nil),       // 37: dfs.file.v1.LockRequest
+	(*Lock)(nil),              // 38: dfs.file.v1.Lock
+	(*LockResponse)(nil),      // 39: dfs.file.v1.LockResponse
+	(*StatFSResponse)(nil),    // 40: dfs.file.v1.StatFSResponse
+	(*Snapshot)(nil),          // 41: dfs.file.v1.Snapshot
+	(*SnapshotsResponse)(nil), // 42: dfs.file.v1.SnapshotsResponse
 }
 var file_file_proto_depIdxs = []int32{
 	7,  // 0: dfs.file.v1.InodeRequest.caller:type_name -> dfs.file.v1.Caller
 	7,  // 1: dfs.file.v1.NameRequest.caller:type_name -> dfs.file.v1.Caller
 	7,  // 2: dfs.file.v1.AccessRequest.caller:type_name -> dfs.file.v1.Caller
 	7,  // 3: dfs.file.v1.MakeRequest.caller:type_name -> dfs.file.v1.Caller
-	7,  // 4: dfs.file.v1.LinkRequest.caller:type_name -> dfs.file.v1.Caller
-	7,  // 5: dfs.file.v1.RenameRequest.caller:type_name -> dfs.file.v1.Caller
-	14, // 6: dfs.file.v1.Attr.atime:type_name -> dfs.file.v1.Time
-	14, // 7: dfs.file.v1.Attr.mtime:type_name -> dfs.file.v1.Time
-	14, // 8: dfs.file.v1.Attr.ctime:type_name -> dfs.file.v1.Time
-	14, // 9: dfs.file.v1.Attr.btime:type_name -> dfs.file.v1.Time
-	15, // 10: dfs.file.v1.EntryResponse.attr:type_name -> dfs.file.v1.Attr
-	7,  // 11: dfs.file.v1.SetAttrRequest.caller:type_name -> dfs.file.v1.Caller
-	22, // 12: dfs.file.v1.SetAttrRequest.handle:type_name -> dfs.file.v1.Handle
-	14, // 13: dfs.file.v1.SetAttrRequest.atime:type_name -> dfs.file.v1.Time
-	14, // 14: dfs.file.v1.SetAttrRequest.mtime:type_name -> dfs.file.v1.Time
-	7,  // 15: dfs.file.v1.OpenRequest.caller:type_name -> dfs.file.v1.Caller
-	15, // 16: dfs.file.v1.OpenResponse.attr:type_name -> dfs.file.v1.Attr
-	22, // 17: dfs.file.v1.HandleRequest.handle:type_name -> dfs.file.v1.Handle
-	22, // 18: dfs.file.v1.ReadRequest.handle:type_name -> dfs.file.v1.Handle
-	22, // 19: dfs.file.v1.WriteRequest.handle:type_name -> dfs.file.v1.Handle
-	22, // 20: dfs.file.v1.RangeRequest.handle:type_name -> dfs.file.v1.Handle
-	22, // 21: dfs.file.v1.SeekRequest.handle:type_name -> dfs.file.v1.Handle
-	22, // 22: dfs.file.v1.CopyRequest.from:type_name -> dfs.file.v1.Handle
-	22, // 23: dfs.file.v1.CopyRequest.to:type_name -> dfs.file.v1.Handle
-	22, // 24: dfs.file.v1.ReadDirRequest.handle:type_name -> dfs.file.v1.Handle
-	15, // 25: dfs.file.v1.DirEntry.attr:type_name -> dfs.file.v1.Attr
-	33, // 26: dfs.file.v1.ReadDirResponse.entries:type_name -> dfs.file.v1.DirEntry
-	7,  // 27: dfs.file.v1.XattrRequest.caller:type_name -> dfs.file.v1.Caller
-	22, // 28: dfs.file.v1.LockRequest.handle:type_name -> dfs.file.v1.Handle
-	37, // 29: dfs.file.v1.LockRequest.lock:type_name -> dfs.file.v1.Lock
-	37, // 30: dfs.file.v1.LockResponse.lock:type_name -> dfs.file.v1.Lock
-	14, // 31: dfs.file.v1.Snapshot.time:type_name -> dfs.file.v1.Time
-	40, // 32: dfs.file.v1.SnapshotsResponse.snapshots:type_name -> dfs.file.v1.Snapshot
-	1,  // 33: dfs.file.v1.Files.Attach:input_type -> dfs.file.v1.AttachRequest
-	3,  // 34: dfs.file.v1.Files.OpenSession:input_type -> dfs.file.v1.SessionRequest
-	3,  // 35: dfs.file.v1.Files.CloseSession:input_type -> dfs.file.v1.SessionRequest
-	9,  // 36: dfs.file.v1.Files.Lookup:input_type -> dfs.file.v1.NameRequest
-	8,  // 37: dfs.file.v1.Files.GetAttr:input_type -> dfs.file.v1.InodeRequest
-	21, // 38: dfs.file.v1.Files.SetAttr:input_type -> dfs.file.v1.SetAttrRequest
-	10, // 39: dfs.file.v1.Files.Access:input_type -> dfs.file.v1.AccessRequest
-	8,  // 40: dfs.file.v1.Files.Readlink:input_type -> dfs.file.v1.InodeRequest
-	11, // 41: dfs.file.v1.Files.Mknod:input_type -> dfs.file.v1.MakeRequest
-	11, // 42: dfs.file.v1.Files.Mkdir:input_type -> dfs.file.v1.MakeRequest
-	11, // 43: dfs.file.v1.Files.Symlink:input_type -> dfs.file.v1.MakeRequest
-	12, // 44: dfs.file.v1.Files.Link:input_type -> dfs.file.v1.LinkRequest
-	9,  // 45: dfs.file.v1.Files.Unlink:input_type -> dfs.file.v1.NameRequest
-	9,  // 46: dfs.file.v1.Files.Rmdir:input_type -> dfs.file.v1.NameRequest
-	13, // 47: dfs.file.v1.Files.Rename:input_type -> dfs.file.v1.RenameRequest
-	23, // 48: dfs.file.v1.Files.Open:input_type -> dfs.file.v1.OpenRequest
-	11, // 49: dfs.file.v1.Files.Create:input_type -> dfs.file.v1.MakeRequest
-	11, // 50: dfs.file.v1.Files.Tmpfile:input_type -> dfs.file.v1.MakeRequest
-	26, // 51: dfs.file.v1.Files.Read:input_type -> dfs.file.v1.ReadRequest
-	27, // 52: dfs.file.v1.Files.Write:input_type -> dfs.file.v1.WriteRequest
-	29, // 53: dfs.file.v1.Files.Allocate:input_type -> dfs.file.v1.RangeRequest
-	30, // 54: dfs.file.v1.Files.Seek:input_type -> dfs.file.v1.SeekRequest
-	31, // 55: dfs.file.v1.Files.CopyRange:input_type -> dfs.file.v1.CopyRequest
-	25, // 56: dfs.file.v1.Files.Fsync:input_type -> dfs.file.v1.HandleRequest
-	25, // 57: dfs.file.v1.Files.Flush:input_type -> dfs.file.v1.HandleRequest
-	25, // 58: dfs.file.v1.Files.Release:input_type -> dfs.file.v1.HandleRequest
-	8,  // 59: dfs.file.v1.Files.OpenDir:input_type -> dfs.file.v1.InodeRequest
-	32, // 60: dfs.file.v1.Files.ReadDir:input_type -> dfs.file.v1.ReadDirRequest
-	25, // 61: dfs.file.v1.Files.FsyncDir:input_type -> dfs.file.v1.HandleRequest
-	25, // 62: dfs.file.v1.Files.ReleaseDir:input_type -> dfs.file.v1.HandleRequest
-	35, // 63: dfs.file.v1.Files.GetXattr:input_type -> dfs.file.v1.XattrRequest
-	35, // 64: dfs.file.v1.Files.SetXattr:input_type -> dfs.file.v1.XattrRequest
-	8,  // 65: dfs.file.v1.Files.ListXattr:input_type -> dfs.file.v1.InodeRequest
-	35, // 66: dfs.file.v1.Files.RemoveXattr:input_type -> dfs.file.v1.XattrRequest
-	36, // 67: dfs.file.v1.Files.TestLock:input_type -> dfs.file.v1.LockRequest
-	36, // 68: dfs.file.v1.Files.SetLock:input_type -> dfs.file.v1.LockRequest
-	0,  // 69: dfs.file.v1.Files.StatFS:input_type -> dfs.file.v1.Empty
-	0,  // 70: dfs.file.v1.Files.SyncAll:input_type -> dfs.file.v1.Empty
-	0,  // 71: dfs.file.v1.Files.ListSnapshots:input_type -> dfs.file.v1.Empty
-	2,  // 72: dfs.file.v1.Files.Attach:output_type -> dfs.file.v1.AttachResponse
-	4,  // 73: dfs.file.v1.Files.OpenSession:output_type -> dfs.file.v1.SessionResponse
-	0,  // 74: dfs.file.v1.Files.CloseSession:output_type -> dfs.file.v1.Empty
-	16, // 75: dfs.file.v1.Files.Lookup:output_type -> dfs.file.v1.EntryResponse
-	16, // 76: dfs.file.v1.Files.GetAttr:output_type -> dfs.file.v1.EntryResponse
-	16, // 77: dfs.file.v1.Files.SetAttr:output_type -> dfs.file.v1.EntryResponse
-	0,  // 78: dfs.file.v1.Files.Access:output_type -> dfs.file.v1.Empty
-	17, // 79: dfs.file.v1.Files.Readlink:output_type -> dfs.file.v1.TextResponse
-	16, // 80: dfs.file.v1.Files.Mknod:output_type -> dfs.file.v1.EntryResponse
-	16, // 81: dfs.file.v1.Files.Mkdir:output_type -> dfs.file.v1.EntryResponse
-	16, // 82: dfs.file.v1.Files.Symlink:output_type -> dfs.file.v1.EntryResponse
-	16, // 83: dfs.file.v1.Files.Link:output_type -> dfs.file.v1.EntryResponse
-	0,  // 84: dfs.file.v1.Files.Unlink:output_type -> dfs.file.v1.Empty
-	0,  // 85: dfs.file.v1.Files.Rmdir:output_type -> dfs.file.v1.Empty
-	0,  // 86: dfs.file.v1.Files.Rename:output_type -> dfs.file.v1.Empty
-	24, // 87: dfs.file.v1.Files.Open:output_type -> dfs.file.v1.OpenResponse
-	24, // 88: dfs.file.v1.Files.Create:output_type -> dfs.file.v1.OpenResponse
-	24, // 89: dfs.file.v1.Files.Tmpfile:output_type -> dfs.file.v1.OpenResponse
-	18, // 90: dfs.file.v1.Files.Read:output_type -> dfs.file.v1.DataResponse
-	28, // 91: dfs.file.v1.Files.Write:output_type -> dfs.file.v1.WriteResponse
-	0,  // 92: dfs.file.v1.Files.Allocate:output_type -> dfs.file.v1.Empty
-	20, // 93: dfs.file.v1.Files.Seek:output_type -> dfs.file.v1.NumberResponse
-	20, // 94: dfs.file.v1.Files.CopyRange:output_type -> dfs.file.v1.NumberResponse
-	0,  // 95: dfs.file.v1.Files.Fsync:output_type -> dfs.file.v1.Empty
-	0,  // 96: dfs.file.v1.Files.Flush:output_type -> dfs.file.v1.Empty
-	0,  // 97: dfs.file.v1.Files.Release:output_type -> dfs.file.v1.Empty
-	24, // 98: dfs.file.v1.Files.OpenDir:output_type -> dfs.file.v1.OpenResponse
-	34, // 99: dfs.file.v1.Files.ReadDir:output_type -> dfs.file.v1.ReadDirResponse
-	0,  // 100: dfs.file.v1.Files.FsyncDir:output_type -> dfs.file.v1.Empty
-	0,  // 101: dfs.file.v1.Files.ReleaseDir:output_type -> dfs.file.v1.Empty
-	18, // 102: dfs.file.v1.Files.GetXattr:output_type -> dfs.file.v1.DataResponse
-	0,  // 103: dfs.file.v1.Files.SetXattr:output_type -> dfs.file.v1.Empty
-	19, // 104: dfs.file.v1.Files.ListXattr:output_type -> dfs.file.v1.NamesResponse
-	0,  // 105: dfs.file.v1.Files.RemoveXattr:output_type -> dfs.file.v1.Empty
-	38, // 106: dfs.file.v1.Files.TestLock:output_type -> dfs.file.v1.LockResponse
-	0,  // 107: dfs.file.v1.Files.SetLock:output_type -> dfs.file.v1.Empty
-	39, // 108: dfs.file.v1.Files.StatFS:output_type -> dfs.file.v1.StatFSResponse
-	0,  // 109: dfs.file.v1.Files.SyncAll:output_type -> dfs.file.v1.Empty
-	41, // 110: dfs.file.v1.Files.ListSnapshots:output_type -> dfs.file.v1.SnapshotsResponse
-	72, // [72:111] is the sub-list for method output_type
-	33, // [33:72] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	7,  // 4: dfs.file.v1.CreateFileRequest.caller:type_name -> dfs.file.v1.Caller
+	7,  // 5: dfs.file.v1.LinkRequest.caller:type_name -> dfs.file.v1.Caller
+	7,  // 6: dfs.file.v1.RenameRequest.caller:type_name -> dfs.file.v1.Caller
+	15, // 7: dfs.file.v1.Attr.atime:type_name -> dfs.file.v1.Time
+	15, // 8: dfs.file.v1.Attr.mtime:type_name -> dfs.file.v1.Time
+	15, // 9: dfs.file.v1.Attr.ctime:type_name -> dfs.file.v1.Time
+	15, // 10: dfs.file.v1.Attr.btime:type_name -> dfs.file.v1.Time
+	16, // 11: dfs.file.v1.EntryResponse.attr:type_name -> dfs.file.v1.Attr
+	7,  // 12: dfs.file.v1.SetAttrRequest.caller:type_name -> dfs.file.v1.Caller
+	23, // 13: dfs.file.v1.SetAttrRequest.handle:type_name -> dfs.file.v1.Handle
+	15, // 14: dfs.file.v1.SetAttrRequest.atime:type_name -> dfs.file.v1.Time
+	15, // 15: dfs.file.v1.SetAttrRequest.mtime:type_name -> dfs.file.v1.Time
+	7,  // 16: dfs.file.v1.OpenRequest.caller:type_name -> dfs.file.v1.Caller
+	16, // 17: dfs.file.v1.OpenResponse.attr:type_name -> dfs.file.v1.Attr
+	23, // 18: dfs.file.v1.HandleRequest.handle:type_name -> dfs.file.v1.Handle
+	23, // 19: dfs.file.v1.ReadRequest.handle:type_name -> dfs.file.v1.Handle
+	23, // 20: dfs.file.v1.WriteRequest.handle:type_name -> dfs.file.v1.Handle
+	23, // 21: dfs.file.v1.RangeRequest.handle:type_name -> dfs.file.v1.Handle
+	23, // 22: dfs.file.v1.SeekRequest.handle:type_name -> dfs.file.v1.Handle
+	23, // 23: dfs.file.v1.CopyRequest.from:type_name -> dfs.file.v1.Handle
+	23, // 24: dfs.file.v1.CopyRequest.to:type_name -> dfs.file.v1.Handle
+	23, // 25: dfs.file.v1.ReadDirRequest.handle:type_name -> dfs.file.v1.Handle
+	16, // 26: dfs.file.v1.DirEntry.attr:type_name -> dfs.file.v1.Attr
+	34, // 27: dfs.file.v1.ReadDirResponse.entries:type_name -> dfs.file.v1.DirEntry
+	7,  // 28: dfs.file.v1.XattrRequest.caller:type_name -> dfs.file.v1.Caller
+	23, // 29: dfs.file.v1.LockRequest.handle:type_name -> dfs.file.v1.Handle
+	38, // 30: dfs.file.v1.LockRequest.lock:type_name -> dfs.file.v1.Lock
+	38, // 31: dfs.file.v1.LockResponse.lock:type_name -> dfs.file.v1.Lock
+	15, // 32: dfs.file.v1.Snapshot.time:type_name -> dfs.file.v1.Time
+	41, // 33: dfs.file.v1.SnapshotsResponse.snapshots:type_name -> dfs.file.v1.Snapshot
+	1,  // 34: dfs.file.v1.Files.Attach:input_type -> dfs.file.v1.AttachRequest
+	3,  // 35: dfs.file.v1.Files.OpenSession:input_type -> dfs.file.v1.SessionRequest
+	3,  // 36: dfs.file.v1.Files.CloseSession:input_type -> dfs.file.v1.SessionRequest
+	9,  // 37: dfs.file.v1.Files.Lookup:input_type -> dfs.file.v1.NameRequest
+	8,  // 38: dfs.file.v1.Files.GetAttr:input_type -> dfs.file.v1.InodeRequest
+	22, // 39: dfs.file.v1.Files.SetAttr:input_type -> dfs.file.v1.SetAttrRequest
+	10, // 40: dfs.file.v1.Files.Access:input_type -> dfs.file.v1.AccessRequest
+	8,  // 41: dfs.file.v1.Files.Readlink:input_type -> dfs.file.v1.InodeRequest
+	11, // 42: dfs.file.v1.Files.Mknod:input_type -> dfs.file.v1.MakeRequest
+	11, // 43: dfs.file.v1.Files.Mkdir:input_type -> dfs.file.v1.MakeRequest
+	11, // 44: dfs.file.v1.Files.Symlink:input_type -> dfs.file.v1.MakeRequest
+	13, // 45: dfs.file.v1.Files.Link:input_type -> dfs.file.v1.LinkRequest
+	9,  // 46: dfs.file.v1.Files.Unlink:input_type -> dfs.file.v1.NameRequest
+	9,  // 47: dfs.file.v1.Files.Rmdir:input_type -> dfs.file.v1.NameRequest
+	14, // 48: dfs.file.v1.Files.Rename:input_type -> dfs.file.v1.RenameRequest
+	24, // 49: dfs.file.v1.Files.Open:input_type -> dfs.file.v1.OpenRequest
+	11, // 50: dfs.file.v1.Files.Create:input_type -> dfs.file.v1.MakeRequest
+	11, // 51: dfs.file.v1.Files.Tmpfile:input_type -> dfs.file.v1.MakeRequest
+	12, // 52: dfs.file.v1.Files.CreateFile:input_type -> dfs.file.v1.CreateFileRequest
+	27, // 53: dfs.file.v1.Files.Read:input_type -> dfs.file.v1.ReadRequest
+	28, // 54: dfs.file.v1.Files.Write:input_type -> dfs.file.v1.WriteRequest
+	30, // 55: dfs.file.v1.Files.Allocate:input_type -> dfs.file.v1.RangeRequest
+	31, // 56: dfs.file.v1.Files.Seek:input_type -> dfs.file.v1.SeekRequest
+	32, // 57: dfs.file.v1.Files.CopyRange:input_type -> dfs.file.v1.CopyRequest
+	26, // 58: dfs.file.v1.Files.Fsync:input_type -> dfs.file.v1.HandleRequest
+	26, // 59: dfs.file.v1.Files.Flush:input_type -> dfs.file.v1.HandleRequest
+	26, // 60: dfs.file.v1.Files.Release:input_type -> dfs.file.v1.HandleRequest
+	8,  // 61: dfs.file.v1.Files.OpenDir:input_type -> dfs.file.v1.InodeRequest
+	33, // 62: dfs.file.v1.Files.ReadDir:input_type -> dfs.file.v1.ReadDirRequest
+	26, // 63: dfs.file.v1.Files.FsyncDir:input_type -> dfs.file.v1.HandleRequest
+	26, // 64: dfs.file.v1.Files.ReleaseDir:input_type -> dfs.file.v1.HandleRequest
+	36, // 65: dfs.file.v1.Files.GetXattr:input_type -> dfs.file.v1.XattrRequest
+	36, // 66: dfs.file.v1.Files.SetXattr:input_type -> dfs.file.v1.XattrRequest
+	8,  // 67: dfs.file.v1.Files.ListXattr:input_type -> dfs.file.v1.InodeRequest
+	36, // 68: dfs.file.v1.Files.RemoveXattr:input_type -> dfs.file.v1.XattrRequest
+	37, // 69: dfs.file.v1.Files.TestLock:input_type -> dfs.file.v1.LockRequest
+	37, // 70: dfs.file.v1.Files.SetLock:input_type -> dfs.file.v1.LockRequest
+	0,  // 71: dfs.file.v1.Files.StatFS:input_type -> dfs.file.v1.Empty
+	0,  // 72: dfs.file.v1.Files.SyncAll:input_type -> dfs.file.v1.Empty
+	0,  // 73: dfs.file.v1.Files.ListSnapshots:input_type -> dfs.file.v1.Empty
+	2,  // 74: dfs.file.v1.Files.Attach:output_type -> dfs.file.v1.AttachResponse
+	4,  // 75: dfs.file.v1.Files.OpenSession:output_type -> dfs.file.v1.SessionResponse
+	0,  // 76: dfs.file.v1.Files.CloseSession:output_type -> dfs.file.v1.Empty
+	17, // 77: dfs.file.v1.Files.Lookup:output_type -> dfs.file.v1.EntryResponse
+	17, // 78: dfs.file.v1.Files.GetAttr:output_type -> dfs.file.v1.EntryResponse
+	17, // 79: dfs.file.v1.Files.SetAttr:output_type -> dfs.file.v1.EntryResponse
+	0,  // 80: dfs.file.v1.Files.Access:output_type -> dfs.file.v1.Empty
+	18, // 81: dfs.file.v1.Files.Readlink:output_type -> dfs.file.v1.TextResponse
+	17, // 82: dfs.file.v1.Files.Mknod:output_type -> dfs.file.v1.EntryResponse
+	17, // 83: dfs.file.v1.Files.Mkdir:output_type -> dfs.file.v1.EntryResponse
+	17, // 84: dfs.file.v1.Files.Symlink:output_type -> dfs.file.v1.EntryResponse
+	17, // 85: dfs.file.v1.Files.Link:output_type -> dfs.file.v1.EntryResponse
+	0,  // 86: dfs.file.v1.Files.Unlink:output_type -> dfs.file.v1.Empty
+	0,  // 87: dfs.file.v1.Files.Rmdir:output_type -> dfs.file.v1.Empty
+	0,  // 88: dfs.file.v1.Files.Rename:output_type -> dfs.file.v1.Empty
+	25, // 89: dfs.file.v1.Files.Open:output_type -> dfs.file.v1.OpenResponse
+	25, // 90: dfs.file.v1.Files.Create:output_type -> dfs.file.v1.OpenResponse
+	25, // 91: dfs.file.v1.Files.Tmpfile:output_type -> dfs.file.v1.OpenResponse
+	0,  // 92: dfs.file.v1.Files.CreateFile:output_type -> dfs.file.v1.Empty
+	19, // 93: dfs.file.v1.Files.Read:output_type -> dfs.file.v1.DataResponse
+	29, // 94: dfs.file.v1.Files.Write:output_type -> dfs.file.v1.WriteResponse
+	0,  // 95: dfs.file.v1.Files.Allocate:output_type -> dfs.file.v1.Empty
+	21, // 96: dfs.file.v1.Files.Seek:output_type -> dfs.file.v1.NumberResponse
+	21, // 97: dfs.file.v1.Files.CopyRange:output_type -> dfs.file.v1.NumberResponse
+	0,  // 98: dfs.file.v1.Files.Fsync:output_type -> dfs.file.v1.Empty
+	0,  // 99: dfs.file.v1.Files.Flush:output_type -> dfs.file.v1.Empty
+	0,  // 100: dfs.file.v1.Files.Release:output_type -> dfs.file.v1.Empty
+	25, // 101: dfs.file.v1.Files.OpenDir:output_type -> dfs.file.v1.OpenResponse
+	35, // 102: dfs.file.v1.Files.ReadDir:output_type -> dfs.file.v1.ReadDirResponse
+	0,  // 103: dfs.file.v1.Files.FsyncDir:output_type -> dfs.file.v1.Empty
+	0,  // 104: dfs.file.v1.Files.ReleaseDir:output_type -> dfs.file.v1.Empty
+	19, // 105: dfs.file.v1.Files.GetXattr:output_type -> dfs.file.v1.DataResponse
+	0,  // 106: dfs.file.v1.Files.SetXattr:output_type -> dfs.file.v1.Empty
+	20, // 107: dfs.file.v1.Files.ListXattr:output_type -> dfs.file.v1.NamesResponse
+	0,  // 108: dfs.file.v1.Files.RemoveXattr:output_type -> dfs.file.v1.Empty
+	39, // 109: dfs.file.v1.Files.TestLock:output_type -> dfs.file.v1.LockResponse
+	0,  // 110: dfs.file.v1.Files.SetLock:output_type -> dfs.file.v1.Empty
+	40, // 111: dfs.file.v1.Files.StatFS:output_type -> dfs.file.v1.StatFSResponse
+	0,  // 112: dfs.file.v1.Files.SyncAll:output_type -> dfs.file.v1.Empty
+	42, // 113: dfs.file.v1.Files.ListSnapshots:output_type -> dfs.file.v1.SnapshotsResponse
+	74, // [74:114] is the sub-list for method output_type
+	34, // [34:74] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_file_proto_init() }
@@ -3191,14 +3279,14 @@ func file_file_proto_init() {
 	if File_file_proto != nil {
 		return
 	}
-	file_file_proto_msgTypes[21].OneofWrappers = []any{}
+	file_file_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_file_proto_rawDesc), len(file_file_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   42,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

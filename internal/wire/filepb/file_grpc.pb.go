@@ -41,6 +41,7 @@ const (
 	Files_Open_FullMethodName          = "/dfs.file.v1.Files/Open"
 	Files_Create_FullMethodName        = "/dfs.file.v1.Files/Create"
 	Files_Tmpfile_FullMethodName       = "/dfs.file.v1.Files/Tmpfile"
+	Files_CreateFile_FullMethodName    = "/dfs.file.v1.Files/CreateFile"
 	Files_Read_FullMethodName          = "/dfs.file.v1.Files/Read"
 	Files_Write_FullMethodName         = "/dfs.file.v1.Files/Write"
 	Files_Allocate_FullMethodName      = "/dfs.file.v1.Files/Allocate"
@@ -91,6 +92,8 @@ type FilesClient interface {
 	Open(ctx context.Context, in *OpenRequest, opts ...grpc.CallOption) (*OpenResponse, error)
 	Create(ctx context.Context, in *MakeRequest, opts ...grpc.CallOption) (*OpenResponse, error)
 	Tmpfile(ctx context.Context, in *MakeRequest, opts ...grpc.CallOption) (*OpenResponse, error)
+	// CreateFile makes a new file with its content, or nothing.
+	CreateFile(ctx context.Context, in *CreateFileRequest, opts ...grpc.CallOption) (*Empty, error)
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (*DataResponse, error)
 	Write(ctx context.Context, in *WriteRequest, opts ...grpc.CallOption) (*WriteResponse, error)
 	Allocate(ctx context.Context, in *RangeRequest, opts ...grpc.CallOption) (*Empty, error)
@@ -306,6 +309,16 @@ func (c *filesClient) Tmpfile(ctx context.Context, in *MakeRequest, opts ...grpc
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(OpenResponse)
 	err := c.cc.Invoke(ctx, Files_Tmpfile_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *filesClient) CreateFile(ctx context.Context, in *CreateFileRequest, opts ...grpc.CallOption) (*Empty, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Empty)
+	err := c.cc.Invoke(ctx, Files_CreateFile_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -549,6 +562,8 @@ type FilesServer interface {
 	Open(context.Context, *OpenRequest) (*OpenResponse, error)
 	Create(context.Context, *MakeRequest) (*OpenResponse, error)
 	Tmpfile(context.Context, *MakeRequest) (*OpenResponse, error)
+	// CreateFile makes a new file with its content, or nothing.
+	CreateFile(context.Context, *CreateFileRequest) (*Empty, error)
 	Read(context.Context, *ReadRequest) (*DataResponse, error)
 	Write(context.Context, *WriteRequest) (*WriteResponse, error)
 	Allocate(context.Context, *RangeRequest) (*Empty, error)
@@ -634,6 +649,9 @@ func (UnimplementedFilesServer) Create(context.Context, *MakeRequest) (*OpenResp
 }
 func (UnimplementedFilesServer) Tmpfile(context.Context, *MakeRequest) (*OpenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Tmpfile not implemented")
+}
+func (UnimplementedFilesServer) CreateFile(context.Context, *CreateFileRequest) (*Empty, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateFile not implemented")
 }
 func (UnimplementedFilesServer) Read(context.Context, *ReadRequest) (*DataResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Read not implemented")
@@ -1032,6 +1050,24 @@ func _Files_Tmpfile_Handler(srv interface{}, ctx context.Context, dec func(inter
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(FilesServer).Tmpfile(ctx, req.(*MakeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Files_CreateFile_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateFileRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FilesServer).CreateFile(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Files_CreateFile_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FilesServer).CreateFile(ctx, req.(*CreateFileRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1488,6 +1524,10 @@ var Files_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Tmpfile",
 			Handler:    _Files_Tmpfile_Handler,
+		},
+		{
+			MethodName: "CreateFile",
+			Handler:    _Files_CreateFile_Handler,
 		},
 		{
 			MethodName: "Read",
