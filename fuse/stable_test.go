@@ -53,6 +53,8 @@ func (f *stableFS) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name st
 	switch name {
 	case "link":
 		return f.GetAttr(ctx, c, stableLink)
+	case "10", "11", "12":
+		return f.GetAttr(ctx, c, fs.Ino(3000+int(name[1])))
 	case "dir":
 		return f.GetAttr(ctx, c, stableDir)
 	}
@@ -115,16 +117,34 @@ func TestStableNamesStayCached(t *testing.T) {
 	}
 }
 
-// TestBarrier revokes a directory whose kernel lock is held by a waiting MKDIR, with more tasks queued for that lock. The
+// TestBarrier revokes a directory whose kernel lock is held by a waiting request, with more tasks queued for that lock. The
 // revoke must end although the names stay valid, no task may use those names, and the queued tasks must finish.
 func TestBarrier(t *testing.T) {
+	t.Run("mkdir", func(t *testing.T) {
+		testBarrier(t, func(dir string, i int) error { return os.Mkdir(filepath.Join(dir, fmt.Sprint("new", i)), 0o755) })
+	})
+	t.Run("rename", func(t *testing.T) {
+		testBarrier(t, func(dir string, i int) error {
+			return unix.Rename(filepath.Join(dir, fmt.Sprint(10+i)), filepath.Join(dir, fmt.Sprint("new", i)))
+		})
+	})
+	t.Run("restarted rename", func(t *testing.T) {
+		testBarrier(t, func(dir string, i int) error {
+			return unix.Rename(filepath.Join(dir, fmt.Sprint(10+i)), filepath.Join(dir, "link"))
+		})
+	})
+}
+
+func testBarrier(t *testing.T, change func(dir string, i int) error) {
 	f, m := mountStable(t)
 	path := filepath.Join(m.Dir(), "5")
 	lstat(t, path)
+	lstat(t, filepath.Join(m.Dir(), "dir", "7"))
+	m.conn.DropNames(stableDir) // from now on, a rename to an existing name is restarted
 	var tasks sync.WaitGroup
 	for i := range 3 {
 		tasks.Go(func() {
-			if err := os.Mkdir(filepath.Join(m.Dir(), fmt.Sprint("new", i)), 0o755); err != nil {
+			if err := change(m.Dir(), i); err != nil {
 				t.Error(err)
 			}
 		})

@@ -4,7 +4,8 @@
 // # Contract
 //
 // The adapter brackets every request with [Ledger.Begin] and [Ledger.End]. It takes each cache timeout of a reply from
-// [Ledger.NameTimeout] or [Ledger.AttrTimeout], and calls [Cache.Referenced] before a reply names an inode. In return:
+// [Ledger.NameTimeout], [Ledger.AttrTimeout] or [Ledger.DirAttrTimeout], and calls [Cache.Referenced] before a reply names
+// an inode. It calls [Ledger.Changing] before it changes a directory, and delays a GETATTR at a [Ledger.Barrier]. In return:
 //
 //   - When [Cache.DropNames] returns, the kernel uses no name of the directory without a new LOOKUP.
 //   - When [Cache.DropAttr] or [Cache.DropData] returns, the kernel uses no older attributes or pages of the inode.
@@ -42,11 +43,17 @@
 // waiting for this very revoke. DropNames then returns when the timeouts have run out. Step 5 is for tasks that /proc
 // does not show, which step 2 cannot watch.
 //
+// The names of a directory that has been stable for over a second have longer timeouts. DropNames does not wait for those
+// to run out, but raises a barrier (barrier.go). The kernel also caches the listing of such a directory (listing.go).
+//
 // # Timeouts
 //
 //	name            value        what it is for                                           kernel function
 //	NameTimeoutMin  250 ms       validity of a name in a directory that just came in use  fuse_change_entry_timeout
-//	nameTimeoutMax  1 s          validity of any name; bounds steps 3 and 4               fuse_change_entry_timeout
+//	nameTimeoutMax  1 s          validity of a name otherwise; bounds steps 3 and 4       fuse_change_entry_timeout
+//	stableTimeoutMax 10 s        validity of a name in a stable directory                 fuse_change_entry_timeout
+//	barrierAfter    100 ms       bounds steps 3 and 4 for such names                      may_lookup
+//	listingStable   1 s          least stability of a directory with a cached listing     fuse_readdir_cached
 //	ArrivalSlack    50 ms        the kernel counts a timeout from the reply's arrival     fuse_time_to_jiffies
 //	arrivalWait     2 s          bounds step 2, which polls every arrivalPoll (1 ms)      fuse_dentry_revalidate
 //	settle          5 ms         least time from the last LOOKUP reply to step 4          fuse_dentry_revalidate

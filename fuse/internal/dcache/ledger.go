@@ -24,7 +24,8 @@ type Mark uint64
 //
 // Invariant: a name is in the ledger before its reply is written, or the reply's timeout is 0.
 type Ledger struct {
-	mu sync.Mutex
+	born time.Time
+	mu   sync.Mutex
 
 	drops   Mark
 	dropped map[uint64]Mark // each inode's last drop, while an older request is in flight
@@ -58,7 +59,7 @@ type reply struct {
 // NewLedger returns an empty ledger.
 func NewLedger() *Ledger {
 	return &Ledger{
-		dropped: map[uint64]Mark{}, active: map[Mark]int{}, refused: map[uint64]time.Time{},
+		born: time.Now(), dropped: map[uint64]Mark{}, active: map[Mark]int{}, refused: map[uint64]time.Time{},
 		dirs: map[uint64]*dirNames{}, moving: map[Name]int{}, sharedQuiet: sharedQuiet,
 		stability: stability{states: map[uint64]*dirState{}, readers: map[uint64]*reader{}}, barriers: map[uint64]*barrier{},
 	}

@@ -34,14 +34,20 @@ type Name struct {
 	Name string
 }
 
+// deadline is a time in a third of the space, counted from Ledger.born. The zero value is before all others.
+type deadline time.Duration
+
+func (l *Ledger) deadlineAt(t time.Time) deadline { return deadline(t.Sub(l.born)) }
+func (l *Ledger) timeOf(d deadline) time.Time     { return l.born.Add(time.Duration(d)) }
+
 // dirNames is the ledger's record of one directory. Its deadlines do not include ArrivalSlack.
 type dirNames struct {
-	valid      map[string]time.Time // when each name runs out in the kernel
-	expiring   map[string]time.Time // the same for the names of a revoke that is under way
-	validUntil time.Time            // when the last name that ever had a timeout runs out
-	lastLookup time.Time            // the last LOOKUP reply that had a timeout
-	usedSince  time.Time            // the start of the time without a revoke
-	quietUntil time.Time            // until then, names get the timeout 0
+	valid      map[string]deadline // when each name runs out in the kernel
+	expiring   map[string]deadline // the same for the names of a revoke that is under way
+	validUntil time.Time           // when the last name that ever had a timeout runs out
+	lastLookup time.Time           // the last LOOKUP reply that had a timeout
+	usedSince  time.Time           // the start of the time without a revoke
+	quietUntil time.Time           // until then, names get the timeout 0
 	lastDrop   Mark
 }
 
@@ -103,8 +109,8 @@ func (l *Ledger) NameTimeout(mark Mark, dir uint64, name string, ttl time.Durati
 		}
 		l.count++
 	}
-	if until := now.Add(ttl); until.After(old) { // an earlier reply may reach the kernel after this one
-		d.valid[name] = until
+	if until := now.Add(ttl); l.deadlineAt(until) > old { // an earlier reply may reach the kernel after this one
+		d.valid[name] = l.deadlineAt(until)
 		d.extendValidity(until)
 	}
 	if lookup {
@@ -115,7 +121,7 @@ func (l *Ledger) NameTimeout(mark Mark, dir uint64, name string, ttl time.Durati
 }
 
 func (l *Ledger) addDir(dir uint64, usedSince time.Time) *dirNames {
-	d := &dirNames{usedSince: usedSince, valid: map[string]time.Time{}, lastDrop: l.drops}
+	d := &dirNames{usedSince: usedSince, valid: map[string]deadline{}, lastDrop: l.drops}
 	l.dirs[dir] = d
 	return d
 }
@@ -158,8 +164,8 @@ func (l *Ledger) Take(dir uint64) Taken {
 		l.lastLoss = now
 	}
 	t := Taken{lastLookup: d.lastLookup}
-	for name, until := range d.valid {
-		until = until.Add(ArrivalSlack)
+	for name, end := range d.valid {
+		until := l.timeOf(end).Add(ArrivalSlack)
 		if until.After(now) {
 			t.Names = append(t.Names, name)
 		}
@@ -168,7 +174,7 @@ func (l *Ledger) Take(dir uint64) Taken {
 		}
 	}
 	l.count -= len(d.valid)
-	d.expiring, d.valid = d.valid, map[string]time.Time{}
+	d.expiring, d.valid = d.valid, map[string]deadline{}
 	d.extendQuiet(quietUntil)
 	d.usedSince = d.quietUntil
 	return t
@@ -179,7 +185,7 @@ func (l *Ledger) keep(dir uint64, t Taken) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, name := range t.Names {
-		l.extendDeadline(Name{dir, name}, t.until)
+		l.extendDeadline(Name{dir, name}, l.deadlineAt(t.until))
 	}
 }
 
@@ -249,20 +255,17 @@ func (l *Ledger) EndMove(from, to Name) {
 	}
 }
 
-func (l *Ledger) deadline(n Name) time.Time {
+func (l *Ledger) deadline(n Name) deadline {
 	d := l.dirs[n.Dir]
 	if d == nil {
-		return time.Time{}
+		return 0
 	}
-	if until := d.expiring[n.Name]; until.After(d.valid[n.Name]) {
-		return until
-	}
-	return d.valid[n.Name]
+	return max(d.expiring[n.Name], d.valid[n.Name])
 }
 
 // extendDeadline may exceed the ledger's bounds, since few renames are in flight at a time.
-func (l *Ledger) extendDeadline(n Name, until time.Time) {
-	if until.IsZero() {
+func (l *Ledger) extendDeadline(n Name, until deadline) {
+	if until == 0 {
 		return
 	}
 	d := l.dirs[n.Dir]
@@ -273,18 +276,21 @@ func (l *Ledger) extendDeadline(n Name, until time.Time) {
 	if !known {
 		l.count++
 	}
-	if until.After(old) {
+	if until > old {
 		d.valid[n.Name] = until
-		d.extendValidity(until)
+		d.extendValidity(l.timeOf(until))
 	}
 }
 
 func (l *Ledger) sweepNames(now time.Time) {
+	ranOut := l.deadlineAt(now.Add(-ArrivalSlack))
 	for dir, d := range l.dirs {
 		for name, until := range d.valid {
-			if !until.Add(ArrivalSlack).After(now) {
+			if until <= ranOut {
 				delete(d.valid, name)
-				l.count--
+				if l.count--; len(d.valid) == 0 {
+					d.valid = map[string]deadline{} // a map keeps its memory
+				}
 			}
 		}
 		if d.quietUntil.After(now) {
