@@ -29,4 +29,6 @@
 // Reads go to the nearest replica, and to the leader where that one lags, fails or does not
 // answer soon: then the question is asked twice and the first answer wins. A node lends memory for the answers
 // (package answers): a read waits until there is some, and it counts until the client has taken the answer.
+//
+// A read first tries a read connection to the nearest replica (package readconn), and uses gRPC only if that fails.
 package blockrpc

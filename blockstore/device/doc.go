@@ -104,4 +104,6 @@
 // place or a checkpoint comes (late.go). The rest goes through the cache at once. So little is left for a
 // checkpoint's sync to write in one burst beside the log's. The kernel keeps the two coherent; a chunk's lock keeps
 // them from meeting in one range.
+//
+// A read of 512 KiB or more bypasses the page cache too, unless the run is cached or was read recently (prefetch.go).
 package device

@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/answers"
 	"dfs/internal/errors"
+	"dfs/internal/testing/golden"
 	"dfs/wal"
 )
 
@@ -250,4 +251,16 @@ func TestRequestsBeyondTheLimitsAreInvalid(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+func TestGoldenExchange(t *testing.T) {
+	r := Request{Spans: []blockstore.ReadSpan{{VDisk: 3, Block: 0x1234, Count: 1}}, MinIndex: 9, View: 7}
+	wire := bytes.NewBuffer(appendRequest(appendHello(nil, 0x1122334455667788), r))
+	s := NewServer()
+	defer s.Close()
+	s.Handle(readPattern, answers.NewMemory())
+	if err := s.reply(t.Context(), wire, r); err != nil {
+		t.Fatal(err)
+	}
+	golden.Check(t, "exchange-v1.hex", wire.Bytes()[:wire.Len()-wal.BlockSize+8]) // with the start of the block
 }

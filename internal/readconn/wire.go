@@ -14,7 +14,7 @@
 //
 // Numbers are little-endian, and sizes are in bytes.
 //
-//	hello     "DFSB" | instance 8                        the node replies with "DFSB", or closes the connection
+//	hello     "DFSB" | version 1 | instance 8      the node replies with "DFSB", or closes the connection
 //	request   minimum index 8 | view 8 | spans 4 | for each span: vdisk 8 | block 8 | count 4
 //	reply     status 1 | index 8 | for each span: a bit for each block, in whole bytes | all blocks
 //
@@ -34,7 +34,9 @@ import (
 const Magic = "DFSB"
 
 const (
-	helloBytes       = len(Magic) + 8
+	version = 1
+
+	helloBytes       = len(Magic) + 1 + 8
 	requestHeadBytes = 8 + 8 + 4
 	spanBytes        = 8 + 8 + 4
 	replyHeadBytes   = 1 + 8
@@ -82,7 +84,7 @@ func (r Request) Results(data, bitmaps []byte) []blockstore.ReadResult {
 }
 
 func appendHello(b []byte, instance uint64) []byte {
-	return binary.LittleEndian.AppendUint64(append(b, Magic...), instance)
+	return binary.LittleEndian.AppendUint64(append(append(b, Magic...), version), instance)
 }
 
 func appendRequest(b []byte, r Request) []byte {
