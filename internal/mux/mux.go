@@ -332,6 +332,9 @@ type prefixed struct {
 // Peer serves transport.PeerOf.
 func (p *prefixed) Peer() (pki.Peer, bool) { return transport.PeerOf(p.Conn) }
 
+// NetConn returns the connection below.
+func (p *prefixed) NetConn() net.Conn { return p.Conn }
+
 func (p *prefixed) Read(b []byte) (int, error) {
 	if len(p.prefix) > 0 {
 		n := copy(b, p.prefix)

@@ -23,6 +23,7 @@ type conn struct {
 	net.Conn
 	socket syscall.RawConn // nil unless the connection is a bare socket
 	expiry *time.Timer     // closes the connection when it has been idle for idleMax
+	linger lingerer
 
 	// Scratch space, kept between reads.
 	request []byte
@@ -43,7 +44,7 @@ func greet(ctx context.Context, raw net.Conn, instance uint64) (*conn, error) {
 		_ = raw.Close()
 		return nil, errors.New(errors.KindUnavailable, "the node has not accepted a read connection")
 	}
-	c := &conn{Conn: raw}
+	c := &conn{Conn: raw, linger: newLingerer(raw)}
 	if tcp, ok := raw.(*net.TCPConn); ok {
 		c.socket, _ = tcp.SyscallConn() // fails only for a nil connection
 	}
@@ -63,6 +64,8 @@ func (c *conn) exchange(ctx context.Context, r Request, data [][]byte, patience 
 	reply.Bitmaps = make([]byte, r.bitmapBytes())
 	c.buffers = append(append(c.buffers[:0], c.head[:], reply.Bitmaps), data...)
 	defer clear(c.buffers)
+	c.linger.wait(r.Blocks())
+	defer c.linger.arrived()
 	for rest, received := c.buffers, 0; ; {
 		n, err := c.readVector(rest)
 		if err != nil {

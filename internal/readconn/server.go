@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"math/bits"
 	"math/rand/v2"
 	"net"
 	"sync"
@@ -98,15 +97,18 @@ func (s *Server) serve(conn net.Conn) {
 	if conn.SetDeadline(time.Time{}) != nil || !s.greet(in, conn) {
 		return
 	}
+	linger := newLingerer(conn)
 	for {
 		r, err := readRequest(in)
 		if err != nil {
 			return
 		}
+		linger.arrived()
 		watchdog.Reset(silenceMax)
 		if s.reply(ctx, conn, r) != nil {
 			return
 		}
+		linger.wait(r.Blocks())
 	}
 }
 
@@ -127,17 +129,14 @@ func (s *Server) greet(in io.Reader, out io.Writer) bool {
 // reply takes one write.
 func (s *Server) reply(ctx context.Context, out io.Writer, r Request) error {
 	blocks := r.Blocks()
-	loan, err := s.memory.Take(ctx, int64(blocks)*wal.BlockSize)
+	class := classOf(blocks)
+	loan, err := s.memory.Take(ctx, int64(class.bytes()))
 	if err != nil {
 		return err
 	}
 	defer loan.GiveBack()
-	class := bits.Len(uint(blocks - 1))
-	buffer, ok := replyBuffers[class].Get().(*[]byte)
-	if !ok {
-		buffer = new(pagemem.Make(pagemem.Page + wal.BlockSize<<class))
-	}
-	defer replyBuffers[class].Put(buffer)
+	buffer := class.get()
+	defer class.put(buffer)
 
 	bitmaps := pagemem.Page - r.bitmapBytes()
 	reply := (*buffer)[bitmaps-replyHeadBytes : pagemem.Page+blocks*wal.BlockSize]
@@ -149,9 +148,6 @@ func (s *Server) reply(ctx context.Context, out io.Writer, r Request) error {
 	_, err = out.Write(reply)
 	return err
 }
-
-// replyBuffers recycles buffers of one page plus a power of two of blocks, which is the index here.
-var replyBuffers = make([]sync.Pool, bits.Len(blockstore.ReadBlocksMax))
 
 func statusOf(err error) byte {
 	switch {

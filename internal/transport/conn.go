@@ -52,6 +52,9 @@ func PeerOf(conn net.Conn) (pki.Peer, bool) {
 // Peer returns the verified peer and true. A wrapper of a connection can pass it on to PeerOf with the same method.
 func (c *Conn) Peer() (pki.Peer, bool) { return c.peer, true }
 
+// NetConn returns the socket below TLS. The caller must not read or write it.
+func (c *Conn) NetConn() net.Conn { return c.Conn }
+
 func (c *Conn) presented() []*x509.Certificate { return c.tls.ConnectionState().PeerCertificates }
 
 // Read decrypts the next bytes.
