@@ -33,6 +33,7 @@ type conn struct {
 	opt     Options
 	log     *slog.Logger
 
+	plus     plusPolicy
 	vanished vanished
 	failed   sync.Map // handles through which a write has failed, until the next truncation
 

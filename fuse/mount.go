@@ -149,7 +149,7 @@ func newProtocolServer(c *conn) *gofuse.ProtocolServer {
 		MaxBackground: maxBackground, MaxWrite: maxWrite, MaxReadAhead: maxWrite,
 		EnableLocks: true, EnableAcl: !c.opt.Uncached, EnableSymlinkCaching: !c.opt.Uncached,
 		Logger: log.New(&slogWriter{c.log}, "", 0), Debug: c.opt.Trace,
-		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK | gofuse.CAP_READDIRPLUS_AUTO |
+		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK | plusCapabilities(c.opt) |
 			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_SETXATTR_EXT | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_EXPIRE_ONLY |
 			gofuse.CAP_ASYNC_DIO | gofuse.CAP_ABORT_ERROR | gofuse.CAP_EXPORT_SUPPORT | capSyncFS,
 		DisabledCapabilities: c.opt.without,

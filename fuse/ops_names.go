@@ -36,6 +36,7 @@ func (c *conn) Lookup(cancel <-chan struct{}, h *gofuse.InHeader, name string, o
 	if name == "." || name == ".." {
 		return c.lookupByHandle(r, name, out)
 	}
+	c.plus.lookedUp(h.NodeId)
 	lease := c.fs.LeaseLeft()
 	at := dcache.Name{Dir: h.NodeId, Name: name}
 	var e fs.Entry
@@ -203,11 +204,13 @@ func (c *conn) ReadDir(cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.Di
 func (c *conn) ReadDirPlus(cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList) gofuse.Status {
 	r := c.begin(cancel, &in.InHeader, "readdirplus")
 	defer c.end(r)
-	return c.status(r, c.readDir(r, in, true, func(d fs.DirEntry) bool {
+	plus := c.opt.Uncached || c.plus.wanted(in.NodeId, in.Offset)
+	return c.status(r, c.readDir(r, in, plus, func(d fs.DirEntry) bool {
 		entry := out.AddDirLookupEntry(gofuse.DirEntry{Name: d.Name, Ino: uint64(d.Ino), Mode: d.Type, Off: d.Cookie})
 		if entry == nil {
 			return false
 		}
+		c.plus.listed(in.NodeId)
 		if d.Entry != nil {
 			c.fillEntry(r, in.NodeId, d.Name, d.Entry, entry)
 		}
