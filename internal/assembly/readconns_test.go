@@ -11,6 +11,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/blockrpc"
 	"dfs/internal/cluster"
+	"dfs/internal/errors"
 	"dfs/internal/pki"
 	"dfs/internal/readconn"
 	"dfs/internal/retry"
@@ -48,6 +49,10 @@ func TestReadsOpenReadConnections(t *testing.T) {
 			if !bytes.Equal(block, make([]byte, wal.BlockSize)) {
 				t.Fatal("an absent block is not zeros")
 			}
+			r.MinIndex = 1 << 40
+			if _, err := nodes.ReadConns(c.addrs[0]).Read(ctx, r, [][]byte{block}, tlsTestWait); !errors.Is(err, errors.KindNotReached) {
+				t.Fatalf("a read at an index that the node lacks: %v", err)
+			}
 		})
 	}
 }
@@ -55,7 +60,7 @@ func TestReadsOpenReadConnections(t *testing.T) {
 func TestReadConnectionsNeedTheRoleForReads(t *testing.T) {
 	t.Parallel()
 	c := startTLSCluster(t, succeeded(pki.NewCA()), 1)
-	hello := binary.LittleEndian.AppendUint64([]byte(readconn.Magic), c.nodes[0].host.reads.Instance())
+	hello := binary.LittleEndian.AppendUint64([]byte(readconn.Magic+"\x01"), c.nodes[0].host.reads.Instance())
 	accepts := func(dial transport.DialFunc) bool {
 		conn := succeeded(dial(t.Context(), c.addrs[0]))
 		defer func() { _ = conn.Close() }()
