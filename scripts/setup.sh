@@ -78,6 +78,7 @@ unpack_promtool() (
 # shellcheck disable=SC2086 # UNITS is a list
 install_peer() (
 	! have "$1" || exit 0
+	[ "$(dpkg-query -W -f '${db:Status-Status}' "$2" 2>/dev/null)" != installed ] || exit 0 # its services may be in use
 	[ "$(id -u)" -eq 0 ] && have apt-get || { say "$2 cannot be installed without root and apt-get"; exit 0; }
 	units=${3:-}
 	if [ -n "$units" ] && [ -d /run/systemd/system ]; then
