@@ -12,7 +12,7 @@ func TestNewVDisksShareOneSearch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer m.close()
+	defer func() { _ = m.close() }()
 	commit := func(vdisk uint64) {
 		d := newDelta()
 		d.set(blockstore.ChunkID{VDisk: vdisk}, entry{win: makeWindow(small, vdisk), present: slotRange(0, 1)})
