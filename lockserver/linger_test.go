@@ -161,3 +161,29 @@ func TestLingerIsShortForAReader(t *testing.T) {
 		}
 	})
 }
+
+// A reader keeps its lock through a short run of requests, also after one revoke that found the lock unused.
+func TestLingerCoversAReadersRequests(t *testing.T) {
+	sim(t, 1, func(t *testing.T, c *fakeCluster) {
+		writer, reader := c.client(ClerkOptions{}), c.client(ClerkOptions{})
+		reader.must(1, Shared)
+		writer.must(1, Exclusive)
+
+		reader.must(1, Shared)
+		revokes := reader.h.revokes()
+		written := make(chan bool)
+		go func() { written <- writer.lock(time.Second, Request{1, Exclusive}) }()
+		for range 8 {
+			time.Sleep(lingerStep / 2)
+			if reader.h.revokes() > revokes {
+				t.Error("the reader lost its lock between two requests")
+				break
+			}
+			reader.must(1, Shared)
+		}
+		if !<-written {
+			t.Fatal("the writer got no lock")
+		}
+		writer.Unpin(1)
+	})
+}
