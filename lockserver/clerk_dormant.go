@@ -1,7 +1,7 @@
 package lockserver
 
 // activeMax is how many held locks keep a full clerkLock. The others become dormant.
-const activeMax = 8192
+const activeMax = 4096
 
 // dormantLocks stores the held locks that were not used for long. An entry takes about a sixth of the memory of a
 // clerkLock, and has no pointer for the garbage collector to follow.

@@ -14,7 +14,7 @@ const (
 	// growthBytes is how much a small heap may grow between two collections.
 	growthBytes = 24 << 20
 	// percentMin is the growth of a large heap.
-	percentMin = 50
+	percentMin = 30
 	// percentMax keeps the runtime's least heap size, which is 4 MiB for each 100 percent, at growthBytes.
 	percentMax = 100 * growthBytes / (4 << 20)
 )
