@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,8 +17,8 @@ const (
 	scaleSmallFiles  = 50_000
 	scaleLargeFiles  = 500_000
 	scaleMemoryFiles = 275_000
-	// cacheFillBytes is more than a mount's cache holds.
-	cacheFillBytes = mountCacheBytes * 5 / 4
+	// The fill files together are larger than a mount's cache. Each one is smaller, or its read would bypass the cache.
+	cacheFillFiles, cacheFillBytes = 5, mountCacheBytes / 4
 )
 
 // withSecondMount calls use with the path of dir, a directory at the top of mount 0, on a new second mount.
@@ -94,7 +95,7 @@ func (m *mounted) scaleRows() workload.Group {
 			return 0, createEmpty(t, "tree/b", large-part)
 		}},
 		{Name: "makefill", Needs: "makelarge", Run: func(t *workload.Trial) (float64, error) {
-			return 0, workload.WriteFile(t.Context, filepath.Join(t.Dir, "fill"), cacheFillBytes)
+			return 0, eachFillFile(t, workload.WriteFile)
 		}},
 		{Name: "findmem", Title: "a mount's memory beyond its full cache, after find over 275,000 files", Unit: workload.MiB,
 			Cold: true, Needs: "makefill", Run: func(t *workload.Trial) (float64, error) { return m.memoryAfterFind(t, part) }},
@@ -109,6 +110,15 @@ func (m *mounted) scaleRows() workload.Group {
 				return seconds / smallRemove, err
 			}},
 	}
+}
+
+func eachFillFile(t *workload.Trial, use func(ctx context.Context, path string, size int64) error) error {
+	for i := range cacheFillFiles {
+		if err := use(t.Context, filepath.Join(t.Dir, fmt.Sprint("fill", i)), cacheFillBytes); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func createEmpty(t *workload.Trial, dir string, files int) error {
@@ -126,7 +136,7 @@ func removePerFile(t *workload.Trial, files int) (float64, error) {
 }
 
 func (m *mounted) memoryAfterFind(t *workload.Trial, files int) (float64, error) {
-	if err := workload.ReadFile(t.Context, filepath.Join(t.Dir, "fill"), cacheFillBytes); err != nil {
+	if err := eachFillFile(t, workload.ReadFile); err != nil {
 		return 0, err
 	}
 	if _, err := t.Time(func() error { return t.ExpectLines(files, "find", "tree/a", "-type", "f") }); err != nil {
@@ -135,6 +145,9 @@ func (m *mounted) memoryAfterFind(t *workload.Trial, files int) (float64, error)
 	for _, p := range m.system.processes() {
 		if p.name == "mount" {
 			bytes, err := pss(p.pid)
+			if err == nil && bytes < mountCacheBytes {
+				return 0, fmt.Errorf("the mount uses %d bytes, so its cache is not full", bytes)
+			}
 			return float64(bytes-mountCacheBytes) / mebi, err
 		}
 	}
