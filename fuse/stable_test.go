@@ -16,6 +16,7 @@ import (
 
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
+	"dfs/fuse/internal/procfs"
 )
 
 // stableFS is a fakeFS whose directory last changed long ago, and whose mtime never changes. The directory lists one
@@ -24,6 +25,7 @@ type stableFS struct {
 	*fakeFS
 	lookups, listings, readlinks atomic.Int32
 	handles                      atomic.Uint64
+	renamers                     sync.Map // the threads that have looked up "taken"
 	waiting                      chan struct{}
 	proceed                      chan struct{}
 }
@@ -32,7 +34,7 @@ type stableFS struct {
 const stableLink, stableDir = 2000, 2001
 
 func mountStable(t *testing.T) (*stableFS, *Mount) {
-	f := &stableFS{fakeFS: &fakeFS{perName: true}, waiting: make(chan struct{}, 8), proceed: make(chan struct{})}
+	f := &stableFS{fakeFS: &fakeFS{perName: true}, waiting: make(chan struct{}, 64), proceed: make(chan struct{})}
 	return f, mountFakeWith(t, f, Options{})
 }
 
@@ -53,6 +55,13 @@ func (f *stableFS) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name st
 	switch name {
 	case "link":
 		return f.GetAttr(ctx, c, stableLink)
+	case "taken": // the new name of renames; the first of them to be restarted waits here
+		task, _ := c.Task.(*procfs.Task)
+		if _, restarted := f.renamers.LoadOrStore(task.PID, true); restarted {
+			f.waiting <- struct{}{}
+			<-f.proceed
+		}
+		return f.GetAttr(ctx, c, 3000)
 	case "10", "11", "12":
 		return f.GetAttr(ctx, c, fs.Ino(3000+int(name[1])))
 	case "dir":
@@ -130,7 +139,7 @@ func TestBarrier(t *testing.T) {
 	})
 	t.Run("restarted rename", func(t *testing.T) {
 		testBarrier(t, func(dir string, i int) error {
-			return unix.Rename(filepath.Join(dir, fmt.Sprint(10+i)), filepath.Join(dir, "link"))
+			return unix.Rename(filepath.Join(dir, fmt.Sprint(10+i)), filepath.Join(dir, "taken"))
 		})
 	})
 }
