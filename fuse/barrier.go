@@ -12,12 +12,12 @@ import (
 // path walk sends its GETATTR without that lock, but some tasks send one while they hold the lock:
 //
 //   - getdents64 does so for a cached listing. It uses no name, so it passes the barrier.
-//   - A call that creates, renames or removes a name checks the permission a second time (may_create, may_delete). The two
-//     GETATTRs look alike. So if the barrier lasts, the task gets ESTALE. The kernel then unlocks the directory and restarts
-//     the call (retry_estale), which waits again in its path walk.
-//   - A rename that was restarted already cannot get ESTALE again. It passes once it has looked up both names.
+//   - A call that creates or removes a name checks the permission a second time (may_create, may_delete). The two GETATTRs
+//     look alike. So if the barrier lasts, the task gets ESTALE. The kernel then unlocks the directory and restarts the call
+//     (retry_estale), which waits again in its path walk.
 //
-// Any other holder of the lock keeps the barrier up until the names have run out.
+// Any other holder of the lock keeps the barrier up until the names have run out. That includes a rename, because package
+// renamerace needs the only restart that the kernel allows.
 
 // restartAfter is how long a task waits at a barrier before it is suspected of holding the directory's lock.
 const restartAfter = 20 * time.Millisecond
@@ -42,9 +42,9 @@ func (c *conn) passBarrier(r *inflight) error {
 	case <-time.After(restartAfter):
 	}
 	switch call, ok := r.task.Syscall(); {
-	case ok && (call.ListsDirectory() || c.renames.HasBothNames(r.pid)):
+	case ok && call.ListsDirectory():
 		return nil
-	case ok && !restarted && (call.CreatesOrRemoves() || c.renames.RestartEarly(r.pid, r.ino)):
+	case ok && !restarted && call.CreatesOrRemoves():
 		return errors.Of(errors.KindStale)
 	}
 	select {

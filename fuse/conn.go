@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"log/slog"
+	"os"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -84,6 +85,9 @@ func newConn(fsys fs.FileSystem, n *notifier, opt Options) *conn {
 	c := &conn{fs: fsys, optional: optionalOf(fsys), notify: n, opt: opt, log: opt.Logger, inflight: map[*inflight]struct{}{}, boot: opt.clock, born: time.Now()}
 	c.beforeWait = func() {}
 	ledger := dcache.NewLedger()
+	if os.Geteuid() != 0 { // passBarrier could not inspect the callers
+		ledger.AvoidBarriers()
+	}
 	c.renames = renamerace.NewTracker(ledger, renamerace.Classify)
 	if opt.tracker != nil {
 		c.renames = opt.tracker(ledger)

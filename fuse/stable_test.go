@@ -16,7 +16,6 @@ import (
 
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
-	"dfs/fuse/internal/procfs"
 )
 
 // stableFS is a fakeFS whose directory last changed long ago, and whose mtime never changes. The directory lists one
@@ -25,7 +24,6 @@ type stableFS struct {
 	*fakeFS
 	lookups, listings, readlinks atomic.Int32
 	handles                      atomic.Uint64
-	renamers                     sync.Map // the threads that have looked up "taken"
 	waiting                      chan struct{}
 	proceed                      chan struct{}
 }
@@ -34,6 +32,9 @@ type stableFS struct {
 const stableLink, stableDir = 2000, 2001
 
 func mountStable(t *testing.T) (*stableFS, *Mount) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root's mounts cache names for long")
+	}
 	f := &stableFS{fakeFS: &fakeFS{perName: true}, waiting: make(chan struct{}, 64), proceed: make(chan struct{})}
 	return f, mountFakeWith(t, f, Options{})
 }
@@ -55,15 +56,6 @@ func (f *stableFS) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name st
 	switch name {
 	case "link":
 		return f.GetAttr(ctx, c, stableLink)
-	case "taken": // the new name of renames; the first of them to be restarted waits here
-		task, _ := c.Task.(*procfs.Task)
-		if _, restarted := f.renamers.LoadOrStore(task.PID, true); restarted {
-			f.waiting <- struct{}{}
-			<-f.proceed
-		}
-		return f.GetAttr(ctx, c, 3000)
-	case "10", "11", "12":
-		return f.GetAttr(ctx, c, fs.Ino(3000+int(name[1])))
 	case "dir":
 		return f.GetAttr(ctx, c, stableDir)
 	}
@@ -129,31 +121,13 @@ func TestStableNamesStayCached(t *testing.T) {
 // TestBarrier revokes a directory whose kernel lock is held by a waiting request, with more tasks queued for that lock. The
 // revoke must end although the names stay valid, no task may use those names, and the queued tasks must finish.
 func TestBarrier(t *testing.T) {
-	t.Run("mkdir", func(t *testing.T) {
-		testBarrier(t, func(dir string, i int) error { return os.Mkdir(filepath.Join(dir, fmt.Sprint("new", i)), 0o755) })
-	})
-	t.Run("rename", func(t *testing.T) {
-		testBarrier(t, func(dir string, i int) error {
-			return unix.Rename(filepath.Join(dir, fmt.Sprint(10+i)), filepath.Join(dir, fmt.Sprint("new", i)))
-		})
-	})
-	t.Run("restarted rename", func(t *testing.T) {
-		testBarrier(t, func(dir string, i int) error {
-			return unix.Rename(filepath.Join(dir, fmt.Sprint(10+i)), filepath.Join(dir, "taken"))
-		})
-	})
-}
-
-func testBarrier(t *testing.T, change func(dir string, i int) error) {
 	f, m := mountStable(t)
 	path := filepath.Join(m.Dir(), "5")
 	lstat(t, path)
-	lstat(t, filepath.Join(m.Dir(), "dir", "7"))
-	m.conn.DropNames(stableDir) // from now on, a rename to an existing name is restarted
 	var tasks sync.WaitGroup
 	for i := range 3 {
 		tasks.Go(func() {
-			if err := change(m.Dir(), i); err != nil {
+			if err := os.Mkdir(filepath.Join(m.Dir(), fmt.Sprint("new", i)), 0o755); err != nil {
 				t.Error(err)
 			}
 		})

@@ -18,6 +18,9 @@ type barrier struct {
 	lifted  chan struct{}
 }
 
+// AvoidBarriers keeps the timeouts of names so short that no revoke needs a barrier. Call it before the first request.
+func (l *Ledger) AvoidBarriers() { l.stableMax = nameTimeoutMax }
+
 // Barrier returns a channel that is closed when the barrier of dir is lifted, or nil if dir has none.
 func (l *Ledger) Barrier(dir uint64) <-chan struct{} {
 	if l.barriersRaised.Load() == 0 {

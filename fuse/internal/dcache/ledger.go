@@ -47,6 +47,7 @@ type Ledger struct {
 	barriersRaised atomic.Int32
 
 	sharedQuiet time.Duration
+	stableMax   time.Duration // the longest timeout of a name in a stable directory
 	noNames     bool
 }
 
@@ -60,7 +61,7 @@ type reply struct {
 func NewLedger() *Ledger {
 	return &Ledger{
 		born: time.Now(), dropped: map[uint64]Mark{}, active: map[Mark]int{}, refused: map[uint64]time.Time{},
-		dirs: map[uint64]*dirNames{}, moving: map[Name]int{}, sharedQuiet: sharedQuiet,
+		dirs: map[uint64]*dirNames{}, moving: map[Name]int{}, sharedQuiet: sharedQuiet, stableMax: stableTimeoutMax,
 		stability: stability{states: map[uint64]*dirState{}, readers: map[uint64]*reader{}}, barriers: map[uint64]*barrier{},
 	}
 }

@@ -101,7 +101,7 @@ func (l *Ledger) NameTimeout(mark Mark, dir uint64, name string, ttl time.Durati
 	if now.Before(d.quietUntil) {
 		return 0
 	}
-	ttl = min(ttl, max(NameTimeoutMin, min(nameTimeoutMax, now.Sub(d.usedSince)), min(stableTimeoutMax, l.stableFor(dir, now))))
+	ttl = min(ttl, max(NameTimeoutMin, min(nameTimeoutMax, now.Sub(d.usedSince)), min(l.stableMax, l.stableFor(dir, now))))
 	old, known := d.valid[name]
 	if !known {
 		if l.count >= namesMax {

@@ -75,9 +75,8 @@ func readOnce(path string, buf []byte) ([]byte, error) {
 
 // Rename is a call of rename(2), renameat(2) or renameat2(2).
 type Rename struct {
-	From, To  string // without trailing slashes; "" if the path cannot be read
-	Exchange  bool
-	NoReplace bool
+	From, To string // without trailing slashes; "" if the path cannot be read
+	Exchange bool
 }
 
 // Rename returns the rename in which the task waits, if it can be seen to wait in one.
@@ -93,7 +92,6 @@ func (t Task) Rename() (r Rename, ok bool) {
 	case unix.SYS_RENAMEAT:
 	case unix.SYS_RENAMEAT2:
 		r.Exchange = call.Args[4]&unix.RENAME_EXCHANGE != 0
-		r.NoReplace = call.Args[4]&unix.RENAME_NOREPLACE != 0
 	default:
 		return Rename{}, false
 	}
