@@ -251,6 +251,7 @@ type change struct {
 	before func(v *view) error // done before anybody looks
 	local  bool                // through a thin mount it is not to be seen elsewhere
 	lock   bool                // of file locks
+	cold   bool                // A must not look first, because its close would release the lock
 }
 
 func withFile(path string, flags int, f func(fd int) error) error {
@@ -426,7 +427,7 @@ func (m *matrix) draw(r *rand.Rand, dir string, ch change, ob observation) *matr
 	place := func(i int) view {
 		return view{dir: filepath.Join(m.dirs[i], dir), thin: i == m.thin, locks: unix.F_WRLCK}
 	}
-	c := &matrixCase{a: place(order[0]), b: place(order[1]), size: []int{300, mappedBytes}[r.Intn(2)], warm: r.Intn(4) == 0, ch: ch, ob: ob}
+	c := &matrixCase{a: place(order[0]), b: place(order[1]), size: []int{300, mappedBytes}[r.Intn(2)], warm: r.Intn(4) == 0 && !ch.cold, ch: ch, ob: ob}
 	if r.Intn(2) == 0 {
 		c.b.reads = true
 		c.a.locks, c.b.locks = unix.F_RDLCK, unix.F_RDLCK // a descriptor that cannot write sets no other

@@ -42,8 +42,8 @@ var lockChanges = []change{
 	{name: "fcntl unlock", before: ofdLock(unix.F_WRLCK, 10, 100), do: ofdLock(unix.F_UNLCK, 0, 0), lock: true},
 	{name: "fcntl unlock in the middle", before: ofdLock(unix.F_WRLCK, 10, 100), do: ofdLock(unix.F_UNLCK, 40, 20), lock: true},
 	{name: "fcntl lock of the process", do: posixLock(unix.F_WRLCK, 10, 0), lock: true},
-	{name: "fcntl unlock of the process", before: posixLock(unix.F_WRLCK, 10, 0), do: posixLock(unix.F_UNLCK, 0, 0), lock: true},
-	{name: "close with a lock of the process", before: posixLock(unix.F_WRLCK, 10, 0), lock: true, do: func(v *view) error {
+	{name: "fcntl unlock of the process", before: posixLock(unix.F_WRLCK, 10, 0), do: posixLock(unix.F_UNLCK, 0, 0), lock: true, cold: true},
+	{name: "close with a lock of the process", before: posixLock(unix.F_WRLCK, 10, 0), lock: true, cold: true, do: func(v *view) error {
 		return withFile(v.path("f"), unix.O_RDONLY, func(int) error { return nil }) // any descriptor's close lets go
 	}},
 	{name: "flock", do: flock(unix.LOCK_EX), lock: true},
