@@ -129,3 +129,12 @@ func remoteOf(ctx context.Context) string {
 	}
 	return ""
 }
+
+// Reserve is Take for a reply that does not go through gRPC. The caller calls release when the reply is sent.
+func (m *Memory) Reserve(ctx context.Context, bytes int64) (release func(), err error) {
+	loan, err := m.Take(ctx, bytes)
+	if err != nil {
+		return nil, err
+	}
+	return loan.GiveBack, nil
+}

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"dfs/blockstore"
-	"dfs/internal/answers"
 	"dfs/internal/errors"
 	"dfs/internal/pagemem"
 	"dfs/wal"
@@ -34,7 +33,7 @@ type ReadFunc func(ctx context.Context, r Request, results []blockstore.ReadResu
 type Server struct {
 	instance uint64
 	read     ReadFunc
-	memory   *answers.Memory
+	memory   Memory
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -51,8 +50,14 @@ func NewServer() *Server {
 	return s
 }
 
+// Memory limits the bytes of the replies in progress.
+type Memory interface {
+	// Reserve waits until bytes are free, and returns the function that frees them again.
+	Reserve(ctx context.Context, bytes int64) (release func(), err error)
+}
+
 // Handle sets the function that reads, and the memory that the replies count against.
-func (s *Server) Handle(read ReadFunc, memory *answers.Memory) { s.read, s.memory = read, memory }
+func (s *Server) Handle(read ReadFunc, memory Memory) { s.read, s.memory = read, memory }
 
 // Instance is what the node sends to offer read connections. For a nil Server it is 0, which is no offer.
 func (s *Server) Instance() uint64 {
@@ -130,11 +135,11 @@ func (s *Server) greet(in io.Reader, out io.Writer) bool {
 func (s *Server) reply(ctx context.Context, out io.Writer, r Request) error {
 	blocks := r.Blocks()
 	class := classOf(blocks)
-	loan, err := s.memory.Take(ctx, int64(class.bytes()))
+	release, err := s.memory.Reserve(ctx, int64(class.bytes()))
 	if err != nil {
 		return err
 	}
-	defer loan.GiveBack()
+	defer release()
 	buffer := class.get()
 	defer class.put(buffer)
 
