@@ -367,7 +367,8 @@ func TestGarbage(t *testing.T) {
 	requests := map[protoreflect.FullName]func() proto.Message{}
 	for _, m := range []proto.Message{&filepb.InodeRequest{}, &filepb.NameRequest{}, &filepb.AccessRequest{}, &filepb.MakeRequest{}, &filepb.LinkRequest{},
 		&filepb.RenameRequest{}, &filepb.SetAttrRequest{}, &filepb.OpenRequest{}, &filepb.HandleRequest{}, &filepb.ReadRequest{}, &filepb.WriteRequest{},
-		&filepb.RangeRequest{}, &filepb.SeekRequest{}, &filepb.CopyRequest{}, &filepb.ReadDirRequest{}, &filepb.XattrRequest{}, &filepb.LockRequest{}, &filepb.Empty{}, &filepb.SessionRequest{}} {
+		&filepb.RangeRequest{}, &filepb.SeekRequest{}, &filepb.CopyRequest{}, &filepb.ReadDirRequest{}, &filepb.XattrRequest{}, &filepb.LockRequest{}, &filepb.Empty{}, &filepb.SessionRequest{},
+		&filepb.CreateFileRequest{}} {
 		requests[m.ProtoReflect().Descriptor().FullName()] = func() proto.Message { return m.ProtoReflect().New().Interface() }
 	}
 	for range 60 {
