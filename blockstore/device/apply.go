@@ -159,7 +159,7 @@ func (d *Device) trimPiece(index uint64, p piece) error {
 	if err := d.writeSums(c, p.lo, p.hi); err != nil {
 		return err
 	}
-	if err := d.punch(c, p.lo, p.hi); err != nil {
+	if err := d.punchSoon(c, p.lo, p.hi); err != nil {
 		return err
 	}
 	d.setEntry(c, index)

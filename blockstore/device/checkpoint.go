@@ -38,6 +38,9 @@ func (d *Device) Checkpoint(meta []byte) (index uint64, finish func() error, err
 	if err := d.writeAll(); err != nil { // so that the sync finds it on the disk
 		return 0, nil, err
 	}
+	if err := d.punchAll(); err != nil {
+		return 0, nil, d.fail("checkpoint", err)
+	}
 	round := d.freeze()
 	index = d.applied.Load()
 	st := mapState{index: index, meta: meta, deviceID: d.deviceID}

@@ -126,6 +126,8 @@ type mapping struct {
 	quarantine atomic.Int64  // bytes of freed and freeing
 	committed  atomic.Uint64 // the round of the last finished checkpoint
 
+	punches latePunches
+
 	commitMu sync.Mutex // held while a commit is made; before mapMu
 	round    uint64     // counts checkpoints begun; guarded by mapMu
 	index    uint64     // of the last finished checkpoint; guarded by mapMu

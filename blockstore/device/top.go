@@ -38,7 +38,9 @@ func (d *Device) openTop(c *chunk, index uint64) (writable bool, err error) {
 		return false, nil
 	}
 	if generation := d.snapshots.Load().generation(); c.entry.birth < generation {
-		err = d.push(c, generation)
+		if err = d.punchLate(c); err == nil {
+			err = d.push(c, generation)
+		}
 	}
 	return err == nil, err
 }
