@@ -18,9 +18,11 @@ import (
 type node struct {
 	ino  uint64
 	lk   ilock // taken after the cluster lock of the same inode
-	refs int   // guarded by nodeTable.mu, as are the next two
+	refs int   // guarded by nodeTable.mu, as are the next three
 	prev *node
 	next *node
+	// passes is how many more times an idle node goes through the list before it is forgotten.
+	passes uint8
 
 	// in is the decoded inode as last committed; nil: not loaded. Loaded under lk shared,
 	// changed under lk exclusive. What it points to never changes.
@@ -59,6 +61,10 @@ func (n *node) touched(gen wal.Gen) {
 		}
 	}
 }
+
+// directoryPasses keeps directories cached longer than files. A tree has few of them, and the kernel asks for each one at
+// every opendir, even if it has cached everything in it.
+const directoryPasses = 3
 
 // nodeTable holds the nodes of a session: all that are referenced, and the
 // most recently used of the others. A node that is not durable is not forgotten.
@@ -116,13 +122,20 @@ func (ss *session) put(n *node) {
 		panic("fs: node reference count below zero")
 	}
 	t.link(n)
+	if in := n.in.Load(); in != nil && in.IsDir() {
+		n.passes = directoryPasses
+	}
 	if t.idle <= t.limit {
 		return
 	}
 	durable := uint64(ss.be.Log.Durable())
 	for v, tries := t.tail, 0; v != nil && t.idle > t.limit && tries < 16; tries++ {
 		before := v.prev
-		if v.lastGen.Load() <= durable {
+		if v.passes > 0 && v.in.Load() != nil {
+			v.passes--
+			t.unlink(v)
+			t.link(v)
+		} else if v.lastGen.Load() <= durable {
 			if v.lastGen.Load() != 0 {
 				t.floor = max(t.floor, ss.be.Store.LastIndex(), ss.be.Log.LastIndex())
 			}
