@@ -77,7 +77,8 @@ BENCH = "$$go" -C bench run . -dfs "$(BIN)" -rounds $(ROUNDS) $(BENCHFLAGS)
 FIGURES := $(CURDIR)/docs/performance.json
 ALL_SYSTEMS := dfs,tls,dfs-0.5ms,L,E,raft,moosefs,glusterfs
 
-bench: build ## measure dfs and its baselines, and print the figures of docs/performance.md
+bench: RUN ?= speed,sharing,tools,scale
+bench: build ## measure dfs and its baselines (RUN=scenarios for the other figures of docs/performance.md)
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); $(BENCH) -run "$(RUN)" -systems dfs,tls,dfs-0.5ms,L,E,raft
 
 bench-peers: RUN ?= speed,sharing
