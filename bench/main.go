@@ -199,12 +199,3 @@ func median[T float64 | time.Duration](list []T) T {
 	slices.Sort(s)
 	return s[len(s)/2]
 }
-
-// timesText shows a list of durations.
-func timesText(list []time.Duration) string {
-	var words []string
-	for _, d := range list {
-		words = append(words, d.Round(10*time.Millisecond).String())
-	}
-	return strings.Join(words, ", ")
-}
