@@ -122,6 +122,10 @@ func (c *config) complete() (err error) {
 	if c.warmMiB < 0 {
 		c.warmMiB = warmBytes / mebi / c.shrink
 	}
+	// Plain clusters must ignore this machine's configuration. The first release has no flag for that.
+	if err := os.Setenv("DFS_CONFIG", "none"); err != nil {
+		return err
+	}
 	for _, path := range []*string{&c.dfs, &c.before, &c.dir} {
 		if *path != "" {
 			if *path, err = filepath.Abs(*path); err != nil {

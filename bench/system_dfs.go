@@ -21,25 +21,25 @@ func (s *dfsSystem) start(dir string) error {
 	return s.farm.startPlainNodes()
 }
 
-// clientConfig returns the value of --config for a mount or a file command.
-func (s *dfsSystem) clientConfig() string {
+// configFlags returns the flags that give a mount or a file command its certificate.
+func (s *dfsSystem) configFlags() []string {
 	if s.tls {
-		return s.farm.configOf("desk")
+		return []string{"--config", s.farm.configOf("desk")}
 	}
-	return "none"
+	return nil
 }
 
 // clientFlags returns the flags that connect a file command to the cluster.
 func (s *dfsSystem) clientFlags() []string {
-	return []string{"--config", s.clientConfig(), "--cluster", strings.Join(s.farm.addrs, ",")}
+	return append(s.configFlags(), "--cluster", strings.Join(s.farm.addrs, ","))
 }
 
 func (s *dfsSystem) mount(n int) (string, error) {
 	if n < len(s.farm.mounts) {
 		m := s.farm.mounts[n]
-		return m.dir, s.farm.remount(m, "--config", s.clientConfig())
+		return m.dir, s.farm.remount(m, s.configFlags()...)
 	}
-	m, err := s.farm.mount("--config", s.clientConfig())
+	m, err := s.farm.mount(s.configFlags()...)
 	return m.dir, err
 }
 
