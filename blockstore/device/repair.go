@@ -27,6 +27,8 @@ func (r repairer) repair(bad BadBlock, data []byte, present bool) (done bool, er
 			return false, err
 		}
 	}
+	// data must fit the layer that receives it. A write after a snapshot leaves an older version in bad's layer.
+	bad.Layer = l.entry.birth
 	changed := bad.View == blockstore.Live && c.entry.last != bad.LastIndex // data may be from before the change
 	if changed && (!present || sumAt(l.sums, slot) != bad.Sum || !r.d.Fits(bad, data)) {
 		return false, nil
