@@ -260,11 +260,6 @@ func (ss *session) fetchRun(ctx context.Context, n *node, first uint64, want int
 	return len(frames), nil
 }
 
-// bufferReader is optional for a blockstore.Store. It reads each block into a buffer of the caller.
-type bufferReader interface {
-	ReadInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, blocks [][]byte) error
-}
-
 // readInto reads the blocks of spans, at most blockstore.ReadBlocksMax, into frames that the caller has claimed.
 func (ss *session) readInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, frames []*blockcache.Frame) error {
 	blocks := make([][]byte, len(frames))
@@ -276,16 +271,9 @@ func (ss *session) readInto(ctx context.Context, spans []blockstore.ReadSpan, mi
 
 // readBuffers is readInto with one buffer for each block.
 func (ss *session) readBuffers(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, blocks [][]byte) error {
-	if store, ok := ss.be.Store.(bufferReader); ok {
-		return ss.ask(ctx, "reading blocks", func(ctx context.Context) error { return store.ReadInto(ctx, spans, minIndex, blocks) })
-	}
-	results, err := ss.read(ctx, spans, minIndex)
-	for _, result := range results {
-		for data := result.Data; len(data) > 0; blocks = blocks[1:] {
-			data = data[copy(blocks[0], data):]
-		}
-	}
-	return err
+	return ss.ask(ctx, "reading blocks", func(ctx context.Context) error {
+		return blockstore.ReadInto(ctx, ss.be.Store, spans, minIndex, blocks)
+	})
 }
 
 // needsAtime is relatime: atime moves if it is not after mtime and ctime, or a day old.

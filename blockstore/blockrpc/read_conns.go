@@ -10,8 +10,7 @@ import (
 	"dfs/wal"
 )
 
-// ReadInto is Read into the caller's buffers, one for each block, of at most blockstore.ReadBlocksMax blocks. After an
-// error their content is undefined.
+// ReadInto implements blockstore.BufferReader.
 func (c viewReader) ReadInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, blocks [][]byte) error {
 	r := c.request(spans, minIndex)
 	if err := checkBuffers(r, blocks); err != nil {
@@ -21,12 +20,10 @@ func (c viewReader) ReadInto(ctx context.Context, spans []blockstore.ReadSpan, m
 		return nil
 	}
 	results, _, err := c.readAnywhere(ctx, r)
-	for _, result := range results {
-		for data := result.Data; len(data) > 0; blocks = blocks[1:] {
-			data = data[copy(blocks[0], data):]
-		}
+	if err != nil {
+		return err
 	}
-	return err
+	return blockstore.CopyBlocks(blocks, spans, results)
 }
 
 func checkBuffers(r readconn.Request, blocks [][]byte) error {

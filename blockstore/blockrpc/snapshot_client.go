@@ -28,6 +28,7 @@ type viewReader struct {
 
 var (
 	_ blockstore.Reader         = viewReader{}
+	_ blockstore.BufferReader   = viewReader{}
 	_ blockstore.SnapshotReader = (*Client)(nil)
 )
 

@@ -1,0 +1,42 @@
+package blockstore
+
+import (
+	"context"
+
+	"dfs/internal/errors"
+	"dfs/wal"
+)
+
+// BufferReader is optional for a Reader. It saves ReadInto an allocation and a copy.
+type BufferReader interface {
+	ReadInto(ctx context.Context, spans []ReadSpan, minIndex uint64, blocks [][]byte) error
+}
+
+// ReadInto reads at most ReadBlocksMax blocks into the caller's buffers, one for each block. An absent block reads as
+// zeros. After an error the content of the buffers is undefined.
+func ReadInto(ctx context.Context, r Reader, spans []ReadSpan, minIndex uint64, blocks [][]byte) error {
+	if direct, ok := r.(BufferReader); ok {
+		return direct.ReadInto(ctx, spans, minIndex, blocks)
+	}
+	results, _, err := r.Read(ctx, spans, minIndex)
+	if err != nil {
+		return err
+	}
+	return CopyBlocks(blocks, spans, results)
+}
+
+// CopyBlocks copies the results of a read of spans into one buffer for each block. Results of another size give KindIO.
+func CopyBlocks(blocks [][]byte, spans []ReadSpan, results []ReadResult) error {
+	if len(results) != len(spans) {
+		return errors.New(errors.KindIO, "the store answered %d of %d spans", len(results), len(spans))
+	}
+	for i, result := range results {
+		if uint64(len(result.Data)) != spans[i].Count*wal.BlockSize {
+			return errors.New(errors.KindIO, "the store answered %d bytes for %d blocks", len(result.Data), spans[i].Count)
+		}
+		for data := result.Data; len(data) > 0; blocks = blocks[1:] {
+			data = data[copy(blocks[0], data):]
+		}
+	}
+	return nil
+}
