@@ -58,7 +58,8 @@ func (o *operator) openSnapshots(ctx context.Context) (*snapshotSource, error) {
 		_, err := o.client.CreateSnapshot(ctx, name)
 		return err
 	}
-	if s.Reader, err = blockrpc.NewSnapshotReader(cl, blockrpc.ClientOptions{}); err != nil {
+	patient := blockrpc.ClientOptions{HedgeMin: backup.HedgeAfter, HedgeMax: backup.HedgeAfter}
+	if s.Reader, err = blockrpc.NewSnapshotReader(cl, patient); err != nil {
 		cl.Close()
 		return nil, err
 	}

@@ -3,6 +3,8 @@ package backup
 import (
 	"bytes"
 	"context"
+	"slices"
+	"sync"
 
 	"dfs/blockstore"
 	"dfs/internal/backup/archive"
@@ -20,6 +22,11 @@ type dump struct {
 	wrote func(read uint64)
 }
 
+// frameBuffer holds the blocks of a frame, and then its payload.
+type frameBuffer [archive.BufferLen]byte
+
+var frameBuffers = sync.Pool{New: func() any { return new(frameBuffer) }}
+
 // plan is what one frame will cover: ascending extents of kinds Data, still without bytes, and Trim.
 type plan struct {
 	extents []archive.Extent
@@ -28,8 +35,9 @@ type plan struct {
 }
 
 type encodedFrame struct {
-	frame archive.Frame
-	read  uint64 // bytes
+	frame  archive.Frame
+	buffer *frameBuffer
+	read   uint64 // bytes
 }
 
 // run writes all frames after those that out has, and the index.
@@ -38,6 +46,7 @@ func (d *dump) run(ctx context.Context) error {
 		if err := d.out.Append(e.frame); err != nil {
 			return err
 		}
+		frameBuffers.Put(e.buffer)
 		d.wrote(e.read)
 		return nil
 	})
@@ -89,46 +98,50 @@ func (p *plan) add(c blockstore.Change) {
 
 // encode reads the blocks of a plan and makes its frame.
 func (d *dump) encode(ctx context.Context, p plan) (encodedFrame, error) {
+	buffer := frameBuffers.Get().(*frameBuffer)
+	data := buffer[:p.written*wal.BlockSize]
+	if err := d.read(ctx, p, data); err != nil {
+		return encodedFrame{}, err
+	}
+	var extents []archive.Extent
+	for _, e := range p.extents {
+		if e.Kind == archive.Data {
+			extents, data = appendRead(extents, e.Span, data), data[e.Count*wal.BlockSize:]
+		} else {
+			extents = append(extents, e)
+		}
+	}
+	frame, err := d.encoder.Encode(extents, buffer[:])
+	return encodedFrame{frame, buffer, p.written * wal.BlockSize}, err
+}
+
+// read fills data with the blocks of a plan's Data extents.
+func (d *dump) read(ctx context.Context, p plan, data []byte) error {
 	var spans []blockstore.ReadSpan
 	for _, e := range p.extents {
 		if e.Kind == archive.Data {
 			spans = append(spans, e.Span)
 		}
 	}
-	var results []blockstore.ReadResult
-	if len(spans) > 0 {
-		if err := bounded(ctx, func(ctx context.Context) (err error) {
-			results, _, err = d.snapshots.At(d.header.Snapshot.View).Read(ctx, spans, 0)
-			return err
-		}); err != nil {
-			return encodedFrame{}, err
-		}
+	if len(spans) == 0 {
+		return nil
 	}
-	var extents []archive.Extent
-	for _, e := range p.extents {
-		if e.Kind == archive.Data {
-			extents, results = appendRead(extents, e.Span, results[0]), results[1:]
-		} else {
-			extents = append(extents, e)
-		}
-	}
-	frame, err := d.encoder.Encode(extents)
-	return encodedFrame{frame, p.written * wal.BlockSize}, err
+	blocks := slices.Collect(slices.Chunk(data, wal.BlockSize))
+	return bounded(ctx, func(ctx context.Context) error {
+		return blockstore.ReadInto(ctx, d.snapshots.At(d.header.Snapshot.View), spans, 0, blocks)
+	})
 }
 
 var zeroBlock [wal.BlockSize]byte
 
-// appendRead splits the blocks of one span into runs of one kind.
-func appendRead(extents []archive.Extent, span wal.Span, r blockstore.ReadResult) []archive.Extent {
+// appendRead splits the blocks of one span, with which data begins, into runs of zeros and runs of other bytes.
+func appendRead(extents []archive.Extent, span wal.Span, data []byte) []archive.Extent {
 	var runs []archive.Extent
 	for i := range span.Count {
-		a, block := wal.Addr{VDisk: span.VDisk, Block: span.Block + i}, r.Data[i*wal.BlockSize:][:wal.BlockSize]
-		switch {
-		case !hasBit(r.Present, i):
-			runs = appendBlock(runs, archive.Trim, a, nil)
-		case bytes.Equal(block, zeroBlock[:]):
+		a, block := wal.Addr{VDisk: span.VDisk, Block: span.Block + i}, data[i*wal.BlockSize:][:wal.BlockSize]
+		if bytes.Equal(block, zeroBlock[:]) {
 			runs = appendBlock(runs, archive.Zero, a, nil)
-		default:
+		} else {
 			runs = appendBlock(runs, archive.Data, a, block)
 		}
 	}

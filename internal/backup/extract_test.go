@@ -115,7 +115,7 @@ func forge(t testing.TB, dir string, table []byte) []*Entry {
 	encoder, err := archive.NewEncoder(archive.Recipients{})
 	must(t, err)
 	span := wal.Span{VDisk: layout.TableVDiskBit, Block: layout.RootIno, Count: uint64(len(table) / wal.BlockSize)}
-	frame, err := encoder.Encode([]archive.Extent{{Kind: archive.Data, Span: span, Data: table}})
+	frame, err := encoder.Encode([]archive.Extent{{Kind: archive.Data, Span: span, Data: table}}, nil)
 	must(t, err)
 	must(t, w.Append(frame))
 	must(t, w.Finish())

@@ -7,8 +7,12 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// framesInFlight bounds the frames between a pipeline's two ends. Each takes about 3 MiB.
+// framesInFlight bounds the frames between a pipeline's two ends. Each takes 1 to 3 MiB.
 const framesInFlight = 12
+
+// HedgeAfter is how long a backup's reader should wait for a replica before it also asks another. A backup keeps the
+// disks busy, so its reads queue. Repeating them early would only add to the queues.
+const HedgeAfter = time.Second
 
 // clusterWait bounds each call to the cluster, which would otherwise retry for ever.
 const clusterWait = time.Minute

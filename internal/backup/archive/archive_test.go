@@ -45,7 +45,7 @@ func encode(t testing.TB, recipients Recipients, frames [][]Extent) []byte {
 	encoder, err := NewEncoder(recipients)
 	must(t, err)
 	for _, extents := range frames {
-		f, err := encoder.Encode(extents)
+		f, err := encoder.Encode(extents, nil)
 		must(t, err)
 		must(t, w.Append(f))
 	}

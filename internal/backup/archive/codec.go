@@ -30,16 +30,20 @@ func NewEncoder(recipients Recipients) (*Encoder, error) {
 	return e, err
 }
 
-// Encode makes a frame of at least one extent. The extents must ascend and keep to the limits of a frame.
-func (e *Encoder) Encode(extents []Extent) (Frame, error) {
-	buffer := e.contents.Get().(*[]byte)
-	defer e.contents.Put(buffer)
-	content := appendContent((*buffer)[:0], extents)
+// BufferLen is enough for the blocks of any frame, and for its compressed content.
+const BufferLen = contentLenMax + 4096
+
+// Encode makes a frame of at least one extent. The extents must ascend and keep to the limits of a frame. The frame may
+// use buffer, which may be nil, and which may hold the extents' data: that data is copied first.
+func (e *Encoder) Encode(extents []Extent, buffer []byte) (Frame, error) {
+	scratch := e.contents.Get().(*[]byte)
+	defer e.contents.Put(scratch)
+	content := appendContent((*scratch)[:0], extents)
 	if _, err := decodeContent(content); err != nil {
 		return Frame{}, errors.New(errors.KindInvalid, "encoding a frame of the backup: %w", err)
 	}
 	f := Frame{First: extents[0].First(), Last: extents[len(extents)-1].Last()}
-	f.payload = e.zstd.EncodeAll(content, make([]byte, 0, e.zstd.MaxEncodedSize(len(content))))
+	f.payload = e.zstd.EncodeAll(content, buffer[:0])
 	var err error
 	if len(e.recipients.keys) > 0 {
 		f.payload, err = e.recipients.encrypt(f.payload)
