@@ -13,6 +13,7 @@ import (
 	"dfs/internal/backup"
 	"dfs/internal/backup/archive"
 	"dfs/internal/escape"
+	"dfs/internal/gcpace"
 )
 
 // backupFlags are the flags of dfs backup.
@@ -86,6 +87,7 @@ func (f *backupFlags) run(ctx context.Context, o *operator) error {
 		return err
 	}
 	defer source.close()
+	gcpace.ForBuffers()
 	start := time.Now()
 	f.options.Reporter = o.reporter("backing up")
 	var result backup.Result

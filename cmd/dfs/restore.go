@@ -13,6 +13,7 @@ import (
 	"dfs/internal/backup/archive"
 	"dfs/internal/errors"
 	"dfs/internal/escape"
+	"dfs/internal/gcpace"
 	"dfs/internal/maintenance"
 )
 
@@ -93,6 +94,7 @@ func (o *operator) restore(ctx context.Context, source backup.Source, d *archive
 		return backup.Restored{}, err
 	}
 	defer s.Close()
+	gcpace.ForBuffers()
 	target := backup.Target{Store: s.Store, Clerk: s.Clerk, Log: s.Log, Reader: s.Store, FenceOthers: s.FenceOthers}
 	return backup.Restore(ctx, target, source, d, o.reporter("restoring"))
 }

@@ -27,6 +27,10 @@ func Start() {
 	runtime.AddCleanup(new(*byte), func(struct{}) { Start() }, struct{}{}) // runs after the next collection
 }
 
+// ForBuffers is the alternative to Start for a process whose heap consists of large buffers. Such a heap has few
+// pointers, so frequent collections cost little.
+func ForBuffers() { debug.SetGCPercent(percentMin) }
+
 func percentFor(liveBytes uint64) int {
 	return int(min(max(100*growthBytes/max(liveBytes, 1), percentMin), percentMax))
 }
