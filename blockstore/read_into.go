@@ -25,17 +25,27 @@ func ReadInto(ctx context.Context, r Reader, spans []ReadSpan, minIndex uint64, 
 	return CopyBlocks(blocks, spans, results)
 }
 
-// CopyBlocks copies the results of a read of spans into one buffer for each block. Results of another size give KindIO.
+// CopyBlocks checks the results of a read, and copies them into one buffer for each block.
 func CopyBlocks(blocks [][]byte, spans []ReadSpan, results []ReadResult) error {
+	if err := CheckResults(spans, results); err != nil {
+		return err
+	}
+	for _, result := range results {
+		for data := result.Data; len(data) > 0; blocks = blocks[1:] {
+			data = data[copy(blocks[0], data):]
+		}
+	}
+	return nil
+}
+
+// CheckResults returns KindIO unless each span has a result of its size.
+func CheckResults(spans []ReadSpan, results []ReadResult) error {
 	if len(results) != len(spans) {
 		return errors.New(errors.KindIO, "the store answered %d of %d spans", len(results), len(spans))
 	}
 	for i, result := range results {
 		if uint64(len(result.Data)) != spans[i].Count*wal.BlockSize {
 			return errors.New(errors.KindIO, "the store answered %d bytes for %d blocks", len(result.Data), spans[i].Count)
-		}
-		for data := result.Data; len(data) > 0; blocks = blocks[1:] {
-			data = data[copy(blocks[0], data):]
 		}
 	}
 	return nil

@@ -249,13 +249,8 @@ func (ss *session) read(ctx context.Context, spans []blockstore.ReadSpan, minInd
 	if err != nil {
 		return nil, err
 	}
-	if len(res) != len(spans) {
-		return nil, errors.New(errors.KindIO, "the store answered %d of %d spans", len(res), len(spans))
-	}
-	for i, r := range res {
-		if uint64(len(r.Data)) != spans[i].Count*blockSize {
-			return nil, errors.New(errors.KindIO, "the store answered %d bytes for %d blocks", len(r.Data), spans[i].Count)
-		}
+	if err := blockstore.CheckResults(spans, res); err != nil {
+		return nil, err
 	}
 	return res, nil
 }
