@@ -27,7 +27,7 @@ func (r repairer) repair(bad BadBlock, data []byte, present bool) (done bool, er
 			return false, err
 		}
 	}
-	// data must fit the layer that receives it. A write after a snapshot leaves an older version in bad's layer.
+	// A snapshot and a write may have moved the block to a new layer since it was found. Check data against that layer.
 	bad.Layer = l.entry.birth
 	changed := bad.View == blockstore.Live && c.entry.last != bad.LastIndex // data may be from before the change
 	if changed && (!present || sumAt(l.sums, slot) != bad.Sum || !r.d.Fits(bad, data)) {

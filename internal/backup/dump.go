@@ -134,7 +134,7 @@ func (d *dump) read(ctx context.Context, p plan, data []byte) error {
 
 var zeroBlock [wal.BlockSize]byte
 
-// appendRead splits the blocks of one span, with which data begins, into runs of zeros and runs of other bytes.
+// appendRead splits one span into Zero and Data extents. The span's blocks are at the start of data.
 func appendRead(extents []archive.Extent, span wal.Span, data []byte) []archive.Extent {
 	var runs []archive.Extent
 	for i := range span.Count {

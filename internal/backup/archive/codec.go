@@ -33,8 +33,8 @@ func NewEncoder(recipients Recipients) (*Encoder, error) {
 // BufferLen is enough for the blocks of any frame, and for its compressed content.
 const BufferLen = contentLenMax + 4096
 
-// Encode makes a frame of at least one extent. The extents must ascend and keep to the limits of a frame. The frame may
-// use buffer, which may be nil, and which may hold the extents' data: that data is copied first.
+// Encode makes a frame of at least one extent. The extents must ascend and keep to the limits of a frame. The payload is
+// compressed into buffer if it fits there. The extents' data may lie in buffer too, because it is copied first.
 func (e *Encoder) Encode(extents []Extent, buffer []byte) (Frame, error) {
 	scratch := e.contents.Get().(*[]byte)
 	defer e.contents.Put(scratch)
