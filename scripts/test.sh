@@ -42,6 +42,10 @@ race)
 	echo "---- with the race detector"
 	# When a member's address changes, hashicorp/raft rewrites the peer while updateLastAppended reads its unchanged id.
 	library_race='^(TestAllMembersMove|TestCopyAfterAllHaveMoved)$'
+	# Go 1.26 gives all timers of a synctest bubble one race context. The detector crashes if two threads use it at once.
+	if [[ $("$go" env GOVERSION) == go1.26* ]]; then
+		flags+=(-cpu 1)
+	fi
 	CGO_ENABLED=1 "$go" test "${flags[@]}" -race -short -skip "$slow|$library_race" "${concurrent[@]}" | "$report"
 	;;
 quick)
