@@ -25,7 +25,7 @@ type Options struct {
 	// SpareAfter is how many bytes must stand in the active segment before a
 	// spare one is filled with zeros in the background (default 1 MiB).
 	SpareAfter int64
-	// FillBytesPerSecond limits that filling (default 200 MB/s).
+	// FillBytesPerSecond limits that filling (default 32 MB/s). Appends wait behind a fill that saturates the disk.
 	FillBytesPerSecond int64
 	// IdleRelease is after how long without use the buffers are given back (default 5 s).
 	IdleRelease time.Duration
@@ -58,7 +58,7 @@ func (o *Options) Validate() error {
 		o.SpareAfter = min(1<<20, o.SegmentBytes/4)
 	}
 	if o.FillBytesPerSecond == 0 {
-		o.FillBytesPerSecond = 200e6
+		o.FillBytesPerSecond = 32e6
 	}
 	if o.IdleRelease == 0 {
 		o.IdleRelease = 5 * time.Second
