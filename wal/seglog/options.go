@@ -25,7 +25,7 @@ type Options struct {
 	// SpareAfter is how many bytes must stand in the active segment before a
 	// spare one is filled with zeros in the background (default 1 MiB).
 	SpareAfter int64
-	// FillBytesPerSecond limits that filling (default 32 MB/s). Appends wait behind a fill that saturates the disk.
+	// FillBytesPerSecond limits that filling (default 32 MB/s). A higher rate delays appends.
 	FillBytesPerSecond int64
 	// IdleRelease is after how long without use the buffers are given back (default 5 s).
 	IdleRelease time.Duration
