@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"dfs/internal/enrol/roster"
-	"dfs/internal/enrol/token"
 	"dfs/internal/errors"
 	"dfs/internal/pki"
 )
@@ -42,8 +41,8 @@ func Found(dirs map[string]string, first *FirstToken) (string, error) {
 		if len(first.Addrs) == 0 {
 			return "", errors.New(errors.KindInvalid, "the first token needs the address of a node")
 		}
-		var t token.Token
-		if t, err = r.AddToken(roster.Grant{Role: pki.RoleNode}, first.Uses, first.TTL, "dfs init", time.Now()); err != nil {
+		t, err := r.AddToken(roster.Grant{Role: pki.RoleNode}, first.Uses, first.TTL, roster.Founding, time.Now())
+		if err != nil {
 			return "", err
 		}
 		t.Addrs = first.Addrs

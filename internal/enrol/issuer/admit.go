@@ -100,7 +100,8 @@ func (i *Issuer) useToken(r *roster.Roster, request *exchange.Request, keys []pk
 	switch {
 	case t == nil:
 		return errors.New(errors.KindNotExist,
-			"the cluster does not know the token: it was removed, or the CA was rotated since; %s", renew)
+			"the cluster does not know the token: it was removed, its creator was, or the CA was rotated since; %s",
+			renew)
 	case now.Sub(request.Now).Abs() > skewMax:
 		return errors.New(errors.KindInvalid, "a clock is wrong: this machine's says %s, and node %s's says %s; "+
 			"correct it (see timedatectl) and try again", format(request.Now), i.store.node, format(now))

@@ -149,6 +149,7 @@ func (i *Issuer) change(ctx context.Context, edit func(*roster.Roster) error) (*
 	var removed []string
 	r, err := i.store.change(ctx, func(r *roster.Roster) error {
 		r.PruneTokens(time.Now())
+		r.PruneOrphanedTokens()
 		removed = followMembers(r, i.replica.Members())
 		if edit == nil {
 			return nil

@@ -72,7 +72,9 @@ func (i *Issuer) recordCertificate(ctx context.Context, cert *x509.Certificate, 
 		}
 		e, current := r.WithKey(pki.FingerprintOf(cert)), pki.FingerprintOf(cas[0])
 		if e == nil && ownAdmin {
-			e = r.AdminOf(callerName(ctx))
+			if e = r.AdminOf(callerName(ctx)); e != nil {
+				r.RemoveTokensOf(e)
+			}
 		}
 		switch name = ""; {
 		case e == nil:

@@ -3,7 +3,6 @@ package issuer
 import (
 	"context"
 	"crypto/x509"
-	"slices"
 	"time"
 
 	"dfs/internal/access"
@@ -53,8 +52,6 @@ func (s *service) Revoke(ctx context.Context, in *enrolpb.RevokeRequest) (*enrol
 				e.Name, e.Node, e.Node)
 		}
 		removed = r.Remove(in.GetName())
-		// Whoever has stolen an admin's key could otherwise come back with a token made in advance.
-		r.Tokens = slices.DeleteFunc(r.Tokens, func(t roster.Token) bool { return slices.Contains(removed, t.Creator) })
 		return nil
 	})
 	return &enrolpb.RevokeResponse{Names: removed}, err

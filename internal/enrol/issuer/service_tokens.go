@@ -18,9 +18,17 @@ func (s *service) CreateToken(ctx context.Context, in *enrolpb.CreateTokenReques
 		Role: pki.Role(g.GetRole()), UID: g.GetUid(), GID: g.GetGid(), Groups: g.GetGroups(),
 		Subtree: g.GetSubtree(), ReadOnly: g.GetReadOnly(),
 	}
+	peer, err := callerOf(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var t token.Token
-	_, err := s.change(ctx, func(r *roster.Roster) (err error) {
-		t, err = r.AddToken(grant, int(in.GetUses()), time.Duration(in.GetTtlNanos()), callerName(ctx), time.Now())
+	_, err = s.change(ctx, func(r *roster.Roster) error {
+		creator, err := r.Accept(peer) // a connection outlasts the revocation of its key by a moment
+		if err != nil {
+			return err
+		}
+		t, err = r.AddToken(grant, int(in.GetUses()), time.Duration(in.GetTtlNanos()), creator.Name, time.Now())
 		if t.Addrs = s.addresses(); err == nil && len(t.Addrs) == 0 {
 			return errors.New(errors.KindUnavailable, "node %s is stopping", s.store.node)
 		}

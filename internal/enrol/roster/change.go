@@ -98,13 +98,15 @@ func (r *Roster) freeName(role pki.Role, host string) string {
 	return name
 }
 
-// Remove deletes the entry with that name. A node's admin identity goes with the node. It returns the deleted names.
+// Remove deletes the entry with that name, and its tokens. A node's admin identity goes with the node.
+// It returns the deleted names.
 func (r *Roster) Remove(name string) (removed []string) {
 	r.Entries = slices.DeleteFunc(r.Entries, func(e Entry) bool {
 		if e.Name != name && e.Node != name || name == "" {
 			return false
 		}
 		removed = append(removed, e.Name)
+		r.RemoveTokensOf(&e)
 		return true
 	})
 	return removed
