@@ -263,7 +263,7 @@ func (d *Device) write(index uint64, id blockstore.ChunkID, rs []wal.Range) erro
 		if b.data[slot] == nil {
 			continue
 		}
-		d.sealSlot(c, slot)
+		d.sealSlot(c, slot, rs)
 		changed++
 		if b.whole[slot] {
 			c.setSafe(slot, round)
@@ -344,6 +344,7 @@ func (d *Device) stage(c *chunk, slot int, r *wal.Range) error {
 		}
 		if b.state[slot] = f; f != fits {
 			b.was[slot] = blockSum(c.id.VDisk, chunkFirst(c.id.Chunk)+uint64(slot), own)
+			d.suspects.observe(c.top(), slot, b.was[slot])
 		}
 	case &b.data[slot][0] != &own[0]:
 		copy(own, b.data[slot])
@@ -382,18 +383,26 @@ func (d *Device) readSlot(c *chunk, slot int, buf []byte, medium bool) (fit, err
 // mediumError tells whether a read failed because the disk cannot read that place.
 func mediumError(err error) bool { return stderrors.Is(err, syscall.EIO) }
 
-// sealSlot sets the stored entry of a slot from the batch's content and state.
-func (d *Device) sealSlot(c *chunk, slot int) {
+// sealSlot sets the stored entry of a slot from the batch's content and state. rs are the chunk's ranges.
+func (d *Device) sealSlot(c *chunk, slot int, rs []wal.Range) {
 	b := &d.batch
 	old := sumAt(c.sums, slot)
 	if b.crc[slot] == 0 {
 		b.crc[slot] = crc.Checksum(b.data[slot])
 	}
-	s := sumOf(c.id.VDisk, chunkFirst(c.id.Chunk)+uint64(slot), b.crc[slot])
+	block := chunkFirst(c.id.Chunk) + uint64(slot)
+	s := sumOf(c.id.VDisk, block, b.crc[slot])
 	entry := d.suspects.judge(c.top(), slot, old, s, b.state[slot], d.redone.Load())
 	c.setSum(slot, entry)
-	if entry != s && d.redone.Load() {
-		d.suspects.carry(c.top(), slot, old, b.was[slot], s, b.state[slot] == unfit)
+	if entry == s || !d.redone.Load() {
+		return
+	}
+	truth := d.suspects.fingerprint(c.top(), slot)
+	if b.state[slot] == unfit && old != sumLost { // the first write since the block rotted
+		truth = &fingerprint{whole: old, local: b.was[slot]}
+	}
+	if truth != nil {
+		d.suspects.setFingerprint(c.top(), slot, truth.after(writtenBytes(rs, block), b.data[slot], s))
 	}
 }
 

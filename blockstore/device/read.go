@@ -172,12 +172,15 @@ func (v *view) check() (bad []BadBlock) {
 // Fits tells whether data is what a damaged block held when its checksum was made: that is as good a judgement as the check of a read. Of a
 // block that was changed in part after it had rotted, the sum that it ought to have is known while the device is open (suspects.go).
 func (d *Device) Fits(bad BadBlock, data []byte) bool {
-	want := bad.Sum
+	if len(data) != blockSize {
+		return false
+	}
+	sum := blockSum(bad.VDisk, bad.Block, data)
 	if bad.Suspect || bad.Sum == sumLost {
 		id := chunkOf(bad.VDisk, bad.Block)
-		want = d.suspects.whole(layerID{id, bad.Layer}, int(bad.Block-chunkFirst(id.Chunk)))
+		return d.suspects.fingerprint(layerID{id, bad.Layer}, int(bad.Block-chunkFirst(id.Chunk))).matches(data, sum)
 	}
-	return want != sumAbsent && len(data) == blockSize && compareSum(want, blockSum(bad.VDisk, bad.Block, data)) == fits
+	return sum == bad.Sum
 }
 
 // SkipAbsent returns the first block at or after block that may be present: no block before it is, from block on. MaxUint64

@@ -18,9 +18,8 @@ const suspectsMax = 1 << 16
 // check of a read: the sum was made of the block's full content at some index from the
 // checkpoint on, and redo from there on is idempotent.
 //
-// A block that does not fit once the redo is over has rotted. A CRC is affine: what a change of a part adds to it depends on the bytes
-// changed alone. So the sum that the block ought to have is known from then on, for as long as the device is open, and another
-// replica's content can be compared with it (Fits). Where the change met the very bytes that had rotted, nothing fits.
+// A block that does not fit once the redo is over has rotted. While the device is open, a fingerprint recognizes
+// its true content in another replica's copy (Fits).
 type suspects struct {
 	mu sync.Mutex
 	m  map[layerID]map[int]suspect
@@ -28,8 +27,8 @@ type suspects struct {
 }
 
 type suspect struct {
-	expected uint32 // the entry that stood when the slot was first seen unfit; sumAbsent: unknown
-	whole    uint32 // the sum of what the block ought to hold now; sumAbsent: unknown
+	expected uint32       // the entry that stood when the slot was first seen unfit; sumAbsent: unknown
+	truth    *fingerprint // nil: unknown
 }
 
 // judge returns the entry to store for a slot whose new content has sum s and whose old content compared
@@ -92,36 +91,33 @@ func (q *suspects) add(id layerID, slot int, expected uint32) {
 		slots = map[int]suspect{}
 		q.m[id] = slots
 	}
-	slots[slot] = suspect{expected, have.whole}
+	slots[slot] = suspect{expected, have.truth}
 }
 
-// carry notes that the content of a slot that is suspect or lost has changed: its sum was before and is after. The stored entry was old, which it
-// had come to be unfit for if rotten.
-func (q *suspects) carry(id layerID, slot int, old, before, after uint32, rotten bool) {
+// fingerprint returns what recognizes the true content of a suspect or lost slot, or nil.
+func (q *suspects) fingerprint(id layerID, slot int) *fingerprint {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	s, ok := q.m[id][slot]
-	if !ok {
-		return
-	}
-	from := s.whole
-	if rotten && old != sumLost {
-		from = old
-	}
-	if from == sumAbsent {
-		return
-	}
-	if s.whole = from ^ before ^ after; s.whole == sumAbsent || s.whole == suspectMask {
-		s.whole = sumInstead
-	}
-	q.m[id][slot] = s
+	return q.m[id][slot].truth
 }
 
-// whole returns the sum of what a suspect or lost slot ought to hold; sumAbsent: unknown.
-func (q *suspects) whole(id layerID, slot int) uint32 {
+// setFingerprint does nothing for a slot that is not remembered.
+func (q *suspects) setFingerprint(id layerID, slot int, f *fingerprint) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.m[id][slot].whole
+	if s, ok := q.m[id][slot]; ok {
+		q.m[id][slot] = suspect{s.expected, f}
+	}
+}
+
+// observe takes the sum of a damaged slot's content before a write. If the disk has changed the content since the last
+// write, that write may be lost, so nothing is known about the slot any more.
+func (q *suspects) observe(id layerID, slot int, sum uint32) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if f := q.m[id][slot].truth; f != nil && f.local != sum {
+		q.m[id][slot] = suspect{}
+	}
 }
 
 // expected returns the entry that stood when the slot was first seen unfit; sumAbsent: unknown.
