@@ -381,7 +381,10 @@ func (d *Device) readSlot(c *chunk, slot int, buf []byte, medium bool) (fit, err
 }
 
 // mediumError tells whether a read failed because the disk cannot read that place.
-func mediumError(err error) bool { return stderrors.Is(err, syscall.EIO) }
+// Direct I/O reports a bad sector as ENODATA and a failed integrity check as EILSEQ; see blk_status_to_errno in Linux.
+func mediumError(err error) bool {
+	return stderrors.Is(err, syscall.EIO) || stderrors.Is(err, syscall.ENODATA) || stderrors.Is(err, syscall.EILSEQ)
+}
 
 // sealSlot sets the stored entry of a slot from the batch's content and state. rs are the chunk's ranges.
 func (d *Device) sealSlot(c *chunk, slot int, rs []wal.Range) {
