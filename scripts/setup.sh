@@ -111,6 +111,7 @@ if [ "$purpose" = test ]; then
 	need setfacl acl
 	need setfattr attr
 	need mkfs.ext4 e2fsprogs
+	need mkfs.btrfs btrfs-progs
 	need make make
 	need groff groff-base
 	need systemd-analyze systemd

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"dfs/blockstore"
+	"dfs/internal/diskspace"
 	"dfs/internal/durable"
 	"dfs/internal/errors"
 )
@@ -165,6 +166,9 @@ func Open(dir string, opt Options) (*Device, error) {
 	if d.files.vol == nil {
 		if err := checkHoles(lock); err != nil {
 			return nil, stderrors.Join(err, lock.Close())
+		}
+		if err := diskspace.DisableCopyOnWrite(dir); err != nil {
+			d.log.Warn("cannot turn off copy-on-write, so overwrites may fill the disk; run dfs doctor", "err", err)
 		}
 		d.files.vol = &osVolume{dir: dir, direct: !opt.NoDirect}
 	}

@@ -1,4 +1,4 @@
-// Package diskspace reports the free space of a host file system.
+// Package diskspace reports the free space of a host file system, and keeps overwrites from using it up.
 package diskspace
 
 import (

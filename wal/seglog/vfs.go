@@ -93,6 +93,7 @@ func (o *osFS) prepare() error {
 	if err != nil {
 		return errors.New(errors.KindIO, "sync the parent of the log directory %s: %w", o.dir, err)
 	}
+	_ = diskspace.DisableCopyOnWrite(o.dir) // the log is correct without it, and must open on a full disk
 	err = o.probe()
 	if o.direct && (stderrors.Is(err, unix.EINVAL) || stderrors.Is(err, unix.ENOSPC) && o.refused()) {
 		o.direct = false

@@ -1,0 +1,31 @@
+package device
+
+import (
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/internal/diskspace"
+	"dfs/internal/testing/smalldisk"
+)
+
+func TestOverwritesTakeNoSpaceOnBtrfs(t *testing.T) {
+	const chunks = 16
+	dir := filepath.Join(smalldisk.Btrfs(t, "200M"), "blocks")
+	d := mustOpen(t, dir, nil)
+	freeAfterWriting := func(blocks int) int64 {
+		for n := range uint64(chunks) {
+			mustApply(t, d, whole(5, chunkFirst(2+n), blocks, byte(blocks)))
+		}
+		mustCheckpoint(t, d, "")
+		check(t, unix.Syncfs(int(d.lockFile.Fd())))
+		free, err := diskspace.Free(dir)
+		check(t, err)
+		return free
+	}
+	before := freeAfterWriting(largeBlocks)
+	if taken := before - freeAfterWriting(largeBlocks-16); taken > 2<<20 {
+		t.Errorf("overwrites took %d KiB", taken>>10)
+	}
+}

@@ -1,0 +1,33 @@
+package smalldisk
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// Btrfs mounts a new btrfs of that size ("300M") for the time of the test, and returns its directory. It skips the
+// test unless the caller is root and has mkfs.btrfs.
+func Btrfs(t *testing.T, size string) string {
+	t.Helper()
+	if _, err := exec.LookPath("mkfs.btrfs"); err != nil || os.Geteuid() != 0 {
+		t.Skip("needs root and mkfs.btrfs")
+	}
+	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
+	Run(t, "truncate", "-s", size, image)
+	Run(t, "mkfs.btrfs", "-q", image)
+	Run(t, "mount", "-o", "loop", image, dir)
+	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+	return dir
+}
+
+// Run runs a command that must succeed.
+func Run(t *testing.T, name string, args ...string) {
+	t.Helper()
+	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
+		t.Fatalf("%s %q: %v\n%s", name, args, err, out)
+	}
+}
