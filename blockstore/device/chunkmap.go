@@ -149,6 +149,7 @@ func openBolt(path string, first *mapState, noSync bool) (m *boltMap, err error)
 		if err := boltfile.Check(path); err != nil {
 			return nil, errors.New(errors.KindOf(err), "the chunk map cannot be used, rebuild this node from the others: %w", err)
 		}
+		boltfile.Preload(path)
 		if err := readThrough(path); err != nil {
 			return nil, err
 		}

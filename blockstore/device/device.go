@@ -220,9 +220,11 @@ func (d *Device) open(opt *Options) error {
 		return err
 	}
 	for c := range classes {
-		err := d.used[c].freeRuns(d.files.windows(c), func(lo, hi uint64) error { return d.files.scrape(c, lo, hi) })
-		if err != nil {
-			return err
+		for _, step := range []func(c class, lo, hi uint64) error{d.files.prefetchSumEdges, d.files.scrape} {
+			err := d.used[c].freeRuns(d.files.windows(c), func(lo, hi uint64) error { return step(c, lo, hi) })
+			if err != nil {
+				return err
+			}
 		}
 	}
 	return d.openDouble()

@@ -84,3 +84,13 @@ func openScattered(path string) *os.File {
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) // only a hint
 	return f
 }
+
+// prefetchSumEdges prefetches the first and the last checksum page of the windows [lo, hi) of class c. clearSums
+// changes these pages in part, so the host must read them.
+func (s *fileSet) prefetchSumEdges(c class, lo, hi uint64) error {
+	return s.eachRun(c, lo, hi, func(p pair, at place, n int64) error {
+		p.sum.prefetch(at.sum, 1)
+		p.sum.prefetch(at.sum+n*int64(c.blocks())*sumSize-1, 1)
+		return nil
+	})
+}
