@@ -26,6 +26,8 @@ const dialWait = 5 * time.Second
 type Options struct {
 	// Name is a node's id. For another role it is the HOST in the identity's name, ROLE@HOST. "" is HostName().
 	Name string
+	// Place is for a node.
+	Place exchange.Place
 	// Wait is how long nodes that are unreachable or have no leader are retried. Zero means 30 s.
 	Wait time.Duration
 	// Dial opens a plain connection. Nil means TCP.
@@ -53,7 +55,7 @@ func HostName() string {
 // Enrol trades t for credentials and stores them in dir, in place of any that are there. The private keys are made
 // here and never leave dir. After an error or a crash, the same call can be repeated and costs no further use of t.
 func Enrol(ctx context.Context, t token.Token, dir string, opt Options) (*Enrolment, error) {
-	newcomer := &exchange.Newcomer{Token: t, Name: cmp.Or(opt.Name, HostName()), Now: opt.Now}
+	newcomer := &exchange.Newcomer{Token: t, Name: cmp.Or(opt.Name, HostName()), Place: opt.Place, Now: opt.Now}
 	if err := roster.CheckName(newcomer.Name); err != nil {
 		return nil, err
 	}

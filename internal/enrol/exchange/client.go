@@ -23,6 +23,7 @@ type Newcomer struct {
 	Token token.Token
 	Name  string          // Request.Name
 	Keys  []crypto.Signer // Request.Keys
+	Place Place
 	Now   func() time.Time
 }
 
@@ -100,7 +101,7 @@ func (n *Newcomer) request(conn *tls.Conn) (*Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Request{Secret: n.Token.Secret, Name: n.Name, Now: n.Now()}
+	r := &Request{Secret: n.Token.Secret, Name: n.Name, Now: n.Now(), Place: n.Place}
 	for _, key := range n.Keys {
 		var k Key
 		if k.Public, err = pki.MarshalPublicKey(key.Public()); err != nil {

@@ -36,6 +36,13 @@ type Request struct {
 	Name   string       `json:"name"` // a node's id, or the host name of any other machine
 	Now    time.Time    `json:"now"`  // by the newcomer's clock
 	Keys   []Key        `json:"keys"` // one; a node sends the key of its admin identity as the second
+	Place
+}
+
+// Place says where a new node goes in the cluster. Earlier releases neither send nor read it.
+type Place struct {
+	Address string `json:"address,omitempty"` // at which the members will reach the node
+	Replace bool   `json:"replace,omitempty"` // the node succeeds the lost member that has its id or its address
 }
 
 // Key is a public key in PKIX form, with its signature of the session's challenge.

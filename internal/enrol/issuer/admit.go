@@ -50,7 +50,7 @@ func (i *Issuer) admit(ctx context.Context, request *exchange.Request, from stri
 			return err
 		}
 		if !repeated {
-			if err := i.useToken(r, request, keys, now); err != nil {
+			if err := i.useToken(ctx, r, request, keys, now); err != nil {
 				return err
 			}
 		}
@@ -64,7 +64,8 @@ func (i *Issuer) admit(ctx context.Context, request *exchange.Request, from stri
 		return nil, err
 	}
 	e := r.WithKey(keys[0])
-	i.log.Info("enrolled", "name", e.Name, "role", e.Role, "token", request.Secret.ID(), "from", from, "repeated", repeated)
+	i.log.Info("enrolled", "name", e.Name, "role", e.Role, "token", request.Secret.ID(), "from", from, "repeated", repeated,
+		"replaces", request.Replace)
 	return i.replyTo(request, r, ca, now)
 }
 
@@ -93,7 +94,9 @@ func isRepeat(r *roster.Roster, request *exchange.Request, keys []pki.Fingerprin
 }
 
 // useToken spends one use of the request's token on its keys.
-func (i *Issuer) useToken(r *roster.Roster, request *exchange.Request, keys []pki.Fingerprint, now time.Time) error {
+func (i *Issuer) useToken(ctx context.Context, r *roster.Roster, request *exchange.Request, keys []pki.Fingerprint,
+	now time.Time,
+) error {
 	const renew = "create a new one (dfs token create)"
 	format := func(t time.Time) string { return t.UTC().Format(time.DateTime + " UTC") }
 	t := r.Token(request.Secret.Hash())
@@ -109,12 +112,15 @@ func (i *Issuer) useToken(r *roster.Roster, request *exchange.Request, keys []pk
 		return errors.New(errors.KindPermission, "the token is used up (%d of %d uses): %s", t.Used, t.Uses, renew)
 	case !now.Before(t.Expires):
 		return token.Expired(t.Expires)
-	case t.Role == pki.RoleNode && memberNamed(i.replica.Members(), request.Name) != nil:
-		return errors.New(errors.KindExist, "the node id %s is taken by a member: choose another id, "+
-			"or if that member is lost, first run dfs node remove %s", request.Name, request.Name)
 	}
 	t.Used++
-	return r.Add(*t, request.Name, keys, now)
+	used := *t // makePlace may remove the token with its creator
+	if used.Role == pki.RoleNode {
+		if err := i.makePlace(ctx, r, request); err != nil {
+			return err
+		}
+	}
+	return r.Add(used, request.Name, keys, now)
 }
 
 // checkCurrent fails while this node lacks the key of r's current CA, just after a rotation.

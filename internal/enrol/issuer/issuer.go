@@ -38,6 +38,7 @@ type Replica interface {
 	View(f func(s *blockstore.State, applied uint64))
 	Propose(ctx context.Context, cmd blockstore.Command) (blockstore.Result, error)
 	Members() []raftstore.Member
+	MembersAsked(ctx context.Context) []raftstore.Member
 }
 
 // Options says which node an Issuer belongs to.
