@@ -34,7 +34,7 @@ and votes, then remove OLD.
 
 After a change of disks NEW may have the address of OLD, and its id, too. OLD is then removed first.
 
-With TLS, make NEW with dfs join. After a change of disks, start the node with its old configuration instead.`,
+With TLS, dfs join --replace does all this, on a reinstalled machine and after a change of disks.`,
 			Example: "  dfs server --id d --listen 127.0.0.1:7480 --data /srv/d --join 127.0.0.1:7470 &\n  dfs node replace c d 127.0.0.1:7480",
 		}, 3, wait, replaceNode),
 		operate(&cobra.Command{Use: "move [CLUSTER]", Short: "record the new addresses of nodes that have moved",

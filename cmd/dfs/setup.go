@@ -18,12 +18,21 @@ import (
 	"dfs/internal/escape"
 	"dfs/internal/pki"
 	"dfs/internal/setup"
+	"dfs/internal/systemd"
 )
 
 // The commands that make a machine part of a cluster. Package setup does their work.
 
 func setupCommands() []*cobra.Command {
-	return []*cobra.Command{newInitCommand(), newJoinCommand(), newLoginCommand(), newSecureCommand()}
+	return []*cobra.Command{newInitCommand(), newJoinCommand(), newLoginCommand(), newSecureCommand(),
+		newAdoptDiskCommand()}
+}
+
+func newAdoptDiskCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "adopt-disk", Short: "give a new data disk to the node's user; dfs.service runs this", Hidden: true,
+		Args: noArgs, RunE: func(c *cobra.Command, _ []string) error { return setup.AdoptDisk(c.Context()) },
+	}
 }
 
 func addDirToWriteFlag(c *cobra.Command) {
@@ -65,7 +74,8 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 			}
 			next := "For more nodes, make a token: dfs token create --role node --uses 2\n"
 			if line != "" {
-				next = "On each of two more machines, run this within an hour:\n\n  dfs join " + line + "\n\n"
+				next = "Each node stores all data: in " + systemd.DataDir + ", unless you add --data DIR to this line.\n" +
+					"On each of two more machines, run this within an hour:\n\n  dfs join " + line + "\n\n"
 			}
 			return say(c, "This machine is the first node of a new cluster.\n"+nodeText(node)+next+
 				"For a machine that only mounts, make a token for dfs login: dfs token create --role mount"+configArgument(c)+"\n")
@@ -95,14 +105,14 @@ func newJoinCommand() *cobra.Command {
 		Long: `Enrol this machine with a token from dfs init or dfs token create --role node, write its configuration, and start
 the service. The node copies the data and then votes. If this command is interrupted, repeat it.
 
+With --replace, the node takes the place of the lost member that has its id or its address. A reinstalled machine
+needs a token for that. A machine that has a new data disk and its old configuration needs none.
+
 With - as TOKEN, the token is read from standard input, where other users of the machine cannot see it.`,
-		Example: "  dfs join TOKEN\n  dfs join --data /srv/dfs TOKEN\n  ssh box1 dfs token create --role node | dfs join -",
+		Example: "  dfs join TOKEN\n  dfs join --data /srv/dfs TOKEN\n  dfs join --replace TOKEN\n" +
+			"  ssh box1 dfs token create --role node | dfs join -",
 		RunE: func(c *cobra.Command, args []string) error {
-			t, err := takeToken(c, args)
-			if err != nil {
-				return err
-			}
-			node, err := setup.Join(c.Context(), t, opt, force)
+			node, err := join(c, args, opt, force)
 			if err != nil {
 				return err
 			}
@@ -111,16 +121,32 @@ With - as TOKEN, the token is read from standard input, where other users of the
 	}
 	addNodeFlags(c, &opt)
 	c.Flags().BoolVar(&force, "force", false, "replace this machine's configuration; the old one is kept beside the new")
+	c.Flags().BoolVar(&opt.Replace, "replace", false, "take the place of the lost member with this id or address")
 	return c
+}
+
+func join(c *cobra.Command, args []string, opt setup.NodeOptions, force bool) (*setup.Node, error) {
+	if opt.Replace && !force && len(args) == 0 && setup.IsNode(opt.ConfigDir) {
+		return setup.Rejoin(c.Context(), opt)
+	}
+	t, err := takeToken(c, args)
+	if err != nil {
+		return nil, err
+	}
+	return setup.Join(c.Context(), t, opt, force)
 }
 
 // awaitVote describes a node that has joined, and follows its copy if it runs.
 func awaitVote(c *cobra.Command, node *setup.Node) error {
 	text := "This machine is enrolled as a node.\n"
-	if node.Resumed {
+	if node.Resumed && node.Replaces {
+		text = "This machine keeps its keys and its configuration.\n"
+	} else if node.Resumed {
 		text = "This machine was enrolled as a node before, so the token was not used.\n"
 	}
-	if text += nodeText(node); !node.Started {
+	if text += nodeText(node); !node.Started && node.Replaces {
+		return say(c, text+"Then finish with: dfs join --replace"+configArgument(c)+"\n")
+	} else if !node.Started {
 		return say(c, text+"It then copies the data and becomes a voter by itself.\n")
 	}
 	if err := say(c, text); err != nil {
@@ -167,7 +193,7 @@ func newLoginCommand() *cobra.Command {
 needs the cluster's addresses. The token's role decides what this machine may do.
 
 With - as TOKEN, the token is read from standard input, where other users of the machine cannot see it.`,
-		Example: "  dfs login TOKEN && dfs mount /mnt/dfs\n  ssh box1 dfs token create --role mount | dfs login -",
+		Example: "  dfs login TOKEN && mkdir -p /mnt/dfs && dfs mount /mnt/dfs\n  ssh box1 dfs token create --role mount | dfs login -",
 		RunE: func(c *cobra.Command, args []string) error {
 			t, err := takeToken(c, args)
 			if err != nil {
@@ -194,7 +220,7 @@ With - as TOKEN, the token is read from standard input, where other users of the
 func firstUse(role pki.Role) string {
 	switch role {
 	case pki.RoleMount:
-		return "dfs mount /mnt/dfs"
+		return "mkdir -p /mnt/dfs && dfs mount /mnt/dfs"
 	case pki.RoleClient:
 		return "dfs ls /"
 	}

@@ -9,11 +9,14 @@ import (
 
 	"dfs/internal/config"
 	"dfs/internal/enrol"
+	"dfs/internal/enrol/exchange"
 	"dfs/internal/enrol/token"
 	"dfs/internal/errors"
 	"dfs/internal/parse"
 	"dfs/internal/pki"
 )
+
+const forceAdvice = "--force replaces it, and --config DIR names another directory"
 
 // Join makes this machine a node of the token's cluster. The node adds itself when it runs; see Node.AwaitVote.
 //
@@ -34,14 +37,19 @@ func Join(ctx context.Context, t token.Token, opt NodeOptions, force bool) (*Nod
 		if err != nil {
 			return nil, err
 		}
+		if current != nil && !trusts(current, t.CA) {
+			return nil, errors.New(errors.KindForeign, "the token is of another cluster: %w",
+				alreadyConfigured(current, forceAdvice))
+		}
 		if current != nil {
-			return resumeJoin(ctx, t, opt, current)
+			return resumeJoin(ctx, opt, current)
 		}
 	}
 	if err := s.enrolNode(ctx, t, opt); err != nil {
 		return nil, err
 	}
 	node := nodeOf(&s.Config)
+	node.Replaces = opt.Replace
 	return node, node.handOver(ctx, opt.NoStart)
 }
 
@@ -54,7 +62,9 @@ func (s *staging) enrolNode(ctx context.Context, t token.Token, opt NodeOptions)
 	if err := checkUnused(p.data, s.resumed); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(t.Addrs, func(addr string) bool { return parse.SameAddress(addr, p.advertise) }) {
+	// The token's addresses may be outdated, or a lost member's. The cluster decides about those.
+	listed := slices.ContainsFunc(t.Addrs, func(addr string) bool { return parse.SameAddress(addr, p.advertise) })
+	if listed && (len(t.Addrs) == 1 && isLoopback(p.advertise) || errors.Is(p.checkFree(), errors.KindBusy)) {
 		advice := "run dfs join on another machine"
 		if isLoopback(p.advertise) {
 			advice = "other machines can join only after that node has moved off loopback (see: dfs node move --help)"
@@ -65,9 +75,14 @@ func (s *staging) enrolNode(ctx context.Context, t token.Token, opt NodeOptions)
 	if err := p.prepare(s.Dir); err != nil {
 		return err
 	}
-	identity, err := s.enrol(ctx, t, p.id)
-	if opt.ID == "" && errors.Is(err, errors.KindExist) {
-		identity, err = s.enrol(ctx, t, distinctID(p.id, p.advertise))
+	place := exchange.Place{Address: p.advertise, Replace: opt.Replace}
+	identity, err := s.enrol(ctx, t, enrol.Options{Name: p.id, Place: place})
+	switch taken := errors.Is(err, errors.KindExist); {
+	case taken && opt.Replace:
+		return errors.New(errors.KindExist, "%w\nnodes of an earlier release ignore --replace: in that case, run "+
+			"dfs node remove --force %s on one of them, and repeat this command", err, p.id)
+	case taken && opt.ID == "":
+		identity, err = s.enrol(ctx, t, enrol.Options{Name: distinctID(p.id, p.advertise), Place: place})
 	}
 	if err != nil {
 		return err
@@ -89,16 +104,16 @@ func distinctID(host, addr string) string {
 }
 
 // resumeJoin goes on with a join whose configuration is in place.
-func resumeJoin(ctx context.Context, t token.Token, opt NodeOptions, current *config.Config) (*Node, error) {
-	const advice = "--force replaces it, and --config DIR names another directory"
-	if !trusts(current, t.CA) {
-		return nil, errors.New(errors.KindForeign, "the token is of another cluster: %w", alreadyConfigured(current, advice))
-	}
+func resumeJoin(ctx context.Context, opt NodeOptions, current *config.Config) (*Node, error) {
 	node := nodeOf(current)
-	if !current.IsNode() || isFounder(node.Data) || !node.matches(opt) {
-		return nil, alreadyConfigured(current, advice)
+	if current.IsNode() && opt.Replace {
+		if err := node.checkSuccessor(opt); err != nil {
+			return nil, err
+		}
+	} else if !current.IsNode() || isFounder(node.Data) || !node.matches(opt) {
+		return nil, alreadyConfigured(current, forceAdvice)
 	}
-	node.Resumed = true
+	node.Resumed, node.Replaces = true, opt.Replace
 	if errors.Is(addresses{listen: current.ServerValue("listen")}.checkFree(), errors.KindBusy) && hasRun(node.Data) {
 		node.Started = true
 		return node, nil
@@ -132,22 +147,22 @@ func Login(ctx context.Context, t token.Token, configDir, name string, force boo
 	case current.IsNode():
 		return pki.Identity{}, alreadyConfigured(current, "commands here act as admin without a login; for another identity, give --config DIR")
 	case !force:
-		return pki.Identity{}, alreadyConfigured(current, "--force replaces it, and --config DIR names another directory")
+		return pki.Identity{}, alreadyConfigured(current, forceAdvice)
 	}
-	identity, err := s.enrol(ctx, t, name)
+	identity, err := s.enrol(ctx, t, enrol.Options{Name: name})
 	if err != nil {
 		return pki.Identity{}, err
 	}
 	return identity, s.commit()
 }
 
-// enrol trades t for credentials in keysDir, and notes the cluster's addresses. An empty name stands for the host name.
-func (s *staging) enrol(ctx context.Context, t token.Token, name string) (pki.Identity, error) {
+// enrol trades t for credentials in keysDir, and notes the cluster's addresses.
+func (s *staging) enrol(ctx context.Context, t token.Token, opt enrol.Options) (pki.Identity, error) {
 	leftByNode := exists(enrol.AdminDir(s.keysDir()))
 	if err := s.makeKeysDir(leftByNode && t.Role != pki.RoleNode); err != nil {
 		return pki.Identity{}, err
 	}
-	result, err := enrol.Enrol(ctx, t, s.keysDir(), enrol.Options{Name: name})
+	result, err := enrol.Enrol(ctx, t, s.keysDir(), opt)
 	if err != nil {
 		return pki.Identity{}, err
 	}

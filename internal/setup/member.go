@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"context"
+	stderrors "errors"
 	"log/slog"
 	"slices"
 	"time"
@@ -47,7 +48,7 @@ func Configure(opt *assembly.NodeOptions, c *config.Config) error {
 		return errors.New(errors.KindInvalid, "the data directory %s is empty, and %s names no other node to copy from: "+
 			"is the data disk mounted?", opt.Data, c.File())
 	}
-	return nil
+	return checkWritable(opt.Data)
 }
 
 // Attend does a running node's chores until ctx ends. It makes the node a voter, and keeps the addresses in its
@@ -83,7 +84,8 @@ func joinInBackground(ctx context.Context, replica *raftstore.Node, c *config.Co
 	votes := func(m raftstore.Member) bool { return m.Self && m.Voter }
 	for backoff.Wait(ctx) == nil && !slices.ContainsFunc(replica.Members(), votes) {
 		status := replica.Status()
-		err := becomeVoter(ctx, c, string(status.Node), status.Address, func(Progress) {})
+		node := Node{Config: c, ID: string(status.Node), Address: status.Address}
+		err := node.becomeVoter(ctx, func(Progress) {})
 		if err == nil {
 			log.Info("this node votes")
 		}
@@ -112,13 +114,16 @@ type Progress struct {
 }
 
 // AwaitVote returns when the node, which must be running, has copied the data and votes. The node works toward that by
-// itself as well, so it goes on if ctx ends.
+// itself as well, so it goes on if ctx ends. But the node never removes a lost member by itself.
 func (n *Node) AwaitVote(ctx context.Context, progress func(Progress)) (err error) {
 	for range joinAttempts {
-		err = becomeVoter(ctx, n.Config, n.ID, n.Address, progress)
+		err = n.becomeVoter(ctx, progress)
 		if !errors.Is(err, errors.KindBusy) {
 			break
 		}
+	}
+	if ctx.Err() != nil && n.Replaces {
+		return errors.New(errors.KindInterrupted, "interrupted; repeat this command to finish the replacement")
 	}
 	if ctx.Err() != nil {
 		return errors.New(errors.KindInterrupted, "interrupted; node %s goes on copying, and then votes (see: dfs status)", n.ID)
@@ -128,8 +133,9 @@ func (n *Node) AwaitVote(ctx context.Context, progress func(Progress)) (err erro
 
 // becomeVoter adds a running node to its cluster, unless it votes already. It neither moves a voter nor brings back a
 // node that was removed.
-func becomeVoter(ctx context.Context, c *config.Config, id, addr string, progress func(Progress)) error {
-	client, err := dialAdmin(ctx, c)
+func (n *Node) becomeVoter(ctx context.Context, progress func(Progress)) error {
+	id, addr := n.ID, n.Address
+	client, err := dialAdmin(ctx, n.Config)
 	if err != nil {
 		return err
 	}
@@ -150,7 +156,17 @@ func becomeVoter(ctx context.Context, c *config.Config, id, addr string, progres
 	if status.Leader != nil {
 		stored = status.Leader.Space.UsedBlocks * wal.BlockSize
 	}
-	return client.AddNode(ctx, id, addr, func(e admin.Event) { progress(Progress{e, stored}) })
+	report := func(e admin.Event) { progress(Progress{e, stored}) }
+	lost := slices.IndexFunc(status.Nodes, func(m admin.Node) bool {
+		return m.Details == nil && (m.ID == id || parse.SameAddress(m.Address, addr))
+	})
+	if n.Replaces && lost >= 0 {
+		err := client.ReplaceNode(ctx, status.Nodes[lost].ID, id, addr, report)
+		if !stderrors.Is(err, admin.ErrReplacesItself) { // else the member is this node, which was still starting
+			return err
+		}
+	}
+	return client.AddNode(ctx, id, addr, report)
 }
 
 func dialAdmin(ctx context.Context, c *config.Config) (*admin.Client, error) {

@@ -23,6 +23,8 @@ type NodeOptions struct {
 	Data              string
 	// NoStart leaves the service stopped.
 	NoStart bool
+	// Replace lets a joining node succeed the lost member that has its id or its address.
+	Replace bool
 }
 
 // Node is a node whose configuration is in place.
@@ -33,6 +35,8 @@ type Node struct {
 	Service, Started bool
 	// Resumed is set if an earlier command wrote the configuration.
 	Resumed bool
+	// Replaces is NodeOptions.Replace.
+	Replaces bool
 }
 
 // nodeOf describes the node of a configuration.

@@ -90,6 +90,15 @@ func AdoptNode(ctx context.Context, dataDir string) error {
 	return run(ctx, "systemctl", "daemon-reload")
 }
 
+// GiveDataDir makes the node's user the owner of dir and of all that is in it.
+func GiveDataDir(ctx context.Context, dir string) error {
+	uid, gid, err := serviceUser(ctx)
+	if err != nil {
+		return err
+	}
+	return giveTree(dir, uid, gid)
+}
+
 // StartNode enables the node's unit and starts or restarts it. It returns when the node is ready.
 func StartNode(ctx context.Context) error {
 	if err := run(ctx, "systemctl", "enable", Unit); err != nil {

@@ -1,0 +1,73 @@
+package private
+
+import (
+	"testing"
+
+	"dfs/tests/harness"
+)
+
+// reinstall leaves a machine only its name and its address.
+const reinstall = "systemctl stop && rm -r /etc/dfs /var/lib/dfs"
+
+func TestJoinReplace(t *testing.T) {
+	t.Parallel()
+	network := harness.NewNetwork(t, 17)
+	a, b, c := newMachine(t, network, "a"), newMachine(t, network, "b"), newMachine(t, network, "c")
+	spare := newMachine(t, network, "spare")
+	line := joinLine(t, a.run(t, "dfs init", "/var/lib/dfs/node, unless you add --data DIR"))
+	b.run(t, line, "node b votes")
+	c.run(t, line, "node c votes")
+	a.run(t, "echo "+secret+" > f && dfs cp f dfs:/diary", "")
+
+	// The token has one use, which no refusal may spend. Its creator is the node that is lost.
+	token := c.token(t, "--role node")
+	c.run(t, "cp -a /etc/dfs old && "+reinstall, "")
+	c.fails(t, "dfs join "+token, "member c has the address .* dfs join --replace")
+	c.fails(t, "dfs join --replace --id b "+token, "the id of member b and the address of member c")
+	c.fails(t, "dfs join --replace </dev/null", "no token given")
+	spare.fails(t, "dfs join --replace "+token, "no member has the id spare")
+	spare.fails(t, "dfs join --replace --id a "+token, "member a still runs")
+	spare.fails(t, "dfs join --replace --id b "+token, "member b still runs")
+	spare.fails(t, line+" --replace --id c", "used up")
+	c.run(t, "dfs read --config old /diary", secret)
+
+	c.run(t, "dfs join --replace "+token, "(?s)lost node c is removed.*node c votes")
+	c.run(t, "dfs join --replace "+token+" >out && ! grep removed out && cat out", "node c votes")
+	c.eventually(t, "dfs read --wait 1s --config old /diary", "revoked")
+	a.waitVoters(t, 3)
+
+	// The founder's data directory is new, and root's. That could be a mount point without its disk.
+	a.run(t, "systemctl stop && rm -r /var/lib/dfs/node && mkdir /var/lib/dfs/node", "")
+	a.run(t, "dfs adopt-disk && systemctl restart", "")
+	a.eventually(t, "tail -n 1 /var/log/node.log", "is the data disk mounted.*dfs join --replace")
+	a.fails(t, "dfs join --replace --data /var/lib/other", "edit /etc/dfs/dfs.yaml")
+	a.run(t, "dfs join --replace", "(?s)lost node a is removed.*node a votes")
+	a.waitVoters(t, 3)
+
+	// The old address under a new id.
+	b.run(t, reinstall, "")
+	b.run(t, "dfs join --replace --id d "+a.token(t, "--role node"), "(?s)lost node b is removed.*node d votes")
+	a.waitVoters(t, 3)
+
+	// The old id at a new address, in two steps.
+	c.run(t, "systemctl stop", "")
+	spare.run(t, "dfs join --replace --id c --no-start "+a.token(t, "--role node"), "finish with: dfs join --replace\n")
+	spare.run(t, "dfs join --replace", "(?s)lost node c is removed.*node c votes")
+	a.waitVoters(t, 3)
+	spare.run(t, "dfs read /diary && dfs compare", "(?s)"+secret+".*3 replicas are identical")
+	a.run(t, "dfs cert ls | cut -d' ' -f1 | LC_ALL=C sort | xargs", "^NAME a admin@a admin@c admin@d c d\n")
+
+	// The command that a login suggests works on a machine that has never mounted.
+	c.run(t, "rmdir /mnt/dfs && "+reinstall, "")
+	c.run(t, "dfs login "+a.token(t, "--role mount")+" | sed -n 's/^Try: //p' | sh && cat /mnt/dfs/diary", secret)
+	c.run(t, "dfs umount /mnt/dfs", "")
+}
+
+func TestAdoptDisk(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, harness.NewNetwork(t, 18), "a")
+	const owner = " && dfs adopt-disk && stat -c %U /var/lib/disk"
+	m.run(t, "dfs init --no-start --data /var/lib/disk && mount -t tmpfs -o mode=755 disk /var/lib/disk", "")
+	m.run(t, "mkdir /var/lib/disk/lost+found /var/lib/disk/photos"+owner, "^root\n")
+	m.run(t, "rmdir /var/lib/disk/photos"+owner, "^dfs\n")
+}
