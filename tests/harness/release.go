@@ -10,32 +10,61 @@ import (
 	"testing"
 )
 
-// ReleaseCommit is the released version. scripts/lint.sh names it too.
+// Release is a released version of dfs.
+type Release struct {
+	Version, Commit string
+	source          func() (string, error)
+}
+
+// ReleaseCommit is the commit of the oldest release. scripts/lint.sh names it too.
 const ReleaseCommit = "0978fdd7a9cb5fc62bb2cbd400128722997325b2"
 
-// ReleaseSource returns a directory with the release's source tree and, in bin/dfs, its binary.
-func ReleaseSource(t testing.TB) string {
+// The releases.
+var (
+	Release01 = newRelease("0.1", ReleaseCommit)
+	Release02 = newRelease("0.2", "3888cbe24fea357ab67749a43ec27f14620b1051")
+	Releases  = []Release{Release01, Release02}
+)
+
+func newRelease(version, commit string) Release {
+	return Release{version, commit, sync.OnceValues(func() (string, error) { return cachedRelease(commit) })}
+}
+
+// Source returns a directory with the release's source tree and, in bin/dfs, its binary.
+func (r Release) Source(t testing.TB) string {
 	t.Helper()
-	dir, err := cachedRelease()
+	dir, err := r.source()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return dir
 }
 
-// ReleaseBinary returns the path of the release's binary.
-func ReleaseBinary(t testing.TB) string {
+// Binary returns the path of the release's binary.
+func (r Release) Binary(t testing.TB) string {
 	t.Helper()
-	return filepath.Join(ReleaseSource(t), "bin", "dfs")
+	return filepath.Join(r.Source(t), "bin", "dfs")
 }
 
-// cachedRelease builds the release unless the cache has it. The final rename keeps half-built trees out of the cache.
-var cachedRelease = sync.OnceValues(func() (string, error) {
+// ReleaseSource returns the Source of the oldest release.
+func ReleaseSource(t testing.TB) string {
+	t.Helper()
+	return Release01.Source(t)
+}
+
+// ReleaseBinary returns the path of the oldest release's binary.
+func ReleaseBinary(t testing.TB) string {
+	t.Helper()
+	return Release01.Binary(t)
+}
+
+// cachedRelease builds a release unless the cache has it. The final rename keeps half-built trees out of the cache.
+func cachedRelease(commit string) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(cache, "dfs-release", ReleaseCommit)
+	dir := filepath.Join(cache, "dfs-release", commit)
 	if _, err := os.Stat(dir); err == nil {
 		return dir, nil
 	}
@@ -47,26 +76,28 @@ var cachedRelease = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	defer func() { _ = os.RemoveAll(work) }()
-	if err := buildRelease(work); err != nil {
+	if err := buildRelease(work, commit); err != nil {
 		return "", err
 	}
 	if err := os.Rename(work, dir); err != nil && !os.IsExist(err) { // another test process may have been faster
 		return "", err
 	}
 	return dir, nil
-})
+}
 
 // buildRelease must be called from a package two levels below the top of the source tree.
-func buildRelease(dir string) error {
+func buildRelease(dir, commit string) error {
 	archive := filepath.Join(dir, "source.tar")
-	if err := runIn("../..", "git", "archive", "-o", archive, ReleaseCommit); err != nil {
+	if err := runIn("../..", "git", "archive", "-o", archive, commit); err != nil {
 		return fmt.Errorf("this test builds the release, commit %.7s, from git history, and cannot read that commit. "+
-			"In a shallow clone, run: git fetch --unshallow\n%w", ReleaseCommit, err)
+			"In a shallow clone, run: git fetch --unshallow\n%w", commit, err)
 	}
 	if err := runIn(dir, "tar", "-xf", archive); err != nil {
 		return err
 	}
-	return runIn(dir, "go", "build", "-buildvcs=false", "-ldflags=-X main.version="+ReleaseCommit[:7], "-o", "bin/dfs", "./cmd/dfs")
+	// The releases keep their version in different variables. The linker ignores the one that does not exist.
+	version := fmt.Sprintf("-ldflags=-X main.version=%.7s -X dfs/internal/version.linked=%.7s", commit, commit)
+	return runIn(dir, "go", "build", "-buildvcs=false", version, "-o", "bin/dfs", "./cmd/dfs")
 }
 
 func runIn(dir, program string, args ...string) error {

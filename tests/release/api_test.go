@@ -13,11 +13,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"dfs/tests/harness"
 )
 
 func TestGoAPI(t *testing.T) {
-	released := recorded(t, "api.txt", func() []string { return apiFacts(t, releaseSource(t), nil) })
-	checkKept(t, released, apiFacts(t, root, released))
+	eachRelease(t, func(t *testing.T, r harness.Release) {
+		released := recorded(t, r.Version+"/api.txt", func() []string { return apiFacts(t, r.Source(t), nil) })
+		checkKept(t, released, apiFacts(t, root, released))
+	})
 }
 
 // publicObjects returns the exported names of the importable packages of the module in dir, such as "dfs/fs.Attr".

@@ -14,11 +14,13 @@ import (
 	"dfs/tests/harness"
 )
 
-// checkBinary compares the facts of this build's binary with those recorded from the release's binary.
+// checkBinary compares the facts of this build's binary with those recorded from each release's binary.
 func checkBinary(t *testing.T, name string, facts func(t *testing.T, binary string) []string) {
 	t.Helper()
-	released := recorded(t, name, func() []string { return facts(t, releaseBinary(t)) })
-	checkKept(t, released, facts(t, harness.Binary(t)))
+	current := facts(t, harness.Binary(t))
+	eachRelease(t, func(t *testing.T, r harness.Release) {
+		checkKept(t, recorded(t, r.Version+"/"+name, func() []string { return facts(t, r.Binary(t)) }), current)
+	})
 }
 
 // run runs dfs in an empty directory, without a cluster in its environment, and returns its output and exit code.
@@ -160,12 +162,17 @@ func TestStatus(t *testing.T) {
 	})
 }
 
+// occasionalFields have a value or not depending on the machine and its load. TestGoAPI covers their types.
+var occasionalFields = []string{"warnings"}
+
 // jsonFacts lists the path and the kind of every value in a decoded document.
 func jsonFacts(path string, value any) (facts []string) {
 	switch value := value.(type) {
 	case map[string]any:
 		for key, v := range value {
-			facts = append(facts, jsonFacts(path+"."+key, v)...)
+			if !slices.Contains(occasionalFields, key) {
+				facts = append(facts, jsonFacts(path+"."+key, v)...)
+			}
 		}
 	case []any:
 		for _, v := range value {

@@ -150,7 +150,7 @@ func TestOpensReleasedData(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 			addresses := storedAddresses(t, i)
-			archive := filepath.Join("testdata", f.name+".tar.xz")
+			archive := filepath.Join("testdata", harness.Release01.Version, f.name+".tar.xz")
 			if *record {
 				c := f.start(t, releaseBinary(t), t.TempDir(), addresses)
 				f.write(t, c)

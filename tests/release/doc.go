@@ -1,8 +1,8 @@
-// Package release tests that this build stays compatible with the released commit, 0978fdd.
+// Package release tests that this build stays compatible with every release in harness.Releases.
 //
 // # Interfaces
 //
-// The text files in testdata list what the release offered, one fact to a line: its exported Go API, commands and
+// The text files in testdata/VERSION list what a release offered, one fact to a line: its exported Go API, commands and
 // flags, exit codes, JSON fields and RPCs. A test derives the same kind of facts from this build and fails for each
 // recorded line that is missing. Additions pass. An interface is a single line, so a new method changes that line.
 //
@@ -10,6 +10,7 @@
 //
 // Each archive in testdata holds the data directories of a cluster that the release wrote. This build must open them,
 // pass fsck and return the recorded contents. The release must do the same with directories that this build writes.
+// The archive of 0.2 adds snapshots, TLS configurations, and a plain and an encrypted backup chain.
 //
 // # The wire
 //

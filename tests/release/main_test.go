@@ -20,8 +20,14 @@ var record = flag.Bool("record", false, "write testdata anew from the release")
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-func releaseSource(t *testing.T) string { return harness.ReleaseSource(t) }
 func releaseBinary(t *testing.T) string { return harness.ReleaseBinary(t) }
+
+// eachRelease runs a subtest for every release.
+func eachRelease(t *testing.T, test func(t *testing.T, r harness.Release)) {
+	for _, r := range harness.Releases {
+		t.Run(r.Version, func(t *testing.T) { test(t, r) })
+	}
+}
 
 // output runs a program in dir and returns its standard output. The error includes its standard error.
 func output(dir, program string, args ...string) (string, error) {

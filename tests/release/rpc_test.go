@@ -7,6 +7,7 @@ import (
 	"go/parser"
 	"go/token"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -20,20 +21,43 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"dfs/internal/config"
 	"dfs/tests/harness"
 )
 
-func TestRPCs(t *testing.T) {
-	released := recorded(t, "rpc.txt", func() []string { return rpcFacts(t, releaseSource(t)) })
-	checkKept(t, released, rpcFacts(t, root))
+// releasedRPCs returns the facts of all releases.
+func releasedRPCs(t *testing.T) (facts []string) {
+	t.Helper()
+	for _, r := range harness.Releases {
+		facts = append(facts, recorded(t, r.Version+"/rpc.txt", func() []string { return rpcFacts(t, r.Source(t)) })...)
+	}
+	slices.Sort(facts)
+	return slices.Compact(facts)
 }
+
+func TestRPCs(t *testing.T) { checkKept(t, releasedRPCs(t), rpcFacts(t, root)) }
 
 // TestRPCsAreServed sends an empty request to each released method. Any reply but "unimplemented" will do.
 func TestRPCsAreServed(t *testing.T) {
-	released := recorded(t, "rpc.txt", func() []string { return rpcFacts(t, releaseSource(t)) })
+	released := releasedRPCs(t)
 	t.Parallel()
-	c := startWith(t, harness.Binary(t), 1)
-	conn, err := grpc.NewClient(c.Addresses(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	t.Run("plain", func(t *testing.T) {
+		c := startWith(t, harness.Binary(t), 1)
+		needsTLS := func(fact string) bool { return strings.HasPrefix(fact, "/dfs.enrol.") }
+		checkServed(t, slices.DeleteFunc(slices.Clone(released), needsTLS), c.Nodes[0].Process(), c.Addresses())
+	})
+	t.Run("TLS", func(t *testing.T) {
+		s, address := newSite(t, harness.Binary(t)), harness.FreeAddress(t)
+		s.found(address)
+		target, err := config.Resolve(s.path(siteNodes[0]), nil)
+		must(t, err)
+		checkServed(t, released, s.processes[0], address, grpc.WithContextDialer(target.Dial))
+	})
+}
+
+func checkServed(t *testing.T, released []string, node *harness.Process, address string, options ...grpc.DialOption) {
+	t.Helper()
+	conn, err := grpc.NewClient(address, append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	must(t, err)
 	defer func() { must(t, conn.Close()) }()
 	call := func(method string) codes.Code {
@@ -49,7 +73,7 @@ func TestRPCsAreServed(t *testing.T) {
 			t.Errorf("a node no longer serves %s", method)
 		}
 	}
-	if c.Nodes[0].Process().Exited() {
+	if node.Exited() {
 		t.Error("an empty request ended the node")
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,12 +27,15 @@ func pattern(name string, size int) []byte {
 	return b[:size]
 }
 
+// largeFiles has the size of each file of writeLargeFiles.
+var largeFiles = map[string]int{"large": 3<<20 + 17, "truncated": 300_000, "removed": 200_000}
+
 // writeLargeFiles writes enough for a checkpoint every MiB to happen and to truncate the log.
 func writeLargeFiles(t *testing.T, dir string) {
 	t.Helper()
-	must(t, os.WriteFile(filepath.Join(dir, "large"), pattern("large", 3<<20+17), 0o644))
-	must(t, os.WriteFile(filepath.Join(dir, "truncated"), pattern("truncated", 300_000), 0o644))
-	must(t, os.WriteFile(filepath.Join(dir, "removed"), pattern("removed", 200_000), 0o644))
+	for _, name := range slices.Sorted(maps.Keys(largeFiles)) {
+		must(t, os.WriteFile(filepath.Join(dir, name), pattern(name, largeFiles[name]), 0o644))
+	}
 }
 
 // writeSmallChanges follows writeLargeFiles. It adds every kind of inode and changes what is there.

@@ -24,20 +24,9 @@ func restartAs(t *testing.T, c *harness.Cluster, binary string, nodes ...*harnes
 	}
 }
 
-// startUnfinished starts a cluster of one binary that has no active features, because the release has founded it.
-func startUnfinished(t *testing.T, binary string, nodes int, args ...string) *harness.Cluster {
-	t.Helper()
-	c := startWith(t, releaseBinary(t), nodes, args...)
-	changeAll(t, c, binary)
-	return c
-}
-
 // changeAll restarts the release's nodes with binary, all at once.
 func changeAll(t *testing.T, c *harness.Cluster, binary string) {
 	t.Helper()
-	if binary == releaseBinary(t) {
-		return
-	}
 	c.UseBinary(binary)
 	for _, n := range c.Nodes {
 		n.Kill()

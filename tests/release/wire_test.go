@@ -13,16 +13,34 @@ import (
 	"dfs/tests/harness"
 )
 
-// bothWays runs a test with the release as its first binary and this build as its second, and the other way round.
-func bothWays(t *testing.T, test func(t *testing.T, first, second string)) {
-	t.Parallel()
-	release, current := releaseBinary(t), harness.Binary(t)
-	for name, binaries := range map[string][2]string{"release first": {release, current}, "this build first": {current, release}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t, binaries[0], binaries[1])
-		})
+// builds are the binaries of a test that mixes two builds.
+type builds struct{ release, first, second string }
+
+// start starts a cluster of the first binary. The release founds it, so it uses only the release's features.
+func (b builds) start(t *testing.T, nodes int, args ...string) *harness.Cluster {
+	t.Helper()
+	c := startWith(t, b.release, nodes, args...)
+	if b.first != b.release {
+		changeAll(t, c, b.first)
 	}
+	return c
+}
+
+// bothWays runs a test with each release as its first binary and this build as its second, and the other way round.
+func bothWays(t *testing.T, test func(t *testing.T, b builds)) {
+	t.Parallel()
+	eachRelease(t, func(t *testing.T, r harness.Release) {
+		t.Parallel()
+		release, current := r.Binary(t), harness.Binary(t)
+		for name, b := range map[string]builds{
+			"release first": {release, release, current}, "this build first": {release, current, release},
+		} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				test(t, b)
+			})
+		}
+	})
 }
 
 // checkSharing has each mount in turn overwrite and extend a file that all mounts then read.
@@ -41,10 +59,10 @@ func checkSharing(t *testing.T, name string, mounts ...*harness.Mount) {
 // TestClients runs a mount, a thin mount and the commands of one build against a node of the other.
 func TestClients(t *testing.T) {
 	tree := expectedTree(t)
-	bothWays(t, func(t *testing.T, server, client string) {
-		c := startUnfinished(t, server, 1)
+	bothWays(t, func(t *testing.T, b builds) {
+		c := b.start(t, 1)
 		native := c.Mount()
-		c.UseBinary(client)
+		c.UseBinary(b.second)
 		full, thin := c.Mount(), c.Mount("-o", "via")
 		for name, m := range map[string]*harness.Mount{"full": full, "thin": thin} {
 			must(t, os.Mkdir(m.Path(name), 0o755))
@@ -104,12 +122,12 @@ func checkFileLocks(t *testing.T, name string, mounts ...*harness.Mount) {
 // TestMountTakesOver replaces a killed mount with one of the other build. The new mount must understand the session
 // file that the old one left, and end that session. Otherwise the old locks would stay until the lease expires.
 func TestMountTakesOver(t *testing.T) {
-	bothWays(t, func(t *testing.T, first, second string) {
-		c := startUnfinished(t, first, 1)
+	bothWays(t, func(t *testing.T, b builds) {
+		c := b.start(t, 1)
 		m := c.Mount("--lease", "2m")
 		checkSharing(t, "before", m)
 		m.Kill()
-		c.UseBinary(second)
+		c.UseBinary(b.second)
 		m.Start()
 		_, err := output(".", "timeout", "1m", "touch", m.Path("before"))
 		must(t, err)
@@ -120,14 +138,14 @@ func TestMountTakesOver(t *testing.T) {
 // TestMixedCluster takes a cluster from the first build to the second, with a mount of each build attached.
 // Each build has to vote for the other, and each has to acknowledge the other's writes.
 func TestMixedCluster(t *testing.T) {
-	bothWays(t, func(t *testing.T, first, second string) {
-		c := startUnfinished(t, first, 3, smallLog...)
+	bothWays(t, func(t *testing.T, b builds) {
+		c := b.start(t, 3, smallLog...)
 		startAs := func(binary string, n *harness.Node) {
 			c.UseBinary(binary)
 			n.Start()
 		}
 		mounts := []*harness.Mount{c.Mount()}
-		c.UseBinary(second)
+		c.UseBinary(b.second)
 		mounts = append(mounts, c.Mount())
 		leaving, changed, last := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 
@@ -135,7 +153,7 @@ func TestMixedCluster(t *testing.T) {
 		stopCleanly(t, changed)
 		outrunLog(t, c, mounts[0])
 		stopCleanly(t, last)
-		startAs(second, changed) // only the leaving node has the last writes, so the first build is elected
+		startAs(b.second, changed) // only the leaving node has the last writes, so the first build is elected
 		c.WaitLeader()
 		checkSharing(t, "first leads", mounts...)
 		harness.Eventually(t, time.Minute, "the changed node to copy blocks", func() bool {
@@ -144,19 +162,19 @@ func TestMixedCluster(t *testing.T) {
 		})
 
 		leaving.Kill()
-		startAs(first, last) // only the changed node has the last writes, so the second build is elected
+		startAs(b.first, last) // only the changed node has the last writes, so the second build is elected
 		checkSharing(t, "second leads", mounts...)
 
-		c.UseBinary(second)
+		c.UseBinary(b.second)
 		added := c.Add("d", smallLog...)
-		c.UseBinary(first)
+		c.UseBinary(b.first)
 		c.Run("node", "replace", leaving.ID, added.ID, added.Address)
 		c.Forget(leaving)
 		c.WaitReady()
 		c.Check()
 
 		stopCleanly(t, last)
-		startAs(second, last)
+		startAs(b.second, last)
 		c.WaitReady()
 		checkSharing(t, "all changed", mounts...)
 		for _, m := range mounts {

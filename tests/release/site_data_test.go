@@ -1,0 +1,140 @@
+package release
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"dfs/admin"
+	"dfs/tests/harness"
+)
+
+// longLivedRelease builds release 0.2 with one change: its certificates last 200 years, so the archive does not expire.
+func longLivedRelease(t *testing.T) string {
+	t.Helper()
+	source, dir := harness.Release02.Source(t), t.TempDir()
+	original, changed := filepath.Join(source, "internal/pki/ca.go"), filepath.Join(dir, "ca.go")
+	text, err := os.ReadFile(original)
+	must(t, err)
+	longer := strings.Replace(string(text), "Lifetime = 365 *", "Lifetime = 200 * 365 *", 1)
+	must(t, os.WriteFile(changed, []byte(longer), 0o644))
+	overlay, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "dfs")
+	must(t, os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, original, changed), 0o644))
+	_, err = output(source, "go", "build", "-buildvcs=false", "-overlay", overlay, "-o", binary, "./cmd/dfs")
+	must(t, err)
+	return binary
+}
+
+// recordSite archives a site whose first node was killed, and whose other nodes were stopped.
+func recordSite(t *testing.T, archive string, addresses []string) {
+	t.Helper()
+	s := newSite(t, longLivedRelease(t))
+	s.found(addresses...)
+	s.fill()
+	s.processes[0].Kill()
+	for _, p := range s.processes[1:] {
+		p.Stop()
+	}
+	for _, name := range siteNodes { // a relative data directory lets the site move
+		_, err := output(s.path(name), "sed", "-i", "s|"+s.path(name)+"/||", "dfs.yaml")
+		must(t, err)
+	}
+	_, err := output(".", "tar", "--sparse", "--numeric-owner", "-cJf", archive, "-C", s.dir, ".")
+	must(t, err)
+}
+
+// TestOpensReleasedSite runs this build on the configurations, data directories and backups of release 0.2.
+func TestOpensReleasedSite(t *testing.T) {
+	tree := expectedTree(t)
+	t.Parallel()
+	addresses := storedAddresses(t, len(fixtures))
+	archive := filepath.Join("testdata", harness.Release02.Version, "site.tar.xz")
+	if *record {
+		recordSite(t, archive, addresses)
+	}
+	s := newSite(t, harness.Binary(t))
+	_, err := output(".", "tar", "-xJf", archive, "-C", s.dir)
+	must(t, err)
+	for _, name := range siteNodes {
+		s.startNode(name)
+	}
+	s.waitHealthy()
+	checkLogins(t, s)
+	dir := s.mount("desk")
+	checkTree(t, tree, dir)
+	checkTree(t, tree, filepath.Join(dir, ".dfs/snapshots/late"))
+	checkEarlyFiles(t, filepath.Join(dir, ".dfs/snapshots/early"))
+	var snapshots admin.SnapshotStatus
+	must(t, json.Unmarshal([]byte(s.run("snapshot schedule --json")), &snapshots))
+	if snapshots.Schedule.Weekly != 2 {
+		t.Errorf("the schedule keeps %d weekly snapshots, want 2", snapshots.Schedule.Weekly)
+	}
+
+	must(t, os.WriteFile(filepath.Join(dir, "large"), pattern("new", 100_000), 0o644))
+	s.run("snapshot rm early")
+	for _, text := range s.backUp() {
+		var result struct{ Full bool }
+		must(t, json.Unmarshal([]byte(text), &result))
+		if result.Full {
+			t.Errorf("the released chain was not continued: %s", text)
+		}
+	}
+	for _, chain := range []string{"plain", "encrypted"} {
+		checkChain(t, s, chain, tree)
+	}
+	for _, command := range []string{"umount " + dir, "scrub", "fsck", "compare"} {
+		s.run(command)
+	}
+}
+
+func checkLogins(t *testing.T, s *site) {
+	t.Helper()
+	var certificates []admin.Certificate
+	must(t, json.Unmarshal([]byte(s.run("cert ls --json")), &certificates))
+	for _, c := range certificates {
+		if c.Expires.Year() < 2200 {
+			t.Errorf("the archive stops working on %v, when the certificate of %s expires", c.Expires, c.Name)
+		}
+	}
+	if got := s.run("read --config guest /size-1"); got != string(pattern("dir/size-1", 1)) {
+		t.Errorf("the client reads %q in its subtree", got)
+	}
+	for line, cause := range map[string]string{
+		"mkdir --config guest /new": "read-only", "ls --config stolen --wait 2s /": "revoked",
+	} {
+		if _, err := s.try(line); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("dfs %s: %v; want a refusal with %q", line, err, cause)
+		}
+	}
+}
+
+// checkEarlyFiles checks what writeLargeFiles wrote.
+func checkEarlyFiles(t *testing.T, dir string) {
+	t.Helper()
+	for name, size := range largeFiles {
+		checkFile(t, filepath.Join(dir, name), pattern(name, size))
+	}
+}
+
+// checkChain reads all three backups of a chain: the release's full and incremental ones, and this build's.
+func checkChain(t *testing.T, s *site, chain string, tree []string) {
+	t.Helper()
+	s.run("backup verify " + chain)
+	from := s.path(chain)
+	if chain == "encrypted" {
+		from += " --identity " + s.path("backup.key")
+	}
+	target := newSite(t, s.binary)
+	target.run("backup extract --at 1 " + from + " / early")
+	checkEarlyFiles(t, target.path("early"))
+	target.run("backup extract " + from + " /large newest")
+	checkFile(t, target.path("newest"), pattern("new", 100_000))
+	target.found(harness.FreeAddress(t))
+	target.run("restore --at 2 " + from)
+	dir := target.mount(siteNodes[0])
+	checkTree(t, tree, dir)
+	target.run("umount " + dir)
+}

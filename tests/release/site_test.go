@@ -1,0 +1,117 @@
+package release
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"dfs/tests/harness"
+)
+
+// site is a directory with all that an operator keeps: the configurations and data of TLS nodes, logins and backups.
+// Commands run in that directory.
+type site struct {
+	t           *testing.T
+	binary, dir string
+	processes   []*harness.Process
+}
+
+// siteNodes name the nodes and their configuration directories. Commands use the first node's by default.
+var siteNodes = []string{"a", "b", "c"}
+
+func newSite(t *testing.T, binary string) *site { return &site{t: t, binary: binary, dir: t.TempDir()} }
+
+func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
+
+// try runs a command line, which is split at spaces.
+func (s *site) try(line string) (string, error) {
+	args := []string{"DFS_CONFIG=" + s.path(siteNodes[0]), "timeout", "2m", s.binary}
+	return output(s.dir, "env", append(args, strings.Fields(line)...)...)
+}
+
+func (s *site) run(line string) string {
+	s.t.Helper()
+	out, err := s.try(line)
+	must(s.t, err)
+	return strings.TrimSpace(out)
+}
+
+func (s *site) start(args ...string) {
+	s.t.Helper()
+	log := filepath.Join(s.t.TempDir(), "log")
+	s.processes = append(s.processes, harness.StartProcess(s.t, log, s.binary, args...))
+	s.t.Cleanup(func() {
+		if s.t.Failed() {
+			s.t.Logf("the log of dfs %s ends with:\n%s", strings.Join(args, " "), harness.Tail(log, 20))
+		}
+	})
+}
+
+func (s *site) startNode(name string) {
+	s.t.Helper()
+	s.start(append([]string{"server", "--config", s.path(name), "--capacity", "1G"}, smallLog...)...)
+}
+
+// found makes a cluster with one node at each address.
+func (s *site) found(addresses ...string) {
+	s.t.Helper()
+	for i, address := range addresses {
+		name, command := siteNodes[i], "init"
+		if i > 0 {
+			command = "join " + s.run("token create --role node")
+		}
+		s.run(fmt.Sprintf("%s --no-start --config %s --id %s --listen %s", command, name, name, address))
+		s.startNode(name)
+		harness.Eventually(s.t, time.Minute, "node "+name+" to vote", func() bool {
+			out, _ := s.try("status --json") // fails until there is a leader
+			return strings.Count(out, `"voter": true`) == i+1
+		})
+	}
+	s.waitHealthy()
+}
+
+func (s *site) waitHealthy() {
+	s.t.Helper()
+	s.run("status --wait-healthy")
+}
+
+// mount returns a new mount point of the cluster, for the named configuration.
+func (s *site) mount(config string) string {
+	s.t.Helper()
+	dir := s.t.TempDir()
+	s.start("mount", "--foreground", "--config", s.path(config), dir)
+	s.t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) }) // fails if the test has unmounted
+	harness.Eventually(s.t, time.Minute, "the mount at "+dir, func() bool { return harness.Mounted(dir) })
+	return dir
+}
+
+// backUp continues the plain and the encrypted chain, and returns the two results as JSON.
+func (s *site) backUp() []string {
+	s.t.Helper()
+	recipient, err := os.ReadFile(s.path("backup.pub"))
+	must(s.t, err)
+	return []string{s.run("backup --json plain"), s.run("backup --json encrypted --recipient " + string(recipient))}
+}
+
+// fill makes logins, and writes the expected tree in two steps. Each step ends with a snapshot and backups.
+func (s *site) fill() {
+	s.t.Helper()
+	s.run("login --config desk --name desk " + s.run("token create --role mount"))
+	s.run("login --config guest --name guest " + s.run("token create --role client --uid 0 --subtree /dir --read-only"))
+	s.run("login --config stolen --name stolen " + s.run("token create --role admin"))
+	s.run("cert revoke admin@stolen")
+	must(s.t, os.WriteFile(s.path("backup.pub"), []byte(s.run("backup keygen backup.key")), 0o644))
+	dir := s.mount("desk")
+	writeLargeFiles(s.t, dir)
+	s.run("snapshot create early")
+	s.backUp()
+	writeSmallChanges(s.t, dir)
+	s.run("snapshot create late")
+	s.backUp()
+	s.run("snapshot schedule --weekly 2")
+	s.run("umount " + dir)
+}
