@@ -9,11 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/layered"
+	"dfs/internal/diskspace"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -54,15 +53,15 @@ func (c *capacity) kick() {
 
 // hostFileSystem names the file system that dir is on: replicas of one host that share it share its free space.
 func hostFileSystem(dir string) (string, error) {
-	var st unix.Stat_t
-	if err := unix.Stat(dir, &st); err != nil {
+	id, err := diskspace.ID(dir)
+	if err != nil {
 		return "", errors.New(errors.KindIO, "cannot look at %s: %w", dir, err)
 	}
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return "", errors.New(errors.KindIO, "cannot read the boot id: %w", err)
 	}
-	return fmt.Sprintf("%s:%d", bytes.TrimSpace(boot), st.Dev), nil
+	return fmt.Sprintf("%s:%s", bytes.TrimSpace(boot), id), nil
 }
 
 // capacityLoop lets the leader set the admitted capacity.
