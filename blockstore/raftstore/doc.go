@@ -30,6 +30,7 @@
 //	<dir>/node.lock     locked while the node is open
 //	<dir>/node.json     node id, incarnation and cluster (identity)
 //	<dir>/catchup.json  exists during and shortly after a copy from another replica (replsync)
+//	<dir>/scrub.json    the scrub's position and last result (replsync)
 //	<dir>/raft/         the log, term and vote, and manifests (raftlog)
 //
 // The device's files are the caller's to place; bind them to the incarnation (see Incarnation). A node whose disk was

@@ -33,7 +33,7 @@ func (n *Node) CatchUp() Progress { return n.replica.Copier.Progress() }
 // Scrub verifies every block of this replica once, as fast as the disk allows, and repairs damaged ones. It calls
 // progress, if not nil, from time to time.
 func (n *Node) Scrub(ctx context.Context, progress func(ScrubProgress)) (ScrubProgress, error) {
-	return n.replica.Scrubber.Scrub(ctx, 0, progress)
+	return n.replica.Scrubber.Scrub(ctx, progress)
 }
 
 // ServeChunks serves PeerFetcher.FetchChunks.

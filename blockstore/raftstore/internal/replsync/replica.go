@@ -70,7 +70,7 @@ func New(life context.Context, cfg Config) (*Replica, error) {
 		Copier:   copier,
 		Repairer: repairer,
 		Scrubber: &Scrubber{dev: dev, suspects: opt.suspectLister, repairer: repairer, waitReadable: cfg.WaitReadable,
-			limits: cfg.Limits, log: cfg.Logger},
+			limits: cfg.Limits, log: cfg.Logger, state: loadScrubFile(cfg.Dir, cfg.Logger)},
 		Source: &Source{node: node, dev: dev, applier: cfg.Applier, hold: &cfg.Stores.Hold, copier: copier,
 			repairer: repairer, waitReadable: cfg.WaitReadable},
 	}, nil

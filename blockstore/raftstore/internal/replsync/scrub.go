@@ -2,6 +2,7 @@ package replsync
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -27,26 +28,23 @@ type Scrubber struct {
 	log          *slog.Logger
 
 	chunks, rounds atomic.Uint64
-	lastEnd        atomic.Int64 // of the last complete round, in Unix seconds
+	state          *scrubFile
 }
 
-// RepairCounts counts damaged blocks and scrubs since the start.
+// RepairCounts counts damaged blocks and scrubs since the start. LastScrub and ScrubError outlast a restart.
 type RepairCounts struct {
 	Found, Repaired, Failed uint64
 	ChunksScrubbed          uint64
 	ScrubRounds             uint64
 	LastScrub               time.Time // end of the last whole round, zero if none
+	ScrubError              string    `json:",omitempty"` // why the scrub failed; a clean round clears it
 }
 
 // Counts returns the counters of repairs and scrubs.
 func (s *Scrubber) Counts() RepairCounts {
-	r := s.repairer
-	c := RepairCounts{Found: r.found.Load(), Repaired: r.repaired.Load(), Failed: r.failed.Load(),
-		ChunksScrubbed: s.chunks.Load(), ScrubRounds: s.rounds.Load()}
-	if at := s.lastEnd.Load(); at != 0 {
-		c.LastScrub = time.Unix(at, 0)
-	}
-	return c
+	r, state := s.repairer, s.state.get()
+	return RepairCounts{Found: r.found.Load(), Repaired: r.repaired.Load(), Failed: r.failed.Load(),
+		ChunksScrubbed: s.chunks.Load(), ScrubRounds: s.rounds.Load(), LastScrub: state.LastEnd, ScrubError: state.Error}
 }
 
 // ScrubProgress describes a scrub.
@@ -58,24 +56,35 @@ type ScrubProgress struct {
 	At       blockstore.ChunkID // the last chunk walked
 }
 
-const scrubChunks = 4 // checked at a time
+const (
+	scrubChunks       = 4                // checked at a time
+	scrubSaveInterval = time.Minute      // of the background round's position
+	scrubDelay        = 10 * time.Minute // after a start or a failure
+)
 
-// Scrub makes one round at no more than bytesPerSecond, where 0 is unlimited. It calls progress, if not nil, after
-// each batch.
-func (s *Scrubber) Scrub(ctx context.Context, bytesPerSecond int64, progress func(ScrubProgress)) (ScrubProgress, error) {
-	var sum ScrubProgress
-	var after *blockstore.ChunkID
+// Scrub makes one full round as fast as the disk allows. It calls progress, if not nil, after each batch.
+func (s *Scrubber) Scrub(ctx context.Context, progress func(ScrubProgress)) (ScrubProgress, error) {
+	return s.finishRound(ctx, scrubPosition{}, progress)
+}
+
+// finishRound scrubs from a position to the end, and records the outcome.
+func (s *Scrubber) finishRound(ctx context.Context, from scrubPosition, progress func(ScrubProgress)) (ScrubProgress, error) {
+	sum, after := ScrubProgress{Failed: from.Failed}, from.After
 	for {
 		if err := s.waitReadable(ctx, 0); err != nil {
 			return sum, err
 		}
 		next, err := s.scrubNext(ctx, after, &sum)
-		if err != nil {
+		switch {
+		case ctx.Err() != nil: // the batch's repairs were cut short
+			return sum, ctx.Err()
+		case err != nil:
+			if !errors.Is(err, errors.KindUnavailable) { // a catch-up is no failure
+				s.state.update(func(state *scrubState) { state.Error = err.Error() })
+			}
 			return sum, errors.New(errors.KindOf(err), "the scrub cannot read the device: %w", err)
-		}
-		if next == nil {
-			s.rounds.Add(1)
-			s.lastEnd.Store(time.Now().Unix())
+		case next == nil:
+			s.recordEnd(sum.Failed)
 			return sum, nil
 		}
 		after, sum.At = next, *next
@@ -84,13 +93,20 @@ func (s *Scrubber) Scrub(ctx context.Context, bytesPerSecond int64, progress fun
 		if progress != nil {
 			progress(sum)
 		}
-		if bytesPerSecond > 0 {
-			_ = retry.Sleep(ctx, time.Duration(scrubChunks*256*wal.BlockSize)*time.Second/time.Duration(bytesPerSecond))
-		}
 		if err := ctx.Err(); err != nil {
 			return sum, err
 		}
 	}
+}
+
+func (s *Scrubber) recordEnd(failed uint64) {
+	s.state.update(func(state *scrubState) {
+		*state = scrubState{LastEnd: time.Now().UTC().Truncate(time.Second)}
+		if failed > 0 {
+			state.Error = fmt.Sprint("damaged blocks that could not be repaired: ", failed)
+		}
+	})
+	s.rounds.Add(1)
 }
 
 // scrubNext verifies the next batch of chunks, and repeats that while a repair leaves a block unresolved.
@@ -128,16 +144,42 @@ func (s *Scrubber) loop(ctx context.Context) {
 	if s.limits.ScrubPause < 0 {
 		return
 	}
-	pause := min(10*time.Minute, s.limits.ScrubPause)
-	for retry.Sleep(ctx, pause) == nil {
-		sum, err := s.Scrub(ctx, s.limits.ScrubBytesPerSecond, nil)
-		if err != nil && ctx.Err() == nil {
-			s.log.Warn("the background scrub stopped; it starts again later", "err", err)
+	pause := s.limits.ScrubPause
+	for retry.Sleep(ctx, max(min(scrubDelay, pause), s.state.get().dueIn(pause))) == nil {
+		s.resume(ctx)
+	}
+}
+
+// resume continues the background round from its stored position. A full round by Scrub supersedes it.
+func (s *Scrubber) resume(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	at, savedAt, rounds := s.state.get().Position, time.Now(), s.rounds.Load()
+	save := func() {
+		s.state.update(func(state *scrubState) { state.Position = at })
+		savedAt = time.Now()
+	}
+	sum, err := s.finishRound(ctx, at, func(p ScrubProgress) {
+		if at = (scrubPosition{&p.At, p.Failed}); time.Since(savedAt) >= scrubSaveInterval {
+			save()
 		}
-		if sum.Bad > 0 {
-			s.log.Warn("the background scrub found damage", "bad", sum.Bad, "repaired", sum.Repaired, "failed", sum.Failed)
+		// A small chunk counts as a full one, because both cost a seek.
+		if rate := s.limits.ScrubBytesPerSecond; rate > 0 {
+			_ = retry.Sleep(ctx, scrubChunks*256*wal.BlockSize*time.Second/time.Duration(rate)) // finishRound checks ctx
 		}
-		pause = s.limits.ScrubPause
+		if s.rounds.Load() != rounds {
+			at = scrubPosition{}
+			cancel()
+		}
+	})
+	if err != nil {
+		save()
+	}
+	if err != nil && ctx.Err() == nil {
+		s.log.Warn("the background scrub stopped; it continues later", "err", err)
+	}
+	if sum.Bad > 0 {
+		s.log.Warn("the background scrub found damage", "bad", sum.Bad, "repaired", sum.Repaired, "failed", sum.Failed)
 	}
 }
 
