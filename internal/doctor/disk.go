@@ -36,6 +36,7 @@ func checkDisk(ctx context.Context, c check, dir string) {
 		c.add(Skipped, "no node is configured here", "to measure a disk, add --data DIR")
 		return
 	}
+	checkCopyOnWrite(c, dir)
 	times, err := timeSyncs(ctx, dir)
 	switch {
 	case os.IsPermission(err):

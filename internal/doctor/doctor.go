@@ -58,14 +58,17 @@ type Subject struct {
 // Run makes all checks.
 func Run(ctx context.Context, s Subject) *Report {
 	r := new(Report)
-	if s.Data == "" && s.Config != nil {
+	configured := s.Data == "" && s.Config != nil
+	if configured {
 		s.Data = s.Config.ServerValue("data")
 	}
 	m := machine{root: "/", isRoot: os.Geteuid() == 0, isNode: s.Config != nil && s.Config.IsNode()}
 	m.checkKernel(r.check("kernel"))
 	m.checkFUSE(r.check("fuse"))
 	m.checkHelpers(r.check("helpers"))
-	checkDisk(ctx, r.check("disk"), s.Data)
+	if disk := r.check("disk"); !configured || checkHoldsNode(disk, s.Data) {
+		checkDisk(ctx, disk, s.Data)
+	}
 	checkTimeSync(r.check("clock"))
 	checkConfig(r, s, time.Now())
 	checkCluster(ctx, r, s)
