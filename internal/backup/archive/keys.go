@@ -6,13 +6,14 @@ import (
 	stderrors "errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
+	"unicode"
 
 	"filippo.io/age"
 
 	"dfs/internal/errors"
+	"dfs/internal/parse"
 )
 
 // recipientsMax bounds the age header of a frame, which has a stanza of up to 2 KiB for each recipient.
@@ -29,6 +30,10 @@ type Recipients struct {
 
 // ParseRecipients parses age public keys.
 func ParseRecipients(texts []string) (Recipients, error) {
+	texts = slices.Clone(texts)
+	for i, text := range texts {
+		texts[i] = cleanRecipient(text)
+	}
 	texts = slices.Compact(slices.Sorted(slices.Values(texts)))
 	if len(texts) == 0 {
 		return Recipients{}, nil
@@ -54,6 +59,17 @@ func ParseRecipients(texts []string) (Recipients, error) {
 	return r, nil
 }
 
+// cleanRecipient removes what pasting adds to a key. It leaves a text that age accepts, because stored digests cover
+// that exact text.
+func cleanRecipient(text string) string {
+	if _, err := age.ParseRecipients(strings.NewReader(text)); err == nil {
+		return text
+	}
+	return strings.TrimFunc(strings.ToLower(parse.Pasted(text)), func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	})
+}
+
 // Digest returns what a header records of r.
 func (r Recipients) Digest() Digest { return r.digest }
 
@@ -74,25 +90,6 @@ func (r Recipients) encrypt(plain []byte) ([]byte, error) {
 
 // Identities are the private keys that may decrypt frames.
 type Identities []age.Identity
-
-// ReadIdentities reads key files in the format of age-keygen.
-func ReadIdentities(paths []string) (Identities, error) {
-	var all Identities
-	for _, path := range paths {
-		f, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		keys, err := age.ParseIdentities(f)
-		_ = f.Close() // only read
-		if err != nil {
-			return nil, errors.New(errors.KindInvalid,
-				"%s is not an age key file, which has a line that starts with AGE-SECRET-KEY-", path)
-		}
-		all = append(all, keys...)
-	}
-	return all, nil
-}
 
 // GenerateKey returns the text of a new key file, and its recipient.
 func GenerateKey() (file []byte, recipient string, err error) {

@@ -18,6 +18,7 @@ import (
 	"encoding/base32"
 	"encoding/binary"
 	"encoding/hex"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -85,16 +86,27 @@ func (t Token) Encode() string {
 	return magic + string(version) + encoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc.Checksum(b)))
 }
 
-// Parse is the inverse of Encode. It ignores case, white space and invisible characters, and quotes around the token.
-// Errors are KindInvalid or KindTooNew, and never quote the token.
+var (
+	// label matches what may precede a pasted token, once spaces and punctuation are gone.
+	label = regexp.MustCompile(`^((sudo)?dfs(join|login)|(dfs)?token)`)
+	// tokenStart matches the beginning of a token anywhere in a text.
+	tokenStart = regexp.MustCompile(magic + string(version) + `[` + alphabet + `]{40}`)
+)
+
+// Parse is the inverse of Encode. It ignores the encoding, case, white space, punctuation and invisible characters, and
+// a label or dfs command before the token. Errors are KindInvalid or KindTooNew, and never quote the token.
 func Parse(text string) (Token, error) {
 	text = strings.Map(func(r rune) rune {
-		if unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) {
-			return -1
+		if unicode.IsLetter(r) || unicode.IsDigit(r) || r == '/' { // a stray path is not to be ignored
+			return unicode.ToLower(r)
 		}
-		return unicode.ToLower(r)
-	}, text)
-	text, ok := strings.CutPrefix(strings.Trim(text, "\"'`"), magic)
+		return -1
+	}, parse.Pasted(text))
+	text = label.ReplaceAllString(text, "")
+	if at := tokenStart.FindStringIndex(text); at != nil && at[0] > 0 {
+		return Token{}, invalid("other text precedes the token: give only the token, which begins with dfs1")
+	}
+	text, ok := strings.CutPrefix(text, magic)
 	switch {
 	case !ok || text == "" || text[0] < version || text[0] > '9':
 		return Token{}, invalid("this is not a token: a token begins with dfs1, and comes from dfs token create")
@@ -112,7 +124,8 @@ func Parse(text string) (Token, error) {
 func unwrap(text string) ([]byte, error) {
 	const prefixChars, lengthChars = len(magic) + 1, 4
 	if i := strings.IndexFunc(text, func(r rune) bool { return !strings.ContainsRune(alphabet, r) }); i >= 0 {
-		return nil, invalid("the token is damaged: character %d is not one of a-z and 2-7; copy it again", prefixChars+i+1)
+		return nil, invalid("the token is damaged, or other text follows it: character %d is not one of a-z and 2-7; "+
+			"copy only the token", prefixChars+i+1)
 	}
 	if len(text) < lengthChars {
 		return nil, invalid("the token is cut short: copy the whole line")

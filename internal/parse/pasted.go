@@ -1,0 +1,30 @@
+package parse
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+
+	encoding "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// terminalCode matches colours and the brackets of a paste.
+var terminalCode = regexp.MustCompile(`\x1b\[[0-9;]*[m~]`)
+
+// Pasted returns the visible text of an ASCII key or token that has passed through editors, mail or terminals. It
+// decodes UTF-16, drops invisible characters, and turns each carriage return into a newline.
+func Pasted(text string) string {
+	if decoded, _, err := transform.String(encoding.BOMOverride(transform.Nop), text); err == nil {
+		text = decoded
+	}
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r == '\r':
+			return '\n'
+		case unicode.In(r, unicode.Cf, unicode.Cc) && !unicode.IsSpace(r): // also the zeros of UTF-16 without a mark
+			return -1
+		}
+		return r
+	}, terminalCode.ReplaceAllString(text, ""))
+}
