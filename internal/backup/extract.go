@@ -3,11 +3,13 @@ package backup
 import (
 	"cmp"
 	"context"
+	stderrors "errors"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"dfs/fs/layout"
 	"dfs/internal/backup/archive"
@@ -34,6 +36,8 @@ type extraction struct {
 	result  Extracted
 	linked  map[uint64]string // the first path below top of each file with several names
 	damaged int               // paths that could not be read
+	refused int               // paths that could not be written
+	refusal error             // the first of these failures
 	unkept  map[string]bool   // the notices about attributes so far
 }
 
@@ -41,7 +45,8 @@ type extraction struct {
 // times, holes, hard and symbolic links and extended attributes, and owners if it runs as root.
 //
 // It creates every file exclusively and through an os.Root, so it neither replaces a file nor follows a link that the
-// backup has. A damaged file is reported and left out, and gives KindCorrupt once the rest is done.
+// backup has. A path that is damaged, or that the destination refuses, is reported and left out. It gives an error
+// once the rest is done.
 func Extract(ctx context.Context, chain []*Entry, d *archive.Decoder, source, dest string, report Reporter) (Extracted, error) {
 	im, err := openImage(chain, d)
 	if err != nil {
@@ -68,9 +73,7 @@ func Extract(ctx context.Context, chain []*Entry, d *archive.Decoder, source, de
 	defer func() { _ = x.top.Close() }() // a directory has nothing to flush
 	x.result.Path = dest
 	err = x.create(ctx, place{x.top, filepath.Base(dest)}, in)
-	if err == nil && x.damaged > 0 {
-		err = errors.New(errors.KindCorrupt, "the backup is damaged in %d of its paths", x.damaged)
-	}
+	err = cmp.Or(err, x.failures())
 	if err != nil && x.result.Files > 0 {
 		err = errors.New(errors.KindOf(err), "%w; %s is incomplete", err, dest)
 	}
@@ -147,11 +150,11 @@ func (x *extraction) createDir(ctx context.Context, p place, in *layout.Inode) e
 		slices.SortFunc(entries, func(a, b layout.Entry) int { return cmp.Compare(a.Ino, b.Ino) })
 		for _, e := range entries {
 			child := place{dir, p.path + "/" + e.Name}
-			if err := x.skipDamaged(child, x.createChild(ctx, child, in, e)); err != nil {
+			if err := x.skipFailed(child, x.createChild(ctx, child, in, e)); err != nil {
 				return err
 			}
 		}
-		if err := x.skipDamaged(p, listErr); err != nil {
+		if err := x.skipFailed(p, listErr); err != nil {
 			return err
 		}
 		if listErr != nil || len(entries) < entriesAtOnce {
@@ -174,12 +177,42 @@ func (x *extraction) createChild(ctx context.Context, p place, dir *layout.Inode
 	return x.create(ctx, p, inodes[0])
 }
 
-func (x *extraction) skipDamaged(p place, err error) error {
-	if !errors.Is(err, errors.KindCorrupt) {
+// skipFailed reports a failure that concerns only p. It returns any other error, such as a wrong key.
+func (x *extraction) skipFailed(p place, err error) error {
+	errno, fromSystem := stderrors.AsType[syscall.Errno](err)
+	_, fromBackup := stderrors.AsType[*errors.Error](err)
+	switch {
+	case errors.Is(err, errors.KindCorrupt), fromSystem && fromBackup:
+		x.noteDamaged(p, err)
+	case fromSystem:
+		x.refused++
+		x.refusal = cmp.Or(x.refusal, err)
+		x.report.notice("%q is left out: the destination refuses it (%v)", p.path, errno)
+	default:
 		return err
 	}
+	return nil
+}
+
+func (x *extraction) noteDamaged(p place, err error) {
 	x.damaged++
 	x.report.notice("%q: %v", p.path, err)
+}
+
+// failures sums up the paths that were reported.
+func (x *extraction) failures() error {
+	const (
+		damaged = "the backup is damaged in %d of its paths"
+		refused = "the destination refused %d of the paths; extract these under other names, or to another file system"
+	)
+	switch {
+	case x.damaged > 0 && x.refused > 0:
+		return errors.New(errors.KindCorrupt, damaged+", and "+refused, x.damaged, x.refused)
+	case x.damaged > 0:
+		return errors.New(errors.KindCorrupt, damaged, x.damaged)
+	case x.refused > 0:
+		return errors.New(errors.KindOf(x.refusal), refused, x.refused)
+	}
 	return nil
 }
 

@@ -5,12 +5,14 @@ import (
 	"context"
 	stderrors "errors"
 	"os"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"dfs/fs/layout"
 	"dfs/internal/backup/archive"
+	"dfs/internal/errors"
 	"dfs/wal"
 )
 
@@ -63,15 +65,13 @@ func (x *extraction) createSpecial(ctx context.Context, p place, in *layout.Inod
 	var err error
 	if in.IsSymlink() {
 		var target string
-		if target, err = x.tree.Readlink(ctx, in); err == nil {
+		if target, err = x.tree.Readlink(ctx, in); strings.ContainsRune(target, 0) {
+			err = errors.New(errors.KindCorrupt, "the link is left out, because its target %q contains NUL", target)
+		} else if err == nil {
 			err = p.dir.Symlink(target, p.name())
 		}
 	} else {
 		err = p.at("mknod", func(dir int) error { return unix.Mknodat(dir, p.name(), in.Mode&syscall.S_IFMT|0o600, int(in.Rdev)) })
-		if stderrors.Is(err, syscall.EPERM) {
-			x.report.notice("%q is left out: making a special file is not permitted here", p.path)
-			return nil
-		}
 	}
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func (x *extraction) setAttributes(ctx context.Context, p place, f *os.File, in 
 		mode |= os.ModeSticky
 	}
 	if err := p.dir.Lchown(p.name(), int(in.UID), int(in.GID)); err != nil {
-		x.noteUnkept("some owners and set-id bits are not kept; that needs root")
+		x.noteUnkept("some owners and set-id bits are not kept; that needs root, and a file system with owners")
 	} else {
 		if in.Mode&syscall.S_ISUID != 0 {
 			mode |= os.ModeSetuid
@@ -110,7 +110,12 @@ func (x *extraction) setAttributes(ctx context.Context, p place, f *os.File, in 
 			mode |= os.ModeSetgid
 		}
 	}
+	var invalid []string
 	for _, name := range in.XattrNames() {
+		if strings.ContainsRune(name, 0) {
+			invalid = append(invalid, name)
+			continue
+		}
 		value, err := in.XattrGet(x.tree.Blocks(ctx, in), name)
 		if err != nil {
 			return err
@@ -119,13 +124,19 @@ func (x *extraction) setAttributes(ctx context.Context, p place, f *os.File, in 
 			x.noteUnkept("some extended attributes or ACLs could not be set")
 		}
 	}
-	if !in.IsSymlink() {
-		if err := p.dir.Chmod(p.name(), mode); err != nil {
-			return err
-		}
+	if len(invalid) > 0 {
+		x.noteDamaged(p, errors.New(errors.KindCorrupt,
+			"extracted without the attributes %q, whose names contain NUL", invalid))
+	}
+	if !in.IsSymlink() && p.dir.Chmod(p.name(), mode) != nil {
+		x.noteUnkept("some modes could not be set")
 	}
 	times := []unix.Timespec{timespec(in.Atime), timespec(in.Mtime)}
-	return p.at("utimensat", func(dir int) error { return unix.UtimesNanoAt(dir, p.name(), times, unix.AT_SYMLINK_NOFOLLOW) })
+	setTimes := func(dir int) error { return unix.UtimesNanoAt(dir, p.name(), times, unix.AT_SYMLINK_NOFOLLOW) }
+	if p.at("utimensat", setTimes) != nil {
+		x.noteUnkept("some times could not be set")
+	}
+	return nil
 }
 
 func timespec(t layout.Time) unix.Timespec {
