@@ -158,7 +158,7 @@ func (o *operator) verifyDirectory(ctx context.Context, dir string, d *archive.D
 		if err == nil && bad[e.Base] {
 			err = fmt.Errorf("%s needs %s, which cannot be restored", e.Path, e.Base.Path)
 		} else if err == nil {
-			err = o.verify(ctx, e.Path, backup.FromChain([]*backup.Entry{e}), d)
+			err = o.verify(ctx, e.Path, backup.FromDisk(e), d)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -179,16 +179,25 @@ func newBackupPruneCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "prune --keep N DIR", Short: "remove old backups",
 		Long: `Keep the newest N backups and all that they need, and remove the others. An incremental backup
-needs its whole chain, so old backups can go only after dfs backup --full has started a new one.`,
+needs its whole chain, so old backups can go only after dfs backup --full has started a new one.
+
+Before anything is removed, the backups to keep are read in full, which needs no key. A damaged
+backup does not count, so an older one stays as well, and the exit code is 1.`,
 		Example: "  dfs backup prune --keep 14 /backup/dfs",
 	}
 	keep := c.Flags().Int("keep", 0, "how many of the newest backups stay restorable")
 	dryRun := c.Flags().BoolP("dry-run", "n", false, "only print what would be removed")
-	return offline(c, 1, func(_ context.Context, o *operator) error {
+	newDecoder := addIdentityFlag(c)
+	return offline(c, 1, func(ctx context.Context, o *operator) error {
 		if *keep < 1 {
 			return usage(c, stderrors.New("--keep must be 1 or more"))
 		}
-		removed, err := backup.Prune(o.operands[0], *keep, *dryRun)
+		decoder, err := newDecoder()
+		if err != nil {
+			return err
+		}
+		removed, err := backup.Prune(ctx, o.operands[0],
+			backup.PruneOptions{Keep: *keep, DryRun: *dryRun, Decoder: decoder, Reporter: o.reporter("verifying")})
 		verb := "removed"
 		if *dryRun {
 			verb = "would remove"

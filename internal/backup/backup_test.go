@@ -204,7 +204,7 @@ func TestRunsThatAreRefused(t *testing.T) {
 	must(t, err)
 	_, err = w.tryBackup(dir, Options{Recipients: recipients})
 	wantError(t, err, errors.KindBusy, "another backup or prune")
-	_, err = Prune(dir, 1, false)
+	_, err = Prune(ctx, dir, PruneOptions{Keep: 1, Decoder: newDecoder(t)})
 	wantError(t, err, errors.KindBusy, "another backup or prune")
 	must(t, lock.Close())
 
@@ -218,7 +218,7 @@ func TestRunsThatAreRefused(t *testing.T) {
 	changeFile(t, first.Path, func(b []byte) []byte { b[8]++; return b })
 	_, err = w.tryBackup(dir, Options{Recipients: recipients})
 	wantError(t, err, errors.KindTooNew, "use a newer dfs")
-	_, err = Prune(dir, 1, false)
+	_, err = Prune(ctx, dir, PruneOptions{Keep: 1, Decoder: newDecoder(t)})
 	wantError(t, err, errors.KindTooNew, "use a newer dfs")
 	if len(w.list) != 1 || len(other.list) != 0 {
 		t.Errorf("snapshots %q and %q", w.snapshotNames(), other.snapshotNames())
@@ -237,7 +237,7 @@ func TestPruneKeepsWholeChains(t *testing.T) {
 		dryRun bool
 		want   []int
 	}{{4, false, nil}, {3, true, []int{2, 1}}, {1, false, []int{2, 1}}, {1, false, nil}} {
-		removed, err := Prune(dir, c.keep, c.dryRun)
+		removed, err := Prune(ctx, dir, PruneOptions{Keep: c.keep, DryRun: c.dryRun, Decoder: newDecoder(t)})
 		must(t, err)
 		var numbers []int
 		for _, e := range removed {

@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 
+	"golang.org/x/sys/unix"
+
 	"dfs/internal/backup/archive"
 	"dfs/internal/errors"
 )
@@ -28,6 +30,19 @@ func FromChain(chain []*Entry) Source {
 			}
 		}
 		return nil
+	}
+}
+
+// FromDisk reads one backup. It first evicts the file from the page cache, which could hide damage on the disk.
+func FromDisk(e *Entry) Source {
+	return func(visit func(*archive.Reader) error) error {
+		f, err := os.Open(e.Path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // only a hint
+		return FromStream(f, e.Path)(visit)
 	}
 }
 
