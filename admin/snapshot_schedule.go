@@ -29,6 +29,8 @@ type SnapshotStatus struct {
 	// BackupID is the id of the backup directory that has gone longest without a backup, and BackupTime dates that backup.
 	BackupID   string    `json:"backup_id,omitempty"`
 	BackupTime time.Time `json:"backup_time,omitzero"`
+	// UnfinishedBackupID is the id of a backup directory whose first backup has failed or is still running.
+	UnfinishedBackupID string `json:"unfinished_backup_id,omitempty"`
 }
 
 // SetSnapshotSchedule replaces the schedule. The leader at once takes the snapshots that are due, and removes the
@@ -80,5 +82,6 @@ func askOverview(ctx context.Context, leader snapshotpb.SnapshotsClient) (*Snaps
 	if b := reply.GetStalestBackup(); b != nil {
 		s.BackupID, s.BackupTime = b.GetDirectoryId(), time.Unix(0, b.GetUnixNanos()).UTC()
 	}
+	s.UnfinishedBackupID = reply.GetUnfinishedBackup().GetDirectoryId()
 	return s, nil
 }

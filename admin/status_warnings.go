@@ -174,6 +174,11 @@ func (s *Status) warnOfSnapshots(now time.Time) {
 			snapshots.FailingSince.Format("2006-01-02 15:04:05 UTC"), firstLine(snapshots.Error)),
 			"remove that cause; the leader retries by itself")
 	}
+	if id := snapshots.UnfinishedBackupID; id != "" {
+		s.warn(WarnBackup, "", "the first backup into the directory with the id "+id+" has not finished",
+			"unless it is still running, run dfs backup again; if that directory is retired, "+
+				"remove the snapshot backup-"+id+"-* (see dfs snapshot ls)")
+	}
 	if age := now.Sub(snapshots.BackupTime); snapshots.BackupID != "" && age > backupAgeMax {
 		s.warn(WarnBackup, "", fmt.Sprintf("a backup is overdue: the last one into the directory with the id %s is %s old", snapshots.BackupID, days(age)),
 			fmt.Sprintf("run dfs backup; if that directory is retired, remove the snapshots backup-%s-* (see dfs snapshot ls)", snapshots.BackupID))

@@ -61,6 +61,9 @@ var table = map[string]rule{
 	snapshotpb.Snapshots_Remove_FullMethodName:      adminAct,
 	snapshotpb.Snapshots_SetSchedule_FullMethodName: adminAct,
 
+	snapshotpb.Snapshots_LastBackupRun_FullMethodName:   adminQuery,
+	snapshotpb.Snapshots_RecordBackupRun_FullMethodName: adminAct,
+
 	enrolpb.Enrolment_Renew_FullMethodName:             everyone,
 	enrolpb.Enrolment_ListTokens_FullMethodName:        adminQuery,
 	enrolpb.Enrolment_ListCertificates_FullMethodName:  adminQuery,

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
+	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/retry"
 	"dfs/internal/wire/maintenancepb"
@@ -16,16 +17,24 @@ import (
 // FenceOthers ends every other session of the cluster. It retries until ctx ends.
 func (s *Session) FenceOthers(ctx context.Context) error {
 	request := &maintenancepb.FenceOthersRequest{Writer: uint64(s.Clerk.Session().Writer)}
+	return callLeader(ctx, s.cluster, func(conn *grpc.ClientConn) error {
+		_, err := maintenancepb.NewMaintenanceClient(conn).FenceOthers(ctx, request)
+		return err
+	})
+}
+
+// callLeader retries an idempotent call until a leader replies or ctx ends.
+func callLeader(ctx context.Context, cl *cluster.Cluster, call func(*grpc.ClientConn) error) error {
 	for backoff := (retry.Backoff{Min: 10 * time.Millisecond, Max: time.Second}); ; {
-		conn, leader, err := s.cluster.Leader(ctx)
+		conn, leader, err := cl.Leader(ctx)
 		if err != nil {
 			return err
 		}
-		_, err = maintenancepb.NewMaintenanceClient(conn).FenceOthers(ctx, request)
+		err = call(conn)
 		if !errors.Is(err, errors.KindNotLeader) && !errors.Is(err, errors.KindUnavailable) {
 			return err
 		}
-		s.cluster.Failed(leader.Address, err)
+		cl.Failed(leader.Address, err)
 		if backoff.Wait(ctx) != nil {
 			return err
 		}

@@ -98,6 +98,8 @@ func exportSnapshots(out sink, s *snapshotpb.OverviewResponse) {
 	out.gauge("snapshots", "Snapshots of the file system.", float64(s.GetCount()))
 	out.gauge("snapshots_held_bytes", "Used space that only snapshots need.", float64(s.GetHeldBlocks())*wal.BlockSize)
 	out.flag("snapshot_schedule_failing", "Whether the last scheduled snapshot failed.", s.GetFailure() != nil)
+	out.flag("backup_unfinished", "Whether the first backup into a directory has yet to finish.",
+		s.GetUnfinishedBackup() != nil)
 	if b := s.GetStalestBackup(); b != nil {
 		out.gauge("backup_timestamp_seconds", "Time of the last finished backup; of several directories, the earliest.",
 			float64(b.GetUnixNanos()/int64(time.Second)))

@@ -78,14 +78,16 @@ func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
 		return nil, errors.New(errors.KindNotLeader, "this node is not the leader")
 	}
 	var err error
+	var list []blockstore.Snapshot
 	out := &snapshotpb.OverviewResponse{}
 	m.replica.View(func(state *blockstore.State, _ uint64) {
 		out.Count, out.HeldBlocks, err = uint64(len(state.Views())), state.Held(), state.Require(blockstore.FeatureSnapshots)
-		out.StalestBackup = stalestBackup(state.Snapshots())
+		list = state.Snapshots()
 	})
 	if err != nil {
 		return nil, err
 	}
+	out.StalestBackup, out.UnfinishedBackup = stalestBackups(list, m.backupRuns())
 	keep, err := scheduleDocument.load(m)
 	if err != nil {
 		return nil, err

@@ -99,6 +99,13 @@ groups:
         annotations:
           summary: "the last backup is more than 8 days old"
           description: Run dfs backup.
+      - alert: DfsBackupUnfinished
+        expr: dfs_backup_unfinished == 1
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "the first backup into a directory has not finished"
+          description: Unless it is still running, run dfs backup again.
       - alert: DfsMountDisconnected
         expr: dfs_mount_ready == 0
         for: 2m

@@ -445,14 +445,15 @@ func (*OverviewRequest) Descriptor() ([]byte, []int) {
 }
 
 type OverviewResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
-	HeldBlocks    uint64                 `protobuf:"varint,2,opt,name=held_blocks,json=heldBlocks,proto3" json:"held_blocks,omitempty"` // as counted against the capacity
-	Schedule      *Schedule              `protobuf:"bytes,3,opt,name=schedule,proto3" json:"schedule,omitempty"`
-	Failure       *Failure               `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"`                                  // absent unless the schedule's last run failed
-	StalestBackup *Backup                `protobuf:"bytes,5,opt,name=stalest_backup,json=stalestBackup,proto3" json:"stalest_backup,omitempty"` // absent unless a snapshot belongs to a backup directory
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Count            uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	HeldBlocks       uint64                 `protobuf:"varint,2,opt,name=held_blocks,json=heldBlocks,proto3" json:"held_blocks,omitempty"` // as counted against the capacity
+	Schedule         *Schedule              `protobuf:"bytes,3,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	Failure          *Failure               `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"`                                           // absent unless the schedule's last run failed
+	StalestBackup    *Backup                `protobuf:"bytes,5,opt,name=stalest_backup,json=stalestBackup,proto3" json:"stalest_backup,omitempty"`          // absent unless a snapshot belongs to a finished backup
+	UnfinishedBackup *Backup                `protobuf:"bytes,6,opt,name=unfinished_backup,json=unfinishedBackup,proto3" json:"unfinished_backup,omitempty"` // absent unless a directory has only the snapshot of an unfinished backup
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *OverviewResponse) Reset() {
@@ -520,7 +521,14 @@ func (x *OverviewResponse) GetStalestBackup() *Backup {
 	return nil
 }
 
-// Backup is the last finished backup into one directory.
+func (x *OverviewResponse) GetUnfinishedBackup() *Backup {
+	if x != nil {
+		return x.UnfinishedBackup
+	}
+	return nil
+}
+
+// Backup dates a backup into one directory.
 type Backup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	DirectoryId   string                 `protobuf:"bytes,1,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
@@ -625,6 +633,155 @@ func (x *Failure) GetError() string {
 	return ""
 }
 
+// BackupRun is what the cluster remembers of a run of dfs backup into a directory.
+type BackupRun struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DirectoryId   string                 `protobuf:"bytes,1,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
+	Place         string                 `protobuf:"bytes,2,opt,name=place,proto3" json:"place,omitempty"`                             // SHA-256 of "host name:absolute path", in hex
+	MountPoint    string                 `protobuf:"bytes,3,opt,name=mount_point,json=mountPoint,proto3" json:"mount_point,omitempty"` // that held the path; escaped, at most 255 characters
+	Unfinished    string                 `protobuf:"bytes,4,opt,name=unfinished,proto3" json:"unfinished,omitempty"`                   // the name of the run's snapshot, until its backup is complete
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupRun) Reset() {
+	*x = BackupRun{}
+	mi := &file_snapshot_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupRun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupRun) ProtoMessage() {}
+
+func (x *BackupRun) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshot_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupRun.ProtoReflect.Descriptor instead.
+func (*BackupRun) Descriptor() ([]byte, []int) {
+	return file_snapshot_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *BackupRun) GetDirectoryId() string {
+	if x != nil {
+		return x.DirectoryId
+	}
+	return ""
+}
+
+func (x *BackupRun) GetPlace() string {
+	if x != nil {
+		return x.Place
+	}
+	return ""
+}
+
+func (x *BackupRun) GetMountPoint() string {
+	if x != nil {
+		return x.MountPoint
+	}
+	return ""
+}
+
+func (x *BackupRun) GetUnfinished() string {
+	if x != nil {
+		return x.Unfinished
+	}
+	return ""
+}
+
+type RecordBackupRunResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordBackupRunResponse) Reset() {
+	*x = RecordBackupRunResponse{}
+	mi := &file_snapshot_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordBackupRunResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordBackupRunResponse) ProtoMessage() {}
+
+func (x *RecordBackupRunResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshot_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordBackupRunResponse.ProtoReflect.Descriptor instead.
+func (*RecordBackupRunResponse) Descriptor() ([]byte, []int) {
+	return file_snapshot_proto_rawDescGZIP(), []int{13}
+}
+
+type LastBackupRunRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Place         string                 `protobuf:"bytes,1,opt,name=place,proto3" json:"place,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LastBackupRunRequest) Reset() {
+	*x = LastBackupRunRequest{}
+	mi := &file_snapshot_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LastBackupRunRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LastBackupRunRequest) ProtoMessage() {}
+
+func (x *LastBackupRunRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshot_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LastBackupRunRequest.ProtoReflect.Descriptor instead.
+func (*LastBackupRunRequest) Descriptor() ([]byte, []int) {
+	return file_snapshot_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *LastBackupRunRequest) GetPlace() string {
+	if x != nil {
+		return x.Place
+	}
+	return ""
+}
+
 var File_snapshot_proto protoreflect.FileDescriptor
 
 const file_snapshot_proto_rawDesc = "" +
@@ -653,27 +810,41 @@ const file_snapshot_proto_rawDesc = "" +
 	"\x05daily\x18\x02 \x01(\x03R\x05daily\x12\x16\n" +
 	"\x06weekly\x18\x03 \x01(\x03R\x06weekly\"\x15\n" +
 	"\x13SetScheduleResponse\"\x11\n" +
-	"\x0fOverviewRequest\"\xf4\x01\n" +
+	"\x0fOverviewRequest\"\xba\x02\n" +
 	"\x10OverviewResponse\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x1f\n" +
 	"\vheld_blocks\x18\x02 \x01(\x04R\n" +
 	"heldBlocks\x125\n" +
 	"\bschedule\x18\x03 \x01(\v2\x19.dfs.snapshot.v1.ScheduleR\bschedule\x122\n" +
 	"\afailure\x18\x04 \x01(\v2\x18.dfs.snapshot.v1.FailureR\afailure\x12>\n" +
-	"\x0estalest_backup\x18\x05 \x01(\v2\x17.dfs.snapshot.v1.BackupR\rstalestBackup\"J\n" +
+	"\x0estalest_backup\x18\x05 \x01(\v2\x17.dfs.snapshot.v1.BackupR\rstalestBackup\x12D\n" +
+	"\x11unfinished_backup\x18\x06 \x01(\v2\x17.dfs.snapshot.v1.BackupR\x10unfinishedBackup\"J\n" +
 	"\x06Backup\x12!\n" +
 	"\fdirectory_id\x18\x01 \x01(\tR\vdirectoryId\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x02 \x01(\x03R\tunixNanos\"I\n" +
 	"\aFailure\x12(\n" +
 	"\x10since_unix_nanos\x18\x01 \x01(\x03R\x0esinceUnixNanos\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error2\x81\x03\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"\x85\x01\n" +
+	"\tBackupRun\x12!\n" +
+	"\fdirectory_id\x18\x01 \x01(\tR\vdirectoryId\x12\x14\n" +
+	"\x05place\x18\x02 \x01(\tR\x05place\x12\x1f\n" +
+	"\vmount_point\x18\x03 \x01(\tR\n" +
+	"mountPoint\x12\x1e\n" +
+	"\n" +
+	"unfinished\x18\x04 \x01(\tR\n" +
+	"unfinished\"\x19\n" +
+	"\x17RecordBackupRunResponse\",\n" +
+	"\x14LastBackupRunRequest\x12\x14\n" +
+	"\x05place\x18\x01 \x01(\tR\x05place2\xae\x04\n" +
 	"\tSnapshots\x12C\n" +
 	"\x06Create\x12\x1e.dfs.snapshot.v1.CreateRequest\x1a\x19.dfs.snapshot.v1.Snapshot\x12I\n" +
 	"\x06Remove\x12\x1e.dfs.snapshot.v1.RemoveRequest\x1a\x1f.dfs.snapshot.v1.RemoveResponse\x12C\n" +
 	"\x04List\x12\x1c.dfs.snapshot.v1.ListRequest\x1a\x1d.dfs.snapshot.v1.ListResponse\x12N\n" +
 	"\vSetSchedule\x12\x19.dfs.snapshot.v1.Schedule\x1a$.dfs.snapshot.v1.SetScheduleResponse\x12O\n" +
-	"\bOverview\x12 .dfs.snapshot.v1.OverviewRequest\x1a!.dfs.snapshot.v1.OverviewResponseB\x1eZ\x1cdfs/internal/wire/snapshotpbb\x06proto3"
+	"\bOverview\x12 .dfs.snapshot.v1.OverviewRequest\x1a!.dfs.snapshot.v1.OverviewResponse\x12W\n" +
+	"\x0fRecordBackupRun\x12\x1a.dfs.snapshot.v1.BackupRun\x1a(.dfs.snapshot.v1.RecordBackupRunResponse\x12R\n" +
+	"\rLastBackupRun\x12%.dfs.snapshot.v1.LastBackupRunRequest\x1a\x1a.dfs.snapshot.v1.BackupRunB\x1eZ\x1cdfs/internal/wire/snapshotpbb\x06proto3"
 
 var (
 	file_snapshot_proto_rawDescOnce sync.Once
@@ -687,41 +858,49 @@ func file_snapshot_proto_rawDescGZIP() []byte {
 	return file_snapshot_proto_rawDescData
 }
 
-var file_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_snapshot_proto_goTypes = []any{
-	(*Snapshot)(nil),            // 0: dfs.snapshot.v1.Snapshot
-	(*CreateRequest)(nil),       // 1: dfs.snapshot.v1.CreateRequest
-	(*RemoveRequest)(nil),       // 2: dfs.snapshot.v1.RemoveRequest
-	(*RemoveResponse)(nil),      // 3: dfs.snapshot.v1.RemoveResponse
-	(*ListRequest)(nil),         // 4: dfs.snapshot.v1.ListRequest
-	(*ListResponse)(nil),        // 5: dfs.snapshot.v1.ListResponse
-	(*Schedule)(nil),            // 6: dfs.snapshot.v1.Schedule
-	(*SetScheduleResponse)(nil), // 7: dfs.snapshot.v1.SetScheduleResponse
-	(*OverviewRequest)(nil),     // 8: dfs.snapshot.v1.OverviewRequest
-	(*OverviewResponse)(nil),    // 9: dfs.snapshot.v1.OverviewResponse
-	(*Backup)(nil),              // 10: dfs.snapshot.v1.Backup
-	(*Failure)(nil),             // 11: dfs.snapshot.v1.Failure
+	(*Snapshot)(nil),                // 0: dfs.snapshot.v1.Snapshot
+	(*CreateRequest)(nil),           // 1: dfs.snapshot.v1.CreateRequest
+	(*RemoveRequest)(nil),           // 2: dfs.snapshot.v1.RemoveRequest
+	(*RemoveResponse)(nil),          // 3: dfs.snapshot.v1.RemoveResponse
+	(*ListRequest)(nil),             // 4: dfs.snapshot.v1.ListRequest
+	(*ListResponse)(nil),            // 5: dfs.snapshot.v1.ListResponse
+	(*Schedule)(nil),                // 6: dfs.snapshot.v1.Schedule
+	(*SetScheduleResponse)(nil),     // 7: dfs.snapshot.v1.SetScheduleResponse
+	(*OverviewRequest)(nil),         // 8: dfs.snapshot.v1.OverviewRequest
+	(*OverviewResponse)(nil),        // 9: dfs.snapshot.v1.OverviewResponse
+	(*Backup)(nil),                  // 10: dfs.snapshot.v1.Backup
+	(*Failure)(nil),                 // 11: dfs.snapshot.v1.Failure
+	(*BackupRun)(nil),               // 12: dfs.snapshot.v1.BackupRun
+	(*RecordBackupRunResponse)(nil), // 13: dfs.snapshot.v1.RecordBackupRunResponse
+	(*LastBackupRunRequest)(nil),    // 14: dfs.snapshot.v1.LastBackupRunRequest
 }
 var file_snapshot_proto_depIdxs = []int32{
 	0,  // 0: dfs.snapshot.v1.ListResponse.snapshots:type_name -> dfs.snapshot.v1.Snapshot
 	6,  // 1: dfs.snapshot.v1.OverviewResponse.schedule:type_name -> dfs.snapshot.v1.Schedule
 	11, // 2: dfs.snapshot.v1.OverviewResponse.failure:type_name -> dfs.snapshot.v1.Failure
 	10, // 3: dfs.snapshot.v1.OverviewResponse.stalest_backup:type_name -> dfs.snapshot.v1.Backup
-	1,  // 4: dfs.snapshot.v1.Snapshots.Create:input_type -> dfs.snapshot.v1.CreateRequest
-	2,  // 5: dfs.snapshot.v1.Snapshots.Remove:input_type -> dfs.snapshot.v1.RemoveRequest
-	4,  // 6: dfs.snapshot.v1.Snapshots.List:input_type -> dfs.snapshot.v1.ListRequest
-	6,  // 7: dfs.snapshot.v1.Snapshots.SetSchedule:input_type -> dfs.snapshot.v1.Schedule
-	8,  // 8: dfs.snapshot.v1.Snapshots.Overview:input_type -> dfs.snapshot.v1.OverviewRequest
-	0,  // 9: dfs.snapshot.v1.Snapshots.Create:output_type -> dfs.snapshot.v1.Snapshot
-	3,  // 10: dfs.snapshot.v1.Snapshots.Remove:output_type -> dfs.snapshot.v1.RemoveResponse
-	5,  // 11: dfs.snapshot.v1.Snapshots.List:output_type -> dfs.snapshot.v1.ListResponse
-	7,  // 12: dfs.snapshot.v1.Snapshots.SetSchedule:output_type -> dfs.snapshot.v1.SetScheduleResponse
-	9,  // 13: dfs.snapshot.v1.Snapshots.Overview:output_type -> dfs.snapshot.v1.OverviewResponse
-	9,  // [9:14] is the sub-list for method output_type
-	4,  // [4:9] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	10, // 4: dfs.snapshot.v1.OverviewResponse.unfinished_backup:type_name -> dfs.snapshot.v1.Backup
+	1,  // 5: dfs.snapshot.v1.Snapshots.Create:input_type -> dfs.snapshot.v1.CreateRequest
+	2,  // 6: dfs.snapshot.v1.Snapshots.Remove:input_type -> dfs.snapshot.v1.RemoveRequest
+	4,  // 7: dfs.snapshot.v1.Snapshots.List:input_type -> dfs.snapshot.v1.ListRequest
+	6,  // 8: dfs.snapshot.v1.Snapshots.SetSchedule:input_type -> dfs.snapshot.v1.Schedule
+	8,  // 9: dfs.snapshot.v1.Snapshots.Overview:input_type -> dfs.snapshot.v1.OverviewRequest
+	12, // 10: dfs.snapshot.v1.Snapshots.RecordBackupRun:input_type -> dfs.snapshot.v1.BackupRun
+	14, // 11: dfs.snapshot.v1.Snapshots.LastBackupRun:input_type -> dfs.snapshot.v1.LastBackupRunRequest
+	0,  // 12: dfs.snapshot.v1.Snapshots.Create:output_type -> dfs.snapshot.v1.Snapshot
+	3,  // 13: dfs.snapshot.v1.Snapshots.Remove:output_type -> dfs.snapshot.v1.RemoveResponse
+	5,  // 14: dfs.snapshot.v1.Snapshots.List:output_type -> dfs.snapshot.v1.ListResponse
+	7,  // 15: dfs.snapshot.v1.Snapshots.SetSchedule:output_type -> dfs.snapshot.v1.SetScheduleResponse
+	9,  // 16: dfs.snapshot.v1.Snapshots.Overview:output_type -> dfs.snapshot.v1.OverviewResponse
+	13, // 17: dfs.snapshot.v1.Snapshots.RecordBackupRun:output_type -> dfs.snapshot.v1.RecordBackupRunResponse
+	12, // 18: dfs.snapshot.v1.Snapshots.LastBackupRun:output_type -> dfs.snapshot.v1.BackupRun
+	12, // [12:19] is the sub-list for method output_type
+	5,  // [5:12] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_snapshot_proto_init() }
@@ -735,7 +914,7 @@ func file_snapshot_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_snapshot_proto_rawDesc), len(file_snapshot_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,11 +21,13 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Snapshots_Create_FullMethodName      = "/dfs.snapshot.v1.Snapshots/Create"
-	Snapshots_Remove_FullMethodName      = "/dfs.snapshot.v1.Snapshots/Remove"
-	Snapshots_List_FullMethodName        = "/dfs.snapshot.v1.Snapshots/List"
-	Snapshots_SetSchedule_FullMethodName = "/dfs.snapshot.v1.Snapshots/SetSchedule"
-	Snapshots_Overview_FullMethodName    = "/dfs.snapshot.v1.Snapshots/Overview"
+	Snapshots_Create_FullMethodName          = "/dfs.snapshot.v1.Snapshots/Create"
+	Snapshots_Remove_FullMethodName          = "/dfs.snapshot.v1.Snapshots/Remove"
+	Snapshots_List_FullMethodName            = "/dfs.snapshot.v1.Snapshots/List"
+	Snapshots_SetSchedule_FullMethodName     = "/dfs.snapshot.v1.Snapshots/SetSchedule"
+	Snapshots_Overview_FullMethodName        = "/dfs.snapshot.v1.Snapshots/Overview"
+	Snapshots_RecordBackupRun_FullMethodName = "/dfs.snapshot.v1.Snapshots/RecordBackupRun"
+	Snapshots_LastBackupRun_FullMethodName   = "/dfs.snapshot.v1.Snapshots/LastBackupRun"
 )
 
 // SnapshotsClient is the client API for Snapshots service.
@@ -43,6 +45,10 @@ type SnapshotsClient interface {
 	SetSchedule(ctx context.Context, in *Schedule, opts ...grpc.CallOption) (*SetScheduleResponse, error)
 	// Overview replies from the leader's memory. It writes no log entry and reveals no snapshot's name.
 	Overview(ctx context.Context, in *OverviewRequest, opts ...grpc.CallOption) (*OverviewResponse, error)
+	// RecordBackupRun replaces the record that has the same directory and place.
+	RecordBackupRun(ctx context.Context, in *BackupRun, opts ...grpc.CallOption) (*RecordBackupRunResponse, error)
+	// LastBackupRun returns the newest record of a place, or an empty one.
+	LastBackupRun(ctx context.Context, in *LastBackupRunRequest, opts ...grpc.CallOption) (*BackupRun, error)
 }
 
 type snapshotsClient struct {
@@ -103,6 +109,26 @@ func (c *snapshotsClient) Overview(ctx context.Context, in *OverviewRequest, opt
 	return out, nil
 }
 
+func (c *snapshotsClient) RecordBackupRun(ctx context.Context, in *BackupRun, opts ...grpc.CallOption) (*RecordBackupRunResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RecordBackupRunResponse)
+	err := c.cc.Invoke(ctx, Snapshots_RecordBackupRun_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *snapshotsClient) LastBackupRun(ctx context.Context, in *LastBackupRunRequest, opts ...grpc.CallOption) (*BackupRun, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BackupRun)
+	err := c.cc.Invoke(ctx, Snapshots_LastBackupRun_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // SnapshotsServer is the server API for Snapshots service.
 // All implementations must embed UnimplementedSnapshotsServer
 // for forward compatibility.
@@ -118,6 +144,10 @@ type SnapshotsServer interface {
 	SetSchedule(context.Context, *Schedule) (*SetScheduleResponse, error)
 	// Overview replies from the leader's memory. It writes no log entry and reveals no snapshot's name.
 	Overview(context.Context, *OverviewRequest) (*OverviewResponse, error)
+	// RecordBackupRun replaces the record that has the same directory and place.
+	RecordBackupRun(context.Context, *BackupRun) (*RecordBackupRunResponse, error)
+	// LastBackupRun returns the newest record of a place, or an empty one.
+	LastBackupRun(context.Context, *LastBackupRunRequest) (*BackupRun, error)
 	mustEmbedUnimplementedSnapshotsServer()
 }
 
@@ -142,6 +172,12 @@ func (UnimplementedSnapshotsServer) SetSchedule(context.Context, *Schedule) (*Se
 }
 func (UnimplementedSnapshotsServer) Overview(context.Context, *OverviewRequest) (*OverviewResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Overview not implemented")
+}
+func (UnimplementedSnapshotsServer) RecordBackupRun(context.Context, *BackupRun) (*RecordBackupRunResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RecordBackupRun not implemented")
+}
+func (UnimplementedSnapshotsServer) LastBackupRun(context.Context, *LastBackupRunRequest) (*BackupRun, error) {
+	return nil, status.Error(codes.Unimplemented, "method LastBackupRun not implemented")
 }
 func (UnimplementedSnapshotsServer) mustEmbedUnimplementedSnapshotsServer() {}
 func (UnimplementedSnapshotsServer) testEmbeddedByValue()                   {}
@@ -254,6 +290,42 @@ func _Snapshots_Overview_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Snapshots_RecordBackupRun_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BackupRun)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SnapshotsServer).RecordBackupRun(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Snapshots_RecordBackupRun_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SnapshotsServer).RecordBackupRun(ctx, req.(*BackupRun))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Snapshots_LastBackupRun_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(LastBackupRunRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SnapshotsServer).LastBackupRun(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Snapshots_LastBackupRun_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SnapshotsServer).LastBackupRun(ctx, req.(*LastBackupRunRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Snapshots_ServiceDesc is the grpc.ServiceDesc for Snapshots service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -280,6 +352,14 @@ var Snapshots_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Overview",
 			Handler:    _Snapshots_Overview_Handler,
+		},
+		{
+			MethodName: "RecordBackupRun",
+			Handler:    _Snapshots_RecordBackupRun_Handler,
+		},
+		{
+			MethodName: "LastBackupRun",
+			Handler:    _Snapshots_LastBackupRun_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

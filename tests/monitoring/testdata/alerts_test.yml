@@ -64,3 +64,13 @@ tests:
           - {labels: '{alertname="DfsSnapshotScheduleFailing", instance="a"}', value: 1}
           - {labels: '{alertname="DfsBackupOverdue", instance="a"}', value: 1}
           - {labels: '{alertname="DfsMountDisconnected", instance="a"}', value: 1}
+  - name: a first backup may take a day
+    interval: 1m
+    input_series:
+      - {series: 'dfs_backup_unfinished{job="dfs", instance="a"}', values: 1x1500}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 23h, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25h
+        exp_samples:
+          - {labels: '{alertname="DfsBackupUnfinished"}', value: 1}
