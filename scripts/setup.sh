@@ -112,6 +112,8 @@ if [ "$purpose" = test ]; then
 	need setfattr attr
 	need mkfs.ext4 e2fsprogs
 	need mkfs.btrfs btrfs-progs
+	need mkfs.exfat exfatprogs
+	need mount.exfat-fuse exfat-fuse
 	need make make
 	need groff groff-base
 	need systemd-analyze systemd

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
 	"fmt"
@@ -48,18 +49,24 @@ command continues where it stopped.`,
 		Example: `  dfs backup /backup/dfs
   dfs backup --recipient age1… /backup/encrypted
   dfs backup - | ssh vault 'cat > dfs.dfsb'`,
+		SuggestionsMinimumDistance: 2,
 	}
 	var f backupFlags
 	flags := c.Flags()
 	flags.StringVar(&f.options.Snapshot, "snapshot", "", "back up this snapshot (default: take one)")
 	flags.BoolVar(&f.options.Full, "full", false, "make a full backup, which starts a new chain")
 	flags.StringArrayVarP(&f.recipients, "recipient", "r", nil, "encrypt to this age public `KEY`; may be repeated")
+	flags.BoolVar(&f.options.NoEncryption, "no-encryption", false, "with --full: stop encrypting the backups in DIR")
+	flags.BoolVar(&f.options.Moved, "moved", false, "accept that DIR is on another mount point than last time")
 	flags.StringVar(&f.since, "since", "", "with -: write only the changes since this snapshot")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON (with -: to standard error)")
 	c.PreRunE = func(c *cobra.Command, args []string) error { return f.check(c, args[len(args)-1]) }
 	c.AddCommand(newBackupListCommand(), newBackupVerifyCommand(), newBackupPruneCommand(), newBackupExtractCommand(),
 		newBackupKeygenCommand())
-	return operate(c, 1, nil, f.run)
+	for _, sub := range c.Commands() {
+		refuseNonPaths(sub)
+	}
+	return refuseNonPaths(operate(c, 1, nil, f.run))
 }
 
 func (f *backupFlags) check(c *cobra.Command, dir string) (err error) {
@@ -75,10 +82,10 @@ func (f *backupFlags) check(c *cobra.Command, dir string) (err error) {
 	default:
 		f.options.Recipients, err = archive.ParseRecipients(f.recipients)
 	}
-	if err != nil {
+	if err = cmp.Or(err, checkNewDirectory(c, dir)); err != nil {
 		return usage(c, err)
 	}
-	return exclusiveFlags(c, "full", "since")
+	return cmp.Or(exclusiveFlags(c, "full", "since"), exclusiveFlags(c, "recipient", "no-encryption"))
 }
 
 func (f *backupFlags) run(ctx context.Context, o *operator) error {

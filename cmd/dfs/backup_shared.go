@@ -54,6 +54,7 @@ func (o *operator) openSnapshots(ctx context.Context) (*snapshotSource, error) {
 		return nil, err
 	}
 	s := &snapshotSource{connections: cl, Cluster: backup.Cluster{ID: cl.ID(), RemoveSnapshot: o.client.RemoveSnapshot}}
+	s.Runs = maintenance.BackupRuns{Cluster: cl}
 	s.CreateSnapshot = func(ctx context.Context, name string) error {
 		_, err := o.client.CreateSnapshot(ctx, name)
 		return err

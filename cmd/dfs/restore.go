@@ -39,7 +39,7 @@ again. To get single files back, use dfs backup extract.`,
 	}
 	newDecoder, at := addIdentityFlag(c), addAtFlag(c)
 	asJSON := c.Flags().Bool("json", false, "print the result as JSON")
-	return operate(c, 1, nil, func(ctx context.Context, o *operator) error {
+	return refuseNonPaths(operate(c, 1, nil, func(ctx context.Context, o *operator) error {
 		decoder, err := newDecoder()
 		if err != nil {
 			return err
@@ -61,7 +61,7 @@ again. To get single files back, use dfs backup extract.`,
 		o.printf("restored snapshot %s of %s; %s written in %v\n", escape.Name(h.Name),
 			h.Snapshot.Time().Local().Format(timeLayout), sizeText(result.Written), took.Round(100*time.Millisecond))
 		return nil
-	})
+	}))
 }
 
 func openRestoreSource(ctx context.Context, c *cobra.Command, path, at string) (_ backup.Source, done func(), _ error) {

@@ -17,6 +17,7 @@ import (
 type Cluster struct {
 	ID             string
 	Reader         blockstore.SnapshotReader
+	Runs           Runs
 	CreateSnapshot func(ctx context.Context, name string) error
 	RemoveSnapshot func(ctx context.Context, name string) error
 }
@@ -43,9 +44,11 @@ func (r Reporter) notice(format string, args ...any) {
 
 // Options of a backup.
 type Options struct {
-	Snapshot   string // to back up; if empty, ToDirectory takes one
-	Full       bool   // start a new chain
-	Recipients archive.Recipients
+	Snapshot     string // to back up; if empty, ToDirectory takes one
+	Full         bool   // start a new chain
+	NoEncryption bool   // allow a plain backup after encrypted ones
+	Moved        bool   // allow another mount point than in the last run
+	Recipients   archive.Recipients
 	Reporter
 }
 

@@ -212,7 +212,7 @@ func TestRunsThatAreRefused(t *testing.T) {
 	other.id = "two"
 	_, err = other.tryBackup(dir, Options{Recipients: recipients})
 	wantError(t, err, errors.KindForeign, "backups of cluster one")
-	_, err = other.tryBackup(dir, Options{Full: true})
+	_, err = other.tryBackup(dir, Options{Full: true, NoEncryption: true})
 	wantError(t, err, errors.KindNotExist, "nothing to back up")
 
 	changeFile(t, first.Path, func(b []byte) []byte { b[8]++; return b })

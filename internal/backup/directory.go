@@ -56,7 +56,7 @@ func (e *Entry) Chain() ([]*Entry, error) {
 type Listing struct {
 	Dir     string
 	Entries []*Entry // complete backups, oldest first
-	Partial []*Entry // unfinished ones, with only Number, Path and Size
+	Partial []*Entry // unfinished ones, without Base and Err
 }
 
 // List reads the headers and indexes of the backups in dir. A regular file counts as a directory with one backup.
@@ -78,9 +78,9 @@ func List(dir string) (*Listing, error) {
 		l.add(number, fileOf(dir, number, completeSuffix))
 	}
 	for _, number := range numbered(names, partialSuffix) {
-		path := fileOf(dir, number, partialSuffix)
-		if info, err := os.Stat(path); err == nil { // else a run has just finished it
-			l.Partial = append(l.Partial, &Entry{Number: number, Path: path, Size: info.Size()})
+		e := &Entry{Number: number, Path: fileOf(dir, number, partialSuffix)}
+		if err := e.inspect(); !errors.Is(err, errors.KindNotExist) { // else a run has just finished it
+			l.Partial = append(l.Partial, e)
 		}
 	}
 	return l, nil
@@ -192,6 +192,16 @@ func (l *Listing) Find(at string) (*Entry, error) {
 	return named, nil
 }
 
+// encrypted reports whether the newest readable backup is encrypted. An unfinished one counts if there is no other.
+func (l *Listing) encrypted() bool {
+	for _, e := range slices.Backward(slices.Concat(l.Partial, l.Entries)) {
+		if e.Header != (archive.Header{}) {
+			return e.Header.Encrypted()
+		}
+	}
+	return false
+}
+
 func (l *Listing) nextNumber() int {
 	if len(l.Entries) == 0 {
 		return 1
@@ -212,8 +222,8 @@ type directoryID struct {
 	ID string `json:"id"`
 }
 
-// snapshotPrefix returns how the names of this directory's snapshots begin. It makes the id if there is none.
-func snapshotPrefix(dir string) (string, error) {
+// idOf returns the id of a directory. It makes one if there is none.
+func idOf(dir string) (string, error) {
 	var id directoryID
 	path := filepath.Join(dir, idFile)
 	b, err := os.ReadFile(path)
@@ -230,5 +240,5 @@ func snapshotPrefix(dir string) (string, error) {
 	if err := jsonfile.Decode(b, idMagic, idVersion, &id); err != nil {
 		return "", errors.New(errors.KindOf(err), "%s: %w; removing the file loses no backup", path, err)
 	}
-	return "backup-" + id.ID + "-", nil
+	return id.ID, nil
 }

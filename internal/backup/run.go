@@ -22,18 +22,23 @@ import (
 type run struct {
 	job
 	dir       string
-	prefix    string // of the names of this directory's snapshots
+	id        string // of the directory
+	location  location
 	listing   *Listing
 	snapshots []blockstore.Snapshot
 }
 
 // ToDirectory adds a backup to dir, which it creates if needed:
 //
-//  1. Finish an interrupted backup, or discard it if it no longer fits.
+//  1. Finish an interrupted backup, or discard it if it no longer fits, or takes the room that the old chain needs.
 //  2. Take a snapshot, unless one is named.
 //  3. Write the changes since the newest backup whose snapshot still exists, or else a full backup.
 //  4. Remove this directory's snapshots, except the one that the next run needs.
 func ToDirectory(ctx context.Context, c Cluster, dir string, o Options) (Result, error) {
+	r := &run{job: job{cluster: c, options: o}, dir: dir}
+	if err := r.checkLocation(ctx); err != nil {
+		return Result{}, err
+	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return Result{}, err
 	}
@@ -43,10 +48,9 @@ func ToDirectory(ctx context.Context, c Cluster, dir string, o Options) (Result,
 		return Result{}, err
 	}
 	defer lock.Close()
-	r := &run{job: job{cluster: c, options: o}, dir: dir}
 	err = r.steps(ctx)
-	switch local, _ := stderrors.AsType[*os.PathError](err); {
-	case local != nil && (stderrors.Is(local, syscall.ENOSPC) || stderrors.Is(local, syscall.EDQUOT)):
+	switch {
+	case diskFull(err):
 		err = errors.New(errors.KindNoSpace, "the disk of %s is full; earlier backups are intact, "+
 			"and the same command continues once there is room: %w", dir, err)
 	case err != nil && ctx.Err() != nil:
@@ -55,6 +59,15 @@ func ToDirectory(ctx context.Context, c Cluster, dir string, o Options) (Result,
 	return r.result, err
 }
 
+// diskFull reports whether the target has no room, as opposed to the cluster.
+func diskFull(err error) bool {
+	local, ok := stderrors.AsType[*os.PathError](err)
+	return ok && (stderrors.Is(local, syscall.ENOSPC) || stderrors.Is(local, syscall.EDQUOT))
+}
+
+// prefix returns how the names of this directory's snapshots begin.
+func (r *run) prefix() string { return "backup-" + r.id + "-" }
+
 func (r *run) steps(ctx context.Context) (err error) {
 	if err := r.refresh(ctx); err != nil {
 		return err
@@ -62,7 +75,7 @@ func (r *run) steps(ctx context.Context) (err error) {
 	if err := r.checkRequest(); err != nil {
 		return err
 	}
-	if r.prefix, err = snapshotPrefix(r.dir); err != nil {
+	if r.id, err = idOf(r.dir); err != nil {
 		return err
 	}
 	for _, p := range r.listing.Partial {
@@ -94,6 +107,11 @@ func (r *run) checkRequest() error {
 			return err
 		}
 	}
+	if r.listing.encrypted() && r.options.Recipients.Digest() == (archive.Digest{}) &&
+		(!r.options.Full || !r.options.NoEncryption) {
+		return errors.New(errors.KindInvalid, "the backups in %s are encrypted; give the same --recipient as before. "+
+			"To stop encrypting, give --full --no-encryption", r.dir)
+	}
 	if r.options.Full {
 		return nil
 	}
@@ -110,7 +128,7 @@ func (r *run) checkRequest() error {
 		case h.Recipients == r.options.Recipients.Digest():
 			return nil
 		case h.Encrypted():
-			return errors.New(errors.KindInvalid, "the backups in %s are encrypted; "+
+			return errors.New(errors.KindInvalid, "the backups in %s are encrypted to other recipients; "+
 				"give the same --recipient as before, %s", r.dir, remedy)
 		default:
 			return errors.New(errors.KindInvalid, "the backups in %s are not encrypted; leave out --recipient, %s", r.dir, remedy)
@@ -139,20 +157,36 @@ func (r *run) resume(ctx context.Context, e *Entry) error {
 		return inFile(e.Path, err)
 	}
 	if why != "" {
-		r.options.notice("discarding the unfinished backup %d: %s", e.Number, why)
-		return os.Remove(e.Path)
+		return r.discard(e, why)
 	}
 	r.options.notice("resuming backup %d, of snapshot %q", e.Number, reader.Header.Name)
+	r.record(ctx, reader.Header.Name)
 	w, err := p.resume(ctx, reader)
-	if err != nil {
+	if err == nil {
+		err = r.complete(ctx, e.Number, reader.Header, p, w)
+	}
+	if (diskFull(err) || stderrors.Is(err, syscall.EFBIG)) && r.canDoWithout(reader.Header) {
+		return r.discard(e, "the disk has no room for this full backup, so the old chain continues")
+	} else if err != nil {
 		return err
 	}
 	r.result.Resumed = true
 	r.options.Full = false // the resumed backup is the full one
-	if err := r.complete(ctx, e.Number, reader.Header, p, w); err != nil {
+	r.options.notice("backup %d is complete", e.Number)
+	return nil
+}
+
+// canDoWithout reports whether h is a full backup in whose place this run may write an incremental one.
+func (r *run) canDoWithout(h archive.Header) bool {
+	return h.Full() && !r.options.Full &&
+		slices.ContainsFunc(r.listing.Entries, func(e *Entry) bool { return r.whyNotBase(e, h) == "" })
+}
+
+func (r *run) discard(e *Entry, why string) error {
+	r.options.notice("discarding the unfinished backup %d: %s", e.Number, why)
+	if err := os.Remove(e.Path); !errors.Is(err, errors.KindNotExist) { // a failed commit removes the file
 		return err
 	}
-	r.options.notice("backup %d is complete", e.Number)
 	return nil
 }
 
@@ -174,7 +208,8 @@ func (r *run) whyNotResume(number int, h archive.Header) string {
 func (r *run) addBackup(ctx context.Context) error {
 	number, name := r.listing.nextNumber(), r.options.Snapshot
 	if name == "" {
-		name = fmt.Sprintf("%s%06d", r.prefix, number)
+		name = fmt.Sprintf("%s%06d", r.prefix(), number)
+		r.record(ctx, name)
 		if err := r.cluster.CreateSnapshot(ctx, name); err != nil {
 			return err
 		}
@@ -186,6 +221,10 @@ func (r *run) addBackup(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.insideCluster(ctx, uint64(s.View)) {
+		r.options.notice("warning: %s is inside a mount of the cluster that it backs up. Each backup contains the "+
+			"earlier ones, and all are lost with the cluster; use a directory on another disk", r.dir)
+	}
 	header, err := r.header(ctx, s)
 	if err != nil {
 		return err
@@ -193,6 +232,7 @@ func (r *run) addBackup(ctx context.Context) error {
 	if base := r.chooseBase(header); base != nil && base.Header.Snapshot == header.Snapshot {
 		r.options.notice("backup %d already holds snapshot %q", base.Number, name)
 		r.result.Header, r.result.Number, r.result.Path = base.Header, base.Number, base.Path
+		r.record(ctx, "")
 		return nil
 	} else if base != nil {
 		header.Base = base.Header.Snapshot
@@ -251,7 +291,9 @@ func (r *run) complete(ctx context.Context, number int, h archive.Header, p *par
 		return err
 	}
 	r.result.Number = number
-	r.result.Path, err = p.commit()
+	if r.result.Path, err = p.commit(); err == nil {
+		r.record(ctx, "")
+	}
 	return err
 }
 
@@ -271,7 +313,7 @@ func (r *run) removeSnapshots(ctx context.Context) error {
 		}
 	}
 	for _, s := range r.snapshots {
-		if !strings.HasPrefix(s.Name, r.prefix) || archive.PointOf(s) == needed || s.Name == r.options.Snapshot {
+		if !strings.HasPrefix(s.Name, r.prefix()) || archive.PointOf(s) == needed || s.Name == r.options.Snapshot {
 			continue
 		}
 		if err := r.cluster.RemoveSnapshot(ctx, s.Name); err != nil && !errors.Is(err, errors.KindNotExist) {

@@ -66,7 +66,7 @@ func newWorld(t testing.TB, capacity uint64) *world {
 }
 
 func (w *world) cluster() Cluster {
-	return Cluster{ID: w.id, Reader: w, CreateSnapshot: w.create, RemoveSnapshot: w.remove}
+	return Cluster{ID: w.id, Reader: w, Runs: releasedLeader{}, CreateSnapshot: w.create, RemoveSnapshot: w.remove}
 }
 
 func (w *world) reporter() Reporter {
