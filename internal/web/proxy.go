@@ -14,8 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"dfs/internal/errors"
 	"dfs/internal/pki"
 )
@@ -54,7 +52,7 @@ func StartProxy(ctx context.Context, listen, target string, creds *pki.Credentia
 			http.Error(w, "the node at "+target+" does not reply: "+err.Error(), http.StatusBadGateway)
 		},
 	}))
-	go func() { _ = p.http.Serve(netutil.LimitListener(listener, ConnsMax)) }() // it ends with Close
+	go func() { _ = p.http.Serve(limitConns(p.http, listener)) }() // it ends with Close
 	return p, nil
 }
 

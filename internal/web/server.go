@@ -17,8 +17,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"dfs/internal/errors"
 	"dfs/internal/parse"
 	"dfs/internal/pki"
@@ -26,7 +24,7 @@ import (
 
 // The limits of a server.
 const (
-	ConnsMax       = 128 // further connections wait in the kernel's queue
+	ConnsMax       = 128 // a further connection replaces an idle one, or waits
 	HeaderBytesMax = 16 << 10
 	ReadTimeout    = 5 * time.Second // for the TLS handshake, and for each request
 	WriteTimeout   = 30 * time.Second
@@ -97,7 +95,7 @@ func (s *Server) Addr() string { return s.listener.Addr().String() }
 // Start serves in the background until Close. admit is used only if the server has credentials.
 func (s *Server) Start(admit Admit) {
 	s.http.Handler = newGate(s.opt, admit, s.routes)
-	listener := netutil.LimitListener(s.listener, ConnsMax)
+	listener := limitConns(s.http, s.listener)
 	if s.opt.Credentials != nil {
 		listener = newDualListener(listener, s.opt.Credentials)
 	}
