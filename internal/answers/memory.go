@@ -1,18 +1,9 @@
-// Package answers bounds the memory that a node's answers to reads take.
-//
-// # Contract
-//
-// A service makes one Memory. Before it allocates anything for an answer it
-// takes a Loan from it, and gives both to gRPC as a Lent. The memory counts until the
-// client has taken the answer, or its connection has broken. One
-// connection can have a part of all only: a client that was suspended with its
-// questions asked does not keep the others waiting.
-//
-// Who holds a loan must not wait for another one of the same Memory.
 package answers
 
 import (
+	"cmp"
 	"context"
+	"net"
 	"runtime"
 	"sync"
 	"time"
@@ -20,23 +11,23 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/peer"
 
+	"dfs/internal/access"
+	"dfs/internal/answers/share"
 	"dfs/internal/errors"
+	"dfs/internal/transport"
 )
 
 const (
-	// BytesMax bounds the data of all answers of one Memory: being read, or not taken by their clients yet.
-	BytesMax = 128 << 20
-	// ConnBytesMax is the part of it that one connection may have. No network needs more on its way to be busy.
-	ConnBytesMax = 16 << 20
 	// loansMax bounds the answers, however small: each read that waits for a disk takes a thread, and Go ends a program with 10,000 of them.
 	loansMax = 4096
 	// collectAfter is how long a read waits for memory before the garbage collector is asked for some, and the least time between two such requests.
 	collectAfter = time.Second
 )
 
-// Memory lends the memory of answers. A read waits for its turn before anything is allocated for it.
+// Memory is one part of the budget.
 type Memory struct {
-	all *semaphore.Weighted
+	all        *share.Semaphore
+	forReplies bool // its loans may need collect
 
 	mu        sync.Mutex
 	conns     map[string]*connMemory // by remote address
@@ -50,29 +41,25 @@ type connMemory struct {
 }
 
 // NewMemory gives BytesMax to lend.
-func NewMemory() *Memory {
-	return &Memory{all: semaphore.NewWeighted(BytesMax), conns: make(map[string]*connMemory)}
+func NewMemory() *Memory { return newReplyMemory(BytesMax) }
+
+func newReplyMemory(bytes int64) *Memory {
+	m := newMemory(bytes)
+	m.forReplies = true
+	return m
+}
+
+func newMemory(bytes int64) *Memory {
+	return &Memory{all: share.NewSemaphore(bytes), conns: make(map[string]*connMemory)}
 }
 
 // Take waits for so many bytes, ConnBytesMax at most, for an answer to the client whose call ctx is.
 func (m *Memory) Take(ctx context.Context, bytes int64) (*Loan, error) {
-	bytes = max(bytes, BytesMax/loansMax)
-	conn := remoteOf(ctx)
-	c := m.join(conn)
-	if err := m.wait(ctx, c.left, bytes); err != nil {
-		m.leave(conn, c)
+	c, err := m.claimReply(ctx, clientOf(ctx), bytes)
+	if err != nil {
 		return nil, err
 	}
-	if err := m.wait(ctx, m.all, bytes); err != nil {
-		c.left.Release(bytes)
-		m.leave(conn, c)
-		return nil, err
-	}
-	l := &Loan{giveBack: sync.OnceFunc(func() {
-		m.all.Release(bytes)
-		c.left.Release(bytes)
-		m.leave(conn, c)
-	})}
+	l := &Loan{giveBack: sync.OnceFunc(func() { c.shrink(0) })}
 	// gRPC forgets some answers without freeing them: those that a connection had not sent when it broke.
 	runtime.AddCleanup(l, func(giveBack func()) { giveBack() }, l.giveBack)
 	return l, nil
@@ -98,16 +85,53 @@ func (m *Memory) leave(conn string, c *connMemory) {
 	}
 }
 
-func (m *Memory) wait(ctx context.Context, s *semaphore.Weighted, bytes int64) error {
-	if s.TryAcquire(bytes) {
-		return nil
+// claim is memory that a client has. It is not safe for concurrent use.
+type claim struct {
+	memory *Memory
+	client client
+	conn   *connMemory
+	bytes  int64
+}
+
+// claim waits for bytes within the limits of the client's connection and of its certificate.
+func (m *Memory) claim(ctx context.Context, who client, bytes int64) (_ *claim, err error) {
+	conn := m.join(who.conn)
+	if !conn.left.TryAcquire(bytes) {
+		err = m.wait(func() error { return conn.left.Acquire(ctx, bytes) })
 	}
-	t := time.AfterFunc(collectAfter, m.collect)
-	defer t.Stop()
-	if err := s.Acquire(ctx, bytes); err != nil {
-		return errors.New(errors.KindOf(err), "the read waited for others to be answered: %w", err)
+	if err == nil && !m.all.TryAcquire(who.holder, bytes) {
+		if err = m.wait(func() error { return m.all.Acquire(ctx, who.holder, bytes) }); err != nil {
+			conn.left.Release(bytes)
+		}
 	}
-	return nil
+	if err != nil {
+		m.leave(who.conn, conn)
+		return nil, errors.New(errors.KindOf(err), "the call waited for others to be answered: %w", err)
+	}
+	return &claim{m, who, conn, bytes}, nil
+}
+
+func (m *Memory) claimReply(ctx context.Context, who client, bytes int64) (*claim, error) {
+	return m.claim(ctx, who, max(bytes, BytesMax/loansMax))
+}
+
+// shrink returns all but the given bytes. With 0 it ends the claim.
+func (c *claim) shrink(bytes int64) {
+	if bytes >= c.bytes {
+		return
+	}
+	c.memory.all.Release(c.client.holder, c.bytes-bytes)
+	c.conn.left.Release(c.bytes - bytes)
+	if c.bytes = bytes; bytes == 0 {
+		c.memory.leave(c.client.conn, c.conn)
+	}
+}
+
+func (m *Memory) wait(acquire func() error) error {
+	if m.forReplies {
+		defer time.AfterFunc(collectAfter, m.collect).Stop()
+	}
+	return acquire()
 }
 
 // collect finds the loans that gRPC has forgotten: on a node that does little but wait for them the garbage collector would run every two minutes.
@@ -123,18 +147,36 @@ func (m *Memory) collect() {
 	}
 }
 
-func remoteOf(ctx context.Context) string {
+// client is who pays for a call.
+type client struct {
+	conn   string // the remote address
+	holder string // the certificate's name, which survives a renewal; without a certificate, conn
+}
+
+func clientOf(ctx context.Context) client {
+	var conn string
 	if p, ok := peer.FromContext(ctx); ok {
-		return p.Addr.String()
+		conn = p.Addr.String()
 	}
-	return ""
+	id, _ := access.Caller(ctx)
+	return client{conn, cmp.Or(id.Name, conn)}
 }
 
 // Reserve is Take for a reply that does not go through gRPC. The caller calls release when the reply is sent.
 func (m *Memory) Reserve(ctx context.Context, bytes int64) (release func(), err error) {
-	loan, err := m.Take(ctx, bytes)
+	who, _ := ctx.Value(clientKey{}).(client)
+	c, err := m.claimReply(ctx, who, bytes)
 	if err != nil {
 		return nil, err
 	}
-	return loan.GiveBack, nil
+	return func() { c.shrink(0) }, nil
+}
+
+type clientKey struct{}
+
+// WithPeer returns a context in which Reserve charges the peer of conn.
+func (*Memory) WithPeer(ctx context.Context, conn net.Conn) context.Context {
+	addr := conn.RemoteAddr().String()
+	certified, _ := transport.PeerOf(conn)
+	return context.WithValue(ctx, clientKey{}, client{addr, cmp.Or(certified.Name, addr)})
 }

@@ -110,8 +110,8 @@ func (r *readers) free() {
 		m.mu.Lock()
 		conns := len(m.conns)
 		m.mu.Unlock()
-		if conns == 0 && m.all.TryAcquire(BytesMax) {
-			m.all.Release(BytesMax)
+		if conns == 0 && m.all.TryAcquire("", BytesMax) {
+			m.all.Release("", BytesMax)
 			return
 		}
 		if time.Now().After(deadline) {
@@ -183,10 +183,10 @@ func TestSmallAnswersGiveBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		(&Lent{Message: &filepb.DataResponse{Data: make([]byte, bytes)}, Loan: loan}).MarshalBuffers().Free()
-		if !m.all.TryAcquire(BytesMax) {
+		if !m.all.TryAcquire("", BytesMax) {
 			t.Fatalf("an answer of %d bytes was sent and still has its memory", bytes)
 		}
-		m.all.Release(BytesMax)
+		m.all.Release("", BytesMax)
 		runtime.KeepAlive(loan)
 	}
 }

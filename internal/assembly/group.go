@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"sync"
 
-	"google.golang.org/grpc"
-
 	"dfs/blockstore"
 	"dfs/blockstore/blockrpc"
 	"dfs/blockstore/device"
@@ -20,7 +18,6 @@ import (
 	"dfs/internal/maintenance"
 	"dfs/internal/mux"
 	"dfs/internal/pki"
-	"dfs/internal/readconn"
 	"dfs/internal/sessions"
 	"dfs/internal/snapshots"
 	"dfs/internal/upgrade"
@@ -52,7 +49,7 @@ func openGroup(opt *NodeOptions, h *host) (*group, error) {
 		err = g.openIssuer(opt, h)
 	}
 	if err == nil {
-		err = g.register(opt, h.grpc, h.reads)
+		err = g.register(opt, h)
 	}
 	if err != nil {
 		_ = g.stop() // a replica that has not started has nothing to report
@@ -94,9 +91,9 @@ func (g *group) openReplica(opt *NodeOptions, m *mux.Mux) (err error) {
 	return err
 }
 
-func (g *group) register(opt *NodeOptions, server *grpc.Server, reads *readconn.Server) error {
+func (g *group) register(opt *NodeOptions, server *host) error {
 	options := blockrpc.ServerOptions{Node: opt.ID, Replica: g.replica, Peer: g.replica, Admin: g.adminNode(), Log: g.log}
-	options.ReadConns = reads
+	options.ReadConns = server.reads
 	blocks, err := blockrpc.NewServer(options)
 	if err != nil {
 		return err
@@ -114,7 +111,7 @@ func (g *group) register(opt *NodeOptions, server *grpc.Server, reads *readconn.
 	g.snapshots = snapshots.NewManager(g.replica, g.locks.Barrier, g.log)
 	g.snapshots.Register(server)
 	maintenance.Register(server, g.replica, g.log)
-	filerpc.NewChecker(g.replica, g.device).Register(server)
+	server.each(filerpc.NewChecker(g.replica, g.device).Register)
 	return nil
 }
 

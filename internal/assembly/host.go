@@ -3,6 +3,7 @@ package assembly
 import (
 	"context"
 	"crypto/tls"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/access"
+	"dfs/internal/answers"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
@@ -21,11 +23,14 @@ import (
 // drainWait is how long calls in flight may still take when a node stops.
 const drainWait = time.Second
 
-// host is the network side of a node: its one port, the mux that divides it, and the gRPC server.
+// host is the network side of a node: its one port, the mux that divides it, and the gRPC servers.
 type host struct {
 	mux   *mux.Mux
 	grpc  *grpc.Server
 	reads *readconn.Server
+
+	thin      *grpc.Server // has the same services as grpc; see thinDispatcher
+	thinConns *connQueue
 
 	fileCalls fileCalls
 
@@ -53,9 +58,22 @@ func openHost(opt *NodeOptions) (*host, error) {
 		opt.Host.Dial = h.guard.Dialer(opt.Host.Dial)
 		options, creds = append(options, access.ServerOptions(opt.Logger)...), access.Credentials()
 	}
-	options = append(options, grpc.Creds(readConnDispatcher{creds, h.reads}), grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
-	h.mux, h.grpc = mux.New(listener, opt.Logger), grpc.NewServer(options...)
+	options = append(options, grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
+	h.mux, h.thinConns = mux.New(listener, opt.Logger), newConnQueue(listener.Addr())
+	h.thin = grpc.NewServer(slices.Concat(options, answers.ThinServerOptions())...)
+	creds = readConnDispatcher{thinDispatcher{creds, h.thinConns}, h.reads}
+	h.grpc = grpc.NewServer(append(options, grpc.Creds(creds))...)
 	return h, nil
+}
+
+// RegisterService implements grpc.ServiceRegistrar for both servers.
+func (h *host) RegisterService(desc *grpc.ServiceDesc, service any) {
+	h.each(func(server *grpc.Server) { server.RegisterService(desc, service) })
+}
+
+func (h *host) each(f func(*grpc.Server)) {
+	f(h.thin)
+	f(h.grpc)
 }
 
 func checkCredentials(opt *NodeOptions) error {
@@ -105,22 +123,25 @@ func (h *host) serve(fatal func(error)) {
 	}
 	run("TCP", h.mux.Serve)
 	run("gRPC", func() error { return h.grpc.Serve(h.mux.GRPC()) })
+	run("thin clients'", func() error { return h.thin.Serve(h.thinConns) })
 }
 
-// close stops the gRPC server and closes the port. Calls in flight get drainWait, or until ctx ends.
+// close stops the gRPC servers and closes the port. Calls in flight get drainWait, or until ctx ends.
 func (h *host) close(ctx context.Context) {
 	h.closing.Store(true)
 	ctx, cancel := context.WithTimeout(ctx, drainWait)
 	defer cancel()
 	drained := make(chan struct{})
 	go func() {
-		h.grpc.GracefulStop()
+		var servers sync.WaitGroup
+		h.each(func(server *grpc.Server) { servers.Go(server.GracefulStop) })
+		servers.Wait()
 		close(drained)
 	}()
 	select {
 	case <-drained:
 	case <-ctx.Done():
-		h.grpc.Stop()
+		h.each((*grpc.Server).Stop)
 	}
 	h.reads.Close()
 	_ = h.mux.Close() // it fails only if the listener has ended already

@@ -21,7 +21,7 @@ func (g *group) openIssuer(opt *NodeOptions, h *host) (err error) {
 		return err
 	}
 	g.creds = opt.Credentials
-	g.issuer.Register(h.grpc)
+	g.issuer.Register(h)
 	h.setEnrolment(g.issuer, g.issuer.Serve)
 	return nil
 }

@@ -97,8 +97,8 @@ func StartNode(opt NodeOptions) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{host: h, group: g, files: newFileService(&opt, g.peers)}
-	n.files.rpc.Register(h.grpc)
-	web.RegisterVisitors(h.grpc, opt.Credentials, n.Admit)
+	h.each(n.files.rpc.Register)
+	web.RegisterVisitors(h, opt.Credentials, n.Admit)
 	h.serve(opt.Fatal)
 	if err := g.start(opt.Fatal); err != nil {
 		return nil, cmp.Or(err, n.Close(context.Background()))

@@ -39,6 +39,9 @@ const (
 	bufferBytes = 128 << 10
 )
 
+// StreamsMax bounds the calls in flight on one connection.
+const StreamsMax = 1024
+
 // Dialer opens a connection; nil stands for transport.Dial.
 type Dialer func(ctx context.Context, addr string) (net.Conn, error)
 
@@ -99,7 +102,7 @@ func ServerOptions(creds credentials.TransportCredentials) []grpc.ServerOption {
 		grpc.ReadBufferSize(bufferBytes),
 		grpc.WriteBufferSize(bufferBytes),
 		grpc.SharedWriteBuffer(true),
-		grpc.MaxConcurrentStreams(1024),
+		grpc.MaxConcurrentStreams(StreamsMax),
 		experimental.BufferPool(newFrames()),
 		grpc.MaxHeaderListSize(64 << 10),
 		grpc.ConnectionTimeout(10 * time.Second),

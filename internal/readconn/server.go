@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/peer"
-
 	"dfs/blockstore"
 	"dfs/internal/errors"
 	"dfs/internal/pagemem"
@@ -52,6 +50,8 @@ func NewServer() *Server {
 
 // Memory limits the bytes of the replies in progress.
 type Memory interface {
+	// WithPeer returns a context in which Reserve charges the peer of conn.
+	WithPeer(ctx context.Context, conn net.Conn) context.Context
 	// Reserve waits until bytes are free, and returns the function that frees them again.
 	Reserve(ctx context.Context, bytes int64) (release func(), err error)
 }
@@ -93,7 +93,7 @@ func (s *Server) Close() {
 }
 
 func (s *Server) serve(conn net.Conn) {
-	ctx, cancel := context.WithCancel(peer.NewContext(s.ctx, &peer.Peer{Addr: conn.RemoteAddr()}))
+	ctx, cancel := context.WithCancel(s.memory.WithPeer(s.ctx, conn))
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	watchdog := time.AfterFunc(silenceMax, cancel)

@@ -24,7 +24,7 @@ const (
 )
 
 // RegisterVisitors lets mounts ask this node whether a visitor is enrolled. creds is nil on a plain node.
-func RegisterVisitors(server *grpc.Server, creds *pki.Credentials, admit Admit) {
+func RegisterVisitors(server grpc.ServiceRegistrar, creds *pki.Credentials, admit Admit) {
 	webpb.RegisterVisitorsServer(server, &visitorService{creds: creds, admit: admit})
 }
 

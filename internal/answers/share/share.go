@@ -1,0 +1,49 @@
+// Package share divides a limited resource among holders that come and go.
+//
+// There is one rule: a holder gets more only if at least as much stays free as it has already. A lone holder can
+// thus take half, n busy holders settle at 1/(n+1) each, and the rest is free for a newcomer. Nothing is taken back.
+package share
+
+import "context"
+
+// Ledger counts what each holder has. It is not safe for concurrent use.
+type Ledger struct {
+	free int64
+	held map[string]int64
+}
+
+// NewLedger returns a Ledger of total units.
+func NewLedger(total int64) *Ledger { return &Ledger{free: total, held: map[string]int64{}} }
+
+// Take gives n units to holder, if its share allows that.
+func (l *Ledger) Take(holder string, n int64) bool {
+	if l.held[holder] > l.free-n {
+		return false
+	}
+	l.Add(holder, n)
+	return true
+}
+
+// Add changes what holder has, without a check. A negative n returns units.
+func (l *Ledger) Add(holder string, n int64) {
+	l.free -= n
+	if l.held[holder] += n; l.held[holder] == 0 {
+		delete(l.held, holder)
+	}
+}
+
+// Held returns the units that holder has.
+func (l *Ledger) Held(holder string) int64 { return l.held[holder] }
+
+type holderKey struct{}
+
+// WithHolder names the holder to whom a lower layer charges a call.
+func WithHolder(ctx context.Context, holder string) context.Context {
+	return context.WithValue(ctx, holderKey{}, holder)
+}
+
+// HolderOf returns the holder that WithHolder has named.
+func HolderOf(ctx context.Context) (holder string, ok bool) {
+	holder, ok = ctx.Value(holderKey{}).(string)
+	return holder, ok
+}
