@@ -15,6 +15,8 @@ type clerkFiles struct {
 	calls map[uint64]*fileCall
 	held  map[LockID][]fileHold // fileOwner.s is nil
 	uses  map[LockID]*fileUse   // at most delegationsMax
+
+	shares *fileShares
 }
 
 type fileCall struct {
@@ -30,11 +32,12 @@ type fileCall struct {
 
 func (f *clerkFiles) init() {
 	f.calls, f.held = map[uint64]*fileCall{}, map[LockID][]fileHold{}
-	f.uses = map[LockID]*fileUse{}
+	f.uses, f.shares = map[LockID]*fileUse{}, newFileShares()
 }
 
 func (f *clerkFiles) set(id LockID, l FileLock) {
 	held := setRange(f.held[id], fileOwner{owner: l.Owner}, l.normal())
+	f.shares.recount(ownedFile{id, l.Owner}, held)
 	if len(held) == 0 {
 		delete(f.held, id)
 	} else {
@@ -179,6 +182,11 @@ func (c *SessionClerk) FileLock(ctx context.Context, id LockID, l FileLock, wait
 	if l.Start > l.End || l.Type > FileUnlock {
 		return errors.New(errors.KindInvalid, "file lock of bytes %d to %d, type %d, of inode %d is malformed", l.Start, l.End, l.Type, id)
 	}
+	done, err := c.chargeFileRequest(ctx, id, l)
+	if err != nil {
+		return err
+	}
+	defer done()
 	if l.Flock && wait && l.Type != FileUnlock && c.convertsFlock(id, l) {
 		// As on Linux, converting lets the old lock go first: else two converters wait for each other.
 		unlock := l
@@ -191,7 +199,7 @@ func (c *SessionClerk) FileLock(ctx context.Context, id LockID, l FileLock, wait
 	if err := c.extendFirst(ctx, r); err != nil {
 		return err
 	}
-	_, err := c.fileCall(ctx, r)
+	_, err = c.fileCall(ctx, r)
 	return err
 }
 

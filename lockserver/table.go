@@ -36,7 +36,7 @@ func (o *TableOptions) setDefaults() {
 	setDefault(&o.SessionLocksMax, 1<<18)
 	setDefault(&o.LocksMax, 1<<20)
 	setDefault(&o.RememberMax, 1<<16)
-	setDefault(&o.FileLocksMax, 1<<16)
+	setDefault(&o.FileLocksMax, fileLocksDefault)
 }
 
 func setDefault[T comparable](field *T, value T) {

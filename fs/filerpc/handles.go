@@ -1,8 +1,10 @@
 package filerpc
 
 import (
+	"cmp"
 	"context"
 
+	"dfs/internal/access"
 	"dfs/internal/errors"
 	"dfs/internal/wire/filepb"
 )
@@ -31,6 +33,12 @@ func (s *Server) keep(ctx context.Context, wanted *filepb.Handle, h handle) (num
 	if len(c.handles) >= s.opt.HandlesMax {
 		return 0, false, errors.New(errors.KindTooManyFiles, "%d files open, the limit of one client", len(c.handles))
 	}
+	certificate, _ := access.Caller(ctx)
+	h.payer = cmp.Or(certificate.Name, string(wanted.GetClient()))
+	if !s.handles.Take(h.payer, 1) {
+		return 0, false, errors.New(errors.KindTooManyFiles, "%d files open, which is this client's share on node %s",
+			s.handles.Held(h.payer), s.opt.Node)
+	}
 	c.handles[number] = &h
 	return number, false, nil
 }
@@ -44,6 +52,7 @@ func (s *Server) find(ctx context.Context, h *filepb.Handle, drop bool) (*handle
 		if open := c.handles[h.GetNumber()]; open != nil {
 			if drop {
 				delete(c.handles, h.GetNumber())
+				s.handles.Add(open.payer, -1)
 			}
 			return open, nil
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"dfs/fs"
+	"dfs/internal/answers/share"
 	"dfs/internal/errors"
 	"dfs/internal/wire/filepb"
 )
@@ -73,6 +74,7 @@ func (s *Server) SetLock(ctx context.Context, r *filepb.LockRequest) (*filepb.Em
 		return nil, err
 	}
 	defer done()
+	ctx = share.WithHolder(ctx, open.payer)
 	err = open.files.SetLock(ctx, open.h, l, r.GetWait())
 	if err == nil && ctx.Err() != nil && l.Type != fs.LockUnlock {
 		// Whoever asked has gone, and lets go what it was granted, too, if this is what it is told by (Remote.SetLock).

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/fs"
+	"dfs/internal/answers"
 	"dfs/internal/errors"
 	"dfs/internal/wire/filepb"
 )
@@ -111,7 +112,7 @@ func (s *Server) OpenDir(ctx context.Context, r *filepb.InodeRequest) (*filepb.O
 }
 
 // entriesMax bounds one ReadDir answer.
-const entriesMax = 4096
+const entriesMax = answers.EntriesMax
 
 func (s *Server) ReadDir(ctx context.Context, r *filepb.ReadDirRequest) (*filepb.ReadDirResponse, error) {
 	open, err := s.openDir(ctx, r.GetHandle())

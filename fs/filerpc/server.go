@@ -16,6 +16,7 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 
@@ -24,6 +25,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/answers"
+	"dfs/internal/answers/share"
 	"dfs/internal/errors"
 	"dfs/internal/wire/filepb"
 )
@@ -65,7 +67,7 @@ type Options struct {
 	LeaseWait time.Duration
 	// StopWait is how long Close waits for attached clients to go on elsewhere; 0 means 1 s.
 	StopWait time.Duration
-	// HandlesMax bounds the open handles of one client; 0 means 65,536.
+	// HandlesMax bounds the open handles of one client; 0 means 65,536. All certificates share twice as many.
 	HandlesMax int
 	// ClientsMax bounds the clients; 0 means 10,000. One certificate of the role client may have a quarter of them.
 	ClientsMax int
@@ -96,6 +98,7 @@ type Server struct {
 	clients map[string]*client
 	holders map[string]int         // the number of clients of each client certificate
 	locking map[uint64][]*lockCall // by owner
+	handles *share.Ledger          // the open handles, by payer
 	closed  bool
 }
 
@@ -123,6 +126,7 @@ type handle struct {
 	// opener is who opened a file. With its KillPriv, writes clear the file's set-id bits.
 	opener *fs.Caller
 	grant  *grant // of its ticket; nil: it has none
+	payer  string // whose share it and its locks count against: a certificate, or a client without one
 }
 
 // asWriter names the opener as the writer behind a change of content.
@@ -155,6 +159,7 @@ func NewServer(opt Options) *Server {
 		opt.Secret = func() []byte { return secret }
 	}
 	return &Server{opt: opt, tickets: tickets{secret: opt.Secret, open: map[grant]int{}},
+		handles: share.NewLedger(2 * int64(min(opt.HandlesMax, math.MaxInt32))),
 		holders: map[string]int{}, stop: make(chan struct{}), answers: answers.NewMemory(), clients: map[string]*client{}, locking: map[uint64][]*lockCall{}}
 }
 
@@ -365,6 +370,9 @@ func (s *Server) expire(id string, c *client) {
 	delete(s.clients, id)
 	if s.holders[c.holder]--; s.holders[c.holder] == 0 {
 		delete(s.holders, c.holder)
+	}
+	for _, h := range c.handles {
+		s.handles.Add(h.payer, -1)
 	}
 	open := c.all()
 	s.mu.Unlock()
