@@ -18,6 +18,7 @@ type WarningKind string
 const (
 	WarnSlowDisk    WarningKind = "slow_disk"
 	WarnSlowLink    WarningKind = "slow_link"
+	WarnScrub       WarningKind = "scrub"
 	WarnLagging     WarningKind = "lagging"
 	WarnFilling     WarningKind = "filling"
 	WarnCertificate WarningKind = "certificate"
@@ -79,6 +80,10 @@ func (s *Status) warnOfDisk(n Node) {
 		}
 		s.warn(WarnSlowDisk, n.ID, fmt.Sprintf("the disk of node %s is slow: a sync of %s takes %v (mean of %d)",
 			n.ID, sizeText(uint64(slow.Bytes)/uint64(slow.Count)), rounded(slow.Mean()), slow.Count), next)
+	}
+	if cause := n.Details.Repairs.ScrubError; cause != "" {
+		s.warn(WarnScrub, n.ID, fmt.Sprintf("the scrub of node %s has failed: %s", n.ID, firstLine(cause)),
+			"check that disk (dmesg), and with all nodes up run dfs scrub --node "+n.ID)
 	}
 	if free := n.Details.DeviceFreeBytes; n.Details.DeviceUsedBytes > 0 && free < diskFreeBytesMin {
 		s.warn(WarnFilling, n.ID, fmt.Sprintf("the disk of node %s has only %s free, and a node stops when its disk is full",
