@@ -104,6 +104,7 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 		o.printf("cluster %s: %s of %s used, writers attached: %d\n", leader.Cluster,
 			sizeText(leader.Space.UsedBlocks*wal.BlockSize), capacity, leader.Writers)
 	}
+	o.printScrubStatus(s.Nodes)
 	o.printSnapshotStatus(s.Snapshots)
 	for _, w := range s.Warnings {
 		o.printf("warning: %s. Next: %s\n", w.Cause, w.Next)

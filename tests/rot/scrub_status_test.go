@@ -1,0 +1,24 @@
+package rot
+
+import (
+	"regexp"
+	"testing"
+
+	"dfs/tests/harness"
+)
+
+func TestStatusShowsTheLastScrubAfterARestart(t *testing.T) {
+	c := harness.Start(t, harness.Options{Nodes: 1})
+	want := func(when string) {
+		t.Helper()
+		out := c.Run("status", "--wait-healthy", c.Addresses())
+		if !regexp.MustCompile(`last full scrub: ` + c.Nodes[0].ID + ` ` + when).MatchString(out) {
+			t.Errorf("want a last scrub of %s in:\n%s", when, out)
+		}
+	}
+	want("none yet")
+	c.Run("scrub", c.Addresses())
+	c.Nodes[0].Kill()
+	c.Nodes[0].Start()
+	want(`\d{4}-\d\d-\d\d`)
+}
