@@ -18,6 +18,7 @@ import (
 	"dfs/internal/devcluster"
 	"dfs/internal/parse"
 	"dfs/internal/setup"
+	"dfs/internal/systemd"
 	"dfs/internal/web"
 )
 
@@ -142,7 +143,9 @@ func serveNode(ctx context.Context, opt assembly.NodeOptions, configured *config
 			os.Exit(exitFailed)
 		})
 	}
+	started := systemd.ExtendStart(log)
 	node, err := assembly.StartNode(opt)
+	started()
 	if err != nil {
 		return err
 	}
