@@ -9,13 +9,13 @@ DIST := $(CURDIR)/dist
 ARCHS := amd64 arm64
 VERSION := $(shell packaging/version.sh)
 BUILDFLAGS := -trimpath
-BUILD = build $(BUILDFLAGS) -ldflags "-X dfs/internal/version.linked=$(VERSION)"
+BUILD = build $(BUILDFLAGS) -ldflags "$(LINKFLAGS) -X dfs/internal/version.linked=$(VERSION)"
 PKG ?=
 # Nothing here is C. Only the race detector needs cgo.
 export CGO_ENABLED := 0
 
 .PHONY: build install uninstall deb demo demo-mount demo-stop demo-clean
-.PHONY: test test-vm check race lint bench bench-peers bench-docs bench-report soak repeat spec errcover clean
+.PHONY: test test-vm test-boxes check race lint bench bench-peers bench-docs bench-report soak repeat spec errcover clean
 
 build: ## build bin/dfs
 	@set -e; go=$$(scripts/setup.sh build | tail -n 1); mkdir -p bin; \
@@ -28,6 +28,8 @@ install: build ## the binary, mount helpers, systemd units, man pages and comple
 uninstall: ## remove them again; configuration, keys and data stay
 	@packaging/install.sh uninstall
 
+# Stack traces and profiles do not need the symbols that -s strips.
+deb: LINKFLAGS := -s
 deb: build ## Debian packages in dist/ (ARCHS="amd64 arm64")
 	@set -e; go=$$(scripts/setup.sh deb | tail -n 1); \
 	for arch in $(ARCHS); do \
@@ -61,6 +63,9 @@ endif
 
 test-vm: ## the package on Debian 12's kernel and systemd, under qemu (STEPS="coherence service"); not part of CI
 	@set -e; go=$$(scripts/setup.sh vm | tail -n 1); tests/vm/run.sh "$$go"
+
+test-boxes: ## the package on three boxes and a desktop, under systemd-nspawn (STEPS="reboot disk reinstall"); not part of CI
+	@set -e; scripts/setup.sh boxes >/dev/null; tests/boxes/run.sh
 
 check: ## the quick tests; needs no root
 	@set -e; go=$$(scripts/setup.sh check | tail -n 1); scripts/test.sh "$$go" quick

@@ -25,8 +25,11 @@ helpers=({mount,umount}.{dfs,fuse.dfs,fuseblk.dfs})
 # each_file ACTION calls ACTION MODE PATH COMMAND… for each regular file. COMMAND prints the file's content.
 each_file() {
 	$1 755 "$program" cat "$binary"
-	$1 644 "$prefix/lib/systemd/system/dfs.service" unit dfs.service
-	$1 644 "$prefix/lib/systemd/system/dfs-mount@.service" unit dfs-mount@.service
+	local name
+	for name in dfs.service dfs-{mount,retry}@.service dfs-{running,mounted}.target; do
+		$1 644 "$prefix/lib/systemd/system/$name" unit "$name"
+	done
+	$1 755 "$prefix/lib/systemd/system-generators/dfs-fstab-generator" cat "$here/systemd/dfs-fstab-generator"
 	$1 644 "$prefix/lib/sysusers.d/dfs.conf" cat "$here/systemd/sysusers.conf"
 	$1 644 "$prefix/share/bash-completion/completions/dfs" "$native" completion bash
 	$1 644 "$zshdir/_dfs" "$native" completion zsh
@@ -85,8 +88,8 @@ install)
 		echo "for fstab, and for umount to wait for unwritten data, also run: sudo $program install-helpers"
 	;;
 uninstall)
-	if systemd_sees_us && systemctl is-active --quiet dfs.service 'dfs-mount@*.service'; then
-		systemctl stop dfs.service 'dfs-mount@*.service'
+	if systemd_sees_us && [ -e "$prefix/lib/systemd/system/dfs.service" ]; then
+		systemctl stop dfs.service dfs-{mount,retry}'@*.service'
 	fi
 	for name in "${helpers[@]}"; do # the links of another installation stay
 		link=$destdir$helperdir/$name
@@ -101,4 +104,10 @@ uninstall)
 	exit 2
 	;;
 esac
-if systemd_sees_us; then systemctl daemon-reload; fi
+if systemd_sees_us; then
+	systemctl daemon-reload
+	# A unit that an earlier release has started lacks the target that orders its shutdown.
+	if systemctl --quiet is-active dfs.service 'dfs-mount@*.service'; then
+		systemctl --no-block start dfs-running.target dfs-mounted.target
+	fi
+fi

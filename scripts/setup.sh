@@ -8,12 +8,13 @@
 #   scripts/setup.sh spec      what `make spec` needs
 #   scripts/setup.sh deb       what `make deb` needs
 #   scripts/setup.sh vm        what `make test-vm` needs, root among it
+#   scripts/setup.sh boxes     what `make test-boxes` needs, root among it
 #   scripts/setup.sh peers     MooseFS and GlusterFS for `make bench-peers`; their services stay off
 #
 # The last line of its standard output is the go command to use.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-purpose=${1:?usage: scripts/setup.sh build|check|test|spec|deb|vm|peers}
+purpose=${1:?usage: scripts/setup.sh build|check|test|spec|deb|vm|boxes|peers}
 
 say() { echo "dfs setup: $*" >&2; }
 have() { command -v "$1" >/dev/null 2>&1; }
@@ -116,6 +117,7 @@ if [ "$purpose" = test ]; then
 	need mount.exfat-fuse exfat-fuse
 	need make make
 	need groff groff-base
+	need lintian lintian
 	need systemd-analyze systemd
 	need chromium chromium
 	need chromedriver chromium-driver
@@ -125,8 +127,14 @@ if [ "$purpose" = deb ] || [ "$purpose" = test ] || [ "$purpose" = vm ]; then
 	need dpkg-deb dpkg
 fi
 if [ "$purpose" = vm ]; then
-	[ "$(id -u)" -eq 0 ] || { say "debootstrap needs root: sudo make test-vm"; exit 1; }
 	need qemu-system-x86_64 qemu-system-x86
+fi
+if [ "$purpose" = boxes ]; then
+	need systemd-nspawn systemd-container
+	need pgrep procps
+fi
+if [ "$purpose" = vm ] || [ "$purpose" = boxes ]; then
+	[ "$(id -u)" -eq 0 ] || { say "debootstrap needs root: sudo make test-$purpose"; exit 1; }
 	need debootstrap debootstrap
 	need mkfs.ext4 e2fsprogs
 	[ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || missing+=(debian-archive-keyring)

@@ -37,11 +37,14 @@ type layout struct{ prefix, helpers, helperTarget, zsh, manSuffix string }
 
 // files lists what an installation holds, in the form of listTree.
 func (l layout) files(t *testing.T, binary string) map[string]string {
-	want := map[string]string{l.prefix + "/bin/dfs": "-rwxr-xr-x"}
+	want := map[string]string{l.prefix + "/bin/dfs": "-rwxr-xr-x",
+		l.prefix + "/lib/systemd/system-generators/dfs-fstab-generator": "-rwxr-xr-x"}
 	for _, name := range slices.Concat(mounting.MountHelpers, mounting.UmountHelpers) {
 		want[l.helpers+"/"+name] = "-> " + l.helperTarget
 	}
 	plain := []string{"lib/systemd/system/" + systemd.Unit, "lib/systemd/system/dfs-mount@.service", "lib/sysusers.d/dfs.conf",
+		"lib/systemd/system/dfs-retry@.service", "lib/systemd/system/dfs-running.target",
+		"lib/systemd/system/dfs-mounted.target",
 		"share/bash-completion/completions/dfs", "share/fish/vendor_completions.d/dfs.fish", "share/zsh/" + l.zsh + "/_dfs",
 		"share/dfs/alerts.yml", "share/dfs/dashboard.json",
 		"share/man/man8/mount.dfs.8" + l.manSuffix, "share/man/man8/umount.dfs.8" + l.manSuffix}
@@ -132,7 +135,9 @@ func checkManPages(t *testing.T, dir string) {
 func checkUnits(t *testing.T, dir string) {
 	node, mount := dir+"/"+systemd.Unit, dir+"/dfs-mount@mnt-dfs.service"
 	// systemd-analyze also reports on the machine's own units, and succeeds despite an unknown key.
-	if out := run(t, "/", "systemd-analyze", "verify", "--man=no", node, mount); strings.Contains(out, "dfs") {
+	out := run(t, "/", "systemd-analyze", "verify", "--man=no", node, mount,
+		dir+"/dfs-running.target", dir+"/dfs-mounted.target")
+	if strings.Contains(out, "dfs") {
 		t.Errorf("systemd-analyze verify:\n%s", out)
 	}
 }
@@ -163,8 +168,10 @@ func (m maker) testPackage(t *testing.T) {
 	deb := dist + "/dfs_" + run(t, checkout, "packaging/version.sh", "debian") + "_" + runtime.GOARCH + ".deb"
 	run(t, "/", "dpkg-deb", "--extract", deb, unpacked)
 	want := layout{"/usr", "/usr/sbin", "../bin/dfs", "vendor-completions", ".gz"}.files(t, m.binary)
-	want["/usr/share/doc/dfs/copyright"], want["/usr/share/doc/dfs/changelog.gz"] = "-rw-r--r--", "-rw-r--r--"
+	maps.Copy(want, debianFiles)
 	compareTrees(t, listTree(t, unpacked), want)
+	checkNeedrestart(t, unpacked)
+	checkLintian(t, deb)
 
 	// The maintainer scripts get root in DPKG_ROOT, and then leave this machine's users and services alone.
 	write(t, root+"/var/lib/dpkg/status", "")

@@ -81,6 +81,7 @@ write_and_reboot() {
 
 check_reboot() {
 	say "the files are there, and the mounts stopped before the node"
+	eventually systemctl is-active --quiet $unit_mount
 	cmp $state/by-fstab /mnt/dfs/by-fstab
 	cmp $state/by-unit /mnt/dfs/by-unit
 	cmp $state/by-fstab /mnt/unit/by-fstab

@@ -1,0 +1,55 @@
+package install
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+// debianFiles is what the package holds beyond an installation from source.
+var debianFiles = map[string]string{
+	"/etc/needrestart/conf.d/dfs.conf":            "-rw-r--r--",
+	"/usr/share/doc/dfs/NEWS.gz":                  "-rw-r--r--",
+	"/usr/share/doc/dfs/changelog.gz":             "-rw-r--r--",
+	"/usr/share/doc/dfs/copyright":                "-rw-r--r--",
+	"/usr/share/lintian/overrides/dfs":            "-rw-r--r--",
+	"/usr/share/man/man8/mount.fuse.dfs.8.gz":     "-> mount.dfs.8.gz",
+	"/usr/share/man/man8/mount.fuseblk.dfs.8.gz":  "-> mount.dfs.8.gz",
+	"/usr/share/man/man8/umount.fuse.dfs.8.gz":    "-> umount.dfs.8.gz",
+	"/usr/share/man/man8/umount.fuseblk.dfs.8.gz": "-> umount.dfs.8.gz",
+}
+
+// checkLintian takes a package that was left uncompressed to save time.
+func checkLintian(t *testing.T, deb string) {
+	run(t, "/", "lintian", "--fail-on", "error,warning",
+		"--suppress-tags", "uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball", deb)
+}
+
+// checkNeedrestart evaluates the package's settings, which are Perl, and lists the services that they exempt.
+func checkNeedrestart(t *testing.T, root string) {
+	const script = `do shift; die $@ if $@;
+		while (($pattern, $restart) = each %{$nrconf{override_rc}}) { print grep /$pattern/, @ARGV unless $restart }`
+	const mount = "dfs-mount@mnt-dfs.service"
+	got := run(t, "/", "perl", "-e", script, root+"/etc/needrestart/conf.d/dfs.conf", "dfs.service", mount)
+	if got != mount {
+		t.Errorf("needrestart leaves %q alone, want %s", got, mount)
+	}
+}
+
+func TestFstabGenerator(t *testing.T) {
+	packaging, err := filepath.Abs(checkout + "/packaging")
+	check(t, err)
+	fstab, units := t.TempDir()+"/fstab", t.TempDir()
+	write(t, fstab, `none /mnt/my\040files dfs _netdev,nofail 0 0
+none /mnt/manual dfs _netdev,noauto 0 0
+none /mnt/lazy dfs x-systemd.automount,_netdev 0 0
+none /mnt/early dfs defaults 0 0
+#none /mnt/comment dfs _netdev 0 0
+host:/ /mnt/other nfs _netdev 0 0
+`)
+	run(t, "/", "env", "SYSTEMD_FSTAB="+fstab, packaging+"/systemd/dfs-fstab-generator", units)
+	const unit = `mnt-my\x20files.mount`
+	compareTrees(t, listTree(t, units), map[string]string{
+		"/" + unit + ".d/dfs.conf":                               "-rw-r--r--",
+		"/remote-fs.target.wants/dfs-retry@" + unit + ".service": "-> " + packaging + "/system/dfs-retry@.service",
+	})
+}
