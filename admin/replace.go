@@ -136,7 +136,8 @@ func checkRemoval(s *Status, id string) error {
 		return nil
 	}
 	return refused(errors.KindInvalid, fmt.Sprintf("removing node %s would leave %d of the 3 voters that it takes to survive a failure", id, remaining),
-		"add a node first, or use --force; for a new disk in the same machine, see: dfs node replace --help")
+		"add a node first, or use --force; for a new disk in the same machine, see: dfs node replace --help; "+
+			"a reinstalled machine comes back with dfs join --replace TOKEN")
 }
 
 // remove has the leader remove a member.
