@@ -1,0 +1,120 @@
+# shellcheck shell=bash
+# The machines of story.sh: their network, disks and power switches. The caller sets $out.
+
+declare -A address=([box1]=10.0.0.1 [box2]=10.0.0.2 [box3]=10.0.0.3 [desk]=10.0.0.9)
+declare -A nspawn # the process that runs the machine
+declare -A disk   # the loop device of its data disk
+
+make_network() {
+	local name
+	mount -t tmpfs tmpfs /run
+	mount -t cgroup2 cgroup2 /sys/fs/cgroup
+	ip link add switch up type bridge
+	for name in "${!address[@]}"; do
+		ip netns add "$name"
+		ip link add "$name" up master switch type veth peer name eth0 netns "$name"
+		ip -netns "$name" address add "${address[$name]}/24" dev eth0
+		ip -netns "$name" link set eth0 up
+		ip -netns "$name" link set lo up
+	done
+}
+
+# install_system NAME gives a machine a fresh Debian, with the package in root's home directory.
+install_system() {
+	local root=$out/run/$1 layer
+	layer=$(mktemp -d "$root.XXXXXX")
+	if [ -d "$root" ]; then umount "$root"; fi
+	mkdir -p "$root" "$layer"/{upper,work}
+	mount -t overlay overlay -o "lowerdir=$out/base,upperdir=$layer/upper,workdir=$layer/work" "$root"
+	echo "$1" >"$root/etc/hostname"
+	systemd-id128 new >"$root/etc/machine-id"
+	: >"$root/etc/resolv.conf"
+	systemctl --quiet --root "$root" mask timers.target e2scrub_reap.service console-getty.service
+	printf '%s\n' 'quiet "2";' 'Dpkg::Use-Pty "0";' >"$root/etc/apt/apt.conf.d/quiet"
+	cp "$out"/run/dfs_*.deb "$root/root"
+}
+
+# new_disk NAME puts an empty ext4 disk into a machine.
+new_disk() {
+	local image holder
+	image=$(mktemp "$out/run/disk.XXXXXX")
+	mkfs.ext4 -q "$image" 4G >/dev/null
+	disk[$1]=$(losetup --find --show "$image")
+	# The kernel defers the detachment until the last close, which is the end of this shell.
+	# shellcheck disable=SC2034
+	exec {holder}<"${disk[$1]}"
+	losetup --detach "${disk[$1]}"
+	plug_disk "$1"
+}
+
+plug_disk() { cp -a --remove-destination "${disk[$1]}" "$out/run/$1/data-disk"; }
+unplug_disk() { rm "$out/run/$1/data-disk"; }
+
+# add_disk NAME lists a new disk in fstab. A container has no device units, so a service waits for the disk instead.
+add_disk() {
+	new_disk "$1"
+	echo '/data-disk /srv/dfs ext4 nofail,x-systemd.requires=data-disk.service 0 0' >>"$out/run/$1/etc/fstab"
+	cat >"$out/run/$1/etc/systemd/system/data-disk.service" <<-'UNIT'
+		[Unit]
+		DefaultDependencies=no
+		[Service]
+		Type=oneshot
+		ExecStart=sh -c 'until [ -e /data-disk ]; do sleep 1; done'
+		TimeoutStartSec=30s
+	UNIT
+}
+
+# power_on NAME… returns when the machines accept logins.
+power_on() {
+	local name
+	for name; do
+		(
+			echo $BASHPID >"$(mktemp -d "/sys/fs/cgroup/$name.XXXXXX")/cgroup.procs"
+			exec systemd-nspawn --boot --directory "$out/run/$name" --register no --keep-unit --link-journal no \
+				--resolv-conf off --console read-only --network-namespace-path "/run/netns/$name" --bind /dev/fuse
+		) >>"$out/logs/$name.console" 2>&1 &
+		nspawn[$name]=$!
+	done
+	for name; do eventually on "$name" 'systemctl is-active systemd-user-sessions'; done
+}
+
+power_off() {
+	local name
+	for name; do
+		kill "${nspawn[$name]}" # systemd-nspawn starts an orderly shutdown
+		wait "${nspawn[$name]}"
+	done
+}
+
+pull_plug() {
+	kill -KILL "$(init_of "$1")"
+	wait "${nspawn[$1]}" || true
+}
+
+init_of() { pgrep --parent "${nspawn[$1]}" --exact systemd; }
+
+# on NAME SCRIPT runs a script as root, in a scope as a login would.
+on() {
+	local init
+	init=$(init_of "$1") || return
+	(
+		echo $BASHPID >"/sys/fs/cgroup$(sed -n 's/^0:://p' "/proc/$init/cgroup")/cgroup.procs"
+		exec timeout 5m nsenter --all --target "$init" env -i -C /root HOME=/root PATH=/usr/sbin:/usr/bin \
+			systemd-run --quiet --scope bash -e -o pipefail -c "$2"
+	)
+}
+
+eventually() {
+	local deadline=$((SECONDS + 120)) output
+	until output=$("$@" 2>&1); do
+		[ $SECONDS -lt $deadline ] || { printf 'still false after 2 minutes: %s\n%s\n' "$*" "$output"; return 1; }
+		sleep 1
+	done
+}
+
+save_journals() {
+	local name
+	for name in "${!nspawn[@]}"; do
+		journalctl --directory "$out/run/$name/var/log/journal" >"$out/logs/$name.journal" || true
+	done
+}

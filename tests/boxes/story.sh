@@ -1,0 +1,130 @@
+#!/usr/bin/env bash
+# The test inside the namespaces of tests/boxes/run.sh: tests/boxes/story.sh OUT STEP…
+set -Eeuo pipefail
+[ $$ = 1 ] || { echo "run this with: make test-boxes" >&2; exit 2; }
+out=$1
+shift
+. tests/boxes/machines.sh
+trap '[ $BASH_SUBSHELL != 0 ] || { echo "FAILED in ${FUNCNAME[*]:-}, lines $LINENO ${BASH_LINENO[*]}"; save_journals; }' ERR
+trap 'exit 1' INT TERM
+
+say() { echo "---- $SECONDS s: $*"; }
+
+# follow PAGE HEADING types each line of a section that has a prompt. TOKEN stands for the last token that was printed.
+follow() {
+	local lines line token=
+	mapfile -t lines < <(sed -nE "/^## $2\$/,/^## /s/^    ((box[0-9]|desk)# )/\\1/p" "$1")
+	[ ${#lines[@]} -gt 0 ]
+	for line in "${lines[@]}"; do
+		echo "$line"
+		line=${line//TOKEN/$token}
+		on "${line%%#*}" "${line#*# }" 2>&1 | tee "$out/run/output"
+		token=$(grep -oE -m 1 'dfs1[a-z0-9]{40,}' "$out/run/output" || echo "$token")
+	done
+}
+
+check_cluster() {
+	on box1 'dfs status --wait-healthy'
+	[ "$(on box1 'dfs node ls' | awk '$3 == "yes" { print $1 }' | xargs)" = "box1 box2 box3" ]
+	on box1 'dfs compare && dfs fsck'
+	on desk 'cmp large /mnt/dfs/large && date >>/mnt/dfs/log && sync /mnt/dfs'
+	on box3 'mountpoint /srv/dfs && test -d /srv/dfs/blocks'
+}
+
+first_steps() {
+	say "the README's lines"
+	make_network
+	for name in box1 box2 box3 desk; do install_system $name; done
+	for name in box1 box2 box3; do add_disk $name; done
+	power_on box1 box2 box3 desk
+	for name in box1 box2 box3; do on $name 'systemctl start srv-dfs.mount'; done
+	on box1 'mount --mkdir -t tmpfs usb /media/usb'
+	follow README.md 'A cluster of your own'
+	on desk 'grep hello /mnt/dfs/notes && head -c 16M /dev/urandom >large && cp large /mnt/dfs && sync /mnt/dfs'
+	on box1 'dfs backup verify /media/usb/dfs'
+}
+
+# in_order NAME BOOT TEXT… checks that the texts first appear in this order in systemd's messages of a boot.
+in_order() {
+	local log text before position=0
+	log=$(on "$1" "journalctl --boot $2 --output cat _PID=1")
+	if grep 'ordering cycle' <<<"$log"; then return 1; fi
+	for text in "${@:3}"; do
+		before=${log%%"$text"*}
+		[[ $before != "$log" && ${#before} -ge $position ]] || { echo "$1: \"$text\" is missing or too early"; return 1; }
+		position=${#before}
+	done
+}
+
+step_reboot() {
+	say "mounts at boot, by unit and by the manual's line for fstab"
+	local name
+	on desk 'dfs umount /mnt/dfs'
+	for name in desk box1; do
+		grep -m 1 -E '^    none +/mnt/dfs ' docs/installing.md | sed 's|/mnt/dfs|/mnt/by-fstab|' >>"$out/run/$name/etc/fstab"
+		on $name 'systemctl daemon-reload && systemctl start /mnt/by-fstab && systemctl enable --now dfs-mount@mnt-dfs'
+		on $name "echo $name >/mnt/dfs/$name-unit && echo $name >/mnt/by-fstab/$name-fstab"
+	done
+	power_off desk box1 box2 box3
+
+	say "the desktop is up before the nodes, and box2 before its disk"
+	unplug_disk box2
+	power_on desk box1 box2
+	eventually in_order desk 0 'Finished systemd-user-sessions' 'Failed to start dfs-mount@'
+	eventually in_order desk 0 'Finished systemd-user-sessions' 'Failed to mount'
+	eventually in_order box2 0 'Finished systemd-user-sessions' 'Dependency failed for dfs.service'
+	eventually in_order box1 0 'Finished systemd-user-sessions' 'Started dfs.service'
+	[ -z "$(on box2 'ls -A /srv/dfs')" ]
+
+	say "the disk arrives, and everything comes up by itself"
+	plug_disk box2
+	for name in desk box1; do eventually on $name 'test -e /mnt/dfs/large && test -e /mnt/by-fstab/large'; done
+	[ "$(on desk 'cat /mnt/dfs/{desk,box1}-{unit,fstab}' | xargs)" = "desk desk box1 box1" ]
+	in_order box1 -1 'Stopped systemd-user-sessions' 'Stopping dfs-mount@' 'Stopped dfs-mount@' 'Stopping dfs.service'
+	in_order box1 -1 'Unmounted mnt-by' 'Stopping dfs.service' 'Stopped dfs.service' 'Unmounting srv-dfs'
+	in_order box2 -1 'Stopped target remote-fs-pre' 'Stopping dfs.service'
+
+	say "systemctl stop ends the wait for a disk"
+	unplug_disk box3
+	power_on box3
+	on box3 'systemctl is-active dfs-retry@dfs.service.service && systemctl stop dfs'
+	eventually on box3 'systemctl show --property ActiveState dfs-retry@dfs.service.service | grep =inactive'
+	plug_disk box3
+	on box3 'systemctl start dfs'
+}
+
+swap_disk() {
+	on "$1" 'systemctl stop dfs && umount /srv/dfs'
+	new_disk "$1"
+}
+
+step_disk() {
+	say "a new disk in the founder, a start as usual, and the command that dfs status prints"
+	swap_disk box1
+	on box1 'mount /srv/dfs && systemctl start dfs'
+	on box1 "$(on box2 'dfs status || true' | grep -o 'dfs node replace.*')"
+	check_cluster
+
+	say "a new disk, by the manual"
+	swap_disk box3
+	follow docs/repair.md 'Put a new disk in the same machine'
+}
+
+step_reinstall() {
+	say "box3 dies, and is reinstalled by the manual"
+	pull_plug box3
+	install_system box3
+	add_disk box3
+	power_on box3
+	on box3 'systemctl start srv-dfs.mount'
+	follow docs/repair.md 'Reinstall a machine'
+}
+
+first_steps
+check_cluster
+for step; do
+	"step_$step"
+	check_cluster
+done
+say "done"
+power_off desk box1 box2 box3
