@@ -22,8 +22,8 @@ const (
 	// syncAttribute is in the system namespace, for which xattr_permission checks nothing. So the kernel sends no
 	// GETATTR first, which would wait for the cluster even if there is nothing to flush.
 	syncAttribute = "system.dfs.sync"
-	// capSyncFS is FUSE_HAS_SYNCFS. The kernel offers it only to a process with CAP_SYS_ADMIN.
-	capSyncFS = 1 << 43
+	// capSyncFS is FUSE_HAS_SYNCFS, of protocol 7.47. The kernel offers it only to a process with CAP_SYS_ADMIN.
+	capSyncFS = 1 << 44
 	// umountStatWait bounds the flush in the statfs(2) of umount(8). The helper that runs next has its own bound.
 	umountStatWait = 10 * time.Second
 	// logReaderWait is how long an unmount waits for the readers of the access log to close it.
