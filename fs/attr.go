@@ -29,10 +29,16 @@ func sectors(in *layout.Inode) uint64 {
 	return n * (blockSize / 512)
 }
 
+// replyAttr returns the attributes for a reply, and notes that the kernel may take their permissions.
+func (n *node) replyAttr(in *layout.Inode) Attr {
+	n.kernel.NotePermissions(permissionsOf(in))
+	return attrOf(in)
+}
+
 // entryOf is the answer about an inode locked by the operation.
 func (ss *session) entryOf(p *pins, n *node, in *layout.Inode) Entry {
 	n.kernel.Replying(permissionsOf(in), in.Size)
-	return Entry{Attr: attrOf(in), AttrCacheable: p.cacheable(n.ino) && n.kernel.CacheAttrs()}
+	return Entry{Attr: n.replyAttr(in), AttrCacheable: p.cacheable(n.ino) && n.kernel.CacheAttrs()}
 }
 
 func (ss *session) now() layout.Time { return layout.TimeOf(ss.s.opts.Now()) }
@@ -98,7 +104,7 @@ func (s *Server) GetAttr(ctx context.Context, c *Caller, ino Ino) (e Entry, err 
 		if e, reply, err = ss.getAttr(ctx, n); err != nil {
 			return err
 		}
-		if c != nil && c.UsesSize {
+		if c != nil && (c.UsesSize || c.Kernel && reply.MayRaise && s.handles.isOpen(n.ino)) {
 			n.kernel.SyncSize(reply)
 		}
 		return ss.answer(ctx, false)

@@ -129,8 +129,11 @@ func (t *handleTable) add(ss *session, c *Caller, ino uint64, flags uint32, dir,
 		h.check, h.killPriv, h.kernel = c.Check, c.UID != 0, c.Kernel
 	}
 	n := h.hold(ss)
-	if in := n.in.Load(); in != nil && h.kernel && h.mayWrite() && !t.writable(ino) {
-		n.kernel.FirstWriter(permissionsOf(in), in.Size)
+	if in := n.in.Load(); in != nil && h.kernel && !dir {
+		n.kernel.Opened(permissionsOf(in))
+		if h.mayWrite() && !t.writable(ino) {
+			n.kernel.FirstWriter(permissionsOf(in), in.Size)
+		}
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

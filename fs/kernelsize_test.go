@@ -50,8 +50,8 @@ func (f *sharedFile) seekEnd() Entry {
 	return e
 }
 
-// TestSizeIsRaisedAfterRevoke: the first read after each revoke raises the kernel's size. A stat does not, because a raise
-// would make the kernel discard the mode in that reply.
+// TestSizeIsRaisedAfterRevoke: the first read after each revoke raises the kernel's size. A stat that is not the kernel's
+// does not.
 func TestSizeIsRaisedAfterRevoke(t *testing.T) {
 	f := newSharedFile(t)
 	f.seekEnd()
@@ -66,6 +66,32 @@ func TestSizeIsRaisedAfterRevoke(t *testing.T) {
 	}
 	if want := []uint64{100, 9000}; !slices.Equal(f.kernel.raised, want) {
 		t.Errorf("raised the size to %v, want %v", f.kernel.raised, want)
+	}
+}
+
+// TestStatRaisesSizeOfOpenFile: a stat raises the size too, unless that would make the kernel discard a new mode.
+func TestStatRaisesSizeOfOpenFile(t *testing.T) {
+	f, kernel := newSharedFile(t), &Caller{Kernel: true}
+	_, _, err := f.reader.Open(ctx, kernel, f.ino, syscall.O_RDONLY)
+	f.reader.must(err)
+	raises := func(size uint64) bool {
+		f.resize(size)
+		_, err := f.reader.GetAttr(ctx, kernel, f.ino)
+		f.reader.must(err)
+		return slices.Contains(f.kernel.raised, size)
+	}
+	if !raises(100) {
+		t.Error("a stat left the old size")
+	}
+	_, err = f.writer.SetAttr(ctx, root, f.ino, 0, SetAttr{Mode: new(uint32(0o400))})
+	f.writer.must(err)
+	if raises(200) || raises(300) {
+		t.Error("a raise discards the new mode")
+	}
+	for size := uint64(400); !raises(size); size++ {
+		if size == 420 {
+			t.Fatal("no stat raises the size after a change of mode")
+		}
 	}
 }
 

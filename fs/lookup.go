@@ -182,7 +182,7 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 	if !n.lk.tryLock(false) {
 		// A committed inode never changes in place, so without the ilock its last committed state is right too.
 		if in := n.in.Load(); in != nil && in != freedInode {
-			return Entry{Attr: attrOf(in), AttrCacheable: n.kernel.CacheAttrs()}, true, nil
+			return Entry{Attr: n.replyAttr(in), AttrCacheable: n.kernel.CacheAttrs()}, true, nil
 		}
 		return e, false, nil
 	}
@@ -191,7 +191,7 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 	if err != nil {
 		return e, false, err
 	}
-	return Entry{Attr: attrOf(in), AttrCacheable: n.kernel.CacheAttrs()}, true, nil
+	return Entry{Attr: n.replyAttr(in), AttrCacheable: n.kernel.CacheAttrs()}, true, nil
 }
 
 // lookupBoth answers with both locks held.
@@ -242,7 +242,7 @@ func (ss *session) lookupLoose(ctx context.Context, dir, child uint64, name stri
 	if err != nil {
 		return e, false, err
 	}
-	return Entry{Attr: attrOf(in)}, false, ss.answer(ctx, false)
+	return Entry{Attr: n.replyAttr(in)}, false, ss.answer(ctx, false)
 }
 
 // loadLoose returns an inode without its lock, at or after minIndex: from here while it is here, because the lock may only be on its way out, and the store

@@ -16,6 +16,10 @@ import "sync"
 // date from before the revoke's invalidation. The second one is later, so the kernel accepts its reply.
 const uncachedReplies = 2
 
+// doubtfulReplies is the number of GETATTR replies after a change of permissions during which the kernel may still have
+// the old ones. It exceeds uncachedReplies, because each further revoke can make the kernel discard a reply.
+const doubtfulReplies = 8
+
 // attrState tracks how far the kernel's attributes of a file may be out of date.
 type attrState struct {
 	mu       sync.Mutex
@@ -23,6 +27,9 @@ type attrState struct {
 	synced   uint64 // value of stamp.revokes at the last SyncSize
 	sizeMax  uint64 // the largest size that the kernel may have taken since then
 	tooLarge bool   // the file has shrunk, and the kernel may not have accepted a reply since
+
+	permissions Permissions // the newest that the kernel was sent; zero until the kernel opens the file
+	doubtful    int         // replies left of doubtfulReplies
 }
 
 // AttrStamp changes with each revoke, and with each reply that counts toward uncachedReplies.
@@ -35,6 +42,9 @@ type AttrStamp struct {
 type SizeReply struct {
 	size, revokes uint64
 	shrunk        bool
+	// MayRaise reports that the kernel's size may be too small, and that the kernel can do without this reply. A stat
+	// needs the raise, because a sendfile(2) may follow. But its GETATTR looks like that of a permission check.
+	MayRaise bool
 }
 
 // AttrStamp returns the stamp that a GETATTR takes before it waits for the lock.
@@ -61,7 +71,9 @@ func (f *File) AttrsReplied(began AttrStamp, size uint64) SizeReply {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.noteSizeLocked(size)
-	reply := SizeReply{size, a.stamp.revokes, size < a.sizeMax}
+	reply := SizeReply{size: size, revokes: a.stamp.revokes, shrunk: size < a.sizeMax}
+	reply.MayRaise = a.stamp.uncached > 0 && !reply.shrunk && a.permissions != Permissions{} && a.doubtful == 0
+	a.doubtful = max(0, a.doubtful-1)
 	if a.stamp.uncached == uncachedReplies || a.stamp.uncached > 0 && began == a.stamp {
 		a.stamp.uncached--
 	}
@@ -93,6 +105,26 @@ func (f *File) SyncSize(reply SizeReply) {
 	defer a.mu.Unlock()
 	if a.stamp.revokes == reply.revokes {
 		a.synced, a.sizeMax = reply.revokes, reply.size
+	}
+}
+
+// Opened notes the permissions that the kernel has just checked for an open.
+func (f *File) Opened(p Permissions) {
+	a := &f.attrState
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.permissions == (Permissions{}) {
+		a.permissions = p
+	}
+}
+
+// NotePermissions notes the permissions in a reply.
+func (f *File) NotePermissions(p Permissions) {
+	a := &f.attrState
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.permissions != p && a.permissions != (Permissions{}) {
+		a.permissions, a.doubtful = p, doubtfulReplies
 	}
 }
 
