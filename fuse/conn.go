@@ -36,9 +36,11 @@ type conn struct {
 
 	plus     plusPolicy
 	vanished vanished
+	releases releaseOrder
 	failed   sync.Map // handles through which a write has failed, until the next truncation
 
-	beforeWait func() // makes sure that other requests are read meanwhile; see workerPool
+	beforeWait func()       // makes sure that other requests are read meanwhile; see workerPool
+	readers    func() int32 // the number of workers that wait for a request
 
 	mapsDirect bool // the kernel's (kernel.go)
 
@@ -83,7 +85,7 @@ func newConn(fsys fs.FileSystem, n *notifier, opt Options) *conn {
 		opt.Monitor = activity.NewMonitor()
 	}
 	c := &conn{fs: fsys, optional: optionalOf(fsys), notify: n, opt: opt, log: opt.Logger, inflight: map[*inflight]struct{}{}, boot: opt.clock, born: time.Now()}
-	c.beforeWait = func() {}
+	c.beforeWait, c.releases.pending = func() {}, map[uint64]uint64{}
 	ledger := dcache.NewLedger()
 	if os.Geteuid() != 0 { // passBarrier could not inspect the callers
 		ledger.AvoidBarriers()

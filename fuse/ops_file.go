@@ -218,7 +218,11 @@ func (c *conn) GetLk(cancel <-chan struct{}, in *gofuse.LkIn, out *gofuse.LkOut)
 	if err != nil {
 		return c.status(r, err)
 	}
-	found, err := c.fs.TestLock(r, fs.Handle(in.Fh), lock)
+	var found fs.FileLock
+	c.afterReleases(r, func() bool {
+		found, err = c.fs.TestLock(r, fs.Handle(in.Fh), lock)
+		return err == nil && found.Type != fs.LockUnlock
+	})
 	if err != nil {
 		return c.status(r, err)
 	}
@@ -241,7 +245,11 @@ func (c *conn) setLock(cancel <-chan struct{}, in *gofuse.LkIn, op string, wait 
 	if err != nil {
 		return c.status(r, err)
 	}
-	return c.status(r, c.fs.SetLock(r, fs.Handle(in.Fh), lock, wait))
+	c.afterReleases(r, func() bool {
+		err = c.fs.SetLock(r, fs.Handle(in.Fh), lock, wait)
+		return errors.Is(err, errors.KindAgain)
+	})
+	return c.status(r, err)
 }
 
 var lockTypes = map[fs.LockType]uint32{fs.LockRead: syscall.F_RDLCK, fs.LockWrite: syscall.F_WRLCK, fs.LockUnlock: syscall.F_UNLCK}

@@ -19,12 +19,14 @@ import (
 const (
 	opcodeForget      = 2
 	opcodeRead        = 15
+	opcodeRelease     = 18
 	opcodeGetXattr    = 22
 	opcodeListXattr   = 23
 	opcodeReadDir     = 28
 	opcodeFsyncDir    = 30
 	opcodeDestroy     = 38
 	opcodeIoctl       = 39
+	opcodeNotifyReply = 41
 	opcodeBatchForget = 42
 	opcodeReadDirPlus = 44
 	opcodeSyncFS      = 50
@@ -52,15 +54,17 @@ type requestLoop struct {
 	monitor    *activity.Monitor
 	disconnect func() // cancels all requests; called at least once when the connection has ended
 
-	pool    workerPool
-	buffers bufferPool
-	aborted atomic.Bool // the connection was ended through fusectl, not by an unmount
+	pool     workerPool
+	releases *releaseOrder
+	buffers  bufferPool
+	aborted  atomic.Bool // the connection was ended through fusectl, not by an unmount
 }
 
 func newRequestLoop(fd int, c *conn) *requestLoop {
 	l := &requestLoop{fd: fd, protocol: newProtocolServer(c), log: c.log, monitor: c.opt.Monitor, disconnect: c.disconnect}
 	l.pool.work, l.pool.processors = l.work, int32(runtime.GOMAXPROCS(0))
-	c.beforeWait = l.pool.share
+	l.releases = &c.releases
+	c.beforeWait, c.readers = l.pool.share, l.pool.readers.Load
 	return l
 }
 
@@ -110,9 +114,9 @@ func (l *requestLoop) end(err error) {
 // not hold a thousand buffers of maxWrite.
 func (l *requestLoop) read() (*[]byte, error) {
 	large := l.buffers.get(maxWrite)
-	n, err := syscall.Read(l.fd, *large)
-	for err == syscall.EINTR || err == syscall.ENOENT {
-		n, err = syscall.Read(l.fd, *large)
+	n, err := l.readOnce(*large)
+	for err == syscall.EINTR || err == syscall.ENOENT || err == nil && headerOf(*large).Opcode == opcodeNotifyReply {
+		n, err = l.readOnce(*large)
 	}
 	if err != nil {
 		l.buffers.put(large)
@@ -128,6 +132,16 @@ func (l *requestLoop) read() (*[]byte, error) {
 	return small, nil
 }
 
+func (l *requestLoop) readOnce(buffer []byte) (int, error) {
+	l.releases.reading.RLock()
+	defer l.releases.reading.RUnlock()
+	n, err := syscall.Read(l.fd, buffer)
+	if err == nil {
+		l.releases.arrived(headerOf(buffer))
+	}
+	return n, err
+}
+
 // answer serves a request, writes the reply if there is one, and frees the request's buffer.
 func (l *requestLoop) answer(request *[]byte) error {
 	defer l.buffers.put(request)
@@ -135,6 +149,7 @@ func (l *requestLoop) answer(request *[]byte) error {
 	defer l.buffers.put(reply)
 	start := l.monitor.Uptime()
 	n, status := l.protocol.HandleRequest([][]byte{redirect(*request)}, [][]byte{*reply})
+	l.releases.served(headerOf(*request))
 	if !status.Ok() {
 		header := gofuse.OutHeader{Status: -int32(status), Unique: headerOf(*request).Unique}
 		header.Length = uint32(unsafe.Sizeof(header))

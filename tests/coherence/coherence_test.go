@@ -40,6 +40,7 @@ func TestMounts(t *testing.T) {
 	w.run(t, "efault", 0.005, 3*time.Minute, testUnreadableMemory)
 	w.run(t, "mappedend", 0.005, 3*time.Minute, testMappedEnd)
 	w.run(t, "mappedappend", 0.005, 3*time.Minute, testAppendBesideMapping)
+	w.run(t, "sendfile", 0.02, 3*time.Minute, testSendfileAfterStat)
 	w.run(t, "hammer", 0.1, 3*time.Minute, testHammer)
 	w.run(t, "crossed", 0.1, 3*time.Minute, testCrossed)
 	runs := fsxRuns{changing: 1000 / shorter(), staying: 19_000 / shorter(), part: 0.15}.asked()
@@ -50,6 +51,7 @@ func TestMounts(t *testing.T) {
 	mounts = append(mounts, thin)
 	beside := &world{mounts: mounts, dirs: []string{dirs[0], thin.Dir}}
 	beside.run(t, "thin", 0.15, 3*time.Minute, beside.testThinMatrix)
+	beside.run(t, "lockafterclose", 0.02, 3*time.Minute, testLockAfterClose)
 	for _, m := range mounts {
 		m.Unmount()
 	}
