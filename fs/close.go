@@ -75,15 +75,11 @@ func (ss *session) returnReservation(ctx context.Context) (reachable bool) {
 	if lease <= 0 {
 		return false
 	}
-	unused := ss.blocks.TakeAll()
-	if unused <= 0 {
-		return true
-	}
 	ctx, cancel := context.WithTimeout(ctx, lease)
 	defer cancel()
-	err := ss.be.Store.Unreserve(ctx, uint64(unused))
+	err := ss.unreserve(ctx)
 	if err != nil {
-		ss.s.log.Warn("could not release reserved space", "blocks", unused, "err", err)
+		ss.s.log.Warn("could not release reserved space", "err", err)
 	}
 	return err == nil
 }

@@ -3,47 +3,8 @@ package fs
 import (
 	"context"
 
-	"dfs/blockstore"
 	"dfs/fs/internal/space"
-	"dfs/wal"
 )
-
-// overwriteSource connects space.Overwrites to a session.
-type overwriteSource struct {
-	ss    *session
-	store blockstore.HeadroomSource // nil: the store has no snapshots
-}
-
-func newOverwrites(ss *session) *space.Overwrites {
-	store, _ := ss.be.Store.(blockstore.HeadroomSource)
-	return space.NewOverwrites(overwriteSource{ss, store})
-}
-
-func (s overwriteSource) Durable() wal.Gen { return s.ss.be.Log.Durable() }
-
-func (s overwriteSource) FlushTo(ctx context.Context, gen wal.Gen) error {
-	return s.ss.be.Log.Flush(ctx, gen)
-}
-
-func (s overwriteSource) Headroom() blockstore.Headroom {
-	if s.store == nil {
-		return blockstore.Unlimited
-	}
-	return s.store.Headroom()
-}
-
-// Settle first gives the session's unused reservation back, because an overwrite cannot draw on it.
-func (s overwriteSource) Settle(ctx context.Context) error {
-	if s.store == nil {
-		return nil
-	}
-	if unused := s.ss.blocks.TakeAll(); unused > 0 {
-		if err := s.ss.be.Store.Unreserve(ctx, uint64(unused)); err != nil {
-			return err
-		}
-	}
-	return s.store.SettleHeadroom(ctx)
-}
 
 // admitOverwrites takes room for the blocks that the assembled operation writes beyond those that it allocates.
 func (t *tx) admitOverwrites(ctx context.Context, delta int64) error {

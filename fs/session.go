@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
@@ -52,9 +53,11 @@ func newSession(s *Server, be Backend) *session {
 	ss.ctx, ss.end = context.WithCancelCause(context.Background())
 	ss.cache = blockcache.New(s.opts.CacheBlocks, be.Log.Durable)
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
-	ss.blocks = space.NewBlocks(spaceSource{ss}, s.opts.ReserveBatch, ss.ctx.Done())
-	ss.overwrites = newOverwrites(ss)
-	ss.inodes = space.NewInodes(spaceSource{ss}, s.opts.InodeBatch, s.log)
+	headroom, _ := ss.be.Store.(blockstore.HeadroomSource)
+	source := spaceSource{ss, headroom}
+	ss.blocks = space.NewBlocks(source, s.opts.ReserveBatch, ss.ctx.Done())
+	ss.overwrites = space.NewOverwrites(source)
+	ss.inodes = space.NewInodes(source, s.opts.InodeBatch, s.log)
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}
 	ss.reaper.ss = ss
 	ss.sweeper.ss = ss

@@ -5,10 +5,38 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/wal"
 )
 
 // spaceSource connects the stocks of package space to a session.
-type spaceSource struct{ ss *session }
+type spaceSource struct {
+	ss    *session
+	store blockstore.HeadroomSource // nil: the store has no snapshots
+}
+
+func (s spaceSource) Durable() wal.Gen { return s.ss.be.Log.Durable() }
+
+func (s spaceSource) FlushTo(ctx context.Context, gen wal.Gen) error {
+	return s.ss.be.Log.Flush(ctx, gen)
+}
+
+func (s spaceSource) Headroom() blockstore.Headroom {
+	if s.store == nil {
+		return blockstore.Unlimited
+	}
+	return s.store.Headroom()
+}
+
+// Settle first gives the session's unused reservation back, because an overwrite cannot draw on it.
+func (s spaceSource) Settle(ctx context.Context) error {
+	if s.store == nil {
+		return nil
+	}
+	if err := s.ss.unreserve(ctx); err != nil {
+		return err
+	}
+	return s.store.SettleHeadroom(ctx)
+}
 
 func (s spaceSource) Reserve(ctx context.Context, n uint64) error {
 	return s.ss.be.Store.Reserve(ctx, n)
@@ -23,6 +51,21 @@ func (s spaceSource) TakeInodes(ctx context.Context, n uint64) (blockstore.Inode
 		s.ss.s.given.saw(r.First + r.Count - 1)
 	}
 	return r, err
+}
+
+// ReturnReservation gives back the reserved blocks that no operation has taken. The clerk calls it for a recall.
+func (s *Server) ReturnReservation(ctx context.Context) error {
+	return s.do(ctx, func(ss *session) error {
+		ss.blocks.NoteScarce()
+		return ss.unreserve(ctx)
+	})
+}
+
+func (ss *session) unreserve(ctx context.Context) error {
+	if unused := ss.blocks.TakeAll(); unused > 0 {
+		return ss.be.Store.Unreserve(ctx, uint64(unused))
+	}
+	return nil
 }
 
 // reserve takes n blocks for a commit. KindNoSpace. A full store does not refuse the few blocks that are needed to
@@ -65,10 +108,8 @@ func (s *Server) StatFS(ctx context.Context) (StatFS, error) {
 		}
 		used := min(sp.CapacityBlocks, sp.UsedBlocks)
 		free := sp.CapacityBlocks - used
-		// What writers reserved is not free to others; what this one reserved is.
-		own := uint64(max(0, ss.blocks.Stock()))
-		avail := free - min(free, sp.ReservedBlocks-min(sp.ReservedBlocks, own))
-		out = StatFS{Blocks: sp.CapacityBlocks, Free: free, Avail: avail, Files: sp.CapacityBlocks, FilesFree: avail}
+		// Reserved blocks are available, because the leader recalls them.
+		out = StatFS{Blocks: sp.CapacityBlocks, Free: free, Avail: free, Files: sp.CapacityBlocks, FilesFree: free}
 		return nil
 	})
 	return out, err

@@ -183,12 +183,14 @@ type optionalHolder struct {
 	preparer RevokePreparer
 	orphans  OrphanReporter
 	syncer   Syncer
+	reserver reserver
 }
 
 func optionalHolderOf(h Holder) (o optionalHolder) {
 	o.preparer, _ = h.(RevokePreparer)
 	o.orphans, _ = h.(OrphanReporter)
 	o.syncer, _ = h.(Syncer)
+	o.reserver, _ = h.(reserver)
 	return o
 }
 

@@ -14,6 +14,11 @@ type Syncer interface {
 	SyncAll(ctx context.Context) error
 }
 
+// reserver is a Holder that reserves blocks ahead of need.
+type reserver interface {
+	ReturnReservation(ctx context.Context) error
+}
+
 // syncRetryPause is the time between two attempts to flush for a barrier.
 const syncRetryPause = 100 * time.Millisecond
 
@@ -21,6 +26,7 @@ const syncRetryPause = 100 * time.Millisecond
 type syncRequest struct {
 	conn   *connection
 	number uint64
+	recall bool
 }
 
 // clerkSync is the clerk's part in barriers. One goroutine flushes, and each flush serves all earlier requests.
@@ -42,8 +48,11 @@ func (c *SessionClerk) syncLocked(request syncRequest) {
 func (c *SessionClerk) runSyncs() {
 	for {
 		c.mu.Lock()
-		request, syncer := c.sync.newest, c.optional.syncer
+		request, syncer, reserver := c.sync.newest, c.optional.syncer, c.optional.reserver
 		c.mu.Unlock()
+		if request.recall && reserver != nil {
+			_ = reserver.ReturnReservation(c.ctx) // fails only when the session ends, which frees the blocks too
+		}
 		if syncer != nil && syncer.SyncAll(c.ctx) != nil {
 			if retry.Sleep(c.ctx, syncRetryPause) != nil {
 				return

@@ -352,7 +352,7 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 		c.files.replied(f, &c.out)
 	}
 	if m.Sync != 0 {
-		c.syncLocked(syncRequest{k, m.Sync})
+		c.syncLocked(syncRequest{k, m.Sync, m.Recall})
 	}
 	long := c.noteBlockersLocked(m.Blockers)
 	h := c.holder

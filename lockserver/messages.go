@@ -162,6 +162,7 @@ type ServerMsg struct {
 	Files   []FileReply
 	Brought []Brought // beside the Grants of the same numbers
 	Sync    uint64    // if not 0, the client is to flush and reply with this number; see Server.Barrier
+	Recall  bool      // with Sync: the client is also to return its unused reservation; see Server.Recall
 
 	Blockers []lockstate.Blocker // in reply to a Report
 

@@ -21,21 +21,12 @@ import (
 // Every session must support blockstore.FeatureSnapshots. If ctx ends first, the error names a session that has not
 // replied. After KindNotLeader, call the new leader.
 func (s *Server) Barrier(ctx context.Context) error {
-	b, err := s.beginBarrier()
+	b, err := s.beginBarrier(func(*session, uint64) bool { return true })
 	if err != nil {
 		return err
 	}
-	backoff := retry.Backoff{Min: time.Millisecond, Max: 20 * time.Millisecond}
-	for {
-		if !b.reign.do(func(time.Time) { b.pending = slices.DeleteFunc(b.pending, b.passed) }) {
-			return errNotLeader()
-		}
-		if len(b.pending) == 0 {
-			break
-		}
-		if err := backoff.Wait(ctx); err != nil {
-			return s.notFlushed(b.pending[0].id, err)
-		}
+	if err := s.await(ctx, b, b.passed); err != nil {
+		return err
 	}
 	if err := s.p.ProveLeadership(ctx); err != nil {
 		return err
@@ -46,7 +37,7 @@ func (s *Server) Barrier(ctx context.Context) error {
 	return nil
 }
 
-// barrier is one call of Barrier.
+// barrier is one call of Barrier or Recall.
 type barrier struct {
 	reign   *reign
 	number  uint64
@@ -56,7 +47,24 @@ type barrier struct {
 // passed reports whether the barrier need not wait for s any more. The caller holds Server.mu.
 func (b *barrier) passed(s *session) bool { return s.over || s.synced >= b.number }
 
-func (s *Server) beginBarrier() (*barrier, error) {
+// await waits until every session of the barrier is done. It calls done under Server.mu.
+func (s *Server) await(ctx context.Context, b *barrier, done func(*session) bool) error {
+	backoff := retry.Backoff{Min: time.Millisecond, Max: 20 * time.Millisecond}
+	for {
+		if !b.reign.do(func(time.Time) { b.pending = slices.DeleteFunc(b.pending, done) }) {
+			return errNotLeader()
+		}
+		if len(b.pending) == 0 {
+			return nil
+		}
+		if err := backoff.Wait(ctx); err != nil {
+			return s.notFlushed(b.pending[0].id, err)
+		}
+	}
+}
+
+// beginBarrier sends a Sync to the sessions that enlist accepts. It calls enlist under Server.mu.
+func (s *Server) beginBarrier(enlist func(s *session, number uint64) bool) (*barrier, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.reign
@@ -66,8 +74,10 @@ func (s *Server) beginBarrier() (*barrier, error) {
 	r.lastBarrier++
 	b := &barrier{reign: r, number: r.lastBarrier}
 	for _, session := range r.table.sessions {
-		b.pending = append(b.pending, session)
-		session.syncWanted = b.number
+		if enlist(session, b.number) {
+			b.pending = append(b.pending, session)
+			session.syncWanted = b.number
+		}
 	}
 	for _, st := range r.streams {
 		st.requestSync()
@@ -79,7 +89,7 @@ func (s *Server) beginBarrier() (*barrier, error) {
 // accepted, so the request waits for that. The caller holds Server.mu.
 func (st *serverStream) requestSync() {
 	if s := st.r.table.live(st.writer, st.number); s != nil && s.claims == nil && s.synced < s.syncWanted {
-		st.out.Sync = s.syncWanted
+		st.out.Sync, st.out.Recall = s.syncWanted, s.owesRecall()
 		st.queued()
 	}
 }
@@ -87,7 +97,7 @@ func (st *serverStream) requestSync() {
 // noteSynced records a session's reply. The caller holds Server.mu.
 func (st *serverStream) noteSynced(number uint64) {
 	if s := st.r.table.live(st.writer, st.number); s != nil && number <= s.syncWanted {
-		s.synced = max(s.synced, number)
+		s.synced, s.recallDeadline = max(s.synced, number), time.Now().Add(recallWait)
 	}
 }
 

@@ -116,6 +116,8 @@ type session struct {
 	version            string // as announced; "" before the first attach in this reign
 	features           blockstore.Features
 	syncWanted, synced uint64 // the newest barrier that waits for it, and the newest that it has flushed for
+	recallWanted       uint64 // the newest of those barriers that is a recall
+	recallDeadline     time.Time
 }
 
 // ownRange is a live writer's inode range; given has a bit set for each inode

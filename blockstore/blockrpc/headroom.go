@@ -27,6 +27,15 @@ func (b *blockServer) settleBefore(ctx context.Context, n uint64) {
 	}
 }
 
+// recall frees the reservations that sessions do not use. After a failure they stay reserved.
+func (b *blockServer) recall(ctx context.Context) {
+	if sessions := b.s.opts.Sessions; sessions != nil {
+		if err := sessions.Recall(ctx); err != nil {
+			b.s.opts.Log.Debug("cannot recall reservations", "err", err)
+		}
+	}
+}
+
 // settle makes the space of snapshots exact. After a failure the estimate stays, which is never too low.
 func (b *blockServer) settle(ctx context.Context) {
 	if r, err := b.snapshotReplica(); err == nil {

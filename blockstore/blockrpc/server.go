@@ -40,6 +40,10 @@ type ServerOptions struct {
 	Log   *slog.Logger
 	// ReadConns serves the read connections of the dfs command's nodes. Other programs leave it nil.
 	ReadConns *readconn.Server
+	// Sessions recalls unused reservations for a writer that has run out of space. It may be nil.
+	Sessions interface {
+		Recall(ctx context.Context) error
+	}
 }
 
 // Validate refuses what is incomplete with KindInvalid.
@@ -266,6 +270,7 @@ func (b *blockServer) Space(ctx context.Context, in *blockpb.SpaceRequest) (out 
 		return nil, err
 	}
 	if in.Settle {
+		b.recall(ctx)
 		b.settle(ctx)
 	}
 	b.replica().View(func(st *blockstore.State, _ uint64) {

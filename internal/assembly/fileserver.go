@@ -97,6 +97,7 @@ type server interface {
 	lockserver.RevokePreparer
 	lockserver.OrphanReporter
 	lockserver.Syncer
+	ReturnReservation(ctx context.Context) error
 }
 
 var _ server = (*fs.Server)(nil)

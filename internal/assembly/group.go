@@ -94,6 +94,7 @@ func (g *group) openReplica(opt *NodeOptions, m *mux.Mux) (err error) {
 func (g *group) register(opt *NodeOptions, server *host) error {
 	options := blockrpc.ServerOptions{Node: opt.ID, Replica: g.replica, Peer: g.replica, Admin: g.adminNode(), Log: g.log}
 	options.ReadConns = server.reads
+	options.Sessions = g
 	blocks, err := blockrpc.NewServer(options)
 	if err != nil {
 		return err
@@ -114,6 +115,9 @@ func (g *group) register(opt *NodeOptions, server *host) error {
 	server.each(filerpc.NewChecker(g.replica, g.device).Register)
 	return nil
 }
+
+// Recall implements blockrpc.ServerOptions.Sessions.
+func (g *group) Recall(ctx context.Context) error { return g.locks.Recall(ctx) }
 
 // members returns the member list for clients, and the log index that dates it.
 func (g *group) members() ([]cluster.Member, uint64) {

@@ -57,6 +57,7 @@ func TestServerMessagesSurviveTheWire(t *testing.T) {
 	for _, m := range []*ls.ServerMsg{
 		{Epoch: 1},
 		{Epoch: 1, Sync: 3},
+		{Epoch: 1, Sync: 4, Recall: true},
 		{Epoch: 1, Prefetched: 3, Welcome: &ls.Welcome{Prefetch: true}},
 		{Epoch: 1, Blockers: []lockstate.Blocker{{Lock: 2,
 			Client: lockstate.Client{ID: 3, Name: "a", State: lockstate.Ending, LeaseLeft: time.Second}}}},

@@ -3,7 +3,7 @@
 //
 // The replicated state machine hands out both in batches, so that most operations need no round trip. A stock is
 // refilled in the background when half a batch is left, and in the foreground when it is empty. What a session has
-// not used is free again when its writer ends (blocks) or is never used (inode numbers).
+// not used is free again after a recall or when its writer ends (blocks), or is never used (inode numbers).
 //
 // Each type has one mutex, which is never held while the cluster is asked. The caller bounds all waits with its context.
 package space
@@ -30,6 +30,8 @@ type BlockSource interface {
 	Reserve(ctx context.Context, n uint64) error
 	// Flush makes all committed operations durable.
 	Flush(ctx context.Context) error
+	// Settle has the leader recall the unused reservations of all sessions.
+	Settle(ctx context.Context) error
 	// Go runs f in the background. It may drop f when the session is ending.
 	Go(f func(ctx context.Context))
 }
@@ -90,11 +92,26 @@ func (b *Blocks) Take(ctx context.Context, n int64) error {
 		if !errors.Is(err, errors.KindNoSpace) {
 			return err
 		}
+		b.NoteScarce()
+	}
+	err := b.takeScarce(ctx, n)
+	if err != ErrFull {
+		return err
+	}
+	if err := b.source.Settle(ctx); err != nil {
+		return err
 	}
 	return b.takeScarce(ctx, n)
 }
 
-// takeScarce tries everything before ErrFull: pending records may free blocks, a refill may be in flight, and the
+// NoteScarce stops the requests for whole batches for a while.
+func (b *Blocks) NoteScarce() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.scarceUntil = time.Now().Add(scarceFor)
+}
+
+// takeScarce tries all that this session can do: pending records may free blocks, a refill may be in flight, and the
 // stock may cover a part of n.
 func (b *Blocks) takeScarce(ctx context.Context, n int64) error {
 	if err := b.source.Flush(ctx); err != nil {
@@ -104,7 +121,6 @@ func (b *Blocks) takeScarce(ctx context.Context, n int64) error {
 		return err
 	}
 	b.mu.Lock()
-	b.scarceUntil = time.Now().Add(scarceFor)
 	have := min(b.stock, n)
 	b.stock -= have
 	b.mu.Unlock()

@@ -18,6 +18,8 @@ type fakeSource struct {
 
 func (f *fakeSource) Go(work func(context.Context)) { work(context.Background()) }
 
+func (f *fakeSource) Settle(context.Context) error { return nil }
+
 func (f *fakeSource) Flush(context.Context) error {
 	f.free, f.pending = f.free+f.pending, 0
 	return nil

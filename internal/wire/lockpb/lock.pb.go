@@ -1479,6 +1479,7 @@ type ServerMessage struct {
 	Sync          uint64                 `protobuf:"varint,10,opt,name=sync,proto3" json:"sync,omitempty"`             // if not 0: flush everything, then reply with this number in synced
 	Blockers      []*Blocker             `protobuf:"bytes,11,rep,name=blockers,proto3" json:"blockers,omitempty"`      // only in reply to a report
 	Prefetched    uint64                 `protobuf:"varint,12,opt,name=prefetched,proto3" json:"prefetched,omitempty"` // the newest prefetch whose grants have all been sent, 0: none
+	Recall        bool                   `protobuf:"varint,13,opt,name=recall,proto3" json:"recall,omitempty"`         // with sync: also return the reserved blocks that are not in use
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1595,6 +1596,13 @@ func (x *ServerMessage) GetPrefetched() uint64 {
 		return x.Prefetched
 	}
 	return 0
+}
+
+func (x *ServerMessage) GetRecall() bool {
+	if x != nil {
+		return x.Recall
+	}
+	return false
 }
 
 type Welcome struct {
@@ -2102,7 +2110,7 @@ const file_lock_proto_rawDesc = "" +
 	"\x02op\x18\x02 \x01(\x0e2\x13.dfs.lock.v1.FileOpR\x02op\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12)\n" +
 	"\x04lock\x18\x04 \x01(\v2\x15.dfs.lock.v1.FileLockR\x04lock\x12\x12\n" +
-	"\x04wait\x18\x05 \x01(\bR\x04wait\"\xd2\x03\n" +
+	"\x04wait\x18\x05 \x01(\bR\x04wait\"\xea\x03\n" +
 	"\rServerMessage\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12.\n" +
 	"\awelcome\x18\x02 \x01(\v2\x14.dfs.lock.v1.WelcomeR\awelcome\x12.\n" +
@@ -2118,7 +2126,8 @@ const file_lock_proto_rawDesc = "" +
 	"\bblockers\x18\v \x03(\v2\x14.dfs.lock.v1.BlockerR\bblockers\x12\x1e\n" +
 	"\n" +
 	"prefetched\x18\f \x01(\x04R\n" +
-	"prefetched\"Z\n" +
+	"prefetched\x12\x16\n" +
+	"\x06recall\x18\r \x01(\bR\x06recall\"Z\n" +
 	"\aWelcome\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x1b\n" +
 	"\tttl_milli\x18\x02 \x01(\x04R\bttlMilli\x12\x1a\n" +

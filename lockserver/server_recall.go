@@ -1,0 +1,41 @@
+package lockserver
+
+import (
+	"context"
+	"time"
+
+	"dfs/blockstore"
+)
+
+// recallWait is how long a session has to answer a recall. A silent session delays other writers only once, because the
+// time counts from the first recall that the session has not answered.
+const recallWait = 3 * time.Second
+
+// Recall asks every session that has reserved blocks to flush, and to return the blocks that it has not used. It is a
+// Barrier that stops waiting for a silent session. Such a session keeps its blocks until it answers or ends.
+func (s *Server) Recall(ctx context.Context) error {
+	reserving := map[blockstore.WriterID]bool{}
+	s.p.View(func(state *blockstore.State, _ uint64) {
+		for _, w := range state.Writers() {
+			reserving[w.ID] = w.Reserved > 0
+		}
+	})
+	b, err := s.beginBarrier(func(session *session, number uint64) bool {
+		if !reserving[session.id] {
+			return false
+		}
+		if !session.owesRecall() {
+			session.recallDeadline = time.Now().Add(recallWait)
+		}
+		session.recallWanted = number
+		return true
+	})
+	if err != nil {
+		return err
+	}
+	return s.await(ctx, b, func(session *session) bool {
+		return b.passed(session) || time.Now().After(session.recallDeadline)
+	})
+}
+
+func (s *session) owesRecall() bool { return s.synced < s.recallWanted }
