@@ -5,6 +5,7 @@
 package gcpace
 
 import (
+	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -13,6 +14,8 @@ import (
 const (
 	// growthBytes is how much a small heap may grow between two collections.
 	growthBytes = 24 << 20
+	// nodeGrowthBytes is how much a node's heap may grow between two collections.
+	nodeGrowthBytes = 192 << 20
 	// percentMin is the growth of a large heap.
 	percentMin = 30
 	// percentMax keeps the runtime's least heap size, which is 4 MiB for each 100 percent, at growthBytes.
@@ -20,16 +23,30 @@ const (
 )
 
 // Start paces the collector for the rest of the process's life. Call it once.
-func Start() {
+func Start() { pace(percentFor) }
+
+// ForNode is the alternative to Start for a node. It keeps Go's pace for a small heap, but stops a heap with full
+// caches from doubling. It does nothing if GOGC is set.
+func ForNode() {
+	if os.Getenv("GOGC") == "" {
+		pace(nodePercentFor)
+	}
+}
+
+func pace(percent func(liveBytes uint64) int) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(live)
-	debug.SetGCPercent(percentFor(live[0].Value.Uint64()))
-	runtime.AddCleanup(new(*byte), func(struct{}) { Start() }, struct{}{}) // runs after the next collection
+	debug.SetGCPercent(percent(live[0].Value.Uint64()))
+	runtime.AddCleanup(new(*byte), func(struct{}) { pace(percent) }, struct{}{}) // runs after the next collection
 }
 
 // ForBuffers is the alternative to Start for a process whose heap consists of large buffers. Such a heap has few
 // pointers, so frequent collections cost little.
 func ForBuffers() { debug.SetGCPercent(percentMin) }
+
+func nodePercentFor(liveBytes uint64) int {
+	return int(min(max(100*nodeGrowthBytes/max(liveBytes, 1), percentMin), 100))
+}
 
 func percentFor(liveBytes uint64) int {
 	return int(min(max(100*growthBytes/max(liveBytes, 1), percentMin), percentMax))
