@@ -36,11 +36,15 @@ type Manager struct {
 	barrier     func(context.Context) error
 	log         *slog.Logger
 	rescheduled chan struct{} // wakes Run
+	wallClock   func() time.Time
+	behindSince time.Time // when Run found wallClock behind; zero if it is not
 }
 
 // NewManager returns a Manager. barrier is lockserver.Server.Barrier.
 func NewManager(replica Replica, barrier func(context.Context) error, log *slog.Logger) *Manager {
-	return &Manager{replica: replica, barrier: barrier, log: log, rescheduled: make(chan struct{}, 1)}
+	return &Manager{
+		replica: replica, barrier: barrier, log: log, rescheduled: make(chan struct{}, 1), wallClock: time.Now,
+	}
 }
 
 // list returns the snapshots, oldest first, as of a moment after the call began.
@@ -67,7 +71,7 @@ func (m *Manager) create(ctx context.Context, name string) (blockstore.Snapshot,
 	if err := m.flushSessions(ctx); err != nil {
 		return blockstore.Snapshot{}, err
 	}
-	index, err := m.propose(ctx, blockstore.CreateSnapshotCommand(name, time.Now()))
+	index, err := m.propose(ctx, blockstore.CreateSnapshotCommand(name, m.wallClock()))
 	if err != nil {
 		return blockstore.Snapshot{}, err
 	}

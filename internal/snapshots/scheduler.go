@@ -66,7 +66,10 @@ func (m *Manager) runSchedule(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	now, after := time.Now(), history{Taken: map[period]string{}}
+	now, after := m.wallClock(), history{Taken: map[period]string{}}
+	if keep[hourly]+keep[daily]+keep[weekly] > 0 && m.awaitsClock(now) {
+		return nil
+	}
 	var failure error
 	for _, p := range periods {
 		if keep[p] <= 0 {
