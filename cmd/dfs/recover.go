@@ -44,7 +44,8 @@ log entry has the greatest term, and of those the greatest number.`,
 			if data == "" {
 				return usageError{fmt.Errorf("--data is needed: the data directory of the stopped node")}
 			}
-			return cmp.Or(recoverNode(c.Context(), data, yes, c.InOrStdin(), c.OutOrStdout()), setup.ReturnToOwner(data))
+			err := recoverNode(c.Context(), data, configDir(c), yes, c.InOrStdin(), c.OutOrStdout())
+			return cmp.Or(err, setup.ReturnToOwner(data))
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "the data directory of the stopped node (default: the configured one)")
@@ -52,13 +53,13 @@ log entry has the greatest term, and of those the greatest number.`,
 	return c
 }
 
-func recoverNode(ctx context.Context, data string, yes bool, in io.Reader, out io.Writer) (err error) {
+func recoverNode(ctx context.Context, data, configDir string, yes bool, in io.Reader, out io.Writer) (err error) {
 	s, err := assembly.OpenSurvivor(data, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	if err != nil {
 		return err
 	}
 	defer func() { err = cmp.Or(err, s.Close()) }()
-	if _, err := io.WriteString(out, survivorText(s, data)); err != nil {
+	if _, err := io.WriteString(out, survivorText(s, data)+survivingKeysText(configDir, string(s.Node))); err != nil {
 		return err
 	}
 	if !yes {
