@@ -45,9 +45,10 @@ first_steps() {
 }
 
 # in_order NAME BOOT TEXT… checks that the texts first appear in this order in systemd's messages of a boot.
+# It ignores messages before the time $shutdown.
 in_order() {
 	local log text before position=0
-	log=$(on "$1" "journalctl --boot $2 --output cat _PID=1")
+	log=$(on "$1" "journalctl --boot $2 --since @$shutdown --output cat _PID=1")
 	if grep 'ordering cycle' <<<"$log"; then return 1; fi
 	for text in "${@:3}"; do
 		before=${log%%"$text"*}
@@ -65,6 +66,7 @@ step_reboot() {
 		on $name 'systemctl daemon-reload && systemctl start /mnt/by-fstab && systemctl enable --now dfs-mount@mnt-dfs'
 		on $name "echo $name >/mnt/dfs/$name-unit && echo $name >/mnt/by-fstab/$name-fstab"
 	done
+	shutdown=$(date +%s.%6N)
 	power_off desk box1 box2 box3
 
 	say "the desktop is up before the nodes, and box2 before its disk"
