@@ -89,7 +89,7 @@ install)
 	;;
 uninstall)
 	if systemd_sees_us && [ -e "$prefix/lib/systemd/system/dfs.service" ]; then
-		systemctl stop dfs.service dfs-{mount,retry}'@*.service'
+		systemctl stop dfs.service dfs-{mount,retry}'@*.service' 'dfs-*.target'
 	fi
 	for name in "${helpers[@]}"; do # the links of another installation stay
 		link=$destdir$helperdir/$name
