@@ -17,7 +17,6 @@ import (
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/jsonfile"
-	"dfs/internal/lockfile"
 	"dfs/lockserver/lockrpc"
 )
 
@@ -108,7 +107,7 @@ func openSessionFile(path string, log *slog.Logger) (*sessionFile, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, errors.New(errors.KindOf(err), "the session file's directory: %w", err)
 	}
-	f, err := lockfile.Lock(path, 0o600)
+	f, err := lockCurrent(path)
 	if errors.Is(err, errors.KindBusy) {
 		return nil, errors.New(errors.KindBusy, "%s is held by another process: this mount or node runs already", path)
 	}
@@ -211,7 +210,8 @@ func (s *sessionFile) save() error {
 // close gives the file up; with over, the session has ended and there is nothing to remember.
 func (s *sessionFile) close(over bool) {
 	if over {
-		_ = s.f.Truncate(0) // else the next owner ends a session that is over: no error
+		removeLocked(s.f)
 	}
 	s.f.Close()
+	removeObsolete(filepath.Dir(s.f.Name()))
 }
