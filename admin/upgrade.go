@@ -37,6 +37,10 @@ type UpgradeStatus struct {
 	Nodes    []Participant `json:"nodes"`
 	// Sessions lists the full mounts and the nodes' file services. It is empty while the first release leads.
 	Sessions []Participant `json:"sessions"`
+	// UnlistedSessions counts the sessions while the first release leads, which cannot list them.
+	UnlistedSessions int `json:"unlisted_sessions,omitempty"`
+	// ThinClients is what Client.ThinClients returns. They never block an upgrade.
+	ThinClients []ThinClient `json:"thin_clients,omitempty"`
 }
 
 // UpgradeStatus reports the active features, and which features each member and session supports.
@@ -82,19 +86,25 @@ func (c *Client) askUpgrade(ctx context.Context,
 		reply, err = request(ctx, upgradepb.NewUpgradeClient(conn))
 		return err
 	})
+	var unlisted int
 	if errors.Is(err, errors.KindNotImpl) {
-		reply, err = c.surveyVersions(ctx)
+		reply, unlisted, err = c.surveyVersions(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return upgradeStatusOf(reply), nil
+	s := upgradeStatusOf(reply)
+	s.UnlistedSessions, s.ThinClients = unlisted, c.ThinClients(ctx)
+	return s, nil
 }
 
-func (c *Client) surveyVersions(ctx context.Context) (*upgradepb.StatusResponse, error) {
+func (c *Client) surveyVersions(ctx context.Context) (_ *upgradepb.StatusResponse, sessions int, _ error) {
 	status, err := c.Status(ctx)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
+	}
+	if status.Leader != nil {
+		sessions = status.Leader.Writers
 	}
 	reply := &upgradepb.StatusResponse{Supported: uint64(blockstore.SupportedFeatures)}
 	for _, n := range status.Nodes {
@@ -104,7 +114,7 @@ func (c *Client) surveyVersions(ctx context.Context) (*upgradepb.StatusResponse,
 		}
 		reply.Nodes = append(reply.Nodes, p)
 	}
-	return reply, nil
+	return reply, sessions, nil
 }
 
 func upgradeStatusOf(reply *upgradepb.StatusResponse) *UpgradeStatus {

@@ -16,7 +16,7 @@ func newTopCommand() *cobra.Command {
 		Use: "top [CLUSTER]", Short: "watch the throughput and latency of each mount, and contended files",
 		Long: `Show each mount's throughput, operations and latency, and the files whose locks move most often
 between mounts. Calls that the kernel serves from its caches are not counted. A question mark stands
-for a figure that is unknown. Thin mounts are not listed; read .dfs/stats in them.
+for a figure that is unknown. Thin clients are measured by their node, without the network.
 
 Keys: q quits, s changes the order, the arrows scroll. If the output is no terminal, one sample is
 printed as plain text.`,

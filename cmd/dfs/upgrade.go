@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,7 +41,7 @@ every full mount runs the new binary, dfs upgrade finish activates the new featu
 	}
 	c.AddCommand(
 		operate(&cobra.Command{
-			Use: "status [CLUSTER]", Short: "list the versions of nodes and sessions, and the active features",
+			Use: "status [CLUSTER]", Short: "list the versions of nodes and mounts, and the active features",
 			Example: "  dfs upgrade status 127.0.0.1:7470\n  dfs upgrade status --json | jq .blockers",
 		}, 0, wait, show((*admin.Client).UpgradeStatus)),
 		operate(&cobra.Command{
@@ -66,9 +67,18 @@ func (o *operator) printUpgrade(s *admin.UpgradeStatus) {
 	}
 	addRows("node", s.Nodes)
 	addRows("session", s.Sessions)
+	for _, c := range s.ThinClients {
+		rows = append(rows, fmt.Sprintf("thin\t%s\t%s\t-", cell(c.Name), cell(cmp.Or(c.Version, "3888cbe or older"))))
+	}
 	o.printTable(rows)
+	if s.UnlistedSessions > 0 {
+		o.printf("\nsessions not shown: %d. The leader runs the first release, which cannot list mounts: "+
+			"upgrade the nodes, then repeat this command\n", s.UnlistedSessions)
+	}
 	o.printf("\nactive features: %s\n", featureList(s.Active))
 	switch {
+	case len(s.Pending) == 0 && versionsDiffer(s):
+		o.printf("the upgrade is finished, but the versions above differ: a node or mount runs its old binary until it restarts\n")
 	case len(s.Pending) == 0:
 		o.printf("the upgrade is finished\n")
 	case len(s.Blockers) == 0:
@@ -76,6 +86,19 @@ func (o *operator) printUpgrade(s *admin.UpgradeStatus) {
 	default:
 		o.printf("not ready to activate %s:\n  %s\n", featureList(s.Pending), strings.Join(s.Blockers, "\n  "))
 	}
+}
+
+func versionsDiffer(s *admin.UpgradeStatus) bool {
+	versions := map[string]bool{}
+	for _, p := range slices.Concat(s.Nodes, s.Sessions) {
+		if p.Version != "" {
+			versions[p.Version] = true
+		}
+	}
+	for _, c := range s.ThinClients {
+		versions[c.Version] = true
+	}
+	return len(versions) > 1
 }
 
 func featureList(names []string) string { return cmp.Or(strings.Join(names, ", "), "none") }

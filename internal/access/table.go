@@ -55,6 +55,8 @@ var table = map[string]rule{
 	sessionpb.Sessions_Paths_FullMethodName: adminQuery,
 	sessionpb.Sessions_Evict_FullMethodName: adminAct,
 
+	sessionpb.ThinClients_List_FullMethodName: status,
+
 	snapshotpb.Snapshots_Overview_FullMethodName:    status,
 	snapshotpb.Snapshots_List_FullMethodName:        adminQuery,
 	snapshotpb.Snapshots_Create_FullMethodName:      adminAct,

@@ -17,6 +17,7 @@ import (
 	"dfs/internal/mux"
 	"dfs/internal/pki"
 	"dfs/internal/readconn"
+	"dfs/internal/sessions"
 	"dfs/internal/transport"
 )
 
@@ -59,10 +60,13 @@ func openHost(opt *NodeOptions) (*host, error) {
 		options, creds = append(options, access.ServerOptions(opt.Logger)...), access.Credentials()
 	}
 	options = append(options, grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
+	clients := sessions.NewThinClients(string(opt.ID))
+	options = append(options, clients.ServerOptions()...)
 	h.mux, h.thinConns = mux.New(listener, opt.Logger), newConnQueue(listener.Addr())
 	h.thin = grpc.NewServer(slices.Concat(options, answers.ThinServerOptions())...)
 	creds = readConnDispatcher{thinDispatcher{creds, h.thinConns}, h.reads}
 	h.grpc = grpc.NewServer(append(options, grpc.Creds(creds))...)
+	clients.Register(h)
 	return h, nil
 }
 

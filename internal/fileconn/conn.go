@@ -38,6 +38,7 @@ type Conn struct {
 	addrs []string
 	dial  cluster.Dialer // nil: plain TCP
 	id    []byte         // this client's secret name
+	name  string         // see WithName
 	wait  time.Duration
 	turn  Gate // held by who searches a node
 
@@ -96,6 +97,7 @@ func Dial(ctx context.Context, addrs []string, wait time.Duration) (*Conn, error
 func DialWith(ctx context.Context, addrs []string, wait time.Duration, dial cluster.Dialer) (*Conn, error) {
 	c := New(addrs, wait)
 	c.dial = dial
+	c.name, _ = ctx.Value(nameKey{}).(string)
 	a, err := c.Get(ctx)
 	if err == nil {
 		err = c.learnCluster(ctx, a)
@@ -242,7 +244,7 @@ func (c *Conn) attach(ctx context.Context, addr string) (*Attachment, error) {
 	life, stop := context.WithCancel(context.Background())
 	a := &Attachment{Addr: addr, CC: cc, Files: filepb.NewFilesClient(cc), stop: stop, dead: make(chan struct{}), tidy: make(chan struct{}), turn: NewGate()}
 	first := make(chan attached, 1)
-	go a.listen(life, c.id, first)
+	go a.listen(c.introduce(life), c.id, first)
 	timer := time.NewTimer(attachWait)
 	defer timer.Stop()
 	var got attached

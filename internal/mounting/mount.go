@@ -18,6 +18,7 @@ import (
 	"dfs/internal/cluster"
 	"dfs/internal/config"
 	"dfs/internal/errors"
+	"dfs/internal/fileconn"
 	"dfs/internal/lockstate"
 	"dfs/internal/router"
 	"dfs/lockserver"
@@ -147,8 +148,10 @@ func processCaller() *fs.Caller {
 func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Wait)
 	defer cancel()
+	host, _ := os.Hostname() // the name only labels the mount
+	name := lockstate.MountName(host, c.Dir, os.Getpid())
 	if c.Thin {
-		return filerpc.DialRemoteWith(ctx, c.Target.Addrs, c.QuorumWait, c.Target.Dial)
+		return filerpc.DialRemoteWith(fileconn.WithName(ctx, name), c.Target.Addrs, c.QuorumWait, c.Target.Dial)
 	}
 	cl, err := cluster.Dial(c.Target.Addrs, cluster.Options{Log: log, Dialer: c.Target.Dial})
 	if err != nil {
@@ -158,9 +161,8 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 		cl.Close()
 		return nil, err
 	}
-	host, _ := os.Hostname() // the name only labels the session
 	server, err := assembly.OpenFileServer(ctx, cl, assembly.FileServerOptions{
-		Name: lockstate.MountName(host, c.Dir, os.Getpid()), TTL: c.Lease, Logger: log,
+		Name: name, TTL: c.Lease, Logger: log,
 		SessionFile: sessionFile(c.Dir),
 		FS: fs.Options{CacheBytes: c.CacheBytes, CacheBlocks: c.CacheBlocks, QuorumWait: c.QuorumWait,
 			NoAtime: c.Flags&(unix.MS_NOATIME|unix.MS_RDONLY) != 0},

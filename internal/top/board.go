@@ -1,24 +1,30 @@
 // Package top shows the throughput and latency of each mount, and the most contended files.
 //
 // Mounts report cumulative counters to the leader about once a second. A rate is the difference of two reports,
-// divided by the interval on the mount's own clock.
+// divided by the interval on the mount's own clock. The counters of a thin client come from its node.
 package top
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/lockstate"
 	"dfs/internal/stats"
 )
 
 // staleAfter is the age from which a report no longer describes the present.
 const staleAfter = 5 * time.Second
 
+// thinWait is how long a silent node may delay a sample.
+const thinWait = time.Second
+
 // Source is the part of admin.Client that top uses.
 type Source interface {
 	Status(ctx context.Context) (*admin.Status, error)
 	Sessions(ctx context.Context) ([]admin.Session, error)
+	ThinClients(ctx context.Context) []admin.ThinClient
 	Locks(ctx context.Context, withPaths bool) (*admin.Locks, error)
 }
 
@@ -43,8 +49,25 @@ type sample struct {
 func askLeader(ctx context.Context, source Source) (s sample) {
 	if s.sessions, s.err = source.Sessions(ctx); s.err == nil {
 		s.locks, _ = source.Locks(ctx, true) // a failure is shown as unknown
+		ctx, cancel := context.WithTimeout(ctx, thinWait)
+		defer cancel()
+		s.addThin(source.ThinClients(ctx))
 	}
 	return s
+}
+
+// addThin lists thin clients in place of the session that serves them, unless that session is in trouble.
+func (s *sample) addThin(clients []admin.ThinClient) {
+	services := map[string]bool{}
+	var rows []admin.Session
+	for _, c := range clients {
+		services[lockstate.FileServiceName(c.Node)] = true
+		row := admin.Session{Client: lockstate.Client{ID: c.ID, Name: c.Name, State: lockstate.Active}, Usage: &c.Usage}
+		row.ParseName()
+		rows = append(rows, row)
+	}
+	replaced := func(s admin.Session) bool { return services[s.Name] && s.State == lockstate.Active }
+	s.sessions = append(slices.DeleteFunc(s.sessions, replaced), rows...)
 }
 
 // load is the work of mounts between two reports.

@@ -23,6 +23,86 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ThinClientsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ThinClientsRequest) Reset() {
+	*x = ThinClientsRequest{}
+	mi := &file_session_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ThinClientsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ThinClientsRequest) ProtoMessage() {}
+
+func (x *ThinClientsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_session_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ThinClientsRequest.ProtoReflect.Descriptor instead.
+func (*ThinClientsRequest) Descriptor() ([]byte, []int) {
+	return file_session_proto_rawDescGZIP(), []int{0}
+}
+
+type ThinClientsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Json          []byte                 `protobuf:"bytes,1,opt,name=json,proto3" json:"json,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ThinClientsResponse) Reset() {
+	*x = ThinClientsResponse{}
+	mi := &file_session_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ThinClientsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ThinClientsResponse) ProtoMessage() {}
+
+func (x *ThinClientsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_session_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ThinClientsResponse.ProtoReflect.Descriptor instead.
+func (*ThinClientsResponse) Descriptor() ([]byte, []int) {
+	return file_session_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ThinClientsResponse) GetJson() []byte {
+	if x != nil {
+		return x.Json
+	}
+	return nil
+}
+
 type ListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	After         uint64                 `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"` // the last id of the previous page
@@ -32,7 +112,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_session_proto_msgTypes[0]
+	mi := &file_session_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -44,7 +124,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_session_proto_msgTypes[0]
+	mi := &file_session_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -57,7 +137,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_session_proto_rawDescGZIP(), []int{0}
+	return file_session_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ListRequest) GetAfter() uint64 {
@@ -77,7 +157,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_session_proto_msgTypes[1]
+	mi := &file_session_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -89,7 +169,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_session_proto_msgTypes[1]
+	mi := &file_session_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -102,7 +182,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_session_proto_rawDescGZIP(), []int{1}
+	return file_session_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListResponse) GetJson() []byte {
@@ -127,7 +207,7 @@ type LocksRequest struct {
 
 func (x *LocksRequest) Reset() {
 	*x = LocksRequest{}
-	mi := &file_session_proto_msgTypes[2]
+	mi := &file_session_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -139,7 +219,7 @@ func (x *LocksRequest) String() string {
 func (*LocksRequest) ProtoMessage() {}
 
 func (x *LocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_session_proto_msgTypes[2]
+	mi := &file_session_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -152,7 +232,7 @@ func (x *LocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocksRequest.ProtoReflect.Descriptor instead.
 func (*LocksRequest) Descriptor() ([]byte, []int) {
-	return file_session_proto_rawDescGZIP(), []int{2}
+	return file_session_proto_rawDescGZIP(), []int{4}
 }
 
 type LocksResponse struct {
@@ -164,7 +244,7 @@ type LocksResponse struct {
 
 func (x *LocksResponse) Reset() {
 	*x = LocksResponse{}
-	mi := &file_session_proto_msgTypes[3]
+	mi := &file_session_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -176,7 +256,7 @@ func (x *LocksResponse) String() string {
 func (*LocksResponse) ProtoMessage() {}
 
 func (x *LocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_session_proto_msgTypes[3]
+	mi := &file_session_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -189,7 +269,7 @@ func (x *LocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocksResponse.ProtoReflect.Descriptor instead.
 func (*LocksResponse) Descriptor() ([]byte, []int) {
-	return file_session_proto_rawDescGZIP(), []int{3}
+	return file_session_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LocksResponse) GetJson() []byte {
@@ -208,7 +288,7 @@ type PathsRequest struct {
 
 func (x *PathsRequest) Reset() {
 	*x = PathsRequest{}
-	mi := &file_session_proto_msgTypes[4]
+	mi := &file_session_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -220,7 +300,7 @@ func (x *PathsRequest) String() string {
 func (*PathsRequest) ProtoMessage() {}
 
 func (x *PathsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_session_proto_msgTypes[4]
+	mi := &file_session_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -233,7 +313,7 @@ func (x *PathsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathsRequest.ProtoReflect.Descriptor instead.
 func (*PathsRequest) Descriptor() ([]byte, []int) {
-	return file_session_proto_rawDescGZIP(), []int{4}
+	return file_session_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PathsRequest) GetInodes() []uint64 {
@@ -252,7 +332,7 @@ type PathsResponse struct {
 
 func (x *PathsResponse) Reset() {
 	*x = PathsResponse{}
-	mi := &file_session_proto_msgTypes[5]
+	mi := &file_session_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -264,7 +344,7 @@ func (x *PathsResponse) String() string {
 func (*PathsResponse) ProtoMessage() {}
 
 func (x *PathsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_session_proto_msgTypes[5]
+	mi := &file_session_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -277,7 +357,7 @@ func (x *PathsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathsResponse.ProtoReflect.Descriptor instead.
 func (*PathsResponse) Descriptor() ([]byte, []int) {
-	return file_session_proto_rawDescGZIP(), []int{5}
+	return file_session_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PathsResponse) GetPaths() map[uint64][]byte {
@@ -296,7 +376,7 @@ type EvictRequest struct {
 
 func (x *EvictRequest) Reset() {
 	*x = EvictRequest{}
-	mi := &file_session_proto_msgTypes[6]
+	mi := &file_session_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -308,7 +388,7 @@ func (x *EvictRequest) String() string {
 func (*EvictRequest) ProtoMessage() {}
 
 func (x *EvictRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_session_proto_msgTypes[6]
+	mi := &file_session_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -321,7 +401,7 @@ func (x *EvictRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvictRequest.ProtoReflect.Descriptor instead.
 func (*EvictRequest) Descriptor() ([]byte, []int) {
-	return file_session_proto_rawDescGZIP(), []int{6}
+	return file_session_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *EvictRequest) GetSession() uint64 {
@@ -339,7 +419,7 @@ type EvictResponse struct {
 
 func (x *EvictResponse) Reset() {
 	*x = EvictResponse{}
-	mi := &file_session_proto_msgTypes[7]
+	mi := &file_session_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -351,7 +431,7 @@ func (x *EvictResponse) String() string {
 func (*EvictResponse) ProtoMessage() {}
 
 func (x *EvictResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_session_proto_msgTypes[7]
+	mi := &file_session_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -364,14 +444,17 @@ func (x *EvictResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvictResponse.ProtoReflect.Descriptor instead.
 func (*EvictResponse) Descriptor() ([]byte, []int) {
-	return file_session_proto_rawDescGZIP(), []int{7}
+	return file_session_proto_rawDescGZIP(), []int{9}
 }
 
 var File_session_proto protoreflect.FileDescriptor
 
 const file_session_proto_rawDesc = "" +
 	"\n" +
-	"\rsession.proto\x12\x0edfs.session.v1\"#\n" +
+	"\rsession.proto\x12\x0edfs.session.v1\"\x14\n" +
+	"\x12ThinClientsRequest\")\n" +
+	"\x13ThinClientsResponse\x12\x12\n" +
+	"\x04json\x18\x01 \x01(\fR\x04json\"#\n" +
 	"\vListRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x04R\x05after\"6\n" +
 	"\fListResponse\x12\x12\n" +
@@ -395,7 +478,9 @@ const file_session_proto_rawDesc = "" +
 	"\x04List\x12\x1b.dfs.session.v1.ListRequest\x1a\x1c.dfs.session.v1.ListResponse\x12D\n" +
 	"\x05Locks\x12\x1c.dfs.session.v1.LocksRequest\x1a\x1d.dfs.session.v1.LocksResponse\x12D\n" +
 	"\x05Paths\x12\x1c.dfs.session.v1.PathsRequest\x1a\x1d.dfs.session.v1.PathsResponse\x12D\n" +
-	"\x05Evict\x12\x1c.dfs.session.v1.EvictRequest\x1a\x1d.dfs.session.v1.EvictResponseB\x1dZ\x1bdfs/internal/wire/sessionpbb\x06proto3"
+	"\x05Evict\x12\x1c.dfs.session.v1.EvictRequest\x1a\x1d.dfs.session.v1.EvictResponse2^\n" +
+	"\vThinClients\x12O\n" +
+	"\x04List\x12\".dfs.session.v1.ThinClientsRequest\x1a#.dfs.session.v1.ThinClientsResponseB\x1dZ\x1bdfs/internal/wire/sessionpbb\x06proto3"
 
 var (
 	file_session_proto_rawDescOnce sync.Once
@@ -409,33 +494,37 @@ func file_session_proto_rawDescGZIP() []byte {
 	return file_session_proto_rawDescData
 }
 
-var file_session_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_session_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_session_proto_goTypes = []any{
-	(*ListRequest)(nil),   // 0: dfs.session.v1.ListRequest
-	(*ListResponse)(nil),  // 1: dfs.session.v1.ListResponse
-	(*LocksRequest)(nil),  // 2: dfs.session.v1.LocksRequest
-	(*LocksResponse)(nil), // 3: dfs.session.v1.LocksResponse
-	(*PathsRequest)(nil),  // 4: dfs.session.v1.PathsRequest
-	(*PathsResponse)(nil), // 5: dfs.session.v1.PathsResponse
-	(*EvictRequest)(nil),  // 6: dfs.session.v1.EvictRequest
-	(*EvictResponse)(nil), // 7: dfs.session.v1.EvictResponse
-	nil,                   // 8: dfs.session.v1.PathsResponse.PathsEntry
+	(*ThinClientsRequest)(nil),  // 0: dfs.session.v1.ThinClientsRequest
+	(*ThinClientsResponse)(nil), // 1: dfs.session.v1.ThinClientsResponse
+	(*ListRequest)(nil),         // 2: dfs.session.v1.ListRequest
+	(*ListResponse)(nil),        // 3: dfs.session.v1.ListResponse
+	(*LocksRequest)(nil),        // 4: dfs.session.v1.LocksRequest
+	(*LocksResponse)(nil),       // 5: dfs.session.v1.LocksResponse
+	(*PathsRequest)(nil),        // 6: dfs.session.v1.PathsRequest
+	(*PathsResponse)(nil),       // 7: dfs.session.v1.PathsResponse
+	(*EvictRequest)(nil),        // 8: dfs.session.v1.EvictRequest
+	(*EvictResponse)(nil),       // 9: dfs.session.v1.EvictResponse
+	nil,                         // 10: dfs.session.v1.PathsResponse.PathsEntry
 }
 var file_session_proto_depIdxs = []int32{
-	8, // 0: dfs.session.v1.PathsResponse.paths:type_name -> dfs.session.v1.PathsResponse.PathsEntry
-	0, // 1: dfs.session.v1.Sessions.List:input_type -> dfs.session.v1.ListRequest
-	2, // 2: dfs.session.v1.Sessions.Locks:input_type -> dfs.session.v1.LocksRequest
-	4, // 3: dfs.session.v1.Sessions.Paths:input_type -> dfs.session.v1.PathsRequest
-	6, // 4: dfs.session.v1.Sessions.Evict:input_type -> dfs.session.v1.EvictRequest
-	1, // 5: dfs.session.v1.Sessions.List:output_type -> dfs.session.v1.ListResponse
-	3, // 6: dfs.session.v1.Sessions.Locks:output_type -> dfs.session.v1.LocksResponse
-	5, // 7: dfs.session.v1.Sessions.Paths:output_type -> dfs.session.v1.PathsResponse
-	7, // 8: dfs.session.v1.Sessions.Evict:output_type -> dfs.session.v1.EvictResponse
-	5, // [5:9] is the sub-list for method output_type
-	1, // [1:5] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	10, // 0: dfs.session.v1.PathsResponse.paths:type_name -> dfs.session.v1.PathsResponse.PathsEntry
+	2,  // 1: dfs.session.v1.Sessions.List:input_type -> dfs.session.v1.ListRequest
+	4,  // 2: dfs.session.v1.Sessions.Locks:input_type -> dfs.session.v1.LocksRequest
+	6,  // 3: dfs.session.v1.Sessions.Paths:input_type -> dfs.session.v1.PathsRequest
+	8,  // 4: dfs.session.v1.Sessions.Evict:input_type -> dfs.session.v1.EvictRequest
+	0,  // 5: dfs.session.v1.ThinClients.List:input_type -> dfs.session.v1.ThinClientsRequest
+	3,  // 6: dfs.session.v1.Sessions.List:output_type -> dfs.session.v1.ListResponse
+	5,  // 7: dfs.session.v1.Sessions.Locks:output_type -> dfs.session.v1.LocksResponse
+	7,  // 8: dfs.session.v1.Sessions.Paths:output_type -> dfs.session.v1.PathsResponse
+	9,  // 9: dfs.session.v1.Sessions.Evict:output_type -> dfs.session.v1.EvictResponse
+	1,  // 10: dfs.session.v1.ThinClients.List:output_type -> dfs.session.v1.ThinClientsResponse
+	6,  // [6:11] is the sub-list for method output_type
+	1,  // [1:6] is the sub-list for method input_type
+	1,  // [1:1] is the sub-list for extension type_name
+	1,  // [1:1] is the sub-list for extension extendee
+	0,  // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_session_proto_init() }
@@ -449,9 +538,9 @@ func file_session_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_session_proto_rawDesc), len(file_session_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_session_proto_goTypes,
 		DependencyIndexes: file_session_proto_depIdxs,

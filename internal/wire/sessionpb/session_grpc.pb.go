@@ -245,3 +245,111 @@ var Sessions_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "session.proto",
 }
+
+const (
+	ThinClients_List_FullMethodName = "/dfs.session.v1.ThinClients/List"
+)
+
+// ThinClientsClient is the client API for ThinClients service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// ThinClients is served by every node.
+type ThinClientsClient interface {
+	// List replies with the node's lockstate.ThinClient list.
+	List(ctx context.Context, in *ThinClientsRequest, opts ...grpc.CallOption) (*ThinClientsResponse, error)
+}
+
+type thinClientsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewThinClientsClient(cc grpc.ClientConnInterface) ThinClientsClient {
+	return &thinClientsClient{cc}
+}
+
+func (c *thinClientsClient) List(ctx context.Context, in *ThinClientsRequest, opts ...grpc.CallOption) (*ThinClientsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ThinClientsResponse)
+	err := c.cc.Invoke(ctx, ThinClients_List_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ThinClientsServer is the server API for ThinClients service.
+// All implementations must embed UnimplementedThinClientsServer
+// for forward compatibility.
+//
+// ThinClients is served by every node.
+type ThinClientsServer interface {
+	// List replies with the node's lockstate.ThinClient list.
+	List(context.Context, *ThinClientsRequest) (*ThinClientsResponse, error)
+	mustEmbedUnimplementedThinClientsServer()
+}
+
+// UnimplementedThinClientsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedThinClientsServer struct{}
+
+func (UnimplementedThinClientsServer) List(context.Context, *ThinClientsRequest) (*ThinClientsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method List not implemented")
+}
+func (UnimplementedThinClientsServer) mustEmbedUnimplementedThinClientsServer() {}
+func (UnimplementedThinClientsServer) testEmbeddedByValue()                     {}
+
+// UnsafeThinClientsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ThinClientsServer will
+// result in compilation errors.
+type UnsafeThinClientsServer interface {
+	mustEmbedUnimplementedThinClientsServer()
+}
+
+func RegisterThinClientsServer(s grpc.ServiceRegistrar, srv ThinClientsServer) {
+	// If the following call panics, it indicates UnimplementedThinClientsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&ThinClients_ServiceDesc, srv)
+}
+
+func _ThinClients_List_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ThinClientsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ThinClientsServer).List(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ThinClients_List_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ThinClientsServer).List(ctx, req.(*ThinClientsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// ThinClients_ServiceDesc is the grpc.ServiceDesc for ThinClients service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var ThinClients_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "dfs.session.v1.ThinClients",
+	HandlerType: (*ThinClientsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "List",
+			Handler:    _ThinClients_List_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "session.proto",
+}

@@ -1,0 +1,20 @@
+package command
+
+import (
+	"testing"
+
+	"dfs/tests/harness"
+)
+
+func TestUpgradeStatusShowsOldThinMount(t *testing.T) {
+	c := harness.Start(t, harness.Options{Nodes: 1})
+	c.UseBinary(harness.ReleaseBinary(t))
+	c.Mount("--via") // the harness adds the addresses
+	typist{t, "", c.Addresses()}.run("", "upgrade status", 0, `(?s)\nthin +thin client at .*or older.*versions above differ`)
+}
+
+func TestUpgradeStatusCountsMountsOfOldLeader(t *testing.T) {
+	c := harness.Start(t, harness.Options{Nodes: 1, Prepare: func(c *harness.Cluster) { c.UseBinary(harness.ReleaseBinary(t)) }})
+	c.Mount()
+	typist{t, "", c.Addresses()}.run("", "upgrade status", 0, `sessions not shown: 1\.`)
+}
