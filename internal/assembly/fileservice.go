@@ -2,14 +2,18 @@ package assembly
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/cluster"
+	"dfs/internal/lockstate"
 )
+
+// fileServiceCloseWait is how long a node that stops waits for the cluster to end its file service's session.
+const fileServiceCloseWait = 3 * time.Second
 
 // fileService serves a node's thin clients. Its file server is a client of the cluster like a mount, and starts when
 // the first thin client comes.
@@ -24,7 +28,7 @@ type fileService struct {
 
 func newFileService(opt *NodeOptions, cl *cluster.Cluster) *fileService {
 	s := &fileService{cluster: cl, options: FileServerOptions{
-		Name:        fmt.Sprintf("file service of node %s", opt.ID),
+		Name:        lockstate.FileServiceName(string(opt.ID)),
 		SessionFile: filepath.Join(opt.Data, "session.json"),
 		FS:          fs.Options{CacheBytes: opt.CacheBytes},
 		Logger:      opt.Logger,
@@ -47,7 +51,8 @@ func (s *fileService) open(ctx context.Context) (filerpc.FileSystem, error) {
 	return s.server, nil
 }
 
-// close ends the thin clients' streams, then flushes the file server and ends its session.
+// close ends the thin clients' streams, then flushes the file server and ends its session. Every acknowledged
+// change is durable already, so a flush that the cluster does not confirm in time is no failure.
 func (s *fileService) close(ctx context.Context) error {
 	s.rpc.Close()
 	s.mu.Lock()
@@ -55,5 +60,12 @@ func (s *fileService) close(ctx context.Context) error {
 	if s.server == nil {
 		return nil
 	}
-	return s.server.Close(ctx)
+	ctx, cancel := context.WithTimeout(ctx, fileServiceCloseWait)
+	defer cancel()
+	err := s.server.Close(ctx)
+	if err != nil && ctx.Err() != nil {
+		s.options.Logger.Warn("stopping without a flush; thin clients repeat their unacknowledged changes", "because", err)
+		return nil
+	}
+	return err
 }
