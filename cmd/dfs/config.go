@@ -77,7 +77,7 @@ func (f *serverFlags) applyConfig(flags *pflag.FlagSet, found *config.Config) er
 		origins = append(origins, s)
 	}
 	_, err := f.options()
-	if err == nil {
+	if err = cmp.Or(err, checkOneDirectory(f.data)); err == nil {
 		return nil
 	}
 	var lines []string

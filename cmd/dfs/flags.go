@@ -119,6 +119,14 @@ func takeCluster(c *cobra.Command, args []string, n int) (addrs, operands []stri
 	return addrs, args[1:], nil
 }
 
+// namesCluster reports whether the first of several arguments is the cluster, in a command with any number of operands.
+func namesCluster(c *cobra.Command, arg string) bool {
+	text, _ := presetCluster(c)
+	preset, _ := parse.Addresses(text)
+	addrs, err := parse.Addresses(arg)
+	return text == "" && !hasConfig(c) || isAddressList(arg) || err == nil && slices.EqualFunc(addrs, preset, parse.SameAddress)
+}
+
 // presetCluster returns the text of --cluster if the flag was given, else that of $DFS_CLUSTER.
 func presetCluster(c *cobra.Command) (text string, byFlag bool) {
 	if f := c.Flag("cluster"); f != nil && f.Changed {

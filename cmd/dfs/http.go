@@ -3,6 +3,7 @@ package main
 import (
 	"log/slog"
 	"slices"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
@@ -15,9 +16,15 @@ import (
 	"dfs/internal/web"
 )
 
-// addHTTPFlag defines --http.
+// addHTTPFlag defines --http. A word for "off" leaves addr empty.
 func addHTTPFlag(flags *pflag.FlagSet, addr *string, content string) {
-	flags.StringVar(addr, "http", "", "serve "+content+" on this host:port; beyond loopback only with TLS (default: off)")
+	value := &parsedValue[string]{target: addr, typeName: "string", parse: func(text string) (string, error) {
+		if slices.Contains([]string{"off", "no", "false", "none"}, strings.ToLower(text)) {
+			return "", nil
+		}
+		return text, nil
+	}}
+	flags.Var(value, "http", "serve "+content+" on this host:port; beyond loopback only with TLS (default: off)")
 }
 
 // listenHTTP opens the port of --http. It returns nil if addr is empty. names are further names of this machine.

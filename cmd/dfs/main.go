@@ -103,6 +103,7 @@ Make a cluster:          dfs init`,
 		}
 	}
 	root.AddCommand(newVersionCommand(), newConfigCommand(), newConsoleCommand(), newManPagesCommand())
+	guardDataFlags(root)
 	return root
 }
 

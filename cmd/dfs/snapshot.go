@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -94,13 +95,49 @@ snapshots share is in no row; dfs status shows the total.`,
 
 func newSnapshotRemoveCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{
-		Use: "rm [CLUSTER] NAME", Short: "remove a snapshot",
-		Long:    "Remove a snapshot. Programs that are reading it get ESTALE. Its space is freed in the background.",
-		Example: "  dfs snapshot rm before-cleanup",
+		Use: "rm [CLUSTER] NAME...", Short: "remove snapshots",
+		Long: `Remove snapshots. Programs that are reading one get ESTALE. The space is freed in the background.
+If a name does not exist, nothing is removed.
+
+The first of several arguments is the CLUSTER if it has the form host:port, or if no cluster is given in
+another way.`,
+		Example: "  dfs snapshot rm before-cleanup\n  dfs snapshot rm monday tuesday",
 	}
-	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
-		return o.client.RemoveSnapshot(ctx, o.operands[0])
-	})
+	var names []string
+	remove := operate(c, 1, wait, func(ctx context.Context, o *operator) error {
+		return removeSnapshots(ctx, o.client, names)
+	}).RunE
+	c.Args = leastArgs(1)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		first := 0
+		if len(args) > 1 && namesCluster(c, args[0]) {
+			first = 1
+		}
+		names = slices.Compact(slices.Sorted(slices.Values(args[first:])))
+		return remove(c, args[:first+1])
+	}
+	return c
+}
+
+func removeSnapshots(ctx context.Context, client *admin.Client, names []string) error {
+	if len(names) == 1 {
+		return client.RemoveSnapshot(ctx, names[0])
+	}
+	list, err := client.Snapshots(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(list, func(s admin.Snapshot) bool { return s.Name == name }) {
+			return fmt.Errorf("there is no snapshot named %q, so nothing was removed: see dfs snapshot ls", name)
+		}
+	}
+	for i, name := range names {
+		if err := client.RemoveSnapshot(ctx, name); err != nil {
+			return fmt.Errorf("removed %d of %d snapshots; %q: %w", i, len(names), name, err)
+		}
+	}
+	return nil
 }
 
 func newSnapshotScheduleCommand(wait *time.Duration) *cobra.Command {

@@ -113,7 +113,13 @@ func explainSyntax(text []byte, err error) error {
 	return err
 }
 
+// OneDataDirectory is the advice for whoever names several data directories.
+const OneDataDirectory = "a node has one data directory: name one, or combine the disks with LVM, mdadm, btrfs or ZFS"
+
 func (c *Config) decodeSetting(key, value *yaml.Node) error {
+	if key.Value == "data" && value.Kind == yaml.SequenceNode && len(value.Content) > 1 {
+		return at(key, errors.New(OneDataDirectory))
+	}
 	rule := serverKeys[slices.Index(ServerKeys(), key.Value)]
 	text, err := textOf(value, rule.list)
 	if err != nil || text == "" { // "" stands for the default
