@@ -1,41 +1,80 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
+	"os"
 
 	"github.com/spf13/cobra"
 
 	"dfs/internal/config"
+	"dfs/internal/console"
+	"dfs/internal/pki"
 	"dfs/internal/web"
 )
 
 func newConsoleCommand() *cobra.Command {
 	var listen string
 	c := &cobra.Command{
-		Use: "console HOST:PORT", Short: "open a node's web console to a browser on this machine", GroupID: "operate",
-		Long: `Forward a browser's requests to the --http address of a node, with this machine's credentials, until Ctrl-C.
-The credentials need the role monitor or admin. Only an admin sees paths.
+		Use: "console [HOST:PORT]", Short: "open the web console to a browser on this machine", GroupID: "operate",
+		Long: `Serve the web console with this machine's credentials, until Ctrl-C. Only an admin sees paths.
+
+With HOST:PORT, forward to the --http address of that node instead. Its console also has the node's log and
+the charts of the last hour, and needs the role monitor or admin.
 
 The printed address contains a secret, so that other users of this machine cannot use the credentials.`,
-		Example: "  dfs console 10.0.0.1:7480\n  dfs console --listen 127.0.0.1:7481 10.0.0.1:7480",
-		Args:    exactArgs(1),
-		RunE:    func(c *cobra.Command, args []string) error { return runConsoleProxy(c, listen, args[0]) },
+		Example: "  dfs console\n  dfs console --listen 127.0.0.1:7481 10.0.0.1:7480",
 	}
-	addConfigFlag(c.Flags())
 	c.Flags().StringVar(&listen, "listen", "127.0.0.1:0", "the loopback host:port for the browser; the port 0 is any free one")
+	local := operate(c, 0, new(consoleLeaderWait), func(_ context.Context, o *operator) error {
+		return runLocalConsole(c, listen, o)
+	}).RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		switch {
+		case len(args) == 0:
+			return local(c, nil)
+		case c.Flags().Changed("cluster"):
+			return usage(c, errors.New("give either --cluster or the --http address of a node"))
+		}
+		return runConsoleProxy(c, listen, args[0])
+	}
 	return c
+}
+
+// runLocalConsole serves the page from this process, so no node needs --http.
+func runLocalConsole(c *cobra.Command, listen string, o *operator) error {
+	role := pki.RoleAdmin // a plain cluster hides nothing
+	if creds := o.target.Credentials; creds != nil {
+		switch creds.Identity().Role {
+		case pki.RoleClient:
+			return errors.New("the role client may not see the cluster's state: run dfs console on a node, " +
+				"or log in with a token from: dfs token create --role monitor")
+		case pki.RoleMonitor, pki.RoleMount:
+			role = pki.RoleMonitor
+		}
+	}
+	page := console.New(c.Context(), "", o.client, new(console.Events))
+	proxy, err := web.StartLocal(listen, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		page.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), role)))
+	}), slog.Default())
+	if err != nil {
+		return err
+	}
+	go page.Sample(c.Context())
+	return offerConsole(c, proxy)
 }
 
 func runConsoleProxy(c *cobra.Command, listen, node string) error {
 	if _, _, err := net.SplitHostPort(node); err != nil {
-		return usage(c, fmt.Errorf("%q is not the --http address of a node, such as 10.0.0.1:7480", node))
+		return usage(c, fmt.Errorf("%q is not the --http address of a node, such as 10.0.0.1:7480: leave it out", node))
 	}
 	if !hasConfig(c) {
-		return usageError{errors.New("this machine has no credentials: run dfs login TOKEN; the console of a plain cluster " +
-			"needs none, so open it on the node itself, or through ssh -L")}
+		return usageError{errors.New("this machine has no credentials: run dfs login TOKEN; " +
+			"for a plain cluster, run dfs console -c CLUSTER")}
 	}
 	target, err := config.Resolve(configDir(c), nil)
 	if err != nil {
@@ -46,8 +85,16 @@ func runConsoleProxy(c *cobra.Command, listen, node string) error {
 	if err != nil {
 		return err
 	}
+	return offerConsole(c, proxy)
+}
+
+// offerConsole prints the console's address, and closes the console when the command is interrupted.
+func offerConsole(c *cobra.Command, proxy *web.Proxy) error {
 	defer proxy.Close()
-	if _, err := fmt.Fprintf(c.OutOrStdout(), "open %s\nCtrl-C ends it\n", proxy.URL); err != nil {
+	host, _ := os.Hostname() // only for the hint
+	text := fmt.Sprintf("open %s\nfor a browser on another machine, first run there: ssh -N -L %[2]s:%[2]s %s\nCtrl-C ends it\n",
+		proxy.URL, proxy.Addr, host)
+	if err := say(c, text); err != nil {
 		return err
 	}
 	<-c.Context().Done()

@@ -65,7 +65,8 @@ type Console struct {
 	snapshots      *source[[]admin.Snapshot]
 }
 
-// New returns the console of the named node. Its queries end with ctx. The charts stay empty without Sample.
+// New returns the console of the named node, or with "" that of dfs console. Its queries end with ctx.
+// The charts stay empty without Sample.
 func New(ctx context.Context, node string, cluster Cluster, events *Events) *Console {
 	locks := func(withPaths bool) *source[*admin.Locks] {
 		return newSource(ctx, func(ctx context.Context) (*admin.Locks, error) { return cluster.Locks(ctx, withPaths) })

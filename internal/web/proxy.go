@@ -21,29 +21,18 @@ import (
 // Proxy lets a browser on this machine reach a node's server with the caller's credentials. Other users of the machine
 // can reach its port too, so every path begins with a secret. A cookie would not do: browsers send it to all ports.
 type Proxy struct {
-	URL string // for the browser; it contains the secret
+	Addr string // host:port
+	URL  string // for the browser; it contains the secret
 
 	http      *http.Server
-	transport *http.Transport
+	transport *http.Transport // nil after StartLocal
 }
 
 // StartProxy checks that the node's server at target accepts creds, and then serves on the loopback address listen.
 func StartProxy(ctx context.Context, listen, target string, creds *pki.Credentials, log *slog.Logger) (*Proxy, error) {
-	if _, _, err := net.SplitHostPort(listen); err != nil || !isLoopback(hostOf(listen)) {
-		return nil, errors.New(errors.KindInvalid, "--listen %q is not a loopback host:port, such as 127.0.0.1:7481", listen)
-	}
-	p := &Proxy{http: newHTTPServer(log), transport: nodeTransport(creds)}
-	if err := p.probe(ctx, target); err != nil {
-		return nil, err
-	}
-	listener, err := net.Listen("tcp", listen)
-	if err != nil {
-		return nil, errors.New(errors.KindOf(err), "--listen %s: %w", listen, err)
-	}
-	secret := rand.Text()
-	p.URL = "http://" + listener.Addr().String() + "/" + secret + "/"
-	p.http.Handler = newGate(Options{}, nil, requireSecret(secret, &httputil.ReverseProxy{
-		Transport: p.transport, ErrorLog: p.http.ErrorLog,
+	transport := nodeTransport(creds)
+	p, err := StartLocal(listen, &httputil.ReverseProxy{
+		Transport: transport, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "https", Host: target})
 			r.Out.Host = pki.ServerName(pki.RoleNode)
@@ -51,7 +40,30 @@ func StartProxy(ctx context.Context, listen, target string, creds *pki.Credentia
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			http.Error(w, "the node at "+target+" does not reply: "+err.Error(), http.StatusBadGateway)
 		},
-	}))
+	}, log)
+	if err != nil {
+		return nil, err
+	}
+	p.transport = transport
+	if err := p.probe(ctx, target); err != nil {
+		p.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+// StartLocal is StartProxy for a handler in this process.
+func StartLocal(listen string, handler http.Handler, log *slog.Logger) (*Proxy, error) {
+	if _, _, err := net.SplitHostPort(listen); err != nil || !isLoopback(hostOf(listen)) {
+		return nil, errors.New(errors.KindInvalid, "--listen %q is not a loopback host:port, such as 127.0.0.1:7481", listen)
+	}
+	listener, err := net.Listen("tcp", listen)
+	if err != nil {
+		return nil, errors.New(errors.KindOf(err), "--listen %s: %w", listen, err)
+	}
+	secret, addr := rand.Text(), listener.Addr().String()
+	p := &Proxy{Addr: addr, URL: "http://" + addr + "/" + secret + "/", http: newHTTPServer(log)}
+	p.http.Handler = newGate(Options{}, nil, requireSecret(secret, handler))
 	go func() { _ = p.http.Serve(limitConns(p.http, listener)) }() // it ends with Close
 	return p, nil
 }
@@ -59,7 +71,9 @@ func StartProxy(ctx context.Context, listen, target string, creds *pki.Credentia
 // Close closes the port and all connections.
 func (p *Proxy) Close() {
 	_ = p.http.Close() // its only error is the listener's
-	p.transport.CloseIdleConnections()
+	if p.transport != nil {
+		p.transport.CloseIdleConnections()
+	}
 }
 
 func (p *Proxy) probe(ctx context.Context, target string) error {

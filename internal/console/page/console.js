@@ -160,7 +160,7 @@ function draw() {
     badge("warn", o ? `Stale since ${moment(state.receivedAt)}` : "No reply") : `Updated ${moment(state.receivedAt)}`);
   if (!o) return;
   const cluster = o.status.data?.cluster;
-  replace(find("#identity"), cluster && `cluster ${cluster.slice(0, 8)} · `, `seen from node ${o.node}`);
+  replace(find("#identity"), cluster && `cluster ${cluster.slice(0, 8)} · `, o.node ? `seen from node ${o.node}` : "seen from dfs console");
   replace(find("#role"), o.admin ? "Read-only, with the role admin." :
     "Read-only, with the role monitor. Paths, snapshot names and the text of logged errors are for admins only.");
   drawPart("nodes", o.status, (s) => el("ul.nodes", s.nodes.map(drawNode)));
@@ -179,7 +179,8 @@ async function poll() {
     if (reply.ok) Object.assign(state, { overview: await reply.json(), receivedAt: Date.now(), failure: "" });
     else state.failure = (await reply.text()).trim().slice(0, 300) || `status ${reply.status}`;
   } catch {
-    state.failure = `${state.overview ? "node " + state.overview.node : "the node"} does not reply; try another node's console`;
+    state.failure = state.overview?.node === "" ? "dfs console does not reply; run it again" :
+      `${state.overview ? "node " + state.overview.node : "the node"} does not reply; try another node's console`;
   }
   clearTimeout(timer);
   timer = setTimeout(poll, document.hidden ? 15 * pollMillis : pollMillis);
