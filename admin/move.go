@@ -68,6 +68,9 @@ func checkMove(s *Status, moved []Node) error {
 	if clone := find(s.Others, in(StateClone)); clone != nil {
 		return refused(errors.KindInvalid, clone.trouble(), "stop the nodes at the old addresses first")
 	}
+	if n := find(s.Nodes, hasStaleAddress); n != nil && len(moved) == 0 {
+		return refused(errors.KindInvalid, fmt.Sprintf("node %s still advertises %s", n.ID, n.Address), n.advertiseRemedy())
+	}
 	voters := filter(s.Nodes, votes)
 	absent := filter(s.Nodes, func(n Node) bool { return !replies(n) })
 	switch up := len(filter(voters, replies)); {

@@ -67,6 +67,8 @@ type Status struct {
 	Full  bool   `json:"full"`
 	Cause string `json:"cause"`          // of the verdict, for people
 	Next  string `json:"next,omitempty"` // what to do about it
+	// LimitedBy is the member whose disk limits the capacity. It is empty if the disks are alike, or not the limit.
+	LimitedBy string `json:"limited_by,omitempty"`
 	// Warnings lists what is slow or will soon fail. They do not affect Verdict.
 	Warnings []Warning `json:"warnings,omitempty"`
 	// Nodes lists the members by id. If no node knows a member list, it lists the addresses given to Dial.
@@ -150,6 +152,7 @@ func (s survey) status(seeds []string) *Status {
 	slices.SortFunc(status.Nodes, func(a, b Node) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Address, b.Address))
 	})
+	status.LimitedBy = status.limitingNode()
 	status.judge(strings.Join(seeds, ","))
 	return status
 }

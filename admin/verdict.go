@@ -170,15 +170,42 @@ func (s *Status) remedy(n Node, seeds string) string {
 			heir = &Node{ID: "NEW"}
 		}
 		return fmt.Sprintf("dfs node replace -c %s %s %s %s", seeds, n.ID, heir.ID, n.Address)
-	case n.State == StateFailed || n.State == StateSilent:
-		return fmt.Sprintf("start node %s, or if its disk is lost, an empty node with dfs join (plain: dfs server --join) and then: "+
-			"dfs node replace -c %s %s NEW ADDRESS", n.ID, seeds, n.ID)
+	case n.State == StateFailed:
+		return fmt.Sprintf("start node %s; %s", n.ID, replaceRemedy(n, seeds))
+	case n.State == StateSilent:
+		return fmt.Sprintf("start node %s; %s; %s", n.ID, moveRemedy(n.ID), replaceRemedy(n, seeds))
+	case hasStaleAddress(n):
+		return n.advertiseRemedy()
 	case !n.Voter:
 		return fmt.Sprintf("dfs node add -c %s %s %s", seeds, n.ID, n.Address)
 	case n.State == StateDetached:
 		return fmt.Sprintf("dfs status --wait-healthy %s; if this lasts, check that the leader reaches %s", seeds, n.Address)
 	}
 	return "dfs status --wait-healthy " + seeds
+}
+
+func moveRemedy(id string) string {
+	return "if the address of " + id + " has changed, correct its advertise setting, restart it, and run dfs node move there"
+}
+
+func replaceRemedy(n Node, seeds string) string {
+	return fmt.Sprintf("if its disk is lost, start an empty node with dfs join (plain: dfs server --join) and then: "+
+		"dfs node replace -c %s %s NEW ADDRESS", seeds, n.ID)
+}
+
+// hasStaleAddress reports whether n advertises an address at which neither the leader nor this client reaches it.
+func hasStaleAddress(n Node) bool {
+	return n.State == StateDetached && n.Lag != nil && !parse.SameAddress(n.reachedAt, n.Address)
+}
+
+func (n *Node) advertiseRemedy() string {
+	return fmt.Sprintf("if node %s has moved to %s, put that into its advertise setting, restart it, and run dfs node move there",
+		n.ID, n.reachedAt)
+}
+
+// isFollowed reports whether a member that replies takes n for the leader.
+func (s *Status) isFollowed(n Node) bool {
+	return slices.ContainsFunc(s.Nodes, func(o Node) bool { return replies(o) && string(o.Details.Leader) == n.ID })
 }
 
 // addCommand is how to add a further node: one that waits to be added, if there is one.
@@ -213,9 +240,14 @@ func (s *Status) whyDown(seeds string) (cause, next string) {
 		return strings.Join(moves, "; "), "dfs node move " + seeds
 	case len(moves) > 0:
 		return strings.Join(moves, "; "), fmt.Sprintf("dfs node move %s,… with the new addresses of %s added", seeds, names(absent))
+	case quorum && slices.ContainsFunc(absent, s.isFollowed): // a leader with a new address still reaches the others
+		id := find(absent, s.isFollowed).ID
+		return fmt.Sprintf("the others follow node %s, which does not answer", id),
+			fmt.Sprintf("dfs status --wait-healthy %s; %s", seeds, moveRemedy(id))
 	case quorum:
 		return "an election is under way, or the nodes do not reach each other",
 			fmt.Sprintf("dfs status --wait-healthy %s; if this lasts, read the nodes' logs", seeds)
 	}
-	return needsMajority, fmt.Sprintf("start %s; if a majority of the disks is lost for good, see: dfs node recover --help", names(absent))
+	return needsMajority, fmt.Sprintf("start %s; if addresses have changed, see: dfs node move --help; "+
+		"if a majority of the disks is lost for good, see: dfs node recover --help", names(absent))
 }

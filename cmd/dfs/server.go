@@ -147,7 +147,7 @@ func serveNode(ctx context.Context, opt assembly.NodeOptions, configured *config
 	node, err := assembly.StartNode(opt)
 	started()
 	if err != nil {
-		return err
+		return explainLostAddress(ctx, err, opt, configured)
 	}
 	log.Info("node is up", "id", opt.ID, "listen", opt.Listen, "data", opt.Data, "tls", configured != nil)
 	if server != nil {
@@ -156,6 +156,7 @@ func serveNode(ctx context.Context, opt assembly.NodeOptions, configured *config
 		defer server.Close()
 	}
 	go superviseNode(ctx, node, log)
+	go setup.WatchAddress(ctx, node.Replica(), cmp.Or(opt.Advertise, opt.Listen), configured, log)
 	if configured != nil {
 		go setup.Attend(ctx, node.Replica(), configured, log)
 	}

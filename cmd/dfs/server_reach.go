@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -12,9 +13,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"dfs/internal/assembly"
+	"dfs/internal/config"
+	"dfs/internal/setup"
 	"dfs/internal/transport"
 )
 
@@ -53,6 +57,16 @@ func checkReachable(ctx context.Context, opt assembly.NodeOptions, log *slog.Log
 	}
 	log.Warn("other machines cannot reach this node", "because", problem)
 	return nil
+}
+
+// explainLostAddress adds the next step to the error of a member whose machine no longer has the address in --listen.
+func explainLostAddress(ctx context.Context, err error, opt assembly.NodeOptions, configured *config.Config) error {
+	if errors.Is(err, syscall.EADDRNOTAVAIL) && !isFirstStart(opt.Data) {
+		if advice := setup.MoveAdvice(ctx, opt.Listen, configured); advice != "" {
+			return fmt.Errorf("%w\n%s", err, advice)
+		}
+	}
+	return err
 }
 
 // loopbackName returns addr's host and its IP address if the host is a name for loopback other than localhost.

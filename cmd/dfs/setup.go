@@ -42,6 +42,7 @@ func addDirToWriteFlag(c *cobra.Command) {
 
 // addNodeFlags defines the flags of init and join. They fill in opt before the command runs.
 func addNodeFlags(c *cobra.Command, opt *setup.NodeOptions) {
+	opt.CapacityDrop = warnOfCapacityDrop(c)
 	addDirToWriteFlag(c)
 	c.Flags().StringVar(&opt.ID, "id", "", "this node's name in the cluster (default: the host name)")
 	c.Flags().StringVar(&opt.Data, "data", "", "the data `DIR` (default: /var/lib/dfs/node, ~/.local/share/dfs/node, or data below --config)")

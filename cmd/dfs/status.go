@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/internal/setup"
 	"dfs/wal"
 )
 
@@ -68,6 +69,7 @@ func (f *statusFlags) run(ctx context.Context, o *operator) (err error) {
 	if err != nil {
 		return err
 	}
+	setup.AdviseMove(ctx, s, o.target.Config)
 	if err := f.print(o, s); err != nil {
 		return err
 	}
@@ -103,6 +105,9 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 		}
 		o.printf("cluster %s: %s of %s used, writers attached: %d\n", leader.Cluster,
 			sizeText(leader.Space.UsedBlocks*wal.BlockSize), capacity, leader.Writers)
+	}
+	if s.LimitedBy != "" {
+		o.printf("node %s has the least disk space and limits the capacity, since every node stores everything\n", s.LimitedBy)
 	}
 	o.printScrubStatus(s.Nodes)
 	o.printSnapshotStatus(s.Snapshots)

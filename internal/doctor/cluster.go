@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/setup"
 )
 
 const (
@@ -37,6 +38,7 @@ func checkCluster(ctx context.Context, r *Report, s Subject) {
 		c.add(Problem, err.Error(), "correct that, and run dfs doctor again to check the nodes")
 		return
 	}
+	setup.AdviseMove(ctx, status, s.Config)
 	if status.Verdict == admin.Healthy && !status.Full {
 		c.ok("%s", status.Summary())
 	} else {
@@ -90,7 +92,8 @@ func probeAll(ctx context.Context, cluster Cluster, nodes []admin.Node) []probe 
 func (p probe) judgeNetwork(c check) {
 	if p.failure != "" {
 		c.add(Problem, fmt.Sprintf("this machine cannot use %s at %s: %s", p.node, p.address, p.failure),
-			"check that the node runs (systemctl status dfs), and that no firewall blocks its port")
+			"check that the node runs (systemctl status dfs), that it still has this address (else see dfs node move --help), "+
+				"and that no firewall blocks its port")
 		return
 	}
 	judgeRoundTrip(c, "this machine to "+p.node, p.RoundTrip)

@@ -50,6 +50,7 @@ func Join(ctx context.Context, t token.Token, opt NodeOptions, force bool) (*Nod
 	}
 	node := nodeOf(&s.Config)
 	node.Replaces = opt.Replace
+	node.reportCapacityDrop(ctx, opt.CapacityDrop)
 	return node, node.handOver(ctx, opt.NoStart)
 }
 

@@ -21,6 +21,8 @@ type NodeOptions struct {
 	ID                string
 	Listen, Advertise string
 	Data              string
+	// CapacityDrop, if set, is called by Join before it starts a node that lowers the capacity.
+	CapacityDrop func(CapacityDrop)
 	// NoStart leaves the service stopped.
 	NoStart bool
 	// Replace lets a joining node succeed the lost member that has its id or its address.

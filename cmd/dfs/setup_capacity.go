@@ -1,0 +1,17 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"dfs/internal/setup"
+)
+
+// warnOfCapacityDrop returns the setup.NodeOptions.CapacityDrop of dfs join.
+func warnOfCapacityDrop(c *cobra.Command) func(setup.CapacityDrop) {
+	return func(d setup.CapacityDrop) {
+		c.PrintErrf("warning: this node lowers the cluster's capacity from %s to about %s, and %s is in use.\n"+
+			"Every node stores everything, and the disk of %q is the smallest. The capacity returns when\n"+
+			"that disk has more free space, or when node %s is removed (see: dfs node remove --help).\n\n",
+			sizeText(d.BeforeBytes), sizeText(d.AfterBytes), sizeText(d.UsedBytes), d.Node.Data, d.Node.ID)
+	}
+}
