@@ -119,6 +119,9 @@ func resumeJoin(ctx context.Context, opt NodeOptions, current *config.Config) (*
 		node.Started = true
 		return node, nil
 	}
+	if !hasRun(node.Data) {
+		node.reportCapacityDrop(ctx, opt.CapacityDrop)
+	}
 	return node, node.handOver(ctx, opt.NoStart)
 }
 
