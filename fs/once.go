@@ -51,6 +51,9 @@ func (s *Server) Once(ctx context.Context, r Request, f func(ctx context.Context
 	err = s.do(ctx, func(ss *session) error {
 		q := &clientRequest{r: r, ss: ss, n: ss.node(uint64(r.Session))}
 		defer ss.put(q.n)
+		if err := q.checkOwner(ctx); err != nil {
+			return err
+		}
 		admitted, err := ss.pinOne(ctx, q.n, exclusive(uint64(r.Session)))
 		if err != nil {
 			return err
@@ -105,6 +108,9 @@ func (s *Server) OpenSession(ctx context.Context, who [16]byte, old Ino) (ino In
 // CloseSession implements Sessions.
 func (s *Server) CloseSession(ctx context.Context, who [16]byte, old Ino) error {
 	return s.do(ctx, func(ss *session) error {
+		if err := ss.replies.checkOwner(ctx, who, uint64(old)); err != nil {
+			return err
+		}
 		return ss.do1(ctx, exclusive(uint64(old)), func(n *node) error {
 			in, err := ss.load(ctx, n)
 			if err == nil {

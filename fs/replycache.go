@@ -92,17 +92,31 @@ func (q *clientRequest) look(ctx context.Context) error {
 	return err
 }
 
+// checkOwner refuses a request whose session is not its client's, before that session is locked.
+func (q *clientRequest) checkOwner(ctx context.Context) error {
+	in, err := q.ss.replies.peek(ctx, q.n.ino)
+	if err == nil || errors.Is(err, errors.KindStale) {
+		_, err = q.head(in)
+	}
+	return err
+}
+
+// head decodes the head of the request's session. in is nil if that inode is gone.
+func (q *clientRequest) head(in *layout.Inode) (h layout.ClientHead, err error) {
+	if in == nil || in.Flags&layout.FlagClient == 0 {
+		return h, q.void("it is gone")
+	}
+	if h, err = layout.DecodeClientHead(q.n.ino, in.Inline); err == nil && h.Who != q.r.Who {
+		err = errors.New(errors.KindAccess, "the session of a request is another client's")
+	}
+	return h, err
+}
+
 // check finds the request's slot in the client session's inode. KindUnavailable if the request is void.
 func (q *clientRequest) check(in *layout.Inode) (slot layout.ClientSlot, err error) {
-	if in == nil || in.Flags&layout.FlagClient == 0 {
-		return slot, q.void("it is gone")
-	}
-	h, err := layout.DecodeClientHead(q.n.ino, in.Inline)
+	h, err := q.head(in)
 	if err != nil {
 		return slot, err
-	}
-	if h.Who != q.r.Who {
-		return slot, errors.New(errors.KindAccess, "the session of a request is another client's")
 	}
 	if h.Generation != q.r.Generation {
 		return slot, q.void("the client has come to a node again since")
@@ -188,6 +202,9 @@ func (c replyCache) keeps(in *layout.Inode) bool {
 // client's session.
 func (c replyCache) resume(ctx context.Context, who [16]byte, ino uint64) (*node, uint64, error) {
 	ss := c.ss
+	if err := c.checkOwner(ctx, who, ino); err != nil {
+		return nil, 0, err
+	}
 	var generation uint64
 	err := ss.do1(ctx, exclusive(ino), func(n *node) error {
 		in, err := ss.load(ctx, n)
@@ -210,6 +227,42 @@ func (c replyCache) resume(ctx context.Context, who [16]byte, ino uint64) (*node
 		return nil, 0, err
 	}
 	return ss.node(ino), generation, nil
+}
+
+// peek returns the inode that a client calls its session. It comes before the exclusive lock, with which a client could
+// take any file away from the mounts. A session's owner never changes, so an old copy of the inode is good enough.
+// Only an inode that the replica does not have yet is read under its shared lock.
+func (c replyCache) peek(ctx context.Context, ino uint64) (in *layout.Inode, err error) {
+	ss := c.ss
+	n := ss.node(ino)
+	defer ss.put(n)
+	if in = n.in.Load(); in != nil {
+		return n.found(in)
+	}
+	if in, err = ss.fetchInode(ctx, ino, ss.minIndex(n.id())); errors.Is(err, errors.KindStale) {
+		err = ss.do1(ctx, shared(ino), func(n *node) (err error) {
+			in, err = ss.load(ctx, n)
+			return err
+		})
+	}
+	return in, err
+}
+
+// checkOwner fails with KindStale unless ino is this client's session.
+func (c replyCache) checkOwner(ctx context.Context, who [16]byte, ino uint64) error {
+	in, err := c.peek(ctx, ino)
+	if err == nil {
+		_, err = clientHead(in, who)
+	}
+	return err
+}
+
+// refuseSession keeps file operations away from a client session, whose inode number a thin client can guess.
+func refuseSession(in *layout.Inode) error {
+	if in.Flags&layout.FlagClient != 0 {
+		return staleInode(in.Ino)
+	}
+	return nil
 }
 
 // clientHead decodes the head of this client's session. KindStale if in is something else.
