@@ -239,6 +239,9 @@ func (ss *session) setAttr(ctx context.Context, c *Caller, n *node, a SetAttr) e
 
 // maySetAttr refuses what the type of the inode or the caller's rights do not allow.
 func (ss *session) maySetAttr(ctx context.Context, c *Caller, n *node, in *layout.Inode, h *handle, a SetAttr) error {
+	if err := refuseSession(in); err != nil {
+		return err
+	}
 	if a.Size != nil {
 		switch {
 		case in.IsDir():
@@ -271,7 +274,7 @@ func (ss *session) applyAttr(ctx context.Context, c *Caller, t *tx, n *node, a S
 	if chown && a.Mode == nil || a.KillPriv {
 		// As Linux: a change of owner clears set-id bits, for root too. The group that counts is the old one.
 		in.Mode = c.clearSetID(in)
-		if chown {
+		if chown && !in.IsDir() {
 			if err := dropCapability(ctx, t, n, in); err != nil {
 				return err
 			}

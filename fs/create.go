@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	"strings"
 	"syscall"
 
 	"dfs/fs/layout"
@@ -30,7 +31,7 @@ type made struct {
 
 // Mknod makes a file, device, fifo or socket.
 func (s *Server) Mknod(ctx context.Context, c *Caller, dir Ino, name string, mode, rdev uint32) (Entry, error) {
-	switch mode & typeMask {
+	switch mode &^ 0o7777 {
 	case 0:
 		mode |= syscall.S_IFREG
 	case syscall.S_IFREG, syscall.S_IFCHR, syscall.S_IFBLK, syscall.S_IFIFO, syscall.S_IFSOCK:
@@ -38,9 +39,6 @@ func (s *Server) Mknod(ctx context.Context, c *Caller, dir Ino, name string, mod
 		return Entry{}, errors.Of(errors.KindPermission)
 	default:
 		return Entry{}, errors.Of(errors.KindInvalid)
-	}
-	if t := mode & typeMask; c != nil && c.Check && c.UID != 0 && (t == syscall.S_IFCHR || t == syscall.S_IFBLK) && !isWhiteout(mode, rdev) {
-		return Entry{}, errors.Of(errors.KindPermission)
 	}
 	if t := mode & typeMask; t != syscall.S_IFCHR && t != syscall.S_IFBLK {
 		rdev = 0
@@ -62,6 +60,8 @@ func (s *Server) Symlink(ctx context.Context, c *Caller, dir Ino, name, target s
 		return Entry{}, errors.Of(errors.KindNotExist)
 	case len(target) > layout.SymlinkMax:
 		return Entry{}, errors.Of(errors.KindNameTooLong)
+	case strings.Contains(target, "\x00"):
+		return Entry{}, errors.Of(errors.KindInvalid)
 	}
 	m, err := s.make(ctx, making{c: c, dir: uint64(dir), name: name, mode: syscall.S_IFLNK | 0o777, target: target})
 	return m.e, err
@@ -207,6 +207,10 @@ func (ss *session) makeIn(ctx context.Context, t *tx, dir, n *node, k making) (*
 	if err := ss.checkDirWrite(ctx, k.c, dir, din); err != nil {
 		return nil, err
 	}
+	device := k.mode&typeMask == syscall.S_IFCHR || k.mode&typeMask == syscall.S_IFBLK
+	if device && k.c.limited() && k.c.Check && !isWhiteout(k.mode, k.rdev) {
+		return nil, errors.Of(errors.KindPermission)
+	}
 	in, err := ss.newFile(ctx, t, dir, din, n, k)
 	if err != nil {
 		return nil, err
@@ -348,6 +352,9 @@ func (ss *session) link(ctx context.Context, c *Caller, t *tx, dn, n *node, name
 	} else if !errors.Is(err, errors.KindNotExist) {
 		return err
 	}
+	if err := ss.mayLink(ctx, c, n, old); err != nil {
+		return err
+	}
 	if err := ss.checkDirWrite(ctx, c, dn, din); err != nil {
 		return err
 	}
@@ -370,4 +377,18 @@ func (ss *session) link(ctx context.Context, c *Caller, t *tx, dn, n *node, name
 	}
 	ss.stampChange(d.In, true)
 	return nil
+}
+
+// mayLink applies Linux's fs.protected_hardlinks (may_linkat). A link to another user's file would keep that file alive,
+// or lead a privileged program to it. A mount's kernel follows its own setting.
+func (ss *session) mayLink(ctx context.Context, c *Caller, n *node, in *layout.Inode) error {
+	if err := refuseSession(in); err != nil || c.owns(in) || !c.Check {
+		return err
+	}
+	if in.IsRegular() && layout.KillPriv(in.Mode) == in.Mode {
+		if err := ss.access(ctx, c, n, in, layout.MayRead|layout.MayWrite); !errors.Is(err, errors.KindAccess) {
+			return err
+		}
+	}
+	return errors.Of(errors.KindPermission)
 }

@@ -296,6 +296,9 @@ func (s *Server) Open(ctx context.Context, c *Caller, ino Ino, flags uint32) (id
 const openExec = 0x20
 
 func (ss *session) mayOpen(ctx context.Context, c *Caller, n *node, in *layout.Inode, flags uint32) error {
+	if err := refuseSession(in); err != nil {
+		return err
+	}
 	acc := flags & syscall.O_ACCMODE
 	switch {
 	case in.IsDir() && (acc != syscall.O_RDONLY || flags&syscall.O_TRUNC != 0):

@@ -46,6 +46,12 @@ func (c *Caller) mayChange(in *layout.Inode, a SetAttr) bool {
 		return false
 	}
 	chmod := a.Mode != nil && !(c.Kernel && clearsSetID(in.Mode, *a.Mode))
+	if c.Check && a.Size == nil {
+		// Without a truncation, clearing set-id bits is a chmod. And only the owner may touch one of the two times alone.
+		if (a.KillPriv && c.clearSetID(in) != in.Mode || a.AtimeNow != a.MtimeNow) && !c.owns(in) {
+			return false
+		}
+	}
 	return !chmod && a.Atime == nil && a.Mtime == nil || c.owns(in)
 }
 

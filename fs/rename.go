@@ -235,6 +235,9 @@ func (ss *session) renameRecheck(ctx context.Context, p *pins, r *renaming) (aga
 
 // renameCheck is everything that may refuse a rename.
 func (ss *session) renameCheck(ctx context.Context, r *renaming) error {
+	if r.child == r.victim && !r.noReplace {
+		return nil // nothing will change, so vfs_rename checks no permission
+	}
 	din, ndin, in := r.dn.in.Load(), r.ndn.in.Load(), r.cn.in.Load()
 	if err := ss.checkDirWrite(ctx, r.c, r.dn, din); err != nil {
 		return err
@@ -282,7 +285,7 @@ func (ss *session) renameCheckVictim(ctx context.Context, r *renaming, ndin, in,
 	if r.exch && vin.IsDir() && r.dir != r.newDir { // its ".." is written, too
 		return ss.check(ctx, r.c, r.vn, vin, layout.MayWrite)
 	}
-	if r.exch || r.child == r.victim {
+	if r.exch {
 		return nil
 	}
 	switch {

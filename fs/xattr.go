@@ -54,6 +54,9 @@ func isACL(name string) bool { return name == layout.XattrACLAccess || name == l
 
 // checkXattr adds the permission that user attributes ask for.
 func (ss *session) checkXattr(ctx context.Context, c *Caller, n *node, in *layout.Inode, name string, mask uint32) error {
+	if err := refuseSession(in); err != nil {
+		return err
+	}
 	if err := xattrAllowed(c, in, name, mask == layout.MayWrite); err != nil {
 		return err
 	}
@@ -90,6 +93,9 @@ func (s *Server) GetXattr(ctx context.Context, c *Caller, ino Ino, name string) 
 
 // SetXattr sets a value. An access ACL changes the mode with it, and one that says no more than a mode is not kept.
 func (s *Server) SetXattr(ctx context.Context, c *Caller, ino Ino, name string, value []byte, flags uint32) error {
+	if strings.Contains(name, "\x00") {
+		return errors.Of(errors.KindInvalid)
+	}
 	return s.changeXattr(ctx, c, ino, name, len(value), func(ss *session, t *tx, n *node, in *layout.Inode) error {
 		if flags&^3 != 0 {
 			return errors.Of(errors.KindInvalid)
