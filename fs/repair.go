@@ -110,6 +110,8 @@ func (r *repair) run(ctx context.Context) (applied bool, err error) {
 		return r.salvage(ctx)
 	case fsck.Reattach, fsck.AdjustLinks:
 		return r.relink(ctx)
+	case fsck.ReplaceNULs:
+		return r.replaceNULs(ctx)
 	}
 	return false, errors.New(errors.KindTooNew, "repair action %d is unknown: use a newer dfs", r.Action)
 }

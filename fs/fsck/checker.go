@@ -213,6 +213,7 @@ func (c *checker) inode(ino uint64, data []byte) {
 	if in.Nlink == 0 {
 		return
 	}
+	c.findNULs(in)
 	switch {
 	case in.IsDir():
 		c.rep.Dirs++

@@ -86,6 +86,7 @@ const (
 	Ownerless      Kind = "ownerless blocks" // blocks of a vdisk that nobody owns
 	UsedCount      Kind = "used space"       // the state machine's counter is wrong
 	NotEmpty       Kind = "not empty"        // an unlinked directory with names
+	BadString      Kind = "bad string"       // a NUL byte in a link's target or in an attribute's name
 )
 
 // Problem is one thing that does not fit.

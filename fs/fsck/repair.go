@@ -14,6 +14,7 @@ const (
 	Salvage                       // free the lost inode Ino, and keep its data as a file in lost+found
 	Reattach                      // give Ino, which has no name, one in lost+found, and add Links to its link count
 	AdjustLinks                   // add Links to the link count of Ino
+	ReplaceNULs                   // put "?" for each NUL in Ino's attribute Name, or in its target if Name is ""
 )
 
 // Repair is one change that removes a problem. It stays right while the file system is in use, as long as no other
@@ -29,7 +30,7 @@ type Repair struct {
 
 // repairPlan collects repairs by action.
 type repairPlan struct {
-	lists  [AdjustLinks + 1][]Repair
+	lists  [ReplaceNULs + 1][]Repair
 	unsafe bool // the file system has formats that this binary cannot judge
 }
 
@@ -47,7 +48,7 @@ func (p *repairPlan) next() []Repair {
 	}
 	list := slices.Concat(p.lists[RemoveName], p.lists[Salvage])
 	if len(list) == 0 {
-		list = slices.Concat(p.lists[AdjustLinks], p.lists[Reattach])
+		list = slices.Concat(p.lists[AdjustLinks], p.lists[Reattach], p.lists[ReplaceNULs])
 	}
 	return list[:min(len(list), repairsMax)]
 }

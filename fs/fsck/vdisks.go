@@ -66,6 +66,11 @@ func (c *checker) chunk(n *node, cur *regions, span wal.Span) error {
 			cur.none++
 		default:
 			cur.data++
+			if n != nil && n.typ() == syscall.S_IFLNK && n.nlink > 0 && n.flags&layout.FlagInline == 0 && block == 0 {
+				if err := c.checkTargetBlock(n); err != nil {
+					return err
+				}
+			}
 			if n == nil || n.typ() != syscall.S_IFREG || n.state&damaged != 0 {
 				continue
 			}

@@ -139,6 +139,10 @@ func describe(r fsck.Repair) string {
 		return "made a new root directory"
 	case r.Action == fsck.Salvage:
 		return fmt.Sprintf("cleared the lost inode %d; its data blocks, if any, are now /lost+found/#%d", r.Ino, r.Ino)
+	case r.Action == fsck.ReplaceNULs && r.Name == "":
+		return fmt.Sprintf(`replaced each NUL by "?" in the target of the symbolic link with inode %d`, r.Ino)
+	case r.Action == fsck.ReplaceNULs:
+		return fmt.Sprintf(`replaced each NUL by "?" in the name of the attribute %q of inode %d`, r.Name, r.Ino)
 	case r.Action == fsck.Reattach:
 		return fmt.Sprintf("inode %d had no name, and is now /lost+found/#%d", r.Ino, r.Ino)
 	}
