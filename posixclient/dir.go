@@ -90,6 +90,16 @@ func (d dirEntry) Type() iofs.FileMode          { return d.Mode().Type() }
 func (d dirEntry) Info() (iofs.FileInfo, error) { return d.fileInfo, nil }
 func (d dirEntry) String() string               { return iofs.FormatDirEntry(d) }
 
+// deniedEntry is an entry of a directory that the client may read but not search.
+type deniedEntry struct {
+	dirEntry
+	dir string
+}
+
+func (d deniedEntry) Info() (iofs.FileInfo, error) {
+	return nil, &os.PathError{Op: "lstat", Path: strings.TrimSuffix(d.dir, "/") + "/" + d.Name(), Err: syscall.EACCES}
+}
+
 // ReadDir lists a directory, sorted by name.
 func (c *Client) ReadDir(path string) ([]os.DirEntry, error) {
 	f, err := c.Open(path, os.O_RDONLY|syscall.O_DIRECTORY, 0)
@@ -123,17 +133,22 @@ func (f *File) ReadDir(n int) ([]os.DirEntry, error) {
 		if n > 0 {
 			most = n - len(list)
 		}
-		entries, end, err := f.readDirSome(most)
+		reply, err := f.readDirSome(most)
 		if err != nil {
 			return list, pathError("readdir", f.path, err)
 		}
-		for _, e := range entries {
+		for _, e := range reply.GetEntries() {
 			f.cookie = e.GetCookie()
-			if name := string(e.GetName()); name != "." && name != ".." {
-				list = append(list, dirEntry{fileInfo{name, attrOf(e), f.c.view}})
+			entry := dirEntry{fileInfo{string(e.GetName()), attrOf(e), f.c.view}}
+			switch {
+			case entry.Name() == "." || entry.Name() == "..":
+			case reply.GetAttrsDenied():
+				list = append(list, deniedEntry{entry, f.path})
+			default:
+				list = append(list, entry)
 			}
 		}
-		f.ended = end || len(entries) == 0
+		f.ended = reply.GetEnd() || len(reply.GetEntries()) == 0
 	}
 	if n > 0 && len(list) == 0 {
 		return nil, io.EOF
@@ -142,13 +157,13 @@ func (f *File) ReadDir(n int) ([]os.DirEntry, error) {
 }
 
 // readDirSome asks for the entries behind the cookie, at most most of them if that is not 0.
-func (f *File) readDirSome(most int) (entries []*filepb.DirEntry, end bool, err error) {
+func (f *File) readDirSome(most int) (reply *filepb.ReadDirResponse, err error) {
 	err = f.call("readdir", func(ctx context.Context, a *fileconn.Attachment, h *filepb.Handle) error {
 		r, err := a.Files.ReadDir(ctx, &filepb.ReadDirRequest{Handle: h, Cookie: f.cookie, Plus: true, Max: uint32(min(most, 1<<20))})
-		entries, end = r.GetEntries(), r.GetEnd()
+		reply = r
 		return err
 	})
-	return entries, end, err
+	return reply, err
 }
 
 // attrOf gives an entry's attributes; without them at least its inode and type.

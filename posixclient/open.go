@@ -141,7 +141,7 @@ func (c *Client) createAt(path string, p place, flags uint32, perm os.FileMode) 
 	err := c.conn.Change(c.ctx, "create "+path, func(ctx context.Context, a *fileconn.Attachment) error {
 		_, err := f.open.Make(ctx, a, func(ctx context.Context) (*filepb.OpenResponse, error) {
 			return a.Files.Create(ctx, &filepb.MakeRequest{Caller: c.caller(), Dir: p.dir, Name: []byte(p.name), Mode: unixMode(perm),
-				Flags: flags | syscall.O_EXCL, Client: c.conn.ID(), Number: f.open.Wanted()})
+				Flags: filepb.OpenFlagsToWire(flags) | filepb.OpenExclusive, Client: c.conn.ID(), Number: f.open.Wanted()})
 		})
 		return err
 	})
@@ -167,8 +167,8 @@ func (c *Client) tmpfile(path string, flags uint32, perm os.FileMode) (*File, er
 	f := c.fileOf(path, flags, 0, false)
 	err = c.conn.Change(c.ctx, "open "+path, func(ctx context.Context, a *fileconn.Attachment) error {
 		_, err := f.open.Make(ctx, a, func(ctx context.Context) (*filepb.OpenResponse, error) {
-			return a.Files.Tmpfile(ctx, &filepb.MakeRequest{Caller: c.caller(), Dir: dir.GetIno(), Mode: unixMode(perm), Flags: flags,
-				Client: c.conn.ID(), Number: f.open.Wanted()})
+			return a.Files.Tmpfile(ctx, &filepb.MakeRequest{Caller: c.caller(), Dir: dir.GetIno(), Mode: unixMode(perm),
+				Flags: filepb.OpenFlagsToWire(flags), Client: c.conn.ID(), Number: f.open.Wanted()})
 		})
 		return err
 	})

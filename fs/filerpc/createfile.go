@@ -13,9 +13,6 @@ import (
 // Only the link belongs to the numbered request, so the reply cache records one change. The link follows the data in
 // the log, so a crash cannot keep the name without the data. An attempt that ends earlier leaves an orphan, which is freed.
 func (s *Server) CreateFile(ctx context.Context, r *filepb.CreateFileRequest) (*filepb.Empty, error) {
-	if err := checkLength(uint64(len(r.GetData()))); err != nil {
-		return nil, err
-	}
 	f, err := s.tree(ctx, r.GetCaller(), r.GetDir())
 	if err != nil {
 		return nil, err

@@ -69,24 +69,25 @@ func (s *Server) Open(ctx context.Context, r *filepb.OpenRequest) (*filepb.OpenR
 	if err != nil {
 		return nil, err
 	}
-	if r.GetReopen() && r.GetFlags()&(syscall.O_TRUNC|syscall.O_EXCL|syscall.O_CREAT) != 0 {
+	flags := filepb.OpenFlagsFromWire(r.GetFlags())
+	if r.GetReopen() && flags&(syscall.O_TRUNC|syscall.O_EXCL|syscall.O_CREAT) != 0 {
 		return nil, errors.New(errors.KindInvalid, "opening again with O_TRUNC, O_EXCL or O_CREAT")
 	}
 	who := s.caller(ctx, r.GetCaller())
 	who.Reopens = r.GetReopen()
 	wanted := wantedHandle(r)
-	if r.GetFlags()&syscall.O_TRUNC != 0 {
-		return s.openOnce(ctx, f, wanted, who, fs.Ino(r.GetIno()), r.GetFlags(), func(ctx context.Context) (*fs.Entry, fs.Handle, error) {
-			h, _, err := f.Open(ctx, who, fs.Ino(r.GetIno()), r.GetFlags())
+	if flags&syscall.O_TRUNC != 0 {
+		return s.openOnce(ctx, f, wanted, who, fs.Ino(r.GetIno()), flags, func(ctx context.Context) (*fs.Entry, fs.Handle, error) {
+			h, _, err := f.Open(ctx, who, fs.Ino(r.GetIno()), flags)
 			return nil, h, err
 		})
 	}
-	h, _, err := f.Open(ctx, who, fs.Ino(r.GetIno()), r.GetFlags())
-	return s.opened(ctx, wanted, handle{files: f, h: h, ino: fs.Ino(r.GetIno()), flags: r.GetFlags(), opener: who}, nil, err)
+	h, _, err := f.Open(ctx, who, fs.Ino(r.GetIno()), flags)
+	return s.opened(ctx, wanted, handle{files: f, h: h, ino: fs.Ino(r.GetIno()), flags: flags, opener: who}, nil, err)
 }
 
-// createFlags are the flags that mean nothing any more once the file is there (0x400000 is O_TMPFILE's own).
-const createFlags = syscall.O_CREAT | syscall.O_EXCL | syscall.O_TRUNC | syscall.O_DIRECTORY | 0x400000
+// createFlags are the flags that mean nothing any more once the file is there.
+const createFlags = syscall.O_CREAT | syscall.O_EXCL | syscall.O_TRUNC | syscall.O_DIRECTORY
 
 // Create implements filepb.FilesServer.
 func (s *Server) Create(ctx context.Context, r *filepb.MakeRequest) (*filepb.OpenResponse, error) {
@@ -94,9 +95,9 @@ func (s *Server) Create(ctx context.Context, r *filepb.MakeRequest) (*filepb.Ope
 	if err != nil {
 		return nil, err
 	}
-	who := s.caller(ctx, r.GetCaller())
-	return s.openOnce(ctx, f, wantedHandle(r), who, 0, r.GetFlags(), func(ctx context.Context) (*fs.Entry, fs.Handle, error) {
-		e, h, _, err := f.Create(ctx, who, fs.Ino(r.GetDir()), string(r.GetName()), r.GetMode(), r.GetFlags())
+	who, flags := s.caller(ctx, r.GetCaller()), filepb.OpenFlagsFromWire(r.GetFlags())
+	return s.openOnce(ctx, f, wantedHandle(r), who, 0, flags, func(ctx context.Context) (*fs.Entry, fs.Handle, error) {
+		e, h, _, err := f.Create(ctx, who, fs.Ino(r.GetDir()), string(r.GetName()), r.GetMode(), flags)
 		return &e, h, err
 	})
 }
@@ -107,9 +108,9 @@ func (s *Server) Tmpfile(ctx context.Context, r *filepb.MakeRequest) (*filepb.Op
 	if err != nil {
 		return nil, err
 	}
-	who := s.caller(ctx, r.GetCaller())
-	return s.openOnce(ctx, f, wantedHandle(r), who, 0, r.GetFlags(), func(ctx context.Context) (*fs.Entry, fs.Handle, error) {
-		e, h, _, err := f.Tmpfile(ctx, who, fs.Ino(r.GetDir()), r.GetMode(), r.GetFlags())
+	who, flags := s.caller(ctx, r.GetCaller()), filepb.OpenFlagsFromWire(r.GetFlags())
+	return s.openOnce(ctx, f, wantedHandle(r), who, 0, flags, func(ctx context.Context) (*fs.Entry, fs.Handle, error) {
+		e, h, _, err := f.Tmpfile(ctx, who, fs.Ino(r.GetDir()), r.GetMode(), flags)
 		return &e, h, err
 	})
 }
@@ -155,9 +156,6 @@ func (s *Server) opened(ctx context.Context, wanted *filepb.Handle, h handle, e 
 
 // read is what answers filepb.FilesServer's Read.
 func (s *Server) read(ctx context.Context, r *filepb.ReadRequest) (*answers.Lent, error) {
-	if err := checkLength(uint64(r.GetLength())); err != nil {
-		return nil, err
-	}
 	open, err := s.openFile(ctx, r.GetHandle())
 	if err != nil {
 		return nil, err
@@ -180,9 +178,6 @@ func (s *Server) read(ctx context.Context, r *filepb.ReadRequest) (*answers.Lent
 }
 
 func (s *Server) Write(ctx context.Context, r *filepb.WriteRequest) (*filepb.WriteResponse, error) {
-	if err := checkLength(uint64(len(r.GetData()))); err != nil {
-		return nil, err
-	}
 	open, err := s.find(ctx, r.GetHandle(), false)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/fs"
+	"dfs/fs/layout"
 	"dfs/internal/answers"
 	"dfs/internal/errors"
 	"dfs/internal/wire/filepb"
@@ -104,11 +105,12 @@ func (s *Server) OpenDir(ctx context.Context, r *filepb.InodeRequest) (*filepb.O
 	if err != nil {
 		return nil, err
 	}
-	h, err := f.OpenDir(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()))
+	who := s.caller(ctx, r.GetCaller())
+	h, err := f.OpenDir(ctx, who, fs.Ino(r.GetIno()))
 	if err != nil {
 		return nil, err
 	}
-	return s.opened(ctx, wantedHandle(r), handle{files: f, h: h, ino: fs.Ino(r.GetIno()), dir: true}, nil, nil)
+	return s.opened(ctx, wantedHandle(r), handle{files: f, h: h, ino: fs.Ino(r.GetIno()), dir: true, opener: who}, nil, nil)
 }
 
 // entriesMax bounds one ReadDir answer.
@@ -130,7 +132,15 @@ func (s *Server) ReadDir(ctx context.Context, r *filepb.ReadDirRequest) (*filepb
 			return nil, err
 		}
 	}
-	err = f.ReadDir(ctx, open.h, r.GetCookie(), r.GetPlus(), func(d fs.DirEntry) bool {
+	plus := r.GetPlus()
+	if plus { // names need the permission to read the directory, but attributes need the permission to search it
+		err := f.Access(ctx, open.opener, open.ino, layout.MayExec)
+		if out.AttrsDenied = errors.Is(err, errors.KindAccess); err != nil && !out.AttrsDenied {
+			return nil, err
+		}
+		plus = !out.AttrsDenied
+	}
+	err = f.ReadDir(ctx, open.h, r.GetCookie(), plus, func(d fs.DirEntry) bool {
 		if len(out.Entries) == most {
 			out.End = false
 			return false
@@ -178,12 +188,4 @@ func (s *Server) StatFS(ctx context.Context, _ *filepb.Empty) (*filepb.StatFSRes
 		return nil, err
 	}
 	return &filepb.StatFSResponse{Blocks: st.Blocks, Free: st.Free, Avail: st.Avail, Files: st.Files, FilesFree: st.FilesFree}, nil
-}
-
-// checkLength refuses a transfer beyond DataBytesMax.
-func checkLength(n uint64) error {
-	if n > DataBytesMax {
-		return errors.New(errors.KindInvalid, "one call carries at most %d bytes, not %d", DataBytesMax, n)
-	}
-	return nil
 }

@@ -32,10 +32,10 @@ func (r *Remote) Open(ctx context.Context, c *fs.Caller, ino fs.Ino, flags uint3
 // creating is a call that makes a file and opens it.
 type creating func(files filepb.FilesClient, ctx context.Context, req *filepb.MakeRequest) (*filepb.OpenResponse, error)
 
-func (r *Remote) createOpen(ctx context.Context, what string, req *filepb.MakeRequest, call creating) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
+func (r *Remote) createOpen(ctx context.Context, what string, req *filepb.MakeRequest, flags uint32, call creating) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
 	var e fs.Entry
-	o := r.conn.NewOpen(0, req.Flags, false, req.Caller)
-	req.Client, req.Number = r.conn.ID(), o.Wanted()
+	o := r.conn.NewOpen(0, flags, false, req.Caller)
+	req.Client, req.Number, req.Flags = r.conn.ID(), o.Wanted(), filepb.OpenFlagsToWire(flags)
 	err := r.change(ctx, what, func(ctx context.Context, a *fileconn.Attachment) error {
 		out, err := o.Make(ctx, a, func(ctx context.Context) (*filepb.OpenResponse, error) { return call(a.Files, ctx, req) })
 		if err == nil {
@@ -51,16 +51,16 @@ func (r *Remote) createOpen(ctx context.Context, what string, req *filepb.MakeRe
 
 // Create implements fs.FileSystem.
 func (r *Remote) Create(ctx context.Context, c *fs.Caller, dir fs.Ino, name string, mode, flags uint32) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
-	req := &filepb.MakeRequest{Caller: r.caller(c), Dir: uint64(dir), Name: []byte(name), Mode: mode, Flags: flags}
-	return r.createOpen(ctx, "create", req, func(f filepb.FilesClient, ctx context.Context, req *filepb.MakeRequest) (*filepb.OpenResponse, error) {
+	req := &filepb.MakeRequest{Caller: r.caller(c), Dir: uint64(dir), Name: []byte(name), Mode: mode}
+	return r.createOpen(ctx, "create", req, flags, func(f filepb.FilesClient, ctx context.Context, req *filepb.MakeRequest) (*filepb.OpenResponse, error) {
 		return f.Create(ctx, req)
 	})
 }
 
 // Tmpfile implements fs.FileSystem.
 func (r *Remote) Tmpfile(ctx context.Context, c *fs.Caller, dir fs.Ino, mode, flags uint32) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
-	req := &filepb.MakeRequest{Caller: r.caller(c), Dir: uint64(dir), Mode: mode, Flags: flags}
-	return r.createOpen(ctx, "tmpfile", req, func(f filepb.FilesClient, ctx context.Context, req *filepb.MakeRequest) (*filepb.OpenResponse, error) {
+	req := &filepb.MakeRequest{Caller: r.caller(c), Dir: uint64(dir), Mode: mode}
+	return r.createOpen(ctx, "tmpfile", req, flags, func(f filepb.FilesClient, ctx context.Context, req *filepb.MakeRequest) (*filepb.OpenResponse, error) {
 		return f.Tmpfile(ctx, req)
 	})
 }

@@ -165,7 +165,7 @@ func NewServer(opt Options) *Server {
 
 // Register adds the service to a gRPC server. The answers to Read take memory that is lent.
 func (s *Server) Register(g *grpc.Server) {
-	g.RegisterService(answers.Answering(filepb.Files_ServiceDesc, "Read", (*Server).read), s)
+	g.RegisterService(validating(answers.Answering(filepb.Files_ServiceDesc, "Read", (*Server).read)), s)
 }
 
 // Close ends every Attach stream and waits until the clients have gone on elsewhere. What they have open is left to the file server's Close,

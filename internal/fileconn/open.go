@@ -218,7 +218,8 @@ func (o *Open) open(ctx context.Context, a *Attachment, flags uint32, again bool
 	if o.dir {
 		r, err = a.Files.OpenDir(ctx, &filepb.InodeRequest{Caller: o.caller, Ino: o.ino, Client: o.c.id, Number: o.Wanted()})
 	} else {
-		r, err = a.Files.Open(ctx, &filepb.OpenRequest{Caller: o.caller, Ino: o.ino, Flags: flags, Client: o.c.id, Reopen: again, Number: o.Wanted()})
+		r, err = a.Files.Open(ctx, &filepb.OpenRequest{Caller: o.caller, Ino: o.ino, Flags: filepb.OpenFlagsToWire(flags),
+			Client: o.c.id, Reopen: again, Number: o.Wanted()})
 	}
 	if err != nil {
 		o.unanswered(a, err)

@@ -682,7 +682,7 @@ type MakeRequest struct {
 	Mode          uint32                 `protobuf:"varint,4,opt,name=mode,proto3" json:"mode,omitempty"`
 	Rdev          uint32                 `protobuf:"varint,5,opt,name=rdev,proto3" json:"rdev,omitempty"`     // Mknod
 	Target        []byte                 `protobuf:"bytes,6,opt,name=target,proto3" json:"target,omitempty"`  // Symlink
-	Flags         uint32                 `protobuf:"varint,7,opt,name=flags,proto3" json:"flags,omitempty"`   // Create, Tmpfile: O_*
+	Flags         uint32                 `protobuf:"varint,7,opt,name=flags,proto3" json:"flags,omitempty"`   // Create, Tmpfile: see openflags.go
 	Client        []byte                 `protobuf:"bytes,8,opt,name=client,proto3" json:"client,omitempty"`  // Create, Tmpfile
 	Number        uint64                 `protobuf:"varint,9,opt,name=number,proto3" json:"number,omitempty"` // Create, Tmpfile: see OpenRequest
 	unknownFields protoimpl.UnknownFields
@@ -1603,7 +1603,7 @@ type OpenRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Caller *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
 	Ino    uint64                 `protobuf:"varint,2,opt,name=ino,proto3" json:"ino,omitempty"`
-	Flags  uint32                 `protobuf:"varint,3,opt,name=flags,proto3" json:"flags,omitempty"` // O_*
+	Flags  uint32                 `protobuf:"varint,3,opt,name=flags,proto3" json:"flags,omitempty"` // see openflags.go
 	Client []byte                 `protobuf:"bytes,4,opt,name=client,proto3" json:"client,omitempty"`
 	// reopen: the file was open already, on a node that went away. Permissions are checked as
 	// at any open, but the owner's; O_TRUNC, O_EXCL, O_CREAT are refused.
@@ -2341,6 +2341,7 @@ type ReadDirResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Entries       []*DirEntry            `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	End           bool                   `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	AttrsDenied   bool                   `protobuf:"varint,3,opt,name=attrs_denied,json=attrsDenied,proto3" json:"attrs_denied,omitempty"` // plus was ignored, because the caller may not search the directory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2385,6 +2386,13 @@ func (x *ReadDirResponse) GetEntries() []*DirEntry {
 func (x *ReadDirResponse) GetEnd() bool {
 	if x != nil {
 		return x.End
+	}
+	return false
+}
+
+func (x *ReadDirResponse) GetAttrsDenied() bool {
+	if x != nil {
+		return x.AttrsDenied
 	}
 	return false
 }
@@ -3014,10 +3022,11 @@ const file_file_proto_rawDesc = "" +
 	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x12\n" +
 	"\x04type\x18\x03 \x01(\rR\x04type\x12\x16\n" +
 	"\x06cookie\x18\x04 \x01(\x04R\x06cookie\x12%\n" +
-	"\x04attr\x18\x05 \x01(\v2\x11.dfs.file.v1.AttrR\x04attr\"T\n" +
+	"\x04attr\x18\x05 \x01(\v2\x11.dfs.file.v1.AttrR\x04attr\"w\n" +
 	"\x0fReadDirResponse\x12/\n" +
 	"\aentries\x18\x01 \x03(\v2\x15.dfs.file.v1.DirEntryR\aentries\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\bR\x03end\"\x8d\x01\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\x12!\n" +
+	"\fattrs_denied\x18\x03 \x01(\bR\vattrsDenied\"\x8d\x01\n" +
 	"\fXattrRequest\x12+\n" +
 	"\x06caller\x18\x01 \x01(\v2\x13.dfs.file.v1.CallerR\x06caller\x12\x10\n" +
 	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x12\n" +
