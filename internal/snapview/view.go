@@ -2,6 +2,7 @@ package snapview
 
 import (
 	"context"
+	"slices"
 	"syscall"
 
 	"dfs/blockstore"
@@ -37,17 +38,19 @@ func ask[T any](ctx context.Context, v view, f func(*fs.Server) (T, error)) (res
 	return result, err
 }
 
-func uncached(e fs.Entry, err error) (fs.Entry, error) {
+// shown returns an entry as a view shows it.
+func shown(e fs.Entry, err error) (fs.Entry, error) {
 	e.AttrCacheable = false
+	removePrivilege(&e.Attr)
 	return e, err
 }
 
 func (v view) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name string) (fs.Entry, error) {
-	return uncached(ask(ctx, v, func(s *fs.Server) (fs.Entry, error) { return s.Lookup(ctx, c, dir, name) }))
+	return shown(ask(ctx, v, func(s *fs.Server) (fs.Entry, error) { return s.Lookup(ctx, c, dir, name) }))
 }
 
 func (v view) GetAttr(ctx context.Context, _ *fs.Caller, ino fs.Ino) (fs.Entry, error) {
-	return uncached(ask(ctx, v, func(s *fs.Server) (fs.Entry, error) { return s.GetAttr(ctx, nil, ino) }))
+	return shown(ask(ctx, v, func(s *fs.Server) (fs.Entry, error) { return s.GetAttr(ctx, nil, ino) }))
 }
 
 func (v view) Access(ctx context.Context, c *fs.Caller, ino fs.Ino, mask uint32) error {
@@ -62,11 +65,15 @@ func (v view) Readlink(ctx context.Context, c *fs.Caller, ino fs.Ino) (string, e
 }
 
 func (v view) GetXattr(ctx context.Context, c *fs.Caller, ino fs.Ino, name string) ([]byte, error) {
+	if name == capabilityXattr {
+		return nil, errors.Of(errors.KindNoAttr)
+	}
 	return ask(ctx, v, func(s *fs.Server) ([]byte, error) { return s.GetXattr(ctx, c, ino, name) })
 }
 
 func (v view) ListXattr(ctx context.Context, c *fs.Caller, ino fs.Ino) ([]string, error) {
-	return ask(ctx, v, func(s *fs.Server) ([]string, error) { return s.ListXattr(ctx, c, ino) })
+	names, err := ask(ctx, v, func(s *fs.Server) ([]string, error) { return s.ListXattr(ctx, c, ino) })
+	return slices.DeleteFunc(names, func(name string) bool { return name == capabilityXattr }), err
 }
 
 func (v view) Open(ctx context.Context, c *fs.Caller, ino fs.Ino, flags uint32) (fs.Handle, fs.OpenInfo, error) {
@@ -168,7 +175,7 @@ func (v view) ReadDir(ctx context.Context, h fs.Handle, cookie uint64, plus bool
 	return v.through(ctx, h, func(s *fs.Server, h fs.Handle) error {
 		return s.ReadDir(ctx, h, cookie, plus, func(d fs.DirEntry) bool {
 			if d.Entry != nil {
-				d.Entry.AttrCacheable = false
+				*d.Entry, _ = shown(*d.Entry, nil)
 			}
 			return yield(d)
 		})
