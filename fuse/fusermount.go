@@ -66,7 +66,7 @@ var kernelOptions = []struct {
 // no word for is refused: nobody gets less protection than was asked for.
 func fusermountOptions(opt Options, allowOther bool) (string, error) {
 	words := []string{"fsname=" + strings.ReplaceAll(opt.Source, ",", `\,`), "subtype=dfs", fmt.Sprintf("max_read=%d", maxWrite)}
-	if !opt.Uncached {
+	if opt.kernelChecks() {
 		words = append(words, "default_permissions")
 	}
 	if !opt.OnlyMe && allowOther {

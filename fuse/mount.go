@@ -50,6 +50,9 @@ type Options struct {
 	// Uncached is for thin clients: no timeouts, direct I/O on every file, and no default_permissions (nor
 	// POSIX ACLs in the kernel, which bring those): the file system checks every permission, for whom it takes the caller.
 	Uncached bool
+	// DefaultPermissions makes the kernel check modes and ACLs in spite of Uncached. The file system must then take each
+	// caller for the user that the kernel names. Each path component costs up to two more requests.
+	DefaultPermissions bool
 	// TimeoutMax bounds the timeouts of attributes and names handed to the kernel;
 	// 0 means the lease alone does.
 	TimeoutMax time.Duration
@@ -147,7 +150,7 @@ func New(dir string, fsys fs.FileSystem, opt Options) (*Mount, error) {
 func newProtocolServer(c *conn) *gofuse.ProtocolServer {
 	return gofuse.NewProtocolServer(syncingConn{c}, &gofuse.MountOptions{
 		MaxBackground: maxBackground, MaxWrite: maxWrite, MaxReadAhead: maxWrite,
-		EnableLocks: true, EnableAcl: !c.opt.Uncached, EnableSymlinkCaching: !c.opt.Uncached,
+		EnableLocks: true, EnableAcl: c.opt.kernelChecks(), EnableSymlinkCaching: !c.opt.Uncached,
 		Logger: log.New(&slogWriter{c.log}, "", 0), Debug: c.opt.Trace,
 		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK | plusCapabilities(c.opt) |
 			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_SETXATTR_EXT | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_EXPIRE_ONLY |
@@ -290,7 +293,7 @@ func openAndMount(dir string, opt Options) (int, error) {
 		return -1, errors.New(errors.KindOf(err), "opening /dev/fuse: %w", err)
 	}
 	data := fmt.Sprintf("fd=%d,rootmode=40000,user_id=0,group_id=0,max_read=%d", fd, maxWrite)
-	if !opt.Uncached {
+	if opt.kernelChecks() {
 		data += ",default_permissions"
 	}
 	if !opt.OnlyMe {

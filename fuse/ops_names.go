@@ -45,6 +45,9 @@ func (c *conn) Lookup(cancel <-chan struct{}, h *gofuse.InHeader, name string, o
 	if err == nil {
 		e, err = c.lookup(r, name)
 	}
+	if err == nil {
+		err = c.checkLocalUse(r, name, &e.Attr)
+	}
 	defer c.holds.AfterLookup(h.Pid, at, err == nil)
 	switch c.renames.Judge(h.Pid, c.lookedUp(r, name, &e, err, lease)) {
 	case renamerace.Restart:

@@ -32,6 +32,8 @@ type mountFlags struct {
 	remount    bool // only the kernel's flags change
 	debug      string
 	via        string // the nodes whose file service is used; viaSource: CLUSTER's
+
+	waived uintptr // the MS_* flags that privilegeOptions have turned off
 }
 
 // viaSource is the value of via that stands for the nodes that CLUSTER names.

@@ -17,6 +17,12 @@ var kernelOptions = map[string]uintptr{
 	"noatime": unix.MS_NOATIME, "nodiratime": unix.MS_NODIRATIME, "sync": unix.MS_SYNCHRONOUS, "dirsync": unix.MS_DIRSYNC,
 }
 
+// privilegeOptions ask for what a mount with a client certificate lacks by default. mount(8) does not pass suid and dev
+// to its helper, so fstab needs the longer names.
+var privilegeOptions = map[string]uintptr{
+	"suid": unix.MS_NOSUID, "allow-suid": unix.MS_NOSUID, "dev": unix.MS_NODEV, "allow-dev": unix.MS_NODEV,
+}
+
 // flagOptions are the mount options that stand for the flag of the same name, each with the form of its value.
 var flagOptions = map[string]string{
 	"cache": "=SIZE", "cache-blocks": "=N", "lease": "=TIME", "quorum-wait": "=TIME", "wait": "=TIME", "stuck-after": "=TIME",
@@ -26,7 +32,7 @@ var flagOptions = map[string]string{
 
 // ignoredOptions state a default, or are meant for mount(8) and systemd.
 var ignoredOptions = []string{
-	"rw", "suid", "dev", "exec", "atime", "relatime", "diratime", "lazytime", "nolazytime", "async", "defaults",
+	"rw", "exec", "atime", "relatime", "diratime", "lazytime", "nolazytime", "async", "defaults",
 	"auto", "noauto", "user", "nouser", "users", "owner", "group", "nofail", "_netdev", "comment",
 	"allow_other", "default_permissions",
 }
@@ -46,6 +52,8 @@ func (f *mountFlags) applyOptions(flags *pflag.FlagSet) error {
 		case f.remount && slices.Contains(reportedOptions, key):
 		case kernelOptions[key] != 0:
 			f.config.Flags |= kernelOptions[key]
+		case privilegeOptions[key] != 0:
+			f.waived |= privilegeOptions[word]
 		case word == "via":
 			f.via = viaSource
 		case key == "via":
@@ -65,7 +73,7 @@ func (f *mountFlags) applyOptions(flags *pflag.FlagSet) error {
 }
 
 func knownOptions() string {
-	known := slices.Sorted(maps.Keys(kernelOptions))
+	known := append(slices.Sorted(maps.Keys(kernelOptions)), "allow-suid", "allow-dev")
 	for _, key := range slices.Sorted(maps.Keys(flagOptions)) {
 		known = append(known, key+flagOptions[key])
 	}

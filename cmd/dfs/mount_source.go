@@ -39,10 +39,13 @@ func (f *mountFlags) resolveSource(cmd *cobra.Command, args []string) error {
 		return usageError{fmt.Errorf("tree-name %q is not a file name, such as .snap", c.Tree)}
 	}
 	c.Thin = f.via != ""
-	if f.remount { // it connects to nothing
+	typed, err := f.resolveTarget(cmd, args)
+	if f.remount { // it connects to nothing, but it must keep the flags that the role implies
+		if err == nil {
+			_ = f.applyRole() // a role without access implies none
+		}
 		return nil
 	}
-	typed, err := f.resolveTarget(cmd, args)
 	if err != nil {
 		return err
 	}
@@ -91,9 +94,12 @@ func (f *mountFlags) applyRole() error {
 			"log in with a token from dfs token create --role mount, or --role client", id, c.Target.Config.Dir)
 	case pki.RoleClient:
 		c.Thin = true
+		c.Flags |= (unix.MS_NOSUID | unix.MS_NODEV) &^ f.waived
 		if id.ReadOnly {
 			c.Flags |= unix.MS_RDONLY
 		}
+	default:
+		c.TrueIDs = true
 	}
 	return nil
 }

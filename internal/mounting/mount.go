@@ -37,6 +37,7 @@ type Config struct {
 	Flags  uintptr        // MS_* flags of mount(2)
 
 	Thin        bool // use the nodes' file service instead of a file server in this process
+	TrueIDs     bool // the file service takes each caller for the user that the kernel names
 	OnlyMe      bool
 	BlockDevice bool
 	Trace       bool
@@ -95,7 +96,8 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 	if err == nil {
 		kernel, err = fuse.New(c.Dir, routes.ForKernel(), fuse.Options{
 			Source: c.Source, MountFlags: c.Flags, OnlyMe: c.OnlyMe, Uncached: c.Thin, BlockDevice: c.BlockDevice,
-			StuckAfter: c.StuckAfter, Guard: c.Guard, Trace: c.Trace, Monitor: monitor, Logger: log,
+			DefaultPermissions: c.TrueIDs && !c.OnlyMe,
+			StuckAfter:         c.StuckAfter, Guard: c.Guard, Trace: c.Trace, Monitor: monitor, Logger: log,
 		})
 	}
 	if err != nil {

@@ -2,4 +2,8 @@ package procfs
 
 import "golang.org/x/sys/unix"
 
-const sysRename = unix.SYS_RENAME
+const (
+	sysRename = unix.SYS_RENAME
+	sysOpen   = unix.SYS_OPEN
+	sysCreat  = unix.SYS_CREAT
+)
