@@ -275,7 +275,7 @@ func (c *tlsCluster) testRefusals(t *testing.T) {
 		{"does not use TLS", plain.addrs, c.dialer(pki.RoleAdmin)},
 		{"another cluster", c.addrs, dialer(succeeded(pki.NewCA()), "ann", now)},
 		{"expired", c.addrs, dialer(c.ca, "ann", now.Add(-2*pki.Lifetime))},
-		{"a clock is wrong", c.addrs, dialer(c.ca, "ann", now.Add(pki.Lifetime))},
+		{"a clock is wrong", c.addrs, dialer(c.ca, "ann", now.Add(pki.Lifetime+time.Hour))},
 		{"revoked", c.addrs, dialer(c.ca, "revoked", now)},
 	} {
 		check := func(client string, err error) {

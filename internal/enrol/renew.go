@@ -80,7 +80,9 @@ func (r *Renewer) run(ctx context.Context, first chan<- struct{}) {
 	check := func() {
 		cert := r.Credentials.Material().Certificate
 		switch now := time.Now(); {
-		case now.Before(cert.NotBefore) || now.After(cert.NotAfter): // nodes refuse it, and the caller's calls say why
+		case now.After(cert.NotAfter): // nodes refuse it, and the caller's calls say why
+		case now.Before(cert.NotBefore):
+			_ = r.Renew(ctx) // fails if this machine's clock is the wrong one, which the caller's calls report
 		case Due(cert, now):
 			err := r.Renew(ctx)
 			if err != nil && ctx.Err() == nil && !warned {

@@ -86,7 +86,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 	if c.QuorumWait == 0 {
 		c.QuorumWait, c.StuckAfter = -1, 0 // a request that may wait for ever is never stuck
 	}
-	fsys, err := c.open(ctx, log)
+	fsys, err := c.openOnceClocksAgree(ctx, log)
 	if err != nil {
 		return nil, c.explain(ctx, err)
 	}
@@ -185,8 +185,8 @@ func (c Config) explain(ctx context.Context, err error) error {
 		return errors.New(errors.KindOf(err), "cannot mount %s: %v", c.Source, unknown)
 	}
 	return errors.New(errors.KindOf(err),
-		"cannot mount %s: %w; do a majority of the nodes run, and are the addresses right? (dfs status %s)",
-		c.Source, err, c.Source)
+		"cannot mount %s: %w; do a majority of the nodes run, and are the addresses right? (%s)",
+		c.Source, err, statusAdvice(c.Target))
 }
 
 func (c Config) warnings(server localServer) (list []string) {

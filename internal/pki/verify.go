@@ -3,6 +3,7 @@ package pki
 import (
 	"bytes"
 	"crypto/x509"
+	stderrors "errors"
 	"slices"
 	"time"
 
@@ -66,22 +67,36 @@ func isCross(cert *x509.Certificate) bool {
 	return cert.IsCA && !bytes.Equal(cert.RawIssuer, cert.RawSubject)
 }
 
+// ErrClock is wrapped by the errors of CheckDates that a corrected clock ends.
+var ErrClock = stderrors.New("a clock is wrong")
+
+// LoginAgain is the advice for a client whose certificate is of no use any more.
+const LoginAgain = "get a new token from an admin, and run dfs login --force TOKEN"
+
 // CheckDates returns an error of KindPermission unless the peer's certificate is valid at now.
+//
+// A client's certificate may have been issued up to a Lifetime after now. Clocks that are ahead by so much can cause a
+// renewal, and once they are corrected the client needs a connection to renew again. A node needs none.
 func (p Peer) CheckDates(now time.Time) error {
 	format := func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
-	switch cert := p.Certificate; {
-	case now.Before(cert.NotBefore):
-		return errors.New(errors.KindPermission,
-			"the certificate of %s is not valid before %s, but the clock says %s: a clock is wrong; check it with timedatectl",
-			p.Identity, format(cert.NotBefore), format(now))
-	case now.After(cert.NotAfter):
-		cure := "enrol again with a new token (dfs login)"
-		if p.Role == RoleNode {
-			cure = "restart that node, which renews its own certificate"
-		}
-		return errors.New(errors.KindPermission,
-			"the certificate of %s expired at %s, and the clock says %s: if the clock is right, %s",
-			p.Identity, format(cert.NotAfter), format(now), cure)
+	cert := p.Certificate
+	earliest := cert.NotBefore
+	if p.Role != RoleNode {
+		earliest = earliest.Add(Backdating - Lifetime)
 	}
-	return nil
+	switch {
+	case now.Before(earliest):
+		return errors.New(errors.KindPermission,
+			"the certificate of %s is not valid before %s, but the clock says %s: %w; check it with timedatectl",
+			p.Identity, format(cert.NotBefore), format(now), ErrClock)
+	case !now.After(cert.NotAfter):
+		return nil
+	case p.Role == RoleNode:
+		return errors.New(errors.KindPermission, "the certificate of %s expired at %s, and the clock says %s: "+
+			"%w here or there (see timedatectl); if not, restart that node, which renews its own certificate",
+			p.Identity, format(cert.NotAfter), format(now), ErrClock)
+	}
+	return errors.New(errors.KindPermission,
+		"the certificate of %s expired at %s, and the clock says %s: if the clock is right, %s",
+		p.Identity, format(cert.NotAfter), format(now), LoginAgain)
 }
