@@ -11,6 +11,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/enrol"
+	"dfs/internal/enrol/token"
 	"dfs/internal/errors"
 	"dfs/internal/pki"
 )
@@ -85,6 +86,10 @@ func certificateNote(c admin.Certificate) string {
 
 func revokeCertificate(ctx context.Context, o *operator) error {
 	name := o.operands[0]
+	if t, err := token.Parse(name); err == nil { // a node of an earlier version would log it
+		return errors.New(errors.KindInvalid,
+			"this is a token, not a name from dfs cert ls; to remove the token, run: dfs token rm %s", t.Secret.ID())
+	}
 	if err := o.client.Revoke(ctx, name); err != nil {
 		return err
 	}

@@ -14,7 +14,9 @@ import (
 	"syscall"
 
 	"dfs/internal/errors"
+	"dfs/internal/escape"
 	"dfs/internal/loglimit"
+	"dfs/internal/mounting"
 )
 
 // A command that goes to the background starts itself again with
@@ -27,12 +29,9 @@ const warningPrefix = "dfs: warning: "
 // background starts `dfs args…` as a daemon (output appended to logFile; see detach for its session) and
 // waits until it says that it is ready, showing what it says.
 func background(ctx context.Context, args []string, logFile string, out io.Writer) error {
-	if err := os.MkdirAll(filepath.Dir(logFile), 0o755); err != nil {
-		return errors.New(errors.KindOf(err), "the log's directory: %w", err)
-	}
-	log, err := os.OpenFile(logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	log, err := openLog(logFile)
 	if err != nil {
-		return errors.New(errors.KindOf(err), "opening the log: %w", err)
+		return err
 	}
 	defer log.Close()
 	r, w, err := os.Pipe()
@@ -63,12 +62,12 @@ func background(ctx context.Context, args []string, logFile string, out io.Write
 	}
 	word, text, _ := strings.Cut(string(answer), "\n")
 	for strings.HasPrefix(word, warningPrefix) {
-		fmt.Fprintln(os.Stderr, word)
+		fmt.Fprintln(os.Stderr, escape.Text(word))
 		word, text, _ = strings.Cut(text, "\n")
 	}
 	switch word {
 	case "ready":
-		_, err := io.WriteString(out, text)
+		_, err := io.WriteString(out, escape.Text(text))
 		return err
 	case "failed":
 		code, text, _ := strings.Cut(text, "\n")
@@ -80,6 +79,23 @@ func background(ctx context.Context, args []string, logFile string, out io.Write
 	}
 	_ = cmd.Wait()
 	return errors.New(errors.KindIO, "the background process ended before it was ready (%s); see its log: %s", cmd.ProcessState, logFile)
+}
+
+// openLog opens a log for appending. A log names users' files, so only its owner may read it. An existing file outside
+// the default directory keeps the mode that the user has chosen.
+func openLog(file string) (*os.File, error) {
+	dir := filepath.Dir(file)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, errors.New(errors.KindOf(err), "the log's directory: %w", err)
+	}
+	log, err := os.OpenFile(file, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return nil, errors.New(errors.KindOf(err), "opening the log: %w", err)
+	}
+	if info, err := os.Lstat(file); err == nil && info.Mode() == 0o644 && dir == mounting.LogDir() {
+		_ = log.Chmod(0o600) // an earlier version made the file; a failure must not prevent the mount
+	}
+	return log, nil
 }
 
 // childError is the error of a process in the background, with the exit code it stands for.

@@ -15,6 +15,7 @@ import (
 
 	"dfs/internal/config"
 	"dfs/internal/devcluster"
+	"dfs/internal/escape"
 	"dfs/internal/mounting"
 )
 
@@ -160,5 +161,5 @@ func devBanner(data string, s *devcluster.State) string {
 	}
 	fmt.Fprintf(&b, "  %s dev mount --data %s /tmp/second   # a second, independent mount\n", self, data)
 	fmt.Fprintf(&b, "stop\n  %s dev stop --data %s   (or Ctrl-C where it runs in the foreground)\n\n", self, data)
-	return b.String()
+	return escape.Text(b.String())
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/internal/enrol/token"
 	"dfs/internal/errors"
 	"dfs/internal/escape"
 )
@@ -45,7 +46,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := commandFor(filepath.Base(os.Args[0])).ExecuteContext(ctx); err != nil {
-		fmt.Fprintf(os.Stderr, "dfs: %s\n", escape.Text(err.Error()))
+		fmt.Fprintf(os.Stderr, "dfs: %s\n", escape.Text(token.Redact(err.Error())))
 		os.Exit(exitCode(err))
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/errors"
+	"dfs/internal/escape"
 	"dfs/internal/mounting"
 )
 
@@ -93,7 +94,7 @@ func newUmountHelper(name string) *cobra.Command {
 		if err != nil {
 			return &childError{code: exitUmountFailed, text: err.Error()}
 		}
-		_, err = fmt.Fprintf(helperOutput(c), "%s is flushed\n", args[0])
+		_, err = fmt.Fprintf(helperOutput(c), "%s is flushed\n", escape.Text(args[0]))
 		return err
 	}
 	return c

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"dfs/internal/enrol/token"
 	"dfs/internal/errors"
 	"dfs/internal/pki"
 	"dfs/internal/transport"
@@ -32,6 +33,13 @@ func Check(id pki.Identity, method string) error {
 	if !ok {
 		return errors.New(errors.KindAccess, "no role may call %s", shortName(method))
 	}
+	return r.check(id, shortName(method))
+}
+
+// CheckAdmin is Check for a whole command that needs the role admin. The command can then fail before its first step.
+func CheckAdmin(id pki.Identity, command string) error { return adminAct.check(id, command) }
+
+func (r rule) check(id pki.Identity, what string) error {
 	if id.Role == pki.RoleNode || slices.Contains(r.roles, id.Role) {
 		return nil
 	}
@@ -41,10 +49,9 @@ func Check(id pki.Identity, method string) error {
 		for i, role := range r.roles {
 			names[i] = string(role)
 		}
-		needed = strings.Join(names, " or ")
+		needed = strings.Join(names, " or ") + "; run the command on a node"
 	}
-	return errors.New(errors.KindAccess, "the certificate of %s does not allow %s: that needs the role %s",
-		id, shortName(method), needed)
+	return errors.New(errors.KindAccess, "the certificate of %s does not allow %s: that needs the role %s", id, what, needed)
 }
 
 // shortName turns /dfs.block.v1.Admin/Status into Admin.Status.
@@ -97,7 +104,7 @@ func (e *enforcer) stream(server any, stream grpc.ServerStream, info *grpc.Strea
 
 func (e *enforcer) audit(ctx context.Context, method string, request any, outcome string) {
 	peer, _ := CallerPeer(ctx)
-	text := fmt.Sprint(request)
+	text, outcome := token.Redact(fmt.Sprint(request)), token.Redact(outcome)
 	e.log.Info("administrative act", "call", shortName(method), "by", peer.Name, "role", peer.Role,
 		"key", peer.Key().String()[:16], "request", text[:min(len(text), requestBytesMax)], "outcome", outcome)
 }

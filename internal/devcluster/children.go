@@ -49,7 +49,7 @@ func (cs *children) start(log string, args ...string) (int, error) {
 	if err != nil {
 		return 0, errors.New(errors.KindIO, "finding this program: %w", err)
 	}
-	f, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	f, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return 0, errors.New(errors.KindOf(err), "opening the log %s: %w", log, err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"dfs/fuse"
 	"dfs/internal/errors"
+	"dfs/internal/escape"
 	"dfs/internal/mounting"
 	"dfs/internal/retry"
 )
@@ -67,7 +68,8 @@ func stopExtraMounts(ctx context.Context, state *State, out io.Writer) (found bo
 		if fuse.Mounted(m.dir) {
 			found = true
 			if opt.Force {
-				if _, err := fmt.Fprintf(out, "%s is given up: too few nodes run to flush it\n", m.dir); err != nil {
+				_, err := fmt.Fprintf(out, "%s is given up: too few nodes run to flush it\n", escape.Text(m.dir))
+				if err != nil {
 					return found, err
 				}
 			}

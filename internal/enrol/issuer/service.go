@@ -8,6 +8,7 @@ import (
 	"dfs/internal/access"
 	"dfs/internal/enrol/exchange"
 	"dfs/internal/enrol/roster"
+	"dfs/internal/enrol/token"
 	"dfs/internal/errors"
 	"dfs/internal/pki"
 	"dfs/internal/wire/enrolpb"
@@ -43,7 +44,8 @@ func (s *service) Revoke(ctx context.Context, in *enrolpb.RevokeRequest) (*enrol
 	_, err := s.change(ctx, func(r *roster.Roster) error {
 		switch e := r.Named(in.GetName()); {
 		case e == nil:
-			return errors.New(errors.KindNotExist, "no certificate is named %.200q: dfs cert ls lists the names", in.GetName())
+			return errors.New(errors.KindNotExist, "no certificate is named %.200q: dfs cert ls lists the names",
+				token.Redact(in.GetName()))
 		case memberNamed(s.replica.Members(), e.Node) != nil:
 			return errors.New(errors.KindBusy, "%s belongs to the member %s, and is revoked only with it: dfs node remove %s",
 				e.Name, e.Node, e.Node)

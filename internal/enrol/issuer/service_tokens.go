@@ -60,7 +60,8 @@ func (s *service) RemoveToken(ctx context.Context, in *enrolpb.RemoveTokenReques
 	_, err := s.change(ctx, func(r *roster.Roster) error {
 		n := slices.IndexFunc(r.Tokens, func(t roster.Token) bool { return tokenID(t.Hash) == in.GetId() })
 		if n < 0 {
-			return errors.New(errors.KindNotExist, "no token has the id %.20q: dfs token ls lists the ids", in.GetId())
+			return errors.New(errors.KindNotExist, "no token has the id %.20q: dfs token ls lists the ids",
+				token.Redact(in.GetId()))
 		}
 		r.Tokens = slices.Delete(r.Tokens, n, n+1)
 		return nil
