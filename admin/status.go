@@ -90,6 +90,9 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 	if ctx.Err() != nil {
 		return nil, errors.New(errors.KindOf(ctx.Err()), "asking the nodes for their status: %w", ctx.Err())
 	}
+	if err := replies.denial(); err != nil {
+		return nil, err
+	}
 	status := replies.status(c.seeds)
 	status.Cluster = c.cluster.ID()
 	status.addSnapshots(c.snapshotStatusOf(ctx, status))

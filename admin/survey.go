@@ -8,6 +8,7 @@ import (
 
 	"dfs/blockstore/raftstore"
 	"dfs/internal/cluster"
+	"dfs/internal/errors"
 	"dfs/internal/parse"
 )
 
@@ -71,6 +72,19 @@ func (s survey) complete() bool {
 	return leader != nil && !slices.ContainsFunc(leader.Members, func(m raftstore.Member) bool {
 		return !s.at(m.Address).isFrom(m)
 	})
+}
+
+// denial returns the nodes' error if the caller's role may not ask for the status, and otherwise nil.
+func (s survey) denial() (err error) {
+	for _, r := range s {
+		if r.status != nil {
+			return nil
+		}
+		if errors.Is(r.err, errors.KindAccess) {
+			err = r.err
+		}
+	}
+	return err
 }
 
 // at returns the reply from addr, or the zero reply.

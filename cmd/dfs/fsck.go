@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/internal/access"
 	"dfs/internal/repair"
 )
 
@@ -25,6 +26,11 @@ link counts. It takes a snapshot before its first change. The file system may st
 	repairing := c.Flags().Bool("repair", false, "repair the damage that no replica can")
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return exclusiveFlags(c, "snapshot", "repair") }
 	return operate(c, 0, nil, func(ctx context.Context, o *operator) (err error) {
+		if o.usesTLS() {
+			if err := access.CheckAdmin(o.target.Credentials.Identity(), c.CommandPath()); err != nil {
+				return err
+			}
+		}
 		progress := func(p admin.FsckProgress) { o.progress.show("checking %s: %d so far", p.Step, p.Done) }
 		var report *admin.FsckReport
 		switch {

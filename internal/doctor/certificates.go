@@ -45,10 +45,10 @@ func checkCredentials(c check, dir string, now time.Time) *pki.Credentials {
 		c.add(Skipped, err.Error(), "run dfs doctor as root")
 		return nil
 	case err != nil:
-		c.add(Problem, err.Error(), "repair the file, or enrol again with a new token (dfs login, dfs join)")
+		c.add(Problem, err.Error(), "repair the file, or enrol again with a new token (dfs login --force, dfs join)")
 		return nil
 	}
-	next := "dfs status renews it while it is valid; afterwards, enrol again with dfs login TOKEN"
+	next := "dfs cert renew renews it while it is valid; afterwards, " + pki.LoginAgain
 	if creds.Identity().Role == pki.RoleNode {
 		next = "restart the node, which renews its own certificate, and read its log"
 	}

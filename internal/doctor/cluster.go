@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/errors"
 	"dfs/internal/setup"
 )
 
@@ -33,6 +34,10 @@ func checkCluster(ctx context.Context, r *Report, s Subject) {
 	err := s.ClusterErr
 	if err == nil {
 		status, err = s.Cluster.Status(ctx)
+	}
+	if s.ClusterErr == nil && errors.Is(err, errors.KindAccess) {
+		c.add(Skipped, err.Error(), "")
+		return
 	}
 	if err != nil {
 		c.add(Problem, err.Error(), "correct that, and run dfs doctor again to check the nodes")

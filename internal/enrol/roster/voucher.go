@@ -100,5 +100,5 @@ func (r *Roster) Accept(p pki.Peer) (pki.Identity, error) {
 			"the certificate of %s is revoked, because the node was removed: join again with a new token (dfs join)", p.Identity)
 	}
 	return pki.Identity{}, errors.New(errors.KindPermission,
-		"the certificate of %s is revoked: enrol again with a new token (dfs login)", p.Identity)
+		"the certificate of %s is revoked: %s", p.Identity, pki.LoginAgain)
 }
