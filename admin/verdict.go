@@ -189,7 +189,8 @@ func moveRemedy(id string) string {
 }
 
 func replaceRemedy(n Node, seeds string) string {
-	return fmt.Sprintf("if its disk is lost, start an empty node with dfs join (plain: dfs server --join) and then: "+
+	return fmt.Sprintf("if its disk is lost, run dfs join --replace there, with a token if it was reinstalled; "+
+		"in a plain cluster, start an empty node with dfs server --join and then: "+
 		"dfs node replace -c %s %s NEW ADDRESS", seeds, n.ID)
 }
 

@@ -57,10 +57,10 @@ A certificate of the role client always gives a thin mount.
 Snapshots are in DIR/.dfs/snapshots, which ls does not list.
 
 In /etc/fstab, after dfs install-helpers:
-  none                         /mnt/dfs  dfs  _netdev           0 0   (the configured cluster; or add config=DIR)
-  none:/projects               /mnt/dfs  dfs  _netdev           0 0
-  10.0.0.1:7470,10.0.0.2:7470  /mnt/dfs  dfs  _netdev,cache=1G  0 0
-  10.0.0.1:7470,10.0.0.2:7470  /mnt/dfs  dfs  _netdev,via        0 0   (or via=NODE, once for each)`,
+  none                         /mnt/dfs  dfs  _netdev,nofail           0 0   (the configured cluster; or add config=DIR)
+  none:/projects               /mnt/dfs  dfs  _netdev,nofail           0 0
+  10.0.0.1:7470,10.0.0.2:7470  /mnt/dfs  dfs  _netdev,nofail,cache=1G  0 0
+  10.0.0.1:7470,10.0.0.2:7470  /mnt/dfs  dfs  _netdev,nofail,via        0 0   (or via=NODE, once for each)`,
 		Example: "  dfs mount /mnt/dfs\n  dfs mount --subdir /projects /mnt/projects\n  dfs mount 127.0.0.1:7470 /mnt/dfs\n  dfs mount --cache 1G -o ro 10.0.0.1:7470,10.0.0.2:7470 /mnt/dfs\n  dfs mount --via 10.0.0.1:7470,10.0.0.2:7470 /mnt/dfs",
 		Args:    clusterAnd(1),
 		RunE: func(c *cobra.Command, args []string) error {
