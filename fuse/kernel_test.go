@@ -269,6 +269,7 @@ func TestSuspended(t *testing.T) {
 		return st.Size
 	}
 	fstat()
+	m.conn.cache.AgeReplies(5 * time.Second)
 	f.mu.Lock()
 	f.version = 77 // behind the kernel's back
 	f.mu.Unlock()
@@ -276,7 +277,7 @@ func TestSuspended(t *testing.T) {
 		t.Fatal("nothing was cached: this test shows nothing")
 	}
 	jumped.Store(int64(9 * time.Hour))
-	until("what an open file's kernel was told before the night is shown after it", func() bool { return fstat() == 77 })
+	until("what an open file's kernel was told 5 s before the night is shown after it", func() bool { return fstat() == 77 })
 	if n := f.voided.Load(); n != 1 {
 		t.Errorf("the file system was told %d times that its kernel knows old things", n)
 	}

@@ -205,3 +205,12 @@ func (l *Ledger) Sweep(now time.Time) {
 	l.sweepNames(now)
 	maps.DeleteFunc(l.refused, func(_ uint64, at time.Time) bool { return now.Sub(at) > retryMemory })
 }
+
+// AgeReplies makes the remembered replies older by d. Tests use it.
+func (l *Ledger) AgeReplies(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range l.recent {
+		l.recent[i].at = l.recent[i].at.Add(-d)
+	}
+}
