@@ -2,7 +2,6 @@ package tidy
 
 import (
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -22,7 +21,7 @@ var up = []string{"dfs/admin", "dfs/fuse", "dfs/posixclient", "dfs/cmd",
 	"dfs/internal/assembly", "dfs/internal/devcluster", "dfs/internal/mounting",
 	"dfs/internal/shell", "dfs/internal/copytree", "dfs/internal/listing"}
 
-// leaves are the helpers below all layers. Every package may import them, and they import only each other.
+// leaves are the helpers below all layers. They import only each other.
 var leaves = []string{
 	"dfs/internal/boottime", "dfs/internal/crc", "dfs/internal/diskspace", "dfs/internal/durable", "dfs/internal/errors",
 	"dfs/internal/escape", "dfs/internal/lockfile", "dfs/internal/pagemem", "dfs/internal/parse", "dfs/internal/retry",
@@ -30,10 +29,13 @@ var leaves = []string{
 	"dfs/internal/activity", "dfs/internal/pki", "dfs/internal/stats",
 }
 
-// network is what a client needs to reach a node.
-var network = []string{"dfs/internal/cluster", "dfs/internal/transport", "dfs/internal/wire"}
-
-func leavesAnd(more ...string) []string { return slices.Concat(leaves, more) }
+// internal returns the paths of these packages below dfs/internal.
+func internal(names ...string) (paths []string) {
+	for _, name := range names {
+		paths = append(paths, "dfs/internal/"+name)
+	}
+	return paths
+}
 
 var directions = []direction{
 	{from: []string{"dfs/internal/errors"}, deny: []string{"dfs/"}, tests: true, why: "all import it"},
@@ -43,16 +45,20 @@ var directions = []direction{
 	{from: []string{"dfs/admin"}, deny: up, allow: []string{"dfs/admin"}, why: "admin reaches nodes over the wire"},
 	{from: []string{"dfs/internal/shell", "dfs/internal/copytree", "dfs/internal/listing"}, deny: []string{"dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse"},
 		why: "these are thin clients"},
-	{from: []string{"dfs/wal"}, deny: []string{"dfs/"}, allow: leavesAnd("dfs/wal"), why: "wal knows nobody"},
+	{from: []string{"dfs/wal"}, deny: []string{"dfs/"}, why: "wal knows nobody",
+		allow: append(internal("crc", "diskspace", "errors", "lockfile", "pagemem"), "dfs/wal")},
 	{from: []string{"dfs/wal/seglog"}, deny: []string{"dfs/wal$"}, why: "the segmented log knows no records"},
 	{from: []string{"dfs/blockstore"}, deny: append([]string{"dfs/lockserver", "dfs/fs"}, up...), why: "imports point down"},
 	{from: []string{"dfs/blockstore/device"}, deny: []string{"dfs/blockstore/raftstore", "dfs/blockstore/blockrpc"}, tests: true, why: "the device knows neither Raft nor the network"},
 	{from: []string{"dfs/blockstore/raftstore"}, deny: []string{"dfs/blockstore/device", "dfs/blockstore/blockrpc"}, why: "raftstore works on interfaces"},
 	{from: []string{"dfs/lockserver"}, deny: append([]string{"dfs/fs", "dfs/wal", "dfs/blockstore/"}, up...), why: "lockserver imports blockstore's contract alone"},
 	{from: []string{"dfs/fs"}, deny: append([]string{"dfs/blockstore/", "dfs/lockserver/", "dfs/wal/seglog"}, up...), why: "the file server works on interfaces"},
-	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, allow: leavesAnd("dfs/fs$", "dfs/fuse/internal"), why: "fuse knows the FileSystem interface alone, and the clock"},
-	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, allow: append(leavesAnd(network...), "dfs/internal/fileconn", "dfs/internal/config"), why: "posixclient imports the wire API only"},
-	{from: []string{"dfs/internal/fileconn"}, deny: []string{"dfs/"}, allow: leavesAnd(network...), why: "a thin client's connection knows the wire alone"},
+	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, why: "fuse knows the FileSystem interface alone, and the clock",
+		allow: append(internal("activity", "boottime", "errors", "retry"), "dfs/fs$", "dfs/fuse/internal")},
+	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, why: "posixclient imports the wire API only",
+		allow: internal("cluster", "config", "errors", "fileconn", "parse", "wire")},
+	{from: []string{"dfs/internal/fileconn"}, deny: []string{"dfs/"}, why: "a thin client's connection knows the wire alone",
+		allow: internal("cluster", "errors", "retry", "wire")},
 	{from: []string{"dfs"}, except: []string{"dfs/internal/testing", "dfs/tests"}, deny: []string{"dfs/internal/testing"}, why: "test support is for tests"},
 	{from: []string{"dfs"}, deny: []string{"dfs/internal/testing/simdisk", "dfs/internal/testing/smalldisk"}, why: "simulated disks are for test files"},
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore/raftstore", "dfs/bench"}, deny: []string{"github.com/hashicorp"}, tests: true, why: "raft belongs to raftstore"},
@@ -114,6 +120,10 @@ func TestDirections(t *testing.T) {
 		{"dfs/wal", "dfs/blockstore", false},
 		{"dfs/wal", "dfs/internal/errors", true},
 		{"dfs/wal/seglog", "dfs/wal", false},
+		{"dfs/wal", "dfs/internal/pki", false},
+		{"dfs/fuse", "dfs/internal/lockstate", false},
+		{"dfs/posixclient", "dfs/internal/transport", false},
+		{"dfs/internal/fileconn", "dfs/internal/durable", false},
 		{"dfs/wal", "context", true},
 		{"dfs/blockstore", "dfs/wal", true},
 		{"dfs/blockstore/device", "dfs/lockserver", false},
