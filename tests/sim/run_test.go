@@ -70,6 +70,9 @@ func (w *world) run() {
 	for _, l := range w.ledgers {
 		tasks.Go(func() { l.run(end) })
 	}
+	for i := range w.mounts {
+		tasks.Go(func() { w.locks.run(i, end) })
+	}
 	tasks.Go(func() { w.operator.run(end) })
 	stop := make(chan struct{})
 	watchers.Go(func() { w.watch(stop) })
@@ -93,6 +96,7 @@ func (w *world) run() {
 	time.Sleep(w.calm())
 	close(end)
 	w.join(&tasks)
+	w.locks.checkAllFree()
 	w.lastLook()
 	close(stop)
 	watchers.Wait()
@@ -148,6 +152,7 @@ func (w *world) begin() bool {
 		return false
 	}
 	w.space = sp
+	w.locks.useFiles(sp)
 	for i, m := range w.mounts {
 		s, _, _ := m.now()
 		l := w.newLedger(m)

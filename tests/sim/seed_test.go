@@ -23,6 +23,7 @@ type outcome struct {
 	Faults   map[string]int
 	Compared int
 	Snaps    snapshotCounts
+	Locks    fileLockCounts
 	Lost     uint64   // ledger steps lost with sessions
 	Late     []string `json:",omitempty"` // objects whose history was not decided in time
 	Failed   []string `json:",omitempty"`
@@ -92,7 +93,7 @@ func runSeed(t *testing.T, seed uint64) (out outcome) {
 			w.run()
 		})
 		out = outcome{Seed: seed, Virtual: w.lasted, Ran: cpu() - begin, Ops: len(w.history), Errors: w.errors, Faults: w.faults, Compared: w.compared,
-			Snaps: w.operator.counts, Failed: w.failed, trace: w.trace}
+			Snaps: w.operator.counts, Locks: w.locks.counts, Failed: w.failed, trace: w.trace}
 		for _, l := range w.ledgers {
 			out.Lost += l.lost
 		}

@@ -23,8 +23,8 @@ import (
 // seedsShort is how many seeds a run takes, and shortFor for how long at most (on a machine that is busy otherwise), unless
 // DFS_SIM_SEEDS says how many, or DFS_SOAK_MINUTES how long. A long run goes on behind the seeds of those before.
 const (
-	seedsShort = 120
-	shortFor   = 150 * time.Second
+	seedsShort = 300
+	shortFor   = 12 * time.Minute
 	seedsMost  = 1 << 40 // of a run that DFS_SOAK_MINUTES bounds in time
 )
 
@@ -295,6 +295,7 @@ func (s *totals) print(t *testing.T, from, workers int, real time.Duration) {
 		all.Snaps.Checked += o.Snaps.Checked
 		all.Snaps.Reread += o.Snaps.Reread
 		all.Snaps.Removed += o.Snaps.Removed
+		all.Locks.add(o.Locks)
 		lateOf += len(o.Late)
 		for kind, n := range o.Faults {
 			all.Faults[kind] += n
@@ -317,6 +318,11 @@ func (s *totals) print(t *testing.T, from, workers int, real time.Duration) {
 		all.Snaps.Checked, all.Snaps.Reread, all.Snaps.Removed)
 	if s.broken == 0 && all.Snaps.Checked < n-s.stopped {
 		t.Errorf("only %d snapshots were checked in %d seeds", all.Snaps.Checked, n)
+	}
+	soak.Figures(t, "%d file locks granted, %d of them under a delegation; %d requests for another mount's delegated file",
+		all.Locks.Granted, all.Locks.Delegated, all.Locks.Recalls)
+	if s.broken == 0 && all.Locks.Recalls < (n-s.stopped)/2 {
+		t.Errorf("only %d requests met a delegation in %d seeds", all.Locks.Recalls, n)
 	}
 	soak.Figures(t, "%d faults, %d a seed", faults, faults/n)
 	for kind, k := range all.Faults {

@@ -25,6 +25,7 @@ func (w *world) watch(end <-chan struct{}) {
 		case <-time.After(10 * time.Millisecond):
 		}
 		w.oneHolder()
+		w.locks.checkExclusion()
 		w.oneLeader()
 	}
 }

@@ -47,6 +47,7 @@ type world struct {
 	tasks    []*task
 	ledgers  []*ledger
 	operator *operator
+	locks    *fileLocks
 	repairs  sync.WaitGroup // of faults
 }
 
@@ -55,6 +56,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		boot: map[blockstore.NodeID]string{}, faults: map[string]int{}, leaders: map[uint64]string{}}
 	w.net = newNetwork(rand.New(rand.NewPCG(seed, 2)))
 	w.operator = w.newOperator()
+	w.locks = &fileLocks{w: w}
 	for _, id := range []string{"a", "b", "c"} {
 		w.boot[blockstore.NodeID(id)] = addrOf(id)
 		w.newNode(id)
