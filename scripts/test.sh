@@ -15,11 +15,11 @@ report=$(mktemp)
 trap 'rm -f "$report"' EXIT
 "$go" build -o "$report" ./internal/tools/testreport
 
-concurrent=(./blockstore/{blockrpc,raftstore}/... ./lockserver/... ./wal/... ./fs ./fs/{filerpc,internal}/... ./fuse/... ./posixclient
-	./internal/{answers,cluster,fileconn,mux})
+concurrent=(./blockstore/{blockrpc,device,raftstore}/... ./lockserver/... ./wal/... ./fs ./fs/{filerpc,internal}/... ./fuse/... ./posixclient
+	./internal/{answers,cluster,fileconn,mux,readconn,router,transport} ./internal/enrol/...)
 slow="^($(grep '^Test' scripts/slow-tests.txt | paste -sd '|'))\$"
 # Tests on real processes share two cores: few packages at a time.
-flags=(-count=1 -timeout 20m -p 3 -json)
+flags=(-count=1 -timeout 30m -p 3 -json)
 
 case $1 in
 all)
