@@ -93,8 +93,13 @@ func (c *copier) end(t *testing.T) map[string]string {
 }
 
 // A follower, then the leader, is killed and comes back while a tree is being copied into a mount.
-func TestKillNodesUnderWriter(t *testing.T) {
-	c := harness.Start(t, harness.Options{})
+func TestKillNodesUnderWriter(t *testing.T) { killNodesUnderWriter(t, startCluster(t)) }
+
+func TestKillPlainNodesUnderWriter(t *testing.T) {
+	killNodesUnderWriter(t, harness.Start(t, harness.Options{}))
+}
+
+func killNodesUnderWriter(t *testing.T, c *harness.Cluster) {
 	m := c.Mount()
 	w := startCopier(t, m.Dir, 3000)
 

@@ -4,14 +4,12 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"dfs/tests/harness"
 )
 
 // TestOldDescriptor: the kernel goes on to answer who has a file open in a mount whose process was killed, from its caches, until the lease is over. So the
 // next mount at the same place frees what the dead one held only if there is nobody.
 func TestOldDescriptor(t *testing.T) {
-	c := harness.Start(t, harness.Options{})
+	c := startCluster(t)
 	m := c.Mount("--lease", "3s")
 	put := func(s string) {
 		t.Helper()

@@ -15,7 +15,7 @@ import (
 // fail queries at once, end at once if they are idle, and answer again when the cluster is back.
 func TestQueriesFailFastInOutage(t *testing.T) {
 	const wait = 4 * time.Second
-	c := harness.Start(t, harness.Options{Args: []string{"--allow-ids", "all"}})
+	c := startCluster(t)
 	own := []string{"--quorum-wait", wait.String(), "--lease", "3s"}
 	thin := []string{"--quorum-wait", wait.String(), "-o", "via"}
 	mounts := []*harness.Mount{c.Mount(own...), c.Mount(thin...), c.Mount(own...), c.Mount(thin...)}

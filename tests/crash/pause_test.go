@@ -11,7 +11,7 @@ import (
 
 // The leader stands still, long enough for another to be elected, and goes on, while a tree is written.
 func TestPauseLeader(t *testing.T) {
-	c := harness.Start(t, harness.Options{})
+	c := startCluster(t)
 	m := c.Mount()
 	w := startCopier(t, m.Dir, 1500)
 	w.advance(t, 200, "the start of the copy")
@@ -37,7 +37,7 @@ func TestPauseLeader(t *testing.T) {
 // A mount stands still for longer than its lease, and another takes over what it held. When it goes on it serves the truth, tells what it
 // lost, and needs no remount.
 func TestPauseMount(t *testing.T) {
-	c := harness.Start(t, harness.Options{})
+	c := startCluster(t)
 	frozen, other := c.Mount(), c.Mount()
 	f, err := os.OpenFile(frozen.Path("shared"), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 // from the start to the first read is printed. 128 MiB of log, or up to 1 GiB in a long run; a checkpoint covers all but the last
 // 256 MiB of it at most, as is the default.
 func TestStartWithLongLog(t *testing.T) {
-	c := harness.Start(t, harness.Options{Args: []string{"--keep-log", "4G"}})
+	c := startCluster(t, "--keep-log", "4G")
 	m := c.Mount("--cache", "16M")
 	want := map[string]string{}
 	for i := range soak.Rounds(4, 0.4) {

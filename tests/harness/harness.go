@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"dfs/internal/config"
 )
 
 // startWait bounds every wait for a process to become ready.
@@ -26,6 +28,8 @@ const startWait = 60 * time.Second
 type Cluster struct {
 	Dir   string // everything of this cluster lies below it
 	Nodes []*Node
+	// Config is the configuration directory of the test's commands. It is empty for a plain cluster.
+	Config string
 
 	t       testing.TB
 	bin     string
@@ -36,7 +40,8 @@ type Cluster struct {
 // Node is one node process.
 type Node struct {
 	ID, Address, Data, Log string
-	Host                   *Host // nil without a network
+	Host                   *Host  // nil without a network
+	Config                 string // the configuration directory; empty for a plain node
 
 	cluster *Cluster
 	args    []string
@@ -48,6 +53,8 @@ type Options struct {
 	Nodes int      // default 3
 	Args  []string // more flags for every dfs server
 	Dir   string   // default a temporary directory
+	// TLS makes the cluster with dfs init and dfs join, and gives each mount a login of its own.
+	TLS bool
 	// Network puts each node and each mount on a host of its own, and commands on a further one.
 	Network *Network
 	// Prepare is called when the nodes are known and before they are started.
@@ -74,11 +81,14 @@ func Start(t testing.TB, opt Options) *Cluster {
 	if opt.Prepare != nil {
 		opt.Prepare(c)
 	}
-	for _, n := range c.Nodes {
-		n.args = append([]string{"--bootstrap", c.bootstrap()}, opt.Args...)
-		n.Start()
-	}
 	t.Cleanup(c.cleanup)
+	if opt.TLS {
+		c.foundTLS(opt.Args)
+	} else {
+		for _, n := range c.Nodes {
+			n.StartWith(append([]string{"--bootstrap", c.bootstrap()}, opt.Args...)...)
+		}
+	}
 	c.WaitLeader()
 	return c
 }
@@ -100,10 +110,15 @@ func (c *Cluster) node(id string) *Node {
 }
 
 // Add makes a further node that joins the cluster (dfs server --join) and starts it.
+// With TLS, the node comes by dfs join and makes itself a voter; see WaitVoter.
 func (c *Cluster) Add(id string, args ...string) *Node {
 	c.t.Helper()
 	n := c.node(id)
-	n.args = append([]string{"--join", c.Addresses()}, args...)
+	if n.args = args; c.Config != "" {
+		n.Join()
+	} else {
+		n.args = append([]string{"--join", c.Addresses()}, args...)
+	}
 	c.Nodes = append(c.Nodes, n)
 	n.Start()
 	return n
@@ -149,7 +164,9 @@ func (n *Node) Start() {
 	t := n.cluster.t
 	t.Helper()
 	args := append([]string{"server", "--id", n.ID, "--listen", n.Address, "--data", n.Data}, n.args...)
-	if n.Host != nil {
+	if n.Config != "" {
+		args = append([]string{"server", "--config", n.Config}, n.args...)
+	} else if n.Host != nil {
 		args = append(args, "--insecure-listen")
 	}
 	n.proc = startOn(t, n.Host, n.Log, n.cluster.bin, args...)
@@ -177,6 +194,7 @@ type Status struct {
 	Node    string `json:"node"`
 	Address string `json:"address"`
 	Role    string `json:"role"` // leader, follower, candidate
+	Voter   bool   `json:"voter"`
 	Applied uint64 `json:"applied"`
 	Error   string `json:"error"` // why the node did not answer
 	Details struct {
@@ -294,7 +312,7 @@ func (c *Cluster) Followers() []*Node {
 
 // Try runs `dfs args…` and returns its standard output; the error holds standard error.
 func (c *Cluster) Try(args ...string) (string, error) {
-	stdout, stderr, err := c.command(args)
+	stdout, stderr, err := c.commandOn(c.admin, append(c.env(), "DFS_CLUSTER="+c.Addresses()), args)
 	if err != nil {
 		err = fmt.Errorf("dfs %s: %w\n%s", strings.Join(args, " "), err, stderr)
 	}
@@ -306,22 +324,31 @@ func (c *Cluster) TryBoth(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	if c.network != nil {
-		stdout, stderr, err := c.network.launcher.run(ctx, c.admin, nil, c.bin, args...)
+		stdout, stderr, err := c.network.launcher.run(ctx, c.admin, c.env(), c.bin, args...)
 		return string(stdout) + string(stderr), err
 	}
-	out, err := exec.CommandContext(ctx, c.bin, args...).CombinedOutput()
+	cmd := exec.CommandContext(ctx, c.bin, args...)
+	cmd.Env = append(os.Environ(), c.env()...)
+	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
 
-func (c *Cluster) command(args []string) (stdout, stderr []byte, err error) {
+// env returns the variables that give a command the test's login.
+func (c *Cluster) env() []string {
+	if c.Config == "" {
+		return nil
+	}
+	return []string{config.Variable + "=" + c.Config}
+}
+
+func (c *Cluster) commandOn(host *Host, env, args []string) (stdout, stderr []byte, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	env := "DFS_CLUSTER=" + c.Addresses()
 	if c.network != nil {
-		return c.network.launcher.run(ctx, c.admin, []string{env}, c.bin, args...)
+		return c.network.launcher.run(ctx, host, env, c.bin, args...)
 	}
 	cmd := exec.CommandContext(ctx, c.bin, args...)
-	cmd.Env = append(os.Environ(), env)
+	cmd.Env = append(os.Environ(), env...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err = cmd.Run()
@@ -366,6 +393,9 @@ func (c *Cluster) Mount(args ...string) *Mount {
 	if c.network != nil {
 		m.Host = c.network.Host(filepath.Base(dir))
 	}
+	if c.Config != "" {
+		m.args = append([]string{"--config", c.login(m.Host, "mount", filepath.Base(dir))}, args...)
+	}
 	m.Start()
 	c.t.Cleanup(m.cleanup)
 	return m
@@ -376,7 +406,10 @@ func (m *Mount) Start() {
 	t := m.cluster.t
 	t.Helper()
 	args := append([]string{"mount", "--foreground"}, m.args...)
-	m.proc = startOn(t, m.Host, m.Log, m.cluster.bin, append(args, m.cluster.Addresses(), m.Dir)...)
+	if m.cluster.Config == "" { // a login has the addresses
+		args = append(args, m.cluster.Addresses())
+	}
+	m.proc = startOn(t, m.Host, m.Log, m.cluster.bin, append(args, m.Dir)...)
 	Eventually(t, startWait, "the mount at "+m.Dir, func() bool {
 		if m.proc.Exited() {
 			t.Fatalf("dfs mount ended:\n%s", Tail(m.Log, 20))

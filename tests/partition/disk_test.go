@@ -280,8 +280,7 @@ func replaceNode(w *world, r *rand.Rand) (func(), string) {
 	d := newDisk(w.t, filepath.Join(w.c.Dir, "node-"+id))
 	fresh := w.c.Add(id, serverArgs...)
 	d.node, w.disks[fresh] = fresh, d
-	if out, err := w.c.TryBoth("node", "replace", "--cluster", w.c.Addresses(), lost.ID, fresh.ID, fresh.Address); err != nil {
-		w.t.Fatalf("dfs node replace: %v\n%s", err, out)
-	}
+	w.c.WaitVoter(fresh)
+	w.c.Run("node", "remove", lost.ID)
 	return func() {}, fmt.Sprintf("node %s replaced by %s", lost.ID, fresh.ID)
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/tests/harness"
 	"dfs/tests/soak"
 )
 
@@ -49,7 +50,15 @@ func TestNemesis(t *testing.T) {
 	if soak.Time() > 0 {
 		faults, repeat = slices.Concat(faults, kills(), losses()), 4
 	}
-	w.goOn(seed, 6, 1, faults, plan{most: 2, repeat: repeat, durations: durations()})
+	w.goOn(seed, 7, 1, faults, plan{most: 2, repeat: repeat, durations: durations()})
+	w.finish()
+}
+
+// TestPlainCluster runs cuts, kills and pauses on a cluster without TLS.
+func TestPlainCluster(t *testing.T) {
+	seed := firstSeed(t)
+	w := startWith(t, seed, harness.Options{Args: serverArgs}, nil)
+	w.goOn(seed, 4, 1, slices.Concat(cuts(), kills(), pauses()), plan{most: 2, repeat: 1, durations: durations()})
 	w.finish()
 }
 
@@ -77,7 +86,7 @@ func TestPauses(t *testing.T) {
 	if soak.Time() > 0 {
 		faults, repeat = slices.Concat(faults, leaderPauses()), 4
 	}
-	w.goOn(seed, 6, 1, faults, plan{most: 2, repeat: repeat, durations: durations()})
+	w.goOn(seed, 20, 1, faults, plan{most: 2, repeat: repeat, durations: durations()})
 	w.finish()
 }
 

@@ -25,7 +25,7 @@ const (
 func figures(t *testing.T) {
 	t.Helper()
 	w := &world{t: t, net: harness.NewNetwork(t, 1), tally: soak.Open(t)}
-	w.c = harness.Start(t, harness.Options{Network: w.net})
+	w.c = harness.Start(t, harness.Options{TLS: true, Network: w.net})
 	w.c.WaitReady()
 	w.mounts = append(w.mounts, w.c.Mount())
 	w.nodeGone()

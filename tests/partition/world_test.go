@@ -58,8 +58,14 @@ var (
 	eagerArgs  = []string{"--checkpoint", "1M", "--keep-log", "1M"}
 )
 
-// start starts three nodes and the mounts, all on hosts of their own. With prepare, it is called before the nodes are started.
+// start starts three TLS nodes and the mounts, all on hosts of their own. With prepare, it is called before the nodes are started.
 func start(t *testing.T, seed uint64, args []string, prepare func(w *world, c *harness.Cluster)) *world {
+	t.Helper()
+	return startWith(t, seed, harness.Options{TLS: true, Args: args}, prepare)
+}
+
+// startWith is start for any kind of cluster.
+func startWith(t *testing.T, seed uint64, opt harness.Options, prepare func(w *world, c *harness.Cluster)) *world {
 	t.Helper()
 	t.Parallel() // a world mostly waits: for a fault to end, a lease to expire, or the leader to notice a full disk
 	w := &world{t: t, net: harness.NewNetwork(t, seed), disks: map[*harness.Node]*disk{}, lossy: map[*harness.Node]*lossy.Disk{},
@@ -74,7 +80,7 @@ func start(t *testing.T, seed uint64, args []string, prepare func(w *world, c *h
 			soak.Figures(t, "%d rounds, the slowest answer after healing took %v", w.rounds, w.slowest.Round(time.Millisecond))
 		}
 	})
-	opt := harness.Options{Network: w.net, Args: args}
+	opt.Network = w.net
 	if prepare != nil {
 		opt.Prepare = func(c *harness.Cluster) { prepare(w, c) }
 	}

@@ -14,7 +14,7 @@ func (o operator) restartElsewhere() {
 		n.Kill()
 	}
 	for _, n := range o.Nodes {
-		n.Address = harness.FreeAddress(o.t)
+		n.SetAddress(harness.FreeAddress(o.t))
 		n.StartWith()
 	}
 }
@@ -57,7 +57,8 @@ func TestMoveWithANodeDown(t *testing.T) {
 	o.expect(0, "node b is now at .*\nnode c does not answer and keeps the address", "node move "+o.Addresses())
 	o.write("/meanwhile")
 
-	o.Nodes, late.Address = all, harness.FreeAddress(t)
+	o.Nodes = all
+	late.SetAddress(harness.FreeAddress(t))
 	late.StartWith()
 	o.expect(0, "(?m)^node c is now at "+late.Address, "node move "+o.Addresses())
 	o.checkRedundant(o.Nodes[0])
@@ -75,7 +76,7 @@ func TestCloneIsNotMoved(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	original.Start()
-	clone.StartWith()
+	clone.StartWith("--data", clone.Data, "--listen", clone.Address, "--advertise", clone.Address)
 	defer clone.Kill()
 	o.Nodes = append(o.Nodes, &clone)
 	o.waitCause("a second process runs as node a, at " + clone.Address)
@@ -100,6 +101,18 @@ func TestOnlyNodeMoves(t *testing.T) {
 func TestOneNodeGrowsToThree(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, 1)
+	o.restartElsewhere()
+	o.follow(o.waitCause("node a has moved"), "node a is now at")
+	addVoter(o.Cluster, "b")
+	o.expect(4, "degraded: one more failure stops the file system", "status --check "+o.Addresses())
+	addVoter(o.Cluster, "c")
+	o.checkRedundant(o.Nodes[0])
+}
+
+// Without TLS, each new node needs dfs node add, which status suggests.
+func TestOnePlainNodeGrowsToThree(t *testing.T) {
+	t.Parallel()
+	o := startOperator(t, harness.Options{Nodes: 1})
 	o.expect(0, "healthy: the only node is up; there is no second copy", "status --check "+o.Addresses())
 	o.restartElsewhere()
 	first := o.Addresses()

@@ -4,23 +4,29 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"dfs/tests/harness"
 )
 
 // A machine gets a new disk and comes back at the same address, under a new id or its old one. Status reports the
 // member as lost, and the command that it suggests repairs the cluster.
 func TestNewDiskAtTheSameAddress(t *testing.T) {
 	t.Parallel()
-	for _, id := range []string{"d", "c"} {
-		t.Run("as "+id, func(t *testing.T) {
-			o := newOperator(t, 3)
+	for _, form := range []struct {
+		name, id string
+		tls      bool
+	}{{"TLS", "c", true}, {"plain as d", "d", false}, {"plain as c", "c", false}} {
+		t.Run(form.name, func(t *testing.T) {
+			o, id := startOperator(t, harness.Options{TLS: form.tls}), form.id
 			box, cluster := o.Nodes[2], o.Addresses()
 			m := o.Mount() // stays mounted through the repair
-			box.Kill()
-			if err := os.RemoveAll(box.Data); err != nil {
-				t.Fatal(err)
-			}
+			loseDisk(t, box)
 			box.ID = id
-			box.StartWith("--join", cluster)
+			if form.tls {
+				box.Start() // with the configuration that it has kept
+			} else {
+				box.StartWith("--join", cluster)
+			}
 
 			v := o.waitCause("^one more failure stops the file system; node c is lost")
 			if want := fmt.Sprintf("dfs node replace -c %s c %s %s", cluster, id, box.Address); v.Verdict != "degraded" || v.Next != want {
@@ -43,4 +49,25 @@ func TestNewDiskAtTheSameAddress(t *testing.T) {
 			o.checkRedundant(o.Nodes[1])
 		})
 	}
+}
+
+// The founder loses its data and its configuration, and comes back under its old name and address.
+func TestReinstalledBox(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, 3)
+	box := o.Nodes[0]
+	m := o.Mount() // stays mounted through the repair
+	loseDisk(t, box)
+	if err := os.RemoveAll(box.Config); err != nil {
+		t.Fatal(err)
+	}
+	box.Join("--replace")
+	box.Start()
+	o.waitCause("node a is lost")
+	o.expect(0, "votes", "join --replace --config "+box.Config)
+	if err := os.WriteFile(m.Path("meanwhile"), []byte(content), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	m.Unmount()
+	o.checkRedundant(o.Nodes[1])
 }

@@ -18,8 +18,13 @@ type operator struct {
 
 const content = "kept through the repair"
 
+// newOperator starts a cluster with TLS.
 func newOperator(t *testing.T, nodes int, args ...string) operator {
-	o := operator{harness.Start(t, harness.Options{Nodes: nodes, Args: args}), t}
+	return startOperator(t, harness.Options{TLS: true, Nodes: nodes, Args: args})
+}
+
+func startOperator(t *testing.T, opt harness.Options) operator {
+	o := operator{harness.Start(t, opt), t}
 	o.write("/before")
 	o.waitHealthy()
 	return o

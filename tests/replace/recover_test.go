@@ -12,8 +12,10 @@ import (
 
 // Two of three nodes are lost for good. The third goes on alone with everything it had, two new ones are
 // added, and whatever is left of the old ones is refused.
-func TestRecover(t *testing.T) {
-	c := harness.Start(t, harness.Options{})
+func TestRecover(t *testing.T) { onBothKinds(t, testRecover) }
+
+func testRecover(t *testing.T, tls bool) {
+	c := harness.Start(t, harness.Options{TLS: tls})
 	m := c.Mount()
 	want := map[string]string{}
 	write := func(m *harness.Mount, name string) {
@@ -55,6 +57,32 @@ func TestRecover(t *testing.T) {
 	back.Data, back.Log = old, filepath.Join(c.Dir, "back.log")
 	back.Start()
 	defer back.Kill()
+	if tls {
+		waitRevoked(t, &back)
+		operator{c, t}.expect(3, "dfs join", "node add --wait 5s -c "+c.Addresses()+" "+back.ID+" "+back.Address)
+	} else {
+		checkForeign(t, c, &back)
+	}
+	back.Kill()
+
+	for _, id := range []string{"d", "e"} {
+		addVoter(c, id)
+	}
+	m.Unmount()
+	m = c.Mount() // knows the new ones from the start
+	left.Kill()   // the new ones are a majority
+	write(m, "by the new ones")
+	left.Start()
+	c.WaitReady()
+	m.Unmount()
+	harness.SameTree(t, "through a new mount", want, harness.Hashes(t, c.Mount().Dir))
+	c.Check()
+}
+
+// checkForeign checks that a plain node of the old cluster neither runs beside the new cluster nor can be added.
+func checkForeign(t *testing.T, c *harness.Cluster, back *harness.Node) {
+	t.Helper()
+	old := back.Data
 	if !back.Process().Wait(patience) {
 		t.Fatal("a node of the old cluster runs beside the new one")
 	}
@@ -68,21 +96,6 @@ func TestRecover(t *testing.T) {
 		out, err := c.TryBoth("node", "add", "--cluster", c.Addresses(), back.ID, address)
 		return err != nil && strings.Contains(out, "it belongs to cluster")
 	})
-	alone.Kill()
-
-	for _, id := range []string{"d", "e"} {
-		n := c.Add(id)
-		c.Run("node", "add", "--cluster", c.Addresses(), n.ID, n.Address)
-	}
-	m.Unmount()
-	m = c.Mount() // knows the new ones from the start
-	left.Kill()   // the new ones are a majority
-	write(m, "by the new ones")
-	left.Start()
-	c.WaitReady()
-	m.Unmount()
-	harness.SameTree(t, "through a new mount", want, harness.Hashes(t, c.Mount().Dir))
-	c.Check()
 }
 
 // recoverFrom runs dfs node recover, which must change nothing before it is told to.

@@ -17,8 +17,10 @@ const (
 )
 
 // A node loses its data directory. Under its old id it is refused; a new node in its place copies, votes and serves.
-func TestReplaceNode(t *testing.T) {
-	c := harness.Start(t, harness.Options{})
+func TestReplaceNode(t *testing.T) { onBothKinds(t, testReplaceNode) }
+
+func testReplaceNode(t *testing.T, tls bool) {
+	c := harness.Start(t, harness.Options{TLS: tls})
 	m := c.Mount()
 	want := map[string]string{}
 	write := func(name string, size int64) {
@@ -43,19 +45,17 @@ func TestReplaceNode(t *testing.T) {
 	}
 	write("without-a-node", 1<<20)
 
-	refused(t, c, lost)
+	if !tls { // with TLS, this start is the repair of TestNewDiskAtTheSameAddress
+		refused(t, c, lost)
+	}
 	c.Forget(lost)
 
 	fresh := c.Add("d")
-	out, err := c.TryBoth("node", "replace", "--cluster", c.Addresses(), lost.ID, fresh.ID, fresh.Address)
-	t.Logf("dfs node replace said:\n%s", out)
-	if err != nil {
-		t.Fatalf("dfs node replace: %v", err)
-	}
-	for _, say := range []string{"node d copies from ", "node d has caught up", "node d votes", "node " + lost.ID + " is removed"} {
-		if !strings.Contains(out, say) {
-			t.Errorf("it did not say %q", say)
-		}
+	if tls {
+		c.WaitVoter(fresh)
+		c.Run("node", "remove", lost.ID)
+	} else {
+		replacePlain(t, c, lost, fresh)
 	}
 	status := c.StatusOf(fresh)
 	if status.Details.CatchUp.ChunksPulled == 0 || status.Details.CatchUp.Bytes < files*fileBytes {
@@ -77,6 +77,21 @@ func TestReplaceNode(t *testing.T) {
 		c.Run("fsck", "--node", fresh.ID, c.Addresses())
 	}
 	c.Check()
+}
+
+// replacePlain runs dfs node replace, which must report each step.
+func replacePlain(t *testing.T, c *harness.Cluster, lost, fresh *harness.Node) {
+	t.Helper()
+	out, err := c.TryBoth("node", "replace", "--cluster", c.Addresses(), lost.ID, fresh.ID, fresh.Address)
+	t.Logf("dfs node replace said:\n%s", out)
+	if err != nil {
+		t.Fatalf("dfs node replace: %v", err)
+	}
+	for _, say := range []string{"node d copies from ", "node d has caught up", "node d votes", "node " + lost.ID + " is removed"} {
+		if !strings.Contains(out, say) {
+			t.Errorf("it did not say %q", say)
+		}
+	}
 }
 
 // refused starts a node with its data directory emptied, which must end with an error that says why and what to do.

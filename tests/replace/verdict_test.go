@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"dfs/tests/harness"
 )
 
 // The verdict and the exit codes follow the failure and the return of nodes.
@@ -57,7 +59,7 @@ func TestRollingRestart(t *testing.T) {
 
 func TestFullStoreIsReported(t *testing.T) {
 	t.Parallel()
-	o := newOperator(t, 1, "--capacity", "16M", "--allow-ids", "all")
+	o := newOperator(t, 1, "--capacity", "16M")
 	cluster := o.Addresses()
 	o.expect(0, `"full": false`, "status --check --json "+cluster)
 	large := filepath.Join(t.TempDir(), "large")
@@ -72,7 +74,7 @@ func TestFullStoreIsReported(t *testing.T) {
 
 // Every command takes the cluster as its first argument, from -c before or after a subcommand, or from DFS_CLUSTER.
 func TestWaysToNameTheCluster(t *testing.T) {
-	o := newOperator(t, 1)
+	o := startOperator(t, harness.Options{Nodes: 1}) // plain, because a login would supply the addresses
 	addr := o.Addresses()
 	for _, command := range []struct{ words, operands, says string }{
 		{"status", "", "healthy"},
