@@ -58,7 +58,7 @@ var directions = []direction{
 	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, why: "posixclient imports the wire API only",
 		allow: internal("cluster", "config", "errors", "fileconn", "parse", "wire")},
 	{from: []string{"dfs/internal/fileconn"}, deny: []string{"dfs/"}, why: "a thin client's connection knows the wire alone",
-		allow: internal("cluster", "errors", "retry", "wire")},
+		allow: internal("cluster", "errors", "lockstate", "retry", "version", "wire")},
 	{from: []string{"dfs"}, except: []string{"dfs/internal/testing", "dfs/tests"}, deny: []string{"dfs/internal/testing"}, why: "test support is for tests"},
 	{from: []string{"dfs"}, deny: []string{"dfs/internal/testing/simdisk", "dfs/internal/testing/smalldisk"}, why: "simulated disks are for test files"},
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore/raftstore", "dfs/bench"}, deny: []string{"github.com/hashicorp"}, tests: true, why: "raft belongs to raftstore"},
