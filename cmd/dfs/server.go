@@ -16,6 +16,7 @@ import (
 	"dfs/internal/config"
 	"dfs/internal/console"
 	"dfs/internal/devcluster"
+	"dfs/internal/gcpace"
 	"dfs/internal/parse"
 	"dfs/internal/setup"
 	"dfs/internal/systemd"
@@ -121,6 +122,7 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 	if err != nil {
 		return err
 	}
+	gcpace.ForNode()
 	return serveNode(ctx, opt, configured, server)
 }
 
