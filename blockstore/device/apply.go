@@ -344,7 +344,7 @@ func (d *Device) stage(c *chunk, slot int, r *wal.Range) error {
 		}
 		if b.state[slot] = f; f != fits {
 			b.was[slot] = blockSum(c.id.VDisk, chunkFirst(c.id.Chunk)+uint64(slot), own)
-			d.suspects.observe(c.top(), slot, b.was[slot])
+			d.suspects.observe(c.top(), slot, b.was[slot], f)
 		}
 	case &b.data[slot][0] != &own[0]:
 		copy(own, b.data[slot])

@@ -85,3 +85,21 @@ func TestCopyFitsAroundDamage(t *testing.T) {
 		t.Error("the true content does not fit")
 	}
 }
+
+// The redo writes to a rotten block, which later becomes unreadable. Further writes rebuild its old content on zeros.
+func TestOldContentAfterUnreadableSuspect(t *testing.T) {
+	vol := newFakeVolume(1)
+	d := mustOpen(t, t.TempDir(), vol)
+	mustApply(t, d, part(5, 0, 0, "a"))
+	mustCheckpoint(t, d, "")
+	disk := vol.files[fileName(small, 0, "data")]
+	disk.put(2000, []byte("rotten"))
+	mustApply(t, d, part(5, 0, 600, "x"))
+	d.EndRedo()
+	mustCheckpoint(t, d, "")
+	disk.dead = map[int64]bool{0: true}
+	mustApply(t, d, part(5, 0, 0, "b"), part(5, 0, 0, "a"))
+	if data, bad := mustRead(t, d, 5, 0, 1); len(bad) == 0 && data[600] != 'x' {
+		t.Errorf("the block reads as good, and byte 600 is %d, want the x that was written", data[600])
+	}
+}

@@ -110,12 +110,12 @@ func (q *suspects) setFingerprint(id layerID, slot int, f *fingerprint) {
 	}
 }
 
-// observe takes the sum of a damaged slot's content before a write. If the disk has changed the content since the last
-// write, that write may be lost, so nothing is known about the slot any more.
-func (q *suspects) observe(id layerID, slot int, sum uint32) {
+// observe takes the sum of a damaged slot's content before a write. Unless its entry or its fingerprint proves that the
+// content is as last written, a write may be lost, so nothing is known about the slot any more.
+func (q *suspects) observe(id layerID, slot int, sum uint32, was fit) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if f := q.m[id][slot].truth; f != nil && f.local != sum {
+	if s, ok := q.m[id][slot]; ok && was != fitsInPart && (s.truth == nil || s.truth.local != sum) {
 		q.m[id][slot] = suspect{}
 	}
 }
