@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 go=$1 times=$2 jobs=$3
 packages=(tests/{sim,partition,coherence,rot,crash,replace,hostile,thin} blockstore/raftstore fs posixclient tests/enumerate fuse fs/filerpc
 	blockstore{,/device,/blockrpc} lockserver{,/lockrpc} wal{,/seglog} internal/{cluster,mux,answers,fileconn})
-packages+=($("$go" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{slice .ImportPath 4}}{{end}}' ./{blockstore/raftstore,fs,fuse}/internal/...))
+packages+=($("$go" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{slice .ImportPath 4}}{{end}}' ./{blockstore/{raftstore,device},fs,fuse}/internal/...))
 commit=$(git describe --always --exclude '*')
 git diff --quiet HEAD -- . ':!docs' || commit+=-dirty
 

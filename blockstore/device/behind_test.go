@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 	"dfs/wal"
 )
 
@@ -20,19 +22,19 @@ type heldVolume struct {
 }
 
 type heldFile struct {
-	file
+	window.File
 	v *heldVolume
 }
 
-func (v *heldVolume) open(name string, create bool) (file, error) {
-	f, err := v.fakeVolume.open(name, create)
+func (v *heldVolume) Open(name string, create bool) (window.File, error) {
+	f, err := v.fakeVolume.Open(name, create)
 	if err != nil {
 		return nil, err
 	}
 	return heldFile{f, v}, nil
 }
 
-func (f heldFile) writeLong(p []byte, off int64) error {
+func (f heldFile) WriteLong(p []byte, off int64) error {
 	f.v.began.Add(1)
 	<-f.v.gate
 	defer f.v.done.Add(1)
@@ -40,7 +42,7 @@ func (f heldFile) writeLong(p []byte, off int64) error {
 	if f.v.err != nil {
 		return f.v.err
 	}
-	return f.file.writeLong(p, off)
+	return f.File.WriteLong(p, off)
 }
 
 func openHeld(t *testing.T) (*Device, *heldVolume) {
@@ -51,7 +53,7 @@ func openHeld(t *testing.T) (*Device, *heldVolume) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.behind.inline = false
+	*d.behindInline() = false
 	t.Cleanup(func() { close(v.gate); d.Close() })
 	return d, v
 }
@@ -88,7 +90,7 @@ func TestBehindIsWaitedFor(t *testing.T) {
 	part := &wal.Record{Ranges: []wal.Range{{Addr: wal.Addr{VDisk: 7, Block: chunk2 + 5}, Off: 10, Data: []byte{9, 9}}}}
 	for name, f := range map[string]func(*testing.T, *Device){
 		"read":                       read,
-		"read of the chunk":          func(t *testing.T, d *Device) { _, _, _ = d.ReadChunk(chunkOf(7, chunk2)) },
+		"read of the chunk":          func(t *testing.T, d *Device) { _, _, _ = d.ReadChunk(geom.ChunkOf(7, chunk2)) },
 		"a change of a part":         func(t *testing.T, d *Device) { mustApply(t, d, part) },
 		"a change of the same block": func(t *testing.T, d *Device) { mustApply(t, d, whole(7, chunk2+63, 1, 9)) },
 		"trim": func(t *testing.T, d *Device) {

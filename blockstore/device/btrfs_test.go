@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/blockstore/device/internal/geom"
 	"dfs/internal/diskspace"
 	"dfs/internal/testing/smalldisk"
 )
@@ -16,7 +17,7 @@ func TestOverwritesTakeNoSpaceOnBtrfs(t *testing.T) {
 	d := mustOpen(t, dir, nil)
 	freeAfterWriting := func(blocks int) int64 {
 		for n := range uint64(chunks) {
-			mustApply(t, d, whole(5, chunkFirst(2+n), blocks, byte(blocks)))
+			mustApply(t, d, whole(5, geom.ChunkFirst(2+n), blocks, byte(blocks)))
 		}
 		mustCheckpoint(t, d, "")
 		check(t, unix.Syncfs(int(d.lockFile.Fd())))
@@ -24,8 +25,8 @@ func TestOverwritesTakeNoSpaceOnBtrfs(t *testing.T) {
 		check(t, err)
 		return free
 	}
-	before := freeAfterWriting(largeBlocks)
-	if taken := before - freeAfterWriting(largeBlocks-16); taken > 2<<20 {
+	before := freeAfterWriting(geom.LargeBlocks)
+	if taken := before - freeAfterWriting(geom.LargeBlocks-16); taken > 2<<20 {
 		t.Errorf("overwrites took %d KiB", taken>>10)
 	}
 }

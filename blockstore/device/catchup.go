@@ -1,12 +1,10 @@
 package device
 
 import (
-	"math"
-	"slices"
-
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/chunkmap"
+	"dfs/blockstore/device/internal/geom"
 	"dfs/internal/errors"
-	"dfs/internal/pagemem"
 )
 
 // putsPerCommit is after how many PutChunks (1 GiB at most) they are made durable, so that an interrupted
@@ -20,15 +18,15 @@ func (d *Device) Chunks(after *blockstore.ChunkID, max int) ([]blockstore.ChunkI
 		return nil, err
 	}
 	defer d.leave()
-	from, ok := successor(after)
+	from, ok := chunkmap.Successor(after)
 	if !ok || max <= 0 {
 		return nil, nil
 	}
-	page, err := d.listVisible(blockstore.Live, from, lastID, max)
+	page, err := d.chunks.ListVisible(blockstore.Live, from, chunkmap.LastID, max)
 	if err != nil {
 		return nil, err
 	}
-	return chunkInfos(page), nil
+	return chunkmap.ChunkInfos(page), nil
 }
 
 // PutChunk replaces a chunk's content by another replica's. What is lost there is bad here, until it is repaired or written whole. From the first one on the device is
@@ -49,32 +47,29 @@ func (d *Device) catchUp(change func() error) error {
 	defer d.leave()
 	d.commitMu.Lock()
 	defer d.commitMu.Unlock()
-	if !d.incomplete.Load() {
+	if !d.status.Incomplete.Load() {
 		if err := d.commitIncomplete(); err != nil {
 			return err
 		}
 	}
 	if err := change(); err != nil {
-		return d.fail("catch-up", err)
+		return d.status.Fail("catch-up", err)
 	}
-	d.mapMu.Lock()
-	many := len(d.delta.entries) >= putsPerCommit
-	d.mapMu.Unlock()
-	if !many && !d.CheckpointWanted() {
+	if d.chunks.Changed() < putsPerCommit && !d.CheckpointWanted() {
 		return nil
 	}
 	return d.commitIncomplete()
 }
 
 func checkChunk(c *blockstore.ChunkData) error {
-	if c.Chunk > chunkMax {
+	if c.Chunk > geom.ChunkMax {
 		return errors.New(errors.KindInvalid, "device: there is no chunk %d", c.Chunk)
 	}
-	n := chunkBlocks(c.Chunk)
+	n := geom.ChunkBlocks(c.Chunk)
 	if len(c.Lost) != 0 && len(c.Lost) != len(c.Present) {
 		return errors.New(errors.KindInvalid, "device: chunk %d of vdisk %d comes with %d bytes of lost blocks", c.Chunk, c.VDisk, len(c.Lost))
 	}
-	if len(c.Present) != (n+7)/8 || len(c.Data) != countBits(c.Present)*blockSize {
+	if len(c.Present) != (n+7)/8 || len(c.Data) != geom.SlotsOf(c.Present).Count()*blockSize {
 		return errors.New(errors.KindInvalid, "device: chunk %d of vdisk %d comes with %d bytes of presence and %d of data, which do not belong together",
 			c.Chunk, c.VDisk, len(c.Present), len(c.Data))
 	}
@@ -84,97 +79,27 @@ func checkChunk(c *blockstore.ChunkData) error {
 // commitIncomplete makes it durable that the content is no longer whole, and everything applied or put so far, with the last
 // indices of its chunks: by those a catch-up that goes on after a restart compares.
 func (d *Device) commitIncomplete() error {
-	if err := d.writeAll(); err != nil {
+	if err := d.windows.WriteAll(); err != nil {
 		return err
 	}
 	index, meta := d.Meta()
-	d.incomplete.Store(true)
-	d.freeze()
-	return d.commit(mapState{index: index, meta: meta, deviceID: d.deviceID, incomplete: true})
+	d.status.Incomplete.Store(true)
+	d.chunks.Freeze()
+	return d.commit(chunkmap.State{Index: index, Meta: meta, DeviceID: d.status.DeviceID, Incomplete: true})
 }
 
 func (d *Device) putChunk(in *blockstore.ChunkData) error {
-	if len(in.Data) == 0 && countBits(in.Lost) == 0 {
-		return d.dropChunk(in.ChunkID)
+	if len(in.Data) == 0 && geom.SlotsOf(in.Lost).Empty() {
+		return d.chunks.DropChunk(in.ChunkID)
 	}
-	if err := d.forgetLastAbove(in.ChunkInfo); err != nil {
-		return err
+	newer, err := d.chunks.ForgetLastAbove(in.ChunkInfo)
+	if newer { // the source is behind the one before: after a crash its content would pass for the newer
+		err = d.commitIncomplete()
 	}
-	c, err := d.lockAhead(in.ChunkID, 0, largeBlocks)
 	if err != nil {
 		return err
 	}
-	defer d.unlock(c)
-	if !c.entry.plain() {
-		d.dropStack(c)
-	}
-	d.forgetLate(c)
-	if err := d.fillTop(c, in); err != nil {
-		return err
-	}
-	d.setEntry(c, in.LastIndex)
-	return nil
-}
-
-// fillTop replaces the blocks of the top layer of c, which is locked and has nothing late.
-func (d *Device) fillTop(c *chunk, in *blockstore.ChunkData) error {
-	fresh, err := d.ensureWindow(c)
-	if err != nil {
-		return err
-	}
-	n, first := chunkBlocks(in.Chunk), chunkFirst(in.Chunk)
-	d.suspects.forgetLayer(c.top())
-	for i, data := 0, in.Data; i < n; i++ {
-		switch {
-		case hasBit(in.Present, i):
-			c.setSum(i, blockSum(in.VDisk, first+uint64(i), data[:blockSize]))
-			data = data[blockSize:]
-		case len(in.Lost) > 0 && hasBit(in.Lost, i):
-			c.setSum(i, sumLost)
-		default:
-			c.setSum(i, sumAbsent)
-		}
-	}
-	if err := d.writeSums(c, 0, n); err != nil {
-		return err
-	}
-	// What is lost keeps its bytes, for a replica whose checksum they fit.
-	return d.putBlocks(c, in, !fresh && countBits(in.Lost) == 0)
-}
-
-// forgetLastAbove takes its last index from a chunk, durably, that is about to get older content: the source is behind the one before. After a crash that content
-// would pass for the newer.
-func (d *Device) forgetLastAbove(older blockstore.ChunkInfo) error {
-	c, err := d.lockAhead(older.ChunkID, 0, 0)
-	if err != nil {
-		return err
-	}
-	newer := c.entry.exists() && c.entry.plain() && c.entry.last > older.LastIndex
-	if newer {
-		d.setEntry(c, 0)
-	}
-	d.unlock(c)
-	if !newer {
-		return nil
-	}
-	return d.commitIncomplete()
-}
-
-// putBlocks writes the present blocks of in, run by run, over what is there, and may punch the others.
-func (d *Device) putBlocks(c *chunk, in *blockstore.ChunkData, punch bool) (err error) {
-	blocks, n := slices.Collect(slices.Chunk(in.Data, blockSize)), chunkBlocks(in.Chunk)
-	for slot, end := 0, 0; slot < n && err == nil; slot = end {
-		present := hasBit(in.Present, slot)
-		for end < n && hasBit(in.Present, end) == present {
-			end++
-		}
-		if present {
-			err, blocks = d.writeBlocks(c, slot, blocks[:end-slot]), blocks[end-slot:]
-		} else if punch {
-			err = d.punch(c, slot, end)
-		}
-	}
-	return err
+	return d.chunks.PutChunk(in)
 }
 
 // ResetTo declares that the content is that of index (or newer, to be brought to one index by redo from
@@ -186,81 +111,93 @@ func (d *Device) ResetTo(index uint64, meta []byte) error {
 	defer d.leave()
 	d.commitMu.Lock()
 	defer d.commitMu.Unlock()
-	if err := d.writeAll(); err != nil { // chunks that did not differ may have been applied just before the catch-up
+	// Chunks that did not differ may have been applied just before the catch-up.
+	if err := d.windows.WriteAll(); err != nil {
 		return err
 	}
-	d.freeze()
+	d.chunks.Freeze()
 	if err := d.syncFiles("catch-up"); err != nil {
 		return err
 	}
-	if err := d.emptyDouble(); err != nil {
-		return d.fail("catch-up", err)
+	if err := d.windows.EmptyDouble(); err != nil {
+		return d.status.Fail("catch-up", err)
 	}
-	if err := d.commit(mapState{index: index, meta: meta, deviceID: d.deviceID}); err != nil {
+	if err := d.commit(chunkmap.State{Index: index, Meta: meta, DeviceID: d.status.DeviceID}); err != nil {
 		return err
 	}
-	d.applied.Store(index)
-	d.incomplete.Store(false)
-	if d.layered.Load() {
-		d.reclaimer.schedule()
+	d.status.Applied.Store(index)
+	d.status.Incomplete.Store(false)
+	if d.status.Layered.Load() {
+		d.chunks.ScheduleReclaim()
 	}
 	return nil
 }
 
-// Repair puts another replica's content (data, or absent if !present) in the place of a bad block, if the block is still bad and its chunk did
-// not change since bad was found, or data fits its checksum. done tells whether it did. The device is dead
-// after an error other than KindInvalid.
-func (d *Device) Repair(bad BadBlock, data []byte, present bool) (done bool, err error) {
-	if present && len(data) != blockSize {
-		return false, errors.New(errors.KindInvalid, "device: a repair with %d bytes", len(data))
-	}
-	if err := d.enterComplete(); err != nil {
-		return false, err
+// Stacks is blockstore.StackDevice's. It also works on an incomplete device.
+func (d *Device) Stacks(after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, error) {
+	if err := d.enter(); err != nil {
+		return nil, err
 	}
 	defer d.leave()
-	done, err = repairer{d}.repair(bad, data, present)
-	if err != nil {
-		return false, d.fail("repair", err)
-	}
-	if done {
-		d.log.Warn("damaged block repaired from another replica", "vdisk", bad.VDisk, "block", bad.Block, "suspect", bad.Suspect)
-	}
-	return done, nil
+	page, err := d.chunks.ListAfter(after, limit)
+	return chunkmap.ChunkInfos(page), err
 }
 
-// Sync is blockstore.Device's.
-func (d *Device) Sync() error {
+// ReadLayer is blockstore.StackDevice's. It returns the layers of one generation as a single layer, so the result does
+// not depend on what has been folded.
+func (d *Device) ReadLayer(id blockstore.ChunkID, from blockstore.View) (blockstore.Layer, []BadBlock, error) {
+	if id.Chunk > geom.ChunkMax {
+		return blockstore.Layer{}, nil, errors.New(errors.KindInvalid, "device: there is no chunk %d", id.Chunk)
+	}
+	if err := d.enterComplete(); err != nil {
+		return blockstore.Layer{}, nil, err
+	}
+	defer d.leave()
+	return d.chunks.ReadLayer(id, from)
+}
+
+// PutLayer is blockstore.StackDevice's. Its errors are those of PutChunk.
+//
+// A stack is written to new windows, so a crash leaves either the old stack or a part of the new one with last index 0.
+func (d *Device) PutLayer(l blockstore.Layer) error {
+	if err := d.checkLayer(&l); err != nil {
+		return err
+	}
+	if l.Birth == 0 && l.Next == 0 {
+		return d.PutChunk(l.ChunkData)
+	}
+	return d.catchUp(func() error {
+		if err := d.allowLayers(); err != nil {
+			return err
+		}
+		return d.chunks.PutLayer(&l)
+	})
+}
+
+// checkLayer returns KindInvalid for a layer that is impossible or out of order.
+func (d *Device) checkLayer(l *blockstore.Layer) error {
+	if err := checkChunk(&l.ChunkData); err != nil {
+		return err
+	}
+	invalid := errors.New(errors.KindInvalid, "device: layer %d of chunk %d of vdisk %d is impossible or out of order",
+		l.Birth, l.Chunk, l.VDisk)
+	if len(l.Holes) != 0 && len(l.Holes) != len(l.Present) || l.Birth < l.From || l.Next != 0 && l.Next <= l.Birth {
+		return invalid
+	}
+	written, holes := geom.SlotsOf(l.Present).Or(geom.SlotsOf(l.Lost)), geom.SlotsOf(l.Holes)
+	if !written.And(holes).Empty() || l.Next != 0 && written.Or(holes).Empty() || l.From == 0 && !holes.Empty() {
+		return invalid
+	}
+	if l.From == 0 {
+		return nil
+	}
 	if err := d.enter(); err != nil {
 		return err
 	}
 	defer d.leave()
-	d.commitMu.Lock()
-	defer d.commitMu.Unlock()
-	return d.syncFiles("repair")
-}
-
-// ScrubNext reads the next chunks after `after` (nil: from the start), at most maxChunks, from the disk itself, and
-// returns their bad blocks and where to go on (nil at the end). It covers all views.
-func (d *Device) ScrubNext(after *blockstore.ChunkID, maxChunks int) (bad []BadBlock, next *blockstore.ChunkID, err error) {
-	if err := d.enterComplete(); err != nil {
-		return nil, nil, err
+	e, found, err := d.chunks.Lookup(l.ChunkID)
+	if err == nil && (!found || e.Last != 0 || e.Birth >= uint64(l.From) || !d.status.Incomplete.Load()) {
+		return invalid
 	}
-	defer d.leave()
-	infos, err := d.listAfter(after, max(maxChunks, 1))
-	if err != nil {
-		return nil, nil, err
-	}
-	buf := pagemem.Make(largeBlocks * blockSize)
-	for i := range infos {
-		b, err := repairer{d}.scrubStack(infos[i].id, buf)
-		if err != nil {
-			return nil, nil, err
-		}
-		bad = append(bad, b...)
-		next = &infos[i].id
-	}
-	if next != nil && next.VDisk == math.MaxUint64 && next.Chunk == chunkMax {
-		next = nil
-	}
-	return bad, next, nil
+	return err
 }

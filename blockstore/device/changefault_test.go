@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/chunkmap"
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 	"dfs/wal"
 )
 
@@ -16,21 +19,21 @@ func trim(vdisk, block, count uint64) *wal.Record {
 // mustCloseClean closes d, in which no call has left a lock or a pin, and finds every file closed.
 func mustCloseClean(t *testing.T, d *Device, vol *fakeVolume) {
 	t.Helper()
-	for id, c := range d.cache.m {
-		if !c.mu.TryLock() {
+	for id, c := range d.cached() {
+		if !c.Mu.TryLock() {
 			t.Fatalf("after %q chunk %v is locked", vol.site, id)
 		}
-		c.mu.Unlock()
+		c.Mu.Unlock()
 	}
 	if err := d.Close(); err != nil || vol.opened != 0 {
 		t.Fatalf("after %q: %v, and %d files are open", vol.site, err, vol.opened)
 	}
-	for id, c := range d.cache.m {
-		if c.pins != min(1, len(c.late.data)) {
+	for id, c := range d.cached() {
+		if c.pins != min(1, len(lateData(c.Window))) {
 			t.Errorf("after %q chunk %v has %d pins", vol.site, id, c.pins)
 		}
 	}
-	if !d.commitMu.TryLock() || !d.mapMu.TryLock() || !d.double.mu.TryLock() || !d.files.mu.TryLock() {
+	if !d.tryLocks() {
 		t.Fatalf("after %q a lock is held", vol.site)
 	}
 }
@@ -48,12 +51,12 @@ var rareChanges = map[string]rareChange{
 	"zeros in a new file":  {log: []*wal.Record{{Zeros: []wal.Span{{VDisk: 7, Block: 16, Count: 2}}}}},
 	"too many late blocks": {log: []*wal.Record{part(7, 0, 1, "a"), part(7, 1, 1, "b"), part(7, 2, 1, "c"), part(7, 3, 1, "d")}},
 	"a write over unreadable sums": {
-		disk: func(vol *fakeVolume) { vol.files[fileName(small, 0, "sum")].dead = map[int64]bool{0: true} },
+		disk: func(vol *fakeVolume) { vol.files[fileName(window.Small, 0, "sum")].dead = map[int64]bool{0: true} },
 		log:  []*wal.Record{whole(7, 0, 4, 3)},
 	},
 	"a checkpoint on a full disk": {disk: func(vol *fakeVolume) { vol.room = 0 }, call: everyCall["Checkpoint"]},
 	"a repair to absent beside a late block": {
-		disk: func(vol *fakeVolume) { vol.files[fileName(small, 0, "data")].pages[0][7] ^= 1 },
+		disk: func(vol *fakeVolume) { vol.files[fileName(window.Small, 0, "data")].pages[0][7] ^= 1 },
 		log:  []*wal.Record{part(7, 1, 1, "a")},
 		call: func(d *Device) error {
 			return second(d.Repair(BadBlock{Addr: wal.Addr{VDisk: 7}, LastIndex: d.Applied()}, nil, false))
@@ -64,14 +67,14 @@ var rareChanges = map[string]rareChange{
 	"a copy into a new file": {
 		log: []*wal.Record{whole(7, 1, 1, 2)},
 		call: func(d *Device) error {
-			c := blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: chunkOf(7, 16)}, Present: append([]byte{1}, make([]byte, 29)...), Data: zeroBlock[:]}
+			c := blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: geom.ChunkOf(7, 16)}, Present: append([]byte{1}, make([]byte, 29)...), Data: zeroBlock[:]}
 			return stderrors.Join(d.PutChunk(c), d.ResetTo(9, nil))
 		},
 		effect: whole(7, 16, 1, 0),
 	},
 	"a trim that a copy follows": {
 		call: func(d *Device) error {
-			return stderrors.Join(d.Follow(9, trim(7, 2, 1<<40), upTo(lastID)), d.ResetTo(9, nil))
+			return stderrors.Join(d.Follow(9, trim(7, 2, 1<<40), upTo(chunkmap.LastID)), d.ResetTo(9, nil))
 		},
 		effect: trim(7, 2, 1<<40),
 	},
@@ -103,22 +106,22 @@ func (c rareChange) failAt(t *testing.T, n int, beside bool) bool {
 	if c.disk != nil {
 		c.disk(vol)
 	}
-	d.store = &faultMap{d.store, vol}
+	d.chunks.Table = &faultMap{d.chunks.Table, vol}
 	vol.reads, vol.err, vol.ops, vol.fail = true, errOdd, 0, n
 	if beside {
-		vol.err, vol.during = nil, func() { d.fail("test", errOdd) }
+		vol.err, vol.during = nil, func() { d.status.Fail("test", errOdd) }
 	}
 	err := c.run(d, log)
 	if vol.site == "" && err == nil {
 		return false
 	}
 	mended := err == nil && vol.site == "read small.0000.sum" // a page that cannot be written is probed twice
-	if !mended && (err == nil && !beside || d.alive() == nil) {
-		t.Fatalf("with operation %d (%s) failed: %v; dead of: %v", n, vol.site, err, d.alive())
+	if !mended && (err == nil && !beside || d.status.Alive() == nil) {
+		t.Fatalf("with operation %d (%s) failed: %v; dead of: %v", n, vol.site, err, d.status.Alive())
 	}
 	mustCloseClean(t, d, vol)
 	vol.fail = 0
-	d = mustOpen(t, d.dir, vol)
+	d = mustOpen(t, d.status.Dir, vol)
 	defer d.Close()
 	m := newModel()
 	for _, rec := range log {

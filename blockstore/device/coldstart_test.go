@@ -11,6 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/chunkmap"
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 )
 
 // manyChunks returns the directory of a closed device with n chunks, each with one block of zeros. Unless gap is 0, a
@@ -18,24 +21,27 @@ import (
 func manyChunks(t testing.TB, n, gap uint64) string {
 	d := mustOpen(t, t.TempDir(), nil)
 	var sums []byte
-	changes := newDelta()
+	var allocated uint64
+	changes := chunkmap.NewDelta()
 	for i := range n {
 		w := i
 		if gap > 0 {
 			w += i / gap
 		}
-		sums = append(sums, make([]byte, int(w+1)*smallBlocks*sumSize-len(sums))...)
-		setSumAt(sums, int(w)*smallBlocks, sumOf(i, 0, zeroSum))
-		check(t, d.files.reach(makeWindow(small, w)))
-		changes.set(blockstore.ChunkID{VDisk: i}, entry{win: makeWindow(small, w), last: 1, present: slotRange(0, 1)})
-		if len(changes.entries) == 50_000 || i == n-1 {
-			check(t, d.store.commit(changes, mapState{index: 1, deviceID: d.deviceID}))
-			changes = newDelta()
+		sums = append(sums, make([]byte, int(w+1)*geom.SmallBlocks*window.SumSize-len(sums))...)
+		window.SetSumAt(sums, int(w)*geom.SmallBlocks, window.BlockSum(i, 0, zeroBlock[:]))
+		for ; allocated <= w; allocated++ {
+			check(t, third((&window.Window{Store: d.windows}).Allocate(false)))
+		}
+		changes.Set(blockstore.ChunkID{VDisk: i}, chunkmap.Entry{Win: window.MakeID(window.Small, w), Last: 1, Present: geom.SlotRange(0, 1)})
+		if (i+1)%50_000 == 0 || i == n-1 {
+			check(t, d.chunks.Table.Commit(changes, chunkmap.State{Index: 1, DeviceID: d.status.DeviceID}))
+			changes = chunkmap.NewDelta()
 		}
 	}
-	check(t, d.files.pairs[small][0].sum.writeAt([][]byte{sums}, 0))
+	check(t, d.hostFiles(window.Small, "sum")[0].WriteBuffers([][]byte{sums}, 0))
 	check(t, d.Close())
-	return d.dir
+	return d.status.Dir
 }
 
 // evict removes the files of dir from the host's cache.
@@ -75,7 +81,7 @@ func BenchmarkColdStart(b *testing.B) {
 			for b.Loop() {
 				evict(b, dir)
 				read += seconds(func() {
-					f, err := os.Open(filepath.Join(dir, mapName))
+					f, err := os.Open(filepath.Join(dir, chunkmap.FileName))
 					check(b, err)
 					_, err = io.Copy(io.Discard, f)
 					check(b, err)

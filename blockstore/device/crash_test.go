@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/blockstore/device/internal/window"
 	"dfs/wal"
 )
 
@@ -32,7 +33,7 @@ func (r *crashRun) open() {
 	if err := r.tryOpen(); err != nil {
 		r.t.Fatal(err)
 	}
-	r.d.store = &faultMap{r.d.store, r.vol}
+	r.d.chunks.Table = &faultMap{r.d.chunks.Table, r.vol}
 }
 
 func (r *crashRun) tryOpen() error {
@@ -40,7 +41,7 @@ func (r *crashRun) tryOpen() error {
 	opt.CacheChunks, opt.lateMax = r.cache, r.late
 	d, err := Open(r.dir, opt)
 	if err == nil {
-		r.d, d.double.keep = d, 3*blockSize
+		r.d, *d.doubleKeep() = d, 3*blockSize
 		r.t.Cleanup(func() { d.Close() })
 	}
 	return err
@@ -188,7 +189,7 @@ func TestCrash(t *testing.T) {
 						if r.g.r.IntN(2) == 0 { // the redo crashes too
 							r.vol.ops, r.vol.fail, r.vol.crash = 0, 1+r.g.r.IntN(100), true
 							if r.tryOpen() == nil {
-								restored += r.d.double.restored
+								restored += r.d.Restored()
 								r.redo()
 								r.d.Close()
 							}
@@ -196,7 +197,7 @@ func TestCrash(t *testing.T) {
 						}
 					}
 					from := r.recover()
-					restored += r.d.double.restored
+					restored += r.d.Restored()
 					suspects += r.check(from, what == "power and area")
 				}
 			})
@@ -215,7 +216,7 @@ func TestDataFileStaysShort(t *testing.T) {
 	write := func(d *Device, block uint64) *model {
 		rec := &wal.Record{Ranges: []wal.Range{{Addr: wal.Addr{VDisk: 8, Block: block}, Data: bytes.Repeat([]byte{1}, blockSize)}}}
 		mustApply(t, d, rec)
-		if err := d.writeAll(); err != nil {
+		if err := d.windows.WriteAll(); err != nil {
 			t.Fatal(err)
 		}
 		m := newModel()
@@ -225,7 +226,7 @@ func TestDataFileStaysShort(t *testing.T) {
 	d := mustOpen(t, dir, vol)
 	write(d, 3)
 	d.Close()
-	data := vol.files[fileName(small, 0, "data")]
+	data := vol.files[fileName(window.Small, 0, "data")]
 	data.length = 0
 	clear(data.pages)
 	vol.processDeath()
@@ -244,7 +245,7 @@ func TestFaults(t *testing.T) {
 		vol := newFakeVolume(1)
 		vol.reads, vol.err, vol.room = true, errFault, 0 // no spares: windows are emptied at once
 		d := mustOpen(t, t.TempDir(), vol)
-		d.store = &faultMap{d.store, vol}
+		d.chunks.Table = &faultMap{d.chunks.Table, vol}
 		vol.ops, vol.fail = 0, n
 		err := faultScript(d)
 		if vol.site == "" {

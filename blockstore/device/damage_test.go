@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -16,8 +18,8 @@ func TestDamage(t *testing.T) {
 	vol := newFakeVolume(1)
 	d := mustOpen(t, t.TempDir(), vol)
 	mustApply(t, d, whole(5, 16, 4, 9))
-	_ = d.writeAll()
-	f := vol.files[fileName(large, 0, "data")]
+	_ = d.windows.WriteAll()
+	f := vol.files[fileName(window.Large, 0, "data")]
 	f.pages[0][100] ^= 1
 	f.pages[2], f.pages[3] = f.pages[3], f.pages[2] // the same bytes at the wrong address: the sums are not the same
 	_, bad := mustRead(t, d, 5, 16, 4)
@@ -31,11 +33,11 @@ func TestDamage(t *testing.T) {
 	if _, next, err = d.ScrubNext(next, 10); next != nil || err != nil {
 		t.Fatal(next, err)
 	}
-	c, listed, err := d.ReadChunk(chunkOf(5, 16))
+	c, listed, err := d.ReadChunk(geom.ChunkOf(5, 16))
 	if err != nil || len(listed) != 1 || len(c.Data) != 3*blockSize || c.Present[0] != 0b1110 {
 		t.Fatal(listed, c.Present, err)
 	}
-	if _, _, err := d.ChunkHash(chunkOf(5, 16)); !errors.Is(err, errors.KindCorrupt) {
+	if _, _, err := d.ChunkHash(geom.ChunkOf(5, 16)); !errors.Is(err, errors.KindCorrupt) {
 		t.Fatal("hash of a damaged chunk:", err)
 	}
 	data := bytes.Repeat([]byte{9}, blockSize)
@@ -71,10 +73,10 @@ func TestDamage(t *testing.T) {
 func TestMisplaced(t *testing.T) {
 	vol := newFakeVolume(1)
 	d := mustOpen(t, t.TempDir(), vol)
-	d.cache.max = 0
+	*d.cacheMax() = 0
 	mustApply(t, d, whole(5, 16, 1, 9), whole(5, 17, 1, 8), whole(6, 0, 1, 1)) // the last one drives chunk 1 from the cache
-	_ = d.writeAll()
-	f, s := vol.files[fileName(large, 0, "data")], vol.files[fileName(large, 0, "sum")]
+	_ = d.windows.WriteAll()
+	f, s := vol.files[fileName(window.Large, 0, "data")], vol.files[fileName(window.Large, 0, "sum")]
 	f.pages[1] = f.pages[0]
 	copy(s.pages[0][4:8], s.pages[0][0:4])
 	_, bad := mustRead(t, d, 5, 16, 2)
@@ -88,13 +90,13 @@ func TestPartOfDamaged(t *testing.T) {
 	vol := newFakeVolume(1)
 	d := mustOpen(t, t.TempDir(), vol)
 	mustApply(t, d, whole(5, 0, 1, 9))
-	_ = d.writeAll()
-	vol.files[fileName(small, 0, "data")].pages[0][100] ^= 1
+	_ = d.windows.WriteAll()
+	vol.files[fileName(window.Small, 0, "data")].pages[0][100] ^= 1
 	part := &wal.Record{Ranges: []wal.Range{{Addr: wal.Addr{VDisk: 5}, Off: 200, Data: []byte("x")}}}
 	mustApply(t, d, part, part)
 	mustCheckpoint(t, d, "")
 	d.Close()
-	if _, bad := mustRead(t, mustOpen(t, d.dir, vol), 5, 0, 1); len(bad) != 1 || !bad[0].Suspect || bad[0].LastIndex != 3 {
+	if _, bad := mustRead(t, mustOpen(t, d.status.Dir, vol), 5, 0, 1); len(bad) != 1 || !bad[0].Suspect || bad[0].LastIndex != 3 {
 		t.Fatalf("bad %+v", bad)
 	}
 }
@@ -118,9 +120,9 @@ func TestFitsAfterPartOfRotten(t *testing.T) {
 		return d.Fits(bad[0], data)
 	}
 	mustApply(t, d, whole(5, 0, 3, 9))
-	_ = d.writeAll()
+	_ = d.windows.WriteAll()
 	for block := range 3 {
-		vol.files[fileName(small, 0, "data")].pages[int64(block)][100] ^= 1
+		vol.files[fileName(window.Small, 0, "data")].pages[int64(block)][100] ^= 1
 	}
 	change(2, 200, "early")
 	d.EndRedo()
@@ -158,7 +160,7 @@ func TestFitsAfterPartOfRotten(t *testing.T) {
 	_, bad := mustRead(t, d, 5, 0, 1)
 	mustCheckpoint(t, d, "")
 	d.Close()
-	again := mustOpen(t, d.dir, vol)
+	again := mustOpen(t, d.status.Dir, vol)
 	if again.Fits(bad[0], good) {
 		t.Error("after a restart nothing is known of it")
 	}
@@ -174,8 +176,8 @@ func TestRepairAbsent(t *testing.T) {
 	vol := newFakeVolume(1)
 	d := mustOpen(t, t.TempDir(), vol)
 	mustApply(t, d, whole(5, 0, 1, 9))
-	_ = d.writeAll()
-	vol.files[fileName(small, 0, "data")].pages[0][100] ^= 1
+	_ = d.windows.WriteAll()
+	vol.files[fileName(window.Small, 0, "data")].pages[0][100] ^= 1
 	_, bad := mustRead(t, d, 5, 0, 1)
 	if done, err := d.Repair(bad[0], nil, false); !done || err != nil {
 		t.Fatal(done, err)
@@ -197,19 +199,19 @@ func TestLostSums(t *testing.T) {
 		mustApply(t, d, whole(5, 256, 20, 9), &wal.Record{Trims: []wal.Span{{VDisk: 5, Block: 266, Count: 2}}})
 		mustCheckpoint(t, d, "")
 		d.Close()
-		clear(vol.files[fileName(large, 0, "sum")].pages[0][:512]) // slots 0 to 127
-		d = mustOpen(t, d.dir, vol)
+		clear(vol.files[fileName(window.Large, 0, "sum")].pages[0][:512]) // slots 0 to 127
+		d = mustOpen(t, d.status.Dir, vol)
 		d.EndRedo()
 		mustApply(t, d, whole(5, 257, 1, 9))
 		mustCheckpoint(t, d, "")
 		d.Close()
-		d = mustOpen(t, d.dir, vol)
-		if _, bad, err := d.ReadChunk(chunkOf(5, 256)); err != nil || len(bad) != 17 {
+		d = mustOpen(t, d.status.Dir, vol)
+		if _, bad, err := d.ReadChunk(geom.ChunkOf(5, 256)); err != nil || len(bad) != 17 {
 			t.Fatal(len(bad), err)
 		}
 		present := make([]byte, 32)
-		if err := d.Presence(wal.Span{VDisk: 5, Block: 256, Count: 256}, present); err != nil || countBits(present) != 18 {
-			t.Fatalf("%d blocks are present, %v", countBits(present), err)
+		if err := d.Presence(wal.Span{VDisk: 5, Block: 256, Count: 256}, present); err != nil || geom.SlotsOf(present).Count() != 18 {
+			t.Fatalf("%d blocks are present, %v", geom.SlotsOf(present).Count(), err)
 		}
 		bad, _, err := d.ScrubNext(nil, 1)
 		if err != nil {
@@ -223,13 +225,13 @@ func TestLostSums(t *testing.T) {
 			}
 		}
 		for range 2 {
-			c, bad, err := d.ReadChunk(chunkOf(5, 256))
+			c, bad, err := d.ReadChunk(geom.ChunkOf(5, 256))
 			if err != nil || len(bad) != 0 || len(c.Data) != int(18-lost)*blockSize || c.LastIndex != 3 || bytes.Count(c.Data, []byte{9}) != len(c.Data) {
 				t.Fatal(len(bad), len(c.Data), err)
 			}
 			mustCheckpoint(t, d, "")
 			d.Close()
-			d = mustOpen(t, d.dir, vol)
+			d = mustOpen(t, d.status.Dir, vol)
 		}
 	}
 }
@@ -241,8 +243,8 @@ func TestPartOfLostSum(t *testing.T) {
 	mustApply(t, d, whole(5, 256, 20, 9))
 	mustCheckpoint(t, d, "")
 	d.Close()
-	clear(vol.files[fileName(large, 0, "sum")].pages[0][:512])
-	d = mustOpen(t, d.dir, vol)
+	clear(vol.files[fileName(window.Large, 0, "sum")].pages[0][:512])
+	d = mustOpen(t, d.status.Dir, vol)
 	d.EndRedo()
 	at := wal.Addr{VDisk: 5, Block: 258}
 	mustApply(t, d, &wal.Record{Ranges: []wal.Range{{Addr: at, Off: 100, Data: []byte{1, 1}}}})
@@ -256,7 +258,7 @@ func TestPartOfLostSum(t *testing.T) {
 		}
 		mustCheckpoint(t, d, "")
 		d.Close()
-		d = mustOpen(t, d.dir, vol)
+		d = mustOpen(t, d.status.Dir, vol)
 		d.EndRedo()
 	}
 	_, bad := mustRead(t, d, at.VDisk, at.Block, 1)
@@ -276,13 +278,13 @@ func TestLostSumsAndCopy(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), vol)
 	mustApply(t, d, whole(5, 256, 20, 9))
 	mustCheckpoint(t, d, "")
-	in, _, err := d.ReadChunk(chunkOf(5, 256))
+	in, _, err := d.ReadChunk(geom.ChunkOf(5, 256))
 	if err != nil {
 		t.Fatal(err)
 	}
 	d.Close()
-	clear(vol.files[fileName(large, 0, "sum")].pages[0][:512])
-	d = mustOpen(t, d.dir, vol)
+	clear(vol.files[fileName(window.Large, 0, "sum")].pages[0][:512])
+	d = mustOpen(t, d.status.Dir, vol)
 	d.EndRedo()
 	if _, bad, err := d.ReadChunk(in.ChunkID); err != nil || len(bad) != 20 {
 		t.Fatal(len(bad), err)
@@ -300,7 +302,7 @@ func TestLostSumsAndCopy(t *testing.T) {
 			t.Fatalf("%d bad blocks, %d bytes, %v", len(bad), len(c.Data), err)
 		}
 		d.Close()
-		d = mustOpen(t, d.dir, vol)
+		d = mustOpen(t, d.status.Dir, vol)
 	}
 }
 
@@ -328,7 +330,7 @@ func TestPunchIsSynced(t *testing.T) {
 		mustCheckpoint(t, d, "")
 		d.Close()
 		vol.powerLoss()
-		if _, bad := mustRead(t, mustOpen(t, d.dir, vol), 1, 0, 4); len(bad) > 0 {
+		if _, bad := mustRead(t, mustOpen(t, d.status.Dir, vol), 1, 0, 4); len(bad) > 0 {
 			t.Fatal(bad)
 		}
 	}
@@ -342,8 +344,8 @@ func TestZeroOverLeftovers(t *testing.T) {
 	mustApply(t, d, whole(1, 0, 1, 1))
 	mustCheckpoint(t, d, "")
 	d.Close()
-	vol.files[fileName(small, 0, "data")].put(blockSize, []byte("left over"))
-	d = mustOpen(t, d.dir, vol)
+	vol.files[fileName(window.Small, 0, "data")].put(blockSize, []byte("left over"))
+	d = mustOpen(t, d.status.Dir, vol)
 	mustApply(t, d, &wal.Record{Zeros: []wal.Span{{VDisk: 1, Block: 1, Count: 1}}})
 	if _, bad := mustRead(t, d, 1, 0, 2); len(bad) > 0 {
 		t.Fatal(bad)
@@ -358,8 +360,8 @@ func TestInventedSum(t *testing.T) {
 	mustApply(t, d, whole(5, 256, 20, 9))
 	mustCheckpoint(t, d, "")
 	d.Close()
-	vol.files[fileName(large, 0, "sum")].pages[0][30*sumSize] = 0x55
-	d = mustOpen(t, d.dir, vol)
+	vol.files[fileName(window.Large, 0, "sum")].pages[0][30*window.SumSize] = 0x55
+	d = mustOpen(t, d.status.Dir, vol)
 	d.EndRedo()
 	span, present := wal.Span{VDisk: 5, Block: 256, Count: 256}, make([]byte, 32)
 	for pass := range 2 {
@@ -372,8 +374,8 @@ func TestInventedSum(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := d.Presence(span, present); err != nil || countBits(present) != 20 {
-			t.Fatalf("pass %d: %d blocks are present, %v", pass, countBits(present), err)
+		if err := d.Presence(span, present); err != nil || geom.SlotsOf(present).Count() != 20 {
+			t.Fatalf("pass %d: %d blocks are present, %v", pass, geom.SlotsOf(present).Count(), err)
 		}
 		if err := d.checkInvariants(); err != nil {
 			t.Fatal(err)
@@ -381,7 +383,7 @@ func TestInventedSum(t *testing.T) {
 	}
 	mustCheckpoint(t, d, "")
 	d.Close()
-	d = mustOpen(t, d.dir, vol)
+	d = mustOpen(t, d.status.Dir, vol)
 	if err := d.Presence(span, present); err != nil {
 		t.Fatal("after a restart:", err)
 	}
@@ -395,8 +397,8 @@ func TestDoubtOutlastsABlockFromAhead(t *testing.T) {
 	mustApply(t, d, whole(5, 256+4, 1, 9), whole(5, 256+9, 1, 9))
 	mustCheckpoint(t, d, "")
 	d.Close()
-	clear(vol.files[fileName(large, 0, "sum")].pages[0][:512])
-	d = mustOpen(t, d.dir, vol)
+	clear(vol.files[fileName(window.Large, 0, "sum")].pages[0][:512])
+	d = mustOpen(t, d.status.Dir, vol)
 	d.EndRedo()
 	_, bad := mustRead(t, d, 5, 256, 16)
 	if len(bad) != 2 {
@@ -439,13 +441,13 @@ func TestLostSumsRedone(t *testing.T) {
 			mustCheckpoint(t, d, "")
 			if before {
 				mustApply(t, d, tc.redo...)
-				_ = d.writeAll()
+				_ = d.windows.WriteAll()
 			}
 			d.Close()
 			delete(vol.files, doubleName(0)) // an image may be good for a lost block
 			delete(vol.files, doubleName(1))
-			clear(vol.files[fileName(large, 0, "sum")].pages[0][:512])
-			d = mustOpen(t, d.dir, vol)
+			clear(vol.files[fileName(window.Large, 0, "sum")].pages[0][:512])
+			d = mustOpen(t, d.status.Dir, vol)
 			mustApply(t, d, tc.redo...)
 			for _, when := range []string{"in the redo", "after a checkpoint and a crash in the redo", "later"} {
 				_, bad := mustRead(t, d, 5, 256, 256)
@@ -463,7 +465,7 @@ func TestLostSumsRedone(t *testing.T) {
 				}
 				mustCheckpoint(t, d, "")
 				d.Close()
-				d = mustOpen(t, d.dir, vol)
+				d = mustOpen(t, d.status.Dir, vol)
 				if when != "in the redo" {
 					d.EndRedo()
 				}
@@ -509,7 +511,7 @@ func TestPutLostBlocks(t *testing.T) {
 		}
 		mustCheckpoint(t, d, "")
 		d.Close()
-		d = mustOpen(t, d.dir, vol)
+		d = mustOpen(t, d.status.Dir, vol)
 		d.EndRedo()
 	}
 	_, bad := mustRead(t, d, 5, 3, 1)
@@ -526,8 +528,8 @@ func TestRottenBelowTheCache(t *testing.T) {
 	vol := newFakeVolume(1)
 	d := mustOpen(t, t.TempDir(), vol)
 	mustApply(t, d, whole(5, 0, 3, 9))
-	_ = d.writeAll()
-	vol.files[fileName(small, 0, "data")].rotten = map[int64]bool{1: true}
+	_ = d.windows.WriteAll()
+	vol.files[fileName(window.Small, 0, "data")].rotten = map[int64]bool{1: true}
 	bad, _, err := d.ScrubNext(nil, 10)
 	if err != nil || len(bad) != 1 || bad[0].Block != 1 {
 		t.Fatal(bad, err)
@@ -556,13 +558,13 @@ func TestUnreadableSums(t *testing.T) {
 		mustApply(t, d, before...)
 		mustCheckpoint(t, d, "")
 		if what == "while the checksums are in memory" {
-			vol.files[fileName(large, 0, "sum")].dead = map[int64]bool{0: true}
+			vol.files[fileName(window.Large, 0, "sum")].dead = map[int64]bool{0: true}
 			mustApply(t, d, part)
 			mustCheckpoint(t, d, "")
 		}
 		d.Close()
-		vol.files[fileName(large, 0, "sum")].dead = map[int64]bool{0: true}
-		d = mustOpen(t, d.dir, vol)
+		vol.files[fileName(window.Large, 0, "sum")].dead = map[int64]bool{0: true}
+		d = mustOpen(t, d.status.Dir, vol)
 		mustApply(t, d, whole(5, 256, 1, 8))
 		d.EndRedo()
 		for _, block := range []uint64{256, 512} {
@@ -588,14 +590,14 @@ func TestSumsReadLater(t *testing.T) {
 	mustApply(t, d, whole(5, 256, 20, 9))
 	mustCheckpoint(t, d, "")
 	d.Close()
-	d = mustOpen(t, d.dir, vol)
-	vol.files[fileName(large, 0, "sum")].dead = map[int64]bool{0: true}
+	d = mustOpen(t, d.status.Dir, vol)
+	vol.files[fileName(window.Large, 0, "sum")].dead = map[int64]bool{0: true}
 	if _, bad := mustRead(t, d, 5, 256, 20); len(bad) != 20 {
 		t.Errorf("%d blocks are bad while their checksums cannot be read", len(bad))
 	}
 	d.Close()
-	vol.files[fileName(large, 0, "sum")].dead = nil
-	if _, bad := mustRead(t, mustOpen(t, d.dir, vol), 5, 256, 20); len(bad) != 0 {
+	vol.files[fileName(window.Large, 0, "sum")].dead = nil
+	if _, bad := mustRead(t, mustOpen(t, d.status.Dir, vol), 5, 256, 20); len(bad) != 0 {
 		t.Errorf("%d blocks are bad after that", len(bad))
 	}
 }
@@ -607,8 +609,8 @@ func TestUnreadableInTheRedo(t *testing.T) {
 	mustApply(t, d, whole(5, 256, 2, 9))
 	mustCheckpoint(t, d, "")
 	d.Close()
-	vol.files[fileName(large, 0, "data")].dead = map[int64]bool{0: true}
-	d = mustOpen(t, d.dir, vol)
+	vol.files[fileName(window.Large, 0, "data")].dead = map[int64]bool{0: true}
+	d = mustOpen(t, d.status.Dir, vol)
 	mustApply(t, d, &wal.Record{Ranges: []wal.Range{{Addr: wal.Addr{VDisk: 5, Block: 256}, Off: 100, Data: []byte{1, 1}}}})
 	if _, bad := mustRead(t, d, 5, 256, 1); len(bad) != 1 || bad[0].Suspect {
 		t.Errorf("bad %+v", bad)

@@ -13,6 +13,9 @@ import (
 	"testing"
 
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/chunkmap"
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -110,9 +113,9 @@ func TestOpenRefuses(t *testing.T) {
 	_, err = Open(dir, testOptions(nil)) // a lost header is not an empty directory
 	wantKind(t, err, errors.KindCorrupt, headerName)
 	os.WriteFile(path, good, 0o600)
-	os.Rename(filepath.Join(dir, mapName), filepath.Join(dir, "x"))
+	os.Rename(filepath.Join(dir, chunkmap.FileName), filepath.Join(dir, "x"))
 	_, err = Open(dir, testOptions(nil))
-	wantKind(t, err, errors.KindCorrupt, mapName)
+	wantKind(t, err, errors.KindCorrupt, chunkmap.FileName)
 	os.Rename(filepath.Join(dir, "x"), filepath.Join(dir, mapNewName)) // creation's last step was missing
 	mustOpen(t, dir, nil)
 }
@@ -126,7 +129,7 @@ func TestOpenLostFiles(t *testing.T) {
 			mustApply(t, d, whole(1, 16, 3, 1))
 			mustCheckpoint(t, d, "")
 			d.Close()
-			path := filepath.Join(dir, fileName(large, 0, kind))
+			path := filepath.Join(dir, fileName(window.Large, 0, kind))
 			if size < 0 {
 				os.Remove(path)
 			} else {
@@ -141,7 +144,7 @@ func TestOpenLostFiles(t *testing.T) {
 // TestCheckpointIsWanted by what is given up, until it is made.
 func TestCheckpointIsWanted(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), newFakeVolume(1))
-	const chunks = quarantineFull / (largeBlocks * blockSize)
+	const chunks = chunkmap.QuarantineFull / (geom.LargeBlocks * blockSize)
 	for i := range uint64(chunks) {
 		mustApply(t, d, whole(5, 256*(i+1), 1, 1))
 	}
@@ -154,10 +157,10 @@ func TestCheckpointIsWanted(t *testing.T) {
 	}
 	drop(256 * (chunks + 1))
 	if !d.CheckpointWanted() {
-		t.Errorf("not wanted with %d bytes given up", d.quarantine.Load())
+		t.Errorf("not wanted with %d bytes given up", d.quarantine().Load())
 	}
 	mustCheckpoint(t, d, "")
-	if n := d.quarantine.Load(); d.CheckpointWanted() || n != 0 {
+	if n := d.quarantine().Load(); d.CheckpointWanted() || n != 0 {
 		t.Errorf("%d bytes after it", n)
 	}
 }
@@ -177,19 +180,19 @@ func TestQuarantine(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustApply(t, d, whole(2, 16, 1, 2))
-	if e, _, _ := d.lookup(chunkOf(2, 16)); e.win.number() != 1 {
-		t.Fatalf("got window %d, not a new one", e.win.number())
+	if e, _, _ := d.chunks.Lookup(geom.ChunkOf(2, 16)); e.Win.Number() != 1 {
+		t.Fatalf("got window %d, not a new one", e.Win.Number())
 	}
-	if n := len(d.freed) + len(d.freeing); n != 1 {
+	if n := len(d.quarantined()); n != 1 {
 		t.Fatalf("%d windows to give back", n)
 	}
 	mustCheckpoint(t, d, "")
-	if n := len(d.freed) + len(d.freeing) + len(d.delta.entries); n != 0 || d.frozen != nil {
+	if n := len(d.quarantined()) + d.chunks.Changed(); n != 0 || d.frozen() != nil {
 		t.Fatalf("%d changes wait after a checkpoint", n)
 	}
 	mustApply(t, d, whole(3, 16, 1, 3))
-	if e, _, _ := d.lookup(chunkOf(3, 16)); e.win.number() != 0 {
-		t.Fatalf("got window %d, not the one given back", e.win.number())
+	if e, _, _ := d.chunks.Lookup(geom.ChunkOf(3, 16)); e.Win.Number() != 0 {
+		t.Fatalf("got window %d, not the one given back", e.Win.Number())
 	}
 	if _, bad := mustRead(t, d, 3, 16, 240); len(bad) != 0 {
 		t.Fatal(bad)
@@ -224,7 +227,7 @@ func TestCheckpointGivenUp(t *testing.T) {
 		}
 	}
 	d.Close()
-	d = mustOpen(t, d.dir, nil)
+	d = mustOpen(t, d.status.Dir, nil)
 	if index, meta := d.Meta(); index != 2 || string(meta) != "new" {
 		t.Fatal(index, meta)
 	}
@@ -269,7 +272,7 @@ func TestCatchUp(t *testing.T) {
 				t.Fatal(err)
 			}
 			for i := range page {
-				if after != nil && !less(*after, page[i].ChunkID) {
+				if after != nil && !geom.Less(*after, page[i].ChunkID) {
 					t.Fatal("chunks out of order")
 				}
 				after = &page[i].ChunkID
@@ -291,7 +294,7 @@ func TestCatchUp(t *testing.T) {
 		t.Fatal("a checkpoint was finished over a catch-up")
 	}
 	dst.Close()
-	dst = mustOpen(t, dst.dir, nil)
+	dst = mustOpen(t, dst.status.Dir, nil)
 	if index, meta := dst.Meta(); !dst.Incomplete() || index != 200 || string(meta) != "before" {
 		t.Fatal("after a restart in a catch-up:", dst.Incomplete(), index, string(meta))
 	}
@@ -307,7 +310,7 @@ func TestCatchUp(t *testing.T) {
 	}
 	mustEqual(t, dst, m)
 	dst.Close()
-	dst = mustOpen(t, dst.dir, nil)
+	dst = mustOpen(t, dst.status.Dir, nil)
 	if index, meta := dst.Meta(); dst.Incomplete() || index != 200 || dst.Applied() != 200 || string(meta) != "after" {
 		t.Fatal(dst.Incomplete(), index, string(meta))
 	}
@@ -338,7 +341,7 @@ func TestCopiedThenRedone(t *testing.T) {
 		put := func(d *Device, vdisk, last uint64) {
 			t.Helper()
 			in := blockstore.ChunkData{Present: []byte{1, 0}, Data: bytes.Repeat([]byte{7}, blockSize)}
-			in.ChunkID, in.LastIndex = chunkOf(vdisk, 0), last
+			in.ChunkID, in.LastIndex = geom.ChunkOf(vdisk, 0), last
 			if err := d.PutChunk(in); err != nil {
 				t.Fatal(err)
 			}
@@ -374,7 +377,7 @@ func TestCopiedThenRedone(t *testing.T) {
 		vol.mu.Unlock()
 		d.Close()
 		vol.processDeath()
-		d = mustOpen(t, d.dir, vol)
+		d = mustOpen(t, d.status.Dir, vol)
 		if got := lasts(d); again != d.Incomplete() || len(got) < 2 || got[0] == 20 || got[1] != 9 {
 			t.Errorf("after the death (again %v): last indices %v, incomplete %v", again, got, d.Incomplete())
 		}
@@ -402,7 +405,7 @@ func TestCatchUpAfterApplies(t *testing.T) {
 	want, _ := mustRead(t, d, 5, 0, 1)
 	for i := range uint64(putsPerCommit) {
 		in := blockstore.ChunkData{Present: []byte{1, 0}, Data: make([]byte, blockSize)}
-		in.ChunkID, in.LastIndex = chunkOf(100+i, 0), 4
+		in.ChunkID, in.LastIndex = geom.ChunkOf(100+i, 0), 4
 		if err := d.PutChunk(in); err != nil {
 			t.Fatal(err)
 		}
@@ -412,7 +415,7 @@ func TestCatchUpAfterApplies(t *testing.T) {
 	vol.mu.Unlock()
 	d.Close()
 	vol.processDeath()
-	d = mustOpen(t, d.dir, vol)
+	d = mustOpen(t, d.status.Dir, vol)
 	infos, err := d.Chunks(nil, 2)
 	if err != nil || len(infos) != 2 || !d.Incomplete() {
 		t.Fatal(infos, err, d.Incomplete())
@@ -537,7 +540,7 @@ func TestSpaceComesBack(t *testing.T) {
 	}
 	mustApply(t, d, whole(1, 768, 256, 1)) // not in a checkpoint: belongs to nobody after a restart
 	d.Close()
-	d = mustOpen(t, d.dir, nil)
+	d = mustOpen(t, d.status.Dir, nil)
 	if u := mustUse(t, d); u.Used > full.Used-500*blockSize {
 		t.Fatalf("%d of %d bytes still used after a restart", u.Used, full.Used)
 	}
@@ -564,8 +567,8 @@ func TestCacheBounded(t *testing.T) {
 	for i := range uint64(200) {
 		mustApply(t, d, whole(i, 0, 1, 1))
 	}
-	if n := len(d.cache.m); n > d.cache.max+1 {
-		t.Fatalf("%d chunks in a cache of %d", n, d.cache.max)
+	if n := len(d.cached()); n > *d.cacheMax()+1 {
+		t.Fatalf("%d chunks in a cache of %d", n, *d.cacheMax())
 	}
 }
 
@@ -573,20 +576,20 @@ func TestCacheBounded(t *testing.T) {
 func TestForeignMap(t *testing.T) {
 	a, b := mustOpen(t, t.TempDir(), nil), mustOpen(t, t.TempDir(), nil)
 	mustApply(t, b, whole(1, 0, 1, 1))
-	dl := newDelta()
-	e := entry{win: makeWindow(small, 0), last: 1}
-	dl.set(chunkOf(1, 0), e)
-	dl.set(chunkOf(2, 0), e)
-	if err := b.store.commit(dl, mapState{deviceID: b.deviceID}); err != nil {
+	dl := chunkmap.NewDelta()
+	e := chunkmap.Entry{Win: window.MakeID(window.Small, 0), Last: 1}
+	dl.Set(geom.ChunkOf(1, 0), e)
+	dl.Set(geom.ChunkOf(2, 0), e)
+	if err := b.chunks.Table.Commit(dl, chunkmap.State{DeviceID: b.status.DeviceID}); err != nil {
 		t.Fatal(err)
 	}
 	a.Close()
 	b.Close()
-	_, err := Open(b.dir, testOptions(nil))
+	_, err := Open(b.status.Dir, testOptions(nil))
 	wantKind(t, err, errors.KindCorrupt, "another chunk")
-	if err := os.Rename(filepath.Join(b.dir, mapName), filepath.Join(a.dir, mapName)); err != nil {
+	if err := os.Rename(filepath.Join(b.status.Dir, chunkmap.FileName), filepath.Join(a.status.Dir, chunkmap.FileName)); err != nil {
 		t.Fatal(err)
 	}
-	_, err = Open(a.dir, testOptions(nil))
-	wantKind(t, err, errors.KindForeign, mapName)
+	_, err = Open(a.status.Dir, testOptions(nil))
+	wantKind(t, err, errors.KindForeign, chunkmap.FileName)
 }

@@ -6,9 +6,9 @@ import (
 	"runtime"
 	"testing"
 
-	"dfs/internal/crc"
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 	"dfs/internal/errors"
-	"dfs/internal/testing/golden"
 	"dfs/wal"
 )
 
@@ -17,50 +17,17 @@ func part(vdisk, block uint64, off uint32, text string) *wal.Record {
 	return &wal.Record{Ranges: []wal.Range{{Addr: wal.Addr{VDisk: vdisk, Block: block}, Off: off, Data: []byte(text)}}}
 }
 
-func TestGoldenDouble(t *testing.T) {
-	images := []image{{Addr: wal.Addr{VDisk: 1<<63 | 5, Block: 700}, entry: 0x01020304}, {Addr: wal.Addr{VDisk: 1, Block: 2}, entry: 7}}
-	head := encodeDoubleHead([16]byte{0: 1, 15: 16}, 0x1122334455667788, 3, 99, images)
-	golden.Check(t, "double-head-v1.hex", head[:128])
-	if len(bytes.Trim(head[128:], "\x00")) > 0 {
-		t.Error("there is something behind the images")
-	}
-}
-
-func FuzzDoubleHead(f *testing.F) {
-	f.Add(encodeDoubleHead([16]byte{1}, 2, 3, 4, []image{{Addr: wal.Addr{VDisk: 5, Block: 6}, entry: 7}}))
-	f.Add(encodeDoubleHead([16]byte{1}, 2, 3, 4, []image{{entry: 7, layered: true, win: 8}}))
-	f.Add(make([]byte, blockSize))
-	f.Add([]byte(doubleMagic))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if len(b) == blockSize { // so that it comes past the checksum
-			binary.LittleEndian.PutUint32(b[12:], crc.Checksum(b[16:]))
-		}
-		h, ok, err := decodeDoubleHead(b)
-		if err != nil && errors.KindOf(err) != errors.KindTooNew || ok && err != nil {
-			t.Fatal(ok, err)
-		}
-		if !ok {
-			return
-		}
-		again := encodeDoubleHead(h.device, h.salt, h.frame, h.index, h.images)
-		_, imageSize := frameFormat(h.images[0].layered)
-		if n := doubleFixed + len(h.images)*imageSize; !bytes.Equal(again[16:n], b[16:n]) {
-			t.Fatal("a head that is not what was read")
-		}
-	})
-}
-
 // TestDoubleOnce: a block that is changed in part costs one image a checkpoint, one that the log has whole none, nor one of a new chunk.
 func TestDoubleOnce(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), newFakeVolume(1))
 	images := func(recs ...*wal.Record) int64 {
 		t.Helper()
-		before := d.double.end
+		before := d.doubleEnd()
 		mustApply(t, d, recs...)
-		if err := d.writeAll(); err != nil {
+		if err := d.windows.WriteAll(); err != nil {
 			t.Fatal(err)
 		}
-		return (d.double.end - before) / blockSize
+		return (d.doubleEnd() - before) / blockSize
 	}
 	if n := images(part(5, 1, 9, "a")); n != 0 {
 		t.Errorf("%d blocks written for a change of a new chunk", n)
@@ -77,15 +44,15 @@ func TestDoubleOnce(t *testing.T) {
 			t.Errorf("round %d: %d blocks written for a block that the log has whole", i, n)
 		}
 	}
-	for _, f := range d.double.files {
-		if n, err := f.size(); err != nil || n != 3*blockSize {
+	for _, f := range d.doubleFiles() {
+		if n, err := f.Size(); err != nil || n != 3*blockSize {
 			t.Errorf("a file of the area has %d bytes (%v): its space is not used again", n, err)
 		}
 	}
 	if d.CheckpointWanted() {
 		t.Error("a checkpoint is wanted already")
 	}
-	d.double.bytes.Store(doubleFull)
+	d.doubleBytes().Store(d.windows.ScratchLimit())
 	if !d.CheckpointWanted() {
 		t.Error("no checkpoint is wanted by a large area")
 	}
@@ -125,12 +92,9 @@ func TestDoubleShrinks(t *testing.T) {
 	mustCheckpoint(t, d, "")
 	used := func() uint64 {
 		t.Helper()
-		n, err := d.double.used()
-		if err != nil {
-			t.Fatal(err)
-		}
+		n := mustUse(t, d).Scratch
 		live := uint64(0) // the fake file counts pages that hold zeros
-		for i := range d.double.files {
+		for i := range d.doubleFiles() {
 			for _, p := range vol.files[doubleName(i)].pages {
 				if *p != [pageSize]byte{} {
 					live += pageSize
@@ -149,7 +113,7 @@ func TestDoubleShrinks(t *testing.T) {
 		}
 	}
 	const keep = 4 * blockSize
-	d.double.keep = keep
+	*d.doubleKeep() = keep
 	for range 2 {
 		grow()
 		mustCheckpoint(t, d, "")
@@ -159,8 +123,8 @@ func TestDoubleShrinks(t *testing.T) {
 	}
 	grow()
 	d.Close()
-	d = mustOpen(t, d.dir, vol)
-	d.double.keep = keep
+	d = mustOpen(t, d.status.Dir, vol)
+	*d.doubleKeep() = keep
 	for range 2 { // the second file may be the one
 		mustCheckpoint(t, d, "")
 	}
@@ -176,17 +140,17 @@ func TestDoubleOfOtherContent(t *testing.T) {
 	mustApply(t, d, whole(5, 0, 1, 1))
 	mustCheckpoint(t, d, "")
 	mustApply(t, d, part(5, 0, 9, "of the past"))
-	if err := d.writeAll(); err != nil || d.double.end == 0 {
-		t.Fatal(err, d.double.end)
+	if err := d.windows.WriteAll(); err != nil || d.doubleEnd() == 0 {
+		t.Fatal(err, d.doubleEnd())
 	}
 	if err := d.ResetTo(1, nil); err != nil {
 		t.Fatal(err)
 	}
 	d.Close()
 	vol.files["small.0000.data"].put(100, []byte("rotten"))
-	d = mustOpen(t, d.dir, vol)
-	if _, bad := mustRead(t, d, 5, 0, 1); len(bad) != 1 || d.double.restored != 0 {
-		t.Fatalf("%d blocks restored; bad %v", d.double.restored, bad)
+	d = mustOpen(t, d.status.Dir, vol)
+	if _, bad := mustRead(t, d, 5, 0, 1); len(bad) != 1 || d.Restored() != 0 {
+		t.Fatalf("%d blocks restored; bad %v", d.Restored(), bad)
 	}
 }
 
@@ -197,16 +161,16 @@ func TestDoubleTooNew(t *testing.T) {
 	mustApply(t, d, whole(5, 0, 1, 1))
 	mustCheckpoint(t, d, "")
 	mustApply(t, d, part(5, 0, 9, "x"))
-	if err := d.writeAll(); err != nil {
+	if err := d.windows.WriteAll(); err != nil {
 		t.Fatal(err)
 	}
 	d.Close()
-	f := vol.files[doubleName(d.double.cur)]
+	f := vol.files[doubleName(d.doubleCur())]
 	head := make([]byte, blockSize)
 	f.get(head, 0)
 	binary.LittleEndian.PutUint32(head[8:], doubleLayerVersion+1)
 	f.put(0, head)
-	_, err := Open(d.dir, testOptions(vol))
+	_, err := Open(d.status.Dir, testOptions(vol))
 	wantKind(t, err, errors.KindTooNew, "double-write", "newer dfs")
 }
 
@@ -223,7 +187,7 @@ func TestDoubleOfSuspect(t *testing.T) {
 	}
 	settle := func() {
 		t.Helper()
-		if err := d.writeAll(); err != nil {
+		if err := d.windows.WriteAll(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -247,7 +211,7 @@ func TestDoubleOfSuspect(t *testing.T) {
 	settle()
 	d.Close()
 	rot() // torn
-	d = mustOpen(t, d.dir, vol)
+	d = mustOpen(t, d.status.Dir, vol)
 	mustApply(t, d, log...)
 	d.EndRedo()
 	if dst, bad := mustRead(t, d, 5, 0, 1); len(bad) != 0 || !bytes.Equal(dst, good) {
@@ -257,16 +221,16 @@ func TestDoubleOfSuspect(t *testing.T) {
 
 // tapFile calls once before the first write to it.
 type tapFile struct {
-	file
+	window.File
 	once func()
 }
 
-func (f *tapFile) writeAt(bufs [][]byte, off int64) error {
+func (f *tapFile) WriteBuffers(bufs [][]byte, off int64) error {
 	if once := f.once; once != nil {
 		f.once = nil
 		once()
 	}
-	return f.file.writeAt(bufs, off)
+	return f.File.WriteBuffers(bufs, off)
 }
 
 // TestDoubleBesideRepair: a repair that comes between the making of an image and its sync leaves the block without one that is of it.
@@ -283,10 +247,10 @@ func TestDoubleBesideRepair(t *testing.T) {
 	}
 	good := bytes.Repeat([]byte{1}, blockSize)
 	copy(good[9:], "one")
-	c := d.cache.pin(chunkOf(5, 0))
-	defer d.cache.unpin(c)
+	c := d.cache().Pin(geom.ChunkOf(5, 0))
+	defer d.cache().Unpin(c.Chunk)
 	repaired := make(chan error, 1)
-	d.double.files[d.double.cur] = &tapFile{d.double.files[d.double.cur], func() {
+	d.doubleFiles()[d.doubleCur()] = &tapFile{d.doubleFiles()[d.doubleCur()], func() {
 		go func() {
 			done, err := d.Repair(bad[0], good, true)
 			if err == nil && !done {
@@ -294,18 +258,18 @@ func TestDoubleBesideRepair(t *testing.T) {
 			}
 			repaired <- err
 		}()
-		for c.mu.TryLock() { // until the repair has the chunk
-			c.mu.Unlock()
+		for c.Mu.TryLock() { // until the repair has the chunk
+			c.Mu.Unlock()
 			runtime.Gosched()
 		}
 	}}
-	if err := d.writeAll(); err != nil {
+	if err := d.windows.WriteAll(); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-repaired; err != nil {
 		t.Fatal(err)
 	}
-	if d.safe(c, 0) {
+	if d.isSafe(c, 0) {
 		t.Error("the block is taken for safe, with an image of what was bad")
 	}
 }
@@ -315,10 +279,10 @@ func TestDoubleEmptiedAfterAKill(t *testing.T) {
 	vol := newFakeVolume(1)
 	d := mustOpen(t, t.TempDir(), vol)
 	f := vol.files[doubleName(0)]
-	if err := f.writeAt([][]byte{zeroBlock[:]}, 0); err != nil {
+	if err := f.WriteBuffers([][]byte{zeroBlock[:]}, 0); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.emptyDouble(); err != nil || len(f.versions) > 0 {
+	if err := d.windows.EmptyDouble(); err != nil || len(f.versions) > 0 {
 		t.Errorf("%v; a power loss may bring %d sectors back", err, len(f.versions))
 	}
 }

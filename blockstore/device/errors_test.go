@@ -5,18 +5,16 @@ import (
 	"encoding/binary"
 	stderrors "errors"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/chunkmap"
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 	"dfs/internal/crc"
 	"dfs/internal/errors"
-	"dfs/internal/pagemem"
 	"dfs/wal"
 )
 
@@ -41,13 +39,13 @@ var everyCall = map[string]func(d *Device) error{
 		return err
 	},
 	"Chunks":    func(d *Device) error { _, err := d.Chunks(nil, 10); return err },
-	"ReadChunk": func(d *Device) error { _, _, err := d.ReadChunk(chunkOf(5, 16)); return err },
-	"ChunkHash": func(d *Device) error { _, _, err := d.ChunkHash(chunkOf(5, 16)); return err },
+	"ReadChunk": func(d *Device) error { _, _, err := d.ReadChunk(geom.ChunkOf(5, 16)); return err },
+	"ChunkHash": func(d *Device) error { _, _, err := d.ChunkHash(geom.ChunkOf(5, 16)); return err },
 	"ScrubNext": func(d *Device) error { _, _, err := d.ScrubNext(nil, 10); return err },
 	"Suspects":  func(d *Device) error { _, err := d.Suspects(10); return err },
 	"Usage":     func(d *Device) error { _, err := d.Usage(); return err },
 	"PutChunk": func(d *Device) error {
-		return d.PutChunk(blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: chunkOf(6, 0)}, Present: []byte{1, 0}, Data: make([]byte, blockSize)})
+		return d.PutChunk(blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: geom.ChunkOf(6, 0)}, Present: []byte{1, 0}, Data: make([]byte, blockSize)})
 	},
 	"Peek":    func(d *Device) error { return second(d.Peek(wal.Addr{VDisk: 5, Block: 16}, make([]byte, blockSize))) },
 	"Sync":    (*Device).Sync,
@@ -85,15 +83,15 @@ func TestEveryCallFails(t *testing.T) {
 			mustCheckpoint(t, d, "")
 			mustApply(t, d, whole(5, 19, 1, 9))
 			if name == "Repair" || name == "Suspects" {
-				vol.files[fileName(large, 0, "data")].pages[0][7] ^= 1
+				vol.files[fileName(window.Large, 0, "data")].pages[0][7] ^= 1
 			}
 			if name == "ReadChunk" { // it has to try block by block
-				vol.files[fileName(large, 0, "data")].dead = map[int64]bool{1: true}
+				vol.files[fileName(window.Large, 0, "data")].dead = map[int64]bool{1: true}
 			}
 			d.Close()
 			d = mustOpen(t, dir, vol) // nothing is in memory
-			d.suspects.add(layerID{ChunkID: chunkOf(5, 16)}, 0, 1)
-			d.store = &faultMap{d.store, vol}
+			d.windows.Suspects.Add(window.LayerID{ChunkID: geom.ChunkOf(5, 16)}, 0, 1)
+			d.chunks.Table = &faultMap{d.chunks.Table, vol}
 			vol.reads, vol.err, vol.ops, vol.fail = true, errOdd, 0, n
 			err := call(d)
 			if vol.site == "" {
@@ -111,7 +109,7 @@ func TestEveryCallFails(t *testing.T) {
 				t.Errorf("%s with operation %d (%s) failed: %v", name, n, vol.site, err)
 			}
 			changes := slices.Contains([]string{"Apply", "Repair", "Checkpoint", "PutChunk", "Sync", "ResetTo"}, name)
-			if dead := d.alive() != nil; dead != changes {
+			if dead := d.status.Alive() != nil; dead != changes {
 				t.Errorf("%s with operation %d (%s) failed: dead is %v", name, n, vol.site, dead)
 			}
 			mustCloseClean(t, d, vol)
@@ -125,7 +123,7 @@ func TestEveryCallFails(t *testing.T) {
 // TestRefused lists the arguments and options that cannot be.
 func TestRefused(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), newFakeVolume(1))
-	far := blockstore.ChunkID{VDisk: 1, Chunk: chunkMax + 1}
+	far := blockstore.ChunkID{VDisk: 1, Chunk: geom.ChunkMax + 1}
 	block, bit := make([]byte, blockSize), make([]byte, 1)
 	for name, err := range map[string]error{
 		"a read beyond the last block": second(d.Read(wal.Span{Block: 1<<64 - 1, Count: 2}, make([]byte, 2*blockSize), bit)),
@@ -151,7 +149,7 @@ func TestRefused(t *testing.T) {
 	if err := d.Apply(1, whole(1, 0, 1, 1)); err != nil {
 		t.Error("after all of that:", err)
 	}
-	wantKind(t, d.Follow(2, part(1, 0, blockSize, "x"), upTo(lastID)), errors.KindInvalid, "must stop")
+	wantKind(t, d.Follow(2, part(1, 0, blockSize, "x"), upTo(chunkmap.LastID)), errors.KindInvalid, "must stop")
 }
 
 func second[A any](_ A, err error) error        { return err }
@@ -179,50 +177,6 @@ func TestHeaderDamage(t *testing.T) {
 	}
 }
 
-// TestHostErrors: what the host says of a file comes back with the file's name.
-func TestHostErrors(t *testing.T) {
-	v := &osVolume{dir: t.TempDir() + "/none", direct: true}
-	if _, err := v.free(); !stderrors.Is(err, syscall.ENOENT) {
-		t.Error("free of nothing:", err)
-	}
-	if _, err := v.open("f", true); !stderrors.Is(err, syscall.ENOENT) {
-		t.Error("open in nothing:", err)
-	}
-	v.dir = t.TempDir()
-	f, err := v.open("f", true)
-	if err != nil {
-		t.Fatal(err)
-	}
-	of := f.(*osFile)
-	_ = f.close()
-	for name, err := range map[string]error{
-		"read": f.readAt(make([]byte, 10), 0), "write": f.writeAt([][]byte{{1}}, 0), "vector": f.writeAt([][]byte{{1}, {2}}, 0), "long": f.writeLong(pagemem.Make(blockSize), 0),
-		"punch": f.punch(0, 10), "size": second(f.size()), "grow": f.grow(10), "sync": f.sync(), "used": second(f.used()), "medium": of.readMedium(pagemem.Make(blockSize), 0),
-		"close": f.close(),
-	} {
-		if err == nil {
-			t.Errorf("%s of a closed file succeeds", name)
-		}
-	}
-}
-
-// TestShortWrite: a write of which the host takes only a part is an error.
-func TestShortWrite(t *testing.T) {
-	fd, err := unix.MemfdCreate("short", unix.MFD_ALLOW_SEALING|unix.MFD_CLOEXEC)
-	if err != nil {
-		t.Skip("no files in memory:", err)
-	}
-	f := &osFile{f: os.NewFile(uintptr(fd), "short")}
-	defer f.close()
-	const size = 2 << 20 // the host copies at most so much in one step
-	if err := stderrors.Join(f.grow(size), second(unix.FcntlInt(uintptr(fd), unix.F_ADD_SEALS, unix.F_SEAL_GROW))); err != nil {
-		t.Fatal(err)
-	}
-	if err := f.writeAt([][]byte{{1}, {2, 3}}, size-2); !stderrors.Is(err, syscall.EPERM) {
-		t.Error("a write beyond the end of a file that cannot grow:", err)
-	}
-}
-
 // TestMissingFiles: a data file that is gone under a running device is an error of every call that needs it, not content.
 func TestMissingFiles(t *testing.T) {
 	part := &wal.Record{Ranges: []wal.Range{{Addr: wal.Addr{VDisk: 5, Block: 17}, Off: 3, Data: []byte{1}}}}
@@ -240,7 +194,7 @@ func TestMissingFiles(t *testing.T) {
 			return d.Apply(d.Applied()+1, &wal.Record{Zeros: []wal.Span{{VDisk: 5, Block: 16, Count: 1}}})
 		},
 		"PutChunk": func(d *Device) error {
-			return d.PutChunk(blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: chunkOf(5, 16)}, Present: append([]byte{1}, make([]byte, 29)...), Data: make([]byte, blockSize)})
+			return d.PutChunk(blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: geom.ChunkOf(5, 16)}, Present: append([]byte{1}, make([]byte, 29)...), Data: make([]byte, blockSize)})
 		},
 	}
 	for _, name := range []string{"Read", "Repair", "ReadChunk", "ChunkHash", "ScrubNext"} {
@@ -257,7 +211,7 @@ func TestMissingFiles(t *testing.T) {
 				d.Close()
 				d = mustOpen(t, dir, vol)
 			}
-			d.files.pairs[large] = nil
+			d.filePairs(window.Large).SetZero()
 			if err := call(d); !errors.Is(err, errors.KindCorrupt) || !strings.Contains(err.Error(), "large.0000.data is missing") {
 				t.Errorf("%s (in memory: %v): %v", name, loaded, err)
 			}
@@ -265,19 +219,9 @@ func TestMissingFiles(t *testing.T) {
 	}
 }
 
-// TestMapDamage: entries of the chunk map that cannot be are told, with what to do.
-func TestMapDamage(t *testing.T) {
-	key := mapKey(blockstore.ChunkID{VDisk: 1, Chunk: 3})
-	if _, _, err := decodeEntry(key, encodeEntry(key, entry{win: makeWindow(small, 1)})); !errors.Is(err, errors.KindCorrupt) {
-		t.Error("a large chunk in a small window:", err)
-	}
-	good := encodeState(mapState{index: 7})
-	good[0] ^= 1
-	if _, err := decodeState(good); !errors.Is(err, errors.KindCorrupt) {
-		t.Error("a state with a flipped bit:", err)
-	}
+func TestWindowBeyondAll(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), newFakeVolume(1))
-	if err := d.markUsed(makeWindow(small, windowMax), "x"); !errors.Is(err, errors.KindCorrupt) {
+	if err := d.windows.Claim(geom.ChunkOf(1, 0), window.MakeID(window.Small, window.NumberMax)); !errors.Is(err, errors.KindCorrupt) {
 		t.Error("a window beyond all:", err)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/chunkmap"
+	"dfs/blockstore/device/internal/window"
 )
 
 const (
@@ -82,7 +84,7 @@ type fakeFile struct {
 	dead     map[int64]bool // pages that cannot be read, or be written in part, until they are written whole
 }
 
-func (v *fakeVolume) open(name string, create bool) (file, error) {
+func (v *fakeVolume) Open(name string, create bool) (window.File, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	f, ok := v.files[name]
@@ -100,7 +102,7 @@ func (v *fakeVolume) open(name string, create bool) (file, error) {
 	return f, nil
 }
 
-func (v *fakeVolume) free() (uint64, error) { return v.room, v.ask("free") }
+func (v *fakeVolume) Free() (uint64, error) { return v.room, v.ask("free") }
 
 // powerLoss leaves of every sector written since the last sync one of its versions;
 // processDeath leaves what was written.
@@ -170,7 +172,7 @@ func (f *fakeFile) remember(off, n int64) {
 	}
 }
 
-func (f *fakeFile) readAt(p []byte, off int64) error {
+func (f *fakeFile) ReadAt(p []byte, off int64) error {
 	f.v.mu.Lock()
 	defer f.v.mu.Unlock()
 	if f.v.reads {
@@ -194,8 +196,8 @@ func (f *fakeFile) isDead(off, n int64) bool {
 	return false
 }
 
-func (f *fakeFile) readMedium(p []byte, off int64) error {
-	err := f.readAt(p, off)
+func (f *fakeFile) ReadMedium(p []byte, off int64) error {
+	err := f.ReadAt(p, off)
 	for page := range f.rotten {
 		if at := page*pageSize - off; at >= 0 && at < int64(len(p)) {
 			p[at] ^= 1
@@ -204,7 +206,7 @@ func (f *fakeFile) readMedium(p []byte, off int64) error {
 	return err
 }
 
-func (f *fakeFile) writeAt(bufs [][]byte, off int64) error {
+func (f *fakeFile) WriteBuffers(bufs [][]byte, off int64) error {
 	f.v.mu.Lock()
 	defer f.v.mu.Unlock()
 	var all []byte
@@ -237,9 +239,13 @@ func (f *fakeFile) writeAt(bufs [][]byte, off int64) error {
 	return err
 }
 
-func (f *fakeFile) writeLong(p []byte, off int64) error { return f.writeAt([][]byte{p}, off) }
+func (f *fakeFile) WriteLong(p []byte, off int64) error { return f.WriteBuffers([][]byte{p}, off) }
 
-func (f *fakeFile) punch(off, n int64) error {
+func (*fakeFile) BypassesCache([]byte, int64) bool  { return false }
+func (*fakeFile) Prefetch(int64, int)               {}
+func (*fakeFile) ReadOrPrefetch([]byte, int64) bool { return false }
+
+func (f *fakeFile) Punch(off, n int64) error {
 	f.v.mu.Lock()
 	defer f.v.mu.Unlock()
 	if err := f.v.op("punch " + f.name); err != nil {
@@ -267,9 +273,9 @@ func (f *fakeFile) punch(off, n int64) error {
 	return nil
 }
 
-func (f *fakeFile) size() (int64, error) { return f.length, f.v.ask("size " + f.name) }
+func (f *fakeFile) Size() (int64, error) { return f.length, f.v.ask("size " + f.name) }
 
-func (f *fakeFile) grow(size int64) error {
+func (f *fakeFile) Grow(size int64) error {
 	f.v.mu.Lock()
 	defer f.v.mu.Unlock()
 	if err := f.v.op("grow " + f.name); err != nil {
@@ -280,7 +286,7 @@ func (f *fakeFile) grow(size int64) error {
 	return nil
 }
 
-func (f *fakeFile) sync() error {
+func (f *fakeFile) Sync() error {
 	f.v.mu.Lock()
 	defer f.v.mu.Unlock()
 	if err := f.v.op("sync " + f.name); err != nil {
@@ -291,11 +297,11 @@ func (f *fakeFile) sync() error {
 	return nil
 }
 
-func (f *fakeFile) used() (uint64, error) {
+func (f *fakeFile) Used() (uint64, error) {
 	return uint64(len(f.pages)) * pageSize, f.v.ask("used " + f.name)
 }
 
-func (f *fakeFile) close() error {
+func (f *fakeFile) Close() error {
 	f.v.mu.Lock()
 	defer f.v.mu.Unlock()
 	f.v.opened--
@@ -305,31 +311,31 @@ func (f *fakeFile) close() error {
 // faultMap makes the chunk map's operations sites of the volume's faults. A commit that crashes was
 // made or not.
 type faultMap struct {
-	chunkMap
+	chunkmap.Table
 	v *fakeVolume
 }
 
-func (m *faultMap) get(id blockstore.ChunkID) (entry, bool, error) {
+func (m *faultMap) Get(id blockstore.ChunkID) (chunkmap.Entry, bool, error) {
 	if err := m.v.ask("map get"); err != nil {
-		return entry{}, false, err
+		return chunkmap.Entry{}, false, err
 	}
-	return m.chunkMap.get(id)
+	return m.Table.Get(id)
 }
 
-func (m *faultMap) ascend(from blockstore.ChunkID, f func(blockstore.ChunkID, entry) bool) error {
+func (m *faultMap) Ascend(from blockstore.ChunkID, f func(blockstore.ChunkID, chunkmap.Entry) bool) error {
 	if err := m.v.ask("map ascend"); err != nil {
 		return err
 	}
-	return m.chunkMap.ascend(from, f)
+	return m.Table.Ascend(from, f)
 }
 
-func (m *faultMap) commit(d *delta, st mapState) error {
+func (m *faultMap) Commit(d *chunkmap.Delta, st chunkmap.State) error {
 	m.v.mu.Lock()
 	err := m.v.op("map commit")
 	done := err == nil || m.v.crash && m.v.ops == m.v.fail && m.v.rnd.IntN(2) == 0
 	m.v.mu.Unlock()
 	if done {
-		if err := m.chunkMap.commit(d, st); err != nil {
+		if err := m.Table.Commit(d, st); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/geom"
 	"dfs/wal"
 )
 
@@ -49,7 +50,7 @@ func (r *copyRun) lasts(d *Device, after *blockstore.ChunkID) map[blockstore.Chu
 }
 
 func upTo(last blockstore.ChunkID) func(blockstore.ChunkID) bool {
-	return func(id blockstore.ChunkID) bool { return !less(last, id) }
+	return func(id blockstore.ChunkID) bool { return !geom.Less(last, id) }
 }
 
 // step copies the next chunk that either has, if it differs, follows a part of the log, and returns the chunk; nil at the end.
@@ -88,7 +89,7 @@ func TestFollow(t *testing.T) {
 				if losses > 0 && r.g.r.IntN(6) == 0 {
 					r.must(r.d.Close())
 					vol.powerLoss()
-					r.d, r.goal, done, losses = mustOpen(t, r.d.dir, vol), 0, nil, losses-1
+					r.d, r.goal, done, losses = mustOpen(t, r.d.status.Dir, vol), 0, nil, losses-1
 				}
 			}
 			r.must(r.d.ResetTo(uint64(r.goal), nil))
@@ -103,7 +104,7 @@ func TestFollow(t *testing.T) {
 
 // TestFollowLeavesAlone: chunks that hold the record, and those that are still to be copied.
 func TestFollowLeavesAlone(t *testing.T) {
-	behind, ahead, later := chunkOf(5, 256), chunkOf(5, 512), chunkOf(5, 768)
+	behind, ahead, later := geom.ChunkOf(5, 256), geom.ChunkOf(5, 512), geom.ChunkOf(5, 768)
 	all := []wal.Span{{VDisk: 5, Block: 257, Count: 512}}
 	for what, rec := range map[string]*wal.Record{
 		"trims":  {Trims: all},
@@ -125,7 +126,7 @@ func TestFollowLeavesAlone(t *testing.T) {
 func TestCopyFromASourceThatIsBehind(t *testing.T) {
 	vol := newFakeVolume(1)
 	r := &copyRun{t: t, d: mustOpen(t, t.TempDir(), vol)}
-	id := chunkOf(5, 0)
+	id := geom.ChunkOf(5, 0)
 	put := func(last uint64) {
 		r.must(r.d.PutChunk(blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: id, LastIndex: last}, Present: []byte{1, 0}, Data: bytes.Repeat([]byte{byte(last)}, blockSize)}))
 	}
@@ -134,7 +135,7 @@ func TestCopyFromASourceThatIsBehind(t *testing.T) {
 	put(15)
 	r.must(r.d.Close())
 	vol.processDeath()
-	if last := r.lasts(mustOpen(t, r.d.dir, vol), nil)[id]; last == 20 {
+	if last := r.lasts(mustOpen(t, r.d.status.Dir, vol), nil)[id]; last == 20 {
 		t.Error("the content of index 15 has the last index 20")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/geom"
 	"dfs/internal/testing/smalldisk"
 	"dfs/wal"
 )
@@ -21,11 +22,11 @@ func TestOpenOnFullDisk(t *testing.T) {
 	}
 	mustCheckpoint(t, d, "")
 	d.Close()
-	if err := os.Truncate(filepath.Join(d.dir, lockName), 0); err != nil { // as a loss of power may leave it
+	if err := os.Truncate(filepath.Join(d.status.Dir, lockName), 0); err != nil { // as a loss of power may leave it
 		t.Fatal(err)
 	}
 	smalldisk.Fill(t, dir)
-	d, err := Open(d.dir, testOptions(nil))
+	d, err := Open(d.status.Dir, testOptions(nil))
 	if err != nil {
 		t.Fatal("on a full disk:", err)
 	}
@@ -41,7 +42,7 @@ func TestCopyEndsOnFullDisk(t *testing.T) {
 	dir := smalldisk.New(t, "32m")
 	d := mustOpen(t, filepath.Join(dir, "dev"), nil)
 	defer d.Close()
-	in := blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: chunkOf(7, 0), LastIndex: 5}, Present: []byte{1, 0}, Data: bytes.Repeat([]byte{9}, blockSize)}
+	in := blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: geom.ChunkOf(7, 0), LastIndex: 5}, Present: []byte{1, 0}, Data: bytes.Repeat([]byte{9}, blockSize)}
 	if err := d.PutChunk(in); err != nil {
 		t.Fatal(err)
 	}

@@ -7,30 +7,22 @@ import (
 	"path/filepath"
 	"testing"
 
-	"dfs/blockstore"
-	"dfs/internal/crc"
-	"dfs/internal/testing/golden"
-
 	bolt "go.etcd.io/bbolt"
+
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
+	"dfs/internal/crc"
+	"dfs/internal/errors"
+	"dfs/internal/testing/golden"
 )
 
-// TestGoldenFiles pins the header, the chunk map's entries and state, and the checksums.
+// TestGoldenFiles pins the header.
 func TestGoldenFiles(t *testing.T) {
 	h := header{deviceID: [16]byte{0: 1, 15: 16}, nodeID: "a", clusterID: "0123456789abcdef"}
 	golden.Check(t, "device-header-v2.hex", h.encode())
 	golden.Check(t, "device-header-v1.hex", firstHeader(h.encode()))
-
-	key := mapKey(blockstore.ChunkID{VDisk: 1<<63 | 5, Chunk: 3})
-	value := encodeEntry(key, entry{win: makeWindow(large, 77), last: 1234, present: slotSet{0: 1<<63 | 5, 3: 6}})
-	golden.Check(t, "chunk-map-entry-v2.hex", append(bytes.Clone(key), value...))
-	golden.Check(t, "chunk-map-entry-v1.hex", append(bytes.Clone(key), firstEntry(key, value, 200)...))
-	golden.Check(t, "chunk-map-state.hex", encodeState(mapState{index: 99, incomplete: true, meta: []byte("the state machine"), deviceID: [16]byte{0: 1, 15: 16}}))
-
-	zeros, text := make([]byte, blockSize), bytes.Repeat([]byte("dfs block "), blockSize/10+1)[:blockSize]
-	sums := binary.LittleEndian.AppendUint32(nil, blockSum(1, 2, zeros))
-	sums = binary.LittleEndian.AppendUint32(sums, blockSum(1<<63|5, 700, text))
-	sums = binary.LittleEndian.AppendUint32(sums, blockSum(1<<63|5, 700, text)^suspectMask)
-	golden.Check(t, "checksums.hex", sums)
+	h.layered = true
+	golden.Check(t, "device-header-v3.hex", h.encode())
 }
 
 // firstHeader is the header b as the first version wrote it.
@@ -52,15 +44,15 @@ func firstDevice(t *testing.T, vol *fakeVolume) (dir string, now []byte) {
 	d := mustOpen(t, t.TempDir(), vol)
 	mustApply(t, d, whole(5, 256, 20, 9))
 	mustCheckpoint(t, d, "")
-	err := d.store.(*boltMap).db.Update(func(tx *bolt.Tx) error {
-		key, b := mapKey(chunkOf(5, 256)), tx.Bucket(bucketChunks)
+	err := d.bolt().Update(func(tx *bolt.Tx) error {
+		key, b := mapKey(geom.ChunkOf(5, 256)), tx.Bucket(bucketChunks)
 		return b.Put(key, firstEntry(key, b.Get(key), 20))
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	d.Close()
-	path := filepath.Join(d.dir, headerName)
+	path := filepath.Join(d.status.Dir, headerName)
 	now, err = os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -68,14 +60,14 @@ func firstDevice(t *testing.T, vol *fakeVolume) (dir string, now []byte) {
 	if err := os.WriteFile(path, firstHeader(now), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return d.dir, now
+	return d.status.Dir, now
 }
 
 // TestFirstVersionLostSums: blocks whose checksums were lost before the conversion are damaged, not absent.
 func TestFirstVersionLostSums(t *testing.T) {
 	vol := newFakeVolume(1)
 	dir, _ := firstDevice(t, vol)
-	clear(vol.files[fileName(large, 0, "sum")].pages[0][:512])
+	clear(vol.files[fileName(window.Large, 0, "sum")].pages[0][:512])
 	if _, bad := mustRead(t, mustOpen(t, dir, vol), 5, 256, 256); len(bad) != 20 {
 		t.Errorf("%d blocks are bad, 20 have lost their checksums", len(bad))
 	}
@@ -94,8 +86,65 @@ func TestFirstVersion(t *testing.T) {
 		t.Error("what the first version wrote:", bad)
 	}
 	d.Close()
-	clear(vol.files[fileName(large, 0, "sum")].pages[0][:512])
-	if _, bad := mustRead(t, mustOpen(t, d.dir, vol), 5, 256, 256); len(bad) != 20 {
+	clear(vol.files[fileName(window.Large, 0, "sum")].pages[0][:512])
+	if _, bad := mustRead(t, mustOpen(t, d.status.Dir, vol), 5, 256, 256); len(bad) != 20 {
 		t.Errorf("%d blocks are bad after the loss of their checksums", len(bad))
 	}
+}
+
+// storedVersions returns the versions of the header and of the first double-write frame, and the longest map value.
+func storedVersions(t *testing.T, d *Device) (versions [3]int) {
+	t.Helper()
+	h, err := os.ReadFile(filepath.Join(d.status.Dir, headerName))
+	check(t, err)
+	head := make([]byte, blockSize)
+	check(t, d.doubleFiles()[1-d.doubleCur()].ReadAt(head, 0))
+	versions[0], versions[1] = int(h[8]), int(head[8])
+	check(t, d.bolt().View(func(tx *bolt.Tx) error {
+		return tx.Bucket(bucketChunks).ForEach(func(_, v []byte) error {
+			versions[2] = max(versions[2], len(v))
+			return nil
+		})
+	}))
+	return versions
+}
+
+// TestFormatsRiseWithFirstSnapshot checks that a device writes only the old formats until its first snapshot.
+func TestFormatsRiseWithFirstSnapshot(t *testing.T) {
+	vol := newFakeVolume(1)
+	d := mustOpen(t, t.TempDir(), vol)
+	change := func() {
+		mustApply(t, d, whole(5, 0, 2, 1))
+		mustCheckpoint(t, d, "")
+		mustApply(t, d, part(5, 0, 9, "one"), trim(5, 1, 1))
+		mustCheckpoint(t, d, "")
+	}
+	check(t, d.SetSnapshots(0, nil))
+	l, _, err := d.ReadLayer(geom.ChunkOf(5, 0), 0)
+	check(t, err)
+	check(t, d.PutLayer(l))
+	check(t, d.ResetTo(1, nil))
+	change()
+	check(t, reclaimAll(d))
+	if got, want := storedVersions(t, d), [3]int{2, 1, mapValueSize}; got != want {
+		t.Errorf("without snapshots the formats are %v, want %v", got, want)
+	}
+	old, err := os.ReadFile(filepath.Join(d.status.Dir, headerName))
+	check(t, err)
+	mustSnapshot(t, d)
+	if got, want := storedVersions(t, d), [3]int{3, 1, mapValueSize}; got != want {
+		t.Errorf("before the first layer the formats are %v, want %v", got, want)
+	}
+	change()
+	if got, want := storedVersions(t, d), [3]int{3, 2, layerValueSize}; got != want {
+		t.Errorf("with layers the formats are %v, want %v", got, want)
+	}
+
+	check(t, d.Close())
+	d = mustOpen(t, d.status.Dir, vol)
+	wantKind(t, d.Apply(d.Applied()+1, whole(5, 0, 1, 2)), errors.KindInvalid, "have not been declared")
+	check(t, d.Close())
+	check(t, os.WriteFile(filepath.Join(d.status.Dir, headerName), old, 0o600))
+	_, err = Open(d.status.Dir, testOptions(vol))
+	wantKind(t, err, errors.KindCorrupt, "before the first snapshot")
 }

@@ -2,6 +2,8 @@ package device
 
 import (
 	"encoding/binary"
+	stderrors "errors"
+	"os"
 
 	"dfs/internal/crc"
 	"dfs/internal/errors"
@@ -79,4 +81,14 @@ func decodeHeader(b []byte) (*header, error) {
 		return nil, errors.New(errors.KindCorrupt, "device header has %d bytes too many", len(rest))
 	}
 	return h, nil
+}
+
+// rewriteHeader stores the header with its present version, so that an older program refuses the device.
+func (d *Device) rewriteHeader() error {
+	f, err := os.OpenFile(d.path(headerName), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(d.header.encode(), 0) // in its place: it is less than a sector, and the disk may be full
+	return stderrors.Join(err, f.Sync(), f.Close())
 }

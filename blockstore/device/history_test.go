@@ -7,6 +7,9 @@ import (
 	"slices"
 
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/chunkmap"
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 	"dfs/wal"
 )
 
@@ -169,8 +172,8 @@ func (h *history) compareChanges(d *Device, from, to blockstore.View) error {
 			return err
 		}
 		for _, c := range page {
-			for slot := range slotsOf(c.Written).or(slotsOf(c.Trimmed)).all {
-				got[wal.Addr{VDisk: c.VDisk, Block: c.Span().Block + uint64(slot)}] = hasBit(c.Written, slot)
+			for slot := range geom.SlotsOf(c.Written).Or(geom.SlotsOf(c.Trimmed)).All {
+				got[wal.Addr{VDisk: c.VDisk, Block: c.Span().Block + uint64(slot)}] = c.Written[slot/8]&(1<<(slot%8)) != 0
 			}
 		}
 		after = next
@@ -183,30 +186,23 @@ func (h *history) compareChanges(d *Device, from, to blockstore.View) error {
 
 // checkStacks checks the form of every stack, and that each window in use has one owner or is in quarantine.
 func (d *Device) checkStacks() error {
-	stacks, err := d.listAfter(nil, 1<<20)
+	stacks, err := d.chunks.ListAfter(nil, 1<<20)
 	if err != nil {
 		return err
 	}
-	windows := slices.Concat(d.freed, d.freeing)
+	windows := d.quarantined()
 	for _, s := range stacks {
-		layers := s.e.layers()
+		layers := s.Entry.Layers()
 		for i, l := range layers {
-			if !possibleLayer(s.id, &l) || i > 0 && l.birth <= layers[i-1].birth {
-				return fmt.Errorf("layer %d of chunk %v is impossible: %+v", i, s.id, layers)
+			if !chunkmap.PossibleLayer(s.ID, &l) || i > 0 && l.Birth <= layers[i-1].Birth {
+				return fmt.Errorf("layer %d of chunk %v is impossible: %+v", i, s.ID, layers)
 			}
-			if l.win != noWindow {
-				windows = append(windows, l.win)
-			}
-		}
-	}
-	var used []window
-	for c := range classes {
-		for n := range uint64(len(d.used[c].words)) * 64 {
-			if d.used[c].has(n) {
-				used = append(used, makeWindow(c, n))
+			if l.Win != window.None {
+				windows = append(windows, l.Win)
 			}
 		}
 	}
+	used := d.usedWindows()
 	if slices.Sort(windows); !slices.Equal(windows, used) {
 		return fmt.Errorf("windows %x have owners, but %x are in use", windows, used)
 	}

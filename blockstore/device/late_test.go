@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"dfs/blockstore/device/internal/geom"
 	"dfs/wal"
 )
 
@@ -27,7 +28,7 @@ func TestLateIsWrittenOnce(t *testing.T) {
 	}
 	mustCheckpoint(t, d, "")
 	d.Close()
-	d = mustOpen(t, d.dir, vol)
+	d = mustOpen(t, d.status.Dir, vol)
 	if dst, bad := mustRead(t, d, 5, 0, 1); len(bad) > 0 || !bytes.Equal(dst, want) {
 		t.Fatalf("after the checkpoint: bad %v, %x", bad, dst[:100])
 	}
@@ -38,23 +39,23 @@ func TestLateIsBounded(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), newFakeVolume(1))
 	for i := range uint64(20) {
 		mustApply(t, d, whole(i, 0, 1, byte(i)))
-		if d.late.blocks > d.late.max {
-			t.Fatalf("%d blocks are late, of %d", d.late.blocks, d.late.max)
+		if d.lateBlocks() > d.lateMax() {
+			t.Fatalf("%d blocks are late, of %d", d.lateBlocks(), d.lateMax())
 		}
 	}
-	if c := d.cache.pin(chunkOf(19, 0)); c.late.elem == nil || d.late.chunks.Front().Value != c.id {
+	if c := d.cache().Pin(geom.ChunkOf(19, 0)); len(lateData(c)) == 0 || d.lateChunks().Front().Value != c.Chunk {
 		t.Error("what was changed last is not late")
 	}
-	d.cache.unpin(d.cache.m[chunkOf(19, 0)])
-	if len(d.cache.m) > d.cache.max+d.late.max {
-		t.Errorf("%d chunks in memory", len(d.cache.m))
+	d.cache().Unpin(geom.ChunkOf(19, 0))
+	if len(d.cached()) > *d.cacheMax()+d.lateMax() {
+		t.Errorf("%d chunks in memory", len(d.cached()))
 	}
-	if err := d.writeAll(); err != nil || d.late.blocks != 0 || d.late.chunks.Len() != 0 {
-		t.Fatal(err, d.late.blocks, d.late.chunks.Len())
+	if err := d.windows.WriteAll(); err != nil || d.lateBlocks() != 0 || d.lateChunks().Len() != 0 {
+		t.Fatal(err, d.lateBlocks(), d.lateChunks().Len())
 	}
-	for _, c := range d.cache.m {
+	for _, c := range d.cached() {
 		if c.pins != 0 {
-			t.Errorf("chunk %v is pinned %d times", c.id, c.pins)
+			t.Errorf("chunk %v is pinned %d times", c.Chunk, c.pins)
 		}
 	}
 }
@@ -82,7 +83,7 @@ func TestLateAndOthers(t *testing.T) {
 				m.apply(r)
 				mustEqual(t, d, m)
 			}
-			if n := d.late.blocks; n != c.late {
+			if n := d.lateBlocks(); n != c.late {
 				t.Errorf("%d blocks are late, not %d", n, c.late)
 			}
 			mustCheckpoint(t, d, "")
@@ -103,8 +104,8 @@ func TestLateOfARecord(t *testing.T) {
 	}
 	mustApply(t, d, rec)
 	m.apply(rec)
-	if n := d.late.blocks + len(d.late.free); n > d.late.max+largeBlocks || n > 10 {
-		t.Errorf("%d buffers of late blocks; %d may be late", n, d.late.max)
+	if n := d.lateBlocks() + len(d.lateFree()); n > d.lateMax()+geom.LargeBlocks || n > 10 {
+		t.Errorf("%d buffers of late blocks; %d may be late", n, d.lateMax())
 	}
 	mustEqual(t, d, m)
 }
@@ -126,7 +127,7 @@ func TestCacheBoundedBesideLateBlocks(t *testing.T) {
 	for i := range uint64(2000) {
 		mustRead(t, d, 1000+i, 0, 1)
 	}
-	if n := len(d.cache.m); n > opt.CacheChunks+late+1 {
+	if n := len(d.cached()); n > opt.CacheChunks+late+1 {
 		t.Errorf("%d chunks in a cache of %d", n, opt.CacheChunks)
 	}
 }

@@ -7,29 +7,31 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/blockstore/device/internal/window"
 )
 
 // errnoVolume reports a dead page with errno when it is read past the host's cache. Through the cache it is EIO.
 type errnoVolume struct {
-	volume
+	window.Volume
 	errno syscall.Errno
 }
 
 type errnoFile struct {
-	file
+	window.File
 	errno syscall.Errno
 }
 
-func (v errnoVolume) open(name string, create bool) (file, error) {
-	f, err := v.volume.open(name, create)
+func (v errnoVolume) Open(name string, create bool) (window.File, error) {
+	f, err := v.Volume.Open(name, create)
 	if err != nil {
 		return nil, err
 	}
 	return errnoFile{f, v.errno}, nil
 }
 
-func (f errnoFile) readMedium(p []byte, off int64) error {
-	err := f.file.readMedium(p, off)
+func (f errnoFile) ReadMedium(p []byte, off int64) error {
+	err := f.File.ReadMedium(p, off)
 	if errors.Is(err, errFault) {
 		return &os.PathError{Op: "read", Path: "data", Err: f.errno}
 	}
@@ -46,7 +48,7 @@ func TestMediumErrors(t *testing.T) {
 			d.EndRedo()
 			mustApply(t, d, whole(5, 0, 3, 1))
 			mustCheckpoint(t, d, "")
-			vol.files[fileName(small, 0, "data")].dead = map[int64]bool{1: true}
+			vol.files[fileName(window.Small, 0, "data")].dead = map[int64]bool{1: true}
 			bad, _, err := d.ScrubNext(nil, 10)
 			if err != nil || len(bad) != 1 || bad[0].Block != 1 {
 				t.Fatalf("scrub: damaged blocks %+v, error %v; want block 1 and no error", bad, err)

@@ -7,9 +7,12 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 	"dfs/wal"
 )
 
@@ -102,11 +105,11 @@ func (g *gen) record() *wal.Record {
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
-func testOptions(v volume) Options {
+func testOptions(v window.Volume) Options {
 	return Options{NodeID: "n1", ClusterID: "c", Create: true, Logger: quiet(), CacheChunks: 4, volume: v, noSync: v != nil, behindMin: 2 * blockSize, lateMax: 3}
 }
 
-func mustOpen(t testing.TB, dir string, v volume) *Device {
+func mustOpen(t testing.TB, dir string, v window.Volume) *Device {
 	t.Helper()
 	d, err := Open(dir, testOptions(v))
 	if err != nil {
@@ -142,7 +145,7 @@ func differs(d blockstore.ViewReader, m *model, skip map[wal.Addr]bool) ([]BadBl
 					return nil, fmt.Errorf("SkipAbsent goes from block %d to %d of vdisk %d, past %d", span.Block, next, v, span.Block+i)
 				}
 			}
-			if next != math.MaxUint64 && chunkOf(v, next) != chunkOf(v, span.Block) && next != chunkFirst(chunkOf(v, next).Chunk) {
+			if next != math.MaxUint64 && geom.ChunkOf(v, next) != geom.ChunkOf(v, span.Block) && next != geom.ChunkFirst(geom.ChunkOf(v, next).Chunk) {
 				return nil, fmt.Errorf("SkipAbsent stops within a chunk, at %d of vdisk %d", next, v)
 			}
 			all = append(all, bad...)
@@ -184,54 +187,45 @@ func mustEqual(t *testing.T, d *Device, m *model) {
 
 // checkInvariants checks the map against the cache and the windows in use.
 func (d *Device) checkInvariants() error {
-	list, err := d.list(chunkOf(0, 0), lastID, 1<<20)
+	list, err := d.chunks.ListAfter(nil, 1<<20)
 	if err != nil {
 		return err
 	}
-	owned := map[window]bool{}
+	owned, used := map[window.ID]bool{}, d.usedWindows()
 	for _, l := range list {
-		if owned[l.e.win] || !d.used[l.e.win.class()].has(l.e.win.number()) {
-			return fmt.Errorf("window %x of %v is owned twice or free", l.e.win, l.id)
+		if owned[l.Entry.Win] || !slices.Contains(used, l.Entry.Win) {
+			return fmt.Errorf("window %x of %v is owned twice or free", l.Entry.Win, l.ID)
 		}
-		owned[l.e.win] = true
-		c, err := d.lockShared(l.id)
-		if err != nil {
+		owned[l.Entry.Win] = true
+		first := wal.Span{VDisk: l.ID.VDisk, Block: geom.ChunkFirst(l.ID.Chunk), Count: 1}
+		if err := d.chunks.Presence(blockstore.Live, first, []byte{0}); err != nil { // loads the chunk
 			return err
 		}
-		f, at, err := d.files.sums(l.e.win)
-		if err != nil {
+		c := d.cached()[l.ID]
+		f, at, late := d.hostFiles(l.Entry.Win.Class(), "sum")[0], firstBlock(l.Entry.Win)*window.SumSize, lateData(c.Window)
+		disk := make([]byte, len(c.Sums))
+		if err := f.ReadAt(disk, at); err != nil {
 			return err
 		}
-		disk := make([]byte, len(c.sums))
-		if err := f.readAt(disk, at); err != nil {
-			return err
+		ok := c.entry.Win == l.Entry.Win && c.entry.Last == l.Entry.Last
+		for slot := range geom.ChunkBlocks(l.ID.Chunk) {
+			is := window.SumAt(c.Sums, slot)
+			lost := is == window.SumLost && window.SumAt(disk, slot) == window.SumAbsent && l.Entry.Present.Has(slot)
+			ok = ok && (is == window.SumAt(disk, slot) || late[slot] != nil || lost) && c.entry.Present.Has(slot) == (is != window.SumAbsent)
 		}
-		ok := c.entry.win == l.e.win && c.entry.last == l.e.last
-		for slot := range chunkBlocks(l.id.Chunk) {
-			is := sumAt(c.sums, slot)
-			lost := is == sumLost && sumAt(disk, slot) == sumAbsent && l.e.present.has(slot)
-			ok = ok && (is == sumAt(disk, slot) || c.late.data[slot] != nil || lost) && c.entry.present.has(slot) == (is != sumAbsent)
-		}
-		d.unlockShared(c)
 		if !ok {
-			return fmt.Errorf("chunk %v in memory is not what the disk holds", l.id)
+			return fmt.Errorf("chunk %v in memory is not what the disk holds", l.ID)
 		}
 	}
-	for _, w := range append(append([]window{}, d.freed...), d.freeing...) {
+	for _, w := range d.quarantined() {
 		if owned[w] {
 			return fmt.Errorf("window %x in quarantine has an owner", w)
 		}
 		owned[w] = true
 	}
-	for c := range classes {
-		n := 0
-		for i := range uint64(len(d.used[c].words)) * 64 {
-			if d.used[c].has(i) {
-				n++
-				if !owned[makeWindow(c, i)] {
-					return fmt.Errorf("%v window %d is in use by nobody", c, i)
-				}
-			}
+	for _, w := range used {
+		if !owned[w] {
+			return fmt.Errorf("%v window %d is in use by nobody", w.Class(), w.Number())
 		}
 	}
 	return nil
@@ -241,7 +235,7 @@ func (d *Device) checkInvariants() error {
 func TestModel(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			var vol volume
+			var vol window.Volume
 			if seed%2 == 1 {
 				vol = newFakeVolume(seed)
 			}

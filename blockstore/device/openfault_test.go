@@ -10,11 +10,14 @@ import (
 	"strings"
 	"testing"
 
+	bolt "go.etcd.io/bbolt"
+
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/chunkmap"
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 	"dfs/internal/errors"
 	"dfs/wal"
-
-	bolt "go.etcd.io/bbolt"
 )
 
 // TestOpenFails fails each operation of an opening in turn, with windows in use, given up and in quarantine, and a torn block: it says so,
@@ -27,11 +30,11 @@ func TestOpenFails(t *testing.T) {
 		mustApply(t, d, whole(5, 16, 4, 9), whole(6, 0, 1, 1), whole(7, 300, 1, 1))
 		mustCheckpoint(t, d, "")
 		mustApply(t, d, &wal.Record{Trims: []wal.Span{{VDisk: 6, Block: 0, Count: 1}}}, whole(8, 0, 16, 3), whole(9, 300, 3, 4), part(5, 16, 0, "x"))
-		if err := d.writeAll(); err != nil {
+		if err := d.windows.WriteAll(); err != nil {
 			t.Fatal(err)
 		}
 		d.Close()
-		vol.files[fileName(large, 0, "data")].pages[0][7] ^= 1
+		vol.files[fileName(window.Large, 0, "data")].pages[0][7] ^= 1
 		vol.reads, vol.err, vol.ops, vol.fail = true, errOdd, 0, n
 		d, err := Open(dir, testOptions(vol))
 		if vol.site == "" {
@@ -67,7 +70,7 @@ func TestOpenFails(t *testing.T) {
 func TestConversionFails(t *testing.T) {
 	vol := newFakeVolume(1)
 	dir, now := firstDevice(t, vol)
-	clear(vol.files[fileName(large, 0, "sum")].pages[0][:512])
+	clear(vol.files[fileName(window.Large, 0, "sum")].pages[0][:512])
 	for n := 1; vol.site != "read large.0000.data"; n++ {
 		vol.reads, vol.err, vol.ops, vol.fail = true, errOdd, 0, n
 		if _, err := Open(dir, testOptions(vol)); !stderrors.Is(err, errOdd) {
@@ -90,11 +93,11 @@ func TestConversionFails(t *testing.T) {
 
 // TestOpenDamagedMap: damage within a map file of the right length is told, with what to do, and the directory is given back.
 func TestOpenDamagedMap(t *testing.T) {
-	key := mapKey(chunkOf(5, 16))
+	key := mapKey(geom.ChunkOf(5, 16))
 	for words, damage := range map[string]func(b []byte) []byte{
 		"lacks its buckets": func(b []byte) []byte { return bytes.ReplaceAll(b, bucketChunks, []byte("chunkz")) },
 		"device state":      func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("the meta"), []byte("the mesa")) },
-		"chunk map entry":   func(b []byte) []byte { return bytes.ReplaceAll(b, key, mapKey(chunkOf(4, 16))) },
+		"chunk map entry":   func(b []byte) []byte { return bytes.ReplaceAll(b, key, mapKey(geom.ChunkOf(4, 16))) },
 		"cannot be read": func(b []byte) []byte {
 			size := os.Getpagesize()
 			clear(b[bytes.Index(b, key)/size*size:][:size])
@@ -115,7 +118,7 @@ func TestOpenDamagedMap(t *testing.T) {
 		mustApply(t, d, whole(5, 16, 1, 9))
 		mustCheckpoint(t, d, "the meta")
 		d.Close()
-		path := filepath.Join(d.dir, mapName)
+		path := filepath.Join(d.status.Dir, chunkmap.FileName)
 		good, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -123,11 +126,11 @@ func TestOpenDamagedMap(t *testing.T) {
 		if err := os.WriteFile(path, damage(bytes.Clone(good)), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		wantKind(t, second(Open(d.dir, testOptions(vol))), errors.KindCorrupt, words, "rebuild this node")
+		wantKind(t, second(Open(d.status.Dir, testOptions(vol))), errors.KindCorrupt, words, "rebuild this node")
 		if err := os.WriteFile(path, good, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if data, bad := mustRead(t, mustOpen(t, d.dir, vol), 5, 16, 1); len(bad) > 0 || data[0] != 9 {
+		if data, bad := mustRead(t, mustOpen(t, d.status.Dir, vol), 5, 16, 1); len(bad) > 0 || data[0] != 9 {
 			t.Errorf("%s: with the map put back the block holds %d; bad: %v", words, data[0], bad)
 		}
 	}
@@ -137,12 +140,14 @@ func TestOpenDamagedMap(t *testing.T) {
 func TestMapRefusesEntry(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), newFakeVolume(1))
 	mustApply(t, d, whole(5, 0, 1, 9), whole(6, 0, 1, 9))
-	err := d.store.(*boltMap).db.Update(func(tx *bolt.Tx) error { return second(tx.Bucket(bucketChunks).CreateBucket(mapKey(chunkOf(6, 0)))) })
+	err := d.bolt().Update(func(tx *bolt.Tx) error {
+		return second(tx.Bucket(bucketChunks).CreateBucket(mapKey(geom.ChunkOf(6, 0))))
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	wantKind(t, everyCall["Checkpoint"](d), errors.KindIO, "must stop")
-	if _, found, err := d.store.get(chunkOf(5, 0)); found || err != nil {
+	if _, found, err := d.chunks.Table.Get(geom.ChunkOf(5, 0)); found || err != nil {
 		t.Error("the entry before it:", found, err)
 	}
 }
@@ -157,7 +162,7 @@ func TestMapFails(t *testing.T) {
 		mustCheckpoint(t, d, "")
 		d.Close()
 		d = mustOpen(t, dir, vol) // nothing is in memory
-		if err := d.store.close(); err != nil {
+		if err := d.chunks.Table.Close(); err != nil {
 			t.Fatal(err)
 		}
 		err := call(d)
@@ -200,17 +205,17 @@ func TestFilesOfTheHost(t *testing.T) {
 	}
 	for what, err := range map[string]error{
 		"the header is a directory": mk(instead(headerName)),
-		"the map is a directory":    mk(instead(mapName)),
+		"the map is a directory":    mk(instead(chunkmap.FileName)),
 		"the header is gone":        mk(func(dir string) { must(os.Remove(filepath.Join(dir, headerName))) }),
-		"the map is gone":           mk(func(dir string) { must(os.Remove(filepath.Join(dir, mapName))) }),
-		"the map is empty":          mk(func(dir string) { must(os.WriteFile(filepath.Join(dir, mapName), nil, 0o600)) }),
+		"the map is gone":           mk(func(dir string) { must(os.Remove(filepath.Join(dir, chunkmap.FileName))) }),
+		"the map is empty":          mk(func(dir string) { must(os.WriteFile(filepath.Join(dir, chunkmap.FileName), nil, 0o600)) }),
 		"the map is another's": mk(func(dir string) {
 			other := t.TempDir()
 			d := mustOpen(t, other, newFakeVolume(2))
 			d.Close()
-			must(os.Rename(filepath.Join(other, mapName), filepath.Join(dir, mapName)))
+			must(os.Rename(filepath.Join(other, chunkmap.FileName), filepath.Join(dir, chunkmap.FileName)))
 		}),
-		"the map is cut":                   mk(func(dir string) { must(os.Truncate(filepath.Join(dir, mapName), 5000)) }),
+		"the map is cut":                   mk(func(dir string) { must(os.Truncate(filepath.Join(dir, chunkmap.FileName), 5000)) }),
 		"a directory in the new map's way": mkNew(t, func(dir string) { must(os.MkdirAll(filepath.Join(dir, mapNewName, "x"), 0o700)) }),
 		"a file in the directory's way":    second(Open(filepath.Join(someFile(t), "d"), testOptions(newFakeVolume(1)))),
 	} {
@@ -245,7 +250,7 @@ func someFile(t *testing.T) string {
 // double-write area, that cannot be read end none.
 func TestCopyFails(t *testing.T) {
 	chunk := func(vdisk uint64, blocks int) blockstore.ChunkData {
-		c := blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: chunkOf(vdisk, 0), LastIndex: 9}, Present: make([]byte, 2)}
+		c := blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: geom.ChunkOf(vdisk, 0), LastIndex: 9}, Present: make([]byte, 2)}
 		for i := range blocks {
 			c.Present[0] |= 1 << i
 			c.Data = append(c.Data, make([]byte, blockSize)...)
@@ -259,7 +264,7 @@ func TestCopyFails(t *testing.T) {
 		mustCheckpoint(t, d, "")
 		d.Close()
 		d = mustOpen(t, dir, vol)
-		d.store = &faultMap{d.store, vol}
+		d.chunks.Table = &faultMap{d.chunks.Table, vol}
 		vol.reads, vol.err, vol.ops, vol.fail = true, errFault, 0, n
 		var err error
 		for _, c := range []blockstore.ChunkData{chunk(5, 2), chunk(7, 3), chunk(6, 0)} {

@@ -2,12 +2,15 @@ package device
 
 import (
 	"bytes"
+	"os"
 	"testing"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 	"dfs/internal/pagemem"
 	"dfs/wal"
 )
@@ -16,31 +19,32 @@ import (
 type coldChunk struct {
 	*Device
 	span wal.Span
-	file *osFile
+	file *os.File
 }
 
 func newColdChunk(t *testing.T) coldChunk {
 	d := mustOpen(t, t.TempDir(), nil)
-	span := wal.Span{VDisk: 5, Block: largeBlocks, Count: largeBlocks}
-	mustApply(t, d, whole(span.VDisk, span.Block, largeBlocks, 9))
-	if err := d.writeAll(); err != nil {
+	span := wal.Span{VDisk: 5, Block: geom.LargeBlocks, Count: geom.LargeBlocks}
+	mustApply(t, d, whole(span.VDisk, span.Block, geom.LargeBlocks, 9))
+	if err := d.windows.WriteAll(); err != nil {
 		t.Fatal(err)
 	}
-	c := coldChunk{d, span, d.files.pairs[large][0].data.file.(*osFile)}
-	if err := c.file.sync(); err != nil {
+	buffered, direct := descriptors(d.hostFiles(window.Large, "data")[0])
+	c := coldChunk{d, span, buffered}
+	if err := c.file.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	if err := unix.Fadvise(int(c.file.f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
+	if err := unix.Fadvise(int(c.file.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
 		t.Fatal(err)
 	}
-	if c.file.direct == nil || c.cachedPages(t) > 0 {
+	if direct == nil || c.cachedPages(t) > 0 {
 		t.Skip("the temporary directory is not on a disk with direct I/O")
 	}
 	return c
 }
 
 func (c coldChunk) cachedPages(t *testing.T) (n int) {
-	mapped, err := unix.Mmap(int(c.file.f.Fd()), 0, largeBlocks*blockSize, unix.PROT_READ, unix.MAP_SHARED)
+	mapped, err := unix.Mmap(int(c.file.Fd()), 0, geom.LargeBlocks*blockSize, unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,15 +73,15 @@ func eventually(t *testing.T, what string, try func() bool) {
 func TestLongRunIsCachedOnlyWhenReadAgain(t *testing.T) {
 	c := newColdChunk(t)
 	read := func() int {
-		data := pagemem.Make(largeBlocks * blockSize)
-		bad, err := c.Read(c.span, data, make([]byte, largeBlocks/8))
+		data := pagemem.Make(geom.LargeBlocks * blockSize)
+		bad, err := c.Read(c.span, data, make([]byte, geom.LargeBlocks/8))
 		if err != nil || len(bad) > 0 || !bytes.Equal(data, bytes.Repeat([]byte{9}, len(data))) {
 			t.Fatalf("%d bad blocks: %v", len(bad), err)
 		}
 		return c.cachedPages(t)
 	}
 	eventually(t, "a first read leaves the chunk uncached", func() bool {
-		return unix.Fadvise(int(c.file.f.Fd()), 0, 0, unix.FADV_DONTNEED) == nil && read() <= 1
+		return unix.Fadvise(int(c.file.Fd()), 0, 0, unix.FADV_DONTNEED) == nil && read() <= 1
 	})
 	eventually(t, "a repeated read caches the chunk", func() bool { return read() > 1 })
 }

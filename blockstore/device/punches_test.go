@@ -3,6 +3,7 @@ package device
 import (
 	"testing"
 
+	"dfs/blockstore/device/internal/window"
 	"dfs/wal"
 )
 
@@ -17,7 +18,7 @@ func TestPunchesWaitForTheCheckpoint(t *testing.T) {
 	expect := func(when string, slot int64, want byte) {
 		t.Helper()
 		var stored [1]byte
-		if err := vol.files[fileName(large, 0, "data")].readAt(stored[:], slot*blockSize); err != nil || stored[0] != want {
+		if err := vol.files[fileName(window.Large, 0, "data")].ReadAt(stored[:], slot*blockSize); err != nil || stored[0] != want {
 			t.Errorf("%s, slot %d holds %d (%v), want %d", when, slot, stored[0], err, want)
 		}
 		mustEqual(t, d, m)

@@ -1,103 +1,82 @@
 package device
 
 import (
+	"math"
+
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/geom"
+	"dfs/internal/errors"
 	"dfs/internal/pagemem"
 )
 
-// repairer finds and replaces damaged blocks in any layer.
-type repairer struct{ d *Device }
-
-// repair replaces the version of a block that bad.View reads now. Folds may have moved it since it was found.
-func (r repairer) repair(bad BadBlock, data []byte, present bool) (done bool, err error) {
-	p := pieceAt(bad.Addr)
-	c, err := r.d.lock(p.id)
+// Repair puts another replica's content (data, or absent if !present) in the place of a bad block, if the block is still bad and its chunk did
+// not change since bad was found, or data fits its checksum. done tells whether it did. The device is dead
+// after an error other than KindInvalid.
+func (d *Device) Repair(bad BadBlock, data []byte, present bool) (done bool, err error) {
+	if present && len(data) != blockSize {
+		return false, errors.New(errors.KindInvalid, "device: a repair with %d bytes", len(data))
+	}
+	if err := d.enterComplete(); err != nil {
+		return false, err
+	}
+	defer d.leave()
+	done, err = d.chunks.Repair(bad, data, present)
 	if err != nil {
-		return false, err
+		return false, d.status.Fail("repair", err)
 	}
-	defer r.d.unlock(c)
-	slot := p.lo
-	i := c.entry.provider(c.entry.seenBy(bad.View), slot)
-	if i < 0 || !r.d.snapshots.Load().has(bad.View) {
-		return false, nil
+	if done {
+		d.status.Log.Warn("damaged block repaired from another replica", "vdisk", bad.VDisk, "block", bad.Block, "suspect", bad.Suspect)
 	}
-	l := c
-	if i < len(c.entry.below) {
-		if l, err = r.d.openLayer(c.id, &c.entry.below[i]); err != nil {
-			return false, err
-		}
-	}
-	// A snapshot and a write may have moved the block to a new layer since it was found. Check data against that layer.
-	bad.Layer = l.entry.birth
-	changed := bad.View == blockstore.Live && c.entry.last != bad.LastIndex // data may be from before the change
-	if changed && (!present || sumAt(l.sums, slot) != bad.Sum || !r.d.Fits(bad, data)) {
-		return false, nil
-	}
-	if good, err := r.isGood(l, slot); good || err != nil {
-		return false, err
-	}
-	r.d.suspects.forget(l.top(), slot)
-	c.saved, c.inherited.sums = saved{}, nil // an image may be of the bad content
-	if !present {
-		return true, r.removeBlock(c, l, i, slot)
-	}
-	setSumAt(l.sums, slot, blockSum(bad.VDisk, bad.Block, data))
-	if err := r.d.writeData(l, slot, [][]byte{data}); err != nil {
-		return false, err
-	}
-	return true, r.d.writeSums(l, slot, slot+1)
+	return done, nil
 }
 
-// isGood reports whether a block fits its checksum both in the host's cache and on the disk.
-func (r repairer) isGood(l *chunk, slot int) (bool, error) {
-	buf := pagemem.Make(blockSize)
-	f, err := r.d.readSlot(l, slot, buf, false)
-	if err == nil && f == fits {
-		f, err = r.d.readSlot(l, slot, buf, true)
+// Sync is blockstore.Device's.
+func (d *Device) Sync() error {
+	if err := d.enter(); err != nil {
+		return err
 	}
-	return f == fits, err
+	defer d.leave()
+	d.commitMu.Lock()
+	defer d.commitMu.Unlock()
+	return d.syncFiles("repair")
 }
 
-// removeBlock trims one slot in layer i of c, for which l stands.
-func (r repairer) removeBlock(c, l *chunk, i, slot int) error {
-	layers := c.entry.layers()
-	layers[i].present.remove(slot)
-	if c.entry.provider(i, slot) >= 0 {
-		layers[i].holes.add(slot)
+// ScrubNext reads the next chunks after `after` (nil: from the start), at most maxChunks, from the disk itself, and
+// returns their bad blocks and where to go on (nil at the end). It covers all views.
+func (d *Device) ScrubNext(after *blockstore.ChunkID, maxChunks int) (bad []BadBlock, next *blockstore.ChunkID, err error) {
+	if err := d.enterComplete(); err != nil {
+		return nil, nil, err
 	}
-	if !layers[i].present.empty() {
-		setSumAt(l.sums, slot, sumAbsent)
-		if err := r.d.writeSums(l, slot, slot+1); err != nil {
-			return err
-		}
-		if err := r.d.punch(l, slot, slot+1); err != nil {
-			return err
-		}
+	defer d.leave()
+	infos, err := d.chunks.ListAfter(after, max(maxChunks, 1))
+	if err != nil {
+		return nil, nil, err
 	}
-	kept, freed := compact(layers)
-	r.d.replaceStack(c, kept, freed)
-	return nil
-}
-
-// scrubStack reads every block of a chunk that some view contains from the disk itself, and returns the bad ones. It
-// locks the chunk for one generation at a time.
-func (r repairer) scrubStack(id blockstore.ChunkID, buf []byte) (bad []BadBlock, err error) {
-	p := piece{id: id, hi: chunkBlocks(id.Chunk)}
-	for birth := uint64(0); ; {
-		c, err := r.d.lockShared(id)
+	buf := pagemem.Make(geom.LargeBlocks * blockSize)
+	for i := range infos {
+		b, err := d.chunks.ScrubStack(infos[i].ID, buf)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		lo, hi := c.entry.nextGeneration(r.d.snapshots.Load(), c.entry.bornBefore(birth))
-		v := view{p: p, data: buf, medium: true}
-		err = v.readLayers(r.d, c, lo, hi)
-		r.d.unlockShared(c)
-		if err != nil {
-			return nil, err
-		}
-		if bad = append(bad, v.check()...); hi == v.stack.depth() {
-			return bad, nil
-		}
-		birth = v.stack.layer(hi).birth
+		bad = append(bad, b...)
+		next = &infos[i].ID
 	}
+	if next != nil && next.VDisk == math.MaxUint64 && next.Chunk == geom.ChunkMax {
+		next = nil
+	}
+	return bad, next, nil
 }
+
+// Suspects returns up to max blocks that redo found damaged since the device was opened and that
+// were not repaired, rewritten or trimmed since. Those of earlier processes are found by reads and by the scrubber.
+func (d *Device) Suspects(max int) ([]BadBlock, error) {
+	if err := d.enterComplete(); err != nil {
+		return nil, err
+	}
+	defer d.leave()
+	return d.chunks.Suspects(max)
+}
+
+// Fits tells whether data is what a damaged block held when its checksum was made: that is as good a judgement as the check of a read. Of a
+// block that was changed in part after it had rotted, the sum that it ought to have is known while the device is open.
+func (d *Device) Fits(bad BadBlock, data []byte) bool { return d.windows.Suspects.Fits(bad, data) }

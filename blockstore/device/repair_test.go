@@ -2,6 +2,8 @@ package device
 
 import (
 	"testing"
+
+	"dfs/blockstore/device/internal/window"
 )
 
 // A repair takes a round trip. A snapshot and a partial write during it leave two damaged versions of the block, whose
@@ -12,7 +14,7 @@ func TestRepairAcrossSnapshot(t *testing.T) {
 	d.EndRedo()
 	mustApply(t, d, whole(5, 0, 1, 1))
 	mustCheckpoint(t, d, "")
-	vol.files[fileName(small, 0, "data")].put(100, []byte("rotten"))
+	vol.files[fileName(window.Small, 0, "data")].put(100, []byte("rotten"))
 	mustApply(t, d, part(5, 0, 9, "old"))
 	_, found := readBlock(t, d, 5, 0)
 	if len(found) != 1 {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"dfs/blockstore/device/internal/geom"
 	"dfs/wal"
 )
 
@@ -17,7 +18,7 @@ func TestSkipAbsent(t *testing.T) {
 	}
 	for range 2 {
 		for _, c := range []struct{ vdisk, block, want uint64 }{
-			{7, 0, far}, {7, far + 2, far + 2}, {7, far + 5, far + 5}, {7, far + largeBlocks, math.MaxUint64}, {8, 0, 0}, {8, 5000, math.MaxUint64}, {9, 0, math.MaxUint64}, {6, 0, math.MaxUint64},
+			{7, 0, far}, {7, far + 2, far + 2}, {7, far + 5, far + 5}, {7, far + geom.LargeBlocks, math.MaxUint64}, {8, 0, 0}, {8, 5000, math.MaxUint64}, {9, 0, math.MaxUint64}, {6, 0, math.MaxUint64},
 		} {
 			if got, err := d.SkipAbsent(c.vdisk, c.block); err != nil || got != c.want {
 				t.Errorf("vdisk %d from %d: %d, %v, want %d", c.vdisk, c.block, got, err, c.want)

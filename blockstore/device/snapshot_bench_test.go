@@ -5,12 +5,12 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 	"dfs/wal"
 )
 
-const layeredBlocks = 64 * largeBlocks
+const layeredBlocks = 64 * geom.LargeBlocks
 
 // layeredDevice returns a device with one file of 64 chunks, after 100 rounds that each change some random blocks. With
 // snapshots, each round ends with one.
@@ -18,12 +18,12 @@ func layeredDevice(b *testing.B, changes int, snapshots bool) *Device {
 	d := benchDevice(b, true)
 	buf := make([]byte, 64*blockSize)
 	for at := uint64(0); at < layeredBlocks; at += 64 {
-		mustApply(b, d, streamRecord(buf, largeBlocks+at))
+		mustApply(b, d, streamRecord(buf, geom.LargeBlocks+at))
 	}
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for range 100 {
 		for range changes {
-			mustApply(b, d, streamRecord(buf[:blockSize], largeBlocks+rnd.Uint64N(layeredBlocks)))
+			mustApply(b, d, streamRecord(buf[:blockSize], geom.LargeBlocks+rnd.Uint64N(layeredBlocks)))
 		}
 		if snapshots {
 			mustSnapshot(b, d)
@@ -36,12 +36,8 @@ func layeredDevice(b *testing.B, changes int, snapshots bool) *Device {
 // dropCaches empties the device's cache, and the host's of the device's files.
 func dropCaches(b testing.TB, d *Device) {
 	mustCheckpoint(b, d, "")
-	for _, f := range d.files.all() {
-		check(b, unix.Fadvise(int(f.file.(*osFile).f.Fd()), 0, 0, unix.FADV_DONTNEED))
-	}
-	clear(d.cache.m)
-	d.cache.lru.Init()
-	d.cache.extra = 0
+	evict(b, d.status.Dir)
+	d.emptyCache()
 }
 
 // BenchmarkSnapshots compares reads and writes without snapshots and with 100. Between two snapshots 4 blocks change,
@@ -58,7 +54,7 @@ func BenchmarkSnapshots(b *testing.B) {
 
 func benchmarkLayers(b *testing.B, d *Device) {
 	rnd := rand.New(rand.NewPCG(2, 2))
-	buf, present := make([]byte, largeBlocks*blockSize), make([]byte, largeBlocks/8)
+	buf, present := make([]byte, geom.LargeBlocks*blockSize), make([]byte, geom.LargeBlocks/8)
 	run := func(name string, blocks uint64, op func(b *testing.B, at, blocks uint64)) {
 		b.Run(name, func(b *testing.B) {
 			b.SetBytes(int64(blocks) * blockSize)
@@ -76,15 +72,15 @@ func benchmarkLayers(b *testing.B, d *Device) {
 		})
 	}
 	read := func(b *testing.B, at, blocks uint64) {
-		span := wal.Span{VDisk: 7, Block: largeBlocks + at, Count: blocks}
+		span := wal.Span{VDisk: 7, Block: geom.LargeBlocks + at, Count: blocks}
 		if bad, err := d.Read(span, buf[:blocks*blockSize], present); err != nil || len(bad) > 0 {
 			b.Fatal(bad, err)
 		}
 	}
 	write := func(b *testing.B, at, blocks uint64) {
-		mustApply(b, d, streamRecord(buf[:blocks*blockSize], largeBlocks+at))
+		mustApply(b, d, streamRecord(buf[:blocks*blockSize], geom.LargeBlocks+at))
 	}
-	run("coldRead256", largeBlocks, func(b *testing.B, at, blocks uint64) {
+	run("coldRead256", geom.LargeBlocks, func(b *testing.B, at, blocks uint64) {
 		if at == 0 {
 			b.StopTimer()
 			dropCaches(b, d)
@@ -92,9 +88,9 @@ func benchmarkLayers(b *testing.B, d *Device) {
 		}
 		read(b, at, blocks)
 	})
-	run("cachedRead256", largeBlocks, read)
+	run("cachedRead256", geom.LargeBlocks, read)
 	run("cachedRead1", 1, read)
-	run("writePart", 1, func(b *testing.B, at, _ uint64) { mustApply(b, d, part(7, largeBlocks+at, 100, "some bytes")) })
+	run("writePart", 1, func(b *testing.B, at, _ uint64) { mustApply(b, d, part(7, geom.LargeBlocks+at, 100, "some bytes")) })
 	run("write1", 1, write)
 	run("write64", 64, write)
 }
@@ -105,8 +101,8 @@ func BenchmarkCreateSnapshot(b *testing.B) {
 	for b.Loop() {
 		b.StopTimer()
 		mustCheckpoint(b, d, "")
-		for i := range uint64(lateMax) {
-			mustApply(b, d, part(7, largeBlocks+i*layeredBlocks/lateMax, 100, "some bytes"))
+		for i := range uint64(window.LateMax) {
+			mustApply(b, d, part(7, geom.LargeBlocks+i*layeredBlocks/window.LateMax, 100, "some bytes"))
 		}
 		b.StartTimer()
 		mustDelete(b, d, mustSnapshot(b, d))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/chunkmap"
 	"dfs/internal/errors"
 )
 
@@ -44,7 +45,7 @@ func (r *replica) open() error {
 	if err != nil {
 		return err
 	}
-	r.d, r.finish, d.store = d, nil, &faultMap{d.store, r.vol}
+	r.d, r.finish, d.chunks.Table = d, nil, &faultMap{d.chunks.Table, r.vol}
 	return d.SetSnapshots(d.Applied(), r.h.viewsAt(d.Applied()))
 }
 
@@ -98,7 +99,7 @@ func (r *replica) background() (err error) {
 		_, err = r.d.Reclaim()
 	case r.finish != nil && n < 7:
 		err, r.finish = r.finish(), nil
-	case n == 7 || r.d.reclaimer.wantsCheckpoint() && n == 6:
+	case n == 7 || r.d.chunks.ReclaimWaits() && n == 6:
 		_, r.finish, err = r.d.Checkpoint(nil)
 	}
 	return err
@@ -118,7 +119,7 @@ func (r *replica) run(entries int) error {
 func reclaimAll(d *Device) error {
 	for {
 		more, err := d.Reclaim()
-		if err != nil || !more && !d.reclaimer.wantsCheckpoint() {
+		if err != nil || !more && !d.chunks.ReclaimWaits() {
 			return err
 		}
 		if !more {
@@ -142,10 +143,10 @@ func (r *replica) reclaim() error {
 	if err := reclaimAll(r.d); err != nil {
 		return err
 	}
-	stacks, err := r.d.listAfter(nil, 1<<20)
+	stacks, err := r.d.chunks.ListAfter(nil, 1<<20)
 	for _, s := range stacks {
-		if foldable(&s.e, r.d.snapshots.Load()) {
-			return fmt.Errorf("chunk %v is not folded: %+v", s.id, s.e)
+		if chunkmap.Foldable(&s.Entry, r.d.chunks.Snapshots()) {
+			return fmt.Errorf("chunk %v is not folded: %+v", s.ID, s.Entry)
 		}
 	}
 	if n := r.d.SnapshotUsage().Unreclaimed; n != 0 {
@@ -215,9 +216,9 @@ func (r *replica) copyStack(source *replica, id blockstore.ChunkID) error {
 		}
 		from = l.Next
 		if r.rnd.IntN(4) == 0 { // as after many chunks
-			r.d.quarantine.Add(quarantineFull)
+			r.d.quarantine().Add(chunkmap.QuarantineFull)
 			err = r.d.catchUp(func() error { return nil })
-			if r.d.quarantine.Add(-quarantineFull); err != nil {
+			if r.d.quarantine().Add(-chunkmap.QuarantineFull); err != nil {
 				return err
 			}
 		}
@@ -227,14 +228,14 @@ func (r *replica) copyStack(source *replica, id blockstore.ChunkID) error {
 // rotAndRepair damages blocks of random layers, lets writes and folds spread the damage, and repairs what a scrub finds
 // from the view that it names.
 func (r *replica) rotAndRepair() (repaired int) {
-	r.must(r.d.writeAll())
-	stacks, err := r.d.listAfter(nil, 1<<20)
+	r.must(r.d.windows.WriteAll())
+	stacks, err := r.d.chunks.ListAfter(nil, 1<<20)
 	r.must(err)
 	for _, s := range stacks {
-		l := s.e.layer(r.rnd.IntN(s.e.depth()))
-		if slots := slices.Collect(l.present.all); len(slots) > 0 {
-			at := l.win.place().data + int64(slots[r.rnd.IntN(len(slots))])*blockSize
-			r.vol.files[fileName(l.win.class(), 0, "data")].put(at+r.rnd.Int64N(4000), []byte("rotten"))
+		l := s.Entry.Layer(r.rnd.IntN(s.Entry.Depth()))
+		if slots := slices.Collect(l.Present.All); len(slots) > 0 {
+			at := firstBlock(l.Win)*blockSize + int64(slots[r.rnd.IntN(len(slots))])*blockSize
+			r.vol.files[fileName(l.Win.Class(), 0, "data")].put(at+r.rnd.Int64N(4000), []byte("rotten"))
 		}
 	}
 	r.d.EndRedo()

@@ -12,6 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"dfs/blockstore"
+	"dfs/blockstore/device/internal/chunkmap"
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -27,7 +30,7 @@ func check(t testing.TB, err error) {
 func mustSnapshot(t testing.TB, d *Device) blockstore.View {
 	t.Helper()
 	index := d.Applied() + 1
-	check(t, d.SetSnapshots(index, append(slices.Clone(d.snapshots.Load().views), blockstore.View(index))))
+	check(t, d.SetSnapshots(index, append(slices.Clone(d.chunks.Snapshots().Views), blockstore.View(index))))
 	d.Advance(index)
 	return blockstore.View(index)
 }
@@ -35,7 +38,7 @@ func mustSnapshot(t testing.TB, d *Device) blockstore.View {
 // mustDelete applies an entry that deletes a snapshot.
 func mustDelete(t testing.TB, d *Device, v blockstore.View) {
 	t.Helper()
-	views := slices.DeleteFunc(slices.Clone(d.snapshots.Load().views), func(w blockstore.View) bool { return w == v })
+	views := slices.DeleteFunc(slices.Clone(d.chunks.Snapshots().Views), func(w blockstore.View) bool { return w == v })
 	check(t, d.SetSnapshots(d.Applied()+1, views))
 	d.Advance(d.Applied() + 1)
 }
@@ -63,9 +66,9 @@ func filled(x byte) []byte { return bytes.Repeat([]byte{x}, blockSize) }
 // dataBytes returns the space that the data files take on the host.
 func dataBytes(t *testing.T, d *Device) (sum uint64) {
 	t.Helper()
-	for c := range classes {
-		for _, p := range d.files.pairs[c] {
-			n, err := p.data.used()
+	for _, c := range []window.Class{window.Small, window.Large} {
+		for _, f := range d.hostFiles(c, "data") {
+			n, err := f.Used()
 			check(t, err)
 			sum += n
 		}
@@ -117,7 +120,7 @@ func TestSmallLayerPunchesSpare(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), nil)
 	mustApply(t, d, whole(5, 256, 1, 1), whole(6, 256, 256, 1), trim(6, 0, 1<<20))
 	mustCheckpoint(t, d, "")
-	if d.spare[large].n != 1 {
+	if d.spares(window.Large) != 1 {
 		t.Fatal("there is no spare window")
 	}
 	mustSnapshot(t, d)
@@ -142,7 +145,7 @@ func TestFoldSparesCheckpointedSlots(t *testing.T) {
 		check(t, err)
 	}
 	check(t, d.Close())
-	d = mustOpen(t, d.dir, vol)
+	d = mustOpen(t, d.status.Dir, vol)
 	wantBlock(t, d, 5, 256, filled(1))
 }
 
@@ -158,11 +161,11 @@ func TestPrunedSlotStaysAbsent(t *testing.T) {
 	check(t, err)
 	mustCheckpoint(t, d, "")
 	check(t, d.Close())
-	d = mustOpen(t, d.dir, vol)
+	d = mustOpen(t, d.status.Dir, vol)
 	wantBlock(t, d, 5, 1, nil)
 	check(t, d.SetSnapshots(d.Applied(), nil))
 	check(t, reclaimAll(d))
-	if vol.files[fileName(small, 0, "data")].pages[1][0] != 0 {
+	if vol.files[fileName(window.Small, 0, "data")].pages[1][0] != 0 {
 		t.Error("the slot is not punched after the restart")
 	}
 }
@@ -181,8 +184,8 @@ func TestFoldWaitsForRoom(t *testing.T) {
 	}{{0, 2}, {1 << 20, 1}} {
 		vol.room = c.room
 		check(t, reclaimAll(d))
-		e, _, err := d.lookup(chunkOf(5, 0))
-		if check(t, err); e.depth() != c.depth || vol.files[fileName(small, 0, "data")].pages[0][0] == 1 {
+		e, _, err := d.chunks.Lookup(geom.ChunkOf(5, 0))
+		if check(t, err); e.Depth() != c.depth || vol.files[fileName(window.Small, 0, "data")].pages[0][0] == 1 {
 			t.Errorf("with %d bytes free the stack is %+v, or its hidden block is not punched", c.room, e)
 		}
 		wantBlock(t, d, 5, 0, filled(2))
@@ -192,7 +195,7 @@ func TestFoldWaitsForRoom(t *testing.T) {
 
 // TestDeletedFileInSnapshot covers more chunks than one step of the reclaimer takes.
 func TestDeletedFileInSnapshot(t *testing.T) {
-	const chunks = reclaimPage + 100
+	const chunks = chunkmap.ReclaimPage + 100
 	d := mustOpen(t, t.TempDir(), newFakeVolume(1))
 	for i := range uint64(chunks) {
 		mustApply(t, d, &wal.Record{Zeros: []wal.Span{{VDisk: 5, Block: i * 256, Count: 1}}})
@@ -222,10 +225,10 @@ func TestRepairInLayers(t *testing.T) {
 	second := mustSnapshot(t, d)
 	mustApply(t, d, whole(5, 3, 1, 3))
 	mustCheckpoint(t, d, "")
-	data := vol.files[fileName(small, 0, "data")]
+	data := vol.files[fileName(window.Small, 0, "data")]
 	data.dead = map[int64]bool{0: true}         // block 0 of the first snapshot
 	data.put(2*blockSize+100, []byte("rotten")) // block 2, in all views
-	data.put((smallBlocks+1)*blockSize, []byte("rotten"))
+	data.put((geom.SmallBlocks+1)*blockSize, []byte("rotten"))
 	mustApply(t, d, part(5, 2, 9, "one"))
 	bad, _, err := d.ScrubNext(nil, 1)
 	check(t, err)
@@ -268,7 +271,7 @@ func TestSnapshotCallsRefuse(t *testing.T) {
 	gone, kept := mustSnapshot(t, d), mustSnapshot(t, d)
 	mustApply(t, d, whole(5, 0, 1, 2))
 	mustDelete(t, d, gone)
-	span, id := wal.Span{VDisk: 5, Count: 1}, chunkOf(5, 0)
+	span, id := wal.Span{VDisk: 5, Count: 1}, geom.ChunkOf(5, 0)
 	wantKind(t, second(d.At(gone).Read(span, filled(0), []byte{0})), errors.KindStale, "no snapshot")
 	wantKind(t, d.At(gone).Presence(span, []byte{0}), errors.KindStale)
 	wantKind(t, second(d.At(gone).SkipAbsent(5, 0)), errors.KindStale)

@@ -3,6 +3,7 @@ package device
 import (
 	"testing"
 
+	"dfs/blockstore/device/internal/window"
 	"dfs/wal"
 )
 
@@ -18,7 +19,7 @@ func TestSpares(t *testing.T) {
 	}
 	data := func() []byte {
 		p := make([]byte, 2*blockSize)
-		if err := vol.files[fileName(large, 0, "data")].readAt(p, 0); err != nil {
+		if err := vol.files[fileName(window.Large, 0, "data")].ReadAt(p, 0); err != nil {
 			t.Fatal(err)
 		}
 		return p
@@ -41,13 +42,13 @@ func TestSpares(t *testing.T) {
 	drop(7)
 	drop(3) // there is no room for a second one
 	drop(4)
-	if d.spare[large].n != 1 || d.spare[small].n != 1 {
-		t.Fatalf("%d large and %d small spares", d.spare[large].n, d.spare[small].n)
+	if d.spares(window.Large) != 1 || d.spares(window.Small) != 1 {
+		t.Fatalf("%d large and %d small spares", d.spares(window.Large), d.spares(window.Small))
 	}
 	vol.room = 0
 	mustCheckpoint(t, d, "")
-	if d.spare[large].n != 0 || d.spare[small].n != 0 {
-		t.Fatalf("%d large and %d small spares on a full disk", d.spare[large].n, d.spare[small].n)
+	if d.spares(window.Large) != 0 || d.spares(window.Small) != 0 {
+		t.Fatalf("%d large and %d small spares on a full disk", d.spares(window.Large), d.spares(window.Small))
 	}
 	if p := data(); p[0] != 0 || p[blockSize] != 0 {
 		t.Fatal("a spare that was given up still has its data")
@@ -74,7 +75,7 @@ func TestSparesAfterACrash(t *testing.T) {
 		mustApply(t, d, whole(7, 256, 3, 5)) // in the spare, and lost
 		d.Close()
 		vol.powerLoss()
-		d = mustOpen(t, d.dir, vol)
+		d = mustOpen(t, d.status.Dir, vol)
 		m := newModel()
 		mustEqual(t, d, m)
 		r := whole(8, 300, 2, 4)

@@ -1,6 +1,10 @@
 package device
 
-import "testing"
+import (
+	"testing"
+
+	"dfs/blockstore/device/internal/window"
+)
 
 // withZeroedSector returns a device whose block 0 of vdisk 5 was all ones, until its second sector turned to zeros.
 func withZeroedSector(t *testing.T) *Device {
@@ -9,7 +13,7 @@ func withZeroedSector(t *testing.T) *Device {
 	d.EndRedo()
 	mustApply(t, d, whole(5, 0, 1, 1))
 	mustCheckpoint(t, d, "")
-	vol.files[fileName(small, 0, "data")].put(sector, make([]byte, sector))
+	vol.files[fileName(window.Small, 0, "data")].put(sector, make([]byte, sector))
 	return d
 }
 
@@ -62,7 +66,7 @@ func TestStaleCopyAfterMoreDamage(t *testing.T) {
 			d := withZeroedSector(t)
 			mustApply(t, d, part(5, 0, 600, "\x00"))
 			mustCheckpoint(t, d, "")
-			d.files.vol.(*fakeVolume).files[fileName(small, 0, "data")].put(0, filled(1))
+			d.filesVol().(*fakeVolume).files[fileName(window.Small, 0, "data")].put(0, filled(1))
 			mustApply(t, d, part(5, 0, 9, second))
 			stale := filled(1)
 			copy(stale[9:], second)
@@ -92,7 +96,7 @@ func TestOldContentAfterUnreadableSuspect(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), vol)
 	mustApply(t, d, part(5, 0, 0, "a"))
 	mustCheckpoint(t, d, "")
-	disk := vol.files[fileName(small, 0, "data")]
+	disk := vol.files[fileName(window.Small, 0, "data")]
 	disk.put(2000, []byte("rotten"))
 	mustApply(t, d, part(5, 0, 600, "x"))
 	d.EndRedo()

@@ -31,7 +31,7 @@ func TestFailedSyncIsFinal(t *testing.T) {
 			t.Errorf("the call that waited for a failing %s: %v", name, err)
 		}
 		d.Close()
-		if index, _ := mustOpen(t, d.dir, vol).Meta(); index != 0 {
+		if index, _ := mustOpen(t, d.status.Dir, vol).Meta(); index != 0 {
 			t.Errorf("after a failing %s there is a checkpoint at %d of blocks that were never synced", name, index)
 		}
 	}

@@ -2,7 +2,7 @@
 // the packages given, every statement that returns an error other than nil, held against a coverage profile.
 //
 //	go test -coverpkg=./wal/...,./blockstore/... -coverprofile=cover.out ./wal/... ./blockstore/...
-//	go run ./internal/tools/errcover cover.out ./wal ./wal/seglog ./blockstore ./blockstore/device ./blockstore/raftstore ./blockstore/blockrpc
+//	go run ./internal/tools/errcover cover.out ./wal ./wal/seglog ./blockstore ./blockstore/device{,/internal/*} ./blockstore/raftstore ./blockstore/blockrpc
 //
 // It prints the counts for each package and, with -list, the places.
 package main

@@ -1,0 +1,97 @@
+package chunkmap
+
+import (
+	"sync"
+
+	"dfs/blockstore"
+	"dfs/blockstore/device/internal/geom"
+)
+
+// lifetime is the generations in which a version of a block was written, and overwritten or trimmed. The snapshots in
+// (born, died] contain the version.
+type lifetime struct{ born, died uint64 }
+
+// ledger counts the blocks of the map that a higher layer hides, by lifetime. So deleting a snapshot changes the
+// counts without a walk of the map. With n snapshots there are at most (n+1)(n+2)/2 lifetimes.
+type ledger struct {
+	mu     sync.Mutex
+	set    *SnapshotSet
+	blocks map[lifetime]int64
+}
+
+func (l *ledger) reset() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.blocks)
+}
+
+// rebase merges the generations that set no longer separates.
+func (l *ledger) rebase(set *SnapshotSet) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	old := l.blocks
+	l.set, l.blocks = set, make(map[lifetime]int64, len(old))
+	for t, n := range old {
+		l.add(t.born, t.died, n)
+	}
+}
+
+// add changes one count. The caller holds mu.
+func (l *ledger) add(born, died uint64, n int64) {
+	t := lifetime{l.set.generationOf(born), l.set.generationOf(died)}
+	if l.blocks[t] += n; l.blocks[t] == 0 {
+		delete(l.blocks, t)
+	}
+}
+
+// addHidden adds sign for each block that layer i of e hides in the given slots. The caller holds mu.
+func (l *ledger) addHidden(e *Entry, i int, slots geom.SlotSet, sign int64) {
+	for j := i - 1; j >= 0 && !slots.Empty(); j-- {
+		lower := &e.below[j]
+		if hidden := lower.Present.And(slots); !hidden.Empty() {
+			l.add(lower.Birth, e.Layer(i).Birth, sign*int64(hidden.Count()))
+		}
+		slots = slots.Without(lower.cover())
+	}
+}
+
+// addStack adds sign for each hidden block of a stack.
+func (l *ledger) addStack(e *Entry, sign int64) {
+	if len(e.below) == 0 {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := 1; i < e.Depth(); i++ {
+		l.addHidden(e, i, e.Layer(i).cover(), sign)
+	}
+}
+
+// changeTop accounts for a change of the top layer of e, which covered the slots in before.
+func (l *ledger) changeTop(e *Entry, before geom.SlotSet) {
+	now := e.cover()
+	if len(e.below) == 0 || now == before {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.addHidden(e, len(e.below), now.Without(before), 1)
+	l.addHidden(e, len(e.below), before.Without(now), -1)
+}
+
+func (l *ledger) usage() blockstore.SnapshotUsage {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	u := blockstore.SnapshotUsage{Exclusive: map[blockstore.View]uint64{}}
+	for t, n := range l.blocks {
+		if t.born == t.died {
+			u.Unreclaimed += uint64(n)
+			continue
+		}
+		u.Held += uint64(n)
+		if v := l.set.oldestSeeing(t.born); uint64(v) == t.died {
+			u.Exclusive[v] += uint64(n)
+		}
+	}
+	return u
+}

@@ -1,0 +1,134 @@
+package chunkmap
+
+import (
+	"dfs/blockstore"
+	"dfs/blockstore/device/internal/geom"
+	"dfs/blockstore/device/internal/window"
+	"dfs/internal/errors"
+	"dfs/internal/pagemem"
+)
+
+// nextGeneration returns the first run [lo, hi) of layers from start on that no snapshot separates and that changes a
+// block. The run is empty if there is none.
+func (e *Entry) nextGeneration(set *SnapshotSet, start int) (lo, hi int) {
+	for lo = start; lo < e.Depth(); lo = hi {
+		hi = e.generationEnd(set, lo)
+		if present, holes := e.changes(lo, hi); !present.Or(holes).Empty() {
+			return lo, hi
+		}
+	}
+	return lo, lo
+}
+
+func (m *Map) readGeneration(v *view, from blockstore.View) (blockstore.Layer, error) {
+	id, l := v.Piece.ID, blockstore.Layer{From: from, Birth: from}
+	c, err := m.lockShared(id)
+	if err != nil {
+		return l, err
+	}
+	defer m.unlockShared(c)
+	e, set, n := &c.entry, m.snapshots.Load(), geom.ChunkBlocks(id.Chunk)
+	if err := set.Check(from); err != nil {
+		return l, err
+	}
+	if e.Birth > set.Index {
+		return l, errors.New(errors.KindUnavailable, "device %s: chunk %d of vdisk %d is ahead of the declared "+
+			"snapshots: let the redo finish first", m.status.Dir, id.Chunk, id.VDisk)
+	}
+	lo, hi := e.nextGeneration(set, e.bornBefore(uint64(from)))
+	if lo < hi {
+		l.Birth = blockstore.View(set.generationOf(e.Layer(lo).Birth))
+	}
+	if _, holes := e.changes(lo, hi); !holes.Empty() {
+		l.Holes = holes.Bitmap(n)
+	}
+	if nextLo, nextHi := e.nextGeneration(set, hi); nextLo < nextHi {
+		l.Next = set.oldestSeeing(uint64(l.Birth))
+	}
+	return l, v.readLayers(m, c, lo, hi)
+}
+
+// PutLayer pushes a valid layer of another replica. The lowest one replaces the stack. The header allows layers.
+func (m *Map) PutLayer(l *blockstore.Layer) error {
+	c, err := m.lockEntry(l.ChunkID)
+	if err != nil {
+		return err
+	}
+	defer m.unlock(c)
+	if l.From == 0 {
+		m.dropStack(c)
+	}
+	if err := m.push(c, uint64(l.Birth)); err != nil {
+		return err
+	}
+	c.entry.holes = geom.SlotsOf(l.Holes)
+	last := l.LastIndex
+	if l.Next != 0 {
+		last = 0
+	}
+	if len(l.Data) == 0 && geom.SlotsOf(l.Lost).Empty() {
+		m.dropTop(c, last)
+		return nil
+	}
+	if err := m.fillTop(c, &l.ChunkData); err != nil {
+		return err
+	}
+	m.setEntry(c, last)
+	return nil
+}
+
+// PutChunk replaces a stack by one plain layer with the blocks of in.
+func (m *Map) PutChunk(in *blockstore.ChunkData) error {
+	c, err := m.lockAhead(in.ChunkID, 0, geom.LargeBlocks)
+	if err != nil {
+		return err
+	}
+	defer m.unlock(c)
+	if !c.entry.plain() {
+		m.dropStack(c)
+	}
+	c.ForgetLate()
+	if err := m.fillTop(c, in); err != nil {
+		return err
+	}
+	m.setEntry(c, in.LastIndex)
+	return nil
+}
+
+// fillTop replaces the blocks of the top layer of c, which is locked and has nothing late.
+func (m *Map) fillTop(c *chunk, in *blockstore.ChunkData) error {
+	fresh, err := c.ensureWindow()
+	if err != nil {
+		return err
+	}
+	c.entry.Present = geom.SlotSet{}
+	c.addPresent(geom.SlotsOf(in.Present).Or(geom.SlotsOf(in.Lost)))
+	return c.Fill(in, fresh)
+}
+
+// ForgetLastAbove takes its last index from a chunk that is about to get older content, and reports whether it did.
+func (m *Map) ForgetLastAbove(older blockstore.ChunkInfo) (bool, error) {
+	c, err := m.lockAhead(older.ChunkID, 0, 0)
+	if err != nil {
+		return false, err
+	}
+	newer := c.entry.exists() && c.entry.plain() && c.entry.Last > older.LastIndex
+	if newer {
+		m.setEntry(c, 0)
+	}
+	m.unlock(c)
+	return newer, nil
+}
+
+// ReadLayer returns the first generation of a stack that view from does not contain, as one layer.
+func (m *Map) ReadLayer(id blockstore.ChunkID, from blockstore.View) (blockstore.Layer, []blockstore.BadBlock, error) {
+	n := geom.ChunkBlocks(id.Chunk)
+	v := view{Read: window.Read{Piece: geom.Piece{ID: id, Hi: n}, Data: pagemem.Make(n * blockSize)}}
+	l, err := m.readGeneration(&v, from)
+	if err != nil {
+		return blockstore.Layer{}, nil, err
+	}
+	var bad []blockstore.BadBlock
+	l.ChunkData, bad = v.pack()
+	return l, bad, nil
+}
