@@ -1,4 +1,5 @@
 // Package pagemem has memory on page boundaries, as direct I/O (O_DIRECT) needs it: of Go's heap (Make), or outside it (Map).
+// IdleTimer releases a buffer or a cache that is no longer used.
 package pagemem
 
 import (

@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/crc"
 	"dfs/internal/errors"
+	"dfs/internal/pagemem"
 )
 
 // Entry is one entry to append: its bytes are Head followed by Data (either may
@@ -68,9 +69,8 @@ type Log struct {
 	noted  bool   // there is a file newest-<n>; at the start only
 	newest uint64 // its n, under wmu
 
-	counts  counters
-	lastUse time.Time   // of wbuf, under wmu
-	idle    *time.Timer // under wmu; nil when not armed
+	counts counters
+	idle   pagemem.IdleTimer // of wbuf, under wmu
 }
 
 // counters are shown by Stats.
@@ -124,6 +124,8 @@ func build(dir string, opts Options) (*Log, error) {
 		}
 	}
 	l := &Log{opts: opts, fs: fs, log: opts.Logger.With("log", dir)}
+	l.idle = pagemem.IdleTimer{Period: l.opts.IdleRelease, Lock: &l.wmu, Release: l.wbuf.drop}
+	l.window.idle = pagemem.IdleTimer{Period: l.opts.IdleRelease, Lock: &l.rmu, Release: l.window.drop}
 	l.free.init()
 	start := time.Now()
 	if err := l.recover(); err != nil {
@@ -174,7 +176,7 @@ func (l *Log) Append(entries []Entry) error {
 	if err := l.checkEntries(entries); err != nil {
 		return err
 	}
-	l.touch()
+	l.idle.Touch()
 	l.counts.appends.Add(1)
 	for len(entries) > 0 {
 		n, err := l.appendGroup(entries)
@@ -412,10 +414,7 @@ func (l *Log) Close() error {
 	}
 	l.dead = errClosed
 	l.mu.Unlock()
-	if l.idle != nil {
-		l.idle.Stop()
-		l.idle = nil
-	}
+	l.idle.Stop()
 	l.wmu.Unlock()
 	l.free.stop()
 	return l.closeFiles()
@@ -436,27 +435,4 @@ func (l *Log) closeFiles() error {
 	l.wbuf.drop()
 	l.window.close()
 	return stderrors.Join(err, l.fs.Close())
-}
-
-// touch arms the timer that gives the write buffer back. Under wmu.
-func (l *Log) touch() {
-	l.lastUse = time.Now()
-	if l.idle == nil {
-		l.idle = time.AfterFunc(l.opts.IdleRelease, l.release)
-	}
-}
-
-// release gives the write buffer back if it was idle long enough, or looks again later.
-func (l *Log) release() {
-	l.wmu.Lock()
-	defer l.wmu.Unlock()
-	if l.idle == nil {
-		return // closed
-	}
-	if left := l.opts.IdleRelease - time.Since(l.lastUse); left > 0 {
-		l.idle.Reset(left)
-		return
-	}
-	l.idle = nil
-	l.wbuf.drop()
 }

@@ -1,9 +1,8 @@
 package seglog
 
 import (
-	"time"
-
 	"dfs/internal/errors"
+	"dfs/internal/pagemem"
 )
 
 const (
@@ -19,8 +18,7 @@ type readWindow struct {
 	off    int64
 	data   []byte
 	expect int64 // where the next read begins if they go in order
-	used   time.Time
-	idle   *time.Timer // nil when not armed
+	idle   pagemem.IdleTimer
 }
 
 // drop forgets the piece and gives its memory back.
@@ -32,26 +30,7 @@ func (w *readWindow) drop() {
 // close also stops the timer.
 func (w *readWindow) close() {
 	w.drop()
-	if w.idle != nil {
-		w.idle.Stop()
-		w.idle = nil
-	}
-}
-
-// releaseWindow gives the window back after it was idle long enough, or looks again later.
-func (l *Log) releaseWindow() {
-	l.rmu.Lock()
-	defer l.rmu.Unlock()
-	w := &l.window
-	if w.idle == nil {
-		return // closed
-	}
-	if left := l.opts.IdleRelease - time.Since(w.used); left > 0 {
-		w.idle.Reset(left)
-		return
-	}
-	w.idle = nil
-	w.drop()
+	w.idle.Stop()
 }
 
 // Get returns a fresh slice with the bytes of the entry at index. KindNotExist: not
@@ -69,21 +48,11 @@ func (l *Log) Get(index uint64) ([]byte, error) {
 
 // getFrom reads what locate found; the segment may have been retired since.
 func (l *Log) getFrom(seg *segment, ref entryRef, index uint64, end int64) ([]byte, error) {
-	out := make([]byte, ref.len)
-	l.rmu.Lock()
-	defer l.rmu.Unlock()
-	if seg.retired {
-		return nil, notFound(index)
-	}
-	src, err := l.readSpan(seg, int64(ref.off), int64(ref.len), end)
-	if err != nil {
-		return nil, errors.New(errors.KindIO, "read entry %d at offset %d of log segment %s: %w", index, ref.off, seg.name, err)
-	}
-	copy(out, src)
-	if entryCRC(seg.salt, index, out) != ref.crc {
+	out, err := l.copyEntry(seg, ref, index, end, int(ref.len))
+	if err == nil && entryCRC(seg.salt, index, out) != ref.crc {
 		return nil, corrupt(seg.name, int64(ref.off), index, "entry checksum does not fit")
 	}
-	return out, nil
+	return out, err
 }
 
 // Prefix returns a fresh slice with the first bytes, n at most, of the entry at index, not checked against its checksum: for a caller that
@@ -96,6 +65,11 @@ func (l *Log) Prefix(index uint64, n int) ([]byte, error) {
 	if seg == nil {
 		return nil, notFound(index)
 	}
+	return l.copyEntry(seg, ref, index, end, n)
+}
+
+// copyEntry returns at most the first n bytes of a located entry, unverified.
+func (l *Log) copyEntry(seg *segment, ref entryRef, index uint64, end int64, n int) ([]byte, error) {
 	out := make([]byte, min(int64(ref.len), int64(n)))
 	l.rmu.Lock()
 	defer l.rmu.Unlock()
@@ -142,9 +116,6 @@ func (l *Log) readSpan(seg *segment, off, n, end int64) ([]byte, error) {
 		w.seg, w.off, w.data = seg, from, buf
 	}
 	w.expect = alignDown(off + n)
-	w.used = time.Now()
-	if w.idle == nil {
-		w.idle = time.AfterFunc(l.opts.IdleRelease, l.releaseWindow)
-	}
+	w.idle.Touch()
 	return w.data[off-w.off : off-w.off+n], nil
 }

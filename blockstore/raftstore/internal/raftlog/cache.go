@@ -5,20 +5,20 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"dfs/internal/pagemem"
 )
 
 // tailCache holds the newest consecutive entries by reference. It evicts the oldest when it exceeds bytesMax, and all
 // of them after an idle period.
 type tailCache struct {
 	bytesMax int64
-	idle     time.Duration
 
 	mu     sync.RWMutex
 	logs   []raft.Log // the entries begin at start; earlier slots are cleared
 	start  int
 	bytes  int64
-	used   bool // since the timer last fired
-	timer  *time.Timer
+	idle   pagemem.IdleTimer
 	closed bool
 }
 
@@ -27,7 +27,9 @@ const cacheEntryBytes = 96
 
 func costOf(l *raft.Log) int64 { return int64(cap(l.Data)+cap(l.Extensions)) + cacheEntryBytes }
 
-func (c *tailCache) init(bytesMax int64, idle time.Duration) { c.bytesMax, c.idle = bytesMax, idle }
+func (c *tailCache) init(bytesMax int64, idle time.Duration) {
+	c.bytesMax, c.idle = bytesMax, pagemem.IdleTimer{Period: idle, Lock: &c.mu, Release: c.reset}
+}
 
 // add appends entries. If they do not follow the newest one, the cache is emptied first.
 func (c *tailCache) add(logs []*raft.Log) {
@@ -50,10 +52,7 @@ func (c *tailCache) add(logs []*raft.Log) {
 		c.popFront()
 	}
 	c.compact()
-	c.used = true
-	if c.timer == nil && len(c.logs) > 0 {
-		c.timer = time.AfterFunc(c.idle, c.expire)
-	}
+	c.idle.Touch()
 }
 
 func (c *tailCache) popFront() {
@@ -125,22 +124,6 @@ func (c *tailCache) dropBefore(before uint64) {
 	c.compact()
 }
 
-// expire empties the cache if nothing was added for a whole idle period.
-func (c *tailCache) expire() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
-		return
-	}
-	if c.used {
-		c.used = false
-		c.timer.Reset(c.idle)
-		return
-	}
-	c.timer = nil
-	c.reset()
-}
-
 func (c *tailCache) size() int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -152,7 +135,5 @@ func (c *tailCache) close() {
 	defer c.mu.Unlock()
 	c.closed = true
 	c.reset()
-	if c.timer != nil {
-		c.timer.Stop()
-	}
+	c.idle.Stop()
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"dfs/internal/pagemem"
 )
 
 // prefetcher reads the log's files in large pieces for sequential readers: a follower that is behind the cache, which
@@ -22,13 +24,11 @@ type prefetcher struct {
 	read     func(index, limit uint64, bytes int64) ([]raft.Log, error)
 	limit    func() uint64 // the first index that needs no read
 	bytesMax int64
-	idle     time.Duration
 
 	mu      sync.Mutex
 	cursors []*cursor // oldest first
 	epoch   uint64    // counts removals
-	used    bool      // since the timer last fired
-	timer   *time.Timer
+	idle    pagemem.IdleTimer
 	closed  bool
 	fills   sync.WaitGroup
 }
@@ -51,7 +51,11 @@ const (
 	cursorStale    = time.Second // a cursor unused for this long makes room for a new one
 )
 
-func (a *prefetcher) init(bytesMax int64, idle time.Duration) { a.bytesMax, a.idle = bytesMax, idle }
+func (a *prefetcher) init(bytesMax int64, idle time.Duration) {
+	a.bytesMax, a.idle = bytesMax, pagemem.IdleTimer{Period: idle, Lock: &a.mu, Release: a.reset}
+}
+
+func (a *prefetcher) reset() { a.dropIf(func(*cursor) bool { return true }) }
 
 // piece returns the size of one read in bytes.
 func (a *prefetcher) piece() int64 { return a.bytesMax / prefetchPieces }
@@ -66,7 +70,8 @@ func (a *prefetcher) get(index uint64, out *raft.Log) (ok bool, epoch uint64, er
 		if r == nil {
 			return false, a.epoch, nil
 		}
-		a.used, r.used = true, time.Now()
+		r.used = time.Now()
+		a.idle.Touch()
 		switch {
 		case r.got(index):
 			*out = r.prev
@@ -131,10 +136,8 @@ func (a *prefetcher) note(l *raft.Log, epoch uint64) {
 	case r.next != l.Index || len(r.ready) > 0 || r.filling != nil:
 		return // another reader is at the same position
 	}
-	r.prev, r.next, r.used, a.used = *l, l.Index+1, time.Now(), true
-	if a.timer == nil {
-		a.timer = time.AfterFunc(a.idle, a.expire)
-	}
+	r.prev, r.next, r.used = *l, l.Index+1, time.Now()
+	a.idle.Touch()
 }
 
 // newCursor adds a cursor. It evicts stale cursors, and the oldest if there are too many.
@@ -234,22 +237,6 @@ func (a *prefetcher) dropBefore(before uint64) {
 	}
 }
 
-// expire drops all cursors if none was used for a whole idle period.
-func (a *prefetcher) expire() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.closed {
-		return
-	}
-	if a.used {
-		a.used = false
-		a.timer.Reset(a.idle)
-		return
-	}
-	a.timer = nil
-	a.dropIf(func(*cursor) bool { return true })
-}
-
 // size is the bytes of entries in memory.
 func (a *prefetcher) size() (n int64) {
 	a.mu.Lock()
@@ -264,10 +251,8 @@ func (a *prefetcher) size() (n int64) {
 func (a *prefetcher) close() {
 	a.mu.Lock()
 	a.closed = true
-	a.dropIf(func(*cursor) bool { return true })
-	if a.timer != nil {
-		a.timer.Stop()
-	}
+	a.reset()
+	a.idle.Stop()
 	a.mu.Unlock()
 	a.fills.Wait()
 }

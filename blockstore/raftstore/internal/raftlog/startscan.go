@@ -38,11 +38,10 @@ func (s *startScan) take(index uint64) bool {
 
 // commandHead reads the entry at index without its data. It returns false unless the entry is a command.
 func (s *Store) commandHead(index uint64, out *raft.Log) bool {
-	back, ok := s.back.(*segBackend)
-	if !ok {
+	if s.seg == nil {
 		return false
 	}
-	b, err := back.log.Prefix(index, entryHeadBytes+blockstore.CommandHeadMax)
+	b, err := s.seg.log.Prefix(index, entryHeadBytes+blockstore.CommandHeadMax)
 	if err != nil || DecodeEntry(index, b, out) != nil || out.Type != raft.LogCommand || !blockstore.StartsCommand(out.Data) {
 		return false
 	}

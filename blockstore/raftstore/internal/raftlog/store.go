@@ -50,6 +50,7 @@ type Options struct {
 // node that crashed between the snapshot and the append. See also Agree.
 type Store struct {
 	back     backend
+	seg      *segBackend // back, if the log is of KindSeg; otherwise nil
 	cache    tailCache
 	prefetch prefetcher
 	log      *slog.Logger
@@ -107,23 +108,19 @@ func Open(kind Kind, dir string, o Options) (*Store, error) {
 		return nil, errors.New(errors.KindInvalid, "the log under %s is of another kind than %q (%s is there): start "+
 			"with the kind it was made with", dir, kind, other)
 	}
-	var back backend
+	s := &Store{log: o.Logger, covered: o.Covered, needed: o.Needed, neededBytes: o.NeededBytes, holdBytes: o.HoldBytes}
+	s.cache.init(o.CacheBytes, o.IdleRelease)
+	s.prefetch.init(o.AheadBytes, o.IdleRelease)
 	var err error
 	if kind == KindSeg {
 		o.Seg.Logger = o.Logger
-		back, err = openSegBackend(segDir, o.Seg)
+		s.seg, err = openSegBackend(segDir, o.Seg)
+		s.back, s.prefetch.read, s.prefetch.limit = s.seg, s.seg.run, s.coldLimit
 	} else {
-		back, err = openBoltBackend(boltFile)
+		s.back, err = openBoltBackend(boltFile)
 	}
 	if err != nil {
 		return nil, err
-	}
-	s := &Store{back: back, log: o.Logger, covered: o.Covered, needed: o.Needed, neededBytes: o.NeededBytes,
-		holdBytes: o.HoldBytes}
-	s.cache.init(o.CacheBytes, o.IdleRelease)
-	s.prefetch.init(o.AheadBytes, o.IdleRelease)
-	if b, ok := back.(*segBackend); ok {
-		s.prefetch.read, s.prefetch.limit = b.run, s.coldLimit
 	}
 	return s, nil
 }
@@ -391,11 +388,10 @@ func (s *Store) TrailingFor(bytes int64) uint64 {
 
 // SegStats returns the counters of a seglog; ok is false for other kinds.
 func (s *Store) SegStats() (st seglog.Stats, ok bool) {
-	b, ok := s.back.(*segBackend)
-	if ok {
-		st = b.log.Stats()
+	if s.seg == nil {
+		return st, false
 	}
-	return st, ok
+	return s.seg.log.Stats(), true
 }
 
 // CacheBytes returns the bytes of cached and prefetched entries.
