@@ -11,16 +11,11 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
-	"dfs/blockstore/raftstore/internal/layered"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/diskspace"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
-
-// usageDevice is the part of blockstore.Device that reports its use of the disk.
-type usageDevice interface {
-	Usage() (blockstore.DeviceUsage, error)
-}
 
 // capacity measures the members' disks, and on the leader sets the admitted capacity.
 type capacity struct {
@@ -28,8 +23,8 @@ type capacity struct {
 	proposer  *proposer
 	applier   *applier.Applier
 	retention *retention
-	dev       layered.Device
-	peers     PeerFetcher
+	dev       replsync.Device
+	peers     replsync.Fetcher
 	dir       string
 	fixed     uint64 // Options.CapacityBlocks
 	limits    Limits
@@ -178,8 +173,7 @@ func (c *capacity) logToCome() uint64 {
 	return uint64(max(0, most-c.retention.stores.Entries.DiskBytes()))
 }
 
-// capacityOf: a replica may hold what it uses and its share of what is free where it is, less what its log and its double-write area may yet take (but half of
-// the share at most: on a tiny disk the log goes short); 90% of the least is admitted.
+// capacityOf returns the blocks that the smallest replica admits. Replicas on one file system share its free space.
 func capacityOf(list []PeerUsage) uint64 {
 	sharers := make(map[string]uint64)
 	for _, u := range list {
@@ -187,13 +181,12 @@ func capacityOf(list []PeerUsage) uint64 {
 	}
 	var least uint64
 	for i, u := range list {
-		free := u.Free / sharers[u.FSID]
-		share := u.Used + free - min(u.LogToCome, free/2)
+		share := diskspace.Admitted(u.Used, u.Free/sharers[u.FSID], u.LogToCome, wal.BlockSize)
 		if i == 0 || share < least {
 			least = share
 		}
 	}
-	return least / wal.BlockSize / 10 * 9
+	return least
 }
 
 // ServeUsage serves PeerFetcher.Usage.

@@ -18,17 +18,17 @@ import (
 
 // tapDevice lets a test break and watch a device.
 type tapDevice struct {
-	blockstore.Device
+	replsync.Device
 	mu      sync.Mutex
 	bad     map[wal.Addr]bool // value: suspect
 	turned  map[wal.Addr]bool // and its content is another
 	sumless bool              // and the checksums of the others rotted, too
 	fail    error             // of Apply
-	putFail atomic.Int64      // PutChunks left before the next fails; 0: never
+	putFail atomic.Int64      // PutLayers left before the next fails; 0: never
 	puts    atomic.Int64
 	back    atomic.Int64  // calls that did not rise in index
 	block   chan struct{} // Apply waits until it is closed; nil: never
-	slow    chan struct{} // PutChunk waits until it is closed; nil: never
+	slow    chan struct{} // PutLayer waits until it is closed; nil: never
 	redone  []uint64      // what was applied when EndRedo was called
 	wants   atomic.Bool   // a checkpoint
 	bare    atomic.Bool   // Peek finds nothing
@@ -56,9 +56,8 @@ func (d *tapDevice) Advance(index uint64) {
 	d.Device.Advance(index)
 }
 
-func (d *tapDevice) Incomplete() bool { return incomplete(d.Device) }
-
-func incomplete(d blockstore.Device) bool { return d.(interface{ Incomplete() bool }).Incomplete() }
+// At returns the live view, because these tests create no snapshots.
+func (d *tapDevice) At(blockstore.View) blockstore.ViewReader { return d }
 
 func (d *tapDevice) Apply(index uint64, rec *wal.Record) error {
 	d.mu.Lock()
@@ -76,7 +75,7 @@ func (d *tapDevice) Apply(index uint64, rec *wal.Record) error {
 	return d.Device.Apply(index, rec)
 }
 
-func (d *tapDevice) PutChunk(c blockstore.ChunkData) error {
+func (d *tapDevice) PutLayer(c blockstore.Layer) error {
 	if d.putFail.Load() > 0 && d.putFail.Add(-1) == 0 {
 		return errors.New(errors.KindIO, "test: the disk is gone")
 	}
@@ -87,7 +86,7 @@ func (d *tapDevice) PutChunk(c blockstore.ChunkData) error {
 	if slow != nil {
 		<-slow
 	}
-	return d.Device.PutChunk(c)
+	return d.Device.PutLayer(c)
 }
 
 func (d *tapDevice) Read(s wal.Span, dst, present []byte) ([]blockstore.BadBlock, error) {
@@ -167,7 +166,7 @@ func (d *tapDevice) turn(a wal.Addr) {
 func (c *cluster) tapped(prepare ...func(*tapDevice)) map[string]*tapDevice {
 	taps := map[string]*tapDevice{}
 	var mu sync.Mutex
-	c.wrap = func(id string, d blockstore.Device) blockstore.Device {
+	c.wrap = func(id string, d replsync.Device) replsync.Device {
 		mu.Lock()
 		defer mu.Unlock()
 		taps[id] = &tapDevice{Device: d}
@@ -658,7 +657,7 @@ func testLeaderHasAppliedEverythingBeforeItSaysSo(t *testing.T) {
 	c.stop("a")
 	block := make(chan struct{})
 	wrap := c.wrap
-	c.wrap = func(id string, d blockstore.Device) blockstore.Device {
+	c.wrap = func(id string, d replsync.Device) replsync.Device {
 		d = wrap(id, d)
 		taps[id].block = block
 		return d

@@ -16,6 +16,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 	"dfs/internal/mux"
 	"dfs/internal/testing/simdisk"
@@ -159,10 +160,12 @@ type cluster struct {
 	kind  LogKind
 	limit Limits
 	boot  map[blockstore.NodeID]string
-	wrap  func(id string, d blockstore.Device) blockstore.Device
+	wrap  func(id string, d replsync.Device) replsync.Device
 	disks map[string]*simdisk.Disk // in place of the host's, where there is one
 	mute  atomic.Bool              // no node is given any blocks that it fetches
 	moved map[string]string        // where nodes are that have another address than their first
+
+	adapted bool // nodes may use the adapters of compat.go
 
 	mu    sync.Mutex
 	nodes map[string]*testNode // by address
@@ -172,7 +175,7 @@ type cluster struct {
 type testNode struct {
 	*Node
 	id    string
-	dev   blockstore.Device
+	dev   replsync.Device
 	mux   *mux.Mux
 	fatal chan error
 }
@@ -251,7 +254,7 @@ func (c *cluster) open(id string, change func(o *Options)) (*testNode, error) {
 	if err != nil {
 		return nil, err
 	}
-	var dev blockstore.Device
+	var dev replsync.Device
 	do := device.Options{NodeID: id, ClusterID: inc, Create: true, Logger: log, NoDirect: true}
 	seg := seglog.Options{SegmentBytes: 1 << 20}
 	disk := c.disks[id]
@@ -269,7 +272,7 @@ func (c *cluster) open(id string, change func(o *Options)) (*testNode, error) {
 	m := mux.New(c.net.listen(c.at(id)), log)
 	tn := &testNode{id: id, dev: dev, mux: m, fatal: make(chan error, 4)}
 	o := Options{ID: blockstore.NodeID(id), Dir: dir, Advertise: c.at(id), Mux: m, Dial: c.net.dialer(c.at(id)), Device: dev,
-		LogKind: c.kind, Peers: &memFetcher{c, c.at(id)}, Logger: log, Fatal: func(err error) { tn.fatal <- err },
+		LogKind: c.kind, Peers: &memFetcher{c: c, from: c.at(id)}, Logger: log, Fatal: func(err error) { tn.fatal <- err },
 		Bootstrap: c.boot, Limits: c.limit, Seg: seg}
 	if disk != nil {
 		o.Power = disk
@@ -282,6 +285,10 @@ func (c *cluster) open(id string, change func(o *Options)) (*testNode, error) {
 		m.Close()
 		dev.Close()
 		return nil, err
+	}
+	_, flat := tn.fetcher.(flatFetcher)
+	if _, partial := tn.device.(partialDevice); (flat || partial) && !c.adapted {
+		c.t.Errorf("%T or %T is incomplete, so the test does not take a node's path", o.Peers, o.Device)
 	}
 	return tn, nil
 }
@@ -428,13 +435,14 @@ func (c *cluster) caughtUp(index uint64) {
 
 // memFetcher calls the other node's Serve methods.
 type memFetcher struct {
-	c    *cluster
-	from string
+	PeerFetcher // nil: a node calls neither FetchChunks nor FetchBlock
+	c           *cluster
+	from        string
 }
 
 var (
-	_ PeerFetcher    = (*memFetcher)(nil)
-	_ SuspectFetcher = (*memFetcher)(nil)
+	_ replsync.Fetcher = (*memFetcher)(nil)
+	_ replsync.Device  = (*device.Device)(nil)
 )
 
 func (f *memFetcher) to(addr, method string) (*Node, error) {
@@ -451,12 +459,28 @@ func (f *memFetcher) to(addr, method string) (*Node, error) {
 	return n.Node, nil
 }
 
-func (f *memFetcher) FetchChunks(ctx context.Context, addr string, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
+func (f *memFetcher) FetchStacks(ctx context.Context, addr string, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error) {
 	n, err := f.to(addr, "chunks")
 	if err != nil {
 		return nil, 0, err
 	}
-	return n.ServeChunks(ctx, after, max)
+	return n.ServeStacks(ctx, after, limit)
+}
+
+func (f *memFetcher) FetchLayer(ctx context.Context, addr string, q LayerRequest) (PeerLayer, error) {
+	n, err := f.to(addr, "chunk")
+	if err != nil {
+		return PeerLayer{}, err
+	}
+	return n.ServeLayer(ctx, q)
+}
+
+func (f *memFetcher) FetchVersion(ctx context.Context, addr string, q VersionRequest) (PeerBlock, error) {
+	n, err := f.to(addr, "block")
+	if err != nil {
+		return PeerBlock{}, err
+	}
+	return n.ServeVersion(ctx, q)
 }
 
 func (f *memFetcher) FetchChunk(ctx context.Context, addr string, id blockstore.ChunkID, min uint64) (blockstore.ChunkData, uint64, error) {
@@ -465,30 +489,6 @@ func (f *memFetcher) FetchChunk(ctx context.Context, addr string, id blockstore.
 		return blockstore.ChunkData{}, 0, err
 	}
 	return n.ServeChunk(ctx, id, min)
-}
-
-func (f *memFetcher) FetchWithLost(ctx context.Context, addr string, id blockstore.ChunkID, min uint64) (blockstore.ChunkData, uint64, error) {
-	n, err := f.to(addr, "chunk")
-	if err != nil {
-		return blockstore.ChunkData{}, 0, err
-	}
-	return n.ServeWithLost(ctx, id, min)
-}
-
-func (f *memFetcher) FetchBlock(ctx context.Context, addr string, a wal.Addr, min uint64) (PeerBlock, error) {
-	n, err := f.to(addr, "block")
-	if err != nil {
-		return PeerBlock{}, err
-	}
-	return n.ServeBlock(ctx, a, min)
-}
-
-func (f *memFetcher) FetchSuspect(ctx context.Context, addr string, a wal.Addr, min uint64) (PeerBlock, error) {
-	n, err := f.to(addr, "suspect")
-	if err != nil {
-		return PeerBlock{}, err
-	}
-	return n.ServeSuspect(ctx, a, min)
 }
 
 func (f *memFetcher) AppliedIndex(ctx context.Context, addr string) (uint64, error) {

@@ -17,7 +17,7 @@ import (
 
 // sourceAt is a replica to copy from: what it has applied, and by which entry each chunk was changed last. A chunk's blocks hold that index.
 type sourceAt struct {
-	PeerFetcher
+	replsync.Fetcher
 	applied uint64
 	chunks  []blockstore.ChunkInfo
 	stuck   chan blockstore.ChunkID // told of a chunk that does not come; nil: all come
@@ -26,28 +26,30 @@ type sourceAt struct {
 
 func (s *sourceAt) AppliedIndex(context.Context, string) (uint64, error) { return s.applied, nil }
 
-func (s *sourceAt) FetchChunks(_ context.Context, _ string, after *blockstore.ChunkID, _ int) ([]blockstore.ChunkInfo, uint64, error) {
+func (s *sourceAt) FetchStacks(_ context.Context, _ string, after *blockstore.ChunkID, _ int) ([]blockstore.ChunkInfo, uint64, error) {
 	if after != nil {
 		return nil, s.applied, nil
 	}
 	return s.chunks, s.applied, nil
 }
 
-func (s *sourceAt) FetchChunk(ctx context.Context, _ string, id blockstore.ChunkID, _ uint64) (blockstore.ChunkData, uint64, error) {
+func (s *sourceAt) FetchLayer(ctx context.Context, _ string, q LayerRequest) (l PeerLayer, err error) {
+	id := q.Chunk
+	l.ChunkID, l.Applied = id, s.applied
 	if s.stuck != nil && id == s.lacks {
 		select {
 		case s.stuck <- id:
 		case <-ctx.Done():
 		}
-		return blockstore.ChunkData{}, 0, errors.New(errors.KindUnavailable, "test: it does not come")
+		return PeerLayer{}, errors.New(errors.KindUnavailable, "test: it does not come")
 	}
 	for _, info := range s.chunks {
 		if info.ChunkID == id {
 			present := append([]byte{1}, make([]byte, 31)...)
-			return blockstore.ChunkData{ChunkInfo: info, Present: present, Data: bytes.Repeat([]byte{byte(info.LastIndex)}, wal.BlockSize)}, s.applied, nil
+			l.ChunkData = blockstore.ChunkData{ChunkInfo: info, Present: present, Data: bytes.Repeat([]byte{byte(info.LastIndex)}, wal.BlockSize)}
 		}
 	}
-	return blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: id}}, s.applied, nil
+	return l, nil
 }
 
 // opened gives node a, which does not run, and what ends it.

@@ -26,7 +26,7 @@ var errOdd = stderrors.New("test: an odd failure")
 
 // oddDevice fails every read once it is told to, or calls a block damaged whatever is done about it.
 type oddDevice struct {
-	blockstore.Device
+	replsync.Device
 	odd, damaged atomic.Bool
 }
 
@@ -71,6 +71,19 @@ func (d *oddDevice) ReadChunk(id blockstore.ChunkID) (blockstore.ChunkData, []bl
 	return c, append(bad, d.bad(wal.Addr{VDisk: id.VDisk})...), stderrors.Join(d.fails(), err)
 }
 
+// At returns the live view, because these tests create no snapshots.
+func (d *oddDevice) At(blockstore.View) blockstore.ViewReader { return d }
+
+func (d *oddDevice) Stacks(after *blockstore.ChunkID, n int) ([]blockstore.ChunkInfo, error) {
+	list, err := d.Device.Stacks(after, n)
+	return list, stderrors.Join(d.fails(), err)
+}
+
+func (d *oddDevice) ReadLayer(id blockstore.ChunkID, v blockstore.View) (blockstore.Layer, []blockstore.BadBlock, error) {
+	l, bad, err := d.Device.ReadLayer(id, v)
+	return l, append(bad, d.bad(wal.Addr{VDisk: id.VDisk})...), stderrors.Join(d.fails(), err)
+}
+
 func (d *oddDevice) ScrubNext(after *blockstore.ChunkID, n int) ([]blockstore.BadBlock, *blockstore.ChunkID, error) {
 	bad, next, err := d.Device.ScrubNext(after, n)
 	return bad, next, stderrors.Join(d.fails(), err)
@@ -95,7 +108,7 @@ func TestDeviceThatCannotBeRead(t *testing.T) { synctest.Test(t, testDeviceThatC
 func testDeviceThatCannotBeRead(t *testing.T) {
 	odd := map[string]*oddDevice{}
 	c := newCluster(t, "a", "b", "c")
-	c.wrap = func(id string, d blockstore.Device) blockstore.Device {
+	c.wrap = func(id string, d replsync.Device) replsync.Device {
 		odd[id] = &oddDevice{Device: d}
 		return odd[id]
 	}
@@ -112,6 +125,9 @@ func testDeviceThatCannotBeRead(t *testing.T) {
 		"a list":         func() error { return third(n.ServeChunks(ctx, nil, 10)) },
 		"a chunk":        func() error { return third(n.ServeChunk(ctx, blockstore.ChunkID{VDisk: 1}, 0)) },
 		"a block":        func() error { return second(n.ServeBlock(ctx, wal.Addr{VDisk: 1}, 0)) },
+		"stacks":         func() error { return third(n.ServeStacks(ctx, nil, 10)) },
+		"a layer":        func() error { return second(n.ServeLayer(ctx, LayerRequest{Chunk: blockstore.ChunkID{VDisk: 1}})) },
+		"a version":      func() error { return second(n.ServeVersion(ctx, VersionRequest{Block: wal.Addr{VDisk: 1}})) },
 		"how full it is": func() error { return second(n.ServeUsage(ctx)) },
 		"a scrub":        func() error { return second(n.Scrub(ctx, nil)) },
 	}

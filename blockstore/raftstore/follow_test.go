@@ -8,16 +8,20 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/replsync"
 )
 
 // slowPeers take their time over each chunk.
-type slowPeers struct{ PeerFetcher }
+type slowPeers struct {
+	replsync.Fetcher
+	delay time.Duration
+}
 
 const chunkTakes = 100 * time.Millisecond
 
-func (p slowPeers) FetchChunk(ctx context.Context, addr string, id blockstore.ChunkID, min uint64) (blockstore.ChunkData, uint64, error) {
-	time.Sleep(chunkTakes)
-	return p.PeerFetcher.FetchChunk(ctx, addr, id, min)
+func (p slowPeers) FetchLayer(ctx context.Context, addr string, q LayerRequest) (PeerLayer, error) {
+	time.Sleep(p.delay)
+	return p.Fetcher.FetchLayer(ctx, addr, q)
 }
 
 // TestCopyFollowsTheLog: a copy that is much slower than the writers fetches each chunk once, does not run after a file that grows, and ends where they are; also if its
@@ -30,7 +34,7 @@ func TestCopyFollowsTheLog(t *testing.T) {
 			c := newCluster(t, "a", "b", "c")
 			c.limit.TrailingBytes, c.limit.HoldLogBytes = 1, 256<<10
 			w, behind := c.leaveBehind(vdisks)
-			slowly := func(o *Options) { o.Peers = slowPeers{o.Peers} }
+			slowly := func(o *Options) { o.Peers = slowPeers{o.Peers.(*memFetcher), chunkTakes} }
 			n := c.startWith(behind, slowly)
 			c.eventually("it copies", func() bool { return n.CatchUp().Active })
 			tags, rng := map[uint64]byte{}, rand.New(rand.NewPCG(1, 1))
@@ -66,15 +70,15 @@ func TestCopyFollowsTheLog(t *testing.T) {
 
 // emptiedPeers answer the first listing as a node that has nothing.
 type emptiedPeers struct {
-	PeerFetcher
+	replsync.Fetcher
 	asked atomic.Bool
 }
 
-func (p *emptiedPeers) FetchChunks(ctx context.Context, addr string, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
+func (p *emptiedPeers) FetchStacks(ctx context.Context, addr string, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
 	if !p.asked.Swap(true) {
 		return nil, 0, nil
 	}
-	return p.PeerFetcher.FetchChunks(ctx, addr, after, max)
+	return p.Fetcher.FetchStacks(ctx, addr, after, max)
 }
 
 // TestSourceEmptiedInACopy: a node that has taken the source's place, and has nothing, does not end a copy.
@@ -83,7 +87,7 @@ func TestSourceEmptiedInACopy(t *testing.T) {
 		c := newCluster(t, "a", "b", "c")
 		c.limit.TrailingBytes = 1
 		w, behind := c.leaveBehind(8)
-		n := c.startWith(behind, func(o *Options) { o.Peers = &emptiedPeers{PeerFetcher: o.Peers} })
+		n := c.startWith(behind, func(o *Options) { o.Peers = &emptiedPeers{Fetcher: o.Peers.(*memFetcher)} })
 		c.caughtUp(w.last)
 		n.check(t, w.last, 107, 300, 4, 'A')
 	})

@@ -95,7 +95,7 @@ func TestLogHeldForCopiesLeavesRoom(t *testing.T) {
 		for i := range 3000 { // 24 MB of log
 			if i%500 == 0 {
 				for _, n := range c.running() {
-					if _, _, err := n.ServeChunks(t.Context(), nil, 64); err != nil {
+					if _, _, err := n.ServeStacks(t.Context(), nil, 64); err != nil {
 						t.Fatal(err)
 					}
 				}

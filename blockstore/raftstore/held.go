@@ -8,6 +8,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 	"dfs/internal/retry"
 )
@@ -27,7 +28,7 @@ type heldSpace struct {
 	proposer   *proposer
 	applier    *applier.Applier
 	dev        blockstore.SnapshotDevice
-	peers      PeerFetcher
+	peers      replsync.Fetcher
 	checkpoint func(ctx context.Context) error
 	log        *slog.Logger
 }

@@ -45,7 +45,7 @@ type membership struct {
 	proposer  *proposer
 	applier   *applier.Applier
 	discovery *identity.Discovery
-	peers     PeerFetcher
+	peers     replsync.Fetcher
 	followers *raftnet.Followers
 	heartbeat time.Duration       // Limits.HeartbeatTimeout
 	admitting *semaphore.Weighted // orders new members against the activation of features

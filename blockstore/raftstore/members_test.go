@@ -9,12 +9,13 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
 
 // tinyDevice is on a disk with room for ten blocks.
-type tinyDevice struct{ blockstore.Device }
+type tinyDevice struct{ replsync.Device }
 
 func (tinyDevice) Usage() (blockstore.DeviceUsage, error) {
 	return blockstore.DeviceUsage{Free: 10 * wal.BlockSize}, nil
@@ -26,7 +27,7 @@ func TestSmallNodeIsNotAdded(t *testing.T) {
 		c := newCluster(t, "a")
 		l := c.start("a")
 		c.writer('x').write(7, 0, 20, 'A', 20)
-		c.wrap = func(_ string, d blockstore.Device) blockstore.Device { return tinyDevice{d} }
+		c.wrap = func(_ string, d replsync.Device) replsync.Device { return tinyDevice{d} }
 		c.startWith("b", joining(l))
 		checkRefusals(t, []refusal{{"adding it", l.AddNonvoter(c.ctx(time.Minute), "b", addrOf("b")), errors.KindNoSpace, "is its data disk mounted"}})
 	})
@@ -88,12 +89,12 @@ func TestNothingToRecover(t *testing.T) {
 
 // interruptedPeers do something, once, before they tell what another has applied.
 type interruptedPeers struct {
-	PeerFetcher
+	replsync.Fetcher
 	before chan func()
 }
 
 func (p interruptedPeers) AppliedIndex(ctx context.Context, addr string) (uint64, error) {
-	applied, err := p.PeerFetcher.AppliedIndex(ctx, addr)
+	applied, err := p.Fetcher.AppliedIndex(ctx, addr)
 	select {
 	case do := <-p.before:
 		do()
@@ -108,7 +109,7 @@ func TestTransferWhileClosing(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c, before := newCluster(t, "a", "b"), make(chan func(), 1)
 			for id := range c.boot {
-				c.startWith(string(id), func(o *Options) { o.Peers = interruptedPeers{o.Peers, before} })
+				c.startWith(string(id), func(o *Options) { o.Peers = interruptedPeers{o.Peers.(*memFetcher), before} })
 			}
 			l, done := c.leader(), make(chan error, 1)
 			before <- func() { // without a transfer of its own

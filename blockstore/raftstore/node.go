@@ -13,7 +13,6 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
-	"dfs/blockstore/raftstore/internal/layered"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
@@ -33,6 +32,7 @@ type Node struct {
 	*checkpointer
 	*capacity
 	*heldSpace
+	*peerService
 
 	opts   Options
 	limits Limits
@@ -45,7 +45,8 @@ type Node struct {
 	elections *raftnet.Elections
 	followers *raftnet.Followers
 	stores    *raftlog.Stores
-	device    layered.Device
+	device    replsync.Device
+	fetcher   replsync.Fetcher
 	applier   *applier.Applier
 	replica   *replsync.Replica
 	raft      atomic.Pointer[raft.Raft]
@@ -87,6 +88,7 @@ func Open(opts Options) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{opts: opts, limits: opts.Limits.withDefaults(), log: opts.Logger.With("node", string(opts.ID))}
+	n.device, n.fetcher = completeDevice(opts.Device), completeFetcher(opts.Peers)
 	n.life.init()
 	n.meters.started = time.Now()
 	if err := n.open(); err != nil {

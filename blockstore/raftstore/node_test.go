@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftnet"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -90,7 +91,7 @@ func TestCheckpointThatTheDeviceWants(t *testing.T) { virtually(t, testCheckpoin
 func testCheckpointThatTheDeviceWants(t *testing.T) {
 	c := newCluster(t, "a")
 	var tap *tapDevice
-	c.wrap = func(_ string, dev blockstore.Device) blockstore.Device {
+	c.wrap = func(_ string, dev replsync.Device) replsync.Device {
 		tap = &tapDevice{Device: dev}
 		return tap
 	}
@@ -465,7 +466,7 @@ func testEmptiedDiskCannotComeBackUnderItsOldID(t *testing.T) {
 
 // heldDevice holds every Apply once it is told to, and fails it when it is let go.
 type heldDevice struct {
-	blockstore.Device
+	replsync.Device
 	held  atomic.Bool
 	letGo chan struct{}
 }
@@ -485,7 +486,7 @@ func TestCloseWhileTheDeviceDies(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.limit.HeartbeatTimeout = 4 * time.Second // the leader stays, also on a busy machine
 	held := map[string]*heldDevice{}
-	c.wrap = func(id string, d blockstore.Device) blockstore.Device {
+	c.wrap = func(id string, d replsync.Device) replsync.Device {
 		held[id] = &heldDevice{Device: d, letGo: make(chan struct{})}
 		return held[id]
 	}

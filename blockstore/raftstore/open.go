@@ -11,7 +11,6 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
-	"dfs/blockstore/raftstore/internal/layered"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
@@ -31,7 +30,6 @@ func (n *Node) open() (err error) {
 	if err := n.openStores(); err != nil {
 		return err
 	}
-	n.device = layered.Of(n.opts.Device)
 	if n.applier, err = applier.New(n.device, n.log, n.opts.Fatal, n.life.closing); err != nil {
 		return err
 	}
@@ -92,9 +90,10 @@ func (n *Node) openStores() (err error) {
 func (n *Node) openReplica() (err error) {
 	o, l := &n.opts, n.limits
 	n.clusterView = &clusterView{id: o.ID, raft: n.raft.Load, self: n.discovery.Self, applier: n.applier}
-	n.reader = &reader{view: n.clusterView, applier: n.applier, dev: o.Device, wait: l.ReadWait, readBytes: &n.meters.readBytes}
+	n.reader = &reader{view: n.clusterView, applier: n.applier, dev: n.device, blocks: n.device, wait: l.ReadWait,
+		readBytes: &n.meters.readBytes}
 	n.replica, err = replsync.New(n.life.ctx, replsync.Config{
-		Dir: o.Dir, Device: o.Device, Fetcher: o.Peers, Applier: n.applier, Stores: n.stores, Discovery: n.discovery, Logger: n.log,
+		Dir: o.Dir, Device: n.device, Fetcher: n.fetcher, Applier: n.applier, Stores: n.stores, Discovery: n.discovery, Logger: n.log,
 		Limits: replsync.Limits{CatchUpParallel: l.CatchUpParallel, CatchUpPending: l.CatchUpPending,
 			CatchUpStepBytes: l.CatchUpStepBytes,
 			CheckpointBytes:  l.CheckpointBytes, ScrubBytesPerSecond: l.ScrubBytesPerSecond, ScrubPause: l.ScrubPause},
@@ -102,7 +101,7 @@ func (n *Node) openReplica() (err error) {
 		LeaderAddress: func() string { return n.Leadership().Address },
 	})
 	if err == nil {
-		n.reader.repairer = n.replica.Repairer
+		n.reader.repairer, n.peerService = n.replica.Repairer, n.replica.Source
 	}
 	return err
 }
@@ -114,17 +113,17 @@ func (n *Node) buildParts() {
 	n.proposer = &proposer{view: view, applier: a, limits: limits, closing: n.life.closing, raftOver: n.life.raftOver,
 		inFlight: semaphore.NewWeighted(limits.InFlightBytes)}
 	n.prover.commit = n.commitOwn
-	n.membership = &membership{view: view, proposer: n.proposer, applier: a, discovery: n.discovery, peers: o.Peers,
+	n.membership = &membership{view: view, proposer: n.proposer, applier: a, discovery: n.discovery, peers: n.fetcher,
 		followers: n.followers, heartbeat: limits.HeartbeatTimeout, admitting: semaphore.NewWeighted(1)}
 	n.holder = &holder{view: view, applier: a, limit: limits.HoldMax,
 		intake: &intake{life: n.life.ctx, applier: a, stores: n.stores, copier: copier, limits: limits, log: log}}
 	n.checkpointer = &checkpointer{view: view, applier: a, stores: n.stores, elections: n.elections, limits: limits, log: log,
 		closing: n.life.closing, turn: make(chan struct{}, 1)}
-	n.heldSpace = &heldSpace{view: view, proposer: n.proposer, applier: a, dev: n.device, peers: o.Peers,
+	n.heldSpace = &heldSpace{view: view, proposer: n.proposer, applier: a, dev: n.device, peers: n.fetcher,
 		checkpoint: n.Checkpoint, log: log}
-	n.capacity = &capacity{view: view, proposer: n.proposer, applier: a, dev: n.device, peers: o.Peers, dir: o.Dir,
+	n.capacity = &capacity{view: view, proposer: n.proposer, applier: a, dev: n.device, peers: n.fetcher, dir: o.Dir,
 		fixed: o.CapacityBlocks, limits: limits, log: log, wake: make(chan struct{}, 1),
-		retention: &retention{view: view, stores: n.stores, followers: n.followers, copier: copier, dev: o.Device,
+		retention: &retention{view: view, stores: n.stores, followers: n.followers, copier: copier, dev: n.device,
 			limits: limits, log: log}}
 	n.reign = &reign{view: view, proposer: n.proposer, membership: n.membership, applier: a, onLead: n.capacity.kick, log: log,
 		watchers: map[chan blockstore.Leadership]struct{}{}}

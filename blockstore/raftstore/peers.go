@@ -3,18 +3,20 @@ package raftstore
 import (
 	"context"
 
-	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/wal"
 )
 
 type (
 	// PeerFetcher reads from other replicas, whose nodes reply with their Serve methods.
 	PeerFetcher = replsync.PeerFetcher
-	// SuspectFetcher is optional for a PeerFetcher. It repairs blocks that were torn on every replica.
-	SuspectFetcher = replsync.SuspectFetcher
-	// LostFetcher is optional for a PeerFetcher. It lets a copy pass blocks without a good copy.
-	LostFetcher = replsync.LostFetcher
+	// LayerFetcher is optional for a PeerFetcher. It copies and repairs the blocks of snapshots.
+	LayerFetcher = replsync.LayerFetcher
+	// LayerRequest asks a replica for one layer of a chunk.
+	LayerRequest = replsync.LayerRequest
+	// PeerLayer is a layer as a replica holds it.
+	PeerLayer = replsync.PeerLayer
+	// VersionRequest asks a replica for one version of a block.
+	VersionRequest = replsync.VersionRequest
 	// PeerBlock is a block as a replica holds it.
 	PeerBlock = replsync.PeerBlock
 	// PeerUsage describes a replica's disk.
@@ -27,6 +29,9 @@ type (
 	RepairCounts = replsync.RepairCounts
 )
 
+// peerService gives Node the Serve methods without an exported field.
+type peerService = replsync.Source
+
 // CatchUp describes the running copy from another replica, or the last one.
 func (n *Node) CatchUp() Progress { return n.replica.Copier.Progress() }
 
@@ -34,35 +39,4 @@ func (n *Node) CatchUp() Progress { return n.replica.Copier.Progress() }
 // progress, if not nil, from time to time.
 func (n *Node) Scrub(ctx context.Context, progress func(ScrubProgress)) (ScrubProgress, error) {
 	return n.replica.Scrubber.Scrub(ctx, progress)
-}
-
-// ServeChunks serves PeerFetcher.FetchChunks.
-func (n *Node) ServeChunks(ctx context.Context, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
-	return n.replica.Source.Chunks(ctx, after, max)
-}
-
-// ServeChunk serves PeerFetcher.FetchChunk.
-func (n *Node) ServeChunk(ctx context.Context, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error) {
-	return n.replica.Source.Chunk(ctx, id, minApplied, false)
-}
-
-// ServeWithLost serves LostFetcher.FetchWithLost.
-func (n *Node) ServeWithLost(ctx context.Context, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData,
-	uint64, error) {
-	return n.replica.Source.Chunk(ctx, id, minApplied, true)
-}
-
-// ServeBlock serves PeerFetcher.FetchBlock. A block that is damaged here too is KindCorrupt.
-func (n *Node) ServeBlock(ctx context.Context, a wal.Addr, minApplied uint64) (PeerBlock, error) {
-	return n.replica.Source.Block(ctx, a, minApplied, false)
-}
-
-// ServeSuspect serves SuspectFetcher.FetchSuspect.
-func (n *Node) ServeSuspect(ctx context.Context, a wal.Addr, minApplied uint64) (PeerBlock, error) {
-	return n.replica.Source.Block(ctx, a, minApplied, true)
-}
-
-// ServeApplied serves PeerFetcher.AppliedIndex.
-func (n *Node) ServeApplied(ctx context.Context) (uint64, error) {
-	return n.replica.Source.Applied(ctx)
 }

@@ -14,24 +14,15 @@ import (
 
 const presenceBlocksMax = 1 << 20
 
-// readDevice is the part of blockstore.Device that serves clients' reads.
-type readDevice interface {
-	Read(span wal.Span, dst, present []byte) (bad []blockstore.BadBlock, err error)
-	Presence(span wal.Span, present []byte) error
-	SkipAbsent(vdisk, block uint64) (uint64, error)
-}
-
-// prefetchDevice is optional for a readDevice. It lets the disk work on all spans of a read at once.
-type prefetchDevice interface{ Prefetch(span wal.Span) }
-
 // reader serves reads of the local replica, each at one applied index.
 type reader struct {
 	view     *clusterView
 	applier  *applier.Applier
-	dev      readDevice
+	dev      replsync.Device
+	blocks   blockstore.ViewReader // one view of dev
 	repairer *replsync.Repairer
 	wait     time.Duration   // Limits.ReadWait
-	snapshot blockstore.View // that dev reads
+	snapshot blockstore.View // that blocks reads
 
 	readBytes *atomic.Uint64
 }
@@ -87,15 +78,15 @@ func (r *reader) ReadLocalInto(ctx context.Context, spans []blockstore.ReadSpan,
 		return 0, err
 	}
 	r.readBytes.Add(total * wal.BlockSize)
-	if dev, ok := r.dev.(prefetchDevice); ok && len(spans) > 1 {
+	if r.snapshot == blockstore.Live && len(spans) > 1 { // the disk works on all spans at once
 		for _, s := range spans {
-			dev.Prefetch(s)
+			r.dev.Prefetch(s)
 		}
 	}
 	return r.steady(ctx, spans, func() ([]blockstore.BadBlock, error) {
 		var bad []blockstore.BadBlock
 		for i, s := range spans {
-			b, err := r.dev.Read(s, results[i].Data, results[i].Present)
+			b, err := r.blocks.Read(s, results[i].Data, results[i].Present)
 			if err != nil {
 				return nil, err
 			}
@@ -129,7 +120,7 @@ func (r *reader) PresenceLocal(ctx context.Context, span blockstore.ReadSpan, mi
 	}
 	present := make([]byte, (span.Count+7)/8)
 	index, err := r.steady(ctx, []wal.Span{span}, func() ([]blockstore.BadBlock, error) {
-		return nil, r.dev.Presence(span, present)
+		return nil, r.blocks.Presence(span, present)
 	})
 	if err != nil {
 		return nil, 0, err
@@ -143,7 +134,7 @@ func (r *reader) SkipAbsentLocal(ctx context.Context, vdisk, block, minIndex uin
 		return 0, 0, err
 	}
 	index, err = r.steady(ctx, []wal.Span{{VDisk: vdisk, Block: block, Count: 1}}, func() (_ []blockstore.BadBlock, err error) {
-		next, err = r.dev.SkipAbsent(vdisk, block)
+		next, err = r.blocks.SkipAbsent(vdisk, block)
 		return nil, err
 	})
 	return next, index, err

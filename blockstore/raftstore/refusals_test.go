@@ -14,6 +14,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 	"dfs/wal"
 )
@@ -225,7 +226,7 @@ func testOtherClusterIsNotAdded(t *testing.T) {
 }
 
 // metaDevice has a checkpoint whose state machine cannot be read.
-type metaDevice struct{ blockstore.Device }
+type metaDevice struct{ replsync.Device }
 
 func (metaDevice) Meta() (uint64, []byte) { return 7, []byte("x") }
 

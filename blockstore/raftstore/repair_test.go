@@ -48,8 +48,11 @@ type busyPeers struct {
 	between chan func() // holds one
 }
 
-func (p *busyPeers) FetchBlock(ctx context.Context, addr string, a wal.Addr, min uint64) (PeerBlock, error) {
-	b, err := p.memFetcher.FetchBlock(ctx, addr, a, min)
+func (p *busyPeers) FetchVersion(ctx context.Context, addr string, q VersionRequest) (PeerBlock, error) {
+	b, err := p.memFetcher.FetchVersion(ctx, addr, q)
+	if q.Suspect {
+		return b, err
+	}
 	between := <-p.between
 	between()
 	p.between <- between
@@ -57,7 +60,7 @@ func (p *busyPeers) FetchBlock(ctx context.Context, addr string, a wal.Addr, min
 }
 
 // busyDevice takes no repair, as if the block's chunk changed each time.
-type busyDevice struct{ blockstore.Device }
+type busyDevice struct{ replsync.Device }
 
 func (busyDevice) Repair(blockstore.BadBlock, []byte, bool) (bool, error) { return false, nil }
 
@@ -95,11 +98,11 @@ func TestScrubOfATooBusyChunk(t *testing.T) {
 func testScrubOfABusyChunk(t *testing.T, never bool) {
 	c := newCluster(t, "a", "b", "c")
 	if never {
-		c.wrap = func(_ string, d blockstore.Device) blockstore.Device { return busyDevice{d} }
+		c.wrap = func(_ string, d replsync.Device) replsync.Device { return busyDevice{d} }
 	}
 	peers := map[string]*busyPeers{}
 	for id := range c.boot {
-		peers[string(id)] = &busyPeers{&memFetcher{c, c.at(string(id))}, make(chan func(), 1)}
+		peers[string(id)] = &busyPeers{&memFetcher{c: c, from: c.at(string(id))}, make(chan func(), 1)}
 		c.startWith(string(id), func(o *Options) { o.Peers = peers[string(id)] })
 	}
 	w := c.writer('x')
@@ -187,11 +190,9 @@ func (d *tapDevice) Peek(a wal.Addr, dst []byte) (bool, error) {
 
 // keptDevice tells whether a repair of it is not durable yet.
 type keptDevice struct {
-	blockstore.Device
+	replsync.Device
 	fragile atomic.Bool
 }
-
-func (d *keptDevice) Incomplete() bool { return incomplete(d.Device) }
 
 func (d *keptDevice) Repair(b blockstore.BadBlock, data []byte, present bool) (bool, error) {
 	done, err := d.Device.Repair(b, data, present)
@@ -212,9 +213,9 @@ type copiedDevice struct {
 	put func(blockstore.ChunkID)
 }
 
-func (d copiedDevice) PutChunk(c blockstore.ChunkData) error {
+func (d copiedDevice) PutLayer(c blockstore.Layer) error {
 	d.put(c.ChunkID)
-	return d.Device.PutChunk(c)
+	return d.Device.PutLayer(c)
 }
 
 // TestLastGoodCopyIsBehind: a block rotted on two nodes, and the third, which has it, is behind and becomes a copy of them. It is not copied over before
@@ -223,7 +224,7 @@ func TestLastGoodCopyIsBehind(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		devices := map[string]*keptDevice{}
 		c := newCluster(t, "a", "b", "c")
-		c.wrap = func(id string, d blockstore.Device) blockstore.Device {
+		c.wrap = func(id string, d replsync.Device) replsync.Device {
 			devices[id] = &keptDevice{Device: d}
 			return copiedDevice{devices[id], func(chunk blockstore.ChunkID) {
 				for other, d := range devices {
@@ -296,7 +297,7 @@ func (c *cluster) behindRotten(blocks ...uint64) (w *writer, behind string) {
 
 // cachedDevice has block 1 of vdisk 7 wrong on the disk alone: reads find it in the host's cache.
 type cachedDevice struct {
-	blockstore.Device
+	replsync.Device
 	mended []byte
 }
 
@@ -317,7 +318,7 @@ func TestScrubFromTheCache(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		c := newCluster(t, "a")
 		var dev *cachedDevice
-		c.wrap = func(_ string, d blockstore.Device) blockstore.Device {
+		c.wrap = func(_ string, d replsync.Device) replsync.Device {
 			dev = &cachedDevice{Device: d}
 			return dev
 		}

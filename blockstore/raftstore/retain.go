@@ -20,7 +20,7 @@ type retention struct {
 	stores    *raftlog.Stores
 	followers *raftnet.Followers
 	copier    *replsync.Copier
-	dev       usageDevice
+	dev       replsync.Device
 	limits    Limits
 	log       *slog.Logger
 

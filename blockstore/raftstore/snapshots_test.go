@@ -2,7 +2,6 @@ package raftstore
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -15,37 +14,8 @@ import (
 	"dfs/wal"
 )
 
-// layerPeers is a memFetcher that also fetches layers. Each fetch takes time, so the log moves on during a copy.
-type layerPeers struct{ *memFetcher }
-
-var _ LayerFetcher = layerPeers{}
-
-func withLayers(o *Options) { o.Peers = layerPeers{o.Peers.(*memFetcher)} }
-
-func (p layerPeers) FetchStacks(ctx context.Context, addr string, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error) {
-	n, err := p.to(addr, "chunks")
-	if err != nil {
-		return nil, 0, err
-	}
-	return n.ServeStacks(ctx, after, limit)
-}
-
-func (p layerPeers) FetchLayer(ctx context.Context, addr string, q LayerRequest) (PeerLayer, error) {
-	time.Sleep(3 * time.Millisecond)
-	n, err := p.to(addr, "chunk")
-	if err != nil {
-		return PeerLayer{}, err
-	}
-	return n.ServeLayer(ctx, q)
-}
-
-func (p layerPeers) FetchVersion(ctx context.Context, addr string, q VersionRequest) (PeerBlock, error) {
-	n, err := p.to(addr, "block")
-	if err != nil {
-		return PeerBlock{}, err
-	}
-	return n.ServeVersion(ctx, q)
-}
+// withLatency makes each fetch take time, so the log moves on during a copy.
+func withLatency(o *Options) { o.Peers = slowPeers{o.Peers.(*memFetcher), 3 * time.Millisecond} }
 
 // The model covers the first blocks of a few virtual disks, which is two chunks of each.
 const modelVDisks, modelBlocks = 4, 24
@@ -69,7 +39,7 @@ func newSnapshotModel(t *testing.T) *snapshotModel {
 	c := newCluster(t, "a", "b", "c")
 	c.limit.TrailingBytes, c.limit.CatchUpStepBytes = 1, 1
 	for _, id := range []string{"a", "b", "c"} {
-		c.startWith(id, withLayers)
+		c.startWith(id, withLatency)
 	}
 	w := c.writer('x')
 	w.write(3, 0, 1, 'o', 1)
@@ -191,7 +161,7 @@ func TestSnapshotsSurviveCatchUp(t *testing.T) {
 			c.cutLog(m.writer)
 			m.views[blockstore.Live][cutLogBlock] = storedBlock{seq: m.seq}
 			for range 2 {
-				n := c.startWith(behind, withLayers)
+				n := c.startWith(behind, withLatency)
 				c.eventually("it copies", func() bool { return n.CatchUp().ChunksListed > 0 })
 				m.randomSteps(r, 8)
 				if seed == 0 || !n.CatchUp().Active {
@@ -200,7 +170,7 @@ func TestSnapshotsSurviveCatchUp(t *testing.T) {
 				c.stop(behind)
 			}
 			if c.node(behind) == nil {
-				c.startWith(behind, withLayers)
+				c.startWith(behind, withLatency)
 			}
 			m.randomSteps(r, 20)
 			c.eventually("the copy is done", func() bool { return c.node(behind).Applied() >= m.last && c.node(behind).applier.Progress.Settled() })

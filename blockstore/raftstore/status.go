@@ -90,8 +90,8 @@ func (n *Node) Status() Status {
 	s.LogKept = n.stores.Hold.Active()
 	s.LogSpareBytes, s.LogSpareBytesMax = n.retention.spareBytes.Load(), n.stores.Budget.Followers.Load()
 	s.LogKeptBytesMax = n.stores.Budget.Hold.Load()
-	s.CheckpointIndex, _ = n.opts.Device.Meta()
-	if u, err := n.opts.Device.Usage(); err == nil {
+	s.CheckpointIndex, _ = n.device.Meta()
+	if u, err := n.device.Usage(); err == nil {
 		s.DeviceUsedBytes, s.DeviceFreeBytes = u.Used, u.Free
 	}
 	n.View(func(st *blockstore.State, _ uint64) {

@@ -27,25 +27,15 @@ type Progress struct {
 	LastError    string // why the previous source was abandoned
 }
 
-// copyTarget is the part of the device that receives a copy.
-type copyTarget interface {
-	applier.SnapshotSetter
-	Stacks(after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, error)
-	PutLayer(l blockstore.Layer) error
-	Follow(index uint64, rec *wal.Record, done func(blockstore.ChunkID) bool) error
-	ResetTo(index uint64, meta []byte) error
-}
-
 // Copier makes the replica match a manifest, and applies the entries that raft delivers meanwhile.
 type Copier struct {
-	life       context.Context
-	dev        copyTarget
-	incomplete func() bool // the device says that a copy was interrupted
-	applier    *applier.Applier
-	stores     *raftlog.Stores
-	sources    sources
-	limits     Limits
-	log        *slog.Logger
+	life    context.Context
+	dev     Device
+	applier *applier.Applier
+	stores  *raftlog.Stores
+	sources sources
+	limits  Limits
+	log     *slog.Logger
 
 	mark      markFile
 	admission admission
@@ -93,7 +83,7 @@ func (c *Copier) Marked() bool {
 }
 
 // replacing reports whether the device's content is being replaced, or must be.
-func (c *Copier) replacing() bool { return c.applier.Copying() || c.incomplete() || c.Marked() }
+func (c *Copier) replacing() bool { return c.applier.Copying() || c.dev.Incomplete() || c.Marked() }
 
 // ClearMark removes catchup.json if the floor of a finished copy has been applied.
 func (c *Copier) ClearMark() {

@@ -45,19 +45,42 @@ type PeerFetcher interface {
 	Usage(ctx context.Context, addr string) (PeerUsage, error)
 }
 
-// SuspectFetcher is optional for a PeerFetcher. Without it a block that a power failure tore on all replicas stays
-// damaged.
-type SuspectFetcher interface {
-	// FetchSuspect also returns a block that was torn and then redone. The result is Unproven if the block is damaged
-	// in another way or the replica is copying.
-	FetchSuspect(ctx context.Context, addr string, block wal.Addr, minApplied uint64) (PeerBlock, error)
+// LayerRequest asks a replica for one layer of a chunk; see blockstore.StackDevice.
+type LayerRequest struct {
+	Chunk      blockstore.ChunkID
+	From       blockstore.View
+	MinApplied uint64
+	WithLost   bool // blocks without a good copy are reported in Lost, and are no error
 }
 
-// LostFetcher is optional for a PeerFetcher. Without it a copy never completes if every source has a block without a
-// good copy.
-type LostFetcher interface {
-	// FetchWithLost is FetchChunk, but reports blocks without a good copy in Lost. An older replica still fails with
-	// KindCorrupt.
-	FetchWithLost(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData,
-		uint64, error)
+// PeerLayer is a verified layer, and the replica's position in the log after the read.
+type PeerLayer struct {
+	blockstore.Layer
+	Applied      uint64
+	LastDeletion uint64 // see blockstore.State.LastDeletion
+}
+
+// VersionRequest asks a replica for the version of a block that is damaged on the requester.
+type VersionRequest struct {
+	Block     wal.Addr
+	View      blockstore.View // see blockstore.BadBlock
+	LastIndex uint64          // of the block's chunk on the requester
+	Applied   uint64          // the requester's applied index
+	Suspect   bool            // reply as SuspectFetcher does
+}
+
+// LayerFetcher is optional for a PeerFetcher. Without it a replica can neither copy nor repair snapshots.
+type LayerFetcher interface {
+	// FetchStacks is FetchChunks, but includes the chunks that only snapshots contain.
+	FetchStacks(ctx context.Context, addr string, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error)
+	// FetchLayer returns one layer. KindStale if the snapshot q.From has been deleted.
+	FetchLayer(ctx context.Context, addr string, q LayerRequest) (PeerLayer, error)
+	// FetchVersion returns one block, which is verified unless q.Suspect is set.
+	FetchVersion(ctx context.Context, addr string, q VersionRequest) (PeerBlock, error)
+}
+
+// Fetcher is everything that a replica needs of the others.
+type Fetcher interface {
+	PeerFetcher
+	LayerFetcher
 }

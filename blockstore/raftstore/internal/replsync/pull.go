@@ -18,8 +18,7 @@ const LostAfter = 30 * time.Second
 
 // sources is the copier's access to the other replicas.
 type sources struct {
-	fetcher   PeerFetcher
-	layers    LayerFetcher
+	fetcher   Fetcher
 	discovery *identity.Discovery
 	leader    func() string
 	peers     func() []string
@@ -125,7 +124,7 @@ func (c *pull) run(ctx context.Context) error {
 func (c *pull) list(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
-	page, applied, err := c.copier.sources.layers.FetchStacks(ctx, c.source, c.work.listed, pullPage)
+	page, applied, err := c.copier.sources.fetcher.FetchStacks(ctx, c.source, c.work.listed, pullPage)
 	if err == nil {
 		err = c.noteApplied(applied)
 	}

@@ -107,7 +107,7 @@ func (c *pull) fetchStack(ctx context.Context, id blockstore.ChunkID, out chan<-
 func (c *pull) fetchLayer(ctx context.Context, id blockstore.ChunkID, from blockstore.View) (PeerLayer, error) {
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
-	l, err := c.copier.sources.layers.FetchLayer(ctx, c.source,
+	l, err := c.copier.sources.fetcher.FetchLayer(ctx, c.source,
 		LayerRequest{Chunk: id, From: from, MinApplied: c.goal.index, WithLost: c.takeLost})
 	switch {
 	case err != nil:

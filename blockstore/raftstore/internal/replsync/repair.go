@@ -19,14 +19,6 @@ import (
 // Retries is how often a read is repeated after a repair or a concurrent change.
 const Retries = 3
 
-// repairTarget is the part of the device that repairs use.
-type repairTarget interface {
-	At(v blockstore.View) blockstore.ViewReader
-	Fits(bad blockstore.BadBlock, data []byte) bool
-	Repair(bad blockstore.BadBlock, data []byte, present bool) (done bool, err error)
-	Sync() error
-}
-
 // version names a block in one view. Snapshots may hold other versions of the same block.
 type version struct {
 	wal.Addr
@@ -38,9 +30,8 @@ func versionOf(b blockstore.BadBlock) version { return version{b.Addr, b.View} }
 // Repairer replaces damaged blocks with other replicas' copies. One goroutine at a time repairs a given block.
 type Repairer struct {
 	node    blockstore.NodeID
-	dev     repairTarget
-	fetcher PeerFetcher
-	layers  LayerFetcher
+	dev     Device
+	fetcher Fetcher
 	peers   func() []string
 	applier *applier.Applier
 	copier  *Copier
@@ -148,7 +139,7 @@ func (r *Repairer) repairFromPeers(ctx context.Context, b blockstore.BadBlock) (
 	actx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	for a := range r.askPeers(actx, func(ctx context.Context, addr string) (PeerBlock, error) {
-		p, err := r.layers.FetchVersion(ctx, addr, r.request(b, false))
+		p, err := r.fetcher.FetchVersion(ctx, addr, r.request(b, false))
 		if err == nil && r.beyondHold(b, p) {
 			err = r.checkUnchanged(ctx, addr, b)
 		}
@@ -286,7 +277,7 @@ func (r *Repairer) agreeOnSuspect(ctx context.Context, b blockstore.BadBlock) bo
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	for a := range r.askPeers(ctx, func(ctx context.Context, addr string) (PeerBlock, error) {
-		return r.layers.FetchVersion(ctx, addr, r.request(b, true))
+		return r.fetcher.FetchVersion(ctx, addr, r.request(b, true))
 	}) {
 		p := a.block
 		if a.err != nil || !p.Present || len(p.Data) != wal.BlockSize {

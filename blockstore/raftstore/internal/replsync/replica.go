@@ -8,15 +8,29 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
-	"dfs/blockstore/raftstore/internal/layered"
 	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/wal"
 )
+
+// Device is everything that a replica needs of its local device.
+type Device interface {
+	blockstore.Device
+	blockstore.SnapshotDevice
+	blockstore.ViewDevice
+	blockstore.StackDevice
+	// Prefetch starts the disk's reads of a span of the live view, and does not wait for them.
+	Prefetch(span wal.Span)
+	// Incomplete reports whether a copy has begun and not ended, even in an earlier process.
+	Incomplete() bool
+	// Suspects lists the blocks that the redo found damaged.
+	Suspects(limit int) ([]blockstore.BadBlock, error)
+}
 
 // Config describes the local replica and its way to the others.
 type Config struct {
 	Dir       string // the data directory
-	Device    blockstore.Device
-	Fetcher   PeerFetcher
+	Device    Device
+	Fetcher   Fetcher
 	Applier   *applier.Applier
 	Stores    *raftlog.Stores
 	Discovery *identity.Discovery
@@ -58,18 +72,17 @@ func New(life context.Context, cfg Config) (*Replica, error) {
 	if mark != nil {
 		cfg.Applier.Progress.RaiseCopyFloor(mark.Floor)
 	}
-	node, opt := cfg.Discovery.Self.Record().Node, resolveOptional(cfg.Device)
-	dev, layers := layered.Of(cfg.Device), layerFetcherOf(cfg.Fetcher)
-	copier := &Copier{life: life, dev: dev, incomplete: opt.incomplete, applier: cfg.Applier, stores: cfg.Stores,
+	node, dev := cfg.Discovery.Self.Record().Node, cfg.Device
+	copier := &Copier{life: life, dev: dev, applier: cfg.Applier, stores: cfg.Stores,
 		limits: cfg.Limits, log: cfg.Logger, mark: markFile{dir: cfg.Dir, commit: cfg.Commit, current: mark},
-		sources: sources{fetcher: cfg.Fetcher, layers: layers, discovery: cfg.Discovery,
+		sources: sources{fetcher: cfg.Fetcher, discovery: cfg.Discovery,
 			leader: cfg.LeaderAddress, peers: cfg.PeerAddresses}}
-	repairer := &Repairer{node: node, dev: dev, fetcher: cfg.Fetcher, layers: layers,
+	repairer := &Repairer{node: node, dev: dev, fetcher: cfg.Fetcher,
 		peers: cfg.PeerAddresses, applier: cfg.Applier, copier: copier, log: cfg.Logger}
 	return &Replica{
 		Copier:   copier,
 		Repairer: repairer,
-		Scrubber: &Scrubber{dev: dev, suspects: opt.suspectLister, repairer: repairer, waitReadable: cfg.WaitReadable,
+		Scrubber: &Scrubber{dev: dev, repairer: repairer, waitReadable: cfg.WaitReadable,
 			limits: cfg.Limits, log: cfg.Logger, state: loadScrubFile(cfg.Dir, cfg.Logger)},
 		Source: &Source{node: node, dev: dev, applier: cfg.Applier, hold: &cfg.Stores.Hold, copier: copier,
 			repairer: repairer, waitReadable: cfg.WaitReadable},
@@ -88,31 +101,11 @@ func (r *Replica) Run(ctx context.Context) {
 	r.Scrubber.loop(ctx)
 }
 
-// optional holds what a device may offer beyond its interface.
-type optional struct {
-	incomplete    func() bool   // never nil
-	suspectLister suspectLister // may be nil
-}
-
-// suspectLister is a device that lists the blocks which the redo found damaged.
-type suspectLister interface {
-	Suspects(max int) ([]blockstore.BadBlock, error)
-}
-
-func resolveOptional(dev blockstore.Device) optional {
-	o := optional{incomplete: func() bool { return false }}
-	if d, ok := dev.(interface{ Incomplete() bool }); ok {
-		o.incomplete = d.Incomplete
-	}
-	o.suspectLister, _ = dev.(suspectLister)
-	return o
-}
-
 // CopyUnfinished reports whether a stopped replica, whose log ends at lastIndex, lacks part of a copy.
-func CopyUnfinished(dir string, dev blockstore.Device, lastIndex uint64) (bool, error) {
+func CopyUnfinished(dir string, dev Device, lastIndex uint64) (bool, error) {
 	mark, err := LoadMark(dir)
 	if err != nil {
 		return false, err
 	}
-	return resolveOptional(dev).incomplete() || mark != nil && (mark.Copying || mark.Floor > lastIndex), nil
+	return dev.Incomplete() || mark != nil && (mark.Copying || mark.Floor > lastIndex), nil
 }

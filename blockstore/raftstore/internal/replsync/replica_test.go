@@ -16,7 +16,6 @@ import (
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
-	"dfs/blockstore/raftstore/internal/layered"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/wal"
 	"dfs/wal/seglog"
@@ -31,7 +30,7 @@ func must(t testing.TB, err error) {
 
 // fixedSource is a source that has applied an index, and whose chunks all changed last at that index.
 type fixedSource struct {
-	PeerFetcher
+	Fetcher
 	applied uint64
 }
 
@@ -58,7 +57,7 @@ func newTestReplica(t *testing.T) *testReplica {
 	must(t, err)
 	t.Cleanup(func() { must(t, stderrors.Join(stores.Close(), dev.Close())) })
 	r := &testReplica{dev: dev, source: new(fixedSource), fatal: make(chan error, 1)}
-	a, err := applier.New(layered.Of(dev), log, func(err error) { r.fatal <- err }, t.Context().Done())
+	a, err := applier.New(dev, log, func(err error) { r.fatal <- err }, t.Context().Done())
 	must(t, err)
 	commit := func(change func() error) error { return change() }
 	r.Replica, err = New(t.Context(), Config{Dir: dir, Device: dev, Fetcher: r.source, Applier: a, Stores: stores, Logger: log,
@@ -91,15 +90,6 @@ func (r *testReplica) newPull(t *testing.T, from, to uint64) *pull {
 	p := &pull{copier: r.Copier, goal: &copyGoal{index: from, state: blockstore.NewState()}}
 	r.Copier.goal, r.Copier.deferred = p.goal, to
 	return p
-}
-
-// TestOptionalInterfaces: the real device offers everything that resolveOptional looks for.
-func TestOptionalInterfaces(t *testing.T) {
-	r := newTestReplica(t)
-	must(t, r.dev.PutChunk(emptyChunk(blockstore.ChunkID{VDisk: 7})))
-	if o := resolveOptional(r.dev); !o.incomplete() || o.suspectLister == nil {
-		t.Errorf("incomplete: %v, suspects: %v", o.incomplete(), o.suspectLister)
-	}
 }
 
 // TestMarkOfTheNextCopy: the mark of a finished copy is removed while the next copy begins, whose mark must stay.

@@ -13,15 +13,9 @@ import (
 	"dfs/wal"
 )
 
-// scrubTarget is the part of blockstore.Device that a scrub uses.
-type scrubTarget interface {
-	ScrubNext(after *blockstore.ChunkID, maxChunks int) (bad []blockstore.BadBlock, next *blockstore.ChunkID, err error)
-}
-
 // Scrubber verifies every block of the replica and has damaged ones repaired.
 type Scrubber struct {
-	dev          scrubTarget
-	suspects     suspectLister // may be nil
+	dev          Device
 	repairer     *Repairer
 	waitReadable func(ctx context.Context, index uint64) error
 	limits       Limits
@@ -188,13 +182,10 @@ const suspectsPerRound = 1024
 // repairSuspects repairs the blocks that the redo found damaged. A block that cannot be repaired now is found again by
 // a read or a scrub.
 func (s *Scrubber) repairSuspects(ctx context.Context) {
-	if s.suspects == nil {
-		return
-	}
 	backoff := retry.Backoff{Min: time.Second, Max: time.Minute}
 	for ctx.Err() == nil {
 		pause := backoff.Next()
-		bad, err := s.suspects.Suspects(suspectsPerRound)
+		bad, err := s.dev.Suspects(suspectsPerRound)
 		if err != nil || len(bad) == 0 {
 			return
 		}

@@ -41,7 +41,7 @@ func TestScrubIsDue(t *testing.T) {
 }
 
 // endlessDevice always has another chunk.
-type endlessDevice struct{}
+type endlessDevice struct{ Device }
 
 func (endlessDevice) ScrubNext(*blockstore.ChunkID, int) ([]blockstore.BadBlock, *blockstore.ChunkID, error) {
 	return nil, &blockstore.ChunkID{VDisk: 1}, nil

@@ -10,19 +10,11 @@ import (
 	"dfs/internal/errors"
 )
 
-// sourceDevice is the part of the device that serves other replicas.
-type sourceDevice interface {
-	Chunks(after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, error)
-	ReadChunk(id blockstore.ChunkID) (blockstore.ChunkData, []blockstore.BadBlock, error)
-	Stacks(after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, error)
-	ReadLayer(id blockstore.ChunkID, from blockstore.View) (blockstore.Layer, []blockstore.BadBlock, error)
-	At(v blockstore.View) blockstore.ViewReader
-}
-
-// Source is the serving side of PeerFetcher. While others list and fetch chunks, it defers log compaction.
+// Source is the serving side of Fetcher. While others list and fetch chunks, it defers log compaction.
+// raftstore.Node embeds a Source, so the exported methods are released API.
 type Source struct {
 	node         blockstore.NodeID
-	dev          sourceDevice
+	dev          Device
 	applier      *applier.Applier
 	hold         *raftlog.DeleteHold
 	copier       *Copier
@@ -33,13 +25,15 @@ type Source struct {
 // chunksPageMax bounds the chunks in one listing.
 const chunksPageMax = 4096
 
-// Chunks serves PeerFetcher.FetchChunks.
-func (s *Source) Chunks(ctx context.Context, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error) {
+// ServeChunks serves PeerFetcher.FetchChunks.
+func (s *Source) ServeChunks(ctx context.Context, after *blockstore.ChunkID,
+	limit int) ([]blockstore.ChunkInfo, uint64, error) {
 	return s.list(ctx, func() ([]blockstore.ChunkInfo, error) { return s.dev.Chunks(after, min(limit, chunksPageMax)) })
 }
 
-// Stacks serves LayerFetcher.FetchStacks.
-func (s *Source) Stacks(ctx context.Context, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error) {
+// ServeStacks serves LayerFetcher.FetchStacks.
+func (s *Source) ServeStacks(ctx context.Context, after *blockstore.ChunkID,
+	limit int) ([]blockstore.ChunkInfo, uint64, error) {
 	return s.list(ctx, func() ([]blockstore.ChunkInfo, error) { return s.dev.Stacks(after, min(limit, chunksPageMax)) })
 }
 
@@ -55,19 +49,28 @@ func (s *Source) list(ctx context.Context, page func() ([]blockstore.ChunkInfo, 
 	return list, s.applier.UpperBound(), nil
 }
 
-// Chunk serves PeerFetcher.FetchChunk, or LostFetcher.FetchWithLost if withLost is set.
-func (s *Source) Chunk(ctx context.Context, id blockstore.ChunkID, minApplied uint64,
-	withLost bool) (blockstore.ChunkData, uint64, error) {
-	q := LayerRequest{Chunk: id, MinApplied: minApplied, WithLost: withLost}
+// ServeChunk serves PeerFetcher.FetchChunk.
+func (s *Source) ServeChunk(ctx context.Context, id blockstore.ChunkID,
+	minApplied uint64) (blockstore.ChunkData, uint64, error) {
+	return s.liveChunk(ctx, LayerRequest{Chunk: id, MinApplied: minApplied})
+}
+
+// ServeWithLost serves raftstore.LostFetcher.
+func (s *Source) ServeWithLost(ctx context.Context, id blockstore.ChunkID,
+	minApplied uint64) (blockstore.ChunkData, uint64, error) {
+	return s.liveChunk(ctx, LayerRequest{Chunk: id, MinApplied: minApplied, WithLost: true})
+}
+
+func (s *Source) liveChunk(ctx context.Context, q LayerRequest) (blockstore.ChunkData, uint64, error) {
 	l, err := s.verifiedLayer(ctx, q, func() (blockstore.Layer, []blockstore.BadBlock, error) {
-		c, bad, err := s.dev.ReadChunk(id)
+		c, bad, err := s.dev.ReadChunk(q.Chunk)
 		return blockstore.Layer{ChunkData: c}, bad, err
 	})
 	return l.ChunkData, l.Applied, err
 }
 
-// Layer serves LayerFetcher.FetchLayer.
-func (s *Source) Layer(ctx context.Context, q LayerRequest) (PeerLayer, error) {
+// ServeLayer serves LayerFetcher.FetchLayer.
+func (s *Source) ServeLayer(ctx context.Context, q LayerRequest) (PeerLayer, error) {
 	return s.verifiedLayer(ctx, q, func() (blockstore.Layer, []blockstore.BadBlock, error) {
 		return s.dev.ReadLayer(q.Chunk, q.From)
 	})
@@ -122,8 +125,8 @@ func bitmapOf(bad []blockstore.BadBlock, id blockstore.ChunkID) []byte {
 	return out
 }
 
-// Applied serves PeerFetcher.AppliedIndex.
-func (s *Source) Applied(ctx context.Context) (uint64, error) {
+// ServeApplied serves PeerFetcher.AppliedIndex.
+func (s *Source) ServeApplied(ctx context.Context) (uint64, error) {
 	if err := s.waitReadable(ctx, 0); err != nil {
 		return 0, err
 	}

@@ -10,14 +10,23 @@ import (
 	"dfs/wal"
 )
 
-// Block serves PeerFetcher.FetchBlock, or SuspectFetcher.FetchSuspect if suspect is set.
-func (s *Source) Block(ctx context.Context, a wal.Addr, minApplied uint64, suspect bool) (PeerBlock, error) {
+// ServeBlock serves PeerFetcher.FetchBlock. A block that is damaged here too is KindCorrupt.
+func (s *Source) ServeBlock(ctx context.Context, a wal.Addr, minApplied uint64) (PeerBlock, error) {
+	return s.liveBlock(ctx, a, minApplied, false)
+}
+
+// ServeSuspect serves raftstore.SuspectFetcher.
+func (s *Source) ServeSuspect(ctx context.Context, a wal.Addr, minApplied uint64) (PeerBlock, error) {
+	return s.liveBlock(ctx, a, minApplied, true)
+}
+
+func (s *Source) liveBlock(ctx context.Context, a wal.Addr, minApplied uint64, suspect bool) (PeerBlock, error) {
 	live := func() (blockstore.View, error) { return blockstore.Live, nil }
 	return s.serveBlock(ctx, VersionRequest{Block: a, LastIndex: minApplied, Applied: math.MaxUint64, Suspect: suspect}, live)
 }
 
-// Version serves LayerFetcher.FetchVersion.
-func (s *Source) Version(ctx context.Context, q VersionRequest) (PeerBlock, error) {
+// ServeVersion serves LayerFetcher.FetchVersion.
+func (s *Source) ServeVersion(ctx context.Context, q VersionRequest) (PeerBlock, error) {
 	return s.serveBlock(ctx, q, func() (blockstore.View, error) { return s.viewFor(q) })
 }
 
