@@ -16,6 +16,8 @@ func (slowSink) Submit(_ []byte, done func(uint64, error)) {
 	time.AfterFunc(commitTime, func() { done(1, nil) })
 }
 
+func (slowSink) OnRelease(func([]byte)) {}
+
 // flushLoops runs tasks that each write, flush and pause in a loop. It returns the mean and the longest time of a Flush.
 func flushLoops(t *testing.T, tasks int, pause time.Duration) (mean, longest time.Duration) {
 	const rounds = 200

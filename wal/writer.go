@@ -50,7 +50,7 @@ var _ Log = (*Writer)(nil)
 
 // NewWriter returns a Writer on sink. Close stops it.
 func NewWriter(sink Sink, opt Options) (*Writer, error) {
-	w, err := newWriter(sink, opt)
+	w, err := newWriter(completeSink(sink), opt)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func NewWriter(sink Sink, opt Options) (*Writer, error) {
 }
 
 // newWriter builds a Writer without its goroutine; tests take its steps by hand.
-func newWriter(sink Sink, opt Options) (*Writer, error) {
+func newWriter(sink Releaser, opt Options) (*Writer, error) {
 	if err := opt.Validate(); err != nil {
 		return nil, err
 	}
@@ -67,9 +67,7 @@ func newWriter(sink Sink, opt Options) (*Writer, error) {
 	w := &Writer{sink: sink, opt: opt, gen: 1, flushes: map[Gen]chan struct{}{},
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), stopped: make(chan struct{}),
 		gate: gate{max: opt.PendingBytesMax}}
-	if r, ok := sink.(Releaser); ok {
-		r.OnRelease(w.reuse)
-	}
+	sink.OnRelease(w.reuse)
 	return w, nil
 }
 

@@ -18,6 +18,8 @@ func (s *pacedSink) Submit(record []byte, done func(uint64, error)) {
 	time.AfterFunc(wait, func() { done(1, nil) })
 }
 
+func (*pacedSink) OnRelease(func([]byte)) {}
+
 // TestPendingFollowsTheSink: no more is pending than the sink takes in drainTime, from the start on, and a fast one is given all that may be.
 func TestPendingFollowsTheSink(t *testing.T) {
 	for rate, wantMiB := range map[int]int64{256 << 10: 4, 8 << 20: 8, 50 << 20: 12, 200 << 20: 20, 1 << 30: 32} {

@@ -85,6 +85,8 @@ func (s *asyncSink) Submit(b []byte, done func(uint64, error)) {
 	s.ch <- done
 }
 
+func (*asyncSink) OnRelease(func([]byte)) {}
+
 // TestWriterConcurrent: many goroutines commit and flush; what Flush said is durable is in
 // the records, in each goroutine's order, each whole.
 func TestWriterConcurrent(t *testing.T) {

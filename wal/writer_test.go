@@ -30,6 +30,8 @@ func (s *heldSink) Submit(b []byte, done func(uint64, error)) {
 	}
 }
 
+func (*heldSink) OnRelease(func([]byte)) {}
+
 func (s *heldSink) count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

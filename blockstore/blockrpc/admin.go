@@ -39,15 +39,14 @@ type AdminNode interface {
 	Maintenance
 }
 
-// addressLearner is an AdminNode that can follow a member to a new address without a leader.
-type addressLearner interface {
+// managedNode is everything that the service Admin needs of a node.
+type managedNode interface {
+	AdminNode
+	// LearnAddress follows a member to a new address without a leader.
 	LearnAddress(ctx context.Context, id blockstore.NodeID, addr string) error
 }
 
-var (
-	_ AdminNode      = (*raftstore.Node)(nil)
-	_ addressLearner = (*raftstore.Node)(nil)
-)
+var _ managedNode = (*raftstore.Node)(nil)
 
 const (
 	catchUpEvery  = 500 * time.Millisecond
@@ -61,7 +60,7 @@ const (
 type adminServer struct {
 	blockpb.UnimplementedAdminServer
 	s    *Server
-	node AdminNode
+	node managedNode
 }
 
 var _ blockpb.AdminServer = (*adminServer)(nil)
@@ -103,10 +102,8 @@ func (a *adminServer) change(what, node string, mayBeEmpty bool, f func(id block
 // AddNode adds a non-voter, or records a member's new address. A node that does not lead refuses, but first learns
 // the new address: members that have all moved need it to elect a leader.
 func (a *adminServer) AddNode(ctx context.Context, in *blockpb.AddNodeRequest) (*blockpb.AddNodeResponse, error) {
-	if learner, ok := a.node.(addressLearner); ok {
-		if err := learner.LearnAddress(ctx, blockstore.NodeID(in.Node), in.Address); err != nil {
-			return nil, err
-		}
+	if err := a.node.LearnAddress(ctx, blockstore.NodeID(in.Node), in.Address); err != nil {
+		return nil, err
 	}
 	return &blockpb.AddNodeResponse{}, a.change("add", in.Node, false, func(id blockstore.NodeID) error { return a.node.AddNonvoter(ctx, id, in.Address) })
 }
@@ -175,7 +172,7 @@ func (a *adminServer) CatchUp(_ *blockpb.CatchUpRequest, stream grpc.ServerStrea
 // ChunkHashes walks this node's chunks.
 func (a *adminServer) ChunkHashes(in *blockpb.ChunkHashesRequest, stream grpc.ServerStreamingServer[blockpb.ChunkHashesResponse]) error {
 	ctx := stream.Context()
-	if a.s.opts.Peer == nil {
+	if a.s.peer == nil {
 		return errors.New(errors.KindNotSupported, "node %s does not serve its chunks", a.s.opts.Node)
 	}
 	held, release, err := a.hold(ctx, in)
@@ -183,16 +180,15 @@ func (a *adminServer) ChunkHashes(in *blockpb.ChunkHashesRequest, stream grpc.Se
 		return err
 	}
 	defer release()
-	src := layersOf(a.s.opts.Peer, true)
 	var after *blockstore.ChunkID
 	for {
-		list, _, err := src.ServeStacks(ctx, after, hashPage)
+		list, _, err := a.s.peer.ServeStacks(ctx, after, hashPage)
 		if err != nil {
 			return err
 		}
 		out := &blockpb.ChunkHashesResponse{Index: held}
 		for _, info := range list {
-			h, applied, err := hashStack(ctx, src, info.ChunkID)
+			h, applied, err := hashStack(ctx, a.s.peer, info.ChunkID)
 			if err != nil {
 				return err
 			}

@@ -19,7 +19,7 @@ func second[A any](_ A, err error) error        { return err }
 func third[A, B any](_ A, _ B, err error) error { return err }
 
 // oddPeer is a node whose disk fails.
-type oddPeer struct{ PeerSource }
+type oddPeer struct{ layerSource }
 
 func odd() error { return errors.New(errors.KindIO, "test: the disk fails") }
 
@@ -43,6 +43,18 @@ func (oddPeer) ServeSuspect(context.Context, wal.Addr, uint64) (raftstore.PeerBl
 	return raftstore.PeerBlock{}, odd()
 }
 
+func (oddPeer) ServeStacks(context.Context, *blockstore.ChunkID, int) ([]blockstore.ChunkInfo, uint64, error) {
+	return nil, 0, odd()
+}
+
+func (oddPeer) ServeLayer(context.Context, raftstore.LayerRequest) (raftstore.PeerLayer, error) {
+	return raftstore.PeerLayer{}, odd()
+}
+
+func (oddPeer) ServeVersion(context.Context, raftstore.VersionRequest) (raftstore.PeerBlock, error) {
+	return raftstore.PeerBlock{}, odd()
+}
+
 func (oddPeer) ServeApplied(context.Context) (uint64, error) { return 0, odd() }
 
 func (oddPeer) ServeUsage(context.Context) (raftstore.PeerUsage, error) {
@@ -59,6 +71,9 @@ func TestErrorsOfPeers(t *testing.T) {
 			"lost":    func(a string) error { return third(p.FetchWithLost(ctx, a, blockstore.ChunkID{VDisk: 1}, 0)) },
 			"block":   func(a string) error { return second(p.FetchBlock(ctx, a, wal.Addr{}, 0)) },
 			"suspect": func(a string) error { return second(p.FetchSuspect(ctx, a, wal.Addr{}, 0)) },
+			"stacks":  func(a string) error { return third(p.FetchStacks(ctx, a, nil, 5)) },
+			"layer":   func(a string) error { return second(p.FetchLayer(ctx, a, raftstore.LayerRequest{})) },
+			"version": func(a string) error { return second(p.FetchVersion(ctx, a, raftstore.VersionRequest{})) },
 			"applied": func(a string) error { return second(p.AppliedIndex(ctx, a)) },
 			"usage":   func(a string) error { return second(p.Usage(ctx, a)) },
 		}
@@ -159,10 +174,10 @@ func TestCallsThatEnd(t *testing.T) {
 }
 
 // hastyPeer serves chunks without having applied what was asked for.
-type hastyPeer struct{ PeerSource }
+type hastyPeer struct{ layerSource }
 
 func (p hastyPeer) ServeChunk(ctx context.Context, id blockstore.ChunkID, _ uint64) (blockstore.ChunkData, uint64, error) {
-	return p.PeerSource.ServeChunk(ctx, id, 0)
+	return p.layerSource.ServeChunk(ctx, id, 0)
 }
 
 // TestChunkTooOld: a chunk from before the index that was asked for is not taken.

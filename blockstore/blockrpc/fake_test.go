@@ -55,7 +55,7 @@ type fakeReplica struct {
 	readError error
 }
 
-var _ blockstore.Replica = (*fakeReplica)(nil)
+var _ replica = (*fakeReplica)(nil)
 
 // newGroup starts nodes a, b, c …, the first of them leading in term 1, with
 // writer 1 opened and attached to epoch 1.
@@ -263,7 +263,7 @@ func (r *fakeReplica) Leadership() blockstore.Leadership {
 // WatchLeadership implements blockstore.Proposer.
 func (r *fakeReplica) WatchLeadership(context.Context) <-chan blockstore.Leadership { return nil }
 
-func (r *fakeReplica) applied() uint64 {
+func (r *fakeReplica) Applied() uint64 {
 	r.g.mu.Lock()
 	index := r.g.index
 	r.g.mu.Unlock()
@@ -281,7 +281,7 @@ func (r *fakeReplica) View(f func(*blockstore.State, uint64)) {
 
 // WaitApplied implements blockstore.Proposer.
 func (r *fakeReplica) WaitApplied(ctx context.Context, index uint64) error {
-	for r.applied() < index {
+	for r.Applied() < index {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -301,7 +301,7 @@ func (r *fakeReplica) ReadLocal(ctx context.Context, spans []blockstore.ReadSpan
 	if err != nil {
 		return nil, 0, err
 	}
-	at := r.applied()
+	at := r.Applied()
 	if at < minIndex {
 		return nil, 0, errors.Of(errors.KindNotReached)
 	}
@@ -330,18 +330,18 @@ func (r *fakeReplica) readFailure() error {
 
 // PresenceLocal implements blockstore.Replica.
 func (r *fakeReplica) PresenceLocal(ctx context.Context, span blockstore.ReadSpan, minIndex uint64) ([]byte, uint64, error) {
-	if r.applied() < minIndex {
+	if r.Applied() < minIndex {
 		return nil, 0, errors.Of(errors.KindNotReached)
 	}
-	return make([]byte, (span.Count+7)/8), r.applied(), r.readFailure()
+	return make([]byte, (span.Count+7)/8), r.Applied(), r.readFailure()
 }
 
 // SkipAbsentLocal implements blockstore.Replica: every 1000th block is present.
 func (r *fakeReplica) SkipAbsentLocal(ctx context.Context, vdisk, block, minIndex uint64) (uint64, uint64, error) {
-	if r.applied() < minIndex {
+	if r.Applied() < minIndex {
 		return 0, 0, errors.Of(errors.KindNotReached)
 	}
-	return (block + 999) / 1000 * 1000, r.applied(), r.readFailure()
+	return (block + 999) / 1000 * 1000, r.Applied(), r.readFailure()
 }
 
 // record makes a record that carries payload.
@@ -405,3 +405,13 @@ func (a *acks) check(t *testing.T, g *group, n uint64) {
 		}
 	}
 }
+
+// LocalAt gives the same blocks in every view.
+func (r *fakeReplica) LocalAt(blockstore.View) blockstore.LocalReader { return r }
+
+func (*fakeReplica) ChangesLocal(context.Context, blockstore.View, blockstore.View,
+	*blockstore.ChunkID) ([]blockstore.Change, *blockstore.ChunkID, error) {
+	return nil, nil, nil
+}
+
+func (*fakeReplica) SettleHeld(context.Context) error { return nil }

@@ -21,7 +21,7 @@ func headroomMessage(st *blockstore.State) *blockpb.Headroom {
 func (b *blockServer) settleBefore(ctx context.Context, n uint64) {
 	var sp blockstore.Space
 	var held uint64
-	b.replica().View(func(st *blockstore.State, _ uint64) { sp, held = st.Space(), st.Held() })
+	b.s.replica.View(func(st *blockstore.State, _ uint64) { sp, held = st.Space(), st.Held() })
 	if taken := sp.UsedBlocks + sp.ReservedBlocks + n; taken > sp.CapacityBlocks && taken-held <= sp.CapacityBlocks {
 		b.settle(ctx)
 	}
@@ -38,10 +38,8 @@ func (b *blockServer) recall(ctx context.Context) {
 
 // settle makes the space of snapshots exact. After a failure the estimate stays, which is never too low.
 func (b *blockServer) settle(ctx context.Context) {
-	if r, err := b.snapshotReplica(); err == nil {
-		if err := r.SettleHeld(ctx); err != nil {
-			b.s.opts.Log.Debug("cannot measure the space of snapshots", "err", err)
-		}
+	if err := b.s.replica.SettleHeld(ctx); err != nil {
+		b.s.opts.Log.Debug("cannot measure the space of snapshots", "err", err)
 	}
 }
 

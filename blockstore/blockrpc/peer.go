@@ -22,9 +22,21 @@ type PeerSource interface {
 	ServeUsage(ctx context.Context) (raftstore.PeerUsage, error)
 }
 
+// layerSource is everything that the service Peer needs of a node.
+//
+// The calls for layers are the calls for chunks with more fields. A node that ignores those fields has no snapshots, so
+// its reply is the right one.
+type layerSource interface {
+	PeerSource
+	ServeStacks(ctx context.Context, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error)
+	ServeLayer(ctx context.Context, q raftstore.LayerRequest) (raftstore.PeerLayer, error)
+	ServeVersion(ctx context.Context, q raftstore.VersionRequest) (raftstore.PeerBlock, error)
+}
+
 var (
-	_ PeerSource               = (*raftstore.Node)(nil)
+	_ layerSource              = (*raftstore.Node)(nil)
 	_ raftstore.PeerFetcher    = (*Peers)(nil)
+	_ raftstore.LayerFetcher   = (*Peers)(nil)
 	_ raftstore.SuspectFetcher = (*Peers)(nil)
 	_ raftstore.LostFetcher    = (*Peers)(nil)
 )
@@ -32,7 +44,7 @@ var (
 // peerServer is the service Peer.
 type peerServer struct {
 	blockpb.UnimplementedPeerServer
-	src PeerSource
+	src layerSource
 }
 
 var _ blockpb.PeerServer = (*peerServer)(nil)
@@ -67,6 +79,21 @@ func (p *peerServer) FetchChunk(ctx context.Context, in *blockpb.FetchChunkReque
 	}
 	return &blockpb.FetchChunkResponse{LastIndex: l.LastIndex, Applied: l.Applied, Present: l.Present, Data: l.Data, Lost: l.Lost,
 		Holes: l.Holes, Birth: uint64(l.Birth), Next: uint64(l.Next), LastDeletion: l.LastDeletion}, nil
+}
+
+// blockRequest is FetchBlockRequest or FetchSuspectRequest.
+type blockRequest interface {
+	GetVdisk() uint64
+	GetBlock() uint64
+	GetMinApplied() uint64
+	GetVersion() *blockpb.BlockVersion
+}
+
+func (p *peerServer) serveBlock(ctx context.Context, in blockRequest, suspect bool) (raftstore.PeerBlock, error) {
+	version := in.GetVersion()
+	return layersOf(p.src, version != nil).ServeVersion(ctx, raftstore.VersionRequest{
+		Block: wal.Addr{VDisk: in.GetVdisk(), Block: in.GetBlock()}, LastIndex: in.GetMinApplied(),
+		View: blockstore.View(version.GetView()), Applied: version.GetRequesterApplied(), Suspect: suspect})
 }
 
 // FetchBlock gives one block.
@@ -127,6 +154,16 @@ func (p *Peers) client(addr string) (blockpb.PeerClient, error) {
 	return blockpb.NewPeerClient(cc), nil
 }
 
+// FetchStacks implements raftstore.LayerFetcher.
+func (p *Peers) FetchStacks(ctx context.Context, addr string, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error) {
+	return p.fetchChunks(ctx, addr, after, limit, true)
+}
+
+// FetchLayer implements raftstore.LayerFetcher.
+func (p *Peers) FetchLayer(ctx context.Context, addr string, q raftstore.LayerRequest) (raftstore.PeerLayer, error) {
+	return p.fetchLayer(ctx, addr, q, true)
+}
+
 // FetchChunks implements raftstore.PeerFetcher.
 func (p *Peers) FetchChunks(ctx context.Context, addr string, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
 	return p.fetchChunks(ctx, addr, after, max, false)
@@ -158,16 +195,13 @@ func (p *Peers) fetchChunks(ctx context.Context, addr string, after *blockstore.
 
 // FetchChunk implements raftstore.PeerFetcher.
 func (p *Peers) FetchChunk(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error) {
-	return p.fetchChunk(ctx, addr, id, minApplied, false)
+	l, err := p.fetchLayer(ctx, addr, raftstore.LayerRequest{Chunk: id, MinApplied: minApplied}, false)
+	return l.ChunkData, l.Applied, err
 }
 
 // FetchWithLost implements raftstore.LostFetcher.
 func (p *Peers) FetchWithLost(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error) {
-	return p.fetchChunk(ctx, addr, id, minApplied, true)
-}
-
-func (p *Peers) fetchChunk(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64, takeLost bool) (blockstore.ChunkData, uint64, error) {
-	l, err := p.fetchLayer(ctx, addr, raftstore.LayerRequest{Chunk: id, MinApplied: minApplied, WithLost: takeLost}, false)
+	l, err := p.fetchLayer(ctx, addr, raftstore.LayerRequest{Chunk: id, MinApplied: minApplied, WithLost: true}, false)
 	return l.ChunkData, l.Applied, err
 }
 
@@ -194,41 +228,41 @@ func (p *Peers) fetchLayer(ctx context.Context, addr string, q raftstore.LayerRe
 
 // FetchBlock implements raftstore.PeerFetcher.
 func (p *Peers) FetchBlock(ctx context.Context, addr string, block wal.Addr, minApplied uint64) (raftstore.PeerBlock, error) {
-	return p.fetchBlock(ctx, addr, block, minApplied, nil)
-}
-
-func (p *Peers) fetchBlock(ctx context.Context, addr string, block wal.Addr, minApplied uint64,
-	version *blockpb.BlockVersion) (raftstore.PeerBlock, error) {
-	cl, err := p.client(addr)
-	if err != nil {
-		return raftstore.PeerBlock{}, err
-	}
-	in, err := cl.FetchBlock(ctx, &blockpb.FetchBlockRequest{Vdisk: block.VDisk, Block: block.Block, MinApplied: minApplied, Version: version})
-	if err != nil {
-		return raftstore.PeerBlock{}, err
-	}
-	return peerBlock(addr, raftstore.PeerBlock{Data: in.Data, Present: in.Present, Applied: in.Applied}, minApplied)
+	return p.fetchBlock(ctx, addr, raftstore.VersionRequest{Block: block, LastIndex: minApplied}, nil)
 }
 
 // FetchSuspect implements raftstore.SuspectFetcher.
 func (p *Peers) FetchSuspect(ctx context.Context, addr string, block wal.Addr, minApplied uint64) (raftstore.PeerBlock, error) {
-	return p.fetchSuspect(ctx, addr, block, minApplied, nil)
+	return p.fetchBlock(ctx, addr, raftstore.VersionRequest{Block: block, LastIndex: minApplied, Suspect: true}, nil)
 }
 
-func (p *Peers) fetchSuspect(ctx context.Context, addr string, block wal.Addr, minApplied uint64,
+// FetchVersion implements raftstore.LayerFetcher.
+func (p *Peers) FetchVersion(ctx context.Context, addr string, q raftstore.VersionRequest) (raftstore.PeerBlock, error) {
+	return p.fetchBlock(ctx, addr, q, &blockpb.BlockVersion{View: uint64(q.View), RequesterApplied: q.Applied})
+}
+
+// fetchBlock fetches a version of a block, or the live one if version is nil.
+func (p *Peers) fetchBlock(ctx context.Context, addr string, q raftstore.VersionRequest,
 	version *blockpb.BlockVersion) (raftstore.PeerBlock, error) {
 	cl, err := p.client(addr)
 	if err != nil {
 		return raftstore.PeerBlock{}, err
 	}
-	in, err := cl.FetchSuspect(ctx, &blockpb.FetchSuspectRequest{Vdisk: block.VDisk, Block: block.Block, MinApplied: minApplied, Version: version})
+	if q.Suspect {
+		in, err := cl.FetchSuspect(ctx,
+			&blockpb.FetchSuspectRequest{Vdisk: q.Block.VDisk, Block: q.Block.Block, MinApplied: q.LastIndex, Version: version})
+		if err != nil {
+			return raftstore.PeerBlock{}, err
+		}
+		b := raftstore.PeerBlock{Data: in.Data, Present: in.Present, Applied: in.Applied, Unproven: in.Copying}
+		return peerBlock(addr, b, q.LastIndex)
+	}
+	in, err := cl.FetchBlock(ctx,
+		&blockpb.FetchBlockRequest{Vdisk: q.Block.VDisk, Block: q.Block.Block, MinApplied: q.LastIndex, Version: version})
 	if err != nil {
 		return raftstore.PeerBlock{}, err
 	}
-	if in.Copying {
-		minApplied = 0
-	}
-	return peerBlock(addr, raftstore.PeerBlock{Data: in.Data, Present: in.Present, Applied: in.Applied, Unproven: in.Copying}, minApplied)
+	return peerBlock(addr, raftstore.PeerBlock{Data: in.Data, Present: in.Present, Applied: in.Applied}, q.LastIndex)
 }
 
 // peerBlock checks what the node at addr sent.
@@ -236,7 +270,7 @@ func peerBlock(addr string, b raftstore.PeerBlock, minApplied uint64) (raftstore
 	if b.Present != (len(b.Data) == wal.BlockSize) || (!b.Present && len(b.Data) > 0) {
 		return raftstore.PeerBlock{}, errors.New(errors.KindCorrupt, "the node at %s sent a block of %d bytes", addr, len(b.Data))
 	}
-	if b.Applied < minApplied {
+	if !b.Unproven && b.Applied < minApplied {
 		return raftstore.PeerBlock{}, errors.New(errors.KindNotReached, "the node at %s has applied %d, not %d", addr, b.Applied, minApplied)
 	}
 	return b, nil

@@ -35,8 +35,8 @@ type fakeNode struct {
 }
 
 var (
-	_ PeerSource = (*fakeNode)(nil)
-	_ AdminNode  = (*fakeNode)(nil)
+	_ layerSource = (*fakeNode)(nil)
+	_ managedNode = (*fakeNode)(nil)
 )
 
 func (f *fakeNode) ServeChunks(_ context.Context, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
@@ -92,6 +92,23 @@ func (f *fakeNode) ServeSuspect(ctx context.Context, a wal.Addr, min uint64) (ra
 	}
 	return f.ServeBlock(ctx, a, min)
 }
+
+func (f *fakeNode) ServeStacks(ctx context.Context, after *blockstore.ChunkID,
+	limit int) ([]blockstore.ChunkInfo, uint64, error) {
+	return f.ServeChunks(ctx, after, limit)
+}
+
+func (f *fakeNode) ServeLayer(ctx context.Context, q raftstore.LayerRequest) (raftstore.PeerLayer, error) {
+	return liveSource{f}.ServeLayer(ctx, q)
+}
+
+// ServeVersion gives the same block in every view.
+func (f *fakeNode) ServeVersion(ctx context.Context, q raftstore.VersionRequest) (raftstore.PeerBlock, error) {
+	q.View = blockstore.Live
+	return liveSource{f}.ServeVersion(ctx, q)
+}
+
+func (*fakeNode) LearnAddress(context.Context, blockstore.NodeID, string) error { return nil }
 
 func (f *fakeNode) ServeApplied(context.Context) (uint64, error) { return f.applied, nil }
 

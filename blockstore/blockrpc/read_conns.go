@@ -69,21 +69,3 @@ func (c *caller) readNearest(ctx context.Context, r readconn.Request, data [][]b
 	}
 	return reply, err == nil
 }
-
-// bufferReader is a blockstore.LocalReader that can fill the caller's buffers.
-type bufferReader interface {
-	ReadLocalInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, results []blockstore.ReadResult) (uint64, error)
-}
-
-// readInto is the readconn.ReadFunc of this node.
-func (b *blockServer) readInto(ctx context.Context, r readconn.Request, results []blockstore.ReadResult) (uint64, error) {
-	local, err := b.readerAt(ctx, uint64(r.View), r.MinIndex, 0)
-	if err != nil {
-		return 0, err
-	}
-	reader, ok := local.(bufferReader)
-	if !ok {
-		return 0, errors.New(errors.KindNotImpl, "node %s serves no read connections", b.s.opts.Node)
-	}
-	return reader.ReadLocalInto(ctx, r.Spans, r.MinIndex, results)
-}

@@ -60,14 +60,14 @@ func TestReadFromNearestThenLeaderWhereItLags(t *testing.T) {
 			t.Fatal("the nearest did not answer")
 		}
 		g.nodes[0].set(func(r *fakeReplica) { r.lag = 2 })
-		if d := mustRead(t, c, g.nodes[1].applied()); d > 30*time.Millisecond {
+		if d := mustRead(t, c, g.nodes[1].Applied()); d > 30*time.Millisecond {
 			t.Fatalf("it took %v to go to the leader", d)
 		}
 		if g.nodes[1].readCount() != 1 {
 			t.Fatal("the leader did not answer")
 		}
 		before := g.nodes[0].readCount()
-		if d := mustRead(t, c, g.nodes[1].applied()); d > time.Millisecond || g.nodes[0].readCount() != before {
+		if d := mustRead(t, c, g.nodes[1].Applied()); d > time.Millisecond || g.nodes[0].readCount() != before {
 			t.Fatalf("the lagging replica was asked again at once (%v)", d)
 		}
 		mustRead(t, c, 1) // an index that it has

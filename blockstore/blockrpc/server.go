@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore"
 	"dfs/internal/answers"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
@@ -57,10 +58,23 @@ func (o *ServerOptions) Validate() error {
 	return nil
 }
 
+// replica is everything that the service BlockStore needs of a node.
+type replica interface {
+	blockstore.Replica
+	blockstore.SnapshotReplica
+	// Applied returns an index that the node has applied, without waiting.
+	Applied() uint64
+}
+
+var _ replica = (*raftstore.Node)(nil)
+
 // Server is a node's block store services. It starts nothing by itself:
 // its goroutines are those of streams and end with them.
 type Server struct {
 	opts    ServerOptions
+	replica replica
+	peer    layerSource // may be nil
+	admin   managedNode // may be nil
 	streams sync.WaitGroup
 	answers *answers.Memory
 }
@@ -70,7 +84,8 @@ func NewServer(o ServerOptions) (*Server, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{opts: o, answers: answers.NewMemory()}
+	s := &Server{opts: o, answers: answers.NewMemory(),
+		replica: completeReplica(o.Replica, o.Node), peer: completePeer(o.Peer), admin: completeAdmin(o.Admin)}
 	if o.ReadConns != nil {
 		o.ReadConns.Handle((&blockServer{s: s}).readInto, s.answers)
 	}
@@ -81,11 +96,11 @@ func NewServer(o ServerOptions) (*Server, error) {
 // cluster.ServerOptions.
 func (s *Server) Register(r grpc.ServiceRegistrar) {
 	r.RegisterService(blockStoreDesc(), &blockServer{s: s})
-	if s.opts.Peer != nil {
-		blockpb.RegisterPeerServer(r, &peerServer{src: s.opts.Peer})
+	if s.peer != nil {
+		blockpb.RegisterPeerServer(r, &peerServer{src: s.peer})
 	}
-	if s.opts.Admin != nil {
-		blockpb.RegisterAdminServer(r, &adminServer{s: s, node: s.opts.Admin})
+	if s.admin != nil {
+		blockpb.RegisterAdminServer(r, &adminServer{s: s, node: s.admin})
 	}
 }
 
@@ -100,7 +115,7 @@ func (s *Server) withLeader(err error) error {
 	if _, named := rpcerr.LeaderOf(err); named {
 		return err
 	}
-	l := s.opts.Replica.Leadership()
+	l := s.replica.Leadership()
 	if l.Leader == s.opts.Node {
 		return err
 	}
@@ -109,7 +124,7 @@ func (s *Server) withLeader(err error) error {
 
 // mustLead refuses at once where this node knows that it does not lead.
 func (s *Server) mustLead() error {
-	l := s.opts.Replica.Leadership()
+	l := s.replica.Leadership()
 	if l.Self {
 		return nil
 	}
@@ -124,24 +139,22 @@ type blockServer struct {
 
 var _ blockpb.BlockStoreServer = (*blockServer)(nil)
 
-func (b *blockServer) replica() blockstore.Replica { return b.s.opts.Replica }
-
 // waitApplied waits for minIndex: the leader as long as the caller wants, since
 // what it lacks is on its way; others hardly at all, since they learn of a commit late.
 // KindNotReached if this node does not get there; KindNotLeader instead, naming the leader, if
 // the caller took it for the leader (who alone is asked to wait).
 func (b *blockServer) waitApplied(ctx context.Context, minIndex uint64, waitMillis uint32) error {
-	if r, ok := b.replica().(interface{ Applied() uint64 }); minIndex == 0 || ok && r.Applied() >= minIndex {
+	if b.s.replica.Applied() >= minIndex {
 		return nil
 	}
-	leads := waitMillis == 0 || b.replica().Leadership().Self
+	leads := waitMillis == 0 || b.s.replica.Leadership().Self
 	if !leads {
 		waitMillis = 0
 	}
 	wait := max(followerWait, min(time.Duration(waitMillis)*time.Millisecond, readWaitMax))
 	wctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	err := b.replica().WaitApplied(wctx, minIndex)
+	err := b.s.replica.WaitApplied(wctx, minIndex)
 	if err == nil {
 		return nil
 	}
@@ -245,7 +258,7 @@ func (b *blockServer) Command(ctx context.Context, in *blockpb.CommandRequest) (
 	if kind == blockstore.CmdReserve {
 		b.settleBefore(ctx, in.Count)
 	}
-	res, err := b.replica().Propose(ctx, blockstore.Command{Kind: kind, Writer: ses.Writer, Token: ses.Token, Op: in.Op, Count: in.Count})
+	res, err := b.s.replica.Propose(ctx, blockstore.Command{Kind: kind, Writer: ses.Writer, Token: ses.Token, Op: in.Op, Count: in.Count})
 	if err == nil {
 		err = res.Err
 	}
@@ -273,7 +286,7 @@ func (b *blockServer) Space(ctx context.Context, in *blockpb.SpaceRequest) (out 
 		b.recall(ctx)
 		b.settle(ctx)
 	}
-	b.replica().View(func(st *blockstore.State, _ uint64) {
+	b.s.replica.View(func(st *blockstore.State, _ uint64) {
 		sp := st.Space()
 		out = &blockpb.SpaceResponse{CapacityBlocks: sp.CapacityBlocks, UsedBlocks: sp.UsedBlocks, ReservedBlocks: sp.ReservedBlocks,
 			Headroom: headroomMessage(st)}
@@ -287,7 +300,7 @@ func (b *blockServer) Retired(context.Context, *blockpb.RetiredRequest) (*blockp
 		return nil, err
 	}
 	out := &blockpb.RetiredResponse{}
-	b.replica().View(func(st *blockstore.State, _ uint64) {
+	b.s.replica.View(func(st *blockstore.State, _ uint64) {
 		for _, w := range st.Retired() {
 			out.Writers = append(out.Writers, uint64(w))
 		}

@@ -8,26 +8,15 @@ import (
 	"dfs/internal/wire/blockpb"
 )
 
-func (b *blockServer) snapshotReplica() (blockstore.SnapshotReplica, error) {
-	if r, ok := b.replica().(blockstore.SnapshotReplica); ok {
-		return r, nil
-	}
-	return nil, errors.New(errors.KindNotImpl, "node %s serves no snapshots", b.s.opts.Node)
-}
-
 // readerAt waits for minIndex as waitApplied does, and returns this node's reader of a view.
 func (b *blockServer) readerAt(ctx context.Context, view, minIndex uint64, waitMillis uint32) (blockstore.LocalReader, error) {
 	if err := b.waitApplied(ctx, max(view, minIndex), waitMillis); err != nil {
 		return nil, err
 	}
 	if blockstore.View(view) == blockstore.Live {
-		return b.replica(), nil
+		return b.s.replica, nil
 	}
-	r, err := b.snapshotReplica()
-	if err != nil {
-		return nil, err
-	}
-	return r.LocalAt(blockstore.View(view)), nil
+	return b.s.replica.LocalAt(blockstore.View(view)), nil
 }
 
 // proveLeadership returns once this node's state includes every command that was acknowledged before the call.
@@ -35,7 +24,7 @@ func (b *blockServer) proveLeadership(ctx context.Context) error {
 	if err := b.s.mustLead(); err != nil {
 		return err
 	}
-	return b.s.withLeader(b.replica().ProveLeadership(ctx))
+	return b.s.withLeader(b.s.replica.ProveLeadership(ctx))
 }
 
 // Snapshots lists the snapshots.
@@ -44,7 +33,7 @@ func (b *blockServer) Snapshots(ctx context.Context, _ *blockpb.SnapshotsRequest
 		return nil, err
 	}
 	out := &blockpb.SnapshotsResponse{}
-	b.replica().View(func(st *blockstore.State, _ uint64) {
+	b.s.replica.View(func(st *blockstore.State, _ uint64) {
 		for _, s := range st.Snapshots() {
 			out.Snapshots = append(out.Snapshots, &blockpb.StoredSnapshot{View: uint64(s.View), Name: s.Name,
 				UnixNanos: s.Time.UnixNano(), UsedBlocks: s.UsedBlocks, NextInode: s.NextInode, NextWriter: uint64(s.NextWriter)})
@@ -56,9 +45,8 @@ func (b *blockServer) Snapshots(ctx context.Context, _ *blockpb.SnapshotsRequest
 // Changes returns one page of changes from this node's device.
 func (b *blockServer) Changes(ctx context.Context, in *blockpb.ChangesRequest) (*blockpb.ChangesResponse, error) {
 	from, to := blockstore.View(in.From), blockstore.View(in.To)
-	r, err := b.snapshotReplica()
+	var err error
 	switch {
-	case err != nil:
 	case to == blockstore.Live:
 		err = b.proveLeadership(ctx)
 	case from >= to:
@@ -69,7 +57,7 @@ func (b *blockServer) Changes(ctx context.Context, in *blockpb.ChangesRequest) (
 	if err != nil {
 		return nil, err
 	}
-	page, next, err := r.ChangesLocal(ctx, from, to, chunkAt(in.After))
+	page, next, err := b.s.replica.ChangesLocal(ctx, from, to, chunkAt(in.After))
 	if err != nil {
 		return nil, err
 	}

@@ -28,8 +28,8 @@ type oddNode struct {
 	stopped bool // the last scrub was told to
 }
 
-func (*oddNode) ServeChunk(context.Context, blockstore.ChunkID, uint64) (blockstore.ChunkData, uint64, error) {
-	return blockstore.ChunkData{}, 0, odd()
+func (*oddNode) ServeLayer(context.Context, raftstore.LayerRequest) (raftstore.PeerLayer, error) {
+	return raftstore.PeerLayer{}, odd()
 }
 
 func (n *oddNode) Scrub(ctx context.Context, progress func(raftstore.ScrubProgress)) (raftstore.ScrubProgress, error) {
@@ -47,8 +47,8 @@ func TestAdminStreamsFail(t *testing.T) {
 			t.Errorf("a scrub whose Send gives %v: %v; stopped: %v", send, err, n.stopped)
 		}
 	}
-	for peer, kind := range map[PeerSource]errors.Kind{nil: errors.KindNotSupported, oddPeer{}: errors.KindIO, n: errors.KindIO} {
-		a.s.opts.Peer = peer
+	for peer, kind := range map[layerSource]errors.Kind{nil: errors.KindNotSupported, oddPeer{}: errors.KindIO, n: errors.KindIO} {
+		a.s.peer = peer
 		if err := a.ChunkHashes(&blockpb.ChunkHashesRequest{Hold: true}, sendStream[blockpb.ChunkHashesResponse]{}); !errors.Is(err, kind) || n.Held() {
 			t.Errorf("hashes of %T: %v; held: %v", peer, err, n.Held())
 		}

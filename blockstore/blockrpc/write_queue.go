@@ -7,6 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/wal"
 )
 
 // pendingRecord is a record that is not acknowledged.
@@ -72,6 +73,8 @@ func (c *Client) Submit(record []byte, done func(index uint64, err error)) {
 	q.mu.Unlock()
 	q.changed.Broadcast()
 }
+
+var _ wal.Releaser = (*Client)(nil)
 
 // OnRelease implements wal.Releaser. A record is told that was sent on one stream alone and acknowledged there: so all of it was
 // read, and nothing will read it again. Of an older stream, which may still hold parts of it, nobody knows that.

@@ -82,7 +82,7 @@ func (p *proposer) run(ctx context.Context, in *blockpb.RoomyWriteRequest) error
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		p.b.replica().ProposeAsync(ctx, cmd, func(res blockstore.Result, err error) {
+		p.b.s.replica.ProposeAsync(ctx, cmd, func(res blockstore.Result, err error) {
 			if err == nil {
 				err = res.Err
 			}
@@ -127,7 +127,7 @@ func (p *proposer) answer() error {
 			slot, err = p.next(ctx, false)
 		}
 		if len(out.Acks) > 0 {
-			p.b.replica().View(func(st *blockstore.State, _ uint64) { out.Headroom = headroomMessage(st) })
+			p.b.s.replica.View(func(st *blockstore.State, _ uint64) { out.Headroom = headroomMessage(st) })
 			if serr := p.stream.Send(out); serr != nil {
 				return serr
 			}
