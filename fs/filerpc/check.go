@@ -26,15 +26,16 @@ type Holdable interface {
 // Checker implements filepb.CheckerServer on one replica.
 type Checker struct {
 	filepb.UnimplementedCheckerServer
-	replica Holdable
-	device  blockstore.Device
+	replica   Holdable
+	snapshots snapshotHolder
+	device    blockstore.Device
 }
 
 var _ filepb.CheckerServer = (*Checker)(nil)
 
 // NewChecker makes the check service of a node.
 func NewChecker(replica Holdable, device blockstore.Device) *Checker {
-	return &Checker{replica: replica, device: device}
+	return &Checker{replica: replica, snapshots: snapshotsOf(replica), device: device}
 }
 
 // Register adds the service to a gRPC server.

@@ -22,13 +22,9 @@ type snapshotHolder interface {
 
 // checkSnapshot checks a snapshot while the replica goes on applying.
 func (c *Checker) checkSnapshot(ctx context.Context, view blockstore.View, o fsck.Options) (*fsck.Report, error) {
-	replica, ok := c.replica.(snapshotHolder)
-	if !ok {
-		return nil, errors.New(errors.KindNotSupported, "this node does not serve snapshots")
-	}
 	waiting, cancel := context.WithTimeout(ctx, snapshotWait)
 	defer cancel()
-	if err := replica.WaitApplied(waiting, uint64(view)); err != nil {
+	if err := c.snapshots.WaitApplied(waiting, uint64(view)); err != nil {
 		return nil, err
 	}
 	var snapshots []blockstore.Snapshot
@@ -38,7 +34,7 @@ func (c *Checker) checkSnapshot(ctx context.Context, view blockstore.View, o fsc
 		return nil, errors.New(errors.KindStale, "the snapshot was removed before it could be checked")
 	}
 	o.UsedBlocks = &snapshots[i].UsedBlocks
-	return fsck.Check(ctx, snapshotBlocks{replica, replica.LocalAt(view), view}, o)
+	return fsck.Check(ctx, snapshotBlocks{c.snapshots, c.snapshots.LocalAt(view), view}, o)
 }
 
 // snapshotBlocks is the fsck.Reader of a snapshot. Like any read, it repairs a damaged block from another replica.
