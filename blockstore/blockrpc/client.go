@@ -135,8 +135,10 @@ func retriable(err error) bool {
 	return false
 }
 
-// onLeader calls f with the leader until it succeeds, fails for good, or ctx ends.
+// onLeader calls f with the leader until it succeeds, fails for good, or ctx or the client ends.
 func (c *caller) onLeader(ctx context.Context, what string, f func(ctx context.Context, cc *grpc.ClientConn) error) error {
+	ctx, cancel := c.until(ctx)
+	defer cancel()
 	b := newBackoff()
 	for {
 		conn, l, err := c.cluster.Leader(ctx)

@@ -21,8 +21,6 @@ func (c *Client) command(ctx context.Context, what string, kind blockpb.CommandR
 		return nil, c.gaveUp(ctx, what, nil)
 	}
 	defer func() { c.commands <- struct{}{} }()
-	ctx, cancel := c.until(ctx)
-	defer cancel()
 	c.op++
 	req := &blockpb.CommandRequest{Kind: kind, Writer: uint64(c.session.Writer), Token: c.session.Token[:], Op: c.op, Count: count}
 	var resp *blockpb.CommandResponse
@@ -80,8 +78,6 @@ func (c *Client) Space(ctx context.Context) (blockstore.Space, error) { return c
 
 // space also updates the headroom.
 func (c *Client) space(ctx context.Context, settle bool) (sp blockstore.Space, err error) {
-	ctx, cancel := c.until(ctx)
-	defer cancel()
 	err = c.onLeader(ctx, "asking for space", func(ctx context.Context, cc *grpc.ClientConn) error {
 		record := c.headroom.expect()
 		r, err := blockpb.NewBlockStoreClient(cc).Space(ctx, &blockpb.SpaceRequest{Settle: settle})
@@ -96,8 +92,6 @@ func (c *Client) space(ctx context.Context, settle bool) (sp blockstore.Space, e
 
 // Retired implements blockstore.Store.
 func (c *Client) Retired(ctx context.Context) (list []blockstore.WriterID, err error) {
-	ctx, cancel := c.until(ctx)
-	defer cancel()
 	err = c.onLeader(ctx, "listing ended writers", func(ctx context.Context, cc *grpc.ClientConn) error {
 		r, err := blockpb.NewBlockStoreClient(cc).Retired(ctx, &blockpb.RetiredRequest{})
 		list = list[:0]

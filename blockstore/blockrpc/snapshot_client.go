@@ -46,8 +46,6 @@ func (c *caller) At(v blockstore.View) blockstore.Reader { return viewReader{c, 
 
 // Snapshots implements blockstore.SnapshotReader. A leader that is too old to know the call has no snapshots.
 func (c *caller) Snapshots(ctx context.Context) ([]blockstore.Snapshot, error) {
-	ctx, cancel := c.until(ctx)
-	defer cancel()
 	var in *blockpb.SnapshotsResponse
 	err := c.onLeader(ctx, "listing snapshots", func(ctx context.Context, cc *grpc.ClientConn) (err error) {
 		in, err = blockpb.NewBlockStoreClient(cc).Snapshots(ctx, &blockpb.SnapshotsRequest{})

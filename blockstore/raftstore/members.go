@@ -6,6 +6,7 @@ import (
 	stderrors "errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,6 +19,7 @@ import (
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/errors"
 	"dfs/internal/parse"
+	"dfs/internal/retry"
 )
 
 // Member is a node of the cluster, as this node knows it.
@@ -54,24 +56,19 @@ type membership struct {
 // MembersAsked is Members, with what each member that answers until ctx ends says it has applied.
 func (ms *membership) MembersAsked(ctx context.Context) []Member {
 	members := ms.view.Members()
-	done := make(chan struct{}, len(members))
-	asked := 0
+	var asking sync.WaitGroup
 	for i := range members {
 		m := &members[i]
 		if m.Self {
 			continue
 		}
-		asked++
-		go func() {
+		asking.Go(func() {
 			if applied, err := ms.peers.AppliedIndex(ctx, m.reachedAt()); err == nil && ms.isThere(ctx, m) {
 				m.Applied, m.LastContact = applied, time.Now()
 			}
-			done <- struct{}{}
-		}()
+		})
 	}
-	for range asked {
-		<-done
-	}
+	asking.Wait()
 	return members
 }
 
@@ -247,9 +244,7 @@ func (ms *membership) takesLog(ctx context.Context, r *raft.Raft, id raft.Server
 	ctx, cancel := context.WithTimeout(ctx, ms.heartbeat)
 	defer cancel()
 	for term, last := r.CurrentTerm(), r.LastIndex(); !ms.followers.Has(id, term, last); {
-		select {
-		case <-time.After(5 * time.Millisecond):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, 5*time.Millisecond) != nil {
 			return false
 		}
 	}
@@ -270,9 +265,7 @@ func (ms *membership) successor(ctx context.Context) (id blockstore.NodeID) {
 		if id != "" {
 			return id
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, 50*time.Millisecond) != nil {
 			return ""
 		}
 	}

@@ -11,29 +11,12 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
-	"dfs/wal"
 )
-
-// RedoDevice is the part of blockstore.Device that takes entries.
-type RedoDevice interface {
-	Apply(index uint64, rec *wal.Record) error
-	Advance(index uint64)
-	Applied() uint64
-	EndRedo()
-}
-
-// CheckpointDevice is the part of blockstore.Device that makes entries durable.
-type CheckpointDevice interface {
-	Checkpoint(meta []byte) (index uint64, finish func() error, err error)
-	CheckpointWanted() bool
-	Meta() (index uint64, meta []byte)
-}
 
 // Device is what an Applier drives.
 type Device interface {
-	RedoDevice
-	CheckpointDevice
-	SnapshotSetter
+	blockstore.Device
+	blockstore.SnapshotDevice
 }
 
 // Applier decodes committed entries, applies them to the state machine, and gives the resulting records to the device.

@@ -5,18 +5,13 @@ import (
 	"dfs/internal/errors"
 )
 
-// SnapshotSetter is the part of blockstore.SnapshotDevice that follows the state's snapshots.
-type SnapshotSetter interface {
-	SetSnapshots(index uint64, views []blockstore.View) error
-}
-
 // ChangesSnapshots reports whether the device must be given the state's snapshots after cmd.
 func ChangesSnapshots(cmd *blockstore.Command) bool {
 	return cmd.Kind == blockstore.CmdCreateSnapshot || cmd.Kind == blockstore.CmdDeleteSnapshot
 }
 
 // SetSnapshots gives dev the snapshots that state has at index. An error is fatal.
-func SetSnapshots(dev SnapshotSetter, index uint64, state *blockstore.State) error {
+func SetSnapshots(dev Device, index uint64, state *blockstore.State) error {
 	if err := dev.SetSnapshots(index, state.Views()); err != nil {
 		return errors.New(errors.KindOf(err), "the device cannot take the snapshots of log index %d: %w", index, err)
 	}
