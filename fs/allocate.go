@@ -5,11 +5,11 @@ import (
 	stderrors "errors"
 	"syscall"
 
+	"dfs/fs/internal/contents"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
-	"dfs/wal"
 )
 
 // Linux's fallocate modes and lseek's whences.
@@ -22,7 +22,7 @@ const (
 )
 
 // Allocate is fallocate(2): modes 0, KEEP_SIZE, PUNCH_HOLE|KEEP_SIZE, ZERO_RANGE and ZERO_RANGE|KEEP_SIZE. It goes in
-// steps of trimWindow blocks, from the start; a size grows with its step. Others may use the file between two.
+// steps of one window, from the start; a size grows with its step. Others may use the file between two.
 func (s *Server) Allocate(ctx context.Context, id Handle, off, length uint64, mode uint32) error {
 	h, err := s.handles.get(id)
 	if err != nil {
@@ -112,7 +112,8 @@ func (ss *session) allocateNext(ctx context.Context, n *node, a *allocation, kil
 		a.done = true
 		return ss.replies.complete(ctx, 0)
 	}
-	stop := min(a.to, (a.at/(trimWindow*blockSize)+1)*(trimWindow*blockSize))
+	const windowBytes = contents.WindowBlocks * blockSize
+	stop := min(a.to, (a.at/windowBytes+1)*windowBytes)
 	last := stop == a.to
 	if err := ss.allocateStep(ctx, n, a.at, stop, a.mode, killPriv, last); err != nil {
 		return err
@@ -126,12 +127,12 @@ func (ss *session) allocateFrom(ctx context.Context, n *node, a *allocation) err
 	in, first := n.in.Load(), a.at == a.from
 	switch {
 	case a.mode&fallocPunchHole != 0 && first:
-		// Blocks may lie behind the end; a hole far behind it costs one look for each trimWindow.
-		if dataBlocks(in) == 0 {
+		// Blocks may lie behind the end; a hole far behind it costs one look for each window.
+		if contents.DataBlocks(in) == 0 {
 			a.to = min(a.to, max(a.from+1, in.Size))
 		}
 	case a.mode&fallocPunchHole != 0: // only where there is something
-		next, err := ss.nextPresent(ctx, n, a.at/blockSize, (a.to+blockSize-1)/blockSize)
+		next, err := n.data.SkipHoles(ctx, a.at/blockSize, (a.to+blockSize-1)/blockSize)
 		if err != nil {
 			return err
 		}
@@ -162,8 +163,8 @@ func (h *handle) mayAllocate(off, length uint64, mode uint32) error {
 
 // roomFor refuses an allocation of so many blocks that it cannot fit, before it fills the store. KindNoSpace.
 func (ss *session) roomFor(ctx context.Context, in *layout.Inode, blocks uint64) error {
-	have := dataBlocks(in)
-	if blocks <= trimWindow || blocks <= have {
+	have := contents.DataBlocks(in)
+	if blocks <= contents.WindowBlocks || blocks <= have {
 		return nil
 	}
 	bctx, cancel := ss.bound(ctx)
@@ -194,159 +195,21 @@ func (ss *session) allocateStep(ctx context.Context, n *node, off, end uint64, m
 	if last {
 		t.completes(completion{})
 	}
-	in := t.edit(n)
-	if err := ss.clearPriv(ctx, t, n, in, killPriv); err != nil {
-		return err
-	}
-	ss.stampChange(in, true)
-	if in.Flags&layout.FlagInline != 0 {
-		done, err := allocateInline(ctx, t, n, in, off, end, mode)
-		if !done {
-			t.completion = completion{}
-		}
-		if err == nil {
-			err = t.commit(ctx)
-		}
-		if done || err != nil {
-			return err
-		}
-		// The data went to block 0 in a record of its own: zeros take effect before ranges in one record.
-		return ss.allocateStep(ctx, n, off, end, mode, killPriv, last)
-	}
-	var err error
-	switch {
-	case mode&fallocPunchHole != 0:
-		err = ss.punch(ctx, t, n, in, off, end)
-	case mode&fallocZeroRange != 0:
-		err = ss.zeroRange(ctx, t, n, in, off, end)
-	default:
-		err = ss.fillHoles(ctx, t, n, in, off/blockSize, (end+blockSize-1)/blockSize)
-	}
+	e, err := t.modify(ctx, n, killPriv)
 	if err != nil {
 		return err
 	}
-	if mode&fallocKeepSize == 0 {
-		in.Size = max(in.Size, end)
-	}
-	return t.commit(ctx)
-}
-
-// allocateInline does what can be done to inline data; else it moves the data to block 0, done false.
-func allocateInline(ctx context.Context, t *tx, n *node, in *layout.Inode, off, end uint64, mode uint32) (done bool, err error) {
-	keep := mode&fallocKeepSize != 0
-	if mode&fallocPunchHole == 0 && (end > uint64(in.InlineRoom()) || keep && end > in.Size) {
-		return false, spillFile(ctx, t, n, in)
-	}
-	size := in.Size
-	if !keep {
-		size = max(size, end)
-	}
-	fresh := make([]byte, size)
-	copy(fresh, in.Inline)
-	if mode&(fallocPunchHole|fallocZeroRange) != 0 && off < size {
-		clear(fresh[off:min(end, size)])
-	}
-	in.Inline, in.Size = fresh, size
-	return true, nil
-}
-
-// zeroEdges zeroes the bytes of [off, end) in blocks that are covered in part, where they are present, and returns the whole blocks between.
-func (ss *session) zeroEdges(ctx context.Context, t *tx, n *node, off, end uint64) (first, last uint64, err error) {
-	first, last = (off+blockSize-1)/blockSize, end/blockSize
-	zero := func(from, to uint64) error {
-		b := from / blockSize
-		if !t.spilled(n, b) {
-			if there, err := ss.isPresent(ctx, n, b); err != nil || !there {
-				return err
-			}
-		}
-		return ss.patch(ctx, t, n, b, int(from%blockSize), zeroBlock[:to-from])
-	}
-	if first > last {
-		return first, first, zero(off, end)
-	}
-	if off%blockSize != 0 {
-		if err := zero(off, first*blockSize); err != nil {
-			return 0, 0, err
-		}
-	}
-	if end%blockSize != 0 {
-		if err := zero(last*blockSize, end); err != nil {
-			return 0, 0, err
-		}
-	}
-	return first, last, nil
-}
-
-func (ss *session) punch(ctx context.Context, t *tx, n *node, in *layout.Inode, off, end uint64) error {
-	first, last, err := ss.zeroEdges(ctx, t, n, off, end)
-	if err != nil || first == last {
-		return err
-	}
-	there, err := ss.present(ctx, n, first, last-first)
-	if err != nil || there == 0 {
-		return err
-	}
-	in.Blocks -= there
-	t.trims = append(t.trims, txTrim{span: wal.Span{VDisk: n.ino, Block: first, Count: last - first}})
-	t.marks = append(t.marks, txMark{n: n, first: first, count: last - first})
-	return nil
-}
-
-func (ss *session) zeroRange(ctx context.Context, t *tx, n *node, in *layout.Inode, off, end uint64) error {
-	first, last, err := ss.zeroEdges(ctx, t, n, off, end)
+	done, err := e.Allocate(off, end, mode)
 	if err != nil {
 		return err
 	}
-	if first < last {
-		there, err := ss.present(ctx, n, first, last-first)
-		if err != nil {
-			return err
-		}
-		in.Blocks += last - first - there
-		t.zero(n, first, last-first)
+	if !done {
+		t.completion = completion{}
 	}
-	// The ends are allocated too.
-	for _, b := range [...]uint64{off / blockSize, (end - 1) / blockSize} {
-		if b < first || b >= last {
-			if err := ss.fillHoles(ctx, t, n, in, b, b+1); err != nil {
-				return err
-			}
-			if off/blockSize == (end-1)/blockSize {
-				break
-			}
-		}
+	if err := t.commit(ctx); err != nil || done {
+		return err
 	}
-	return nil
-}
-
-// zero makes whole blocks present, holding zeros.
-func (t *tx) zero(n *node, first, count uint64) {
-	t.trims = append(t.trims, txTrim{span: wal.Span{VDisk: n.ino, Block: first, Count: count}, zero: true})
-	t.marks = append(t.marks, txMark{n: n, first: first, count: count, present: true})
-}
-
-// fillHoles makes the absent blocks of [first, last) present.
-func (ss *session) fillHoles(ctx context.Context, t *tx, n *node, in *layout.Inode, first, last uint64) error {
-	if t.spilled(n, first) {
-		first++
-	}
-	for b := first; b < last; {
-		c, err := ss.presenceOf(ctx, n, b/presenceChunkBlocks)
-		if err != nil {
-			return err
-		}
-		base := b / presenceChunkBlocks * presenceChunkBlocks
-		stop := min(last-base, presenceChunkBlocks)
-		from := c.next(b-base, stop, false)
-		to := c.next(from, stop, true)
-		if from < to {
-			in.Blocks += to - from
-			t.zero(n, base+from, to-from)
-		}
-		b = base + to
-	}
-	return nil
+	return ss.allocateStep(ctx, n, off, end, mode, killPriv, last)
 }
 
 // copyStep is how much CopyRange moves at a time.

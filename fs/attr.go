@@ -343,7 +343,7 @@ func xattrSet(t *tx, n *node, in *layout.Inode, v layout.Blocks, name string, va
 		return err
 	}
 	if inline && in.Flags&layout.FlagInline == 0 && !in.IsDir() {
-		t.marks = append(t.marks, txMark{n: n, first: 0, count: 1, present: true})
+		t.blocks.Spilled(&n.data)
 	}
 	return nil
 }

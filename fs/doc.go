@@ -22,10 +22,10 @@
 //	                                             ▼
 //	          blockcache, nodes (node.go) ── answers, as long as the lease lives
 //
-// Inodes, directories and attributes are encoded by package layout; a file's
-// bytes are block offset/4096 of the vdisk of its inode number, or stand in its inode while it is small.
+// Inodes, directories and attributes are encoded by package layout.
 // The template of every operation is at Server, the order of locks in pin.go, and the steps of a revoke in revoke.go.
 //
+//	internal/contents        a file's bytes: where they are stored, and how they are read and changed
 //	internal/blockcache      cached blocks and their replacement
 //	internal/pagecoherence   what the kernel may hold of a file
 //	internal/space           reserved blocks and unused inode numbers

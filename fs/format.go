@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"syscall"
 
-	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/lockserver"
@@ -63,14 +62,13 @@ func (ss *session) checkFormat(ctx context.Context) error {
 }
 
 func (ss *session) readSuper(ctx context.Context) (*layout.Super, error) {
-	a := layout.SuperAddr()
 	index := ss.minIndex(lockserver.LockID(layout.RootIno))
 	ss.superIndex.Store(index)
-	res, err := ss.read(ctx, []blockstore.ReadSpan{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, index)
+	block, err := ss.fetchBlock(ctx, layout.SuperAddr(), index)
 	if err != nil {
 		return nil, err
 	}
-	return layout.DecodeSuper(res[0].Data)
+	return layout.DecodeSuper(block)
 }
 
 func randomSeed() uint64 {

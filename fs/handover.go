@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"dfs/blockstore"
-	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
 	"dfs/lockserver"
 )
@@ -42,17 +41,10 @@ func (h handOver) loadBrought(n *node, first, count uint64) *layout.Inode {
 	if b == nil || count > 0 && !covers(b.Spans[1:], first, count) || n.in.Load() != nil || b.Index < h.ss.minIndex(n.id()) {
 		return nil
 	}
-	for i, s := range b.Spans {
-		if uint64(len(b.Blocks[i].Data)) != s.Count*blockSize {
-			return nil
-		}
+	if blockstore.CheckResults(b.Spans, b.Blocks) != nil {
+		return nil
 	}
-	l := blockcache.NewLoad(false)
-	var frames []*blockcache.Frame
-	if len(b.Spans) > 1 {
-		frames = h.ss.cache.Claim(layout.DataAddr(n.ino, b.Spans[1].Block), int(b.Spans[1].Count), l)
-	}
-	in, _ := h.keepAlong(n, b.Blocks, frames, l) // the next read of the inode reports an error
+	in, _ := h.keepAlong(n, b.Spans, b.Blocks) // the next read of the inode reports an error
 	return in
 }
 
@@ -70,20 +62,16 @@ func (h handOver) loadAlong(ctx context.Context, n *node, first, count uint64) (
 	if in := h.loadBrought(n, first, count); in != nil {
 		return in, nil
 	}
-	if err := ss.flushZeros(ctx, n); err != nil {
-		return nil, err
-	}
-	l := blockcache.NewLoad(false)
-	frames := ss.cache.Claim(layout.DataAddr(n.ino, first), int(min(count, alongMax)), l)
-	if len(frames) == 0 {
+	if n.data.Cached(first) {
 		return ss.load(ctx, n)
 	}
-	res, err := ss.read(ctx, alongSpans(n.ino, first, uint64(len(frames))), ss.minIndex(n.id()))
+	// An inode that is not loaded has no pending record, so the store's blocks are current.
+	spans := alongSpans(n.ino, first, min(count, alongMax))
+	res, err := ss.read(ctx, spans, ss.minIndex(n.id()))
 	if err != nil {
-		ss.cache.Loaded(frames, l, err)
 		return nil, err
 	}
-	return h.keepAlong(n, res, frames, l)
+	return h.keepAlong(n, spans, res)
 }
 
 // loadLikely is load for a stat, which often precedes a read of the likely blocks. Those may be damaged, so the stat
@@ -113,16 +101,14 @@ func alongSpans(ino, first, count uint64) []blockstore.ReadSpan {
 	return spans
 }
 
-// keepAlong caches the reply to alongSpans. The frames were claimed for l.
-func (h handOver) keepAlong(n *node, res []blockstore.ReadResult, frames []*blockcache.Frame, l *blockcache.Load) (*layout.Inode, error) {
-	for i, f := range frames {
-		copy(f.Data(), res[1].Data[i*blockSize:])
-	}
-	h.ss.cache.Loaded(frames, l, nil)
-	h.ss.cache.Unref(frames...)
+// keepAlong caches the reply to alongSpans.
+func (h handOver) keepAlong(n *node, spans []blockstore.ReadSpan, res []blockstore.ReadResult) (*layout.Inode, error) {
 	in, err := h.ss.decodeInode(n.ino, res[0].Data)
 	if err != nil {
 		return nil, err
+	}
+	if len(spans) > 1 {
+		n.data.Offer(in, spans[1].Block, spans[1].Count, func(i int) []byte { return res[1].Data[i*blockSize:] })
 	}
 	n.loaded(in)
 	return n.found(in)

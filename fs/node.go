@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"dfs/blockstore"
+	"dfs/fs/internal/contents"
 	"dfs/fs/internal/locality"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
@@ -29,9 +29,7 @@ type node struct {
 	in atomic.Pointer[layout.Inode]
 	// lastGen is the generation of the last record that touched this inode; 0: none in this session.
 	lastGen atomic.Uint64
-	pres    presence
-	// zeroGen is the generation of the last record with Zeros; such blocks are not in the cache.
-	zeroGen atomic.Uint64
+	data    contents.File
 	freeing freeingAt // guarded by lk
 	// kept is the size without what the kernel may yet take back: see SetAttr.TakesBack.
 	kept atomic.Uint64
@@ -89,7 +87,7 @@ func (ss *session) node(ino uint64) *node {
 	n := t.nodes[ino]
 	if n == nil {
 		n = &node{ino: ino}
-		n.pres.reset()
+		n.data.Init(contentsSource{ss}, ss.cache, ino)
 		attrsOnly := t.attrsOnly.remove(ino)
 		n.kernel.Init(&ss.s.kernel, ino, !attrsOnly && ss.be.Clerk.Held(n.id()) != lockserver.None)
 		if attrsOnly {
@@ -230,37 +228,10 @@ func staleInode(ino uint64) error {
 	return errors.New(errors.KindStale, "inode %d does not exist any more", ino)
 }
 
-// fetchBlock reads one block past the cache.
-func (ss *session) fetchBlock(ctx context.Context, a wal.Addr, minIndex uint64) ([]byte, error) {
-	res, err := ss.read(ctx, []blockstore.ReadSpan{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, minIndex)
-	if err != nil {
-		return nil, err
-	}
-	return res[0].Data, nil
-}
-
-// read is Store.Read, bounded in time.
-func (ss *session) read(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, error) {
-	var res []blockstore.ReadResult
-	err := ss.ask(ctx, "reading blocks", func(ctx context.Context) (err error) {
-		res, _, err = ss.be.Store.Read(ctx, spans, minIndex)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	if err := blockstore.CheckResults(spans, res); err != nil {
-		return nil, err
-	}
-	return res, nil
-}
-
 // loaded takes an inode that was read. The caller has n pinned and locked.
 func (n *node) loaded(in *layout.Inode) {
 	n.in.Store(in)
 	n.kept.Store(in.Size)
-	n.hints.inBlocks.Store(in.IsRegular() && in.Flags&layout.FlagInline == 0 && in.Blocks > 0)
-	if dataBlocks(in) == 0 { // those of attributes lie elsewhere
-		n.pres.allAbsent()
-	}
+	n.hints.inBlocks.Store(in.IsRegular() && contents.InVDisk(in))
+	n.data.Loaded(in)
 }

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/wal"
@@ -146,9 +147,6 @@ func (o *orphans) list() []layout.Orphan {
 	return out
 }
 
-// freeWholeBlocks is up to how many blocks an inode is freed in one record; a larger one goes in steps.
-const freeWholeBlocks = 65536
-
 // dropInode is called with n locked exclusive, in a tx that took its last link: it frees the inode in this
 // record, or makes it an orphan that later is the last step of somebody. later: reap it after the tx.
 //
@@ -159,7 +157,7 @@ func (t *tx) dropInode(n *node, c *Caller, keep bool) (later bool) {
 	open := t.ss.openAnywhere(n)
 	t.known = c != nil && c.Kernel && (keep || open)
 	open = open || t.known
-	if !open && in.Blocks <= freeWholeBlocks {
+	if !open && contents.FreesAtOnce(in) {
 		t.free(n)
 		t.clearOrphan(n.ino, layout.OrphanUnlinked)
 		t.clearOrphan(n.ino, layout.OrphanTruncating)

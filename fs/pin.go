@@ -14,7 +14,7 @@ import (
 // by a commit: see replycache.go). For every inode an operation takes first the cluster lock (a pin of the clerk), then the
 // node's ilock; inodes in ascending order of number; lockserver.LockRename before every inode. While it waits for
 // a lock it holds only those below. Under these come, each alone and never held while waiting for the
-// cluster: the mutexes of node.kernel, session.commitMu, the block cache, presence.mu, handle mutexes, nodeTable.mu.
+// cluster: the mutexes of node.kernel, session.commitMu, the block cache, node.data, handle mutexes, nodeTable.mu.
 //
 // Exclusive use of an inode takes the pin Exclusive and the ilock exclusive; shared
 // use takes the ilock shared and the pin Shared or (reads through a writable handle) Exclusive.
@@ -250,4 +250,17 @@ func (ss *session) do1(ctx context.Context, u use, f func(n *node) error) error 
 	}
 	defer p.unlock()
 	return f(p.of(u.ino))
+}
+
+// ifIdle calls f with n locked in mode, if that needs no message and no wait.
+func (ss *session) ifIdle(n *node, mode lockserver.Mode, f func()) {
+	if !ss.be.Clerk.TryAcquire(lockserver.Request{ID: n.id(), Mode: mode}) {
+		return
+	}
+	defer ss.be.Clerk.Unpin(n.id())
+	n.kernel.Pinned(mode)
+	if exclusive := mode == lockserver.Exclusive; n.lk.tryLock(exclusive) {
+		defer n.lk.unlock(exclusive)
+		f()
+	}
 }

@@ -3,18 +3,15 @@ package fs
 import (
 	"context"
 
-	"dfs/blockstore"
-	"dfs/fs/internal/blockcache"
+	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/lockserver"
-	"dfs/wal"
 )
 
 // prefetchesMax bounds the background reads of one session.
 const prefetchesMax = 8
 
-// prefetcher reads what is likely to be needed next: file data ahead of a sequential reader and the next buckets of
-// a directory. It only fills the caches, so correctness never depends on it.
+// prefetcher schedules reads ahead of a sequential reader. It only fills the cache, so correctness never depends on it.
 type prefetcher struct {
 	ss    *session
 	slots chan struct{} // one token for each background read
@@ -43,7 +40,7 @@ func (w *readWindow) advance(off, end, fileSize, limit uint64) (from, to uint64)
 	}
 	w.next = max(w.next, end)
 	w.size = min(max(2*w.size, readAheadMin), limit)
-	step := max(min(w.size/2, readRun*blockSize), 1) // a large window advances by whole chunks of the store
+	step := max(min(w.size/2, contents.ReadRun*blockSize), 1) // a large window advances by whole chunks of the store
 	from, to = max(w.requested, w.next), min((w.next+w.size)/step*step, fileSize)
 	w.requested = max(w.requested, to)
 	return from, to
@@ -62,7 +59,7 @@ func (p *prefetcher) beforeRead(h *handle, in *layout.Inode, off, n uint64) (str
 	streaming = h.window.size == uint64(limit) && in.Size > uint64(cacheBytes)
 	h.mu.Unlock()
 	for first, last := from/blockSize, (to+blockSize-1)/blockSize; from < to && first < last; {
-		count := min(readRun-first%readRun, last-first)
+		count := min(contents.ReadRun-first%contents.ReadRun, last-first)
 		p.blocks(h.ino, first, count)
 		first += count
 	}
@@ -73,7 +70,7 @@ func (p *prefetcher) beforeRead(h *handle, in *layout.Inode, off, n uint64) (str
 // blocks after askPatience, because it holds those locks.
 func (p *prefetcher) blocks(ino, first, count uint64) {
 	ss := p.ss
-	if ss.cache.Limit() < 4*readRun {
+	if ss.cache.Limit() < 4*contents.ReadRun {
 		return // so small a cache would evict them before they are read
 	}
 	select {
@@ -83,69 +80,10 @@ func (p *prefetcher) blocks(ino, first, count uint64) {
 	}
 	ss.spawn(func(ctx context.Context) {
 		defer func() { <-p.slots }()
-		id := lockserver.LockID(ino)
-		if !ss.be.Clerk.TryAcquire(lockserver.Request{ID: id, Mode: lockserver.Shared}) {
-			return
-		}
-		defer ss.be.Clerk.Unpin(id)
 		n := ss.node(ino)
 		defer ss.put(n)
-		if !n.lk.tryLock(false) {
-			return
-		}
-		defer n.lk.unlock(false)
 		ctx, cancel := context.WithTimeout(ctx, askPatience)
 		defer cancel()
-		for i := uint64(0); i < count; i++ {
-			b := first + i
-			if n.pres.knownAbsent(b) || ss.cache.Has(layout.DataAddr(ino, b)) {
-				continue
-			}
-			got, err := ss.fetchRun(ctx, n, b, int(count-i), false, nil)
-			if err != nil {
-				return
-			}
-			i += uint64(max(got, 1)) - 1
-		}
+		ss.ifIdle(n, lockserver.Shared, func() { n.data.Prefetch(ctx, first, first+count) })
 	})
-}
-
-// buckets reads the directory's next buckets in one request, if any of them is not cached.
-func (p *prefetcher) buckets(ctx context.Context, n *node, d *layout.Dir, cookie uint64) error {
-	blocks := d.BlocksAfter(cookie, 64)
-	for i, b := range blocks {
-		if !p.ss.cache.Has(layout.DataAddr(n.ino, b)) {
-			return p.scattered(ctx, n, blocks[i:])
-		}
-	}
-	return nil
-}
-
-// scattered reads metadata blocks of n into the cache in one request.
-func (p *prefetcher) scattered(ctx context.Context, n *node, blocks []uint64) error {
-	ss := p.ss
-	l := blockcache.NewLoad(false)
-	var frames []*blockcache.Frame
-	var spans []blockstore.ReadSpan
-	for _, b := range blocks {
-		claimed := ss.cache.Claim(wal.Addr{VDisk: n.ino, Block: b}, 1, l)
-		if len(claimed) == 0 {
-			continue
-		}
-		frames = append(frames, claimed[0])
-		spans = append(spans, blockstore.ReadSpan{VDisk: n.ino, Block: b, Count: 1})
-	}
-	if len(frames) == 0 {
-		return nil
-	}
-	err := ss.readInto(ctx, spans, ss.minIndex(n.id()), frames)
-	ss.cache.Loaded(frames, l, err)
-	if err != nil {
-		return err
-	}
-	for _, f := range frames {
-		ss.cache.Protect(f)
-	}
-	ss.cache.Unref(frames...)
-	return nil
 }

@@ -149,7 +149,7 @@ func (ss *session) listNames(ctx context.Context, ino, cookie uint64, limit int)
 	if d.In.Nlink == 0 {
 		return nil, 0, false, nil // removed: it lists nothing, as on Linux
 	}
-	if err := ss.prefetch.buckets(ctx, n, d, cookie); err != nil {
+	if err := n.data.PrefetchMetadata(ctx, d.BlocksAfter(cookie, 64)); err != nil {
 		return nil, 0, false, err
 	}
 	err = d.Iterate(cookie, func(e layout.Entry) bool {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"dfs/fs/internal/contents"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
@@ -86,7 +87,7 @@ func (r *reaper) reapTurn(ctx context.Context, ino uint64) error {
 	case !in.Freeing() && (ss.openAnywhere(n) || ss.replies.keeps(in)):
 		return ss.settleTruncate(ctx, n, pagecoherence.WholeFile.To)
 	default:
-		if in.Blocks > freeWholeBlocks {
+		if !contents.FreesAtOnce(in) {
 			if err := r.freeInSteps(ctx, n); err != nil {
 				return err
 			}

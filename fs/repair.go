@@ -3,15 +3,14 @@ package fs
 import (
 	"context"
 	"fmt"
-	"math/bits"
 	"syscall"
 	"time"
 
 	"dfs/fs/fsck"
+	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
 	"dfs/lockserver"
-	"dfs/wal"
 )
 
 const (
@@ -215,38 +214,27 @@ func (r *repair) salvage(ctx context.Context) (bool, error) {
 	if err := r.ss.flush(ctx, 0); err != nil { // the store must know of an earlier repair of this inode
 		return false, err
 	}
-	a, keepBelow := layout.InodeAddr(r.Ino), layout.DataBlocksMax
+	keepBelow := layout.DataBlocksMax
 	if r.Ino == layout.RootIno {
 		keepBelow = 0
 	}
-	data, end, err := r.countPresent(ctx, wal.Span{VDisk: r.Ino, Count: keepBelow})
+	left, err := r.t.blocks.Salvage(ctx, &r.n.data, keepBelow)
 	if err != nil {
 		return false, err
 	}
-	for _, span := range []wal.Span{
-		{VDisk: a.VDisk, Block: a.Block, Count: 1},
-		{VDisk: r.Ino, Block: keepBelow, Count: wal.BlocksMax - keepBelow},
-	} {
-		count, _, err := r.countPresent(ctx, span)
-		if err != nil {
-			return false, err
-		}
-		r.t.trims = append(r.t.trims, txTrim{span: span})
-		r.t.delta -= int64(count)
-	}
-	if data == 0 && r.Ino != layout.RootIno {
+	r.t.delta -= int64(left.Stored) // the commit counts the kept blocks again
+	if left.Blocks == 0 && r.Ino != layout.RootIno {
 		return r.commitFree(ctx)
 	}
-	in, err := r.replacement(ctx, data, end)
+	in, err := r.replacement(ctx, left)
 	if err != nil {
 		return false, err
 	}
 	r.t.create(r.n, in)
-	r.t.delta -= int64(data) // they are counted as used already
 	if err := r.t.commit(ctx); err != nil {
 		return false, err
 	}
-	r.n.pres.reset()
+	r.n.data.Reset()
 	r.n.loaded(in)
 	return true, nil
 }
@@ -263,8 +251,8 @@ func (r *repair) commitFree(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// replacement returns a new inode for the given number of data blocks, which lie below end.
-func (r *repair) replacement(ctx context.Context, blocks, end uint64) (*layout.Inode, error) {
+// replacement returns a new inode for the kept data.
+func (r *repair) replacement(ctx context.Context, left contents.Remains) (*layout.Inode, error) {
 	now, o := r.ss.now(), &r.ss.s.opts
 	in := &layout.Inode{Ino: r.Ino, Atime: now, Mtime: now, Ctime: now, Btime: now}
 	if r.Ino == layout.RootIno {
@@ -272,35 +260,11 @@ func (r *repair) replacement(ctx context.Context, blocks, end uint64) (*layout.I
 		in.NewDir(layout.RootIno, randomSeed())
 		return in, nil
 	}
-	in.Mode, in.Nlink, in.Blocks, in.Size = syscall.S_IFREG|0o600, 1, blocks, end*blockSize
+	in.Mode, in.Nlink, in.Blocks, in.Size = syscall.S_IFREG|0o600, 1, left.Blocks, left.Size
 	if err := r.name(ctx, in); err != nil {
 		return nil, err
 	}
 	home := r.dir.in.Load()
 	in.UID, in.GID = home.UID, home.GID
 	return in, nil
-}
-
-// countPresent returns how many blocks of span the store has, and the block after the last of them.
-func (r *repair) countPresent(ctx context.Context, span wal.Span) (count, end uint64, err error) {
-	const stepBlocks = 1 << 16
-	store, minIndex, limit := r.ss.be.Store, r.ss.minIndex(r.n.id()), span.Block+span.Count
-	for block := span.Block; block < limit; block += stepBlocks {
-		var bitmap []byte
-		if err := r.ss.ask(ctx, "counting the blocks of a lost inode", func(ctx context.Context) (err error) {
-			if block, err = store.SkipAbsent(ctx, span.VDisk, block, minIndex); err == nil && block < limit {
-				step := wal.Span{VDisk: span.VDisk, Block: block, Count: min(stepBlocks, limit-block)}
-				bitmap, _, err = store.Presence(ctx, step, minIndex)
-			}
-			return err
-		}); err != nil || block >= limit {
-			return count, end, err
-		}
-		for i, b := range bitmap {
-			if b != 0 {
-				count, end = count+uint64(bits.OnesCount8(b)), block+uint64(8*i+bits.Len8(b))
-			}
-		}
-	}
-	return count, end, nil
 }

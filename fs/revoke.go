@@ -79,8 +79,7 @@ func (ss *session) revokeCaches(n *node, to lockserver.Mode) {
 	if to == lockserver.None {
 		n.in.Store(nil)
 		n.brought.Store(nil)
-		n.pres.reset()
-		ss.cache.Drop(n.ino, 0, ^uint64(0))
+		n.data.Invalidate()
 	}
 	n.hints.noteRevoke(to)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"dfs/fs/internal/pagecoherence"
-	"dfs/fs/layout"
 	"dfs/internal/errors"
 )
 
@@ -51,54 +50,10 @@ func (ss *session) seekPresent(ctx context.Context, ino, off uint64, data bool) 
 		if err != nil {
 			return err
 		}
-		if off >= in.Size {
-			return errors.Of(errors.KindNoDevice)
-		}
-		if at, err = ss.seek(ctx, n, in, off, data); err != nil {
+		if at, err = n.data.Seek(ctx, in, off, data); err != nil {
 			return err
 		}
 		return ss.answer(ctx, false)
 	})
 	return at, err
-}
-
-func (ss *session) seek(ctx context.Context, n *node, in *layout.Inode, off uint64, data bool) (uint64, error) {
-	if in.Flags&layout.FlagInline != 0 || in.IsDir() {
-		if data {
-			return off, nil
-		}
-		return in.Size, nil
-	}
-	last := (in.Size + blockSize - 1) / blockSize
-	for b := off / blockSize; b < last; {
-		if dataBlocks(in) == 0 {
-			break
-		}
-		if data {
-			next, err := ss.nextPresent(ctx, n, b, last)
-			if err != nil {
-				return 0, err
-			}
-			if b = next; b == last {
-				break
-			}
-		}
-		c, err := ss.presenceOf(ctx, n, b/presenceChunkBlocks)
-		if err != nil {
-			return 0, err
-		}
-		base := b / presenceChunkBlocks * presenceChunkBlocks
-		stop := min(last-base, presenceChunkBlocks)
-		if i := c.next(b-base, stop, data); i < stop {
-			return max(off, (base+i)*blockSize), nil
-		}
-		b = base + stop
-	}
-	if data {
-		return 0, errors.Of(errors.KindNoDevice)
-	}
-	if dataBlocks(in) == 0 {
-		return off, nil
-	}
-	return in.Size, nil
 }

@@ -90,7 +90,7 @@ func (s *siblings) ready(n *node, need locality.Need) bool {
 	case need == locality.Exclusive:
 		return s.ss.be.Clerk.Held(n.id()) == lockserver.Exclusive
 	case need == locality.Data:
-		return s.smallBlocks(in, need) == 0 || s.ss.cache.Has(layout.DataAddr(n.ino, 0))
+		return s.smallBlocks(in, need) == 0 || n.data.Cached(0)
 	}
 	return true
 }
@@ -187,14 +187,14 @@ func (s *siblings) children(ctx context.Context, g locality.Group) (nodes []*nod
 		buckets = s.appendMissing(buckets, dir, b, 1)
 	}
 	s.loadRuns(ctx, buckets)
-	s.ifIdle(dir, func() {
+	ss.ifIdle(dir, lockserver.Shared, func() {
 		t := ss.newTx()
 		defer t.done()
 		d, err := ss.openDir(ctx, t, dir)
 		if err != nil {
 			return
 		}
-		d.B = cachedBlocks{d.B, ss, dir.ino}
+		d.B = cachedBlocks{d.B, &dir.data}
 		// The listing stops early at a bucket that is not cached.
 		_ = d.Iterate(max(g.From, 1)-1, func(e layout.Entry) bool {
 			if e.Cookie < g.To && e.Name != "." && e.Name != ".." {
@@ -204,20 +204,6 @@ func (s *siblings) children(ctx context.Context, g locality.Group) (nodes []*nod
 		})
 	})
 	return nodes
-}
-
-// ifIdle calls f with n locked shared, if that needs no message and no wait.
-func (s *siblings) ifIdle(n *node, f func()) {
-	clerk := s.ss.be.Clerk
-	if !clerk.TryAcquire(lockserver.Request{ID: n.id(), Mode: lockserver.Shared}) {
-		return
-	}
-	defer clerk.Unpin(n.id())
-	n.kernel.Pinned(lockserver.Shared)
-	if n.lk.tryLock(false) {
-		defer n.lk.unlock(false)
-		f()
-	}
 }
 
 func lockIDs(nodes []*node) []lockserver.LockID {

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"dfs/blockstore"
-	"dfs/fs/internal/blockcache"
+	"dfs/fs/internal/contents"
 	"dfs/fs/internal/locality"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
@@ -89,7 +89,7 @@ func (s *siblings) keepInode(n *node, block []byte, index uint64) {
 	if err != nil {
 		return
 	}
-	s.ifIdle(n, func() {
+	s.ss.ifIdle(n, lockserver.Shared, func() {
 		if n.in.Load() == nil && s.ss.be.Clerk.MinIndex(n.id()) <= index {
 			n.loaded(in)
 		}
@@ -102,7 +102,7 @@ func (s *siblings) smallBlocks(in *layout.Inode, need locality.Need) uint64 {
 	case in.Flags != 0 || s.ss.cache.Limit() < 4*batchBlocksMax: // inline or being freed, or the cache is too small
 	case in.IsDir() && in.Dir.Buckets <= smallDirBuckets:
 		return in.Dir.Buckets
-	case in.IsRegular() && need == locality.Data && in.Blocks > 0 && in.Size <= smallFileBlocks*blockSize:
+	case in.IsRegular() && need == locality.Data && contents.InVDisk(in) && in.Size <= smallFileBlocks*blockSize:
 		return (in.Size + blockSize - 1) / blockSize
 	}
 	return 0
@@ -133,7 +133,7 @@ type blockRun struct {
 // appendMissing adds a run unless its first block is cached, or the store does not have the inode's last change yet.
 func (s *siblings) appendMissing(runs []blockRun, n *node, first, count uint64) []blockRun {
 	r := blockRun{n: n, in: n.in.Load(), gen: n.lastGen.Load(), first: first, count: count}
-	if r.in == nil || r.gen > uint64(s.ss.be.Log.Durable()) || s.ss.cache.Has(layout.DataAddr(n.ino, first)) {
+	if r.in == nil || r.gen > uint64(s.ss.be.Log.Durable()) || n.data.Cached(first) {
 		return runs
 	}
 	return append(runs, r)
@@ -152,9 +152,9 @@ func (s *siblings) loadRuns(ctx context.Context, runs []blockRun) {
 	// The operation that needs a block meets a read error again.
 	_ = s.readScratch(ctx, spans, index, func(blocks [][]byte) {
 		for _, r := range runs {
-			s.ifIdle(r.n, func() {
+			s.ss.ifIdle(r.n, lockserver.Shared, func() {
 				if r.n.in.Load() == r.in && r.n.lastGen.Load() == r.gen {
-					s.keepRun(r, blocks)
+					r.n.data.Offer(r.in, r.first, r.count, func(i int) []byte { return blocks[i] })
 				}
 			})
 			blocks = blocks[r.count:]
@@ -162,26 +162,15 @@ func (s *siblings) loadRuns(ctx context.Context, runs []blockRun) {
 	})
 }
 
-func (s *siblings) keepRun(r blockRun, blocks [][]byte) {
-	cache, l := s.ss.cache, blockcache.NewLoad(false)
-	frames := cache.Claim(layout.DataAddr(r.n.ino, r.first), int(r.count), l)
-	for i, f := range frames {
-		copy(f.Data(), blocks[i])
-	}
-	cache.Loaded(frames, l, nil)
-	cache.Unref(frames...)
-}
-
 // cachedBlocks gives a directory only its cached blocks, so that listing it under a pin does not wait for the store.
 type cachedBlocks struct {
 	layout.Blocks
-	ss  *session
-	dir uint64
+	dir *contents.File
 }
 
 // Get implements layout.Blocks.
 func (c cachedBlocks) Get(block uint64) ([]byte, error) {
-	if !c.ss.cache.Has(layout.DataAddr(c.dir, block)) {
+	if !c.dir.Cached(block) {
 		return nil, errors.Of(errors.KindAgain)
 	}
 	return c.Blocks.Get(block)

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"syscall"
 
-	"dfs/fs/internal/blockcache"
+	"dfs/fs/internal/contents"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
 	"dfs/internal/errors"
@@ -22,14 +22,9 @@ type tx struct {
 	ss     *session
 	op     wal.Op
 	inodes []txInode
-	blocks []txBlock
-	data   []txData
-	trims  []txTrim
-	marks  []txMark
+	blocks contents.Changes
 	orph   []txOrphan
 	delta  int64 // beyond the changes of Inode.Blocks: inode blocks and orphan pages
-	refs   []*blockcache.Frame
-	bufs   []*[blockSize]byte
 	gen    wal.Gen
 	done_  bool
 	known  bool // its unlinked inode is left to the kernel: see knownTable
@@ -48,34 +43,6 @@ type txInode struct {
 	freed bool
 }
 
-// txBlock is a block of an inode's vdisk that goes through the overlay.
-type txBlock struct {
-	addr   wal.Addr
-	old    []byte // content before, nil if not known
-	absent bool   // known to be absent before
-	data   []byte // content now; nil: unchanged
-	freed  bool
-	meta   bool
-}
-
-// txData is a run of whole blocks that goes straight from the caller's buffer.
-type txData struct {
-	addr wal.Addr
-	data []byte
-}
-
-type txTrim struct {
-	span wal.Span
-	zero bool // zeros rather than absent
-}
-
-type txMark struct {
-	n            *node
-	first, count uint64
-	present      bool
-	toEnd        bool
-}
-
 func (ss *session) newTx() *tx {
 	t := txPool.Get().(*tx)
 	t.ss = ss
@@ -83,42 +50,21 @@ func (ss *session) newTx() *tx {
 	return t
 }
 
-var (
-	txPool  = sync.Pool{New: func() any { return new(tx) }}
-	bufPool = sync.Pool{New: func() any { return new([blockSize]byte) }}
-)
+var txPool = sync.Pool{New: func() any { return new(tx) }}
 
 // done gives up what the tx holds; every newTx is paired with one, after commit or instead of it.
 func (t *tx) done() {
 	if t.done_ {
 		return
 	}
-	if len(t.refs) > 0 {
-		t.ss.cache.Unref(t.refs...)
-	}
-	for _, b := range t.bufs {
-		bufPool.Put(b)
-	}
+	t.blocks.Reset(t.ss.cache)
 	clear(t.inodes)
-	clear(t.blocks)
-	clear(t.data)
-	clear(t.refs)
-	clear(t.bufs)
-	clear(t.marks)
 	clear(t.op.Ranges)
 	*t = tx{
-		inodes: t.inodes[:0], blocks: t.blocks[:0], data: t.data[:0], trims: t.trims[:0], marks: t.marks[:0],
-		orph: t.orph[:0], refs: t.refs[:0], bufs: t.bufs[:0], done_: true,
+		inodes: t.inodes[:0], blocks: t.blocks, orph: t.orph[:0], done_: true,
 		op: wal.Op{Record: wal.Record{Ranges: t.op.Ranges[:0]}},
 	}
 	txPool.Put(t)
-}
-
-// buf is a scratch block that lives as long as the tx.
-func (t *tx) buf() []byte {
-	b := bufPool.Get().(*[blockSize]byte)
-	t.bufs = append(t.bufs, b)
-	return b[:]
 }
 
 // edit returns the operation's copy of n's inode, which is loaded and locked exclusive.
@@ -146,111 +92,33 @@ func (t *tx) free(n *node) {
 	for i := range t.inodes {
 		if ti := &t.inodes[i]; ti.n == n {
 			ti.freed = true
-			if ti.new.Blocks > 0 {
-				t.trims = append(t.trims, txTrim{span: wal.Span{VDisk: n.ino, Block: 0, Count: layout.XattrEnd}})
-			}
-			ti.new.Blocks = 0
+			t.blocks.Free(&n.data, ti.new)
 			t.delta--
 		}
 	}
 }
 
-// vdisk is an inode's vdisk as layout.Blocks, through the overlay.
-type vdisk struct {
-	ctx  context.Context
-	t    *tx
-	n    *node
-	meta bool
+// vdisk opens the blocks of n's directory entries, link target and extended attributes.
+func (t *tx) vdisk(ctx context.Context, n *node) layout.Blocks {
+	return t.blocks.Metadata(ctx, &n.data)
 }
 
-func (t *tx) vdisk(ctx context.Context, n *node) *vdisk { return &vdisk{ctx, t, n, true} }
+// modify opens n's contents for a change. It sets the times, and clears file capabilities and, if asked, set-id bits.
+func (t *tx) modify(ctx context.Context, n *node, killPriv bool) (e contents.Edit, err error) {
+	in := t.edit(n)
+	if killPriv {
+		in.Mode = clearSetIDOnWrite(ctx, in)
+	}
+	if in.HasXattrs() {
+		err = dropCapability(ctx, t, n, in)
+	}
+	t.ss.stampChange(in, true)
+	return t.blocks.Edit(ctx, &n.data, in), err
+}
 
 // dir opens n's directory for changes.
 func (t *tx) dir(ctx context.Context, n *node) *layout.Dir {
 	return layout.OpenDir(t.edit(n), t.vdisk(ctx, n))
-}
-
-func (t *tx) block(a wal.Addr) *txBlock {
-	for i := range t.blocks {
-		if t.blocks[i].addr == a {
-			return &t.blocks[i]
-		}
-	}
-	return nil
-}
-
-// Get returns a block as the operation sees it.
-func (v *vdisk) Get(block uint64) ([]byte, error) {
-	a := layout.DataAddr(v.n.ino, block)
-	b := v.t.block(a)
-	if b == nil {
-		f, err := v.t.ss.fetchFrame(v.ctx, v.n, a, v.meta)
-		if err != nil {
-			return nil, err
-		}
-		v.t.refs = append(v.t.refs, f)
-		v.t.blocks = append(v.t.blocks, txBlock{addr: a, old: f.Data(), meta: v.meta})
-		return f.Data(), nil
-	}
-	switch {
-	case b.data != nil:
-		return b.data, nil
-	case b.freed || b.absent:
-		return zeroBlock[:], nil
-	}
-	return b.old, nil
-}
-
-// Put replaces a block.
-func (v *vdisk) Put(block uint64, data []byte) {
-	a := layout.DataAddr(v.n.ino, block)
-	b := v.t.block(a)
-	if b == nil {
-		v.t.blocks = append(v.t.blocks, txBlock{addr: a, meta: v.meta})
-		b = &v.t.blocks[len(v.t.blocks)-1]
-	}
-	b.data, b.freed = data, false
-}
-
-// Free makes a block absent.
-func (v *vdisk) Free(block uint64) {
-	a := layout.DataAddr(v.n.ino, block)
-	b := v.t.block(a)
-	if b == nil {
-		v.t.blocks = append(v.t.blocks, txBlock{addr: a})
-		b = &v.t.blocks[len(v.t.blocks)-1]
-	}
-	b.data, b.freed = nil, true
-}
-
-// zeroBlock is never written.
-var zeroBlock [blockSize]byte
-
-// fetchFrame returns block a of n's vdisk in the cache, with a reference.
-func (ss *session) fetchFrame(ctx context.Context, n *node, a wal.Addr, meta bool) (*blockcache.Frame, error) {
-	for {
-		f, late, err := ss.cache.Get(ctx, a)
-		if f != nil || err != nil {
-			return f, err
-		}
-		l := blockcache.NewLoad(late)
-		frames := ss.cache.Claim(a, 1, l)
-		if len(frames) == 0 {
-			continue
-		}
-		data, err := ss.fetchBlock(ctx, a, ss.minIndex(n.id()))
-		if err == nil {
-			copy(frames[0].Data(), data)
-		}
-		ss.cache.Loaded(frames, l, err)
-		if err != nil {
-			return nil, err
-		}
-		if meta {
-			ss.cache.Protect(frames[0])
-		}
-		return frames[0], nil
-	}
 }
 
 // commit hands the operation over, whole: after it the caches show it, and it will be durable
@@ -263,11 +131,12 @@ func (t *tx) commit(ctx context.Context) error {
 		}
 		defer q.leave()
 	}
+	t.blocks.Assemble(&t.op)
 	delta := t.delta
 	for i := range t.inodes {
-		delta += t.inodes[i].blocksDelta()
+		delta += contents.StoreDelta(t.inodes[i].old, t.inodes[i].new)
+		t.assembleInode(&t.inodes[i])
 	}
-	t.assemble()
 	taken := max(0, delta)
 	if err := ss.reserve(ctx, taken, t.needed); err != nil {
 		return err
@@ -305,53 +174,6 @@ func (t *tx) tellModes() {
 	}
 }
 
-func (ti *txInode) blocksDelta() int64 {
-	if ti.old == nil {
-		return int64(ti.new.Blocks)
-	}
-	return int64(ti.new.Blocks) - int64(ti.old.Blocks)
-}
-
-// assemble builds the record from what was collected.
-func (t *tx) assemble() {
-	op := &t.op
-	for _, tr := range t.trims {
-		if tr.zero {
-			op.Zeros = append(op.Zeros, tr.span)
-		} else {
-			op.Trims = append(op.Trims, tr.span)
-		}
-	}
-	for _, d := range t.data {
-		a := d.addr
-		for off := 0; off < len(d.data); off += blockSize {
-			op.Ranges = append(op.Ranges, wal.Range{Addr: a, Data: d.data[off : off+blockSize : off+blockSize]})
-			a.Block++
-		}
-	}
-	for i := range t.blocks {
-		t.assembleBlock(&t.blocks[i])
-	}
-	for i := range t.inodes {
-		t.assembleInode(&t.inodes[i])
-	}
-}
-
-func (t *tx) assembleBlock(b *txBlock) {
-	op := &t.op
-	switch {
-	case b.freed:
-		op.Trims = append(op.Trims, wal.Span{VDisk: b.addr.VDisk, Block: b.addr.Block, Count: 1})
-	case b.data == nil:
-	case b.absent:
-		op.Ranges = append(op.Ranges, layout.DiffRanges(b.addr, nil, b.data)...)
-	case b.old != nil:
-		op.Ranges = append(op.Ranges, layout.DiffRanges(b.addr, b.old, b.data)...)
-	default:
-		op.Ranges = append(op.Ranges, wal.Range{Addr: b.addr, Data: b.data})
-	}
-}
-
 func (t *tx) assembleInode(ti *txInode) {
 	op, a := &t.op, layout.InodeAddr(ti.n.ino)
 	if ti.freed {
@@ -360,7 +182,7 @@ func (t *tx) assembleInode(ti *txInode) {
 		}
 		return
 	}
-	fresh := t.buf()
+	fresh := t.blocks.Scratch()
 	ti.new.Change++
 	ti.new.EncodeInto(fresh)
 	if ti.old == nil {
@@ -368,7 +190,7 @@ func (t *tx) assembleInode(ti *txInode) {
 		return
 	}
 	// Bytes that decoding does not tell apart need no change: so the old block need not be at hand.
-	before := t.buf()
+	before := t.blocks.Scratch()
 	ti.old.EncodeInto(before)
 	op.Ranges = append(op.Ranges, layout.DiffRanges(a, before, fresh)...)
 }
@@ -404,44 +226,14 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 
 // swap makes the caches show the operation. The locks of all inodes concerned are held exclusive.
 func (t *tx) swap() {
-	c := t.ss.cache
-	for _, tr := range t.trims {
-		if tr.zero {
-			for i := range t.inodes {
-				if t.inodes[i].n.ino == tr.span.VDisk {
-					t.inodes[i].n.zeroGen.Store(uint64(t.gen))
-				}
-			}
-		}
-		c.Drop(tr.span.VDisk, tr.span.Block, tr.span.Block+tr.span.Count)
-	}
-	for _, d := range t.data {
-		c.PutRun(d.addr, d.data, t.gen)
-	}
-	for i := range t.blocks {
-		b := &t.blocks[i]
-		if b.freed {
-			c.Drop(b.addr.VDisk, b.addr.Block, b.addr.Block+1)
-		} else if b.data != nil {
-			c.Put(b.addr, b.data, t.gen, b.meta)
-		}
-	}
-	for _, m := range t.marks {
-		if m.toEnd {
-			m.n.pres.trimmedFrom(m.first)
-		} else {
-			m.n.pres.mark(m.first, m.count, m.present)
-		}
-	}
+	t.blocks.Apply(t.ss.cache, t.gen)
 	for i := range t.inodes {
 		ti := &t.inodes[i]
 		if ti.freed {
 			ti.n.in.Store(freedInode)
-			ti.n.pres.reset()
+			ti.n.data.Reset()
 		} else {
-			if ti.old == nil || ti.new.Flags&^ti.old.Flags&layout.FlagInline != 0 {
-				ti.n.pres.allAbsent() // or the store would be asked about block 0 when the data moves there
-			}
+			ti.n.data.Committed(ti.old, ti.new)
 			ti.n.in.Store(ti.new)
 			kept := ti.new.Size
 			if t.past {

@@ -1,7 +1,6 @@
 package fs
 
 import (
-	"bytes"
 	"context"
 	stderrors "errors"
 	"syscall"
@@ -188,7 +187,7 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 	}
 	if u.io.Kind == pagecoherence.WriteBack {
 		read := func(dst []byte, off uint64) error {
-			_, err := ss.readAt(ctx, n, in, dst, off)
+			_, err := n.data.ReadAt(ctx, in, dst, off)
 			return err
 		}
 		if data, err = n.kernel.RestoreTails(data, off, in.Size, read); err != nil {
@@ -196,7 +195,7 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 		}
 	}
 	if wal.Gen(n.lastGen.Load()) <= ss.be.Log.Durable() {
-		n.pres.forget()
+		n.data.LimitMemory()
 	}
 	written, err := ss.writeSteps(ctx, n, data[resumed:], off, resumed, w)
 	n.hints.tail.Store(off + written)
@@ -236,7 +235,7 @@ func (ss *session) loadForWrite(ctx context.Context, n *node, data []byte, off u
 	asked := make(chan struct{})
 	go func() {
 		defer close(asked)
-		_, _ = ss.presenceOf(ctx, n, first/presenceChunkBlocks) // an error is met again by whoever needs it
+		n.data.PrefetchPresence(ctx, first)
 	}()
 	in, err := ss.handOver.loadAlong(ctx, n, first, count)
 	<-asked
@@ -272,7 +271,10 @@ func (ss *session) writeSteps(ctx context.Context, n *node, data []byte, off, re
 		case w.atEnd:
 			t.completion = completion{state: layout.ClientPart, at: off - resumed, done: resumed + uint64(done+step)}
 		}
-		err := ss.writeInto(ctx, t, n, data[done:done+step], at, w)
+		e, err := t.modify(ctx, n, w.killPriv)
+		if err == nil {
+			err = e.Write(data[done:done+step], at, w.copied > 0)
+		}
 		if err == nil {
 			err = t.commit(ctx)
 		}
@@ -283,133 +285,4 @@ func (ss *session) writeSteps(ctx context.Context, n *node, data []byte, off, re
 		done += step
 	}
 	return uint64(len(data)), nil
-}
-
-// writeInto puts a write of at most writeStep bytes into the tx: the data and the inode.
-func (ss *session) writeInto(ctx context.Context, t *tx, n *node, data []byte, off uint64, w writing) error {
-	in := t.edit(n)
-	end := off + uint64(len(data))
-	if err := ss.clearPriv(ctx, t, n, in, w.killPriv); err != nil {
-		return err
-	}
-	ss.stampChange(in, true)
-	size := max(in.Size, end)
-	if in.Flags&layout.FlagInline != 0 {
-		if end <= uint64(in.InlineRoom()) {
-			fresh := make([]byte, size)
-			copy(fresh, in.Inline)
-			copy(fresh[off:], data)
-			in.Inline, in.Size = fresh, size
-			return nil
-		}
-		if err := spillFile(ctx, t, n, in); err != nil {
-			return err
-		}
-	}
-	in.Size = size
-	return ss.writeBlocks(ctx, t, n, in, data, off, w.copied > 0)
-}
-
-// clearPriv clears set-id bits (if asked) and file capabilities, as a change of content does.
-func (ss *session) clearPriv(ctx context.Context, t *tx, n *node, in *layout.Inode, killPriv bool) error {
-	if killPriv {
-		in.Mode = clearSetIDOnWrite(ctx, in)
-	}
-	if in.HasXattrs() {
-		return dropCapability(ctx, t, n, in)
-	}
-	return nil
-}
-
-// spillFile moves the inline data of a file into block 0.
-func spillFile(ctx context.Context, t *tx, n *node, in *layout.Inode) error {
-	had := len(in.Inline) > 0
-	if err := in.SpillInline(&vdisk{ctx, t, n, false}); err != nil {
-		return err
-	}
-	if had {
-		t.block(layout.DataAddr(n.ino, 0)).absent = true
-		t.marks = append(t.marks, txMark{n: n, first: 0, count: 1, present: true})
-	}
-	return nil
-}
-
-// spilled reports whether the tx itself made block 0 of the file.
-func (t *tx) spilled(n *node, block uint64) bool {
-	if block != 0 {
-		return false
-	}
-	b := t.block(layout.DataAddr(n.ino, 0))
-	return b != nil && b.absent && b.data != nil
-}
-
-// writeBlocks writes data into blocks: whole ones straight, the ends through copies. With holes, zeros leave a hole as it is.
-func (ss *session) writeBlocks(ctx context.Context, t *tx, n *node, in *layout.Inode, data []byte, off uint64, holes bool) error {
-	first, last := off/blockSize, (off+uint64(len(data))-1)/blockSize
-	have, err := ss.present(ctx, n, first, last-first+1)
-	if err != nil {
-		return err
-	}
-	if t.spilled(n, first) {
-		have++
-	}
-	if holes && have == 0 && onlyZeros(data) {
-		return nil
-	}
-	in.Blocks += last - first + 1 - have
-	for len(data) > 0 {
-		b, at := off/blockSize, int(off%blockSize)
-		step := min(len(data), blockSize-at)
-		switch {
-		case step == blockSize && !t.spilled(n, b):
-			whole := len(data) / blockSize * blockSize
-			t.data = append(t.data, txData{addr: layout.DataAddr(n.ino, b), data: data[:whole]})
-			step = whole
-		default:
-			if err := ss.patch(ctx, t, n, b, at, data[:step]); err != nil {
-				return err
-			}
-		}
-		data, off = data[step:], off+uint64(step)
-	}
-	t.marks = append(t.marks, txMark{n: n, first: first, count: last - first + 1, present: true})
-	return nil
-}
-
-func onlyZeros(data []byte) bool { return data[0] == 0 && bytes.Equal(data[1:], data[:len(data)-1]) }
-
-// patch changes bytes of a block through the overlay; the block need not be present.
-func (ss *session) patch(ctx context.Context, t *tx, n *node, block uint64, at int, data []byte) error {
-	v := &vdisk{ctx, t, n, false}
-	a := layout.DataAddr(n.ino, block)
-	absent := false
-	if t.block(a) == nil {
-		there, err := ss.isPresent(ctx, n, block)
-		if err != nil {
-			return err
-		}
-		absent = !there
-	}
-	if there := !absent; there && n.zeroGen.Load() != 0 && t.block(a) == nil {
-		// As in fetchRun: zeros that the store may not have yet.
-		if err := ss.flushZeros(ctx, n); err != nil {
-			return err
-		}
-	}
-	fresh := t.buf()
-	if absent {
-		clear(fresh)
-	} else {
-		old, err := v.Get(block)
-		if err != nil {
-			return err
-		}
-		copy(fresh, old)
-	}
-	copy(fresh[at:], data)
-	v.Put(block, fresh)
-	if absent {
-		t.block(a).absent = true
-	}
-	return nil
 }

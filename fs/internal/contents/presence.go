@@ -1,4 +1,4 @@
-package fs
+package contents
 
 import (
 	"context"
@@ -6,7 +6,7 @@ import (
 	"math/bits"
 	"sync"
 
-	"dfs/blockstore"
+	"dfs/fs/layout"
 	"dfs/internal/errors"
 )
 
@@ -45,29 +45,17 @@ func (c *presenceChunk) grow(to uint64) {
 
 const unknownFrom = ^uint64(0)
 
-// reset forgets everything.
-func (p *presence) reset() {
+// reset forgets everything, except that no block from absentFrom on is present.
+func (p *presence) reset(absentFrom uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.chunks, p.absentFrom = nil, unknownFrom
+	p.chunks, p.absentFrom = nil, absentFrom
 }
 
-// allAbsent says that no block is present.
-func (p *presence) allAbsent() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.chunks, p.absentFrom = nil, 0
-}
-
-// chunkOf returns chunk i. nil without an error: not known.
-func (p *presence) chunkOf(i uint64) *presenceChunk {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if c := p.chunks[i]; c != nil {
+// chunkLocked returns chunk i, or nil if it is not known.
+func (p *presence) chunkLocked(i uint64) *presenceChunk {
+	if c := p.chunks[i]; c != nil || i*presenceChunkBlocks < p.absentFrom {
 		return c
-	}
-	if i*presenceChunkBlocks < p.absentFrom {
-		return nil
 	}
 	return p.addLocked(i, new(presenceChunk))
 }
@@ -83,46 +71,39 @@ func (p *presence) addLocked(i uint64, c *presenceChunk) *presenceChunk {
 	return c
 }
 
-// presenceOf returns chunk i of n, asking the store if need be. n is pinned and locked.
-func (ss *session) presenceOf(ctx context.Context, n *node, i uint64) (*presenceChunk, error) {
-	if c := n.pres.chunkOf(i); c != nil {
+// presenceOf returns chunk i, asking the store if need be.
+func (f *File) presenceOf(ctx context.Context, i uint64) (*presenceChunk, error) {
+	f.pres.mu.Lock()
+	c := f.pres.chunkLocked(i)
+	f.pres.mu.Unlock()
+	if c != nil {
 		return c, nil
 	}
-	bitmap, err := ss.askPresence(ctx, n, i*presenceChunkBlocks, presenceChunkBlocks)
+	bitmap, err := f.ss.Presence(ctx, f.ino, f.span(i*presenceChunkBlocks, (i+1)*presenceChunkBlocks))
 	if err != nil {
 		return nil, err
 	}
 	if len(bitmap) < presenceChunkBlocks/8 {
-		return nil, errors.New(errors.KindIO, "the store answered a short presence bitmap of inode %d", n.ino)
+		return nil, errors.New(errors.KindIO, "the store answered a short presence bitmap of inode %d", f.ino)
 	}
-	c := new(presenceChunk)
+	c = new(presenceChunk)
 	for j := range uint64(presenceChunkBlocks / 64) {
 		if w := binary.LittleEndian.Uint64(bitmap[j*8:]); w != 0 {
 			c.grow((j + 1) * 64)
 			(*c)[j] = w
 		}
 	}
-	n.pres.mu.Lock()
-	defer n.pres.mu.Unlock()
-	return n.pres.addLocked(i, c), nil
+	f.pres.mu.Lock()
+	defer f.pres.mu.Unlock()
+	return f.pres.addLocked(i, c), nil
 }
 
-// askPresence asks the store which of these blocks of n are present.
-func (ss *session) askPresence(ctx context.Context, n *node, first, count uint64) (bitmap []byte, err error) {
-	err = ss.ask(ctx, "asking which blocks are present", func(ctx context.Context) (err error) {
-		bitmap, _, err = ss.be.Store.Presence(ctx, blockstore.ReadSpan{VDisk: n.ino, Block: first, Count: count}, ss.minIndex(n.id()))
-		return err
-	})
-	return bitmap, err
-}
-
-// nextPresent returns the first block at or after block, below end, that may be present; end if there is none. Chunks that are known
-// are looked at, the store is asked about the others, and nothing is kept: what it costs is what is present, not how
-// large the hole is.
-func (ss *session) nextPresent(ctx context.Context, n *node, block, end uint64) (uint64, error) {
+// SkipHoles returns the first block of [block, end) that may be present, or end. It keeps nothing that it learns from
+// the store, so its cost does not depend on the size of a hole.
+func (f *File) SkipHoles(ctx context.Context, block, end uint64) (uint64, error) {
 	for block < end {
 		i := block / presenceChunkBlocks
-		if c := n.pres.chunkIfKnown(i); c != nil {
+		if c := f.pres.chunkIfKnown(i); c != nil {
 			base := i * presenceChunkBlocks
 			if b := c.next(block-base, presenceChunkBlocks, true); b < presenceChunkBlocks {
 				return min(base+b, end), nil
@@ -130,16 +111,12 @@ func (ss *session) nextPresent(ctx context.Context, n *node, block, end uint64) 
 			block = base + presenceChunkBlocks
 			continue
 		}
-		known := n.pres.nextKnown(i, end)
-		if n.pres.knownAbsent(block) {
+		known := f.pres.nextKnown(i, end)
+		if f.pres.knownAbsent(block) {
 			block = known
 			continue
 		}
-		var next uint64
-		err := ss.ask(ctx, "asking for the next present block", func(ctx context.Context) (err error) {
-			next, err = ss.be.Store.SkipAbsent(ctx, n.ino, block, ss.minIndex(n.id()))
-			return err
-		})
+		next, err := f.ss.SkipAbsent(ctx, f.ino, layout.DataAddr(f.ino, block))
 		if err != nil {
 			return 0, err
 		}
@@ -151,37 +128,35 @@ func (ss *session) nextPresent(ctx context.Context, n *node, block, end uint64) 
 	return end, nil
 }
 
-// eachPresence calls f for the parts of [first, first+count) by chunk, with the bit range in it.
-func (ss *session) eachPresence(ctx context.Context, n *node, first, count uint64, f func(c *presenceChunk, from, to uint64)) error {
-	for end := first + count; first < end; {
-		i := first / presenceChunkBlocks
-		c, err := ss.presenceOf(ctx, n, i)
+// present counts the present blocks of [first, end). Their chunks are known afterwards.
+func (f *File) present(ctx context.Context, first, end uint64) (total uint64, err error) {
+	for first < end {
+		c, err := f.presenceOf(ctx, first/presenceChunkBlocks)
 		if err != nil {
-			return err
+			return 0, err
 		}
-		from := first % presenceChunkBlocks
-		to := min(presenceChunkBlocks, from+end-first)
-		f(c, from, to)
-		first += to - from
+		base := first - first%presenceChunkBlocks
+		total += c.count(first-base, end-base)
+		first = base + presenceChunkBlocks
 	}
-	return nil
+	return total, nil
 }
 
-// present counts the present blocks of [first, first+count).
-func (ss *session) present(ctx context.Context, n *node, first, count uint64) (uint64, error) {
-	total := uint64(0)
-	err := ss.eachPresence(ctx, n, first, count, func(c *presenceChunk, from, to uint64) { total += c.count(from, to) })
-	return total, err
-}
-
-// isPresent tells of one block.
-func (ss *session) isPresent(ctx context.Context, n *node, block uint64) (bool, error) {
-	c, err := ss.presenceOf(ctx, n, block/presenceChunkBlocks)
-	if err != nil {
-		return false, err
+// find returns the first block of [first, end) with the given presence, or end. The chunks up to that block are known
+// afterwards.
+func (f *File) find(ctx context.Context, first, end uint64, present bool) (uint64, error) {
+	for first < end {
+		c, err := f.presenceOf(ctx, first/presenceChunkBlocks)
+		if err != nil {
+			return 0, err
+		}
+		base := first - first%presenceChunkBlocks
+		stop := min(end-base, presenceChunkBlocks)
+		if first = base + c.next(first-base, stop, present); first < base+stop {
+			return first, nil
+		}
 	}
-	b := block % presenceChunkBlocks
-	return c.word(b/64)>>(b%64)&1 != 0, nil
+	return end, nil
 }
 
 func (c *presenceChunk) count(from, to uint64) uint64 {
@@ -231,33 +206,16 @@ func (c *presenceChunk) next(from, to uint64, v bool) uint64 {
 	return to
 }
 
-// mark notes a committed change of [first, first+count), whose chunks are known (or, with v
-// false and open end, need not be).
-func (p *presence) mark(first, count uint64, v bool) {
+// mark notes a committed change of [first, end), whose chunks are known.
+func (p *presence) mark(first, end uint64, v bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	end := first + count
-	if !v && count > 64*presenceChunkBlocks { // a trim to the end
-		for i, c := range p.chunks {
-			from, to := max(first, i*presenceChunkBlocks), min(end, (i+1)*presenceChunkBlocks)
-			if from < to {
-				c.set(from-i*presenceChunkBlocks, to-i*presenceChunkBlocks, false)
-			}
-		}
-		return
-	}
 	for first < end {
-		i := first / presenceChunkBlocks
-		from := first % presenceChunkBlocks
-		to := min(presenceChunkBlocks, from+end-first)
-		c := p.chunks[i]
-		if c == nil && i*presenceChunkBlocks >= p.absentFrom {
-			c = p.addLocked(i, new(presenceChunk))
+		base := first - first%presenceChunkBlocks
+		if c := p.chunkLocked(first / presenceChunkBlocks); c != nil {
+			c.set(first-base, min(end-base, presenceChunkBlocks), v)
 		}
-		if c != nil {
-			c.set(from, to, v)
-		}
-		first += to - from
+		first = base + presenceChunkBlocks
 	}
 }
 
@@ -278,8 +236,9 @@ func (p *presence) trimmedFrom(first uint64) {
 // presenceKeep is how many chunks of one inode are kept while it is in use (64 GiB of a file).
 const presenceKeep = 512
 
-// forget drops the bitmaps of a durable inode, locked exclusive by the caller, if they are many.
-func (p *presence) forget() {
+// LimitMemory drops the bitmaps of a durable inode, locked exclusive by the caller, if they are many.
+func (f *File) LimitMemory() {
+	p := &f.pres
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.chunks) > presenceKeep {
@@ -299,26 +258,22 @@ func (p *presence) knownAbsent(block uint64) bool {
 	return i*presenceChunkBlocks >= p.absentFrom
 }
 
-// countPresent counts the present blocks of [first, first+count) without keeping what it learns.
-func (ss *session) countPresent(ctx context.Context, n *node, first, count uint64) (uint64, error) {
-	total := uint64(0)
-	for end := first + count; first < end; {
+// countPresent counts the present blocks of [first, end) without keeping what it learns.
+func (f *File) countPresent(ctx context.Context, first, end uint64) (total uint64, err error) {
+	for first < end {
 		i := first / presenceChunkBlocks
 		stop := min(end, (i+1)*presenceChunkBlocks)
-		if c := n.pres.chunkIfKnown(i); c != nil {
+		if c := f.pres.chunkIfKnown(i); c != nil {
 			total += c.count(first-i*presenceChunkBlocks, stop-i*presenceChunkBlocks)
 			first = stop
 			continue
 		}
-		if n.pres.knownAbsent(first) { // and all behind it that are in no chunk
-			if stop = n.pres.nextKnown(i, end); stop >= end {
-				return total, nil
-			}
-			first = stop
+		if f.pres.knownAbsent(first) { // and all behind it that are in no chunk
+			first = f.pres.nextKnown(i, end)
 			continue
 		}
-		stop = min(n.pres.nextKnown(i, end), first+1<<20)
-		bitmap, err := ss.askPresence(ctx, n, first, stop-first)
+		stop = min(f.pres.nextKnown(i, end), first+1<<20)
+		bitmap, err := f.ss.Presence(ctx, f.ino, f.span(first, stop))
 		if err != nil {
 			return 0, err
 		}
@@ -328,7 +283,7 @@ func (ss *session) countPresent(ctx context.Context, n *node, first, count uint6
 		}
 		total += there
 		if first = stop; there == 0 {
-			if first, err = ss.nextPresent(ctx, n, first, end); err != nil {
+			if first, err = f.SkipHoles(ctx, first, end); err != nil {
 				return 0, err
 			}
 		}
@@ -353,10 +308,7 @@ func (p *presence) nextKnown(i, end uint64) uint64 {
 		}
 	}
 	if a := p.absentFrom; a != unknownFrom && a > i*presenceChunkBlocks {
-		a = (a + presenceChunkBlocks - 1) / presenceChunkBlocks * presenceChunkBlocks
-		if a > i*presenceChunkBlocks {
-			next = min(next, a)
-		}
+		next = min(next, (a+presenceChunkBlocks-1)/presenceChunkBlocks*presenceChunkBlocks)
 	}
 	return next
 }

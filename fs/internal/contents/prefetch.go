@@ -1,0 +1,81 @@
+package contents
+
+import (
+	"context"
+	"slices"
+
+	"dfs/fs/internal/blockcache"
+	"dfs/fs/layout"
+	"dfs/wal"
+)
+
+// Cached reports whether a block is cached or being read. Without the inode's locks the result is only a hint.
+func (f *File) Cached(block uint64) bool { return f.cache.Has(layout.DataAddr(f.ino, block)) }
+
+// Evict frees the cache of blocks that will not be read again.
+func (f *File) Evict(first uint64, count int) { f.cache.Evict(layout.DataAddr(f.ino, first), count) }
+
+// Prefetch reads the data blocks [first, end), at most ReadRun, into the cache. It stops at an error.
+func (f *File) Prefetch(ctx context.Context, first, end uint64) {
+	for b := first; b < end; b++ {
+		if f.pres.knownAbsent(b) || f.Cached(b) {
+			continue
+		}
+		got, err := f.fetchRun(ctx, b, int(end-b), false)
+		if err != nil {
+			return
+		}
+		f.cache.Unref(got...)
+		b += uint64(max(len(got), 1)) - 1
+	}
+}
+
+// PrefetchPresence reads what a write of the block must know. The inode need not be loaded.
+func (f *File) PrefetchPresence(ctx context.Context, block uint64) {
+	_, _ = f.presenceOf(ctx, block/presenceChunkBlocks) // the write meets an error again
+}
+
+// PrefetchMetadata reads those of a directory's blocks that are not cached, in one request.
+func (f *File) PrefetchMetadata(ctx context.Context, blocks []uint64) error {
+	miss := slices.IndexFunc(blocks, func(b uint64) bool { return !f.Cached(b) })
+	if miss < 0 {
+		return nil
+	}
+	l := blockcache.NewLoad(false)
+	var frames []*blockcache.Frame
+	var spans []wal.Span
+	for _, b := range blocks[miss:] {
+		if claimed := f.cache.Claim(layout.DataAddr(f.ino, b), 1, l); len(claimed) > 0 {
+			frames, spans = append(frames, claimed[0]), append(spans, f.span(b, b+1))
+		}
+	}
+	if len(frames) == 0 {
+		return nil
+	}
+	if err := f.load(ctx, l, frames, spans...); err != nil {
+		return err
+	}
+	for _, frame := range frames {
+		f.cache.Protect(frame)
+	}
+	f.cache.Unref(frames...)
+	return nil
+}
+
+// InVDisk reports whether the inode has blocks, and a plain read of its vdisk returns its contents.
+func InVDisk(in *layout.Inode) bool { return !inline(in) && in.Blocks > 0 }
+
+// Offer takes count blocks that the caller has read from the vdisk in the state of in, as part of another request.
+// It caches them only if they are the contents.
+func (f *File) Offer(in *layout.Inode, first, count uint64, block func(i int) []byte) {
+	if !InVDisk(in) {
+		return
+	}
+	l := blockcache.NewLoad(false)
+	frames := f.cache.Claim(layout.DataAddr(f.ino, first), int(count), l)
+	for i, frame := range frames {
+		copy(frame.Data(), block(i))
+	}
+	f.cache.Loaded(frames, l, nil)
+	f.cache.Unref(frames...)
+}

@@ -1,0 +1,55 @@
+package contents
+
+import (
+	"context"
+	"math/bits"
+
+	"dfs/fs/layout"
+	"dfs/wal"
+)
+
+// Remains is what is left of a lost inode.
+type Remains struct {
+	Blocks, Size uint64 // of a file that has the kept data
+	Stored       uint64 // the blocks that the store counts as used, kept or not
+}
+
+// Salvage frees a lost inode's own block, and all its other blocks except the data below block keep. No record that
+// changes f may be pending.
+func (c *Changes) Salvage(ctx context.Context, f *File, keep uint64) (Remains, error) {
+	data, end, err := f.scan(ctx, f.span(0, keep))
+	if err != nil {
+		return Remains{}, err
+	}
+	left, a := Remains{Blocks: data, Size: end * blockSize, Stored: data}, layout.InodeAddr(f.ino)
+	for _, span := range []wal.Span{{VDisk: a.VDisk, Block: a.Block, Count: 1}, f.span(keep, wal.BlocksMax)} {
+		count, _, err := f.scan(ctx, span)
+		if err != nil {
+			return Remains{}, err
+		}
+		c.trims = append(c.trims, span)
+		left.Stored += count
+	}
+	return left, nil
+}
+
+// scan returns how many blocks of span the store has, and the block after the last of them.
+func (f *File) scan(ctx context.Context, span wal.Span) (count, end uint64, err error) {
+	for limit := span.Block + span.Count; span.Block < limit; span.Block += span.Count {
+		span.Block, err = f.ss.SkipAbsent(ctx, f.ino, wal.Addr{VDisk: span.VDisk, Block: span.Block})
+		if err != nil || span.Block >= limit {
+			return count, end, err
+		}
+		span.Count = min(WindowBlocks, limit-span.Block)
+		bitmap, err := f.ss.Presence(ctx, f.ino, span)
+		if err != nil {
+			return 0, 0, err
+		}
+		for i, b := range bitmap {
+			if b != 0 {
+				count, end = count+uint64(bits.OnesCount8(b)), span.Block+uint64(8*i+bits.Len8(b))
+			}
+		}
+	}
+	return count, end, nil
+}

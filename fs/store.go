@@ -1,0 +1,71 @@
+package fs
+
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/lockserver"
+	"dfs/wal"
+)
+
+// fetchBlock reads one block past the cache.
+func (ss *session) fetchBlock(ctx context.Context, a wal.Addr, minIndex uint64) ([]byte, error) {
+	res, err := ss.read(ctx, []blockstore.ReadSpan{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, minIndex)
+	if err != nil {
+		return nil, err
+	}
+	return res[0].Data, nil
+}
+
+// read is Store.Read, bounded in time.
+func (ss *session) read(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, error) {
+	var res []blockstore.ReadResult
+	err := ss.ask(ctx, "reading blocks", func(ctx context.Context) (err error) {
+		res, _, err = ss.be.Store.Read(ctx, spans, minIndex)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return res, blockstore.CheckResults(spans, res)
+}
+
+// readBuffers is read into one buffer for each block, at most blockstore.ReadBlocksMax.
+func (ss *session) readBuffers(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, blocks [][]byte) error {
+	return ss.ask(ctx, "reading blocks", func(ctx context.Context) error {
+		return blockstore.ReadInto(ctx, ss.be.Store, spans, minIndex, blocks)
+	})
+}
+
+// contentsSource connects package contents to a session.
+type contentsSource struct{ ss *session }
+
+func (s contentsSource) ReadInto(ctx context.Context, ino uint64, spans []wal.Span, blocks [][]byte) error {
+	return s.ss.readBuffers(ctx, spans, s.ss.minIndex(lockserver.LockID(ino)), blocks)
+}
+
+func (s contentsSource) Presence(ctx context.Context, ino uint64, span wal.Span) (bitmap []byte, err error) {
+	err = s.ss.ask(ctx, "asking which blocks are present", func(ctx context.Context) (err error) {
+		bitmap, _, err = s.ss.be.Store.Presence(ctx, span, s.ss.minIndex(lockserver.LockID(ino)))
+		return err
+	})
+	return bitmap, err
+}
+
+func (s contentsSource) SkipAbsent(ctx context.Context, ino uint64, from wal.Addr) (next uint64, err error) {
+	err = s.ss.ask(ctx, "asking for the next present block", func(ctx context.Context) (err error) {
+		next, err = s.ss.be.Store.SkipAbsent(ctx, from.VDisk, from.Block, s.ss.minIndex(lockserver.LockID(ino)))
+		return err
+	})
+	return next, err
+}
+
+func (s contentsSource) Flush(ctx context.Context, gen wal.Gen) error { return s.ss.flush(ctx, gen) }
+
+func (s contentsSource) Bound(ctx context.Context) (context.Context, context.CancelFunc) {
+	return s.ss.bound(ctx)
+}
+
+func (s contentsSource) Waited(ctx context.Context, err error, what string) error {
+	return s.ss.waited(ctx, err, what)
+}
