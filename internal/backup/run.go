@@ -39,6 +39,9 @@ func ToDirectory(ctx context.Context, c Cluster, dir string, o Options) (Result,
 	if err := r.checkLocation(ctx); err != nil {
 		return Result{}, err
 	}
+	if err := r.checkSnapshot(ctx); err != nil {
+		return Result{}, err
+	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return Result{}, err
 	}
@@ -100,13 +103,20 @@ func (r *run) refresh(ctx context.Context) (err error) {
 	return err
 }
 
-// checkRequest refuses a snapshot that does not exist, and what would change the nature of the directory unnoticed.
-func (r *run) checkRequest() error {
-	if r.options.Snapshot != "" {
-		if _, err := FindSnapshot(r.snapshots, r.options.Snapshot); err != nil {
-			return err
-		}
+// checkSnapshot refuses a named snapshot that does not exist.
+func (r *run) checkSnapshot(ctx context.Context) error {
+	if r.options.Snapshot == "" {
+		return nil
 	}
+	snapshots, err := listSnapshots(ctx, r.cluster.Reader)
+	if err == nil {
+		_, err = FindSnapshot(snapshots, r.options.Snapshot)
+	}
+	return err
+}
+
+// checkRequest refuses what would change the nature of the directory unnoticed.
+func (r *run) checkRequest() error {
 	if r.listing.encrypted() && r.options.Recipients.Digest() == (archive.Digest{}) &&
 		(!r.options.Full || !r.options.NoEncryption) {
 		return errors.New(errors.KindInvalid, "the backups in %s are encrypted; give the same --recipient as before. "+

@@ -39,3 +39,13 @@ func TestDailyRunFinishesAFullBackupThatFits(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestUnknownSnapshotCreatesNoDirectory(t *testing.T) {
+	w, _, _ := filledWorld(t)
+	dir := t.TempDir() + "/new"
+	_, err := w.tryBackup(dir, Options{Snapshot: "typo"})
+	wantError(t, err, errors.KindNotExist, "typo")
+	if _, err := os.Stat(dir); !os.IsNotExist(err) {
+		t.Errorf("the refused backup has created its directory: %v", err)
+	}
+}
