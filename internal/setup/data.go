@@ -59,7 +59,8 @@ func checkUnused(data string, resumed bool) error {
 	}
 	if node, _, err := raftstore.Identity(data); err == nil {
 		return errors.New(errors.KindExist, "the data directory %s is in use by node %s, and nothing was changed: give another "+
-			"with --data, or empty it before dfs join --replace; "+
+			"with --data. This may be the last copy of the data: empty it for dfs join --replace "+
+			"only if dfs status shows that another node leads; "+
 			"to move a plain cluster to TLS, see dfs secure --help", data, node)
 	}
 	return errors.New(errors.KindExist, "the data directory %s holds other files, such as %q, and nothing was changed: "+
