@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"dfs/internal/config"
+	"dfs/internal/diskspace"
 	"dfs/internal/enrol"
 	"dfs/internal/enrol/exchange"
 	"dfs/internal/enrol/token"
@@ -77,6 +78,9 @@ func (s *staging) enrolNode(ctx context.Context, t token.Token, opt NodeOptions)
 		return err
 	}
 	place := exchange.Place{Address: p.advertise, Replace: opt.Replace}
+	if free, err := diskspace.Free(p.data); err == nil { // the leader checks again when it adds the node
+		place.FreeBytes = &free
+	}
 	identity, err := s.enrol(ctx, t, enrol.Options{Name: p.id, Place: place})
 	switch taken := errors.Is(err, errors.KindExist); {
 	case taken && opt.Replace:

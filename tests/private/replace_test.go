@@ -18,6 +18,7 @@ func TestJoinReplace(t *testing.T) {
 	b.run(t, line, "node b votes")
 	c.run(t, line, "node c votes")
 	a.run(t, "echo "+secret+" > f && dfs cp f dfs:/diary", "")
+	a.run(t, "head -c 3M /dev/urandom > f && dfs cp f dfs:/large", "")
 
 	// The token has one use, which no refusal may spend. Its creator is the node that is lost.
 	token := c.token(t, "--role node")
@@ -31,6 +32,8 @@ func TestJoinReplace(t *testing.T) {
 	spare.fails(t, "dfs join --replace --id a "+token, "member a still runs")
 	spare.fails(t, "dfs join --replace --id b "+token, "member b still runs")
 	spare.fails(t, line+" --replace --id c", "used up")
+	c.run(t, "mkdir /var/lib/small && mount -t tmpfs -o mode=755,size=1m disk /var/lib/small", "")
+	c.fails(t, "dfs join --replace --no-start --data /var/lib/small "+token, "room for 1 MiB.* nothing was changed")
 	c.run(t, "dfs read --config old /diary", secret)
 
 	c.run(t, "dfs join --replace "+token, "(?s)lost node c is removed.*node c votes")

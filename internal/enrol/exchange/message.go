@@ -43,6 +43,8 @@ type Request struct {
 type Place struct {
 	Address string `json:"address,omitempty"` // at which the members will reach the node
 	Replace bool   `json:"replace,omitempty"` // the node succeeds the lost member that has its id or its address
+	// FreeBytes is the room on the node's data disk, or nil if that is unknown.
+	FreeBytes *int64 `json:"free_bytes,omitempty"`
 }
 
 // Key is a public key in PKIX form, with its signature of the session's challenge.

@@ -6,12 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/enrol/exchange"
 	"dfs/internal/enrol/roster"
 	"dfs/internal/errors"
 	"dfs/internal/parse"
 	"dfs/internal/pki"
+	"dfs/wal"
 )
 
 // lostAfter is how long a member gets to reply before a new node may replace it. It is less than callWait.
@@ -22,6 +24,9 @@ const lostAfter = 3 * time.Second
 //
 // The membership does not change here. The new node takes the member's place once it runs, as after a change of disks.
 func (i *Issuer) makePlace(ctx context.Context, r *roster.Roster, request *exchange.Request) error {
+	if err := i.checkRoom(request.FreeBytes); err != nil {
+		return err
+	}
 	if !request.Replace {
 		return checkVacant(i.replica.Members(), request)
 	}
@@ -40,6 +45,17 @@ func (i *Issuer) makePlace(ctx context.Context, r *roster.Roster, request *excha
 	return nil
 }
 
+// checkRoom refuses a disk that cannot hold the stored data.
+func (i *Issuer) checkRoom(free *int64) error {
+	var stored int64
+	i.replica.View(func(s *blockstore.State, _ uint64) { stored = int64(s.Space().UsedBlocks) * wal.BlockSize })
+	if free != nil && *free < stored {
+		return errors.New(errors.KindNoSpace, "the data directory has room for %d MiB, but %d MiB are stored, and "+
+			"nothing was changed: mount the data disk, or give a larger one with --data", *free>>20, stored>>20)
+	}
+	return nil
+}
+
 func checkVacant(members []raftstore.Member, request *exchange.Request) error {
 	const replace = "if this machine takes its place, repeat the command as dfs join --replace"
 	if m := memberAt(members, request.Address); m != nil {
@@ -53,7 +69,7 @@ func checkVacant(members []raftstore.Member, request *exchange.Request) error {
 	return nil
 }
 
-// checkLost fails unless the request's id and address point to one member, and that member has not replied.
+// checkLost fails unless the request's id and address point to one member, which is silent while most voters reply.
 func checkLost(members []raftstore.Member, request *exchange.Request) error {
 	m, at := memberNamed(members, request.Name), memberAt(members, request.Address)
 	if m == nil {
@@ -74,6 +90,26 @@ func checkLost(members []raftstore.Member, request *exchange.Request) error {
 	case m.Self || !m.LastContact.IsZero():
 		return errors.New(errors.KindBusy, "member %s still runs at %s, and nothing was changed: "+
 			"name the lost member with --id, or leave out --replace to add a node", m.ID, m.Address)
+	}
+	return checkMajority(members)
+}
+
+// checkMajority fails unless most voters have replied. A member that copies data does not reply, but the leader's
+// majority may depend on that member, and so on its keys.
+func checkMajority(members []raftstore.Member) error {
+	replied, silent := 0, []string{}
+	for _, m := range members {
+		switch {
+		case !m.Voter:
+		case m.Self || !m.LastContact.IsZero():
+			replied++
+		default:
+			silent = append(silent, string(m.ID))
+		}
+	}
+	if replied <= len(silent) {
+		return errors.New(errors.KindBusy, "too many voters are down or still copy data (%s), and nothing was changed: "+
+			"repeat this command when most voters are up to date (see: dfs status)", strings.Join(silent, ", "))
 	}
 	return nil
 }
