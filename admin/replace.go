@@ -5,9 +5,11 @@ import (
 	stderrors "errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"dfs/internal/enrol"
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )
@@ -104,11 +106,24 @@ func (c *Client) takeOver(ctx context.Context, s *Status, old string, n candidat
 		return err
 	}
 	report(progress, Event{Step: StepVacated, Node: old})
-	err := c.record(ctx, n.id, n.address)
+	err := c.recordSuccessor(ctx, n)
 	if err == nil {
 		err = c.promote(ctx, n, progress)
 	}
 	return unfinished(err, "the old node "+old+" is removed", c.addCommand(n))
+}
+
+// recordSuccessor is record for a node at the address of a lost member. The leader's connection to that address repeats
+// its last error until its next dial, for about a second.
+func (c *Client) recordSuccessor(ctx context.Context, n candidate) error {
+	const redialWait = 5 * time.Second
+	for start := time.Now(); ; {
+		err := c.record(ctx, n.id, n.address)
+		if !errors.Is(err, errors.KindUnavailable) || time.Since(start) > redialWait ||
+			retry.Sleep(ctx, pollInterval) != nil {
+			return err
+		}
+	}
 }
 
 // RemoveNode takes a member out of the cluster. Without force it refuses to leave fewer than three voters, unless the
