@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Bounds, as docs/performance.md states them.
+// Bounds of the scenarios.
 const (
 	idleBytesMax     = 150 << 20
 	idleCPUMax       = 0.04

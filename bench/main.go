@@ -1,5 +1,5 @@
 // Command bench measures dfs on this machine. It prints each figure beside a baseline from the same run, and the
-// target that docs/performance.md sets for it. It starts its own clusters in a temporary directory and removes them.
+// target of its row. It starts its own clusters in a temporary directory and removes them.
 //
 //	go -C bench run .                                       everything
 //	go -C bench run . -run stat -systems dfs,L -shrink 4    one row, quickly

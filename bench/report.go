@@ -3,27 +3,25 @@ package main
 import (
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 )
 
-// The plots, which are written beside the page.
-const (
-	targetsPlotFile = "performance-targets.svg"
-	peersPlotFile   = "performance-peers.svg"
-)
+// peersPlotFile is written beside the page.
+const peersPlotFile = "performance-peers.svg"
 
-var peerNames = []string{systemMooseFS, systemGlusterFS}
+// reportedSystems are the page's columns. TLS comes first, because dfs init makes such a cluster.
+var reportedSystems = []string{systemTLS, systemDFS, systemDistant, systemMooseFS, systemGlusterFS, systemLocal}
 
 var systemTitles = map[string]string{
-	systemDFS: "dfs", systemTLS: "with TLS", systemDistant: "at 0.5 ms", systemBefore: "the last release",
-	systemLoopback: "L", systemLocal: "E", systemRaft: "bare Raft", systemMooseFS: "MooseFS", systemGlusterFS: "GlusterFS",
+	systemTLS: "dfs with TLS", systemDFS: "plain", systemDistant: "plain at 0.5 ms",
+	systemMooseFS: "MooseFS", systemGlusterFS: "GlusterFS", systemLocal: "local ext4",
 }
 
-// writeReport rewrites the marked parts of a Markdown page, and the plots, from a results file.
+// writeReport rewrites the marked parts of a Markdown page, and the plot, from a results file.
+// The page is for users, so targets appear only in the output of a run.
 func writeReport(resultsPath, pagePath string) error {
 	if resultsPath == "" {
 		return errors.New("-report needs the results: name their file with -json")
@@ -39,11 +37,12 @@ func writeReport(resultsPath, pagePath string) error {
 	if err != nil {
 		return err
 	}
-	page, speed := string(old), r.rowsOf(setSpeed)
+	page := string(old)
+	plot := fmt.Sprintf("![Speed of dfs with TLS against each peer](%s)\n\n", peersPlotFile)
 	for _, part := range [][2]string{
-		{"speed", r.caption() + "\n" + speedTable(speed) + "\n" + image("Speed against the baseline, and the target", targetsPlotFile)},
-		{"other", otherTable(r.rowsOf(setSharing, setTools, setScale))},
-		{"systems", image("Speed of dfs against each peer", peersPlotFile) + "\n" + systemsTable(r.rowsOf(setSpeed, setSharing)) + r.failures()},
+		{"speed", plot + table(r.rowsOf(setSpeed, setSharing), reportedSystems...) + r.failures()},
+		{"other", table(r.rowsOf(setTools, setScale), systemTLS, systemDFS)},
+		{"machine", r.caption()},
 	} {
 		if page, err = replacePart(page, part[0], part[1]); err != nil {
 			return fmt.Errorf("%s: %w", pagePath, err)
@@ -51,8 +50,7 @@ func writeReport(resultsPath, pagePath string) error {
 	}
 	dir := filepath.Dir(pagePath)
 	return errors.Join(
-		os.WriteFile(filepath.Join(dir, targetsPlotFile), targetsPlot(speed).svg(), 0o644),
-		os.WriteFile(filepath.Join(dir, peersPlotFile), peersPlot(speed).svg(), 0o644),
+		os.WriteFile(filepath.Join(dir, peersPlotFile), peersPlot(r.rowsOf(setSpeed)).svg(), 0o644),
 		os.WriteFile(pagePath, []byte(page), 0o644))
 }
 
@@ -65,8 +63,6 @@ func replacePart(page, name, text string) (string, error) {
 	}
 	return before + begin + "\n" + text + "\n" + end + after, nil
 }
-
-func image(text, file string) string { return fmt.Sprintf("![%s](%s)\n", text, file) }
 
 // rowsOf returns the measured rows of some sets, in the order of rowSpecs.
 func (r results) rowsOf(sets ...string) (rows []rowResult) {
@@ -81,7 +77,7 @@ func (r results) rowsOf(sets ...string) (rows []rowResult) {
 func (r results) caption() string {
 	text := fmt.Sprintf("On the machine of these figures, %s.\n", r.Machine)
 	if r.RoundTripMillis > 0 {
-		text += fmt.Sprintf("In the column \"at 0.5 ms\", the measured round trip is %.2f ms.\n", r.RoundTripMillis)
+		text += fmt.Sprintf("In the column \"plain at 0.5 ms\", the measured round trip is %.2f ms.\n", r.RoundTripMillis)
 	}
 	for _, row := range r.Rows {
 		for _, f := range row.Systems {
@@ -95,7 +91,7 @@ func (r results) caption() string {
 
 // failures lists the rows that failed, by system and error.
 func (r results) failures() (text string) {
-	for _, system := range slices.Concat([]string{systemDFS, systemTLS, systemDistant, systemLoopback, systemLocal, systemRaft}, peerNames) {
+	for _, system := range reportedSystems {
 		var messages []string
 		rows := map[string][]string{}
 		for _, row := range r.Rows {
@@ -112,115 +108,19 @@ func (r results) failures() (text string) {
 	return text
 }
 
-// column is one column of a Markdown table.
-type column struct {
-	title string
-	cell  func(rowResult) string
-}
-
-func table(rows []rowResult, columns ...column) string {
-	line := func(cell func(column) string) string {
-		text := "|"
-		for _, c := range columns {
-			text += " " + cell(c) + " |"
+// table returns a Markdown table with one column for each system.
+func table(rows []rowResult, systems ...string) string {
+	line := func(label string, cell func(system string) string) string {
+		text := "| " + label + " |"
+		for _, system := range systems {
+			text += " " + cell(system) + " |"
 		}
 		return text + "\n"
 	}
-	text := line(func(c column) string { return c.title }) + line(func(column) string { return "---" })
+	text := line("workload", func(system string) string { return systemTitles[system] })
+	text += line("---", func(string) string { return "---:" })
 	for _, row := range rows {
-		text += line(func(c column) string { return c.cell(row) })
+		text += line("`"+row.Name+"`: "+row.Title, row.figureCell)
 	}
 	return text
-}
-
-var (
-	nameColumn    = column{"row", func(r rowResult) string { return "`" + r.Name + "`" }}
-	titleColumn   = column{"workload", func(r rowResult) string { return r.Title }}
-	targetColumn  = column{"target", rowResult.targetText}
-	verdictColumn = column{"result", rowResult.verdictText}
-	peerColumn    = column{"against the best peer", rowResult.bestPeerText}
-)
-
-func figureColumn(system string) column {
-	return column{systemTitles[system], func(r rowResult) string { return r.figureCell(system) }}
-}
-
-func speedTable(rows []rowResult) string {
-	return table(rows, nameColumn, titleColumn, figureColumn(systemDFS), column{"ratio", rowResult.baselineText},
-		targetColumn, verdictColumn, figureColumn(systemTLS), figureColumn(systemDistant), peerColumn)
-}
-
-func otherTable(rows []rowResult) string {
-	reached := column{systemDFS, func(r rowResult) string {
-		if text := r.baselineText(); text != "-" {
-			return r.figureCell(systemDFS) + ", " + text
-		}
-		return r.figureCell(systemDFS)
-	}}
-	return table(rows, nameColumn, titleColumn, reached, targetColumn, verdictColumn,
-		figureColumn(systemTLS), figureColumn(systemDistant), peerColumn)
-}
-
-func systemsTable(rows []rowResult) string {
-	return table(rows, nameColumn, figureColumn(systemDFS), figureColumn(systemMooseFS), figureColumn(systemGlusterFS),
-		figureColumn(systemLoopback), figureColumn(systemLocal), figureColumn(systemRaft))
-}
-
-// ratioText rounds down, so that a ratio below its target never looks equal to the target.
-func ratioText(ratio float64, system string) string {
-	if ratio >= 10 {
-		return fmt.Sprintf("%.0f × %s", math.Floor(ratio), systemTitles[system])
-	}
-	return fmt.Sprintf("%.2f × %s", math.Floor(ratio*100+1e-9)/100, systemTitles[system])
-}
-
-func (r rowResult) baselineText() string {
-	if ratio, ok := r.ratio(systemDFS, r.Target.Baseline); ok {
-		return ratioText(ratio, r.Target.Baseline)
-	}
-	return "-"
-}
-
-func (r rowResult) targetText() string {
-	if r.Target.Baseline == "" {
-		return fmt.Sprintf("at most %g %s", r.Target.Value, r.Unit)
-	}
-	return fmt.Sprintf("%g × %s", r.Target.Value, systemTitles[r.Target.Baseline])
-}
-
-func (r rowResult) verdictText() string {
-	_, againstPeer := r.bestPeer()
-	switch verdict := r.verdict(systemDFS); {
-	case r.Systems[systemDFS].Error != "":
-		return "**failed**"
-	case verdict == "":
-		return "-"
-	case verdict == "missed":
-		return "**missed**"
-	case againstPeer < 1:
-		return "**missed**: trails a peer"
-	}
-	return "met"
-}
-
-// bestPeer returns the fastest peer and the speed of dfs against it, or "" and infinity if no peer has a figure.
-func (r rowResult) bestPeer() (name string, ratio float64) {
-	ratio = math.Inf(1)
-	for _, peer := range peerNames {
-		if against, ok := r.ratio(systemDFS, peer); ok && against < ratio {
-			name, ratio = peer, against
-		}
-	}
-	return name, ratio
-}
-
-func (r rowResult) bestPeerText() string {
-	switch name, ratio := r.bestPeer(); {
-	case name == "":
-		return "-"
-	case ratio < 1:
-		return "**" + ratioText(ratio, name) + "**"
-	default:
-		return ratioText(ratio, name)
-	}
 }

@@ -12,7 +12,6 @@ type dotPlot struct {
 	title, axis string
 	series      []series
 	rows        []rowResult
-	label       func(rowResult) string
 }
 
 // series is one kind of mark.
@@ -25,38 +24,17 @@ type series struct {
 // The marks differ in shape as well as in colour.
 const (
 	blueDot       = `<circle r="5.5" fill="#0072b2"/>`
-	greenRing     = `<circle r="4.5" fill="none" stroke="#009e73" stroke-width="1.5"/>`
 	orangeDiamond = `<path d="M0-6 6 0 0 6-6 0z" fill="#e69f00"/>`
-	blackBar      = `<path d="M0-9V9" stroke="#000" stroke-width="2"/>`
 )
-
-func targetsPlot(rows []rowResult) dotPlot {
-	againstBaseline := func(system string) func(rowResult) (float64, bool) {
-		return func(r rowResult) (float64, bool) { return r.ratio(system, r.Target.Baseline) }
-	}
-	return dotPlot{
-		title: "dfs against its baseline and target",
-		axis:  "speed ÷ speed of the baseline in brackets; further right is faster",
-		rows:  rows,
-		label: func(r rowResult) string { return r.Title + " [" + systemTitles[r.Target.Baseline] + "]" },
-		series: []series{
-			{"dfs", blueDot, againstBaseline(systemDFS)},
-			{systemTitles[systemTLS], greenRing, againstBaseline(systemTLS)},
-			{systemTitles[systemDistant], orangeDiamond, againstBaseline(systemDistant)},
-			{"target", blackBar, func(r rowResult) (float64, bool) { return r.Target.Value, r.Target.Value > 0 }},
-		},
-	}
-}
 
 func peersPlot(rows []rowResult) dotPlot {
 	against := func(peer, shape string) series {
-		return series{"against " + systemTitles[peer], shape, func(r rowResult) (float64, bool) { return r.ratio(systemDFS, peer) }}
+		return series{"against " + systemTitles[peer], shape, func(r rowResult) (float64, bool) { return r.ratio(systemTLS, peer) }}
 	}
 	return dotPlot{
-		title:  "dfs against its peers, with three copies",
+		title:  "dfs with TLS against its peers, each with three copies",
 		axis:   "speed of dfs ÷ speed of the peer; right of 1, dfs is faster",
 		rows:   rows,
-		label:  func(r rowResult) string { return r.Title },
 		series: []series{against(systemMooseFS, blueDot), against(systemGlusterFS, orangeDiamond)},
 	}
 }
@@ -131,7 +109,7 @@ func (p dotPlot) svg() []byte {
 	text((plotLeft+plotRight)/2, float64(bottom+34), "middle", p.axis)
 	for i, row := range p.rows {
 		y := plotTop + (float64(i)+0.5)*plotLineHeight
-		text(plotLeft-14, y, "end", p.label(row))
+		text(plotLeft-14, y, "end", row.Title)
 		for j := range p.series {
 			s := p.series[len(p.series)-1-j] // the first series lies on top
 			if ratio, ok := s.ratio(row); ok {

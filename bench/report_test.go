@@ -16,7 +16,7 @@ func oneRound(value float64) figure {
 func reportedResults() results {
 	return results{Machine: "a system call takes 1µs", RoundTripMillis: 0.619, Rows: []rowResult{
 		{Name: "unpack", Title: "tar <&>", Unit: "s", LowerIsBetter: true, Target: target{systemLoopback, 1.5}, Systems: map[string]figure{
-			systemDFS: oneRound(2), systemLoopback: oneRound(4), systemMooseFS: oneRound(8), systemGlusterFS: oneRound(1)}},
+			systemDFS: oneRound(2), systemTLS: oneRound(4), systemMooseFS: oneRound(8), systemGlusterFS: oneRound(1)}},
 		{Name: "read", Title: "read", Unit: "MB/s", Target: target{systemLoopback, 0.6}, Systems: map[string]figure{
 			systemDFS: oneRound(599), systemTLS: oneRound(500), systemLoopback: oneRound(1000),
 			systemMooseFS: oneRound(200), systemGlusterFS: {Error: "glusterd is not installed"}}},
@@ -46,9 +46,10 @@ func TestReport(t *testing.T) {
 	}
 	for _, want := range []string{
 		"round trip is 0.62 ms",
-		"| `read` | read | 599 MB/s | 0.59 × L | 0.6 × L | **missed** | 500 MB/s | - | 2.99 × MooseFS |\n| `unpack` |",
-		"| 2.00 s | 2.00 × L | 1.5 × L | **missed**: trails a peer | - | - | **0.50 × GlusterFS** |",
-		"| `follow` | follow | 5.00 ms | at most 10 ms | met |",
+		"| workload | dfs with TLS | plain | plain at 0.5 ms | MooseFS | GlusterFS | local ext4 |",
+		"| `read`: read | 500 MB/s | 599 MB/s | - | 200 MB/s | failed | - |\n| `unpack`:",
+		"| 4.00 s | 2.00 s | - | 8.00 s | 1.00 s | - |",
+		"| `follow`: follow | - | 5.00 ms |",
 		"`read` failed on `glusterfs`: glusterd is not installed.",
 		"## Profiling",
 	} {
@@ -56,19 +57,17 @@ func TestReport(t *testing.T) {
 			t.Errorf("the page lacks %q", want)
 		}
 	}
-	for _, name := range []string{targetsPlotFile, peersPlotFile} {
-		var plot struct {
-			Texts []string `xml:"text"`
-		}
-		data, _ := os.ReadFile(filepath.Join(dir, name))
-		if err := xml.Unmarshal(data, &plot); err != nil || !strings.Contains(strings.Join(plot.Texts, ""), "tar <&>") {
-			t.Errorf("%s has the texts %q: %v", name, plot.Texts, err)
-		}
+	var plot struct {
+		Texts []string `xml:"text"`
+	}
+	data, _ := os.ReadFile(filepath.Join(dir, peersPlotFile))
+	if err := xml.Unmarshal(data, &plot); err != nil || !strings.Contains(strings.Join(plot.Texts, ""), "tar <&>") {
+		t.Errorf("the plot has the texts %q: %v", plot.Texts, err)
 	}
 }
 
 func TestTicksEncloseAllMarks(t *testing.T) {
-	if got, want := peersPlot(reportedResults().Rows).ticks(), []float64{0.5, 1, 2, 5}; !slices.Equal(got, want) {
+	if got, want := peersPlot(reportedResults().Rows).ticks(), []float64{0.2, 0.5, 1, 2, 5}; !slices.Equal(got, want) {
 		t.Errorf("the ticks are %v, want %v", got, want)
 	}
 }

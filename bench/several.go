@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// Bounds of several mounts, as docs/performance.md states them.
+// Bounds of several mounts.
 const (
 	besideFactorMax = 1.05
 	walkFactorMax   = 3.0
