@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
@@ -129,16 +128,11 @@ func (n candidate) reaches(s *Status, seeds string) error {
 	if m := find(s.Nodes, in(StateMoved)); m != nil {
 		return refused(errors.KindInvalid, m.trouble(), "first record the move, with dfs node move "+seeds)
 	}
-	if m := find(s.Nodes, func(m Node) bool { return replies(m) && isLoopback(m.Address) }); m != nil && !cluster.SameHost(n.address) {
+	if m := find(s.Nodes, func(m Node) bool { return replies(m) && parse.IsLoopback(parse.Host(m.Address)) }); m != nil && !cluster.SameHost(n.address) {
 		return refused(errors.KindInvalid, fmt.Sprintf("node %s has the loopback address %s, which %s cannot reach", m.ID, m.Address, n.address),
 			fmt.Sprintf("restart node %s with --listen ADDRESS --insecure-listen, and run dfs node move ADDRESS first", m.ID))
 	}
 	return nil
-}
-
-func isLoopback(addr string) bool {
-	host, _, _ := net.SplitHostPort(addr)
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // blockers lists the members that hold the id or the address of a new node.

@@ -164,8 +164,3 @@ func report[T any](progress func(T), value T) {
 		progress(value)
 	}
 }
-
-func firstLine(s string) string {
-	line, _, _ := strings.Cut(s, "\n")
-	return line
-}

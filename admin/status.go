@@ -10,6 +10,7 @@ import (
 
 	"dfs/blockstore/raftstore"
 	"dfs/internal/errors"
+	"dfs/internal/escape"
 	"dfs/internal/parse"
 	"dfs/internal/retry"
 )
@@ -274,5 +275,5 @@ func names(nodes []Node) string {
 
 // unreachable is the error for a member whose reply was needed.
 func (n *Node) unreachable() error {
-	return errors.New(errors.KindUnavailable, "node %s at %s does not answer: %s", cmp.Or(n.ID, "?"), n.Address, firstLine(n.Error))
+	return errors.New(errors.KindUnavailable, "node %s at %s does not answer: %s", cmp.Or(n.ID, "?"), n.Address, escape.FirstLine(n.Error))
 }

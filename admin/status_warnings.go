@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
+	"dfs/internal/escape"
+	"dfs/internal/parse"
 	"dfs/internal/stats"
 	"dfs/wal"
 )
@@ -79,15 +81,15 @@ func (s *Status) warnOfDisk(n Node) {
 			next = "every write waits for the leader's disk, so run dfs node stepdown; then " + next
 		}
 		s.warn(WarnSlowDisk, n.ID, fmt.Sprintf("the disk of node %s is slow: a sync of %s takes %v (mean of %d)",
-			n.ID, sizeText(uint64(slow.Bytes)/uint64(slow.Count)), rounded(slow.Mean()), slow.Count), next)
+			n.ID, parse.SizeText(uint64(slow.Bytes)/uint64(slow.Count)), rounded(slow.Mean()), slow.Count), next)
 	}
 	if cause := n.Details.Repairs.ScrubError; cause != "" {
-		s.warn(WarnScrub, n.ID, fmt.Sprintf("the scrub of node %s has failed: %s", n.ID, firstLine(cause)),
+		s.warn(WarnScrub, n.ID, fmt.Sprintf("the scrub of node %s has failed: %s", n.ID, escape.FirstLine(cause)),
 			"check that disk (dmesg), and with all nodes up run dfs scrub --node "+n.ID)
 	}
 	if free := n.Details.DeviceFreeBytes; n.Details.DeviceUsedBytes > 0 && free < diskFreeBytesMin {
 		s.warn(WarnFilling, n.ID, fmt.Sprintf("the disk of node %s has only %s free, and a node stops when its disk is full",
-			n.ID, sizeText(free)), "free space on that disk, or move to a larger one with dfs node replace")
+			n.ID, parse.SizeText(free)), "free space on that disk, or move to a larger one with dfs node replace")
 	}
 }
 
@@ -161,9 +163,9 @@ func (s *Status) warnOfFilling() {
 		return
 	}
 	cause, next := fmt.Sprintf("the store is filling up: %d%% is used, and %s is left", used*100/capacity,
-		sizeText((capacity-used)*wal.BlockSize)), fullRemedy
+		parse.SizeText((capacity-used)*wal.BlockSize)), fullRemedy
 	if s.Snapshots != nil && s.Snapshots.HeldBytes > 0 {
-		cause += "; snapshots hold " + sizeText(s.Snapshots.HeldBytes)
+		cause += "; snapshots hold " + parse.SizeText(s.Snapshots.HeldBytes)
 		next = snapshotsRemedy + next
 	}
 	s.warn(WarnFilling, "", cause, next)
@@ -176,7 +178,7 @@ func (s *Status) warnOfSnapshots(now time.Time) {
 	}
 	if snapshots.Error != "" {
 		s.warn(WarnSchedule, "", fmt.Sprintf("scheduled snapshots have been failing since %s: %s",
-			snapshots.FailingSince.Format("2006-01-02 15:04:05 UTC"), firstLine(snapshots.Error)),
+			snapshots.FailingSince.Format("2006-01-02 15:04:05 UTC"), escape.FirstLine(snapshots.Error)),
 			"remove that cause; the leader retries by itself")
 	}
 	if id := snapshots.UnfinishedBackupID; id != "" {
@@ -202,12 +204,4 @@ func rounded(d time.Duration) time.Duration {
 		return d.Round(100 * time.Millisecond)
 	}
 	return d.Round(time.Millisecond)
-}
-
-func sizeText(bytes uint64) string {
-	size, units := float64(bytes)/1024, "KMGTPE"
-	for size >= 1024 {
-		size, units = size/1024, units[1:]
-	}
-	return fmt.Sprintf("%.1f %ciB", size, units[0])
 }

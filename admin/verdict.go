@@ -8,6 +8,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/escape"
 	"dfs/internal/parse"
 )
 
@@ -145,7 +146,7 @@ func (n *Node) trouble() string {
 	case StateLost:
 		return fmt.Sprintf("node %s is lost: a node with another data directory has its address", n.ID)
 	case StateFailed:
-		return fmt.Sprintf("node %s has failed: %s", n.ID, firstLine(n.Details.Failure))
+		return fmt.Sprintf("node %s has failed: %s", n.ID, escape.FirstLine(n.Details.Failure))
 	case StateSilent:
 		return fmt.Sprintf("node %s does not answer", n.ID)
 	case StateDetached:

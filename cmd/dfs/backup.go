@@ -15,6 +15,7 @@ import (
 	"dfs/internal/backup/archive"
 	"dfs/internal/escape"
 	"dfs/internal/gcpace"
+	"dfs/internal/parse"
 )
 
 // backupFlags are the flags of dfs backup.
@@ -115,7 +116,7 @@ func (f *backupFlags) run(ctx context.Context, o *operator) error {
 		o.printf("%s: ", result.Path)
 	}
 	o.printf("%s backup of snapshot %s; %s read, %s written in %v\n",
-		backupKind(h), h.Name, sizeText(result.Read), sizeText(result.Written), took.Round(100*time.Millisecond))
+		backupKind(h), h.Name, parse.SizeText(result.Read), parse.SizeText(result.Written), took.Round(100*time.Millisecond))
 	return nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"dfs/internal/durable"
 	"dfs/internal/errors"
 	"dfs/internal/escape"
+	"dfs/internal/parse"
 	"dfs/wal"
 )
 
@@ -68,7 +69,7 @@ func (r backupRow) line() string {
 	if !r.Time.IsZero() {
 		taken = r.Time.Local().Format(timeLayout)
 	}
-	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s", r.Number, taken, kind, sizeText(uint64(r.Bytes)), sizeText(r.UsedBytes),
+	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s", r.Number, taken, kind, parse.SizeText(uint64(r.Bytes)), parse.SizeText(r.UsedBytes),
 		escape.Name(r.Snapshot))
 }
 
@@ -100,7 +101,7 @@ that a restore to that point needs. Only headers are read; dfs backup verify rea
 			}
 		}
 		for _, e := range listing.Partial {
-			o.notice(fmt.Sprintf("backup %d is unfinished, with %s so far", e.Number, sizeText(uint64(e.Size))))
+			o.notice(fmt.Sprintf("backup %d is unfinished, with %s so far", e.Number, parse.SizeText(uint64(e.Size))))
 		}
 		return nil
 	})
@@ -203,7 +204,7 @@ backup does not count, so an older one stays as well, and the exit code is 1.`,
 			verb = "would remove"
 		}
 		for _, e := range slices.Backward(removed) {
-			o.printf("%s %s (%s)\n", verb, e.Path, sizeText(uint64(e.Size)))
+			o.printf("%s %s (%s)\n", verb, e.Path, parse.SizeText(uint64(e.Size)))
 		}
 		if len(removed) == 0 && err == nil {
 			o.printf("nothing to remove: every backup is among the newest %d, or in the chain of one\n", *keep)
@@ -236,7 +237,7 @@ owners if root runs the command. Nothing is overwritten. DIR may be the file of 
 		}
 		result, err := backup.Extract(ctx, chain, decoder, o.operands[1], o.operands[2], o.reporter("extracting"))
 		if err == nil {
-			o.printf("%s: %d files, %s\n", result.Path, result.Files, sizeText(result.Bytes))
+			o.printf("%s: %d files, %s\n", result.Path, result.Files, parse.SizeText(result.Bytes))
 		}
 		return err
 	})

@@ -15,6 +15,7 @@ import (
 	"dfs/internal/errors"
 	"dfs/internal/escape"
 	"dfs/internal/maintenance"
+	"dfs/internal/parse"
 )
 
 // What the commands that read snapshots or backups share.
@@ -106,11 +107,11 @@ func (o *operator) reporter(verb string) backup.Reporter {
 			return
 		}
 		last = time.Now()
-		amount := sizeText(done)
+		amount := parse.SizeText(done)
 		if total >= done && total > 0 {
-			amount += fmt.Sprintf(" of %s (%.0f%%)", sizeText(total), 100*float64(done)/float64(total))
+			amount += fmt.Sprintf(" of %s (%.0f%%)", parse.SizeText(total), 100*float64(done)/float64(total))
 		}
-		o.progress.show("%s: %s, %s/s", verb, amount, sizeText(uint64(float64(done)/last.Sub(start).Seconds())))
+		o.progress.show("%s: %s, %s/s", verb, amount, parse.SizeText(uint64(float64(done)/last.Sub(start).Seconds())))
 	}}
 }
 

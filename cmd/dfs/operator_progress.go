@@ -23,7 +23,7 @@ func newStepLine(out io.Writer) *stepLine {
 }
 
 func (s *stepLine) show(format string, args ...any) {
-	text := escape.Text(firstLine(fmt.Sprintf(format, args...)))
+	text := escape.Text(escape.FirstLine(fmt.Sprintf(format, args...)))
 	switch {
 	case s.tty:
 		_, _ = fmt.Fprintf(s.out, "\r\x1b[K\x1b[?7l%s\x1b[?7h", text) // unwrapped, so that the next line replaces all of it

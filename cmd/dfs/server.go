@@ -107,7 +107,7 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 		if err := setup.Configure(&opt, configured); err != nil {
 			return err
 		}
-	} else if !f.insecure && !isLoopback(opt.Listen) {
+	} else if !f.insecure && !parse.IsLoopback(parse.Host(opt.Listen)) {
 		return usageError{fmt.Errorf("--listen %s is not localhost or a loopback IP address: traffic is not encrypted or "+
 			"authenticated, so listening there needs --insecure-listen, on a network you trust; dfs init makes a cluster with TLS", opt.Listen)}
 	}

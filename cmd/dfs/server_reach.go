@@ -7,17 +7,16 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"dfs/internal/assembly"
 	"dfs/internal/config"
+	"dfs/internal/parse"
 	"dfs/internal/setup"
 	"dfs/internal/transport"
 )
@@ -34,16 +33,16 @@ func checkReachable(ctx context.Context, opt assembly.NodeOptions, log *slog.Log
 	listed := opt.Bootstrap[opt.ID]
 	var problem error
 	var certain bool // the node cannot work, wherever its peers are
-	if host, port := splitAddress(advertised); isWildcard(host) {
+	if host, port := parse.HostPort(advertised); parse.IsWildcard(host) {
 		example := "THIS_MACHINE:" + port
-		if listedHost, _ := splitAddress(listed); !isWildcard(listedHost) {
+		if listedHost, _ := parse.HostPort(listed); !parse.IsWildcard(listedHost) {
 			example, certain = listed, true
 		}
 		certain = certain || host == ""
 		problem = fmt.Errorf("%s stands for every interface, so it does not tell other machines where this node is: "+
 			"give --advertise %s", advertised, example)
 	} else if name, ip := loopbackName(ctx, opt.Listen); name != "" {
-		_, port := splitAddress(opt.Listen)
+		_, port := parse.HostPort(opt.Listen)
 		problem = fmt.Errorf("--listen %s would accept connections from this machine only, because %q resolves to %s here: "+
 			"correct its line in /etc/hosts, or give --listen 0.0.0.0:%s --advertise %s", opt.Listen, name, ip, port, advertised)
 	} else {
@@ -72,7 +71,7 @@ func explainLostAddress(ctx context.Context, err error, opt assembly.NodeOptions
 // loopbackName returns addr's host and its IP address if the host is a name for loopback other than localhost.
 // Debian's /etc/hosts maps a machine's own name to 127.0.1.1.
 func loopbackName(ctx context.Context, addr string) (string, netip.Addr) {
-	if host, _ := splitAddress(addr); host != "" && !isLoopback(addr) {
+	if host, _ := parse.HostPort(addr); host != "" && !parse.IsLoopback(host) {
 		if ips, err := transport.Resolve(ctx, host); err == nil && transport.ListenIP(ips).IsLoopback() {
 			return host, transport.ListenIP(ips)
 		}
@@ -83,27 +82,13 @@ func loopbackName(ctx context.Context, addr string) (string, netip.Addr) {
 // hasRemotePeer reports whether --bootstrap or --join names a host that resolves to an address beyond loopback.
 func hasRemotePeer(ctx context.Context, opt assembly.NodeOptions) bool {
 	return slices.ContainsFunc(slices.AppendSeq(slices.Clone(opt.Join), maps.Values(opt.Bootstrap)), func(addr string) bool {
-		host, _ := splitAddress(addr)
+		host, _ := parse.HostPort(addr)
 		ips, err := transport.Resolve(ctx, host)
-		return err == nil && !isWildcard(host) && !transport.ListenIP(ips).IsLoopback()
+		return err == nil && !parse.IsWildcard(host) && !transport.ListenIP(ips).IsLoopback()
 	})
 }
 
 func isFirstStart(dataDir string) bool {
 	_, err := os.Stat(filepath.Join(dataDir, "node.json"))
 	return err != nil
-}
-
-// splitAddress splits an address that package parse has accepted. An empty address gives empty parts.
-func splitAddress(addr string) (host, port string) {
-	host, port, _ = net.SplitHostPort(addr)
-	return host, port
-}
-
-func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
-
-// isLoopback reports whether addr is on loopback whatever a name server says.
-func isLoopback(addr string) bool {
-	host, _ := splitAddress(addr)
-	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }

@@ -12,6 +12,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/escape"
+	"dfs/internal/parse"
 )
 
 // newLeaderGroup returns a command whose subcommands ask the leader, and their --wait.
@@ -63,7 +64,7 @@ func sessionRow(s admin.Session) string {
 		host, dir, pid = cmp.Or(s.Host, "-"), s.MountPoint, strconv.Itoa(s.PID)
 	}
 	if s.Usage != nil {
-		dirty = sizeText(s.Usage.DirtyBytes)
+		dirty = parse.SizeText(s.Usage.DirtyBytes)
 	}
 	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s\t%v of %v\t%d\t%s", s.ID, escape.Name(host), escape.Name(dir), pid,
 		escape.Name(cmp.Or(s.Version, "-")), s.State, s.LeaseLeft.Round(time.Second), s.Lease, s.Locks, dirty)

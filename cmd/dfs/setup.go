@@ -16,6 +16,7 @@ import (
 	"dfs/internal/config"
 	"dfs/internal/enrol/token"
 	"dfs/internal/escape"
+	"dfs/internal/parse"
 	"dfs/internal/pki"
 	"dfs/internal/setup"
 	"dfs/internal/systemd"
@@ -158,7 +159,7 @@ func awaitVote(c *cobra.Command, node *setup.Node) error {
 	err := node.AwaitVote(c.Context(), func(p setup.Progress) {
 		switch p.Step {
 		case admin.StepCopying:
-			o.progress.show("copying %s %s of %s", barText(p.CatchUp.Bytes, p.StoredBytes), sizeText(p.CatchUp.Bytes), sizeText(p.StoredBytes))
+			o.progress.show("copying %s %s of %s", barText(p.CatchUp.Bytes, p.StoredBytes), parse.SizeText(p.CatchUp.Bytes), parse.SizeText(p.StoredBytes))
 		case admin.StepApplying:
 			o.progress.show("copying %s %d of %d log entries", barText(p.Applied, p.Target), p.Applied, p.Target)
 		default:

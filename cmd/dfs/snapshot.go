@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/internal/escape"
+	"dfs/internal/parse"
 )
 
 // timeLayout shows a point in time for people.
@@ -86,7 +88,7 @@ snapshots share is in no row; dfs status shows the total.`,
 		rows := []string{"NAME\tCREATED\tSIZE\tHOLDS"}
 		for _, s := range list {
 			rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s",
-				s.Name, s.Time.Local().Format(timeLayout), sizeText(s.UsedBytes), sizeText(s.HeldBytes)))
+				s.Name, s.Time.Local().Format(timeLayout), parse.SizeText(s.UsedBytes), parse.SizeText(s.HeldBytes)))
 		}
 		o.printTable(rows)
 		return nil
@@ -191,7 +193,7 @@ func scheduleText(s admin.SnapshotSchedule) string {
 
 func (o *operator) printScheduleFailure(s *admin.SnapshotStatus) {
 	if s.Error != "" {
-		o.printf("scheduled snapshots have been failing since %s: %s\n", s.FailingSince.Local().Format(timeLayout), firstLine(s.Error))
+		o.printf("scheduled snapshots have been failing since %s: %s\n", s.FailingSince.Local().Format(timeLayout), escape.FirstLine(s.Error))
 	}
 }
 
@@ -200,5 +202,5 @@ func (o *operator) printSnapshotStatus(s *admin.SnapshotStatus) {
 	if s == nil || *s == (admin.SnapshotStatus{}) {
 		return
 	}
-	o.printf("snapshots: %d, holding %s of the used space; %s\n", s.Count, sizeText(s.HeldBytes), scheduleText(s.Schedule))
+	o.printf("snapshots: %d, holding %s of the used space; %s\n", s.Count, parse.SizeText(s.HeldBytes), scheduleText(s.Schedule))
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/internal/escape"
+	"dfs/internal/parse"
 	"dfs/internal/setup"
 	"dfs/wal"
 )
@@ -101,10 +103,10 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	if leader := s.Leader; leader != nil {
 		capacity := "unmeasured capacity"
 		if leader.Space.CapacityBlocks > 0 {
-			capacity = sizeText(leader.Space.CapacityBlocks * wal.BlockSize)
+			capacity = parse.SizeText(leader.Space.CapacityBlocks * wal.BlockSize)
 		}
 		o.printf("cluster %s: %s of %s used, writers attached: %d\n", leader.Cluster,
-			sizeText(leader.Space.UsedBlocks*wal.BlockSize), capacity, leader.Writers)
+			parse.SizeText(leader.Space.UsedBlocks*wal.BlockSize), capacity, leader.Writers)
 	}
 	if s.LimitedBy != "" {
 		o.printf("node %s has the least disk space and limits the capacity, since every node stores everything\n", s.LimitedBy)
@@ -134,14 +136,14 @@ func (o *operator) printTable(rows []string) {
 func statusRow(n admin.Node) string {
 	d := n.Details
 	if d == nil {
-		return fmt.Sprintf("%s\t%s\t%s\t\t\t\t\t\t%s", cmp.Or(n.ID, "?"), n.Address, roleText(n), firstLine(n.Error))
+		return fmt.Sprintf("%s\t%s\t%s\t\t\t\t\t\t%s", cmp.Or(n.ID, "?"), n.Address, roleText(n), escape.FirstLine(n.Error))
 	}
 	lag := "-"
 	if n.Lag != nil {
 		lag = fmt.Sprint(*n.Lag)
 	}
-	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d (%d)\t%s", n.ID, n.Address, roleText(n), lag, sizeText(uint64(d.LogBytes)),
-		sizeText(d.DeviceUsedBytes), sizeText(d.DeviceFreeBytes), d.Repairs.Found, d.Repairs.Repaired, statusNote(n))
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d (%d)\t%s", n.ID, n.Address, roleText(n), lag, parse.SizeText(uint64(d.LogBytes)),
+		parse.SizeText(d.DeviceUsedBytes), parse.SizeText(d.DeviceFreeBytes), d.Repairs.Found, d.Repairs.Repaired, statusNote(n))
 }
 
 func roleText(n admin.Node) string {
@@ -165,7 +167,7 @@ func statusNote(n admin.Node) string {
 			notes = append(notes, text)
 		}
 	}
-	note(d.Failure != "", "FAILED: "+firstLine(d.Failure))
+	note(d.Failure != "", "FAILED: "+escape.FirstLine(d.Failure))
 	note(n.State == admin.StateMoved, "moved to "+n.MovedTo)
 	note(n.State == admin.StateClone, "runs on a copy of the member's data directory")
 	note(d.Cluster == "", "belongs to no cluster yet: waits for the nodes that its log names")
@@ -174,22 +176,4 @@ func statusNote(n admin.Node) string {
 	note(d.Held, "held for a consistent read")
 	note(!d.Ready && d.Failure == "", "not ready")
 	return strings.Join(notes, ", ")
-}
-
-func firstLine(s string) string {
-	line, _, _ := strings.Cut(s, "\n")
-	return line
-}
-
-// sizeText shows bytes for people.
-func sizeText(n uint64) string {
-	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
-	f, i := float64(n), 0
-	for f >= 1024 && i < len(units)-1 {
-		f, i = f/1024, i+1
-	}
-	if i == 0 {
-		return fmt.Sprintf("%d B", n)
-	}
-	return fmt.Sprintf("%.1f %s", f, units[i])
 }

@@ -43,9 +43,9 @@ func checkAddr(addr string) error {
 	return nil
 }
 
-// sameHost tells whether addr is on this machine, as far as that shows without
+// SameHost tells whether addr is on this machine, as far as that shows without
 // asking a name server.
-func sameHost(addr string) bool {
+func SameHost(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return false

@@ -154,7 +154,7 @@ func (c *Cluster) addLocked(addr string) (*node, error) {
 	if err := checkAddr(addr); err != nil {
 		return nil, err
 	}
-	n := &node{addr: addr, sameHost: sameHost(addr), last: "not asked yet"}
+	n := &node{addr: addr, sameHost: SameHost(addr), last: "not asked yet"}
 	n.backoff = retry.Backoff{Min: 250 * time.Millisecond, Max: 10 * time.Second}
 	conn, err := grpc.NewClient(DialTarget(addr), c.dialOptions(n)...)
 	if err != nil {

@@ -424,7 +424,7 @@ func TestLeaderOfTwoAddresses(t *testing.T) {
 }
 
 func TestSameHost(t *testing.T) {
-	if !sameHost("127.0.0.1:1") || !sameHost("[::1]:1") || !sameHost("localhost:1") || sameHost("192.0.2.77:1") || sameHost("elsewhere.example:1") {
+	if !SameHost("127.0.0.1:1") || !SameHost("[::1]:1") || !SameHost("localhost:1") || SameHost("192.0.2.77:1") || SameHost("elsewhere.example:1") {
 		t.Error("same host is judged wrongly")
 	}
 	near, far := &node{sameHost: true, latency: time.Second}, &node{latency: time.Millisecond}

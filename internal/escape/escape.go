@@ -50,3 +50,9 @@ func NameFor(w io.Writer, s string) string {
 	}
 	return s
 }
+
+// FirstLine returns s up to its first newline.
+func FirstLine(s string) string {
+	line, _, _ := strings.Cut(s, "\n")
+	return line
+}

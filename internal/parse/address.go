@@ -153,3 +153,23 @@ func Members(text string) (map[string]string, error) {
 	}
 	return members, nil
 }
+
+// HostPort splits an address that this package has accepted. An empty address gives empty parts.
+func HostPort(addr string) (host, port string) {
+	host, port, _ = net.SplitHostPort(addr)
+	return host, port
+}
+
+// Host returns the first result of HostPort.
+func Host(addr string) string {
+	host, _ := HostPort(addr)
+	return host
+}
+
+// IsWildcard reports whether host stands for every interface.
+func IsWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+
+// IsLoopback reports whether host is on loopback whatever a name server says.
+func IsLoopback(host string) bool {
+	return strings.ToLower(host) == "localhost" || net.ParseIP(host).IsLoopback()
+}

@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"fmt"
 	"math/big"
 	"regexp"
 	"strings"
@@ -40,4 +41,17 @@ func Size(text string) (int64, error) {
 		return bad("is too large")
 	}
 	return bytes.Int64(), nil
+}
+
+// SizeText shows bytes for people, in a form that Size reads.
+func SizeText(n uint64) string {
+	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
+	f, i := float64(n), 0
+	for f >= 1024 && i < len(units)-1 {
+		f, i = f/1024, i+1
+	}
+	if i == 0 {
+		return fmt.Sprintf("%d B", n)
+	}
+	return fmt.Sprintf("%.1f %s", f, units[i])
 }

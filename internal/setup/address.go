@@ -27,19 +27,19 @@ func chooseAddresses(ctx context.Context, listen, advertise string, members []st
 		if a.advertise, err = parse.Address(advertise); err != nil {
 			return a, errors.New(errors.KindInvalid, "--advertise: %w", err)
 		}
-		_, port = split(a.advertise)
+		_, port = parse.HostPort(a.advertise)
 	}
 	if a.listen, err = parse.ListenAddress(cmp.Or(listen, ":"+port)); err != nil {
 		return a, errors.New(errors.KindInvalid, "--listen: %w", err)
 	}
-	host, port := split(a.listen)
+	host, port := parse.HostPort(a.listen)
 	if _, err := parse.Address("host:" + port); err != nil {
 		return a, errors.New(errors.KindInvalid, "--listen %s has no port from 1 to 65535; want host:port, such as 10.0.0.1:7470", listen)
 	}
 	source := sourceToward(ctx, members)
 	switch {
 	case a.advertise != "":
-	case !isWildcard(host):
+	case !parse.IsWildcard(host):
 		a.advertise = a.listen
 	case source.IsValid():
 		a.advertise = net.JoinHostPort(source.String(), port)
@@ -50,7 +50,7 @@ func chooseAddresses(ctx context.Context, listen, advertise string, members []st
 		}
 		a.advertise = net.JoinHostPort(ip.String(), port)
 	}
-	if listen == "" && isLoopback(a.advertise) {
+	if listen == "" && parse.IsLoopback(parse.Host(a.advertise)) {
 		a.listen = a.advertise
 	}
 	return a, a.check(ctx, source)
@@ -58,16 +58,16 @@ func chooseAddresses(ctx context.Context, listen, advertise string, members []st
 
 // check refuses addresses at which the members could not reach the node. source is the result of sourceToward.
 func (a addresses) check(ctx context.Context, source netip.Addr) error {
-	if host, _ := split(a.advertise); isWildcard(host) {
+	if host, _ := parse.HostPort(a.advertise); parse.IsWildcard(host) {
 		return errors.New(errors.KindInvalid, "--advertise %s stands for every interface: give one address of this machine", a.advertise)
 	}
-	if host, port := split(a.listen); !isWildcard(host) && !isLoopback(a.listen) {
+	if host, port := parse.HostPort(a.listen); !parse.IsWildcard(host) && !parse.IsLoopback(host) {
 		if ips, err := transport.Resolve(ctx, host); err == nil && transport.ListenIP(ips).IsLoopback() {
 			return errors.New(errors.KindInvalid, "--listen %s would accept connections from this machine only, because %q resolves "+
 				"to %s here: give --advertise %s:%s in its place", a.listen, host, transport.ListenIP(ips), host, port)
 		}
 	}
-	if isLoopback(a.advertise) && source.IsValid() && !source.IsLoopback() {
+	if parse.IsLoopback(parse.Host(a.advertise)) && source.IsValid() && !source.IsLoopback() {
 		return errors.New(errors.KindInvalid, "the cluster's nodes cannot reach the loopback address %s: "+
 			"leave out --listen, or give --listen %s", a.advertise, source)
 	}
@@ -86,7 +86,7 @@ func (a addresses) checkFree() error {
 // sourceToward returns this machine's address on the route to the first of members that has one. It sends nothing.
 func sourceToward(ctx context.Context, members []string) netip.Addr {
 	for _, member := range members {
-		host, port := split(member)
+		host, port := parse.HostPort(member)
 		ips, err := transport.Resolve(ctx, host)
 		if err != nil {
 			continue
@@ -157,17 +157,4 @@ func defaultRouteDevice(table string) string {
 		}
 	}
 	return ""
-}
-
-// split takes apart an address that package parse has accepted.
-func split(addr string) (host, port string) {
-	host, port, _ = net.SplitHostPort(addr)
-	return host, port
-}
-
-func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
-
-func isLoopback(addr string) bool {
-	host, _ := split(addr)
-	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }

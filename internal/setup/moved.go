@@ -31,7 +31,7 @@ type move struct {
 
 // findMove reports whether advertised has an IP address that this machine lacks, while it has another one.
 func findMove(ctx context.Context, advertised string, members []string) (move, bool) {
-	host, port := split(advertised)
+	host, port := parse.HostPort(advertised)
 	old, err := netip.ParseAddr(host)
 	if old = old.Unmap(); err != nil || !old.IsGlobalUnicast() {
 		return move{}, false
@@ -64,8 +64,8 @@ func (m move) advice(c *config.Config) string {
 	if c == nil {
 		return text + "restart the node with the new one in --listen or --advertise, and run: dfs node move " + m.to
 	}
-	from, _ := split(m.from)
-	to, _ := split(m.to)
+	from, _ := parse.HostPort(m.from)
+	to, _ := parse.HostPort(m.to)
 	if isService(c.Dir) && net.ParseIP(from).To4() != nil && net.ParseIP(to).To4() != nil {
 		return text + fmt.Sprintf("run as root: sed -Ei '/listen:|advertise:/s/%s/%s/' %s && systemctl restart dfs && dfs node move",
 			from, to, c.File())

@@ -110,7 +110,7 @@ func figures(l *load, dirty string) string {
 	if l == nil {
 		return fmt.Sprintf(figuresFormat, "?", "?", "?", "?", "?", dirty)
 	}
-	return fmt.Sprintf(figuresFormat, sizeText(l.read), sizeText(l.written), countText(l.operations),
+	return fmt.Sprintf(figuresFormat, shortSize(l.read), shortSize(l.written), countText(l.operations),
 		latencyText(l.latency.Quantile(0.5)), latencyText(l.latency.Quantile(0.99)), dirty)
 }
 
@@ -120,7 +120,7 @@ func (b *board) row(m mount, nameWidth int) string {
 		return name + oneLineCell(fmt.Sprintf("%s, lease expires in %v", m.State, m.LeaseLeft.Round(time.Second)))
 	}
 	if m.Usage != nil && m.UsageAge <= staleAfter {
-		dirty = sizeText(float64(m.Usage.DirtyBytes))
+		dirty = shortSize(float64(m.Usage.DirtyBytes))
 	}
 	return name + figures(m.load, dirty)
 }
@@ -210,7 +210,8 @@ func (b *board) screen(v *viewport) []string {
 
 func inverse(text string) string { return ansi.Style{}.Reverse(true).Styled(text) }
 
-func sizeText(n float64) string {
+// shortSize has three digits at most, to fit a column.
+func shortSize(n float64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
 	for n >= 999.5 && len(units) > 1 {
 		n, units = n/1024, units[1:]

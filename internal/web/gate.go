@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"dfs/internal/errors"
+	"dfs/internal/parse"
 	"dfs/internal/pki"
 )
 
@@ -87,7 +88,7 @@ func refuse(w http.ResponseWriter, code int, text string) {
 
 // answersTo guards against DNS rebinding, in which a web page points its own name at this server.
 func (g *gate) answersTo(host string, overTLS bool) bool {
-	if isLoopback(host) {
+	if parse.IsLoopback(host) {
 		return true
 	}
 	return overTLS && host != "" && (net.ParseIP(host) != nil || firstLabel(host) == g.machine ||
@@ -97,7 +98,7 @@ func (g *gate) answersTo(host string, overTLS bool) bool {
 func (g *gate) authenticate(r *http.Request) (pki.Role, error) {
 	const cure = "in a browser use dfs console; for Prometheus, enrol with a token of the role monitor"
 	switch {
-	case r.TLS == nil && isLoopback(hostOf(r.RemoteAddr)):
+	case r.TLS == nil && parse.IsLoopback(hostOf(r.RemoteAddr)):
 		return pki.RoleMonitor, nil
 	case r.TLS == nil:
 		return "", errors.New(errors.KindPermission, "beyond loopback this server needs https and a client certificate: %s", cure)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"dfs/internal/errors"
+	"dfs/internal/parse"
 	"dfs/internal/pki"
 )
 
@@ -54,7 +55,7 @@ func StartProxy(ctx context.Context, listen, target string, creds *pki.Credentia
 
 // StartLocal is StartProxy for a handler in this process.
 func StartLocal(listen string, handler http.Handler, log *slog.Logger) (*Proxy, error) {
-	if _, _, err := net.SplitHostPort(listen); err != nil || !isLoopback(hostOf(listen)) {
+	if _, _, err := net.SplitHostPort(listen); err != nil || !parse.IsLoopback(hostOf(listen)) {
 		return nil, errors.New(errors.KindInvalid, "--listen %q is not a loopback host:port, such as 127.0.0.1:7481", listen)
 	}
 	listener, err := net.Listen("tcp", listen)

@@ -59,7 +59,7 @@ func CheckAddress(addr string, haveCredentials bool) (string, error) {
 	if err != nil {
 		return "", errors.New(errors.KindInvalid, "--http: %w", err)
 	}
-	if !haveCredentials && !isLoopback(hostOf(listen)) {
+	if !haveCredentials && !parse.IsLoopback(hostOf(listen)) {
 		return "", errors.New(errors.KindInvalid, "--http %s is reachable beyond loopback, which needs TLS, but this cluster is "+
 			"plain: use a loopback address such as 127.0.0.1:7480, or a cluster that dfs init has made", addr)
 	}
@@ -68,7 +68,7 @@ func CheckAddress(addr string, haveCredentials bool) (string, error) {
 
 // Listen opens the port. Nothing is answered before Start.
 func Listen(opt Options) (*Server, error) {
-	if opt.Credentials == nil && !isLoopback(hostOf(opt.Addr)) {
+	if opt.Credentials == nil && !parse.IsLoopback(hostOf(opt.Addr)) {
 		_, err := CheckAddress(opt.Addr, false)
 		return nil, err
 	}
@@ -119,5 +119,3 @@ func hostOf(addr string) string {
 	}
 	return strings.ToLower(strings.Trim(addr, "[]"))
 }
-
-func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
