@@ -79,16 +79,9 @@ func (s *snapshotSource) namedOrTemporary(ctx context.Context, name, purpose str
 }
 
 // offline completes a command that needs no cluster.
-func offline(c *cobra.Command, operands int, run func(context.Context, *operator) error) *cobra.Command {
+func offline(c *cobra.Command, operands int, run action) *cobra.Command {
 	c.Args = exactArgs(operands)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		o := &operator{operands: args, out: c.OutOrStdout(), progress: newStepLine(c.ErrOrStderr())}
-		defer o.progress.end()
-		if err := run(c.Context(), o); err != nil {
-			return err
-		}
-		return o.printErr
-	}
+	c.RunE = func(c *cobra.Command, args []string) error { return newOperator(c).run(c.Context(), args, run) }
 	return c
 }
 
@@ -156,18 +149,12 @@ type interruptibleOutput struct {
 }
 
 func (w interruptibleOutput) Write(b []byte) (int, error) {
-	done := make(chan error, 1)
-	go func() {
+	err := untilStopped(w.ctx, func() error {
 		_, err := w.out.Write(b)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		if err != nil {
-			return 0, err
-		}
-		return len(b), nil
-	case <-w.ctx.Done():
-		return 0, errors.New(errors.KindInterrupted, "interrupted")
+		return err
+	})
+	if err != nil {
+		return 0, err
 	}
+	return len(b), nil
 }

@@ -73,7 +73,7 @@ func runBench(c *cobra.Command, dir string, sizes workload.Sizes, asJSON bool) e
 	// A closed terminal or pipe must not leave files behind either.
 	ctx, stop := signal.NotifyContext(c.Context(), syscall.SIGHUP, syscall.SIGPIPE)
 	defer stop()
-	o := &operator{out: c.OutOrStdout(), progress: newStepLine(c.ErrOrStderr())}
+	o := newOperator(c)
 	report, leftovers := workload.Quick(ctx, dir, sizes, func(row, rows int, title string) {
 		o.progress.show("[%d/%d] %s", row, rows, title)
 	})

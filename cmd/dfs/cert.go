@@ -19,12 +19,9 @@ import (
 const rotateAdvice = "it still has the CA's key, with which it could pose as a node to clients: run dfs cert rotate-ca"
 
 func newCertCommand() *cobra.Command {
-	c := &cobra.Command{Use: "cert", Short: "list, revoke and renew certificates, and replace the CA", Args: noArgs,
-		Example: "  dfs cert ls\n  dfs cert revoke mount@desk",
-		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() }}
-	wait := new(time.Duration)
-	addClusterFlag(c.PersistentFlags())
-	durationVar(c.PersistentFlags(), wait, "wait", 30*time.Second, "how long to wait for a leader")
+	c := &cobra.Command{Use: "cert", Short: "list, revoke and renew certificates, and replace the CA",
+		Example: "  dfs cert ls\n  dfs cert revoke mount@desk"}
+	wait := leaderGroup(c)
 	c.AddCommand(newCertListCommand(wait),
 		operate(&cobra.Command{Use: "revoke [CLUSTER] NAME", Short: "shut a machine out",
 			Long: `Revoke every certificate of the identity NAME, as dfs cert ls shows it. Its connections end within seconds.
@@ -46,25 +43,13 @@ machines keep working, but trust the old CA until they run dfs cert renew.`,
 }
 
 func newCertListCommand(wait *time.Duration) *cobra.Command {
-	var asJSON bool
 	c := &cobra.Command{Use: "ls [CLUSTER]", Short: "list who is enrolled", Example: "  dfs cert ls\n  dfs cert ls --json"}
-	c.Flags().BoolVar(&asJSON, "json", false, "everything, as JSON")
-	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
-		list, err := o.client.Certificates(ctx)
-		if err != nil {
-			return err
-		}
-		if asJSON {
-			return o.printJSON(list)
-		}
-		rows := []string{"NAME\tROLE\tENROLLED\tEXPIRES\tNOTE"}
-		for _, c := range list {
-			rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%s", c.Name, c.Role,
-				c.Enrolled.Local().Format(time.DateOnly), c.Expires.Local().Format(time.DateOnly), certificateNote(c)))
-		}
-		o.printTable(rows)
-		return nil
+	asJSON := c.Flags().Bool("json", false, "everything, as JSON")
+	show := table("NAME\tROLE\tENROLLED\tEXPIRES\tNOTE", func(c admin.Certificate) string {
+		return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", c.Name, c.Role,
+			c.Enrolled.Local().Format(time.DateOnly), c.Expires.Local().Format(time.DateOnly), certificateNote(c))
 	})
+	return operate(c, 0, wait, query(asJSON, (*admin.Client).Certificates, show))
 }
 
 func certificateNote(c admin.Certificate) string {

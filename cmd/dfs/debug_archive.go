@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"dfs/internal/bugreport"
 	"dfs/internal/doctor"
 	"dfs/internal/errors"
-	"dfs/internal/escape"
 	"dfs/internal/mounting"
 )
 
@@ -50,8 +48,7 @@ The archive has no keys, tokens or file contents. It has host names and addresse
 			fmt.Fprintf(&text, "left out %s\n", line)
 		}
 		fmt.Fprintf(&text, "wrote %s; it has no keys or tokens, but it names hosts, and its logs may name files\n", path)
-		_, err = io.WriteString(c.OutOrStdout(), escape.Text(text.String()))
-		return err
+		return say(c, text.String())
 	})
 }
 

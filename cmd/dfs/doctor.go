@@ -71,7 +71,7 @@ The exit code is 4 if there is a problem, and 0 if there are at most warnings.`,
 			text += report.Summary() + "\n"
 		}
 		if *asJSON {
-			return cmp.Or((&operator{out: c.OutOrStdout(), progress: newStepLine(c.ErrOrStderr())}).printJSON(report), problems)
+			return cmp.Or(newOperator(c).printJSON(report), problems)
 		}
 		_, err := io.WriteString(c.OutOrStdout(), text)
 		return cmp.Or(err, problems)

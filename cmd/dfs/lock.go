@@ -13,7 +13,9 @@ import (
 )
 
 func newLockCommand() *cobra.Command {
-	group, wait := newLeaderGroup("lock", "show who holds a lock and who waits for it", "  dfs lock ls")
+	group := &cobra.Command{Use: "lock", Short: "show who holds a lock and who waits for it",
+		Example: "  dfs lock ls"}
+	wait := leaderGroup(group)
 	c := &cobra.Command{
 		Use: "ls [CLUSTER]", Short: "list the holders and waiters of locks, and the most contended files",
 		Long: `List the locks that a session waits for, longest wait first, and the flock and fcntl locks of
@@ -24,17 +26,8 @@ Paths are shown where the leader knows them, and only to the role admin.`,
 		Example: "  dfs lock ls 127.0.0.1:7470\n  dfs lock ls --json | jq '.locks[0].holders'",
 	}
 	asJSON := c.Flags().Bool("json", false, "print the lists as JSON")
-	group.AddCommand(operate(c, 0, wait, func(ctx context.Context, o *operator) error {
-		locks, err := o.client.Locks(ctx, true)
-		if err != nil {
-			return err
-		}
-		if *asJSON {
-			return o.printJSON(locks)
-		}
-		o.printLocks(locks)
-		return nil
-	}))
+	locks := func(client *admin.Client, ctx context.Context) (*admin.Locks, error) { return client.Locks(ctx, true) }
+	group.AddCommand(operate(c, 0, wait, query(asJSON, locks, (*operator).printLocks)))
 	return group
 }
 

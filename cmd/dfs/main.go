@@ -22,6 +22,7 @@ import (
 	"dfs/internal/enrol/token"
 	"dfs/internal/errors"
 	"dfs/internal/escape"
+	"dfs/internal/version"
 )
 
 // Exit codes.
@@ -80,8 +81,8 @@ machines mount it: what one has written, all read, at once.
 Try it on this machine:  dfs dev ./mnt
 Make a cluster:          dfs init`,
 		SilenceUsage: true, SilenceErrors: true,
-		Version: buildSource().Version,
-		Args:    func(c *cobra.Command, args []string) error { return usage(c, cobra.NoArgs(c, args)) },
+		Version: version.Source().Version,
+		Args:    noArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"dfs/internal/version"
 )
 
 // manHeader is the first line of every page. packaging/install.sh recognises the pages by it.
@@ -68,7 +70,7 @@ func manPage(c *cobra.Command) string {
 	name, section := manName(c)
 	var page strings.Builder
 	fmt.Fprintf(&page, "%s\n.TH %s %s \"\" \"dfs %s\" \"dfs manual\"\n.nh\n.ad l\n",
-		manHeader, roff(strings.ToUpper(name)), section, roff(buildSource().Version))
+		manHeader, roff(strings.ToUpper(name)), section, roff(version.Source().Version))
 	add := func(title, body string) {
 		if body != "" {
 			fmt.Fprintf(&page, ".SH %s\n%s", title, body)

@@ -13,12 +13,9 @@ import (
 )
 
 func newNodeCommand() *cobra.Command {
-	c := &cobra.Command{Use: "node", Short: "list, add, replace, move, remove and recover nodes", Args: noArgs,
-		Example: "  dfs node ls 127.0.0.1:7470\n  dfs node replace c d 127.0.0.1:7480",
-		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() }}
-	wait := new(time.Duration)
-	addClusterFlag(c.PersistentFlags())
-	durationVar(c.PersistentFlags(), wait, "wait", 30*time.Second, "how long to wait for a leader")
+	c := &cobra.Command{Use: "node", Short: "list, add, replace, move, remove and recover nodes",
+		Example: "  dfs node ls 127.0.0.1:7470\n  dfs node replace c d 127.0.0.1:7480"}
+	wait := leaderGroup(c)
 	c.AddCommand(
 		operate(&cobra.Command{Use: "ls [CLUSTER]", Short: "list the nodes", Example: "  dfs node ls 127.0.0.1:7470"}, 0, wait, listNodes),
 		operate(&cobra.Command{Use: "add [CLUSTER] ID ADDRESS", Short: "add a node that was started with dfs server --join",

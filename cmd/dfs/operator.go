@@ -3,9 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
+	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -33,8 +35,22 @@ type operator struct {
 	printErr error // of the first failed printf
 }
 
+// action is the body of such a command.
+type action func(context.Context, *operator) error
+
+func newOperator(c *cobra.Command) *operator {
+	return &operator{out: c.OutOrStdout(), progress: newStepLine(c.ErrOrStderr())}
+}
+
+func (o *operator) run(ctx context.Context, operands []string, body action) error {
+	defer o.progress.end()
+	o.operands = operands
+	err := body(ctx, o)
+	return cmp.Or(err, o.printErr)
+}
+
 // operate completes a command that takes [CLUSTER] and n operands. leaderWait may be nil.
-func operate(c *cobra.Command, n int, leaderWait *time.Duration, run func(context.Context, *operator) error) *cobra.Command {
+func operate(c *cobra.Command, n int, leaderWait *time.Duration, run action) *cobra.Command {
 	addClusterFlag(c.Flags())
 	c.Args = clusterAnd(n)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -52,10 +68,9 @@ func operate(c *cobra.Command, n int, leaderWait *time.Duration, run func(contex
 			return err
 		}
 		defer client.Close()
-		o := &operator{client: client, target: target, operands: operands, out: c.OutOrStdout(), progress: newStepLine(c.ErrOrStderr())}
-		defer o.progress.end()
-		err = run(c.Context(), o)
-		return cmp.Or(err, o.printErr)
+		o := newOperator(c)
+		o.client, o.target = client, target
+		return o.run(c.Context(), operands, run)
 	}
 	return c
 }
@@ -114,4 +129,57 @@ the same log entry must hold the same bytes; a chunk that is being written meanw
 		}
 		return result.Err()
 	})
+}
+
+// leaderGroup completes a command whose subcommands ask the leader, and returns their --wait.
+func leaderGroup(c *cobra.Command) *time.Duration {
+	c.Args = noArgs
+	c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
+	wait := new(time.Duration)
+	addClusterFlag(c.PersistentFlags())
+	durationVar(c.PersistentFlags(), wait, "wait", 30*time.Second, "how long to wait for a leader")
+	return wait
+}
+
+// query returns the body of a command that makes one call, and prints the result as JSON or with show.
+func query[T any](asJSON *bool, call func(*admin.Client, context.Context) (T, error), show func(*operator, T)) action {
+	return func(ctx context.Context, o *operator) error {
+		result, err := call(o.client, ctx)
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			return o.printJSON(result)
+		}
+		show(o, result)
+		return nil
+	}
+}
+
+// table returns a function for query that prints one row for each item.
+func table[T any](header string, row func(T) string) func(*operator, []T) {
+	return func(o *operator, items []T) {
+		rows := []string{header}
+		for _, item := range items {
+			rows = append(rows, row(item))
+		}
+		o.printTable(rows)
+	}
+}
+
+// printTable aligns rows whose cells are separated by tabs.
+func (o *operator) printTable(rows []string) {
+	var table strings.Builder
+	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, strings.Join(rows, "\n"))
+	o.printErr = cmp.Or(o.printErr, w.Flush())
+	o.printf("%s", &table)
+}
+
+// printJSON writes a result as indented JSON.
+func (o *operator) printJSON(result any) error {
+	o.progress.end()
+	e := json.NewEncoder(o.out)
+	e.SetIndent("", "  ")
+	return e.Encode(result)
 }

@@ -15,18 +15,10 @@ import (
 	"dfs/internal/parse"
 )
 
-// newLeaderGroup returns a command whose subcommands ask the leader, and their --wait.
-func newLeaderGroup(use, short, example string) (*cobra.Command, *time.Duration) {
-	c := &cobra.Command{Use: use, Short: short, Example: example, Args: noArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
-	wait := new(time.Duration)
-	addClusterFlag(c.PersistentFlags())
-	durationVar(c.PersistentFlags(), wait, "wait", 30*time.Second, "how long to wait for a leader")
-	return c, wait
-}
-
 func newSessionCommand() *cobra.Command {
-	c, wait := newLeaderGroup("session", "list and evict the sessions of mounts", "  dfs session ls\n  dfs session evict 7")
+	c := &cobra.Command{Use: "session", Short: "list and evict the sessions of mounts",
+		Example: "  dfs session ls\n  dfs session evict 7"}
+	wait := leaderGroup(c)
 	c.AddCommand(newSessionListCommand(wait), newSessionEvictCommand(wait))
 	return c
 }
@@ -41,21 +33,8 @@ session's last report. A dash means that the session has reported nothing, as ol
 		Example: "  dfs session ls 127.0.0.1:7470\n  dfs session ls --json | jq '.[] | select(.state != \"active\")'",
 	}
 	asJSON := c.Flags().Bool("json", false, "print the list as JSON")
-	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
-		list, err := o.client.Sessions(ctx)
-		if err != nil {
-			return err
-		}
-		if *asJSON {
-			return o.printJSON(list)
-		}
-		rows := []string{"SESSION\tHOST\tMOUNT POINT\tPID\tVERSION\tSTATE\tLEASE\tLOCKS\tDIRTY"}
-		for _, s := range list {
-			rows = append(rows, sessionRow(s))
-		}
-		o.printTable(rows)
-		return nil
-	})
+	show := table("SESSION\tHOST\tMOUNT POINT\tPID\tVERSION\tSTATE\tLEASE\tLOCKS\tDIRTY", sessionRow)
+	return operate(c, 0, wait, query(asJSON, (*admin.Client).Sessions, show))
 }
 
 func sessionRow(s admin.Session) string {

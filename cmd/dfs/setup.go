@@ -154,7 +154,7 @@ func awaitVote(c *cobra.Command, node *setup.Node) error {
 	if err := say(c, text); err != nil {
 		return err
 	}
-	o := &operator{out: c.OutOrStdout(), progress: newStepLine(c.ErrOrStderr())}
+	o := newOperator(c)
 	defer o.progress.end()
 	err := node.AwaitVote(c.Context(), func(p setup.Progress) {
 		switch p.Step {

@@ -18,15 +18,12 @@ const timeLayout = "2006-01-02 15:04:05 MST"
 
 func newSnapshotCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "snapshot", Short: "create, list, schedule and remove snapshots", Args: noArgs,
+		Use: "snapshot", Short: "create, list, schedule and remove snapshots",
 		Long: `A snapshot is a read-only version of the whole file system. Every mount shows it under
 .dfs/snapshots/NAME. It takes space only for what is overwritten or deleted afterwards.`,
 		Example: "  dfs snapshot create before-cleanup\n  cp -a /mnt/dfs/.dfs/snapshots/before-cleanup/photos /mnt/dfs/",
-		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	wait := new(time.Duration)
-	addClusterFlag(c.PersistentFlags())
-	durationVar(c.PersistentFlags(), wait, "wait", 30*time.Second, "how long to wait for a leader")
+	wait := leaderGroup(c)
 	c.AddCommand(newSnapshotCreateCommand(wait), newSnapshotListCommand(wait), newSnapshotRemoveCommand(wait),
 		newSnapshotDiffCommand(wait), newSnapshotScheduleCommand(wait))
 	return c
@@ -77,22 +74,11 @@ snapshots share is in no row; dfs status shows the total.`,
 		Example: "  dfs snapshot ls 127.0.0.1:7470\n  dfs snapshot ls --json | jq -r '.[].name'",
 	}
 	asJSON := c.Flags().Bool("json", false, "print the list as JSON")
-	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
-		list, err := o.client.Snapshots(ctx)
-		if err != nil {
-			return err
-		}
-		if *asJSON {
-			return o.printJSON(list)
-		}
-		rows := []string{"NAME\tCREATED\tSIZE\tHOLDS"}
-		for _, s := range list {
-			rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s",
-				s.Name, s.Time.Local().Format(timeLayout), parse.SizeText(s.UsedBytes), parse.SizeText(s.HeldBytes)))
-		}
-		o.printTable(rows)
-		return nil
+	show := table("NAME\tCREATED\tSIZE\tHOLDS", func(s admin.Snapshot) string {
+		return fmt.Sprintf("%s\t%s\t%s\t%s",
+			s.Name, s.Time.Local().Format(timeLayout), parse.SizeText(s.UsedBytes), parse.SizeText(s.HeldBytes))
 	})
+	return operate(c, 0, wait, query(asJSON, (*admin.Client).Snapshots, show))
 }
 
 func newSnapshotRemoveCommand(wait *time.Duration) *cobra.Command {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -122,15 +121,6 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	}
 	o.printf("%s\n", last.Summary())
 	return nil
-}
-
-// printTable aligns rows whose cells are separated by tabs.
-func (o *operator) printTable(rows []string) {
-	var table strings.Builder
-	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, strings.Join(rows, "\n"))
-	o.printErr = cmp.Or(o.printErr, w.Flush())
-	o.printf("%s", &table)
 }
 
 func statusRow(n admin.Node) string {

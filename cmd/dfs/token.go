@@ -21,12 +21,9 @@ import (
 const nobody = 65534
 
 func newTokenCommand() *cobra.Command {
-	c := &cobra.Command{Use: "token", Short: "create, list and remove the tokens that let machines in", Args: noArgs,
-		Example: "  dfs token create --role mount\n  dfs token ls",
-		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() }}
-	wait := new(time.Duration)
-	addClusterFlag(c.PersistentFlags())
-	durationVar(c.PersistentFlags(), wait, "wait", 30*time.Second, "how long to wait for a leader")
+	c := &cobra.Command{Use: "token", Short: "create, list and remove the tokens that let machines in",
+		Example: "  dfs token create --role mount\n  dfs token ls"}
+	wait := leaderGroup(c)
 	c.AddCommand(newTokenCreateCommand(wait), newTokenListCommand(wait),
 		operate(&cobra.Command{Use: "rm [CLUSTER] ID", Short: "remove a token",
 			Long: `Remove the token with that id. The token itself may stand for its id.
@@ -128,25 +125,13 @@ func completeTokenOptions(c *cobra.Command, opt *admin.TokenOptions) error {
 }
 
 func newTokenListCommand(wait *time.Duration) *cobra.Command {
-	var asJSON bool
 	c := &cobra.Command{Use: "ls [CLUSTER]", Short: "list the tokens", Example: "  dfs token ls\n  dfs token ls --json"}
-	c.Flags().BoolVar(&asJSON, "json", false, "everything, as JSON")
-	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
-		tokens, err := o.client.Tokens(ctx)
-		if err != nil {
-			return err
-		}
-		if asJSON {
-			return o.printJSON(tokens)
-		}
-		rows := []string{"ID\tROLE\tSTATE\tUSED\tEXPIRES\tCREATED BY\tLIMITS"}
-		for _, t := range tokens {
-			rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%d of %d\t%s\t%s\t%s",
-				t.ID, t.Role, t.State, t.Used, t.Uses, t.Expires.Local().Format(time.DateTime), t.Creator, limitsText(t.Grant)))
-		}
-		o.printTable(rows)
-		return nil
+	asJSON := c.Flags().Bool("json", false, "everything, as JSON")
+	show := table("ID\tROLE\tSTATE\tUSED\tEXPIRES\tCREATED BY\tLIMITS", func(t admin.Token) string {
+		return fmt.Sprintf("%s\t%s\t%s\t%d of %d\t%s\t%s\t%s",
+			t.ID, t.Role, t.State, t.Used, t.Uses, t.Expires.Local().Format(time.DateTime), t.Creator, limitsText(t.Grant))
 	})
+	return operate(c, 0, wait, query(asJSON, (*admin.Client).Tokens, show))
 }
 
 // limitsText describes a client's limits in one line. Other roles have none.

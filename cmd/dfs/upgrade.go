@@ -2,12 +2,9 @@ package main
 
 import (
 	"cmp"
-	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,41 +13,25 @@ import (
 
 func newUpgradeCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "upgrade", Short: "show and finish an upgrade of the cluster", Args: noArgs,
+		Use: "upgrade", Short: "show and finish an upgrade of the cluster",
 		Long: `A new binary keeps to the cluster's old formats, so you can still go back. Once every node and
 every full mount runs the new binary, dfs upgrade finish activates the new features.`,
 		Example: "  dfs upgrade status\n  dfs upgrade finish",
-		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	wait, asJSON := new(time.Duration), new(bool)
-	addClusterFlag(c.PersistentFlags())
-	durationVar(c.PersistentFlags(), wait, "wait", 30*time.Second, "how long to wait for a leader")
-	c.PersistentFlags().BoolVar(asJSON, "json", false, "print the status as JSON")
-	show := func(ask func(*admin.Client, context.Context) (*admin.UpgradeStatus, error)) func(context.Context, *operator) error {
-		return func(ctx context.Context, o *operator) error {
-			s, err := ask(o.client, ctx)
-			if err != nil {
-				return err
-			}
-			if *asJSON {
-				return o.printJSON(s)
-			}
-			o.printUpgrade(s)
-			return nil
-		}
-	}
+	wait := leaderGroup(c)
+	asJSON := c.PersistentFlags().Bool("json", false, "print the status as JSON")
 	c.AddCommand(
 		operate(&cobra.Command{
 			Use: "status [CLUSTER]", Short: "list the versions of nodes and mounts, and the active features",
 			Example: "  dfs upgrade status 127.0.0.1:7470\n  dfs upgrade status --json | jq .blockers",
-		}, 0, wait, show((*admin.Client).UpgradeStatus)),
+		}, 0, wait, query(asJSON, (*admin.Client).UpgradeStatus, (*operator).printUpgrade)),
 		operate(&cobra.Command{
 			Use: "finish [CLUSTER]", Short: "activate the new features; this cannot be undone",
 			Long: `Activate the features of the leader's binary. Every member and every session must support them;
 otherwise nothing changes. Afterwards older nodes and older full mounts are refused.
 Older thin clients keep working.`,
 			Example: "  dfs upgrade finish 127.0.0.1:7470",
-		}, 0, wait, show((*admin.Client).FinishUpgrade)))
+		}, 0, wait, query(asJSON, (*admin.Client).FinishUpgrade, (*operator).printUpgrade)))
 	return c
 }
 
@@ -105,11 +86,3 @@ func featureList(names []string) string { return cmp.Or(strings.Join(names, ", "
 
 // cell keeps a text within one cell of a table.
 func cell(text string) string { return strings.NewReplacer("\t", `\t`, "\n", `\n`).Replace(text) }
-
-// printJSON writes a result as indented JSON.
-func (o *operator) printJSON(result any) error {
-	o.progress.end()
-	e := json.NewEncoder(o.out)
-	e.SetIndent("", "  ")
-	return e.Encode(result)
-}

@@ -7,17 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/buildinfo"
 	"dfs/internal/version"
 )
-
-func buildSource() buildinfo.Source { return version.Source() }
 
 func newVersionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "print the version", Args: noArgs, Example: "  dfs version",
 		RunE: func(c *cobra.Command, _ []string) error {
-			source, note := buildSource(), ""
+			source, note := version.Source(), ""
 			if source.Version == "unknown" {
 				note = " (built without git's data; make in a clone records the version)"
 			}
