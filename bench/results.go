@@ -10,6 +10,8 @@ import (
 	"maps"
 	"os"
 	"slices"
+
+	"dfs/internal/durable"
 )
 
 // results is the JSON file of -json. A run replaces the figures that it measures and keeps the others.
@@ -85,10 +87,7 @@ func (r results) addTo(path string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(path+".new", append(data, '\n'), 0o644); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
+	return durable.Replace(path, append(data, '\n'), 0o644)
 }
 
 // set stores one figure, and the description of its row.

@@ -1,14 +1,11 @@
 package config
 
 import (
-	"crypto/rand"
-	stderrors "errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
+	"dfs/internal/durable"
 	"dfs/internal/parse"
 )
 
@@ -67,27 +64,5 @@ func (c *Config) RememberMembers(addrs []string) error {
 	if len(addrs) == 0 || slices.Equal(addrs, c.rememberedMembers()) {
 		return nil
 	}
-	dir := c.CredentialsDir()
-	temporary := filepath.Join(dir, membersFile+"."+rand.Text())
-	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(strings.Join(addrs, "\n") + "\n")
-	if err = stderrors.Join(err, giveToOwnerOf(dir, f), f.Sync(), f.Close()); err == nil {
-		err = os.Rename(temporary, filepath.Join(dir, membersFile))
-	}
-	if err != nil {
-		_ = os.Remove(temporary) // the first error says more
-	}
-	return err
-}
-
-// giveToOwnerOf keeps a file that root writes readable for the service that owns dir.
-func giveToOwnerOf(dir string, f *os.File) error {
-	var stat syscall.Stat_t
-	if err := syscall.Stat(dir, &stat); err != nil || os.Geteuid() != 0 {
-		return err
-	}
-	return f.Chown(int(stat.Uid), int(stat.Gid))
+	return durable.WriteShared(filepath.Join(c.CredentialsDir(), membersFile), []byte(strings.Join(addrs, "\n")+"\n"))
 }

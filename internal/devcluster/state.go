@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"dfs/internal/durable"
 	"dfs/internal/errors"
 )
 
@@ -129,9 +130,5 @@ func (s *State) write() error {
 	if err != nil {
 		return err
 	}
-	tmp := statePath(s.data) + ".new"
-	if err := os.WriteFile(tmp, append(b, '\n'), 0o644); err != nil {
-		return errors.New(errors.KindOf(err), "writing %s: %w", tmp, err)
-	}
-	return os.Rename(tmp, statePath(s.data))
+	return durable.Replace(statePath(s.data), append(b, '\n'), 0o644)
 }

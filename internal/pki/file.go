@@ -5,11 +5,8 @@ import (
 	"crypto"
 	"crypto/x509"
 	"encoding/pem"
-	stderrors "errors"
 	"io"
 	"os"
-	"path/filepath"
-	"syscall"
 
 	"dfs/internal/durable"
 	"dfs/internal/errors"
@@ -48,37 +45,10 @@ func ReadSecret(file string) ([]byte, error) {
 // WriteSecret replaces a key file atomically and durably, with mode 0600. Several processes may call it at once.
 // If root writes the file, it gets the owner of its directory, so that an unprivileged node can still read it.
 func WriteSecret(file string, data []byte) error {
-	if err := writeSecret(file, data); err != nil {
+	if err := durable.WriteShared(file, data); err != nil {
 		return errors.New(errors.KindOf(err), "writing the key file %s: %w", file, err)
 	}
 	return nil
-}
-
-func writeSecret(file string, data []byte) error {
-	dir := filepath.Dir(file)
-	f, err := os.CreateTemp(dir, "."+filepath.Base(file)+".*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = stderrors.Join(err, inheritOwner(f, dir), f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), file)
-	}
-	if err != nil {
-		return stderrors.Join(err, os.Remove(f.Name()))
-	}
-	return durable.SyncDir(dir)
-}
-
-func inheritOwner(f *os.File, dir string) error {
-	if os.Geteuid() != 0 {
-		return nil
-	}
-	var owner syscall.Stat_t
-	if err := syscall.Stat(dir, &owner); err != nil || owner.Uid == 0 {
-		return err
-	}
-	return f.Chown(int(owner.Uid), int(owner.Gid))
 }
 
 func encodePEM(key crypto.Signer, certs ...*x509.Certificate) ([]byte, error) {

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/internal/durable"
 )
 
 // wanted are the totals that runs should add up to.
@@ -130,10 +132,7 @@ func (y *Tally) save() error {
 	if b, err = json.MarshalIndent(counts, "", "  "); err != nil {
 		return err
 	}
-	if err := os.WriteFile(y.path+".new", append(b, '\n'), 0o644); err != nil {
-		return err
-	}
-	if err := os.Rename(y.path+".new", y.path); err != nil {
+	if err := durable.Replace(y.path, append(b, '\n'), 0o644); err != nil {
 		return err
 	}
 	y.counts, y.fresh = counts, nil
