@@ -11,8 +11,8 @@ import (
 
 	"dfs/internal/enrol/token"
 	"dfs/internal/errors"
+	"dfs/internal/loglimit"
 	"dfs/internal/pki"
-	"dfs/internal/transport"
 )
 
 // requestBytesMax bounds the text of a request in the log.
@@ -61,16 +61,14 @@ func shortName(method string) string {
 
 type enforcer struct {
 	log      *slog.Logger
-	refusals transport.LogLimit
+	refusals loglimit.Refusals
 }
 
 func (e *enforcer) check(ctx context.Context, method string) error {
 	id, _ := Caller(ctx) // no row lists the zero role
 	err := Check(id, method)
 	if err != nil {
-		if skipped, ok := e.refusals.Allow(); ok {
-			e.log.Warn("refused a call", "call", shortName(method), "by", id.Name, "role", id.Role, "not_logged", skipped)
-		}
+		e.refusals.Warn(e.log, "refused a call", "call", shortName(method), "by", id.Name, "role", id.Role)
 	}
 	return err
 }

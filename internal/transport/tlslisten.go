@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"dfs/internal/errors"
+	"dfs/internal/loglimit"
 )
 
 const (
@@ -46,7 +47,7 @@ type listener struct {
 	start    sync.Once // nothing is accepted before the first Accept
 	results  chan accepted
 	lobby    lobby
-	refusals LogLimit
+	refusals loglimit.Refusals
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -162,7 +163,5 @@ func (l *listener) logRefusal(raw net.Conn, cause error) {
 	if stderrors.Is(cause, net.ErrClosed) { // by this side
 		return
 	}
-	if skipped, ok := l.refusals.Allow(); ok {
-		l.guard.log.Warn("refused a connection", "from", raw.RemoteAddr().String(), "cause", cause, "not_logged", skipped)
-	}
+	l.refusals.Warn(l.guard.log, "refused a connection", "from", raw.RemoteAddr().String(), "cause", cause)
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"dfs/internal/errors"
+	"dfs/internal/loglimit"
 	"dfs/internal/retry"
-	"dfs/internal/transport"
 )
 
 const (
@@ -31,7 +31,7 @@ type Server struct {
 	Admit func(ctx context.Context, r *Request, from string) (*Reply, error)
 	Log   *slog.Logger
 
-	refusals transport.LogLimit
+	refusals loglimit.Refusals
 
 	mu     sync.Mutex
 	active map[string]int // by host
@@ -49,9 +49,7 @@ func (s *Server) Serve(ctx context.Context, conn *tls.Conn) {
 	defer s.release(host)
 	reply, refused := s.decide(ctx, conn, from)
 	if refused != nil {
-		if skipped, ok := s.refusals.Allow(); ok {
-			s.Log.Warn("refused an enrolment", "from", from, "cause", refused, "not_logged", skipped)
-		}
+		s.refusals.Warn(s.Log, "refused an enrolment", "from", from, "cause", refused)
 		reply = &Reply{Refusal: &Refusal{Kind: errors.KindOf(refused), Text: refused.Error()}}
 	}
 	_ = conn.SetDeadline(time.Now().Add(replyWait)) // fails only on a closed connection, as the write then does
