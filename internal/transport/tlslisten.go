@@ -6,7 +6,6 @@ import (
 	stderrors "errors"
 	"io"
 	"net"
-	"sync"
 	"time"
 
 	"dfs/internal/errors"
@@ -30,87 +29,29 @@ type ListenOptions struct {
 // Listen returns a listener that yields only connections of type *Conn, whose peers are admitted. Closing it closes
 // inner and the connections that it has not yielded.
 func (g *Guard) Listen(inner net.Listener, opt ListenOptions) net.Listener {
-	l := &listener{Listener: inner, guard: g, opt: opt, config: baseConfig(), results: make(chan accepted)}
-	l.ctx, l.cancel = context.WithCancel(context.Background())
+	l := &listener{guard: g, opt: opt, config: baseConfig()}
 	l.config.NextProtos = []string{Protocol, EnrolProtocol}
 	l.config.ClientAuth = tls.RequestClientCert // TLS checks that the peer has the key, and admit checks the rest
 	l.config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return g.creds.TLSCertificate(), nil }
-	return l
+	return Screen(inner, func(ctx context.Context, raw net.Conn) func() net.Conn {
+		leave := l.lobby.enter(raw)
+		return func() net.Conn {
+			defer leave()
+			return l.handshake(ctx, raw)
+		}
+	})
 }
 
 type listener struct {
-	net.Listener
-	guard  *Guard
-	opt    ListenOptions
-	config *tls.Config
-
-	start    sync.Once // nothing is accepted before the first Accept
-	results  chan accepted
+	guard    *Guard
+	opt      ListenOptions
+	config   *tls.Config
 	lobby    lobby
 	refusals loglimit.Refusals
-
-	ctx    context.Context // ends with Close
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-}
-
-type accepted struct {
-	conn net.Conn
-	err  error
-}
-
-func (l *listener) Accept() (net.Conn, error) {
-	l.start.Do(func() { l.wg.Go(l.acceptAll) })
-	select {
-	case r := <-l.results:
-		return r.conn, r.err
-	case <-l.ctx.Done():
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *listener) Close() error {
-	l.start.Do(func() {})
-	l.cancel()
-	err := l.Listener.Close()
-	l.wg.Wait()
-	return err
-}
-
-// acceptAll passes errors on to Accept, whose caller decides how long to pause.
-func (l *listener) acceptAll() {
-	for l.ctx.Err() == nil {
-		raw, err := l.Listener.Accept()
-		if err != nil {
-			l.yield(accepted{err: err})
-			continue
-		}
-		leave := l.lobby.enter(raw)
-		l.wg.Go(func() {
-			stop := context.AfterFunc(l.ctx, func() { raw.Close() })
-			conn := l.handshake(raw)
-			stop()
-			leave()
-			if conn == nil {
-				raw.Close()
-			} else if !l.yield(accepted{conn: conn}) {
-				_ = conn.Close()
-			}
-		})
-	}
-}
-
-func (l *listener) yield(r accepted) bool {
-	select {
-	case l.results <- r:
-		return true
-	case <-l.ctx.Done():
-		return false
-	}
 }
 
 // handshake returns the connection of an admitted peer, or nil.
-func (l *listener) handshake(raw net.Conn) *Conn {
+func (l *listener) handshake(ctx context.Context, raw net.Conn) net.Conn {
 	var first [1]byte
 	if err := raw.SetDeadline(time.Now().Add(HandshakeTimeout)); err != nil {
 		return nil
@@ -137,7 +78,7 @@ func (l *listener) handshake(raw net.Conn) *Conn {
 		}
 		return nil
 	}
-	cause := l.admit(conn)
+	cause := l.admit(ctx, conn)
 	if cause != nil {
 		l.logRefusal(raw, cause)
 	}
@@ -149,14 +90,14 @@ func (l *listener) handshake(raw net.Conn) *Conn {
 	return conn
 }
 
-func (l *listener) admit(conn *Conn) (err error) {
+func (l *listener) admit(ctx context.Context, conn *Conn) (err error) {
 	if len(conn.presented()) == 0 {
 		return errors.New(errors.KindPermission, "no certificate was presented: get one with dfs login")
 	}
 	if conn.peer, err = verifyPeer(conn.presented(), l.guard.creds); err != nil {
 		return err
 	}
-	return l.guard.track(l.ctx, conn)
+	return l.guard.track(ctx, conn)
 }
 
 func (l *listener) logRefusal(raw net.Conn, cause error) {

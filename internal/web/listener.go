@@ -8,78 +8,27 @@ import (
 	"time"
 
 	"dfs/internal/pki"
+	"dfs/internal/transport"
 )
 
 // recordHandshake is the first byte of every TLS connection. No HTTP method begins with it.
 const recordHandshake = 0x16
 
-// dualListener yields a *tls.Conn for a peer that begins with a TLS handshake, and a plain connection for any other.
-type dualListener struct {
-	net.Listener
-	config  *tls.Config
-	results chan accepted
-	ctx     context.Context // ends with Close
-	cancel  context.CancelFunc
-}
-
-type accepted struct {
-	conn net.Conn
-	err  error
-}
-
-func newDualListener(inner net.Listener, creds *pki.Credentials) *dualListener {
-	l := &dualListener{Listener: inner, results: make(chan accepted), config: &tls.Config{
+// newDualListener yields a *tls.Conn for a peer that begins with a TLS handshake, and a plain connection for any other.
+func newDualListener(inner net.Listener, creds *pki.Credentials) net.Listener {
+	config := &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		SessionTicketsDisabled: true,
 		ClientAuth:             tls.RequestClientCert, // the gate checks the certificate, and can say why it refuses one
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return creds.TLSCertificate(), nil },
-	}}
-	l.ctx, l.cancel = context.WithCancel(context.Background())
-	go l.acceptAll()
-	return l
-}
-
-func (l *dualListener) Accept() (net.Conn, error) {
-	select {
-	case r := <-l.results:
-		return r.conn, r.err
-	case <-l.ctx.Done():
-		return nil, net.ErrClosed
 	}
-}
-
-func (l *dualListener) Close() error {
-	l.cancel()
-	return l.Listener.Close()
-}
-
-// acceptAll passes errors on to Accept, whose caller decides how long to pause.
-func (l *dualListener) acceptAll() {
-	for l.ctx.Err() == nil {
-		raw, err := l.Listener.Accept()
-		if err != nil {
-			l.yield(accepted{err: err})
-			continue
-		}
-		go func() {
-			if conn := l.classify(raw); conn == nil || !l.yield(accepted{conn: conn}) {
-				_ = raw.Close()
-			}
-		}()
-	}
-}
-
-func (l *dualListener) yield(r accepted) bool {
-	select {
-	case l.results <- r:
-		return true
-	case <-l.ctx.Done():
-		return false
-	}
+	return transport.Screen(inner, func(_ context.Context, raw net.Conn) func() net.Conn {
+		return func() net.Conn { return classify(raw, config) }
+	})
 }
 
 // classify returns nil if the peer sends nothing in time.
-func (l *dualListener) classify(raw net.Conn) net.Conn {
+func classify(raw net.Conn, config *tls.Config) net.Conn {
 	if raw.SetReadDeadline(time.Now().Add(ReadTimeout)) != nil {
 		return nil
 	}
@@ -88,7 +37,7 @@ func (l *dualListener) classify(raw net.Conn) net.Conn {
 	case err != nil:
 		return nil
 	case first[0] == recordHandshake:
-		return tls.Server(conn, l.config)
+		return tls.Server(conn, config)
 	}
 	return conn
 }

@@ -1,0 +1,83 @@
+package transport
+
+import (
+	"context"
+	"net"
+	"sync"
+)
+
+// BeginCheck is called for each new connection, in order, and must not block. Its check runs on a goroutine of its own,
+// and returns the connection to yield, or nil. ctx ends when the listener is closed.
+type BeginCheck func(ctx context.Context, raw net.Conn) (check func() net.Conn)
+
+// Screen returns a listener that yields connections once they pass a check, so that a slow peer delays no other.
+// Closing it closes inner and the connections that it has not yielded.
+func Screen(inner net.Listener, begin BeginCheck) net.Listener {
+	l := &screen{Listener: inner, begin: begin, results: make(chan accepted)}
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+	return l
+}
+
+type screen struct {
+	net.Listener
+	begin   BeginCheck
+	start   sync.Once // nothing is accepted before the first Accept
+	results chan accepted
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
+}
+
+type accepted struct {
+	conn net.Conn
+	err  error
+}
+
+func (l *screen) Accept() (net.Conn, error) {
+	l.start.Do(func() { l.wg.Go(l.acceptAll) })
+	select {
+	case r := <-l.results:
+		return r.conn, r.err
+	case <-l.ctx.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *screen) Close() error {
+	l.start.Do(func() {})
+	l.cancel()
+	err := l.Listener.Close()
+	l.wg.Wait()
+	return err
+}
+
+// acceptAll passes errors on to Accept, whose caller decides how long to pause.
+func (l *screen) acceptAll() {
+	for l.ctx.Err() == nil {
+		raw, err := l.Listener.Accept()
+		if err != nil {
+			l.yield(accepted{err: err})
+			continue
+		}
+		check := l.begin(l.ctx, raw)
+		l.wg.Go(func() {
+			stop := context.AfterFunc(l.ctx, func() { raw.Close() })
+			conn := check()
+			stop()
+			if conn == nil {
+				raw.Close()
+			} else if !l.yield(accepted{conn: conn}) {
+				_ = conn.Close()
+			}
+		})
+	}
+}
+
+func (l *screen) yield(r accepted) bool {
+	select {
+	case l.results <- r:
+		return true
+	case <-l.ctx.Done():
+		return false
+	}
+}
