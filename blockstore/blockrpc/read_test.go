@@ -46,7 +46,7 @@ func nearestFirst(t *testing.T, g *group, c *Client) {
 	if err := c.cluster.Refresh(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if near, ok := c.cluster.Nearest(); !ok || near.Address != "a:1" {
+	if near := c.cluster.ByNearness(); len(near) == 0 || near[0].Address != "a:1" {
 		t.Fatalf("nearest is %v", near.Address)
 	}
 }

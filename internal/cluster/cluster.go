@@ -213,16 +213,6 @@ func (c *Cluster) Conn(addr string) (*grpc.ClientConn, error) {
 	return n.conn, nil
 }
 
-// Nearest is the node that reads should go to. ok is false only if every node
-// is of another cluster or the Cluster is closed.
-func (c *Cluster) Nearest() (t Target, ok bool) {
-	all := c.ByNearness()
-	if len(all) == 0 {
-		return Target{}, false
-	}
-	return all[0], true
-}
-
 // ByNearness lists every node once, the best to read from first: those that
 // answer before those that failed, this machine before others, then by measured
 // latency. It does not wait; it may start measuring in the background.

@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"log/slog"
@@ -69,13 +70,7 @@ func (r *Renewer) Start() (stop func()) {
 
 // run closes first once a renewal that was due at the start has ended.
 func (r *Renewer) run(ctx context.Context, first chan<- struct{}) {
-	log, every := r.Log, r.Every
-	if log == nil {
-		log = slog.Default()
-	}
-	if every == 0 {
-		every = checkEvery
-	}
+	log, every := cmp.Or(r.Log, slog.Default()), cmp.Or(r.Every, checkEvery)
 	warned := false
 	check := func() {
 		cert := r.Credentials.Material().Certificate

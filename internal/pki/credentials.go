@@ -93,15 +93,6 @@ func NewCredentials(m Material) (*Credentials, error) {
 	return &Credentials{current: v}, nil
 }
 
-// ParseCredentials makes credentials from the content of a CredentialsFile.
-func ParseCredentials(data []byte) (*Credentials, error) {
-	v, err := parseVersion(data)
-	if err != nil {
-		return nil, err
-	}
-	return &Credentials{current: v}, nil
-}
-
 // LoadCredentials reads CredentialsFile in dir. A missing file is KindNotExist, and one that others can access is
 // KindPermission.
 func LoadCredentials(dir string) (*Credentials, error) {

@@ -6,6 +6,7 @@
 package issuer
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"log/slog"
@@ -191,11 +192,7 @@ func (i *Issuer) atLeader(ctx context.Context, call nodeCall) error {
 func (i *Issuer) at(ctx context.Context, m raftstore.Member, call nodeCall) error {
 	ctx, cancel := context.WithTimeout(ctx, callWait)
 	defer cancel()
-	addr := m.Address
-	if m.MovedTo != "" {
-		addr = m.MovedTo
-	}
-	conn, err := i.peers.Conn(addr)
+	conn, err := i.peers.Conn(cmp.Or(m.MovedTo, m.Address))
 	if err != nil {
 		return err
 	}
