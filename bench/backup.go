@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -91,18 +92,18 @@ func memoryRow(command string, size, large, small int64) result {
 // sampleBackup uses two new clusters, so that the write and the restore both meet an empty one.
 func sampleBackup(c config, size int64) (s backupSample, err error) {
 	dir := filepath.Join(c.dir, "backups")
-	defer func() { err = first(err, os.RemoveAll(dir)) }()
+	defer func() { err = cmp.Or(err, os.RemoveAll(dir)) }()
 	if err := s.backUp(c, dir, size); err != nil {
 		return s, err
 	}
 	f, err := startSingle(c, "restore")
-	defer func() { err = first(err, f.stop()) }()
+	defer func() { err = cmp.Or(err, f.stop()) }()
 	if err != nil {
 		return s, err
 	}
 	// The listing waits for the first election, which is no part of a restore.
-	if out, err := exec.Command(c.dfs, f.operatorArgs("snapshot", "ls")...).CombinedOutput(); err != nil {
-		return s, fmt.Errorf("dfs snapshot ls: %w\n%s", err, out)
+	if err := execute(c.dfs, f.operatorArgs("snapshot", "ls")...); err != nil {
+		return s, err
 	}
 	s.restore, err = f.transfer("restore", "--at", "1", dir)
 	return s, err
@@ -110,7 +111,7 @@ func sampleBackup(c config, size int64) (s backupSample, err error) {
 
 func (s *backupSample) backUp(c config, dir string, size int64) (err error) {
 	f, err := startSingle(c, "backup")
-	defer func() { err = first(err, f.stop()) }()
+	defer func() { err = cmp.Or(err, f.stop()) }()
 	if err != nil {
 		return err
 	}

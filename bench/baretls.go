@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -60,7 +61,7 @@ func transferCost(total int, config *tls.Config) (time.Duration, error) {
 	}
 	before, err := ownCPU()
 	if err != nil {
-		return 0, first(err, receiver.Close())
+		return 0, cmp.Or(err, receiver.Close())
 	}
 	repeat := func(transfer func([]byte) (int, error)) (err error) {
 		piece := make([]byte, barePieceBytes)

@@ -2,27 +2,21 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
+
+	"github.com/prometheus/procfs"
+
+	"dfs/internal/devcluster"
 )
 
 // dev is a cluster that `dfs dev` runs.
 type dev struct {
 	c         config
 	data, mnt string
-	state     struct {
-		PID      int `json:"pid"`
-		MountPID int `json:"mount_pid"`
-		Nodes    []struct {
-			PID int `json:"pid"`
-		} `json:"nodes"`
-	}
+	state     devcluster.State
 }
 
 // startDev starts a cluster in a directory of its own; more are flags of dfs dev.
@@ -33,8 +27,8 @@ func startDev(c config, name string, more ...string) (*dev, error) {
 
 func (d *dev) start(more ...string) error {
 	args := append([]string{"dev", "--background", "--data", d.data}, more...)
-	if out, err := exec.Command(d.c.dfs, append(args, d.mnt)...).CombinedOutput(); err != nil {
-		return fmt.Errorf("dfs dev: %w\n%s", err, out)
+	if err := execute(d.c.dfs, append(args, d.mnt)...); err != nil {
+		return err
 	}
 	b, err := os.ReadFile(filepath.Join(d.data, "dev.json"))
 	if err != nil {
@@ -53,8 +47,8 @@ func (d *dev) pids() []int {
 
 // stop ends the cluster and removes its data.
 func (d *dev) stop() error {
-	if out, err := exec.Command(d.c.dfs, "dev", "stop", "--data", d.data).CombinedOutput(); err != nil {
-		return fmt.Errorf("dfs dev stop: %w\n%s", err, out)
+	if err := execute(d.c.dfs, "dev", "stop", "--data", d.data); err != nil {
+		return err
 	}
 	return os.RemoveAll(d.data)
 }
@@ -75,42 +69,22 @@ func (d *dev) kill() {
 	_ = syscall.Unmount(d.mnt, syscall.MNT_DETACH)
 }
 
-// fsync fsyncs a file or directory.
-func fsync(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return f.Sync()
-}
-
 // pss is the proportional set size of a process, in bytes.
 func pss(pid int) (int64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
+	p, err := procfs.NewProc(pid)
 	if err != nil {
 		return 0, err
 	}
-	for line := range strings.Lines(string(b)) {
-		if rest, ok := strings.CutPrefix(line, "Pss:"); ok {
-			kib, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(rest), " kB"), 10, 64)
-			return kib << 10, err
-		}
-	}
-	return 0, fmt.Errorf("no Pss in smaps_rollup of %d", pid)
+	memory, err := p.ProcSMapsRollup()
+	return int64(memory.Pss), err
 }
 
 // cpu is the processor time a process has used.
 func cpu(pid int) (time.Duration, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	p, err := procfs.NewProc(pid)
 	if err != nil {
 		return 0, err
 	}
-	fields := strings.Fields(string(b[strings.LastIndexByte(string(b), ')')+1:]))
-	user, err := strconv.ParseInt(fields[11], 10, 64)
-	if err != nil {
-		return 0, err
-	}
-	system, err := strconv.ParseInt(fields[12], 10, 64)
-	return time.Duration(user+system) * 10 * time.Millisecond, err
+	stat, err := p.Stat()
+	return time.Duration(stat.UTime+stat.STime) * 10 * time.Millisecond, err
 }

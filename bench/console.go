@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -23,34 +24,23 @@ const (
 	scrapedSeconds   = 3
 )
 
-// watched is a dev cluster with the addresses of its nodes.
-type watched struct {
-	*dev
-	Nodes []struct{ Address, HTTP string }
-}
-
 // benchConsole measures what it costs to watch a cluster.
 func benchConsole(c config) (r []result, err error) {
 	d, err := startDev(c, "console")
-	defer func() { err = first(err, d.stop()) }()
+	defer func() { err = cmp.Or(err, d.stop()) }()
 	if err != nil {
 		return nil, err
 	}
-	w := watched{dev: d}
-	state, err := os.ReadFile(filepath.Join(d.data, "dev.json"))
-	if err := first(err, json.Unmarshal(state, &w)); err != nil {
-		return nil, err
-	}
-	scraped, err := w.costOfScrapes()
+	scraped, err := d.costOfScrapes()
 	if err != nil {
 		return nil, err
 	}
-	r, err = w.withSessions()
+	r, err = d.withSessions()
 	return append(r, scraped), err
 }
 
-func (w watched) get(node int, path string) ([]byte, error) {
-	reply, err := (&http.Client{Timeout: farmWait}).Get("http://" + w.Nodes[node].HTTP + path)
+func (d *dev) get(node int, path string) ([]byte, error) {
+	reply, err := (&http.Client{Timeout: farmWait}).Get("http://" + d.state.Nodes[node].HTTP + path)
 	if err != nil {
 		return nil, err
 	}
@@ -62,21 +52,21 @@ func (w watched) get(node int, path string) ([]byte, error) {
 }
 
 // withSessions times dfs status and the console, each without and with consoleSessions further sessions.
-func (w watched) withSessions() (r []result, err error) {
+func (d *dev) withSessions() (r []result, err error) {
 	queries := []struct {
 		name string
 		run  func(sessions int) error
 		few  []float64
 	}{
-		{name: "dfs status", run: func(int) error { return exec.Command(w.c.dfs, "status", w.Nodes[0].Address).Run() }},
-		{name: "the console's JSON", run: w.overview},
+		{name: "dfs status", run: func(int) error { return exec.Command(d.c.dfs, "status", d.state.Nodes[0].Address).Run() }},
+		{name: "the console's JSON", run: d.overview},
 	}
 	for i, q := range queries {
 		if queries[i].few, err = timeQuery(q.run, 1); err != nil {
 			return nil, fmt.Errorf("%s: %w", q.name, err)
 		}
 	}
-	stop, err := w.openSessions()
+	stop, err := d.openSessions()
 	if err != nil {
 		return nil, err
 	}
@@ -110,12 +100,12 @@ func timeQuery(query func(sessions int) error, sessions int) (millis []float64, 
 }
 
 // overview fails unless the console knows of that many sessions.
-func (w watched) overview(sessions int) error {
-	body, err := w.get(0, "/api/overview")
+func (d *dev) overview(sessions int) error {
+	body, err := d.get(0, "/api/overview")
 	var o struct {
 		Sessions struct{ Data struct{ Total int } }
 	}
-	if err := first(err, json.Unmarshal(body, &o)); err != nil {
+	if err := cmp.Or(err, json.Unmarshal(body, &o)); err != nil {
 		return err
 	}
 	if o.Sessions.Data.Total < sessions {
@@ -124,16 +114,16 @@ func (w watched) overview(sessions int) error {
 	return nil
 }
 
-func (w watched) openSessions() (stop func(), err error) {
-	tool := filepath.Join(w.c.dir, "idlesessions")
-	if out, err := exec.Command("go", "-C", "..", "build", "-o", tool, "./internal/tools/idlesessions").CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("building idlesessions: %w\n%s", err, out)
+func (d *dev) openSessions() (stop func(), err error) {
+	tool := filepath.Join(d.c.dir, "idlesessions")
+	if err := execute("go", "-C", "..", "build", "-o", tool, "./internal/tools/idlesessions"); err != nil {
+		return nil, err
 	}
-	cmd := exec.Command(tool, "-n", fmt.Sprint(consoleSessions), w.Nodes[0].Address)
+	cmd := exec.Command(tool, "-n", fmt.Sprint(consoleSessions), d.state.Nodes[0].Address)
 	cmd.Stderr = os.Stderr
 	stdin, inErr := cmd.StdinPipe()
 	stdout, outErr := cmd.StdoutPipe()
-	if err := first(first(inErr, outErr), cmd.Start()); err != nil {
+	if err := cmp.Or(inErr, outErr, cmd.Start()); err != nil {
 		return nil, err
 	}
 	stop = func() { _, _ = stdin.Close(), cmd.Wait() }
@@ -145,18 +135,18 @@ func (w watched) openSessions() (stop func(), err error) {
 }
 
 // costOfScrapes compares small durable writes while every node is scraped each second, and while none is.
-func (w watched) costOfScrapes() (result, error) {
+func (d *dev) costOfScrapes() (result, error) {
 	var quiet, scraped []float64
-	for range 2 * w.c.rounds {
-		without, err := w.syncedWrites()
+	for range 2 * d.c.rounds {
+		without, err := d.syncedWrites()
 		if err != nil {
 			return result{}, err
 		}
 		done, failure := make(chan struct{}), make(chan error)
-		go func() { failure <- w.scrape(done) }()
-		with, err := w.syncedWrites()
+		go func() { failure <- d.scrape(done) }()
+		with, err := d.syncedWrites()
 		close(done)
-		if err := first(err, <-failure); err != nil {
+		if err := cmp.Or(err, <-failure); err != nil {
 			return result{}, err
 		}
 		quiet, scraped = append(quiet, without), append(scraped, with)
@@ -170,10 +160,10 @@ func (w watched) costOfScrapes() (result, error) {
 	}, nil
 }
 
-func (w watched) scrape(done <-chan struct{}) error {
+func (d *dev) scrape(done <-chan struct{}) error {
 	for tick := time.Tick(time.Second); ; {
-		for node := range w.Nodes {
-			if _, err := w.get(node, "/metrics"); err != nil {
+		for node := range d.state.Nodes {
+			if _, err := d.get(node, "/metrics"); err != nil {
 				return err
 			}
 		}
@@ -186,8 +176,8 @@ func (w watched) scrape(done <-chan struct{}) error {
 }
 
 // syncedWrites returns the mean in milliseconds. The median would miss the few writes that meet a scrape.
-func (w watched) syncedWrites() (float64, error) {
-	f, err := os.Create(filepath.Join(w.mnt, "synced"))
+func (d *dev) syncedWrites() (float64, error) {
+	f, err := os.Create(filepath.Join(d.mnt, "synced"))
 	if err != nil {
 		return 0, err
 	}
@@ -196,7 +186,7 @@ func (w watched) syncedWrites() (float64, error) {
 	for ; time.Since(start) < scrapedSeconds*time.Second; n++ {
 		block[0] = byte(n) | 1
 		_, err := f.WriteAt(block, 0)
-		if err := first(err, f.Sync()); err != nil {
+		if err := cmp.Or(err, f.Sync()); err != nil {
 			return 0, err
 		}
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -106,9 +107,11 @@ func (f *farm) where() string {
 	return "in network namespaces of their own"
 }
 
-func ip(args ...string) error {
-	if out, err := exec.Command("ip", args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("ip %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
+// execute runs a program. Its output is shown only in an error.
+func execute(program string, args ...string) error {
+	cmd := exec.Command(program, args...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%v: %w: %s", cmd, err, strings.TrimSpace(string(out)))
 	}
 	return nil
 }
@@ -120,7 +123,7 @@ func (f *farm) bridge() error {
 	f.net = fmt.Sprintf("dfsb%04x", id)
 	f.host = fmt.Sprintf("198.%d.%d.1", 18+id>>15, id>>7&0xff)
 	for _, args := range [][]string{{"link", "add", f.net, "address", fmt.Sprintf("02:00:00:00:%02x:%02x", id>>8, id&0xff), "type", "bridge"}, {"addr", "add", f.host + "/24", "dev", f.net}, {"link", "set", f.net, "up"}} {
-		if err := ip(args...); err != nil {
+		if err := execute("ip", args...); err != nil {
 			return err
 		}
 	}
@@ -129,7 +132,7 @@ func (f *farm) bridge() error {
 
 func (f *farm) unbridge() {
 	if f.net != "" {
-		_ = ip("link", "del", f.net)
+		_ = execute("ip", "link", "del", f.net)
 	}
 	f.net, f.host = "", "127.0.0.1"
 }
@@ -145,7 +148,7 @@ func (f *farm) namespace() (string, error) {
 	for _, args := range [][]string{{"netns", "add", name}, {"link", "add", veth, "type", "veth", "peer", "name", "eth0", "netns", name},
 		{"link", "set", veth, "master", f.net, "up"}, {"-n", name, "addr", "add", addr, "dev", "eth0"},
 		{"-n", name, "link", "set", "eth0", "up"}, {"-n", name, "link", "set", "lo", "up"}} {
-		if err := ip(args...); err != nil {
+		if err := execute("ip", args...); err != nil {
 			return name, err
 		}
 	}
@@ -195,22 +198,28 @@ func (f *farm) remount(m *farmMount, more ...string) error {
 	if m.space != "" { // not ip netns exec, which would hide the mount from everybody else
 		path, args = "nsenter", append([]string{"--net=/run/netns/" + m.space, f.c.dfs}, args...)
 	}
-	var before, now syscall.Stat_t
-	if err := syscall.Stat(f.dir, &before); err != nil {
-		return err
-	}
 	cmd, err := f.spawn(filepath.Base(m.log), path, args...)
 	if err != nil {
 		return err
 	}
 	m.cmd = cmd
-	for end := time.Now().Add(farmWait); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		if err := syscall.Stat(m.dir, &now); err == nil && now.Dev != before.Dev {
-			return nil
-		}
+	if err := awaitMount(m.dir); err != nil {
+		log, _ := os.ReadFile(m.log)
+		return fmt.Errorf("%w:\n%s", err, log)
 	}
-	log, _ := os.ReadFile(m.log)
-	return fmt.Errorf("no mount at %s within %v:\n%s", m.dir, farmWait, log)
+	return nil
+}
+
+// awaitMount waits until dir is on another device than its parent.
+func awaitMount(dir string) error {
+	return await(func() error {
+		var parent, own syscall.Stat_t
+		err := cmp.Or(syscall.Stat(filepath.Dir(dir), &parent), syscall.Stat(dir, &own))
+		if err != nil || own.Dev == parent.Dev {
+			return fmt.Errorf("no mount has appeared at %s", dir)
+		}
+		return nil
+	})
 }
 
 // unmount flushes and ends a mount; its directory and namespace stay.
@@ -218,11 +227,10 @@ func (f *farm) unmount(m *farmMount) error {
 	if m.cmd == nil {
 		return nil
 	}
-	out, err := exec.Command(f.c.dfs, "umount", m.dir).CombinedOutput()
+	err := execute(f.c.dfs, "umount", m.dir)
 	if err != nil {
 		_ = m.cmd.Process.Kill()
 		_ = syscall.Unmount(m.dir, syscall.MNT_DETACH)
-		err = fmt.Errorf("dfs umount: %w\n%s", err, out)
 	}
 	_ = m.cmd.Wait()
 	m.cmd = nil
@@ -232,10 +240,10 @@ func (f *farm) unmount(m *farmMount) error {
 // stop ends everything and removes the data and the network.
 func (f *farm) stop() (err error) {
 	for _, m := range f.mounts {
-		err = first(err, f.unmount(m))
+		err = cmp.Or(err, f.unmount(m))
 		_ = os.Remove(filepath.Join("/var/lib/dfs", mounting.FileName(m.dir, ".json"))) // the mount's session file
 		if m.space != "" {
-			_ = ip("netns", "del", m.space)
+			_ = execute("ip", "netns", "del", m.space)
 		}
 	}
 	for _, n := range f.nodes {
@@ -247,13 +255,13 @@ func (f *farm) stop() (err error) {
 		kill.Stop()
 	}
 	f.unbridge()
-	return first(err, os.RemoveAll(f.dir))
+	return cmp.Or(err, os.RemoveAll(f.dir))
 }
 
 // withFarm runs measure on a farm with that many mounts.
 func withFarm(c config, name string, mounts int, measure func(f *farm) ([]result, error)) (r []result, err error) {
 	f, err := startFarm(c, name)
-	defer func() { err = first(err, f.stop()) }()
+	defer func() { err = cmp.Or(err, f.stop()) }()
 	for i := 0; i < mounts && err == nil; i++ {
 		_, err = f.mount()
 	}

@@ -35,7 +35,6 @@ require (
 	github.com/prometheus/client_golang v1.23.2 // indirect
 	github.com/prometheus/client_model v0.6.2 // indirect
 	github.com/prometheus/common v0.66.1 // indirect
-	github.com/prometheus/procfs v0.16.1 // indirect
 	go.yaml.in/yaml/v2 v2.4.2 // indirect
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/exp v0.0.0-20220827204233-334a2380cb91 // indirect
@@ -47,6 +46,9 @@ require (
 	google.golang.org/protobuf v1.36.12 // indirect
 )
 
-require dfs v0.0.0
+require (
+	dfs v0.0.0
+	github.com/prometheus/procfs v0.16.1
+)
 
 replace dfs => ../

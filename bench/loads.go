@@ -2,11 +2,14 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"dfs/internal/durable"
 )
 
 // Bounds of the scenarios.
@@ -26,7 +29,7 @@ const (
 )
 
 // syncedWrites is the median of some 4 KiB writes to the file at path, each with its fdatasync.
-func syncedWrites(path string) (time.Duration, error) {
+func syncedWrites(path string, count int) (time.Duration, error) {
 	f, err := os.Create(path)
 	if err != nil {
 		return 0, err
@@ -34,7 +37,7 @@ func syncedWrites(path string) (time.Duration, error) {
 	defer f.Close()
 	block := bytes.Repeat([]byte{7}, 4096)
 	var times []time.Duration
-	for i := range syncWrites {
+	for i := range count {
 		start := time.Now()
 		if _, err := f.WriteAt(block, int64(i%256)*4096); err != nil {
 			return 0, err
@@ -60,7 +63,7 @@ func removeSynced(mnt, name string) error {
 	if err := os.Remove(filepath.Join(mnt, name)); err != nil {
 		return err
 	}
-	return fsync(mnt)
+	return durable.SyncDir(mnt)
 }
 
 // writeFile writes n bytes in 1 MiB pieces and fsyncs the file and the root.
@@ -80,7 +83,7 @@ func writeFile(mnt, name string, n int64) (time.Duration, error) {
 	if err := f.Sync(); err != nil {
 		return 0, err
 	}
-	if err := fsync(mnt); err != nil {
+	if err := durable.SyncDir(mnt); err != nil {
 		return 0, err
 	}
 	return time.Since(start), nil
@@ -91,7 +94,7 @@ func benchIdle(c config) (r []result, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = first(err, d.stop()) }()
+	defer func() { err = cmp.Or(err, d.stop()) }()
 	time.Sleep(10 * time.Second) // elections and first checkpoints are over
 	before := map[int]time.Duration{}
 	for _, pid := range d.pids() {
@@ -126,7 +129,7 @@ func benchMemory(c config) (r []result, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = first(err, d.stop()) }()
+	defer func() { err = cmp.Or(err, d.stop()) }()
 	stop, most := make(chan struct{}), make(chan int64)
 	go func() {
 		var peak int64
@@ -158,7 +161,7 @@ func benchRestart(c config) (r []result, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = first(err, d.stop()) }()
+	defer func() { err = cmp.Or(err, d.stop()) }()
 	if err := os.WriteFile(filepath.Join(d.mnt, "first"), bytes.Repeat([]byte{1}, restartFileBytes), 0o644); err != nil {
 		return nil, err
 	}
@@ -176,11 +179,4 @@ func benchRestart(c config) (r []result, err error) {
 		return nil, fmt.Errorf("the first read after the restart: %d bytes, %w", len(b), err)
 	}
 	return []result{{"start after kill -9 of all with 1 GiB just written, to the first read", took.Round(10 * time.Millisecond).String(), "", "under 10 s", took < restartMax}}, nil
-}
-
-func first(a, b error) error {
-	if a != nil {
-		return a
-	}
-	return b
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -40,27 +41,17 @@ type loopbackSystem struct {
 
 func (s *loopbackSystem) start(dir string) error {
 	s.data, s.mountPoint = filepath.Join(dir, "loopback-data"), filepath.Join(dir, "loopback-mnt")
-	return first(os.MkdirAll(s.data, 0o755), os.MkdirAll(s.mountPoint, 0o755))
+	return cmp.Or(os.MkdirAll(s.data, 0o755), os.MkdirAll(s.mountPoint, 0o755))
 }
 
 func (s *loopbackSystem) mount(int) (string, error) {
-	var local, now syscall.Stat_t
-	if err := syscall.Stat(s.data, &local); err != nil {
-		return "", err
-	}
 	cmd := exec.Command("/proc/self/exe", "-loopback", s.data+":"+s.mountPoint)
 	cmd.Stderr = os.Stderr
 	if err := startChild(cmd); err != nil {
 		return "", err
 	}
 	s.server = cmd
-	for range 1000 {
-		if err := syscall.Stat(s.mountPoint, &now); err == nil && now.Dev != local.Dev {
-			return s.mountPoint, nil
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	return "", fmt.Errorf("no loopback mount appeared at %s", s.mountPoint)
+	return s.mountPoint, awaitMount(s.mountPoint)
 }
 
 func (s *loopbackSystem) unmount(int) error {
@@ -83,12 +74,12 @@ func (s *loopbackSystem) processes() []process {
 	return []process{{name: "mount", pid: s.server.Process.Pid}}
 }
 
-func (s *loopbackSystem) stop() error { return first(s.unmount(0), os.RemoveAll(s.data)) }
+func (s *loopbackSystem) stop() error { return cmp.Or(s.unmount(0), os.RemoveAll(s.data)) }
 
 // withLoopback runs f on a loopback mount of a new directory below base.
 func withLoopback(base string, f func(mnt string) error) (err error) {
 	var s loopbackSystem
-	defer func() { err = first(err, s.stop()) }()
+	defer func() { err = cmp.Or(err, s.stop()) }()
 	if err := s.start(base); err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"net"
 	"syscall"
 	"time"
@@ -22,25 +21,14 @@ func machine() (string, error) {
 		return "", err
 	}
 	defer l.Close()
-	go func() {
-		if c, err := l.Accept(); err == nil {
-			_, _ = io.Copy(c, struct{ io.Reader }{c}) // not spliced in the kernel
-		}
-	}()
 	c, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		return "", err
 	}
-	defer c.Close()
-	b := []byte{1}
-	start = time.Now()
-	for range trips {
-		if _, err := c.Write(b); err != nil {
-			return "", err
-		}
-		if _, err := io.ReadFull(c, b); err != nil {
-			return "", err
-		}
+	times, err := roundTrips(l, c, trips)
+	var total time.Duration
+	for _, t := range times {
+		total += t
 	}
-	return fmt.Sprintf("a system call takes %v, a TCP round trip on loopback %v", call, (time.Since(start) / trips).Round(100*time.Nanosecond)), nil
+	return fmt.Sprintf("a system call takes %v, a TCP round trip on loopback %v", call, (total / trips).Round(100*time.Nanosecond)), err
 }

@@ -13,6 +13,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -144,7 +145,7 @@ func (c *config) complete() (err error) {
 
 func run(ctx context.Context, c config) error {
 	selected, err := selection(c.only)
-	if err = first(err, c.complete()); err != nil {
+	if err = cmp.Or(err, c.complete()); err != nil {
 		return err
 	}
 	c.dir, err = os.MkdirTemp(c.dir, "dfs-bench-")
@@ -199,7 +200,5 @@ func runScenarios(ctx context.Context, c config, selected map[string]bool) error
 }
 
 func median[T float64 | time.Duration](list []T) T {
-	s := slices.Clone(list)
-	slices.Sort(s)
-	return s[len(s)/2]
+	return slices.Sorted(slices.Values(list))[len(list)/2]
 }

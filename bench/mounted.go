@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -52,9 +53,9 @@ func (m *mounted) supports(row workload.Row) bool { return rowRunsOn(row.Name, m
 func (m *mounted) cold(string) error { return m.remount(dropKernelCaches) }
 
 func (m *mounted) remount(between func() error) error {
-	err := first(m.system.unmount(0), between())
+	err := cmp.Or(m.system.unmount(0), between())
 	_, m.lost = m.system.mount(0)
-	return first(err, m.lost)
+	return cmp.Or(err, m.lost)
 }
 
 // warm writes and removes as much as bare Raft writes before it is measured. Both logs then reuse their segments.

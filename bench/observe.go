@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -120,7 +121,7 @@ func startProfile(addr, path string) *cpuProfile {
 
 func (p *cpuProfile) stop() {
 	if p.err == nil {
-		p.err = first(p.conn.CloseWrite(), p.conn.SetReadDeadline(time.Now().Add(farmWait)))
+		p.err = cmp.Or(p.conn.CloseWrite(), p.conn.SetReadDeadline(time.Now().Add(farmWait)))
 	}
 }
 

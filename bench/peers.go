@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"dfs/internal/durable"
 )
 
 const (
@@ -66,7 +69,7 @@ func (s *peerSystem) start(dir string) error {
 	if out, err := prepare.CombinedOutput(); err != nil {
 		return fmt.Errorf("preparing the file system: %w: %s", err, lastLine(out))
 	}
-	return first(await(func() error { return s.checkCopies(root) }), s.unmount(0))
+	return cmp.Or(await(func() error { return s.checkCopies(root) }), s.unmount(0))
 }
 
 // await retries try until it succeeds or peerWait has passed. It returns the last error.
@@ -87,7 +90,7 @@ func (s *peerSystem) checkCopies(root string) error {
 	}
 	defer func() { _ = os.Remove(f.Name()) }()
 	_, err = f.Write(data)
-	if err := first(err, first(f.Sync(), f.Close())); err != nil {
+	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	for i := range peerCopies {
@@ -132,25 +135,17 @@ func (s *peerSystem) mount(n int) (string, error) {
 		return nil
 	})
 	if err == nil {
-		err = takeMountOf(cmd, dir)
+		// takeMount needs another process; see inNamespace.
+		err = execute("/proc/self/exe", "-take-mount", fmt.Sprint(cmd.Process.Pid), "-dir", dir)
 	}
 	if err == nil {
-		err = await(func() error { return fsync(dir) })
+		err = await(func() error { return durable.SyncDir(dir) })
 	}
 	if err != nil {
 		_ = cmd.Process.Kill()
 		_ = s.unmount(n)
 	}
 	return dir, err
-}
-
-// takeMountOf runs takeMount in another process; see inNamespace.
-func takeMountOf(client *exec.Cmd, dir string) error {
-	out, err := exec.Command("/proc/self/exe", "-take-mount", fmt.Sprint(client.Process.Pid), "-dir", dir).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("moving the mount to the host: %w: %s", err, lastLine(out))
-	}
-	return nil
 }
 
 func (s *peerSystem) unmount(n int) error {
@@ -179,7 +174,7 @@ func (s *peerSystem) processes() []process {
 }
 
 func (s *peerSystem) stop() error {
-	err := first(s.unmount(0), s.unmount(1))
+	err := cmp.Or(s.unmount(0), s.unmount(1))
 	s.sandbox.stop()
 	return err
 }

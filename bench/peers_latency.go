@@ -131,12 +131,6 @@ func measureRoundTrip(from, to switchHost) (time.Duration, error) {
 		return 0, err
 	}
 	defer listener.Close()
-	go func() {
-		if echo, err := listener.Accept(); err == nil {
-			_, _ = io.Copy(echo, struct{ io.Reader }{echo}) // not spliced in the kernel
-			_ = echo.Close()
-		}
-	}()
 	err = inNamespace(from.Namespace, func() (err error) {
 		conn, err = net.Dial("tcp", listener.Addr().String())
 		return err
@@ -144,17 +138,26 @@ func measureRoundTrip(from, to switchHost) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+	trips, err := roundTrips(listener, conn, 1000)
+	return median(trips), err
+}
+
+// roundTrips times count echoes of one byte on conn, which was dialled to listener. It closes conn.
+func roundTrips(listener net.Listener, conn net.Conn, count int) (trips []time.Duration, err error) {
 	defer conn.Close()
-	trips, message := make([]time.Duration, 1000), []byte{1}
-	for i := range trips {
-		start := time.Now()
-		if _, err := conn.Write(message); err != nil {
-			return 0, err
+	go func() {
+		if echo, err := listener.Accept(); err == nil {
+			_, _ = io.Copy(echo, struct{ io.Reader }{echo}) // not spliced in the kernel
+			_ = echo.Close()
 		}
-		if _, err := io.ReadFull(conn, message); err != nil {
-			return 0, err
+	}()
+	trips, message := make([]time.Duration, count), []byte{1}
+	for i := 0; i < count && err == nil; i++ {
+		start := time.Now()
+		if _, err = conn.Write(message); err == nil {
+			_, err = io.ReadFull(conn, message)
 		}
 		trips[i] = time.Since(start)
 	}
-	return median(trips), nil
+	return trips, err
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -62,7 +63,7 @@ func (s *sandbox) start(dir string) error {
 	cmd.Stderr = &complaints
 	input, inputErr := cmd.StdinPipe()
 	output, outputErr := cmd.StdoutPipe()
-	if err := first(inputErr, outputErr); err != nil {
+	if err := cmp.Or(inputErr, outputErr); err != nil {
 		return err
 	}
 	if err := startChild(cmd); err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -84,7 +85,7 @@ func (b *bareRaft) measure(ctx context.Context, plan workload.Group, report repo
 			request.Seconds, request.BytesMax = 120, b.c.sizes().LargeBytes
 		}
 		var reply raftReply
-		err := first(json.NewEncoder(b.requests).Encode(request), b.replies.Decode(&reply))
+		err := cmp.Or(json.NewEncoder(b.requests).Encode(request), b.replies.Decode(&reply))
 		if ctx.Err() != nil {
 			break
 		}
@@ -101,5 +102,5 @@ func (b *bareRaft) stop() error {
 	if b.cmd == nil {
 		return nil
 	}
-	return first(b.requests.Close(), b.cmd.Wait())
+	return cmp.Or(b.requests.Close(), b.cmd.Wait())
 }

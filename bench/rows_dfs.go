@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -27,7 +28,7 @@ func (m *mounted) withSecondMount(dir string, use func(other string) error) erro
 	if err != nil {
 		return err
 	}
-	return first(use(filepath.Join(root, filepath.Base(dir))), m.system.unmount(1))
+	return cmp.Or(use(filepath.Join(root, filepath.Base(dir))), m.system.unmount(1))
 }
 
 func (m *mounted) readCPURow() workload.Row {

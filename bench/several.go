@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"dfs/internal/durable"
 )
 
 // Bounds of several mounts.
@@ -88,7 +91,7 @@ func besideMeasure(f *farm, beside bool) (sync, files time.Duration, err error) 
 	time.Sleep(besideSettle)
 	sync, files, err = besideRound(f.mounts[0].dir)
 	if beside {
-		err = first(err, f.unmount(f.mounts[1]))
+		err = cmp.Or(err, f.unmount(f.mounts[1]))
 	}
 	return sync, files, err
 }
@@ -96,22 +99,8 @@ func besideMeasure(f *farm, beside bool) (sync, files time.Duration, err error) 
 // besideRound times synced writes (their median) and the making of small files.
 func besideRound(mnt string) (sync, files time.Duration, err error) {
 	block := bytes.Repeat([]byte{7}, 4096)
-	path := filepath.Join(mnt, "synced")
-	file, err := os.Create(path)
-	if err != nil {
+	if sync, err = syncedWrites(filepath.Join(mnt, "synced"), besideSyncs); err != nil {
 		return 0, 0, err
-	}
-	defer file.Close()
-	var times []time.Duration
-	for i := range besideSyncs {
-		start := time.Now()
-		if _, err := file.WriteAt(block, int64(i%256)*4096); err != nil {
-			return 0, 0, err
-		}
-		if err := syscall.Fdatasync(int(file.Fd())); err != nil {
-			return 0, 0, err
-		}
-		times = append(times, time.Since(start))
 	}
 	dir := filepath.Join(mnt, "files")
 	start := time.Now()
@@ -123,11 +112,11 @@ func besideRound(mnt string) (sync, files time.Duration, err error) {
 			return 0, 0, err
 		}
 	}
-	if err := fsync(mnt); err != nil {
+	if err := durable.SyncDir(mnt); err != nil {
 		return 0, 0, err
 	}
 	files = time.Since(start)
-	return median(times), files, first(os.RemoveAll(dir), fsync(mnt))
+	return sync, files, cmp.Or(os.RemoveAll(dir), durable.SyncDir(mnt))
 }
 
 // benchCached counts the requests that stats and reads of what the kernel has cached cause: the daemon logs every one.
@@ -230,7 +219,7 @@ func benchWalk(c config) ([]result, error) {
 				}
 			}
 		}
-		if err := fsync(a.dir); err != nil {
+		if err := durable.SyncDir(a.dir); err != nil {
 			return nil, err
 		}
 		second, err := walk(b.dir)

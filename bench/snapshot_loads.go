@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -91,7 +92,7 @@ func withScatter(path string, seed uint64, use func(*scatter) error) error {
 	}
 	s := &scatter{file: f, blocks: info.Size() / blockBytes, rng: rand.New(rand.NewPCG(seed, 0))}
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(s.block[:])
-	return first(use(s), f.Sync())
+	return cmp.Or(use(s), f.Sync())
 }
 
 func (s *scatter) writeBlock(n int64) error {
@@ -112,7 +113,7 @@ func (s *scatter) writeShare(oneIn int64) error {
 // syncedWrite times one write with its fdatasync.
 func (s *scatter) syncedWrite() (time.Duration, error) {
 	start := time.Now()
-	err := first(s.writeBlock(s.rng.Int64N(s.blocks)), syscall.Fdatasync(int(s.file.Fd())))
+	err := cmp.Or(s.writeBlock(s.rng.Int64N(s.blocks)), syscall.Fdatasync(int(s.file.Fd())))
 	return time.Since(start), err
 }
 
@@ -123,7 +124,7 @@ func (s *scatter) slowestDuring(work func() error) (slowest time.Duration, _ err
 	for {
 		took, err := s.syncedWrite()
 		if err != nil {
-			return 0, first(err, <-done)
+			return 0, cmp.Or(err, <-done)
 		}
 		slowest = max(slowest, took)
 		select {

@@ -1,9 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
@@ -46,7 +46,7 @@ func benchSnapshots(c config) (r []result, err error) {
 	for i, s := range stores {
 		s.costs = map[int][]float64{}
 		s.farm, err = startSingle(c, fmt.Sprint("snapshots", i))
-		defer func() { err = first(err, s.stop()) }()
+		defer func() { err = cmp.Or(err, s.stop()) }()
 		if err != nil {
 			return nil, err
 		}
@@ -81,10 +81,7 @@ func (s *agedStore) fileBytes() int64        { return snapshotFileBytes / s.c.sh
 func (s *agedStore) fileCount() int          { return snapshotFiles / int(s.c.shrink) }
 
 func (s *agedStore) snapshot(verb string) error {
-	if out, err := exec.Command(s.c.dfs, s.operatorArgs("snapshot", verb)...).CombinedOutput(); err != nil {
-		return fmt.Errorf("dfs snapshot %s: %w\n%s", verb, err, out)
-	}
-	return nil
+	return execute(s.c.dfs, s.operatorArgs("snapshot", verb)...)
 }
 
 // prepare makes the files and ages them. Each step overwrites 1% of the blocks of one large file, and 1% of the small
@@ -98,12 +95,12 @@ func (s *agedStore) prepare() error {
 			return err
 		}
 	}
-	if err := first(os.Mkdir(s.path("small"), 0o755), s.writeSmallFiles(0, 1)); err != nil {
+	if err := cmp.Or(os.Mkdir(s.path("small"), 0o755), s.writeSmallFiles(0, 1)); err != nil {
 		return err
 	}
 	for step := range snapshotCount {
 		err := withScatter(s.path("aged"), uint64(step), func(w *scatter) error { return w.writeShare(snapshotCount) })
-		if err = first(err, s.writeSmallFiles(step, snapshotCount)); err == nil && s.keepsSnapshots {
+		if err = cmp.Or(err, s.writeSmallFiles(step, snapshotCount)); err == nil && s.keepsSnapshots {
 			err = s.snapshot("create")
 		}
 		if err != nil {

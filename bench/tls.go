@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -29,7 +30,7 @@ type tlsSample struct {
 func benchTLS(c config) (r []result, err error) {
 	plain := &farm{c: c, dir: filepath.Join(c.dir, "plain"), host: "127.0.0.1"}
 	secure := &farm{c: c, dir: filepath.Join(c.dir, "tls"), host: "127.0.0.1"}
-	defer func() { err = first(err, first(plain.stop(), secure.stop())) }()
+	defer func() { err = cmp.Or(err, plain.stop(), secure.stop()) }()
 	if err := plain.startWarm(plain.startPlainNodes, "none"); err != nil {
 		return nil, err
 	}
@@ -136,21 +137,19 @@ func (f *farm) startTLSNodes() error {
 }
 
 func (f *farm) awaitVoters(want int) error {
-	for end := time.Now().Add(farmWait); ; time.Sleep(100 * time.Millisecond) {
+	return await(func() error {
 		status, _ := f.command("n0", "status", "--json") // it fails while the cluster is incomplete
-		if len(voterLine.FindAll(status, -1)) >= want {
-			return nil
+		if len(voterLine.FindAll(status, -1)) < want {
+			return fmt.Errorf("the cluster has not %d voters:\n%s", want, status)
 		}
-		if time.Now().After(end) {
-			return fmt.Errorf("the cluster has not %d voters after %v:\n%s", want, farmWait, status)
-		}
-	}
+		return nil
+	})
 }
 
 // sample measures one round through the first mount.
 func (f *farm) sample() (s tlsSample, err error) {
 	mnt := f.mounts[0].dir
-	if s.sync, err = syncedWrites(filepath.Join(mnt, "synced")); err != nil {
+	if s.sync, err = syncedWrites(filepath.Join(mnt, "synced"), syncWrites); err != nil {
 		return s, err
 	}
 	before, err := f.cpu()
@@ -162,7 +161,7 @@ func (f *farm) sample() (s tlsSample, err error) {
 	}
 	after, err := f.cpu()
 	s.cpu = after - before
-	return s, first(err, removeSynced(mnt, "bulk"))
+	return s, cmp.Or(err, removeSynced(mnt, "bulk"))
 }
 
 // cpu returns the processor time that the nodes and the first mount have used.
