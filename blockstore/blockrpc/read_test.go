@@ -47,7 +47,7 @@ func nearestFirst(t *testing.T, g *group, c *Client) {
 		t.Fatal(err)
 	}
 	if near := c.cluster.ByNearness(); len(near) == 0 || near[0].Address != "a:1" {
-		t.Fatalf("nearest is %v", near.Address)
+		t.Fatalf("by nearness: %v", near)
 	}
 }
 

@@ -87,13 +87,9 @@ func New(addrs []string, wait time.Duration) *Conn {
 	return c
 }
 
-// Dial is New, with a node that answers. KindUnavailable if none does; KindForeign if the nodes are of several clusters.
-func Dial(ctx context.Context, addrs []string, wait time.Duration) (*Conn, error) {
-	return DialWith(ctx, addrs, wait, nil)
-}
-
-// DialWith is Dial through a dialer, such as transport.Dialer. It fails at once with KindForeign if no node accepts
-// the client and one refuses its certificate, or the lack of one.
+// DialWith is New, with a dialer such as transport.Dialer and a node that answers. KindUnavailable if none does;
+// KindForeign if the nodes are of several clusters. It fails at once with KindForeign if no node accepts the client and
+// one refuses its certificate, or the lack of one.
 func DialWith(ctx context.Context, addrs []string, wait time.Duration, dial cluster.Dialer) (*Conn, error) {
 	c := New(addrs, wait)
 	c.dial = dial
