@@ -27,6 +27,7 @@
 package posixclient
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
 	"os"
@@ -80,9 +81,7 @@ func Dial(ctx context.Context, addrs []string, opt Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if opt.Wait == 0 {
-		opt.Wait = 30 * time.Second
-	}
+	opt.Wait = cmp.Or(opt.Wait, 30*time.Second)
 	conn, err := fileconn.DialWith(ctx, target.Addrs, opt.Wait, target.Dial)
 	if err != nil {
 		return nil, err
@@ -175,10 +174,8 @@ func (c *Client) mkdir(path string, perm os.FileMode) error {
 	if !p.normal() {
 		return errors.Of(errors.KindExist)
 	}
-	return c.change("mkdir "+path, func(ctx context.Context, files filepb.FilesClient) error {
-		_, err := files.Mkdir(ctx, &filepb.MakeRequest{Caller: c.caller(), Dir: p.dir, Name: []byte(p.name), Mode: unixMode(perm)})
-		return err
-	})
+	return change(c, "mkdir "+path, filepb.FilesClient.Mkdir,
+		&filepb.MakeRequest{Caller: c.caller(), Dir: p.dir, Name: []byte(p.name), Mode: unixMode(perm)})
 }
 
 // MkdirAll makes a directory and what is missing above it.
@@ -211,42 +208,31 @@ func (c *Client) isDir(path string) bool {
 
 // Symlink makes path a symbolic link to target.
 func (c *Client) Symlink(target, path string) error {
-	return linkError("symlink", target, path, c.makeNode("symlink", path, func(ctx context.Context, files filepb.FilesClient, r *filepb.MakeRequest) error {
-		r.Target = []byte(target)
-		_, err := files.Symlink(ctx, r)
-		return err
-	}))
+	r := &filepb.MakeRequest{Target: []byte(target)}
+	return linkError("symlink", target, path, makeNode(c, "symlink", path, filepb.FilesClient.Symlink, r))
 }
 
-// makeNode runs a call that makes path, no directory: f completes the request and sends it.
-func (c *Client) makeNode(what, path string, f func(ctx context.Context, files filepb.FilesClient, r *filepb.MakeRequest) error) error {
+// makeNode runs a call that makes path, no directory: it completes r and sends it.
+func makeNode[R any](c *Client, what, path string, method rpc[*filepb.MakeRequest, R], r *filepb.MakeRequest) error {
 	return c.anew(func() error {
 		p, err := c.newName(path)
 		if err != nil {
 			return err
 		}
-		return c.change(what+" "+path, func(ctx context.Context, files filepb.FilesClient) error {
-			return f(ctx, files, &filepb.MakeRequest{Caller: c.caller(), Dir: p.dir, Name: []byte(p.name)})
-		})
+		r.Caller, r.Dir, r.Name = c.caller(), p.dir, []byte(p.name)
+		return change(c, what+" "+path, method, r)
 	})
 }
 
 // Mknod makes a FIFO, socket or device node: mode as mknod(2) takes it.
 func (c *Client) Mknod(path string, mode, dev uint32) error {
-	return pathError("mknod", path, c.makeNode("mknod", path, func(ctx context.Context, files filepb.FilesClient, r *filepb.MakeRequest) error {
-		r.Mode, r.Rdev = mode, dev
-		_, err := files.Mknod(ctx, r)
-		return err
-	}))
+	r := &filepb.MakeRequest{Mode: mode, Rdev: dev}
+	return pathError("mknod", path, makeNode(c, "mknod", path, filepb.FilesClient.Mknod, r))
 }
 
 // Link gives the file at path one more name. A symlink at path is not followed.
 func (c *Client) Link(path, newPath string) error {
-	return linkError("link", path, newPath, c.anew(func() error {
-		old, err := c.walk(path, false)
-		if err != nil {
-			return err
-		}
+	return linkError("link", path, newPath, c.withNode(path, false, func(old node) error {
 		return old.c.link(old.GetIno(), newPath)
 	}))
 }
@@ -259,10 +245,8 @@ func (c *Client) link(ino uint64, newPath string) error {
 	if c.view != liveView {
 		return errors.Of(errors.KindCrossDevice)
 	}
-	return c.change("link "+newPath, func(ctx context.Context, files filepb.FilesClient) error {
-		_, err := files.Link(ctx, &filepb.LinkRequest{Caller: c.caller(), Ino: ino, Dir: p.dir, Name: []byte(p.name)})
-		return err
-	})
+	return change(c, "link "+newPath, filepb.FilesClient.Link,
+		&filepb.LinkRequest{Caller: c.caller(), Ino: ino, Dir: p.dir, Name: []byte(p.name)})
 }
 
 // Flags of Rename2, as in renameat2(2).
@@ -300,11 +284,9 @@ func (c *Client) rename(path, newPath string, flags uint32) error {
 			return errors.Of(errors.KindNotDir)
 		}
 	}
-	return c.change("rename "+path, func(ctx context.Context, files filepb.FilesClient) error {
-		_, err := files.Rename(ctx, &filepb.RenameRequest{Caller: c.caller(), Dir: from.dir, Name: []byte(from.name),
+	return change(c, "rename "+path, filepb.FilesClient.Rename,
+		&filepb.RenameRequest{Caller: c.caller(), Dir: from.dir, Name: []byte(from.name),
 			NewDir: to.dir, NewName: []byte(to.name), Flags: flags})
-		return err
-	})
 }
 
 func linkError(op, path, newPath string, err error) error {
@@ -316,27 +298,20 @@ func linkError(op, path, newPath string, err error) error {
 
 // Readlink returns a symlink's target.
 func (c *Client) Readlink(path string) (target string, err error) {
-	err = c.anew(func() error {
-		n, err := c.walk(path, false)
-		switch {
-		case err != nil:
-		case n.virtual():
-			err = errors.Of(errors.KindInvalid)
-		default:
-			target, err = n.c.readlink(n.GetIno())
+	err = c.withNode(path, false, func(n node) (err error) {
+		if n.virtual() {
+			return errors.Of(errors.KindInvalid)
 		}
+		target, err = n.c.readlink(n.GetIno())
 		return err
 	})
 	return target, pathError("readlink", path, err)
 }
 
 func (c *Client) readlink(ino uint64) (target string, err error) {
-	err = c.conn.Call(c.ctx, "readlink", func(ctx context.Context, a *fileconn.Attachment) error {
-		r, err := a.Files.Readlink(ctx, &filepb.InodeRequest{Caller: c.caller(), Ino: ino})
-		target = string(r.GetText())
-		return err
-	})
-	return target, err
+	r, err := query(c, "readlink", filepb.FilesClient.Readlink,
+		&filepb.InodeRequest{Caller: c.caller(), Ino: ino})
+	return string(r.GetText()), err
 }
 
 // setAttr changes attributes of the file at path.
@@ -347,10 +322,7 @@ func (c *Client) setAttr(op, path string, follow bool, r *filepb.SetAttrRequest)
 			return err
 		}
 		r.Caller, r.Ino = c.caller(), attr.GetIno()
-		return c.change(op+" "+path, func(ctx context.Context, files filepb.FilesClient) error {
-			_, err := files.SetAttr(ctx, r)
-			return err
-		})
+		return change(c, op+" "+path, filepb.FilesClient.SetAttr, r)
 	}))
 }
 
@@ -408,27 +380,19 @@ func (c *Client) Truncate(path string, size int64) error {
 
 // Access checks as access(2) does: mask of 4 read, 2 write, 1 execute.
 func (c *Client) Access(path string, mask uint32) error {
-	return pathError("access", path, c.anew(func() error {
-		n, err := c.walk(path, true)
-		if err != nil {
-			return err
-		}
+	return pathError("access", path, c.withNode(path, true, func(n node) error {
 		if n.virtual() {
 			return accessVirtual(mask)
 		}
-		return c.conn.Call(c.ctx, "access "+path, func(ctx context.Context, a *fileconn.Attachment) error {
-			_, err := a.Files.Access(ctx, &filepb.AccessRequest{Caller: n.c.caller(), Ino: n.GetIno(), Mask: mask})
-			return err
-		})
+		_, err := query(c, "access "+path, filepb.FilesClient.Access,
+			&filepb.AccessRequest{Caller: n.c.caller(), Ino: n.GetIno(), Mask: mask})
+		return err
 	}))
 }
 
 // Sync makes everything done through this client's node durable.
 func (c *Client) Sync() error {
-	err := c.conn.Call(c.ctx, "sync", func(ctx context.Context, a *fileconn.Attachment) error {
-		_, err := a.Files.SyncAll(ctx, &filepb.Empty{})
-		return err
-	})
+	_, err := query(c, "sync", filepb.FilesClient.SyncAll, &filepb.Empty{})
 	return syscallError("sync", err)
 }
 
@@ -445,10 +409,7 @@ type Usage struct{ Total, Free, Available uint64 }
 
 // StatFS tells the space of the file system.
 func (c *Client) StatFS() (u Usage, err error) {
-	err = c.conn.Call(c.ctx, "statfs", func(ctx context.Context, a *fileconn.Attachment) error {
-		r, err := a.Files.StatFS(ctx, &filepb.Empty{})
-		u = Usage{Total: r.GetBlocks() * 4096, Free: r.GetFree() * 4096, Available: r.GetAvail() * 4096}
-		return err
-	})
+	r, err := query(c, "statfs", filepb.FilesClient.StatFS, &filepb.Empty{})
+	u = Usage{Total: r.GetBlocks() * 4096, Free: r.GetFree() * 4096, Available: r.GetAvail() * 4096}
 	return u, syscallError("statfs", err)
 }

@@ -1,11 +1,11 @@
 package posixclient
 
 import (
-	"cmp"
 	"context"
 	"os"
 
 	"dfs/internal/errors"
+	"dfs/internal/fileconn"
 	"dfs/internal/wire/filepb"
 )
 
@@ -21,12 +21,7 @@ func (c *Client) CreateFile(path string, data []byte, perm os.FileMode) error {
 			return pathError("open", path, err)
 		}
 	}
-	f, err := c.Open(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	return cmp.Or(err, f.Close())
+	return c.writeFile(path, os.O_EXCL, data, perm)
 }
 
 // createWhole returns KindNotImpl if the node lacks the request, and no other node may have done it.
@@ -37,9 +32,9 @@ func (c *Client) createWhole(path string, data []byte, perm os.FileMode) error {
 	}
 	request := &filepb.CreateFileRequest{Caller: c.caller(), Dir: p.dir, Name: []byte(p.name), Mode: unixMode(perm), Data: data}
 	attempts := 0
-	return c.change("create "+path, func(ctx context.Context, files filepb.FilesClient) error {
+	return c.conn.Change(c.ctx, "create "+path, func(ctx context.Context, a *fileconn.Attachment) error {
 		attempts++
-		_, err := files.CreateFile(ctx, request)
+		_, err := a.Files.CreateFile(ctx, request)
 		if attempts > 1 && errors.Is(err, errors.KindNotImpl) {
 			return errors.New(errors.KindIO, "a node failed, and the next one is too old to tell whether the file was created")
 		}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"syscall"
 
+	"google.golang.org/grpc"
+
 	"dfs/internal/errors"
 	"dfs/internal/fileconn"
 	"dfs/internal/wire/filepb"
@@ -42,12 +44,7 @@ type walkState struct {
 // split gives a path's components. Empty ones are dropped; a slash at the end counts as
 // "/.", so that what is before it must be a directory.
 func split(path string) []string {
-	var parts []string
-	for _, p := range strings.Split(path, "/") {
-		if p != "" {
-			parts = append(parts, p)
-		}
-	}
+	parts := strings.FieldsFunc(path, func(r rune) bool { return r == '/' })
 	if len(parts) > 0 && strings.HasSuffix(path, "/") {
 		parts = append(parts, ".")
 	}
@@ -224,24 +221,43 @@ func (c *Client) getAttr(ino uint64) (attr *filepb.Attr, err error) {
 	if c.view == virtualView {
 		return virtualAttr(ino), nil
 	}
-	err = c.conn.Call(c.ctx, "stat", func(ctx context.Context, a *fileconn.Attachment) error {
-		r, err := a.Files.GetAttr(ctx, &filepb.InodeRequest{Caller: c.caller(), Ino: ino})
-		attr = r.GetAttr()
-		return err
-	})
-	return attr, err
+	r, err := query(c, "stat", filepb.FilesClient.GetAttr, &filepb.InodeRequest{Caller: c.caller(), Ino: ino})
+	return r.GetAttr(), err
 }
 
 func (c *Client) lookup(dir uint64, name string) (attr *filepb.Attr, err error) {
-	err = c.conn.Call(c.ctx, "lookup", func(ctx context.Context, a *fileconn.Attachment) error {
-		r, err := a.Files.Lookup(ctx, &filepb.NameRequest{Caller: c.caller(), Dir: dir, Name: []byte(name)})
-		attr = r.GetAttr()
-		return err
-	})
-	return attr, err
+	r, err := query(c, "lookup", filepb.FilesClient.Lookup,
+		&filepb.NameRequest{Caller: c.caller(), Dir: dir, Name: []byte(name)})
+	return r.GetAttr(), err
 }
 
-// change runs a changing call.
-func (c *Client) change(what string, f func(ctx context.Context, files filepb.FilesClient) error) error {
-	return c.conn.Change(c.ctx, what, func(ctx context.Context, a *fileconn.Attachment) error { return f(ctx, a.Files) })
+// withNode calls use with what path names, and walks again as anew does.
+func (c *Client) withNode(path string, follow bool, use func(node) error) error {
+	return c.anew(func() error {
+		n, err := c.walk(path, follow)
+		if err != nil {
+			return err
+		}
+		return use(n)
+	})
+}
+
+// rpc is a method of filepb.FilesClient.
+type rpc[Q, R any] func(filepb.FilesClient, context.Context, Q, ...grpc.CallOption) (R, error)
+
+// query sends a request that changes nothing.
+func query[Q, R any](c *Client, what string, method rpc[Q, R], request Q) (reply R, err error) {
+	err = c.conn.Call(c.ctx, what, func(ctx context.Context, a *fileconn.Attachment) (err error) {
+		reply, err = method(a.Files, ctx, request)
+		return err
+	})
+	return reply, err
+}
+
+// change sends a request that must take effect only once.
+func change[Q, R any](c *Client, what string, method rpc[Q, R], request Q) error {
+	return c.conn.Change(c.ctx, what, func(ctx context.Context, a *fileconn.Attachment) error {
+		_, err := method(a.Files, ctx, request)
+		return err
+	})
 }

@@ -1,7 +1,6 @@
 package posixclient
 
 import (
-	"context"
 	stderrors "errors"
 	"os"
 	"syscall"
@@ -33,10 +32,8 @@ func (c *Client) unlink(path string) error {
 		}
 		return errors.Of(errors.KindNotDir)
 	}
-	return c.change("unlink "+path, func(ctx context.Context, files filepb.FilesClient) error {
-		_, err := files.Unlink(ctx, &filepb.NameRequest{Caller: c.caller(), Dir: p.dir, Name: []byte(p.name)})
-		return err
-	})
+	return change(c, "unlink "+path, filepb.FilesClient.Unlink,
+		&filepb.NameRequest{Caller: c.caller(), Dir: p.dir, Name: []byte(p.name)})
 }
 
 // Rmdir removes an empty directory.
@@ -57,10 +54,8 @@ func (c *Client) rmdir(path string) error {
 	case "/":
 		return errors.Of(errors.KindBusy)
 	}
-	return c.change("rmdir "+path, func(ctx context.Context, files filepb.FilesClient) error {
-		_, err := files.Rmdir(ctx, &filepb.NameRequest{Caller: c.caller(), Dir: p.dir, Name: []byte(p.name)})
-		return err
-	})
+	return change(c, "rmdir "+path, filepb.FilesClient.Rmdir,
+		&filepb.NameRequest{Caller: c.caller(), Dir: p.dir, Name: []byte(p.name)})
 }
 
 // Remove removes a file or an empty directory.

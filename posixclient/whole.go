@@ -1,6 +1,7 @@
 package posixclient
 
 import (
+	"cmp"
 	"os"
 	"slices"
 )
@@ -28,13 +29,14 @@ func (c *Client) ReadFile(path string) ([]byte, error) {
 
 // WriteFile makes a file's content, creating it if need be.
 func (c *Client) WriteFile(path string, data []byte, perm os.FileMode) error {
-	f, err := c.Open(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, perm)
+	return c.writeFile(path, os.O_TRUNC, data, perm)
+}
+
+func (c *Client) writeFile(path string, flags int, data []byte, perm os.FileMode) error {
+	f, err := c.Open(path, os.O_WRONLY|os.O_CREATE|flags, perm)
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(data)
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	return err
+	return cmp.Or(err, f.Close())
 }

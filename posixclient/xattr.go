@@ -1,12 +1,7 @@
 package posixclient
 
 import (
-	"context"
-
-	"google.golang.org/grpc"
-
 	"dfs/internal/errors"
-	"dfs/internal/fileconn"
 	"dfs/internal/wire/filepb"
 )
 
@@ -78,15 +73,7 @@ type xattrs struct {
 }
 
 func (c *Client) named(path string, follow bool) xattrs {
-	return xattrs{path, func(use func(node) error) error {
-		return c.anew(func() error {
-			n, err := c.walk(path, follow)
-			if err != nil {
-				return err
-			}
-			return use(n)
-		})
-	}}
+	return xattrs{path, func(use func(node) error) error { return c.withNode(path, follow, use) }}
 }
 
 func (f *File) xattrs() xattrs {
@@ -103,13 +90,12 @@ func (x xattrs) list(op string) (names []string, err error) {
 		if n.virtual() {
 			return nil
 		}
-		return n.c.conn.Call(n.c.ctx, op+" "+x.path, func(ctx context.Context, a *fileconn.Attachment) error {
-			reply, err := a.Files.ListXattr(ctx, &filepb.InodeRequest{Caller: n.c.caller(), Ino: n.GetIno()})
-			for _, name := range reply.GetNames() {
-				names = append(names, string(name))
-			}
-			return err
-		})
+		reply, err := query(n.c, op+" "+x.path, filepb.FilesClient.ListXattr,
+			&filepb.InodeRequest{Caller: n.c.caller(), Ino: n.GetIno()})
+		for _, name := range reply.GetNames() {
+			names = append(names, string(name))
+		}
+		return err
 	})
 	return names, pathError(op, x.path, err)
 }
@@ -119,11 +105,10 @@ func (x xattrs) get(op, name string) (value []byte, err error) {
 		if n.virtual() {
 			return errors.Of(errors.KindNoAttr)
 		}
-		return n.c.conn.Call(n.c.ctx, op+" "+x.path, func(ctx context.Context, a *fileconn.Attachment) error {
-			reply, err := a.Files.GetXattr(ctx, &filepb.XattrRequest{Caller: n.c.caller(), Ino: n.GetIno(), Name: []byte(name)})
-			value = reply.GetData()
-			return err
-		})
+		reply, err := query(n.c, op+" "+x.path, filepb.FilesClient.GetXattr,
+			&filepb.XattrRequest{Caller: n.c.caller(), Ino: n.GetIno(), Name: []byte(name)})
+		value = reply.GetData()
+		return err
 	})
 	return value, pathError(op, x.path, err)
 }
@@ -141,7 +126,7 @@ func (x xattrs) remove(op, name string) error {
 }
 
 // xattrChange is the RPC SetXattr or RemoveXattr.
-type xattrChange func(filepb.FilesClient, context.Context, *filepb.XattrRequest, ...grpc.CallOption) (*filepb.Empty, error)
+type xattrChange = rpc[*filepb.XattrRequest, *filepb.Empty]
 
 func (x xattrs) change(op string, call xattrChange, r *filepb.XattrRequest) error {
 	return pathError(op, x.path, x.with(func(n node) error {
@@ -149,9 +134,6 @@ func (x xattrs) change(op string, call xattrChange, r *filepb.XattrRequest) erro
 			return errors.Of(errors.KindReadOnly)
 		}
 		r.Caller, r.Ino = n.c.caller(), n.GetIno()
-		return n.c.change(op+" "+x.path, func(ctx context.Context, files filepb.FilesClient) error {
-			_, err := call(files, ctx, r)
-			return err
-		})
+		return change(n.c, op+" "+x.path, call, r)
 	}))
 }
