@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -34,7 +33,7 @@ type reply struct {
 type child struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser
-	out *bufio.Reader
+	out *json.Decoder
 }
 
 type group struct {
@@ -108,7 +107,7 @@ func startChild(kind, dir string, id int, addrs []string) (*child, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	return &child{cmd: cmd, in: in, out: bufio.NewReader(out)}, nil
+	return &child{cmd: cmd, in: in, out: json.NewDecoder(out)}, nil
 }
 
 // ask sends a request and waits for its reply, bounded in time.
@@ -116,20 +115,12 @@ func (c *child) ask(q request) (reply, error) {
 	limit := time.Duration((q.Seconds + 60) * float64(time.Second))
 	timer := time.AfterFunc(limit, func() { _ = c.cmd.Process.Kill() })
 	defer timer.Stop()
-	b, err := json.Marshal(q)
-	if err != nil {
-		return reply{}, err
-	}
-	if _, err := c.in.Write(append(b, '\n')); err != nil {
+	if err := json.NewEncoder(c.in).Encode(q); err != nil {
 		return reply{}, fmt.Errorf("a node ended: %w", err)
 	}
-	line, err := c.out.ReadBytes('\n')
-	if err != nil {
-		return reply{}, fmt.Errorf("a node ended or gave no answer within %v: %w", limit, err)
-	}
 	var r reply
-	if err := json.Unmarshal(line, &r); err != nil {
-		return r, err
+	if err := c.out.Decode(&r); err != nil {
+		return reply{}, fmt.Errorf("a node ended or gave no answer within %v: %w", limit, err)
 	}
 	if r.Err != "" {
 		return r, fmt.Errorf("a node said: %s", r.Err)

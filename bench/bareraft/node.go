@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	raftwal "github.com/hashicorp/raft-wal"
+	"golang.org/x/sync/errgroup"
 
 	"dfs/blockstore/raftstore"
 )
@@ -204,18 +205,15 @@ func (n *node) load(q request) (round, error) {
 		return round{}, fmt.Errorf("no load is called %q", q.Load)
 	}
 	var (
-		wg    sync.WaitGroup
+		group errgroup.Group
 		mu    sync.Mutex
 		took  []time.Duration
-		first error
 		bytes atomic.Int64
 	)
 	start := time.Now()
 	end := start.Add(time.Duration(q.Seconds * float64(time.Second)))
 	for w := range workers {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		group.Go(func() error {
 			var mine []time.Duration
 			var err error
 			for err == nil && time.Now().Before(end) && (q.BytesMax == 0 || bytes.Add(int64(size)) <= q.BytesMax) {
@@ -230,13 +228,11 @@ func (n *node) load(q request) (round, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			took = append(took, mine...)
-			if first == nil {
-				first = err
-			}
-		}()
+			return err
+		})
 	}
-	wg.Wait()
-	return summary(q.Load, took, size, time.Since(start)), first
+	err := group.Wait()
+	return summary(q.Load, took, size, time.Since(start)), err
 }
 
 func summary(name string, took []time.Duration, size int, all time.Duration) round {
