@@ -128,7 +128,8 @@ func (n candidate) reaches(s *Status, seeds string) error {
 	if m := find(s.Nodes, in(StateMoved)); m != nil {
 		return refused(errors.KindInvalid, m.trouble(), "first record the move, with dfs node move "+seeds)
 	}
-	if m := find(s.Nodes, func(m Node) bool { return replies(m) && parse.IsLoopback(parse.Host(m.Address)) }); m != nil && !cluster.SameHost(n.address) {
+	onLoopback := func(m Node) bool { return replies(m) && parse.IsLoopback(parse.Host(m.Address)) }
+	if m := find(s.Nodes, onLoopback); m != nil && !cluster.SameHost(n.address) {
 		return refused(errors.KindInvalid, fmt.Sprintf("node %s has the loopback address %s, which %s cannot reach", m.ID, m.Address, n.address),
 			fmt.Sprintf("restart node %s with --listen ADDRESS --insecure-listen, and run dfs node move ADDRESS first", m.ID))
 	}

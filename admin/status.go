@@ -275,5 +275,6 @@ func names(nodes []Node) string {
 
 // unreachable is the error for a member whose reply was needed.
 func (n *Node) unreachable() error {
-	return errors.New(errors.KindUnavailable, "node %s at %s does not answer: %s", cmp.Or(n.ID, "?"), n.Address, escape.FirstLine(n.Error))
+	return errors.New(errors.KindUnavailable, "node %s at %s does not answer: %s",
+		cmp.Or(n.ID, "?"), n.Address, escape.FirstLine(n.Error))
 }

@@ -31,7 +31,7 @@ func TestReport(t *testing.T) {
 	dir := t.TempDir()
 	resultsPath, pagePath := filepath.Join(dir, "results.json"), filepath.Join(dir, "page.md")
 	page, err := os.ReadFile("../docs/performance.md")
-	if err := cmp.Or(err, cmp.Or(os.WriteFile(pagePath, page, 0o644), reportedResults().addTo(resultsPath))); err != nil {
+	if err := cmp.Or(err, os.WriteFile(pagePath, page, 0o644), reportedResults().addTo(resultsPath)); err != nil {
 		t.Fatal(err)
 	}
 	var reports []string

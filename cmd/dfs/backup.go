@@ -116,7 +116,8 @@ func (f *backupFlags) run(ctx context.Context, o *operator) error {
 		o.printf("%s: ", result.Path)
 	}
 	o.printf("%s backup of snapshot %s; %s read, %s written in %v\n",
-		backupKind(h), h.Name, parse.SizeText(result.Read), parse.SizeText(result.Written), took.Round(100*time.Millisecond))
+		backupKind(h), h.Name, parse.SizeText(result.Read), parse.SizeText(result.Written),
+		took.Round(100*time.Millisecond))
 	return nil
 }
 

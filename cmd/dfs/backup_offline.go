@@ -69,7 +69,8 @@ func (r backupRow) line() string {
 	if !r.Time.IsZero() {
 		taken = r.Time.Local().Format(timeLayout)
 	}
-	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s", r.Number, taken, kind, parse.SizeText(uint64(r.Bytes)), parse.SizeText(r.UsedBytes),
+	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s",
+		r.Number, taken, kind, parse.SizeText(uint64(r.Bytes)), parse.SizeText(r.UsedBytes),
 		escape.Name(r.Snapshot))
 }
 

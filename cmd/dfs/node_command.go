@@ -111,11 +111,13 @@ func (o *operator) showEvent(e admin.Event) {
 			o.progress.show("waiting for node %s at %s: %v", e.Node, e.Address, e.Err)
 		}
 	case admin.StepCopying:
-		o.progress.show("node %s copies from %s: %d chunks, %s", e.Node, e.CatchUp.Source, e.CatchUp.ChunksDone, parse.SizeText(e.CatchUp.Bytes))
+		o.progress.show("node %s copies from %s: %d chunks, %s",
+			e.Node, e.CatchUp.Source, e.CatchUp.ChunksDone, parse.SizeText(e.CatchUp.Bytes))
 	case admin.StepApplying:
 		o.progress.show("node %s has applied %d of %d entries", e.Node, e.Applied, e.Target)
 	case admin.StepCaughtUp:
-		o.printf("node %s has caught up: %d chunks, %s copied, entry %d applied\n", e.Node, e.CatchUp.ChunksDone, parse.SizeText(e.CatchUp.Bytes), e.Applied)
+		o.printf("node %s has caught up: %d chunks, %s copied, entry %d applied\n",
+			e.Node, e.CatchUp.ChunksDone, parse.SizeText(e.CatchUp.Bytes), e.Applied)
 	case admin.StepPromoted:
 		o.printf("node %s votes\n", e.Node)
 	case admin.StepRemoved:

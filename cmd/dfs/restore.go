@@ -60,7 +60,8 @@ again. To get single files back, use dfs backup extract.`,
 			return o.printJSON(restoreReport{h.Name, h.Snapshot.Time(), result.Backups, result.Written, took.Seconds()})
 		}
 		o.printf("restored snapshot %s of %s; %s written in %v\n", escape.Name(h.Name),
-			h.Snapshot.Time().Local().Format(timeLayout), parse.SizeText(result.Written), took.Round(100*time.Millisecond))
+			h.Snapshot.Time().Local().Format(timeLayout), parse.SizeText(result.Written),
+			took.Round(100*time.Millisecond))
 		return nil
 	}))
 }

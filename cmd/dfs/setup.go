@@ -159,7 +159,8 @@ func awaitVote(c *cobra.Command, node *setup.Node) error {
 	err := node.AwaitVote(c.Context(), func(p setup.Progress) {
 		switch p.Step {
 		case admin.StepCopying:
-			o.progress.show("copying %s %s of %s", barText(p.CatchUp.Bytes, p.StoredBytes), parse.SizeText(p.CatchUp.Bytes), parse.SizeText(p.StoredBytes))
+			o.progress.show("copying %s %s of %s",
+				barText(p.CatchUp.Bytes, p.StoredBytes), parse.SizeText(p.CatchUp.Bytes), parse.SizeText(p.StoredBytes))
 		case admin.StepApplying:
 			o.progress.show("copying %s %d of %d log entries", barText(p.Applied, p.Target), p.Applied, p.Target)
 		default:

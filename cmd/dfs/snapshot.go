@@ -179,7 +179,8 @@ func scheduleText(s admin.SnapshotSchedule) string {
 
 func (o *operator) printScheduleFailure(s *admin.SnapshotStatus) {
 	if s.Error != "" {
-		o.printf("scheduled snapshots have been failing since %s: %s\n", s.FailingSince.Local().Format(timeLayout), escape.FirstLine(s.Error))
+		o.printf("scheduled snapshots have been failing since %s: %s\n",
+			s.FailingSince.Local().Format(timeLayout), escape.FirstLine(s.Error))
 	}
 }
 
@@ -188,5 +189,6 @@ func (o *operator) printSnapshotStatus(s *admin.SnapshotStatus) {
 	if s == nil || *s == (admin.SnapshotStatus{}) {
 		return
 	}
-	o.printf("snapshots: %d, holding %s of the used space; %s\n", s.Count, parse.SizeText(s.HeldBytes), scheduleText(s.Schedule))
+	o.printf("snapshots: %d, holding %s of the used space; %s\n",
+		s.Count, parse.SizeText(s.HeldBytes), scheduleText(s.Schedule))
 }

@@ -126,14 +126,17 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 func statusRow(n admin.Node) string {
 	d := n.Details
 	if d == nil {
-		return fmt.Sprintf("%s\t%s\t%s\t\t\t\t\t\t%s", cmp.Or(n.ID, "?"), n.Address, roleText(n), escape.FirstLine(n.Error))
+		return fmt.Sprintf("%s\t%s\t%s\t\t\t\t\t\t%s",
+			cmp.Or(n.ID, "?"), n.Address, roleText(n), escape.FirstLine(n.Error))
 	}
 	lag := "-"
 	if n.Lag != nil {
 		lag = fmt.Sprint(*n.Lag)
 	}
-	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d (%d)\t%s", n.ID, n.Address, roleText(n), lag, parse.SizeText(uint64(d.LogBytes)),
-		parse.SizeText(d.DeviceUsedBytes), parse.SizeText(d.DeviceFreeBytes), d.Repairs.Found, d.Repairs.Repaired, statusNote(n))
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d (%d)\t%s",
+		n.ID, n.Address, roleText(n), lag, parse.SizeText(uint64(d.LogBytes)),
+		parse.SizeText(d.DeviceUsedBytes), parse.SizeText(d.DeviceFreeBytes), d.Repairs.Found,
+		d.Repairs.Repaired, statusNote(n))
 }
 
 func roleText(n admin.Node) string {

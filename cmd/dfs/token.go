@@ -129,7 +129,8 @@ func newTokenListCommand(wait *time.Duration) *cobra.Command {
 	asJSON := c.Flags().Bool("json", false, "everything, as JSON")
 	show := table("ID\tROLE\tSTATE\tUSED\tEXPIRES\tCREATED BY\tLIMITS", func(t admin.Token) string {
 		return fmt.Sprintf("%s\t%s\t%s\t%d of %d\t%s\t%s\t%s",
-			t.ID, t.Role, t.State, t.Used, t.Uses, t.Expires.Local().Format(time.DateTime), t.Creator, limitsText(t.Grant))
+			t.ID, t.Role, t.State, t.Used, t.Uses, t.Expires.Local().Format(time.DateTime), t.Creator,
+			limitsText(t.Grant))
 	})
 	return operate(c, 0, wait, query(asJSON, (*admin.Client).Tokens, show))
 }

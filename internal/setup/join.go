@@ -66,9 +66,10 @@ func (s *staging) enrolNode(ctx context.Context, t token.Token, opt NodeOptions)
 	}
 	// The token's addresses may be outdated, or a lost member's. The cluster decides about those.
 	listed := slices.ContainsFunc(t.Addrs, func(addr string) bool { return parse.SameAddress(addr, p.advertise) })
-	if listed && (len(t.Addrs) == 1 && parse.IsLoopback(parse.Host(p.advertise)) || errors.Is(p.checkFree(), errors.KindBusy)) {
+	loopback := parse.IsLoopback(parse.Host(p.advertise))
+	if listed && (len(t.Addrs) == 1 && loopback || errors.Is(p.checkFree(), errors.KindBusy)) {
 		advice := "run dfs join on another machine"
-		if parse.IsLoopback(parse.Host(p.advertise)) {
+		if loopback {
 			advice = "other machines can join only after that node has moved off loopback (see: dfs node move --help)"
 		}
 		return errors.New(errors.KindExist, "a node of the cluster has the address %s: %s; "+
