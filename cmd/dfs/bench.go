@@ -30,7 +30,7 @@ file system, so a local disk can be measured for comparison. Root is not needed.
 
 No row is fully cold, because nothing is remounted. The column CACHE says which rows may read from a cache.
 
-The files lie in DIR/dfs-bench-* and are removed, also after Ctrl-C. If a row fails, the others still run and
+The test files are in DIR/dfs-bench-* and are removed, also after Ctrl-C. If a row fails, the others still run and
 the exit code is 1. A row is skipped if its program (git, sqlite3, tar or grep) is not installed.`,
 		Example: "  dfs bench /mnt/dfs\n  dfs bench --size 64M --files 500 /mnt/dfs    # on a slow or small mount\n  dfs bench --json /mnt/dfs",
 		Args:    exactArgs(1),

@@ -23,14 +23,14 @@ func newCertCommand() *cobra.Command {
 		Example: "  dfs cert ls\n  dfs cert revoke mount@desk"}
 	wait := leaderGroup(c)
 	c.AddCommand(newCertListCommand(wait),
-		operate(&cobra.Command{Use: "revoke [CLUSTER] NAME", Short: "shut a machine out",
+		operate(&cobra.Command{Use: "revoke [CLUSTER] NAME", Short: "revoke a machine's access",
 			Long: `Revoke every certificate of the identity NAME, as dfs cert ls shows it. Its connections end within seconds.
 The tokens that it has created are removed. A member's certificates are revoked by dfs node remove.`,
 			Example: "  dfs cert revoke mount@desk",
 		}, 1, wait, revokeCertificate),
 		operate(&cobra.Command{Use: "renew [CLUSTER]", Short: "renew this machine's certificate now",
 			Long: `Get a new certificate for this machine's key, and trust only the current CA from then on.
-Running mounts use it without a restart. Certificates also renew themselves after half of their time.`,
+Running mounts use it without a restart. Certificates also renew themselves halfway to their expiry.`,
 			Example: "  dfs cert renew",
 		}, 0, wait, renewCertificate),
 		operate(&cobra.Command{Use: "rotate-ca [CLUSTER]", Short: "replace the cluster's CA",
@@ -43,8 +43,8 @@ machines keep working, but trust the old CA until they run dfs cert renew.`,
 }
 
 func newCertListCommand(wait *time.Duration) *cobra.Command {
-	c := &cobra.Command{Use: "ls [CLUSTER]", Short: "list who is enrolled", Example: "  dfs cert ls\n  dfs cert ls --json"}
-	asJSON := c.Flags().Bool("json", false, "everything, as JSON")
+	c := &cobra.Command{Use: "ls [CLUSTER]", Short: "list the enrolled machines and their roles", Example: "  dfs cert ls\n  dfs cert ls --json"}
+	asJSON := c.Flags().Bool("json", false, "print all details as JSON")
 	show := table("NAME\tROLE\tENROLLED\tEXPIRES\tNOTE", func(c admin.Certificate) string {
 		return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", c.Name, c.Role,
 			c.Enrolled.Local().Format(time.DateOnly), c.Expires.Local().Format(time.DateOnly), certificateNote(c))

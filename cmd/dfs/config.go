@@ -22,7 +22,7 @@ func newConfigCommand() *cobra.Command {
 	var f serverFlags
 	show := &cobra.Command{Use: "print", Short: "print the effective settings as YAML", Args: noArgs,
 		Long: `Print the settings that dfs would use: those of the file, the defaults for the rest, and the addresses
-that were learned from the cluster. The flags of dfs server override the file, here as there. No key is printed.`,
+that were learned from the cluster. The flags of dfs server override the file here too. No key is printed.`,
 		Example: "  dfs config print\n  dfs config print --config /srv/dfs-b --log-level debug",
 		RunE:    func(c *cobra.Command, _ []string) error { return printConfig(c, &f) },
 	}

@@ -13,7 +13,7 @@ import (
 
 func newCpCommand() *cobra.Command {
 	var opt copytree.Options
-	cmd := fileCommand("cp FROM… TO", "copy into and out of the cluster; paths in it begin with dfs:",
+	cmd := fileCommand("cp FROM… TO", "copy files; paths in the cluster begin with dfs:",
 		"  dfs cp backup.tar notes.txt dfs:/backups/\n  dfs cp dfs:/backups/backup.tar .\n  dfs cp -a ./site dfs:/www",
 		operands{least: 2, variadic: true, local: true},
 		func(c *cobra.Command, client *posixclient.Client, args []string) error {
@@ -28,15 +28,15 @@ func newCpCommand() *cobra.Command {
 			last := len(paths) - 1
 			return copytree.Copy(c.Context(), paths[:last], paths[last], opt)
 		})
-	cmd.Long = `Copy files, or with -r directories and all below them, into the cluster, out of it or within it. Each FROM is
-copied into TO if that is a directory. Otherwise the only FROM gets that name. What is there is replaced.
-Holes stay holes.
+	cmd.Long = `Copy files into the cluster, out of it or within it. Paths in the cluster begin with dfs:.
+If TO is a directory, each FROM is copied into it. Otherwise there must be one FROM, and TO names the copy.
+Existing files are replaced, and sparse files stay sparse.
 
-Symbolic links are followed without -r. With -r they are copied as links, and FIFOs, sockets and devices as
-what they are. A file that cannot be copied is reported, the rest is copied, and the exit code is 1.
+Without -r, symbolic links are followed. With -r, links, FIFOs, sockets and devices are recreated.
+A file that cannot be copied is reported, the rest is copied, and the exit code is 1.
 A file is not copied onto itself, nor a directory into itself.`
 	flags := cmd.Flags()
-	flags.BoolVarP(&opt.Recursive, "recursive", "r", false, "copy directories and all below them, links and special files as what they are")
+	flags.BoolVarP(&opt.Recursive, "recursive", "r", false, "copy directories recursively, and keep links and special files")
 	flags.BoolVarP(&opt.Recursive, "Recursive", "R", false, "the same as -r")
 	_ = flags.MarkHidden("Recursive") // the flag exists
 	flags.BoolVarP(&opt.Preserve, "preserve", "p", false, "keep mode, ACLs, times and, where permitted, the owner")

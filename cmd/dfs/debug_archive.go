@@ -21,7 +21,7 @@ func newDebugCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "debug [CLUSTER]", Short: "write an archive for a bug report",
 		Long: `Write one archive with the version, the effective configuration, the findings of dfs doctor, the
-cluster's status, sessions and locks, and the end of this machine's logs. A part that cannot be had
+cluster's status, sessions and locks, and the end of this machine's logs. A part that is unavailable
 is listed in missing.txt.
 
 The archive has no keys, tokens or file contents. It has host names and addresses, and logs may name files.`,

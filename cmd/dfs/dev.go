@@ -28,8 +28,8 @@ func newDevCommand() *cobra.Command {
 		Use:   "dev [DIR]",
 		Short: "start a three-node cluster on this machine and mount it at DIR",
 		Long: `Start three node processes on this machine, each with its own data, and mount the
-cluster at DIR (default ./mnt). Ctrl-C unmounts and stops them; the data is
-there again at the next start.`,
+cluster at DIR (default ./mnt). Ctrl-C unmounts and stops the nodes. The data is
+kept for the next start.`,
 		Example: `  dfs dev                         # mount at ./mnt, data in ./.dfs-dev
   dfs dev --data /srv/try /mnt/try
   dfs dev --background ./mnt      # returns once the mount is ready
@@ -47,7 +47,7 @@ there again at the next start.`,
 		},
 	}
 	c.PersistentFlags().StringVar(&opt.Data, "data", ".dfs-dev", "directory for the nodes' data, logs and state")
-	c.Flags().BoolVar(&inBackground, "background", false, "return once the mount is ready, and go on in the background")
+	c.Flags().BoolVar(&inBackground, "background", false, "return once the mount is ready, and keep running in the background")
 	c.Flags().IntVar(&opt.Nodes, "nodes", 3, "number of nodes (at the first start)")
 	c.Flags().StringVar(&opt.LogLevel, "log-level", "info", "what the processes log: debug, info, warn or error")
 	c.Flags().StringArrayVar(&opt.MountArgs, "mount-option", nil, "flag for the mount, such as --mount-option=--cache=512MiB (repeatable)")

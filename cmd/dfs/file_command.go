@@ -59,7 +59,7 @@ func fileCommand(use, short, example string, want operands, run func(*cobra.Comm
 		cmd.Args = leastArgs(want.least)
 	}
 	addClusterFlag(cmd.Flags())
-	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait for a node that answers")
+	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait for a node to reply")
 	return cmd
 }
 

@@ -24,7 +24,7 @@ func fileCommands() []*cobra.Command {
 
 func newOpenCommand() *cobra.Command {
 	var flagText, modeArg string
-	cmd := fileCommand("open FILE", "open a file with POSIX flags and tell the descriptor's facts",
+	cmd := fileCommand("open FILE", "open a file with POSIX flags and show the result",
 		"  dfs open --flags rw,creat,excl --mode 0600 /notes/new\n  dfs open --flags r /notes/new", paths(1),
 		func(c *cobra.Command, client *posixclient.Client, args []string) (err error) {
 			flags, err := parse.OpenFlags(flagText)
@@ -125,7 +125,7 @@ func newWriteCommand() *cobra.Command {
 	offsetVar(cmd.Flags(), &offset, "offset", 0, "byte at which to write; the rest of the file stays")
 	offsetVar(cmd.Flags(), &length, "length", -1, "bytes to write at most (default: all of standard input)")
 	cmd.Flags().BoolVarP(&appending, "append", "a", false, "write at the end")
-	cmd.Flags().BoolVar(&noTrunc, "no-truncate", false, "keep what lies behind the written bytes")
+	cmd.Flags().BoolVar(&noTrunc, "no-truncate", false, "keep the data after the written bytes")
 	cmd.Flags().BoolVar(&exclusive, "exclusive", false, "fail if the file exists")
 	cmd.Flags().StringVar(&modeArg, "mode", "0644", "permission bits of a new file, octal, before the umask")
 	return cmd
@@ -164,13 +164,13 @@ func newLsCommand() *cobra.Command {
 			}
 			return nil
 		})
-	cmd.Flags().BoolVarP(&long, "long", "l", false, "with mode, links, owner, size and time")
-	cmd.Flags().BoolVarP(&raw, "zero", "0", false, "for pipes: names as they are, each followed by a NUL byte")
+	cmd.Flags().BoolVarP(&long, "long", "l", false, "show mode, links, owner, size and time")
+	cmd.Flags().BoolVarP(&raw, "zero", "0", false, "print unescaped names, each followed by a NUL byte")
 	return cmd
 }
 
 func newStatCommand() *cobra.Command {
-	return fileCommand("stat FILE", "tell a file's attributes", "  dfs stat /notes/today", paths(1),
+	return fileCommand("stat FILE", "show a file's attributes", "  dfs stat /notes/today", paths(1),
 		func(c *cobra.Command, client *posixclient.Client, args []string) error {
 			info, err := client.Lstat(args[0])
 			if err != nil {
@@ -198,7 +198,7 @@ func newMkdirCommand() *cobra.Command {
 			}
 			return client.Mkdir(args[0], mode)
 		})
-	cmd.Flags().BoolVarP(&parents, "parents", "p", false, "make what is missing above it, too; no error if it exists")
+	cmd.Flags().BoolVarP(&parents, "parents", "p", false, "create missing parents; no error if the directory exists")
 	cmd.Flags().StringVar(&modeArg, "mode", "0755", "permission bits, octal, before the umask")
 	return cmd
 }
@@ -221,13 +221,13 @@ func newRmCommand() *cobra.Command {
 			}
 			return nil
 		})
-	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "remove directories and all below them")
+	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "remove directories and their contents")
 	return cmd
 }
 
 func newMvCommand() *cobra.Command {
 	var noReplace, exchange bool
-	cmd := fileCommand("mv OLD NEW", "rename", "  dfs mv /notes/a /notes/b\n  dfs mv --exchange /live /next", paths(2),
+	cmd := fileCommand("mv OLD NEW", "move or rename a file or directory", "  dfs mv /notes/a /notes/b\n  dfs mv --exchange /live /next", paths(2),
 		func(c *cobra.Command, client *posixclient.Client, args []string) error {
 			var flags uint32
 			if noReplace {

@@ -14,7 +14,7 @@ func newFsckCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "fsck [CLUSTER]", Short: "check the file system while it runs",
 		Long: `Check reachability, link counts, sizes, orphans and the accounting of space, on a temporary
-snapshot. If no snapshot can be taken, one follower is held at its log index instead.
+snapshot. If no snapshot can be taken, one follower stops applying changes during the check.
 The exit code is 1 if anything is wrong.
 
 --repair removes the names of lost inodes, moves files without a name to /lost+found, and corrects
@@ -23,7 +23,7 @@ link counts. It takes a snapshot before its first change. The file system may st
 	}
 	node := c.Flags().String("node", "", "the node to check on (default: a follower)")
 	snapshot := c.Flags().String("snapshot", "", "check this snapshot instead of the current state")
-	repairing := c.Flags().Bool("repair", false, "repair the damage that no replica can")
+	repairing := c.Flags().Bool("repair", false, "repair damage that all nodes share")
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return exclusiveFlags(c, "snapshot", "repair") }
 	return operate(c, 0, nil, func(ctx context.Context, o *operator) (err error) {
 		if o.usesTLS() {

@@ -76,7 +76,7 @@ func newRoot() *cobra.Command {
 		Use:   "dfs",
 		Short: "a distributed file system that every mount sees alike",
 		Long: `dfs keeps every block of a file system on several machines and lets any number of
-machines mount it: what one has written, all read, at once.
+machines mount it. What one mount writes, every other mount reads at once.
 
 Try it on this machine:  dfs dev ./mnt
 Make a cluster:          dfs init`,
@@ -92,7 +92,7 @@ Make a cluster:          dfs init`,
 		&cobra.Group{ID: "setup", Title: "Set it up:"},
 		&cobra.Group{ID: "run", Title: "Run it:"},
 		&cobra.Group{ID: "files", Title: "Use files without a mount:"},
-		&cobra.Group{ID: "operate", Title: "Look after it:"})
+		&cobra.Group{ID: "operate", Title: "Manage the cluster:"})
 	for group, commands := range map[string][]*cobra.Command{
 		"setup":   setupCommands(),
 		"run":     {newServerCommand(), newDevCommand(), newMountCommand(), newUmountCommand(), newInstallHelpersCommand()},

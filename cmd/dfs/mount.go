@@ -44,17 +44,17 @@ func newMountCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "mount [CLUSTER[:/PATH]] DIR | mount --via NODE,NODE DIR",
 		Short: "mount a cluster at DIR",
-		Long: `Mount the file system of a cluster at DIR. CLUSTER is a list of addresses, host:port,host:port,…,
-of any of its nodes (default: --cluster, $DFS_CLUSTER, or the configured cluster; the word none means the same).
-With :/PATH or --subdir only that directory is mounted.
-The mount goes on in the background once it is ready; --foreground keeps it here.
+		Long: `Mount a cluster's file system at DIR. The command returns when the mount is ready, unless you give --foreground.
 
-With --via the mount is a thin client: it holds no blocks, no locks and no cache, and each call goes to the file service of
-one of these nodes, of another when that fails. The nodes check every permission. Those of a plain cluster take the user for nobody unless they were started with
---allow-ids. For machines that should not, or cannot, reach the blocks; slower, as nothing is cached.
+CLUSTER lists the addresses of any of the nodes: host:port,host:port,… If it is left out or is the word none,
+dfs uses --cluster, $DFS_CLUSTER or the configuration. With :/PATH or --subdir, only that directory is mounted.
+
+--via makes a thin mount, for a machine that should not access blocks directly. A thin mount has no cache, so it
+is slower. It sends each call to one of the listed nodes, and fails over to the next. The nodes check permissions.
+A cluster without TLS treats every user as nobody, unless its nodes run with --allow-ids.
 A certificate of the role client always gives a thin mount.
 
-Snapshots are in DIR/.dfs/snapshots, which ls does not list.
+Snapshots are in DIR/.dfs/snapshots. A listing of DIR does not show .dfs.
 
 In /etc/fstab, after dfs install-helpers:
   none                         /mnt/dfs  dfs  _netdev,nofail           0 0   (the configured cluster; or add config=DIR)
@@ -82,18 +82,18 @@ func (f *mountFlags) register(flags *pflag.FlagSet) {
 	flags.StringArrayVarP(&f.options, "option", "o", nil, "mount options as in fstab: ro, nosuid, nodev, noexec, noatime, sync, dirsync, cache=SIZE, lease=TIME, quorum-wait=TIME, …")
 	flags.StringVar(&f.via, "via", "", "mount through the file service of these nodes, host:port,host:port,…, as a thin client")
 	flags.StringVar(&c.Subdir, "subdir", "", "mount this directory of the file system instead of its root")
-	flags.StringVar(&c.Tree, "tree-name", router.DefaultTree, "the name of the hidden directory that holds the snapshots; empty: none")
-	sizeVar(flags, &c.CacheBytes, "cache", "256M", "memory for cached blocks, 4K at least")
-	flags.IntVar(&c.CacheBlocks, "cache-blocks", 0, "the same as a number of 4 KiB blocks; 1 is the least")
+	flags.StringVar(&c.Tree, "tree-name", router.DefaultTree, "the name of the hidden directory that holds the snapshots; empty turns it off")
+	sizeVar(flags, &c.CacheBytes, "cache", "256M", "memory for cached blocks, at least 4K")
+	flags.IntVar(&c.CacheBlocks, "cache-blocks", 0, "like --cache, but in blocks of 4 KiB; at least 1")
 	durationVar(flags, &c.Wait, "wait", 30*time.Second, "how long to wait for the cluster")
-	durationVar(flags, &c.Lease, "lease", 0, "the lease to ask for, from 1s to 2m (default: the cluster's, 10s)")
-	durationVar(flags, &c.QuorumWait, "quorum-wait", time.Minute, "how long a call waits when too few nodes answer, before it fails with EIO; 0: for ever")
-	durationVar(flags, &c.StuckAfter, "stuck-after", 15*time.Minute, "age at which a request counts as stuck and the mount is turned into errors; 0: never")
+	durationVar(flags, &c.Lease, "lease", 0, "how long the mount keeps its locks without contact, from 1s to 2m (default: the cluster's, 10s)")
+	durationVar(flags, &c.QuorumWait, "quorum-wait", time.Minute, "how long a call waits for a majority of the nodes before it fails with EIO; 0: forever")
+	durationVar(flags, &c.StuckAfter, "stuck-after", 15*time.Minute, "abort the mount if a request takes longer than this; 0: never")
 	flags.StringVar(&f.logFile, "log", "", "log file of a background mount (default: /var/log/dfs/…, or ~/.local/state/dfs/… for users)")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	flags.StringVar(&f.logFormat, "log-format", "text", "text or json")
 	addHTTPFlag(flags, &f.http, "/metrics, /healthz and /readyz")
-	flags.BoolVar(&c.OnlyMe, "only-me", false, "keep other users (root too) out")
+	flags.BoolVar(&c.OnlyMe, "only-me", false, "deny access to other users, root included")
 	flags.BoolVar(&c.BlockDevice, "blkdev", false, "mount as fuseblk.dfs on a loop device, so that sync(2) waits until everything is durable (root, Linux 6.18)")
 	flags.BoolVar(&f.sloppy, "sloppy", false, "ignore unknown mount options, as mount -s does")
 	_ = flags.MarkHidden("sloppy")

@@ -19,13 +19,13 @@ func newNodeCommand() *cobra.Command {
 	c.AddCommand(
 		operate(&cobra.Command{Use: "ls [CLUSTER]", Short: "list the nodes", Example: "  dfs node ls 127.0.0.1:7470"}, 0, wait, listNodes),
 		operate(&cobra.Command{Use: "add [CLUSTER] ID ADDRESS", Short: "add a node that was started with dfs server --join",
-			Long: `Add a node: it first copies every block as a non-voter, with its progress shown here, and then becomes a voter.
+			Long: `Add a node. The node copies all data and then becomes a voter. The command shows the progress.
 To grow one node to three, add two nodes, one after the other.
 
 A node that dfs join has made does all this by itself; for such a node, this command only shows the progress.`,
 			Example: "  dfs server --id d --listen 127.0.0.1:7480 --data /srv/d --join 127.0.0.1:7470 &\n  dfs node add d 127.0.0.1:7480",
 		}, 2, wait, addNode),
-		operate(&cobra.Command{Use: "replace [CLUSTER] OLD NEW ADDRESS", Short: "put a new, empty node in the place of a lost one",
+		operate(&cobra.Command{Use: "replace [CLUSTER] OLD NEW ADDRESS", Short: "replace a lost node with a new, empty one",
 			Long: `Add the node NEW, started on an empty data directory with dfs server --join, wait until it has caught up
 and votes, then remove OLD.
 
@@ -35,8 +35,10 @@ With TLS, dfs join --replace does all this, on a reinstalled machine and after a
 			Example: "  dfs server --id d --listen 127.0.0.1:7480 --data /srv/d --join 127.0.0.1:7470 &\n  dfs node replace c d 127.0.0.1:7480",
 		}, 3, wait, replaceNode),
 		operate(&cobra.Command{Use: "move [CLUSTER]", Short: "record the new addresses of nodes that have moved",
-			Long: `Restart the nodes on their data directories with the new --listen, then give this command the new
-addresses. One node may have moved, or all at once. A majority must run. Every node keeps its data.`,
+			Long: `Record new addresses. First correct listen and advertise in each moved node's dfs.yaml or flags, and restart
+that node. Then give this command the new addresses.
+
+One node may have moved, or all at once. A majority must run. Every node keeps its data.`,
 			Example: "  dfs node move 10.1.0.1,10.1.0.2,10.1.0.3",
 		}, 0, wait, moveNodes),
 		newRemoveCommand(wait), newStepDownCommand(wait), newRecoverCommand())
@@ -90,9 +92,9 @@ func moveNodes(ctx context.Context, o *operator) error {
 
 func newRemoveCommand(wait *time.Duration) *cobra.Command {
 	var force bool
-	c := &cobra.Command{Use: "remove [CLUSTER] ID", Short: "take a node out of the cluster",
+	c := &cobra.Command{Use: "remove [CLUSTER] ID", Short: "remove a node from the cluster",
 		Example: "  dfs node remove c\n  dfs node remove --force c    # two are left"}
-	c.Flags().BoolVar(&force, "force", false, "even if fewer than three voters remain")
+	c.Flags().BoolVar(&force, "force", false, "remove the node even if fewer than three voters remain")
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
 		err := o.client.RemoveNode(ctx, o.operands[0], force)
 		if err == nil {

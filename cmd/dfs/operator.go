@@ -90,7 +90,7 @@ func newScrubCommand() *cobra.Command {
 		Use: "scrub [CLUSTER]", Short: "check every block of every node and repair what is damaged",
 		Example: "  dfs scrub 127.0.0.1:7470\n  dfs scrub --node b 127.0.0.1:7470",
 	}
-	c.Flags().StringVar(&node, "node", "", "only this node")
+	c.Flags().StringVar(&node, "node", "", "scrub only this node")
 	return operate(c, 0, nil, func(ctx context.Context, o *operator) error {
 		_, err := o.client.Scrub(ctx, node, func(r admin.ScrubReport) {
 			if r.Done {
@@ -106,10 +106,10 @@ func newScrubCommand() *cobra.Command {
 func newCompareCommand() *cobra.Command {
 	var wait time.Duration
 	c := &cobra.Command{
-		Use: "compare [CLUSTER]", Short: "are all replicas byte-identical at equal index?",
-		Long: `Compare the content of every chunk of every replica. Two replicas whose chunk was changed last by
-the same log entry must hold the same bytes; a chunk that is being written meanwhile is looked at again. Exit code 1 if any differs.`,
-		Example: "  dfs compare 127.0.0.1:7470\n  dfs compare --wait 5m 127.0.0.1:7470    # while much is written",
+		Use: "compare [CLUSTER]", Short: "check that all nodes store the same data",
+		Long: `Check that all nodes store the same data, while the cluster is in use. Data that is being written is
+compared again, for up to --wait. The exit code is 1 if the nodes differ.`,
+		Example: "  dfs compare 127.0.0.1:7470\n  dfs compare --wait 5m 127.0.0.1:7470    # under heavy writes",
 	}
 	durationVar(c.Flags(), &wait, "wait", time.Minute, "how long to wait for the replicas to reach the same state")
 	return operate(c, 0, nil, func(ctx context.Context, o *operator) error {

@@ -25,14 +25,14 @@ func newRecoverCommand() *cobra.Command {
 	var data string
 	var yes bool
 	c := &cobra.Command{
-		Use: "recover [--data DIR]", Short: "go on with one node after the majority was lost for good", Args: noArgs,
-		Long: `Make a stopped node the one member of a new cluster, with all that its data directory holds: for when
-the majority of the nodes is lost for good. What the lost nodes acknowledged without this one is
-lost, so it tells first what this node has, and asks. The nodes of the old cluster never belong to the new one.
+		Use: "recover [--data DIR]", Short: "rebuild the cluster from one node after most disks are lost", Args: noArgs,
+		Long: `Make a stopped node the only member of a new cluster, with all its data. Use this only if most nodes have
+lost their data permanently. Writes that never reached this node are lost, even acknowledged ones.
+The command shows the node's newest log entry, and asks for confirmation. The old nodes cannot rejoin.
 
-Where several data directories are left, run it on each, without an answer, and recover the one whose newest
-log entry has the greatest term, and of those the greatest number.`,
-		Example: "  dfs node recover --data /srv/dfs        # tells, and asks\n  dfs node recover --data /srv/dfs --yes",
+If several data directories survive, run the command on each without confirming. Recover the one whose newest
+log entry has the highest term. Among equal terms, choose the highest entry number.`,
+		Example: "  dfs node recover --data /srv/dfs        # asks for confirmation\n  dfs node recover --data /srv/dfs --yes",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if data == "" {
 				if configured, err := config.Find(configDir(c)); err != nil {
@@ -49,7 +49,7 @@ log entry has the greatest term, and of those the greatest number.`,
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "the data directory of the stopped node (default: the configured one)")
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return c
 }
 

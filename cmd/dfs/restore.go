@@ -29,7 +29,7 @@ type restoreReport struct {
 
 func newRestoreCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "restore [CLUSTER] DIR", Short: "fill an empty cluster from a backup",
+		Use: "restore [CLUSTER] DIR", Short: "restore a backup into an empty cluster",
 		Long: `Restore the whole file system from the backups in DIR into a cluster that has no files and no
 snapshots. DIR may also be a file, or - for standard input, that holds a full backup followed by
 any incremental ones.

@@ -33,7 +33,7 @@ func newStatusCommand() *cobra.Command {
   down       there is no leader; exit code 3
 
 Warnings come before the verdict and do not change it: a slow disk or link, a lagging node, a store that is
-filling up, a certificate near its end, a failing snapshot schedule, an overdue backup.
+filling up, an expiring certificate, a failed scrub, a failing snapshot schedule, an overdue backup.
 
 LAG is the number of log entries that the leader has applied and the node has not.`,
 		Example: `  dfs status 127.0.0.1:7470
@@ -47,7 +47,7 @@ LAG is the number of log entries that the leader has applied and the node has no
 			return nil
 		},
 	}
-	c.Flags().BoolVar(&f.json, "json", false, "everything, as JSON")
+	c.Flags().BoolVar(&f.json, "json", false, "print all details as JSON")
 	c.Flags().BoolVar(&f.check, "check", false, "exit with 4 if the cluster is degraded or its store is full")
 	c.Flags().BoolVar(&f.strict, "strict", false, "like --check, and also exit with 4 if there is a warning")
 	c.Flags().BoolVar(&f.waitHealthy, "wait-healthy", false, "wait until the cluster is healthy and every node has caught up; else exit with 3 or 4")

@@ -38,11 +38,11 @@ func newTokenCreateCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{Use: "create [CLUSTER] --role ROLE", Short: "print a token for dfs join or dfs login",
 		Long: `Print a token, and nothing else, on standard output. Whoever has it can enrol in its role:
 
-  node     a further node (dfs join); it may do everything
+  node     another node (dfs join); it may do everything
   admin    every command, and all files as root
   mount    mounts; it can read and write all files, but cannot change the cluster
   client   thin mounts and file commands as one user, optionally in one subtree or read-only
-  monitor  dfs status`,
+  monitor  status, metrics and the web console; no files`,
 		Example: `  dfs token create --role node
   dfs token create --role mount --uses 10 --ttl 1d
   dfs token create --role client --uid 1000 --gid 1000 --subtree /photos --read-only`}
@@ -126,7 +126,7 @@ func completeTokenOptions(c *cobra.Command, opt *admin.TokenOptions) error {
 
 func newTokenListCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{Use: "ls [CLUSTER]", Short: "list the tokens", Example: "  dfs token ls\n  dfs token ls --json"}
-	asJSON := c.Flags().Bool("json", false, "everything, as JSON")
+	asJSON := c.Flags().Bool("json", false, "print all details as JSON")
 	show := table("ID\tROLE\tSTATE\tUSED\tEXPIRES\tCREATED BY\tLIMITS", func(t admin.Token) string {
 		return fmt.Sprintf("%s\t%s\t%s\t%d of %d\t%s\t%s\t%s",
 			t.ID, t.Role, t.State, t.Used, t.Uses, t.Expires.Local().Format(time.DateTime), t.Creator,

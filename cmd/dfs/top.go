@@ -18,7 +18,7 @@ func newTopCommand() *cobra.Command {
 between mounts. Calls that the kernel serves from its caches are not counted. A question mark stands
 for a figure that is unknown. Thin clients are measured by their node, without the network.
 
-Keys: q quits, s changes the order, the arrows scroll. If the output is no terminal, one sample is
+Keys: q quits, s changes the order, the arrows scroll. If the output is not a terminal, one sample is
 printed as plain text.`,
 		Example: "  dfs top 127.0.0.1:7470\n  dfs top --interval 10s | cat",
 	}

@@ -14,7 +14,7 @@ func newUmountCommand() *cobra.Command {
 	var opt mounting.UnmountOptions
 	c := &cobra.Command{
 		Use:   "umount DIR",
-		Short: "flush a mount to a majority of the nodes and detach it",
+		Short: "make a mount's changes durable, then unmount it",
 		Long: `Make everything written through the mount at DIR durable on a majority of the nodes, then
 detach it. umount(8) does the same once dfs install-helpers has been run.`,
 		Example: "  dfs umount /mnt/dfs\n  dfs umount --wait 10s /mnt/dfs",
@@ -28,7 +28,7 @@ detach it. umount(8) does the same once dfs install-helpers has been run.`,
 		},
 	}
 	durationVar(c.Flags(), &opt.Wait, "wait", time.Minute, "how long to wait for the flush")
-	c.Flags().BoolVar(&opt.Lazy, "lazy", false, "detach at once even if in use; it ends when its last user does")
-	c.Flags().BoolVar(&opt.Force, "force", false, "detach even if the flush failed: what was not flushed may be lost")
+	c.Flags().BoolVar(&opt.Lazy, "lazy", false, "detach a mount that is in use; it ends when no program uses it")
+	c.Flags().BoolVar(&opt.Force, "force", false, "unmount even if the flush fails; unsynced data may be lost")
 	return c
 }

@@ -53,7 +53,7 @@ func (o *operator) printUpgrade(s *admin.UpgradeStatus) {
 	}
 	o.printTable(rows)
 	if s.UnlistedSessions > 0 {
-		o.printf("\nsessions not shown: %d. The leader runs the first release, which cannot list mounts: "+
+		o.printf("\nsessions not shown: %d. The leader runs release 0.1, which cannot list mounts: "+
 			"upgrade the nodes, then repeat this command\n", s.UnlistedSessions)
 	}
 	o.printf("\nactive features: %s\n", featureList(s.Active))
