@@ -13,7 +13,7 @@ import (
 
 func newShellCommand() *cobra.Command {
 	return fileCommand("shell", "run file calls interactively: open, read, write, seek, close …",
-		`  dfs shell                       # two of them side by side: what one writes, the other reads
+		`  dfs shell                       # type one call per line
   printf 'open /f rw,creat\nwrite 3 hello\nclose 3\n' | dfs shell`, paths(0), runShell)
 }
 
