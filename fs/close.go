@@ -5,10 +5,7 @@ import (
 	"time"
 
 	"dfs/internal/errors"
-	"dfs/lockserver"
 )
-
-var _ lockserver.OrphanReporter = (*Server)(nil)
 
 // closeReapWait bounds how long Close goes on freeing unlinked files. The leader frees the rest, see Collector.
 const closeReapWait = 2 * time.Second

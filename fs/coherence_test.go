@@ -180,6 +180,7 @@ func TestConcurrentTree(t *testing.T) {
 // kernel is an Invalidator that behaves like a kernel: DropData waits for reads of those pages under way, DropNames for lookups in
 // the directory under way.
 type kernel struct {
+	usualKernel
 	mu    sync.Mutex
 	cond  *sync.Cond
 	reads map[span]int

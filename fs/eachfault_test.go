@@ -32,8 +32,8 @@ func faultOf(ctx context.Context) error {
 }
 
 type (
-	faultyStore struct{ blockstore.Store }
-	faultyClerk struct{ lockserver.Clerk } // it brings no blocks along with a lock: they are read
+	faultyStore struct{ *fstest.Store }
+	faultyClerk struct{ *fstest.Clerk } // it brings no blocks along with a lock: they are read
 	faultyLog   struct{ wal.Log }
 )
 
@@ -77,6 +77,11 @@ func (f faultyClerk) Acquire(ctx context.Context, reqs ...lockserver.Request) er
 		return err
 	}
 	return f.Clerk.Acquire(ctx, reqs...)
+}
+
+func (f faultyClerk) AcquireReading(ctx context.Context, r lockserver.Request,
+	_ ...blockstore.ReadSpan) (*lockserver.Brought, error) {
+	return nil, f.Acquire(ctx, r)
 }
 
 func (f faultyLog) Admit(ctx context.Context, bytes int) error {
@@ -124,8 +129,7 @@ func (s scene) cold(m *mount) scene {
 	for _, ino := range []Ino{RootIno, s.dir, s.sparse, s.small} {
 		m.must(m.clerk.GiveBack(ctx, lockserver.LockID(ino)))
 	}
-	be := m.cur.Load().be
-	m.decorate(Backend{faultyStore{be.Store}, faultyClerk{be.Clerk}, faultyLog{be.Log}})
+	m.decorate(Backend{faultyStore{m.store}, faultyClerk{m.clerk}, faultyLog{m.log}})
 	return s
 }
 

@@ -71,12 +71,6 @@ func (s *Server) SetLock(ctx context.Context, id Handle, l FileLock, wait bool) 
 	})
 }
 
-// holdsLock reports whether o holds a lock of ino still. A clerk that cannot tell has it hold one until its descriptor is closed.
-func (ss *session) holdsLock(ino uint64, o lockOwner) bool {
-	k := ss.optional.fileLocks
-	return k == nil || k.HoldsFileLock(lockserver.LockID(ino), o.owner, o.flock)
-}
-
 // addOwner notes that o may hold a lock set through h; false: h was released meanwhile.
 func (h *handle) addOwner(o lockOwner) bool {
 	h.mu.Lock()
@@ -91,7 +85,7 @@ func (h *handle) addOwner(o lockOwner) bool {
 func (h *handle) dropOwner(ss *session, o lockOwner) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !ss.holdsLock(h.ino, o) {
+	if !ss.be.Clerk.HoldsFileLock(lockserver.LockID(h.ino), o.owner, o.flock) {
 		h.owners = slices.DeleteFunc(h.owners, func(other lockOwner) bool { return other == o })
 	}
 }

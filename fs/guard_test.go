@@ -51,7 +51,10 @@ func TestTruncateUnknownChunk(t *testing.T) {
 }
 
 // hook is an Invalidator that runs a function in DropData.
-type hook struct{ f func() }
+type hook struct {
+	usualKernel
+	f func()
+}
 
 func (k *hook) DropData(Ino, uint64, uint64) { k.f() }
 func (k *hook) DropAttr(Ino)                 {}
@@ -129,7 +132,10 @@ func TestRevokeDropsWrittenPages(t *testing.T) {
 }
 
 // namesHook counts what the kernel is told to drop.
-type namesHook struct{ data, names int }
+type namesHook struct {
+	usualKernel
+	data, names int
+}
 
 func (k *namesHook) DropData(Ino, uint64, uint64) { k.data++ }
 func (k *namesHook) DropAttr(Ino)                 {}

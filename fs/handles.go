@@ -283,7 +283,7 @@ func (s *Server) Open(ctx context.Context, c *Caller, ino Ino, flags uint32) (id
 		if err := ss.answer(ctx, flags&syscall.O_TRUNC != 0); err != nil {
 			return err
 		}
-		info = OpenInfo{DirectIO: appends(flags) || n.kernel.WriteShared() && s.mapsDirect()}
+		info = OpenInfo{DirectIO: appends(flags) || n.kernel.WriteShared() && s.calls.mapsDirect()}
 		h := s.handles.add(ss, c, n.ino, flags, false, info.DirectIO)
 		info.KeepCache = n.kernel.KeepPagesAtOpen() && p.cacheable(n.ino)
 		id = h.id

@@ -18,15 +18,14 @@ type handOver struct{ ss *session }
 // acquire waits for n's lock. If the inode is not loaded, it asks for the inode and the likely blocks with the grant. A
 // write into blocks needs more than that, and uses loadForWrite instead.
 func (h handOver) acquire(ctx context.Context, n *node, u use, req lockserver.Request) error {
-	clerk := h.ss.optional.reading
-	if clerk == nil || n.in.Load() != nil || u.exclusive && n.hints.inBlocks.Load() {
+	if n.in.Load() != nil || u.exclusive && n.hints.inBlocks.Load() {
 		return h.ss.be.Clerk.Acquire(ctx, req)
 	}
 	first, count := uint64(0), uint64(0)
 	if n.hints.inBlocks.Load() {
 		first, count = n.hints.likelyRead()
 	}
-	b, err := clerk.AcquireReading(ctx, req, alongSpans(n.ino, first, count)...)
+	b, err := h.ss.be.Clerk.AcquireReading(ctx, req, alongSpans(n.ino, first, count)...)
 	if b != nil {
 		n.brought.Store(b)
 	}

@@ -188,6 +188,12 @@ func (w *world) fsck() *fsck.Report {
 
 // decorate makes the live session work through be, which wraps its backend.
 func (m *mount) decorate(be Backend) {
-	ss := m.cur.Load()
-	ss.be, ss.optional = be, optionalClerkOf(be.Clerk)
+	m.cur.Load().be = adaptBackend(be)
 }
+
+// usualKernel completes a fake Invalidator, so that the Server takes the paths of a mount.
+type usualKernel struct{}
+
+func (usualKernel) Knows(Ino) bool        { return true }
+func (usualKernel) MapsDirect() bool      { return true }
+func (usualKernel) RaiseSize(Ino, uint64) {}

@@ -8,7 +8,10 @@ import (
 )
 
 // dropCounter counts the invalidations of each kind.
-type dropCounter struct{ data, attrs, names int }
+type dropCounter struct {
+	usualKernel
+	data, attrs, names int
+}
 
 func (k *dropCounter) DropData(Ino, uint64, uint64) { k.data++ }
 func (k *dropCounter) DropAttr(Ino)                 { k.attrs++ }
@@ -31,7 +34,7 @@ func TestRevokeOfForgottenInode(t *testing.T) {
 		}
 	}
 	m.must(m.SyncAll(ctx))
-	for ino, want := range map[Ino]dropCounter{looked.ino: {0, 1, 0}, read.ino: {1, 1, 1}, read.dir: {1, 1, 1}} {
+	for ino, want := range map[Ino]dropCounter{looked.ino: {data: 0, attrs: 1, names: 0}, read.ino: {data: 1, attrs: 1, names: 1}, read.dir: {data: 1, attrs: 1, names: 1}} {
 		if m.cur.Load().nodes.peek(uint64(ino)) != nil {
 			t.Fatalf("inode %d is still cached", ino)
 		}

@@ -23,26 +23,14 @@ func (s *Server) initKernel() {
 	if inv := s.opts.Invalidator; inv != nil {
 		s.kernel.Invalidator = kernelInvalidator{inv}
 	}
-	if r := s.optional.sizeRaiser; r != nil {
-		s.kernel.RaiseSize = func(ino, size uint64) { r.RaiseSize(Ino(ino), size) }
-	}
-	if k := s.optional.knower; k != nil {
-		// Without a lease the request may be repeated in the next session, and the kernel must accept that reply.
-		s.kernel.DiscardReplies = func(ino uint64) bool { return s.LeaseLeft() > 0 && k.Knows(Ino(ino)) }
-	}
+	s.kernel.RaiseSize = s.calls.raiseSize
+	// Without a lease the request may be repeated in the next session, and the kernel must accept that reply.
+	s.kernel.DiscardReplies = func(ino uint64) bool { return s.LeaseLeft() > 0 && s.calls.discardReplies(Ino(ino)) }
 }
 
 func permissionsOf(in *layout.Inode) pagecoherence.Permissions {
 	return pagecoherence.Permissions{Mode: in.Mode, UID: in.UID, GID: in.GID}
 }
-
-// mapsDirect reports whether the kernel allows shared mappings of files that are open for direct I/O.
-func (s *Server) mapsDirect() bool {
-	m := s.optional.mapper
-	return m == nil || m.MapsDirect()
-}
-
-var _ ShrinkWatcher = (*Server)(nil)
 
 // Shrunk implements ShrinkWatcher.
 func (s *Server) Shrunk(ino Ino) bool {

@@ -8,6 +8,7 @@ import (
 
 // sizeKernel records what the file server sends about sizes and attributes.
 type sizeKernel struct {
+	usualKernel
 	raised        []uint64
 	invalidations int
 }

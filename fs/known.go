@@ -55,8 +55,7 @@ func (s *Server) inUse(ino uint64) bool { return s.handles.isOpen(ino) || s.know
 // unknown asks the kernel about an inode that it has not forgotten, as it never does one that it did not know: its name
 // led elsewhere for it. Such a one is taken for forgotten.
 func (s *Server) unknown(ino uint64) bool {
-	k := s.optional.knower
-	if k == nil || s.handles.isOpen(ino) || k.Knows(Ino(ino)) {
+	if s.handles.isOpen(ino) || s.calls.knows(Ino(ino)) {
 		return false
 	}
 	return s.known.remove(ino)

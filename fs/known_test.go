@@ -63,7 +63,9 @@ func (m *mount) gone(ino Ino) {
 }
 
 // ignorant is a kernel that has nothing.
-type ignorant struct{}
+type ignorant struct {
+	usualKernel
+}
 
 func (ignorant) DropData(Ino, uint64, uint64) {}
 func (ignorant) DropAttr(Ino)                 {}

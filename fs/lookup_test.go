@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"dfs/fs/layout"
+	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
 	"dfs/wal"
 )
 
 // tiringClerk ends a test whose operation goes round for ever.
 type tiringClerk struct {
-	lockserver.Clerk
+	*fstest.Clerk
 	t    *testing.T
 	pins int
 }

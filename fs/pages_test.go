@@ -294,6 +294,7 @@ func testNoVainDrop(t *testing.T) {
 
 // pageKernel is an Invalidator with a page cache, of one file.
 type pageKernel struct {
+	usualKernel
 	locks [8]sync.Mutex // one of each page
 	pages [8]struct {
 		sync.Mutex

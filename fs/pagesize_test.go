@@ -20,6 +20,7 @@ func eachPageSize(t *testing.T, test func(t *testing.T, pageBytes int)) {
 
 // firstPageLock is a kernel whose invalidations wait while the first page is locked.
 type firstPageLock struct {
+	usualKernel
 	pageBytes uint64
 	locked    atomic.Bool
 	unlocked  chan struct{}

@@ -6,7 +6,7 @@ import "testing"
 // Since Linux 6.17, write-back zeroes a page beyond the file size that the kernel knows. Those zeros must not replace
 // what another mount has appended.
 func TestZeroedTail(t *testing.T) {
-	k := &lockedPage{0, make(chan struct{})}
+	k := &lockedPage{usualKernel{}, 0, make(chan struct{})}
 	defer close(k.answered)
 	m := newWorld(t, 1<<20).mount(Options{Invalidator: k})
 	_, h := m.create(RootIno, "f")

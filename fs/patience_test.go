@@ -12,6 +12,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
 )
 
@@ -147,7 +148,12 @@ func TestReadsHaveTheirOwnTime(t *testing.T) {
 }
 
 // plainClerk brings nothing along with a lock, as a leader that has the block damaged.
-type plainClerk struct{ lockserver.Clerk }
+type plainClerk struct{ *fstest.Clerk }
+
+func (c plainClerk) AcquireReading(ctx context.Context, r lockserver.Request,
+	_ ...blockstore.ReadSpan) (*lockserver.Brought, error) {
+	return nil, c.Acquire(ctx, r)
+}
 
 // TestStatOfDamagedFile: the attributes of a file do not need the block that was read last.
 func TestStatOfDamagedFile(t *testing.T) {

@@ -5,14 +5,16 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
 )
 
 // impatient is a clerk that ends the first waits for an exclusive lock as the real one does where this session has the lock pinned
 // shared all that time.
 type impatient struct {
-	lockserver.Clerk
+	*fstest.Clerk
 	left atomic.Int32
 }
 
@@ -23,6 +25,11 @@ func (c *impatient) Acquire(ctx context.Context, reqs ...lockserver.Request) err
 		}
 	}
 	return c.Clerk.Acquire(ctx, reqs...)
+}
+
+func (c *impatient) AcquireReading(ctx context.Context, r lockserver.Request,
+	_ ...blockstore.ReadSpan) (*lockserver.Brought, error) {
+	return nil, c.Acquire(ctx, r)
 }
 
 // TestSharedPinTakesLong: operations wait for others of the same mount that have an inode pinned shared for long, as a read from a slow

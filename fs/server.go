@@ -17,13 +17,7 @@ import (
 	"dfs/wal"
 )
 
-var (
-	_ FileSystem        = (*Server)(nil)
-	_ KernelIO          = (*Server)(nil)
-	_ lockserver.Holder = (*Server)(nil)
-	_ NameHolder        = (*Server)(nil)
-	_ KernelVoider      = (*Server)(nil)
-)
+var _ FileSystem = (*Server)(nil)
 
 // Backend is what a Server works on for one session: a store and a clerk bound to the
 // same lockserver session, and a log whose sink is that store.
@@ -47,9 +41,9 @@ type Backend struct {
 //	commit      reserve space, hand the operation to the log, swap the copies into the caches
 //	answer      the lease is looked at now; unlock; reply
 type Server struct {
-	opts     Options
-	optional optionalKernel
-	log      *slog.Logger
+	opts  Options
+	calls kernelCalls
+	log   *slog.Logger
 
 	mu      sync.Mutex
 	ss      *session      // nil before the first Attach
@@ -73,7 +67,7 @@ func New(opts Options) (*Server, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{opts: opts, optional: optionalKernelOf(opts.Invalidator), log: opts.Logger, changed: make(chan struct{})}
+	s := &Server{opts: opts, calls: adaptInvalidator(opts.Invalidator), log: opts.Logger, changed: make(chan struct{})}
 	s.handles.init()
 	s.initKernel()
 	return s, nil

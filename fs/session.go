@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/blockstore"
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
@@ -15,9 +14,8 @@ import (
 // session is what a Server keeps for one Backend. Its caches die with it. Its methods are the steps of operations:
 // locking, loading, transactions and waiting for the cluster. Each other mechanism is a field with a type of its own.
 type session struct {
-	s        *Server
-	be       Backend
-	optional optionalClerk
+	s  *Server
+	be completeBackend
 
 	ctx    context.Context // ends with the session
 	end    context.CancelCauseFunc
@@ -49,12 +47,11 @@ type session struct {
 }
 
 func newSession(s *Server, be Backend) *session {
-	ss := &session{s: s, be: be, optional: optionalClerkOf(be.Clerk)}
+	ss := &session{s: s, be: adaptBackend(be)}
 	ss.ctx, ss.end = context.WithCancelCause(context.Background())
 	ss.cache = blockcache.New(s.opts.CacheBlocks, be.Log.Durable)
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
-	headroom, _ := ss.be.Store.(blockstore.HeadroomSource)
-	source := spaceSource{ss, headroom}
+	source := spaceSource{ss}
 	ss.blocks = space.NewBlocks(source, s.opts.ReserveBatch, ss.ctx.Done())
 	ss.overwrites = space.NewOverwrites(source)
 	ss.inodes = space.NewInodes(source, s.opts.InodeBatch, s.log)

@@ -26,8 +26,6 @@ type lockPrefetcher interface {
 	Prefetch(ctx context.Context, mode lockserver.Mode, ids []lockserver.LockID)
 }
 
-var _ lockPrefetcher = (*lockserver.SessionClerk)(nil)
-
 // siblings prefetches the locks, inodes and small contents of files that lie near the ones in use. Package locality
 // chooses the batches. A batch pins no lock while it reads, so it does not delay a revoke. Only a takeover causes
 // revokes. What a batch brings is cached under its lock, and is invalidated like everything else.
@@ -113,9 +111,7 @@ func (s *siblings) fetch(ctx context.Context, b *locality.Batch) {
 	if b.Need == locality.Exclusive {
 		mode = lockserver.Exclusive
 	}
-	if clerk := ss.optional.prefetch; clerk != nil {
-		clerk.Prefetch(ctx, mode, lockIDs(nodes))
-	}
+	ss.be.Clerk.Prefetch(ctx, mode, lockIDs(nodes))
 	if b.Takeover {
 		s.takeOver(ctx, nodes, mode)
 	}

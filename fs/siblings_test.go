@@ -14,6 +14,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/internal/locality"
+	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
 )
 
@@ -61,8 +62,7 @@ func (m *mount) readFile(f smallFile) string {
 
 // countingClerk counts the calls that wait for locks.
 type countingClerk struct {
-	lockserver.Clerk
-	lockPrefetcher
+	*fstest.Clerk
 	waits atomic.Int32
 }
 
@@ -71,6 +71,11 @@ func (c *countingClerk) Acquire(ctx context.Context, reqs ...lockserver.Request)
 		c.waits.Add(1)
 	}
 	return c.Clerk.Acquire(ctx, reqs...)
+}
+
+func (c *countingClerk) AcquireReading(ctx context.Context, r lockserver.Request,
+	_ ...blockstore.ReadSpan) (*lockserver.Brought, error) {
+	return nil, c.Acquire(ctx, r)
 }
 
 func TestColdFilesComeInBatches(t *testing.T) {
@@ -89,7 +94,7 @@ func TestColdFilesComeInBatches(t *testing.T) {
 				files := coldFiles(w, count, perDir)
 				order(files)
 				m := w.mount(Options{NoAtime: true})
-				clerk := &countingClerk{Clerk: m.clerk, lockPrefetcher: m.clerk}
+				clerk := &countingClerk{Clerk: m.clerk}
 				m.decorate(Backend{m.store, clerk, m.log})
 				each := func(what string, op func(smallFile)) {
 					clerk.waits.Store(0)
@@ -160,7 +165,7 @@ func TestTakeover(t *testing.T) {
 	h, _ := a.open(log.ino, syscall.O_WRONLY)
 	a.write(h, "x", 0)
 	a.must(a.SyncAll(ctx))
-	clerk := &countingClerk{Clerk: b.clerk, lockPrefetcher: b.clerk}
+	clerk := &countingClerk{Clerk: b.clerk}
 	b.decorate(Backend{b.store, clerk, b.log})
 	for _, f := range slices.Backward(files) {
 		if f != log {

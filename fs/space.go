@@ -9,10 +9,7 @@ import (
 )
 
 // spaceSource connects the stocks of package space to a session.
-type spaceSource struct {
-	ss    *session
-	store blockstore.HeadroomSource // nil: the store has no snapshots
-}
+type spaceSource struct{ ss *session }
 
 func (s spaceSource) Durable() wal.Gen { return s.ss.be.Log.Durable() }
 
@@ -20,22 +17,14 @@ func (s spaceSource) FlushTo(ctx context.Context, gen wal.Gen) error {
 	return s.ss.be.Log.Flush(ctx, gen)
 }
 
-func (s spaceSource) Headroom() blockstore.Headroom {
-	if s.store == nil {
-		return blockstore.Unlimited
-	}
-	return s.store.Headroom()
-}
+func (s spaceSource) Headroom() blockstore.Headroom { return s.ss.be.Room.Headroom() }
 
 // Settle first gives the session's unused reservation back, because an overwrite cannot draw on it.
 func (s spaceSource) Settle(ctx context.Context) error {
-	if s.store == nil {
-		return nil
-	}
 	if err := s.ss.unreserve(ctx); err != nil {
 		return err
 	}
-	return s.store.SettleHeadroom(ctx)
+	return s.ss.be.Room.SettleHeadroom(ctx)
 }
 
 func (s spaceSource) Reserve(ctx context.Context, n uint64) error {

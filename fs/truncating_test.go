@@ -228,6 +228,7 @@ func TestFreeingWithoutQuorum(t *testing.T) {
 
 // lockedPage is an Invalidator of a kernel that holds the page at that offset locked until its write is answered.
 type lockedPage struct {
+	usualKernel
 	at       uint64
 	answered chan struct{}
 }
@@ -253,7 +254,7 @@ func TestWriteWhileFreeing(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				off := c.off
 				w := newWorld(t, 1<<22)
-				k := &lockedPage{off / blockSize * blockSize, make(chan struct{})}
+				k := &lockedPage{usualKernel{}, off / blockSize * blockSize, make(chan struct{})}
 				a, b := w.mount(Options{}), w.mount(Options{Invalidator: k})
 				ino, h := a.create(RootIno, "f")
 				a.must(a.Allocate(ctx, h, 0, size, 0))

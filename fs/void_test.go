@@ -14,6 +14,7 @@ import (
 
 // dropped is an Invalidator that remembers what was dropped. Its DropData waits, as a kernel's does for a READ in flight.
 type dropped struct {
+	usualKernel
 	mu                 sync.Mutex
 	attrs, data, names map[Ino]bool
 	reads              chan struct{}

@@ -25,8 +25,7 @@ const watchTick = 100 * time.Millisecond
 // gofuse.RawFileSystem (each method by name: a missing one would be ENOSYS in
 // silence) and fs.Invalidator.
 type conn struct {
-	fs fs.FileSystem
-	optional
+	fs      completeFS
 	notify  *notifier
 	cache   *dcache.Cache
 	renames *renamerace.Tracker
@@ -55,11 +54,7 @@ type conn struct {
 	born   time.Time
 }
 
-var (
-	_ gofuse.RawFileSystem = (*conn)(nil)
-	_ fs.Invalidator       = (*conn)(nil)
-	_ fs.DirectMapper      = (*conn)(nil)
-)
+var _ gofuse.RawFileSystem = (*conn)(nil)
 
 const (
 	opLockWait = "setlkw" // the one request that any signal interrupts
@@ -84,7 +79,7 @@ func newConn(fsys fs.FileSystem, n *notifier, opt Options) *conn {
 	if opt.Monitor == nil {
 		opt.Monitor = activity.NewMonitor()
 	}
-	c := &conn{fs: fsys, optional: optionalOf(fsys), notify: n, opt: opt, log: opt.Logger, inflight: map[*inflight]struct{}{}, boot: opt.clock, born: time.Now()}
+	c := &conn{fs: adaptFS(fsys), notify: n, opt: opt, log: opt.Logger, inflight: map[*inflight]struct{}{}, boot: opt.clock, born: time.Now()}
 	c.beforeWait, c.releases.pending = func() {}, map[uint64]uint64{}
 	ledger := dcache.NewLedger()
 	if os.Geteuid() != 0 { // passBarrier could not inspect the callers
@@ -94,7 +89,7 @@ func newConn(fsys fs.FileSystem, n *notifier, opt Options) *conn {
 	if opt.tracker != nil {
 		c.renames = opt.tracker(ledger)
 	}
-	c.holds = renamerace.NewHolds(c.renames, c.holder)
+	c.holds = renamerace.NewHolds(c.renames, c.fs.NameHolder)
 	c.cache = dcache.New(ledger, n, c.renames, c.busy)
 	return c
 }

@@ -37,10 +37,8 @@ func (c *conn) lookupByHandle(r *inflight, name string, out *gofuse.EntryOut) go
 func (c *conn) inodeOfHandle(r *inflight) (fs.Entry, error) {
 	ino := fs.Ino(r.ino)
 	// Asking for the lock of a number that was never allocated ends the session. Nodes check a thin mount's numbers.
-	if c.inodes != nil {
-		if err := c.inodes.Given(r, ino); err != nil {
-			return fs.Entry{}, err
-		}
+	if err := c.fs.Given(r, ino); err != nil {
+		return fs.Entry{}, err
 	}
 	e, err := c.fs.GetAttr(r, &r.caller, ino)
 	if err == nil && e.Attr.Nlink == 0 {

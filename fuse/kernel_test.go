@@ -18,12 +18,13 @@ import (
 	"dfs/fs"
 	"dfs/internal/boottime"
 	"dfs/internal/errors"
+	"dfs/internal/seam"
 )
 
 // fakeFS is a file system of one directory whose files are there when asked for; the size of a file, and which
 // inode a name leads to, is its version. Its locks are real enough: an answer is computed under mu shared.
 type fakeFS struct {
-	fs.FileSystem
+	seam.FileSystem
 	mu      sync.RWMutex
 	noting  bool
 	version uint64
@@ -71,6 +72,12 @@ func (f *fakeFS) Open(context.Context, *fs.Caller, fs.Ino, uint32) (fs.Handle, f
 }
 
 func (f *fakeFS) Flush(context.Context, fs.Handle, uint64) error { return nil }
+
+func (f *fakeFS) HoldNames(context.Context, fs.Ino, fs.Ino) (func(), error) { return nil, nil }
+func (f *fakeFS) VoidKernel()                                               {}
+func (f *fakeFS) Shrunk(fs.Ino) bool                                        { return true }
+func (f *fakeFS) Given(context.Context, fs.Ino) error                       { return nil }
+func (f *fakeFS) SyncMount(context.Context) error                           { return nil }
 
 func (f *fakeFS) LeaseLeft() time.Duration { return 10 * time.Second }
 func (f *fakeFS) Forgotten(fs.Ino)         {}

@@ -60,16 +60,11 @@ func (c *conn) Tmpfile(cancel <-chan struct{}, in *gofuse.CreateIn, out *gofuse.
 func (c *conn) Read(cancel <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.ReadResult, gofuse.Status) {
 	r := c.begin(cancel, &in.InHeader, "read")
 	defer c.end(r)
-	n, err := 0, error(nil)
-	if c.io == nil {
-		n, err = c.fs.Read(r, fs.Handle(in.Fh), buf, in.Offset)
-	} else {
-		n, err = c.io.ReadIO(r, fs.Handle(in.Fh), buf, in.Offset, readKind(in))
-	}
+	n, err := c.fs.ReadIO(r, fs.Handle(in.Fh), buf, in.Offset, readKind(in))
 	if err != nil {
 		return nil, c.status(r, err)
 	}
-	if n < len(buf) && readKind(in) == fs.IOPages && !c.opt.Uncached && c.mayHaveShrunk(in.NodeId) &&
+	if n < len(buf) && readKind(in) == fs.IOPages && !c.opt.Uncached && c.fs.Shrunk(fs.Ino(in.NodeId)) &&
 		c.cache.RefuseShortRead(r.mark, in.NodeId, r.since, len(buf) <= os.Getpagesize()) {
 		// From an answer that ends early the kernel learns that the file is shorter than it knew, but not if anything of the inode was dropped
 		// since the question: the reader would be shown this content, and zeros up to the old size. This one is of a readahead; what
@@ -88,12 +83,7 @@ func (c *conn) Write(cancel <-chan struct{}, in *gofuse.WriteIn, data []byte) (u
 		c.DropData(fs.Ino(in.NodeId), in.Offset, uint64(len(data)))
 		defer c.DropData(fs.Ino(in.NodeId), in.Offset, uint64(len(data))) // a mapping may have read them again
 	}
-	var err error
-	if c.io == nil {
-		_, err = c.fs.WriteAs(r, fs.Handle(in.Fh), data, in.Offset, killPriv, atEnd)
-	} else {
-		_, err = c.io.WriteIO(r, fs.Handle(in.Fh), data, in.Offset, writeKind(in), killPriv, atEnd)
-	}
+	_, err := c.fs.WriteIO(r, fs.Handle(in.Fh), data, in.Offset, writeKind(in), killPriv, atEnd)
 	if c.syncs(in) && (err == nil || fs.Written(err) > 0) {
 		if failed := c.fs.Fsync(r, fs.Handle(in.Fh), true); failed != nil {
 			err = failed

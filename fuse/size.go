@@ -10,17 +10,10 @@ import (
 	"dfs/fs"
 )
 
-var _ fs.SizeRaiser = (*conn)(nil)
-
 // RaiseSize implements fs.SizeRaiser.
 func (c *conn) RaiseSize(ino fs.Ino, size uint64) {
 	c.beforeWait()
 	c.notify.raiseSize(uint64(ino), size)
-}
-
-// mayHaveShrunk reports whether the kernel may take the file for longer than the last READ found it.
-func (c *conn) mayHaveShrunk(ino uint64) bool {
-	return c.shrinks == nil || c.shrinks.Shrunk(fs.Ino(ino))
 }
 
 // raiseSize sends FUSE_NOTIFY_STORE for the last byte of the file. fuse_notify_store first extends the inode to cover

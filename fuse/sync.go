@@ -66,15 +66,12 @@ func (c syncingConn) GetXAttr(cancel <-chan struct{}, h *gofuse.InHeader, attr s
 		return 0, gofuse.ENOTSUP // the kernel has checked no permission; other users must open the root
 	}
 	c.opt.Monitor.Log.EndReaders(logReaderWait) // an unmount follows
-	switch {
-	case c.opt.Uncached:
+	if c.opt.Uncached {
 		return 0, gofuse.OK
-	case c.syncer == nil:
-		return 0, gofuse.ENOTSUP
 	}
 	r := c.begin(cancel, h, "sync")
 	defer c.end(r)
-	return 0, c.status(r, c.syncer.SyncMount(r))
+	return 0, c.status(r, c.fs.SyncMount(r))
 }
 
 // StatFs flushes and then fails if the caller is umount(8).

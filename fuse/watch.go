@@ -71,11 +71,7 @@ func (c *conn) lookForSleep() {
 // awake is called after a time of at least gap during which nothing ran.
 func (c *conn) awake(gap time.Duration, suspended bool) {
 	if suspended {
-		c.cache.ResumeAfterSuspend(func() {
-			if c.voider != nil {
-				c.voider.VoidKernel()
-			}
-		})
+		c.cache.ResumeAfterSuspend(c.fs.VoidKernel)
 	} else {
 		c.cache.ResumeAfterStop(time.Now().Add(-gap - asleepAfter))
 	}

@@ -105,8 +105,7 @@ type SessionClerk struct {
 	leaseEnd atomic.Int64 // by Clock; 0: none
 
 	mu         sync.Mutex
-	holder     Holder
-	optional   optionalHolder // of holder
+	holder     *completeHolder
 	onEpoch    func(blockstore.Epoch)
 	ses        blockstore.Session
 	ttl        time.Duration
@@ -156,7 +155,7 @@ func NewClerk(t Transport, o ClerkOptions) (*SessionClerk, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	c := &SessionClerk{o: o, t: t, holder: o.Holder, optional: optionalHolderOf(o.Holder), onEpoch: o.OnEpoch, wake: make(chan struct{}, 1),
+	c := &SessionClerk{o: o, t: t, holder: adaptHolder(o.Holder), onEpoch: o.OnEpoch, wake: make(chan struct{}, 1),
 		joined: make(chan struct{}), done: make(chan struct{})}
 	if _, err := rand.Read(c.ses.Token[:]); err != nil {
 		return nil, errors.New(errors.KindIO, "no random numbers for the session's token: %w", err)
@@ -175,23 +174,7 @@ var _ Clerk = (*SessionClerk)(nil)
 func (c *SessionClerk) SetHolder(h Holder) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.holder, c.optional = h, optionalHolderOf(h)
-}
-
-// optionalHolder holds what a Holder offers beyond its interface. A field is nil if it is not offered.
-type optionalHolder struct {
-	preparer RevokePreparer
-	orphans  OrphanReporter
-	syncer   Syncer
-	reserver reserver
-}
-
-func optionalHolderOf(h Holder) (o optionalHolder) {
-	o.preparer, _ = h.(RevokePreparer)
-	o.orphans, _ = h.(OrphanReporter)
-	o.syncer, _ = h.(Syncer)
-	o.reserver, _ = h.(reserver)
-	return o
+	c.holder = adaptHolder(h)
 }
 
 // SetOnEpoch sets the callback for epochs and calls it with the current one, if any.
@@ -258,9 +241,7 @@ func (c *SessionClerk) end(cause error) {
 	c.stop()
 	if tell {
 		c.o.Logger.Error("the leader has ended this session", "cause", cause)
-		if h != nil {
-			h.SessionEnded(cause)
-		}
+		h.SessionEnded(cause)
 	}
 }
 
@@ -368,9 +349,7 @@ func (c *SessionClerk) watchLease() {
 		c.mu.Unlock()
 		if tell {
 			c.o.Logger.Warn("the lease has expired; calls wait until it is renewed", "cause", cmp.Or(cause, errNotRenewed))
-			if h != nil {
-				h.LeaseExpired()
-			}
+			h.LeaseExpired()
 		}
 	}
 }

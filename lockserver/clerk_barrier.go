@@ -48,12 +48,12 @@ func (c *SessionClerk) syncLocked(request syncRequest) {
 func (c *SessionClerk) runSyncs() {
 	for {
 		c.mu.Lock()
-		request, syncer, reserver := c.sync.newest, c.optional.syncer, c.optional.reserver
+		request, h := c.sync.newest, c.holder
 		c.mu.Unlock()
-		if request.recall && reserver != nil {
-			_ = reserver.ReturnReservation(c.ctx) // fails only when the session ends, which frees the blocks too
+		if request.recall {
+			_ = h.ReturnReservation(c.ctx) // fails only when the session ends, which frees the blocks too
 		}
-		if syncer != nil && syncer.SyncAll(c.ctx) != nil {
+		if h.SyncAll(c.ctx) != nil {
 			if retry.Sleep(c.ctx, syncRetryPause) != nil {
 				return
 			}

@@ -41,11 +41,11 @@ func (c *SessionClerk) Close(ctx context.Context) error {
 			held = append(held, l)
 		}
 	}
-	h, reporter := c.holder, c.optional.orphans
+	h := c.holder
 	c.mu.Unlock()
 	err := c.giveAllUp(ctx, held)
 	if err == nil {
-		err = c.sayEnd(ctx, h == nil || reporter != nil && !reporter.OrphansLeft())
+		err = c.sayEnd(ctx, !h.OrphansLeft())
 	}
 	c.abandon()
 	return err

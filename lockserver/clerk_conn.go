@@ -13,7 +13,7 @@ import (
 // connection is one stream as the clerk uses it. attached, claims and prefetch are
 // guarded by SessionClerk.mu.
 type connection struct {
-	stream   ClientStream
+	stream   completeStream
 	attached bool // its claims are accepted
 	claims   []*clerkLock
 	prefetch prefetchState
@@ -91,7 +91,7 @@ func (c *SessionClerk) connect(patience time.Duration) (attached bool, err error
 	if err != nil {
 		return false, err
 	}
-	k := &connection{stream: stream, begun: time.Now(), moved: make(chan bool, 1)}
+	k := &connection{stream: adaptStream(stream), begun: time.Now(), moved: make(chan bool, 1)}
 	defer func() { stream.Close(err) }()
 	if err = c.attach(k); err != nil {
 		return false, err
@@ -359,7 +359,7 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 	c.mu.Unlock()
 	wake(c.wake)
 	c.logLongWaits(long)
-	if unnoticed && h != nil {
+	if unnoticed {
 		c.wg.Go(h.LeaseExpired) // it had run out while this process was paused, and is back
 	}
 }
@@ -389,7 +389,7 @@ func (c *SessionClerk) sender(ctx context.Context, k *connection) error {
 		if m.KeepAlive != 0 {
 			kept, m.Report = now, c.nextReport(now)
 		}
-		if err := sendClientPieces(k.stream, m); err != nil {
+		if err := sendClientPieces(k.stream.ClientStream, m); err != nil {
 			return err
 		}
 		select {
@@ -409,7 +409,7 @@ func (c *SessionClerk) stillLeads(ctx context.Context, k *connection, patience t
 	if since <= patience {
 		return nil
 	}
-	if m, ok := k.stream.(Mover); ok && since <= unrenewedMax*patience {
+	if since <= k.stream.patienceFactor*patience {
 		select {
 		case moved := <-k.moved:
 			k.asking = false
@@ -419,7 +419,7 @@ func (c *SessionClerk) stillLeads(ctx context.Context, k *connection, patience t
 		default:
 			if !k.asking {
 				k.asking = true
-				c.wg.Go(func() { k.moved <- m.Moved(ctx) })
+				c.wg.Go(func() { k.moved <- k.stream.Moved(ctx) })
 			}
 			return nil
 		}

@@ -36,9 +36,8 @@ func (c *SessionClerk) evictExcess() {
 		}
 		t.evicts++
 		l.revoke, l.to, l.again, l.evicted = revokePreparing, None, false, true
-		h, preparer := c.holder, c.optional.preparer
 		c.mu.Unlock()
-		c.giveUp(l, h, preparer)
+		c.giveUp(l)
 		c.mu.Lock()
 		t.evicts--
 	}

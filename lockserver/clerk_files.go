@@ -249,8 +249,6 @@ func (c *SessionClerk) TestFileLock(ctx context.Context, id LockID, l FileLock) 
 	return r.Lock, err
 }
 
-var _ FileLockKnower = (*SessionClerk)(nil)
-
 // HoldsFileLock implements FileLockKnower.
 func (c *SessionClerk) HoldsFileLock(id LockID, owner uint64, flock bool) bool {
 	c.mu.Lock()

@@ -35,8 +35,6 @@ type ReadingClerk interface {
 // FirstReadMax bounds the blocks of one FirstRead.
 const FirstReadMax = 16
 
-var _ ReadingClerk = (*SessionClerk)(nil)
-
 // AcquireReading implements ReadingClerk.
 func (c *SessionClerk) AcquireReading(ctx context.Context, r Request, spans ...blockstore.ReadSpan) (*Brought, error) {
 	c.mu.Lock()

@@ -93,8 +93,7 @@ func (c *SessionClerk) startRevokeLocked(l *clerkLock, to Mode) {
 		return
 	}
 	l.revoke, l.to, l.again = revokeLingering, to, false
-	h, preparer := c.holder, c.optional.preparer
-	c.wg.Go(func() { c.giveUp(l, h, preparer) })
+	c.wg.Go(func() { c.giveUp(l) })
 }
 
 // GiveBack lets a lock go unasked.
@@ -113,7 +112,7 @@ func (c *SessionClerk) GiveBack(ctx context.Context, id LockID) error {
 
 // giveUp runs one revoke: linger, prepare, drain the pins, have the holder commit and
 // drop, release.
-func (c *SessionClerk) giveUp(l *clerkLock, h Holder, preparer RevokePreparer) {
+func (c *SessionClerk) giveUp(l *clerkLock) {
 	var at [5]time.Time // the ends of the steps
 	at[0] = time.Now()
 	c.mu.Lock()
@@ -121,12 +120,10 @@ func (c *SessionClerk) giveUp(l *clerkLock, h Holder, preparer RevokePreparer) {
 		c.linger(l)
 		l.revoke = revokePreparing
 	}
-	to := l.to
+	to, h := l.to, c.holder
 	c.mu.Unlock()
 	at[1] = time.Now()
-	if preparer != nil {
-		preparer.PrepareRevoke(l.id, to)
-	}
+	h.PrepareRevoke(l.id, to)
 	for again := true; again; {
 		at[2] = time.Now()
 		if to, again = c.drain(l); !again {
@@ -134,7 +131,7 @@ func (c *SessionClerk) giveUp(l *clerkLock, h Holder, preparer RevokePreparer) {
 		}
 		at[3] = time.Now()
 		index, open, err := uint64(0), false, error(nil)
-		for h != nil {
+		for {
 			if index, open, err = h.Revoke(l.id, to); err == nil {
 				break
 			}

@@ -223,6 +223,7 @@ type pipe struct {
 	err    error // what Serve returned; read after served
 	served chan struct{}
 	link   *link
+	node   *fakeNode
 }
 
 // link is one client's network.
@@ -251,6 +252,7 @@ func (k *link) Dial(ctx context.Context) (ClientStream, error) {
 	}
 	queue := cmp.Or(k.queue, 1000)
 	p := &pipe{up: make(chan *ClientMsg, queue), down: make(chan *ServerMsg, queue), served: make(chan struct{}), link: k}
+	p.node = n
 	p.ctx, p.cancel = context.WithCancel(ctx)
 	k.c.mu.Lock()
 	if n.cut {
@@ -271,6 +273,13 @@ func (k *link) Dial(ctx context.Context) (ClientStream, error) {
 
 type clientEnd struct{ *pipe }
 type serverEnd struct{ *pipe }
+
+func (e clientEnd) Moved(context.Context) bool {
+	c := e.link.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lead != nil && c.lead != e.node
+}
 
 func (e clientEnd) Close(error) { e.cancel() }
 
@@ -395,6 +404,10 @@ func (h *fakeHolder) PrepareRevoke(id LockID, to Mode) {
 		h.prepare(id, to)
 	}
 }
+
+func (h *fakeHolder) SyncAll(context.Context) error           { return nil }
+func (h *fakeHolder) ReturnReservation(context.Context) error { return nil }
+
 func (h *fakeHolder) OrphansLeft() bool { return h.orphans }
 func (h *fakeHolder) LeaseExpired()     { h.mu.Lock(); h.expired++; h.mu.Unlock() }
 func (h *fakeHolder) SessionEnded(cause error) {

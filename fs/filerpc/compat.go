@@ -4,8 +4,28 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/fs"
 	"dfs/internal/errors"
 )
+
+// snapshotSource is the snapshots of the served file system. No field is nil.
+type snapshotSource struct {
+	list func(context.Context) ([]blockstore.Snapshot, error)
+	at   func(blockstore.View) (fs.FileSystem, error)
+}
+
+// adaptSnapshots returns the snapshots of f, or none if f is no snapshotter.
+func adaptSnapshots(f FileSystem) snapshotSource {
+	if s, ok := f.(snapshotter); ok {
+		return snapshotSource{s.Snapshots, func(v blockstore.View) (fs.FileSystem, error) { return s.At(v), nil }}
+	}
+	return snapshotSource{
+		list: func(context.Context) ([]blockstore.Snapshot, error) { return nil, nil },
+		at: func(v blockstore.View) (fs.FileSystem, error) {
+			return nil, errors.New(errors.KindStale, "there is no snapshot at index %d", v)
+		},
+	}
+}
 
 // snapshotsOf adapts the released Holdable interface.
 func snapshotsOf(replica Holdable) snapshotHolder {

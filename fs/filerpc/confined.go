@@ -35,7 +35,7 @@ func (s *Server) tree(ctx context.Context, caller *filepb.Caller, inodes ...uint
 		return nil, err
 	}
 	view := blockstore.View(caller.GetView())
-	if f, err = inView(f, view); err != nil || !untrusted {
+	if f, err = s.inView(f, view); err != nil || !untrusted {
 		return f, err
 	}
 	return &confined{f, subtree{files: f, view: view, id: id, tickets: &s.tickets, proof: proof}}, nil

@@ -36,7 +36,7 @@ func TestReadsOfALockedFile(t *testing.T) {
 	must(t, err)
 	another := s.disk.Open()
 	defer another.Close()
-	must(t, s.locks.NewClerk(another, nil).Acquire(ctx, lockserver.Request{ID: lockserver.LockID(locked.GetAttr().GetIno()), Mode: lockserver.Exclusive}))
+	must(t, s.locks.NewClerk(another, pinningHolder{}).Acquire(ctx, lockserver.Request{ID: lockserver.LockID(locked.GetAttr().GetIno()), Mode: lockserver.Exclusive}))
 	read := func(ctx context.Context, number uint64) error {
 		_, err := s.Read(ctx, &filepb.ReadRequest{Handle: &filepb.Handle{Client: id, Number: number}, Length: filerpc.DataBytesMax})
 		return err
@@ -61,3 +61,8 @@ func TestReadsOfALockedFile(t *testing.T) {
 	giveUp()
 	wg.Wait()
 }
+
+// pinningHolder belongs to a session that never unpins its lock, so no revoke gets beyond PrepareRevoke.
+type pinningHolder struct{ lockserver.Holder }
+
+func (pinningHolder) PrepareRevoke(lockserver.LockID, lockserver.Mode) {}

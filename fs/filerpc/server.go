@@ -89,10 +89,11 @@ type Server struct {
 	answers *answers.Memory
 	tickets tickets
 
-	openMu  sync.Mutex
-	fs      FileSystem
-	opening chan struct{} // closed when the attempt to open the file system is over; nil: none is under way
-	openErr error         // of the last attempt
+	openMu    sync.Mutex
+	fs        FileSystem
+	snapshots snapshotSource // set once, with fs
+	opening   chan struct{}  // closed when the attempt to open the file system is over; nil: none is under way
+	openErr   error          // of the last attempt
 
 	mu      sync.Mutex
 	clients map[string]*client
@@ -259,7 +260,7 @@ func (s *Server) open(done chan struct{}) {
 	s.openMu.Lock()
 	defer s.openMu.Unlock()
 	if err == nil {
-		s.fs = f
+		s.fs, s.snapshots = f, adaptSnapshots(f)
 	}
 	s.openErr, s.opening = err, nil
 	close(done)

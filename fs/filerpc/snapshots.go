@@ -5,19 +5,16 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/errors"
 	"dfs/internal/fileconn"
 	"dfs/internal/wire/filepb"
 )
 
-// snapshotter is a FileSystem that can also serve snapshots. Without it the service lists none.
+// snapshotter is a FileSystem that can also serve snapshots.
 type snapshotter interface {
 	Snapshots(ctx context.Context) ([]blockstore.Snapshot, error)
 	// At returns the read-only file system of a snapshot. Its calls fail with KindStale if there is no such snapshot.
 	At(v blockstore.View) fs.FileSystem
 }
-
-var _ snapshotter = (*Remote)(nil)
 
 // snapshotFiles is the file system of a snapshot. Client sessions stay in the live file system.
 type snapshotFiles struct {
@@ -26,15 +23,12 @@ type snapshotFiles struct {
 }
 
 // inView returns the file system that a request with this view is about.
-func inView(live FileSystem, v blockstore.View) (FileSystem, error) {
+func (s *Server) inView(live FileSystem, v blockstore.View) (FileSystem, error) {
 	if v == blockstore.Live {
 		return live, nil
 	}
-	source, ok := live.(snapshotter)
-	if !ok {
-		return nil, errors.New(errors.KindStale, "there is no snapshot at index %d", v)
-	}
-	return snapshotFiles{source.At(v), live}, nil
+	files, err := s.snapshots.at(v)
+	return snapshotFiles{files, live}, err
 }
 
 // live reports whether the handle belongs to the live file system. The handles of snapshots are numbered separately.
@@ -49,15 +43,12 @@ func (h *handle) live() bool {
 
 // ListSnapshots implements filepb.FilesServer.
 func (s *Server) ListSnapshots(ctx context.Context, _ *filepb.Empty) (*filepb.SnapshotsResponse, error) {
-	f, err := s.files(ctx)
-	if err != nil {
+	if _, err := s.fileSystem(ctx); err != nil {
 		return nil, err
 	}
-	var list []blockstore.Snapshot
-	if source, ok := f.(snapshotter); ok {
-		if list, err = source.Snapshots(ctx); err != nil {
-			return nil, err
-		}
+	list, err := s.snapshots.list(ctx)
+	if err != nil {
+		return nil, err
 	}
 	reply := &filepb.SnapshotsResponse{}
 	for _, snapshot := range list {

@@ -18,6 +18,7 @@ import (
 	"dfs/internal/errors"
 	"dfs/internal/lockstate"
 	"dfs/internal/retry"
+	"dfs/internal/seam"
 	"dfs/internal/snapview"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
@@ -87,25 +88,16 @@ type backend struct {
 // holder is the file server as one session's clerk sees it: what that clerk still does when the session is over must not
 // reach the session after it.
 type holder struct {
-	server
+	seam.Holder
 	over atomic.Bool
 }
 
-// server is what a clerk calls: fs.Server.
-type server interface {
-	lockserver.Holder
-	lockserver.RevokePreparer
-	lockserver.OrphanReporter
-	lockserver.Syncer
-	ReturnReservation(ctx context.Context) error
-}
-
-var _ server = (*fs.Server)(nil)
+var _ seam.Holder = (*holder)(nil)
 
 // PrepareRevoke passes on what a live session's clerk says.
 func (h *holder) PrepareRevoke(id lockserver.LockID, to lockserver.Mode) {
 	if !h.over.Load() {
-		h.server.PrepareRevoke(id, to)
+		h.Holder.PrepareRevoke(id, to)
 	}
 }
 
@@ -114,25 +106,25 @@ func (h *holder) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64,
 	if h.over.Load() {
 		return 0, false, errors.New(errors.KindSessionEnded, "cannot revoke lock %d: the session has ended", id)
 	}
-	return h.server.Revoke(id, to)
+	return h.Holder.Revoke(id, to)
 }
 
 // OrphansLeft passes on whether the session that is being closed leaves an orphan list.
 func (h *holder) OrphansLeft() bool {
-	return h.over.Load() || h.server.OrphansLeft()
+	return h.over.Load() || h.Holder.OrphansLeft()
 }
 
 // LeaseExpired passes on that a live session's lease ran out.
 func (h *holder) LeaseExpired() {
 	if !h.over.Load() {
-		h.server.LeaseExpired()
+		h.Holder.LeaseExpired()
 	}
 }
 
 // SessionEnded passes on that this session, and not a later one, has ended.
 func (h *holder) SessionEnded(cause error) {
 	if !h.over.Load() {
-		h.server.SessionEnded(cause)
+		h.Holder.SessionEnded(cause)
 	}
 }
 
@@ -180,8 +172,7 @@ func OpenFileServer(ctx context.Context, cl *cluster.Cluster, opt FileServerOpti
 // SetKernel tells the file server of the kernel's mount that caches its answers. node returns the kernel's node id
 // for an inode.
 func (f *FileServer) SetKernel(m *fuse.Mount, node func(fs.Ino) fs.Ino) {
-	f.inval.node = node
-	f.inval.set(m.Invalidator())
+	f.inval.to.Store(&kernel{seam.KernelOf(m.Invalidator()), node})
 	if f.file == nil {
 		return
 	}
@@ -196,7 +187,7 @@ func (f *FileServer) Stats() wal.Stats {
 }
 
 // Clerk is the present session's side of the lock service.
-func (f *FileServer) Clerk() lockserver.Clerk { return f.current().clerk }
+func (f *FileServer) Clerk() *lockserver.SessionClerk { return f.current().clerk }
 
 func (f *FileServer) current() *backend {
 	f.mu.Lock()
@@ -227,8 +218,8 @@ func (f *FileServer) attach(ctx context.Context) error {
 }
 
 // openBackend opens a session whose locks s holds. After an error nothing is left open.
-func openBackend(ctx context.Context, cl *cluster.Cluster, s server, opt FileServerOptions) (_ *backend, err error) {
-	b := &backend{holder: &holder{server: s}}
+func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt FileServerOptions) (_ *backend, err error) {
+	b := &backend{holder: &holder{Holder: s}}
 	b.end = b.abandon
 	b.clerk, err = lockrpc.Open(ctx, cl, lockrpc.Options{Name: opt.Name, TTL: opt.TTL, Holder: b.holder, Clock: opt.Clock, Logger: opt.Logger})
 	if err != nil {
@@ -253,7 +244,7 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s server, opt FileSer
 	return b, nil
 }
 
-func (b *backend) parts() fs.Backend { return fs.Backend{Store: b.store, Clerk: b.clerk, Log: b.log} }
+func (b *backend) parts() fs.Backend { return seam.Backend(b.store, b.clerk, b.log) }
 
 // heal opens a new session whenever the last one was lost.
 func (f *FileServer) heal() {
@@ -374,71 +365,46 @@ func (f *FileServer) awaitLeft(ctx context.Context) {
 
 // lateInvalidator passes on to an Invalidator that is known only after the file
 // server was built; until then there is no kernel that caches anything.
-type lateInvalidator struct {
-	to   atomic.Pointer[kernel]
-	node func(fs.Ino) fs.Ino // set before to; nil: node ids are inode numbers
-}
+type lateInvalidator struct{ to atomic.Pointer[kernel] }
 
-// kernel is an Invalidator with its optional interfaces, which are nil if it lacks them.
+var _ seam.Kernel = (*lateInvalidator)(nil)
+
+// kernel is a mount's kernel, with its node id for each inode.
 type kernel struct {
-	fs.Invalidator
-	knower fs.Knower
-	mapper fs.DirectMapper
-	raiser fs.SizeRaiser
-}
-
-var (
-	_ fs.Invalidator  = (*lateInvalidator)(nil)
-	_ fs.Knower       = (*lateInvalidator)(nil)
-	_ fs.DirectMapper = (*lateInvalidator)(nil)
-	_ fs.SizeRaiser   = (*lateInvalidator)(nil)
-)
-
-func (l *lateInvalidator) set(i fs.Invalidator) {
-	k := &kernel{Invalidator: i}
-	k.knower, _ = i.(fs.Knower)
-	k.mapper, _ = i.(fs.DirectMapper)
-	k.raiser, _ = i.(fs.SizeRaiser)
-	l.to.Store(k)
-}
-
-func (l *lateInvalidator) nodeOf(ino fs.Ino) fs.Ino {
-	if l.node == nil {
-		return ino
-	}
-	return l.node(ino)
+	seam.Kernel
+	node func(fs.Ino) fs.Ino
 }
 
 func (l *lateInvalidator) DropData(ino fs.Ino, off, length uint64) {
 	if to := l.to.Load(); to != nil {
-		to.DropData(l.nodeOf(ino), off, length)
+		to.DropData(to.node(ino), off, length)
 	}
 }
 
 func (l *lateInvalidator) Knows(ino fs.Ino) bool {
 	to := l.to.Load()
-	return to != nil && (to.knower == nil || to.knower.Knows(l.nodeOf(ino)))
+	return to != nil && to.Knows(to.node(ino))
 }
 
 func (l *lateInvalidator) MapsDirect() bool {
 	to := l.to.Load()
-	return to == nil || to.mapper == nil || to.mapper.MapsDirect()
+	return to == nil || to.MapsDirect()
 }
 
 func (l *lateInvalidator) RaiseSize(ino fs.Ino, size uint64) {
-	if to := l.to.Load(); to != nil && to.raiser != nil {
-		to.raiser.RaiseSize(l.nodeOf(ino), size)
+	if to := l.to.Load(); to != nil {
+		to.RaiseSize(to.node(ino), size)
 	}
 }
 
 func (l *lateInvalidator) DropAttr(ino fs.Ino) {
 	if to := l.to.Load(); to != nil {
-		to.DropAttr(l.nodeOf(ino))
+		to.DropAttr(to.node(ino))
 	}
 }
 
 func (l *lateInvalidator) DropNames(dir fs.Ino) {
 	if to := l.to.Load(); to != nil {
-		to.DropNames(l.nodeOf(dir))
+		to.DropNames(to.node(dir))
 	}
 }

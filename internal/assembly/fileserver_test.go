@@ -4,16 +4,14 @@ import (
 	"testing"
 
 	"dfs/fs"
+	"dfs/internal/seam"
 )
 
 // adapter is an Invalidator with all that a kernel's adapter can tell: no.
-type adapter struct{ fs.Invalidator }
+type adapter struct{ seam.Kernel }
 
 func (adapter) Knows(fs.Ino) bool { return false }
 func (adapter) MapsDirect() bool  { return false }
-
-// plain is an Invalidator that tells nothing.
-type plain struct{ fs.Invalidator }
 
 // TestLateInvalidator: what the kernel's adapter tells reaches the file server.
 func TestLateInvalidator(t *testing.T) {
@@ -21,11 +19,7 @@ func TestLateInvalidator(t *testing.T) {
 	if l.Knows(1) || !l.MapsDirect() {
 		t.Error("without a kernel: an inode is known, or mappings are restricted")
 	}
-	l.set(plain{})
-	if !l.Knows(1) || !l.MapsDirect() {
-		t.Error("an Invalidator that tells nothing is taken for one that says no")
-	}
-	l.set(adapter{})
+	l.to.Store(&kernel{adapter{}, nextNode})
 	if l.Knows(1) || l.MapsDirect() {
 		t.Error("what the adapter tells is lost")
 	}
@@ -33,7 +27,7 @@ func TestLateInvalidator(t *testing.T) {
 
 // sizeRecorder is an Invalidator that records the sizes that it is asked to raise.
 type sizeRecorder struct {
-	fs.Invalidator
+	seam.Kernel
 	sizes map[fs.Ino]uint64
 }
 
@@ -43,12 +37,12 @@ func (r sizeRecorder) RaiseSize(ino fs.Ino, size uint64) { r.sizes[ino] = size }
 func TestLateInvalidatorRaisesSize(t *testing.T) {
 	var l lateInvalidator
 	l.RaiseSize(1, 10)
-	l.set(plain{})
-	l.RaiseSize(2, 20)
 	r := sizeRecorder{sizes: map[fs.Ino]uint64{}}
-	l.set(r)
+	l.to.Store(&kernel{r, nextNode})
 	l.RaiseSize(3, 30)
-	if len(r.sizes) != 1 || r.sizes[3] != 30 {
+	if len(r.sizes) != 1 || r.sizes[4] != 30 {
 		t.Errorf("the adapter was asked for %v", r.sizes)
 	}
 }
+
+func nextNode(ino fs.Ino) fs.Ino { return ino + 1 }

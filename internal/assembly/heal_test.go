@@ -30,7 +30,7 @@ func (s *fakeServer) Revoke(lockserver.LockID, lockserver.Mode) (uint64, bool, e
 // TestOverIsNotHeard: what the clerk of a session says reaches the file server as long as the session is the present one, and not the one after.
 func TestOverIsNotHeard(t *testing.T) {
 	s := &fakeServer{}
-	h := &holder{server: s}
+	h := &holder{Holder: s}
 	all := func() (index uint64, err error) {
 		h.PrepareRevoke(1, lockserver.None)
 		index, _, err = h.Revoke(1, lockserver.None)
@@ -52,7 +52,7 @@ func TestOverIsNotHeard(t *testing.T) {
 func TestLeaveDoesNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, kernel := &FileServer{opt: FileServerOptions{Logger: slog.New(slog.DiscardHandler)}}, make(chan struct{})
-		b := &backend{holder: &holder{server: &fakeServer{}}, end: func() { <-kernel }}
+		b := &backend{holder: &holder{Holder: &fakeServer{}}, end: func() { <-kernel }}
 		began := time.Now()
 		f.leave(b)
 		if !b.holder.over.Load() {

@@ -7,7 +7,6 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"dfs/internal/access"
-	"dfs/internal/mux"
 	"dfs/internal/readconn"
 	"dfs/internal/transport"
 	"dfs/internal/wire/blockpb"
@@ -27,7 +26,7 @@ func (d readConnDispatcher) ServerHandshake(conn net.Conn) (net.Conn, credential
 		return nil, nil, err
 	}
 	if string(first) != readconn.Magic {
-		return d.TransportCredentials.ServerHandshake(mux.Unread(conn, first))
+		return d.TransportCredentials.ServerHandshake(transport.Unread(conn, first))
 	}
 	if peer, ok := transport.PeerOf(conn); ok {
 		if err := access.Check(peer.Identity, blockpb.BlockStore_Read_FullMethodName); err != nil {

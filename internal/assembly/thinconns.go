@@ -15,7 +15,6 @@ import (
 
 	"dfs/internal/access"
 	"dfs/internal/cluster"
-	"dfs/internal/mux"
 	"dfs/internal/transport"
 	"dfs/internal/wire/blockpb"
 )
@@ -50,7 +49,7 @@ func (d thinDispatcher) ServerHandshake(conn net.Conn) (net.Conn, credentials.Au
 	if err != nil {
 		return nil, nil, err
 	}
-	replayed := mux.Unread(conn, read.Bytes())
+	replayed := transport.Unread(conn, read.Bytes())
 	if !strings.HasPrefix(method, fileCallPrefix) && mayWriteBlocks(conn) {
 		return d.TransportCredentials.ServerHandshake(replayed)
 	}

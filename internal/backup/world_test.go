@@ -175,7 +175,7 @@ type session struct {
 	log   *wal.Writer
 }
 
-func (w *world) open(holder lockserver.Holder) session {
+func (w *world) open(holder fstest.Holder) session {
 	s := session{store: w.disk.Open()}
 	s.clerk = w.locks.NewClerk(s.store, holder)
 	var err error
@@ -198,6 +198,8 @@ func (h *restoreHolder) Revoke(lockserver.LockID, lockserver.Mode) (uint64, bool
 }
 func (*restoreHolder) LeaseExpired()      {}
 func (*restoreHolder) SessionEnded(error) {}
+
+func (*restoreHolder) PrepareRevoke(lockserver.LockID, lockserver.Mode) {}
 
 func (w *world) target() (_ Target, end func()) {
 	h := &restoreHolder{}

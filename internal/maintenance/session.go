@@ -10,6 +10,7 @@ import (
 	"dfs/blockstore/blockrpc"
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
+	"dfs/internal/seam"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
 	"dfs/wal"
@@ -44,7 +45,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, name string, holder lockserv
 		holder = flusher{s}
 	}
 	var err error
-	if s.Clerk, err = lockrpc.Open(ctx, cl, lockrpc.Options{Name: name, Holder: holder}); err != nil {
+	if s.Clerk, err = lockrpc.Open(ctx, cl, lockrpc.Options{Name: name, Holder: command{holder}}); err != nil {
 		return nil, err
 	}
 	if s.Store, err = blockrpc.NewClient(cl, s.Clerk.Session(), s.Clerk.Epoch(), blockrpc.ClientOptions{}); err == nil {
@@ -70,10 +71,19 @@ func (s *Session) Close() {
 	_ = s.Log.Close() // the caller has flushed what it cares about
 }
 
-// flusher is the Holder of a session without a file server. The session counts as leaving an orphan list if it wrote.
-type flusher struct{ s *Session }
+// command is the Holder of a session without a kernel. The session counts as leaving an orphan list if it wrote. It
+// flushes nothing for a snapshot's barrier: a repair takes snapshots before it attaches its file server.
+type command struct{ lockserver.Holder }
 
-var _ lockserver.Holder = flusher{}
+var _ seam.Holder = command{}
+
+func (command) PrepareRevoke(lockserver.LockID, lockserver.Mode) {}
+func (command) OrphansLeft() bool                                { return true }
+func (command) SyncAll(context.Context) error                    { return nil }
+func (command) ReturnReservation(context.Context) error          { return nil }
+
+// flusher serves the revokes of a session without a file server.
+type flusher struct{ s *Session }
 
 func (f flusher) Revoke(lockserver.LockID, lockserver.Mode) (index uint64, open bool, err error) {
 	err = f.s.Log.Flush(context.Background(), 0)

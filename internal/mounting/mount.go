@@ -21,7 +21,7 @@ import (
 	"dfs/internal/fileconn"
 	"dfs/internal/lockstate"
 	"dfs/internal/router"
-	"dfs/lockserver"
+	"dfs/internal/seam"
 )
 
 // stopWait bounds each flush at the end of a mount.
@@ -51,25 +51,6 @@ type Config struct {
 	StuckAfter  time.Duration // 0: never
 }
 
-// fileSystem is what serves a mount: a file server in this process, or the file service of a node.
-type fileSystem interface {
-	router.Source
-	// Close flushes and ends the session. The error says what could not be flushed.
-	Close(ctx context.Context) error
-}
-
-// localServer is a file server together with its connection to the cluster.
-type localServer struct {
-	*assembly.FileServer
-	cluster *cluster.Cluster
-}
-
-func (s localServer) Close(ctx context.Context) error {
-	err := s.FileServer.Close(ctx)
-	s.cluster.Close()
-	return err
-}
-
 // Mount is a running mount.
 type Mount struct {
 	// Warnings are sentences for the user about a mount that works, but not quite as the user may expect.
@@ -91,10 +72,12 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 		return nil, c.explain(ctx, err)
 	}
 	var kernel *fuse.Mount
-	monitor := newMonitor(fsys)
+	monitor := activity.NewMonitor()
+	monitor.LogNode = uint64(router.AccessLogNode)
+	fsys.setMonitor(monitor)
 	routes, err := c.route(ctx, fsys, monitor)
 	if err == nil {
-		kernel, err = fuse.New(c.Dir, routes.ForKernel(), fuse.Options{
+		kernel, err = fuse.New(c.Dir, routes, fuse.Options{
 			Source: c.Source, MountFlags: c.Flags, OnlyMe: c.OnlyMe, Uncached: c.Thin, BlockDevice: c.BlockDevice,
 			DefaultPermissions: c.TrueIDs && !c.OnlyMe,
 			StuckAfter:         c.StuckAfter, Guard: c.Guard, Trace: c.Trace, Monitor: monitor, Logger: log,
@@ -105,16 +88,16 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 		defer cancel()
 		return nil, cmp.Or(err, fsys.Close(closing))
 	}
-	m := &Mount{kernel: kernel, fs: fsys, monitor: monitor, log: log}
-	if knower, ok := kernel.Invalidator().(fs.Knower); ok {
-		routes.SetKernel(knower)
-	}
-	if server, ok := fsys.(localServer); ok {
-		server.SetKernel(kernel, routes.Node)
-		m.Warnings = c.warnings(server)
-	}
-	return m, nil
+	routes.SetKernel(seam.KernelOf(kernel.Invalidator()))
+	fsys.SetKernel(kernel, routes.Node)
+	return &Mount{Warnings: fsys.warnings(c), kernel: kernel, fs: fsys, monitor: monitor, log: log}, nil
 }
+
+// Connected reports whether the mount has a valid lease. A thin mount has no lease, and asks a node instead.
+func (m *Mount) Connected() bool { return m.fs.connected() }
+
+// Stats returns the mount's figures. It does not wait for the cluster.
+func (m *Mount) Stats() activity.Stats { return m.monitor.Stats() }
 
 // route finds the directory to mount.
 func (c Config) route(ctx context.Context, fsys fileSystem, monitor *activity.Monitor) (*router.Router, error) {
@@ -153,7 +136,8 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 	host, _ := os.Hostname() // the name only labels the mount
 	name := lockstate.MountName(host, c.Dir, os.Getpid())
 	if c.Thin {
-		return filerpc.DialRemoteWith(fileconn.WithName(ctx, name), c.Target.Addrs, c.QuorumWait, c.Target.Dial)
+		remote, err := filerpc.DialRemoteWith(fileconn.WithName(ctx, name), c.Target.Addrs, c.QuorumWait, c.Target.Dial)
+		return thinClient{remote}, err
 	}
 	cl, err := cluster.Dial(c.Target.Addrs, cluster.Options{Log: log, Dialer: c.Target.Dial})
 	if err != nil {
@@ -189,8 +173,8 @@ func (c Config) explain(ctx context.Context, err error) error {
 		c.Source, err, statusAdvice(c.Target))
 }
 
-func (c Config) warnings(server localServer) (list []string) {
-	if clerk, ok := server.Clerk().(*lockserver.SessionClerk); ok && c.Lease != 0 && c.Lease != clerk.Lease() {
+func (s localServer) warnings(c Config) (list []string) {
+	if clerk := s.Clerk(); c.Lease != 0 && c.Lease != clerk.Lease() {
 		bound := "maximum"
 		if c.Lease < clerk.Lease() {
 			bound = "minimum"

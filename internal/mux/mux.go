@@ -283,10 +283,10 @@ func (m *Mux) classify(conn net.Conn) (*branch, net.Conn) {
 			return nil, nil
 		}
 		m.grpcCount.Add(1)
-		return m.grpc, &prefixed{Conn: conn, prefix: first[:n]}
+		return m.grpc, transport.Unread(conn, first[:n])
 	case string(first[:4]) == readconn.Magic:
 		m.grpcCount.Add(1)
-		return m.grpc, Unread(conn, first[:4])
+		return m.grpc, transport.Unread(conn, first[:4])
 	case isTLS(first):
 		refuseTLS(conn, first)
 	}
@@ -319,27 +319,3 @@ func (b *branch) Close() error {
 }
 
 func (b *branch) Addr() net.Addr { return b.mux.Addr() }
-
-// Unread returns conn with the bytes that were read from it put back.
-func Unread(conn net.Conn, first []byte) net.Conn { return &prefixed{Conn: conn, prefix: first} }
-
-// prefixed gives the bytes back that were read to decide.
-type prefixed struct {
-	net.Conn
-	prefix []byte
-}
-
-// Peer serves transport.PeerOf.
-func (p *prefixed) Peer() (pki.Peer, bool) { return transport.PeerOf(p.Conn) }
-
-// NetConn returns the connection below.
-func (p *prefixed) NetConn() net.Conn { return p.Conn }
-
-func (p *prefixed) Read(b []byte) (int, error) {
-	if len(p.prefix) > 0 {
-		n := copy(b, p.prefix)
-		p.prefix = p.prefix[n:]
-		return n, nil
-	}
-	return p.Conn.Read(b)
-}

@@ -13,7 +13,6 @@ import (
 	"dfs/internal/cluster"
 	"dfs/internal/errors"
 	"dfs/internal/maintenance"
-	"dfs/lockserver"
 )
 
 const (
@@ -50,8 +49,7 @@ func Run(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Optio
 	if err != nil {
 		return nil, err
 	}
-	// The wrapper hides the server's SyncAll from the snapshot barrier, which would wait for the server to attach.
-	session, err := maintenance.Open(ctx, cl, "dfs fsck --repair", struct{ lockserver.Holder }{server})
+	session, err := maintenance.Open(ctx, cl, "dfs fsck --repair", server)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -151,11 +152,14 @@ func (r *Router) Fsync(ctx context.Context, h fs.Handle, dataOnly bool) error {
 	return b.files.Fsync(ctx, h, dataOnly)
 }
 
-// FsyncDir implements fs.FileSystem.
+// FsyncDir of the mount's root covers every earlier change, also when that root is a subdirectory.
 func (r *Router) FsyncDir(ctx context.Context, h fs.Handle) error {
 	b, h, err := r.routeHandle(h)
 	if err != nil {
 		return err
+	}
+	if b == &r.top {
+		return cmp.Or(b.files.FsyncDir(ctx, h), r.source.SyncMount(ctx))
 	}
 	return b.files.FsyncDir(ctx, h)
 }

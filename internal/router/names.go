@@ -5,15 +5,10 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/errors"
+	"dfs/internal/seam"
 )
 
 // The calls that name a node.
-
-// creator is an fs.Task that can tell what its system call is for.
-type creator interface {
-	// Creates reports whether the task waits in a call that would make a directory entry with this name.
-	Creates(name string) bool
-}
 
 // Lookup implements fs.FileSystem. A real entry hides the virtual tree.
 //
@@ -34,10 +29,8 @@ func (r *Router) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name stri
 	if dir != fs.RootIno || name != r.treeName || !errors.Is(err, errors.KindNotExist) {
 		return b.entry(e, err)
 	}
-	if c != nil {
-		if task, ok := c.Task.(creator); ok && task.Creates(name) {
-			return fs.Entry{}, err // not cacheable, or the tree would stay hidden if the call fails
-		}
+	if c != nil && seam.Creates(c, name) {
+		return fs.Entry{}, err // not cacheable, or the tree would stay hidden if the call fails
 	}
 	return r.GetAttr(ctx, c, treeNode)
 }

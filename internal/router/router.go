@@ -26,6 +26,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/activity"
 	"dfs/internal/errors"
+	"dfs/internal/seam"
 )
 
 // DefaultTree is the usual name of the virtual tree.
@@ -44,7 +45,7 @@ const (
 
 // Source is a file system with its snapshots.
 type Source interface {
-	fs.FileSystem
+	seam.FileSystem
 	// Snapshots lists them, oldest first. The list reflects every creation and removal that returned before the call.
 	Snapshots(ctx context.Context) ([]blockstore.Snapshot, error)
 	// At returns the read-only file system of a snapshot.
@@ -60,14 +61,15 @@ type Options struct {
 	Monitor *activity.Monitor // what the virtual files show; nil: an idle mount
 }
 
-// Router implements fs.FileSystem. It is safe for concurrent use.
+// Router implements seam.FileSystem. It is safe for concurrent use.
 type Router struct {
+	source          Source
 	live, top, tree branch
 	treeName        string
 	snapshots       snapshots
 }
 
-var _ fs.FileSystem = (*Router)(nil)
+var _ seam.FileSystem = (*Router)(nil)
 
 // branch is one file system in the router's name space.
 type branch struct {
@@ -85,7 +87,7 @@ func New(ctx context.Context, source Source, o Options) (*Router, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Router{treeName: o.Tree, live: branch{files: source, root: root, parent: fs.RootIno}}
+	r := &Router{source: source, treeName: o.Tree, live: branch{files: source, root: root, parent: fs.RootIno}}
 	r.top = r.live
 	r.top.number = topBranch
 	r.snapshots.init(source, o)

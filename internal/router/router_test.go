@@ -168,7 +168,7 @@ func TestFsyncOfSubdirectory(t *testing.T) {
 		w := newWorld(t)
 		_, err := w.Mkdir(ctx, root, fs.RootIno, "sub", 0o755)
 		must(t, err)
-		r := w.route("/sub").ForKernel()
+		r := w.route("/sub")
 		_, file, _, err := r.Create(ctx, root, fs.RootIno, "f", 0o644, syscall.O_WRONLY)
 		must(t, err)
 		must(t, r.SyncAll(ctx))
@@ -259,7 +259,7 @@ func TestNumberIsReusedOnlyWhenForgotten(t *testing.T) {
 // BenchmarkGetAttr shows what the router adds to the cheapest call of the live file system.
 func BenchmarkGetAttr(b *testing.B) {
 	w := newWorld(b)
-	for name, f := range map[string]fs.FileSystem{"direct": w.Server, "routed": w.route("/").ForKernel()} {
+	for name, f := range map[string]fs.FileSystem{"direct": w.Server, "routed": w.route("/")} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				if _, err := f.GetAttr(ctx, nil, fs.RootIno); err != nil {

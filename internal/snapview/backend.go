@@ -6,13 +6,14 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/seam"
 	"dfs/lockserver"
 	"dfs/wal"
 )
 
 // backend returns what an fs.Server needs to read a store that never changes.
 func backend(r blockstore.Reader) fs.Backend {
-	return fs.Backend{Store: frozenStore{r}, Clerk: grantingClerk{}, Log: refusingLog{}}
+	return seam.Backend(frozenStore{r}, grantingClerk{}, refusingLog{})
 }
 
 // frozenStore is a store that refuses every change.
@@ -25,6 +26,8 @@ func (frozenStore) Unreserve(context.Context, uint64) error                  { r
 func (frozenStore) ForgetRetired(context.Context, blockstore.WriterID) error { return errReadOnly() }
 func (frozenStore) Retired(context.Context) ([]blockstore.WriterID, error)   { return nil, nil }
 func (frozenStore) Space(context.Context) (blockstore.Space, error)          { return blockstore.Space{}, nil }
+func (frozenStore) Headroom() blockstore.Headroom                            { return blockstore.Unlimited }
+func (frozenStore) SettleHeadroom(context.Context) error                     { return nil }
 func (frozenStore) LastIndex() uint64                                        { return 0 }
 
 func (frozenStore) TakeInodes(context.Context, uint64) (blockstore.InodeRange, error) {
@@ -56,7 +59,15 @@ func (grantingClerk) GiveBack(context.Context, lockserver.LockID) error    { ret
 func (grantingClerk) Session() blockstore.Session                          { return blockstore.Session{} }
 func (grantingClerk) Epoch() (none blockstore.Epoch)                       { return none }
 func (grantingClerk) ReleaseFileLocks(lockserver.LockID, uint64, bool)     {}
+func (grantingClerk) HoldsFileLock(lockserver.LockID, uint64, bool) bool   { return false }
 func (grantingClerk) Close(context.Context) error                          { return nil }
+
+func (grantingClerk) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}
+
+func (grantingClerk) AcquireReading(context.Context, lockserver.Request,
+	...blockstore.ReadSpan) (*lockserver.Brought, error) {
+	return nil, nil
+}
 
 func (grantingClerk) FileLock(context.Context, lockserver.LockID, lockserver.FileLock, bool) error {
 	return errReadOnly()

@@ -43,14 +43,14 @@ func newConn(raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn, config *t
 
 // PeerOf returns the verified peer of conn. It returns false for a plain connection.
 func PeerOf(conn net.Conn) (pki.Peer, bool) {
-	if c, ok := conn.(interface{ Peer() (pki.Peer, bool) }); ok {
-		return c.Peer()
+	switch c := conn.(type) {
+	case *Conn:
+		return c.peer, true
+	case *prefixed:
+		return PeerOf(c.Conn)
 	}
 	return pki.Peer{}, false
 }
-
-// Peer returns the verified peer and true. A wrapper of a connection can pass it on to PeerOf with the same method.
-func (c *Conn) Peer() (pki.Peer, bool) { return c.peer, true }
 
 // NetConn returns the socket below TLS. The caller must not read or write it.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
@@ -176,4 +176,25 @@ func (s *socket) send(p []byte) {
 	if len(p) > 0 && s.writeErr == nil {
 		_, s.writeErr = s.Conn.Write(p)
 	}
+}
+
+// Unread returns conn with the bytes that were read from it put back.
+func Unread(conn net.Conn, first []byte) net.Conn { return &prefixed{Conn: conn, prefix: first} }
+
+// prefixed gives the bytes back that were read to decide.
+type prefixed struct {
+	net.Conn
+	prefix []byte
+}
+
+// NetConn returns the connection below.
+func (p *prefixed) NetConn() net.Conn { return p.Conn }
+
+func (p *prefixed) Read(b []byte) (int, error) {
+	if len(p.prefix) > 0 {
+		n := copy(b, p.prefix)
+		p.prefix = p.prefix[n:]
+		return n, nil
+	}
+	return p.Conn.Read(b)
 }

@@ -90,16 +90,13 @@ func (f *File) SyncSize(reply SizeReply) {
 	a.mu.Lock()
 	synced := a.synced >= reply.revokes
 	a.mu.Unlock()
-	if synced || f.kernel.RaiseSize == nil {
+	if synced || reply.size > 0 && !f.kernel.RaiseSize(f.ino, reply.size) {
 		return
 	}
-	if reply.size > 0 {
-		f.kernel.RaiseSize(f.ino, reply.size)
-		// A raise makes the kernel discard the reply, so do what the reply would have done. This also removes the empty
-		// page that the raise leaves. After a shrink only the reply can set the size, and an invalidation would discard it.
-		if !reply.shrunk {
-			f.InvalidatePages(WholeFile, LockedWait)
-		}
+	// A raise makes the kernel discard the reply, so do what the reply would have done. This also removes the empty
+	// page that the raise leaves. After a shrink only the reply can set the size, and an invalidation would discard it.
+	if reply.size > 0 && !reply.shrunk {
+		f.InvalidatePages(WholeFile, LockedWait)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -13,10 +13,10 @@ type Invalidator interface {
 type Kernel struct {
 	// Invalidator is nil if the file server has no kernel, as when it serves thin clients.
 	Invalidator Invalidator
-	// RaiseSize makes the kernel's size of a file at least size. It is nil if the kernel cannot do that.
-	RaiseSize func(ino, size uint64)
+	// RaiseSize makes the kernel's size of a file at least size, and reports whether it has done so.
+	RaiseSize func(ino, size uint64) bool
 	// DiscardReplies makes the kernel discard the attributes of a file in the replies in flight. It never waits, and reports
-	// whether it has done so. It is nil if the kernel cannot do that.
+	// whether it has done so.
 	DiscardReplies func(ino uint64) bool
 	PageSize       PageSize
 	// MayDirty reports whether the file has a descriptor through which its pages can turn dirty.

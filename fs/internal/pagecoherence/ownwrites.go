@@ -41,8 +41,7 @@ type ownWrites struct {
 // FirstWriter notes the attributes when a file without a writable descriptor gets one. The caller holds the file's lock.
 // The kernel has just checked the permissions, and no write can have made it discard the reply that brought them.
 func (f *File) FirstWriter(p Permissions, size uint64) {
-	k := f.kernel
-	if k.DiscardReplies == nil || f.Revoking() || f.AttrStamp().uncached > 0 || k.void.recent(doubtAfterLoss) {
+	if f.Revoking() || f.AttrStamp().uncached > 0 || f.kernel.void.recent(doubtAfterLoss) {
 		return
 	}
 	o := &f.ownWrites

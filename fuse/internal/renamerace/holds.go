@@ -36,7 +36,7 @@ type hold struct {
 	lookedUp atomic.Bool // the new name, at least once
 }
 
-// NewHolds returns the holds of tracker's tasks. With a nil holder nothing is ever held.
+// NewHolds returns the holds of tracker's tasks. A holder that has no locks returns a nil release function.
 func NewHolds(tracker *Tracker, holder fs.NameHolder) *Holds {
 	return &Holds{tracker: tracker, holder: holder}
 }
@@ -50,14 +50,14 @@ func (s *Holds) BeforeLookup(ctx context.Context, pid uint32, at dcache.Name) (h
 	}
 	s.End(pid)
 	to, inSecondPass := s.tracker.awaitedName(pid)
-	if s.holder == nil || !inSecondPass || to == at {
+	if !inSecondPass || to == at {
 		return false, nil
 	}
 	if call, ok := (procfs.Task{PID: pid}).Rename(); !ok || path.Base(call.From) != at.Name {
 		return false, nil
 	}
 	release, err := s.holder.HoldNames(ctx, fs.Ino(at.Dir), fs.Ino(to.Dir))
-	if err != nil {
+	if err != nil || release == nil {
 		return false, err
 	}
 	s.begin(pid, to, release)

@@ -65,8 +65,6 @@ func (c *Clerk) unlock(id lockserver.LockID, l lockserver.FileLock) {
 	c.t.files = kept
 }
 
-var _ lockserver.FileLockKnower = (*Clerk)(nil)
-
 // HoldsFileLock implements lockserver.FileLockKnower.
 func (c *Clerk) HoldsFileLock(id lockserver.LockID, owner uint64, flock bool) bool {
 	c.t.mu.Lock()

@@ -62,17 +62,21 @@ func (t *Locks) Revokes() int {
 type Clerk struct {
 	t      *Locks
 	store  *Store
-	holder lockserver.Holder
+	holder Holder
 	ranges []blockstore.InodeRange
 	given  map[lockserver.LockID]bool // of the ranges: not implicit any more
 	ended  bool
 	lease  func() time.Duration
 }
 
-var _ lockserver.Clerk = (*Clerk)(nil)
+// Holder is what a Clerk calls.
+type Holder interface {
+	lockserver.Holder
+	lockserver.RevokePreparer
+}
 
 // NewClerk makes a clerk for the session of store; holder is told of revokes.
-func (t *Locks) NewClerk(store *Store, holder lockserver.Holder) *Clerk {
+func (t *Locks) NewClerk(store *Store, holder Holder) *Clerk {
 	return &Clerk{t: t, store: store, holder: holder, given: map[lockserver.LockID]bool{}}
 }
 
@@ -355,9 +359,7 @@ func (t *Locks) revoke(id lockserver.LockID, c *Clerk, h *holding, to lockserver
 	h.asked = true
 	t.revokes++
 	go func() {
-		if p, ok := c.holder.(lockserver.RevokePreparer); ok {
-			p.PrepareRevoke(id, to)
-		}
+		c.holder.PrepareRevoke(id, to)
 		t.mu.Lock()
 		h.revoking, h.to = true, to
 		for h.pins > 0 && !c.ended {

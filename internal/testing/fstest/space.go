@@ -57,3 +57,9 @@ func (s *Store) Space(ctx context.Context) (blockstore.Space, error) {
 	}
 	return sp, nil
 }
+
+// Headroom is unlimited, because the snapshots of a Disk take no space.
+func (s *Store) Headroom() blockstore.Headroom { return blockstore.Unlimited }
+
+// SettleHeadroom has nothing to measure.
+func (s *Store) SettleHeadroom(context.Context) error { return s.isDead() }

@@ -26,7 +26,7 @@ var leaves = []string{
 	"dfs/internal/boottime", "dfs/internal/crc", "dfs/internal/diskspace", "dfs/internal/durable", "dfs/internal/errors",
 	"dfs/internal/escape", "dfs/internal/lockfile", "dfs/internal/pagemem", "dfs/internal/parse", "dfs/internal/retry",
 	"dfs/internal/buildinfo", "dfs/internal/version", "dfs/internal/lockstate", "dfs/internal/loglimit",
-	"dfs/internal/activity", "dfs/internal/pki", "dfs/internal/stats",
+	"dfs/internal/activity", "dfs/internal/pki", "dfs/internal/stats", "dfs/internal/compat",
 }
 
 // internal returns the paths of these packages below dfs/internal.
@@ -54,7 +54,7 @@ var directions = []direction{
 	{from: []string{"dfs/lockserver"}, deny: append([]string{"dfs/fs", "dfs/wal", "dfs/blockstore/"}, up...), why: "lockserver imports blockstore's contract alone"},
 	{from: []string{"dfs/fs"}, deny: append([]string{"dfs/blockstore/", "dfs/lockserver/", "dfs/wal/seglog"}, up...), why: "the file server works on interfaces"},
 	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, why: "fuse knows the FileSystem interface alone, and the clock",
-		allow: append(internal("activity", "boottime", "errors", "retry"), "dfs/fs$", "dfs/fuse/internal")},
+		allow: append(internal("activity", "boottime", "compat", "errors", "retry"), "dfs/fs$", "dfs/fuse/internal")},
 	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, why: "posixclient imports the wire API only",
 		allow: internal("cluster", "config", "errors", "fileconn", "parse", "wire")},
 	{from: []string{"dfs/internal/fileconn"}, deny: []string{"dfs/"}, why: "a thin client's connection knows the wire alone",

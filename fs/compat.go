@@ -1,0 +1,74 @@
+package fs
+
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/internal/compat"
+	"dfs/lockserver"
+	"dfs/wal"
+)
+
+// completeBackend is all that a session calls. No field is nil.
+type completeBackend struct {
+	Store blockstore.Store
+	Room  blockstore.HeadroomSource
+	Clerk *completeClerk
+	Log   wal.Log
+}
+
+type completeClerk struct {
+	lockserver.Clerk
+	lockserver.ReadingClerk
+	lockserver.FileLockKnower
+	lockPrefetcher
+}
+
+// adaptBackend adds a fallback for each method that the store or the clerk lacks.
+func adaptBackend(be Backend) completeBackend {
+	c, b := be.Clerk, basicBackend{be.Clerk}
+	clerk := &completeClerk{c, compat.Or[lockserver.ReadingClerk](c, b), compat.Or[lockserver.FileLockKnower](c, b),
+		compat.Or[lockPrefetcher](c, b)}
+	return completeBackend{be.Store, compat.Or[blockstore.HeadroomSource](be.Store, b), clerk, be.Log}
+}
+
+// basicBackend has no snapshots and prefetches nothing. An owner holds its file lock until it closes the file.
+type basicBackend struct{ clerk lockserver.Clerk }
+
+func (basicBackend) Headroom() blockstore.Headroom                                  { return blockstore.Unlimited }
+func (basicBackend) SettleHeadroom(context.Context) error                           { return nil }
+func (basicBackend) HoldsFileLock(lockserver.LockID, uint64, bool) bool             { return true }
+func (basicBackend) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}
+
+func (b basicBackend) AcquireReading(ctx context.Context, r lockserver.Request,
+	_ ...blockstore.ReadSpan) (*lockserver.Brought, error) {
+	return nil, b.clerk.Acquire(ctx, r)
+}
+
+// kernelCalls is what a Server asks of its kernel besides invalidations. No field is nil.
+type kernelCalls struct {
+	knows          func(Ino) bool
+	discardReplies func(Ino) bool // see pagecoherence.Kernel
+	raiseSize      func(ino, size uint64) bool
+	mapsDirect     func() bool
+}
+
+// adaptInvalidator adds a fallback for each method that inv lacks. inv may be nil.
+func adaptInvalidator(inv Invalidator) kernelCalls {
+	k := kernelCalls{
+		knows:          func(Ino) bool { return true }, // until Forgotten
+		discardReplies: func(Ino) bool { return false },
+		raiseSize:      func(_, _ uint64) bool { return false },
+		mapsDirect:     func() bool { return true },
+	}
+	if knower, ok := inv.(Knower); ok {
+		k.knows, k.discardReplies = knower.Knows, knower.Knows
+	}
+	if raiser, ok := inv.(SizeRaiser); ok {
+		k.raiseSize = func(ino, size uint64) bool { raiser.RaiseSize(Ino(ino), size); return true }
+	}
+	if mapper, ok := inv.(DirectMapper); ok {
+		k.mapsDirect = mapper.MapsDirect
+	}
+	return k
+}
