@@ -6,7 +6,9 @@ package fstest
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"sync"
 
 	"dfs/blockstore"
@@ -133,10 +135,7 @@ func (d *Disk) Each(f func(a wal.Addr, data []byte)) {
 // Crash fences every writer and ends the cut.
 func (d *Disk) Crash() {
 	d.mu.Lock()
-	var all []*Store
-	for _, s := range d.writers {
-		all = append(all, s)
-	}
+	all := slices.Collect(maps.Values(d.writers))
 	d.mu.Unlock()
 	for _, s := range all {
 		s.Fence()
@@ -219,8 +218,6 @@ type submitted struct {
 	rec  *wal.Record
 	done func(uint64, error)
 }
-
-var _ blockstore.Store = (*Store)(nil)
 
 // Open opens a writer. It runs one goroutine until Close.
 func (d *Disk) Open() *Store {
@@ -403,19 +400,11 @@ func (d *Disk) eachPresent(sp wal.Span, minIndex uint64, f func(i uint64)) {
 		}
 		return
 	}
-	if sp.Count < uint64(len(d.blocks)) {
-		for i := range sp.Count {
-			if d.blocks[wal.Addr{VDisk: sp.VDisk, Block: sp.Block + i}] != nil {
-				f(i)
-			}
-		}
-		return
-	}
-	for a := range d.blocks {
-		if a.VDisk == sp.VDisk && a.Block >= sp.Block && a.Block-sp.Block < sp.Count {
+	d.eachOf(sp, func(a wal.Addr) {
+		if d.blocks[a] != nil {
 			f(a.Block - sp.Block)
 		}
-	}
+	})
 }
 
 func (s *Store) isDead() error {
@@ -453,12 +442,7 @@ func (s *Store) Retired(ctx context.Context) ([]blockstore.WriterID, error) {
 func (s *Store) ForgetRetired(ctx context.Context, w blockstore.WriterID) error {
 	s.d.mu.Lock()
 	defer s.d.mu.Unlock()
-	for i, r := range s.d.retired {
-		if r == w {
-			s.d.retired = append(s.d.retired[:i], s.d.retired[i+1:]...)
-			break
-		}
-	}
+	s.d.retired = slices.DeleteFunc(s.d.retired, func(r blockstore.WriterID) bool { return r == w })
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 	"dfs/lockserver"
 )
 
@@ -37,10 +38,8 @@ func (c *Clerk) FileLock(ctx context.Context, id lockserver.LockID, l lockserver
 		if !wait {
 			return errors.Of(errors.KindAgain)
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, time.Millisecond) != nil {
 			return ctx.Err()
-		case <-time.After(time.Millisecond):
 		}
 	}
 }

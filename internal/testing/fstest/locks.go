@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/retry"
 	"dfs/lockserver"
 )
 
@@ -139,9 +140,11 @@ func (c *Clerk) own(id lockserver.LockID) {
 }
 
 // ownAll materializes implicit locks of all clerks that own id.
-func (t *Locks) ownAll(id lockserver.LockID, clerks ...*Clerk) {
-	for _, c := range clerks {
-		c.own(id)
+func (t *Locks) ownAll(id lockserver.LockID) {
+	for _, c := range t.owners {
+		if !c.ended {
+			c.own(id)
+		}
 	}
 }
 
@@ -193,7 +196,7 @@ func (c *Clerk) Prefetch(_ context.Context, mode lockserver.Mode, ids []lockserv
 		if c.ended || id >= end {
 			continue
 		}
-		c.t.ownAll(id, c.t.clerksOf(id)...)
+		c.t.ownAll(id)
 		st := c.t.state(id)
 		free := len(st.queue) == 0
 		for other, h := range st.holders {
@@ -307,7 +310,7 @@ func (t *Locks) grant(id lockserver.LockID, st *lockState) {
 			st.queue = st.queue[1:]
 			continue
 		}
-		t.ownAll(id, t.clerksOf(id)...)
+		t.ownAll(id)
 		own, blocked := st.holders[q.c], false
 		if own != nil && own.revoking {
 			blocked = true
@@ -337,19 +340,6 @@ func (t *Locks) grant(id lockserver.LockID, st *lockState) {
 		close(q.got)
 		st.queue = st.queue[1:]
 	}
-}
-
-// clerks known by their ranges.
-func (t *Locks) clerksOf(id lockserver.LockID) []*Clerk {
-	var out []*Clerk
-	for _, c := range t.owners {
-		for _, r := range c.ranges {
-			if uint64(id) >= r.First && uint64(id)-r.First < r.Count && !c.ended {
-				out = append(out, c)
-			}
-		}
-	}
-	return out
 }
 
 func (t *Locks) revoke(id lockserver.LockID, c *Clerk, h *holding, to lockserver.Mode) {
@@ -439,10 +429,8 @@ func (c *Clerk) WaitLease(ctx context.Context) error {
 		if ended {
 			return errors.Of(errors.KindSessionEnded)
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, time.Millisecond) != nil {
 			return ctx.Err()
-		case <-time.After(time.Millisecond):
 		}
 	}
 }
@@ -481,10 +469,8 @@ func (c *Clerk) GiveBack(ctx context.Context, id lockserver.LockID) error {
 		if gone {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, time.Millisecond) != nil {
 			return errors.New(errors.KindOf(ctx.Err()), "giving lock %d back: %w", id, ctx.Err())
-		case <-time.After(time.Millisecond):
 		}
 	}
 }
