@@ -1,6 +1,7 @@
 package fs
 
 import (
+	"cmp"
 	"log/slog"
 	"os"
 	"time"
@@ -52,42 +53,22 @@ func (o *Options) Validate() error {
 	if o.CacheBytes < 0 || o.CacheBlocks < 0 || o.CacheInodes < 0 {
 		return errors.New(errors.KindInvalid, "fs: a cache limit is negative")
 	}
-	if o.CacheBytes == 0 {
-		o.CacheBytes = 256 << 20
-	}
-	if o.CacheBlocks == 0 {
-		o.CacheBlocks = int(max(1, o.CacheBytes/blockSize))
-	}
-	if o.CacheInodes == 0 {
-		o.CacheInodes = 16384
-	}
-	if o.ReadAheadBytes == 0 {
-		o.ReadAheadBytes = 4 << 20
-	}
-	if o.QuorumWait == 0 {
-		o.QuorumWait = 60 * time.Second
-	}
-	if o.InodeBatch == 0 {
-		o.InodeBatch = 4096
-	}
+	o.CacheBytes = cmp.Or(o.CacheBytes, 256<<20)
+	o.CacheBlocks = cmp.Or(o.CacheBlocks, int(max(1, o.CacheBytes/blockSize)))
+	o.CacheInodes = cmp.Or(o.CacheInodes, 16384)
+	o.ReadAheadBytes = cmp.Or(o.ReadAheadBytes, 4<<20)
+	o.QuorumWait = cmp.Or(o.QuorumWait, 60*time.Second)
+	o.InodeBatch = cmp.Or(o.InodeBatch, 4096)
 	if o.InodeBatch > 1<<20 {
 		return errors.New(errors.KindInvalid, "fs: InodeBatch %d is above %d", o.InodeBatch, 1<<20)
 	}
-	if o.ReserveBatch == 0 {
-		o.ReserveBatch = 16384
-	}
-	if o.RootMode == 0 {
-		o.RootMode = 0o755
-	}
+	o.ReserveBatch = cmp.Or(o.ReserveBatch, 16384)
+	o.RootMode = cmp.Or(o.RootMode, 0o755)
 	if o.RootMode&^0o7777 != 0 {
 		return errors.New(errors.KindInvalid, "fs: RootMode %#o has more than permission bits", o.RootMode)
 	}
-	if o.OrphanInterval == 0 {
-		o.OrphanInterval = 30 * time.Second
-	}
-	if o.PageBytes == 0 {
-		o.PageBytes = os.Getpagesize()
-	}
+	o.OrphanInterval = cmp.Or(o.OrphanInterval, 30*time.Second)
+	o.PageBytes = cmp.Or(o.PageBytes, os.Getpagesize())
 	if o.PageBytes < blockSize || o.PageBytes&(o.PageBytes-1) != 0 {
 		return errors.New(errors.KindInvalid, "fs: PageBytes %d is not a power of two from %d on", o.PageBytes, blockSize)
 	}

@@ -139,10 +139,7 @@ func (s *Server) making(ctx context.Context, f FileSystem, ino uint64, change fu
 			return &filepb.EntryResponse{}, nil
 		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	return &filepb.EntryResponse{Attr: attrToWire(&e.Attr)}, nil
+	return entry(e, err)
 }
 
 // errGone is the error of a request that was done, where what it made is needed and gone.

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/errors"
@@ -66,14 +68,25 @@ func (r *Remote) caller(c *fs.Caller) *filepb.Caller {
 	return &filepb.Caller{Uid: c.UID, Gid: c.GID, Groups: groups, Umask: c.Umask, View: uint64(r.view)}
 }
 
-// read runs a call that changes nothing.
-func (r *Remote) read(ctx context.Context, what string, f func(ctx context.Context, a *fileconn.Attachment) error) error {
-	return r.conn.Call(ctx, what, f)
+// rpc is a method of filepb.FilesClient.
+type rpc[Q, R any] func(filepb.FilesClient, context.Context, Q, ...grpc.CallOption) (R, error)
+
+// runner is the Query, Call or Change method of a fileconn.Conn.
+type runner func(ctx context.Context, what string, f func(context.Context, *fileconn.Attachment) error) error
+
+// fetch sends a request through run, and returns the reply.
+func fetch[Q, R any](ctx context.Context, run runner, what string, call rpc[Q, R], req Q) (reply R, err error) {
+	err = run(ctx, what, func(ctx context.Context, a *fileconn.Attachment) (err error) {
+		reply, err = call(a.Files, ctx, req)
+		return err
+	})
+	return reply, err
 }
 
-// change runs a call that changes something.
-func (r *Remote) change(ctx context.Context, what string, f func(ctx context.Context, a *fileconn.Attachment) error) error {
-	return r.conn.Change(ctx, what, f)
+// send is fetch for a request whose reply is empty.
+func send[Q any](ctx context.Context, run runner, what string, call rpc[Q, *filepb.Empty], req Q) error {
+	_, err := fetch(ctx, run, what, call, req)
+	return err
 }
 
 // entryOf is an answer that names an inode. Nothing of it may be cached.
@@ -126,13 +139,10 @@ func (r *Remote) changeThrough(ctx context.Context, h fs.Handle, what string, op
 }
 
 // StatFS implements fs.FileSystem.
-func (r *Remote) StatFS(ctx context.Context) (s fs.StatFS, err error) {
-	err = r.conn.Query(ctx, "statfs", func(ctx context.Context, a *fileconn.Attachment) error {
-		st, err := a.Files.StatFS(ctx, &filepb.Empty{})
-		s = fs.StatFS{Blocks: st.GetBlocks(), Free: st.GetFree(), Avail: st.GetAvail(), Files: st.GetFiles(), FilesFree: st.GetFilesFree()}
-		return err
-	})
-	return s, err
+func (r *Remote) StatFS(ctx context.Context) (fs.StatFS, error) {
+	st, err := fetch(ctx, r.conn.Query, "statfs", filepb.FilesClient.StatFS, &filepb.Empty{})
+	return fs.StatFS{Blocks: st.GetBlocks(), Free: st.GetFree(), Avail: st.GetAvail(), Files: st.GetFiles(),
+		FilesFree: st.GetFilesFree()}, err
 }
 
 // SyncAll implements fs.FileSystem.
@@ -140,10 +150,7 @@ func (r *Remote) SyncAll(ctx context.Context) error {
 	if !r.conn.Attached() {
 		return nil // every change that was answered is durable, so no node has to be found
 	}
-	return r.read(ctx, "sync", func(ctx context.Context, a *fileconn.Attachment) error {
-		_, err := a.Files.SyncAll(ctx, &filepb.Empty{})
-		return err
-	})
+	return send(ctx, r.conn.Call, "sync", filepb.FilesClient.SyncAll, &filepb.Empty{})
 }
 
 // LeaseLeft implements fs.FileSystem: a thin client has no lease.

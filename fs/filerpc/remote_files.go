@@ -18,9 +18,9 @@ var direct = fs.OpenInfo{DirectIO: true}
 // Open implements fs.FileSystem.
 func (r *Remote) Open(ctx context.Context, c *fs.Caller, ino fs.Ino, flags uint32) (fs.Handle, fs.OpenInfo, error) {
 	o := r.conn.NewOpen(uint64(ino), flags, false, r.caller(c))
-	run := r.read
+	run := r.conn.Call
 	if flags&syscall.O_TRUNC != 0 {
-		run = r.change
+		run = r.conn.Change
 	}
 	err := run(ctx, "open", func(ctx context.Context, a *fileconn.Attachment) error { return o.First(ctx, a, flags) })
 	if err != nil {
@@ -30,13 +30,13 @@ func (r *Remote) Open(ctx context.Context, c *fs.Caller, ino fs.Ino, flags uint3
 }
 
 // creating is a call that makes a file and opens it.
-type creating func(files filepb.FilesClient, ctx context.Context, req *filepb.MakeRequest) (*filepb.OpenResponse, error)
+type creating = rpc[*filepb.MakeRequest, *filepb.OpenResponse]
 
 func (r *Remote) createOpen(ctx context.Context, what string, req *filepb.MakeRequest, flags uint32, call creating) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
 	var e fs.Entry
 	o := r.conn.NewOpen(0, flags, false, req.Caller)
 	req.Client, req.Number, req.Flags = r.conn.ID(), o.Wanted(), filepb.OpenFlagsToWire(flags)
-	err := r.change(ctx, what, func(ctx context.Context, a *fileconn.Attachment) error {
+	err := r.conn.Change(ctx, what, func(ctx context.Context, a *fileconn.Attachment) error {
 		out, err := o.Make(ctx, a, func(ctx context.Context) (*filepb.OpenResponse, error) { return call(a.Files, ctx, req) })
 		if err == nil {
 			e = fs.Entry{Attr: attrFromWire(out.GetAttr())}
@@ -52,17 +52,13 @@ func (r *Remote) createOpen(ctx context.Context, what string, req *filepb.MakeRe
 // Create implements fs.FileSystem.
 func (r *Remote) Create(ctx context.Context, c *fs.Caller, dir fs.Ino, name string, mode, flags uint32) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
 	req := &filepb.MakeRequest{Caller: r.caller(c), Dir: uint64(dir), Name: []byte(name), Mode: mode}
-	return r.createOpen(ctx, "create", req, flags, func(f filepb.FilesClient, ctx context.Context, req *filepb.MakeRequest) (*filepb.OpenResponse, error) {
-		return f.Create(ctx, req)
-	})
+	return r.createOpen(ctx, "create", req, flags, filepb.FilesClient.Create)
 }
 
 // Tmpfile implements fs.FileSystem.
 func (r *Remote) Tmpfile(ctx context.Context, c *fs.Caller, dir fs.Ino, mode, flags uint32) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
 	req := &filepb.MakeRequest{Caller: r.caller(c), Dir: uint64(dir), Mode: mode}
-	return r.createOpen(ctx, "tmpfile", req, flags, func(f filepb.FilesClient, ctx context.Context, req *filepb.MakeRequest) (*filepb.OpenResponse, error) {
-		return f.Tmpfile(ctx, req)
-	})
+	return r.createOpen(ctx, "tmpfile", req, flags, filepb.FilesClient.Tmpfile)
 }
 
 // Read implements fs.FileSystem.

@@ -13,6 +13,7 @@
 package filerpc
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"log/slog"
@@ -137,21 +138,11 @@ func (h *handle) asWriter(ctx context.Context) context.Context {
 
 // NewServer makes the service.
 func NewServer(opt Options) *Server {
-	if opt.Grace == 0 {
-		opt.Grace = 30 * time.Second
-	}
-	if opt.LeaseWait == 0 {
-		opt.LeaseWait = 5 * time.Second
-	}
-	if opt.StopWait == 0 {
-		opt.StopWait = time.Second
-	}
-	if opt.HandlesMax == 0 {
-		opt.HandlesMax = 1 << 16
-	}
-	if opt.ClientsMax == 0 {
-		opt.ClientsMax = 10000
-	}
+	opt.Grace = cmp.Or(opt.Grace, 30*time.Second)
+	opt.LeaseWait = cmp.Or(opt.LeaseWait, 5*time.Second)
+	opt.StopWait = cmp.Or(opt.StopWait, time.Second)
+	opt.HandlesMax = cmp.Or(opt.HandlesMax, 1<<16)
+	opt.ClientsMax = cmp.Or(opt.ClientsMax, 10000)
 	if opt.Logger == nil {
 		opt.Logger = slog.Default()
 	}
