@@ -18,6 +18,7 @@ package blockstore
 import (
 	"context"
 
+	"dfs/internal/blockio"
 	"dfs/wal"
 )
 
@@ -51,15 +52,10 @@ type ReadSpan = wal.Span
 
 // ReadBlocksMax bounds the blocks of one Read call over all its spans
 // (256 blocks are 1 MiB).
-const ReadBlocksMax = 1024
+const ReadBlocksMax = blockio.ReadBlocksMax
 
 // ReadResult is what one span of a Read gave.
-type ReadResult struct {
-	// Data holds Count*4096 bytes; absent blocks are zeros.
-	Data []byte
-	// Present has bit i (LSB first) set where block i of the span is present.
-	Present []byte
-}
+type ReadResult = blockio.ReadResult
 
 // Reader reads blocks.
 //

@@ -1,17 +1,16 @@
 package blockstore
 
-import "context"
+import (
+	"context"
+
+	"dfs/internal/membership"
+)
 
 // NodeID names a node of the cluster ("a", "n1" …), as given at its first start.
-type NodeID string
+type NodeID = membership.NodeID
 
 // Leadership is what a node knows of the group's leader.
-type Leadership struct {
-	Leader  NodeID // "" if unknown
-	Address string // its host:port, "" if unknown
-	Self    bool   // this node is the leader
-	Term    uint64 // this node's current term
-}
+type Leadership = membership.Leadership
 
 // Proposer puts commands into the replicated log. raftstore.Node implements it.
 type Proposer interface {

@@ -3,10 +3,12 @@ package blockstore
 import (
 	"context"
 	"time"
+
+	"dfs/internal/blockio"
 )
 
 // View selects a version of the store: Live, or the log index at which a snapshot was created.
-type View uint64
+type View = blockio.View
 
 // Live is the view that records change.
 const Live View = 0

@@ -152,8 +152,10 @@ func TestDecodeRecordRefuses(t *testing.T) {
 		{"beyond the vdisk", errors.KindCorrupt, func([]byte) []byte {
 			return (&Record{Ranges: []Range{{Addr: Addr{1, BlocksMax - 1}, Data: fill(BlockSize, 0)}, {Addr: Addr{1, BlocksMax}, Data: fill(1, 0)}}}).AppendTo(nil)
 		}},
-		{"empty span", errors.KindCorrupt, func([]byte) []byte { return (&Record{Trims: []Span{{1, 2, 0}}}).AppendTo(nil) }},
-		{"span beyond", errors.KindCorrupt, func([]byte) []byte { return (&Record{Zeros: []Span{{1, 2, BlocksMax}}}).AppendTo(nil) }},
+		{"empty span", errors.KindCorrupt, func([]byte) []byte { return (&Record{Trims: []Span{{VDisk: 1, Block: 2, Count: 0}}}).AppendTo(nil) }},
+		{"span beyond", errors.KindCorrupt, func([]byte) []byte {
+			return (&Record{Zeros: []Span{{VDisk: 1, Block: 2, Count: BlocksMax}}}).AppendTo(nil)
+		}},
 		{"long uvarint", errors.KindCorrupt, func([]byte) []byte {
 			b := (&Record{}).AppendTo(nil)
 			b[28] = 1
@@ -185,8 +187,8 @@ func TestValidate(t *testing.T) {
 		{Ranges: []Range{{Addr: Addr{1, 1}, Off: 4095, Data: fill(2, 0)}}},
 		{Ranges: []Range{{Addr: Addr{1, 1}, Off: 1<<32 - 1, Data: fill(2, 0)}}},
 		{Ranges: []Range{{Addr: Addr{1, BlocksMax}, Data: fill(2, 0)}}},
-		{Trims: []Span{{1, 1, 0}}},
-		{Zeros: []Span{{1, 1, BlocksMax}}},
+		{Trims: []Span{{VDisk: 1, Block: 1, Count: 0}}},
+		{Zeros: []Span{{VDisk: 1, Block: 1, Count: BlocksMax}}},
 	}
 	for i := range bad {
 		if err := bad[i].Validate(); !errors.Is(err, errors.KindInvalid) {
@@ -230,10 +232,10 @@ func TestRecordGolden(t *testing.T) {
 func randomRecord(r *rand.Rand) *Record {
 	rec := &Record{AllocDelta: int64(r.Uint64())}
 	for range r.IntN(6) {
-		rec.Trims = append(rec.Trims, Span{r.Uint64() >> r.IntN(64), uint64(r.IntN(1 << 30)), 1 + uint64(r.IntN(1<<20))})
+		rec.Trims = append(rec.Trims, Span{VDisk: r.Uint64() >> r.IntN(64), Block: uint64(r.IntN(1 << 30)), Count: 1 + uint64(r.IntN(1<<20))})
 	}
 	for range r.IntN(6) {
-		rec.Zeros = append(rec.Zeros, Span{r.Uint64() >> r.IntN(64), uint64(r.IntN(1 << 30)), 1 + uint64(r.IntN(1<<20))})
+		rec.Zeros = append(rec.Zeros, Span{VDisk: r.Uint64() >> r.IntN(64), Block: uint64(r.IntN(1 << 30)), Count: 1 + uint64(r.IntN(1<<20))})
 	}
 	at := Addr{3, 7}
 	for range r.IntN(20) {

@@ -114,7 +114,7 @@ func subtractSpan(list []Span, s Span) []Span {
 		if !spansOverlap(l, s) {
 			continue
 		}
-		head := Span{l.VDisk, l.Block, 0}
+		head := Span{VDisk: l.VDisk, Block: l.Block, Count: 0}
 		if s.Block > l.Block {
 			head.Count = s.Block - l.Block
 		}

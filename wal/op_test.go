@@ -60,7 +60,7 @@ func (d disk) equal(e disk) bool {
 
 // randomStep makes one random change of few blocks, so that changes meet, in o and in the model.
 func randomStep(r *rand.Rand, o *Op, model disk) {
-	s := Span{uint64(1 + r.IntN(2)), uint64(r.IntN(8)), uint64(r.IntN(4))}
+	s := Span{VDisk: uint64(1 + r.IntN(2)), Block: uint64(r.IntN(8)), Count: uint64(r.IntN(4))}
 	switch r.IntN(6) {
 	case 0:
 		o.Trim(s)
@@ -90,7 +90,7 @@ func TestOpOrder(t *testing.T) {
 	for i := range 3000 {
 		model, dev := disk{}, disk{}
 		before := Op{}
-		before.Zero(Span{1, 0, 6})
+		before.Zero(Span{VDisk: 1, Block: 0, Count: 6})
 		before.Write(Addr{2, 3}, 5, fill(100, 1))
 		model.redo(&before.Record)
 		dev.redo(&before.Record)
@@ -117,18 +117,18 @@ func TestOpMerges(t *testing.T) {
 		t.Fatal("a new Op is not empty")
 	}
 	for i := range uint64(10) {
-		op.Trim(Span{4, 100 + i, 1})
+		op.Trim(Span{VDisk: 4, Block: 100 + i, Count: 1})
 	}
-	op.Trim(Span{4, 90, 10})
-	op.Trim(Span{4, 5, 1 << 63})
-	op.Trim(Span{4, BlocksMax, 1})
-	op.Zero(Span{4, 0, 0})
-	if len(op.Trims) != 1 || op.Trims[0] != (Span{4, 5, BlocksMax - 5}) || len(op.Zeros) != 0 {
+	op.Trim(Span{VDisk: 4, Block: 90, Count: 10})
+	op.Trim(Span{VDisk: 4, Block: 5, Count: 1 << 63})
+	op.Trim(Span{VDisk: 4, Block: BlocksMax, Count: 1})
+	op.Zero(Span{VDisk: 4, Block: 0, Count: 0})
+	if len(op.Trims) != 1 || op.Trims[0] != (Span{VDisk: 4, Block: 5, Count: BlocksMax - 5}) || len(op.Zeros) != 0 {
 		t.Fatalf("%+v", op)
 	}
-	op.Zero(Span{4, 10, 10})
-	op.Trim(Span{4, 12, 3})
-	if len(op.Zeros) != 2 || op.Zeros[0] != (Span{4, 10, 2}) || op.Zeros[1] != (Span{4, 15, 5}) {
+	op.Zero(Span{VDisk: 4, Block: 10, Count: 10})
+	op.Trim(Span{VDisk: 4, Block: 12, Count: 3})
+	if len(op.Zeros) != 2 || op.Zeros[0] != (Span{VDisk: 4, Block: 10, Count: 2}) || op.Zeros[1] != (Span{VDisk: 4, Block: 15, Count: 5}) {
 		t.Fatalf("%+v", op.Zeros)
 	}
 	op.AddAlloc(7)

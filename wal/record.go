@@ -1,7 +1,9 @@
 package wal
 
+import "dfs/internal/blockio"
+
 // BlockSize is the size in bytes of a block of a virtual disk.
-const BlockSize = 4096
+const BlockSize = blockio.BlockSize
 
 // RecordBytesMax is the greatest encoded size of one record, in bytes.
 // An operation that could exceed it goes in steps (see fs).
@@ -34,11 +36,7 @@ type Range struct {
 
 // Span is a run of whole blocks: Count blocks from Block on, in VDisk.
 // Count > 0, Block+Count <= BlocksMax.
-type Span struct {
-	VDisk uint64
-	Block uint64
-	Count uint64
-}
+type Span = blockio.Span
 
 // Record is one atomic change of the block store: it is applied whole or not
 // at all. Its parts take effect in the order of the fields: first every Trim,

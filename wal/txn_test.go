@@ -39,7 +39,7 @@ func TestTxnRandom(t *testing.T) {
 	for run := range 60 {
 		model, dev := disk{}, disk{}
 		seed := Op{}
-		seed.Zero(Span{1, 2, 5})
+		seed.Zero(Span{VDisk: 1, Block: 2, Count: 5})
 		model.redo(&seed.Record)
 		dev.redo(&seed.Record)
 		redo := func() {
@@ -158,8 +158,8 @@ func TestTxnClipPays(t *testing.T) {
 func TestTxnConflicts(t *testing.T) {
 	x := newTxn()
 	commitTo(x, func(op *Op) {
-		op.Trim(Span{5, 100, 10})
-		op.Zero(Span{5, 200, 10})
+		op.Trim(Span{VDisk: 5, Block: 100, Count: 10})
+		op.Zero(Span{VDisk: 5, Block: 200, Count: 10})
 		op.Write(Addr{5, 50}, 0, fill(10, 1))
 	})
 	tests := []struct {
@@ -167,15 +167,15 @@ func TestTxnConflicts(t *testing.T) {
 		change func(op *Op)
 		want   bool
 	}{
-		{"trim of bytes", func(op *Op) { op.Trim(Span{5, 50, 1}) }, false},
-		{"trim of everything", func(op *Op) { op.Trim(Span{5, 0, 1 << 63}) }, true},
-		{"zero of bytes", func(op *Op) { op.Zero(Span{5, 45, 10}) }, false},
-		{"trim of zeros", func(op *Op) { op.Trim(Span{5, 209, 1}) }, true},
-		{"zero of zeros", func(op *Op) { op.Zero(Span{5, 205, 100}) }, false},
-		{"zero of trimmed", func(op *Op) { op.Zero(Span{5, 105, 1}) }, false},
+		{"trim of bytes", func(op *Op) { op.Trim(Span{VDisk: 5, Block: 50, Count: 1}) }, false},
+		{"trim of everything", func(op *Op) { op.Trim(Span{VDisk: 5, Block: 0, Count: 1 << 63}) }, true},
+		{"zero of bytes", func(op *Op) { op.Zero(Span{VDisk: 5, Block: 45, Count: 10}) }, false},
+		{"trim of zeros", func(op *Op) { op.Trim(Span{VDisk: 5, Block: 209, Count: 1}) }, true},
+		{"zero of zeros", func(op *Op) { op.Zero(Span{VDisk: 5, Block: 205, Count: 100}) }, false},
+		{"zero of trimmed", func(op *Op) { op.Zero(Span{VDisk: 5, Block: 105, Count: 1}) }, false},
 		{"write to trimmed", func(op *Op) { op.Write(Addr{5, 105}, 0, fill(1, 1)) }, false},
-		{"trim beside", func(op *Op) { op.Trim(Span{5, 51, 49}) }, false},
-		{"trim elsewhere", func(op *Op) { op.Trim(Span{6, 0, 1 << 63}) }, false},
+		{"trim beside", func(op *Op) { op.Trim(Span{VDisk: 5, Block: 51, Count: 49}) }, false},
+		{"trim elsewhere", func(op *Op) { op.Trim(Span{VDisk: 6, Block: 0, Count: 1 << 63}) }, false},
 	}
 	for _, tt := range tests {
 		var op Op

@@ -12,12 +12,12 @@ func TestRemovedDirectoryLeavesOnlyTrims(t *testing.T) {
 	for _, i := range rand.Perm(files) {
 		commitTo(x, func(op *Op) {
 			op.Write(dir, uint32(20*i), fill(20, 1))
-			op.Trim(Span{inodes, dir.Block + 1 + uint64(i), 1})
+			op.Trim(Span{VDisk: inodes, Block: dir.Block + 1 + uint64(i), Count: 1})
 		})
 	}
 	var rmdir Op
 	rmdir.Write(parent, 0, fill(20, 2))
-	rmdir.Trim(Span{inodes, dir.Block, 1})
+	rmdir.Trim(Span{VDisk: inodes, Block: dir.Block, Count: 1})
 	if x.conflicts(&rmdir) {
 		t.Fatal("removing the directory needs a new record")
 	}
@@ -25,7 +25,7 @@ func TestRemovedDirectoryLeavesOnlyTrims(t *testing.T) {
 	s := x.seal(1)
 	encoded, _ := s.finish()
 	rec := decode(t, encoded)
-	if want := []Span{{inodes, dir.Block, 1 + files}}; !slices.Equal(rec.Trims, want) {
+	if want := []Span{{VDisk: inodes, Block: dir.Block, Count: 1 + files}}; !slices.Equal(rec.Trims, want) {
 		t.Errorf("trims %v, want %v", rec.Trims, want)
 	}
 	if len(rec.Ranges) != 1 || rec.Ranges[0].Addr != parent {

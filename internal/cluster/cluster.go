@@ -29,8 +29,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/membership"
 	"dfs/internal/readconn"
 	"dfs/internal/retry"
 	"dfs/internal/rpcerr"
@@ -82,7 +82,7 @@ type node struct {
 	watch RefusalWatch
 
 	refusal  error             // why it refused the last question, or nil
-	id       blockstore.NodeID // "" until it answered
+	id       membership.NodeID // "" until it answered
 	latency  time.Duration     // moving average of answers, 0 before the first
 	foreign  error             // it is of another cluster
 	last     string            // what it said last, for errors
@@ -107,7 +107,7 @@ type Cluster struct {
 	members      []Member
 	membersIndex uint64
 	leader       *node // nil: unknown
-	leadership   blockstore.Leadership
+	leadership   membership.Leadership
 	selfTermMax  uint64 // greatest term in which a node said that it leads
 	hint         string // address of the likely leader, "" if none
 	round        *round // a search under way
@@ -223,7 +223,7 @@ func (c *Cluster) ByNearness() []Target {
 		return nil
 	}
 	var list []*node
-	seen := make(map[blockstore.NodeID]bool, len(c.order))
+	seen := make(map[membership.NodeID]bool, len(c.order))
 	due := false
 	now := time.Now()
 	for _, addr := range c.order {

@@ -17,8 +17,8 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/test/bufconn"
 
-	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/membership"
 	"dfs/internal/rpcerr"
 )
 
@@ -97,7 +97,7 @@ func three(t *testing.T) (*fakeNet, map[string]*fakeNode) {
 	out := map[string]*fakeNode{}
 	for _, m := range members {
 		out[string(m.Node)] = f.add(m.Address, Info{Node: m.Node, ClusterID: "X", Members: members, MembersIndex: 7,
-			Leadership: blockstore.Leadership{Leader: "b", Address: "b:1", Self: m.Node == "b", Term: 3}})
+			Leadership: membership.Leadership{Leader: "b", Address: "b:1", Self: m.Node == "b", Term: 3}})
 	}
 	return f, out
 }
@@ -139,16 +139,16 @@ func TestUsedLearnsNewNodes(t *testing.T) {
 		index := uint64(7)
 		for i, fresh := range []string{"d", "e", "f"} {
 			gone := nodes[string(now[0].Node)]
-			now = append(slices.Clone(now[1:]), Member{blockstore.NodeID(fresh), fresh + ":1", true})
+			now = append(slices.Clone(now[1:]), Member{membership.NodeID(fresh), fresh + ":1", true})
 			index++
-			info := Info{ClusterID: "X", Members: now, MembersIndex: index, Leadership: blockstore.Leadership{Leader: now[1].Node, Address: now[1].Address, Term: 4 + uint64(i)}}
+			info := Info{ClusterID: "X", Members: now, MembersIndex: index, Leadership: membership.Leadership{Leader: now[1].Node, Address: now[1].Address, Term: 4 + uint64(i)}}
 			nodes[fresh] = f.add(fresh+":1", Info{})
 			for _, m := range now {
 				info.Node, info.Leadership.Self = m.Node, m.Node == now[1].Node
 				nodes[string(m.Node)].set(func(n *fakeNode) { n.info = info })
 			}
 			gone.set(func(n *fakeNode) {
-				n.info = Info{Node: n.info.Node, ClusterID: "X", Leadership: blockstore.Leadership{Term: 3}}
+				n.info = Info{Node: n.info.Node, ClusterID: "X", Leadership: membership.Leadership{Term: 3}}
 			})
 			for range 35 {
 				c.Used()
@@ -175,7 +175,7 @@ func TestLeaderChangeFollowsHintAndTerm(t *testing.T) {
 		}
 		// c leads now; b was paused and still thinks that it does.
 		n["c"].set(func(n *fakeNode) {
-			n.info.Leadership = blockstore.Leadership{Leader: "c", Address: "c:1", Self: true, Term: 4}
+			n.info.Leadership = membership.Leadership{Leader: "c", Address: "c:1", Self: true, Term: 4}
 		})
 		before := n["a"].asked
 		c.Failed("b:1", rpcerr.NotLeader("b", rpcerr.Leader{Node: "c", Address: "c:1"}))
@@ -216,7 +216,7 @@ func TestNoLeaderTellsWhatEachSaid(t *testing.T) {
 		f, n := three(t)
 		defer f.close()
 		n["b"].set(func(n *fakeNode) { n.dead = true })
-		n["a"].set(func(n *fakeNode) { n.info.Leadership = blockstore.Leadership{Term: 5} })
+		n["a"].set(func(n *fakeNode) { n.info.Leadership = membership.Leadership{Term: 5} })
 		c := dialFake(t, f, Options{}, "a:1", "b:1", "c:1", "d:1")
 		defer c.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
@@ -255,7 +255,7 @@ func TestMixedListIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := three(t)
 		defer f.close()
-		f.add("z:1", Info{Node: "z", ClusterID: "Y", Leadership: blockstore.Leadership{Leader: "z", Address: "z:1", Self: true, Term: 50}})
+		f.add("z:1", Info{Node: "z", ClusterID: "Y", Leadership: membership.Leadership{Leader: "z", Address: "z:1", Self: true, Term: 50}})
 		c := dialFake(t, f, Options{}, "a:1", "z:1")
 		defer c.Close()
 		for range 2 {
@@ -318,7 +318,7 @@ func TestStrangerAtAMembersAddress(t *testing.T) {
 		f, n := three(t)
 		defer f.close()
 		n["c"].set(func(n *fakeNode) {
-			n.info = Info{Node: "z", ClusterID: "Y", Leadership: blockstore.Leadership{Leader: "z", Address: "c:1", Self: true, Term: 50}}
+			n.info = Info{Node: "z", ClusterID: "Y", Leadership: membership.Leadership{Leader: "z", Address: "c:1", Self: true, Term: 50}}
 		})
 		c := dialFake(t, f, Options{}, "a:1")
 		defer c.Close()

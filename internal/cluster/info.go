@@ -5,22 +5,22 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/blockstore"
+	"dfs/internal/membership"
 	"dfs/internal/wire/clusterpb"
 )
 
 // Member is a node of the cluster.
 type Member struct {
-	Node    blockstore.NodeID
+	Node    membership.NodeID
 	Address string // host:port
 	Voter   bool
 }
 
 // Info is what a node tells everybody.
 type Info struct {
-	Node         blockstore.NodeID
+	Node         membership.NodeID
 	ClusterID    string // "" while the node belongs to no cluster
-	Leadership   blockstore.Leadership
+	Leadership   membership.Leadership
 	Members      []Member
 	MembersIndex uint64 // log index of that list, the greater is the newer; 0: unknown, and the leader's list counts
 }
@@ -64,13 +64,13 @@ func Ask(ctx context.Context, cc grpc.ClientConnInterface) (Info, error) {
 	}
 	l := in.GetLeadership()
 	out := Info{
-		Node: blockstore.NodeID(in.Node), ClusterID: in.ClusterId, MembersIndex: in.MembersIndex,
-		Leadership: blockstore.Leadership{
-			Leader: blockstore.NodeID(l.GetLeader()), Address: l.GetAddress(), Self: l.GetSelf(), Term: l.GetTerm(),
+		Node: membership.NodeID(in.Node), ClusterID: in.ClusterId, MembersIndex: in.MembersIndex,
+		Leadership: membership.Leadership{
+			Leader: membership.NodeID(l.GetLeader()), Address: l.GetAddress(), Self: l.GetSelf(), Term: l.GetTerm(),
 		},
 	}
 	for _, m := range in.Members {
-		out.Members = append(out.Members, Member{Node: blockstore.NodeID(m.Node), Address: m.Address, Voter: m.Voter})
+		out.Members = append(out.Members, Member{Node: membership.NodeID(m.Node), Address: m.Address, Voter: m.Voter})
 	}
 	return out, nil
 }

@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/membership"
 	"dfs/internal/retry"
 )
 
@@ -49,14 +49,14 @@ type answer struct {
 // the text tells what each node said), KindInterrupted, KindForeign
 // (the nodes given are of several clusters, or all of another one; or no node has
 // ever answered, and one refuses the client's certificate or the lack of one).
-func (c *Cluster) Leader(ctx context.Context) (*grpc.ClientConn, blockstore.Leadership, error) {
+func (c *Cluster) Leader(ctx context.Context) (*grpc.ClientConn, membership.Leadership, error) {
 	start := time.Now()
 	backoff := retry.Backoff{Min: backoffMin, Max: backoffMax, Jitter: true}
 	for {
 		c.mu.Lock()
 		if c.closed {
 			c.mu.Unlock()
-			return nil, blockstore.Leadership{}, errClosed()
+			return nil, membership.Leadership{}, errClosed()
 		}
 		if c.leader != nil {
 			defer c.mu.Unlock()
@@ -67,16 +67,16 @@ func (c *Cluster) Leader(ctx context.Context) (*grpc.ClientConn, blockstore.Lead
 		select {
 		case <-r.done:
 		case <-ctx.Done():
-			return nil, blockstore.Leadership{}, c.noLeader(ctx, start)
+			return nil, membership.Leadership{}, c.noLeader(ctx, start)
 		}
 		if r.err != nil {
-			return nil, blockstore.Leadership{}, r.err
+			return nil, membership.Leadership{}, r.err
 		}
 		if c.knowsLeader() {
 			continue
 		}
 		if backoff.Wait(ctx) != nil {
-			return nil, blockstore.Leadership{}, c.noLeader(ctx, start)
+			return nil, membership.Leadership{}, c.noLeader(ctx, start)
 		}
 	}
 }

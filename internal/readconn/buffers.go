@@ -5,9 +5,8 @@ import (
 	"runtime"
 	"sync"
 
-	"dfs/blockstore"
+	"dfs/internal/blockio"
 	"dfs/internal/pagemem"
-	"dfs/wal"
 )
 
 // hugeClassMin is the first class whose buffers are huge pages. A disk fills those with a few segments instead of one
@@ -17,12 +16,12 @@ const hugeClassMin = 8
 // bufferClass is a size of reply buffers: one page, and 2 to the power of the class blocks.
 type bufferClass int
 
-var freeBuffers = make([]sync.Pool, classOf(blockstore.ReadBlocksMax)+1)
+var freeBuffers = make([]sync.Pool, classOf(blockio.ReadBlocksMax)+1)
 
 func classOf(blocks int) bufferClass { return bufferClass(bits.Len(uint(blocks - 1))) }
 
 func (c bufferClass) bytes() int {
-	n := pagemem.Page + wal.BlockSize<<c
+	n := pagemem.Page + blockio.BlockSize<<c
 	if c >= hugeClassMin {
 		n = (n + pagemem.HugePage - 1) / pagemem.HugePage * pagemem.HugePage
 	}

@@ -10,21 +10,20 @@ import (
 	"testing"
 	"time"
 
-	"dfs/blockstore"
+	"dfs/internal/blockio"
 	"dfs/internal/errors"
 	"dfs/internal/pagemem"
-	"dfs/wal"
 )
 
 // FuzzRequest: an accepted request is within the limits, fits its reply buffer, and encodes to the consumed bytes.
 func FuzzRequest(f *testing.F) {
-	for _, spans := range [][]blockstore.ReadSpan{
+	for _, spans := range [][]blockio.Span{
 		nil,
 		{{VDisk: 1, Block: 5, Count: 9}, {VDisk: 2, Block: 98, Count: 1}},
-		{{Count: blockstore.ReadBlocksMax}},
-		{{Count: blockstore.ReadBlocksMax}, {Count: 1}},
+		{{Count: blockio.ReadBlocksMax}},
+		{{Count: blockio.ReadBlocksMax}, {Count: 1}},
 		{{Block: math.MaxUint64, Count: 2}},
-		slices.Repeat([]blockstore.ReadSpan{{Count: 1}}, blockstore.ReadBlocksMax),
+		slices.Repeat([]blockio.Span{{Count: 1}}, blockio.ReadBlocksMax),
 	} {
 		f.Add(appendRequest(nil, Request{Spans: spans, MinIndex: 7, View: 3}))
 	}
@@ -45,7 +44,7 @@ func FuzzRequest(f *testing.F) {
 				t.Fatalf("accepted the span %+v", s)
 			}
 		}
-		if n := r.Blocks(); n < 1 || n > blockstore.ReadBlocksMax || replyHeadBytes+r.bitmapBytes() > pagemem.Page {
+		if n := r.Blocks(); n < 1 || n > blockio.ReadBlocksMax || replyHeadBytes+r.bitmapBytes() > pagemem.Page {
 			t.Fatalf("accepted %d blocks with %d bytes of bitmaps", n, r.bitmapBytes())
 		}
 	})
@@ -65,8 +64,8 @@ func (scriptedNode) SetReadDeadline(time.Time) error { return nil }
 
 // FuzzReply: a truncated reply fails. A whole one arrives unchanged however it is split, and what follows stays unread.
 func FuzzReply(f *testing.F) {
-	const wholeBytes = replyHeadBytes + 2 + 2*wal.BlockSize
-	r := Request{Spans: []blockstore.ReadSpan{{VDisk: 1, Count: 1}, {VDisk: 2, Count: 1}}}
+	const wholeBytes = replyHeadBytes + 2 + 2*blockio.BlockSize
+	r := Request{Spans: []blockio.Span{{VDisk: 1, Count: 1}, {VDisk: 2, Count: 1}}}
 	f.Add([]byte{statusOK, 1, 2}, uint16(wholeBytes), uint16(6))
 	f.Add([]byte{statusOK, 1, 2}, uint16(wholeBytes-1), uint16(5000))
 	f.Add([]byte{statusLagging, 9}, uint16(replyHeadBytes+1), uint16(0))
@@ -79,7 +78,7 @@ func FuzzReply(f *testing.F) {
 		}
 		in := bytes.NewReader(input)
 		c := &conn{Conn: scriptedNode{reply: in, pieceBytes: 1 + int(piece)}}
-		blocks := [][]byte{make([]byte, wal.BlockSize), make([]byte, wal.BlockSize)}
+		blocks := [][]byte{make([]byte, blockio.BlockSize), make([]byte, blockio.BlockSize)}
 		reply, status, err := c.exchange(t.Context(), r, blocks, patience)
 		if truncated := len(input) < wantBytes; truncated != (err != nil) {
 			t.Fatalf("%d of %d bytes: %v", len(input), wantBytes, err)

@@ -14,11 +14,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/blockstore"
 	"dfs/internal/answers"
+	"dfs/internal/blockio"
 	"dfs/internal/errors"
 	"dfs/internal/testing/golden"
-	"dfs/wal"
 )
 
 const (
@@ -29,7 +28,7 @@ const (
 )
 
 // readPattern fills each block with the low byte of its number. Blocks with an even number are present.
-func readPattern(ctx context.Context, r Request, results []blockstore.ReadResult) (uint64, error) {
+func readPattern(ctx context.Context, r Request, results []blockio.ReadResult) (uint64, error) {
 	switch {
 	case r.MinIndex > appliedIndex:
 		return 0, errors.Of(errors.KindNotReached)
@@ -42,7 +41,7 @@ func readPattern(ctx context.Context, r Request, results []blockstore.ReadResult
 	for i, s := range r.Spans {
 		clear(results[i].Present)
 		for j := range s.Count {
-			copy(results[i].Data[j*wal.BlockSize:], bytes.Repeat([]byte{byte(s.Block + j)}, wal.BlockSize))
+			copy(results[i].Data[j*blockio.BlockSize:], bytes.Repeat([]byte{byte(s.Block + j)}, blockio.BlockSize))
 			results[i].Present[j/8] |= byte(1-(s.Block+j)%2) << (j % 8)
 		}
 	}
@@ -75,8 +74,8 @@ func newPair(t *testing.T, pipe func() (client, server net.Conn)) *pair {
 }
 
 func (p *pair) read(t *testing.T, vdisk, minIndex uint64) error {
-	r := Request{Spans: []blockstore.ReadSpan{{VDisk: vdisk, Count: 1}}, MinIndex: minIndex}
-	_, err := p.pool.Read(t.Context(), r, [][]byte{make([]byte, wal.BlockSize)}, patience)
+	r := Request{Spans: []blockio.Span{{VDisk: vdisk, Count: 1}}, MinIndex: minIndex}
+	_, err := p.pool.Read(t.Context(), r, [][]byte{make([]byte, blockio.BlockSize)}, patience)
 	p.pool.dialing.Wait()
 	return err
 }
@@ -118,21 +117,21 @@ func tcpPipe(t *testing.T) func() (net.Conn, net.Conn) {
 }
 
 func TestBlocksArriveInTheirBuffers(t *testing.T) {
-	scattered := make([]blockstore.ReadSpan, blockstore.ReadBlocksMax)
+	scattered := make([]blockio.Span, blockio.ReadBlocksMax)
 	for i := range scattered {
-		scattered[i] = blockstore.ReadSpan{VDisk: 1, Block: uint64(3 * i), Count: 1}
+		scattered[i] = blockio.Span{VDisk: 1, Block: uint64(3 * i), Count: 1}
 	}
 	for name, pipe := range map[string]func() (net.Conn, net.Conn){"socket": tcpPipe(t), "stream": net.Pipe} {
 		p := newPair(t, pipe)
 		p.connect(t)
-		for _, spans := range [][]blockstore.ReadSpan{
+		for _, spans := range [][]blockio.Span{
 			{{VDisk: 1, Block: 5, Count: 9}, {VDisk: 2, Block: 98, Count: 1}},
-			{{VDisk: 1, Block: 7, Count: blockstore.ReadBlocksMax}},
+			{{VDisk: 1, Block: 7, Count: blockio.ReadBlocksMax}},
 			scattered,
 		} {
 			r := Request{Spans: spans, MinIndex: appliedIndex}
-			data := make([]byte, r.Blocks()*wal.BlockSize)
-			reply, err := p.pool.Read(t.Context(), r, slices.Collect(slices.Chunk(data, wal.BlockSize)), time.Minute)
+			data := make([]byte, r.Blocks()*blockio.BlockSize)
+			reply, err := p.pool.Read(t.Context(), r, slices.Collect(slices.Chunk(data, blockio.BlockSize)), time.Minute)
 			if err != nil || reply.Index != appliedIndex {
 				t.Fatalf("%s: index %d: %v", name, reply.Index, err)
 			}
@@ -163,7 +162,7 @@ func TestRefusedReadsKeepTheConnection(t *testing.T) {
 
 func TestReplyBelowTheMinimumIndexIsRefused(t *testing.T) {
 	p := newPair(t, net.Pipe)
-	p.server.Handle(func(context.Context, Request, []blockstore.ReadResult) (uint64, error) { return 6, nil }, answers.NewMemory())
+	p.server.Handle(func(context.Context, Request, []blockio.ReadResult) (uint64, error) { return 6, nil }, answers.NewMemory())
 	p.connect(t)
 	if err := p.read(t, 1, 7); err != errFailed {
 		t.Fatal(err)
@@ -242,11 +241,11 @@ func TestConnectionsAreBoundedAndExpire(t *testing.T) {
 }
 
 func TestRequestsBeyondTheLimitsAreInvalid(t *testing.T) {
-	for name, spans := range map[string][]blockstore.ReadSpan{
+	for name, spans := range map[string][]blockio.Span{
 		"no span":         nil,
-		"too many spans":  make([]blockstore.ReadSpan, blockstore.ReadBlocksMax+1),
+		"too many spans":  make([]blockio.Span, blockio.ReadBlocksMax+1),
 		"an empty span":   {{VDisk: 1}},
-		"too many blocks": {{Count: blockstore.ReadBlocksMax}, {Count: 1}},
+		"too many blocks": {{Count: blockio.ReadBlocksMax}, {Count: 1}},
 		"beyond the end":  {{Block: 1<<64 - 1, Count: 2}},
 	} {
 		if _, err := readRequest(bytes.NewReader(appendRequest(nil, Request{Spans: spans}))); !errors.Is(err, errors.KindInvalid) {
@@ -256,7 +255,7 @@ func TestRequestsBeyondTheLimitsAreInvalid(t *testing.T) {
 }
 
 func TestGoldenExchange(t *testing.T) {
-	r := Request{Spans: []blockstore.ReadSpan{{VDisk: 3, Block: 0x1234, Count: 1}}, MinIndex: 9, View: 7}
+	r := Request{Spans: []blockio.Span{{VDisk: 3, Block: 0x1234, Count: 1}}, MinIndex: 9, View: 7}
 	wire := bytes.NewBuffer(appendRequest(appendHello(nil, 0x1122334455667788), r))
 	s := NewServer()
 	defer s.Close()
@@ -264,7 +263,7 @@ func TestGoldenExchange(t *testing.T) {
 	if err := s.reply(t.Context(), wire, r); err != nil {
 		t.Fatal(err)
 	}
-	golden.Check(t, "exchange-v1.hex", wire.Bytes()[:wire.Len()-wal.BlockSize+8]) // with the start of the block
+	golden.Check(t, "exchange-v1.hex", wire.Bytes()[:wire.Len()-blockio.BlockSize+8]) // with the start of the block
 }
 
 func TestLingeringFollowsThePaceOfInput(t *testing.T) {

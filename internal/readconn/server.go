@@ -10,10 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"dfs/blockstore"
+	"dfs/internal/blockio"
 	"dfs/internal/errors"
 	"dfs/internal/pagemem"
-	"dfs/wal"
 )
 
 const (
@@ -25,7 +24,7 @@ const (
 )
 
 // ReadFunc fills results, one for each span, and returns the index at which it has read them.
-type ReadFunc func(ctx context.Context, r Request, results []blockstore.ReadResult) (index uint64, err error)
+type ReadFunc func(ctx context.Context, r Request, results []blockio.ReadResult) (index uint64, err error)
 
 // Server is a node's side of the read connections. It is safe for concurrent use.
 type Server struct {
@@ -144,7 +143,7 @@ func (s *Server) reply(ctx context.Context, out io.Writer, r Request) error {
 	defer class.put(buffer)
 
 	bitmaps := pagemem.Page - r.bitmapBytes()
-	reply := (*buffer)[bitmaps-replyHeadBytes : pagemem.Page+blocks*wal.BlockSize]
+	reply := (*buffer)[bitmaps-replyHeadBytes : pagemem.Page+blocks*blockio.BlockSize]
 	index, err := s.read(ctx, r, r.Results((*buffer)[pagemem.Page:], (*buffer)[bitmaps:]))
 	putReplyHead(reply, statusOf(err), index)
 	if err != nil {

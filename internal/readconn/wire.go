@@ -25,9 +25,8 @@ import (
 	"encoding/binary"
 	"io"
 
-	"dfs/blockstore"
+	"dfs/internal/blockio"
 	"dfs/internal/errors"
-	"dfs/wal"
 )
 
 // Magic is how a read connection begins.
@@ -49,11 +48,11 @@ const (
 	statusFailed
 )
 
-// Request is one read of 1 to blockstore.ReadBlocksMax blocks.
+// Request is one read of 1 to blockio.ReadBlocksMax blocks.
 type Request struct {
-	Spans    []blockstore.ReadSpan
+	Spans    []blockio.Span
 	MinIndex uint64
-	View     blockstore.View
+	View     blockio.View
 }
 
 // Blocks is the number of blocks in all spans.
@@ -73,11 +72,11 @@ func (r Request) bitmapBytes() (n int) {
 }
 
 // Results divides the blocks and the bitmaps of a reply among the spans.
-func (r Request) Results(data, bitmaps []byte) []blockstore.ReadResult {
-	results := make([]blockstore.ReadResult, len(r.Spans))
+func (r Request) Results(data, bitmaps []byte) []blockio.ReadResult {
+	results := make([]blockio.ReadResult, len(r.Spans))
 	for i, s := range r.Spans {
-		d, b := s.Count*wal.BlockSize, (s.Count+7)/8
-		results[i] = blockstore.ReadResult{Data: data[:d:d], Present: bitmaps[:b:b]}
+		d, b := s.Count*blockio.BlockSize, (s.Count+7)/8
+		results[i] = blockio.ReadResult{Data: data[:d:d], Present: bitmaps[:b:b]}
 		data, bitmaps = data[d:], bitmaps[b:]
 	}
 	return results
@@ -106,18 +105,18 @@ func readRequest(in io.Reader) (Request, error) {
 		return Request{}, err
 	}
 	le := binary.LittleEndian
-	r := Request{MinIndex: le.Uint64(field), View: blockstore.View(le.Uint64(field[8:]))}
+	r := Request{MinIndex: le.Uint64(field), View: blockio.View(le.Uint64(field[8:]))}
 	spans := le.Uint32(field[16:])
-	if spans == 0 || spans > blockstore.ReadBlocksMax {
+	if spans == 0 || spans > blockio.ReadBlocksMax {
 		return Request{}, errors.New(errors.KindInvalid, "a read of %d spans", spans)
 	}
-	r.Spans = make([]blockstore.ReadSpan, spans)
-	left := uint64(blockstore.ReadBlocksMax)
+	r.Spans = make([]blockio.Span, spans)
+	left := uint64(blockio.ReadBlocksMax)
 	for i := range r.Spans {
 		if _, err := io.ReadFull(in, field[:spanBytes]); err != nil {
 			return Request{}, err
 		}
-		s := wal.Span{VDisk: le.Uint64(field), Block: le.Uint64(field[8:]), Count: uint64(le.Uint32(field[16:]))}
+		s := blockio.Span{VDisk: le.Uint64(field), Block: le.Uint64(field[8:]), Count: uint64(le.Uint32(field[16:]))}
 		if s.Count == 0 || s.Count > left || s.Block+s.Count < s.Block {
 			return Request{}, errors.New(errors.KindInvalid, "a read of %d blocks from block %d on", s.Count, s.Block)
 		}

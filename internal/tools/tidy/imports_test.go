@@ -46,7 +46,7 @@ var directions = []direction{
 	{from: []string{"dfs/internal/shell", "dfs/internal/copytree", "dfs/internal/listing"}, deny: []string{"dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse"},
 		why: "these are thin clients"},
 	{from: []string{"dfs/wal"}, deny: []string{"dfs/"}, why: "wal knows nobody",
-		allow: append(internal("crc", "diskspace", "errors", "lockfile", "pagemem"), "dfs/wal")},
+		allow: append(internal("blockio", "crc", "diskspace", "errors", "lockfile", "pagemem"), "dfs/wal")},
 	{from: []string{"dfs/wal/seglog"}, deny: []string{"dfs/wal$"}, why: "the segmented log knows no records"},
 	{from: []string{"dfs/blockstore"}, deny: append([]string{"dfs/lockserver", "dfs/fs"}, up...), why: "imports point down"},
 	{from: []string{"dfs/blockstore/device"}, deny: []string{"dfs/blockstore/raftstore", "dfs/blockstore/blockrpc"}, tests: true, why: "the device knows neither Raft nor the network"},
