@@ -32,6 +32,11 @@ type authInfo struct {
 
 func (authInfo) AuthType() string { return "dfs-tls" }
 
+// AuthInfo returns what a server's handshake must give gRPC for Caller to find p.
+func AuthInfo(p pki.Peer) credentials.AuthInfo {
+	return authInfo{credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}, p}
+}
+
 // Caller returns the identity behind the gRPC call that ctx belongs to. On a plain cluster it returns false.
 func Caller(ctx context.Context) (pki.Identity, bool) {
 	p, ok := CallerPeer(ctx)

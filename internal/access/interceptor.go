@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 
 	"dfs/internal/enrol/token"
 	"dfs/internal/errors"
@@ -20,10 +21,11 @@ const requestBytesMax = 512
 
 // ServerOptions makes a gRPC server accept only verified peers, check each call against the table, and log
 // administrative acts. The options follow cluster.ServerOptions, whose interceptors give errors their wire form.
-func ServerOptions(log *slog.Logger) []grpc.ServerOption {
+// The handshake of creds must return an AuthInfo.
+func ServerOptions(creds credentials.TransportCredentials, log *slog.Logger) []grpc.ServerOption {
 	e := &enforcer{log: log}
 	return []grpc.ServerOption{
-		grpc.Creds(passThrough{}), grpc.ChainUnaryInterceptor(e.unary), grpc.ChainStreamInterceptor(e.stream),
+		grpc.Creds(creds), grpc.ChainUnaryInterceptor(e.unary), grpc.ChainStreamInterceptor(e.stream),
 	}
 }
 

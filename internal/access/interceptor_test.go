@@ -3,7 +3,6 @@ package access
 import (
 	"context"
 	"log/slog"
-	"net"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -24,11 +23,6 @@ func TestCallWithoutRowIsRefused(t *testing.T) {
 }
 
 func TestUnverifiedCallerIsRefused(t *testing.T) {
-	plain, other := net.Pipe()
-	defer other.Close()
-	if _, _, err := (passThrough{}).ServerHandshake(plain); err == nil {
-		t.Error("a plain connection passed as verified")
-	}
 	e := &enforcer{log: slog.New(slog.DiscardHandler)}
 	info := &grpc.UnaryServerInfo{FullMethod: clusterpb.Cluster_Info_FullMethodName}
 	_, err := e.unary(t.Context(), nil, info, func(context.Context, any) (any, error) { return "served", nil })

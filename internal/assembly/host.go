@@ -57,7 +57,8 @@ func openHost(opt *NodeOptions) (*host, error) {
 		h.guard = transport.NewGuard(opt.Credentials, h.admit, opt.Logger)
 		listener = h.guard.Listen(listener, transport.ListenOptions{Enrol: h.enrol, Plain: mux.RefusePlain})
 		opt.Host.Dial = h.guard.Dialer(opt.Host.Dial)
-		options, creds = append(options, access.ServerOptions(opt.Logger)...), access.Credentials()
+		creds = passThrough{}
+		options = append(options, access.ServerOptions(creds, opt.Logger)...)
 	}
 	options = append(options, grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
 	clients := sessions.NewThinClients(string(opt.ID))

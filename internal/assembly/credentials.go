@@ -1,4 +1,4 @@
-package access
+package assembly
 
 import (
 	"context"
@@ -6,25 +6,23 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
+	"dfs/internal/access"
 	"dfs/internal/errors"
 	"dfs/internal/transport"
 )
 
 // passThrough are the gRPC credentials of a server whose connections have finished TLS below the mux.
-// They add no encryption. They make the verified peer known to Caller.
+// They add no encryption. They make the verified peer known to access.Caller.
 type passThrough struct{}
 
 var _ credentials.TransportCredentials = passThrough{}
-
-// Credentials returns the credentials that ServerOptions sets.
-func Credentials() credentials.TransportCredentials { return passThrough{} }
 
 func (passThrough) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	peer, ok := transport.PeerOf(conn)
 	if !ok {
 		return nil, nil, errors.New(errors.KindPermission, "the connection from %s has no verified peer", conn.RemoteAddr())
 	}
-	return conn, authInfo{credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}, peer}, nil
+	return conn, access.AuthInfo(peer), nil
 }
 
 func (passThrough) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
