@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"dfs/internal/config"
-	"dfs/internal/setup"
+	"dfs/internal/escape"
 )
 
 // dataValue is a --data flag that remembers every directory it was given.
@@ -56,7 +56,7 @@ func checkOneDirectory(data string) error {
 	for dir := filepath.Clean(data); strings.Contains(dir, ","); dir = filepath.Dir(dir) {
 		if _, err := os.Stat(dir); os.IsNotExist(err) && strings.Contains(filepath.Base(dir), ",") {
 			return fmt.Errorf("--data %q looks like a list, but %s; if it is one name, first run: mkdir -p -- %s",
-				data, config.OneDataDirectory, setup.ShellWord(data))
+				data, config.OneDataDirectory, escape.ShellWord(data))
 		}
 	}
 	return nil

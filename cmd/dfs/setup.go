@@ -290,7 +290,7 @@ func takeToken(c *cobra.Command, args []string) (token.Token, error) {
 // configArgument returns the --config that a suggested command needs, with a space before it, or "".
 func configArgument(c *cobra.Command) string {
 	if dir := configDir(c); dir != "" {
-		return " --config " + setup.ShellWord(dir)
+		return " --config " + escape.ShellWord(dir)
 	}
 	return ""
 }

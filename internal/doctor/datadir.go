@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"dfs/internal/diskspace"
-	"dfs/internal/setup"
+	"dfs/internal/escape"
 )
 
 // checkHoldsNode returns false if a configured node's directory lacks the node. That is what a mount point looks like
@@ -38,6 +38,6 @@ func checkCopyOnWrite(c check, dir string) {
 	}) {
 		c.add(Warning, "the block files in "+dir+" are copy-on-write on btrfs, so overwrites can fill the disk and stop the node",
 			"if the disk has no room for a second copy, see dfs node replace --help; otherwise stop the node and run as root: "+
-				fmt.Sprintf(rewriteInPlace, setup.ShellWord(blocks)))
+				fmt.Sprintf(rewriteInPlace, escape.ShellWord(blocks)))
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"dfs/internal/config"
+	"dfs/internal/escape"
 	"dfs/internal/pki"
-	"dfs/internal/setup"
 )
 
 // statusAdvice returns the command that shows the target's status, for use in a message.
@@ -16,7 +16,7 @@ func statusAdvice(t *config.Target) string {
 	case t.Credentials.Identity().Role == pki.RoleClient:
 		return "on a node: dfs status"
 	case t.Config.Explicit:
-		command += " --config " + setup.ShellWord(t.Config.Dir)
+		command += " --config " + escape.ShellWord(t.Config.Dir)
 	}
 	return command
 }

@@ -12,6 +12,7 @@ import (
 	"dfs/admin"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/config"
+	"dfs/internal/escape"
 	"dfs/internal/parse"
 	"dfs/internal/retry"
 )
@@ -70,7 +71,7 @@ func (m move) advice(c *config.Config) string {
 		return text + fmt.Sprintf("run as root: sed -Ei '/listen:|advertise:/s/%s/%s/' %s && systemctl restart dfs && dfs node move",
 			from, to, c.File())
 	}
-	return text + fmt.Sprintf("put the new one into %s, restart the node, and run: dfs node move --config %s", c.File(), ShellWord(c.Dir))
+	return text + fmt.Sprintf("put the new one into %s, restart the node, and run: dfs node move --config %s", c.File(), escape.ShellWord(c.Dir))
 }
 
 // MoveAdvice says how to record a node's new address, or returns "" if the machine has the advertised one.

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
-	"strings"
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/config"
 	"dfs/internal/enrol"
 	"dfs/internal/errors"
+	"dfs/internal/escape"
 	"dfs/internal/parse"
 	"dfs/internal/systemd"
 )
@@ -55,15 +55,7 @@ func (n *Node) StartCommand() string {
 	if n.Service {
 		return "systemctl enable --now " + systemd.Unit
 	}
-	return "dfs server --config " + ShellWord(n.Config.Dir)
-}
-
-// ShellWord quotes s for a shell, if that is needed.
-func ShellWord(s string) string {
-	if strings.Trim(strings.ToLower(s), "abcdefghijklmnopqrstuvwxyz0123456789._-/") == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	return "dfs server --config " + escape.ShellWord(n.Config.Dir)
 }
 
 // handOver gives a service its directories, and starts it unless noStart is set. It may be repeated.
