@@ -6,7 +6,6 @@ import (
 
 	"dfs/fs/fsck"
 	"dfs/internal/errors"
-	"dfs/internal/maintenance"
 	"dfs/internal/wire/filepb"
 )
 
@@ -57,14 +56,9 @@ func (c *Client) Fsck(ctx context.Context, node string, progress func(FsckProgre
 	}
 	heldBecause := errors.New(errors.KindUnavailable, "the cluster has no leader")
 	if status.Leader != nil {
-		snapshots := maintenance.Snapshots{Remove: c.RemoveSnapshot}
 		var taken Snapshot
-		snapshots.Create = func(ctx context.Context, name string) (err error) {
-			taken, err = c.CreateSnapshot(ctx, name)
-			return err
-		}
 		var release func()
-		if _, release, heldBecause = snapshots.Temporary(ctx, c.cluster, "fsck"); heldBecause == nil {
+		if taken, release, heldBecause = c.TemporarySnapshot(ctx, "fsck"); heldBecause == nil {
 			defer release()
 			return c.fsckAt(ctx, addr, taken.Index, progress)
 		}

@@ -10,7 +10,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
-	"dfs/internal/snapshots"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/wal"
 )
@@ -56,7 +55,7 @@ func (c *Client) createSnapshot(ctx context.Context, name string) (Snapshot, err
 	}
 	var reply *snapshotpb.Snapshot
 	unknownOutcome := false
-	err := c.askSnapshots(ctx, snapshots.BarrierWait+changeTimeout, func(ctx context.Context, leader snapshotpb.SnapshotsClient) (err error) {
+	err := c.askSnapshots(ctx, snapshotpb.BarrierWait+changeTimeout, func(ctx context.Context, leader snapshotpb.SnapshotsClient) (err error) {
 		reply, err = leader.Create(ctx, &snapshotpb.CreateRequest{Name: name})
 		unknownOutcome = unknownOutcome || errors.Is(err, errors.KindUnavailable)
 		return err

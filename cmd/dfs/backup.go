@@ -123,7 +123,7 @@ func (f *backupFlags) run(ctx context.Context, o *operator) error {
 
 // toOutput writes the backup to standard output, and sends later results to standard error.
 func (f *backupFlags) toOutput(ctx context.Context, o *operator, source *snapshotSource) (backup.Result, error) {
-	name, release, err := source.namedOrTemporary(ctx, f.options.Snapshot, "backup")
+	name, release, err := o.namedOrTemporary(ctx, f.options.Snapshot, "backup")
 	if err != nil {
 		return backup.Result{}, err
 	}

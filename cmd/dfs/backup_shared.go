@@ -71,11 +71,12 @@ func (o *operator) openSnapshots(ctx context.Context) (*snapshotSource, error) {
 func (s *snapshotSource) close() { s.connections.Close() }
 
 // namedOrTemporary returns name, or the name of a temporary snapshot if name is empty.
-func (s *snapshotSource) namedOrTemporary(ctx context.Context, name, purpose string) (_ string, release func(), _ error) {
+func (o *operator) namedOrTemporary(ctx context.Context, name, purpose string) (_ string, release func(), _ error) {
 	if name != "" {
 		return name, func() {}, nil
 	}
-	return maintenance.Snapshots{Create: s.CreateSnapshot, Remove: s.RemoveSnapshot}.Temporary(ctx, s.connections, purpose)
+	taken, release, err := o.client.TemporarySnapshot(ctx, purpose)
+	return taken.Name, release, err
 }
 
 // offline completes a command that needs no cluster.

@@ -64,7 +64,7 @@ func (o *operator) diff(ctx context.Context, from, to string, yield func(snapdif
 	if err != nil {
 		return err
 	}
-	to, release, err := source.namedOrTemporary(ctx, to, "diff")
+	to, release, err := o.namedOrTemporary(ctx, to, "diff")
 	if err != nil {
 		return err
 	}

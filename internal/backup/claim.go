@@ -9,7 +9,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/backup/archive"
 	"dfs/internal/errors"
-	"dfs/internal/maintenance"
+	"dfs/internal/wire/snapshotpb"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -123,7 +123,7 @@ func (l *loader) checkEmpty(ctx context.Context, minIndex uint64) error {
 	}
 	snapshots, err := listSnapshots(ctx, l.Reader)
 	for _, s := range snapshots {
-		if !maintenance.IsTemporary(s.Name) {
+		if snapshotpb.OwnerOf(s.Name) == 0 {
 			return notEmpty(fmt.Sprintf("it has snapshots, such as %q", s.Name))
 		}
 	}

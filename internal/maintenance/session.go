@@ -1,5 +1,5 @@
 // Package maintenance has what commands such as restore, fsck and backup need of a cluster beyond a mount's calls: a
-// session of their own, a lock against each other, and snapshots that end with the command.
+// session of their own, a lock against each other, and the removal of their temporary snapshots.
 package maintenance
 
 import (

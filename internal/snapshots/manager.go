@@ -14,11 +14,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/errors"
+	"dfs/internal/wire/snapshotpb"
 )
-
-// BarrierWait bounds the wait for the sessions' flushes. It exceeds the longest lease, after which a dead mount is
-// fenced.
-const BarrierWait = 150 * time.Second
 
 // Replica is the part of raftstore.Node that a Manager uses.
 type Replica interface {
@@ -85,7 +82,7 @@ func (m *Manager) create(ctx context.Context, name string) (blockstore.Snapshot,
 }
 
 func (m *Manager) flushSessions(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, BarrierWait)
+	ctx, cancel := context.WithTimeout(ctx, snapshotpb.BarrierWait)
 	defer cancel()
 	err := m.barrier(ctx)
 	if errors.Is(err, errors.KindTimeout) {
