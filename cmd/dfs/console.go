@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/assembly"
 	"dfs/internal/console"
+	"dfs/internal/node"
 	"dfs/internal/transport"
 	"dfs/internal/web"
 )
@@ -15,10 +15,10 @@ import (
 const consoleLeaderWait = 2 * time.Second
 
 // addConsole serves the node's web console at the root of server, and takes its samples until stop is called.
-func addConsole(ctx context.Context, server *web.Server, node *assembly.Node, opt assembly.NodeOptions, events *console.Events) (stop func()) {
+func addConsole(ctx context.Context, server *web.Server, running *node.Node, opt node.Options, events *console.Events) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	cluster := &console.Connection{
-		Addr:    node.Replica().Status().Address,
+		Addr:    running.Replica().Status().Address,
 		Options: admin.Options{LeaderWait: consoleLeaderWait, Dial: transport.Dialer(opt.Credentials)},
 	}
 	c := console.New(ctx, string(opt.ID), cluster, events)

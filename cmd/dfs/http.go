@@ -8,10 +8,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 
-	"dfs/internal/assembly"
 	"dfs/internal/config"
 	"dfs/internal/metrics"
 	"dfs/internal/mounting"
+	"dfs/internal/node"
 	"dfs/internal/pki"
 	"dfs/internal/web"
 )
@@ -40,9 +40,9 @@ func listenHTTP(addr string, creds *pki.Credentials, log *slog.Logger, names ...
 }
 
 // startNodeHTTP adds a node's routes to server, and starts it.
-func startNodeHTTP(server *web.Server, node *assembly.Node, opt assembly.NodeOptions) {
-	metrics.Serve(server, prometheus.NewRegistry(), node.Stats)
-	server.Start(node.Admit)
+func startNodeHTTP(server *web.Server, running *node.Node, opt node.Options) {
+	metrics.Serve(server, prometheus.NewRegistry(), running.Stats)
+	server.Start(running.Admit)
 	opt.Logger.Info("serving HTTP", "address", server.Addr())
 }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"dfs/internal/assembly"
 	"dfs/internal/config"
 	"dfs/internal/errors"
+	"dfs/internal/node"
 	"dfs/internal/setup"
 )
 
@@ -54,7 +54,7 @@ log entry has the highest term. Among equal terms, choose the highest entry numb
 }
 
 func recoverNode(ctx context.Context, data, configDir string, yes bool, in io.Reader, out io.Writer) (err error) {
-	s, err := assembly.OpenSurvivor(data, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	s, err := node.OpenSurvivor(data, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ Node %s is the one member of the new cluster %s.
 }
 
 // survivorText tells what a recovery from here keeps, and what it may lose.
-func survivorText(s *assembly.Survivor, data string) string {
+func survivorText(s *node.Survivor, data string) string {
 	var b strings.Builder
 	var others []string
 	fmt.Fprintf(&b, "%s is the data directory of node %s of cluster %s\n", data, s.Node, s.Cluster)

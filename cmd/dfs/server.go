@@ -12,11 +12,11 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/assembly"
 	"dfs/internal/config"
 	"dfs/internal/console"
 	"dfs/internal/devcluster"
 	"dfs/internal/gcpace"
+	"dfs/internal/node"
 	"dfs/internal/parse"
 	"dfs/internal/setup"
 	"dfs/internal/systemd"
@@ -127,7 +127,7 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 }
 
 // serveNode runs a node until ctx ends or the node fails. server is nil without --http.
-func serveNode(ctx context.Context, opt assembly.NodeOptions, configured *config.Config, server *web.Server) error {
+func serveNode(ctx context.Context, opt node.Options, configured *config.Config, server *web.Server) error {
 	var events console.Events
 	if server != nil {
 		opt.Logger = events.Tee(opt.Logger)
@@ -146,21 +146,21 @@ func serveNode(ctx context.Context, opt assembly.NodeOptions, configured *config
 		})
 	}
 	started := systemd.ExtendStart(log)
-	node, err := assembly.StartNode(opt)
+	running, err := node.Start(opt)
 	started()
 	if err != nil {
 		return explainLostAddress(ctx, err, opt, configured)
 	}
 	log.Info("node is up", "id", opt.ID, "listen", opt.Listen, "data", opt.Data, "tls", configured != nil)
 	if server != nil {
-		defer addConsole(ctx, server, node, opt, &events)()
-		startNodeHTTP(server, node, opt)
+		defer addConsole(ctx, server, running, opt, &events)()
+		startNodeHTTP(server, running, opt)
 		defer server.Close()
 	}
-	go superviseNode(ctx, node, log)
-	go setup.WatchAddress(ctx, node.Replica(), cmp.Or(opt.Advertise, opt.Listen), configured, log)
+	go superviseNode(ctx, running, log)
+	go setup.WatchAddress(ctx, running.Replica(), cmp.Or(opt.Advertise, opt.Listen), configured, log)
 	if configured != nil {
-		go setup.Attend(ctx, node.Replica(), configured, log)
+		go setup.Attend(ctx, running.Replica(), configured, log)
 	}
 	select {
 	case <-ctx.Done():
@@ -170,12 +170,12 @@ func serveNode(ctx context.Context, opt assembly.NodeOptions, configured *config
 	}
 	stop, stopped := context.WithTimeout(context.Background(), serverStopWait)
 	defer stopped()
-	return node.Close(stop)
+	return running.Close(stop)
 }
 
 // options parses the flags. It asks neither the network nor the disk.
-func (f *serverFlags) options() (opt assembly.NodeOptions, err error) {
-	opt = assembly.NodeOptions{ID: blockstore.NodeID(f.id), Data: f.data, LogKind: raftstore.LogKind(f.log), Limits: f.limits}
+func (f *serverFlags) options() (opt node.Options, err error) {
+	opt = node.Options{ID: blockstore.NodeID(f.id), Data: f.data, LogKind: raftstore.LogKind(f.log), Limits: f.limits}
 	switch heartbeat := f.limits.HeartbeatTimeout; {
 	case f.id == "" || f.data == "":
 		return opt, errors.New("--id and --data are needed, or a configuration from dfs init or dfs join")
@@ -211,7 +211,7 @@ func (f *serverFlags) options() (opt assembly.NodeOptions, err error) {
 }
 
 // parseAddresses fills in the node's own addresses and those of its peers.
-func (f *serverFlags) parseAddresses(opt *assembly.NodeOptions) (err error) {
+func (f *serverFlags) parseAddresses(opt *node.Options) (err error) {
 	if opt.Listen, err = parse.ListenAddress(f.listen); err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/internal/assembly"
 	"dfs/internal/config"
+	"dfs/internal/node"
 	"dfs/internal/parse"
 	"dfs/internal/setup"
 	"dfs/internal/transport"
@@ -26,7 +26,7 @@ const reachLookupWait = 2 * time.Second
 
 // checkReachable looks for addresses at which other machines cannot reach the node. It refuses the first start of a
 // node whose peers are known to be on other machines. Otherwise it warns, since a cluster on one machine works.
-func checkReachable(ctx context.Context, opt assembly.NodeOptions, log *slog.Logger) error {
+func checkReachable(ctx context.Context, opt node.Options, log *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(ctx, reachLookupWait)
 	defer cancel()
 	advertised := cmp.Or(opt.Advertise, opt.Listen)
@@ -59,7 +59,7 @@ func checkReachable(ctx context.Context, opt assembly.NodeOptions, log *slog.Log
 }
 
 // explainLostAddress adds the next step to the error of a member whose machine no longer has the address in --listen.
-func explainLostAddress(ctx context.Context, err error, opt assembly.NodeOptions, configured *config.Config) error {
+func explainLostAddress(ctx context.Context, err error, opt node.Options, configured *config.Config) error {
 	if errors.Is(err, syscall.EADDRNOTAVAIL) && !isFirstStart(opt.Data) {
 		if advice := setup.MoveAdvice(ctx, opt.Listen, configured); advice != "" {
 			return fmt.Errorf("%w\n%s", err, advice)
@@ -80,7 +80,7 @@ func loopbackName(ctx context.Context, addr string) (string, netip.Addr) {
 }
 
 // hasRemotePeer reports whether --bootstrap or --join names a host that resolves to an address beyond loopback.
-func hasRemotePeer(ctx context.Context, opt assembly.NodeOptions) bool {
+func hasRemotePeer(ctx context.Context, opt node.Options) bool {
 	return slices.ContainsFunc(slices.AppendSeq(slices.Clone(opt.Join), maps.Values(opt.Bootstrap)), func(addr string) bool {
 		host, _ := parse.HostPort(addr)
 		ips, err := transport.Resolve(ctx, host)

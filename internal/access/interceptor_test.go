@@ -12,7 +12,7 @@ import (
 	"dfs/internal/wire/clusterpb"
 )
 
-// The test of every role against a real node is in package assembly.
+// The test of every role against a real node is in package node.
 
 func TestCallWithoutRowIsRefused(t *testing.T) {
 	for _, role := range pki.Roles() {

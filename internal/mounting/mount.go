@@ -14,11 +14,11 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/fuse"
 	"dfs/internal/activity"
-	"dfs/internal/assembly"
 	"dfs/internal/cluster"
 	"dfs/internal/config"
 	"dfs/internal/errors"
 	"dfs/internal/fileconn"
+	"dfs/internal/fileserver"
 	"dfs/internal/lockstate"
 	"dfs/internal/router"
 	"dfs/internal/seam"
@@ -147,7 +147,7 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 		cl.Close()
 		return nil, err
 	}
-	server, err := assembly.OpenFileServer(ctx, cl, assembly.FileServerOptions{
+	server, err := fileserver.Open(ctx, cl, fileserver.Options{
 		Name: name, TTL: c.Lease, Logger: log,
 		SessionFile: sessionFile(c.Dir),
 		FS: fs.Options{CacheBytes: c.CacheBytes, CacheBlocks: c.CacheBlocks, QuorumWait: c.QuorumWait,

@@ -8,8 +8,8 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/fuse"
 	"dfs/internal/activity"
-	"dfs/internal/assembly"
 	"dfs/internal/cluster"
+	"dfs/internal/fileserver"
 	"dfs/internal/lockstate"
 	"dfs/internal/router"
 )
@@ -30,7 +30,7 @@ type fileSystem interface {
 
 // localServer is a file server together with its connection to the cluster.
 type localServer struct {
-	*assembly.FileServer
+	*fileserver.FileServer
 	cluster *cluster.Cluster
 }
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/assembly"
 	"dfs/internal/errors"
 	"dfs/internal/lockfile"
+	dfsnode "dfs/internal/node"
 	"dfs/internal/pki"
 	"dfs/tests/harness"
 )
@@ -128,8 +128,8 @@ func TestInterruptedInit(t *testing.T) {
 
 func TestEmptiedFounderDoesNotFoundAgain(t *testing.T) {
 	node := mustInit(t, newOptions(t))
-	configure := func() (assembly.NodeOptions, error) {
-		opt := assembly.NodeOptions{ID: "a", Listen: node.Address, Data: node.Data}
+	configure := func() (dfsnode.Options, error) {
+		opt := dfsnode.Options{ID: "a", Listen: node.Address, Data: node.Data}
 		err := Configure(&opt, node.Config)
 		return opt, err
 	}

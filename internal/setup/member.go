@@ -11,9 +11,9 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/assembly"
 	"dfs/internal/config"
 	"dfs/internal/errors"
+	"dfs/internal/node"
 	"dfs/internal/parse"
 	"dfs/internal/pki"
 	"dfs/internal/retry"
@@ -28,7 +28,7 @@ const (
 )
 
 // Configure completes the options of a node from its configuration: the credentials, and how the node finds its cluster.
-func Configure(opt *assembly.NodeOptions, c *config.Config) error {
+func Configure(opt *node.Options, c *config.Config) error {
 	creds, err := pki.LoadCredentials(c.CredentialsDir())
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/assembly"
+	dfsnode "dfs/internal/node"
 	"dfs/posixclient"
 	"dfs/tests/harness"
 	"dfs/wal"
@@ -25,7 +25,7 @@ const capacityMiB = 32
 
 // node runs in the test's process, on a disk and a link that can be slowed.
 type node struct {
-	*assembly.Node
+	*dfsnode.Node
 	id   string
 	disk slowDisk
 	link slowLink
@@ -49,10 +49,10 @@ func startSite(t *testing.T) *site {
 	for _, n := range s.nodes {
 		dir := t.TempDir()
 		n.disk.FS = must(seglog.OpenDir(filepath.Join(dir, "log"), false))
-		n.Node = must(assembly.StartNode(assembly.NodeOptions{
+		n.Node = must(dfsnode.Start(dfsnode.Options{
 			ID: blockstore.NodeID(n.id), Listen: n.link.own, Data: dir, Bootstrap: founders, LogKind: raftstore.LogSeg,
 			CacheBytes: 16 << 20, CapacityBlocks: capacityMiB << 20 / wal.BlockSize, Identity: func(_, _ uint32) bool { return true },
-			Host: assembly.Host{Listen: func(string) (net.Listener, error) { return listeners[n.id], nil },
+			Host: dfsnode.Host{Listen: func(string) (net.Listener, error) { return listeners[n.id], nil },
 				Dial: n.link.dial, Seg: seglog.Options{FS: &n.disk}},
 			Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("node %s: %v", n.id, err) },
 		}))

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"dfs/fs"
-	"dfs/internal/assembly"
+	"dfs/internal/fileserver"
 	"dfs/lockserver"
 )
 
@@ -121,7 +121,7 @@ func randomLock(rng *rand.Rand, owner uint64) fs.FileLock {
 }
 
 // acquire requests h, and records a grant. Every message takes virtual time, so a grant that takes none is delegated.
-func (l *fileLocks) acquire(ctx context.Context, s *assembly.FileServer, handle fs.Handle, f *lockedFile, h *fileHold,
+func (l *fileLocks) acquire(ctx context.Context, s *fileserver.FileServer, handle fs.Handle, f *lockedFile, h *fileHold,
 	wait bool) bool {
 	l.mu.Lock()
 	if f.delegate != nil && f.delegate != h.m {
@@ -182,7 +182,7 @@ func (l *fileLocks) checkAllFree() {
 }
 
 // lockWhole takes both kinds of lock on the whole file, and releases them.
-func lockWhole(process context.Context, s *assembly.FileServer, ino fs.Ino) error {
+func lockWhole(process context.Context, s *fileserver.FileServer, ino fs.Ino) error {
 	ctx, cancel := context.WithTimeout(process, healBy)
 	defer cancel()
 	handle, _, err := s.Open(ctx, kernel, ino, rdwr)

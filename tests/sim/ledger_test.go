@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"dfs/fs"
-	"dfs/internal/assembly"
+	"dfs/internal/fileserver"
 )
 
 // ledger is a program that counts in files of its own: step n writes n into file n%3, then renames its one named file from n-1
@@ -41,7 +41,7 @@ type oddSteps struct {
 }
 
 // set makes the ledger's files.
-func (l *ledger) set(ctx context.Context, s *assembly.FileServer) error {
+func (l *ledger) set(ctx context.Context, s *fileserver.FileServer) error {
 	e, err := s.Mkdir(ctx, nobody, fs.RootIno, "ledger-"+l.m.name, 0o700)
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func (l *ledger) run(end <-chan struct{}) {
 }
 
 // step looks what is there if something happened, and counts one.
-func (l *ledger) step(ctx context.Context, s *assembly.FileServer, owner int) error {
+func (l *ledger) step(ctx context.Context, s *fileserver.FileServer, owner int) error {
 	ses := uint64(s.Clerk().Session().Writer)
 	if l.owner != owner || l.ses != ses || l.doubt {
 		found, err := l.look(ctx, s)
@@ -138,7 +138,7 @@ func (l *ledger) step(ctx context.Context, s *assembly.FileServer, owner int) er
 	return nil
 }
 
-func (l *ledger) put(ctx context.Context, s *assembly.FileServer, n uint64) error {
+func (l *ledger) put(ctx context.Context, s *fileserver.FileServer, n uint64) error {
 	h, _, err := s.Open(ctx, nobody, l.files[n%ledgerFiles], rdwr)
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func (l *ledger) put(ctx context.Context, s *assembly.FileServer, n uint64) erro
 }
 
 // look reads how far the ledger is. Its steps are whole only with the rename: one that has only begun is done again.
-func (l *ledger) look(ctx context.Context, s *assembly.FileServer) (at uint64, err error) {
+func (l *ledger) look(ctx context.Context, s *fileserver.FileServer) (at uint64, err error) {
 	ses := s.Clerk().Session().Writer
 	var vals [ledgerFiles]uint64
 	for i, ino := range l.files {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"dfs/fs"
-	"dfs/internal/assembly"
 	"dfs/internal/cluster"
+	"dfs/internal/fileserver"
 )
 
 // mount is a machine on which a file server runs. Its clock of leases runs by rate, from an offset of its own,
@@ -26,7 +26,7 @@ type mount struct {
 	day  atomic.Int64 // of the clock of day
 
 	mu      sync.Mutex
-	server  *assembly.FileServer // nil: no process
+	server  *fileserver.FileServer // nil: no process
 	cluster *cluster.Cluster
 	life    int             // counts processes
 	began   time.Duration   // when the process did
@@ -67,7 +67,7 @@ func (m *mount) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	server, err := assembly.OpenFileServer(ctx, cl, assembly.FileServerOptions{Name: m.name, TTL: 5 * time.Second, Logger: log, Clock: m.leaseClock,
+	server, err := fileserver.Open(ctx, cl, fileserver.Options{Name: m.name, TTL: 5 * time.Second, Logger: log, Clock: m.leaseClock,
 		SessionFile: filepath.Join(m.w.dir, m.name, "session"),
 		FS:          fs.Options{CacheBytes: 1 << 20, QuorumWait: 20 * time.Second, InodeBatch: 64, ReserveBatch: 256, Now: m.dayClock, OrphanInterval: 7 * time.Second}})
 	if err != nil {
@@ -162,7 +162,7 @@ func (m *mount) runs() {
 }
 
 // now returns the running server, nil if there is none, with the number of its life and a context that ends with it.
-func (m *mount) now() (*assembly.FileServer, int, context.Context) {
+func (m *mount) now() (*fileserver.FileServer, int, context.Context) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.server, m.life, m.ctx

@@ -11,7 +11,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/assembly"
+	dfsnode "dfs/internal/node"
 	"dfs/internal/testing/simdisk"
 	"dfs/wal/seglog"
 )
@@ -26,13 +26,13 @@ type node struct {
 	disk *disk
 
 	mu      sync.Mutex
-	run     *assembly.Node // nil: its process does not run
-	life    int            // counts the processes
-	fatal   error          // why the present one must end, if that was said before it had begun
-	repairs uint64         // blocks that the replica had repaired when it was looked at
-	unwound chan struct{}  // closed when the last process is gone
-	turn    chan struct{}  // to start it
-	gone    bool           // taken out of the cluster for good; guarded by world.mu
+	run     *dfsnode.Node // nil: its process does not run
+	life    int           // counts the processes
+	fatal   error         // why the present one must end, if that was said before it had begun
+	repairs uint64        // blocks that the replica had repaired when it was looked at
+	unwound chan struct{} // closed when the last process is gone
+	turn    chan struct{} // to start it
+	gone    bool          // taken out of the cluster for good; guarded by world.mu
 }
 
 func (w *world) newNode(id string) *node {
@@ -98,9 +98,9 @@ func (n *node) start() error {
 	}
 	n.disk.onFatal = func() { go n.ended(life, errDisk) }
 	n.disk.mu.Unlock()
-	run, err := assembly.StartNode(assembly.NodeOptions{ID: blockstore.NodeID(n.id), Listen: addrOf(n.id), Data: n.dir, Bootstrap: boot, Join: n.join,
+	run, err := dfsnode.Start(dfsnode.Options{ID: blockstore.NodeID(n.id), Listen: addrOf(n.id), Data: n.dir, Bootstrap: boot, Join: n.join,
 		LogKind: raftstore.LogSeg, CapacityBlocks: 1 << 20, Limits: n.w.limits(),
-		Host: assembly.Host{Listen: n.host.Listen, Dial: n.host.Dial, Volume: simdisk.Volume{Disk: n.disk.Disk}, Power: n.disk,
+		Host: dfsnode.Host{Listen: n.host.Listen, Dial: n.host.Dial, Volume: simdisk.Volume{Disk: n.disk.Disk}, Power: n.disk,
 			Seg: seglog.Options{SegmentBytes: 256 << 10, SpareAfter: 32 << 10, IdleRelease: 1000 * time.Hour, FS: simdisk.Log{Disk: n.disk.Disk}}},
 		Logger: n.w.logger(n.id), Fatal: func(err error) { go n.ended(life, err) }})
 	if err != nil {

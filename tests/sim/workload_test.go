@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"dfs/fs"
-	"dfs/internal/assembly"
 	"dfs/internal/errors"
+	"dfs/internal/fileserver"
 )
 
 // The name space: a few files with registers in them, files that are appended to, and two directories of three names each.
@@ -51,7 +51,7 @@ const (
 )
 
 // makeSpace makes the name space, durably.
-func makeSpace(ctx context.Context, s *assembly.FileServer) (*space, error) {
+func makeSpace(ctx context.Context, s *fileserver.FileServer) (*space, error) {
 	sp := &space{}
 	inos := map[string]fs.Ino{}
 	make := func(name string) (fs.Ino, error) {
@@ -142,7 +142,7 @@ func (t *task) done() {
 }
 
 // one does one operation.
-func (t *task) one(ctx context.Context, s *assembly.FileServer, owner int) {
+func (t *task) one(ctx context.Context, s *fileserver.FileServer, owner int) {
 	sp := t.w.space
 	switch t.rng.IntN(10) {
 	case 0, 1, 2:
@@ -171,7 +171,7 @@ func (t *task) record(o op, call func(o *op) error) {
 	t.w.add(o, err)
 }
 
-func (t *task) open(ctx context.Context, s *assembly.FileServer, ino fs.Ino, flags uint32) (fs.Handle, bool) {
+func (t *task) open(ctx context.Context, s *fileserver.FileServer, ino fs.Ino, flags uint32) (fs.Handle, bool) {
 	t.begin("open")
 	h, _, err := s.Open(ctx, kernel, ino, flags)
 	t.done()
@@ -182,7 +182,7 @@ func (t *task) open(ctx context.Context, s *assembly.FileServer, ino fs.Ino, fla
 	return h, true
 }
 
-func (t *task) release(s *assembly.FileServer, h fs.Handle) {
+func (t *task) release(s *fileserver.FileServer, h fs.Handle) {
 	t.begin("release")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	_ = s.Flush(ctx, h, 1)
@@ -193,7 +193,7 @@ func (t *task) release(s *assembly.FileServer, h fs.Handle) {
 
 // written is a descriptor that has written, and what an fsync of it would be in the history.
 type written struct {
-	s    *assembly.FileServer
+	s    *fileserver.FileServer
 	h    fs.Handle
 	sync op
 }
@@ -218,7 +218,7 @@ func twice(v uint64) []byte {
 	return append(b, b...)
 }
 
-func (t *task) write(ctx context.Context, s *assembly.FileServer, owner int, r register) {
+func (t *task) write(ctx context.Context, s *fileserver.FileServer, owner int, r register) {
 	flags := rdwr
 	if t.rng.IntN(12) == 0 {
 		flags |= osync
@@ -237,7 +237,7 @@ func (t *task) write(ctx context.Context, s *assembly.FileServer, owner int, r r
 	t.finish(ctx, written{s, h, op{kind: opSync, owner: owner, obj: r.obj(), val: v}})
 }
 
-func (t *task) read(ctx context.Context, s *assembly.FileServer, owner int, r register) {
+func (t *task) read(ctx context.Context, s *fileserver.FileServer, owner int, r register) {
 	flags := rdwr
 	if t.rng.IntN(3) > 0 {
 		flags = syscall.O_RDONLY
@@ -262,7 +262,7 @@ func (t *task) read(ctx context.Context, s *assembly.FileServer, owner int, r re
 	t.release(s, h)
 }
 
-func (t *task) append(ctx context.Context, s *assembly.FileServer, owner int, f file) {
+func (t *task) append(ctx context.Context, s *fileserver.FileServer, owner int, f file) {
 	h, ok := t.open(ctx, s, f.ino, rdwr|uint32(syscall.O_APPEND))
 	if !ok {
 		return
@@ -275,7 +275,7 @@ func (t *task) append(ctx context.Context, s *assembly.FileServer, owner int, f 
 	t.finish(ctx, written{s, h, op{kind: opSync, owner: owner, obj: f.name, val: v}})
 }
 
-func (t *task) readAll(ctx context.Context, s *assembly.FileServer, owner int, f file) {
+func (t *task) readAll(ctx context.Context, s *fileserver.FileServer, owner int, f file) {
 	h, ok := t.open(ctx, s, f.ino, syscall.O_RDONLY)
 	if !ok {
 		return
@@ -290,7 +290,7 @@ func (t *task) readAll(ctx context.Context, s *assembly.FileServer, owner int, f
 }
 
 // names does something to the names.
-func (t *task) names(ctx context.Context, s *assembly.FileServer, owner int) {
+func (t *task) names(ctx context.Context, s *fileserver.FileServer, owner int) {
 	sp := t.w.space
 	slot, to := t.rng.IntN(namesMax), t.rng.IntN(namesMax)
 	dir, name := sp.dirs[slotDir(slot)], slotName(slot)
@@ -324,7 +324,7 @@ func (t *task) names(ctx context.Context, s *assembly.FileServer, owner int) {
 	}
 }
 
-func (t *task) lookup(ctx context.Context, s *assembly.FileServer, o op) {
+func (t *task) lookup(ctx context.Context, s *fileserver.FileServer, o op) {
 	t.record(o, func(o *op) error {
 		e, err := s.Lookup(ctx, nobody, t.w.space.dirs[slotDir(o.slot)], slotName(o.slot))
 		o.val = uint64(e.Attr.Ino)
@@ -341,6 +341,6 @@ func (o *op) missing(err error) error {
 	return err
 }
 
-func (t *task) sync(ctx context.Context, s *assembly.FileServer, owner int) {
+func (t *task) sync(ctx context.Context, s *fileserver.FileServer, owner int) {
 	t.record(op{kind: opSync, owner: owner}, func(*op) error { return s.SyncAll(ctx) })
 }

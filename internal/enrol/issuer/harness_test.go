@@ -14,11 +14,11 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/assembly"
 	"dfs/internal/cluster"
 	"dfs/internal/enrol"
 	"dfs/internal/enrol/token"
 	"dfs/internal/errors"
+	"dfs/internal/node"
 	"dfs/internal/pki"
 	"dfs/internal/transport"
 )
@@ -66,9 +66,9 @@ type site struct {
 }
 
 type machine struct {
-	opt  assembly.NodeOptions
+	opt  node.Options
 	dir  string // of the credentials
-	node *assembly.Node
+	node *node.Node
 	// port stays open while the node is stopped, so that no other test can take it.
 	port  net.Listener
 	mu    sync.Mutex
@@ -152,9 +152,9 @@ func startSite(t *testing.T, founders ...string) *site {
 
 func (s *site) add(id string) *machine {
 	m := &machine{dir: s.t.TempDir(), port: must(net.Listen("tcp", "127.0.0.1:0"))}
-	m.opt = assembly.NodeOptions{
+	m.opt = node.Options{
 		ID: blockstore.NodeID(id), Listen: m.port.Addr().String(), Data: s.t.TempDir(), LogKind: raftstore.LogSeg,
-		Host: assembly.Host{Listen: m.listen}, Logger: slog.New(slog.NewTextHandler(s, nil)).With("at", id),
+		Host: node.Host{Listen: m.listen}, Logger: slog.New(slog.NewTextHandler(s, nil)).With("at", id),
 		Fatal: func(err error) { s.t.Errorf("node %s: %v", id, err) },
 	}
 	go m.accept()
@@ -180,7 +180,7 @@ func (s *site) start(ids ...string) {
 		if !s.plain {
 			m.opt.Credentials = must(pki.LoadCredentials(m.dir))
 		}
-		m.node = must(assembly.StartNode(m.opt))
+		m.node = must(node.Start(m.opt))
 	}
 }
 

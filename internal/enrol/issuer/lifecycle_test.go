@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/assembly"
 	"dfs/internal/enrol"
 	"dfs/internal/enrol/roster"
 	"dfs/internal/errors"
+	"dfs/internal/node"
 	"dfs/internal/pki"
 	"dfs/internal/transport"
 )
@@ -86,7 +86,7 @@ func TestRecovery(t *testing.T) {
 	a := s.nodes["a"]
 	lost := []*pki.Credentials{must(enrol.Open(a.dir)), must(pki.LoadCredentials(s.nodes["b"].dir))}
 	s.stop("a", "b")
-	survivor := must(assembly.OpenSurvivor(a.opt.Data, a.opt.Logger))
+	survivor := must(node.OpenSurvivor(a.opt.Data, a.opt.Logger))
 	must(survivor.Recover())
 	noError(t, survivor.Close())
 	lost[0] = must(pki.NewCredentials(lost[0].Material())) // so that it does not follow the file

@@ -18,7 +18,7 @@ type direction struct {
 }
 
 var up = []string{"dfs/admin", "dfs/fuse", "dfs/posixclient", "dfs/cmd",
-	"dfs/internal/assembly", "dfs/internal/devcluster", "dfs/internal/mounting",
+	"dfs/internal/node", "dfs/internal/devcluster", "dfs/internal/mounting",
 	"dfs/internal/shell", "dfs/internal/copytree", "dfs/internal/listing"}
 
 // leaves are the helpers below all layers. They import only each other.
@@ -150,7 +150,7 @@ func TestDirections(t *testing.T) {
 		{"dfs/wal/seglog", "dfs/internal/lockfile", true},
 		{"dfs/internal/retry", "dfs/internal/cluster", false},
 		{"dfs/internal/transport", "dfs/internal/mux", false},
-		{"dfs/admin", "dfs/internal/assembly", false},
+		{"dfs/admin", "dfs/internal/node", false},
 		{"dfs/cmd/dfs", "dfs/internal/wire/blockpb", false},
 		{"dfs/fs/internal/blockcache", "dfs/fuse", false},
 		{"dfs/fuse/internal/dcache", "dfs/fs/layout", false},

@@ -1,0 +1,409 @@
+// Package fileserver connects an fs.Server to a cluster. It opens the session, replaces a lost one, and ends the session
+// of a crashed predecessor. A mount and a node's file service each run one.
+package fileserver
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"dfs/blockstore/blockrpc"
+	"dfs/fs"
+	"dfs/fuse"
+	"dfs/internal/cluster"
+	"dfs/internal/errors"
+	"dfs/internal/lockstate"
+	"dfs/internal/retry"
+	"dfs/internal/seam"
+	"dfs/internal/snapview"
+	"dfs/lockserver"
+	"dfs/lockserver/lockrpc"
+	"dfs/wal"
+)
+
+// reopenPause is the pause between attempts to open a new session after one was lost.
+const reopenPause = 500 * time.Millisecond
+
+// closeWait bounds the end of a session that nobody waits for any more.
+const closeWait = 20 * time.Second
+
+// idleFlush is how soon after its last change a file server sends what is dirty.
+const idleFlush = 50 * time.Millisecond
+
+// Options says how a file server works.
+type Options struct {
+	// Name tells people whose session it is: host and mount point.
+	Name string
+	// TTL is the lease asked for; 0: the service's default (10 s).
+	TTL time.Duration
+	// FS are the file server's own settings; Invalidator, SessionEnded and Logger are set here.
+	FS fs.Options
+	// PendingBytesMax bounds dirty data; 0: the log's default.
+	PendingBytesMax int64
+	// SessionFile, if set, remembers the session on disk, so that after a crash the next process with
+	// this file ends it at once. One file for each mount point.
+	SessionFile string
+	// Clock tells CLOCK_BOOTTIME; nil is the kernel's. (Tests set their own.)
+	Clock func() time.Duration
+
+	Logger *slog.Logger
+}
+
+// FileServer is an fs.Server with its session, which it renews when it was lost.
+type FileServer struct {
+	*fs.Server
+	cluster *cluster.Cluster
+	opt     Options
+	inval   lateInvalidator
+	views   *snapview.Pool
+
+	ctx  context.Context // ends with Close
+	stop context.CancelFunc
+	wg   sync.WaitGroup
+	lost chan error
+
+	file *sessionFile // nil: none
+
+	counters atomic.Pointer[func() lockstate.Counters] // see SetCounters
+
+	mu  sync.Mutex
+	now *backend
+
+	leaving sync.WaitGroup // sessions that are over; their number rises in heal alone
+}
+
+// backend is what one session consists of.
+type backend struct {
+	holder *holder
+	clerk  *lockserver.SessionClerk
+	store  *blockrpc.Client
+	log    *wal.Writer
+	end    func() // abandon, but in tests
+}
+
+// holder is the file server as one session's clerk sees it: what that clerk still does when the session is over must not
+// reach the session after it.
+type holder struct {
+	seam.Holder
+	over atomic.Bool
+}
+
+var _ seam.Holder = (*holder)(nil)
+
+// PrepareRevoke passes on what a live session's clerk says.
+func (h *holder) PrepareRevoke(id lockserver.LockID, to lockserver.Mode) {
+	if !h.over.Load() {
+		h.Holder.PrepareRevoke(id, to)
+	}
+}
+
+// Revoke passes on what a live session's clerk asks.
+func (h *holder) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64, open bool, err error) {
+	if h.over.Load() {
+		return 0, false, errors.New(errors.KindSessionEnded, "cannot revoke lock %d: the session has ended", id)
+	}
+	return h.Holder.Revoke(id, to)
+}
+
+// OrphansLeft passes on whether the session that is being closed leaves an orphan list.
+func (h *holder) OrphansLeft() bool {
+	return h.over.Load() || h.Holder.OrphansLeft()
+}
+
+// LeaseExpired passes on that a live session's lease ran out.
+func (h *holder) LeaseExpired() {
+	if !h.over.Load() {
+		h.Holder.LeaseExpired()
+	}
+}
+
+// SessionEnded passes on that this session, and not a later one, has ended.
+func (h *holder) SessionEnded(cause error) {
+	if !h.over.Load() {
+		h.Holder.SessionEnded(cause)
+	}
+}
+
+// Open opens a session with the cluster and a file server on it. ctx bounds the opening.
+// The cluster stays the caller's to close, after the FileServer.
+func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (*FileServer, error) {
+	if opt.Logger == nil {
+		opt.Logger = slog.New(slog.DiscardHandler)
+	}
+	f := &FileServer{cluster: cl, opt: opt, lost: make(chan error, 1)}
+	f.ctx, f.stop = context.WithCancel(context.Background())
+	o := opt.FS
+	o.Logger = opt.Logger
+	o.Invalidator = &f.inval
+	o.RootUID, o.RootGID = uint32(os.Geteuid()), uint32(os.Getegid())
+	o.SessionEnded = func(cause error) {
+		select {
+		case f.lost <- cause:
+		default:
+		}
+	}
+	var err error
+	if f.Server, err = fs.New(o); err != nil {
+		return nil, err
+	}
+	if f.views, err = newViews(cl, o); err != nil {
+		return nil, err
+	}
+	if opt.SessionFile != "" {
+		if f.file, err = takeSessionFile(ctx, opt.SessionFile, cl, opt.Logger); err != nil {
+			opt.Logger.Warn("cannot use the session file; after a crash, other mounts will wait for this lease to expire", "error", err)
+		}
+	}
+	if err := f.attach(ctx); err != nil {
+		f.stop()
+		if f.file != nil {
+			f.file.close(false)
+		}
+		return nil, err
+	}
+	f.wg.Go(f.heal)
+	return f, nil
+}
+
+// SetKernel tells the file server of the kernel's mount that caches its answers. node returns the kernel's node id
+// for an inode.
+func (f *FileServer) SetKernel(m *fuse.Mount, node func(fs.Ino) fs.Ino) {
+	f.inval.to.Store(&kernel{seam.KernelOf(m.Invalidator()), node})
+	if f.file == nil {
+		return
+	}
+	if err := f.file.cachedBy(m.Connection()); err != nil {
+		f.opt.Logger.Warn("could not record the mount in the session file", "error", err)
+	}
+}
+
+// Stats tells what the log holds back now.
+func (f *FileServer) Stats() wal.Stats {
+	return f.current().log.Stats()
+}
+
+// Clerk is the present session's side of the lock service.
+func (f *FileServer) Clerk() *lockserver.SessionClerk { return f.current().clerk }
+
+func (f *FileServer) current() *backend {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.now
+}
+
+// attach opens a session and gives it to the file server.
+func (f *FileServer) attach(ctx context.Context) error {
+	be, err := openBackend(ctx, f.cluster, f.Server, f.opt)
+	if err != nil {
+		return err
+	}
+	be.clerk.SetReportSource(reportSource{f, be.log})
+	if f.file != nil {
+		if err := f.file.write(f.cluster.ID(), be.clerk.Session()); err != nil {
+			f.opt.Logger.Warn("could not write the session file; after a crash, other mounts will wait for this lease to expire", "error", err)
+		}
+	}
+	f.mu.Lock()
+	f.now = be
+	f.mu.Unlock()
+	if err := f.Attach(ctx, be.parts()); err != nil {
+		f.leave(be)
+		return err
+	}
+	return nil
+}
+
+// openBackend opens a session whose locks s holds. After an error nothing is left open.
+func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Options) (_ *backend, err error) {
+	b := &backend{holder: &holder{Holder: s}}
+	b.end = b.abandon
+	b.clerk, err = lockrpc.Open(ctx, cl, lockrpc.Options{Name: opt.Name, TTL: opt.TTL, Holder: b.holder, Clock: opt.Clock, Logger: opt.Logger})
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			b.holder.over.Store(true)
+			_ = b.clerk.Close(ctx) // if this fails, the session runs out with its lease
+		}
+	}()
+	b.store, err = blockrpc.NewClient(cl, b.clerk.Session(), b.clerk.Epoch(), blockrpc.ClientOptions{Log: opt.Logger})
+	if err != nil {
+		return nil, err
+	}
+	b.log, err = wal.NewWriter(b.store, wal.Options{PendingBytesMax: opt.PendingBytesMax, IdleFlush: idleFlush})
+	if err != nil {
+		b.store.Close()
+		return nil, err
+	}
+	b.clerk.SetOnEpoch(b.store.SetEpoch)
+	return b, nil
+}
+
+func (b *backend) parts() fs.Backend { return seam.Backend(b.store, b.clerk, b.log) }
+
+// heal opens a new session whenever the last one was lost.
+func (f *FileServer) heal() {
+	h := healer{lost: f.lost, live: f.Live, leave: func() { f.leave(f.current()) }, attach: f.attach, log: f.opt.Logger}
+	h.run(f.ctx)
+}
+
+// healer replaces sessions that were lost. leave gives the present one up and does not wait for anything, attach opens the next.
+type healer struct {
+	lost   <-chan error
+	live   func() bool
+	leave  func()
+	attach func(ctx context.Context) error
+	log    *slog.Logger
+}
+
+func (h *healer) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case cause := <-h.lost:
+			if h.live() { // said of a session that was lost while it was being opened: another has come since
+				continue
+			}
+			h.log.Error("the session was lost; opening a new one", "cause", cause)
+		}
+		h.leave()
+		if !h.reopen(ctx) {
+			return
+		}
+	}
+}
+
+// reopen opens a session, trying until ctx ends.
+func (h *healer) reopen(ctx context.Context) bool {
+	for {
+		err := h.attach(ctx)
+		if err == nil {
+			h.log.Info("a new session is open")
+			return true
+		}
+		if ctx.Err() != nil {
+			return false
+		}
+		h.log.Warn("could not open a new session; retrying", "error", err)
+		if retry.Sleep(ctx, reopenPause) != nil {
+			return false
+		}
+	}
+}
+
+// leave abandons a session that is over, in the background: its clerk may be in the midst of dropping what the kernel has, which waits for
+// requests that wait for the next session.
+func (f *FileServer) leave(b *backend) {
+	b.holder.over.Store(true)
+	f.leaving.Go(b.end)
+}
+
+// abandon ends what is left of a session that is over.
+func (b *backend) abandon() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = b.closeClerk(ctx) // it is over already
+	b.store.Close()
+	_ = b.log.Close()
+}
+
+// closeClerk closes the clerk. Its locks are given up through flushes, which wait as long as the log is open: with ctx that ends, too.
+func (b *backend) closeClerk(ctx context.Context) error {
+	stop := context.AfterFunc(ctx, func() { _ = b.log.Close() })
+	defer stop()
+	return b.clerk.Close(ctx)
+}
+
+// Close flushes, gives back what is held and ends the session. The error says what could not
+// be flushed within ctx.
+func (f *FileServer) Close(ctx context.Context) error {
+	f.stop()
+	f.wg.Wait()
+	f.views.Close()
+	err := f.Server.Close(ctx)
+	now := f.current() // heal has ended, so it is the last one
+	closing, cancel := context.WithTimeout(ctx, closeWait)
+	defer cancel()
+	// The session ends by itself with its lease, so waiting longer for the cluster to confirm gains nothing.
+	leased, cancelLeased := context.WithTimeout(closing, now.clerk.LeaseLeft())
+	defer cancelLeased()
+	cerr := now.closeClerk(leased)
+	ended := cerr == nil || errors.Is(cerr, errors.KindSessionEnded)
+	if !ended {
+		f.opt.Logger.Warn("the cluster did not confirm the end of the session; its locks stay until its lease expires", "error", cerr)
+	}
+	if cerr := now.log.Close(); err == nil {
+		err = cerr
+	}
+	now.store.Close()
+	f.awaitLeft(closing)
+	if f.file != nil {
+		f.file.close(err == nil && ended)
+	}
+	return err
+}
+
+// awaitLeft waits for the ends of sessions that were over before, which may wait for a kernel that does not answer any more.
+func (f *FileServer) awaitLeft(ctx context.Context) {
+	left := make(chan struct{})
+	go func() {
+		f.leaving.Wait()
+		close(left)
+	}()
+	select {
+	case <-left:
+	case <-ctx.Done():
+		f.opt.Logger.Warn("could not finish cleaning up an ended session: the kernel does not reply to cache invalidations")
+	}
+}
+
+// lateInvalidator passes on to an Invalidator that is known only after the file
+// server was built; until then there is no kernel that caches anything.
+type lateInvalidator struct{ to atomic.Pointer[kernel] }
+
+var _ seam.Kernel = (*lateInvalidator)(nil)
+
+// kernel is a mount's kernel, with its node id for each inode.
+type kernel struct {
+	seam.Kernel
+	node func(fs.Ino) fs.Ino
+}
+
+func (l *lateInvalidator) DropData(ino fs.Ino, off, length uint64) {
+	if to := l.to.Load(); to != nil {
+		to.DropData(to.node(ino), off, length)
+	}
+}
+
+func (l *lateInvalidator) Knows(ino fs.Ino) bool {
+	to := l.to.Load()
+	return to != nil && to.Knows(to.node(ino))
+}
+
+func (l *lateInvalidator) MapsDirect() bool {
+	to := l.to.Load()
+	return to == nil || to.MapsDirect()
+}
+
+func (l *lateInvalidator) RaiseSize(ino fs.Ino, size uint64) {
+	if to := l.to.Load(); to != nil {
+		to.RaiseSize(to.node(ino), size)
+	}
+}
+
+func (l *lateInvalidator) DropAttr(ino fs.Ino) {
+	if to := l.to.Load(); to != nil {
+		to.DropAttr(to.node(ino))
+	}
+}
+
+func (l *lateInvalidator) DropNames(dir fs.Ino) {
+	if to := l.to.Load(); to != nil {
+		to.DropNames(to.node(dir))
+	}
+}

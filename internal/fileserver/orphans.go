@@ -1,0 +1,92 @@
+package fileserver
+
+import (
+	"context"
+	stderrors "errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/fs"
+	"dfs/internal/cluster"
+	"dfs/internal/errors"
+	"dfs/internal/retry"
+)
+
+const (
+	// retiredPoll is how often the leader checks its own state for newly retired writers.
+	retiredPoll = time.Second
+	// orphanGrace is how long an unlinked file must be open nowhere before it is freed, and the time between two
+	// rounds over the same writers.
+	orphanGrace = 30 * time.Second
+	// collectorCacheBytes bounds the cache of a round, which reads only inodes and orphan lists.
+	collectorCacheBytes = 4 << 20
+)
+
+// retiredSource is what the collector reads of its node's replica.
+type retiredSource interface {
+	Leadership() blockstore.Leadership
+	View(f func(s *blockstore.State, applied uint64))
+}
+
+// CollectOrphans frees, while this node leads, what ended sessions left on their orphan lists. It returns when ctx ends.
+// It holds a session only during a round, because a new leader would wait a whole lease for a dead leader's session.
+func CollectOrphans(ctx context.Context, replica retiredSource, cl *cluster.Cluster, log *slog.Logger) {
+	var (
+		collector fs.Collector
+		visited   []blockstore.WriterID // ascending: what the last round has seen, and that round's own writer
+		nextRound time.Time
+	)
+	isNew := func(w blockstore.WriterID) bool {
+		_, found := slices.BinarySearch(visited, w)
+		return !found
+	}
+	for retry.Sleep(ctx, retiredPoll) == nil {
+		var retired []blockstore.WriterID
+		if replica.Leadership().Self {
+			replica.View(func(s *blockstore.State, _ uint64) { retired = s.Retired() })
+		}
+		if len(retired) == 0 {
+			collector, visited = fs.Collector{}, nil
+			continue
+		}
+		if time.Now().Before(nextRound) && !slices.ContainsFunc(retired, isNew) {
+			continue
+		}
+		own, err := collectRound(ctx, &collector, cl, log)
+		if err != nil && ctx.Err() == nil {
+			log.Warn("could not free the unlinked files of ended sessions; will retry", "error", err)
+		}
+		visited = append(retired, own)
+		slices.Sort(visited)
+		nextRound = time.Now().Add(orphanGrace)
+	}
+}
+
+// collectRound runs one round under a new session, and returns that session's writer.
+func collectRound(ctx context.Context, c *fs.Collector, cl *cluster.Cluster, log *slog.Logger) (blockstore.WriterID, error) {
+	server, err := fs.New(fs.Options{CacheBytes: collectorCacheBytes, OrphanInterval: orphanGrace, Logger: log})
+	if err != nil {
+		return 0, err
+	}
+	opening, cancel := context.WithTimeout(ctx, closeWait)
+	defer cancel()
+	be, err := openBackend(opening, cl, server, Options{Name: "orphan collector", Logger: log})
+	if err != nil {
+		return 0, err
+	}
+	err = c.Round(ctx, server, be.parts())
+
+	// A node that stops still ends the session in order if that takes no time.
+	closing, stop := context.WithTimeout(context.WithoutCancel(ctx), closeWait)
+	defer stop()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })()
+	err = stderrors.Join(err, server.Close(closing))
+	if cerr := be.closeClerk(closing); !errors.Is(cerr, errors.KindSessionEnded) {
+		err = stderrors.Join(err, cerr)
+	}
+	be.store.Close()
+	_ = be.log.Close() // server.Close has reported what was not flushed
+	return be.clerk.Session().Writer, err
+}

@@ -1,0 +1,36 @@
+package fileserver
+
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/blockstore/blockrpc"
+	"dfs/fs"
+	"dfs/internal/cluster"
+	"dfs/internal/snapview"
+	"dfs/wal"
+)
+
+// viewCacheShare is the cache of all snapshots together, as a divisor of the live file system's cache.
+const viewCacheShare = 4
+
+// newViews returns the snapshots of a file server that has the options o.
+func newViews(cl *cluster.Cluster, o fs.Options) (*snapview.Pool, error) {
+	if err := o.Validate(); err != nil {
+		return nil, err
+	}
+	reader, err := blockrpc.NewSnapshotReader(cl, blockrpc.ClientOptions{Log: o.Logger})
+	if err != nil {
+		return nil, err
+	}
+	budget := int64(o.CacheBlocks) * wal.BlockSize / viewCacheShare
+	return snapview.NewPool(reader, snapview.Options{CacheBytes: budget, QuorumWait: o.QuorumWait, Logger: o.Logger}), nil
+}
+
+// Snapshots lists the cluster's snapshots, oldest first.
+func (f *FileServer) Snapshots(ctx context.Context) ([]blockstore.Snapshot, error) {
+	return f.views.Snapshots(ctx)
+}
+
+// At returns the read-only file system of a snapshot.
+func (f *FileServer) At(v blockstore.View) fs.FileSystem { return f.views.At(v) }

@@ -1,0 +1,173 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"dfs/blockstore"
+	"dfs/blockstore/blockrpc"
+	"dfs/blockstore/device"
+	"dfs/blockstore/raftstore"
+	"dfs/fs/filerpc"
+	"dfs/internal/cluster"
+	"dfs/internal/enrol/issuer"
+	"dfs/internal/errors"
+	"dfs/internal/fileserver"
+	"dfs/internal/maintenance"
+	"dfs/internal/mux"
+	"dfs/internal/pki"
+	"dfs/internal/sessions"
+	"dfs/internal/snapshots"
+	"dfs/internal/upgrade"
+	"dfs/lockserver"
+	"dfs/lockserver/lockrpc"
+)
+
+// group is a node's part in one Raft group: the device, the replica on it, and the lock service.
+type group struct {
+	log     *slog.Logger
+	device  *device.Device
+	peers   *cluster.Cluster // connections to the members, this node included
+	replica *raftstore.Node
+	locks   *lockserver.Server
+	issuer  *issuer.Issuer   // nil without a credentials directory
+	creds   *pki.Credentials // set with issuer
+
+	snapshots *snapshots.Manager
+
+	cancel context.CancelFunc // of the background work; nil before start
+	wg     sync.WaitGroup
+}
+
+// openGroup opens the data directory and registers the group's services with h. After an error nothing stays open.
+func openGroup(opt *Options, h *host) (*group, error) {
+	g := &group{log: opt.Logger}
+	err := g.openReplica(opt, h.mux)
+	if err == nil {
+		err = g.openIssuer(opt, h)
+	}
+	if err == nil {
+		err = g.register(opt, h)
+	}
+	if err != nil {
+		_ = g.stop() // a replica that has not started has nothing to report
+		g.close()
+		return nil, err
+	}
+	return g, nil
+}
+
+func (g *group) openReplica(opt *Options, m *mux.Mux) (err error) {
+	opts := raftstore.Options{
+		ID: opt.ID, Dir: opt.Data, Advertise: opt.Advertise, Bootstrap: opt.Bootstrap, Join: opt.Join,
+		LogKind: opt.LogKind, CapacityBlocks: opt.CapacityBlocks, Limits: opt.Limits, Logger: opt.Logger, Fatal: opt.Fatal,
+		Mux: m, Dial: opt.Host.Dial, Seg: opt.Host.Seg, Power: opt.Host.Power,
+		FoundingFeatures: blockstore.SupportedFeatures,
+	}
+	// A start with a wrong id must not bind an empty directory to that id, so this comes before any write.
+	if err := opts.CheckNames(); err != nil {
+		return err
+	}
+	dir := filepath.Join(opt.Data, "blocks")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return errors.New(errors.KindOf(err), "the block directory: %w", err)
+	}
+	incarnation, err := raftstore.Incarnation(opt.Data, opt.ID)
+	if err != nil {
+		return err
+	}
+	g.device, err = device.Open(dir, device.Options{
+		NodeID: string(opt.ID), ClusterID: incarnation, Create: true, Logger: opt.Logger, Volume: opt.Host.Volume})
+	if err != nil {
+		return err
+	}
+	if g.peers, err = cluster.Dial([]string{opt.Advertise}, cluster.Options{Log: opt.Logger, Dialer: opt.Host.Dial}); err != nil {
+		return err
+	}
+	opts.Device, opts.Peers = g.device, blockrpc.NewPeers(g.peers, func() string { return g.replica.ClusterID() })
+	g.replica, err = raftstore.Open(opts)
+	return err
+}
+
+func (g *group) register(opt *Options, server *host) error {
+	options := blockrpc.ServerOptions{Node: opt.ID, Replica: g.replica, Peer: g.replica, Admin: g.adminNode(), Log: g.log}
+	options.ReadConns = server.reads
+	options.Sessions = g
+	blocks, err := blockrpc.NewServer(options)
+	if err != nil {
+		return err
+	}
+	locks := opt.Locks
+	locks.Logger, locks.Read = g.log, g.replica.ReadLocal
+	if g.locks, err = lockserver.NewServer(g.replica, locks); err != nil {
+		return err
+	}
+	blocks.Register(server)
+	cluster.Register(server, blockrpc.NewInfoSource(options, g.replica.ClusterID, g.members))
+	lockrpc.Register(server, g.locks, g.replica.Leadership)
+	sessions.Register(server, g.locks.Inspector(), g.replica.ReadLocal)
+	upgrade.Register(server, g.replica, g.locks, g.log)
+	g.snapshots = snapshots.NewManager(g.replica, g.locks.Barrier, g.log)
+	g.snapshots.Register(server)
+	maintenance.Register(server, g.replica, g.log)
+	server.each(filerpc.NewChecker(g.replica, g.device).Register)
+	return nil
+}
+
+// Recall implements blockrpc.ServerOptions.Sessions.
+func (g *group) Recall(ctx context.Context) error { return g.locks.Recall(ctx) }
+
+// members returns the member list for clients, and the log index that dates it.
+func (g *group) members() ([]cluster.Member, uint64) {
+	var list []cluster.Member
+	for _, m := range g.replica.Members() {
+		list = append(list, cluster.Member{Node: m.ID, Address: m.Address, Voter: m.Voter})
+	}
+	return list, g.replica.Applied()
+}
+
+// start runs the replica, the lock service and the collection of orphans.
+func (g *group) start(fatal func(error)) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	g.cancel = cancel
+	g.wg.Go(func() { g.snapshots.Run(ctx) })
+	g.wg.Go(func() { maintenance.RemoveAbandoned(ctx, g.replica, g.log) })
+	g.wg.Go(func() { fileserver.CollectOrphans(ctx, g.replica, g.peers, g.log) })
+	g.wg.Go(func() {
+		if err := g.locks.Run(ctx); err != nil && ctx.Err() == nil {
+			fatal(err)
+		}
+	})
+	if g.issuer != nil {
+		g.wg.Go(func() { g.issuer.Run(ctx) })
+	}
+	return g.replica.Start(ctx)
+}
+
+// stop ends the background work and closes the replica, which first hands its leadership over. The device stays open
+// for calls in flight.
+func (g *group) stop() error {
+	if g.cancel != nil {
+		g.cancel()
+	}
+	if g.replica == nil {
+		return nil
+	}
+	return g.replica.Close()
+}
+
+// close releases what stop has left open.
+func (g *group) close() {
+	if g.device != nil {
+		if err := g.device.Close(); err != nil {
+			g.log.Warn("closing the block files", "error", err)
+		}
+	}
+	if g.peers != nil {
+		g.peers.Close()
+	}
+	g.wg.Wait()
+}

@@ -1,0 +1,157 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"dfs/internal/access"
+	"dfs/internal/answers"
+	"dfs/internal/cluster"
+	"dfs/internal/errors"
+	"dfs/internal/mux"
+	"dfs/internal/pki"
+	"dfs/internal/readconn"
+	"dfs/internal/sessions"
+	"dfs/internal/transport"
+)
+
+// drainWait is how long calls in flight may still take when a node stops.
+const drainWait = time.Second
+
+// host is the network side of a node: its one port, the mux that divides it, and the gRPC servers.
+type host struct {
+	mux   *mux.Mux
+	grpc  *grpc.Server
+	reads *readconn.Server
+
+	thin      *grpc.Server // has the same services as grpc; see thinDispatcher
+	thinConns *connQueue
+
+	fileCalls fileCalls
+
+	guard     *transport.Guard // nil on a plain node
+	enrolment atomic.Pointer[enrolment]
+
+	closing atomic.Bool
+	wg      sync.WaitGroup
+}
+
+// openHost opens the port. Nothing is accepted before serve. With credentials, it makes opt.Host.Dial use TLS.
+func openHost(opt *Options) (*host, error) {
+	if err := checkCredentials(opt); err != nil {
+		return nil, err
+	}
+	listener, err := opt.Host.listen(opt.Listen)
+	if err != nil {
+		return nil, err
+	}
+	h, options := &host{reads: readconn.NewServer(), fileCalls: newFileCalls()}, cluster.ServerOptions(nil)
+	creds := cluster.TransportCredentials(nil)
+	if opt.Credentials != nil {
+		h.guard = transport.NewGuard(opt.Credentials, h.admit, opt.Logger)
+		listener = h.guard.Listen(listener, transport.ListenOptions{Enrol: h.enrol, Plain: mux.RefusePlain})
+		opt.Host.Dial = h.guard.Dialer(opt.Host.Dial)
+		creds = passThrough{}
+		options = append(options, access.ServerOptions(creds, opt.Logger)...)
+	}
+	options = append(options, grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
+	clients := sessions.NewThinClients(string(opt.ID))
+	options = append(options, clients.ServerOptions()...)
+	h.mux, h.thinConns = mux.New(listener, opt.Logger), newConnQueue(listener.Addr())
+	h.thin = grpc.NewServer(slices.Concat(options, answers.ThinServerOptions())...)
+	creds = readConnDispatcher{thinDispatcher{creds, h.thinConns}, h.reads}
+	h.grpc = grpc.NewServer(append(options, grpc.Creds(creds))...)
+	clients.Register(h)
+	return h, nil
+}
+
+// RegisterService implements grpc.ServiceRegistrar for both servers.
+func (h *host) RegisterService(desc *grpc.ServiceDesc, service any) {
+	h.each(func(server *grpc.Server) { server.RegisterService(desc, service) })
+}
+
+func (h *host) each(f func(*grpc.Server)) {
+	f(h.thin)
+	f(h.grpc)
+}
+
+func checkCredentials(opt *Options) error {
+	if opt.Credentials == nil {
+		return nil
+	}
+	if id := opt.Credentials.Identity(); id.Role != pki.RoleNode || id.Node != string(opt.ID) {
+		return errors.New(errors.KindInvalid, "node %q cannot run with the certificate of %s: "+
+			"use the configuration that dfs init or dfs join wrote for this node", opt.ID, id)
+	}
+	return nil
+}
+
+// enrolment is what a TLS host needs from the enrolment service.
+type enrolment struct {
+	registry access.Registry
+	handle   func(*tls.Conn)
+}
+
+// setEnrolment must precede serve. Without it, the host admits every certificate of its CA and enrols nobody.
+func (h *host) setEnrolment(registry access.Registry, handle func(*tls.Conn)) {
+	h.enrolment.Store(&enrolment{registry: registry, handle: handle})
+}
+
+func (h *host) admit(ctx context.Context, p pki.Peer) (pki.Identity, error) {
+	if e := h.enrolment.Load(); e != nil {
+		return e.registry.Enrolled(ctx, p)
+	}
+	return p.Identity, nil
+}
+
+func (h *host) enrol(conn *tls.Conn) {
+	if e := h.enrolment.Load(); e != nil {
+		e.handle(conn)
+	}
+}
+
+// serve starts accepting connections. If a listener ends before the host is closed, serve calls fatal: the node could
+// otherwise go on leading while no client can reach it.
+func (h *host) serve(fatal func(error)) {
+	run := func(name string, serve func() error) {
+		h.wg.Go(func() {
+			if err := serve(); err != nil && !h.closing.Load() {
+				fatal(errors.New(errors.KindIO, "the node's %s listener at %s has ended: %w", name, h.mux.Addr(), err))
+			}
+		})
+	}
+	run("TCP", h.mux.Serve)
+	run("gRPC", func() error { return h.grpc.Serve(h.mux.GRPC()) })
+	run("thin clients'", func() error { return h.thin.Serve(h.thinConns) })
+}
+
+// close stops the gRPC servers and closes the port. Calls in flight get drainWait, or until ctx ends.
+func (h *host) close(ctx context.Context) {
+	h.closing.Store(true)
+	ctx, cancel := context.WithTimeout(ctx, drainWait)
+	defer cancel()
+	drained := make(chan struct{})
+	go func() {
+		var servers sync.WaitGroup
+		h.each(func(server *grpc.Server) { servers.Go(server.GracefulStop) })
+		servers.Wait()
+		close(drained)
+	}()
+	select {
+	case <-drained:
+	case <-ctx.Done():
+		h.each((*grpc.Server).Stop)
+	}
+	h.reads.Close()
+	_ = h.mux.Close() // it fails only if the listener has ended already
+	h.wg.Wait()
+	if h.guard != nil {
+		h.guard.Close()
+	}
+}

@@ -1,0 +1,126 @@
+// Package node builds, starts and stops a node: its port, its replica and its services. The services that are no layer
+// of their own are the packages below this one. The dfs command and the tests use the same wiring.
+package node
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"log/slog"
+	"net"
+	"os"
+	"sync"
+
+	"dfs/blockstore"
+	"dfs/blockstore/device"
+	"dfs/blockstore/raftstore"
+	"dfs/internal/errors"
+	"dfs/internal/pki"
+	"dfs/internal/transport"
+	"dfs/internal/web"
+	"dfs/lockserver"
+	"dfs/wal/seglog"
+)
+
+// Options says what a node is.
+type Options struct {
+	ID        blockstore.NodeID
+	Listen    string // host:port
+	Advertise string // host:port at which the others reach it; "": Listen
+	Data      string // the data directory, made if missing
+	Bootstrap map[blockstore.NodeID]string
+	Join      []string
+	LogKind   raftstore.LogKind
+	// CapacityBlocks, if not 0, is the admitted capacity instead of the measured one.
+	CapacityBlocks uint64
+	// Limits bounds what the replica uses; zero fields stand for their defaults.
+	Limits raftstore.Limits
+	// Locks configures the lock service. The node sets its Logger and Read.
+	Locks lockserver.Options
+	// Identity says which claimed ids of thin clients are believed; nil: none.
+	Identity func(uid, gid uint32) bool
+	// CacheBytes bounds the cache of the node's own file server, which runs once a thin client comes.
+	CacheBytes int64
+
+	// Credentials, if not nil, make every connection TLS. They must have the role node and name ID.
+	Credentials *pki.Credentials
+
+	// Host is what the node stands on; the zero value is this machine.
+	Host Host
+
+	Logger *slog.Logger
+	// Fatal is called once when this node must stop (a failed disk, an entry it cannot decode, a listener that ended).
+	Fatal func(error)
+}
+
+// Host is the network and the disk of a node. A nil field is the machine's; tests simulate them.
+type Host struct {
+	Listen func(addr string) (net.Listener, error)
+	Dial   func(ctx context.Context, addr string) (net.Conn, error)
+	Volume device.Volume   // the data files
+	Seg    seglog.Options  // the Raft log
+	Power  raftstore.Power // of the small files that stay on the machine
+}
+
+func (h *Host) listen(addr string) (net.Listener, error) {
+	if h.Listen != nil {
+		return h.Listen(addr)
+	}
+	return transport.Listen(addr)
+}
+
+// Node is a running node: a host on the network, the Raft group that it serves, and a file service for thin clients.
+type Node struct {
+	host  *host
+	group *group
+	files *fileService
+}
+
+// Start opens the data directory and starts serving. It returns once the node listens, which is
+// before it has found the others.
+func Start(opt Options) (*Node, error) {
+	if opt.Advertise == "" {
+		opt.Advertise = opt.Listen
+	}
+	if fatal := opt.Fatal; fatal != nil { // the host, the replica and the lock service may each fail
+		var once sync.Once
+		opt.Fatal = func(err error) { once.Do(func() { fatal(err) }) }
+	}
+	if err := os.MkdirAll(opt.Data, 0o700); err != nil {
+		return nil, errors.New(errors.KindOf(err), "the data directory: %w", err)
+	}
+	h, err := openHost(&opt)
+	if err != nil {
+		return nil, err
+	}
+	g, err := openGroup(&opt, h)
+	if err != nil {
+		h.close(context.Background())
+		return nil, err
+	}
+	n := &Node{host: h, group: g, files: newFileService(&opt, g.peers)}
+	h.each(n.files.rpc.Register)
+	web.RegisterVisitors(h, opt.Credentials, n.Admit)
+	h.serve(opt.Fatal)
+	if err := g.start(opt.Fatal); err != nil {
+		return nil, cmp.Or(err, n.Close(context.Background()))
+	}
+	return n, nil
+}
+
+// Replica is the node's replica of the block store.
+func (n *Node) Replica() *raftstore.Node { return n.group.replica }
+
+// Admit is the web.Admit of this node.
+func (n *Node) Admit(ctx context.Context, p pki.Peer, _ []*x509.Certificate) (pki.Identity, error) {
+	return n.host.admit(ctx, p)
+}
+
+// Close stops the node: the file service flushes and ends its session, then the replica hands over and closes. Bounded by ctx.
+func (n *Node) Close(ctx context.Context) error {
+	filesErr := n.files.close(ctx)
+	groupErr := n.group.stop()
+	n.host.close(ctx)
+	n.group.close()
+	return cmp.Or(filesErr, groupErr)
+}

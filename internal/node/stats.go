@@ -1,0 +1,43 @@
+package node
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"dfs/internal/metrics"
+	"dfs/internal/stats"
+	"dfs/internal/wire/filepb"
+)
+
+// fileCalls times the calls of the file service, by their full gRPC names. The set of keys is fixed.
+type fileCalls map[string]*stats.Histogram
+
+var fileCallPrefix = "/" + filepb.Files_ServiceDesc.ServiceName + "/"
+
+func newFileCalls() fileCalls {
+	calls := fileCalls{}
+	for _, m := range filepb.Files_ServiceDesc.Methods {
+		calls[fileCallPrefix+m.MethodName] = new(stats.Histogram)
+	}
+	return calls
+}
+
+func (c fileCalls) intercept(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	if h := c[info.FullMethod]; h != nil {
+		defer h.Since(time.Now())
+	}
+	return handle(ctx, request)
+}
+
+// Stats returns what the node exports as metrics.
+func (n *Node) Stats() metrics.Node {
+	s := metrics.Node{Status: n.group.adminNode().Status(), Operations: map[string]stats.Snapshot{}}
+	for method, h := range n.host.fileCalls {
+		s.Operations[strings.ToLower(strings.TrimPrefix(method, fileCallPrefix))] = h.Snapshot()
+	}
+	s.Snapshots, _ = n.group.snapshots.Overview() // only a leader has one
+	return s
+}
