@@ -9,7 +9,7 @@ DIST := $(CURDIR)/dist
 ARCHS := amd64 arm64
 VERSION := $(shell packaging/version.sh)
 BUILDFLAGS := -trimpath
-BUILD = build $(BUILDFLAGS) -ldflags "$(LINKFLAGS) -X dfs/internal/version.linked=$(VERSION)"
+BUILD = build $(BUILDFLAGS) -ldflags "$(LINKFLAGS) -X dfs/internal/base/version.linked=$(VERSION)"
 PKG ?=
 # Nothing here is C. Only the race detector needs cgo.
 export CGO_ENABLED := 0

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/parse"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
+	"dfs/internal/base/retry"
+	"dfs/internal/net/cluster"
 	"dfs/internal/wire/blockpb"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // A node that has not joined yet reports itself as ready. In a young cluster, its lag is below caughtUpLag as well.

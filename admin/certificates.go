@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/errors"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 	"dfs/internal/wire/enrolpb"
 )
 

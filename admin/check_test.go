@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/blockpb"
 )
 

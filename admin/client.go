@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/net/cluster"
 	"dfs/internal/wire/blockpb"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 	"dfs/internal/wire/blockpb"
 )
 

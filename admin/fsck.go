@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"dfs/fs/fsck"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"encoding/json"
 
-	"dfs/internal/errors"
-	"dfs/internal/lockstate"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/wire/sessionpb"
 )
 

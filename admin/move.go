@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/errors"
-	"dfs/internal/parse"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
+	"dfs/internal/base/retry"
 	"dfs/internal/wire/blockpb"
 )
 

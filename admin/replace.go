@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/enrol"
-	"dfs/internal/errors"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/client/enrol"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/blockpb"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/errors"
-	"dfs/internal/lockstate"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/wire/sessionpb"
 )
 

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/wal"
 )

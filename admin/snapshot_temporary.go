@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/lockserver/lockrpc"
 )

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/errors"
-	"dfs/internal/escape"
-	"dfs/internal/parse"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/base/retry"
 )
 
 // State is the condition of one node.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"dfs/internal/diskspace"
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/wal"
 )
 

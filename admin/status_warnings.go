@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/escape"
-	"dfs/internal/parse"
-	"dfs/internal/stats"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/base/stats"
 	"dfs/wal"
 )
 

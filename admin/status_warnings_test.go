@@ -9,7 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/stats"
+	"dfs/internal/base/stats"
 )
 
 var crawl = stats.Slow{Count: 4, Time: 8 * time.Second, Bytes: 1e6}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"dfs/internal/errors"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 	"dfs/internal/wire/blockpb"
 )
 

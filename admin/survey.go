@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/parse"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
+	"dfs/internal/net/cluster"
 )
 
 // surveyGrace is how long a survey that has found the leader and every member waits for the remaining addresses.

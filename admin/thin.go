@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"dfs/internal/lockstate"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/wire/sessionpb"
 )
 

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/retry"
-	"dfs/internal/version"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/base/version"
 	"dfs/internal/wire/upgradepb"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/upgradepb"
 )
 

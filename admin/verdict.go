@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/escape"
-	"dfs/internal/parse"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
 )
 
 // Verdict sums up a cluster's availability.

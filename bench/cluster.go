@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"dfs/internal/devcluster"
+	"dfs/internal/cli/devcluster"
 )
 
 // dev is a cluster that `dfs dev` runs.

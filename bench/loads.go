@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/internal/durable"
+	"dfs/internal/base/hostfile/durable"
 )
 
 // Bounds of the scenarios.

@@ -5,7 +5,7 @@
 //	go -C bench run . -run stat -systems dfs,L -shrink 4    one row, quickly
 //	go -C bench run . -help                                 the rows, the systems and the flags
 //
-// There are two kinds of measurement. The rows of internal/workload and rows.go run on several systems in turn, and
+// There are two kinds of measurement. The rows of internal/cli/workload and rows.go run on several systems in turn, and
 // their figures can be saved as JSON. The others, listed in scenarios, each build the dfs cluster that they need.
 //
 // Every measurement through a mount ends with an fsync of the mount's root, because sync(2) does not reach a

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"syscall"
 
-	"dfs/internal/workload"
+	"dfs/internal/cli/workload"
 )
 
 // mounted runs rows on a file system.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"dfs/internal/workload"
+	"dfs/internal/cli/workload"
 )
 
 // unmountable is a system whose mount does not come back.

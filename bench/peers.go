@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/internal/durable"
+	"dfs/internal/base/hostfile/durable"
 )
 
 const (

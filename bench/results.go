@@ -11,7 +11,7 @@ import (
 	"os"
 	"slices"
 
-	"dfs/internal/durable"
+	"dfs/internal/base/hostfile/durable"
 )
 
 // results is the JSON file of -json. A run replaces the figures that it measures and keeps the others.

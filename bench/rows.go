@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"dfs/internal/workload"
+	"dfs/internal/cli/workload"
 )
 
 // The sets of rows that -run accepts.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"dfs/internal/workload"
+	"dfs/internal/cli/workload"
 )
 
 const (

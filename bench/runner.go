@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"dfs/internal/workload"
+	"dfs/internal/cli/workload"
 )
 
 // reporter receives the result of one round of one row.

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/internal/durable"
+	"dfs/internal/base/hostfile/durable"
 )
 
 // Bounds of several mounts.

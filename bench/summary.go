@@ -9,7 +9,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"dfs/internal/workload"
+	"dfs/internal/cli/workload"
 )
 
 // describeCosts returns the costs for a progress line, with the most frequent requests first.

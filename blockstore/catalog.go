@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Limits of the catalog. They are part of the log's meaning, so raising one takes a new feature.

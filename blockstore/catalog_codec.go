@@ -1,6 +1,6 @@
 package blockstore
 
-import "dfs/internal/errors"
+import "dfs/internal/base/errors"
 
 // The operations of a ChangeCatalog command take the place of a record. The log entry's checksum covers them.
 //

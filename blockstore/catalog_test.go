@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 func put(key, value string, ifVersion uint64) CatalogOp {

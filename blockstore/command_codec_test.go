@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

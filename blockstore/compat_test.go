@@ -5,7 +5,7 @@ import (
 	"context"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

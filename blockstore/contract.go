@@ -18,7 +18,7 @@ package blockstore
 import (
 	"context"
 
-	"dfs/internal/blockio"
+	"dfs/internal/base/blockio"
 	"dfs/wal"
 )
 

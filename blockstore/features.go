@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"strings"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Features is a set of formats that were added after the first release. A cluster writes such a format only once

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 func activation(f Features, checked WriterID) Command {

@@ -3,7 +3,7 @@ package blockstore
 import (
 	"context"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

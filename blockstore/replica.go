@@ -3,7 +3,7 @@ package blockstore
 import (
 	"context"
 
-	"dfs/internal/membership"
+	"dfs/internal/base/membership"
 )
 
 // NodeID names a node of the cluster ("a", "n1" …), as given at its first start.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"dfs/internal/blockio"
+	"dfs/internal/base/blockio"
 )
 
 // View selects a version of the store: Live, or the log index at which a snapshot was created.

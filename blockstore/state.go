@@ -4,7 +4,7 @@ import (
 	"crypto/subtle"
 	"sort"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

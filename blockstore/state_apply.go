@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 )
 
 // The encoded state, as a snapshot holds it. Integers are little-endian, "uv" is

@@ -7,7 +7,7 @@ import (
 	"sort"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

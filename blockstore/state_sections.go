@@ -1,6 +1,6 @@
 package blockstore
 
-import "dfs/internal/errors"
+import "dfs/internal/base/errors"
 
 // A state with active features is encoded as version 2: the fields of version 1, followed by
 //

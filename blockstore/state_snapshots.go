@@ -6,7 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 var snapshotTime = time.Unix(1_700_000_000, 5)

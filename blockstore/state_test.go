@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

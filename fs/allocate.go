@@ -9,7 +9,7 @@ import (
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Linux's fallocate modes and lseek's whences.

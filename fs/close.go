@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // closeReapWait bounds how long Close goes on freeing unlinked files. The leader frees the rest, see Collector.

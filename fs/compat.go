@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"dfs/blockstore"
-	"dfs/internal/compat"
+	"dfs/internal/base/compat"
 	"dfs/lockserver"
 	"dfs/wal"
 )

@@ -6,7 +6,7 @@ import (
 	"syscall"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // making is what a creating operation wants.

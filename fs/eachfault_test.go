@@ -15,7 +15,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
 	"dfs/wal"

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 	"dfs/wal"
 )

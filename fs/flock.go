@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // setLock sets a lock, without waiting.

@@ -7,7 +7,7 @@ import (
 	"syscall"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 	"dfs/wal"
 )

@@ -9,7 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // kernelCaller asks as a kernel does, which keeps what it removes until Forgotten.

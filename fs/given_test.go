@@ -3,7 +3,7 @@ package fs
 import (
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestNeverGiven: nobody asks for the lock of an inode that does not exist yet (the lock service ends a session for that): neither who fetches

@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // handle is an open file or directory.

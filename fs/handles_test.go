@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestReleasedBesideWrite: a thin client may close a file beside a write, which still takes the node of its file from a session. It is not kept.

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dfs/fs/fsck"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/testing/fstest"
 	"dfs/wal"
 )

@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
-	"dfs/internal/loglimit"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/loglimit"
 )
 
 // What a session that ended has lost is told by the name under which this server met the file last. Names are not kept for anything

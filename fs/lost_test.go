@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // lockedBuffer is a log that several write.

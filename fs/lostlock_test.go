@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestLockLostWhileWaiting: a call that waits while the file lock of its descriptor is lost does not go over what the lock's next holder has written.

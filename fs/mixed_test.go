@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 	"dfs/tests/soak"
 )

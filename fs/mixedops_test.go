@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

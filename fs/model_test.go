@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/tests/soak"
 )
 

@@ -5,7 +5,7 @@ import (
 	"syscall"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // The calls through which a thin client's changes are done exactly once. replyCache has the protocol.

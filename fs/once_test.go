@@ -12,7 +12,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/fsck"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 var somebody = [16]byte{1, 2, 3}

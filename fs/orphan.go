@@ -6,7 +6,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 	"dfs/wal"
 )

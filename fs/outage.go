@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // outage remembers that a wait for the cluster ran out while the server had no lease. Until the cluster is back,

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"dfs/fs/internal/blockcache"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
 

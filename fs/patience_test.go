@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
 )

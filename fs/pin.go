@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"dfs/fs/internal/pagecoherence"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
 )

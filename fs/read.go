@@ -7,7 +7,7 @@ import (
 
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"dfs/fs/internal/locality"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // reaper frees the blocks of orphans: unlinked files that nobody has open, and the tails of large truncations.

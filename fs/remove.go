@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Unlink removes a name of an inode that is no directory. With the last name the inode goes, or

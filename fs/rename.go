@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestOpenOverSessions: an unlinked file that a server has open stays when that server goes on under another session, whoever unlinked it,

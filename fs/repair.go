@@ -9,7 +9,7 @@ import (
 	"dfs/fs/fsck"
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // nulReplacement has one byte, so a repaired string fits where the old one was.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"dfs/fs/internal/pagecoherence"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 	"dfs/wal"
 )

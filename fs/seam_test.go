@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"dfs/fs"
-	"dfs/internal/seam"
+	"dfs/internal/fileserver/seam"
 	"dfs/internal/testing/fstest"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"dfs/fs/internal/pagecoherence"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // seekStep bounds the pages that are written back behind the beginning of a hole, in bytes.

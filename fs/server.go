@@ -11,8 +11,8 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/internal/space"
-	"dfs/internal/errors"
-	"dfs/internal/lockstate"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
 	"dfs/lockserver"
 	"dfs/wal"
 )

@@ -10,7 +10,7 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/locality"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
 

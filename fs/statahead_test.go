@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // manyFiles makes empty files in a directory, all durable.

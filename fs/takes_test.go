@@ -3,7 +3,7 @@ package fs
 import (
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestTakes: where the name leads to another directory than the kernel takes it for, nothing is removed or replaced.

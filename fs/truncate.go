@@ -6,7 +6,7 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // freeTurn is how many windows of a file are freed under one holding of its lock. All may take minutes, and who keeps a lock for so long that others

@@ -8,7 +8,7 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -173,7 +173,7 @@ type FileLock struct {
 // FileSystem is the one interface through which a file system is used: the
 // local file server (*Server) implements it, and so does a remote one through
 // filerpc. All methods are safe for concurrent use. Errors are of package
-// dfs/internal/errors. Names are single components; "." and ".." are
+// dfs/internal/base/errors. Names are single components; "." and ".." are
 // accepted by Lookup only. Offsets and sizes are in bytes.
 //
 // Once a changing method returned, every later call on any FileSystem of the

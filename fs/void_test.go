@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
 

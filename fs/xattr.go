@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // xattrAllowed refuses names that this inode cannot have, as Linux does.

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // blinkingFS has the files "from" and "to" in a directory that others change all the time. The second lookup of "from" finds nothing.

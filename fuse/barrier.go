@@ -3,7 +3,7 @@ package fuse
 import (
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // This file delays requests at the barrier of a directory. Package dcache explains what a barrier is for.

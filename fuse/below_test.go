@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // failingFS has one directory, "d", that is looked up again each time; while it fails, nothing is known.

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestBusyForAMoment: a mount that is in use for a moment only is unmounted, and one that stays in use is not.

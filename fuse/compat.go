@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"dfs/fs"
-	"dfs/internal/compat"
-	"dfs/internal/errors"
+	"dfs/internal/base/compat"
+	"dfs/internal/base/errors"
 )
 
 // completeFS is all that a mount calls. No field is nil.

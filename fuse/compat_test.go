@@ -8,8 +8,8 @@ import (
 
 	"dfs/fs"
 	"dfs/fuse/internal/procfs"
-	"dfs/internal/errors"
-	"dfs/internal/seam"
+	"dfs/internal/base/errors"
+	"dfs/internal/fileserver/seam"
 )
 
 var (

@@ -14,8 +14,8 @@ import (
 	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/procfs"
 	"dfs/fuse/internal/renamerace"
-	"dfs/internal/activity"
-	"dfs/internal/errors"
+	"dfs/internal/base/activity"
+	"dfs/internal/base/errors"
 )
 
 // watchTick is how often the watcher looks for a jump of the clock, for interrupts and for stuck requests.

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // openControl opens the file that aborts FUSE connection id when it is written to. What it leads to is this

@@ -9,7 +9,7 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
-	"dfs/internal/boottime"
+	"dfs/internal/base/boottime"
 )
 
 // TestAwaitsReply: the kernel says whether it still waits for a reply, and the question does the request no harm.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fuse/internal/procfs"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // fusermount mounts through the set-user-id helper fusermount3, for users

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestFusermountOptions: every flag of a mount reaches fusermount3, or the mount is refused.

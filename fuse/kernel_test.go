@@ -16,9 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
-	"dfs/internal/boottime"
-	"dfs/internal/errors"
-	"dfs/internal/seam"
+	"dfs/internal/base/boottime"
+	"dfs/internal/base/errors"
+	"dfs/internal/fileserver/seam"
 )
 
 // fakeFS is a file system of one directory whose files are there when asked for; the size of a file, and which

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // namingFS is fakeFS whose names can be changed, with a directory "dir". It notes what is asked of it.

@@ -34,9 +34,9 @@ import (
 	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/procfs"
 	"dfs/fuse/internal/renamerace"
-	"dfs/internal/activity"
-	"dfs/internal/boottime"
-	"dfs/internal/errors"
+	"dfs/internal/base/activity"
+	"dfs/internal/base/boottime"
+	"dfs/internal/base/errors"
 )
 
 // Options configures a mount.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // movedFS has directories "d" and "f"; another mount moves that at "d" to "e" and makes another one in its place when a request about "d" comes.

@@ -9,7 +9,7 @@ import (
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/renamerace"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Requests about names: lookup, creation, removal, directories.

@@ -8,7 +8,7 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
-	"dfs/internal/retry"
+	"dfs/internal/base/retry"
 )
 
 // releaseOrder keeps a lock request from being refused for a descriptor that is already closed. The race:

@@ -16,7 +16,7 @@ import (
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/renamerace"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // How a mount may know that another may have renamed what its kernel has looked up.

@@ -12,7 +12,7 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
-	"dfs/internal/activity"
+	"dfs/internal/base/activity"
 )
 
 // Opcodes of <linux/fuse.h> that the request loop looks at. go-fuse does not export them.

@@ -15,7 +15,7 @@ import (
 
 	"dfs/fs"
 	"dfs/fuse/internal/procfs"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // panickingFS panics in every lookup.

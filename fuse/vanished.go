@@ -10,7 +10,7 @@ import (
 
 	"dfs/fs"
 	"dfs/fuse/internal/renamerace"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Another mount may remove what a path led to between its LOOKUP and the request about it. A local file system has the inode in hand by then; here

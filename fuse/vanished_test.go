@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dfs/fs"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 const fleetingFirst = 101

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // syncingHolder is a Holder whose flushes end when the test sends their result.

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestEndBetweenTwoLocks: a process that was stopped finds a grant and the end of its session together. Who wanted a second lock, too, is told of the end.

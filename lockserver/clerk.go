@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/boottime"
-	"dfs/internal/errors"
+	"dfs/internal/base/boottime"
+	"dfs/internal/base/errors"
 )
 
 // Transport finds the leader and opens a stream to it. The stream ends with

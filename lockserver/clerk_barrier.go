@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"dfs/internal/retry"
+	"dfs/internal/base/retry"
 )
 
 // Syncer may be implemented by a Holder too. SyncAll returns nil once every operation that had returned before the call

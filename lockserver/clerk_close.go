@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"dfs/internal/errors"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 )
 
 // OrphanReporter may be implemented by a Holder too: Close asks it, after everything has been

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/internal/errors"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 )
 
 // connection is one stream as the clerk uses it. attached, claims and prefetch are

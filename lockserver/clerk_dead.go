@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 )
 
 // EndDead ends a session whose process is known to be dead, as its owner: it

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestEndDead: what a dead process held is free at once for the next, and not

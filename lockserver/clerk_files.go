@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // clerkFiles are the session's file locks: what it holds, to be claimed again,

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // releaseUngranted has a ask for l, and let it go before it is told that it has it; then it is told. done gets what becomes of either.

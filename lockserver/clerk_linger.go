@@ -3,7 +3,7 @@ package lockserver
 import (
 	"time"
 
-	"dfs/internal/retry"
+	"dfs/internal/base/retry"
 )
 
 // A lock that is wanted elsewhere is worth keeping a little while its holder is in the midst of using it: what giving it up costs

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/errors"
-	"dfs/internal/lockstate"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"dfs/internal/retry"
+	"dfs/internal/base/retry"
 )
 
 // grantLocked takes a grant. One that is not newer than the last seen is a

@@ -3,8 +3,8 @@ package lockserver
 import (
 	"context"
 
-	"dfs/internal/answers/share"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/share"
 )
 
 // fileLocksDefault is the default of TableOptions.FileLocksMax.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestRevokeWaitsForPins: while pins are out nothing is revoked, new ones are held

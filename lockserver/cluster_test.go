@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // sim runs a script in virtual time with n nodes, of which the first leads.

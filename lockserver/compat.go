@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"dfs/internal/compat"
+	"dfs/internal/base/compat"
 )
 
 // completeHolder is all that a clerk calls. No field is nil.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/lockstate"
+	"dfs/internal/base/lockstate"
 )
 
 const (

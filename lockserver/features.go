@@ -2,8 +2,8 @@ package lockserver
 
 import (
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/version"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/version"
 )
 
 // versionBytesMax bounds Hello.Version.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/lockstate"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
 )
 
 // blockedBy waits for a lock in vain, and returns the session that the error names.

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/lockstate"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
 )
 
 // Hello is the first message of a stream. Writer 0 opens a new session with

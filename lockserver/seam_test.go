@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"dfs/internal/seam"
+	"dfs/internal/fileserver/seam"
 	"dfs/lockserver"
 )
 

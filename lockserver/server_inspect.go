@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/lockstate"
-	"dfs/internal/loglimit"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
+	"dfs/internal/base/loglimit"
+	"dfs/internal/base/retry"
 )
 
 // evictPoll is how often an eviction checks whether the session is gone.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // ServerStream is the server's end of one stream. Recv and Send may each be

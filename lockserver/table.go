@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/lockstate"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
 )
 
 // TableOptions bounds a Table. Zero fields take the defaults.

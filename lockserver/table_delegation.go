@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // A session that is alone in locking a file may hold the file's delegation. Its clerk then decides the file's locks itself,

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // fileLocks are the byte-range locks and flocks of one inode.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 func fileLock(owner, start, end uint64, typ FileLockType) FileLock {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/lockstate"
+	"dfs/internal/base/lockstate"
 )
 
 const (

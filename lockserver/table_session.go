@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Attach makes stream the session's only live one: it was attached to this

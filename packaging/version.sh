@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 # Without the test for .git, an archive unpacked inside another repository would get that repository's version.
 if [ -e .git ] && version=$(git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null); then
 	time=$(git log -1 --no-show-signature --format=%ct)
-elif read -r _ time commit tag <internal/buildinfo/archive.txt && [[ $time =~ ^[0-9]+$ ]]; then
+elif read -r _ time commit tag <internal/base/version/buildinfo/archive.txt && [[ $time =~ ^[0-9]+$ ]]; then
 	version=${tag:-$commit}
 else
 	version=unknown time=$(date +%s)

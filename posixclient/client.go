@@ -35,10 +35,10 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/internal/config"
-	"dfs/internal/errors"
-	"dfs/internal/fileconn"
-	"dfs/internal/parse"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
+	"dfs/internal/client/config"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 

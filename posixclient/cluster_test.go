@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"dfs/fs/filerpc"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // refusal is the error of a dial to nodes of two clusters. A node that answers a fifth of a second after the others is not waited for, and so not

@@ -4,8 +4,8 @@ import (
 	"context"
 	"os"
 
-	"dfs/internal/errors"
-	"dfs/internal/fileconn"
+	"dfs/internal/base/errors"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/internal/fileconn"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // moveTo brings the client to node n, as failures of the others do.

@@ -10,8 +10,8 @@ import (
 
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/errors"
-	"dfs/internal/fileconn"
+	"dfs/internal/base/errors"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 

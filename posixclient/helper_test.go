@@ -17,8 +17,8 @@ import (
 	"dfs/blockstore"
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
 	"dfs/internal/testing/fstest"
 	"dfs/wal"
 )

@@ -6,8 +6,8 @@ import (
 	"os"
 	"syscall"
 
-	"dfs/internal/errors"
-	"dfs/internal/fileconn"
+	"dfs/internal/base/errors"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 

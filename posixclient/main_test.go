@@ -11,8 +11,8 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/cluster"
-	"dfs/internal/config"
+	"dfs/internal/client/config"
+	"dfs/internal/net/cluster"
 	"dfs/internal/testing/fstest"
 	"dfs/wal"
 )

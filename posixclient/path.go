@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/errors"
-	"dfs/internal/fileconn"
+	"dfs/internal/base/errors"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 

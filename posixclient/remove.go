@@ -5,7 +5,7 @@ import (
 	"os"
 	"syscall"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 

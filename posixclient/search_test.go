@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dfs/fs/filerpc"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestSilentNode: a node that takes connections and says nothing holds nobody up who knows others.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"dfs/fs/filerpc"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestNodeStopsAmidACall: a call that is under way when its node is stopped is done on another one.

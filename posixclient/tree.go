@@ -7,11 +7,11 @@ import (
 	"slices"
 	"syscall"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 
-// The virtual tree /.dfs, as a mount has it (internal/router). Paths are resolved in this package, so the tree is too.
+// The virtual tree /.dfs, as a mount has it (internal/fileserver/router). Paths are resolved in this package, so the tree is too.
 // A Client's view says where the inode numbers of its requests belong.
 
 // The views that are not snapshots. The view of a snapshot is its log index.

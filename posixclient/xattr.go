@@ -1,7 +1,7 @@
 package posixclient
 
 import (
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 

@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1 times=$2 jobs=$3
 packages=(tests/{sim,partition,coherence,rot,crash,replace,hostile,thin} blockstore/raftstore fs posixclient tests/enumerate fuse fs/filerpc
-	blockstore{,/device,/blockrpc} lockserver{,/lockrpc} wal{,/seglog} internal/{cluster,mux,answers,fileconn})
+	blockstore{,/device,/blockrpc} lockserver{,/lockrpc} wal{,/seglog} internal/net/{cluster,mux,answers} internal/client/fileconn)
 packages+=($("$go" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{slice .ImportPath 4}}{{end}}' ./{blockstore/{raftstore,device},fs,fuse}/internal/...))
 commit=$(git describe --always --exclude '*')
 git diff --quiet HEAD -- . ':!docs' || commit+=-dirty

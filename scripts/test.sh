@@ -16,7 +16,7 @@ trap 'rm -f "$report"' EXIT
 "$go" build -o "$report" ./internal/tools/testreport
 
 concurrent=(./blockstore/{blockrpc,device,raftstore}/... ./lockserver/... ./wal/... ./fs ./fs/{filerpc,internal}/... ./fuse/... ./posixclient
-	./internal/{answers,cluster,fileconn,mux,readconn,router,transport} ./internal/enrol/...)
+	./internal/net/... ./internal/client/{enrol/...,fileconn} ./internal/{auth/{roster,token},base/share,fileserver/router,node/issuer})
 slow="^($(grep '^Test' scripts/slow-tests.txt | paste -sd '|'))\$"
 # Tests on real processes share two cores: few packages at a time.
 flags=(-count=1 -timeout 30m -p 3 -json)
@@ -53,7 +53,7 @@ quick)
 	{
 		failed=0
 		# The packages under tests run clusters of processes. The other three mount or change their user.
-		"$go" test -json -count=1 -short -skip "$slow" $("$go" list ./... | grep -Ev '^dfs/(tests/.*|fuse|fuse/internal/procfs|internal/mounting)$') || failed=1
+		"$go" test -json -count=1 -short -skip "$slow" $("$go" list ./... | grep -Ev '^dfs/(tests/.*|fuse|fuse/internal/procfs|internal/fileserver/mounting)$') || failed=1
 		"$go" test -json -count=1 -run '^Test(GoAPI|RPCs)$' ./tests/release && exit $failed
 	} | "$report" -without-root
 	;;

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")

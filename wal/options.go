@@ -3,7 +3,7 @@ package wal
 import (
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Options of a Writer. The zero value of a field means its default.

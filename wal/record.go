@@ -1,6 +1,6 @@
 package wal
 
-import "dfs/internal/blockio"
+import "dfs/internal/base/blockio"
 
 // BlockSize is the size in bytes of a block of a virtual disk.
 const BlockSize = blockio.BlockSize

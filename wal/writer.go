@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Writer implements Log on a Sink. Commit adds operations to the running

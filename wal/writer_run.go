@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // run is the Writer's goroutine: it hands sealed records to the sink and seals

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // heldSink keeps records until the test answers them, in order.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/cluster"
+	"dfs/internal/net/cluster"
 )
 
 // loopback starts one node on TCP and a client of it.

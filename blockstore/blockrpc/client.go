@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/net/cluster"
 )
 
 // ClientOptions of NewClient; the zero value is good.

@@ -5,8 +5,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/errors"
-	"dfs/internal/readconn"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/readconn"
 	"dfs/wal"
 )
 

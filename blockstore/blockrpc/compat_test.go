@@ -6,9 +6,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/readconn"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
+	"dfs/internal/net/readconn"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
 )
 
 // damagingConn spoils what is sent behind a mark, as often as left says.

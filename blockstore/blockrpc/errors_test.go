@@ -8,9 +8,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/rpcerr"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
+	"dfs/internal/net/rpcerr"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"dfs/blockstore"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
 	"dfs/wal"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/readconn"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
+	"dfs/internal/net/readconn"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/readconn"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/readconn"
 	"dfs/wal"
 )
 

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
-	"dfs/internal/answers"
+	"dfs/internal/net/answers"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )

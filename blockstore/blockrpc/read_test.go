@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"dfs/blockstore"
-	"dfs/internal/answers"
-	"dfs/internal/errors"
-	"dfs/internal/rpcerr"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/answers"
+	"dfs/internal/net/rpcerr"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )

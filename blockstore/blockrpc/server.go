@@ -10,11 +10,11 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/answers"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/readconn"
-	"dfs/internal/rpcerr"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/answers"
+	"dfs/internal/net/cluster"
+	"dfs/internal/net/readconn"
+	"dfs/internal/net/rpcerr"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
 	"dfs/internal/wire/blockpb"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/blockpb"
 )
 

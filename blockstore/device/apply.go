@@ -3,7 +3,7 @@ package device
 import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

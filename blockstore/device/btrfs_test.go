@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/blockstore/device/internal/geom"
-	"dfs/internal/diskspace"
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/internal/testing/smalldisk"
 )
 

@@ -4,7 +4,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/chunkmap"
 	"dfs/blockstore/device/internal/geom"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // putsPerCommit is after how many PutChunks (1 GiB at most) they are made durable, so that an interrupted

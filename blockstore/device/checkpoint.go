@@ -2,7 +2,7 @@ package device
 
 import (
 	"dfs/blockstore/device/internal/chunkmap"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Meta returns the index of the last finished checkpoint (0: none) and what was kept with it. Do not change meta.

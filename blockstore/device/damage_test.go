@@ -9,7 +9,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -13,9 +13,9 @@ import (
 	"dfs/blockstore/device/internal/chunkmap"
 	"dfs/blockstore/device/internal/status"
 	"dfs/blockstore/device/internal/window"
-	"dfs/internal/diskspace"
-	"dfs/internal/durable"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
+	"dfs/internal/base/hostfile/durable"
 	"dfs/wal"
 )
 

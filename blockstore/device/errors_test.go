@@ -13,8 +13,8 @@ import (
 	"dfs/blockstore/device/internal/chunkmap"
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

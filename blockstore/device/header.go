@@ -5,8 +5,8 @@ import (
 	stderrors "errors"
 	"os"
 
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 )
 
 // The header file, device.meta, binds a directory to one node of one cluster:

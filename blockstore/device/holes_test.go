@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestNoHolePunching: without holes a device would end at its first trim and never open again.

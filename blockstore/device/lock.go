@@ -8,8 +8,8 @@ import (
 	"strings"
 	"syscall"
 
-	"dfs/internal/errors"
-	"dfs/internal/lockfile"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/lockfile"
 )
 
 // lockDir takes the directory for this process. KindBusy, naming the holder, if another has it.

@@ -11,7 +11,7 @@ import (
 
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/pagemem"
 	"dfs/wal"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
-	"dfs/internal/errors"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/pagemem"
 )
 
 // Repair puts another replica's content (data, or absent if !present) in the place of a bad block, if the block is still bad and its chunk did

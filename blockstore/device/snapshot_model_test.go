@@ -9,7 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/chunkmap"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // replica applies a history to a device on a volume that loses power.

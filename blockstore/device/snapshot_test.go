@@ -15,7 +15,7 @@ import (
 	"dfs/blockstore/device/internal/chunkmap"
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

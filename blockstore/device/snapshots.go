@@ -5,7 +5,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/chunkmap"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // SetSnapshots is blockstore.SnapshotDevice's.

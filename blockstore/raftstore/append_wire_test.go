@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"dfs/internal/crc"
+	"dfs/internal/base/crc"
 )
 
 // olderBinary stands for a connection to a node whose mux knows greetings up to version 1.

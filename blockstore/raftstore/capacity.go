@@ -12,8 +12,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/diskspace"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/wal"
 )
 

@@ -11,7 +11,7 @@ import (
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // checkpointer decides when to make a checkpoint, and has raft make it.

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/testing/simdisk"
 	"dfs/internal/testing/smalldisk"
 )

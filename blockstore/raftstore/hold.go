@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore/internal/applier"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // holder stops a follower's apply for a consistent read.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestManifestOfACopyDamaged: a node whose copy was cut short, and whose newest manifest has been damaged since, says so and does not start. Raft would go

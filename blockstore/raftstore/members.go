@@ -17,9 +17,9 @@ import (
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/errors"
-	"dfs/internal/parse"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
+	"dfs/internal/base/retry"
 )
 
 // Member is a node of the cluster, as this node knows it.

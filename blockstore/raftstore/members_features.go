@@ -8,8 +8,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
-	"dfs/internal/errors"
-	"dfs/internal/version"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/version"
 )
 
 // A member that lacks an active feature would stop at the activation's log entry. So the leader checks the members

@@ -8,7 +8,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // editCard changes what the node replies to a probe.

@@ -7,8 +7,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
-	"dfs/internal/errors"
-	"dfs/internal/parse"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
 )
 
 // A member's address is part of the Raft configuration, so changing it takes a leader. When a majority has moved at

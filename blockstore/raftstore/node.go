@@ -16,7 +16,7 @@ import (
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Node is one replica: it owns the Raft instance, its log and the state machine. Build it with Open, run it with Start, end it with

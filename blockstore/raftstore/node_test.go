@@ -16,7 +16,7 @@ import (
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

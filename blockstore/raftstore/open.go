@@ -14,8 +14,8 @@ import (
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/errors"
-	"dfs/internal/lockfile"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/lockfile"
 )
 
 // open opens the data directory and builds the node's parts. It records here from which index the device is

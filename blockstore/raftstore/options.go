@@ -8,8 +8,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftnet"
-	"dfs/internal/errors"
-	"dfs/internal/mux"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/mux"
 	"dfs/wal/seglog"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/testing/simdisk"
 	"dfs/tests/soak"
 	"dfs/wal"

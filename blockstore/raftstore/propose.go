@@ -13,8 +13,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/raftnet"
-	"dfs/internal/errors"
-	"dfs/internal/stats"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/stats"
 )
 
 // proposer gives commands to raft and bounds the bytes in flight.

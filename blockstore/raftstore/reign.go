@@ -10,7 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
-	"dfs/internal/retry"
+	"dfs/internal/base/retry"
 )
 
 // reign follows who leads, and tells watchers. This node counts as leader (Self) of a term only after an entry

@@ -9,7 +9,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftnet"
-	"dfs/internal/stats"
+	"dfs/internal/base/stats"
 )
 
 // Stats is a node's throughput and latency. Counters and histograms run from the start of the node.

@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
-	"dfs/internal/mux"
-	"dfs/internal/version"
+	"dfs/internal/base/version"
+	"dfs/internal/net/mux"
 )
 
 // Status is what `dfs status` tells of a node.

@@ -12,7 +12,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // fuse is a Power that fails after a set number of commits.

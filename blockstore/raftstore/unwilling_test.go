@@ -13,8 +13,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/errors"
-	"dfs/internal/mux"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/mux"
 	"dfs/internal/testing/simdisk"
 	"dfs/wal"
 )

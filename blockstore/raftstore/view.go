@@ -11,7 +11,7 @@ import (
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // clusterView is what this node knows of its cluster without asking anyone. The other parts of Node reach raft

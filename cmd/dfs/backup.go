@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/backup"
-	"dfs/internal/backup/archive"
-	"dfs/internal/escape"
-	"dfs/internal/gcpace"
-	"dfs/internal/parse"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/cli/gcpace"
+	"dfs/internal/ops/backup"
+	"dfs/internal/ops/backup/archive"
 )
 
 // backupFlags are the flags of dfs backup.

@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/backup"
-	"dfs/internal/backup/archive"
-	"dfs/internal/durable"
-	"dfs/internal/errors"
-	"dfs/internal/escape"
-	"dfs/internal/parse"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/base/parse"
+	"dfs/internal/ops/backup"
+	"dfs/internal/ops/backup/archive"
 	"dfs/wal"
 )
 

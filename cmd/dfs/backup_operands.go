@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/backup/archive"
+	"dfs/internal/ops/backup/archive"
 )
 
 // Operands of backup and restore that are valid local paths, but were not meant as such. A remote address is never

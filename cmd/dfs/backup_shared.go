@@ -9,13 +9,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/blockstore/blockrpc"
-	"dfs/internal/backup"
-	"dfs/internal/backup/archive"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/escape"
-	"dfs/internal/maintenance"
-	"dfs/internal/parse"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/net/cluster"
+	"dfs/internal/node/maintenance"
+	"dfs/internal/ops/backup"
+	"dfs/internal/ops/backup/archive"
 )
 
 // What the commands that read snapshots or backups share.

@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/enrol"
-	"dfs/internal/enrol/token"
-	"dfs/internal/errors"
-	"dfs/internal/pki"
+	"dfs/internal/auth/pki"
+	"dfs/internal/auth/token"
+	"dfs/internal/base/errors"
+	"dfs/internal/client/enrol"
 )
 
 const rotateAdvice = "it still has the CA's key, with which it could pose as a node to clients: run dfs cert rotate-ca"

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"dfs/internal/config"
-	"dfs/internal/errors"
-	"dfs/internal/escape"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/client/config"
 )
 
 func newConfigCommand() *cobra.Command {

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/console"
+	"dfs/internal/net/transport"
 	"dfs/internal/node"
-	"dfs/internal/transport"
-	"dfs/internal/web"
+	"dfs/internal/observe/console"
+	"dfs/internal/observe/web"
 )
 
 // consoleLeaderWait is short, so that the page soon says why a view is missing.

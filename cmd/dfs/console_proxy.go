@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/config"
-	"dfs/internal/console"
-	"dfs/internal/pki"
-	"dfs/internal/web"
+	"dfs/internal/auth/pki"
+	"dfs/internal/client/config"
+	"dfs/internal/observe/console"
+	"dfs/internal/observe/web"
 )
 
 func newConsoleCommand() *cobra.Command {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/copytree"
-	"dfs/internal/parse"
+	"dfs/internal/base/parse"
+	"dfs/internal/cli/copytree"
 	"dfs/posixclient"
 )
 

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"syscall"
 
-	"dfs/internal/errors"
-	"dfs/internal/escape"
-	"dfs/internal/loglimit"
-	"dfs/internal/mounting"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/loglimit"
+	"dfs/internal/fileserver/mounting"
 )
 
 // A command that goes to the background starts itself again with

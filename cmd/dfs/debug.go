@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // addDebugFlag adds the hidden flag --debug-listen.

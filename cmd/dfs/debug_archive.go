@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/bugreport"
-	"dfs/internal/doctor"
-	"dfs/internal/errors"
-	"dfs/internal/mounting"
+	"dfs/internal/base/errors"
+	"dfs/internal/cli/bugreport"
+	"dfs/internal/cli/doctor"
+	"dfs/internal/fileserver/mounting"
 )
 
 func newDebugCommand() *cobra.Command {

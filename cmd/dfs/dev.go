@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/config"
-	"dfs/internal/devcluster"
-	"dfs/internal/escape"
-	"dfs/internal/mounting"
+	"dfs/internal/base/escape"
+	"dfs/internal/cli/devcluster"
+	"dfs/internal/client/config"
+	"dfs/internal/fileserver/mounting"
 )
 
 // dfs dev: a whole cluster on this machine, to try and to develop with.

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/config"
-	"dfs/internal/doctor"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/cli/doctor"
+	"dfs/internal/client/config"
 )
 
 // examined is the machine and the cluster of dfs doctor and dfs debug. Both go on when a part of it is broken.

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/cluster"
-	"dfs/internal/config"
-	"dfs/internal/errors"
-	"dfs/internal/parse"
-	"dfs/internal/pki"
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
+	"dfs/internal/client/config"
+	"dfs/internal/net/cluster"
 	"dfs/posixclient"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/escape"
-	"dfs/internal/listing"
-	"dfs/internal/parse"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/cli/shell/listing"
 	"dfs/posixclient"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"dfs/internal/parse"
+	"dfs/internal/base/parse"
 )
 
 // parsedValue is a flag whose text a function of package parse reads.

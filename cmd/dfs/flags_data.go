@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"dfs/internal/config"
-	"dfs/internal/escape"
+	"dfs/internal/base/escape"
+	"dfs/internal/client/config"
 )
 
 // dataValue is a --data flag that remembers every directory it was given.

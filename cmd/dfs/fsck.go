@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/access"
-	"dfs/internal/repair"
+	"dfs/internal/auth/access"
+	"dfs/internal/ops/repair"
 )
 
 func newFsckCommand() *cobra.Command {

@@ -8,12 +8,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 
-	"dfs/internal/config"
-	"dfs/internal/metrics"
-	"dfs/internal/mounting"
+	"dfs/internal/auth/pki"
+	"dfs/internal/client/config"
+	"dfs/internal/fileserver/mounting"
 	"dfs/internal/node"
-	"dfs/internal/pki"
-	"dfs/internal/web"
+	"dfs/internal/observe/metrics"
+	"dfs/internal/observe/web"
 )
 
 // addHTTPFlag defines --http. A word for "off" leaves addr empty.

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/escape"
-	"dfs/internal/lockstate"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/lockstate"
 )
 
 func newLockCommand() *cobra.Command {

@@ -19,10 +19,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/enrol/token"
-	"dfs/internal/errors"
-	"dfs/internal/escape"
-	"dfs/internal/version"
+	"dfs/internal/auth/token"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/version"
 )
 
 // Exit codes.

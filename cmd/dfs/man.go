@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"dfs/internal/version"
+	"dfs/internal/base/version"
 )
 
 // manHeader is the first line of every page. packaging/install.sh recognises the pages by it.

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"dfs/fuse"
-	"dfs/internal/devcluster"
-	"dfs/internal/gcpace"
-	"dfs/internal/mounting"
-	"dfs/internal/router"
-	"dfs/internal/systemd"
+	"dfs/internal/cli/devcluster"
+	"dfs/internal/cli/gcpace"
+	"dfs/internal/fileserver/mounting"
+	"dfs/internal/fileserver/router"
+	"dfs/internal/ops/systemd"
 )
 
 type mountFlags struct {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/errors"
-	"dfs/internal/escape"
-	"dfs/internal/mounting"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/fileserver/mounting"
 )
 
 // exitUmountFailed is the exit code of umount(8) for a failed unmount. umount(8) passes its helper's code on.

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/config"
-	"dfs/internal/pki"
+	"dfs/internal/auth/pki"
+	"dfs/internal/client/config"
 )
 
 // defaultSource stands for the cluster that a command without addresses uses. A line of fstab cannot leave its source out.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/parse"
+	"dfs/internal/base/parse"
 )
 
 func newNodeCommand() *cobra.Command {

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/config"
-	"dfs/internal/escape"
+	"dfs/internal/base/escape"
+	"dfs/internal/client/config"
 )
 
 // The commands that look after a cluster. Package admin does their work.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"dfs/internal/escape"
+	"dfs/internal/base/escape"
 )
 
 // stepLine shows progress. On a terminal it rewrites one line. Elsewhere it prints a changed line every two seconds.

@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"dfs/internal/config"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/client/config"
 	"dfs/internal/node"
-	"dfs/internal/setup"
+	"dfs/internal/ops/setup"
 )
 
 // newRecoverCommand makes dfs node recover: it works on a data directory, not on a cluster.

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"time"
 
-	"dfs/internal/config"
-	"dfs/internal/enrol/roster"
-	"dfs/internal/enrol/token"
-	"dfs/internal/escape"
-	"dfs/internal/pki"
+	"dfs/internal/auth/pki"
+	"dfs/internal/auth/roster"
+	"dfs/internal/auth/token"
+	"dfs/internal/base/escape"
+	"dfs/internal/client/config"
 )
 
 const (

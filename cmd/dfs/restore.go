@@ -9,13 +9,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/blockstore"
-	"dfs/internal/backup"
-	"dfs/internal/backup/archive"
-	"dfs/internal/errors"
-	"dfs/internal/escape"
-	"dfs/internal/gcpace"
-	"dfs/internal/maintenance"
-	"dfs/internal/parse"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/cli/gcpace"
+	"dfs/internal/node/maintenance"
+	"dfs/internal/ops/backup"
+	"dfs/internal/ops/backup/archive"
 )
 
 // restoreReport is the output of dfs restore --json.

@@ -12,15 +12,15 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/config"
-	"dfs/internal/console"
-	"dfs/internal/devcluster"
-	"dfs/internal/gcpace"
+	"dfs/internal/base/parse"
+	"dfs/internal/cli/devcluster"
+	"dfs/internal/cli/gcpace"
+	"dfs/internal/client/config"
 	"dfs/internal/node"
-	"dfs/internal/parse"
-	"dfs/internal/setup"
-	"dfs/internal/systemd"
-	"dfs/internal/web"
+	"dfs/internal/observe/console"
+	"dfs/internal/observe/web"
+	"dfs/internal/ops/setup"
+	"dfs/internal/ops/systemd"
 )
 
 // serverStopWait bounds a clean stop of a node.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/config"
+	"dfs/internal/client/config"
 )
 
 // takeConfig returns the configuration that dfs server runs with, or nil for a plain node, and applies it to the flags.

@@ -14,11 +14,11 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/internal/config"
+	"dfs/internal/base/parse"
+	"dfs/internal/client/config"
+	"dfs/internal/net/transport"
 	"dfs/internal/node"
-	"dfs/internal/parse"
-	"dfs/internal/setup"
-	"dfs/internal/transport"
+	"dfs/internal/ops/setup"
 )
 
 // reachLookupWait bounds the lookups of checkReachable. A name that takes longer is not judged.

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/escape"
-	"dfs/internal/parse"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
 )
 
 func newSessionCommand() *cobra.Command {

@@ -13,13 +13,13 @@ import (
 	"golang.org/x/term"
 
 	"dfs/admin"
-	"dfs/internal/config"
-	"dfs/internal/enrol/token"
-	"dfs/internal/escape"
-	"dfs/internal/parse"
-	"dfs/internal/pki"
-	"dfs/internal/setup"
-	"dfs/internal/systemd"
+	"dfs/internal/auth/pki"
+	"dfs/internal/auth/token"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/client/config"
+	"dfs/internal/ops/setup"
+	"dfs/internal/ops/systemd"
 )
 
 // The commands that make a machine part of a cluster. Package setup does their work.

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"dfs/internal/shell"
+	"dfs/internal/cli/shell"
 	"dfs/posixclient"
 )
 

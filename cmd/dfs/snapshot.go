@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/escape"
-	"dfs/internal/parse"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
 )
 
 // timeLayout shows a point in time for people.

@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/blockstore"
-	"dfs/internal/backup"
-	"dfs/internal/backup/snapdiff"
-	"dfs/internal/escape"
+	"dfs/internal/base/escape"
+	"dfs/internal/ops/backup"
+	"dfs/internal/ops/backup/snapdiff"
 )
 
 func newSnapshotDiffCommand(wait *time.Duration) *cobra.Command {

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/escape"
-	"dfs/internal/parse"
-	"dfs/internal/setup"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/ops/setup"
 	"dfs/wal"
 )
 

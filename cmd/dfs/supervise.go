@@ -7,7 +7,7 @@ import (
 
 	"dfs/blockstore/raftstore"
 	"dfs/internal/node"
-	"dfs/internal/systemd"
+	"dfs/internal/ops/systemd"
 )
 
 // superviseNode reports on node to systemd until ctx ends. The probe is Status, which takes the locks of the Raft log,

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"dfs/internal/config"
+	"dfs/internal/client/config"
 )
 
 // addConfigFlag defines --config, which configDir reads.

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/enrol/roster"
-	"dfs/internal/enrol/token"
-	"dfs/internal/pki"
+	"dfs/internal/auth/pki"
+	"dfs/internal/auth/roster"
+	"dfs/internal/auth/token"
 )
 
 // nobody is the uid of a client whose token names none.

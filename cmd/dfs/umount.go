@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/mounting"
+	"dfs/internal/fileserver/mounting"
 )
 
 func newUmountCommand() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/version"
+	"dfs/internal/base/version"
 )
 
 func newVersionCommand() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/fsck"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 

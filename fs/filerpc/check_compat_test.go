@@ -5,7 +5,7 @@ import (
 
 	"dfs/blockstore/raftstore"
 	"dfs/fs/fsck"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 var _ snapshotHolder = (*raftstore.Node)(nil)

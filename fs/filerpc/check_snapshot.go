@@ -7,7 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/fsck"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

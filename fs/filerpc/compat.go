@@ -5,7 +5,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // snapshotSource is the snapshots of the served file system. No field is nil.

@@ -3,8 +3,8 @@ package filerpc
 import (
 	"testing"
 
-	"dfs/internal/errors"
-	"dfs/internal/router"
+	"dfs/internal/base/errors"
+	"dfs/internal/fileserver/router"
 )
 
 // A node's file server is also the source of a mount.

@@ -19,11 +19,11 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/access"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/pki"
-	"dfs/internal/snapview"
+	"dfs/internal/auth/access"
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
+	"dfs/internal/fileserver/snapview"
+	"dfs/internal/net/cluster"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/wire/filepb"
 )

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"dfs/fs"
-	"dfs/internal/errors"
-	"dfs/internal/pki"
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 

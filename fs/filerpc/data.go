@@ -5,8 +5,8 @@ import (
 	"syscall"
 
 	"dfs/fs"
-	"dfs/internal/answers"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/answers"
 	"dfs/internal/wire/filepb"
 )
 

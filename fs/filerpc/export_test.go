@@ -1,6 +1,6 @@
 package filerpc
 
-import "dfs/internal/answers"
+import "dfs/internal/net/answers"
 
 // Answers is the memory that answers to Read take.
 func (s *Server) Answers() *answers.Memory { return s.answers }

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"dfs/internal/access"
-	"dfs/internal/errors"
+	"dfs/internal/auth/access"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"dfs/fs"
-	"dfs/internal/access"
-	"dfs/internal/errors"
-	"dfs/internal/pki"
+	"dfs/internal/auth/access"
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"dfs/fs"
-	"dfs/internal/answers/share"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/share"
 	"dfs/internal/wire/filepb"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"dfs/fs"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 

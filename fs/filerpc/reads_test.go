@@ -8,7 +8,7 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/answers"
+	"dfs/internal/net/answers"
 	"dfs/internal/wire/filepb"
 	"dfs/lockserver"
 )

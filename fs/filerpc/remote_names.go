@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"dfs/fs"
-	"dfs/internal/fileconn"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 

@@ -25,9 +25,9 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/layout"
-	"dfs/internal/answers"
-	"dfs/internal/answers/share"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/share"
+	"dfs/internal/net/answers"
 	"dfs/internal/wire/filepb"
 )
 

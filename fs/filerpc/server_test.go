@@ -20,9 +20,9 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/answers"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/answers"
+	"dfs/internal/net/cluster"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/wire/filepb"
 	"dfs/wal"

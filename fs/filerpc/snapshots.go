@@ -5,7 +5,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/fileconn"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 

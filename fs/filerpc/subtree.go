@@ -11,8 +11,8 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
-	"dfs/internal/pki"
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 

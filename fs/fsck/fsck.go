@@ -27,7 +27,7 @@ import (
 	"io"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -5,7 +5,7 @@ import (
 	"syscall"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -3,7 +3,7 @@ package layout
 import (
 	"encoding/binary"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Names of the extended attributes that hold POSIX ACLs.

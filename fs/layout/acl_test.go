@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 var sampleACL = ACL{

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // A bucket block, and likewise an overflow block of its chain, little-endian:

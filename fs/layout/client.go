@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 )
 
 // The table of a thin client's session, little-endian; it is the inline data of an inode with FlagClient:

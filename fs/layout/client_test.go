@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 func sampleClientTable() []byte {

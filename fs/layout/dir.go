@@ -6,7 +6,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Blocks is how directory and attribute functions reach blocks of the inode's

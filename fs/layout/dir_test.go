@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 func newDirInode() *Inode {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"syscall"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // dirCheck is one run of Dir.Check.

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // The inode block, little-endian:

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

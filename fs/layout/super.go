@@ -3,8 +3,8 @@ package layout
 import (
 	"encoding/binary"
 
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 )
 
 // The superblock, little-endian:

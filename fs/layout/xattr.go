@@ -5,7 +5,7 @@ import (
 	"slices"
 	"syscall"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // An extended attribute in the area at the end of the inode block:

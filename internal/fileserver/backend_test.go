@@ -11,9 +11,9 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/fs"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/fileserver"
+	"dfs/internal/net/cluster"
 	"dfs/internal/node"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"dfs/fs"
-	"dfs/internal/seam"
+	"dfs/internal/fileserver/seam"
 )
 
 // adapter is an Invalidator with all that a kernel's adapter can tell: no.

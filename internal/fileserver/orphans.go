@@ -9,9 +9,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/net/cluster"
 )
 
 const (

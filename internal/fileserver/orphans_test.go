@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"dfs/fs"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/fileserver"
 )
 

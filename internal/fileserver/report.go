@@ -1,7 +1,7 @@
 package fileserver
 
 import (
-	"dfs/internal/lockstate"
+	"dfs/internal/base/lockstate"
 	"dfs/wal"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fuse"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/jsonfile"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/net/cluster"
 	"dfs/lockserver/lockrpc"
 )
 

@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"dfs/internal/lockfile"
+	"dfs/internal/base/hostfile/lockfile"
 )
 
 // mountSessionFiles matches the names that package mounting gives to session files.

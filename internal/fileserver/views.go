@@ -6,8 +6,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/blockrpc"
 	"dfs/fs"
-	"dfs/internal/cluster"
-	"dfs/internal/snapview"
+	"dfs/internal/fileserver/snapview"
+	"dfs/internal/net/cluster"
 	"dfs/wal"
 )
 

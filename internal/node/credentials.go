@@ -6,9 +6,9 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"dfs/internal/access"
-	"dfs/internal/errors"
-	"dfs/internal/transport"
+	"dfs/internal/auth/access"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/transport"
 )
 
 // passThrough are the gRPC credentials of a server whose connections have finished TLS below the mux.

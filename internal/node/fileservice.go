@@ -8,9 +8,9 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/cluster"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/fileserver"
-	"dfs/internal/lockstate"
+	"dfs/internal/net/cluster"
 )
 
 // fileServiceCloseWait is how long a node that stops waits for the cluster to end its file service's session.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"dfs/internal/pki"
+	"dfs/internal/auth/pki"
 )
 
 const (

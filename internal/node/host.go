@@ -10,15 +10,15 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/access"
-	"dfs/internal/answers"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/mux"
-	"dfs/internal/pki"
-	"dfs/internal/readconn"
-	"dfs/internal/sessions"
-	"dfs/internal/transport"
+	"dfs/internal/auth/access"
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/answers"
+	"dfs/internal/net/cluster"
+	"dfs/internal/net/mux"
+	"dfs/internal/net/readconn"
+	"dfs/internal/net/transport"
+	"dfs/internal/node/sessions"
 )
 
 // drainWait is how long calls in flight may still take when a node stops.

@@ -6,8 +6,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/blockrpc"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/enrol/issuer"
-	"dfs/internal/pki"
+	"dfs/internal/auth/pki"
+	"dfs/internal/node/issuer"
 )
 
 // openIssuer makes h accept only enrolled keys, and serve enrolments. That takes a credentials directory, so a plain

@@ -10,7 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // soloOptions describes the only node of a cluster. Its errors go to fatal.

@@ -7,7 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestWrongIDBindsNoDirectory: a start that is refused for its id leaves an empty data directory to the right one.

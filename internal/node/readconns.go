@@ -6,9 +6,9 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"dfs/internal/access"
-	"dfs/internal/readconn"
-	"dfs/internal/transport"
+	"dfs/internal/auth/access"
+	"dfs/internal/net/readconn"
+	"dfs/internal/net/transport"
 	"dfs/internal/wire/blockpb"
 )
 

@@ -10,12 +10,12 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/blockrpc"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/pki"
-	"dfs/internal/readconn"
-	"dfs/internal/retry"
-	"dfs/internal/transport"
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/net/cluster"
+	"dfs/internal/net/readconn"
+	"dfs/internal/net/transport"
 	"dfs/wal"
 )
 

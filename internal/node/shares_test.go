@@ -12,10 +12,10 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/pki"
-	"dfs/internal/transport"
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
+	"dfs/internal/net/transport"
 	"dfs/internal/wire/filepb"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/metrics"
-	"dfs/internal/stats"
+	"dfs/internal/base/stats"
+	"dfs/internal/observe/metrics"
 	"dfs/internal/wire/filepb"
 )
 

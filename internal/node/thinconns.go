@@ -13,9 +13,9 @@ import (
 	"golang.org/x/net/http2/hpack"
 	"google.golang.org/grpc/credentials"
 
-	"dfs/internal/access"
-	"dfs/internal/cluster"
-	"dfs/internal/transport"
+	"dfs/internal/auth/access"
+	"dfs/internal/net/cluster"
+	"dfs/internal/net/transport"
 	"dfs/internal/wire/blockpb"
 )
 

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
 
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/pki"
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
 	"dfs/internal/wire/clusterpb"
 	"dfs/internal/wire/filepb"
 )

@@ -18,13 +18,13 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/access"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
-	"dfs/internal/fileconn"
-	"dfs/internal/mux"
-	"dfs/internal/pki"
-	"dfs/internal/transport"
+	"dfs/internal/auth/access"
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
+	"dfs/internal/client/fileconn"
+	"dfs/internal/net/cluster"
+	"dfs/internal/net/mux"
+	"dfs/internal/net/transport"
 	"dfs/internal/wire/blockpb"
 )
 
@@ -155,7 +155,7 @@ func TestTLSCluster(t *testing.T) {
 	t.Run("every call has a row", func(t *testing.T) {
 		for method := range c.methods() {
 			if err := access.Check(pki.Identity{Role: pki.RoleNode}, method); err != nil {
-				t.Errorf("add a row to internal/access/table.go: %v", err)
+				t.Errorf("add a row to internal/auth/access/table.go: %v", err)
 			}
 		}
 	})

@@ -3,7 +3,7 @@ package lockrpc
 import (
 	"time"
 
-	"dfs/internal/lockstate"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/wire/lockpb"
 )
 

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"dfs/blockstore"
-	"dfs/internal/lockstate"
-	"dfs/internal/stats"
+	"dfs/internal/base/lockstate"
+	"dfs/internal/base/stats"
 	"dfs/internal/wire/lockpb"
 	ls "dfs/lockserver"
 )

@@ -4,8 +4,8 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/rpcerr"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/rpcerr"
 	"dfs/internal/wire/lockpb"
 	"dfs/lockserver"
 )

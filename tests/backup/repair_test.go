@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"dfs/fs/layout"
-	"dfs/internal/cluster"
-	"dfs/internal/maintenance"
+	"dfs/internal/net/cluster"
+	"dfs/internal/node/maintenance"
 	"dfs/lockserver"
 	"dfs/tests/harness"
 	"dfs/wal"

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/pki"
-	"dfs/internal/transport"
+	"dfs/internal/auth/pki"
+	"dfs/internal/net/transport"
 	"dfs/tests/harness"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/mounting"
-	"dfs/internal/transport"
+	"dfs/internal/fileserver/mounting"
+	"dfs/internal/net/transport"
 )
 
 func TestMisplacedTokenIsNotShown(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/enrol/token"
+	"dfs/internal/auth/token"
 	"dfs/tests/harness"
 )
 

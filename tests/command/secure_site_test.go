@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/pki"
+	"dfs/internal/auth/pki"
 	"dfs/tests/harness"
 )
 

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/console"
-	"dfs/internal/lockstate"
-	"dfs/internal/pki"
-	"dfs/internal/web"
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/lockstate"
+	"dfs/internal/observe/console"
+	"dfs/internal/observe/web"
 	"dfs/tests/harness"
 )
 

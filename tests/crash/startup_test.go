@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/pagemem"
+	"dfs/internal/base/pagemem"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
 )

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/doctor"
+	"dfs/internal/cli/doctor"
 	"dfs/tests/harness"
 )
 

@@ -3,7 +3,7 @@ package harness
 import (
 	"os"
 
-	"dfs/internal/config"
+	"dfs/internal/client/config"
 )
 
 // IgnoreMachineConfig keeps this process and its children from using the configuration or the cluster of the person who

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/config"
+	"dfs/internal/client/config"
 )
 
 // startWait bounds every wait for a process to become ready.

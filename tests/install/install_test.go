@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/mounting"
-	"dfs/internal/systemd"
+	"dfs/internal/fileserver/mounting"
+	"dfs/internal/ops/systemd"
 )
 
 // maker runs make with a binary of its own. Without -trimpath the build finds the other tests' packages in the cache.

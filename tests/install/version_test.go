@@ -8,7 +8,7 @@ import (
 
 const versionProgram = `package main
 
-import "dfs/internal/version"
+import "dfs/internal/base/version"
 
 func main() { print(version.Current()) }
 `
@@ -16,8 +16,7 @@ func main() { print(version.Current()) }
 // TestVersion builds a small program from the files that decide the version, in a repository of its own.
 func TestVersion(t *testing.T) {
 	repo := t.TempDir()
-	run(t, checkout, "cp", "-r", "--parents", ".gitattributes", "packaging/version.sh", "internal/version",
-		"internal/buildinfo", repo)
+	run(t, checkout, "cp", "-r", "--parents", ".gitattributes", "packaging/version.sh", "internal/base/version", repo)
 	write(t, repo+"/go.mod", "module dfs\n\ngo 1.26.0\n")
 	write(t, repo+"/main.go", versionProgram)
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)

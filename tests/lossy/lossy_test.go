@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/durable"
+	"dfs/internal/base/hostfile/durable"
 )
 
 func must(t *testing.T, err error) {

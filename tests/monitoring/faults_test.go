@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/internal/transport"
+	"dfs/internal/net/transport"
 	"dfs/wal/seglog"
 )
 

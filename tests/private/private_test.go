@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/enrol"
-	"dfs/internal/pki"
+	"dfs/internal/auth/pki"
+	"dfs/internal/client/enrol"
 	"dfs/tests/harness"
 )
 

@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"dfs/internal/config"
+	"dfs/internal/client/config"
 	"dfs/tests/harness"
 )
 

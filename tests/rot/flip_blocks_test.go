@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/cluster"
+	"dfs/internal/net/cluster"
 	"dfs/internal/wire/blockpb"
 	"dfs/tests/harness"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/testing/simdisk"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"dfs/fs"
-	"dfs/internal/cluster"
 	"dfs/internal/fileserver"
+	"dfs/internal/net/cluster"
 )
 
 // mount is a machine on which a file server runs. Its clock of leases runs by rate, from an offset of its own,

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 type (

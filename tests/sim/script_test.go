@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"dfs/fs"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // script runs a script on three nodes and a file server, in virtual time. What the seeds found is told again here, in its shortest form.

@@ -10,8 +10,8 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/fs/layout"
-	"dfs/internal/backup/fstree"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/fstree"
 	"dfs/wal"
 )
 

@@ -10,8 +10,8 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/blockstore/blockrpc"
-	"dfs/internal/cluster"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
 	"dfs/wal"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/durable"
+	"dfs/internal/base/hostfile/durable"
 )
 
 // wanted are the totals that runs should add up to.

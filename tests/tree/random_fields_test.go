@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"dfs/internal/config"
-	"dfs/internal/errors"
-	"dfs/internal/fileconn"
+	"dfs/internal/base/errors"
+	"dfs/internal/client/config"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 

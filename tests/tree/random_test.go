@@ -16,8 +16,8 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/config"
-	dfserrors "dfs/internal/errors"
+	dfserrors "dfs/internal/base/errors"
+	"dfs/internal/client/config"
 	"dfs/tests/harness"
 )
 

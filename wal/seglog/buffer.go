@@ -3,8 +3,8 @@ package seglog
 import (
 	"sync/atomic"
 
-	"dfs/internal/errors"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/pagemem"
 )
 
 // buffer is memory outside Go's heap (pagemem.Map), given back to the system at once when dropped. The zero value is empty. Not safe for concurrent use, held apart.

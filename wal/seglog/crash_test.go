@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // diskModel is what a log over a fakeDisk must hold: between an acknowledged and a wanted state.

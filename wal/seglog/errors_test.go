@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/testing/smalldisk"
 )
 

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 )
 
 // Block is the unit of writing, in bytes: groups begin at multiples of it.

@@ -3,8 +3,8 @@ package seglog
 import (
 	"testing"
 
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 )
 
 func crcOf(b []byte) uint32 { return crc.Checksum(b) }

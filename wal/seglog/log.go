@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/internal/crc"
-	"dfs/internal/errors"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/pagemem"
 )
 
 // Entry is one entry to append: its bytes are Head followed by Data (either may

@@ -3,7 +3,7 @@ package seglog
 import (
 	"fmt"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // The name of the empty file newest-<n> says that segment n was begun. It is renamed with each new segment, in the same

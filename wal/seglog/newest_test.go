@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // filled makes a log of several segments and returns its directory.

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // segmentBytesLimit bounds Options.SegmentBytes and what a header may claim.

@@ -1,8 +1,8 @@
 package seglog
 
 import (
-	"dfs/internal/errors"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/pagemem"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // readFaults lets the at-th look at the disk fail: a listing, an opening, a size, a read. Looks are not sites of fakeDisk, because they change nothing.

@@ -3,7 +3,7 @@ package seglog
 import (
 	"slices"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // recover reads the directory; the steps are those of the package comment.

@@ -1,8 +1,8 @@
 package seglog
 
 import (
-	"dfs/internal/errors"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/pagemem"
 )
 
 // Run returns the bytes of the entries from index on that lie in one segment, below limit and within bytesMax bytes of it, but always

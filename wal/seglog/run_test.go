@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // runs reads the log from first to last by Run, and tells how often it did.

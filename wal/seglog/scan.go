@@ -1,6 +1,6 @@
 package seglog
 
-import "dfs/internal/errors"
+import "dfs/internal/base/errors"
 
 // The scan reads ahead where groups are small. Of great groups it needs the heads alone, and reads little with each.
 const (

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 const (

@@ -1,6 +1,6 @@
 package seglog
 
-import "dfs/internal/errors"
+import "dfs/internal/base/errors"
 
 // TruncateFront removes the entries below before, durably. Beyond the last entry it empties the log.
 func (l *Log) TruncateFront(before uint64) error {

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/diskspace"
-	"dfs/internal/errors"
-	"dfs/internal/lockfile"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
+	"dfs/internal/base/hostfile/lockfile"
 )
 
 // FS is the one directory that a log lives in. Names are plain file names. A

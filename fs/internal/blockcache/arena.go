@@ -3,7 +3,7 @@ package blockcache
 import (
 	"fmt"
 
-	"dfs/internal/pagemem"
+	"dfs/internal/base/pagemem"
 	"dfs/wal"
 )
 

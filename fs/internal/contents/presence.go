@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"dfs/fs/layout"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // presence is what is known of which blocks of an inode's vdisk are present, so

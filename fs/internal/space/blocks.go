@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // fakeSource runs background work at once. Flush frees the pending blocks.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/retry"
+	"dfs/internal/base/retry"
 )
 
 // A task that has sent a request may not be asleep yet, and /proc shows the system call of sleeping tasks only. So the task

@@ -3,7 +3,7 @@ package fstest
 import (
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/errors"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 	"dfs/lockserver"
 )
 

@@ -12,8 +12,8 @@ import (
 	"os"
 	"time"
 
-	"dfs/internal/cluster"
-	"dfs/internal/lockstate"
+	"dfs/internal/base/lockstate"
+	"dfs/internal/net/cluster"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
 )

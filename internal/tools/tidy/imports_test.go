@@ -2,6 +2,7 @@ package tidy
 
 import (
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,16 +18,17 @@ type direction struct {
 	why    string
 }
 
-var up = []string{"dfs/admin", "dfs/fuse", "dfs/posixclient", "dfs/cmd",
-	"dfs/internal/node", "dfs/internal/devcluster", "dfs/internal/mounting",
-	"dfs/internal/shell", "dfs/internal/copytree", "dfs/internal/listing"}
+// floors lists the parts of dfs from the top down. A package imports only from its own floor and from lower ones.
+var floors = [][]string{
+	{"dfs/cmd", "dfs/tests", "dfs/bench", "dfs/internal/tools", "dfs/internal/testing"},
+	internal("cli"), internal("ops"), internal("node"), internal("observe"), internal("fileserver"),
+	{"dfs/admin"}, {"dfs/posixclient"}, {"dfs/fuse"}, {"dfs/fs"}, {"dfs/lockserver"}, {"dfs/blockstore"}, {"dfs/wal"},
+	internal("client"), internal("net"), internal("auth"), internal("wire"), internal("base"),
+}
 
-// leaves are the helpers below all layers. They import only each other.
-var leaves = []string{
-	"dfs/internal/boottime", "dfs/internal/crc", "dfs/internal/diskspace", "dfs/internal/durable", "dfs/internal/errors",
-	"dfs/internal/escape", "dfs/internal/lockfile", "dfs/internal/pagemem", "dfs/internal/parse", "dfs/internal/retry",
-	"dfs/internal/buildinfo", "dfs/internal/version", "dfs/internal/lockstate", "dfs/internal/loglimit",
-	"dfs/internal/activity", "dfs/internal/pki", "dfs/internal/stats", "dfs/internal/compat",
+// floorOf returns the index in floors, or -1.
+func floorOf(pkg string) int {
+	return slices.IndexFunc(floors, func(floor []string) bool { return under(pkg, floor) })
 }
 
 // internal returns the paths of these packages below dfs/internal.
@@ -38,32 +40,29 @@ func internal(names ...string) (paths []string) {
 }
 
 var directions = []direction{
-	{from: []string{"dfs/internal/errors"}, deny: []string{"dfs/"}, tests: true, why: "all import it"},
-	{from: leaves, deny: []string{"dfs/"}, allow: leaves, why: "a leaf knows no layer"},
-	{from: []string{"dfs/internal/transport"}, deny: []string{"dfs/"}, allow: leaves, why: "transport lies below the mux"},
-	{from: []string{"dfs/internal/config"}, deny: append([]string{"dfs/blockstore", "dfs/lockserver", "dfs/fs"}, up...), why: "posixclient imports config"},
-	{from: []string{"dfs/admin"}, deny: up, allow: []string{"dfs/admin"}, why: "admin reaches nodes over the wire"},
-	{from: []string{"dfs/internal/shell", "dfs/internal/copytree", "dfs/internal/listing"}, deny: []string{"dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse"},
+	{from: []string{"dfs/internal/base/errors"}, deny: []string{"dfs/"}, tests: true, why: "all import it"},
+	{from: []string{"dfs/internal/net/transport"}, deny: []string{"dfs/"}, allow: internal("base", "auth/pki"), why: "transport lies below the mux"},
+	{from: []string{"dfs/admin"}, deny: []string{"dfs/fuse", "dfs/posixclient"}, why: "admin reaches nodes over the wire"},
+	{from: []string{"dfs/internal/cli/shell", "dfs/internal/cli/copytree"}, deny: []string{"dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse"},
 		why: "these are thin clients"},
 	{from: []string{"dfs/wal"}, deny: []string{"dfs/"}, why: "wal knows nobody",
-		allow: append(internal("blockio", "crc", "diskspace", "errors", "lockfile", "pagemem"), "dfs/wal")},
+		allow: append(internal("base/blockio", "base/crc", "base/hostfile/diskspace", "base/errors", "base/hostfile/lockfile", "base/pagemem"), "dfs/wal")},
 	{from: []string{"dfs/wal/seglog"}, deny: []string{"dfs/wal$"}, why: "the segmented log knows no records"},
-	{from: []string{"dfs/blockstore"}, deny: append([]string{"dfs/lockserver", "dfs/fs"}, up...), why: "imports point down"},
 	{from: []string{"dfs/blockstore/device"}, deny: []string{"dfs/blockstore/raftstore", "dfs/blockstore/blockrpc"}, tests: true, why: "the device knows neither Raft nor the network"},
 	{from: []string{"dfs/blockstore/raftstore"}, deny: []string{"dfs/blockstore/device", "dfs/blockstore/blockrpc"}, why: "raftstore works on interfaces"},
-	{from: []string{"dfs/lockserver"}, deny: append([]string{"dfs/fs", "dfs/wal", "dfs/blockstore/"}, up...), why: "lockserver imports blockstore's contract alone"},
-	{from: []string{"dfs/fs"}, deny: append([]string{"dfs/blockstore/", "dfs/lockserver/", "dfs/wal/seglog"}, up...), why: "the file server works on interfaces"},
+	{from: []string{"dfs/lockserver"}, deny: []string{"dfs/fs", "dfs/wal", "dfs/blockstore/"}, why: "lockserver imports blockstore's contract alone"},
+	{from: []string{"dfs/fs"}, deny: []string{"dfs/blockstore/", "dfs/lockserver/", "dfs/wal/seglog"}, why: "the file server works on interfaces"},
 	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, why: "fuse knows the FileSystem interface alone, and the clock",
-		allow: append(internal("activity", "boottime", "compat", "errors", "retry"), "dfs/fs$", "dfs/fuse/internal")},
+		allow: append(internal("base/activity", "base/boottime", "base/compat", "base/errors", "base/retry"), "dfs/fs$", "dfs/fuse/internal")},
 	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, why: "posixclient imports the wire API only",
-		allow: internal("cluster", "config", "errors", "fileconn", "parse", "wire")},
-	{from: []string{"dfs/internal/fileconn"}, deny: []string{"dfs/"}, why: "a thin client's connection knows the wire alone",
-		allow: internal("cluster", "errors", "lockstate", "retry", "version", "wire")},
+		allow: internal("net/cluster", "client/config", "base/errors", "client/fileconn", "base/parse", "wire")},
+	{from: []string{"dfs/internal/client/fileconn"}, deny: []string{"dfs/"}, why: "a thin client's connection knows the wire alone",
+		allow: internal("net/cluster", "base/errors", "base/lockstate", "base/retry", "base/version", "wire")},
 	{from: []string{"dfs"}, except: []string{"dfs/internal/testing", "dfs/tests"}, deny: []string{"dfs/internal/testing"}, why: "test support is for tests"},
 	{from: []string{"dfs"}, deny: []string{"dfs/internal/testing/simdisk", "dfs/internal/testing/smalldisk"}, why: "simulated disks are for test files"},
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore/raftstore", "dfs/bench"}, deny: []string{"github.com/hashicorp"}, tests: true, why: "raft belongs to raftstore"},
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore/device", "dfs/blockstore/raftstore"}, deny: []string{"go.etcd.io/bbolt"}, why: "bbolt belongs to the device's map and to raftstore"},
-	{from: []string{"dfs"}, except: []string{"dfs/blockstore", "dfs/internal/boltfile"}, deny: []string{"go.etcd.io/bbolt"}, tests: true,
+	{from: []string{"dfs"}, except: []string{"dfs/blockstore"}, deny: []string{"go.etcd.io/bbolt"}, tests: true,
 		why: "only tests of the block store open its bbolt files"},
 	{from: []string{"dfs"}, except: []string{"dfs/fuse", "dfs/bench", "dfs/tests"}, deny: []string{"github.com/hanwen/go-fuse"}, tests: true, why: "go-fuse belongs to fuse"},
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore/blockrpc", "dfs/lockserver/lockrpc", "dfs/fs/filerpc", "dfs/posixclient", "dfs/admin", "dfs/internal"},
@@ -86,6 +85,12 @@ func under(path string, list []string) bool {
 
 // wrong returns the reason why a file of from may not import pkg, "" if it may.
 func wrong(from, pkg string, testFile bool) string {
+	if floorOf(from) < 0 {
+		return "the importing package lies on no floor"
+	}
+	if !testFile && under(pkg, []string{"dfs"}) && floorOf(pkg) < floorOf(from) {
+		return "imports point down"
+	}
 	for _, d := range directions {
 		if !under(from, d.from) || under(from, d.except) || testFile && !d.tests {
 			continue
@@ -118,13 +123,18 @@ func TestDirections(t *testing.T) {
 		allowed   bool
 	}{
 		{"dfs/wal", "dfs/blockstore", false},
-		{"dfs/wal", "dfs/internal/errors", true},
+		{"dfs/wal", "dfs/internal/base/errors", true},
 		{"dfs/wal/seglog", "dfs/wal", false},
-		{"dfs/wal", "dfs/internal/pki", false},
-		{"dfs/fuse", "dfs/internal/lockstate", false},
-		{"dfs/posixclient", "dfs/internal/transport", false},
-		{"dfs/internal/fileconn", "dfs/internal/durable", false},
+		{"dfs/wal", "dfs/internal/auth/pki", false},
+		{"dfs/fuse", "dfs/internal/base/lockstate", false},
+		{"dfs/posixclient", "dfs/internal/net/transport", false},
+		{"dfs/internal/client/fileconn", "dfs/internal/base/hostfile/durable", false},
 		{"dfs/wal", "context", true},
+		{"dfs/internal/stray", "context", false},
+		{"dfs/internal/net/cluster", "dfs/blockstore", false},
+		{"dfs/internal/client/config", "dfs/fs", false},
+		{"dfs/internal/fileserver/mounting", "dfs/internal/ops/setup", false},
+		{"dfs/internal/node", "dfs/internal/fileserver", true},
 		{"dfs/blockstore", "dfs/wal", true},
 		{"dfs/blockstore/device", "dfs/lockserver", false},
 		{"dfs/blockstore/blockrpc", "dfs/blockstore/raftstore", true},
@@ -142,14 +152,14 @@ func TestDirections(t *testing.T) {
 		{"dfs/fuse", "dfs/fs/layout", false},
 		{"dfs/posixclient", "dfs/fs", false},
 		{"dfs/posixclient", "dfs/internal/wire/filepb", true},
-		{"dfs/internal/fileconn", "dfs/fs", false},
+		{"dfs/internal/client/fileconn", "dfs/fs", false},
 		{"dfs/fs", "github.com/hanwen/go-fuse/v2/fuse", false},
 		{"dfs/fs", "github.com/spf13/cobra", false},
 		{"dfs/blockstore/raftstore", "dfs/internal/testing/simdisk", false},
 		{"dfs/tests/harness", "dfs/internal/testing/simdisk", false},
-		{"dfs/wal/seglog", "dfs/internal/lockfile", true},
-		{"dfs/internal/retry", "dfs/internal/cluster", false},
-		{"dfs/internal/transport", "dfs/internal/mux", false},
+		{"dfs/wal/seglog", "dfs/internal/base/hostfile/lockfile", true},
+		{"dfs/internal/base/retry", "dfs/internal/net/cluster", false},
+		{"dfs/internal/net/transport", "dfs/internal/net/mux", false},
 		{"dfs/admin", "dfs/internal/node", false},
 		{"dfs/cmd/dfs", "dfs/internal/wire/blockpb", false},
 		{"dfs/fs/internal/blockcache", "dfs/fuse", false},

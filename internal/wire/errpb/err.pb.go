@@ -28,7 +28,7 @@ const (
 // the status message.
 type Detail struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`                                       // dfs/internal/errors.Kind
+	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`                                       // dfs/internal/base/errors.Kind
 	LeaderNode    string                 `protobuf:"bytes,2,opt,name=leader_node,json=leaderNode,proto3" json:"leader_node,omitempty"`          // with KindNotLeader: the leader's node id, if known
 	LeaderAddress string                 `protobuf:"bytes,3,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"` // with KindNotLeader: the leader's host:port, if known
 	unknownFields protoimpl.UnknownFields

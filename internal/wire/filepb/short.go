@@ -1,6 +1,6 @@
 package filepb
 
-import "dfs/internal/errors"
+import "dfs/internal/base/errors"
 
 // WriteMayBeShort is the flag of a WriteRequest whose sender looks at what is missing. Without it a write of which only a
 // part was done is an error.

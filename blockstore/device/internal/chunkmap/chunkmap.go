@@ -16,9 +16,9 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
-	"dfs/internal/boltfile"
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/blockstore/internal/boltfile"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 )
 
 // Entry is what the map tells of a chunk: its top layer, and the layers below that (layers.go).

@@ -9,8 +9,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 )
 
 // Each layer of a chunk has its own key in the map: the chunk's key, then the birth (8 bytes, big-endian) unless that

@@ -8,7 +8,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/status"
 	"dfs/blockstore/device/internal/window"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

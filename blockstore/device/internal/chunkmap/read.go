@@ -6,7 +6,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/pagemem"
 	"dfs/wal"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // SnapshotSet is the snapshots that exist as of a log index. It is immutable.

@@ -4,8 +4,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
-	"dfs/internal/errors"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/pagemem"
 )
 
 // nextGeneration returns the first run [lo, hi) of layers from start on that no snapshot separates and that changes a

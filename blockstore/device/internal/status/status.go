@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Status is shared by the parts of one device. All fields may be read at any time.

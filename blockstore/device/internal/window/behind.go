@@ -4,8 +4,8 @@ import (
 	"sync"
 
 	"dfs/blockstore/device/internal/geom"
-	"dfs/internal/errors"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/pagemem"
 )
 
 // behindMin is the least run of whole blocks, in bytes, that Apply does not wait for.

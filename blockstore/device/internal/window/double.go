@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 
 	"dfs/blockstore/device/internal/geom"
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // hostFile is a file of the set with what the device remembers of it.

@@ -1,7 +1,7 @@
 package window
 
 import (
-	"dfs/internal/crc"
+	"dfs/internal/base/crc"
 	"dfs/wal"
 )
 

@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"testing"
 
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 	"dfs/internal/testing/golden"
 	"dfs/wal"
 )

@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/diskspace"
-	"dfs/internal/durable"
-	"dfs/internal/errors"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
+	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/base/pagemem"
 )
 
 // HostVolume is a directory of the host.

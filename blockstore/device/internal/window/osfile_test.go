@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/pagemem"
+	"dfs/internal/base/pagemem"
 )
 
 // TestHostErrors: what the host says of a file comes back with the file's name.

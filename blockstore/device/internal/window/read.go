@@ -3,7 +3,7 @@ package window
 import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/pagemem"
 	"dfs/wal"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/status"
-	"dfs/internal/errors"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/pagemem"
 	"dfs/wal"
 )
 

@@ -3,7 +3,7 @@ package window
 import (
 	"encoding/binary"
 
-	"dfs/internal/crc"
+	"dfs/internal/base/crc"
 )
 
 // A block's entry in the checksum file is a little-endian uint32:

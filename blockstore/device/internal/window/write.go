@@ -5,8 +5,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
-	"dfs/internal/crc"
-	"dfs/internal/pagemem"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/pagemem"
 	"dfs/wal"
 )
 

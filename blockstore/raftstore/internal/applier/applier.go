@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Device is what an Applier drives.

@@ -3,7 +3,7 @@ package applier
 import (
 	"sync"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Checkpoint is a checkpoint of the device that has begun.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // gate holds entries back for a consistent read.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Progress tracks how far a replica has applied and whether it is readable.

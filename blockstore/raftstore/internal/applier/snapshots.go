@@ -2,7 +2,7 @@ package applier
 
 import (
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // ChangesSnapshots reports whether the device must be given the state's snapshots after cmd.

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/mux"
-	"dfs/internal/version"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/version"
+	"dfs/internal/net/mux"
 )
 
 // Card is a node's reply to a probe. It needs neither raft nor a cluster.

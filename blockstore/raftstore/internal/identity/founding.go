@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
-	"dfs/internal/mux"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/net/mux"
 )
 
 // Discovery finds a node's cluster by probing the addresses that the node was started with.

@@ -16,10 +16,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
-	"dfs/internal/durable"
-	"dfs/internal/errors"
-	"dfs/internal/jsonfile"
-	"dfs/internal/mux"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/net/mux"
 )
 
 // File is the name of the identity file in a data directory. Package jsonfile defines its frame.

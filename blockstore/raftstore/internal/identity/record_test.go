@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/testing/golden"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Self is the identity of an open data directory. It is safe for concurrent use.

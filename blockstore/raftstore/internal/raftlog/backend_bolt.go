@@ -8,7 +8,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // boltBackend stores the entries in raft-boltdb. The database reports no sizes, so opening it reads every entry once

@@ -3,7 +3,7 @@ package raftlog
 import (
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal/seglog"
 )
 

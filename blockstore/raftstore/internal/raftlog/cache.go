@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/pagemem"
+	"dfs/internal/base/pagemem"
 )
 
 // tailCache holds the newest consecutive entries by reference. It evicts the oldest when it exceeds bytesMax, and all

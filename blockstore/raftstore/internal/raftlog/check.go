@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/boltfile"
-	"dfs/internal/errors"
+	"dfs/blockstore/internal/boltfile"
+	"dfs/internal/base/errors"
 )
 
 // checkFiles refuses a directory that has made promises and lost a store, which opening would recreate empty.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // An entry in the seglog (the index is the seglog's own):

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/stats"
+	"dfs/internal/base/stats"
 )
 
 // syncLimit is for one durable append. A healthy spinning disk stays well within it.

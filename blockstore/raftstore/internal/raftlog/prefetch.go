@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/pagemem"
+	"dfs/internal/base/pagemem"
 )
 
 // prefetcher reads the log's files in large pieces for sequential readers: a follower that is behind the cache, which

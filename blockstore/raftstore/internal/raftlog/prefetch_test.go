@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal/seglog"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // NoteSnapshot updates SnapshotIndex. Call it after a snapshot was stored.

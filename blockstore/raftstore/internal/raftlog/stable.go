@@ -11,7 +11,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // The file has raft-boltdb's format: one bucket, raft's keys, and numbers as 8 big-endian bytes.

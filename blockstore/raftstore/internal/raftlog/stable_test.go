@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/errors"
-	"dfs/internal/lockfile"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/lockfile"
 )
 
 func must(t testing.TB, err error) {

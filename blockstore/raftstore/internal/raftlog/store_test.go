@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal/seglog"
 )
 

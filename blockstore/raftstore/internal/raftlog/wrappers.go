@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // watchedLog runs the node's hooks before an append, and serves the start scan.

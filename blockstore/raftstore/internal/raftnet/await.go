@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // shutdownField is the field of raft's deferError on which Future.Error also waits.

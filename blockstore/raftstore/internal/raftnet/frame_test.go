@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 	"dfs/internal/testing/golden"
 )
 

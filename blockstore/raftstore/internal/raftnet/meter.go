@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/stats"
+	"dfs/internal/base/stats"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore/raftstore/internal/identity"
-	"dfs/internal/mux"
+	"dfs/internal/net/mux"
 )
 
 // RouteLifetime is how long a route is used. An abandoned move then no longer hides the recorded address.

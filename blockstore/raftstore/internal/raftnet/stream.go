@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore/raftstore/internal/identity"
-	"dfs/internal/errors"
-	"dfs/internal/mux"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/mux"
 )
 
 // stream is a raft.StreamLayer over one of the mux's listeners. Each dial names the incarnation that it is meant for.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // TestAskedAgainBesideADial: a dial to another member does not end the retries on stale connections.

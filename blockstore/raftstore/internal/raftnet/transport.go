@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/mux"
+	"dfs/internal/net/mux"
 	"dfs/wal"
 )
 

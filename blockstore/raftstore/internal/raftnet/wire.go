@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/errors"
-	"dfs/internal/transport"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/transport"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore/raftstore/internal/identity"
-	"dfs/internal/errors"
-	"dfs/internal/mux"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/mux"
 )
 
 var wireCluster = mux.ClusterID{1, 2, 3}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Defer reports whether raft's FSM must leave the entry at index to a running copy, which reads it from the log

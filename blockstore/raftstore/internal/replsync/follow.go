@@ -9,7 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // follow advances the goal as far as raft has delivered entries and the source has applied them, and redoes those

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/internal/testing/golden"
 )
 

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"io"
 
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 )
 
 // Manifest is the whole content of a raft snapshot. The blocks stay on the devices, and a replica that is too far

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/crc"
-	"dfs/internal/errors"
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 )
 
 func FuzzManifest(f *testing.F) {

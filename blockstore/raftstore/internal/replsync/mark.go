@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/durable"
-	"dfs/internal/errors"
-	"dfs/internal/jsonfile"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/base/hostfile/jsonfile"
 )
 
 // Mark is the content of catchup.json, which exists while a copy is running or its floor is not applied. Package

@@ -7,8 +7,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
-	"dfs/internal/errors"
-	"dfs/internal/retry"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 	"dfs/wal"
 )
 

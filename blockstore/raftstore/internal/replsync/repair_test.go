@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 
 	"dfs/blockstore"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 

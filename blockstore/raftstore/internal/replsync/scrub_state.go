@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/durable"
-	"dfs/internal/jsonfile"
+	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/base/hostfile/jsonfile"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/errors"
+	"dfs/internal/base/errors"
 )
 
 // Source is the serving side of Fetcher. While others list and fetch chunks, it defers log compaction.

@@ -1,0 +1,146 @@
+package access
+
+import (
+	"dfs/internal/auth/pki"
+	"dfs/internal/wire/blockpb"
+	"dfs/internal/wire/clusterpb"
+	"dfs/internal/wire/enrolpb"
+	"dfs/internal/wire/filepb"
+	"dfs/internal/wire/lockpb"
+	"dfs/internal/wire/maintenancepb"
+	"dfs/internal/wire/sessionpb"
+	"dfs/internal/wire/snapshotpb"
+	"dfs/internal/wire/upgradepb"
+	"dfs/internal/wire/webpb"
+)
+
+// rule says who may make a call. The role node may make every call that has a rule.
+type rule struct {
+	roles   []pki.Role
+	audited bool // the call is logged with its caller and its request, so the request must hold no secret
+}
+
+var (
+	everyone = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleClient, pki.RoleMonitor}}
+	// status is for calls that change nothing and reveal no file name.
+	status = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleMonitor}}
+	// files is for the file service, which confines a client to its ids and its subtree.
+	files = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleClient}}
+	// blocks is for what a file server needs. Such a call may change only blocks and the caller's own session.
+	blocks     = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount}}
+	adminQuery = rule{roles: []pki.Role{pki.RoleAdmin}}
+	adminAct   = rule{roles: []pki.Role{pki.RoleAdmin}, audited: true}
+	nodesOnly  = rule{}
+)
+
+// table has the rule of each gRPC method. A method without a row is refused.
+var table = map[string]rule{
+	clusterpb.Cluster_Info_FullMethodName: everyone,
+
+	blockpb.Admin_Status_FullMethodName:             status,
+	blockpb.Admin_Members_FullMethodName:            status,
+	blockpb.Admin_AddNode_FullMethodName:            adminAct,
+	blockpb.Admin_Promote_FullMethodName:            adminAct,
+	blockpb.Admin_RemoveNode_FullMethodName:         adminAct,
+	blockpb.Admin_TransferLeadership_FullMethodName: adminAct,
+	blockpb.Admin_Scrub_FullMethodName:              adminAct,
+	blockpb.Admin_CatchUp_FullMethodName:            status,
+	blockpb.Admin_ChunkHashes_FullMethodName:        adminQuery,
+
+	upgradepb.Upgrade_Status_FullMethodName: status,
+	upgradepb.Upgrade_Finish_FullMethodName: adminAct,
+
+	sessionpb.Sessions_List_FullMethodName:  status,
+	sessionpb.Sessions_Locks_FullMethodName: status,
+	sessionpb.Sessions_Paths_FullMethodName: adminQuery,
+	sessionpb.Sessions_Evict_FullMethodName: adminAct,
+
+	sessionpb.ThinClients_List_FullMethodName: status,
+
+	snapshotpb.Snapshots_Overview_FullMethodName:    status,
+	snapshotpb.Snapshots_List_FullMethodName:        adminQuery,
+	snapshotpb.Snapshots_Create_FullMethodName:      adminAct,
+	snapshotpb.Snapshots_Remove_FullMethodName:      adminAct,
+	snapshotpb.Snapshots_SetSchedule_FullMethodName: adminAct,
+
+	snapshotpb.Snapshots_LastBackupRun_FullMethodName:   adminQuery,
+	snapshotpb.Snapshots_RecordBackupRun_FullMethodName: adminAct,
+
+	enrolpb.Enrolment_Renew_FullMethodName:             everyone,
+	enrolpb.Enrolment_ListTokens_FullMethodName:        adminQuery,
+	enrolpb.Enrolment_ListCertificates_FullMethodName:  adminQuery,
+	enrolpb.Enrolment_CreateToken_FullMethodName:       adminAct,
+	enrolpb.Enrolment_RemoveToken_FullMethodName:       adminAct,
+	enrolpb.Enrolment_Revoke_FullMethodName:            adminAct,
+	enrolpb.Enrolment_RotateCA_FullMethodName:          adminAct,
+	enrolpb.Enrolment_Admit_FullMethodName:             nodesOnly,
+	enrolpb.Enrolment_RecordCertificate_FullMethodName: nodesOnly,
+	enrolpb.Enrolment_OfferCA_FullMethodName:           nodesOnly,
+	enrolpb.Enrolment_FetchCA_FullMethodName:           nodesOnly,
+
+	blockpb.BlockStore_Read_FullMethodName:       blocks,
+	blockpb.BlockStore_Presence_FullMethodName:   blocks,
+	blockpb.BlockStore_SkipAbsent_FullMethodName: blocks,
+	blockpb.BlockStore_Write_FullMethodName:      blocks,
+	blockpb.BlockStore_Command_FullMethodName:    blocks,
+	blockpb.BlockStore_Space_FullMethodName:      blocks,
+	blockpb.BlockStore_Retired_FullMethodName:    blocks,
+	blockpb.BlockStore_Snapshots_FullMethodName:  blocks,
+	blockpb.BlockStore_Changes_FullMethodName:    blocks,
+
+	lockpb.Lock_Session_FullMethodName: blocks,
+
+	blockpb.Peer_FetchChunks_FullMethodName:  nodesOnly,
+	blockpb.Peer_FetchChunk_FullMethodName:   nodesOnly,
+	blockpb.Peer_FetchBlock_FullMethodName:   nodesOnly,
+	blockpb.Peer_FetchSuspect_FullMethodName: nodesOnly,
+	blockpb.Peer_AppliedIndex_FullMethodName: nodesOnly,
+	blockpb.Peer_Usage_FullMethodName:        nodesOnly,
+
+	webpb.Visitors_Check_FullMethodName: files, // whoever may mount
+
+	filepb.Checker_Fsck_FullMethodName: adminAct,
+
+	maintenancepb.Maintenance_FenceOthers_FullMethodName: adminAct,
+
+	filepb.Files_Attach_FullMethodName:        files,
+	filepb.Files_OpenSession_FullMethodName:   files,
+	filepb.Files_CloseSession_FullMethodName:  files,
+	filepb.Files_Lookup_FullMethodName:        files,
+	filepb.Files_GetAttr_FullMethodName:       files,
+	filepb.Files_SetAttr_FullMethodName:       files,
+	filepb.Files_Access_FullMethodName:        files,
+	filepb.Files_Readlink_FullMethodName:      files,
+	filepb.Files_Mknod_FullMethodName:         files,
+	filepb.Files_Mkdir_FullMethodName:         files,
+	filepb.Files_Symlink_FullMethodName:       files,
+	filepb.Files_Link_FullMethodName:          files,
+	filepb.Files_Unlink_FullMethodName:        files,
+	filepb.Files_Rmdir_FullMethodName:         files,
+	filepb.Files_Rename_FullMethodName:        files,
+	filepb.Files_Open_FullMethodName:          files,
+	filepb.Files_Create_FullMethodName:        files,
+	filepb.Files_CreateFile_FullMethodName:    files,
+	filepb.Files_Tmpfile_FullMethodName:       files,
+	filepb.Files_Read_FullMethodName:          files,
+	filepb.Files_Write_FullMethodName:         files,
+	filepb.Files_Allocate_FullMethodName:      files,
+	filepb.Files_Seek_FullMethodName:          files,
+	filepb.Files_CopyRange_FullMethodName:     files,
+	filepb.Files_Fsync_FullMethodName:         files,
+	filepb.Files_Flush_FullMethodName:         files,
+	filepb.Files_Release_FullMethodName:       files,
+	filepb.Files_OpenDir_FullMethodName:       files,
+	filepb.Files_ReadDir_FullMethodName:       files,
+	filepb.Files_FsyncDir_FullMethodName:      files,
+	filepb.Files_ReleaseDir_FullMethodName:    files,
+	filepb.Files_GetXattr_FullMethodName:      files,
+	filepb.Files_SetXattr_FullMethodName:      files,
+	filepb.Files_ListXattr_FullMethodName:     files,
+	filepb.Files_RemoveXattr_FullMethodName:   files,
+	filepb.Files_TestLock_FullMethodName:      files,
+	filepb.Files_SetLock_FullMethodName:       files,
+	filepb.Files_StatFS_FullMethodName:        files,
+	filepb.Files_ListSnapshots_FullMethodName: files,
+	filepb.Files_SyncAll_FullMethodName:       files,
+}

@@ -1,0 +1,43 @@
+package doctor
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/diskspace"
+)
+
+// checkHoldsNode returns false if a configured node's directory lacks the node. That is what a mount point looks like
+// without its disk, and a measurement would be of the disk below. Other failures are left to checkDisk.
+func checkHoldsNode(c check, dir string) bool {
+	entries, err := os.ReadDir(dir)
+	if err != nil || slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == "node.json" }) {
+		return true
+	}
+	c.add(Problem, "the data directory "+dir+" holds no node: its disk is not mounted, or is new",
+		"mount the disk and start the node; if the data is lost, see dfs node replace --help")
+	return false
+}
+
+// rewriteInPlace is a shell command that replaces each data file of a device directory with a copy that is overwritten
+// in place. It takes the device's lock, so it refuses a running node.
+const rewriteInPlace = `env -C %s flock --verbose -n lock sh -ec 'trap "rm -f copy" EXIT; chattr -c .; chattr +C .; ` +
+	`for f in *.data; do cp -p --reflink=never $f copy; sync copy; mv copy $f; done; sync .'`
+
+// checkCopyOnWrite reports data files that btrfs copies on write. Only an empty file can be switched, so a node cannot
+// change the files of an earlier release or of a copied directory.
+func checkCopyOnWrite(c check, dir string) {
+	blocks := filepath.Join(dir, "blocks")
+	files, _ := os.ReadDir(blocks) // checkDisk reports a directory that cannot be used
+	if slices.ContainsFunc(files, func(e os.DirEntry) bool {
+		copies, _ := diskspace.CopiesOnWrite(filepath.Join(blocks, e.Name()))
+		return copies && filepath.Ext(e.Name()) == ".data"
+	}) {
+		c.add(Warning, "the block files in "+dir+" are copy-on-write on btrfs, so overwrites can fill the disk and stop the node",
+			"if the disk has no room for a second copy, see dfs node replace --help; otherwise stop the node and run as root: "+
+				fmt.Sprintf(rewriteInPlace, escape.ShellWord(blocks)))
+	}
+}

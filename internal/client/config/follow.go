@@ -1,0 +1,66 @@
+package config
+
+import (
+	"context"
+	"time"
+
+	"dfs/internal/base/retry"
+	"dfs/internal/client/enrol"
+	"dfs/internal/net/cluster"
+)
+
+const (
+	// followEvery is the time between two queries of the member list, and bounds each.
+	followEvery = 30 * time.Second
+	// firstQueryWait is how long a short command may be held up by the first query.
+	firstQueryWait = 500 * time.Millisecond
+)
+
+// Follow keeps the configuration's member list and certificate current until stop is called. It does nothing for a plain
+// cluster. Failures are not reported: both are tried again, and the caller's own calls show what is wrong.
+func (t *Target) Follow() (stop func()) {
+	if t.Config == nil {
+		return func() {}
+	}
+	known := func() []string { return distinct(t.Addrs, t.Config.Addresses()) }
+	stopRenewing := (&enrol.Renewer{Credentials: t.Credentials, Addrs: known, Dial: t.Dial}).Start()
+	ctx, cancel := context.WithCancel(context.Background())
+	first, done := make(chan struct{}), make(chan struct{})
+	deadline := time.After(firstQueryWait)
+	go func() {
+		defer close(done)
+		_ = t.learnMembers(ctx, t.Addrs)
+		close(first)
+		for retry.Sleep(ctx, followEvery) == nil {
+			_ = t.learnMembers(ctx, known())
+		}
+	}()
+	return func() {
+		select {
+		case <-first:
+		case <-deadline:
+		}
+		cancel()
+		<-done
+		stopRenewing()
+	}
+}
+
+// learnMembers waits for a leader, since a node without one may have been removed long ago, and stores the member list.
+func (t *Target) learnMembers(ctx context.Context, seeds []string) error {
+	ctx, cancel := context.WithTimeout(ctx, followEvery)
+	defer cancel()
+	nodes, err := cluster.Dial(seeds, cluster.Options{Dialer: t.Dial})
+	if err != nil {
+		return err
+	}
+	defer nodes.Close()
+	if _, _, err := nodes.Leader(ctx); err != nil {
+		return err
+	}
+	var addrs []string
+	for _, m := range nodes.Members() {
+		addrs = append(addrs, m.Address)
+	}
+	return t.Config.RememberMembers(addrs)
+}

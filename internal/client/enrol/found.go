@@ -1,0 +1,88 @@
+package enrol
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"dfs/internal/auth/pki"
+	"dfs/internal/auth/roster"
+	"dfs/internal/base/errors"
+)
+
+// FirstToken describes the node token that Found makes.
+type FirstToken struct {
+	Addrs []string // of the founders
+	TTL   time.Duration
+	Uses  int
+}
+
+// Found makes a CA, and fills a credentials directory for each node in dirs, which maps node ids to directories. It
+// replaces credentials that are there. It returns a token for further nodes, or "" if first is nil.
+//
+// Found needs no running node. The first leader that runs with these credentials writes the keys and the token into
+// the catalog, in place of those of any earlier CA. That also moves a plain cluster to TLS.
+func Found(dirs map[string]string, first *FirstToken) (string, error) {
+	ca, err := pki.NewCA()
+	if err != nil {
+		return "", err
+	}
+	r := &roster.Roster{Head: roster.Head{
+		Cluster: ca.Cluster(), Sequence: 1, Trust: roster.Trust{CAs: [][]byte{ca.Certificate().Raw}},
+	}}
+	contents := make(map[string]*content)
+	for _, node := range slices.Sorted(maps.Keys(dirs)) {
+		if contents[node], err = addFounder(r, ca, node); err != nil {
+			return "", err
+		}
+	}
+	line := ""
+	if first != nil {
+		if len(first.Addrs) == 0 {
+			return "", errors.New(errors.KindInvalid, "the first token needs the address of a node")
+		}
+		t, err := r.AddToken(roster.Grant{Role: pki.RoleNode}, first.Uses, first.TTL, roster.Founding, time.Now())
+		if err != nil {
+			return "", err
+		}
+		t.Addrs = first.Addrs
+		line = t.Encode()
+	}
+	for node, c := range contents {
+		if err := c.save(dirs[node]); err != nil {
+			return "", err
+		}
+	}
+	return line, nil
+}
+
+// addFounder enrols a node and its admin identity in r.
+func addFounder(r *roster.Roster, ca *pki.CA, node string) (*content, error) {
+	keys, err := newKeys(pki.RoleNode)
+	if err != nil {
+		return nil, err
+	}
+	var fingerprints []pki.Fingerprint
+	for _, key := range keys {
+		fingerprint, err := pki.KeyFingerprint(key.Public())
+		if err != nil {
+			return nil, err
+		}
+		fingerprints = append(fingerprints, fingerprint)
+	}
+	now := time.Now()
+	if err := r.Add(roster.Token{Grant: roster.Grant{Role: pki.RoleNode}}, node, fingerprints, now); err != nil {
+		return nil, err
+	}
+	c := &content{keys: keys, trust: r.Trust, ca: ca, roster: r}
+	for i, key := range keys {
+		e := r.WithKey(fingerprints[i])
+		cert, err := ca.Issue(e.Identity(r.Cluster, e.Name), key.Public(), pki.IssueOptions{Now: now})
+		if err != nil {
+			return nil, err
+		}
+		e.Issued(cert, ca.Fingerprint())
+		c.certs = append(c.certs, cert)
+	}
+	return c, nil
+}

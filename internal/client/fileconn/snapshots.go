@@ -1,0 +1,21 @@
+package fileconn
+
+import (
+	"context"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/wire/filepb"
+)
+
+// Snapshots lists the cluster's snapshots, oldest first. A node that predates snapshots has none.
+func (c *Conn) Snapshots(ctx context.Context) (list []*filepb.Snapshot, err error) {
+	err = c.Query(ctx, "listing snapshots", func(ctx context.Context, a *Attachment) error {
+		reply, err := a.Files.ListSnapshots(ctx, &filepb.Empty{})
+		list = reply.GetSnapshots()
+		if errors.Is(err, errors.KindNotImpl) {
+			return nil
+		}
+		return err
+	})
+	return list, err
+}

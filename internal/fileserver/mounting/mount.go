@@ -1,0 +1,235 @@
+package mounting
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/fs"
+	"dfs/fs/filerpc"
+	"dfs/fuse"
+	"dfs/internal/base/activity"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
+	"dfs/internal/client/config"
+	"dfs/internal/client/fileconn"
+	"dfs/internal/fileserver"
+	"dfs/internal/fileserver/router"
+	"dfs/internal/fileserver/seam"
+	"dfs/internal/net/cluster"
+)
+
+// stopWait bounds each flush at the end of a mount.
+const stopWait = time.Minute
+
+// Config says what to mount, and how.
+type Config struct {
+	Source string         // the cluster as the user wrote it; the mount table shows this text
+	Target *config.Target // the nodes to connect to, and how
+	Subdir string         // the directory to mount, as a clean absolute path
+	Tree   string         // the name of the virtual tree at the mount's root; "": none
+	Dir    string         // the mount point, from ResolvePoint
+	Flags  uintptr        // MS_* flags of mount(2)
+
+	Thin        bool // use the nodes' file service instead of a file server in this process
+	TrueIDs     bool // the file service takes each caller for the user that the kernel names
+	OnlyMe      bool
+	BlockDevice bool
+	Trace       bool
+	Guard       []string // see fuse.Options
+
+	CacheBytes  int64
+	CacheBlocks int
+	Wait        time.Duration // for the cluster, at the start
+	Lease       time.Duration // 0: the cluster's default
+	QuorumWait  time.Duration // 0: for ever
+	StuckAfter  time.Duration // 0: never
+}
+
+// Mount is a running mount.
+type Mount struct {
+	// Warnings are sentences for the user about a mount that works, but not quite as the user may expect.
+	Warnings []string
+
+	kernel  *fuse.Mount
+	fs      fileSystem
+	monitor *activity.Monitor
+	log     *slog.Logger
+}
+
+// Start connects to the cluster and mounts it. The caller must call Wait.
+func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
+	if c.QuorumWait == 0 {
+		c.QuorumWait, c.StuckAfter = -1, 0 // a request that may wait for ever is never stuck
+	}
+	fsys, err := c.openOnceClocksAgree(ctx, log)
+	if err != nil {
+		return nil, c.explain(ctx, err)
+	}
+	var kernel *fuse.Mount
+	monitor := activity.NewMonitor()
+	monitor.LogNode = uint64(router.AccessLogNode)
+	fsys.setMonitor(monitor)
+	routes, err := c.route(ctx, fsys, monitor)
+	if err == nil {
+		kernel, err = fuse.New(c.Dir, routes, fuse.Options{
+			Source: c.Source, MountFlags: c.Flags, OnlyMe: c.OnlyMe, Uncached: c.Thin, BlockDevice: c.BlockDevice,
+			DefaultPermissions: c.TrueIDs && !c.OnlyMe,
+			StuckAfter:         c.StuckAfter, Guard: c.Guard, Trace: c.Trace, Monitor: monitor, Logger: log,
+		})
+	}
+	if err != nil {
+		closing, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		return nil, cmp.Or(err, fsys.Close(closing))
+	}
+	routes.SetKernel(seam.KernelOf(kernel.Invalidator()))
+	fsys.SetKernel(kernel, routes.Node)
+	return &Mount{Warnings: fsys.warnings(c), kernel: kernel, fs: fsys, monitor: monitor, log: log}, nil
+}
+
+// Connected reports whether the mount has a valid lease. A thin mount has no lease, and asks a node instead.
+func (m *Mount) Connected() bool { return m.fs.connected() }
+
+// Stats returns the mount's figures. It does not wait for the cluster.
+func (m *Mount) Stats() activity.Stats { return m.monitor.Stats() }
+
+// route finds the directory to mount.
+func (c Config) route(ctx context.Context, fsys fileSystem, monitor *activity.Monitor) (*router.Router, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Wait)
+	defer cancel()
+	owner := &fs.Caller{Check: true} // a file server in this process reads every block anyway
+	if c.Thin {
+		owner = processCaller()
+	}
+	var err error
+	if c.Thin && c.Target.Config != nil { // the certificate's subtree may be missing
+		_, err = fsys.GetAttr(ctx, owner, fs.RootIno)
+	}
+	var routes *router.Router
+	if err == nil {
+		routes, err = router.New(ctx, fsys, router.Options{Subdir: c.Subdir, Tree: c.Tree, Owner: owner, Monitor: monitor})
+	}
+	if err != nil {
+		return nil, errors.New(errors.KindOf(err), "cannot mount %s: %w", c.Source, err)
+	}
+	return routes, nil
+}
+
+func processCaller() *fs.Caller {
+	c := &fs.Caller{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid())}
+	groups, _ := os.Getgroups() // without them the caller has fewer rights, not more
+	for _, g := range groups {
+		c.Groups = append(c.Groups, uint32(g))
+	}
+	return c
+}
+
+func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Wait)
+	defer cancel()
+	host, _ := os.Hostname() // the name only labels the mount
+	name := lockstate.MountName(host, c.Dir, os.Getpid())
+	if c.Thin {
+		remote, err := filerpc.DialRemoteWith(fileconn.WithName(ctx, name), c.Target.Addrs, c.QuorumWait, c.Target.Dial)
+		return thinClient{remote}, err
+	}
+	cl, err := cluster.Dial(c.Target.Addrs, cluster.Options{Log: log, Dialer: c.Target.Dial})
+	if err != nil {
+		return nil, err
+	}
+	if err := cl.Refresh(ctx); errors.Is(err, errors.KindForeign) { // the retries below would hide this cause
+		cl.Close()
+		return nil, err
+	}
+	server, err := fileserver.Open(ctx, cl, fileserver.Options{
+		Name: name, TTL: c.Lease, Logger: log,
+		SessionFile: sessionFile(c.Dir),
+		FS: fs.Options{CacheBytes: c.CacheBytes, CacheBlocks: c.CacheBlocks, QuorumWait: c.QuorumWait,
+			NoAtime: c.Flags&(unix.MS_NOATIME|unix.MS_RDONLY) != 0},
+	})
+	if err != nil {
+		cl.Close()
+		return nil, err
+	}
+	return localServer{server, cl}, nil
+}
+
+// explain adds advice to an error of open.
+func (c Config) explain(ctx context.Context, err error) error {
+	if errors.Is(err, errors.KindForeign) {
+		return errors.New(errors.KindForeign, "cannot mount %s: %w", c.Source, err)
+	}
+	if unknown := cluster.CheckHosts(ctx, c.Target.Addrs); unknown != nil {
+		return errors.New(errors.KindOf(err), "cannot mount %s: %v", c.Source, unknown)
+	}
+	return errors.New(errors.KindOf(err),
+		"cannot mount %s: %w; do a majority of the nodes run, and are the addresses right? (%s)",
+		c.Source, err, statusAdvice(c.Target))
+}
+
+func (s localServer) warnings(c Config) (list []string) {
+	if clerk := s.Clerk(); c.Lease != 0 && c.Lease != clerk.Lease() {
+		bound := "maximum"
+		if c.Lease < clerk.Lease() {
+			bound = "minimum"
+		}
+		list = append(list, fmt.Sprintf("the lease is %v, not %v: that is the cluster's %s", clerk.Lease(), c.Lease, bound))
+	}
+	if !c.BlockDevice && c.Flags&unix.MS_RDONLY == 0 && !umountHelperInstalled() {
+		list = append(list, "umount(8) and a shutdown may not wait for unwritten data, because "+HelperDir+"/"+umountHelper+
+			" is missing: run `dfs install-helpers` as root, or unmount with `dfs umount`")
+	}
+	return list
+}
+
+// Wait returns when the mount has ended and everything is flushed. When ctx ends, Wait ends the mount itself.
+func (m *Mount) Wait(ctx context.Context) error {
+	defer m.kernel.Discharge()
+	select {
+	case <-m.kernel.Done():
+		if m.kernel.Aborted() {
+			// The kernel may still answer from its caches, which nothing can invalidate now. So the session is not closed:
+			// its locks are freed when the lease, and with it every cache timeout, has run out.
+			m.log.Warn("the connection to the kernel was aborted; this mount's locks are freed when its lease ends",
+				"dir", m.kernel.Dir())
+			return m.flush()
+		}
+	case <-ctx.Done():
+		unflushed := m.flush()
+		m.detach()
+		if unflushed != nil {
+			return unflushed
+		}
+	}
+	closing, cancel := context.WithTimeout(context.Background(), stopWait)
+	defer cancel()
+	if err := m.fs.Close(closing); err != nil {
+		return errors.New(errors.KindOf(err), "%s: the end of the mount: %w", m.kernel.Dir(), err)
+	}
+	return nil
+}
+
+func (m *Mount) flush() error {
+	ctx, cancel := context.WithTimeout(context.Background(), stopWait)
+	defer cancel()
+	if err := m.fs.SyncAll(ctx); err != nil {
+		return errors.New(errors.KindOf(err), "%s: not everything could be flushed: %w", m.kernel.Dir(), err)
+	}
+	return nil
+}
+
+// detach unmounts, unless the mount is in use. A mount in use stays and fails every call once this process has ended.
+// Otherwise the programs that use it would write to the directory below without noticing.
+func (m *Mount) detach() {
+	dir := m.kernel.Dir()
+	if err := m.kernel.Unmount(false); err != nil && fuse.Mounted(dir) {
+		m.log.Warn("stopping without an unmount: every access to the mount point will fail until it is unmounted",
+			"dir", dir, "cause", err, "next", "dfs umount "+dir)
+	}
+}

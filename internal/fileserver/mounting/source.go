@@ -1,0 +1,80 @@
+package mounting
+
+import (
+	"context"
+	"time"
+
+	"dfs/fs"
+	"dfs/fs/filerpc"
+	"dfs/fuse"
+	"dfs/internal/base/activity"
+	"dfs/internal/base/lockstate"
+	"dfs/internal/fileserver"
+	"dfs/internal/fileserver/router"
+	"dfs/internal/net/cluster"
+)
+
+// probeWait bounds the call with which a thin mount tests its connection.
+const probeWait = 2 * time.Second
+
+// fileSystem is what serves a mount: a file server in this process, or the file service of a node.
+type fileSystem interface {
+	router.Source
+	// Close flushes and ends the session. The error says what could not be flushed.
+	Close(ctx context.Context) error
+	SetKernel(m *fuse.Mount, node func(fs.Ino) fs.Ino)
+	setMonitor(m *activity.Monitor)
+	connected() bool
+	warnings(c Config) []string
+}
+
+// localServer is a file server together with its connection to the cluster.
+type localServer struct {
+	*fileserver.FileServer
+	cluster *cluster.Cluster
+}
+
+func (s localServer) Close(ctx context.Context) error {
+	err := s.FileServer.Close(ctx)
+	s.cluster.Close()
+	return err
+}
+
+func (s localServer) connected() bool { return s.LeaseLeft() > 0 }
+
+// setMonitor makes the file server report the mount's figures to the leader.
+func (s localServer) setMonitor(m *activity.Monitor) {
+	m.DirtyBytes = func() uint64 { return uint64(s.Stats().PendingBytes) }
+	s.SetCounters(func() lockstate.Counters {
+		c := m.Counters()
+		return lockstate.Counters{ReadBytes: c.ReadBytes, WrittenBytes: c.WrittenBytes, Latency: c.Latency()}
+	})
+}
+
+// thinClient holds no locks and no dirty data, and its kernel caches nothing. The nodes check its inode numbers.
+type thinClient struct{ *filerpc.Remote }
+
+func (thinClient) HoldNames(context.Context, fs.Ino, fs.Ino) (func(), error) { return nil, nil }
+func (thinClient) VoidKernel()                                               {}
+func (thinClient) Shrunk(fs.Ino) bool                                        { return true }
+func (thinClient) Given(context.Context, fs.Ino) error                       { return nil }
+func (thinClient) SyncMount(context.Context) error                           { return nil }
+func (thinClient) SetKernel(*fuse.Mount, func(fs.Ino) fs.Ino)                {}
+func (thinClient) setMonitor(*activity.Monitor)                              {}
+func (thinClient) warnings(Config) []string                                  { return nil }
+
+func (t thinClient) ReadIO(ctx context.Context, h fs.Handle, dst []byte, off uint64, _ fs.IOKind) (int, error) {
+	return t.Read(ctx, h, dst, off)
+}
+
+func (t thinClient) WriteIO(ctx context.Context, h fs.Handle, data []byte, off uint64, _ fs.IOKind,
+	killPriv, atEnd bool) (uint64, error) {
+	return t.WriteAs(ctx, h, data, off, killPriv, atEnd)
+}
+
+func (t thinClient) connected() bool {
+	ctx, cancel := context.WithTimeout(context.Background(), probeWait)
+	defer cancel()
+	_, err := t.StatFS(ctx)
+	return err == nil
+}

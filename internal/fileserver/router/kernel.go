@@ -1,0 +1,54 @@
+package router
+
+import (
+	"context"
+
+	"dfs/fs"
+	"dfs/internal/base/errors"
+)
+
+// The calls of seam.FileSystem that only a kernel makes.
+
+// Given refuses a node id from a file handle (open_by_handle_at) unless the id is of the live file system. The numbers
+// of the other branches last only while the kernel has their nodes.
+func (r *Router) Given(ctx context.Context, node fs.Ino) error {
+	if node > innerMask {
+		return errors.Of(errors.KindStale)
+	}
+	return r.source.Given(ctx, r.live.swap(node))
+}
+
+// ReadIO implements seam.FileSystem.
+func (r *Router) ReadIO(ctx context.Context, h fs.Handle, dst []byte, off uint64, kind fs.IOKind) (int, error) {
+	if h > innerMask {
+		return r.Read(ctx, h, dst, off)
+	}
+	return r.source.ReadIO(ctx, h, dst, off, kind)
+}
+
+// WriteIO implements seam.FileSystem.
+func (r *Router) WriteIO(ctx context.Context, h fs.Handle, data []byte, off uint64, kind fs.IOKind, killPriv, atEnd bool) (uint64, error) {
+	if h > innerMask {
+		return r.WriteAs(ctx, h, data, off, killPriv, atEnd)
+	}
+	return r.source.WriteIO(ctx, h, data, off, kind, killPriv, atEnd)
+}
+
+// HoldNames implements seam.FileSystem.
+func (r *Router) HoldNames(ctx context.Context, dir, other fs.Ino) (release func(), err error) {
+	if dir > innerMask || other > innerMask { // the rename will fail
+		return func() {}, nil
+	}
+	return r.source.HoldNames(ctx, r.live.swap(dir), r.live.swap(other))
+}
+
+// Shrunk implements seam.FileSystem.
+func (r *Router) Shrunk(node fs.Ino) bool {
+	return node <= innerMask && r.source.Shrunk(r.live.swap(node))
+}
+
+// VoidKernel implements seam.FileSystem.
+func (r *Router) VoidKernel() { r.source.VoidKernel() }
+
+// SyncMount implements seam.FileSystem.
+func (r *Router) SyncMount(ctx context.Context) error { return r.source.SyncMount(ctx) }

@@ -1,0 +1,97 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/net/transport"
+)
+
+// RefusalWatch finds out whether a node has refused a client. gRPC keeps only the text of a dial's error, and reports
+// each as unavailable. The zero value is ready for use, for one node.
+type RefusalWatch struct {
+	lastDial atomic.Pointer[error]
+}
+
+// Dialer returns dial with its outcomes recorded. A nil dial is transport.Dial.
+func (w *RefusalWatch) Dialer(dial Dialer) Dialer {
+	if dial == nil {
+		dial = transport.Dial
+	}
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, addr)
+		w.lastDial.Store(&err)
+		return conn, err
+	}
+}
+
+// Refusal takes the error of a client's first call to the node at addr. If a retry cannot cure it, Refusal returns
+// the cause with KindForeign. Otherwise it returns nil.
+func (w *RefusalWatch) Refusal(addr string, err error) error {
+	if errors.Is(err, errors.KindAccess) {
+		return errors.New(errors.KindForeign, "node %s refuses: %w", addr, err)
+	}
+	if dialErr := w.lastDial.Load(); errors.Is(err, errors.KindUnavailable) && dialErr != nil && transport.IsRefusal(*dialErr) {
+		return *dialErr
+	}
+	return nil
+}
+
+// noteRefusalLocked records the outcome of a question to n.
+func (c *Cluster) noteRefusalLocked(n *node, err error) {
+	refusal := n.watch.Refusal(n.addr, err)
+	if refusal != nil && n.refusal == nil && c.reached {
+		c.opts.Log.Warn("cannot connect to a node", "cause", refusal)
+	}
+	n.refusal = refusal
+	c.reached = c.reached || err == nil
+}
+
+// refusalLocked returns a node's refusal of a client that no node has ever answered. A client that has worked before
+// keeps trying, because it may hold unwritten data, and a renewal or a corrected clock can end the refusals.
+func (c *Cluster) refusalLocked() error {
+	for _, addr := range c.order {
+		if n := c.nodes[addr]; n.refusal != nil && !c.reached {
+			return n.refusal
+		}
+	}
+	return nil
+}
+
+// refusedByMajorityLocked returns a node's reason if most of the known nodes refuse this client, or else nil.
+func (c *Cluster) refusedByMajorityLocked() *errors.Refusal {
+	refusing := 0
+	for _, addr := range c.order {
+		if n := c.nodes[addr]; n.refusal != nil {
+			if refusing++; 2*refusing > len(c.order) {
+				return &errors.Refusal{Reason: n.refusal.Error()}
+			}
+		}
+	}
+	return nil
+}
+
+// withUserTimeout makes the kernel close a TLS connection whose data stays unacknowledged for pingWait. gRPC does
+// that by itself only for a bare TCP connection.
+func withUserTimeout(dial Dialer) Dialer {
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, addr)
+		secure, ok := conn.(*transport.Conn)
+		if !ok {
+			return conn, err
+		}
+		if tcp, ok := secure.Conn.(*net.TCPConn); ok {
+			if raw, err := tcp.SyscallConn(); err == nil {
+				// Without the option, the keepalive pings find a dead peer a little later.
+				_ = raw.Control(func(fd uintptr) {
+					_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(pingWait.Milliseconds()))
+				})
+			}
+		}
+		return conn, nil
+	}
+}

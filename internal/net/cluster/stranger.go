@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"context"
+	"net"
+
+	"google.golang.org/grpc"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/net/rpcerr"
+	"dfs/internal/wire/clusterpb"
+)
+
+// Where a node has died, one of another cluster may listen by now, whose blocks are not to be read, nor put in the place of damaged ones. So the first answer
+// over each connection counts only when the node has said that it is of this cluster. It does not change its cluster while it runs.
+
+// dialOptions are DialOptions for n, with that look.
+func (c *Cluster) dialOptions(n *node) []grpc.DialOption {
+	dial := n.watch.Dialer(c.opts.Dialer)
+	counted := func(ctx context.Context, addr string) (net.Conn, error) {
+		n.dials.Add(1)
+		return dial(ctx, addr)
+	}
+	return append(DialOptions(nil, counted),
+		grpc.WithUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			err := rpcerr.UnaryClient(ctx, method, req, reply, cc, invoke, opts...)
+			if err == nil && method != clusterpb.Cluster_Info_FullMethodName {
+				err = c.checkSame(ctx, n)
+			}
+			return err
+		}))
+}
+
+// checkSame returns an error of KindUnavailable, as if nobody were there, if n is of another cluster.
+func (c *Cluster) checkSame(ctx context.Context, n *node) error {
+	dials := n.dials.Load()
+	if n.same.Load() == dials {
+		return nil
+	}
+	own := c.ID()
+	if own == "" {
+		return nil
+	}
+	info, err := Ask(ctx, n.conn)
+	switch {
+	case err != nil:
+		return err
+	case info.ClusterID == own:
+		n.same.Store(dials)
+	case info.ClusterID != "":
+		return errors.New(errors.KindUnavailable, "the node at %s is of cluster %s, not of %s", n.addr, info.ClusterID, own)
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package readconn
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+	"syscall"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/internal/base/errors"
+)
+
+// vectorMax is IOV_MAX, the most buffers that one readv(2) takes.
+const vectorMax = 1024
+
+// conn is a client's connection. One goroutine uses it at a time.
+type conn struct {
+	net.Conn
+	socket syscall.RawConn // nil unless the connection is a bare socket
+	expiry *time.Timer     // closes the connection when it has been idle for idleMax
+	linger lingerer
+
+	// Scratch space, kept between reads.
+	request []byte
+	head    [replyHeadBytes]byte
+	buffers [][]byte
+	vector  []unix.Iovec
+}
+
+// greet sends the hello and waits for the node to accept it, at most until ctx ends.
+func greet(ctx context.Context, raw net.Conn, instance uint64) (*conn, error) {
+	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
+	reply := make([]byte, len(Magic))
+	_, err := raw.Write(appendHello(nil, instance))
+	if err == nil {
+		_, err = io.ReadFull(raw, reply)
+	}
+	if !stop() || err != nil || string(reply) != Magic {
+		_ = raw.Close()
+		return nil, errors.New(errors.KindUnavailable, "the node has not accepted a read connection")
+	}
+	c := &conn{Conn: raw, linger: newLingerer(raw)}
+	if tcp, ok := raw.(*net.TCPConn); ok {
+		c.socket, _ = tcp.SyscallConn() // fails only for a nil connection
+	}
+	return c, nil
+}
+
+// exchange sends r and receives its reply. It fails if the node is silent for patience. After an error the connection
+// is unusable.
+func (c *conn) exchange(ctx context.Context, r Request, data [][]byte, patience time.Duration) (reply Reply, status byte, err error) {
+	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+		return Reply{}, 0, err
+	}
+	c.request = appendRequest(c.request[:0], r)
+	if _, err := c.Write(c.request); err != nil {
+		return Reply{}, 0, err
+	}
+	reply.Bitmaps = make([]byte, r.bitmapBytes())
+	c.buffers = append(append(c.buffers[:0], c.head[:], reply.Bitmaps), data...)
+	defer clear(c.buffers)
+	c.linger.wait(r.Blocks())
+	defer c.linger.arrived()
+	for rest, received := c.buffers, 0; ; {
+		n, err := c.readVector(rest)
+		if err != nil {
+			return Reply{}, 0, err
+		}
+		rest, received = advance(rest, n), received+n
+		if len(rest) == 0 || received == replyHeadBytes && c.head[0] != statusOK {
+			reply.Index = binary.LittleEndian.Uint64(c.head[1:])
+			return reply, c.head[0], nil
+		}
+		if err := ctx.Err(); err != nil {
+			return Reply{}, 0, err
+		}
+		if err := c.SetReadDeadline(time.Now().Add(patience)); err != nil {
+			return Reply{}, 0, err
+		}
+	}
+}
+
+// advance removes n bytes from the front of buffers.
+func advance(buffers [][]byte, n int) [][]byte {
+	for len(buffers) > 0 && n >= len(buffers[0]) {
+		n, buffers = n-len(buffers[0]), buffers[1:]
+	}
+	if n > 0 {
+		buffers[0] = buffers[0][n:]
+	}
+	return buffers
+}
+
+// readVector is Read into several buffers, none of them empty.
+func (c *conn) readVector(buffers [][]byte) (int, error) {
+	if c.socket == nil {
+		return c.Read(buffers[0])
+	}
+	buffers = buffers[:min(len(buffers), vectorMax)]
+	c.vector = slices.Grow(c.vector[:0], len(buffers))[:len(buffers)]
+	defer clear(c.vector)
+	for i, b := range buffers {
+		c.vector[i].Base = &b[0]
+		c.vector[i].SetLen(len(b))
+	}
+	var n uintptr
+	var errno syscall.Errno
+	err := c.socket.Read(func(fd uintptr) bool {
+		// The socket never blocks, so the scheduler need not know of the call, and no signal interrupts it.
+		n, _, errno = unix.RawSyscall(unix.SYS_READV, fd, uintptr(unsafe.Pointer(&c.vector[0])), uintptr(len(c.vector)))
+		return errno != unix.EAGAIN
+	})
+	switch {
+	case err != nil:
+		return 0, err
+	case errno != 0:
+		return 0, errno
+	case n == 0:
+		return 0, io.ErrUnexpectedEOF
+	}
+	return int(n), nil
+}

@@ -1,0 +1,151 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	stderrors "errors"
+	"io"
+	"net"
+	"syscall"
+	"time"
+
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+)
+
+// The ALPN names of a node's port.
+const (
+	// Protocol needs a client certificate, and carries whatever the mux routes.
+	Protocol = "dfs/1"
+	// EnrolProtocol needs no client certificate, and reaches only ListenOptions.Enrol.
+	EnrolProtocol = "dfs-enrol/1"
+)
+
+const (
+	// HandshakeTimeout bounds the time from connecting to the verdict, on both sides.
+	HandshakeTimeout = 5 * time.Second
+	// PlainNodeMagic begins the reply of a node without TLS to a TLS handshake.
+	PlainNodeMagic = "DFSA"
+
+	// A released node without TLS hangs up on a handshake. So does a node that is stopping, but only once.
+	hangUpsMax  = 3
+	hangUpPause = 50 * time.Millisecond
+)
+
+// DialFunc opens a connection to the node at host:port.
+type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
+
+// Dialer returns the function through which a client reaches nodes: over TLS with creds, or Dial if creds is nil.
+// It accepts only peers with the role node in the cluster of creds, and never falls back to a plain connection.
+// IsRefusal tells which of its errors are final.
+func Dialer(creds *pki.Credentials) DialFunc {
+	if creds == nil {
+		return Dial
+	}
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := dialTLS(ctx, Dial, creds, addr)
+		if err != nil {
+			return nil, err
+		}
+		return conn, nil
+	}
+}
+
+func baseConfig() *tls.Config {
+	return &tls.Config{
+		MinVersion:                  tls.VersionTLS13,
+		DynamicRecordSizingDisabled: true,
+		SessionTicketsDisabled:      true, // every connection proves its key
+	}
+}
+
+func verifyPeer(chain []*x509.Certificate, creds *pki.Credentials) (pki.Peer, error) {
+	peer, err := pki.Verify(chain, creds.Material().CAs)
+	if err != nil {
+		return pki.Peer{}, err
+	}
+	return peer, peer.CheckDates(time.Now())
+}
+
+func dialTLS(ctx context.Context, dial DialFunc, creds *pki.Credentials, addr string) (*Conn, error) {
+	for attempt := 1; ; attempt++ {
+		raw, err := dial(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		conn, err := clientHandshake(ctx, raw, creds, addr)
+		if err == nil {
+			return conn, nil
+		}
+		raw.Close()
+		if !stderrors.Is(err, errHungUp) {
+			return nil, err
+		}
+		if attempt == hangUpsMax {
+			return nil, refused("%s hangs up on a TLS handshake, so it is probably a node without TLS; %s", addr, plainCure)
+		}
+		if retry.Sleep(ctx, hangUpPause) != nil {
+			return nil, err
+		}
+	}
+}
+
+const plainCure = "to reach a plain cluster, give its addresses and --config none"
+
+var errHungUp = stderrors.New("the peer hung up")
+
+func clientHandshake(ctx context.Context, raw net.Conn, creds *pki.Credentials, addr string) (*Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { raw.Close() })
+	defer stop()
+
+	config := baseConfig()
+	conn := newConn(raw, tls.Client, config)
+	config.NextProtos = []string{Protocol}
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return creds.TLSCertificate(), nil
+	}
+	config.InsecureSkipVerify = true // VerifyConnection checks the CA, the cluster and the role instead of a host name
+	config.VerifyConnection = func(state tls.ConnectionState) (err error) {
+		if conn.peer, err = verifyPeer(state.PeerCertificates, creds); err != nil {
+			return refused("cannot trust the node at %s: %w", addr, err)
+		}
+		if conn.peer.Role != pki.RoleNode {
+			return refused("%s is not a node: it has the certificate of %s", addr, conn.peer.Identity)
+		}
+		return nil
+	}
+	err := conn.tls.Handshake()
+	if err != nil {
+		err = explainHandshake(err, addr, conn.socket.allowance == handshakeBytesMax)
+	} else {
+		err = readVerdict(conn.tls, addr)
+	}
+	if !stop() {
+		return nil, errors.New(errors.KindUnavailable, "the TLS handshake with %s did not finish: %w", addr, ctx.Err())
+	}
+	if err != nil {
+		return nil, err
+	}
+	conn.socket.admit()
+	return conn, nil
+}
+
+// explainHandshake names the cause of a failed handshake. If silent, the peer has sent nothing.
+func explainHandshake(err error, addr string, silent bool) error {
+	var header tls.RecordHeaderError
+	switch {
+	case IsRefusal(err):
+		return err
+	case stderrors.As(err, &header) && string(header.RecordHeader[:4]) == PlainNodeMagic:
+		return refused("node %s does not use TLS, but this side does; %s", addr, plainCure)
+	case stderrors.As(err, &header):
+		return refused("%s is not a dfs node: its reply is not TLS; check the address", addr)
+	case silent && (stderrors.Is(err, io.EOF) || stderrors.Is(err, syscall.ECONNRESET)):
+		err = errHungUp
+	}
+	return errors.New(errors.KindUnavailable, "the TLS handshake with %s failed: %w", addr, err)
+}

@@ -1,0 +1,84 @@
+package issuer_test
+
+import (
+	"context"
+	"os"
+	"testing"
+	"time"
+
+	"dfs/admin"
+	"dfs/internal/auth/pki"
+	"dfs/internal/auth/roster"
+	"dfs/internal/auth/token"
+	"dfs/internal/base/errors"
+	"dfs/internal/client/enrol"
+)
+
+func wantEnded(t *testing.T, ended token.Token) {
+	t.Helper()
+	_, err := login(t, ended, "late")
+	wantError(t, err, errors.KindNotExist, "does not know the token")
+}
+
+func TestTokensEndWithTheirNode(t *testing.T) {
+	s := newSite(t, "a")
+	first := must(token.Parse(s.found(&enrol.FirstToken{Addrs: []string{s.addr("a")}, TTL: time.Hour, Uses: 2})))
+	s.start("a")
+	s.join("b", first)
+	ended, kept := newToken(t, s.admin("a"), pki.RoleAdmin), newToken(t, s.admin("b"), pki.RoleAdmin)
+	noError(t, s.admin("b").RemoveNode(t.Context(), "a", true))
+	s.stop("a")
+	first.Addrs = s.addrs()
+	wantEnded(t, ended)
+	wantEnded(t, first)
+	must(login(t, kept, "desk"))
+}
+
+func TestTokensEndWithTheirKey(t *testing.T) {
+	s := startSite(t, "a")
+	dir := s.nodes["a"].dir
+	restart := func() {
+		s.stop("a")
+		s.start("a")
+		cert := must(enrol.Open(dir)).Material().Certificate
+		eventually(t, "the certificate is recorded", func() bool {
+			e := must(roster.Load(dir)).WithKey(pki.FingerprintOf(cert))
+			return e != nil && e.Expires.Equal(cert.NotAfter)
+		})
+	}
+	kept, ended := newToken(t, s.admin("a"), pki.RoleAdmin), newToken(t, s.admin("a"), pki.RoleAdmin)
+	age(t, enrol.AdminDir(dir), dir, time.Hour) // a new certificate for the same key
+	restart()
+	must(login(t, kept, "desk"))
+
+	noError(t, os.RemoveAll(enrol.AdminDir(dir)))
+	restart()
+	wantEnded(t, ended)
+}
+
+// A connection outlasts the revocation of its key by up to two seconds.
+func TestTokensNeedAnEnrolledCreator(t *testing.T) {
+	s := startSite(t, "a")
+	operator, desk := s.admin("a"), s.add("desk")
+	must(enrol.Enrol(t.Context(), newToken(t, operator, pki.RoleAdmin), desk.dir, enrol.Options{Name: "desk"}))
+	revoked := s.admin("desk")
+	must(revoked.Tokens(t.Context()))
+	noError(t, operator.Revoke(t.Context(), "admin@desk"))
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second) // without a connection, the call waits for one
+	defer cancel()
+	if _, err := revoked.CreateToken(ctx, admin.TokenOptions{Grant: admin.Grant{Role: "admin"}}); err == nil {
+		t.Error("a revoked admin has created a token")
+	}
+}
+
+// Earlier versions kept the tokens of a removed node.
+func TestTokensWithoutCreatorArePruned(t *testing.T) {
+	s := newSite(t, "a")
+	s.found(nil)
+	r := must(roster.Load(s.nodes["a"].dir))
+	left := must(r.AddToken(roster.Grant{Role: pki.RoleAdmin}, 1, time.Hour, "admin@gone", time.Now()))
+	noError(t, r.Save(s.nodes["a"].dir))
+	s.start("a")
+	left.Addrs = s.addrs()
+	wantEnded(t, left)
+}

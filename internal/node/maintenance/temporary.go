@@ -1,0 +1,39 @@
+package maintenance
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/base/retry"
+	"dfs/internal/wire/snapshotpb"
+)
+
+const abandonedPoll = time.Second
+
+// RemoveAbandoned removes, while this node leads, the temporary snapshots of ended sessions. It returns when ctx ends.
+func RemoveAbandoned(ctx context.Context, replica blockstore.Proposer, log *slog.Logger) {
+	for retry.Sleep(ctx, abandonedPoll) == nil {
+		var snapshots []blockstore.Snapshot
+		if replica.Leadership().Self {
+			replica.View(func(state *blockstore.State, _ uint64) { snapshots = abandoned(state) })
+		}
+		for _, s := range snapshots {
+			if _, err := replica.Propose(ctx, blockstore.DeleteSnapshotCommand(s.View)); err != nil {
+				break // the next leader or round tries again
+			}
+			log.Info("removed a temporary snapshot whose command has ended", "snapshot", s.Name)
+		}
+	}
+}
+
+func abandoned(state *blockstore.State) (list []blockstore.Snapshot) {
+	for _, s := range state.Snapshots() {
+		owner := snapshotpb.OwnerOf(s.Name)
+		if _, live := state.Writer(blockstore.WriterID(owner)); owner != 0 && !live {
+			list = append(list, s)
+		}
+	}
+	return list
+}

@@ -1,0 +1,136 @@
+package sessions
+
+import (
+	"context"
+	"path"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
+	"dfs/lockserver"
+	"dfs/wal"
+)
+
+// Limits of one call of findPaths.
+const (
+	pathReadsMax = 4096 // blocks
+	pathTimeout  = time.Second
+	pathBytesMax = 4096 // of one path
+	pathDepthMax = 256  // also ends a loop of parents, which reads without locks may see
+)
+
+// pathFinder reads the local replica without locks, because the locks in question may be stuck. It sees only what the
+// sessions have flushed, and may see a directory in mid-change. A path is then unknown, or was true a moment ago.
+type pathFinder struct {
+	ctx   context.Context
+	read  lockserver.BlockReader
+	reads int
+	dirs  map[uint64]string // paths found so far; "" if the search has failed
+}
+
+// findPaths returns the paths that it can find. A directory records its parent, but a file does not. So a file has a
+// path only if entries names a directory entry that still leads to the file.
+func findPaths(ctx context.Context, read lockserver.BlockReader, inodes []uint64, entries map[uint64]lockstate.Entry,
+) map[uint64][]byte {
+	ctx, cancel := context.WithTimeout(ctx, pathTimeout)
+	defer cancel()
+	f := &pathFinder{ctx: ctx, read: read, dirs: map[uint64]string{layout.RootIno: "/"}}
+	paths := map[uint64][]byte{}
+	for _, ino := range inodes {
+		found := f.viaEntry(ino, entries[ino])
+		if found == "" {
+			found = f.ofDir(ino, 0)
+		}
+		if found != "" {
+			paths[ino] = []byte(found)
+		}
+	}
+	return paths
+}
+
+func (f *pathFinder) viaEntry(ino uint64, e lockstate.Entry) string {
+	dir := f.openDir(e.Dir)
+	if dir == nil {
+		return ""
+	}
+	if found, err := dir.Lookup(e.Name); err != nil || found.Ino != ino {
+		return ""
+	}
+	return join(f.ofDir(e.Dir, 0), e.Name)
+}
+
+// ofDir returns the path of a directory, for which it scans each ancestor.
+func (f *pathFinder) ofDir(ino uint64, depth int) string {
+	if found, ok := f.dirs[ino]; ok || depth > pathDepthMax {
+		return found
+	}
+	f.dirs[ino] = ""
+	dir := f.openDir(ino)
+	if dir == nil {
+		return ""
+	}
+	parent := f.openDir(dir.In.Parent)
+	if parent == nil {
+		return ""
+	}
+	var name string
+	err := parent.Iterate(0, func(e layout.Entry) bool {
+		if e.Ino == ino && e.Name != "." && e.Name != ".." {
+			name = e.Name
+		}
+		return name == ""
+	})
+	if err == nil && name != "" {
+		f.dirs[ino] = join(f.ofDir(dir.In.Parent, depth+1), name)
+	}
+	return f.dirs[ino]
+}
+
+func join(dir, name string) string {
+	if dir == "" || len(dir)+len(name) >= pathBytesMax {
+		return ""
+	}
+	return path.Join(dir, name)
+}
+
+// openDir returns nil unless ino is a readable directory.
+func (f *pathFinder) openDir(ino uint64) *layout.Dir {
+	if ino == 0 || ino > layout.MaxIno {
+		return nil
+	}
+	block, err := f.block(layout.InodeAddr(ino))
+	if err != nil {
+		return nil
+	}
+	in, err := layout.DecodeInode(ino, block)
+	if err != nil || !in.IsDir() {
+		return nil
+	}
+	return layout.OpenDir(in, dirBlocks{f, ino})
+}
+
+func (f *pathFinder) block(a wal.Addr) ([]byte, error) {
+	if f.reads++; f.reads > pathReadsMax || f.ctx.Err() != nil {
+		return nil, errors.New(errors.KindTimeout, "the search for paths has reached its limit")
+	}
+	results, _, err := f.read(f.ctx, []blockstore.ReadSpan{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, 0)
+	if err != nil {
+		return nil, err
+	}
+	return results[0].Data, nil
+}
+
+// dirBlocks is a directory's virtual disk, for lookups and listings only.
+type dirBlocks struct {
+	finder *pathFinder
+	ino    uint64
+}
+
+func (d dirBlocks) Get(block uint64) ([]byte, error) {
+	return d.finder.block(wal.Addr{VDisk: d.ino, Block: block})
+}
+
+func (dirBlocks) Put(uint64, []byte) { panic("sessions: a search for paths changed a directory") }
+func (dirBlocks) Free(uint64)        { panic("sessions: a search for paths changed a directory") }

@@ -1,0 +1,58 @@
+package snapshots
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/testing/golden"
+	"dfs/internal/wire/snapshotpb"
+)
+
+func runAt(place int, unfinished string) *snapshotpb.BackupRun {
+	return &snapshotpb.BackupRun{
+		DirectoryId: "0123abcd", Place: fmt.Sprintf("%064x", place), MountPoint: "/media/usb", Unfinished: unfinished}
+}
+
+func (c *fakeCluster) record(run *snapshotpb.BackupRun) error {
+	_, err := c.leader.service.RecordBackupRun(c.t.Context(), run)
+	return err
+}
+
+func TestOnlyAFirstBackupShowsAsUnfinished(t *testing.T) {
+	simulate(t, allFeatures, func(c *fakeCluster) {
+		for i, name := range []string{"backup-0123abcd-000001", "backup-0123abcd-000002"} {
+			c.must(c.record(runAt(i, name)))
+			_, err := c.create(name)
+			c.must(err)
+			c.elect(c.nodes[1-i])
+			got, err := c.leader.service.m.Overview()
+			c.must(err)
+			if first := i == 0; (got.UnfinishedBackup != nil) != first || (got.StalestBackup == nil) != first {
+				t.Errorf("during %s: %v", name, got)
+			}
+		}
+		golden.Check(t, "backup-run-v1.hex", c.leader.service.m.runEntries()[0].Value)
+	})
+}
+
+func TestBackupRunsAreBounded(t *testing.T) {
+	simulate(t, allFeatures, func(c *fakeCluster) {
+		for i := range runsMax + 1 {
+			c.must(c.record(runAt(i, "")))
+		}
+		c.must(c.record(runAt(runsMax, "")))
+		for place, want := range []string{"", "/media/usb"} {
+			request := &snapshotpb.LastBackupRunRequest{Place: runAt(place, "").Place}
+			if got, err := c.leader.service.LastBackupRun(c.t.Context(), request); err != nil || got.MountPoint != want {
+				t.Errorf("place %d: %v, %v", place, got, err)
+			}
+		}
+		for _, run := range []*snapshotpb.BackupRun{{}, runAt(0, strings.Repeat("x", runBytesMax))} {
+			if err := c.record(run); !errors.Is(err, errors.KindInvalid) {
+				t.Errorf("a bad record gave %v", err)
+			}
+		}
+	})
+}

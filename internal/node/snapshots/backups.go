@@ -1,0 +1,116 @@
+package snapshots
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	"dfs/blockstore"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/wire/snapshotpb"
+)
+
+// The catalog has the last run of dfs backup for each directory and place, under runPrefix + "ID/PLACE".
+const (
+	runPrefix   = "snapshot/backup/"
+	runMagic    = "dfs-backup-run"
+	runsMax     = 256 // a further run evicts the oldest
+	runBytesMax = 2 << 10
+)
+
+var (
+	// backupName matches the snapshots that package backup takes. The group is the id of the backup directory.
+	backupName = regexp.MustCompile(`^backup-([0-9a-f]{8})-[0-9]{6,}$`)
+	runKey     = regexp.MustCompile(`^` + runPrefix + `[0-9a-f]{8}/[0-9a-f]{64}$`)
+)
+
+// backupRun is the stored part of a snapshotpb.BackupRun.
+type backupRun struct {
+	MountPoint string `json:"mount_point"`
+	Unfinished string `json:"unfinished,omitempty"`
+}
+
+// runEntries returns the recorded runs, newest first.
+func (m *Manager) runEntries() (entries []blockstore.CatalogEntry) {
+	m.replica.View(func(s *blockstore.State, _ uint64) { entries = s.CatalogList(runPrefix) })
+	slices.SortFunc(entries, func(a, b blockstore.CatalogEntry) int { return cmp.Compare(b.Version, a.Version) })
+	return entries
+}
+
+// backupRuns decodes runEntries. It leaves out the entries that this version cannot read.
+func (m *Manager) backupRuns() (runs []*snapshotpb.BackupRun) {
+	for _, entry := range m.runEntries() {
+		var run backupRun
+		if jsonfile.Decode(entry.Value, runMagic, documentVersion, &run) == nil {
+			id, place, _ := strings.Cut(strings.TrimPrefix(entry.Key, runPrefix), "/")
+			runs = append(runs, &snapshotpb.BackupRun{
+				DirectoryId: id, Place: place, MountPoint: run.MountPoint, Unfinished: run.Unfinished})
+		}
+	}
+	return runs
+}
+
+// LastBackupRun implements snapshotpb.SnapshotsServer.
+func (s service) LastBackupRun(ctx context.Context, in *snapshotpb.LastBackupRunRequest,
+) (*snapshotpb.BackupRun, error) {
+	if err := s.m.replica.ProveLeadership(ctx); err != nil {
+		return nil, err
+	}
+	for _, run := range s.m.backupRuns() {
+		if run.GetPlace() == in.GetPlace() {
+			return run, nil
+		}
+	}
+	return &snapshotpb.BackupRun{}, nil
+}
+
+// RecordBackupRun implements snapshotpb.SnapshotsServer.
+func (s service) RecordBackupRun(ctx context.Context, in *snapshotpb.BackupRun,
+) (*snapshotpb.RecordBackupRunResponse, error) {
+	key := runPrefix + in.GetDirectoryId() + "/" + in.GetPlace()
+	value, err := jsonfile.Encode(runMagic, documentVersion, backupRun{in.GetMountPoint(), in.GetUnfinished()})
+	if err != nil || !runKey.MatchString(key) || len(value) > runBytesMax {
+		return nil, errors.New(errors.KindInvalid, "the record of a backup is malformed or over %d bytes", runBytesMax)
+	}
+	if _, err := s.m.list(ctx); err != nil { // requires the feature
+		return nil, err
+	}
+	ops := []blockstore.CatalogOp{
+		{Action: blockstore.CatalogPut, Key: key, Value: value, IfVersion: blockstore.AnyVersion}}
+	others := slices.DeleteFunc(s.m.runEntries(), func(e blockstore.CatalogEntry) bool { return e.Key == key })
+	for i := runsMax - 1; i < len(others) && len(ops) < blockstore.CatalogOpsMax; i++ {
+		ops = append(ops,
+			blockstore.CatalogOp{Action: blockstore.CatalogDelete, Key: others[i].Key, IfVersion: blockstore.AnyVersion})
+	}
+	_, err = s.m.propose(ctx, blockstore.CatalogCommand(ops...))
+	return &snapshotpb.RecordBackupRunResponse{}, err
+}
+
+// stalestBackups finds the directory whose last finished backup is the oldest, and the directory that has waited
+// longest for its first. Either may be nil. list is oldest first, and runs is newest first.
+//
+// A finished backup removes its directory's older snapshots, and an unfinished one does not. So the oldest snapshot of
+// a directory dates its last finished backup, unless the last run has yet to finish with that very snapshot.
+func stalestBackups(list []blockstore.Snapshot, runs []*snapshotpb.BackupRun,
+) (finished, unfinished *snapshotpb.Backup) {
+	seen := map[string]bool{}
+	for _, s := range list {
+		match := backupName.FindStringSubmatch(s.Name)
+		if match == nil || seen[match[1]] {
+			continue
+		}
+		id := match[1]
+		seen[id] = true
+		b := &snapshotpb.Backup{DirectoryId: id, UnixNanos: s.Time.UnixNano()}
+		last := slices.IndexFunc(runs, func(r *snapshotpb.BackupRun) bool { return r.GetDirectoryId() == id })
+		if last >= 0 && runs[last].GetUnfinished() == s.Name {
+			unfinished = cmp.Or(unfinished, b)
+		} else {
+			finished = cmp.Or(finished, b)
+		}
+	}
+	return finished, unfinished
+}

@@ -1,0 +1,131 @@
+package snapshots
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/jsonfile"
+)
+
+// keepMax bounds the snapshots that a schedule keeps. It leaves room in the table for manual snapshots and backups.
+const keepMax = 200
+
+// period is the distance between the snapshots of one series. Periods begin on the hour, at midnight and on Monday, in
+// UTC.
+type period string
+
+const (
+	hourly period = "hourly"
+	daily  period = "daily"
+	weekly period = "weekly"
+)
+
+var periods = [...]period{hourly, daily, weekly}
+
+// prefix begins the name of each snapshot of the series. Retention removes no other snapshot.
+func (p period) prefix() string { return "auto-" + string(p) + "-" }
+
+// nameAt returns the name of the snapshot that is due at t. Every leader arrives at the same name.
+func (p period) nameAt(t time.Time) string {
+	t = t.UTC()
+	switch p {
+	case hourly:
+		return p.prefix() + t.Format("2006-01-02T15")
+	case daily:
+		return p.prefix() + t.Format(time.DateOnly)
+	}
+	year, week := t.ISOWeek()
+	return fmt.Sprintf("%s%04d-W%02d", p.prefix(), year, week)
+}
+
+// checkManualName refuses a name that retention would take for its own.
+func checkManualName(name string) error {
+	for _, p := range periods {
+		if strings.HasPrefix(name, p.prefix()) {
+			return errors.New(errors.KindInvalid, "names that begin with %q are reserved for the schedule: choose another name",
+				p.prefix())
+		}
+	}
+	return nil
+}
+
+// schedule is the number of snapshots to keep for each period. 0 turns a period off.
+type schedule map[period]int64
+
+func (s schedule) validate() error {
+	var total int64
+	for _, p := range periods {
+		if s[p] < 0 || s[p] > keepMax {
+			return errors.New(errors.KindInvalid, "cannot keep %d %s snapshots: give a number from 0 to %d", s[p], p, keepMax)
+		}
+		total += s[p]
+	}
+	if total > keepMax {
+		return errors.New(errors.KindInvalid, "the schedule would keep %d snapshots in all; the limit is %d", total, keepMax)
+	}
+	return nil
+}
+
+// history is what the scheduler remembers of its runs.
+type history struct {
+	// Taken is the name of each period's last snapshot. It keeps a snapshot that a user has removed from coming back.
+	Taken map[period]string `json:"taken"`
+	// Error says why the last run failed, and FailingSince is the time of the first failure in a row.
+	Error        string    `json:"error,omitempty"`
+	FailingSince time.Time `json:"failing_since,omitzero"`
+}
+
+// document is a catalog entry that holds a T in the frame of package jsonfile.
+type document[T schedule | history] struct{ key, magic string }
+
+const documentVersion = 1
+
+var (
+	scheduleDocument = document[schedule]{"snapshot/schedule", "dfs-snapshot-schedule"}
+	historyDocument  = document[history]{"snapshot/history", "dfs-snapshot-history"}
+)
+
+// load returns the stored value, or the zero value if there is none.
+func (d document[T]) load(m *Manager) (value T, err error) {
+	var entry blockstore.CatalogEntry
+	m.replica.View(func(s *blockstore.State, _ uint64) { entry, _ = s.CatalogGet(d.key) })
+	if entry.Version == 0 {
+		return value, nil
+	}
+	if err := jsonfile.Decode(entry.Value, d.magic, documentVersion, &value); err != nil {
+		return value, errors.New(errors.KindOf(err), "catalog entry %s: %w", d.key, err)
+	}
+	return value, nil
+}
+
+func (d document[T]) store(ctx context.Context, m *Manager, value T) error {
+	b, err := jsonfile.Encode(d.magic, documentVersion, value)
+	if err != nil {
+		return err
+	}
+	_, err = m.propose(ctx, blockstore.CatalogCommand(
+		blockstore.CatalogOp{Action: blockstore.CatalogPut, Key: d.key, Value: b, IfVersion: blockstore.AnyVersion}))
+	return err
+}
+
+// setSchedule replaces the schedule, and has Run apply it at once.
+func (m *Manager) setSchedule(ctx context.Context, s schedule) error {
+	if err := s.validate(); err != nil {
+		return err
+	}
+	if _, err := m.list(ctx); err != nil { // the catalog may be active while snapshots are not
+		return err
+	}
+	if err := scheduleDocument.store(ctx, m, s); err != nil {
+		return err
+	}
+	select {
+	case m.rescheduled <- struct{}{}:
+	default:
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+package snapshots
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/base/errors"
+)
+
+const (
+	// runEvery is the time between two looks at the schedule, and so between two attempts after a failure.
+	runEvery = time.Minute
+	// leaderRetry is the time until the next attempt if the node has only just begun to lead, or is losing the lead.
+	leaderRetry = time.Second
+)
+
+// Run carries out the schedule whenever this node leads. It returns when ctx ends or the replica closes.
+func (m *Manager) Run(ctx context.Context) {
+	leadership := m.replica.WatchLeadership(ctx)
+	timer := time.NewTimer(runEvery)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case _, open := <-leadership:
+			if !open {
+				return
+			}
+		case <-m.rescheduled:
+		case <-timer.C:
+		}
+		if !m.replica.Leadership().Self {
+			continue
+		}
+		err := m.runSchedule(ctx)
+		if lostLead(err) {
+			timer.Reset(leaderRetry)
+			continue
+		}
+		if err != nil && ctx.Err() == nil {
+			m.log.Error("cannot run the snapshot schedule", "error", err)
+		}
+		timer.Reset(time.Until(time.Now().Truncate(runEvery).Add(runEvery)))
+	}
+}
+
+// lostLead reports whether err comes from a change of leader. The next leader then repeats the run.
+func lostLead(err error) bool {
+	return errors.Is(err, errors.KindNotLeader) || errors.Is(err, errors.KindUnavailable)
+}
+
+// runSchedule takes the snapshots that are due, removes those beyond the retention, and records the outcome. It
+// returns only the errors that it cannot record. Periods that the cluster was down for are skipped.
+func (m *Manager) runSchedule(ctx context.Context) error {
+	keep, err := scheduleDocument.load(m)
+	if err != nil {
+		return err
+	}
+	before, err := historyDocument.load(m)
+	if err != nil {
+		return err
+	}
+	now, after := m.wallClock(), history{Taken: map[period]string{}}
+	if keep[hourly]+keep[daily]+keep[weekly] > 0 && m.awaitsClock(now) {
+		return nil
+	}
+	var failure error
+	for _, p := range periods {
+		if keep[p] <= 0 {
+			continue
+		}
+		after.Taken[p] = before.Taken[p]
+		if name := p.nameAt(now); name != before.Taken[p] && failure == nil { // one failed barrier is enough
+			if _, failure = m.create(ctx, name); failure == nil || errors.Is(failure, errors.KindExist) {
+				after.Taken[p], failure = name, nil // KindExist: an earlier leader took it and could not record that
+			}
+		}
+		failure = cmp.Or(failure, m.prune(ctx, p, keep[p]))
+	}
+	if lostLead(failure) || ctx.Err() != nil {
+		return cmp.Or(ctx.Err(), failure)
+	}
+	if failure != nil {
+		after.Error, after.FailingSince = failure.Error(), cmp.Or(before.FailingSince, now.UTC())
+	}
+	if after.Error == before.Error && maps.Equal(after.Taken, before.Taken) {
+		return nil
+	}
+	if failure != nil {
+		m.log.Error("a scheduled snapshot failed; it is retried every minute", "error", failure)
+	}
+	return historyDocument.store(ctx, m, after)
+}
+
+// prune removes all but the newest keep snapshots of a period. It goes by log order, not by time, so a wrong clock
+// cannot make it remove more.
+func (m *Manager) prune(ctx context.Context, p period, keep int64) error {
+	var series []blockstore.Snapshot
+	m.replica.View(func(s *blockstore.State, _ uint64) { series = s.Snapshots() })
+	series = slices.DeleteFunc(series, func(s blockstore.Snapshot) bool { return !strings.HasPrefix(s.Name, p.prefix()) })
+	for _, s := range series[:max(0, int64(len(series))-keep)] {
+		if err := m.remove(ctx, s.Name, s.View); err != nil {
+			return err
+		}
+	}
+	return nil
+}

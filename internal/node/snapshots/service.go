@@ -1,0 +1,104 @@
+package snapshots
+
+import (
+	"context"
+
+	"google.golang.org/grpc"
+
+	"dfs/blockstore"
+	"dfs/internal/base/errors"
+	"dfs/internal/wire/snapshotpb"
+)
+
+type service struct {
+	snapshotpb.UnimplementedSnapshotsServer
+	m *Manager
+}
+
+// Register adds the snapshot service to a gRPC server that was made with cluster.ServerOptions.
+func (m *Manager) Register(r grpc.ServiceRegistrar) {
+	snapshotpb.RegisterSnapshotsServer(r, service{m: m})
+}
+
+// Create implements snapshotpb.SnapshotsServer.
+func (s service) Create(ctx context.Context, in *snapshotpb.CreateRequest) (*snapshotpb.Snapshot, error) {
+	if err := checkManualName(in.GetName()); err != nil {
+		return nil, err
+	}
+	snapshot, err := s.m.create(ctx, in.GetName())
+	if err != nil {
+		return nil, err
+	}
+	return snapshotToWire(snapshot, 0), nil
+}
+
+// Remove implements snapshotpb.SnapshotsServer.
+func (s service) Remove(ctx context.Context, in *snapshotpb.RemoveRequest) (*snapshotpb.RemoveResponse, error) {
+	list, err := s.m.list(ctx)
+	for _, snapshot := range list {
+		if snapshot.Name == in.GetName() && snapshot.View == blockstore.View(in.GetIndex()) {
+			err = s.m.remove(ctx, snapshot.Name, snapshot.View)
+		}
+	}
+	return &snapshotpb.RemoveResponse{}, err
+}
+
+// List implements snapshotpb.SnapshotsServer.
+func (s service) List(ctx context.Context, _ *snapshotpb.ListRequest) (*snapshotpb.ListResponse, error) {
+	list, err := s.m.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	usage, out := s.m.replica.SnapshotUsage(), &snapshotpb.ListResponse{}
+	for _, snapshot := range list {
+		out.Snapshots = append(out.Snapshots, snapshotToWire(snapshot, usage.Exclusive[snapshot.View]))
+	}
+	return out, nil
+}
+
+func snapshotToWire(s blockstore.Snapshot, heldBlocks uint64) *snapshotpb.Snapshot {
+	return &snapshotpb.Snapshot{Name: s.Name, Index: uint64(s.View), UnixNanos: s.Time.UnixNano(),
+		UsedBlocks: s.UsedBlocks, HeldBlocks: heldBlocks}
+}
+
+// SetSchedule implements snapshotpb.SnapshotsServer.
+func (s service) SetSchedule(ctx context.Context, in *snapshotpb.Schedule) (*snapshotpb.SetScheduleResponse, error) {
+	err := s.m.setSchedule(ctx, schedule{hourly: in.GetHourly(), daily: in.GetDaily(), weekly: in.GetWeekly()})
+	return &snapshotpb.SetScheduleResponse{}, err
+}
+
+// Overview implements snapshotpb.SnapshotsServer.
+func (s service) Overview(context.Context, *snapshotpb.OverviewRequest) (*snapshotpb.OverviewResponse, error) {
+	return s.m.Overview()
+}
+
+// Overview sums up the snapshots from the memory of the leader.
+func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
+	if !m.replica.Leadership().Self {
+		return nil, errors.New(errors.KindNotLeader, "this node is not the leader")
+	}
+	var err error
+	var list []blockstore.Snapshot
+	out := &snapshotpb.OverviewResponse{}
+	m.replica.View(func(state *blockstore.State, _ uint64) {
+		out.Count, out.HeldBlocks, err = uint64(len(state.Views())), state.Held(), state.Require(blockstore.FeatureSnapshots)
+		list = state.Snapshots()
+	})
+	if err != nil {
+		return nil, err
+	}
+	out.StalestBackup, out.UnfinishedBackup = stalestBackups(list, m.backupRuns())
+	keep, err := scheduleDocument.load(m)
+	if err != nil {
+		return nil, err
+	}
+	runs, err := historyDocument.load(m)
+	if err != nil {
+		return nil, err
+	}
+	out.Schedule = &snapshotpb.Schedule{Hourly: keep[hourly], Daily: keep[daily], Weekly: keep[weekly]}
+	if runs.Error != "" {
+		out.Failure = &snapshotpb.Failure{SinceUnixNanos: runs.FailingSince.UnixNano(), Error: runs.Error}
+	}
+	return out, nil
+}

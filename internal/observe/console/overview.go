@@ -1,0 +1,184 @@
+package console
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"dfs/admin"
+	"dfs/internal/base/lockstate"
+	"dfs/wal"
+)
+
+// sessionRowsMax bounds the sessions in an overview.
+const sessionRowsMax = 200
+
+// overview is the reply of /api/overview. Times are Unix milliseconds on the node's clock.
+type overview struct {
+	Node      string                 `json:"node"`
+	Admin     bool                   `json:"admin"`
+	Now       int64                  `json:"now"`
+	Status    part[statusView]       `json:"status"`
+	Sessions  part[sessionsView]     `json:"sessions"`
+	Locks     part[*admin.Locks]     `json:"locks"`
+	Snapshots part[[]admin.Snapshot] `json:"snapshots"`
+	History   []point                `json:"history"`
+	Events    []event                `json:"events"`
+}
+
+// part is a reading as the page gets it.
+type part[T any] struct {
+	Data          *T     `json:"data"` // nil if no query has succeeded yet
+	AgeMillis     int64  `json:"age_ms"`
+	PendingMillis int64  `json:"pending_ms"` // how long the running query has taken
+	Error         string `json:"error,omitempty"`
+}
+
+func partOf[T, V any](v viewer, r reading[T], view func(T) V) (p part[V]) {
+	if !r.at.IsZero() {
+		data := view(r.value)
+		p.Data, p.AgeMillis = &data, time.Since(r.at).Milliseconds()
+	}
+	if !r.pending.IsZero() {
+		p.PendingMillis = time.Since(r.pending).Milliseconds()
+	}
+	if r.err != nil {
+		p.Error = v.text(r.err.Error())
+	}
+	return p
+}
+
+// viewer makes the views for one role.
+type viewer struct{ admin bool }
+
+var (
+	wordWithSlash = regexp.MustCompile(`\S*/\S*`)
+	notAPath      = regexp.MustCompile(`^(i/o|I/O|input/output|[kKMGT]?i?(B|bit)/s)[,.;:)]*$`)
+)
+
+// text hides paths from a monitor. A path can contain any character, so nothing after its beginning is kept.
+func (v viewer) text(s string) string {
+	if v.admin {
+		return s
+	}
+	for _, word := range wordWithSlash.FindAllStringIndex(s, -1) {
+		if !notAPath.MatchString(s[word[0]:word[1]]) {
+			if quote := strings.IndexByte(s[:word[0]], '"'); quote >= 0 { // a relative path may begin before the word
+				word[0] = quote
+			}
+			return s[:word[0]] + "[hidden: admins only]"
+		}
+	}
+	return s
+}
+
+type statusView struct {
+	Cluster       string                `json:"cluster"`
+	Verdict       admin.Verdict         `json:"verdict"`
+	Full          bool                  `json:"full"`
+	Cause         string                `json:"cause"`
+	Next          string                `json:"next"`
+	Warnings      []admin.Warning       `json:"warnings"`
+	UsedBytes     uint64                `json:"used_bytes"`
+	CapacityBytes uint64                `json:"capacity_bytes"` // 0 without a leader
+	Nodes         []nodeView            `json:"nodes"`
+	Snapshots     *admin.SnapshotStatus `json:"snapshots"`
+}
+
+type nodeView struct {
+	ID        string      `json:"id"`
+	Address   string      `json:"address"`
+	Role      string      `json:"role"`
+	State     admin.State `json:"state"`
+	Voter     bool        `json:"voter"`
+	Lag       *uint64     `json:"lag"`
+	Replies   bool        `json:"replies"` // if not, the following figures are unknown
+	Version   string      `json:"version"`
+	UsedBytes uint64      `json:"used_bytes"`
+	FreeBytes uint64      `json:"free_bytes"`
+	Error     string      `json:"error"`
+}
+
+func (v viewer) status(s *admin.Status) statusView {
+	view := statusView{Cluster: s.Cluster, Verdict: s.Verdict, Full: s.Full, Cause: v.text(s.Cause), Next: v.text(s.Next)}
+	for _, w := range s.Warnings {
+		w.Cause, w.Next = v.text(w.Cause), v.text(w.Next)
+		view.Warnings = append(view.Warnings, w)
+	}
+	if s.Leader != nil {
+		view.UsedBytes, view.CapacityBytes = s.Leader.Space.UsedBlocks*wal.BlockSize, s.Leader.Space.CapacityBlocks*wal.BlockSize
+	}
+	if s.Snapshots != nil {
+		snapshots := *s.Snapshots
+		snapshots.Error = v.text(snapshots.Error)
+		view.Snapshots = &snapshots
+	}
+	for _, n := range slices.Concat(s.Nodes, s.Others) {
+		node := nodeView{ID: n.ID, Address: n.Address, Role: n.Role, State: n.State, Voter: n.Voter, Lag: n.Lag, Error: v.text(n.Error)}
+		if d := n.Details; d != nil {
+			node.Replies, node.Version, node.Error = true, d.Version, v.text(d.Failure)
+			node.UsedBytes, node.FreeBytes = d.DeviceUsedBytes, d.DeviceFreeBytes
+		}
+		view.Nodes = append(view.Nodes, node)
+	}
+	return view
+}
+
+type sessionsView struct {
+	Total int          `json:"total"`
+	Rows  []sessionRow `json:"rows"`
+}
+
+type sessionRow struct {
+	lockstate.Client
+	Host       string  `json:"host"`
+	MountPoint string  `json:"mount_point"`
+	Version    string  `json:"version"`
+	Locks      int     `json:"locks"`
+	DirtyBytes *uint64 `json:"dirty_bytes"` // nil if the session does not report them
+}
+
+// sessionsOf puts the sessions in trouble first, so that the limit does not hide them.
+func sessionsOf(sessions []admin.Session) sessionsView {
+	var troubled, active []sessionRow
+	for _, s := range sessions {
+		row := sessionRow{Client: s.Client, Host: s.Host, MountPoint: s.MountPoint, Version: s.Version, Locks: s.Locks}
+		if s.Usage != nil {
+			row.DirtyBytes = &s.Usage.DirtyBytes
+		}
+		if s.State == lockstate.Active {
+			active = append(active, row)
+		} else {
+			troubled = append(troubled, row)
+		}
+	}
+	rows := append(troubled, active...)
+	return sessionsView{Total: len(rows), Rows: rows[:min(len(rows), sessionRowsMax)]}
+}
+
+// snapshots lists the newest first. Only admins may list the names.
+func (v viewer) snapshots(list []admin.Snapshot) []admin.Snapshot {
+	list = append([]admin.Snapshot{}, list...)
+	slices.SortFunc(list, func(a, b admin.Snapshot) int { return cmp.Compare(b.Index, a.Index) })
+	if !v.admin {
+		for i := range list {
+			list[i].Name = ""
+		}
+	}
+	return list
+}
+
+func (v viewer) events(list []event) []event {
+	for i, e := range list {
+		list[i].Message, list[i].Details = v.text(e.Message), nil
+		for _, d := range e.Details {
+			if d.public || v.admin {
+				d.Value = v.text(d.Value)
+				list[i].Details = append(list[i].Details, d)
+			}
+		}
+	}
+	return list
+}

@@ -1,0 +1,118 @@
+package archive
+
+import (
+	"bytes"
+	"crypto/sha256"
+	stderrors "errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode"
+
+	"filippo.io/age"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
+)
+
+// recipientsMax bounds the age header of a frame, which has a stanza of up to 2 KiB for each recipient.
+const recipientsMax = 16
+
+// Digest identifies a set of recipients. The zero Digest is the empty set.
+type Digest [16]byte
+
+// Recipients are the public keys to which frames are encrypted. The zero value encrypts nothing.
+type Recipients struct {
+	keys   []age.Recipient
+	digest Digest
+}
+
+// ParseRecipients parses age public keys.
+func ParseRecipients(texts []string) (Recipients, error) {
+	texts = slices.Clone(texts)
+	for i, text := range texts {
+		texts[i] = cleanRecipient(text)
+	}
+	texts = slices.Compact(slices.Sorted(slices.Values(texts)))
+	if len(texts) == 0 {
+		return Recipients{}, nil
+	}
+	if len(texts) > recipientsMax {
+		return Recipients{}, errors.New(errors.KindInvalid, "a backup can have at most %d recipients", recipientsMax)
+	}
+	var r Recipients
+	for _, text := range texts {
+		keys, err := age.ParseRecipients(strings.NewReader(text))
+		if err != nil || len(keys) != 1 {
+			// The text is not shown, because it may be a private key given by mistake.
+			return Recipients{}, errors.New(errors.KindInvalid,
+				"a recipient must be an age public key, which starts with age1; dfs backup keygen makes one")
+		}
+		r.keys = append(r.keys, keys[0])
+	}
+	if _, err := r.encrypt(nil); err != nil {
+		return Recipients{}, errors.New(errors.KindInvalid, "these recipients cannot be combined: %w", err)
+	}
+	sum := sha256.Sum256([]byte(strings.Join(texts, "\n")))
+	r.digest = Digest(sum[:len(r.digest)])
+	return r, nil
+}
+
+// cleanRecipient removes what pasting adds to a key. It leaves a text that age accepts, because stored digests cover
+// that exact text.
+func cleanRecipient(text string) string {
+	if _, err := age.ParseRecipients(strings.NewReader(text)); err == nil {
+		return text
+	}
+	return strings.TrimFunc(strings.ToLower(parse.Pasted(text)), func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	})
+}
+
+// Digest returns what a header records of r.
+func (r Recipients) Digest() Digest { return r.digest }
+
+func (r Recipients) encrypt(plain []byte) ([]byte, error) {
+	out := bytes.NewBuffer(make([]byte, 0, len(plain)+4096))
+	w, err := age.Encrypt(out, r.keys...)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := w.Write(plain); err != nil {
+		return nil, err
+	}
+	if err := w.Close(); err != nil {
+		return nil, err
+	}
+	return out.Bytes(), nil
+}
+
+// Identities are the private keys that may decrypt frames.
+type Identities []age.Identity
+
+// GenerateKey returns the text of a new key file, and its recipient.
+func GenerateKey() (file []byte, recipient string, err error) {
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		return nil, "", err
+	}
+	return fmt.Appendf(nil, "# public key: %s\n%s\n", key.Recipient(), key), key.Recipient().String(), nil
+}
+
+// decrypt returns KindAccess if no identity fits.
+func (ids Identities) decrypt(sealed []byte) ([]byte, error) {
+	if len(ids) == 0 {
+		return nil, errors.New(errors.KindAccess, "the backup is encrypted: give its key with --identity FILE")
+	}
+	r, err := age.Decrypt(bytes.NewReader(sealed), ids...)
+	if _, ok := stderrors.AsType[*age.NoIdentityMatchError](err); ok {
+		return nil, errors.New(errors.KindAccess, "wrong key: the backup is encrypted to other recipients")
+	}
+	if err != nil {
+		return nil, err
+	}
+	plain := bytes.NewBuffer(make([]byte, 0, len(sealed)+bytes.MinRead))
+	_, err = io.Copy(plain, r)
+	return plain.Bytes(), err
+}

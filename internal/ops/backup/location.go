@@ -1,0 +1,115 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/blockstore"
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/wire/snapshotpb"
+)
+
+// Runs is the cluster's record of runs into directories; see maintenance.BackupRuns.
+type Runs interface {
+	Last(ctx context.Context, place string) (*snapshotpb.BackupRun, error)
+	Record(ctx context.Context, run *snapshotpb.BackupRun) error
+}
+
+// location says where a backup directory is, in the terms of snapshotpb.BackupRun.
+type location struct{ place, mountPoint string }
+
+// locate works whether or not dir exists.
+func locate(dir string) (location, error) {
+	host, err := os.Hostname()
+	if err != nil {
+		return location{}, err
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return location{}, err
+	}
+	return location{
+		place:      fmt.Sprintf("%x", sha256.Sum256([]byte(host+":"+dir))),
+		mountPoint: fmt.Sprintf("%.255s", escape.Name(mountPointOf(dir))),
+	}, nil
+}
+
+// mountPointOf returns the top directory of the file system that holds, or would hold, an absolute path. It compares
+// device numbers, because the mount table also has the bind mounts of a service's sandbox.
+func mountPointOf(path string) string {
+	for ; path != "/"; path = filepath.Dir(path) {
+		if resolved, err := filepath.EvalSymlinks(path); err == nil {
+			path = resolved
+			break
+		}
+	}
+	for ; path != "/"; path = filepath.Dir(path) {
+		var self, parent unix.Stat_t
+		if unix.Stat(path, &self) != nil || unix.Stat(filepath.Dir(path), &parent) != nil || self.Dev != parent.Dev {
+			break
+		}
+	}
+	return path
+}
+
+// checkLocation refuses a path that was on another mount point in its last run.
+func (r *run) checkLocation(ctx context.Context) (err error) {
+	if r.location, err = locate(r.dir); err != nil || r.options.Moved {
+		return err
+	}
+	var last *snapshotpb.BackupRun
+	err = bounded(ctx, func(ctx context.Context) (err error) {
+		last, err = r.cluster.Runs.Last(ctx, r.location.place)
+		return err
+	})
+	if errors.Is(err, errors.KindNotImpl) {
+		return nil
+	}
+	if was := last.GetMountPoint(); was != "" && was != r.location.mountPoint {
+		return errors.New(errors.KindForeign, "%s was on the mount point %s last time, and is now on %s; "+
+			"mount its disk, or add --moved if the change is intended", r.dir, was, r.location.mountPoint)
+	}
+	return err
+}
+
+// record reports the location to the cluster, with the snapshot of a backup that is yet to finish, or "". A failure
+// does not stop the backup.
+func (r *run) record(ctx context.Context, unfinished string) {
+	err := bounded(ctx, func(ctx context.Context) error {
+		return r.cluster.Runs.Record(ctx, &snapshotpb.BackupRun{
+			DirectoryId: r.id, Place: r.location.place, MountPoint: r.location.mountPoint, Unfinished: unfinished})
+	})
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errors.KindNotImpl) && !errors.Is(err, errors.KindNotSupported) {
+		r.options.notice("warning: the cluster has not recorded this run, so dfs status may be wrong about it: %v", err)
+	}
+}
+
+// insideCluster reports whether the directory is stored in the cluster, as of log index minIndex or later. A mount
+// shows the cluster's inode numbers. So the test is whether the inode with the number of the id file holds that
+// file's random content.
+func (r *run) insideCluster(ctx context.Context, minIndex uint64) bool {
+	path := filepath.Join(r.dir, idFile)
+	var disk unix.Statfs_t
+	var file unix.Stat_t
+	if unix.Statfs(path, &disk) != nil || disk.Type != unix.FUSE_SUPER_MAGIC ||
+		unix.Stat(path, &file) != nil || file.Ino >= blockstore.InodeMax {
+		return false
+	}
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return false
+	}
+	block, err := readBlock(ctx, r.cluster.Reader.At(blockstore.Live), layout.InodeAddr(file.Ino), minIndex)
+	if err != nil {
+		return false
+	}
+	in, err := layout.DecodeInode(file.Ino, block)
+	return err == nil && bytes.Equal(in.Inline, content)
+}

@@ -1,0 +1,111 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"slices"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/ops/backup/archive"
+)
+
+// PruneOptions are the options of Prune.
+type PruneOptions struct {
+	Keep    int
+	DryRun  bool
+	Decoder *archive.Decoder // needs no key; see Verify
+	Reporter
+}
+
+// Prune keeps the newest o.Keep backups that can be restored, all later files, and every backup that these need. It
+// removes the others, unless o.DryRun is set, and returns them.
+//
+// Before it removes anything, it verifies the backups that it counts. Damage makes it keep older backups too, and
+// gives KindCorrupt once the rest is done.
+func Prune(ctx context.Context, dir string, o PruneOptions) (removed []*Entry, err error) {
+	if o.Keep < 1 {
+		return nil, errors.New(errors.KindInvalid, "at least one backup must be kept")
+	}
+	lock, err := lockDirectory(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close()
+	l, err := List(dir)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := l.Find(""); err != nil {
+		return nil, err
+	}
+	if unneeded, err := l.unneeded(o.Keep); err != nil || len(unneeded) == 0 {
+		return nil, err
+	}
+	damage := l.verifyNewest(ctx, o)
+	if damage != nil && !errors.Is(damage, errors.KindCorrupt) {
+		return nil, errors.New(errors.KindOf(damage), "nothing was removed: %w", damage)
+	}
+	unneeded, err := l.unneeded(o.Keep)
+	if err != nil || o.DryRun {
+		return unneeded, cmp.Or(err, damage)
+	}
+	for _, e := range unneeded { // newest first, so an interruption leaves no backup without its base
+		if err := os.Remove(e.Path); err != nil {
+			return removed, err
+		}
+		removed = append(removed, e)
+	}
+	return removed, cmp.Or(durable.SyncDir(dir), damage)
+}
+
+// verifyNewest reads backups, newest first and each with its chain, until o.Keep of them have proved intact. It sets
+// Err of those that have not, and then returns KindCorrupt. Any other error means that it has stopped early.
+func (l *Listing) verifyNewest(ctx context.Context, o PruneOptions) (damage error) {
+	read := map[*Entry]bool{}
+	for i, intact := len(l.Entries)-1, 0; i >= 0 && intact < o.Keep; i-- {
+		e := l.Entries[i]
+		chain, _ := e.Chain() // empty if e is known to be unusable
+		for _, link := range chain {
+			if link.Base != nil {
+				link.Err = cmp.Or(link.Err, link.chainErr())
+			}
+			if link.Err != nil || read[link] {
+				continue
+			}
+			read[link] = true
+			_, link.Err = Verify(ctx, FromDisk(link), o.Decoder, o.Reporter)
+			if ctx.Err() != nil || errors.Is(link.Err, errors.KindAccess) {
+				return cmp.Or(ctx.Err(), link.Err)
+			} else if link.Err != nil && damage == nil {
+				damage = errors.New(errors.KindCorrupt, "%s is damaged, so it does not count and older backups stay; "+
+					"dfs backup --full starts a new chain", link.Path)
+			}
+		}
+		if e.Err == nil {
+			intact++
+		} else {
+			o.notice("%v", e.Err)
+		}
+	}
+	return damage
+}
+
+// unneeded returns the backups to remove, newest first.
+func (l *Listing) unneeded(keep int) (list []*Entry, err error) {
+	needed := map[*Entry]bool{}
+	for _, e := range slices.Backward(l.Entries) {
+		switch {
+		case errors.Is(e.Err, errors.KindTooNew):
+			return nil, e.Err // its base is unknown
+		case keep > 0 && e.Err == nil:
+			keep--
+		case keep == 0 && !needed[e]:
+			list = append(list, e)
+			continue
+		}
+		needed[e.Base] = true
+	}
+	return list, nil
+}

@@ -1,0 +1,142 @@
+package backup
+
+import (
+	"context"
+
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/node/maintenance"
+	"dfs/internal/ops/backup/archive"
+	"dfs/wal"
+)
+
+// Restored describes a finished restore.
+type Restored struct {
+	Header  archive.Header // of the last backup
+	Backups int
+	Written uint64 // bytes of blocks
+}
+
+// restore is one call of Restore.
+type restore struct {
+	target  *loader
+	decoder *archive.Decoder
+	report  Reporter
+	result  Restored
+	kept    sessionBlocks
+	begun   bool // the target is marked and wiped
+}
+
+// Restore writes a chain into a cluster that is empty or holds an unfinished restore:
+//
+//  1. Take the maintenance lock, and decode the first frame. An unusable backup or key has changed nothing so far.
+//  2. Check that the cluster is empty, and replace the superblock by a mark. No file server can attach from now on.
+//  3. Fence all other sessions, which may hold cached blocks and unused inode numbers. Trim all blocks but the mark.
+//  4. Apply each backup, except for the superblock and the orphan lists.
+//  5. Use up the inode numbers that the old cluster had given out.
+//  6. Put the orphans on this session's list, so that the leader frees them once the session has ended.
+//  7. Write the superblock.
+//
+// The records of a session apply in order, so the mark stays until everything else is durable. The caller closes the
+// session, and must report that it leaves an orphan list.
+func Restore(ctx context.Context, target Target, source Source, d *archive.Decoder, report Reporter) (Restored, error) {
+	waiting := func() { report.notice("waiting for another restore or repair to end") }
+	if err := maintenance.Lock(ctx, target.Clerk, waiting); err != nil {
+		return Restored{}, err
+	}
+	r := &restore{target: &loader{Target: target}, decoder: d, report: report}
+	err := source(func(in *archive.Reader) error { return r.apply(ctx, in) })
+	if err == nil {
+		err = r.finish(ctx)
+	}
+	if err != nil && r.target.marked {
+		err = errors.New(errors.KindOf(err),
+			"%w; the restore is unfinished, so the cluster cannot be mounted until dfs restore is run again", err)
+	}
+	return r.result, err
+}
+
+func (r *restore) apply(ctx context.Context, in *archive.Reader) error {
+	h := in.Header
+	switch {
+	case r.result.Backups > 0 && h.Full():
+		return errors.New(errors.KindInvalid, "a second full backup follows the first; give one chain only")
+	case !h.Full() && (r.result.Backups == 0 || !h.Follows(r.result.Header)):
+		return missingBase(h)
+	}
+	var total uint64
+	if h.Full() {
+		total = h.UsedBlocks * wal.BlockSize
+	}
+	prepare := func(ctx context.Context, f archive.Frame) ([]step, error) {
+		extents, err := r.decoder.Decode(h, f)
+		if err != nil || h.Full() {
+			return stepsOf(extents), err
+		}
+		return r.target.countPresent(ctx, stepsOf(extents))
+	}
+	if err := pipeline(ctx, framesOf(in), prepare, func(ctx context.Context, steps []step) error {
+		if err := r.begin(ctx, h); err != nil {
+			return err
+		}
+		for _, s := range steps {
+			if err := r.write(ctx, h, s); err != nil {
+				return err
+			}
+		}
+		r.report.progress(r.result.Written, total)
+		return nil
+	}); err != nil {
+		return err
+	}
+	if !r.begun {
+		return errors.New(errors.KindCorrupt, "the backup is damaged: it has no blocks")
+	}
+	r.result.Header = h
+	r.result.Backups++
+	return r.target.flush(ctx) // the next backup asks which blocks are present
+}
+
+func (r *restore) begin(ctx context.Context, h archive.Header) error {
+	if r.begun {
+		return nil
+	}
+	r.begun = true
+	return r.target.claim(ctx, h.UsedBlocks, r.report)
+}
+
+func (r *restore) write(ctx context.Context, h archive.Header, s step) error {
+	if s.Kind != archive.Trim {
+		if ino, ok := layout.InodeAt(s.Last()); ok && ino >= h.NextInode {
+			return errors.New(errors.KindCorrupt, "the backup is damaged: it has inode %d, which was never given out", ino)
+		}
+		r.result.Written += s.Count * wal.BlockSize
+	}
+	if kind := layout.KindOfVDisk(s.VDisk); kind == layout.VDiskSuper || kind == layout.VDiskOrphans {
+		return r.kept.apply(s.Extent, r.report)
+	}
+	return r.target.write(ctx, s)
+}
+
+func (r *restore) finish(ctx context.Context) error {
+	h := r.result.Header
+	if r.kept.super == nil {
+		return errors.New(errors.KindCorrupt, "the backup is damaged: it has no superblock")
+	}
+	if _, err := layout.DecodeSuper(r.kept.super); err != nil {
+		return errors.New(errors.KindOf(err), "the file system in the backup cannot be used: %w", err)
+	}
+	if got := r.target.used + r.kept.blocks(); got != h.UsedBlocks {
+		r.report.notice("the backup has %d blocks, but its cluster counted %d; run dfs fsck", got, h.UsedBlocks)
+	}
+	if err := r.target.skipInodes(ctx, h.NextInode); err != nil {
+		return err
+	}
+	writer := uint64(r.target.Clerk.Session().Writer)
+	for page := range r.kept.orphanPages(writer, h.NextInode) {
+		if err := r.target.write(ctx, step{Extent: page}); err != nil {
+			return err
+		}
+	}
+	return r.target.withRootLocked(ctx, func(uint64) error { return r.target.writeSuper(ctx, r.kept.super, true) })
+}

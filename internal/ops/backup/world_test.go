@@ -1,0 +1,381 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/fs"
+	"dfs/fs/fsck"
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/archive"
+	"dfs/internal/testing/fstest"
+	"dfs/lockserver"
+	"dfs/wal"
+)
+
+var (
+	ctx  = context.Background()
+	root = &fs.Caller{}
+)
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantError(t testing.TB, err error, kind errors.Kind, text string) {
+	t.Helper()
+	if !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
+		t.Fatalf("got %v, want an error of kind %d with %q", err, kind, text)
+	}
+}
+
+// world is a cluster in memory, whose snapshots are copies of its disk.
+type world struct {
+	t       testing.TB
+	id      string
+	disk    *fstest.Disk
+	locks   *fstest.Locks
+	mounts  []*mount
+	list    []blockstore.Snapshot
+	copies  map[blockstore.View]*fstest.Disk
+	readers map[blockstore.View]*fstest.Store
+	// failRead, if positive, counts down the reads of snapshots. The last one and all after it fail.
+	failRead atomic.Int64
+	notices  []string
+}
+
+func newWorld(t testing.TB, capacity uint64) *world {
+	w := &world{t: t, id: "one", disk: fstest.NewDisk(capacity), locks: fstest.NewLocks(),
+		copies: map[blockstore.View]*fstest.Disk{}, readers: map[blockstore.View]*fstest.Store{}}
+	t.Cleanup(func() { must(t, w.disk.Defect()) })
+	return w
+}
+
+func (w *world) cluster() Cluster {
+	return Cluster{ID: w.id, Reader: w, Runs: releasedLeader{}, CreateSnapshot: w.create, RemoveSnapshot: w.remove}
+}
+
+func (w *world) reporter() Reporter {
+	return Reporter{Notice: func(text string) { w.notices = append(w.notices, text) }}
+}
+
+func (w *world) wantNotice(text string) {
+	w.t.Helper()
+	if !strings.Contains(strings.Join(w.notices, "\n"), text) {
+		w.t.Fatalf("no notice with %q in %q", text, w.notices)
+	}
+	w.notices = nil
+}
+
+func (w *world) create(ctx context.Context, name string) error {
+	if _, err := FindSnapshot(w.list, name); err == nil {
+		return errors.Of(errors.KindExist)
+	}
+	for _, m := range w.mounts {
+		must(w.t, m.SyncAll(ctx))
+	}
+	view, disk := blockstore.View(len(w.copies)+1), w.disk.Clone()
+	store := disk.Open()
+	w.t.Cleanup(store.Close)
+	inodes, err := store.TakeInodes(ctx, 1)
+	_, _, used := disk.Counts()
+	w.copies[view], w.readers[view] = disk, store
+	w.list = append(w.list, blockstore.Snapshot{View: view, Name: name, Time: time.Now(), UsedBlocks: uint64(used), NextInode: inodes.First})
+	return err
+}
+
+func (w *world) remove(_ context.Context, name string) error {
+	w.list = slices.DeleteFunc(w.list, func(s blockstore.Snapshot) bool { return s.Name == name })
+	return nil
+}
+
+func (w *world) snapshotNames() (names []string) {
+	for _, s := range w.list {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+func (w *world) Snapshots(context.Context) ([]blockstore.Snapshot, error) {
+	return slices.Clone(w.list), nil
+}
+
+func (w *world) At(v blockstore.View) blockstore.Reader { return failingReader{w.readers[v], w} }
+
+type failingReader struct {
+	blockstore.Reader
+	w *world
+}
+
+func (r failingReader) Read(ctx context.Context, spans []wal.Span, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
+	for {
+		switch left := r.w.failRead.Load(); {
+		case left == 1:
+			return nil, 0, errors.New(errors.KindUnavailable, "no node replies")
+		case left == 0 || r.w.failRead.CompareAndSwap(left, left-1):
+			return r.Reader.Read(ctx, spans, minIndex)
+		}
+	}
+}
+
+func blocksOf(d *fstest.Disk) map[wal.Addr][]byte {
+	blocks := map[wal.Addr][]byte{}
+	if d != nil {
+		d.Each(func(a wal.Addr, data []byte) { blocks[a] = data })
+	}
+	return blocks
+}
+
+// Changes returns short pages, so that callers must follow next.
+func (w *world) Changes(_ context.Context, from, to blockstore.View, after *blockstore.ChunkID) ([]blockstore.Change, *blockstore.ChunkID, error) {
+	const pageSize = 50
+	old, now := blocksOf(w.copies[from]), blocksOf(w.copies[to])
+	if to == blockstore.Live {
+		now = blocksOf(w.disk)
+	}
+	chunks := map[blockstore.ChunkID]blockstore.Change{}
+	for _, a := range slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(now)) {
+		id := blockstore.ChunkOf(a)
+		if after != nil && id.Compare(*after) <= 0 || old[a] != nil && bytes.Equal(old[a], now[a]) {
+			continue
+		}
+		if _, ok := chunks[id]; !ok {
+			chunks[id] = blockstore.Change{ChunkID: id, Written: make([]byte, 32), Trimmed: make([]byte, 32)}
+		}
+		bitmap, i := chunks[id].Written, a.Block-id.Span().Block
+		if now[a] == nil {
+			bitmap = chunks[id].Trimmed
+		}
+		bitmap[i/8] |= 1 << (i % 8)
+	}
+	page := slices.SortedFunc(maps.Values(chunks), func(a, b blockstore.Change) int { return a.Compare(b.ChunkID) })
+	if len(page) <= pageSize {
+		return page, nil, nil
+	}
+	return page[:pageSize], &page[pageSize-1].ChunkID, nil
+}
+
+type session struct {
+	store *fstest.Store
+	clerk *fstest.Clerk
+	log   *wal.Writer
+}
+
+func (w *world) open(holder fstest.Holder) session {
+	s := session{store: w.disk.Open()}
+	s.clerk = w.locks.NewClerk(s.store, holder)
+	var err error
+	s.log, err = wal.NewWriter(s.store, wal.Options{})
+	must(w.t, err)
+	w.t.Cleanup(func() {
+		s.store.Fence()
+		_ = s.log.Close()
+		s.store.Close()
+	})
+	return s
+}
+
+// restoreHolder is the holder of a restore's session.
+type restoreHolder struct{ session }
+
+func (h *restoreHolder) Revoke(lockserver.LockID, lockserver.Mode) (uint64, bool, error) {
+	err := h.log.Flush(ctx, 0)
+	return h.log.LastIndex(), false, err
+}
+func (*restoreHolder) LeaseExpired()      {}
+func (*restoreHolder) SessionEnded(error) {}
+
+func (*restoreHolder) PrepareRevoke(lockserver.LockID, lockserver.Mode) {}
+
+func (w *world) target() (_ Target, end func()) {
+	h := &restoreHolder{}
+	h.session = w.open(h)
+	fence := func(context.Context) error {
+		for _, m := range w.mounts {
+			m.clerk.End(errors.Of(errors.KindSessionEnded))
+		}
+		w.mounts = nil
+		return nil
+	}
+	return Target{Store: h.store, Clerk: h.clerk, Log: h.log, Reader: w, FenceOthers: fence}, func() { h.clerk.End(nil) }
+}
+
+func (w *world) restore(source Source, keys ...string) error {
+	target, end := w.target()
+	defer end()
+	_, err := Restore(ctx, target, source, newDecoder(w.t, keys...), w.reporter())
+	return err
+}
+
+func newDecoder(t testing.TB, keys ...string) *archive.Decoder {
+	identities, err := archive.ReadIdentities(keys)
+	must(t, err)
+	d, err := archive.NewDecoder(identities)
+	must(t, err)
+	return d
+}
+
+func (w *world) backup(dir string, o Options) Result {
+	w.t.Helper()
+	result, err := w.tryBackup(dir, o)
+	must(w.t, err)
+	return result
+}
+
+func (w *world) tryBackup(dir string, o Options) (Result, error) {
+	o.Reporter = w.reporter()
+	return ToDirectory(ctx, w.cluster(), dir, o)
+}
+
+func chainAt(t testing.TB, dir, at string) []*Entry {
+	t.Helper()
+	l, err := List(dir)
+	must(t, err)
+	e, err := l.Find(at)
+	must(t, err)
+	chain, err := e.Chain()
+	must(t, err)
+	return chain
+}
+
+func (w *world) check() *fsck.Report {
+	w.t.Helper()
+	_, _, used := w.disk.Counts()
+	report, err := fsck.Check(ctx, w.disk.Checked(), fsck.Options{UsedBlocks: new(uint64(used))})
+	must(w.t, err)
+	if !report.Clean() {
+		w.t.Fatalf("fsck: %v", report.Problems)
+	}
+	return report
+}
+
+// wantBlocks fails unless the disk is clean and equals want, apart from the orphan lists.
+func (w *world) wantBlocks(want *fstest.Disk) {
+	w.t.Helper()
+	w.check()
+	a, b := blocksOf(want), blocksOf(w.disk)
+	for _, m := range []map[wal.Addr][]byte{a, b} {
+		maps.DeleteFunc(m, func(a wal.Addr, _ []byte) bool { return layout.KindOfVDisk(a.VDisk) == layout.VDiskOrphans })
+	}
+	if !maps.EqualFunc(a, b, bytes.Equal) {
+		w.t.Fatalf("the restored store has %d blocks that differ from the snapshot's %d", len(b), len(a))
+	}
+}
+
+type mount struct {
+	*fs.Server
+	session
+	t testing.TB
+}
+
+func (w *world) tryMount() (*mount, error) {
+	server, err := fs.New(fs.Options{OrphanInterval: -1, CacheBytes: 16 << 20, ReserveBatch: 64, QuorumWait: 10 * time.Second})
+	must(w.t, err)
+	m := &mount{Server: server, session: w.open(server), t: w.t}
+	w.t.Cleanup(func() { _ = server.Close(ctx) })
+	if err := server.Attach(ctx, fs.Backend{Store: m.store, Clerk: m.clerk, Log: m.log}); err != nil {
+		if m.clerk.Held(lockserver.LockID(layout.RootIno)) != lockserver.None {
+			w.t.Error("a refused mount keeps the root's lock, so the restore would wait for its lease")
+		}
+		m.clerk.End(err)
+		return nil, err
+	}
+	w.mounts = append(w.mounts, m)
+	return m, nil
+}
+
+func (w *world) mount() *mount {
+	w.t.Helper()
+	m, err := w.tryMount()
+	must(w.t, err)
+	return m
+}
+
+func (m *mount) ino(p string) fs.Ino {
+	m.t.Helper()
+	ino := fs.RootIno
+	for name := range strings.FieldsFuncSeq(p, func(r rune) bool { return r == '/' }) {
+		e, err := m.Lookup(ctx, root, ino, name)
+		must(m.t, err)
+		ino = e.Attr.Ino
+	}
+	return ino
+}
+
+func (m *mount) parent(p string) (fs.Ino, string) { return m.ino(path.Dir("/" + p)), path.Base(p) }
+
+func (m *mount) mkdir(p string) {
+	m.t.Helper()
+	dir, name := m.parent(p)
+	_, err := m.Mkdir(ctx, root, dir, name, 0o755)
+	must(m.t, err)
+}
+
+func (m *mount) openFile(p string) fs.Handle {
+	m.t.Helper()
+	dir, name := m.parent(p)
+	_, h, _, err := m.Create(ctx, root, dir, name, 0o644, syscall.O_RDWR)
+	must(m.t, err)
+	return h
+}
+
+func (m *mount) write(p string, offset uint64, data []byte) {
+	m.t.Helper()
+	h := m.openFile(p)
+	_, err := m.Write(ctx, h, data, offset, false)
+	must(m.t, err)
+	must(m.t, m.Release(ctx, h))
+}
+
+func (m *mount) allocate(p string, offset, length uint64, mode uint32) {
+	m.t.Helper()
+	h := m.openFile(p)
+	must(m.t, m.Allocate(ctx, h, offset, length, mode))
+	must(m.t, m.Release(ctx, h))
+}
+
+func (m *mount) set(p string, attr fs.SetAttr) {
+	m.t.Helper()
+	_, err := m.SetAttr(ctx, root, m.ino(p), 0, attr)
+	must(m.t, err)
+}
+
+func (m *mount) unlink(p string) {
+	m.t.Helper()
+	dir, name := m.parent(p)
+	must(m.t, m.Unlink(ctx, root, dir, name))
+}
+
+func (m *mount) read(p string) []byte {
+	m.t.Helper()
+	e, err := m.GetAttr(ctx, root, m.ino(p))
+	must(m.t, err)
+	h, data := m.openFile(p), make([]byte, e.Attr.Size)
+	for done := 0; done < len(data); {
+		n, err := m.Read(ctx, h, data[done:min(len(data), done+1<<20)], uint64(done))
+		must(m.t, err)
+		done += n
+	}
+	must(m.t, m.Release(ctx, h))
+	return data
+}
+
+func random(seed byte, n int) []byte {
+	b := make([]byte, n)
+	_, _ = rand.NewChaCha8([32]byte{seed}).Read(b) // never fails
+	return b
+}

@@ -1,0 +1,148 @@
+// Package repair is dfs fsck --repair: it checks a running cluster and applies the repairs that the check proposes.
+package repair
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"dfs/admin"
+	"dfs/fs"
+	"dfs/fs/fsck"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
+	"dfs/internal/node/maintenance"
+)
+
+const (
+	cacheBytes = 16 << 20
+	// checksMax ends a run whose repairs keep causing others. It is reached otherwise only by some 500,000 problems.
+	checksMax = 64
+)
+
+// Options of a run. All functions must be set.
+type Options struct {
+	Node     string // that checks; empty picks a follower
+	Progress func(admin.FsckProgress)
+	// Log gets one sentence for each step and each change.
+	Log func(text string)
+}
+
+type run struct {
+	Options
+	client   *admin.Client
+	session  *maintenance.Session
+	server   *fs.Server
+	attached bool
+}
+
+// Run repairs what it can, and returns the report of the last check:
+//
+//  1. Take the maintenance lock.
+//  2. Check a snapshot. Stop if the check proposes no repair.
+//  3. Before the first change, take a snapshot that stays.
+//  4. Apply the repairs as an ordinary file server does its operations, and go to step 2.
+func Run(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Options) (*admin.FsckReport, error) {
+	server, err := fs.New(fs.Options{CacheBytes: cacheBytes, OrphanInterval: -1,
+		RootUID: uint32(os.Geteuid()), RootGID: uint32(os.Getegid())})
+	if err != nil {
+		return nil, err
+	}
+	session, err := maintenance.Open(ctx, cl, "dfs fsck --repair", server)
+	if err != nil {
+		return nil, err
+	}
+	defer session.Close()
+	defer func() { _ = server.Close(ctx) }() // each round has flushed
+	if err := maintenance.Lock(ctx, session.Clerk, func() { o.Log("waiting for another restore or repair to end") }); err != nil {
+		return nil, err
+	}
+	r := &run{Options: o, client: client, session: session, server: server}
+	for checks := 1; ; checks++ {
+		report, err := r.check(ctx)
+		if err != nil || len(report.Repairs) == 0 || checks == checksMax {
+			return report, err
+		}
+		if applied, err := r.apply(ctx, report.Repairs); err != nil || !applied {
+			return report, err
+		}
+	}
+}
+
+func (r *run) check(ctx context.Context) (*admin.FsckReport, error) {
+	if err := r.requireAllNodes(ctx); err != nil {
+		return nil, err
+	}
+	report, err := r.client.Fsck(ctx, r.Node, r.Progress)
+	if err != nil {
+		return nil, err
+	}
+	if report.HeldBecause != nil && report.Err() != nil {
+		return nil, errors.New(errors.KindOf(report.HeldBecause), "a repair needs a snapshot: %w", report.HeldBecause)
+	}
+	return report, r.requireAllNodes(ctx)
+}
+
+// requireAllNodes refuses to judge a block lost while a node that may have a good copy is away.
+func (r *run) requireAllNodes(ctx context.Context) error {
+	status, err := r.client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range status.Nodes {
+		if n.State != admin.StateUp && (n.State != admin.StateBehind || !n.Details.Ready) {
+			return errors.New(errors.KindBusy, "node %s is %s, and may have good copies of damaged blocks; "+
+				"bring it back or remove it before a repair", n.ID, n.State)
+		}
+	}
+	return nil
+}
+
+// apply reports whether any repair changed something.
+func (r *run) apply(ctx context.Context, repairs []fsck.Repair) (changed bool, err error) {
+	if !r.attached {
+		if err := r.prepare(ctx); err != nil {
+			return false, err
+		}
+	}
+	for _, repair := range repairs {
+		applied, err := r.server.Repair(ctx, repair)
+		if err != nil {
+			return false, errors.New(errors.KindOf(err), "repairing inode %d: %w", repair.Ino, err)
+		}
+		if applied {
+			changed = true
+			r.Log(describe(repair))
+		}
+	}
+	return changed, r.server.SyncAll(ctx)
+}
+
+func (r *run) prepare(ctx context.Context) error {
+	stamp := "before-repair-" + time.Now().UTC().Format("2006-01-02T150405.000Z")
+	if _, err := r.client.CreateSnapshot(ctx, stamp); err != nil {
+		return errors.New(errors.KindOf(err), "a repair needs a snapshot: %w", err)
+	}
+	r.Log(fmt.Sprintf("snapshot %s keeps the state before the repair; remove it with dfs snapshot rm", stamp))
+	r.attached = true
+	return r.server.Attach(ctx, fs.Backend{Store: r.session.Store, Clerk: r.session.Clerk, Log: r.session.Log})
+}
+
+func describe(r fsck.Repair) string {
+	switch {
+	case r.Action == fsck.RemoveName:
+		return fmt.Sprintf("removed the name %q of the lost inode %d from directory %d", r.Name, r.Ino, r.Dir)
+	case r.Action == fsck.Salvage && fs.Ino(r.Ino) == fs.RootIno:
+		return "made a new root directory"
+	case r.Action == fsck.Salvage:
+		return fmt.Sprintf("cleared the lost inode %d; its data blocks, if any, are now /lost+found/#%d", r.Ino, r.Ino)
+	case r.Action == fsck.ReplaceNULs && r.Name == "":
+		return fmt.Sprintf(`replaced each NUL by "?" in the target of the symbolic link with inode %d`, r.Ino)
+	case r.Action == fsck.ReplaceNULs:
+		return fmt.Sprintf(`replaced each NUL by "?" in the name of the attribute %q of inode %d`, r.Name, r.Ino)
+	case r.Action == fsck.Reattach:
+		return fmt.Sprintf("inode %d had no name, and is now /lost+found/#%d", r.Ino, r.Ino)
+	}
+	return fmt.Sprintf("changed the link count of inode %d by %+d", r.Ino, r.Links)
+}

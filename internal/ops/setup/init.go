@@ -1,0 +1,78 @@
+package setup
+
+import (
+	"context"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/client/config"
+	"dfs/internal/client/enrol"
+)
+
+// The token that Init returns is for the two nodes that make a cluster of three.
+const (
+	FirstTokenUses = 2
+	FirstTokenTTL  = time.Hour
+)
+
+// Init makes a new cluster with this machine as its only node. It returns a token for further nodes. If Init completes
+// an earlier call whose service did not start, there is no token.
+func Init(ctx context.Context, opt NodeOptions) (node *Node, token string, err error) {
+	s, err := openStaging(opt.ConfigDir)
+	if err != nil {
+		return nil, "", err
+	}
+	defer s.close()
+	current, err := s.current()
+	if err != nil {
+		return nil, "", err
+	}
+	if current != nil {
+		node = nodeOf(current)
+		if !current.IsNode() || !node.Service || opt.NoStart || hasRun(node.Data) || !isFounder(node.Data) || !node.matches(opt) {
+			return nil, "", alreadyConfigured(current, "for a second cluster, give --config DIR")
+		}
+		return node, "", node.handOver(ctx, false)
+	}
+	if token, err = s.found(ctx, opt); err != nil {
+		return nil, "", err
+	}
+	node = nodeOf(&s.Config)
+	return node, token, node.handOver(ctx, opt.NoStart)
+}
+
+// found writes the configuration and the data directory of a cluster's first node.
+func (s *staging) found(ctx context.Context, opt NodeOptions) (token string, err error) {
+	p, err := makePlan(ctx, opt, s.Dir, nil)
+	if err != nil {
+		return "", err
+	}
+	if err := checkUnused(p.data, s.resumed); err != nil {
+		return "", err
+	}
+	if err := p.prepare(s.Dir); err != nil {
+		return "", err
+	}
+	if err := s.makeKeysDir(true); err != nil {
+		return "", err
+	}
+	s.Cluster, s.Server = []string{p.advertise}, p.settings()
+	first := &enrol.FirstToken{Addrs: s.Cluster, TTL: FirstTokenTTL, Uses: FirstTokenUses}
+	if token, err = enrol.Found(map[string]string{p.id: s.keysDir()}, first); err != nil {
+		return "", err
+	}
+	if err := claimData(p.data, p.id, true); err != nil {
+		return "", err
+	}
+	return token, s.commit()
+}
+
+// alreadyConfigured is the refusal to overwrite a configuration. advice says how to get what the user may have wanted.
+func alreadyConfigured(c *config.Config, advice string) error {
+	if !c.IsNode() {
+		return errors.New(errors.KindExist, "%s already holds a login to a cluster, and nothing was changed; %s", c.Dir, advice)
+	}
+	node := nodeOf(c)
+	return errors.New(errors.KindExist, "%s already holds the configuration of node %s, and nothing was changed; %s\n"+
+		"  to start that node:  %s\n  to add another:      dfs token create --role node", c.Dir, node.ID, advice, node.StartCommand())
+}
