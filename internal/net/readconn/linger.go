@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/internal/net/transport"
 )
 
 const (
@@ -31,17 +33,10 @@ type lingerer struct {
 }
 
 func newLingerer(conn net.Conn) (l lingerer) {
-	for {
-		switch c := conn.(type) {
-		case *net.TCPConn:
-			l.socket, _ = c.SyscallConn() // fails only for a nil connection
-			return l
-		case interface{ NetConn() net.Conn }:
-			conn = c.NetConn()
-		default:
-			return l
-		}
+	if socket, ok := transport.SocketOf(conn).(*net.TCPConn); ok {
+		l.socket, _ = socket.SyscallConn() // fails only for a nil connection
 	}
+	return l
 }
 
 // wait may wait for input after a read of so many blocks. The caller then reads as usual, and calls arrived.

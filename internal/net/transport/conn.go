@@ -52,8 +52,16 @@ func PeerOf(conn net.Conn) (pki.Peer, bool) {
 	return pki.Peer{}, false
 }
 
-// NetConn returns the socket below TLS. The caller must not read or write it.
-func (c *Conn) NetConn() net.Conn { return c.Conn }
+// SocketOf returns the connection below TLS and Unread. The caller must not read or write it.
+func SocketOf(conn net.Conn) net.Conn {
+	switch c := conn.(type) {
+	case *Conn:
+		return SocketOf(c.Conn)
+	case *prefixed:
+		return SocketOf(c.Conn)
+	}
+	return conn
+}
 
 func (c *Conn) presented() []*x509.Certificate { return c.tls.ConnectionState().PeerCertificates }
 
@@ -186,9 +194,6 @@ type prefixed struct {
 	net.Conn
 	prefix []byte
 }
-
-// NetConn returns the connection below.
-func (p *prefixed) NetConn() net.Conn { return p.Conn }
 
 func (p *prefixed) Read(b []byte) (int, error) {
 	if len(p.prefix) > 0 {
