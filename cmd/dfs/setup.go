@@ -84,7 +84,7 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 		},
 	}
 	addNodeFlags(c, &opt)
-	c.Flags().StringVar(&from, "from", "", "make no new cluster: install the `DIR` that dfs secure wrote for the node in --data")
+	c.Flags().StringVar(&from, "from", "", "move a plain node to TLS: install the `DIR` that dfs secure wrote for the node in --data")
 	return c
 }
 
@@ -103,7 +103,7 @@ func newJoinCommand() *cobra.Command {
 	var opt setup.NodeOptions
 	var force bool
 	c := &cobra.Command{
-		Use: "join TOKEN", Short: "make this machine a further node of a cluster",
+		Use: "join TOKEN", Short: "add this machine to a cluster as a node",
 		Long: `Enrol this machine with a token from dfs init or dfs token create --role node, write its configuration, and start
 the service. The node copies the data and then votes. If this command is interrupted, repeat it.
 
