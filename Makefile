@@ -108,8 +108,8 @@ soak: ## the long forms of the tests in about MINUTES=30, from where the last ru
 repeat: ## the fault and concurrency packages TIMES=20 times in a row (JOBS=5 of them side by side), each round noted in out/repeats.txt
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/repeat.sh "$$go" $${TIMES:-20} $${JOBS:-5}
 
-spec: ## the lease and fencing protocol as a model, checked exhaustively (spec/README.md)
-	@set -e; scripts/setup.sh spec >/dev/null; spec/check.sh
+spec: ## models of the lease protocol and of the pool, checked exhaustively (spec/README.md)
+	@set -e; scripts/setup.sh spec >/dev/null; spec/check.sh pool; spec/check.sh lease
 
 errcover: ## which errors of the storage packages no test has produced
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/errcover.sh "$$go"

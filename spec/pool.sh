@@ -1,0 +1,75 @@
+# What check.sh checks of pool.pml.
+
+# The searches are small, so optimising would cost more than it saves.
+optimise=-O0
+hashBits=21
+stepLines='writer |disk |the '
+
+# The full model. name | sizes | what
+runs() {
+	cat <<'END'
+move       | -DSLOTS=2 -DWRITES=1 -DSNAPSHOTS=1 -DFENCE -DPOWER -DLOSS | one mover with every fault
+movers     | -DWRITERS=2 -DSLOTS=2 -DWRITES=1 -DFENCE | two movers of one piece; one is fenced
+collect    | -DPOOLED -DSLOTS=2 -DWRITES=1 -DSNAPSHOTS=2 -DLOSS | snapshots, freeing and punching
+defects    | -DWRITES=1 -DSNAPSHOTS=1 -DBAD_DROP -DBAD_PUT -DPOWER -DLOSS | a wrong drop; other bytes for a slot
+heal-move  | -DHEALS=1 -DWRITES=1 -DFENCE -DPOWER -DLOSS | healing beside a grant and a move
+heal-free  | -DHEALS=2 -DPOOLED -DWRITES=1 -DSNAPSHOTS=1 -DPOWER -DLOSS | healing beside the collector
+heal-twice | -DHEALS=2 -DWRITES=1 -DPOWER -DLOSS | a copy returns to a disk; late orders and reports
+heal-slots | -DHEALS=1 -DPOOLED -DSLOTS=2 -DSNAPSHOTS=1 -DPOWER -DLOSS | healing of two slots, beside a rewrite
+degraded   | -DHEALS=1 -DDEGRADED -DPOWER -DLOSS | a segment that starts with one copy
+END
+}
+
+# The guards. switch | sizes | where in pool.md | what it guards
+guards() {
+	cat <<'END'
+NO_SYNC            | -DLOST_ONLY -DPOWER | rule 1 | a node syncs before it acknowledges
+NO_ALL_COPIES      | -DLOST_ONLY -DLOSS | rule 1 | the writer waits for every copy
+NO_TWO_COPIES      | -DLOST_ONLY -DDEGRADED -DLOSS | rule 1 | a grant needs two copies
+REUSE_SLOTS        | -DLOST_ONLY | rule 2 | a free slot stays free
+NO_WRITE_ONCE      | -DLOST_ONLY -DWRITES=1 -DBAD_PUT | rule 2 | a node refuses other bytes
+BAD_PUT            | -DLOST_ONLY -DWRITES=1 -DHEALS=2 -DPOWER -DLOSS | rule 2 | a writer sends one content to a slot
+NO_DROP_PROOF      | -DLOST_ONLY | rule 3 | only dropped slots are candidates
+NO_SNAPSHOT_PROOF  | -DLOST_ONLY -DPOOLED -DWRITES=1 -DSNAPSHOTS=1 | rule 3 | no snapshot points to the slot
+NO_LIVE_PROOF      | -DLOST_ONLY -DPOOLED -DBAD_DROP | rule 3 | the live view does not point to the slot
+DELETE_UNLISTED    | -DLOST_ONLY -DHEALS=1 -DPOOLED -DLOSS | rule 4 | a node keeps a copy that its table lacks
+DELETE_BY_AGE      | -DLOST_ONLY | rule 4 | a node keeps a slot that is not adopted yet
+NO_VERIFY          | -DLOST_ONLY -DHEALS=1 -DPOOLED -DLOSS | rule 5 | a pull does not take a hole for data
+END_BY_TIMEOUT     | -DLOST_ONLY | grants | only a record or a fence ends a grant
+NO_CANCEL          | -DLOST_ONLY | grants | giving up a grant cancels its moves
+NO_FENCED_RECORD   | -DLOST_ONLY -DFENCE | grants | a fenced writer's records are refused
+NO_END_AT_FENCE    | -DFENCE | grants | a fence ends the grant
+NO_CHANGE_CHECK    | -DLOST_ONLY -DWRITES=1 | mover | the piece has not changed
+LIST_FIRST         | -DLOST_ONLY -DPOOLED -DWRITES=1 -DSNAPSHOTS=1 -DBAD_DROP | collector | live view, then the list
+NO_KEEP            | -DLOST_ONLY -DPOOLED -DWRITES=1 -DSNAPSHOTS=1 | collector | a failed read keeps the slot
+NO_PUT_FREE_CHECK  | -DFENCE | punching | a Put does not refill a punched slot
+NO_PULL_FREE_CHECK | -DHEALS=1 -DPOOLED -DWRITES=1 | punching | a pull does not refill a punched slot
+NO_CLOSE           | -DLOST_ONLY -DHEALS=1 -DLOSS | healing | no grant while a copy is pending
+NO_RECALL          | -DLOST_ONLY -DHEALS=1 -DLOSS | healing | no pending copy while a slot is granted
+STALE_PULL         | -DLOST_ONLY -DHEALS=1 -DLOSS | healing | a pull uses a table that lists the pending copy
+NO_PULL_DROPPED    | -DLOST_ONLY -DHEALS=1 -DPOOLED -DWRITES=1 -DSNAPSHOTS=1 -DLOSS | healing | dropped slots too
+NO_PULL_SYNC       | -DLOST_ONLY -DHEALS=1 -DPOOLED -DPOWER -DLOSS | healing | a node syncs before it reports
+NO_MISSING         | -DLOST_ONLY -DHEALS=1 -DPOOLED -DLOSS | healing | a copy that lacks a slot stays pending
+COUNT_PENDING      | -DLOST_ONLY -DHEALS=1 -DPOOLED -DLOSS | healing | only complete copies make another surplus
+CHECK_AT_PROPOSAL  | -DLOST_ONLY -DHEALS=1 -DPOOLED | healing | the state machine counts the copies
+NO_DELETE_ID       | -DLOST_ONLY -DHEALS=2 -DPOOLED -DLOSS | late messages | an order deletes only the copy it names
+NO_CREATE_ID       | -DLOST_ONLY -DHEALS=2 -DPOOLED -DLOSS | late messages | a copy's id never goes down
+NO_REPORT_ID       | -DLOST_ONLY -DHEALS=2 -DPOOLED -DLOSS | late messages | a report completes only the copy it names
+END
+}
+
+# States that the full model must reach. goal | the run that reaches it | what
+goals() {
+	cat <<'END'
+rewritten | move | a piece moves to one slot, and from there to another
+cancelled | movers | an overwrite cancels a move
+fencedPut | move | a fenced writer's Put arrives in a free slot
+held      | collect | a snapshot keeps a dropped slot
+freed     | collect | an adopted slot is freed and punched
+stopped   | defects | a wrong drop stops the collector
+unsynced  | heal-free | power fails between a pull and its sync
+healed    | heal-move | a moved piece has two complete copies without a lost disk
+reopened  | degraded | a healed segment takes a write
+lateOrder | heal-free | a copy is complete while an order to delete its predecessor is in flight
+END
+}
