@@ -111,7 +111,7 @@ func (s *site) dates(t *testing.T) {
 	must(t, err)
 	admin, err := enrol.Open(credentials)
 	must(t, err)
-	for want, years := range map[string]int{"expired": -5, "clock": 1} {
+	for want, years := range map[string]int{"expired": -5, "clock": 2} {
 		m := admin.Material()
 		m.Certificate, err = ca.Issue(admin.Identity(), m.Key.Public(), pki.IssueOptions{Now: time.Now().AddDate(years, 0, 0)})
 		must(t, err)
