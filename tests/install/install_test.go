@@ -125,7 +125,7 @@ func checkManPages(t *testing.T, dir string) {
 		t.Errorf("groff warns:\n%s", warnings)
 	}
 	page := run(t, "/", "groff", "-man", "-Tutf8", "-P-cbou", dir+"/man1/dfs-umount.1")
-	for _, text := range []string{"dfs-umount - flush", "dfs umount DIR", "--wait duration", "dfs umount --wait 10s /mnt/dfs"} {
+	for _, text := range []string{"dfs-umount - make a mount", "dfs umount DIR", "--wait duration", "dfs umount --wait 10s /mnt/dfs"} {
 		if !strings.Contains(page, text) {
 			t.Errorf("the page lacks %q:\n%s", text, page)
 		}
