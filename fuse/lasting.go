@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
@@ -23,8 +24,5 @@ func (c *conn) lasting(r *inflight, change func() error) error {
 			err = nil // who is being killed takes no answer, but the kernel has to know of the change
 		}
 	}
-	if lost := c.fs.ReleaseDir(r, h); err == nil {
-		err = lost
-	}
-	return err
+	return cmp.Or(err, c.fs.ReleaseDir(r, h))
 }

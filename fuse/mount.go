@@ -17,6 +17,7 @@
 package fuse
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log"
@@ -104,9 +105,7 @@ type Mount struct {
 // goroutines until the mount ends. Errors: KindNotExist, KindNotDir, KindBusy (mounted
 // already), KindNotEmpty, KindPermission, KindNoDevice (no /dev/fuse), each saying what to do.
 func New(dir string, fsys fs.FileSystem, opt Options) (*Mount, error) {
-	if opt.Logger == nil {
-		opt.Logger = slog.Default()
-	}
+	opt.Logger = cmp.Or(opt.Logger, slog.Default())
 	if opt.clock == nil {
 		opt.clock = boottime.Now
 	}

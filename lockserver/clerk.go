@@ -64,17 +64,15 @@ type ClerkOptions struct {
 
 // Validate fills in the defaults and refuses what cannot work (KindInvalid).
 func (o *ClerkOptions) Validate() error {
-	setDefault(&o.KeepAliveEvery, time.Second)
-	setDefault(&o.SilenceMax, 2*time.Second)
-	setDefault(&o.LocksMax, 200_000)
-	setDefault(&o.DeadlockAfter, 10*time.Second)
-	setDefault(&o.MinHold, 10*time.Millisecond)
+	o.KeepAliveEvery = cmp.Or(o.KeepAliveEvery, time.Second)
+	o.SilenceMax = cmp.Or(o.SilenceMax, 2*time.Second)
+	o.LocksMax = cmp.Or(o.LocksMax, 200_000)
+	o.DeadlockAfter = cmp.Or(o.DeadlockAfter, 10*time.Second)
+	o.MinHold = cmp.Or(o.MinHold, 10*time.Millisecond)
 	if o.Clock == nil {
 		o.Clock = boottime.Now
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.TTL < 0 || o.KeepAliveEvery < 0 || o.SilenceMax < 0 || o.MinHold < 0 || o.LocksMax < 1 || len(o.Name) > nameBytesMax {
 		return errors.New(errors.KindInvalid, "lock clerk options: negative times, LocksMax below 1, or a name of more than %d bytes", nameBytesMax)
 	}

@@ -1,6 +1,7 @@
 package lockserver
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -34,16 +35,14 @@ type Options struct {
 
 // Validate fills in the defaults and refuses what cannot work (KindInvalid).
 func (o *Options) Validate() error {
-	setDefault(&o.TTL, 10*time.Second)
-	setDefault(&o.TTLMin, time.Second)
-	setDefault(&o.TTLMax, 2*time.Minute)
-	setDefault(&o.ProveEvery, min(time.Second, o.TTLMin))
-	setDefault(&o.StreamsMax, 1<<14)
-	setDefault(&o.QueueMax, 1<<18)
+	o.TTL = cmp.Or(o.TTL, 10*time.Second)
+	o.TTLMin = cmp.Or(o.TTLMin, time.Second)
+	o.TTLMax = cmp.Or(o.TTLMax, 2*time.Minute)
+	o.ProveEvery = cmp.Or(o.ProveEvery, min(time.Second, o.TTLMin))
+	o.StreamsMax = cmp.Or(o.StreamsMax, 1<<14)
+	o.QueueMax = cmp.Or(o.QueueMax, 1<<18)
 	o.Table.setDefaults()
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.TTLMin <= 0 || o.TTL < o.TTLMin || o.TTLMax < o.TTL || o.ProveEvery < 0 || o.ProveEvery > o.TTLMin {
 		return errors.New(errors.KindInvalid, "lock server options: need 0 < TTLMin (%v) <= TTL (%v) <= TTLMax (%v) and 0 <= ProveEvery (%v) <= TTLMin", o.TTLMin, o.TTL, o.TTLMax, o.ProveEvery)
 	}

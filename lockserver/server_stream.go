@@ -1,6 +1,7 @@
 package lockserver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -215,18 +216,12 @@ func (s *Server) writerOf(ctx context.Context, h *Hello) (blockstore.WriterID, e
 	}
 	res, err := s.p.Propose(ctx, blockstore.Command{Kind: blockstore.CmdOpenWriter, Token: h.Token, Name: h.Name,
 		TTLMilli: uint64(s.o.lease(h.TTL).Milliseconds()), Value: uint64(h.Features)})
-	if err == nil {
-		err = res.Err
-	}
-	return res.Writer, err
+	return res.Writer, cmp.Or(err, res.Err)
 }
 
 func (s *Server) propose(ctx context.Context, cmd blockstore.Command) error {
 	res, err := s.p.Propose(ctx, cmd)
-	if err == nil {
-		err = res.Err
-	}
-	return err
+	return cmp.Or(err, res.Err)
 }
 
 func (s *Server) detach(st *serverStream) {
@@ -338,9 +333,7 @@ func (s *Server) endSession(ctx context.Context, st *serverStream, e *End) error
 		cmd.Count = 1
 	}
 	res, err := s.p.Propose(ctx, cmd)
-	if err == nil {
-		err = res.Err
-	}
+	err = cmp.Or(err, res.Err)
 	if err != nil {
 		return err
 	}

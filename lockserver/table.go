@@ -1,6 +1,7 @@
 package lockserver
 
 import (
+	"cmp"
 	"container/list"
 	"sort"
 	"time"
@@ -32,18 +33,11 @@ type TableOptions struct {
 }
 
 func (o *TableOptions) setDefaults() {
-	setDefault(&o.RevokeTimeout, 30*time.Second)
-	setDefault(&o.SessionLocksMax, 1<<18)
-	setDefault(&o.LocksMax, 1<<20)
-	setDefault(&o.RememberMax, 1<<16)
-	setDefault(&o.FileLocksMax, fileLocksDefault)
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
+	o.RevokeTimeout = cmp.Or(o.RevokeTimeout, 30*time.Second)
+	o.SessionLocksMax = cmp.Or(o.SessionLocksMax, 1<<18)
+	o.LocksMax = cmp.Or(o.LocksMax, 1<<20)
+	o.RememberMax = cmp.Or(o.RememberMax, 1<<16)
+	o.FileLocksMax = cmp.Or(o.FileLocksMax, fileLocksDefault)
 }
 
 // Output is what a Table wants done: something sent on a session's stream, or

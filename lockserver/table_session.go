@@ -1,6 +1,7 @@
 package lockserver
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -142,9 +143,7 @@ func (t *Table) settleClaims(now time.Time, s *session, c *Claims) (*Claimed, er
 		t.dropUnclaimed(now, s, c)
 	}
 	answer, err := t.takeClaims(now, s, c, first)
-	if e := t.takeFileClaims(s, c.Files); err == nil {
-		err = e
-	}
+	err = cmp.Or(err, t.takeFileClaims(s, c.Files))
 	if err != nil {
 		t.doom(s, err.Error())
 	}

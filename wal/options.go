@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"time"
 
 	"dfs/internal/base/errors"
@@ -46,18 +47,10 @@ func (o *Options) Validate() error {
 }
 
 func (o *Options) setDefaults() {
-	if o.RecordBytesTarget == 0 {
-		o.RecordBytesTarget = 272 << 10
-	}
-	if o.PendingBytesMax == 0 {
-		o.PendingBytesMax = 32 << 20
-	}
-	if o.FlushAfter == 0 {
-		o.FlushAfter = time.Second
-	}
-	if o.FlushesInFlight == 0 {
-		o.FlushesInFlight = 1
-	}
+	o.RecordBytesTarget = cmp.Or(o.RecordBytesTarget, 272<<10)
+	o.PendingBytesMax = cmp.Or(o.PendingBytesMax, 32<<20)
+	o.FlushAfter = cmp.Or(o.FlushAfter, time.Second)
+	o.FlushesInFlight = cmp.Or(o.FlushesInFlight, 1)
 }
 
 // Stats tells what a Writer has done and holds. Counters rise from its start.

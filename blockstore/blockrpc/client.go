@@ -1,6 +1,7 @@
 package blockrpc
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -37,16 +38,12 @@ func (o *ClientOptions) Validate() error {
 		if *d.v < 0 {
 			return errors.New(errors.KindInvalid, "block store client: negative time %v", *d.v)
 		}
-		if *d.v == 0 {
-			*d.v = d.def
-		}
+		*d.v = cmp.Or(*d.v, d.def)
 	}
 	if o.HedgeMin > o.HedgeMax {
 		return errors.New(errors.KindInvalid, "block store client: least hedge time %v is above the greatest, %v", o.HedgeMin, o.HedgeMax)
 	}
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return nil
 }
 

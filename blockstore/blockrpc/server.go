@@ -1,6 +1,7 @@
 package blockrpc
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -52,9 +53,7 @@ func (o *ServerOptions) Validate() error {
 	if o.Node == "" || o.Replica == nil {
 		return errors.New(errors.KindInvalid, "blockrpc server: it needs the node's id and its replica")
 	}
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return nil
 }
 
@@ -259,9 +258,7 @@ func (b *blockServer) Command(ctx context.Context, in *blockpb.CommandRequest) (
 		b.settleBefore(ctx, in.Count)
 	}
 	res, err := b.s.replica.Propose(ctx, blockstore.Command{Kind: kind, Writer: ses.Writer, Token: ses.Token, Op: in.Op, Count: in.Count})
-	if err == nil {
-		err = res.Err
-	}
+	err = cmp.Or(err, res.Err)
 	if err != nil {
 		return nil, b.s.withLeader(err)
 	}

@@ -2,6 +2,7 @@ package device
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	stderrors "errors"
 	"log/slog"
@@ -68,9 +69,7 @@ func (o *Options) Validate() error {
 	if o.CacheChunks < 0 {
 		return errors.New(errors.KindInvalid, "device: a cache of %d chunks cannot be", o.CacheChunks)
 	}
-	if o.CacheChunks == 0 {
-		o.CacheChunks = CacheChunksDefault
-	}
+	o.CacheChunks = cmp.Or(o.CacheChunks, CacheChunksDefault)
 	return nil
 }
 

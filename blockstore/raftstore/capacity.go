@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -92,9 +93,7 @@ func (c *capacity) setCapacity(ctx context.Context) error {
 		return nil
 	}
 	res, err := c.proposer.Propose(ctx, blockstore.Command{Kind: blockstore.CmdSetSetting, Name: blockstore.SettingCapacityBlocks, Value: want})
-	if err == nil {
-		err = res.Err
-	}
+	err = cmp.Or(err, res.Err)
 	if err == nil {
 		c.log.Info("set the admitted capacity", "blocks", want, "before", now)
 	}

@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -70,10 +71,7 @@ func (ms *membership) ActivateFeatures(ctx context.Context, features blockstore.
 func (ms *membership) proposeActivation(ctx context.Context, features blockstore.Features, lastWriter blockstore.WriterID) error {
 	cmd := blockstore.Command{Kind: blockstore.CmdActivateFeatures, Value: uint64(features), Writer: lastWriter}
 	res, err := ms.proposer.Propose(ctx, cmd)
-	if err != nil {
-		return err
-	}
-	return res.Err
+	return cmp.Or(err, res.Err)
 }
 
 // foundingFeatures returns the features that a new cluster has yet to activate. A cluster is new until its lock service

@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"log/slog"
 	"net"
 	"time"
@@ -73,35 +74,29 @@ type Limits struct {
 	ProposeWait         time.Duration // the longest a proposal waits to be taken by raft (10 s)
 }
 
-func setDefault[T int | int64 | uint64 | time.Duration](v *T, def T) {
-	if *v == 0 {
-		*v = def
-	}
-}
-
 // withDefaults fills in the defaults.
 func (l Limits) withDefaults() Limits {
-	setDefault(&l.InFlightBytes, 16<<20)
-	setDefault(&l.CheckpointBytes, 256<<20)
-	setDefault(&l.CheckpointInterval, 5*time.Minute)
-	setDefault(&l.TrailingBytes, 128<<20)
-	setDefault(&l.HoldLogBytes, 2<<30)
-	setDefault(&l.CopyLogBytes, 16<<30)
-	setDefault(&l.FollowerLogBytes, min(8*l.TrailingBytes, l.HoldLogBytes/2))
-	setDefault(&l.BacklogEntries, 128)
-	setDefault(&l.HeartbeatTimeout, 800*time.Millisecond)
-	setDefault(&l.CommitTimeout, 500*time.Millisecond)
-	setDefault(&l.RPCTimeout, 10*time.Second)
-	setDefault(&l.ReadWait, 300*time.Millisecond)
-	setDefault(&l.HoldMax, time.Minute)
-	setDefault(&l.CatchUpParallel, 4)
-	setDefault(&l.CatchUpPending, 1<<20)
-	setDefault(&l.CatchUpStepBytes, 8<<20)
-	setDefault(&l.ScrubBytesPerSecond, 4<<20)
-	setDefault(&l.ScrubPause, 24*time.Hour)
-	setDefault(&l.CapacityInterval, 30*time.Second)
-	setDefault(&l.DiskDeadline, 30*time.Second)
-	setDefault(&l.ProposeWait, 10*time.Second)
+	l.InFlightBytes = cmp.Or(l.InFlightBytes, 16<<20)
+	l.CheckpointBytes = cmp.Or(l.CheckpointBytes, 256<<20)
+	l.CheckpointInterval = cmp.Or(l.CheckpointInterval, 5*time.Minute)
+	l.TrailingBytes = cmp.Or(l.TrailingBytes, 128<<20)
+	l.HoldLogBytes = cmp.Or(l.HoldLogBytes, 2<<30)
+	l.CopyLogBytes = cmp.Or(l.CopyLogBytes, 16<<30)
+	l.FollowerLogBytes = cmp.Or(l.FollowerLogBytes, min(8*l.TrailingBytes, l.HoldLogBytes/2))
+	l.BacklogEntries = cmp.Or(l.BacklogEntries, 128)
+	l.HeartbeatTimeout = cmp.Or(l.HeartbeatTimeout, 800*time.Millisecond)
+	l.CommitTimeout = cmp.Or(l.CommitTimeout, 500*time.Millisecond)
+	l.RPCTimeout = cmp.Or(l.RPCTimeout, 10*time.Second)
+	l.ReadWait = cmp.Or(l.ReadWait, 300*time.Millisecond)
+	l.HoldMax = cmp.Or(l.HoldMax, time.Minute)
+	l.CatchUpParallel = cmp.Or(l.CatchUpParallel, 4)
+	l.CatchUpPending = cmp.Or(l.CatchUpPending, 1<<20)
+	l.CatchUpStepBytes = cmp.Or(l.CatchUpStepBytes, 8<<20)
+	l.ScrubBytesPerSecond = cmp.Or(l.ScrubBytesPerSecond, 4<<20)
+	l.ScrubPause = cmp.Or(l.ScrubPause, 24*time.Hour)
+	l.CapacityInterval = cmp.Or(l.CapacityInterval, 30*time.Second)
+	l.DiskDeadline = cmp.Or(l.DiskDeadline, 30*time.Second)
+	l.ProposeWait = cmp.Or(l.ProposeWait, 10*time.Second)
 	return l
 }
 

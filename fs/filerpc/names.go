@@ -1,6 +1,7 @@
 package filerpc
 
 import (
+	"cmp"
 	"context"
 
 	"dfs/fs"
@@ -121,10 +122,7 @@ func (s *Server) ReadDir(ctx context.Context, r *filepb.ReadDirRequest) (*filepb
 	if err != nil {
 		return nil, err
 	}
-	most := int(min(r.GetMax(), entriesMax))
-	if most == 0 {
-		most = entriesMax
-	}
+	most := cmp.Or(int(min(r.GetMax(), entriesMax)), entriesMax)
 	out := &filepb.ReadDirResponse{End: true}
 	f := open.files
 	if c, ok := f.(*confined); ok {

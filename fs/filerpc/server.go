@@ -143,9 +143,7 @@ func NewServer(opt Options) *Server {
 	opt.StopWait = cmp.Or(opt.StopWait, time.Second)
 	opt.HandlesMax = cmp.Or(opt.HandlesMax, 1<<16)
 	opt.ClientsMax = cmp.Or(opt.ClientsMax, 10000)
-	if opt.Logger == nil {
-		opt.Logger = slog.Default()
-	}
+	opt.Logger = cmp.Or(opt.Logger, slog.Default())
 	if opt.Secret == nil {
 		secret := []byte(rand.Text())
 		opt.Secret = func() []byte { return secret }

@@ -22,6 +22,7 @@
 package fsck
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -156,9 +157,7 @@ func Check(ctx context.Context, r Reader, o Options) (*Report, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	if o.ProblemsMax == 0 {
-		o.ProblemsMax = 1000
-	}
+	o.ProblemsMax = cmp.Or(o.ProblemsMax, 1000)
 	if o.UsedBlocks != nil && *o.UsedBlocks == 0 {
 		if chunks, err := r.Chunks(ctx, nil, 1); err != nil || len(chunks) == 0 {
 			return &Report{Empty: err == nil}, err

@@ -3,6 +3,7 @@
 package fileserver
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"os"
@@ -130,9 +131,7 @@ func (h *holder) SessionEnded(cause error) {
 // Open opens a session with the cluster and a file server on it. ctx bounds the opening.
 // The cluster stays the caller's to close, after the FileServer.
 func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (*FileServer, error) {
-	if opt.Logger == nil {
-		opt.Logger = slog.New(slog.DiscardHandler)
-	}
+	opt.Logger = cmp.Or(opt.Logger, slog.New(slog.DiscardHandler))
 	f := &FileServer{cluster: cl, opt: opt, lost: make(chan error, 1)}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	o := opt.FS
@@ -337,9 +336,7 @@ func (f *FileServer) Close(ctx context.Context) error {
 	if !ended {
 		f.opt.Logger.Warn("the cluster did not confirm the end of the session; its locks stay until its lease expires", "error", cerr)
 	}
-	if cerr := now.log.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, now.log.Close())
 	now.store.Close()
 	f.awaitLeft(closing)
 	if f.file != nil {

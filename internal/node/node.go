@@ -79,9 +79,7 @@ type Node struct {
 // Start opens the data directory and starts serving. It returns once the node listens, which is
 // before it has found the others.
 func Start(opt Options) (*Node, error) {
-	if opt.Advertise == "" {
-		opt.Advertise = opt.Listen
-	}
+	opt.Advertise = cmp.Or(opt.Advertise, opt.Listen)
 	if fatal := opt.Fatal; fatal != nil { // the host, the replica and the lock service may each fail
 		var once sync.Once
 		opt.Fatal = func(err error) { once.Do(func() { fatal(err) }) }

@@ -5,6 +5,7 @@ package harness
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -65,9 +66,7 @@ type Options struct {
 // It waits until the cluster has a leader.
 func Start(t testing.TB, opt Options) *Cluster {
 	t.Helper()
-	if opt.Nodes == 0 {
-		opt.Nodes = 3
-	}
+	opt.Nodes = cmp.Or(opt.Nodes, 3)
 	if opt.Dir == "" {
 		opt.Dir = t.TempDir()
 	}

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"io"
@@ -54,10 +55,7 @@ func CopyFile(src, dst string) error {
 		return err
 	}
 	_, err = io.Copy(struct{ io.Writer }{out}, in)
-	if cerr := out.Close(); err == nil {
-		err = cerr
-	}
-	return err
+	return cmp.Or(err, out.Close())
 }
 
 // SyncPath fsyncs a file or a directory.

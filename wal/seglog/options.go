@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"log/slog"
@@ -45,27 +46,13 @@ type Options struct {
 
 // Validate fills in defaults and refuses what makes no sense (KindInvalid).
 func (o *Options) Validate() error {
-	if o.SegmentBytes == 0 {
-		o.SegmentBytes = 64 << 20
-	}
-	if o.GroupBytes == 0 {
-		o.GroupBytes = 8<<20 + 64<<10
-	}
-	if o.FreeMax == 0 {
-		o.FreeMax = 6
-	}
-	if o.SpareAfter == 0 {
-		o.SpareAfter = min(1<<20, o.SegmentBytes/4)
-	}
-	if o.FillBytesPerSecond == 0 {
-		o.FillBytesPerSecond = 32e6
-	}
-	if o.IdleRelease == 0 {
-		o.IdleRelease = 5 * time.Second
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.SegmentBytes = cmp.Or(o.SegmentBytes, 64<<20)
+	o.GroupBytes = cmp.Or(o.GroupBytes, 8<<20+64<<10)
+	o.FreeMax = cmp.Or(o.FreeMax, 6)
+	o.SpareAfter = cmp.Or(o.SpareAfter, min(1<<20, o.SegmentBytes/4))
+	o.FillBytesPerSecond = cmp.Or(o.FillBytesPerSecond, 32e6)
+	o.IdleRelease = cmp.Or(o.IdleRelease, 5*time.Second)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Salt == nil {
 		o.Salt = randomSalt
 	}

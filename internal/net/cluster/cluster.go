@@ -20,6 +20,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -57,15 +58,9 @@ func (o *Options) Validate() error {
 	if o.AskTimeout < 0 || o.RefreshEvery < 0 {
 		return errors.New(errors.KindInvalid, "cluster options: negative time (ask timeout %v, refresh %v)", o.AskTimeout, o.RefreshEvery)
 	}
-	if o.AskTimeout == 0 {
-		o.AskTimeout = time.Second
-	}
-	if o.RefreshEvery == 0 {
-		o.RefreshEvery = 30 * time.Second
-	}
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
+	o.AskTimeout = cmp.Or(o.AskTimeout, time.Second)
+	o.RefreshEvery = cmp.Or(o.RefreshEvery, 30*time.Second)
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return nil
 }
 

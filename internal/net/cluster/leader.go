@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -368,9 +369,7 @@ func (c *Cluster) settle(ans *answer) bool {
 	if c.leader != nil && c.leadership.Term == l.Term && c.leader.fails == 0 {
 		return true // a term has one leader: it answers at a second address, and who has a stream to the first need not begin anew
 	}
-	if l.Address == "" {
-		l.Address = ans.n.addr
-	}
+	l.Address = cmp.Or(l.Address, ans.n.addr)
 	// Callers reach it where we did, whatever it calls itself.
 	c.leader, c.leadership = ans.n, l
 	c.leadership.Address = ans.n.addr

@@ -2,6 +2,7 @@ package issuer
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"reflect"
@@ -190,8 +191,5 @@ func difference(from, to map[string][]byte) (ops []blockstore.CatalogOp) {
 
 func (s *store) propose(ctx context.Context, ops []blockstore.CatalogOp) error {
 	result, err := s.replica.Propose(ctx, blockstore.CatalogCommand(ops...))
-	if err != nil {
-		return err
-	}
-	return result.Err
+	return cmp.Or(err, result.Err)
 }

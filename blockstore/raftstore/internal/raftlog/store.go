@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"log/slog"
 	"path/filepath"
 	"sort"
@@ -84,21 +85,14 @@ var _ raft.LogStore = (*Store)(nil)
 // Open opens or creates the log under dir: dir/log/ for KindSeg, dir/log.db for KindBolt. A directory that holds a log
 // of the other kind is KindInvalid.
 func Open(kind Kind, dir string, o Options) (*Store, error) {
-	if o.CacheBytes == 0 {
-		o.CacheBytes = 32 << 20
-	}
-	if o.AheadBytes == 0 {
-		o.AheadBytes = 24 << 20 // one and a half of the longest append request, so the next is read while one is sent
-	}
-	if o.IdleRelease == 0 {
-		o.IdleRelease = 5 * time.Second
-	}
+	o.CacheBytes = cmp.Or(o.CacheBytes, 32<<20)
+	// One and a half of the longest append request, so the next is read while one is sent.
+	o.AheadBytes = cmp.Or(o.AheadBytes, 24<<20)
+	o.IdleRelease = cmp.Or(o.IdleRelease, 5*time.Second)
 	if o.HoldBytes == nil {
 		o.HoldBytes = func() int64 { return 2 << 30 }
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	segDir, boltFile := filepath.Join(dir, "log"), filepath.Join(dir, BoltFile)
 	other := map[Kind]string{KindSeg: boltFile, KindBolt: segDir}[kind]
 	if other == "" {
