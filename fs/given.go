@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/fs/layout"
+	"dfs/internal/base/retry"
 )
 
 // Inode numbers are given out in rising order, and never again. The lock service takes whoever asks for the lock of an inode that never was
@@ -53,10 +54,8 @@ func (s *Server) Given(ctx context.Context, ino Ino) error {
 
 // askGiven takes fresh numbers: they lie behind all that were given out before. given.mu is held.
 func (s *Server) askGiven(ctx context.Context) error {
-	select {
-	case <-time.After(givenEvery - time.Since(s.given.at)):
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := retry.Sleep(ctx, givenEvery-time.Since(s.given.at)); err != nil {
+		return err
 	}
 	return s.do(ctx, func(ss *session) error {
 		bctx, cancel := ss.bound(ctx)

@@ -236,10 +236,7 @@ func (t *handleTable) lockers(ino uint64) []*handle {
 // each calls f for every handle.
 func (t *handleTable) each(f func(*handle)) {
 	t.mu.RLock()
-	all := make([]*handle, 0, len(t.table))
-	for _, h := range t.table {
-		all = append(all, h)
-	}
+	all := slices.AppendSeq(make([]*handle, 0, len(t.table)), maps.Values(t.table))
 	t.mu.RUnlock()
 	for _, h := range all {
 		f(h)

@@ -1,6 +1,8 @@
 package fs
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"dfs/blockstore"
@@ -140,11 +142,7 @@ func (o *orphans) committed(t *tx) {
 func (o *orphans) list() []layout.Orphan {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	out := make([]layout.Orphan, 0, len(o.slots))
-	for k := range o.slots {
-		out = append(out, k)
-	}
-	return out
+	return slices.Collect(maps.Keys(o.slots))
 }
 
 // dropInode is called with n locked exclusive, in a tx that took its last link: it frees the inode in this

@@ -108,11 +108,7 @@ func (b *background) start(ctx context.Context, f func(ctx context.Context)) {
 	if b.refused {
 		return
 	}
-	b.Add(1)
-	go func() {
-		defer b.Done()
-		f(ctx)
-	}()
+	b.Go(func() { f(ctx) })
 }
 
 func (b *background) refuse() {

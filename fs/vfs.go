@@ -128,8 +128,7 @@ func (e *ShortWrite) Unwrap() error { return e.Cause }
 
 // Written is how many bytes a write has written that ended with err, which is not nil.
 func Written(err error) int {
-	var short *ShortWrite
-	if errors.As(err, &short) {
+	if short, ok := errors.AsType[*ShortWrite](err); ok {
 		return short.Done
 	}
 	return 0

@@ -232,12 +232,9 @@ func (c *SessionClerk) extendFirst(ctx context.Context, r FileRequest) error {
 func (c *SessionClerk) convertsFlock(id LockID, l FileLock) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, h := range c.files.held[id] {
-		if h.Flock && h.owner == l.Owner && h.Type != l.Type {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.files.held[id], func(h fileHold) bool {
+		return h.Flock && h.owner == l.Owner && h.Type != l.Type
+	})
 }
 
 // TestFileLock tells what is in the way of l.

@@ -1,6 +1,7 @@
 package lockserver
 
 import (
+	"slices"
 	"time"
 
 	"dfs/internal/base/retry"
@@ -74,12 +75,7 @@ func (t *clerkTable) noteCost(took time.Duration) {
 
 // wantsMore reports that somebody here waits for a mode that is not held: only giving the lock up brings that.
 func (l *clerkLock) wantsMore() bool {
-	for _, w := range l.waiters {
-		if w.mode > l.mode {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.waiters, func(w *lockWaiter) bool { return w.mode > l.mode })
 }
 
 // expectsUse tells by the last revokes whether waiting is worth it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	stderrors "errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -66,10 +67,7 @@ func (r *clerkReport) endWait(id LockID) {
 
 // wanted returns the locks of the next report: the longest waits, and then the recent requests.
 func (r *clerkReport) wanted() []LockID {
-	ids := make([]LockID, 0, len(r.waits)+len(r.requested))
-	for id := range r.waits {
-		ids = append(ids, id)
-	}
+	ids := slices.AppendSeq(make([]LockID, 0, len(r.waits)+len(r.requested)), maps.Keys(r.waits))
 	slices.SortFunc(ids, func(a, b LockID) int { return r.waits[a].since.Compare(r.waits[b].since) })
 	for _, id := range r.requested {
 		if r.waits[id] == nil {

@@ -3,6 +3,7 @@ package lockserver
 import (
 	"cmp"
 	"container/list"
+	"slices"
 	"sort"
 	"time"
 
@@ -307,49 +308,26 @@ func (l *lock) holdOf(s *session) *hold {
 }
 
 func (l *lock) waits(s *session) bool {
-	for _, w := range l.queue {
-		if w.s == s {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.queue, func(w waiter) bool { return w.s == s })
 }
 
-func (l *lock) isOpen(s *session) bool {
-	for _, o := range l.open {
-		if o == s {
-			return true
-		}
-	}
-	return false
-}
+func (l *lock) isOpen(s *session) bool { return slices.Contains(l.open, s) }
 
 func (l *lock) openElsewhere(s *session) bool {
 	return len(l.open) > 1 || len(l.open) == 1 && l.open[0] != s
 }
 
 func (l *lock) setOpen(s *session, open bool) {
-	for i, o := range l.open {
-		if o == s {
-			if !open {
-				l.open = append(l.open[:i], l.open[i+1:]...)
-			}
-			return
-		}
-	}
-	if open {
+	if !open {
+		l.open = without(l.open, s)
+	} else if !l.isOpen(s) {
 		l.open = append(l.open, s)
 		s.locks[l.id] = l
 	}
 }
 
 func (t *Table) dropHold(l *lock, h *hold) {
-	for i := range l.holders {
-		if l.holders[i] == h {
-			l.holders = append(l.holders[:i], l.holders[i+1:]...)
-			break
-		}
-	}
+	l.holders = without(l.holders, h)
 	if h.age != nil {
 		h.s.age.Remove(h.age)
 	}
@@ -398,4 +376,12 @@ func (b *bitmap) set(i, size uint64) {
 		b.words = make([]uint64, (size+63)/64)
 	}
 	b.words[i/64] |= 1 << (i % 64)
+}
+
+// without removes the first v from s, in place.
+func without[T comparable](s []T, v T) []T {
+	if i := slices.Index(s, v); i >= 0 {
+		return append(s[:i], s[i+1:]...)
+	}
+	return s
 }

@@ -277,13 +277,7 @@ func (t *Table) advanceFiles() {
 // unblock takes w, which left its queue, out of the books.
 func (t *Table) unblock(w *fileWait) {
 	w.s.fileCnt--
-	waits := t.blocked[w.fileOwner]
-	for i := range waits {
-		if waits[i] == w {
-			waits = append(waits[:i], waits[i+1:]...)
-			break
-		}
-	}
+	waits := without(t.blocked[w.fileOwner], w)
 	if len(waits) == 0 {
 		delete(t.blocked, w.fileOwner)
 	} else {
@@ -332,14 +326,8 @@ func (t *Table) dropFileHolds(s *session) {
 		return
 	}
 	for _, f := range t.files {
-		kept := f.held[:0]
-		for _, h := range f.held {
-			if h.s == s {
-				s.fileCnt--
-			} else {
-				kept = append(kept, h)
-			}
-		}
+		kept := slices.DeleteFunc(f.held, func(h fileHold) bool { return h.s == s })
+		s.fileCnt -= len(f.held) - len(kept)
 		f.held = kept
 	}
 }

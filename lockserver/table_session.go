@@ -53,13 +53,7 @@ func (t *Table) dropQueued(now time.Time, s *session) {
 		if !l.waits(s) {
 			continue
 		}
-		kept := l.queue[:0]
-		for _, w := range l.queue {
-			if w.s != s {
-				kept = append(kept, w)
-			}
-		}
-		l.queue = kept
+		l.queue = slices.DeleteFunc(l.queue, func(w waiter) bool { return w.s == s })
 		l.forgetSession(s)
 		t.advance(now, l)
 	}
@@ -371,13 +365,7 @@ func (t *Table) free(now time.Time, s *session) {
 	} else {
 		t.raise(s.end) // what it held in this reign nobody knows
 	}
-	kept := t.ranges[:0]
-	for _, r := range t.ranges {
-		if r.s != s {
-			kept = append(kept, r)
-		}
-	}
-	t.ranges = kept
+	t.ranges = slices.DeleteFunc(t.ranges, func(r *ownRange) bool { return r.s == s })
 	for _, l := range s.locks {
 		if h := l.holdOf(s); h != nil {
 			l.index = max(l.index, s.end)

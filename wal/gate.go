@@ -1,6 +1,9 @@
 package wal
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // promiseFor is how long a promise holds at least; it is void after twice
 // that. It is short because an operation that fails never redeems its promise; it only
@@ -38,11 +41,8 @@ func (g *gate) enter(n int64) *admission {
 
 // leave takes back a request that was not granted.
 func (g *gate) leave(a *admission) {
-	for i, x := range g.waiters {
-		if x == a {
-			g.waiters = append(g.waiters[:i], g.waiters[i+1:]...)
-			return
-		}
+	if i := slices.Index(g.waiters, a); i >= 0 {
+		g.waiters = append(g.waiters[:i], g.waiters[i+1:]...)
 	}
 }
 

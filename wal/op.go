@@ -67,14 +67,7 @@ func (o *Op) Reset() {
 }
 
 func (o *Op) dropRanges(s Span) {
-	kept := o.Ranges[:0]
-	for _, g := range o.Ranges {
-		if !spanHas(s, g.Addr) {
-			kept = append(kept, g)
-		}
-	}
-	clear(o.Ranges[len(kept):])
-	o.Ranges = kept
+	o.Ranges = slices.DeleteFunc(o.Ranges, func(g Range) bool { return spanHas(s, g.Addr) })
 }
 
 func clipSpan(s Span) Span {

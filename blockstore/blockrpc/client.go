@@ -79,11 +79,7 @@ func NewClient(cl *cluster.Cluster, session blockstore.Session, epoch blockstore
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.w.init(epoch)
 	c.commands <- struct{}{}
-	c.wg.Add(1)
-	go func() {
-		defer c.wg.Done()
-		c.runWrites()
-	}()
+	c.wg.Go(c.runWrites)
 	c.wg.Go(c.learnHeadroom)
 	return c, nil
 }

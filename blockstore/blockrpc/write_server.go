@@ -43,12 +43,10 @@ func (b *blockServer) Write(stream writeStream) error {
 		return err
 	}
 	p := &proposer{b: b, stream: stream, ses: ses, epoch: blockstore.Epoch(first.Epoch), slots: make(chan *writeSlot, writeSlots)}
-	b.s.streams.Add(1)
-	go func() {
-		defer b.s.streams.Done()
+	b.s.streams.Go(func() {
 		p.err = p.run(stream.Context(), first)
 		close(p.slots)
-	}()
+	})
 	return b.s.withLeader(p.answer())
 }
 

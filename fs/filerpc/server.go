@@ -17,7 +17,9 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"maps"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -371,10 +373,7 @@ func (s *Server) expire(id string, c *client) {
 
 // all lists a client's handles.
 func (c *client) all() []*handle {
-	open := make([]*handle, 0, len(c.handles))
-	for _, h := range c.handles {
-		open = append(open, h)
-	}
+	open := slices.Collect(maps.Values(c.handles))
 	if c.session != nil {
 		open = append(open, c.session)
 	}

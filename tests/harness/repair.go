@@ -16,8 +16,7 @@ func (n *Node) StartWith(args ...string) {
 func (c *Cluster) Exit(args ...string) (code int, output string) {
 	c.t.Helper()
 	output, err := c.TryBoth(args...)
-	var exit *exec.ExitError
-	if stderrors.As(err, &exit) {
+	if exit, ok := stderrors.AsType[*exec.ExitError](err); ok {
 		return exit.ExitCode(), output
 	}
 	if err != nil {

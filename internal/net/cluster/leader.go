@@ -138,16 +138,14 @@ func (c *Cluster) startRoundLocked() *round {
 	r := &round{done: make(chan struct{})}
 	c.round = r
 	c.refreshed = time.Now()
-	c.wg.Add(1)
-	go func() {
-		defer c.wg.Done()
+	c.wg.Go(func() {
 		err := c.runRound()
 		c.mu.Lock()
 		c.round = nil
 		c.mu.Unlock()
 		r.err = err
 		close(r.done)
-	}()
+	})
 	return r
 }
 

@@ -63,8 +63,7 @@ func NotLeader(node string, leader Leader) error {
 
 // LeaderOf returns the leader that err names, on either side of an RPC.
 func LeaderOf(err error) (Leader, bool) {
-	var le *leaderError
-	if stderrors.As(err, &le) {
+	if le, ok := stderrors.AsType[*leaderError](err); ok {
 		return le.leader, true
 	}
 	return Leader{}, false
@@ -76,8 +75,7 @@ func ToStatus(err error) error {
 	if err == nil {
 		return nil
 	}
-	var de *errors.Error
-	if !stderrors.As(err, &de) {
+	if _, ok := stderrors.AsType[*errors.Error](err); !ok {
 		if _, ok := status.FromError(err); ok {
 			return err
 		}
@@ -109,8 +107,7 @@ func FromStatus(err error) error {
 	if err == nil || err == io.EOF {
 		return err
 	}
-	var de *errors.Error
-	if stderrors.As(err, &de) {
+	if _, ok := stderrors.AsType[*errors.Error](err); ok {
 		return err
 	}
 	st, ok := status.FromError(err)

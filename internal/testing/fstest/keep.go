@@ -2,6 +2,7 @@ package fstest
 
 import (
 	"maps"
+	"slices"
 
 	"dfs/blockstore"
 	"dfs/wal"
@@ -44,8 +45,6 @@ func (d *Disk) cloneLocked() *Disk {
 		data := *b
 		c.blocks[a] = &data
 	}
-	for w := range maps.Keys(d.writers) {
-		c.retired = append(c.retired, w)
-	}
+	c.retired = slices.AppendSeq(c.retired, maps.Keys(d.writers))
 	return c
 }

@@ -209,15 +209,13 @@ func (w *appendWire) accept() {
 			conn.Close()
 			continue
 		}
-		w.wg.Add(1)
-		go func() {
-			defer w.wg.Done()
+		w.wg.Go(func() {
 			defer func() { <-w.slots }()
 			defer conn.Close()
 			if err := w.serve(conn); err != nil {
 				w.log.Warn("a connection that brings log entries ends", "from", conn.RemoteAddr().String(), "err", err)
 			}
-		}()
+		})
 	}
 }
 
