@@ -133,11 +133,7 @@ func (s *Server) Access(ctx context.Context, c *Caller, ino Ino, mask uint32) er
 		return errors.Of(errors.KindInvalid)
 	}
 	return s.query(ctx, func(ss *session) error {
-		return ss.do1(ctx, shared(uint64(ino)), func(n *node) error {
-			in, err := ss.load(ctx, n)
-			if err != nil {
-				return err
-			}
+		return ss.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
 			if err := ss.access(ctx, c, n, in, mask); err != nil {
 				return err
 			}
@@ -149,11 +145,7 @@ func (s *Server) Access(ctx context.Context, c *Caller, ino Ino, mask uint32) er
 // Readlink returns a symlink's target. KindInvalid if it is none.
 func (s *Server) Readlink(ctx context.Context, c *Caller, ino Ino) (target string, err error) {
 	err = s.query(ctx, func(ss *session) error {
-		return ss.do1(ctx, shared(uint64(ino)), func(n *node) error {
-			in, err := ss.load(ctx, n)
-			if err != nil {
-				return err
-			}
+		return ss.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
 			if !in.IsSymlink() {
 				return errors.Of(errors.KindInvalid)
 			}

@@ -394,11 +394,7 @@ func (s *Server) fsync(ctx context.Context, h *handle) error {
 // OpenDir opens a directory.
 func (s *Server) OpenDir(ctx context.Context, c *Caller, ino Ino) (id Handle, err error) {
 	err = s.query(ctx, func(ss *session) error {
-		return ss.do1(ctx, shared(uint64(ino)), func(n *node) error {
-			in, err := ss.load(ctx, n)
-			if err != nil {
-				return err
-			}
+		return ss.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
 			if !in.IsDir() {
 				return errors.Of(errors.KindNotDir)
 			}

@@ -111,12 +111,8 @@ func (s *Server) CloseSession(ctx context.Context, who [16]byte, old Ino) error 
 		if err := ss.replies.checkOwner(ctx, who, uint64(old)); err != nil {
 			return err
 		}
-		return ss.do1(ctx, exclusive(uint64(old)), func(n *node) error {
-			in, err := ss.load(ctx, n)
-			if err == nil {
-				_, err = clientHead(in, who)
-			}
-			if err != nil {
+		return ss.withInode(ctx, exclusive(uint64(old)), func(n *node, in *layout.Inode) error {
+			if _, err := clientHead(in, who); err != nil {
 				return err
 			}
 			t := ss.newTx()

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"dfs/fs/internal/pagecoherence"
+	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
@@ -250,6 +251,17 @@ func (ss *session) do1(ctx context.Context, u use, f func(n *node) error) error 
 	}
 	defer p.unlock()
 	return f(p.of(u.ino))
+}
+
+// withInode is do1, and also loads the inode.
+func (ss *session) withInode(ctx context.Context, u use, f func(n *node, in *layout.Inode) error) error {
+	return ss.do1(ctx, u, func(n *node) error {
+		in, err := ss.load(ctx, n)
+		if err != nil {
+			return err
+		}
+		return f(n, in)
+	})
 }
 
 // ifIdle calls f with n locked in mode, if that needs no message and no wait.

@@ -170,12 +170,9 @@ func (ss *session) plusEntry(ctx context.Context, at entryAt, ino, dirIndex uint
 		return e, err
 	}
 	if strict {
-		err = ss.do1(ctx, shared(ino), func(n *node) error {
-			in, err := ss.load(ctx, n)
-			if err == nil {
-				e = Entry{Attr: attrOf(in)}
-			}
-			return err
+		err = ss.withInode(ctx, shared(ino), func(_ *node, in *layout.Inode) error {
+			e = Entry{Attr: attrOf(in)}
+			return nil
 		})
 		return e, err
 	}

@@ -187,11 +187,7 @@ func (ss *session) notAncestor(ctx context.Context, ino, dir uint64) error {
 		if steps > 1<<20 {
 			return errors.New(errors.KindCorrupt, "directory %d has no way to the root; run dfs fsck", dir)
 		}
-		err := ss.do1(ctx, shared(at), func(n *node) error {
-			in, err := ss.load(ctx, n)
-			if err != nil {
-				return err
-			}
+		err := ss.withInode(ctx, shared(at), func(_ *node, in *layout.Inode) error {
 			if !in.IsDir() {
 				return errors.Of(errors.KindNotDir)
 			}

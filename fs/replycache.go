@@ -206,11 +206,7 @@ func (c replyCache) resume(ctx context.Context, who [16]byte, ino uint64) (*node
 		return nil, 0, err
 	}
 	var generation uint64
-	err := ss.do1(ctx, exclusive(ino), func(n *node) error {
-		in, err := ss.load(ctx, n)
-		if err != nil {
-			return err
-		}
+	err := ss.withInode(ctx, exclusive(ino), func(n *node, in *layout.Inode) error {
 		head, err := clientHead(in, who)
 		if err != nil {
 			return err

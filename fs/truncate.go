@@ -94,10 +94,7 @@ func (ss *session) freeBefore(ctx context.Context, u use, end uint64) (err error
 			if err = ss.flushTurn(ctx); err != nil {
 				return
 			}
-			err = ss.do1(ctx, exclusive(n.ino), func(n *node) error {
-				if _, err := ss.load(ctx, n); err != nil {
-					return err
-				}
+			err = ss.withInode(ctx, exclusive(n.ino), func(n *node, _ *layout.Inode) error {
 				return ss.settleTruncate(ctx, n, end)
 			})
 		}
