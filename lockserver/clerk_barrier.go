@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"dfs/internal/base/chans"
 	"dfs/internal/base/retry"
 )
 
@@ -69,7 +70,7 @@ func (c *SessionClerk) replySynced(request syncRequest) (done bool) {
 	defer c.mu.Unlock()
 	if c.conn == request.conn {
 		c.out.Synced = request.number
-		wake(c.wake)
+		chans.Wake(c.wake)
 	}
 	c.sync.running = c.sync.newest != request
 	return !c.sync.running

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 )
@@ -105,7 +106,7 @@ func (c *SessionClerk) sayEnd(ctx context.Context, clean bool) error {
 			if c.conn != nil && c.conn.attached {
 				told = c.conn
 				c.out.End = &End{Clean: clean}
-				wake(c.wake)
+				chans.Wake(c.wake)
 			}
 			return told != nil
 		})

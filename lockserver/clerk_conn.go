@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 )
@@ -289,7 +290,7 @@ func (c *SessionClerk) claimed(k *connection, m *ServerMsg) error {
 		c.table.trim()
 	}
 	c.files.resend(&c.out)
-	wake(c.wake)
+	chans.Wake(c.wake)
 	c.o.Logger.Info("connected to the lock service", "session", c.ses.Writer, "epoch", c.epoch, "claims", m.Claimed.Count)
 	return nil
 }
@@ -357,7 +358,7 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 	long := c.noteBlockersLocked(m.Blockers)
 	h := c.holder
 	c.mu.Unlock()
-	wake(c.wake)
+	chans.Wake(c.wake)
 	c.logLongWaits(long)
 	if unnoticed {
 		c.wg.Go(h.LeaseExpired) // it had run out while this process was paused, and is back

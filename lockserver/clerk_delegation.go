@@ -1,6 +1,10 @@
 package lockserver
 
-import "time"
+import (
+	"time"
+
+	"dfs/internal/base/chans"
+)
 
 // This file is the clerk's side of delegations. table_delegation.go has the protocol.
 
@@ -49,7 +53,7 @@ func (c *SessionClerk) decideLocked(r FileRequest) (reply FileReply, ok bool) {
 	}
 	f.set(r.ID, r.Lock)
 	if c.out.Files = append(c.out.Files, r); len(c.out.Files) >= lateRequestsMax {
-		wake(c.wake)
+		chans.Wake(c.wake)
 	}
 	return FileReply{OK: true}, true
 }

@@ -1,5 +1,7 @@
 package lockserver
 
+import "dfs/internal/base/chans"
+
 const (
 	// evictorsMax bounds the goroutines that give back locks beyond ClerkOptions.LocksMax.
 	evictorsMax = 64
@@ -42,7 +44,7 @@ func (c *SessionClerk) evictExcess() {
 		t.evicts--
 	}
 	t.evictors--
-	wake(c.wake)
+	chans.Wake(c.wake)
 }
 
 // victim returns an idle lock, or nil if it finds none.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 )
 
@@ -304,7 +305,7 @@ func (c *SessionClerk) fileCall(ctx context.Context, r FileRequest) (FileReply, 
 func (c *SessionClerk) sendFileLocked(r FileRequest) {
 	if c.conn != nil && c.conn.attached {
 		c.out.Files = append(c.out.Files, r)
-		wake(c.wake)
+		chans.Wake(c.wake)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 )
 
@@ -235,7 +236,7 @@ func (c *SessionClerk) askLocked(l *clerkLock, mode Mode) {
 	c.report.noteRequest(l.id)
 	c.out.Acquires = append(c.out.Acquires, Request{l.id, mode})
 	c.readAlongLocked(l)
-	wake(c.wake)
+	chans.Wake(c.wake)
 }
 
 // pinLocked pins one lock, waiting for it where it must; mu is let go meanwhile.

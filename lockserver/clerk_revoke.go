@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"dfs/internal/base/chans"
 	"dfs/internal/base/retry"
 )
 
@@ -72,7 +73,7 @@ func (c *SessionClerk) revokeLocked(r Revoke) {
 		default:
 			// Given up, or taken for that by OwnInodes, which the server does not know. A release too many changes nothing there.
 			c.out.Releases = append(c.out.Releases, Release{ID: r.ID, Epoch: c.epoch})
-			wake(c.wake)
+			chans.Wake(c.wake)
 			return
 		}
 	}
@@ -219,7 +220,7 @@ func (c *SessionClerk) released(l *clerkLock, to Mode, index uint64, open bool, 
 func (c *SessionClerk) tellReleaseLocked(l *clerkLock) {
 	c.out.Releases = append(c.out.Releases, Release{ID: l.id, Epoch: c.epoch, Number: l.number, To: l.mode, Index: l.relIndex, Open: l.toldOpen})
 	if !l.evicted { // evictions are reported together; a revoke that arrives meanwhile wakes the sender
-		wake(c.wake)
+		chans.Wake(c.wake)
 	}
 	l.relIndex, l.untold, l.evicted = 0, false, false
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/chans"
 )
 
 // Prefetch takes those of the inode locks that no other session holds in a conflicting mode or waits for. It causes no
@@ -45,7 +46,7 @@ func (c *SessionClerk) requestPrefetch(mode Mode, ids []LockID) <-chan struct{} 
 	k.prefetch.sent++
 	k.prefetch.pending = append(k.prefetch.pending, done)
 	c.out.Prefetches = append(c.out.Prefetches, Prefetch{Number: k.prefetch.sent, Mode: mode, IDs: missing})
-	wake(c.wake)
+	chans.Wake(c.wake)
 	return done
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 )
@@ -39,13 +40,6 @@ type keepAlive struct {
 	seq      uint64
 	received time.Time
 	urgent   bool
-}
-
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // refresh takes writers and ranges from the state and reports whether this
@@ -143,7 +137,7 @@ func (r *reign) do(f func(now time.Time)) bool {
 	}
 	f(time.Now())
 	r.flush()
-	wake(r.wakeTimer)
+	chans.Wake(r.wakeTimer)
 	return true
 }
 
@@ -175,7 +169,7 @@ func (r *reign) timer() {
 			refreshed = ticked
 			r.refresh(ticked, false)
 			if len(r.table.sessions) > 0 {
-				wake(r.wakeProver) // see unproven
+				chans.Wake(r.wakeProver) // see unproven
 			}
 		}
 		next = r.table.Tick(ticked)
@@ -260,7 +254,7 @@ func (r *reign) retry(batch map[*serverStream]keepAlive) {
 	maps.Copy(batch, r.pending) // a newer one of the same stream serves the older
 	maps.DeleteFunc(batch, func(st *serverStream, _ keepAlive) bool { return st.closed() })
 	r.pending = batch
-	wake(r.wakeProver)
+	chans.Wake(r.wakeProver)
 }
 
 func (r *reign) renew(batch map[*serverStream]keepAlive) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 )
 
@@ -46,7 +47,7 @@ func (st *serverStream) close(err error) {
 		st.err = err
 		close(st.over)
 	}
-	wake(st.wake)
+	chans.Wake(st.wake)
 }
 
 // queued wakes the sender, and ends a stream whose client does not read.
@@ -54,7 +55,7 @@ func (st *serverStream) queued() {
 	if n := len(st.out.Grants) + len(st.out.Revokes) + len(st.out.Files); n > st.r.s.o.QueueMax {
 		st.close(errors.New(errors.KindUnavailable, "session %d has %d unread messages: closing its connection", st.writer, n))
 	}
-	wake(st.wake)
+	chans.Wake(st.wake)
 }
 
 // Serve serves one stream until it ends, and returns why. ctx ends with the
@@ -277,7 +278,7 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 		r.table.Received(now, st.writer, st.number)
 		st.out.Seen = max(st.out.Seen, m.KeepAlive)
 		r.pending[st] = keepAlive{max(m.KeepAlive, r.pending[st].seq), now, !st.renewed}
-		wake(r.wakeProver)
+		chans.Wake(r.wakeProver)
 	}
 	st.wants(m.Reads)
 	r.table.Release(now, st.writer, st.number, m.Releases)
@@ -292,7 +293,7 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 	}
 	r.flush()
 	if len(m.Acquires) > 0 {
-		wake(r.wakeTimer)
+		chans.Wake(r.wakeTimer)
 	}
 	st.queued()
 	return nil

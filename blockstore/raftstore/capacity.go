@@ -13,6 +13,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/diskspace"
 	"dfs/wal"
@@ -41,10 +42,7 @@ func (c *capacity) kick() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.usage = nil
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	chans.Wake(c.wake)
 }
 
 // hostFileSystem names the file system that dir is on: replicas of one host that share it share its free space.

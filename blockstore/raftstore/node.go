@@ -16,6 +16,7 @@ import (
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 )
 
@@ -150,9 +151,7 @@ func (n *Node) run() {
 }
 
 func (n *Node) startFailed(err error) {
-	select {
-	case <-n.life.closing:
-	default:
+	if !chans.Closed(n.life.closing) {
 		n.log.Error("this node cannot start", "err", err)
 		n.opts.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/retry"
 )
 
@@ -123,10 +124,7 @@ func (g *reign) lookAtRaft(ctx context.Context, r *raft.Raft, begins *sync.WaitG
 		}
 		begins.Go(func() {
 			g.beginReign(ctx, r, term)
-			select {
-			case begun <- struct{}{}:
-			default:
-			}
+			chans.Wake(begun)
 		})
 	}
 	g.publish(g.view.Leadership())

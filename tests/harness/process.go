@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"dfs/internal/base/chans"
 )
 
 // Process is a child process whose output goes to a log file.
@@ -70,14 +72,7 @@ func (p *Process) PID() int { return p.pid }
 func (p *Process) Signal(s syscall.Signal) { p.signal(s) }
 
 // Exited reports whether the process has ended.
-func (p *Process) Exited() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
-}
+func (p *Process) Exited() bool { return chans.Closed(p.done) }
 
 // Wait waits for the end, at most d, and reports whether it came.
 func (p *Process) Wait(d time.Duration) bool {

@@ -19,6 +19,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"dfs/internal/base/chans"
 )
 
 const (
@@ -106,14 +108,7 @@ func (b *Batch) Wait(ctx context.Context) {
 	}
 }
 
-func (b *Batch) finished() bool {
-	select {
-	case <-b.done:
-		return true
-	default:
-		return false
-	}
-}
+func (b *Batch) finished() bool { return chans.Closed(b.done) }
 
 // Run calls fetch and finishes the batch. It first waits for an earlier batch of the group, which reads the same inodes.
 func (b *Batch) Run(ctx context.Context, fetch func()) {

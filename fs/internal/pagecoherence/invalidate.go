@@ -1,6 +1,10 @@
 package pagecoherence
 
-import "time"
+import (
+	"time"
+
+	"dfs/internal/base/chans"
+)
 
 // LockedWait bounds an invalidation on behalf of a request that may itself have one of the pages locked. Such a page is
 // not up to date, so it can stay.
@@ -39,12 +43,7 @@ func (f *File) invalidatePart(r Span, limit time.Duration) bool {
 	for {
 		parts, blocked := f.gate.unlocked(r)
 		if len(parts) != 1 || parts[0] != r {
-			select {
-			case <-done:
-				return true
-			default:
-				return false
-			}
+			return chans.Closed(done)
 		}
 		select {
 		case <-done:

@@ -54,6 +54,7 @@ import (
 	"time"
 
 	"dfs/internal/auth/pki"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/readconn"
 	"dfs/internal/net/transport"
@@ -160,7 +161,7 @@ func (m *Mux) Serve() error {
 	for {
 		conn, err := m.listener.Accept()
 		if err != nil {
-			if m.isClosed() {
+			if chans.Closed(m.closed) {
 				return nil
 			}
 			if errors.Is(err, net.ErrClosed) {
@@ -201,15 +202,6 @@ func (m *Mux) Close() error {
 	return err
 }
 
-func (m *Mux) isClosed() bool {
-	select {
-	case <-m.closed:
-		return true
-	default:
-		return false
-	}
-}
-
 // admit starts deciding about conn, or closes it if there are too many undecided.
 func (m *Mux) admit(conn net.Conn) {
 	select {
@@ -220,7 +212,7 @@ func (m *Mux) admit(conn net.Conn) {
 		return
 	}
 	m.mu.Lock()
-	if m.isClosed() {
+	if chans.Closed(m.closed) {
 		m.mu.Unlock()
 		conn.Close()
 		<-m.slots

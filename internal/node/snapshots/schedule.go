@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/jsonfile"
 )
@@ -123,9 +124,6 @@ func (m *Manager) setSchedule(ctx context.Context, s schedule) error {
 	if err := scheduleDocument.store(ctx, m, s); err != nil {
 		return err
 	}
-	select {
-	case m.rescheduled <- struct{}{}:
-	default:
-	}
+	chans.Wake(m.rescheduled)
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"dfs/blockstore"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/wal"
 )
@@ -235,7 +236,7 @@ func (s *Store) Hold(on bool) {
 	s.mu.Lock()
 	s.hold = on
 	s.mu.Unlock()
-	s.kick()
+	chans.Wake(s.wake)
 }
 
 // Fence ends the writer: records not applied yet are lost.
@@ -251,14 +252,7 @@ func (s *Store) Fence() {
 	s.mu.Lock()
 	s.dead = true
 	s.mu.Unlock()
-	s.kick()
-}
-
-func (s *Store) kick() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	chans.Wake(s.wake)
 }
 
 // Submit decodes a record and applies it soon.
@@ -270,7 +264,7 @@ func (s *Store) Submit(record []byte, done func(uint64, error)) {
 	s.mu.Lock()
 	s.queue = append(s.queue, submitted{rec, done})
 	s.mu.Unlock()
-	s.kick()
+	chans.Wake(s.wake)
 }
 
 // Close ends the goroutine: records submitted from now on are not answered.
@@ -279,7 +273,7 @@ func (s *Store) Close() {
 	s.mu.Lock()
 	s.over = true
 	s.mu.Unlock()
-	s.kick()
+	chans.Wake(s.wake)
 }
 
 func (s *Store) run() {

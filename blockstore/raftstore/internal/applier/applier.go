@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 )
 
@@ -186,10 +187,7 @@ func (a *Applier) command(index uint64, cmd blockstore.Command) (blockstore.Resu
 	}
 	a.recent.end()
 	if a.dev.CheckpointWanted() {
-		select {
-		case a.wanted <- struct{}{}:
-		default:
-		}
+		chans.Wake(a.wanted)
 	}
 	return res, nil
 }
@@ -228,7 +226,7 @@ func (a *Applier) Failure() error {
 }
 
 // Closing reports whether the node is closing.
-func (a *Applier) Closing() bool { return isClosed(a.closing) }
+func (a *Applier) Closing() bool { return chans.Closed(a.closing) }
 
 // Stopped reports whether the replica has failed or is closing.
 func (a *Applier) Stopped() bool { return a.dead.Load() != nil || a.Closing() }
@@ -272,15 +270,6 @@ func (a *Applier) EndCopy() {
 
 // Copying reports whether a copy is running.
 func (a *Applier) Copying() bool { return a.Progress.copying.Load() }
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
 
 // CheckedRecords returns the number of records that NoteChecked holds.
 func (a *Applier) CheckedRecords() int {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 )
 
@@ -134,7 +135,7 @@ func (a *Applier) Hold(ctx context.Context, at uint64, limit time.Duration) (uin
 			"later one", index, at)
 	}
 	reached := func() bool {
-		return isClosed(h.blocked) || a.Applied() >= at
+		return chans.Closed(h.blocked) || a.Applied() >= at
 	}
 	if err := a.waitHold(ctx, h, reached); err != nil {
 		release()
@@ -156,11 +157,11 @@ func (a *Applier) waitHold(ctx context.Context, h *hold, reached func() bool) er
 		case <-ctx.Done():
 		}
 	}()
-	err := a.Progress.Wait(ctx, func() bool { return reached() || isClosed(h.done) })
+	err := a.Progress.Wait(ctx, func() bool { return reached() || chans.Closed(h.done) })
 	if err != nil {
 		return errors.New(errors.KindNotReached, "this replica did not reach the index to hold at: %w", err)
 	}
-	if isClosed(h.done) {
+	if chans.Closed(h.done) {
 		return errors.New(errors.KindNotReached, "the hold was lifted before its index was reached")
 	}
 	return nil

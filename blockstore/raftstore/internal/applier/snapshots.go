@@ -2,6 +2,7 @@ package applier
 
 import (
 	"dfs/blockstore"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 )
 
@@ -33,9 +34,6 @@ func (a *Applier) followSnapshots(index uint64) error {
 	if err := SetSnapshots(a.dev, index, a.state); err != nil { // only this goroutine changes the state
 		return err
 	}
-	select {
-	case a.snapshotsChanged <- struct{}{}:
-	default:
-	}
+	chans.Wake(a.snapshotsChanged)
 	return nil
 }

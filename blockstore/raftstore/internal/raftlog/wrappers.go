@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 )
 
@@ -115,12 +116,8 @@ func (w *watchedStable) write(set func() error) error {
 	if err == nil {
 		err = set()
 	}
-	if err != nil {
-		select {
-		case <-w.stores.cfg.RaftEnded:
-		default:
-			park(w.stores.cfg.Closing)
-		}
+	if err != nil && !chans.Closed(w.stores.cfg.RaftEnded) {
+		park(w.stores.cfg.Closing)
 	}
 	return nil
 }
