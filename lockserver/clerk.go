@@ -92,13 +92,12 @@ func (o *ClerkOptions) Validate() error {
 //
 // Lock order: mu alone. Holder, OnEpoch, transport are never called with it.
 type SessionClerk struct {
-	o      ClerkOptions
-	t      Transport
-	stop   context.CancelFunc
-	ctx    context.Context // ends with Close or the session
-	wg     sync.WaitGroup
-	wake   chan struct{} // to the sender: out has something
-	joined chan struct{} // closed at the first attach
+	o    ClerkOptions
+	t    Transport
+	stop context.CancelFunc
+	ctx  context.Context // ends with Close or the session
+	wg   sync.WaitGroup
+	wake chan struct{} // to the sender: out has something
 
 	leaseEnd atomic.Int64 // by Clock; 0: none
 
@@ -154,7 +153,7 @@ func NewClerk(t Transport, o ClerkOptions) (*SessionClerk, error) {
 		return nil, err
 	}
 	c := &SessionClerk{o: o, t: t, holder: adaptHolder(o.Holder), onEpoch: o.OnEpoch, wake: make(chan struct{}, 1),
-		joined: make(chan struct{}), done: make(chan struct{})}
+		done: make(chan struct{})}
 	if _, err := rand.Read(c.ses.Token[:]); err != nil {
 		return nil, errors.New(errors.KindIO, "no random numbers for the session's token: %w", err)
 	}

@@ -76,15 +76,14 @@ type node struct {
 	same  atomic.Uint64 // of which this one was found to lead to a node of the cluster
 	watch RefusalWatch
 
-	refusal  error             // why it refused the last question, or nil
-	id       membership.NodeID // "" until it answered
-	latency  time.Duration     // moving average of answers, 0 before the first
-	foreign  error             // it is of another cluster
-	last     string            // what it said last, for errors
-	fails    int               // questions or calls that failed since the last answer
-	retryAt  time.Time         // while fails > 0: when to ask again
-	backoff  retry.Backoff     // of retryAt
-	answered time.Time
+	refusal error             // why it refused the last question, or nil
+	id      membership.NodeID // "" until it answered
+	latency time.Duration     // moving average of answers, 0 before the first
+	foreign error             // it is of another cluster
+	last    string            // what it said last, for errors
+	fails   int               // questions or calls that failed since the last answer
+	retryAt time.Time         // while fails > 0: when to ask again
+	backoff retry.Backoff     // of retryAt
 }
 
 // Cluster is a client's view of a cluster. All methods are safe for concurrent use.

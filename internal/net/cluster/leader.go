@@ -300,7 +300,7 @@ func (c *Cluster) note(ans answer) bool {
 		return true
 	}
 	info := ans.info
-	n.id, n.fails, n.answered = info.Node, 0, time.Now()
+	n.id, n.fails = info.Node, 0
 	n.backoff.Reset()
 	if n.latency == 0 {
 		n.latency = ans.took
