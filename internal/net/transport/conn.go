@@ -57,6 +57,8 @@ func SocketOf(conn net.Conn) net.Conn {
 	switch c := conn.(type) {
 	case *Conn:
 		return SocketOf(c.Conn)
+	case *tls.Conn:
+		return SocketOf(c.NetConn())
 	case *prefixed:
 		return SocketOf(c.Conn)
 	}
