@@ -12,7 +12,7 @@ func TestReleasedSink(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer w.Close()
+	defer func() { _ = w.Close() }()
 	var op Op
 	op.Write(Addr{VDisk: 1}, 0, []byte("x"))
 	if _, err := w.Commit(&op); err != nil {

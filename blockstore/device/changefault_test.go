@@ -109,7 +109,7 @@ func (c rareChange) failAt(t *testing.T, n int, beside bool) bool {
 	d.chunks.Table = &faultMap{d.chunks.Table, vol}
 	vol.reads, vol.err, vol.ops, vol.fail = true, errOdd, 0, n
 	if beside {
-		vol.err, vol.during = nil, func() { d.status.Fail("test", errOdd) }
+		vol.err, vol.during = nil, func() { _ = d.status.Fail("test", errOdd) }
 	}
 	err := c.run(d, log)
 	if vol.site == "" && err == nil {

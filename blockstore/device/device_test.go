@@ -113,7 +113,9 @@ func TestOpenRefuses(t *testing.T) {
 	_, err = Open(dir, testOptions(nil)) // a lost header is not an empty directory
 	wantKind(t, err, errors.KindCorrupt, headerName)
 	os.WriteFile(path, good, 0o600)
-	os.Rename(filepath.Join(dir, chunkmap.FileName), filepath.Join(dir, "x"))
+	if err := os.Rename(filepath.Join(dir, chunkmap.FileName), filepath.Join(dir, "x")); err != nil {
+		t.Fatal(err)
+	}
 	_, err = Open(dir, testOptions(nil))
 	wantKind(t, err, errors.KindCorrupt, chunkmap.FileName)
 	os.Rename(filepath.Join(dir, "x"), filepath.Join(dir, mapNewName)) // creation's last step was missing

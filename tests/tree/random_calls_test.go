@@ -265,7 +265,7 @@ func (c *comparison) getXattr(f twin) {
 			n, err = unix.Getxattr(fdPath(f.fd), name, want)
 			return err
 		}) {
-			c.equal(fmt.Sprint(got), fmt.Sprint(want[:n]))
+			c.equal(fmt.Sprintf("%q", got), fmt.Sprintf("%q", want[:n]))
 		}
 	}
 }

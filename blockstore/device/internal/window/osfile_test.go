@@ -45,7 +45,7 @@ func TestShortWrite(t *testing.T) {
 		t.Skip("no files in memory:", err)
 	}
 	f := &osFile{f: os.NewFile(uintptr(fd), "short")}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	const size = 2 << 20 // the host copies at most so much in one step
 	if err := stderrors.Join(f.Grow(size), second(unix.FcntlInt(uintptr(fd), unix.F_ADD_SEALS, unix.F_SEAL_GROW))); err != nil {
 		t.Fatal(err)
