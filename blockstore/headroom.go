@@ -25,7 +25,8 @@ var Unlimited = Headroom{Window: math.MaxInt32, Free: math.MaxInt64 / 2}
 type HeadroomSource interface {
 	// Headroom returns the newest value that the leader has reported. The value counts every acknowledged record.
 	Headroom() Headroom
-	// SettleHeadroom has the leader measure what the snapshots hold, and updates the value of Headroom.
+	// SettleHeadroom has the leader recall unused reservations and measure what the snapshots hold. It then updates
+	// the value of Headroom.
 	SettleHeadroom(ctx context.Context) error
 }
 

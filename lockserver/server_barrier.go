@@ -94,7 +94,7 @@ func (st *serverStream) requestSync() {
 	}
 }
 
-// noteSynced records a session's reply. The caller holds Server.mu.
+// noteSynced records a session's reply, and restarts the wait for any later recall. The caller holds Server.mu.
 func (st *serverStream) noteSynced(number uint64) {
 	if s := st.r.table.live(st.writer, st.number); s != nil && number <= s.syncWanted {
 		s.synced, s.recallDeadline = max(s.synced, number), time.Now().Add(recallWait)

@@ -2,8 +2,8 @@
 // session's overwrites, which take space while snapshots exist.
 //
 // The replicated state machine hands out both in batches, so that most operations need no round trip. A stock is
-// refilled in the background when half a batch is left, and in the foreground when it is empty. What a session has
-// not used is free again after a recall or when its writer ends (blocks), or is never used (inode numbers).
+// refilled in the background when half a batch is left, and in the foreground when it is empty. Unused blocks are
+// free again after a recall, or when the writer ends. Unused inode numbers are never handed out again.
 //
 // Each type has one mutex, which is never held while the cluster is asked. The caller bounds all waits with its context.
 package space
