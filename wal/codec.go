@@ -11,7 +11,7 @@ import (
 // The encoded record. Integers are little-endian, "uv" is a minimal uvarint.
 //
 //	 0  u32  magic "dfsR"
-//	 4  u16  version (1)
+//	 4  u16  version (1; sections.go describes 2)
 //	 6  u16  zero
 //	 8  u32  CRC32C of every byte from 12 to the end
 //	12  u32  length of the whole record in bytes
@@ -64,7 +64,7 @@ func follows(prev, next *Range) bool {
 
 // EncodedSize is the number of bytes that AppendTo adds.
 func (r *Record) EncodedSize() int {
-	n := recordHeaderLen
+	n := recordHeaderLen + r.Sections.encodedSize()
 	for i := range r.Ranges {
 		g := &r.Ranges[i]
 		if i == 0 || !follows(&r.Ranges[i-1], g) {
@@ -129,7 +129,8 @@ func (r *Record) AppendTo(buf []byte) []byte {
 	}
 	buf = appendSpans(buf, r.Trims)
 	buf = appendSpans(buf, r.Zeros)
-	putRecordHeader(buf[start:], r.AllocDelta, extents, uint32(len(r.Trims)), uint32(len(r.Zeros)))
+	buf = r.Sections.appendTo(buf)
+	putRecordHeader(buf[start:], r.Sections.recordVersion(), r.AllocDelta, extents, uint32(len(r.Trims)), uint32(len(r.Zeros)))
 	return buf
 }
 
@@ -150,10 +151,10 @@ func appendSpans(buf []byte, list []Span) []byte {
 }
 
 // putRecordHeader fills the header of b, a whole record otherwise complete.
-func putRecordHeader(b []byte, allocDelta int64, extents, trims, zeros uint32) {
+func putRecordHeader(b []byte, version uint16, allocDelta int64, extents, trims, zeros uint32) {
 	le := binary.LittleEndian
 	le.PutUint32(b[0:], recordMagic)
-	le.PutUint16(b[4:], recordVersion)
+	le.PutUint16(b[4:], version)
 	le.PutUint16(b[6:], 0)
 	le.PutUint32(b[12:], uint32(len(b)))
 	le.PutUint64(b[16:], uint64(allocDelta))
@@ -192,7 +193,8 @@ func DecodeRecord(b []byte) (*Record, error) {
 	}
 	r.Trims = c.spans(trims)
 	r.Zeros = c.spans(zeros)
-	if c.bad || c.at != len(b) {
+	r.Sections = c.sections()
+	if c.bad || c.at != len(b) || le.Uint16(b[4:]) != r.Sections.recordVersion() {
 		return nil, errors.New(errors.KindCorrupt, "wal: damaged record: its spans do not fit its %d bytes", len(b))
 	}
 	if got, want := crc.Update(c.sum, b[c.summed:]), le.Uint32(b[8:]); got != want {
@@ -207,8 +209,8 @@ func checkRecordHeader(b []byte) error {
 		return errors.New(errors.KindForeign, "wal: %d bytes that are not a record (no magic)", len(b))
 	}
 	v := le.Uint16(b[4:])
-	if v > recordVersion {
-		return errors.New(errors.KindTooNew, "wal: a record of version %d; this binary knows versions up to %d: upgrade it", v, recordVersion)
+	if v > recordVersionSections {
+		return errors.New(errors.KindTooNew, "wal: a record of version %d; this binary knows versions up to %d: upgrade it", v, recordVersionSections)
 	}
 	if v == 0 || le.Uint16(b[6:]) != 0 || len(b) < recordHeaderLen || len(b) > RecordBytesMax || uint64(le.Uint32(b[12:])) != uint64(len(b)) {
 		return errors.New(errors.KindCorrupt, "wal: damaged record: its header does not fit its %d bytes", len(b))

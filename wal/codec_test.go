@@ -129,7 +129,7 @@ func TestDecodeRecordRefuses(t *testing.T) {
 	}{
 		{"nothing", errors.KindForeign, func(b []byte) []byte { return nil }},
 		{"magic", errors.KindForeign, func(b []byte) []byte { b[0]++; return b }},
-		{"newer", errors.KindTooNew, func(b []byte) []byte { b[4] = 2; return b }},
+		{"newer", errors.KindTooNew, func(b []byte) []byte { b[4] = 3; return b }},
 		{"version 0", errors.KindCorrupt, func(b []byte) []byte { b[4] = 0; return b }},
 		{"reserved", errors.KindCorrupt, func(b []byte) []byte { b[6] = 1; return b }},
 		{"checksum", errors.KindCorrupt, func(b []byte) []byte { b[8]++; return b }},

@@ -57,7 +57,7 @@ func (o *Op) Bytes() int { return o.EncodedSize() }
 
 // Empty reports whether the operation changes nothing.
 func (o *Op) Empty() bool {
-	return len(o.Ranges) == 0 && len(o.Trims) == 0 && len(o.Zeros) == 0 && o.AllocDelta == 0
+	return len(o.Ranges) == 0 && len(o.Trims) == 0 && len(o.Zeros) == 0 && o.AllocDelta == 0 && o.Sections.encodedSize() == 0
 }
 
 // Reset empties the operation for another use of its memory.

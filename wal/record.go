@@ -53,6 +53,8 @@ type Record struct {
 	// record makes; its writer knows it exactly. The state machine counts
 	// with it and never with what a device happens to hold.
 	AllocDelta int64
+	// Sections change the state machine together with the blocks.
+	Sections Sections
 }
 
 // spanBlocks is how many blocks the record zeroes or gives back. (A trim may name any number of blocks that are absent.)

@@ -25,6 +25,8 @@ type txn struct {
 	ops     int
 	born    time.Time
 
+	sections Sections
+
 	last   Range // the last extent's end: the address and offset of the byte behind it; Data unused
 	lastAt int   // where its length stands in buf, 0: no extent yet
 
@@ -54,7 +56,7 @@ func (t *txn) size() int {
 	if t.empty() {
 		return 0
 	}
-	return len(t.buf) + t.spans
+	return len(t.buf) + t.spans + t.sections.encodedSize()
 }
 
 // begin readies an empty transaction whose encoding goes to buf.
@@ -86,6 +88,7 @@ func (t *txn) add(op *Op) (absorbed int) {
 	t.alloc += op.AllocDelta
 	t.work += op.spanBlocks()
 	t.addSpans(op)
+	t.sections.join(&op.Sections)
 	for i := range op.Ranges {
 		absorbed += t.put(&op.Ranges[i])
 	}
@@ -212,6 +215,7 @@ func insertPiece(list []piece, p piece) []piece {
 func (t *txn) seal(gen Gen) sealed {
 	t.compact()
 	s := sealed{flight: flight{gen: gen, size: t.size(), work: t.work}, buf: t.buf, extents: t.extents, trims: t.trims, zeros: t.zeros, alloc: t.alloc}
+	s.sections = t.sections
 	if len(t.blocks) > indexKeepMax {
 		*t = txn{} // a map never shrinks, and clearing a huge one takes time
 		return s
@@ -229,6 +233,7 @@ type sealed struct {
 	extents      uint32
 	trims, zeros []Span
 	alloc        int64
+	sections     Sections
 }
 
 // flight is what is kept of a sealed record until it is acknowledged.
@@ -246,7 +251,8 @@ type flight struct {
 func (s *sealed) finish() (record, spare []byte) {
 	b := appendSpans(s.buf, s.trims)
 	b = appendSpans(b, s.zeros)
-	putRecordHeader(b, s.alloc, s.extents, uint32(len(s.trims)), uint32(len(s.zeros)))
+	b = s.sections.appendTo(b)
+	putRecordHeader(b, s.sections.recordVersion(), s.alloc, s.extents, uint32(len(s.trims)), uint32(len(s.zeros)))
 	if len(b) < cap(b)/2 {
 		return append(make([]byte, 0, len(b)), b...), b[:0]
 	}
