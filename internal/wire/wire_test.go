@@ -17,6 +17,7 @@ import (
 	"dfs/internal/wire/filepb"
 	"dfs/internal/wire/lockpb"
 	"dfs/internal/wire/maintenancepb"
+	"dfs/internal/wire/poolpb"
 	"dfs/internal/wire/sessionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/upgradepb"
@@ -29,6 +30,7 @@ var files = []protoreflect.FileDescriptor{
 	errpb.File_err_proto, filepb.File_file_proto, filepb.File_check_proto, lockpb.File_lock_proto,
 	maintenancepb.File_maintenance_proto, webpb.File_web_proto, sessionpb.File_session_proto,
 	upgradepb.File_upgrade_proto, snapshotpb.File_snapshot_proto,
+	poolpb.File_pool_proto, poolpb.File_pool_admin_proto,
 }
 
 // TestFieldsAreOnlyAdded: a node and a client of different versions understand each other as long as no

@@ -22,8 +22,8 @@ type direction struct {
 var floors = [][]string{
 	{"dfs/cmd", "dfs/tests", "dfs/bench", "dfs/internal/tools", "dfs/internal/testing"},
 	internal("cli"), internal("ops"), internal("node"), internal("observe"), internal("fileserver"),
-	{"dfs/admin"}, {"dfs/posixclient"}, {"dfs/fuse"}, {"dfs/fs"}, {"dfs/lockserver"}, {"dfs/blockstore"}, {"dfs/wal"},
-	internal("client"), internal("net"), internal("auth"), internal("wire"), internal("base"),
+	{"dfs/admin"}, {"dfs/posixclient"}, {"dfs/fuse"}, {"dfs/fs"}, {"dfs/lockserver"}, {"dfs/blockstore"},
+	internal("pool"), {"dfs/wal"}, internal("client"), internal("net"), internal("auth"), internal("wire"), internal("base"),
 }
 
 // floorOf returns the index in floors, or -1.

@@ -1,0 +1,75 @@
+// Package fields encodes and decodes sequences of minimal uvarints and strings.
+package fields
+
+import (
+	"encoding/binary"
+	"math/bits"
+)
+
+// Append appends each value as a uvarint.
+func Append(b []byte, values ...uint64) []byte {
+	for _, v := range values {
+		b = binary.AppendUvarint(b, v)
+	}
+	return b
+}
+
+// AppendString appends the length of s, and s.
+func AppendString(b []byte, s string) []byte { return append(Append(b, uint64(len(s))), s...) }
+
+// Bit returns 1 for true and 0 for false.
+func Bit(v bool) uint64 {
+	if v {
+		return 1
+	}
+	return 0
+}
+
+// Reader takes fields from the front of Rest. The first field that does not fit sets Bad, and all reads then return zero.
+type Reader struct {
+	Rest []byte
+	Bad  bool
+}
+
+// More reports whether another field can be read.
+func (r *Reader) More() bool { return !r.Bad && len(r.Rest) > 0 }
+
+// Uint reads a uvarint.
+func (r *Reader) Uint() uint64 {
+	v, n := binary.Uvarint(r.Rest)
+	if r.Bad || n != (bits.Len64(v|1)+6)/7 {
+		r.Bad = true
+		return 0
+	}
+	r.Rest = r.Rest[n:]
+	return v
+}
+
+// UpTo reads a uvarint of at most limit.
+func (r *Reader) UpTo(limit uint64) uint64 {
+	if v := r.Uint(); v <= limit {
+		return v
+	}
+	r.Bad = true
+	return 0
+}
+
+// Bool reads what Bit returned.
+func (r *Reader) Bool() bool { return r.UpTo(1) == 1 }
+
+// Count reads the length of a list of at most limit elements, each of which takes at least a byte.
+func (r *Reader) Count(limit uint64) int {
+	if n := r.UpTo(limit); n <= uint64(len(r.Rest)) {
+		return int(n)
+	}
+	r.Bad = true
+	return 0
+}
+
+// String reads a string of at most limit bytes.
+func (r *Reader) String(limit uint64) string {
+	n := r.Count(limit)
+	s := string(r.Rest[:n])
+	r.Rest = r.Rest[n:]
+	return s
+}

@@ -1,0 +1,74 @@
+// Package pool is the contract of the pool, which stores the contents of large files on any number of disks.
+//
+// # Contract
+//
+// Pool data is written once, and counts only when a record of the block store points to it. So the pool has no log and
+// no fencing of its own. Its table is a section of the block store's state. spec/pool.md has the model.
+//
+//  1. A record may point to a slot only after every copy of its segment has synced that slot.
+//  2. A slot is written once. A writer never sends other bytes to a slot, even after a failure.
+//  3. An adopted slot is freed only if the table calls it dropped, and no view points to it.
+//  4. Only a committed entry deletes.
+//  5. Missing is never zeros: a reader verifies each block.
+//  6. While the pool cannot take writes, data goes to the block store.
+package pool
+
+import (
+	"context"
+
+	"dfs/internal/pool/slot"
+)
+
+// Location says where a copy of a segment is served.
+type Location struct {
+	Disk    slot.DiskID
+	Node    string
+	Address string
+}
+
+// Grant is a run of unused slots that one writer may fill. It ends by that writer's record, or with its session.
+type Grant struct {
+	Number       uint64
+	Segment      slot.SegmentID
+	First, Count int
+	Index        uint64     // of the entry that made the grant; a node that receives a Put needs a table as new as this
+	Copies       []Location // all copies of the segment
+}
+
+// Space is the room in the pool, in blocks of file data: copies and slot heads are left out.
+type Space struct {
+	Enabled   bool
+	Writable  bool   // enough nodes with working disks are up
+	Used      uint64 // by live and dropped slots, and by allocated zeros
+	Available uint64 // 0 unless Writable
+	Freeing   uint64 // the part of Used that the collector may free soon
+	Shared    uint64 // how much of the store's free space lies on the same file systems as Available
+}
+
+// Reader reads slots. It is safe for concurrent use.
+type Reader interface {
+	// Get fills the buffers of each read, and verifies every block. It tries all copies, and retries unreachable ones
+	// until ctx ends. KindStale means that a slot is free, and KindCorrupt that no copy has a good block. After an
+	// error the content of the buffers is undefined. Get does not touch the buffers after it has returned.
+	Get(ctx context.Context, reads []slot.Data) error
+}
+
+// Client is the pool as one writer uses it. It is safe for concurrent use.
+type Client interface {
+	Reader
+	// Grant asks for up to the given number of slots. The writer numbers its requests from 1. A request may take effect
+	// although it failed, so the writer must end that number too. KindNoSpace means that the pool is full,
+	// KindUnavailable that it cannot take writes now, and KindNotSupported that it is not enabled.
+	Grant(ctx context.Context, number uint64, slots int) (Grant, error)
+	// Put returns when every copy has synced the slots, which belong to g. After an error the writer ends g. The client
+	// names the failed copy in its next request for a grant. Put does not touch the buffers after it has returned.
+	Put(ctx context.Context, g Grant, slots []slot.Data) error
+	// Space asks the leader. A cluster without a pool, or with an older leader, gives the zero Space.
+	Space(ctx context.Context) (Space, error)
+}
+
+// Inspector is the pool as the collector and fsck use it.
+type Inspector interface {
+	// Summary lists the slots that one copy holds, in order, without reading their blocks.
+	Summary(ctx context.Context, at Location, segment slot.SegmentID) ([]slot.Info, error)
+}

@@ -1,0 +1,87 @@
+// Package report is the pool's status, as the leader sends it and the commands print it with --json.
+package report
+
+import "time"
+
+// Pool is the status of the pool. Its sizes count file data once, without copies.
+type Pool struct {
+	Enabled          bool   `json:"enabled"`
+	Copies           int    `json:"copies"`
+	HealAfterSeconds uint64 `json:"heal_after_seconds"`
+	Writable         bool   `json:"writable"`
+	Settling         bool   `json:"settling"` // the leader is new, and some nodes have not reported yet
+	Idle             bool   `json:"idle"`     // nothing is left to move, heal, rebalance or free
+
+	UsedBytes      uint64 `json:"used_bytes"`
+	AvailableBytes uint64 `json:"available_bytes"`
+	SnapshotBytes  uint64 `json:"snapshot_bytes"` // the part of UsedBytes that only snapshots hold
+	Segments       int    `json:"segments"`
+
+	Safety Safety `json:"safety"`
+	Work   Work   `json:"work"`
+	Nodes  []Node `json:"nodes"`
+}
+
+// Safety says what the data is exposed to.
+type Safety struct {
+	Survives         int    `json:"survives"`          // how many more nodes or disks may fail without a loss
+	DegradedSegments int    `json:"degraded_segments"` // with too few complete copies on working disks
+	UnreachableBytes uint64 `json:"unreachable_bytes"` // only on disks that do not work now
+	LostBytes        uint64 `json:"lost_bytes"`        // on no disk
+	Recovered        bool   `json:"recovered"`         // nothing is freed until the operator resumes the pool
+	Stopped          string `json:"stopped,omitempty"` // why the collector has stopped
+}
+
+// Work is what the pool has left to do.
+type Work struct {
+	MoveBytes      uint64 `json:"move_bytes"` // from the store to the pool
+	HealBytes      uint64 `json:"heal_bytes"`
+	RebalanceBytes uint64 `json:"rebalance_bytes"` // draining included
+	FreeBytes      uint64 `json:"free_bytes"`
+
+	HealStartsInSeconds uint64 `json:"heal_starts_in_seconds"` // while the leader waits for a silent node
+	HealSeconds         uint64 `json:"heal_seconds"`           // an estimate; 0 if there is none yet
+	Blocked             string `json:"blocked,omitempty"`      // why healing or draining cannot finish
+}
+
+// Node is a storage node, or a member with disks.
+type Node struct {
+	ID            string `json:"id"`
+	Address       string `json:"address"`
+	Storage       bool   `json:"storage"`
+	Version       string `json:"version,omitempty"`
+	Up            bool   `json:"up"`
+	SilentSeconds uint64 `json:"silent_seconds"`
+	Disks         []Disk `json:"disks"`
+}
+
+// DiskState is a disk's state in one word.
+type DiskState string
+
+// The states of a disk.
+const (
+	OK       DiskState = "ok"
+	Full     DiskState = "full"
+	Draining DiskState = "draining"
+	Drained  DiskState = "drained"
+	Offline  DiskState = "offline" // its node is silent
+	Missing  DiskState = "missing"
+	Failed   DiskState = "failed"
+	Hanging  DiskState = "hanging"
+	Refused  DiskState = "refused" // a clone, or of another cluster
+)
+
+// Disk is a pool disk. Its sizes are those on the disk.
+type Disk struct {
+	ID            string    `json:"id"`
+	Path          string    `json:"path"`
+	State         DiskState `json:"state"`
+	Problem       string    `json:"problem,omitempty"`
+	SizeBytes     uint64    `json:"size_bytes"`
+	UsedBytes     uint64    `json:"used_bytes"`
+	Segments      int       `json:"segments"`
+	SharesStore   bool      `json:"shares_store"`
+	PulledBytes   uint64    `json:"pulled_bytes"`   // since its node started
+	RepairedSlots uint64    `json:"repaired_slots"` // likewise
+	Scrubbed      time.Time `json:"scrubbed,omitzero"`
+}

@@ -1,0 +1,242 @@
+package table
+
+import (
+	"math"
+	"slices"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/fields"
+	"dfs/internal/pool/slot"
+)
+
+// Change is a decision of the leader. The table checks its conditions when the entry is applied, because several
+// proposals may be in flight. A Change is encoded as its kind and its fields, all uvarints and strings.
+type Change interface {
+	appendTo(b []byte) []byte
+	apply(t *Table, e Entry) error
+}
+
+// Entry is the log entry that carries a Change.
+type Entry struct {
+	Index  uint64
+	Writer uint64 // the live writer on whose behalf the leader acts, or 0
+}
+
+// The kinds of Change. They are stored: never renumber them.
+const (
+	changeSettings = iota + 1
+	changeNode
+	changeDisk
+	changeCreate
+	changeGrant
+	changeFree
+)
+
+// Encode returns the form of changes in a log entry.
+func Encode(changes ...Change) (b []byte) {
+	for _, c := range changes {
+		b = c.appendTo(b)
+	}
+	return b
+}
+
+// Decode reverses Encode. It fails with KindInvalid.
+func Decode(b []byte) (changes []Change, err error) {
+	r := &fields.Reader{Rest: b}
+	for r.More() {
+		changes = append(changes, readChange(r))
+	}
+	if r.Bad {
+		return nil, errors.New(errors.KindInvalid, "pool: malformed changes of the table")
+	}
+	return changes, nil
+}
+
+func readChange(r *fields.Reader) Change {
+	switch r.Uint() {
+	case changeSettings:
+		return SetSettings(readSettings(r))
+	case changeNode:
+		return SetNode(readNode(r))
+	case changeDisk:
+		return SetDisk(readDisk(r))
+	case changeCreate:
+		c := CreateSegment{Slots: readSlots(r)}
+		for range r.Count(CopiesMax) {
+			c.Disks = append(c.Disks, slot.DiskID(r.Uint()))
+		}
+		return c
+	case changeGrant:
+		return GrantSlots{Number: r.Uint(), Segment: slot.SegmentID(r.Uint()), Count: readSlots(r)}
+	case changeFree:
+		return FreeSlots{Segment: slot.SegmentID(r.Uint()), Slots: readSet(r), Blocks: r.Uint()}
+	}
+	r.Bad = true
+	return nil
+}
+
+// Apply applies each change that is not refused, and returns the first refusal.
+func (t *Table) Apply(e Entry, changes ...Change) (first error) {
+	for _, c := range changes {
+		if err := c.apply(t, e); first == nil {
+			first = err
+		}
+	}
+	return first
+}
+
+// SetSettings replaces the settings.
+type SetSettings Settings
+
+func (c SetSettings) appendTo(b []byte) []byte {
+	return Settings(c).appendFields(append(b, changeSettings))
+}
+
+func (c SetSettings) apply(t *Table, _ Entry) error {
+	if c.Copies < CopiesMin || c.Copies > CopiesMax {
+		return errors.New(errors.KindInvalid, "the pool keeps %d to %d copies, not %d", CopiesMin, CopiesMax, c.Copies)
+	}
+	t.Settings = Settings(c)
+	return nil
+}
+
+// SetNode adds or replaces a node.
+type SetNode Node
+
+func (c SetNode) appendTo(b []byte) []byte { return Node(c).appendFields(append(b, changeNode)) }
+
+func (c SetNode) apply(t *Table, _ Entry) error {
+	i, found := t.findNode(c.ID)
+	if !found && len(t.Nodes) >= NodesMax {
+		return errors.New(errors.KindNoMemory, "the pool has its limit of %d nodes", NodesMax)
+	}
+	t.Nodes = upsert(t.Nodes, i, found, Node(c))
+	return nil
+}
+
+// SetDisk adds or replaces a disk.
+type SetDisk Disk
+
+func (c SetDisk) appendTo(b []byte) []byte { return Disk(c).appendFields(append(b, changeDisk)) }
+
+func (c SetDisk) apply(t *Table, _ Entry) error {
+	if _, known := t.findNode(c.Node); !known {
+		return errors.New(errors.KindNotExist, "the pool has no node %q", c.Node)
+	}
+	i, found := t.findDisk(c.ID)
+	if !found && len(t.Disks) >= DisksMax {
+		return errors.New(errors.KindNoMemory, "the pool has its limit of %d disks", DisksMax)
+	}
+	t.Disks = upsert(t.Disks, i, found, Disk(c))
+	return nil
+}
+
+// CreateSegment adds an empty segment, whose id is NextSegment.
+type CreateSegment struct {
+	Slots int
+	Disks []slot.DiskID
+}
+
+// NextSegment returns the id that the next segment will have.
+func (t *Table) NextSegment() slot.SegmentID {
+	return slot.SegmentID(t.Generation)<<32 | slot.SegmentID(t.Created+1)
+}
+
+func (c CreateSegment) appendTo(b []byte) []byte {
+	b = fields.Append(b, changeCreate, uint64(c.Slots), uint64(len(c.Disks)))
+	for _, id := range c.Disks {
+		b = fields.Append(b, uint64(id))
+	}
+	return b
+}
+
+func (c CreateSegment) apply(t *Table, e Entry) error {
+	if len(t.Segments) >= SegmentsMax || t.Created == math.MaxUint32 {
+		return errors.New(errors.KindNoSpace, "the pool has its limit of %d segments", SegmentsMax)
+	}
+	s := Segment{ID: t.NextSegment(), Kind: Replicated, Slots: c.Slots}
+	for _, id := range c.Disks {
+		s.Copies = append(s.Copies, Copy{Disk: id, ID: slot.Stamp{Generation: t.Generation, Index: e.Index}})
+	}
+	if !t.Writable(&s) {
+		return errors.New(errors.KindAgain, "a segment needs slots, and %d active disks of different nodes", CopiesMin)
+	}
+	t.Created++
+	t.put(e.Index, s)
+	return nil
+}
+
+// Writable reports whether a segment may take a new grant.
+func (t *Table) Writable(s *Segment) bool {
+	if s.Closed || s.Next == s.Slots {
+		return false
+	}
+	nodes := make([]string, 0, CopiesMax)
+	for _, c := range s.Copies {
+		d, ok := t.Disk(c.Disk)
+		if !ok || d.State != DiskActive || !c.Complete() || slices.Contains(nodes, d.Node) {
+			return false
+		}
+		nodes = append(nodes, d.Node)
+	}
+	return len(nodes) >= CopiesMin
+}
+
+// GrantSlots gives up to Count slots to the entry's writer. It does nothing if the writer has a grant with that number.
+type GrantSlots struct {
+	Number  uint64
+	Segment slot.SegmentID
+	Count   int
+}
+
+func (c GrantSlots) appendTo(b []byte) []byte {
+	return fields.Append(b, changeGrant, c.Number, uint64(c.Segment), uint64(c.Count))
+}
+
+func (c GrantSlots) apply(t *Table, e Entry) error {
+	if _, done := t.Grant(e.Writer, c.Number); done {
+		return nil
+	}
+	old := t.Segment(c.Segment)
+	switch {
+	case e.Writer == 0 || c.Count == 0:
+		return errors.New(errors.KindInvalid, "a grant needs a writer and slots")
+	case len(t.Grants) >= GrantsMax:
+		return errors.New(errors.KindNoMemory, "the pool has its limit of %d grants", GrantsMax)
+	case old == nil || !t.Writable(old):
+		return errors.New(errors.KindAgain, "segment %v takes no writes", c.Segment)
+	}
+	s := *old
+	s.Next = min(s.Slots, s.Next+c.Count)
+	s.Granted = s.Granted.Union(slot.Range(old.Next, s.Next))
+	t.Grants = append(t.Grants, Grant{e.Writer, c.Number, s.ID, old.Next, s.Next - old.Next})
+	t.put(e.Index, s)
+	return nil
+}
+
+// FreeSlots frees dropped slots to which no view points. They store Blocks blocks together.
+type FreeSlots struct {
+	Segment slot.SegmentID
+	Slots   slot.Set
+	Blocks  uint64
+}
+
+func (c FreeSlots) appendTo(b []byte) []byte {
+	return fields.Append(fields.AppendString(fields.Append(b, changeFree, uint64(c.Segment)), string(c.Slots)), c.Blocks)
+}
+
+func (c FreeSlots) apply(t *Table, e Entry) error {
+	old := t.Segment(c.Segment)
+	if old == nil || c.Slots.Minus(old.Dropped) != "" {
+		return errors.New(errors.KindAgain, "not all of those slots of segment %v are dropped", c.Segment)
+	}
+	s := *old
+	s.Dropped, s.Free = s.Dropped.Minus(c.Slots), s.Free.Union(c.Slots)
+	s.DroppedBlocks = min(s.DroppedBlocks-min(s.DroppedBlocks, c.Blocks), uint64(s.Dropped.Count()*slot.PieceBlocks))
+	s.Copies = slices.Clone(s.Copies)
+	for i := range s.Copies {
+		s.Copies[i].Missing = s.Copies[i].Missing.Minus(c.Slots)
+	}
+	t.put(e.Index, s)
+	return nil
+}

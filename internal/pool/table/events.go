@@ -1,0 +1,162 @@
+package table
+
+import (
+	"math"
+	"slices"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/fields"
+	"dfs/internal/pool/slot"
+)
+
+// Events is the pool's section of a record. The events apply in order, so two sections join by concatenation.
+// Each event is a sequence of uvarints:
+//
+//	1 adopt, 2 drop             segment, slot, blocks stored
+//	3 end grants                first number, last number
+//	4 add zeros, 5 remove zeros blocks
+type Events []byte
+
+const (
+	eventAdopt = iota + 1
+	eventDrop
+	eventEndGrants
+	eventAddZeros
+	eventRemoveZeros
+
+	zerosMax = 1 << 56
+)
+
+// Adopt makes a granted slot live.
+func (e *Events) Adopt(r slot.Ref, blocks int) { e.slot(eventAdopt, r, blocks) }
+
+// Drop says that the live view no longer points to a slot. blocks is the number that Adopt was given.
+func (e *Events) Drop(r slot.Ref, blocks int) { e.slot(eventDrop, r, blocks) }
+
+func (e *Events) slot(kind uint64, r slot.Ref, blocks int) {
+	*e = fields.Append(*e, kind, uint64(r.Segment), uint64(r.Slot), uint64(blocks))
+}
+
+// EndGrants ends those of the writer's grants from first to last that exist, and frees their unadopted slots.
+func (e *Events) EndGrants(first, last uint64) { *e = fields.Append(*e, eventEndGrants, first, last) }
+
+// AddZeros changes the number of allocated zero blocks.
+func (e *Events) AddZeros(delta int64) {
+	if delta > 0 {
+		*e = fields.Append(*e, eventAddZeros, uint64(delta))
+	} else if delta < 0 {
+		*e = fields.Append(*e, eventRemoveZeros, uint64(-delta))
+	}
+}
+
+// Draft is the effect of a record's events, which the table does not show before Commit.
+type Draft struct {
+	table    *Table
+	writer   uint64
+	segments map[slot.SegmentID]*Segment
+	grants   []Grant // the writer's
+	zeros    uint64
+}
+
+// Prepare checks a writer's events. It refuses malformed events with KindInvalid, and the adoption of a slot that is not
+// granted to the writer with KindNoReserve. The table must not change before Commit.
+func (t *Table) Prepare(writer uint64, events Events) (*Draft, error) {
+	d := t.draft(writer)
+	r := fields.Reader{Rest: events}
+	for r.More() {
+		switch kind := r.Uint(); kind {
+		case eventAdopt, eventDrop:
+			ref := slot.Ref{Segment: slot.SegmentID(r.Uint()), Slot: int(r.UpTo(slot.PerSegment - 1))}
+			if blocks := r.UpTo(slot.PieceBlocks); kind == eventDrop {
+				d.drop(ref, blocks)
+			} else if !r.Bad && !d.adopt(ref, blocks) {
+				return nil, errors.New(errors.KindNoReserve,
+					"pool: writer %d adopts slot %v without a grant; this is a defect of the writer", writer, ref)
+			}
+		case eventEndGrants:
+			d.endGrants(r.Uint(), r.Uint())
+		case eventAddZeros:
+			d.zeros = min(zerosMax, d.zeros+r.UpTo(zerosMax))
+		case eventRemoveZeros:
+			d.zeros -= min(d.zeros, r.Uint())
+		default:
+			r.Bad = true
+		}
+	}
+	if r.Bad {
+		return nil, errors.New(errors.KindInvalid, "pool: writer %d sent malformed events", writer)
+	}
+	return d, nil
+}
+
+// EndWriter ends all grants of a writer whose session has ended.
+func (t *Table) EndWriter(index, writer uint64) {
+	d := t.draft(writer)
+	d.endGrants(0, math.MaxUint64)
+	d.Commit(index)
+}
+
+func (t *Table) draft(writer uint64) *Draft {
+	d := &Draft{table: t, writer: writer, segments: map[slot.SegmentID]*Segment{}, zeros: t.Zeros}
+	for _, g := range t.Grants {
+		if g.Writer == writer {
+			d.grants = append(d.grants, g)
+		}
+	}
+	return d
+}
+
+// Commit applies the draft as the entry at index.
+func (d *Draft) Commit(index uint64) {
+	t := d.table
+	for _, s := range d.segments { // the order has no effect
+		t.put(index, *s)
+	}
+	t.Grants = slices.DeleteFunc(t.Grants, func(g Grant) bool { return g.Writer == d.writer && !slices.Contains(d.grants, g) })
+	t.Zeros = d.zeros
+}
+
+// edit returns the draft's version of a segment, or nil.
+func (d *Draft) edit(id slot.SegmentID) *Segment {
+	if d.segments[id] == nil {
+		if s := d.table.Segment(id); s != nil {
+			d.segments[id] = new(*s)
+		}
+	}
+	return d.segments[id]
+}
+
+func (d *Draft) adopt(ref slot.Ref, blocks uint64) bool {
+	covers := func(g Grant) bool {
+		return g.Segment == ref.Segment && g.First <= ref.Slot && ref.Slot < g.First+g.Count
+	}
+	s := d.edit(ref.Segment)
+	if !slices.ContainsFunc(d.grants, covers) || !s.Granted.Has(ref.Slot) {
+		return false
+	}
+	s.Granted = s.Granted.Minus(slot.SetOf(ref.Slot))
+	s.LiveBlocks += blocks
+	return true
+}
+
+// drop ignores a slot that is not live, so that a file with a bad pointer can still be removed.
+func (d *Draft) drop(ref slot.Ref, blocks uint64) {
+	if s := d.edit(ref.Segment); s != nil && s.IsLive(ref.Slot) {
+		blocks = min(blocks, s.LiveBlocks)
+		s.Dropped = s.Dropped.Union(slot.SetOf(ref.Slot))
+		s.LiveBlocks -= blocks
+		s.DroppedBlocks += blocks
+	}
+}
+
+func (d *Draft) endGrants(first, last uint64) {
+	d.grants = slices.DeleteFunc(d.grants, func(g Grant) bool {
+		if g.Number < first || g.Number > last {
+			return false
+		}
+		s := d.edit(g.Segment)
+		unused := s.Granted.Intersect(slot.Range(g.First, g.First+g.Count))
+		s.Granted, s.Free = s.Granted.Minus(unused), s.Free.Union(unused)
+		return true
+	})
+}

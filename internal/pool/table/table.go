@@ -1,0 +1,216 @@
+// Package table is the pool's section of the replicated state: nodes, disks, segments and grants.
+//
+//	unused ──grant──► granted ──adopt──► live ──drop──► dropped ──free──► free
+//	                     └─────────────── the grant ends ──────────────────┘
+//
+// The leader changes the table with Changes, and writers with the Events in their records. Like the rest of the state,
+// the table reads no clock and no map in map order. A refusal changes nothing.
+//
+// A Table is not safe for concurrent use. A Segment never changes, so a reader may keep one, or a Clone of the table.
+package table
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"dfs/internal/pool/slot"
+)
+
+// The limits of the table.
+const (
+	NodesMax    = 1024
+	DisksMax    = 4096
+	SegmentsMax = 1 << 18
+	GrantsMax   = 1 << 16
+	CopiesMin   = 2
+	CopiesMax   = 8
+	listedMax   = 4 * CopiesMax // copies of one segment, with the pending and the surplus ones
+	textMax     = 4096
+)
+
+// Settings are the operator's choices.
+type Settings struct {
+	Copies           int // 0 until the pool is enabled
+	HealAfterSeconds uint64
+}
+
+// Node is a node that has reported disks.
+type Node struct {
+	ID      string
+	Address string
+	Storage bool // it is no member of the Raft group
+}
+
+// DiskState is what the cluster has decided about a disk. Whether a disk replies is not replicated.
+type DiskState uint8
+
+// The states of a disk. They are stored: never renumber them.
+const (
+	DiskActive   DiskState = iota
+	DiskDraining           // takes no new copies, and its copies move away
+)
+
+// Disk is a pool disk.
+type Disk struct {
+	ID     slot.DiskID
+	Node   string
+	Path   string
+	Blocks uint64 // the size that the pool may use
+	State  DiskState
+}
+
+// Copy is one copy of a segment.
+type Copy struct {
+	Disk    slot.DiskID
+	ID      slot.Stamp
+	Pending bool     // its node is still pulling the slots
+	Missing slot.Set // live or dropped slots that the copy lacks
+}
+
+// Complete reports whether the copy holds every live and dropped slot.
+func (c Copy) Complete() bool { return !c.Pending && c.Missing == "" }
+
+// SegmentKind says how a segment is stored.
+type SegmentKind uint8
+
+// Replicated is the kind of segment whose copies each hold all slots.
+const Replicated SegmentKind = 1
+
+// Segment is a run of slots. A slot below Next that is in none of the sets is live.
+type Segment struct {
+	ID      slot.SegmentID
+	Kind    SegmentKind
+	Closed  bool // it takes no new grants
+	Slots   int
+	Next    int    // the first unused slot
+	Changed uint64 // the log index of its last change
+
+	Granted, Dropped, Free    slot.Set
+	LiveBlocks, DroppedBlocks uint64 // without the slots' heads
+
+	Copies []Copy
+}
+
+// IsLive reports whether slot n is live.
+func (s *Segment) IsLive(n int) bool {
+	return n < s.Next && !s.Granted.Has(n) && !s.Dropped.Has(n) && !s.Free.Has(n)
+}
+
+// Held returns the live and the dropped slots, which every complete copy holds.
+func (s *Segment) Held() slot.Set { return slot.Range(0, s.Next).Minus(s.Granted).Minus(s.Free) }
+
+// DiskBlocks returns the most that one copy takes on its disk, with heads and granted slots.
+func (s *Segment) DiskBlocks() uint64 {
+	return s.LiveBlocks + s.DroppedBlocks + uint64(s.Next-s.Free.Count()+s.Granted.Count()*slot.PieceBlocks)
+}
+
+// Grant is a run of slots that one writer may adopt.
+type Grant struct {
+	Writer, Number uint64
+	Segment        slot.SegmentID
+	First, Count   int
+}
+
+// Table is the pool's state. The zero Table is empty. Only its methods change the fields.
+type Table struct {
+	Settings
+	Generation slot.Generation
+	Created    uint32 // segments of this generation
+	Zeros      uint64 // blocks that fallocate has allocated
+
+	Nodes    []Node     // by ID
+	Disks    []Disk     // by ID
+	Segments []*Segment // by ID
+	Grants   []Grant    // oldest first
+
+	// The rest is derived from the segments.
+	LiveBlocks, DroppedBlocks uint64
+	DiskBlocks                map[slot.DiskID]uint64 // the sum of Segment.DiskBlocks
+}
+
+// Clone returns a table that later changes of t do not affect.
+func (t *Table) Clone() *Table {
+	c := *t
+	c.Nodes, c.Disks, c.Grants = slices.Clone(t.Nodes), slices.Clone(t.Disks), slices.Clone(t.Grants)
+	c.Segments, c.DiskBlocks = slices.Clone(t.Segments), maps.Clone(t.DiskBlocks)
+	return &c
+}
+
+// Segment returns a segment, or nil.
+func (t *Table) Segment(id slot.SegmentID) *Segment {
+	if i, ok := t.findSegment(id); ok {
+		return t.Segments[i]
+	}
+	return nil
+}
+
+// Disk returns a disk.
+func (t *Table) Disk(id slot.DiskID) (Disk, bool) {
+	if i, ok := t.findDisk(id); ok {
+		return t.Disks[i], true
+	}
+	return Disk{}, false
+}
+
+// Node returns a node.
+func (t *Table) Node(id string) (Node, bool) {
+	if i, ok := t.findNode(id); ok {
+		return t.Nodes[i], true
+	}
+	return Node{}, false
+}
+
+// Grant returns a writer's grant that has not ended.
+func (t *Table) Grant(writer, number uint64) (Grant, bool) {
+	if i := slices.IndexFunc(t.Grants, func(g Grant) bool { return g.Writer == writer && g.Number == number }); i >= 0 {
+		return t.Grants[i], true
+	}
+	return Grant{}, false
+}
+
+func (t *Table) findSegment(id slot.SegmentID) (int, bool) {
+	return slices.BinarySearchFunc(t.Segments, id, func(s *Segment, id slot.SegmentID) int { return cmp.Compare(s.ID, id) })
+}
+
+func (t *Table) findDisk(id slot.DiskID) (int, bool) {
+	return slices.BinarySearchFunc(t.Disks, id, func(d Disk, id slot.DiskID) int { return cmp.Compare(d.ID, id) })
+}
+
+func (t *Table) findNode(id string) (int, bool) {
+	return slices.BinarySearchFunc(t.Nodes, id, func(n Node, id string) int { return cmp.Compare(n.ID, id) })
+}
+
+// put stores a new version of a segment.
+func (t *Table) put(index uint64, s Segment) {
+	s.Changed = index
+	i, found := t.findSegment(s.ID)
+	if found {
+		t.count(t.Segments[i], -1)
+	}
+	t.Segments = upsert(t.Segments, i, found, &s)
+	t.count(&s, 1)
+}
+
+// count adds a segment to the derived fields, or subtracts it if sign is -1.
+func (t *Table) count(s *Segment, sign int) {
+	if t.DiskBlocks == nil {
+		t.DiskBlocks = map[slot.DiskID]uint64{}
+	}
+	t.LiveBlocks += uint64(sign) * s.LiveBlocks
+	t.DroppedBlocks += uint64(sign) * s.DroppedBlocks
+	blocks := uint64(sign) * s.DiskBlocks()
+	for _, c := range s.Copies {
+		if t.DiskBlocks[c.Disk] += blocks; t.DiskBlocks[c.Disk] == 0 {
+			delete(t.DiskBlocks, c.Disk)
+		}
+	}
+}
+
+func upsert[T any](list []T, at int, found bool, v T) []T {
+	if !found {
+		return slices.Insert(list, at, v)
+	}
+	list[at] = v
+	return list
+}
