@@ -15,7 +15,7 @@ type Command struct {
 	Token  Token
 	Epoch  Epoch  // Write, AttachWriter, BeginEpoch
 	Seq    uint64 // Write: the record's number, from 1
-	Record []byte // Write: the encoded wal.Record; ChangeCatalog: the encoded operations
+	Record []byte // Write: the encoded wal.Record; ChangeCatalog, ChangePool: the encoded operations
 	// Room, if not nil, is the buffer that Record is the end of, with CommandOverheadMax bytes or more before it that
 	// nobody uses: Encode puts the command there, around the record, and so need not copy it.
 	Room []byte
@@ -53,15 +53,16 @@ const (
 	CmdCreateSnapshot
 	CmdDeleteSnapshot
 	CmdSetHeld
+	CmdChangePool
 
-	commandKindLast = CmdSetHeld
+	commandKindLast = CmdChangePool
 )
 
 // String names the kind for logs.
 func (k CommandKind) String() string {
 	names := [...]string{"", "OpenWriter", "CloseWriter", "FenceWriter", "BeginEpoch", "AttachWriter", "Write",
 		"TakeInodes", "Reserve", "Unreserve", "ForgetRetired", "SetSetting", "ReserveBeyond", "ActivateFeatures", "ChangeCatalog",
-		"CreateSnapshot", "DeleteSnapshot", "SetHeld"}
+		"CreateSnapshot", "DeleteSnapshot", "SetHeld", "ChangePool"}
 	if k == 0 || int(k) >= len(names) {
 		return fmt.Sprintf("command kind %d", uint8(k))
 	}

@@ -6,6 +6,7 @@ import (
 
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool/table"
 	"dfs/wal"
 )
 
@@ -170,6 +171,10 @@ func (c *Command) Validate() error {
 	if len(c.Name) > nameMax {
 		return errors.New(errors.KindNameTooLong, "blockstore: the name in a %v command has %d bytes, at most %d are allowed", c.Kind, len(c.Name), nameMax)
 	}
+	if c.Kind == CmdChangePool {
+		_, err := table.Decode(c.Record)
+		return err
+	}
 	if c.Kind == CmdChangeCatalog {
 		_, err := decodeCatalogOps(c.Record)
 		return err
@@ -241,7 +246,7 @@ func (c *Command) outOfBounds() string {
 		if c.Name == "" {
 			return "the setting has no name"
 		}
-	case CmdActivateFeatures, CmdChangeCatalog, CmdCreateSnapshot, CmdDeleteSnapshot, CmdSetHeld: // no writer sends them
+	case CmdActivateFeatures, CmdChangeCatalog, CmdCreateSnapshot, CmdDeleteSnapshot, CmdSetHeld, CmdChangePool: // no writer sends them
 	default:
 		if c.Writer == 0 {
 			return "writer 0 is none"

@@ -16,19 +16,24 @@ type Features uint64
 const (
 	FeatureCatalog   Features = 1 << iota // the replicated key/value table
 	FeatureSnapshots                      // snapshots of the whole store
+	FeaturePool                           // file contents on pool disks; only dfs pool enable activates it
 
-	knownFeatures = FeatureCatalog | FeatureSnapshots
+	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool
 )
 
-// SupportedFeatures is the set that this binary announces. A node or session that announces nothing supports none.
+// SupportedFeatures is the set that founding a cluster and dfs upgrade finish activate.
 const SupportedFeatures = FeatureCatalog | FeatureSnapshots
+
+// AnnouncedFeatures returns all that this binary supports, including features that only their own command activates.
+// A node or session that announces nothing supports none.
+func AnnouncedFeatures() Features { return knownFeatures }
 
 // Has reports whether f includes every feature in want.
 func (f Features) Has(want Features) bool { return f&want == want }
 
 // Names lists the features in bit order. A feature of a newer binary is named by its bit, as in "feature-7".
 func (f Features) Names() []string {
-	known := [...]string{"catalog", "snapshots"}
+	known := [...]string{"catalog", "snapshots", "pool"}
 	names := []string{}
 	for rest := uint64(f); rest != 0; rest &= rest - 1 {
 		if bit := bits.TrailingZeros64(rest); bit < len(known) {

@@ -50,6 +50,7 @@ type State struct {
 	features   Features
 	catalog    catalog
 	snapshots  snapshotTable
+	pool       poolSection
 }
 
 // writer is a live writer.
@@ -231,6 +232,7 @@ func (s *State) live(id WriterID, token Token) (*writer, error) {
 //	ReserveBeyond  reserves Count blocks, be the store full or not
 //	ActivateFeatures  activates the features in Value, unless a writer above Writer is live
 //	ChangeCatalog     see CatalogCommand
+//	ChangePool        see changePool
 //	CreateSnapshot, DeleteSnapshot, SetHeld  see CreateSnapshotCommand, DeleteSnapshotCommand, SetHeldCommand
 func (s *State) Apply(index uint64, cmd Command) (Result, *wal.Record) {
 	if index <= s.applied {
@@ -266,6 +268,8 @@ func (s *State) Apply(index uint64, cmd Command) (Result, *wal.Record) {
 		res.Err = s.activateFeatures(index, &cmd)
 	case CmdChangeCatalog:
 		res.Err = s.changeCatalog(index, &cmd)
+	case CmdChangePool:
+		res.Err = s.changePool(index, &cmd)
 	case CmdCreateSnapshot, CmdDeleteSnapshot, CmdSetHeld:
 		return s.applySnapshotCommand(index, &cmd), nil
 	}

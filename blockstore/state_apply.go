@@ -74,6 +74,7 @@ func (s *State) endWriter(id WriterID, nothingLeft bool) error {
 		return nil
 	}
 	w := s.writers[i]
+	s.pool.EndWriter(s.applied, uint64(id))
 	s.reserved -= w.reserved
 	s.rangeCount -= len(w.inodes)
 	if w.seq > 0 && !nothingLeft {
@@ -133,7 +134,7 @@ func (s *State) write(index uint64, cmd *Command) (Result, *wal.Record) {
 		return refuse(&UndecodableError{Index: index, Cause: err})
 	}
 	rec := cmd.checked
-	if err := s.account(w, rec.AllocDelta); err != nil {
+	if err := s.accountRecord(index, w, rec); err != nil {
 		return refuse(err)
 	}
 	s.snapshots.charge(rec)

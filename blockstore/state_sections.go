@@ -27,6 +27,9 @@ func (s *State) sections() []section {
 	if s.features.Has(FeatureSnapshots) {
 		list = append(list, &s.snapshots)
 	}
+	if s.features.Has(FeaturePool) {
+		list = append(list, &s.pool)
+	}
 	return list
 }
 

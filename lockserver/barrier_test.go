@@ -152,7 +152,7 @@ func TestSessionsAnnounceThemselvesToEachLeader(t *testing.T) {
 		if err != nil || len(got) != 2 {
 			t.Fatal(got, err)
 		}
-		if got[0].Version == "" || got[0].Features != blockstore.SupportedFeatures || got[1].Version != "" || got[1].Features != 0 {
+		if got[0].Version == "" || got[0].Features != blockstore.AnnouncedFeatures() || got[1].Version != "" || got[1].Features != 0 {
 			t.Errorf("sessions: %+v", got)
 		}
 	})

@@ -39,7 +39,7 @@ func (s *Server) Sessions() ([]SessionInfo, error) {
 
 // newHello returns the Hello of a session of this binary.
 func newHello(session blockstore.Session) *Hello {
-	return &Hello{Writer: session.Writer, Token: session.Token, Version: version.Current(), Features: blockstore.SupportedFeatures}
+	return &Hello{Writer: session.Writer, Token: session.Token, Version: version.Current(), Features: blockstore.AnnouncedFeatures()}
 }
 
 // announced records what a session's Hello says about its binary. The session must be in the table.

@@ -37,7 +37,7 @@ func (ms *membership) MemberFeatures(ctx context.Context) []MemberFeatures {
 	for i, m := range members {
 		list[i].ID = m.ID
 		if m.Self {
-			list[i].Version, list[i].Features = version.Current(), blockstore.SupportedFeatures
+			list[i].Version, list[i].Features = version.Current(), blockstore.AnnouncedFeatures()
 			continue
 		}
 		wg.Go(func() {
@@ -102,7 +102,7 @@ func (ms *membership) openTerm(ctx context.Context) error {
 
 // checkFeatures refuses a node that lacks an active feature (KindTooNew). The caller holds admitting.
 func (ms *membership) checkFeatures(ctx context.Context, c *identity.Card) error {
-	if c.Features.Has(blockstore.SupportedFeatures) {
+	if c.Features.Has(blockstore.AnnouncedFeatures()) {
 		return nil
 	}
 	if err := ms.proposer.ProveLeadership(ctx); err != nil { // an activation may be in the log and not yet applied

@@ -98,7 +98,7 @@ func (n *Node) Status() Status {
 		s.Space, s.Writers, s.Epoch = st.Space(), st.WriterCount(), st.Epoch()
 		s.ActiveFeatures = st.Features()
 	})
-	s.Version, s.SupportedFeatures = version.Current(), blockstore.SupportedFeatures
+	s.Version, s.SupportedFeatures = version.Current(), blockstore.AnnouncedFeatures()
 	s.Stats, s.Clock = new(n.Stats()), now
 	s.Repairs = n.replica.Scrubber.Counts()
 	if err := a.Failure(); err != nil {

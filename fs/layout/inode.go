@@ -19,7 +19,7 @@ import (
 //	  88  atime ns u32     92  mtime ns         96  ctime ns          100  btime ns
 //	 104  change u64      112  parent u64      120  trim-from u64
 //	 128  directory: hash seed u64, buckets u64, entries u64, live bytes u64, next overflow u64, overflow blocks u64
-//	 176  zeros
+//	 176  pooled u64      184  map pages u64   192  zeros
 //	 256  inline data, growing up
 //	      zeros
 //	4096  xattr entries, growing down (the area ends at 4096)
@@ -49,6 +49,8 @@ const (
 	FlagOrphan
 	FlagTruncating
 	FlagClient
+	FlagMapped // the file has map pages, which point into the pool
+	FlagKeep   // the file stays in the store; a directory passes the flag on to new inodes
 	flagsKnown = 1<<iota - 1
 )
 
@@ -104,7 +106,9 @@ type Inode struct {
 	Rdev       uint32
 	Flags      Flags
 	Size       uint64 // bytes
-	Blocks     uint64 // present blocks of the inode's own vdisk
+	Blocks     uint64 // present blocks of the inode's own vdisk, map pages included, plus Pooled
+	Pooled     uint64 // blocks in the masks of the map, allocated zeros included
+	MapPages   uint64 // not 0 exactly with FlagMapped
 	Atime      Time
 	Mtime      Time
 	Ctime      Time
@@ -159,10 +163,10 @@ func (in *Inode) EncodeInto(block []byte) {
 	}
 	d := &in.Dir
 	for i, v := range [...]uint64{in.Change, in.Parent, in.TrimFrom,
-		d.Seed, d.Buckets, d.Entries, d.LiveBytes, d.NextOverflow, d.Overflows} {
+		d.Seed, d.Buckets, d.Entries, d.LiveBytes, d.NextOverflow, d.Overflows, in.Pooled, in.MapPages} {
 		le.PutUint64(b[104+8*i:], v)
 	}
-	clear(b[176:headerSize])
+	clear(b[192:headerSize])
 	n := copy(b[headerSize:], in.Inline)
 	x := BlockSize - len(in.xattrBytes)
 	clear(b[headerSize+n : x])
@@ -199,6 +203,7 @@ func DecodeInode(ino uint64, block []byte) (*Inode, error) {
 		Mode: le.Uint32(b[16:]), UID: le.Uint32(b[20:]), GID: le.Uint32(b[24:]), Nlink: le.Uint32(b[28:]),
 		Size: le.Uint64(b[32:]), Blocks: le.Uint64(b[40:]), Rdev: le.Uint32(b[48:]),
 		Change: le.Uint64(b[104:]), Parent: le.Uint64(b[112:]), TrimFrom: le.Uint64(b[120:]),
+		Pooled: le.Uint64(b[176:]), MapPages: le.Uint64(b[184:]),
 		Dir: DirHeader{Seed: le.Uint64(b[128:]), Buckets: le.Uint64(b[136:]), Entries: le.Uint64(b[144:]),
 			LiveBytes: le.Uint64(b[152:]), NextOverflow: le.Uint64(b[160:]), Overflows: le.Uint64(b[168:])},
 	}
@@ -212,7 +217,7 @@ func DecodeInode(ino uint64, block []byte) (*Inode, error) {
 	if inlineLen+xattrLen > BodySize {
 		return nil, corruptInode(ino, "inline data and attributes overlap")
 	}
-	if !bytes.Equal(b[176:headerSize], zeroBlock[:headerSize-176]) {
+	if !bytes.Equal(b[192:headerSize], zeroBlock[:headerSize-192]) {
 		return nil, corruptInode(ino, "reserved bytes are not zero")
 	}
 	if inlineLen > 0 {
@@ -246,6 +251,8 @@ func (in *Inode) validate(ino uint64) error {
 		return errors.New(errors.KindTooNew, "inode %d has flags %#x that this binary does not know: upgrade it", ino, in.Flags)
 	case !validType(in.Mode):
 		bad = "unknown file type"
+	case (in.Flags&FlagMapped != 0) != (in.MapPages > 0) || in.MapPages == 0 && in.Pooled > 0:
+		bad = "the map's flag and counts differ"
 	case in.Nlink > LinkMax:
 		bad = "link count out of range"
 	case in.Size > MaxFileSize:

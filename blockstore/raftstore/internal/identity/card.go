@@ -31,7 +31,7 @@ type Card struct {
 func (d *Discovery) Card() []byte {
 	r := d.Self.Record()
 	c := Card{Node: r.Node, Address: d.Advertise, Incarnation: r.Incarnation, Cluster: r.Cluster, Founders: r.Founders,
-		Version: version.Current(), Features: blockstore.SupportedFeatures, Founding: r.Features}
+		Version: version.Current(), Features: blockstore.AnnouncedFeatures(), Founding: r.Features}
 	if c.Cluster == "" && len(d.Bootstrap) > 0 {
 		c.List, c.Founding = listSum(d.Bootstrap), d.Founding
 	}
