@@ -107,7 +107,7 @@ func (everyCertificate) Enrolled(_ context.Context, p pki.Peer) (pki.Identity, e
 
 func (c *tlsCluster) dialer(role pki.Role) transport.DialFunc {
 	id := pki.Identity{Name: "the-" + string(role), Role: role}
-	if role == pki.RoleNode {
+	if role.IsServer() {
 		id.Node = id.Name
 	}
 	return transport.Dialer(succeeded(c.ca.NewCredentials(id)))

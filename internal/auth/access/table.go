@@ -21,9 +21,9 @@ type rule struct {
 }
 
 var (
-	everyone = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleClient, pki.RoleMonitor}}
+	everyone = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleClient, pki.RoleMonitor, pki.RoleStorage}}
 	// status is for calls that change nothing and reveal no file name.
-	status = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleMonitor}}
+	status = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleMonitor, pki.RoleStorage}}
 	// files is for the file service, which confines a client to its ids and its subtree.
 	files = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleClient}}
 	// blocks is for what a file server needs. Such a call may change only blocks and the caller's own session.

@@ -35,17 +35,21 @@ const (
 	RoleNode    Role = "node"
 	RoleAdmin   Role = "admin"
 	RoleMount   Role = "mount"
+	RoleStorage Role = "storage"
 	RoleClient  Role = "client"
 	RoleMonitor Role = "monitor"
 )
 
 // Roles returns every role, the most trusted first.
-func Roles() []Role { return []Role{RoleNode, RoleAdmin, RoleMount, RoleClient, RoleMonitor} }
+func Roles() []Role { return []Role{RoleNode, RoleAdmin, RoleMount, RoleStorage, RoleClient, RoleMonitor} }
+
+// IsServer reports whether the holder runs dfs server under a node id: as a member, or as a storage node.
+func (r Role) IsServer() bool { return r == RoleNode || r == RoleStorage }
 
 // ParseRole returns the role with that name, or an error of KindInvalid.
 func ParseRole(name string) (Role, error) {
 	if !slices.Contains(Roles(), Role(name)) {
-		return "", errors.New(errors.KindInvalid, "unknown role %q: use node, admin, mount, client or monitor", name)
+		return "", errors.New(errors.KindInvalid, "unknown role %q: use node, storage, admin, mount, client or monitor", name)
 	}
 	return Role(name), nil
 }
@@ -70,7 +74,7 @@ type Identity struct {
 	Cluster string
 	Name    string // identifies the holder in logs and for revocation
 	Role    Role
-	Node    string // the node id; set for RoleNode only
+	Node    string // the node id; set if Role.IsServer
 
 	// The remaining fields are for RoleClient only.
 	UID, GID uint32
@@ -97,10 +101,10 @@ func (id Identity) Validate() error {
 		return invalid("the cluster name %q is not 1 to 63 lower-case letters and digits", id.Cluster)
 	case !isName(id.Name):
 		return invalid("the name %q is not 1 to %d bytes of printable text, such as desk", id.Name, NameBytesMax)
-	case id.Role == RoleNode && !isName(id.Node):
-		return invalid("the role node needs a node id, such as n1; got %q", id.Node)
-	case id.Role != RoleNode && id.Node != "":
-		return invalid("only the role node has a node id, not the role %s", id.Role)
+	case id.Role.IsServer() && !isName(id.Node):
+		return invalid("the role %s needs a node id, such as n1; got %q", id.Role, id.Node)
+	case !id.Role.IsServer() && id.Node != "":
+		return invalid("only the role node or storage has a node id, not the role %s", id.Role)
 	case id.Role != RoleClient && limited:
 		return invalid("only the role client has a uid, groups, a subtree or read-only access, not the role %s", id.Role)
 	case len(id.Groups) > GroupsMax:

@@ -62,7 +62,7 @@ func (g Grant) Identity(cluster, name string) pki.Identity {
 		Cluster: cluster, Name: name, Role: g.Role,
 		UID: g.UID, GID: g.GID, Groups: g.Groups, Subtree: g.Subtree, ReadOnly: g.ReadOnly,
 	}
-	if g.Role == pki.RoleNode {
+	if g.Role.IsServer() {
 		id.Node = name
 	}
 	return id

@@ -64,7 +64,7 @@ func (g *Guard) Dialer(dial DialFunc) DialFunc {
 		if err != nil {
 			return nil, err
 		}
-		if err = g.track(ctx, conn); err == nil && conn.peer.Role != pki.RoleNode {
+		if err = g.track(ctx, conn); err == nil && !mayServe(ctx, conn.peer.Role) {
 			err = errors.New(errors.KindPermission, "its key is enrolled for %s", conn.peer.Identity)
 		}
 		if err == nil {

@@ -113,7 +113,7 @@ func clientHandshake(ctx context.Context, raw net.Conn, creds *pki.Credentials, 
 		if conn.peer, err = verifyPeer(state.PeerCertificates, creds); err != nil {
 			return refused("cannot trust the node at %s: %w", addr, err)
 		}
-		if conn.peer.Role != pki.RoleNode {
+		if !mayServe(ctx, conn.peer.Role) {
 			return refused("%s is not a node: it has the certificate of %s", addr, conn.peer.Identity)
 		}
 		return nil
