@@ -15,7 +15,7 @@ import (
 	"dfs/internal/cli/gcpace"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/backup"
-	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/restore"
 )
 
 // restoreReport is the output of dfs restore --json.
@@ -51,7 +51,7 @@ again. To get single files back, use dfs backup extract.`,
 		}
 		defer done()
 		start := time.Now()
-		result, err := o.restore(ctx, source, decoder)
+		result, err := o.restore(ctx, backup.Decoded(source, decoder))
 		if err != nil {
 			return err
 		}
@@ -77,26 +77,26 @@ func openRestoreSource(ctx context.Context, c *cobra.Command, path, at string) (
 	return openStream(ctx, c, path)
 }
 
-func (o *operator) restore(ctx context.Context, source backup.Source, d *archive.Decoder) (backup.Restored, error) {
+func (o *operator) restore(ctx context.Context, source restore.Source) (restore.Result, error) {
 	upgrade, err := o.client.UpgradeStatus(ctx)
 	if err != nil {
-		return backup.Restored{}, err
+		return restore.Result{}, err
 	}
 	if !slices.Contains(upgrade.Active, blockstore.FeatureSnapshots.String()) {
-		return backup.Restored{}, errors.New(errors.KindNotSupported,
+		return restore.Result{}, errors.New(errors.KindNotSupported,
 			"this cluster has not activated snapshots, which a restore needs: upgrade every node, then run dfs upgrade finish")
 	}
 	cl, err := o.dialCluster(ctx)
 	if err != nil {
-		return backup.Restored{}, err
+		return restore.Result{}, err
 	}
 	defer cl.Close()
 	s, err := maintenance.Open(ctx, cl, "dfs restore", nil)
 	if err != nil {
-		return backup.Restored{}, err
+		return restore.Result{}, err
 	}
 	defer s.Close()
 	gcpace.ForBuffers()
-	target := backup.Target{Store: s.Store, Clerk: s.Clerk, Log: s.Log, Reader: s.Store, FenceOthers: s.FenceOthers}
-	return backup.Restore(ctx, target, source, d, o.reporter("restoring"))
+	target := restore.Target{Store: s.Store, Clerk: s.Clerk, Log: s.Log, Reader: s.Store, FenceOthers: s.FenceOthers}
+	return restore.Run(ctx, target, source, o.reporter("restoring"))
 }

@@ -2,14 +2,15 @@ package backup
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"dfs/blockstore"
-	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/logical"
 	"dfs/wal"
 )
 
@@ -17,30 +18,21 @@ import (
 type Cluster struct {
 	ID             string
 	Reader         blockstore.SnapshotReader
+	Pool           logical.Pool
 	Runs           Runs
 	CreateSnapshot func(ctx context.Context, name string) error
 	RemoveSnapshot func(ctx context.Context, name string) error
 }
 
-// Reporter receives what a run has to say. Either function may be nil. Calls do not overlap.
-type Reporter struct {
-	// Progress gets the bytes of blocks that are done, and their expected total or 0.
-	Progress func(done, total uint64)
-	// Notice gets a sentence for the user.
-	Notice func(text string)
-}
+// Logical returns the cluster's snapshots as a backup holds them.
+func (c Cluster) Logical() logical.Store { return logical.Store{Reader: c.Reader, Pool: c.Pool} }
 
-func (r Reporter) progress(done, total uint64) {
-	if r.Progress != nil {
-		r.Progress(done, total)
-	}
-}
+// Reporter receives what a run has to say.
+type Reporter = flow.Reporter
 
-func (r Reporter) notice(format string, args ...any) {
-	if r.Notice != nil {
-		r.Notice(fmt.Sprintf(format, args...))
-	}
-}
+// HedgeAfter is how long a backup's reader should wait for a replica before it also asks another. A backup keeps the
+// disks busy, so its reads queue. Repeating them early would only add to the queues.
+const HedgeAfter = time.Second
 
 // Options of a backup.
 type Options struct {
@@ -64,7 +56,7 @@ type Result struct {
 
 // ToStream writes the snapshot o.Snapshot to out. If since names a snapshot, it writes only the changes after that one.
 func ToStream(ctx context.Context, c Cluster, out io.Writer, since string, o Options) (Result, error) {
-	snapshots, err := listSnapshots(ctx, c.Reader)
+	snapshots, err := c.Logical().Snapshots(ctx)
 	if err != nil {
 		return Result{}, err
 	}
@@ -73,7 +65,7 @@ func ToStream(ctx context.Context, c Cluster, out io.Writer, since string, o Opt
 		return Result{}, err
 	}
 	job := job{cluster: c, options: o}
-	header, err := job.header(ctx, s)
+	header, err := job.header(ctx, s, archive.Header{})
 	if err != nil {
 		return Result{}, err
 	}
@@ -112,28 +104,11 @@ type job struct {
 	result  Result
 }
 
-// header returns the header of a full backup of s. It refuses a snapshot that holds no file system.
-func (j *job) header(ctx context.Context, s blockstore.Snapshot) (archive.Header, error) {
-	super, err := readBlock(ctx, j.cluster.Reader.At(s.View), layout.SuperAddr(), 0)
-	if err != nil {
-		return archive.Header{}, err
-	}
-	if _, err := layout.DecodeSuper(super); errors.Is(err, errors.KindNotExist) || errors.Is(err, errors.KindBusy) {
-		return archive.Header{}, errors.New(errors.KindOf(err), "there is nothing to back up: %w", err)
-	}
-	return archive.Header{Cluster: j.cluster.ID, Name: s.Name, Snapshot: archive.PointOf(s), UsedBlocks: s.UsedBlocks,
-		NextInode: s.NextInode, Recipients: j.options.Recipients.Digest()}, nil
-}
-
-func readBlock(ctx context.Context, r blockstore.Reader, a wal.Addr, minIndex uint64) (block []byte, err error) {
-	err = bounded(ctx, func(ctx context.Context) error {
-		results, _, err := r.Read(ctx, []blockstore.ReadSpan{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, minIndex)
-		if err == nil {
-			block = results[0].Data
-		}
-		return err
-	})
-	return block, err
+// header returns the header of a full backup of s. earlier is any backup of this cluster, or zero.
+func (j *job) header(ctx context.Context, s blockstore.Snapshot, earlier archive.Header) (archive.Header, error) {
+	h, err := j.cluster.Logical().Header(ctx, s, earlier)
+	h.Cluster, h.Recipients = j.cluster.ID, j.options.Recipients.Digest()
+	return h, err
 }
 
 // dump completes the archive that w has begun.
@@ -147,9 +122,9 @@ func (j *job) dump(ctx context.Context, header archive.Header, w *archive.Writer
 		total = j.result.Read + header.UsedBlocks*wal.BlockSize
 	}
 	before := w.Size()
-	d := dump{snapshots: j.cluster.Reader, header: header, out: w, encoder: encoder, wrote: func(read uint64) {
+	d := dump{snapshots: j.cluster.Logical(), header: header, out: w, encoder: encoder, wrote: func(read uint64) {
 		j.result.Read += read
-		j.options.progress(j.result.Read, total)
+		j.options.Advance(j.result.Read, total)
 	}}
 	err = d.run(ctx)
 	j.result.Header = header

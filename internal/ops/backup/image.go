@@ -9,6 +9,8 @@ import (
 	"sort"
 
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/extract"
+	"dfs/internal/ops/backup/flow"
 	"dfs/wal"
 )
 
@@ -24,8 +26,8 @@ const (
 type image struct {
 	links   []*link // newest first
 	decoder *archive.Decoder
-	lists   cache[frameKey, []archive.Extent] // without data
-	frames  cache[frameKey, []archive.Extent]
+	lists   flow.Cache[frameKey, []archive.Extent] // without data
+	frames  flow.Cache[frameKey, []archive.Extent]
 }
 
 // link is one open backup of the chain.
@@ -43,9 +45,20 @@ type frameKey struct {
 	place archive.Place
 }
 
+// Extract is extract.Run on a chain.
+func Extract(ctx context.Context, chain []*Entry, d *archive.Decoder, source, dest string, report Reporter,
+) (extract.Result, error) {
+	im, err := openImage(chain, d)
+	if err != nil {
+		return extract.Result{}, err
+	}
+	defer im.close()
+	return extract.Run(ctx, im.each, source, dest, report)
+}
+
 func openImage(chain []*Entry, d *archive.Decoder) (*image, error) {
 	im := &image{decoder: d}
-	im.lists.limit, im.frames.limit = listCacheBytes, dataCacheBytes
+	im.lists.Limit, im.frames.Limit = listCacheBytes, dataCacheBytes
 	for _, e := range slices.Backward(chain) {
 		f, size, err := openRegular(e.Path)
 		if err == nil {
@@ -65,21 +78,6 @@ func (im *image) close() {
 	for _, l := range im.links {
 		_ = l.file.Close() // only read
 	}
-}
-
-// read is fstree.Tree's Read.
-func (im *image) read(ctx context.Context, spans []wal.Span) ([][]byte, error) {
-	blocks := make([][]byte, len(spans))
-	for i, span := range spans {
-		blocks[i] = make([]byte, span.Count*wal.BlockSize)
-		if err := im.each(ctx, span, func(e archive.Extent) error {
-			copy(blocks[i][(e.Block-span.Block)*wal.BlockSize:], e.Data)
-			return nil
-		}); err != nil {
-			return nil, err
-		}
-	}
-	return blocks, nil
 }
 
 // each calls f for the runs of present blocks in span, in order.
@@ -135,7 +133,7 @@ func (im *image) nextExtent(l *link, a wal.Addr) (archive.Extent, error) {
 	if archive.Compare(a, l.place.First) < 0 {
 		return archive.Extent{Span: wal.Span{VDisk: l.place.First.VDisk, Block: l.place.First.Block}}, nil
 	}
-	if list, ok := im.lists.get(frameKey{l, l.place}); ok {
+	if list, ok := im.lists.Get(frameKey{l, l.place}); ok {
 		if e := extentAt(list, a); e.Kind != archive.Data || archive.Compare(a, e.First()) < 0 {
 			return e, nil
 		}
@@ -155,7 +153,7 @@ func extentAt(extents []archive.Extent, a wal.Addr) archive.Extent {
 // frame returns the extents at l.place.
 func (im *image) frame(l *link) ([]archive.Extent, error) {
 	key := frameKey{l, l.place}
-	if extents, ok := im.frames.get(key); ok {
+	if extents, ok := im.frames.Get(key); ok {
 		return extents, nil
 	}
 	f, err := l.archive.Read(l.place)
@@ -171,7 +169,7 @@ func (im *image) frame(l *link) ([]archive.Extent, error) {
 		dataBytes += len(list[i].Data)
 		list[i].Data = nil
 	}
-	im.lists.put(key, list, (len(list)+2)*extentCost)
-	im.frames.put(key, extents, (len(list)+2)*extentCost+dataBytes)
+	im.lists.Put(key, list, (len(list)+2)*extentCost)
+	im.frames.Put(key, extents, (len(list)+2)*extentCost+dataBytes)
 	return extents, nil
 }

@@ -14,6 +14,8 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/logical"
 	"dfs/internal/wire/snapshotpb"
 )
 
@@ -65,7 +67,7 @@ func (r *run) checkLocation(ctx context.Context) (err error) {
 		return err
 	}
 	var last *snapshotpb.BackupRun
-	err = bounded(ctx, func(ctx context.Context) (err error) {
+	err = flow.Bounded(ctx, func(ctx context.Context) (err error) {
 		last, err = r.cluster.Runs.Last(ctx, r.location.place)
 		return err
 	})
@@ -82,12 +84,12 @@ func (r *run) checkLocation(ctx context.Context) (err error) {
 // record reports the location to the cluster, with the snapshot of a backup that is yet to finish, or "". A failure
 // does not stop the backup.
 func (r *run) record(ctx context.Context, unfinished string) {
-	err := bounded(ctx, func(ctx context.Context) error {
+	err := flow.Bounded(ctx, func(ctx context.Context) error {
 		return r.cluster.Runs.Record(ctx, &snapshotpb.BackupRun{
 			DirectoryId: r.id, Place: r.location.place, MountPoint: r.location.mountPoint, Unfinished: unfinished})
 	})
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errors.KindNotImpl) && !errors.Is(err, errors.KindNotSupported) {
-		r.options.notice("warning: the cluster has not recorded this run, so dfs status may be wrong about it: %v", err)
+		r.options.Noticef("warning: the cluster has not recorded this run, so dfs status may be wrong about it: %v", err)
 	}
 }
 
@@ -106,7 +108,7 @@ func (r *run) insideCluster(ctx context.Context, minIndex uint64) bool {
 	if err != nil {
 		return false
 	}
-	block, err := readBlock(ctx, r.cluster.Reader.At(blockstore.Live), layout.InodeAddr(file.Ino), minIndex)
+	block, err := logical.ReadBlock(ctx, r.cluster.Reader.At(blockstore.Live), layout.InodeAddr(file.Ino), minIndex)
 	if err != nil {
 		return false
 	}

@@ -86,7 +86,7 @@ func (l *Listing) verifyNewest(ctx context.Context, o PruneOptions) (damage erro
 		if e.Err == nil {
 			intact++
 		} else {
-			o.notice("%v", e.Err)
+			o.Noticef("%v", e.Err)
 		}
 	}
 	return damage

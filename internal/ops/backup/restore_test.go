@@ -19,6 +19,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/node/maintenance"
+	"dfs/internal/ops/backup/restore"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -138,7 +139,7 @@ func TestMountReadsNoReplicaThatLacksTheRestore(t *testing.T) {
 	target, end := fresh.target()
 	defer end()
 	target.Clerk = ownsNothing{target.Clerk}
-	_, err := Restore(ctx, target, FromChain(chainAt(t, dir, "")), newDecoder(t), Reporter{})
+	_, err := restore.Run(ctx, target, Decoded(FromChain(chainAt(t, dir, "")), newDecoder(t)), Reporter{})
 	must(t, err)
 	if !bytes.Equal(fresh.mount().read("big"), m.read("big")) {
 		t.Error("the file differs")

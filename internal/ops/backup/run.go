@@ -99,7 +99,7 @@ func (r *run) refresh(ctx context.Context) (err error) {
 	if r.listing, err = List(r.dir); err != nil {
 		return err
 	}
-	r.snapshots, err = listSnapshots(ctx, r.cluster.Reader)
+	r.snapshots, err = r.cluster.Logical().Snapshots(ctx)
 	return err
 }
 
@@ -108,7 +108,7 @@ func (r *run) checkSnapshot(ctx context.Context) error {
 	if r.options.Snapshot == "" {
 		return nil
 	}
-	snapshots, err := listSnapshots(ctx, r.cluster.Reader)
+	snapshots, err := r.cluster.Logical().Snapshots(ctx)
 	if err == nil {
 		_, err = FindSnapshot(snapshots, r.options.Snapshot)
 	}
@@ -169,7 +169,7 @@ func (r *run) resume(ctx context.Context, e *Entry) error {
 	if why != "" {
 		return r.discard(e, why)
 	}
-	r.options.notice("resuming backup %d, of snapshot %q", e.Number, reader.Header.Name)
+	r.options.Noticef("resuming backup %d, of snapshot %q", e.Number, reader.Header.Name)
 	r.record(ctx, reader.Header.Name)
 	w, err := p.resume(ctx, reader)
 	if err == nil {
@@ -182,7 +182,7 @@ func (r *run) resume(ctx context.Context, e *Entry) error {
 	}
 	r.result.Resumed = true
 	r.options.Full = false // the resumed backup is the full one
-	r.options.notice("backup %d is complete", e.Number)
+	r.options.Noticef("backup %d is complete", e.Number)
 	return nil
 }
 
@@ -193,7 +193,7 @@ func (r *run) canDoWithout(h archive.Header) bool {
 }
 
 func (r *run) discard(e *Entry, why string) error {
-	r.options.notice("discarding the unfinished backup %d: %s", e.Number, why)
+	r.options.Noticef("discarding the unfinished backup %d: %s", e.Number, why)
 	if err := os.Remove(e.Path); !errors.Is(err, errors.KindNotExist) { // a failed commit removes the file
 		return err
 	}
@@ -232,15 +232,19 @@ func (r *run) addBackup(ctx context.Context) error {
 		return err
 	}
 	if r.insideCluster(ctx, uint64(s.View)) {
-		r.options.notice("warning: %s is inside a mount of the cluster that it backs up. Each backup contains the "+
+		r.options.Noticef("warning: %s is inside a mount of the cluster that it backs up. Each backup contains the "+
 			"earlier ones, and all are lost with the cluster; use a directory on another disk", r.dir)
 	}
-	header, err := r.header(ctx, s)
+	var newest archive.Header
+	if n := len(r.listing.Entries); n > 0 && !r.options.Full {
+		newest = r.listing.Entries[n-1].Header
+	}
+	header, err := r.header(ctx, s, newest)
 	if err != nil {
 		return err
 	}
 	if base := r.chooseBase(header); base != nil && base.Header.Snapshot == header.Snapshot {
-		r.options.notice("backup %d already holds snapshot %q", base.Number, name)
+		r.options.Noticef("backup %d already holds snapshot %q", base.Number, name)
 		r.result.Header, r.result.Number, r.result.Path = base.Header, base.Number, base.Path
 		r.record(ctx, "")
 		return nil
@@ -269,12 +273,12 @@ func (r *run) chooseBase(h archive.Header) *Entry {
 	for _, e := range slices.Backward(r.listing.Entries) {
 		if r.whyNotBase(e, h) == "" {
 			if e != newest {
-				r.options.notice("%s; using backup %d as the base", r.whyNotBase(newest, h), e.Number)
+				r.options.Noticef("%s; using backup %d as the base", r.whyNotBase(newest, h), e.Number)
 			}
 			return e
 		}
 	}
-	r.options.notice("%s; making a full backup", r.whyNotBase(newest, h))
+	r.options.Noticef("%s; making a full backup", r.whyNotBase(newest, h))
 	return nil
 }
 

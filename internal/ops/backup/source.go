@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/restore"
 )
 
 // Source calls visit for each archive of a sequence. visit reads the archive to its end.
@@ -67,6 +68,29 @@ func FromStream(in io.Reader, name string) Source {
 				return err
 			}
 		}
+	}
+}
+
+// Decoded returns the archives of source as a restore takes them. It refuses archives that form no chain.
+func Decoded(source Source, d *archive.Decoder) restore.Source {
+	return func(apply func(restore.Backup) error) error {
+		var last *archive.Header
+		return source(func(in *archive.Reader) error {
+			h := in.Header
+			switch {
+			case last != nil && h.Full():
+				return errors.New(errors.KindInvalid, "a second full backup follows the first; give one chain only")
+			case !h.Full() && (last == nil || !h.Follows(*last)):
+				return missingBase(h)
+			}
+			last = &h
+			frames := func(ctx context.Context, emit func(restore.Frame) error) error {
+				return framesOf(in)(ctx, func(f archive.Frame) error {
+					return emit(func(context.Context) ([]archive.Extent, error) { return d.Decode(h, f) })
+				})
+			}
+			return apply(restore.Backup{Header: h, Frames: frames})
+		})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/flow"
 	"dfs/wal"
 )
 
@@ -28,13 +29,13 @@ func Verify(ctx context.Context, source Source, d *archive.Decoder, report Repor
 			}
 			return d.Decode(r.Header, f)
 		}
-		err := pipeline(ctx, framesOf(r), decode, func(_ context.Context, extents []archive.Extent) error {
+		err := flow.Pipeline(ctx, framesOf(r), decode, func(_ context.Context, extents []archive.Extent) error {
 			for _, e := range extents {
 				if e.Kind != archive.Trim {
 					done += e.Count * wal.BlockSize
 				}
 			}
-			report.progress(done, 0)
+			report.Advance(done, 0)
 			return nil
 		})
 		if err == nil {

@@ -19,6 +19,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/restore"
 	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -201,7 +202,7 @@ func (*restoreHolder) SessionEnded(error) {}
 
 func (*restoreHolder) PrepareRevoke(lockserver.LockID, lockserver.Mode) {}
 
-func (w *world) target() (_ Target, end func()) {
+func (w *world) target() (_ restore.Target, end func()) {
 	h := &restoreHolder{}
 	h.session = w.open(h)
 	fence := func(context.Context) error {
@@ -211,13 +212,13 @@ func (w *world) target() (_ Target, end func()) {
 		w.mounts = nil
 		return nil
 	}
-	return Target{Store: h.store, Clerk: h.clerk, Log: h.log, Reader: w, FenceOthers: fence}, func() { h.clerk.End(nil) }
+	return restore.Target{Store: h.store, Clerk: h.clerk, Log: h.log, Reader: w, FenceOthers: fence}, func() { h.clerk.End(nil) }
 }
 
 func (w *world) restore(source Source, keys ...string) error {
 	target, end := w.target()
 	defer end()
-	_, err := Restore(ctx, target, source, newDecoder(w.t, keys...), w.reporter())
+	_, err := restore.Run(ctx, target, Decoded(source, newDecoder(w.t, keys...)), w.reporter())
 	return err
 }
 

@@ -1,4 +1,5 @@
-package backup
+// Package extract copies files out of a backup, without a cluster.
+package extract
 
 import (
 	"cmp"
@@ -13,27 +14,27 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/fstree"
 )
 
 // entriesAtOnce bounds the names of one directory that are in memory.
 const entriesAtOnce = 1 << 16
 
-// Extracted describes the result of Extract.
-type Extracted struct {
+// Result describes the result of Run.
+type Result struct {
 	Path  string // that was created
 	Files uint64 // names of any type
 	Bytes uint64 // of file data, without holes
 }
 
-// extraction is one call of Extract.
+// extraction is one call of Run.
 type extraction struct {
-	image   *image
+	image   Image
 	tree    fstree.Tree
 	top     *os.Root // holds the path that is created
-	report  Reporter
-	result  Extracted
+	report  flow.Reporter
+	result  Result
 	linked  map[uint64]string // the first path below top of each file with several names
 	damaged int               // paths that could not be read
 	refused int               // paths that could not be written
@@ -41,34 +42,29 @@ type extraction struct {
 	unkept  map[string]bool   // the notices about attributes so far
 }
 
-// Extract copies a file or tree from a chain to the new path dest, or into dest if that is a directory. It keeps modes,
+// Run copies a file or tree from a backup to the new path dest, or into dest if that is a directory. It keeps modes,
 // times, holes, hard and symbolic links and extended attributes, and owners if it runs as root.
 //
 // It creates every file exclusively and through an os.Root, so it neither replaces a file nor follows a link that the
 // backup has. A path that is damaged, or that the destination refuses, is reported and left out. It gives an error
 // once the rest is done.
-func Extract(ctx context.Context, chain []*Entry, d *archive.Decoder, source, dest string, report Reporter) (Extracted, error) {
-	im, err := openImage(chain, d)
-	if err != nil {
-		return Extracted{}, err
-	}
-	defer im.close()
-	x := &extraction{image: im, tree: fstree.Tree{Read: im.read}, report: report,
+func Run(ctx context.Context, im Image, source, dest string, report flow.Reporter) (Result, error) {
+	x := &extraction{image: im, tree: im.Tree(), report: report,
 		linked: map[uint64]string{}, unkept: map[string]bool{}}
 	source = path.Clean("/" + source)
 	in, err := x.resolve(ctx, source)
 	if err != nil {
-		return Extracted{}, err
+		return Result{}, err
 	}
 	if info, err := os.Stat(dest); err == nil && info.IsDir() && source != "/" {
 		dest = filepath.Join(dest, path.Base(source))
 	}
 	if _, err := os.Lstat(dest); err == nil {
-		return Extracted{}, errors.New(errors.KindExist, "%s exists and is not overwritten; give a new path", dest)
+		return Result{}, errors.New(errors.KindExist, "%s exists and is not overwritten; give a new path", dest)
 	}
 	dest = filepath.Clean(dest)
 	if x.top, err = os.OpenRoot(filepath.Dir(dest)); err != nil {
-		return Extracted{}, err
+		return Result{}, err
 	}
 	defer func() { _ = x.top.Close() }() // a directory has nothing to flush
 	x.result.Path = dest
@@ -187,7 +183,7 @@ func (x *extraction) skipFailed(p place, err error) error {
 	case fromSystem:
 		x.refused++
 		x.refusal = cmp.Or(x.refusal, err)
-		x.report.notice("%q is left out: the destination refuses it (%v)", p.path, errno)
+		x.report.Noticef("%q is left out: the destination refuses it (%v)", p.path, errno)
 	default:
 		return err
 	}
@@ -196,7 +192,7 @@ func (x *extraction) skipFailed(p place, err error) error {
 
 func (x *extraction) noteDamaged(p place, err error) {
 	x.damaged++
-	x.report.notice("%q: %v", p.path, err)
+	x.report.Noticef("%q: %v", p.path, err)
 }
 
 // failures sums up the paths that were reported.
@@ -219,6 +215,6 @@ func (x *extraction) failures() error {
 func (x *extraction) noteUnkept(text string) {
 	if !x.unkept[text] {
 		x.unkept[text] = true
-		x.report.notice("%s", text)
+		x.report.Noticef("%s", text)
 	}
 }

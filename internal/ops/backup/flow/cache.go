@@ -1,10 +1,12 @@
-package backup
+package flow
 
-import "container/list"
+import (
+	"container/list"
+)
 
-// cache keeps the most recently used values, up to a total cost.
-type cache[K comparable, V any] struct {
-	limit, cost int
+// Cache keeps the most recently used values, up to a total cost.
+type Cache[K comparable, V any] struct {
+	Limit, cost int
 	items       map[K]*list.Element
 	order       list.List // of cacheItem, newest first
 }
@@ -15,7 +17,8 @@ type cacheItem[K comparable, V any] struct {
 	cost  int
 }
 
-func (c *cache[K, V]) get(key K) (value V, ok bool) {
+// Get returns a value, and marks it as used.
+func (c *Cache[K, V]) Get(key K) (value V, ok bool) {
 	e, ok := c.items[key]
 	if !ok {
 		return value, false
@@ -24,8 +27,8 @@ func (c *cache[K, V]) get(key K) (value V, ok bool) {
 	return e.Value.(cacheItem[K, V]).value, true
 }
 
-// put does nothing if the key is present.
-func (c *cache[K, V]) put(key K, value V, cost int) {
+// Put does nothing if the key is present.
+func (c *Cache[K, V]) Put(key K, value V, cost int) {
 	if c.items == nil {
 		c.items = map[K]*list.Element{}
 	}
@@ -33,7 +36,7 @@ func (c *cache[K, V]) put(key K, value V, cost int) {
 		return
 	}
 	c.items[key] = c.order.PushFront(cacheItem[K, V]{key, value, cost})
-	for c.cost += cost; c.cost > c.limit; {
+	for c.cost += cost; c.cost > c.Limit; {
 		oldest := c.order.Remove(c.order.Back()).(cacheItem[K, V])
 		delete(c.items, oldest.key)
 		c.cost -= oldest.cost

@@ -1,4 +1,4 @@
-package backup
+package restore
 
 import (
 	"context"
@@ -6,6 +6,8 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/logical"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -64,14 +66,14 @@ func (l *loader) countPresent(ctx context.Context, steps []step) ([]step, error)
 		}
 		span.Count = rest[n-1].Last().Block + 1 - span.Block
 		var bitmap []byte
-		if err := bounded(ctx, func(ctx context.Context) (err error) {
+		if err := flow.Bounded(ctx, func(ctx context.Context) (err error) {
 			bitmap, _, err = l.Store.Presence(ctx, span, l.Store.LastIndex())
 			return err
 		}); err != nil {
 			return nil, err
 		}
 		for i := range n {
-			rest[i].present = countBits(bitmap, rest[i].Block-span.Block, rest[i].Count)
+			rest[i].present = logical.CountBits(bitmap, rest[i].Block-span.Block, rest[i].Count)
 		}
 		rest = rest[n:]
 	}
@@ -97,7 +99,7 @@ func (l *loader) write(ctx context.Context, s step) error {
 	if err := l.takeReserved(ctx, uint64(max(0, l.op.AllocDelta))); err != nil {
 		return err
 	}
-	if err := bounded(ctx, func(ctx context.Context) error { return l.Log.Admit(ctx, l.op.Bytes()) }); err != nil {
+	if err := flow.Bounded(ctx, func(ctx context.Context) error { return l.Log.Admit(ctx, l.op.Bytes()) }); err != nil {
 		return err
 	}
 	l.used += uint64(l.op.AllocDelta)
@@ -111,7 +113,7 @@ func (l *loader) takeReserved(ctx context.Context, n uint64) error {
 		l.reserved -= n
 		return nil
 	}
-	return bounded(ctx, func(ctx context.Context) error {
+	return flow.Bounded(ctx, func(ctx context.Context) error {
 		err := l.Store.Reserve(ctx, n+reserveBlocks)
 		if err == nil {
 			l.reserved += reserveBlocks
@@ -148,14 +150,14 @@ func (l *loader) reserveRest(ctx context.Context, n uint64) error {
 }
 
 func (l *loader) flush(ctx context.Context) error {
-	return bounded(ctx, func(ctx context.Context) error { return l.Log.Flush(ctx, 0) })
+	return flow.Bounded(ctx, func(ctx context.Context) error { return l.Log.Flush(ctx, 0) })
 }
 
 // skipInodes makes sure that the cluster gives out no inode number below next.
 func (l *loader) skipInodes(ctx context.Context, next uint64) error {
 	for n := uint64(1); ; {
 		var taken blockstore.InodeRange
-		if err := bounded(ctx, func(ctx context.Context) (err error) {
+		if err := flow.Bounded(ctx, func(ctx context.Context) (err error) {
 			taken, err = l.Store.TakeInodes(ctx, n)
 			return err
 		}); err != nil {

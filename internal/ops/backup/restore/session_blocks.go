@@ -1,4 +1,4 @@
-package backup
+package restore
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/flow"
 	"dfs/wal"
 )
 
@@ -27,7 +28,7 @@ type sessionBlocks struct {
 	bytes   int
 }
 
-func (b *sessionBlocks) apply(e archive.Extent, report Reporter) error {
+func (b *sessionBlocks) apply(e archive.Extent, report flow.Reporter) error {
 	if e.VDisk == layout.SuperVDisk {
 		if e.Block == 0 {
 			b.super = bytes.Clone(e.Slice(0, 1).Data)
@@ -50,7 +51,7 @@ func (b *sessionBlocks) apply(e archive.Extent, report Reporter) error {
 		if errors.Is(err, errors.KindTooNew) {
 			return err
 		} else if err != nil {
-			report.notice("skipping a list of unlinked files: %v", err)
+			report.Noticef("skipping a list of unlinked files: %v", err)
 		}
 		list = slices.Clone(slices.DeleteFunc(list, func(o layout.Orphan) bool { return o.Ino == 0 }))
 		b.orphans[page.First()] = list

@@ -1,4 +1,5 @@
-package backup
+// Package flow has what long transfers share: an ordered pipeline, Bounded calls, a cache and progress reports.
+package flow
 
 import (
 	"context"
@@ -10,23 +11,19 @@ import (
 // framesInFlight bounds the frames between a pipeline's two ends. Each takes 1 to 3 MiB.
 const framesInFlight = 12
 
-// HedgeAfter is how long a backup's reader should wait for a replica before it also asks another. A backup keeps the
-// disks busy, so its reads queue. Repeating them early would only add to the queues.
-const HedgeAfter = time.Second
-
 // clusterWait bounds each call to the cluster, which would otherwise retry for ever.
 const clusterWait = time.Minute
 
-// bounded runs one call to the cluster.
-func bounded(ctx context.Context, call func(context.Context) error) error {
+// Bounded runs one call to the cluster.
+func Bounded(ctx context.Context, call func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, clusterWait)
 	defer cancel()
 	return call(ctx)
 }
 
-// pipeline runs work on several items at once, and passes the results to consume in the order of their production.
+// Pipeline runs work on several items at once, and passes the results to consume in the order of their production.
 // The first error ends it.
-func pipeline[In, Out any](ctx context.Context,
+func Pipeline[In, Out any](ctx context.Context,
 	produce func(ctx context.Context, emit func(In) error) error,
 	work func(context.Context, In) (Out, error),
 	consume func(context.Context, Out) error,

@@ -1,4 +1,4 @@
-package backup
+package extract
 
 import (
 	"cmp"
@@ -29,7 +29,7 @@ func (x *extraction) createFile(ctx context.Context, p place, in *layout.Inode) 
 		return stderrors.Join(err, p.dir.Remove(p.name()))
 	}
 	x.result.Files++
-	x.report.progress(x.result.Bytes, 0)
+	x.report.Advance(x.result.Bytes, 0)
 	return nil
 }
 
@@ -43,11 +43,11 @@ func (x *extraction) writeData(ctx context.Context, f *os.File, in *layout.Inode
 		return err
 	}
 	span := wal.Span{VDisk: in.Ino, Count: (in.Size + wal.BlockSize - 1) / wal.BlockSize}
-	return x.image.each(ctx, span, func(e archive.Extent) error {
+	return x.image(ctx, span, func(e archive.Extent) error {
 		offset := e.Block * wal.BlockSize
 		length := min(e.Count*wal.BlockSize, in.Size-offset)
 		x.result.Bytes += length
-		x.report.progress(x.result.Bytes, 0)
+		x.report.Advance(x.result.Bytes, 0)
 		if e.Kind == archive.Data {
 			_, err := f.WriteAt(e.Data[:length], int64(offset))
 			return err

@@ -1,4 +1,5 @@
-package backup
+// Package restore loads backups of any format into an empty cluster.
+package restore
 
 import (
 	"context"
@@ -7,27 +8,39 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/flow"
 	"dfs/wal"
 )
 
-// Restored describes a finished restore.
-type Restored struct {
+// Source calls apply for a full backup, and then for each incremental one that follows it.
+type Source func(apply func(Backup) error) error
+
+// Backup is the blocks of one backup. Its frames name each address at most once, in any order.
+type Backup struct {
+	Header archive.Header
+	Frames func(ctx context.Context, emit func(Frame) error) error
+}
+
+// Frame returns some ascending extents. Several frames run at once.
+type Frame func(context.Context) ([]archive.Extent, error)
+
+// Result describes a finished restore.
+type Result struct {
 	Header  archive.Header // of the last backup
 	Backups int
 	Written uint64 // bytes of blocks
 }
 
-// restore is one call of Restore.
+// restore is one call of Run.
 type restore struct {
-	target  *loader
-	decoder *archive.Decoder
-	report  Reporter
-	result  Restored
-	kept    sessionBlocks
-	begun   bool // the target is marked and wiped
+	target *loader
+	report flow.Reporter
+	result Result
+	kept   sessionBlocks
+	begun  bool // the target is marked and wiped
 }
 
-// Restore writes a chain into a cluster that is empty or holds an unfinished restore:
+// Run writes a chain into a cluster that is empty or holds an unfinished restore:
 //
 //  1. Take the maintenance lock, and decode the first frame. An unusable backup or key has changed nothing so far.
 //  2. Check that the cluster is empty, and replace the superblock by a mark. No file server can attach from now on.
@@ -39,13 +52,13 @@ type restore struct {
 //
 // The records of a session apply in order, so the mark stays until everything else is durable. The caller closes the
 // session, and must report that it leaves an orphan list.
-func Restore(ctx context.Context, target Target, source Source, d *archive.Decoder, report Reporter) (Restored, error) {
-	waiting := func() { report.notice("waiting for another restore or repair to end") }
+func Run(ctx context.Context, target Target, source Source, report flow.Reporter) (Result, error) {
+	waiting := func() { report.Noticef("waiting for another restore or repair to end") }
 	if err := maintenance.Lock(ctx, target.Clerk, waiting); err != nil {
-		return Restored{}, err
+		return Result{}, err
 	}
-	r := &restore{target: &loader{Target: target}, decoder: d, report: report}
-	err := source(func(in *archive.Reader) error { return r.apply(ctx, in) })
+	r := &restore{target: &loader{Target: target}, report: report}
+	err := source(func(in Backup) error { return r.apply(ctx, in) })
 	if err == nil {
 		err = r.finish(ctx)
 	}
@@ -56,26 +69,20 @@ func Restore(ctx context.Context, target Target, source Source, d *archive.Decod
 	return r.result, err
 }
 
-func (r *restore) apply(ctx context.Context, in *archive.Reader) error {
+func (r *restore) apply(ctx context.Context, in Backup) error {
 	h := in.Header
-	switch {
-	case r.result.Backups > 0 && h.Full():
-		return errors.New(errors.KindInvalid, "a second full backup follows the first; give one chain only")
-	case !h.Full() && (r.result.Backups == 0 || !h.Follows(r.result.Header)):
-		return missingBase(h)
-	}
 	var total uint64
 	if h.Full() {
 		total = h.UsedBlocks * wal.BlockSize
 	}
-	prepare := func(ctx context.Context, f archive.Frame) ([]step, error) {
-		extents, err := r.decoder.Decode(h, f)
+	prepare := func(ctx context.Context, f Frame) ([]step, error) {
+		extents, err := f(ctx)
 		if err != nil || h.Full() {
 			return stepsOf(extents), err
 		}
 		return r.target.countPresent(ctx, stepsOf(extents))
 	}
-	if err := pipeline(ctx, framesOf(in), prepare, func(ctx context.Context, steps []step) error {
+	if err := flow.Pipeline(ctx, in.Frames, prepare, func(ctx context.Context, steps []step) error {
 		if err := r.begin(ctx, h); err != nil {
 			return err
 		}
@@ -84,7 +91,7 @@ func (r *restore) apply(ctx context.Context, in *archive.Reader) error {
 				return err
 			}
 		}
-		r.report.progress(r.result.Written, total)
+		r.report.Advance(r.result.Written, total)
 		return nil
 	}); err != nil {
 		return err
@@ -127,7 +134,7 @@ func (r *restore) finish(ctx context.Context) error {
 		return errors.New(errors.KindOf(err), "the file system in the backup cannot be used: %w", err)
 	}
 	if got := r.target.used + r.kept.blocks(); got != h.UsedBlocks {
-		r.report.notice("the backup has %d blocks, but its cluster counted %d; run dfs fsck", got, h.UsedBlocks)
+		r.report.Noticef("the backup has %d blocks, but its cluster counted %d; run dfs fsck", got, h.UsedBlocks)
 	}
 	if err := r.target.skipInodes(ctx, h.NextInode); err != nil {
 		return err

@@ -1,4 +1,4 @@
-package backup
+package restore
 
 import (
 	"context"
@@ -9,25 +9,27 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/logical"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/lockserver"
 	"dfs/wal"
 )
 
 // claim prepares the cluster for a backup of the given number of blocks.
-func (l *loader) claim(ctx context.Context, blocks uint64, report Reporter) error {
+func (l *loader) claim(ctx context.Context, blocks uint64, report flow.Reporter) error {
 	if err := l.withRootLocked(ctx, func(minIndex uint64) error { return l.mark(ctx, blocks, minIndex, report) }); err != nil {
 		return err
 	}
-	if err := bounded(ctx, l.FenceOthers); err != nil {
+	if err := flow.Bounded(ctx, l.FenceOthers); err != nil {
 		return err
 	}
-	err := eachChange(ctx, l.Reader, 0, blockstore.Live, nil, func(c blockstore.Change) error {
+	err := logical.Store{Reader: l.Reader}.Changes(ctx, 0, blockstore.Live, nil, func(c blockstore.Change) error {
 		span := c.Span()
 		if span.VDisk == layout.SuperVDisk && span.Block == 0 {
 			return nil
 		}
-		return l.write(ctx, step{archive.Extent{Kind: archive.Trim, Span: span}, countBits(c.Written, 0, span.Count)})
+		return l.write(ctx, step{archive.Extent{Kind: archive.Trim, Span: span}, logical.CountBits(c.Written, 0, span.Count)})
 	})
 	l.used = 0
 	return err
@@ -36,7 +38,7 @@ func (l *loader) claim(ctx context.Context, blocks uint64, report Reporter) erro
 // withRootLocked calls f under the lock that guards the superblock, with the least index at which f may read.
 func (l *loader) withRootLocked(ctx context.Context, f func(minIndex uint64) error) error {
 	root := lockserver.LockID(layout.RootIno)
-	if err := bounded(ctx, func(ctx context.Context) error {
+	if err := flow.Bounded(ctx, func(ctx context.Context) error {
 		return l.Clerk.Acquire(ctx, lockserver.Request{ID: root, Mode: lockserver.Exclusive})
 	}); err != nil {
 		return err
@@ -46,15 +48,15 @@ func (l *loader) withRootLocked(ctx context.Context, f func(minIndex uint64) err
 }
 
 // mark replaces the superblock by the mark of an unfinished restore, if the cluster is empty and large enough.
-func (l *loader) mark(ctx context.Context, blocks, minIndex uint64, report Reporter) error {
+func (l *loader) mark(ctx context.Context, blocks, minIndex uint64, report flow.Reporter) error {
 	var space blockstore.Space
-	if err := bounded(ctx, func(ctx context.Context) (err error) {
+	if err := flow.Bounded(ctx, func(ctx context.Context) (err error) {
 		space, err = l.Store.Space(ctx)
 		return err
 	}); err != nil {
 		return err
 	}
-	super, err := readBlock(ctx, l.Store, layout.SuperAddr(), minIndex)
+	super, err := logical.ReadBlock(ctx, l.Store, layout.SuperAddr(), minIndex)
 	if err != nil {
 		return err
 	}
@@ -62,7 +64,7 @@ func (l *loader) mark(ctx context.Context, blocks, minIndex uint64, report Repor
 	unformatted := errors.Is(state, errors.KindNotExist) && space.UsedBlocks == 0
 	switch {
 	case errors.Is(state, errors.KindBusy):
-		report.notice("the cluster holds an unfinished restore; starting again")
+		report.Noticef("the cluster holds an unfinished restore; starting again")
 	case state != nil && !unformatted:
 		return notEmpty("it holds data whose superblock cannot be read")
 	default:
@@ -101,7 +103,7 @@ func notEmpty(why string) error {
 func (l *loader) checkEmpty(ctx context.Context, minIndex uint64) error {
 	for block := uint64(0); ; {
 		var results []blockstore.ReadResult
-		if err := bounded(ctx, func(ctx context.Context) (err error) {
+		if err := flow.Bounded(ctx, func(ctx context.Context) (err error) {
 			if block, err = l.Store.SkipAbsent(ctx, layout.TableVDiskBit, block, minIndex); err != nil || block == math.MaxUint64 {
 				return err
 			}
@@ -121,7 +123,7 @@ func (l *loader) checkEmpty(ctx context.Context, minIndex uint64) error {
 		}
 		block += blockstore.ChunkBlocks
 	}
-	snapshots, err := listSnapshots(ctx, l.Reader)
+	snapshots, err := logical.Store{Reader: l.Reader}.Snapshots(ctx)
 	for _, s := range snapshots {
 		if snapshotpb.OwnerOf(s.Name) == 0 {
 			return notEmpty(fmt.Sprintf("it has snapshots, such as %q", s.Name))

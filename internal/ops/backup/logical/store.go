@@ -1,0 +1,110 @@
+// Package logical shows snapshots as if the cluster had no pool. Pooled blocks appear at their addresses in their
+// files. Map pages do not appear, and inodes have no trace of a map. So a backup does not depend on where data lies.
+package logical
+
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/fstree"
+	"dfs/internal/pool"
+	"dfs/wal"
+)
+
+// ReadBlocksMax is the most blocks that one Read takes.
+const ReadBlocksMax = 256
+
+// Pool is the part of pool.Client that needs no session.
+type Pool interface {
+	pool.Reader
+	Space(ctx context.Context) (pool.Space, error)
+}
+
+// Store reads a cluster's snapshots. It is safe for concurrent use, and bounds each of its calls to the cluster.
+type Store struct {
+	Reader blockstore.SnapshotReader
+	Pool   Pool // nil shows the blocks as they are stored, map pages included
+}
+
+// Snapshots lists the snapshots, oldest first.
+func (s Store) Snapshots(ctx context.Context) (list []blockstore.Snapshot, err error) {
+	err = flow.Bounded(ctx, func(ctx context.Context) (err error) {
+		list, err = s.Reader.Snapshots(ctx)
+		return err
+	})
+	return list, err
+}
+
+// Pooled reports whether an existing snapshot may have maps. A pool is never disabled.
+func (s Store) Pooled(ctx context.Context) (enabled bool, err error) {
+	if s.Pool == nil {
+		return false, nil
+	}
+	err = flow.Bounded(ctx, func(ctx context.Context) error {
+		space, err := s.Pool.Space(ctx)
+		enabled = space.Enabled
+		return err
+	})
+	return enabled, err
+}
+
+// Tree returns the file system of a snapshot.
+func (s Store) Tree(v blockstore.View) fstree.Tree {
+	return fstree.Tree{Read: func(ctx context.Context, spans []wal.Span) ([][]byte, error) {
+		data, parts := make([]byte, countBlocks(spans)*wal.BlockSize), make([][]byte, len(spans))
+		err := s.Read(ctx, v, spans, data)
+		for i, span := range spans {
+			parts[i], data = data[:span.Count*wal.BlockSize], data[span.Count*wal.BlockSize:]
+		}
+		return parts, err
+	}}
+}
+
+// Regular reports for each inode whether it is a regular file. A free or damaged inode is not.
+func (s Store) Regular(ctx context.Context, v blockstore.View, inos []uint64) ([]bool, error) {
+	addrs, regular := make([]wal.Addr, len(inos)), make([]bool, len(inos))
+	for i, ino := range inos {
+		addrs[i] = layout.InodeAddr(ino)
+	}
+	return regular, ReadEach(ctx, s.Reader.At(v), 0, addrs, func(i int, block []byte) error {
+		in, err := layout.DecodeInode(inos[i], block)
+		regular[i] = err == nil && in.IsRegular()
+		return nil
+	})
+}
+
+// Header returns the header of a full backup, without Cluster and Recipients. It refuses a snapshot that holds no file
+// system. If earlier is the header of an older snapshot that still exists, only the changed maps are read.
+func (s Store) Header(ctx context.Context, of blockstore.Snapshot, earlier archive.Header) (archive.Header, error) {
+	super := make([]byte, wal.BlockSize)
+	if err := s.Read(ctx, of.View, []wal.Span{{VDisk: layout.SuperVDisk, Count: 1}}, super); err != nil {
+		return archive.Header{}, err
+	}
+	if _, err := layout.DecodeSuper(super); errors.Is(err, errors.KindNotExist) || errors.Is(err, errors.KindBusy) {
+		return archive.Header{}, errors.New(errors.KindOf(err), "there is nothing to back up: %w", err)
+	}
+	h := archive.Header{Name: of.Name, Snapshot: archive.PointOf(of), UsedBlocks: of.UsedBlocks, NextInode: of.NextInode}
+	if pooled, err := s.Pooled(ctx); !pooled {
+		return h, err
+	}
+	snapshots, err := s.Snapshots(ctx)
+	if err != nil {
+		return h, err
+	}
+	var from blockstore.View
+	for _, base := range snapshots {
+		if archive.PointOf(base) == earlier.Snapshot && base.View < of.View {
+			from = base.View
+			h.UsedBlocks += earlier.UsedBlocks - base.UsedBlocks
+		}
+	}
+	err = s.MapChanges(ctx, from, of.View, 0, func(old, now *Page) error {
+		h.UsedBlocks += now.beyondStore() - old.beyondStore()
+		return nil
+	})
+	return h, err
+}
