@@ -15,7 +15,7 @@ PKG ?=
 export CGO_ENABLED := 0
 
 .PHONY: build install uninstall deb demo demo-mount demo-stop demo-clean
-.PHONY: test test-vm test-boxes check race lint bench bench-peers bench-docs bench-report soak repeat spec errcover clean
+.PHONY: test test-vm test-boxes check race lint bench bench-boxes bench-peers bench-docs bench-report soak repeat spec errcover clean
 
 build: ## build bin/dfs
 	@set -e; go=$$(scripts/setup.sh build | tail -n 1); mkdir -p bin; \
@@ -90,6 +90,11 @@ bench-peers: RUN ?= speed,sharing
 bench-peers: build ## the same beside MooseFS and GlusterFS, which it installs
 	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh test | tail -n 1); \
 	$(BENCH) -run "$(RUN)" -systems dfs,L,E,raft,moosefs,glusterfs
+
+BOXES ?= all
+bench-boxes: ROUNDS = 1
+bench-boxes: build ## dfs with TLS beside MooseFS, on boxes with their own links and disks (BOXES=pool-3,moosefs-3 RUN=one,three)
+	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh test | tail -n 1); $(BENCH) -boxes "$(BOXES)" -run "$(RUN)"
 
 # A missed target fails a run of the benchmark, but belongs in the report.
 bench-docs: RUN ?= speed,sharing,tools,scale

@@ -34,6 +34,7 @@ type config struct {
 	shrink   int64 // divides the sizes of the rows, and of the snapshots and backup measurements
 
 	systems  string
+	boxes    string
 	before   string // the binary of the system "before"
 	tree     string
 	seconds  float64
@@ -59,7 +60,9 @@ type scenario struct {
 
 var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"restart", benchRestart},
 	{"beside", benchBeside}, {"cached", benchCached}, {"walk", benchWalk}, {"pingpong", benchPingPong}, {"append", benchAppend},
-	{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}, {"console", benchConsole}}
+	{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}, {"console", benchConsole},
+	{"pool", benchPool},
+}
 
 func main() {
 	var c config
@@ -68,9 +71,11 @@ func main() {
 	flag.StringVar(&c.only, "run", "", "only these measurements or sets, joined by commas:\n"+describeSets())
 	flag.IntVar(&c.rounds, "rounds", 3, "rounds of each measurement; the median counts")
 	flag.Int64Var(&c.shrink, "shrink", 1, "divide the sizes of the rows, snapshots and backup by this, from 1 to 100, for a quick trial")
-	flag.StringVar(&c.systems, "systems", "dfs,tls,L,E,raft", "the systems that the rows run on: dfs, tls (dfs with TLS), before (see -before),\n"+
-		"L (a go-fuse loopback mount), E (a local directory), raft (bare Raft),\n"+
+	flag.StringVar(&c.systems, "systems", "dfs,tls,L,E,raft", "the systems that the rows run on: dfs, tls (dfs with TLS), pool (with TLS and a pool),\n"+
+		"before (see -before), L (a go-fuse loopback mount), E (a local directory), raft (bare Raft),\n"+
 		"dfs-0.5ms (dfs with a round trip of 0.5 ms between its machines), moosefs, glusterfs")
+	flag.StringVar(&c.boxes, "boxes", "", fmt.Sprint("measure on boxes with their own links and disks: all, or some of ", boxLayouts,
+		";\n-run then chooses from ", boxLoadNames()))
 	flag.StringVar(&c.before, "before", "", "another dfs binary, measured as the system \"before\"")
 	flag.StringVar(&c.tree, "tree", "", "the source tree to unpack (default: Go's)")
 	flag.Float64Var(&c.seconds, "seconds", 2, "the length of the rows that are bounded by time")
@@ -145,6 +150,9 @@ func (c *config) complete() (err error) {
 
 func run(ctx context.Context, c config) error {
 	selected, err := selection(c.only)
+	if c.boxes != "" {
+		err = nil // runBoxes has other names
+	}
 	if err = cmp.Or(err, c.complete()); err != nil {
 		return err
 	}
@@ -158,6 +166,9 @@ func run(ctx context.Context, c config) error {
 		return err
 	}
 	fmt.Printf("This machine: %s.\n\n", speed)
+	if c.boxes != "" {
+		return runBoxes(ctx, c, speed)
+	}
 	rowsErr := runRows(ctx, c, speed, selected)
 	err = errors.Join(rowsErr, runScenarios(ctx, c, selected))
 	if ctx.Err() != nil {

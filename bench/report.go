@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -117,7 +118,7 @@ func table(rows []rowResult, systems ...string) string {
 		}
 		return text + "\n"
 	}
-	text := line("workload", func(system string) string { return systemTitles[system] })
+	text := line("workload", func(system string) string { return cmp.Or(systemTitles[system], layoutTitle(system)) })
 	text += line("---", func(string) string { return "---:" })
 	for _, row := range rows {
 		text += line("`"+row.Name+"`: "+row.Title, row.figureCell)

@@ -33,6 +33,7 @@ type process struct {
 const (
 	systemDFS      = "dfs"
 	systemTLS      = "tls"
+	systemPool     = "pool"
 	systemBefore   = "before"
 	systemLoopback = "L"
 	systemLocal    = "E"
@@ -47,6 +48,8 @@ func newSystem(c config, name string) (system, error) {
 		return &dfsSystem{c: c}, nil
 	case systemTLS:
 		return &dfsSystem{c: c, tls: true}, nil
+	case systemPool:
+		return &dfsSystem{c: c, tls: true, pool: true}, nil
 	case systemBefore:
 		if c.dfs = c.before; c.dfs == "" {
 			return nil, fmt.Errorf("name its dfs binary with -before")

@@ -10,11 +10,15 @@ import (
 type dfsSystem struct {
 	c    config
 	tls  bool
+	pool bool
 	farm *farm
 }
 
 func (s *dfsSystem) start(dir string) error {
 	s.farm = &farm{c: s.c, dir: dir, host: "127.0.0.1"}
+	if s.pool {
+		return s.farm.startPool()
+	}
 	if s.tls {
 		return s.farm.startTLSNodes()
 	}

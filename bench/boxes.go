@@ -1,0 +1,144 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"dfs/bench/lab"
+	"dfs/internal/base/hostfile/durable"
+)
+
+// A layout is named SOFTWARE-BOXES, with -hdd for disks of 150 operations a second. "store" is dfs without a pool.
+var layoutName = regexp.MustCompile(`^(pool|store|moosefs)-([3-9])(-hdd)?$`)
+
+var boxLayouts = []string{"pool-3", "moosefs-3", "pool-6", "moosefs-6", "store-3", "pool-3-hdd", "moosefs-3-hdd"}
+
+// boxLoad measures some rows on a site.
+type boxLoad struct {
+	name    string
+	run     func(*site, figures) error
+	layouts string // a regular expression
+	harms   bool   // the next load needs a new site, so there is one round
+}
+
+var boxLoads = []boxLoad{
+	{"one", (*site).oneClient, ``, false},
+	{"three", (*site).threeClients, ``, false},
+	{"photos", (*site).copyPhotos, `^(pool|moosefs)-3$`, false},
+	{"eight", (*site).eightWriters, `^(pool|moosefs)-3$`, false},
+	{"dfscp", (*site).copyThin, `^pool-3$`, false},
+	{"beside", (*site).syncBesideBulk, `-3`, false},
+	{"ends", (*site).readEnds, `-3$`, false},
+	{"heal", (*site).healIdle, `^pool-6$`, true},
+	{"healread", (*site).healBesideReader, `^pool-6$`, true},
+	{"losedisk", (*site).loseDisk, `^pool-6$`, true},
+	{"losebox", (*site).loseBox, `^pool-[36]$`, true},
+	{"loseleader", (*site).loseLeader, `^pool-6$`, true},
+}
+
+func boxLoadNames() (names []string) {
+	for _, load := range boxLoads {
+		names = append(names, load.name)
+	}
+	return names
+}
+
+// runBoxes measures the selected loads on each layout in turn. It fails if a load fails or a figure misses its bound.
+func runBoxes(ctx context.Context, c config, machine string) error {
+	layouts, selected := strings.Split(c.boxes, ","), strings.Split(cmp.Or(c.only, strings.Join(boxLoadNames(), ",")), ",")
+	if c.boxes == "all" {
+		layouts = boxLayouts
+	}
+	for _, layout := range layouts {
+		if !layoutName.MatchString(layout) {
+			return fmt.Errorf("-boxes: there is no layout %q; choose all, or from %s", layout, boxLayouts)
+		}
+	}
+	for _, name := range selected {
+		if !slices.Contains(boxLoadNames(), name) {
+			return fmt.Errorf("-run: there is no load %q on boxes; choose from %s", name, boxLoadNames())
+		}
+	}
+	var failures []error
+	r := &results{Machine: machine}
+	for _, layout := range layouts {
+		loads := slices.DeleteFunc(slices.Clone(boxLoads), func(load boxLoad) bool {
+			return !slices.Contains(selected, load.name) || !regexp.MustCompile(load.layouts).MatchString(layout)
+		})
+		for len(loads) > 0 && ctx.Err() == nil {
+			n := cmp.Or(1+slices.IndexFunc(loads, func(load boxLoad) bool { return load.harms }), len(loads))
+			if err := measureLayout(ctx, c, layout, loads[:n], r); err != nil {
+				failures = append(failures, fmt.Errorf("%s: %w", layout, err))
+			}
+			loads = loads[n:]
+		}
+		if c.json != "" {
+			failures = append(failures, r.addTo(c.json))
+		}
+	}
+	fmt.Print(table(r.boxRows(), layouts...))
+	return errors.Join(append(failures, r.missedBoxBounds(), ctx.Err())...)
+}
+
+func startLayout(ctx context.Context, c config, layout string) (*site, error) {
+	parts := layoutName.FindStringSubmatch(layout)
+	boxes, _ := strconv.Atoi(parts[2]) // it is a digit
+	limits := lab.Limits{BytesPerSecond: 36e6}
+	if parts[3] != "" {
+		limits.OperationsPerSecond = 150
+	}
+	sw := map[string]software{"pool": siteDFS{pool: true}, "store": siteDFS{}, "moosefs": siteMooseFS{}}[parts[1]]
+	return startSite(ctx, c, sw, slices.Repeat([][]int64{{8 * gibi}}, boxes), limits)
+}
+
+// measureLayout runs loads on one new site.
+func measureLayout(ctx context.Context, c config, layout string, loads []boxLoad, r *results) (err error) {
+	s, err := startLayout(ctx, c, layout)
+	defer func() { err = errors.Join(err, s.stop()) }()
+	if err != nil {
+		return err
+	}
+	link, err := lab.LinkSpeed(s.desks[0].Host, s.desks[1].Host)
+	if err != nil {
+		return err
+	}
+	r.addBoxRound(layout, c.shrink, figures{"link": link / 1e6})
+	for _, load := range loads {
+		for round := 0; round < c.rounds && (round == 0 || !load.harms); round++ {
+			f, err := s.runLoad(load, layout)
+			if err != nil {
+				return fmt.Errorf("%s: %w", load.name, err)
+			}
+			r.addBoxRound(layout, c.shrink, f)
+		}
+	}
+	peak := max(s.mountPeakBytes, s.desks[0].peakBytes())
+	r.addBoxRound(layout, c.shrink, figures{"memory": float64(peak) / mebi})
+	return nil
+}
+
+// runLoad runs one round in a directory of its own.
+func (s *site) runLoad(load boxLoad, layout string) (figures, error) {
+	f, dir, start := figures{}, s.work(0, ""), time.Now()
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return nil, err
+	}
+	if s.c.profiles != "" {
+		s.profilePrefix = filepath.Join(s.c.profiles, layout+"-")
+	}
+	err := load.run(s, f)
+	fmt.Fprintf(os.Stderr, "%s %-13s %-10s %s (%v)\n", time.Now().Format(time.TimeOnly), layout, load.name, f, time.Since(start).Round(time.Second))
+	if err != nil || load.harms {
+		return f, err
+	}
+	return f, cmp.Or(os.RemoveAll(dir), durable.SyncDir(s.desks[0].mnt), s.cool())
+}

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/cli/workload"
+)
+
+// figures are the values that one load has measured, by the name of their row.
+type figures map[string]float64
+
+// scaled returns so many MiB in bytes, divided by -shrink.
+func (s *site) scaled(mib int64) int64 { return max(1, mib/s.c.shrink) * mebi }
+
+// work returns a path in the directory of the current load.
+func (s *site) work(desk int, name string) string {
+	return filepath.Join(s.desks[desk].mnt, "work", name)
+}
+
+// rate runs n tasks at once, each of which moves size bytes. It returns MB/s.
+func (s *site) rate(row string, n int, size int64, task func(i int) error) (float64, error) {
+	defer s.profile(row)()
+	start := time.Now()
+	err := inParallel(n, task)
+	return float64(int64(n)*size) / 1e6 / time.Since(start).Seconds(), err
+}
+
+// writeFiles writes one file from each of the first desktops.
+func (s *site) writeFiles(desks int, size int64) (float64, error) {
+	return s.rate(fmt.Sprint("write", desks), desks, size, func(i int) error {
+		return workload.WriteFile(s.ctx, s.work(i, fmt.Sprint(i)), size)
+	})
+}
+
+func (s *site) readFiles(desks int, size int64) (float64, error) {
+	return s.rate(fmt.Sprint("read", desks), desks, size, func(i int) error {
+		return workload.ReadFile(s.ctx, s.work(i, fmt.Sprint(i)), size)
+	})
+}
+
+func (s *site) oneClient(f figures) error {
+	size := s.scaled(384)
+	before, err := s.sum((*box).writtenBytes)
+	if err != nil {
+		return err
+	}
+	f["write1"], err = s.writeFiles(1, size)
+	if err = cmp.Or(err, s.cool()); err != nil {
+		return err
+	}
+	after, err := s.sum((*box).writtenBytes)
+	if err != nil {
+		return err
+	}
+	f["diskbytes"] = float64(after-before) / float64(peerCopies*size)
+	f["read1"], err = s.readFiles(1, size)
+	return err
+}
+
+func (s *site) threeClients(f figures) (err error) {
+	size := s.scaled(192)
+	f["write3"], err = s.writeFiles(siteDesks, size)
+	if err = cmp.Or(err, s.cool()); err != nil {
+		return err
+	}
+	f["read3"], err = s.readFiles(siteDesks, size)
+	return err
+}
+
+func (s *site) eightWriters(f figures) (err error) {
+	size := s.scaled(24)
+	f["write8"], err = s.rate("write8", 8, size, func(i int) error {
+		return workload.WriteFile(s.ctx, s.work(0, fmt.Sprint(i)), size)
+	})
+	return err
+}
+
+// copyIn makes a local directory of files, and returns the MB/s at which transfer copies it.
+func (s *site) copyIn(row string, files, size int64, transfer func(source string) error) (float64, error) {
+	source, err := os.MkdirTemp(s.dir, "source")
+	for i := int64(0); i < files && err == nil; i++ {
+		err = workload.WriteFile(s.ctx, filepath.Join(source, fmt.Sprint(i)), size)
+	}
+	if err != nil {
+		return 0, err
+	}
+	speed, err := s.rate(row, 1, files*size, func(int) error { return transfer(source) })
+	return speed, cmp.Or(err, os.RemoveAll(source))
+}
+
+func (s *site) copyPhotos(f figures) (err error) {
+	f["photos"], err = s.copyIn("photos", s.scaled(64)/mebi, 3*mebi, func(source string) error {
+		return cmp.Or(execute("cp", "-r", source, s.work(0, "photos")), durable.SyncDir(s.desks[0].mnt))
+	})
+	return err
+}
+
+func (s *site) copyThin(f figures) (err error) {
+	f["dfscp"], err = s.copyIn("dfscp", 1, s.scaled(192), func(source string) error {
+		_, err := s.dfs(s.desks[0], "cp", "-r", source, "dfs:/work/copy")
+		return err
+	})
+	return err
+}
+
+func (s *site) syncBesideBulk(f figures) error {
+	file, err := os.Create(s.work(1, "synced"))
+	if err != nil {
+		return err
+	}
+	defer s.profile("syncbeside")()
+	bulk := make(chan error, 1)
+	go func() { bulk <- workload.WriteFile(s.ctx, s.work(0, "bulk"), s.scaled(192)) }()
+	start, block := time.Now(), make([]byte, 4096)
+	for writes := 1; len(bulk) == 0 && err == nil; writes++ {
+		began := time.Now()
+		_, err = file.Write(block)
+		err = cmp.Or(err, file.Sync())
+		f["syncworst"] = max(f["syncworst"], time.Since(began).Seconds())
+		f["syncbeside"] = float64(writes) / time.Since(start).Seconds()
+	}
+	f["bulkbeside"] = float64(s.scaled(192)) / 1e6 / time.Since(start).Seconds()
+	return cmp.Or(<-bulk, err, file.Close())
+}
+
+// readEnds reads as a media library does when it looks for tags.
+func (s *site) readEnds(f figures) error {
+	const files, size, part, call = 10, 16 * mebi, 256 << 10, 128 << 10
+	err := inParallel(files, func(i int) error { return workload.WriteFile(s.ctx, s.work(i%siteDesks, fmt.Sprint(i)), size) })
+	if err = cmp.Or(err, s.cool()); err != nil {
+		return err
+	}
+	before, err := s.desks[0].ReceivedBytes()
+	for i := 0; i < files && err == nil; i++ {
+		var file *os.File
+		if file, err = os.Open(s.work(0, fmt.Sprint(i))); err != nil {
+			return err
+		}
+		for done := int64(0); done < 2*part && err == nil; done += call {
+			_, err = file.ReadAt(make([]byte, call), done+done/part*(size-2*part))
+		}
+		err = cmp.Or(err, file.Close())
+	}
+	time.Sleep(time.Second) // read-ahead that is still on its way counts too
+	after, countErr := s.desks[0].ReceivedBytes()
+	f["ends"] = float64(after-before) / mebi
+	return cmp.Or(err, countErr)
+}

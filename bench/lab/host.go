@@ -1,0 +1,125 @@
+package lab
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Host is a machine with one link.
+type Host struct {
+	Address string
+	lab     *Lab
+	space   string
+	port    string // on the bridge
+}
+
+const plug = `ip -n "$1" link add "$3" type veth peer name eth0 netns "$2"
+ip -n "$1" link set "$3" master br0 up
+ip -n "$2" address add "$4/24" dev eth0
+ip -n "$2" link set eth0 up
+ip -n "$2" link set lo up`
+
+const shape = `tc -n "$1" qdisc add dev "$3" root tbf rate 200mbit burst 128kb latency 50ms
+tc -n "$2" qdisc add dev eth0 root tbf rate 200mbit burst 128kb latency 50ms`
+
+// AddHost adds a host.
+func (l *Lab) AddHost() (*Host, error) {
+	l.hosts++
+	h := &Host{Address: fmt.Sprint("192.0.2.", l.hosts), lab: l, space: fmt.Sprint(l.name, "-", l.hosts), port: fmt.Sprint("port", l.hosts)}
+	if err := l.addNamespace(h.space); err != nil {
+		return nil, err
+	}
+	return h, script(plug, l.name, h.space, h.port, h.Address)
+}
+
+// Throttle limits the host's link to 200 Mbit/s in each direction.
+func (h *Host) Throttle() error { return script(shape, h.lab.name, h.space, h.port) }
+
+// Command returns a command that runs on the host's network. It shares the machine's mounts.
+func (h *Host) Command(args ...string) *exec.Cmd {
+	args = slices.Concat([]string{"nsenter", "--net=/run/netns/" + h.space}, args)
+	if h.lab.cgroup != "" {
+		args = slices.Concat([]string{"sh", "-ec", `echo $$ >"$0/cgroup.procs"; exec "$@"`, h.lab.cgroup}, args)
+	}
+	return exec.Command(args[0], args[1:]...)
+}
+
+// Output runs a command on the host. It returns the standard output, also after an error.
+func (h *Host) Output(args ...string) (string, error) { return output(h.Command(args...)) }
+
+// Unplug drops all of the host's packets from now on.
+func (h *Host) Unplug() error { return script(`ip -n "$1" link set "$2" down`, h.lab.name, h.port) }
+
+// Do calls f on the host's network. Sockets that f opens stay there.
+func (h *Host) Do(f func() error) error {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	home, err := os.Open("/proc/thread-self/ns/net")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = home.Close() }()
+	there, err := os.Open("/run/netns/" + h.space)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = there.Close() }()
+	if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
+		return os.NewSyscallError("setns", err)
+	}
+	return cmp.Or(f(), unix.Setns(int(home.Fd()), unix.CLONE_NEWNET))
+}
+
+// ReceivedBytes returns what the host's link has delivered so far.
+func (h *Host) ReceivedBytes() (n int64, err error) {
+	err = h.Do(func() error {
+		table, err := os.ReadFile("/proc/thread-self/net/dev")
+		_, counters, found := strings.Cut(string(table), "eth0:")
+		if !found {
+			return cmp.Or(err, fmt.Errorf("host %s has no link", h.Address))
+		}
+		n, err = strconv.ParseInt(strings.Fields(counters)[0], 10, 64)
+		return err
+	})
+	return n, err
+}
+
+// LinkSpeed returns the bytes a second that one TCP connection carries between two hosts.
+func LinkSpeed(from, to *Host) (float64, error) {
+	const warmUp, measured = 4 << 20, 32 << 20
+	var listener net.Listener
+	if err := to.Do(func() (err error) { listener, err = net.Listen("tcp", to.Address+":0"); return err }); err != nil {
+		return 0, err
+	}
+	defer func() { _ = listener.Close() }()
+	var sender net.Conn
+	if err := from.Do(func() (err error) { sender, err = net.Dial("tcp", listener.Addr().String()); return err }); err != nil {
+		return 0, err
+	}
+	go func() {
+		_, _ = sender.Write(make([]byte, warmUp+measured)) // the receiver reports a short stream
+		_ = sender.Close()
+	}()
+	receiver, err := listener.Accept()
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = receiver.Close() }()
+	if _, err := io.CopyN(io.Discard, receiver, warmUp); err != nil {
+		return 0, err
+	}
+	start := time.Now()
+	_, err = io.CopyN(io.Discard, receiver, measured)
+	return measured / time.Since(start).Seconds(), err
+}
