@@ -39,6 +39,7 @@ func newTokenCreateCommand(wait *time.Duration) *cobra.Command {
 		Long: `Print a token, and nothing else, on standard output. Whoever has it can enrol in its role:
 
   node     another node (dfs join); it may do everything
+  storage  a node with pool disks only (dfs join); no vote, no store and no file names
   admin    every command, and all files as root
   mount    mounts; it can read and write all files, but cannot change the cluster
   client   thin mounts and file commands as one user, optionally in one subtree or read-only
@@ -47,7 +48,7 @@ func newTokenCreateCommand(wait *time.Duration) *cobra.Command {
   dfs token create --role mount --uses 10 --ttl 1d
   dfs token create --role client --uid 1000 --gid 1000 --subtree /photos --read-only`}
 	flags := c.Flags()
-	flags.StringVar(&opt.Role, "role", "", "node, admin, mount, client or monitor")
+	flags.StringVar(&opt.Role, "role", "", "node, storage, admin, mount, client or monitor")
 	durationVar(flags, &opt.TTL, "ttl", time.Hour, "how long the token is valid")
 	flags.IntVar(&opt.Uses, "uses", 1, "how many machines may enrol with it")
 	flags.Var(&parsedValue[uint32]{target: &opt.UID, parse: parseOwnerID, typeName: "id"}, "uid",
@@ -91,7 +92,7 @@ func parseGroups(text string) (groups []uint32, err error) {
 // completeTokenOptions checks the flags of dfs token create, and fills in a client's defaults.
 func completeTokenOptions(c *cobra.Command, opt *admin.TokenOptions) error {
 	if opt.Role == "" {
-		return fmt.Errorf("--role is missing: give node, admin, mount, client or monitor")
+		return fmt.Errorf("--role is missing: give node, storage, admin, mount, client or monitor")
 	}
 	role, err := pki.ParseRole(opt.Role)
 	if err != nil {

@@ -67,6 +67,7 @@ var table = map[string]rule{
 	snapshotpb.Snapshots_RecordBackupRun_FullMethodName: adminAct,
 
 	enrolpb.Enrolment_Renew_FullMethodName:             everyone,
+	enrolpb.Enrolment_FetchRoster_FullMethodName:       {roles: []pki.Role{pki.RoleStorage}},
 	enrolpb.Enrolment_ListTokens_FullMethodName:        adminQuery,
 	enrolpb.Enrolment_ListCertificates_FullMethodName:  adminQuery,
 	enrolpb.Enrolment_CreateToken_FullMethodName:       adminAct,

@@ -41,7 +41,9 @@ const (
 )
 
 // Roles returns every role, the most trusted first.
-func Roles() []Role { return []Role{RoleNode, RoleAdmin, RoleMount, RoleStorage, RoleClient, RoleMonitor} }
+func Roles() []Role {
+	return []Role{RoleNode, RoleAdmin, RoleMount, RoleStorage, RoleClient, RoleMonitor}
+}
 
 // IsServer reports whether the holder runs dfs server under a node id: as a member, or as a storage node.
 func (r Role) IsServer() bool { return r == RoleNode || r == RoleStorage }

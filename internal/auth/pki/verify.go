@@ -73,6 +73,14 @@ var ErrClock = stderrors.New("a clock is wrong")
 // LoginAgain is the advice for a client whose certificate is of no use any more.
 const LoginAgain = "get a new token from an admin, and run dfs login --force TOKEN"
 
+// EnrolAgain is the advice for a holder other than a member whose certificate has expired.
+func (r Role) EnrolAgain() string {
+	if r == RoleStorage {
+		return "stop that node, and run dfs join --force --replace TOKEN there, with a new token of the role storage"
+	}
+	return LoginAgain
+}
+
 // CheckDates returns an error of KindPermission unless the peer's certificate is valid at now.
 //
 // A client's certificate may have been issued up to a Lifetime after now. Clocks that are ahead by so much can cause a
@@ -98,5 +106,5 @@ func (p Peer) CheckDates(now time.Time) error {
 	}
 	return errors.New(errors.KindPermission,
 		"the certificate of %s expired at %s, and the clock says %s: if the clock is right, %s",
-		p.Identity, format(cert.NotAfter), format(now), LoginAgain)
+		p.Identity, format(cert.NotAfter), format(now), p.Role.EnrolAgain())
 }

@@ -56,20 +56,27 @@ func (r *Roster) PruneTokens(now time.Time) {
 }
 
 // Add enrols a machine with t's grant. A node has two keys, the second for its admin identity, and is named by its id.
-// Any other machine has one key, and is named ROLE@name, with a number if that is taken.
+// A storage node has only the first. Any other machine has one key, and is named
+// ROLE@name, with a number if that is taken.
 func (r *Roster) Add(t Token, name string, keys []pki.Fingerprint, now time.Time) error {
 	if err := CheckName(name); err != nil {
 		return err
 	}
 	grants, node := []Grant{t.Grant}, ""
 	if t.Role == pki.RoleNode {
-		grants, node = append(grants, Grant{Role: pki.RoleAdmin}), name
+		grants = append(grants, Grant{Role: pki.RoleAdmin})
 	}
-	switch {
+	if t.Role.IsServer() {
+		node = name
+	}
+	switch taken := r.Named(node); {
 	case len(keys) != len(grants):
 		return errors.New(errors.KindInvalid,
 			"the token is for the role %s: a node uses dfs join, any other role dfs login", t.Role)
-	case node != "" && r.Named(node) != nil:
+	case taken != nil && taken.Role == pki.RoleStorage:
+		return errors.New(errors.KindExist, "the node id %s is taken by a storage node: choose another id; "+
+			"to take that node's place, run dfs join --replace with a token of the role storage", node)
+	case taken != nil:
 		return errors.New(errors.KindExist, "the node id %s is taken by a node that has enrolled but is no member: "+
 			"choose another id, or free this one with dfs cert revoke %s", node, node)
 	case len(r.Entries)+len(keys) > EntriesMax:
@@ -88,7 +95,7 @@ func (r *Roster) Add(t Token, name string, keys []pki.Fingerprint, now time.Time
 }
 
 func (r *Roster) freeName(role pki.Role, host string) string {
-	if role == pki.RoleNode {
+	if role.IsServer() {
 		return host
 	}
 	name := fmt.Sprintf("%s@%s", role, host)

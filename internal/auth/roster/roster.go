@@ -116,6 +116,15 @@ func (r *Roster) Clone() *Roster {
 	return &Roster{Head: r.Head, Entries: slices.Clone(r.Entries), Tokens: slices.Clone(r.Tokens)}
 }
 
+// WithoutTokens returns a copy with no more than Accept needs.
+func (r *Roster) WithoutTokens() *Roster {
+	keys := &Roster{Head: r.Head, Entries: slices.Clone(r.Entries)}
+	for i := range keys.Entries {
+		keys.Entries[i].Token = ""
+	}
+	return keys
+}
+
 // Named returns the entry with that name, or nil.
 func (r *Roster) Named(name string) *Entry {
 	return find(r.Entries, func(e *Entry) bool { return e.Name == name })
@@ -156,19 +165,29 @@ func Load(dir string) (*Roster, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := new(Roster)
-	if err = jsonfile.Decode(data, fileMagic, version, r); err == nil {
-		_, _, err = r.Trust.Parse()
-	}
+	r, err := Decode(data)
 	if err != nil {
 		return nil, errors.New(errors.KindOf(err), "the file %s: %w; copy it from another node", file, err)
 	}
 	return r, nil
 }
 
+// Decode parses the content of File.
+func Decode(data []byte) (*Roster, error) {
+	r := new(Roster)
+	if err := jsonfile.Decode(data, fileMagic, version, r); err != nil {
+		return nil, err
+	}
+	_, _, err := r.Trust.Parse()
+	return r, err
+}
+
+// Encode returns the content of File.
+func (r *Roster) Encode() ([]byte, error) { return jsonfile.Encode(fileMagic, version, r) }
+
 // Save replaces File in dir atomically.
 func (r *Roster) Save(dir string) error {
-	data, err := jsonfile.Encode(fileMagic, version, r)
+	data, err := r.Encode()
 	if err != nil {
 		return err
 	}

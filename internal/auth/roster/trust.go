@@ -68,7 +68,7 @@ func (t Trust) Material(key crypto.Signer, cert *x509.Certificate) (pki.Material
 	if err != nil {
 		return pki.Material{}, err
 	}
-	if self.Role != pki.RoleNode {
+	if !self.Role.IsServer() {
 		cas = slices.DeleteFunc(cas, func(ca *x509.Certificate) bool { return cert.CheckSignatureFrom(ca) != nil })
 	}
 	return pki.Material{Key: key, Certificate: cert, Chain: cross, CAs: cas}, nil

@@ -95,7 +95,7 @@ func (r *Roster) Accept(p pki.Peer) (pki.Identity, error) {
 	if r.vouchedFor(p) {
 		return p.Identity, nil
 	}
-	if p.Role == pki.RoleNode {
+	if p.Role.IsServer() {
 		return pki.Identity{}, errors.New(errors.KindPermission,
 			"the certificate of %s is revoked, because the node was removed: join again with a new token (dfs join)", p.Identity)
 	}

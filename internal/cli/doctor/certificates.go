@@ -48,7 +48,7 @@ func checkCredentials(c check, dir string, now time.Time) *pki.Credentials {
 		c.add(Problem, err.Error(), "repair the file, or enrol again with a new token (dfs login --force, dfs join)")
 		return nil
 	}
-	next := "dfs cert renew renews it while it is valid; afterwards, " + pki.LoginAgain
+	next := "dfs cert renew renews it while it is valid; afterwards, " + creds.Identity().Role.EnrolAgain()
 	if creds.Identity().Role == pki.RoleNode {
 		next = "restart the node, which renews its own certificate, and read its log"
 	}

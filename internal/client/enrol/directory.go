@@ -7,7 +7,7 @@
 //	enrolment.json   the token that was used last, as a hash; during an enrolment also the new keys
 //	admin/key.pem    on a node: the identity of commands that run there
 //	ca-key.pem       on a node: the CA
-//	roster.json      on a node: the enrolled keys
+//	roster.json      on a node or a storage node: the enrolled keys
 //
 // key.pem is written last, so a directory that has it is complete.
 package enrol
@@ -54,18 +54,20 @@ type content struct {
 	certs  []*x509.Certificate
 	trust  roster.Trust
 	ca     *pki.CA        // nil unless it is a node's
-	roster *roster.Roster // likewise
+	roster *roster.Roster // nil unless it is a node's or a storage node's
 }
 
 func (c *content) save(dir string) error {
 	if err := makeDir(dir); err != nil {
 		return err
 	}
-	if c.ca != nil {
-		if err := c.ca.Save(dir); err != nil {
+	if c.roster != nil {
+		if err := c.roster.Save(dir); err != nil {
 			return err
 		}
-		if err := c.roster.Save(dir); err != nil {
+	}
+	if c.ca != nil {
+		if err := c.ca.Save(dir); err != nil {
 			return err
 		}
 		if err := makeDir(AdminDir(dir)); err != nil {

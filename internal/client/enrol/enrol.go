@@ -146,7 +146,7 @@ func explainRefusal(err error, n *exchange.Newcomer) error {
 func contentOf(reply *exchange.Reply, n *exchange.Newcomer) (*content, error) {
 	c := &content{keys: n.Keys, trust: reply.Trust, roster: reply.Roster}
 	isNode := n.Token.Role == pki.RoleNode
-	if len(reply.Certificates) != len(n.Keys) || isNode && reply.Roster == nil {
+	if len(reply.Certificates) != len(n.Keys) || n.Token.Role.IsServer() && reply.Roster == nil {
 		return nil, errors.New(errors.KindCorrupt, "it is incomplete")
 	}
 	for _, der := range reply.Certificates {

@@ -115,10 +115,15 @@ func (i *Issuer) useToken(ctx context.Context, r *roster.Roster, request *exchan
 	}
 	t.Used++
 	used := *t // makePlace may remove the token with its creator
-	if used.Role == pki.RoleNode {
-		if err := i.makePlace(ctx, r, request); err != nil {
-			return err
-		}
+	var err error
+	switch used.Role {
+	case pki.RoleNode:
+		err = i.makePlace(ctx, r, request)
+	case pki.RoleStorage:
+		err = i.makeStoragePlace(ctx, r, request)
+	}
+	if err != nil {
+		return err
 	}
 	return r.Add(used, request.Name, keys, now)
 }
@@ -150,7 +155,10 @@ func (i *Issuer) replyTo(request *exchange.Request, r *roster.Roster, ca *pki.CA
 			return nil, err
 		}
 		reply.Certificates = append(reply.Certificates, cert.Raw)
-		if e.Role == pki.RoleNode {
+		switch e.Role {
+		case pki.RoleStorage:
+			reply.Roster = r.WithoutTokens()
+		case pki.RoleNode:
 			if reply.CA, err = ca.Marshal(); err != nil {
 				return nil, err
 			}

@@ -109,22 +109,22 @@ func (i *Issuer) Run(ctx context.Context) {
 	done := make(chan struct{})
 	go func() { // apart from the rest, which may wait for other nodes
 		defer close(done)
-		i.repeat(ctx, "cannot update the list of enrolled keys", func(context.Context) error { return i.store.sync() })
+		repeat(ctx, i.log, "cannot update the list of enrolled keys", func(context.Context) error { return i.store.sync() })
 	}()
-	i.repeat(ctx, "cannot maintain the certificates", i.maintain)
+	repeat(ctx, i.log, "cannot maintain the certificates", i.maintain)
 	<-done
 }
 
 // repeat calls step once in each tick. It logs a failure when it first appears, unless it only shows that there is
 // no leader.
-func (i *Issuer) repeat(ctx context.Context, failure string, step func(context.Context) error) {
+func repeat(ctx context.Context, log *slog.Logger, failure string, step func(context.Context) error) {
 	for logged := ""; ; {
 		switch err := step(ctx); {
 		case err == nil:
 			logged = ""
 		case ctx.Err() == nil && !leaderMissing(err) && err.Error() != logged:
 			logged = err.Error()
-			i.log.Warn(failure, "error", err)
+			log.Warn(failure, "error", err)
 		}
 		if retry.Sleep(ctx, tickEvery) != nil {
 			return

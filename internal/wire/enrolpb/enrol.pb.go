@@ -1285,6 +1285,94 @@ func (x *FetchCAResponse) GetCa() []byte {
 	return nil
 }
 
+type FetchRosterRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         uint64                 `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"` // the sequence of the caller's roster
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FetchRosterRequest) Reset() {
+	*x = FetchRosterRequest{}
+	mi := &file_enrol_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FetchRosterRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FetchRosterRequest) ProtoMessage() {}
+
+func (x *FetchRosterRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_enrol_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FetchRosterRequest.ProtoReflect.Descriptor instead.
+func (*FetchRosterRequest) Descriptor() ([]byte, []int) {
+	return file_enrol_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *FetchRosterRequest) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+type FetchRosterResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Roster        []byte                 `protobuf:"bytes,1,opt,name=roster,proto3" json:"roster,omitempty"` // in the format of roster.json; empty unless it is newer
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FetchRosterResponse) Reset() {
+	*x = FetchRosterResponse{}
+	mi := &file_enrol_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FetchRosterResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FetchRosterResponse) ProtoMessage() {}
+
+func (x *FetchRosterResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_enrol_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FetchRosterResponse.ProtoReflect.Descriptor instead.
+func (*FetchRosterResponse) Descriptor() ([]byte, []int) {
+	return file_enrol_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *FetchRosterResponse) GetRoster() []byte {
+	if x != nil {
+		return x.Roster
+	}
+	return nil
+}
+
 var File_enrol_proto protoreflect.FileDescriptor
 
 const file_enrol_proto_rawDesc = "" +
@@ -1360,7 +1448,11 @@ const file_enrol_proto_rawDesc = "" +
 	"\x0fOfferCAResponse\"\x10\n" +
 	"\x0eFetchCARequest\"!\n" +
 	"\x0fFetchCAResponse\x12\x0e\n" +
-	"\x02ca\x18\x01 \x01(\fR\x02ca2\xf1\x06\n" +
+	"\x02ca\x18\x01 \x01(\fR\x02ca\"*\n" +
+	"\x12FetchRosterRequest\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\x04R\x05after\"-\n" +
+	"\x13FetchRosterResponse\x12\x16\n" +
+	"\x06roster\x18\x01 \x01(\fR\x06roster2\xc5\a\n" +
 	"\tEnrolment\x12R\n" +
 	"\vCreateToken\x12 .dfs.enrol.v1.CreateTokenRequest\x1a!.dfs.enrol.v1.CreateTokenResponse\x12O\n" +
 	"\n" +
@@ -1369,7 +1461,8 @@ const file_enrol_proto_rawDesc = "" +
 	"\x10ListCertificates\x12%.dfs.enrol.v1.ListCertificatesRequest\x1a&.dfs.enrol.v1.ListCertificatesResponse\x12C\n" +
 	"\x06Revoke\x12\x1b.dfs.enrol.v1.RevokeRequest\x1a\x1c.dfs.enrol.v1.RevokeResponse\x12I\n" +
 	"\bRotateCA\x12\x1d.dfs.enrol.v1.RotateCARequest\x1a\x1e.dfs.enrol.v1.RotateCAResponse\x12@\n" +
-	"\x05Renew\x12\x1a.dfs.enrol.v1.RenewRequest\x1a\x1b.dfs.enrol.v1.RenewResponse\x12@\n" +
+	"\x05Renew\x12\x1a.dfs.enrol.v1.RenewRequest\x1a\x1b.dfs.enrol.v1.RenewResponse\x12R\n" +
+	"\vFetchRoster\x12 .dfs.enrol.v1.FetchRosterRequest\x1a!.dfs.enrol.v1.FetchRosterResponse\x12@\n" +
 	"\x05Admit\x12\x1a.dfs.enrol.v1.AdmitRequest\x1a\x1b.dfs.enrol.v1.AdmitResponse\x12d\n" +
 	"\x11RecordCertificate\x12&.dfs.enrol.v1.RecordCertificateRequest\x1a'.dfs.enrol.v1.RecordCertificateResponse\x12F\n" +
 	"\aOfferCA\x12\x1c.dfs.enrol.v1.OfferCARequest\x1a\x1d.dfs.enrol.v1.OfferCAResponse\x12F\n" +
@@ -1387,7 +1480,7 @@ func file_enrol_proto_rawDescGZIP() []byte {
 	return file_enrol_proto_rawDescData
 }
 
-var file_enrol_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_enrol_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_enrol_proto_goTypes = []any{
 	(*Grant)(nil),                     // 0: dfs.enrol.v1.Grant
 	(*CreateTokenRequest)(nil),        // 1: dfs.enrol.v1.CreateTokenRequest
@@ -1414,6 +1507,8 @@ var file_enrol_proto_goTypes = []any{
 	(*OfferCAResponse)(nil),           // 22: dfs.enrol.v1.OfferCAResponse
 	(*FetchCARequest)(nil),            // 23: dfs.enrol.v1.FetchCARequest
 	(*FetchCAResponse)(nil),           // 24: dfs.enrol.v1.FetchCAResponse
+	(*FetchRosterRequest)(nil),        // 25: dfs.enrol.v1.FetchRosterRequest
+	(*FetchRosterResponse)(nil),       // 26: dfs.enrol.v1.FetchRosterResponse
 }
 var file_enrol_proto_depIdxs = []int32{
 	0,  // 0: dfs.enrol.v1.CreateTokenRequest.grant:type_name -> dfs.enrol.v1.Grant
@@ -1428,23 +1523,25 @@ var file_enrol_proto_depIdxs = []int32{
 	11, // 9: dfs.enrol.v1.Enrolment.Revoke:input_type -> dfs.enrol.v1.RevokeRequest
 	13, // 10: dfs.enrol.v1.Enrolment.RotateCA:input_type -> dfs.enrol.v1.RotateCARequest
 	15, // 11: dfs.enrol.v1.Enrolment.Renew:input_type -> dfs.enrol.v1.RenewRequest
-	17, // 12: dfs.enrol.v1.Enrolment.Admit:input_type -> dfs.enrol.v1.AdmitRequest
-	19, // 13: dfs.enrol.v1.Enrolment.RecordCertificate:input_type -> dfs.enrol.v1.RecordCertificateRequest
-	21, // 14: dfs.enrol.v1.Enrolment.OfferCA:input_type -> dfs.enrol.v1.OfferCARequest
-	23, // 15: dfs.enrol.v1.Enrolment.FetchCA:input_type -> dfs.enrol.v1.FetchCARequest
-	2,  // 16: dfs.enrol.v1.Enrolment.CreateToken:output_type -> dfs.enrol.v1.CreateTokenResponse
-	4,  // 17: dfs.enrol.v1.Enrolment.ListTokens:output_type -> dfs.enrol.v1.ListTokensResponse
-	7,  // 18: dfs.enrol.v1.Enrolment.RemoveToken:output_type -> dfs.enrol.v1.RemoveTokenResponse
-	9,  // 19: dfs.enrol.v1.Enrolment.ListCertificates:output_type -> dfs.enrol.v1.ListCertificatesResponse
-	12, // 20: dfs.enrol.v1.Enrolment.Revoke:output_type -> dfs.enrol.v1.RevokeResponse
-	14, // 21: dfs.enrol.v1.Enrolment.RotateCA:output_type -> dfs.enrol.v1.RotateCAResponse
-	16, // 22: dfs.enrol.v1.Enrolment.Renew:output_type -> dfs.enrol.v1.RenewResponse
-	18, // 23: dfs.enrol.v1.Enrolment.Admit:output_type -> dfs.enrol.v1.AdmitResponse
-	20, // 24: dfs.enrol.v1.Enrolment.RecordCertificate:output_type -> dfs.enrol.v1.RecordCertificateResponse
-	22, // 25: dfs.enrol.v1.Enrolment.OfferCA:output_type -> dfs.enrol.v1.OfferCAResponse
-	24, // 26: dfs.enrol.v1.Enrolment.FetchCA:output_type -> dfs.enrol.v1.FetchCAResponse
-	16, // [16:27] is the sub-list for method output_type
-	5,  // [5:16] is the sub-list for method input_type
+	25, // 12: dfs.enrol.v1.Enrolment.FetchRoster:input_type -> dfs.enrol.v1.FetchRosterRequest
+	17, // 13: dfs.enrol.v1.Enrolment.Admit:input_type -> dfs.enrol.v1.AdmitRequest
+	19, // 14: dfs.enrol.v1.Enrolment.RecordCertificate:input_type -> dfs.enrol.v1.RecordCertificateRequest
+	21, // 15: dfs.enrol.v1.Enrolment.OfferCA:input_type -> dfs.enrol.v1.OfferCARequest
+	23, // 16: dfs.enrol.v1.Enrolment.FetchCA:input_type -> dfs.enrol.v1.FetchCARequest
+	2,  // 17: dfs.enrol.v1.Enrolment.CreateToken:output_type -> dfs.enrol.v1.CreateTokenResponse
+	4,  // 18: dfs.enrol.v1.Enrolment.ListTokens:output_type -> dfs.enrol.v1.ListTokensResponse
+	7,  // 19: dfs.enrol.v1.Enrolment.RemoveToken:output_type -> dfs.enrol.v1.RemoveTokenResponse
+	9,  // 20: dfs.enrol.v1.Enrolment.ListCertificates:output_type -> dfs.enrol.v1.ListCertificatesResponse
+	12, // 21: dfs.enrol.v1.Enrolment.Revoke:output_type -> dfs.enrol.v1.RevokeResponse
+	14, // 22: dfs.enrol.v1.Enrolment.RotateCA:output_type -> dfs.enrol.v1.RotateCAResponse
+	16, // 23: dfs.enrol.v1.Enrolment.Renew:output_type -> dfs.enrol.v1.RenewResponse
+	26, // 24: dfs.enrol.v1.Enrolment.FetchRoster:output_type -> dfs.enrol.v1.FetchRosterResponse
+	18, // 25: dfs.enrol.v1.Enrolment.Admit:output_type -> dfs.enrol.v1.AdmitResponse
+	20, // 26: dfs.enrol.v1.Enrolment.RecordCertificate:output_type -> dfs.enrol.v1.RecordCertificateResponse
+	22, // 27: dfs.enrol.v1.Enrolment.OfferCA:output_type -> dfs.enrol.v1.OfferCAResponse
+	24, // 28: dfs.enrol.v1.Enrolment.FetchCA:output_type -> dfs.enrol.v1.FetchCAResponse
+	17, // [17:29] is the sub-list for method output_type
+	5,  // [5:17] is the sub-list for method input_type
 	5,  // [5:5] is the sub-list for extension type_name
 	5,  // [5:5] is the sub-list for extension extendee
 	0,  // [0:5] is the sub-list for field type_name
@@ -1461,7 +1558,7 @@ func file_enrol_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_enrol_proto_rawDesc), len(file_enrol_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

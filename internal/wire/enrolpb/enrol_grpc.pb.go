@@ -28,6 +28,7 @@ const (
 	Enrolment_Revoke_FullMethodName            = "/dfs.enrol.v1.Enrolment/Revoke"
 	Enrolment_RotateCA_FullMethodName          = "/dfs.enrol.v1.Enrolment/RotateCA"
 	Enrolment_Renew_FullMethodName             = "/dfs.enrol.v1.Enrolment/Renew"
+	Enrolment_FetchRoster_FullMethodName       = "/dfs.enrol.v1.Enrolment/FetchRoster"
 	Enrolment_Admit_FullMethodName             = "/dfs.enrol.v1.Enrolment/Admit"
 	Enrolment_RecordCertificate_FullMethodName = "/dfs.enrol.v1.Enrolment/RecordCertificate"
 	Enrolment_OfferCA_FullMethodName           = "/dfs.enrol.v1.Enrolment/OfferCA"
@@ -47,6 +48,8 @@ type EnrolmentClient interface {
 	RotateCA(ctx context.Context, in *RotateCARequest, opts ...grpc.CallOption) (*RotateCAResponse, error)
 	// Renew issues a certificate for the caller's key. Every role may ask any node.
 	Renew(ctx context.Context, in *RenewRequest, opts ...grpc.CallOption) (*RenewResponse, error)
+	// FetchRoster gives a storage node the enrolled keys and the CAs' certificates, without the tokens.
+	FetchRoster(ctx context.Context, in *FetchRosterRequest, opts ...grpc.CallOption) (*FetchRosterResponse, error)
 	// Between nodes. Admit and RecordCertificate go to the leader.
 	Admit(ctx context.Context, in *AdmitRequest, opts ...grpc.CallOption) (*AdmitResponse, error)
 	RecordCertificate(ctx context.Context, in *RecordCertificateRequest, opts ...grpc.CallOption) (*RecordCertificateResponse, error)
@@ -132,6 +135,16 @@ func (c *enrolmentClient) Renew(ctx context.Context, in *RenewRequest, opts ...g
 	return out, nil
 }
 
+func (c *enrolmentClient) FetchRoster(ctx context.Context, in *FetchRosterRequest, opts ...grpc.CallOption) (*FetchRosterResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FetchRosterResponse)
+	err := c.cc.Invoke(ctx, Enrolment_FetchRoster_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *enrolmentClient) Admit(ctx context.Context, in *AdmitRequest, opts ...grpc.CallOption) (*AdmitResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AdmitResponse)
@@ -185,6 +198,8 @@ type EnrolmentServer interface {
 	RotateCA(context.Context, *RotateCARequest) (*RotateCAResponse, error)
 	// Renew issues a certificate for the caller's key. Every role may ask any node.
 	Renew(context.Context, *RenewRequest) (*RenewResponse, error)
+	// FetchRoster gives a storage node the enrolled keys and the CAs' certificates, without the tokens.
+	FetchRoster(context.Context, *FetchRosterRequest) (*FetchRosterResponse, error)
 	// Between nodes. Admit and RecordCertificate go to the leader.
 	Admit(context.Context, *AdmitRequest) (*AdmitResponse, error)
 	RecordCertificate(context.Context, *RecordCertificateRequest) (*RecordCertificateResponse, error)
@@ -220,6 +235,9 @@ func (UnimplementedEnrolmentServer) RotateCA(context.Context, *RotateCARequest) 
 }
 func (UnimplementedEnrolmentServer) Renew(context.Context, *RenewRequest) (*RenewResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Renew not implemented")
+}
+func (UnimplementedEnrolmentServer) FetchRoster(context.Context, *FetchRosterRequest) (*FetchRosterResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FetchRoster not implemented")
 }
 func (UnimplementedEnrolmentServer) Admit(context.Context, *AdmitRequest) (*AdmitResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Admit not implemented")
@@ -380,6 +398,24 @@ func _Enrolment_Renew_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Enrolment_FetchRoster_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FetchRosterRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EnrolmentServer).FetchRoster(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Enrolment_FetchRoster_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EnrolmentServer).FetchRoster(ctx, req.(*FetchRosterRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Enrolment_Admit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AdmitRequest)
 	if err := dec(in); err != nil {
@@ -486,6 +522,10 @@ var Enrolment_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Renew",
 			Handler:    _Enrolment_Renew_Handler,
+		},
+		{
+			MethodName: "FetchRoster",
+			Handler:    _Enrolment_FetchRoster_Handler,
 		},
 		{
 			MethodName: "Admit",
