@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"dfs/blockstore"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/wal"
 )
@@ -49,23 +48,6 @@ func (c *Client) SnapshotStatus(ctx context.Context) (status *SnapshotStatus, er
 		return err
 	})
 	return status, err
-}
-
-// snapshotStatusOf asks the leader that s has found, once. It returns nil if there is no reply, because a status has
-// to work on a cluster in trouble.
-func (c *Client) snapshotStatusOf(ctx context.Context, s *Status) *SnapshotStatus {
-	leader := find(s.Nodes, func(n Node) bool { return replies(n) && n.Details == s.Leader })
-	if leader == nil || !s.Leader.ActiveFeatures.Has(blockstore.FeatureSnapshots) {
-		return nil
-	}
-	conn, err := c.cluster.Conn(leader.reachedAt)
-	if err != nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	status, _ := askOverview(ctx, snapshotpb.NewSnapshotsClient(conn))
-	return status
 }
 
 func askOverview(ctx context.Context, leader snapshotpb.SnapshotsClient) (*SnapshotStatus, error) {

@@ -13,6 +13,8 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/base/retry"
+	poolreport "dfs/internal/pool/report"
+	"dfs/internal/wire/watchpb"
 )
 
 // State is the condition of one node.
@@ -68,6 +70,12 @@ type Status struct {
 	Full  bool   `json:"full"`
 	Cause string `json:"cause"`          // of the verdict, for people
 	Next  string `json:"next,omitempty"` // what to do about it
+	// Critical is set if a degraded cluster has lost data, cannot reach some, or has stopped the pool's collector.
+	Critical bool `json:"critical,omitempty"`
+	// Survives is how many more nodes or disks may fail with all data still available. It is nil if that is unknown.
+	Survives *int `json:"survives,omitempty"`
+	// Faults lists what needs attention in a degraded cluster, the most urgent first.
+	Faults []Warning `json:"faults,omitempty"`
 	// LimitedBy is the member whose disk limits the capacity. It is empty if the disks are alike, or not the limit.
 	LimitedBy string `json:"limited_by,omitempty"`
 	// Warnings lists what is slow or will soon fail. They do not affect Verdict.
@@ -78,8 +86,12 @@ type Status struct {
 	Others []Node `json:"others,omitempty"`
 	// Snapshots is nil if the cluster has no such feature, or if the leader did not report on it.
 	Snapshots *SnapshotStatus `json:"snapshots,omitempty"`
+	// Pool is nil if the pool is not enabled, or if the leader did not report on it.
+	Pool *poolreport.Pool `json:"pool,omitempty"`
 	// Leader is the leader's own report, or nil.
 	Leader *raftstore.Status `json:"-"`
+
+	watch *watchpb.OverviewResponse
 }
 
 // Status asks every node and judges the cluster. A cluster that is down is no error.
@@ -96,7 +108,8 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 	}
 	status := replies.status(c.seeds)
 	status.Cluster = c.cluster.ID()
-	status.addSnapshots(c.snapshotStatusOf(ctx, status))
+	c.askLeader(ctx, status)
+	status.judge(c.seedList())
 	status.addWarnings(time.Now())
 	if err := c.checkHosts(ctx); err != nil {
 		status.Cause, status.Next = status.noLeader(err.Error()), ""
@@ -157,7 +170,6 @@ func (s survey) status(seeds []string) *Status {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Address, b.Address))
 	})
 	status.LimitedBy = status.limitingNode()
-	status.judge(strings.Join(seeds, ","))
 	return status
 }
 

@@ -26,14 +26,23 @@ const (
 	WarnCertificate WarningKind = "certificate"
 	WarnSchedule    WarningKind = "snapshot_schedule"
 	WarnBackup      WarningKind = "backup_overdue"
+	WarnPoolFilling WarningKind = "pool_filling"
+	WarnPoolFull    WarningKind = "pool_full"
+	WarnDrain       WarningKind = "drain_blocked"
+	WarnRunningOut  WarningKind = "running_out"
+	WarnNotify      WarningKind = "notification"
 )
 
 // Warning is a condition that slows the cluster or will become a failure. It does not affect the verdict.
+// Status.Faults uses the same form for the conditions that do.
 type Warning struct {
 	Kind  WarningKind `json:"kind"`
 	Node  string      `json:"node,omitempty"` // of a link: the sender
 	Cause string      `json:"cause"`          // for people, with the figure
 	Next  string      `json:"next"`           // what to do about it
+	// Subject tells apart the conditions of one kind on one node, such as two disks. Notifications take a condition
+	// with the same Kind, Node and Subject for the same problem.
+	Subject string `json:"subject,omitempty"`
 }
 
 // The thresholds of the warnings.
@@ -59,7 +68,10 @@ func (s *Status) addWarnings(now time.Time) {
 		s.warnOfCertificate(n, now)
 	}
 	s.warnOfFilling()
+	s.warnOfPool()
+	s.warnOfGrowth()
 	s.warnOfSnapshots(now)
+	s.warnOfTargets()
 }
 
 func (s *Status) warn(kind WarningKind, node, cause, next string) {

@@ -17,8 +17,8 @@ type Verdict string
 
 // The verdicts.
 const (
-	Healthy  Verdict = "healthy"  // every member is up and votes
-	Degraded Verdict = "degraded" // there is a leader, but a node needs attention, or only two vote
+	Healthy  Verdict = "healthy"  // every member is up and votes, and all pooled data has its copies
+	Degraded Verdict = "degraded" // there is a leader, but a node or the pool needs attention, or only two vote
 	Down     Verdict = "down"     // no leader replies
 )
 
@@ -30,6 +30,9 @@ func (s *Status) Summary() string {
 		line += " but full"
 	case s.Full:
 		line += " and full"
+	}
+	if s.Critical {
+		line += ": CRITICAL"
 	}
 	line += ": " + s.Cause
 	if s.Next != "" {
@@ -53,11 +56,19 @@ func (s *Status) judge(seeds string) {
 		s.Verdict, s.Cause, s.Next = Down, s.noLeader(cause), next
 		return
 	}
-	s.Verdict, s.Full = Healthy, isFull(s.Leader.Space)
-	causes := []string{s.tolerance()}
+	s.judgeDamage()
 	for _, n := range s.troubled() {
-		s.Verdict, s.Next = Degraded, cmp.Or(s.Next, s.remedy(n, seeds))
-		causes = append(causes, n.trouble())
+		s.fault(Warning{Kind: FaultNode, Node: n.ID, Cause: n.trouble(), Next: s.remedy(n, seeds)})
+	}
+	s.judgePool(seeds)
+	s.Verdict, s.Survives = Healthy, s.survives()
+	var causes []string
+	if s.Survives != nil {
+		causes = append(causes, s.tolerance())
+	}
+	for _, f := range s.Faults {
+		s.Verdict, s.Next = Degraded, cmp.Or(s.Next, f.Next)
+		causes = append(causes, f.Cause)
 	}
 	switch {
 	case s.Verdict == Degraded:
@@ -67,11 +78,11 @@ func (s *Status) judge(seeds string) {
 		s.Verdict, s.Next = Degraded, s.addCommand(seeds)
 		causes = append(causes, "only two nodes vote, and both are needed")
 	default:
-		causes = slices.Insert(causes, 0, fmt.Sprintf("all %d nodes are up", len(s.Nodes)))
+		causes = slices.Insert(causes, 0, fmt.Sprintf("all %d nodes are up", len(s.Nodes)+s.storageNodes()))
 	}
-	if s.Full {
-		causes = slices.Insert(causes, 0, "the store is full, so writes fail with ENOSPC")
-		s.Next = cmp.Or(s.Next, fullRemedy)
+	if cause, next := s.fullness(); cause != "" {
+		s.Full, s.Next = true, cmp.Or(s.Next, next)
+		causes = slices.Insert(causes, 0, cause)
 	}
 	s.Cause = strings.Join(causes, "; ")
 }
@@ -87,12 +98,12 @@ const (
 	snapshotsRemedy = "remove snapshots (see dfs snapshot ls), "
 )
 
-// addSnapshots completes a judged status. Removing files frees nothing while a snapshot contains them.
-func (s *Status) addSnapshots(snapshots *SnapshotStatus) {
-	s.Snapshots = snapshots
-	if snapshots != nil && snapshots.Count > 0 && s.Next == fullRemedy {
-		s.Next = snapshotsRemedy + fullRemedy
+// storeSpaceRemedy says how to gain space in the store. Removing files frees nothing while a snapshot contains them.
+func (s *Status) storeSpaceRemedy() string {
+	if s.Snapshots != nil && s.Snapshots.Count > 0 {
+		return snapshotsRemedy + fullRemedy
 	}
+	return fullRemedy
 }
 
 // isFull reports whether the store has no room left. Mounts reserve space ahead of their writes, so in a small store
@@ -107,18 +118,39 @@ func isFull(space blockstore.Space) bool {
 // majority is the number of voters that the cluster needs.
 func (s *Status) majority() int { return len(filter(s.Nodes, votes))/2 + 1 }
 
-// tolerance says how many more failures the cluster survives.
-func (s *Status) tolerance() string {
+// spareVoters is the number of working voters beyond a majority.
+func (s *Status) spareVoters() int {
 	working := filter(s.Nodes, func(n Node) bool {
 		return n.Voter && replies(n) && stateOf(n.Details, s.Leader) == StateUp // a leader that has moved works, too
 	})
-	switch spare := len(working) - s.majority(); {
+	return len(working) - s.majority()
+}
+
+// survives returns the value of Status.Survives.
+func (s *Status) survives() *int {
+	spare := s.spareVoters()
+	if s.knowsPool() {
+		spare = min(spare, s.Pool.Safety.Survives)
+	} else if s.Leader.ActiveFeatures.Has(blockstore.FeaturePool) {
+		return nil
+	}
+	return new(max(spare, 0))
+}
+
+// tolerance puts Survives into words.
+func (s *Status) tolerance() string {
+	lastCopy := s.Pool != nil && s.Pool.Safety.Survives <= 0
+	switch spare := s.spareVoters(); {
 	case spare < 0:
 		return "fewer than a majority of the voters are up, so the file system may stall"
+	case spare == 0 && lastCopy:
+		return "one more failure can stop the file system or lose data"
+	case lastCopy:
+		return "one more failure can lose data"
 	case spare == 0:
 		return "one more failure stops the file system"
 	default:
-		return fmt.Sprintf("%d more may fail", spare)
+		return fmt.Sprintf("%d more may fail", *s.Survives)
 	}
 }
 

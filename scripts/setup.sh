@@ -97,6 +97,9 @@ if [ "$purpose" = peers ]; then
 	install_peer mfsmount moosefs-client
 	install_peer glusterd glusterfs-server "glusterd.service glustereventsd.service"
 fi
+if [ "$purpose" = check ] || [ "$purpose" = test ]; then
+	[ -d /usr/lib/python3/dist-packages/aiosmtpd ] || missing+=(python3-aiosmtpd)
+fi
 if [ "$purpose" = check ]; then
 	need git git
 else

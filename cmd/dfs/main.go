@@ -97,7 +97,7 @@ Make a cluster:          dfs init`,
 		"setup":   setupCommands(),
 		"run":     {newServerCommand(), newDevCommand(), newMountCommand(), newUmountCommand(), newInstallHelpersCommand()},
 		"files":   fileCommands(),
-		"operate": append(operatorCommands(), newTokenCommand(), newCertCommand()),
+		"operate": append(operatorCommands(), newTokenCommand(), newCertCommand(), newNotifyCommand()),
 	} {
 		for _, c := range commands {
 			c.GroupID = group

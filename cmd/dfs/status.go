@@ -28,12 +28,13 @@ func newStatusCommand() *cobra.Command {
 		Use: "status [CLUSTER]", Short: "report whether the cluster is healthy, degraded or down",
 		Long: `List the nodes and end with a verdict, its cause and the next step:
 
-  healthy    every member is up and votes
-  degraded   the file system works, but a node needs attention
+  healthy    every member is up and votes, and all pooled data has its copies
+  degraded   the file system works, but a node or the pool needs attention; CRITICAL marks damage
   down       there is no leader; exit code 3
 
-Warnings come before the verdict and do not change it: a slow disk or link, a lagging node, a store that is
-filling up, an expiring certificate, a failed scrub, a failing snapshot schedule, an overdue backup.
+Warnings come before the verdict and do not change it: a slow disk or link, a lagging node, space that is
+running out, an expiring certificate, a failed scrub, a failing snapshot schedule, an overdue backup.
+dfs notify sends the verdict and the warnings to you.
 
 LAG is the number of log entries that the leader has applied and the node has not.`,
 		Example: `  dfs status 127.0.0.1:7470
@@ -77,8 +78,12 @@ func (f *statusFlags) run(ctx context.Context, o *operator) (err error) {
 	switch check := f.check || f.strict; {
 	case s.Verdict == admin.Down:
 		return s.Err()
+	case !reached && s.Pool != nil && s.Verdict != admin.Healthy:
+		return degradedError{fmt.Errorf("after %v, the cluster is still degraded", f.wait)}
 	case !reached:
 		return degradedError{fmt.Errorf("after %v, not every node is up and has caught up", f.wait)}
+	case check && s.Full && s.Pool != nil:
+		return degradedError{fmt.Errorf("the cluster is full")}
 	case check && s.Full:
 		return degradedError{fmt.Errorf("the store is full")}
 	case check && s.Verdict != admin.Healthy:
@@ -107,7 +112,9 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 		o.printf("cluster %s: %s of %s used, writers attached: %d\n", leader.Cluster,
 			parse.SizeText(leader.Space.UsedBlocks*wal.BlockSize), capacity, leader.Writers)
 	}
-	if s.LimitedBy != "" {
+	if s.Pool != nil {
+		o.printPoolSummary(s)
+	} else if s.LimitedBy != "" {
 		o.printf("node %s has the least disk space and limits the capacity, since every node stores everything\n", s.LimitedBy)
 	}
 	o.printScrubStatus(s.Nodes)

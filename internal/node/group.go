@@ -22,6 +22,7 @@ import (
 	"dfs/internal/node/sessions"
 	"dfs/internal/node/snapshots"
 	"dfs/internal/node/upgrade"
+	"dfs/internal/node/watch"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
 )
@@ -37,6 +38,7 @@ type group struct {
 	creds   *pki.Credentials // set with issuer
 
 	snapshots *snapshots.Manager
+	watcher   *watch.Watcher
 
 	cancel context.CancelFunc // of the background work; nil before start
 	wg     sync.WaitGroup
@@ -109,6 +111,7 @@ func (g *group) register(opt *Options, server *host) error {
 	cluster.Register(server, blockrpc.NewInfoSource(options, g.replica.ClusterID, g.members))
 	lockrpc.Register(server, g.locks, g.replica.Leadership)
 	sessions.Register(server, g.locks.Inspector(), g.replica.ReadLocal)
+	g.openWatcher(opt, server)
 	upgrade.Register(server, g.replica, g.locks, g.log)
 	g.snapshots = snapshots.NewManager(g.replica, g.locks.Barrier, g.log)
 	g.snapshots.Register(server)
@@ -133,6 +136,7 @@ func (g *group) members() ([]cluster.Member, uint64) {
 func (g *group) start(fatal func(error)) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
+	g.wg.Go(func() { g.watcher.Run(ctx) })
 	g.wg.Go(func() { g.snapshots.Run(ctx) })
 	g.wg.Go(func() { maintenance.RemoveAbandoned(ctx, g.replica, g.log) })
 	g.wg.Go(func() { fileserver.CollectOrphans(ctx, g.replica, g.peers, g.log) })

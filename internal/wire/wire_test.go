@@ -21,11 +21,12 @@ import (
 	"dfs/internal/wire/sessionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/upgradepb"
+	"dfs/internal/wire/watchpb"
 	"dfs/internal/wire/webpb"
 )
 
 var files = []protoreflect.FileDescriptor{
-	enrolpb.File_enrol_proto,
+	enrolpb.File_enrol_proto, watchpb.File_watch_proto,
 	blockpb.File_block_proto, blockpb.File_peer_proto, blockpb.File_admin_proto, clusterpb.File_cluster_proto,
 	errpb.File_err_proto, filepb.File_file_proto, filepb.File_check_proto, lockpb.File_lock_proto,
 	maintenancepb.File_maintenance_proto, webpb.File_web_proto, sessionpb.File_session_proto,

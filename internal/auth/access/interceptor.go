@@ -104,6 +104,9 @@ func (e *enforcer) stream(server any, stream grpc.ServerStream, info *grpc.Strea
 
 func (e *enforcer) audit(ctx context.Context, method string, request any, outcome string) {
 	peer, _ := CallerPeer(ctx)
+	if table[method].secret {
+		request = "[hidden]"
+	}
 	text, outcome := token.Redact(fmt.Sprint(request)), token.Redact(outcome)
 	e.log.Info("administrative act", "call", shortName(method), "by", peer.Name, "role", peer.Role,
 		"key", peer.Key().String()[:16], "request", text[:min(len(text), requestBytesMax)], "outcome", outcome)

@@ -11,13 +11,15 @@ import (
 	"dfs/internal/wire/sessionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/upgradepb"
+	"dfs/internal/wire/watchpb"
 	"dfs/internal/wire/webpb"
 )
 
 // rule says who may make a call. The role node may make every call that has a rule.
 type rule struct {
 	roles   []pki.Role
-	audited bool // the call is logged with its caller and its request, so the request must hold no secret
+	audited bool // the call is logged with its caller and its request
+	secret  bool // the request holds a secret, so the log leaves it out
 }
 
 var (
@@ -56,6 +58,12 @@ var table = map[string]rule{
 	sessionpb.Sessions_Evict_FullMethodName: adminAct,
 
 	sessionpb.ThinClients_List_FullMethodName: status,
+
+	watchpb.Watch_Overview_FullMethodName:     status,
+	watchpb.Watch_ListTargets_FullMethodName:  adminQuery,
+	watchpb.Watch_AddTarget_FullMethodName:    {roles: adminAct.roles, audited: true, secret: true},
+	watchpb.Watch_RemoveTarget_FullMethodName: adminAct,
+	watchpb.Watch_TestTarget_FullMethodName:   adminAct,
 
 	snapshotpb.Snapshots_Overview_FullMethodName:    status,
 	snapshotpb.Snapshots_List_FullMethodName:        adminQuery,

@@ -1,0 +1,130 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"dfs/blockstore"
+	poolreport "dfs/internal/pool/report"
+	"dfs/internal/wire/poolpb"
+	"dfs/internal/wire/watchpb"
+)
+
+// pooledCluster has the members a, b and c and the storage node s, each with one disk.
+type pooledCluster struct {
+	poolpb.UnimplementedPoolAdminServer
+	watchpb.UnimplementedWatchServer
+	fakeCluster
+	poolreport.Pool
+	overview watchpb.OverviewResponse
+}
+
+func newPooledCluster() *pooledCluster {
+	p := &pooledCluster{Pool: poolreport.Pool{Enabled: true, Writable: true, Copies: 3, UsedBytes: 10 << 30,
+		AvailableBytes: 140 << 30, Safety: poolreport.Safety{Survives: 2}}}
+	for _, id := range []string{"a", "b", "c", "s"} {
+		p.Nodes = append(p.Nodes, poolreport.Node{ID: id, Up: true, Storage: id == "s",
+			Disks: []poolreport.Disk{{ID: "d" + id, State: poolreport.OK}}})
+	}
+	p.reports = healthyReports("a", "b", "c")
+	p.reports["a:1"].ActiveFeatures = blockstore.FeatureCatalog | blockstore.FeaturePool
+	p.reports["a:1"].Space.CapacityBlocks = 1e6
+	p.services = func(s *grpc.Server) { poolpb.RegisterPoolAdminServer(s, p); watchpb.RegisterWatchServer(s, p) }
+	return p
+}
+
+func (p *pooledCluster) Status(context.Context, *poolpb.StatusRequest) (out *poolpb.StatusResponse, err error) {
+	out = new(poolpb.StatusResponse)
+	p.update(func() { out.Report, err = json.Marshal(p.Pool) })
+	return out, err
+}
+
+func (p *pooledCluster) Overview(context.Context, *watchpb.OverviewRequest) (*watchpb.OverviewResponse, error) {
+	return &p.overview, nil
+}
+
+// The patterns match the summary, followed by a line for each warning.
+var poolVerdictCases = map[string]struct {
+	change func(p *pooledCluster)
+	want   string
+}{
+	"the voters are the limit": {func(*pooledCluster) {}, `^healthy: all 4 nodes are up; 1 more may fail$`},
+	"failed disk": {func(p *pooledCluster) {
+		p.Nodes[1].Disks[0].State, p.Safety = poolreport.Failed, poolreport.Safety{DegradedSegments: 3}
+		p.Work = poolreport.Work{HealBytes: 3 << 30, HealSeconds: 600}
+	}, `^degraded: one more failure can lose data; disk db of node b has failed; .*3.0 GiB will take about 10 minutes.*forget db$`},
+	"draining disk": {func(p *pooledCluster) { p.Nodes[1].Disks[0].State = poolreport.Draining }, `^healthy.*$`},
+	"silent storage node": {func(p *pooledCluster) {
+		p.Nodes[3].Up, p.Nodes[3].SilentSeconds, p.Safety.DegradedSegments, p.Work.HealStartsInSeconds = false, 60, 1, 540
+	}, `^degraded: 1 more may fail; storage node s has been silent for 60 s; .*starts in 9 minutes. Next: start node s`},
+	"a silent member is named once": {func(p *pooledCluster) { p.Nodes[2].Up = false; delete(p.reports, "c:1") },
+		`^degraded: one more failure stops the file system; node c does not answer\. Next`},
+	"blocked healing": {func(p *pooledCluster) { p.Safety.DegradedSegments, p.Work.Blocked = 1, "no room" },
+		`^degraded: .*cannot finish: no room. Next: add a disk.*$`},
+	"blocked drain": {func(p *pooledCluster) { p.Work.Blocked = "no room" }, `^healthy.*\ndrain_blocked: .*no room$`},
+	"lost data comes first": {func(p *pooledCluster) { p.Safety.LostBytes = 1 << 20; delete(p.reports, "c:1") },
+		`^degraded: CRITICAL: .*1.0 MiB of file data is lost.*Next: dfs pool status --lost`},
+	"unreachable": {func(p *pooledCluster) { p.Safety.UnreachableBytes = 1 }, `^degraded: CRITICAL: .*erase none`},
+	"collector":   {func(p *pooledCluster) { p.Safety.Stopped = "slot 7" }, `^degraded: CRITICAL: .*slot 7.*dfs pool resume`},
+	"recovered":   {func(p *pooledCluster) { p.Safety.Recovered = true }, `^degraded: 1 more .*recovered.*dfs pool resume`},
+	"new leader": {func(p *pooledCluster) { p.Settling, p.Writable, p.Safety.UnreachableBytes = true, false, 1 },
+		`^degraded: the state of the pool's disks is not known yet\. Next.*$`},
+	"no report":     {func(p *pooledCluster) { p.services = nil }, `^degraded: the state of the pool's disks is not known`},
+	"filling":       {func(p *pooledCluster) { p.AvailableBytes = 1 << 30 }, `^healthy: .*\npool_filling: .*90% is used.*$`},
+	"full pool":     {func(p *pooledCluster) { p.AvailableBytes = 0 }, `^healthy: .*\npool_full: the pool is full.*$`},
+	"too few disks": {func(p *pooledCluster) { p.Writable, p.Nodes = false, p.Nodes[:1] }, `\npool_full: too few nodes`},
+	"full pool and no fallback": {func(p *pooledCluster) { p.AvailableBytes, p.reports["a:1"].Space.UsedBlocks = 0, 8e5 },
+		`^healthy but full: the pool is full, so writes of large files fail.*dfs disk add DIR$`},
+	"full store": {func(p *pooledCluster) {
+		p.reports["a:1"].Space.UsedBlocks, p.reports["a:1"].DeviceFreeBytes, p.reports["c:1"].DeviceFreeBytes = 1e6, 1<<40, 1<<40
+	}, `^healthy but full: the store is full.*node b is the smallest voter.*dfs node replace$`},
+	"14 days left": {func(p *pooledCluster) { p.overview.PoolBytesPerDay = 10 << 30 }, `^healthy.*$`},
+	"7 days left": {func(p *pooledCluster) { p.overview.PoolBytesPerDay = 20 << 30 },
+		`\nrunning_out: the pool will be full in about 7 days: it grows by 20.0 GiB a day`},
+	"growth without a pool": {func(p *pooledCluster) {
+		p.reports["a:1"].ActiveFeatures, p.overview.StoreBytesPerDay = blockstore.FeatureCatalog, 1<<30
+	}, `^healthy: all 3 .*\nrunning_out: the store will be full in about 3 days`},
+}
+
+func TestPoolVerdicts(t *testing.T) {
+	for name, c := range poolVerdictCases {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPooledCluster()
+			c.change(p)
+			s, err := p.dial(t).Status(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := s.Summary()
+			for _, w := range s.Warnings {
+				got += fmt.Sprintf("\n%s: %s", w.Kind, w.Cause)
+			}
+			if !regexp.MustCompile(c.want).MatchString(got) {
+				t.Errorf("%s:\ngot  %s\nwant %s", name, got, c.want)
+			}
+		})
+	}
+}
+
+func TestWaitHealthyWaitsForAllCopies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPooledCluster()
+		p.Safety = poolreport.Safety{DegradedSegments: 5}
+		s, ok, err := p.dial(t).WaitHealthy(t.Context(), time.Minute, func(s *Status) {
+			if *s.Survives != 0 {
+				t.Errorf("a last copy survives %d failures", *s.Survives)
+			}
+			p.update(func() { p.Safety.DegradedSegments-- })
+		})
+		if !ok || err != nil || s.Pool.Safety.DegradedSegments != 0 {
+			t.Errorf("reached: %t, error %v, status %+v", ok, err, s)
+		}
+	})
+}

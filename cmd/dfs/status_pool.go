@@ -1,0 +1,31 @@
+package main
+
+import (
+	"cmp"
+
+	"dfs/admin"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/pool/report"
+)
+
+// printPoolSummary prints the pool's space, and a line for each disk that is not simply in use.
+func (o *operator) printPoolSummary(s *admin.Status) {
+	if s.LimitedBy != "" {
+		o.printf("node %s has the least disk space and limits the store, which holds metadata and small files\n", s.LimitedBy)
+	}
+	p, disks := s.Pool, 0
+	for _, n := range p.Nodes {
+		disks += len(n.Disks)
+	}
+	o.printf("pool: %s of %s used, in %d copies on %d disks\n",
+		parse.SizeText(p.UsedBytes), parse.SizeText(p.UsedBytes+p.AvailableBytes), p.Copies, disks)
+	for _, n := range p.Nodes {
+		for _, d := range n.Disks {
+			if d.State != report.OK && !p.Settling {
+				o.printf("disk %s of node %s, at %s: %s\n", d.ID, n.ID, escape.Name(d.Path),
+					cmp.Or(escape.FirstLine(d.Problem), string(d.State)))
+			}
+		}
+	}
+}

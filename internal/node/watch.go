@@ -1,0 +1,28 @@
+package node
+
+import (
+	"context"
+	"path/filepath"
+
+	"dfs/admin"
+	"dfs/internal/node/watch"
+	"dfs/internal/observe/notify"
+)
+
+// openWatcher registers the service behind dfs notify.
+func (g *group) openWatcher(opt *Options, h *host) {
+	g.watcher = watch.New(watch.Options{
+		Node: string(opt.ID), File: filepath.Join(opt.Data, "notify.json"), Replica: g.replica,
+		Send: (*notify.Target).Send, Log: g.log,
+		// Each reading has new connections, so it sees what dfs status would see on this machine.
+		Status: func(ctx context.Context) (*admin.Status, error) {
+			client, err := admin.Dial(ctx, []string{opt.Advertise}, admin.Options{Dial: opt.Host.Dial})
+			if err != nil {
+				return nil, err
+			}
+			defer client.Close()
+			return client.Status(ctx)
+		},
+	})
+	g.watcher.Register(h)
+}

@@ -1,0 +1,158 @@
+package watch
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/observe/notify"
+)
+
+const (
+	// tick is the time between two looks at the catalog, and the least time between two readings.
+	tick = time.Second
+	// readEveryMax is the longest time between two readings of the status.
+	readEveryMax = 5 * time.Second
+)
+
+// notifier is the state of the goroutine that decides on messages.
+type notifier struct {
+	*Watcher
+	channels       map[string]*channel // by target id
+	catalogVersion uint64              // which channels reflects
+	saved          []byte              // the content of the local file
+	lastReading    time.Time
+
+	deliveries sync.WaitGroup
+	done       chan delivery
+}
+
+func (n *notifier) run(ctx context.Context) {
+	defer n.deliveries.Wait()
+	n.loadLocal()
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.tested:
+			for _, c := range n.channels {
+				c.notBefore = time.Time{}
+			}
+		case d := <-n.done:
+			n.finish(ctx, d)
+		case <-ticker.C:
+			n.followCatalog()
+			if n.isReadingDue() {
+				n.read(ctx)
+			}
+		}
+	}
+}
+
+// followCatalog takes over the targets, and the ledgers that another leader has written.
+func (n *notifier) followCatalog() {
+	var version uint64
+	n.Replica.View(func(s *blockstore.State, _ uint64) { version = s.CatalogVersion() })
+	fileIsNewer := n.catalogVersion == 0 && n.saved != nil && n.Replica.Leadership().Leader == ""
+	if version == n.catalogVersion || fileIsNewer {
+		return
+	}
+	n.catalogVersion = version
+	targets, ledgers := targetDocument.list(n.Replica), ledgerDocument.list(n.Replica)
+	maps.DeleteFunc(n.channels, func(id string, _ *channel) bool { return targets[id].version == 0 })
+	for id, t := range targets {
+		if n.channels[id] == nil {
+			n.channels[id] = &channel{id: id}
+		}
+		c, l := n.channels[id], ledgers[id].value
+		c.settings, c.version = t.value, t.version
+		if l.Revision > c.recorded {
+			c.shared.ledger, c.recorded = l, l.Revision
+		}
+	}
+	n.saveLocal()
+}
+
+func (n *notifier) isReadingDue() bool {
+	for _, c := range n.channels {
+		if time.Since(n.lastReading) >= min(c.settings.After/4, readEveryMax) {
+			return true
+		}
+	}
+	return false
+}
+
+// read reads the status, and starts the deliveries that are due.
+func (n *notifier) read(ctx context.Context) {
+	n.lastReading = time.Now()
+	status, err := n.Status(ctx)
+	if err != nil {
+		if ctx.Err() == nil {
+			n.Log.Warn("cannot read the status for notifications", "error", err)
+		}
+		return
+	}
+	if !isListed(n.Node, status) {
+		return
+	}
+	leads := n.leads(ctx)
+	n.followCatalog()
+	for _, c := range n.channels {
+		if d := c.step(status, leads, time.Now()); d != nil {
+			n.start(ctx, *d)
+		}
+	}
+	n.record(ctx)
+}
+
+// leads reports whether this node is the leader, and has applied what earlier leaders have recorded.
+func (n *notifier) leads(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, readEveryMax)
+	defer cancel()
+	return n.Replica.Leadership().Self && n.Replica.ProveLeadership(ctx) == nil
+}
+
+func (n *notifier) start(ctx context.Context, d delivery) {
+	d.channel.busy = true
+	settings, message := d.channel.settings, notify.Compose(d.event, n.Node, d.status, d.began)
+	n.deliveries.Go(func() {
+		if d.err = n.send(ctx, settings, message); ctx.Err() != nil {
+			return
+		}
+		select {
+		case n.done <- d:
+		case <-ctx.Done():
+		}
+	})
+}
+
+func (n *notifier) finish(ctx context.Context, d delivery) {
+	if d.err != nil {
+		n.Log.Warn("a notification has failed, and will be retried", "target", d.channel.id, "error", d.err)
+	} else if d.event != ping {
+		n.Log.Info("sent a notification", "target", d.channel.id, "event", d.event)
+	}
+	d.channel.finish(d, time.Now())
+	n.record(ctx)
+}
+
+// record stores the ledgers that have changed. After a failure they stay in memory, and the next reading retries.
+func (n *notifier) record(ctx context.Context) {
+	n.saveLocal()
+	for id, c := range n.channels {
+		if c.shared.Revision == c.recorded || !n.Replica.Leadership().Self {
+			continue
+		}
+		err := ledgerDocument.put(ctx, n.Replica, id, stored[ledger]{c.shared.ledger, blockstore.AnyVersion},
+			targetDocument.op(blockstore.CatalogCheck, id, c.version))
+		if err != nil {
+			n.Log.Warn("cannot record a notification, so another leader may repeat it", "target", id, "error", err)
+			return
+		}
+		c.recorded = c.shared.Revision
+	}
+}

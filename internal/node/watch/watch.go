@@ -1,0 +1,66 @@
+// Package watch observes the cluster from each member: it sends notifications, and records how the used space grows.
+//
+// While there are targets, every member reads the cluster's status and times its problems, so a change of leader
+// restarts no timer. Only the leader sends. It records what each target was told in a ledger in the catalog, after the
+// delivery: a leader that dies in between causes a duplicate, and never a lost message.
+//
+// A member that reaches no leader reports that by itself, and keeps the ledger for that in a file of its own.
+//
+// One goroutine owns all state. Each target has at most one delivery in progress, which delays nothing else.
+package watch
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"dfs/admin"
+	"dfs/blockstore"
+	"dfs/internal/observe/notify"
+)
+
+// Replica is the part of raftstore.Node that a Watcher uses.
+type Replica interface {
+	Propose(ctx context.Context, cmd blockstore.Command) (blockstore.Result, error)
+	ProveLeadership(ctx context.Context) error
+	Leadership() blockstore.Leadership
+	View(f func(s *blockstore.State, applied uint64))
+}
+
+// Options says what a Watcher works with. Every field is needed.
+type Options struct {
+	Node    string
+	File    string // the path of the node's own record
+	Replica Replica
+	Status  func(context.Context) (*admin.Status, error)
+	Send    func(*notify.Target, context.Context, notify.Message) error
+	Log     *slog.Logger
+}
+
+// Watcher is one member's part.
+type Watcher struct {
+	Options
+	adding chan struct{} // held while a target is added
+	tested chan struct{} // a test has succeeded, so failed deliveries are retried at once
+}
+
+// New returns a Watcher that does nothing before Run.
+func New(opt Options) *Watcher {
+	return &Watcher{Options: opt, adding: make(chan struct{}, 1), tested: make(chan struct{}, 1)}
+}
+
+// Run watches until ctx ends.
+func (w *Watcher) Run(ctx context.Context) {
+	var sampler sync.WaitGroup
+	sampler.Go(func() { w.sampleUsage(ctx) })
+	(&notifier{Watcher: w, channels: map[string]*channel{}, done: make(chan delivery)}).run(ctx)
+	sampler.Wait()
+}
+
+func (w *Watcher) send(ctx context.Context, settings notify.Settings, m notify.Message) error {
+	target, err := notify.Parse(settings)
+	if err != nil {
+		return err
+	}
+	return w.Send(target, ctx, m)
+}

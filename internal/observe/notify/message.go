@@ -1,0 +1,107 @@
+package notify
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"dfs/admin"
+)
+
+// Event is the reason for a message.
+type Event string
+
+// The events.
+const (
+	Problem  Event = "problem"  // something new has gone wrong
+	Reminder Event = "reminder" // what was reported still lasts
+	Resolved Event = "resolved" // all is well again
+	Majority Event = "majority" // the sender has a leader again, but other problems remain
+	Test     Event = "test"
+)
+
+const titleBytesMax = 150
+
+// Message is one notification. Its JSON form is the body of a webhook, so fields are only ever added.
+type Message struct {
+	Event    Event           `json:"event"`
+	Cluster  string          `json:"cluster"`
+	Node     string          `json:"node"` // the sender
+	Time     time.Time       `json:"time"`
+	Verdict  admin.Verdict   `json:"verdict"`
+	Critical bool            `json:"critical"`
+	Full     bool            `json:"full"`
+	Cause    string          `json:"cause"`
+	Next     string          `json:"next"`
+	Faults   []admin.Warning `json:"faults"`
+	Warnings []admin.Warning `json:"warnings"`
+	Title    string          `json:"title"`
+	Text     string          `json:"text"`
+}
+
+// Compose returns the message with which node reports s.
+func Compose(event Event, node string, s *admin.Status, now time.Time) Message {
+	m := Message{Event: event, Cluster: s.Cluster, Node: node, Time: now.UTC().Truncate(time.Second),
+		Verdict: s.Verdict, Critical: s.Critical, Full: s.Full, Cause: s.Cause, Next: s.Next,
+		Faults: append([]admin.Warning{}, s.Faults...), Warnings: append([]admin.Warning{}, s.Warnings...)}
+	// A mail reader would decode a name that looks like an encoded word of RFC 2047.
+	title := strings.ReplaceAll(fmt.Sprintf("dfs %.8s: %s", s.Cluster, m.headline()), "=?", "= ?")
+	m.Title = shorten(line(title), titleBytesMax)
+	var text strings.Builder
+	paragraph := func(cause, next string) {
+		text.WriteString(line(cause) + "\n")
+		if next != "" {
+			text.WriteString("Next: " + line(next) + "\n")
+		}
+		text.WriteString("\n")
+	}
+	if event == Test {
+		paragraph("This is a test of dfs notify.", "")
+	}
+	verdict := *s
+	verdict.Next = ""
+	paragraph(verdict.Summary(), s.Next)
+	for _, f := range s.Faults {
+		if f.Next != s.Next {
+			paragraph(f.Cause, f.Next)
+		}
+	}
+	for _, w := range s.Warnings {
+		paragraph("warning: "+w.Cause, w.Next)
+	}
+	fmt.Fprintf(&text, "Sent by node %s of cluster %s at %s UTC.\n", line(node), s.Cluster, m.Time.Format(time.DateTime))
+	m.Text = text.String()
+	return m
+}
+
+func (m Message) headline() string {
+	switch m.Event {
+	case Test:
+		return "test message"
+	case Resolved:
+		return "all is well again"
+	case Majority:
+		return "node " + m.Node + " has a leader again"
+	case Reminder:
+		return "reminder: " + m.worst()
+	}
+	return m.worst()
+}
+
+func (m Message) worst() string {
+	switch {
+	case m.Verdict == admin.Down:
+		return "down: node " + m.Node + " reaches no leader"
+	case m.Critical && len(m.Faults) > 0:
+		return "CRITICAL: " + m.Faults[0].Cause
+	case m.Full:
+		return m.Cause
+	case len(m.Faults) > 0:
+		return "degraded: " + m.Faults[0].Cause
+	case m.Verdict == admin.Healthy && len(m.Warnings) > 0:
+		return "warning: " + m.Warnings[0].Cause
+	}
+	return string(m.Verdict) + ": " + m.Cause
+}
+
+func (m Message) isUrgent() bool { return m.Critical || m.Full || m.Verdict == admin.Down }

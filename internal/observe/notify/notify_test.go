@@ -1,0 +1,134 @@
+package notify
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"dfs/admin"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func targetAt(url string) *Target { return must(Parse(Settings{URL: url, After: DefaultAfter})) }
+
+const oddName = "Grüße\r\nBcc: x@example.org\r\n.\r\n\"\x1b[2J =?utf-8?q?x?="
+
+func oddMessage() Message {
+	return Compose(Problem, "a", &admin.Status{Cluster: "0123456789", Verdict: admin.Degraded, Critical: true,
+		Cause: oddName, Next: "dfs fsck", Warnings: []admin.Warning{{Cause: strings.Repeat("ü", 3000)}}}, time.Now())
+}
+
+// urlCases has a part of each URL's description or error. Nothing is sent to these URLs.
+var urlCases = map[string]string{
+	"https://u:SECRET@h.example/SECRET?k=SECRET":                  "https://h.example/…",
+	"NTFY://:SECRET@h.example/SECRET/":                            "https://h.example/…",
+	"ntfy+http://[::1]:81/SECRET":                                 "http://[::1]:81/…",
+	"smtp://me@x.example:SECRET@h.example?to=a+b@x.example,c@d.e": "a+b@x.example, c@d.e via smtp://h.example",
+	"smtp://me:SECRET/x@h.example?to=a@b.c":                       "%2F",
+	"smtp://me:12/SECRET@h.example?to=a@b.c":                      "%2F",
+	"smtp://me:12?SECRET@h.example?to=a@b.c":                      "%3F",
+	"https://me:12#SECRET@h.example":                              "%23",
+	"smtp://me:SECRET@h.example":                                  "recipients",
+	"smtp://h.example?to=a@b.c%0d%0aBcc:SECRET@b.c":               "recipients",
+	"smtp://h.example?to=a@b.c&from=SECRET":                       "sender",
+	"smtp://me:SECRET@h.example?to=a@b.c&tls=off":                 "unencrypted",
+	"smtp://h.example:465?to=a@b.c":                               "smtps://",
+	"ntfy://SECRET":                                               "HOST/TOPIC",
+	"mailto:SECRET@b.c":                                           "names no server",
+	"":                                                            "names no server",
+	"ftp://h.example/SECRET":                                      "must begin",
+	"http://h.example:70000/SECRET":                               "port",
+	"http://h.example/" + strings.Repeat("SECRET", 400):           "longer",
+}
+
+func TestParseShowsNoSecret(t *testing.T) {
+	for url, want := range urlCases {
+		got := fmt.Sprint(Parse(Settings{URL: url, After: DefaultAfter}))
+		if !strings.Contains(got, want) || strings.Contains(got, "SECRET") {
+			t.Errorf("%s: got %s, want %s", url, got, want)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	for url := range urlCases {
+		f.Add(url)
+	}
+	f.Fuzz(func(t *testing.T, url string) {
+		target, err := Parse(Settings{URL: url, After: DefaultAfter})
+		if err == nil && (strings.ContainsAny(target.String(), "\r\n") || !utf8.ValidString(target.String())) {
+			t.Errorf("the description is %q", target)
+		}
+	})
+}
+
+func TestNamesStayTextOverHTTP(t *testing.T) {
+	requests, bodies := make(chan *http.Request, 1), make(chan []byte, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		bodies <- must(io.ReadAll(r.Body))
+		requests <- r
+	}))
+	defer server.Close()
+	send := func(scheme string) (*http.Request, []byte) {
+		if err := targetAt(scheme+"://:token@"+server.Listener.Addr().String()+"/t").Send(t.Context(), oddMessage()); err != nil {
+			t.Fatal(err)
+		}
+		return <-requests, <-bodies
+	}
+	var got Message
+	if _, body := send("http"); json.Unmarshal(body, &got) != nil || got.Cause != oddName || got.Next != "dfs fsck" {
+		t.Errorf("the webhook got %s", body)
+	}
+	r, body := send("ntfy+http")
+	if _, token, _ := r.BasicAuth(); token != "token" || r.URL.Path != "/t" || r.Header.Get("Priority") != "high" {
+		t.Errorf("ntfy got %v %v", r.URL, r.Header)
+	}
+	if len(body) > 4096 || !utf8.Valid(body) || strings.ContainsAny(string(body), "\r\x1b") {
+		t.Errorf("ntfy got %q", body)
+	}
+}
+
+func TestFailuresShowNoSecret(t *testing.T) {
+	for _, c := range []struct{ url, reply, want string }{
+		{"http://%s/SECRET", "HTTP/1.1 404 SECRET\r\n\r\nSECRET", "404 Not Found"},
+		{"http://%s/SECRET", "HTTP/1.1 302 Found\r\nLocation: /login\r\n\r\n", "302 Found"},
+		{"http://%s/SECRET", "POST /SECRET HTTP/1.1\r\n\r\n", "[hidden]"},
+		{"smtp://me:SECRET@%s?to=a@b.c", "554 not with SECRET\r\n", "not with [hidden]"},
+		{"http://%s/SECRET", "", "in time"},
+		{"ntfy://%s/SECRET", "", "in time"},
+		{"smtp://%s?to=a@b.c", "", "in time"},
+		{"smtps://%s?to=a@b.c", "", "in time"},
+	} {
+		listener := must(net.Listen("tcp", "127.0.0.1:0"))
+		ctx, timeOut := context.WithCancel(t.Context())
+		result := make(chan error)
+		go func() { result <- targetAt(fmt.Sprintf(c.url, listener.Addr())).Send(ctx, Message{}) }()
+		conn := must(listener.Accept())
+		if !strings.HasPrefix(c.url, "smtp:") {
+			must(conn.Read(make([]byte, 4096)))
+		}
+		if must(io.WriteString(conn, c.reply)) == 0 {
+			timeOut()
+		}
+		if got := fmt.Sprint(<-result); !strings.Contains(got, c.want) || strings.Contains(got, "SECRET") {
+			t.Errorf("%s after %q: %s", c.url, c.reply, got)
+		}
+		_, _ = io.Copy(io.Discard, conn) // returns once the sender has closed its connection
+		_, _ = conn.Close(), listener.Close()
+		timeOut()
+	}
+}
