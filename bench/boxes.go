@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -132,9 +131,7 @@ func (s *site) runLoad(load boxLoad, layout string) (figures, error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, err
 	}
-	if s.c.profiles != "" {
-		s.profilePrefix = filepath.Join(s.c.profiles, layout+"-")
-	}
+	s.layout = layout
 	err := load.run(s, f)
 	fmt.Fprintf(os.Stderr, "%s %-13s %-10s %s (%v)\n", time.Now().Format(time.TimeOnly), layout, load.name, f, time.Since(start).Round(time.Second))
 	if err != nil || load.harms {

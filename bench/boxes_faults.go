@@ -30,7 +30,7 @@ func (s *site) longestPause(victims []*box, fail func(*box) error) (longest floa
 		longest = max(longest, time.Since(began).Seconds())
 		for i := 0; i < len(victims) && written%step == 0; i++ {
 			b := victims[i]
-			now, err := b.ReceivedBytes()
+			now, err := b.receivedBytes()
 			if err == nil && written >= 48 && now-received[b] > step*mebi/2 {
 				victims, end, err = nil, written+128, fail(b)
 			}
@@ -70,17 +70,18 @@ func (s *site) heal(beside func() error) (lost, seconds float64, err error) {
 	}
 	victim := len(s.boxes) - 1
 	status, err := s.poolStatus()
-	before, countErr := s.sum((*box).ReceivedBytes)
+	before, countErr := s.sum((*box).receivedBytes)
 	if err = cmp.Or(err, countErr, s.boxes[victim].cutPower()); err != nil {
 		return 0, 0, err
 	}
 	lost = float64(status.Nodes[victim].Disks[0].UsedBytes)
 	err = await(func() error {
-		if now, err := s.sum((*box).ReceivedBytes); now < before+2*mebi {
+		if now, err := s.sum((*box).receivedBytes); now < before+2*mebi {
 			return cmp.Or(err, errors.New("healing has not begun"))
 		}
 		return nil
 	})
+	defer s.profile("heal")()
 	start, healed := time.Now(), make(chan error, 1)
 	go func() { healed <- s.awaitCopies() }()
 	for len(healed) == 0 && err == nil {

@@ -135,7 +135,7 @@ func (s *site) readEnds(f figures) error {
 	if err = cmp.Or(err, s.cool()); err != nil {
 		return err
 	}
-	before, err := s.desks[0].ReceivedBytes()
+	before, err := s.desks[0].receivedBytes()
 	for i := 0; i < files && err == nil; i++ {
 		var file *os.File
 		if file, err = os.Open(s.work(0, fmt.Sprint(i))); err != nil {
@@ -147,7 +147,7 @@ func (s *site) readEnds(f figures) error {
 		err = cmp.Or(err, file.Close())
 	}
 	time.Sleep(time.Second) // read-ahead that is still on its way counts too
-	after, countErr := s.desks[0].ReceivedBytes()
+	after, countErr := s.desks[0].receivedBytes()
 	f["ends"] = float64(after-before) / mebi
 	return cmp.Or(err, countErr)
 }

@@ -29,7 +29,7 @@ type site struct {
 	desks    []*box
 
 	mountPeakBytes uint64 // of the mounts that have ended
-	profilePrefix  string // of the CPU profiles' paths; "" for none
+	layout         string // names the profiles
 }
 
 // box is a host of a site. A desktop has no disks.
@@ -152,8 +152,6 @@ func (s *site) sum(counter func(*box) (int64, error)) (total int64, _ error) {
 	}
 	return total, nil
 }
-
-func (b *box) writtenBytes() (int64, error) { return b.disks[0].WrittenBytes() }
 
 // end signals the box's processes, waits for them and detaches its mount.
 func (b *box) end(signal syscall.Signal) {

@@ -42,25 +42,6 @@ func (s *site) poolStatus() (status report.Pool, _ error) {
 	return status, nil
 }
 
-// profile starts a CPU profile of each dfs process. The function that it returns saves them.
-func (s *site) profile(row string) (save func()) {
-	var profiles []*cpuProfile
-	for _, b := range s.hosts() {
-		if s.profilePrefix != "" {
-			_ = b.Do(func() error {
-				profiles = append(profiles, startProfile(siteDebugAddr, s.profilePrefix+row+"-"+b.name+".pprof"))
-				return nil
-			})
-		}
-	}
-	return func() {
-		for _, p := range profiles {
-			p.stop()
-			_ = p.save() // a peer has no profile
-		}
-	}
-}
-
 // enrol runs dfs join or dfs login with a new token.
 func (s *site) enrol(b *box, role string, args ...string) error {
 	token, err := s.dfs(s.boxes[0], "token", "create", "--role", role)
@@ -141,7 +122,7 @@ func (siteDFS) mount(s *site, desk *box) error {
 
 func (d siteDFS) settle(s *site) error {
 	if !d.pool {
-		return nil
+		return s.administer("status", "--wait-healthy")
 	}
 	return s.administer("pool", "status", "--wait-idle")
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -83,15 +82,16 @@ func (l *Lab) throttleV2(device string, limits Limits) error {
 	return os.WriteFile(l.cgroup+"/io.max", []byte(device), 0)
 }
 
-// WrittenBytes returns what has reached the device so far.
-func (d *Disk) WrittenBytes() (int64, error) {
-	const sectorsWritten, sectorBytes = 6, 512 // see Documentation/block/stat.rst
+// Traffic returns what has been written to the device so far, and read from it.
+func (d *Disk) Traffic() (t Traffic, _ error) {
+	const sectorsRead, sectorsWritten, sectorBytes = 2, 6, 512 // see Documentation/block/stat.rst
 	stat, err := os.ReadFile(d.sysfs + "/stat")
 	if err != nil {
-		return 0, err
+		return t, err
 	}
-	sectors, err := strconv.ParseInt(strings.Fields(string(stat))[sectorsWritten], 10, 64)
-	return sectors * sectorBytes, err
+	columns := strings.Fields(string(stat))
+	_, err = fmt.Sscan(columns[sectorsWritten]+" "+columns[sectorsRead], &t.In, &t.Out)
+	return Traffic{t.In * sectorBytes, t.Out * sectorBytes}, err
 }
 
 // Evict syncs the disk, and removes its files from the page cache.

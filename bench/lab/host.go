@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -81,18 +80,19 @@ func (h *Host) Do(f func() error) error {
 	return cmp.Or(f(), unix.Setns(int(home.Fd()), unix.CLONE_NEWNET))
 }
 
-// ReceivedBytes returns what the host's link has delivered so far.
-func (h *Host) ReceivedBytes() (n int64, err error) {
+// Traffic returns what the host's link has carried so far.
+func (h *Host) Traffic() (t Traffic, err error) {
 	err = h.Do(func() error {
 		table, err := os.ReadFile("/proc/thread-self/net/dev")
 		_, counters, found := strings.Cut(string(table), "eth0:")
 		if !found {
 			return cmp.Or(err, fmt.Errorf("host %s has no link", h.Address))
 		}
-		n, err = strconv.ParseInt(strings.Fields(counters)[0], 10, 64)
+		columns := strings.Fields(counters)
+		_, err = fmt.Sscan(columns[0]+" "+columns[8], &t.In, &t.Out)
 		return err
 	})
-	return n, err
+	return t, err
 }
 
 // LinkSpeed returns the bytes a second that one TCP connection carries between two hosts.

@@ -22,6 +22,9 @@ type Lab struct {
 	undo   []func() error
 }
 
+// Traffic counts the bytes that have entered and left a host or a disk.
+type Traffic struct{ In, Out int64 }
+
 // Open makes the bridge. It needs root. Close must follow, also after an error.
 func Open() (*Lab, error) {
 	l := &Lab{name: fmt.Sprint("dfslab", os.Getpid())}
