@@ -297,13 +297,17 @@ func (l *Log) fillZeros(f File) error {
 	if err != nil {
 		return err
 	}
-	start := time.Now()
+	appends := l.counts.appends.Load()
 	for off := int64(0); off < l.opts.SegmentBytes; off += int64(len(zeros)) {
 		zeros = zeros[:min(int64(len(zeros)), l.opts.SegmentBytes-off)]
+		start := time.Now()
 		if _, err := f.WriteAt(zeros, off); err != nil {
 			return err
 		}
-		due := time.Duration(float64(off) / float64(l.opts.FillBytesPerSecond) * float64(time.Second))
+		due := time.Duration(float64(len(zeros)) / float64(l.opts.FillBytesPerSecond) * float64(time.Second))
+		if now := l.counts.appends.Load(); now != appends { // the log is in use: take only a fifth of the disk's time
+			appends, due = now, max(due, min(5*time.Since(start), time.Second))
+		}
 		select {
 		case <-l.free.quit:
 			return errStopped

@@ -153,13 +153,17 @@ func (s *Scrubber) resume(ctx context.Context) {
 		s.state.update(func(state *scrubState) { state.Position = at })
 		savedAt = time.Now()
 	}
+	stepBegan := time.Now()
 	sum, err := s.finishRound(ctx, at, func(p ScrubProgress) {
 		if at = (scrubPosition{&p.At, p.Failed}); time.Since(savedAt) >= scrubSaveInterval {
 			save()
 		}
 		// A small chunk counts as a full one, because both cost a seek.
 		if rate := s.limits.ScrubBytesPerSecond; rate > 0 {
-			_ = retry.Sleep(ctx, scrubChunks*256*wal.BlockSize*time.Second/time.Duration(rate)) // finishRound checks ctx
+			// A step takes longer on a busy disk. The scrub uses a tenth of the disk's time.
+			yield := min(9*time.Since(stepBegan), time.Minute)
+			_ = retry.Sleep(ctx, max(yield, scrubChunks*256*wal.BlockSize*time.Second/time.Duration(rate))) // finishRound checks ctx
+			stepBegan = time.Now()
 		}
 		if s.rounds.Load() != rounds {
 			at = scrubPosition{}
