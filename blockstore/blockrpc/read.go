@@ -32,6 +32,8 @@ type readHistory struct {
 	usual   time.Duration // moving average of answered reads
 	lag     map[string]lagNote
 	silence map[string]time.Duration // of replicas that were silent: how long they are passed over
+
+	outstanding map[string]int // blocks of bulk reads, by replica
 }
 
 // lagNote: until then, the replica is thought not to have applied index.
@@ -62,7 +64,7 @@ func (h *readHistory) noteSilence(addr string) {
 func (h *readHistory) hedge(o *ClientOptions) time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return min(max(4*h.usual, o.HedgeMin), o.HedgeMax)
+	return min(max(4*h.usual, o.HedgeMin, h.transferTime()), o.HedgeMax)
 }
 
 func (h *readHistory) lags(addr string, minIndex uint64) bool {
@@ -132,20 +134,22 @@ func (c viewReader) readSteps(ctx context.Context, spans []blockstore.ReadSpan, 
 func (c viewReader) readStep(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
 	r := c.request(spans, minIndex)
 	data := make([]byte, r.Blocks()*wal.BlockSize)
-	if reply, ok := c.readNearest(ctx, r, [][]byte{data}); ok {
+	via := c.beginRead(r.Blocks(), r.MinIndex)
+	defer c.endRead(via)
+	if reply, ok := c.readNearest(ctx, r, via, [][]byte{data}); ok {
 		return r.Results(data, reply.Bitmaps), reply.Index, nil
 	}
-	return c.readAnywhere(ctx, r)
+	return c.readAnywhere(ctx, r, via)
 }
 
 // readAnywhere reads over gRPC, from the first replica that replies.
-func (c viewReader) readAnywhere(ctx context.Context, r readconn.Request) ([]blockstore.ReadResult, uint64, error) {
+func (c viewReader) readAnywhere(ctx context.Context, r readconn.Request, via route) ([]blockstore.ReadResult, uint64, error) {
 	spans, minIndex := r.Spans, r.MinIndex
 	req := make([]*blockpb.Span, len(spans))
 	for i, sp := range spans {
 		req[i] = &blockpb.Span{Vdisk: sp.VDisk, Block: sp.Block, Count: sp.Count}
 	}
-	resp, err := anyReplica(ctx, c.caller, "reading blocks", minIndex, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.ReadResponse, error) {
+	resp, err := anyReplica(ctx, c.caller, "reading blocks", minIndex, via, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.ReadResponse, error) {
 		resp, err := blockpb.NewBlockStoreClient(cc).Read(ctx, &blockpb.ReadRequest{Spans: req, MinIndex: minIndex, WaitMillis: wait, View: uint64(c.view)})
 		if err != nil {
 			return nil, err
@@ -182,7 +186,7 @@ func (c viewReader) Presence(ctx context.Context, span blockstore.ReadSpan, minI
 	}
 	req := &blockpb.Span{Vdisk: span.VDisk, Block: span.Block, Count: span.Count}
 	minIndex = max(minIndex, uint64(c.view))
-	resp, err := anyReplica(ctx, c.caller, "asking for the presence of blocks", minIndex, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.PresenceResponse, error) {
+	resp, err := anyReplica(ctx, c.caller, "asking for the presence of blocks", minIndex, route{}, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.PresenceResponse, error) {
 		resp, err := blockpb.NewBlockStoreClient(cc).Presence(ctx, &blockpb.PresenceRequest{Span: req, MinIndex: minIndex, WaitMillis: wait, View: uint64(c.view)})
 		if err == nil && (uint64(len(resp.Present)) < (span.Count+7)/8 || resp.Index < minIndex) {
 			err = errors.New(errors.KindCorrupt, "the answer about %d blocks at index %d does not fit the question", span.Count, minIndex)
@@ -198,7 +202,7 @@ func (c viewReader) Presence(ctx context.Context, span blockstore.ReadSpan, minI
 // SkipAbsent implements blockstore.Reader.
 func (c viewReader) SkipAbsent(ctx context.Context, vdisk, block, minIndex uint64) (uint64, error) {
 	minIndex = max(minIndex, uint64(c.view))
-	resp, err := anyReplica(ctx, c.caller, "asking for the next present block", minIndex, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.SkipAbsentResponse, error) {
+	resp, err := anyReplica(ctx, c.caller, "asking for the next present block", minIndex, route{}, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.SkipAbsentResponse, error) {
 		resp, err := blockpb.NewBlockStoreClient(cc).SkipAbsent(ctx, &blockpb.SkipAbsentRequest{Vdisk: vdisk, Block: block, MinIndex: minIndex, WaitMillis: wait, View: uint64(c.view)})
 		if err == nil && (resp.Block < block || resp.Index < minIndex) {
 			err = errors.New(errors.KindCorrupt, "the answer about the first present block from %d on at index %d does not fit the question", block, minIndex)
@@ -217,13 +221,13 @@ type question[T any] func(ctx context.Context, cc *grpc.ClientConn, waitMillis u
 // anyReplica asks the nearest replica, then the leader, then the others: the
 // next as soon as one fails or takes too long. The first answer wins; when all
 // have failed it begins anew, until ctx ends.
-func anyReplica[T any](ctx context.Context, c *caller, what string, minIndex uint64, ask question[T]) (T, error) {
+func anyReplica[T any](ctx context.Context, c *caller, what string, minIndex uint64, via route, ask question[T]) (T, error) {
 	ctx, cancel := c.until(ctx)
 	defer cancel()
 	b := newBackoff()
 	var none T
 	for {
-		out, err := askRound(ctx, c, minIndex, ask)
+		out, err := askRound(ctx, c, minIndex, via, ask)
 		if err == nil {
 			return out, nil
 		}
@@ -249,10 +253,10 @@ type outcome[T any] struct {
 }
 
 // askRound asks each candidate at most once.
-func askRound[T any](ctx context.Context, c *caller, minIndex uint64, ask question[T]) (T, error) {
+func askRound[T any](ctx context.Context, c *caller, minIndex uint64, via route, ask question[T]) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.AttemptTimeout)
 	defer cancel()
-	cand := c.candidates(minIndex)
+	cand := c.candidates(minIndex, via)
 	results := make(chan outcome[T], len(cand))
 	answered := make([]bool, len(cand))
 	asked, open := 0, 0
@@ -308,8 +312,8 @@ type candidate struct {
 
 // candidates lists whom to ask: the nearest, the leader (if it is not the
 // nearest), the others; the leader first where the nearest is known to lag.
-func (c *caller) candidates(minIndex uint64) []candidate {
-	near := c.cluster.ByNearness()
+func (c *caller) candidates(minIndex uint64, via route) []candidate {
+	near := via.order(c.cluster.ByNearness())
 	leader := c.cluster.KnownLeader()
 	out := make([]candidate, 0, len(near)+1)
 	for i, t := range near {

@@ -16,10 +16,12 @@ func (c viewReader) ReadInto(ctx context.Context, spans []blockstore.ReadSpan, m
 	if err := checkBuffers(r, blocks); err != nil {
 		return err
 	}
-	if _, ok := c.readNearest(ctx, r, blocks); ok {
+	via := c.beginRead(len(blocks), r.MinIndex)
+	defer c.endRead(via)
+	if _, ok := c.readNearest(ctx, r, via, blocks); ok {
 		return nil
 	}
-	results, _, err := c.readAnywhere(ctx, r)
+	results, _, err := c.readAnywhere(ctx, r, via)
 	if err != nil {
 		return err
 	}
@@ -50,8 +52,8 @@ func (c viewReader) request(spans []blockstore.ReadSpan, minIndex uint64) readco
 
 // readNearest tries r once on a read connection to the first candidate. It waits no longer than a read over gRPC waits
 // before it asks a second node.
-func (c *caller) readNearest(ctx context.Context, r readconn.Request, data [][]byte) (readconn.Reply, bool) {
-	addr := c.candidates(r.MinIndex)[0].Address
+func (c *caller) readNearest(ctx context.Context, r readconn.Request, via route, data [][]byte) (readconn.Reply, bool) {
+	addr := c.candidates(r.MinIndex, via)[0].Address
 	if addr == "" {
 		addr = c.cluster.KnownLeader()
 	}

@@ -76,6 +76,7 @@ type Server struct {
 	admin   managedNode // may be nil
 	streams sync.WaitGroup
 	answers *answers.Memory
+	lane    bulkLane
 }
 
 // NewServer makes a Server.

@@ -77,7 +77,7 @@ func (c *caller) Changes(ctx context.Context, from, to blockstore.View, after *b
 			return err
 		})
 	} else {
-		in, err = anyReplica(ctx, c, what, uint64(to), ask)
+		in, err = anyReplica(ctx, c, what, uint64(to), route{}, ask)
 	}
 	if err != nil {
 		return nil, nil, err

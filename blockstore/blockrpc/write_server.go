@@ -69,6 +69,7 @@ type proposer struct {
 
 // run receives and proposes until the stream ends or brings garbage.
 func (p *proposer) run(ctx context.Context, in *blockpb.RoomyWriteRequest) error {
+	var history laneHistory
 	for {
 		slot := &writeSlot{seq: in.Seq, done: make(chan struct{})}
 		cmd := blockstore.Command{Kind: blockstore.CmdWrite, Writer: p.ses.Writer, Token: p.ses.Token, Epoch: p.epoch, Seq: in.Seq, Record: in.Record, Room: in.Room}
@@ -80,14 +81,18 @@ func (p *proposer) run(ctx context.Context, in *blockpb.RoomyWriteRequest) error
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+		ticket, err := p.b.s.lane.enter(ctx, &history, len(cmd.Record))
+		if err != nil {
+			return err
+		}
 		p.b.s.replica.ProposeAsync(ctx, cmd, func(res blockstore.Result, err error) {
+			p.b.s.lane.leave(ticket, err == nil)
 			if err == nil {
 				err = res.Err
 			}
 			slot.res, slot.err = res, err
 			close(slot.done)
 		})
-		var err error
 		if in, err = receive(p.stream); err != nil {
 			if err == io.EOF {
 				return nil

@@ -111,8 +111,10 @@ type Cluster struct {
 
 // Target is a node that may be called.
 type Target struct {
-	Address string
-	Conn    *grpc.ClientConn
+	Address  string
+	Conn     *grpc.ClientConn
+	SameHost bool
+	Failing  bool // its last call failed
 }
 
 // Dial makes a Cluster of the nodes at addrs. It connects to none of them yet.
@@ -235,7 +237,7 @@ func (c *Cluster) ByNearness() []Target {
 	for _, n := range list {
 		if n.id == "" || !seen[n.id] { // the nearest of a node's addresses
 			seen[n.id] = true
-			out = append(out, Target{n.addr, n.conn})
+			out = append(out, Target{n.addr, n.conn, n.sameHost, n.fails > 0})
 		}
 	}
 	return out
