@@ -113,3 +113,63 @@ groups:
         annotations:
           summary: "the mount {{ $labels.instance }} has no contact with the cluster"
           description: Run dfs status on that machine.
+      - alert: DfsPoolDiskDown
+        expr: dfs_pool_disk_up == 0 and ignoring (disk) dfs_pool_node_up == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "disk {{ $labels.disk }} of node {{ $labels.node }} does not work"
+          description: Run dfs status.
+      - alert: DfsPoolNodeSilent
+        expr: dfs_pool_node_up == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "node {{ $labels.node }} does not report on its disks"
+          description: Run dfs status.
+      - alert: DfsPoolDataLost
+        expr: dfs_pool_lost_bytes > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "file data is lost"
+          description: Run dfs pool status --lost.
+      - alert: DfsPoolDataUnreachable
+        expr: dfs_pool_unreachable_bytes > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "some file data is only on disks that do not work"
+          description: Run dfs disk ls, and bring those disks back.
+      - alert: DfsPoolLacksCopies
+        expr: dfs_pool_degraded_segments > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "some file data lacks copies"
+          description: Run dfs status, which says how long healing will take.
+      - alert: DfsPoolBlocked
+        expr: dfs_pool_blocked == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "healing or a drain cannot finish"
+          description: Run dfs status for the cause.
+      - alert: DfsPoolCollectorStopped
+        expr: dfs_pool_collector_stopped == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "the pool frees no space"
+          description: Run dfs status for the cause.
+      - alert: DfsPoolFilling
+        expr: dfs_pool_used_bytes / (dfs_pool_used_bytes + dfs_pool_available_bytes) > 0.85
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the pool is {{ $value | humanizePercentage }} full"
+          description: Remove files or snapshots, or run dfs disk add.
+      - alert: DfsPoolDiskDamaged
+        expr: increase(dfs_pool_disk_repaired_slots_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "disk {{ $labels.disk }} of node {{ $labels.node }} has returned damaged data"
+          description: Check that disk. To retire it, run dfs disk drain.

@@ -34,6 +34,7 @@ const (
 func TestInBrowser(t *testing.T) {
 	url := startBrowser(t).url
 	t.Run("dev cluster", func(t *testing.T) { testDevCluster(browser{t, url}) })
+	t.Run("pool", func(t *testing.T) { testPool(browser{t, url}) })
 	t.Run("hostile text", func(t *testing.T) { testHostileText(browser{t, url}) })
 }
 

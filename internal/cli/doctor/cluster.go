@@ -54,6 +54,7 @@ func checkCluster(ctx context.Context, r *Report, s Subject) {
 	for _, w := range status.Warnings {
 		r.check(cmp.Or(warningChecks[w.Kind], "cluster")).add(Warning, w.Cause, w.Next)
 	}
+	checkPool(r.check("pool"), status)
 	probes := probeAll(ctx, s.Cluster, status.Nodes)
 	for _, p := range probes {
 		p.judgeNetwork(r.check("network"))

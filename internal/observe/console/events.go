@@ -144,6 +144,7 @@ func (c *changeLog) note(s *admin.Status) {
 			report(n.State == admin.StateUp, fmt.Sprintf("node %s is %s", n.ID, n.State))
 		}
 	}
+	noteDisks(last.Pool, s.Pool, report)
 	if s.Leader != nil && (last.Leader == nil || last.Leader.Node != s.Leader.Node) {
 		report(true, fmt.Sprintf("node %s is the leader", s.Leader.Node))
 	}

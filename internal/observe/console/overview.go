@@ -9,6 +9,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/lockstate"
+	"dfs/internal/pool/report"
 	"dfs/wal"
 )
 
@@ -78,6 +79,8 @@ type statusView struct {
 	Cluster       string                `json:"cluster"`
 	Verdict       admin.Verdict         `json:"verdict"`
 	Full          bool                  `json:"full"`
+	Critical      bool                  `json:"critical"`
+	Pool          *poolView             `json:"pool"`
 	Cause         string                `json:"cause"`
 	Next          string                `json:"next"`
 	Warnings      []admin.Warning       `json:"warnings"`
@@ -88,17 +91,18 @@ type statusView struct {
 }
 
 type nodeView struct {
-	ID        string      `json:"id"`
-	Address   string      `json:"address"`
-	Role      string      `json:"role"`
-	State     admin.State `json:"state"`
-	Voter     bool        `json:"voter"`
-	Lag       *uint64     `json:"lag"`
-	Replies   bool        `json:"replies"` // if not, the following figures are unknown
-	Version   string      `json:"version"`
-	UsedBytes uint64      `json:"used_bytes"`
-	FreeBytes uint64      `json:"free_bytes"`
-	Error     string      `json:"error"`
+	ID        string        `json:"id"`
+	Address   string        `json:"address"`
+	Role      string        `json:"role"`
+	State     admin.State   `json:"state"`
+	Voter     bool          `json:"voter"`
+	Lag       *uint64       `json:"lag"`
+	Replies   bool          `json:"replies"` // if not, the following figures are unknown
+	Version   string        `json:"version"`
+	UsedBytes uint64        `json:"used_bytes"`
+	FreeBytes uint64        `json:"free_bytes"`
+	Disks     []report.Disk `json:"disks"`
+	Error     string        `json:"error"`
 }
 
 func (v viewer) status(s *admin.Status) statusView {
@@ -123,6 +127,8 @@ func (v viewer) status(s *admin.Status) statusView {
 		}
 		view.Nodes = append(view.Nodes, node)
 	}
+	view.Critical = s.Critical
+	v.addPool(&view, s.Pool)
 	return view
 }
 

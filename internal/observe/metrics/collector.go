@@ -1,10 +1,12 @@
 // Package metrics exports the figures of a node or a mount to Prometheus, and answers health probes.
 //
 // Nothing is counted here: each scrape pulls the components' Stats. Every name begins with dfs_. A label's values come
-// from a fixed list or from the member list, never from a path, a host name or a session.
+// from a fixed list or are ids of nodes and disks, never from a path, a host name or a session.
 package metrics
 
 import (
+	"maps"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"dfs/internal/base/stats"
@@ -26,9 +28,11 @@ type sink struct {
 	labels prometheus.Labels
 }
 
-// with returns a sink whose metrics have one label.
+// with returns a sink whose metrics have one more label.
 func (s sink) with(label, value string) sink {
-	return sink{out: s.out, labels: prometheus.Labels{label: value}}
+	labels := prometheus.Labels{label: value}
+	maps.Copy(labels, s.labels)
+	return sink{out: s.out, labels: labels}
 }
 
 func (s sink) desc(name, help string) *prometheus.Desc {

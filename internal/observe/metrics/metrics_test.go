@@ -40,6 +40,7 @@ func everything() string {
 	node := Node{Operations: operations, Snapshots: &snapshotpb.OverviewResponse{StalestBackup: &snapshotpb.Backup{}},
 		Status: raftstore.Status{Node: "a", CertificateExpires: time.Now(),
 			Stats: &raftstore.Stats{Sync: h.Snapshot(), Peers: []raftstore.PeerStats{{Node: "b"}}}}}
+	node.Pool = examplePool()
 	mount := Mount{Stats: activity.Stats{Operations: []activity.OperationStats{{Name: "read"}}}}
 	return get(routesOf(func() Node { return node }), "/metrics").Body.String() +
 		get(routesOf(func() Mount { return mount }), "/metrics").Body.String()

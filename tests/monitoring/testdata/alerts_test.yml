@@ -74,3 +74,32 @@ tests:
         eval_time: 25h
         exp_samples:
           - {labels: '{alertname="DfsBackupUnfinished"}', value: 1}
+  - name: a pool is well for an hour, and then has every fault
+    interval: 1m
+    input_series:
+      - {series: 'dfs_pool_node_up{node="a"}', values: 1x120}
+      - {series: 'dfs_pool_node_up{node="s"}', values: 1x60 0x60}
+      - {series: 'dfs_pool_disk_up{node="a", disk="1"}', values: 1x60 0x60}
+      - {series: 'dfs_pool_disk_up{node="s", disk="2"}', values: 1x60 0x60}
+      - {series: 'dfs_pool_disk_repaired_slots_total{node="a", disk="1"}', values: 0x60 1x60}
+      - {series: 'dfs_pool_lost_bytes', values: 0x60 1x60}
+      - {series: 'dfs_pool_unreachable_bytes', values: 0x60 1x60}
+      - {series: 'dfs_pool_degraded_segments', values: 0x60 1x60}
+      - {series: 'dfs_pool_blocked', values: 0x60 1x60}
+      - {series: 'dfs_pool_collector_stopped', values: 0x60 1x60}
+      - {series: 'dfs_pool_used_bytes', values: 80x60 90x60}
+      - {series: 'dfs_pool_available_bytes', values: 20x60 10x60}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 59m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 100m
+        exp_samples:
+          - {labels: '{alertname="DfsPoolDiskDown"}', value: 1}
+          - {labels: '{alertname="DfsPoolNodeSilent"}', value: 1}
+          - {labels: '{alertname="DfsPoolDataLost"}', value: 1}
+          - {labels: '{alertname="DfsPoolDataUnreachable"}', value: 1}
+          - {labels: '{alertname="DfsPoolLacksCopies"}', value: 1}
+          - {labels: '{alertname="DfsPoolBlocked"}', value: 1}
+          - {labels: '{alertname="DfsPoolCollectorStopped"}', value: 1}
+          - {labels: '{alertname="DfsPoolFilling"}', value: 1}
+          - {labels: '{alertname="DfsPoolDiskDamaged"}', value: 1}

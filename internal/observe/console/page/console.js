@@ -17,6 +17,7 @@ const verdicts = {
   down: ["bad", "Down"],
 };
 const nodeTones = { up: "good", behind: "warn", detached: "warn", moved: "warn", outside: "unknown" };
+const diskTones = { ok: "good", full: "warn", draining: "warn", drained: "unknown" };
 
 function meter(used, total, label) {
   const percent = total ? Math.min(100, (100 * used) / total) : 0;
@@ -31,7 +32,7 @@ function judge(part) {
     const last = s ? ` The figures below are stale. The last verdict was: ${s.verdict}.` : "";
     return { tone: "unknown", title: "Unknown", cause: `${why}.${last}` };
   }
-  let [tone, title] = verdicts[s.verdict];
+  let [tone, title] = s.critical ? ["bad", "Critical"] : verdicts[s.verdict];
   const warnings = s.warnings ?? [];
   if (s.full) title += tone === "good" ? ", but full" : " and full";
   else if (tone === "good" && warnings.length) title += `, with ${count(warnings.length, "warning")}`;
@@ -52,25 +53,46 @@ function drawVerdict(part) {
   replace(find("#verdict .sign"), icon(tone));
   replace(find("#verdict .words"), el("h1", title), el("p", sentence(cause)), step(next),
     warnings.map((w) => el("div.warning", el("p", icon("warn"), sentence(w.cause)), step(w.next))));
-  replace(find("#verdict .space"), space && [
-    el("p", el("b", bytes(space.used_bytes)), ` of ${bytes(space.capacity_bytes)} used`),
-    meter(space.used_bytes, space.capacity_bytes, "Store")]);
+  replace(find("#verdict .space"), space && drawSpace(space));
 }
 
-function drawNode(n) {
+function drawSpace({ used_bytes, capacity_bytes, pool }) {
+  const part = (name, used, total) =>
+    [el("p", pool && `${name}: `, el("b", bytes(used)), ` of ${bytes(total)} used`), meter(used, total, name)];
+  const pending = (job) => pool.work[`${job}_bytes`] > 0 && ` · ${bytes(pool.work[`${job}_bytes`])} to ${job}`;
+  return [
+    pool && [part("Pool", pool.used_bytes, pool.used_bytes + pool.available_bytes),
+      el("small", `${pool.copies} copies`, ["heal", "move", "rebalance", "free"].map(pending))],
+    part("Store", used_bytes, capacity_bytes)];
+}
+
+const diskTone = (d) => diskTones[d.state] ?? "bad";
+
+function drawDisk(d) {
+  return el(`li.disk.${diskTone(d)}`,
+    el("div.title", el("b.name", d.path || d.id), badge(diskTone(d), d.state)),
+    meter(d.used_bytes, d.size_bytes, "Pool disk"),
+    el("small", el("span", d.size_bytes ? `${bytes(d.used_bytes)} of ${bytes(d.size_bytes)}` : "size unknown"),
+      d.path && el("span", d.id)),
+    d.problem && el("p.muted.reason", d.problem));
+}
+
+function drawNode(n, pool) {
   const tone = nodeTones[n.state] ?? "bad";
+  const frame = tone === "good" && n.disks?.some((d) => diskTone(d) === "bad") ? "warn" : tone;
   const fact = (name, value) => el("div", el("dt", name), el("dd", value));
   const role = [n.role, n.replies && !n.voter && "no vote"].filter(Boolean).join(", ");
-  return el(`li.card.node.${tone}`,
+  return el(`li.card.node.${frame}`,
     el("div.title", el("h3", n.id || "?"), role && el(n.role === "leader" ? "span.role.leader" : "span.role", role),
       badge(tone, n.state)),
     el("p.muted", n.address, n.version && n.version !== "unknown" && ` · ${n.version}`),
     n.replies && [
       el("dl", fact("Lag", n.lag === null ? "unknown" : count(n.lag, "entry", "entries")),
-        fact("Stored", bytes(n.used_bytes)), fact("Disk free", bytes(n.free_bytes))),
+        fact(pool ? "Store" : "Stored", bytes(n.used_bytes)), fact("Disk free", bytes(n.free_bytes))),
       meter(n.used_bytes, n.used_bytes + n.free_bytes, "Disk")],
-    !n.replies && el("p.absent", "No reply: lag and space are unknown."),
-    n.error && el("p.muted.reason", n.error));
+    !n.replies && n.role !== "storage" && el("p.absent", "No reply: lag and space are unknown."),
+    n.error && el("p.muted.reason", n.error),
+    pool && (n.disks ? el("ul.disks", n.disks.map(drawDisk)) : el("p.muted.disks", "No pool disks.")));
 }
 
 // folded draws the first rows of a list, and a button for the rest.
@@ -163,7 +185,7 @@ function draw() {
   replace(find("#identity"), cluster && `cluster ${cluster.slice(0, 8)} · `, o.node ? `seen from node ${o.node}` : "seen from dfs console");
   replace(find("#role"), o.admin ? "Read-only, with the role admin." :
     "Read-only, with the role monitor. Paths, snapshot names and the text of logged errors are for admins only.");
-  drawPart("nodes", o.status, (s) => el("ul.nodes", s.nodes.map(drawNode)));
+  drawPart("nodes", o.status, (s) => el("ul.nodes", s.nodes.map((n) => drawNode(n, s.pool))));
   replace(find("#charts .content"), drawCharts(o.history ?? []));
   drawPart("sessions", o.sessions, drawSessions);
   drawPart("locks", o.locks, drawLocks);

@@ -1,0 +1,65 @@
+package console
+
+import (
+	"fmt"
+	"slices"
+
+	"dfs/admin"
+	"dfs/internal/pool/report"
+)
+
+type poolView struct {
+	Copies         int         `json:"copies"`
+	UsedBytes      uint64      `json:"used_bytes"`
+	AvailableBytes uint64      `json:"available_bytes"`
+	Work           report.Work `json:"work"`
+}
+
+// addPool gives each node of view its disks, and appends the storage nodes.
+func (v viewer) addPool(view *statusView, p *report.Pool) {
+	if p == nil || p.Settling {
+		return
+	}
+	view.Pool = &poolView{Copies: p.Copies, UsedBytes: p.UsedBytes, AvailableBytes: p.AvailableBytes, Work: p.Work}
+	view.Pool.Work.Blocked = v.text(p.Work.Blocked)
+	for _, n := range p.Nodes {
+		i := slices.IndexFunc(view.Nodes, func(member nodeView) bool { return member.ID == n.ID })
+		if i < 0 {
+			node := nodeView{ID: n.ID, Address: n.Address, Role: "storage", State: admin.StateSilent, Version: n.Version}
+			if n.Up {
+				node.State = admin.StateUp
+			}
+			i, view.Nodes = len(view.Nodes), append(view.Nodes, node)
+		}
+		for _, d := range n.Disks {
+			if d.Problem = v.text(d.Problem); !v.admin {
+				d.Path = ""
+			}
+			view.Nodes[i].Disks = append(view.Nodes[i].Disks, d)
+		}
+	}
+}
+
+// noteDisks reports each disk whose state differs between two readings.
+func noteDisks(before, after *report.Pool, note func(good bool, message string)) {
+	if before == nil || after == nil || before.Settling || after.Settling {
+		return
+	}
+	type diskState struct {
+		id    string
+		state report.DiskState
+	}
+	known := map[diskState]bool{}
+	for _, n := range before.Nodes {
+		for _, d := range n.Disks {
+			known[diskState{d.ID, d.State}] = true
+		}
+	}
+	for _, n := range after.Nodes {
+		for _, d := range n.Disks {
+			if !known[diskState{d.ID, d.State}] {
+				note(d.State.Readable(), fmt.Sprintf("disk %s of node %s: %s", d.ID, n.ID, d.State))
+			}
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+
+	"dfs/admin"
+	"dfs/blockstore"
+	"dfs/blockstore/raftstore"
+	"dfs/internal/auth/pki"
+	"dfs/internal/observe/console"
+	"dfs/internal/observe/web"
+	"dfs/internal/pool/report"
+)
+
+// damagedPool is a cluster that has lost data, and has disks in many states.
+type damagedPool struct{ hostile }
+
+func (damagedPool) Status(context.Context) (*admin.Status, error) {
+	disk := func(id string, state report.DiskState, usedGiB uint64) report.Disk {
+		return report.Disk{ID: id, Path: "/srv/disk" + id, State: state, SizeBytes: 4 << 40, UsedBytes: usedGiB << 30}
+	}
+	failed := disk("2", report.Failed, 900)
+	failed.Path, failed.Problem = nasty("/srv/"), nasty("write /srv/problem")
+	s := &admin.Status{Verdict: admin.Degraded, Critical: true, Cause: "1.0 MiB of file data is lost",
+		Leader: &raftstore.Status{Space: blockstore.Space{CapacityBlocks: 1 << 24, UsedBlocks: 1 << 20}},
+		Pool: &report.Pool{Copies: 2, UsedBytes: 3 << 40, AvailableBytes: 5 << 40, Work: report.Work{HealBytes: 9 << 30},
+			Nodes: []report.Node{
+				{ID: "a", Up: true, Disks: []report.Disk{disk("1", report.OK, 1024), failed}},
+				{ID: "s", Up: true, Disks: []report.Disk{disk("3", report.Full, 4090), disk("4", report.Draining, 70)}},
+				{ID: "t", Disks: []report.Disk{disk("5", report.Offline, 2000)}}}}}
+	for _, id := range []string{"a", "witness"} {
+		s.Nodes = append(s.Nodes, admin.Node{ID: id, State: admin.StateUp, Voter: true, Details: s.Leader})
+	}
+	return s, nil
+}
+
+func testPool(b browser) {
+	c := console.New(b.t.Context(), "a", damagedPool{}, new(console.Events))
+	for _, role := range []pki.Role{pki.RoleMonitor, pki.RoleAdmin} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			c.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), role)))
+		}))
+		b.emulate(desktop, "light")
+		b.open(server.URL)
+		b.await("#verdict.bad", "Critical", "3 TiB of 8 TiB", "2 copies", "9 GiB to heal")
+		b.await(".node.warn", "1 TiB of 4 TiB", "failed")
+		b.await(".node.bad", "storage", "silent", "offline")
+		b.await("#nodes", "No pool disks", "draining", "full")
+		if fill := evaluate[string](b, `document.querySelector(".disk rect").getAttribute("width")`); fill != "25.0%" {
+			b.t.Errorf("a quarter of a disk is drawn as %s", fill)
+		}
+		reply := evaluate[string](b, `fetch("api/overview").then((r) => r.text())`)
+		if isAdmin := role == pki.RoleAdmin; strings.Contains(reply, "/srv/") != isAdmin {
+			b.t.Errorf("wrong paths for the role %s:\n%s", role, b.text("#nodes"))
+		} else if isAdmin {
+			b.await("#nodes", "/srv/"+markup, "problem"+markup)
+		}
+		b.inspect("pool-" + string(role))
+		b.emulate(phone, "dark")
+		b.inspect("pool-phone-" + string(role))
+		b.open("about:blank")
+		server.Close()
+	}
+}
