@@ -31,7 +31,7 @@ type Snapshot struct {
 type Change struct {
 	ChunkID
 	Written []byte // present in the newer view
-	Trimmed []byte // absent in the newer view
+	Trimmed []byte // present in the older view, and absent in the newer one
 }
 
 // SnapshotReader reads snapshots. Every call retries until ctx ends. A snapshot that does not exist gives KindStale.

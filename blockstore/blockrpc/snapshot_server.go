@@ -27,9 +27,24 @@ func (b *blockServer) proveLeadership(ctx context.Context) error {
 	return b.s.withLeader(b.s.replica.ProveLeadership(ctx))
 }
 
+// checkKnowsPool refuses a caller that would take pooled blocks for holes. An older dfs backup lists the snapshots
+// before it changes anything.
+func (b *blockServer) checkKnowsPool(knows bool) (err error) {
+	b.s.replica.View(func(st *blockstore.State, _ uint64) {
+		if !knows && st.Pool().Copies > 0 {
+			err = errors.New(errors.KindNotSupported, "this dfs is too old for the cluster's pool, and would miss "+
+				"the contents of large files; upgrade dfs on this machine, and run the command again")
+		}
+	})
+	return err
+}
+
 // Snapshots lists the snapshots.
-func (b *blockServer) Snapshots(ctx context.Context, _ *blockpb.SnapshotsRequest) (*blockpb.SnapshotsResponse, error) {
+func (b *blockServer) Snapshots(ctx context.Context, in *blockpb.SnapshotsRequest) (*blockpb.SnapshotsResponse, error) {
 	if err := b.proveLeadership(ctx); err != nil {
+		return nil, err
+	}
+	if err := b.checkKnowsPool(in.KnowsPool); err != nil {
 		return nil, err
 	}
 	out := &blockpb.SnapshotsResponse{}
@@ -55,6 +70,9 @@ func (b *blockServer) Changes(ctx context.Context, in *blockpb.ChangesRequest) (
 		err = b.waitApplied(ctx, in.To, in.WaitMillis)
 	}
 	if err != nil {
+		return nil, err
+	}
+	if err := b.checkKnowsPool(in.KnowsPool); err != nil {
 		return nil, err
 	}
 	page, next, err := b.s.replica.ChangesLocal(ctx, from, to, chunkAt(in.After))
