@@ -11,6 +11,7 @@ import (
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/logical"
+	"dfs/internal/pool"
 	"dfs/wal"
 )
 
@@ -18,7 +19,7 @@ import (
 type Cluster struct {
 	ID             string
 	Reader         blockstore.SnapshotReader
-	Pool           logical.Pool
+	Pool           pool.Reader // nil if the cluster has no pool
 	Runs           Runs
 	CreateSnapshot func(ctx context.Context, name string) error
 	RemoveSnapshot func(ctx context.Context, name string) error

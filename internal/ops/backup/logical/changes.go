@@ -2,9 +2,9 @@ package logical
 
 import (
 	"context"
-	"slices"
 
 	"dfs/blockstore"
+	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -18,14 +18,16 @@ import (
 func (s Store) Changes(ctx context.Context, from, to blockstore.View, after *blockstore.ChunkID,
 	f func(blockstore.Change) error,
 ) error {
-	stored := cursor{reader: s.Reader, from: from, to: to, after: after}
-	if pooled, err := s.Pooled(ctx); err != nil {
-		return err
-	} else if !pooled {
-		return stored.each(ctx, nil, f)
+	if s.Pool == nil {
+		return s.StoredChanges(ctx, from, to, after, func(c blockstore.Change) error {
+			if IsMap(c.Span()) {
+				return errors.New(errors.KindAgain, "the pool was enabled while this command ran; run it again")
+			}
+			return f(c)
+		})
 	}
-	stored.wanted = func(span wal.Span) bool { return !IsMap(span) }
-	m := merger{stored: stored, reader: s.Reader.At(to), yield: f}
+	m := merger{stored: cursor{reader: s.Reader, from: from, to: to, after: after}, yield: f}
+	m.stored.wanted = func(span wal.Span) bool { return !IsMap(span) }
 	if after != nil {
 		m.after = *after
 	}
@@ -34,13 +36,20 @@ func (s Store) Changes(ctx context.Context, from, to blockstore.View, after *blo
 	if err != nil {
 		return err
 	}
-	return m.unchangedMaps(ctx, nil)
+	return m.stored.each(ctx, nil, f)
+}
+
+// StoredChanges is Changes for the store's own blocks, map pages included.
+func (s Store) StoredChanges(ctx context.Context, from, to blockstore.View, after *blockstore.ChunkID,
+	f func(blockstore.Change) error,
+) error {
+	c := cursor{reader: s.Reader, from: from, to: to, after: after}
+	return c.each(ctx, nil, f)
 }
 
 // merger is one call of Changes on a cluster with a pool.
 type merger struct {
 	stored cursor
-	reader blockstore.Reader // of the newer view
 	after  blockstore.ChunkID
 	yield  func(blockstore.Change) error
 }
@@ -49,7 +58,7 @@ type merger struct {
 func (m *merger) page(ctx context.Context, old, now *Page) error {
 	first := now.Owner(0).Piece * slot.PieceBlocks
 	id := blockstore.ChunkOf(wal.Addr{VDisk: now.VDisk, Block: first})
-	if err := m.unchangedMaps(ctx, &id); err != nil {
+	if err := m.stored.each(ctx, &id, m.yield); err != nil {
 		return err
 	}
 	for ; id.Span().Block < first+filemap.PageBlocks; id.Chunk++ {
@@ -66,42 +75,6 @@ func (m *merger) page(ctx context.Context, old, now *Page) error {
 		}
 	}
 	return nil
-}
-
-// unchangedMaps yields the store's changes before a chunk, or all the rest. Trims still need the map, because the store
-// may report a trim of a block that is pooled in both views.
-func (m *merger) unchangedMaps(ctx context.Context, before *blockstore.ChunkID) error {
-	var batch []blockstore.Change
-	err := m.stored.each(ctx, before, func(c blockstore.Change) (err error) {
-		if batch = append(batch, c); len(batch) == ReadBlocksMax {
-			batch, err = nil, m.checkTrims(ctx, batch)
-		}
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	return m.checkTrims(ctx, batch)
-}
-
-func (m *merger) checkTrims(ctx context.Context, batch []blockstore.Change) error {
-	var addrs []wal.Addr
-	pageOf := map[blockstore.ChunkID]int{}
-	for _, c := range batch {
-		if span := c.Span(); IsContent(span) && CountBits(c.Trimmed, 0, span.Count) > 0 {
-			addrs = slices.Compact(append(addrs, PageAddr(PieceAt(wal.Addr{VDisk: span.VDisk, Block: span.Block}))))
-			pageOf[c.ChunkID] = len(addrs) - 1
-		}
-	}
-	pages, err := ReadPages(ctx, m.reader, 0, addrs)
-	for i := 0; i < len(batch) && err == nil; i++ {
-		if n, ok := pageOf[batch[i].ChunkID]; ok {
-			err = m.merge(batch[i], pages[n], pages[n])
-		} else {
-			err = m.yield(batch[i])
-		}
-	}
-	return err
 }
 
 // merge yields the store's change of a chunk together with the change of its pointers, unless nothing differs.

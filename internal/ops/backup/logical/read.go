@@ -1,16 +1,14 @@
 package logical
 
 import (
-	"bytes"
 	"context"
-	"maps"
 	"slices"
 	"sync"
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/flow"
+	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
@@ -18,57 +16,85 @@ import (
 // Read fills the start of data with the blocks of spans, at most ReadBlocksMax. Absent blocks read as zeros.
 func (s Store) Read(ctx context.Context, v blockstore.View, spans []wal.Span, data []byte) error {
 	blocks := slices.Collect(slices.Chunk(data[:countBlocks(spans)*wal.BlockSize], wal.BlockSize))
-	if err := readInto(ctx, s.Reader.At(v), 0, spans, blocks); err != nil || s.Pool == nil {
-		return err
+	r := s.Reader.At(v)
+	if s.Pool == nil {
+		return readInto(ctx, r, 0, spans, blocks)
 	}
-	// In the store a pooled block is a hole, so only zeros need a look at the map.
-	blank := map[wal.Addr][]blankBlock{}
+	addrs := make([]wal.Addr, 0, len(blocks))
 	for _, span := range spans {
-		for i, block := range blocks[:span.Count] {
-			a := wal.Addr{VDisk: span.VDisk, Block: span.Block + uint64(i)}
-			if ino, ok := layout.InodeAt(a); ok {
-				hideMap(ino, block)
-			} else if IsContent(span) && bytes.Equal(block, zeroBlock[:]) {
-				page := PageAddr(PieceAt(a))
-				blank[page] = append(blank[page], blankBlock{a, block})
-			}
+		for i := range span.Count {
+			addrs = append(addrs, wal.Addr{VDisk: span.VDisk, Block: span.Block + i})
 		}
-		blocks = blocks[span.Count:]
 	}
-	return s.readPooled(ctx, v, blank)
-}
-
-// blankBlock is a block of a file that the store gave as zeros.
-type blankBlock struct {
-	wal.Addr
-	buffer []byte
-}
-
-// readPooled fills those of the blocks that are in the pool. The keys are their map pages.
-func (s Store) readPooled(ctx context.Context, v blockstore.View, blank map[wal.Addr][]blankBlock) error {
-	pages, err := ReadPages(ctx, s.Reader.At(v), 0, slices.SortedFunc(maps.Keys(blank), archive.Compare))
+	pointers, err := pointersOf(ctx, r, addrs)
 	if err != nil {
 		return err
 	}
-	var reads []slot.Data
-	for _, page := range pages {
-		for _, b := range blank[page.Addr] {
-			owner, bit := PieceAt(b.Addr), slot.Mask(1)<<(b.Block%slot.PieceBlocks)
-			p := page.Of(owner)
-			if p.Mask&bit == 0 {
-				continue
-			}
-			if n := len(reads); n == 0 || reads[n-1].Owner != owner || reads[n-1].Mask >= bit {
-				reads = append(reads, slot.Data{Info: slot.Info{Ref: p.Ref, Owner: owner}})
-			}
-			last := &reads[len(reads)-1]
-			last.Mask, last.Blocks = last.Mask|bit, append(last.Blocks, b.buffer)
+	var plan readPlan
+	for i, a := range addrs {
+		plan.add(a, pointers[i], blocks[i])
+	}
+	if err := readInto(ctx, r, 0, plan.spans, plan.blocks); err != nil {
+		return err
+	}
+	for i, a := range addrs {
+		if ino, ok := layout.InodeAt(a); ok {
+			hideMap(ino, blocks[i])
 		}
 	}
-	if len(reads) == 0 {
+	if len(plan.slots) == 0 {
 		return nil
 	}
-	return flow.Bounded(ctx, func(ctx context.Context) error { return s.Pool.Get(ctx, reads) })
+	return flow.Bounded(ctx, func(ctx context.Context) error { return s.Pool.Get(ctx, plan.slots) })
+}
+
+// pointersOf returns the pointer of each block's piece.
+func pointersOf(ctx context.Context, r blockstore.Reader, addrs []wal.Addr) ([]filemap.Pointer, error) {
+	var pages []wal.Addr
+	users := map[wal.Addr][]int{}
+	for i, a := range addrs {
+		if page := PageAddr(PieceAt(a)); IsContent(wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}) {
+			if users[page] == nil {
+				pages = append(pages, page)
+			}
+			users[page] = append(users[page], i)
+		}
+	}
+	pointers := make([]filemap.Pointer, len(addrs))
+	return pointers, ReadEach(ctx, r, 0, pages, func(n int, page []byte) (err error) {
+		for _, i := range users[pages[n]] {
+			if pointers[i], err = filemap.Get(page, PieceAt(addrs[i])); err != nil {
+				break
+			}
+		}
+		return err
+	})
+}
+
+// readPlan divides a read between the store and the pool.
+type readPlan struct {
+	spans  []wal.Span
+	blocks [][]byte // for spans
+	slots  []slot.Data
+}
+
+func (r *readPlan) add(a wal.Addr, p filemap.Pointer, buffer []byte) {
+	switch bit := slot.Mask(1) << (a.Block % slot.PieceBlocks); {
+	case p.Zeros&bit != 0:
+		clear(buffer)
+	case p.Mask&bit != 0:
+		if n := len(r.slots); n == 0 || r.slots[n-1].Owner != PieceAt(a) || r.slots[n-1].Mask >= bit {
+			r.slots = append(r.slots, slot.Data{Info: slot.Info{Ref: p.Ref, Owner: PieceAt(a)}})
+		}
+		last := &r.slots[len(r.slots)-1]
+		last.Mask, last.Blocks = last.Mask|bit, append(last.Blocks, buffer)
+	default:
+		if n := len(r.spans); n == 0 || r.spans[n-1].VDisk != a.VDisk || r.spans[n-1].Block+r.spans[n-1].Count != a.Block {
+			r.spans = append(r.spans, wal.Span{VDisk: a.VDisk, Block: a.Block})
+		}
+		r.spans[len(r.spans)-1].Count++
+		r.blocks = append(r.blocks, buffer)
+	}
 }
 
 // hideMap rewrites an inode as if all its blocks were in the store. A damaged inode stays as it is.
@@ -91,19 +117,14 @@ func ReadEach(ctx context.Context, r blockstore.Reader, minIndex uint64, addrs [
 	}
 	buffer := readBuffers.Get().(*[ReadBlocksMax * wal.BlockSize]byte)
 	for first := 0; first < len(addrs); first += ReadBlocksMax {
-		var spans []wal.Span
-		var blocks [][]byte
+		var plan readPlan
 		for i, a := range addrs[first:min(len(addrs), first+ReadBlocksMax)] {
-			if n := len(spans); n == 0 || spans[n-1].VDisk != a.VDisk || spans[n-1].Block+spans[n-1].Count != a.Block {
-				spans = append(spans, wal.Span{VDisk: a.VDisk, Block: a.Block})
-			}
-			spans[len(spans)-1].Count++
-			blocks = append(blocks, buffer[i*wal.BlockSize:][:wal.BlockSize])
+			plan.add(a, filemap.Pointer{}, buffer[i*wal.BlockSize:][:wal.BlockSize])
 		}
-		if err := readInto(ctx, r, minIndex, spans, blocks); err != nil {
+		if err := readInto(ctx, r, minIndex, plan.spans, plan.blocks); err != nil {
 			return err
 		}
-		for i, block := range blocks {
+		for i, block := range plan.blocks {
 			if err := f(first+i, block); err != nil {
 				return err
 			}

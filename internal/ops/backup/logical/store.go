@@ -18,16 +18,10 @@ import (
 // ReadBlocksMax is the most blocks that one Read takes.
 const ReadBlocksMax = 256
 
-// Pool is the part of pool.Client that needs no session.
-type Pool interface {
-	pool.Reader
-	Space(ctx context.Context) (pool.Space, error)
-}
-
 // Store reads a cluster's snapshots. It is safe for concurrent use, and bounds each of its calls to the cluster.
 type Store struct {
 	Reader blockstore.SnapshotReader
-	Pool   Pool // nil shows the blocks as they are stored, map pages included
+	Pool   pool.Reader // nil if the cluster has no pool
 }
 
 // Snapshots lists the snapshots, oldest first.
@@ -37,19 +31,6 @@ func (s Store) Snapshots(ctx context.Context) (list []blockstore.Snapshot, err e
 		return err
 	})
 	return list, err
-}
-
-// Pooled reports whether an existing snapshot may have maps. A pool is never disabled.
-func (s Store) Pooled(ctx context.Context) (enabled bool, err error) {
-	if s.Pool == nil {
-		return false, nil
-	}
-	err = flow.Bounded(ctx, func(ctx context.Context) error {
-		space, err := s.Pool.Space(ctx)
-		enabled = space.Enabled
-		return err
-	})
-	return enabled, err
 }
 
 // Tree returns the file system of a snapshot.
@@ -88,8 +69,8 @@ func (s Store) Header(ctx context.Context, of blockstore.Snapshot, earlier archi
 		return archive.Header{}, errors.New(errors.KindOf(err), "there is nothing to back up: %w", err)
 	}
 	h := archive.Header{Name: of.Name, Snapshot: archive.PointOf(of), UsedBlocks: of.UsedBlocks, NextInode: of.NextInode}
-	if pooled, err := s.Pooled(ctx); !pooled {
-		return h, err
+	if s.Pool == nil {
+		return h, nil
 	}
 	snapshots, err := s.Snapshots(ctx)
 	if err != nil {

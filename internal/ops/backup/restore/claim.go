@@ -24,15 +24,21 @@ func (l *loader) claim(ctx context.Context, blocks uint64, report flow.Reporter)
 	if err := flow.Bounded(ctx, l.FenceOthers); err != nil {
 		return err
 	}
-	err := logical.Store{Reader: l.Reader}.Changes(ctx, 0, blockstore.Live, nil, func(c blockstore.Change) error {
+	if err := l.dropSlots(ctx); err != nil {
+		return err
+	}
+	err := logical.Store{Reader: l.Reader}.StoredChanges(ctx, 0, blockstore.Live, nil, func(c blockstore.Change) error {
 		span := c.Span()
 		if span.VDisk == layout.SuperVDisk && span.Block == 0 {
 			return nil
 		}
 		return l.write(ctx, step{archive.Extent{Kind: archive.Trim, Span: span}, logical.CountBits(c.Written, 0, span.Count)})
 	})
+	if err != nil {
+		return err
+	}
 	l.used = 0
-	return err
+	return l.flush(ctx)
 }
 
 // withRootLocked calls f under the lock that guards the superblock, with the least index at which f may read.
@@ -72,14 +78,20 @@ func (l *loader) mark(ctx context.Context, blocks, minIndex uint64, report flow.
 			return err
 		}
 	}
-	if space.CapacityBlocks > 0 && blocks > space.CapacityBlocks {
+	l.capacity = space.CapacityBlocks
+	if room := l.capacity + l.poolSpace.Used + l.poolSpace.Available; l.capacity > 0 && blocks > room {
+		if l.poolSpace.Enabled && !l.poolSpace.Writable {
+			return errors.New(errors.KindNoSpace, "the backup needs the pool, which takes no writes now; see dfs pool status")
+		}
 		const blocksPerMiB = 1 << 20 / wal.BlockSize
 		return errors.New(errors.KindNoSpace, "the cluster is too small: the backup needs %d MiB, and the capacity is %d MiB",
-			(blocks+blocksPerMiB-1)/blocksPerMiB, space.CapacityBlocks/blocksPerMiB)
+			(blocks+blocksPerMiB-1)/blocksPerMiB, room/blocksPerMiB)
 	}
 	l.marked = true
-	return l.writeSuper(ctx, (&layout.Super{Features: layout.FeatureRestoring}).Encode(), !unformatted)
+	return l.writeSuper(ctx, restoringMark(), !unformatted)
 }
+
+func restoringMark() []byte { return (&layout.Super{Features: layout.FeatureRestoring}).Encode() }
 
 // writeSuper makes a superblock durable. replaces says whether the store has one.
 func (l *loader) writeSuper(ctx context.Context, super []byte, replaces bool) error {

@@ -8,6 +8,7 @@ import (
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/logical"
+	"dfs/internal/pool"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -25,6 +26,10 @@ type Target struct {
 	Log   wal.Log
 	// Reader lists snapshots and the blocks of the live view.
 	Reader blockstore.SnapshotReader
+	// Pool is nil, or not enabled, if the cluster has no pool.
+	Pool pool.Client
+	// OnRecall sets the function that serves the leader's recalls of grants.
+	OnRecall func(endGrants func() error)
 	// FenceOthers ends every other session of the cluster.
 	FenceOthers func(context.Context) error
 }
@@ -51,10 +56,12 @@ func stepsOf(extents []archive.Extent) (steps []step) {
 // loader writes steps to a Target, each with its exact change in used blocks.
 type loader struct {
 	Target
-	op       wal.Op
-	reserved uint64 // blocks, at least
-	used     uint64 // blocks that steps have made present
-	marked   bool   // the cluster may have the mark of an unfinished restore
+	op        wal.Op
+	reserved  uint64     // blocks, at least
+	used      uint64     // blocks that steps have made present
+	capacity  uint64     // of the store in blocks, or 0 if unknown
+	poolSpace pool.Space // before the restore
+	marked    bool       // the cluster may have the mark of an unfinished restore
 }
 
 // countPresent fills in step.present. It may run beside writes of other blocks.
@@ -96,12 +103,26 @@ func (l *loader) write(ctx context.Context, s step) error {
 		l.op.Write(s.First(), 0, s.Data)
 		l.op.AllocDelta = int64(s.Count - s.present)
 	}
+	return l.commit(ctx)
+}
+
+// commit adds l.op to the log.
+func (l *loader) commit(ctx context.Context) error {
+	if err := l.admit(ctx); err != nil {
+		return err
+	}
+	return l.commitAdmitted()
+}
+
+// admit waits until the store and the log have room for l.op.
+func (l *loader) admit(ctx context.Context) error {
 	if err := l.takeReserved(ctx, uint64(max(0, l.op.AllocDelta))); err != nil {
 		return err
 	}
-	if err := flow.Bounded(ctx, func(ctx context.Context) error { return l.Log.Admit(ctx, l.op.Bytes()) }); err != nil {
-		return err
-	}
+	return flow.Bounded(ctx, func(ctx context.Context) error { return l.Log.Admit(ctx, l.op.Bytes()) })
+}
+
+func (l *loader) commitAdmitted() error {
 	l.used += uint64(l.op.AllocDelta)
 	_, err := l.Log.Commit(&l.op)
 	return err

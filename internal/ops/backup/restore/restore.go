@@ -9,6 +9,7 @@ import (
 	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/logical"
 	"dfs/wal"
 )
 
@@ -37,15 +38,18 @@ type restore struct {
 	report flow.Reporter
 	result Result
 	kept   sessionBlocks
-	begun  bool // the target is marked and wiped
+	pooler *pooler // nil without a pool
+	begun  bool    // the target is marked and wiped
 }
 
 // Run writes a chain into a cluster that is empty or holds an unfinished restore:
 //
 //  1. Take the maintenance lock, and decode the first frame. An unusable backup or key has changed nothing so far.
 //  2. Check that the cluster is empty, and replace the superblock by a mark. No file server can attach from now on.
-//  3. Fence all other sessions, which may hold cached blocks and unused inode numbers. Trim all blocks but the mark.
-//  4. Apply each backup, except for the superblock and the orphan lists.
+//  3. Fence all other sessions, which may hold cached blocks and unused inode numbers. Trim all blocks but the mark,
+//     and drop all slots.
+//  4. Apply each backup, except for the superblock and the orphan lists. With a pool, bulk data goes straight to
+//     slots, and afterwards the inodes get the counts of their maps.
 //  5. Use up the inode numbers that the old cluster had given out.
 //  6. Put the orphans on this session's list, so that the leader frees them once the session has ended.
 //  7. Write the superblock.
@@ -58,6 +62,9 @@ func Run(ctx context.Context, target Target, source Source, report flow.Reporter
 		return Result{}, err
 	}
 	r := &restore{target: &loader{Target: target}, report: report}
+	if err := r.findPool(ctx); err != nil {
+		return Result{}, err
+	}
 	err := source(func(in Backup) error { return r.apply(ctx, in) })
 	if err == nil {
 		err = r.finish(ctx)
@@ -69,7 +76,45 @@ func Run(ctx context.Context, target Target, source Source, report flow.Reporter
 	return r.result, err
 }
 
-func (r *restore) apply(ctx context.Context, in Backup) error {
+func (r *restore) findPool(ctx context.Context) error {
+	l := r.target
+	if l.Pool == nil {
+		return nil
+	}
+	return flow.Bounded(ctx, func(ctx context.Context) (err error) {
+		if l.poolSpace, err = l.Pool.Space(ctx); l.poolSpace.Enabled {
+			r.pooler = &pooler{loader: l, grants: newGrants(l.Pool, l.Log)}
+			l.OnRecall(r.pooler.grants.recall)
+		}
+		return err
+	})
+}
+
+func (r *restore) apply(ctx context.Context, in Backup) (err error) {
+	if r.pooler == nil {
+		err = r.eachStep(ctx, in, r.target.write)
+	} else {
+		err = flow.Pipeline(ctx, func(ctx context.Context, emit func(*batch) error) error {
+			b := batcher{emit: emit, full: in.Header.Full()}
+			if err := r.eachStep(ctx, in, b.add); err != nil {
+				return err
+			}
+			return b.flush()
+		}, r.pooler.send, r.pooler.apply)
+	}
+	if err != nil {
+		return err
+	}
+	if !r.begun {
+		return errors.New(errors.KindCorrupt, "the backup is damaged: it has no blocks")
+	}
+	r.result.Header = in.Header
+	r.result.Backups++
+	return r.target.flush(ctx) // the next backup asks which blocks are present
+}
+
+// eachStep decodes a backup, and calls write for the steps that can be written as they come.
+func (r *restore) eachStep(ctx context.Context, in Backup, write func(context.Context, step) error) error {
 	h := in.Header
 	var total uint64
 	if h.Full() {
@@ -82,26 +127,18 @@ func (r *restore) apply(ctx context.Context, in Backup) error {
 		}
 		return r.target.countPresent(ctx, stepsOf(extents))
 	}
-	if err := flow.Pipeline(ctx, in.Frames, prepare, func(ctx context.Context, steps []step) error {
+	return flow.Pipeline(ctx, in.Frames, prepare, func(ctx context.Context, steps []step) error {
 		if err := r.begin(ctx, h); err != nil {
 			return err
 		}
 		for _, s := range steps {
-			if err := r.write(ctx, h, s); err != nil {
+			if err := r.route(ctx, h, s, write); err != nil {
 				return err
 			}
 		}
 		r.report.Advance(r.result.Written, total)
 		return nil
-	}); err != nil {
-		return err
-	}
-	if !r.begun {
-		return errors.New(errors.KindCorrupt, "the backup is damaged: it has no blocks")
-	}
-	r.result.Header = h
-	r.result.Backups++
-	return r.target.flush(ctx) // the next backup asks which blocks are present
+	})
 }
 
 func (r *restore) begin(ctx context.Context, h archive.Header) error {
@@ -112,7 +149,7 @@ func (r *restore) begin(ctx context.Context, h archive.Header) error {
 	return r.target.claim(ctx, h.UsedBlocks, r.report)
 }
 
-func (r *restore) write(ctx context.Context, h archive.Header, s step) error {
+func (r *restore) route(ctx context.Context, h archive.Header, s step, write func(context.Context, step) error) error {
 	if s.Kind != archive.Trim {
 		if ino, ok := layout.InodeAt(s.Last()); ok && ino >= h.NextInode {
 			return errors.New(errors.KindCorrupt, "the backup is damaged: it has inode %d, which was never given out", ino)
@@ -122,7 +159,10 @@ func (r *restore) write(ctx context.Context, h archive.Header, s step) error {
 	if kind := layout.KindOfVDisk(s.VDisk); kind == layout.VDiskSuper || kind == layout.VDiskOrphans {
 		return r.kept.apply(s.Extent, r.report)
 	}
-	return r.target.write(ctx, s)
+	if logical.IsMap(s.Span) {
+		return errors.New(errors.KindCorrupt, "the backup is damaged: it has pointers into a pool instead of contents")
+	}
+	return write(ctx, s)
 }
 
 func (r *restore) finish(ctx context.Context) error {
@@ -133,7 +173,15 @@ func (r *restore) finish(ctx context.Context) error {
 	if _, err := layout.DecodeSuper(r.kept.super); err != nil {
 		return errors.New(errors.KindOf(err), "the file system in the backup cannot be used: %w", err)
 	}
-	if got := r.target.used + r.kept.blocks(); got != h.UsedBlocks {
+	got := r.target.used + r.kept.blocks()
+	if r.pooler != nil {
+		beyondStore, err := r.pooler.finish(ctx, r.report)
+		if err != nil {
+			return err
+		}
+		got = r.target.used + r.kept.blocks() + beyondStore
+	}
+	if got != h.UsedBlocks {
 		r.report.Noticef("the backup has %d blocks, but its cluster counted %d; run dfs fsck", got, h.UsedBlocks)
 	}
 	if err := r.target.skipInodes(ctx, h.NextInode); err != nil {

@@ -1,0 +1,88 @@
+package restore
+
+import (
+	"context"
+
+	"dfs/fs/layout"
+	"dfs/internal/base/parse"
+	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/logical"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/slot"
+	"dfs/wal"
+)
+
+// settler makes the inodes agree with the maps. A backup has its inodes last, so only now is it known which blocks
+// belong to directories and to files with the keep flag. Those move to the store.
+type settler struct {
+	*pooler
+	index       uint64        // covers all inodes
+	last        *layout.Inode // with the counts of its pages so far
+	beyondStore uint64        // pooled blocks, less map pages
+	unkept      uint64        // blocks of kept files that stay in the pool
+}
+
+// finish completes the inodes after the last backup. It returns how many more blocks the files have than the store.
+func (w *pooler) finish(ctx context.Context, report flow.Reporter) (uint64, error) {
+	w.grants.endAll()
+	s := settler{pooler: w, index: w.Store.LastIndex()}
+	err := w.eachPages(ctx, func(pages []*logical.Page) error {
+		addrs := make([]wal.Addr, len(pages))
+		for i, page := range pages {
+			addrs[i] = layout.InodeAddr(page.VDisk)
+		}
+		return logical.ReadEach(ctx, w.Store, s.index, addrs, func(i int, inode []byte) error {
+			return s.settle(ctx, pages[i], inode)
+		})
+	})
+	if s.unkept > 0 {
+		report.Noticef("%s of files with the keep flag are in the pool, because the store is too small; "+
+			"once it has room, run dfs pool keep on them again", parse.SizeText(s.unkept*wal.BlockSize))
+	}
+	return s.beyondStore, err
+}
+
+func (s *settler) settle(ctx context.Context, page *logical.Page, inode []byte) error {
+	if s.last == nil || s.last.Ino != page.VDisk {
+		in, err := layout.DecodeInode(page.VDisk, inode)
+		if err != nil || !in.IsRegular() { // damage is restored as it was, for fsck to see
+			return s.unpool(ctx, page)
+		}
+		s.last = in
+	}
+	in, pooled := s.last, page.Pooled()
+	if in.Flags&layout.FlagKeep != 0 {
+		if s.capacity == 0 || s.used+pooled <= s.capacity/5*4 { // the share that large files may fill
+			return s.unpool(ctx, page)
+		}
+		s.unkept += pooled
+	}
+	s.beyondStore += pooled - 1
+	in.Flags |= layout.FlagMapped
+	in.Pooled += pooled
+	in.MapPages++
+	in.Blocks++
+	s.op.Reset()
+	s.op.Write(layout.InodeAddr(in.Ino), 0, in.Encode())
+	return s.commit(ctx)
+}
+
+// unpool moves the blocks of one map page to the store.
+func (s *settler) unpool(ctx context.Context, page *logical.Page) error {
+	for first := 0; first < filemap.PerPage; first += rewritesAtOnce {
+		var reads []slot.Data
+		pieces := make([]piece, rewritesAtOnce)
+		for i := range pieces {
+			pieces[i].Owner = page.Owner(first + i)
+			reads = pieces[i].absorb(page.Pointers[first+i], reads)
+		}
+		err := s.get(ctx, reads)
+		for i := 0; i < len(pieces) && err == nil; i++ {
+			err = s.toStore(ctx, page, &pieces[i])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
