@@ -22,7 +22,7 @@ import (
 func operatorCommands() []*cobra.Command {
 	return []*cobra.Command{newStatusCommand(), newNodeCommand(), newFsckCommand(), newScrubCommand(), newCompareCommand(),
 		newUpgradeCommand(), newBackupCommand(), newRestoreCommand(), newSnapshotCommand(), newSessionCommand(), newLockCommand(),
-		newTopCommand(), newDoctorCommand(), newDebugCommand(), newBenchCommand()}
+		newDuCommand(), newTopCommand(), newDoctorCommand(), newDebugCommand(), newBenchCommand()}
 }
 
 // operator is one run of such a command.

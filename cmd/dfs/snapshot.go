@@ -25,7 +25,7 @@ func newSnapshotCommand() *cobra.Command {
 	}
 	wait := leaderGroup(c)
 	c.AddCommand(newSnapshotCreateCommand(wait), newSnapshotListCommand(wait), newSnapshotRemoveCommand(wait),
-		newSnapshotDiffCommand(wait), newSnapshotScheduleCommand(wait))
+		newSnapshotDiffCommand(wait), newSnapshotSpaceCommand(wait), newSnapshotScheduleCommand(wait))
 	return c
 }
 
@@ -70,7 +70,8 @@ func newSnapshotListCommand(wait *time.Duration) *cobra.Command {
 		Use: "ls [CLUSTER]", Short: "list the snapshots and the space that each holds",
 		Long: `List the snapshots, oldest first. SIZE is the space that the file system used at that time.
 HOLDS is the space that only this snapshot needs, which its removal frees. Space that several
-snapshots share is in no row; dfs status shows the total.`,
+snapshots share is in no row; dfs status shows the total. Both columns leave out the pool. For
+several snapshots, and for the pool, use dfs snapshot space.`,
 		Example: "  dfs snapshot ls 127.0.0.1:7470\n  dfs snapshot ls --json | jq -r '.[].name'",
 	}
 	asJSON := c.Flags().Bool("json", false, "print the list as JSON")
@@ -91,9 +92,18 @@ The first of several arguments is the CLUSTER if it has the form host:port, or i
 another way.`,
 		Example: "  dfs snapshot rm before-cleanup\n  dfs snapshot rm monday tuesday",
 	}
-	var names []string
-	remove := operate(c, 1, wait, func(ctx context.Context, o *operator) error {
+	return operateOnSnapshots(c, wait, func(ctx context.Context, o *operator, names []string) error {
 		return removeSnapshots(ctx, o.client, names)
+	})
+}
+
+// operateOnSnapshots completes a command that takes [CLUSTER] NAME...
+func operateOnSnapshots(c *cobra.Command, wait *time.Duration,
+	run func(ctx context.Context, o *operator, names []string) error,
+) *cobra.Command {
+	var names []string
+	withNames := operate(c, 1, wait, func(ctx context.Context, o *operator) error {
+		return run(ctx, o, names)
 	}).RunE
 	c.Args = leastArgs(1)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -102,7 +112,7 @@ another way.`,
 			first = 1
 		}
 		names = slices.Compact(slices.Sorted(slices.Values(args[first:])))
-		return remove(c, args[:first+1])
+		return withNames(c, args[:first+1])
 	}
 	return c
 }
