@@ -19,6 +19,7 @@ import (
 	"dfs/internal/net/readconn"
 	"dfs/internal/net/transport"
 	"dfs/internal/node/sessions"
+	"dfs/internal/pool/poolrpc"
 )
 
 // drainWait is how long calls in flight may still take when a node stops.
@@ -29,6 +30,7 @@ type host struct {
 	mux   *mux.Mux
 	grpc  *grpc.Server
 	reads *readconn.Server
+	pool  *poolrpc.Server
 
 	thin      *grpc.Server // has the same services as grpc; see thinDispatcher
 	thinConns *connQueue
@@ -65,7 +67,8 @@ func openHost(opt *Options) (*host, error) {
 	options = append(options, clients.ServerOptions()...)
 	h.mux, h.thinConns = mux.New(listener, opt.Logger), newConnQueue(listener.Addr())
 	h.thin = grpc.NewServer(slices.Concat(options, answers.ThinServerOptions())...)
-	creds = readConnDispatcher{thinDispatcher{creds, h.thinConns}, h.reads}
+	h.pool = poolrpc.NewServer(opt.Host.Dial)
+	creds = readConnDispatcher{thinDispatcher{creds, h.thinConns}, h.reads, h.pool}
 	h.grpc = grpc.NewServer(append(options, grpc.Creds(creds))...)
 	clients.Register(h)
 	return h, nil
@@ -149,6 +152,7 @@ func (h *host) close(ctx context.Context) {
 		h.each((*grpc.Server).Stop)
 	}
 	h.reads.Close()
+	h.pool.Close()
 	_ = h.mux.Close() // it fails only if the listener has ended already
 	h.wg.Wait()
 	if h.guard != nil {

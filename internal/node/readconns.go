@@ -7,16 +7,19 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"dfs/internal/auth/access"
+	"dfs/internal/net/mux"
 	"dfs/internal/net/readconn"
 	"dfs/internal/net/transport"
+	"dfs/internal/pool/poolrpc"
 	"dfs/internal/wire/blockpb"
 )
 
-// readConnDispatcher are gRPC credentials that hand read connections to their own server. The mux cannot do that,
-// because it does not wait for the first bytes of a TLS client.
+// readConnDispatcher are gRPC credentials that hand read and pool connections to their own servers. The mux cannot
+// do that, because it does not wait for the first bytes of a TLS client.
 type readConnDispatcher struct {
 	credentials.TransportCredentials
 	reads *readconn.Server
+	pool  *poolrpc.Server
 }
 
 // ServerHandshake implements credentials.TransportCredentials. gRPC has set a deadline on conn.
@@ -25,14 +28,20 @@ func (d readConnDispatcher) ServerHandshake(conn net.Conn) (net.Conn, credential
 	if _, err := io.ReadFull(conn, first); err != nil {
 		return nil, nil, err
 	}
-	if string(first) != readconn.Magic {
+	peer, secure := transport.PeerOf(conn)
+	var serve func(net.Conn)
+	var refusal error
+	switch string(first) {
+	case readconn.Magic:
+		serve, refusal = d.reads.Serve, access.Check(peer.Identity, blockpb.BlockStore_Read_FullMethodName)
+	case mux.PoolMagic:
+		serve, refusal = d.pool.Serve, access.CheckPoolConn(peer.Identity)
+	default:
 		return d.TransportCredentials.ServerHandshake(transport.Unread(conn, first))
 	}
-	if peer, ok := transport.PeerOf(conn); ok {
-		if err := access.Check(peer.Identity, blockpb.BlockStore_Read_FullMethodName); err != nil {
-			return nil, nil, err
-		}
+	if secure && refusal != nil {
+		return nil, nil, refusal
 	}
-	d.reads.Serve(conn)
+	serve(conn)
 	return nil, nil, credentials.ErrConnDispatched
 }

@@ -31,10 +31,15 @@ func (c *Cluster) OfferReadConns(conn *grpc.ClientConn, instance uint64) {
 	}
 }
 
-func (c *Cluster) newReadConns(addr string) *readconn.Pool {
-	dial := c.opts.Dialer
-	if dial == nil {
-		dial = transport.Dial
+// Dialer returns the function that opens the cluster's connections.
+func (c *Cluster) Dialer() transport.DialFunc {
+	if c.opts.Dialer == nil {
+		return transport.Dial
 	}
+	return c.opts.Dialer
+}
+
+func (c *Cluster) newReadConns(addr string) *readconn.Pool {
+	dial := c.Dialer()
 	return readconn.NewPool(func(ctx context.Context) (net.Conn, error) { return dial(ctx, addr) })
 }

@@ -60,6 +60,9 @@ import (
 	"dfs/internal/net/transport"
 )
 
+// PoolMagic is how a connection of package poolrpc begins. It is handed over like a read connection.
+const PoolMagic = "DFSP"
+
 const (
 	// DecideTimeout bounds the time from accepting a connection to handing it over.
 	DecideTimeout = 5 * time.Second
@@ -276,7 +279,7 @@ func (m *Mux) classify(conn net.Conn) (*branch, net.Conn) {
 		}
 		m.grpcCount.Add(1)
 		return m.grpc, transport.Unread(conn, first[:n])
-	case string(first[:4]) == readconn.Magic:
+	case string(first[:4]) == readconn.Magic, string(first[:4]) == PoolMagic:
 		m.grpcCount.Add(1)
 		return m.grpc, transport.Unread(conn, first[:4])
 	case isTLS(first):

@@ -1,2 +1,29 @@
 // Package poolrpc carries the pool's data between writers, readers and nodes.
+//
+// # Contract
+//
+// Data travels on pool connections to the node's port, apart from gRPC. A connection serves one request at a time. A
+// request names a disk by its random id, so a node of another cluster can only refuse the request.
+//
+// A Put passes along a chain of copies. Each node verifies a slot, forwards it and writes it. A node takes the next
+// address from its own table. It replies once its own disk and the rest of the chain have synced.
+//
+// A node sends a heartbeat while it works on a request. So each party judges only its neighbour: a caller gives up on a
+// node that is silent on all connections, and a node gives up on a disk that completes nothing. A slow link is neither.
+//
+// # Format
+//
+// The caller begins with "DFSP" and a version byte. All else is frames, whose bodies are uvarints:
+//
+//	frame     CRC32C of the rest u32 | length of the body u32 | type u8 | body      (little-endian)
+//
+//	put       request, then a slot frame for each slot   →  heartbeat, then done or failure
+//	get       request                                    →  a slot or a failure for each wanted slot
+//	summary   request                                    →  list or failure
+//	damaged   request                                       (no reply)
+//
+//	request   disk | segment | patience in ms | background | index | slots | n × next disk | n × (slot | mask)
+//	slot      slot | inode | piece | mask | a checksum u32 for each block; the blocks follow the frame
+//	list      n × (slot | inode | piece | mask)
+//	failure   disk | error kind | text
 package poolrpc

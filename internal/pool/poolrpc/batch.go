@@ -1,0 +1,147 @@
+package poolrpc
+
+import (
+	"context"
+	"io"
+	"slices"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/fields"
+	"dfs/internal/pool/slot"
+)
+
+// batchSlots is the size of a request: long enough to pay for a seek, and short enough to spread a read over the copies.
+const batchSlots = 4
+
+// read is the blocks of one slot that are still wanted. So each copy needs to supply only what the others could not.
+type read struct {
+	slot.Data
+	whole *Slot // receives a pulled slot; Blocks is nil until a copy has supplied its owner and mask
+}
+
+// batch is some reads of one segment.
+type batch struct {
+	client     *Client
+	segment    slot.SegmentID
+	patience   time.Duration
+	background bool
+	reads      []*read // those that are not done
+
+	// Of the last try:
+	unreachable error         // why a copy that may have the data did not supply it
+	silent      []slot.DiskID // whose request failed as a whole
+}
+
+// try asks one copy after another, until all reads are done. The request to a silent copy is cancelled before the next
+// one starts, so a slow link does not carry the data twice.
+func (b *batch) try(ctx context.Context, sources []source) {
+	b.unreachable, b.silent = nil, nil
+	if len(sources) == 0 {
+		return
+	}
+	first := (b.client.rotation + b.reads[0].Slot/batchSlots) % len(sources)
+	sources = slices.Concat(sources[first:], sources[:first])
+	for len(sources) > 0 && len(b.reads) > 0 && ctx.Err() == nil {
+		i := b.client.best(sources)
+		if err := b.ask(ctx, sources[i]); err != nil && ctx.Err() == nil {
+			b.silent = append(b.silent, sources[i].Disk)
+			b.failed(sources[i].Disk, err)
+		}
+		sources = slices.Delete(sources, i, i+1)
+		if b.reads = slices.DeleteFunc(b.reads, func(r *read) bool { return r.Mask == 0 }); len(b.reads) > 0 {
+			b.client.locations.set(b.segment, nil)
+		}
+	}
+}
+
+// best returns the index of the copy to read: one that works, is complete, is near, and has the least outstanding work.
+func (c *Client) best(sources []source) (best int) {
+	suspects := c.suspects.list()
+	var least [4]uint64
+	for i, s := range sources {
+		cost := [...]uint64{fields.Bit(slices.Contains(suspects, s.Disk)), fields.Bit(s.incomplete),
+			uint64(c.distance(s.Location)), uint64(c.peers.at(s.Address).outstanding.Load())}
+		if i == 0 || slices.Compare(cost[:], least[:]) < 0 {
+			best, least = i, cost
+		}
+	}
+	return best
+}
+
+func (b *batch) failed(disk slot.DiskID, err error) {
+	b.unreachable = err
+	if b.client.suspects.add(disk, suspectFor) {
+		b.client.Log.Warn("a read from the pool failed; trying the other copies", "segment", b.segment, "error", err)
+	}
+}
+
+// ask reads from one copy, and reports damage to its node.
+func (b *batch) ask(ctx context.Context, from source) error {
+	q := request{typ: frameGet, disk: from.Disk, segment: b.segment, patience: b.patience, background: b.background}
+	var blocks int64
+	for _, r := range b.reads {
+		q.wants, blocks = append(q.wants, want{r.Slot, r.Mask}), blocks+int64(r.Mask.Count())
+	}
+	p := b.client.peers.at(from.Address)
+	p.outstanding.Add(blocks)
+	defer p.outstanding.Add(-blocks)
+	limit := p.gets
+	if b.background {
+		limit = p.others
+	}
+	return b.client.peers.call(ctx, p, limit, q, func(call *call) (err error) {
+		damage := request{typ: frameDamaged, disk: from.Disk, segment: b.segment}
+		for _, r := range b.reads {
+			refusal, err := r.receive(call)
+			switch {
+			case err != nil:
+				return err
+			case refusal == nil && r.Mask != 0:
+				damage.wants = append(damage.wants, want{r.Slot, r.Mask})
+			case errors.Is(refusal, errors.KindTimeout), errors.Is(refusal, errors.KindTooNew): // the node's last frame
+				return refusal
+			case refusal != nil && !lacks(refusal):
+				b.failed(from.Disk, refusal)
+			}
+		}
+		if len(damage.wants) > 0 {
+			_, err = call.socket.Write(damage.encode())
+		}
+		return err
+	})
+}
+
+// receive reads the reply for one slot, and removes the good blocks from r. After err the connection is unusable.
+func (r *read) receive(in io.Reader) (refusal, err error) {
+	f, err := readFrame(in, bodyBytesMax)
+	if err != nil {
+		return nil, err
+	}
+	if f.typ == frameFailure {
+		return f.failure(), nil
+	}
+	var head Slot
+	if err := f.head(r.Segment, &head); err != nil || head.Ref != r.Ref {
+		return nil, errBadFrame
+	}
+	wanted := r.Data
+	if r.Blocks == nil {
+		r.whole.Info, r.whole.Sums = head.Info, head.Sums
+		wanted = r.whole.Data()
+	}
+	if head.Info != wanted.Info {
+		_, err := io.CopyN(io.Discard, in, int64(head.Mask.Count())*slot.BlockSize)
+		return nil, err
+	}
+	bad, err := readBlocks(in, wanted, &head.Sums)
+	if err != nil || bad.Mask == wanted.Mask { // only a good block proves the owner
+		return nil, err
+	}
+	if r.Data = bad; r.whole != nil {
+		for _, block := range wanted.Mask.All() {
+			r.whole.Sums[block] = head.Sums[block]
+		}
+	}
+	return nil, nil
+}

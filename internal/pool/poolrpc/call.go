@@ -1,0 +1,139 @@
+package poolrpc
+
+import (
+	"cmp"
+	"context"
+	stderrors "errors"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/net/mux"
+	"dfs/internal/net/transport"
+)
+
+// call is one request in progress, at its caller.
+type call struct {
+	*conn
+	peer     *peer
+	started  atomic.Bool // it no longer waits for a permit
+	received atomic.Uint64
+	detach   func() bool // keeps the end of the call's context from closing the connection
+}
+
+// call sends q, and runs exchange once the node has begun to reply. It first takes a permit, unless limit is nil. Each
+// error is a *CopyError.
+func (ps *peers) call(ctx context.Context, p *peer, limit permits, q request, exchange func(*call) error) error {
+	c := &call{peer: p}
+	ctx, stop := watch(ctx, q.patience+2*time.Duration(ps.delay.Load()), c.progress)
+	defer stop()
+	var err error
+	if limit != nil {
+		if err = limit.acquire(ctx); err == nil {
+			defer limit.release()
+		}
+	}
+	if err == nil {
+		err = c.start(ctx, ps, q)
+	}
+	if err == nil {
+		if err = exchange(c); !c.detach() || err != nil || !ps.keep(p, c.conn) {
+			_ = c.socket.Close()
+		}
+	}
+	if err == nil {
+		return nil
+	}
+	if _, named := stderrors.AsType[*CopyError](err); !named {
+		if errors.Is(context.Cause(ctx), errors.KindTimeout) {
+			ps.closeIdle(p)
+		}
+		err = errors.New(errors.KindUnavailable, "node at %s: %v", p.address, cmp.Or(context.Cause(ctx), err))
+	}
+	return blame(q.disk, err)
+}
+
+// start sends q and waits for the first byte of a reply. The node may have closed an idle connection, so only the
+// failure of a new connection counts.
+func (c *call) start(ctx context.Context, ps *peers, q request) error {
+	c.started.Store(true)
+	for began := time.Now(); ctx.Err() == nil; {
+		var hello []byte
+		if c.conn = ps.take(c.peer); c.conn == nil {
+			socket, err := ps.dial(ctx, c.peer.address)
+			if err != nil {
+				return err
+			}
+			c.conn, hello = &conn{socket: socket, in: buffered(socket)}, append([]byte(mux.PoolMagic), version)
+		}
+		socket := c.socket
+		c.detach = context.AfterFunc(ctx, func() { _ = socket.Close() })
+		_, err := socket.Write(slices.Concat(hello, q.encode()))
+		if err == nil {
+			_, err = c.in.Peek(1)
+		}
+		if err == nil {
+			ps.delay.Store(max(int64(min(time.Since(began), delayMax)), ps.delay.Load()/8*7))
+			return nil
+		}
+		c.detach()
+		_ = socket.Close()
+		if hello != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (c *call) progress() (own, shared uint64) {
+	shared = c.peer.received.Load()
+	if !c.started.Load() {
+		return shared, shared
+	}
+	return c.received.Load(), shared
+}
+
+// Read reads the reply, and counts it as progress.
+func (c *call) Read(p []byte) (int, error) {
+	n, err := c.in.Read(p)
+	c.received.Add(uint64(n))
+	c.peer.received.Add(uint64(n))
+	return n, err
+}
+
+// sendFunc passes a slot on to the next copy.
+type sendFunc func(net.Buffers) error
+
+var errNotSent = errors.New(errors.KindUnavailable, "the next copy has stopped receiving")
+
+// put runs produce, which sends the slots, and waits for the verdict of the rest of the chain.
+func (c *call) put(produce func(sendFunc) error) error {
+	verdict := make(chan error, 1)
+	go func() {
+		f, err := readFrame(c, bodyBytesMax)
+		if err == nil && f.typ != frameDone {
+			err = f.failure()
+		}
+		if err != nil {
+			_ = c.socket.Close() // ends a blocked send
+		}
+		verdict <- err
+	}()
+	sent := true
+	err := produce(func(buffers net.Buffers) error {
+		if _, err := transport.WriteBuffers(c.socket, buffers); err != nil {
+			sent = false
+			return errNotSent
+		}
+		return nil
+	})
+	if !sent {
+		return cmp.Or(<-verdict, errNotSent)
+	}
+	if err != nil {
+		_ = c.socket.Close()
+	}
+	return cmp.Or(err, <-verdict)
+}

@@ -1,0 +1,132 @@
+package poolrpc
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/fields"
+	"dfs/internal/pool"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+	"dfs/internal/wire/poolpb"
+)
+
+const (
+	locationsMax  = 4096 // cached segments
+	locationsTTL  = time.Minute
+	locateTimeout = time.Second // for a member that need not be the leader
+)
+
+// source is a copy to read from.
+type source struct {
+	pool.Location
+	id         slot.Stamp
+	incomplete bool
+}
+
+// located is what a table says about a segment.
+type located struct {
+	sources []source
+	free    slot.Set // all slots if the table lacks the segment
+}
+
+func locationOf(at *poolpb.Location) pool.Location {
+	return pool.Location{Disk: slot.DiskID(at.GetDisk()), Node: at.GetNode(), Address: at.GetAddress()}
+}
+
+// guessSources returns a segment's copies from the cache or from the nearest member. They may be stale, or none.
+func (c *Client) guessSources(ctx context.Context, segment slot.SegmentID) []source {
+	if sources := c.locations.get(segment); sources != nil {
+		return sources
+	}
+	for _, member := range c.cluster.ByNearness() {
+		attempt, cancel := context.WithTimeout(ctx, locateTimeout)
+		reply, err := poolpb.NewPoolClient(member.Conn).Locate(attempt, &poolpb.LocateRequest{Segments: []uint64{uint64(segment)}})
+		cancel()
+		if err == nil {
+			found, _ := c.learn(segment, reply) // the leader is asked next
+			return found.sources
+		}
+		if ctx.Err() == nil {
+			c.cluster.Failed(member.Address, err)
+		}
+	}
+	return nil
+}
+
+// locate asks the leader. It gives up in time for the caller to retry the copies that it knows.
+func (c *Client) locate(ctx context.Context, segment slot.SegmentID) (located, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout)
+	defer cancel()
+	q := &poolpb.LocateRequest{Segments: []uint64{uint64(segment)}, Current: true}
+	reply, err := askLeader(ctx, c, poolpb.PoolClient.Locate, q)
+	if err != nil {
+		return located{}, err
+	}
+	return c.learn(segment, reply)
+}
+
+// learn decodes and caches a reply.
+func (c *Client) learn(segment slot.SegmentID, reply *poolpb.LocateResponse) (located, error) {
+	if len(reply.GetSegments()) == 0 {
+		return located{free: slot.Range(0, slot.PerSegment)}, nil
+	}
+	r := &fields.Reader{Rest: reply.GetSegments()[0]}
+	s := table.ReadSegment(r)
+	if r.Bad || s.ID != segment {
+		return located{}, errors.New(errors.KindTooNew, "cannot decode segment %v: upgrade this binary", segment)
+	}
+	found := located{free: s.Free}
+	for _, listed := range s.Copies {
+		i := slices.IndexFunc(reply.GetDisks(), func(at *poolpb.Location) bool { return at.GetDisk() == uint64(listed.Disk) })
+		if i < 0 {
+			continue
+		}
+		at := reply.GetDisks()[i]
+		if at.GetDown() {
+			c.suspects.add(listed.Disk, suspectFor)
+		}
+		found.sources = append(found.sources, source{locationOf(at), listed.ID, !listed.Complete()})
+	}
+	c.locations.set(segment, found.sources)
+	return found, nil
+}
+
+// locationCache has the copies of recently read segments. When it is full, it evicts a random entry.
+type locationCache struct {
+	mu      sync.Mutex
+	entries map[slot.SegmentID]cachedSources
+}
+
+type cachedSources struct {
+	sources []source
+	expires time.Time
+}
+
+func (l *locationCache) get(segment slot.SegmentID) []source {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if e := l.entries[segment]; time.Now().Before(e.expires) {
+		return e.sources
+	}
+	return nil
+}
+
+// set replaces an entry. Nil invalidates the entry.
+func (l *locationCache) set(segment slot.SegmentID, sources []source) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.entries == nil {
+		l.entries = map[slot.SegmentID]cachedSources{}
+	}
+	for victim := range l.entries {
+		if len(l.entries) < locationsMax {
+			break
+		}
+		delete(l.entries, victim)
+	}
+	l.entries[segment] = cachedSources{sources, time.Now().Add(locationsTTL)}
+}

@@ -1,0 +1,123 @@
+package poolrpc
+
+import (
+	"context"
+	"net"
+	"sync"
+	"time"
+
+	"dfs/internal/net/transport"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+)
+
+// The limits of one node. Each request in progress has one slot's buffer, and further requests wait.
+const (
+	servedConnsMax = 512
+	servedGetsMax  = 48
+	servedOtherMax = 16 // pulls and summaries
+	servedPutsMax  = 24 // for each position in a chain
+)
+
+// Server is a node's side of the pool connections. It is safe for concurrent use.
+type Server struct {
+	disks Disks
+	peers *peers
+	slots slotCache
+
+	gets, others permits
+	// puts is indexed by the number of copies that follow. A Put waits only for one with a lower index, so chains that
+	// run in opposite directions cannot deadlock.
+	puts [table.CopiesMax]permits
+
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	serving sync.WaitGroup
+
+	mu        sync.Mutex
+	conns     map[*served]struct{}
+	completed map[diskWork]uint64 // successful operations
+}
+
+// diskWork is a disk's reads or its writes. Reads from the page cache say nothing about the progress of writes.
+type diskWork struct {
+	disk    slot.DiskID
+	writing bool
+}
+
+// NewServer returns a server that forwards through dial. It closes each connection until Handle is called.
+func NewServer(dial transport.DialFunc) *Server {
+	s := &Server{peers: newPeers(dial), gets: make(permits, servedGetsMax), others: make(permits, servedOtherMax),
+		conns: map[*served]struct{}{}, completed: map[diskWork]uint64{}}
+	for i := range s.puts {
+		s.puts[i] = make(permits, servedPutsMax)
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// Handle sets the disks. Call it once.
+func (s *Server) Handle(disks Disks) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.disks = disks
+}
+
+// Serve takes over a connection whose magic has been read, and returns at once. The peer must be allowed to use the pool.
+func (s *Server) Serve(socket net.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.disks == nil || s.ctx.Err() != nil || len(s.conns) >= servedConnsMax && !s.evictLocked() {
+		_ = socket.Close()
+		return
+	}
+	c := &served{server: s, socket: socket, in: buffered(socket), writing: make(permits, 1)}
+	s.conns[c] = struct{}{}
+	s.serving.Go(func() {
+		c.serve()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.conns, c)
+	})
+}
+
+// evictLocked closes one idle connection, if there is any.
+func (s *Server) evictLocked() bool {
+	for c := range s.conns {
+		if c.state.CompareAndSwap(connIdle, connEvicted) {
+			_ = c.socket.Close()
+			delete(s.conns, c)
+			return true
+		}
+	}
+	return false
+}
+
+// Close closes all connections and waits for their requests.
+func (s *Server) Close() {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.serving.Wait()
+	s.peers.close()
+}
+
+// onDisk runs an operation, and gives up with KindTimeout if the disk completes no such work for patience.
+func (s *Server) onDisk(ctx context.Context, work diskWork, patience time.Duration, op func(context.Context) error) error {
+	ctx, stop := watch(ctx, patience, func() (own, shared uint64) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return 0, s.completed[work]
+	})
+	defer stop()
+	if err := op(ctx); err != nil {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.completed[work]++
+	return nil
+}
