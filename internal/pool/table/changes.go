@@ -30,6 +30,18 @@ const (
 	changeCreate
 	changeGrant
 	changeFree
+	changeClose
+	changeAddCopy
+	changeMissing
+	changeRemoveCopy
+	changeRemoveSegment
+	changeDiscardStray
+	changeEndDiscard
+	changeDiskState
+	changeForget
+	changeEndForget
+	changeCluster
+	changeResume
 )
 
 // Encode returns the form of changes in a log entry.
@@ -70,6 +82,30 @@ func readChange(r *fields.Reader) Change {
 		return GrantSlots{Number: r.Uint(), Segment: slot.SegmentID(r.Uint()), Count: readSlots(r)}
 	case changeFree:
 		return FreeSlots{Segment: slot.SegmentID(r.Uint()), Slots: readSet(r), Blocks: r.Uint()}
+	case changeClose:
+		return CloseSegment(r.Uint())
+	case changeAddCopy:
+		return AddCopy{slot.SegmentID(r.Uint()), readDiskID(r)}
+	case changeMissing:
+		return SetMissing{readCopyName(r), readSet(r)}
+	case changeRemoveCopy:
+		return RemoveCopy(readCopyName(r))
+	case changeRemoveSegment:
+		return RemoveSegment(r.Uint())
+	case changeDiscardStray:
+		return DiscardStray(readCopyName(r))
+	case changeEndDiscard:
+		return EndDiscard(readCopyName(r))
+	case changeDiskState:
+		return SetDiskState{readDiskID(r), readDiskState(r), readDiskState(r)}
+	case changeForget:
+		return Forget{readList(r, DisksMax, readDiskID), r.String(textMax), r.Bool()}
+	case changeEndForget:
+		return EndForget(r.Uint())
+	case changeCluster:
+		return SetCluster{r.String(textMax), readGeneration(r)}
+	case changeResume:
+		return Resume{}
 	}
 	r.Bad = true
 	return nil
@@ -114,18 +150,27 @@ func (c SetNode) apply(t *Table, _ Entry) error {
 	return nil
 }
 
-// SetDisk adds or replaces a disk.
+// SetDisk adds a disk, or updates all but its state.
 type SetDisk Disk
 
 func (c SetDisk) appendTo(b []byte) []byte { return Disk(c).appendFields(append(b, changeDisk)) }
 
-func (c SetDisk) apply(t *Table, _ Entry) error {
+func (c SetDisk) apply(t *Table, e Entry) error {
 	if _, known := t.findNode(c.Node); !known {
 		return errors.New(errors.KindNotExist, "the pool has no node %q", c.Node)
 	}
 	i, found := t.findDisk(c.ID)
 	if !found && len(t.Disks) >= DisksMax {
 		return errors.New(errors.KindNoMemory, "the pool has its limit of %d disks", DisksMax)
+	}
+	if slices.Contains(t.Forgotten, c.ID) {
+		return errors.New(errors.KindAgain, "disk %v was forgotten", c.ID)
+	}
+	if found {
+		c.State = t.Disks[i].State
+		if t.Disks[i].Node != c.Node { // the new node may have another copy of a segment
+			t.editOn(e, c.ID, func(s *Segment) { s.Closed = true })
+		}
 	}
 	t.Disks = upsert(t.Disks, i, found, Disk(c))
 	return nil
@@ -168,13 +213,13 @@ func (c CreateSegment) apply(t *Table, e Entry) error {
 
 // Writable reports whether a segment may take a new grant.
 func (t *Table) Writable(s *Segment) bool {
-	if s.Closed || s.Next == s.Slots {
+	if !s.Open() {
 		return false
 	}
 	nodes := make([]string, 0, CopiesMax)
 	for _, c := range s.Copies {
 		d, ok := t.Disk(c.Disk)
-		if !ok || d.State != DiskActive || !c.Complete() || slices.Contains(nodes, d.Node) {
+		if !ok || d.State == DiskDraining || !c.Complete() || slices.Contains(nodes, d.Node) {
 			return false
 		}
 		nodes = append(nodes, d.Node)
@@ -226,6 +271,9 @@ func (c FreeSlots) appendTo(b []byte) []byte {
 }
 
 func (c FreeSlots) apply(t *Table, e Entry) error {
+	if err := t.mayDelete(0); err != nil {
+		return err
+	}
 	old := t.Segment(c.Segment)
 	if old == nil || c.Slots.Minus(old.Dropped) != "" {
 		return errors.New(errors.KindAgain, "not all of those slots of segment %v are dropped", c.Segment)

@@ -2,6 +2,7 @@ package table
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	"dfs/internal/base/fields"
@@ -11,24 +12,43 @@ import (
 // AppendTo appends the encoded table. The state around it has the magic, the version and the checksum. Numbers are
 // uvarints, and each list, string and set begins with its length.
 //
-//	copies, heal-after, generation, created, zeros
+//	copies, heal-after, generation, created, zeros, recovered
+//	clusters  id
+//	forgotten disk
+//	discards  disk, segment, generation, index
 //	nodes     id, address, storage
 //	disks     id, node, path, blocks, state
 //	segments  id, kind, closed, slots, next, changed, live blocks, dropped blocks, granted, dropped, free,
 //	          copies: disk, generation, index, pending, missing
 //	grants    writer, number, segment, first, count
 func (t *Table) AppendTo(b []byte) []byte {
-	b = fields.Append(t.appendFields(b), uint64(t.Generation), uint64(t.Created), t.Zeros)
+	b = slices.Grow(b, t.sizeHint())
+	b = fields.Append(t.appendFields(b), uint64(t.Generation), uint64(t.Created), t.Zeros, fields.Bit(t.Recovered))
+	b = appendList(b, t.Clusters, func(id string, b []byte) []byte { return fields.AppendString(b, id) })
+	b = appendList(b, t.Forgotten, appendDiskID)
+	b = appendList(b, t.Discards, CopyName.appendFields)
 	b = appendList(b, t.Nodes, Node.appendFields)
 	b = appendList(b, t.Disks, Disk.appendFields)
 	b = appendList(b, t.Segments, (*Segment).AppendTo)
 	return appendList(b, t.Grants, Grant.appendFields)
 }
 
+// sizeHint estimates the encoded size from above. Growing a large buffer in steps would prolong a checkpoint's pause.
+func (t *Table) sizeHint() int {
+	size := 256*(len(t.Nodes)+len(t.Disks)) + 32*(len(t.Discards)+len(t.Grants))
+	for _, s := range t.Segments {
+		size += 40 + len(s.Granted) + len(s.Dropped) + len(s.Free) + 24*len(s.Copies)
+	}
+	return size
+}
+
 // Read decodes a table. Damage and a broken invariant set r.Bad.
 func Read(r *fields.Reader) *Table {
 	t := &Table{Settings: readSettings(r), Generation: readGeneration(r), Created: uint32(r.UpTo(math.MaxUint32))}
-	t.Zeros = r.UpTo(zerosMax)
+	t.Zeros, t.Recovered = r.UpTo(zerosMax), r.Bool()
+	t.Clusters = readList(r, clustersMax, func(r *fields.Reader) string { return r.String(textMax) })
+	t.Forgotten = readList(r, DisksMax, readDiskID)
+	t.Discards = readList(r, discardsMax, readCopyName)
 	t.Nodes = readList(r, NodesMax, readNode)
 	t.Disks = readList(r, DisksMax, readDisk)
 	t.Segments = readList(r, SegmentsMax, ReadSegment)
@@ -48,6 +68,7 @@ func (t *Table) valid() bool {
 		}
 	}
 	return ascending(t.Nodes, func(a, b Node) bool { return a.ID < b.ID }) &&
+		ascending(t.Discards, func(a, b CopyName) bool { return a.compare(b) < 0 }) &&
 		ascending(t.Disks, func(a, b Disk) bool { return a.ID < b.ID }) &&
 		ascending(t.Segments, func(a, b *Segment) bool { return a.ID < b.ID })
 }
@@ -104,7 +125,7 @@ func (d Disk) appendFields(b []byte) []byte {
 }
 
 func readDisk(r *fields.Reader) Disk {
-	return Disk{slot.DiskID(r.Uint()), r.String(textMax), r.String(textMax), r.Uint(), DiskState(r.UpTo(uint64(DiskDraining)))}
+	return Disk{slot.DiskID(r.Uint()), r.String(textMax), r.String(textMax), r.Uint(), readDiskState(r)}
 }
 
 // AppendTo appends the encoded segment. The leader sends segments to nodes and readers in this form too.
@@ -142,4 +163,18 @@ func (g Grant) appendFields(b []byte) []byte {
 
 func readGrant(r *fields.Reader) Grant {
 	return Grant{r.Uint(), r.Uint(), slot.SegmentID(r.Uint()), readSlots(r), readSlots(r)}
+}
+
+func appendDiskID(id slot.DiskID, b []byte) []byte { return fields.Append(b, uint64(id)) }
+
+func readDiskID(r *fields.Reader) slot.DiskID { return slot.DiskID(r.Uint()) }
+
+func readDiskState(r *fields.Reader) DiskState { return DiskState(r.UpTo(uint64(DiskFilling))) }
+
+func (n CopyName) appendFields(b []byte) []byte {
+	return fields.Append(b, uint64(n.Disk), uint64(n.Segment), uint64(n.ID.Generation), n.ID.Index)
+}
+
+func readCopyName(r *fields.Reader) CopyName {
+	return CopyName{readDiskID(r), slot.SegmentID(r.Uint()), slot.Stamp{Generation: readGeneration(r), Index: r.Uint()}}
 }

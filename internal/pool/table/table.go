@@ -27,6 +27,8 @@ const (
 	CopiesMax   = 8
 	listedMax   = 4 * CopiesMax // copies of one segment, with the pending and the surplus ones
 	textMax     = 4096
+	discardsMax = 1 << 20
+	clustersMax = 1024
 )
 
 // Settings are the operator's choices.
@@ -49,6 +51,7 @@ type DiskState uint8
 const (
 	DiskActive   DiskState = iota
 	DiskDraining           // takes no new copies, and its copies move away
+	DiskFilling            // active, and copies move to it until it has its share
 )
 
 // Disk is a pool disk.
@@ -105,6 +108,35 @@ func (s *Segment) DiskBlocks() uint64 {
 	return s.LiveBlocks + s.DroppedBlocks + uint64(s.Next-s.Free.Count()+s.Granted.Count()*slot.PieceBlocks)
 }
 
+// Open reports whether the segment has slots left to grant.
+func (s *Segment) Open() bool { return !s.Closed && s.Next < s.Slots }
+
+// CopyOn returns the position in Copies of the copy on a disk, or -1.
+func (s *Segment) CopyOn(disk slot.DiskID) int {
+	return slices.IndexFunc(s.Copies, func(c Copy) bool { return c.Disk == disk })
+}
+
+// Lacking returns the live and dropped slots that none of the counted copies is known to hold.
+func (s *Segment) Lacking(counts func(Copy) bool) slot.Set {
+	if slices.ContainsFunc(s.Copies, func(c Copy) bool { return c.Complete() && counts(c) }) {
+		return ""
+	}
+	lacking := s.Held()
+	for _, c := range s.Copies {
+		if !c.Pending && counts(c) {
+			lacking = lacking.Intersect(c.Missing)
+		}
+	}
+	return lacking
+}
+
+// CopyName names a copy, which the table need not list.
+type CopyName struct {
+	Disk    slot.DiskID
+	Segment slot.SegmentID
+	ID      slot.Stamp
+}
+
 // Grant is a run of slots that one writer may adopt.
 type Grant struct {
 	Writer, Number uint64
@@ -116,17 +148,24 @@ type Grant struct {
 type Table struct {
 	Settings
 	Generation slot.Generation
-	Created    uint32 // segments of this generation
-	Zeros      uint64 // blocks that fallocate has allocated
+	Created    uint32   // segments of this generation
+	Zeros      uint64   // blocks that fallocate has allocated
+	Recovered  bool     // nothing is freed or discarded until Resume
+	Clusters   []string // the ids that the cluster has had, oldest first
 
 	Nodes    []Node     // by ID
 	Disks    []Disk     // by ID
 	Segments []*Segment // by ID
 	Grants   []Grant    // oldest first
 
+	Discards  []CopyName    // orders to delete, by disk and segment
+	Forgotten []slot.DiskID // whose nodes have not learnt that yet, oldest first
+
 	// The rest is derived from the segments.
 	LiveBlocks, DroppedBlocks uint64
 	DiskBlocks                map[slot.DiskID]uint64 // the sum of Segment.DiskBlocks
+	DiskChanged               map[slot.DiskID]uint64 // no segment on the disk has changed after this index
+	OpenSegments              []slot.SegmentID       // ascending
 }
 
 // Clone returns a table that later changes of t do not affect.
@@ -134,6 +173,8 @@ func (t *Table) Clone() *Table {
 	c := *t
 	c.Nodes, c.Disks, c.Grants = slices.Clone(t.Nodes), slices.Clone(t.Disks), slices.Clone(t.Grants)
 	c.Segments, c.DiskBlocks = slices.Clone(t.Segments), maps.Clone(t.DiskBlocks)
+	c.Clusters, c.Discards, c.Forgotten = slices.Clone(t.Clusters), slices.Clone(t.Discards), slices.Clone(t.Forgotten)
+	c.DiskChanged, c.OpenSegments = maps.Clone(t.DiskChanged), slices.Clone(t.OpenSegments)
 	return &c
 }
 
@@ -143,6 +184,15 @@ func (t *Table) Segment(id slot.SegmentID) *Segment {
 		return t.Segments[i]
 	}
 	return nil
+}
+
+// SegmentsAfter returns the part of Segments with higher ids.
+func (t *Table) SegmentsAfter(id slot.SegmentID) []*Segment {
+	i, found := t.findSegment(id)
+	if found {
+		i++
+	}
+	return t.Segments[i:]
 }
 
 // Disk returns a disk.
@@ -195,12 +245,18 @@ func (t *Table) put(index uint64, s Segment) {
 // count adds a segment to the derived fields, or subtracts it if sign is -1.
 func (t *Table) count(s *Segment, sign int) {
 	if t.DiskBlocks == nil {
-		t.DiskBlocks = map[slot.DiskID]uint64{}
+		t.DiskBlocks, t.DiskChanged = map[slot.DiskID]uint64{}, map[slot.DiskID]uint64{}
+	}
+	if i, found := slices.BinarySearch(t.OpenSegments, s.ID); found {
+		t.OpenSegments = slices.Delete(t.OpenSegments, i, i+1)
+	} else if s.Open() {
+		t.OpenSegments = slices.Insert(t.OpenSegments, i, s.ID)
 	}
 	t.LiveBlocks += uint64(sign) * s.LiveBlocks
 	t.DroppedBlocks += uint64(sign) * s.DroppedBlocks
 	blocks := uint64(sign) * s.DiskBlocks()
 	for _, c := range s.Copies {
+		t.DiskChanged[c.Disk] = max(t.DiskChanged[c.Disk], s.Changed)
 		if t.DiskBlocks[c.Disk] += blocks; t.DiskBlocks[c.Disk] == 0 {
 			delete(t.DiskBlocks, c.Disk)
 		}

@@ -1,0 +1,232 @@
+package table
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/fields"
+	"dfs/internal/pool/slot"
+)
+
+// edit stores a version of a segment that change has changed.
+func (t *Table) edit(e Entry, old *Segment, change func(*Segment)) {
+	s := *old
+	s.Copies = slices.Clone(s.Copies)
+	change(&s)
+	t.put(e.Index, s)
+}
+
+// Sealed reports whether no writer can adopt a slot of the segment any more.
+func (t *Table) Sealed(s *Segment) bool {
+	return !s.Open() && (s.Granted == "" || s.ID.Generation() < t.Generation)
+}
+
+func (t *Table) sealedSegment(id slot.SegmentID) (*Segment, error) {
+	if s := t.Segment(id); s != nil && t.Sealed(s) {
+		return s, nil
+	}
+	return nil, errors.New(errors.KindAgain, "segment %v is gone, or still takes writes", id)
+}
+
+// Listed returns the segment of a copy and the copy's position, or nil.
+func (t *Table) Listed(n CopyName) (*Segment, int) {
+	if s := t.Segment(n.Segment); s != nil {
+		if i := s.CopyOn(n.Disk); i >= 0 && s.Copies[i].ID == n.ID {
+			return s, i
+		}
+	}
+	return nil, 0
+}
+
+// CloseSegment stops new grants in a segment, for good.
+type CloseSegment slot.SegmentID
+
+func (c CloseSegment) appendTo(b []byte) []byte { return fields.Append(b, changeClose, uint64(c)) }
+
+func (c CloseSegment) apply(t *Table, e Entry) error {
+	if s := t.Segment(slot.SegmentID(c)); s != nil && !s.Closed {
+		t.edit(e, s, func(s *Segment) { s.Closed = true })
+	}
+	return nil
+}
+
+// AddCopy lists a pending copy of a sealed segment. It cancels an order to discard an older copy on that disk.
+type AddCopy struct {
+	Segment slot.SegmentID
+	Disk    slot.DiskID
+}
+
+func (c AddCopy) appendTo(b []byte) []byte {
+	return fields.Append(b, changeAddCopy, uint64(c.Segment), uint64(c.Disk))
+}
+
+func (c AddCopy) apply(t *Table, e Entry) error {
+	s, err := t.sealedSegment(c.Segment)
+	if err != nil {
+		return err
+	}
+	if _, known := t.Disk(c.Disk); !known || s.CopyOn(c.Disk) >= 0 || len(s.Copies) >= listedMax {
+		return errors.New(errors.KindAgain, "disk %v cannot take a copy of segment %v", c.Disk, c.Segment)
+	}
+	id := slot.Stamp{Generation: t.Generation, Index: e.Index}
+	t.edit(e, s, func(s *Segment) { s.Copies = append(s.Copies, Copy{Disk: c.Disk, ID: id, Pending: true}) })
+	return EndDiscard{c.Disk, c.Segment, id}.apply(t, e)
+}
+
+// SetMissing records which slots a copy lacks. The copy is no longer pending.
+type SetMissing struct {
+	Copy    CopyName
+	Missing slot.Set
+}
+
+func (c SetMissing) appendTo(b []byte) []byte {
+	return fields.AppendString(c.Copy.appendFields(append(b, changeMissing)), string(c.Missing))
+}
+
+func (c SetMissing) apply(t *Table, e Entry) error {
+	s, i := t.Listed(c.Copy)
+	if s == nil {
+		return errors.New(errors.KindAgain, "segment %v has no such copy", c.Copy.Segment)
+	}
+	t.edit(e, s, func(s *Segment) { s.Copies[i].Pending, s.Copies[i].Missing = false, c.Missing.Intersect(s.Held()) })
+	return nil
+}
+
+// Surplus reports whether each slot that a copy may hold is also in counted copies on Copies different nodes.
+func (t *Table) Surplus(s *Segment, surplus Copy, counts func(Copy) bool) bool {
+	var nodes []string
+	for _, c := range s.Copies {
+		d, _ := t.Disk(c.Disk)
+		covers := c.Disk != surplus.Disk && !c.Pending && c.Missing.Minus(surplus.Missing) == ""
+		if covers && counts(c) && !slices.Contains(nodes, d.Node) {
+			nodes = append(nodes, d.Node)
+		}
+	}
+	return len(nodes) >= max(t.Copies, CopiesMin)
+}
+
+// AnyCopy counts every copy.
+func AnyCopy(Copy) bool { return true }
+
+// RemoveCopy replaces a surplus copy of a sealed segment with an order to discard that copy.
+type RemoveCopy CopyName
+
+func (c RemoveCopy) appendTo(b []byte) []byte {
+	return CopyName(c).appendFields(append(b, changeRemoveCopy))
+}
+
+func (c RemoveCopy) apply(t *Table, e Entry) error {
+	s, i := t.Listed(CopyName(c))
+	if s == nil || !t.Sealed(s) || !t.Surplus(s, s.Copies[i], AnyCopy) {
+		return errors.New(errors.KindAgain, "segment %v has no surplus copy on disk %v", c.Segment, c.Disk)
+	}
+	if err := t.mayDelete(1); err != nil {
+		return err
+	}
+	t.edit(e, s, func(s *Segment) { s.Copies = slices.Delete(s.Copies, i, i+1) })
+	t.discard(CopyName(c))
+	return nil
+}
+
+// RemoveSegment replaces a sealed segment whose slots are all free with orders to discard its copies.
+type RemoveSegment slot.SegmentID
+
+func (c RemoveSegment) appendTo(b []byte) []byte {
+	return fields.Append(b, changeRemoveSegment, uint64(c))
+}
+
+func (c RemoveSegment) apply(t *Table, _ Entry) error {
+	s, err := t.sealedSegment(slot.SegmentID(c))
+	if err != nil {
+		return err
+	}
+	if s.Held() != "" {
+		return errors.New(errors.KindAgain, "segment %v is not empty", s.ID)
+	}
+	if err := t.mayDelete(len(s.Copies)); err != nil {
+		return err
+	}
+	for _, old := range s.Copies {
+		t.discard(CopyName{old.Disk, s.ID, old.ID})
+	}
+	t.count(s, -1)
+	i, _ := t.findSegment(s.ID)
+	t.Segments = slices.Delete(t.Segments, i, i+1)
+	t.Grants = slices.DeleteFunc(t.Grants, func(g Grant) bool { return g.Segment == s.ID }) // they are used up
+	return nil
+}
+
+// DiscardStray orders a node to delete a copy that the table does not list.
+type DiscardStray CopyName
+
+func (c DiscardStray) appendTo(b []byte) []byte {
+	return CopyName(c).appendFields(append(b, changeDiscardStray))
+}
+
+// Check returns the reason why the table would refuse the change after the given index.
+func (c DiscardStray) Check(t *Table, index uint64) error {
+	if c.Segment >= t.NextSegment() || c.ID.Compare(slot.Stamp{Generation: t.Generation, Index: index}) > 0 {
+		return errors.New(errors.KindAgain, "the copy of segment %v on disk %v is newer than the table", c.Segment, c.Disk)
+	}
+	_, known := t.Disk(c.Disk)
+	if s := t.Segment(c.Segment); !known || s != nil && (s.CopyOn(c.Disk) >= 0 || !t.Surplus(s, Copy{}, AnyCopy)) {
+		return errors.New(errors.KindAgain, "segment %v may need its copy on disk %v", c.Segment, c.Disk)
+	}
+	return t.mayDelete(1)
+}
+
+func (c DiscardStray) apply(t *Table, e Entry) error {
+	err := c.Check(t, e.Index-1)
+	if err == nil {
+		t.discard(CopyName(c))
+	}
+	return err
+}
+
+// EndDiscard removes an order that is done, unless a newer order has replaced it.
+type EndDiscard CopyName
+
+func (c EndDiscard) appendTo(b []byte) []byte {
+	return CopyName(c).appendFields(append(b, changeEndDiscard))
+}
+
+func (c EndDiscard) apply(t *Table, _ Entry) error {
+	if i, found := t.findDiscard(CopyName(c)); found && t.Discards[i].ID.Compare(c.ID) <= 0 {
+		t.Discards = slices.Delete(t.Discards, i, i+1)
+	}
+	return nil
+}
+
+// DiscardsOn returns the part of Discards that is for one disk.
+func (t *Table) DiscardsOn(disk slot.DiskID) []CopyName {
+	from, _ := t.findDiscard(CopyName{Disk: disk})
+	to, _ := t.findDiscard(CopyName{Disk: disk, Segment: math.MaxUint64})
+	return t.Discards[from:to]
+}
+
+// mayDelete refuses a deletion after a recovery, or if there is no room for its orders.
+func (t *Table) mayDelete(orders int) error {
+	if t.Recovered {
+		return errors.New(errors.KindAgain, "the pool deletes nothing after a recovery, until dfs pool resume")
+	}
+	if len(t.Discards)+orders > discardsMax {
+		return errors.New(errors.KindNoMemory, "the pool has its limit of %d copies to discard", discardsMax)
+	}
+	return nil
+}
+
+func (t *Table) discard(n CopyName) {
+	if i, found := t.findDiscard(n); !found || t.Discards[i].ID.Compare(n.ID) < 0 {
+		t.Discards = upsert(t.Discards, i, found, n)
+	}
+}
+
+func (t *Table) findDiscard(n CopyName) (int, bool) {
+	return slices.BinarySearchFunc(t.Discards, n, CopyName.compare)
+}
+
+func (n CopyName) compare(other CopyName) int {
+	return cmp.Or(cmp.Compare(n.Disk, other.Disk), cmp.Compare(n.Segment, other.Segment))
+}
