@@ -20,14 +20,20 @@ type reserver interface {
 	ReturnReservation(ctx context.Context) error
 }
 
+// grantee is a Holder that writes to the pool. The flush that follows EndGrants makes the end of all its grants durable.
+type grantee interface {
+	EndGrants() error
+}
+
 // syncRetryPause is the time between two attempts to flush for a barrier.
 const syncRetryPause = 100 * time.Millisecond
 
 // syncRequest is a Sync that has arrived. Its number is valid only on its connection.
 type syncRequest struct {
-	conn   *connection
-	number uint64
-	recall bool
+	conn      *connection
+	number    uint64
+	recall    bool
+	endGrants bool
 }
 
 // clerkSync is the clerk's part in barriers. One goroutine flushes, and each flush serves all earlier requests.
@@ -54,7 +60,7 @@ func (c *SessionClerk) runSyncs() {
 		if request.recall {
 			_ = h.ReturnReservation(c.ctx) // fails only when the session ends, which frees the blocks too
 		}
-		if h.SyncAll(c.ctx) != nil {
+		if request.endGrants && h.EndGrants() != nil || h.SyncAll(c.ctx) != nil {
 			if retry.Sleep(c.ctx, syncRetryPause) != nil {
 				return
 			}

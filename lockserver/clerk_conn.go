@@ -353,7 +353,7 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 		c.files.replied(f, &c.out)
 	}
 	if m.Sync != 0 {
-		c.syncLocked(syncRequest{k, m.Sync, m.Recall})
+		c.syncLocked(syncRequest{k, m.Sync, m.Recall, m.EndGrants})
 	}
 	long := c.noteBlockersLocked(m.Blockers)
 	h := c.holder

@@ -14,6 +14,7 @@ type completeHolder struct {
 	OrphanReporter
 	Syncer
 	reserver
+	grantee
 }
 
 // adaptHolder adds a fallback for each method that h lacks. h may be nil.
@@ -21,7 +22,7 @@ func adaptHolder(h Holder) *completeHolder {
 	idle := idleHolder{orphans: h != nil}
 	return &completeHolder{
 		compat.Or[Holder](h, idle), compat.Or[RevokePreparer](h, idle), compat.Or[OrphanReporter](h, idle),
-		compat.Or[Syncer](h, idle), compat.Or[reserver](h, idle),
+		compat.Or[Syncer](h, idle), compat.Or[reserver](h, idle), compat.Or[grantee](h, idle),
 	}
 }
 
@@ -35,6 +36,7 @@ func (idleHolder) PrepareRevoke(LockID, Mode)                {}
 func (h idleHolder) OrphansLeft() bool                       { return h.orphans }
 func (idleHolder) SyncAll(context.Context) error             { return nil }
 func (idleHolder) ReturnReservation(context.Context) error   { return nil }
+func (idleHolder) EndGrants() error                          { return nil }
 
 // completeStream is all that a clerk needs of a stream.
 type completeStream struct {

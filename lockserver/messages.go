@@ -164,6 +164,8 @@ type ServerMsg struct {
 	Sync    uint64    // if not 0, the client is to flush and reply with this number; see Server.Barrier
 	Recall  bool      // with Sync: the client is also to return its unused reservation; see Server.Recall
 
+	EndGrants bool // with Sync: the client is also to end its grants of pool slots; see Server.RecallGrants
+
 	Blockers []lockstate.Blocker // in reply to a Report
 
 	Prefetched uint64 // the newest Prefetch whose grants have all been sent, 0 none

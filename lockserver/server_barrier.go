@@ -89,7 +89,7 @@ func (s *Server) beginBarrier(enlist func(s *session, number uint64) bool) (*bar
 // accepted, so the request waits for that. The caller holds Server.mu.
 func (st *serverStream) requestSync() {
 	if s := st.r.table.live(st.writer, st.number); s != nil && s.claims == nil && s.synced < s.syncWanted {
-		st.out.Sync, st.out.Recall = s.syncWanted, s.owesRecall()
+		st.out.Sync, st.out.Recall, st.out.EndGrants = s.syncWanted, s.owesRecall(), s.owesGrants()
 		st.queued()
 	}
 }

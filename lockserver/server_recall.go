@@ -2,6 +2,8 @@ package lockserver
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"dfs/blockstore"
@@ -39,3 +41,24 @@ func (s *Server) Recall(ctx context.Context) error {
 }
 
 func (s *session) owesRecall() bool { return s.synced < s.recallWanted }
+
+// RecallGrants asks sessions to end their grants of pool slots, and does not wait. A session that has not answered
+// within RevokeTimeout is fenced, which ends its grants too. Repeating an open recall does not extend that time.
+func (s *Server) RecallGrants(writers []blockstore.WriterID) error {
+	_, err := s.beginBarrier(func(session *session, number uint64) bool {
+		if session.owesGrants() || !slices.Contains(writers, session.id) {
+			return false
+		}
+		session.grantsWanted, session.grantsRecalled = number, time.Now()
+		return true
+	})
+	return err
+}
+
+func (s *session) owesGrants() bool { return s.synced < s.grantsWanted }
+
+func (t *Table) enforceGrantRecall(now time.Time, s *session) {
+	if limit := t.o.RevokeTimeout; s.owesGrants() && !s.over && now.Sub(s.grantsRecalled) >= limit {
+		t.doom(s, fmt.Sprintf("session %d %q did not return its pool slots within %v", s.id, s.label.name, limit))
+	}
+}

@@ -113,6 +113,8 @@ type session struct {
 	syncWanted, synced uint64 // the newest barrier that waits for it, and the newest that it has flushed for
 	recallWanted       uint64 // the newest of those barriers that is a recall
 	recallDeadline     time.Time
+	grantsWanted       uint64 // the newest of those barriers that recalls grants of pool slots
+	grantsRecalled     time.Time
 }
 
 // ownRange is a live writer's inode range; given has a bit set for each inode

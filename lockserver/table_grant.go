@@ -236,6 +236,7 @@ func (t *Table) lost(now time.Time, every time.Duration) time.Duration {
 func (t *Table) giveBack(late time.Duration) {
 	for _, s := range t.sessions {
 		s.expires, s.claimBy = s.expires.Add(late), s.claimBy.Add(late)
+		s.grantsRecalled = s.grantsRecalled.Add(late)
 	}
 	for l := range t.waiting {
 		for _, h := range l.holders {
@@ -297,6 +298,7 @@ func (t *Table) Tick(now time.Time) time.Time {
 		}
 	}
 	for _, s := range t.sessions {
+		t.enforceGrantRecall(now, s)
 		switch {
 		case s.over && !now.Before(s.expires):
 			t.free(now, s)

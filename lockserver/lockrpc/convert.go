@@ -135,6 +135,7 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 	w := &lockpb.ServerMessage{
 		Epoch: uint64(m.Epoch), Seen: m.Seen, Renewed: m.Renewed, Sync: m.Sync, Blockers: each(m.Blockers, blockerToWire),
 		Recall:     m.Recall,
+		EndGrants:  m.EndGrants,
 		Prefetched: m.Prefetched,
 		Grants: each(m.Grants, func(g ls.Grant) *lockpb.Grant {
 			return &lockpb.Grant{Id: uint64(g.ID), Number: g.Number, Mode: lockpb.Mode(g.Mode), MinIndex: g.MinIndex, Open: g.Open}
@@ -166,6 +167,7 @@ func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 	m := &ls.ServerMsg{
 		Epoch: blockstore.Epoch(w.Epoch), Seen: w.Seen, Renewed: w.Renewed, Sync: w.Sync, Blockers: each(w.Blockers, blockerFromWire),
 		Recall:     w.Recall,
+		EndGrants:  w.EndGrants,
 		Prefetched: w.Prefetched,
 		Grants: each(w.Grants, func(g *lockpb.Grant) ls.Grant {
 			return ls.Grant{ID: ls.LockID(g.GetId()), Number: g.GetNumber(), Mode: mode(g.GetMode()), MinIndex: g.GetMinIndex(), Open: g.GetOpen()}

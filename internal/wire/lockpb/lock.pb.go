@@ -1475,11 +1475,12 @@ type ServerMessage struct {
 	Grants        []*Grant               `protobuf:"bytes,6,rep,name=grants,proto3" json:"grants,omitempty"`
 	Revokes       []*Revoke              `protobuf:"bytes,7,rep,name=revokes,proto3" json:"revokes,omitempty"`
 	Files         []*FileReply           `protobuf:"bytes,8,rep,name=files,proto3" json:"files,omitempty"`
-	Brought       []*Brought             `protobuf:"bytes,9,rep,name=brought,proto3" json:"brought,omitempty"`         // beside the grants of the same numbers
-	Sync          uint64                 `protobuf:"varint,10,opt,name=sync,proto3" json:"sync,omitempty"`             // if not 0: flush everything, then reply with this number in synced
-	Blockers      []*Blocker             `protobuf:"bytes,11,rep,name=blockers,proto3" json:"blockers,omitempty"`      // only in reply to a report
-	Prefetched    uint64                 `protobuf:"varint,12,opt,name=prefetched,proto3" json:"prefetched,omitempty"` // the newest prefetch whose grants have all been sent, 0: none
-	Recall        bool                   `protobuf:"varint,13,opt,name=recall,proto3" json:"recall,omitempty"`         // with sync: also return the reserved blocks that are not in use
+	Brought       []*Brought             `protobuf:"bytes,9,rep,name=brought,proto3" json:"brought,omitempty"`                        // beside the grants of the same numbers
+	Sync          uint64                 `protobuf:"varint,10,opt,name=sync,proto3" json:"sync,omitempty"`                            // if not 0: flush everything, then reply with this number in synced
+	Blockers      []*Blocker             `protobuf:"bytes,11,rep,name=blockers,proto3" json:"blockers,omitempty"`                     // only in reply to a report
+	Prefetched    uint64                 `protobuf:"varint,12,opt,name=prefetched,proto3" json:"prefetched,omitempty"`                // the newest prefetch whose grants have all been sent, 0: none
+	Recall        bool                   `protobuf:"varint,13,opt,name=recall,proto3" json:"recall,omitempty"`                        // with sync: also return the reserved blocks that are not in use
+	EndGrants     bool                   `protobuf:"varint,14,opt,name=end_grants,json=endGrants,proto3" json:"end_grants,omitempty"` // with sync: also end all grants of pool slots
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1601,6 +1602,13 @@ func (x *ServerMessage) GetPrefetched() uint64 {
 func (x *ServerMessage) GetRecall() bool {
 	if x != nil {
 		return x.Recall
+	}
+	return false
+}
+
+func (x *ServerMessage) GetEndGrants() bool {
+	if x != nil {
+		return x.EndGrants
 	}
 	return false
 }
@@ -2110,7 +2118,7 @@ const file_lock_proto_rawDesc = "" +
 	"\x02op\x18\x02 \x01(\x0e2\x13.dfs.lock.v1.FileOpR\x02op\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12)\n" +
 	"\x04lock\x18\x04 \x01(\v2\x15.dfs.lock.v1.FileLockR\x04lock\x12\x12\n" +
-	"\x04wait\x18\x05 \x01(\bR\x04wait\"\xea\x03\n" +
+	"\x04wait\x18\x05 \x01(\bR\x04wait\"\x89\x04\n" +
 	"\rServerMessage\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12.\n" +
 	"\awelcome\x18\x02 \x01(\v2\x14.dfs.lock.v1.WelcomeR\awelcome\x12.\n" +
@@ -2127,7 +2135,9 @@ const file_lock_proto_rawDesc = "" +
 	"\n" +
 	"prefetched\x18\f \x01(\x04R\n" +
 	"prefetched\x12\x16\n" +
-	"\x06recall\x18\r \x01(\bR\x06recall\"Z\n" +
+	"\x06recall\x18\r \x01(\bR\x06recall\x12\x1d\n" +
+	"\n" +
+	"end_grants\x18\x0e \x01(\bR\tendGrants\"Z\n" +
 	"\aWelcome\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x1b\n" +
 	"\tttl_milli\x18\x02 \x01(\x04R\bttlMilli\x12\x1a\n" +

@@ -25,6 +25,7 @@ const (
 
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Flush         bool                   `protobuf:"varint,1,opt,name=flush,proto3" json:"flush,omitempty"` // before the leader reports an idle pool, it has all sessions flush
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -57,6 +58,13 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
 	return file_pool_admin_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *StatusRequest) GetFlush() bool {
+	if x != nil {
+		return x.Flush
+	}
+	return false
 }
 
 type StatusResponse struct {
@@ -375,8 +383,9 @@ var File_pool_admin_proto protoreflect.FileDescriptor
 
 const file_pool_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x10pool_admin.proto\x12\vdfs.pool.v1\"\x0f\n" +
-	"\rStatusRequest\"(\n" +
+	"\x10pool_admin.proto\x12\vdfs.pool.v1\"%\n" +
+	"\rStatusRequest\x12\x14\n" +
+	"\x05flush\x18\x01 \x01(\bR\x05flush\"(\n" +
 	"\x0eStatusResponse\x12\x16\n" +
 	"\x06report\x18\x01 \x01(\fR\x06report\"p\n" +
 	"\x10ConfigureRequest\x12\x16\n" +
