@@ -38,6 +38,7 @@ type group struct {
 	creds   *pki.Credentials // set with issuer
 
 	snapshots *snapshots.Manager
+	pool      groupPool
 	watcher   *watch.Watcher
 
 	cancel context.CancelFunc // of the background work; nil before start
@@ -115,6 +116,7 @@ func (g *group) register(opt *Options, server *host) error {
 	upgrade.Register(server, g.replica, g.locks, g.log)
 	g.snapshots = snapshots.NewManager(g.replica, g.locks.Barrier, g.log)
 	g.snapshots.Register(server)
+	g.openPool(opt, server)
 	maintenance.Register(server, g.replica, g.log)
 	server.each(filerpc.NewChecker(g.replica, g.device).Register)
 	return nil
@@ -138,6 +140,7 @@ func (g *group) start(fatal func(error)) error {
 	g.cancel = cancel
 	g.wg.Go(func() { g.watcher.Run(ctx) })
 	g.wg.Go(func() { g.snapshots.Run(ctx) })
+	g.wg.Go(func() { g.pool.run(ctx) })
 	g.wg.Go(func() { maintenance.RemoveAbandoned(ctx, g.replica, g.log) })
 	g.wg.Go(func() { fileserver.CollectOrphans(ctx, g.replica, g.peers, g.log) })
 	g.wg.Go(func() {

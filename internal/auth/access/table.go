@@ -8,6 +8,7 @@ import (
 	"dfs/internal/wire/filepb"
 	"dfs/internal/wire/lockpb"
 	"dfs/internal/wire/maintenancepb"
+	"dfs/internal/wire/poolpb"
 	"dfs/internal/wire/sessionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/upgradepb"
@@ -96,6 +97,17 @@ var table = map[string]rule{
 	blockpb.BlockStore_Retired_FullMethodName:    blocks,
 	blockpb.BlockStore_Snapshots_FullMethodName:  blocks,
 	blockpb.BlockStore_Changes_FullMethodName:    blocks,
+
+	poolpb.Pool_Grant_FullMethodName:  blocks,
+	poolpb.Pool_Space_FullMethodName:  blocks,
+	poolpb.Pool_Locate_FullMethodName: blocks,
+	poolpb.Pool_Report_FullMethodName: {roles: []pki.Role{pki.RoleStorage}},
+
+	poolpb.PoolAdmin_Status_FullMethodName:    status,
+	poolpb.PoolAdmin_Configure_FullMethodName: adminAct,
+	poolpb.PoolAdmin_Drain_FullMethodName:     adminAct,
+	poolpb.PoolAdmin_Forget_FullMethodName:    adminAct,
+	poolpb.PoolAdmin_Resume_FullMethodName:    adminAct,
 
 	lockpb.Lock_Session_FullMethodName: blocks,
 

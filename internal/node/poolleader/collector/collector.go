@@ -1,0 +1,244 @@
+// Package collector frees the dropped slots to which no view points.
+//
+// For each segment it reads the dropped slots, then the live view, then the list of snapshots, then each snapshot. No
+// read is older than the one before; spec/pool.md says why. A failed read keeps a slot. A live pointer to a dropped slot
+// stops the collector. A slot that a snapshot holds is examined again only when that snapshot is removed.
+package collector
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"dfs/blockstore"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+)
+
+const (
+	workers    = 8
+	retryAfter = 10 * time.Second // for a segment with slots that could not be examined
+)
+
+// Cluster is what a Collector needs of the leader. It is safe for concurrent use.
+type Cluster interface {
+	// Summary lists the slots in one copy, within a bounded time.
+	Summary(ctx context.Context, disk slot.DiskID, segment slot.SegmentID) ([]slot.Info, error)
+	// Page reads the map page of a piece, at minIndex or later. An absent page is all zeros.
+	Page(ctx context.Context, v blockstore.View, o slot.Owner, minIndex uint64) ([]byte, error)
+	// Snapshots lists the snapshots, oldest first. The list is as new as each page that was read before.
+	Snapshots() []blockstore.View
+	// Propose returns when the changes are applied.
+	Propose(ctx context.Context, changes ...table.Change) error
+}
+
+// hold is the dropped slots of a segment to which one snapshot points.
+type hold struct {
+	view   blockstore.View
+	slots  slot.Set
+	blocks uint64
+}
+
+// Collector serves one term of a leader. Only one Round may run at a time.
+type Collector struct {
+	cluster Cluster
+	log     *slog.Logger
+
+	mu      sync.Mutex
+	holds   map[slot.SegmentID][]hold
+	held    map[blockstore.View]uint64 // the blocks of all holds
+	failed  map[slot.SegmentID]time.Time
+	stopped string
+}
+
+// New returns a Collector.
+func New(cluster Cluster, log *slog.Logger) *Collector {
+	return &Collector{cluster: cluster, log: log, holds: map[slot.SegmentID][]hold{},
+		held: map[blockstore.View]uint64{}, failed: map[slot.SegmentID]time.Time{}}
+}
+
+// Status returns the dropped blocks that existing snapshots are known to hold, and why the collector has stopped.
+func (c *Collector) Status() (heldBlocks uint64, stopped string) {
+	views := c.cluster.Snapshots()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, v := range views {
+		heldBlocks += c.held[v]
+	}
+	return heldBlocks, c.stopped
+}
+
+// Resume lets a stopped collector try again.
+func (c *Collector) Resume() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stopped = ""
+	clear(c.failed)
+}
+
+// Round examines the dropped slots of the table at the given log index.
+func (c *Collector) Round(ctx context.Context, t *table.Table, index uint64) {
+	if t.Recovered {
+		return
+	}
+	c.expire(c.cluster.Snapshots())
+	var group errgroup.Group
+	group.SetLimit(workers)
+	for _, s := range t.Segments {
+		if due := c.due(s); due != "" && ctx.Err() == nil {
+			group.Go(func() error { return c.collect(ctx, s, due, index) })
+		}
+	}
+	if err := group.Wait(); err != nil {
+		c.log.Debug("cannot free pool slots; will retry", "error", err)
+	}
+}
+
+// expire forgets old failures, and the holds of removed snapshots.
+func (c *Collector) expire(views []blockstore.View) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.failed, func(_ slot.SegmentID, at time.Time) bool { return time.Since(at) >= retryAfter })
+	for v := range c.held {
+		if slices.Contains(views, v) {
+			continue
+		}
+		delete(c.held, v)
+		for id, holds := range c.holds {
+			if c.holds[id] = slices.DeleteFunc(holds, func(h hold) bool { return h.view == v }); len(c.holds[id]) == 0 {
+				delete(c.holds, id)
+			}
+		}
+	}
+}
+
+// due returns the slots of a segment that need examining.
+func (c *Collector) due(s *table.Segment) slot.Set {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.Dropped == "" || c.stopped != "" || !c.failed[s.ID].IsZero() {
+		return ""
+	}
+	due := s.Dropped
+	for _, h := range c.holds[s.ID] {
+		due = due.Minus(h.slots)
+	}
+	return due
+}
+
+func (c *Collector) collect(ctx context.Context, s *table.Segment, due slot.Set, index uint64) error {
+	infos, lost := c.owners(ctx, s, due)
+	live, infos := c.split(ctx, blockstore.Live, infos, index)
+	if len(live) > 0 {
+		c.stop(live[0])
+		return nil
+	}
+	for _, v := range slices.Backward(c.cluster.Snapshots()) {
+		var held []slot.Info
+		held, infos = c.split(ctx, v, infos, index)
+		if uint64(v) <= s.Changed { // the snapshot may be older than the drop
+			held, lost = append(held, lost...), nil
+		}
+		slots, blocks := total(held)
+		c.remember(s.ID, hold{v, slots, blocks})
+		due = due.Minus(slots)
+	}
+	slots, _ := total(append(lost, infos...))
+	_, blocks := total(infos)
+	c.mu.Lock()
+	if slots != due {
+		c.failed[s.ID] = time.Now()
+	}
+	stopped := c.stopped != ""
+	c.mu.Unlock()
+	if slots == "" || stopped {
+		return nil
+	}
+	return c.cluster.Propose(ctx, table.FreeSlots{Segment: s.ID, Slots: slots, Blocks: blocks})
+}
+
+// owners asks the copies about the wanted slots. A slot is lost if the table and every copy agree that no disk holds it.
+// Its owner is then unknown, but freeing it deletes nothing.
+func (c *Collector) owners(ctx context.Context, s *table.Segment, wanted slot.Set) (found, lost []slot.Info) {
+	absent := s.Lacking(table.AnyCopy)
+	for i := 0; i < len(s.Copies) && wanted != ""; i++ {
+		infos, err := c.cluster.Summary(ctx, s.Copies[i].Disk, s.ID)
+		if err != nil {
+			absent = ""
+			continue
+		}
+		for _, info := range infos {
+			if info.Segment == s.ID && wanted.Has(info.Slot) {
+				found = append(found, info)
+			}
+		}
+		known, _ := total(found)
+		wanted = wanted.Minus(known)
+	}
+	for n := range wanted.Intersect(absent).All() {
+		lost = append(lost, slot.Info{Ref: slot.Ref{Segment: s.ID, Slot: n}, Mask: slot.Full})
+	}
+	return found, lost
+}
+
+// split divides slots by whether a view points to them. A slot whose pointer cannot be read is in neither list.
+func (c *Collector) split(ctx context.Context, v blockstore.View, infos []slot.Info, index uint64) (used, unused []slot.Info) {
+	byPage := map[slot.Owner][]slot.Info{}
+	for _, info := range infos {
+		first := slot.Owner{Ino: info.Ino, Piece: info.Piece - info.Piece%filemap.PerPage}
+		byPage[first] = append(byPage[first], info)
+	}
+	for first, infos := range byPage {
+		page, err := c.cluster.Page(ctx, v, first, index)
+		if err != nil {
+			continue
+		}
+		for _, info := range infos {
+			if p, err := filemap.Get(page, info.Owner); err == nil && p.Ref == info.Ref {
+				used = append(used, info)
+			} else if err == nil {
+				unused = append(unused, info)
+			}
+		}
+	}
+	return used, unused
+}
+
+func total(infos []slot.Info) (_ slot.Set, blocks uint64) {
+	slots := make([]int, len(infos))
+	for i, info := range infos {
+		slots[i] = info.Slot
+		blocks += uint64(info.Mask.Count())
+	}
+	return slot.SetOf(slots...), blocks
+}
+
+func (c *Collector) remember(id slot.SegmentID, h hold) {
+	if h.slots == "" {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.held[h.view] += h.blocks
+	holds := c.holds[id]
+	if i := slices.IndexFunc(holds, func(old hold) bool { return old.view == h.view }); i >= 0 {
+		holds[i] = hold{h.view, holds[i].slots.Union(h.slots), holds[i].blocks + h.blocks}
+	} else {
+		c.holds[id] = append(holds, h)
+	}
+}
+
+func (c *Collector) stop(live slot.Info) {
+	reason := fmt.Sprintf("inode %d points to slot %v, which was dropped", live.Ino, live.Ref)
+	c.log.Error("the pool frees no more space: run dfs fsck, then dfs pool resume", "because", reason)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stopped = reason
+}

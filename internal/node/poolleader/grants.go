@@ -1,0 +1,168 @@
+package poolleader
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/base/errors"
+	"dfs/internal/pool/placement"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+	"dfs/internal/wire/poolpb"
+)
+
+const (
+	writingFor      = 10 * time.Second // how long after a grant its writer counts as load
+	busyPercent     = 80
+	grantAttempts   = 4 // healing may close the chosen segment first
+	grantsPerWriter = 256
+)
+
+// write is a writer's latest grant.
+type write struct {
+	writer blockstore.WriterID
+	disks  []slot.DiskID
+	at     time.Time
+}
+
+// Grant implements poolpb.PoolServer.
+func (s poolService) Grant(ctx context.Context, in *poolpb.GrantRequest) (*poolpb.GrantResponse, error) {
+	session := blockstore.Session{Writer: blockstore.WriterID(in.Writer)}
+	if copy(session.Token[:], in.Token) != len(session.Token) || in.Slots == 0 || len(in.FailedDisks) > listMax {
+		return nil, errors.New(errors.KindInvalid, "the request for a grant is malformed")
+	}
+	t, err := s.settled(ctx, lateAfter)
+	if err != nil {
+		return nil, err
+	}
+	if t.Replica.View(func(s *blockstore.State, _ uint64) { err = s.Authenticate(session) }); err != nil {
+		return nil, err
+	}
+	if err := t.granting.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer t.granting.Release(1)
+	t.writes = slices.DeleteFunc(t.writes, func(w write) bool { return time.Since(w.at) > writingFor })
+	out := t.granted(in)
+	for attempt := 0; out == nil && attempt < grantAttempts; attempt++ {
+		if err := t.grant(ctx, session, in); err != nil && !errors.Is(err, errors.KindAgain) {
+			return nil, err
+		}
+		out = t.granted(in)
+	}
+	if out == nil || len(out.Copies) < table.CopiesMin {
+		return nil, errors.New(errors.KindBusy, "the pool's disks are changing")
+	}
+	return out, nil
+}
+
+// granted returns the requested grant if the table has it.
+func (t *term) granted(in *poolpb.GrantRequest) (out *poolpb.GrantResponse) {
+	t.view(func(tab *table.Table, _ uint64) {
+		if g, ok := tab.Grant(in.Writer, in.Number); ok {
+			s := tab.Segment(g.Segment)
+			out = &poolpb.GrantResponse{Segment: uint64(s.ID), First: uint32(g.First), Count: uint32(g.Count), Index: s.Changed}
+			for _, c := range s.Copies {
+				out.Copies = append(out.Copies, locate(tab, c.Disk, false))
+			}
+		}
+	})
+	return out
+}
+
+func (t *term) grant(ctx context.Context, session blockstore.Session, in *poolpb.GrantRequest) (err error) {
+	var request placement.Request
+	var next slot.SegmentID
+	t.view(func(tab *table.Table, _ uint64) {
+		request, err = t.roster.request(tab, in)
+		next = tab.NextSegment()
+	})
+	if err != nil {
+		return err
+	}
+	for _, w := range t.writes {
+		if w.writer == session.Writer {
+			request.Previous = w.disks
+		} else {
+			request.Others = append(request.Others, w.disks)
+		}
+	}
+	choice, ok := placement.Choose(request)
+	if !ok && len(in.FailedDisks) > 0 {
+		return errors.New(errors.KindBusy, "the pool disks that this writer reaches are full")
+	} else if !ok {
+		t.recall(func(g table.Grant) bool { // idle writers may hold the last slots
+			return g.Writer != in.Writer && !slices.ContainsFunc(t.writes, func(w write) bool { return uint64(w.writer) == g.Writer })
+		})
+		return errors.New(errors.KindNoSpace, "the pool is full: remove files or snapshots, or run dfs disk add")
+	}
+	var changes []table.Change
+	if choice.ID == 0 {
+		choice.ID, changes = next, append(changes, table.CreateSegment{Slots: choice.SegmentSlots, Disks: choice.Disks})
+	}
+	t.writes = slices.DeleteFunc(t.writes, func(w write) bool { return w.writer == session.Writer })
+	t.writes = slices.Insert(t.writes, 0, write{session.Writer, choice.Disks, time.Now()})
+	return t.commit(ctx, session, append(changes, table.GrantSlots{Number: in.Number, Segment: choice.ID, Count: choice.Slots})...)
+}
+
+// request describes the disks and segments that a writer can use. While nodes are down, segments get fewer copies.
+func (r *roster) request(tab *table.Table, in *poolpb.GrantRequest) (out placement.Request, err error) {
+	if !enabled(tab) {
+		return out, errNotEnabled()
+	}
+	held := 0
+	for _, g := range tab.Grants {
+		if g.Writer == in.Writer {
+			held++
+		}
+	}
+	if held >= grantsPerWriter {
+		return out, errors.New(errors.KindBusy, "session %d has its limit of %d grants", in.Writer, grantsPerWriter)
+	}
+	disks, nodes := r.conditions(tab), map[string]bool{}
+	for _, d := range tab.Disks {
+		c, report := disks[d.ID], r.disks[d.ID]
+		// After a failed Put, a late report suggests that the whole node is down.
+		failed := slices.Contains(in.FailedDisks, uint64(d.ID)) || len(in.FailedDisks) > 0 && time.Since(report.at) > lateAfter
+		if c.Working && d.State != table.DiskDraining && !failed {
+			nodes[d.Node] = true
+			out.Disks = append(out.Disks, placement.Disk{ID: d.ID, Node: d.Node, Size: c.Size / slot.Blocks,
+				Free: c.Free / slot.Blocks, Busy: report.BusyPercent >= busyPercent})
+		}
+	}
+	if len(nodes) < table.CopiesMin {
+		return out, errors.New(errors.KindBusy, "fewer than %d nodes have a working pool disk", table.CopiesMin)
+	}
+	out.Copies, out.Slots = min(tab.Copies, len(nodes)), int(min(in.Slots, slot.PerSegment))
+	for _, id := range tab.OpenSegments {
+		if s := tab.Segment(id); tab.Writable(s) {
+			open := placement.Segment{ID: id, Disks: make([]slot.DiskID, len(s.Copies))}
+			for i, c := range s.Copies {
+				open.Disks[i] = c.Disk
+			}
+			out.Open = append(out.Open, open)
+		}
+	}
+	return out, nil
+}
+
+func errNotEnabled() error {
+	return errors.New(errors.KindNotSupported, "this cluster has no pool: run dfs pool enable")
+}
+
+// recall asks the writers of the wanted grants to end all their grants.
+func (t *term) recall(wanted func(table.Grant) bool) {
+	var writers []blockstore.WriterID
+	t.view(func(tab *table.Table, _ uint64) {
+		for _, g := range tab.Grants {
+			if wanted(g) && tab.Segment(g.Segment).Granted.Intersect(slot.Range(g.First, g.First+g.Count)) != "" {
+				writers = append(writers, blockstore.WriterID(g.Writer))
+			}
+		}
+	})
+	if len(writers) > 0 {
+		_ = t.Sessions.RecallGrants(writers) // fails only between terms, and each leader repeats open recalls
+	}
+}

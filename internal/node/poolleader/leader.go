@@ -1,0 +1,200 @@
+// Package poolleader is the leader's side of the pool: the services Pool and PoolAdmin, healing and the collector.
+//
+// Every decision is an entry that the table checks when it is applied. What the nodes report about their disks is not
+// replicated: each term starts without it. Until the pool is enabled, a term keeps its table in memory too.
+//
+// Lock order: term.granting or term.changing, then the replica's state, then term.mu.
+package poolleader
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+	"google.golang.org/grpc"
+
+	"dfs/blockstore"
+	"dfs/blockstore/raftstore"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/node/poolleader/collector"
+	"dfs/internal/pool"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+	"dfs/internal/wire/poolpb"
+	"dfs/lockserver"
+)
+
+// changesPerEntry bounds an entry's size, and the time that it takes to apply.
+const changesPerEntry = 64
+
+// Sessions is the part of lockserver.Server that the pool uses.
+type Sessions interface {
+	Sessions() ([]lockserver.SessionInfo, error)
+	RecallGrants(writers []blockstore.WriterID) error
+	Barrier(ctx context.Context) error
+}
+
+// Options are the parts of a node that a Leader uses.
+type Options struct {
+	Replica   *raftstore.Node
+	Sessions  Sessions
+	Inspector pool.Inspector
+	// Backlog returns what is left to move from the store to the pool.
+	Backlog func() (bytes uint64, known bool)
+	// Rewrite has pieces moved to new slots.
+	Rewrite func(owners []slot.Owner)
+	Log     *slog.Logger
+}
+
+// Leader runs the pool while its node leads.
+type Leader struct {
+	opt  Options
+	term atomic.Pointer[term]
+}
+
+// New returns a Leader.
+func New(opt Options) *Leader { return &Leader{opt: opt} }
+
+// Register adds the services to a gRPC server that was made with cluster.ServerOptions.
+func (l *Leader) Register(r grpc.ServiceRegistrar) {
+	poolpb.RegisterPoolServer(r, poolService{Leader: l})
+	poolpb.RegisterPoolAdminServer(r, adminService{Leader: l})
+}
+
+type poolService struct {
+	poolpb.UnimplementedPoolServer
+	*Leader
+}
+
+type adminService struct {
+	poolpb.UnimplementedPoolAdminServer
+	*Leader
+}
+
+// Run serves each term in which this node leads, until ctx ends.
+func (l *Leader) Run(ctx context.Context) {
+	changes := l.opt.Replica.WatchLeadership(ctx)
+	for now := (blockstore.Leadership{}); ctx.Err() == nil; {
+		var wg sync.WaitGroup
+		during, cancel := context.WithCancel(ctx)
+		began := now
+		if began.Self {
+			wg.Go(func() { l.lead(during, began.Term) })
+		}
+		for now.Self == began.Self && now.Term == began.Term && ctx.Err() == nil {
+			select {
+			case now = <-changes:
+			case <-ctx.Done():
+			}
+		}
+		cancel()
+		wg.Wait()
+	}
+}
+
+// term is one period in which this node leads.
+type term struct {
+	Options
+	number    uint64
+	collector *collector.Collector
+	wake      chan struct{} // of the healing loop
+
+	changing *semaphore.Weighted // held by an operator's command from its checks to its commit
+	granting *semaphore.Weighted // held from a placement to its commit
+	writes   []write             // guarded by granting; newest first
+
+	mu       sync.Mutex
+	staged   table.Table // until the pool is enabled
+	roster   roster
+	progress progress
+}
+
+func (l *Leader) lead(ctx context.Context, number uint64) {
+	t := &term{Options: l.opt, number: number, wake: make(chan struct{}, 1),
+		changing: semaphore.NewWeighted(1), granting: semaphore.NewWeighted(1)}
+	t.collector = collector.New(t, t.Log)
+	for t.recordRecovery(ctx) != nil {
+		if retry.Sleep(ctx, roundPause) != nil {
+			return
+		}
+	}
+	t.roster = newRoster()
+	l.term.Store(t)
+	defer l.term.Store(nil)
+	var wg sync.WaitGroup
+	wg.Go(func() { t.runCollector(ctx) })
+	t.runHealing(ctx)
+	wg.Wait()
+}
+
+// recordRecovery begins a generation if dfs node recover has given the cluster a new id. The generation comes from the
+// clock, because the state may be older than an earlier recovery.
+func (t *term) recordRecovery(ctx context.Context) error {
+	id, recovered := t.Replica.ClusterID(), false
+	t.view(func(tab *table.Table, _ uint64) { recovered = enabled(tab) && !slices.Contains(tab.Clusters, id) })
+	if !recovered {
+		return nil
+	}
+	t.Log.Warn("the cluster was recovered, so the pool frees no space: run dfs fsck, then dfs pool resume")
+	return t.Propose(ctx, table.SetCluster{ID: id, Generation: slot.Generation(time.Now().Unix())})
+}
+
+// current returns the running term. It waits for one that is about to begin.
+func (l *Leader) current(ctx context.Context) (*term, error) {
+	for {
+		now := l.opt.Replica.Leadership()
+		if !now.Self {
+			return nil, errors.New(errors.KindNotLeader, "this node is not the leader")
+		}
+		if t := l.term.Load(); t != nil && t.number == now.Term {
+			return t, nil
+		}
+		if err := retry.Sleep(ctx, pollPause); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func enabled(tab *table.Table) bool { return tab.Copies > 0 }
+
+// view runs f under t.mu. No entry is applied meanwhile. The index is 0 until the pool is enabled.
+func (t *term) view(f func(tab *table.Table, index uint64)) {
+	t.Replica.View(func(s *blockstore.State, applied uint64) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if enabled(s.Pool()) {
+			f(s.Pool(), applied)
+		} else {
+			f(&t.staged, 0)
+		}
+	})
+}
+
+// Propose applies the changes that the table accepts, and returns the first refusal.
+func (t *term) Propose(ctx context.Context, changes ...table.Change) (err error) {
+	t.view(func(tab *table.Table, _ uint64) {
+		if !enabled(tab) {
+			err, changes = tab.Apply(table.Entry{}, changes...), nil
+		}
+	})
+	return cmp.Or(err, t.commit(ctx, blockstore.Session{}, changes...))
+}
+
+// commit puts changes into the log, on behalf of a writer or of none.
+func (t *term) commit(ctx context.Context, writer blockstore.Session, changes ...table.Change) (refusal error) {
+	for part := range slices.Chunk(changes, changesPerEntry) {
+		res, err := t.Replica.Propose(ctx, blockstore.Command{Kind: blockstore.CmdChangePool,
+			Writer: writer.Writer, Token: writer.Token, Record: table.Encode(part...)})
+		if err != nil {
+			return err
+		}
+		refusal = cmp.Or(refusal, res.Err)
+	}
+	return refusal
+}

@@ -1,0 +1,134 @@
+package poolleader
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
+	"dfs/internal/node/poolleader/healing"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+	"dfs/internal/wire/poolpb"
+)
+
+// Drain implements poolpb.PoolAdminServer.
+func (s adminService) Drain(ctx context.Context, in *poolpb.DrainRequest) (*poolpb.ChangeResponse, error) {
+	return s.change(ctx, func(t *term) ([]string, error) {
+		tab, disks := t.survey()
+		var leaving []slot.DiskID
+		var changes []table.Change
+		for _, id := range in.Disks {
+			switch d, known := tab.Disk(slot.DiskID(id)); {
+			case !known:
+				return nil, errNoDisk(slot.DiskID(id))
+			case !in.Undo:
+				leaving = append(leaving, d.ID)
+				changes = append(changes, table.SetDiskState{Disk: d.ID, From: d.State, To: table.DiskDraining})
+			case d.State == table.DiskDraining:
+				changes = append(changes, table.SetDiskState{Disk: d.ID, From: d.State, To: table.DiskFilling})
+			}
+		}
+		if err := checkRoom(tab, disks, leaving); err != nil || in.CheckOnly {
+			return nil, err
+		}
+		if len(leaving) > 0 && !enabled(tab) {
+			return nil, errors.New(errors.KindNotSupported,
+				"the pool is not enabled, so there is nothing to drain: run dfs disk forget %v", leaving[0])
+		}
+		return nil, t.Propose(ctx, changes...)
+	})
+}
+
+func errNoDisk(id slot.DiskID) error {
+	return errors.New(errors.KindNotExist, "the pool has no disk %v (see: dfs disk ls)", id)
+}
+
+// checkRoom refuses if the data cannot have its copies without the leaving disks.
+func checkRoom(tab *table.Table, disks conditions, leaving []slot.DiskID) error {
+	if len(leaving) == 0 {
+		return nil
+	}
+	nodes := map[string]bool{}
+	for _, d := range tab.Disks {
+		if !disks[d.ID].Gone && d.State != table.DiskDraining && !slices.Contains(leaving, d.ID) {
+			nodes[d.Node] = true
+		}
+	}
+	advice := "run dfs disk add DIR first"
+	if fewer := min(len(nodes), tab.Copies-1); fewer >= table.CopiesMin {
+		advice += fmt.Sprintf(", or dfs pool set --copies %d", fewer)
+	}
+	if len(nodes) < tab.Copies {
+		return errors.New(errors.KindNoSpace, "the other disks have no room: %d copies need %d nodes with disks, "+
+			"and %d would remain: %s", tab.Copies, tab.Copies, len(nodes), advice)
+	}
+	if blocks := healing.Shortfall(tab, disks, leaving); blocks > 0 {
+		return errors.New(errors.KindNoSpace, "the other disks have no room for %s of the copies: %s",
+			parse.SizeText(blocks*slot.BlockSize), advice)
+	}
+	return nil
+}
+
+// Forget implements poolpb.PoolAdminServer.
+func (s adminService) Forget(ctx context.Context, in *poolpb.ForgetRequest) (*poolpb.ChangeResponse, error) {
+	return s.change(ctx, func(t *term) ([]string, error) {
+		tab, disks := t.survey()
+		change := table.Forget{Node: in.Node, AcceptLoss: in.AcceptLoss}
+		for _, id := range in.Disks {
+			if !t.knows(slot.DiskID(id)) {
+				return nil, errNoDisk(slot.DiskID(id))
+			}
+			change.Disks = append(change.Disks, slot.DiskID(id))
+		}
+		for _, d := range tab.Disks {
+			if d.Node == in.Node {
+				change.Disks = append(change.Disks, d.ID)
+			}
+		}
+		notes, err := checkForget(tab, disks, change)
+		if err != nil || in.CheckOnly {
+			return notes, err
+		}
+		return notes, t.Propose(ctx, change)
+	})
+}
+
+// knows reports whether a disk is in the table, was just forgotten, or is being refused.
+func (t *term) knows(id slot.DiskID) (known bool) {
+	t.view(func(tab *table.Table, _ uint64) {
+		_, known = tab.Disk(id)
+		known = known || slices.Contains(tab.Forgotten, id)
+		for _, n := range t.roster.nodes {
+			known = known || n.refusals[id] != nil
+		}
+	})
+	return known
+}
+
+// checkForget counts only copies on working disks, because the other disks may never return.
+func checkForget(tab *table.Table, disks conditions, change table.Forget) (notes []string, err error) {
+	if slots := change.Loses(tab, func(c table.Copy) bool { return disks[c.Disk].Working }); slots > 0 {
+		size := parse.SizeText(uint64(slots) * slot.PieceBytes)
+		if change.AcceptLoss {
+			return []string{fmt.Sprintf("up to %s have no other working copy (see: dfs pool status --lost)", size)}, nil
+		}
+		return nil, errors.New(errors.KindBusy, "that may remove the last copy of up to %s: bring the missing disks "+
+			"back, or run dfs disk drain first; to give the data up, run dfs disk forget --accept-loss %v", size, change.Disks[0])
+	}
+	var blocks uint64
+	var working []slot.DiskID
+	for _, id := range change.Disks {
+		if blocks += tab.DiskBlocks[id]; disks[id].Working && tab.DiskBlocks[id] > 0 {
+			working = append(working, id)
+		}
+	}
+	if !change.AcceptLoss {
+		err = checkRoom(tab, disks, working)
+	}
+	if blocks > 0 {
+		notes = append(notes, fmt.Sprintf("%s have fewer copies until the pool has healed", parse.SizeText(blocks*slot.BlockSize)))
+	}
+	return notes, err
+}

@@ -1,0 +1,143 @@
+package poolleader
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"dfs/internal/base/retry"
+	"dfs/internal/node/poolleader/healing"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+	"dfs/internal/wire/poolpb"
+)
+
+const (
+	lateAfter   = 2 * time.Second // a node has missed a report
+	silentAfter = 5 * time.Second // a node counts as down
+	hangWait    = time.Minute     // the longest wait for a hanging disk before healing
+	pollPause   = 20 * time.Millisecond
+
+	overheadFraction = 128 // of a disk is left for summaries and the file system's own blocks
+)
+
+// roster is what the nodes have reported in this term.
+type roster struct {
+	began     time.Time
+	nodes     map[string]*nodeReport
+	disks     map[slot.DiskID]diskReport // from the node that the table names
+	dismissed map[slot.DiskID]time.Time  // when a forgotten disk was last reported
+}
+
+type nodeReport struct {
+	*poolpb.ReportRequest
+	at       time.Time
+	refusals map[slot.DiskID]*poolpb.Refusal
+	quiet    bool // the report changed nothing
+}
+
+type diskReport struct {
+	*poolpb.DiskReport
+	at, worked time.Time
+	checked    bool // see healing.Condition
+}
+
+type conditions = map[slot.DiskID]healing.Condition
+
+func newRoster() roster {
+	return roster{time.Now(), map[string]*nodeReport{}, map[slot.DiskID]diskReport{}, map[slot.DiskID]time.Time{}}
+}
+
+// clone returns a roster for reading, which later reports do not affect.
+func (r *roster) clone() roster {
+	return roster{began: r.began, nodes: maps.Clone(r.nodes), disks: maps.Clone(r.disks)}
+}
+
+func (n *nodeReport) up() bool { return n != nil && time.Since(n.at) < silentAfter }
+
+func (d diskReport) fresh() bool { return d.DiskReport != nil && time.Since(d.at) < silentAfter }
+
+func (d diskReport) is(h poolpb.Health) bool { return d.fresh() && d.Health == h }
+
+func (d diskReport) working() bool { return d.is(poolpb.Health_HEALTH_OK) }
+
+// since returns the time since an event, or since the term began if that is less.
+func (r *roster) since(event time.Time) time.Duration {
+	return min(time.Since(event), time.Since(r.began))
+}
+
+// settling reports whether the term is younger than limit, and some disk may not have been reported yet.
+func (r *roster) settling(tab *table.Table, limit time.Duration) bool {
+	unreported := func(d table.Disk) bool { return r.disks[d.ID].DiskReport == nil }
+	return time.Since(r.began) < limit && slices.ContainsFunc(tab.Disks, unreported)
+}
+
+// down reports whether a disk is known not to work.
+func (r *roster) down(id slot.DiskID) bool {
+	d := r.disks[id]
+	return !d.working() && (d.DiskReport != nil || time.Since(r.began) >= silentAfter)
+}
+
+// patience returns how much longer the leader waits for a disk that does not work.
+func (r *roster) patience(tab *table.Table, id slot.DiskID) time.Duration {
+	d, wait := r.disks[id], max(silentAfter, time.Duration(tab.HealAfterSeconds)*time.Second)
+	switch d.GetHealth() {
+	case poolpb.Health_HEALTH_FAILED, poolpb.Health_HEALTH_MISSING:
+		return 0
+	case poolpb.Health_HEALTH_HANGING:
+		wait = min(wait, hangWait)
+	}
+	return max(0, wait-r.since(d.worked))
+}
+
+// conditions describes each disk of the table. Disks on one file system divide its free space.
+func (r *roster) conditions(tab *table.Table) conditions {
+	sharers := map[string]uint64{}
+	for _, d := range tab.Disks {
+		if report := r.disks[d.ID]; report.working() && report.FileSystem != "" && d.State != table.DiskDraining {
+			sharers[report.FileSystem]++
+		}
+	}
+	all := make(conditions, len(tab.Disks))
+	for _, d := range tab.Disks {
+		report := r.disks[d.ID]
+		if !report.working() {
+			all[d.ID] = healing.Condition{Size: d.Blocks, Gone: r.patience(tab, d.ID) == 0,
+				Readable: report.is(poolpb.Health_HEALTH_FAILED)}
+			continue
+		}
+		used := report.UsedBytes / slot.BlockSize
+		size := used + report.FreeBytes/slot.BlockSize/max(1, sharers[report.FileSystem])
+		all[d.ID] = healing.Condition{Working: true, Readable: true, Checked: report.checked,
+			Size: size, Free: room(size, max(used, tab.DiskBlocks[d.ID]))}
+	}
+	return all
+}
+
+// room returns the blocks that a disk can still take.
+func room(size, used uint64) uint64 { return size - min(size, used+size/overheadFraction) }
+
+// settled is current, but gives the nodes time to report to a new leader.
+func (l *Leader) settled(ctx context.Context, limit time.Duration) (*term, error) {
+	for {
+		t, err := l.current(ctx)
+		if err != nil {
+			return nil, err
+		}
+		var settling bool
+		t.view(func(tab *table.Table, _ uint64) { settling = t.roster.settling(tab, limit) })
+		if !settling {
+			return t, nil
+		}
+		if err := retry.Sleep(ctx, pollPause); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// survey returns a copy of the table and the disks' conditions, for work that must not delay the log.
+func (t *term) survey() (tab *table.Table, disks conditions) {
+	t.view(func(now *table.Table, _ uint64) { tab, disks = now.Clone(), t.roster.conditions(now) })
+	return tab, disks
+}

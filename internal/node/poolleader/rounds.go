@@ -1,0 +1,143 @@
+package poolleader
+
+import (
+	"context"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/node/poolleader/collector"
+	"dfs/internal/node/poolleader/healing"
+	"dfs/internal/pool"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/placement"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+)
+
+const (
+	roundInterval   = time.Second
+	roundPause      = 100 * time.Millisecond // at least, between two rounds
+	rewriteInterval = time.Minute
+	readWait        = 10 * time.Second
+)
+
+func (t *term) runHealing(ctx context.Context) {
+	for pause := roundPause; retry.Sleep(ctx, pause) == nil; {
+		select {
+		case <-t.wake:
+		case <-time.After(roundInterval):
+		case <-ctx.Done():
+			return
+		}
+		began := time.Now()
+		plan := healing.Next(t.survey())
+		pause = max(roundPause, 10*time.Since(began)) // planning takes at most a tenth of a core
+		t.view(func(tab *table.Table, _ uint64) {
+			if t.roster.settling(tab, silentAfter) {
+				plan = healing.Plan{}
+				return
+			}
+			t.progress.note(plan)
+			plan.Changes = append(plan.Changes, t.roster.upkeep(tab)...)
+		})
+		if err := t.Propose(ctx, plan.Changes...); err != nil {
+			t.Log.Debug("a step of the pool's healing failed; will retry", "error", err)
+		}
+		t.recall(func(g table.Grant) bool { return plan.Recall[g.Segment] })
+	}
+}
+
+// upkeep releases forgotten disks, takes back discarded copies that are needed again, and bounds the open segments.
+func (r *roster) upkeep(tab *table.Table) (changes []table.Change) {
+	for id, at := range r.dismissed {
+		if time.Since(at) > lateAfter {
+			changes = append(changes, table.EndForget(id))
+			delete(r.dismissed, id)
+		}
+	}
+	for _, order := range tab.Discards {
+		if r.disks[order.Disk].working() && r.needed(tab, order) {
+			changes = append(changes, table.AddCopy{Segment: order.Segment, Disk: order.Disk})
+		}
+	}
+	for _, id := range tab.OpenSegments[:max(0, len(tab.OpenSegments)-2*placement.OpenPerDisk*len(tab.Disks))] {
+		changes = append(changes, table.CloseSegment(id))
+	}
+	return changes
+}
+
+// progress measures the speed of healing since its backlog last grew.
+type progress struct {
+	began       time.Time
+	first, left uint64
+}
+
+func (p *progress) note(plan healing.Plan) {
+	if plan.HealBlocks > p.first || plan.HealBlocks == 0 || !plan.Pulling && p.first == plan.HealBlocks {
+		p.began, p.first = time.Now(), plan.HealBlocks
+	}
+	p.left = plan.HealBlocks
+}
+
+// seconds estimates the time that the given backlog takes, or returns 0.
+func (p *progress) seconds(blocks uint64) uint64 {
+	if p.left == p.first || blocks == 0 {
+		return 0
+	}
+	return 1 + uint64(time.Since(p.began).Seconds()*float64(blocks)/float64(p.first-p.left))
+}
+
+func (t *term) runCollector(ctx context.Context) {
+	var rewritten slot.SegmentID
+	for lastRewrite := time.Now(); retry.Sleep(ctx, roundInterval) == nil; {
+		var tab *table.Table
+		var index uint64
+		t.view(func(now *table.Table, applied uint64) { tab, index = now.Clone(), applied })
+		t.collector.Round(ctx, tab, index)
+		if time.Since(lastRewrite) >= rewriteInterval {
+			var owners []slot.Owner
+			if owners, rewritten = t.collector.Sparse(ctx, tab, rewritten); len(owners) > 0 {
+				t.Rewrite(owners)
+			}
+			lastRewrite = time.Now()
+		}
+	}
+}
+
+var _ collector.Cluster = (*term)(nil)
+
+// Summary implements collector.Cluster.
+func (t *term) Summary(ctx context.Context, disk slot.DiskID, segment slot.SegmentID) ([]slot.Info, error) {
+	var at pool.Location
+	var down bool
+	t.view(func(tab *table.Table, _ uint64) {
+		l := locate(tab, disk, false)
+		at, down = pool.Location{Disk: disk, Node: l.Node, Address: l.Address}, t.roster.down(disk)
+	})
+	if down {
+		return nil, errors.New(errors.KindUnavailable, "disk %v does not work", disk)
+	}
+	ctx, cancel := context.WithTimeout(ctx, readWait)
+	defer cancel()
+	return t.Inspector.Summary(ctx, at, segment)
+}
+
+// Page implements collector.Cluster.
+func (t *term) Page(ctx context.Context, v blockstore.View, o slot.Owner, minIndex uint64) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, readWait)
+	defer cancel()
+	span := blockstore.ReadSpan{VDisk: o.Ino, Block: filemap.Block(o.Piece), Count: 1}
+	results, _, err := t.Replica.LocalAt(v).ReadLocal(ctx, []blockstore.ReadSpan{span}, minIndex)
+	if err != nil {
+		return nil, err
+	}
+	return results[0].Data, nil
+}
+
+// Snapshots implements collector.Cluster.
+func (t *term) Snapshots() (views []blockstore.View) {
+	t.Replica.View(func(s *blockstore.State, _ uint64) { views = s.Views() })
+	return views
+}

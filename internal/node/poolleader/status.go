@@ -1,0 +1,217 @@
+package poolleader
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"dfs/internal/base/parse"
+	"dfs/internal/node/poolleader/healing"
+	"dfs/internal/pool/report"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+	"dfs/internal/wire/poolpb"
+)
+
+// flushWait bounds a status's wait for the sessions.
+const flushWait = 2 * time.Second
+
+// Status implements poolpb.PoolAdminServer.
+func (s adminService) Status(ctx context.Context, in *poolpb.StatusRequest) (*poolpb.StatusResponse, error) {
+	t, err := s.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	status := t.status()
+	if in.Flush && status.Enabled && status.Idle {
+		ctx, cancel := context.WithTimeout(ctx, flushWait)
+		defer cancel()
+		flushed := t.Sessions.Barrier(ctx) == nil
+		status = t.status()
+		status.Idle = status.Idle && flushed
+	}
+	encoded, err := json.Marshal(status)
+	return &poolpb.StatusResponse{Report: encoded}, err
+}
+
+// Overview returns the pool's status without any I/O, if this node leads.
+func (l *Leader) Overview() (status report.Pool, leading bool) {
+	if t := l.term.Load(); t != nil {
+		return t.status(), true
+	}
+	return status, false
+}
+
+// status reads each stage of the work before the stage that it feeds, so that no work is missed on its way.
+func (t *term) status() report.Pool {
+	moving, known := t.Backlog()
+	held, stopped := t.collector.Status()
+	var (
+		tab   *table.Table
+		r     roster
+		speed progress
+	)
+	t.view(func(now *table.Table, _ uint64) { tab, r, speed = now.Clone(), t.roster.clone(), t.progress })
+	disks := r.conditions(tab)
+	if !enabled(tab) {
+		return report.Pool{Idle: true, Nodes: r.describeNodes(tab, disks)}
+	}
+	space, plan := r.space(tab), healing.Next(tab, disks)
+	held = min(held, tab.DroppedBlocks)
+	out := report.Pool{Enabled: true, Copies: tab.Copies, HealAfterSeconds: tab.HealAfterSeconds, Writable: space.Writable,
+		Settling: r.settling(tab, silentAfter), UsedBytes: space.Used * slot.BlockSize,
+		AvailableBytes: space.Available * slot.BlockSize, SnapshotBytes: held * slot.BlockSize,
+		Segments: len(tab.Segments), Safety: r.safety(tab), Nodes: r.describeNodes(tab, disks)}
+	out.Safety.Stopped = stopped
+	out.Work = report.Work{MoveBytes: moving, FreeBytes: (tab.DroppedBlocks - held) * slot.BlockSize}
+	if out.Settling {
+		return out
+	}
+	out.Work.HealBytes, out.Work.RebalanceBytes = plan.HealBlocks*slot.BlockSize, plan.RebalanceBlocks*slot.BlockSize
+	out.Idle = known && out.Work == report.Work{} && plan.Unfinished+len(plan.Changes) == 0 && r.caughtUp(tab)
+	out.Work.HealStartsInSeconds = r.healStartsIn(tab)
+	if plan.BlockedBlocks > 0 {
+		out.Work.Blocked = fmt.Sprintf("no other node has a working disk with room for another copy of %s",
+			parse.SizeText(plan.BlockedBlocks*slot.BlockSize))
+	} else {
+		out.Work.HealSeconds = speed.seconds(plan.HealBlocks)
+	}
+	return out
+}
+
+// caughtUp reports whether each working disk has done all that the table asks of it.
+func (r *roster) caughtUp(tab *table.Table) bool {
+	return !slices.ContainsFunc(tab.Disks, func(d table.Disk) bool {
+		n, disk := r.nodes[d.Node], r.disks[d.ID]
+		return disk.working() &&
+			(n == nil || !n.quiet || !n.has(tab, tab.DiskChanged[d.ID]) || disk.Backlog > 0 || len(tab.DiscardsOn(d.ID)) > 0)
+	})
+}
+
+func (r *roster) healStartsIn(tab *table.Table) (seconds uint64) {
+	for _, d := range tab.Disks {
+		left := uint64((r.patience(tab, d.ID) + time.Second - 1) / time.Second)
+		if r.down(d.ID) && tab.DiskBlocks[d.ID] > 0 && left > 0 && (seconds == 0 || left < seconds) {
+			seconds = left
+		}
+	}
+	return seconds
+}
+
+func (r *roster) safety(tab *table.Table) report.Safety {
+	out := report.Safety{Survives: tab.Copies - 1, Recovered: tab.Recovered}
+	nodeOf := map[slot.DiskID]string{}
+	for _, d := range tab.Disks {
+		if !r.down(d.ID) {
+			nodeOf[d.ID] = d.Node
+		}
+	}
+	works := func(c table.Copy) bool { return nodeOf[c.Disk] != "" }
+	for _, s := range tab.Segments {
+		blocks := s.LiveBlocks + s.DroppedBlocks
+		copies := fewestCopies(s, nodeOf)
+		if blocks == 0 || copies >= tab.Copies {
+			continue
+		}
+		out.DegradedSegments++
+		out.Survives = min(out.Survives, max(0, copies-1))
+		if copies == 0 {
+			lost, slotBytes := s.Lacking(table.AnyCopy), blocks*slot.BlockSize/uint64(max(1, s.Held().Count()))
+			out.LostBytes += uint64(lost.Count()) * slotBytes
+			out.UnreachableBytes += uint64(s.Lacking(works).Minus(lost).Count()) * slotBytes
+		}
+	}
+	return out
+}
+
+// fewestCopies returns the least number of nodes that hold any one slot of a segment, on the disks in nodeOf.
+func fewestCopies(s *table.Segment, nodeOf map[slot.DiskID]string) int {
+	holders := func(n int) int {
+		nodes := make([]string, 0, table.CopiesMax)
+		for _, c := range s.Copies {
+			if node := nodeOf[c.Disk]; node != "" && !c.Pending && !c.Missing.Has(n) && !slices.Contains(nodes, node) {
+				nodes = append(nodes, node)
+			}
+		}
+		return len(nodes)
+	}
+	fewest := holders(0)
+	for _, c := range s.Copies {
+		for n := range c.Missing.All() {
+			fewest = min(fewest, holders(n))
+		}
+	}
+	return fewest
+}
+
+func (r *roster) describeNodes(tab *table.Table, disks conditions) []report.Node {
+	segments, byNode := map[slot.DiskID]int{}, map[string][]report.Disk{}
+	for _, s := range tab.Segments {
+		for _, c := range s.Copies {
+			segments[c.Disk]++
+		}
+	}
+	for _, d := range tab.Disks {
+		byNode[d.Node] = append(byNode[d.Node], r.describeDisk(tab, d, disks[d.ID], segments[d.ID]))
+	}
+	known := slices.Clone(tab.Nodes)
+	for id, n := range r.nodes {
+		for _, d := range n.Disks {
+			if refusal := n.refusals[slot.DiskID(d.Id)]; n.up() && refusal != nil && !refusal.Forgotten {
+				byNode[id] = append(byNode[id],
+					report.Disk{ID: slot.DiskID(d.Id).String(), Path: d.Path, State: report.Refused, Problem: refusal.Reason})
+			}
+		}
+		if _, listed := tab.Node(id); !listed && len(byNode[id]) > 0 {
+			known = append(known, table.Node{ID: id, Address: n.Address, Storage: n.Storage})
+		}
+	}
+	list := []report.Node{}
+	for _, node := range known {
+		n := cmp.Or(r.nodes[node.ID], &nodeReport{})
+		out := report.Node{ID: node.ID, Address: node.Address, Storage: node.Storage, Version: n.GetVersion(), Up: n.up(),
+			Disks: append([]report.Disk{}, byNode[node.ID]...)}
+		if !out.Up {
+			out.SilentSeconds = uint64(r.since(n.at).Seconds())
+		}
+		slices.SortFunc(out.Disks, func(a, b report.Disk) int { return cmp.Compare(a.Path, b.Path) })
+		if node.Storage || len(out.Disks) > 0 {
+			list = append(list, out)
+		}
+	}
+	slices.SortFunc(list, func(a, b report.Node) int { return cmp.Compare(a.ID, b.ID) })
+	return list
+}
+
+func (r *roster) describeDisk(tab *table.Table, d table.Disk, c healing.Condition, segments int) report.Disk {
+	in := r.disks[d.ID]
+	out := report.Disk{ID: d.ID.String(), Path: d.Path, State: report.OK, Problem: in.GetProblem(), Segments: segments,
+		SizeBytes: c.Size * slot.BlockSize, UsedBytes: tab.DiskBlocks[d.ID] * slot.BlockSize,
+		SharesStore: in.GetSharesStore(), PulledBytes: in.GetPulledBytes(), RepairedSlots: in.GetRepairedSlots()}
+	if c.Working {
+		out.UsedBytes = in.UsedBytes
+	}
+	if at := in.GetScrubbedUnix(); at > 0 && at < 1<<36 { // JSON refuses years with five digits
+		out.Scrubbed = time.Unix(at, 0).UTC()
+	}
+	switch draining := d.State == table.DiskDraining; {
+	case draining && segments == 0 && (!c.Working || len(tab.DiscardsOn(d.ID)) == 0):
+		out.State = report.Drained
+	case !r.nodes[d.Node].up():
+		out.State = report.Offline
+	case in.is(poolpb.Health_HEALTH_FAILED):
+		out.State = report.Failed
+	case in.is(poolpb.Health_HEALTH_HANGING):
+		out.State = report.Hanging
+	case !c.Working:
+		out.State = report.Missing
+	case draining:
+		out.State = report.Draining
+	case c.Free < slot.Blocks:
+		out.State = report.Full
+	}
+	return out
+}
