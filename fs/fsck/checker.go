@@ -55,6 +55,8 @@ type checker struct {
 	nodes   []node // ascending by ino
 	orphans map[uint64]orphanState
 	repairs repairPlan
+	maps    map[uint64]mapCounts // by inode: what the mapped inodes count
+	pool    *poolCheck
 }
 
 func (c *checker) problem(k Kind, ino uint64, format string, args ...any) {
@@ -205,6 +207,9 @@ func (c *checker) inode(ino uint64, data []byte) {
 	n := node{ino: ino, blocks: in.Blocks, size: in.Size, parent: in.Parent, mode: in.Mode, nlink: in.Nlink, flags: in.Flags}
 	in.XattrBlocks(func(_, count uint64) { n.xattrBlocks += uint32(count) })
 	c.nodes = append(c.nodes, n)
+	if in.MapPages > 0 {
+		c.maps[ino] = mapCounts{in.MapPages, in.Pooled}
+	}
 	if in.Flags&layout.FlagClient != 0 {
 		if err := layout.CheckClient(in); err != nil {
 			c.problem(BadInode, ino, "%v", err)

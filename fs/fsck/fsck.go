@@ -14,11 +14,13 @@
 //     exactly, that blocks are where its type, size and flags allow, and that bytes past the end of a file are zeros;
 //  5. every directory: its structure, what its names lead to, types, "..";
 //  6. link counts, inodes without a name, directories that cannot be reached from the root;
-//  7. the number of present blocks against the state machine's counter.
+//  7. the number of present blocks against the state machine's counter;
+//  8. the maps of pooled files: their counts, that no block is in the store too, and each pointer against the pool's table;
+//  9. the table against the slots that the pool's disks list. Reading the slots is the job of a scrub.
 //
 // A store without a single present block, of which the state machine says the same, was never mounted: Report.Empty.
 //
-// Memory: about 80 bytes an inode, and the bounded list of problems.
+// Memory: about 80 bytes an inode, 60 more for a pooled file, 600 for a segment, and the bounded list of problems.
 package fsck
 
 import (
@@ -53,6 +55,8 @@ type Options struct {
 	SkipData bool
 	// Progress, if set, is called now and then with the step and what has been done of it (in its own units).
 	Progress func(step string, done uint64)
+	// Pool is for dfs's own use.
+	Pool PoolOptions
 }
 
 // Validate checks the options. KindInvalid.
@@ -88,6 +92,14 @@ const (
 	UsedCount      Kind = "used space"       // the state machine's counter is wrong
 	NotEmpty       Kind = "not empty"        // an unlinked directory with names
 	BadString      Kind = "bad string"       // a NUL byte in a link's target or in an attribute's name
+
+	BadMap          Kind = "bad map"          // a map page is unreadable or empty, or a pointer does not decode
+	StoredTwice     Kind = "stored twice"     // a block is both in the store and in the pool
+	BadPointer      Kind = "bad pointer"      // to a slot that is not live, or that belongs to another piece
+	LeakedSlots     Kind = "leaked slots"     // live slots to which nothing points
+	ShortCopy       Kind = "short copy"       // a disk lacks slots that the table says it has
+	LostData        Kind = "lost data"        // no pool disk has some blocks of a file
+	UnreachableData Kind = "unreachable data" // only pool disks that do not work may have them
 )
 
 // Problem is one thing that does not fit.
@@ -115,6 +127,8 @@ type Report struct {
 	Dropped  uint64 // problems beyond Options.ProblemsMax
 	// Repairs are the changes to make next, in order. Another check may propose more once they are made.
 	Repairs []Repair
+	// Skipped names the parts of the pool that could not be checked.
+	Skipped []string
 
 	Files, Dirs, Symlinks, Others uint64 // linked inodes
 	Orphans                       uint64 // inodes that are unlinked and listed
@@ -147,6 +161,11 @@ func (r *Report) WriteTo(w io.Writer) (int64, error) {
 			return total, err
 		}
 	}
+	for _, part := range r.Skipped {
+		if err := line("not checked: %s", part); err != nil {
+			return total, err
+		}
+	}
 	err := line("%d files, %d directories, %d symlinks, %d others, %d orphans; %d bytes in files, %d blocks used; %d problems",
 		r.Files, r.Dirs, r.Symlinks, r.Others, r.Orphans, r.Bytes, r.UsedBlocks, uint64(len(r.Problems))+r.Dropped)
 	return total, err
@@ -163,9 +182,10 @@ func Check(ctx context.Context, r Reader, o Options) (*Report, error) {
 			return &Report{Empty: err == nil}, err
 		}
 	}
-	c := &checker{ctx: ctx, r: r, o: o, rep: &Report{}, orphans: map[uint64]orphanState{}}
+	c := &checker{ctx: ctx, r: r, o: o, rep: &Report{}, orphans: map[uint64]orphanState{}, maps: map[uint64]mapCounts{}}
+	c.pool = newPoolCheck(c)
 	for _, step := range []func() error{
-		c.super, c.tables, c.fixedVDisks, c.inodeVDisks, c.directories, c.links, c.reachable, c.paths,
+		c.super, c.tables, c.fixedVDisks, c.inodeVDisks, c.directories, c.links, c.reachable, c.pool.segments, c.paths,
 	} {
 		if err := step(); err != nil {
 			return nil, err

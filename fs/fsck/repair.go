@@ -1,6 +1,10 @@
 package fsck
 
-import "slices"
+import (
+	"slices"
+
+	"dfs/internal/pool/slot"
+)
 
 // repairsMax bounds Report.Repairs.
 const repairsMax = 8192
@@ -15,6 +19,8 @@ const (
 	Reattach                      // give Ino, which has no name, one in lost+found, and add Links to its link count
 	AdjustLinks                   // add Links to the link count of Ino
 	ReplaceNULs                   // put "?" for each NUL in Ino's attribute Name, or in its target if Name is ""
+	DropSlot                      // drop Slot, which is live although its owner Ino does not point to it
+	PunchLost                     // turn the blocks of Slot, which no pool disk has, into holes of Ino
 )
 
 // Repair is one change that removes a problem. It stays right while the file system is in use, as long as no other
@@ -25,18 +31,21 @@ type Repair struct {
 	Dir        uint64
 	Name       string
 	Links      int64
-	Unreadable bool // the block of Ino does not fit its checksum
+	Unreadable bool      // the block of Ino does not fit its checksum
+	Slot       slot.Info // for dfs's own use
 }
 
 // repairPlan collects repairs by action.
 type repairPlan struct {
-	lists  [ReplaceNULs + 1][]Repair
+	lists  [PunchLost + 1][]Repair
 	unsafe bool // the file system has formats that this binary cannot judge
 }
 
+func (p *repairPlan) full(a Action) bool { return len(p.lists[a]) >= repairsMax }
+
 func (p *repairPlan) add(r Repair) {
-	if list := &p.lists[r.Action]; len(*list) < repairsMax {
-		*list = append(*list, r)
+	if !p.full(r.Action) {
+		p.lists[r.Action] = append(p.lists[r.Action], r)
 	}
 }
 
@@ -48,7 +57,7 @@ func (p *repairPlan) next() []Repair {
 	}
 	list := slices.Concat(p.lists[RemoveName], p.lists[Salvage])
 	if len(list) == 0 {
-		list = slices.Concat(p.lists[AdjustLinks], p.lists[Reattach], p.lists[ReplaceNULs])
+		list = slices.Concat(p.lists[AdjustLinks], p.lists[Reattach], p.lists[ReplaceNULs], p.lists[DropSlot], p.lists[PunchLost])
 	}
 	return list[:min(len(list), repairsMax)]
 }

@@ -6,6 +6,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool/filemap"
 	"dfs/wal"
 )
 
@@ -14,6 +15,7 @@ type regions struct {
 	vdisk                       uint64
 	data, overflow, xattr, none uint64
 	pastEnd                     uint64 // data blocks past what the inode may have
+	mapped                      mapScan
 }
 
 // inodeVDisks counts the blocks of every inode's vdisk and compares.
@@ -51,6 +53,9 @@ func (c *checker) chunk(n *node, cur *regions, span wal.Span) error {
 	if err != nil {
 		return err
 	}
+	if n != nil && n.flags&layout.FlagMapped != 0 && span.Block < layout.DataBlocksMax {
+		cur.mapped.noteStored(span, present)
+	}
 	for i := range span.Count {
 		if present[i/8]>>(i%8)&1 == 0 {
 			continue
@@ -62,6 +67,10 @@ func (c *checker) chunk(n *node, cur *regions, span wal.Span) error {
 			cur.xattr++
 		case block >= layout.OverflowBase:
 			cur.overflow++
+		case filemap.IsPage(block):
+			if err := c.mapPage(&cur.mapped, span.VDisk, block); err != nil {
+				return err
+			}
 		case block >= layout.DataBlocksMax:
 			cur.none++
 		default:
@@ -115,7 +124,7 @@ func (c *checker) pastEnd(n *node, cur *regions, block uint64) error {
 
 // vdiskDone compares what is present in a vdisk with its inode (nil: none).
 func (c *checker) vdiskDone(n *node, r regions) {
-	total := r.data + r.overflow + r.xattr + r.none
+	total := r.data + r.overflow + r.xattr + r.none + r.mapped.pages
 	if n == nil {
 		if total > 0 {
 			c.problem(Ownerless, 0, "vdisk %d has %d blocks, but inode %d is free", r.vdisk, total, r.vdisk)
@@ -127,7 +136,7 @@ func (c *checker) vdiskDone(n *node, r regions) {
 		return
 	}
 	n.state |= hasVDisk
-	if total != n.blocks {
+	if total += c.mapDone(n, r.mapped); total != n.blocks {
 		c.problem(BlockCount, n.ino, "it counts %d blocks, %d are present", n.blocks, total)
 	}
 	if r.xattr != uint64(n.xattrBlocks) && n.flags&layout.FlagTruncating == 0 {

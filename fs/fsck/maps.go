@@ -1,0 +1,92 @@
+package fsck
+
+import (
+	"encoding/binary"
+	"syscall"
+
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/slot"
+	"dfs/wal"
+)
+
+// mapCounts are the size of a file's map, by its inode or by its blocks.
+type mapCounts struct{ pages, pooled uint64 }
+
+// mapScan is what the scan of one vdisk has found out about its map.
+type mapScan struct {
+	mapCounts
+	stored  map[uint64]slot.Mask // by piece: the blocks in the store
+	twice   int                  // blocks that are in the store and in a mask
+	damaged bool
+}
+
+// noteStored remembers a data chunk of a mapped file. The map lies above the data, so the scan reaches the map later.
+func (m *mapScan) noteStored(span wal.Span, present []byte) {
+	if m.stored == nil {
+		m.stored = map[uint64]slot.Mask{}
+	}
+	for i := range span.Count / slot.PieceBlocks {
+		if mask := slot.Mask(binary.LittleEndian.Uint64(present[8*i:])); mask != 0 {
+			m.stored[span.Block/slot.PieceBlocks+i] = mask
+		}
+	}
+}
+
+// eachPointer calls f for the pointers of one map page. damage is why some or all of them are unknown.
+func (c *checker) eachPointer(ino, block uint64, f func(slot.Owner, filemap.Pointer)) (damage, err error) {
+	page, _, err := c.r.Read(c.ctx, wal.Span{VDisk: ino, Block: block, Count: 1})
+	if errors.Is(err, errors.KindCorrupt) {
+		return err, nil
+	} else if err != nil {
+		return nil, err
+	}
+	for i := range uint64(filemap.PerPage) {
+		owner := slot.Owner{Ino: ino, Piece: (block-filemap.Base)*filemap.PerPage + i}
+		if p, err := filemap.Get(page, owner); err != nil {
+			damage = err
+			c.repairs.unsafe = c.repairs.unsafe || errors.Is(err, errors.KindTooNew)
+		} else if p.Present() != 0 {
+			f(owner, p)
+		}
+	}
+	return damage, nil
+}
+
+// mapPage checks one page. The page of a lost inode counts too, because a salvage keeps the map.
+func (c *checker) mapPage(m *mapScan, ino, block uint64) error {
+	before := m.pooled
+	m.pages++
+	damage, err := c.eachPointer(ino, block, func(owner slot.Owner, p filemap.Pointer) {
+		m.pooled += uint64(p.Present().Count())
+		m.twice += (m.stored[owner.Piece] & p.Present()).Count()
+		c.pool.pointer(owner, p)
+	})
+	if damage != nil {
+		m.damaged, c.pool.damagedMaps[ino] = true, true
+		c.problem(BadMap, ino, "page %d: %v", block-filemap.Base, damage)
+	} else if err == nil && m.pooled == before {
+		c.problem(BadMap, ino, "page %d is present, but has no pointer", block-filemap.Base)
+	}
+	return err
+}
+
+// mapDone compares a map with its inode, and returns the number of pooled blocks.
+func (c *checker) mapDone(n *node, m mapScan) uint64 {
+	counted := c.maps[n.ino]
+	if m.damaged {
+		m.pooled = counted.pooled
+	}
+	if m.pages > 0 && (n.typ() != syscall.S_IFREG || n.flags&(layout.FlagInline|layout.FlagTruncating) == layout.FlagInline) {
+		c.problem(Misplaced, n.ino, "%d map pages are where such an inode has none", m.pages)
+	}
+	if m.mapCounts != counted {
+		c.problem(BlockCount, n.ino, "it counts %d pooled blocks in %d map pages, but has %d in %d",
+			counted.pooled, counted.pages, m.pooled, m.pages)
+	}
+	if m.twice > 0 {
+		c.problem(StoredTwice, n.ino, "%d blocks are both in the store and in the pool", m.twice)
+	}
+	return m.pooled
+}

@@ -1,0 +1,140 @@
+package fsck
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/pool"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+)
+
+const (
+	surveysMax = 8 // segments whose copies are asked at a time
+	// misownedMax bounds the segments whose owners are kept, to name the files that point to another piece's slot.
+	misownedMax = 64
+)
+
+// silentDisks are the disks that have failed a request. The check does not wait for them again.
+type silentDisks struct {
+	mu     sync.Mutex
+	causes map[slot.DiskID]error
+}
+
+func (s *silentDisks) has(disk slot.DiskID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.causes[disk] != nil
+}
+
+func (s *silentDisks) add(disk slot.DiskID, cause error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.causes == nil {
+		s.causes = map[slot.DiskID]error{}
+	}
+	s.causes[disk] = cause
+}
+
+// survey is what the copies of one segment hold.
+type survey struct {
+	segment *table.Segment // as it was after the copies had replied; nil if it is gone
+	copies  []pool.Location
+	holds   map[slot.DiskID]slot.Set // of the copies that replied
+	slots   map[int]slot.Info        // that some copy holds
+}
+
+// survey asks a segment's copies, and then the leader. It starts again if the copies have changed meanwhile, because
+// the data may have moved from a copy that was asked late to one that was asked early.
+func (k *poolCheck) survey(ctx context.Context, id slot.SegmentID) (v survey, err error) {
+	for before := []table.Copy(nil); ; before = v.segment.Copies {
+		if v.segment, v.copies, err = k.Disks.Locate(ctx, id); err != nil || v.segment == nil {
+			return v, err
+		}
+		if slices.Equal(before, v.segment.Copies) {
+			return v, nil
+		}
+		v.holds, v.slots = map[slot.DiskID]slot.Set{}, map[int]slot.Info{}
+		for i, at := range v.copies {
+			if k.silent.has(at.Disk) {
+				continue
+			}
+			list, err := k.Disks.Summary(ctx, at, id)
+			if err != nil && !errors.Is(err, errors.KindNotExist) {
+				k.silent.add(at.Disk, err)
+				continue
+			}
+			var held []int
+			for _, info := range list {
+				if !v.segment.Copies[i].Missing.Has(info.Slot) {
+					held, v.slots[info.Slot] = append(held, info.Slot), info
+				}
+			}
+			v.holds[at.Disk] = slot.SetOf(held...)
+		}
+	}
+}
+
+// copies compares the table with the disks, and names the files that have lost data.
+func (k *poolCheck) copies() error {
+	losses, done := &lossCheck{poolCheck: k, gaps: map[slot.SegmentID]gap{}, misowned: map[slot.SegmentID]map[int]slot.Info{}}, 0
+	var short []Problem // they follow the lost files, so that they cannot crowd those out of the report
+	for segments := range slices.Chunk(k.Table.Segments, surveysMax) {
+		k.c.progress("pool segments", uint64(done))
+		surveys := make([]survey, len(segments))
+		group, ctx := errgroup.WithContext(k.c.ctx)
+		for i, s := range segments {
+			group.Go(func() (err error) {
+				surveys[i], err = k.survey(ctx, s.ID)
+				return err
+			})
+		}
+		if err := group.Wait(); err != nil {
+			return err
+		}
+		for i, v := range surveys {
+			if done++; v.segment != nil {
+				short = append(short, v.shortCopies(segments[i].Held())...)
+				k.dropLeaked(segments[i], v)
+				losses.note(v)
+			}
+		}
+	}
+	err := losses.nameFiles()
+	for _, p := range short {
+		k.c.problem(p.Kind, 0, "%s", p.Text)
+	}
+	for _, disk := range slices.Sorted(maps.Keys(k.silent.causes)) {
+		k.c.rep.Skipped = append(k.c.rep.Skipped, k.silent.causes[disk].Error())
+	}
+	return err
+}
+
+// shortCopies reports the copies that lack more than the table says. Only slots that were held before and after the
+// survey count.
+func (v survey) shortCopies(heldBefore slot.Set) (problems []Problem) {
+	for _, listed := range v.segment.Copies {
+		holds, replied := v.holds[listed.Disk]
+		lacks := heldBefore.Minus(v.segment.Free).Minus(listed.Missing).Minus(holds)
+		if replied && !listed.Pending && lacks != "" {
+			problems = append(problems, Problem{Kind: ShortCopy, Text: fmt.Sprintf(
+				"disk %v lacks %d slots of segment %v; run dfs scrub", listed.Disk, lacks.Count(), v.segment.ID)})
+		}
+	}
+	return problems
+}
+
+// dropLeaked proposes to drop the leaked slots whose owners are known. A damaged pointer may still mean its slot.
+func (k *poolCheck) dropLeaked(s *table.Segment, v survey) {
+	for n := range k.leaked(s).All() {
+		if info, known := v.slots[n]; known && v.segment.IsLive(n) && !k.damagedMaps[info.Ino] {
+			k.c.repairs.add(Repair{Action: DropSlot, Ino: info.Ino, Slot: info})
+		}
+	}
+}

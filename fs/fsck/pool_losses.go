@@ -1,0 +1,128 @@
+package fsck
+
+import (
+	"maps"
+	"slices"
+
+	"dfs/fs/layout"
+	"dfs/internal/pool"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/slot"
+	"dfs/wal"
+)
+
+// lossCheck finds the files whose pointers the disks cannot serve. It reads the maps again only if there are any.
+type lossCheck struct {
+	*poolCheck
+	gaps     map[slot.SegmentID]gap
+	misowned map[slot.SegmentID]map[int]slot.Info
+	files    map[uint64]*fileLoss
+}
+
+// gap is the slots of a segment to which the view points, and which no copy has listed.
+type gap struct {
+	slots   slot.Set
+	copies  []pool.Location
+	certain bool // every copy has replied
+}
+
+type fileLoss struct{ lost, unreachable extent }
+
+// extent counts blocks of a file, in ascending order.
+type extent struct{ first, blocks uint64 }
+
+func (e *extent) add(piece uint64, mask slot.Mask) {
+	for _, block := range mask.All() {
+		if e.blocks++; e.blocks == 1 {
+			e.first = piece*slot.PieceBlocks + uint64(block)
+		}
+	}
+}
+
+// note compares a survey with the pointers to its segment.
+func (l *lossCheck) note(v survey) {
+	id, u := v.segment.ID, l.usageOf(v.segment.ID)
+	var absent []int
+	var owners uint64
+	for n := range slot.SetFrom(u.slots[:]).All() {
+		if info, held := v.slots[n]; held {
+			owners += l.fingerprint(n, info.Owner, info.Mask.Count())
+		} else {
+			absent = append(absent, n)
+		}
+	}
+	switch {
+	case len(absent) > 0:
+		l.gaps[id] = gap{slot.SetOf(absent...), v.copies, len(v.holds) == len(v.copies)}
+	case owners == u.owners:
+	case len(l.misowned) < misownedMax:
+		l.misowned[id] = v.slots
+	default:
+		l.c.problem(BadPointer, 0, "segment %v holds other pieces than its pointers say", id)
+	}
+}
+
+// nameFiles reports each file once.
+func (l *lossCheck) nameFiles() error {
+	if len(l.gaps)+len(l.misowned) == 0 {
+		return nil
+	}
+	l.files = map[uint64]*fileLoss{}
+	if err := l.c.eachChunk(1, layout.MaxIno, l.chunk); err != nil {
+		return err
+	}
+	for _, ino := range slices.Sorted(maps.Keys(l.files)) {
+		report := func(kind Kind, e extent, where string) {
+			if e.blocks > 0 {
+				l.c.problem(kind, ino, "%d bytes, the first at offset %d, are %s",
+					e.blocks*slot.BlockSize, e.first*slot.BlockSize, where)
+			}
+		}
+		report(LostData, l.files[ino].lost, "on no pool disk")
+		report(UnreachableData, l.files[ino].unreachable, "only on pool disks that do not work now")
+	}
+	return l.c.ctx.Err()
+}
+
+func (l *lossCheck) chunk(span wal.Span) error {
+	if !filemap.IsPage(span.Block) {
+		return nil
+	}
+	l.c.progress("files with lost data", uint64(len(l.files)))
+	present, err := l.c.r.Presence(l.c.ctx, span)
+	for i := uint64(0); i < span.Count && err == nil; i++ {
+		if present[i/8]>>(i%8)&1 != 0 {
+			_, err = l.c.eachPointer(span.VDisk, span.Block+i, l.judge) // the scan has reported damage
+		}
+	}
+	return err
+}
+
+func (l *lossCheck) judge(owner slot.Owner, p filemap.Pointer) {
+	if held, ok := l.misowned[p.Segment][p.Slot]; ok && (held.Owner != owner || held.Mask.Count() != p.Stored) {
+		l.c.problem(BadPointer, owner.Ino, "piece %d points to slot %v, which holds %d blocks of piece %d of inode %d",
+			owner.Piece, p.Ref, held.Mask.Count(), held.Piece, held.Ino)
+	}
+	g := l.gaps[p.Segment]
+	if !g.slots.Has(p.Slot) {
+		return
+	}
+	lost := slot.Info{Ref: p.Ref, Owner: owner, Mask: p.Mask}
+	if g.certain && !l.c.repairs.full(PunchLost) { // a repair must spare the good blocks of a damaged slot
+		var err error
+		if lost.Mask, err = l.Disks.Probe(l.c.ctx, g.copies, lost); err != nil {
+			g.certain = false
+			l.gaps[p.Segment] = g
+		} else if lost.Mask != 0 {
+			l.c.repairs.add(Repair{Action: PunchLost, Ino: owner.Ino, Slot: lost})
+		}
+	}
+	if l.files[owner.Ino] == nil {
+		l.files[owner.Ino] = &fileLoss{}
+	}
+	if file := l.files[owner.Ino]; g.certain {
+		file.lost.add(owner.Piece, lost.Mask)
+	} else {
+		file.unreachable.add(owner.Piece, p.Mask)
+	}
+}
