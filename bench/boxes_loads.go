@@ -130,7 +130,7 @@ func (s *site) syncBesideBulk(f figures) error {
 
 // readEnds reads as a media library does when it looks for tags.
 func (s *site) readEnds(f figures) error {
-	const files, size, part, call = 10, 16 * mebi, 256 << 10, 128 << 10
+	const files, size, part, call = 10, 16 * mebi, 256 << 10, 8 << 10
 	err := inParallel(files, func(i int) error { return workload.WriteFile(s.ctx, s.work(i%siteDesks, fmt.Sprint(i)), size) })
 	if err = cmp.Or(err, s.cool()); err != nil {
 		return err

@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	"math/bits"
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
@@ -18,14 +19,15 @@ type prefetcher struct {
 }
 
 const (
-	// readAheadMin is the first size of the window, in bytes. It doubles with each sequential read.
-	readAheadMin = 256 << 10
+	// readAheadMin is the first size of the window, in bytes. It doubles whenever the run is twice as long.
+	readAheadMin = 128 << 10
 	// readAheadSlackMin is the least distance from the expected offset at which a read still counts as sequential.
 	readAheadSlackMin = 128 << 10
 )
 
 // readWindow tracks the sequential reads through one handle, in bytes. handle.mu guards it.
 type readWindow struct {
+	start     uint64 // where the run began
 	next      uint64 // the expected offset of the next read
 	requested uint64 // the end of what has been prefetched
 	size      uint64
@@ -35,11 +37,11 @@ type readWindow struct {
 func (w *readWindow) advance(off, end, fileSize, limit uint64) (from, to uint64) {
 	slack := max(readAheadSlackMin, 2*(end-off), w.size) // the kernel's read-ahead arrives in any order
 	if off+slack < w.next || off > w.next+slack || off != 0 && w.next == 0 {
-		*w = readWindow{next: end}
+		*w = readWindow{start: off, next: end}
 		return 0, 0
 	}
 	w.next = max(w.next, end)
-	w.size = min(max(2*w.size, readAheadMin), limit)
+	w.size = min(max(uint64(1)<<bits.Len64((w.next-w.start)/2), readAheadMin), limit)
 	step := max(min(w.size/2, contents.ReadRun*blockSize), 1) // a large window advances by whole chunks of the store
 	from, to = max(w.requested, w.next), min((w.next+w.size)/step*step, fileSize)
 	w.requested = max(w.requested, to)

@@ -55,3 +55,16 @@ func TestStreamedBlocksLeaveTheCache(t *testing.T) {
 		})
 	}
 }
+
+// The kernel reads the head of a file in growing steps, and a little beyond what the program wants.
+func TestWindowGrowsWithTheRun(t *testing.T) {
+	var w readWindow
+	off := uint64(0)
+	for _, kib := range []uint64{16, 32, 64, 128, 128, 128} {
+		w.advance(off, off+kib<<10, 1<<30, 4<<20)
+		off += kib << 10
+	}
+	if w.requested <= off || w.requested > 2*off {
+		t.Errorf("%d bytes are requested after a run of %d", w.requested, off)
+	}
+}
