@@ -123,6 +123,8 @@ func pathError(op, path string, err error) error {
 func posix(err error) error {
 	no := errors.Errno(err)
 	switch no {
+	case syscall.ENOTDIR:
+		return errNotDir
 	case syscall.EIO, syscall.ETIMEDOUT, syscall.EINTR, syscall.EBADF, syscall.EMFILE, syscall.EINVAL, syscall.ESTALE:
 		var de *errors.Error
 		if stderrors.As(err, &de) && de.Text != "" && de.Text != no.Error() {
@@ -188,7 +190,7 @@ func (c *Client) MkdirAll(path string, perm os.FileMode) error {
 		for _, prefix := range prefixes(path) {
 			if err := c.Mkdir(prefix, perm); err != nil && !c.isDir(prefix) {
 				if stderrors.Is(err, os.ErrExist) {
-					err = &os.PathError{Op: "mkdir", Path: prefix, Err: syscall.ENOTDIR}
+					err = &os.PathError{Op: "mkdir", Path: prefix, Err: errNotDir}
 				}
 				return err
 			}
@@ -196,7 +198,7 @@ func (c *Client) MkdirAll(path string, perm os.FileMode) error {
 		info, err = c.Stat(path)
 	}
 	if err == nil && !info.IsDir() {
-		err = &os.PathError{Op: "mkdir", Path: path, Err: syscall.ENOTDIR}
+		err = &os.PathError{Op: "mkdir", Path: path, Err: errNotDir}
 	}
 	return err
 }

@@ -10,11 +10,12 @@ import (
 	"syscall"
 	"time"
 
+	"dfs/internal/base/oflag"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 
-// fileInfo implements os.FileInfo; Sys gives a *syscall.Stat_t.
+// fileInfo implements os.FileInfo; Sys gives a *syscall.Stat_t on Linux, and a *Stat elsewhere.
 type fileInfo struct {
 	name string
 	attr *filepb.Attr
@@ -28,25 +29,8 @@ func (i fileInfo) Size() int64        { return int64(i.attr.GetSize()) }
 func (i fileInfo) Mode() os.FileMode  { return goMode(i.attr.GetMode()) }
 func (i fileInfo) ModTime() time.Time { return goTime(i.attr.GetMtime()) }
 func (i fileInfo) IsDir() bool        { return i.Mode().IsDir() }
-func (i fileInfo) Sys() any {
-	a := i.attr
-	st := &syscall.Stat_t{
-		Dev: i.view, Ino: shownIno(i.view, a.GetIno()), Mode: a.GetMode(), Uid: a.GetUid(), Gid: a.GetGid(), Rdev: uint64(a.GetRdev()),
-		Size: int64(a.GetSize()), Blksize: 4096, Blocks: int64(a.GetBlocks()),
-		Atim: timespec(a.GetAtime()), Mtim: timespec(a.GetMtime()), Ctim: timespec(a.GetCtime()),
-	}
-	setNlink(&st.Nlink, a.GetNlink())
-	return st
-}
-
-// setNlink sets Stat_t.Nlink, whose width depends on the architecture.
-func setNlink[T uint32 | uint64](field *T, n uint32) { *field = T(n) }
 
 func goTime(t *filepb.Time) time.Time { return time.Unix(t.GetSeconds(), int64(t.GetNanos())) }
-
-func timespec(t *filepb.Time) syscall.Timespec {
-	return syscall.Timespec{Sec: t.GetSeconds(), Nsec: int64(t.GetNanos())}
-}
 
 // modeBits pairs Linux's bits with Go's.
 var modeBits = []struct {
@@ -102,7 +86,7 @@ func (d deniedEntry) Info() (iofs.FileInfo, error) {
 
 // ReadDir lists a directory, sorted by name.
 func (c *Client) ReadDir(path string) ([]os.DirEntry, error) {
-	f, err := c.Open(path, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	f, err := c.Open(path, os.O_RDONLY|oflag.Directory, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +99,7 @@ func (c *Client) ReadDir(path string) ([]os.DirEntry, error) {
 // ReadDir reads the next n entries (all that are left if n <= 0), in the directory's own order.
 func (f *File) ReadDir(n int) ([]os.DirEntry, error) {
 	if !f.dir {
-		return nil, &os.PathError{Op: "readdir", Path: f.path, Err: syscall.ENOTDIR}
+		return nil, &os.PathError{Op: "readdir", Path: f.path, Err: errNotDir}
 	}
 	if err := f.position.Enter(f.c.ctx); err != nil {
 		return nil, pathError("readdir", f.path, err)

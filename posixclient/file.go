@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/oflag"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
@@ -239,7 +240,7 @@ func (f *File) Stat() (os.FileInfo, error) {
 
 // Truncate sets the size.
 func (f *File) Truncate(size int64) error {
-	if size < 0 || f.flags&syscall.O_ACCMODE == syscall.O_RDONLY {
+	if size < 0 || f.flags&oflag.AccessMode == syscall.O_RDONLY {
 		return &os.PathError{Op: "truncate", Path: f.path, Err: syscall.EINVAL}
 	}
 	s := uint64(size)

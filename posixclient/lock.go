@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"os"
-	"syscall"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/client/fileconn"
@@ -12,7 +11,7 @@ import (
 )
 
 // lockTypes maps the operations of flock(2) to filepb.Lock.Type.
-var lockTypes = map[int]uint32{syscall.LOCK_SH: 0, syscall.LOCK_EX: 1, syscall.LOCK_UN: fileconn.Unlock}
+var lockTypes = map[int]uint32{LockShared: 0, LockExclusive: 1, LockRelease: fileconn.Unlock}
 
 // Flock locks or unlocks the whole file, for all mounts and clients of the cluster. how is syscall.LOCK_SH, LOCK_EX or
 // LOCK_UN, as in flock(2). The call waits until the client's context ends. With LOCK_NB it fails with EAGAIN instead.
@@ -62,7 +61,7 @@ func lockOver(start, length int64) (*filepb.Lock, error) {
 
 // complete sets the type and the owner of l.
 func (f *File) complete(how int, l *filepb.Lock) error {
-	kind, ok := lockTypes[how&^syscall.LOCK_NB]
+	kind, ok := lockTypes[how&^LockNoWait]
 	if !ok {
 		return errors.New(errors.KindInvalid, "lock operation %d is not LOCK_SH, LOCK_EX or LOCK_UN, with or without LOCK_NB", how)
 	}
@@ -77,5 +76,5 @@ func (f *File) setLock(how int, l *filepb.Lock) error {
 	if f.c.view == virtualView {
 		return errors.Of(errors.KindInvalid)
 	}
-	return f.open.SetLock(f.c.ctx, l, how&syscall.LOCK_NB == 0 && l.GetType() != fileconn.Unlock)
+	return f.open.SetLock(f.c.ctx, l, how&LockNoWait == 0 && l.GetType() != fileconn.Unlock)
 }

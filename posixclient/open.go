@@ -6,12 +6,13 @@ import (
 	"syscall"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/oflag"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 
 // oTmpfile is the bit of O_TMPFILE beside O_DIRECTORY.
-const oTmpfile = 0x400000
+const oTmpfile = oflag.Unnamed
 
 // createTries bounds how often O_CREAT looks again when others make and remove the name meanwhile.
 const createTries = 100
@@ -43,7 +44,7 @@ func (c *Client) open(path string, flags uint32, perm os.FileMode) (*File, error
 	case flags&syscall.O_CREAT != 0:
 		return c.create(path, flags, perm)
 	}
-	n, err := c.walk(path, flags&syscall.O_NOFOLLOW == 0)
+	n, err := c.walk(path, flags&oflag.NoFollow == 0)
 	if err != nil {
 		return nil, err
 	}
@@ -53,11 +54,11 @@ func (c *Client) open(path string, flags uint32, perm os.FileMode) (*File, error
 // openFound opens the inode that path led to.
 func (c *Client) openFound(path string, attr *filepb.Attr, flags uint32) (*File, error) {
 	switch {
-	case flags&syscall.O_DIRECTORY != 0 && !isDir(attr):
+	case flags&oflag.Directory != 0 && !isDir(attr):
 		return nil, errors.Of(errors.KindNotDir)
 	case isLink(attr):
 		return nil, errors.Of(errors.KindLoop)
-	case isDir(attr) && (flags&syscall.O_ACCMODE != syscall.O_RDONLY || flags&(syscall.O_CREAT|syscall.O_TRUNC) != 0):
+	case isDir(attr) && (flags&oflag.AccessMode != syscall.O_RDONLY || flags&(syscall.O_CREAT|syscall.O_TRUNC) != 0):
 		return nil, errors.Of(errors.KindIsDir)
 	case !isDir(attr) && attr.GetMode()&syscall.S_IFMT != syscall.S_IFREG: // a FIFO, socket or device, of which the nodes have but the name
 		return nil, errors.Of(errors.KindNoDevice)
@@ -81,7 +82,7 @@ func (c *Client) openFound(path string, attr *filepb.Attr, flags uint32) (*File,
 
 // create opens with O_CREAT: the file that is there, behind symlinks too, or a new one.
 func (c *Client) create(path string, flags uint32, perm os.FileMode) (*File, error) {
-	if flags&syscall.O_DIRECTORY != 0 {
+	if flags&oflag.Directory != 0 {
 		return nil, errors.Of(errors.KindInvalid)
 	}
 	exclusive := flags&syscall.O_EXCL != 0
@@ -106,7 +107,7 @@ func (c *Client) create(path string, flags uint32, perm os.FileMode) (*File, err
 			}
 		case err != nil:
 			return nil, err
-		case isLink(attr) && flags&syscall.O_NOFOLLOW == 0:
+		case isLink(attr) && flags&oflag.NoFollow == 0:
 			if links++; links > symlinksMax {
 				return nil, errors.Of(errors.KindLoop)
 			}
@@ -153,7 +154,7 @@ func (c *Client) createAt(path string, p place, flags uint32, perm os.FileMode) 
 
 // tmpfile makes a file without a name in the directory at path.
 func (c *Client) tmpfile(path string, flags uint32, perm os.FileMode) (*File, error) {
-	if flags&syscall.O_ACCMODE == syscall.O_RDONLY || flags&syscall.O_CREAT != 0 {
+	if flags&oflag.AccessMode == syscall.O_RDONLY || flags&syscall.O_CREAT != 0 {
 		return nil, errors.Of(errors.KindInvalid)
 	}
 	dir, err := c.resolve(path, true)
@@ -163,7 +164,7 @@ func (c *Client) tmpfile(path string, flags uint32, perm os.FileMode) (*File, er
 	if !isDir(dir) {
 		return nil, errors.Of(errors.KindNotDir)
 	}
-	flags &^= oTmpfile | syscall.O_DIRECTORY
+	flags &^= oTmpfile | oflag.Directory
 	f := c.fileOf(path, flags, 0, false)
 	err = c.conn.Change(c.ctx, "open "+path, func(ctx context.Context, a *fileconn.Attachment) error {
 		_, err := f.open.Make(ctx, a, func(ctx context.Context) (*filepb.OpenResponse, error) {

@@ -4,7 +4,6 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
-	"syscall"
 
 	"dfs/internal/wire/filepb"
 )
@@ -33,7 +32,7 @@ func (c *Client) WithDir(path string) (*Client, error) {
 		return nil, pathError("open", path, err)
 	}
 	if !isDir(n.Attr) {
-		return nil, &os.PathError{Op: "open", Path: path, Err: syscall.ENOTDIR}
+		return nil, &os.PathError{Op: "open", Path: path, Err: errNotDir}
 	}
 	d := *c
 	d.dir = &resolvedDir{prefix: strings.TrimRight(path, "/") + "/", attr: n.Attr, view: n.c.view}

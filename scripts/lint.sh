@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The static checks of both modules: scripts/lint.sh GO
-# gofmt, golangci-lint (pinned in lint/go.mod; it includes go vet), and go vet and a build for arm64.
+# gofmt, golangci-lint (pinned in lint/go.mod; it includes go vet), go vet and a build for arm64,
+# and builds of posixclient for macOS and Windows.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1
@@ -22,5 +23,7 @@ for module in . bench; do
 	lint --enable-only errcheck --new-from-rev $release
 done
 GOARCH=arm64 "$go" build -o /dev/null ./cmd/dfs
+GOOS=darwin GOARCH=arm64 "$go" build ./posixclient
+GOOS=windows GOARCH=amd64 "$go" build ./posixclient
 [ $failed = 0 ] || exit 1
 echo "lint: no findings"

@@ -7,6 +7,7 @@ import (
 	"encoding/pem"
 	"io"
 	"os"
+	"runtime"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
@@ -31,7 +32,7 @@ func ReadSecret(file string) ([]byte, error) {
 	if err != nil {
 		return nil, failed(err)
 	}
-	if mode := info.Mode().Perm(); mode&0o077 != 0 {
+	if mode := info.Mode().Perm(); mode&0o077 != 0 && runtime.GOOS != "windows" { // Windows has no such bits
 		return nil, errors.New(errors.KindPermission,
 			"other users can read or change the key file %s (mode %04o): run chmod 600 %s", file, mode, file)
 	}

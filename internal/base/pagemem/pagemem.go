@@ -2,11 +2,7 @@
 // IdleTimer releases a buffer or a cache that is no longer used.
 package pagemem
 
-import (
-	"unsafe"
-
-	"golang.org/x/sys/unix"
-)
+import "unsafe"
 
 // Page is what memory is aligned to, in bytes: enough for direct I/O on any disk.
 const Page = 4096
@@ -27,21 +23,4 @@ func Make(n int) []byte {
 // skip is how many bytes there are to the next boundary.
 func skip(p []byte) int {
 	return int(-uintptr(unsafe.Pointer(unsafe.SliceData(p))) % Page)
-}
-
-// Map returns n zero bytes outside Go's heap, which the garbage collector does not see and Unmap gives back at once. Those of HugePage
-// and more are in huge pages, where the host has any: direct I/O finds such memory with far less work.
-func Map(n int) ([]byte, error) {
-	mem, err := unix.Mmap(-1, 0, n, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
-	if err == nil && n >= HugePage {
-		_ = unix.Madvise(mem, unix.MADV_HUGEPAGE) // a kernel without them does as well
-	}
-	return mem, err
-}
-
-// Unmap gives back what Map returned, whole; nil is nothing. Nobody may use it, or a part of it, any more.
-func Unmap(mem []byte) {
-	if mem != nil {
-		_ = unix.Munmap(mem)
-	}
 }

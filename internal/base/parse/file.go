@@ -5,7 +5,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"syscall"
+
+	"dfs/internal/base/oflag"
 )
 
 // PathPrefix marks a path as one in the cluster. Only dfs cp needs the mark, but every command accepts it.
@@ -32,7 +33,7 @@ var (
 	}
 	openFlags = map[string]int{
 		"creat": os.O_CREATE, "create": os.O_CREATE, "excl": os.O_EXCL, "trunc": os.O_TRUNC, "append": os.O_APPEND,
-		"sync": os.O_SYNC, "dsync": syscall.O_DSYNC, "directory": syscall.O_DIRECTORY, "nofollow": syscall.O_NOFOLLOW,
+		"sync": os.O_SYNC, "dsync": oflag.DataSync, "directory": oflag.Directory, "nofollow": oflag.NoFollow,
 	}
 )
 

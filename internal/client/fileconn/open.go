@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/oflag"
 	"dfs/internal/net/cluster"
 	"dfs/internal/wire/filepb"
 )
@@ -14,8 +15,8 @@ import (
 // CloseWait bounds what Close of an Open waits for a node's answer. One that is stopped or cut off has been given up by then, which is no error.
 const CloseWait = cluster.SilenceMax + 5*time.Second
 
-// reopenFlags are the flags that a file keeps when it is opened again: not those that say how it was found or made (0x400000 is O_TMPFILE's own).
-const reopenFlags = ^uint32(syscall.O_CREAT | syscall.O_EXCL | syscall.O_TRUNC | syscall.O_DIRECTORY | 0x400000)
+// reopenFlags are the flags that a file keeps when it is opened again: not those that say how it was found or made.
+const reopenFlags = ^uint32(syscall.O_CREAT | syscall.O_EXCL | syscall.O_TRUNC | oflag.Directory | oflag.Unnamed)
 
 // Open is an open file or directory. It survives the failure of the node it was opened on; not so the locks set
 // through it: while one is held, what is done through it on another node fails with KindIO.

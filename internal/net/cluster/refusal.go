@@ -5,8 +5,6 @@ import (
 	"net"
 	"sync/atomic"
 
-	"golang.org/x/sys/unix"
-
 	"dfs/internal/base/errors"
 	"dfs/internal/net/transport"
 )
@@ -87,9 +85,7 @@ func withUserTimeout(dial Dialer) Dialer {
 		if tcp, ok := secure.Conn.(*net.TCPConn); ok {
 			if raw, err := tcp.SyscallConn(); err == nil {
 				// Without the option, the keepalive pings find a dead peer a little later.
-				_ = raw.Control(func(fd uintptr) {
-					_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(pingWait.Milliseconds()))
-				})
+				_ = raw.Control(setUserTimeout)
 			}
 		}
 		return conn, nil

@@ -6,8 +6,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"dfs/internal/net/transport"
 )
 
@@ -46,9 +44,7 @@ func (l *lingerer) wait(blocks int) {
 		return
 	}
 	defer lingering.Store(false)
-	_ = l.socket.Control(func(fd uintptr) { // the caller's read reports any error
-		_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(lingerMax.Milliseconds()))
-	})
+	_ = l.socket.Control(pollInput) // the caller's read reports any error
 }
 
 func (l *lingerer) arrived() { l.quick = time.Since(l.since) < lingerMax }

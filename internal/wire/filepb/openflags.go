@@ -1,6 +1,10 @@
 package filepb
 
-import "os"
+import (
+	"os"
+
+	"dfs/internal/base/oflag"
+)
 
 // The flags of an open on the wire. They are the same on every platform. Without an access mode, a file is opened for
 // reading.
@@ -27,7 +31,7 @@ type openFlag struct{ wire, local uint32 }
 var openFlags = append([]openFlag{
 	{OpenWriteOnly, uint32(os.O_WRONLY)}, {OpenReadWrite, uint32(os.O_RDWR)}, {OpenCreate, uint32(os.O_CREATE)},
 	{OpenExclusive, uint32(os.O_EXCL)}, {OpenTruncate, uint32(os.O_TRUNC)}, {OpenAppend, uint32(os.O_APPEND)},
-	{OpenSync, uint32(os.O_SYNC)},
+	{OpenSync, uint32(os.O_SYNC)}, {OpenDataSync, oflag.DataSync}, {OpenDirectory, oflag.Directory},
 }, platformOpenFlags...)
 
 // OpenFlagsToWire translates this platform's O_* flags. It omits those that concern only the client, such as O_DIRECT.

@@ -5,7 +5,4 @@ import "syscall"
 // fmodeExec is the flag with which the kernel opens a program for execve(2).
 const fmodeExec = 0x20
 
-var platformOpenFlags = []openFlag{
-	{OpenExec, fmodeExec}, {OpenDataSync, syscall.O_DSYNC}, {OpenNoAtime, syscall.O_NOATIME},
-	{OpenDirectory, syscall.O_DIRECTORY},
-}
+var platformOpenFlags = []openFlag{{OpenExec, fmodeExec}, {OpenNoAtime, syscall.O_NOATIME}}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"syscall"
+	"runtime"
 )
 
 // WriteFile puts data in the place of dir/name, in one step. It is on stable storage when WriteFile returns. Only the owner may read it.
@@ -53,19 +53,11 @@ func commit(f *os.File, path string, err error) error {
 	return SyncDir(filepath.Dir(path))
 }
 
-func inheritOwner(f *os.File, dir string) error {
-	if os.Geteuid() != 0 {
-		return nil
-	}
-	var owner syscall.Stat_t
-	if err := syscall.Stat(dir, &owner); err != nil || owner.Uid == 0 {
-		return err
-	}
-	return f.Chown(int(owner.Uid), int(owner.Gid))
-}
-
 // SyncDir makes durable what names were made, renamed and removed in dir.
 func SyncDir(dir string) error {
+	if runtime.GOOS == "windows" { // it cannot sync a directory
+		return nil
+	}
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
