@@ -32,6 +32,10 @@ type FsckReport struct {
 	HeldBecause error
 	// Repairs are the changes that dfs fsck --repair would make first. A held replica proposes none.
 	Repairs []fsck.Repair
+	// Skipped names the parts of the pool that could not be checked.
+	Skipped []string
+	// PoolRecovered says that the pool frees nothing, because of dfs node recover.
+	PoolRecovered bool
 }
 
 // Err returns an error of KindCorrupt if the check found problems, else nil.
@@ -110,13 +114,14 @@ func (c *Client) fsckAt(ctx context.Context, addr string, view uint64, progress 
 			report(progress, FsckProgress{Step: m.GetStep(), Done: m.GetDone()})
 			continue
 		}
-		result := &FsckReport{Address: addr, Index: r.GetIndex(), Omitted: r.GetDropped(), Text: r.GetText()}
+		result := &FsckReport{Address: addr, Index: r.GetIndex(), Omitted: r.GetDropped(), Text: r.GetText(),
+			Skipped: r.GetSkipped(), PoolRecovered: r.GetPoolRecovered()}
 		for _, p := range r.GetProblems() {
 			result.Problems = append(result.Problems, FsckProblem{Kind: p.GetKind(), Path: p.GetPath(), Text: p.GetText(), Ino: p.GetIno()})
 		}
 		for _, x := range r.GetRepairs() {
 			result.Repairs = append(result.Repairs, fsck.Repair{Action: fsck.Action(x.GetAction()), Ino: x.GetIno(),
-				Dir: x.GetDir(), Name: string(x.GetName()), Links: x.GetLinks(), Unreadable: x.GetUnreadable()})
+				Dir: x.GetDir(), Name: string(x.GetName()), Links: x.GetLinks(), Unreadable: x.GetUnreadable(), Slot: slotOfRepair(x)})
 		}
 		return result, nil
 	}

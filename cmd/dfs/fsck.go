@@ -18,7 +18,9 @@ snapshot. If no snapshot can be taken, one follower stops applying changes durin
 The exit code is 1 if anything is wrong.
 
 --repair removes the names of lost inodes, moves files without a name to /lost+found, and corrects
-link counts. It takes a snapshot before its first change. The file system may stay in use.`,
+link counts. In the pool, it frees data that no file uses, and turns blocks that no disk has into
+holes, which read as zeros. It takes a snapshot before its first change.
+The file system may stay in use.`,
 		Example: "  dfs fsck 127.0.0.1:7470\n  dfs fsck --node b 127.0.0.1:7470\n  dfs fsck --repair",
 	}
 	node := c.Flags().String("node", "", "the node to check on (default: a follower)")
@@ -51,8 +53,21 @@ link counts. It takes a snapshot before its first change. The file system may st
 		if len(report.Repairs) > 0 && !*repairing && *snapshot == "" {
 			o.notice("dfs fsck --repair can repair some or all of this")
 		}
-		return report.Err()
+		if *snapshot != "" || report.Err() != nil {
+			return report.Err()
+		}
+		return o.resumeCheckedPool(ctx, report)
 	})
+}
+
+func (o *operator) resumeCheckedPool(ctx context.Context, report *admin.FsckReport) error {
+	resumed, err := o.client.ResumeCheckedPool(ctx, report)
+	if resumed {
+		o.printf("the recovered pool has passed the check, and frees space again\n")
+	} else if err == nil && report.PoolRecovered {
+		o.notice("the recovered pool frees no space until a check reaches all its disks, or until: dfs pool resume")
+	}
+	return err
 }
 
 func (o *operator) repair(ctx context.Context, node string, progress func(admin.FsckProgress)) (*admin.FsckReport, error) {

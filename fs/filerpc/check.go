@@ -12,6 +12,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
 	"dfs/internal/wire/filepb"
 )
 
@@ -29,6 +30,7 @@ type Checker struct {
 	replica   Holdable
 	snapshots snapshotHolder
 	device    blockstore.Device
+	peers     *cluster.Cluster // may be nil
 }
 
 var _ filepb.CheckerServer = (*Checker)(nil)
@@ -75,7 +77,9 @@ func (c *Checker) checkHeld(ctx context.Context, o fsck.Options) (uint64, *fsck.
 		return 0, nil, err
 	}
 	defer release()
-	c.replica.View(func(s *blockstore.State, _ uint64) { o.UsedBlocks = new(s.Used()) })
+	c.replica.View(func(s *blockstore.State, _ uint64) {
+		o.UsedBlocks, o.Pool = new(s.Used()), poolOptions(s, index, index)
+	})
 	report, err := fsck.Check(ctx, fsck.FromDevice(c.device), o)
 	if err != nil {
 		return 0, nil, err
@@ -91,13 +95,17 @@ func reportToWire(index uint64, r *fsck.Report) *filepb.FsckReport {
 	var text strings.Builder
 	_, _ = r.WriteTo(&text) // a Builder takes everything
 	out := &filepb.FsckReport{Index: index, Dropped: r.Dropped, Files: r.Files, Dirs: r.Dirs, Symlinks: r.Symlinks, Others: r.Others,
-		Orphans: r.Orphans, Bytes: r.Bytes, UsedBlocks: r.UsedBlocks, Text: readable(text.String())}
+		Orphans: r.Orphans, Bytes: r.Bytes, UsedBlocks: r.UsedBlocks, Text: readable(text.String()), PoolRecovered: r.PoolRecovered}
 	for _, p := range r.Problems {
 		out.Problems = append(out.Problems, &filepb.FsckProblem{Kind: string(p.Kind), Ino: p.Ino, Path: readable(p.Path), Text: readable(p.Text)})
 	}
 	for _, x := range r.Repairs {
 		out.Repairs = append(out.Repairs, &filepb.FsckRepair{
-			Action: uint32(x.Action), Ino: x.Ino, Dir: x.Dir, Name: []byte(x.Name), Links: x.Links, Unreadable: x.Unreadable})
+			Action: uint32(x.Action), Ino: x.Ino, Dir: x.Dir, Name: []byte(x.Name), Links: x.Links, Unreadable: x.Unreadable,
+			Slot: slotToWire(x.Slot)})
+	}
+	for _, part := range r.Skipped {
+		out.Skipped = append(out.Skipped, readable(part))
 	}
 	return out
 }

@@ -8,6 +8,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool/poolrpc"
 	"dfs/wal"
 )
 
@@ -28,12 +29,19 @@ func (c *Checker) checkSnapshot(ctx context.Context, view blockstore.View, o fsc
 		return nil, err
 	}
 	var snapshots []blockstore.Snapshot
-	c.replica.View(func(s *blockstore.State, _ uint64) { snapshots = s.Snapshots() })
+	c.replica.View(func(s *blockstore.State, applied uint64) {
+		snapshots, o.Pool = s.Snapshots(), poolOptions(s, uint64(view), applied)
+	})
 	i := slices.IndexFunc(snapshots, func(s blockstore.Snapshot) bool { return s.View == view })
 	if i < 0 {
 		return nil, errors.New(errors.KindStale, "the snapshot was removed before it could be checked")
 	}
 	o.UsedBlocks = &snapshots[i].UsedBlocks
+	if c.peers != nil {
+		disks := poolrpc.Dial(c.peers, poolrpc.Options{})
+		defer disks.Close()
+		o.Pool.Disks = disks
+	}
 	return fsck.Check(ctx, snapshotBlocks{c.snapshots, c.snapshots.LocalAt(view), view}, o)
 }
 

@@ -129,6 +129,8 @@ type Report struct {
 	Repairs []Repair
 	// Skipped names the parts of the pool that could not be checked.
 	Skipped []string
+	// PoolRecovered says that the pool frees nothing, because of dfs node recover.
+	PoolRecovered bool
 
 	Files, Dirs, Symlinks, Others uint64 // linked inodes
 	Orphans                       uint64 // inodes that are unlinked and listed

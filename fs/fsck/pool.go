@@ -118,6 +118,7 @@ func (k *poolCheck) segments() error {
 	if k.Table == nil {
 		return nil
 	}
+	k.c.rep.PoolRecovered = k.Table.Recovered
 	for _, s := range k.Table.Segments {
 		if leaked := k.leaked(s); leaked != "" {
 			k.c.problem(LeakedSlots, 0, "segment %v has %d live slots to which nothing points", s.ID, leaked.Count())

@@ -118,7 +118,7 @@ func (g *group) register(opt *Options, server *host) error {
 	g.snapshots.Register(server)
 	g.openPool(opt, server)
 	maintenance.Register(server, g.replica, g.log)
-	server.each(filerpc.NewChecker(g.replica, g.device).Register)
+	server.each(filerpc.NewChecker(g.replica, g.device).WithPool(g.peers).Register)
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/maintenance"
+	"dfs/internal/pool/slot"
 )
 
 const (
@@ -64,6 +65,11 @@ func Run(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Optio
 		if err != nil || len(report.Repairs) == 0 || checks == checksMax {
 			return report, err
 		}
+		for _, p := range report.Problems {
+			if fsck.Kind(p.Kind) == fsck.LostData { // no later check can name the file
+				o.Log(fsck.Problem{Kind: fsck.LostData, Ino: p.Ino, Path: p.Path, Text: p.Text}.String())
+			}
+		}
 		if applied, err := r.apply(ctx, report.Repairs); err != nil || !applied {
 			return report, err
 		}
@@ -80,6 +86,9 @@ func (r *run) check(ctx context.Context) (*admin.FsckReport, error) {
 	}
 	if report.HeldBecause != nil && report.Err() != nil {
 		return nil, errors.New(errors.KindOf(report.HeldBecause), "a repair needs a snapshot: %w", report.HeldBecause)
+	}
+	if err := r.requireAllDisks(ctx, report.Repairs); err != nil {
+		return nil, err
 	}
 	return report, r.requireAllNodes(ctx)
 }
@@ -141,6 +150,11 @@ func describe(r fsck.Repair) string {
 		return fmt.Sprintf(`replaced each NUL by "?" in the target of the symbolic link with inode %d`, r.Ino)
 	case r.Action == fsck.ReplaceNULs:
 		return fmt.Sprintf(`replaced each NUL by "?" in the name of the attribute %q of inode %d`, r.Name, r.Ino)
+	case r.Action == fsck.DropSlot:
+		return fmt.Sprintf("dropped the pool's slot %v, which inode %d does not use", r.Slot.Ref, r.Ino)
+	case r.Action == fsck.PunchLost:
+		return fmt.Sprintf("%d lost bytes in the 256 KiB at offset %d of inode %d now read as zeros",
+			r.Slot.Mask.Count()*slot.BlockSize, r.Slot.Piece*slot.PieceBytes, r.Ino)
 	case r.Action == fsck.Reattach:
 		return fmt.Sprintf("inode %d had no name, and is now /lost+found/#%d", r.Ino, r.Ino)
 	}

@@ -81,28 +81,6 @@ func (c *Client) distance(at pool.Location) int {
 	return 2
 }
 
-// Summary implements pool.Inspector. It makes one attempt. KindNotExist means that the disk lacks the copy.
-func (c *Client) Summary(ctx context.Context, at pool.Location, segment slot.SegmentID) (list []slot.Info, err error) {
-	ctx, cancel := c.untilClose(ctx)
-	defer cancel()
-	p, q := c.peers.at(at.Address), request{typ: frameSummary, disk: at.Disk, segment: segment, patience: patienceMax}
-	err = c.peers.call(ctx, p, p.others, q, func(call *call) error {
-		f, err := readFrame(call, listBytesMax)
-		if err != nil {
-			return err
-		}
-		if f.typ != frameList {
-			return f.failure()
-		}
-		list, err = f.list(segment)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return list, nil
-}
-
 // suspects are the disks that have failed lately.
 type suspects struct {
 	mu    sync.Mutex

@@ -62,7 +62,7 @@ func (c *Client) get(ctx context.Context, b *batch) error {
 		case errors.Is(err, errors.KindUnavailable), errors.Is(err, errors.KindTimeout):
 		case err != nil:
 			return err
-		case slices.ContainsFunc(b.reads, func(r *read) bool { return current.free.Has(r.Slot) }):
+		case slices.ContainsFunc(b.reads, current.isFree):
 			return errors.New(errors.KindStale, "a wanted slot of segment %v is free", b.segment)
 		case !slices.Equal(sources, current.sources):
 			sources = current.sources

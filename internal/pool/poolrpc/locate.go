@@ -30,7 +30,16 @@ type source struct {
 // located is what a table says about a segment.
 type located struct {
 	sources []source
-	free    slot.Set // all slots if the table lacks the segment
+	segment *table.Segment // nil if the table lacks it
+}
+
+func (l located) isFree(r *read) bool { return l.segment == nil || l.segment.Free.Has(r.Slot) }
+
+func sourcesAt(copies []pool.Location) (sources []source) {
+	for _, at := range copies {
+		sources = append(sources, source{Location: at})
+	}
+	return sources
 }
 
 func locationOf(at *poolpb.Location) pool.Location {
@@ -72,18 +81,18 @@ func (c *Client) locate(ctx context.Context, segment slot.SegmentID) (located, e
 // learn decodes and caches a reply.
 func (c *Client) learn(segment slot.SegmentID, reply *poolpb.LocateResponse) (located, error) {
 	if len(reply.GetSegments()) == 0 {
-		return located{free: slot.Range(0, slot.PerSegment)}, nil
+		return located{}, nil
 	}
 	r := &fields.Reader{Rest: reply.GetSegments()[0]}
 	s := table.ReadSegment(r)
 	if r.Bad || s.ID != segment {
 		return located{}, errors.New(errors.KindTooNew, "cannot decode segment %v: upgrade this binary", segment)
 	}
-	found := located{free: s.Free}
+	found := located{segment: s}
 	for _, listed := range s.Copies {
 		i := slices.IndexFunc(reply.GetDisks(), func(at *poolpb.Location) bool { return at.GetDisk() == uint64(listed.Disk) })
 		if i < 0 {
-			continue
+			return located{}, errors.New(errors.KindUnavailable, "the address of pool disk %v is unknown", listed.Disk)
 		}
 		at := reply.GetDisks()[i]
 		if at.GetDown() {

@@ -30,10 +30,7 @@ func (c *Client) Pull(ctx context.Context, from []pool.Location, segment slot.Se
 			<-p.done
 		}
 	}()
-	var sources []source
-	for _, at := range from {
-		sources = append(sources, source{Location: at})
-	}
+	sources := sourcesAt(from)
 	runs := slices.Collect(slices.Chunk(slices.Collect(slots.All()), batchSlots))
 	for missing = slots; len(runs)+len(queue) > 0; queue = queue[1:] {
 		for ; len(runs) > 0 && len(queue) < pullBatchesMax; runs = runs[1:] {

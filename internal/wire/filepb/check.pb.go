@@ -141,6 +141,8 @@ type FsckReport struct {
 	UsedBlocks    uint64                 `protobuf:"varint,10,opt,name=used_blocks,json=usedBlocks,proto3" json:"used_blocks,omitempty"`
 	Text          string                 `protobuf:"bytes,11,opt,name=text,proto3" json:"text,omitempty"`       // the report for people
 	Repairs       []*FsckRepair          `protobuf:"bytes,12,rep,name=repairs,proto3" json:"repairs,omitempty"` // only for a snapshot
+	Skipped       []string               `protobuf:"bytes,13,rep,name=skipped,proto3" json:"skipped,omitempty"`
+	PoolRecovered bool                   `protobuf:"varint,14,opt,name=pool_recovered,json=poolRecovered,proto3" json:"pool_recovered,omitempty"` // the pool was paused by a recovery when the check began
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -259,6 +261,20 @@ func (x *FsckReport) GetRepairs() []*FsckRepair {
 	return nil
 }
 
+func (x *FsckReport) GetSkipped() []string {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
+func (x *FsckReport) GetPoolRecovered() bool {
+	if x != nil {
+		return x.PoolRecovered
+	}
+	return false
+}
+
 // FsckRepair is fsck.Repair.
 type FsckRepair struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -268,6 +284,7 @@ type FsckRepair struct {
 	Name          []byte                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	Links         int64                  `protobuf:"zigzag64,5,opt,name=links,proto3" json:"links,omitempty"`
 	Unreadable    bool                   `protobuf:"varint,6,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	Slot          *FsckSlot              `protobuf:"bytes,7,opt,name=slot,proto3" json:"slot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -344,6 +361,81 @@ func (x *FsckRepair) GetUnreadable() bool {
 	return false
 }
 
+func (x *FsckRepair) GetSlot() *FsckSlot {
+	if x != nil {
+		return x.Slot
+	}
+	return nil
+}
+
+type FsckSlot struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Segment       uint64                 `protobuf:"fixed64,1,opt,name=segment,proto3" json:"segment,omitempty"`
+	Slot          uint32                 `protobuf:"varint,2,opt,name=slot,proto3" json:"slot,omitempty"`
+	Piece         uint64                 `protobuf:"varint,3,opt,name=piece,proto3" json:"piece,omitempty"`
+	Mask          uint64                 `protobuf:"fixed64,4,opt,name=mask,proto3" json:"mask,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FsckSlot) Reset() {
+	*x = FsckSlot{}
+	mi := &file_check_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FsckSlot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FsckSlot) ProtoMessage() {}
+
+func (x *FsckSlot) ProtoReflect() protoreflect.Message {
+	mi := &file_check_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FsckSlot.ProtoReflect.Descriptor instead.
+func (*FsckSlot) Descriptor() ([]byte, []int) {
+	return file_check_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *FsckSlot) GetSegment() uint64 {
+	if x != nil {
+		return x.Segment
+	}
+	return 0
+}
+
+func (x *FsckSlot) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *FsckSlot) GetPiece() uint64 {
+	if x != nil {
+		return x.Piece
+	}
+	return 0
+}
+
+func (x *FsckSlot) GetMask() uint64 {
+	if x != nil {
+		return x.Mask
+	}
+	return 0
+}
+
 type FsckProblem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -356,7 +448,7 @@ type FsckProblem struct {
 
 func (x *FsckProblem) Reset() {
 	*x = FsckProblem{}
-	mi := &file_check_proto_msgTypes[4]
+	mi := &file_check_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -368,7 +460,7 @@ func (x *FsckProblem) String() string {
 func (*FsckProblem) ProtoMessage() {}
 
 func (x *FsckProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_check_proto_msgTypes[4]
+	mi := &file_check_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -381,7 +473,7 @@ func (x *FsckProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FsckProblem.ProtoReflect.Descriptor instead.
 func (*FsckProblem) Descriptor() ([]byte, []int) {
-	return file_check_proto_rawDescGZIP(), []int{4}
+	return file_check_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FsckProblem) GetKind() string {
@@ -422,7 +514,7 @@ const file_check_proto_rawDesc = "" +
 	"\fFsckResponse\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\x04R\x04done\x12/\n" +
-	"\x06report\x18\x03 \x01(\v2\x17.dfs.file.v1.FsckReportR\x06report\"\xe8\x02\n" +
+	"\x06report\x18\x03 \x01(\v2\x17.dfs.file.v1.FsckReportR\x06report\"\xa9\x03\n" +
 	"\n" +
 	"FsckReport\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x124\n" +
@@ -438,7 +530,9 @@ const file_check_proto_rawDesc = "" +
 	" \x01(\x04R\n" +
 	"usedBlocks\x12\x12\n" +
 	"\x04text\x18\v \x01(\tR\x04text\x121\n" +
-	"\arepairs\x18\f \x03(\v2\x17.dfs.file.v1.FsckRepairR\arepairs\"\x92\x01\n" +
+	"\arepairs\x18\f \x03(\v2\x17.dfs.file.v1.FsckRepairR\arepairs\x12\x18\n" +
+	"\askipped\x18\r \x03(\tR\askipped\x12%\n" +
+	"\x0epool_recovered\x18\x0e \x01(\bR\rpoolRecovered\"\xbd\x01\n" +
 	"\n" +
 	"FsckRepair\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\rR\x06action\x12\x10\n" +
@@ -448,7 +542,13 @@ const file_check_proto_rawDesc = "" +
 	"\x05links\x18\x05 \x01(\x12R\x05links\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x06 \x01(\bR\n" +
-	"unreadable\"[\n" +
+	"unreadable\x12)\n" +
+	"\x04slot\x18\a \x01(\v2\x15.dfs.file.v1.FsckSlotR\x04slot\"b\n" +
+	"\bFsckSlot\x12\x18\n" +
+	"\asegment\x18\x01 \x01(\x06R\asegment\x12\x12\n" +
+	"\x04slot\x18\x02 \x01(\rR\x04slot\x12\x14\n" +
+	"\x05piece\x18\x03 \x01(\x04R\x05piece\x12\x12\n" +
+	"\x04mask\x18\x04 \x01(\x06R\x04mask\"[\n" +
 	"\vFsckProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x10\n" +
 	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x12\n" +
@@ -469,25 +569,27 @@ func file_check_proto_rawDescGZIP() []byte {
 	return file_check_proto_rawDescData
 }
 
-var file_check_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_check_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_check_proto_goTypes = []any{
 	(*FsckRequest)(nil),  // 0: dfs.file.v1.FsckRequest
 	(*FsckResponse)(nil), // 1: dfs.file.v1.FsckResponse
 	(*FsckReport)(nil),   // 2: dfs.file.v1.FsckReport
 	(*FsckRepair)(nil),   // 3: dfs.file.v1.FsckRepair
-	(*FsckProblem)(nil),  // 4: dfs.file.v1.FsckProblem
+	(*FsckSlot)(nil),     // 4: dfs.file.v1.FsckSlot
+	(*FsckProblem)(nil),  // 5: dfs.file.v1.FsckProblem
 }
 var file_check_proto_depIdxs = []int32{
 	2, // 0: dfs.file.v1.FsckResponse.report:type_name -> dfs.file.v1.FsckReport
-	4, // 1: dfs.file.v1.FsckReport.problems:type_name -> dfs.file.v1.FsckProblem
+	5, // 1: dfs.file.v1.FsckReport.problems:type_name -> dfs.file.v1.FsckProblem
 	3, // 2: dfs.file.v1.FsckReport.repairs:type_name -> dfs.file.v1.FsckRepair
-	0, // 3: dfs.file.v1.Checker.Fsck:input_type -> dfs.file.v1.FsckRequest
-	1, // 4: dfs.file.v1.Checker.Fsck:output_type -> dfs.file.v1.FsckResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 3: dfs.file.v1.FsckRepair.slot:type_name -> dfs.file.v1.FsckSlot
+	0, // 4: dfs.file.v1.Checker.Fsck:input_type -> dfs.file.v1.FsckRequest
+	1, // 5: dfs.file.v1.Checker.Fsck:output_type -> dfs.file.v1.FsckResponse
+	5, // [5:6] is the sub-list for method output_type
+	4, // [4:5] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_check_proto_init() }
@@ -501,7 +603,7 @@ func file_check_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_check_proto_rawDesc), len(file_check_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,38 @@
+package repair
+
+import (
+	"context"
+	"slices"
+
+	"dfs/fs/fsck"
+	"dfs/internal/base/errors"
+	"dfs/internal/pool/report"
+)
+
+// requireAllDisks refuses to give up pooled data while a disk is away. That disk may have a copy that the table does not
+// list, for example after dfs node recover.
+func (r *run) requireAllDisks(ctx context.Context, repairs []fsck.Repair) error {
+	if !slices.ContainsFunc(repairs, func(r fsck.Repair) bool { return r.Action == fsck.PunchLost }) {
+		return nil
+	}
+	status, err := r.client.PoolStatus(ctx)
+	if err != nil {
+		return err
+	}
+	return allDisksWork(status)
+}
+
+func allDisksWork(status *report.Pool) error {
+	if status.Settling {
+		return errors.New(errors.KindBusy, "some pool disks have not reported to the new leader yet; try again in a minute")
+	}
+	for _, n := range status.Nodes {
+		for _, d := range n.Disks {
+			if slices.Contains([]report.DiskState{report.Offline, report.Missing, report.Failed, report.Hanging}, d.State) {
+				return errors.New(errors.KindBusy, "pool disk %s of node %s is %s, and may have data that seems lost; "+
+					"bring it back before a repair, or run: dfs disk forget %[1]s", d.ID, n.ID, d.State)
+			}
+		}
+	}
+	return nil
+}
