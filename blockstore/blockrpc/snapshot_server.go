@@ -28,11 +28,11 @@ func (b *blockServer) proveLeadership(ctx context.Context) error {
 }
 
 // checkKnowsPool refuses a caller that would take pooled blocks for holes. An older dfs backup lists the snapshots
-// before it changes anything.
+// before it changes anything. It would retry an error of most other kinds.
 func (b *blockServer) checkKnowsPool(knows bool) (err error) {
 	b.s.replica.View(func(st *blockstore.State, _ uint64) {
 		if !knows && st.Pool().Copies > 0 {
-			err = errors.New(errors.KindNotSupported, "this dfs is too old for the cluster's pool, and would miss "+
+			err = errors.New(errors.KindInvalid, "this dfs is too old for the cluster's pool, and would miss "+
 				"the contents of large files; upgrade dfs on this machine, and run the command again")
 		}
 	})
