@@ -8,8 +8,9 @@ import (
 
 var _ blockstore.SnapshotReplica = (*Node)(nil)
 
-// changesPage is the number of chunks that one page of changes covers.
-const changesPage = 4096
+// changesPage is the number of chunks that one page of changes covers. It is large because each page copies the chunk
+// map's uncommitted entries. A reply stays below 2 MiB.
+const changesPage = 16384
 
 // LocalAt is blockstore.SnapshotReplica's.
 func (n *Node) LocalAt(v blockstore.View) blockstore.LocalReader { return n.readerAt(v) }
