@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/blockstore/blockrpc"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
@@ -47,6 +46,7 @@ func (o *operator) dialCluster(ctx context.Context) (*cluster.Cluster, error) {
 type snapshotSource struct {
 	backup.Cluster
 	connections *cluster.Cluster
+	disconnect  func()
 }
 
 func (o *operator) openSnapshots(ctx context.Context) (*snapshotSource, error) {
@@ -60,15 +60,17 @@ func (o *operator) openSnapshots(ctx context.Context) (*snapshotSource, error) {
 		_, err := o.client.CreateSnapshot(ctx, name)
 		return err
 	}
-	patient := blockrpc.ClientOptions{HedgeMin: backup.HedgeAfter, HedgeMax: backup.HedgeAfter}
-	if s.Reader, err = blockrpc.NewSnapshotReader(cl, patient); err != nil {
+	if s.disconnect, err = s.Connect(ctx, cl); err != nil {
 		cl.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
-func (s *snapshotSource) close() { s.connections.Close() }
+func (s *snapshotSource) close() {
+	s.disconnect()
+	s.connections.Close()
+}
 
 // namedOrTemporary returns name, or the name of a temporary snapshot if name is empty.
 func (o *operator) namedOrTemporary(ctx context.Context, name, purpose string) (_ string, release func(), _ error) {

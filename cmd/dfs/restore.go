@@ -16,6 +16,7 @@ import (
 	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/restore"
+	"dfs/internal/pool/poolrpc"
 )
 
 // restoreReport is the output of dfs restore --json.
@@ -97,6 +98,9 @@ func (o *operator) restore(ctx context.Context, source restore.Source) (restore.
 	}
 	defer s.Close()
 	gcpace.ForBuffers()
-	target := restore.Target{Store: s.Store, Clerk: s.Clerk, Log: s.Log, Reader: s.Store, FenceOthers: s.FenceOthers}
+	slots, session := poolrpc.Dial(cl, poolrpc.Options{}), s.Clerk.Session()
+	defer slots.Close()
+	target := restore.Target{Store: s.Store, Clerk: s.Clerk, Log: s.Log, Reader: s.Store, FenceOthers: s.FenceOthers,
+		Pool: slots.Writer(uint64(session.Writer), session.Token), OnRecall: s.OnRecall}
 	return restore.Run(ctx, target, source, o.reporter("restoring"))
 }

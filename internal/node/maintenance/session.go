@@ -5,6 +5,7 @@ package maintenance
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"dfs/blockstore/blockrpc"
@@ -32,8 +33,12 @@ type Session struct {
 	Store *blockrpc.Client
 	Log   *wal.Writer
 
-	cluster *cluster.Cluster
+	cluster   *cluster.Cluster
+	endGrants atomic.Pointer[func() error]
 }
+
+// OnRecall sets the function that ends the session's grants of pool slots and flushes. Call it before the first grant.
+func (s *Session) OnRecall(endGrants func() error) { s.endGrants.Store(&endGrants) }
 
 // Open opens a session. name tells people whose it is. holder is the file server that will use the session, or nil for
 // a caller that caches nothing.
@@ -45,7 +50,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, name string, holder lockserv
 		holder = flusher{s}
 	}
 	var err error
-	if s.Clerk, err = lockrpc.Open(ctx, cl, lockrpc.Options{Name: name, Holder: command{holder}}); err != nil {
+	if s.Clerk, err = lockrpc.Open(ctx, cl, lockrpc.Options{Name: name, Holder: command{holder, s}}); err != nil {
 		return nil, err
 	}
 	if s.Store, err = blockrpc.NewClient(cl, s.Clerk.Session(), s.Clerk.Epoch(), blockrpc.ClientOptions{}); err == nil {
@@ -73,7 +78,10 @@ func (s *Session) Close() {
 
 // command is the Holder of a session without a kernel. The session counts as leaving an orphan list if it wrote. It
 // flushes nothing for a snapshot's barrier: a repair takes snapshots before it attaches its file server.
-type command struct{ lockserver.Holder }
+type command struct {
+	lockserver.Holder
+	s *Session
+}
 
 var _ seam.Holder = command{}
 
@@ -81,6 +89,13 @@ func (command) PrepareRevoke(lockserver.LockID, lockserver.Mode) {}
 func (command) OrphansLeft() bool                                { return true }
 func (command) SyncAll(context.Context) error                    { return nil }
 func (command) ReturnReservation(context.Context) error          { return nil }
+
+func (c command) EndGrants() error {
+	if end := c.s.endGrants.Load(); end != nil {
+		return (*end)()
+	}
+	return nil
+}
 
 // flusher serves the revokes of a session without a file server.
 type flusher struct{ s *Session }

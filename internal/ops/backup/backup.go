@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"slices"
-	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
@@ -30,10 +29,6 @@ func (c Cluster) Logical() logical.Store { return logical.Store{Reader: c.Reader
 
 // Reporter receives what a run has to say.
 type Reporter = flow.Reporter
-
-// HedgeAfter is how long a backup's reader should wait for a replica before it also asks another. A backup keeps the
-// disks busy, so its reads queue. Repeating them early would only add to the queues.
-const HedgeAfter = time.Second
 
 // Options of a backup.
 type Options struct {
