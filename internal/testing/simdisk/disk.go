@@ -77,6 +77,7 @@ type Disk struct {
 	dir       string    // where the host has them; "": somewhere
 	recording bool
 	record    []Op
+	accesses  int
 }
 
 // New returns an empty disk.
@@ -137,6 +138,7 @@ func (d *Disk) change(o Op) error {
 	if f := d.files[o.file]; f == nil && o.kind <= Punch {
 		return os.ErrClosed // it was lost, and who had opened it should be gone
 	}
+	d.accesses++
 	within, err := d.step(o.kind)
 	if err != nil && !within {
 		return err

@@ -1,0 +1,249 @@
+package disk
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/pool/slot"
+)
+
+const (
+	reserveBytesMax = 256 << 20 // left free on a disk of its own, for summaries and the file system's extents
+	readErrorsMax   = 100       // fail the disk; fewer are bad sectors, which a repair overwrites
+	closeWait       = 2 * time.Second
+)
+
+// Disk is an open pool disk. It is safe for concurrent use.
+type Disk struct {
+	FileSystem  string // see Machine.FileSystem
+	SharesStore bool
+
+	path    string
+	dir     Dir
+	buffers sync.Pool // of *buffer
+	saving  mutex     // of the scrub's position
+	*watchdog
+
+	mu         sync.Mutex
+	label      Label
+	status     Status
+	readErrors int
+	copies     map[slot.SegmentID]storedCopy
+	open       map[slot.SegmentID]*copyFile
+}
+
+// storedCopy is what stays in memory of each copy.
+type storedCopy struct {
+	id        slot.Stamp
+	usedBytes uint64
+}
+
+// Status is the state of a disk.
+type Status struct {
+	UsedBytes uint64 // by copies
+	FreeBytes uint64 // that the pool may still take
+	Failure   error  // why the disk takes no writes
+	Hanging   bool
+	Busy      time.Duration // for how long calls have been under way
+	Scrub     ScrubPosition
+}
+
+// Open opens and locks a directory, with or without a label. store is the directory of the node's store, or "".
+// Open changes nothing. It returns when ctx ends, even if the disk hangs.
+func Open(ctx context.Context, m Machine, path, store string) (*Disk, error) {
+	d := &Disk{path: path, watchdog: newWatchdog(path), saving: make(mutex, 1),
+		copies: map[slot.SegmentID]storedCopy{}, open: map[slot.SegmentID]*copyFile{}}
+	opened := make(chan error)
+	go func() {
+		var err error
+		if d.dir, err = m.Open(path); err == nil {
+			if err = d.scan(m, store); err != nil {
+				_ = d.dir.Close() // nothing was written
+			}
+		}
+		select {
+		case opened <- err:
+		case <-ctx.Done():
+			if err == nil {
+				d.Close()
+			}
+		}
+	}()
+	select {
+	case err := <-opened:
+		if err != nil {
+			return nil, explain(path, err)
+		}
+		return d, nil
+	case <-ctx.Done():
+		return nil, HangError(path)
+	}
+}
+
+func (d *Disk) scan(m Machine, store string) error {
+	names, err := d.dir.List()
+	if err != nil {
+		return err
+	}
+	if d.FileSystem, err = m.FileSystem(d.path); err != nil {
+		return err
+	}
+	if store != "" {
+		other, err := m.FileSystem(store)
+		d.SharesStore = err == nil && other == d.FileSystem
+	}
+	if _, labelled := names[labelName]; labelled {
+		if err := d.readJSON(labelName, labelMagic, &d.label); err != nil {
+			return err
+		}
+	}
+	if d.readJSON(scrubName, scrubMagic, &d.status.Scrub) != nil {
+		d.status.Scrub = ScrubPosition{Started: d.label.Created}
+	}
+	for name, used := range names {
+		if segment, id, ok := parseCopyName(name); ok && id.Compare(d.copies[segment].id) > 0 {
+			d.setCopy(segment, storedCopy{id, used})
+		}
+	}
+	err = d.measure()
+	_ = d.checkWrite(d.dir.SyncDir()) // a killed node may have left unsynced names; a failed disk still opens
+	return err
+}
+
+// Close writes the summaries and unlocks the directory. It does not wait long for a hanging disk.
+func (d *Disk) Close() {
+	if !d.stop() {
+		return
+	}
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		d.calls.Wait()
+		d.closeIdle(0)
+		_ = d.dir.Close() // all that counts was synced
+	}()
+	select {
+	case <-closed:
+	case <-time.After(closeWait):
+	}
+}
+
+// Status returns the state of the disk from memory.
+func (d *Disk) Status() Status {
+	hanging, busy := d.load()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	status := d.status
+	status.Hanging, status.Busy = hanging, busy
+	return status
+}
+
+// Poll measures the free space and closes idle copies. Call it about once a second. It causes no I/O on an idle disk.
+// KindNotExist means that the disk is no longer at its path.
+func (d *Disk) Poll(ctx context.Context) error {
+	return d.run(ctx, func() error {
+		d.closeIdle(copyIdleMax)
+		return d.measure()
+	})
+}
+
+func (d *Disk) measure() error {
+	name := labelName
+	if d.Label().ID == 0 {
+		name = "."
+	}
+	v, err := d.dir.Stat(name)
+	if err != nil {
+		return d.checkWrite(err)
+	}
+	if v.ReadOnly {
+		_ = d.fail(errors.New(errors.KindReadOnly, "its file system is read-only"))
+	}
+	reserve := min(v.SizeBytes/100, reserveBytesMax)
+	if d.SharesStore {
+		reserve = v.SizeBytes / 10
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.status.FreeBytes = v.FreeBytes - min(v.FreeBytes, reserve)
+	return nil
+}
+
+// allocate takes bytes from the free space. It measures again before it refuses.
+func (d *Disk) allocate(bytes uint64) error {
+	if d.Status().FreeBytes < bytes {
+		if err := d.measure(); err != nil {
+			return err
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.status.FreeBytes < bytes {
+		return errors.New(errors.KindNoSpace, "the pool disk %s is full", escape.ShellWord(d.path))
+	}
+	d.status.FreeBytes -= bytes
+	return nil
+}
+
+// checkWrite fails the disk, unless the error says nothing about the disk's health.
+func (d *Disk) checkWrite(err error) error {
+	if err == nil {
+		return nil
+	}
+	switch errors.KindOf(err) {
+	case errors.KindNoSpace, errors.KindNotExist, errors.KindTooManyFiles, errors.KindNoMemory:
+		return err
+	}
+	return d.fail(err)
+}
+
+// fail fails the disk if err is not nil. It returns the disk's first failure.
+func (d *Disk) fail(err error) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err != nil {
+		kind := errors.KindIO // other kinds would pass for a reply about a slot
+		if errors.Is(err, errors.KindReadOnly) {
+			kind = errors.KindReadOnly
+		}
+		d.status.Failure = cmp.Or(d.status.Failure, errors.New(kind,
+			"the pool disk %s has failed: %w; see dmesg, and after a repair run: dfs disk add %[1]s",
+			escape.ShellWord(d.path), err))
+	}
+	return d.status.Failure
+}
+
+func (d *Disk) failure() error { return d.fail(nil) }
+
+// Copies returns the id of each copy on the disk.
+func (d *Disk) Copies() map[slot.SegmentID]slot.Stamp {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	ids := make(map[slot.SegmentID]slot.Stamp, len(d.copies))
+	for segment, c := range d.copies {
+		ids[segment] = c.id
+	}
+	return ids
+}
+
+// CopyID returns the id of a segment's copy, if the disk has one.
+func (d *Disk) CopyID(segment slot.SegmentID) (slot.Stamp, bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	c, ok := d.copies[segment]
+	return c.id, ok
+}
+
+// setCopy records a copy. The zero storedCopy removes the record.
+func (d *Disk) setCopy(segment slot.SegmentID, c storedCopy) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.status.UsedBytes += c.usedBytes - d.copies[segment].usedBytes
+	if d.copies[segment] = c; c == (storedCopy{}) {
+		delete(d.copies, segment)
+	}
+}

@@ -1,0 +1,49 @@
+package disk
+
+// Machine has the directories that can be pool disks. OS is the real one, and package simdisk simulates one.
+type Machine interface {
+	// Open opens and locks an existing directory. KindBusy means that the directory is locked.
+	Open(path string) (Dir, error)
+	// FileSystem returns a name that is equal for paths on one file system of one machine.
+	FileSystem(path string) (string, error)
+}
+
+// Dir is an open directory. It is safe for concurrent use. A change of names is durable after SyncDir.
+type Dir interface {
+	// Open opens a file. With create, the file must not exist.
+	Open(name string, create bool) (File, error)
+	// Rename replaces a file that has the new name.
+	Rename(from, to string) error
+	Remove(name string) error
+	SyncDir() error
+	// List returns the bytes that each entry takes on the disk.
+	List() (map[string]uint64, error)
+	// Stat does not wake a sleeping disk. KindNotExist means that the path no longer leads to this entry.
+	Stat(name string) (Volume, error)
+	Close() error
+}
+
+// Volume describes a file system.
+type Volume struct {
+	SizeBytes, FreeBytes uint64
+	ReadOnly             bool
+}
+
+// File is an open sparse file. It is safe for concurrent use. A change is durable after Sync.
+type File interface {
+	// ReadAt fills p. Holes and what lies beyond the end read as zeros.
+	ReadAt(p []byte, off int64) error
+	WriteAt(p []byte, off int64) error
+	Punch(off, n int64) error
+	Sync() error
+	// WriteBehind waits for the write-back that is under way, and starts the write-back of all dirty pages.
+	WriteBehind() error
+	// Prefetch starts reading a range into the page cache.
+	Prefetch(off, n int64)
+	// Evict removes the clean pages of a range from the page cache.
+	Evict(off, n int64)
+	Size() (int64, error)
+	// Used returns the bytes that the file takes on the disk.
+	Used() (uint64, error)
+	Close() error
+}

@@ -1,0 +1,165 @@
+package disk
+
+import (
+	"context"
+	stderrors "errors"
+	"math/bits"
+	"os"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/pool/slot"
+)
+
+const (
+	gapBlocksMax  = 16      // between a head and the wanted blocks, which one read still covers
+	prefetchSlots = 8       // about 2 MiB, so that several streams share a hard disk with few seeks
+	folioBytesMax = 2 << 20 // the page cache evicts only whole folios
+)
+
+// buffer is a slot in memory.
+type buffer struct {
+	Head
+	disk  *Disk
+	image []byte // as in the file
+}
+
+func (d *Disk) newBuffer() *buffer {
+	if s, ok := d.buffers.Get().(*buffer); ok {
+		return s
+	}
+	return &buffer{disk: d, image: make([]byte, ImageBytes)}
+}
+
+func (s *buffer) block(n int) []byte { return s.image[(1+n)*slot.BlockSize:][:slot.BlockSize] }
+
+func (s *buffer) release() { s.disk.buffers.Put(s) }
+
+// Read reads a slot's head, and verifies those wanted blocks that the slot has. It fails with KindNotExist for an
+// absent slot, and with KindCorrupt for a damaged or unreadable one. image is as for Write.
+func (d *Disk) Read(ctx context.Context, ref slot.Ref, want slot.Mask, image []byte) (Head, error) {
+	s := &buffer{disk: d, image: image}
+	err := d.withCopy(ctx, ref.Segment, func(c *copyFile) (err error) {
+		f := c.file()
+		if f == nil {
+			c.lock.Lock()
+			err = c.openFile()
+			f = c.file()
+			c.lock.Unlock()
+		}
+		if err != nil {
+			return err
+		}
+		if want.Count() >= slot.PieceBlocks/2 {
+			c.prefetch(f, ref.Slot)
+		}
+		return s.read(f, ref, want)
+	})
+	if err != nil {
+		return Head{}, err
+	}
+	return s.Head, nil
+}
+
+// read fills s. After an error, Head is the slot's head if that is intact, and zero otherwise.
+func (s *buffer) read(f File, ref slot.Ref, want slot.Mask) (err error) {
+	s.Head = Head{}
+	readBlocks := func(from, to int) error {
+		from, to = from*slot.BlockSize, to*slot.BlockSize
+		return s.disk.checkRead(f.ReadAt(s.image[from:to], slotOffset(ref.Slot)+int64(from)))
+	}
+	first, end := 1+bits.TrailingZeros64(uint64(want)), 1+bits.Len64(uint64(want))
+	if want == 0 || first <= gapBlocksMax {
+		err = readBlocks(0, end)
+	} else if err = readBlocks(0, 1); err == nil {
+		err = readBlocks(first, end)
+	}
+	if err != nil {
+		return err
+	}
+	if s.Head, err = decodeHead(ref, s.image); err != nil {
+		return err
+	}
+	for _, block := range (want & s.Mask).All() {
+		if s.Sum(block, s.block(block)) != s.Sums[block] {
+			return errors.New(errors.KindCorrupt, "block %d of slot %v is damaged", block, ref)
+		}
+	}
+	return nil
+}
+
+// checkRead counts an error of a read.
+func (d *Disk) checkRead(err error) error {
+	if err == nil {
+		return nil
+	}
+	if stderrors.Is(err, os.ErrClosed) {
+		return errors.New(errors.KindNotExist, "the copy was discarded")
+	}
+	d.mu.Lock()
+	d.readErrors++
+	tooMany := d.readErrors >= readErrorsMax
+	d.mu.Unlock()
+	if tooMany {
+		_ = d.fail(err)
+	}
+	return errors.New(errors.KindCorrupt, "%w", err)
+}
+
+// readAhead detects a run of reads of neighbouring slots, which may arrive out of order.
+type readAhead struct{ last, streak, end int }
+
+func (c *copyFile) prefetch(f File, n int) {
+	c.disk.mu.Lock()
+	a := &c.ahead
+	if n < a.last-prefetchSlots || n > a.last+prefetchSlots {
+		*a = readAhead{}
+	}
+	a.last, a.streak = n, a.streak+1
+	from := max(n, a.end)
+	due := a.streak > prefetchSlots/2 && from < n+prefetchSlots/2
+	if due {
+		a.end = from + prefetchSlots
+	}
+	c.disk.mu.Unlock()
+	if due {
+		f.Prefetch(slotOffset(from), prefetchSlots*ImageBytes)
+	}
+}
+
+// evict makes the next read of the slots reach the disk.
+func (c *copyFile) evict(slots slot.Set) {
+	for from, to := range runs(slots) {
+		start := slotOffset(from) &^ (folioBytesMax - 1)
+		c.file().Evict(start, (slotOffset(to)-start+folioBytesMax-1)&^(folioBytesMax-1))
+	}
+}
+
+// Verify reads a few slots from the disk itself. It returns those that are damaged or absent, and the bytes that were
+// intact. The copy no longer holds the damaged slots, so Write replaces them. Read still serves their good blocks.
+func (d *Disk) Verify(ctx context.Context, segment slot.SegmentID, slots slot.Set) (slot.Set, int, error) {
+	var bad slot.Set
+	var bytes int
+	err := d.withContents(ctx, segment, func(c *copyFile) error {
+		s, held := d.newBuffer(), slots.Intersect(c.held)
+		defer s.release()
+		c.evict(held)
+		for from, to := range runs(held) {
+			c.file().Prefetch(slotOffset(from), int64(to-from)*ImageBytes)
+		}
+		for n := range held.All() {
+			if s.read(c.file(), c.ref(n), slot.Full) == nil {
+				bytes += s.Mask.Count() * slot.BlockSize
+				continue
+			}
+			c.setState(slot.SetOf(n), stateUnknown)
+			c.damaged = c.damaged.Union(slot.SetOf(n))
+			c.writeSummary()
+		}
+		bad = slots.Minus(c.held).Minus(c.punched)
+		return nil
+	})
+	if err != nil {
+		return "", 0, err
+	}
+	return bad, bytes, nil
+}

@@ -1,0 +1,138 @@
+package disk
+
+import (
+	"context"
+	"maps"
+	"math/bits"
+	"slices"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/pool/slot"
+)
+
+// unwrittenMax bounds the synced slots without an entry in the file, and so the reads after a crash.
+const unwrittenMax = 256
+
+// Held returns the synced slots of a copy, without those that were found damaged.
+func (d *Disk) Held(ctx context.Context, segment slot.SegmentID) (slot.Set, error) {
+	var held slot.Set
+	if err := d.withContents(ctx, segment, func(c *copyFile) error { held = c.held; return nil }); err != nil {
+		return "", err
+	}
+	return held, nil
+}
+
+// Summary describes the slots that Held returns, in order.
+func (d *Disk) Summary(ctx context.Context, segment slot.SegmentID) ([]slot.Info, error) {
+	var list []slot.Info
+	err := d.withContents(ctx, segment, func(c *copyFile) error {
+		stored, s := c.readSummary(), d.newBuffer()
+		defer s.release()
+		for n := range c.held.All() {
+			e, newer := c.unwritten[n]
+			if !newer {
+				e = decodeEntry(c.ref(n), stored[n*entryBytes:])
+			}
+			if e.state == stateHeld {
+				list = append(list, e.Info)
+			} else if s.read(c.file(), c.ref(n), 0) == nil {
+				list = append(list, s.Info)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return list, nil
+}
+
+func (c *copyFile) ref(n int) slot.Ref { return slot.Ref{Segment: c.segment, Slot: n} }
+
+// readSummary returns the stored entries. An unreadable summary counts as empty.
+func (c *copyFile) readSummary() []byte {
+	b := make([]byte, summaryBytes)
+	if c.disk.checkRead(c.file().ReadAt(b, 0)) != nil {
+		clear(b)
+	}
+	return b
+}
+
+// load finds out what the copy holds, as the package comment describes. It needs lock.
+func (c *copyFile) load() error {
+	if err := c.openFile(); err != nil || c.loaded {
+		return err
+	}
+	size, err := c.file().Size()
+	if err != nil {
+		return c.disk.checkWrite(err)
+	}
+	var held, punched, unknown []int
+	stored := c.readSummary()
+	for n := range slot.PerSegment {
+		e := decodeEntry(c.ref(n), stored[n*entryBytes:])
+		switch end := slotOffset(n) + int64(1+bits.Len64(uint64(e.Mask)))*slot.BlockSize; {
+		case e.state == statePunched:
+			punched = append(punched, n)
+		case e.state == stateHeld && end <= size:
+			held = append(held, n)
+		case e.state == stateHeld || slotOffset(n) < size:
+			unknown = append(unknown, n)
+		}
+	}
+	c.contents = contents{loaded: true, held: slot.SetOf(held...), punched: slot.SetOf(punched...),
+		unsynced: map[int]*slot.Info{}, unwritten: map[int]entry{}}
+	c.probe(slot.SetOf(unknown...), stored)
+	return nil
+}
+
+// probe reads slots of which the summary says nothing, or which a truncation has cut off.
+func (c *copyFile) probe(slots slot.Set, summary []byte) {
+	s := c.disk.newBuffer()
+	defer s.release()
+	c.evict(slots) // after a failed write-back, the cache has pages that the disk lacks
+	for n := range slots.All() {
+		err := s.read(c.file(), c.ref(n), 0)
+		if err == nil {
+			err = s.read(c.file(), c.ref(n), slot.Full)
+		}
+		if err == nil {
+			c.unsynced[n] = new(s.Info)
+		} else if decodeEntry(c.ref(n), summary[n*entryBytes:]).state == stateHeld {
+			c.setState(slot.SetOf(n), stateUnknown)
+		} else if !errors.Is(err, errors.KindNotExist) {
+			c.damaged = c.damaged.Union(slot.SetOf(n))
+		}
+	}
+	if len(c.unsynced) > 0 {
+		_ = c.syncLocked() // a failed disk still lists the other slots
+	}
+	c.writeSummary()
+}
+
+// setState records that the copy does not hold these slots. It needs lock.
+func (c *copyFile) setState(slots slot.Set, state slotState) {
+	c.held, c.damaged, c.punched = c.held.Minus(slots), c.damaged.Minus(slots), c.punched.Minus(slots)
+	if state == statePunched {
+		c.punched = c.punched.Union(slots)
+	}
+	for n := range slots.All() {
+		delete(c.unsynced, n)
+		c.unwritten[n] = entry{slot.Info{Ref: c.ref(n)}, state}
+	}
+}
+
+// writeSummary writes the new entries. An entry that a full disk refuses is recovered by the next load. It needs lock.
+func (c *copyFile) writeSummary() {
+	if len(c.unwritten) == 0 || c.disk.failure() != nil {
+		return
+	}
+	for from, to := range runs(slot.SetOf(slices.Collect(maps.Keys(c.unwritten))...)) {
+		var b []byte
+		for n := from; n < to; n++ {
+			b = c.unwritten[n].appendTo(b)
+		}
+		_ = c.disk.checkWrite(c.file().WriteAt(b, int64(from)*entryBytes))
+	}
+	c.unwritten = map[int]entry{}
+}

@@ -1,0 +1,179 @@
+package disk
+
+import (
+	"context"
+	"maps"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/pool/slot"
+)
+
+const (
+	// writeBehindBytes is the size of one write to the disk. A copy has at most twice as much in the disk's queue and in
+	// dirty pages, which bounds the wait of the Raft log's sync on the same disk.
+	writeBehindBytes = 1 << 20
+	// punchRunsMax bounds the holes of one call, so that a busy hard disk does not seem to hang.
+	punchRunsMax = 128
+)
+
+// Write writes one slot to an existing copy. The caller has verified the head's sums. Write refuses a punched slot
+// with KindStale, and other bytes than the slot's with KindExist. image has ImageBytes, with block b at offset
+// (1+b)*BlockSize. Write overwrites the first block of image. After an error the caller must not reuse image.
+func (d *Disk) Write(ctx context.Context, head Head, image []byte) error {
+	for _, absent := range (^head.Mask).All() {
+		head.Sums[absent] = 0
+	}
+	s := &buffer{head, d, image}
+	head.encode(image[:slot.BlockSize])
+	return d.withContents(ctx, head.Segment, func(c *copyFile) error {
+		if done, err := c.admit(s); done || err != nil {
+			return err
+		}
+		return c.write(s)
+	})
+}
+
+// admit enforces that a slot is written once. It reports whether the copy has these bytes already.
+func (c *copyFile) admit(s *buffer) (done bool, err error) {
+	switch err := c.disk.failure(); {
+	case err != nil:
+		return false, err
+	case c.punched.Has(s.Slot):
+		return false, errors.New(errors.KindStale, "slot %v is free", s.Ref)
+	case c.damaged.Has(s.Slot):
+		return false, nil
+	case !c.held.Has(s.Slot) && c.unsynced[s.Slot] == nil:
+		return false, c.disk.allocate(uint64(1+s.Mask.Count()) * slot.BlockSize)
+	}
+	old := c.disk.newBuffer()
+	defer old.release()
+	err = old.read(c.file(), s.Ref, slot.Full)
+	if old.Head != (Head{}) && old.Head != s.Head {
+		return false, errors.New(errors.KindExist, "slot %v holds other bytes", s.Ref)
+	}
+	if err != nil {
+		c.setState(slot.SetOf(s.Slot), stateUnknown)
+	}
+	return err == nil, nil
+}
+
+func (c *copyFile) write(s *buffer) error {
+	stored := append(make([]int, 0, slot.Blocks), 0)
+	for _, block := range s.Mask.All() {
+		stored = append(stored, 1+block)
+	}
+	for from, to := range runs(slot.SetOf(stored...)) {
+		from, to = from*slot.BlockSize, to*slot.BlockSize
+		if err := c.file().WriteAt(s.image[from:to], slotOffset(s.Slot)+int64(from)); err != nil {
+			return c.disk.checkWrite(err)
+		}
+		c.dirtyBytes += to - from
+	}
+	c.unsynced[s.Slot], c.damaged = new(s.Info), c.damaged.Minus(slot.SetOf(s.Slot))
+	if c.dirtyBytes < writeBehindBytes {
+		return nil
+	}
+	c.dirtyBytes = 0
+	return c.disk.fail(c.file().WriteBehind())
+}
+
+// Sync returns once the given written slots are durable. Concurrent calls share a sync, and writes go on meanwhile.
+// KindStale means that a slot was deleted since its Write.
+func (d *Disk) Sync(ctx context.Context, segment slot.SegmentID, slots slot.Set) error {
+	return d.withCopy(ctx, segment, func(c *copyFile) error {
+		c.syncing.Lock()
+		defer c.syncing.Unlock()
+		c.lock.Lock()
+		defer c.lock.Unlock()
+		if err := c.load(); err != nil || slots.Minus(c.held) == "" {
+			return err
+		}
+		if err := d.failure(); err != nil {
+			return err
+		}
+		batch := maps.Clone(c.unsynced)
+		c.dirtyBytes = 0
+		c.lock.Unlock()
+		_ = d.fail(c.file().Sync()) // synced returns the failure
+		c.lock.Lock()
+		if err := c.synced(batch); err != nil || slots.Minus(c.held) == "" {
+			return err
+		}
+		return errors.New(errors.KindStale, "slots of segment %v were deleted before their sync", segment)
+	})
+}
+
+// syncLocked syncs the file. The caller holds lock, and no Sync is under way. Of two concurrent syncs, only one would
+// see an error.
+func (c *copyFile) syncLocked() error {
+	if c.disk.failure() == nil {
+		_ = c.disk.fail(c.file().Sync()) // synced returns the failure
+	}
+	return c.synced(c.unsynced)
+}
+
+// synced records the slots that a sync has covered, unless the disk has failed. It needs lock.
+func (c *copyFile) synced(batch map[int]*slot.Info) error {
+	if err := c.disk.failure(); err != nil {
+		return err
+	}
+	var covered []int
+	for n, info := range batch {
+		if c.unsynced[n] == info {
+			delete(c.unsynced, n)
+			c.unwritten[n], covered = entry{*info, stateHeld}, append(covered, n)
+		}
+	}
+	c.held = c.held.Union(slot.SetOf(covered...))
+	if len(c.unwritten) >= unwrittenMax {
+		c.writeSummary()
+	}
+	id, _ := c.disk.CopyID(c.segment)
+	c.record(id)
+	return nil
+}
+
+// Punch frees the space of slots, and refuses later writes to them. free has all free slots of the segment. A punched
+// slot that is not among them takes writes again, because dfs node recover can take the table back in time.
+func (d *Disk) Punch(ctx context.Context, segment slot.SegmentID, free slot.Set) error {
+	for {
+		var done bool
+		err := d.withCopy(ctx, segment, func(c *copyFile) (err error) {
+			c.syncing.Lock()
+			defer c.syncing.Unlock()
+			c.lock.Lock()
+			defer c.lock.Unlock()
+			if err = c.load(); err == nil && c.punched != free {
+				err = c.punchSome(free)
+			}
+			done = c.punched == free
+			return err
+		})
+		if err != nil || done {
+			return err
+		}
+	}
+}
+
+func (c *copyFile) punchSome(free slot.Set) error {
+	if err := c.disk.failure(); err != nil {
+		return err
+	}
+	c.setState(c.punched.Minus(free), stateUnknown)
+	slots, count := free.Minus(c.punched), 0
+	for from, to := range runs(slots) {
+		if err := c.file().Punch(slotOffset(from), int64(to-from)*ImageBytes); err != nil {
+			return c.disk.checkWrite(err)
+		}
+		if count++; count == punchRunsMax {
+			slots = slots.Intersect(slot.Range(0, to))
+			break
+		}
+	}
+	if err := c.syncLocked(); err != nil {
+		return err
+	}
+	c.setState(slots, statePunched)
+	c.writeSummary()
+	return nil
+}
