@@ -17,7 +17,9 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/transport"
+	"dfs/internal/node/storage"
 	"dfs/internal/observe/web"
+	"dfs/internal/pool/disk"
 	"dfs/lockserver"
 	"dfs/wal/seglog"
 )
@@ -42,6 +44,9 @@ type Options struct {
 	// CacheBytes bounds the cache of the node's own file server, which runs once a thin client comes.
 	CacheBytes int64
 
+	// Disks are absolute paths of pool disks to add. The node also opens the disks that it remembers.
+	Disks []string
+
 	// Credentials, if not nil, make every connection TLS. They must have the role node and name ID.
 	Credentials *pki.Credentials
 
@@ -60,6 +65,7 @@ type Host struct {
 	Volume device.Volume   // the data files
 	Seg    seglog.Options  // the Raft log
 	Power  raftstore.Power // of the small files that stay on the machine
+	Disks  disk.Machine    // the pool disks
 }
 
 func (h *Host) listen(addr string) (net.Listener, error) {
@@ -74,6 +80,7 @@ type Node struct {
 	host  *host
 	group *group
 	files *fileService
+	disks *storage.Service
 }
 
 // Start opens the data directory and starts serving. It returns once the node listens, which is
@@ -99,10 +106,14 @@ func Start(opt Options) (*Node, error) {
 	n := &Node{host: h, group: g, files: newFileService(&opt, g.peers)}
 	h.each(n.files.rpc.Register)
 	web.RegisterVisitors(h, opt.Credentials, n.Admit)
+	if n.disks, err = openDisks(&opt, h, g.peers, g.replica.Applied); err != nil {
+		return nil, cmp.Or(err, n.Close(context.Background()))
+	}
 	h.serve(opt.Fatal)
 	if err := g.start(opt.Fatal); err != nil {
 		return nil, cmp.Or(err, n.Close(context.Background()))
 	}
+	n.disks.Start()
 	return n, nil
 }
 
@@ -119,6 +130,9 @@ func (n *Node) Close(ctx context.Context) error {
 	filesErr := n.files.close(ctx)
 	groupErr := n.group.stop()
 	n.host.close(ctx)
+	if n.disks != nil {
+		n.disks.Close()
+	}
 	n.group.close()
 	return cmp.Or(filesErr, groupErr)
 }

@@ -109,6 +109,9 @@ var table = map[string]rule{
 	poolpb.PoolAdmin_Forget_FullMethodName:    adminAct,
 	poolpb.PoolAdmin_Resume_FullMethodName:    adminAct,
 
+	poolpb.Disks_Add_FullMethodName:   adminAct,
+	poolpb.Disks_Scrub_FullMethodName: adminAct,
+
 	lockpb.Lock_Session_FullMethodName: blocks,
 
 	blockpb.Peer_FetchChunks_FullMethodName:  nodesOnly,

@@ -37,8 +37,8 @@ type Disks interface {
 	Copies(ctx context.Context, segment slot.SegmentID, index uint64) ([]pool.Location, error)
 	// Write stores a verified slot. It changes only the scratch space of s.
 	Write(ctx context.Context, disk slot.DiskID, s *Slot) error
-	// Sync makes the earlier writes to a copy durable.
-	Sync(ctx context.Context, disk slot.DiskID, segment slot.SegmentID) error
+	// Sync makes written slots durable. It fails if the disk has lost one of them since its Write.
+	Sync(ctx context.Context, disk slot.DiskID, segment slot.SegmentID, slots slot.Set) error
 	// Read reduces s.Mask to the blocks that slot s.Ref has, and fills in the rest of s. It need not verify the blocks.
 	// KindStale means that the slot is free, KindNotExist that the disk lacks it, and KindCorrupt that it is damaged.
 	Read(ctx context.Context, disk slot.DiskID, s *Slot, background bool) error

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -68,8 +69,9 @@ func (s *Server) nextCopy(ctx context.Context, q request) (*peer, error) {
 func (c *served) store(ctx context.Context, q request, forward sendFunc) error {
 	group, ctx := errgroup.WithContext(ctx)
 	server, work, syncDue := c.server, diskWork{disk: q.disk, writing: true}, make(chan struct{}, 1)
+	var synced atomic.Pointer[slot.Set] // what the next sync must cover
 	group.Go(func() error {
-		sync := func(ctx context.Context) error { return server.disks.Sync(ctx, q.disk, q.segment) }
+		sync := func(ctx context.Context) error { return server.disks.Sync(ctx, q.disk, q.segment, *synced.Load()) }
 		for range syncDue {
 			if err := server.onDisk(ctx, work, q.patience, sync); err != nil {
 				return err
@@ -79,7 +81,7 @@ func (c *served) store(ctx context.Context, q request, forward sendFunc) error {
 	})
 	group.Go(func() error {
 		defer close(syncDue)
-		s, unsynced := server.slots.get(), 0
+		s, unsynced, written := server.slots.get(), 0, []int(nil)
 		write := func(ctx context.Context) error { return server.disks.Write(ctx, q.disk, s) }
 		for left := q.slots; left > 0 && ctx.Err() == nil; left-- {
 			if err := c.receive(q.segment, s); err != nil {
@@ -91,8 +93,10 @@ func (c *served) store(ctx context.Context, q request, forward sendFunc) error {
 			if err := server.onDisk(ctx, work, q.patience, write); err != nil {
 				return err
 			}
+			written = append(written, s.Slot)
 			if unsynced += s.Mask.Count(); unsynced >= syncBlocks || left == 1 {
 				unsynced = 0
+				synced.Store(new(slot.SetOf(written...)))
 				chans.Wake(syncDue)
 			}
 		}

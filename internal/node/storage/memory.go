@@ -1,0 +1,93 @@
+package storage
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/pool/slot"
+)
+
+const (
+	memoryName    = "disks.json"
+	memoryMagic   = "dfs-disks"
+	memoryVersion = 1
+)
+
+// record is a remembered disk. After a disk is forgotten or moved, its old path keeps a record with the ID 0. So a
+// configuration that still names the path does not format a bare mount point.
+type record struct {
+	Path    string      `json:"path"`
+	ID      slot.DiskID `json:"id,string"`
+	Cluster string      `json:"cluster,omitempty"`
+}
+
+type memoryFile struct {
+	Disks []record `json:"disks"`
+}
+
+// memory is the list of disks in a node's data directory. Only the reporter changes it.
+type memory struct {
+	dir  string
+	file atomic.Pointer[memoryFile]
+}
+
+func loadMemory(dir string) (*memory, error) {
+	m, path := &memory{dir: dir}, filepath.Join(dir, memoryName)
+	m.file.Store(&memoryFile{})
+	b, err := os.ReadFile(path)
+	if err == nil {
+		err = jsonfile.Decode(b, memoryMagic, memoryVersion, m.file.Load())
+	}
+	if err != nil && !os.IsNotExist(err) {
+		return nil, errors.New(errors.KindOf(err),
+			"the file %s: %w; mount all pool disks, remove the file, and add the disks again", path, err)
+	}
+	return m, nil
+}
+
+// Remembered returns the paths of the disks of the node with the given data directory.
+func Remembered(data string) (paths []string, err error) {
+	m, err := loadMemory(data)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range m.records() {
+		if r.ID != 0 {
+			paths = append(paths, r.Path)
+		}
+	}
+	return paths, nil
+}
+
+func (m *memory) records() []record { return m.file.Load().Disks }
+
+func (m *memory) hasPath(path string) bool {
+	return slices.ContainsFunc(m.records(), func(r record) bool { return r.Path == path })
+}
+
+// replace durably retires the record of a disk, and adds next.
+func (m *memory) replace(id slot.DiskID, next record) error {
+	var file memoryFile
+	for _, r := range m.records() {
+		if r.ID == id {
+			r = record{Path: r.Path}
+		}
+		if r != (record{Path: next.Path}) {
+			file.Disks = append(file.Disks, r)
+		}
+	}
+	file.Disks = append(file.Disks, next)
+	b, err := jsonfile.Encode(memoryMagic, memoryVersion, file)
+	if err == nil {
+		err = durable.WriteFile(m.dir, memoryName, b)
+	}
+	if err == nil {
+		m.file.Store(&file)
+	}
+	return err
+}

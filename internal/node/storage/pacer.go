@@ -1,0 +1,101 @@
+package storage
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"dfs/internal/base/retry"
+	"dfs/internal/pool/slot"
+)
+
+const (
+	paceWindow = 500 * time.Millisecond
+	probeEvery = 15 * time.Second
+	pauseMax   = 2 * time.Second // keeps the other end of a pull from timing out
+
+	shareMin      = 0.15     // of its own speed, which background work always gets
+	programWeight = 3        // the bytes that background work gives up for each byte of programs
+	requestBytes  = 64 << 10 // the least that a request counts as, for its seek
+)
+
+// traffic measures what programs ask of the node.
+type traffic struct {
+	poolBytes          atomic.Uint64
+	storeWrites        func() uint64 // may be nil
+	pulling, supplying *pacer        // the two directions of the node's link
+}
+
+func newTraffic(storeWrites func() uint64) *traffic {
+	t := &traffic{storeWrites: storeWrites}
+	t.pulling, t.supplying = t.newPacer(), t.newPacer()
+	return t
+}
+
+func (t *traffic) countProgram(blocks slot.Mask) {
+	t.poolBytes.Add(uint64(max(requestBytes, blocks.Count()*slot.BlockSize)))
+}
+
+func (t *traffic) programBytes() uint64 {
+	if t.storeWrites == nil {
+		return t.poolBytes.Load()
+	}
+	return t.poolBytes.Load() + t.storeWrites()*requestBytes
+}
+
+// pacer makes one kind of background work yield to programs. Once in probeEvery the work runs freely for a window,
+// which measures its speed. In the other windows it gives up programWeight times what programs used in the window
+// before, down to shareMin. So programs find room to speed up, and work on an idle node never waits.
+type pacer struct {
+	traffic *traffic
+
+	mu       sync.Mutex
+	start    time.Time // of the window
+	bytes    int       // of background work in the window
+	programs uint64    // programBytes at start
+	demand   float64   // of programs, in bytes per second; it fades slowly, since a reader moves from node to node
+	probed   time.Time
+	speed    float64 // the highest since the probe
+	limit    float64 // 0: none
+	next     time.Time
+}
+
+func (t *traffic) newPacer() *pacer { return &pacer{traffic: t} }
+
+// wait counts bytes of background work, and pauses for them if programs are active. It returns early if ctx ends.
+func (p *pacer) wait(ctx context.Context, bytes int) {
+	if pause := p.charge(bytes); pause > 0 {
+		_ = retry.Sleep(ctx, pause) // the caller's next step checks ctx
+	}
+}
+
+func (p *pacer) charge(bytes int) time.Duration {
+	programs := p.traffic.programBytes()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	if now.Sub(p.start) >= paceWindow {
+		p.nextWindow(now, programs)
+	}
+	if p.bytes += bytes; p.limit == 0 {
+		p.next = now
+		return 0
+	}
+	cost := time.Duration(float64(bytes) / p.limit * float64(time.Second))
+	pause := min(max(0, p.next.Sub(now)+cost), pauseMax)
+	p.next = now.Add(pause)
+	return pause
+}
+
+func (p *pacer) nextWindow(now time.Time, programs uint64) {
+	elapsed := now.Sub(p.start)
+	p.speed = max(p.speed, float64(p.bytes)/elapsed.Seconds())
+	p.demand = max(p.demand*3/4, float64(programs-min(programs, p.programs))/elapsed.Seconds())
+	p.start, p.bytes, p.programs, p.limit = now, 0, programs, 0
+	if now.Sub(p.probed) >= probeEvery || elapsed > 2*pauseMax {
+		p.probed, p.speed = now, 0
+	} else if yield := programWeight * p.demand; yield > p.speed/10 {
+		p.limit = max(shareMin*p.speed, p.speed-yield)
+	}
+}

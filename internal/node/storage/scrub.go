@@ -1,0 +1,139 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/retry"
+	"dfs/internal/pool/disk"
+	"dfs/internal/pool/slot"
+	"dfs/internal/wire/poolpb"
+)
+
+const (
+	// scrubEvery lies between the starts of two passes. A pass may take a week longer than the one before, and still
+	// reach each copy within 30 days.
+	scrubEvery      = 23 * 24 * time.Hour
+	scrubCheckEvery = time.Minute
+	verifySlots     = 8 // of one read
+)
+
+// runScrubs runs the periodic passes.
+func (k *keeper) runScrubs(ctx context.Context) {
+	for retry.Sleep(ctx, scrubCheckEvery) == nil {
+		status := k.disk.Status()
+		position := status.Scrub
+		if position.Next == 0 && time.Since(position.Started).Abs() >= scrubEvery {
+			position.Started, position.Next = time.Now().UTC(), 1
+		}
+		if position.Next == 0 || status.Failure != nil || status.Hanging || !k.isListed() {
+			continue
+		}
+		if err := k.scrub(ctx, position, true, &poolpb.DiskScrub{}); err != nil && ctx.Err() == nil {
+			k.log.Warn("the scrub of a pool disk is interrupted", "error", err)
+		}
+	}
+}
+
+// scrub verifies and repairs the copies from a position on. A resumable pass saves its position after each copy.
+func (k *keeper) scrub(ctx context.Context, position disk.ScrubPosition, resumable bool, sum *poolpb.DiskScrub) error {
+	k.mu.Lock()
+	segments := slices.Sorted(maps.Keys(k.copies))
+	k.mu.Unlock()
+	for _, segment := range segments {
+		if segment < position.Next {
+			continue
+		}
+		err := k.scrubCopy(ctx, segment, sum)
+		if _, listed := k.lookup(segment); err != nil && listed {
+			return err
+		}
+		if !k.isListed() {
+			return errors.New(errors.KindUnavailable, "the leader has taken the disk out of use")
+		}
+		if position.Next = segment + 1; resumable {
+			_ = k.disk.SaveScrub(ctx, position) // a full disk is scrubbed too
+		}
+	}
+	position.Next, position.Finished = 0, time.Now().UTC()
+	_ = k.disk.SaveScrub(ctx, position) // likewise
+	return nil
+}
+
+func (k *keeper) scrubCopy(ctx context.Context, segment slot.SegmentID, sum *poolpb.DiskScrub) error {
+	c, listed := k.lookup(segment)
+	if !listed || c.Pending {
+		return nil
+	}
+	bad, bytes, err := k.verify(ctx, segment, c.segment.Held())
+	if errors.Is(err, errors.KindNotExist) {
+		bad, err = c.segment.Held(), nil
+	}
+	sum.CheckedBytes += bytes
+	sum.DamagedSlots += uint64(bad.Count())
+	if bad == "" {
+		return err
+	}
+	defer k.recheck(segment, "")
+	if missing, err := k.pull(ctx, segment); err == nil { // otherwise runPulls retries
+		sum.RepairedSlots += uint64(bad.Minus(missing).Count())
+	}
+	return err
+}
+
+// verify reads slots from the disk, as background work. It returns the bad slots, and the bytes of the others.
+func (k *keeper) verify(ctx context.Context, segment slot.SegmentID, slots slot.Set) (slot.Set, uint64, error) {
+	var bad slot.Set
+	var total uint64
+	for batch := range slices.Chunk(slices.Collect(slots.All()), verifySlots) {
+		found, bytes, err := k.disk.Verify(ctx, segment, slot.SetOf(batch...))
+		if err != nil {
+			return bad, total, err
+		}
+		bad, total = bad.Union(found), total+uint64(bytes)
+		k.pacer.wait(ctx, bytes)
+	}
+	if bad != "" {
+		k.log.Warn("a copy has damaged or absent slots", "segment", segment, "slots", bad.Count())
+	}
+	return bad, total, nil
+}
+
+// Scrub implements poolpb.DisksServer. All disks work at once.
+func (s *Service) Scrub(ctx context.Context, _ *poolpb.ScrubDisksRequest) (*poolpb.ScrubDisksResponse, error) {
+	reply := &poolpb.ScrubDisksResponse{}
+	if len(s.Reports()) == 0 {
+		return reply, nil
+	}
+	fresh, cancel := context.WithTimeout(ctx, leaderWait)
+	defer cancel()
+	if err := s.reporter.refresh(fresh, func() bool { return false }); err != nil {
+		return nil, err
+	}
+	var wg sync.WaitGroup
+	for _, report := range s.Reports() {
+		sum := &poolpb.DiskScrub{Id: report.Id, Path: report.Path, Problem: report.Problem}
+		reply.Disks = append(reply.Disks, sum)
+		wg.Go(func() {
+			k, err := s.keeperOf(slot.DiskID(sum.Id))
+			if err == nil && !k.isListed() {
+				err = errors.New(errors.KindAgain, "the disk has only just been opened; try again")
+			}
+			if err == nil && sum.Problem == "" {
+				err = k.scrub(ctx, disk.ScrubPosition{Started: time.Now().UTC()}, false, sum)
+			}
+			if err != nil {
+				sum.Problem = cmp.Or(sum.Problem, escape.Text(err.Error()))
+			}
+		})
+	}
+	wg.Wait()
+	s.reporter.notify()
+	return reply, ctx.Err()
+}

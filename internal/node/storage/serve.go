@@ -1,0 +1,143 @@
+package storage
+
+import (
+	"context"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/pool"
+	"dfs/internal/pool/disk"
+	"dfs/internal/pool/poolrpc"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+)
+
+var _ poolrpc.Disks = (*Service)(nil)
+
+// keeperOf returns the keeper of a disk that is open and not refused.
+func (s *Service) keeperOf(id slot.DiskID) (*keeper, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.drives {
+		if d.id == id && d.keeper != nil && d.refusal == "" {
+			return d.keeper, nil
+		}
+	}
+	return nil, errors.New(errors.KindUnavailable, "disk %v is not in use on node %s", id, s.opt.Node)
+}
+
+// locations returns the places of all disks of the pool. The map never changes.
+func (s *Service) locations() map[slot.DiskID]location {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reporter.locations
+}
+
+// Copies implements poolrpc.Disks.
+func (s *Service) Copies(ctx context.Context, segment slot.SegmentID, index uint64) ([]pool.Location, error) {
+	var found *table.Segment
+	err := s.reporter.refresh(ctx, func() bool {
+		for _, d := range s.drives {
+			if d.keeper != nil && found == nil && s.reporter.stamp.Index >= index {
+				c, _ := d.keeper.lookup(segment)
+				found = c.segment
+			}
+		}
+		return found != nil || len(s.drives) == 0
+	})
+	if err != nil {
+		return nil, err
+	}
+	if found == nil {
+		return nil, errors.New(errors.KindNotExist, "node %s has no working copy of segment %v", s.opt.Node, segment)
+	}
+	locations, copies := s.locations(), make([]pool.Location, len(found.Copies))
+	for i, c := range found.Copies {
+		copies[i] = locations[c.Disk].Location
+		copies[i].Disk = c.Disk
+	}
+	return copies, nil
+}
+
+// Write implements poolrpc.Disks.
+func (s *Service) Write(ctx context.Context, id slot.DiskID, data *poolrpc.Slot) error {
+	k, err := s.keeperOf(id)
+	if err != nil {
+		return err
+	}
+	s.traffic.countProgram(data.Mask)
+	return k.write(ctx, data)
+}
+
+// write checks a slot against the table. The disk refuses a slot that is punched after this check.
+func (k *keeper) write(ctx context.Context, s *poolrpc.Slot) error {
+	c, listed := k.lookup(s.Segment)
+	switch {
+	case !listed:
+		return errors.New(errors.KindNotExist, "the table lists no copy of segment %v on disk %v", s.Segment, k.id)
+	case s.Slot >= c.segment.Next:
+		return errors.New(errors.KindInvalid, "slot %v was never granted", s.Ref)
+	case c.segment.Free.Has(s.Slot):
+		return errors.New(errors.KindStale, "slot %v is free", s.Ref)
+	}
+	if stored, exists := k.disk.CopyID(s.Segment); !exists || stored.Compare(c.ID) < 0 {
+		defer k.recheck(s.Segment, "") // finds the stray if the copy was discarded meanwhile
+		if err := k.disk.Create(ctx, s.Segment, c.ID); err != nil {
+			return err
+		}
+	}
+	return k.disk.Write(ctx, disk.Head{Info: s.Info, Sums: s.Sums}, s.Buffer)
+}
+
+// Sync implements poolrpc.Disks.
+func (s *Service) Sync(ctx context.Context, id slot.DiskID, segment slot.SegmentID, slots slot.Set) error {
+	k, err := s.keeperOf(id)
+	if err != nil {
+		return err
+	}
+	return k.disk.Sync(ctx, segment, slots)
+}
+
+// Read implements poolrpc.Disks. It works without a table too, since a slot's head says what the slot holds.
+func (s *Service) Read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, background bool) error {
+	k, err := s.keeperOf(id)
+	if err != nil {
+		return err
+	}
+	head, err := k.disk.Read(ctx, data.Ref, data.Mask, data.Buffer)
+	if c, listed := k.lookup(data.Segment); listed && c.segment.Free.Has(data.Slot) {
+		return errors.New(errors.KindStale, "slot %v is free", data.Ref)
+	}
+	if errors.Is(err, errors.KindCorrupt) || errors.Is(err, errors.KindNotExist) {
+		s.Damaged(id, data.Ref)
+	}
+	if err != nil {
+		return err
+	}
+	data.Owner, data.Mask, data.Sums = head.Owner, data.Mask&head.Mask, head.Sums
+	if background {
+		s.traffic.supplying.wait(ctx, data.Mask.Count()*slot.BlockSize)
+	} else {
+		s.traffic.countProgram(data.Mask)
+	}
+	return nil
+}
+
+// Summary implements poolrpc.Disks.
+func (s *Service) Summary(ctx context.Context, id slot.DiskID, segment slot.SegmentID) ([]slot.Info, error) {
+	k, err := s.keeperOf(id)
+	if err != nil {
+		return nil, err
+	}
+	return k.disk.Summary(ctx, segment)
+}
+
+// Damaged implements poolrpc.Disks.
+func (s *Service) Damaged(id slot.DiskID, ref slot.Ref) {
+	k, err := s.keeperOf(id)
+	if err != nil {
+		return
+	}
+	if c, listed := k.lookup(ref.Segment); listed && ref.Slot < c.segment.Next && !c.Missing.Has(ref.Slot) {
+		k.recheck(ref.Segment, slot.SetOf(ref.Slot))
+	}
+}

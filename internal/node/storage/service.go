@@ -1,0 +1,134 @@
+// Package storage runs the pool disks of one node. It reports them to the leader, serves their slots, and keeps each
+// disk equal to what the committed table says.
+//
+// # Contract
+//
+// The node punches only slots that the table calls free, and deletes a copy only on the leader's order. It reports a
+// copy that the table does not list. Each time a disk is opened, all its copies are compared with the table, because
+// the disk may have been rolled back. Absent and damaged slots are reported as missing, and pulled from other copies.
+//
+// A disk is remembered before it takes data, and a remembered path is never formatted again. No fault of a pool disk
+// stops the node. While the table does not change, nothing touches a disk between scrubs.
+//
+// Lock order: Service.changing, Service.mu, keeper.mu. Nothing blocks under the last two.
+package storage
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"dfs/internal/pool"
+	"dfs/internal/pool/disk"
+	"dfs/internal/pool/poolrpc"
+	"dfs/internal/pool/slot"
+	"dfs/internal/wire/poolpb"
+)
+
+// Cluster is the rest of the cluster. Connect returns the real one.
+type Cluster interface {
+	// ID waits for a leader, and returns the cluster's id.
+	ID(ctx context.Context) (string, error)
+	// Report makes one attempt to call the leader, and returns the leader's term too.
+	Report(ctx context.Context, req *poolpb.ReportRequest) (reply *poolpb.ReportResponse, term uint64, err error)
+	// Pull is poolrpc.Client.Pull.
+	Pull(ctx context.Context, from []pool.Location, segment slot.SegmentID, slots slot.Set,
+		each func(*poolrpc.Slot) error) (missing slot.Set, err error)
+	Close()
+}
+
+// Options configures a Service.
+type Options struct {
+	Node, Address string
+	Storage       bool     // the node has no store
+	Features      uint64   // that the node supports
+	Data          string   // the node's data directory
+	Disks         []string // to be added, unless they are remembered or forgotten
+	Machine       disk.Machine
+	Cluster       Cluster // the Service closes it
+	// StoreWrites, if not nil, counts the writes of the node's store. Background work yields to those too.
+	StoreWrites func() uint64
+	Log         *slog.Logger
+}
+
+// Service is the pool disks of a node.
+type Service struct {
+	poolpb.UnimplementedDisksServer
+	opt    Options
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	traffic  *traffic
+	reporter *reporter
+	memory   *memory
+	changing chan struct{} // held while drives are started and stopped
+
+	mu     sync.Mutex
+	drives []*drive
+}
+
+// Open opens the node's disks. It fails for a new directory that cannot be a disk, but never for a remembered one.
+func Open(opt Options) (*Service, error) {
+	opt.Machine = cmp.Or[disk.Machine](opt.Machine, disk.OS{})
+	opt.Log = cmp.Or(opt.Log, slog.New(slog.DiscardHandler))
+	s := &Service{opt: opt, traffic: newTraffic(opt.StoreWrites), changing: make(chan struct{}, 1)}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.reporter = &reporter{service: s, instance: rand.Uint64(), wake: make(chan struct{}, 1),
+		accepted: make(chan struct{}), replied: make(chan struct{})}
+	if err := s.openDrives(); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// Start starts reporting to the leader.
+func (s *Service) Start() {
+	s.wg.Go(func() {
+		s.awaitOpened()
+		s.reporter.run(s.ctx)
+	})
+}
+
+// Close stops all work and closes the disks. A hanging disk delays it by a few seconds at most.
+func (s *Service) Close() {
+	s.cancel()
+	s.changing <- struct{}{} // waits for an Add
+	s.wg.Wait()
+	<-s.changing
+	s.opt.Cluster.Close()
+}
+
+// Accepted is closed after the leader's first reply.
+func (s *Service) Accepted() <-chan struct{} { return s.reporter.accepted }
+
+// Contact returns the time of the leader's last reply, and the error of the last report.
+func (s *Service) Contact() (time.Time, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reporter.contact, s.reporter.err
+}
+
+// Reports returns the state of each disk, from memory.
+func (s *Service) Reports() (reports []*poolpb.DiskReport) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.drives {
+		if d.id != 0 {
+			reports = append(reports, d.report())
+		}
+	}
+	return reports
+}
+
+// storeDir returns the directory of the node's store, or "".
+func (s *Service) storeDir() string {
+	if s.opt.Storage {
+		return ""
+	}
+	return s.opt.Data
+}
