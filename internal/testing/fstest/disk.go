@@ -35,6 +35,7 @@ type Disk struct {
 	versions                  map[wal.Addr][]version // with Lag
 	cutAfter                  int                    // apply this many records more, then none; -1: no cut
 	kept                      []*Disk                // with Keep
+	pool                      *Pool                  // with EnablePool
 }
 
 // NewDisk makes an empty device that admits capacity blocks.
@@ -149,6 +150,7 @@ func (d *Disk) Crash() {
 func (d *Disk) applyLocked(s *Store, rec *wal.Record) (uint64, error) {
 	d.index++
 	d.records++
+	d.pool.apply(s.session.Writer, rec)
 	before := len(d.blocks)
 	for _, t := range rec.Trims {
 		d.eachOf(t, func(a wal.Addr) { delete(d.blocks, a); d.note(a) })
@@ -246,6 +248,9 @@ func (s *Store) Fence() {
 		delete(s.d.writers, s.session.Writer)
 		s.d.retired = append(s.d.retired, s.session.Writer)
 		s.reserved = 0
+		if s.d.pool != nil {
+			s.d.pool.table.EndWriter(s.d.index, uint64(s.session.Writer))
+		}
 	}
 	s.d.index++
 	s.d.mu.Unlock()

@@ -46,5 +46,6 @@ func (d *Disk) cloneLocked() *Disk {
 		c.blocks[a] = &data
 	}
 	c.retired = slices.AppendSeq(c.retired, maps.Keys(d.writers))
+	c.pool = d.pool.cloneFor(c)
 	return c
 }
