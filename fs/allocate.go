@@ -66,12 +66,17 @@ type allocation struct {
 	at       uint64 // where the next step begins
 	mode     uint32
 	done     bool
+	pooled   bool // the blocks count against the pool
+	room     admission
 }
 
 // allocateSteps does an allocation window by window. The lock is given back after each: all may take minutes, and who keeps a lock for so long
 // that others want loses the session.
 func (ss *session) allocateSteps(ctx context.Context, h *handle, a *allocation) error {
 	n := h.hold(ss)
+	if err := a.choosePool(ctx, ss, h.ino); err != nil {
+		return err
+	}
 	for {
 		if err := ss.admit(ctx, admitSmall); err != nil {
 			return err
@@ -83,6 +88,9 @@ func (ss *session) allocateSteps(ctx context.Context, h *handle, a *allocation) 
 			}
 			return ss.answer(ctx, true)
 		})
+		if err == errAwaitRoom {
+			err = a.room.await(ctx, ss, h.ino)
+		}
 		if a.done || err != nil && !stderrors.Is(err, errUnfinished) {
 			return err
 		}
@@ -105,6 +113,7 @@ func (ss *session) allocateNext(ctx context.Context, n *node, a *allocation, kil
 	if err := ss.settleTruncate(ctx, n, pagecoherence.WholeFile.To); err != nil {
 		return err
 	}
+	a.pooled = a.pooled && in.Flags&layout.FlagKeep == 0
 	if err := ss.allocateFrom(ctx, n, a); err != nil {
 		return err
 	}
@@ -114,11 +123,15 @@ func (ss *session) allocateNext(ctx context.Context, n *node, a *allocation, kil
 	}
 	const windowBytes = contents.WindowBlocks * blockSize
 	stop := min(a.to, (a.at/windowBytes+1)*windowBytes)
-	last := stop == a.to
-	if err := ss.allocateStep(ctx, n, a.at, stop, a.mode, killPriv, last); err != nil {
+	if !a.pooled && a.mode&fallocPunchHole == 0 {
+		if _, err := a.room.take(ctx, ss, n, a.at, stop, true); err != nil {
+			return err
+		}
+	}
+	if err := ss.allocateStep(ctx, n, a, stop, killPriv); err != nil {
 		return err
 	}
-	a.at, a.done = stop, last
+	a.at, a.done = stop, stop == a.to
 	return nil
 }
 
@@ -137,6 +150,7 @@ func (ss *session) allocateFrom(ctx context.Context, n *node, a *allocation) err
 			return err
 		}
 		a.at = max(a.at, next*blockSize)
+	case first && a.pooled:
 	case first:
 		return ss.roomFor(ctx, in, (a.to-a.from)/blockSize)
 	case a.mode&fallocKeepSize == 0 && in.Size < a.at:
@@ -187,19 +201,19 @@ func (ss *session) roomFor(ctx context.Context, in *layout.Inode, blocks uint64)
 	}
 }
 
-// allocateStep does [off, end), within one window; last: that completes the call.
-func (ss *session) allocateStep(ctx context.Context, n *node, off, end uint64, mode uint32, killPriv, last bool) error {
+// allocateStep does [a.at, end), within one window.
+func (ss *session) allocateStep(ctx context.Context, n *node, a *allocation, end uint64, killPriv bool) error {
 	t := ss.newTx()
 	defer t.done()
 	t.completion = completion{state: layout.ClientPart, at: end}
-	if last {
+	if end == a.to {
 		t.completes(completion{})
 	}
 	e, err := t.modify(ctx, n, killPriv)
 	if err != nil {
 		return err
 	}
-	done, err := e.Allocate(off, end, mode)
+	done, err := e.Allocate(a.at, end, a.mode, a.pooled)
 	if err != nil {
 		return err
 	}
@@ -209,7 +223,7 @@ func (ss *session) allocateStep(ctx context.Context, n *node, off, end uint64, m
 	if err := t.commit(ctx); err != nil || done {
 		return err
 	}
-	return ss.allocateStep(ctx, n, off, end, mode, killPriv, last)
+	return ss.allocateStep(ctx, n, a, end, killPriv)
 }
 
 // copyStep is how much CopyRange moves at a time.

@@ -22,7 +22,7 @@ func attrOf(in *layout.Inode) Attr {
 // sectors is st_blocks: the inode's own block counts where it holds data or names, as a file whose bytes
 // take no block at all looks sparse to tar and cp.
 func sectors(in *layout.Inode) uint64 {
-	n := in.Blocks
+	n := in.Blocks - in.MapPages
 	if in.Flags&layout.FlagInline != 0 && (len(in.Inline) > 0 || in.IsDir()) {
 		n++
 	}

@@ -266,6 +266,9 @@ func (ss *session) newFile(ctx context.Context, t *tx, dir *node, din *layout.In
 	case in.IsRegular():
 		in.Flags = layout.FlagInline
 	}
+	if in.IsDir() || in.IsRegular() {
+		in.Flags |= din.Flags & layout.FlagKeep
+	}
 	return in, ss.inheritACL(ctx, t, dir, din, n, in, umask)
 }
 

@@ -131,7 +131,7 @@ func (ss *session) lostInodes() map[uint64]bool {
 	defer t.mu.Unlock()
 	lost := map[uint64]bool{}
 	for ino, n := range t.nodes {
-		if n.lastGen.Load() > durable {
+		if n.changedGen.Load() > durable {
 			lost[ino] = true
 		}
 	}

@@ -29,8 +29,10 @@ type node struct {
 	in atomic.Pointer[layout.Inode]
 	// lastGen is the generation of the last record that touched this inode; 0: none in this session.
 	lastGen atomic.Uint64
-	data    contents.File
-	freeing freeingAt // guarded by lk
+	// changedGen is lastGen without moves, whose loss loses no data.
+	changedGen atomic.Uint64
+	data       contents.File
+	freeing    freeingAt // guarded by lk
 	// kept is the size without what the kernel may yet take back: see SetAttr.TakesBack.
 	kept atomic.Uint64
 
@@ -52,11 +54,19 @@ func (n *node) id() lockserver.LockID { return lockserver.LockID(n.ino) }
 // touched notes that gen changed the inode.
 func (n *node) touched(gen wal.Gen) {
 	n.hints.noteChange()
+	n.changedGen.Store(uint64(gen))
 	for {
 		old := n.lastGen.Load()
 		if uint64(gen) <= old || n.lastGen.CompareAndSwap(old, uint64(gen)) {
 			return
 		}
+	}
+}
+
+// limitMemory bounds what is known of a large file. The caller has n locked exclusive.
+func (n *node) limitMemory(durable wal.Gen) {
+	if wal.Gen(n.lastGen.Load()) <= durable {
+		n.data.LimitMemory()
 	}
 }
 
@@ -230,8 +240,8 @@ func staleInode(ino uint64) error {
 
 // loaded takes an inode that was read. The caller has n pinned and locked.
 func (n *node) loaded(in *layout.Inode) {
+	n.data.Loaded(in)
 	n.in.Store(in)
 	n.kept.Store(in.Size)
 	n.hints.inBlocks.Store(in.IsRegular() && contents.InVDisk(in))
-	n.data.Loaded(in)
 }

@@ -6,8 +6,10 @@ import (
 	"os"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool"
 )
 
 const blockSize = layout.BlockSize
@@ -42,6 +44,8 @@ type Options struct {
 	// SessionEnded, if not nil, is called (on a goroutine of its own) when the session was ended for good:
 	// open a new one and call Server.Attach.
 	SessionEnded func(cause error)
+	// Pool is for dfs's own use. It returns a session's client of the pool. Without it, pooled data cannot be read.
+	Pool func(blockstore.Session) pool.Client
 	// Now is the clock for time stamps (default time.Now).
 	Now func() time.Time
 	// Logger; nil discards.

@@ -86,6 +86,10 @@ func (p *prefetcher) blocks(ino, first, count uint64) {
 		defer ss.put(n)
 		ctx, cancel := context.WithTimeout(ctx, askPatience)
 		defer cancel()
-		ss.ifIdle(n, lockserver.Shared, func() { n.data.Prefetch(ctx, first, first+count) })
+		ss.ifIdle(n, lockserver.Shared, func() {
+			if in := n.in.Load(); in != nil && in != freedInode { // only the inode says where the blocks are
+				n.data.Prefetch(ctx, first, first+count)
+			}
+		})
 	})
 }

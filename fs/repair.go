@@ -261,6 +261,9 @@ func (r *repair) replacement(ctx context.Context, left contents.Remains) (*layou
 		return in, nil
 	}
 	in.Mode, in.Nlink, in.Blocks, in.Size = syscall.S_IFREG|0o600, 1, left.Blocks, left.Size
+	if in.Pooled, in.MapPages = left.Pooled, left.MapPages; in.MapPages > 0 {
+		in.Flags = layout.FlagMapped
+	}
 	if err := r.name(ctx, in); err != nil {
 		return nil, err
 	}

@@ -188,7 +188,7 @@ func (s *Server) do(ctx context.Context, f func(*session) error) error {
 			}
 			continue
 		}
-		if stderrors.Is(err, space.ErrFull) && Written(err) == 0 && ss.reaper.awaitSpace(ctx, reaped) {
+		if stderrors.Is(err, space.ErrFull) && Written(err) == 0 && (ss.reaper.awaitSpace(ctx, reaped) || s.discoverPool(ctx, ss)) {
 			ss.leave()
 			continue
 		}

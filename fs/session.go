@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"dfs/fs/internal/blockcache"
+	"dfs/fs/internal/mover"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
+	"dfs/internal/pool"
 )
 
 // session is what a Server keeps for one Backend. Its caches die with it. Its methods are the steps of operations:
@@ -34,6 +36,8 @@ type session struct {
 	wanted wanted
 
 	overwrites *space.Overwrites
+	pool       pool.Client // nil without Options.Pool
+	mover      *mover.Mover
 
 	reaper   reaper
 	sweeper  sweeper
@@ -55,6 +59,10 @@ func newSession(s *Server, be Backend) *session {
 	ss.blocks = space.NewBlocks(source, s.opts.ReserveBatch, ss.ctx.Done())
 	ss.overwrites = space.NewOverwrites(source)
 	ss.inodes = space.NewInodes(source, s.opts.InodeBatch, s.log)
+	if s.opts.Pool != nil {
+		ss.pool = s.opts.Pool(be.Clerk.Session())
+	}
+	ss.mover = mover.New(moverHost{source}, ss.pool, s.log)
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}
 	ss.reaper.ss = ss
 	ss.sweeper.ss = ss

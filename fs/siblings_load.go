@@ -99,7 +99,7 @@ func (s *siblings) keepInode(n *node, block []byte, index uint64) {
 // smallBlocks is how many blocks of an inode's content are prefetched for a need.
 func (s *siblings) smallBlocks(in *layout.Inode, need locality.Need) uint64 {
 	switch {
-	case in.Flags != 0 || s.ss.cache.Limit() < 4*batchBlocksMax: // inline or being freed, or the cache is too small
+	case in.Flags&^layout.FlagKeep != 0 || s.ss.cache.Limit() < 4*batchBlocksMax: // inline, mapped or being freed
 	case in.IsDir() && in.Dir.Buckets <= smallDirBuckets:
 		return in.Dir.Buckets
 	case in.IsRegular() && need == locality.Data && contents.InVDisk(in) && in.Size <= smallFileBlocks*blockSize:

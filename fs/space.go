@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/mover"
 	"dfs/internal/base/errors"
 	"dfs/wal"
 )
@@ -85,7 +86,7 @@ func (ss *session) newInode(ctx context.Context) (uint64, error) {
 	return ino, ss.waited(ctx, err, "taking inode numbers")
 }
 
-// StatFS tells sizes from the store's count.
+// StatFS tells sizes from the counts of the store and the pool.
 func (s *Server) StatFS(ctx context.Context) (StatFS, error) {
 	var out StatFS
 	err := s.query(ctx, func(ss *session) error {
@@ -99,7 +100,11 @@ func (s *Server) StatFS(ctx context.Context) (StatFS, error) {
 		free := sp.CapacityBlocks - used
 		// Reserved blocks are available, because the leader recalls them.
 		out = StatFS{Blocks: sp.CapacityBlocks, Free: free, Avail: free, Files: sp.CapacityBlocks, FilesFree: free}
-		return nil
+		pooled, err := ss.mover.Space(bctx)
+		if pooled.Enabled {
+			out.Blocks, out.Free, out.Avail = mover.Totals(sp, pooled)
+		}
+		return ss.waited(ctx, err, "asking for the pool's space")
 	})
 	return out, err
 }

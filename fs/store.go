@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/internal/base/errors"
+	"dfs/internal/pool/slot"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -58,6 +60,21 @@ func (s contentsSource) SkipAbsent(ctx context.Context, ino uint64, from wal.Add
 		return err
 	})
 	return next, err
+}
+
+// ReadSlots reports a freed slot as KindIO, because no slot is freed while a valid lock covers its pointer.
+func (s contentsSource) ReadSlots(ctx context.Context, reads []slot.Data) error {
+	if s.ss.pool == nil {
+		return errors.New(errors.KindIO, "inode %d has data in the pool, which this file server cannot reach", reads[0].Ino)
+	}
+	err := s.ss.ask(ctx, "reading from the pool", func(ctx context.Context) error { return s.ss.pool.Get(ctx, reads) })
+	if !errors.Is(err, errors.KindStale) && !errors.Is(err, errors.KindCorrupt) {
+		return err
+	}
+	if err := s.ss.answer(ctx, false); err != nil {
+		return err
+	}
+	return errors.New(errors.KindIO, "the pool lacks data of inode %d; run dfs fsck: %v", reads[0].Ino, err)
 }
 
 func (s contentsSource) Flush(ctx context.Context, gen wal.Gen) error { return s.ss.flush(ctx, gen) }

@@ -6,6 +6,7 @@ import (
 	"syscall"
 
 	"dfs/fs/internal/contents"
+	"dfs/fs/internal/grants"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
@@ -34,6 +35,7 @@ type tx struct {
 	completion completion
 	overwrite  space.Overwrite // what admitOverwrites took
 	optional   bool            // the operation fails rather than waits for room
+	adopts     *grants.Run     // the slots of a move, which changes nothing that programs see
 }
 
 type txInode struct {
@@ -92,7 +94,6 @@ func (t *tx) free(n *node) {
 	for i := range t.inodes {
 		if ti := &t.inodes[i]; ti.n == n {
 			ti.freed = true
-			t.blocks.Free(&n.data, ti.new)
 			t.delta--
 		}
 	}
@@ -125,6 +126,13 @@ func (t *tx) dir(ctx context.Context, n *node) *layout.Dir {
 // before anything that is committed later. On an error nothing happened. KindNoSpace.
 func (t *tx) commit(ctx context.Context) error {
 	ss := t.ss
+	for _, ti := range t.inodes {
+		if ti.freed {
+			if err := t.blocks.Edit(ctx, &ti.n.data, ti.new).Free(); err != nil {
+				return err
+			}
+		}
+	}
 	if q := clientRequestOf(ctx); q != nil {
 		if err := q.enter(ctx, t); err != nil {
 			return err
@@ -204,6 +212,9 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 	if ss.ctx.Err() != nil {
 		return 0, errors.Of(errors.KindSessionEnded)
 	}
+	if t.adopts != nil && t.adopts.Err() != nil {
+		return 0, grants.ErrEnded
+	}
 	if missing = delta + ss.orph.lacks(t) - taken; missing > 0 {
 		return missing, nil
 	}
@@ -229,6 +240,12 @@ func (t *tx) swap() {
 	t.blocks.Apply(t.ss.cache, t.gen)
 	for i := range t.inodes {
 		ti := &t.inodes[i]
+		if t.adopts != nil {
+			ti.n.data.Committed(ti.old, ti.new)
+			ti.n.in.Store(ti.new)
+			ti.n.lastGen.Store(uint64(t.gen))
+			continue
+		}
 		if ti.freed {
 			ti.n.in.Store(freedInode)
 			ti.n.data.Reset()

@@ -8,7 +8,6 @@ import (
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/wal"
 )
 
 const (
@@ -49,6 +48,7 @@ type writing struct {
 	atEnd    bool
 	part     bool   // of a copy: not its end
 	copied   uint64 // of a copy: bytes done with this
+	room     admission
 }
 
 func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, w writing) (at uint64, err error) {
@@ -138,17 +138,22 @@ func (ss *session) writePiece(ctx context.Context, h *handle, data []byte, off u
 		}
 	}
 	for {
-		if at, err = ss.writeLocked(ctx, u, pending, h, data, off, w); !stderrors.Is(err, errUnfinished) {
+		switch at, err = ss.writeLocked(ctx, u, pending, h, data, off, &w); {
+		case err == errAwaitRoom:
+			err = w.room.await(ctx, ss, h.ino)
+		case stderrors.Is(err, errUnfinished):
+			err = ss.freeBefore(ctx, ss.writeUse(h, ss.s.kernel.PageSize.LastPartial(written), w), end)
+		default:
 			return at, err
 		}
-		if err := ss.freeBefore(ctx, ss.writeUse(h, ss.s.kernel.PageSize.LastPartial(written), w), end); err != nil {
+		if err != nil {
 			return 0, err
 		}
 	}
 }
 
 // writeLocked does a piece. errUnfinished: it must wait for freeBefore.
-func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherence.Write, h *handle, data []byte, off uint64, w writing) (uint64, error) {
+func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherence.Write, h *handle, data []byte, off uint64, w *writing) (uint64, error) {
 	if err := ss.admit(ctx, len(data)+admitSmall); err != nil {
 		return 0, err
 	}
@@ -185,6 +190,10 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 	if err := ss.settleTruncate(ctx, n, off+uint64(len(data))); err != nil {
 		return 0, ss.afterSteps(ctx, off, resumed, 0, err)
 	}
+	movable, err := w.room.take(ctx, ss, n, off, off+uint64(len(data))-resumed, false)
+	if err != nil {
+		return 0, err
+	}
 	if u.io.Kind == pagecoherence.WriteBack {
 		read := func(dst []byte, off uint64) error {
 			_, err := n.data.ReadAt(ctx, in, dst, off)
@@ -194,11 +203,12 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 			return 0, err
 		}
 	}
-	if wal.Gen(n.lastGen.Load()) <= ss.be.Log.Durable() {
-		n.data.LimitMemory()
-	}
-	written, err := ss.writeSteps(ctx, n, data[resumed:], off, resumed, w)
+	n.limitMemory(ss.be.Log.Durable())
+	written, err := ss.writeSteps(ctx, n, data[resumed:], off, resumed, *w)
 	n.hints.tail.Store(off + written)
+	if movable.Ino != 0 {
+		ss.mover.Wrote(movable)
+	}
 	if err != nil {
 		return 0, ss.afterSteps(ctx, off, resumed, written, err)
 	}
@@ -239,6 +249,9 @@ func (ss *session) loadForWrite(ctx context.Context, n *node, data []byte, off u
 	}()
 	in, err := ss.handOver.loadAlong(ctx, n, first, count)
 	<-asked
+	if err != nil || in.MapPages > 0 {
+		n.data.Reset()
+	}
 	return in, err
 }
 

@@ -6,7 +6,9 @@ import (
 
 // Allocate is fallocate(2) for the bytes [off, end), at most WindowBlocks. If it is not done, it has only moved inline
 // data to block 0, and the caller repeats it in a new operation: in one record, zeros take effect before ranges.
-func (e Edit) Allocate(off, end uint64, mode uint32) (done bool, err error) {
+// With pooled, the new blocks count against the pool.
+func (e Edit) Allocate(off, end uint64, mode uint32, pooled bool) (done bool, err error) {
+	e.poolZeros = pooled
 	punch, zero := mode&unix.FALLOC_FL_PUNCH_HOLE != 0, mode&unix.FALLOC_FL_ZERO_RANGE != 0
 	size := e.in.Size
 	if mode&unix.FALLOC_FL_KEEP_SIZE == 0 {
@@ -44,10 +46,11 @@ func (e Edit) erase(off, end uint64, punch bool) error {
 		return err
 	}
 	if punch {
-		e.trim(first, last, there)
-		return nil
+		return e.trim(first, last, there)
 	}
-	e.zero(first, last, there)
+	if err := e.zero(first, last, there); err != nil {
+		return err
+	}
 	if err := e.fillHoles(off/blockSize, first); err != nil {
 		return err
 	}
@@ -62,7 +65,11 @@ func (e Edit) zeroPart(off, end uint64) error {
 	if there, err := e.f.present(e.ctx, off/blockSize, blocksFor(end)); err != nil || there == 0 {
 		return err
 	}
-	return e.patch(zeroBlock[:end-off], off)
+	if err := e.patch(zeroBlock[:end-off], off); err != nil {
+		return err
+	}
+	e.c.marks = append(e.c.marks, mark{f: e.f, first: off / blockSize, end: blocksFor(end), present: true})
+	return e.unmap(off/blockSize, blocksFor(end))
 }
 
 // fillHoles makes the absent blocks of [first, end) present.
@@ -75,25 +82,37 @@ func (e Edit) fillHoles(first, end uint64) error {
 		if first, err = e.f.find(e.ctx, hole, end, true); err != nil {
 			return err
 		}
-		e.zero(hole, first, 0)
+		if err := e.zero(hole, first, 0); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
 // zero allocates the blocks [first, end) and fills them with zeros. present is how many of them exist.
-func (e Edit) zero(first, end, present uint64) {
-	if first < end {
-		e.in.Blocks += end - first - present
-		e.c.zeros = append(e.c.zeros, e.f.span(first, end))
-		e.c.marks = append(e.c.marks, mark{f: e.f, first: first, end: end, present: true, zeros: true})
+func (e Edit) zero(first, end, present uint64) error {
+	if first >= end {
+		return nil
 	}
+	e.in.Blocks += end - first - present
+	e.c.marks = append(e.c.marks, mark{f: e.f, first: first, end: end, present: true, zeros: !e.poolZeros})
+	if !e.poolZeros {
+		e.c.zeros = append(e.c.zeros, e.f.span(first, end))
+		return e.unmap(first, end)
+	}
+	if present > 0 {
+		e.c.trims = append(e.c.trims, e.f.span(first, end))
+	}
+	return e.mapZeros(first, end)
 }
 
 // trim frees the blocks [first, end). present is how many of them exist.
-func (e Edit) trim(first, end, present uint64) {
-	if present > 0 {
-		e.in.Blocks -= present
-		e.c.trims = append(e.c.trims, e.f.span(first, end))
-		e.c.marks = append(e.c.marks, mark{f: e.f, first: first, end: end})
+func (e Edit) trim(first, end, present uint64) error {
+	if present == 0 {
+		return nil
 	}
+	e.in.Blocks -= present
+	e.c.trims = append(e.c.trims, e.f.span(first, end))
+	e.c.marks = append(e.c.marks, mark{f: e.f, first: first, end: end})
+	return e.unmap(first, end)
 }

@@ -7,6 +7,7 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
+	"dfs/internal/pool/table"
 	"dfs/wal"
 )
 
@@ -16,6 +17,8 @@ type Changes struct {
 	runs   []run
 	trims  []wal.Span
 	zeros  []wal.Span
+	moved  []wal.Span // trims of blocks that stay valid in the cache
+	events table.Events
 	marks  []mark
 	refs   []*blockcache.Frame
 	bufs   []*[blockSize]byte
@@ -27,7 +30,7 @@ type overlayBlock struct {
 	old    []byte // content before, nil if not known
 	absent bool   // known to be absent before
 	data   []byte // content now; nil: unchanged
-	freed  bool
+	freed  bool   // if data is set too, it is zeros, and the cache keeps them
 	meta   bool
 }
 
@@ -37,7 +40,7 @@ type run struct {
 	data []byte
 }
 
-// mark is a change of the presence of the blocks [first, end).
+// mark is a change of the blocks [first, end), with their presence afterwards.
 type mark struct {
 	f              *File
 	first, end     uint64
@@ -67,6 +70,7 @@ func (c *Changes) Reset(cache *blockcache.Cache) {
 	}
 	c.blocks, c.runs, c.marks = emptied(c.blocks), emptied(c.runs), emptied(c.marks)
 	c.trims, c.zeros, c.refs, c.bufs = c.trims[:0], c.zeros[:0], emptied(c.refs), emptied(c.bufs)
+	c.moved, c.events = c.moved[:0], c.events[:0]
 }
 
 func emptied[T any](s []T) []T { return slices.Delete(s, 0, len(s)) }
@@ -74,6 +78,8 @@ func emptied[T any](s []T) []T { return slices.Delete(s, 0, len(s)) }
 // Assemble adds the changes to a record, which is valid until Reset.
 func (c *Changes) Assemble(op *wal.Op) {
 	op.Trims, op.Zeros = append(op.Trims, c.trims...), append(op.Zeros, c.zeros...)
+	op.Trims = append(op.Trims, c.moved...)
+	op.Sections.Append(wal.SectionPool, c.events)
 	for _, r := range c.runs {
 		for data := range slices.Chunk(r.data, blockSize) {
 			op.Ranges = append(op.Ranges, wal.Range{Addr: r.addr, Data: data})
@@ -96,9 +102,9 @@ func (c *Changes) Assemble(op *wal.Op) {
 // StoreDelta is how many more blocks of the store an inode's vdisk takes after a change. old is nil for a new inode.
 func StoreDelta(old, in *layout.Inode) int64 {
 	if old == nil {
-		return int64(in.Blocks)
+		return int64(in.Blocks - in.Pooled)
 	}
-	return int64(in.Blocks) - int64(old.Blocks)
+	return int64(in.Blocks-in.Pooled) - int64(old.Blocks-old.Pooled)
 }
 
 // Apply shows the changes to readers, after the log has accepted the record as part of gen.
@@ -112,7 +118,7 @@ func (c *Changes) Apply(cache *blockcache.Cache, gen wal.Gen) {
 		cache.PutRun(r.addr, r.data, gen)
 	}
 	for _, b := range c.blocks {
-		if b.freed {
+		if b.freed && b.data == nil {
 			cache.Drop(b.addr.VDisk, b.addr.Block, b.addr.Block+1)
 		} else if b.data != nil {
 			cache.Put(b.addr, b.data, gen, b.meta)
@@ -123,8 +129,10 @@ func (c *Changes) Apply(cache *blockcache.Cache, gen wal.Gen) {
 			m.f.zeroGen.Store(uint64(gen))
 		}
 		if m.toEnd {
+			m.f.moves.invalidate(m.first, layout.DataBlocksMax)
 			m.f.pres.trimmedFrom(m.first)
 		} else {
+			m.f.moves.invalidate(m.first, m.end)
 			m.f.pres.mark(m.first, m.end, m.present)
 		}
 	}

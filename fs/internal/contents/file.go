@@ -1,5 +1,6 @@
 // Package contents reads and changes the bytes of files. No other part of a file server knows where those bytes are
-// stored: in the inode while the file is small, and otherwise in block offset/4096 of the inode's vdisk.
+// stored: in the inode while the file is small, and otherwise in block offset/4096 of the inode's vdisk, or in the pool
+// if the file's map says so. A block is present if either has it.
 //
 // # Contract
 //
@@ -16,6 +17,7 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
+	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
 
@@ -27,6 +29,8 @@ type Session interface {
 	ReadInto(ctx context.Context, ino uint64, spans []wal.Span, blocks [][]byte) error
 	Presence(ctx context.Context, ino uint64, span wal.Span) ([]byte, error)
 	SkipAbsent(ctx context.Context, ino uint64, from wal.Addr) (uint64, error)
+	// ReadSlots is pool.Reader.Get.
+	ReadSlots(ctx context.Context, reads []slot.Data) error
 	// Flush returns when gen is durable.
 	Flush(ctx context.Context, gen wal.Gen) error
 	// Bound limits a wait for the cluster. Waited converts the error of such a wait into the operation's error.
@@ -42,6 +46,8 @@ type File struct {
 	pres  presence
 	// zeroGen is the generation of the last record with Zeros; such blocks are not in the cache.
 	zeroGen atomic.Uint64
+	mapped  atomic.Bool // the committed inode has map pages
+	moves   moves
 }
 
 // Init prepares a zero File.
@@ -49,8 +55,9 @@ func (f *File) Init(ss Session, cache *blockcache.Cache, ino uint64) {
 	f.ss, f.cache, f.ino, f.pres.absentFrom = ss, cache, ino, unknownFrom
 }
 
-// Loaded notes an inode that was read from the store.
+// Loaded notes an inode that was read from the store. It precedes every use of the data.
 func (f *File) Loaded(in *layout.Inode) {
+	f.mapped.Store(in.MapPages > 0)
 	if DataBlocks(in) == 0 {
 		f.pres.reset(0)
 	}
@@ -58,13 +65,17 @@ func (f *File) Loaded(in *layout.Inode) {
 
 // Committed notes a change of the inode, after Changes.Apply. old is nil for a new inode.
 func (f *File) Committed(old, in *layout.Inode) {
+	f.mapped.Store(in.MapPages > 0)
 	if old == nil || inline(in) && !inline(old) {
 		f.pres.reset(0) // or the store would be asked about block 0 when the data moves there
 	}
 }
 
 // Reset forgets which blocks are present, after the inode was freed or salvaged.
-func (f *File) Reset() { f.pres.reset(unknownFrom) }
+func (f *File) Reset() {
+	f.pres.reset(unknownFrom)
+	f.moves.invalidate(0, layout.DataBlocksMax)
+}
 
 // Invalidate forgets everything, before the inode's lock is released.
 func (f *File) Invalidate() {
@@ -76,9 +87,9 @@ func (f *File) span(first, end uint64) wal.Span {
 	return wal.Span{VDisk: f.ino, Block: first, Count: end - first}
 }
 
-// DataBlocks is how many of an inode's blocks hold file data.
+// DataBlocks is how many of an inode's blocks hold file data, in the store or in the pool.
 func DataBlocks(in *layout.Inode) uint64 {
-	n := in.Blocks
+	n := in.Blocks - in.MapPages
 	in.XattrBlocks(func(_, count uint64) { n -= count })
 	return n
 }

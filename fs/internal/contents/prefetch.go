@@ -30,7 +30,8 @@ func (f *File) Prefetch(ctx context.Context, first, end uint64) {
 	}
 }
 
-// PrefetchPresence reads what a write of the block must know. The inode need not be loaded.
+// PrefetchPresence reads what a write of the block must know. The inode need not be loaded. If it then
+// turns out to have a map, or cannot be loaded, the caller must call Reset.
 func (f *File) PrefetchPresence(ctx context.Context, block uint64) {
 	_, _ = f.presenceOf(ctx, block/presenceChunkBlocks) // the write meets an error again
 }
@@ -63,7 +64,7 @@ func (f *File) PrefetchMetadata(ctx context.Context, blocks []uint64) error {
 }
 
 // InVDisk reports whether the inode has blocks, and a plain read of its vdisk returns its contents.
-func InVDisk(in *layout.Inode) bool { return !inline(in) && in.Blocks > 0 }
+func InVDisk(in *layout.Inode) bool { return !inline(in) && in.Blocks > 0 && in.MapPages == 0 }
 
 // Offer takes count blocks that the caller has read from the vdisk in the state of in, as part of another request.
 // It caches them only if they are the contents.

@@ -6,11 +6,10 @@ import (
 	"math/bits"
 	"sync"
 
-	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 )
 
-// presence is what is known of which blocks of an inode's vdisk are present, so
+// presence is what is known of which data blocks are present in the store or in the pool, so
 // that a record can carry its exact AllocDelta.
 //
 // Invariant: a chunk in the map tells the present blocks as of the last committed
@@ -79,7 +78,7 @@ func (f *File) presenceOf(ctx context.Context, i uint64) (*presenceChunk, error)
 	if c != nil {
 		return c, nil
 	}
-	bitmap, err := f.ss.Presence(ctx, f.ino, f.span(i*presenceChunkBlocks, (i+1)*presenceChunkBlocks))
+	bitmap, err := f.askPresence(ctx, i*presenceChunkBlocks, (i+1)*presenceChunkBlocks)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +115,7 @@ func (f *File) SkipHoles(ctx context.Context, block, end uint64) (uint64, error)
 			block = known
 			continue
 		}
-		next, err := f.ss.SkipAbsent(ctx, f.ino, layout.DataAddr(f.ino, block))
+		next, err := f.askNext(ctx, block)
 		if err != nil {
 			return 0, err
 		}
@@ -258,6 +257,12 @@ func (p *presence) knownAbsent(block uint64) bool {
 	return i*presenceChunkBlocks >= p.absentFrom
 }
 
+// Holes counts the absent blocks of the bytes [off, end).
+func (f *File) Holes(ctx context.Context, off, end uint64) (uint64, error) {
+	present, err := f.countPresent(ctx, off/blockSize, blocksFor(end))
+	return blocksFor(end) - off/blockSize - present, err
+}
+
 // countPresent counts the present blocks of [first, end) without keeping what it learns.
 func (f *File) countPresent(ctx context.Context, first, end uint64) (total uint64, err error) {
 	for first < end {
@@ -273,7 +278,7 @@ func (f *File) countPresent(ctx context.Context, first, end uint64) (total uint6
 			continue
 		}
 		stop = min(f.pres.nextKnown(i, end), first+1<<20)
-		bitmap, err := f.ss.Presence(ctx, f.ino, f.span(first, stop))
+		bitmap, err := f.askPresence(ctx, first, stop)
 		if err != nil {
 			return 0, err
 		}

@@ -115,7 +115,7 @@ func (f *File) fetchRun(ctx context.Context, first uint64, want int, late bool) 
 	return f.fetch(ctx, first, want, late)
 }
 
-// fetch reads up to want blocks from the store into the cache, and returns their frames with references. It stops at
+// fetch reads up to want blocks into the cache, and returns their frames with references. It stops at
 // a block that is cached or, unless late, being read; see Cache.Get.
 func (f *File) fetch(ctx context.Context, first uint64, want int, late bool) ([]*blockcache.Frame, error) {
 	l := blockcache.NewLoad(late)
@@ -149,13 +149,18 @@ func (f *File) frame(ctx context.Context, block uint64, meta bool) (*blockcache.
 	}
 }
 
-// load reads spans into the frames that were claimed for l, and ends l.
+// load reads spans into the frames that were claimed for l, and ends l. A file's data comes in one span.
 func (f *File) load(ctx context.Context, l *blockcache.Load, frames []*blockcache.Frame, spans ...wal.Span) error {
 	blocks := make([][]byte, len(frames))
 	for i, frame := range frames {
 		blocks[i] = frame.Data()
 	}
-	err := f.ss.ReadInto(ctx, f.ino, spans, blocks)
+	var err error
+	if first := spans[0].Block; first < layout.DataBlocksMax && f.mapped.Load() {
+		err = f.readMapped(ctx, first, blocks)
+	} else {
+		err = f.ss.ReadInto(ctx, f.ino, spans, blocks)
+	}
 	f.cache.Loaded(frames, l, err)
 	return err
 }

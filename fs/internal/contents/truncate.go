@@ -2,10 +2,19 @@ package contents
 
 import (
 	"dfs/fs/layout"
+	"dfs/internal/base/errors"
 )
 
 // WindowBlocks is how many blocks (256 MiB) one operation frees or allocates at most.
 const WindowBlocks = 65536
+
+// stepPages is how many map pages one operation empties at most. A sparse file may have a page for each block.
+const stepPages = 16
+
+// oneStep reports whether one operation can free so many blocks of a file, wherever they are.
+func oneStep(in *layout.Inode, blocks uint64) bool {
+	return blocks <= WindowBlocks && min(blocks, in.MapPages) <= stepPages
+}
 
 // Truncate sets the size. If more than a window must be freed, it sets FlagTruncating instead and reports inSteps.
 // The caller then continues with TrimWindow.
@@ -32,9 +41,10 @@ func (e Edit) Truncate(size uint64) (inSteps bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if above := DataBlocks(in) - below; above <= WindowBlocks {
+	if above := DataBlocks(in) - below; oneStep(in, above) {
 		return false, e.trimFrom(keep, above)
 	}
+	e.f.moves.invalidate(keep, layout.DataBlocksMax)
 	in.Flags, in.TrimFrom = in.Flags|layout.FlagTruncating, keep
 	return true, nil
 }
@@ -50,6 +60,9 @@ func (e Edit) trimFrom(keep, above uint64) error {
 	if above > 0 {
 		e.c.trims = append(e.c.trims, e.f.span(keep, layout.DataBlocksMax))
 		e.in.Blocks -= above
+		if err := e.unmap(keep, layout.DataBlocksMax); err != nil {
+			return err
+		}
 	}
 	e.c.marks = append(e.c.marks, mark{f: e.f, first: keep, toEnd: true})
 	if e.in.Size == 0 {
@@ -79,7 +92,7 @@ func (e Edit) TrimWindow(at *Cursor) (changed, done bool, err error) {
 		}
 	}
 	pos := at.pos
-	if above := DataBlocks(in) - at.below; above <= WindowBlocks || pos >= layout.DataBlocksMax {
+	if above := DataBlocks(in) - at.below; oneStep(in, above) || pos >= layout.DataBlocksMax {
 		if in.Freeing() {
 			return false, true, nil
 		}
@@ -98,7 +111,9 @@ func (e Edit) TrimWindow(at *Cursor) (changed, done bool, err error) {
 	if err != nil || there == 0 {
 		return false, false, err
 	}
-	e.trim(pos, at.pos, there)
+	if err := e.trim(pos, at.pos, there); err != nil {
+		return false, false, err
+	}
 	if !in.Freeing() { // TrimFrom is what marks such an inode
 		in.TrimFrom = at.pos
 	}
@@ -106,12 +121,16 @@ func (e Edit) TrimWindow(at *Cursor) (changed, done bool, err error) {
 }
 
 // FreesAtOnce reports whether Free can do without TrimWindow.
-func FreesAtOnce(in *layout.Inode) bool { return in.Blocks <= WindowBlocks }
+func FreesAtOnce(in *layout.Inode) bool { return oneStep(in, in.Blocks) }
 
-// Free frees all blocks of an inode of any type.
-func (c *Changes) Free(f *File, in *layout.Inode) {
-	if in.Blocks > 0 {
-		c.trims = append(c.trims, f.span(0, layout.XattrEnd))
+// Free frees all blocks of an inode of any type. It leaves the slots behind a damaged pointer to fsck.
+func (e Edit) Free() error {
+	if e.in.Blocks > 0 {
+		e.c.trims = append(e.c.trims, e.f.span(0, layout.XattrEnd))
 	}
-	in.Blocks = 0
+	if err := e.unmap(0, layout.DataBlocksMax); err != nil && !errors.Is(err, errors.KindCorrupt) {
+		return err
+	}
+	e.in.Blocks, e.in.Pooled = 0, 0
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"dfs/fs/layout"
+	"dfs/internal/pool/slot"
 )
 
 // Edit makes one change to a regular file. An operation has at most one such change for each file.
@@ -13,11 +14,13 @@ type Edit struct {
 	c   *Changes
 	f   *File
 	in  *layout.Inode
+
+	poolZeros bool // allocated zeros go into the map
 }
 
 // Edit opens f for a change. in is the operation's copy of the inode.
 func (c *Changes) Edit(ctx context.Context, f *File, in *layout.Inode) Edit {
-	return Edit{ctx, c, f, in}
+	return Edit{ctx: ctx, c: c, f: f, in: in}
 }
 
 func (e Edit) vdisk() *vdisk { return &vdisk{e.ctx, e.c, e.f, false} }
@@ -57,7 +60,7 @@ func (e Edit) Write(data []byte, off uint64, sparse bool) error {
 		data, off = data[step:], off+uint64(step)
 	}
 	e.c.marks = append(e.c.marks, mark{f: e.f, first: first, end: last, present: true})
-	return nil
+	return e.unmap(first, last)
 }
 
 func onlyZeros(data []byte) bool { return data[0] == 0 && bytes.Equal(data[1:], data[:len(data)-1]) }
@@ -87,7 +90,7 @@ func (e Edit) spill() (bool, error) {
 // Spilled notes that package layout has moved f's inline data out of the inode.
 func (c *Changes) Spilled(f *File) { c.marks = append(c.marks, mark{f: f, end: 1, present: true}) }
 
-// patch changes bytes of one block through the overlay; the block need not be present.
+// patch changes bytes of one block through the overlay; the block need not be present. The caller unmaps it.
 func (e Edit) patch(data []byte, off uint64) error {
 	v, block := e.vdisk(), off/blockSize
 	if v.lookup(block) == nil {
@@ -109,5 +112,10 @@ func (e Edit) patch(data []byte, off uint64) error {
 	copy(fresh, old)
 	copy(fresh[off%blockSize:], data)
 	v.Put(block, fresh)
-	return nil
+	p, err := e.f.Pointer(e.ctx, block/slot.PieceBlocks)
+	if p.Present().Has(int(block % slot.PieceBlocks)) { // the store lacks the unchanged bytes too
+		b := v.entry(block)
+		b.old, b.absent = nil, true
+	}
+	return err
 }

@@ -29,6 +29,9 @@ const (
 	kindSlot = 1 // a slot of a replicated segment, or only zeros
 )
 
+// FileBytesMin is the size from which a file moves to the pool.
+const FileBytesMin = 64 << 10
+
 // Pointer says which blocks of a piece are in the pool. Ref and Stored are zero exactly if Mask is.
 type Pointer struct {
 	slot.Ref

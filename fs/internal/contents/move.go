@@ -1,0 +1,158 @@
+package contents
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"dfs/fs/layout"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/slot"
+)
+
+// Move is a copy of a piece on its way to the pool. The caller sets Ref, and keeps the File until Close.
+type Move struct {
+	slot.Data
+	f      *File
+	buffer *[slot.PieceBytes]byte
+	change uint64      // Inode.Change at the time of the copy
+	ctime  layout.Time // a salvage restarts Inode.Change
+	stale  atomic.Bool // since then this session has changed the piece, or has released the cluster lock
+}
+
+var pieceBuffers = sync.Pool{New: func() any { return new([slot.PieceBytes]byte) }}
+
+// moves lists the open Moves of a file.
+type moves struct {
+	mu   sync.Mutex
+	list []*Move
+}
+
+// invalidate marks the Moves that overlap the blocks [first, end).
+func (ms *moves) invalidate(first, end uint64) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	for _, m := range ms.list {
+		if at := m.Piece * slot.PieceBlocks; at < end && first < at+slot.PieceBlocks {
+			m.stale.Store(true)
+		}
+	}
+}
+
+// locate returns a piece's pointer and its blocks in the store. The piece's presence is known afterwards, as every
+// change of the piece requires.
+func (f *File) locate(ctx context.Context, piece uint64) (p filemap.Pointer, stored slot.Mask, err error) {
+	const perChunk = presenceChunkBlocks / slot.PieceBlocks
+	c, err := f.presenceOf(ctx, piece/perChunk)
+	if err != nil {
+		return p, 0, err
+	}
+	p, err = f.Pointer(ctx, piece)
+	return p, slot.Mask(c.word(piece%perChunk)) &^ p.Present(), err
+}
+
+// BeginMove copies all current blocks of a piece. It returns nil if the store has none of them, unless rewrite asks for
+// a new slot anyway.
+func (f *File) BeginMove(ctx context.Context, in *layout.Inode, piece uint64, rewrite bool) (*Move, error) {
+	p, stored, err := f.locate(ctx, piece)
+	if err != nil || stored == 0 && (!rewrite || p.Mask == 0) {
+		return nil, err
+	}
+	m := &Move{f: f, buffer: pieceBuffers.Get().(*[slot.PieceBytes]byte), change: in.Change, ctime: in.Ctime}
+	m.Owner, m.Mask = f.owner(piece), stored|p.Mask
+	for from, to := range runsOf(piece, m.Mask) {
+		data := m.buffer[len(m.Blocks)*blockSize:][:(to-from)*blockSize]
+		if err := f.readBlocks(ctx, data, from*blockSize); err != nil {
+			return nil, err
+		}
+		m.Blocks = slices.AppendSeq(m.Blocks, slices.Chunk(data, blockSize))
+	}
+	f.moves.mu.Lock()
+	defer f.moves.mu.Unlock()
+	f.moves.list = append(f.moves.list, m)
+	return m, nil
+}
+
+// Current reports whether the copy still equals the piece. in is the committed inode.
+func (m *Move) Current(in *layout.Inode) bool {
+	return !m.stale.Load() || in.Change == m.change && in.Ctime == m.ctime
+}
+
+// Close frees the copy. It needs no lock.
+func (m *Move) Close() {
+	pieceBuffers.Put(m.buffer)
+	ms := &m.f.moves
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	ms.list = slices.DeleteFunc(ms.list, func(other *Move) bool { return other == m })
+}
+
+// Adopt points to the slot of a current Move, and frees the piece's blocks in the store. Cached blocks stay valid.
+// An operation may adopt several pieces.
+func (e Edit) Adopt(m *Move) error {
+	_, stored, err := e.f.locate(e.ctx, m.Piece)
+	if err != nil {
+		return err
+	}
+	if first := m.Piece * slot.PieceBlocks; stored != 0 {
+		e.c.moved = append(e.c.moved, e.f.span(first, first+slot.PieceBlocks))
+	}
+	return e.repoint(m.Piece, func(p filemap.Pointer) filemap.Pointer {
+		return filemap.Pointer{Ref: m.Ref, Stored: m.Mask.Count(), Mask: m.Mask, Zeros: p.Zeros}
+	})
+}
+
+// NextPooled returns the first piece from piece on that may have a pointer. It reads one map page, and reports whether
+// it has found the pointer. The result is layout.DataBlocksMax/slot.PieceBlocks if there is none.
+func (f *File) NextPooled(ctx context.Context, piece uint64) (next uint64, found bool, err error) {
+	first := piece * slot.PieceBlocks
+	for piece := range pieces(first, pageEnd(first)) {
+		if p, err := f.Pointer(ctx, piece); err != nil || p.Present() != 0 {
+			return piece, err == nil, err
+		}
+	}
+	first, err = f.SkipHoles(ctx, pageEnd(first), layout.DataBlocksMax)
+	return first / slot.PieceBlocks, false, err
+}
+
+// MoveBack moves a piece from the pool to the store.
+func (e Edit) MoveBack(piece uint64) error {
+	p, _, err := e.f.locate(e.ctx, piece)
+	if err != nil {
+		return err
+	}
+	for from, to := range runsOf(piece, p.Mask) {
+		data := make([]byte, (to-from)*blockSize)
+		if err := e.f.readBlocks(e.ctx, data, from*blockSize); err != nil {
+			return err
+		}
+		if err := e.unmap(from, to); err != nil {
+			return err
+		}
+		e.c.runs = append(e.c.runs, run{layout.DataAddr(e.f.ino, from), data})
+	}
+	for from, to := range runsOf(piece, p.Zeros) {
+		if err := e.zero(from, to, to-from); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Discard turns the given pooled blocks of a piece into holes, without reading them.
+func (e Edit) Discard(piece uint64, blocks slot.Mask) error {
+	p, _, err := e.f.locate(e.ctx, piece)
+	if err != nil {
+		return err
+	}
+	for from, to := range runsOf(piece, p.Mask&blocks) {
+		if err := e.trim(from, to, to-from); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// DropSlot drops a live slot to which nothing points.
+func (c *Changes) DropSlot(s slot.Info) { c.events.Drop(s.Ref, s.Mask.Count()) }

@@ -1,0 +1,101 @@
+package mover
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"dfs/internal/pool"
+)
+
+// recheckAfter is how long a session believes that the cluster has no pool.
+const recheckAfter = 3 * time.Second
+
+// gauge caches the leader's last report of the pool's space.
+type gauge struct {
+	client pool.Client
+	last   atomic.Pointer[reading]
+	asking atomic.Bool // in the background
+}
+
+type reading struct {
+	pool.Space
+	at    time.Time
+	zeros atomic.Uint64 // the blocks that this session has allocated since
+}
+
+// read returns a report that is younger than age.
+func (g *gauge) read(ctx context.Context, age time.Duration) (*reading, error) {
+	if g.client == nil {
+		return new(reading), nil
+	}
+	if r := g.last.Load(); r != nil && time.Since(r.at) < age {
+		return r, nil
+	}
+	sp, err := g.client.Space(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := &reading{Space: sp, at: time.Now()}
+	g.last.Store(r)
+	return r, nil
+}
+
+func (g *gauge) enabled() bool {
+	r := g.last.Load()
+	return r != nil && r.Enabled
+}
+
+// Active reports whether the cluster may have a pool. It does not wait, but asks the leader in the background.
+func (m *Mover) Active() bool {
+	g := &m.gauge
+	if g.client == nil {
+		return false
+	}
+	if r := g.last.Load(); r != nil && (r.Enabled || time.Since(r.at) < recheckAfter) {
+		return r.Enabled
+	}
+	if g.asking.CompareAndSwap(false, true) {
+		m.host.Go(func(ctx context.Context) {
+			defer g.asking.Store(false)
+			if _, err := g.read(ctx, recheckAfter); err != nil {
+				pause(ctx, nil, recheckAfter)
+			}
+		})
+	}
+	return true
+}
+
+// Space asks the leader for the pool's space.
+func (m *Mover) Space(ctx context.Context) (pool.Space, error) {
+	r, err := m.gauge.read(ctx, 0)
+	if err != nil {
+		return pool.Space{}, err
+	}
+	return r.Space, nil
+}
+
+// Require returns KindNotSupported unless the cluster has a pool.
+func (m *Mover) Require(ctx context.Context) error {
+	if m.gauge.enabled() {
+		return nil
+	}
+	if sp, err := m.Space(ctx); err != nil || sp.Enabled {
+		return err
+	}
+	return errNoPool
+}
+
+// Discover reports whether the cluster has a pool of which the session did not know.
+func (m *Mover) Discover(ctx context.Context) bool {
+	return !m.gauge.enabled() && m.Require(ctx) == nil
+}
+
+// pause waits for wake, at most for d.
+func pause(ctx context.Context, wake <-chan struct{}, d time.Duration) {
+	select {
+	case <-wake:
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}

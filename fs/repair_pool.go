@@ -1,0 +1,51 @@
+package fs
+
+import (
+	"context"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/slot"
+)
+
+// dropSlot drops a live slot unless its owner points to it. s.Mask has the stored blocks.
+func (r *repair) dropSlot(ctx context.Context, s slot.Info) (bool, error) {
+	if err := r.ss.flush(ctx, 0); err != nil {
+		return false, err
+	}
+	// The page is read whatever the inode says, because a salvage keeps the map of a lost inode.
+	p, err := r.storedPointer(ctx, s.Piece)
+	if err != nil || p.Ref == s.Ref {
+		return false, err
+	}
+	r.t.blocks.DropSlot(s)
+	return true, r.t.commit(ctx)
+}
+
+func (r *repair) storedPointer(ctx context.Context, piece uint64) (filemap.Pointer, error) {
+	page, err := r.t.vdisk(ctx, r.n).Get(filemap.Block(piece))
+	if err != nil {
+		return filemap.Pointer{}, err
+	}
+	return filemap.Get(page, slot.Owner{Ino: r.Ino, Piece: piece})
+}
+
+// punchLost turns the blocks of s.Mask into holes, if the file still has them in that slot.
+func (r *repair) punchLost(ctx context.Context, s slot.Info) (bool, error) {
+	if _, err := r.ss.load(ctx, r.n); errors.Is(err, errors.KindStale) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	if p, err := r.n.data.Pointer(ctx, s.Piece); err != nil || p.Ref != s.Ref || p.Mask&s.Mask == 0 {
+		return false, err
+	}
+	e, err := r.t.modify(ctx, r.n, false)
+	if err != nil {
+		return false, err
+	}
+	if err := e.Discard(s.Piece, s.Mask); err != nil {
+		return false, err
+	}
+	return true, r.t.commit(ctx)
+}
