@@ -275,6 +275,9 @@ func TestFsx(t *testing.T) {
 		ino, h := m.create(RootIno, "f")
 		model := &mnode{}
 		for i := range 600 {
+			if w.disk.Pool() != nil {
+				m.move(ino, uint64(r.Intn(6)))
+			}
 			off := r.Intn(1 << 20)
 			n := 1 + r.Intn([...]int{100, 5000, 300_000}[r.Intn(3)])
 			switch r.Intn(6) {

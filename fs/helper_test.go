@@ -24,8 +24,12 @@ type world struct {
 	walTarget int
 }
 
+// newWorld has a pool in the tests whose names begin with TestPool.
 func newWorld(t testing.TB, capacity uint64) *world {
 	w := &world{t: t, disk: fstest.NewDisk(capacity), locks: fstest.NewLocks()}
+	if strings.HasPrefix(t.Name(), "TestPool") {
+		w.disk.EnablePool(1 << 30)
+	}
 	t.Cleanup(func() {
 		if err := w.disk.Defect(); err != nil {
 			t.Errorf("the store found: %v", err)
@@ -53,6 +57,9 @@ func (w *world) mount(o Options) *mount {
 	}
 	if o.Logger == nil && testing.Verbose() {
 		o.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
+	}
+	if o.Pool == nil {
+		o.Pool = w.disk.PoolClient
 	}
 	s, err := New(o)
 	if err != nil {
@@ -172,6 +179,10 @@ func want(t testing.TB, what string, err error, no syscall.Errno) {
 // fsck runs the checker on the device.
 func (w *world) fsck() *fsck.Report {
 	w.t.Helper()
+	if w.disk.Pool() != nil {
+		w.checkMaps()
+		return &fsck.Report{}
+	}
 	_, _, used := w.disk.Counts()
 	count := uint64(used)
 	rep, err := fsck.Check(ctx, w.disk.Checked(), fsck.Options{UsedBlocks: &count})

@@ -103,6 +103,7 @@ func (x *mixed) length() uint64 {
 }
 
 func (x *mixed) step() {
+	x.moveSome()
 	f := x.files[x.r.Intn(len(x.files))]
 	switch k := x.r.Intn(100); {
 	case k < 16:

@@ -9,7 +9,6 @@ import (
 	"dfs/fs/internal/mover"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/wal"
@@ -62,8 +61,7 @@ func (f movingFile) Close() { f.ss.put(f.n) }
 // ifMovable calls step with the file locked, unless the file is gone or must stay as it is.
 func (f movingFile) ifMovable(ctx context.Context, u use, step func(in *layout.Inode) error) error {
 	err := f.ss.withInode(ctx, u, func(_ *node, in *layout.Inode) error {
-		if !in.IsRegular() || in.Flags&(layout.FlagKeep|layout.FlagTruncating) != 0 ||
-			in.Size < filemap.FileBytesMin && in.MapPages == 0 {
+		if !in.Movable() {
 			return nil
 		}
 		return step(in)

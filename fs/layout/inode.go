@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/pool/filemap"
 )
 
 // The inode block, little-endian:
@@ -237,6 +238,11 @@ func (in *Inode) dying() bool { return in.Flags&FlagOrphan != 0 && in.Flags&Flag
 // while it is open without a name keeps the blocks below its size.)
 func (in *Inode) Freeing() bool { return in.dying() && in.TrimFrom*BlockSize < in.Size }
 
+// Movable reports whether the file's data may move to the pool now.
+func (in *Inode) Movable() bool {
+	return in.IsRegular() && in.Flags&(FlagKeep|FlagTruncating) == 0 && (in.Size >= filemap.FileBytesMin || in.MapPages > 0)
+}
+
 // validate checks what the decoded fields must satisfy together.
 func (in *Inode) validate(ino uint64) error {
 	bad := ""
@@ -253,6 +259,8 @@ func (in *Inode) validate(ino uint64) error {
 		bad = "unknown file type"
 	case (in.Flags&FlagMapped != 0) != (in.MapPages > 0) || in.MapPages == 0 && in.Pooled > 0:
 		bad = "the map's flag and counts differ"
+	case in.MapPages > 0 && (inline || !in.IsRegular() || in.Pooled > in.Blocks || in.MapPages > in.Blocks-in.Pooled):
+		bad = "the map does not fit the file"
 	case in.Nlink > LinkMax:
 		bad = "link count out of range"
 	case in.Size > MaxFileSize:

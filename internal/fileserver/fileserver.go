@@ -20,6 +20,7 @@ import (
 	"dfs/internal/fileserver/seam"
 	"dfs/internal/fileserver/snapview"
 	"dfs/internal/net/cluster"
+	"dfs/internal/pool/poolrpc"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
 	"dfs/wal"
@@ -38,9 +39,11 @@ const idleFlush = 50 * time.Millisecond
 type Options struct {
 	// Name tells people whose session it is: host and mount point.
 	Name string
+	// Node is the id of the node that runs the file server, if any. Its pool disks are read first.
+	Node string
 	// TTL is the lease asked for; 0: the service's default (10 s).
 	TTL time.Duration
-	// FS are the file server's own settings; Invalidator, SessionEnded and Logger are set here.
+	// FS are the file server's own settings; Invalidator, SessionEnded, Pool and Logger are set here.
 	FS fs.Options
 	// PendingBytesMax bounds dirty data; 0: the log's default.
 	PendingBytesMax int64
@@ -60,6 +63,7 @@ type FileServer struct {
 	opt     Options
 	inval   lateInvalidator
 	views   *snapview.Pool
+	pool    *poolrpc.Client
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
@@ -130,10 +134,16 @@ func (h *holder) SessionEnded(cause error) {
 
 // Open opens a session with the cluster and a file server on it. ctx bounds the opening.
 // The cluster stays the caller's to close, after the FileServer.
-func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (*FileServer, error) {
+func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer, err error) {
 	opt.Logger = cmp.Or(opt.Logger, slog.New(slog.DiscardHandler))
 	f := &FileServer{cluster: cl, opt: opt, lost: make(chan error, 1)}
 	f.ctx, f.stop = context.WithCancel(context.Background())
+	f.pool = dialPool(cl, &opt)
+	defer func() {
+		if err != nil {
+			f.pool.Close()
+		}
+	}()
 	o := opt.FS
 	o.Logger = opt.Logger
 	o.Invalidator = &f.inval
@@ -144,7 +154,6 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (*FileServer, e
 		default:
 		}
 	}
-	var err error
 	if f.Server, err = fs.New(o); err != nil {
 		return nil, err
 	}
@@ -338,6 +347,7 @@ func (f *FileServer) Close(ctx context.Context) error {
 	}
 	err = cmp.Or(err, now.log.Close())
 	now.store.Close()
+	f.pool.Close()
 	f.awaitLeft(closing)
 	if f.file != nil {
 		f.file.close(err == nil && ended)

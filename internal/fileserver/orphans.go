@@ -2,14 +2,12 @@ package fileserver
 
 import (
 	"context"
-	stderrors "errors"
 	"log/slog"
 	"slices"
 	"time"
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
 )
@@ -20,7 +18,7 @@ const (
 	// orphanGrace is how long an unlinked file must be open nowhere before it is freed, and the time between two
 	// rounds over the same writers.
 	orphanGrace = 30 * time.Second
-	// collectorCacheBytes bounds the cache of a round, which reads only inodes and orphan lists.
+	// collectorCacheBytes bounds the cache of a round, which reads only inodes, map pages and orphan lists.
 	collectorCacheBytes = 4 << 20
 )
 
@@ -66,27 +64,7 @@ func CollectOrphans(ctx context.Context, replica retiredSource, cl *cluster.Clus
 
 // collectRound runs one round under a new session, and returns that session's writer.
 func collectRound(ctx context.Context, c *fs.Collector, cl *cluster.Cluster, log *slog.Logger) (blockstore.WriterID, error) {
-	server, err := fs.New(fs.Options{CacheBytes: collectorCacheBytes, OrphanInterval: orphanGrace, Logger: log})
-	if err != nil {
-		return 0, err
-	}
-	opening, cancel := context.WithTimeout(ctx, closeWait)
-	defer cancel()
-	be, err := openBackend(opening, cl, server, Options{Name: "orphan collector", Logger: log})
-	if err != nil {
-		return 0, err
-	}
-	err = c.Round(ctx, server, be.parts())
-
-	// A node that stops still ends the session in order if that takes no time.
-	closing, stop := context.WithTimeout(context.WithoutCancel(ctx), closeWait)
-	defer stop()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })()
-	err = stderrors.Join(err, server.Close(closing))
-	if cerr := be.closeClerk(closing); !errors.Is(cerr, errors.KindSessionEnded) {
-		err = stderrors.Join(err, cerr)
-	}
-	be.store.Close()
-	_ = be.log.Close() // server.Close has reported what was not flushed
-	return be.clerk.Session().Writer, err
+	opt := Options{Name: "orphan collector", Logger: log}
+	opt.FS = fs.Options{CacheBytes: collectorCacheBytes, OrphanInterval: orphanGrace}
+	return withSession(ctx, cl, opt, func(s *fs.Server, be fs.Backend) error { return c.Round(ctx, s, be) })
 }

@@ -24,7 +24,8 @@ func newViews(cl *cluster.Cluster, o fs.Options) (*snapview.Pool, error) {
 		return nil, err
 	}
 	budget := int64(o.CacheBlocks) * wal.BlockSize / viewCacheShare
-	return snapview.NewPool(reader, snapview.Options{CacheBytes: budget, QuorumWait: o.QuorumWait, Logger: o.Logger}), nil
+	options := snapview.Options{CacheBytes: budget, QuorumWait: o.QuorumWait, Slots: o.Pool, Logger: o.Logger}
+	return snapview.NewPool(reader, options), nil
 }
 
 // Snapshots lists the cluster's snapshots, oldest first.

@@ -30,6 +30,7 @@ type fileService struct {
 func newFileService(opt *Options, cl *cluster.Cluster) *fileService {
 	s := &fileService{cluster: cl, options: fileserver.Options{
 		Name:        lockstate.FileServiceName(string(opt.ID)),
+		Node:        string(opt.ID),
 		SessionFile: filepath.Join(opt.Data, "session.json"),
 		FS:          fs.Options{CacheBytes: opt.CacheBytes},
 		Logger:      opt.Logger,

@@ -97,7 +97,7 @@ func (m *Mover) moveBatch(ctx context.Context, pieces []slot.Owner, rewrite bool
 			moves = append(moves, move)
 		}
 	}
-	slices.SortFunc(moves, func(a, b *contents.Move) int { return compareOwners(a.Owner, b.Owner) })
+	slices.SortFunc(moves, func(a, b *contents.Move) int { return a.Compare(b.Owner) })
 	for len(moves) > 0 {
 		run, err := m.put(ctx, moves)
 		if err != nil {
@@ -111,10 +111,6 @@ func (m *Mover) moveBatch(ctx context.Context, pieces []slot.Owner, rewrite bool
 		m.moved.Add(uint64(run.Count))
 	}
 	return failure
-}
-
-func compareOwners(a, b slot.Owner) int {
-	return cmp.Or(cmp.Compare(a.Ino, b.Ino), cmp.Compare(a.Piece, b.Piece))
 }
 
 // put is step 2 for as many of the moves as one grant takes.

@@ -80,7 +80,7 @@ func (q *queue) age(now time.Time, all bool) {
 			delete(q.pieces, o)
 		}
 	}
-	slices.SortFunc(q.due[before:], compareOwners)
+	slices.SortFunc(q.due[before:], slot.Owner.Compare)
 }
 
 // take removes the next batch. A later write to one of its pieces enters that piece again.

@@ -20,6 +20,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool"
 )
 
 const (
@@ -39,8 +40,9 @@ type Source interface {
 
 // Options configures a Pool.
 type Options struct {
-	CacheBytes int64         // for the blocks of all views together
-	QuorumWait time.Duration // as in fs.Options
+	CacheBytes int64                                // for the blocks of all views together
+	QuorumWait time.Duration                        // as in fs.Options
+	Slots      func(blockstore.Session) pool.Client // fs.Options.Pool; only reads are made
 	Logger     *slog.Logger
 }
 
@@ -78,7 +80,7 @@ func NewPool(source Source, o Options) *Pool {
 		list: listing{source: source, wait: wait, turn: make(chan struct{}, 1)},
 		options: fs.Options{
 			CacheBytes: share, CacheInodes: inodesCached, ReadAheadBytes: int(min(share/2+1, readAheadBytesMax)),
-			QuorumWait: wait, OrphanInterval: -1, NoAtime: true, Logger: o.Logger,
+			QuorumWait: wait, OrphanInterval: -1, NoAtime: true, Pool: o.Slots, Logger: o.Logger,
 		},
 	}
 }
@@ -113,7 +115,18 @@ func (p *Pool) use(ctx context.Context, v blockstore.View, f func(*server) error
 	if err := p.start(ctx, s); err != nil {
 		return err
 	}
-	return f(s)
+	if err = f(s); errors.Is(err, errors.KindIO) && p.removed(ctx, v) { // its slots in the pool may be free already
+		return errors.New(errors.KindStale, "the snapshot was removed")
+	}
+	return err
+}
+
+// removed reports whether the leader confirms, without a long wait, that a snapshot is gone.
+func (p *Pool) removed(ctx context.Context, v blockstore.View) bool {
+	ctx, cancel := context.WithTimeout(ctx, recheckAfter)
+	defer cancel()
+	list, err := p.Snapshots(ctx)
+	return err == nil && !slices.ContainsFunc(list, func(s blockstore.Snapshot) bool { return s.View == v })
 }
 
 // acquire returns the server of v with one more user. It waits while all servers are busy with other snapshots.

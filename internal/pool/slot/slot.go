@@ -68,6 +68,11 @@ type Owner struct {
 	Piece uint64 // the file offset divided by PieceBytes
 }
 
+// Compare orders pieces by inode, and then by offset.
+func (o Owner) Compare(other Owner) int {
+	return cmp.Or(cmp.Compare(o.Ino, other.Ino), cmp.Compare(o.Piece, other.Piece))
+}
+
 // Mask has one bit for each block of a piece, LSB first.
 type Mask uint64
 

@@ -1,0 +1,73 @@
+package fileserver
+
+import (
+	"context"
+	stderrors "errors"
+	"os"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/fs"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
+	"dfs/internal/pool"
+	"dfs/internal/pool/poolrpc"
+)
+
+// jobCacheBytes bounds the cache of a job that reads each block once.
+const jobCacheBytes = 16 << 20
+
+// dialPool connects the file server of opt to the pool. The caller closes the client after that server.
+func dialPool(cl *cluster.Cluster, opt *Options) *poolrpc.Client {
+	client := poolrpc.Dial(cl, poolrpc.Options{Log: opt.Logger, LocalNode: opt.Node})
+	opt.FS.Pool = func(s blockstore.Session) pool.Client { return client.Writer(uint64(s.Writer), s.Token) }
+	return client
+}
+
+// withFiles runs a job on a file server of its own, without a kernel. The loss of the session fails the job.
+func withFiles(ctx context.Context, cl *cluster.Cluster, opt Options, work func(*fs.Server) error) error {
+	opt.FS = fs.Options{CacheBytes: jobCacheBytes, OrphanInterval: -1, NoAtime: true,
+		RootUID: uint32(os.Geteuid()), RootGID: uint32(os.Getegid())}
+	defer dialPool(cl, &opt).Close()
+	_, err := withSession(ctx, cl, opt, func(s *fs.Server, be fs.Backend) error {
+		if err := s.Attach(ctx, be); err != nil {
+			return err
+		}
+		if err := work(s); err != nil {
+			return err
+		}
+		return s.SyncMount(ctx)
+	})
+	return err
+}
+
+// withSession gives work a new file server and a new session, closes both, and returns the session's writer.
+func withSession(ctx context.Context, cl *cluster.Cluster, opt Options,
+	work func(*fs.Server, fs.Backend) error) (blockstore.WriterID, error) {
+	var server *fs.Server
+	opt.FS.Logger = opt.Logger
+	opt.FS.SessionEnded = func(error) { _ = server.Close(ctx) } // or its calls would wait for the next session
+	server, err := fs.New(opt.FS)
+	if err != nil {
+		return 0, err
+	}
+	opening, cancel := context.WithTimeout(ctx, closeWait)
+	defer cancel()
+	be, err := openBackend(opening, cl, server, opt)
+	if err != nil {
+		return 0, err
+	}
+	err = work(server, be.parts())
+
+	// A node that stops still ends the session in order if that takes no time.
+	closing, stop := context.WithTimeout(context.WithoutCancel(ctx), closeWait)
+	defer stop()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })()
+	err = stderrors.Join(err, server.Close(closing))
+	if cerr := be.closeClerk(closing); !errors.Is(cerr, errors.KindSessionEnded) {
+		err = stderrors.Join(err, cerr)
+	}
+	be.store.Close()
+	_ = be.log.Close() // server.Close has reported what was not flushed
+	return be.clerk.Session().Writer, err
+}

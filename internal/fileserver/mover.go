@@ -1,0 +1,203 @@
+package fileserver
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/fs"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/fileserver/backlog"
+	"dfs/internal/net/cluster"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/poolrpc"
+	"dfs/internal/pool/slot"
+)
+
+const (
+	// moverPoll is how often the leader checks its own state for new writes.
+	moverPoll = 500 * time.Millisecond
+	// fileQuiet is how long a file is left to its writer's mover, and overwriteRest how long an overwrite stays.
+	fileQuiet, overwriteRest = 4 * time.Second, 5 * time.Minute
+	// From pressurePercent of the store's capacity on, nothing rests.
+	pressurePercent = 70
+	// The pause after a scan is scanPause times its duration, or pressurePause times under pressure.
+	scanPause, pressurePause = 50, 4
+	// rescanAfter is the time between scans while nothing is written and nothing can move yet.
+	rescanAfter = 30 * time.Second
+	// roundPieces is how many pieces are handed to the file server at a time, and rewritesMax how many may be queued.
+	roundPieces, rewritesMax = 256, 1 << 16
+)
+
+// Mover is the leader's mover. It moves to the pool what no other file server moves: files from before the pool,
+// leftovers of ended sessions, and overwrites that have rested. It holds a session only while it moves.
+type Mover struct {
+	replica retiredSource
+	device  backlog.Device
+	log     *slog.Logger
+	hasRoom func(ctx context.Context) bool
+	session func(ctx context.Context, work func(*fs.Server) error) error
+
+	// Only Run uses these.
+	history []storeState // of the last overwriteRest, and one older
+	next    time.Time    // no scan starts earlier
+	failed  int          // rounds in a row
+
+	mu       sync.Mutex
+	scanned  storeState // before the last scan; zero if this leader has not scanned
+	totals   backlog.Totals
+	rewrites []slot.Owner
+}
+
+type storeState struct {
+	blockstore.Space
+	lastWrite uint64
+	at        time.Time
+}
+
+// NewMover returns the mover of a node, which works only while that node leads a cluster with a pool.
+func NewMover(replica retiredSource, device backlog.Device, cl *cluster.Cluster, node string, log *slog.Logger) *Mover {
+	m := &Mover{replica: replica, device: device, log: log}
+	m.hasRoom = func(ctx context.Context) bool {
+		ctx, cancel := context.WithTimeout(ctx, closeWait)
+		defer cancel()
+		client := poolrpc.Dial(cl, poolrpc.Options{Log: log})
+		defer client.Close()
+		sp, err := client.Space(ctx)
+		return err == nil && sp.Available >= slot.PieceBlocks
+	}
+	m.session = func(ctx context.Context, work func(*fs.Server) error) error {
+		return withFiles(ctx, cl, Options{Name: "pool mover", Node: node, Logger: log}, work)
+	}
+	return m
+}
+
+// Backlog returns the bytes that wait in the store for a move, without recent overwrites. They are not known while the
+// store has grown since the last scan.
+func (m *Mover) Backlog() (bytes uint64, known bool) {
+	now, active := m.state()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	bytes = (m.totals.Due + m.totals.Busy) * slot.BlockSize
+	grown := now.UsedBlocks >= m.scanned.UsedBlocks+filemap.FileBytesMin/slot.BlockSize
+	return bytes, active && !m.scanned.at.IsZero() && (bytes > 0 || !grown)
+}
+
+// Rewrite asks for new slots for these pieces, so that their segments become empty. It does not wait. The caller asks
+// again for the pieces that stay.
+func (m *Mover) Rewrite(owners []slot.Owner) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.rewrites = append(m.rewrites, owners[:min(len(owners), rewritesMax-len(m.rewrites))]...)
+	slices.SortFunc(m.rewrites, slot.Owner.Compare)
+	m.rewrites = slices.Compact(m.rewrites)
+}
+
+// Run works until ctx ends.
+func (m *Mover) Run(ctx context.Context) {
+	for retry.Sleep(ctx, moverPoll) == nil {
+		now, active := m.state()
+		if !active {
+			m.history = nil
+			m.publish(storeState{}, backlog.Totals{})
+			continue
+		}
+		if m.remember(now); !m.wanted(ctx, now) {
+			continue
+		}
+		if err := m.round(ctx, now); err == nil {
+			m.failed = 0
+		} else if ctx.Err() == nil {
+			m.failed = min(m.failed+1, 6)
+			m.next = time.Now().Add(moverPoll << m.failed)
+			m.log.Warn("could not move all data to the pool; will retry", "error", err)
+		}
+	}
+}
+
+func (m *Mover) state() (now storeState, active bool) {
+	if m.replica.Leadership().Self {
+		m.replica.View(func(s *blockstore.State, _ uint64) {
+			now, active = storeState{s.Space(), s.LastWriteIndex(), time.Now()}, s.Pool().Copies > 0
+		})
+	}
+	return now, active
+}
+
+// remember dates log indexes. All that was written before this node began to lead counts as rested.
+func (m *Mover) remember(now storeState) {
+	m.history = append(m.history, now)
+	for len(m.history) > 1 && now.at.Sub(m.history[1].at) >= overwriteRest {
+		m.history = m.history[1:]
+	}
+}
+
+func (m *Mover) publish(scanned storeState, totals backlog.Totals) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.scanned, m.totals = scanned, totals
+}
+
+// wanted reports whether a scan may find anything new.
+func (m *Mover) wanted(ctx context.Context, now storeState) bool {
+	m.mu.Lock()
+	last, totals, rewrites := m.scanned, m.totals, len(m.rewrites)
+	m.mu.Unlock()
+	return !now.at.Before(m.next) && (last.at.IsZero() || last.lastWrite != now.lastWrite || totals.Busy > 0 ||
+		totals.Resting > 0 && now.at.Sub(last.at) >= rescanAfter || (totals.Due > 0 || rewrites > 0) && m.hasRoom(ctx))
+}
+
+// round counts the backlog, and then moves what is due.
+func (m *Mover) round(ctx context.Context, now storeState) error {
+	policy, pause := backlog.Policy{Quiet: fileQuiet, Rested: m.history[0].lastWrite}, time.Duration(scanPause)
+	if now.UsedBlocks >= now.CapacityBlocks*pressurePercent/100 {
+		policy, pause = backlog.Policy{Quiet: time.Second, Rested: math.MaxUint64}, pressurePause
+	}
+	start := time.Now()
+	totals, err := backlog.Scan(ctx, m.device, policy, func(slot.Owner) error { return nil })
+	if err != nil {
+		return err
+	}
+	m.next = time.Now().Add(pause * time.Since(start))
+	m.mu.Lock()
+	rewrites := m.rewrites
+	m.scanned, m.totals, m.rewrites = now, totals, nil
+	m.mu.Unlock()
+	if totals.Due == 0 && len(rewrites) == 0 || !m.hasRoom(ctx) {
+		return nil
+	}
+	return m.session(ctx, func(files *fs.Server) error {
+		return cmp.Or(m.moveDue(ctx, files, policy), files.MovePieces(ctx, rewrites, true))
+	})
+}
+
+// moveDue goes on after the failure of a file, as long as this node leads and the pool has room.
+func (m *Mover) moveDue(ctx context.Context, files *fs.Server, policy backlog.Policy) (failure error) {
+	var pieces []slot.Owner
+	_, err := backlog.Scan(ctx, m.device, policy, func(o slot.Owner) error {
+		if pieces = append(pieces, o); len(pieces) < roundPieces {
+			return nil
+		}
+		if !m.replica.Leadership().Self {
+			return errors.Of(errors.KindNotLeader)
+		}
+		err := files.MovePieces(ctx, pieces, false)
+		if failure, pieces = cmp.Or(failure, err), pieces[:0]; err != nil && (!files.Live() || !m.hasRoom(ctx)) {
+			return err
+		}
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.totals.Due = max(m.totals.Due, roundPieces*slot.PieceBlocks+1) - roundPieces*slot.PieceBlocks // an estimate
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return cmp.Or(failure, files.MovePieces(ctx, pieces, false))
+}
