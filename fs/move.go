@@ -14,17 +14,14 @@ import (
 	"dfs/wal"
 )
 
-// EndGrants gives up the session's unused slots of the pool, cancels its unfinished moves, and flushes. The clerk calls
-// it for a recall.
+// EndGrants gives up the session's unused slots of the pool, and cancels its unfinished moves. For a recall, the clerk
+// calls it and then SyncAll.
 func (s *Server) EndGrants() error {
 	ss := s.cur.Load()
 	if ss == nil {
 		return nil
 	}
-	if err := ss.mover.EndGrants(); err != nil {
-		return err
-	}
-	return ss.flush(ss.ctx, 0)
+	return ss.mover.EndGrants()
 }
 
 // MovePieces is for dfs's own use. It moves pieces to the pool, and skips those that may not move or that change

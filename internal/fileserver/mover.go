@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -33,6 +34,8 @@ const (
 	rescanAfter = 30 * time.Second
 	// roundPieces is how many pieces are handed to the file server at a time, and rewritesMax how many may be queued.
 	roundPieces, rewritesMax = 256, 1 << 16
+	// rememberedMax bounds the recent moves that are remembered.
+	rememberedMax = 1 << 16
 )
 
 // Mover is the leader's mover. It moves to the pool what no other file server moves: files from before the pool,
@@ -45,9 +48,10 @@ type Mover struct {
 	session func(ctx context.Context, work func(*fs.Server) error) error
 
 	// Only Run uses these.
-	history []storeState // of the last overwriteRest, and one older
-	next    time.Time    // no scan starts earlier
-	failed  int          // rounds in a row
+	history []storeState             // of the last overwriteRest, and one older
+	moved   map[slot.Owner]time.Time // in the last overwriteRest
+	next    time.Time                // no scan starts earlier
+	failed  int                      // rounds in a row
 
 	mu       sync.Mutex
 	scanned  storeState // before the last scan; zero if this leader has not scanned
@@ -63,7 +67,7 @@ type storeState struct {
 
 // NewMover returns the mover of a node, which works only while that node leads a cluster with a pool.
 func NewMover(replica retiredSource, device backlog.Device, cl *cluster.Cluster, node string, log *slog.Logger) *Mover {
-	m := &Mover{replica: replica, device: device, log: log}
+	m := &Mover{replica: replica, device: device, log: log, moved: map[slot.Owner]time.Time{}}
 	m.hasRoom = func(ctx context.Context) bool {
 		ctx, cancel := context.WithTimeout(ctx, closeWait)
 		defer cancel()
@@ -159,6 +163,8 @@ func (m *Mover) round(ctx context.Context, now storeState) error {
 	if now.UsedBlocks >= now.CapacityBlocks*pressurePercent/100 {
 		policy, pause = backlog.Policy{Quiet: time.Second, Rested: math.MaxUint64}, pressurePause
 	}
+	maps.DeleteFunc(m.moved, func(_ slot.Owner, at time.Time) bool { return now.at.Sub(at) >= overwriteRest })
+	policy.Moved = m.moved
 	start := time.Now()
 	totals, err := backlog.Scan(ctx, m.device, policy, func(slot.Owner) error { return nil })
 	if err != nil {
@@ -181,6 +187,9 @@ func (m *Mover) round(ctx context.Context, now storeState) error {
 func (m *Mover) moveDue(ctx context.Context, files *fs.Server, policy backlog.Policy) (failure error) {
 	var pieces []slot.Owner
 	_, err := backlog.Scan(ctx, m.device, policy, func(o slot.Owner) error {
+		if len(m.moved) < rememberedMax {
+			m.moved[o] = time.Now()
+		}
 		if pieces = append(pieces, o); len(pieces) < roundPieces {
 			return nil
 		}

@@ -33,10 +33,10 @@ type queue struct {
 }
 
 type progress struct {
-	written     time.Time
-	streamed    slot.Mask // the blocks that a stream has completed
-	begun, tail bool      // a stream has written the piece's first byte, and the file's last
-	due         bool
+	written    time.Time
+	streamed   slot.Mask // the blocks that a stream has completed
+	edge, tail bool      // a stream has written the piece's first or last byte, and the file's last
+	due        bool
 }
 
 func (q *queue) note(w Write, now time.Time) {
@@ -53,7 +53,7 @@ func (q *queue) note(w Write, now time.Time) {
 		if p.written = now; stream {
 			from, to := max(w.Off, base)-base, min(w.End-base, slot.PieceBytes)
 			p.streamed |= slot.Run(int(from/slot.BlockSize), int(to/slot.BlockSize))
-			p.begun, p.tail = p.begun || from == 0, p.tail || w.Appends
+			p.edge, p.tail = p.edge || from == 0 || to == slot.PieceBytes, p.tail || w.Appends
 		}
 		if q.pieces[o] = p; p.streamed == slot.Full {
 			q.schedule(o)
@@ -74,7 +74,7 @@ func (q *queue) age(now time.Time, all bool) {
 	for o, p := range q.pieces {
 		switch rest := now.Sub(p.written); {
 		case p.due:
-		case all || p.begun && p.tail && rest >= tailRest:
+		case all || p.edge && p.tail && rest >= tailRest:
 			q.schedule(o)
 		case rest >= forgetAfter:
 			delete(q.pieces, o)

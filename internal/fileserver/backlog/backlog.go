@@ -29,6 +29,8 @@ type Policy struct {
 	Quiet time.Duration
 	// Rested is the log index up to which overwrites of pooled pieces have rested.
 	Rested uint64
+	// Moved has the times of recent moves. A piece that was wholly overwritten since has no pointer that shows this.
+	Moved map[slot.Owner]time.Time
 }
 
 // Totals counts the movable blocks in the store.
@@ -119,7 +121,7 @@ func (s *scan) read(a wal.Addr) bool {
 
 func (s *scan) piece(o slot.Owner, blocks, changed uint64) error {
 	switch {
-	case changed > s.policy.Rested && s.hasSlot(o):
+	case changed > s.policy.Rested && s.wasPooled(o):
 		s.totals.Resting += blocks
 	case time.Since(s.in.Ctime.Time()).Abs() < s.policy.Quiet:
 		s.totals.Busy += blocks
@@ -132,7 +134,10 @@ func (s *scan) piece(o slot.Owner, blocks, changed uint64) error {
 	return nil
 }
 
-func (s *scan) hasSlot(o slot.Owner) bool {
+func (s *scan) wasPooled(o slot.Owner) bool {
+	if at, moved := s.policy.Moved[o]; moved && s.in.Mtime.Time().After(at) {
+		return true
+	}
 	if s.in.MapPages == 0 || !s.read(layout.DataAddr(o.Ino, filemap.Block(o.Piece))) {
 		return false
 	}
