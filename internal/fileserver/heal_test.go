@@ -19,6 +19,7 @@ type fakeServer struct{ told []string }
 func (s *fakeServer) note(what string)                                 { s.told = append(s.told, what) }
 func (s *fakeServer) SyncAll(context.Context) error                    { return nil }
 func (s *fakeServer) ReturnReservation(context.Context) error          { return nil }
+func (*fakeServer) EndGrants() error                                   { return nil }
 func (s *fakeServer) OrphansLeft() bool                                { return true }
 func (s *fakeServer) PrepareRevoke(lockserver.LockID, lockserver.Mode) { s.note("prepare") }
 func (s *fakeServer) LeaseExpired()                                    { s.note("expired") }

@@ -18,6 +18,7 @@ type Holder interface {
 	lockserver.OrphanReporter
 	lockserver.Syncer
 	ReturnReservation(ctx context.Context) error
+	EndGrants() error
 }
 
 // Clerk is all that a file server needs of the lock service.
