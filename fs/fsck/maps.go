@@ -1,7 +1,6 @@
 package fsck
 
 import (
-	"encoding/binary"
 	"syscall"
 
 	"dfs/fs/layout"
@@ -27,9 +26,9 @@ func (m *mapScan) noteStored(span wal.Span, present []byte) {
 	if m.stored == nil {
 		m.stored = map[uint64]slot.Mask{}
 	}
-	for i := range span.Count / slot.PieceBlocks {
-		if mask := slot.Mask(binary.LittleEndian.Uint64(present[8*i:])); mask != 0 {
-			m.stored[span.Block/slot.PieceBlocks+i] = mask
+	for i := range span.Count {
+		if block := span.Block + i; present[i/8]>>(i%8)&1 != 0 {
+			m.stored[block/slot.PieceBlocks] |= 1 << (block % slot.PieceBlocks)
 		}
 	}
 }
