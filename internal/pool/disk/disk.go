@@ -110,7 +110,9 @@ func (d *Disk) scan(m Machine, store string) error {
 		}
 	}
 	err = d.measure()
-	_ = d.checkWrite(d.dir.SyncDir()) // a killed node may have left unsynced names; a failed disk still opens
+	if d.label.ID != 0 {
+		_ = d.checkWrite(d.dir.SyncDir()) // a killed node may have left unsynced names; a failed disk still opens
+	}
 	return err
 }
 

@@ -1,0 +1,28 @@
+package storage
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/testing/golden"
+)
+
+func TestMemoryGolden(t *testing.T) {
+	m, err := loadMemory(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(m.dir, memoryName)
+	saveErr := cmp.Or(m.replace(7, record{"/old", 7, "c"}), m.replace(7, record{"/new", 7, "c"}))
+	b, err := os.ReadFile(path)
+	if err := cmp.Or(saveErr, err, os.Truncate(path, int64(len(b)/2))); err != nil {
+		t.Fatal(err)
+	}
+	golden.Check(t, "disks-json-v1.hex", b)
+	if _, err := Remembered(m.dir); !errors.Is(err, errors.KindCorrupt) {
+		t.Errorf("a truncated file gives %v", err)
+	}
+}
