@@ -61,7 +61,7 @@ import (
 )
 
 // PoolMagic is how a connection of package poolrpc begins. It is handed over like a read connection.
-const PoolMagic = "DFSP"
+const PoolMagic = "DFSD"
 
 const (
 	// DecideTimeout bounds the time from accepting a connection to handing it over.

@@ -13,7 +13,7 @@
 //
 // # Format
 //
-// The caller begins with "DFSP" and a version byte. All else is frames, whose bodies are uvarints:
+// The caller begins with "DFSD" and a version byte. All else is frames, whose bodies are uvarints:
 //
 //	frame     CRC32C of the rest u32 | length of the body u32 | type u8 | body      (little-endian)
 //
