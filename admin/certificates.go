@@ -11,7 +11,7 @@ import (
 	"dfs/internal/wire/enrolpb"
 )
 
-// switchWait is how long RotateCA waits for the members to switch to the new CA.
+// switchWait is how long RotateCA waits for the nodes to switch to the new CA.
 const switchWait = 10 * time.Second
 
 // Certificate is an enrolled key with its newest certificate.
@@ -63,7 +63,7 @@ func (c *Client) Revoke(ctx context.Context, name string) error {
 }
 
 // RotateCA replaces the cluster's CA and deletes all tokens. Connections and certificates keep working. It waits a few
-// seconds for the members to switch, and returns the enrolled keys. Those with OldCA still trust the old CA.
+// seconds for the nodes to switch, and returns the enrolled keys. Those with OldCA still trust the old CA.
 func (c *Client) RotateCA(ctx context.Context) ([]Certificate, error) {
 	_, ca, err := c.listCertificates(ctx)
 	if err != nil {
@@ -76,7 +76,7 @@ func (c *Client) RotateCA(ctx context.Context) ([]Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	behind := func(c Certificate) bool { return c.Member && c.OldCA }
+	behind := func(c Certificate) bool { return (c.Member || c.Role == "storage") && c.OldCA }
 	for deadline := time.Now().Add(switchWait); ; {
 		list, err := c.Certificates(ctx)
 		if err != nil {

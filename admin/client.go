@@ -39,7 +39,7 @@ type Client struct {
 	seeds      []string // the addresses given to Dial
 	cluster    *cluster.Cluster
 	leaderWait time.Duration
-	ownDial    bool // host names mean whatever Options.Dial makes of them
+	dial       cluster.Dialer // if set, host names mean whatever it makes of them
 }
 
 // Dial returns a client for the cluster that has nodes at some of addrs (host:port). Nodes that do not reply are no
@@ -49,7 +49,7 @@ func Dial(ctx context.Context, addrs []string, opt Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{seeds: slices.Clone(addrs), cluster: cl, leaderWait: cmp.Or(opt.LeaderWait, 30*time.Second), ownDial: opt.Dial != nil}
+	c := &Client{seeds: slices.Clone(addrs), cluster: cl, leaderWait: cmp.Or(opt.LeaderWait, 30*time.Second), dial: opt.Dial}
 	if err := c.identify(ctx); err != nil {
 		c.Close()
 		return nil, err
@@ -75,7 +75,7 @@ func (c *Client) identify(ctx context.Context) error {
 
 // checkHosts fails if no node has ever replied and the name server knows none of the seeds' hosts.
 func (c *Client) checkHosts(ctx context.Context) error {
-	if c.ownDial || c.cluster.ID() != "" {
+	if c.dial != nil || c.cluster.ID() != "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

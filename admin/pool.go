@@ -30,17 +30,24 @@ type PoolSettings struct {
 
 // PoolStatus asks the leader about the pool. It lists nodes and disks before the pool is enabled too. A leader of an
 // earlier release causes KindNotSupported.
-func (c *Client) PoolStatus(ctx context.Context) (*Pool, error) {
+func (c *Client) PoolStatus(ctx context.Context) (*Pool, error) { return c.askPool(ctx, false) }
+
+// PoolStatusAfterFlush is PoolStatus, but calls the pool idle only once all mounts have sent what they have written.
+func (c *Client) PoolStatusAfterFlush(ctx context.Context) (*Pool, error) {
+	return c.askPool(ctx, true)
+}
+
+func (c *Client) askPool(ctx context.Context, flush bool) (*Pool, error) {
 	var status *Pool
 	err := c.callLeader(ctx, requestTimeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-		status, err = poolStatusAt(ctx, conn)
+		status, err = poolStatusAt(ctx, conn, flush)
 		return err
 	})
 	return status, err
 }
 
-func poolStatusAt(ctx context.Context, leader *grpc.ClientConn) (*Pool, error) {
-	reply, err := poolpb.NewPoolAdminClient(leader).Status(ctx, &poolpb.StatusRequest{})
+func poolStatusAt(ctx context.Context, leader *grpc.ClientConn, flush bool) (*Pool, error) {
+	reply, err := poolpb.NewPoolAdminClient(leader).Status(ctx, &poolpb.StatusRequest{Flush: flush})
 	if errors.Is(err, errors.KindNotImpl) {
 		return nil, errors.New(errors.KindNotSupported,
 			"the leader's release has no pool: upgrade every node first (see: dfs upgrade status)")

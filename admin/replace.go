@@ -52,7 +52,10 @@ func (c *Client) ReplaceNode(ctx context.Context, old, id, addr string, progress
 	if err := c.promote(ctx, node, progress); err != nil {
 		return unfinished(err, "node "+id+" is a non-voter", fmt.Sprintf("dfs node replace -c %s %s %s %s", c.seedList(), old, id, addr))
 	}
-	if err := c.remove(ctx, old); err != nil {
+	if err = c.retireDisks(ctx, old, progress); err == nil {
+		err = c.remove(ctx, old)
+	}
+	if err != nil {
 		return unfinished(err, "node "+id+" votes", fmt.Sprintf("dfs node remove --force -c %s %s", c.seedList(), old))
 	}
 	report(progress, Event{Step: StepRemoved, Node: old})
@@ -128,17 +131,11 @@ func (c *Client) recordSuccessor(ctx context.Context, n candidate) error {
 
 // RemoveNode takes a member out of the cluster. Without force it refuses to leave fewer than three voters, unless the
 // member is lost. The leader always refuses a removal that would leave no majority running.
+//
+// It removes storage nodes too. A running node's pool disks are drained first. A silent node's disks are forgotten: only
+// with force if the others have no room for the copies, and never if they may hold a last copy.
 func (c *Client) RemoveNode(ctx context.Context, id string, force bool) error {
-	if !force {
-		status, err := c.StatusWithLeader(ctx)
-		if err != nil {
-			return err
-		}
-		if err := checkRemoval(status, id); err != nil {
-			return err
-		}
-	}
-	return c.remove(ctx, id)
+	return c.RemoveNodeWithProgress(ctx, id, force, nil)
 }
 
 // checkRemoval refuses the removal of a voter that would leave fewer than three.

@@ -1,0 +1,127 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strconv"
+	"strings"
+
+	"google.golang.org/grpc"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
+	"dfs/internal/net/transport"
+	"dfs/internal/pool/slot"
+	"dfs/internal/wire/poolpb"
+)
+
+// diskPrefixMin is the least number of digits that may stand for a disk's id.
+const diskPrefixMin = 4
+
+// AddedDisk is the result of AddDisk.
+type AddedDisk struct {
+	ID, Node, Path string
+	FreeBytes      uint64 // that the pool may take
+	SharesStore    bool   // the node's store is on the same file system
+	Known          bool   // the directory was a disk of this cluster before, and keeps its data
+}
+
+// AddDisk gives a directory to the pool. dir is an absolute path on the machine of the node at addr.
+func (c *Client) AddDisk(ctx context.Context, addr, dir string) (added AddedDisk, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.leaderWait+changeTimeout)
+	defer cancel()
+	err = c.atDisks(addr, func(disks poolpb.DisksClient) error {
+		r, err := disks.Add(ctx, &poolpb.AddDiskRequest{Path: dir})
+		if err == nil {
+			added = AddedDisk{ID: slot.DiskID(r.GetId()).String(), Node: r.GetNode(), Path: r.GetPath(),
+				FreeBytes: r.GetFreeBytes(), SharesStore: r.GetSharesStore(), Known: r.GetKnown()}
+		}
+		return err
+	})
+	return added, err
+}
+
+// atDisks calls the member or storage node at addr.
+func (c *Client) atDisks(addr string, call func(poolpb.DisksClient) error) error {
+	conn, err := grpc.NewClient(cluster.DialTarget(addr), cluster.DialOptions(nil, transport.ForDisks(c.dial))...)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	switch err = call(poolpb.NewDisksClient(conn)); {
+	case errors.Is(err, errors.KindNotImpl):
+		return errors.New(errors.KindNotSupported, "the node at %s runs a release without the pool: upgrade it", addr)
+	case errors.Is(err, errors.KindUnavailable):
+		return errors.New(errors.KindUnavailable, "the node at %s: %w (see: dfs status)", addr, err)
+	}
+	return err
+}
+
+// DrainDisk starts moving all data off a disk, or with undo lets the disk take data again. name is the disk's id, the
+// first digits of the id, or NODE:PATH.
+func (c *Client) DrainDisk(ctx context.Context, name string, undo bool) (notes []string, err error) {
+	ids, err := c.resolveDisk(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return changePool(ctx, c, poolpb.PoolAdminClient.Drain, &poolpb.DrainRequest{Disks: ids, Undo: undo})
+}
+
+// ForgetDisk takes a disk out of the pool; see DrainDisk for name. Without acceptLoss, it refuses a disk that may hold
+// the last copy of some data.
+func (c *Client) ForgetDisk(ctx context.Context, name string, acceptLoss bool) (notes []string, err error) {
+	ids, err := c.resolveDisk(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return changePool(ctx, c, poolpb.PoolAdminClient.Forget, &poolpb.ForgetRequest{Disks: ids, AcceptLoss: acceptLoss})
+}
+
+func (c *Client) resolveDisk(ctx context.Context, name string) ([]uint64, error) {
+	pool, err := c.settledPool(ctx)
+	if err != nil {
+		return nil, err
+	}
+	disk, err := findDisk(pool, name)
+	if err != nil {
+		return nil, err
+	}
+	return diskIDs(disk)
+}
+
+// findDisk returns the one disk that name stands for. A path alone is no name: the same path often exists on each box.
+func findDisk(pool *Pool, name string) (PoolDisk, error) {
+	node, dir, _ := strings.Cut(name, ":")
+	prefix := strings.ToLower(strings.TrimSpace(name))
+	var found []PoolDisk
+	var places []string
+	for _, n := range pool.Nodes {
+		for _, d := range n.Disks {
+			byID := len(prefix) >= diskPrefixMin && strings.HasPrefix(d.ID, prefix)
+			if byID || n.ID == node && d.Path == path.Clean(dir) {
+				found, places = append(found, d), append(places, fmt.Sprintf("%s (%s:%s)", d.ID, n.ID, d.Path))
+			}
+		}
+	}
+	switch len(found) {
+	case 0:
+		return PoolDisk{}, refused(errors.KindNotExist, fmt.Sprintf("there is no disk %.200q", name),
+			"give an id from dfs disk ls, or NODE:PATH")
+	case 1:
+		return found[0], nil
+	}
+	return PoolDisk{}, refused(errors.KindInvalid, fmt.Sprintf("%q fits the disks %s", name, strings.Join(places, ", ")),
+		"give a whole id")
+}
+
+func diskIDs(disks ...PoolDisk) (ids []uint64, err error) {
+	for _, d := range disks {
+		id, err := strconv.ParseUint(d.ID, 16, 64)
+		if err != nil {
+			return nil, errors.New(errors.KindCorrupt, "the leader lists a disk with the id %q", d.ID)
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
+}

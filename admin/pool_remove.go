@@ -1,0 +1,162 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	poolreport "dfs/internal/pool/report"
+	"dfs/internal/wire/poolpb"
+)
+
+// RemoveNodeWithProgress is RemoveNode with reports about the node's pool disks.
+func (c *Client) RemoveNodeWithProgress(ctx context.Context, id string, force bool, progress func(Event)) error {
+	if !force {
+		status, err := c.StatusWithLeader(ctx)
+		if err != nil {
+			return err
+		}
+		if err := checkRemoval(status, id); err != nil {
+			return err
+		}
+	}
+	n, err := c.poolNode(ctx, id)
+	if err != nil {
+		return err
+	}
+	if n != nil {
+		if member, err := c.leavePool(ctx, n, force, progress); err != nil || !member {
+			return err
+		}
+	}
+	if err := c.remove(ctx, id); err != nil {
+		return err
+	}
+	report(progress, Event{Step: StepRemoved, Node: id})
+	return nil
+}
+
+// retireDisks takes care of the pool disks of a member that is being replaced. Those of a lost member stay in the
+// table, because they may come back in the new machine.
+func (c *Client) retireDisks(ctx context.Context, id string, progress func(Event)) error {
+	n, err := c.poolNode(ctx, id)
+	switch {
+	case n == nil:
+	case n.Up:
+		_, err = c.leavePool(ctx, n, false, progress)
+	case len(n.Disks) > 0:
+		report(progress, Event{Step: StepDisksKept, Node: id})
+	}
+	return err
+}
+
+// settledPool is PoolStatus, but waits until a new leader knows which nodes run.
+func (c *Client) settledPool(ctx context.Context) (*Pool, error) {
+	for {
+		pool, err := c.PoolStatus(ctx)
+		if err != nil || !pool.Settling || len(pool.Nodes) == 0 {
+			return pool, err
+		}
+		if err := retry.Sleep(ctx, pollInterval); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// poolNode returns nil for a node that has no part in the pool.
+func (c *Client) poolNode(ctx context.Context, id string) (*PoolNode, error) {
+	pool, err := c.settledPool(ctx)
+	if errors.Is(err, errors.KindNotSupported) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return nodeInPool(pool, id), nil
+}
+
+func nodeInPool(pool *Pool, id string) *PoolNode {
+	if i := slices.IndexFunc(pool.Nodes, func(n PoolNode) bool { return n.ID == id }); i >= 0 {
+		return &pool.Nodes[i]
+	}
+	return nil
+}
+
+// leavePool takes a node and its disks out of the pool, and reports whether the node is a member too.
+func (c *Client) leavePool(ctx context.Context, n *PoolNode, force bool, progress func(Event)) (member bool, err error) {
+	status, err := c.StatusWithLeader(ctx)
+	if err != nil {
+		return false, err
+	}
+	if err := c.vacateDisks(ctx, n, force, progress); err != nil {
+		return false, err
+	}
+	if _, err := changePool(ctx, c, poolpb.PoolAdminClient.Forget, &poolpb.ForgetRequest{Node: n.ID}); err != nil {
+		return false, err
+	}
+	if status.member(n.ID) != nil {
+		return true, nil
+	}
+	if n.Storage {
+		err := c.Revoke(ctx, n.ID)
+		if err != nil && !errors.Is(err, errors.KindNotSupported) && !errors.Is(err, errors.KindNotExist) {
+			return false, unfinished(err, "node "+n.ID+" has left the pool", "dfs cert revoke "+n.ID)
+		}
+	}
+	report(progress, Event{Step: StepLeftPool, Node: n.ID})
+	return false, nil
+}
+
+// vacateDisks drains the disks of a node that runs. For a silent node, it checks that the rest has room to heal.
+func (c *Client) vacateDisks(ctx context.Context, n *PoolNode, force bool, progress func(Event)) error {
+	own := slices.DeleteFunc(slices.Clone(n.Disks), func(d PoolDisk) bool { return d.State == poolreport.Refused })
+	ids, err := diskIDs(own...)
+	if _, held := heldBytes(n); err != nil || !held || !n.Up && force {
+		return err
+	}
+	_, err = changePool(ctx, c, poolpb.PoolAdminClient.Drain, &poolpb.DrainRequest{Disks: ids, CheckOnly: !n.Up})
+	if errors.Is(err, errors.KindNoSpace) {
+		return fmt.Errorf("node %s holds pool data: %w\nto leave that data with a copy less instead, stop the node "+
+			"and run: dfs node remove --force -c %s %[1]s", n.ID, err, c.seedList())
+	}
+	if err != nil || !n.Up {
+		return err
+	}
+	return unfinished(c.awaitDrained(ctx, n.ID, progress), "the disks of node "+n.ID+" are draining",
+		fmt.Sprintf("dfs node remove --force -c %s %s", c.seedList(), n.ID))
+}
+
+func (c *Client) awaitDrained(ctx context.Context, id string, progress func(Event)) error {
+	for {
+		pool, err := c.settledPool(ctx)
+		if err != nil {
+			return err
+		}
+		left, held := heldBytes(nodeInPool(pool, id))
+		if !held {
+			return nil
+		}
+		event := Event{Step: StepDraining, Node: id, LeftBytes: left}
+		if pool.Work.Blocked != "" {
+			event.Err = errors.New(errors.KindNoSpace, "%s", pool.Work.Blocked)
+		}
+		report(progress, event)
+		if err := retry.Sleep(ctx, 5*pollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// heldBytes returns the use of those disks of n on which the table has copies. n may be nil.
+func heldBytes(n *PoolNode) (bytes uint64, held bool) {
+	if n == nil {
+		return 0, false
+	}
+	for _, d := range n.Disks {
+		if d.Segments > 0 && d.State != poolreport.Refused {
+			bytes, held = bytes+d.UsedBytes, true
+		}
+	}
+	return bytes, held
+}
