@@ -60,7 +60,7 @@ func openHost(opt *Options) (*host, error) {
 		listener = h.guard.Listen(listener, transport.ListenOptions{Enrol: h.enrol, Plain: mux.RefusePlain})
 		opt.Host.Dial = h.guard.Dialer(opt.Host.Dial)
 		creds = passThrough{}
-		options = append(options, access.ServerOptions(creds, opt.Logger)...)
+		options = append(options, access.ServerOptions(creds, string(opt.ID), opt.Logger)...)
 	}
 	options = append(options, grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
 	clients := sessions.NewThinClients(string(opt.ID))
@@ -88,7 +88,11 @@ func checkCredentials(opt *Options) error {
 	if opt.Credentials == nil {
 		return nil
 	}
-	if id := opt.Credentials.Identity(); id.Role != pki.RoleNode || id.Node != string(opt.ID) {
+	role := pki.RoleNode
+	if opt.Storage {
+		role = pki.RoleStorage
+	}
+	if id := opt.Credentials.Identity(); id.Role != role || id.Node != string(opt.ID) {
 		return errors.New(errors.KindInvalid, "node %q cannot run with the certificate of %s: "+
 			"use the configuration that dfs init or dfs join wrote for this node", opt.ID, id)
 	}

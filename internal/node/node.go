@@ -46,8 +46,10 @@ type Options struct {
 
 	// Disks are absolute paths of pool disks to add. The node also opens the disks that it remembers.
 	Disks []string
+	// Storage marks the options of a storage node, which StartStorage runs.
+	Storage bool
 
-	// Credentials, if not nil, make every connection TLS. They must have the role node and name ID.
+	// Credentials, if not nil, make every connection TLS. They must have the node's role and name ID.
 	Credentials *pki.Credentials
 
 	// Host is what the node stands on; the zero value is this machine.
@@ -56,6 +58,14 @@ type Options struct {
 	Logger *slog.Logger
 	// Fatal is called once when this node must stop (a failed disk, an entry it cannot decode, a listener that ended).
 	Fatal func(error)
+}
+
+func (opt *Options) complete() {
+	opt.Advertise = cmp.Or(opt.Advertise, opt.Listen)
+	if fatal := opt.Fatal; fatal != nil { // the host, the replica and the lock service may each fail
+		var once sync.Once
+		opt.Fatal = func(err error) { once.Do(func() { fatal(err) }) }
+	}
 }
 
 // Host is the network and the disk of a node. A nil field is the machine's; tests simulate them.
@@ -86,10 +96,10 @@ type Node struct {
 // Start opens the data directory and starts serving. It returns once the node listens, which is
 // before it has found the others.
 func Start(opt Options) (*Node, error) {
-	opt.Advertise = cmp.Or(opt.Advertise, opt.Listen)
-	if fatal := opt.Fatal; fatal != nil { // the host, the replica and the lock service may each fail
-		var once sync.Once
-		opt.Fatal = func(err error) { once.Do(func() { fatal(err) }) }
+	opt.complete()
+	if IsStorageDir(opt.Data) {
+		return nil, errors.New(errors.KindInvalid,
+			"%s is the data directory of a storage node: add --storage, or give another with --data", opt.Data)
 	}
 	if err := os.MkdirAll(opt.Data, 0o700); err != nil {
 		return nil, errors.New(errors.KindOf(err), "the data directory: %w", err)

@@ -178,6 +178,9 @@ var forbidden = map[pki.Role]func(method string) bool{
 	},
 	pki.RoleClient:  func(m string) bool { return !hasAny(m, ".Files/", ".Cluster/Info", "/Renew", ".Visitors/Check") },
 	pki.RoleMonitor: func(m string) bool { return !isStatusCall(m) },
+	pki.RoleStorage: func(m string) bool {
+		return !isStatusCall(m) && !hasAny(m, ".Pool/Report", ".Pool/Locate", "/FetchRoster")
+	},
 }
 
 func isStatusCall(method string) bool {

@@ -21,9 +21,9 @@ const requestBytesMax = 512
 
 // ServerOptions makes a gRPC server accept only verified peers, check each call against the table, and log
 // administrative acts. The options follow cluster.ServerOptions, whose interceptors give errors their wire form.
-// The handshake of creds must return an AuthInfo.
-func ServerOptions(creds credentials.TransportCredentials, log *slog.Logger) []grpc.ServerOption {
-	e := &enforcer{log: log}
+// The handshake of creds must return an AuthInfo. node is the server's own id.
+func ServerOptions(creds credentials.TransportCredentials, node string, log *slog.Logger) []grpc.ServerOption {
+	e := &enforcer{node: node, log: log}
 	return []grpc.ServerOption{
 		grpc.Creds(creds), grpc.ChainUnaryInterceptor(e.unary), grpc.ChainStreamInterceptor(e.stream),
 	}
@@ -62,12 +62,16 @@ func shortName(method string) string {
 }
 
 type enforcer struct {
+	node     string
 	log      *slog.Logger
 	refusals loglimit.Refusals
 }
 
 func (e *enforcer) check(ctx context.Context, method string) error {
 	id, _ := Caller(ctx) // no row lists the zero role
+	if table[method].own && id.Role == pki.RoleStorage && id.Node == e.node {
+		return nil
+	}
 	err := Check(id, method)
 	if err != nil {
 		e.refusals.Warn(e.log, "refused a call", "call", shortName(method), "by", id.Name, "role", id.Role)

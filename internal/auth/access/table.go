@@ -19,6 +19,7 @@ import (
 // rule says who may make a call. The role node may make every call that has a rule.
 type rule struct {
 	roles   []pki.Role
+	own     bool // a storage node may make the call to itself, for a command on its machine
 	audited bool // the call is logged with its caller and its request
 	secret  bool // the request holds a secret, so the log leaves it out
 }
@@ -109,7 +110,7 @@ var table = map[string]rule{
 	poolpb.PoolAdmin_Forget_FullMethodName:    adminAct,
 	poolpb.PoolAdmin_Resume_FullMethodName:    adminAct,
 
-	poolpb.Disks_Add_FullMethodName:   adminAct,
+	poolpb.Disks_Add_FullMethodName:   {roles: adminAct.roles, audited: true, own: true},
 	poolpb.Disks_Scrub_FullMethodName: adminAct,
 
 	lockpb.Lock_Session_FullMethodName: blocks,

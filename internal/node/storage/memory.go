@@ -64,6 +64,9 @@ func Remembered(data string) (paths []string, err error) {
 	return paths, nil
 }
 
+// ForgetPaths makes a stopped node forget where its disks are. The disks keep their data.
+func ForgetPaths(data string) error { return os.RemoveAll(filepath.Join(data, memoryName)) }
+
 func (m *memory) records() []record { return m.file.Load().Disks }
 
 func (m *memory) hasPath(path string) bool {
