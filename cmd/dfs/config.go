@@ -52,7 +52,13 @@ func printConfig(c *cobra.Command, f *serverFlags) error {
 		}
 		f.advertise = cmp.Or(f.advertise, f.listen)
 		for _, key := range config.ServerKeys() {
-			effective.Server = append(effective.Server, config.Setting{Key: key, Value: c.Flag(key).Value.String()})
+			values := []string{c.Flag(key).Value.String()}
+			if key == "disk" {
+				values = f.disks
+			}
+			for _, value := range values {
+				effective.Server = append(effective.Server, config.Setting{Key: key, Value: value})
+			}
 		}
 	}
 	text, err := effective.Encode()
@@ -68,7 +74,7 @@ func printConfig(c *cobra.Command, f *serverFlags) error {
 func (f *serverFlags) applyConfig(flags *pflag.FlagSet, found *config.Config) error {
 	var origins []config.Setting
 	for _, s := range found.Server {
-		if flags.Changed(s.Key) {
+		if flags.Changed(s.Key) && s.Key != "disk" { // --disk adds to the list
 			continue
 		}
 		if err := flags.Set(s.Key, s.Value); err != nil {

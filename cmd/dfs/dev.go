@@ -33,6 +33,7 @@ kept for the next start.`,
 		Example: `  dfs dev                         # mount at ./mnt, data in ./.dfs-dev
   dfs dev --data /srv/try /mnt/try
   dfs dev --background ./mnt      # returns once the mount is ready
+  dfs dev --pool                  # with a pool disk for each node
   dfs dev mount /mnt/second       # one more mount of the same cluster
   dfs dev stop`,
 		Args: rangeArgs(0, 1),
@@ -48,6 +49,7 @@ kept for the next start.`,
 	}
 	c.PersistentFlags().StringVar(&opt.Data, "data", ".dfs-dev", "directory for the nodes' data, logs and state")
 	c.Flags().BoolVar(&inBackground, "background", false, "return once the mount is ready, and keep running in the background")
+	c.Flags().BoolVar(&opt.Pool, "pool", false, "give each node a pool disk, and enable the pool with 2 copies")
 	c.Flags().IntVar(&opt.Nodes, "nodes", 3, "number of nodes (at the first start)")
 	c.Flags().StringVar(&opt.LogLevel, "log-level", "info", "what the processes log: debug, info, warn or error")
 	c.Flags().StringArrayVar(&opt.MountArgs, "mount-option", nil, "flag for the mount, such as --mount-option=--cache=512MiB (repeatable)")
@@ -69,11 +71,17 @@ func runDev(ctx context.Context, opt devcluster.Options, inBackground bool) (err
 	if opt.Nodes < 1 || opt.Nodes > devcluster.NodesMax {
 		return usageError{fmt.Errorf("--nodes %d: want 1 to %d", opt.Nodes, devcluster.NodesMax)}
 	}
+	if opt.Pool && opt.Nodes < 2 {
+		return usageError{errors.New("--pool needs --nodes 2 or more, because copies are on different nodes")}
+	}
 	ready := newReadiness()
 	ready.detach() // before the nodes start, which inherit the session
 	supervisor, err := devcluster.Acquire(ctx, opt)
 	var running *devcluster.RunningError
 	if inBackground && errors.As(err, &running) {
+		if opt.Pool && !running.State.Pool {
+			return fmt.Errorf("--pool needs a new start: %w", err)
+		}
 		_, err := fmt.Fprintf(opt.Out, "already running\n%s", devBanner(opt.Data, running.State))
 		return cmp.Or(err, running.State.CheckMajority())
 	}
@@ -83,6 +91,9 @@ func runDev(ctx context.Context, opt devcluster.Options, inBackground bool) (err
 	if inBackground && !ready.daemon() {
 		supervisor.Close()
 		args := []string{"dev", "--data", opt.Data, "--nodes", fmt.Sprint(opt.Nodes), "--log-level", opt.LogLevel}
+		if opt.Pool {
+			args = append(args, "--pool")
+		}
 		for _, a := range opt.MountArgs {
 			args = append(args, "--mount-option="+a)
 		}
@@ -156,6 +167,9 @@ func devBanner(data string, s *devcluster.State) string {
 	fmt.Fprintf(&b, "\ntry\n")
 	fmt.Fprintf(&b, "  echo hello > %s/hello && cat %s/hello\n", s.Dir, s.Dir)
 	fmt.Fprintf(&b, "  %s status %s\n", self, s.Addresses())
+	if s.Pool {
+		fmt.Fprintf(&b, "  %s pool status %s\n", self, s.Addresses())
+	}
 	if len(dead) == 0 {
 		fmt.Fprintf(&b, "  kill -9 %d                      # one node: the mount goes on\n", s.Nodes[0].PID)
 	}

@@ -93,14 +93,11 @@ func moveNodes(ctx context.Context, o *operator) error {
 func newRemoveCommand(wait *time.Duration) *cobra.Command {
 	var force bool
 	c := &cobra.Command{Use: "remove [CLUSTER] ID", Short: "remove a node from the cluster",
+		Long:    "Remove a member or a storage node. If the node runs, its pool disks are drained first, which may take hours.",
 		Example: "  dfs node remove c\n  dfs node remove --force c    # two are left"}
-	c.Flags().BoolVar(&force, "force", false, "remove the node even if fewer than three voters remain")
+	c.Flags().BoolVar(&force, "force", false, "remove the node even if fewer than three voters remain, or if it is down and the pool cannot heal")
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
-		err := o.client.RemoveNode(ctx, o.operands[0], force)
-		if err == nil {
-			o.showEvent(admin.Event{Step: admin.StepRemoved, Node: o.operands[0]})
-		}
-		return err
+		return o.client.RemoveNodeWithProgress(ctx, o.operands[0], force, o.showEvent)
 	})
 }
 
@@ -133,6 +130,17 @@ func (o *operator) showEvent(e admin.Event) {
 		if o.usesTLS() {
 			o.printf("if its old disk held the configuration, that disk has the CA's key: wipe it, or run dfs cert rotate-ca\n")
 		}
+	case admin.StepDraining:
+		if left := parse.SizeText(e.LeftBytes); e.Err == nil {
+			o.progress.show("draining the disks of node %s: %s left", e.Node, left)
+		} else {
+			o.progress.show("draining the disks of node %s: %s left, but %v", e.Node, left, e.Err)
+		}
+	case admin.StepLeftPool:
+		o.printf("node %s is removed from the pool: stop it if it still runs\n", e.Node)
+	case admin.StepDisksKept:
+		o.printf("the pool still lists the disks of node %s: move them to another box and run dfs disk add there, "+
+			"or give them up with dfs node remove %[1]s\n", e.Node)
 	case admin.StepMoved:
 		o.printf("node %s is now at %s\n", e.Node, e.Address)
 	case admin.StepSkipped:

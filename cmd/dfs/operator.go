@@ -22,7 +22,8 @@ import (
 func operatorCommands() []*cobra.Command {
 	return []*cobra.Command{newStatusCommand(), newNodeCommand(), newFsckCommand(), newScrubCommand(), newCompareCommand(),
 		newUpgradeCommand(), newBackupCommand(), newRestoreCommand(), newSnapshotCommand(), newSessionCommand(), newLockCommand(),
-		newDuCommand(), newTopCommand(), newDoctorCommand(), newDebugCommand(), newBenchCommand()}
+		newDuCommand(), newTopCommand(), newDoctorCommand(), newDebugCommand(), newBenchCommand(),
+		newDiskCommand(), newPoolCommand()}
 }
 
 // operator is one run of such a command.
@@ -87,11 +88,15 @@ func (o *operator) printf(format string, args ...any) {
 func newScrubCommand() *cobra.Command {
 	var node string
 	c := &cobra.Command{
-		Use: "scrub [CLUSTER]", Short: "check every block of every node and repair what is damaged",
+		Use: "scrub [CLUSTER]", Short: "check every block of every node and pool disk, and repair what is damaged",
 		Example: "  dfs scrub 127.0.0.1:7470\n  dfs scrub --node b 127.0.0.1:7470",
 	}
 	c.Flags().StringVar(&node, "node", "", "scrub only this node")
 	return operate(c, 0, nil, func(ctx context.Context, o *operator) error {
+		pooled, poolErr := o.poolNodes(ctx, node)
+		if node != "" && len(pooled) == 1 && pooled[0].Storage {
+			return o.scrubDisks(ctx, pooled)
+		}
 		_, err := o.client.Scrub(ctx, node, func(r admin.ScrubReport) {
 			if r.Done {
 				o.printf("node %s: %d chunks checked, %d bad blocks, %d repaired\n", r.Node, r.Chunks, r.Bad, r.Repaired)
@@ -99,7 +104,7 @@ func newScrubCommand() *cobra.Command {
 				o.progress.show("checking node %s: %d chunks so far, %d bad blocks, %d repaired", r.Node, r.Chunks, r.Bad, r.Repaired)
 			}
 		})
-		return err
+		return cmp.Or(err, o.scrubDisks(ctx, pooled), poolErr)
 	})
 }
 

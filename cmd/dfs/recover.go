@@ -88,6 +88,8 @@ Node %s is the one member of the new cluster %s.
   2. dfs fsck; mount again (the mounts of before belong to the old cluster)
   3. add two nodes, with empty data directories: dfs join TOKEN (from dfs token create --role node);
      in a plain cluster, dfs server --id NEW --join …, then dfs node add NEW HOST:PORT
+With a pool, restart each storage node, and give the new nodes the surviving pool disks (--disk DIR) before
+dfs fsck. The pool frees nothing until that check passes, or until dfs pool resume.
 `, s.Node, cluster)
 	return err
 }

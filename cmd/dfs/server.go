@@ -37,7 +37,8 @@ type serverFlags struct {
 	log, logLevel, allowIDs, debug               string
 	capacity, logFormat, http                    string
 	limits                                       raftstore.Limits
-	insecure                                     bool
+	insecure, storage                            bool
+	disks                                        []string
 }
 
 func newServerCommand() *cobra.Command {
@@ -51,11 +52,15 @@ A node that dfs init or dfs join has made needs only --config. It uses TLS, and 
 
 With --id and --data instead, the node is plain: neither encrypted nor authenticated. A plain cluster is founded
 when each of its first nodes is started with the same --bootstrap list; the list is ignored once the node belongs
-to a cluster. A further plain node is started with --join and then added by "dfs node add".`,
+to a cluster. A further plain node is started with --join and then added by "dfs node add".
+
+A storage node (--storage) has only pool disks: no replica and no vote. It needs --join, but no "dfs node add".`,
 		Example: `  dfs server --config /etc/dfs
   dfs server --id a --listen 10.0.0.1:7470 --data /srv/dfs --insecure-listen \
       --bootstrap a=10.0.0.1:7470,b=10.0.0.2:7470,c=10.0.0.3:7470
-  dfs server --id d --listen 10.0.0.4:7470 --data /srv/dfs --insecure-listen --join 10.0.0.1:7470`,
+  dfs server --id d --listen 10.0.0.4:7470 --data /srv/dfs --insecure-listen --join 10.0.0.1:7470
+  dfs server --storage --id e --listen 10.0.0.5:7470 --data /srv/dfs --disk /srv/disk1 --insecure-listen \
+      --join 10.0.0.1:7470`,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			configured, err := f.takeConfig(c)
@@ -75,6 +80,8 @@ func (f *serverFlags) register(c *cobra.Command) {
 	c.Flags().StringVar(&f.listen, "listen", "127.0.0.1:7470", "host:port to listen on")
 	c.Flags().StringVar(&f.advertise, "advertise", "", "host:port at which the others reach this node (default: --listen)")
 	c.Flags().StringVar(&f.data, "data", "", "data directory (needed without a configuration)")
+	addDiskFlag(c, &f.disks)
+	c.Flags().BoolVar(&f.storage, "storage", false, "run a storage node: pool disks, but no replica and no vote")
 	c.Flags().StringVar(&f.bootstrap, "bootstrap", "", "the first members, the same list on each: a=host:port,b=host:port,…")
 	c.Flags().StringVar(&f.join, "join", "", "members of the cluster to join: host:port,…")
 	c.Flags().StringVar(&f.log, "raft-log", string(raftstore.LogSeg), "the Raft log store: seglog or boltdb")
@@ -121,6 +128,9 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 	server, err := listenHTTP(f.http, opt.Credentials, log, opt.Listen, opt.Advertise)
 	if err != nil {
 		return err
+	}
+	if opt.Storage {
+		return serveStorage(ctx, opt, configured, server)
 	}
 	gcpace.ForNode()
 	return serveNode(ctx, opt, configured, server)
@@ -206,7 +216,7 @@ func (f *serverFlags) options() (opt node.Options, err error) {
 	if ids != nil {
 		opt.Identity = func(uid, gid uint32) bool { return ids.Contains(uid) && ids.Contains(gid) }
 	}
-	err = f.parseAddresses(&opt)
+	err = cmp.Or(f.parseAddresses(&opt), f.parseDisks(&opt))
 	return opt, err
 }
 

@@ -49,8 +49,12 @@ func addNodeFlags(c *cobra.Command, opt *setup.NodeOptions) {
 	c.Flags().StringVar(&opt.Data, "data", "", "the data `DIR` (default: /var/lib/dfs/node, ~/.local/share/dfs/node, or data below --config)")
 	c.Flags().StringVar(&opt.Listen, "listen", "", "`HOST:PORT` to listen on (default: every interface, port 7470)")
 	c.Flags().StringVar(&opt.Advertise, "advertise", "", "`HOST:PORT` at which others reach this node (default: --listen, or this machine's main address)")
+	addDiskFlag(c, &opt.Disks)
 	c.Flags().BoolVar(&opt.NoStart, "no-start", false, "write the configuration, but do not start the service")
 	c.PreRunE = func(c *cobra.Command, _ []string) (err error) {
+		if opt.Disks, err = setup.DiskPaths(opt.Disks); err != nil {
+			return usage(c, err)
+		}
 		opt.ConfigDir, err = config.DirToWrite(configDir(c))
 		return err
 	}
@@ -92,6 +96,9 @@ func runInstall(c *cobra.Command, from string, opt setup.NodeOptions) error {
 	if opt.ID != "" || opt.Advertise != "" || opt.Data == "" {
 		return usage(c, fmt.Errorf("--from needs --data, and sets --id and --advertise itself"))
 	}
+	if len(opt.Disks) > 0 {
+		return usage(c, fmt.Errorf("with --from, the node keeps its disks: leave out --disk, and use dfs disk add later"))
+	}
 	node, err := setup.Install(c.Context(), from, opt)
 	if err != nil {
 		return err
@@ -107,16 +114,21 @@ func newJoinCommand() *cobra.Command {
 		Long: `Enrol this machine with a token from dfs init or dfs token create --role node, write its configuration, and start
 the service. The node copies the data and then votes. If this command is interrupted, repeat it.
 
+A token of the role storage makes a storage node, which has pool disks but neither the store nor a vote.
+
 With --replace, the node takes the place of the lost member that has its id or its address. A reinstalled machine
 needs a token for that. A machine that has a new data disk and its old configuration needs none.
 
 With - as TOKEN, the token is read from standard input, where other users of the machine cannot see it.`,
-		Example: "  dfs join TOKEN\n  dfs join --data /srv/dfs TOKEN\n  dfs join --replace TOKEN\n" +
+		Example: "  dfs join TOKEN\n  dfs join --data /srv/dfs TOKEN\n  dfs join --disk /srv/disk1 TOKEN\n  dfs join --replace TOKEN\n" +
 			"  ssh box1 dfs token create --role node | dfs join -",
 		RunE: func(c *cobra.Command, args []string) error {
 			node, err := join(c, args, opt, force)
 			if err != nil {
 				return err
+			}
+			if node.Config.IsStorage() {
+				return awaitStorage(c, node)
 			}
 			return awaitVote(c, node)
 		},
@@ -167,6 +179,9 @@ func awaitVote(c *cobra.Command, node *setup.Node) error {
 			o.showEvent(p.Event)
 		}
 	})
+	if err == nil && len(node.Config.Disks()) > 0 {
+		err = node.AwaitDisks(c.Context())
+	}
 	return cmp.Or(err, o.printErr)
 }
 
@@ -179,9 +194,12 @@ func barText(done, total uint64) string {
 
 // nodeText describes a node, and says how to start it if it does not run.
 func nodeText(n *setup.Node) string {
-	text := fmt.Sprintf("  node           %s\n  address        %s\n  configuration  %s\n  data           %s\n\n",
+	text := fmt.Sprintf("  node           %s\n  address        %s\n  configuration  %s\n  data           %s\n",
 		n.ID, n.Address, n.Config.Dir, n.Data)
-	if n.Started {
+	for _, dir := range n.Config.Disks() {
+		text += "  disk           " + dir + "\n"
+	}
+	if text += "\n"; n.Started {
 		return text
 	}
 	return text + "The node is not running yet. Start it with:\n\n  " + n.StartCommand() + "\n\n"
@@ -252,6 +270,7 @@ nothing in the cluster. The output lists the remaining steps, which need a short
   3. on each node:                                dfs init --from %[3]s --data DATA
   4. on each machine that mounts:                 dfs login TOKEN    (from dfs token create --role mount)
   5. delete %[2]s and its copies
+A storage node then enrols by itself: dfs join --id ID --data DATA TOKEN    (from dfs token create --role storage)
 `, strings.Join(ids, ", "), dir, ids[0])
 		return nil
 	})

@@ -21,6 +21,7 @@ type State struct {
 	MountPID int    `json:"mount_pid"`
 	Dir      string `json:"dir"` // the mount point
 	Nodes    []Node `json:"nodes"`
+	Pool     bool   `json:"pool,omitempty"` // each node has a pool disk
 
 	data   string // the data directory
 	copied bool   // the data directory was copied or moved, and has not been started since

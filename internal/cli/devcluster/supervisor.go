@@ -19,6 +19,7 @@ type Options struct {
 	Data      string // the data directory
 	Dir       string // the mount point
 	Nodes     int    // counts only at the first start
+	Pool      bool   // a cluster keeps its pool at later starts
 	LogLevel  string
 	MountArgs []string  // further flags of dfs mount
 	Out       io.Writer // receives notes on what is waited for and what has ended
@@ -124,6 +125,11 @@ func (s *Supervisor) Run(ctx context.Context, ready func(*State) error) (err err
 		return err
 	}
 	unlockPorts()
+	if s.opt.Pool {
+		if err := enablePool(ctx, state); err != nil {
+			return err
+		}
+	}
 	if err := ready(state); err != nil {
 		return err
 	}
@@ -144,7 +150,7 @@ func (s *Supervisor) loadState() (*State, error) {
 			return nil, err
 		}
 	}
-	state.Dir = s.opt.Dir
+	state.Dir, state.Pool = s.opt.Dir, state.Pool || s.opt.Pool
 	if err := checkPortsFree(state); err != nil {
 		return nil, err
 	}
@@ -155,9 +161,13 @@ func (s *Supervisor) loadState() (*State, error) {
 func (s *Supervisor) start(state *State, children *children) (err error) {
 	for i := range state.Nodes {
 		n := &state.Nodes[i]
-		n.PID, err = children.start(n.Log, "server", "--id", n.ID, "--listen", n.Address, "--data", n.Data, "--http", n.HTTP,
-			"--bootstrap", state.bootstrap(), "--log-level", s.opt.LogLevel, "--allow-ids", "all") // they listen on loopback
+		disk, err := state.diskArgs(n)
 		if err != nil {
+			return err
+		}
+		args := []string{"server", "--id", n.ID, "--listen", n.Address, "--data", n.Data, "--http", n.HTTP,
+			"--bootstrap", state.bootstrap(), "--log-level", s.opt.LogLevel, "--allow-ids", "all"} // they listen on loopback
+		if n.PID, err = children.start(n.Log, append(args, disk...)...); err != nil {
 			return err
 		}
 	}

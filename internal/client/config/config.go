@@ -42,7 +42,7 @@ type Config struct {
 	Server []Setting
 }
 
-// Setting is a value for the flag of dfs server that has the name Key.
+// Setting is a value for the flag of dfs server that has the name Key. Only the key disk may be repeated.
 type Setting struct {
 	Key, Value string
 	Line       int // in the file; 0 if the setting was not read from one
@@ -63,6 +63,19 @@ func (c *Config) ServerValue(key string) string {
 		return c.Server[i].Value
 	}
 	return ""
+}
+
+// IsStorage reports whether the configuration describes a storage node.
+func (c *Config) IsStorage() bool { return c.ServerValue("storage") == "true" }
+
+// Disks returns the pool disks that the settings list. The node may remember more.
+func (c *Config) Disks() (dirs []string) {
+	for _, s := range c.Server {
+		if s.Key == "disk" {
+			dirs = append(dirs, s.Value)
+		}
+	}
+	return dirs
 }
 
 // Find loads the configuration in dir, or in $DFS_CONFIG if dir is empty. If both are empty, it loads the first default

@@ -38,8 +38,11 @@ func containsAddress(list []string, addr string) bool {
 	return slices.ContainsFunc(list, func(a string) bool { return parse.SameAddress(a, addr) })
 }
 
-// ownAddress returns the address of the machine's node, if there is one.
+// ownAddress returns the address of the machine's node, if that is a member.
 func (c *Config) ownAddress() []string {
+	if c.IsStorage() {
+		return nil
+	}
 	for _, key := range []string{"advertise", "listen"} {
 		if addr, err := parse.Address(c.ServerValue(key)); err == nil {
 			return []string{addr}

@@ -26,6 +26,8 @@ var serverKeys = []serverKey{
 	{name: "listen", check: parsedBy(parse.ListenAddress)},
 	{name: "advertise", check: parsedBy(parse.Address)},
 	{name: "data", check: notHomeRelative},
+	{name: "disk", check: notHomeRelative},
+	{name: "storage", check: oneOf("true", "false")},
 	{name: "capacity", check: parsedBy(parse.Size)},
 	{name: "checkpoint", check: parsedBy(parse.Size)},
 	{name: "keep-log", check: parsedBy(parse.Size)},
@@ -114,12 +116,26 @@ func explainSyntax(text []byte, err error) error {
 }
 
 // OneDataDirectory is the advice for whoever names several data directories.
-const OneDataDirectory = "a node has one data directory: name one, or combine the disks with LVM, mdadm, btrfs or ZFS"
+const OneDataDirectory = "a node has one data directory: name one, and give further disks to the pool with --disk, " +
+	"or combine the disks with LVM, mdadm, btrfs or ZFS"
 
 func (c *Config) decodeSetting(key, value *yaml.Node) error {
 	if key.Value == "data" && value.Kind == yaml.SequenceNode && len(value.Content) > 1 {
 		return at(key, errors.New(OneDataDirectory))
 	}
+	values := []*yaml.Node{value}
+	if key.Value == "disk" && value.Kind == yaml.SequenceNode { // a path may hold a comma, so the items stay apart
+		values = value.Content
+	}
+	for _, value := range values {
+		if err := c.decodeValue(key, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Config) decodeValue(key, value *yaml.Node) error {
 	rule := serverKeys[slices.Index(ServerKeys(), key.Value)]
 	text, err := textOf(value, rule.list)
 	if err != nil || text == "" { // "" stands for the default
@@ -128,7 +144,7 @@ func (c *Config) decodeSetting(key, value *yaml.Node) error {
 	if err := rule.check(text); err != nil {
 		return at(key, err)
 	}
-	if key.Value == "data" && !filepath.IsAbs(text) {
+	if (key.Value == "data" || key.Value == "disk") && !filepath.IsAbs(text) {
 		text = filepath.Join(c.Dir, text)
 	}
 	c.Server = append(c.Server, Setting{Key: key.Value, Value: text, Line: key.Line})
@@ -203,8 +219,16 @@ func (c *Config) Encode() ([]byte, error) {
 	}
 	if c.IsNode() {
 		section := &yaml.Node{Kind: yaml.MappingNode}
+		disks := &yaml.Node{Kind: yaml.SequenceNode}
 		for _, s := range c.Server {
-			section.Content = append(section.Content, scalar(s.Key), scalar(s.Value))
+			if s.Key == "disk" {
+				disks.Content = append(disks.Content, scalar(s.Value))
+			} else {
+				section.Content = append(section.Content, scalar(s.Key), scalar(s.Value))
+			}
+		}
+		if len(disks.Content) > 0 {
+			section.Content = append(section.Content, scalar("disk"), disks)
 		}
 		root.Content = append(root.Content, scalar("server"), section)
 	}

@@ -21,7 +21,7 @@ type CapacityDrop struct {
 // A disk or cluster that cannot be queried is left to the later steps of the join, whose errors say more.
 func (n *Node) reportCapacityDrop(ctx context.Context, report func(CapacityDrop)) {
 	free, err := diskspace.Free(n.Data)
-	if err != nil || report == nil {
+	if err != nil || report == nil || n.Config.IsStorage() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, capacityWait)

@@ -16,6 +16,7 @@ import (
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/lockfile"
 	"dfs/internal/client/config"
+	"dfs/internal/node"
 	"dfs/internal/ops/systemd"
 )
 
@@ -41,7 +42,9 @@ func defaultDataDir(configDir string) string {
 }
 
 // hasRun reports whether a node has ever been started on the data directory.
-func hasRun(data string) bool { return exists(filepath.Join(data, "blocks")) }
+func hasRun(data string) bool {
+	return exists(filepath.Join(data, "blocks")) || node.IsStorageDir(data)
+}
 
 // checkUnused refuses a data directory that holds anything. With resumed, it accepts what claimData leaves.
 func checkUnused(data string, resumed bool) error {
@@ -105,6 +108,8 @@ func holdsNode(data, id string) bool {
 	node, _, err := raftstore.Identity(data)
 	return err == nil && string(node) == id && hasRun(data)
 }
+
+func holdsStorageNode(data, id string) bool { return holdsNode(data, id) && node.IsStorageDir(data) }
 
 // isFounder reports whether the data directory is that of the node that dfs init made.
 func isFounder(data string) bool { return exists(filepath.Join(data, founderMark)) }

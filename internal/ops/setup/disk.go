@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -46,11 +47,16 @@ func (n *Node) checkSuccessor(opt NodeOptions) error {
 
 // AdoptDisk gives the service its data directory if that is the root of an empty file system. Any other directory keeps
 // its owner. So the node cannot write to a mount point whose disk is missing.
+// It also prepares the service for pool disks that were added to the settings by hand.
 func AdoptDisk(ctx context.Context) error {
 	c, err := config.Load(config.SystemDir)
 	if err != nil || !c.IsNode() {
 		return err
 	}
+	return cmp.Or(adoptDataDisk(ctx, c), nodeOf(c).adoptListedDisks(ctx))
+}
+
+func adoptDataDisk(ctx context.Context, c *config.Config) error {
 	data, err := filepath.EvalSymlinks(c.ServerValue("data"))
 	if err != nil || !isNewDisk(data) {
 		return err

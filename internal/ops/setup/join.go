@@ -24,7 +24,7 @@ const forceAdvice = "--force replaces it, and --config DIR names another directo
 // If the machine is a node of that cluster already, Join uses no token and only starts the node. With force, Join
 // replaces any configuration, and keeps the old one beside the new.
 func Join(ctx context.Context, t token.Token, opt NodeOptions, force bool) (*Node, error) {
-	if t.Role != pki.RoleNode {
+	if !t.Role.IsServer() {
 		return nil, errors.New(errors.KindInvalid, "this token is for the role %s, not for a node: use it with dfs login, "+
 			"or make one with dfs token create --role node", t.Role)
 	}
@@ -40,6 +40,10 @@ func Join(ctx context.Context, t token.Token, opt NodeOptions, force bool) (*Nod
 		}
 		if current != nil && !trusts(current, t.CA) {
 			return nil, errors.New(errors.KindForeign, "the token is of another cluster: %w",
+				alreadyConfigured(current, forceAdvice))
+		}
+		if current != nil && current.IsNode() && current.IsStorage() != (t.Role == pki.RoleStorage) {
+			return nil, errors.New(errors.KindExist, "the token is for another role, %s: %w", t.Role,
 				alreadyConfigured(current, forceAdvice))
 		}
 		if current != nil {
@@ -61,7 +65,12 @@ func (s *staging) enrolNode(ctx context.Context, t token.Token, opt NodeOptions)
 	if err != nil {
 		return err
 	}
-	if err := checkUnused(p.data, s.resumed); err != nil {
+	if p.storage = t.Role == pki.RoleStorage; p.storage && holdsStorageNode(p.data, p.id) {
+		err, opt.ID = checkStopped(p.data, p.id), p.id // the node gets new keys, and keeps its list of disks
+	} else {
+		err = checkUnused(p.data, s.resumed)
+	}
+	if err != nil {
 		return err
 	}
 	// The token's addresses may be outdated, or a lost member's. The cluster decides about those.
@@ -84,10 +93,10 @@ func (s *staging) enrolNode(ctx context.Context, t token.Token, opt NodeOptions)
 	}
 	identity, err := s.enrol(ctx, t, enrol.Options{Name: p.id, Place: place})
 	switch taken := errors.Is(err, errors.KindExist); {
-	case taken && opt.Replace:
+	case taken && opt.Replace && !p.storage:
 		return errors.New(errors.KindExist, "%w\nnodes of an earlier release ignore --replace: in that case, run "+
 			"dfs node remove --force %s on one of them, and repeat this command", err, p.id)
-	case taken && opt.ID == "":
+	case taken && opt.ID == "" && !opt.Replace:
 		identity, err = s.enrol(ctx, t, enrol.Options{Name: distinctID(p.id, p.advertise), Place: place})
 	}
 	if err != nil {
@@ -140,7 +149,7 @@ func trusts(c *config.Config, ca pki.Fingerprint) bool {
 // Login gives this machine credentials for commands and mounts. name is the host part of the identity's name, or "".
 // With force, it replaces an earlier login, and keeps that beside the new one. It never replaces a node's configuration.
 func Login(ctx context.Context, t token.Token, configDir, name string, force bool) (pki.Identity, error) {
-	if t.Role == pki.RoleNode {
+	if t.Role.IsServer() {
 		return pki.Identity{}, errors.New(errors.KindInvalid, "this token is for a node: use it with dfs join, "+
 			"or make another with dfs token create --role mount")
 	}
@@ -153,6 +162,8 @@ func Login(ctx context.Context, t token.Token, configDir, name string, force boo
 	case err != nil:
 		return pki.Identity{}, err
 	case current == nil:
+	case current.IsStorage():
+		return pki.Identity{}, alreadyConfigured(current, "for a login beside the storage node, give --config DIR")
 	case current.IsNode():
 		return pki.Identity{}, alreadyConfigured(current, "commands here act as admin without a login; for another identity, give --config DIR")
 	case !force:

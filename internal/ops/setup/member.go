@@ -33,7 +33,7 @@ func Configure(opt *node.Options, c *config.Config) error {
 	if err != nil {
 		return err
 	}
-	if id := creds.Identity(); id.Role != pki.RoleNode {
+	if id := creds.Identity(); !id.Role.IsServer() {
 		return errors.New(errors.KindInvalid, "%s holds the credentials of %s, not of a node: dfs init or dfs join makes a node", c.Dir, id)
 	}
 	opt.Credentials = creds

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
+	"slices"
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
@@ -21,6 +22,8 @@ type NodeOptions struct {
 	ID                string
 	Listen, Advertise string
 	Data              string
+	// Disks are the absolute paths of pool disks.
+	Disks []string
 	// CapacityDrop, if set, is called by Join before it starts a node that lowers the capacity.
 	CapacityDrop func(CapacityDrop)
 	// NoStart leaves the service stopped.
@@ -64,6 +67,9 @@ func (n *Node) handOver(ctx context.Context, noStart bool) error {
 		return nil
 	}
 	err := systemd.AdoptNode(ctx, n.Data)
+	if err == nil {
+		err = n.adoptListedDisks(ctx)
+	}
 	if err == nil && !noStart {
 		err = systemd.StartNode(ctx)
 		n.Started = err == nil
@@ -78,11 +84,13 @@ func (n *Node) handOver(ctx context.Context, noStart bool) error {
 type plan struct {
 	addresses
 	id, data string
+	disks    []string
+	storage  bool
 }
 
 // makePlan fills in the defaults of opt, and checks what it can without the data directory's content.
 func makePlan(ctx context.Context, opt NodeOptions, configDir string, members []string) (p plan, err error) {
-	p.id = cmp.Or(opt.ID, enrol.HostName())
+	p.id, p.disks = cmp.Or(opt.ID, enrol.HostName()), opt.Disks
 	if p.addresses, err = chooseAddresses(ctx, opt.Listen, opt.Advertise, members); err != nil {
 		return p, err
 	}
@@ -107,6 +115,9 @@ func (p plan) prepare(configDir string) error {
 			return err
 		}
 	}
+	if err := p.checkDisks(configDir); err != nil {
+		return err
+	}
 	if err := p.checkFree(); err != nil {
 		return err
 	}
@@ -114,8 +125,15 @@ func (p plan) prepare(configDir string) error {
 }
 
 func (p plan) settings() []config.Setting {
-	return []config.Setting{{Key: "id", Value: p.id}, {Key: "listen", Value: p.listen},
+	settings := []config.Setting{{Key: "id", Value: p.id}, {Key: "listen", Value: p.listen},
 		{Key: "advertise", Value: p.advertise}, {Key: "data", Value: p.data}}
+	if p.storage {
+		settings = append(settings, config.Setting{Key: "storage", Value: "true"})
+	}
+	for _, dir := range p.disks {
+		settings = append(settings, config.Setting{Key: "disk", Value: dir})
+	}
+	return settings
 }
 
 // matches reports whether opt asks for nothing other than what the node has.
@@ -124,6 +142,7 @@ func (n *Node) matches(opt NodeOptions) bool {
 	listen, _ := parse.ListenAddress(opt.Listen)
 	advertise, _ := parse.Address(opt.Advertise)
 	return cmp.Or(opt.ID, n.ID) == n.ID && data == n.Data &&
+		!slices.ContainsFunc(opt.Disks, func(dir string) bool { return !slices.Contains(n.Config.Disks(), dir) }) &&
 		(opt.Listen == "" || parse.SameAddress(listen, n.Config.ServerValue("listen"))) &&
 		(opt.Advertise == "" || parse.SameAddress(advertise, n.Address))
 }

@@ -40,9 +40,7 @@ func Installed() bool {
 // CheckDataDir reports whether the service can use dir, an absolute path, as its data directory. AdoptNode changes the
 // owner of all that is in dir, so dir must be missing, empty or a node's.
 func CheckDataDir(dir string) error {
-	// A unit file cannot express these characters in both RequiresMountsFor and BindPaths.
-	unusable := func(r rune) bool { return unicode.IsControl(r) || strings.ContainsRune(`"'\:`, r) }
-	if !filepath.IsAbs(dir) || !utf8.ValidString(dir) || strings.ContainsFunc(dir, unusable) {
+	if !fitsUnitFile(dir) {
 		return errors.New(errors.KindInvalid, "systemd cannot use the data directory %q: give an absolute path without "+
 			"quotes, colons or backslashes, such as /srv/dfs", dir)
 	}
@@ -60,6 +58,12 @@ func CheckDataDir(dir string) error {
 		}
 	}
 	return nil
+}
+
+// fitsUnitFile reports whether a unit file can express dir in both RequiresMountsFor and BindPaths.
+func fitsUnitFile(dir string) bool {
+	unusable := func(r rune) bool { return unicode.IsControl(r) || strings.ContainsRune(`"'\:`, r) }
+	return filepath.IsAbs(dir) && utf8.ValidString(dir) && !strings.ContainsFunc(dir, unusable)
 }
 
 // AdoptNode prepares the machine to run the node in ConfigDir as a service. It creates the user if necessary, gives

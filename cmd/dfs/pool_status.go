@@ -1,0 +1,146 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/admin"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
+	"dfs/internal/base/retry"
+)
+
+// idlePoll is the time between two queries of dfs pool status --wait-idle.
+const idlePoll = 250 * time.Millisecond
+
+func newPoolStatusCommand(wait *time.Duration) *cobra.Command {
+	var limit time.Duration
+	c := &cobra.Command{Use: "status [CLUSTER]", Short: "show the pool's space, safety, work and disks",
+		Example: "  dfs pool status\n  dfs pool status --wait-idle --wait 1h\n  dfs pool status --lost"}
+	asJSON := c.Flags().Bool("json", false, "print JSON")
+	idle := c.Flags().Bool("wait-idle", false,
+		"wait until nothing is left to move, heal, rebalance or free; without a limit unless --wait is given")
+	lost := c.Flags().Bool("lost", false, "list the files with data that no working disk has; exit with 1 if there are any")
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return exclusiveFlags(c, "wait-idle", "lost") }
+	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		if *lost {
+			return o.listLost(ctx, *asJSON)
+		}
+		ask := o.client.PoolStatus
+		if *idle {
+			ask = o.client.PoolStatusAfterFlush
+		}
+		if c.Flags().Changed("wait") {
+			limit = max(*wait, time.Nanosecond)
+		}
+		pool, err := ask(ctx)
+		for start := time.Now(); *idle && err == nil && pool.Enabled && !pool.Idle; {
+			if limit > 0 && time.Since(start) > limit {
+				err = errors.New(errors.KindTimeout, "the pool is not idle after %v: %s", *wait, poolWorkText(pool))
+			} else if err = retry.Sleep(ctx, idlePoll); err == nil {
+				o.progress.show("waiting: %s", poolWorkText(pool))
+				pool, err = ask(ctx)
+			}
+		}
+		switch {
+		case pool == nil:
+		case *asJSON:
+			return cmp.Or(o.printJSON(pool), err)
+		default:
+			o.showPool(pool)
+		}
+		return err
+	})
+}
+
+func (o *operator) listLost(ctx context.Context, asJSON bool) error {
+	files, more, err := o.client.LostFiles(ctx, func(p admin.FsckProgress) {
+		o.progress.show("checking %s: %d so far", p.Step, p.Done)
+	})
+	switch {
+	case err != nil:
+		return err
+	case asJSON:
+		err = o.printJSON(append([]admin.LostFile{}, files...))
+	case len(files) == 0 && !more:
+		o.printf("no file has lost data; for a snapshot, run dfs fsck --snapshot NAME\n")
+	default:
+		for _, f := range files {
+			o.printf("%q (inode %d): %s\n", f.Path, f.Ino, f.Text)
+		}
+	}
+	if more {
+		o.notice("the list is incomplete, because the check has found too many problems")
+	}
+	if len(files) > 0 || more {
+		return errors.New(errors.KindCorrupt,
+			"these files cannot be read whole: bring their disks back (see: dfs disk ls), or restore them from a backup")
+	}
+	return err
+}
+
+func (o *operator) showPool(p *admin.Pool) {
+	if !p.Enabled {
+		o.printf("the pool is not enabled: add disks with dfs disk add DIR, then run dfs pool enable\n")
+	} else {
+		space := parse.SizeText(p.UsedBytes) + " used, " + parse.SizeText(p.AvailableBytes) + " available"
+		if p.SnapshotBytes > 0 {
+			space += "; only snapshots hold " + parse.SizeText(p.SnapshotBytes)
+		}
+		if !p.Writable && !p.Settling {
+			space += "; the pool takes no writes, so new data stays in the store"
+		}
+		o.printf("copies  %d, healed after %v of silence\nspace   %s\nsafety  %s\nwork    %s\n",
+			p.Copies, time.Duration(p.HealAfterSeconds)*time.Second, space, poolSafetyText(p), poolWorkText(p))
+	}
+	if disks := diskRows(p); len(disks) > 0 {
+		o.printf("\n")
+		showDisks(o, disks)
+	}
+}
+
+func poolSafetyText(p *admin.Pool) string {
+	var parts []string
+	switch s := p.Safety; {
+	case p.Settling:
+		parts = append(parts, "unknown until the nodes have reported to the new leader")
+	case s.LostBytes > 0 || s.UnreachableBytes > 0:
+		parts = append(parts, fmt.Sprintf("%s lost, %s only on disks that do not work (see: dfs pool status --lost)",
+			parse.SizeText(s.LostBytes), parse.SizeText(s.UnreachableBytes)))
+	case s.Survives <= 0:
+		parts = append(parts, "one more failed node or disk may lose data")
+	default:
+		parts = append(parts, fmt.Sprintf("the data survives the loss of %d more of its nodes or disks", s.Survives))
+	}
+	if n := p.Safety.DegradedSegments; n > 0 && !p.Settling {
+		parts = append(parts, fmt.Sprintf("%d of %d segments lack a copy", n, p.Segments))
+	}
+	return strings.Join(parts, "; ")
+}
+
+func poolWorkText(p *admin.Pool) string {
+	var parts []string
+	add := func(applies bool, text string) {
+		if applies {
+			parts = append(parts, text)
+		}
+	}
+	seconds := func(n uint64) string { return (time.Duration(n) * time.Second).String() }
+	w := p.Work
+	add(w.MoveBytes > 0, parse.SizeText(w.MoveBytes)+" to move")
+	add(w.HealBytes > 0, parse.SizeText(w.HealBytes)+" to heal")
+	add(w.HealStartsInSeconds > 0, "healing starts in "+seconds(w.HealStartsInSeconds))
+	add(w.HealSeconds > 0, "healing takes about "+seconds(w.HealSeconds))
+	add(w.RebalanceBytes > 0, parse.SizeText(w.RebalanceBytes)+" to drain or rebalance")
+	add(w.FreeBytes > 0, parse.SizeText(w.FreeBytes)+" to free")
+	add(w.Blocked != "", "blocked: "+w.Blocked)
+	add(p.Safety.Stopped != "", "the collector has stopped: "+p.Safety.Stopped)
+	add(p.Safety.Recovered || p.Safety.Stopped != "", "nothing is freed: run dfs fsck, then dfs pool resume")
+	add(len(parts) == 0 && !p.Idle, "looking for work")
+	return cmp.Or(strings.Join(parts, "; "), "idle")
+}

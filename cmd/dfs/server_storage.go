@@ -1,0 +1,82 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/spf13/cobra"
+
+	"dfs/internal/client/config"
+	"dfs/internal/node"
+	"dfs/internal/observe/metrics"
+	"dfs/internal/observe/web"
+	"dfs/internal/ops/setup"
+	"dfs/internal/ops/systemd"
+)
+
+func addDiskFlag(c *cobra.Command, dirs *[]string) {
+	c.Flags().StringArrayVar(dirs, "disk", nil, "a `DIR` for the pool, usually a disk's mount point (repeatable)")
+}
+
+// parseDisks fills in the node's part in the pool.
+func (f *serverFlags) parseDisks(opt *node.Options) (err error) {
+	if opt.Storage = f.storage; f.storage && (f.bootstrap != "" || f.capacity != "" || f.allowIDs != "") {
+		return errors.New("a node with --storage has no vote, no store and no file service: " +
+			"leave out --bootstrap, --capacity and --allow-ids, and name the members with --join")
+	}
+	opt.Disks, err = setup.DiskPaths(f.disks)
+	return err
+}
+
+// serveStorage is serveNode for a storage node.
+func serveStorage(ctx context.Context, opt node.Options, configured *config.Config, server *web.Server) error {
+	fatal := make(chan error, 1)
+	opt.Fatal = func(err error) { fatal <- err }
+	running, err := node.StartStorage(opt, configured)
+	if err != nil {
+		return err
+	}
+	log := opt.Logger
+	log.Info("storage node is up", "id", opt.ID, "listen", opt.Listen, "data", opt.Data, "tls", configured != nil)
+	if server != nil {
+		metrics.Serve(server, prometheus.NewRegistry(), running.Stats)
+		server.Start(running.Admit)
+		log.Info("serving HTTP", "address", server.Addr())
+		defer server.Close()
+	}
+	go systemd.Supervise(ctx, func() systemd.Health {
+		if err := running.Stats().Ready(); err != nil {
+			return systemd.Health{Summary: err.Error()}
+		}
+		return systemd.Health{Serving: true, Summary: fmt.Sprintf("storage node %s reports to the leader", opt.ID)}
+	}, log)
+	select {
+	case <-ctx.Done():
+		log.Info("stopping")
+	case err := <-fatal:
+		return err
+	}
+	stop, stopped := context.WithTimeout(context.Background(), serverStopWait)
+	defer stopped()
+	return running.Close(stop)
+}
+
+// awaitStorage describes a storage node that has joined, and waits until the leader has its disks if it runs.
+func awaitStorage(c *cobra.Command, n *setup.Node) error {
+	text := "This machine is enrolled as a storage node.\n"
+	if n.Resumed {
+		text = "This machine was enrolled as a storage node before, and keeps its keys.\n"
+	}
+	if text += nodeText(n); len(n.Config.Disks()) == 0 {
+		text += "Give it disks with: dfs disk add DIR" + configArgument(c) + "\n"
+	}
+	if err := say(c, text); err != nil || !n.Started {
+		return err
+	}
+	if err := n.AwaitDisks(c.Context()); err != nil {
+		return err
+	}
+	return say(c, "node "+n.ID+" is part of the pool (see: dfs disk ls)\n")
+}

@@ -1,0 +1,169 @@
+package setup
+
+import (
+	"context"
+	stderrors "errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"dfs/admin"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/client/config"
+	"dfs/internal/net/cluster"
+	"dfs/internal/node/storage"
+	"dfs/internal/ops/systemd"
+	"dfs/internal/pool/report"
+)
+
+// reportWait is how long a node that has started may take to report its disks.
+const reportWait = 30 * time.Second
+
+// DiskPaths makes the paths of pool disks absolute.
+func DiskPaths(dirs []string) (paths []string, err error) {
+	for _, dir := range dirs {
+		if dir == "" { // an unset variable must not stand for the working directory
+			return nil, errors.New(errors.KindInvalid, "the path of a disk is empty: give a directory, such as /srv/disk1")
+		}
+		if dir, err = filepath.Abs(dir); err != nil {
+			return nil, err
+		}
+		paths = append(paths, dir)
+	}
+	return paths, nil
+}
+
+// checkDisks refuses pool disks with which the node could not start.
+func (p plan) checkDisks(configDir string) error {
+	for _, dir := range p.disks {
+		if below, err := filepath.Rel(dir, p.data); err == nil && filepath.IsLocal(below) {
+			return errors.New(errors.KindInvalid, "the pool disk %s would hold the data directory: give each a "+
+				"directory of its own, such as --data %[1]s/node --disk %[1]s/pool", dir)
+		}
+		if err := systemd.CheckDiskPath(dir); err != nil && isService(configDir) {
+			return err
+		}
+	}
+	return storage.Check("", p.disks)
+}
+
+// AddPoolDisk gives dir to the running node id, or to the node on this machine if id is empty.
+func AddPoolDisk(ctx context.Context, client *admin.Client, target *config.Target, id, dir string,
+) (added admin.AddedDisk, err error) {
+	paths, err := DiskPaths([]string{dir})
+	if err != nil {
+		return added, err
+	}
+	if c := target.Config; c != nil && c.IsNode() && (id == "" || id == c.ServerValue("id")) {
+		return nodeOf(c).addPoolDisk(ctx, client, paths[0])
+	}
+	addr, err := addressOf(ctx, client, target.Addrs, id)
+	if err != nil {
+		return added, err
+	}
+	if !filepath.IsAbs(dir) && !cluster.SameHost(addr) {
+		return added, errors.New(errors.KindInvalid, "node %s is on another machine: give the disk's absolute path", id)
+	}
+	return client.AddDisk(ctx, addr, paths[0])
+}
+
+func (n *Node) addPoolDisk(ctx context.Context, client *admin.Client, dir string) (added admin.AddedDisk, err error) {
+	if !n.Service {
+		return client.AddDisk(ctx, n.Address, dir)
+	}
+	undo := func() error { return nil }
+	if !systemd.OwnsDisk(dir) { // else the node may hold the disk's lock, and is the one to judge it
+		if undo, err = n.adoptPoolDisk(ctx, dir); err != nil {
+			return added, err
+		}
+	}
+	if err = systemd.ExposeDisk(ctx, dir); err == nil {
+		added, err = client.AddDisk(ctx, n.Address, dir)
+		if err == nil || ctx.Err() != nil || errors.Is(err, errors.KindUnavailable) || errors.Is(err, errors.KindTimeout) {
+			return added, err // without a refusal, the node may have the disk
+		}
+	}
+	return added, stderrors.Join(err, undo())
+}
+
+// adoptPoolDisk changes the owner only of a directory that is empty or a pool disk.
+func (n *Node) adoptPoolDisk(ctx context.Context, dir string) (undo func() error, err error) {
+	if err := storage.Check("", []string{dir}); err != nil {
+		return nil, err
+	}
+	return systemd.AdoptDisk(ctx, dir)
+}
+
+// adoptListedDisks prepares the service for the disks that are new in its settings. A disk that the service has had
+// before is left alone, because its empty mount point must stay closed to the node.
+func (n *Node) adoptListedDisks(ctx context.Context) error {
+	for _, dir := range slices.DeleteFunc(n.Config.Disks(), systemd.HasDisk) {
+		if _, err := n.adoptPoolDisk(ctx, dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addressOf finds the node id, or the only node on this machine if id is empty.
+func addressOf(ctx context.Context, client *admin.Client, given []string, id string) (string, error) {
+	if id == "" && len(given) == 1 && cluster.SameHost(given[0]) {
+		return given[0], nil
+	}
+	pool, err := client.PoolStatus(ctx)
+	if err != nil {
+		return "", err
+	}
+	status, err := client.Status(ctx)
+	if err != nil {
+		return "", err
+	}
+	addrs := map[string]string{}
+	for _, n := range pool.Nodes {
+		addrs[n.ID] = n.Address
+	}
+	for _, n := range status.Nodes {
+		addrs[n.ID] = n.Address
+	}
+	ids := strings.Join(slices.Sorted(maps.Keys(addrs)), ", ")
+	local := slices.DeleteFunc(slices.Collect(maps.Values(addrs)), func(a string) bool { return !cluster.SameHost(a) })
+	switch {
+	case addrs[id] != "":
+		return addrs[id], nil
+	case id != "":
+		return "", errors.New(errors.KindNotExist, "there is no node %q: the nodes are %s", id, ids)
+	case len(local) == 1:
+		return local[0], nil
+	}
+	return "", errors.New(errors.KindInvalid, "%d nodes have an address of this machine, and nothing was changed: "+
+		"name one of %s with --node", len(local), ids)
+}
+
+// AwaitDisks returns when the leader has heard from the node, which must be running. It fails if a disk is refused.
+func (n *Node) AwaitDisks(ctx context.Context) error {
+	client, err := dialAdmin(ctx, n.Config)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for start := time.Now(); time.Since(start) < reportWait && retry.Sleep(ctx, membersPoll) == nil; {
+		pool, err := client.PoolStatus(ctx)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(pool.Nodes, func(p admin.PoolNode) bool { return p.ID == n.ID && p.Up })
+		if i < 0 {
+			continue
+		}
+		for _, d := range pool.Nodes[i].Disks {
+			if d.State == report.Refused {
+				return errors.New(errors.KindForeign, "node %s runs, but without %s: %s", n.ID, d.Path, d.Problem)
+			}
+		}
+		return nil
+	}
+	return errors.New(errors.KindTimeout, "node %s has not reported to the leader yet; its log says why", n.ID)
+}

@@ -1,0 +1,109 @@
+package systemd
+
+import (
+	"context"
+	"crypto/sha256"
+	stderrors "errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/coreos/go-systemd/v22/unit"
+	"golang.org/x/sys/unix"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/durable"
+)
+
+// diskDropIn returns the file that lets a pool disk through the unit's sandbox.
+func diskDropIn(dir string) string {
+	return fmt.Sprintf("%s/disk-%.8x.conf", filepath.Dir(dataDropIn), sha256.Sum256([]byte(dir)))
+}
+
+// diskDropInText orders the node after the disk's mount without requiring it, so the node starts without the disk.
+func diskDropInText(dir string) string {
+	// Unlike BindPaths, ReadWritePaths does not pin a disk that the host unmounts. But it cannot show a hidden directory.
+	setting := "ReadWritePaths"
+	var mounts []string
+	for above := dir; above != "/"; above = filepath.Dir(above) {
+		mounts = append(mounts, unit.UnitNamePathEscape(above)+".mount")
+		if slices.Contains([]string{"/home", "/root", "/run/user", "/tmp", "/var/tmp"}, above) {
+			setting = "BindPaths"
+		}
+	}
+	return fmt.Sprintf("# Written by dfs: a pool disk.\n[Unit]\nAfter=%s\n\n[Service]\n%s=\"-%s\"\n",
+		strings.Join(mounts, " "), setting, strings.ReplaceAll(dir, "%", "%%"))
+}
+
+// CheckDiskPath reports whether a unit file can name dir.
+func CheckDiskPath(dir string) error {
+	if !fitsUnitFile(dir) {
+		return errors.New(errors.KindInvalid, "systemd cannot use the disk %q: give an absolute path without "+
+			"quotes, colons or backslashes, such as /srv/disk1", dir)
+	}
+	return nil
+}
+
+// HasDisk reports whether AdoptDisk has been called for dir.
+func HasDisk(dir string) bool {
+	_, err := os.Stat(diskDropIn(dir))
+	return err == nil
+}
+
+// OwnsDisk is HasDisk for a directory that still belongs to the node's user. Another disk at that path does not.
+func OwnsDisk(dir string) bool {
+	var disk, keys unix.Stat_t
+	return HasDisk(dir) && unix.Stat(dir, &disk) == nil && unix.Stat(CredentialsDir, &keys) == nil && disk.Uid == keys.Uid
+}
+
+// AdoptDisk gives dir and all that is in it to the node's user, and lets dir through the sandbox from the next start.
+func AdoptDisk(ctx context.Context, dir string) (undo func() error, err error) {
+	if err := CheckDiskPath(dir); err != nil {
+		return nil, err
+	}
+	var before unix.Stat_t
+	if err := unix.Stat(dir, &before); err != nil {
+		return nil, errors.New(errors.KindOf(err), "the disk %s: %w", dir, err)
+	}
+	if err := GiveDataDir(ctx, dir); err != nil {
+		return nil, errors.New(errors.KindOf(err), "cannot give %s to the user %s: %w", dir, User, err)
+	}
+	known, file := HasDisk(dir), diskDropIn(dir)
+	undo = func() error {
+		err := stderrors.Join(giveTree(dir, int(before.Uid), int(before.Gid)), unix.Chmod(dir, before.Mode&0o7777))
+		if known {
+			return err
+		}
+		return stderrors.Join(err, os.RemoveAll(file), run(context.WithoutCancel(ctx), "systemctl", "daemon-reload"))
+	}
+	if err = os.MkdirAll(filepath.Dir(file), 0o755); err == nil {
+		err = durable.Replace(file, []byte(diskDropInText(dir)), 0o644)
+	}
+	if err == nil {
+		err = run(ctx, "systemctl", "daemon-reload")
+	}
+	if err != nil {
+		return nil, stderrors.Join(err, undo())
+	}
+	return undo, nil
+}
+
+// ExposeDisk makes an adopted disk writable for the running node. That takes a restart, unless the disk was mounted
+// after the node's start. systemctl bind would need none, but its mount would keep the disk busy after an unmount.
+func ExposeDisk(ctx context.Context, dir string) error {
+	out, err := exec.CommandContext(ctx, "systemctl", "show", "--value", "--property", "MainPID", Unit).Output()
+	pid := strings.TrimSpace(string(out))
+	if err != nil || pid == "0" {
+		return errors.New(errors.KindUnavailable, "the node does not run: start it with systemctl start %s", Unit)
+	}
+	inside := filepath.Join("/proc", pid, "root", dir)
+	var ours, its unix.Stat_t
+	if unix.Stat(dir, &ours) == nil && unix.Stat(inside, &its) == nil && ours.Dev == its.Dev && ours.Ino == its.Ino &&
+		unix.Access(inside, unix.W_OK) == nil {
+		return nil
+	}
+	return run(ctx, "systemctl", "restart", Unit)
+}
