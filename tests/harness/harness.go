@@ -27,8 +27,9 @@ const startWait = 60 * time.Second
 
 // Cluster is a set of nodes, each a process with a data directory of its own.
 type Cluster struct {
-	Dir   string // everything of this cluster lies below it
-	Nodes []*Node
+	Dir     string // everything of this cluster lies below it
+	Nodes   []*Node
+	Storage []*Node // the storage nodes
 	// Config is the configuration directory of the test's commands. It is empty for a plain cluster.
 	Config string
 
@@ -41,8 +42,9 @@ type Cluster struct {
 // Node is one node process.
 type Node struct {
 	ID, Address, Data, Log string
-	Host                   *Host  // nil without a network
-	Config                 string // the configuration directory; empty for a plain node
+	Host                   *Host   // nil without a network
+	Config                 string  // the configuration directory; empty for a plain node
+	Disks                  []*Disk // its pool disks
 
 	cluster *Cluster
 	args    []string
@@ -54,6 +56,7 @@ type Options struct {
 	Nodes int      // default 3
 	Args  []string // more flags for every dfs server
 	Dir   string   // default a temporary directory
+	Pool  *Pool    // if set, each member gets a disk, and the pool is enabled
 	// TLS makes the cluster with dfs init and dfs join, and gives each mount a login of its own.
 	TLS bool
 	// Network puts each node and each mount on a host of its own, and commands on a further one.
@@ -89,6 +92,10 @@ func Start(t testing.TB, opt Options) *Cluster {
 		}
 	}
 	c.WaitLeader()
+	if opt.Pool != nil {
+		c.WaitReady()
+		c.EnablePool(*opt.Pool)
+	}
 	return c
 }
 
@@ -147,12 +154,12 @@ func (c *Cluster) Addresses() string {
 }
 
 func (c *Cluster) cleanup() {
-	for _, n := range c.Nodes {
+	for _, n := range slices.Concat(c.Nodes, c.Storage) {
 		n.Kill()
 	}
 	if c.t.Failed() {
 		c.keepLogs()
-		for _, n := range c.Nodes {
+		for _, n := range slices.Concat(c.Nodes, c.Storage) {
 			c.t.Logf("log of node %s ends with:\n%s", n.ID, Tail(n.Log, 40))
 		}
 	}
