@@ -76,7 +76,7 @@ func askWatch[In, Out any](ctx context.Context, c *Client,
 		out, err = call(watchpb.NewWatchClient(conn), ctx, in)
 		return err
 	})
-	if errors.Is(err, errors.KindNotSupported) {
+	if errors.Is(err, errors.KindNotSupported) || errors.Is(err, errors.KindNotImpl) {
 		err = errors.New(errors.KindNotSupported,
 			"this cluster cannot send notifications yet: upgrade every node, and run dfs upgrade finish")
 	}

@@ -13,7 +13,6 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/base/retry"
-	poolreport "dfs/internal/pool/report"
 	"dfs/internal/wire/watchpb"
 )
 
@@ -87,7 +86,7 @@ type Status struct {
 	// Snapshots is nil if the cluster has no such feature, or if the leader did not report on it.
 	Snapshots *SnapshotStatus `json:"snapshots,omitempty"`
 	// Pool is nil if the pool is not enabled, or if the leader did not report on it.
-	Pool *poolreport.Pool `json:"pool,omitempty"`
+	Pool *Pool `json:"pool,omitempty"`
 	// Leader is the leader's own report, or nil.
 	Leader *raftstore.Status `json:"-"`
 

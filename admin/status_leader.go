@@ -2,12 +2,9 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"sync"
 
 	"dfs/blockstore"
-	poolreport "dfs/internal/pool/report"
-	"dfs/internal/wire/poolpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/watchpb"
 )
@@ -33,16 +30,11 @@ func (c *Client) askLeader(ctx context.Context, s *Status) {
 		asks.Go(func() { s.watch, _ = watchpb.NewWatchClient(conn).Overview(ctx, &watchpb.OverviewRequest{}) })
 	}
 	if s.Leader.ActiveFeatures.Has(blockstore.FeaturePool) {
-		asks.Go(func() { s.Pool = enabledPool(ctx, poolpb.NewPoolAdminClient(conn)) })
+		asks.Go(func() {
+			if pool, err := poolStatusAt(ctx, conn); err == nil && pool.Enabled {
+				s.Pool = pool
+			}
+		})
 	}
 	asks.Wait()
-}
-
-func enabledPool(ctx context.Context, leader poolpb.PoolAdminClient) *poolreport.Pool {
-	reply, err := leader.Status(ctx, &poolpb.StatusRequest{})
-	var pool poolreport.Pool
-	if err != nil || json.Unmarshal(reply.GetReport(), &pool) != nil || !pool.Enabled {
-		return nil
-	}
-	return &pool
 }

@@ -42,7 +42,7 @@ func (s *Status) poolRefusal() (cause, next string) {
 	if margin := min(p.UsedBytes/100, fullBlocksMax*wal.BlockSize); p.Writable && p.AvailableBytes > margin {
 		return "", ""
 	}
-	if p.WorkingNodes() < p.Copies {
+	if !p.Writable {
 		return "too few nodes have a working pool disk", "bring back what dfs disk ls shows as out of use, or " + addDiskRemedy
 	}
 	return "the pool is full", s.poolSpaceRemedy()

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -125,6 +126,15 @@ func TestWaitHealthyWaitsForAllCopies(t *testing.T) {
 		})
 		if !ok || err != nil || s.Pool.Safety.DegradedSegments != 0 {
 			t.Errorf("reached: %t, error %v, status %+v", ok, err, s)
+		}
+	})
+}
+
+func TestOlderLeaderRefusesNotificationsWithAdvice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeCluster{reports: healthyReports("a")}
+		if _, err := f.dial(t).NotifyTargets(t.Context()); !strings.Contains(fmt.Sprint(err), "upgrade every node") {
+			t.Errorf("got %v", err)
 		}
 	})
 }

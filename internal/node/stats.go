@@ -39,5 +39,8 @@ func (n *Node) Stats() metrics.Node {
 		s.Operations[strings.ToLower(strings.TrimPrefix(method, fileCallPrefix))] = h.Snapshot()
 	}
 	s.Snapshots, _ = n.group.snapshots.Overview() // only a leader has one
+	if pool, leading := n.group.pool.leader.Overview(); leading {
+		s.Pool = &pool
+	}
 	return s
 }
