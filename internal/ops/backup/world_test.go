@@ -57,6 +57,7 @@ type world struct {
 	// failRead, if positive, counts down the reads of snapshots. The last one and all after it fail.
 	failRead atomic.Int64
 	notices  []string
+	recall   func() error // of the last restore's grants
 }
 
 func newWorld(t testing.TB, capacity uint64) *world {
@@ -67,7 +68,11 @@ func newWorld(t testing.TB, capacity uint64) *world {
 }
 
 func (w *world) cluster() Cluster {
-	return Cluster{ID: w.id, Reader: w, Runs: releasedLeader{}, CreateSnapshot: w.create, RemoveSnapshot: w.remove}
+	c := Cluster{ID: w.id, Reader: w, Runs: releasedLeader{}, CreateSnapshot: w.create, RemoveSnapshot: w.remove}
+	if p := w.disk.Pool(); p != nil {
+		c.Pool = p
+	}
+	return c
 }
 
 func (w *world) reporter() Reporter {
@@ -212,7 +217,8 @@ func (w *world) target() (_ restore.Target, end func()) {
 		w.mounts = nil
 		return nil
 	}
-	return restore.Target{Store: h.store, Clerk: h.clerk, Log: h.log, Reader: w, FenceOthers: fence}, func() { h.clerk.End(nil) }
+	return restore.Target{Store: h.store, Clerk: h.clerk, Log: h.log, Reader: w, FenceOthers: fence,
+		Pool: w.disk.PoolClient(h.clerk.Session()), OnRecall: func(f func() error) { w.recall = f }}, func() { h.clerk.End(nil) }
 }
 
 func (w *world) restore(source Source, keys ...string) error {
@@ -256,7 +262,11 @@ func chainAt(t testing.TB, dir, at string) []*Entry {
 func (w *world) check() *fsck.Report {
 	w.t.Helper()
 	_, _, used := w.disk.Counts()
-	report, err := fsck.Check(ctx, w.disk.Checked(), fsck.Options{UsedBlocks: new(uint64(used))})
+	o := fsck.Options{UsedBlocks: new(uint64(used))}
+	if p := w.disk.Pool(); p != nil {
+		o.Pool.Table = p.Table()
+	}
+	report, err := fsck.Check(ctx, w.disk.Checked(), o)
 	must(w.t, err)
 	if !report.Clean() {
 		w.t.Fatalf("fsck: %v", report.Problems)
@@ -284,7 +294,8 @@ type mount struct {
 }
 
 func (w *world) tryMount() (*mount, error) {
-	server, err := fs.New(fs.Options{OrphanInterval: -1, CacheBytes: 16 << 20, ReserveBatch: 64, QuorumWait: 10 * time.Second})
+	server, err := fs.New(fs.Options{OrphanInterval: -1, CacheBytes: 16 << 20, ReserveBatch: 64, QuorumWait: 10 * time.Second,
+		Pool: w.disk.PoolClient})
 	must(w.t, err)
 	m := &mount{Server: server, session: w.open(server), t: w.t}
 	w.t.Cleanup(func() { _ = server.Close(ctx) })

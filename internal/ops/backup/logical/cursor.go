@@ -33,7 +33,7 @@ func (c *cursor) peek(ctx context.Context) (*blockstore.Change, error) {
 		}
 		c.done = c.after == nil
 		if c.wanted != nil {
-			c.rest = slices.DeleteFunc(c.rest, func(x blockstore.Change) bool { return !c.wanted(x.Span()) })
+			c.rest = slices.DeleteFunc(slices.Clone(c.rest), func(x blockstore.Change) bool { return !c.wanted(x.Span()) })
 		}
 	}
 	return &c.rest[0], nil

@@ -51,7 +51,7 @@ func (w *pooler) apply(ctx context.Context, b *batch) error {
 		done, err := w.toPool(ctx, p)
 		switch {
 		case done || err != nil:
-		case p.data != 0 && (p.bulk || w.tight() && (p.Piece > 0 || w.remainder(p).Present() != 0)):
+		case p.data != 0 && (p.bulk || w.tight(1) && (p.Piece > 0 || w.remainder(p).Present() != 0)):
 			rest = append(rest, p)
 		default:
 			err = w.toStore(ctx, w.pageOf(p), p)
@@ -69,8 +69,10 @@ func (w *pooler) apply(ctx context.Context, b *batch) error {
 	return nil
 }
 
-// tight reports whether the store should take only what it must. The inodes are still to come.
-func (w *pooler) tight() bool { return w.capacity > 0 && w.used > w.capacity/8 }
+// tight reports whether the store should be spared some more pieces. The inodes are still to come.
+func (w *pooler) tight(pieces int) bool {
+	return w.capacity > 0 && w.used+uint64(pieces)*slot.PieceBlocks > w.capacity/8
+}
 
 func (w *pooler) pageOf(p *piece) *logical.Page { return w.pages[logical.PageAddr(p.Owner)] }
 
@@ -137,7 +139,7 @@ func (w *pooler) rewrite(ctx context.Context, pieces []*piece) error {
 	if err := w.get(ctx, reads); err != nil {
 		return err
 	}
-	for again := true; again; again = len(whole) > 0 && w.awaitPool(ctx) {
+	for again := true; again; again = len(whole) > 0 && w.tight(len(whole)) && w.awaitPool(ctx) {
 		w.grants.put(ctx, whole)
 		var failed []*piece
 		for _, p := range whole {
@@ -159,9 +161,6 @@ func (w *pooler) rewrite(ctx context.Context, pieces []*piece) error {
 
 // awaitPool reports, after a pause, whether to try the pool again.
 func (w *pooler) awaitPool(ctx context.Context) bool {
-	if !w.tight() {
-		return false
-	}
 	if w.failingSince.IsZero() {
 		w.failingSince = time.Now()
 	}
