@@ -31,7 +31,7 @@ func (c *Client) askLeader(ctx context.Context, s *Status) {
 	}
 	if s.Leader.ActiveFeatures.Has(blockstore.FeaturePool) {
 		asks.Go(func() {
-			if pool, err := poolStatusAt(ctx, conn); err == nil && pool.Enabled {
+			if pool, err := poolStatusAt(ctx, conn, false); err == nil && pool.Enabled {
 				s.Pool = pool
 			}
 		})
