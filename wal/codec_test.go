@@ -271,6 +271,7 @@ func TestRecordRandomRoundTrip(t *testing.T) {
 
 func FuzzDecodeRecord(f *testing.F) {
 	f.Add(sampleRecord().AppendTo(nil))
+	f.Add(recordWithSections().AppendTo(nil))
 	f.Add((&Record{}).AppendTo(nil))
 	f.Add([]byte("dfsR\x02\x00"))
 	r := rand.New(rand.NewPCG(3, 4))
@@ -289,6 +290,9 @@ func FuzzDecodeRecord(f *testing.F) {
 		again, err := DecodeRecord(rec.AppendTo(nil))
 		if err != nil || !reflect.DeepEqual(again.Trims, rec.Trims) || !reflect.DeepEqual(again.Zeros, rec.Zeros) || again.AllocDelta != rec.AllocDelta {
 			t.Fatalf("decode(encode(r)) differs: %v", err)
+		}
+		if !reflect.DeepEqual(again.Sections, rec.Sections) {
+			t.Fatal("decode(encode(r)) has other sections")
 		}
 	})
 }

@@ -105,6 +105,7 @@ func TestInodeDecodeErrors(t *testing.T) {
 
 func FuzzInode(f *testing.F) {
 	f.Add(sampleInode().Encode())
+	f.Add(mappedInode().Encode())
 	f.Add(newDirInode().Encode())
 	link := &Inode{Ino: 0x1234, Mode: syscall.S_IFLNK | 0o777, Nlink: 1, Flags: FlagInline, Size: 1, Inline: []byte("x")}
 	f.Add(link.Encode())
