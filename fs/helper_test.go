@@ -179,13 +179,14 @@ func want(t testing.TB, what string, err error, no syscall.Errno) {
 // fsck runs the checker on the device.
 func (w *world) fsck() *fsck.Report {
 	w.t.Helper()
-	if w.disk.Pool() != nil {
+	var pooled fsck.PoolOptions
+	if p := w.disk.Pool(); p != nil {
 		w.checkMaps()
-		return &fsck.Report{}
+		pooled.Table = p.Table()
 	}
 	_, _, used := w.disk.Counts()
 	count := uint64(used)
-	rep, err := fsck.Check(ctx, w.disk.Checked(), fsck.Options{UsedBlocks: &count})
+	rep, err := fsck.Check(ctx, w.disk.Checked(), fsck.Options{UsedBlocks: &count, Pool: pooled})
 	if err != nil {
 		w.t.Fatal(err)
 	}

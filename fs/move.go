@@ -89,10 +89,11 @@ func (f movingFile) Adopt(ctx context.Context, moves []*contents.Move, run grant
 		defer t.done()
 		t.adopts = &run
 		for _, m := range moves {
-			if !m.Current(in) {
-				continue
+			current, err := m.Current(ctx, in)
+			if current {
+				err = t.blocks.Edit(ctx, &f.n.data, t.edit(f.n)).Adopt(m)
 			}
-			if err := t.blocks.Edit(ctx, &f.n.data, t.edit(f.n)).Adopt(m); err != nil {
+			if err != nil {
 				return err
 			}
 		}

@@ -3,6 +3,7 @@ package fs
 import (
 	"context"
 	"math/rand"
+	"strconv"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -35,7 +36,7 @@ func withPool(t *testing.T, store, pool uint64, test func(*testing.T, *pooledFil
 		f.ino, f.h = f.create(RootIno, "f")
 		test(t, f)
 		f.settle()
-		w.checkMaps()
+		w.fsck()
 		if grants := f.pool.Table().Grants; len(grants) > 0 {
 			t.Errorf("idle sessions keep the grants %v", grants)
 		}
@@ -168,6 +169,7 @@ func TestPoolChangeDuringAMove(t *testing.T) {
 		"write to the piece":     {func(f *pooledFile) error { return f.put(7, 1) }, false},
 		"write to another piece": {func(f *pooledFile) error { return f.put(pieceBytes+7, 1) }, true},
 		"write elsewhere":        {func(f *pooledFile) error { return f.elsewhere().put(7, 1) }, false},
+		"other piece elsewhere":  {func(f *pooledFile) error { return f.elsewhere().put(pieceBytes, 1) }, true},
 		"read elsewhere":         {func(f *pooledFile) error { f.elsewhere().verify(); return nil }, true},
 		"truncation":             {func(f *pooledFile) error { f.resize(pieceBytes - 9); f.resize(pieceBytes); return nil }, false},
 		"keep":                   {func(f *pooledFile) error { return f.KeepInStore(ctx, f.ino, true) }, false},
@@ -289,8 +291,10 @@ func TestPoolSalvageKeepsTheMap(t *testing.T) {
 		f.clerk.End(nil)
 		damagedTree{world: f.w}.trimInode(uint64(f.ino))
 		m := f.w.mount(Options{})
-		_, err := m.Repair(ctx, fsck.Repair{Action: fsck.Salvage, Ino: uint64(f.ino)})
-		m.must(err)
+		for _, action := range []fsck.Action{fsck.RemoveName, fsck.Salvage} {
+			_, err := m.Repair(ctx, fsck.Repair{Action: action, Ino: uint64(f.ino), Dir: uint64(RootIno), Name: "f"})
+			m.must(err)
+		}
 		f.on(m).verify()
 		f.elsewhere().verify()
 	})
@@ -322,4 +326,33 @@ func TestPoolKeep(t *testing.T) {
 
 func TestKeepNeedsAPool(t *testing.T) {
 	want(t, "keep", newWorld(t, 1<<10).mount(Options{}).KeepInStore(ctx, RootIno, true), syscall.EOPNOTSUPP)
+}
+
+func TestPoolSiblingsArePrefetched(t *testing.T) {
+	withPool(t, 64, 64, func(t *testing.T, f *pooledFile) {
+		const count, visited = 24, 8
+		f.must(f.put(0, filemap.FileBytesMin))
+		for i := range count {
+			_, h := f.create(RootIno, strconv.Itoa(i))
+			f.write(h, string(f.data), 0)
+		}
+		f.wantPooled((count + 1) * filemap.FileBytesMin / blockSize)
+		f.close()
+		f.must(f.clerk.Close(ctx))
+		m, prefetched := f.w.mount(Options{}), 0
+		inos := m.names(RootIno)
+		for i := range count {
+			f.ino = inos[strconv.Itoa(i)]
+			if synctest.Wait(); i >= visited {
+				if n := m.cur.Load().nodes.peek(uint64(f.ino)); n != nil && n.data.Cached(0) {
+					prefetched++
+				}
+			}
+			m.lookup(RootIno, strconv.Itoa(i))
+			f.on(m).verify()
+		}
+		if prefetched == 0 {
+			t.Error("no pooled file was prefetched")
+		}
+	})
 }

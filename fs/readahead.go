@@ -84,12 +84,17 @@ func (p *prefetcher) blocks(ino, first, count uint64) {
 		defer func() { <-p.slots }()
 		n := ss.node(ino)
 		defer ss.put(n)
-		ctx, cancel := context.WithTimeout(ctx, askPatience)
-		defer cancel()
-		ss.ifIdle(n, lockserver.Shared, func() {
-			if in := n.in.Load(); in != nil && in != freedInode { // only the inode says where the blocks are
-				n.data.Prefetch(ctx, first, first+count)
-			}
-		})
+		p.read(ctx, n, first, count)
+	})
+}
+
+// read is blocks in the foreground.
+func (p *prefetcher) read(ctx context.Context, n *node, first, count uint64) {
+	ctx, cancel := context.WithTimeout(ctx, askPatience)
+	defer cancel()
+	p.ss.ifIdle(n, lockserver.Shared, func() {
+		if in := n.in.Load(); in != nil && in != freedInode { // only the inode says where the blocks are
+			n.data.Prefetch(ctx, first, first+count)
+		}
 	})
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"dfs/blockstore"
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/locality"
@@ -99,10 +101,11 @@ func (s *siblings) keepInode(n *node, block []byte, index uint64) {
 // smallBlocks is how many blocks of an inode's content are prefetched for a need.
 func (s *siblings) smallBlocks(in *layout.Inode, need locality.Need) uint64 {
 	switch {
-	case in.Flags&^layout.FlagKeep != 0 || s.ss.cache.Limit() < 4*batchBlocksMax: // inline, mapped or being freed
+	case in.Flags&^(layout.FlagKeep|layout.FlagMapped) != 0: // inline or being freed
+	case s.ss.cache.Limit() < 4*batchBlocksMax:
 	case in.IsDir() && in.Dir.Buckets <= smallDirBuckets:
 		return in.Dir.Buckets
-	case in.IsRegular() && need == locality.Data && contents.InVDisk(in) && in.Size <= smallFileBlocks*blockSize:
+	case in.IsRegular() && need == locality.Data && in.Blocks > 0 && in.Size <= smallFileBlocks*blockSize:
 		return (in.Size + blockSize - 1) / blockSize
 	}
 	return 0
@@ -119,7 +122,15 @@ func (s *siblings) loadSmall(ctx context.Context, nodes []*node, need locality.N
 			}
 		}
 	}
-	s.loadRuns(ctx, runs)
+	s.loadRuns(ctx, slices.DeleteFunc(slices.Clone(runs), blockRun.mapped))
+	var reads errgroup.Group
+	reads.SetLimit(prefetchesMax)
+	for _, r := range runs {
+		if r.mapped() { // read under a pin, so that its slots cannot be freed meanwhile
+			reads.Go(func() error { s.ss.prefetch.read(ctx, r.n, r.first, r.count); return nil })
+		}
+	}
+	_ = reads.Wait() // none fails
 }
 
 // blockRun is a run of an inode's blocks, with the state of the inode before the run is read.
@@ -129,6 +140,8 @@ type blockRun struct {
 	gen          uint64
 	first, count uint64
 }
+
+func (r blockRun) mapped() bool { return r.in.MapPages > 0 }
 
 // appendMissing adds a run unless its first block is cached, or the store does not have the inode's last change yet.
 func (s *siblings) appendMissing(runs []blockRun, n *node, first, count uint64) []blockRun {

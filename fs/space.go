@@ -100,6 +100,9 @@ func (s *Server) StatFS(ctx context.Context) (StatFS, error) {
 		free := sp.CapacityBlocks - used
 		// Reserved blocks are available, because the leader recalls them.
 		out = StatFS{Blocks: sp.CapacityBlocks, Free: free, Avail: free, Files: sp.CapacityBlocks, FilesFree: free}
+		if !ss.mover.Active() {
+			return nil
+		}
 		pooled, err := ss.mover.Space(bctx)
 		if pooled.Enabled {
 			out.Blocks, out.Free, out.Avail = mover.Totals(sp, pooled)

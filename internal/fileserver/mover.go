@@ -5,7 +5,6 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -26,7 +25,7 @@ const (
 	moverPoll = 500 * time.Millisecond
 	// fileQuiet is how long a file is left to its writer's mover, and overwriteRest how long an overwrite stays.
 	fileQuiet, overwriteRest = 4 * time.Second, 5 * time.Minute
-	// From pressurePercent of the store's capacity on, nothing rests.
+	// From pressurePercent of the store's capacity on, overwrites do not rest.
 	pressurePercent = 70
 	// The pause after a scan is scanPause times its duration, or pressurePause times under pressure.
 	scanPause, pressurePause = 50, 4
@@ -41,9 +40,9 @@ const (
 // Mover is the leader's mover. It moves to the pool what no other file server moves: files from before the pool,
 // leftovers of ended sessions, and overwrites that have rested. It holds a session only while it moves.
 type Mover struct {
-	replica retiredSource
 	device  backlog.Device
 	log     *slog.Logger
+	state   func() (now storeState, active bool) // active: this node leads a cluster with a pool
 	hasRoom func(ctx context.Context) bool
 	session func(ctx context.Context, work func(*fs.Server) error) error
 
@@ -67,7 +66,15 @@ type storeState struct {
 
 // NewMover returns the mover of a node, which works only while that node leads a cluster with a pool.
 func NewMover(replica retiredSource, device backlog.Device, cl *cluster.Cluster, node string, log *slog.Logger) *Mover {
-	m := &Mover{replica: replica, device: device, log: log, moved: map[slot.Owner]time.Time{}}
+	m := &Mover{device: device, log: log, moved: map[slot.Owner]time.Time{}}
+	m.state = func() (now storeState, active bool) {
+		if replica.Leadership().Self {
+			replica.View(func(s *blockstore.State, _ uint64) {
+				now, active = storeState{s.Space(), s.LastWriteIndex(), time.Now()}, s.Pool().Copies > 0
+			})
+		}
+		return now, active
+	}
 	m.hasRoom = func(ctx context.Context) bool {
 		ctx, cancel := context.WithTimeout(ctx, closeWait)
 		defer cancel()
@@ -125,15 +132,6 @@ func (m *Mover) Run(ctx context.Context) {
 	}
 }
 
-func (m *Mover) state() (now storeState, active bool) {
-	if m.replica.Leadership().Self {
-		m.replica.View(func(s *blockstore.State, _ uint64) {
-			now, active = storeState{s.Space(), s.LastWriteIndex(), time.Now()}, s.Pool().Copies > 0
-		})
-	}
-	return now, active
-}
-
 // remember dates log indexes. All that was written before this node began to lead counts as rested.
 func (m *Mover) remember(now storeState) {
 	m.history = append(m.history, now)
@@ -161,7 +159,7 @@ func (m *Mover) wanted(ctx context.Context, now storeState) bool {
 func (m *Mover) round(ctx context.Context, now storeState) error {
 	policy, pause := backlog.Policy{Quiet: fileQuiet, Rested: m.history[0].lastWrite}, time.Duration(scanPause)
 	if now.UsedBlocks >= now.CapacityBlocks*pressurePercent/100 {
-		policy, pause = backlog.Policy{Quiet: time.Second, Rested: math.MaxUint64}, pressurePause
+		policy.Quiet, policy.Urgent, pause = time.Second, true, pressurePause
 	}
 	maps.DeleteFunc(m.moved, func(_ slot.Owner, at time.Time) bool { return now.at.Sub(at) >= overwriteRest })
 	policy.Moved = m.moved
@@ -193,7 +191,7 @@ func (m *Mover) moveDue(ctx context.Context, files *fs.Server, policy backlog.Po
 		if pieces = append(pieces, o); len(pieces) < roundPieces {
 			return nil
 		}
-		if !m.replica.Leadership().Self {
+		if _, active := m.state(); !active {
 			return errors.Of(errors.KindNotLeader)
 		}
 		err := files.MovePieces(ctx, pieces, false)

@@ -1,6 +1,7 @@
 package contents
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"sync"
@@ -74,9 +75,18 @@ func (f *File) BeginMove(ctx context.Context, in *layout.Inode, piece uint64, re
 	return m, nil
 }
 
-// Current reports whether the copy still equals the piece. in is the committed inode.
-func (m *Move) Current(in *layout.Inode) bool {
-	return !m.stale.Load() || in.Change == m.change && in.Ctime == m.ctime
+// Current reports whether the copy still equals the piece, and is worth adopting. in is the committed inode. If the file
+// has changed in an unknown place, Current compares the bytes. So the quiet pieces of a busy file can move.
+func (m *Move) Current(ctx context.Context, in *layout.Inode) (bool, error) {
+	if !m.stale.Load() || in.Change == m.change && in.Ctime == m.ctime {
+		return true, nil
+	}
+	now, err := m.f.BeginMove(ctx, in, m.Piece, false)
+	if now == nil {
+		return false, err
+	}
+	defer now.Close()
+	return now.Mask == m.Mask && slices.EqualFunc(now.Blocks, m.Blocks, bytes.Equal), nil
 }
 
 // Close frees the copy. It needs no lock.

@@ -25,10 +25,12 @@ type Device interface {
 
 // Policy says which pieces are due.
 type Policy struct {
-	// Quiet is how long a file must have been unchanged. Any change of the file would cancel the move.
-	Quiet time.Duration
-	// Rested is the log index up to which overwrites of pooled pieces have rested.
+	// Rested is a log index. A chunk that has not changed since then is due.
 	Rested uint64
+	// Quiet is how long a file must have been unchanged for its newer chunks. Until then its writer moves them.
+	Quiet time.Duration
+	// Urgent makes newer overwrites of pooled pieces due like other data.
+	Urgent bool
 	// Moved has the times of recent moves. A piece that was wholly overwritten since has no pointer that shows this.
 	Moved map[slot.Owner]time.Time
 }
@@ -120,10 +122,10 @@ func (s *scan) read(a wal.Addr) bool {
 }
 
 func (s *scan) piece(o slot.Owner, blocks, changed uint64) error {
-	switch {
-	case changed > s.policy.Rested && s.wasPooled(o):
+	switch recent := changed > s.policy.Rested; {
+	case recent && !s.policy.Urgent && s.wasPooled(o):
 		s.totals.Resting += blocks
-	case time.Since(s.in.Ctime.Time()).Abs() < s.policy.Quiet:
+	case recent && time.Since(s.in.Ctime.Time()).Abs() < s.policy.Quiet:
 		s.totals.Busy += blocks
 	default:
 		if s.totals.Due += blocks; o != s.last {

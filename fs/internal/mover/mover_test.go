@@ -1,0 +1,64 @@
+package mover
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/fs/internal/contents"
+	"dfs/internal/base/retry"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+	"dfs/internal/testing/fstest"
+)
+
+// slowHost has an empty store, and takes perPiece to find that a piece need not move.
+type slowHost struct {
+	File
+	ctx      context.Context
+	perPiece time.Duration
+}
+
+func (h slowHost) Open(uint64) File           { return h }
+func (slowHost) Close()                       {}
+func (slowHost) Commit(table.Events) error    { return nil }
+func (slowHost) Flush(context.Context) error  { return nil }
+func (h slowHost) Go(f func(context.Context)) { go f(h.ctx) }
+
+func (slowHost) StoreSpace(context.Context) (blockstore.Space, error) {
+	return blockstore.Space{CapacityBlocks: 1 << 30}, nil
+}
+
+func (h slowHost) Copy(ctx context.Context, _ uint64, _ bool) (*contents.Move, error) {
+	return nil, retry.Sleep(ctx, h.perPiece)
+}
+
+func TestWritersWaitOnlyForAMoverThatAdvances(t *testing.T) {
+	for name, c := range map[string]struct {
+		perPiece, want time.Duration
+		revoke         bool
+	}{
+		"slow":    {perPiece: 40 * time.Millisecond, want: backlogMax / workersMax * 40 * time.Millisecond},
+		"stalled": {perPiece: time.Hour, want: stallAfter},
+		"revoke":  {perPiece: 40 * time.Millisecond, revoke: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			disk, ctx, start := fstest.NewDisk(1), t.Context(), time.Now()
+			disk.EnablePool(1 << 30)
+			m := New(slowHost{ctx: ctx, perPiece: c.perPiece}, disk.PoolClient(blockstore.Session{}), slog.New(slog.DiscardHandler))
+			err := m.Require(ctx)
+			for i := uint64(0); i < 2*backlogMax && err == nil; i++ {
+				if d := (Demand{Blocks: slot.PieceBlocks, Movable: true}); !m.TryTake(d) {
+					err = m.Await(ctx, d, func() bool { return c.revoke })
+				}
+				m.Wrote(Write{Ino: 16, Off: i * slot.PieceBytes, End: (i + 1) * slot.PieceBytes, Fresh: true})
+			}
+			if took := time.Since(start); err != nil || (took-c.want).Abs() > time.Second {
+				t.Errorf("%s: the writer took %v, want %v: %v", name, took, c.want, err)
+			}
+		})
+	}
+}
