@@ -61,7 +61,7 @@ type scenario struct {
 var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"restart", benchRestart},
 	{"beside", benchBeside}, {"cached", benchCached}, {"walk", benchWalk}, {"pingpong", benchPingPong}, {"append", benchAppend},
 	{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}, {"console", benchConsole},
-	{"pool", benchPool}, {"du", benchDu},
+	{"pool", benchPool}, {"poolstate", benchPoolState}, {"du", benchDu},
 }
 
 func main() {
