@@ -30,8 +30,10 @@ func (p *planner) rebalance(settled []*table.Segment) {
 	if p.HealBlocks > p.BlockedBlocks {
 		return
 	}
+	filling := func(d *disk) bool { return d.Working && d.State == table.DiskFilling }
+	all := p.stranded && !slices.ContainsFunc(p.list, filling)
 	for _, d := range p.list {
-		if !d.Working || !d.stays() || d.State != table.DiskFilling && !p.stranded {
+		if !d.Working || !d.stays() || !filling(d) && !all {
 			continue
 		}
 		p.fill(d, settled)

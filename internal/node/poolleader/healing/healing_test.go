@@ -1,0 +1,220 @@
+package healing
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"dfs/internal/pool/placement"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+)
+
+// world carries out plans. Its nodes finish their pulls in random order.
+type world struct {
+	table.Table
+	t      *testing.T
+	random *rand.Rand
+	index  uint64
+	broken map[slot.DiskID]Condition
+	pulled uint64 // blocks
+}
+
+// newWorld has one node for each size, which is in slots.
+func newWorld(t *testing.T, copies int, sizes ...uint64) *world {
+	w := &world{t: t, random: rand.New(rand.NewPCG(1, 0)), broken: map[slot.DiskID]Condition{}}
+	w.apply(table.SetSettings{Copies: copies})
+	for i, size := range sizes {
+		w.addDisk(i+1, size, table.DiskActive)
+	}
+	return w
+}
+
+func (w *world) apply(changes ...table.Change) {
+	w.t.Helper()
+	w.index++
+	if err := w.Apply(table.Entry{Index: w.index, Writer: 1}, changes...); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *world) addDisk(node int, slots uint64, state table.DiskState) slot.DiskID {
+	d := table.SetDisk{ID: slot.DiskID(len(w.Disks) + 1), Node: fmt.Sprint(node), Blocks: slots * slot.Blocks, State: state}
+	w.apply(table.SetNode{ID: d.Node}, d)
+	return d.ID
+}
+
+func (w *world) conditions() map[slot.DiskID]Condition {
+	all := map[slot.DiskID]Condition{}
+	for _, d := range w.Disks {
+		c, broken := w.broken[d.ID]
+		if !broken {
+			c = Condition{Working: true, Readable: true, Checked: true}
+		}
+		if w.DiskBlocks[d.ID] > d.Blocks {
+			w.t.Fatalf("disk %v is overfull", d.ID)
+		}
+		c.Size, c.Free = d.Blocks, d.Blocks-w.DiskBlocks[d.ID]
+		all[d.ID] = c
+	}
+	return all
+}
+
+// write fills new segments, and returns the slots for which there was no room.
+func (w *world) write(slots int) int {
+	for slots > 0 {
+		r, conditions := placement.Request{Copies: w.Copies, Slots: slots}, w.conditions()
+		for _, d := range w.Disks {
+			r.Disks = append(r.Disks,
+				placement.Disk{ID: d.ID, Node: d.Node, Size: d.Blocks / slot.Blocks, Free: conditions[d.ID].Free / slot.Blocks})
+		}
+		c, ok := placement.Choose(r)
+		if !ok {
+			break
+		}
+		id, count := w.NextSegment(), min(c.Slots, c.SegmentSlots)
+		w.apply(table.CreateSegment{Slots: c.SegmentSlots, Disks: c.Disks}, table.GrantSlots{Segment: id, Count: count})
+		var events table.Events
+		for n := range count {
+			events.Adopt(slot.Ref{Segment: id, Slot: n}, slot.PieceBlocks)
+		}
+		events.EndGrants(0, 0)
+		draft, err := w.Prepare(1, events)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		draft.Commit(w.index)
+		slots -= count
+	}
+	return slots
+}
+
+func (w *world) plan() Plan { return Next(&w.Table, w.conditions()) }
+
+// run returns the first plan without a step.
+func (w *world) run() Plan {
+	w.t.Helper()
+	for range 1000 {
+		plan := w.plan()
+		if len(plan.Changes) == 0 && !plan.Pulling {
+			return plan
+		}
+		w.apply(plan.Changes...)
+		for _, s := range w.Segments {
+			for _, c := range s.Copies {
+				if c.Pending && w.random.IntN(2) == 0 {
+					w.apply(table.SetMissing{Copy: table.CopyName{Disk: c.Disk, Segment: s.ID, ID: c.ID}})
+					w.pulled += s.LiveBlocks
+				}
+			}
+		}
+	}
+	w.t.Fatal("the work does not end")
+	return Plan{}
+}
+
+func (w *world) finish() {
+	w.t.Helper()
+	if plan := w.run(); plan.Unfinished > 0 {
+		w.t.Fatalf("work is left: %+v", plan)
+	}
+	for _, s := range w.Segments {
+		if len(s.Copies) != w.Copies || !w.Surplus(s, table.Copy{}, table.AnyCopy) {
+			w.t.Fatalf("wrong copies: %+v", s)
+		}
+	}
+}
+
+func TestAllDisksHealADeadNode(t *testing.T) {
+	w := newWorld(t, 3, 1000, 1000, 1000, 1000, 1000, 1000)
+	w.write(1000)
+	w.broken[1] = Condition{}
+	if plan := w.run(); w.pulled > 0 || plan.HealBlocks == 0 {
+		t.Fatalf("the plan does not wait for a silent node: %+v", plan)
+	}
+	w.broken[1] = Condition{Gone: true}
+	targets, plan := map[slot.DiskID]bool{}, w.plan()
+	for _, c := range plan.Changes {
+		if add, ok := c.(table.AddCopy); ok {
+			targets[add.Disk] = true
+		}
+	}
+	if w.finish(); len(targets) < 3 || w.DiskBlocks[1] > 0 || w.pulled != plan.HealBlocks {
+		t.Errorf("%v pulled %d blocks of %d", targets, w.pulled, plan.HealBlocks)
+	}
+	clear(w.broken)
+	if w.finish(); w.DiskBlocks[1] == 0 {
+		t.Error("the node stays empty after its return")
+	}
+}
+
+func TestANewDiskGetsItsShare(t *testing.T) {
+	for seed := range uint64(100) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		size := func() uint64 { return 400 + random.Uint64N(1600) }
+		w := newWorld(t, 2+random.IntN(2), size(), size(), size(), size())
+		w.write(600 + random.IntN(2000))
+		if w.finish(); w.pulled > 0 {
+			t.Errorf("seed %d: %d blocks moved without a cause", seed, w.pulled)
+		}
+		id := w.addDisk(3+random.IntN(4), size(), table.DiskFilling)
+		share := float64(newPlanner(&w.Table, w.conditions()).disks[id].share)
+		if w.finish(); float64(w.pulled) > 1.2*share || float64(w.DiskBlocks[id]) < 0.5*share {
+			t.Errorf("seed %d: %d blocks moved, and the disk has %d of its %v", seed, w.pulled, w.DiskBlocks[id], share)
+		}
+	}
+}
+
+func TestAnAcceptedDrainFinishes(t *testing.T) {
+	accepted := 0
+	for seed := range uint64(100) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		size := func() uint64 { return 120 + random.Uint64N(1800) }
+		w := newWorld(t, 2+random.IntN(2), size(), size(), size(), size())
+		w.addDisk(1+random.IntN(5), size(), table.DiskActive)
+		w.write(200 + random.IntN(2000))
+		if Shortfall(&w.Table, w.conditions(), []slot.DiskID{1}) > 0 {
+			continue
+		}
+		accepted++
+		w.apply(table.SetDiskState{Disk: 1, To: table.DiskDraining})
+		if plan := w.run(); w.DiskBlocks[1] > 0 {
+			t.Errorf("seed %d: %+v", seed, plan)
+		}
+	}
+	if accepted < 30 || accepted > 90 {
+		t.Errorf("%d drains were accepted", accepted)
+	}
+}
+
+func TestChangeOfCopies(t *testing.T) {
+	w := newWorld(t, 2, 500, 1000, 1000, 2000)
+	w.write(900)
+	w.apply(table.SetSettings{Copies: 3})
+	w.finish()
+	w.apply(table.SetSettings{Copies: 2})
+	for _, d := range w.Disks {
+		w.broken[d.ID] = Condition{Working: true}
+	}
+	if w.run(); len(w.Discards) > 0 {
+		t.Error("a removal relies on disks that may have been rolled back")
+	}
+	clear(w.broken)
+	w.finish()
+	if left := w.write(2250 - 900); left > 225 {
+		t.Errorf("%d slots are wasted", left)
+	}
+}
+
+func TestALostSlotDoesNotBlockADrain(t *testing.T) {
+	w := newWorld(t, 2, 1000, 1000, 1000)
+	w.write(4)
+	w.apply(table.SetDiskState{Disk: 1, To: table.DiskDraining})
+	w.apply(w.plan().Changes...)
+	for _, c := range w.Segments[0].Copies {
+		w.apply(table.SetMissing{Copy: table.CopyName{Disk: c.Disk, Segment: 1, ID: c.ID}, Missing: slot.SetOf(2)})
+	}
+	if plan := w.run(); w.DiskBlocks[1] > 0 || plan.HealBlocks == 0 {
+		t.Errorf("%+v remains of %+v", plan, w.Segments[0])
+	}
+}

@@ -1,0 +1,122 @@
+package placement
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"dfs/internal/pool/slot"
+)
+
+// pool drives Choose as the leader does.
+type pool struct {
+	Request
+	left []int // slots, by segment
+}
+
+func newPool(copies, nodes, disks int, size func() uint64) *pool {
+	p := &pool{Request: Request{Copies: copies, Slots: 256}, left: []int{0}}
+	for i := range disks {
+		n := size()
+		p.Disks = append(p.Disks, Disk{ID: slot.DiskID(i), Node: fmt.Sprint(i % nodes), Size: n, Free: n})
+	}
+	return p
+}
+
+func large() uint64 { return 1 << 20 }
+
+func (p *pool) grant() (Choice, bool) {
+	c, ok := Choose(p.Request)
+	if !ok {
+		return c, false
+	}
+	if c.ID == 0 {
+		c.ID = slot.SegmentID(len(p.left))
+		p.left, p.Open = append(p.left, c.SegmentSlots), append(p.Open, c.Segment)
+	}
+	c.Slots = min(c.Slots, p.left[c.ID])
+	p.left[c.ID] -= c.Slots
+	p.Open = slices.DeleteFunc(p.Open, func(s Segment) bool { return p.left[s.ID] == 0 })
+	for _, id := range c.Disks {
+		p.Disks[id].Free -= uint64(c.Slots)
+	}
+	p.Previous = c.Disks
+	return c, true
+}
+
+func TestAllOfTheUsableSpaceIsGranted(t *testing.T) {
+	for seed := range uint64(60) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		nodes := 3 + random.IntN(4)
+		p := newPool(2+random.IntN(2), nodes, nodes+random.IntN(5), func() uint64 { return 120 + random.Uint64N(1900) })
+		free := map[string]uint64{}
+		for _, d := range p.Disks {
+			free[d.Node] += d.Free
+		}
+		var granted, sum uint64
+		for c, ok := p.grant(); ok; c, ok = p.grant() {
+			granted += uint64(c.Slots)
+			used := map[string]bool{}
+			for _, id := range c.Disks {
+				if d := p.Disks[id]; d.Free < d.Size {
+					used[d.Node] = true
+				}
+			}
+			if len(used) != p.Copies {
+				t.Fatalf("seed %d: %v repeats a node or overfills a disk", seed, c)
+			}
+		}
+		for _, f := range free {
+			sum += min(f, granted+1)
+		}
+		if want := Usable(free, p.Copies); granted != want || sum >= uint64(p.Copies)*(granted+1) {
+			t.Errorf("seed %d: granted %d slots of %d on %v", seed, granted, want, free)
+		}
+	}
+}
+
+func TestConsecutiveGrantsUseOtherDisks(t *testing.T) {
+	p := newPool(3, 3, 6, large)
+	for range 100 {
+		before := p.Previous
+		if c, _ := p.grant(); slices.ContainsFunc(c.Disks, func(id slot.DiskID) bool { return slices.Contains(before, id) }) {
+			t.Fatalf("%v follows %v", c.Disks, before)
+		}
+	}
+}
+
+// A writer gets its share of the link of its busiest node.
+func TestThreeWritersFillTwoLinksOfSixNodes(t *testing.T) {
+	p, random := newPool(3, 6, 6, large), rand.New(rand.NewPCG(1, 0))
+	writing := make([][]slot.DiskID, 3)
+	for step := range 300 {
+		w := step
+		if step >= 3 {
+			w = random.IntN(3)
+		}
+		p.Previous, p.Others = writing[w], slices.Delete(slices.Clone(writing), w, w+1)
+		c, _ := p.grant()
+		if writing[w] = c.Disks; step < 2 {
+			continue
+		}
+		load, links := map[slot.DiskID]float64{}, 0.0
+		for _, id := range slices.Concat(writing...) {
+			load[id]++
+		}
+		for _, d := range writing {
+			links += 1 / max(load[d[0]], load[d[1]], load[d[2]])
+		}
+		if links < 2 {
+			t.Fatalf("step %d: %v fill %v links", step, writing, links)
+		}
+	}
+}
+
+func BenchmarkChooseAmongAThousandDisks(b *testing.B) {
+	p := newPool(3, 100, 1000, large)
+	for b.Loop() {
+		c, _ := p.grant()
+		p.Others = append(p.Others[max(0, len(p.Others)+1-OthersMax):], c.Disks)
+	}
+}
