@@ -10,6 +10,22 @@ import (
 // Pool returns the pool's table, for dfs's own use. It is empty unless FeaturePool is active.
 func (s *State) Pool() *table.Table { return &s.pool.Table }
 
+// EncodeLater returns a function that gives what Encode would give now. That function encodes the pool's table, and may
+// run while the state changes.
+func (s *State) EncodeLater() func() ([]byte, error) {
+	rest := *s
+	rest.pool = poolSection{}
+	encoded, pool := rest.Encode(), s.pool.Clone()
+	return func() ([]byte, error) {
+		state, err := DecodeState(encoded)
+		if err != nil {
+			return nil, err
+		}
+		state.pool.Table = *pool
+		return state.Encode(), nil
+	}
+}
+
 // poolSection is the pool's table as a section of the state.
 type poolSection struct{ table.Table }
 

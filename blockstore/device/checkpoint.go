@@ -23,6 +23,15 @@ func (d *Device) CheckpointWanted() bool {
 // changes of the map up to the index, the index and meta, (3) release of the windows that nothing names any more, emptied or
 // kept as spares, and of what the double-write area takes beyond its measure. A failed sync is not tried again.
 func (d *Device) Checkpoint(meta []byte) (index uint64, finish func() error, err error) {
+	index, commit, err := d.BeginCheckpoint()
+	if err != nil {
+		return 0, nil, err
+	}
+	return index, func() error { return commit(meta) }, nil
+}
+
+// BeginCheckpoint is Checkpoint for a caller that encodes meta beside later Applies.
+func (d *Device) BeginCheckpoint() (index uint64, finish func(meta []byte) error, err error) {
 	if err := d.enterComplete(); err != nil {
 		return 0, nil, err
 	}
@@ -39,8 +48,11 @@ func (d *Device) Checkpoint(meta []byte) (index uint64, finish func() error, err
 	}
 	round := d.chunks.Freeze()
 	index = d.status.Applied.Load()
-	st := chunkmap.State{Index: index, Meta: meta, DeviceID: d.status.DeviceID}
-	return index, func() error { return d.finish(round, st) }, nil
+	st := chunkmap.State{Index: index, DeviceID: d.status.DeviceID}
+	return index, func(meta []byte) error {
+		st.Meta = meta
+		return d.finish(round, st)
+	}, nil
 }
 
 func (d *Device) finish(round uint64, st chunkmap.State) error {

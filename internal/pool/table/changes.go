@@ -1,9 +1,11 @@
 package table
 
 import (
+	"encoding/binary"
 	"math"
 	"slices"
 
+	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fields"
 	"dfs/internal/pool/slot"
@@ -44,17 +46,22 @@ const (
 	changeResume
 )
 
-// Encode returns the form of changes in a log entry.
+// Encode returns the form of changes in a log entry. A CRC32C follows them; the command has the magic and the version.
 func Encode(changes ...Change) (b []byte) {
 	for _, c := range changes {
 		b = c.appendTo(b)
 	}
-	return b
+	return seal(b)
 }
+
+const sumBytes = 4
+
+func seal(b []byte) []byte { return binary.LittleEndian.AppendUint32(b, crc.Checksum(b)) }
 
 // Decode reverses Encode. It fails with KindInvalid.
 func Decode(b []byte) (changes []Change, err error) {
-	r := &fields.Reader{Rest: b}
+	end := max(0, len(b)-sumBytes)
+	r := &fields.Reader{Rest: b[:end], Bad: len(b) < sumBytes || binary.LittleEndian.Uint32(b[end:]) != crc.Checksum(b[:end])}
 	for r.More() {
 		changes = append(changes, readChange(r))
 	}

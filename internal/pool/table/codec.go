@@ -33,7 +33,7 @@ func (t *Table) AppendTo(b []byte) []byte {
 	return appendList(b, t.Grants, Grant.appendFields)
 }
 
-// sizeHint estimates the encoded size from above. Growing a large buffer in steps would prolong a checkpoint's pause.
+// sizeHint estimates the encoded size from above. Growing a large buffer in steps would take several times the memory.
 func (t *Table) sizeHint() int {
 	size := 256*(len(t.Nodes)+len(t.Disks)) + 32*(len(t.Discards)+len(t.Grants))
 	for _, s := range t.Segments {
@@ -60,8 +60,13 @@ func Read(r *fields.Reader) *Table {
 	return t
 }
 
-// valid checks that the lists are in order, and that each grant lies in a segment.
+// valid checks that the lists are in order, that each copy is on a disk, and that each grant lies in a segment.
 func (t *Table) valid() bool {
+	for id := range t.DiskChanged {
+		if _, known := t.Disk(id); !known {
+			return false
+		}
+	}
 	for _, g := range t.Grants {
 		if s := t.Segment(g.Segment); s == nil || g.First+g.Count > s.Next {
 			return false

@@ -201,7 +201,7 @@ func FuzzEntries(f *testing.F) {
 	f.Add(Encode(everyChange()...), []byte(sampleEvents()))
 	f.Fuzz(func(t *testing.T, encoded, events []byte) {
 		s := newScript(t)
-		changes, _ := Decode(encoded)
+		changes, _ := Decode(seal(bytes.Clone(encoded[:max(0, len(encoded)-sumBytes)])))
 		for _, c := range changes {
 			_ = s.try(c)
 		}

@@ -9,7 +9,7 @@ import (
 // Checkpoint is a checkpoint of the device that has begun.
 type Checkpoint struct {
 	Index uint64
-	State []byte // the encoded state machine at Index
+	State []byte // the encoded state machine at Index, once Finish has returned
 
 	applier *Applier
 	finish  func() error
@@ -19,14 +19,13 @@ type Checkpoint struct {
 // KindBusy means that an earlier checkpoint is unfinished.
 func (a *Applier) BeginCheckpoint() (*Checkpoint, error) {
 	defer a.watch().Stop()
-	a.mu.RLock()
-	state := a.state.Encode()
-	a.mu.RUnlock()
-	index, finish, err := a.dev.Checkpoint(state)
+	c := &Checkpoint{applier: a}
+	index, finish, err := a.checkpointDevice(c)
 	if err != nil {
 		return nil, errors.New(errors.KindOf(err), "cannot begin a checkpoint: %w", err)
 	}
-	return &Checkpoint{Index: index, State: state, applier: a, finish: sync.OnceValue(finish)}, nil
+	c.Index, c.finish = index, sync.OnceValue(finish)
+	return c, nil
 }
 
 // Finish makes the checkpoint durable, and may be called more than once. KindInvalid means that a copy or a newer
