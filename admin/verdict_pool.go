@@ -77,7 +77,7 @@ func (s *Status) judgePool(seeds string) {
 	}
 	if s.Pool.Safety.DegradedSegments > 0 {
 		if s.Pool.Work.Blocked != "" {
-			wait = addDiskRemedy + " on a node that has no room; each copy needs a node of its own"
+			wait = addDiskRemedy + "; each copy needs a node of its own"
 		}
 		s.fault(Warning{Kind: FaultCopies, Cause: "some data lacks copies, and " + healingText(s.Pool.Work), Next: wait})
 	}
