@@ -2,6 +2,7 @@ package disk_test
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"sync"
@@ -307,4 +308,29 @@ func TestBulkWritesSuitAHardDisk(t *testing.T) {
 			r.t.Errorf("the summary took %d reads", m.reads.Load())
 		}
 	})
+}
+
+// The summary calls a slot punched only after the hole is durable. Otherwise a crash would leak the slot's space.
+func TestAPunchIsDurable(t *testing.T) {
+	simulated(t, func(r *rig, d *simdisk.Disk, _ *meter) {
+		r.ok(r.put(0, 1, 1))
+		r.ok(r.Punch(r.t.Context(), segment, slot.SetOf(0)))
+		r.crash(d, simdisk.Everything)
+		r.fails(r.read(0, 1, 1), errors.KindNotExist)
+	})
+}
+
+func TestACrashLeavesAWholeLabelOrNone(t *testing.T) {
+	for seed := range 120 {
+		d := simdisk.New(simdisk.NewPower(rand.New(rand.NewPCG(uint64(seed), 0))))
+		r := &rig{t: t, machine: simdisk.Mounts{"/d": d}, path: "/d"}
+		r.reopen()
+		d.FailIn(seed % 6)
+		err := r.Format(t.Context(), "cluster")
+		r.crash(d, simdisk.Torn)
+		r.ok(r.CheckUsable(t.Context()))
+		if r.Close(); err == nil && r.Label().Cluster != "cluster" {
+			t.Fatalf("seed %d: the label is lost", seed)
+		}
+	}
 }
