@@ -50,7 +50,9 @@ func poolSlot(n, version int) *poolrpc.Slot {
 }
 
 // poolContents has the right content of each slot.
-var poolContents = [poolSlots]slot.Data{poolSlot(0, 1).Data(), poolSlot(1, 1).Data(), poolSlot(2, 1).Data(), poolSlot(3, 1).Data()}
+var poolContents = [poolSlots]slot.Data{
+	poolSlot(0, 1).Data(), poolSlot(1, 1).Data(), poolSlot(2, 1).Data(), poolSlot(3, 1).Data(),
+}
 
 // story takes a segment through its life. It ends early when the power fails.
 func (s *poolSite) story() error {
@@ -150,7 +152,8 @@ func (s *poolSite) settled() bool {
 		}
 	}
 	t, _ := s.Table()
-	return len(t.Discards) == 0 && !slices.ContainsFunc(s.segment().Copies, func(c table.Copy) bool { return !c.Complete() })
+	return len(t.Discards) == 0 &&
+		!slices.ContainsFunc(s.segment().Copies, func(c table.Copy) bool { return !c.Complete() })
 }
 
 func (s *poolSite) await(what string, done func() bool) error {

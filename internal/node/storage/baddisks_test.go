@@ -26,11 +26,13 @@ func (r rig) names(dir string) string {
 }
 
 func TestBadDirectoriesAreRefused(t *testing.T) {
-	own, full, readOnly, other := smalldisk.New(t, "8m"), smalldisk.New(t, "1m"), smalldisk.New(t, "8m"), smalldisk.New(t, "8m")
+	own, full := smalldisk.New(t, "8m"), smalldisk.New(t, "1m")
+	readOnly, other := smalldisk.New(t, "8m"), smalldisk.New(t, "8m")
 	smalldisk.Fill(t, full)
 	run(t, func(r rig) {
 		r.ok(unix.Mount("", readOnly, "", unix.MS_REMOUNT|unix.MS_RDONLY, ""))
-		for _, dir := range []string{own + "/1", own + "/2", other + "/bare", other + "/foreign", other + "/damaged", other + "/lost"} {
+		for _, dir := range []string{own + "/1", own + "/2", other + "/bare", other + "/foreign",
+			other + "/damaged", other + "/lost"} {
 			r.ok(os.Mkdir(dir, 0o700))
 		}
 		for _, file := range []string{"/fstab", "/damaged/label.json", "/lost/0000000000000001-0-5.copy"} {
@@ -64,7 +66,8 @@ func TestBadDirectoriesAreRefused(t *testing.T) {
 		} {
 			before := r.names(c.path)
 			r.fails(r.add(a, c.path), c.kind, c.text)
-			if paths, _ := storage.Remembered(a.options.Data); len(paths) != 1 || len(a.Reports()) != 1 || r.names(c.path) != before {
+			paths, _ := storage.Remembered(a.options.Data)
+			if len(paths) != 1 || len(a.Reports()) != 1 || r.names(c.path) != before {
 				r.Errorf("the refusal of %s has changed something", c.path)
 			}
 		}

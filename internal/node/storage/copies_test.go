@@ -127,7 +127,8 @@ func TestANewCopyReusesAStrayDespiteALateOrder(t *testing.T) {
 		a.disk.RotBlock(block(ref(s, 2)))
 		r.ok(r.Change(table.AddCopy{Segment: s, Disk: a.id}))
 		r.EditReplies(func(reply *poolpb.ReportResponse) {
-			reply.Discards = []*poolpb.CopyName{{Disk: uint64(a.id), Segment: uint64(s), Id: &poolpb.Stamp{Index: name.ID.Index}}}
+			reply.Discards = []*poolpb.CopyName{{Disk: uint64(a.id), Segment: uint64(s),
+				Id: &poolpb.Stamp{Index: name.ID.Index}}}
 		})
 		if r.lacks(a, s); a.Reports()[0].PulledBytes != 2*slot.BlockSize {
 			r.Errorf("want one slot pulled: %v", a.Reports())
@@ -189,7 +190,8 @@ func TestThePeriodicScrubKeepsItsPosition(t *testing.T) {
 			r.start(b)
 			r.start(a)
 		}
-		a.options.Machine = &pooltest.Wrapped{Machine: a.mounts, Wrap: func(_ string, f disk.File) disk.File { return slowFile{f} }}
+		a.options.Machine = &pooltest.Wrapped{Machine: a.mounts,
+			Wrap: func(_ string, f disk.File) disk.File { return slowFile{f} }}
 		restartAfter(24)
 		for end := time.Now().Add(5 * time.Minute); !intact(first); time.Sleep(300 * time.Millisecond) {
 			if time.Now().After(end) {
@@ -207,7 +209,7 @@ func TestThePeriodicScrubKeepsItsPosition(t *testing.T) {
 	})
 }
 
-// A full segment has 1 GiB, so the pool's limit of 128 TiB takes at most 160 MiB, even if one node has a copy of it all.
+// A full segment has 1 GiB, so the pool's limit of 128 TiB takes at most 160 MiB, even on one node.
 func TestMemoryForEachCopy(t *testing.T) {
 	run(t, func(r rig) {
 		const segments, bytesMax = 4096, 1280

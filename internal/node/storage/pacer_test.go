@@ -11,7 +11,7 @@ import (
 	"dfs/internal/pool/slot"
 )
 
-// shares runs four pulls and a reader over one link for a minute. The reader rests for some slots' time after each slot.
+// shares runs four pulls and a reader over one link for a minute. After each slot, the reader waits rest*slotTime.
 func shares(t *testing.T, slotTime, rest time.Duration) (pulls, reader float64) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -10,7 +10,8 @@ import (
 	"dfs/internal/testing/golden"
 )
 
-var goldenInfo = slot.Info{Ref: slot.Ref{Segment: 1<<32 | 7, Slot: 9}, Owner: slot.Owner{Ino: 1234, Piece: 5}, Mask: 0b101}
+var goldenInfo = slot.Info{Ref: slot.Ref{Segment: 1<<32 | 7, Slot: 9},
+	Owner: slot.Owner{Ino: 1234, Piece: 5}, Mask: 0b101}
 
 func encodedHead(h Head) []byte {
 	b := make([]byte, slot.BlockSize)

@@ -109,7 +109,8 @@ func (c *Cluster) news(req *poolpb.ReportRequest) (changes []table.Change) {
 		}
 	}
 	name := func(n *poolpb.CopyName) table.CopyName {
-		return table.CopyName{Disk: slot.DiskID(n.Disk), Segment: slot.SegmentID(n.Segment), ID: slot.Stamp{Index: n.Id.Index}}
+		return table.CopyName{Disk: slot.DiskID(n.Disk), Segment: slot.SegmentID(n.Segment),
+			ID: slot.Stamp{Index: n.Id.Index}}
 	}
 	for _, r := range req.Copies {
 		changes = append(changes, table.SetMissing{Copy: name(r.Copy), Missing: slot.SetFrom(r.Missing)})
