@@ -17,7 +17,8 @@ const batchSlots = 4
 // read is the blocks of one slot that are still wanted. So each copy needs to supply only what the others could not.
 type read struct {
 	slot.Data
-	whole *Slot // receives a pulled slot; Blocks is nil until a copy has supplied its owner and mask
+	whole   *Slot // receives a pulled slot; Blocks is nil until a copy has supplied its owner and mask
+	refused bool  // a copy has refused the read as damaged
 }
 
 // batch is some reads of one segment.
@@ -33,10 +34,42 @@ type batch struct {
 	silent      []slot.DiskID // whose request failed as a whole
 }
 
-// try asks one copy after another, until all reads are done. The request to a silent copy is cancelled before the next
-// one starts, so a slow link does not carry the data twice.
+// try reads what the copies can supply now.
 func (b *batch) try(ctx context.Context, sources []source) {
 	b.unreachable, b.silent = nil, nil
+	b.askEach(ctx, sources)
+	var left []*read
+	for _, r := range b.reads {
+		if r.refused && len(r.Blocks) > 1 {
+			b.askForSingleBlocks(ctx, sources, r)
+		}
+		if r.Mask != 0 {
+			left = append(left, r)
+		}
+	}
+	b.reads = left
+}
+
+// askForSingleBlocks finds the good blocks of r. A disk may refuse a whole read because of one bad sector.
+func (b *batch) askForSingleBlocks(ctx context.Context, sources []source, r *read) {
+	b.reads = nil
+	for rank, block := range r.Mask.All() {
+		single := *r
+		single.Mask, single.Blocks = 1<<block, r.Blocks[rank:rank+1]
+		b.reads = append(b.reads, &single)
+	}
+	b.askEach(ctx, slices.DeleteFunc(slices.Clone(sources), b.isSilent))
+	r.Mask, r.Blocks, r.refused = 0, nil, false
+	for _, single := range b.reads {
+		r.Mask, r.Blocks = r.Mask|single.Mask, append(r.Blocks, single.Blocks[0])
+	}
+}
+
+func (b *batch) isSilent(s source) bool { return slices.Contains(b.silent, s.Disk) }
+
+// askEach asks one copy after another, until all reads are done. The request to a silent copy is cancelled before the
+// next one starts, so a slow link does not carry the data twice.
+func (b *batch) askEach(ctx context.Context, sources []source) {
 	if len(sources) == 0 {
 		return
 	}
@@ -101,6 +134,8 @@ func (b *batch) ask(ctx context.Context, from source) error {
 				damage.wants = append(damage.wants, want{r.Slot, r.Mask})
 			case errors.Is(refusal, errors.KindTimeout), errors.Is(refusal, errors.KindTooNew): // the node's last frame
 				return refusal
+			case errors.Is(refusal, errors.KindCorrupt):
+				r.refused = true
 			case refusal != nil && !lacks(refusal):
 				b.failed(from.Disk, refusal)
 			}

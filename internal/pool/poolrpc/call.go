@@ -66,6 +66,7 @@ func (c *call) start(ctx context.Context, ps *peers, q request) error {
 			if err != nil {
 				return err
 			}
+			limitUnsent(socket)
 			c.conn, hello = &conn{socket: socket, in: buffered(socket)}, append([]byte(mux.PoolMagic), version)
 		}
 		socket := c.socket

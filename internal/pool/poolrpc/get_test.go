@@ -163,3 +163,16 @@ func TestPullSkipsWhatNoCopyHas(t *testing.T) {
 		}
 	})
 }
+
+func TestGetReadsAroundBadSectors(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		slots, c := w.store(pieces(0, 2, slot.Full)), w.client("client")
+		for i, n := range w.nodes {
+			n.badSectors = 1<<i | 1<<63
+		}
+		must(t, readBack(t.Context(), c, pieces(0, 2, slot.Run(0, 63))))
+		if lost, err := c.Probe(t.Context(), w.copies, slots[1].Info); lost != 1<<63 || err != nil {
+			t.Errorf("lost blocks %b, %v", lost, err)
+		}
+	})
+}

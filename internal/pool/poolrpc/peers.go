@@ -37,6 +37,7 @@ type peer struct {
 	address            string
 	sameHost           bool
 	puts, gets, others permits
+	turn               permits       // see awaitTurn
 	received           atomic.Uint64 // bytes on all connections
 	outstanding        atomic.Int64  // blocks of the reads in progress
 	idle               []*conn       // guarded by peers.mu; the most recently used is last
@@ -66,7 +67,7 @@ func (ps *peers) at(address string) *peer {
 	defer ps.mu.Unlock()
 	p := ps.byAddress[address]
 	if p == nil {
-		p = &peer{address: address, sameHost: cluster.SameHost(address),
+		p = &peer{address: address, sameHost: cluster.SameHost(address), turn: make(permits, 1),
 			puts: make(permits, peerPutsMax), gets: make(permits, peerGetsMax), others: make(permits, peerOtherMax)}
 		ps.byAddress[address] = p
 	}

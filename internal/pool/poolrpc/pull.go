@@ -40,7 +40,7 @@ func (c *Client) Pull(ctx context.Context, from []pool.Location, segment slot.Se
 		if <-p.done; ctx.Err() != nil {
 			return missing, interrupted(ctx, p.unreachable)
 		}
-		sources = slices.DeleteFunc(sources, func(s source) bool { return slices.Contains(p.silent, s.Disk) })
+		sources = slices.DeleteFunc(sources, p.isSilent)
 		for _, r := range p.all {
 			if r.Mask == 0 {
 				if err := each(r.whole); err != nil {

@@ -190,3 +190,21 @@ func TestOlderLeaderHasNoPool(t *testing.T) {
 		}
 	})
 }
+
+func TestPutsFillTheLink(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.socketBytes = 2 * slot.PieceBytes
+		w.nodes[2].delay("Sync", 30*time.Millisecond, nil)
+		c, g := w.writer("client")
+		var group errgroup.Group
+		group.SetLimit(4)
+		slots, start := pieces(0, 4, slot.Full), time.Now()
+		for range 64 {
+			group.Go(func() error { return c.Put(t.Context(), g, slots) })
+		}
+		must(t, group.Wait())
+		if share := linkShare(64*len(slots), start); share < 0.95 {
+			t.Errorf("the writer got %.2f of its link", share)
+		}
+	})
+}

@@ -36,9 +36,10 @@ const (
 // world is a leader and three nodes with one disk each, on a simulated network.
 type world struct {
 	poolpb.UnimplementedPoolServer
-	t      *testing.T
-	leader *bufconn.Listener
-	nodes  []*testNode
+	t           *testing.T
+	leader      *bufconn.Listener
+	socketBytes int
+	nodes       []*testNode
 
 	mu     sync.Mutex // also guards the links and the nodes
 	rate   float64
@@ -84,7 +85,7 @@ func (c shapedConn) Write(p []byte) (int, error) {
 
 func inWorld(t *testing.T, f func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, rate: linkRate, links: map[string]*link{},
+		w := &world{t: t, rate: linkRate, socketBytes: 64 << 10, links: map[string]*link{},
 			leader: bufconn.Listen(4096)}
 		leader := grpc.NewServer(cluster.ServerOptions(nil)...)
 		cluster.Register(leader, w)
@@ -130,7 +131,7 @@ func (w *world) dialer(host string) cluster.Dialer {
 			return w.leader.DialContext(ctx)
 		}
 		n := w.nodes[slices.IndexFunc(w.nodes, func(n *testNode) bool { return n.Address == address })]
-		l, near, far := bufconn.Listen(64<<10), w.link(host), w.link(n.Node)
+		l, near, far := bufconn.Listen(n.w.socketBytes), w.link(host), w.link(n.Node)
 		go func() {
 			conn, _ := l.Accept()
 			_, _ = io.CopyN(io.Discard, conn, int64(len(mux.PoolMagic)))
@@ -206,6 +207,7 @@ type testNode struct {
 
 	slots                    map[int]*Slot
 	synced, damaged          slot.Set
+	badSectors               slot.Mask
 	syncs, reads, background int
 	fault                    func(ctx context.Context, method string) error
 }
@@ -268,6 +270,9 @@ func (n *testNode) Read(ctx context.Context, _ slot.DiskID, s *Slot, background 
 		stored := n.slots[s.Slot]
 		if stored == nil {
 			return errors.New(errors.KindNotExist, "no such slot")
+		}
+		if s.Mask&n.badSectors != 0 {
+			return errors.New(errors.KindCorrupt, "bad sector")
 		}
 		s.Owner, s.Mask, s.Sums = stored.Owner, s.Mask&stored.Mask, stored.Sums
 		copy(s.Buffer, stored.Buffer)

@@ -66,6 +66,11 @@ func (w *writer) Put(ctx context.Context, g pool.Grant, slots []slot.Data) error
 	p := w.peers.at(chain[0].Address)
 	err := w.peers.call(ctx, p, p.puts, q, func(call *call) error {
 		return call.put(func(send sendFunc) error {
+			endTurn, err := p.awaitTurn(ctx)
+			if err != nil {
+				return err
+			}
+			defer endTurn()
 			for _, d := range slots {
 				if err := send(encodeData(d)); err != nil {
 					return err
