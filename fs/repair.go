@@ -111,6 +111,10 @@ func (r *repair) run(ctx context.Context) (applied bool, err error) {
 		return r.relink(ctx)
 	case fsck.ReplaceNULs:
 		return r.replaceNULs(ctx)
+	case fsck.DropSlot:
+		return r.dropSlot(ctx, r.Slot)
+	case fsck.PunchLost:
+		return r.punchLost(ctx, r.Slot)
 	}
 	return false, errors.New(errors.KindTooNew, "repair action %d is unknown: use a newer dfs", r.Action)
 }

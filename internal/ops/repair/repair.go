@@ -8,11 +8,14 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/maintenance"
+	"dfs/internal/pool"
+	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
 )
 
@@ -45,7 +48,10 @@ type run struct {
 //  3. Before the first change, take a snapshot that stays.
 //  4. Apply the repairs as an ordinary file server does its operations, and go to step 2.
 func Run(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Options) (*admin.FsckReport, error) {
+	disks := poolrpc.Dial(cl, poolrpc.Options{})
+	defer disks.Close()
 	server, err := fs.New(fs.Options{CacheBytes: cacheBytes, OrphanInterval: -1,
+		Pool:    func(s blockstore.Session) pool.Client { return disks.Writer(uint64(s.Writer), s.Token) },
 		RootUID: uint32(os.Geteuid()), RootGID: uint32(os.Getegid())})
 	if err != nil {
 		return nil, err
