@@ -59,7 +59,11 @@ func (t *term) configure(ctx context.Context, in *poolpb.ConfigureRequest) ([]st
 	switch {
 	case !enabled(tab) && !in.Enable:
 		return nil, errNotEnabled()
-	case enabled(tab) && in.Enable && next != tab.Settings:
+	case !enabled(tab):
+		if err := t.checkMembers(ctx); err != nil {
+			return nil, err
+		}
+	case in.Enable && next != tab.Settings:
 		return nil, errors.New(errors.KindExist, "the pool is enabled already, with other settings: "+
 			"run dfs pool set --copies %d --heal-after %ds", next.Copies, next.HealAfterSeconds)
 	}
@@ -118,8 +122,8 @@ func checkCopies(tab *table.Table, disks conditions, copies int) error {
 	return nil
 }
 
-// activate activates the feature, if every member and session supports it.
-func (t *term) activate(ctx context.Context) (err error) {
+// checkMembers names the member that cannot have a pool.
+func (t *term) checkMembers(ctx context.Context) (err error) {
 	members := t.Replica.MemberFeatures(ctx)
 	if len(members) == 1 {
 		return errors.New(errors.KindInvalid, "a cluster of one node cannot have a pool, because all files depend on "+
@@ -132,9 +136,12 @@ func (t *term) activate(ctx context.Context) (err error) {
 			return errors.New(errors.KindBusy, "node %s runs dfs %s, which has no pool: upgrade it first", m.ID, m.Version)
 		}
 	}
-	if t.Replica.View(func(s *blockstore.State, _ uint64) { err = s.Require(blockstore.SupportedFeatures) }); err != nil {
-		return err
-	}
+	t.Replica.View(func(s *blockstore.State, _ uint64) { err = s.Require(blockstore.SupportedFeatures) })
+	return err
+}
+
+// activate activates the feature, if every member and session supports it.
+func (t *term) activate(ctx context.Context) error {
 	for began := time.Now(); ; {
 		err := t.activateForSessions(ctx)
 		if !errors.Is(err, errors.KindAgain) || time.Since(began) > lateAfter || retry.Sleep(ctx, roundPause) != nil {

@@ -1,9 +1,13 @@
 package poolleader_test
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"testing"
+	"time"
 
+	"dfs/blockstore"
+	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/simdisk"
@@ -99,6 +103,49 @@ func TestTheLastCopyIsForgottenOnlyOnRequest(t *testing.T) {
 		s.remove("film")
 		if p := s.idle(); p.Safety.LostBytes > 0 || p.Segments > 0 {
 			s.t.Errorf("after the removal: %+v", p)
+		}
+	})
+}
+
+func TestForgettingACloneLeavesTheOriginal(t *testing.T) {
+	run(t, []int{30, 30, 30}, func(s *site, disks map[string]*simdisk.Disk) {
+		clone, err := disks["a"].Clone(rand.New(rand.NewPCG(2, 2)))
+		s.must(err)
+		s.stop("d")
+		s.start("d", clone)
+		request := &poolpb.ForgetRequest{Disks: s.ids(s.awaitDisk("d", report.Refused), "d")}
+		_, err = s.admin().Forget(s.t.Context(), request)
+		s.must(err)
+		time.Sleep(10 * time.Second)
+		if p := s.idle(); diskOf(p, "a").State != report.OK || len(p.Nodes) != 3 {
+			s.t.Errorf("%+v", p)
+		}
+	})
+}
+
+func TestASnapshotHoldsSlotsUnderANewLeader(t *testing.T) {
+	run(t, []int{30, 30}, func(s *site, _ map[string]*simdisk.Disk) {
+		s.must(s.write("film", 2*mib))
+		s.idle()
+		replica := func() *raftstore.Node { return s.nodes[s.leader()].Replica() }
+		created, err := replica().Propose(s.t.Context(), blockstore.CreateSnapshotCommand("before", time.Now()))
+		s.must(cmp.Or(err, created.Err))
+		s.remove("film")
+		for range 2 {
+			if p := s.idle(); p.SnapshotBytes != 2*mib || diskOf(p, "a").UsedBytes < 2*mib {
+				s.t.Errorf("with the snapshot: %+v", p)
+			}
+			next := blockstore.NodeID("a")
+			if s.leader() == "a" {
+				next = "b"
+			}
+			s.must(replica().TransferLeadership(s.t.Context(), next))
+		}
+		s.idle()
+		removed, err := replica().Propose(s.t.Context(), blockstore.DeleteSnapshotCommand(blockstore.View(created.Index)))
+		s.must(cmp.Or(err, removed.Err))
+		if p := s.idle(); p.UsedBytes > 0 || diskOf(p, "a").UsedBytes > mib/4 {
+			s.t.Errorf("without the snapshot: %+v", p)
 		}
 	})
 }

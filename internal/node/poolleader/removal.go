@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
@@ -21,6 +22,8 @@ func (s adminService) Drain(ctx context.Context, in *poolpb.DrainRequest) (*pool
 		var changes []table.Change
 		for _, id := range in.Disks {
 			switch d, known := tab.Disk(slot.DiskID(id)); {
+			case !known && t.refuses(slot.DiskID(id)):
+				return nil, errors.New(errors.KindInvalid, "the pool does not use that disk: run dfs disk forget %v", slot.DiskID(id))
 			case !known:
 				return nil, errNoDisk(slot.DiskID(id))
 			case !in.Undo:
@@ -76,11 +79,17 @@ func (s adminService) Forget(ctx context.Context, in *poolpb.ForgetRequest) (*po
 	return s.change(ctx, func(t *term) ([]string, error) {
 		tab, disks := t.survey()
 		change := table.Forget{Node: in.Node, AcceptLoss: in.AcceptLoss}
-		for _, id := range in.Disks {
-			if !t.knows(slot.DiskID(id)) {
-				return nil, errNoDisk(slot.DiskID(id))
+		var refused []slot.DiskID
+		for _, number := range in.Disks {
+			id := slot.DiskID(number)
+			switch _, known := tab.Disk(id); {
+			case known:
+				change.Disks = append(change.Disks, id)
+			case t.refuses(id):
+				refused = append(refused, id)
+			case !slices.Contains(tab.Forgotten, id): // a retry succeeds
+				return nil, errNoDisk(id)
 			}
-			change.Disks = append(change.Disks, slot.DiskID(id))
 		}
 		for _, d := range tab.Disks {
 			if d.Node == in.Node {
@@ -91,20 +100,32 @@ func (s adminService) Forget(ctx context.Context, in *poolpb.ForgetRequest) (*po
 		if err != nil || in.CheckOnly {
 			return notes, err
 		}
+		t.evict(refused)
 		return notes, t.Propose(ctx, change)
 	})
 }
 
-// knows reports whether a disk is in the table, was just forgotten, or is being refused.
-func (t *term) knows(id slot.DiskID) (known bool) {
-	t.view(func(tab *table.Table, _ uint64) {
-		_, known = tab.Disk(id)
-		known = known || slices.Contains(tab.Forgotten, id)
-		for _, n := range t.roster.nodes {
-			known = known || n.refusals[id] != nil
+// refuses reports whether id is the alias of a refused disk.
+func (t *term) refuses(id slot.DiskID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for node, n := range t.roster.nodes {
+		for refused := range n.refusals {
+			if alias(node, refused) == id {
+				return true
+			}
 		}
-	})
-	return known
+	}
+	return false
+}
+
+// evict tells nodes to forget refused disks, in the replies to their next reports.
+func (t *term) evict(aliases []slot.DiskID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, id := range aliases {
+		t.roster.evicted[id] = time.Now()
+	}
 }
 
 // checkForget counts only copies on working disks, because the other disks may never return.

@@ -131,6 +131,8 @@ func (r *roster) refusal(tab *table.Table, node string, d *poolpb.DiskReport, cl
 	case slices.Contains(tab.Forgotten, id):
 		r.dismissed[id] = time.Now()
 		return "the disk was forgotten", true
+	case time.Since(r.evicted[alias(node, id)]) < silentAfter:
+		return "the disk was forgotten", true
 	case id == 0:
 		return "the disk has no id", false
 	case (healthy || d.Cluster != "") && d.Cluster != cluster && !slices.Contains(tab.Clusters, d.Cluster):

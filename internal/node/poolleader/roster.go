@@ -2,6 +2,8 @@ package poolleader
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"maps"
 	"slices"
 	"time"
@@ -28,6 +30,7 @@ type roster struct {
 	nodes     map[string]*nodeReport
 	disks     map[slot.DiskID]diskReport // from the node that the table names
 	dismissed map[slot.DiskID]time.Time  // when a forgotten disk was last reported
+	evicted   map[slot.DiskID]time.Time  // when the operator forgot a refused disk, by its alias
 }
 
 type nodeReport struct {
@@ -46,7 +49,14 @@ type diskReport struct {
 type conditions = map[slot.DiskID]healing.Condition
 
 func newRoster() roster {
-	return roster{time.Now(), map[string]*nodeReport{}, map[slot.DiskID]diskReport{}, map[slot.DiskID]time.Time{}}
+	return roster{began: time.Now(), nodes: map[string]*nodeReport{}, disks: map[slot.DiskID]diskReport{},
+		dismissed: map[slot.DiskID]time.Time{}, evicted: map[slot.DiskID]time.Time{}}
+}
+
+// alias returns the id under which the operator sees a refused disk. A clone's own id would name the original.
+func alias(node string, id slot.DiskID) slot.DiskID {
+	sum := sha256.Sum256([]byte(id.String() + node))
+	return slot.DiskID(binary.LittleEndian.Uint64(sum[:]))
 }
 
 // clone returns a roster for reading, which later reports do not affect.

@@ -127,18 +127,22 @@ func (s *site) mount() *fileserver.FileServer {
 }
 
 func (s *site) admin() poolpb.PoolAdminClient {
+	conn, err := s.client.Conn(s.leader() + ":1")
+	s.must(err)
+	return poolpb.NewPoolAdminClient(conn)
+}
+
+func (s *site) leader() string {
 	for range 100 {
 		for id, n := range s.nodes {
 			if n.Replica().Leadership().Self {
-				conn, err := s.client.Conn(id + ":1")
-				s.must(err)
-				return poolpb.NewPoolAdminClient(conn)
+				return id
 			}
 		}
 		time.Sleep(200 * time.Millisecond)
 	}
 	s.t.Fatal("no leader")
-	return nil
+	return ""
 }
 
 // await returns the first status that done accepts, within a minute.

@@ -76,6 +76,8 @@ func (t *term) status() report.Pool {
 	if plan.BlockedBlocks > 0 {
 		out.Work.Blocked = fmt.Sprintf("no other node has a working disk with room for another copy of %s",
 			parse.SizeText(plan.BlockedBlocks*slot.BlockSize))
+	} else if tab.Recovered && plan.RebalanceBlocks > 0 && plan.HealBlocks == 0 {
+		out.Work.Blocked = "no copy is removed after a recovery, until dfs pool resume"
 	} else {
 		out.Work.HealSeconds = speed.seconds(plan.HealBlocks)
 	}
@@ -162,7 +164,8 @@ func (r *roster) describeNodes(tab *table.Table, disks conditions) []report.Node
 		for _, d := range n.Disks {
 			if refusal := n.refusals[slot.DiskID(d.Id)]; n.up() && refusal != nil && !refusal.Forgotten {
 				byNode[id] = append(byNode[id],
-					report.Disk{ID: slot.DiskID(d.Id).String(), Path: d.Path, State: report.Refused, Problem: refusal.Reason})
+					report.Disk{ID: alias(id, slot.DiskID(d.Id)).String(), Path: d.Path,
+						State: report.Refused, Problem: refusal.Reason})
 			}
 		}
 		if _, listed := tab.Node(id); !listed && len(byNode[id]) > 0 {
