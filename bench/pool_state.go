@@ -69,7 +69,8 @@ func heapMiB() int64 {
 func largeState() (*blockstore.State, error) {
 	const index = 1 << 32
 	state, random := blockstore.NewState(), rand.New(rand.NewPCG(1, 1))
-	res, _ := state.Apply(index, blockstore.Command{Kind: blockstore.CmdActivateFeatures, Value: uint64(blockstore.FeaturePool)})
+	res, _ := state.Apply(index,
+		blockstore.Command{Kind: blockstore.CmdActivateFeatures, Value: uint64(blockstore.FeaturePool)})
 	changes, disks := []pooltable.Change{pooltable.SetSettings{Copies: 3}}, make([]slot.DiskID, stateDisks)
 	for i := range disks {
 		node := fmt.Sprint("n", i%stateNodes)
@@ -85,7 +86,8 @@ func largeState() (*blockstore.State, error) {
 		for n := random.IntN(10); n < slot.PerSegment; n += 1 + random.IntN(19) {
 			free[n/8] |= 1 << (n % 8)
 		}
-		s := &pooltable.Segment{ID: pool.NextSegment(), Kind: pooltable.Replicated, Slots: slot.PerSegment, Next: slot.PerSegment,
+		s := &pooltable.Segment{ID: pool.NextSegment(), Kind: pooltable.Replicated, Slots: slot.PerSegment,
+			Next:    slot.PerSegment,
 			Changed: index, Free: slot.SetFrom(free[:])}
 		s.LiveBlocks = uint64(s.Next-s.Free.Count()) * slot.PieceBlocks
 		for _, id := range disks[random.IntN(stateDisks-2):][:3] {

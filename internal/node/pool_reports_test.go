@@ -14,8 +14,9 @@ func TestANodeReportsOnlyItsOwnDisks(t *testing.T) {
 	c := startTLSCluster(t, succeeded(pki.NewCA()), 1)
 	storage, member := poolpb.NewPoolClient(c.leader(t, pki.RoleStorage)), poolpb.NewPoolClient(c.leader(t, pki.RoleNode))
 	report := func(node string, isStorage bool) *poolpb.ReportRequest {
-		return &poolpb.ReportRequest{Node: node, Address: c.addrs[0], Storage: isStorage, Features: uint64(blockstore.FeaturePool),
-			Disks: []*poolpb.DiskReport{{Id: 1, Path: "/d", Cluster: c.nodes[0].Replica().ClusterID(), FreeBytes: 1 << 30}}}
+		return &poolpb.ReportRequest{Node: node, Address: c.addrs[0], Storage: isStorage,
+			Features: uint64(blockstore.FeaturePool),
+			Disks:    []*poolpb.DiskReport{{Id: 1, Path: "/d", Cluster: c.nodes[0].Replica().ClusterID(), FreeBytes: 1 << 30}}}
 	}
 	for _, in := range []*poolpb.ReportRequest{report("other", true), report("the-storage", false)} {
 		if _, err := storage.Report(t.Context(), in); !errors.Is(err, errors.KindPermission) {
@@ -27,7 +28,8 @@ func TestANodeReportsOnlyItsOwnDisks(t *testing.T) {
 	}
 	foreign := report("the-node", false)
 	foreign.Disks[0].Cluster = "other"
-	for want, in := range map[string]*poolpb.ReportRequest{"clone": report("the-node", false), "another cluster": foreign} {
+	for want, in := range map[string]*poolpb.ReportRequest{"clone": report("the-node", false),
+		"another cluster": foreign} {
 		out, err := member.Report(t.Context(), in)
 		if err != nil || len(out.Refusals) != 1 || !strings.Contains(out.Refusals[0].Reason, want) {
 			t.Errorf("%s: got %v, %v", want, out, err)

@@ -24,7 +24,8 @@ const (
 )
 
 // change runs one command of the operator at a time, on a proven leader that has heard from the nodes.
-func (s adminService) change(ctx context.Context, command func(*term) (notes []string, err error)) (*poolpb.ChangeResponse, error) {
+func (s adminService) change(ctx context.Context,
+	command func(*term) (notes []string, err error)) (*poolpb.ChangeResponse, error) {
 	t, err := s.settled(ctx, silentAfter)
 	if err != nil {
 		return nil, err
@@ -44,7 +45,8 @@ func (s adminService) change(ctx context.Context, command func(*term) (notes []s
 // Configure implements poolpb.PoolAdminServer.
 func (s adminService) Configure(ctx context.Context, in *poolpb.ConfigureRequest) (*poolpb.ChangeResponse, error) {
 	if in.Copies != 0 && (in.Copies < table.CopiesMin || in.Copies > table.CopiesMax) {
-		return nil, errors.New(errors.KindInvalid, "the pool keeps %d to %d copies, not %d", table.CopiesMin, table.CopiesMax, in.Copies)
+		return nil, errors.New(errors.KindInvalid, "the pool keeps %d to %d copies, not %d", table.CopiesMin,
+			table.CopiesMax, in.Copies)
 	}
 	if in.HealAfterSeconds > healAfterDaysMax*24*3600 {
 		return nil, errors.New(errors.KindInvalid, "--heal-after is at most %d days", healAfterDaysMax)
@@ -160,7 +162,8 @@ func (t *term) activateForSessions(ctx context.Context) error {
 		if s.Version == "" {
 			return errors.New(errors.KindAgain, "session %d (%q) has not reached this leader yet: try again", s.Writer, s.Name)
 		} else if !s.Features.Has(blockstore.FeaturePool) {
-			return errors.New(errors.KindBusy, "the mount %q runs dfs %s, which has no pool: upgrade or unmount it first", s.Name, s.Version)
+			return errors.New(errors.KindBusy,
+				"the mount %q runs dfs %s, which has no pool: upgrade or unmount it first", s.Name, s.Version)
 		}
 		last = max(last, s.Writer)
 	}

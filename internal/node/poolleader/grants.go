@@ -94,7 +94,8 @@ func (t *term) grant(ctx context.Context, session blockstore.Session, in *poolpb
 		return errors.New(errors.KindBusy, "the pool disks that this writer reaches are full")
 	} else if !ok {
 		t.recall(func(g table.Grant) bool { // idle writers may hold the last slots
-			return g.Writer != in.Writer && !slices.ContainsFunc(t.writes, func(w write) bool { return uint64(w.writer) == g.Writer })
+			return g.Writer != in.Writer &&
+				!slices.ContainsFunc(t.writes, func(w write) bool { return uint64(w.writer) == g.Writer })
 		})
 		return errors.New(errors.KindNoSpace, "the pool is full: remove files or snapshots, or run dfs disk add")
 	}
@@ -104,7 +105,8 @@ func (t *term) grant(ctx context.Context, session blockstore.Session, in *poolpb
 	}
 	t.writes = slices.DeleteFunc(t.writes, func(w write) bool { return w.writer == session.Writer })
 	t.writes = slices.Insert(t.writes, 0, write{session.Writer, choice.Disks, time.Now()})
-	return t.commit(ctx, session, append(changes, table.GrantSlots{Number: in.Number, Segment: choice.ID, Count: choice.Slots})...)
+	return t.commit(ctx, session,
+		append(changes, table.GrantSlots{Number: in.Number, Segment: choice.ID, Count: choice.Slots})...)
 }
 
 // request describes the disks and segments that a writer can use. While nodes are down, segments get fewer copies.
@@ -125,7 +127,8 @@ func (r *roster) request(tab *table.Table, in *poolpb.GrantRequest) (out placeme
 	for _, d := range tab.Disks {
 		c, report := disks[d.ID], r.disks[d.ID]
 		// After a failed Put, a late report suggests that the whole node is down.
-		failed := slices.Contains(in.FailedDisks, uint64(d.ID)) || len(in.FailedDisks) > 0 && time.Since(report.at) > lateAfter
+		failed := slices.Contains(in.FailedDisks, uint64(d.ID)) || len(in.FailedDisks) > 0 &&
+			time.Since(report.at) > lateAfter
 		if c.Working && d.State != table.DiskDraining && !failed {
 			nodes[d.Node] = true
 			out.Disks = append(out.Disks, placement.Disk{ID: d.ID, Node: d.Node, Size: c.Size / slot.Blocks,

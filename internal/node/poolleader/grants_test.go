@@ -11,7 +11,7 @@ import (
 	"dfs/internal/wire/poolpb"
 )
 
-// BenchmarkGrant places a grant among 131,072 segments on 1,000 disks. The most segments are open that placement opens.
+// BenchmarkGrant places a grant among 131,072 segments on 1,000 disks.
 func BenchmarkGrant(b *testing.B) {
 	const disks, segments = 1000, 1 << 17
 	var tab table.Table
@@ -23,7 +23,8 @@ func BenchmarkGrant(b *testing.B) {
 	}
 	for i := range slot.DiskID(segments) {
 		on := []slot.DiskID{i % disks, (i + 1) % disks, (i + 2) % disks}
-		if changes = append(changes, table.CreateSegment{Slots: slot.PerSegment, Disks: on}); i < segments-placement.OpenPerDisk*disks {
+		changes = append(changes, table.CreateSegment{Slots: slot.PerSegment, Disks: on})
+		if int(i) < segments-placement.OpenMax(disks) {
 			changes = append(changes, table.CloseSegment(i+1))
 		}
 	}

@@ -24,7 +24,8 @@ func TestUnequalDisksFillAndEmpty(t *testing.T) {
 		if p.UsedBytes < 27*mib || p.UsedBytes < predicted*9/10 || p.UsedBytes > predicted*11/10 {
 			s.t.Errorf("the pool took %d bytes of 30 MiB, and predicted %d", p.UsedBytes, predicted)
 		}
-		if _, err := s.admin().Drain(s.t.Context(), &poolpb.DrainRequest{Disks: s.ids(p, "c")}); !errors.Is(err, errors.KindNoSpace) {
+		if _, err := s.admin().Drain(s.t.Context(),
+			&poolpb.DrainRequest{Disks: s.ids(p, "c")}); !errors.Is(err, errors.KindNoSpace) {
 			s.t.Errorf("a drain without room: %v", err)
 		}
 		s.verify()

@@ -23,7 +23,8 @@ func (s adminService) Drain(ctx context.Context, in *poolpb.DrainRequest) (*pool
 		for _, id := range in.Disks {
 			switch d, known := tab.Disk(slot.DiskID(id)); {
 			case !known && t.refuses(slot.DiskID(id)):
-				return nil, errors.New(errors.KindInvalid, "the pool does not use that disk: run dfs disk forget %v", slot.DiskID(id))
+				return nil, errors.New(errors.KindInvalid, "the pool does not use that disk: run dfs disk forget %v",
+					slot.DiskID(id))
 			case !known:
 				return nil, errNoDisk(slot.DiskID(id))
 			case !in.Undo:
@@ -136,7 +137,8 @@ func checkForget(tab *table.Table, disks conditions, change table.Forget) (notes
 			return []string{fmt.Sprintf("up to %s have no other working copy (see: dfs pool status --lost)", size)}, nil
 		}
 		return nil, errors.New(errors.KindBusy, "that may remove the last copy of up to %s: bring the missing disks "+
-			"back, or run dfs disk drain first; to give the data up, run dfs disk forget --accept-loss %v", size, change.Disks[0])
+			"back, or run dfs disk drain first; to give the data up, run dfs disk forget --accept-loss %v", size,
+			change.Disks[0])
 	}
 	var blocks uint64
 	var working []slot.DiskID
@@ -149,7 +151,8 @@ func checkForget(tab *table.Table, disks conditions, change table.Forget) (notes
 		err = checkRoom(tab, disks, working)
 	}
 	if blocks > 0 {
-		notes = append(notes, fmt.Sprintf("%s have fewer copies until the pool has healed", parse.SizeText(blocks*slot.BlockSize)))
+		notes = append(notes, fmt.Sprintf("%s have fewer copies until the pool has healed",
+			parse.SizeText(blocks*slot.BlockSize)))
 	}
 	return notes, err
 }

@@ -77,8 +77,10 @@ func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error 
 	if !blockstore.Features(in.Features).Has(blockstore.FeaturePool) {
 		return errors.New(errors.KindTooNew, "node %q does not support the pool: upgrade it", in.Node)
 	}
-	if in.Storage && slices.ContainsFunc(t.Replica.Members(), func(m raftstore.Member) bool { return string(m.ID) == in.Node }) {
-		return errors.New(errors.KindExist, "a member of the cluster has the id %q: give the storage node another id", in.Node)
+	if in.Storage && slices.ContainsFunc(t.Replica.Members(),
+		func(m raftstore.Member) bool { return string(m.ID) == in.Node }) {
+		return errors.New(errors.KindExist,
+			"a member of the cluster has the id %q: give the storage node another id", in.Node)
 	}
 	return nil
 }
@@ -87,7 +89,8 @@ func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error 
 func (r *roster) admit(n *nodeReport) error {
 	old := r.nodes[n.Node]
 	if old.up() && old.Instance != n.Instance && !parse.SameAddress(old.Address, n.Address) {
-		return errors.New(errors.KindExist, "node %q is running at %s: stop it, or give this node another id", n.Node, old.Address)
+		return errors.New(errors.KindExist, "node %q is running at %s: stop it, or give this node another id",
+			n.Node, old.Address)
 	}
 	if old == nil && len(r.nodes) >= table.NodesMax {
 		maps.DeleteFunc(r.nodes, func(_ string, n *nodeReport) bool { return !n.up() })
@@ -123,7 +126,8 @@ func (r *roster) diskChanges(tab *table.Table, n *nodeReport, cluster string) (c
 }
 
 // refusal says why a node must not use a disk, and whether the node should stop remembering the disk.
-func (r *roster) refusal(tab *table.Table, node string, d *poolpb.DiskReport, cluster string) (reason string, forgotten bool) {
+func (r *roster) refusal(tab *table.Table, node string, d *poolpb.DiskReport,
+	cluster string) (reason string, forgotten bool) {
 	id := slot.DiskID(d.Id)
 	old, known := tab.Disk(id)
 	there, healthy := r.disks[id], d.Health == poolpb.Health_HEALTH_OK
@@ -199,7 +203,8 @@ func (r *roster) reliable(c table.Copy) bool {
 // needed reports whether a copy that is to be discarded may have become the only one that works.
 func (r *roster) needed(tab *table.Table, order table.CopyName) bool {
 	s := tab.Segment(order.Segment)
-	return s != nil && !slices.ContainsFunc(s.Copies, func(c table.Copy) bool { return !c.Pending && r.disks[c.Disk].working() })
+	return s != nil && !slices.ContainsFunc(s.Copies,
+		func(c table.Copy) bool { return !c.Pending && r.disks[c.Disk].working() })
 }
 
 // record keeps a report whose changes are applied.
@@ -227,7 +232,8 @@ func (n *nodeReport) has(tab *table.Table, index uint64) bool {
 }
 
 func (r *roster) reply(tab *table.Table, n *nodeReport, index uint64) *poolpb.ReportResponse {
-	out := &poolpb.ReportResponse{Enabled: enabled(tab), Stamp: &poolpb.Stamp{Generation: uint32(tab.Generation), Index: index},
+	out := &poolpb.ReportResponse{Enabled: enabled(tab),
+		Stamp:    &poolpb.Stamp{Generation: uint32(tab.Generation), Index: index},
 		Clusters: slices.Clone(tab.Clusters), Refusals: slices.Collect(maps.Values(n.refusals))}
 	for _, d := range tab.Disks {
 		out.Disks = append(out.Disks, locate(tab, d.ID, r.down(d.ID)))

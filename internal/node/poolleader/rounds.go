@@ -62,7 +62,7 @@ func (r *roster) upkeep(tab *table.Table) (changes []table.Change) {
 			changes = append(changes, table.AddCopy{Segment: order.Segment, Disk: order.Disk})
 		}
 	}
-	for _, id := range tab.OpenSegments[:max(0, len(tab.OpenSegments)-2*placement.OpenPerDisk*len(tab.Disks))] {
+	for _, id := range tab.OpenSegments[:max(0, len(tab.OpenSegments)-2*placement.OpenMax(len(tab.Disks)))] {
 		changes = append(changes, table.CloseSegment(id))
 	}
 	return changes

@@ -55,7 +55,8 @@ func newDisk(bytes int) *simdisk.Disk {
 func run(t *testing.T, diskMiB []int, test func(s *site, disks map[string]*simdisk.Disk)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{t: t, dir: t.TempDir(), nodes: map[string]*node.Node{}, stores: map[string]*simdisk.Disk{},
-			founders: map[blockstore.NodeID]string{"a": "a:1", "b": "b:1", "c": "c:1", "d": "d:1", "e": "e:1"}, sizes: map[string]int{}}
+			founders: map[blockstore.NodeID]string{"a": "a:1", "b": "b:1", "c": "c:1", "d": "d:1", "e": "e:1"},
+			sizes:    map[string]int{}}
 		disks := map[string]*simdisk.Disk{}
 		for i, id := range []string{"a", "b", "c", "d", "e"} {
 			if s.stores[id] = newDisk(1 << 30); i < len(diskMiB) {
@@ -94,10 +95,12 @@ func (s *site) dial(ctx context.Context, addr string) (net.Conn, error) {
 func (s *site) start(id string, disk *simdisk.Disk) {
 	listener, store := bufconn.Listen(64<<10), s.stores[id]
 	s.listeners.Store(id+":1", listener)
-	opt := node.Options{ID: blockstore.NodeID(id), Listen: id + ":1", Data: filepath.Join(s.dir, id), Bootstrap: s.founders,
-		LogKind: raftstore.LogSeg, CapacityBlocks: 8 * mib / 4096, Logger: slog.New(slog.DiscardHandler),
-		Limits: raftstore.Limits{CommitTimeout: 500 * time.Millisecond, CheckpointBytes: 4 * mib, TrailingBytes: mib, ScrubPause: -1},
-		Fatal:  func(err error) { s.t.Errorf("node %s: %v", id, err) },
+	opt := node.Options{ID: blockstore.NodeID(id), Listen: id + ":1", Data: filepath.Join(s.dir, id),
+		Bootstrap: s.founders,
+		LogKind:   raftstore.LogSeg, CapacityBlocks: 8 * mib / 4096, Logger: slog.New(slog.DiscardHandler),
+		Limits: raftstore.Limits{CommitTimeout: 500 * time.Millisecond, CheckpointBytes: 4 * mib,
+			TrailingBytes: mib, ScrubPause: -1},
+		Fatal: func(err error) { s.t.Errorf("node %s: %v", id, err) },
 		Host: node.Host{Listen: func(string) (net.Listener, error) { return listener, nil }, Dial: s.dial,
 			Volume: simdisk.Volume{Disk: store}, Disks: simdisk.Mounts{"/disk": disk},
 			Seg: seglog.Options{SegmentBytes: mib, SpareAfter: 32 << 10, FS: simdisk.Log{Disk: store}}}}

@@ -1,7 +1,8 @@
 // Package placement decides which disks get a grant. Its functions are pure.
 //
-// With c copies and free space f(i) on node i, the usable space is the largest U with Σ min(f(i), U) ≥ c·U. A grant of n
-// slots lowers U by exactly n, so all of U can be written. Among such choices, a grant meets the fewest other writers.
+// With c copies and free space f(i) on node i, the usable space is the largest U with Σ min(f(i), U) ≥ c·U. A grant of
+// n slots lowers U by exactly n, so all of U can be written. Among such choices, a grant meets the fewest other
+// writers.
 package placement
 
 import (
@@ -16,13 +17,14 @@ import (
 const (
 	// OthersMax is the number of other writers that a choice considers.
 	OthersMax = 64
-	// OpenPerDisk bounds the segments that are opened only to spread the load.
-	OpenPerDisk = 4
 
 	segmentsPerDisk = 16 // at least, so that healing and rebalancing have small units
 	segmentSlotsMin = 4
 	grantsPerPool   = 8 // one grant takes at most this fraction of the usable space
 )
+
+// OpenMax bounds the segments that are opened only to spread the load.
+func OpenMax(disks int) int { return min(4*disks, 8*OthersMax) }
 
 // Usable returns U for the free space of each node.
 func Usable(free map[string]uint64, copies int) uint64 {
@@ -128,7 +130,7 @@ func (c *chooser) choose() (best Segment, found bool) {
 	for _, s := range c.Open {
 		consider(s)
 	}
-	if found && (lowest == 0 || len(c.Open) >= OpenPerDisk*len(c.Disks)) {
+	if found && (lowest == 0 || len(c.Open) >= OpenMax(len(c.Disks))) {
 		return best, true
 	}
 	consider(Segment{Disks: c.cheapestDisks()})
@@ -160,7 +162,8 @@ func (c *chooser) hasNode(disks []slot.DiskID, node string) bool {
 	return slices.ContainsFunc(disks, func(id slot.DiskID) bool { return c.disks[id].Node == node })
 }
 
-// cost orders places by the writers on the busiest node, then by all writers met, the repeated disks and the busy disks.
+// cost orders places by the writers on the busiest node, then by all writers met, the repeated disks and the busy
+// disks.
 func (c *chooser) cost(disks ...slot.DiskID) uint64 {
 	var met, repeated, busy uint64
 	busiest := 0
@@ -178,7 +181,8 @@ func (c *chooser) cost(disks ...slot.DiskID) uint64 {
 	return uint64(busiest)<<24 | uint64(bits.OnesCount64(met))<<16 | repeated<<8 | busy
 }
 
-// cheapestDisks proposes disks for a new segment: those of the nodes that bound U, then the cheapest, then the emptiest.
+// cheapestDisks proposes disks for a new segment: those of the nodes that bound U, then the cheapest, then the
+// emptiest.
 func (c *chooser) cheapestDisks() (disks []slot.DiskID) {
 	type candidate struct {
 		*Disk

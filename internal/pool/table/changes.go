@@ -61,7 +61,8 @@ func seal(b []byte) []byte { return binary.LittleEndian.AppendUint32(b, crc.Chec
 // Decode reverses Encode. It fails with KindInvalid.
 func Decode(b []byte) (changes []Change, err error) {
 	end := max(0, len(b)-sumBytes)
-	r := &fields.Reader{Rest: b[:end], Bad: len(b) < sumBytes || binary.LittleEndian.Uint32(b[end:]) != crc.Checksum(b[:end])}
+	r := &fields.Reader{Rest: b[:end], Bad: len(b) < sumBytes ||
+		binary.LittleEndian.Uint32(b[end:]) != crc.Checksum(b[:end])}
 	for r.More() {
 		changes = append(changes, readChange(r))
 	}

@@ -36,7 +36,8 @@ func (c SetDiskState) apply(t *Table, _ Entry) error {
 	return nil
 }
 
-// Forget removes disks and their copies from the table, and orders no deletion. It removes Node if that has no disk left.
+// Forget removes disks and their copies from the table, and orders no deletion. It removes Node if that has no disk
+// left.
 type Forget struct {
 	Disks      []slot.DiskID
 	Node       string

@@ -7,8 +7,8 @@ import (
 	"dfs/internal/pool/slot"
 )
 
-// SetCluster records the cluster's id. Each id after the first means a recovery, so the disks may be ahead of the table.
-// A new generation then begins: segments close, and grants and orders end. Granted slots stay so until Resume.
+// SetCluster records the cluster's id. Each id after the first means a recovery, so the disks may be ahead of the
+// table. A new generation then begins: segments close, and grants and orders end. Granted slots stay so until Resume.
 type SetCluster struct {
 	ID         string
 	Generation slot.Generation // at least; two recoveries from one state must differ in it

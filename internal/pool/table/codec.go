@@ -148,7 +148,8 @@ func ReadSegment(r *fields.Reader) *Segment {
 	s := &Segment{ID: slot.SegmentID(r.Uint()), Kind: SegmentKind(r.UpTo(math.MaxUint8)), Closed: r.Bool(),
 		Slots: readSlots(r), Next: readSlots(r), Changed: r.Uint(), LiveBlocks: r.Uint(), DroppedBlocks: r.Uint(),
 		Granted: readSet(r), Dropped: readSet(r), Free: readSet(r), Copies: readList(r, listedMax, readCopy)}
-	r.Bad = r.Bad || s.Kind != Replicated || s.Next > s.Slots || max(s.Granted.End(), s.Dropped.End(), s.Free.End()) > s.Next ||
+	r.Bad = r.Bad || s.Kind != Replicated || s.Next > s.Slots ||
+		max(s.Granted.End(), s.Dropped.End(), s.Free.End()) > s.Next ||
 		s.Granted.Intersect(s.Dropped) != "" || s.Granted.Union(s.Dropped).Intersect(s.Free) != ""
 	return s
 }

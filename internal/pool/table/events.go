@@ -58,8 +58,8 @@ type Draft struct {
 	zeros    uint64
 }
 
-// Prepare checks a writer's events. It refuses malformed events with KindInvalid, and the adoption of a slot that is not
-// granted to the writer with KindNoReserve. The table must not change before Commit.
+// Prepare checks a writer's events. It refuses malformed events with KindInvalid, and the adoption of a slot that is
+// not granted to the writer with KindNoReserve. The table must not change before Commit.
 func (t *Table) Prepare(writer uint64, events Events) (*Draft, error) {
 	d := t.draft(writer)
 	r := fields.Reader{Rest: events}
@@ -112,7 +112,8 @@ func (d *Draft) Commit(index uint64) {
 	for _, s := range d.segments { // the order has no effect
 		t.put(index, *s)
 	}
-	t.Grants = slices.DeleteFunc(t.Grants, func(g Grant) bool { return g.Writer == d.writer && !slices.Contains(d.grants, g) })
+	t.Grants = slices.DeleteFunc(t.Grants,
+		func(g Grant) bool { return g.Writer == d.writer && !slices.Contains(d.grants, g) })
 	t.Zeros = d.zeros
 }
 

@@ -220,7 +220,8 @@ func (t *Table) Grant(writer, number uint64) (Grant, bool) {
 }
 
 func (t *Table) findSegment(id slot.SegmentID) (int, bool) {
-	return slices.BinarySearchFunc(t.Segments, id, func(s *Segment, id slot.SegmentID) int { return cmp.Compare(s.ID, id) })
+	return slices.BinarySearchFunc(t.Segments, id,
+		func(s *Segment, id slot.SegmentID) int { return cmp.Compare(s.ID, id) })
 }
 
 func (t *Table) findDisk(id slot.DiskID) (int, bool) {

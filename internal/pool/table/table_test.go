@@ -72,8 +72,10 @@ func (s *script) check() {
 	s.t.Helper()
 	r := &fields.Reader{Rest: s.AppendTo(nil)}
 	got := Read(r)
-	if r.Bad || r.More() || !bytes.Equal(got.AppendTo(nil), s.AppendTo(nil)) || !maps.Equal(got.DiskBlocks, s.DiskBlocks) ||
-		!slices.Equal(got.OpenSegments, s.OpenSegments) || got.LiveBlocks != s.LiveBlocks || got.DroppedBlocks != s.DroppedBlocks {
+	if r.Bad || r.More() || !bytes.Equal(got.AppendTo(nil), s.AppendTo(nil)) ||
+		!maps.Equal(got.DiskBlocks, s.DiskBlocks) ||
+		!slices.Equal(got.OpenSegments, s.OpenSegments) || got.LiveBlocks != s.LiveBlocks ||
+		got.DroppedBlocks != s.DroppedBlocks {
 		s.t.Fatalf("the table\n%+v\nloads as\n%+v", s.Table, got)
 	}
 }
@@ -117,8 +119,10 @@ func TestOnlySurplusCopiesAreRemoved(t *testing.T) {
 	s.must(SetMissing{s.name(1, 3), ""}, SetDisk{ID: 3, Node: "n2"})
 	s.refuses("the other copies share a node", RemoveCopy(first))
 	s.must(SetDisk{ID: 3, Node: "n3"}, RemoveCopy(first), EndDiscard{Disk: 1, Segment: 1})
-	s.refuses("the data needs it", RemoveCopy(s.name(1, 2)), DiscardStray(s.name(1, 2)), RemoveSegment(1), FreeSlots{1, slot.SetOf(0), 64})
-	s.refuses("the table is older than the disk", DiscardStray{Disk: 4, Segment: 2}, DiscardStray{4, 1, slot.Stamp{Index: 99}})
+	s.refuses("the data needs it", RemoveCopy(s.name(1, 2)), DiscardStray(s.name(1, 2)), RemoveSegment(1),
+		FreeSlots{1, slot.SetOf(0), 64})
+	s.refuses("the table is older than the disk", DiscardStray{Disk: 4, Segment: 2},
+		DiscardStray{4, 1, slot.Stamp{Index: 99}})
 	if !slices.Equal(s.Discards, []CopyName{first}) {
 		t.Errorf("the orders are %v", s.Discards)
 	}
@@ -180,8 +184,10 @@ func everyChange() []Change {
 	name := CopyName{3, 1, slot.Stamp{Generation: 2, Index: 300}}
 	return []Change{SetSettings{3, 60}, SetNode{"n5", "n5:1", true}, SetDisk{5, "n5", "/e", 900, DiskFilling},
 		CreateSegment{16, []slot.DiskID{2, 5}}, GrantSlots{9, 2, 4}, FreeSlots{1, slot.SetOf(1), 10}, CloseSegment(1),
-		AddCopy{1, 3}, SetMissing{name, slot.SetOf(9)}, RemoveCopy(name), RemoveSegment(2), DiscardStray(name), EndDiscard(name),
-		SetDiskState{1, DiskActive, DiskDraining}, Forget{[]slot.DiskID{4}, "n4", true}, EndForget(4), SetCluster{"second", 7}, Resume{}}
+		AddCopy{1, 3}, SetMissing{name, slot.SetOf(9)}, RemoveCopy(name), RemoveSegment(2), DiscardStray(name),
+		EndDiscard(name),
+		SetDiskState{1, DiskActive, DiskDraining}, Forget{[]slot.DiskID{4}, "n4", true}, EndForget(4),
+		SetCluster{"second", 7}, Resume{}}
 }
 
 func TestGolden(t *testing.T) {

@@ -1,8 +1,8 @@
 // Package collector frees the dropped slots to which no view points.
 //
 // For each segment it reads the dropped slots, then the live view, then the list of snapshots, then each snapshot. No
-// read is older than the one before; spec/pool.md says why. A failed read keeps a slot. A live pointer to a dropped slot
-// stops the collector. A slot that a snapshot holds is examined again only when that snapshot is removed.
+// read is older than the one before; spec/pool.md says why. A failed read keeps a slot. A live pointer to a dropped
+// slot stops the collector. A slot that a snapshot holds is examined again only when that snapshot is removed.
 package collector
 
 import (
@@ -164,8 +164,8 @@ func (c *Collector) collect(ctx context.Context, s *table.Segment, due slot.Set,
 	return c.cluster.Propose(ctx, table.FreeSlots{Segment: s.ID, Slots: slots, Blocks: blocks})
 }
 
-// owners asks the copies about the wanted slots. A slot is lost if the table and every copy agree that no disk holds it.
-// Its owner is then unknown, but freeing it deletes nothing.
+// owners asks the copies about the wanted slots. A slot is lost if the table and every copy agree that no disk holds
+// it. Its owner is then unknown, but freeing it deletes nothing.
 func (c *Collector) owners(ctx context.Context, s *table.Segment, wanted slot.Set) (found, lost []slot.Info) {
 	absent := s.Lacking(table.AnyCopy)
 	for i := 0; i < len(s.Copies) && wanted != ""; i++ {
@@ -189,7 +189,8 @@ func (c *Collector) owners(ctx context.Context, s *table.Segment, wanted slot.Se
 }
 
 // split divides slots by whether a view points to them. A slot whose pointer cannot be read is in neither list.
-func (c *Collector) split(ctx context.Context, v blockstore.View, infos []slot.Info, index uint64) (used, unused []slot.Info) {
+func (c *Collector) split(ctx context.Context, v blockstore.View, infos []slot.Info,
+	index uint64) (used, unused []slot.Info) {
 	byPage := map[slot.Owner][]slot.Info{}
 	for _, info := range infos {
 		first := slot.Owner{Ino: info.Ino, Piece: info.Piece - info.Piece%filemap.PerPage}

@@ -37,7 +37,8 @@ func page(points bool) []byte {
 
 func newCluster() (*cluster, *Collector) {
 	c := &cluster{pages: map[blockstore.View][]byte{0: page(false)}, summary: []slot.Info{dropped}, beforeRead: func() {},
-		segment: table.Segment{ID: 1, Slots: 8, Next: 1, Changed: 10, Dropped: slot.SetOf(0), Copies: []table.Copy{{Disk: 1}}}}
+		segment: table.Segment{ID: 1, Slots: 8, Next: 1, Changed: 10, Dropped: slot.SetOf(0),
+			Copies: []table.Copy{{Disk: 1}}}}
 	return c, New(c, slog.New(slog.DiscardHandler))
 }
 
@@ -114,8 +115,10 @@ func TestSparseSegmentsOfAHalfFullTable(t *testing.T) {
 	if owners, _ := collector.Sparse(t.Context(), tab, 0); len(owners) > 0 {
 		t.Error("a small table has pieces rewritten")
 	}
-	tab.Segments = append(tab.Segments, slices.Repeat([]*table.Segment{{ID: 2, Slots: 8, Next: 8}}, table.SegmentsMax/2)...)
-	if owners, _ := collector.Sparse(t.Context(), tab, 0); !slices.Equal(owners, []slot.Owner{dropped.Owner}) || c.reads != 1 {
+	tab.Segments = append(tab.Segments,
+		slices.Repeat([]*table.Segment{{ID: 2, Slots: 8, Next: 8}}, table.SegmentsMax/2)...)
+	if owners, _ := collector.Sparse(t.Context(), tab, 0); !slices.Equal(owners, []slot.Owner{dropped.Owner}) ||
+		c.reads != 1 {
 		t.Errorf("got %v from %d summaries", owners, c.reads)
 	}
 }

@@ -15,7 +15,8 @@ const (
 
 // Sparse returns the pieces in some nearly empty segments, once the table is half full. Rewriting those pieces lets the
 // segments go. The search starts after the given segment, and the next call continues after last.
-func (c *Collector) Sparse(ctx context.Context, t *table.Table, after slot.SegmentID) (owners []slot.Owner, last slot.SegmentID) {
+func (c *Collector) Sparse(ctx context.Context, t *table.Table,
+	after slot.SegmentID) (owners []slot.Owner, last slot.SegmentID) {
 	if len(t.Segments) < table.SegmentsMax/2 || t.Recovered {
 		return nil, 0
 	}

@@ -5,7 +5,8 @@
 //  2. Add a pending copy. Its node pulls the slots and reports.
 //  3. Remove a surplus copy, if enough complete copies are on disks that work.
 //
-// A plan is a pure function of the table and the disks' conditions, so a new leader continues where the old one stopped.
+// A plan is a pure function of the table and the disks' conditions, so a new leader continues where the old one
+// stopped.
 package healing
 
 import (

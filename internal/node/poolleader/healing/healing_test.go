@@ -39,7 +39,8 @@ func (w *world) apply(changes ...table.Change) {
 }
 
 func (w *world) addDisk(node int, slots uint64, state table.DiskState) slot.DiskID {
-	d := table.SetDisk{ID: slot.DiskID(len(w.Disks) + 1), Node: fmt.Sprint(node), Blocks: slots * slot.Blocks, State: state}
+	d := table.SetDisk{ID: slot.DiskID(len(w.Disks) + 1), Node: fmt.Sprint(node),
+		Blocks: slots * slot.Blocks, State: state}
 	w.apply(table.SetNode{ID: d.Node}, d)
 	return d.ID
 }
