@@ -173,4 +173,12 @@ fi
 if [ -z "$gocmd" ]; then
 	gocmd=$(toolchain_by_module "$(command -v go)")
 fi
+if [ "$purpose" = test ]; then # the servers of tests/repository
+	install_peer sshd openssh-server "ssh.service ssh.socket"
+	if ! have versitygw && [ ! -x bin/versitygw ]; then
+		say "building versitygw into bin/"
+		CGO_ENABLED=0 GOBIN=$PWD/bin nice "$gocmd" install github.com/versity/versitygw/cmd/versitygw@v1.8.0 >&2 ||
+			say "versitygw could not be built, so the tests of S3 will fail"
+	fi
+fi
 echo "$gocmd"

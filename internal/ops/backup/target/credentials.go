@@ -1,0 +1,146 @@
+package target
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	stderrors "errors"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/go-ini/ini"
+	"golang.org/x/crypto/ssh"
+	"golang.org/x/crypto/ssh/knownhosts"
+
+	"dfs/internal/base/errors"
+)
+
+// Credentials is all that Open needs to reach one target. It can be stored as JSON, and must be kept secret.
+type Credentials struct {
+	Endpoint     string `json:"endpoint,omitempty"` // the URL of the S3 server
+	Region       string `json:"region,omitempty"`
+	AccessKey    string `json:"access_key,omitempty"`
+	SecretKey    string `json:"secret_key,omitempty"`
+	SessionToken string `json:"session_token,omitempty"`
+	CABundle     []byte `json:"ca_bundle,omitempty"` // PEM; empty: the system's authorities
+
+	SSHKeys  [][]byte `json:"ssh_keys,omitempty"`  // private key files without a passphrase
+	HostKeys [][]byte `json:"host_keys,omitempty"` // accepted from the SFTP server, in SSH's wire format
+	Agent    string   `json:"-"`                   // the socket of an SSH agent
+}
+
+// String keeps the secrets out of logs.
+func (Credentials) String() string { return "(credentials)" }
+
+// FindCredentials reads the user's variables and files. It uses no network and runs no program.
+func FindCredentials(a Address, getenv func(string) string) (Credentials, error) {
+	home := cmp.Or(getenv("HOME"), "/root") // systemd sets no HOME for root's services
+	switch a.Scheme {
+	case S3:
+		return findAWS(filepath.Join(home, ".aws"), getenv)
+	case SFTP:
+		return findSSH(a, filepath.Join(home, ".ssh"), getenv)
+	}
+	return Credentials{}, nil
+}
+
+// readProfile merges a profile's settings from the two files of AWS.
+func readProfile(dir string, getenv func(string) string) (map[string]string, error) {
+	profile, settings := cmp.Or(getenv("AWS_PROFILE"), "default"), map[string]string{}
+	for _, path := range []string{
+		cmp.Or(getenv("AWS_CONFIG_FILE"), filepath.Join(dir, "config")),
+		cmp.Or(getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(dir, "credentials")),
+	} {
+		text, err := os.ReadFile(path)
+		if unlessMissing(err) != nil && getenv("AWS_ACCESS_KEY_ID") == "" {
+			return nil, err
+		}
+		file, err := ini.LoadSources(ini.LoadOptions{InsensitiveKeys: true, SpaceBeforeInlineComment: true}, text)
+		if err != nil { // the parser's error quotes the line
+			return nil, errors.New(errors.KindInvalid, "%s must be UTF-8 with lines of [profile] or name = value", path)
+		}
+		for _, key := range slices.Concat(file.Section("profile "+profile).Keys(), file.Section(profile).Keys()) {
+			settings[key.Name()] = key.Value()
+		}
+	}
+	return settings, nil
+}
+
+func findAWS(dir string, getenv func(string) string) (Credentials, error) {
+	profile, err := readProfile(dir, getenv)
+	if err != nil {
+		return Credentials{}, err
+	}
+	env := func(name string) string { return strings.TrimSpace(getenv("AWS_" + name)) }
+	c := Credentials{
+		Endpoint: cmp.Or(env("ENDPOINT_URL_S3"), env("ENDPOINT_URL"), profile["endpoint_url"], "https://s3.amazonaws.com"),
+		Region:   cmp.Or(env("REGION"), env("DEFAULT_REGION"), profile["region"]),
+	}
+	c.AccessKey, c.SecretKey, c.SessionToken = env("ACCESS_KEY_ID"), env("SECRET_ACCESS_KEY"), env("SESSION_TOKEN")
+	if c.AccessKey == "" && c.SecretKey == "" {
+		c.AccessKey, c.SecretKey = profile["aws_access_key_id"], profile["aws_secret_access_key"]
+		c.SessionToken = profile["aws_session_token"]
+	}
+	if c.AccessKey == "" || c.SecretKey == "" {
+		return Credentials{}, errors.New(errors.KindAccess, "there are no credentials for S3: set AWS_ACCESS_KEY_ID "+
+			"and AWS_SECRET_ACCESS_KEY, or put them into %s", filepath.Join(dir, "credentials"))
+	}
+	if path := cmp.Or(env("CA_BUNDLE"), profile["ca_bundle"]); path != "" {
+		c.CABundle, err = os.ReadFile(path)
+	}
+	return c, err
+}
+
+func findSSH(a Address, dir string, getenv func(string) string) (c Credentials, err error) {
+	paths := []string{getenv("DFS_SSH_KEY")}
+	if strings.Contains(paths[0], "PRIVATE KEY") {
+		return c, errors.New(errors.KindInvalid, "DFS_SSH_KEY must be the path of a key file, not its content")
+	} else if paths[0] == "" {
+		paths = []string{dir + "/id_ed25519", dir + "/id_ecdsa", dir + "/id_rsa"}
+		c.Agent = getenv("SSH_AUTH_SOCK")
+	}
+	for _, path := range paths {
+		key, _ := os.ReadFile(path) // an unreadable key does not parse
+		if _, err := ssh.ParsePrivateKey(key); err == nil {
+			c.SSHKeys = append(c.SSHKeys, key)
+		}
+	}
+	if len(c.SSHKeys) == 0 && c.Agent == "" {
+		return c, errors.New(errors.KindAccess, "there is no readable SSH key without a passphrase in %s; "+
+			"make one with ssh-keygen, or set DFS_SSH_KEY to its path", strings.Join(paths, ", "))
+	}
+	files := []string{dir + "/known_hosts", "/etc/ssh/ssh_known_hosts"}
+	if path := getenv("DFS_SSH_KNOWN_HOSTS"); path != "" {
+		files = []string{path}
+	}
+	if c.HostKeys, err = knownKeys(a.Host, files); err == nil && len(c.HostKeys) == 0 {
+		err = errors.New(errors.KindAccess, "%s has no host key of %s; connect once and check the fingerprint: %s",
+			files[0], a.Host, sshCommand("sftp -P", a))
+	}
+	return c, err
+}
+
+// knownKeys returns the keys that known_hosts files accept for a host. The library lists them when it refuses a key.
+func knownKeys(host string, files []string) (keys [][]byte, _ error) {
+	check, err := knownhosts.New(slices.DeleteFunc(slices.Clone(files), func(path string) bool {
+		_, err := os.Stat(path)
+		return err != nil
+	})...)
+	if err != nil {
+		return nil, err
+	}
+	unknown, err := ssh.NewPublicKey(make(ed25519.PublicKey, ed25519.PublicKeySize))
+	if err != nil {
+		return nil, err
+	}
+	if refusal, ok := stderrors.AsType[*knownhosts.KeyError](check(host, &net.TCPAddr{}, unknown)); ok {
+		for _, known := range refusal.Want {
+			if check(host, &net.TCPAddr{}, known.Key) == nil { // not revoked
+				keys = append(keys, known.Key.Marshal())
+			}
+		}
+	}
+	return keys, nil
+}

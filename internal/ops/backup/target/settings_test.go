@@ -1,0 +1,52 @@
+package target
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestParse(t *testing.T) {
+	for text, want := range map[string]string{
+		"./s3://x": "|||./s3://x", "s3://bucket": "s3||bucket|", "S3://bucket//a/b/": "s3||bucket|a/b",
+		"sftp://me@Host/a%20b/": "sftp|me|host:22|/a b", "sftp://me@[::1]:23/~/x": "sftp|me|[::1]:23|x",
+		"sftp://me@host:/~": "sftp|me|host:22|.",
+	} {
+		if a, err := Parse(text); err != nil || fmt.Sprintf("%s|%s|%s|%s", a.Scheme, a.User, a.Host, a.Path) != want {
+			t.Errorf("%s: %#v, %v", text, a, err)
+		}
+	}
+	for _, text := range []string{"", "ftp://host/PSST", "sftp://me:PSST@host/x", "sftp://me:PSST/x@host/x",
+		"s3://PSST@bucket", "s3://bucket?key=PSST", "s3://host:9000/bucket", "s3:///x", "s3://bucket/../x",
+		"sftp://host/x", "sftp://me@host", "sftp://me@host:path"} {
+		if _, err := Parse(text); err == nil || strings.Contains(err.Error(), "PSST") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestAWSSettings(t *testing.T) {
+	home := t.TempDir()
+	env := map[string]string{"HOME": home, "AWS_PROFILE": "vault",
+		"AWS_CONFIG_FILE": home + "/config", "AWS_SHARED_CREDENTIALS_FILE": home + "/keys"}
+	want := func(file, content, text string) {
+		t.Helper()
+		if err := os.WriteFile(home+"/"+file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c, err := FindCredentials(Address{Scheme: S3}, func(name string) string { return env[name] })
+		got := fmt.Sprintln(c.Endpoint, c.Region, c.AccessKey, c.SecretKey, c.SessionToken, err)
+		if !strings.Contains(got, text) || strings.Contains(fmt.Sprintf("%+v %v", c, err), "PSST") {
+			t.Errorf("got %s want %s", got, text)
+		}
+	}
+	want("config", "[profile vault]\nregion = here\nendpoint_url = http://127.0.0.1:1\n", "no credentials")
+	want("keys", "[vault]\nPSST\n", "name = value")
+	want("keys", "\ufeff[vault]\r\nAWS_ACCESS_KEY_ID=a\r\naws_secret_access_key = PSST#1 \r\naws_session_token=t",
+		"http://127.0.0.1:1 here a PSST#1 t <nil>")
+	env["AWS_ACCESS_KEY_ID"] = "b"
+	want("unused", "", "no credentials")
+	env["AWS_SECRET_ACCESS_KEY"], env["AWS_ENDPOINT_URL"] = "PSST2\r", "http://127.0.0.1:2"
+	want("unused", "", "http://127.0.0.1:2 here b PSST2  <nil>")
+}
