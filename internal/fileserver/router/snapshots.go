@@ -17,7 +17,7 @@ import (
 // A branch keeps its number until its snapshot is removed, its last handle is closed, and the kernel has forgotten its
 // top. A dentry pins its parent, so the kernel then has no node of the branch, and no cached data under its number.
 type snapshots struct {
-	source  Source
+	source  Views
 	options Options
 
 	mu       sync.RWMutex
@@ -27,7 +27,7 @@ type snapshots struct {
 	kernel   fs.Knower
 }
 
-func (s *snapshots) init(source Source, o Options) {
+func (s *snapshots) init(source Views, o Options) {
 	s.source, s.options, s.next = source, o, firstSnapshot
 	s.byNumber, s.byView = map[uint64]*branch{}, map[blockstore.View]*branch{}
 }

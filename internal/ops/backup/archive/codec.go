@@ -68,25 +68,30 @@ func (d *Decoder) CanDecode(h Header) bool { return !h.Encrypted() || len(d.iden
 
 // Decode returns the extents of a frame of the archive that h describes. A missing or wrong key gives KindAccess.
 func (d *Decoder) Decode(h Header, f Frame) ([]Extent, error) {
-	compressed := f.payload
+	extents, err := d.DecodePayload(h, f.payload, f.offset)
+	if err == nil && (extents[0].First() != f.First || extents[len(extents)-1].Last() != f.Last) {
+		return nil, damagedAt(f.offset, "the frame has other blocks than its head says")
+	}
+	return extents, err
+}
+
+// DecodePayload is Decode for a frame without a head. offset only appears in errors.
+func (d *Decoder) DecodePayload(h Header, payload []byte, offset int64) ([]Extent, error) {
 	if h.Encrypted() {
 		var err error
-		if compressed, err = d.identities.decrypt(f.payload); errors.Is(err, errors.KindAccess) {
+		if payload, err = d.identities.decrypt(payload); errors.Is(err, errors.KindAccess) {
 			return nil, err
 		} else if err != nil {
-			return nil, damagedAt(f.offset, "the frame cannot be decrypted")
+			return nil, damagedAt(offset, "the frame cannot be decrypted")
 		}
 	}
-	content, err := d.zstd.DecodeAll(compressed, nil)
+	content, err := d.zstd.DecodeAll(payload, nil)
 	if err != nil {
-		return nil, damagedAt(f.offset, "the frame cannot be decompressed")
+		return nil, damagedAt(offset, "the frame cannot be decompressed")
 	}
 	extents, err := decodeContent(content)
 	if err != nil {
-		return nil, damagedAt(f.offset, err.Error())
-	}
-	if extents[0].First() != f.First || extents[len(extents)-1].Last() != f.Last {
-		return nil, damagedAt(f.offset, "the frame has other blocks than its head says")
+		return nil, damagedAt(offset, err.Error())
 	}
 	return extents, nil
 }

@@ -30,6 +30,9 @@ type Frame struct {
 	offset      int64 // in the archive; set by readers
 }
 
+// Payload returns the stored bytes.
+func (f Frame) Payload() []byte { return f.payload }
+
 // head is a decoded head.
 type head struct {
 	Frame      // without its payload

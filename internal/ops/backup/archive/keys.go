@@ -25,6 +25,7 @@ type Digest [16]byte
 // Recipients are the public keys to which frames are encrypted. The zero value encrypts nothing.
 type Recipients struct {
 	keys   []age.Recipient
+	texts  []string
 	digest Digest
 }
 
@@ -41,7 +42,7 @@ func ParseRecipients(texts []string) (Recipients, error) {
 	if len(texts) > recipientsMax {
 		return Recipients{}, errors.New(errors.KindInvalid, "a backup can have at most %d recipients", recipientsMax)
 	}
-	var r Recipients
+	r := Recipients{texts: texts}
 	for _, text := range texts {
 		keys, err := age.ParseRecipients(strings.NewReader(text))
 		if err != nil || len(keys) != 1 {
@@ -69,6 +70,9 @@ func cleanRecipient(text string) string {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r)
 	})
 }
+
+// Texts returns the keys in the form that ParseRecipients takes.
+func (r Recipients) Texts() []string { return r.texts }
 
 // Digest returns what a header records of r.
 func (r Recipients) Digest() Digest { return r.digest }

@@ -1,0 +1,79 @@
+package repo
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/repo/format"
+)
+
+// Backup summarizes a root.
+type Backup struct {
+	Name   format.Name
+	Header archive.Header // zero if the root cannot be read
+	Added  uint64         // bytes
+	Err    error          // why the backup is not whole
+}
+
+// Backups reads every root, oldest first.
+func (v *Inventory) Backups(ctx context.Context) (list []Backup, _ error) {
+	for _, n := range v.Names(format.KindRoot) {
+		b := Backup{Name: n}
+		switch root, err := v.repo.Root(ctx, n); {
+		case errors.Is(err, errors.KindCorrupt):
+			b.Err = errors.New(errors.KindCorrupt, "backup %d cannot be read: %w", n.Number, err)
+		case err != nil:
+			return nil, err
+		default:
+			b.Header, b.Added, b.Err = root.Header, root.Added, v.CheckWhole(n, root)
+		}
+		list = append(list, b)
+	}
+	return list, nil
+}
+
+// CheckWhole gives KindCorrupt if an object of a backup has no sound copy.
+func (v *Inventory) CheckWhole(n format.Name, root *format.Root) error {
+	if lost := v.Lost(root); len(lost) > 0 {
+		return errors.New(errors.KindCorrupt, "backup %d has lost %d of its objects, such as %s",
+			n.Number, len(lost), lost[0])
+	}
+	return nil
+}
+
+// Find returns the backup with a number or a snapshot's name, or the newest if at is empty.
+func (r *Repository) Find(ctx context.Context, at string) (*format.Root, error) {
+	v, err := r.List(ctx, format.KindRoot)
+	if err != nil {
+		return nil, err
+	}
+	names := v.Names(format.KindRoot)
+	if len(names) == 0 {
+		return nil, r.NoBackups()
+	}
+	number, _ := strconv.Atoi(at) // no backup has the number 0
+	for _, n := range slices.Backward(names) {
+		if at == "" || int(n.Number) == number {
+			root, err := r.Root(ctx, n)
+			if errors.Is(err, errors.KindCorrupt) {
+				err = errors.New(errors.KindCorrupt, "%w; choose another backup with --at", err)
+			}
+			return root, err
+		}
+	}
+	for _, n := range slices.Backward(names) {
+		root, err := r.Root(ctx, n)
+		if !errors.Is(err, errors.KindCorrupt) && (err != nil || root.Header.Name == at) {
+			return root, err
+		}
+	}
+	return nil, errors.New(errors.KindNotExist, "there is no backup %q; see %s", at, r.Command("backup ls"))
+}
+
+// NoBackups returns the error for a repository without roots.
+func (r *Repository) NoBackups() error {
+	return errors.New(errors.KindNotExist, "%s has no finished backup; make one with %s", r.Address, r.Command("backup"))
+}

@@ -1,0 +1,135 @@
+package repo
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/repo/format"
+	"dfs/internal/ops/backup/target"
+)
+
+const configBytesMax = 64 << 10
+
+// Repository is an open repository. It is safe for concurrent use. The caller closes Target.
+type Repository struct {
+	Target     target.Target
+	Address    target.Address
+	ID         string
+	Recipients archive.Recipients
+}
+
+// Config describes the config object.
+func Config() format.Stored {
+	return format.Stored{Name: format.Name{Kind: format.KindConfig}, Twice: true}
+}
+
+// At reports whether an address is to be opened as a repository, as opposed to a chain. A directory whose config is
+// lost still counts if it has roots.
+func At(a target.Address) bool {
+	if a.Remote() {
+		return true
+	}
+	for _, n := range Config().Copies() {
+		file := filepath.Join(a.Path, n.String())
+		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() && info.Size() <= configBytesMax {
+			if b, _ := os.ReadFile(file); bytes.Contains(b, []byte(format.ConfigMagic)) {
+				return true
+			}
+		}
+	}
+	roots, _ := os.ReadDir(filepath.Join(a.Path, format.KindRoot.Dir()))
+	return slices.ContainsFunc(roots, func(e os.DirEntry) bool {
+		_, ok := format.ParseName(path.Join(format.KindRoot.Dir(), e.Name()))
+		return ok
+	})
+}
+
+// Init creates a repository in an empty target.
+func Init(ctx context.Context, t target.Target, a target.Address, to archive.Recipients) (*Repository, error) {
+	if _, err := Open(ctx, t, a); err == nil {
+		return nil, errors.New(errors.KindExist, "%s is a repository already", a)
+	}
+	list, err := t.List(ctx, ".")
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range list {
+		if !strings.HasPrefix(o.Name, ".") && !strings.HasSuffix(o.Name, target.TemporarySuffix) &&
+			o.Name != "lost+found" && (o.Name != ballastName || o.Size != ballastBytes) {
+			return nil, errors.New(errors.KindNotEmpty, "%s is not empty: it has %q; give a new directory", a, o.Name)
+		}
+	}
+	r := &Repository{Target: t, Address: a, ID: fmt.Sprintf("%08x", uint32(format.NewID())), Recipients: to}
+	config, err := format.Config{ID: r.ID, Recipients: to.Texts()}.Encode()
+	if err != nil {
+		return nil, err
+	}
+	if err := r.KeepBallast(ctx); err != nil {
+		return nil, err
+	}
+	return r, r.Put(ctx, Config(), config)
+}
+
+// Open reads a repository's config.
+func Open(ctx context.Context, t target.Target, a target.Address) (*Repository, error) {
+	config, err := readConfig(ctx, t)
+	if errors.Is(err, errors.KindNotExist) {
+		return nil, noRepository(a)
+	} else if err != nil {
+		return nil, err
+	}
+	recipients, err := archive.ParseRecipients(config.Recipients)
+	return &Repository{Target: t, Address: a, ID: config.ID, Recipients: recipients}, err
+}
+
+// Dial opens a target and its repository.
+func Dial(ctx context.Context, a target.Address, o target.Options) (*Repository, error) {
+	t, err := target.Open(ctx, a, o)
+	if errors.Is(err, errors.KindNotExist) {
+		return nil, noRepository(a)
+	} else if err != nil {
+		return nil, err
+	}
+	r, err := Open(ctx, t, a)
+	if err != nil {
+		t.Close()
+	}
+	return r, err
+}
+
+func noRepository(a target.Address) error {
+	return errors.New(errors.KindNotExist, "%s has no config of a repository; check the path and that its disk is "+
+		"mounted, or create the repository with dfs backup init", a)
+}
+
+func readConfig(ctx context.Context, t target.Target) (_ format.Config, failure error) {
+	for _, n := range Config().Copies() {
+		b, err := t.Get(ctx, n.String(), 0, configBytesMax)
+		if err != nil && !isDamage(err) {
+			return format.Config{}, err
+		} else if err == nil {
+			var config format.Config
+			if config, err = format.DecodeConfig(b); err == nil {
+				return config, nil
+			}
+		}
+		if failure == nil || errors.Is(failure, errors.KindNotExist) {
+			failure = err
+		}
+	}
+	return format.Config{}, failure
+}
+
+// Command returns a dfs command on this repository, ready to be pasted.
+func (r *Repository) Command(words string) string {
+	return "dfs " + words + " " + escape.ShellWord(r.Address.String())
+}

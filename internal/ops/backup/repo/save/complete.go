@@ -1,0 +1,121 @@
+package save
+
+import (
+	"cmp"
+	"context"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/repo/format"
+	"dfs/wal"
+)
+
+// complete writes a backup from the point that a note describes. The result becomes the base.
+func (r *run) complete(ctx context.Context, start *format.Note) error {
+	base := &format.Root{}
+	if start.Base != 0 {
+		base = r.base
+	}
+	root, err := r.transfer(ctx, start, base)
+	if errors.Is(err, errors.KindTimeout) {
+		// A block without a good copy also ends here, and stays in this snapshot even after the file is replaced.
+		return errors.New(errors.KindTimeout, "%w. The same command continues this backup; "+
+			"to start afresh instead, remove snapshot %q", err, start.Header.Name)
+	} else if err != nil {
+		return err
+	}
+	name := format.NewRootName(r.newest.Number+1, root.Header.Snapshot.Time())
+	if err := r.commit(ctx, name, root); err != nil {
+		return err
+	}
+	r.newest, r.base = name, root
+	r.result.Root, r.result.Header = name, root.Header
+	r.result.Header.Base = base.Header.Snapshot
+	r.record(ctx, "")
+	return nil
+}
+
+// transfer writes the packs and the index.
+func (r *run) transfer(ctx context.Context, start *format.Note, base *format.Root) (*format.Root, error) {
+	codec, err := archive.NewEncoder(r.repo.Recipients)
+	if err != nil {
+		return nil, err
+	}
+	view := start.Header.Snapshot.View
+	e := newEncoder(r.cluster.Logical(), view, codec)
+	m := &merger{parts: base.Parts, refresh: r.chooseRefresh(base), smallPart: r.PartEntries / 4, load: r.loadPart}
+	uploads, ctx := newUploader(ctx, r.repo)
+	w := &writer{Note: *start, options: r.Options, base: base, uploads: uploads, lock: r.lock}
+	if notes := r.inventory.Names(format.KindNote); len(notes) > 0 {
+		w.lastNote = notes[len(notes)-1]
+	}
+	var total uint64
+	if start.Base == 0 && start.Next == (wal.Addr{}) {
+		total = r.result.Read + start.Header.UsedBlocks*wal.BlockSize
+	}
+	err = flow.Pipeline(ctx, func(ctx context.Context, emit func(*batch) error) error {
+		m.out.emit = emit
+		return m.run(ctx, e.store, base.Header.Snapshot.View, view, start.Next)
+	}, e.encode, func(_ context.Context, b *batch) error {
+		w.add(b)
+		e.release(b)
+		r.result.Read += b.blocks * wal.BlockSize
+		r.Advance(r.result.Read, total)
+		return nil
+	})
+	var root *format.Root
+	if err == nil {
+		root = w.finish()
+	}
+	r.result.Refreshed += m.refreshed * wal.BlockSize
+	r.result.Written += w.Added - start.Added
+	return root, cmp.Or(uploads.wait(), err) // a failed upload cancels the pipeline
+}
+
+func (r *run) loadPart(ctx context.Context, p format.Part) ([]format.Entry, error) {
+	entries, err := r.repo.Part(ctx, p)
+	if errors.Is(err, errors.KindCorrupt) {
+		for _, n := range p.Stored().Copies() {
+			r.inventory.Record(n, true)
+		}
+	}
+	return entries, err
+}
+
+// commit writes the root, by rule 3 of package repo.
+func (r *run) commit(ctx context.Context, name format.Name, root *format.Root) error {
+	stored, b := format.Stored{Name: name, Twice: true}, root.Encode(name)
+	if _, err := format.DecodeRoot(name, b); err != nil {
+		return err
+	}
+	whole := r.checkWhole(ctx, name, root)
+	if err := cmp.Or(r.lock.Check(ctx), whole); err != nil {
+		return err
+	}
+	if err := r.repo.Put(ctx, stored, b); err != nil {
+		return err
+	}
+	r.result.Written += 2 * uint64(len(b))
+	err := r.lock.Check(ctx)
+	// A prune may have taken over just before the root appeared. A whole root stays, because a prune may rely on it.
+	if errors.Is(err, errors.KindBusy) && errors.Is(r.checkWhole(ctx, name, root), errors.KindCorrupt) {
+		for _, n := range stored.Copies() {
+			_ = r.repo.Target.Delete(ctx, n.String()) // otherwise it is listed as damaged
+		}
+	}
+	return err
+}
+
+func (r *run) checkWhole(ctx context.Context, name format.Name, root *format.Root) error {
+	r.inventory.Sizes = nil // one listing at a time is enough for a large repository
+	now, err := r.repo.List(ctx, format.KindPack, format.KindIndex, format.KindNote)
+	if err != nil {
+		return err
+	}
+	r.inventory.Sizes = now.Sizes
+	if err := now.CheckWhole(name, root); err != nil {
+		return errors.New(errors.KindCorrupt, "%w; run the backup again", err)
+	}
+	return nil
+}

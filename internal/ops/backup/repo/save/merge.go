@@ -1,0 +1,118 @@
+package save
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"dfs/blockstore"
+	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/logical"
+	"dfs/internal/ops/backup/repo/format"
+	"dfs/wal"
+)
+
+// endOfStore is above every address.
+var endOfStore = wal.Addr{VDisk: math.MaxUint64, Block: math.MaxUint64}
+
+// merger walks the previous index beside a snapshot's changes. It loads only the parts that must be rewritten.
+type merger struct {
+	load      func(context.Context, format.Part) ([]format.Entry, error)
+	refresh   map[format.ID]bool
+	smallPart int // a part with fewer entries joins a rewritten predecessor
+	out       batcher
+
+	parts     []format.Part  // not yet reached
+	entries   []format.Entry // the rest of the loaded part
+	rewriting bool           // the last part was loaded
+	refreshed uint64         // blocks
+}
+
+// run emits the new index from an address on.
+func (m *merger) run(ctx context.Context, store logical.Store, from, to blockstore.View, start wal.Addr) error {
+	err := m.advance(ctx, start, false)
+	if err == nil && from != to {
+		err = store.Changes(ctx, from, to, nil, func(c blockstore.Change) error { return m.apply(ctx, c, start) })
+	}
+	if err == nil {
+		err = m.advance(ctx, endOfStore, true)
+	}
+	if err != nil {
+		return err
+	}
+	return m.out.finish()
+}
+
+func (m *merger) apply(ctx context.Context, c blockstore.Change, start wal.Addr) error {
+	var plan logical.Plan
+	plan.Add(c)
+	for _, e := range plan.Extents {
+		if archive.Compare(e.Last(), start) < 0 {
+			continue
+		} else if archive.Compare(e.First(), start) < 0 {
+			e = e.Slice(start.Block-e.Block, e.Block+e.Count-start.Block)
+		}
+		err := m.advance(ctx, e.First(), true)
+		if err == nil {
+			err = m.advance(ctx, format.Entry{Span: e.Span}.End(), false)
+		}
+		if err == nil && e.Kind == archive.Data {
+			err = m.out.read(e.Span)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// advance keeps or discards all of the previous index below an address.
+func (m *merger) advance(ctx context.Context, to wal.Addr, keep bool) (err error) {
+	for err == nil {
+		switch {
+		case len(m.entries) > 0 && archive.Compare(m.entries[0].First(), to) < 0:
+			err = m.passEntry(to, keep)
+		case len(m.entries) == 0 && len(m.parts) > 0 && archive.Compare(m.parts[0].First, to) < 0:
+			err = m.passPart(ctx, to, keep)
+		default:
+			return nil
+		}
+	}
+	return err
+}
+
+func (m *merger) passPart(ctx context.Context, to wal.Addr, keep bool) (err error) {
+	part, end := &m.parts[0], endOfStore
+	if m.parts = m.parts[1:]; len(m.parts) > 0 {
+		end = m.parts[0].First
+	}
+	whole := archive.Compare(end, to) <= 0
+	if whole && !keep {
+		return nil
+	}
+	m.rewriting = !whole || m.rewriting && part.Entries < m.smallPart ||
+		slices.ContainsFunc(part.Uses, func(u format.Use) bool { return m.refresh[u.Pack] })
+	if !m.rewriting {
+		return m.out.keep(item{part: part})
+	}
+	m.entries, err = m.load(ctx, *part)
+	return err
+}
+
+func (m *merger) passEntry(to wal.Addr, keep bool) error {
+	e := m.entries[0]
+	if archive.Compare(e.End(), to) > 0 {
+		e.Count = to.Block - e.Block
+		m.entries[0].Block, m.entries[0].Count = to.Block, m.entries[0].Count-e.Count
+	} else {
+		m.entries = m.entries[1:]
+	}
+	switch {
+	case !keep:
+		return nil
+	case m.refresh[e.Frame.Pack]:
+		m.refreshed += e.Count
+		return m.out.read(e.Span)
+	}
+	return m.out.keep(item{Entry: e})
+}

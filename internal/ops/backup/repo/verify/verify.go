@@ -1,0 +1,150 @@
+// Package verify reads a repository's objects back, and records damage there for the next run to repair.
+// It needs no key and takes no lock.
+package verify
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/repo"
+	"dfs/internal/ops/backup/repo/format"
+)
+
+// saveWait bounds the saving of findings after an interruption.
+const saveWait = 10 * time.Second
+
+// Options of a verification.
+type Options struct {
+	// Share is the part of the bytes to read again, from 0 to 1. The objects that have waited longest come first.
+	// Objects that were never read back are always read.
+	Share float64
+	flow.Reporter
+}
+
+// Result is the state of a repository, including what earlier verifications have found.
+type Result struct {
+	Backups []repo.Backup // oldest first
+	Damaged []format.Name // the copies that are missing or damaged
+	Read    uint64        // bytes
+}
+
+// Run verifies a repository. Damage is in the result, and is no error.
+func Run(ctx context.Context, r *repo.Repository, o Options) (result Result, _ error) {
+	v, err := r.Inventory(ctx)
+	if err != nil {
+		return result, err
+	}
+	needed, err := neededCopies(ctx, r, v)
+	if err != nil {
+		return result, err
+	}
+	if result.Read, err = v.ReadBack(ctx, choose(v, needed, o.Share), o.Reporter); err != nil {
+		saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveWait)
+		defer cancel()
+		return result, cmp.Or(err, v.SaveChecks(saving))
+	}
+	if result.Damaged, result.Backups, err = assess(ctx, r, v, needed); err != nil {
+		return result, err
+	}
+	for _, n := range result.Damaged {
+		v.Record(n, true)
+	}
+	if err := v.SaveChecks(ctx); err != nil {
+		o.Noticef("warning: the findings are not recorded, so backup and prune will not know them: %v", err)
+	}
+	return result, nil
+}
+
+// neededCopies returns every copy that the repository should have, with its size or 0.
+func neededCopies(ctx context.Context, r *repo.Repository, v *repo.Inventory) (map[format.Name]int64, error) {
+	needed := map[format.Name]int64{}
+	need := func(s format.Stored) {
+		for _, n := range s.Copies() {
+			needed[n] = s.Size
+		}
+	}
+	need(repo.Config())
+	for _, n := range v.Names(format.KindRoot) {
+		need(format.Stored{Name: n, Twice: true})
+		root, err := r.Root(ctx, n)
+		if errors.Is(err, errors.KindCorrupt) {
+			continue // Inventory.Backups reports it
+		} else if err != nil {
+			return nil, err
+		}
+		for s := range root.Objects() {
+			need(s)
+		}
+	}
+	return needed, nil
+}
+
+// assess repeats its work until the known roots have stayed the same, because a run or a prune may be at work.
+func assess(ctx context.Context, r *repo.Repository, v *repo.Inventory, needed map[format.Name]int64,
+) ([]format.Name, []repo.Backup, error) {
+	for {
+		backups, err := v.Backups(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		if changed, err := updateRoots(ctx, r, v); !changed {
+			return unsound(v, needed), backups, err
+		}
+		if needed, err = neededCopies(ctx, r, v); err != nil {
+			return nil, nil, err
+		}
+	}
+}
+
+// updateRoots adds no backup, because the inventory lacks the objects of a new one.
+func updateRoots(ctx context.Context, r *repo.Repository, v *repo.Inventory) (changed bool, _ error) {
+	now, err := r.List(ctx, format.KindRoot)
+	if err != nil {
+		return false, err
+	}
+	for _, root := range v.Names(format.KindRoot) {
+		for _, n := range []format.Name{root, root.Copy(true)} {
+			size, exists := now.Sizes[n]
+			changed = changed || size != v.Sizes[n]
+			if v.Sizes[n] = size; !exists {
+				delete(v.Sizes, n)
+			}
+		}
+	}
+	return changed, nil
+}
+
+func choose(v *repo.Inventory, needed map[format.Name]int64, share float64) []format.Name {
+	names := slices.SortedFunc(maps.Keys(needed), func(a, b format.Name) int {
+		return cmp.Or(cmp.Compare(v.Checks[a].Round, v.Checks[b].Round), a.Compare(b))
+	})
+	names = slices.DeleteFunc(names, func(n format.Name) bool { return v.Sizes[n] == 0 })
+	var budget float64
+	for _, n := range names {
+		budget += share * float64(v.Sizes[n])
+	}
+	for i, n := range names {
+		if v.Checks[n].Round > 0 {
+			if budget <= 0 {
+				return names[:i]
+			}
+			budget -= float64(v.Sizes[n])
+		}
+	}
+	return names
+}
+
+func unsound(v *repo.Inventory, needed map[format.Name]int64) (names []format.Name) {
+	for n, size := range needed {
+		if !v.Sound(n, size) {
+			names = append(names, n)
+		}
+	}
+	slices.SortFunc(names, format.Name.Compare)
+	return names
+}
