@@ -36,29 +36,31 @@ type backupReport struct {
 	Resumed      bool      `json:"resumed"`
 	BytesRead    uint64    `json:"bytes_read"`
 	BytesWritten uint64    `json:"bytes_written"`
+	Refreshed    uint64    `json:"bytes_refreshed,omitempty"`
 	Seconds      float64   `json:"seconds"`
 }
 
 func newBackupCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "backup [CLUSTER] DIR", Short: "back up the file system, and list, verify or prune backups",
-		Long: `Back up a snapshot of the whole file system into the directory DIR, or to standard output if DIR is -.
+		Use: "backup [CLUSTER] TARGET", Short: "back up the file system, and list, verify or prune backups",
+		Long: `Back up a snapshot of the whole file system into TARGET, a repository that dfs backup init has made.
+Any other directory gets a chain of backup files, and - is standard output.
 
-The first run into a directory is a full backup, and later runs write only what has changed. For
-that, dfs keeps one snapshot named backup-… for each directory. After an interruption, the same
-command continues where it stopped.`,
+The first run reads everything, and later runs only what has changed. For that, dfs keeps one
+snapshot named backup-… for each target. After an interruption, the same command continues where it
+stopped.`,
 		Example: `  dfs backup /backup/dfs
-  dfs backup --recipient age1… /backup/encrypted
+  dfs backup --limit-rate 2M sftp://me@vault/srv/dfs
   dfs backup - | ssh vault 'cat > dfs.dfsb'`,
 		SuggestionsMinimumDistance: 2,
 	}
 	var f backupFlags
 	flags := c.Flags()
 	flags.StringVar(&f.options.Snapshot, "snapshot", "", "back up this snapshot (default: take one)")
-	flags.BoolVar(&f.options.Full, "full", false, "make a full backup, which starts a new chain")
+	flags.BoolVar(&f.options.Full, "full", false, "read and write everything, not only the changes")
 	flags.StringArrayVarP(&f.recipients, "recipient", "r", nil, "encrypt to this age public `KEY`; may be repeated")
-	flags.BoolVar(&f.options.NoEncryption, "no-encryption", false, "with --full: stop encrypting the backups in DIR")
-	flags.BoolVar(&f.options.Moved, "moved", false, "accept that DIR is on another mount point than last time")
+	flags.BoolVar(&f.options.NoEncryption, "no-encryption", false, "with --full: stop encrypting a chain")
+	flags.BoolVar(&f.options.Moved, "moved", false, "accept that a chain is on another mount point than last time")
 	flags.StringVar(&f.since, "since", "", "with -: write only the changes since this snapshot")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON (with -: to standard error)")
 	c.PreRunE = func(c *cobra.Command, args []string) error { return f.check(c, args[len(args)-1]) }
@@ -67,13 +69,16 @@ command continues where it stopped.`,
 	for _, sub := range c.Commands() {
 		refuseNonPaths(sub)
 	}
-	return refuseNonPaths(operate(c, 1, nil, f.run))
+	refuseNonPaths(operate(c, 1, nil, addTargetFlags(c).either(f.toRepository, f.run)))
+	addBesideDirectory(c, refuseNonPaths(newBackupInitCommand(&f)))
+	addBesideDirectory(c, refuseNonPaths(newBackupMountCommand()))
+	return c
 }
 
 func (f *backupFlags) check(c *cobra.Command, dir string) (err error) {
 	switch {
 	case dir == "":
-		err = stderrors.New("DIR is empty")
+		err = stderrors.New("TARGET is empty")
 	case c.Flags().Changed("snapshot") && f.options.Snapshot == "":
 		err = stderrors.New("the name after --snapshot is empty")
 	case dir != standardStream && f.since != "":
@@ -107,10 +112,15 @@ func (f *backupFlags) run(ctx context.Context, o *operator) error {
 	if err != nil {
 		return err
 	}
-	h, took := result.Header, time.Since(start)
+	return f.print(o, result, 0, time.Since(start))
+}
+
+func (f *backupFlags) print(o *operator, result backup.Result, refreshed uint64, took time.Duration) error {
+	h := result.Header
 	if f.json {
 		return o.printJSON(backupReport{Number: result.Number, File: result.Path, Snapshot: h.Name, Time: h.Snapshot.Time(),
-			Full: h.Full(), Resumed: result.Resumed, BytesRead: result.Read, BytesWritten: result.Written, Seconds: took.Seconds()})
+			Full: h.Full(), Resumed: result.Resumed, BytesRead: result.Read, BytesWritten: result.Written,
+			Refreshed: refreshed, Seconds: took.Seconds()})
 	}
 	if result.Path != "" {
 		o.printf("%s: ", result.Path)

@@ -18,6 +18,9 @@ import (
 	"dfs/internal/base/parse"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/extract"
+	"dfs/internal/ops/backup/repo"
+	"dfs/internal/ops/backup/repo/prune"
 	"dfs/wal"
 )
 
@@ -76,13 +79,16 @@ func (r backupRow) line() string {
 
 func newBackupListCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "ls DIR", Aliases: []string{"list"}, Short: "list the backups in a directory",
-		Long: `List the backups in DIR, oldest first. SIZE is that of the backup's file, and RESTORES is the space
-that a restore to that point needs. Only headers are read; dfs backup verify reads everything.`,
+		Use: "ls TARGET", Aliases: []string{"list"}, Short: "list the backups in a target",
+		Long: `List the backups in TARGET, oldest first. ADDED, or SIZE in a chain, is what the run wrote. RESTORES
+is the space that a restore needs. No data is read; dfs backup verify reads everything.`,
 		Example: "  dfs backup ls /backup/dfs",
 	}
 	asJSON := c.Flags().Bool("json", false, "print the list as JSON")
-	return offline(c, 1, func(_ context.Context, o *operator) error {
+	onRepository := func(ctx context.Context, o *operator, r *repo.Repository) error {
+		return o.listRepository(ctx, r, *asJSON)
+	}
+	return offline(c, 1, (&targetFlags{command: c}).either(onRepository, func(_ context.Context, o *operator) error {
 		listing, err := backup.List(o.operands[0])
 		if err != nil {
 			return err
@@ -105,18 +111,30 @@ that a restore to that point needs. Only headers are read; dfs backup verify rea
 			o.notice(fmt.Sprintf("backup %d is unfinished, with %s so far", e.Number, parse.SizeText(uint64(e.Size))))
 		}
 		return nil
-	})
+	}))
 }
 
 func newBackupVerifyCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "verify DIR", Short: "check every byte of the backups, and their chains",
-		Long: `Check the backups in DIR, which may also be a file or - for standard input. The exit code is 1 if
-any backup cannot be restored. Without its key, an encrypted backup is checked only for damage.`,
+		Use: "verify TARGET", Short: "check every byte of the backups",
+		Long: `Check the backups in TARGET, which may also be a file or - for standard input. The exit code is 1 if
+anything is damaged. A repository records the damage, and the next backup repairs it. No key is
+needed; with --identity, the command also checks that the key opens the backups.`,
 		Example: "  dfs backup verify /backup/dfs\n  dfs backup verify --identity backup.key /backup/encrypted",
 	}
 	newDecoder := addIdentityFlag(c)
-	return offline(c, 1, func(ctx context.Context, o *operator) error {
+	percent := c.Flags().Uint("percent", 100, "read new objects, and only `N` percent of the others, in turn")
+	onRepository := func(ctx context.Context, o *operator, r *repo.Repository) error {
+		if *percent > 100 {
+			return usage(c, stderrors.New("--percent must be from 0 to 100"))
+		}
+		decoder, err := newDecoder()
+		if err != nil {
+			return err
+		}
+		return o.verifyRepository(ctx, r, decoder, float64(*percent)/100)
+	}
+	return offline(c, 1, addTargetFlags(c).either(onRepository, func(ctx context.Context, o *operator) error {
 		decoder, err := newDecoder()
 		if err != nil {
 			return err
@@ -131,7 +149,7 @@ any backup cannot be restored. Without its key, an encrypted backup is checked o
 		}
 		defer done()
 		return o.verify(ctx, path, source, decoder)
-	})
+	}))
 }
 
 func (o *operator) verify(ctx context.Context, name string, source backup.Source, d *archive.Decoder) error {
@@ -179,27 +197,33 @@ func (o *operator) verifyDirectory(ctx context.Context, dir string, d *archive.D
 
 func newBackupPruneCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "prune --keep N DIR", Short: "remove old backups",
-		Long: `Keep the newest N backups and all that they need, and remove the others. An incremental backup
-needs its whole chain, so old backups can go only after dfs backup --full has started a new one.
+		Use: "prune --keep N TARGET", Short: "remove old backups",
+		Long: `Remove the backups that no --keep flag selects. Only days, weeks, months and years that have a backup
+count. Nothing is removed from a repository unless its newest backup is whole. No key is needed.
 
-Before anything is removed, the backups to keep are read in full, which needs no key. A damaged
-backup does not count, so an older one stays as well, and the exit code is 1.`,
-		Example: "  dfs backup prune --keep 14 /backup/dfs",
+A chain takes only --keep, and its old backups can go only after dfs backup --full. The backups to
+keep are read first. A damaged one does not count, so an older one stays, and the exit code is 1.`,
+		Example: "  dfs backup prune --keep-daily 7 --keep-weekly 4 --keep-monthly 12 /backup/dfs",
 	}
-	keep := c.Flags().Int("keep", 0, "how many of the newest backups stay restorable")
+	keep := addRetentionFlags(c)
 	dryRun := c.Flags().BoolP("dry-run", "n", false, "only print what would be removed")
 	newDecoder := addIdentityFlag(c)
-	return offline(c, 1, func(ctx context.Context, o *operator) error {
-		if *keep < 1 {
-			return usage(c, stderrors.New("--keep must be 1 or more"))
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return usage(c, keep.Validate()) }
+	onRepository := func(ctx context.Context, o *operator, r *repo.Repository) error {
+		if c.Flags().Changed("identity") {
+			if _, _, err := openBackup(ctx, r, "", newDecoder); err != nil {
+				return err
+			}
 		}
+		return o.pruneRepository(ctx, r, prune.Options{Keep: *keep, DryRun: *dryRun})
+	}
+	return offline(c, 1, addTargetFlags(c).either(onRepository, func(ctx context.Context, o *operator) error {
 		decoder, err := newDecoder()
 		if err != nil {
 			return err
 		}
 		removed, err := backup.Prune(ctx, o.operands[0],
-			backup.PruneOptions{Keep: *keep, DryRun: *dryRun, Decoder: decoder, Reporter: o.reporter("verifying")})
+			backup.PruneOptions{Keep: keep.Last, DryRun: *dryRun, Decoder: decoder, Reporter: o.reporter("verifying")})
 		verb := "removed"
 		if *dryRun {
 			verb = "would remove"
@@ -208,26 +232,36 @@ backup does not count, so an older one stays as well, and the exit code is 1.`,
 			o.printf("%s %s (%s)\n", verb, e.Path, parse.SizeText(uint64(e.Size)))
 		}
 		if len(removed) == 0 && err == nil {
-			o.printf("nothing to remove: every backup is among the newest %d, or in the chain of one\n", *keep)
+			o.printf("nothing to remove: every backup is among the newest %d, or in the chain of one\n", keep.Last)
 		}
 		return err
-	})
+	}))
 }
 
 func newBackupExtractCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "extract DIR PATH DEST", Short: "copy a file or tree out of a backup, without a cluster",
+		Use: "extract TARGET PATH DEST", Short: "copy a file or tree out of a backup, without a cluster",
 		Long: `Copy PATH, which starts at the root of the file system, from a backup to the local path DEST, or
 into DEST if that is a directory. Modes, times, links, holes and extended attributes are kept, and
-owners if root runs the command. Nothing is overwritten. DIR may be the file of a full backup.`,
+owners if root runs the command. Nothing is overwritten. TARGET may be the file of a full backup.`,
 		Example: "  dfs backup extract /backup/dfs /papers/thesis.tex .\n" +
 			"  dfs backup extract --at 3 /backup/dfs /photos /tmp/photos",
 	}
 	newDecoder, at := addIdentityFlag(c), addAtFlag(c)
-	return offline(c, 3, func(ctx context.Context, o *operator) error {
-		if o.operands[0] == standardStream || o.operands[2] == standardStream || slices.Contains(o.operands, "") {
-			return usage(c, stderrors.New("DIR, PATH and DEST must be paths; extract reads no pipe and writes none"))
+	c.PreRunE = func(c *cobra.Command, args []string) error {
+		if args[0] == standardStream || args[2] == standardStream || slices.Contains(args, "") {
+			return usage(c, stderrors.New("TARGET, PATH and DEST must be paths; extract reads no pipe and writes none"))
 		}
+		return nil
+	}
+	onRepository := func(ctx context.Context, o *operator, r *repo.Repository) error {
+		reader, root, err := openBackup(ctx, r, *at, newDecoder)
+		if err != nil {
+			return err
+		}
+		return o.printExtracted(extract.Run(ctx, reader.Image(root), o.operands[1], o.operands[2], o.reporter("extracting")))
+	}
+	return offline(c, 3, addTargetFlags(c).either(onRepository, func(ctx context.Context, o *operator) error {
 		decoder, err := newDecoder()
 		if err != nil {
 			return err
@@ -236,12 +270,15 @@ owners if root runs the command. Nothing is overwritten. DIR may be the file of 
 		if err != nil {
 			return err
 		}
-		result, err := backup.Extract(ctx, chain, decoder, o.operands[1], o.operands[2], o.reporter("extracting"))
-		if err == nil {
-			o.printf("%s: %d files, %s\n", result.Path, result.Files, parse.SizeText(result.Bytes))
-		}
-		return err
-	})
+		return o.printExtracted(backup.Extract(ctx, chain, decoder, o.operands[1], o.operands[2], o.reporter("extracting")))
+	}))
+}
+
+func (o *operator) printExtracted(result extract.Result, err error) error {
+	if err == nil {
+		o.printf("%s: %d files, %s\n", result.Path, result.Files, parse.SizeText(result.Bytes))
+	}
+	return err
 }
 
 func newBackupKeygenCommand() *cobra.Command {

@@ -8,8 +8,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/target"
 )
 
 // Operands of backup and restore that are valid local paths, but were not meant as such. A remote address is never
@@ -24,38 +27,78 @@ var (
 		info init job jobs log logs mount now remove restore resume rm run schedule setup show start stats status stop`)
 )
 
-const remoteRemedy = "mount the remote storage and give its path, or give - and use a pipe"
+const remoteRemedy = "write sftp://user@host/path, or mount the remote storage and give its path"
 
-// refuseNonPaths makes c refuse private keys and URLs as arguments.
+// refuseNonPaths makes c refuse private keys as arguments, and URLs other than that of its target.
 func refuseNonPaths(c *cobra.Command) *cobra.Command {
+	takesCluster := c.Flags().Lookup("cluster") != nil
 	c.Args = cobra.MatchAll(c.Args, func(c *cobra.Command, args []string) error {
 		paths := args
-		if c.Flags().Lookup("cluster") != nil {
+		if takesCluster {
 			paths = args[len(args)-1:] // the cluster may be a URL
 		}
 		switch {
 		case slices.ContainsFunc(args, archive.HasPrivateKey):
 			return usage(c, stderrors.New("an argument is a private key, which belongs in the file after --identity"))
-		case slices.ContainsFunc(paths, urlOperand.MatchString):
-			return usage(c, stderrors.New("a URL is not supported: "+remoteRemedy))
+		case slices.ContainsFunc(paths[1:], urlOperand.MatchString),
+			c.Name() == "keygen" && urlOperand.MatchString(paths[0]):
+			return usage(c, stderrors.New("only a TARGET can be a URL"))
+		case urlOperand.MatchString(paths[0]):
+			_, err := target.Parse(paths[0])
+			return usage(c, err)
 		}
 		return nil
 	})
 	return c
 }
 
+// addBesideDirectory adds a subcommand whose name may also be a directory with a chain. A call without further
+// arguments then backs up into that directory. Flags that both commands define must share their variables.
+func addBesideDirectory(parent, sub *cobra.Command) {
+	parent.AddCommand(sub)
+	if !isDirectory(sub.Name()) {
+		return
+	}
+	if listing, err := backup.List(sub.Name()); err != nil || len(listing.Entries)+len(listing.Partial) == 0 {
+		return
+	}
+	sub.Flags().AddFlagSet(parent.Flags())
+	checkArgs, run := sub.Args, sub.RunE
+	sub.Args = cobra.ArbitraryArgs
+	sub.RunE = func(c *cobra.Command, args []string) (err error) {
+		if len(args) == 0 {
+			args, run = []string{c.Name()}, parent.RunE
+			err = parent.PreRunE(c, args)
+		} else {
+			err = checkArgs(c, args)
+			c.Flags().Visit(func(f *pflag.Flag) {
+				if f == parent.LocalNonPersistentFlags().Lookup(f.Name) {
+					err = usage(c, fmt.Errorf("unknown flag: --%s", f.Name))
+				}
+			})
+		}
+		if err != nil {
+			return err
+		}
+		return run(c, args)
+	}
+}
+
 // checkNewDirectory refuses to create a backup directory whose name probably means something else.
 func checkNewDirectory(c *cobra.Command, dir string) error {
 	const typoLengthMin = 5 // most shorter names resemble "ls"
+	// A name such as "month" stays a directory, although it resembles a newer subcommand.
+	guarded := func(subcommand string) bool { return !slices.Contains(commandWords, subcommand) }
 	switch {
-	case isDirectory(dir):
+	case isDirectory(dir), urlOperand.MatchString(dir):
 	case remoteOperand.MatchString(dir):
-		return stderrors.New("DIR looks like an address on another machine: " + remoteRemedy +
+		return stderrors.New("TARGET looks like an address on another machine: " + remoteRemedy +
 			". For a local directory of that name, put ./ before it")
 	case strings.HasPrefix(dir, "~/"):
-		return stderrors.New("no shell has expanded the ~ in DIR: give the full path")
+		return stderrors.New("no shell has expanded the ~ in TARGET: give the full path")
 	case strings.Contains(dir, "/"):
-	case slices.Contains(commandWords, dir), len(dir) >= typoLengthMin && len(c.SuggestionsFor(dir)) > 0:
+	case slices.Contains(commandWords, dir),
+		len(dir) >= typoLengthMin && slices.ContainsFunc(c.SuggestionsFor(dir), guarded):
 		return fmt.Errorf("%q is neither a subcommand nor an existing directory. To create that directory, write ./%s",
 			dir, dir)
 	}

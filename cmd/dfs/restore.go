@@ -15,6 +15,7 @@ import (
 	"dfs/internal/cli/gcpace"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/backup"
+	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/restore"
 	"dfs/internal/pool/poolrpc"
 )
@@ -30,9 +31,9 @@ type restoreReport struct {
 
 func newRestoreCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "restore [CLUSTER] DIR", Short: "restore a backup into an empty cluster",
-		Long: `Restore the whole file system from the backups in DIR into a cluster that has no files and no
-snapshots. DIR may also be a file, or - for standard input, that holds a full backup followed by
+		Use: "restore [CLUSTER] TARGET", Short: "restore a backup into an empty cluster",
+		Long: `Restore the whole file system from the backups in TARGET into a cluster that has no files and no
+snapshots. TARGET may also be a file, or - for standard input, that holds a full backup followed by
 any incremental ones.
 
 The cluster cannot be mounted until the restore is complete. After an interruption, run the command
@@ -41,7 +42,22 @@ again. To get single files back, use dfs backup extract.`,
 	}
 	newDecoder, at := addIdentityFlag(c), addAtFlag(c)
 	asJSON := c.Flags().Bool("json", false, "print the result as JSON")
-	return refuseNonPaths(operate(c, 1, nil, func(ctx context.Context, o *operator) error {
+	onRepository := func(ctx context.Context, o *operator, r *repo.Repository) error {
+		reader, root, err := openBackup(ctx, r, *at, newDecoder)
+		if err != nil {
+			return err
+		}
+		restoration, err := reader.Restoration(ctx, root)
+		if err != nil {
+			return err
+		}
+		if err := o.restoreAndPrint(ctx, restoration.Source, *asJSON); err != nil {
+			return err
+		}
+		return restoration.ReportLosses(ctx, o.reporter("searching"))
+	}
+	flags := addTargetFlags(c)
+	return refuseNonPaths(operate(c, 1, nil, flags.either(onRepository, func(ctx context.Context, o *operator) error {
 		decoder, err := newDecoder()
 		if err != nil {
 			return err
@@ -51,20 +67,24 @@ again. To get single files back, use dfs backup extract.`,
 			return err
 		}
 		defer done()
-		start := time.Now()
-		result, err := o.restore(ctx, backup.Decoded(source, decoder))
-		if err != nil {
-			return err
-		}
-		h, took := result.Header, time.Since(start)
-		if *asJSON {
-			return o.printJSON(restoreReport{h.Name, h.Snapshot.Time(), result.Backups, result.Written, took.Seconds()})
-		}
-		o.printf("restored snapshot %s of %s; %s written in %v\n", escape.Name(h.Name),
-			h.Snapshot.Time().Local().Format(timeLayout), parse.SizeText(result.Written),
-			took.Round(100*time.Millisecond))
-		return nil
-	}))
+		return o.restoreAndPrint(ctx, backup.Decoded(source, decoder), *asJSON)
+	})))
+}
+
+func (o *operator) restoreAndPrint(ctx context.Context, source restore.Source, asJSON bool) error {
+	start := time.Now()
+	result, err := o.restore(ctx, source)
+	if err != nil {
+		return err
+	}
+	h, took := result.Header, time.Since(start)
+	if asJSON {
+		return o.printJSON(restoreReport{h.Name, h.Snapshot.Time(), result.Backups, result.Written, took.Seconds()})
+	}
+	o.printf("restored snapshot %s of %s; %s written in %v\n", escape.Name(h.Name),
+		h.Snapshot.Time().Local().Format(timeLayout), parse.SizeText(result.Written),
+		took.Round(100*time.Millisecond))
+	return nil
 }
 
 func openRestoreSource(ctx context.Context, c *cobra.Command, path, at string) (_ backup.Source, done func(), _ error) {

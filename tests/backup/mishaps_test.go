@@ -99,7 +99,7 @@ func pruneAfterDamage(d desk) {
 
 func noLocalPath(d desk) {
 	for dir, cause := range map[string]string{
-		"s3://bucket/x": "URL", "sftp://me:SECRET@host/x": "URL", "host:path": "another machine",
+		"ftp://host/x": "URL", "sftp://me:SECRET@host/x": "URL", "host:path": "another machine",
 		"me@host:/path": "another machine", `\\host\share`: "another machine", "~/x": "full path",
 		"status": "./status", "schedule": "./schedule", "verfy": "./verfy",
 		"AGE-SECRET-KEY-1" + strings.Repeat("Q", 58): "private key",
@@ -112,7 +112,7 @@ func noLocalPath(d desk) {
 	}
 	d.dfs(0, ".dfsb", "backup", "dfs://"+d.cluster.Addresses(), "backups")
 	for _, words := range []string{"backup", "backup verify", "restore"} {
-		d.dfs(2, "URL", append(strings.Fields(words), "s3://bucket/x")...)
+		d.dfs(2, "URL", append(strings.Fields(words), "ftp://host/x")...)
 	}
 }
 
