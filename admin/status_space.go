@@ -24,7 +24,7 @@ func (s *Status) fullness() (cause, next string) {
 		if s.Pool != nil {
 			cause += fmt.Sprintf("; pool disks do not enlarge the store, and node %s is the smallest voter", s.smallestVoter())
 		}
-		return cause, s.storeSpaceRemedy()
+		return cause, s.spaceRemedy(fullRemedy)
 	}
 	space.CapacityBlocks = space.CapacityBlocks * largeFilesPercent / 100
 	if cause, next = s.poolRefusal(); cause != "" && isFull(space) {
@@ -49,11 +49,7 @@ func (s *Status) poolRefusal() (cause, next string) {
 }
 
 func (s *Status) poolSpaceRemedy() string {
-	next := "remove files, or " + addDiskRemedy
-	if s.Pool.SnapshotBytes > 0 {
-		next = snapshotsRemedy + next
-	}
-	return next
+	return s.spaceRemedy("remove files, or " + addDiskRemedy)
 }
 
 // warnOfPool is silent about what the verdict reports.
@@ -92,7 +88,7 @@ func (s *Status) warnOfGrowth() {
 	}
 	if space := s.Leader.Space; space.CapacityBlocks > space.UsedBlocks {
 		forecast("store", (space.CapacityBlocks-space.UsedBlocks)*wal.BlockSize, s.watch.GetStoreBytesPerDay(),
-			s.storeSpaceRemedy())
+			s.spaceRemedy(fullRemedy))
 	}
 	if refusal, _ := s.poolRefusal(); s.knowsPool() && refusal == "" {
 		forecast("pool", s.Pool.AvailableBytes, s.watch.GetPoolBytesPerDay(), s.poolSpaceRemedy())

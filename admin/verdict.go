@@ -98,12 +98,12 @@ const (
 	snapshotsRemedy = "remove snapshots (see dfs snapshot ls), "
 )
 
-// storeSpaceRemedy says how to gain space in the store. Removing files frees nothing while a snapshot contains them.
-func (s *Status) storeSpaceRemedy() string {
+// spaceRemedy completes advice on gaining space. Removing files frees nothing while a snapshot contains them.
+func (s *Status) spaceRemedy(next string) string {
 	if s.Snapshots != nil && s.Snapshots.Count > 0 {
-		return snapshotsRemedy + fullRemedy
+		return snapshotsRemedy + next
 	}
-	return fullRemedy
+	return next
 }
 
 // isFull reports whether the store has no room left. Mounts reserve space ahead of their writes, so in a small store

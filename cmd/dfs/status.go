@@ -109,8 +109,12 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 		if leader.Space.CapacityBlocks > 0 {
 			capacity = parse.SizeText(leader.Space.CapacityBlocks * wal.BlockSize)
 		}
-		o.printf("cluster %s: %s of %s used, writers attached: %d\n", leader.Cluster,
-			parse.SizeText(leader.Space.UsedBlocks*wal.BlockSize), capacity, leader.Writers)
+		part := ""
+		if s.Pool != nil {
+			part = " in the store"
+		}
+		o.printf("cluster %s: %s of %s used%s, writers attached: %d\n", leader.Cluster,
+			parse.SizeText(leader.Space.UsedBlocks*wal.BlockSize), capacity, part, leader.Writers)
 	}
 	if s.Pool != nil {
 		o.printPoolSummary(s)
