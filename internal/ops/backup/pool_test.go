@@ -250,3 +250,20 @@ func TestDirectoriesAndKeptFilesAreRestoredToTheStore(t *testing.T) {
 	small.wantNotice("4.0 MiB of files with the keep flag")
 	small.wantFile("kept", data)
 }
+
+func TestLostSlotStopsABackup(t *testing.T) {
+	w, dir := pooledWorld(t, roomy), t.TempDir()
+	m := w.mount()
+	m.write("file", 0, random(1, 1<<20))
+	m.move("file")
+	for _, s := range w.disk.Pool().Table().Segments {
+		for n := range s.Next {
+			w.disk.Pool().Lose(slot.Ref{Segment: s.ID, Slot: n})
+		}
+	}
+	_, err := w.tryBackup(dir, Options{})
+	wantError(t, err, errors.KindCorrupt, fmt.Sprintf("remove snapshot %q", w.list[0].Name))
+	m.set("file", fs.SetAttr{Size: new(uint64(0))})
+	must(t, w.remove(ctx, w.list[0].Name))
+	w.backup(dir, Options{})
+}

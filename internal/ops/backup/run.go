@@ -301,6 +301,9 @@ func (r *run) complete(ctx context.Context, number int, h archive.Header, p *par
 		// A block without a good copy also ends here, and stays in this snapshot even after the file is replaced.
 		return errors.New(errors.KindTimeout,
 			"%w. The same command continues this backup; to start afresh instead, remove snapshot %q", err, h.Name)
+	} else if errors.Is(err, errors.KindCorrupt) {
+		return errors.New(errors.KindCorrupt, "%w. Replace or remove the files that dfs fsck names, "+
+			"then remove snapshot %q and run the backup again", err, h.Name)
 	} else if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	"dfs/wal"
 )
 
-// preparePointer starts an operation that replaces one pointer, and adopts and drops the slots. It leaves page as it is.
+// preparePointer starts an operation that replaces one pointer, and adopts and drops the slots. page does not change.
 func (l *loader) preparePointer(page *logical.Page, o slot.Owner, next filemap.Pointer) {
 	l.op.Reset()
 	old := *page.Of(o)
