@@ -150,3 +150,21 @@ func TestASnapshotHoldsSlotsUnderANewLeader(t *testing.T) {
 		}
 	})
 }
+
+func TestStrayCopiesBringLostDataBack(t *testing.T) {
+	run(t, []int{30, 30}, func(s *site, disks map[string]*simdisk.Disk) {
+		s.must(s.write("film", 2*mib))
+		_, err := s.admin().Forget(s.t.Context(), &poolpb.ForgetRequest{Disks: s.ids(s.idle(), "a", "b"), AcceptLoss: true})
+		s.must(err)
+		time.Sleep(10 * time.Second) // the nodes release the disks
+		s.await("lost data", func(p report.Pool) bool { return p.Safety.LostBytes == 2*mib })
+		s.stop("c", "d")
+		s.start("c", disks["a"])
+		s.start("d", newDisk(30*mib))
+		if p := s.idle(); p.Safety != (report.Safety{Survives: 1}) {
+			s.t.Errorf("%+v", p)
+		}
+		s.stop("c")
+		s.verify()
+	})
+}
