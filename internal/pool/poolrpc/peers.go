@@ -67,7 +67,7 @@ func (ps *peers) at(address string) *peer {
 	defer ps.mu.Unlock()
 	p := ps.byAddress[address]
 	if p == nil {
-		p = &peer{address: address, sameHost: cluster.SameHost(address), turn: make(permits, 1),
+		p = &peer{address: address, sameHost: cluster.SameHost(address), turn: make(permits, sendersMax),
 			puts: make(permits, peerPutsMax), gets: make(permits, peerGetsMax), others: make(permits, peerOtherMax)}
 		ps.byAddress[address] = p
 	}

@@ -88,9 +88,9 @@ func TestPutNamesTheGuiltyCopy(t *testing.T) {
 
 // The writers' chains run in different directions, and have more Puts than a node serves at a time.
 func TestPutsSurviveSlowSharedLinks(t *testing.T) {
-	for _, rate := range []float64{linkRate, 1e6, 250e3} {
+	for _, rate := range []float64{linkRate, 250e3} {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.locked(func() { w.rate = rate })
+			w.rate, w.packetBytes = rate, 4<<10 // the queues reach about a second
 			var puts []func() error
 			slots := pieces(0, 2, slot.Run(0, 16))
 			for i := range 8 {

@@ -38,6 +38,7 @@ type world struct {
 	poolpb.UnimplementedPoolServer
 	t           *testing.T
 	leader      *bufconn.Listener
+	packetBytes int // what each connection may have in a link's queue
 	socketBytes int
 	nodes       []*testNode
 
@@ -65,7 +66,7 @@ type shapedConn struct {
 func later(a, b time.Time) time.Time { return a.Add(max(0, b.Sub(a))) }
 
 func (c shapedConn) Write(p []byte) (int, error) {
-	for packet := range slices.Chunk(p, 16<<10) {
+	for packet := range slices.Chunk(p, c.w.packetBytes) {
 		c.w.mu.Lock()
 		takes := time.Duration(float64(len(packet)) / c.w.rate * float64(time.Second))
 		start := later(time.Now(), c.from.outFree)
@@ -85,7 +86,7 @@ func (c shapedConn) Write(p []byte) (int, error) {
 
 func inWorld(t *testing.T, f func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, rate: linkRate, socketBytes: 64 << 10, links: map[string]*link{},
+		w := &world{t: t, rate: linkRate, packetBytes: 16 << 10, socketBytes: 64 << 10, links: map[string]*link{},
 			leader: bufconn.Listen(4096)}
 		leader := grpc.NewServer(cluster.ServerOptions(nil)...)
 		cluster.Register(leader, w)
