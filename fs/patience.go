@@ -44,11 +44,16 @@ func (w *wanted) end(id lockserver.LockID) {
 }
 
 // longFor reports whether this lock is asked back for revokePatience.
-func (w *wanted) longFor(id lockserver.LockID) bool {
+func (w *wanted) longFor(id lockserver.LockID) bool { return w.age(id) >= revokePatience }
+
+// age returns how long the revoke of a lock has lasted, or 0.
+func (w *wanted) age(id lockserver.LockID) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	since, asked := w.since[id]
-	return asked && time.Since(since) >= revokePatience
+	if since, asked := w.since[id]; asked {
+		return time.Since(since)
+	}
+	return 0
 }
 
 func (w *wanted) long() bool {

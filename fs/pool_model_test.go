@@ -14,7 +14,7 @@ import (
 func TestPoolModels(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
 		"model": TestModel, "mixed": TestMixed, "mixed crash": TestMixedCrash, "fsx": TestFsx,
-		"sparse": TestSparse, "copy": TestCopyOfHoles, "stripes": TestStripes,
+		"sparse": TestSparse, "copy": TestCopyOfHoles, "stripes": TestStripes, "crash prefix": TestCrashPrefix,
 	} {
 		t.Run(name, test)
 	}

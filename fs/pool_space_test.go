@@ -12,6 +12,7 @@ import (
 	"dfs/internal/base/retry"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/fstest"
+	"dfs/lockserver"
 )
 
 // fill appends until ENOSPC.
@@ -153,5 +154,19 @@ func TestRunningMountFindsANewPool(t *testing.T) {
 		f.must(f.put(len(f.data), pieceBytes))
 		f.settle()
 		f.elsewhere().verify()
+	})
+}
+
+func TestPoolWriterYieldsToALastingRevoke(t *testing.T) {
+	withPool(t, 4, 40, func(t *testing.T, f *pooledFile) {
+		f.pool.SetDown(true)
+		f.must(f.put(0, 3<<20))
+		f.settle()
+		wanted, start := &f.cur.Load().wanted, time.Now()
+		wanted.begin(lockserver.LockID(f.ino))
+		defer wanted.end(lockserver.LockID(f.ino))
+		if err := f.put(3<<20, pieceBytes); err != nil || time.Since(start).Round(time.Second) != time.Second {
+			t.Errorf("the write returned after %v: %v", time.Since(start), err)
+		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
@@ -131,12 +132,22 @@ func TestPoolOverwritesStayInTheStore(t *testing.T) {
 	})
 }
 
+// slowReads lets a question about presence overtake the read of the inode.
+type slowReads struct{ *fstest.Store }
+
+func (s slowReads) Read(ctx context.Context, spans []blockstore.ReadSpan, index uint64) ([]blockstore.ReadResult, uint64, error) {
+	time.Sleep(time.Millisecond)
+	return s.Store.Read(ctx, spans, index)
+}
+
 // The other mount last saw the file in the store. So it reads blocks, or their presence, together with the inode.
 func TestPoolHandOverAfterAMove(t *testing.T) {
 	for _, writes := range []bool{false, true} {
 		withPool(t, 64, 64, func(t *testing.T, f *pooledFile) {
 			f.must(f.put(0, pieceBytes))
 			other := f.elsewhere()
+			synctest.Wait()
+			other.decorate(Backend{slowReads{other.store}, other.clerk, other.log})
 			other.read(other.h, 100, 0)
 			if f.wantPooled(slot.PieceBlocks); writes {
 				f.must(other.put(10, 10))

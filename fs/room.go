@@ -2,11 +2,13 @@ package fs
 
 import (
 	"context"
+	"time"
 
 	"dfs/fs/internal/mover"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
+	"dfs/lockserver"
 )
 
 // errAwaitRoom makes an operation release its locks, call admission.await and start again.
@@ -40,13 +42,16 @@ func (a *admission) take(ctx context.Context, ss *session, n *node, off, end uin
 }
 
 // await waits for the room that take has missed. A revoke of the file may wait for a page that the kernel keeps locked
-// for the caller, so a revoke ends the wait.
+// for the caller, so a lasting revoke ends the wait.
 func (a *admission) await(ctx context.Context, ss *session, ino uint64) error {
-	n := ss.node(ino)
-	defer ss.put(n)
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
-	err := ss.mover.Await(bctx, a.demand, func() bool { return n.kernel.Revoking() || ss.wanted.long() })
+	err := ss.mover.Await(bctx, a.demand, func() time.Duration {
+		if ss.wanted.long() { // a thin client's request pins its session
+			return revokePatience
+		}
+		return ss.wanted.age(lockserver.LockID(ino))
+	})
 	a.granted = err == nil
 	return ss.waited(ctx, err, "waiting for room in the store")
 }

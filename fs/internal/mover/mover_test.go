@@ -39,11 +39,11 @@ func (h slowHost) Copy(ctx context.Context, _ uint64, _ bool) (*contents.Move, e
 func TestWritersWaitOnlyForAMoverThatAdvances(t *testing.T) {
 	for name, c := range map[string]struct {
 		perPiece, want time.Duration
-		revoke         bool
+		revoke         time.Duration
 	}{
 		"slow":    {perPiece: 40 * time.Millisecond, want: backlogMax / workersMax * 40 * time.Millisecond},
 		"stalled": {perPiece: time.Hour, want: stallAfter},
-		"revoke":  {perPiece: 40 * time.Millisecond, revoke: true},
+		"revoke":  {perPiece: 40 * time.Millisecond, revoke: revokeDelay},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			disk, ctx, start := fstest.NewDisk(1), t.Context(), time.Now()
@@ -52,7 +52,7 @@ func TestWritersWaitOnlyForAMoverThatAdvances(t *testing.T) {
 			err := m.Require(ctx)
 			for i := uint64(0); i < 2*backlogMax && err == nil; i++ {
 				if d := (Demand{Blocks: slot.PieceBlocks, Movable: true}); !m.TryTake(d) {
-					err = m.Await(ctx, d, func() bool { return c.revoke })
+					err = m.Await(ctx, d, func() time.Duration { return c.revoke })
 				}
 				m.Wrote(Write{Ino: 16, Off: i * slot.PieceBytes, End: (i + 1) * slot.PieceBytes, Fresh: true})
 			}

@@ -20,6 +20,8 @@ const (
 	creditShare, creditMax = 32, 1 << 16
 	// roomPoll is how often a waiting writer measures.
 	roomPoll = 100 * time.Millisecond
+	// A waiting writer delays a revoke by revokeDelay, or by revokeDelayMax in a store above transitPercent.
+	revokeDelay, revokeDelayMax = time.Second, 5 * time.Second
 	// A writer gives up when nothing has changed for fullPatience in a full pool, and otherwise for roomPatience.
 	fullPatience, roomPatience = grantIdle + 2*tick, 20 * time.Second
 )
@@ -59,11 +61,11 @@ func (m *Mover) TryTake(d Demand) bool {
 }
 
 // Await admits a demand after TryTake has failed. It waits for the movers and the collector while they make progress.
-// It stops waiting when urgent reports that a revoke waits for the caller, because a mover may have sent that revoke.
+// revoking returns the age of a revoke that may wait for the caller. An old one ends the wait: a mover may have sent it.
 // The error has space.ErrFull in its chain if there is no room.
-func (m *Mover) Await(ctx context.Context, d Demand, urgent func() bool) error {
-	for wake := m.nextBatch(); d.Movable && m.behind() && !urgent() && ctx.Err() == nil; wake = m.nextBatch() {
-		pause(ctx, wake, roomPoll)
+func (m *Mover) Await(ctx context.Context, d Demand, revoking func() time.Duration) error {
+	for d.Movable && m.behind() && revoking() < revokeDelay && ctx.Err() == nil {
+		pause(ctx, m.nextBatch(), roomPoll)
 	}
 	for {
 		wake := m.nextBatch()
@@ -87,7 +89,7 @@ func (m *Mover) Await(ctx context.Context, d Demand, urgent func() bool) error {
 		if m.share.hopeless(sp) || nearDeadline(ctx) {
 			return errNoRoom
 		}
-		if urgent() {
+		if waited := revoking(); fits && waited >= revokeDelay || waited >= revokeDelayMax {
 			if !fits && sp.Available < slot.PieceBlocks {
 				return errNoRoom
 			}
