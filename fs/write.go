@@ -195,11 +195,7 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 		return 0, err
 	}
 	if u.io.Kind == pagecoherence.WriteBack {
-		read := func(dst []byte, off uint64) error {
-			_, err := n.data.ReadAt(ctx, in, dst, off)
-			return err
-		}
-		if data, err = n.kernel.RestoreTails(data, off, in.Size, read); err != nil {
+		if data, err = n.restoreTails(ctx, in, data, off); err != nil {
 			return 0, err
 		}
 	}
@@ -214,6 +210,14 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 	}
 	ss.expectRevoke(n)
 	return off - resumed, ss.answer(ctx, true)
+}
+
+// restoreTails is pagecoherence.File.RestoreTails on the contents of n.
+func (n *node) restoreTails(ctx context.Context, in *layout.Inode, data []byte, off uint64) ([]byte, error) {
+	return n.kernel.RestoreTails(data, off, in.Size, func(dst []byte, off uint64) error {
+		_, err := n.data.ReadAt(ctx, in, dst, off)
+		return err
+	})
 }
 
 // afterSteps is the error of a write at off that err ended after `written` bytes, behind the resumed ones of an append: a ShortWrite if
