@@ -44,10 +44,11 @@ func (e *Encoder) Encode(extents []Extent, buffer []byte) (Frame, error) {
 	}
 	f := Frame{First: extents[0].First(), Last: extents[len(extents)-1].Last()}
 	f.payload = e.zstd.EncodeAll(content, buffer[:0])
-	var err error
-	if len(e.recipients.keys) > 0 {
-		f.payload, err = e.recipients.encrypt(f.payload)
+	if len(e.recipients.keys) == 0 {
+		return f, nil
 	}
+	sealed, err := e.recipients.encrypt(*scratch, f.payload)
+	f.payload = append(f.payload[:0], sealed...)
 	return f, err
 }
 

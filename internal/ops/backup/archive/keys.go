@@ -52,7 +52,7 @@ func ParseRecipients(texts []string) (Recipients, error) {
 		}
 		r.keys = append(r.keys, keys[0])
 	}
-	if _, err := r.encrypt(nil); err != nil {
+	if _, err := r.encrypt(nil, nil); err != nil {
 		return Recipients{}, errors.New(errors.KindInvalid, "these recipients cannot be combined: %w", err)
 	}
 	sum := sha256.Sum256([]byte(strings.Join(texts, "\n")))
@@ -77,8 +77,9 @@ func (r Recipients) Texts() []string { return r.texts }
 // Digest returns what a header records of r.
 func (r Recipients) Digest() Digest { return r.digest }
 
-func (r Recipients) encrypt(plain []byte) ([]byte, error) {
-	out := bytes.NewBuffer(make([]byte, 0, len(plain)+4096))
+// encrypt writes into buffer if the result fits there.
+func (r Recipients) encrypt(buffer, plain []byte) ([]byte, error) {
+	out := bytes.NewBuffer(buffer[:0])
 	w, err := age.Encrypt(out, r.keys...)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,9 @@ import (
 	"dfs/internal/ops/backup/repo/format"
 )
 
+// packsAtOnce bounds the memory of ReadBack.
+const packsAtOnce = 3
+
 // readChecks merges all stored findings. A lost object of findings only causes packs to be read again.
 func (v *Inventory) readChecks(ctx context.Context) error {
 	for _, name := range v.Names(format.KindChecks) {
@@ -74,7 +77,7 @@ func (v *Inventory) ReadBack(ctx context.Context, names []format.Name, report fl
 	}
 	var mu sync.Mutex
 	g, reading := errgroup.WithContext(ctx)
-	g.SetLimit(callsAtOnce)
+	g.SetLimit(packsAtOnce)
 	for _, n := range names {
 		g.Go(func() error {
 			_, err := v.repo.ReadCopy(reading, n)

@@ -13,7 +13,7 @@ import (
 	"dfs/internal/ops/backup/target"
 )
 
-// callsAtOnce bounds concurrent listings and reads of whole objects.
+// callsAtOnce bounds concurrent listings and deletions.
 const callsAtOnce = 4
 
 // Inventory is what a repository holds, and what is known about its state. Files that dfs did not name are left out.

@@ -20,7 +20,7 @@ type uploader struct {
 	ctx     context.Context
 	group   *errgroup.Group
 	uploads chan struct{}
-	free    chan []byte     // buffers of uploaded packs
+	free    chan []byte     // buffers of uploaded packs of file data
 	earlier *sync.WaitGroup // the tasks that the next call of after waits for
 	failed  atomic.Bool
 }
@@ -48,7 +48,7 @@ func (u *uploader) put(s format.Stored, b []byte) {
 	u.start(func() error {
 		defer func() { <-u.uploads }()
 		err := u.repo.Put(u.ctx, s, b)
-		if err == nil && s.Name.Kind == format.KindPack {
+		if err == nil && !s.Twice {
 			select {
 			case u.free <- b:
 			default:

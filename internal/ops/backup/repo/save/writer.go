@@ -55,21 +55,32 @@ func (w *writer) add(b *batch) {
 		}
 	}
 	for c := range classes {
-		if len(w.open[c].bytes) >= w.options.PackBytes {
+		if len(w.open[c].bytes) >= w.packBytes(c) {
 			w.closePack(c)
 			w.noteIfDue()
 		}
 	}
 }
 
+// packBytes is lower for metadata, whose pack fills slowly and stays in memory meanwhile.
+func (w *writer) packBytes(c class) int {
+	if c == metadata {
+		return w.options.PackBytes / 4
+	}
+	return w.options.PackBytes
+}
+
 func (w *writer) place(c class, f *format.Frame, payload []byte) {
 	p := &w.open[c]
 	if p.bytes == nil {
-		*p = openPack{format.NewID(), format.Begin(w.uploads.buffer())}
+		if c == fileData {
+			p.bytes = w.uploads.buffer()
+		}
+		*p = openPack{format.NewID(), format.Begin(p.bytes)}
 	}
 	f.Pack, f.Offset = p.id, uint32(len(p.bytes))
 	if len(p.bytes) > archive.BufferLen { // the pack will probably fill, so it grows only once more
-		p.bytes = slices.Grow(p.bytes, w.options.PackBytes+archive.BufferLen-len(p.bytes))
+		p.bytes = slices.Grow(p.bytes, w.packBytes(c)+archive.BufferLen-len(p.bytes))
 	}
 	p.bytes = append(p.bytes, payload...)
 }
