@@ -14,8 +14,9 @@ import (
 )
 
 // sessionsMax bounds the connections to one server. Each call has a connection to itself, because OpenSSH serves a
-// session's requests one by one: an fsync would stall every other upload.
-const sessionsMax = 4
+// session's requests one by one: an fsync would stall every other upload. Callers make up to four long transfers,
+// which leaves one connection to renew a lock.
+const sessionsMax = 5
 
 type sftpTarget struct {
 	top   string
