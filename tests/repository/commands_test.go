@@ -84,7 +84,7 @@ func TestCommands(t *testing.T) {
 		must(t, os.WriteFile(m.Path(fmt.Sprint("notes/", i)), []byte(strings.Repeat("private", 100*i)), 0o644))
 	}
 	steps := map[string]func(desk){"bad arguments": badArguments, "released names": releasedNames,
-		"bad disks": badDisks, "exFAT": exFAT, "killed": killed}
+		"bad disks": badDisks, "exFAT": exFAT, "killed": killed, "inside the cluster": insideTheCluster}
 	for name, start := range servers {
 		steps[name] = func(d desk) {
 			s := start(d.T, d.TempDir())
@@ -228,6 +228,13 @@ func badDisks(d desk) {
 	if made := d.glob(disk + "/*"); len(made) > 0 {
 		d.Errorf("a run without its disk has made %v", made)
 	}
+}
+
+func insideTheCluster(d desk) {
+	r := d.mount.Path("r")
+	d.dfs(0, "", "backup", "init", r)
+	d.dfs(0, "inside a mount of the cluster", "backup", r)
+	must(d.T, os.RemoveAll(r))
 }
 
 func exFAT(d desk) {

@@ -93,11 +93,13 @@ func (r *run) record(ctx context.Context, unfinished string) {
 	}
 }
 
-// insideCluster reports whether the directory is stored in the cluster, as of log index minIndex or later. A mount
-// shows the cluster's inode numbers. So the test is whether the inode with the number of the id file holds that
-// file's random content.
 func (r *run) insideCluster(ctx context.Context, minIndex uint64) bool {
-	path := filepath.Join(r.dir, idFile)
+	return r.cluster.Holds(ctx, filepath.Join(r.dir, idFile), minIndex)
+}
+
+// Holds reports whether a small file with random content is stored in the cluster, as of log index minIndex or later.
+// A mount shows the cluster's inode numbers. So the test is whether the inode with the file's number has that content.
+func (c Cluster) Holds(ctx context.Context, path string, minIndex uint64) bool {
 	var disk unix.Statfs_t
 	var file unix.Stat_t
 	if unix.Statfs(path, &disk) != nil || disk.Type != unix.FUSE_SUPER_MAGIC ||
@@ -108,7 +110,7 @@ func (r *run) insideCluster(ctx context.Context, minIndex uint64) bool {
 	if err != nil {
 		return false
 	}
-	block, err := logical.ReadBlock(ctx, r.cluster.Reader.At(blockstore.Live), layout.InodeAddr(file.Ino), minIndex)
+	block, err := logical.ReadBlock(ctx, c.Reader.At(blockstore.Live), layout.InodeAddr(file.Ino), minIndex)
 	if err != nil {
 		return false
 	}

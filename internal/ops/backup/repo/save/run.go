@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -173,6 +174,10 @@ func (r *run) add(ctx context.Context) error {
 	s, err := r.takeSnapshot(ctx)
 	if err != nil {
 		return err
+	}
+	a := r.repo.Address
+	if !a.Remote() && r.cluster.Holds(ctx, filepath.Join(a.Path, repo.Config().Name.String()), uint64(s.View)) {
+		r.Noticef("warning: %s is inside a mount of the cluster that it backs up, and is lost with that cluster", a)
 	}
 	for {
 		var start format.Note
