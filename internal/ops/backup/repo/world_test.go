@@ -56,7 +56,8 @@ type blockReader struct {
 	blocks blocks
 }
 
-func (r blockReader) Read(_ context.Context, spans []wal.Span, _ uint64) (out []blockstore.ReadResult, _ uint64, _ error) {
+func (r blockReader) Read(_ context.Context, spans []wal.Span, _ uint64,
+) (out []blockstore.ReadResult, _ uint64, _ error) {
 	for _, s := range spans {
 		result := blockstore.ReadResult{Data: make([]byte, s.Count*wal.BlockSize), Present: make([]byte, (s.Count+7)/8)}
 		for i := range s.Count {
@@ -126,7 +127,8 @@ func (c *cluster) Changes(_ context.Context, from, to blockstore.View, after *bl
 		}
 		bitmap[i/8] |= 1 << (i % 8)
 	}
-	return slices.SortedFunc(maps.Values(chunks), func(a, b blockstore.Change) int { return a.Compare(b.ChunkID) }), nil, nil
+	byChunk := func(a, b blockstore.Change) int { return a.Compare(b.ChunkID) }
+	return slices.SortedFunc(maps.Values(chunks), byChunk), nil, nil
 }
 
 func (*cluster) Last(context.Context, string) (*snapshotpb.BackupRun, error) { return nil, nil }

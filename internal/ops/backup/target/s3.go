@@ -69,7 +69,7 @@ func s3Error(name string, err error) error {
 		kind = errors.KindNotExist
 	case reply.Code == "EntityTooLarge":
 		kind = errors.KindFileTooBig
-	case status == http.StatusForbidden || status == http.StatusUnauthorized:
+	case status == http.StatusForbidden || status == http.StatusUnauthorized || reply.Code == "XAdminUserNotFound":
 		// The server's own text may quote the request, with its session token.
 		return errors.New(errors.KindAccess, "the server refuses access (%s); check AWS_ACCESS_KEY_ID, "+
 			"AWS_SECRET_ACCESS_KEY, the key's permissions and this machine's clock", reply.Code)

@@ -18,7 +18,8 @@ type codec struct {
 	reencode func([]byte) ([]byte, error)
 }
 
-func codecOf[T any](t testing.TB, n Name, v T, encode func(T, Name) []byte, decode func(Name, []byte) (T, error)) codec {
+func codecOf[T any](t testing.TB, n Name, v T, encode func(T, Name) []byte, decode func(Name, []byte) (T, error),
+) codec {
 	if got, err := decode(n, encode(v, n)); err != nil || !reflect.DeepEqual(got, v) {
 		t.Fatalf("%s: %+v came back as %+v, %v", n, v, got, err)
 	}
