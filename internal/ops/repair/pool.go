@@ -7,6 +7,7 @@ import (
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/report"
+	"dfs/internal/pool/slot"
 )
 
 // requireAllDisks refuses to give up pooled data while a disk is away. That disk may have a copy that the table does not
@@ -35,4 +36,20 @@ func allDisksWork(status *report.Pool) error {
 		}
 	}
 	return nil
+}
+
+// rewriteRemains moves the good blocks of damaged slots to new slots, because healing copies only whole slots.
+func (r *run) rewriteRemains(ctx context.Context, repairs []fsck.Repair) {
+	var pieces []slot.Owner
+	for _, repair := range repairs {
+		if repair.Action == fsck.PunchLost && repair.Slot.Mask != slot.Full {
+			pieces = append(pieces, repair.Slot.Owner)
+		}
+	}
+	if len(pieces) == 0 {
+		return
+	}
+	if err := r.server.MovePieces(ctx, pieces, true); err != nil {
+		r.Log("the repaired files still use damaged slots; replace each file by a copy: " + err.Error())
+	}
 }

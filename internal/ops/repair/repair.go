@@ -2,6 +2,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -131,6 +132,7 @@ func (r *run) apply(ctx context.Context, repairs []fsck.Repair) (changed bool, e
 			r.Log(describe(repair))
 		}
 	}
+	r.rewriteRemains(ctx, repairs)
 	return changed, r.server.SyncAll(ctx)
 }
 
@@ -141,6 +143,7 @@ func (r *run) prepare(ctx context.Context) error {
 	}
 	r.Log(fmt.Sprintf("snapshot %s keeps the state before the repair; remove it with dfs snapshot rm", stamp))
 	r.attached = true
+	r.session.OnRecall(func() error { return cmp.Or(r.server.EndGrants(), r.server.SyncAll(ctx)) })
 	return r.server.Attach(ctx, fs.Backend{Store: r.session.Store, Clerk: r.session.Clerk, Log: r.session.Log})
 }
 
