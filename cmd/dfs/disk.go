@@ -101,7 +101,7 @@ func showDisks(o *operator, disks []diskRow) {
 	})(o, disks)
 	for _, d := range disks {
 		if d.Problem != "" {
-			o.printf("disk %s: %s\n", d.ID, d.Problem)
+			o.printf("node %s: %s\n", d.Node, d.Problem)
 		}
 	}
 }

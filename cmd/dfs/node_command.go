@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
 	"fmt"
@@ -57,6 +58,13 @@ func listNodes(ctx context.Context, o *operator) error {
 			votes = "no (copying)"
 		}
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%d", n.ID, n.Address, votes, roleText(n), n.Applied))
+	}
+	for _, n := range cmp.Or(s.Pool, &admin.Pool{}).Nodes {
+		if n.Storage && n.Up {
+			rows = append(rows, n.ID+"\t"+n.Address+"\tno\tstorage\t-")
+		} else if n.Storage {
+			rows = append(rows, n.ID+"\t"+n.Address+"\tno\tstorage (offline)\t-")
+		}
 	}
 	o.printTable(rows)
 	return nil

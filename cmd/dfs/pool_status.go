@@ -133,6 +133,7 @@ func poolWorkText(p *admin.Pool) string {
 	seconds := func(n uint64) string { return (time.Duration(n) * time.Second).String() }
 	w := p.Work
 	add(w.MoveBytes > 0, parse.SizeText(w.MoveBytes)+" to move")
+	add(w.MoveBytes > 0 && p.Writable && p.AvailableBytes == 0, "the pool is full: remove files, or run dfs disk add DIR")
 	add(w.HealBytes > 0, parse.SizeText(w.HealBytes)+" to heal")
 	add(w.HealStartsInSeconds > 0, "healing starts in "+seconds(w.HealStartsInSeconds))
 	add(w.HealSeconds > 0, "healing takes about "+seconds(w.HealSeconds))

@@ -52,6 +52,9 @@ func (r rule) check(id pki.Identity, what string) error {
 			names[i] = string(role)
 		}
 		needed = strings.Join(names, " or ") + "; run the command on a node"
+		if id.Role == pki.RoleStorage {
+			needed += " that votes"
+		}
 	}
 	return errors.New(errors.KindAccess, "the certificate of %s does not allow %s: that needs the role %s", id, what, needed)
 }
