@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The machines of story.sh: their network, disks and power switches. The caller sets $out.
 
-declare -A address=([box1]=10.0.0.1 [box2]=10.0.0.2 [box3]=10.0.0.3 [desk]=10.0.0.9)
+declare -A address=([box1]=10.0.0.1 [box2]=10.0.0.2 [box3]=10.0.0.3 [box4]=10.0.0.4 [desk]=10.0.0.9)
 declare -A nspawn # the process that runs the machine
 declare -A disk   # the loop device of its data disk
 

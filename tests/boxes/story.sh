@@ -122,6 +122,44 @@ step_reinstall() {
 	follow docs/repair.md 'Reinstall a machine'
 }
 
+# pool_disk NAME DIR mounts a disk for the pool. Its contents are in /run, so they outlast an unmount.
+pool_disk() { on "$1" "mount --mkdir -t tmpfs -o size=512M pool '/run$2' && mount --mkdir --bind '/run$2' '$2'"; }
+
+disk_is() { on box1 'dfs disk ls' | grep -E " $1 +$3 .* $2\$"; }
+
+step_pool() {
+	say "pool disks that were mounted before and after the node's start, and one in a directory that the sandbox hides"
+	local name
+	for name in box1 box2 box3; do pool_disk $name /srv/disk1; done
+	on box2 'systemctl restart dfs'
+	follow docs/pool.md 'Start'
+	pool_disk box1 '/home/my disk'
+	on box1 'dfs disk add "/home/my disk" && dfs pool status --wait-idle --wait 2m'
+
+	say "a refused directory keeps its owner"
+	pool_disk box1 /srv/other
+	on box1 'touch /srv/other/mine && ! dfs disk add /srv/other && rm /srv/other/mine'
+	on box1 'mkdir /srv/other/{a,b} && dfs disk add /srv/other/a && ! dfs disk add /srv/other/b'
+	[ -z "$(on box1 'find /srv/other /srv/other/b -maxdepth 0 -user dfs')" ]
+
+	say "a node starts without its pool disk, and takes the disk back"
+	on box2 'systemctl stop dfs && umount /srv/disk1 && systemctl start dfs'
+	eventually disk_is box2 /srv/disk1 missing
+	on box2 'systemctl stop dfs && rmdir /srv/disk1 && systemctl start dfs'
+	on box2 'mount --mkdir --bind /run/srv/disk1 /srv/disk1 && dfs disk add /srv/disk1'
+	eventually disk_is box2 /srv/disk1 ok
+
+	say "a storage node, with one more disk by command and one in its settings"
+	install_system box4
+	power_on box4
+	for name in 1 2 3; do pool_disk box4 /srv/disk$name; done
+	follow docs/pool.md 'Add a storage node'
+	on box4 'dfs disk add /srv/disk2 && echo "    - /srv/disk3" >>/etc/dfs/dfs.yaml && systemctl restart dfs'
+	for name in 1 2 3; do eventually disk_is box4 /srv/disk$name ok; done
+	on box1 'dfs pool status --wait-idle --wait 2m && dfs scrub && dfs node remove box4'
+	power_off box4
+}
+
 first_steps
 check_cluster
 for step; do
