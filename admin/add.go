@@ -69,7 +69,7 @@ func (c *Client) addCommand(n candidate) string {
 // admit waits for the node at addr and checks that it can work with the members.
 func (c *Client) admit(ctx context.Context, s *Status, id, addr string, progress func(Event)) (candidate, error) {
 	node := candidate{id: id, address: addr}
-	if s.Pool != nil && slices.ContainsFunc(s.Pool.Nodes, func(n PoolNode) bool { return n.Storage && n.ID == id }) {
+	if s.Leader != nil && c.isStorageNode(ctx, id) {
 		return node, refused(errors.KindExist, "node "+id+" is a storage node",
 			"it is part of the pool without dfs node add, and a new member needs another id")
 	}

@@ -76,6 +76,12 @@ func (c *Client) poolNode(ctx context.Context, id string) (*PoolNode, error) {
 	return nodeInPool(pool, id), nil
 }
 
+// isStorageNode returns false if the leader cannot tell.
+func (c *Client) isStorageNode(ctx context.Context, id string) bool {
+	pool, err := c.PoolStatus(ctx)
+	return err == nil && slices.ContainsFunc(pool.Nodes, func(n PoolNode) bool { return n.Storage && n.ID == id })
+}
+
 func nodeInPool(pool *Pool, id string) *PoolNode {
 	if i := slices.IndexFunc(pool.Nodes, func(n PoolNode) bool { return n.ID == id }); i >= 0 {
 		return &pool.Nodes[i]

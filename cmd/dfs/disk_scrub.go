@@ -6,18 +6,14 @@ import (
 	"slices"
 
 	"dfs/admin"
+	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
 )
 
-// poolNodes returns the nodes of the pool, or only the one with that id. Only a leader knows them.
-func (o *operator) poolNodes(ctx context.Context, id string) ([]admin.PoolNode, error) {
-	status, err := o.client.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
+// poolNodes returns the nodes of the pool. Only a leader of a release with the pool knows any.
+func (o *operator) poolNodes(ctx context.Context, status *admin.Status) ([]admin.PoolNode, error) {
 	if status.Leader == nil {
-		o.notice("the cluster has no leader, so pool disks are not checked")
 		return nil, nil
 	}
 	pool, err := o.client.PoolStatus(ctx)
@@ -26,9 +22,24 @@ func (o *operator) poolNodes(ctx context.Context, id string) ([]admin.PoolNode, 
 	} else if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(pool.Nodes, func(n admin.PoolNode) bool {
-		return n.ID != id && (id != "" || len(n.Disks) == 0)
-	}), nil
+	return pool.Nodes, nil
+}
+
+// nodesToScrub returns the nodes with pool disks, or only the one with that id.
+func (o *operator) nodesToScrub(ctx context.Context, id string) ([]admin.PoolNode, error) {
+	status, err := o.client.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	pooled := func(n admin.Node) bool {
+		return n.Details != nil && n.Details.ActiveFeatures.Has(blockstore.FeaturePool)
+	}
+	if status.Leader == nil && slices.ContainsFunc(status.Nodes, pooled) {
+		return nil, errors.New(errors.KindUnavailable, "without a leader, pool disks are not checked (see: dfs status)")
+	}
+	nodes, err := o.poolNodes(ctx, status)
+	skipped := func(n admin.PoolNode) bool { return n.ID != id && (id != "" || len(n.Disks) == 0) }
+	return slices.DeleteFunc(nodes, skipped), err
 }
 
 // scrubDisks scrubs the pool disks of all these nodes at once.

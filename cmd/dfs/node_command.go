@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	stderrors "errors"
 	"fmt"
@@ -59,7 +58,8 @@ func listNodes(ctx context.Context, o *operator) error {
 		}
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%d", n.ID, n.Address, votes, roleText(n), n.Applied))
 	}
-	for _, n := range cmp.Or(s.Pool, &admin.Pool{}).Nodes {
+	pooled, err := o.poolNodes(ctx, s)
+	for _, n := range pooled {
 		if n.Storage && n.Up {
 			rows = append(rows, n.ID+"\t"+n.Address+"\tno\tstorage\t-")
 		} else if n.Storage {
@@ -67,7 +67,7 @@ func listNodes(ctx context.Context, o *operator) error {
 		}
 	}
 	o.printTable(rows)
-	return nil
+	return err
 }
 
 func addNode(ctx context.Context, o *operator) error {

@@ -93,7 +93,7 @@ func newScrubCommand() *cobra.Command {
 	}
 	c.Flags().StringVar(&node, "node", "", "scrub only this node")
 	return operate(c, 0, nil, func(ctx context.Context, o *operator) error {
-		pooled, poolErr := o.poolNodes(ctx, node)
+		pooled, poolErr := o.nodesToScrub(ctx, node)
 		if node != "" && len(pooled) == 1 && pooled[0].Storage {
 			return o.scrubDisks(ctx, pooled)
 		}

@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"dfs/internal/base/errors"
 )
@@ -66,7 +67,7 @@ func (c *Config) ServerValue(key string) string {
 }
 
 // IsStorage reports whether the configuration describes a storage node.
-func (c *Config) IsStorage() bool { return c.ServerValue("storage") == "true" }
+func (c *Config) IsStorage() bool { return strings.EqualFold(c.ServerValue("storage"), "true") }
 
 // Disks returns the pool disks that the settings list. The node may remember more.
 func (c *Config) Disks() (dirs []string) {

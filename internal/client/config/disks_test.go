@@ -13,7 +13,7 @@ func TestDisksInTheSettings(t *testing.T) {
 		"disk: []":                 nil,
 	} {
 		c, again := &Config{Dir: SystemDir}, new(Config)
-		if err := c.decode([]byte("server:\n  listen: box4:7470\n  storage: true\n  " + text)); err != nil {
+		if err := c.decode([]byte("server:\n  listen: box4:7470\n  storage: True\n  " + text)); err != nil {
 			t.Fatal(err)
 		}
 		encoded, err := c.Encode()

@@ -27,7 +27,7 @@ var serverKeys = []serverKey{
 	{name: "advertise", check: parsedBy(parse.Address)},
 	{name: "data", check: notHomeRelative},
 	{name: "disk", check: notHomeRelative},
-	{name: "storage", check: oneOf("true", "false")},
+	{name: "storage", check: oneOf("true", "false", "True", "False", "TRUE", "FALSE")},
 	{name: "capacity", check: parsedBy(parse.Size)},
 	{name: "checkpoint", check: parsedBy(parse.Size)},
 	{name: "keep-log", check: parsedBy(parse.Size)},
