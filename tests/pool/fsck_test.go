@@ -1,0 +1,89 @@
+package pool
+
+import (
+	"bytes"
+	"os"
+	"regexp"
+	"testing"
+	"time"
+
+	"dfs/internal/base/chans"
+	"dfs/internal/pool/report"
+	"dfs/internal/pool/slot"
+	"dfs/tests/harness"
+)
+
+// churn replaces a pooled file again and again, until stop is called.
+func (s *site) churn() (stop func()) {
+	stopping, result := make(chan struct{}), make(chan error, 1)
+	go func() {
+		var err error
+		for i := 0; i < 200 && err == nil && !chans.Closed(stopping); i++ {
+			err = os.WriteFile(s.mount.Path("busy"), bytes.Repeat([]byte{1}, 2*mib), 0o600)
+			time.Sleep(200 * time.Millisecond) // bounds the load
+		}
+		result <- err
+	}()
+	return func() {
+		close(stopping)
+		s.must(<-result)
+	}
+}
+
+func TestFsckWithThePool(t *testing.T) {
+	s := newSite(t, harness.Options{TLS: true})
+	a, b := s.twoBoxes(s.NewDisk(128 * mib))
+	before, err := os.ReadFile(s.mount.Path("film"))
+	s.must(err)
+	s.WaitIdle()
+
+	rotten := a.Disks[0].Rot()
+	b.Disks[0].Rot()      // the same blocks
+	_, _ = s.Try("scrub") // it cannot repair them
+	s.WaitPool("the loss", func(p report.Pool) bool { return p.Safety.LostBytes > 0 })
+	s.refuses(`lost data: inode \d+ \(/film\)`, "fsck")
+	out := s.Run("fsck", "--repair")
+	s.match(`/film.*4096 lost bytes.* 0 problems`, "", out)
+	after, err := os.ReadFile(s.mount.Path("film"))
+	s.must(err)
+	holes := 0
+	for at := 0; at < len(after); at += slot.BlockSize {
+		if bytes.Equal(after[at:][:slot.BlockSize], make([]byte, slot.BlockSize)) {
+			clear(before[at:][:slot.BlockSize])
+			holes++
+		}
+	}
+	if holes != rotten || !bytes.Equal(before, after) {
+		t.Errorf("%d holes for %d rotten blocks; the rest is equal: %v", holes, rotten, bytes.Equal(before, after))
+	}
+	s.Run("snapshot", "rm", regexp.MustCompile(`before-repair-\S+`).FindString(out))
+	s.WaitPool("the damaged slots to be freed", func(p report.Pool) bool { return p.Safety.LostBytes == 0 })
+	s.waitHealed()
+
+	stop := s.churn()
+	for range 6 {
+		s.says(" 0 problems", "fsck")
+	}
+	stop()
+}
+
+func TestFsckResumesARecoveredPool(t *testing.T) {
+	s := newSite(t, harness.Options{TLS: true})
+	a, b := s.twoBoxes(s.NewDisk(128 * mib))
+	s.mount.Unmount()
+	s.WaitApplied()
+	for _, n := range s.Nodes {
+		n.Kill()
+	}
+	s.Run("node", "recover", "--config", a.Config, "--yes")
+	s.Nodes = []*harness.Node{a}
+	a.Start()
+	s.waitState(a.Disks[0], report.OK)
+	s.says("not checked: pool disk.* 0 problems", "fsck")
+	if !s.PoolStatus().Safety.Recovered {
+		t.Fatal("an incomplete check has resumed the pool")
+	}
+	s.Run("disk", "forget", s.id(b.Disks[0]))
+	s.says("frees space again", "fsck")
+	s.WaitPool("the pool to resume", func(p report.Pool) bool { return !p.Safety.Recovered })
+}
