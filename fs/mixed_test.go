@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"dfs/internal/base/errors"
 	"dfs/lockserver"
@@ -307,6 +308,9 @@ func newMixed(t *testing.T, w *world, seed int64) *mixed {
 
 // eachSeed runs f with so many seeds, or for the time of a long run.
 func eachSeed(t *testing.T, n int, f func(t *testing.T, seed int64)) {
+	if run := f; strings.HasPrefix(t.Name(), "TestPoolModels/mixed") { // settle waits for the mover's timers
+		f = func(t *testing.T, seed int64) { synctest.Test(t, func(t *testing.T) { run(t, seed) }) }
+	}
 	from, done := testSeed(t), 0
 	for i := range soak.Rounds(n, 1) {
 		seed := from + int64(i)

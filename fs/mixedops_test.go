@@ -144,6 +144,7 @@ func (x *mixed) scan(f *mixedFile) {
 	// The store is behind. Not where the log may have to wait for it: freed blocks count towards what is pending, wal.SpanBlocksMax of them are all that is let in.
 	if x.r.Intn(3) > 0 && h.m.attr(f.ino).Blocks*512/blockSize < wal.SpanBlocksMax/2 {
 		mode = fallocPunchHole | fallocKeepSize
+		x.awaitMovers()
 		x.ok(f, h.m.SyncAll(ctx))
 		h.m.store.Hold(true)
 		defer h.m.store.Hold(false)

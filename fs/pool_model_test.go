@@ -3,6 +3,7 @@ package fs
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
@@ -49,6 +50,13 @@ func (x *mixed) moveSome() {
 	}
 	x.did(f, m, "move %v", pieces)
 	m.move(f.ino, slices.Compact(pieces)...)
+}
+
+// awaitMovers precedes holding a mount's records back. That mount could not hand a lock to another mount's mover.
+func (x *mixed) awaitMovers() {
+	if x.w.disk.Pool() != nil {
+		time.Sleep(10 * time.Second) // virtual; see eachSeed
+	}
 }
 
 // checkMaps compares the maps with the inodes, the store and the pool's table.
