@@ -5,6 +5,7 @@ set -Eeuo pipefail
 out=$1
 shift
 . tests/boxes/machines.sh
+. tests/boxes/notify.sh
 trap '[ $BASH_SUBSHELL != 0 ] || { echo "FAILED in ${FUNCNAME[*]:-}, lines $LINENO ${BASH_LINENO[*]}"; save_journals; }' ERR
 trap 'exit 1' INT TERM
 
