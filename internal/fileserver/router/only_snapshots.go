@@ -19,6 +19,6 @@ func OnlySnapshots(views Views) fs.FileSystem {
 	r.snapshots.init(views, Options{Owner: &fs.Caller{Check: true}})
 	r.tree = branch{files: newTree(&r.snapshots, nil), number: treeBranch, root: fs.RootIno}
 	r.live = branch{files: r.tree.files, root: snapshotsNode, parent: fs.RootIno}
-	r.top = r.live // with the number of the live branch, so that an fsync of the root needs no source
+	r.top = r.live                    // with the number of the live branch, so that an fsync of the root needs no source
 	return struct{ fs.FileSystem }{r} // hides the methods that need a live file system
 }

@@ -24,7 +24,7 @@ func newFront(t testing.TB, serve func(*net.TCPConn)) *front {
 	serving.Go(func() {
 		for c, err := l.AcceptTCP(); err == nil; c, err = l.AcceptTCP() {
 			serving.Go(func() {
-				defer c.Close()
+				defer func() { _ = c.Close() }()
 				if f.admit(c) {
 					serve(c)
 				}

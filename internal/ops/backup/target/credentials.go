@@ -46,12 +46,18 @@ func FindCredentials(a Address, getenv func(string) string) (Credentials, error)
 	return Credentials{}, nil
 }
 
+func profileName(getenv func(string) string) string { return cmp.Or(getenv("AWS_PROFILE"), "default") }
+
+func keysFile(dir string, getenv func(string) string) string {
+	return cmp.Or(getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(dir, "credentials"))
+}
+
 // readProfile merges a profile's settings from the two files of AWS.
 func readProfile(dir string, getenv func(string) string) (map[string]string, error) {
-	profile, settings := cmp.Or(getenv("AWS_PROFILE"), "default"), map[string]string{}
+	profile, settings := profileName(getenv), map[string]string{}
 	for _, path := range []string{
 		cmp.Or(getenv("AWS_CONFIG_FILE"), filepath.Join(dir, "config")),
-		cmp.Or(getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(dir, "credentials")),
+		keysFile(dir, getenv),
 	} {
 		text, err := os.ReadFile(path)
 		if unlessMissing(err) != nil && getenv("AWS_ACCESS_KEY_ID") == "" {
@@ -85,7 +91,7 @@ func findAWS(dir string, getenv func(string) string) (Credentials, error) {
 	}
 	if c.AccessKey == "" || c.SecretKey == "" {
 		return Credentials{}, errors.New(errors.KindAccess, "there are no credentials for S3: set AWS_ACCESS_KEY_ID "+
-			"and AWS_SECRET_ACCESS_KEY, or put them into %s", filepath.Join(dir, "credentials"))
+			"and AWS_SECRET_ACCESS_KEY, or put both under [%s] in %s", profileName(getenv), keysFile(dir, getenv))
 	}
 	if path := cmp.Or(env("CA_BUNDLE"), profile["ca_bundle"]); path != "" {
 		c.CABundle, err = os.ReadFile(path)

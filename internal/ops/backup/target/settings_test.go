@@ -46,7 +46,7 @@ func TestAWSSettings(t *testing.T) {
 	want("keys", "\ufeff[vault]\r\nAWS_ACCESS_KEY_ID=a\r\naws_secret_access_key = PSST#1 \r\naws_session_token=t",
 		"http://127.0.0.1:1 here a PSST#1 t <nil>")
 	env["AWS_ACCESS_KEY_ID"] = "b"
-	want("unused", "", "no credentials")
+	want("unused", "", "under [vault] in "+home+"/keys")
 	env["AWS_SECRET_ACCESS_KEY"], env["AWS_ENDPOINT_URL"] = "PSST2\r", "http://127.0.0.1:2"
 	want("unused", "", "http://127.0.0.1:2 here b PSST2  <nil>")
 }
