@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,7 @@ const (
 	pauseMax   = 2 * time.Second // keeps the other end of a pull from timing out
 
 	shareMin      = 0.15     // of its own speed, which background work always gets
+	speedMin      = 8 << 20  // bytes per second; a probe that measures less has probably run out of work
 	programWeight = 3        // the bytes that background work gives up for each byte of programs
 	requestBytes  = 64 << 10 // the least that a request counts as, for its seek
 )
@@ -47,6 +49,9 @@ func (t *traffic) programBytes() uint64 {
 // pacer makes one kind of background work yield to programs. Once in probeEvery the work runs freely for a window,
 // which measures its speed. In the other windows it gives up programWeight times what programs used in the window
 // before, down to shareMin. So programs find room to speed up, and work on an idle node never waits.
+//
+// Probes start at multiples of probeEvery in the time of day. A pull passes the pacers of two nodes, and a probe of one
+// alone would measure the other's limit. If the clocks differ, speedMin bounds that error.
 type pacer struct {
 	traffic *traffic
 
@@ -75,7 +80,7 @@ func (p *pacer) charge(bytes int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	if now.Sub(p.start) >= paceWindow {
+	if now.Sub(p.start) >= paceWindow || p.probeDue(now) {
 		p.nextWindow(now, programs)
 	}
 	if p.bytes += bytes; p.limit == 0 {
@@ -88,13 +93,16 @@ func (p *pacer) charge(bytes int) time.Duration {
 	return pause
 }
 
+func (p *pacer) probeDue(now time.Time) bool { return !now.Truncate(probeEvery).Equal(p.probed) }
+
 func (p *pacer) nextWindow(now time.Time, programs uint64) {
-	elapsed := now.Sub(p.start)
+	elapsed := max(now.Sub(p.start), paceWindow)
 	p.speed = max(p.speed, float64(p.bytes)/elapsed.Seconds())
-	p.demand = max(p.demand*3/4, float64(programs-min(programs, p.programs))/elapsed.Seconds())
+	p.demand *= math.Pow(0.75, elapsed.Seconds()/paceWindow.Seconds())
+	p.demand = max(p.demand, float64(programs-min(programs, p.programs))/elapsed.Seconds())
 	p.start, p.bytes, p.programs, p.limit = now, 0, programs, 0
-	if now.Sub(p.probed) >= probeEvery || elapsed > 2*pauseMax {
-		p.probed, p.speed = now, 0
+	if p.probeDue(now) || elapsed > 2*pauseMax {
+		p.probed, p.speed = now.Truncate(probeEvery), speedMin
 	} else if yield := programWeight * p.demand; yield > p.speed/10 {
 		p.limit = max(shareMin*p.speed, p.speed-yield)
 	}

@@ -1,0 +1,53 @@
+package storage
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"dfs/internal/pool/slot"
+)
+
+// pullShare pulls through the pacers of both ends, and returns the share of the link that the pull has got.
+func pullShare(t *testing.T, from, to *traffic, length time.Duration) float64 {
+	const slotTime = 2 * time.Millisecond
+	var used time.Duration
+	for start := time.Now(); time.Since(start) < length; used += slotTime {
+		from.supplying.wait(t.Context(), slot.PieceBytes)
+		time.Sleep(slotTime)
+		to.pulling.wait(t.Context(), slot.PieceBytes)
+	}
+	return float64(used) / float64(length)
+}
+
+// busyFor returns the traffic of a node whose store takes 1,000 writes a second for some time, and then one.
+func busyFor(length time.Duration) *traffic {
+	start := time.Now()
+	return newTraffic(func() uint64 {
+		return uint64(min(time.Since(start), length)/time.Millisecond + time.Since(start)/time.Second)
+	})
+}
+
+// A probe must not take the limit of the pull's other end for the speed of the link.
+func TestPacersInSeriesKeepTheirShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		from, to := busyFor(time.Hour), busyFor(time.Hour)
+		pullShare(t, from, newTraffic(nil), probeEvery/2)
+		pullShare(t, from, to, time.Minute)
+		if share := pullShare(t, from, to, time.Minute); share < 0.1 {
+			t.Errorf("the pull has %.4f of the link", share)
+		}
+	})
+}
+
+// A probe that had almost no work must not slow a later pull on a quiet node.
+func TestPacerRecoversFromAnEmptyProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		from, to := busyFor(0), busyFor(0)
+		to.pulling.wait(t.Context(), slot.BlockSize)
+		time.Sleep(time.Second)
+		if share := pullShare(t, from, to, 5*time.Second); share < 0.9 {
+			t.Errorf("the pull has %.4f of the link", share)
+		}
+	})
+}
