@@ -32,7 +32,7 @@ func (s *Server) Close(ctx context.Context) error {
 		s.markClosed(nil)
 		return nil
 	}
-	err := ss.be.Log.Flush(ctx, 0)
+	err := ss.drain(ctx, 0)
 	// Freeing makes dirty data, for which Close would have to wait. Without a cluster the orphan list keeps that work.
 	reachable := err == nil && ss.returnReservation(ctx)
 	if reachable {

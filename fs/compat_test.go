@@ -17,7 +17,7 @@ func TestReleasedBackendIsAdapted(t *testing.T) {
 	w := newWorld(t, 1<<20)
 	a, b := w.mount(Options{}), w.mount(Options{})
 	for _, m := range []*mount{a, b} {
-		m.decorate(Backend{struct{ blockstore.Store }{m.store}, struct{ lockserver.Clerk }{m.clerk}, m.log})
+		m.decorate(Backend{struct{ blockstore.Store }{m.store}, struct{ lockserver.Clerk }{m.clerk}, m.queue()})
 	}
 	ino, writer := a.create(RootIno, "f")
 	reader, _, err := b.Open(ctx, root, ino, syscall.O_RDONLY)

@@ -129,7 +129,7 @@ func (s scene) cold(m *mount) scene {
 	for _, ino := range []Ino{RootIno, s.dir, s.sparse, s.small} {
 		m.must(m.clerk.GiveBack(ctx, lockserver.LockID(ino)))
 	}
-	m.decorate(Backend{faultyStore{m.store}, faultyClerk{m.clerk}, faultyLog{m.log}})
+	m.decorate(Backend{faultyStore{m.store}, faultyClerk{m.clerk}, faultyLog{m.queue()}})
 	return s
 }
 

@@ -336,6 +336,9 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 	h.mu.Unlock()
 	if n != nil {
 		defer ss.put(n)
+		if h.mayWrite() {
+			ss.queue.Closed(h.ino)
+		}
 	}
 	if cur := s.cur.Load(); last && cur != nil {
 		if cur != ss { // not used since the session before: this one has told the others that it is open, too

@@ -22,6 +22,8 @@ type world struct {
 	locks *fstest.Locks
 	// walTarget is the size of records; 0: the default.
 	walTarget int
+	// onDurable, if set, runs after each record and before the next.
+	onDurable func(wal.Gen)
 }
 
 // newWorld has a pool in the tests whose names begin with TestPool.
@@ -74,7 +76,7 @@ func (w *world) attach(m *mount) {
 	w.t.Helper()
 	m.store = w.disk.Open()
 	m.clerk = w.locks.NewClerk(m.store, m.Server)
-	log, err := wal.NewWriter(m.store, wal.Options{RecordBytesTarget: w.walTarget})
+	log, err := wal.NewWriter(m.store, wal.Options{RecordBytesTarget: w.walTarget, OnDurable: w.onDurable})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -197,6 +199,9 @@ func (w *world) fsck() *fsck.Report {
 	}
 	return rep
 }
+
+// queue returns the log that the live session uses.
+func (m *mount) queue() wal.Log { return m.cur.Load().queue }
 
 // decorate makes the live session work through be, which wraps its backend.
 func (m *mount) decorate(be Backend) {

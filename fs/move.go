@@ -35,6 +35,8 @@ type moverHost struct{ spaceSource }
 
 func (h moverHost) Open(ino uint64) mover.File { return movingFile{h.ss, h.ss.node(ino)} }
 
+func (h moverHost) Flush(ctx context.Context) error { return h.ss.drain(ctx, 0) }
+
 func (h moverHost) StoreSpace(ctx context.Context) (blockstore.Space, error) {
 	return h.ss.be.Store.Space(ctx)
 }
@@ -79,27 +81,40 @@ func (f movingFile) Copy(ctx context.Context, piece uint64, rewrite bool) (move 
 	return move, err
 }
 
+// Adopt does not wait for room in the log, because the queue may be waiting for it. The pool's speed bounds its records.
 func (f movingFile) Adopt(ctx context.Context, moves []*contents.Move, run grants.Run) error {
-	if err := f.ss.admit(ctx, admitSmall); err != nil {
-		return err
-	}
 	return f.ifMovable(ctx, exclusive(f.n.ino), func(in *layout.Inode) error {
 		f.n.limitMemory(f.ss.be.Log.Durable())
-		t := f.ss.newTx()
-		defer t.done()
-		t.adopts = &run
+		var logged []*contents.Move
 		for _, m := range moves {
 			current, err := m.Current(ctx, in)
+			adopted := false
 			if current {
-				err = t.blocks.Edit(ctx, &f.n.data, t.edit(f.n)).Adopt(m)
+				adopted, err = f.adoptInQueue(ctx, m, run)
 			}
 			if err != nil {
 				return err
 			}
+			if current && !adopted {
+				logged = append(logged, m)
+			}
 		}
-		if len(t.inodes) == 0 {
-			return nil
-		}
-		return t.commit(ctx)
+		return f.adoptLogged(ctx, logged, run)
 	})
+}
+
+// adoptLogged commits the current moves whose data has passed through the log.
+func (f movingFile) adoptLogged(ctx context.Context, moves []*contents.Move, run grants.Run) error {
+	if len(moves) == 0 {
+		return nil
+	}
+	t := f.ss.newTx()
+	defer t.done()
+	t.adopts = &run
+	for _, m := range moves {
+		if err := t.blocks.Edit(ctx, &f.n.data, t.edit(f.n)).Adopt(m); err != nil {
+			return err
+		}
+	}
+	return t.commit(ctx)
 }

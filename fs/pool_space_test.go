@@ -49,7 +49,8 @@ func TestPoolFillsAsDFPredicts(t *testing.T) {
 		empty := f.df()
 		f.fill()
 		full := f.df()
-		if written := uint64(len(f.data)) / blockSize; written > empty.Avail || written+2*slot.PieceBlocks < empty.Avail {
+		written := uint64(len(f.data))/blockSize + f.pool.Table().DroppedBlocks // no collector runs here
+		if written > empty.Avail || written+2*slot.PieceBlocks < empty.Avail {
 			t.Errorf("wrote %d blocks where %d were available", written, empty.Avail)
 		}
 		if full.Blocks != empty.Blocks || full.FilesFree < full.Files/5 {
@@ -132,7 +133,7 @@ func TestPoolMoveIsNoRemoval(t *testing.T) {
 		f.must(f.put(0, 8*blockSize))
 		time.Sleep(2 * time.Minute) // the mover stops
 		synctest.Wait()
-		f.decorate(Backend{heldStore{f.store}, f.clerk, f.log})
+		f.decorate(Backend{heldStore{f.store}, f.clerk, f.queue()})
 		want(t, "move", f.MovePieces(ctx, []slot.Owner{{Ino: uint64(f.ino)}}, false), syscall.ENOSPC)
 		f.resize(pieceBytes) // frees no block of the store
 		f.remove()

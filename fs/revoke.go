@@ -61,6 +61,7 @@ func (s *Server) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64,
 	n.kernel.Drain(to)
 	ss.wanted.end(id)
 	if gen := n.lastGen.Load(); gen != 0 {
+		ss.queue.Bypass(n.ino)
 		if err := ss.revokeFlush(wal.Gen(gen)); err != nil {
 			return 0, false, err
 		}
@@ -107,15 +108,15 @@ func (ss *session) expectRevoke(n *node) {
 // flushEarly has what is dirty of n on its way while the kernel's caches are dropped.
 func (ss *session) flushEarly(n *node) {
 	if gen := wal.Gen(n.lastGen.Load()); gen > ss.be.Log.Durable() {
-		ss.spawn(func(ctx context.Context) { _ = ss.be.Log.Flush(ctx, gen) })
+		ss.spawn(func(ctx context.Context) { _ = ss.drain(ctx, gen) })
 	}
 }
 
 // revokeFlush flushes until it is done or the session is over, or the log was closed because the file server's Close had
-// no more time. It waits for the log alone.
+// no more time. It waits for the log, and for a bounded time for the pool.
 func (ss *session) revokeFlush(gen wal.Gen) error {
 	for {
-		err := ss.be.Log.Flush(context.WithoutCancel(ss.ctx), gen)
+		err := ss.drain(context.WithoutCancel(ss.ctx), gen)
 		if err == nil || isSessionEnd(err) || ss.lost.Load() || errors.Is(err, errors.KindUnavailable) && ss.s.isClosed() {
 			return err
 		}

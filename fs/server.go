@@ -84,6 +84,7 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 		ss.end(err)
 		return err
 	}
+	ss.mover.Active() // so that the first write knows of the pool
 	s.publish(ss)
 	if resumed {
 		ss.spawn(ss.sweeper.claimOpen)
@@ -306,19 +307,19 @@ func (ss *session) admit(ctx context.Context, bytes int) error {
 		return ss.waited(ctx, err, "waiting for dirty data to be written")
 	}
 	if ss.cache.Overfull() {
-		return ss.waited(ctx, ss.be.Log.Flush(bctx, 0), "writing dirty data")
+		return ss.waited(ctx, ss.drain(bctx, 0), "writing dirty data")
 	}
 	return nil
 }
 
-// flush makes everything up to gen durable.
+// flush makes everything up to gen durable. A caller that has locked a file calls ss.queue.Bypass first.
 func (ss *session) flush(ctx context.Context, gen wal.Gen) error {
 	if gen != 0 && gen <= ss.be.Log.Durable() {
 		return nil
 	}
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
-	err := ss.waited(ctx, ss.be.Log.Flush(bctx, gen), "flushing")
+	err := ss.waited(ctx, ss.drain(bctx, gen), "flushing")
 	if isSessionEnd(err) {
 		return errors.New(errors.KindIO, "the session with the cluster ended: data written before may be lost: %w", err)
 	}

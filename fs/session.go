@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/fs/internal/blockcache"
+	"dfs/fs/internal/direct"
 	"dfs/fs/internal/mover"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
@@ -38,6 +39,7 @@ type session struct {
 	overwrites *space.Overwrites
 	pool       pool.Client // nil without Options.Pool
 	mover      *mover.Mover
+	queue      *direct.Queue // is be.Log
 
 	reaper   reaper
 	sweeper  sweeper
@@ -53,9 +55,11 @@ type session struct {
 func newSession(s *Server, be Backend) *session {
 	ss := &session{s: s, be: adaptBackend(be)}
 	ss.ctx, ss.end = context.WithCancelCause(context.Background())
-	ss.cache = blockcache.New(s.opts.CacheBlocks, be.Log.Durable)
-	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
 	source := spaceSource{ss}
+	ss.queue = direct.New(ss.ctx, be.Log, directHost{source}, int64(s.opts.CacheBlocks)*blockSize)
+	ss.be.Log = ss.queue
+	ss.cache = blockcache.New(s.opts.CacheBlocks, ss.queue.Durable)
+	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
 	ss.blocks = space.NewBlocks(source, s.opts.ReserveBatch, ss.ctx.Done())
 	ss.overwrites = space.NewOverwrites(source)
 	ss.inodes = space.NewInodes(source, s.opts.InodeBatch, s.log)

@@ -95,7 +95,7 @@ func TestColdFilesComeInBatches(t *testing.T) {
 				order(files)
 				m := w.mount(Options{NoAtime: true})
 				clerk := &countingClerk{Clerk: m.clerk}
-				m.decorate(Backend{m.store, clerk, m.log})
+				m.decorate(Backend{m.store, clerk, m.queue()})
 				each := func(what string, op func(smallFile)) {
 					clerk.waits.Store(0)
 					reads := w.reads(func() {
@@ -166,7 +166,7 @@ func TestTakeover(t *testing.T) {
 	a.write(h, "x", 0)
 	a.must(a.SyncAll(ctx))
 	clerk := &countingClerk{Clerk: b.clerk}
-	b.decorate(Backend{b.store, clerk, b.log})
+	b.decorate(Backend{b.store, clerk, b.queue()})
 	for _, f := range slices.Backward(files) {
 		if f != log {
 			b.lookup(f.dir, f.name)
@@ -220,7 +220,7 @@ func TestChangeDuringPrefetch(t *testing.T) {
 				id := lockserver.LockID(changed.ino)
 				b.must(b.clerk.Acquire(ctx, lockserver.Request{ID: id, Mode: lockserver.Shared}))
 				b.clerk.Unpin(id)
-			}}, b.clerk, b.log})
+			}}, b.clerk, b.queue()})
 			for _, f := range files[:5] {
 				b.readFile(f)
 			}

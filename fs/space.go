@@ -9,19 +9,24 @@ import (
 	"dfs/wal"
 )
 
-// spaceSource connects the stocks of package space to a session.
+// spaceSource connects the stocks of package space to a session. Their generations are those of the log behind the queue.
 type spaceSource struct{ ss *session }
 
-func (s spaceSource) Durable() wal.Gen { return s.ss.be.Log.Durable() }
+func (s spaceSource) Durable() wal.Gen { return s.ss.queue.Log().Durable() }
 
 func (s spaceSource) FlushTo(ctx context.Context, gen wal.Gen) error {
-	return s.ss.be.Log.Flush(ctx, gen)
+	return s.ss.queue.Log().Flush(ctx, gen)
 }
 
 func (s spaceSource) Headroom() blockstore.Headroom { return s.ss.be.Room.Headroom() }
 
 // Settle first gives the session's unused reservation back, because an overwrite cannot draw on it.
 func (s spaceSource) Settle(ctx context.Context) error {
+	if s.ss.queue.Bytes() > 0 {
+		if err := s.Flush(ctx); err != nil {
+			return err
+		}
+	}
 	if err := s.ss.unreserve(ctx); err != nil {
 		return err
 	}

@@ -77,7 +77,12 @@ func (s contentsSource) ReadSlots(ctx context.Context, reads []slot.Data) error 
 	return errors.New(errors.KindIO, "the pool lacks data of inode %d; run dfs fsck: %v", reads[0].Ino, err)
 }
 
-func (s contentsSource) Flush(ctx context.Context, gen wal.Gen) error { return s.ss.flush(ctx, gen) }
+func (s contentsSource) Flush(ctx context.Context, ino uint64, gen wal.Gen) error {
+	if gen > s.ss.be.Log.Durable() {
+		s.ss.queue.Bypass(ino)
+	}
+	return s.ss.flush(ctx, gen)
+}
 
 func (s contentsSource) Bound(ctx context.Context) (context.Context, context.CancelFunc) {
 	return s.ss.bound(ctx)

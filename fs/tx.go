@@ -36,6 +36,7 @@ type tx struct {
 	overwrite  space.Overwrite // what admitOverwrites took
 	optional   bool            // the operation fails rather than waits for room
 	adopts     *grants.Run     // the slots of a move, which changes nothing that programs see
+	stream     stream
 }
 
 type txInode struct {
@@ -146,6 +147,9 @@ func (t *tx) commit(ctx context.Context) error {
 		t.assembleInode(&t.inodes[i])
 	}
 	taken := max(0, delta)
+	if t.stream.Streams && t.blocks.FreesPage() {
+		taken++ // see direct.Write
+	}
 	if err := ss.reserve(ctx, taken, t.needed); err != nil {
 		return err
 	}
@@ -220,7 +224,7 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 	}
 	pages := ss.orph.assign(t)
 	t.op.AllocDelta = delta + pages
-	gen, err := ss.be.Log.Commit(&t.op)
+	gen, err := t.submit(taken)
 	if err != nil {
 		ss.orph.unassign(t)
 		if isSessionEnd(err) {
@@ -229,8 +233,6 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 		return 0, err
 	}
 	t.gen = gen
-	reserved := ss.blocks.Committed(gen, delta+pages, taken)
-	ss.overwrites.Committed(gen, t.overwrite, t.op.BlocksWritten()-reserved)
 	ss.orph.committed(t)
 	return 0, nil
 }

@@ -5,9 +5,11 @@ import (
 	stderrors "errors"
 	"syscall"
 
+	"dfs/fs/internal/mover"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool/slot"
 )
 
 const (
@@ -200,11 +202,8 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 		}
 	}
 	n.limitMemory(ss.be.Log.Durable())
-	written, err := ss.writeSteps(ctx, n, data[resumed:], off, resumed, *w)
+	written, err := ss.writeSteps(ctx, n, data[resumed:], off, resumed, *w, movable)
 	n.hints.tail.Store(off + written)
-	if movable.Ino != 0 {
-		ss.mover.Wrote(movable)
-	}
 	if err != nil {
 		return 0, ss.afterSteps(ctx, off, resumed, written, err)
 	}
@@ -273,10 +272,18 @@ func resumedAppend(ctx context.Context, size uint64, length int) (uint64, error)
 }
 
 // writeSteps writes data at off, behind the resumed bytes of an append. With an error it tells how many bytes were committed before.
-func (ss *session) writeSteps(ctx context.Context, n *node, data []byte, off, resumed uint64, w writing) (written uint64, err error) {
+func (ss *session) writeSteps(ctx context.Context, n *node, data []byte, off, resumed uint64, w writing,
+	movable mover.Write) (written uint64, err error) {
+	streams := ss.streams(n, movable)
+	if movable.Ino != 0 && !streams {
+		defer ss.mover.Wrote(movable)
+	}
 	for done := 0; done < len(data); {
 		at := off + uint64(done)
 		step := min(len(data)-done, writeStep-int(at%blockSize))
+		if streams {
+			step = min(step, slot.PieceBytes-int(at%slot.PieceBytes))
+		}
 		end := done+step == len(data) && !w.part
 		t := ss.newTx()
 		t.past = w.kind == IODirect && w.copied == 0 && !(w.atEnd && end)
@@ -289,6 +296,9 @@ func (ss *session) writeSteps(ctx context.Context, n *node, data []byte, off, re
 			t.completion = completion{state: layout.ClientPart, at: off - resumed, done: resumed + uint64(done+step)}
 		}
 		e, err := t.modify(ctx, n, w.killPriv)
+		if err == nil && streams {
+			t.stream, err = streamStep(ctx, n, movable, at, at+uint64(step))
+		}
 		if err == nil {
 			err = e.Write(data[done:done+step], at, w.copied > 0)
 		}

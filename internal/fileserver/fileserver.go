@@ -190,7 +190,10 @@ func (f *FileServer) SetKernel(m *fuse.Mount, node func(fs.Ino) fs.Ino) {
 
 // Stats tells what the log holds back now.
 func (f *FileServer) Stats() wal.Stats {
-	return f.current().log.Stats()
+	held := f.DirectWrites().HeldBytes
+	stats := f.current().log.Stats()
+	stats.PendingBytes += held
+	return stats
 }
 
 // Clerk is the present session's side of the lock service.

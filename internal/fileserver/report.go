@@ -17,7 +17,7 @@ type reportSource struct {
 
 // Usage implements lockstate.Source.
 func (s reportSource) Usage() lockstate.Usage {
-	usage := lockstate.Usage{DirtyBytes: uint64(s.log.Stats().PendingBytes)}
+	usage := lockstate.Usage{DirtyBytes: uint64(s.log.Stats().PendingBytes + s.server.DirectWrites().HeldBytes)}
 	if read := s.server.counters.Load(); read != nil {
 		counters := (*read)()
 		usage.Counters = &counters

@@ -32,6 +32,8 @@ type overlayBlock struct {
 	data   []byte // content now; nil: unchanged
 	freed  bool   // if data is set too, it is zeros, and the cache keeps them
 	meta   bool
+
+	repointed Pieces // of a map page
 }
 
 // run is whole blocks that go straight from the caller's buffer.

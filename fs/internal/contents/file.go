@@ -31,8 +31,8 @@ type Session interface {
 	SkipAbsent(ctx context.Context, ino uint64, from wal.Addr) (uint64, error)
 	// ReadSlots is pool.Reader.Get.
 	ReadSlots(ctx context.Context, reads []slot.Data) error
-	// Flush returns when gen is durable.
-	Flush(ctx context.Context, gen wal.Gen) error
+	// Flush returns when gen is durable. The caller holds the lock of ino.
+	Flush(ctx context.Context, ino uint64, gen wal.Gen) error
 	// Bound limits a wait for the cluster. Waited converts the error of such a wait into the operation's error.
 	Bound(ctx context.Context) (context.Context, context.CancelFunc)
 	Waited(ctx context.Context, err error, what string) error

@@ -197,6 +197,7 @@ func (e Edit) repoint(piece uint64, change func(filemap.Pointer) filemap.Pointer
 		b.data = e.c.Scratch()
 		copy(b.data, page)
 	}
+	b.repointed.include(piece, piece+1)
 	filemap.Set(b.data, e.f.owner(piece), next)
 	in.Pooled += uint64(old.Replace(next, &e.c.events))
 	if b.freed = emptyPage(b.data); b.freed {

@@ -168,7 +168,7 @@ func (f *File) load(ctx context.Context, l *blockcache.Load, frames []*blockcach
 // flushZeros precedes a read of data. Blocks that a pending record zeroes are not cached, so the store must have them.
 func (f *File) flushZeros(ctx context.Context) error {
 	if gen := f.zeroGen.Load(); gen != 0 {
-		return f.ss.Flush(ctx, wal.Gen(gen))
+		return f.ss.Flush(ctx, f.ino, wal.Gen(gen))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"dfs/internal/pool"
+	"dfs/internal/pool/slot"
 )
 
 // recheckAfter is how long a session believes that the cluster has no pool.
@@ -64,6 +65,12 @@ func (m *Mover) Active() bool {
 		})
 	}
 	return true
+}
+
+// Writable reports whether the pool took writes at the last report. The mover renews the report while it has work.
+func (m *Mover) Writable() bool {
+	r := m.gauge.last.Load()
+	return r != nil && r.Writable && (r.Available >= slot.PieceBlocks || !m.grants.Empty())
 }
 
 // Space asks the leader for the pool's space.

@@ -78,6 +78,16 @@ func (m *Mover) Move(ctx context.Context, pieces []slot.Owner, rewrite bool) err
 	return cmp.Or(context.Cause(ctx), err)
 }
 
+// MoveHeld moves one batch of pieces whose writes wait before the log. If the pool fails, it tries one other grant.
+func (m *Mover) MoveHeld(ctx context.Context, pieces []slot.Owner) error {
+	defer m.start() // to end the grant
+	err := m.moveBatch(ctx, pieces, false)
+	if poolFailed(err) && ctx.Err() == nil {
+		err = m.moveBatch(ctx, pieces, false)
+	}
+	return err
+}
+
 var errNoPool = errors.New(errors.KindNotSupported, "this cluster has no pool: run dfs pool enable")
 
 // moveBatch lets pieces of several files share a Put.

@@ -26,6 +26,9 @@ type Write struct {
 	Fresh         bool // it extends the file, or fills blocks that were never written
 }
 
+// Streams reports whether the write may be part of a stream.
+func (w Write) Streams() bool { return w.Fresh || w.End-w.Off >= bulkBytes }
+
 // queue decides when the pieces that a session has written are due. Small overwrites never make a piece due.
 type queue struct {
 	pieces map[slot.Owner]progress
@@ -40,7 +43,7 @@ type progress struct {
 }
 
 func (q *queue) note(w Write, now time.Time) {
-	stream := w.Fresh || w.End-w.Off >= bulkBytes
+	stream := w.Streams()
 	if w.Fresh && w.Off < filemap.FileBytesMin {
 		w.Off = 0 // the writes to a file that was still small were not reported
 	}
