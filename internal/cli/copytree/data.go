@@ -38,7 +38,12 @@ func (c *copier) copyFile(from, to Path, info os.FileInfo) error {
 	if holdsHoles && isSparse(info) {
 		err = t.copySparse()
 	} else {
-		_, err = t.copyUpTo(math.MaxInt64)
+		if holdsHoles && to.FS.side() != Local() && info.Size() > 2*chunkBytes {
+			err = t.copyOverlapped(info.Size())
+		}
+		if err == nil {
+			_, err = t.copyUpTo(math.MaxInt64)
+		}
 	}
 	err = cmp.Or(err, out.Close())
 	t.progress.end(err)
