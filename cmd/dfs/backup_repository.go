@@ -61,6 +61,11 @@ $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY and $AWS_ENDPOINT_URL, or the files i
 		if err != nil {
 			return err
 		}
+		if !a.Remote() {
+			if err := backup.MarkRepository(a.Path); err != nil {
+				o.notice("warning: until the first backup, dfs cannot tell if this disk is not mounted: " + err.Error())
+			}
+		}
 		kind := "an encrypted"
 		if len(f.recipients) == 0 {
 			kind = "an unencrypted"

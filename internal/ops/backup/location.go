@@ -39,13 +39,13 @@ func locate(dir string) (location, error) {
 	}
 	return location{
 		place:      fmt.Sprintf("%x", sha256.Sum256([]byte(host+":"+dir))),
-		mountPoint: fmt.Sprintf("%.255s", escape.Name(mountPointOf(dir))),
+		mountPoint: fmt.Sprintf("%.255s", escape.Name(MountPointOf(dir))),
 	}, nil
 }
 
-// mountPointOf returns the top directory of the file system that holds, or would hold, an absolute path. It compares
+// MountPointOf returns the top directory of the file system that holds, or would hold, an absolute path. It compares
 // device numbers, because the mount table also has the bind mounts of a service's sandbox.
-func mountPointOf(path string) string {
+func MountPointOf(path string) string {
 	for ; path != "/"; path = filepath.Dir(path) {
 		if resolved, err := filepath.EvalSymlinks(path); err == nil {
 			path = resolved
@@ -63,7 +63,10 @@ func mountPointOf(path string) string {
 
 // checkLocation refuses a path that was on another mount point in its last run.
 func (r *run) checkLocation(ctx context.Context) (err error) {
-	if r.location, err = locate(r.dir); err != nil || r.options.Moved {
+	if r.location, err = locate(r.dir); err != nil {
+		return err
+	}
+	if err := r.checkMark(); err != nil || r.options.Moved {
 		return err
 	}
 	var last *snapshotpb.BackupRun
