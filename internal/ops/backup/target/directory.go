@@ -42,6 +42,7 @@ func (d *directory) Put(ctx context.Context, name string, data []byte) error {
 	if err != nil {
 		return err
 	}
+	d.giveToOwner(f)
 	if _, err = d.link.write(ctx, f, data); err == nil {
 		err = f.Sync()
 	}
@@ -56,6 +57,15 @@ func (d *directory) Put(ctx context.Context, name string, data []byte) error {
 	return d.sync(path.Dir(name))
 }
 
+// giveToOwner keeps what root writes readable for the owner of the directory, such as the node that runs a job there.
+func (d *directory) giveToOwner(f *os.File) {
+	if info, err := d.top.Stat("."); err == nil && os.Geteuid() == 0 {
+		if top := info.Sys().(*syscall.Stat_t); top.Uid != 0 {
+			_ = f.Chown(int(top.Uid), int(top.Gid)) // exFAT has no owners
+		}
+	}
+}
+
 // evict takes a file out of the page cache, which would hide damage on the disk from a later read.
 func evict(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }
 
@@ -68,6 +78,10 @@ func (d *directory) makeDir(dir string) error {
 	}
 	if err := d.top.Mkdir(dir, 0o700); err != nil && !stderrors.Is(err, fs.ErrExist) {
 		return err
+	}
+	if f, err := d.top.OpenFile(dir, os.O_RDONLY|syscall.O_DIRECTORY, 0); err == nil {
+		d.giveToOwner(f)
+		_ = f.Close() // only read
 	}
 	return d.sync(path.Dir(dir))
 }
