@@ -85,6 +85,8 @@ type Status struct {
 	Others []Node `json:"others,omitempty"`
 	// Snapshots is nil if the cluster has no such feature, or if the leader did not report on it.
 	Snapshots *SnapshotStatus `json:"snapshots,omitempty"`
+	// BackupJobs lists the jobs by name, if the leader has reported them.
+	BackupJobs []BackupJob `json:"backup_jobs,omitempty"`
 	// Pool is nil if the pool is not enabled, or if the leader did not report on it.
 	Pool *Pool `json:"pool,omitempty"`
 	// Leader is the leader's own report, or nil.

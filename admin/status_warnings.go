@@ -71,6 +71,7 @@ func (s *Status) addWarnings(now time.Time) {
 	s.warnOfPool()
 	s.warnOfGrowth()
 	s.warnOfSnapshots(now)
+	s.warnOfJobs(now)
 	s.warnOfTargets()
 }
 

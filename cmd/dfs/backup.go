@@ -72,6 +72,7 @@ stopped.`,
 	refuseNonPaths(operate(c, 1, nil, addTargetFlags(c).either(f.toRepository, f.run)))
 	addBesideDirectory(c, refuseNonPaths(newBackupInitCommand(&f)))
 	addBesideDirectory(c, refuseNonPaths(newBackupMountCommand()))
+	addBesideDirectory(c, newBackupJobCommand())
 	return c
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -8,10 +9,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/admin"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/transport"
+	"dfs/internal/node"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
@@ -70,6 +75,27 @@ func (o *operator) openSnapshots(ctx context.Context) (*snapshotSource, error) {
 func (s *snapshotSource) close() {
 	s.disconnect()
 	s.connections.Close()
+}
+
+// ownTarget lets a node reach its cluster as a command would.
+func ownTarget(opt node.Options) *config.Target {
+	return &config.Target{Addrs: []string{cmp.Or(opt.Advertise, opt.Listen)}, Dial: transport.Dialer(opt.Credentials)}
+}
+
+// connector is openSnapshots for a process that reads snapshots now and then.
+func connector(to *config.Target) backup.Connector {
+	return func(ctx context.Context) (backup.Cluster, func(), error) {
+		client, err := admin.Dial(ctx, to.Addrs, admin.Options{Dial: to.Dial})
+		if err != nil {
+			return backup.Cluster{}, nil, err
+		}
+		source, err := (&operator{client: client, target: to}).openSnapshots(ctx)
+		if err != nil {
+			client.Close()
+			return backup.Cluster{}, nil, err
+		}
+		return source.Cluster, func() { source.close(); client.Close() }, nil
+	}
 }
 
 // namedOrTemporary returns name, or the name of a temporary snapshot if name is empty.

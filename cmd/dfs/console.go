@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/client/config"
 	"dfs/internal/net/transport"
 	"dfs/internal/node"
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
+	"dfs/internal/ops/diskuse"
 )
 
 // consoleLeaderWait is short, so that the page soon says why a view is missing.
@@ -21,11 +23,31 @@ func addConsole(ctx context.Context, server *web.Server, running *node.Node, opt
 		Addr:    running.Replica().Status().Address,
 		Options: admin.Options{LeaderWait: consoleLeaderWait, Dial: transport.Dialer(opt.Credentials)},
 	}
-	c := console.New(ctx, string(opt.ID), cluster, events)
+	c := console.New(ctx, string(opt.ID), withPooledSizes(ctx, cluster, ownTarget(opt)), events)
 	server.Handle("/", c)
 	go c.Sample(ctx)
 	return func() {
 		cancel()
 		cluster.Close()
 	}
+}
+
+// pooledSizes is a cluster whose snapshots' sizes include the pool. The console makes one such query at a time.
+type pooledSizes struct {
+	console.Cluster
+	life  context.Context // the first count of a large pool may outlast a query's deadline
+	sizes diskuse.SnapshotSizes
+}
+
+func withPooledSizes(life context.Context, c console.Cluster, at *config.Target) console.Cluster {
+	return &pooledSizes{c, life, diskuse.SnapshotSizes{Connect: connector(at)}}
+}
+
+// Snapshots implements console.Cluster.
+func (p *pooledSizes) Snapshots(ctx context.Context) ([]admin.Snapshot, error) {
+	list, err := p.Cluster.Snapshots(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return list, p.sizes.Complete(p.life, list)
 }

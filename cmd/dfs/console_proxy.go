@@ -57,7 +57,7 @@ func runLocalConsole(c *cobra.Command, listen string, o *operator) error {
 			role = pki.RoleMonitor
 		}
 	}
-	page := console.New(c.Context(), "", o.client, new(console.Events))
+	page := console.New(c.Context(), "", withPooledSizes(c.Context(), o.client, o.target), new(console.Events))
 	proxy, err := web.StartLocal(listen, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		page.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), role)))
 	}), slog.Default())

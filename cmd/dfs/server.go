@@ -19,6 +19,7 @@ import (
 	"dfs/internal/node"
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
+	"dfs/internal/ops/backup/repo/unattended"
 	"dfs/internal/ops/setup"
 	"dfs/internal/ops/systemd"
 )
@@ -155,6 +156,7 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 			os.Exit(exitFailed)
 		})
 	}
+	opt.Jobs = unattended.Worker{Connect: connector(ownTarget(opt)), Log: log}
 	started := systemd.ExtendStart(log)
 	running, err := node.Start(opt)
 	started()

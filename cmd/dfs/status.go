@@ -123,6 +123,7 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	}
 	o.printScrubStatus(s.Nodes)
 	o.printSnapshotStatus(s.Snapshots)
+	o.printJobStatus(s.BackupJobs)
 	for _, w := range s.Warnings {
 		o.printf("warning: %s. Next: %s\n", w.Cause, w.Next)
 	}

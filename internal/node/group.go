@@ -18,6 +18,7 @@ import (
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/mux"
 	"dfs/internal/node/issuer"
+	"dfs/internal/node/jobs"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/node/sessions"
 	"dfs/internal/node/snapshots"
@@ -40,6 +41,7 @@ type group struct {
 	snapshots *snapshots.Manager
 	pool      groupPool
 	watcher   *watch.Watcher
+	jobs      *jobs.Runner
 
 	cancel context.CancelFunc // of the background work; nil before start
 	wg     sync.WaitGroup
@@ -113,6 +115,9 @@ func (g *group) register(opt *Options, server *host) error {
 	lockrpc.Register(server, g.locks, g.replica.Leadership)
 	sessions.Register(server, g.locks.Inspector(), g.replica.ReadLocal)
 	g.openWatcher(opt, server)
+	g.jobs = jobs.New(jobs.Options{Node: string(opt.ID), Dir: filepath.Join(opt.Data, "backup-jobs"), Replica: g.replica,
+		AtLeader: maintenance.BackupJobs{Cluster: g.peers}.AtLeader, Worker: opt.Jobs, Log: g.log})
+	g.jobs.Register(server)
 	upgrade.Register(server, g.replica, g.locks, g.log)
 	g.snapshots = snapshots.NewManager(g.replica, g.locks.Barrier, g.log)
 	g.snapshots.Register(server)
@@ -139,6 +144,7 @@ func (g *group) start(fatal func(error)) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
 	g.wg.Go(func() { g.watcher.Run(ctx) })
+	g.wg.Go(func() { g.jobs.Run(ctx) })
 	g.wg.Go(func() { g.snapshots.Run(ctx) })
 	g.wg.Go(func() { g.pool.run(ctx) })
 	g.wg.Go(func() { maintenance.RemoveAbandoned(ctx, g.replica, g.log) })

@@ -17,6 +17,7 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/transport"
+	"dfs/internal/node/jobs"
 	"dfs/internal/node/storage"
 	"dfs/internal/observe/web"
 	"dfs/internal/pool/disk"
@@ -48,6 +49,9 @@ type Options struct {
 	Disks []string
 	// Storage marks the options of a storage node, which StartStorage runs.
 	Storage bool
+
+	// Jobs does the work of backup jobs. With nil, the node takes none.
+	Jobs jobs.Worker
 
 	// Credentials, if not nil, make every connection TLS. They must have the node's role and name ID.
 	Credentials *pki.Credentials

@@ -42,5 +42,8 @@ func (n *Node) Stats() metrics.Node {
 	if pool, leading := n.group.pool.leader.Overview(); leading {
 		s.Pool = &pool
 	}
+	if n.group.replica.Leadership().Self {
+		s.Jobs = n.group.jobs.Known()
+	}
 	return s
 }

@@ -15,6 +15,7 @@ import (
 	"dfs/internal/wire/enrolpb"
 	"dfs/internal/wire/errpb"
 	"dfs/internal/wire/filepb"
+	"dfs/internal/wire/jobpb"
 	"dfs/internal/wire/lockpb"
 	"dfs/internal/wire/maintenancepb"
 	"dfs/internal/wire/poolpb"
@@ -26,7 +27,7 @@ import (
 )
 
 var files = []protoreflect.FileDescriptor{
-	enrolpb.File_enrol_proto, watchpb.File_watch_proto,
+	enrolpb.File_enrol_proto, watchpb.File_watch_proto, jobpb.File_job_proto,
 	blockpb.File_block_proto, blockpb.File_peer_proto, blockpb.File_admin_proto, clusterpb.File_cluster_proto,
 	errpb.File_err_proto, filepb.File_file_proto, filepb.File_check_proto, lockpb.File_lock_proto,
 	maintenancepb.File_maintenance_proto, webpb.File_web_proto, sessionpb.File_session_proto,

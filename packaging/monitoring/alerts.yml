@@ -106,6 +106,25 @@ groups:
         annotations:
           summary: "the first backup into a directory has not finished"
           description: Unless it is still running, run dfs backup again.
+      - alert: DfsBackupJobFailing
+        expr: dfs_backup_job_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the backup job {{ $labels.name }} fails"
+          description: Run dfs status for the cause and the last good backup.
+      - alert: DfsBackupJobOverdue
+        expr: dfs_backup_job_overdue == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "the backup job {{ $labels.name }} is overdue"
+          description: Run dfs status for the cause and the last good backup.
+      - alert: DfsBackupJobDamaged
+        expr: dfs_backup_job_damaged == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "the backup job {{ $labels.name }} has found damage"
+          description: Run dfs status for the cause and the last good backup.
       - alert: DfsMountDisconnected
         expr: dfs_mount_ready == 0
         for: 2m

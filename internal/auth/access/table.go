@@ -6,6 +6,7 @@ import (
 	"dfs/internal/wire/clusterpb"
 	"dfs/internal/wire/enrolpb"
 	"dfs/internal/wire/filepb"
+	"dfs/internal/wire/jobpb"
 	"dfs/internal/wire/lockpb"
 	"dfs/internal/wire/maintenancepb"
 	"dfs/internal/wire/poolpb"
@@ -60,6 +61,12 @@ var table = map[string]rule{
 	sessionpb.Sessions_Evict_FullMethodName: adminAct,
 
 	sessionpb.ThinClients_List_FullMethodName: status,
+
+	jobpb.BackupJobs_List_FullMethodName:   status,
+	jobpb.BackupJobs_Add_FullMethodName:    {roles: adminAct.roles, audited: true, secret: true},
+	jobpb.BackupJobs_Run_FullMethodName:    adminAct,
+	jobpb.BackupJobs_Remove_FullMethodName: adminAct,
+	jobpb.BackupJobs_Record_FullMethodName: nodesOnly,
 
 	watchpb.Watch_Overview_FullMethodName:     status,
 	watchpb.Watch_ListTargets_FullMethodName:  adminQuery,

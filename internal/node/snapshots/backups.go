@@ -6,10 +6,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/node/jobs"
 	"dfs/internal/wire/snapshotpb"
 )
 
@@ -87,6 +89,23 @@ func (s service) RecordBackupRun(ctx context.Context, in *snapshotpb.BackupRun,
 	}
 	_, err = s.m.propose(ctx, blockstore.CatalogCommand(ops...))
 	return &snapshotpb.RecordBackupRunResponse{}, err
+}
+
+// restingMax is how long one of a job's disks may be away before it counts as forgotten.
+const restingMax = 90 * 24 * time.Hour
+
+// withoutJobs removes the snapshots of backup jobs, which have warnings of their own.
+func (m *Manager) withoutJobs(list []blockstore.Snapshot) []blockstore.Snapshot {
+	m.replica.View(func(state *blockstore.State, _ uint64) {
+		for _, j := range jobs.In(state) {
+			list = slices.DeleteFunc(list, func(s blockstore.Snapshot) bool {
+				match := backupName.FindStringSubmatch(s.Name)
+				return match != nil && slices.Contains(j.Repositories, match[1]) &&
+					time.Since(s.Time) < j.Every()+restingMax
+			})
+		}
+	})
+	return list
 }
 
 // stalestBackups finds the directory whose last finished backup is the oldest, and the directory that has waited

@@ -87,7 +87,7 @@ func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.StalestBackup, out.UnfinishedBackup = stalestBackups(list, m.backupRuns())
+	out.StalestBackup, out.UnfinishedBackup = stalestBackups(m.withoutJobs(list), m.backupRuns())
 	keep, err := scheduleDocument.load(m)
 	if err != nil {
 		return nil, err

@@ -88,6 +88,14 @@ type statusView struct {
 	CapacityBytes uint64                `json:"capacity_bytes"` // 0 without a leader
 	Nodes         []nodeView            `json:"nodes"`
 	Snapshots     *admin.SnapshotStatus `json:"snapshots"`
+	Jobs          []jobView             `json:"jobs"`
+}
+
+type jobView struct {
+	Name     string    `json:"name"`
+	Node     string    `json:"node"`
+	State    string    `json:"state"`
+	LastGood time.Time `json:"last_good,omitzero"`
 }
 
 type nodeView struct {
@@ -126,6 +134,9 @@ func (v viewer) status(s *admin.Status) statusView {
 			node.UsedBytes, node.FreeBytes = d.DeviceUsedBytes, d.DeviceFreeBytes
 		}
 		view.Nodes = append(view.Nodes, node)
+	}
+	for _, j := range s.BackupJobs {
+		view.Jobs = append(view.Jobs, jobView{j.Name, j.Node, j.State(time.Now()), j.LastGood})
 	}
 	view.Critical = s.Critical
 	v.addPool(&view, s.Pool)

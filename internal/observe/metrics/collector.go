@@ -1,7 +1,7 @@
 // Package metrics exports the figures of a node or a mount to Prometheus, and answers health probes.
 //
 // Nothing is counted here: each scrape pulls the components' Stats. Every name begins with dfs_. A label's values come
-// from a fixed list or are ids of nodes and disks, never from a path, a host name or a session.
+// from a fixed list or name nodes, disks and backup jobs, never from a path, a host name or a session.
 package metrics
 
 import (

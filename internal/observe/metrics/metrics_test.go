@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/activity"
 	"dfs/internal/base/stats"
+	"dfs/internal/client/backupjob"
 	"dfs/internal/wire/snapshotpb"
 )
 
@@ -41,6 +42,7 @@ func everything() string {
 		Status: raftstore.Status{Node: "a", CertificateExpires: time.Now(),
 			Stats: &raftstore.Stats{Sync: h.Snapshot(), Peers: []raftstore.PeerStats{{Node: "b"}}}}}
 	node.Pool = examplePool()
+	node.Jobs = []backupjob.Job{{}}
 	mount := Mount{Stats: activity.Stats{Operations: []activity.OperationStats{{Name: "read"}}}}
 	return get(routesOf(func() Node { return node }), "/metrics").Body.String() +
 		get(routesOf(func() Mount { return mount }), "/metrics").Body.String()

@@ -6,6 +6,7 @@ import (
 
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/stats"
+	"dfs/internal/client/backupjob"
 	"dfs/internal/pool/report"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/wal"
@@ -17,6 +18,7 @@ type Node struct {
 	Operations map[string]stats.Snapshot    // of the file service
 	Snapshots  *snapshotpb.OverviewResponse // nil unless the node leads a cluster that has the feature
 	Pool       *report.Pool                 // nil unless the node leads
+	Jobs       []backupjob.Job              // nil unless the node leads
 }
 
 // leaderSilenceMax is how long a ready follower may go without a message from its leader. A removed node keeps the
@@ -71,6 +73,7 @@ func (n Node) export(out sink) {
 	exportSpeed(out, s.Stats)
 	exportSnapshots(out, n.Snapshots)
 	exportPool(out, n.Pool)
+	exportJobs(out, n.Jobs)
 }
 
 func (s sink) certificate(expires time.Time) {

@@ -14,6 +14,9 @@ import (
 // disks busy, so its reads queue. Repeating them early would only add to the queues.
 const HedgeAfter = time.Second
 
+// Connector opens new connections to a cluster.
+type Connector func(context.Context) (_ Cluster, disconnect func(), _ error)
+
 // Connect sets Reader and Pool. The caller calls disconnect before it closes cl.
 func (c *Cluster) Connect(ctx context.Context, cl *cluster.Cluster) (disconnect func(), err error) {
 	patient := blockrpc.ClientOptions{HedgeMin: HedgeAfter, HedgeMax: HedgeAfter}

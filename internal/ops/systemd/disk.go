@@ -23,8 +23,10 @@ func diskDropIn(dir string) string {
 	return fmt.Sprintf("%s/disk-%.8x.conf", filepath.Dir(dataDropIn), sha256.Sum256([]byte(dir)))
 }
 
-// diskDropInText orders the node after the disk's mount without requiring it, so the node starts without the disk.
-func diskDropInText(dir string) string {
+func diskDropInText(dir string) string { return dropInText("a pool disk", dir) }
+
+// dropInText orders the node after the disk's mount without requiring it, so the node starts without the disk.
+func dropInText(purpose, dir string) string {
 	// Unlike BindPaths, ReadWritePaths does not pin a disk that the host unmounts. But it cannot show a hidden directory.
 	setting := "ReadWritePaths"
 	var mounts []string
@@ -34,8 +36,8 @@ func diskDropInText(dir string) string {
 			setting = "BindPaths"
 		}
 	}
-	return fmt.Sprintf("# Written by dfs: a pool disk.\n[Unit]\nAfter=%s\n\n[Service]\n%s=\"-%s\"\n",
-		strings.Join(mounts, " "), setting, strings.ReplaceAll(dir, "%", "%%"))
+	return fmt.Sprintf("# Written by dfs: %s.\n[Unit]\nAfter=%s\n\n[Service]\n%s=\"-%s\"\n",
+		purpose, strings.Join(mounts, " "), setting, strings.ReplaceAll(dir, "%", "%%"))
 }
 
 // CheckDiskPath reports whether a unit file can name dir.
@@ -71,16 +73,26 @@ func AdoptDisk(ctx context.Context, dir string) (undo func() error, err error) {
 	if err := GiveDataDir(ctx, dir); err != nil {
 		return nil, errors.New(errors.KindOf(err), "cannot give %s to the user %s: %w", dir, User, err)
 	}
-	known, file := HasDisk(dir), diskDropIn(dir)
+	return addDropIn(ctx, diskDropIn(dir), diskDropInText(dir), func() error { return giveBack(dir, &before) })
+}
+
+func giveBack(dir string, before *unix.Stat_t) error {
+	return stderrors.Join(giveTree(dir, int(before.Uid), int(before.Gid)), unix.Chmod(dir, before.Mode&0o7777))
+}
+
+// addDropIn writes a drop-in. Its undo, and a failure, also call restoreOwner.
+func addDropIn(ctx context.Context, file, text string, restoreOwner func() error) (undo func() error, err error) {
+	_, err = os.Stat(file)
+	known := err == nil
 	undo = func() error {
-		err := stderrors.Join(giveTree(dir, int(before.Uid), int(before.Gid)), unix.Chmod(dir, before.Mode&0o7777))
+		err := restoreOwner()
 		if known {
 			return err
 		}
 		return stderrors.Join(err, os.RemoveAll(file), run(context.WithoutCancel(ctx), "systemctl", "daemon-reload"))
 	}
 	if err = os.MkdirAll(filepath.Dir(file), 0o755); err == nil {
-		err = durable.Replace(file, []byte(diskDropInText(dir)), 0o644)
+		err = durable.Replace(file, []byte(text), 0o644)
 	}
 	if err == nil {
 		err = run(ctx, "systemctl", "daemon-reload")

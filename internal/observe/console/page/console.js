@@ -148,13 +148,21 @@ function drawLocks({ locks, awaited, contended, truncated }) {
 function drawSnapshots(list) {
   const summary = state.overview.status.data?.snapshots;
   const kept = Object.entries(summary?.schedule ?? {}).filter(([, n]) => n).map(([period, n]) => `${n} ${period}`);
+  const held = state.overview.status.data?.pool ? ">Held in the store" : ">Held alone";
   const row = (s) => [[el("span.name", s.name || moment(s.time)), s.name && el("small", moment(s.time))],
     bytes(s.used_bytes), bytes(s.held_bytes)];
   return [
     summary?.error && el("p", badge("warn", "The schedule fails"), " ", summary.error),
-    list.length ? folded("snapshots", list, (shown) => table(["Snapshot", ">Size", ">Held alone"], shown.map(row))) :
+    list.length ? folded("snapshots", list, (shown) => table(["Snapshot", ">Size", held], shown.map(row))) :
       empty("There are no snapshots."),
     summary && empty(kept.length ? `The schedule keeps ${kept.join(", ")}.` : "No schedule is set.")];
+}
+
+function drawJobs({ jobs }) {
+  const row = (j) => [[el("span.name", j.name), el("small", `on ${j.node}`)],
+    ["failed", "damaged", "overdue"].includes(j.state) ? badge("warn", j.state) : j.state,
+    j.last_good ? moment(j.last_good) : "none"];
+  return jobs?.length ? table(["Job", "State", "Last good backup"], jobs.map(row)) : empty("No backup job is known.");
 }
 
 function drawEvents(events) {
@@ -190,6 +198,7 @@ function draw() {
   drawPart("sessions", o.sessions, drawSessions);
   drawPart("locks", o.locks, drawLocks);
   drawPart("snapshots", o.snapshots, drawSnapshots);
+  drawPart("jobs", o.status, drawJobs);
   replace(find("#events .content"), drawEvents(o.events));
 }
 

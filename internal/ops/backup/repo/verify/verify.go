@@ -23,6 +23,8 @@ type Options struct {
 	// Share is the part of the bytes to read again, from 0 to 1. The objects that have waited longest come first.
 	// Objects that were never read back are always read.
 	Share float64
+	// BytesMin is read again even if Share is less.
+	BytesMin int64
 	flow.Reporter
 }
 
@@ -30,6 +32,7 @@ type Options struct {
 type Result struct {
 	Backups []repo.Backup // oldest first
 	Damaged []format.Name // the copies that are missing or damaged
+	Found   []format.Name // those of Damaged that no earlier verification has recorded
 	Read    uint64        // bytes
 }
 
@@ -43,7 +46,13 @@ func Run(ctx context.Context, r *repo.Repository, o Options) (result Result, _ e
 	if err != nil {
 		return result, err
 	}
-	if result.Read, err = v.ReadBack(ctx, choose(v, needed, o.Share), o.Reporter); err != nil {
+	known := map[format.Name]bool{}
+	for n, finding := range v.Checks {
+		if finding.Damaged {
+			known[n] = true
+		}
+	}
+	if result.Read, err = v.ReadBack(ctx, choose(v, needed, o), o.Reporter); err != nil {
 		saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveWait)
 		defer cancel()
 		return result, cmp.Or(err, v.SaveChecks(saving))
@@ -52,7 +61,9 @@ func Run(ctx context.Context, r *repo.Repository, o Options) (result Result, _ e
 		return result, err
 	}
 	for _, n := range result.Damaged {
-		v.Record(n, true)
+		if v.Record(n, true); !known[n] {
+			result.Found = append(result.Found, n)
+		}
 	}
 	if err := v.SaveChecks(ctx); err != nil {
 		o.Noticef("warning: the findings are not recorded, so backup and prune will not know them: %v", err)
@@ -119,15 +130,16 @@ func updateRoots(ctx context.Context, r *repo.Repository, v *repo.Inventory) (ch
 	return changed, nil
 }
 
-func choose(v *repo.Inventory, needed map[format.Name]int64, share float64) []format.Name {
+func choose(v *repo.Inventory, needed map[format.Name]int64, o Options) []format.Name {
 	names := slices.SortedFunc(maps.Keys(needed), func(a, b format.Name) int {
 		return cmp.Or(cmp.Compare(v.Checks[a].Round, v.Checks[b].Round), a.Compare(b))
 	})
 	names = slices.DeleteFunc(names, func(n format.Name) bool { return v.Sizes[n] == 0 })
 	var budget float64
 	for _, n := range names {
-		budget += share * float64(v.Sizes[n])
+		budget += o.Share * float64(v.Sizes[n])
 	}
+	budget = max(budget, float64(o.BytesMin))
 	for i, n := range names {
 		if v.Checks[n].Round > 0 {
 			if budget <= 0 {

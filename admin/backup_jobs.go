@@ -1,0 +1,148 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/client/backupjob"
+	"dfs/internal/wire/jobpb"
+)
+
+// BackupJob is a scheduled backup with its last result. It holds no secret.
+type BackupJob = backupjob.Job
+
+// The kinds of warnings about a backup job. Their Subject is the job's name.
+const (
+	WarnJobFailed  WarningKind = "backup_job_failed"
+	WarnJobOverdue WarningKind = "backup_job_overdue"
+	WarnJobDamage  WarningKind = "backup_job_damage"
+)
+
+// addJobTimeout includes the node's trial of the target.
+const addJobTimeout = 2 * time.Minute
+
+// BackupJobs lists the jobs by name.
+func (c *Client) BackupJobs(ctx context.Context) (jobs []BackupJob, err error) {
+	err = c.callLeader(ctx, changeTimeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		jobs, err = backupJobsAt(ctx, conn)
+		return err
+	})
+	return jobs, explainJobs(err)
+}
+
+func backupJobsAt(ctx context.Context, conn *grpc.ClientConn) ([]BackupJob, error) {
+	list, err := jobpb.NewBackupJobsClient(conn).List(ctx, &jobpb.ListRequest{})
+	if err != nil {
+		return nil, err
+	}
+	return backupjob.DecodeList(list)
+}
+
+func explainJobs(err error) error {
+	if errors.Is(err, errors.KindNotSupported) || errors.Is(err, errors.KindNotImpl) {
+		return errors.New(errors.KindNotSupported,
+			"this cluster cannot run backup jobs yet: upgrade every node, and run dfs upgrade finish")
+	}
+	return err
+}
+
+// AddBackupJob gives the settings of j to the member j.Node, along with the target's credentials as a JSON object.
+// A job with the same name and target is replaced, and keeps its results.
+func (c *Client) AddBackupJob(ctx context.Context, j BackupJob, credentials []byte) (BackupJob, error) {
+	m, err := j.Encode()
+	if err != nil {
+		return BackupJob{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, addJobTimeout)
+	defer cancel()
+	return c.atJobNode(ctx, j.Node, func(node jobpb.BackupJobsClient) (*jobpb.Job, error) {
+		return node.Add(ctx, &jobpb.AddRequest{Job: m, Credentials: credentials})
+	})
+}
+
+// RunBackupJob runs a job now, and returns it with the run's Error and Damage. The run continues if ctx ends.
+func (c *Client) RunBackupJob(ctx context.Context, name string) (BackupJob, error) {
+	j, err := c.backupJob(ctx, name)
+	if err != nil {
+		return j, err
+	}
+	return c.atJobNode(ctx, j.Node, func(node jobpb.BackupJobsClient) (*jobpb.Job, error) {
+		return node.Run(ctx, &jobpb.NameRequest{Name: name})
+	})
+}
+
+// RemoveBackupJob removes a job and interrupts its run. The backups stay. An unknown name is KindNotExist.
+func (c *Client) RemoveBackupJob(ctx context.Context, name string) error {
+	if _, err := c.backupJob(ctx, name); err != nil {
+		return err
+	}
+	return c.callLeader(ctx, changeTimeout, func(ctx context.Context, conn *grpc.ClientConn) error {
+		_, err := jobpb.NewBackupJobsClient(conn).Remove(ctx, &jobpb.NameRequest{Name: name})
+		return err
+	})
+}
+
+func (c *Client) backupJob(ctx context.Context, name string) (BackupJob, error) {
+	jobs, err := c.BackupJobs(ctx)
+	j, missing := backupjob.Find(jobs, name)
+	return j, cmp.Or(err, missing)
+}
+
+func (c *Client) atJobNode(ctx context.Context, id string, call func(jobpb.BackupJobsClient) (*jobpb.Job, error),
+) (BackupJob, error) {
+	s, err := c.Status(ctx)
+	if err != nil {
+		return BackupJob{}, err
+	}
+	n := s.member(id)
+	if n == nil || !replies(*n) {
+		return BackupJob{}, errors.New(errors.KindUnavailable, "the job's node does not reply: %s", jobNodeRemedy(id))
+	}
+	conn, err := c.cluster.Conn(n.reachedAt)
+	if err != nil {
+		return BackupJob{}, err
+	}
+	reply, err := call(jobpb.NewBackupJobsClient(conn))
+	if err != nil {
+		return BackupJob{}, explainJobs(err)
+	}
+	return backupjob.Decode(reply.GetDocument())
+}
+
+func jobNodeRemedy(id string) string {
+	return "start node " + id + ", or repeat dfs backup job add on another node"
+}
+
+func (s *Status) warnOfJobs(now time.Time) {
+	for i := range s.BackupJobs {
+		j := &s.BackupJobs[i]
+		next, good := "run dfs backup job run "+j.Name, "it has no good backup yet"
+		if n := s.member(j.Node); n == nil || !replies(*n) {
+			j.Running, next = false, jobNodeRemedy(j.Node)
+		}
+		if !j.LastGood.IsZero() {
+			good = "its last good backup is of " + j.LastGood.UTC().Format("2006-01-02 15:04 UTC")
+		}
+		warn := func(kind WarningKind, cause, next string) {
+			s.Warnings = append(s.Warnings, Warning{Kind: kind, Node: j.Node, Subject: j.Name,
+				Cause: "backup job " + j.Name + " " + cause, Next: next})
+		}
+		switch {
+		case j.Error != "":
+			warn(WarnJobFailed, fmt.Sprintf("has failed (%s): %s", good, j.Error), "remove that cause, and "+next)
+		case j.Overdue(now) && j.Running:
+			warn(WarnJobOverdue, "is overdue and still running; "+good, "check the link from node "+j.Node+" to the target")
+		case j.Overdue(now):
+			warn(WarnJobOverdue, "is overdue; "+good, next)
+		}
+		if j.Damage != "" {
+			warn(WarnJobDamage, "has found damage: "+j.Damage,
+				"check the target's disk; the next run repairs the current data, so wait or "+next)
+		}
+	}
+}

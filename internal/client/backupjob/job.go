@@ -1,0 +1,117 @@
+// Package backupjob defines a backup job: its settings, its schedule and its last result. A Job holds no secret.
+package backupjob
+
+import (
+	"regexp"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/wire/jobpb"
+)
+
+// KeyPrefix and a job's name are the job's key in the catalog.
+const KeyPrefix = "backup/job/"
+
+const (
+	magic          = "dfs-backup-job"
+	version        = 1
+	targetBytesMax = 1024
+)
+
+// Retention has the numbers of backups to keep. The zero value keeps all.
+type Retention struct {
+	Last    int `json:"last,omitempty"`
+	Daily   int `json:"daily,omitempty"`
+	Weekly  int `json:"weekly,omitempty"`
+	Monthly int `json:"monthly,omitempty"`
+	Yearly  int `json:"yearly,omitempty"`
+}
+
+// Settings are what the user chooses.
+type Settings struct {
+	Name           string    `json:"name"`
+	Target         string    `json:"target"`
+	EverySeconds   int64     `json:"every_seconds"`
+	At             string    `json:"at,omitempty"` // such as 03:00, in the node's time zone
+	Keep           Retention `json:"keep"`
+	BytesPerSecond int64     `json:"bytes_per_second,omitempty"`
+}
+
+// Job is an entry of the catalog. Its times are on the clock of its node.
+type Job struct {
+	Settings
+	ID           string   `json:"id"` // changes when the job is added again
+	Node         string   `json:"node"`
+	Recipients   string   `json:"recipients_digest"` // a repository with other recipients is refused
+	Repositories []string `json:"repositories"`      // the ids seen at the target, the latest first
+
+	Due       time.Time `json:"due"` // of the next backup; only a good one advances it
+	Running   bool      `json:"running"`
+	Attempted time.Time `json:"attempted,omitzero"` // when a run last began or ended
+	Setbacks  int       `json:"setbacks,omitempty"` // consecutive runs that failed, found damage or have not ended
+	LastGood  time.Time `json:"last_good,omitzero"` // when the last run began that left a whole backup
+	Error     string    `json:"error,omitempty"`    // of the last run
+	Damage    string    `json:"damage,omitempty"`   // that the last verification found
+}
+
+var validName = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]{0,39}$`)
+
+// Validate checks all but the target's form and the rate.
+func (s Settings) Validate() error {
+	var why string
+	switch _, badTime := time.Parse(atLayout, s.At); {
+	case !validName.MatchString(s.Name):
+		why = "a job's name has 1 to 40 letters, digits, dots, dashes and underscores, and starts with a letter or digit"
+	case s.Target == "" || len(s.Target) > targetBytesMax:
+		why = "the target must have 1 to 1024 bytes"
+	case s.EverySeconds < 1 || s.EverySeconds > int64(everyMax/time.Second):
+		why = "--every must be from 1s to 366d, such as 6h or 1d"
+	case s.At != "" && badTime != nil:
+		why = "--at must be a time from 00:00 to 23:59"
+	case s.At != "" && s.Every()%day != 0:
+		why = "--at needs whole days after --every, such as 1d or 7d"
+	case min(s.Keep.Last, s.Keep.Daily, s.Keep.Weekly, s.Keep.Monthly, s.Keep.Yearly) < 0:
+		why = "no --keep flag may be negative"
+	default:
+		return nil
+	}
+	return errors.New(errors.KindInvalid, "%s", why)
+}
+
+// Encode returns the job as it is sent and stored.
+func (j Job) Encode() (*jobpb.Job, error) {
+	b, err := jsonfile.Encode(magic, version, j)
+	return &jobpb.Job{Document: b}, err
+}
+
+// Decode returns a valid job, or an error.
+func Decode(document []byte) (j Job, _ error) {
+	if err := jsonfile.Decode(document, magic, version, &j); err != nil {
+		return Job{}, err
+	}
+	return j, j.Validate()
+}
+
+// Find returns the job with a name, or KindNotExist. The error omits the name, which may be a misplaced secret.
+func Find(jobs []Job, name string) (Job, error) {
+	for _, j := range jobs {
+		if j.Name == name {
+			return j, nil
+		}
+	}
+	return Job{}, errors.New(errors.KindNotExist, "no backup job has that name: see dfs backup job ls")
+}
+
+// DecodeList decodes a listing.
+func DecodeList(list *jobpb.ListResponse) ([]Job, error) {
+	jobs := []Job{}
+	for _, m := range list.GetJobs() {
+		j, err := Decode(m.GetDocument())
+		if err != nil {
+			return nil, err
+		}
+		jobs = append(jobs, j)
+	}
+	return jobs, nil
+}
