@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
 # Tests the Debian package on three boxes and a desktop, each a container with its own systemd: tests/boxes/run.sh
 #
-#   STEPS     what follows the README's lines: any of "notify reboot disk reinstall pool" (default: all)
+#   STEPS     what follows the README's lines: any of "notify backup reboot disk reinstall pool" (default: all)
 #   PACKAGE   the package to test (default: one built from this tree)
 #   MIRROR    the Debian mirror of the base image
 #
 # The base image is kept in out/boxes/base. After a failure, each machine's journal is in out/boxes/logs.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-steps=${STEPS:-notify reboot disk reinstall pool}
+steps=${STEPS:-notify backup reboot disk reinstall pool}
 for step in $steps; do
-	[[ $step =~ ^(notify|reboot|disk|reinstall|pool)$ ]] ||
-		{ echo "STEPS: unknown step $step; known are notify, reboot, disk, reinstall and pool" >&2; exit 2; }
+	[[ $step =~ ^(notify|backup|reboot|disk|reinstall|pool)$ ]] ||
+		{ echo "STEPS: unknown step $step; known are notify, backup, reboot, disk, reinstall and pool" >&2; exit 2; }
 done
 out=$PWD/out/boxes
 mkdir -p "$out"

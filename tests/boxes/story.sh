@@ -6,6 +6,7 @@ out=$1
 shift
 . tests/boxes/machines.sh
 . tests/boxes/notify.sh
+. tests/boxes/backup.sh
 trap '[ $BASH_SUBSHELL != 0 ] || { echo "FAILED in ${FUNCNAME[*]:-}, lines $LINENO ${BASH_LINENO[*]}"; save_journals; }' ERR
 trap 'exit 1' INT TERM
 

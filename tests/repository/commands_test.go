@@ -32,6 +32,10 @@ func (d desk) command(args ...string) *exec.Cmd {
 	args = slices.Concat(d.wrapper, []string{harness.Binary(d.T)}, args)
 	cmd := exec.CommandContext(d.Context(), args[0], args[1:]...)
 	cmd.Dir, cmd.Env = d.dir, slices.Concat(os.Environ(), d.env, []string{"DFS_CLUSTER=" + d.cluster.Addresses()})
+	cmd.Env = append(cmd.Env, "XDG_STATE_HOME="+filepath.Join(d.dir, "..", "state"))
+	if d.cluster.Config != "" {
+		cmd.Env = append(cmd.Env, "DFS_CONFIG="+d.cluster.Config)
+	}
 	return cmd
 }
 
@@ -84,7 +88,8 @@ func TestCommands(t *testing.T) {
 		must(t, os.WriteFile(m.Path(fmt.Sprint("notes/", i)), []byte(strings.Repeat("private", 100*i)), 0o644))
 	}
 	steps := map[string]func(desk){"bad arguments": badArguments, "released names": releasedNames,
-		"bad disks": badDisks, "exFAT": exFAT, "killed": killed, "inside the cluster": insideTheCluster}
+		"bad disks": badDisks, "exFAT": exFAT, "killed": killed, "inside the cluster": insideTheCluster,
+		"unmounted before the first run": unmountedEarly, "another user's": anotherUsers}
 	for name, start := range servers {
 		steps[name] = func(d desk) {
 			s := start(d.T, d.TempDir())
@@ -193,13 +198,14 @@ func badArguments(d desk) {
 
 func releasedNames(d desk) {
 	recipient := d.dfs(0, "age1", "backup", "keygen", "key")
-	for _, name := range []string{"init", "mount"} {
+	for _, name := range []string{"init", "mount", "job"} {
 		d.dfs(0, "000001.dfsb", "backup", "-r", recipient, "./"+name)
 		must(d.T, os.WriteFile(filepath.Join(d.dir, name, "config"), []byte("a note"), 0o600))
 		d.dfs(0, `000002.dfsb",`, "backup", "--json", "-r", recipient, name)
 	}
 	d.dfs(2, "unknown flag", "backup", "init", "--full", "r")
 	d.dfs(0, "created", "backup", "init", "r")
+	d.dfs(0, "LAST GOOD", "backup", "job", "ls")
 	d.dfs(0, ".dfsb", "backup", "month")
 }
 
@@ -224,6 +230,8 @@ func badDisks(d desk) {
 	d.dfs(0, "", "backup", "extract", r, "/", "out")
 	d.wantTree(d.dir + "/out")
 	must(d.T, unix.Unmount(disk, unix.MNT_DETACH))
+	d.dir = d.TempDir() + "/other" // a user without the mark of dfs backup init
+	must(d.T, os.Mkdir(d.dir, 0o700))
 	d.dfs(1, "held a repository", "backup", r)
 	if made := d.glob(disk + "/*"); len(made) > 0 {
 		d.Errorf("a run without its disk has made %v", made)
