@@ -23,9 +23,11 @@ const (
 
 // transfer is one run of dfs backup or dfs restore.
 type transfer struct {
-	BytesRead uint64 `json:"bytes_read"`
-	took      time.Duration
-	peakBytes int64
+	BytesRead    uint64 `json:"bytes_read"`
+	BytesWritten uint64 `json:"bytes_written"`
+	output       []byte
+	took         time.Duration
+	peakBytes    int64
 }
 
 // backupSample is one round at one size.
@@ -139,10 +141,18 @@ func (s *backupSample) backUp(c config, dir string, size int64) (err error) {
 	return err
 }
 
-// transfer runs a command, and watches its memory. The figure of wait4 would include this process's memory at the fork.
-func (f *farm) transfer(args ...string) (t transfer, err error) {
+// transfer runs a dfs command, and reads its report.
+func (f *farm) transfer(args ...string) (transfer, error) {
+	t, err := watchCommand(exec.Command(f.c.dfs, f.operatorArgs(append(args, "--json")...)...))
+	if err == nil {
+		err = json.Unmarshal(t.output, &t)
+	}
+	return t, err
+}
+
+// watchCommand takes a command's time and memory. The figure of wait4 would include this process's memory at the fork.
+func watchCommand(cmd *exec.Cmd) (t transfer, err error) {
 	var stdout, stderr bytes.Buffer
-	cmd := exec.Command(f.c.dfs, f.operatorArgs(append(args, "--json")...)...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	start := time.Now()
 	if err := cmd.Start(); err != nil {
@@ -156,11 +166,10 @@ func (f *farm) transfer(args ...string) (t transfer, err error) {
 		case <-time.After(20 * time.Millisecond):
 		case err := <-done:
 			if err != nil {
-				return t, fmt.Errorf("dfs %s: %w\n%s", args[0], err, &stderr)
+				return t, fmt.Errorf("%v: %w\n%s", cmd, err, &stderr)
 			}
-			t.took = time.Since(start)
-			err = json.Unmarshal(stdout.Bytes(), &t)
-			return t, err
+			t.took, t.output = time.Since(start), stdout.Bytes()
+			return t, nil
 		}
 	}
 }

@@ -41,6 +41,8 @@ type config struct {
 	warmMiB  int64
 	json     string
 	profiles string
+
+	many *manyFiles
 }
 
 // result is one line of the report.
@@ -61,7 +63,9 @@ type scenario struct {
 var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"restart", benchRestart},
 	{"beside", benchBeside}, {"cached", benchCached}, {"walk", benchWalk}, {"pingpong", benchPingPong}, {"append", benchAppend},
 	{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}, {"console", benchConsole},
-	{"pool", benchPool}, {"poolstate", benchPoolState}, {"du", benchDu},
+	{"pool", benchPool}, {"poolstate", benchPoolState},
+	{"repospeed", benchRepoSpeed}, {"repolink", benchRepoLink}, {"repoyear", benchRepoYear},
+	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"repochange", benchRepoChange},
 }
 
 func main() {
@@ -181,6 +185,7 @@ func run(ctx context.Context, c config) error {
 func runScenarios(ctx context.Context, c config, selected map[string]bool) error {
 	var failures []error
 	lines, missed := 0, 0
+	c.many = new(manyFiles)
 	for _, s := range scenarios {
 		if !selected[s.name] || ctx.Err() != nil {
 			continue
@@ -207,7 +212,7 @@ func runScenarios(ctx context.Context, c config, selected map[string]bool) error
 	if missed > 0 {
 		failures = append(failures, fmt.Errorf("%d of %d bounds missed", missed, lines))
 	}
-	return errors.Join(failures...)
+	return errors.Join(append(failures, c.many.close())...)
 }
 
 func median[T float64 | time.Duration](list []T) T {

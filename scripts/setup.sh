@@ -9,7 +9,7 @@
 #   scripts/setup.sh deb       what `make deb` needs
 #   scripts/setup.sh vm        what `make test-vm` needs, root among it
 #   scripts/setup.sh boxes     what `make test-boxes` needs, root among it
-#   scripts/setup.sh peers     MooseFS and GlusterFS for `make bench-peers`; their services stay off
+#   scripts/setup.sh peers     MooseFS, GlusterFS and restic for the benchmarks; their services stay off
 #
 # The last line of its standard output is the go command to use.
 set -euo pipefail
@@ -94,6 +94,7 @@ install_peer() (
 if [ "$purpose" = peers ]; then
 	install_peer mfsmaster moosefs-master moosefs-master.service
 	install_peer mfschunkserver moosefs-chunkserver moosefs-chunkserver.service
+	install_peer restic restic
 	install_peer mfsmount moosefs-client
 	install_peer glusterd glusterfs-server "glusterd.service glustereventsd.service"
 fi
