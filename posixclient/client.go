@@ -70,6 +70,7 @@ type Client struct {
 	ctx      context.Context
 	view     uint64       // the snapshot in which requests name inodes; see tree.go
 	dir      *resolvedDir // of WithDir, or nil
+	top      *subtree     // of WithRoot, or nil
 	unfollow func()       // ends the updates of the configuration's member list
 }
 

@@ -117,7 +117,7 @@ func (c *Client) walk(path string, follow bool) (node, error) {
 		}
 	}
 	c = c.at(liveView)
-	w := &walkState{stack: []node{{&filepb.Attr{Ino: rootIno, Mode: syscall.S_IFDIR}, c}}, rest: split(path)}
+	w := &walkState{stack: []node{{&filepb.Attr{Ino: c.topIno(), Mode: syscall.S_IFDIR}, c}}, rest: split(path)}
 	for len(w.rest) > 0 {
 		if err := w.step(follow || len(w.rest) > 1); err != nil {
 			return node{}, err
@@ -185,7 +185,7 @@ func (c *Client) parent(path string) (place, error) {
 	if dir, name, ok := c.resolvedParent(path); ok && dir.c.view == liveView {
 		return place{dir: dir.GetIno(), path: c.dir.prefix, name: name}, nil
 	}
-	p := place{dir: rootIno, path: "/"}
+	p := place{dir: c.topIno(), path: "/"}
 	var above string
 	above, p.name, p.slash = cut(path)
 	if len(split(above)) == 0 {

@@ -58,7 +58,10 @@ func (c *Client) at(view uint64) *Client {
 }
 
 func (c *Client) root() (node, error) {
-	attr, err := c.getAttr(rootIno)
+	if c.top != nil && c.view != liveView {
+		return c.topInSnapshot()
+	}
+	attr, err := c.getAttr(c.topIno())
 	return node{attr, c}, err
 }
 
@@ -87,7 +90,7 @@ func (n node) child(name string) (node, error) {
 		return entries[0].node, nil
 	}
 	attr, err := n.c.lookup(n.GetIno(), name)
-	if name == treeName && n.c.view == liveView && n.GetIno() == rootIno && errors.Is(err, errors.KindNotExist) {
+	if name == treeName && n.c.view == liveView && n.GetIno() == n.c.topIno() && errors.Is(err, errors.KindNotExist) {
 		return node{virtualAttr(treeIno), n.c.at(virtualView)}, nil
 	}
 	return node{attr, n.c}, err
