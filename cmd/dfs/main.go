@@ -96,7 +96,7 @@ Make a cluster:          dfs init`,
 	for group, commands := range map[string][]*cobra.Command{
 		"setup":   setupCommands(),
 		"run":     {newServerCommand(), newDevCommand(), newMountCommand(), newUmountCommand(), newInstallHelpersCommand()},
-		"files":   fileCommands(),
+		"files":   append(fileCommands(), newServeCommand()),
 		"operate": append(operatorCommands(), newTokenCommand(), newCertCommand(), newNotifyCommand()),
 	} {
 		for _, c := range commands {

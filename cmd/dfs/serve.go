@@ -1,0 +1,136 @@
+package main
+
+import (
+	"context"
+	stderrors "errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/internal/auth/pki"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/cli/gcpace"
+	"dfs/internal/cli/serve"
+	"dfs/internal/client/config"
+	"dfs/internal/ops/systemd"
+	"dfs/posixclient"
+)
+
+func newServeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "serve", Short: "share a directory over SFTP, WebDAV or 9P", Args: noArgs,
+		Example: "  dfs serve sftp --listen :2022 --authorized-keys ~/.ssh/authorized_keys /photos",
+		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	cmd.AddCommand(newServeSFTPCommand(), newServeWebDAVCommand(), newServe9PCommand())
+	return cmd
+}
+
+// share is what the subcommands of dfs serve have in common.
+type share struct {
+	listen             string
+	readOnly, insecure bool
+	wait               time.Duration
+
+	// These are set before a protocol starts.
+	dir      string
+	target   *config.Target
+	files    *posixclient.Client // confined to dir
+	listener net.Listener
+	log      *slog.Logger
+}
+
+// command makes a subcommand. check runs before anything is opened, and run serves until its context ends.
+func (s *share) command(name, short, example string, check func() error, run func(context.Context) error) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: name + " [PATH]", Short: short, Example: "  dfs serve " + name + " " + example, Args: rangeArgs(0, 1),
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			if err := s.parse(args); err != nil {
+				return usage(c, err)
+			}
+			if err := check(); err != nil {
+				return usageError{err}
+			}
+			if s.log, err = newLogger("info", "text"); err != nil {
+				return err
+			}
+			slog.SetDefault(s.log) // the renewal of the certificate logs there
+			if s.target, _, err = takeTarget(c, nil, 0); err != nil {
+				return err
+			}
+			return s.open(c.Context(), run)
+		},
+	}
+	flags := cmd.Flags()
+	addClusterFlag(flags)
+	flags.StringVar(&s.listen, "listen", "", "the `ADDRESS` to listen on: HOST:PORT, :PORT or unix:PATH (required)")
+	flags.BoolVar(&s.readOnly, "read-only", false, "refuse all changes")
+	durationVar(flags, &s.wait, "wait", 30*time.Second, "how long to wait for a node to reply")
+	return cmd
+}
+
+func (s *share) parse(args []string) (err error) {
+	if len(args) > 0 {
+		if args[0] == "" { // an unset variable must not share everything
+			return stderrors.New("PATH is empty; write / to share all files")
+		}
+		if s.dir, err = parse.Path(args[0]); err != nil {
+			return err
+		}
+	}
+	s.dir = path.Clean("/" + s.dir)
+	if strings.HasPrefix(s.listen, serve.UnixPrefix) {
+		return nil
+	}
+	if _, port, _ := net.SplitHostPort(s.listen); port == "" { // the default port is the node's
+		return stderrors.New("--listen needs HOST:PORT, :PORT or unix:PATH")
+	}
+	s.listen, err = parse.ListenAddress(s.listen)
+	return err
+}
+
+// exposed reports whether other machines could connect, although --insecure-listen is not given.
+func (s *share) exposed() bool {
+	return !s.insecure && !strings.HasPrefix(s.listen, serve.UnixPrefix) && !parse.IsLoopback(parse.Host(s.listen))
+}
+
+func (s *share) open(ctx context.Context, run func(context.Context) error) (err error) {
+	client, err := dialFiles(ctx, s.target, s.wait, false)
+	if err != nil {
+		return err
+	}
+	defer closing(&err, client.Close)
+	// Gathered writes are still sent after a signal.
+	if s.files, err = client.WithContext(context.WithoutCancel(ctx)).WithRoot(s.dir); err == nil {
+		_, err = s.files.Stat("/")
+	}
+	if stderrors.Is(err, os.ErrNotExist) && !strings.HasPrefix(s.dir, "/.dfs") {
+		return fmt.Errorf("%w; make it with: dfs mkdir -p %s", err, escape.ShellWord(s.dir))
+	} else if err != nil {
+		return fmt.Errorf("%w; PATH must be a directory outside the snapshots, with no symbolic link on the way", err)
+	}
+	if s.listener, err = serve.Listen(s.listen); err != nil {
+		return err
+	}
+	defer func() { _ = s.listener.Close() }()
+	gcpace.ForShare()
+	return run(ctx)
+}
+
+// ready announces the share, and returns its listener.
+func (s *share) ready() net.Listener {
+	if creds := s.target.Credentials; creds != nil && creds.Identity().Role != pki.RoleClient {
+		s.log.Warn("the share's users act as this process's user; a certificate of the role client would limit them",
+			"uid", os.Geteuid())
+	}
+	s.log.Info("serving", "path", s.dir, "address", s.listener.Addr().String(), "read_only", s.readOnly)
+	systemd.Ready(s.log)
+	return s.listener
+}

@@ -1,0 +1,102 @@
+package davd
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"net/netip"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"golang.org/x/crypto/bcrypt"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/unicode/norm"
+
+	"dfs/internal/cli/serve"
+)
+
+// wrongPasswordDelay is how long a wrong password holds up all requests from its address.
+const wrongPasswordDelay = time.Second
+
+var (
+	bcryptHash       = regexp.MustCompile(`^(\$2[aby]\$\d\d\$[./A-Za-z0-9]{53})($|:| #)`)
+	errWrongPassword = errors.New("wrong user or password")
+)
+
+// ReadPasswords returns the hashes of an htpasswd file by user.
+func ReadPasswords(path string) (map[string]string, error) {
+	hashes := map[string]string{}
+	return hashes, serve.ReadLogins(path, func(line string) error {
+		user, rest, _ := strings.Cut(line, ":")
+		user = userName(strings.TrimSpace(user))
+		match := bcryptHash.FindStringSubmatch(strings.TrimSpace(rest))
+		switch {
+		case user == "" || match == nil:
+			return errors.New("not USER:HASH with a bcrypt hash; make the line with: htpasswd -nB USER")
+		case strings.ContainsRune(user, utf8.RuneError):
+			return errors.New("the user's name is not UTF-8; save the file as UTF-8")
+		case hashes[user] != "" && hashes[user] != match[1]:
+			return fmt.Errorf("%q has a password already; remove one of the lines", user)
+		}
+		hashes[user] = match[1]
+		_, err := bcrypt.Cost([]byte(match[1]))
+		return err
+	})
+}
+
+// userName gives a name one spelling. Some clients send it in Latin-1.
+func userName(name string) string {
+	if !utf8.ValidString(name) {
+		name, _ = charmap.Windows1252.NewDecoder().String(name)
+	}
+	return norm.NFC.String(name)
+}
+
+// passwords checks logins against a file, which it reads each time.
+type passwords struct {
+	path     string
+	seed     maphash.Seed
+	turns    [256]chan struct{} // a lock for each group of addresses
+	verified sync.Map           // from a hash to the digest of its password, since bcrypt is too slow for every request
+}
+
+func newPasswords(path string) *passwords {
+	p := &passwords{path: path, seed: maphash.MakeSeed()}
+	for i := range p.turns {
+		p.turns[i] = make(chan struct{}, 1)
+	}
+	return p
+}
+
+// check makes right passwords wait for their turn too. Otherwise the lack of a quick reply would reveal a wrong one.
+func (p *passwords) check(ctx context.Context, from, user, password string) error {
+	peer, _ := netip.ParseAddrPort(from)
+	network, _ := peer.Addr().Prefix(min(peer.Addr().BitLen(), 64))
+	turn := p.turns[maphash.Comparable(p.seed, network)%uint64(len(p.turns))]
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	hashes, err := ReadPasswords(p.path)
+	if err != nil {
+		return err
+	}
+	start, hash := time.Now(), hashes[userName(user)]
+	digest := sha256.Sum256([]byte(hash + password))
+	if known, _ := p.verified.Load(hash); known == digest {
+		return nil
+	}
+	if bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) != nil {
+		time.Sleep(wrongPasswordDelay - time.Since(start))
+		return errWrongPassword
+	}
+	p.verified.Store(hash, digest)
+	return nil
+}

@@ -1,0 +1,107 @@
+package davd
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"syscall"
+	"time"
+
+	"dfs/internal/cli/serve"
+)
+
+const copyBytes = 256 << 10
+
+// refusal is an error with its HTTP status.
+type refusal struct {
+	status int
+	text   string
+}
+
+func (r refusal) Error() string { return r.text }
+
+var statusOfErrno = map[syscall.Errno]int{
+	syscall.ENOENT: http.StatusNotFound, syscall.ENOTDIR: http.StatusNotFound, syscall.ELOOP: http.StatusNotFound,
+	syscall.EACCES: http.StatusForbidden, syscall.EPERM: http.StatusForbidden, syscall.EROFS: http.StatusForbidden,
+	syscall.ENXIO: http.StatusForbidden, syscall.EBUSY: http.StatusForbidden,
+	syscall.ENOSPC: http.StatusInsufficientStorage, syscall.EDQUOT: http.StatusInsufficientStorage,
+	syscall.EINVAL: http.StatusBadRequest, syscall.ENAMETOOLONG: http.StatusBadRequest,
+	syscall.EISDIR: http.StatusMethodNotAllowed, syscall.EEXIST: http.StatusMethodNotAllowed,
+	syscall.ENOTEMPTY: http.StatusConflict, syscall.EXDEV: http.StatusBadGateway,
+	syscall.EFBIG: http.StatusRequestEntityTooLarge,
+}
+
+func explain(err error) (status int, text string) {
+	if r, ok := errors.AsType[refusal](err); ok {
+		return r.status, r.text
+	}
+	for no, status := range statusOfErrno {
+		if errors.Is(err, no) {
+			return status, no.Error()
+		}
+	}
+	return http.StatusServiceUnavailable, "the cluster did not complete the request; see the share's log"
+}
+
+func isMissing(err error) bool {
+	status, _ := explain(err)
+	return status == http.StatusNotFound
+}
+
+// body is a request's body that may take any time while it makes progress.
+type body struct {
+	io.ReadCloser
+	control *http.ResponseController
+}
+
+func (b *body) Read(p []byte) (int, error) {
+	_ = b.control.SetReadDeadline(time.Now().Add(serve.SilenceMax))
+	n, err := b.ReadCloser.Read(p)
+	if err == io.EOF { // or net/http would cancel the contexts of this connection's later requests
+		_ = b.control.SetReadDeadline(time.Time{})
+	} else if err != nil {
+		err = refusal{http.StatusBadRequest, "the request is incomplete: " + err.Error()}
+	}
+	return n, err
+}
+
+// response is a reply that may take any time while it makes progress.
+type response struct {
+	http.ResponseWriter
+	control *http.ResponseController
+	started bool
+}
+
+func (r *response) extendDeadline() { _ = r.control.SetWriteDeadline(time.Now().Add(serve.SilenceMax)) }
+
+func (r *response) Write(p []byte) (int, error) {
+	r.started = true
+	r.extendDeadline()
+	return r.ResponseWriter.Write(p)
+}
+
+func (r *response) ReadFrom(from io.Reader) (int64, error) {
+	return io.CopyBuffer(struct{ io.Writer }{r}, from, make([]byte, copyBytes))
+}
+
+// heldResponse holds back the library's reply, unless that has an XML body. The library's statuses hide the cause of
+// a failure: a full disk is 405, and an unreachable cluster 404.
+type heldResponse struct {
+	http.ResponseWriter
+	status int
+}
+
+func (h *heldResponse) WriteHeader(status int) {
+	if status < http.StatusBadRequest && h.Header().Get("Content-Type") != "" {
+		h.ResponseWriter.WriteHeader(status)
+	} else {
+		h.status = status
+	}
+}
+
+func (h *heldResponse) Write(p []byte) (int, error) {
+	if h.status != 0 {
+		return len(p), nil
+	}
+	return h.ResponseWriter.Write(p)
+}

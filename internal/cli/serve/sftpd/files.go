@@ -1,0 +1,180 @@
+package sftpd
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"syscall"
+
+	"github.com/pkg/sftp"
+
+	"dfs/internal/cli/serve"
+	"dfs/posixclient"
+)
+
+var (
+	_ sftp.OpenFileWriter       = (*session)(nil)
+	_ sftp.PosixRenameFileCmder = (*session)(nil)
+	_ sftp.StatVFSFileCmder     = (*session)(nil)
+	_ sftp.LstatFileLister      = (*session)(nil)
+	_ sftp.ReadlinkFileLister   = (*session)(nil)
+)
+
+// file is an open file or directory.
+type file struct {
+	*posixclient.File
+	writer             *serve.Writer
+	readable, writable bool
+	log                *slog.Logger
+}
+
+func (f *file) WriteAt(p []byte, off int64) (int, error) { return f.writer.WriteAt(p, off) }
+
+// ReadAt returns no data with a failure, and io.EOF only at the end of the file.
+func (f *file) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(p, off)
+	if err != nil && err != io.EOF {
+		return 0, errors.New(err.Error()) // the library would find the io.EOF of a broken connection in it
+	}
+	return n, err
+}
+
+func (f *file) Close() error {
+	err := f.writer.Flush()
+	if err != nil { // OpenSSH's clients show only "Failure"
+		f.log.Warn("upload failed", "error", err)
+	}
+	return cmp.Or(err, f.File.Close())
+}
+
+// ListAt ignores the offset, because SFTP reads a directory only in order.
+func (f *file) ListAt(list []os.FileInfo, _ int64) (int, error) {
+	entries, err := f.ReadDir(len(list))
+	for i := 0; i < len(entries) && err == nil; i++ {
+		list[i], err = entries[i].Info()
+	}
+	if err != nil {
+		return 0, err
+	}
+	return len(entries), nil
+}
+
+// refusal gives err a form for which the library finds the right status.
+func refusal(err error) error {
+	switch {
+	case errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS):
+		return sftp.ErrSSHFxPermissionDenied
+	case errors.Is(err, syscall.ENOTDIR):
+		return sftp.ErrSSHFxNoSuchFile
+	}
+	return err
+}
+
+func (s *session) open(path string, flags int, mode os.FileMode) (*file, error) {
+	if len(s.handles) >= handlesMax {
+		return nil, syscall.EMFILE
+	}
+	f, err := s.Files.Open(path, flags, mode)
+	if err != nil {
+		return nil, refusal(err)
+	}
+	// One piece is in flight at a time, because clients resume a failed upload at the file's size.
+	s.opened = &file{File: f, writer: s.buffers.NewWriter(f, 1), log: s.Log,
+		readable: flags&os.O_WRONLY == 0, writable: flags&(os.O_WRONLY|os.O_RDWR) != 0}
+	return s.opened, nil
+}
+
+func (s *session) Fileread(r *sftp.Request) (io.ReaderAt, error) {
+	return s.open(r.Filepath, os.O_RDONLY, 0)
+}
+
+func (s *session) Filewrite(r *sftp.Request) (io.WriterAt, error) { return s.OpenFile(r) }
+
+func (s *session) OpenFile(r *sftp.Request) (sftp.WriterAtReaderAt, error) {
+	if s.ReadOnly {
+		return nil, sftp.ErrSSHFxPermissionDenied
+	}
+	asked, flags, mode := r.Pflags(), os.O_WRONLY, os.FileMode(0o666)
+	if asked.Read {
+		flags = os.O_RDWR
+	}
+	for flag, set := range map[int]bool{
+		os.O_APPEND: asked.Append, os.O_CREATE: asked.Creat, os.O_TRUNC: asked.Trunc, os.O_EXCL: asked.Excl,
+	} {
+		if set {
+			flags |= flag
+		}
+	}
+	if attrs := r.Attributes(); attrs != nil && r.AttrFlags().Permissions {
+		mode = attrs.FileMode()
+	}
+	return s.open(r.Filepath, flags, mode)
+}
+
+func (s *session) Filecmd(r *sftp.Request) error {
+	if s.ReadOnly {
+		return sftp.ErrSSHFxPermissionDenied
+	}
+	var err error
+	switch r.Method {
+	case "Setstat":
+		err = s.setstat(r)
+	case "Rename":
+		err = s.Files.Rename2(r.Filepath, r.Target, posixclient.RenameNoReplace)
+	case "PosixRename":
+		err = s.Files.Rename(r.Filepath, r.Target)
+	case "Mkdir":
+		err = s.Files.Mkdir(r.Filepath, dirMode(s.dirAttrs))
+	case "Rmdir":
+		err = s.Files.Rmdir(r.Filepath)
+	case "Remove":
+		err = s.Files.Unlink(r.Filepath)
+	case "Link":
+		err = s.Files.Link(r.Filepath, r.Target)
+	case "Symlink":
+		err = s.Files.Symlink(r.Filepath, r.Target)
+	default:
+		err = sftp.ErrSSHFxOpUnsupported
+	}
+	return refusal(err)
+}
+
+func (s *session) PosixRename(r *sftp.Request) error { return s.Filecmd(r) }
+
+func (s *session) Readlink(path string) (string, error) { return s.Files.Readlink(path) }
+
+func (s *session) StatVFS(r *sftp.Request) (*sftp.StatVFS, error) {
+	const blockBytes, readOnlyFlag = 4096, 1
+	u, err := s.Files.StatFS()
+	stat := &sftp.StatVFS{Bsize: blockBytes, Frsize: blockBytes, Namemax: 255,
+		Blocks: u.Total / blockBytes, Bfree: u.Free / blockBytes, Bavail: u.Available / blockBytes}
+	if s.ReadOnly {
+		stat.Flag = readOnlyFlag
+	}
+	return stat, refusal(err)
+}
+
+func (s *session) Filelist(r *sftp.Request) (sftp.ListerAt, error) {
+	switch {
+	case r.Method == "List":
+		return s.open(r.Filepath, os.O_RDONLY|posixclient.OpenDirectory, 0)
+	case s.subject != nil:
+		return listOne(s.subject.Stat())
+	}
+	return listOne(s.Files.Stat(r.Filepath))
+}
+
+func (s *session) Lstat(r *sftp.Request) (sftp.ListerAt, error) {
+	return listOne(s.Files.Lstat(r.Filepath))
+}
+
+// statResult is a list of one file.
+type statResult []os.FileInfo
+
+func listOne(info os.FileInfo, err error) (sftp.ListerAt, error) {
+	return statResult{info}, refusal(err)
+}
+
+func (r statResult) ListAt(list []os.FileInfo, _ int64) (int, error) { return copy(list, r), io.EOF }

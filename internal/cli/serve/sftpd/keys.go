@@ -1,0 +1,77 @@
+package sftpd
+
+import (
+	"crypto/ed25519"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+
+	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/cli/serve"
+)
+
+// enforcedOptions forbid only what a share never offers.
+var enforcedOptions = []string{"restrict", "no-agent-forwarding", "no-port-forwarding", "no-pty", "no-user-rc",
+	"no-x11-forwarding", `command="internal-sftp"`}
+
+// ReadKeys returns the fingerprints of the keys in an authorized_keys file.
+func ReadKeys(path string) (fingerprints []string, err error) {
+	err = serve.ReadLogins(path, func(line string) error {
+		key, _, options, _, err := ssh.ParseAuthorizedKey([]byte(line))
+		switch {
+		case err == nil:
+		case strings.Contains(line, "PRIVATE KEY"), strings.HasPrefix(line, "PuTTY-User-Key-File"):
+			return errors.New("this is a private key; use the public one, whose name ends in .pub")
+		case strings.Contains(line, "BEGIN SSH2 PUBLIC KEY"):
+			return errors.New("this key is in PuTTY's format; convert it with: ssh-keygen -i -f FILE")
+		default:
+			return errors.New("not a public key; write each key on one line, as in: ssh-ed25519 AAAA... comment")
+		}
+		if _, ok := key.(*ssh.Certificate); ok {
+			return errors.New("dfs does not check SSH certificates; use the plain public key")
+		}
+		for _, option := range options {
+			if !slices.Contains(enforcedOptions, strings.ToLower(option)) {
+				name, _, _ := strings.Cut(option, "=")
+				return fmt.Errorf("dfs cannot enforce the option %q; remove the option or the key", name)
+			}
+		}
+		fingerprints = append(fingerprints, ssh.FingerprintSHA256(key))
+		return nil
+	})
+	return fingerprints, err
+}
+
+// hostKey reads the server's key, which it makes at the first start.
+func hostKey(path string) (ssh.Signer, error) {
+	data, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		data, err = makeHostKey(path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return ssh.ParsePrivateKey(data)
+}
+
+func makeHostKey(path string) ([]byte, error) {
+	_, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return nil, err
+	}
+	block, err := ssh.MarshalPrivateKey(key, "")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, err
+	}
+	data := pem.EncodeToMemory(block)
+	return data, durable.Replace(path, data, 0o600)
+}
