@@ -26,7 +26,7 @@ helpers=({mount,umount}.{dfs,fuse.dfs,fuseblk.dfs})
 each_file() {
 	$1 755 "$program" cat "$binary"
 	local name
-	for name in dfs.service dfs-{mount,retry}@.service dfs-{running,mounted}.target; do
+	for name in dfs.service dfs-{mount,retry,share}@.service dfs-{running,mounted}.target; do
 		$1 644 "$prefix/lib/systemd/system/$name" unit "$name"
 	done
 	$1 755 "$prefix/lib/systemd/system-generators/dfs-fstab-generator" cat "$here/systemd/dfs-fstab-generator"
@@ -89,7 +89,7 @@ install)
 	;;
 uninstall)
 	if systemd_sees_us && [ -e "$prefix/lib/systemd/system/dfs.service" ]; then
-		systemctl stop dfs.service dfs-{mount,retry}'@*.service' 'dfs-*.target'
+		systemctl stop dfs.service dfs-{mount,retry,share}'@*.service' 'dfs-*.target'
 	fi
 	for name in "${helpers[@]}"; do # the links of another installation stay
 		link=$destdir$helperdir/$name
