@@ -35,6 +35,81 @@ coherence_tests() {
 		/payload/coherence.test -test.short -test.v -test.run "$coherence" | grep --line-buffered -vE '^ *(===|--- PASS).*/.*/'
 }
 
+# The step 9p has a cluster of its own, with three nodes in transient units.
+nine=/var/lib/nine
+nine_dfs() { DFS_CONFIG=$nine/config1 dfs "$@"; }
+nine_votes() { [ "$(nine_dfs status --json | grep -oE '"voter": *true' | wc -l)" = "$1" ]; }
+nine_start() { systemd-run --quiet --collect --unit "nine$1" dfs server --config "$nine/config$1"; }
+nine_gone() { [ "$(property "nine$1" LoadState)" = not-found ]; }
+
+nine_cluster() {
+	local n enrol=(init)
+	for n in 1 2 3; do
+		[ $n = 1 ] || enrol=(join "$(nine_dfs token create --role node)")
+		dfs "${enrol[@]}" --no-start --id n$n --listen 127.0.0.1:76${n}0 --data $nine/data$n --config $nine/config$n >/dev/null
+		nine_start $n
+		eventually nine_votes $n
+		eventually nine_dfs ls /
+	done
+	nine_dfs mount $nine/fuse
+	install -d -o 1000 -g 1000 $nine/fuse/vm
+}
+
+nine_share() {
+	dfs login "$(nine_dfs token create --role client --uid 1000 --gid 1000)" --name vm --config /var/lib/dfs-share/vm
+	chown -R dfs-share: /var/lib/dfs-share
+	mkdir -p /etc/dfs/shares
+	echo 'ARGS=9p --listen unix:/run/dfs-share/vm/socket /vm' >/etc/dfs/shares/vm.conf
+	systemctl start dfs-share@vm
+	modprobe -a 9p 9pnet_fd
+	mount -t 9p -o trans=unix,version=9p2000.L,msize=524288,cache=none,access=any /run/dfs-share/vm/socket $nine/9p
+}
+
+kernel_9p() {
+	say "the kernel's 9P client, on a share that dfs-share@.service runs"
+	local n text copy
+	mkdir -p $nine/{fuse,9p,tree/sub}
+	nine_cluster
+	nine_share
+	for text in first other 'a longer text'; do
+		echo "$text" >$nine/fuse/vm/fresh
+		[ "$(cat $nine/9p/fresh)" = "$text" ]
+	done
+	nine_dfs snapshot create before
+	rm -f $nine/9p/fresh
+	[ "$(cat $nine/9p/.dfs/snapshots/before/fresh)" = "$text" ]
+
+	say "each node dies once, during an upload and under an open file"
+	for n in {1..12}; do head -c $((n * n * 5000)) /dev/urandom >"$nine/tree/sub/file $n"; done
+	ln -s 'sub/file 1' $nine/tree/link
+	exec 4>$nine/9p/open
+	for n in 1 2 3; do
+		cp -r $nine/tree $nine/9p/tree$n &
+		copy=$!
+		while [ ! -e $nine/fuse/vm/tree$n ] && kill -0 $copy; do sleep 0.01; done
+		systemctl kill --kill-who=main --signal=KILL nine$n
+		echo $n >&4
+		wait $copy
+		diff -r --no-dereference $nine/tree $nine/fuse/vm/tree$n
+		eventually nine_gone $n
+		nine_start $n
+		eventually nine_votes 3
+	done
+	exec 4>&-
+	[ "$(xargs <$nine/fuse/vm/open)" = "1 2 3" ]
+	mv $nine/9p/tree1 $nine/9p/moved
+	diff -r --no-dereference $nine/tree $nine/9p/moved
+	rm -rf $nine/9p/{moved,tree2,tree3}
+	[ "$(ls $nine/fuse/vm)" = open ]
+
+	umount $nine/9p
+	systemctl stop dfs-share@vm
+	dfs umount $nine/fuse
+	systemctl stop nine{1,2,3}
+	rm -r $nine /etc/dfs/shares /var/lib/dfs-share
+	rmdir --ignore-fail-on-non-empty /etc/dfs
+}
+
 found_cluster() {
 	say "dfs init $*"
 	dfs init --listen 127.0.0.1:7470 "$@"
@@ -143,6 +218,7 @@ if [ ! -e $state ]; then
 	install_package 1
 	dfs version
 	if [[ $steps = *coherence* ]]; then coherence_tests; fi
+	if [[ $steps = *9p* ]]; then kernel_9p; fi
 	if [[ $steps = *service* ]]; then
 		found_cluster
 		mount_both_ways

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests the Debian package in an emulated machine without a network: tests/vm/run.sh GO
 #
-#   STEPS       what runs: "coherence", "service", or both (the default)
+#   STEPS       what runs: some of "coherence", "9p" and "service" (default all)
 #   COHERENCE   the -run pattern of the coherence tests (default: TestMounts and TestRaces)
 #   MINUTES     the limit for the guest (default: 25)
 #   MIRROR      the Debian mirror of the base image
@@ -11,9 +11,9 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 go=$1
-steps=${STEPS:-coherence service}
+steps=${STEPS:-coherence 9p service}
 for step in $steps; do
-	[[ $step =~ ^(coherence|service)$ ]] || { echo "STEPS: unknown step $step; known are coherence and service" >&2; exit 2; }
+	[[ $step =~ ^(coherence|9p|service)$ ]] || { echo "STEPS: unknown step $step; known are coherence, 9p and service" >&2; exit 2; }
 done
 [ "$(uname -m)" = x86_64 ] || { echo "make test-vm needs an amd64 machine, on which debootstrap can build the guest" >&2; exit 1; }
 out=out/vm base=out/vm/base payload=out/vm/payload
