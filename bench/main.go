@@ -63,7 +63,7 @@ type scenario struct {
 var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"restart", benchRestart},
 	{"beside", benchBeside}, {"cached", benchCached}, {"walk", benchWalk}, {"pingpong", benchPingPong}, {"append", benchAppend},
 	{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}, {"console", benchConsole},
-	{"pool", benchPool}, {"poolstate", benchPoolState},
+	{"pool", benchPool}, {"poolstate", benchPoolState}, {"shares", benchShares},
 	{"repospeed", benchRepoSpeed}, {"repolink", benchRepoLink}, {"repoyear", benchRepoYear},
 	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"repochange", benchRepoChange},
 }
