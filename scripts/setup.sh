@@ -123,6 +123,11 @@ if [ "$purpose" = test ]; then
 	need groff groff-base
 	need lintian lintian
 	need systemd-analyze systemd
+	need sftp openssh-client
+	need openssl openssl
+	need sshfs sshfs
+	need rclone rclone
+	need litmus litmus
 	need chromium chromium
 	need chromedriver chromium-driver
 	[ -d /usr/share/fonts/truetype/dejavu ] || missing+=(fonts-dejavu-core)
@@ -164,6 +169,9 @@ if [ ${#missing[@]} -gt 0 ]; then
 	export DEBIAN_FRONTEND=noninteractive
 	apt-get update -qq >&2 || true
 	apt-get install -y -qq --no-install-recommends ca-certificates "${missing[@]}" >&2
+fi
+if [ "$purpose" = test ]; then # the 9P clients of tests/shares come with a server
+	install_peer diodcat diod diod.service
 fi
 if [ "$purpose" = test ] && ! have promtool && [ ! -x bin/promtool ]; then
 	unpack_promtool || say "promtool could not be fetched, so tests/monitoring will fail: install Prometheus"
