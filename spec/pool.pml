@@ -1,5 +1,5 @@
 /*
- * The pool's protocol: grants, Put, the mover, the collector and healing. dfs does not implement it yet.
+ * The pool's protocol: grants, Put, the mover, direct writes, the collector and healing.
  * pool.md states the protocol. pool.sh lists the configurations, and the switches that each remove one guard.
  *
  * There is one piece of one file, and one segment. Each disk is on a node of its own. Every step is one atomic option
@@ -50,7 +50,7 @@
 #define several(set) (((set) & ((set) - 1)) != 0)
 
 #ifdef GOAL
-mtype = { rewritten, cancelled, fencedPut, held, freed, stopped, unsynced, healed, lateOrder, reopened };
+mtype = { rewritten, cancelled, fencedPut, held, freed, stopped, unsynced, healed, lateOrder, reopened, direct, fallback };
 #define reach(goal, now) if :: GOAL == goal && (now) -> printf("REACHED\n"); assert(false) :: else fi
 #else
 #define reach(goal, now) skip
@@ -159,6 +159,16 @@ byte i, version, newSlot, oldSlot;      /* scratch; 0 between steps, so that equ
 #define unchanged(w) (cache.version == W[w].move.version)
 #endif
 
+/* The piece's last write has not left the writer, and still carries its data. */
+#define waits(w) (cache.slot == None && queue[w]??[eval(cache.version), None, _])
+#ifdef EARLY_REWRITE
+#define mayRewrite(w) unchanged(w)
+#elif defined(STALE_REWRITE)
+#define mayRewrite(w) putDone(w)
+#else
+#define mayRewrite(w) (putDone(w) && unchanged(w))
+#endif
+
 #ifdef NO_FENCED_RECORD
 #define mayApply(w) true
 #else
@@ -205,6 +215,8 @@ inline apply(w) {
 	:: version == 0 -> endGrant(w)
 	:: else ->
 		printf("the record of writer %d is applied: version %d\n", w, version);
+		reach(direct, newSlot != None && oldSlot != None && version != file.version);
+		reach(fallback, newSlot == None && W[w].move.version == version && (W[w].awaited & lost));
 		file.version = version; file.slot = newSlot;
 		if
 		:: newSlot != None ->
@@ -252,6 +264,10 @@ proctype Writer(byte w) {
 			reach(cancelled, true)
 		fi;
 		endMove(w) }
+	:: d_step { W[w].move.version && mayLock(w) && waits(w) && mayRewrite(w) ->
+		queue[w]??eval(cache.version), None, oldSlot;
+		cache.slot = oldSlot; oldSlot = 0; change(w, cache.version, W[w].move.slot); endMove(w);
+		printf("writer %d rewrites its waiting write to point to slot %d\n", w, cache.slot) }
 #ifdef BAD_PUT
 	:: d_step { W[w].move.version ->
 		add(W[w].fresh, W[w].move.slot); endMove(w);

@@ -40,6 +40,8 @@ NO_CANCEL          | -DLOST_ONLY | grants | giving up a grant cancels its moves
 NO_FENCED_RECORD   | -DLOST_ONLY -DFENCE | grants | a fenced writer's records are refused
 NO_END_AT_FENCE    | -DFENCE | grants | a fence ends the grant
 NO_CHANGE_CHECK    | -DLOST_ONLY -DWRITES=1 | mover | the piece has not changed
+EARLY_REWRITE      | -DLOST_ONLY -DWRITES=1 | direct writes | a write keeps its data until the Put is done
+STALE_REWRITE      | -DLOST_ONLY -DWRITES=1 | direct writes | the slot holds what the write has left
 LIST_FIRST         | -DLOST_ONLY -DPOOLED -DWRITES=1 -DSNAPSHOTS=1 -DBAD_DROP | collector | live view, then the list
 NO_KEEP            | -DLOST_ONLY -DPOOLED -DWRITES=1 -DSNAPSHOTS=1 | collector | a failed read keeps the slot
 NO_PUT_FREE_CHECK  | -DFENCE | punching | a Put does not refill a punched slot
@@ -62,6 +64,8 @@ END
 goals() {
 	cat <<'END'
 rewritten | move | a piece moves to one slot, and from there to another
+direct    | collect | one record writes a pooled piece and points to its new slot
+fallback  | move | a write goes through the log while its Put waits for a lost disk
 cancelled | movers | an overwrite cancels a move
 fencedPut | move | a fenced writer's Put arrives in a free slot
 held      | collect | a snapshot keeps a dropped slot
