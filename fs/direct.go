@@ -38,7 +38,7 @@ func (ss *session) streams(n *node, w mover.Write) bool {
 		n.hints.runStart.Store(w.Off)
 	}
 	run := w.End - min(w.Off, n.hints.runStart.Load())
-	return (run >= slot.PieceBytes || w.Fresh && run >= filemap.FileBytesMin) && ss.queue.Accepts()
+	return (run >= slot.PieceBytes || w.Fresh && run >= filemap.FileBytesMin) && !n.kernel.Revoking() && ss.queue.Accepts()
 }
 
 // stream is the part of a tx that writes to one piece for a stream.

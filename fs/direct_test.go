@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -118,17 +119,38 @@ func TestPoolStreamSurvivesFaults(t *testing.T) {
 	}
 }
 
-func TestPoolRevokeDoesNotWaitForThePool(t *testing.T) {
+func TestPoolRevokeOfAStream(t *testing.T) {
+	for delay, wait := range map[time.Duration]time.Duration{time.Second: time.Second, 5 * time.Second: 2 * time.Second} {
+		withStream(t, func(t *testing.T, f *pooledFile) {
+			other := f.w.mount(Options{})
+			f.delayPuts(delay)
+			f.stream(0, 2<<20, 1<<20)
+			if f.verify(); f.DirectWrites().HeldBytes < 2<<20 {
+				t.Errorf("only %d bytes count as dirty", f.DirectWrites().HeldBytes)
+			}
+			start := time.Now()
+			if f.on(other).verify(); time.Since(start) > wait || (f.DirectWrites().Logged > 0) != (delay > wait) {
+				t.Errorf("with Puts of %v the reader waited for %v: %+v", delay, time.Since(start), f.DirectWrites())
+			}
+		})
+	}
+}
+
+func TestPoolStreamsShareABoundedQueue(t *testing.T) {
 	withStream(t, func(t *testing.T, f *pooledFile) {
-		other := f.w.mount(Options{})
-		f.delayPuts(5 * time.Second)
-		f.stream(0, 2<<20, 1<<20)
-		if f.verify(); f.DirectWrites().HeldBytes < 2<<20 {
-			t.Errorf("only %d bytes count as dirty", f.DirectWrites().HeldBytes)
+		f.delayPuts(time.Second)
+		var writers sync.WaitGroup
+		for i := range 24 {
+			_, h := f.create(RootIno, strconv.Itoa(i))
+			writers.Go(func() {
+				_, err := f.Write(ctx, h, make([]byte, 1<<20), 0, false)
+				if held := f.DirectWrites().HeldBytes; err != nil || held > 10<<20 {
+					t.Errorf("%d bytes are held: %v", held, err)
+				}
+			})
 		}
-		start := time.Now()
-		if f.on(other).verify(); time.Since(start) > 100*time.Millisecond {
-			t.Errorf("the reader waited for %v", time.Since(start))
+		if n := f.logged(writers.Wait); n > 100_000 {
+			t.Errorf("%d bytes went through the log", n)
 		}
 	})
 }

@@ -14,7 +14,8 @@ var _ lockserver.RevokePreparer = (*Server)(nil)
 
 // A revoke takes no lock of the cluster and no ilock. Package pagecoherence has the diagram. The steps:
 //
-//  1. PrepareRevoke, while pins are still handed out: invalidate the kernel's pages or names.
+//  1. PrepareRevoke, while pins are still handed out: let held writes reach the pool, and invalidate the kernel's
+//     pages or names.
 //  2. Revoke, when no pin is left: invalidate what requests have left in the kernel since, until none runs.
 //  3. Flush the log up to the inode's last generation.
 //  4. Invalidate the kernel's attributes, then the cached blocks and the inode.
@@ -26,6 +27,7 @@ func (s *Server) PrepareRevoke(id lockserver.LockID, to lockserver.Mode) {
 	if ss == nil {
 		return
 	}
+	ss.queue.DrainFile(ss.ctx, uint64(id))
 	ss.wanted.begin(id)
 	if id.Fixed() {
 		return

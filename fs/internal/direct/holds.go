@@ -10,15 +10,16 @@ import (
 )
 
 const (
-	// holdMax is how long a write waits for the pool.
-	holdMax = 1500 * time.Millisecond
+	// The queue gives up on the pool when it has stood still for stallMax, or when a write has waited for holdMax.
+	stallMax, holdMax = 1500 * time.Millisecond, 4 * time.Second
 	// retryAfter is how long writes go through the log after the pool has failed or was too slow.
 	retryAfter = 500 * time.Millisecond
 	// The first piece of the queue waits for more writes until it has rested for restMax, and at most for fillMax.
 	restMax, fillMax = 50 * time.Millisecond, 400 * time.Millisecond
 	// flushBytesMin is the size from which a flush is worth a sync of the pool before that of the log.
 	flushBytesMin = 512 << 10
-	batchesMax    = 12
+	// batchesMax is small, because batches that start together end in any order.
+	batchesMax = 5
 )
 
 type holdState uint8
@@ -40,10 +41,11 @@ type hold struct {
 
 // holds decides when pieces move. Queue.mu guards it.
 type holds struct {
-	open    map[slot.Owner]*hold // those that are not moving yet
-	order   []*hold              // the same, oldest first, and some that have ended
-	batches int                  // that are moving
-	failed  time.Time            // zero after the next hold
+	open     map[slot.Owner]*hold // those that are not moving yet
+	order    []*hold              // the same, oldest first, and some that have ended
+	batches  int                  // that are moving
+	advanced time.Time            // when an operation last left the queue
+	failed   time.Time            // zero after the next hold
 }
 
 // Accepts reports whether the writes of a stream are held now.
@@ -70,6 +72,9 @@ func (q *Queue) hold(e *entry) {
 	if e.Streams = f.End == f.First+1; !e.Streams || !hs.accepts() {
 		return
 	}
+	if !hs.failed.IsZero() {
+		q.window.size = windowBytesMin
+	}
 	owner := slot.Owner{Ino: f.New.Ino, Piece: f.First}
 	if e.hold = hs.open[owner]; e.hold == nil {
 		e.hold = &hold{Owner: owner, born: now}
@@ -84,6 +89,19 @@ func (q *Queue) hold(e *entry) {
 
 // Closed notes that no more writes to a file are expected.
 func (q *Queue) Closed(ino uint64) { q.setFile(ino, ready) }
+
+// DrainFile is Drain for the held writes to one file. Meanwhile large operations wait, so that few new ones follow.
+func (q *Queue) DrainFile(ctx context.Context, ino uint64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if slices.ContainsFunc(q.entries, func(e *entry) bool { return e.held() && e.hold.Ino == ino }) {
+		q.window.shut++
+		q.mu.Unlock()
+		_, _ = q.Drain(ctx, 0) // the caller's Flush reports an error
+		q.mu.Lock()
+		q.window.shut--
+	}
+}
 
 // Bypass sends the waiting writes to a file through the log, because the mover cannot get the file's lock.
 func (q *Queue) Bypass(ino uint64) { q.setFile(ino, ended) }
@@ -132,7 +150,8 @@ func (q *Queue) small() bool { return q.holds.batches == 0 && q.Bytes() < flushB
 // ripen applies the time limits to the first hold of the queue. It returns when to look again, or 0 if the hold has ended.
 func (q *Queue) ripen(h *hold, now time.Time) time.Duration {
 	age := now.Sub(h.born)
-	if age >= holdMax || q.ctx.Err() != nil {
+	left := min(holdMax-age, stallMax-min(age, now.Sub(q.holds.advanced)))
+	if left <= 0 || q.ctx.Err() != nil {
 		q.fail()
 		return 0
 	}
@@ -147,7 +166,7 @@ func (q *Queue) ripen(h *hold, now time.Time) time.Duration {
 		q.setAll(q.entries[:1], urgent)
 		q.urgeRested(now)
 	}
-	return holdMax - age
+	return left
 }
 
 // urgeRested moves the unfinished pieces whose writers have stopped. Each would otherwise take a sync of its own.

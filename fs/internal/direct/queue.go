@@ -95,25 +95,27 @@ func (q *Queue) Durable() wal.Gen { return q.gens.durableAt(q.log.Durable()) }
 // LastIndex implements wal.Log.
 func (q *Queue) LastIndex() uint64 { return q.log.LastIndex() }
 
-// Admit implements wal.Log. Each concurrent caller may exceed the window by one operation.
+// Admit implements wal.Log.
 func (q *Queue) Admit(ctx context.Context, bytes int) error {
-	if q.Bytes() == 0 {
-		return q.log.Admit(ctx, bytes)
-	}
-	q.mu.Lock()
-	room := q.window.enter(q.Bytes(), bytes)
-	q.mu.Unlock()
-	if room != nil {
+	for {
+		if q.Bytes() == 0 {
+			if err := q.log.Admit(ctx, bytes); err != nil || q.Bytes() == 0 {
+				return err
+			}
+		}
+		q.mu.Lock()
+		w := q.window.enter(q.Bytes(), int64(bytes))
+		if q.mu.Unlock(); w == nil {
+			return nil
+		}
 		chans.Wake(q.wake)
+		if err := await(ctx, w.woken); err != nil || w.admitted {
+			return err
+		}
 	}
-	return await(ctx, room)
 }
 
-// await returns at once for a nil channel.
 func await(ctx context.Context, done <-chan struct{}) error {
-	if done == nil {
-		return nil
-	}
 	select {
 	case <-done:
 		return nil
@@ -152,6 +154,7 @@ func (q *Queue) Add(op Operation) (wal.Gen, error) {
 	e.gen = q.newest() + 1
 	q.entries = append(q.entries, e)
 	q.bytes.Add(e.bytes)
+	q.window.arrive(e.bytes)
 	if e.Streams {
 		q.hold(e)
 	}
@@ -260,7 +263,7 @@ func (q *Queue) send() (skipped int64) {
 			q.bypass(q.entries)
 		}
 	}
-	q.entries[0], q.entries = nil, q.entries[1:]
+	q.entries[0], q.entries, q.holds.advanced = nil, q.entries[1:], time.Now()
 	q.window.leave(q.bytes.Add(-e.bytes), e.bytes)
 	if e.close(); e.pooled {
 		q.stats.Pooled++

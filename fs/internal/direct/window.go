@@ -15,41 +15,66 @@ const (
 	// batchesPerWindow keeps the link busy while earlier batches are being synced.
 	batchesPerWindow = 6
 	// Operations of up to smallBytes may exceed the window by smallRoom, so that a stream does not delay them.
-	smallBytes, smallRoom = 32 << 10, 1 << 20
+	smallBytes, smallRoom = 32 << 10, 2 << 20
+	// promiseFor is short, because an operation that fails never arrives.
+	promiseFor = 50 * time.Millisecond
 )
 
 // window bounds the bytes in the queue. It has no lock of its own.
 type window struct {
 	size, max      int64
 	closing        int64 // grows while no write is held, so that the queue empties without stopping the writers
+	shut           int   // the callers that keep large operations out
 	contendedUntil time.Time
-	room           chan struct{} // nil if nobody waits
+	promised       int64 // to operations that have not arrived
+	promisedAt     time.Time
+	waiters        []*waiter
 }
 
 func newWindow(cacheBytes int64) window {
 	return window{size: windowBytesMin, max: min(max(cacheBytes/4, windowBytesMin), windowBytesMax)}
 }
 
-// enter returns nil if there is room, or else a channel that is closed when there is.
-func (w *window) enter(queued int64, bytes int) <-chan struct{} {
-	if w.fits(queued) || bytes <= smallBytes && queued-smallRoom < w.size-w.closing {
-		return nil
-	}
-	if w.room == nil {
-		w.room = make(chan struct{})
-	}
-	return w.room
+// waiter is an operation that waits for room.
+type waiter struct {
+	bytes    int64
+	woken    chan struct{}
+	admitted bool // false if the queue has emptied first
 }
 
-func (w *window) fits(queued int64) bool { return queued == 0 || queued < w.size-w.closing }
+// enter returns nil if there is room. Waiters are served in order.
+func (w *window) enter(queued, bytes int64) *waiter {
+	if queued == 0 || bytes <= smallBytes && queued-smallRoom < w.size-w.closing || !w.full() && w.take(queued, bytes) {
+		return nil
+	}
+	next := &waiter{bytes: bytes, woken: make(chan struct{})}
+	w.waiters = append(w.waiters, next)
+	return next
+}
 
-func (w *window) full() bool { return w.room != nil }
+func (w *window) take(queued, bytes int64) bool {
+	if now := time.Now(); now.Sub(w.promisedAt) >= promiseFor {
+		w.promised, w.promisedAt = 0, now
+	}
+	if w.shut > 0 || queued+w.promised >= w.size-w.closing {
+		return false
+	}
+	w.promised += bytes
+	return true
+}
 
-// leave notes that an operation of the given size has left.
+func (w *window) full() bool { return len(w.waiters) > 0 }
+
+func (w *window) arrive(bytes int64) { w.promised = max(0, w.promised-bytes) }
+
+// leave notes that an operation has left the queue, and admits waiters.
 func (w *window) leave(queued, bytes int64) {
-	if w.closing += bytes / 4; w.full() && w.fits(queued) {
-		close(w.room)
-		w.room = nil
+	for w.closing += bytes / 4; w.full(); w.waiters = w.waiters[1:] {
+		next := w.waiters[0]
+		if next.admitted = w.take(queued, next.bytes); !next.admitted && queued > 0 {
+			return
+		}
+		close(next.woken)
 	}
 }
 

@@ -48,6 +48,7 @@ type Mover struct {
 	share  share
 	moved  atomic.Uint64 // pieces so far
 	moving atomic.Int32  // batches now
+	held   atomic.Int32  // those of them for which writes wait
 
 	mu       sync.Mutex
 	queue    queue
@@ -94,7 +95,11 @@ func (m *Mover) startLocked(least int) {
 		m.running = true
 		m.host.Go(m.keepHouse)
 	}
-	for ; len(m.queue.due) >= least && m.workers < workersMax && !m.paused; m.workers++ {
+	workers := workersMax
+	if m.held.Load() > 0 {
+		workers = 1 // a backlog that delays held writes would send them through the log, and so grow
+	}
+	for ; len(m.queue.due) >= least && m.workers < workers && !m.paused; m.workers++ {
 		batch := m.queue.take()
 		m.host.Go(func(ctx context.Context) { m.work(ctx, batch) })
 	}
