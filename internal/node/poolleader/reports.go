@@ -200,11 +200,12 @@ func (r *roster) reliable(c table.Copy) bool {
 	return r.disks[c.Disk].working() && r.disks[c.Disk].checked
 }
 
-// needed reports whether a copy that is to be discarded may have become the only one that works.
-func (r *roster) needed(tab *table.Table, order table.CopyName) bool {
+func (r *roster) works(c table.Copy) bool { return r.disks[c.Disk].working() }
+
+// needed reports whether a copy that is to be discarded may have a slot that the counted copies lack.
+func needed(tab *table.Table, order table.CopyName, counts func(table.Copy) bool) bool {
 	s := tab.Segment(order.Segment)
-	return s != nil && !slices.ContainsFunc(s.Copies,
-		func(c table.Copy) bool { return !c.Pending && r.disks[c.Disk].working() })
+	return s != nil && s.Lacking(counts) != ""
 }
 
 // record keeps a report whose changes are applied.
@@ -220,7 +221,9 @@ func (r *roster) record(tab *table.Table, n *nodeReport) {
 		next := diskReport{DiskReport: d, at: n.at, worked: r.disks[id].worked}
 		if next.working() {
 			next.worked = n.at
-			next.checked = continues && r.disks[id].checked || n.has(tab, 0) && d.Backlog == 0 && len(n.Copies) < listMax
+			// A disk that was refused until now, or was just opened, may be an old clone of the checked one.
+			inUse := n.has(tab, 0) && d.Problem == ""
+			next.checked = inUse && (continues && r.disks[id].checked || d.Backlog == 0 && len(n.Copies) < listMax)
 		}
 		r.disks[id] = next
 	}
@@ -248,7 +251,7 @@ func (r *roster) reply(tab *table.Table, n *nodeReport, index uint64) *poolpb.Re
 			changed[id] = true
 		}
 		for _, order := range tab.DiscardsOn(id) {
-			if len(out.Discards) < listMax && r.disks[id].working() && !r.needed(tab, order) {
+			if len(out.Discards) < listMax && r.disks[id].working() && !needed(tab, order, r.reliable) {
 				out.Discards = append(out.Discards, nameToWire(order))
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"dfs/internal/base/retry"
 	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/node/poolleader/healing"
+	"dfs/internal/ops/backup/logical"
 	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/placement"
@@ -58,7 +59,7 @@ func (r *roster) upkeep(tab *table.Table) (changes []table.Change) {
 		}
 	}
 	for _, order := range tab.Discards {
-		if r.disks[order.Disk].working() && r.needed(tab, order) {
+		if r.disks[order.Disk].working() && needed(tab, order, r.works) {
 			changes = append(changes, table.AddCopy{Segment: order.Segment, Disk: order.Disk})
 		}
 	}
@@ -134,6 +135,27 @@ func (t *term) Page(ctx context.Context, v blockstore.View, o slot.Owner, minInd
 		return nil, err
 	}
 	return results[0].Data, nil
+}
+
+// EachPage implements collector.Cluster.
+func (t *term) EachPage(ctx context.Context, v blockstore.View, minIndex uint64, f func(slot.Owner) error) error {
+	if _, err := t.Page(ctx, v, slot.Owner{Ino: 1}, minIndex); err != nil { // a listing cannot wait for an index
+		return err
+	}
+	for after := (*blockstore.ChunkID)(nil); ; {
+		chunks, next, err := t.Replica.ChangesLocal(ctx, 0, v, after)
+		for _, c := range chunks {
+			span := c.Span()
+			for i := uint64(0); logical.IsMap(span) && i < span.Count && err == nil; i++ {
+				if logical.HasBit(c.Written, i) {
+					err = f(slot.Owner{Ino: span.VDisk, Piece: (span.Block + i - filemap.Base) * filemap.PerPage})
+				}
+			}
+		}
+		if after = next; err != nil || next == nil {
+			return err
+		}
+	}
 }
 
 // Snapshots implements collector.Cluster.

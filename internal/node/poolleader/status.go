@@ -76,6 +76,10 @@ func (t *term) status() report.Pool {
 	if plan.BlockedBlocks > 0 {
 		out.Work.Blocked = fmt.Sprintf("no other node has a working disk with room for another copy of %s",
 			parse.SizeText(plan.BlockedBlocks*slot.BlockSize))
+	} else if out.Safety.LostBytes > 0 && !plan.Pulling && slices.ContainsFunc(tab.Segments,
+		func(s *table.Segment) bool { return len(s.Copies) > tab.Copies && s.Lacking(table.AnyCopy) != "" }) {
+		out.Work.Blocked = "copies with the remains of lost data stay while a file or a snapshot uses that data " +
+			"(see: dfs pool status --lost)"
 	} else if tab.Recovered && plan.RebalanceBlocks > 0 && plan.HealBlocks == 0 {
 		out.Work.Blocked = "no copy is removed after a recovery, until dfs pool resume"
 	} else {

@@ -94,12 +94,13 @@ func (c SetMissing) apply(t *Table, e Entry) error {
 	return nil
 }
 
-// Surplus reports whether each slot that a copy may hold is also in counted copies on Copies different nodes.
+// Surplus reports whether Copies different nodes have other copies that are complete and counted. A slot that all
+// copies lack is no exception, because this copy may have the slot's last good blocks.
 func (t *Table) Surplus(s *Segment, surplus Copy, counts func(Copy) bool) bool {
 	var nodes []string
 	for _, c := range s.Copies {
 		d, _ := t.Disk(c.Disk)
-		covers := c.Disk != surplus.Disk && !c.Pending && c.Missing.Minus(surplus.Missing) == ""
+		covers := c.Disk != surplus.Disk && c.Complete()
 		if covers && counts(c) && !slices.Contains(nodes, d.Node) {
 			nodes = append(nodes, d.Node)
 		}

@@ -6,6 +6,7 @@
 package collector
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -33,6 +34,8 @@ type Cluster interface {
 	Summary(ctx context.Context, disk slot.DiskID, segment slot.SegmentID) ([]slot.Info, error)
 	// Page reads the map page of a piece, at minIndex or later. An absent page is all zeros.
 	Page(ctx context.Context, v blockstore.View, o slot.Owner, minIndex uint64) ([]byte, error)
+	// EachPage calls f with the first piece of each map page that a view has, at minIndex or later.
+	EachPage(ctx context.Context, v blockstore.View, minIndex uint64, f func(slot.Owner) error) error
 	// Snapshots lists the snapshots, oldest first. The list is as new as each page that was read before.
 	Snapshots() []blockstore.View
 	// Propose returns when the changes are applied.
@@ -48,13 +51,15 @@ type hold struct {
 
 // Collector serves one term of a leader. Only one Round may run at a time.
 type Collector struct {
-	cluster Cluster
-	log     *slog.Logger
+	cluster    Cluster
+	log        *slog.Logger
+	nextSearch time.Time // for lost slots
 
 	mu      sync.Mutex
 	holds   map[slot.SegmentID][]hold
 	held    map[blockstore.View]uint64 // the blocks of all holds
 	failed  map[slot.SegmentID]time.Time
+	lost    lostSlots // of this round
 	stopped string
 }
 
@@ -89,6 +94,7 @@ func (c *Collector) Round(ctx context.Context, t *table.Table, index uint64) {
 		return
 	}
 	c.expire(c.cluster.Snapshots())
+	c.lost = lostSlots{}
 	var group errgroup.Group
 	group.SetLimit(workers)
 	for _, s := range t.Segments {
@@ -96,7 +102,7 @@ func (c *Collector) Round(ctx context.Context, t *table.Table, index uint64) {
 			group.Go(func() error { return c.collect(ctx, s, due, index) })
 		}
 	}
-	if err := group.Wait(); err != nil {
+	if err := cmp.Or(group.Wait(), c.collectLost(ctx, c.lost, index)); err != nil {
 		c.log.Debug("cannot free pool slots; will retry", "error", err)
 	}
 }
@@ -150,9 +156,11 @@ func (c *Collector) collect(ctx context.Context, s *table.Segment, due slot.Set,
 		c.remember(s.ID, hold{v, slots, blocks})
 		due = due.Minus(slots)
 	}
-	slots, _ := total(append(lost, infos...))
-	_, blocks := total(infos)
+	slots, blocks := total(infos)
 	c.mu.Lock()
+	if len(lost) > 0 {
+		c.lost[s.ID], _ = total(lost)
+	}
 	if slots != due {
 		c.failed[s.ID] = time.Now()
 	}
@@ -165,7 +173,7 @@ func (c *Collector) collect(ctx context.Context, s *table.Segment, due slot.Set,
 }
 
 // owners asks the copies about the wanted slots. A slot is lost if the table and every copy agree that no disk holds
-// it. Its owner is then unknown, but freeing it deletes nothing.
+// it. Its owner is then unknown.
 func (c *Collector) owners(ctx context.Context, s *table.Segment, wanted slot.Set) (found, lost []slot.Info) {
 	absent := s.Lacking(table.AnyCopy)
 	for i := 0; i < len(s.Copies) && wanted != ""; i++ {

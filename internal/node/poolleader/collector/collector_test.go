@@ -56,6 +56,10 @@ func (c *cluster) Page(_ context.Context, v blockstore.View, o slot.Owner, minIn
 	return c.pages[v], nil
 }
 
+func (c *cluster) EachPage(_ context.Context, _ blockstore.View, _ uint64, f func(slot.Owner) error) error {
+	return f(slot.Owner{Ino: dropped.Ino, Piece: filemap.PerPage})
+}
+
 func (c *cluster) Snapshots() []blockstore.View { return slices.Sorted(maps.Keys(c.pages))[1:] }
 
 func (c *cluster) Propose(context.Context, ...table.Change) error {
@@ -80,6 +84,9 @@ func TestWhatIsFreed(t *testing.T) {
 		"unknown owner":                 {prepare: func(c *cluster) { c.summary = nil }},
 		"lost":                          {prepare: (*cluster).lose, freed: true},
 		"lost, with a silent copy":      {prepare: func(c *cluster) { c.lose(); c.silent = io.EOF }},
+		"lost, with a live pointer":     {prepare: func(c *cluster) { c.lose(); c.pages[0] = page(true) }, stopped: true},
+		"lost, with a later snapshot":   {prepare: func(c *cluster) { c.lose(); c.pages[11] = page(true) }},
+		"lost, with an unreadable map":  {prepare: func(c *cluster) { c.lose(); c.pages[0] = nil }},
 		"lost, with a snapshot":         {prepare: func(c *cluster) { c.lose(); c.pages[5] = page(true) }},
 	} {
 		c, collector := newCluster()

@@ -207,7 +207,8 @@ func TestChangeOfCopies(t *testing.T) {
 	}
 }
 
-func TestALostSlotDoesNotBlockADrain(t *testing.T) {
+// A copy that lacks a slot may have all but one of its blocks, and a new copy has none.
+func TestADrainKeepsTheRemainsOfADamagedSlot(t *testing.T) {
 	w := newWorld(t, 2, 1000, 1000, 1000)
 	w.write(4)
 	w.apply(table.SetDiskState{Disk: 1, To: table.DiskDraining})
@@ -215,7 +216,12 @@ func TestALostSlotDoesNotBlockADrain(t *testing.T) {
 	for _, c := range w.Segments[0].Copies {
 		w.apply(table.SetMissing{Copy: table.CopyName{Disk: c.Disk, Segment: 1, ID: c.ID}, Missing: slot.SetOf(2)})
 	}
-	if plan := w.run(); w.DiskBlocks[1] > 0 || plan.HealBlocks == 0 {
-		t.Errorf("%+v remains of %+v", plan, w.Segments[0])
+	if plan := w.run(); len(w.Segments[0].Copies) != 3 || plan.HealBlocks == 0 {
+		t.Fatalf("%+v remains of %+v", plan, w.Segments[0])
+	}
+	w.Segments[0].Dropped = slot.SetOf(2)
+	w.apply(table.FreeSlots{Segment: 1, Slots: slot.SetOf(2)})
+	if w.finish(); w.DiskBlocks[1] > 0 {
+		t.Errorf("the drain does not end: %+v", w.Segments[0])
 	}
 }

@@ -1,0 +1,69 @@
+package collector
+
+import (
+	"context"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+)
+
+// searchPauseFactor is the pause after a search of all maps, in multiples of the time that the search took.
+const searchPauseFactor = 10
+
+// lostSlots are dropped slots whose owners no copy can name. A copy may still have most of such a slot's blocks.
+type lostSlots map[slot.SegmentID]slot.Set
+
+// collectLost frees the lost slots to which no map of any file points. One search serves all segments.
+func (c *Collector) collectLost(ctx context.Context, lost lostSlots, index uint64) error {
+	began := time.Now()
+	if len(lost) == 0 || began.Before(c.nextSearch) {
+		return nil
+	}
+	defer func() { c.nextSearch = time.Now().Add(searchPauseFactor * time.Since(began)) }()
+	live, err := c.search(ctx, blockstore.Live, lost, index)
+	if len(live) > 0 {
+		c.stop(live[0])
+	}
+	if _, stopped := c.Status(); err != nil || stopped != "" {
+		return err
+	}
+	for _, v := range c.cluster.Snapshots() {
+		held, err := c.search(ctx, v, lost, index)
+		if err != nil {
+			return err
+		}
+		for _, info := range held {
+			c.remember(info.Segment, hold{v, slot.SetOf(info.Slot), uint64(info.Mask.Count())})
+			lost[info.Segment] = lost[info.Segment].Minus(slot.SetOf(info.Slot))
+		}
+	}
+	var changes []table.Change
+	for id, slots := range lost {
+		if slots != "" {
+			changes = append(changes, table.FreeSlots{Segment: id, Slots: slots})
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return c.cluster.Propose(ctx, changes...)
+}
+
+// search returns the lost slots to which a view points.
+func (c *Collector) search(ctx context.Context, v blockstore.View, lost lostSlots,
+	index uint64) (used []slot.Info, err error) {
+	err = c.cluster.EachPage(ctx, v, index, func(o slot.Owner) error {
+		page, err := c.cluster.Page(ctx, v, o, index)
+		for end := o.Piece + filemap.PerPage; o.Piece < end && err == nil; o.Piece++ {
+			var p filemap.Pointer
+			if p, err = filemap.Get(page, o); lost[p.Segment].Has(p.Slot) {
+				used = append(used, slot.Info{Ref: p.Ref, Owner: o, Mask: p.Mask})
+			}
+		}
+		return err
+	})
+	return used, err
+}

@@ -1,0 +1,60 @@
+package poolleader
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+	"dfs/internal/wire/poolpb"
+)
+
+// reportOf is the report of a node with one working disk.
+func reportOf(node string, disk slot.DiskID, backlog uint64) *nodeReport {
+	return &nodeReport{ReportRequest: &poolpb.ReportRequest{Node: node, Since: &poolpb.Stamp{},
+		Disks: []*poolpb.DiskReport{{Id: uint64(disk), Health: poolpb.Health_HEALTH_OK, Backlog: backlog}}}}
+}
+
+func TestACloneThatTakesOverIsCheckedFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, tab := newRoster(), &table.Table{Disks: []table.Disk{{ID: 1, Node: "a"}}}
+		r.record(tab, reportOf("a", 1, 0))
+		time.Sleep(silentAfter)
+		refused := reportOf("b", 1, 0) // a refused disk has no backlog
+		refused.Disks[0].Problem = "the disk is a clone"
+		r.record(tab, refused)
+		tab.Disks[0].Node = "b"
+		reopened := reportOf("b", 1, 1)
+		reopened.Since = nil
+		for i, n := range []*nodeReport{refused, reportOf("b", 1, 9), reportOf("b", 1, 0), reopened} {
+			r.record(tab, n)
+			if got := r.reliable(table.Copy{Disk: 1}); got != (i == 2) {
+				t.Errorf("after report %d, reliable is %v", i, got)
+			}
+		}
+	})
+}
+
+func TestALateDiscardSparesTheLastCopyOfASlot(t *testing.T) {
+	for name, test := range map[string]struct {
+		missing           slot.Set
+		backlog           uint64
+		orders, takenBack int
+	}{
+		"the other copy is complete":  {orders: 1},
+		"the other copy lacks a slot": {missing: slot.SetOf(1), takenBack: 1},
+		"the other copy is unchecked": {backlog: 1},
+	} {
+		tab := &table.Table{Disks: []table.Disk{{ID: 1, Node: "a"}, {ID: 2, Node: "b"}},
+			Segments: []*table.Segment{{ID: 1, Slots: 2, Next: 2, Copies: []table.Copy{{Disk: 2, Missing: test.missing}}}},
+			Discards: []table.CopyName{{Disk: 1, Segment: 1}}}
+		r, returned := newRoster(), reportOf("a", 1, 0)
+		r.record(tab, reportOf("b", 2, test.backlog))
+		r.record(tab, returned)
+		orders, changes := r.reply(tab, returned, 1).Discards, r.upkeep(tab)
+		if len(orders) != test.orders || len(changes) != test.takenBack {
+			t.Errorf("%s: the orders are %v, and the changes %v", name, orders, changes)
+		}
+	}
+}
