@@ -101,21 +101,22 @@ func (k *keeper) nextPull() (segment slot.SegmentID, next *repair, wait time.Dur
 	return segment, next, wait
 }
 
-// sources returns the other copies, the most promising first. Equals are shuffled, which spreads the load.
+// sources returns the copies, the most promising first. Equals are shuffled, which spreads the load.
 func (k *keeper) sources(s *table.Segment) (from []pool.Location) {
 	locations, copies := k.drive.service.locations(), slices.Clone(s.Copies)
 	rand.Shuffle(len(copies), func(i, j int) { copies[i], copies[j] = copies[j], copies[i] })
 	rank := func(c table.Copy) uint64 { return 2*fields.Bit(locations[c.Disk].down) + fields.Bit(!c.Complete()) }
 	slices.SortStableFunc(copies, func(a, b table.Copy) int { return cmp.Compare(rank(a), rank(b)) })
 	for _, c := range copies {
-		if l, ok := locations[c.Disk]; ok && c.Disk != k.id {
+		// A damaged slot of this disk may have the blocks that the other copies lack.
+		if l, ok := locations[c.Disk]; ok && (c.Disk != k.id || !c.Pending) {
 			from = append(from, l.Location)
 		}
 	}
 	return from
 }
 
-// pull fetches and syncs the slots that a copy lacks. It returns those that no other copy has supplied.
+// pull fetches and syncs the slots that a copy lacks. It returns those that the copies have not supplied.
 func (k *keeper) pull(ctx context.Context, segment slot.SegmentID) (missing slot.Set, err error) {
 	c, listed := k.lookup(segment)
 	if !listed {

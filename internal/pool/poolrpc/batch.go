@@ -19,6 +19,7 @@ type read struct {
 	slot.Data
 	whole   *Slot // receives a pulled slot; Blocks is nil until a copy has supplied its owner and mask
 	refused bool  // a copy has refused the read as damaged
+	absent  bool  // a copy has none of the blocks
 }
 
 // batch is some reads of one segment.
@@ -42,6 +43,8 @@ func (b *batch) try(ctx context.Context, sources []source) {
 	for _, r := range b.reads {
 		if r.refused && len(r.Blocks) > 1 {
 			b.askForSingleBlocks(ctx, sources, r)
+		} else if r.refused && r.Mask != 0 && r.Blocks == nil {
+			b.assemble(ctx, sources, r)
 		}
 		if r.Mask != 0 {
 			left = append(left, r)
@@ -136,6 +139,8 @@ func (b *batch) ask(ctx context.Context, from source) error {
 				return refusal
 			case errors.Is(refusal, errors.KindCorrupt):
 				r.refused = true
+			case errors.Is(refusal, errors.KindNotExist):
+				r.absent = true
 			case refusal != nil && !lacks(refusal):
 				b.failed(from.Disk, refusal)
 			}
