@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/node/poolleader/healing"
-	"dfs/internal/ops/backup/logical"
 	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/placement"
@@ -146,8 +146,9 @@ func (t *term) EachPage(ctx context.Context, v blockstore.View, minIndex uint64,
 		chunks, next, err := t.Replica.ChangesLocal(ctx, 0, v, after)
 		for _, c := range chunks {
 			span := c.Span()
-			for i := uint64(0); logical.IsMap(span) && i < span.Count && err == nil; i++ {
-				if logical.HasBit(c.Written, i) {
+			isMap := layout.KindOfVDisk(span.VDisk) == layout.VDiskInode && filemap.IsPage(span.Block)
+			for i := uint64(0); isMap && i < span.Count && err == nil; i++ {
+				if c.Written[i/8]>>(i%8)&1 != 0 {
 					err = f(slot.Owner{Ino: span.VDisk, Piece: (span.Block + i - filemap.Base) * filemap.PerPage})
 				}
 			}
