@@ -6,7 +6,9 @@ import (
 	"os"
 	"slices"
 	"syscall"
+	"time"
 
+	"dfs/internal/base/bytime"
 	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
@@ -17,7 +19,7 @@ import (
 // The views that are not snapshots. The view of a snapshot is its log index.
 const (
 	liveView    = 0
-	virtualView = math.MaxUint64 // the two directories above the snapshots; no request has this view
+	virtualView = math.MaxUint64 // the directories above the snapshots; no request has this view
 )
 
 // The virtual directories.
@@ -27,6 +29,7 @@ const (
 
 	treeIno      = 1
 	snapshotsIno = 2
+	byTimeIno    = 3
 )
 
 // node is a file that a path has led to, with the client of its view.
@@ -96,10 +99,10 @@ func (n node) child(name string) (node, error) {
 	return node{attr, n.c}, err
 }
 
-// leadsIntoTree reports whether path goes through the virtual directory of the snapshots.
+// leadsIntoTree reports whether path goes through a virtual directory of snapshots.
 func (c *Client) leadsIntoTree(path string) bool {
 	parts := slices.DeleteFunc(split(path), func(name string) bool { return name == "." })
-	if len(parts) < 2 || parts[0] != treeName || parts[1] != snapshotsName {
+	if len(parts) < 2 || parts[0] != treeName || (parts[1] != snapshotsName && parts[1] != bytime.Dir) {
 		return false
 	}
 	n, err := c.walk(treeName, false)
@@ -121,16 +124,24 @@ func (c *Client) virtualEntries(dir, cookie uint64, only string) ([]virtualEntry
 		if wanted(snapshotsName, 1) {
 			entries = append(entries, virtualEntry{node{virtualAttr(snapshotsIno), c}, snapshotsName, 1})
 		}
+		if wanted(bytime.Dir, 2) {
+			entries = append(entries, virtualEntry{node{virtualAttr(byTimeIno), c}, bytime.Dir, 2})
+		}
 		return entries, nil
 	}
 	snapshots, err := c.conn.Snapshots(c.ctx)
+	names := bytime.Namer{}
 	for _, s := range snapshots {
-		if !wanted(string(s.GetName()), s.GetView()) {
+		name := string(s.GetName())
+		if dir == byTimeIno {
+			name = names.Next(time.Unix(s.GetTime().GetSeconds(), 0))
+		}
+		if !wanted(name, s.GetView()) {
 			continue
 		}
 		switch top, err := c.at(s.GetView()).root(); {
 		case err == nil:
-			entries = append(entries, virtualEntry{top, string(s.GetName()), s.GetView()})
+			entries = append(entries, virtualEntry{top, name, s.GetView()})
 		case errors.Is(err, errors.KindNotExist), errors.Is(err, errors.KindStale): // it lacks the subtree, or is removed
 		default:
 			return nil, err

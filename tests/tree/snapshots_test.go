@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -62,7 +63,7 @@ func inode(t *testing.T, stat func(string) (os.FileInfo, error), path string) ui
 func readSnapshot(t *testing.T, m *harness.Mount) {
 	old := m.Path(".dfs/snapshots/old/dir")
 	wantNames(t, m.Dir, "dir")
-	wantNames(t, m.Path(".dfs"), "accesslog", "snapshots", "stats")
+	wantNames(t, m.Path(".dfs"), "accesslog", "by-time", "snapshots", "stats")
 	wantNames(t, m.Path(".dfs/snapshots"), "old")
 	wantContent(t, m.Path("dir/large"), "new")
 	wantContent(t, old+"/link", large)
@@ -145,7 +146,7 @@ func makeRealName(t *testing.T, m, other *harness.Mount) {
 		},
 		"another mount": func() error { return os.Mkdir(other.Path(".dfs"), 0o755) },
 	} {
-		wantNames(t, name, "accesslog", "snapshots", "stats")
+		wantNames(t, name, "accesslog", "by-time", "snapshots", "stats")
 		if err := create(); err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
@@ -172,8 +173,8 @@ func readWithLibrary(t *testing.T, c *harness.Cluster) {
 	if got, err := client.Getxattr(old+"/large", "user.k"); string(got) != "v" {
 		t.Errorf("the extended attribute is %q, %v", got, err)
 	}
-	for dir, want := range map[string]string{"/": "dir", "/.dfs": "snapshots", "/.dfs/snapshots": "old"} {
-		if list, err := client.ReadDir(dir); len(list) != 1 || list[0].Name() != want || !list[0].IsDir() {
+	for dir, want := range map[string][]string{"/": {"dir"}, "/.dfs": {"by-time", "snapshots"}, "/.dfs/snapshots": {"old"}} {
+		if list, err := client.ReadDir(dir); !slices.EqualFunc(list, want, isDirNamed) {
 			t.Errorf("%s lists %v, %v", dir, list, err)
 		}
 	}

@@ -251,7 +251,7 @@ func TestNumberIsReusedOnlyWhenForgotten(t *testing.T) {
 	}
 	must(t, r.Release(ctx, h))
 	replace()
-	if n := len(r.snapshots.byView); n != 1 {
+	if n := len(r.snapshots.byPlace); n != 1 {
 		t.Errorf("%d branches are left for one snapshot", n)
 	}
 }

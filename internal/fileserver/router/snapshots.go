@@ -12,7 +12,14 @@ import (
 	"dfs/internal/base/errors"
 )
 
-// snapshots gives each snapshot that the mount meets a branch.
+// place is a snapshot in one of the virtual directories. The kernel allows a directory only one parent, so the places
+// of a snapshot cannot share node ids.
+type place struct {
+	dir  fs.Ino
+	view blockstore.View
+}
+
+// snapshots gives each place that the mount meets a branch.
 //
 // A branch keeps its number until its snapshot is removed, its last handle is closed, and the kernel has forgotten its
 // top. A dentry pins its parent, so the kernel then has no node of the branch, and no cached data under its number.
@@ -22,14 +29,14 @@ type snapshots struct {
 
 	mu       sync.RWMutex
 	byNumber map[uint64]*branch
-	byView   map[blockstore.View]*branch // nil for a snapshot that lacks the mounted directory
-	next     uint64                      // the number to try first
+	byPlace  map[place]*branch // nil for a snapshot that lacks the mounted directory
+	next     uint64            // the number to try first
 	kernel   fs.Knower
 }
 
 func (s *snapshots) init(source Views, o Options) {
 	s.source, s.options, s.next = source, o, firstSnapshot
-	s.byNumber, s.byView = map[uint64]*branch{}, map[blockstore.View]*branch{}
+	s.byNumber, s.byPlace = map[uint64]*branch{}, map[place]*branch{}
 }
 
 func (s *snapshots) setKernel(k fs.Knower) {
@@ -50,7 +57,7 @@ func (s *snapshots) branch(number uint64) (*branch, error) {
 // list returns the cluster's snapshots, and frees the branches of removed ones that are no longer in use.
 func (s *snapshots) list(ctx context.Context) ([]blockstore.Snapshot, error) {
 	s.mu.RLock()
-	older := slices.Collect(maps.Keys(s.byView)) // a branch that is made during the query may be missing from its result
+	older := slices.Collect(maps.Keys(s.byPlace)) // a branch that is made during the query may be missing from its result
 	s.mu.RUnlock()
 	list, err := s.source.Snapshots(ctx)
 	if err != nil {
@@ -58,33 +65,33 @@ func (s *snapshots) list(ctx context.Context) ([]blockstore.Snapshot, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, v := range older {
-		if !slices.ContainsFunc(list, func(s blockstore.Snapshot) bool { return s.View == v }) {
-			s.freeLocked(v)
+	for _, p := range older {
+		if !slices.ContainsFunc(list, func(s blockstore.Snapshot) bool { return s.View == p.view }) {
+			s.freeLocked(p)
 		}
 	}
 	return list, nil
 }
 
-func (s *snapshots) freeLocked(v blockstore.View) {
-	if b := s.byView[v]; b != nil {
+func (s *snapshots) freeLocked(p place) {
+	if b := s.byPlace[p]; b != nil {
 		if b.opens.Load() > 0 || s.kernel == nil || s.kernel.Knows(b.node(b.root)) {
 			return
 		}
 		delete(s.byNumber, b.number)
 	}
-	delete(s.byView, v)
+	delete(s.byPlace, p)
 }
 
 // open returns the branch of a snapshot. It returns nil if the snapshot has nothing to show to this mount.
-func (s *snapshots) open(ctx context.Context, v blockstore.View) (*branch, error) {
+func (s *snapshots) open(ctx context.Context, p place) (*branch, error) {
 	s.mu.RLock()
-	b, met := s.byView[v]
+	b, met := s.byPlace[p]
 	s.mu.RUnlock()
 	if met {
 		return b, nil
 	}
-	files := s.source.At(v)
+	files := s.source.At(p.view)
 	root, err := resolve(ctx, files, s.options)
 	if err == nil {
 		_, err = files.GetAttr(ctx, s.options.Owner, root) // the subtree of a confined client may be missing
@@ -94,12 +101,12 @@ func (s *snapshots) open(ctx context.Context, v blockstore.View) (*branch, error
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if b, met = s.byView[v]; !met && err == nil {
-		if b, err = s.addLocked(files, root); err != nil {
+	if b, met = s.byPlace[p]; !met && err == nil {
+		if b, err = s.addLocked(files, root, p.dir); err != nil {
 			return nil, err
 		}
 	}
-	s.byView[v] = b
+	s.byPlace[p] = b
 	return b, nil
 }
 
@@ -109,7 +116,7 @@ func isAbsent(err error) bool {
 }
 
 // addLocked makes a branch. Numbers go round, so that a freed number rests for as long as possible.
-func (s *snapshots) addLocked(files fs.FileSystem, root fs.Ino) (*branch, error) {
+func (s *snapshots) addLocked(files fs.FileSystem, root, parent fs.Ino) (*branch, error) {
 	for range lastSnapshot - firstSnapshot + 1 {
 		number := s.next
 		if s.next++; s.next > lastSnapshot {
@@ -118,7 +125,7 @@ func (s *snapshots) addLocked(files fs.FileSystem, root fs.Ino) (*branch, error)
 		// A reply that names the top may have been on its way to the kernel when the number was freed.
 		if s.byNumber[number] == nil && (s.kernel == nil || !s.kernel.Knows(fs.Ino(number<<branchShift)|fs.RootIno)) {
 			s.byNumber[number] = &branch{files: files, number: number, prefix: fs.Ino(number << branchShift),
-				root: root, parent: snapshotsNode, opens: new(atomic.Int64)}
+				root: root, parent: parent, opens: new(atomic.Int64)}
 			return s.byNumber[number], nil
 		}
 	}

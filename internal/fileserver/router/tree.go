@@ -9,6 +9,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/activity"
+	"dfs/internal/base/bytime"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver/snapview"
 )
@@ -20,6 +21,7 @@ const (
 	statsNode     fs.Ino = treeBranch<<branchShift | 3
 	// AccessLogNode is the node id of the access log.
 	AccessLogNode fs.Ino = treeBranch<<branchShift | 4
+	byTimeNode    fs.Ino = treeBranch<<branchShift | 5
 )
 
 // The cookies of a virtual directory. The entries of treeEntries and the snapshots' log indexes follow cookieDotDot.
@@ -33,6 +35,7 @@ var treeEntries = []fs.DirEntry{
 	{Name: "accesslog", Ino: AccessLogNode, Type: syscall.S_IFREG, Cookie: cookieDotDot + 1},
 	{Name: "snapshots", Ino: snapshotsNode, Type: syscall.S_IFDIR, Cookie: cookieDotDot + 2},
 	{Name: "stats", Ino: statsNode, Type: syscall.S_IFREG, Cookie: cookieDotDot + 3},
+	{Name: bytime.Dir, Ino: byTimeNode, Type: syscall.S_IFDIR, Cookie: cookieDotDot + 4},
 }
 
 // tree is the file system of the virtual directories and files. The kernel may cache nothing of them.
@@ -74,8 +77,8 @@ func (t tree) GetAttr(_ context.Context, _ *fs.Caller, node fs.Ino) (fs.Entry, e
 }
 
 func (t tree) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name string) (fs.Entry, error) {
-	if dir == snapshotsNode {
-		e, err := t.lookupSnapshot(ctx, c, name)
+	if holdsSnapshots(dir) {
+		e, err := t.lookupSnapshot(ctx, c, dir, name)
 		if errors.Is(err, errors.KindStale) { // it was removed just now
 			err = errors.Of(errors.KindNotExist)
 		}
@@ -87,14 +90,29 @@ func (t tree) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name string)
 	return fs.Entry{}, errors.Of(errors.KindNotExist)
 }
 
-func (t tree) lookupSnapshot(ctx context.Context, c *fs.Caller, name string) (fs.Entry, error) {
+func holdsSnapshots(dir fs.Ino) bool { return dir == snapshotsNode || dir == byTimeNode }
+
+// snapshotsIn returns the snapshots with the names that they have in dir.
+func (t tree) snapshotsIn(ctx context.Context, dir fs.Ino) ([]blockstore.Snapshot, error) {
 	list, err := t.snapshots.list(ctx)
+	if dir == byTimeNode {
+		list = slices.Clone(list)
+		names := bytime.Namer{}
+		for i, s := range list {
+			list[i].Name = names.Next(s.Time)
+		}
+	}
+	return list, err
+}
+
+func (t tree) lookupSnapshot(ctx context.Context, c *fs.Caller, dir fs.Ino, name string) (fs.Entry, error) {
+	list, err := t.snapshotsIn(ctx, dir)
 	if err != nil {
 		return fs.Entry{}, err
 	}
 	var b *branch
 	if i := slices.IndexFunc(list, func(s blockstore.Snapshot) bool { return s.Name == name }); i >= 0 {
-		if b, err = t.snapshots.open(ctx, list[i].View); err != nil {
+		if b, err = t.snapshots.open(ctx, place{dir, list[i].View}); err != nil {
 			return fs.Entry{}, err
 		}
 	}
@@ -123,20 +141,20 @@ func (t tree) ReadDir(ctx context.Context, h fs.Handle, cookie uint64, _ bool, y
 			return nil
 		}
 	}
-	if dir == snapshotsNode {
-		return t.listSnapshots(ctx, cookie, yield)
+	if holdsSnapshots(dir) {
+		return t.listSnapshots(ctx, dir, cookie, yield)
 	}
 	return nil
 }
 
-func (t tree) listSnapshots(ctx context.Context, cookie uint64, yield func(fs.DirEntry) bool) error {
-	list, err := t.snapshots.list(ctx)
+func (t tree) listSnapshots(ctx context.Context, dir fs.Ino, cookie uint64, yield func(fs.DirEntry) bool) error {
+	list, err := t.snapshotsIn(ctx, dir)
 	for _, s := range list {
 		at := cookieDotDot + uint64(s.View)
 		if at <= cookie {
 			continue
 		}
-		switch b, err := t.snapshots.open(ctx, s.View); {
+		switch b, err := t.snapshots.open(ctx, place{dir, s.View}); {
 		case err != nil && !errors.Is(err, errors.KindStale):
 			return err
 		case b != nil && !yield(fs.DirEntry{Name: s.Name, Ino: b.node(b.root), Type: syscall.S_IFDIR, Cookie: at}):
