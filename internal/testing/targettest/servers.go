@@ -62,8 +62,8 @@ func must(t testing.TB, err error) {
 // Directory presents a directory like the servers. It has no connections to cut.
 func Directory(t testing.TB, dir string) *Server { return &Server{Dir: dir, url: dir, t: t} }
 
-// program finds what scripts/setup.sh has installed.
-func program(t testing.TB, name string) string {
+// Program finds what scripts/setup.sh has installed.
+func Program(t testing.TB, name string) string {
 	places := []string{name, "/usr/sbin/" + name}
 	for dir, _ := os.Getwd(); len(dir) > 1; dir = filepath.Dir(dir) {
 		places = append(places, filepath.Join(dir, "bin", name))
@@ -91,7 +91,7 @@ func NewSSHKey(t testing.TB, path string) ssh.PublicKey {
 
 // SFTP serves dir with OpenSSH, which it starts for each connection as inetd would. flags are those of sftp-server.
 func SFTP(t testing.TB, dir, flags string) *Server {
-	sshd, home := program(t, "sshd"), t.TempDir()
+	sshd, home := Program(t, "sshd"), t.TempDir()
 	me, err := user.Current()
 	must(t, err)
 	_ = os.Mkdir("/run/sshd", 0o755) // only root's sshd needs it
@@ -123,7 +123,7 @@ func S3(t testing.TB, dir string) *Server {
 	must(t, err)
 	inner := free.Addr().String()
 	must(t, free.Close())
-	cmd := exec.Command(program(t, "versitygw"), "--port", inner, "--quiet", "--keep-alive",
+	cmd := exec.Command(Program(t, "versitygw"), "--port", inner, "--quiet", "--keep-alive",
 		"posix", "--sidecar", home, dir)
 	cmd.Env = []string{"ROOT_ACCESS_KEY=" + access, "ROOT_SECRET_KEY=" + secret, "AWS_EC2_METADATA_DISABLED=true"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -1,0 +1,41 @@
+package harness
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// MainInOwnNetworkAndMounts is MainInOwnNetwork in a private mount namespace, so tests may mount over system paths.
+func MainInOwnNetworkAndMounts(m *testing.M) {
+	if os.Getenv(ownNetworkVar) != "" {
+		if err := releaseInheritedMounts(); err != nil {
+			fmt.Fprintln(os.Stderr, "the mounts of these tests:", err)
+			os.Exit(1)
+		}
+	}
+	mainInNamespaces(m, syscall.CLONE_NEWNS)
+}
+
+// releaseInheritedMounts detaches this namespace's copies of other tests' mounts. A copy would keep its file system
+// alive after the owner has unmounted the original.
+func releaseInheritedMounts() error {
+	own, err := os.Readlink("/proc/self/ns/mnt")
+	if err != nil {
+		return err
+	}
+	if parent, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", os.Getppid())); err != nil || parent == own {
+		return fmt.Errorf("the process has no mount namespace of its own: unset %s", ownNetworkVar)
+	}
+	table, err := os.ReadFile("/proc/self/mounts")
+	for line := range strings.Lines(string(table)) {
+		fields := strings.Split(line, " ")
+		dir, kind := strings.ReplaceAll(fields[1], `\040`, " "), fields[2]
+		if strings.HasSuffix(kind, ".dfs") || strings.HasPrefix(dir, os.TempDir()+"/Test") {
+			_ = syscall.Unmount(dir, syscall.MNT_DETACH) // the mount may have gone with its parent
+		}
+	}
+	return err
+}
