@@ -73,6 +73,12 @@ unpack_promtool() (
 	dpkg-deb --fsys-tarfile "$dir"/*.deb | tar -xO ./usr/bin/promtool >"$dir/promtool" && install -D "$dir/promtool" bin/promtool
 )
 
+# disable_units takes one unit at a time, because systemctl refuses a list with a unit that this release lacks.
+disable_units() {
+	local unit
+	for unit; do systemctl disable --quiet "$unit" || true; done
+}
+
 # install_peer COMMAND PACKAGE ["UNITS"] installs a part of a peer, unless COMMAND is there. Some releases'
 # packages enable and start their services, which listen on every interface. So the units are masked during the
 # installation and disabled after it. A failure is not fatal: the benchmark reports the peer as missing.
@@ -84,7 +90,9 @@ install_peer() (
 	units=${3:-}
 	if [ -n "$units" ] && [ -d /run/systemd/system ]; then
 		systemctl mask --quiet --runtime $units || { say "$2 is not installed, because its services could not be masked"; exit 0; }
-		trap 'systemctl unmask --quiet --runtime $units && systemctl disable --quiet $units || true' EXIT
+		trap 'systemctl unmask --quiet --runtime $units && disable_units $units || true' EXIT
+	elif have systemctl; then # an image that may boot later
+		trap 'disable_units $units' EXIT
 	fi
 	say "installing $2"
 	apt-get update -qq || true
@@ -189,5 +197,17 @@ if [ "$purpose" = test ]; then # the servers of tests/repository
 		CGO_ENABLED=0 GOBIN=$PWD/bin nice "$gocmd" install github.com/versity/versitygw/cmd/versitygw@v1.8.0 >&2 ||
 			say "versitygw could not be built, so the tests of S3 will fail"
 	fi
+fi
+if [ "$purpose" = test ]; then # tests/recipes; a package with services comes before those that depend on it
+	install_peer smbd samba "smbd.service nmbd.service samba-ad-dc.service"
+	install_peer "" samba-vfs-modules
+	install_peer "" python3-samba
+	install_peer smbclient smbclient
+	install_peer rpcbind rpcbind "rpcbind.service rpcbind.socket"
+	install_peer rpc.statd nfs-common "nfs-client.target rpc-statd.service"
+	install_peer ganesha.nfsd nfs-ganesha "nfs-ganesha.service nfs-ganesha-lock.service"
+	install_peer "" nfs-ganesha-vfs
+	install_peer nfs-cp libnfs-utils
+	install_peer rclone rclone
 fi
 echo "$gocmd"
