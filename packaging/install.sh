@@ -36,6 +36,9 @@ each_file() {
 	$1 644 "$prefix/share/fish/vendor_completions.d/dfs.fish" "$native" completion fish
 	$1 644 "$prefix/share/dfs/alerts.yml" cat "$here/monitoring/alerts.yml"
 	$1 644 "$prefix/share/dfs/dashboard.json" cat "$here/monitoring/dashboard.json"
+	for name in smb.conf ganesha.conf; do
+		$1 644 "$prefix/share/dfs/examples/$name" cat "$here/examples/$name"
+	done
 }
 
 unit() { sed "s|@BINDIR@|$prefix/bin|" "$here/systemd/$1"; }

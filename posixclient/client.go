@@ -24,6 +24,7 @@
 // client finds no node within half a minute it is gone, and calls say so (ENOENT or ESTALE).
 //
 // The path /.dfs/snapshots/NAME leads to a snapshot, which is read-only. A listing of the root does not show .dfs.
+// The directory /.dfs/by-time has the same snapshots, named by their time.
 package posixclient
 
 import (

@@ -47,6 +47,7 @@ func (l layout) files(t *testing.T, binary string) map[string]string {
 		"lib/systemd/system/dfs-mounted.target", "lib/systemd/system/dfs-share@.service",
 		"share/bash-completion/completions/dfs", "share/fish/vendor_completions.d/dfs.fish", "share/zsh/" + l.zsh + "/_dfs",
 		"share/dfs/alerts.yml", "share/dfs/dashboard.json",
+		"share/dfs/examples/smb.conf", "share/dfs/examples/ganesha.conf",
 		"share/man/man8/mount.dfs.8" + l.manSuffix, "share/man/man8/umount.dfs.8" + l.manSuffix}
 	for _, page := range commandPages(t, binary) {
 		plain = append(plain, "share/man/man1/"+page+".1"+l.manSuffix)

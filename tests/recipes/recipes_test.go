@@ -41,6 +41,7 @@ func TestRecipes(t *testing.T) {
 	s := site{Cluster: harness.Start(t, harness.Options{TLS: true})}
 	cover(t, "/mnt", "/run")
 	s.other, s.served = s.Mount(), s.mountAt(t, mountPoint, "-o", "dirsync")
+	mkdir(t, s.other.Dir) // so that no permission stops an upload that leaves the share
 	mkdir(t, s.path(""))
 	t.Run("Samba", s.testSamba)
 	t.Run("NFS", s.testNFS)
