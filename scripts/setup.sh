@@ -208,6 +208,5 @@ if [ "$purpose" = test ]; then # tests/recipes; a package with services comes be
 	install_peer ganesha.nfsd nfs-ganesha "nfs-ganesha.service nfs-ganesha-lock.service"
 	install_peer "" nfs-ganesha-vfs
 	install_peer nfs-cp libnfs-utils
-	install_peer rclone rclone
 fi
 echo "$gocmd"
