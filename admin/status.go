@@ -89,6 +89,8 @@ type Status struct {
 	BackupJobs []BackupJob `json:"backup_jobs,omitempty"`
 	// Pool is nil if the pool is not enabled, or if the leader did not report on it.
 	Pool *Pool `json:"pool,omitempty"`
+	// Quotas is empty if there are none, or if the leader did not report on them.
+	Quotas []Quota `json:"quotas,omitempty"`
 	// Leader is the leader's own report, or nil.
 	Leader *raftstore.Status `json:"-"`
 

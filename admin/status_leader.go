@@ -37,5 +37,8 @@ func (c *Client) askLeader(ctx context.Context, s *Status) {
 			}
 		})
 	}
+	if s.Leader.ActiveFeatures.Has(blockstore.FeatureQuotas) {
+		asks.Go(func() { s.Quotas, _ = quotasAt(ctx, conn, false) })
+	}
 	asks.Wait()
 }

@@ -69,6 +69,7 @@ func (s *Status) addWarnings(now time.Time) {
 	}
 	s.warnOfFilling()
 	s.warnOfPool()
+	s.warnOfQuotas()
 	s.warnOfGrowth()
 	s.warnOfSnapshots(now)
 	s.warnOfJobs(now)

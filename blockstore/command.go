@@ -54,15 +54,16 @@ const (
 	CmdDeleteSnapshot
 	CmdSetHeld
 	CmdChangePool
+	CmdGrantAllowance
 
-	commandKindLast = CmdChangePool
+	commandKindLast = CmdGrantAllowance
 )
 
 // String names the kind for logs.
 func (k CommandKind) String() string {
 	names := [...]string{"", "OpenWriter", "CloseWriter", "FenceWriter", "BeginEpoch", "AttachWriter", "Write",
 		"TakeInodes", "Reserve", "Unreserve", "ForgetRetired", "SetSetting", "ReserveBeyond", "ActivateFeatures", "ChangeCatalog",
-		"CreateSnapshot", "DeleteSnapshot", "SetHeld", "ChangePool"}
+		"CreateSnapshot", "DeleteSnapshot", "SetHeld", "ChangePool", "GrantAllowance"}
 	if k == 0 || int(k) >= len(names) {
 		return fmt.Sprintf("command kind %d", uint8(k))
 	}

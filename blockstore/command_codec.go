@@ -6,6 +6,7 @@ import (
 
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/quota"
 	"dfs/internal/pool/table"
 	"dfs/wal"
 )
@@ -173,6 +174,10 @@ func (c *Command) Validate() error {
 	}
 	if c.Kind == CmdChangePool {
 		_, err := table.Decode(c.Record)
+		return err
+	}
+	if c.Kind == CmdGrantAllowance {
+		_, err := quota.DecodeClaim(c.Record)
 		return err
 	}
 	if c.Kind == CmdChangeCatalog {

@@ -17,8 +17,9 @@ const (
 	FeatureCatalog   Features = 1 << iota // the replicated key/value table
 	FeatureSnapshots                      // snapshots of the whole store
 	FeaturePool                           // file contents on pool disks; only dfs pool enable activates it
+	FeatureQuotas                         // directory quotas; the first dfs quota set activates it
 
-	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool
+	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool | FeatureQuotas
 )
 
 // SupportedFeatures is the set that founding a cluster and dfs upgrade finish activate.
@@ -33,7 +34,7 @@ func (f Features) Has(want Features) bool { return f&want == want }
 
 // Names lists the features in bit order. A feature of a newer binary is named by its bit, as in "feature-7".
 func (f Features) Names() []string {
-	known := [...]string{"catalog", "snapshots", "pool"}
+	known := [...]string{"catalog", "snapshots", "pool", "quotas"}
 	names := []string{}
 	for rest := uint64(f); rest != 0; rest &= rest - 1 {
 		if bit := bits.TrailingZeros64(rest); bit < len(known) {

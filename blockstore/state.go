@@ -51,6 +51,7 @@ type State struct {
 	catalog    catalog
 	snapshots  snapshotTable
 	pool       poolSection
+	quotas     quotaSection
 }
 
 // writer is a live writer.
@@ -233,6 +234,7 @@ func (s *State) live(id WriterID, token Token) (*writer, error) {
 //	ActivateFeatures  activates the features in Value, unless a writer above Writer is live
 //	ChangeCatalog     see CatalogCommand
 //	ChangePool        see changePool
+//	GrantAllowance    see grantAllowance
 //	CreateSnapshot, DeleteSnapshot, SetHeld  see CreateSnapshotCommand, DeleteSnapshotCommand, SetHeldCommand
 func (s *State) Apply(index uint64, cmd Command) (Result, *wal.Record) {
 	if index <= s.applied {
@@ -270,8 +272,13 @@ func (s *State) Apply(index uint64, cmd Command) (Result, *wal.Record) {
 		res.Err = s.changeCatalog(index, &cmd)
 	case CmdChangePool:
 		res.Err = s.changePool(index, &cmd)
+	case CmdGrantAllowance:
+		res.Err = s.grantAllowance(index, &cmd)
 	case CmdCreateSnapshot, CmdDeleteSnapshot, CmdSetHeld:
-		return s.applySnapshotCommand(index, &cmd), nil
+		res = s.applySnapshotCommand(index, &cmd)
+		if cmd.Kind == CmdCreateSnapshot && res.Err == nil && s.features.Has(FeatureQuotas) {
+			s.quotas.Mark(index)
+		}
 	}
 	return res, nil
 }

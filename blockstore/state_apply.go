@@ -75,6 +75,7 @@ func (s *State) endWriter(id WriterID, nothingLeft bool) error {
 	}
 	w := s.writers[i]
 	s.pool.EndWriter(s.applied, uint64(id))
+	s.quotas.EndWriter(uint64(id))
 	s.reserved -= w.reserved
 	s.rangeCount -= len(w.inodes)
 	if w.seq > 0 && !nothingLeft {
@@ -134,7 +135,7 @@ func (s *State) write(index uint64, cmd *Command) (Result, *wal.Record) {
 		return refuse(&UndecodableError{Index: index, Cause: err})
 	}
 	rec := cmd.checked
-	if err := s.accountRecord(index, w, rec); err != nil {
+	if err := s.chargeRecord(index, w, rec); err != nil {
 		return refuse(err)
 	}
 	s.snapshots.charge(rec)

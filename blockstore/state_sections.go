@@ -30,6 +30,9 @@ func (s *State) sections() []section {
 	if s.features.Has(FeaturePool) {
 		list = append(list, &s.pool)
 	}
+	if s.features.Has(FeatureQuotas) {
+		list = append(list, &s.quotas)
+	}
 	return list
 }
 

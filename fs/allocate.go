@@ -150,8 +150,10 @@ func (ss *session) allocateFrom(ctx context.Context, n *node, a *allocation) err
 			return err
 		}
 		a.at = max(a.at, next*blockSize)
-	case first && a.pooled:
 	case first:
+		if err := ss.fitsQuota(ctx, in, (a.to-a.from)/blockSize); err != nil || a.pooled {
+			return err
+		}
 		return ss.roomFor(ctx, in, (a.to-a.from)/blockSize)
 	case a.mode&fallocKeepSize == 0 && in.Size < a.at:
 		a.at = a.to // it was truncated since the last window: as if that had come after all of them

@@ -252,6 +252,7 @@ func (ss *session) newFile(ctx context.Context, t *tx, dir *node, din *layout.In
 			in.Mode &^= syscall.S_ISGID // or it would run with a group that its maker is not in
 		}
 	}
+	in.Quota.Within = din.Tree()
 	t.create(n, in)
 	switch {
 	case in.IsSymlink():
@@ -365,6 +366,9 @@ func (ss *session) link(ctx context.Context, c *Caller, t *tx, dn, n *node, name
 		return errors.Of(errors.KindTooManyLinks)
 	}
 	in := t.edit(n)
+	if err := t.linkLabel(ctx, in, din); err != nil {
+		return err
+	}
 	if in.Flags&layout.FlagOrphan != 0 {
 		if !ss.s.handles.isOpen(n.ino) {
 			return errors.Of(errors.KindNotExist)

@@ -9,6 +9,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/quota"
 	"dfs/internal/pool"
 )
 
@@ -46,6 +47,8 @@ type Options struct {
 	SessionEnded func(cause error)
 	// Pool is for dfs's own use. It returns a session's client of the pool. Without it, pooled data cannot be read.
 	Pool func(blockstore.Session) pool.Client
+	// Quotas is for dfs's own use. Without it, changes are charged to quotas but never refused.
+	Quotas func(blockstore.Session) quota.Leader
 	// Now is the clock for time stamps (default time.Now).
 	Now func() time.Time
 	// Logger; nil discards.

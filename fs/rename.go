@@ -28,6 +28,7 @@ type renaming struct {
 	dn, ndn, cn, vn *node
 	treeLock        bool      // LockRename is held
 	checked         [2]uint64 // child and victim for which the walk found no loop
+	crossing        crossing
 }
 
 // Rename moves a name, replacing another atomically.
@@ -64,6 +65,9 @@ func (s *Server) Rename(ctx context.Context, c *Caller, dir Ino, name string, ne
 			}
 		}()
 		for {
+			if err := ss.findCrossing(ctx, &r); err != nil {
+				return err
+			}
 			again, err := ss.renameOnce(ctx, &r)
 			if err != nil || !again {
 				return err
@@ -103,6 +107,9 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 	}
 	t := ss.newTx()
 	defer t.done()
+	if again, err := t.renameLabels(r); err != nil || again {
+		return again, err
+	}
 	later, err := ss.renameChange(ctx, t, r)
 	if err == nil && r.whiteout != 0 {
 		err = ss.leaveWhiteout(ctx, t, r, p.of(r.whiteout))

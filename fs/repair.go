@@ -115,6 +115,8 @@ func (r *repair) run(ctx context.Context) (applied bool, err error) {
 		return r.dropSlot(ctx, r.Slot)
 	case fsck.PunchLost:
 		return r.punchLost(ctx, r.Slot)
+	case fsck.ChargeBlocks, fsck.ChargeFiles, fsck.DeclareQuota:
+		return r.correctLedger(ctx)
 	}
 	return false, errors.New(errors.KindTooNew, "repair action %d is unknown: use a newer dfs", r.Action)
 }
@@ -201,6 +203,7 @@ func (r *repair) name(ctx context.Context, in *layout.Inode) error {
 	if err := d.Insert(name, in.Ino, in.Mode&typeMask); err != nil {
 		return errors.New(errors.KindOf(err), "making /%s/%s: %w", lostAndFound, name, err)
 	}
+	relabel(in, home.Tree(), in.Quota.Limit)
 	if in.IsDir() {
 		in.Parent = r.Dir
 		d.In.Nlink++

@@ -193,6 +193,10 @@ func (s *Server) do(ctx context.Context, f func(*session) error) error {
 			ss.leave()
 			continue
 		}
+		if errors.Is(err, errors.KindQuota) && Written(err) == 0 && ss.reaper.awaitSpace(ctx, reaped) {
+			ss.leave()
+			continue
+		}
 		if tellsState(err) {
 			// A refusal is an answer, too. The locks are given back by now; but while the session lives nobody else
 			// had them when this one looked.

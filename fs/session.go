@@ -6,11 +6,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"dfs/fs/internal/allowance"
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/direct"
 	"dfs/fs/internal/mover"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
+	"dfs/internal/base/quota"
 	"dfs/internal/pool"
 )
 
@@ -40,6 +42,8 @@ type session struct {
 	pool       pool.Client // nil without Options.Pool
 	mover      *mover.Mover
 	queue      *direct.Queue // is be.Log
+	quotas     quota.Leader  // nil without Options.Quotas
+	allowances *allowance.Stock
 
 	reaper   reaper
 	sweeper  sweeper
@@ -66,6 +70,10 @@ func newSession(s *Server, be Backend) *session {
 	if s.opts.Pool != nil {
 		ss.pool = s.opts.Pool(be.Clerk.Session())
 	}
+	if s.opts.Quotas != nil {
+		ss.quotas = s.opts.Quotas(be.Clerk.Session())
+	}
+	ss.allowances = allowance.New(ss.quotas, &ss.commitMu)
 	ss.mover = mover.New(moverHost{source}, ss.pool, s.log)
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}
 	ss.reaper.ss = ss

@@ -1,6 +1,7 @@
 package fs
 
 import (
+	"cmp"
 	"context"
 
 	"dfs/blockstore"
@@ -48,11 +49,11 @@ func (s spaceSource) TakeInodes(ctx context.Context, n uint64) (blockstore.Inode
 	return r, err
 }
 
-// ReturnReservation gives back the reserved blocks that no operation has taken. The clerk calls it for a recall.
+// ReturnReservation gives back the unused reserved blocks and allowances. The clerk calls it for a recall.
 func (s *Server) ReturnReservation(ctx context.Context) error {
 	return s.do(ctx, func(ss *session) error {
 		ss.blocks.NoteScarce()
-		return ss.unreserve(ctx)
+		return cmp.Or(ss.unreserve(ctx), ss.releaseAllowances(ctx))
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"syscall"
 
+	"dfs/fs/internal/allowance"
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/grants"
 	"dfs/fs/internal/space"
@@ -37,6 +38,7 @@ type tx struct {
 	optional   bool            // the operation fails rather than waits for room
 	adopts     *grants.Run     // the slots of a move, which changes nothing that programs see
 	stream     stream
+	bill       allowance.Bill
 }
 
 type txInode struct {
@@ -64,7 +66,7 @@ func (t *tx) done() {
 	clear(t.inodes)
 	clear(t.op.Ranges)
 	*t = tx{
-		inodes: t.inodes[:0], blocks: t.blocks, orph: t.orph[:0], done_: true,
+		inodes: t.inodes[:0], blocks: t.blocks, orph: t.orph[:0], done_: true, bill: t.bill.Emptied(),
 		op: wal.Op{Record: wal.Record{Ranges: t.op.Ranges[:0]}},
 	}
 	txPool.Put(t)
@@ -141,6 +143,7 @@ func (t *tx) commit(ctx context.Context) error {
 		defer q.leave()
 	}
 	t.blocks.Assemble(&t.op)
+	t.assembleBill()
 	delta := t.delta
 	for i := range t.inodes {
 		delta += contents.StoreDelta(t.inodes[i].old, t.inodes[i].new)
@@ -157,12 +160,12 @@ func (t *tx) commit(ctx context.Context) error {
 		ss.blocks.Return(taken)
 		return err
 	}
-	missing, err := t.hand(delta, taken)
+	missing, err := t.handWithinQuota(ctx, delta, taken)
 	if missing > 0 {
 		// Whoever removes something from a full store may need a page for it, and gives back more later.
 		if err = ss.reserve(ctx, missing, true); err == nil {
 			taken += missing
-			_, err = t.hand(delta, taken)
+			_, err = t.handWithinQuota(ctx, delta, taken)
 		}
 	}
 	if err != nil {
@@ -222,6 +225,9 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 	if missing = delta + ss.orph.lacks(t) - taken; missing > 0 {
 		return missing, nil
 	}
+	if !ss.allowances.Lacks(&t.bill).IsZero() {
+		return 0, errNoAllowance
+	}
 	pages := ss.orph.assign(t)
 	t.op.AllocDelta = delta + pages
 	gen, err := t.submit(taken)
@@ -233,6 +239,7 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 		return 0, err
 	}
 	t.gen = gen
+	ss.allowances.Spend(&t.bill)
 	ss.orph.committed(t)
 	return 0, nil
 }

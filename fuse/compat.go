@@ -17,6 +17,7 @@ type completeFS struct {
 	fs.ShrinkWatcher
 	inodeChecker
 	mountSyncer
+	quotaReporter
 }
 
 // adaptFS adds a fallback for each method that f lacks.
@@ -25,6 +26,7 @@ func adaptFS(f fs.FileSystem) completeFS {
 	return completeFS{
 		f, compat.Or[fs.KernelIO](f, b), compat.Or[fs.NameHolder](f, b), compat.Or[fs.KernelVoider](f, b),
 		compat.Or[fs.ShrinkWatcher](f, b), compat.Or[inodeChecker](f, b), compat.Or[mountSyncer](f, b),
+		compat.Or[quotaReporter](f, b),
 	}
 }
 
@@ -46,4 +48,13 @@ func (b basicFS) ReadIO(ctx context.Context, h fs.Handle, dst []byte, off uint64
 func (b basicFS) WriteIO(ctx context.Context, h fs.Handle, data []byte, off uint64, _ fs.IOKind,
 	killPriv, atEnd bool) (uint64, error) {
 	return b.WriteAs(ctx, h, data, off, killPriv, atEnd)
+}
+
+// quotaReporter reports space within the quotas around an inode.
+type quotaReporter interface {
+	StatFSAt(ctx context.Context, c *fs.Caller, ino fs.Ino) (fs.StatFS, error)
+}
+
+func (b basicFS) StatFSAt(ctx context.Context, _ *fs.Caller, _ fs.Ino) (fs.StatFS, error) {
+	return b.StatFS(ctx)
 }

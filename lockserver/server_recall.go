@@ -22,7 +22,7 @@ func (s *Server) Recall(ctx context.Context) error {
 			reserving[w.ID] = w.Reserved > 0
 		}
 	})
-	b, err := s.beginBarrier(func(session *session, number uint64) bool {
+	return s.recall(ctx, func(session *session, number uint64) bool {
 		if !reserving[session.id] {
 			return false
 		}
@@ -32,6 +32,24 @@ func (s *Server) Recall(ctx context.Context) error {
 		session.recallWanted = number
 		return true
 	})
+}
+
+// RecallFrom is for dfs's own use. It is a Recall from the given writers, for which all other sessions flush too.
+func (s *Server) RecallFrom(ctx context.Context, writers map[uint64]bool) error {
+	return s.recall(ctx, func(session *session, number uint64) bool {
+		recalled := writers[uint64(session.id)]
+		if session.synced >= session.syncWanted || recalled && !session.owesRecall() {
+			session.recallDeadline = time.Now().Add(recallWait)
+		}
+		if recalled {
+			session.recallWanted = number
+		}
+		return true
+	})
+}
+
+func (s *Server) recall(ctx context.Context, enlist func(*session, uint64) bool) error {
+	b, err := s.beginBarrier(enlist)
 	if err != nil {
 		return err
 	}

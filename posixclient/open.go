@@ -128,7 +128,7 @@ func (c *Client) create(path string, flags uint32, perm os.FileMode) (*File, err
 func (c *Client) createExclusive(path string, p place, flags uint32, perm os.FileMode) (*File, error) {
 	f, err := c.createAt(path, p, flags, perm)
 	switch errors.Errno(err) {
-	case syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.ENOSPC:
+	case syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.ENOSPC, syscall.EDQUOT:
 		if _, lookupErr := c.lookup(p.dir, p.name); lookupErr == nil {
 			return nil, errors.Of(errors.KindExist)
 		}

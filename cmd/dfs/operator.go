@@ -23,7 +23,7 @@ func operatorCommands() []*cobra.Command {
 	return []*cobra.Command{newStatusCommand(), newNodeCommand(), newFsckCommand(), newScrubCommand(), newCompareCommand(),
 		newUpgradeCommand(), newBackupCommand(), newRestoreCommand(), newSnapshotCommand(), newSessionCommand(), newLockCommand(),
 		newDuCommand(), newTopCommand(), newDoctorCommand(), newDebugCommand(), newBenchCommand(),
-		newDiskCommand(), newPoolCommand()}
+		newDiskCommand(), newPoolCommand(), newQuotaCommand()}
 }
 
 // operator is one run of such a command.

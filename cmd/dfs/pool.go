@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -77,9 +76,9 @@ from their directory. PATH starts at the root of dfs. If the command is interrup
 		Example: "  dfs pool keep /vm\n  dfs pool keep --undo /vm"}
 	undo := c.Flags().Bool("undo", false, "clear the marks, so that the data moves to the pool")
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
-		path := strings.TrimPrefix(o.operands[0], "dfs:")
-		if !strings.HasPrefix(path, "/") { // "" and "." must not stand for all files
-			return usage(c, fmt.Errorf("%q: give a path from the root of dfs, such as /vm", path))
+		path, err := rootedPath(c, o.operands[0])
+		if err != nil {
+			return err
 		}
 		cl, err := o.dialCluster(ctx)
 		if err != nil {

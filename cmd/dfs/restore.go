@@ -13,6 +13,7 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/cli/gcpace"
+	"dfs/internal/client/quotarpc"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/repo"
@@ -121,6 +122,7 @@ func (o *operator) restore(ctx context.Context, source restore.Source) (restore.
 	slots, session := poolrpc.Dial(cl, poolrpc.Options{}), s.Clerk.Session()
 	defer slots.Close()
 	target := restore.Target{Store: s.Store, Clerk: s.Clerk, Log: s.Log, Reader: s.Store, FenceOthers: s.FenceOthers,
-		Pool: slots.Writer(uint64(session.Writer), session.Token), OnRecall: s.OnRecall}
+		Pool: slots.Writer(uint64(session.Writer), session.Token), OnRecall: s.OnRecall,
+		Quotas: quotarpc.Client{Cluster: cl}}
 	return restore.Run(ctx, target, source, o.reporter("restoring"))
 }

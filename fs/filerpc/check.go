@@ -79,6 +79,7 @@ func (c *Checker) checkHeld(ctx context.Context, o fsck.Options) (uint64, *fsck.
 	defer release()
 	c.replica.View(func(s *blockstore.State, _ uint64) {
 		o.UsedBlocks, o.Pool = new(s.Used()), poolOptions(s, index, index)
+		o.Quotas = new(s.Quotas().Clone())
 	})
 	report, err := fsck.Check(ctx, fsck.FromDevice(c.device), o)
 	if err != nil {

@@ -31,6 +31,7 @@ func (c *Checker) checkSnapshot(ctx context.Context, view blockstore.View, o fsc
 	var snapshots []blockstore.Snapshot
 	c.replica.View(func(s *blockstore.State, applied uint64) {
 		snapshots, o.Pool = s.Snapshots(), poolOptions(s, uint64(view), applied)
+		o.Quotas = s.Quotas().Marked(uint64(view))
 	})
 	i := slices.IndexFunc(snapshots, func(s blockstore.Snapshot) bool { return s.View == view })
 	if i < 0 {

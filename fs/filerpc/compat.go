@@ -41,3 +41,16 @@ type noSnapshots struct{ blockstore.SnapshotReplica }
 func (noSnapshots) WaitApplied(context.Context, uint64) error {
 	return errors.New(errors.KindNotSupported, "this node does not serve snapshots")
 }
+
+// quotaReporter reports space within the quotas around an inode.
+type quotaReporter interface {
+	StatFSAt(ctx context.Context, c *fs.Caller, ino fs.Ino) (fs.StatFS, error)
+}
+
+// statFSAt adapts the released FileSystem interface.
+func statFSAt(ctx context.Context, f FileSystem, c *fs.Caller, ino fs.Ino) (fs.StatFS, error) {
+	if q, ok := f.(quotaReporter); ok {
+		return q.StatFSAt(ctx, c, ino)
+	}
+	return f.StatFS(ctx)
+}

@@ -185,5 +185,5 @@ func (s *Server) StatFS(ctx context.Context, _ *filepb.Empty) (*filepb.StatFSRes
 	if err != nil {
 		return nil, err
 	}
-	return &filepb.StatFSResponse{Blocks: st.Blocks, Free: st.Free, Avail: st.Avail, Files: st.Files, FilesFree: st.FilesFree}, nil
+	return statFSToWire(st), nil
 }

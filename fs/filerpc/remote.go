@@ -141,8 +141,7 @@ func (r *Remote) changeThrough(ctx context.Context, h fs.Handle, what string, op
 // StatFS implements fs.FileSystem.
 func (r *Remote) StatFS(ctx context.Context) (fs.StatFS, error) {
 	st, err := fetch(ctx, r.conn.Query, "statfs", filepb.FilesClient.StatFS, &filepb.Empty{})
-	return fs.StatFS{Blocks: st.GetBlocks(), Free: st.GetFree(), Avail: st.GetAvail(), Files: st.GetFiles(),
-		FilesFree: st.GetFilesFree()}, err
+	return statFSFromWire(st), err
 }
 
 // SyncAll implements fs.FileSystem.

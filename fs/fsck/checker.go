@@ -11,6 +11,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/quota"
 	"dfs/wal"
 )
 
@@ -57,6 +58,8 @@ type checker struct {
 	repairs repairPlan
 	maps    map[uint64]mapCounts // by inode: what the mapped inodes count
 	pool    *poolCheck
+
+	recounted quota.Table
 }
 
 func (c *checker) problem(k Kind, ino uint64, format string, args ...any) {
@@ -207,6 +210,7 @@ func (c *checker) inode(ino uint64, data []byte) {
 	n := node{ino: ino, blocks: in.Blocks, size: in.Size, parent: in.Parent, mode: in.Mode, nlink: in.Nlink, flags: in.Flags}
 	in.XattrBlocks(func(_, count uint64) { n.xattrBlocks += uint32(count) })
 	c.nodes = append(c.nodes, n)
+	c.recount(in)
 	if in.MapPages > 0 {
 		c.maps[ino] = mapCounts{in.MapPages, in.Pooled}
 	}

@@ -16,7 +16,8 @@
 //  6. link counts, inodes without a name, directories that cannot be reached from the root;
 //  7. the number of present blocks against the state machine's counter;
 //  8. the maps of pooled files: their counts, that no block is in the store too, and each pointer against the pool's table;
-//  9. the table against the slots that the pool's disks list. Reading the slots is the job of a scrub.
+//  9. the table against the slots that the pool's disks list. Reading the slots is the job of a scrub;
+//  10. the limits and the use of quotas against the inodes.
 //
 // A store without a single present block, of which the state machine says the same, was never mounted: Report.Empty.
 //
@@ -31,6 +32,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/quota"
 	"dfs/wal"
 )
 
@@ -57,6 +59,8 @@ type Options struct {
 	Progress func(step string, done uint64)
 	// Pool is for dfs's own use.
 	Pool PoolOptions
+	// Quotas is for dfs's own use. It is the state machine's ledger; nil: do not compare.
+	Quotas *quota.Ledger
 }
 
 // Validate checks the options. KindInvalid.
@@ -92,6 +96,7 @@ const (
 	UsedCount      Kind = "used space"       // the state machine's counter is wrong
 	NotEmpty       Kind = "not empty"        // an unlinked directory with names
 	BadString      Kind = "bad string"       // a NUL byte in a link's target or in an attribute's name
+	BadQuota       Kind = "quota"            // the state machine's ledger differs from the inodes
 
 	BadMap          Kind = "bad map"          // a map page is unreadable or empty, or a pointer does not decode
 	StoredTwice     Kind = "stored twice"     // a block is both in the store and in the pool
@@ -187,7 +192,8 @@ func Check(ctx context.Context, r Reader, o Options) (*Report, error) {
 	c := &checker{ctx: ctx, r: r, o: o, rep: &Report{}, orphans: map[uint64]orphanState{}, maps: map[uint64]mapCounts{}}
 	c.pool = newPoolCheck(c)
 	for _, step := range []func() error{
-		c.super, c.tables, c.fixedVDisks, c.inodeVDisks, c.directories, c.links, c.reachable, c.pool.segments, c.paths,
+		c.super, c.tables, c.fixedVDisks, c.inodeVDisks, c.directories, c.links, c.reachable, c.pool.segments,
+		c.quotas, c.paths,
 	} {
 		if err := step(); err != nil {
 			return nil, err

@@ -21,6 +21,10 @@ const (
 	ReplaceNULs                   // put "?" for each NUL in Ino's attribute Name, or in its target if Name is ""
 	DropSlot                      // drop Slot, which is live although its owner Ino does not point to it
 	PunchLost                     // turn the blocks of Slot, which no pool disk has, into holes of Ino
+
+	ChargeBlocks // add Links blocks to the use of the quota of Ino
+	ChargeFiles  // add Links files to the use of the quota of Ino
+	DeclareQuota // enter Ino into the table of quotas as its inode has it
 )
 
 // Repair is one change that removes a problem. It stays right while the file system is in use, as long as no other
@@ -37,7 +41,7 @@ type Repair struct {
 
 // repairPlan collects repairs by action.
 type repairPlan struct {
-	lists  [PunchLost + 1][]Repair
+	lists  [DeclareQuota + 1][]Repair
 	unsafe bool // the file system has formats that this binary cannot judge
 }
 
@@ -57,7 +61,8 @@ func (p *repairPlan) next() []Repair {
 	}
 	list := slices.Concat(p.lists[RemoveName], p.lists[Salvage])
 	if len(list) == 0 {
-		list = slices.Concat(p.lists[AdjustLinks], p.lists[Reattach], p.lists[ReplaceNULs], p.lists[DropSlot], p.lists[PunchLost])
+		list = slices.Concat(p.lists[AdjustLinks], p.lists[Reattach], p.lists[ReplaceNULs], p.lists[DropSlot], p.lists[PunchLost],
+			p.lists[ChargeBlocks], p.lists[ChargeFiles], p.lists[DeclareQuota])
 	}
 	return list[:min(len(list), repairsMax)]
 }

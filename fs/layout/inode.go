@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/quota"
 	"dfs/internal/pool/filemap"
 )
 
@@ -20,7 +21,7 @@ import (
 //	  88  atime ns u32     92  mtime ns         96  ctime ns          100  btime ns
 //	 104  change u64      112  parent u64      120  trim-from u64
 //	 128  directory: hash seed u64, buckets u64, entries u64, live bytes u64, next overflow u64, overflow blocks u64
-//	 176  pooled u64      184  map pages u64   192  zeros
+//	 176  pooled u64      184  map pages u64   192  quota label (quota.go), then zeros
 //	 256  inline data, growing up
 //	      zeros
 //	4096  xattr entries, growing down (the area ends at 4096)
@@ -118,8 +119,9 @@ type Inode struct {
 	Parent     uint64 // of a directory: where ".." leads
 	TrimFrom   uint64 // with FlagTruncating: first block to free
 	Dir        DirHeader
-	Inline     []byte // with FlagInline; len(Inline) == Size for files and symlinks (until they are freed). Replace, never write in place.
-	xattrBytes []byte // encoded entries; see xattr.go
+	Quota      quota.Label // for dfs's own use
+	Inline     []byte      // with FlagInline; len(Inline) == Size for files and symlinks (until they are freed). Replace, never write in place.
+	xattrBytes []byte      // encoded entries; see xattr.go
 }
 
 // IsDir reports whether the inode is a directory.
@@ -168,6 +170,7 @@ func (in *Inode) EncodeInto(block []byte) {
 		le.PutUint64(b[104+8*i:], v)
 	}
 	clear(b[192:headerSize])
+	putLabel(b, in.Quota)
 	n := copy(b[headerSize:], in.Inline)
 	x := BlockSize - len(in.xattrBytes)
 	clear(b[headerSize+n : x])
@@ -194,8 +197,9 @@ func DecodeInode(ino uint64, block []byte) (*Inode, error) {
 		return nil, errors.New(errors.KindForeign, "inode %d: its block is no inode; run dfs fsck", ino)
 	}
 	b, le := block, binary.LittleEndian
-	if v := le.Uint16(b[4:]); v > inodeVersion {
-		return nil, errors.New(errors.KindTooNew, "inode %d has format version %d, this binary knows %d: upgrade it", ino, v, inodeVersion)
+	label, reserved := readLabel(b)
+	if v := le.Uint16(b[4:]); v > inodeVersion && label == (quota.Label{}) {
+		return nil, errors.New(errors.KindTooNew, "inode %d has format version %d, this binary knows %d: upgrade it", ino, v, inodeVersionLabelled)
 	} else if v == 0 {
 		return nil, corruptInode(ino, "format version 0")
 	}
@@ -204,7 +208,7 @@ func DecodeInode(ino uint64, block []byte) (*Inode, error) {
 		Mode: le.Uint32(b[16:]), UID: le.Uint32(b[20:]), GID: le.Uint32(b[24:]), Nlink: le.Uint32(b[28:]),
 		Size: le.Uint64(b[32:]), Blocks: le.Uint64(b[40:]), Rdev: le.Uint32(b[48:]),
 		Change: le.Uint64(b[104:]), Parent: le.Uint64(b[112:]), TrimFrom: le.Uint64(b[120:]),
-		Pooled: le.Uint64(b[176:]), MapPages: le.Uint64(b[184:]),
+		Pooled: le.Uint64(b[176:]), MapPages: le.Uint64(b[184:]), Quota: label,
 		Dir: DirHeader{Seed: le.Uint64(b[128:]), Buckets: le.Uint64(b[136:]), Entries: le.Uint64(b[144:]),
 			LiveBytes: le.Uint64(b[152:]), NextOverflow: le.Uint64(b[160:]), Overflows: le.Uint64(b[168:])},
 	}
@@ -218,7 +222,7 @@ func DecodeInode(ino uint64, block []byte) (*Inode, error) {
 	if inlineLen+xattrLen > BodySize {
 		return nil, corruptInode(ino, "inline data and attributes overlap")
 	}
-	if !bytes.Equal(b[192:headerSize], zeroBlock[:headerSize-192]) {
+	if !bytes.Equal(b[reserved:headerSize], zeroBlock[reserved:headerSize]) {
 		return nil, corruptInode(ino, "reserved bytes are not zero")
 	}
 	if inlineLen > 0 {
@@ -261,6 +265,8 @@ func (in *Inode) validate(ino uint64) error {
 		bad = "the map's flag and counts differ"
 	case in.MapPages > 0 && (inline || !in.IsRegular() || in.Pooled > in.Blocks || in.MapPages > in.Blocks-in.Pooled):
 		bad = "the map does not fit the file"
+	case !in.Quota.Limit.Valid() || !in.IsDir() && in.Quota != quota.Label{Within: in.Quota.Within}:
+		bad = "the quota label does not fit"
 	case in.Nlink > LinkMax:
 		bad = "link count out of range"
 	case in.Size > MaxFileSize:

@@ -146,6 +146,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 	}()
 	o := opt.FS
 	o.Logger = opt.Logger
+	o.Quotas = quotaLeader(cl)
 	o.Invalidator = &f.inval
 	o.RootUID, o.RootGID = uint32(os.Geteuid()), uint32(os.Getegid())
 	o.SessionEnded = func(cause error) {

@@ -3,12 +3,15 @@ package fileserver
 import (
 	"context"
 	stderrors "errors"
+	"log/slog"
 	"os"
 	"time"
 
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/quota"
+	"dfs/internal/client/quotarpc"
 	"dfs/internal/net/cluster"
 	"dfs/internal/pool"
 	"dfs/internal/pool/poolrpc"
@@ -24,9 +27,20 @@ func dialPool(cl *cluster.Cluster, opt *Options) *poolrpc.Client {
 	return client
 }
 
+func quotaLeader(cl *cluster.Cluster) func(blockstore.Session) quota.Leader {
+	return func(s blockstore.Session) quota.Leader {
+		return quotarpc.Client{Cluster: cl, Writer: uint64(s.Writer), Token: s.Token}
+	}
+}
+
+// RunJob is withFiles for a session of the given name.
+func RunJob(ctx context.Context, cl *cluster.Cluster, name string, log *slog.Logger, work func(*fs.Server) error) error {
+	return withFiles(ctx, cl, Options{Name: name, Logger: log}, work)
+}
+
 // withFiles runs a job on a file server of its own, without a kernel. The loss of the session fails the job.
 func withFiles(ctx context.Context, cl *cluster.Cluster, opt Options, work func(*fs.Server) error) error {
-	opt.FS = fs.Options{CacheBytes: jobCacheBytes, OrphanInterval: -1, NoAtime: true,
+	opt.FS = fs.Options{CacheBytes: jobCacheBytes, OrphanInterval: -1, NoAtime: true, Quotas: quotaLeader(cl),
 		RootUID: uint32(os.Geteuid()), RootGID: uint32(os.Getegid())}
 	defer dialPool(cl, &opt).Close()
 	_, err := withSession(ctx, cl, opt, func(s *fs.Server, be fs.Backend) error {

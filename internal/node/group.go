@@ -20,6 +20,7 @@ import (
 	"dfs/internal/node/issuer"
 	"dfs/internal/node/jobs"
 	"dfs/internal/node/maintenance"
+	"dfs/internal/node/quotas"
 	"dfs/internal/node/sessions"
 	"dfs/internal/node/snapshots"
 	"dfs/internal/node/upgrade"
@@ -40,6 +41,7 @@ type group struct {
 
 	snapshots *snapshots.Manager
 	pool      groupPool
+	quotas    *quotas.Service
 	watcher   *watch.Watcher
 	jobs      *jobs.Runner
 
@@ -122,6 +124,7 @@ func (g *group) register(opt *Options, server *host) error {
 	g.snapshots = snapshots.NewManager(g.replica, g.locks.Barrier, g.log)
 	g.snapshots.Register(server)
 	g.openPool(opt, server)
+	g.quotas = quotas.Register(server, g.replica, g.locks, g.peers, g.log)
 	maintenance.Register(server, g.replica, g.log)
 	server.each(filerpc.NewChecker(g.replica, g.device).WithPool(g.peers).Register)
 	return nil
@@ -147,6 +150,7 @@ func (g *group) start(fatal func(error)) error {
 	g.wg.Go(func() { g.jobs.Run(ctx) })
 	g.wg.Go(func() { g.snapshots.Run(ctx) })
 	g.wg.Go(func() { g.pool.run(ctx) })
+	g.wg.Go(func() { g.quotas.Run(ctx) })
 	g.wg.Go(func() { maintenance.RemoveAbandoned(ctx, g.replica, g.log) })
 	g.wg.Go(func() { fileserver.CollectOrphans(ctx, g.replica, g.peers, g.log) })
 	g.wg.Go(func() {

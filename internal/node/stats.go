@@ -45,5 +45,6 @@ func (n *Node) Stats() metrics.Node {
 	if n.group.replica.Leadership().Self {
 		s.Jobs = n.group.jobs.Known()
 	}
+	s.Quotas, _ = n.group.quotas.Reports()
 	return s
 }

@@ -19,6 +19,7 @@ import (
 	"dfs/internal/wire/lockpb"
 	"dfs/internal/wire/maintenancepb"
 	"dfs/internal/wire/poolpb"
+	"dfs/internal/wire/quotapb"
 	"dfs/internal/wire/sessionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/upgradepb"
@@ -27,7 +28,7 @@ import (
 )
 
 var files = []protoreflect.FileDescriptor{
-	enrolpb.File_enrol_proto, watchpb.File_watch_proto, jobpb.File_job_proto,
+	enrolpb.File_enrol_proto, watchpb.File_watch_proto, jobpb.File_job_proto, quotapb.File_quota_proto,
 	blockpb.File_block_proto, blockpb.File_peer_proto, blockpb.File_admin_proto, clusterpb.File_cluster_proto,
 	errpb.File_err_proto, filepb.File_file_proto, filepb.File_check_proto, lockpb.File_lock_proto,
 	maintenancepb.File_maintenance_proto, webpb.File_web_proto, sessionpb.File_session_proto,

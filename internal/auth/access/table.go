@@ -10,6 +10,7 @@ import (
 	"dfs/internal/wire/lockpb"
 	"dfs/internal/wire/maintenancepb"
 	"dfs/internal/wire/poolpb"
+	"dfs/internal/wire/quotapb"
 	"dfs/internal/wire/sessionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/upgradepb"
@@ -120,6 +121,13 @@ var table = map[string]rule{
 	poolpb.Disks_Add_FullMethodName:   {roles: adminAct.roles, audited: true, own: true},
 	poolpb.Disks_Scrub_FullMethodName: adminAct,
 
+	quotapb.Quotas_Grant_FullMethodName:    blocks,
+	quotapb.Quotas_Recall_FullMethodName:   blocks,
+	quotapb.Quotas_Room_FullMethodName:     blocks,
+	quotapb.Quotas_List_FullMethodName:     status,
+	quotapb.Quotas_Set_FullMethodName:      adminAct,
+	quotapb.Quotas_Activate_FullMethodName: adminAct,
+
 	lockpb.Lock_Session_FullMethodName: blocks,
 
 	blockpb.Peer_FetchChunks_FullMethodName:  nodesOnly,
@@ -173,6 +181,7 @@ var table = map[string]rule{
 	filepb.Files_TestLock_FullMethodName:      files,
 	filepb.Files_SetLock_FullMethodName:       files,
 	filepb.Files_StatFS_FullMethodName:        files,
+	filepb.Files_StatFSAt_FullMethodName:      files,
 	filepb.Files_ListSnapshots_FullMethodName: files,
 	filepb.Files_SyncAll_FullMethodName:       files,
 }

@@ -53,6 +53,7 @@ const (
 	KindNoMemory                 // ENOMEM
 	KindTooManyFiles             // EMFILE
 	KindOverflow                 // EOVERFLOW
+	KindQuota                    // EDQUOT
 )
 
 // The kinds of the cluster's own protocols. They reach an application as EIO.
@@ -81,6 +82,7 @@ var kindErrno = map[Kind]syscall.Errno{
 	KindBadHandle: syscall.EBADF, KindStale: syscall.ESTALE, KindDeadlock: syscall.EDEADLK, KindReadOnly: syscall.EROFS,
 	KindNoDevice: syscall.ENXIO, KindTextBusy: syscall.ETXTBSY, KindNoLocks: syscall.ENOLCK, KindTimeout: syscall.ETIMEDOUT,
 	KindNoMemory: syscall.ENOMEM, KindTooManyFiles: syscall.EMFILE, KindOverflow: syscall.EOVERFLOW,
+	KindQuota: syscall.EDQUOT,
 }
 
 // Error is an error with a kind. Cause may be nil.

@@ -52,3 +52,11 @@ func (r *Router) VoidKernel() { r.source.VoidKernel() }
 
 // SyncMount implements seam.FileSystem.
 func (r *Router) SyncMount(ctx context.Context) error { return r.source.SyncMount(ctx) }
+
+// StatFSAt implements seam.FileSystem. Only live files have quotas.
+func (r *Router) StatFSAt(ctx context.Context, c *fs.Caller, node fs.Ino) (fs.StatFS, error) {
+	if b, ino, err := r.route(node); err == nil && (b == &r.live || b == &r.top) {
+		return r.source.StatFSAt(ctx, c, ino)
+	}
+	return r.StatFS(ctx)
+}

@@ -95,6 +95,11 @@ func New(ctx context.Context, source Source, o Options) (*Router, error) {
 	return r, nil
 }
 
+// Resolve returns the inode of the directory with a clean absolute path, as New does for Options.Subdir.
+func Resolve(ctx context.Context, files fs.FileSystem, path string) (fs.Ino, error) {
+	return resolve(ctx, files, Options{Subdir: path, Owner: &fs.Caller{}})
+}
+
 // resolve returns the inode of the subdirectory. It follows no symbolic link, whose target is a path on some client.
 func resolve(ctx context.Context, files fs.FileSystem, o Options) (fs.Ino, error) {
 	at, walked := fs.RootIno, ""

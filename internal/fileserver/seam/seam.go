@@ -57,6 +57,7 @@ type FileSystem interface {
 	fs.ShrinkWatcher
 	Given(ctx context.Context, ino fs.Ino) error
 	SyncMount(ctx context.Context) error
+	StatFSAt(ctx context.Context, c *fs.Caller, ino fs.Ino) (fs.StatFS, error)
 }
 
 // Task is all that a mount asks about the caller of a request.

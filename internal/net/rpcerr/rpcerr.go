@@ -87,6 +87,9 @@ func ToStatus(err error) error {
 	}
 	text = valid(text)
 	detail := &errpb.Detail{Kind: uint32(kind)}
+	if kind == errors.KindQuota {
+		detail.Kind, detail.Quota = uint32(errors.KindNoSpace), true
+	}
 	if leader, ok := LeaderOf(err); ok {
 		detail.LeaderNode, detail.LeaderAddress = valid(leader.Node), valid(leader.Address)
 	}
@@ -119,6 +122,9 @@ func FromStatus(err error) error {
 	}
 	for _, d := range st.Details() {
 		if detail, ok := d.(*errpb.Detail); ok {
+			if detail.Quota {
+				detail.Kind = uint32(errors.KindQuota)
+			}
 			return WithLeader(&errors.Error{Kind: errors.Kind(detail.Kind), Text: st.Message()},
 				Leader{Node: detail.LeaderNode, Address: detail.LeaderAddress})
 		}
@@ -181,7 +187,7 @@ func codeOf(k errors.Kind) codes.Code {
 		return codes.DeadlineExceeded
 	case errors.KindInterrupted:
 		return codes.Canceled
-	case errors.KindTooBig, errors.KindNoSpace, errors.KindNoReserve:
+	case errors.KindTooBig, errors.KindNoSpace, errors.KindQuota, errors.KindNoReserve:
 		return codes.ResourceExhausted
 	case errors.KindNotImpl, errors.KindNotSupported:
 		return codes.Unimplemented

@@ -21,7 +21,7 @@ import (
 
 func TestEveryKindTravels(t *testing.T) {
 	for k := errors.KindIO; k <= errors.KindNoReserve; k++ {
-		if k == errors.KindOverflow+1 {
+		if k == errors.KindQuota+1 {
 			k = errors.KindNotLeader
 		}
 		in := errors.New(k, "what happened to %q", "x")

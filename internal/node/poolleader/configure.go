@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
 	"dfs/internal/base/retry"
+	"dfs/internal/node/upgrade"
 	"dfs/internal/pool/placement"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -157,15 +158,9 @@ func (t *term) activateForSessions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var last blockstore.WriterID
-	for _, s := range sessions {
-		if s.Version == "" {
-			return errors.New(errors.KindAgain, "session %d (%q) has not reached this leader yet: try again", s.Writer, s.Name)
-		} else if !s.Features.Has(blockstore.FeaturePool) {
-			return errors.New(errors.KindBusy,
-				"the mount %q runs dfs %s, which has no pool: upgrade or unmount it first", s.Name, s.Version)
-		}
-		last = max(last, s.Writer)
+	last, err := upgrade.CheckSessions(sessions, blockstore.FeaturePool)
+	if err != nil {
+		return err
 	}
 	return t.Replica.ActivateFeatures(ctx, blockstore.FeaturePool, last)
 }

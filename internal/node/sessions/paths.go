@@ -50,6 +50,11 @@ func findPaths(ctx context.Context, read lockserver.BlockReader, inodes []uint64
 	return paths
 }
 
+// DirectoryPath returns the path of a directory, or nil if the search fails or reaches its limits.
+func DirectoryPath(ctx context.Context, read lockserver.BlockReader, dir uint64) []byte {
+	return findPaths(ctx, read, []uint64{dir}, nil)[dir]
+}
+
 func (f *pathFinder) viaEntry(ino uint64, e lockstate.Entry) string {
 	dir := f.openDir(e.Dir)
 	if dir == nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/base/escape"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/pool/report"
 	"dfs/wal"
@@ -81,6 +82,7 @@ type statusView struct {
 	Full          bool                  `json:"full"`
 	Critical      bool                  `json:"critical"`
 	Pool          *poolView             `json:"pool"`
+	Quotas        []admin.Quota         `json:"quotas"`
 	Cause         string                `json:"cause"`
 	Next          string                `json:"next"`
 	Warnings      []admin.Warning       `json:"warnings"`
@@ -140,6 +142,12 @@ func (v viewer) status(s *admin.Status) statusView {
 	}
 	view.Critical = s.Critical
 	v.addPool(&view, s.Pool)
+	for _, q := range s.Quotas {
+		if q.Path = escape.Name(q.Path); !v.admin {
+			q.Path = ""
+		}
+		view.Quotas = append(view.Quotas, q)
+	}
 	return view
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
+	"dfs/internal/base/quota"
 	"dfs/internal/base/stats"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/pool/report"
@@ -17,6 +18,7 @@ type Node struct {
 	Status     raftstore.Status             // with Stats
 	Operations map[string]stats.Snapshot    // of the file service
 	Snapshots  *snapshotpb.OverviewResponse // nil unless the node leads a cluster that has the feature
+	Quotas     []quota.Report               // nil unless the node leads
 	Pool       *report.Pool                 // nil unless the node leads
 	Jobs       []backupjob.Job              // nil unless the node leads
 }
@@ -74,6 +76,7 @@ func (n Node) export(out sink) {
 	exportSnapshots(out, n.Snapshots)
 	exportPool(out, n.Pool)
 	exportJobs(out, n.Jobs)
+	exportQuotas(out, n.Quotas)
 }
 
 func (s sink) certificate(expires time.Time) {

@@ -164,6 +164,12 @@ func describe(r fsck.Repair) string {
 	case r.Action == fsck.PunchLost:
 		return fmt.Sprintf("%d lost bytes in the 256 KiB at offset %d of inode %d now read as zeros",
 			r.Slot.Mask.Count()*slot.BlockSize, r.Slot.Piece*slot.PieceBytes, r.Ino)
+	case r.Action == fsck.ChargeBlocks:
+		return fmt.Sprintf("changed the use of the quota of inode %d by %+d blocks", r.Ino, r.Links)
+	case r.Action == fsck.ChargeFiles:
+		return fmt.Sprintf("changed the use of the quota of inode %d by %+d files", r.Ino, r.Links)
+	case r.Action == fsck.DeclareQuota:
+		return fmt.Sprintf("made the table of quotas agree with inode %d", r.Ino)
 	case r.Action == fsck.Reattach:
 		return fmt.Sprintf("inode %d had no name, and is now /lost+found/#%d", r.Ino, r.Ino)
 	}

@@ -31,6 +31,7 @@ type Detail struct {
 	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`                                       // dfs/internal/base/errors.Kind
 	LeaderNode    string                 `protobuf:"bytes,2,opt,name=leader_node,json=leaderNode,proto3" json:"leader_node,omitempty"`          // with KindNotLeader: the leader's node id, if known
 	LeaderAddress string                 `protobuf:"bytes,3,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"` // with KindNotLeader: the leader's host:port, if known
+	Quota         bool                   `protobuf:"varint,4,opt,name=quota,proto3" json:"quota,omitempty"`                                     // with KindNoSpace: the kind is KindQuota, which older clients would report as EIO
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -86,17 +87,25 @@ func (x *Detail) GetLeaderAddress() string {
 	return ""
 }
 
+func (x *Detail) GetQuota() bool {
+	if x != nil {
+		return x.Quota
+	}
+	return false
+}
+
 var File_err_proto protoreflect.FileDescriptor
 
 const file_err_proto_rawDesc = "" +
 	"\n" +
 	"\terr.proto\x12\n" +
-	"dfs.err.v1\"d\n" +
+	"dfs.err.v1\"z\n" +
 	"\x06Detail\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x1f\n" +
 	"\vleader_node\x18\x02 \x01(\tR\n" +
 	"leaderNode\x12%\n" +
-	"\x0eleader_address\x18\x03 \x01(\tR\rleaderAddressB\x19Z\x17dfs/internal/wire/errpbb\x06proto3"
+	"\x0eleader_address\x18\x03 \x01(\tR\rleaderAddress\x12\x14\n" +
+	"\x05quota\x18\x04 \x01(\bR\x05quotaB\x19Z\x17dfs/internal/wire/errpbb\x06proto3"
 
 var (
 	file_err_proto_rawDescOnce sync.Once

@@ -3058,7 +3058,7 @@ const file_file_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12%\n" +
 	"\x04time\x18\x03 \x01(\v2\x11.dfs.file.v1.TimeR\x04time\"H\n" +
 	"\x11SnapshotsResponse\x123\n" +
-	"\tsnapshots\x18\x01 \x03(\v2\x15.dfs.file.v1.SnapshotR\tsnapshots2\xd2\x13\n" +
+	"\tsnapshots\x18\x01 \x03(\v2\x15.dfs.file.v1.SnapshotR\tsnapshots2\x96\x14\n" +
 	"\x05Files\x12C\n" +
 	"\x06Attach\x12\x1a.dfs.file.v1.AttachRequest\x1a\x1b.dfs.file.v1.AttachResponse0\x01\x12H\n" +
 	"\vOpenSession\x12\x1b.dfs.file.v1.SessionRequest\x1a\x1c.dfs.file.v1.SessionResponse\x12?\n" +
@@ -3099,7 +3099,8 @@ const file_file_proto_rawDesc = "" +
 	"\vRemoveXattr\x12\x19.dfs.file.v1.XattrRequest\x1a\x12.dfs.file.v1.Empty\x12?\n" +
 	"\bTestLock\x12\x18.dfs.file.v1.LockRequest\x1a\x19.dfs.file.v1.LockResponse\x127\n" +
 	"\aSetLock\x12\x18.dfs.file.v1.LockRequest\x1a\x12.dfs.file.v1.Empty\x129\n" +
-	"\x06StatFS\x12\x12.dfs.file.v1.Empty\x1a\x1b.dfs.file.v1.StatFSResponse\x121\n" +
+	"\x06StatFS\x12\x12.dfs.file.v1.Empty\x1a\x1b.dfs.file.v1.StatFSResponse\x12B\n" +
+	"\bStatFSAt\x12\x19.dfs.file.v1.InodeRequest\x1a\x1b.dfs.file.v1.StatFSResponse\x121\n" +
 	"\aSyncAll\x12\x12.dfs.file.v1.Empty\x1a\x12.dfs.file.v1.Empty\x12C\n" +
 	"\rListSnapshots\x12\x12.dfs.file.v1.Empty\x1a\x1e.dfs.file.v1.SnapshotsResponseB\x1aZ\x18dfs/internal/wire/filepbb\x06proto3"
 
@@ -3234,50 +3235,52 @@ var file_file_proto_depIdxs = []int32{
 	37, // 69: dfs.file.v1.Files.TestLock:input_type -> dfs.file.v1.LockRequest
 	37, // 70: dfs.file.v1.Files.SetLock:input_type -> dfs.file.v1.LockRequest
 	0,  // 71: dfs.file.v1.Files.StatFS:input_type -> dfs.file.v1.Empty
-	0,  // 72: dfs.file.v1.Files.SyncAll:input_type -> dfs.file.v1.Empty
-	0,  // 73: dfs.file.v1.Files.ListSnapshots:input_type -> dfs.file.v1.Empty
-	2,  // 74: dfs.file.v1.Files.Attach:output_type -> dfs.file.v1.AttachResponse
-	4,  // 75: dfs.file.v1.Files.OpenSession:output_type -> dfs.file.v1.SessionResponse
-	0,  // 76: dfs.file.v1.Files.CloseSession:output_type -> dfs.file.v1.Empty
-	17, // 77: dfs.file.v1.Files.Lookup:output_type -> dfs.file.v1.EntryResponse
-	17, // 78: dfs.file.v1.Files.GetAttr:output_type -> dfs.file.v1.EntryResponse
-	17, // 79: dfs.file.v1.Files.SetAttr:output_type -> dfs.file.v1.EntryResponse
-	0,  // 80: dfs.file.v1.Files.Access:output_type -> dfs.file.v1.Empty
-	18, // 81: dfs.file.v1.Files.Readlink:output_type -> dfs.file.v1.TextResponse
-	17, // 82: dfs.file.v1.Files.Mknod:output_type -> dfs.file.v1.EntryResponse
-	17, // 83: dfs.file.v1.Files.Mkdir:output_type -> dfs.file.v1.EntryResponse
-	17, // 84: dfs.file.v1.Files.Symlink:output_type -> dfs.file.v1.EntryResponse
-	17, // 85: dfs.file.v1.Files.Link:output_type -> dfs.file.v1.EntryResponse
-	0,  // 86: dfs.file.v1.Files.Unlink:output_type -> dfs.file.v1.Empty
-	0,  // 87: dfs.file.v1.Files.Rmdir:output_type -> dfs.file.v1.Empty
-	0,  // 88: dfs.file.v1.Files.Rename:output_type -> dfs.file.v1.Empty
-	25, // 89: dfs.file.v1.Files.Open:output_type -> dfs.file.v1.OpenResponse
-	25, // 90: dfs.file.v1.Files.Create:output_type -> dfs.file.v1.OpenResponse
-	25, // 91: dfs.file.v1.Files.Tmpfile:output_type -> dfs.file.v1.OpenResponse
-	0,  // 92: dfs.file.v1.Files.CreateFile:output_type -> dfs.file.v1.Empty
-	19, // 93: dfs.file.v1.Files.Read:output_type -> dfs.file.v1.DataResponse
-	29, // 94: dfs.file.v1.Files.Write:output_type -> dfs.file.v1.WriteResponse
-	0,  // 95: dfs.file.v1.Files.Allocate:output_type -> dfs.file.v1.Empty
-	21, // 96: dfs.file.v1.Files.Seek:output_type -> dfs.file.v1.NumberResponse
-	21, // 97: dfs.file.v1.Files.CopyRange:output_type -> dfs.file.v1.NumberResponse
-	0,  // 98: dfs.file.v1.Files.Fsync:output_type -> dfs.file.v1.Empty
-	0,  // 99: dfs.file.v1.Files.Flush:output_type -> dfs.file.v1.Empty
-	0,  // 100: dfs.file.v1.Files.Release:output_type -> dfs.file.v1.Empty
-	25, // 101: dfs.file.v1.Files.OpenDir:output_type -> dfs.file.v1.OpenResponse
-	35, // 102: dfs.file.v1.Files.ReadDir:output_type -> dfs.file.v1.ReadDirResponse
-	0,  // 103: dfs.file.v1.Files.FsyncDir:output_type -> dfs.file.v1.Empty
-	0,  // 104: dfs.file.v1.Files.ReleaseDir:output_type -> dfs.file.v1.Empty
-	19, // 105: dfs.file.v1.Files.GetXattr:output_type -> dfs.file.v1.DataResponse
-	0,  // 106: dfs.file.v1.Files.SetXattr:output_type -> dfs.file.v1.Empty
-	20, // 107: dfs.file.v1.Files.ListXattr:output_type -> dfs.file.v1.NamesResponse
-	0,  // 108: dfs.file.v1.Files.RemoveXattr:output_type -> dfs.file.v1.Empty
-	39, // 109: dfs.file.v1.Files.TestLock:output_type -> dfs.file.v1.LockResponse
-	0,  // 110: dfs.file.v1.Files.SetLock:output_type -> dfs.file.v1.Empty
-	40, // 111: dfs.file.v1.Files.StatFS:output_type -> dfs.file.v1.StatFSResponse
-	0,  // 112: dfs.file.v1.Files.SyncAll:output_type -> dfs.file.v1.Empty
-	42, // 113: dfs.file.v1.Files.ListSnapshots:output_type -> dfs.file.v1.SnapshotsResponse
-	74, // [74:114] is the sub-list for method output_type
-	34, // [34:74] is the sub-list for method input_type
+	8,  // 72: dfs.file.v1.Files.StatFSAt:input_type -> dfs.file.v1.InodeRequest
+	0,  // 73: dfs.file.v1.Files.SyncAll:input_type -> dfs.file.v1.Empty
+	0,  // 74: dfs.file.v1.Files.ListSnapshots:input_type -> dfs.file.v1.Empty
+	2,  // 75: dfs.file.v1.Files.Attach:output_type -> dfs.file.v1.AttachResponse
+	4,  // 76: dfs.file.v1.Files.OpenSession:output_type -> dfs.file.v1.SessionResponse
+	0,  // 77: dfs.file.v1.Files.CloseSession:output_type -> dfs.file.v1.Empty
+	17, // 78: dfs.file.v1.Files.Lookup:output_type -> dfs.file.v1.EntryResponse
+	17, // 79: dfs.file.v1.Files.GetAttr:output_type -> dfs.file.v1.EntryResponse
+	17, // 80: dfs.file.v1.Files.SetAttr:output_type -> dfs.file.v1.EntryResponse
+	0,  // 81: dfs.file.v1.Files.Access:output_type -> dfs.file.v1.Empty
+	18, // 82: dfs.file.v1.Files.Readlink:output_type -> dfs.file.v1.TextResponse
+	17, // 83: dfs.file.v1.Files.Mknod:output_type -> dfs.file.v1.EntryResponse
+	17, // 84: dfs.file.v1.Files.Mkdir:output_type -> dfs.file.v1.EntryResponse
+	17, // 85: dfs.file.v1.Files.Symlink:output_type -> dfs.file.v1.EntryResponse
+	17, // 86: dfs.file.v1.Files.Link:output_type -> dfs.file.v1.EntryResponse
+	0,  // 87: dfs.file.v1.Files.Unlink:output_type -> dfs.file.v1.Empty
+	0,  // 88: dfs.file.v1.Files.Rmdir:output_type -> dfs.file.v1.Empty
+	0,  // 89: dfs.file.v1.Files.Rename:output_type -> dfs.file.v1.Empty
+	25, // 90: dfs.file.v1.Files.Open:output_type -> dfs.file.v1.OpenResponse
+	25, // 91: dfs.file.v1.Files.Create:output_type -> dfs.file.v1.OpenResponse
+	25, // 92: dfs.file.v1.Files.Tmpfile:output_type -> dfs.file.v1.OpenResponse
+	0,  // 93: dfs.file.v1.Files.CreateFile:output_type -> dfs.file.v1.Empty
+	19, // 94: dfs.file.v1.Files.Read:output_type -> dfs.file.v1.DataResponse
+	29, // 95: dfs.file.v1.Files.Write:output_type -> dfs.file.v1.WriteResponse
+	0,  // 96: dfs.file.v1.Files.Allocate:output_type -> dfs.file.v1.Empty
+	21, // 97: dfs.file.v1.Files.Seek:output_type -> dfs.file.v1.NumberResponse
+	21, // 98: dfs.file.v1.Files.CopyRange:output_type -> dfs.file.v1.NumberResponse
+	0,  // 99: dfs.file.v1.Files.Fsync:output_type -> dfs.file.v1.Empty
+	0,  // 100: dfs.file.v1.Files.Flush:output_type -> dfs.file.v1.Empty
+	0,  // 101: dfs.file.v1.Files.Release:output_type -> dfs.file.v1.Empty
+	25, // 102: dfs.file.v1.Files.OpenDir:output_type -> dfs.file.v1.OpenResponse
+	35, // 103: dfs.file.v1.Files.ReadDir:output_type -> dfs.file.v1.ReadDirResponse
+	0,  // 104: dfs.file.v1.Files.FsyncDir:output_type -> dfs.file.v1.Empty
+	0,  // 105: dfs.file.v1.Files.ReleaseDir:output_type -> dfs.file.v1.Empty
+	19, // 106: dfs.file.v1.Files.GetXattr:output_type -> dfs.file.v1.DataResponse
+	0,  // 107: dfs.file.v1.Files.SetXattr:output_type -> dfs.file.v1.Empty
+	20, // 108: dfs.file.v1.Files.ListXattr:output_type -> dfs.file.v1.NamesResponse
+	0,  // 109: dfs.file.v1.Files.RemoveXattr:output_type -> dfs.file.v1.Empty
+	39, // 110: dfs.file.v1.Files.TestLock:output_type -> dfs.file.v1.LockResponse
+	0,  // 111: dfs.file.v1.Files.SetLock:output_type -> dfs.file.v1.Empty
+	40, // 112: dfs.file.v1.Files.StatFS:output_type -> dfs.file.v1.StatFSResponse
+	40, // 113: dfs.file.v1.Files.StatFSAt:output_type -> dfs.file.v1.StatFSResponse
+	0,  // 114: dfs.file.v1.Files.SyncAll:output_type -> dfs.file.v1.Empty
+	42, // 115: dfs.file.v1.Files.ListSnapshots:output_type -> dfs.file.v1.SnapshotsResponse
+	75, // [75:116] is the sub-list for method output_type
+	34, // [34:75] is the sub-list for method input_type
 	34, // [34:34] is the sub-list for extension type_name
 	34, // [34:34] is the sub-list for extension extendee
 	0,  // [0:34] is the sub-list for field type_name

@@ -61,6 +61,7 @@ const (
 	Files_TestLock_FullMethodName      = "/dfs.file.v1.Files/TestLock"
 	Files_SetLock_FullMethodName       = "/dfs.file.v1.Files/SetLock"
 	Files_StatFS_FullMethodName        = "/dfs.file.v1.Files/StatFS"
+	Files_StatFSAt_FullMethodName      = "/dfs.file.v1.Files/StatFSAt"
 	Files_SyncAll_FullMethodName       = "/dfs.file.v1.Files/SyncAll"
 	Files_ListSnapshots_FullMethodName = "/dfs.file.v1.Files/ListSnapshots"
 )
@@ -113,6 +114,8 @@ type FilesClient interface {
 	TestLock(ctx context.Context, in *LockRequest, opts ...grpc.CallOption) (*LockResponse, error)
 	SetLock(ctx context.Context, in *LockRequest, opts ...grpc.CallOption) (*Empty, error)
 	StatFS(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*StatFSResponse, error)
+	// StatFSAt is StatFS within the quotas around an inode.
+	StatFSAt(ctx context.Context, in *InodeRequest, opts ...grpc.CallOption) (*StatFSResponse, error)
 	SyncAll(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*Empty, error)
 	// ListSnapshots reflects every creation and removal that returned before the call began.
 	ListSnapshots(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*SnapshotsResponse, error)
@@ -515,6 +518,16 @@ func (c *filesClient) StatFS(ctx context.Context, in *Empty, opts ...grpc.CallOp
 	return out, nil
 }
 
+func (c *filesClient) StatFSAt(ctx context.Context, in *InodeRequest, opts ...grpc.CallOption) (*StatFSResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StatFSResponse)
+	err := c.cc.Invoke(ctx, Files_StatFSAt_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *filesClient) SyncAll(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*Empty, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Empty)
@@ -583,6 +596,8 @@ type FilesServer interface {
 	TestLock(context.Context, *LockRequest) (*LockResponse, error)
 	SetLock(context.Context, *LockRequest) (*Empty, error)
 	StatFS(context.Context, *Empty) (*StatFSResponse, error)
+	// StatFSAt is StatFS within the quotas around an inode.
+	StatFSAt(context.Context, *InodeRequest) (*StatFSResponse, error)
 	SyncAll(context.Context, *Empty) (*Empty, error)
 	// ListSnapshots reflects every creation and removal that returned before the call began.
 	ListSnapshots(context.Context, *Empty) (*SnapshotsResponse, error)
@@ -709,6 +724,9 @@ func (UnimplementedFilesServer) SetLock(context.Context, *LockRequest) (*Empty, 
 }
 func (UnimplementedFilesServer) StatFS(context.Context, *Empty) (*StatFSResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method StatFS not implemented")
+}
+func (UnimplementedFilesServer) StatFSAt(context.Context, *InodeRequest) (*StatFSResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method StatFSAt not implemented")
 }
 func (UnimplementedFilesServer) SyncAll(context.Context, *Empty) (*Empty, error) {
 	return nil, status.Error(codes.Unimplemented, "method SyncAll not implemented")
@@ -1414,6 +1432,24 @@ func _Files_StatFS_Handler(srv interface{}, ctx context.Context, dec func(interf
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Files_StatFSAt_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(InodeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FilesServer).StatFSAt(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Files_StatFSAt_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FilesServer).StatFSAt(ctx, req.(*InodeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Files_SyncAll_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(Empty)
 	if err := dec(in); err != nil {
@@ -1604,6 +1640,10 @@ var Files_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "StatFS",
 			Handler:    _Files_StatFS_Handler,
+		},
+		{
+			MethodName: "StatFSAt",
+			Handler:    _Files_StatFSAt_Handler,
 		},
 		{
 			MethodName: "SyncAll",

@@ -28,6 +28,8 @@ type Target struct {
 	Reader blockstore.SnapshotReader
 	// Pool is nil, or not enabled, if the cluster has no pool.
 	Pool pool.Client
+	// Quotas is nil for a store without a ledger of quotas.
+	Quotas Quotas
 	// OnRecall sets the function that serves the leader's recalls of grants.
 	OnRecall func(endGrants func() error)
 	// FenceOthers ends every other session of the cluster.

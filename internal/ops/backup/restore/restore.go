@@ -40,6 +40,7 @@ type restore struct {
 	kept   sessionBlocks
 	pooler *pooler // nil without a pool
 	begun  bool    // the target is marked and wiped
+	quotas bool    // some inode had a label
 }
 
 // Run writes a chain into a cluster that is empty or holds an unfinished restore:
@@ -50,7 +51,7 @@ type restore struct {
 //     and drop all slots.
 //  4. Apply each backup, except for the superblock and the orphan lists. With a pool, bulk data goes straight to
 //     slots, and afterwards the inodes get the counts of their maps.
-//  5. Use up the inode numbers that the old cluster had given out.
+//  5. Rebuild the ledger of quotas. Use up the inode numbers that the old cluster had given out.
 //  6. Put the orphans on this session's list, so that the leader frees them once the session has ended.
 //  7. Write the superblock.
 //
@@ -154,6 +155,7 @@ func (r *restore) route(ctx context.Context, h archive.Header, s step, write fun
 		if ino, ok := layout.InodeAt(s.Last()); ok && ino >= h.NextInode {
 			return errors.New(errors.KindCorrupt, "the backup is damaged: it has inode %d, which was never given out", ino)
 		}
+		r.quotas = r.quotas || hasLabels(s.Extent)
 		r.result.Written += s.Count * wal.BlockSize
 	}
 	if kind := layout.KindOfVDisk(s.VDisk); kind == layout.VDiskSuper || kind == layout.VDiskOrphans {
@@ -183,6 +185,11 @@ func (r *restore) finish(ctx context.Context) error {
 	}
 	if got != h.UsedBlocks {
 		r.report.Noticef("the backup has %d blocks, but its cluster counted %d; run dfs fsck", got, h.UsedBlocks)
+	}
+	if r.target.Quotas != nil {
+		if err := r.target.rebuildQuotas(ctx, r.quotas); err != nil {
+			return err
+		}
 	}
 	if err := r.target.skipInodes(ctx, h.NextInode); err != nil {
 		return err

@@ -1,0 +1,47 @@
+package filerpc
+
+import (
+	"context"
+
+	"dfs/fs"
+	"dfs/internal/base/errors"
+	"dfs/internal/wire/filepb"
+)
+
+// StatFSAt implements filepb.FilesServer.
+func (s *Server) StatFSAt(ctx context.Context, r *filepb.InodeRequest) (*filepb.StatFSResponse, error) {
+	f, err := s.tree(ctx, r.GetCaller(), r.GetIno())
+	if err != nil {
+		return nil, err
+	}
+	st, err := statFSAt(ctx, f, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()))
+	return statFSToWire(st), err
+}
+
+func (c *confined) StatFSAt(ctx context.Context, who *fs.Caller, ino fs.Ino) (fs.StatFS, error) {
+	ino, err := c.admit(ctx, ino, mayUseAttrs)
+	if err != nil {
+		return fs.StatFS{}, err
+	}
+	return statFSAt(ctx, c.FileSystem, who, ino)
+}
+
+// StatFSAt is StatFS within the quotas around an inode.
+func (r *Remote) StatFSAt(ctx context.Context, c *fs.Caller, ino fs.Ino) (fs.StatFS, error) {
+	request := &filepb.InodeRequest{Caller: r.caller(c), Ino: uint64(ino)}
+	st, err := fetch(ctx, r.conn.Query, "statfs", filepb.FilesClient.StatFSAt, request)
+	if errors.Is(err, errors.KindNotImpl) { // a cluster with an older node has no quotas
+		return r.StatFS(ctx)
+	}
+	return statFSFromWire(st), err
+}
+
+func statFSToWire(st fs.StatFS) *filepb.StatFSResponse {
+	return &filepb.StatFSResponse{Blocks: st.Blocks, Free: st.Free, Avail: st.Avail, Files: st.Files,
+		FilesFree: st.FilesFree}
+}
+
+func statFSFromWire(st *filepb.StatFSResponse) fs.StatFS {
+	return fs.StatFS{Blocks: st.GetBlocks(), Free: st.GetFree(), Avail: st.GetAvail(), Files: st.GetFiles(),
+		FilesFree: st.GetFilesFree()}
+}

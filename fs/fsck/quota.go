@@ -1,0 +1,52 @@
+package fsck
+
+import (
+	"maps"
+	"slices"
+
+	"dfs/fs/layout"
+	"dfs/internal/base/quota"
+)
+
+// recount adds an inode to the checker's own ledger.
+func (c *checker) recount(in *layout.Inode) {
+	var events quota.Events
+	events.Change(in.Ino, quota.Inode{}, in.Charge())
+	c.recounted.Apply(0, events)
+}
+
+// quotas compares the cluster's ledger with the recount.
+func (c *checker) quotas() error {
+	kept, found := c.o.Quotas, &c.recounted.Ledger
+	if kept == nil {
+		if len(found.Trees) > 0 {
+			c.rep.Skipped = append(c.rep.Skipped, "the use of quotas, whose figures for this moment are not at hand")
+		}
+		return nil
+	}
+	var ids []uint64
+	for _, l := range []*quota.Ledger{kept, found} {
+		ids = slices.AppendSeq(slices.AppendSeq(ids, maps.Keys(l.Trees)), maps.Keys(l.Walks))
+	}
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		has, want := kept.Trees[id], found.Trees[id]
+		c.compareUse(id, ChargeBlocks, "blocks", has.Own.Blocks, want.Own.Blocks)
+		c.compareUse(id, ChargeFiles, "files", has.Own.Files, want.Own.Files)
+		hasTree, hasWalk := kept.Walks[id]
+		wantTree, wantWalk := found.Walks[id]
+		misplaced := !want.Limit.IsZero() && has.Within != want.Within
+		if has.Limit != want.Limit || misplaced || hasWalk != wantWalk || hasTree != wantTree {
+			c.problem(BadQuota, id, "the cluster's table of quotas and the directory disagree")
+			c.repairs.add(Repair{Action: DeclareQuota, Ino: id})
+		}
+	}
+	return nil
+}
+
+func (c *checker) compareUse(tree uint64, repair Action, unit string, has, want int64) {
+	if has != want {
+		c.problem(BadQuota, tree, "the quota is charged %d %s, and its inodes have %d", has, unit, want)
+		c.repairs.add(Repair{Action: repair, Ino: tree, Links: want - has})
+	}
+}

@@ -1,0 +1,28 @@
+package fs
+
+import (
+	"context"
+
+	"dfs/fs/fsck"
+	"dfs/internal/base/quota"
+)
+
+// correctLedger adds a difference, which stays right while mounts charge the same tree, or declares a quota again.
+func (r *repair) correctLedger(ctx context.Context) (bool, error) {
+	switch events := &r.t.bill.Events; r.Action {
+	case fsck.ChargeBlocks:
+		events.Charge(r.Ino, quota.Amount{Blocks: r.Links})
+	case fsck.ChargeFiles:
+		events.Charge(r.Ino, quota.Amount{Files: r.Links})
+	default:
+		in, err := r.ss.load(ctx, r.n)
+		if unlessGone(err) != nil {
+			return false, err
+		}
+		events.Declare(r.Ino, in.Charge().Label)
+	}
+	if err := r.t.commit(ctx); err != nil {
+		return false, err
+	}
+	return true, r.ss.flush(ctx, r.t.gen) // no inode has changed, so a revoke would not wait for the record
+}

@@ -1,0 +1,47 @@
+package quotas
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"dfs/fs"
+	"dfs/internal/base/quota"
+	"dfs/internal/fileserver"
+)
+
+// The leader checks its own state for walks every walkPoll. Failures double that time, up to walkPollMax.
+const walkPoll, walkPollMax = time.Second, 30 * time.Second
+
+// Run does the pending walks while this node leads, until ctx ends. It holds a session only during a walk.
+func (s *Service) Run(ctx context.Context) {
+	for pause := walkPoll; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
+		case <-time.After(pause):
+		}
+		if err := s.walk(ctx); err == nil {
+			pause = walkPoll
+		} else if ctx.Err() == nil {
+			pause = min(2*pause, walkPollMax)
+			s.log.Warn("could not finish counting a quota; will retry", "error", err)
+		}
+	}
+}
+
+func (s *Service) walk(ctx context.Context) error {
+	var dirs []uint64
+	if s.view(func(t *quota.Table, _ uint64) { dirs = slices.Sorted(maps.Keys(t.Walks)) }) != nil || len(dirs) == 0 {
+		return nil
+	}
+	return fileserver.RunJob(ctx, s.peers, "quota walk", s.log, func(files *fs.Server) (failure error) {
+		for _, dir := range dirs {
+			failure = cmp.Or(failure, files.WalkQuota(ctx, fs.Ino(dir)))
+		}
+		return failure
+	})
+}

@@ -1,0 +1,83 @@
+package restore
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"dfs/blockstore"
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/quota"
+	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/logical"
+	"dfs/wal"
+)
+
+// Quotas is what a restore needs of the cluster's quota service.
+type Quotas interface {
+	Activate(context.Context) error
+	Room(ctx context.Context, tree uint64) (_ quota.Room, index uint64, _ error)
+}
+
+// hasLabels reports whether an extent has an inode under a quota.
+func hasLabels(e archive.Extent) bool {
+	ino, ok := layout.InodeAt(e.First())
+	if !ok {
+		return false
+	}
+	for block := range slices.Chunk(e.Data, wal.BlockSize) {
+		if in, err := layout.DecodeInode(ino, block); err == nil && in.Quota != (quota.Label{}) {
+			return true
+		}
+		ino++
+	}
+	return false
+}
+
+// rebuildQuotas replaces the cluster's ledger by that of the restored inodes.
+func (l *loader) rebuildQuotas(ctx context.Context, labelled bool) error {
+	var index uint64 // not 0 if the cluster has a ledger from before
+	err := flow.Bounded(ctx, func(ctx context.Context) (err error) {
+		if labelled {
+			return l.Quotas.Activate(ctx)
+		}
+		_, index, err = l.Quotas.Room(ctx, 0)
+		return err
+	})
+	if err != nil {
+		return errors.New(errors.KindOf(err), "restoring the quotas: %w", err)
+	}
+	if !labelled && index == 0 {
+		return nil
+	}
+	var events quota.Events
+	events.Reset()
+	before := &blockstore.ChunkID{VDisk: layout.TableVDiskBit - 1, Chunk: math.MaxUint64}
+	return logical.Store{Reader: l.Reader}.StoredChanges(ctx, 0, blockstore.Live, before, func(c blockstore.Change) error {
+		if err := l.chargeInodes(ctx, c, &events); err != nil || len(events) == 0 {
+			return err
+		}
+		l.op.Reset()
+		l.op.Sections.Append(wal.SectionQuota, events)
+		events = events[:0]
+		return l.commit(ctx)
+	})
+}
+
+func (l *loader) chargeInodes(ctx context.Context, c blockstore.Change, events *quota.Events) error {
+	var addrs []wal.Addr
+	for span, i := c.Span(), uint64(0); i < span.Count; i++ {
+		if logical.HasBit(c.Written, i) {
+			addrs = append(addrs, wal.Addr{VDisk: span.VDisk, Block: span.Block + i})
+		}
+	}
+	return logical.ReadEach(ctx, l.Store, l.Store.LastIndex(), addrs, func(i int, block []byte) error {
+		ino, _ := layout.InodeAt(addrs[i])
+		if in, err := layout.DecodeInode(ino, block); err == nil { // damage is for fsck to see
+			events.Change(ino, quota.Inode{}, in.Charge())
+		}
+		return nil
+	})
+}
