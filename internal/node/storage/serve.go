@@ -103,6 +103,9 @@ func (s *Service) Read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, 
 	if err != nil {
 		return err
 	}
+	if data.Batch != "" {
+		k.disk.Prefetch(ctx, data.Segment, data.Batch)
+	}
 	head, err := k.disk.Read(ctx, data.Ref, data.Mask, data.Buffer)
 	if c, listed := k.lookup(data.Segment); listed && c.segment.Free.Has(data.Slot) {
 		return errors.New(errors.KindStale, "slot %v is free", data.Ref)

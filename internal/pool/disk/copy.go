@@ -29,7 +29,6 @@ type copyFile struct {
 
 	users   int // guarded by Disk.mu, like the next two fields
 	lastUse time.Time
-	ahead   readAhead
 
 	syncing mutex
 	lock    mutex                // orders all changes of the file, and guards contents

@@ -100,6 +100,7 @@ func (d *osDir) Open(name string, create bool) (File, error) {
 	if err != nil {
 		return nil, err
 	}
+	osFile{f}.advise(0, 0, unix.FADV_RANDOM) // see Disk.Prefetch
 	return osFile{f}, nil
 }
 

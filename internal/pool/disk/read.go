@@ -12,7 +12,6 @@ import (
 
 const (
 	gapBlocksMax  = 16      // between a head and the wanted blocks, which one read still covers
-	prefetchSlots = 8       // about 2 MiB, so that several streams share a hard disk with few seeks
 	folioBytesMax = 2 << 20 // the page cache evicts only whole folios
 )
 
@@ -38,7 +37,30 @@ func (s *buffer) release() { s.disk.buffers.Put(s) }
 // absent slot, and with KindCorrupt for a damaged or unreadable one. image is as for Write.
 func (d *Disk) Read(ctx context.Context, ref slot.Ref, want slot.Mask, image []byte) (Head, error) {
 	s := &buffer{disk: d, image: image}
-	err := d.withCopy(ctx, ref.Segment, func(c *copyFile) (err error) {
+	if err := d.withFile(ctx, ref.Segment, func(f File) error { return s.read(f, ref, want) }); err != nil {
+		return Head{}, err
+	}
+	return s.Head, nil
+}
+
+// Prefetch starts reading slots with few seeks. The disk does not read ahead by itself, because a reader asks other
+// copies for the slots that follow.
+func (d *Disk) Prefetch(ctx context.Context, segment slot.SegmentID, slots slot.Set) {
+	_ = d.withFile(ctx, segment, func(f File) error { // Read reports any error
+		prefetch(f, slots)
+		return nil
+	})
+}
+
+func prefetch(f File, slots slot.Set) {
+	for from, to := range runs(slots) {
+		f.Prefetch(slotOffset(from), int64(to-from)*ImageBytes)
+	}
+}
+
+// withFile calls use without the copy's lock.
+func (d *Disk) withFile(ctx context.Context, segment slot.SegmentID, use func(File) error) error {
+	return d.withCopy(ctx, segment, func(c *copyFile) (err error) {
 		f := c.file()
 		if f == nil {
 			c.lock.Lock()
@@ -49,15 +71,8 @@ func (d *Disk) Read(ctx context.Context, ref slot.Ref, want slot.Mask, image []b
 		if err != nil {
 			return err
 		}
-		if want.Count() >= slot.PieceBlocks/2 {
-			c.prefetch(f, ref.Slot)
-		}
-		return s.read(f, ref, want)
+		return use(f)
 	})
-	if err != nil {
-		return Head{}, err
-	}
-	return s.Head, nil
 }
 
 // read fills s. After an error, Head is the slot's head if that is intact, and zero otherwise.
@@ -105,27 +120,6 @@ func (d *Disk) checkRead(err error) error {
 	return errors.New(errors.KindCorrupt, "%w", err)
 }
 
-// readAhead detects a run of reads of neighbouring slots, which may arrive out of order.
-type readAhead struct{ last, streak, end int }
-
-func (c *copyFile) prefetch(f File, n int) {
-	c.disk.mu.Lock()
-	a := &c.ahead
-	if n < a.last-prefetchSlots || n > a.last+prefetchSlots {
-		*a = readAhead{}
-	}
-	a.last, a.streak = n, a.streak+1
-	from := max(n, a.end)
-	due := a.streak > prefetchSlots/2 && from < n+prefetchSlots/2
-	if due {
-		a.end = from + prefetchSlots
-	}
-	c.disk.mu.Unlock()
-	if due {
-		f.Prefetch(slotOffset(from), prefetchSlots*ImageBytes)
-	}
-}
-
 // evict makes the next read of the slots reach the disk.
 func (c *copyFile) evict(slots slot.Set) {
 	for from, to := range runs(slots) {
@@ -143,9 +137,7 @@ func (d *Disk) Verify(ctx context.Context, segment slot.SegmentID, slots slot.Se
 		s, held := d.newBuffer(), slots.Intersect(c.held)
 		defer s.release()
 		c.evict(held)
-		for from, to := range runs(held) {
-			c.file().Prefetch(slotOffset(from), int64(to-from)*ImageBytes)
-		}
+		prefetch(c.file(), held)
 		for n := range held.All() {
 			if s.read(c.file(), c.ref(n), slot.Full) == nil {
 				bytes += s.Mask.Count() * slot.BlockSize

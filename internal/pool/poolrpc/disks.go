@@ -13,6 +13,7 @@ type Slot struct {
 	slot.Info
 	Sums   [slot.PieceBlocks]uint32 // by block number
 	Buffer []byte                   // page-aligned: one block of scratch space for the disk, then all blocks of the piece
+	Batch  slot.Set                 // in the first Read of a request for several slots: those that it wants most of
 }
 
 // NewSlot returns an empty slot with a buffer.

@@ -139,8 +139,15 @@ func (c *served) get(ctx context.Context, q request) error {
 		return err
 	}
 	defer limit.release()
+	var batch slot.Set
+	for _, w := range q.wants {
+		if len(q.wants) > 1 && w.mask.Count() >= slot.PieceBlocks/2 {
+			batch = batch.Union(slot.SetOf(w.slot))
+		}
+	}
 	for _, w := range q.wants {
 		s := c.server.slots.get()
+		s.Batch, batch = batch, ""
 		s.Info = slot.Info{Ref: slot.Ref{Segment: q.segment, Slot: w.slot}, Mask: w.mask}
 		err := c.server.onDisk(ctx, diskWork{disk: q.disk}, q.patience, func(ctx context.Context) error {
 			return c.server.disks.Read(ctx, q.disk, s, q.background)
