@@ -24,6 +24,7 @@ type node struct {
 	join []string // by whom it finds the cluster; none: it is one of the first
 	host *host
 	disk *disk
+	bay  bay
 
 	mu      sync.Mutex
 	run     *dfsnode.Node // nil: its process does not run
@@ -55,6 +56,14 @@ func (w *world) limits() raftstore.Limits {
 		l.HoldLogBytes, l.CopyLogBytes = 64<<10, 64<<10
 	}
 	return l
+}
+
+// logSegmentBytes must be more than the workload's largest record.
+func (w *world) logSegmentBytes() int64 {
+	if w.pool != nil {
+		return 2 * streamBytesMax
+	}
+	return 256 << 10
 }
 
 // outrunsCopies tells whether more is written during a copy than the log keeps for it. Two nodes may then copy at once, and the third alone has
@@ -101,7 +110,9 @@ func (n *node) start() error {
 	run, err := dfsnode.Start(dfsnode.Options{ID: blockstore.NodeID(n.id), Listen: addrOf(n.id), Data: n.dir, Bootstrap: boot, Join: n.join,
 		LogKind: raftstore.LogSeg, CapacityBlocks: 1 << 20, Limits: n.w.limits(),
 		Host: dfsnode.Host{Listen: n.host.Listen, Dial: n.host.Dial, Volume: simdisk.Volume{Disk: n.disk.Disk}, Power: n.disk,
-			Seg: seglog.Options{SegmentBytes: 256 << 10, SpareAfter: 32 << 10, IdleRelease: 1000 * time.Hour, FS: simdisk.Log{Disk: n.disk.Disk}}},
+			Disks: &n.bay,
+			Seg: seglog.Options{SegmentBytes: n.w.logSegmentBytes(), SpareAfter: 32 << 10, IdleRelease: 1000 * time.Hour,
+				FS: simdisk.Log{Disk: n.disk.Disk}}},
 		Logger: n.w.logger(n.id), Fatal: func(err error) { go n.ended(life, err) }})
 	if err != nil {
 		if n.disk.Off() { // the power failed while it recovered
@@ -169,11 +180,16 @@ func (n *node) crash(life int, power bool) bool {
 	n.mu.Unlock()
 	n.host.kill(power)
 	n.disk.Cut()
+	n.bay.cut()
+	if n.w.pool != nil {
+		n.w.pool.audit.observe(run.Replica())
+	}
 	go func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
 		_ = run.Close(ctx)
 		n.disk.restart(power)
+		n.bay.restore(power)
 		close(unwound)
 	}()
 	return true

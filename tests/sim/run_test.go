@@ -78,14 +78,10 @@ func (w *world) run() {
 	watchers.Go(func() { w.watch(stop) })
 	watchers.Go(func() { w.watchLosses(stop) })
 
-	s := &schedule{w: w, rng: rand.New(rand.NewPCG(w.seed, 3)), end: make(chan struct{}), ill: map[*node]bool{}}
-	s.rots = w.nodes[s.rng.IntN(3)]
-	if w.outrunsCopies() {
-		w.moveApart()
+	if w.pool != nil {
+		w.pool.work(&tasks, end)
 	}
-	s.run(faultsFor, faultsEvery)
-	close(s.end)
-	w.healed()
+	w.disturb()
 	for _, n := range w.members() {
 		n.disk.Calm()
 		if n.replica() == nil {
@@ -105,11 +101,29 @@ func (w *world) run() {
 			w.note("%s: %v", m.name, err)
 		}
 	}
-	if w.ok() {
+	if w.ok() && w.pool != nil {
+		w.pool.checkAtRest()
+	} else if w.ok() {
 		w.checkAtRest()
 		w.operator.checkAtRest()
 	}
 	w.lasted = w.since()
+}
+
+// disturb injects the faults, and returns when all have ended.
+func (w *world) disturb() {
+	s := &schedule{w: w, rng: rand.New(rand.NewPCG(w.seed, 3)), end: make(chan struct{}), ill: map[*node]bool{}}
+	s.rots = w.nodes[s.rng.IntN(3)]
+	if w.outrunsCopies() {
+		w.moveApart()
+	}
+	if w.pool != nil {
+		w.pool.disturb(s)
+	} else {
+		s.run(faultsFor, faultsEvery)
+	}
+	close(s.end)
+	w.healed()
 }
 
 // moveApart makes the links between nodes so slow that something is written during a copy.
@@ -167,7 +181,7 @@ func (w *world) begin() bool {
 		}
 	}
 	w.note("the workload begins")
-	return true
+	return w.pool == nil || w.pool.begin()
 }
 
 // join waits for the operations under way: none may hang.
@@ -220,6 +234,9 @@ func (w *world) lastLook() {
 
 // shutDown ends every process.
 func (w *world) shutDown() {
+	if w.pool != nil {
+		w.pool.shutDown()
+	}
 	for _, m := range w.mounts {
 		m.thaw()
 		m.crash()

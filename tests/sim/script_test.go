@@ -13,9 +13,11 @@ import (
 )
 
 // script runs a script on three nodes and a file server, in virtual time. What the seeds found is told again here, in its shortest form.
-func script(t *testing.T, f func(w *world, m *mount)) {
+func script(t *testing.T, f func(w *world, m *mount)) { form{}.script(t, f) }
+
+func (f form) script(t *testing.T, do func(w *world, m *mount)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1)
+		w := f.newWorld(t, 1)
 		defer func() {
 			for _, line := range w.failed {
 				t.Error(line)
@@ -29,7 +31,7 @@ func script(t *testing.T, f func(w *world, m *mount)) {
 		}
 		w.startMount(w.newMount("m0"))
 		if w.begin() {
-			f(w, w.mounts[0])
+			do(w, w.mounts[0])
 		}
 	})
 }

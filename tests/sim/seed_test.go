@@ -24,10 +24,11 @@ type outcome struct {
 	Compared int
 	Snaps    snapshotCounts
 	Locks    fileLockCounts
-	Lost     uint64   // ledger steps lost with sessions
-	Late     []string `json:",omitempty"` // objects whose history was not decided in time
-	Failed   []string `json:",omitempty"`
-	Trace    []string `json:",omitempty"`
+	Pool     map[poolEvent]int `json:",omitempty"`
+	Lost     uint64            // ledger steps lost with sessions
+	Late     []string          `json:",omitempty"` // objects whose history was not decided in time
+	Failed   []string          `json:",omitempty"`
+	Trace    []string          `json:",omitempty"`
 
 	trace []string
 }
@@ -38,8 +39,8 @@ func (o *outcome) judged() bool {
 }
 
 // again is the command that runs it again.
-func (o *outcome) again() string {
-	return fmt.Sprintf("DFS_SIM_SEED=%d DFS_SIM_REPEAT=20 go test -count=1 -run TestSimulation -v ./tests/sim", o.Seed)
+func (o *outcome) again(test string) string {
+	return fmt.Sprintf("DFS_SIM_SEED=%d DFS_SIM_REPEAT=20 go test -count=1 -run %s -v ./tests/sim", o.Seed, test)
 }
 
 func cpu() time.Duration {
@@ -78,8 +79,16 @@ func watchdog(seed uint64, done <-chan struct{}) {
 // clockStands is what is said of such a seed.
 const clockStands = "somebody waits for a mutex in virtual time, or never rests"
 
+func (f form) newWorld(t *testing.T, seed uint64) *world {
+	w := newWorld(t, seed)
+	if f.pooled {
+		w.pool = newPoolRun(w)
+	}
+	return w
+}
+
 // runSeed runs a seed and checks its history.
-func runSeed(t *testing.T, seed uint64) (out outcome) {
+func (f form) runSeed(t *testing.T, seed uint64) (out outcome) {
 	done := make(chan struct{})
 	defer close(done)
 	go watchdog(seed, done)
@@ -89,11 +98,14 @@ func runSeed(t *testing.T, seed uint64) (out outcome) {
 		var w *world
 		begin := cpu()
 		synctest.Test(t, func(t *testing.T) {
-			w = newWorld(t, seed)
+			w = f.newWorld(t, seed)
 			w.run()
 		})
 		out = outcome{Seed: seed, Virtual: w.lasted, Ran: cpu() - begin, Ops: len(w.history), Errors: w.errors, Faults: w.faults, Compared: w.compared,
 			Snaps: w.operator.counts, Locks: w.locks.counts, Failed: w.failed, trace: w.trace}
+		if f.pooled {
+			out.Pool = w.pool.counts
+		}
 		for _, l := range w.ledgers {
 			out.Lost += l.lost
 		}

@@ -33,13 +33,26 @@ const (
 // panic or a hang is one seed's.
 // Bits flip on one node only, and the others are scrubbed before a node is removed: three replicas cannot promise more.
 func TestSimulation(t *testing.T) {
+	form{name: "simulation", variable: "DFS_SIM_SEEDS", seeds: seedsShort, limit: shortFor}.test(t)
+}
+
+// form is the simulation with or without the pool.
+type form struct {
+	name     string // in the tally
+	pooled   bool
+	variable string        // of the environment, which overrides seeds
+	seeds    int           // of a short run
+	limit    time.Duration // likewise
+}
+
+func (f form) test(t *testing.T) {
 	switch {
 	case os.Getenv("DFS_SIM_WORKER") != "":
-		work(t)
+		f.work(t)
 	case os.Getenv("DFS_SIM_SEED") != "":
-		replay(t)
+		f.replay(t)
 	default:
-		supervise(t)
+		f.supervise(t)
 	}
 }
 
@@ -56,11 +69,11 @@ func number(t *testing.T, name string, otherwise int) int {
 }
 
 // replay runs one seed, again and again if that is asked for: where the scheduler decides, not every run does the same.
-func replay(t *testing.T) {
+func (f form) replay(t *testing.T) {
 	runtime.GOMAXPROCS(1)
 	seed := uint64(number(t, "DFS_SIM_SEED", 1))
 	for range number(t, "DFS_SIM_REPEAT", 1) {
-		out := runSeed(t, seed)
+		out := f.runSeed(t, seed)
 		for _, line := range out.trace {
 			fmt.Println(line)
 		}
@@ -71,12 +84,12 @@ func replay(t *testing.T) {
 }
 
 // work runs the seeds from DFS_SIM_WORKER on, each DFS_SIM_STEP-th, as many as the reader of the output takes.
-func work(t *testing.T) {
+func (f form) work(t *testing.T) {
 	seed, step := number(t, "DFS_SIM_WORKER", 1), number(t, "DFS_SIM_STEP", 1)
 	out := json.NewEncoder(os.Stdout)
 	in := bufio.NewScanner(os.Stdin)
 	for ; in.Scan(); seed += step { // a line asks for a seed
-		o := runSeed(t, uint64(seed))
+		o := f.runSeed(t, uint64(seed))
 		if len(o.Failed) > 0 {
 			o.Trace = o.trace
 		}
@@ -89,6 +102,7 @@ func work(t *testing.T) {
 
 // totals of a run.
 type totals struct {
+	form
 	mu       sync.Mutex
 	outcomes []outcome
 	broken   int
@@ -97,26 +111,26 @@ type totals struct {
 }
 
 // lastSeed is the greatest that a long run has taken, as its tally names it.
-const lastSeed = "simulation: last seed"
+func (f form) lastSeed() string { return f.name + ": last seed" }
 
 // stoppedMax is how many seeds of n may end because virtual time stands still, which says nothing of dfs: a connection that gRPC closes
 // while its writer waits is tried again without a pause until that wait is over (5 s), and a mutex may be held by who waits.
 func stoppedMax(n int) int { return max(2, n/50) }
 
-func supervise(t *testing.T) {
-	sum := totals{tally: soak.Open(t)}
+func (f form) supervise(t *testing.T) {
+	sum := totals{form: f, tally: soak.Open(t)}
 	next := 1
 	if soak.Time() > 0 {
-		next = max(seedsShort, int(sum.tally.Count(lastSeed))) + 1
+		next = max(f.seeds, int(sum.tally.Count(f.lastSeed()))) + 1
 	}
-	from, seeds := number(t, "DFS_SIM_FROM", next), number(t, "DFS_SIM_SEEDS", seedsShort)
+	from, seeds := number(t, "DFS_SIM_FROM", next), number(t, f.variable, f.seeds)
 	until := time.Now().Add(24 * time.Hour)
-	if os.Getenv("DFS_SIM_SEEDS") == "" {
-		until = time.Now().Add(shortFor)
+	if os.Getenv(f.variable) == "" {
+		until = time.Now().Add(f.limit)
 	}
 	if soak.Time() > 0 {
 		until = time.Now().Add(soak.Time())
-		seeds = number(t, "DFS_SIM_SEEDS", seedsMost)
+		seeds = number(t, f.variable, seedsMost)
 	}
 	begin := time.Now()
 	workers := runtime.NumCPU()
@@ -130,17 +144,20 @@ func supervise(t *testing.T) {
 	}
 	wg.Wait()
 	sum.print(t, from, workers, time.Since(begin))
+	if f.pooled {
+		sum.printPool(t)
+	}
 	if n := len(sum.outcomes); n < seeds && seeds < seedsMost {
 		t.Logf("the time is over after %d of %d seeds", n, seeds)
 	}
-	if short := sum.failures(); short != "" {
+	if short := sum.failures(t.Name()); short != "" {
 		t.Log(short) // last of all, as records of a run keep its end
 	}
 }
 
 // worker runs a process with the seeds from seed on; it returns the seed with which the next process goes on.
 func (s *totals) worker(t *testing.T, seed, step, end int, until time.Time) int {
-	cmd := exec.Command(os.Args[0], "-test.run=^TestSimulation$", "-test.timeout=0")
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=0")
 	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", fmt.Sprint("DFS_SIM_WORKER=", seed), fmt.Sprint("DFS_SIM_STEP=", step))
 	base := ""
 	if _, err := os.Stat("/dev/shm"); err == nil {
@@ -243,17 +260,17 @@ func (s *totals) note(t *testing.T, o outcome) {
 		s.broken++
 		wrong = 1
 		t.Errorf("seed %d: %s\nthe last of what was done:\n%s\nagain: %s",
-			o.Seed, strings.Join(o.Failed, "\n"), strings.Join(o.Trace[max(0, len(o.Trace)-60):], "\n"), o.again())
+			o.Seed, strings.Join(o.Failed, "\n"), strings.Join(o.Trace[max(0, len(o.Trace)-60):], "\n"), o.again(t.Name()))
 	}
 	o.Trace = nil
 	s.outcomes = append(s.outcomes, o)
 	for _, n := range o.Faults {
 		faults += n
 	}
-	s.tally.Add("simulation: seeds", 1)
-	s.tally.Add("simulation: faults", faults)
-	s.tally.Add("simulation: violations", wrong)
-	s.tally.Set(lastSeed, max(s.tally.Count(lastSeed), int64(o.Seed)))
+	s.tally.Add(s.name+": seeds", 1)
+	s.tally.Add(s.name+": faults", faults)
+	s.tally.Add(s.name+": violations", wrong)
+	s.tally.Set(s.lastSeed(), max(s.tally.Count(s.lastSeed()), int64(o.Seed)))
 	s.tally.Save()
 }
 
@@ -261,12 +278,12 @@ func (s *totals) note(t *testing.T, o outcome) {
 const failuresMost = 10
 
 // failures names the seeds that failed, and what failed first in each; "": none did.
-func (s *totals) failures() string {
+func (s *totals) failures(test string) string {
 	var lines []string
 	for _, o := range s.outcomes {
 		if len(o.Failed) > 0 && o.judged() {
 			first, _, _ := strings.Cut(strings.TrimSpace(o.Failed[0]), "\n")
-			lines = append(lines, fmt.Sprintf("seed %d: %.300s\n  again: %s", o.Seed, first, o.again()))
+			lines = append(lines, fmt.Sprintf("seed %d: %.300s\n  again: %s", o.Seed, first, o.again(test)))
 		}
 	}
 	n := len(lines)
@@ -321,7 +338,7 @@ func (s *totals) print(t *testing.T, from, workers int, real time.Duration) {
 	}
 	soak.Figures(t, "%d file locks granted, %d of them under a delegation; %d requests for another mount's delegated file",
 		all.Locks.Granted, all.Locks.Delegated, all.Locks.Recalls)
-	if s.broken == 0 && all.Locks.Recalls < (n-s.stopped)/2 {
+	if s.broken == 0 && !s.pooled && all.Locks.Recalls < (n-s.stopped)/2 {
 		t.Errorf("only %d requests met a delegation in %d seeds", all.Locks.Recalls, n)
 	}
 	soak.Figures(t, "%d faults, %d a seed", faults, faults/n)

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
+	"slices"
 
 	"dfs/blockstore"
 	"dfs/fs"
@@ -49,7 +50,7 @@ func blocksOf(id blockstore.ChunkID, bitmap []byte) iter.Seq[wal.Addr] {
 	}
 }
 
-// snapshotImage reads every block of a snapshot, in one request. The workload's files are small enough for that.
+// snapshotImage reads every block of a snapshot that is in the store.
 func snapshotImage(ctx context.Context, v blockstore.View, changes changesFunc, read readFunc) (*image, error) {
 	all, err := allChanges(ctx, 0, v, changes)
 	if err != nil {
@@ -61,9 +62,13 @@ func snapshotImage(ctx context.Context, v blockstore.View, changes changesFunc, 
 			spans = append(spans, wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1})
 		}
 	}
-	blocks, _, err := read(ctx, spans, uint64(v))
-	if err != nil {
-		return nil, err
+	var blocks []blockstore.ReadResult
+	for request := range slices.Chunk(spans, 256) {
+		more, _, err := read(ctx, request, uint64(v))
+		if err != nil {
+			return nil, err
+		}
+		blocks = append(blocks, more...)
 	}
 	img := &image{applied: uint64(v)}
 	for _, c := range all {
@@ -114,6 +119,9 @@ func (m *image) readFile(ctx context.Context, ino fs.Ino, off, n uint64) ([]byte
 		return in.Inline[off:][:n], nil
 	}
 	data, _, err := m.Read(ctx, wal.Span{VDisk: in.Ino, Block: off / wal.BlockSize, Count: n/wal.BlockSize + 2})
+	for i := range n/wal.BlockSize + 2 {
+		copy(data[i*wal.BlockSize:], m.pooled[wal.Addr{VDisk: in.Ino, Block: off/wal.BlockSize + i}])
+	}
 	return data[off%wal.BlockSize:][:n], err
 }
 

@@ -143,6 +143,9 @@ func (o *operator) adopt(taken admin.Snapshot) *snapshot {
 
 func (o *operator) remove(ctx context.Context, s *snapshot) error {
 	o.w.note("snapshot %s is being removed", s.Name)
+	if o.w.pool != nil {
+		o.w.pool.audit.checkSnapshot(s)
+	}
 	s.removing = true
 	if err := o.client.RemoveSnapshot(ctx, s.Name); err != nil {
 		return err
@@ -193,6 +196,9 @@ func (o *operator) list(ctx context.Context) error {
 // read reads a snapshot through the network, has fsck check it, and adds its contents to the history.
 func (o *operator) read(ctx context.Context, s *snapshot) error {
 	img, err := snapshotImage(ctx, s.view(), o.reader.Changes, o.reader.At(s.view()).Read)
+	if err == nil && o.w.pool != nil {
+		err = o.w.pool.readSnapshot(ctx, o.cluster, s, img)
+	}
 	if errors.Is(err, errors.KindStale) {
 		o.w.fail("snapshot %s cannot be read, and nobody removed it: %v", s.Name, err)
 	}

@@ -28,7 +28,7 @@ func TestFailuresNamed(t *testing.T) {
 			c.want = "failed seeds: 13\n" + strings.Repeat("seed 7: /a: this history cannot be:"+again+"\n", failuresMost) + "and 3 more"
 		}
 		s := totals{outcomes: c.outcomes}
-		if got := s.failures(); got != c.want {
+		if got := s.failures("TestSimulation"); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}

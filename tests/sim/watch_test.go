@@ -12,6 +12,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/fs"
 	"dfs/fs/fsck"
+	"dfs/internal/pool/table"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -170,6 +171,8 @@ type image struct {
 	state   []byte
 	used    uint64
 	chunks  []blockstore.ChunkData
+	table   *table.Table        // nil for a snapshot
+	pooled  map[wal.Addr][]byte // the blocks that a snapshot has in the pool
 }
 
 // imageOf reads a replica whose apply stands still.
@@ -177,6 +180,7 @@ func imageOf(ctx context.Context, r *raftstore.Node) (*image, error) {
 	img := &image{}
 	r.View(func(s *blockstore.State, applied uint64) {
 		img.applied, img.state, img.used = applied, s.Encode(), s.Used()
+		img.table = s.Pool().Clone()
 	})
 	var after *blockstore.ChunkID
 	for {
@@ -337,7 +341,8 @@ func (w *world) checkAtRest() {
 
 // whole has fsck check the file system as it is in img.
 func (w *world) whole(img *image) {
-	rep, err := fsck.Check(context.Background(), img, fsck.Options{UsedBlocks: &img.used})
+	rep, err := fsck.Check(context.Background(), img,
+		fsck.Options{UsedBlocks: &img.used, Pool: fsck.PoolOptions{Table: img.table}})
 	if err != nil {
 		w.fail("fsck at index %d: %v", img.applied, err)
 	} else if !rep.Clean() {

@@ -48,6 +48,7 @@ type world struct {
 	ledgers  []*ledger
 	operator *operator
 	locks    *fileLocks
+	pool     *poolRun       // nil without a pool
 	repairs  sync.WaitGroup // of faults
 }
 

@@ -156,3 +156,17 @@ func (f poolFile) ReadAt(p []byte, off int64) error {
 func (poolFile) WriteBehind() error  { return nil }
 func (poolFile) Prefetch(_, _ int64) {}
 func (poolFile) Evict(_, _ int64)    {}
+
+// HasSynced reports whether any power loss would leave a file with this prefix, and with data in the sector at off.
+func (d *Disk) HasSynced(prefix string, off int64) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for name, id := range d.durable {
+		if f := d.files[id]; strings.HasPrefix(name, prefix) {
+			var now, zeros [sector]byte
+			f.get(now[:], off)
+			return now != zeros && !slices.Contains(f.versions[off/sector], zeros)
+		}
+	}
+	return false
+}

@@ -1,0 +1,107 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"dfs/admin"
+	"dfs/internal/pool/report"
+	"dfs/internal/pool/table"
+)
+
+// checkAtRest runs after the file servers have stopped. The pool must heal, keep every stream, and free all the rest.
+func (p *poolRun) checkAtRest() {
+	if !p.await("healing", p.idle) || !p.await("a scrub", p.scrub) || !p.verifyStreams() || !p.await("rest", p.idle) {
+		return
+	}
+	p.count(lossHealed, len(p.allDisks())-len(p.remainingDisks()))
+	p.w.checkAtRest()
+	p.w.operator.checkAtRest()
+	p.await("the space of the snapshots", func(ctx context.Context, c *admin.Client) error {
+		return cmp.Or(p.idle(ctx, c), p.nothingLeaks())
+	})
+}
+
+// disksInUse checks that the table lists exactly the disks that are not lost.
+func (p *poolRun) disksInUse(context.Context, *admin.Client) error {
+	for _, d := range p.allDisks() {
+		if _, listed := p.audit.find(d); listed == d.isLost() || listed && !d.added.Load() {
+			return fmt.Errorf("disk %v: listed %v, lost %v, added %v", d, listed, d.isLost(), d.added.Load())
+		}
+	}
+	return nil
+}
+
+func (p *poolRun) idle(ctx context.Context, c *admin.Client) error {
+	status, err := c.PoolStatusAfterFlush(ctx)
+	if err != nil {
+		return err
+	}
+	if !status.Idle || status.Safety != (report.Safety{Survives: status.Copies - 1}) {
+		return fmt.Errorf("the status is %+v", *status)
+	}
+	return p.disksInUse(ctx, c)
+}
+
+// scrub verifies every copy.
+func (p *poolRun) scrub(ctx context.Context, c *admin.Client) error {
+	status, err := c.PoolStatus(ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range status.Nodes {
+		scrubs, err := c.ScrubDisks(ctx, n)
+		if err != nil {
+			return err
+		}
+		for _, s := range scrubs {
+			p.count(slotRepaired, int(s.Repaired))
+		}
+		for _, d := range n.Disks {
+			if p.count(slotRepaired, int(d.RepairedSlots)); d.State == report.Drained {
+				p.count(diskDrained, 1)
+			}
+		}
+	}
+	return nil
+}
+
+// verifyStreams reads all streams through an empty cache.
+func (p *poolRun) verifyStreams() bool {
+	t := &poolTask{task{w: p.w, m: p.w.mounts[0]}, p}
+	if p.w.startMount(t.m); !p.w.ok() {
+		return false
+	}
+	s, _, ctx := t.m.now()
+	for _, f := range p.streams.kept() {
+		if err := t.verifyStream(ctx, s, f); err != nil {
+			p.w.fail("%s at rest: %v", f.name, err)
+		}
+	}
+	if err := t.m.stop(); err != nil {
+		p.w.fail("%s at rest: %v", t.m.name, err)
+	}
+	return p.w.ok()
+}
+
+// nothingLeaks checks that the table has only live slots, and that the disks hold exactly those.
+func (p *poolRun) nothingLeaks() error {
+	t := p.audit.observe()
+	if t.LiveBlocks == 0 || len(t.Grants) > 0 ||
+		slices.ContainsFunc(t.Segments, func(s *table.Segment) bool { return s.Dropped != "" }) {
+		return fmt.Errorf("%d live blocks, %d dropped blocks, and the grants %v", t.LiveBlocks, t.DroppedBlocks, t.Grants)
+	}
+	for _, d := range p.remainingDisks() {
+		listed, _ := p.audit.find(d)
+		for _, ref := range p.audit.written() {
+			s := t.Segment(ref.Segment)
+			want := s != nil && s.IsLive(ref.Slot) && s.CopyOn(listed.ID) >= 0
+			if got := d.HasSynced(ref.Segment.String(), slotOffset(ref.Slot)); got != want {
+				return fmt.Errorf("%v holds slot %v: %v, but the table says %v", d, ref, got, want)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,159 @@
+package sim
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"time"
+
+	"dfs/admin"
+	"dfs/tests/soak"
+)
+
+// TestPoolSimulation is TestSimulation with pool disks on the members and on two storage nodes.
+func TestPoolSimulation(t *testing.T) {
+	form{name: "pool simulation", pooled: true, variable: "DFS_SIM_POOL_SEEDS", seeds: 16, limit: 3 * time.Minute}.test(t)
+}
+
+// poolEvent is something that the seeds must reach, or their checks would prove nothing.
+type poolEvent string
+
+const (
+	slotAdopted    poolEvent = "slots adopted"
+	slotFreed      poolEvent = "dropped slots freed"
+	slotKept       poolEvent = "dropped slots kept for a snapshot"
+	slotRepaired   poolEvent = "damaged slots repaired"
+	copyPulled     poolEvent = "copies pulled"
+	lossHealed     poolEvent = "lost disks healed"
+	diskDrained    poolEvent = "disks drained"
+	registerPooled poolEvent = "registers read from a snapshot's slots"
+	streamVerified poolEvent = "streams verified"
+	wroteDirectly  poolEvent = "streams with direct writes"
+	fellBack       poolEvent = "synced streams whose direct writes fell back to the log"
+	editLost       poolEvent = "edits lost with sessions"
+	streamKilled   poolEvent = "file servers killed in a bulk write"
+)
+
+var poolEvents = []poolEvent{slotAdopted, slotFreed, slotKept, slotRepaired, copyPulled, lossHealed, diskDrained,
+	registerPooled, streamVerified, wroteDirectly, fellBack, editLost, streamKilled}
+
+// coverageSeeds is the number of seeds that must reach every poolEvent.
+const coverageSeeds = 12
+
+func (s *totals) printPool(t *testing.T) {
+	for _, event := range poolEvents {
+		count := 0
+		for _, o := range s.outcomes {
+			count += o.Pool[event]
+		}
+		soak.Figures(t, "%d %s", count, event)
+		if count == 0 && s.broken == 0 && len(s.outcomes) >= coverageSeeds {
+			t.Errorf("no %s in %d seeds", event, len(s.outcomes))
+		}
+	}
+}
+
+// poolRun is what a run with the pool adds to its world.
+type poolRun struct {
+	w       *world
+	storage []*storageNode
+	audit   *audit
+	streams streams
+
+	stop       context.CancelFunc
+	background sync.WaitGroup
+
+	mu     sync.Mutex
+	disks  []*poolDisk // the lost ones too
+	counts map[poolEvent]int
+}
+
+func newPoolRun(w *world) *poolRun {
+	p := &poolRun{w: w, counts: map[poolEvent]int{}, stop: func() {}}
+	p.audit, p.streams.writing = newAudit(p), make(chan *mount)
+	return p
+}
+
+func (p *poolRun) count(event poolEvent, n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.counts[event] += n
+}
+
+// begin adds the disks and enables the pool, with two or three copies.
+func (p *poolRun) begin() bool {
+	w := p.w
+	for _, n := range w.nodes {
+		p.newDisk(n.id, &n.bay)
+	}
+	for _, id := range []string{"s0", "s1"} {
+		n := &storageNode{w: w, id: id, host: w.net.host(id)}
+		p.storage = append(p.storage, n)
+		p.newDisk(id, &n.bay)
+		n.start()
+	}
+	var ctx context.Context
+	ctx, p.stop = context.WithCancel(context.Background())
+	p.background.Go(func() { p.audit.run(ctx) })
+	p.background.Go(func() { p.tendDisks(ctx) })
+	pad := func(ctx context.Context, _ *admin.Client) error { return p.padRegisters(ctx) }
+	return p.await("large register files", pad) &&
+		p.await("an enabled pool", func(ctx context.Context, c *admin.Client) error {
+			_, err := c.EnablePool(ctx, admin.PoolSettings{Copies: 2 + uint32(w.seed%2), HealAfter: 6 * time.Second})
+			return err
+		}) && p.await("the first disks", p.disksInUse)
+}
+
+// work starts a streamer, a mover of registers and an editor on each file server.
+func (p *poolRun) work(tasks *sync.WaitGroup, end <-chan struct{}) {
+	for i, m := range p.w.mounts {
+		for k, step := range []poolStep{(*poolTask).stream, (*poolTask).moveRegister, new(editor).step} {
+			rng := rand.New(rand.NewPCG(p.w.seed, uint64(3000+10*i+k)))
+			t := &poolTask{task{w: p.w, m: m, rng: rng, pause: 1500 * time.Millisecond}, p}
+			p.w.tasks = append(p.w.tasks, &t.task)
+			tasks.Go(func() { t.repeat(step, end) })
+		}
+	}
+}
+
+type command func(context.Context, *admin.Client) error
+
+// command runs one command on the operator's machine.
+func (p *poolRun) command(ctx context.Context, do command) error {
+	ctx, cancel := context.WithTimeout(ctx, operatorWait)
+	defer cancel()
+	c, err := admin.Dial(ctx, p.w.memberAddresses(), admin.Options{Dial: p.w.net.host(operatorHost).Dial})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return do(ctx, c)
+}
+
+// await repeats a command until it succeeds. It is for times without faults.
+func (p *poolRun) await(what string, do command) bool {
+	for start := time.Now(); p.w.ok(); time.Sleep(time.Second) {
+		if err := p.command(context.Background(), do); err == nil {
+			break
+		} else if time.Since(start) > 2*time.Minute {
+			p.w.fail("waited two minutes for %s: %v", what, err)
+		}
+	}
+	return p.w.ok()
+}
+
+func (w *world) memberAddresses() (addrs []string) {
+	for _, n := range w.members() {
+		addrs = append(addrs, addrOf(n.id))
+	}
+	return addrs
+}
+
+func (p *poolRun) shutDown() {
+	p.stop()
+	p.background.Wait()
+	for _, n := range p.storage {
+		n.crash(false)
+	}
+}
