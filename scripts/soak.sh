@@ -9,7 +9,10 @@ forms='tests/partition TestNemesis 8
 tests/partition TestPauses 8
 tests/partition TestLossyDisks 4
 tests/partition TestFailover 28
+tests/partition TestPool 2
 tests/sim TestSimulation 5
+tests/sim TestPoolSimulation 3
+tests/coherence TestPool 1
 tests/enumerate TestWrites 2
 tests/enumerate TestRecords 2
 tests/coherence TestMounts 5
@@ -27,7 +30,7 @@ blockstore/raftstore TestPowerLoss 1
 fs TestMixed 1
 fs TestMixedCrash 1
 fs TestStripes 1' # and the fuzz targets 7; the rest is for starts and for what takes longer
-[ -z "$only" ] || forms=$(grep partition <<<"$forms") all=48
+[ -z "$only" ] || forms=$(grep partition <<<"$forms") all=50
 
 PATH=$(dirname "$go"):$PATH # tests run the go command, too
 bin=$(mktemp -d)

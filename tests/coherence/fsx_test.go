@@ -40,9 +40,10 @@ func (f fsxRuns) limit() time.Duration {
 func (f fsxRuns) test(t *testing.T, dirs []string) {
 	r := rand.New(rand.NewSource(drawnSeed(t)))
 	for _, run := range []struct{ ops, stay int }{{f.changing, 1}, {f.staying, 60}} {
-		x := &fsx{t: t, r: r, stay: run.stay, name: fmt.Sprintf("fsx%d", run.stay)}
+		x := &fsx{t: t, r: r, sizeMax: fsxSizeMax, lengthMax: 9000,
+			stay: run.stay, name: fmt.Sprintf("fsx%d", run.stay)}
 		for _, m := range r.Perm(len(dirs))[:2] {
-			x.places = append(x.places, &fsxPlace{mount: m, path: filepath.Join(dirs[m], x.name)})
+			x.places = append(x.places, &fsxPlace{mount: m, sizeMax: x.sizeMax, path: filepath.Join(dirs[m], x.name)})
 		}
 		for _, p := range x.places {
 			must(t, p.open())
@@ -65,6 +66,7 @@ func (f fsxRuns) test(t *testing.T, dirs []string) {
 // fsxPlace is the file as one mount has it open.
 type fsxPlace struct {
 	mount      int
+	sizeMax    int
 	path       string
 	fd, append int
 	mapping    []byte
@@ -77,7 +79,7 @@ func (p *fsxPlace) open() (err error) {
 	if p.append, err = unix.Open(p.path, unix.O_WRONLY|unix.O_APPEND|unix.O_CLOEXEC, 0); err != nil {
 		return err
 	}
-	p.mapping, err = unix.Mmap(p.fd, 0, fsxSizeMax, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	p.mapping, err = unix.Mmap(p.fd, 0, p.sizeMax, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	return err
 }
 
@@ -99,6 +101,8 @@ type fsx struct {
 	model  []byte
 	stay   int
 	log    []string
+
+	sizeMax, lengthMax int // of the file, and of an operation
 }
 
 // fsxOp is an operation on n bytes at off; what it writes is data.
@@ -110,7 +114,7 @@ type fsxOp struct {
 var fsxOps = []fsxOp{
 	{"write", fsxWrite}, {"write", fsxWrite}, {"write", fsxWrite},
 	{"append", func(x *fsx, p *fsxPlace, off int, data []byte) error {
-		data = data[:min(len(data), fsxSizeMax-len(x.model))]
+		data = data[:min(len(data), x.sizeMax-len(x.model))]
 		x.put(len(x.model), data)
 		return wrote(unix.Pwrite(p.append, data, int64(off)))(len(data))
 	}},
@@ -162,8 +166,8 @@ func fsxWrite(x *fsx, p *fsxPlace, off int, data []byte) error {
 // fsxCopy copies what is at off to where it does not overlap.
 func fsxCopy(x *fsx, p *fsxPlace, off int, data []byte) error {
 	from := x.within(off, len(data))
-	to := x.r.Intn(fsxSizeMax)
-	from = from[:min(len(from), fsxSizeMax-to)]
+	to := x.r.Intn(x.sizeMax)
+	from = from[:min(len(from), x.sizeMax-to)]
 	if len(from) == 0 || to < off+len(from) && off < to+len(from) {
 		return nil
 	}
@@ -229,8 +233,8 @@ func differ(off int, got, want []byte) error {
 
 func (x *fsx) step(i int) {
 	p := x.places[i/x.stay%len(x.places)]
-	off := x.r.Intn(fsxSizeMax)
-	data := make([]byte, min(1+x.r.Intn(9000), fsxSizeMax-off))
+	off := x.r.Intn(x.sizeMax)
+	data := make([]byte, min(1+x.r.Intn(x.lengthMax), x.sizeMax-off))
 	for j := range data {
 		data[j] = byte(i + j*7)
 	}

@@ -42,6 +42,8 @@ type world struct {
 	open   []*os.File
 	traced bool
 
+	pooled *pooledFiles // nil without a pool
+
 	growing   sync.WaitGroup // what grow writes
 	slowest   time.Duration  // answer after healing
 	undecided int            // histories that took too long to judge
@@ -123,6 +125,9 @@ func (w *world) round(seed uint64, faults []fault, plan plan) {
 		}
 	}()
 	run := w.clients(seed)
+	if w.pooled != nil {
+		w.pooled.start(run, seed)
+	}
 	run.warm()
 	operator := run.operate(seed)
 	begun := time.Now()
@@ -138,6 +143,9 @@ func (w *world) round(seed uint64, faults []fault, plan plan) {
 		}
 	})
 	w.judge(run)
+	if w.pooled != nil {
+		w.pooled.check()
+	}
 	w.whole()
 	w.fsckSnapshot()
 	w.tally.Add("rounds of "+w.t.Name(), 1)
