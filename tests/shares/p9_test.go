@@ -67,8 +67,11 @@ func upload9P(dir p9.File, local string) error {
 	if err != nil {
 		return err
 	}
-	if _, _, _, err = f.Create(name, p9.WriteOnly, 0o644, p9.NoUID, p9.NoGID); err == nil {
-		_, err = f.WriteAt(data, 0)
+	if _, _, _, err = f.Create(name, p9.WriteOnly, 0o644, p9.NoUID, p9.NoGID); err != nil {
+		return err
+	}
+	for done, n := 0, 0; done < len(data) && err == nil; done += n {
+		n, err = f.WriteAt(data[done:], int64(done))
 	}
 	return cmp.Or(err, f.Close())
 }

@@ -42,18 +42,20 @@ type share struct {
 
 func TestShares(t *testing.T) {
 	s := newSite(t)
+	testSilent := s.watchSilentClients(t)
 	t.Run("refusals", s.testRefusals)
 	t.Run("sftp", s.testSFTP)
 	t.Run("webdav", s.testWebDAV)
 	t.Run("9p", s.test9P)
+	t.Run("subtree", s.testSubtree)
 	t.Run("failover", s.testFailover)
+	t.Run("silent clients", testSilent)
 }
 
 func newSite(t *testing.T) *site {
 	c := harness.Start(t, harness.Options{TLS: true})
-	s := &site{Cluster: c, mount: c.Mount(), config: c.Dir + "/client", key: c.Dir + "/key", htpasswd: c.Dir + "/htpasswd"}
-	token := c.Run("token", "create", "--role", "client", "--uid", fmt.Sprint(uid), "--gid", fmt.Sprint(uid))
-	run(t, harness.Binary(t), "login", strings.TrimSpace(token), "--name", "share", "--config", s.config)
+	s := &site{Cluster: c, mount: c.Mount(), key: c.Dir + "/key", htpasswd: c.Dir + "/htpasswd"}
+	s.config = s.login(t, "share")
 	run(t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", s.key)
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
 	must(t, err)
@@ -71,6 +73,14 @@ func newSite(t *testing.T) *site {
 		write(t, s.mount.Path(dir, "history"), "now")
 	}
 	return s
+}
+
+// login returns a configuration with a certificate of the role client.
+func (s *site) login(t *testing.T, name string, grants ...string) string {
+	id, config := fmt.Sprint(uid), filepath.Join(s.Dir, name)
+	token := s.Run(append([]string{"token", "create", "--role", "client", "--uid", id, "--gid", id}, grants...)...)
+	run(t, harness.Binary(t), "login", strings.TrimSpace(token), "--name", name, "--config", config)
+	return config
 }
 
 // waysOut would lead to the file /secret if a share did not confine them.
