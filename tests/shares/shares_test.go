@@ -48,6 +48,7 @@ func TestShares(t *testing.T) {
 	t.Run("webdav", s.testWebDAV)
 	t.Run("9p", s.test9P)
 	t.Run("subtree", s.testSubtree)
+	t.Run("quota", s.testQuota)
 	t.Run("failover", s.testFailover)
 	t.Run("silent clients", testSilent)
 }

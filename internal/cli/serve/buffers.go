@@ -10,7 +10,7 @@ const (
 	pieceBytes = 1 << 20 // the most that one request to a node carries
 	piecesMax  = 24
 
-	// Parallel is the number of pieces that one transfer may have in flight.
+	// Parallel is the number of large reads that one transfer may have in flight.
 	Parallel = 4
 )
 

@@ -128,7 +128,7 @@ func (r *resource) DeadProps() (map[xml.Name]webdav.Property, error) {
 	if !r.q.wantsQuota || !r.stat.IsDir() {
 		return nil, nil
 	}
-	u, err := r.q.Files.StatFS()
+	u, err := r.q.Files.StatFSAt(r.path)
 	if isMissing(err) || errors.Is(err, os.ErrPermission) {
 		return nil, nil
 	}

@@ -13,9 +13,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/cli/serve"
 	"dfs/posixclient"
 )
+
+// uploadDepth is the number of pieces in flight. Each waits for a commit.
+const uploadDepth = 12
 
 // upload is a file that gets its name at Close, unless the request has failed. If the share dies before that, the
 // cluster frees the file.
@@ -47,7 +49,7 @@ func (q *request) newUpload(name string, mode os.FileMode) (*upload, error) {
 
 // ReadFrom serves the library's io.Copy. Unlike Write, it sees that the source has failed.
 func (u *upload) ReadFrom(from io.Reader) (int64, error) {
-	w := u.q.buffers.NewWriter(u.file, serve.Parallel)
+	w := u.q.buffers.NewWriter(u.file, uploadDepth)
 	n, err := io.CopyBuffer(io.NewOffsetWriter(w, 0), struct{ io.Reader }{from}, make([]byte, copyBytes))
 	u.q.failure = cmp.Or(u.q.failure, err, w.Flush())
 	return n, u.q.failure

@@ -58,7 +58,7 @@ func optional[T any](present bool, value T) *T {
 }
 
 func (f *file) StatFS() (p9.FSStat, error) {
-	s, err := f.Files.StatFS(f.ctx)
+	s, err := f.Files.StatFSAt(f.ctx, f.Caller, f.ino)
 	return p9.FSStat{Type: unix.V9FS_MAGIC, BlockSize: 4096, NameLength: 255,
 		Blocks: s.Blocks, BlocksFree: s.Free, BlocksAvailable: s.Avail, Files: s.Files, FilesFree: s.FilesFree}, errno(err)
 }

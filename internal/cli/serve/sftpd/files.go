@@ -147,7 +147,7 @@ func (s *session) Readlink(path string) (string, error) { return s.Files.Readlin
 
 func (s *session) StatVFS(r *sftp.Request) (*sftp.StatVFS, error) {
 	const blockBytes, readOnlyFlag = 4096, 1
-	u, err := s.Files.StatFS()
+	u, err := s.Files.StatFSAt(r.Filepath)
 	stat := &sftp.StatVFS{Bsize: blockBytes, Frsize: blockBytes, Namemax: 255,
 		Blocks: u.Total / blockBytes, Bfree: u.Free / blockBytes, Bavail: u.Available / blockBytes}
 	if s.ReadOnly {
