@@ -24,6 +24,7 @@ type Location struct {
 	Disk    slot.DiskID
 	Node    string
 	Address string
+	Down    bool // the leader knows that the disk does not work now, so it is asked last
 }
 
 // Grant is a run of unused slots that one writer may fill. It ends by that writer's record, or with its session.

@@ -90,7 +90,7 @@ func (k *keeper) nextPull() (segment slot.SegmentID, next *repair, wait time.Dur
 		}
 		complete := 0
 		for _, c := range k.copies[id].segment.Copies {
-			if c.Complete() && !locations[c.Disk].down {
+			if c.Complete() && !locations[c.Disk].Down {
 				complete++
 			}
 		}
@@ -105,12 +105,12 @@ func (k *keeper) nextPull() (segment slot.SegmentID, next *repair, wait time.Dur
 func (k *keeper) sources(s *table.Segment) (from []pool.Location) {
 	locations, copies := k.drive.service.locations(), slices.Clone(s.Copies)
 	rand.Shuffle(len(copies), func(i, j int) { copies[i], copies[j] = copies[j], copies[i] })
-	rank := func(c table.Copy) uint64 { return 2*fields.Bit(locations[c.Disk].down) + fields.Bit(!c.Complete()) }
+	rank := func(c table.Copy) uint64 { return 2*fields.Bit(locations[c.Disk].Down) + fields.Bit(!c.Complete()) }
 	slices.SortStableFunc(copies, func(a, b table.Copy) int { return cmp.Compare(rank(a), rank(b)) })
 	for _, c := range copies {
 		// A damaged slot of this disk may have the blocks that the other copies lack.
 		if l, ok := locations[c.Disk]; ok && (c.Disk != k.id || !c.Pending) {
-			from = append(from, l.Location)
+			from = append(from, l)
 		}
 	}
 	return from

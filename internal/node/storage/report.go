@@ -42,14 +42,9 @@ type reporter struct {
 	stamp     slot.Stamp // the keepers have all changes up to this
 	rounds    uint64     // that have succeeded
 	replied   chan struct{}
-	locations map[slot.DiskID]location
+	locations map[slot.DiskID]pool.Location
 	contact   time.Time
 	err       error
-}
-
-type location struct {
-	pool.Location
-	down bool
 }
 
 // participant is a drive as it was when a round began.
@@ -225,10 +220,10 @@ func (r *reporter) apply(req *poolpb.ReportRequest, reply *poolpb.ReportResponse
 }
 
 func (r *reporter) setLocations(list []*poolpb.Location) (changed bool) {
-	locations := make(map[slot.DiskID]location, len(list))
+	locations := make(map[slot.DiskID]pool.Location, len(list))
 	for _, l := range list {
 		id := slot.DiskID(l.Disk)
-		locations[id] = location{pool.Location{Disk: id, Node: l.Node, Address: l.Address}, l.Down}
+		locations[id] = pool.Location{Disk: id, Node: l.Node, Address: l.Address, Down: l.Down}
 	}
 	r.service.mu.Lock()
 	defer r.service.mu.Unlock()

@@ -26,7 +26,7 @@ func (s *Service) keeperOf(id slot.DiskID) (*keeper, error) {
 }
 
 // locations returns the places of all disks of the pool. The map never changes.
-func (s *Service) locations() map[slot.DiskID]location {
+func (s *Service) locations() map[slot.DiskID]pool.Location {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.reporter.locations
@@ -52,7 +52,7 @@ func (s *Service) Copies(ctx context.Context, segment slot.SegmentID, index uint
 	}
 	locations, copies := s.locations(), make([]pool.Location, len(found.Copies))
 	for i, c := range found.Copies {
-		copies[i] = locations[c.Disk].Location
+		copies[i] = locations[c.Disk]
 		copies[i].Disk = c.Disk
 	}
 	return copies, nil

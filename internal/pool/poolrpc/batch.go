@@ -96,7 +96,7 @@ func (c *Client) best(sources []source) (best int) {
 	suspects := c.suspects.list()
 	var least [4]uint64
 	for i, s := range sources {
-		cost := [...]uint64{fields.Bit(slices.Contains(suspects, s.Disk)), fields.Bit(s.incomplete),
+		cost := [...]uint64{fields.Bit(s.Down || slices.Contains(suspects, s.Disk)), fields.Bit(s.incomplete),
 			uint64(c.distance(s.Location)), uint64(c.peers.at(s.Address).outstanding.Load())}
 		if i == 0 || slices.Compare(cost[:], least[:]) < 0 {
 			best, least = i, cost

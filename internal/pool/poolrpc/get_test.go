@@ -176,3 +176,16 @@ func TestGetReadsAroundBadSectors(t *testing.T) {
 		}
 	})
 }
+
+func TestPullAsksACopyThatIsDownLast(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.store(pieces(0, 40, 1))
+		w.nodes[2].setDead(true)
+		from, start := slices.Clone(w.copies), time.Now()
+		from[2].Down = true
+		missing, err := w.client("client").Pull(t.Context(), from, testSegment, slot.Range(0, 40), func(*Slot) error { return nil })
+		if err != nil || missing != "" || time.Since(start) > time.Second {
+			t.Errorf("%d slots are missing after %v: %v", missing.Count(), time.Since(start), err)
+		}
+	})
+}

@@ -256,7 +256,10 @@ func (n *testNode) Copies(ctx context.Context, _ slot.SegmentID, _ uint64) (copi
 }
 
 func (n *testNode) Write(ctx context.Context, _ slot.DiskID, s *Slot) error {
-	return n.do(ctx, "Write", func() error { n.slots[s.Slot] = &Slot{s.Info, s.Sums, bytes.Clone(s.Buffer)}; return nil })
+	return n.do(ctx, "Write", func() error {
+		n.slots[s.Slot] = &Slot{Info: s.Info, Sums: s.Sums, Buffer: bytes.Clone(s.Buffer)}
+		return nil
+	})
 }
 
 func (n *testNode) Sync(ctx context.Context, _ slot.DiskID, _ slot.SegmentID, slots slot.Set) error {
