@@ -64,7 +64,7 @@ func (s *site) loseLeader(f figures) (err error) {
 // heal fills the pool, and cuts the power of the last box. From the first copied bytes until all segments have their
 // copies, it calls beside again and again. It returns the bytes that the box held, and the seconds.
 func (s *site) heal(beside func() error) (lost, seconds float64, err error) {
-	_, err = s.writeFiles(siteDesks, s.scaled(320))
+	_, err = s.writeFiles(1, s.scaled(768))
 	if err = cmp.Or(err, s.cool(), s.administer("pool", "set", "--heal-after", "5s")); err != nil {
 		return 0, 0, err
 	}

@@ -25,6 +25,7 @@ type write struct {
 	writer blockstore.WriterID
 	disks  []slot.DiskID
 	at     time.Time
+	index  uint64 // of the log at that time
 }
 
 // Grant implements poolpb.PoolServer.
@@ -75,20 +76,15 @@ func (t *term) granted(in *poolpb.GrantRequest) (out *poolpb.GrantResponse) {
 func (t *term) grant(ctx context.Context, session blockstore.Session, in *poolpb.GrantRequest) (err error) {
 	var request placement.Request
 	var next slot.SegmentID
-	t.view(func(tab *table.Table, _ uint64) {
+	var index uint64
+	t.view(func(tab *table.Table, applied uint64) {
 		request, err = t.roster.request(tab, in)
-		next = tab.NextSegment()
+		next, index = tab.NextSegment(), applied
 	})
 	if err != nil {
 		return err
 	}
-	for _, w := range t.writes {
-		if w.writer == session.Writer {
-			request.Previous = w.disks
-		} else {
-			request.Others = append(request.Others, w.disks)
-		}
-	}
+	request.Previous, request.Others = t.writing(session.Writer)
 	choice, ok := placement.Choose(request)
 	if !ok && len(in.FailedDisks) > 0 {
 		return errors.New(errors.KindBusy, "the pool disks that this writer reaches are full")
@@ -104,9 +100,27 @@ func (t *term) grant(ctx context.Context, session blockstore.Session, in *poolpb
 		choice.ID, changes = next, append(changes, table.CreateSegment{Slots: choice.SegmentSlots, Disks: choice.Disks})
 	}
 	t.writes = slices.DeleteFunc(t.writes, func(w write) bool { return w.writer == session.Writer })
-	t.writes = slices.Insert(t.writes, 0, write{session.Writer, choice.Disks, time.Now()})
+	t.writes = slices.Insert(t.writes, 0, write{session.Writer, choice.Disks, time.Now(), index})
 	return t.commit(ctx, session,
 		append(changes, table.GrantSlots{Number: in.Number, Segment: choice.ID, Count: choice.Slots})...)
+}
+
+// writing returns the disks of a writer's last grant, and those of each other writer that is still at work: one that has
+// just got a grant, or has sent a record in the newer half of the log since this writer's last grant.
+func (t *term) writing(writer blockstore.WriterID) (previous []slot.DiskID, others [][]slot.DiskID) {
+	t.Replica.View(func(s *blockstore.State, applied uint64) {
+		var recent uint64
+		if i := slices.IndexFunc(t.writes, func(w write) bool { return w.writer == writer }); i >= 0 {
+			previous, recent = t.writes[i].disks, (t.writes[i].index+applied)/2
+		}
+		for _, w := range t.writes {
+			info, live := s.Writer(w.writer)
+			if w.writer != writer && live && (info.LastWrite >= recent || time.Since(w.at) < time.Second) {
+				others = append(others, w.disks)
+			}
+		}
+	})
+	return previous, others
 }
 
 // request describes the disks and segments that a writer can use. While nodes are down, segments get fewer copies.
@@ -139,6 +153,7 @@ func (r *roster) request(tab *table.Table, in *poolpb.GrantRequest) (out placeme
 		return out, errors.New(errors.KindBusy, "fewer than %d nodes have a working pool disk", table.CopiesMin)
 	}
 	out.Copies, out.Slots = min(tab.Copies, len(nodes)), int(min(in.Slots, slot.PerSegment))
+	out.Segments = len(tab.Segments)
 	for _, id := range tab.OpenSegments {
 		if s := tab.Segment(id); tab.Writable(s) {
 			open := placement.Segment{ID: id, Disks: make([]slot.DiskID, len(s.Copies))}

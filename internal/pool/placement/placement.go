@@ -21,6 +21,9 @@ const (
 	segmentsPerDisk = 16 // at least, so that healing and rebalancing have small units
 	segmentSlotsMin = 4
 	grantsPerPool   = 8 // one grant takes at most this fraction of the usable space
+
+	// Segments grow with their number, so that even a little data lies on many disks, which all help to heal it.
+	firstSegmentSlots, segmentGrowth = 96, 4
 )
 
 // OpenMax bounds the segments that are opened only to spread the load.
@@ -60,6 +63,7 @@ type Segment struct {
 // Request is all that a choice depends on.
 type Request struct {
 	Copies, Slots int
+	Segments      int // in the table
 	Disks         []Disk
 	Open          []Segment
 	Previous      []slot.DiskID   // of this writer's last grant
@@ -101,7 +105,7 @@ func Choose(r Request) (Choice, bool) {
 	c.usable = Usable(c.free, r.Copies)
 	for c.slots = min(uint64(r.Slots), (c.usable+grantsPerPool-1)/grantsPerPool); c.slots > 0; c.slots /= 2 {
 		if s, ok := c.choose(); ok {
-			size := uint64(slot.PerSegment)
+			size := uint64(min(slot.PerSegment, firstSegmentSlots+segmentGrowth*r.Segments))
 			for _, id := range s.Disks {
 				size = min(size, max(segmentSlotsMin, c.disks[id].Size/segmentsPerDisk))
 			}
@@ -181,6 +185,13 @@ func (c *chooser) cost(disks ...slot.DiskID) uint64 {
 	return uint64(busiest)<<24 | uint64(bits.OnesCount64(met))<<16 | repeated<<8 | busy
 }
 
+// bridges reports whether a lone writer's next segment keeps this disk of its previous one. Every third segment keeps
+// one. Otherwise the nodes would form fixed groups, and only a failed node's own group could supply its data.
+func (c *chooser) bridges(id slot.DiskID) bool {
+	return len(c.free) > c.Copies && len(c.Others) == 0 && len(c.Previous) > 0 && c.Segments%3 == 2 &&
+		id == c.Previous[c.Segments/3%len(c.Previous)]
+}
+
 // cheapestDisks proposes disks for a new segment: those of the nodes that bound U, then the cheapest, then the
 // emptiest.
 func (c *chooser) cheapestDisks() (disks []slot.DiskID) {
@@ -191,7 +202,10 @@ func (c *chooser) cheapestDisks() (disks []slot.DiskID) {
 	list := make([]candidate, 0, len(c.disks))
 	for _, d := range c.disks {
 		if d.Free >= c.slots {
-			list = append(list, candidate{d, c.loss(d), c.cost(d.ID)})
+			list = append(list, candidate{d, c.loss(d), 1 + c.cost(d.ID)})
+			if c.bridges(d.ID) {
+				list[len(list)-1].cost = 0
+			}
 		}
 	}
 	slices.SortFunc(list, func(a, b candidate) int {

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"math/bits"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -118,5 +119,29 @@ func BenchmarkChooseAmongAThousandDisks(b *testing.B) {
 	for b.Loop() {
 		c, _ := p.grant()
 		p.Others = append(p.Others[max(0, len(p.Others)+1-OthersMax):], c.Disks)
+	}
+}
+
+func TestSegmentsGrowWithThePool(t *testing.T) {
+	disks := []Disk{{ID: 1, Node: "a", Size: 1 << 24, Free: 1 << 24}, {ID: 2, Node: "b", Size: 1 << 24, Free: 1 << 24}}
+	for segments, want := range map[int]int{0: 96, 1000: slot.PerSegment, 100_000: slot.PerSegment} {
+		if c, _ := Choose(Request{Copies: 2, Slots: 16, Segments: segments, Disks: disks}); c.SegmentSlots != want {
+			t.Errorf("beside %d segments, a new one has %d slots, want %d", segments, c.SegmentSlots, want)
+		}
+	}
+}
+
+func TestEachDiskSharesDataWithMostOthers(t *testing.T) {
+	p, partners := newPool(3, 6, 6, large), [6]uint{}
+	for ; p.Segments < 24; p.Segments++ {
+		c, _ := p.grant()
+		for _, id := range c.Disks {
+			partners[id] |= 1<<c.Disks[0] | 1<<c.Disks[1] | 1<<c.Disks[2]
+		}
+	}
+	for id, set := range partners {
+		if n := bits.OnesCount(set) - 1; n < 4 {
+			t.Errorf("only %d disks could help to heal disk %d", n, id)
+		}
 	}
 }

@@ -222,7 +222,8 @@ func (p *planner) target(s *table.Segment, nodes []string) (best *disk) {
 	rank := func(d *disk) uint64 { return 2*fields.Bit(d.excess() > d.share/4) + fields.Bit(d.saturated()) }
 	for _, d := range p.list {
 		if d.accepts(s, blocks) && !slices.Contains(nodes, d.Node) &&
-			(best == nil || cmp.Or(cmp.Compare(rank(d), rank(best)), cmp.Compare(d.fill(), best.fill())) < 0) {
+			(best == nil || cmp.Or(cmp.Compare(rank(d), rank(best)), cmp.Compare(d.pulling, best.pulling),
+				cmp.Compare(d.fill(), best.fill())) < 0) {
 			best = d
 		}
 	}
