@@ -24,7 +24,9 @@ func TestConsoleCountsPooledData(t *testing.T) {
 		harness.WriteRandom(t, d.mount.Path(name), name, 1, 20<<20)
 		c.WaitPool("pooled data", func(p report.Pool) bool { return p.UsedBytes > 0 })
 		c.Run("snapshot", "create", name)
-		var page struct{ Snapshots struct{ Data []admin.Snapshot } }
+		var page struct {
+			Snapshots struct{ Data []admin.Snapshot }
+		}
 		d.await("the snapshot in the console", func() bool {
 			reply, err := http.Get("http://" + web + "/api/overview")
 			must(t, err)
