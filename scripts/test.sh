@@ -16,7 +16,8 @@ trap 'rm -f "$report"' EXIT
 "$go" build -o "$report" ./internal/tools/testreport
 
 concurrent=(./blockstore/{blockrpc,device,raftstore}/... ./lockserver/... ./wal/... ./fs ./fs/{filerpc,internal}/... ./fuse/... ./posixclient
-	./internal/net/... ./internal/client/{enrol/...,fileconn} ./internal/{auth/{roster,token},base/share,fileserver/router,node/issuer})
+	./internal/net/... ./internal/client/{enrol/...,fileconn} ./internal/{auth/{roster,token},base/share,fileserver/router,node/issuer}
+	./internal/pool/{disk,poolrpc} ./internal/node/{storage,poolleader})
 slow="^($(grep '^Test' scripts/slow-tests.txt | paste -sd '|'))\$"
 # Tests on real processes share two cores: few packages at a time.
 flags=(-count=1 -timeout 30m -p 3 -json)
