@@ -101,6 +101,7 @@ bench-docs: RUN ?= speed,sharing,tools,scale
 bench-docs: build ## measure all systems into docs/performance.json, then bench-report (BEFORE= the last release's binary, for readcpu)
 	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh test | tail -n 1); \
 	$(BENCH) -json "$(FIGURES)" -run "$(RUN)" -systems $(ALL_SYSTEMS) || true; \
+	$(BENCH) -json "$(CURDIR)/docs/performance-boxes.json" -boxes all -rounds 1 || true; \
 	[ -z "$(BEFORE)" ] || $(BENCH) -json "$(FIGURES)" -run readcpu -systems dfs,before -before "$(abspath $(BEFORE))" || true
 	@$(MAKE) --no-print-directory bench-report
 

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -96,6 +98,18 @@ func (r results) missedBoxBounds() (missed error) {
 		}
 	}
 	return missed
+}
+
+// reportBoxes rewrites the page's part about boxes, and its plot, if dir has such results.
+func reportBoxes(page, dir string) (string, error) {
+	r, err := readResults(filepath.Join(dir, boxesResultsFile))
+	if err != nil || len(r.Rows) == 0 {
+		return page, err
+	}
+	if err := os.WriteFile(filepath.Join(dir, boxesPlotFile), r.boxesPlot(), 0o644); err != nil {
+		return "", err
+	}
+	return replacePart(page, "boxes", "![Speed against the number of boxes]("+boxesPlotFile+")\n\n"+table(r.boxRows(), boxLayouts...))
 }
 
 // layoutTitle returns the heading of a layout's column.

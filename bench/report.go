@@ -50,6 +50,9 @@ func writeReport(resultsPath, pagePath string) error {
 		}
 	}
 	dir := filepath.Dir(pagePath)
+	if page, err = reportBoxes(page, dir); err != nil {
+		return err
+	}
 	return errors.Join(
 		os.WriteFile(filepath.Join(dir, peersPlotFile), peersPlot(r.rowsOf(setSpeed)).svg(), 0o644),
 		os.WriteFile(pagePath, []byte(page), 0o644))

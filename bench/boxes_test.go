@@ -1,0 +1,20 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestBoxBounds(t *testing.T) {
+	var r results
+	r.addBoxRound("pool-6", 1, figures{"link": 20, "write1": 19.5, "read1": 18, "write3": 38, "pausebox": 2, "pausedisk": 4})
+	r.addBoxRound("moosefs-6", 1, figures{"link": 20, "write1": 5, "write3": 39})
+	want := "read1 on pool-6: 18.0 MB/s misses 19.0 MB/s\nwrite3 on pool-6: 38.0 MB/s misses 39.0 MB/s\n" +
+		"pausedisk on pool-6: 4.00 s misses 3.00 s"
+	if err := r.missedBoxBounds(); err == nil || err.Error() != want {
+		t.Errorf("missed: %v", err)
+	}
+	if plot := string(r.boxesPlot()); !strings.Contains(plot, `points="470,176.0"`) {
+		t.Errorf("the plot lacks 38 MB/s on six boxes:\n%s", plot)
+	}
+}
