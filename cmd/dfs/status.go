@@ -119,7 +119,7 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	if s.Pool != nil {
 		o.printPoolSummary(s)
 	} else if s.LimitedBy != "" {
-		o.printf("node %s has the least disk space and limits the capacity, since every node stores everything\n", s.LimitedBy)
+		o.printf("node %s has the least disk space and limits the capacity, since every member holds the whole store\n", s.LimitedBy)
 	}
 	o.printScrubStatus(s.Nodes)
 	o.printSnapshotStatus(s.Snapshots)
