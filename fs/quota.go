@@ -40,14 +40,14 @@ func (t *tx) handWithinQuota(ctx context.Context, delta, taken int64) (missing i
 	}
 }
 
-func (ss *session) releaseAllowances(ctx context.Context) error {
-	return ss.allowances.Release(ctx, func(events quota.Events) error {
+func (ss *session) releaseAllowances() error {
+	return ss.allowances.Release(ss.ctx, func(events quota.Events) error {
 		t := ss.newTx()
 		defer t.done()
 		t.op.Sections.Append(wal.SectionQuota, events)
 		_, err := t.submit(0)
 		return err
-	}, func() error { return ss.be.Log.Flush(ss.ctx, 0) })
+	})
 }
 
 // relabel puts an inode within a tree, with a limit of its own or none. The walk later does a directory's entries.

@@ -73,7 +73,7 @@ func newSession(s *Server, be Backend) *session {
 	if s.opts.Quotas != nil {
 		ss.quotas = s.opts.Quotas(be.Clerk.Session())
 	}
-	ss.allowances = allowance.New(ss.quotas, &ss.commitMu)
+	ss.allowances = allowance.New(ss.quotas, ss.be.Log, &ss.commitMu)
 	ss.mover = mover.New(moverHost{source}, ss.pool, s.log)
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}
 	ss.reaper.ss = ss

@@ -53,7 +53,7 @@ func (s spaceSource) TakeInodes(ctx context.Context, n uint64) (blockstore.Inode
 func (s *Server) ReturnReservation(ctx context.Context) error {
 	return s.do(ctx, func(ss *session) error {
 		ss.blocks.NoteScarce()
-		return cmp.Or(ss.unreserve(ctx), ss.releaseAllowances(ctx))
+		return cmp.Or(ss.unreserve(ctx), ss.releaseAllowances())
 	})
 }
 

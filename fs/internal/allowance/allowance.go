@@ -5,6 +5,7 @@
 package allowance
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -70,6 +71,7 @@ func (b *Bill) Assemble(op *wal.Op) {
 // Stock is the allowances of one session. It is safe for concurrent use.
 type Stock struct {
 	leader quota.Leader
+	log    wal.Log
 	asking *semaphore.Weighted // held during a grant or a release, never during a recall; comes before order
 	asked  bool                // a grant was ever requested; guarded by asking
 
@@ -79,8 +81,9 @@ type Stock struct {
 }
 
 // New returns an empty stock. The session commits under order.
-func New(leader quota.Leader, order *sync.Mutex) *Stock {
-	return &Stock{leader: leader, asking: semaphore.NewWeighted(1), order: order, left: map[quota.Account]quota.Amount{}}
+func New(leader quota.Leader, log wal.Log, order *sync.Mutex) *Stock {
+	return &Stock{leader: leader, log: log, asking: semaphore.NewWeighted(1), order: order,
+		left: map[quota.Account]quota.Amount{}}
 }
 
 // Lacks returns the first part of the bill that the stock does not cover, or a zero claim. The caller holds order.
@@ -148,15 +151,16 @@ func (s *Stock) recall(ctx context.Context, tree uint64) error {
 	pause := max(0, time.Until(s.nextRecall))
 	s.nextRecall = time.Now().Add(pause + recallPause)
 	s.order.Unlock()
-	if err := retry.Sleep(ctx, pause); err != nil {
+	// The flush of a recall would wait for data on its way to the pool, which needs the lock that the caller holds.
+	if err := cmp.Or(s.log.Flush(ctx, 0), retry.Sleep(ctx, pause)); err != nil {
 		return err
 	}
 	return s.leader.Recall(ctx, tree)
 }
 
 // Release ends all allowances, including those whose grant got no reply. commit adds a section to the log, under order.
-// flush may fail only if the session is ending.
-func (s *Stock) Release(ctx context.Context, commit func(quota.Events) error, flush func() error) error {
+// ctx must end only with the session.
+func (s *Stock) Release(ctx context.Context, commit func(quota.Events) error) error {
 	if err := s.asking.Acquire(ctx, 1); err != nil {
 		return err
 	}
@@ -173,5 +177,5 @@ func (s *Stock) Release(ctx context.Context, commit func(quota.Events) error, fl
 	if err != nil {
 		return err
 	}
-	return flush()
+	return s.log.Flush(ctx, 0)
 }
