@@ -130,7 +130,9 @@ func (hostile) client(id uint64, state lockstate.State) lockstate.Client {
 func (hostile) Status(context.Context) (*admin.Status, error) {
 	return &admin.Status{Verdict: admin.Degraded, Cause: nasty("cause"), Next: nasty("next"),
 		Warnings: []admin.Warning{{Cause: nasty("warning"), Next: nasty("remedy")}},
-		Nodes:    []admin.Node{{ID: nasty("node"), Address: nasty("address"), State: admin.StateSilent, Error: nasty("error")}}}, nil
+		Quotas: []admin.Quota{{Path: "/photos", UsedBytes: 3 << 30, LimitBytes: 4 << 30, UsedFiles: 1200},
+			{Path: nasty("/quota"), UsedFiles: 3, LimitFiles: 10, Counting: true}},
+		Nodes: []admin.Node{{ID: nasty("node"), Address: nasty("address"), State: admin.StateSilent, Error: nasty("error")}}}, nil
 }
 
 func (h hostile) Sessions(context.Context) (list []admin.Session, _ error) {
@@ -172,6 +174,7 @@ func testHostileText(b browser) {
 	b.await("#sessions tbody tr", "disconnected")
 	b.await("#locks", "/locked"+shown, "/contended"+shown, "session 999", "disconnected", "4 s", "and 2 more")
 	b.await("#snapshots", "snapshot"+shown, "5 GiB")
+	b.await("#quotas", "/quota"+shown, "3 GiB of 4 GiB", "3 of 10 files", "counting")
 	b.await("#events", "message"+shown, "/file"+shown)
 	if evaluate[bool](b, `document.querySelector("#injected, main img") !== null`) {
 		b.t.Error("a name has become an element")

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/base/escape"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/pool/report"
 	"dfs/wal"
@@ -143,7 +142,7 @@ func (v viewer) status(s *admin.Status) statusView {
 	view.Critical = s.Critical
 	v.addPool(&view, s.Pool)
 	for _, q := range s.Quotas {
-		if q.Path = escape.Name(q.Path); !v.admin {
+		if !v.admin {
 			q.Path = ""
 		}
 		view.Quotas = append(view.Quotas, q)

@@ -165,6 +165,17 @@ function drawJobs({ jobs }) {
   return jobs?.length ? table(["Job", "State", "Last good backup"], jobs.map(row)) : empty("No backup job is known.");
 }
 
+function drawQuotas({ quotas }) {
+  if (!quotas?.length) return empty("No directory has a quota.");
+  const fill = (q) => Math.max(q.limit_bytes && q.used_bytes / q.limit_bytes, q.limit_files && q.used_files / q.limit_files);
+  const row = (q) => el("li",
+    el("div.title", el("span.name", q.path || `inode ${q.inode}`), q.counting && badge("warn", "counting")),
+    meter(fill(q), 1, "Quota"),
+    el("small", bytes(q.used_bytes), q.limit_bytes > 0 && ` of ${bytes(q.limit_bytes)}`, " · ",
+      q.limit_files > 0 && `${q.used_files.toLocaleString("en")} of `, count(q.limit_files || q.used_files, "file")));
+  return folded("quotas", [...quotas].sort((a, b) => fill(b) - fill(a)), (shown) => el("ul.rows", shown.map(row)));
+}
+
 function drawEvents(events) {
   const level = { warn: badge.bind(null, "warn", "warning"), error: badge.bind(null, "bad", "error") };
   const row = (e) => el("li.event", el("time", moment(e.time)),
@@ -199,6 +210,7 @@ function draw() {
   drawPart("locks", o.locks, drawLocks);
   drawPart("snapshots", o.snapshots, drawSnapshots);
   drawPart("jobs", o.status, drawJobs);
+  drawPart("quotas", o.status, drawQuotas);
   replace(find("#events .content"), drawEvents(o.events));
 }
 
