@@ -34,6 +34,9 @@ func TestUpgradeToQuotas(t *testing.T) {
 		n.Process().Stop()
 		n.Start()
 		s.WaitReady()
+		if n == s.Nodes[0] && s.WaitLeader() != n { // a new leader names the older node
+			s.Run("node", "stepdown", "--to", n.ID)
+		}
 	}
 	s.want(nil, write(s.m, "q/later", 0))
 	s.m.Sync()

@@ -14,6 +14,7 @@ import (
 
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/activity"
+	"dfs/internal/base/quota"
 	"dfs/internal/base/stats"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/wire/snapshotpb"
@@ -42,6 +43,7 @@ func everything() string {
 		Status: raftstore.Status{Node: "a", CertificateExpires: time.Now(),
 			Stats: &raftstore.Stats{Sync: h.Snapshot(), Peers: []raftstore.PeerStats{{Node: "b"}}}}}
 	node.Pool = examplePool()
+	node.Quotas = []quota.Report{{}}
 	node.Jobs = []backupjob.Job{{}}
 	mount := Mount{Stats: activity.Stats{Operations: []activity.OperationStats{{Name: "read"}}}}
 	return get(routesOf(func() Node { return node }), "/metrics").Body.String() +

@@ -1,0 +1,75 @@
+package quota
+
+import (
+	"bytes"
+	"testing"
+
+	"dfs/internal/base/fields"
+	"dfs/internal/testing/golden"
+)
+
+// sample has tree 2 inside tree 1, which has 40 blocks left. Writer 7 holds 20 of them.
+func sample(t testing.TB) (*Table, Events) {
+	var table Table
+	var e Events
+	e.Reset()
+	e.Release()
+	e.Change(1, Inode{}, Inode{Label{Limit: Amount{100, 0}}, Amount{50, 1}})
+	e.Change(2, Inode{}, Inode{Label{Within: 1, Limit: Amount{80, 5}, Walk: 3}, Amount{10, 1}})
+	e.Spend(Claim{Account{2, 1}, Amount{1, 1}})
+	table.Apply(7, e)
+	table.Mark(9)
+	if err := table.Grant(7, Claim{Account{Tree: 2}, Amount{20, 0}}); err != nil {
+		t.Fatal(err)
+	}
+	return &table, e
+}
+
+func TestOffers(t *testing.T) {
+	table, _ := sample(t)
+	for claim, want := range map[Claim]error{
+		{Account{1, 0}, Amount{20, 9}}: nil, {Account{1, 0}, Amount{21, 0}}: ErrHeld,
+		{Account{2, 0}, Amount{41, 0}}: ErrExceeded, {Account{2, 0}, Amount{0, 5}}: ErrExceeded,
+		{Account{2, 1}, Amount{50, 1}}: nil, {Account{2, 1}, Amount{71, 1}}: ErrExceeded,
+	} {
+		if got, err := table.Offer(8, claim); err != want || err == nil && got.Blocks != claim.Blocks {
+			t.Errorf("%+v: got %+v, %v; want %v", claim, got, err, want)
+		}
+	}
+	if !table.Holders(1)[7] || table.Holders(3)[7] || !table.Counting(1) {
+		t.Errorf("tree 1 does not include tree 2: %+v", table)
+	}
+	table.EndWriter(7)
+	if got, err := table.Offer(8, Claim{Account{1, 0}, Amount{24, 0}}); err != nil || got != (Amount{26, 0}) {
+		t.Errorf("after the writer's end: %+v, %v", got, err)
+	}
+}
+
+func TestGolden(t *testing.T) {
+	table, events := sample(t)
+	golden.Check(t, "table.hex", table.AppendTo(nil))
+	golden.Check(t, "events.hex", events)
+}
+
+func FuzzDecode(f *testing.F) {
+	table, events := sample(f)
+	f.Add(table.AppendTo(nil))
+	f.Add([]byte(events))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		table, _ := sample(t)
+		if Events(b).Validate() == nil {
+			table.Apply(7, b)
+		}
+		if claim, err := DecodeClaim(b); err == nil {
+			_ = table.Grant(7, claim)
+		}
+		for i, encoded := range [][]byte{table.AppendTo(nil), b} {
+			r := fields.Reader{Rest: encoded}
+			decoded := ReadTable(&r)
+			if r.Bad && i == 0 || !r.Bad && !bytes.Equal(append(decoded.AppendTo(nil), r.Rest...), encoded) {
+				t.Fatalf("%x does not survive decoding", encoded)
+			}
+			decoded.Reports()
+		}
+	})
+}
