@@ -42,8 +42,10 @@ func (s *Service) List(ctx context.Context, in *quotapb.ListRequest) (*quotapb.L
 		}
 	}
 	list, err := s.Reports()
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	if err := s.listing.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer s.listing.Release(1)
 	maps.DeleteFunc(s.paths, func(_ uint64, p knownPath) bool { return fresh || time.Since(p.at) > pathLife })
 	out := &quotapb.ListResponse{}
 	for _, r := range list {

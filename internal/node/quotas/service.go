@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"sync"
 
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
@@ -31,14 +30,14 @@ type Service struct {
 	changing *semaphore.Weighted // one Set at a time
 	wake     chan struct{}       // a walk may be due
 
-	mu    sync.Mutex
-	paths map[uint64]knownPath
+	listing *semaphore.Weighted // guards paths, whose search may wait for the replica
+	paths   map[uint64]knownPath
 }
 
 // Register adds the service to a gRPC server. The caller starts Run.
 func Register(r grpc.ServiceRegistrar, replica *raftstore.Node, locks *lockserver.Server, peers *cluster.Cluster,
 	log *slog.Logger) *Service {
-	s := &Service{replica: replica, locks: locks, peers: peers, log: log,
+	s := &Service{replica: replica, locks: locks, peers: peers, log: log, listing: semaphore.NewWeighted(1),
 		changing: semaphore.NewWeighted(1), wake: make(chan struct{}, 1), paths: map[uint64]knownPath{}}
 	quotapb.RegisterQuotasServer(r, s)
 	return s
