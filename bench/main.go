@@ -65,7 +65,7 @@ var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"resta
 	{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}, {"console", benchConsole},
 	{"pool", benchPool}, {"poolstate", benchPoolState}, {"shares", benchShares},
 	{"repospeed", benchRepoSpeed}, {"repolink", benchRepoLink}, {"repoyear", benchRepoYear},
-	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"repochange", benchRepoChange},
+	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"quota", benchQuota}, {"repochange", benchRepoChange},
 }
 
 func main() {
