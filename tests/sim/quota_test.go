@@ -37,7 +37,7 @@ type quotaRun struct {
 
 // TestQuotaSeeds: under faults the use never passes a limit, and in the end the ledger and all labels are exact.
 func TestQuotaSeeds(t *testing.T) {
-	for seed := range uint64(number(t, "SIM_QUOTA_SEEDS", 3)) {
+	for seed := range uint64(number(t, "DFS_SIM_QUOTA_SEEDS", 3)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			script(t, func(w *world, m *mount) {
 				w.startMount(w.newMount("m1"))
