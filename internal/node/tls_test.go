@@ -174,7 +174,7 @@ var forbidden = map[pki.Role]func(method string) bool{
 	},
 	pki.RoleMount: func(m string) bool {
 		return !hasAny(m, ".BlockStore/", ".Lock/", ".Files/", ".Visitors/Check") && !isStatusCall(m) &&
-			!hasAny(m, ".Pool/Grant", ".Pool/Space", ".Pool/Locate")
+			!hasAny(m, ".Pool/Grant", ".Pool/Space", ".Pool/Locate", ".Quotas/Grant", ".Quotas/Recall", ".Quotas/Room")
 	},
 	pki.RoleClient:  func(m string) bool { return !hasAny(m, ".Files/", ".Cluster/Info", "/Renew", ".Visitors/Check") },
 	pki.RoleMonitor: func(m string) bool { return !isStatusCall(m) },
@@ -185,7 +185,7 @@ var forbidden = map[pki.Role]func(method string) bool{
 
 func isStatusCall(method string) bool {
 	return hasAny(method, ".Cluster/Info", "/Status", ".Admin/Members", ".Admin/CatchUp", "/Renew", ".Snapshots/Overview",
-		".Sessions/List", ".Sessions/Locks", ".ThinClients/List", ".Watch/Overview", ".BackupJobs/List")
+		".Sessions/List", ".Sessions/Locks", ".ThinClients/List", ".Watch/Overview", ".BackupJobs/List", ".Quotas/List")
 }
 
 func hasAny(s string, parts ...string) bool {
