@@ -7,7 +7,6 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/retry"
 	"dfs/internal/pool"
 	"dfs/internal/wire/poolpb"
 )
@@ -21,31 +20,14 @@ type poolMethod[Q, R any] func(poolpb.PoolClient, context.Context, Q, ...grpc.Ca
 func askLeader[Q, R any](ctx context.Context, c *Client, method poolMethod[Q, R], q Q) (reply R, err error) {
 	ctx, cancel := c.untilClose(ctx)
 	defer cancel()
-	backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: 500 * time.Millisecond, Jitter: true}
-	for {
-		conn, _, err := c.cluster.Leader(ctx)
-		if err != nil {
-			return reply, err
-		}
-		address := c.cluster.KnownLeader()
-		attempt, cancel := context.WithTimeout(ctx, askTimeout)
-		reply, err = method(poolpb.NewPoolClient(conn), attempt, q)
-		cancel()
-		if err == nil || ctx.Err() != nil {
-			return reply, err
-		}
-		switch errors.KindOf(err) {
-		case errors.KindNotImpl:
-			return reply, errors.New(errors.KindNotSupported, "the leader's version has no pool")
-		case errors.KindNotLeader, errors.KindUnavailable, errors.KindTimeout:
-			c.cluster.Failed(address, err)
-		default:
-			return reply, err
-		}
-		if backoff.Wait(ctx) != nil {
-			return reply, interrupted(ctx, err)
-		}
+	err = c.cluster.AskLeader(ctx, askTimeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		reply, err = method(poolpb.NewPoolClient(conn), ctx, q)
+		return err
+	})
+	if errors.Is(err, errors.KindNotImpl) {
+		err = errors.New(errors.KindNotSupported, "the leader's version has no pool")
 	}
+	return reply, err
 }
 
 // Space is pool.Client's Space.
