@@ -76,7 +76,7 @@ type Server struct {
 	admin   managedNode // may be nil
 	streams sync.WaitGroup
 	answers *answers.Memory
-	lane    bulkLane
+	lane    *bulkLane
 }
 
 // NewServer makes a Server.
@@ -84,7 +84,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{opts: o, answers: answers.NewMemory(),
+	s := &Server{opts: o, answers: answers.NewMemory(), lane: new(bulkLane),
 		replica: completeReplica(o.Replica, o.Node), peer: completePeer(o.Peer), admin: completeAdmin(o.Admin)}
 	if o.ReadConns != nil {
 		o.ReadConns.Handle((&blockServer{s: s}).readInto, s.answers)

@@ -217,7 +217,6 @@ type Status struct {
 			Bytes        uint64
 		}
 		Repairs struct{ Found, Repaired, Failed uint64 }
-		Stats   struct{ WrittenBytes int }
 		Failure string
 	} `json:"details"`
 }

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -54,7 +55,24 @@ func TestPool(t *testing.T) {
 }
 
 // logged returns how many bytes have passed through the log since the leader started.
-func (w *world) logged() int { return w.c.StatusOf(w.lead).Details.Stats.WrittenBytes }
+func (w *world) logged() int {
+	out, _ := w.c.Try("status", "--json", w.c.Addresses()) // it fails without a leader
+	var status struct {
+		Nodes []struct {
+			Node    string
+			Details struct{ Stats struct{ WrittenBytes int } }
+		}
+	}
+	if err := json.Unmarshal([]byte(out), &status); err != nil {
+		w.t.Fatalf("dfs status --json: %v\n%s", err, out)
+	}
+	for _, n := range status.Nodes {
+		if n.Node == w.lead.ID {
+			return n.Details.Stats.WrittenBytes
+		}
+	}
+	return 0
+}
 
 // awaitDirectWrites waits until most of a stream skips the log. A mount takes a moment to learn of the pool.
 func (w *world) awaitDirectWrites(m *harness.Mount) {

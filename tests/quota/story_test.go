@@ -103,7 +103,7 @@ func (s site) enforces(want []admin.Quota) {
 	}
 	c, err := posixclient.Dial(s.t.Context(), strings.Split(s.Addresses(), ","), posixclient.Options{})
 	s.want(nil, err)
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	if u, err := c.StatFSAt("/q/in/file"); err != nil || u.Total != 3*mib || u.Free != u.Total-want[0].UsedBytes {
 		s.t.Errorf("StatFSAt: %+v, %v", u, err)
 	}

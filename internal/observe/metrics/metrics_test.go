@@ -47,6 +47,7 @@ func everything() string {
 	node.Jobs = []backupjob.Job{{}}
 	mount := Mount{Stats: activity.Stats{Operations: []activity.OperationStats{{Name: "read"}}}}
 	return get(routesOf(func() Node { return node }), "/metrics").Body.String() +
+		get(routesOf(func() Storage { return Storage{} }), "/metrics").Body.String() +
 		get(routesOf(func() Mount { return mount }), "/metrics").Body.String()
 }
 

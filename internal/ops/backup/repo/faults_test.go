@@ -165,8 +165,8 @@ func (w *world) wantOnlyLossOf(name string) (lost int) {
 	}
 	reader := load.NewReader(w.repo, w.decoder)
 	for a := range wrong {
-		for e := range reader.Entries(ctx, root, wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}) {
-			if a.VDisk == directoryIno || a.VDisk > 20 || e.Frame.Stored().Name.String() != name {
+		for e, err := range reader.Entries(ctx, root, wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}) {
+			if err != nil || a.VDisk == directoryIno || a.VDisk > 20 || e.Frame.Stored().Name.String() != name {
 				w.Fatalf("block %v is lost", a)
 			}
 		}
