@@ -148,6 +148,9 @@ func (s *share) testTransfers(t *testing.T) {
 	for _, source := range []string{"to/", "to/file", "up/to", "up/to/file", inSnapshot} {
 		s.request(t, 403, "MOVE "+source, "", "Destination: /to")
 	}
+	for _, unescaped := range []string{"#1", "?", "file#"} {
+		s.request(t, 400, "COPY from/file", "", "Destination: /to/"+unescaped)
+	}
 	s.request(t, 403, "DELETE ", "")
 	equal(t, read(t, s.path("to/file")), "to")
 

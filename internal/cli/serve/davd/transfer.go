@@ -30,6 +30,9 @@ func (q *request) prepareTransfer() error {
 	if err != nil || destination.Path == "" || overwrite != "T" && overwrite != "F" {
 		return refusal{http.StatusBadRequest, "the header Destination or Overwrite is not valid"}
 	}
+	if strings.ContainsAny(header.Get("Destination"), "#?") { // /photos/#1.jpg would replace /photos
+		return refusal{http.StatusBadRequest, "in the header Destination, write # as %23 and ? as %3F"}
+	}
 	header.Set("Overwrite", overwrite)
 	t := &q.transfer
 	if t.to = clean(destination.Path); contains(q.path, t.to) || contains(t.to, q.path) {
