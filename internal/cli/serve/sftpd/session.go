@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
@@ -52,6 +53,8 @@ type session struct {
 	subject  *file  // the file of the running fstat or fsetstat
 	dirAttrs []byte // the attributes of the running mkdir
 	previous byte   // the type of the last request
+
+	written []*file // the files that may hold gathered writes; no two have the same inode
 }
 
 func (s *Server) serveSession(ctx context.Context, channel io.ReadWriteCloser) {
@@ -82,6 +85,9 @@ func (s *session) Request(g *serve.Gate, head []byte) ([]byte, error) {
 		if f == nil || kind == typeRead && !f.readable || kind == typeWrite && !f.writable {
 			return status(id, sftp.EBADF), nil
 		}
+		if kind == typeWrite {
+			s.beginWrite(f)
+		}
 	case typeClose:
 		delete(s.handles, operand)
 	case typeFstat, typeFsetstat:
@@ -105,13 +111,28 @@ func (s *session) awaitTurn(g *serve.Gate, kind byte, args []byte) error {
 	if err := g.Await(0); err != nil {
 		return err
 	}
-	if kind != typeWrite && s.previous == typeWrite {
-		for _, f := range s.handles {
+	if kind != typeWrite {
+		for _, f := range s.written {
 			_ = f.writer.Flush() // the file's next write, fsync or close reports the error
 		}
+		s.written = nil
 	}
 	s.previous, s.subject = kind, nil
 	return nil
+}
+
+// beginWrite keeps the order of writes that reach one file through several handles.
+func (s *session) beginWrite(f *file) {
+	if slices.Contains(s.written, f) {
+		return
+	}
+	s.written = append(slices.DeleteFunc(s.written, func(other *file) bool {
+		if a, b := f.inode(), other.inode(); a != b && a != 0 && b != 0 {
+			return false
+		}
+		_ = other.writer.Flush() // as in awaitTurn
+		return true
+	}), f)
 }
 
 func (s *session) Reply(head []byte) {
