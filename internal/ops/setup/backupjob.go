@@ -32,6 +32,9 @@ func AddBackupJob(ctx context.Context, client *admin.Client, c *config.Config, j
 	if !own || !nodeOf(c).Service || a.Remote() || !repo.At(a) { // only a repository changes its owner
 		return client.AddBackupJob(ctx, j, credentials)
 	}
+	if err := repo.CheckAlone(a.Path); err != nil {
+		return added, errors.New(errors.KindOf(err), "the service must own all of the directory, but %w", err)
+	}
 	undo, err := systemd.AdoptRepository(ctx, a.Path, backup.MountPointOf(a.Path))
 	if err != nil {
 		return added, err
