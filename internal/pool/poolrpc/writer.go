@@ -1,6 +1,7 @@
 package poolrpc
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -58,7 +59,10 @@ func (w *writer) Put(ctx context.Context, g pool.Grant, slots []slot.Data) error
 	ctx, cancel := w.untilClose(ctx)
 	defer cancel()
 	chain := slices.Clone(g.Copies)
-	slices.SortStableFunc(chain, func(a, b pool.Location) int { return w.distance(a) - w.distance(b) })
+	// Chains on the same nodes have one order, so they reuse their connections and do not cross.
+	slices.SortFunc(chain, func(a, b pool.Location) int {
+		return cmp.Or(w.distance(a)-w.distance(b), cmp.Compare(a.Node, b.Node))
+	})
 	q := request{typ: framePut, disk: chain[0].Disk, segment: g.Segment, patience: putPatience, index: g.Index, slots: len(slots)}
 	for _, at := range chain[1:] {
 		q.chain = append(q.chain, at.Disk)
