@@ -22,7 +22,7 @@ const (
 // benchQuota measures what a quota costs, and how exactly four mounts fill one.
 func benchQuota(c config) ([]result, error) {
 	return withFarm(c, "quota", 4, func(f *farm) (r []result, _ error) {
-		files, bytes := quotaFiles/int(c.shrink), quotaBytes/int64(c.shrink)&^(mebi-1)+mebi
+		files, bytes := quotaFiles/int(c.shrink), quotaBytes/c.shrink&^(mebi-1)+mebi
 		err := cmp.Or(f.makeQuota("inside", 500<<30), f.makeQuota("full", bytes),
 			os.Mkdir(filepath.Join(f.mounts[0].dir, "outside"), 0o755))
 		if err != nil {
