@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/poolrpc"
@@ -87,6 +88,7 @@ func (i *poolImage) format() error {
 		for n, node := range s.nodes {
 			s.ids[n] = slot.DiskID(node.Reports()[0].Id)
 		}
+		synctest.Wait()
 		*i, err = s.clone(nil)
 		return err
 	})
@@ -109,6 +111,7 @@ func (i poolImage) crashIn(point int, rng *rand.Rand) (crashed poolImage, ended 
 			return err
 		}
 		power.Cut()
+		synctest.Wait() // a checkpoint that has failed still removes its files on the host
 		crashed, err = s.clone(nil)
 		return err
 	})
