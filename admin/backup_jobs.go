@@ -29,14 +29,14 @@ const addJobTimeout = 2 * time.Minute
 // BackupJobs lists the jobs by name.
 func (c *Client) BackupJobs(ctx context.Context) (jobs []BackupJob, err error) {
 	err = c.callLeader(ctx, changeTimeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-		jobs, err = backupJobsAt(ctx, conn)
+		jobs, err = backupJobsAt(ctx, conn, false)
 		return err
 	})
 	return jobs, explainJobs(err)
 }
 
-func backupJobsAt(ctx context.Context, conn *grpc.ClientConn) ([]BackupJob, error) {
-	list, err := jobpb.NewBackupJobsClient(conn).List(ctx, &jobpb.ListRequest{})
+func backupJobsAt(ctx context.Context, conn *grpc.ClientConn, local bool) ([]BackupJob, error) {
+	list, err := jobpb.NewBackupJobsClient(conn).List(ctx, &jobpb.ListRequest{Local: local})
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func (c *Client) askLeader(ctx context.Context, s *Status) {
 	}
 	if s.Leader.ActiveFeatures.Has(blockstore.FeatureCatalog) {
 		asks.Go(func() { s.watch, _ = watchpb.NewWatchClient(conn).Overview(ctx, &watchpb.OverviewRequest{}) })
-		asks.Go(func() { s.BackupJobs, _ = backupJobsAt(ctx, conn) })
+		asks.Go(func() { s.BackupJobs, _ = backupJobsAt(ctx, conn, true) })
 	}
 	if s.Leader.ActiveFeatures.Has(blockstore.FeaturePool) {
 		asks.Go(func() {

@@ -62,10 +62,14 @@ func (r *Runner) record(ctx context.Context, j backupjob.Job, replaces string) e
 }
 
 // entries returns the jobs as of a moment after the call began.
-func (s service) entries(ctx context.Context) (entries []blockstore.CatalogEntry, err error) {
+func (s service) entries(ctx context.Context) ([]blockstore.CatalogEntry, error) {
 	if err := s.r.Replica.ProveLeadership(ctx); err != nil {
 		return nil, err
 	}
+	return s.localEntries()
+}
+
+func (s service) localEntries() (entries []blockstore.CatalogEntry, err error) {
 	s.r.Replica.View(func(state *blockstore.State, _ uint64) {
 		entries = state.CatalogList(backupjob.KeyPrefix)
 		err = cmp.Or(state.Require(blockstore.FeatureCatalog), state.Require(blockstore.FeatureSnapshots))
@@ -74,8 +78,11 @@ func (s service) entries(ctx context.Context) (entries []blockstore.CatalogEntry
 }
 
 // List implements jobpb.BackupJobsServer.
-func (s service) List(ctx context.Context, _ *jobpb.ListRequest) (*jobpb.ListResponse, error) {
-	entries, err := s.entries(ctx)
+func (s service) List(ctx context.Context, in *jobpb.ListRequest) (*jobpb.ListResponse, error) {
+	entries, err := s.localEntries()
+	if !in.GetLocal() {
+		entries, err = s.entries(ctx)
+	}
 	out := &jobpb.ListResponse{}
 	for _, e := range entries {
 		out.Jobs = append(out.Jobs, &jobpb.Job{Document: e.Value})

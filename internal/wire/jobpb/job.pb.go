@@ -165,6 +165,7 @@ func (x *NameRequest) GetName() string {
 
 type ListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Local         bool                   `protobuf:"varint,1,opt,name=local,proto3" json:"local,omitempty"` // reply from this node's state, without the log entry that proves it current
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -197,6 +198,13 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
 	return file_job_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ListRequest) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
 }
 
 type ListResponse struct {
@@ -344,8 +352,9 @@ const file_job_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\v2\x0f.dfs.job.v1.JobR\x03job\x12 \n" +
 	"\vcredentials\x18\x02 \x01(\fR\vcredentials\"!\n" +
 	"\vNameRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\r\n" +
-	"\vListRequest\"3\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"#\n" +
+	"\vListRequest\x12\x14\n" +
+	"\x05local\x18\x01 \x01(\bR\x05local\"3\n" +
 	"\fListResponse\x12#\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x0f.dfs.job.v1.JobR\x04jobs\"N\n" +
 	"\rRecordRequest\x12!\n" +
