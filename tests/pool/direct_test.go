@@ -53,7 +53,8 @@ func TestFaultsInABulkWrite(t *testing.T) {
 		s.remove(name)
 	}
 	s.WaitPool("all slots to come back", func(p report.Pool) bool {
-		return p.Idle && p.UsedBytes == 0 && b.Disks[0].In(p).UsedBytes == 0
+		// The file of a segment that is still open keeps a few blocks of metadata.
+		return p.Idle && p.UsedBytes == 0 && b.Disks[0].In(p).UsedBytes <= 32<<10
 	})
 	s.Check()
 }
