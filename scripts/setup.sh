@@ -18,6 +18,28 @@ purpose=${1:?usage: scripts/setup.sh build|check|test|spec|deb|vm|boxes|peers}
 
 say() { echo "dfs setup: $*" >&2; }
 have() { command -v "$1" >/dev/null 2>&1; }
+die() { say "$*"; exit 1; }
+
+# apt_get waits up to 30 minutes for apt's locks, which automatic upgrades hold on a new box.
+# apt's own DPkg::Lock::Timeout covers neither the lock of its lists nor that of its downloads.
+apt_get() {
+	local deadline=$((SECONDS + 1800)) errors holder announced=
+	until { errors=$(LC_ALL=C DEBIAN_FRONTEND=noninteractive apt-get -qq "$@" 2>&1 >&3); } 3>&2; do
+		if ! holder=$(grep -m 1 'Could not get lock' <<<"$errors") || [ $SECONDS -ge $deadline ]; then
+			echo "$errors" >&2
+			return 1
+		fi
+		[ -n "$announced" ] || say "waiting up to 30 minutes for another program to release apt (${holder#E: })"
+		announced=yes
+		sleep 2
+	done
+}
+
+apt_install() {
+	say "installing $*"
+	apt_get update || true # one unreachable source need not matter
+	apt_get install -y --no-install-recommends "$@" || die "$* could not be installed; correct the error above, and try again"
+}
 
 missing=()
 need() { have "$1" || missing+=("$2"); } # need COMMAND PACKAGE
@@ -69,8 +91,18 @@ unpack_promtool() (
 	dir=$(mktemp -d) && trap 'rm -rf "$dir"' EXIT || exit
 	say "unpacking promtool into bin/"
 	download() { (cd "$dir" && { apt-get download -qq promtool || apt-get download -qq prometheus; }) &>/dev/null; }
-	download || { apt-get update -qq >&2 && download; } || exit
+	download || { apt_get update && download; } || exit
 	dpkg-deb --fsys-tarfile "$dir"/*.deb | tar -xO ./usr/bin/promtool >"$dir/promtool" && install -D "$dir/promtool" bin/promtool
+)
+
+# fetch_release_modules GO: some tests build the releases in a namespace without a network.
+fetch_release_modules() (
+	dir=$(mktemp -d) && trap 'rm -rf "$dir"' EXIT || exit
+	for commit in $(grep -oE '[0-9a-f]{40}' tests/harness/release.go); do
+		git cat-file -e "$commit" 2>/dev/null || continue # the tests explain a shallow clone
+		git archive "$commit" go.mod go.sum | tar -x -C "$dir"
+		"$1" -C "$dir" mod download || die "the modules of the release ${commit:0:7} could not be downloaded"
+	done
 )
 
 # disable_units takes one unit at a time, because systemctl refuses a list with a unit that this release lacks.
@@ -79,32 +111,30 @@ disable_units() {
 	for unit; do systemctl disable --quiet "$unit" || true; done
 }
 
-# install_peer COMMAND PACKAGE ["UNITS"] installs a part of a peer, unless COMMAND is there. Some releases'
+# install_peer COMMAND PACKAGE ["UNITS"] installs a part of a server, unless COMMAND is there. Some releases'
 # packages enable and start their services, which listen on every interface. So the units are masked during the
-# installation and disabled after it. A failure is not fatal: the benchmark reports the peer as missing.
+# installation and disabled after it.
 # shellcheck disable=SC2086 # UNITS is a list
 install_peer() (
 	! have "$1" || exit 0
 	[ "$(dpkg-query -W -f '${db:Status-Status}' "$2" 2>/dev/null)" != installed ] || exit 0 # its services may be in use
-	[ "$(id -u)" -eq 0 ] && have apt-get || { say "$2 cannot be installed without root and apt-get"; exit 0; }
+	[ "$(id -u)" -eq 0 ] && have apt-get || die "$2 cannot be installed without root and apt-get"
 	units=${3:-}
 	if [ -n "$units" ] && [ -d /run/systemd/system ]; then
-		systemctl mask --quiet --runtime $units || { say "$2 is not installed, because its services could not be masked"; exit 0; }
+		systemctl mask --quiet --runtime $units || die "$2 is not installed, because its services could not be masked"
 		trap 'systemctl unmask --quiet --runtime $units && disable_units $units || true' EXIT
 	elif have systemctl; then # an image that may boot later
 		trap 'disable_units $units' EXIT
 	fi
-	say "installing $2"
-	apt-get update -qq || true
-	DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$2" || say "$2 could not be installed"
+	apt_install "$2"
 ) >&2
 
-if [ "$purpose" = peers ]; then
-	install_peer mfsmaster moosefs-master moosefs-master.service
-	install_peer mfschunkserver moosefs-chunkserver moosefs-chunkserver.service
-	install_peer restic restic
-	install_peer mfsmount moosefs-client
-	install_peer glusterd glusterfs-server "glusterd.service glustereventsd.service"
+if [ "$purpose" = peers ]; then # the benchmark reports a peer that is missing
+	install_peer mfsmaster moosefs-master moosefs-master.service || true
+	install_peer mfschunkserver moosefs-chunkserver moosefs-chunkserver.service || true
+	install_peer restic restic || true
+	install_peer mfsmount moosefs-client || true
+	install_peer glusterd glusterfs-server "glusterd.service glustereventsd.service" || true
 fi
 if [ "$purpose" = check ] || [ "$purpose" = test ]; then
 	[ -d /usr/lib/python3/dist-packages/aiosmtpd ] || missing+=(python3-aiosmtpd)
@@ -124,6 +154,7 @@ if [ "$purpose" = test ]; then
 	need setfacl acl
 	need setfattr attr
 	need mkfs.ext4 e2fsprogs
+	need mkfs.xfs xfsprogs
 	need mkfs.btrfs btrfs-progs
 	need mkfs.exfat exfatprogs
 	need mount.exfat-fuse exfat-fuse
@@ -136,6 +167,8 @@ if [ "$purpose" = test ]; then
 	need sshfs sshfs
 	need rclone rclone
 	need litmus litmus
+	need mount.davfs davfs2
+	need cadaver cadaver
 	need chromium chromium
 	need chromedriver chromium-driver
 	[ -d /usr/share/fonts/truetype/dejavu ] || missing+=(fonts-dejavu-core)
@@ -149,6 +182,7 @@ fi
 if [ "$purpose" = boxes ]; then
 	need systemd-nspawn systemd-container
 	need pgrep procps
+	need mkfs.xfs xfsprogs
 fi
 if [ "$purpose" = vm ] || [ "$purpose" = boxes ]; then
 	[ "$(id -u)" -eq 0 ] || { say "debootstrap needs root: sudo make test-$purpose"; exit 1; }
@@ -173,16 +207,14 @@ if [ ${#missing[@]} -gt 0 ]; then
 		exit 1
 	fi
 	have apt-get || { say "this box lacks: ${missing[*]}; install them with its package manager"; exit 1; }
-	say "installing ${missing[*]}"
-	export DEBIAN_FRONTEND=noninteractive
-	apt-get update -qq >&2 || true
-	apt-get install -y -qq --no-install-recommends ca-certificates "${missing[@]}" >&2
+	apt_install ca-certificates "${missing[@]}"
 fi
-if [ "$purpose" = test ]; then # the 9P clients of tests/shares come with a server
+if [ "$purpose" = test ]; then # tests/shares; the 9P clients come with a server
+	install_peer nginx nginx nginx.service
 	install_peer diodcat diod diod.service
 fi
 if [ "$purpose" = test ] && ! have promtool && [ ! -x bin/promtool ]; then
-	unpack_promtool || say "promtool could not be fetched, so tests/monitoring will fail: install Prometheus"
+	unpack_promtool || die "promtool could not be fetched, and tests/monitoring needs it: install Prometheus"
 fi
 if [ -z "$gocmd" ]; then
 	gocmd=$(find_go || true)
@@ -195,7 +227,7 @@ if [ "$purpose" = test ]; then # the servers of tests/repository
 	if ! have versitygw && [ ! -x bin/versitygw ]; then
 		say "building versitygw into bin/"
 		CGO_ENABLED=0 GOBIN=$PWD/bin nice "$gocmd" install github.com/versity/versitygw/cmd/versitygw@v1.8.0 >&2 ||
-			say "versitygw could not be built, so the tests of S3 will fail"
+			die "versitygw could not be built, and the tests of S3 need it"
 	fi
 fi
 if [ "$purpose" = test ]; then # tests/recipes; a package with services comes before those that depend on it
@@ -208,5 +240,8 @@ if [ "$purpose" = test ]; then # tests/recipes; a package with services comes be
 	install_peer ganesha.nfsd nfs-ganesha "nfs-ganesha.service nfs-ganesha-lock.service"
 	install_peer "" nfs-ganesha-vfs
 	install_peer nfs-cp libnfs-utils
+fi
+if [ "$purpose" = test ]; then
+	fetch_release_modules "$gocmd"
 fi
 echo "$gocmd"

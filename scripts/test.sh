@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs tests, and ends with go test's own closing lines. A skipped test counts as a failure.
+# Runs tests, and ends with go test's own closing lines and the failures. A skipped test counts as a failure.
 #
 #   scripts/test.sh GO all          every test of both modules
 #   scripts/test.sh GO race         the concurrent packages under the race detector, without their slow tests
@@ -17,7 +17,7 @@ trap 'rm -f "$report"' EXIT
 
 concurrent=(./blockstore/{blockrpc,device,raftstore}/... ./lockserver/... ./wal/... ./fs ./fs/{filerpc,internal}/... ./fuse/... ./posixclient
 	./internal/net/... ./internal/client/{enrol/...,fileconn} ./internal/{auth/{roster,token},base/share,fileserver/router,node/issuer}
-	./internal/pool/{disk,poolrpc} ./internal/node/{storage,poolleader})
+	./internal/pool/{disk,poolrpc} ./internal/node/{storage,poolleader} ./internal/ops/backup/target ./internal/cli/serve/...)
 slow="^($(grep '^Test' scripts/slow-tests.txt | paste -sd '|'))\$"
 # Tests on real processes share two cores: few packages at a time.
 flags=(-count=1 -timeout 30m -p 3 -json)

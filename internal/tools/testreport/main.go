@@ -1,6 +1,6 @@
 // Command testreport reads the output of `go test -json` on standard input and
 // shows what a person wants of it: every package's closing line as go test wrote it, the whole
-// output of every test that failed, the tests that were skipped, and near its end again each failed test with its last lines. Its exit code
+// output of every test that failed, the tests that were skipped, and at its end again each failed test with its last lines. Its exit code
 // is 1 if a test failed, or if one was skipped whose reason does not say "long run": what should run must run.
 // With -without-root, the reason "needs root" is accepted too.
 package main
@@ -72,6 +72,10 @@ func (r *report) take(e event) {
 		}
 		r.output[key] = append(r.output[key], e.Output)
 	case "pass":
+		// go test attributes a race report to whichever parallel test has printed last.
+		if text := strings.Join(r.output[key], ""); strings.Contains(text, "WARNING: DATA RACE") {
+			_, _ = fmt.Fprint(r.out, text)
+		}
 		delete(r.output, key)
 	case "skip":
 		if text := strings.Join(r.output[key], ""); e.Test != "" && !r.maySkip(text) {
@@ -118,6 +122,9 @@ func lastLines(output []string) string {
 	var said []string
 	for line := range strings.Lines(strings.Join(output, "")) {
 		text := strings.TrimSpace(line)
+		if startsProcessLog := strings.HasSuffix(text, " ends with:"); startsProcessLog && len(said) > 0 {
+			break // the harness adds these logs after the cause
+		}
 		if text == "" || text == "FAIL" || strings.HasPrefix(text, "=== ") || strings.HasPrefix(text, "--- ") || strings.HasPrefix(text, "exit status ") {
 			continue
 		}
@@ -136,8 +143,13 @@ func closes(line string) bool {
 	return false
 }
 
-// end shows the summary, go test's own lines last, and returns the exit code.
+// end shows the summary and returns the exit code. The failures come last, because a cut log keeps its end.
 func (r *report) end(err error) int {
+	slices.Sort(r.closing)
+	_, _ = fmt.Fprintln(r.out, "---- all packages")
+	for _, line := range r.closing {
+		_, _ = fmt.Fprint(r.out, line)
+	}
 	code := 0
 	if err != nil {
 		_, _ = fmt.Fprintln(r.out, "reading go test's output:", err)
@@ -153,11 +165,6 @@ func (r *report) end(err error) int {
 	}
 	for _, f := range r.failed {
 		_, _ = fmt.Fprint(r.out, f)
-	}
-	slices.Sort(r.closing)
-	_, _ = fmt.Fprintln(r.out, "---- all packages")
-	for _, line := range r.closing {
-		_, _ = fmt.Fprint(r.out, line)
 	}
 	return code
 }

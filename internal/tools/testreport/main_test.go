@@ -26,6 +26,9 @@ func TestReport(t *testing.T) {
 			{Action: "output", Package: "p", Test: "T", Output: "no /dev/fuse\n"}, {Action: "skip", Package: "p", Test: "T"}}, 1, "no /dev/fuse", "xx"},
 		{"crashed", []event{
 			{Action: "output", Package: "p", Test: "T", Output: "panic: why\n"}, {Action: "fail", Package: "p"}}, 1, "panic: why", "xx"},
+		{"a race in another test's output", []event{
+			{Action: "output", Package: "p", Test: "T", Output: "WARNING: DATA RACE\n"}, {Action: "pass", Package: "p", Test: "T"},
+			{Action: "fail", Package: "p", Test: "U"}}, 1, "DATA RACE", "xx"},
 		{"no tests", []event{{Action: "skip", Package: "p"}}, 0, "", "should have run"},
 		{"does not build", []event{{Action: "build-output", ImportPath: "p", Output: "undefined: x\n"}, {Action: "fail", Package: "p"}}, 1, "undefined: x", "xx"},
 	} {
@@ -61,7 +64,7 @@ func TestWithoutRoot(t *testing.T) {
 	}
 }
 
-// TestFailedAtTheEnd: each failed test is named again with its last lines, just before go test's own closing lines.
+// TestFailedAtTheEnd: each failed test is named again with its last lines, after go test's own closing lines.
 func TestFailedAtTheEnd(t *testing.T) {
 	fail := func(pkg, test string, output ...string) (list []event) {
 		for _, line := range output {
@@ -76,7 +79,7 @@ func TestFailedAtTheEnd(t *testing.T) {
 	var out strings.Builder
 	r := newReport(&out)
 	for _, list := range [][]event{
-		fail("p", "T/sub", "=== RUN   T/sub", "    p_test.go:3: why", "    --- FAIL: T/sub (0.00s)"),
+		fail("p", "T/sub", "=== RUN   T/sub", "    p_test.go:3: why", "log of node a ends with:", "noise", "    --- FAIL: T/sub (0.00s)"),
 		fail("p", "T", "=== RUN   T", "--- FAIL: T (0.00s)"),
 		fail("p", "Long", append(long, "--- FAIL: Long (0.00s)")...),
 		fail("p", "", "FAIL", "exit status 1", "FAIL\tp\t0.1s"),
@@ -88,13 +91,13 @@ func TestFailedAtTheEnd(t *testing.T) {
 		}
 	}
 	r.end(nil)
-	want := "---- failed, with the last lines of each\n" +
+	want := "---- all packages\nFAIL\tp\t0.1s\nFAIL\tq\t0.1s\nFAIL\tr [build failed]\n" +
+		"---- failed, with the last lines of each\n" +
 		"p T/sub\n        p_test.go:3: why\n" +
 		"p Long\n    " + strings.Join(long[100-linesShown:], "\n    ") + "\n" +
 		"q\n    cannot start " + strings.Repeat("x", lineLength-len("cannot start ")) + "\n" +
-		"r\n" +
-		"---- all packages\nFAIL\tp\t0.1s\nFAIL\tq\t0.1s\nFAIL\tr [build failed]\n"
-	if _, got, _ := strings.Cut(out.String(), "\n---- failed, "); "---- failed, "+got != want {
+		"r\n"
+	if _, got, _ := strings.Cut(out.String(), "\n---- all "); "---- all "+got != want {
 		t.Errorf("the end is\n%s\nwant\n%s", got, want)
 	}
 }
