@@ -37,10 +37,7 @@ func (c *Cluster) NewDisk(bytes int64) *Disk {
 // NewExt4Disk is NewDisk with ext4 on a loop device. Only such a disk can Fail or Hang.
 func (c *Cluster) NewExt4Disk(bytes int64) *Disk {
 	c.t.Helper()
-	d := c.NewDisk(0)
-	d.run("mkfs.ext4", "-q", "-b", "4096", "-m", "0", d.Dir+".img", fmt.Sprint(bytes>>10, "k"))
-	d.run("mount", "-o", "loop", d.Dir+".img", d.Dir)
-	return d
+	return c.NewLoopDisk(Ext4, bytes)
 }
 
 func (d *Disk) check(err error) {

@@ -23,7 +23,8 @@ const ReleaseCommit = "0978fdd7a9cb5fc62bb2cbd400128722997325b2"
 var (
 	Release01 = newRelease("0.1", ReleaseCommit)
 	Release02 = newRelease("0.2", "3888cbe24fea357ab67749a43ec27f14620b1051")
-	Releases  = []Release{Release01, Release02}
+	Release03 = newRelease("0.3", "57b2533a04763edb9680093a00da9bb599b71828")
+	Releases  = []Release{Release01, Release02, Release03}
 )
 
 func newRelease(version, commit string) Release {
@@ -95,8 +96,9 @@ func buildRelease(dir, commit string) error {
 	if err := runIn(dir, "tar", "-xf", archive); err != nil {
 		return err
 	}
-	// The releases keep their version in different variables. The linker ignores the one that does not exist.
-	version := fmt.Sprintf("-ldflags=-X main.version=%.7s -X dfs/internal/version.linked=%.7s", commit, commit)
+	// The releases keep their version in different variables. The linker ignores those that do not exist.
+	version := fmt.Sprintf("-ldflags=-X main.version=%[1]s -X dfs/internal/version.linked=%[1]s "+
+		"-X dfs/internal/base/version.linked=%[1]s", commit[:7])
 	return runIn(dir, "go", "build", "-buildvcs=false", version, "-o", "bin/dfs", "./cmd/dfs")
 }
 

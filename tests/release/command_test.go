@@ -17,10 +17,19 @@ import (
 // checkBinary compares the facts of this build's binary with those recorded from each release's binary.
 func checkBinary(t *testing.T, name string, facts func(t *testing.T, binary string) []string) {
 	t.Helper()
+	checkBinarySince(t, harness.Release01, name, facts)
+}
+
+// checkBinarySince is checkBinary for commands that came with the release first.
+func checkBinarySince(t *testing.T, first harness.Release, name string, facts func(*testing.T, string) []string) {
+	t.Helper()
 	current := facts(t, harness.Binary(t))
-	eachRelease(t, func(t *testing.T, r harness.Release) {
-		checkKept(t, recorded(t, r.Version+"/"+name, func() []string { return facts(t, r.Binary(t)) }), current)
-	})
+	start := slices.IndexFunc(harness.Releases, func(r harness.Release) bool { return r.Version == first.Version })
+	for _, r := range harness.Releases[start:] {
+		t.Run(r.Version, func(t *testing.T) {
+			checkKept(t, recorded(t, r.Version+"/"+name, func() []string { return facts(t, r.Binary(t)) }), current)
+		})
+	}
 }
 
 // run runs dfs in an empty directory, without a cluster in its environment, and returns its output and exit code.

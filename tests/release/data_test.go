@@ -151,7 +151,7 @@ func TestOpensReleasedData(t *testing.T) {
 			t.Parallel()
 			addresses := storedAddresses(t, i)
 			archive := filepath.Join("testdata", harness.Release01.Version, f.name+".tar.xz")
-			if *record {
+			if recording(archive) {
 				c := f.start(t, releaseBinary(t), t.TempDir(), addresses)
 				f.write(t, c)
 				_, err := output(".", "tar", "--sparse", "--numeric-owner", "-cJf", archive, "-C", c.Dir, "node-a", "node-b", "node-c")

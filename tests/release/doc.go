@@ -10,7 +10,8 @@
 //
 // Each archive in testdata holds the data directories of a cluster that the release wrote. This build must open them,
 // pass fsck and return the recorded contents. The release must do the same with directories that this build writes.
-// The archive of 0.2 adds snapshots, TLS configurations, and a plain and an encrypted backup chain.
+// The archive of 0.2 adds snapshots, TLS configurations, and a plain and an encrypted backup chain. That of 0.3
+// has a pool with its disks, a storage node, quotas, jobs, notifications, and a plain and an encrypted repository.
 //
 // # The wire
 //
@@ -21,5 +22,5 @@
 // Tests that run the release build it from this repository's history and keep it in the user's cache directory.
 // Everything in testdata is derived from the release, never from this build, by
 //
-//	go test ./tests/release -record
+//	go test ./tests/release -record VERSION
 package release

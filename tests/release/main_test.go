@@ -16,7 +16,16 @@ import (
 // root is the top of this source tree.
 const root = "../.."
 
-var record = flag.Bool("record", false, "write testdata anew from the release")
+var record = flag.String("record", "", "write the testdata of the release with this `version` anew")
+
+// recording reports whether a file in testdata is to be written. Files for all releases belong to the oldest.
+func recording(path string) bool {
+	version := filepath.Base(filepath.Dir(path))
+	if version == "testdata" {
+		version = harness.Release01.Version
+	}
+	return *record == version
+}
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
@@ -53,7 +62,7 @@ func must(t *testing.T, err error) {
 func recorded(t *testing.T, name string, ofRelease func() []string) []string {
 	t.Helper()
 	path := filepath.Join("testdata", name)
-	if *record {
+	if recording(path) {
 		facts := slices.Compact(slices.Sorted(slices.Values(ofRelease())))
 		must(t, os.WriteFile(path, []byte(strings.Join(facts, "\n")+"\n"), 0o644))
 	}

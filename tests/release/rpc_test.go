@@ -14,14 +14,14 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"dfs/internal/base/errors"
 	"dfs/internal/client/config"
+	"dfs/internal/net/rpcerr"
 	"dfs/tests/harness"
 )
 
@@ -60,16 +60,18 @@ func checkServed(t *testing.T, released []string, node *harness.Process, address
 	conn, err := grpc.NewClient(address, append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	must(t, err)
 	defer func() { must(t, conn.Close()) }()
-	call := func(method string) codes.Code {
+	// gRPC's code would not tell a missing method from one that refuses, for example for lack of a pool.
+	missing := func(method string) bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
-		return status.Code(conn.Invoke(ctx, method, &emptypb.Empty{}, &emptypb.Empty{}))
+		err := conn.Invoke(ctx, method, &emptypb.Empty{}, &emptypb.Empty{})
+		return errors.Is(rpcerr.FromStatus(err), errors.KindNotImpl)
 	}
-	if code := call("/dfs.block.v1.Admin/NoSuchMethod"); code != codes.Unimplemented {
-		t.Fatalf("an unknown method returns %v", code)
+	if !missing("/dfs.block.v1.Admin/NoSuchMethod") {
+		t.Fatal("an unknown method counts as served")
 	}
 	for _, fact := range released {
-		if method, _, isRPC := strings.Cut(fact, ": rpc "); isRPC && call(method) == codes.Unimplemented {
+		if method, _, isRPC := strings.Cut(fact, ": rpc "); isRPC && missing(method) {
 			t.Errorf("a node no longer serves %s", method)
 		}
 	}

@@ -34,9 +34,7 @@ var siteLines = []string{
 // TestSiteCommands covers the exit codes and JSON fields of the commands that came with release 0.2.
 func TestSiteCommands(t *testing.T) {
 	t.Parallel()
-	r := harness.Release02
-	released := recorded(t, r.Version+"/commands.txt", func() []string { return siteFacts(t, r.Binary(t)) })
-	checkKept(t, released, siteFacts(t, harness.Binary(t)))
+	checkBinarySince(t, harness.Release02, "commands.txt", siteFacts)
 }
 
 func siteFacts(t *testing.T, binary string) (facts []string) {
@@ -53,30 +51,40 @@ func siteFacts(t *testing.T, binary string) (facts []string) {
 	harness.Eventually(t, time.Minute, "the mount's first report", func() bool {
 		return strings.Contains(s.run("session ls --json"), `"counts"`)
 	})
-	addFields := func(line, out string) {
-		var document any
-		if err := json.Unmarshal([]byte(out), &document); err != nil {
-			t.Fatalf("dfs %s: %v\n%s", line, err, out)
-		}
-		facts = append(facts, jsonFacts("dfs "+line+" ", document)...)
-	}
-	places := strings.NewReplacer("MOUNT", dir, "EMPTY", empty.path(siteNodes[0]))
-	for i, line := range siteLines {
+	facts = s.lineFacts(siteLines, strings.NewReplacer("MOUNT", dir, "EMPTY", empty.path(siteNodes[0])))
+	findings, _ := s.try("doctor --json") // the exit code depends on the machine
+	facts = append(facts, fieldFacts(t, "dfs doctor --json", findings)...)
+	// Only a machine with a flaw gets advice.
+	return slices.DeleteFunc(facts, func(fact string) bool { return strings.Contains(fact, ".findings[].next") })
+}
+
+// lineFacts runs command lines, and describes their exit codes and JSON fields.
+func (s *site) lineFacts(lines []string, places *strings.Replacer) (facts []string) {
+	s.t.Helper()
+	for i, line := range lines {
 		out, err := s.try(places.Replace(line))
 		code := 0
 		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			code = exit.ExitCode()
+			s.t.Logf("step %02d: %v", i, err)
 		} else {
-			must(t, err)
+			must(s.t, err)
 		}
 		facts = append(facts, fmt.Sprintf("step %02d, dfs %s: exit code %d", i, line, code))
 		if strings.Contains(line, "--json") {
-			must(t, err)
-			addFields(line, out)
+			must(s.t, err)
+			facts = append(facts, fieldFacts(s.t, "dfs "+line, out)...)
 		}
 	}
-	findings, _ := s.try("doctor --json") // the exit code depends on the machine
-	addFields("doctor --json", findings)
-	// Only a machine with a flaw gets advice.
-	return slices.DeleteFunc(facts, func(fact string) bool { return strings.Contains(fact, ".findings[].next") })
+	return facts
+}
+
+// fieldFacts describes the JSON text that source has produced.
+func fieldFacts(t *testing.T, source, text string) []string {
+	t.Helper()
+	var document any
+	if err := json.Unmarshal([]byte(text), &document); err != nil {
+		t.Fatalf("%s: %v\n%s", source, err, text)
+	}
+	return jsonFacts(source+" ", document)
 }

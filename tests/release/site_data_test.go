@@ -12,11 +12,12 @@ import (
 	"dfs/tests/harness"
 )
 
-// longLivedRelease builds release 0.2 with one change: its certificates last 200 years, so the archive does not expire.
-func longLivedRelease(t *testing.T) string {
+// longLivedRelease builds a release with one change: its certificates last 200 years, so the archive does not expire.
+// The file caFile of its source tree has that lifetime.
+func longLivedRelease(t *testing.T, r harness.Release, caFile string) string {
 	t.Helper()
-	source, dir := harness.Release02.Source(t), t.TempDir()
-	original, changed := filepath.Join(source, "internal/pki/ca.go"), filepath.Join(dir, "ca.go")
+	source, dir := r.Source(t), t.TempDir()
+	original, changed := filepath.Join(source, caFile), filepath.Join(dir, "ca.go")
 	text, err := os.ReadFile(original)
 	must(t, err)
 	longer := strings.Replace(string(text), "Lifetime = 365 *", "Lifetime = 200 * 365 *", 1)
@@ -28,16 +29,13 @@ func longLivedRelease(t *testing.T) string {
 	return binary
 }
 
-// recordSite archives a site whose first node was killed, and whose other nodes were stopped.
+// recordSite archives a filled site.
 func recordSite(t *testing.T, archive string, addresses []string) {
 	t.Helper()
-	s := newSite(t, longLivedRelease(t))
+	s := newSite(t, longLivedRelease(t, harness.Release02, "internal/pki/ca.go"))
 	s.found(addresses...)
 	s.fill()
-	s.processes[0].Kill()
-	for _, p := range s.processes[1:] {
-		p.Stop()
-	}
+	s.end()
 	for _, name := range siteNodes { // a relative data directory lets the site move
 		_, err := output(s.path(name), "sed", "-i", "s|"+s.path(name)+"/||", "dfs.yaml")
 		must(t, err)
@@ -52,7 +50,7 @@ func TestOpensReleasedSite(t *testing.T) {
 	t.Parallel()
 	addresses := storedAddresses(t, len(fixtures))
 	archive := filepath.Join("testdata", harness.Release02.Version, "site.tar.xz")
-	if *record {
+	if recording(archive) {
 		recordSite(t, archive, addresses)
 	}
 	s := newSite(t, harness.Binary(t))
@@ -90,7 +88,7 @@ func TestOpensReleasedSite(t *testing.T) {
 	}
 }
 
-func checkLogins(t *testing.T, s *site) {
+func checkLongLived(t *testing.T, s *site) {
 	t.Helper()
 	var certificates []admin.Certificate
 	must(t, json.Unmarshal([]byte(s.run("cert ls --json")), &certificates))
@@ -99,6 +97,11 @@ func checkLogins(t *testing.T, s *site) {
 			t.Errorf("the archive stops working on %v, when the certificate of %s expires", c.Expires, c.Name)
 		}
 	}
+}
+
+func checkLogins(t *testing.T, s *site) {
+	t.Helper()
+	checkLongLived(t, s)
 	if got := s.run("read --config guest /size-1"); got != string(pattern("dir/size-1", 1)) {
 		t.Errorf("the client reads %q in its subtree", got)
 	}

@@ -1,9 +1,11 @@
 package release
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,6 +19,7 @@ import (
 type site struct {
 	t           *testing.T
 	binary, dir string
+	env         []string // further variables for commands
 	processes   []*harness.Process
 }
 
@@ -30,7 +33,7 @@ func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
 // try runs a command line, which is split at spaces.
 func (s *site) try(line string) (string, error) {
 	args := []string{"DFS_CONFIG=" + s.path(siteNodes[0]), "timeout", "2m", s.binary}
-	return output(s.dir, "env", append(args, strings.Fields(line)...)...)
+	return output(s.dir, "env", slices.Concat(s.env, args, strings.Fields(line))...)
 }
 
 func (s *site) run(line string) string {
@@ -40,10 +43,19 @@ func (s *site) run(line string) string {
 	return strings.TrimSpace(out)
 }
 
+// query runs a command line with --json.
+func query[T any](s *site, line string) (result T) {
+	s.t.Helper()
+	must(s.t, json.Unmarshal([]byte(s.run(line+" --json")), &result))
+	return result
+}
+
 func (s *site) start(args ...string) {
 	s.t.Helper()
 	log := filepath.Join(s.t.TempDir(), "log")
-	s.processes = append(s.processes, harness.StartProcess(s.t, log, s.binary, args...))
+	process := harness.StartProcess(s.t, log, s.binary, args...)
+	s.processes = append(s.processes, process)
+	s.t.Cleanup(process.Kill)
 	s.t.Cleanup(func() {
 		if s.t.Failed() {
 			s.t.Logf("the log of dfs %s ends with:\n%s", strings.Join(args, " "), harness.Tail(log, 20))
@@ -54,6 +66,14 @@ func (s *site) start(args ...string) {
 func (s *site) startNode(name string) {
 	s.t.Helper()
 	s.start(append([]string{"server", "--config", s.path(name), "--capacity", "1G"}, smallLog...)...)
+}
+
+// end kills the first node, and stops all other processes.
+func (s *site) end() {
+	s.processes[0].Kill()
+	for _, p := range s.processes[1:] {
+		p.Stop()
+	}
 }
 
 // found makes a cluster with one node at each address.

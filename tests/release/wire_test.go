@@ -31,16 +31,21 @@ func bothWays(t *testing.T, test func(t *testing.T, b builds)) {
 	t.Parallel()
 	eachRelease(t, func(t *testing.T, r harness.Release) {
 		t.Parallel()
-		release, current := r.Binary(t), harness.Binary(t)
-		for name, b := range map[string]builds{
-			"release first": {release, release, current}, "this build first": {release, current, release},
-		} {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				test(t, b)
-			})
-		}
+		bothWaysWith(t, r, test)
 	})
+}
+
+// bothWaysWith is bothWays for one release.
+func bothWaysWith(t *testing.T, r harness.Release, test func(t *testing.T, b builds)) {
+	release, current := r.Binary(t), harness.Binary(t)
+	for name, b := range map[string]builds{
+		"release first": {release, release, current}, "this build first": {release, current, release},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, b)
+		})
+	}
 }
 
 // checkSharing has each mount in turn overwrite and extend a file that all mounts then read.

@@ -25,7 +25,7 @@ func Btrfs(t *testing.T, size string) string {
 }
 
 // Run runs a command that must succeed.
-func Run(t *testing.T, name string, args ...string) {
+func Run(t testing.TB, name string, args ...string) {
 	t.Helper()
 	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
 		t.Fatalf("%s %q: %v\n%s", name, args, err, out)
