@@ -11,9 +11,10 @@ import (
 type front struct {
 	address string
 
-	mu    sync.Mutex
-	conns []*net.TCPConn
-	down  bool
+	mu                   sync.Mutex
+	conns                []*net.TCPConn
+	down                 bool
+	open, limit, refused int // connections
 }
 
 func newFront(t testing.TB, serve func(*net.TCPConn)) *front {
@@ -26,6 +27,7 @@ func newFront(t testing.TB, serve func(*net.TCPConn)) *front {
 			serving.Go(func() {
 				defer func() { _ = c.Close() }()
 				if f.admit(c) {
+					defer f.leave()
 					serve(c)
 				}
 			})
@@ -42,8 +44,33 @@ func newFront(t testing.TB, serve func(*net.TCPConn)) *front {
 func (f *front) admit(c *net.TCPConn) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.down || f.limit > 0 && f.open >= f.limit {
+		f.refused++
+		return false
+	}
 	f.conns = append(f.conns, c)
-	return !f.down
+	f.open++
+	return true
+}
+
+func (f *front) leave() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.open--
+}
+
+// LimitConnections makes the server hang up on new connections while n are open.
+func (f *front) LimitConnections(n int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.limit = n
+}
+
+// Refused returns how many connections the server has not served.
+func (f *front) Refused() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.refused
 }
 
 // SetDown cuts all connections, and says whether new ones are cut too.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 	"net/url"
+	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -39,7 +40,30 @@ func (a Address) String() string { return a.text }
 // Remote reports whether the target is on a server.
 func (a Address) Remote() bool { return a.Scheme != Directory }
 
-var urlStart = regexp.MustCompile(`^[^/]+://`)
+var (
+	urlStart = regexp.MustCompile(`^[^/]+://`)
+	// remoteStart matches host:path, user@host/path and a Windows share.
+	remoteStart = regexp.MustCompile(`^([^/]*:|[^/]+@[^/]|\\\\)`)
+	// mistypedURLStart matches a URL that has lost its colon.
+	mistypedURLStart = regexp.MustCompile(`(?i)^\s*(s3|s?ftp|ssh|scp|https?|smb|nfs)(;?//|/[^/]+@)`)
+)
+
+// IsURL reports whether text has the form of a URL, of any scheme.
+func IsURL(text string) bool { return urlStart.MatchString(text) }
+
+// parsePath refuses a relative path that was probably meant as something else, unless that path exists.
+func parsePath(text string) (Address, error) {
+	switch _, err := os.Lstat(text); {
+	case err == nil:
+	case remoteStart.MatchString(text), mistypedURLStart.MatchString(text):
+		return Address{}, errors.New(errors.KindInvalid, "TARGET does not exist here, and looks like an address on "+
+			"another machine: write sftp://user@host/path or s3://bucket/prefix, or mount the remote storage and give "+
+			"its path. For a local directory of that name, put ./ before it")
+	case strings.HasPrefix(text, "~/"):
+		return Address{}, errors.New(errors.KindInvalid, "no shell has expanded the ~ in TARGET: give the full path")
+	}
+	return Address{Path: text, text: text}, nil
+}
 
 // Parse accepts a path, sftp://user@host[:port]/path and s3://bucket[/prefix]. An SFTP path that starts with /~/ is
 // relative to the user's home. Errors do not quote the text, which may hold a password.
@@ -48,8 +72,8 @@ func Parse(text string) (Address, error) {
 	if text == "" {
 		return refuse("the target is empty")
 	}
-	if !urlStart.MatchString(text) {
-		return Address{Path: text, text: text}, nil
+	if !IsURL(text) {
+		return parsePath(text)
 	}
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || Scheme(u.Scheme) != SFTP && Scheme(u.Scheme) != S3 {

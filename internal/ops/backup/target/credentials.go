@@ -2,20 +2,16 @@ package target
 
 import (
 	"cmp"
-	"crypto/ed25519"
-	stderrors "errors"
-	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
-	"github.com/go-ini/ini"
 	"golang.org/x/crypto/ssh"
-	"golang.org/x/crypto/ssh/knownhosts"
 
 	"dfs/internal/base/errors"
 )
+
+const amazonEndpoint = "https://s3.amazonaws.com"
 
 // Credentials is all that Open needs to reach one target. It can be stored as JSON, and must be kept secret.
 type Credentials struct {
@@ -46,42 +42,15 @@ func FindCredentials(a Address, getenv func(string) string) (Credentials, error)
 	return Credentials{}, nil
 }
 
-func profileName(getenv func(string) string) string { return cmp.Or(getenv("AWS_PROFILE"), "default") }
-
-func keysFile(dir string, getenv func(string) string) string {
-	return cmp.Or(getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(dir, "credentials"))
-}
-
-// readProfile merges a profile's settings from the two files of AWS.
-func readProfile(dir string, getenv func(string) string) (map[string]string, error) {
-	profile, settings := profileName(getenv), map[string]string{}
-	for _, path := range []string{
-		cmp.Or(getenv("AWS_CONFIG_FILE"), filepath.Join(dir, "config")),
-		keysFile(dir, getenv),
-	} {
-		text, err := os.ReadFile(path)
-		if unlessMissing(err) != nil && getenv("AWS_ACCESS_KEY_ID") == "" {
-			return nil, err
-		}
-		file, err := ini.LoadSources(ini.LoadOptions{InsensitiveKeys: true, SpaceBeforeInlineComment: true}, text)
-		if err != nil { // the parser's error quotes the line
-			return nil, errors.New(errors.KindInvalid, "%s must be UTF-8 with lines of [profile] or name = value", path)
-		}
-		for _, key := range slices.Concat(file.Section("profile "+profile).Keys(), file.Section(profile).Keys()) {
-			settings[key.Name()] = key.Value()
-		}
-	}
-	return settings, nil
-}
-
 func findAWS(dir string, getenv func(string) string) (Credentials, error) {
-	profile, err := readProfile(dir, getenv)
+	files, err := readAWSFiles(dir, getenv)
 	if err != nil {
 		return Credentials{}, err
 	}
 	env := func(name string) string { return strings.TrimSpace(getenv("AWS_" + name)) }
+	profile := files.profile()
 	c := Credentials{
-		Endpoint: cmp.Or(env("ENDPOINT_URL_S3"), env("ENDPOINT_URL"), profile["endpoint_url"], "https://s3.amazonaws.com"),
+		Endpoint: cmp.Or(env("ENDPOINT_URL_S3"), env("ENDPOINT_URL"), files.endpoint()),
 		Region:   cmp.Or(env("REGION"), env("DEFAULT_REGION"), profile["region"]),
 	}
 	c.AccessKey, c.SecretKey, c.SessionToken = env("ACCESS_KEY_ID"), env("SECRET_ACCESS_KEY"), env("SESSION_TOKEN")
@@ -91,7 +60,14 @@ func findAWS(dir string, getenv func(string) string) (Credentials, error) {
 	}
 	if c.AccessKey == "" || c.SecretKey == "" {
 		return Credentials{}, errors.New(errors.KindAccess, "there are no credentials for S3: set AWS_ACCESS_KEY_ID "+
-			"and AWS_SECRET_ACCESS_KEY, or put both under [%s] in %s", profileName(getenv), keysFile(dir, getenv))
+			"and AWS_SECRET_ACCESS_KEY, or put both under [%s] in %s", files.profileName, files.keysPath)
+	}
+	if c.Endpoint == "" {
+		if err := files.checkMeansAmazon(); err != nil {
+			return Credentials{}, errors.New(errors.KindInvalid, "the S3 server is in doubt: %w. Correct that, "+
+				"or set AWS_ENDPOINT_URL (for Amazon, to %s)", err, amazonEndpoint)
+		}
+		c.Endpoint = amazonEndpoint
 	}
 	if path := cmp.Or(env("CA_BUNDLE"), profile["ca_bundle"]); path != "" {
 		c.CABundle, err = os.ReadFile(path)
@@ -126,27 +102,4 @@ func findSSH(a Address, dir string, getenv func(string) string) (c Credentials, 
 			files[0], a.Host, sshCommand("sftp -P", a))
 	}
 	return c, err
-}
-
-// knownKeys returns the keys that known_hosts files accept for a host. The library lists them when it refuses a key.
-func knownKeys(host string, files []string) (keys [][]byte, _ error) {
-	check, err := knownhosts.New(slices.DeleteFunc(slices.Clone(files), func(path string) bool {
-		_, err := os.Stat(path)
-		return err != nil
-	})...)
-	if err != nil {
-		return nil, err
-	}
-	unknown, err := ssh.NewPublicKey(make(ed25519.PublicKey, ed25519.PublicKeySize))
-	if err != nil {
-		return nil, err
-	}
-	if refusal, ok := stderrors.AsType[*knownhosts.KeyError](check(host, &net.TCPAddr{}, unknown)); ok {
-		for _, known := range refusal.Want {
-			if check(host, &net.TCPAddr{}, known.Key) == nil { // not revoked
-				keys = append(keys, known.Key.Marshal())
-			}
-		}
-	}
-	return keys, nil
 }

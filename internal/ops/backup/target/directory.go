@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	stderrors "errors"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -100,9 +101,9 @@ func (d *directory) sync(dir string) error {
 
 func (d *directory) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
 	data, err := d.read(name, offset, length)
-	for _, damage := range []error{syscall.EIO, syscall.EBADMSG, syscall.EUCLEAN} {
+	for _, damage := range []error{syscall.EIO, syscall.EBADMSG, syscall.EUCLEAN, io.EOF} {
 		if stderrors.Is(err, damage) {
-			return nil, errors.New(errors.KindCorrupt, "%w", err)
+			return nil, errors.New(errors.KindCorrupt, "%s cannot be read: %w", name, err)
 		}
 	}
 	return data, cmp.Or(err, d.link.pay(ctx, len(data)))

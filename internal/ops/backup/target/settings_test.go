@@ -26,6 +26,32 @@ func TestParse(t *testing.T) {
 	}
 }
 
+func TestRemoteLookalikes(t *testing.T) {
+	for _, text := range []string{"me@host/dfs", "me@host", "me@host:path", "host:/path", "me:PSST@host/x", "sftp//host/x",
+		"SFTP;//host/x", "sftp/me@host/x", "sftp:/host/x", "s3//bucket", "s3:bucket", `\\host\share`, "~/x"} {
+		dir := t.TempDir()
+		t.Chdir(dir)
+		if _, err := Parse(text); err == nil || strings.Contains(err.Error(), "PSST") {
+			t.Errorf("%q: %v", text, err)
+		}
+		wantLocal(t, "./"+text, dir+"/"+text)
+		if err := os.MkdirAll(text, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		wantLocal(t, text)
+	}
+	wantLocal(t, "-", "s3", "sftp/x", "backups//x", "@backups/x", "disk/me@host", "disk/03:00")
+}
+
+func wantLocal(t *testing.T, paths ...string) {
+	t.Helper()
+	for _, path := range paths {
+		if a, err := Parse(path); err != nil || a.Remote() || a.Path != path {
+			t.Errorf("%q: %#v, %v", path, a, err)
+		}
+	}
+}
+
 func TestAWSSettings(t *testing.T) {
 	home := t.TempDir()
 	env := map[string]string{"HOME": home, "AWS_PROFILE": "vault",

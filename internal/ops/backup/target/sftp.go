@@ -4,30 +4,25 @@ import (
 	"cmp"
 	"context"
 	stderrors "errors"
+	"io"
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 
 	"github.com/pkg/sftp"
 
 	"dfs/internal/base/errors"
 )
 
-// sessionsMax bounds the connections to one server. Each call has a connection to itself, because OpenSSH serves a
-// session's requests one by one: an fsync would stall every other upload. Callers make up to four long transfers,
-// which leaves one connection to renew a lock.
-const sessionsMax = 5
-
 type sftpTarget struct {
-	top   string
-	dial  func(context.Context) (*session, error)
-	turns chan struct{}
-	idle  chan *session
+	top      string
+	sessions *sessionPool
 }
 
 func openSFTP(ctx context.Context, a Address, o Options, l *link) (Target, error) {
-	t := &sftpTarget{top: a.Path, turns: make(chan struct{}, sessionsMax), idle: make(chan *session, sessionsMax)}
-	t.dial = func(ctx context.Context) (*session, error) { return dialSSH(ctx, a, o.Credentials, l) }
+	dial := func(ctx context.Context) (*session, error) { return dialSSH(ctx, a, o.Credentials, l) }
+	t := &sftpTarget{top: a.Path, sessions: &sessionPool{dial: dial, calls: map[*session]int{}}}
 	err := t.do(ctx, t.top, func(s *session) error {
 		_, err := s.Stat(t.top)
 		if o.Create && stderrors.Is(err, fs.ErrNotExist) {
@@ -43,30 +38,22 @@ func openSFTP(ctx context.Context, a Address, o Options, l *link) (Target, error
 	return t, err
 }
 
-// do runs call on an idle or a new session.
-func (t *sftpTarget) do(ctx context.Context, name string, call func(*session) error) (err error) {
-	select {
-	case t.turns <- struct{}{}:
-		defer func() { <-t.turns }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	var s *session
-	select {
-	case s = <-t.idle:
-	default:
-		if s, err = t.dial(ctx); err != nil {
-			return err
-		}
+// do runs call on a session. A cancellation closes the session, so other calls that share it are retried.
+func (t *sftpTarget) do(ctx context.Context, name string, call func(*session) error) error {
+	s, err := t.sessions.acquire(ctx)
+	if err != nil {
+		return err
 	}
 	stop := context.AfterFunc(ctx, s.close)
 	if err = call(s); err != nil {
 		err = errors.New(kindOfSFTP(err), "%s: %w", name, err)
 	}
-	if stop() && !errors.Is(err, errors.KindUnavailable) {
-		t.idle <- s
+	cancelled := !stop()
+	disconnected := errors.Is(err, errors.KindUnavailable)
+	if cancelled || disconnected {
+		t.sessions.discard(s)
 	} else {
-		s.close()
+		t.sessions.release(s)
 	}
 	return err
 }
@@ -166,12 +153,36 @@ func (t *sftpTarget) Get(ctx context.Context, name string, offset, length int64)
 			return err
 		}
 		data = make([]byte, max(0, min(length, info.Size()-offset)))
-		if _, err = f.ReadAt(data, offset); isFailure(err) {
-			return errors.New(errors.KindCorrupt, "the server cannot read the file: %w", err)
-		}
-		return err
+		return readFull(f, data, offset)
 	})
+	if errors.Is(err, errors.KindIO) { // a bad inode, or a server that is out of descriptors
+		return nil, errors.New(errors.KindUnavailable, "%w", ambiguous{err})
+	}
 	return data, err
+}
+
+// readFull reads a range that lies within the file.
+//
+// A server's read stops short before a bad block, and File.ReadAt takes a short reply for the end of the file. It asks
+// for the remainder, and so learns the cause, only if the range fits into one packet.
+func readFull(f *sftp.File, data []byte, offset int64) error {
+	const packetBytes = 32 << 10
+	done, err := f.ReadAt(data, offset)
+	if stderrors.Is(err, io.EOF) {
+		for packet := range slices.Chunk(data[done:], packetBytes) {
+			if _, err = f.ReadAt(packet, offset+int64(done)); err != nil {
+				break
+			}
+			done += len(packet)
+		}
+	}
+	if !isFailure(err) && !stderrors.Is(err, io.EOF) {
+		return err
+	}
+	if _, err := f.Stat(); err != nil { // a closed session gives io.EOF too
+		return err
+	}
+	return errors.New(errors.KindCorrupt, "the server cannot read the file: %w", err)
 }
 
 func (t *sftpTarget) List(ctx context.Context, dir string) (list []Object, err error) {
@@ -192,8 +203,4 @@ func (t *sftpTarget) Delete(ctx context.Context, name string) error {
 	return t.do(ctx, name, func(s *session) error { return s.Remove(path.Join(t.top, name)) })
 }
 
-func (t *sftpTarget) Close() {
-	for len(t.idle) > 0 {
-		(<-t.idle).close()
-	}
-}
+func (t *sftpTarget) Close() { t.sessions.close() }

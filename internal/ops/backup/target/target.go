@@ -3,16 +3,32 @@
 // # Contract
 //
 // A name is a relative path of lower-case letters, digits, dots and dashes. All calls are safe for concurrent use.
-// A call that fails may still have taken effect. The errors that callers can act on are KindNotExist, KindNoSpace,
-// KindAccess, KindCorrupt (the medium cannot be read) and KindUnavailable (the server does not reply).
-// No error contains a secret.
+// A call that fails may still have taken effect. An error quotes the server's reason, and contains no secret.
+// Every target uses the same kinds:
+//
+//	absent       KindNotExist      the target works, and has no such object; from Open, no such directory or bucket
+//	gone         KindNoDevice      the directory or the bucket has vanished since Open
+//	damaged      KindCorrupt       Get cannot read this range of this object; the object may become readable again
+//	full         KindNoSpace       from Put; SFTP cannot tell a quota from other failures, and gives KindIO for it
+//	denied       KindAccess        or KindReadOnly
+//	unreachable  KindUnavailable   the server has failed or been silent for Options.Patience
+//	archived     KindNotSupported  the object's storage class allows no Get
+//	capped       KindQuota         the provider allows no more downloads or requests
+//
+// A listing that fails is never returned as an empty one. But OpenSSH reports no failure when it cannot read a
+// directory's entries, and leaves them out. So only Get shows that an object is absent.
 package target
 
 import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
+	stderrors "errors"
+	"net"
+	"net/http"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -58,21 +74,38 @@ type Options struct {
 	Patience time.Duration
 }
 
-// Open connects to a target. Only later calls are retried, so a wrong address fails at once.
+// Open connects to a target. An address without a server fails at once. A server that fails is retried for an eighth
+// of the patience only, because it may be the wrong one.
 func Open(ctx context.Context, a Address, o Options) (Target, error) {
 	l := &link{bytesPerSecond: o.BytesPerSecond, patience: cmp.Or(o.Patience, 2*time.Minute)}
-	var t Target
-	var err error
-	switch a.Scheme {
-	case SFTP:
-		t, err = openSFTP(ctx, a, o, l)
-	case S3:
-		t, err = openS3(ctx, a, o, l)
-	default:
-		t, err = openDirectory(a.Path, o.Create, l)
+	r := &retrying{address: a, patience: l.patience, damaged: map[string]bool{}}
+	start := time.Now()
+	firstFailure := sync.OnceValue(time.Now)
+	again := func(err error) bool {
+		inTime := time.Since(firstFailure()) < l.patience/8 && time.Since(start) < l.patience
+		return inTime && !isWrongAddress(err)
 	}
+	err := r.repeat(ctx, again, func() (err error) {
+		switch a.Scheme {
+		case SFTP:
+			r.inner, err = openSFTP(ctx, a, o, l)
+		case S3:
+			r.inner, err = openS3(ctx, a, o, l)
+		default:
+			r.inner, err = openDirectory(a.Path, o.Create, l)
+		}
+		return err
+	})
 	if err != nil {
-		return nil, explain(a, err)
+		return nil, err
 	}
-	return &retrying{inner: t, address: a, patience: l.patience}, nil
+	return r, nil
+}
+
+func isWrongAddress(err error) bool {
+	if failure, ok := stderrors.AsType[*net.OpError](err); ok && failure.Op == "dial" {
+		return true
+	}
+	_, untrusted := stderrors.AsType[*tls.CertificateVerificationError](err)
+	return untrusted || stderrors.Is(err, http.ErrSchemeMismatch)
 }
