@@ -41,6 +41,9 @@ func Check(id pki.Identity, method string) error {
 // CheckAdmin is Check for a whole command that needs the role admin. The command can then fail before its first step.
 func CheckAdmin(id pki.Identity, command string) error { return adminAct.check(id, command) }
 
+// CheckBlocks is CheckAdmin for a command that runs a file server, which would retry a refused session.
+func CheckBlocks(id pki.Identity, command string) error { return blocks.check(id, command) }
+
 func (r rule) check(id pki.Identity, what string) error {
 	if id.Role == pki.RoleNode || slices.Contains(r.roles, id.Role) {
 		return nil

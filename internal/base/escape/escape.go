@@ -5,8 +5,12 @@
 package escape
 
 import (
+	"errors"
+	"fmt"
 	"io"
 	"os"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -35,6 +39,46 @@ func Text(s string) string {
 		s = s[size:]
 	}
 	return out.String()
+}
+
+// Line is Text that also escapes newlines and tabs, so that s stays within one line or one cell of a table.
+func Line(s string) string { return strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(Text(s)) }
+
+// Sprintf is fmt.Sprintf with printable output. Arguments that are strings or errors cannot begin a new line.
+func Sprintf(format string, args ...any) string {
+	if false {
+		_ = fmt.Sprintf(format, args...) // makes go vet check the callers' formats
+	}
+	escaped := slices.Clone(args)
+	for i, arg := range args {
+		switch arg := arg.(type) {
+		case string:
+			escaped[i] = oneLine(arg)
+		case error:
+			escaped[i] = oneLine(arg.Error())
+		}
+	}
+	return Text(fmt.Sprintf(format, escaped...))
+}
+
+// oneLine is escaped after formatting, so that %q does not escape it twice.
+type oneLine string
+
+// Format implements fmt.Formatter.
+func (s oneLine) Format(f fmt.State, verb rune) {
+	_, _ = io.WriteString(f, Line(fmt.Sprintf(fmt.FormatString(f, verb), string(s)))) // f is a buffer
+}
+
+var unindentedLine = regexp.MustCompile(`\n(\S)`)
+
+// Error returns the printable text of err. An error may have several lines, and one from another process does not say
+// which newlines belong to a name. So every further line is indented, and cannot pass for a message of its own.
+func Error(err error) string {
+	text := err.Error()
+	if named, ok := errors.AsType[*os.PathError](err); ok {
+		text = strings.ReplaceAll(text, named.Path, Line(named.Path))
+	}
+	return unindentedLine.ReplaceAllString(Text(text), "\n  $1")
 }
 
 // IsTerminal reports whether w is a terminal.

@@ -46,6 +46,14 @@ func (t *Target) Follow() (stop func()) {
 	}
 }
 
+// RememberMembers stores a member list that a connection has learned. Follow alone would lose the cluster if all
+// nodes that it knows died between two of its queries.
+func (t *Target) RememberMembers(addrs []string) {
+	if t.Config != nil {
+		_ = t.Config.RememberMembers(addrs) // as in Follow
+	}
+}
+
 // learnMembers waits for a leader, since a node without one may have been removed long ago, and stores the member list.
 func (t *Target) learnMembers(ctx context.Context, seeds []string) error {
 	ctx, cancel := context.WithTimeout(ctx, followEvery)

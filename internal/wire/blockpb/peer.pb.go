@@ -871,6 +871,8 @@ type UsageResponse struct {
 	Fsid              string                 `protobuf:"bytes,3,opt,name=fsid,proto3" json:"fsid,omitempty"`                                                     // names the host file system
 	LogToComeBytes    uint64                 `protobuf:"varint,4,opt,name=log_to_come_bytes,json=logToComeBytes,proto3" json:"log_to_come_bytes,omitempty"`      // of the free bytes: what the log may yet take
 	UnreclaimedBlocks uint64                 `protobuf:"varint,5,opt,name=unreclaimed_blocks,json=unreclaimedBlocks,proto3" json:"unreclaimed_blocks,omitempty"` // of deleted snapshots
+	OfferBlocks       uint64                 `protobuf:"varint,6,opt,name=offer_blocks,json=offerBlocks,proto3" json:"offer_blocks,omitempty"`                   // the capacity that the replica has room for; 0: work it out from the fields above
+	OfferMaxBlocks    uint64                 `protobuf:"varint,7,opt,name=offer_max_blocks,json=offerMaxBlocks,proto3" json:"offer_max_blocks,omitempty"`        // what that can grow to while its pool disks take no more
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -936,6 +938,20 @@ func (x *UsageResponse) GetLogToComeBytes() uint64 {
 func (x *UsageResponse) GetUnreclaimedBlocks() uint64 {
 	if x != nil {
 		return x.UnreclaimedBlocks
+	}
+	return 0
+}
+
+func (x *UsageResponse) GetOfferBlocks() uint64 {
+	if x != nil {
+		return x.OfferBlocks
+	}
+	return 0
+}
+
+func (x *UsageResponse) GetOfferMaxBlocks() uint64 {
+	if x != nil {
+		return x.OfferMaxBlocks
 	}
 	return 0
 }
@@ -1006,7 +1022,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x13AppliedIndexRequest\"0\n" +
 	"\x14AppliedIndexResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\"\x0e\n" +
-	"\fUsageRequest\"\xbb\x01\n" +
+	"\fUsageRequest\"\x88\x02\n" +
 	"\rUsageResponse\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x01 \x01(\x04R\tusedBytes\x12\x1d\n" +
@@ -1014,7 +1030,9 @@ const file_peer_proto_rawDesc = "" +
 	"free_bytes\x18\x02 \x01(\x04R\tfreeBytes\x12\x12\n" +
 	"\x04fsid\x18\x03 \x01(\tR\x04fsid\x12)\n" +
 	"\x11log_to_come_bytes\x18\x04 \x01(\x04R\x0elogToComeBytes\x12-\n" +
-	"\x12unreclaimed_blocks\x18\x05 \x01(\x04R\x11unreclaimedBlocks2\xec\x03\n" +
+	"\x12unreclaimed_blocks\x18\x05 \x01(\x04R\x11unreclaimedBlocks\x12!\n" +
+	"\foffer_blocks\x18\x06 \x01(\x04R\vofferBlocks\x12(\n" +
+	"\x10offer_max_blocks\x18\a \x01(\x04R\x0eofferMaxBlocks2\xec\x03\n" +
 	"\x04Peer\x12R\n" +
 	"\vFetchChunks\x12 .dfs.block.v1.FetchChunksRequest\x1a!.dfs.block.v1.FetchChunksResponse\x12O\n" +
 	"\n" +

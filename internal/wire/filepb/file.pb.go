@@ -221,6 +221,7 @@ type SessionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	OrdersWrites  bool                   `protobuf:"varint,3,opt,name=orders_writes,json=ordersWrites,proto3" json:"orders_writes,omitempty"` // the node knows flag 16 of a WriteRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -267,6 +268,13 @@ func (x *SessionResponse) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *SessionResponse) GetOrdersWrites() bool {
+	if x != nil {
+		return x.OrdersWrites
+	}
+	return false
 }
 
 // Once names a changing request, in the metadata "dfs-once-bin" of its call. A request that was done already is answered as
@@ -1873,7 +1881,7 @@ type WriteRequest struct {
 	Offset uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	Data   []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"` // at most 1 MiB
 	// 1: clear set-id bits, whoever opened the file; 2: bit 4 decides whether this is an append, not the open; 4: append;
-	// 8: the client looks at WriteResponse.missing.
+	// 8: the client looks at WriteResponse.missing; 16: see WriteInOrder.
 	Flags         uint32 `protobuf:"varint,4,opt,name=flags,proto3" json:"flags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2856,12 +2864,13 @@ const file_file_proto_rawDesc = "" +
 	"\bconfined\x18\x03 \x01(\bR\bconfined\"B\n" +
 	"\x0eSessionRequest\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x18\n" +
-	"\asession\x18\x02 \x01(\x04R\asession\"K\n" +
+	"\asession\x18\x02 \x01(\x04R\asession\"p\n" +
 	"\x0fSessionResponse\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\"\x84\x01\n" +
+	"generation\x12#\n" +
+	"\rorders_writes\x18\x03 \x01(\bR\fordersWrites\"\x84\x01\n" +
 	"\x04Once\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\x12\x1e\n" +

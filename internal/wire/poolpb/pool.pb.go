@@ -150,6 +150,7 @@ type GrantRequest struct {
 	Number        uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
 	Slots         uint32                 `protobuf:"varint,4,opt,name=slots,proto3" json:"slots,omitempty"`
 	FailedDisks   []uint64               `protobuf:"fixed64,5,rep,packed,name=failed_disks,json=failedDisks,proto3" json:"failed_disks,omitempty"` // on which this writer's Puts have failed lately
+	Promised      bool                   `protobuf:"varint,6,opt,name=promised,proto3" json:"promised,omitempty"`                                  // may take the room that is kept for allocated zeros
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -217,6 +218,13 @@ func (x *GrantRequest) GetFailedDisks() []uint64 {
 		return x.FailedDisks
 	}
 	return nil
+}
+
+func (x *GrantRequest) GetPromised() bool {
+	if x != nil {
+		return x.Promised
+	}
+	return false
 }
 
 type GrantResponse struct {
@@ -425,6 +433,7 @@ func (x *LocateResponse) GetIndex() uint64 {
 
 type SpaceRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Settle        bool                   `protobuf:"varint,1,opt,name=settle,proto3" json:"settle,omitempty"` // first free what no snapshot holds, in the pool and in the store
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -459,7 +468,14 @@ func (*SpaceRequest) Descriptor() ([]byte, []int) {
 	return file_pool_proto_rawDescGZIP(), []int{5}
 }
 
-// SpaceResponse is pool.Space.
+func (x *SpaceRequest) GetSettle() bool {
+	if x != nil {
+		return x.Settle
+	}
+	return false
+}
+
+// SpaceResponse is room.Account.
 type SpaceResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Enabled       bool                   `protobuf:"varint,1,opt,name=enabled,proto3" json:"enabled,omitempty"`
@@ -468,6 +484,11 @@ type SpaceResponse struct {
 	Available     uint64                 `protobuf:"varint,4,opt,name=available,proto3" json:"available,omitempty"`
 	Freeing       uint64                 `protobuf:"varint,5,opt,name=freeing,proto3" json:"freeing,omitempty"`
 	Shared        uint64                 `protobuf:"varint,6,opt,name=shared,proto3" json:"shared,omitempty"`
+	Released      uint64                 `protobuf:"varint,7,opt,name=released,proto3" json:"released,omitempty"`
+	Promised      uint64                 `protobuf:"varint,8,opt,name=promised,proto3" json:"promised,omitempty"`
+	Owed          uint64                 `protobuf:"varint,9,opt,name=owed,proto3" json:"owed,omitempty"`
+	StoreCapacity uint64                 `protobuf:"varint,10,opt,name=store_capacity,json=storeCapacity,proto3" json:"store_capacity,omitempty"` // absent: ask the store
+	StoreUsed     uint64                 `protobuf:"varint,11,opt,name=store_used,json=storeUsed,proto3" json:"store_used,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -540,6 +561,41 @@ func (x *SpaceResponse) GetFreeing() uint64 {
 func (x *SpaceResponse) GetShared() uint64 {
 	if x != nil {
 		return x.Shared
+	}
+	return 0
+}
+
+func (x *SpaceResponse) GetReleased() uint64 {
+	if x != nil {
+		return x.Released
+	}
+	return 0
+}
+
+func (x *SpaceResponse) GetPromised() uint64 {
+	if x != nil {
+		return x.Promised
+	}
+	return 0
+}
+
+func (x *SpaceResponse) GetOwed() uint64 {
+	if x != nil {
+		return x.Owed
+	}
+	return 0
+}
+
+func (x *SpaceResponse) GetStoreCapacity() uint64 {
+	if x != nil {
+		return x.StoreCapacity
+	}
+	return 0
+}
+
+func (x *SpaceResponse) GetStoreUsed() uint64 {
+	if x != nil {
+		return x.StoreUsed
 	}
 	return 0
 }
@@ -673,6 +729,11 @@ type DiskReport struct {
 	RepairedSlots uint64                 `protobuf:"varint,12,opt,name=repaired_slots,json=repairedSlots,proto3" json:"repaired_slots,omitempty"` // since the node started
 	ScrubbedUnix  int64                  `protobuf:"varint,13,opt,name=scrubbed_unix,json=scrubbedUnix,proto3" json:"scrubbed_unix,omitempty"`    // when the last whole pass ended; 0: never
 	FileSystem    string                 `protobuf:"bytes,14,opt,name=file_system,json=fileSystem,proto3" json:"file_system,omitempty"`           // equal for disks of several nodes that share one file system on one machine
+	Model         string                 `protobuf:"bytes,15,opt,name=model,proto3" json:"model,omitempty"`                                       // of the drive, as of the last time that the disk was open
+	Serial        string                 `protobuf:"bytes,16,opt,name=serial,proto3" json:"serial,omitempty"`
+	// No Disks.Add waits for this disk, so it must not take the id from another node's disk. Release 0.3 never sets this.
+	Unattended    bool   `protobuf:"varint,17,opt,name=unattended,proto3" json:"unattended,omitempty"`
+	Shortage      string `protobuf:"bytes,18,opt,name=shortage,proto3" json:"shortage,omitempty"` // why free_bytes is less than the file system shows, if it is
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -801,6 +862,34 @@ func (x *DiskReport) GetScrubbedUnix() int64 {
 func (x *DiskReport) GetFileSystem() string {
 	if x != nil {
 		return x.FileSystem
+	}
+	return ""
+}
+
+func (x *DiskReport) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *DiskReport) GetSerial() string {
+	if x != nil {
+		return x.Serial
+	}
+	return ""
+}
+
+func (x *DiskReport) GetUnattended() bool {
+	if x != nil {
+		return x.Unattended
+	}
+	return false
+}
+
+func (x *DiskReport) GetShortage() string {
+	if x != nil {
+		return x.Shortage
 	}
 	return ""
 }
@@ -1218,13 +1307,14 @@ const file_pool_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x12\n" +
-	"\x04down\x18\x04 \x01(\bR\x04down\"\x8d\x01\n" +
+	"\x04down\x18\x04 \x01(\bR\x04down\"\xa9\x01\n" +
 	"\fGrantRequest\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05slots\x18\x04 \x01(\rR\x05slots\x12!\n" +
-	"\ffailed_disks\x18\x05 \x03(\x06R\vfailedDisks\"\x9a\x01\n" +
+	"\ffailed_disks\x18\x05 \x03(\x06R\vfailedDisks\x12\x1a\n" +
+	"\bpromised\x18\x06 \x01(\bR\bpromised\"\x9a\x01\n" +
 	"\rGrantResponse\x12\x18\n" +
 	"\asegment\x18\x01 \x01(\x06R\asegment\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\rR\x05first\x12\x14\n" +
@@ -1239,15 +1329,23 @@ const file_pool_proto_rawDesc = "" +
 	"\x0eLocateResponse\x12\x1a\n" +
 	"\bsegments\x18\x01 \x03(\fR\bsegments\x12+\n" +
 	"\x05disks\x18\x02 \x03(\v2\x15.dfs.pool.v1.LocationR\x05disks\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\"\x0e\n" +
-	"\fSpaceRequest\"\xa9\x01\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\"&\n" +
+	"\fSpaceRequest\x12\x16\n" +
+	"\x06settle\x18\x01 \x01(\bR\x06settle\"\xbb\x02\n" +
 	"\rSpaceResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12\x1a\n" +
 	"\bwritable\x18\x02 \x01(\bR\bwritable\x12\x12\n" +
 	"\x04used\x18\x03 \x01(\x04R\x04used\x12\x1c\n" +
 	"\tavailable\x18\x04 \x01(\x04R\tavailable\x12\x18\n" +
 	"\afreeing\x18\x05 \x01(\x04R\afreeing\x12\x16\n" +
-	"\x06shared\x18\x06 \x01(\x04R\x06shared\"=\n" +
+	"\x06shared\x18\x06 \x01(\x04R\x06shared\x12\x1a\n" +
+	"\breleased\x18\a \x01(\x04R\breleased\x12\x1a\n" +
+	"\bpromised\x18\b \x01(\x04R\bpromised\x12\x12\n" +
+	"\x04owed\x18\t \x01(\x04R\x04owed\x12%\n" +
+	"\x0estore_capacity\x18\n" +
+	" \x01(\x04R\rstoreCapacity\x12\x1d\n" +
+	"\n" +
+	"store_used\x18\v \x01(\x04R\tstoreUsed\"=\n" +
 	"\x05Stamp\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\rR\n" +
@@ -1256,7 +1354,7 @@ const file_pool_proto_rawDesc = "" +
 	"\bCopyName\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x06R\asegment\x12\"\n" +
-	"\x02id\x18\x03 \x01(\v2\x12.dfs.pool.v1.StampR\x02id\"\xbf\x03\n" +
+	"\x02id\x18\x03 \x01(\v2\x12.dfs.pool.v1.StampR\x02id\"\xa9\x04\n" +
 	"\n" +
 	"DiskReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -1276,7 +1374,13 @@ const file_pool_proto_rawDesc = "" +
 	"\x0erepaired_slots\x18\f \x01(\x04R\rrepairedSlots\x12#\n" +
 	"\rscrubbed_unix\x18\r \x01(\x03R\fscrubbedUnix\x12\x1f\n" +
 	"\vfile_system\x18\x0e \x01(\tR\n" +
-	"fileSystem\"Q\n" +
+	"fileSystem\x12\x14\n" +
+	"\x05model\x18\x0f \x01(\tR\x05model\x12\x16\n" +
+	"\x06serial\x18\x10 \x01(\tR\x06serial\x12\x1e\n" +
+	"\n" +
+	"unattended\x18\x11 \x01(\bR\n" +
+	"unattended\x12\x1a\n" +
+	"\bshortage\x18\x12 \x01(\tR\bshortage\"Q\n" +
 	"\n" +
 	"CopyReport\x12)\n" +
 	"\x04copy\x18\x01 \x01(\v2\x15.dfs.pool.v1.CopyNameR\x04copy\x12\x18\n" +

@@ -24,14 +24,15 @@ const (
 )
 
 type Snapshot struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // in the log
-	UnixNanos     int64                  `protobuf:"varint,3,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
-	UsedBlocks    uint64                 `protobuf:"varint,4,opt,name=used_blocks,json=usedBlocks,proto3" json:"used_blocks,omitempty"` // present in the snapshot
-	HeldBlocks    uint64                 `protobuf:"varint,5,opt,name=held_blocks,json=heldBlocks,proto3" json:"held_blocks,omitempty"` // that neither another snapshot nor the live store contains
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Index          uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // in the log
+	UnixNanos      int64                  `protobuf:"varint,3,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
+	UsedBlocks     uint64                 `protobuf:"varint,4,opt,name=used_blocks,json=usedBlocks,proto3" json:"used_blocks,omitempty"`               // present in the snapshot
+	HeldBlocks     uint64                 `protobuf:"varint,5,opt,name=held_blocks,json=heldBlocks,proto3" json:"held_blocks,omitempty"`               // that neither another snapshot nor the live store contains
+	PoolHeldBlocks uint64                 `protobuf:"varint,6,opt,name=pool_held_blocks,json=poolHeldBlocks,proto3" json:"pool_held_blocks,omitempty"` // likewise in the pool
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Snapshot) Reset() {
@@ -95,6 +96,13 @@ func (x *Snapshot) GetUsedBlocks() uint64 {
 func (x *Snapshot) GetHeldBlocks() uint64 {
 	if x != nil {
 		return x.HeldBlocks
+	}
+	return 0
+}
+
+func (x *Snapshot) GetPoolHeldBlocks() uint64 {
+	if x != nil {
+		return x.PoolHeldBlocks
 	}
 	return 0
 }
@@ -410,6 +418,7 @@ func (*SetScheduleResponse) Descriptor() ([]byte, []int) {
 
 type OverviewRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Holdings      bool                   `protobuf:"varint,1,opt,name=holdings,proto3" json:"holdings,omitempty"` // asks for OverviewResponse.holdings
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -444,16 +453,26 @@ func (*OverviewRequest) Descriptor() ([]byte, []int) {
 	return file_snapshot_proto_rawDescGZIP(), []int{8}
 }
 
+func (x *OverviewRequest) GetHoldings() bool {
+	if x != nil {
+		return x.Holdings
+	}
+	return false
+}
+
 type OverviewResponse struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Count            uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
-	HeldBlocks       uint64                 `protobuf:"varint,2,opt,name=held_blocks,json=heldBlocks,proto3" json:"held_blocks,omitempty"` // as counted against the capacity
-	Schedule         *Schedule              `protobuf:"bytes,3,opt,name=schedule,proto3" json:"schedule,omitempty"`
-	Failure          *Failure               `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"`                                           // absent unless the schedule's last run failed
-	StalestBackup    *Backup                `protobuf:"bytes,5,opt,name=stalest_backup,json=stalestBackup,proto3" json:"stalest_backup,omitempty"`          // absent unless a snapshot belongs to a finished backup
-	UnfinishedBackup *Backup                `protobuf:"bytes,6,opt,name=unfinished_backup,json=unfinishedBackup,proto3" json:"unfinished_backup,omitempty"` // absent unless a directory has only the snapshot of an unfinished backup
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	Count               uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	HeldBlocks          uint64                 `protobuf:"varint,2,opt,name=held_blocks,json=heldBlocks,proto3" json:"held_blocks,omitempty"` // as counted against the capacity
+	Schedule            *Schedule              `protobuf:"bytes,3,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	Failure             *Failure               `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"`                                           // absent unless the schedule's last run failed
+	StalestBackup       *Backup                `protobuf:"bytes,5,opt,name=stalest_backup,json=stalestBackup,proto3" json:"stalest_backup,omitempty"`          // absent unless a snapshot belongs to a finished backup
+	UnfinishedBackup    *Backup                `protobuf:"bytes,6,opt,name=unfinished_backup,json=unfinishedBackup,proto3" json:"unfinished_backup,omitempty"` // absent unless a directory has only the snapshot of an unfinished backup
+	PoolHeldBlocks      uint64                 `protobuf:"varint,7,opt,name=pool_held_blocks,json=poolHeldBlocks,proto3" json:"pool_held_blocks,omitempty"`
+	WaitsUntilUnixNanos int64                  `protobuf:"varint,8,opt,name=waits_until_unix_nanos,json=waitsUntilUnixNanos,proto3" json:"waits_until_unix_nanos,omitempty"` // when a postponed snapshot is taken at the latest; 0 if none waits
+	Holdings            *Holdings              `protobuf:"bytes,9,opt,name=holdings,proto3" json:"holdings,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *OverviewResponse) Reset() {
@@ -528,6 +547,226 @@ func (x *OverviewResponse) GetUnfinishedBackup() *Backup {
 	return nil
 }
 
+func (x *OverviewResponse) GetPoolHeldBlocks() uint64 {
+	if x != nil {
+		return x.PoolHeldBlocks
+	}
+	return 0
+}
+
+func (x *OverviewResponse) GetWaitsUntilUnixNanos() int64 {
+	if x != nil {
+		return x.WaitsUntilUnixNanos
+	}
+	return 0
+}
+
+func (x *OverviewResponse) GetHoldings() *Holdings {
+	if x != nil {
+		return x.Holdings
+	}
+	return nil
+}
+
+// Holdings says which snapshots hold which space.
+type Holdings struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Holders         []*Holder              `protobuf:"bytes,1,rep,name=holders,proto3" json:"holders,omitempty"` // oldest first
+	Store           []*Run                 `protobuf:"bytes,2,rep,name=store,proto3" json:"store,omitempty"`
+	Pool            []*Run                 `protobuf:"bytes,3,rep,name=pool,proto3" json:"pool,omitempty"`
+	LiveStoreBlocks uint64                 `protobuf:"varint,4,opt,name=live_store_blocks,json=liveStoreBlocks,proto3" json:"live_store_blocks,omitempty"` // what the store would use without any snapshot
+	LivePoolBlocks  uint64                 `protobuf:"varint,5,opt,name=live_pool_blocks,json=livePoolBlocks,proto3" json:"live_pool_blocks,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Holdings) Reset() {
+	*x = Holdings{}
+	mi := &file_snapshot_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Holdings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Holdings) ProtoMessage() {}
+
+func (x *Holdings) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshot_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Holdings.ProtoReflect.Descriptor instead.
+func (*Holdings) Descriptor() ([]byte, []int) {
+	return file_snapshot_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Holdings) GetHolders() []*Holder {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
+}
+
+func (x *Holdings) GetStore() []*Run {
+	if x != nil {
+		return x.Store
+	}
+	return nil
+}
+
+func (x *Holdings) GetPool() []*Run {
+	if x != nil {
+		return x.Pool
+	}
+	return nil
+}
+
+func (x *Holdings) GetLiveStoreBlocks() uint64 {
+	if x != nil {
+		return x.LiveStoreBlocks
+	}
+	return 0
+}
+
+func (x *Holdings) GetLivePoolBlocks() uint64 {
+	if x != nil {
+		return x.LivePoolBlocks
+	}
+	return 0
+}
+
+// Holder is a snapshot.
+type Holder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`                         // empty unless the caller may list the snapshots
+	BackupId      string                 `protobuf:"bytes,2,opt,name=backup_id,json=backupId,proto3" json:"backup_id,omitempty"` // of the target whose backup has taken it
+	Temporary     bool                   `protobuf:"varint,3,opt,name=temporary,proto3" json:"temporary,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Holder) Reset() {
+	*x = Holder{}
+	mi := &file_snapshot_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Holder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Holder) ProtoMessage() {}
+
+func (x *Holder) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshot_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Holder.ProtoReflect.Descriptor instead.
+func (*Holder) Descriptor() ([]byte, []int) {
+	return file_snapshot_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Holder) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Holder) GetBackupId() string {
+	if x != nil {
+		return x.BackupId
+	}
+	return ""
+}
+
+func (x *Holder) GetTemporary() bool {
+	if x != nil {
+		return x.Temporary
+	}
+	return false
+}
+
+// Run counts the blocks that the holders at the positions first to last contain, and no other view.
+type Run struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint32                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last          uint32                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	Blocks        uint64                 `protobuf:"varint,3,opt,name=blocks,proto3" json:"blocks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Run) Reset() {
+	*x = Run{}
+	mi := &file_snapshot_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Run) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Run) ProtoMessage() {}
+
+func (x *Run) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshot_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Run.ProtoReflect.Descriptor instead.
+func (*Run) Descriptor() ([]byte, []int) {
+	return file_snapshot_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Run) GetFirst() uint32 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *Run) GetLast() uint32 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *Run) GetBlocks() uint64 {
+	if x != nil {
+		return x.Blocks
+	}
+	return 0
+}
+
 // Backup dates a backup into one directory.
 type Backup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -539,7 +778,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_snapshot_proto_msgTypes[10]
+	mi := &file_snapshot_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -551,7 +790,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[10]
+	mi := &file_snapshot_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -564,7 +803,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{10}
+	return file_snapshot_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Backup) GetDirectoryId() string {
@@ -591,7 +830,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_snapshot_proto_msgTypes[11]
+	mi := &file_snapshot_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -603,7 +842,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[11]
+	mi := &file_snapshot_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -616,7 +855,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{11}
+	return file_snapshot_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Failure) GetSinceUnixNanos() int64 {
@@ -646,7 +885,7 @@ type BackupRun struct {
 
 func (x *BackupRun) Reset() {
 	*x = BackupRun{}
-	mi := &file_snapshot_proto_msgTypes[12]
+	mi := &file_snapshot_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -658,7 +897,7 @@ func (x *BackupRun) String() string {
 func (*BackupRun) ProtoMessage() {}
 
 func (x *BackupRun) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[12]
+	mi := &file_snapshot_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -671,7 +910,7 @@ func (x *BackupRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRun.ProtoReflect.Descriptor instead.
 func (*BackupRun) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{12}
+	return file_snapshot_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BackupRun) GetDirectoryId() string {
@@ -710,7 +949,7 @@ type RecordBackupRunResponse struct {
 
 func (x *RecordBackupRunResponse) Reset() {
 	*x = RecordBackupRunResponse{}
-	mi := &file_snapshot_proto_msgTypes[13]
+	mi := &file_snapshot_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -722,7 +961,7 @@ func (x *RecordBackupRunResponse) String() string {
 func (*RecordBackupRunResponse) ProtoMessage() {}
 
 func (x *RecordBackupRunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[13]
+	mi := &file_snapshot_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -735,7 +974,7 @@ func (x *RecordBackupRunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackupRunResponse.ProtoReflect.Descriptor instead.
 func (*RecordBackupRunResponse) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{13}
+	return file_snapshot_proto_rawDescGZIP(), []int{16}
 }
 
 type LastBackupRunRequest struct {
@@ -747,7 +986,7 @@ type LastBackupRunRequest struct {
 
 func (x *LastBackupRunRequest) Reset() {
 	*x = LastBackupRunRequest{}
-	mi := &file_snapshot_proto_msgTypes[14]
+	mi := &file_snapshot_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -759,7 +998,7 @@ func (x *LastBackupRunRequest) String() string {
 func (*LastBackupRunRequest) ProtoMessage() {}
 
 func (x *LastBackupRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshot_proto_msgTypes[14]
+	mi := &file_snapshot_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -772,7 +1011,7 @@ func (x *LastBackupRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastBackupRunRequest.ProtoReflect.Descriptor instead.
 func (*LastBackupRunRequest) Descriptor() ([]byte, []int) {
-	return file_snapshot_proto_rawDescGZIP(), []int{14}
+	return file_snapshot_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LastBackupRunRequest) GetPlace() string {
@@ -786,7 +1025,7 @@ var File_snapshot_proto protoreflect.FileDescriptor
 
 const file_snapshot_proto_rawDesc = "" +
 	"\n" +
-	"\x0esnapshot.proto\x12\x0fdfs.snapshot.v1\"\x95\x01\n" +
+	"\x0esnapshot.proto\x12\x0fdfs.snapshot.v1\"\xbf\x01\n" +
 	"\bSnapshot\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1d\n" +
@@ -795,7 +1034,8 @@ const file_snapshot_proto_rawDesc = "" +
 	"\vused_blocks\x18\x04 \x01(\x04R\n" +
 	"usedBlocks\x12\x1f\n" +
 	"\vheld_blocks\x18\x05 \x01(\x04R\n" +
-	"heldBlocks\"#\n" +
+	"heldBlocks\x12(\n" +
+	"\x10pool_held_blocks\x18\x06 \x01(\x04R\x0epoolHeldBlocks\"#\n" +
 	"\rCreateRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"9\n" +
 	"\rRemoveRequest\x12\x12\n" +
@@ -809,8 +1049,9 @@ const file_snapshot_proto_rawDesc = "" +
 	"\x06hourly\x18\x01 \x01(\x03R\x06hourly\x12\x14\n" +
 	"\x05daily\x18\x02 \x01(\x03R\x05daily\x12\x16\n" +
 	"\x06weekly\x18\x03 \x01(\x03R\x06weekly\"\x15\n" +
-	"\x13SetScheduleResponse\"\x11\n" +
-	"\x0fOverviewRequest\"\xba\x02\n" +
+	"\x13SetScheduleResponse\"-\n" +
+	"\x0fOverviewRequest\x12\x1a\n" +
+	"\bholdings\x18\x01 \x01(\bR\bholdings\"\xd0\x03\n" +
 	"\x10OverviewResponse\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x1f\n" +
 	"\vheld_blocks\x18\x02 \x01(\x04R\n" +
@@ -818,7 +1059,24 @@ const file_snapshot_proto_rawDesc = "" +
 	"\bschedule\x18\x03 \x01(\v2\x19.dfs.snapshot.v1.ScheduleR\bschedule\x122\n" +
 	"\afailure\x18\x04 \x01(\v2\x18.dfs.snapshot.v1.FailureR\afailure\x12>\n" +
 	"\x0estalest_backup\x18\x05 \x01(\v2\x17.dfs.snapshot.v1.BackupR\rstalestBackup\x12D\n" +
-	"\x11unfinished_backup\x18\x06 \x01(\v2\x17.dfs.snapshot.v1.BackupR\x10unfinishedBackup\"J\n" +
+	"\x11unfinished_backup\x18\x06 \x01(\v2\x17.dfs.snapshot.v1.BackupR\x10unfinishedBackup\x12(\n" +
+	"\x10pool_held_blocks\x18\a \x01(\x04R\x0epoolHeldBlocks\x123\n" +
+	"\x16waits_until_unix_nanos\x18\b \x01(\x03R\x13waitsUntilUnixNanos\x125\n" +
+	"\bholdings\x18\t \x01(\v2\x19.dfs.snapshot.v1.HoldingsR\bholdings\"\xe9\x01\n" +
+	"\bHoldings\x121\n" +
+	"\aholders\x18\x01 \x03(\v2\x17.dfs.snapshot.v1.HolderR\aholders\x12*\n" +
+	"\x05store\x18\x02 \x03(\v2\x14.dfs.snapshot.v1.RunR\x05store\x12(\n" +
+	"\x04pool\x18\x03 \x03(\v2\x14.dfs.snapshot.v1.RunR\x04pool\x12*\n" +
+	"\x11live_store_blocks\x18\x04 \x01(\x04R\x0fliveStoreBlocks\x12(\n" +
+	"\x10live_pool_blocks\x18\x05 \x01(\x04R\x0elivePoolBlocks\"W\n" +
+	"\x06Holder\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
+	"\tbackup_id\x18\x02 \x01(\tR\bbackupId\x12\x1c\n" +
+	"\ttemporary\x18\x03 \x01(\bR\ttemporary\"G\n" +
+	"\x03Run\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
+	"\x06blocks\x18\x03 \x01(\x04R\x06blocks\"J\n" +
 	"\x06Backup\x12!\n" +
 	"\fdirectory_id\x18\x01 \x01(\tR\vdirectoryId\x12\x1d\n" +
 	"\n" +
@@ -858,7 +1116,7 @@ func file_snapshot_proto_rawDescGZIP() []byte {
 	return file_snapshot_proto_rawDescData
 }
 
-var file_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_snapshot_proto_goTypes = []any{
 	(*Snapshot)(nil),                // 0: dfs.snapshot.v1.Snapshot
 	(*CreateRequest)(nil),           // 1: dfs.snapshot.v1.CreateRequest
@@ -870,37 +1128,44 @@ var file_snapshot_proto_goTypes = []any{
 	(*SetScheduleResponse)(nil),     // 7: dfs.snapshot.v1.SetScheduleResponse
 	(*OverviewRequest)(nil),         // 8: dfs.snapshot.v1.OverviewRequest
 	(*OverviewResponse)(nil),        // 9: dfs.snapshot.v1.OverviewResponse
-	(*Backup)(nil),                  // 10: dfs.snapshot.v1.Backup
-	(*Failure)(nil),                 // 11: dfs.snapshot.v1.Failure
-	(*BackupRun)(nil),               // 12: dfs.snapshot.v1.BackupRun
-	(*RecordBackupRunResponse)(nil), // 13: dfs.snapshot.v1.RecordBackupRunResponse
-	(*LastBackupRunRequest)(nil),    // 14: dfs.snapshot.v1.LastBackupRunRequest
+	(*Holdings)(nil),                // 10: dfs.snapshot.v1.Holdings
+	(*Holder)(nil),                  // 11: dfs.snapshot.v1.Holder
+	(*Run)(nil),                     // 12: dfs.snapshot.v1.Run
+	(*Backup)(nil),                  // 13: dfs.snapshot.v1.Backup
+	(*Failure)(nil),                 // 14: dfs.snapshot.v1.Failure
+	(*BackupRun)(nil),               // 15: dfs.snapshot.v1.BackupRun
+	(*RecordBackupRunResponse)(nil), // 16: dfs.snapshot.v1.RecordBackupRunResponse
+	(*LastBackupRunRequest)(nil),    // 17: dfs.snapshot.v1.LastBackupRunRequest
 }
 var file_snapshot_proto_depIdxs = []int32{
 	0,  // 0: dfs.snapshot.v1.ListResponse.snapshots:type_name -> dfs.snapshot.v1.Snapshot
 	6,  // 1: dfs.snapshot.v1.OverviewResponse.schedule:type_name -> dfs.snapshot.v1.Schedule
-	11, // 2: dfs.snapshot.v1.OverviewResponse.failure:type_name -> dfs.snapshot.v1.Failure
-	10, // 3: dfs.snapshot.v1.OverviewResponse.stalest_backup:type_name -> dfs.snapshot.v1.Backup
-	10, // 4: dfs.snapshot.v1.OverviewResponse.unfinished_backup:type_name -> dfs.snapshot.v1.Backup
-	1,  // 5: dfs.snapshot.v1.Snapshots.Create:input_type -> dfs.snapshot.v1.CreateRequest
-	2,  // 6: dfs.snapshot.v1.Snapshots.Remove:input_type -> dfs.snapshot.v1.RemoveRequest
-	4,  // 7: dfs.snapshot.v1.Snapshots.List:input_type -> dfs.snapshot.v1.ListRequest
-	6,  // 8: dfs.snapshot.v1.Snapshots.SetSchedule:input_type -> dfs.snapshot.v1.Schedule
-	8,  // 9: dfs.snapshot.v1.Snapshots.Overview:input_type -> dfs.snapshot.v1.OverviewRequest
-	12, // 10: dfs.snapshot.v1.Snapshots.RecordBackupRun:input_type -> dfs.snapshot.v1.BackupRun
-	14, // 11: dfs.snapshot.v1.Snapshots.LastBackupRun:input_type -> dfs.snapshot.v1.LastBackupRunRequest
-	0,  // 12: dfs.snapshot.v1.Snapshots.Create:output_type -> dfs.snapshot.v1.Snapshot
-	3,  // 13: dfs.snapshot.v1.Snapshots.Remove:output_type -> dfs.snapshot.v1.RemoveResponse
-	5,  // 14: dfs.snapshot.v1.Snapshots.List:output_type -> dfs.snapshot.v1.ListResponse
-	7,  // 15: dfs.snapshot.v1.Snapshots.SetSchedule:output_type -> dfs.snapshot.v1.SetScheduleResponse
-	9,  // 16: dfs.snapshot.v1.Snapshots.Overview:output_type -> dfs.snapshot.v1.OverviewResponse
-	13, // 17: dfs.snapshot.v1.Snapshots.RecordBackupRun:output_type -> dfs.snapshot.v1.RecordBackupRunResponse
-	12, // 18: dfs.snapshot.v1.Snapshots.LastBackupRun:output_type -> dfs.snapshot.v1.BackupRun
-	12, // [12:19] is the sub-list for method output_type
-	5,  // [5:12] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	14, // 2: dfs.snapshot.v1.OverviewResponse.failure:type_name -> dfs.snapshot.v1.Failure
+	13, // 3: dfs.snapshot.v1.OverviewResponse.stalest_backup:type_name -> dfs.snapshot.v1.Backup
+	13, // 4: dfs.snapshot.v1.OverviewResponse.unfinished_backup:type_name -> dfs.snapshot.v1.Backup
+	10, // 5: dfs.snapshot.v1.OverviewResponse.holdings:type_name -> dfs.snapshot.v1.Holdings
+	11, // 6: dfs.snapshot.v1.Holdings.holders:type_name -> dfs.snapshot.v1.Holder
+	12, // 7: dfs.snapshot.v1.Holdings.store:type_name -> dfs.snapshot.v1.Run
+	12, // 8: dfs.snapshot.v1.Holdings.pool:type_name -> dfs.snapshot.v1.Run
+	1,  // 9: dfs.snapshot.v1.Snapshots.Create:input_type -> dfs.snapshot.v1.CreateRequest
+	2,  // 10: dfs.snapshot.v1.Snapshots.Remove:input_type -> dfs.snapshot.v1.RemoveRequest
+	4,  // 11: dfs.snapshot.v1.Snapshots.List:input_type -> dfs.snapshot.v1.ListRequest
+	6,  // 12: dfs.snapshot.v1.Snapshots.SetSchedule:input_type -> dfs.snapshot.v1.Schedule
+	8,  // 13: dfs.snapshot.v1.Snapshots.Overview:input_type -> dfs.snapshot.v1.OverviewRequest
+	15, // 14: dfs.snapshot.v1.Snapshots.RecordBackupRun:input_type -> dfs.snapshot.v1.BackupRun
+	17, // 15: dfs.snapshot.v1.Snapshots.LastBackupRun:input_type -> dfs.snapshot.v1.LastBackupRunRequest
+	0,  // 16: dfs.snapshot.v1.Snapshots.Create:output_type -> dfs.snapshot.v1.Snapshot
+	3,  // 17: dfs.snapshot.v1.Snapshots.Remove:output_type -> dfs.snapshot.v1.RemoveResponse
+	5,  // 18: dfs.snapshot.v1.Snapshots.List:output_type -> dfs.snapshot.v1.ListResponse
+	7,  // 19: dfs.snapshot.v1.Snapshots.SetSchedule:output_type -> dfs.snapshot.v1.SetScheduleResponse
+	9,  // 20: dfs.snapshot.v1.Snapshots.Overview:output_type -> dfs.snapshot.v1.OverviewResponse
+	16, // 21: dfs.snapshot.v1.Snapshots.RecordBackupRun:output_type -> dfs.snapshot.v1.RecordBackupRunResponse
+	15, // 22: dfs.snapshot.v1.Snapshots.LastBackupRun:output_type -> dfs.snapshot.v1.BackupRun
+	16, // [16:23] is the sub-list for method output_type
+	9,  // [9:16] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_snapshot_proto_init() }
@@ -914,7 +1179,7 @@ func file_snapshot_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_snapshot_proto_rawDesc), len(file_snapshot_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

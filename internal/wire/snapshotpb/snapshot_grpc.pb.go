@@ -43,7 +43,7 @@ type SnapshotsClient interface {
 	// List reflects every change that returned before the call began.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
 	SetSchedule(ctx context.Context, in *Schedule, opts ...grpc.CallOption) (*SetScheduleResponse, error)
-	// Overview replies from the leader's memory. It writes no log entry and reveals no snapshot's name.
+	// Overview replies from the leader's memory. It writes no log entry, and only an admin gets names.
 	Overview(ctx context.Context, in *OverviewRequest, opts ...grpc.CallOption) (*OverviewResponse, error)
 	// RecordBackupRun replaces the record that has the same directory and place.
 	RecordBackupRun(ctx context.Context, in *BackupRun, opts ...grpc.CallOption) (*RecordBackupRunResponse, error)
@@ -142,7 +142,7 @@ type SnapshotsServer interface {
 	// List reflects every change that returned before the call began.
 	List(context.Context, *ListRequest) (*ListResponse, error)
 	SetSchedule(context.Context, *Schedule) (*SetScheduleResponse, error)
-	// Overview replies from the leader's memory. It writes no log entry and reveals no snapshot's name.
+	// Overview replies from the leader's memory. It writes no log entry, and only an admin gets names.
 	Overview(context.Context, *OverviewRequest) (*OverviewResponse, error)
 	// RecordBackupRun replaces the record that has the same directory and place.
 	RecordBackupRun(context.Context, *BackupRun) (*RecordBackupRunResponse, error)

@@ -43,12 +43,19 @@ func onBtrfs(path string, do func(fd int) error) error {
 	return nil
 }
 
-// ID identifies the file system that holds path, among those mounted on this host. It is the device number, or the
-// UUID on btrfs, where each subvolume has a device number of its own.
+// ID identifies the file system that holds path, among those mounted on this host. Paths with one ID share their
+// free space. It is the device number, or the UUID on btrfs, or the pool on ZFS: each subvolume or dataset has a device
+// number of its own.
 func ID(path string) (string, error) {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
 		return "", &os.PathError{Op: "stat", Path: path, Err: err}
+	}
+	if v, err := statVolume(path); err == nil && v.kind == zfsMagic {
+		mounts, _ := os.ReadFile("/proc/self/mountinfo") // a sandbox may hide it
+		if pool, found := zfsPool(string(mounts), st.Dev); found {
+			return "zfs:" + pool, nil
+		}
 	}
 	id := strconv.FormatUint(st.Dev, 10)
 	err := onBtrfs(path, func(fd int) error {

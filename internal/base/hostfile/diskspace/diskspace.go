@@ -1,4 +1,16 @@
-// Package diskspace reports the free space of a host file system, and keeps overwrites from using it up.
+// Package diskspace measures a host file system, and divides that of a member's data directory.
+//
+// One Owner gives out every byte that other programs leave, and none twice:
+//
+//	| other programs | working room: log, ballast, slack | store: capacity and a tenth | pool disks |
+//
+// The member offers its capacity to the leader, which admits the least offer. Pool disks on the file system get what
+// neither the offer nor the admitted capacity covers. The log is cut in steps that follow the disk.
+//
+// When another program takes promised bytes, a write finds the disk full. Owner.Retry then releases ballast and repeats
+// the write. The ballast's files have no content, and a crash may lose them.
+//
+// Owner.mu is held while the store and the pool disks report their figures. Retry, Step and MakeRoom do not take it.
 package diskspace
 
 import (
@@ -9,11 +21,29 @@ import (
 
 // Free returns the bytes that an unprivileged process can still write to the file system that holds path.
 func Free(path string) (int64, error) {
+	v, err := statVolume(path)
+	return v.free, err
+}
+
+// ext4OwnBytes is the most that ext4 keeps free for its own use.
+const ext4OwnBytes = 16 << 20
+
+// volume is the result of statfs, in bytes.
+type volume struct {
+	size, free int64 // without reserved
+	reserved   int64 // free, but not for an unprivileged process
+	kind       uint32
+}
+
+func statVolume(path string) (volume, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil {
-		return 0, &os.PathError{Op: "statfs", Path: path, Err: err}
+		return volume{}, &os.PathError{Op: "statfs", Path: path, Err: err}
 	}
-	return available(&st), nil
+	v := volume{free: available(&st), kind: uint32(st.Type)}
+	v.reserved = max(0, int64(st.Bfree)*st.Frsize-v.free)
+	v.size = int64(st.Blocks)*st.Frsize - v.reserved
+	return v, nil
 }
 
 // available converts statfs's block count, whose unit is Frsize. Bsize is only the preferred size of a transfer.
