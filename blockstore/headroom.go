@@ -3,6 +3,8 @@ package blockstore
 import (
 	"context"
 	"math"
+
+	"dfs/internal/base/room"
 )
 
 // Headroom limits a writer's overwrites. While a snapshot holds the old block, an overwrite takes a new one, although
@@ -15,6 +17,7 @@ type Headroom struct {
 	// Window is the number of overwritten blocks that may be unacknowledged.
 	Window int64
 	// Free is the number of blocks that are neither used, held by snapshots, nor reserved. It may be negative.
+	// Beyond the capacity it is scaled, so that -4096 is the end of the allowance for work that makes room.
 	Free int64
 }
 
@@ -45,7 +48,7 @@ func (s *State) Headroom() Headroom {
 	}
 	h.Window = int64(min(max(capacity/windowShare/uint64(max(1, len(s.writers))), windowMin), windowMax))
 	if len(s.snapshots.list) > 0 {
-		h.Free = int64(min(capacity, reservedMax)) - int64(s.used+s.snapshots.held+s.reserved)
+		h.Free = room.Headroom(min(capacity, reservedMax), s.used+s.snapshots.held+s.reserved)
 	}
 	return h
 }

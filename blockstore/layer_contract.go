@@ -27,12 +27,14 @@ type SnapshotDevice interface {
 
 // SnapshotUsage counts the blocks that a device stores and the live view does not contain.
 //
-// Held and Exclusive depend on the log alone: they are equal on all readable replicas at one applied index, whatever
-// each has reclaimed.
+// Held, Exclusive and Runs depend on the log alone: they are equal on all readable replicas at one applied index,
+// whatever each has reclaimed.
 type SnapshotUsage struct {
 	Held        uint64          // blocks that at least one snapshot contains
 	Exclusive   map[View]uint64 // of Held, the blocks that only this snapshot contains; no entry means 0
 	Unreclaimed uint64          // blocks that no view contains and that still take space on this replica
+	// Runs divides Held by the oldest and the newest snapshot that contain a block. Those in between contain it too.
+	Runs map[[2]View]uint64
 }
 
 // ViewReader reads one view of a device. Its methods are those of Device. All but Peek return KindStale if the view is

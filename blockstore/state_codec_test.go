@@ -107,6 +107,12 @@ func FuzzDecodeState(f *testing.F) {
 		f.Add(grownState(f, seed).Encode())
 	}
 	f.Add(sampleCatalog(f).Encode())
+	withTables := NewState()
+	withTables.Apply(1, Command{Kind: CmdActivateFeatures, Value: uint64(knownFeatures)})
+	if !withTables.Features().Has(FeaturePool | FeatureQuotas) {
+		f.Fatal("the sample lacks the tables of the pool and of quotas")
+	}
+	f.Add(withTables.Encode())
 	f.Add([]byte("dfsS\x02\x00\x00\x00"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = DecodeState(b)

@@ -129,7 +129,8 @@ func (p *peerServer) Usage(ctx context.Context, _ *blockpb.UsageRequest) (*block
 	if err != nil {
 		return nil, err
 	}
-	return &blockpb.UsageResponse{UsedBytes: u.Used, FreeBytes: u.Free, Fsid: u.FSID, LogToComeBytes: u.LogToCome, UnreclaimedBlocks: u.Unreclaimed}, nil
+	return &blockpb.UsageResponse{UsedBytes: u.Used, FreeBytes: u.Free, Fsid: u.FSID, LogToComeBytes: u.LogToCome,
+		UnreclaimedBlocks: u.Unreclaimed, OfferBlocks: u.Offer, OfferMaxBlocks: u.OfferMax}, nil
 }
 
 // Peers asks other nodes: raftstore.PeerFetcher over the connections of a
@@ -294,5 +295,5 @@ func (p *Peers) Usage(ctx context.Context, addr string) (raftstore.PeerUsage, er
 	}
 	in, err := cl.Usage(ctx, &blockpb.UsageRequest{})
 	return raftstore.PeerUsage{Used: in.GetUsedBytes(), Free: in.GetFreeBytes(), FSID: in.GetFsid(), LogToCome: in.GetLogToComeBytes(),
-		Unreclaimed: in.GetUnreclaimedBlocks()}, err
+		Unreclaimed: in.GetUnreclaimedBlocks(), Offer: in.GetOfferBlocks(), OfferMax: in.GetOfferMaxBlocks()}, err
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
+	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/readconn"
@@ -232,6 +233,9 @@ func anyReplica[T any](ctx context.Context, c *caller, what string, minIndex uin
 			return out, nil
 		}
 		if ctx.Err() == nil && finalForReader(errors.KindOf(err)) {
+			return none, err
+		}
+		if errors.Is(err, errors.KindCorrupt) && damage.Reported(ctx) && damagedEverywhere(ctx, c, ask) {
 			return none, err
 		}
 		if ctx.Err() != nil || b.Wait(ctx) != nil {

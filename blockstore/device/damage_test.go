@@ -352,8 +352,8 @@ func TestZeroOverLeftovers(t *testing.T) {
 	}
 }
 
-// TestInventedSum lets a checksum entry of an absent block become one: once the others have said that there is none,
-// nothing of the chunk is in doubt any more, also after a restart.
+// TestInventedSum lets a checksum entry of an absent block become one: the block stays absent, and
+// nothing of the chunk is in doubt, also after a restart.
 func TestInventedSum(t *testing.T) {
 	vol := newFakeVolume(1)
 	d := mustOpen(t, t.TempDir(), vol)
@@ -364,28 +364,20 @@ func TestInventedSum(t *testing.T) {
 	d = mustOpen(t, d.status.Dir, vol)
 	d.EndRedo()
 	span, present := wal.Span{VDisk: 5, Block: 256, Count: 256}, make([]byte, 32)
-	for pass := range 2 {
-		bad, _, err := d.ScrubNext(nil, 10)
-		if err != nil || (pass == 0) != (len(bad) > 0) {
-			t.Fatalf("pass %d: %d bad blocks, %v", pass, len(bad), err)
-		}
-		for _, b := range bad {
-			if _, err := d.Repair(b, nil, false); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := d.Presence(span, present); err != nil || geom.SlotsOf(present).Count() != 20 {
-			t.Fatalf("pass %d: %d blocks are present, %v", pass, geom.SlotsOf(present).Count(), err)
-		}
-		if err := d.checkInvariants(); err != nil {
-			t.Fatal(err)
-		}
+	if bad, _, err := d.ScrubNext(nil, 10); err != nil || len(bad) > 0 {
+		t.Fatalf("%d bad blocks, %v", len(bad), err)
+	}
+	if err := d.Presence(span, present); err != nil || geom.SlotsOf(present).Count() != 20 {
+		t.Fatalf("%d blocks are present, %v", geom.SlotsOf(present).Count(), err)
 	}
 	mustCheckpoint(t, d, "")
 	d.Close()
 	d = mustOpen(t, d.status.Dir, vol)
-	if err := d.Presence(span, present); err != nil {
-		t.Fatal("after a restart:", err)
+	wantBlock(t, d, 5, 256+30, nil)
+	mustApply(t, d, whole(5, 256+30, 1, 7))
+	mustCheckpoint(t, d, "")
+	if err := d.checkInvariants(); err != nil {
+		t.Fatal("after the block was written:", err)
 	}
 }
 

@@ -49,6 +49,8 @@ type Options struct {
 	NoDirect bool
 	// Volume replaces the data and checksum files of the directory (tests). The map is then not synced.
 	Volume Volume
+	// Disk, if not nil, makes room when a write finds the disk full.
+	Disk *diskspace.Owner
 
 	volume    window.Volume // tests: in place of the directory's data and checksum files
 	noSync    bool          // tests: the map's file is not synced
@@ -130,7 +132,7 @@ func Open(dir string, opt Options) (*Device, error) {
 		if err := diskspace.DisableCopyOnWrite(dir); err != nil {
 			opt.Logger.Warn("cannot turn off copy-on-write, so overwrites may fill the disk; run dfs doctor", "err", err)
 		}
-		files.Volume = &window.HostVolume{Dir: dir, Direct: !opt.NoDirect}
+		files.Volume = &window.HostVolume{Dir: dir, Direct: !opt.NoDirect, Disk: opt.Disk}
 	}
 	d.chunks, d.windows = chunkmap.New(&d.status, opt.CacheChunks, files)
 	if err := d.open(&opt); err != nil {
@@ -155,6 +157,9 @@ func (d *Device) open(opt *Options) error {
 	d.chunks.Table = store
 	if opt.Volume != nil {
 		d.chunks.Table = givenMap{store, opt.Volume}
+	} else if opt.Disk != nil {
+		d.chunks.Table = retryingMap{store, opt.Disk}
+		d.commitOnHost = opt.Disk.Retry
 	}
 	st, err := store.State()
 	if err != nil {
@@ -178,6 +183,16 @@ func (d *Device) open(opt *Options) error {
 		}
 	}
 	return d.windows.Recover(st.Index, d.chunks.Locate)
+}
+
+// retryingMap repeats a commit that has found the disk full. bbolt has rolled that one back.
+type retryingMap struct {
+	chunkmap.Table
+	disk *diskspace.Owner
+}
+
+func (m retryingMap) Commit(d *chunkmap.Delta, st chunkmap.State) error {
+	return m.disk.Retry(func() error { return m.Table.Commit(d, st) })
 }
 
 func (d *Device) path(name string) string { return filepath.Join(d.status.Dir, name) }

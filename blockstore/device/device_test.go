@@ -145,9 +145,16 @@ func TestOpenLostFiles(t *testing.T) {
 
 // TestCheckpointIsWanted by what is given up, until it is made.
 func TestCheckpointIsWanted(t *testing.T) {
-	d := mustOpen(t, t.TempDir(), newFakeVolume(1))
-	const chunks = chunkmap.QuarantineFull / (geom.LargeBlocks * blockSize)
-	for i := range uint64(chunks) {
+	testCheckpointIsWanted(t, 1<<40, chunkmap.QuarantineFull)
+	testCheckpointIsWanted(t, 160<<20, 10<<20)
+}
+
+func testCheckpointIsWanted(t *testing.T, freeBytes, givenUpBytes uint64) {
+	vol := newFakeVolume(1)
+	vol.room = freeBytes
+	d := mustOpen(t, t.TempDir(), vol)
+	chunks := givenUpBytes / (geom.LargeBlocks * blockSize)
+	for i := range chunks {
 		mustApply(t, d, whole(5, 256*(i+1), 1, 1))
 	}
 	drop := func(count uint64) {

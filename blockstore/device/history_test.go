@@ -118,11 +118,12 @@ func (h *history) usage() blockstore.SnapshotUsage {
 			holders[blockVersion{a, index}] = append(holders[blockVersion{a, index}], view)
 		}
 	}
-	u := blockstore.SnapshotUsage{Exclusive: map[blockstore.View]uint64{}}
+	u := blockstore.SnapshotUsage{Exclusive: map[blockstore.View]uint64{}, Runs: map[[2]blockstore.View]uint64{}}
 	for _, views := range holders {
 		if slices.Contains(views, blockstore.Live) {
 			continue
 		}
+		u.Runs[[2]blockstore.View{slices.Min(views), slices.Max(views)}]++
 		if u.Held++; len(views) == 1 {
 			u.Exclusive[views[0]]++
 		}
@@ -137,7 +138,8 @@ func (h *history) compare(d *Device) error {
 			return fmt.Errorf("view %d: bad blocks %+v, error %w", view, bad, err)
 		}
 	}
-	if got, want := d.SnapshotUsage(), h.usage(); got.Held != want.Held || !maps.Equal(got.Exclusive, want.Exclusive) {
+	got, want := d.SnapshotUsage(), h.usage()
+	if got.Held != want.Held || !maps.Equal(got.Exclusive, want.Exclusive) || !maps.Equal(got.Runs, want.Runs) {
 		return fmt.Errorf("usage is %+v, want %+v", got, want)
 	}
 	views := append(slices.Clone(h.viewsAt(h.end())), blockstore.Live)

@@ -365,3 +365,22 @@ func TestReadsBesideReclaim(t *testing.T) {
 		t.Errorf("the live view differs; bad %v", bad)
 	}
 }
+
+// TestInventedSumIsInNoSnapshot flips a bit in the checksum of an absent block, before the device's first snapshot.
+func TestInventedSumIsInNoSnapshot(t *testing.T) {
+	vol := newFakeVolume(1)
+	d := mustOpen(t, t.TempDir(), vol)
+	mustApply(t, d, whole(5, 256, 20, 9))
+	mustCheckpoint(t, d, "")
+	check(t, d.Close())
+	vol.files[fileName(window.Large, 0, "sum")].pages[0][30*window.SumSize] = 1
+	d = mustOpen(t, d.status.Dir, vol)
+	d.EndRedo()
+	mustApply(t, d, whole(5, 256, 1, 8))
+
+	changes, _, err := d.Changes(0, mustSnapshot(t, d), nil, 10)
+	check(t, err)
+	if len(changes) != 1 || geom.SlotsOf(changes[0].Written) != geom.SlotRange(0, 20) {
+		t.Fatalf("the snapshot lists %x, want the 20 blocks that were written", changes)
+	}
+}

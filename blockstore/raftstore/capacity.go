@@ -11,37 +11,43 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/diskspace"
+	"dfs/internal/base/room"
 	"dfs/wal"
+)
+
+const (
+	// usageTimeout is how long a member may take to report its disk.
+	usageTimeout = 2 * time.Second
+	// followerRounds: a follower asks the members that it knows in one of so many rounds.
+	followerRounds = 30
 )
 
 // capacity measures the members' disks, and on the leader sets the admitted capacity.
 type capacity struct {
 	view      *clusterView
 	proposer  *proposer
-	applier   *applier.Applier
+	disk      *localDisk
 	retention *retention
-	dev       replsync.Device
 	peers     replsync.Fetcher
 	dir       string
-	fixed     uint64 // Options.CapacityBlocks
-	limits    Limits
+	recall    func(context.Context) error // may be nil
 	log       *slog.Logger
-	wake      chan struct{}
+	wake      chan struct{} // of capacityLoop
+	poll      chan struct{} // of usageLoop
+	granted   uint64        // blocks that were used or reserved when the capacity fell below them; capacityLoop's
 
 	mu    sync.Mutex
-	usage map[string]PeerUsage // by incarnation, of this reign; guarded by mu
+	usage map[string]PeerUsage // the other members' last reports, by incarnation
+	term  uint64               // in which this node has asked for them as the leader
 }
 
-// kick makes the leader look at once, and forget what it heard in an earlier reign.
+// kick makes the leader look at once.
 func (c *capacity) kick() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.usage = nil
+	chans.Wake(c.poll)
 	chans.Wake(c.wake)
 }
 
@@ -58,47 +64,163 @@ func hostFileSystem(dir string) (string, error) {
 	return fmt.Sprintf("%s:%s", bytes.TrimSpace(boot), id), nil
 }
 
-// capacityLoop lets the leader set the admitted capacity.
-func (c *capacity) capacityLoop(ctx context.Context) {
-	tick := time.NewTicker(c.limits.CapacityInterval)
+// usageLoop collects the members' reports. A follower needs them to find its neighbours, and in case it must lead
+// without one of the members.
+func (c *capacity) usageLoop(ctx context.Context) {
+	tick := time.NewTicker(c.disk.limits.CapacityInterval)
 	defer tick.Stop()
-	for {
-		if c.view.Leadership().Self {
-			if err := c.setCapacity(ctx); err != nil && c.view.Leadership().Self && ctx.Err() == nil {
-				c.log.Warn("cannot set the capacity; trying again later", "err", err)
-			}
-		}
+	for round := 1; ; round++ {
 		select {
 		case <-tick.C:
-		case <-c.wake:
+		case <-c.poll:
 		case <-ctx.Done():
 			return
+		}
+		leadership := c.view.Leadership()
+		usage := c.askMembers(ctx, leadership.Self || round%followerRounds == 0)
+		c.countNeighbours(usage)
+		c.mu.Lock()
+		c.usage = usage
+		if leadership.Self {
+			c.term = leadership.Term
+		}
+		c.mu.Unlock()
+		chans.Wake(c.wake)
+	}
+}
+
+// askMembers asks the members that have not reported yet, or all. Only usageLoop changes c.usage, so it needs no lock.
+func (c *capacity) askMembers(ctx context.Context, all bool) map[string]PeerUsage {
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+	defer cancel()
+	members := c.view.Members()
+	replies := make([]*PeerUsage, len(members))
+	var wg sync.WaitGroup
+	for i, m := range members {
+		if _, known := c.usage[m.Incarnation]; m.Self || known && !all {
+			continue
+		}
+		wg.Go(func() {
+			if u, err := c.peers.Usage(ctx, m.Address); err == nil {
+				replies[i] = &u
+			}
+		})
+	}
+	wg.Wait()
+	usage := map[string]PeerUsage{}
+	for i, m := range members {
+		if replies[i] != nil {
+			usage[m.Incarnation] = *replies[i]
+		} else if u, known := c.usage[m.Incarnation]; known {
+			u.Offer = u.OfferMax // the pool disks of an absent member take nothing
+			usage[m.Incarnation] = u
+		}
+	}
+	return usage
+}
+
+func (c *capacity) countNeighbours(usage map[string]PeerUsage) {
+	here, err := hostFileSystem(c.dir)
+	if err != nil {
+		return // ServeUsage reports it
+	}
+	var count int64
+	for _, u := range usage {
+		if u.FSID == here {
+			count++
+		}
+	}
+	c.disk.neighbours.Store(count)
+}
+
+// capacityLoop lets the leader set the admitted capacity.
+func (c *capacity) capacityLoop(ctx context.Context) {
+	for {
+		select {
+		case <-c.wake:
+		case <-c.disk.owner.Alarms():
+			_, _ = c.disk.owner.Measure() // shortens the log's steps; tendLoop reports a failure
+			chans.Wake(c.disk.longLog)
+		case <-ctx.Done():
+			return
+		}
+		if !c.view.Leadership().Self {
+			continue
+		}
+		if err := c.setCapacity(ctx); err != nil && c.view.Leadership().Self && ctx.Err() == nil {
+			c.log.Warn("cannot set the capacity; trying again later", "err", err)
 		}
 	}
 }
 
 // setCapacity measures and, if it is worth it, proposes the capacity.
 func (c *capacity) setCapacity(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, c.limits.CapacityInterval)
+	ctx, cancel := context.WithTimeout(ctx, c.disk.limits.ProposeWait)
 	defer cancel()
-	var now uint64
-	c.applier.View(func(s *blockstore.State, _ uint64) { now = s.Capacity() })
-	want, all := c.fixed, true
-	if want == 0 {
-		want, all = c.measureCapacity(ctx)
+	measured, all := c.measureCapacity(ctx)
+	space := c.disk.space()
+	bound := c.disk.bound
+	if bound != 0 && c.hasSnapshots() {
+		bound = max(bound, room.Store{Capacity: space.CapacityBlocks, Used: space.UsedBlocks}.AllowanceBase())
 	}
-	if !worthSetting(now, want, all, c.fixed != 0) {
+	want := nextCapacity(space, measured, all, bound, c.granted)
+	if c.disk.owner.Exhausted() {
+		// Under a snapshot even removals take blocks. What is left is for the log, so that a snapshot can be removed.
+		want = max(1, min(want, space.UsedBlocks-min(space.UsedBlocks, room.Allowance(space.UsedBlocks))))
+	}
+	if want == space.CapacityBlocks {
 		return nil
 	}
 	res, err := c.proposer.Propose(ctx, blockstore.Command{Kind: blockstore.CmdSetSetting, Name: blockstore.SettingCapacityBlocks, Value: want})
-	err = cmp.Or(err, res.Err)
-	if err == nil {
-		c.log.Info("set the admitted capacity", "blocks", want, "before", now)
+	if err = cmp.Or(err, res.Err); err != nil {
+		return err
 	}
-	return err
+	c.log.Info("set the admitted capacity", "blocks", want, "before", space.CapacityBlocks)
+	if want > space.CapacityBlocks {
+		return nil
+	}
+	after := c.disk.space()
+	c.granted = min(after.UsedBlocks+after.ReservedBlocks, max(space.CapacityBlocks, c.granted))
+	if overdrawn := after.UsedBlocks+after.ReservedBlocks > want; overdrawn && c.recall != nil {
+		return c.recall(ctx)
+	}
+	return nil
 }
 
-// worthSetting: more than 1% away; and not upwards while a member's disk is unknown. A capacity given by hand is exact.
+func (c *capacity) hasSnapshots() (has bool) {
+	c.disk.applier.View(func(s *blockstore.State, _ uint64) { has = len(s.Views()) > 0 })
+	return has
+}
+
+// nextCapacity returns the capacity to admit, in blocks. A disk does not push it below the use that was granted, because
+// the allowance for removals counts from the capacity.
+func nextCapacity(space blockstore.Space, measured uint64, all bool, bound, granted uint64) uint64 {
+	now := space.CapacityBlocks
+	exceedsBound := bound != 0 && (now == 0 || now > bound)
+	if measured == 0 && exceedsBound {
+		return bound
+	}
+	if measured == 0 {
+		return now
+	}
+	floor := min(space.UsedBlocks, max(now, granted))
+	want := max(measured, floor)
+	if bound != 0 && want >= bound {
+		if exceedsBound || all {
+			return bound
+		}
+		return now
+	}
+	// Near the end of the room, a change of less than 1% matters too.
+	roomNow, roomThen := now-min(now, floor), want-floor
+	urgent := roomThen <= roomNow/2 || all && roomNow <= roomThen/2
+	if worthSetting(now, want, all, urgent || exceedsBound) {
+		return want
+	}
+	return now
+}
+
+// worthSetting: more than 1% away; and not upwards while a member's disk is unknown. With exact, any change is.
 func worthSetting(now, want uint64, all, exact bool) bool {
 	switch {
 	case want == 0 || want == now:
@@ -113,41 +235,33 @@ func worthSetting(now, want uint64, all, exact bool) bool {
 	return now-want > now/100
 }
 
-// measureCapacity returns 90% of the smallest replica, in blocks, and whether every member was heard in this reign.
+// measureCapacity returns what the smallest replica admits, in blocks, and whether every member's disk is known.
 func (c *capacity) measureCapacity(ctx context.Context) (blocks uint64, all bool) {
-	members := c.view.Members()
-	all = true
-	var list []PeerUsage
-	var here string
-	for _, m := range members {
-		var u PeerUsage
-		var err error
-		if m.Self {
-			u, err = c.ServeUsage(ctx)
-			here = u.FSID
-		} else {
-			rctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-			u, err = c.peers.Usage(rctx, m.Address)
-			cancel()
-		}
-		c.mu.Lock()
-		if c.usage == nil {
-			c.usage = make(map[string]PeerUsage)
-		}
-		known := true
-		if err == nil {
-			c.usage[m.Incarnation] = u
-		} else {
-			u, known = c.usage[m.Incarnation]
-		}
-		c.mu.Unlock()
-		if !known {
-			all = false
-			continue
-		}
-		list = append(list, u)
+	own, err := c.ServeUsage(ctx)
+	if err != nil {
+		return 0, false
 	}
-	return capacityOf(withSpare(list, here, uint64(c.retention.spareBytes.Load()))), all
+	members, term := c.view.Members(), c.view.Leadership().Term
+	space := c.disk.space()
+	list := []PeerUsage{own}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range members {
+		if u, known := c.usage[m.Incarnation]; known && c.term == term {
+			u.Offer = currentOffer(u, space)
+			list = append(list, u)
+		}
+	}
+	return max(1, capacityOf(withSpare(list, own.FSID, uint64(c.retention.spareBytes.Load())))), len(list) == len(members)
+}
+
+// currentOffer corrects the offer of a member that lags. Beside a pool disk, an offer follows the use that the member
+// knows of. One below the real use would make the cluster full, although that disk has room.
+func currentOffer(u PeerUsage, space blockstore.Space) uint64 {
+	if u.Offer > space.UsedBlocks {
+		return u.Offer
+	}
+	return max(u.Offer, min(u.OfferMax, space.CapacityBlocks))
 }
 
 // withSpare counts the log that this node, the leader, keeps for followers as free where it is: it goes as soon as the space is needed, and
@@ -161,12 +275,9 @@ func withSpare(list []PeerUsage, here string, spare uint64) []PeerUsage {
 	return list
 }
 
-// logSlack is what the log's files take beyond its entries: an active segment, a spare one, one to be recycled.
-const logSlack = 192 << 20
-
 // logToCome is by how much the log may grow yet. What is kept for followers does not count: it goes when space gets short.
 func (c *capacity) logToCome() uint64 {
-	most := c.limits.CheckpointBytes + c.limits.TrailingBytes + logSlack
+	most := c.disk.limits.CheckpointBytes + c.disk.limits.TrailingBytes + logSlack
 	return uint64(max(0, most-c.retention.stores.Entries.DiskBytes()))
 }
 
@@ -178,7 +289,7 @@ func capacityOf(list []PeerUsage) uint64 {
 	}
 	var least uint64
 	for i, u := range list {
-		share := diskspace.Admitted(u.Used, u.Free/sharers[u.FSID], u.LogToCome, wal.BlockSize)
+		share := cmp.Or(u.Offer, diskspace.Admitted(u.Used, u.Free/sharers[u.FSID], u.LogToCome, wal.BlockSize))
 		if i == 0 || share < least {
 			least = share
 		}
@@ -188,11 +299,16 @@ func capacityOf(list []PeerUsage) uint64 {
 
 // ServeUsage serves PeerFetcher.Usage.
 func (c *capacity) ServeUsage(context.Context) (PeerUsage, error) {
-	u, err := c.dev.Usage()
+	u, err := c.disk.dev.Usage()
+	if err != nil {
+		return PeerUsage{}, err
+	}
+	d, err := c.disk.owner.Measure()
 	if err != nil {
 		return PeerUsage{}, err
 	}
 	fsid, err := hostFileSystem(c.dir)
 	return PeerUsage{Used: u.Used - u.Scratch, Free: u.Free, FSID: fsid, LogToCome: c.logToCome() + u.ScratchMax - u.Scratch,
-		Unreclaimed: c.dev.SnapshotUsage().Unreclaimed}, err
+		Unreclaimed: c.disk.dev.SnapshotUsage().Unreclaimed,
+		Offer:       max(1, uint64(d.Capacity)/wal.BlockSize), OfferMax: max(1, uint64(d.CapacityMax)/wal.BlockSize)}, err
 }

@@ -20,6 +20,8 @@ type checkpointer struct {
 	applier   *applier.Applier
 	stores    *raftlog.Stores
 	elections *raftnet.Elections // serializes changes of raft's settings
+	disk      *localDisk
+	kept      *retention
 	limits    Limits
 	log       *slog.Logger
 	closing   <-chan struct{}
@@ -27,6 +29,7 @@ type checkpointer struct {
 	turn   chan struct{} // holds one token while one is made
 	volume int64         // applied bytes at the last one; belongs to who has the turn
 	at     time.Time     // likewise
+	step   int64         // the greatest step of the disk since then; likewise
 }
 
 // checkpointFloorBytes is what must have been applied for a checkpoint that only time asks for.
@@ -39,10 +42,13 @@ func (c *checkpointer) checkpointLoop(everySecond func()) {
 	c.turn <- struct{}{}
 	c.at = time.Now()
 	<-c.turn
+	longLog := c.disk.longLog
 	for {
 		select {
 		case <-tick.C:
 			everySecond()
+			longLog = c.disk.longLog
+		case <-longLog:
 		case <-c.applier.CheckpointRequests():
 		case <-c.closing:
 			return
@@ -52,6 +58,7 @@ func (c *checkpointer) checkpointLoop(everySecond func()) {
 		}
 		if err := c.Checkpoint(context.Background()); err != nil && !c.view.isClosing() {
 			c.log.Warn("no checkpoint was made; trying again", "err", err)
+			longLog = nil // until the next tick, because each waiting entry keeps asking
 		}
 	}
 }
@@ -66,8 +73,21 @@ func (c *checkpointer) checkpointDue() bool {
 	default:
 		return false // one is being made
 	}
+	if c.diskWantsCheckpoint() {
+		return true
+	}
 	bytes := c.applier.Volume() - c.volume
 	return c.stores.ManifestUnreadable.Load() || max(bytes, c.redoBytes()) >= c.limits.CheckpointBytes || bytes > 0 && c.applier.CheckpointWanted() || bytes >= checkpointFloorBytes && time.Since(c.at) >= c.limits.CheckpointInterval
+}
+
+// diskWantsCheckpoint reports whether a disk with little room needs what a checkpoint frees: log, removed blocks and
+// spare files. The caller has the turn.
+func (c *checkpointer) diskWantsCheckpoint() bool {
+	step := c.disk.owner.Step()
+	c.step = max(c.step, step)
+	shrunk := step <= c.step/2 && c.applier.Progress.Settled()
+	freed := c.disk.peakBytes.Load() - bytesOf(c.disk.space().UsedBlocks)
+	return shrunk || max(freed, c.redoBytes()) >= step
 }
 
 // redoBytes is how much of the log has been applied since the last checkpoint. A small entry that is written alone takes 4 KiB there, whatever is in it.
@@ -97,7 +117,10 @@ func (c *checkpointer) Checkpoint(ctx context.Context) error {
 	}
 	time.Sleep(time.Until(c.at.Add(time.Millisecond))) // raft names a snapshot by its index and the millisecond
 	c.stores.ManifestUnreadable.Store(false)
-	trailing := max(1, c.stores.Entries.TrailingFor(c.limits.TrailingBytes)) // the removal of all entries is put off for nobody: see HoldDeletes
+	c.kept.setKeepBytes()
+	step, stored := c.disk.owner.Step(), bytesOf(c.disk.space().UsedBlocks)
+	trailingBytes := min(c.limits.TrailingBytes, step/2)
+	trailing := max(1, c.stores.Entries.TrailingFor(trailingBytes)) // the removal of all entries is put off for nobody: see HoldDeletes
 	if err := c.elections.Reload(r, func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return errors.New(errors.KindInvalid, "cannot set the trailing logs: %w", err)
 	}
@@ -115,6 +138,8 @@ func (c *checkpointer) Checkpoint(ctx context.Context) error {
 		return errors.New(errors.KindUnavailable, "the checkpoint failed: %w", err)
 	}
 	c.volume, c.at = volume, time.Now()
+	c.step = step
+	c.disk.peakBytes.Store(stored)
 	if err == nil {
 		c.stores.NoteSnapshot()
 	}

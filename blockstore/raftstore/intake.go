@@ -20,6 +20,7 @@ type intake struct {
 	applier *applier.Applier
 	stores  *raftlog.Stores
 	copier  *replsync.Copier
+	disk    *localDisk
 	limits  Limits
 	log     *slog.Logger
 
@@ -28,8 +29,12 @@ type intake struct {
 
 var _ raftnet.Replica = (*intake)(nil)
 
-func (in *intake) SnapshotIndex() uint64             { return in.stores.SnapshotIndex() }
-func (in *intake) AcceptsEntries(commit uint64) bool { return in.copier.AcceptsEntries(commit) }
+func (in *intake) SnapshotIndex() uint64 { return in.stores.SnapshotIndex() }
+
+// AcceptsEntries waits only briefly for a checkpoint, because a vote request may be next in the queue.
+func (in *intake) AcceptsEntries(commit uint64) bool {
+	return in.copier.AcceptsEntries(commit) && in.disk.await(in.life, in.limits.HeartbeatTimeout/4, in.disk.logHasRoom)
+}
 
 // Has is true for applied entries, which are in a checkpoint or in the log, and for those that the running copy brings.
 func (in *intake) Has(index uint64) bool {

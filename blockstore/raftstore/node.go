@@ -46,6 +46,7 @@ type Node struct {
 	elections *raftnet.Elections
 	followers *raftnet.Followers
 	stores    *raftlog.Stores
+	disk      *localDisk
 	device    replsync.Device
 	fetcher   replsync.Fetcher
 	applier   *applier.Applier
@@ -144,6 +145,8 @@ func (n *Node) run() {
 		})
 	})
 	spawn(func() { n.retention.retainLoop(ctx) })
+	spawn(func() { n.disk.tendLoop(ctx) })
+	spawn(func() { n.usageLoop(ctx) })
 	spawn(func() { n.capacityLoop(ctx) })
 	spawn(func() { n.reclaimLoop(ctx) })
 	spawn(func() { n.settleLoop(ctx) })

@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/internal/base/hostfile/lockfile"
 )
 
@@ -24,6 +25,7 @@ func (n *Node) open() (err error) {
 	if n.lock, err = lockDir(n.opts.Dir); err != nil {
 		return err
 	}
+	n.adoptDisk()
 	if err := n.openIdentity(); err != nil {
 		return err
 	}
@@ -43,7 +45,23 @@ func (n *Node) open() (err error) {
 	}
 	n.buildParts()
 	n.retention.setKeepBytes()
+	n.opts.Disk.SetStore(n.disk.figures)
+	_, _ = n.opts.Disk.Measure() // tendLoop reports a failure
 	return nil
+}
+
+// adoptDisk fits the log to its disk.
+func (n *Node) adoptDisk() {
+	o := &n.opts
+	if o.Disk == nil {
+		o.Disk = diskspace.NewSimulatedOwner(func() (int64, error) {
+			u, err := n.device.Usage()
+			return int64(u.Free), err
+		})
+	} else if o.Seg.SegmentBytes == 0 {
+		o.Seg.SegmentBytes = o.Disk.SegmentBytes()
+	}
+	o.Seg.Disk = o.Disk
 }
 
 func (n *Node) openIdentity() error {
@@ -110,21 +128,23 @@ func (n *Node) openReplica() (err error) {
 func (n *Node) buildParts() {
 	o, limits, log, view, a, copier := &n.opts, n.limits, n.log, n.clusterView, n.applier, n.replica.Copier
 	n.elections, n.followers = raftnet.NewElections(limits.HeartbeatTimeout, n.raft.Load, log), new(raftnet.Followers)
+	n.disk = &localDisk{owner: o.Disk, view: view, applier: a, stores: n.stores, copier: copier, dev: n.device,
+		bound: o.CapacityBlocks, limits: limits, log: log, longLog: make(chan struct{}, 1)}
+	kept := &retention{view: view, stores: n.stores, followers: n.followers, copier: copier, dev: n.device,
+		limits: limits, log: log}
 	n.proposer = &proposer{view: view, applier: a, limits: limits, closing: n.life.closing, raftOver: n.life.raftOver,
-		inFlight: semaphore.NewWeighted(limits.InFlightBytes)}
+		disk: n.disk, inFlight: semaphore.NewWeighted(limits.InFlightBytes)}
 	n.prover.commit = n.commitOwn
 	n.membership = &membership{view: view, proposer: n.proposer, applier: a, discovery: n.discovery, peers: n.fetcher,
 		followers: n.followers, heartbeat: limits.HeartbeatTimeout, admitting: semaphore.NewWeighted(1)}
 	n.holder = &holder{view: view, applier: a, limit: limits.HoldMax,
-		intake: &intake{life: n.life.ctx, applier: a, stores: n.stores, copier: copier, limits: limits, log: log}}
+		intake: &intake{life: n.life.ctx, disk: n.disk, applier: a, stores: n.stores, copier: copier, limits: limits, log: log}}
 	n.checkpointer = &checkpointer{view: view, applier: a, stores: n.stores, elections: n.elections, limits: limits, log: log,
-		closing: n.life.closing, turn: make(chan struct{}, 1)}
+		disk: n.disk, kept: kept, closing: n.life.closing, turn: make(chan struct{}, 1)}
 	n.heldSpace = &heldSpace{view: view, proposer: n.proposer, applier: a, dev: n.device, peers: n.fetcher,
 		checkpoint: n.Checkpoint, log: log}
-	n.capacity = &capacity{view: view, proposer: n.proposer, applier: a, dev: n.device, peers: n.fetcher, dir: o.Dir,
-		fixed: o.CapacityBlocks, limits: limits, log: log, wake: make(chan struct{}, 1),
-		retention: &retention{view: view, stores: n.stores, followers: n.followers, copier: copier, dev: n.device,
-			limits: limits, log: log}}
+	n.capacity = &capacity{view: view, proposer: n.proposer, disk: n.disk, retention: kept, peers: n.fetcher, dir: o.Dir,
+		recall: o.Recall, log: log, wake: make(chan struct{}, 1), poll: make(chan struct{}, 1)}
 	n.reign = &reign{view: view, proposer: n.proposer, membership: n.membership, applier: a, onLead: n.capacity.kick, log: log,
 		watchers: map[chan blockstore.Leadership]struct{}{}}
 }
@@ -132,7 +152,10 @@ func (n *Node) buildParts() {
 func (n *Node) fsm() fsm { return fsm{n.clusterView, n.applier, n.replica.Copier, n.stores} }
 
 // commitFile makes a change of one of this node's small files.
-func (n *Node) commitFile(change func() error) error { return raftlog.Commit(n.opts.Power, change) }
+func (n *Node) commitFile(change func() error) error {
+	n.opts.Disk.MakeRoom(0)
+	return raftlog.Commit(n.opts.Power, change)
+}
 
 // storeFailed stops the node after a failure of one of its stores.
 func (n *Node) storeFailed(err error) {

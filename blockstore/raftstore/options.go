@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"net"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/internal/net/mux"
 	"dfs/wal/seglog"
 )
@@ -40,8 +42,13 @@ type Options struct {
 	// A command that opens a writer must then announce them.
 	FoundingFeatures blockstore.Features
 
-	// CapacityBlocks, if not 0, is the admitted capacity instead of the measured one.
+	// CapacityBlocks, if not 0, is an upper bound of the measured capacity.
 	CapacityBlocks uint64
+	// Disk divides the file system of Dir. With nil, the node makes its own, which holds no ballast.
+	Disk *diskspace.Owner
+	// Recall, if not nil, makes the writers return their unused reservations. The leader calls it when it has lowered
+	// the capacity below them.
+	Recall func(context.Context) error
 
 	Limits Limits
 
@@ -52,9 +59,9 @@ type Options struct {
 // Limits bounds what a node uses; a zero field stands for its default.
 type Limits struct {
 	InFlightBytes       int64         // proposals that are not applied yet (16 MiB)
-	CheckpointBytes     int64         // applied bytes, as they stand in the log, after which a checkpoint is made (256 MiB)
+	CheckpointBytes     int64         // applied bytes, as they stand in the log, after which a checkpoint is made (256 MiB; less on a small disk)
 	CheckpointInterval  time.Duration // a checkpoint is made after this time, too, if 1 MiB was applied (5 min)
-	TrailingBytes       int64         // log kept behind a checkpoint for followers (128 MiB)
+	TrailingBytes       int64         // log kept behind a checkpoint for followers (128 MiB; likewise)
 	FollowerLogBytes    int64         // a log of this size is kept while a follower that answers still needs it (8 times TrailingBytes, so 1 GiB, half of HoldLogBytes at most; less if little of the disk is free); negative: none
 	HoldLogBytes        int64         // a log of this size is cut even while another replica copies (2 GiB; less if little of the disk is free)
 	CopyLogBytes        int64         // a replica that copies takes so much log, and goes over what changed again if more is written (16 GiB, HoldLogBytes at least; less if little of the disk is free)
@@ -69,7 +76,7 @@ type Limits struct {
 	CatchUpStepBytes    int64         // of chunks fetched before the copy looks at the log again (8 MiB)
 	ScrubBytesPerSecond int64         // pace of the background scrub (4 MiB/s)
 	ScrubPause          time.Duration // between two rounds of it (24 h); negative: no background scrub
-	CapacityInterval    time.Duration // between two looks at the members' disks (30 s)
+	CapacityInterval    time.Duration // between two looks at the members' disks (1 s)
 	DiskDeadline        time.Duration // a write to the Raft log that takes longer ends the node (30 s)
 	ProposeWait         time.Duration // the longest a proposal waits to be taken by raft (10 s)
 }
@@ -94,7 +101,7 @@ func (l Limits) withDefaults() Limits {
 	l.CatchUpStepBytes = cmp.Or(l.CatchUpStepBytes, 8<<20)
 	l.ScrubBytesPerSecond = cmp.Or(l.ScrubBytesPerSecond, 4<<20)
 	l.ScrubPause = cmp.Or(l.ScrubPause, 24*time.Hour)
-	l.CapacityInterval = cmp.Or(l.CapacityInterval, 30*time.Second)
+	l.CapacityInterval = cmp.Or(l.CapacityInterval, time.Second)
 	l.DiskDeadline = cmp.Or(l.DiskDeadline, 30*time.Second)
 	l.ProposeWait = cmp.Or(l.ProposeWait, 10*time.Second)
 	return l

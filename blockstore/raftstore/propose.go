@@ -21,6 +21,7 @@ import (
 type proposer struct {
 	view     *clusterView
 	applier  *applier.Applier
+	disk     *localDisk
 	limits   Limits
 	closing  chan struct{}
 	raftOver chan struct{}
@@ -54,6 +55,9 @@ func (p *proposer) ProposeAsync(ctx context.Context, cmd blockstore.Command, don
 	if err == nil {
 		err = cmd.Validate()
 	}
+	if err == nil && cmd.Kind == blockstore.CmdWrite {
+		err = p.disk.admit(ctx, cmd.Record, &p.inFlightBytes)
+	}
 	if err != nil {
 		done(blockstore.Result{}, err)
 		return
@@ -63,7 +67,8 @@ func (p *proposer) ProposeAsync(ctx context.Context, cmd blockstore.Command, don
 		done(blockstore.Result{}, errors.New(errors.KindTooBig, "a command of %d bytes; at most %d are allowed", size, raftnet.EntryBytesMax))
 		return
 	}
-	if err := p.inFlight.Acquire(ctx, size); err != nil {
+	weight := p.disk.flightWeight(size)
+	if err := p.inFlight.Acquire(ctx, weight); err != nil {
 		done(blockstore.Result{}, errors.New(errors.KindUnavailable, "too many bytes are in flight; nothing was proposed: %w", err))
 		return
 	}
@@ -75,7 +80,7 @@ func (p *proposer) ProposeAsync(ctx context.Context, cmd blockstore.Command, don
 		err := raftnet.Await(f, p.raftOver)
 		forget()
 		p.inFlightBytes.Add(-size)
-		p.inFlight.Release(size)
+		p.inFlight.Release(weight)
 		if err != nil {
 			done(blockstore.Result{}, p.proposeError(err))
 			return

@@ -66,7 +66,10 @@ func TestSlowFollowerCatchesUpFromTheLog(t *testing.T) {
 		}
 		c.net.slowDown(addrOf(f.id), 0)
 		c.caughtUp(w.last)
-		if p := f.CatchUp(); p.Manifest != 0 || c.calls["chunks"] != 0 {
+		c.mu.Lock()
+		listings := c.calls["chunks"]
+		c.mu.Unlock()
+		if p := f.CatchUp(); p.Manifest != 0 || listings != 0 {
 			t.Fatalf("the follower made a copy: %+v", p)
 		}
 		f.check(t, w.last, 7, 0, 60, 39)

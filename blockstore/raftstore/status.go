@@ -56,9 +56,10 @@ type Status struct {
 	SupportedFeatures blockstore.Features
 	ActiveFeatures    blockstore.Features // as far as this node has applied the log
 
-	Stats              *Stats    `json:",omitempty"` // the first release reports none
-	CertificateExpires time.Time `json:",omitzero"`  // set by the host of a node that uses TLS
-	Clock              time.Time `json:",omitzero"`  // the node's time when it began this report
+	Disk               *DiskStatus `json:",omitempty"` // releases up to 0.3 report none
+	Stats              *Stats      `json:",omitempty"` // the first release reports none
+	CertificateExpires time.Time   `json:",omitzero"`  // set by the host of a node that uses TLS
+	Clock              time.Time   `json:",omitzero"`  // the node's time when it began this report
 }
 
 // ClusterID is the cluster's id in 32 hex digits, "" while the node belongs to none. It answers at once, from memory.
@@ -100,6 +101,7 @@ func (n *Node) Status() Status {
 	})
 	s.Version, s.SupportedFeatures = version.Current(), blockstore.AnnouncedFeatures()
 	s.Stats, s.Clock = new(n.Stats()), now
+	s.Disk = n.disk.status()
 	s.Repairs = n.replica.Scrubber.Counts()
 	if err := a.Failure(); err != nil {
 		s.Failure = err.Error()

@@ -82,7 +82,7 @@ type counters struct {
 type Stats struct {
 	First, Last  uint64 // 0: empty
 	LogBytes     int64  // taken by the entries from First on, padding included
-	DiskBytes    int64  // of all segment files, free ones too
+	DiskBytes    int64  // of all segment files, free ones too, without their unwritten ends
 	Segments     int    // in use
 	FreeSegments int
 	IndexBytes   int64 // memory
@@ -119,7 +119,7 @@ func build(dir string, opts Options) (*Log, error) {
 	fs := opts.FS
 	if fs == nil {
 		var err error
-		if fs, err = OpenDir(dir, opts.Buffered); err != nil {
+		if fs, err = openDir(dir, opts.Buffered, opts.Disk); err != nil {
 			return nil, err
 		}
 	}
@@ -213,7 +213,7 @@ func (l *Log) active() *segment { return l.segs[len(l.segs)-1] }
 func (l *Log) appendGroup(entries []Entry) (int, error) {
 	seg := l.active()
 	n := l.groupFit(entries, seg)
-	if n == 0 || (!seg.filled && seg.end >= l.opts.SpareAfter && l.free.ready() > 0) {
+	if n == 0 || l.endsEarly(seg) {
 		err := l.fillTail(seg)
 		if err != nil {
 			return 0, err
@@ -241,6 +241,19 @@ func (l *Log) appendGroup(entries []Entry) (int, error) {
 	return n, nil
 }
 
+// endsEarly reports whether a sparse segment is sealed before it is full. Either a filled file is ready, or the disk has
+// too little room to wait: a cut frees only whole segments.
+func (l *Log) endsEarly(seg *segment) bool {
+	step := l.opts.Disk.Step()
+	switch {
+	case seg.filled:
+		return false
+	case int64(seg.segBytes) > step && seg.end >= step/2:
+		return true
+	}
+	return seg.end >= l.opts.SpareAfter && l.free.ready() > 0
+}
+
 // groupFit tells how many entries fit into seg and the group limit. The last block is left for a cut.
 func (l *Log) groupFit(entries []Entry, seg *segment) int {
 	room := int64(seg.segBytes) - seg.end - Block
@@ -262,7 +275,7 @@ func (l *Log) writeGroup(seg *segment, entries []Entry, g groupHead) ([]entryRef
 	}
 	g.pos, g.chain = uint64(seg.end), seg.chain
 	if len(entries) > 0 {
-		if err := l.writeAhead(seg, seg.end+g.span()); err != nil {
+		if err := l.opts.Disk.Retry(func() error { return l.writeAhead(seg, seg.end+g.span()) }); err != nil {
 			return nil, err
 		}
 	}
@@ -353,7 +366,11 @@ func (l *Log) Stats() Stats {
 		s.First, s.Last = l.first, l.next-1
 	}
 	for _, seg := range l.segs {
-		s.DiskBytes += int64(seg.segBytes)
+		if seg.filled {
+			s.DiskBytes += int64(seg.segBytes)
+		} else {
+			s.DiskBytes += seg.end
+		}
 		s.IndexBytes += int64(cap(seg.ents)) * 12
 	}
 	s.DiskBytes += int64(free) * l.opts.SegmentBytes

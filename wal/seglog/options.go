@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
 )
 
 // segmentBytesLimit bounds Options.SegmentBytes and what a header may claim.
@@ -38,6 +39,8 @@ type Options struct {
 	Logger *slog.Logger
 	// FS replaces the directory of the host (tests). Open's dir is then only a name.
 	FS FS
+	// Disk, if not nil, limits the segments on a disk with little room, and makes room on a full one.
+	Disk *diskspace.Owner
 	// Salt draws the salt of a segment's use (tests); default: crypto/rand.
 	Salt func() uint64
 

@@ -49,8 +49,9 @@ type File interface {
 type osFS struct {
 	dir      string
 	lock     *os.File
-	direct   bool          // O_DIRECT works here
-	syncTime time.Duration // of one durable write of a block in place, as measured by OpenDir
+	disk     *diskspace.Owner // may be nil
+	direct   bool             // O_DIRECT works here
+	syncTime time.Duration    // of one durable write of a block in place, as measured by OpenDir
 }
 
 var (
@@ -64,7 +65,9 @@ const probeName = ".probe"
 // OpenDir opens dir (made if missing) as the home of one log and locks it:
 // KindBusy if another process has it. Files are written with O_DIRECT and O_DSYNC; where the
 // file system refuses that, or with buffered set, through the page cache and fdatasync.
-func OpenDir(dir string, buffered bool) (FS, error) {
+func OpenDir(dir string, buffered bool) (FS, error) { return openDir(dir, buffered, nil) }
+
+func openDir(dir string, buffered bool, disk *diskspace.Owner) (FS, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, errors.New(errors.KindIO, "make the log directory %s: %w", dir, err)
 	}
@@ -75,7 +78,7 @@ func OpenDir(dir string, buffered bool) (FS, error) {
 	if err != nil {
 		return nil, errors.New(errors.KindIO, "open the log directory %s: %w", dir, err)
 	}
-	o := &osFS{dir: dir, lock: d, direct: !buffered}
+	o := &osFS{dir: dir, lock: d, disk: disk, direct: !buffered}
 	if err := o.prepare(); err != nil {
 		_ = d.Close()
 		return nil, err
@@ -155,19 +158,23 @@ func (o *osFS) Open(name string, create bool) (File, error) {
 	if create {
 		made = unix.O_CREAT | unix.O_EXCL
 	}
-	f, err := openFlags(o.path(name), flags|made)
+	var f *os.File
+	err := o.disk.Retry(func() (err error) {
+		f, err = openFlags(o.path(name), flags|made)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
 	if !o.direct {
-		return &osFile{f: f}, nil
+		return &osFile{f: f, disk: o.disk}, nil
 	}
 	s, err := openFlags(o.path(name), flags|unix.O_DSYNC)
 	if err != nil {
 		_ = f.Close()
 		return nil, err
 	}
-	return &osFile{f: f, dsync: s}, nil
+	return &osFile{f: f, dsync: s, disk: o.disk}, nil
 }
 
 func openFlags(path string, flags int) (*os.File, error) {
@@ -182,10 +189,13 @@ func openFlags(path string, flags int) (*os.File, error) {
 	}
 }
 
-func (o *osFS) Rename(from, to string) error { return os.Rename(o.path(from), o.path(to)) }
-func (o *osFS) Remove(name string) error     { return os.Remove(o.path(name)) }
-func (o *osFS) SyncDir() error               { return o.lock.Sync() }
-func (o *osFS) Close() error                 { return o.lock.Close() }
+func (o *osFS) Rename(from, to string) error {
+	return o.disk.Retry(func() error { return os.Rename(o.path(from), o.path(to)) })
+}
+
+func (o *osFS) Remove(name string) error { return os.Remove(o.path(name)) }
+func (o *osFS) SyncDir() error           { return o.lock.Sync() }
+func (o *osFS) Close() error             { return o.lock.Close() }
 
 func (o *osFS) FreeBytes() (int64, error) { return diskspace.Free(o.dir) }
 
@@ -205,14 +215,22 @@ func (o *osFS) List() ([]string, error) {
 type osFile struct {
 	f     *os.File
 	dsync *os.File
+	disk  *diskspace.Owner // may be nil
 }
 
 func (f *osFile) ReadAt(p []byte, off int64) (int, error)  { return f.f.ReadAt(p, off) }
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) { return f.f.WriteAt(p, off) }
 func (f *osFile) Sync() error                              { return f.f.Sync() }
-func (f *osFile) Truncate(size int64) error                { return f.f.Truncate(size) }
+
+func (f *osFile) Truncate(size int64) error {
+	return f.disk.Retry(func() error { return f.f.Truncate(size) })
+}
 
 func (f *osFile) WriteDurable(p []byte, off int64) error {
+	return f.disk.Retry(func() error { return f.writeDurable(p, off) })
+}
+
+func (f *osFile) writeDurable(p []byte, off int64) error {
 	if f.dsync != nil {
 		_, err := f.dsync.WriteAt(p, off)
 		return err

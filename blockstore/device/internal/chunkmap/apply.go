@@ -133,7 +133,7 @@ func (m *Map) zeroPiece(index uint64, p geom.Piece) error {
 	if writable, err := m.openTop(c, index); !writable {
 		return err
 	}
-	fresh, err := c.ensureWindow()
+	fresh, err := m.windowForApply(c)
 	if err != nil {
 		return err
 	}
@@ -175,7 +175,7 @@ func (m *Map) write(index uint64, id blockstore.ChunkID, rs []wal.Range) error {
 	if writable, err := m.openTop(c, index); !writable {
 		return err
 	}
-	if _, err := c.ensureWindow(); err != nil {
+	if _, err := m.windowForApply(c); err != nil {
 		return err
 	}
 	base := func(slot int, buf []byte) (window.Fit, error) { return c.readBase(m, slot, buf) }

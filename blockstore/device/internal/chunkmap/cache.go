@@ -12,7 +12,7 @@ import (
 // chunk is a chunk in memory: where it lies, and its checksums. While it is
 // pinned there is one object for its id, whose lock orders reads and changes.
 //
-// Invariant: entry is what the map (with what is not committed yet) says, but for what a crash left newer in the file.
+// Invariant: entry is what the map (with what is not committed yet) says.
 type chunk struct {
 	window.Window // of the top layer; its lock is the chunk's
 
@@ -126,9 +126,7 @@ func (m *Map) load(c *chunk) (err error) {
 	if err := m.loadEntry(c); err != nil || c.Loaded() {
 		return err
 	}
-	present, err := c.Load(c.entry.Present)
-	c.addPresent(present)
-	return err
+	return c.Load(c.entry.Present)
 }
 
 // addPresent notes that the top layer has these slots now.

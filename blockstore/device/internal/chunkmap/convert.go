@@ -11,7 +11,12 @@ func (m *Map) convertEntry(id blockstore.ChunkID, e Entry) (Entry, error) {
 	if err != nil {
 		return e, err
 	}
-	if e = c.entry; e.Present.Count() >= int(e.counted) {
+	summed, err := c.Summed()
+	if err != nil {
+		return e, err
+	}
+	e.Present = e.Present.Or(summed)
+	if e.Present.Count() >= int(e.counted) {
 		return e, nil
 	}
 	written, err := c.NonZero()

@@ -12,7 +12,8 @@
 //     checkpoint that does not name it is finished (quarantine). So redo always meets the chunk's own past.
 //   - The map in memory is the committed one, overlaid by the frozen delta (a checkpoint being finished), overlaid by
 //     the delta since.
-//   - The sums may be ahead of the map after a crash. A block that is present by the map alone was trimmed since the checkpoint, or the disk has
+//   - The map alone says which blocks are present. Checksums of other slots are ignored.
+//   - The sums may be ahead of the map after a crash. A listed block without a sum was trimmed since the checkpoint, or the disk has
 //     lost its sum. It is taken as lost: bad until it is repaired. The redo trims the others again.
 //
 // # Snapshots
@@ -31,7 +32,6 @@
 //   - A record changes only the top layer. If that is older than the newest snapshot, the record first pushes an empty
 //     layer (top.go). A partial write copies the rest of its block from below.
 //   - The redo runs in order, so a lower layer is final before anything is copied from it.
-//   - From the first snapshot on, the map alone says which blocks are present. Checksums of other slots are ignored.
 //   - The layers that no snapshot separates are one generation. The reclaimer folds them into one layer, and frees their
 //     hidden blocks once a checkpoint has committed that (reclaim.go, fold.go).
 //   - A ledger in memory counts the hidden blocks by the snapshots that contain them (ledger.go).

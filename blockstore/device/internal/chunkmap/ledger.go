@@ -82,15 +82,17 @@ func (l *ledger) changeTop(e *Entry, before geom.SlotSet) {
 func (l *ledger) usage() blockstore.SnapshotUsage {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	u := blockstore.SnapshotUsage{Exclusive: map[blockstore.View]uint64{}}
+	u := blockstore.SnapshotUsage{Exclusive: map[blockstore.View]uint64{}, Runs: map[[2]blockstore.View]uint64{}}
 	for t, n := range l.blocks {
 		if t.born == t.died {
 			u.Unreclaimed += uint64(n)
 			continue
 		}
 		u.Held += uint64(n)
-		if v := l.set.oldestSeeing(t.born); uint64(v) == t.died {
-			u.Exclusive[v] += uint64(n)
+		oldest, newest := l.set.oldestSeeing(t.born), blockstore.View(t.died)
+		u.Runs[[2]blockstore.View{oldest, newest}] += uint64(n)
+		if oldest == newest {
+			u.Exclusive[oldest] += uint64(n)
 		}
 	}
 	return u

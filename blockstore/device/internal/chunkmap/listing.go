@@ -34,7 +34,7 @@ func (m *Map) ListVisible(v blockstore.View, lo, hi blockstore.ChunkID, limit in
 			return nil, err
 		}
 		for i := range page {
-			// A plain chunk needs no look at its bitmap, which a crash may have left behind its checksums.
+			// A plain chunk needs no look at its bitmap: the map drops it with its last block.
 			if e := &page[i].Entry; e.plain() || !e.visible(e.seenBy(v)).Empty() {
 				out = append(out, page[i])
 			}

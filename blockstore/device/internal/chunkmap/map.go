@@ -28,6 +28,7 @@ type Map struct {
 	reclaimer reclaimer
 
 	punches latePunches
+	reused  latePunches // the chunks that have taken a spare window
 	sorted  []wal.Range // scratch of Apply: the record's ranges in order of chunks
 }
 
@@ -113,7 +114,7 @@ const QuarantineFull = 128 << 20
 
 // CheckpointWanted reports whether the quarantine is full, or Reclaim waits for a commit.
 func (m *Map) CheckpointWanted() bool {
-	return m.quarantine.Load() >= QuarantineFull || m.ReclaimWaits()
+	return m.quarantine.Load() >= min(QuarantineFull, m.windows.FreedLimit()) || m.ReclaimWaits()
 }
 
 // Changed returns the number of chunks that have changed since the last Freeze.

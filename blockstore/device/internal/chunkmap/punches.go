@@ -1,6 +1,9 @@
 package chunkmap
 
 import (
+	"maps"
+	"slices"
+
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
@@ -30,11 +33,33 @@ func (m *Map) punchSoon(c *chunk, lo, hi int) error {
 	return nil
 }
 
+// smallReusesMax bounds the small spares that one checkpoint punches, since Apply waits for that. A further small chunk
+// keeps the space of its spare, which is at most 64 KiB. There are no more large spares than this.
+const smallReusesMax = 1024
+
+// windowForApply is ensureWindow with a late punch of a spare. Without it, a chunk that does not fill the spare would
+// keep the space of the former blocks for as long as it lives.
+func (m *Map) windowForApply(c *chunk) (fresh bool, err error) {
+	hadWindow := c.entry.Win != window.None
+	fresh, err = c.ensureWindow()
+	if hadWindow || fresh || err != nil {
+		return fresh, err
+	}
+	if m.reused == nil {
+		m.reused = latePunches{}
+	}
+	if c.entry.Win.Class() == window.Large || len(m.reused) < smallReusesMax {
+		m.reused[c.Chunk] = geom.SlotRange(0, int(c.entry.Win.Class().Blocks()))
+	}
+	return false, nil
+}
+
 // punchLate does the late punches of a locked chunk. It leaves out the blocks that have been written again.
 func (m *Map) punchLate(c *chunk) error {
-	slots, listed := m.punches[c.Chunk]
+	slots := m.punches[c.Chunk].Or(m.reused[c.Chunk])
 	delete(m.punches, c.Chunk)
-	if !listed || c.entry.Win == window.None || len(c.entry.below) > 0 {
+	delete(m.reused, c.Chunk)
+	if slots.Empty() || c.entry.Win == window.None || len(c.entry.below) > 0 {
 		return nil
 	}
 	if err := m.load(c); err != nil {
@@ -50,7 +75,8 @@ func (m *Map) punchLate(c *chunk) error {
 
 // PunchAll does all late punches.
 func (m *Map) PunchAll() error {
-	for id := range m.punches {
+	trimmed := slices.Collect(maps.Keys(m.punches))
+	for _, id := range slices.AppendSeq(trimmed, maps.Keys(m.reused)) {
 		c, err := m.lockEntry(id)
 		if err != nil {
 			return err

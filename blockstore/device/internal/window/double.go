@@ -57,7 +57,7 @@ const (
 )
 
 // doubleFull is how many bytes of images are a reason for a checkpoint, which makes them needless; on a small disk, a thirty-second of what it had
-// free when the device was opened is. What a file takes beyond that goes back to the host then.
+// free when the device was opened or at the last commit is. What a file takes beyond that goes back to the host then.
 const doubleFull = 64 << 20
 
 func doubleName(i int) string { return fmt.Sprintf("double.%d", i) }
@@ -181,7 +181,7 @@ func (s *Store) ShrinkDouble() error {
 	a := &s.double
 	a.mu.Lock()
 	i := 1 - a.cur
-	f, from, to := a.files[i], a.keep, a.takes[i]
+	f, from, to := a.files[i], s.ScratchLimit(), a.takes[i]
 	a.takes[i] = min(from, to)
 	a.mu.Unlock()
 	if to <= from {
@@ -285,6 +285,7 @@ func (s *Store) openDouble(index uint64, locate Locator) error {
 	if err != nil {
 		return err
 	}
+	s.lastFree.Store(int64(free))
 	s.double.keep = int64(min(doubleFull, max(free/32, doubleFrameMax*blockSize)))
 	s.double.begin(0)
 	return nil

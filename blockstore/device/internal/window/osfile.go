@@ -17,11 +17,15 @@ import (
 // HostVolume is a directory of the host.
 type HostVolume struct {
 	Dir    string
-	Direct bool // write long runs past the page cache
+	Direct bool             // write long runs past the page cache
+	Disk   *diskspace.Owner // may be nil
 }
 
 // Open implements Volume.
 func (v *HostVolume) Open(name string, create bool) (File, error) {
+	if create {
+		v.Disk.MakeRoom(0)
+	}
 	path := filepath.Join(v.Dir, name)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if stderrors.Is(err, os.ErrNotExist) && create {
@@ -42,7 +46,32 @@ func (v *HostVolume) Open(name string, create bool) (File, error) {
 			of.direct = d
 		}
 	}
+	if v.Disk != nil {
+		return retryingFile{of, v.Disk}, nil
+	}
 	return of, nil
+}
+
+// retryingFile repeats the changes that find the disk full.
+type retryingFile struct {
+	*osFile
+	disk *diskspace.Owner
+}
+
+func (f retryingFile) WriteBuffers(bufs [][]byte, off int64) error {
+	return f.disk.Retry(func() error { return f.osFile.WriteBuffers(bufs, off) })
+}
+
+func (f retryingFile) WriteLong(p []byte, off int64) error {
+	return f.disk.Retry(func() error { return f.osFile.WriteLong(p, off) })
+}
+
+func (f retryingFile) Punch(off, n int64) error {
+	return f.disk.Retry(func() error { return f.osFile.Punch(off, n) })
+}
+
+func (f retryingFile) Grow(size int64) error {
+	return f.disk.Retry(func() error { return f.osFile.Grow(size) })
 }
 
 // Free implements Volume.

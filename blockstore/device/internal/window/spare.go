@@ -85,6 +85,7 @@ func (s *Store) spareRoom(keepSpares bool) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+	s.lastFree.Store(int64(free))
 	limit := min(spareBytesMax, free/16)
 	if !keepSpares {
 		limit = 0

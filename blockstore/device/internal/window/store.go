@@ -4,6 +4,7 @@ import (
 	"cmp"
 	stderrors "errors"
 	"sync"
+	"sync/atomic"
 
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/status"
@@ -39,6 +40,8 @@ type Store struct {
 	behind behind
 	late   late
 	double double
+
+	lastFree atomic.Int64 // on the host's disk, at the last commit or the start
 
 	allocMu sync.Mutex
 	used    [classes]bitmap // windows that are allocated and not released
@@ -99,10 +102,15 @@ func (s *Store) Sync() error { return s.files.sync() }
 func (s *Store) Free() (uint64, error) { return s.files.vol.Free() }
 
 // ScratchLimit returns how many bytes of temporary copies are a reason for a checkpoint.
-func (s *Store) ScratchLimit() int64 { return s.double.keep }
+func (s *Store) ScratchLimit() int64 {
+	return min(s.double.keep, max(s.lastFree.Load()/32, doubleFrameMax*blockSize))
+}
+
+// FreedLimit returns how many bytes of freed windows the host's disk can spare until the next commit.
+func (s *Store) FreedLimit() int64 { return max(s.lastFree.Load()/16, 4<<20) }
 
 // CheckpointWanted reports whether the double-write area has reached that limit.
-func (s *Store) CheckpointWanted() bool { return s.double.bytes.Load() >= s.double.keep }
+func (s *Store) CheckpointWanted() bool { return s.double.bytes.Load() >= s.ScratchLimit() }
 
 // Usage returns what the files take on the host's disk.
 func (s *Store) Usage() (u blockstore.DeviceUsage, err error) {

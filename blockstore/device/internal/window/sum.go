@@ -6,7 +6,7 @@ import (
 	"dfs/internal/base/crc"
 )
 
-// A block's entry in the checksum file is a little-endian uint32:
+// A block's entry in the checksum file is a little-endian uint32. It counts only if the map lists the block:
 //
 //	0                   the block is absent and reads as zeros
 //	s                   the block is present; s = CRC32C(vdisk, block, data)

@@ -9,7 +9,7 @@ import (
 
 // Window is the blocks of one layer of a chunk. Mu is held for every call: shared for reads, exclusively for changes.
 //
-// Invariant: Sums is what the checksum file holds, but for blocks that are late, and those that the file has lost.
+// Invariant: Sums is what the checksum file holds, but for blocks that are late or absent, or that the file has lost.
 type Window struct {
 	Store *Store
 	Chunk blockstore.ChunkID
@@ -42,24 +42,34 @@ func (w *Window) Layer() LayerID { return LayerID{w.Chunk, w.birth} }
 
 func (w *Window) block(slot int) uint64 { return geom.ChunkFirst(w.Chunk.Chunk) + uint64(slot) }
 
-// Load reads the checksums, reconciles them with the slots that the map has, and returns the present slots.
-func (w *Window) Load(mapped geom.SlotSet) (present geom.SlotSet, err error) {
-	if err := w.readSums(); err != nil {
-		return mapped, err
+// Load reads the checksums of the slots that the map has. A checksum of any other slot makes no block present: the
+// entry has rotted, or its block was pruned, or the redo will write the block again.
+func (w *Window) Load(mapped geom.SlotSet) error {
+	summed, err := w.Summed()
+	if err != nil {
+		return err
 	}
-	present, layered := mapped, w.Store.status.Layered.Load()
+	for slot := range summed.Without(mapped).All {
+		SetSumAt(w.Sums, slot, SumAbsent)
+	}
+	unsummed := geom.SlotRange(0, geom.ChunkBlocks(w.Chunk.Chunk)).Without(summed)
+	for slot := range mapped.And(unsummed).All {
+		SetSumAt(w.Sums, slot, SumLost) // or trimmed since the checkpoint: the redo does that again
+	}
+	return nil
+}
+
+// Summed reads the checksums as their file has them, and returns the slots that have one.
+func (w *Window) Summed() (slots geom.SlotSet, err error) {
+	if err := w.readSums(); err != nil {
+		return slots, err
+	}
 	for slot := range geom.ChunkBlocks(w.Chunk.Chunk) {
-		switch stored := SumAt(w.Sums, slot) != SumAbsent; {
-		case stored == mapped.Has(slot):
-		case !stored:
-			SetSumAt(w.Sums, slot, SumLost) // or trimmed since the checkpoint: the redo does that again
-		case layered:
-			SetSumAt(w.Sums, slot, SumAbsent) // pruned, or written since the checkpoint
-		default:
-			present.Add(slot)
+		if SumAt(w.Sums, slot) != SumAbsent {
+			slots.Add(slot)
 		}
 	}
-	return present, nil
+	return slots, nil
 }
 
 // readSums loads the checksum entries as their file has them.

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
 )
 
 // boltBackend stores the entries in raft-boltdb. The database reports no sizes, so opening it reads every entry once
@@ -166,3 +167,21 @@ func (b *boltBackend) bytesSince(index uint64) int64 {
 }
 
 func (b *boltBackend) close() error { return b.db.Close() }
+
+// retryingBackend repeats the transactions that find the disk full. bbolt has rolled them back.
+type retryingBackend struct {
+	*boltBackend
+	disk *diskspace.Owner // may be nil
+}
+
+func (b retryingBackend) append(logs []*raft.Log) error {
+	return b.disk.Retry(func() error { return b.boltBackend.append(logs) })
+}
+
+func (b retryingBackend) deleteFront(before uint64) error {
+	return b.disk.Retry(func() error { return b.boltBackend.deleteFront(before) })
+}
+
+func (b retryingBackend) deleteBack(from uint64) error {
+	return b.disk.Retry(func() error { return b.boltBackend.deleteBack(from) })
+}

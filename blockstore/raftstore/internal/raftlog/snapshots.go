@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
 )
 
 // NoteSnapshot updates SnapshotIndex. Call it after a snapshot was stored.
@@ -96,12 +97,28 @@ type watchedSnapshots struct {
 // and would otherwise look healthy.
 func (w watchedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft.Configuration,
 	confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	disk := w.stores.cfg.Seg.Disk
+	disk.MakeRoom(0)
 	sink, err := w.SnapshotStore.Create(v, index, term, conf, confIndex, trans)
 	if stderrors.Is(err, syscall.EIO) || stderrors.Is(err, syscall.EROFS) {
 		w.stores.cfg.Fail(errors.New(errors.KindIO, "cannot store the manifest of the checkpoint at log index %d; "+
 			"check the disk, then start this node again or replace it: %w", index, err))
 	}
-	return sink, err
+	if err != nil {
+		return nil, err
+	}
+	return roomySink{sink, disk}, nil
+}
+
+// roomySink makes room for a manifest, without which the log on a full disk could not be cut.
+type roomySink struct {
+	raft.SnapshotSink
+	disk *diskspace.Owner
+}
+
+func (s roomySink) Write(p []byte) (int, error) {
+	s.disk.MakeRoom(int64(len(p)))
+	return s.SnapshotSink.Write(p)
 }
 
 // List returns the readable manifests, newest first. It fails if the newest is missing, because the log after an older

@@ -19,11 +19,11 @@ func must(t testing.TB, err error) {
 // TestTermCutShort: a damaged term is refused, and the file's lock is released.
 func TestTermCutShort(t *testing.T) {
 	path := filepath.Join(t.TempDir(), StableFile)
-	db, err := openPoweredStable(path, nil)
+	db, err := openPoweredStable(path, nil, nil)
 	must(t, err)
 	must(t, db.Set([]byte(keyCurrentTerm), []byte{1}))
 	must(t, db.Close())
-	if _, err := openPoweredStable(path, nil); !errors.Is(err, errors.KindCorrupt) || !strings.Contains(err.Error(), RebuildAdvice) {
+	if _, err := openPoweredStable(path, nil, nil); !errors.Is(err, errors.KindCorrupt) || !strings.Contains(err.Error(), RebuildAdvice) {
 		t.Errorf("opening it: %v", err)
 	}
 	f, err := lockfile.Lock(path, 0o600)

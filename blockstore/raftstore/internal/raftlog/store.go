@@ -111,7 +111,9 @@ func Open(kind Kind, dir string, o Options) (*Store, error) {
 		s.seg, err = openSegBackend(segDir, o.Seg)
 		s.back, s.prefetch.read, s.prefetch.limit = s.seg, s.seg.run, s.coldLimit
 	} else {
-		s.back, err = openBoltBackend(boltFile)
+		var bolt *boltBackend
+		bolt, err = openBoltBackend(boltFile)
+		s.back = retryingBackend{bolt, o.Seg.Disk}
 	}
 	if err != nil {
 		return nil, err

@@ -83,7 +83,7 @@ func OpenStores(cfg Config) (*Stores, error) {
 	if err := s.checkFiles(); err != nil {
 		return nil, err
 	}
-	if s.stable, err = openPoweredStable(s.path(StableFile), cfg.Power); err != nil {
+	if s.stable, err = openPoweredStable(s.path(StableFile), cfg.Power, cfg.Seg.Disk); err != nil {
 		return nil, err
 	}
 	s.Entries, err = Open(cfg.Kind, s.path(), Options{Logger: cfg.Logger, Seg: cfg.Seg, Covered: s.SnapshotIndex,
@@ -92,12 +92,12 @@ func OpenStores(cfg Config) (*Stores, error) {
 		_ = s.stable.Close()
 		return nil, err
 	}
-	s.Hold.store = s.Entries
 	s.NoteSnapshot()
 	if err := s.AgreeWithSnapshot(); err != nil {
 		_ = s.Close()
 		return nil, err
 	}
+	s.Hold.open(s.Entries, s.path(holdFile))
 	guard := GuardOptions{Deadline: cfg.DiskDeadline, Fatal: cfg.Fail}
 	s.guardLog, s.guardStable = NewGuardedLogStore(s.Entries, guard), NewGuardedStable(s.stable, guard)
 	s.Log, s.Stable = watchedLog{s.guardLog, s}, &watchedStable{StableStore: s.guardStable, stores: s}
@@ -119,7 +119,7 @@ func (s *Stores) Disarm() {
 
 // Close closes the files.
 func (s *Stores) Close() error {
-	s.Hold.Release()
+	s.Hold.close()
 	return stderrors.Join(s.stable.Close(), s.Entries.Close())
 }
 
@@ -176,9 +176,9 @@ func (s *Stores) FreeBytes() (int64, error) {
 }
 
 // openPoweredStable opens the store of term and vote under p, which may be nil.
-func openPoweredStable(path string, p Power) (*Stable, error) {
+func openPoweredStable(path string, p Power, disk *diskspace.Owner) (*Stable, error) {
 	s, err := OpenStable(path, func(change func() error) error {
-		if err := Commit(p, change); err != nil && (p == nil || !p.Off()) {
+		if err := Commit(p, func() error { return disk.Retry(change) }); err != nil && (p == nil || !p.Off()) {
 			return err
 		}
 		return nil

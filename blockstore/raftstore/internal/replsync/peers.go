@@ -26,6 +26,9 @@ type PeerUsage struct {
 	LogToCome uint64
 	// Unreclaimed is the number of blocks of deleted snapshots that the replica still stores.
 	Unreclaimed uint64
+	// Offer is the capacity in blocks that the replica has room for, and OfferMax what that can grow to while its pool
+	// disks take no more. Both are at least 1, or 0 from a release up to 0.3.
+	Offer, OfferMax uint64
 }
 
 // PeerFetcher reads from other replicas; addr is a node's host:port. Package blockrpc implements it over gRPC. Only
