@@ -79,8 +79,8 @@ func (c candidate) conflict(others []candidate) error {
 	for _, o := range others {
 		path, other := escape.ShellWord(c.path), escape.ShellWord(o.path)
 		if id := c.Label().ID; id != 0 && id == o.Label().ID {
-			return errors.New(errors.KindExist, "%s is a clone of disk %v at %s; unmount the original to use the clone "+
-				"instead, or empty the clone to add it as a new disk", path, id, other)
+			return errors.New(errors.KindExist, "%s is a clone of disk %v at %s, or its original; erase neither "+
+				"while the pool lacks data; to use this one, unmount the other first", path, id, other)
 		}
 		if c.FileSystem == o.FileSystem {
 			return errors.New(errors.KindExist, "%s is on the same file system as this node's disk %s, so it adds no "+
@@ -97,8 +97,11 @@ func (s *Service) openDrives() (err error) {
 	}
 	for _, r := range s.memory.records() {
 		if r.ID != 0 {
-			s.insert(s.newDrive(r), nil)
+			s.drives = append(s.drives, s.newDrive(r))
 		}
+	}
+	for _, d := range s.drives { // each may look for its disk among the others
+		d.start(nil)
 	}
 	var added []candidate
 	for _, path := range s.opt.Disks {
@@ -107,6 +110,10 @@ func (s *Service) openDrives() (err error) {
 		}
 		s.awaitOpened()
 		c, err := openCandidate(s.ctx, s.opt.Machine, path, s.storeDir(), append(s.openDisks(), added...))
+		if errors.Is(err, errors.KindIO) {
+			s.opt.Log.Error("the node starts without a pool disk", "path", path, "error", err)
+			continue
+		}
 		if err != nil {
 			for _, c := range added {
 				c.Close()
@@ -115,8 +122,10 @@ func (s *Service) openDrives() (err error) {
 		}
 		added = append(added, c)
 	}
+	s.changing <- struct{}{}
+	defer func() { <-s.changing }()
 	for _, c := range added {
-		s.install(c)
+		s.install(c, false)
 	}
 	return nil
 }
@@ -170,13 +179,14 @@ func (s *Service) remove(d *drive) {
 }
 
 // install makes a drive of a candidate. It removes and returns the drive at which that disk was expected before.
-func (s *Service) install(c candidate) (added *drive, replaced []*drive) {
+func (s *Service) install(c candidate, offered bool) (added *drive, replaced []*drive) {
 	label := c.Label()
 	replaced = s.find(func(d *drive) bool { return d.id != 0 && d.id == label.ID })
 	for _, d := range replaced {
 		s.remove(d)
 	}
-	added = s.newDrive(record{c.path, label.ID, label.Cluster})
+	added = s.newDrive(record{Path: c.path, ID: label.ID, Cluster: label.Cluster})
+	added.offered = offered
 	s.insert(added, c.Disk)
 	return added, replaced
 }
@@ -198,6 +208,10 @@ func (s *Service) Add(ctx context.Context, req *poolpb.AddDiskRequest) (*poolpb.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
+	path := filepath.Clean(req.Path)
+	if len(s.find(func(d *drive) bool { return d.path == path })) > 0 {
+		_ = s.reporter.catchUp(ctx, reportTimeout) // that disk may have been forgotten just now; offer reports an error
+	}
 	select {
 	case s.changing <- struct{}{}:
 		defer func() { <-s.changing }()
@@ -206,7 +220,7 @@ func (s *Service) Add(ctx context.Context, req *poolpb.AddDiskRequest) (*poolpb.
 	if err := cmp.Or(s.ctx.Err(), ctx.Err()); err != nil {
 		return nil, err
 	}
-	c, err := s.reopen(ctx, filepath.Clean(req.Path))
+	c, err := s.reopen(ctx, path)
 	if err != nil {
 		return nil, err
 	}
@@ -241,29 +255,39 @@ func (s *Service) reopen(ctx context.Context, path string) (c candidate, err err
 		d.stop()
 	}
 	c, err = openCandidate(ctx, s.opt.Machine, path, s.storeDir(), s.openDisks())
+	i := slices.IndexFunc(unusable, func(d *drive) bool { return s.memory.hasDisk(d.id) })
+	if err == nil && i >= 0 && c.mayBeBareMountPoint() {
+		c.Close()
+		err = unusable[i].missing(0)
+	}
 	for _, d := range unusable {
-		remembered := slices.Contains(s.memory.records(), record{d.path, d.id, d.cluster}) && d.id != 0
-		if err == nil && remembered && c.Label().ID == 0 {
-			c.Close()
-			err = d.missing(0)
-		}
-		if err == nil && !remembered {
+		switch {
+		case err == nil && d.id != 0 && d.id == c.Label().ID: // offer replaces the drive
+		case err == nil && !s.memory.hasDisk(d.id):
 			s.remove(d)
-		} else if err != nil || d.id != c.Label().ID {
+		default:
 			d.start(nil)
 		}
 	}
 	return c, err
 }
 
+// mayBeBareMountPoint tells the directory that an unmounted disk leaves from a new disk in its place.
+func (c candidate) mayBeBareMountPoint() bool {
+	return c.Label().ID == 0 && (!c.MountPoint || c.SharesStore)
+}
+
 // offer runs a disk, and waits until the leader has accepted it. Otherwise it restores the list of drives.
 func (s *Service) offer(ctx context.Context, c candidate) error {
-	d, replaced := s.install(c)
+	d, replaced := s.install(c, true)
 	var refusal string
 	err := s.reporter.await(ctx, func() bool {
 		refusal = d.refusal
 		return refusal != "" || d.keeper != nil && d.keeper.isListed()
 	})
+	s.mu.Lock()
+	d.offered = false
+	s.mu.Unlock()
 	switch path := escape.ShellWord(c.path); {
 	case err != nil:
 		err = errors.New(errors.KindUnavailable, "%s was not added: %w; see dfs status, and then run: dfs disk add %[1]s",

@@ -50,6 +50,13 @@ func (k *keeper) nextCheck() (segment slot.SegmentID, urgent, ok bool) {
 	return segment, urgent, k.checking
 }
 
+// isChecking reports whether the disk may lag behind the table.
+func (k *keeper) isChecking() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.checking || len(k.urgent.order) > 0
+}
+
 // check checks a listed copy first. That raises the id on the disk, so a late order spares the copy.
 func (k *keeper) check(ctx context.Context, segment slot.SegmentID) error {
 	k.mu.Lock()

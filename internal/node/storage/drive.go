@@ -12,7 +12,6 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/retry"
 	"dfs/internal/pool/disk"
-	"dfs/internal/pool/slot"
 	"dfs/internal/wire/poolpb"
 )
 
@@ -30,17 +29,19 @@ type drive struct {
 
 	pulledBytes, repairedSlots atomic.Uint64
 
+	logged string // the last problem that the goroutine has logged
+
 	// Service.mu guards the rest.
-	id          slot.DiskID // 0 until a new disk has its label
-	cluster     string
+	identity
 	keeper      *keeper // nil unless the disk is open
 	problem     error   // why it is not
-	refusal     string  // from the leader's last reply
+	offered     bool    // an Add waits for the leader's verdict
 	busyPercent uint32
 }
 
 func (s *Service) newDrive(r record) *drive {
-	return &drive{service: s, path: r.Path, id: r.ID, cluster: r.Cluster, tried: make(chan struct{})}
+	return &drive{service: s, path: r.Path, tried: make(chan struct{}),
+		identity: identity{id: r.ID, cluster: r.Cluster, hardware: r.Hardware}}
 }
 
 func (d *drive) markTried() {
@@ -73,25 +74,29 @@ func (d *drive) start(opened *disk.Disk) {
 func (d *drive) use(ctx context.Context, opened *disk.Disk) (err error) {
 	s := d.service
 	if opened == nil {
+		if err := d.checkVacant(); err != nil {
+			return err
+		}
 		if opened, err = disk.Open(ctx, s.opt.Machine, d.path, s.storeDir()); err != nil {
 			return err
 		}
 	}
 	defer opened.Close()
-	if d.id == 0 && opened.Label().ID == 0 {
+	opened.Share(s.opt.Owner)
+	s.mu.Lock()
+	isNew := d.id == 0
+	s.mu.Unlock()
+	if isNew && opened.Label().ID == 0 {
 		if err := s.format(ctx, opened); err != nil {
 			return err
 		}
 	}
-	label := opened.Label()
-	if d.id != 0 && label.ID != d.id {
-		return d.missing(label.ID)
+	k, err := d.identify(ctx, opened)
+	if err != nil {
+		return err
 	}
-	k := newKeeper(d, opened)
-	s.mu.Lock()
-	d.id, d.cluster, d.keeper, d.problem = label.ID, label.Cluster, k, nil
-	s.mu.Unlock()
-	s.opt.Log.Info("opened a pool disk", "disk", label.ID, "path", d.path)
+	d.logged = ""
+	s.opt.Log.Info("opened a pool disk", "disk", k.id, "path", d.path)
 	d.markTried()
 	s.reporter.notify()
 
@@ -100,20 +105,32 @@ func (d *drive) use(ctx context.Context, opened *disk.Disk) (err error) {
 	wg.Go(func() { k.runChecks(work) })
 	wg.Go(func() { k.runPulls(work) })
 	wg.Go(func() { k.runScrubs(work) })
-	d.watch(ctx, opened)
+	err = d.watch(ctx, k)
 	s.mu.Lock()
-	d.keeper, d.problem = nil, d.missing(0)
+	if err == nil || errors.Is(err, errors.KindNotExist) {
+		err = d.missing(0)
+	}
+	d.keeper, d.problem = nil, err
 	s.mu.Unlock()
 	cancel()
 	wg.Wait()
-	return errors.New(errors.KindNotExist, "the disk has disappeared: %w", d.missing(0))
+	return err
 }
 
-// watch returns when the disk is no longer at its path, or ctx ends.
-func (d *drive) watch(ctx context.Context, opened *disk.Disk) {
-	last, at, log := disk.Status{}, time.Now(), d.service.opt.Log.With("disk", d.id, "path", d.path)
-	for retry.Sleep(ctx, pollEvery) == nil && !errors.Is(opened.Poll(ctx), errors.KindNotExist) {
-		now := opened.Status()
+// watch returns the error of disk.Disk.Poll, or nil when ctx ends.
+func (d *drive) watch(ctx context.Context, k *keeper) error {
+	last, at, log := disk.Status{}, time.Now(), d.service.opt.Log.With("disk", k.id, "path", d.path)
+	for retry.Sleep(ctx, pollEvery) == nil {
+		if err := k.disk.Poll(ctx); err != nil {
+			return err
+		}
+		if k.isListed() {
+			k.disk.Probe(ctx)
+		}
+		if k.disk.Room().FreeBytes >= disk.ImageBytes {
+			k.resumePulls()
+		}
+		now := k.disk.Status()
 		switch {
 		case now.Failure != nil && last.Failure == nil:
 			log.Error("a pool disk has failed and takes no more writes", "error", now.Failure)
@@ -127,26 +144,16 @@ func (d *drive) watch(ctx context.Context, opened *disk.Disk) {
 		d.service.mu.Unlock()
 		last, at = now, time.Now()
 	}
-}
-
-// missing returns the error for a path that has the disk found, or no disk, instead of the remembered one.
-func (d *drive) missing(found slot.DiskID) error {
-	path := escape.ShellWord(d.path)
-	if found != 0 {
-		return errors.New(errors.KindNotExist,
-			"%s holds disk %v instead of disk %v; mount the right disk, or run: dfs disk add %[1]s", path, found, d.id)
-	}
-	return errors.New(errors.KindNotExist,
-		"disk %v is not mounted at %s; mount it, or if it is gone for good, run: dfs disk forget %[1]v", d.id, path)
+	return nil
 }
 
 func (d *drive) setProblem(err error) {
 	s := d.service
 	s.mu.Lock()
-	news := d.problem == nil || d.problem.Error() != err.Error()
 	d.problem = err
 	s.mu.Unlock()
-	if news {
+	if d.logged != err.Error() {
+		d.logged = err.Error()
 		s.opt.Log.Error("a pool disk is out of use", "path", d.path, "error", err)
 		s.reporter.notify()
 	}
@@ -173,18 +180,22 @@ func (d *drive) health() (poolpb.Health, error) {
 func (d *drive) report() *poolpb.DiskReport {
 	health, err := d.health()
 	r := &poolpb.DiskReport{Id: uint64(d.id), Path: d.path, Cluster: d.cluster, Health: health, Problem: d.refusal,
-		BusyPercent: d.busyPercent, PulledBytes: d.pulledBytes.Load(), RepairedSlots: d.repairedSlots.Load()}
+		BusyPercent: d.busyPercent, PulledBytes: d.pulledBytes.Load(), RepairedSlots: d.repairedSlots.Load(),
+		Model: d.hardware.Model, Serial: d.hardware.Serial, Unattended: !d.offered}
 	if err != nil {
 		r.Problem = escape.Text(err.Error())
 	}
 	if k := d.keeper; k != nil {
-		status := k.disk.Status()
-		r.UsedBytes, r.FreeBytes = status.UsedBytes, status.FreeBytes
 		r.SharesStore, r.FileSystem = k.disk.SharesStore, k.disk.FileSystem
-		r.ScrubbedUnix = max(0, status.Scrub.Finished.Unix())
+		if k.disk.Divided() {
+			r.FileSystem = "" // or the leader would divide the room again
+		}
+		r.ScrubbedUnix = max(0, k.disk.Status().Scrub.Finished.Unix())
 		if r.Problem == "" {
 			r.Backlog = k.backlog()
 		}
+		room := k.disk.Room() // after the backlog: without one, the leader expects no more space to be freed
+		r.UsedBytes, r.FreeBytes, r.Shortage = room.UsedBytes, room.FreeBytes, escape.Text(room.Shortage)
 	}
 	return r
 }

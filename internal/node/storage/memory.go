@@ -9,6 +9,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/pool/disk"
 	"dfs/internal/pool/slot"
 )
 
@@ -24,6 +25,7 @@ type record struct {
 	Path    string      `json:"path"`
 	ID      slot.DiskID `json:"id,string"`
 	Cluster string      `json:"cluster,omitempty"`
+	disk.Hardware
 }
 
 type memoryFile struct {
@@ -69,22 +71,47 @@ func ForgetPaths(data string) error { return os.RemoveAll(filepath.Join(data, me
 
 func (m *memory) records() []record { return m.file.Load().Disks }
 
+func (m *memory) hasDisk(id slot.DiskID) bool {
+	return id != 0 && slices.ContainsFunc(m.records(), func(r record) bool { return r.ID == id })
+}
+
 func (m *memory) hasPath(path string) bool {
 	return slices.ContainsFunc(m.records(), func(r record) bool { return r.Path == path })
 }
 
-// replace durably retires the record of a disk, and adds next.
-func (m *memory) replace(id slot.DiskID, next record) error {
-	var file memoryFile
-	for _, r := range m.records() {
+// remember stores the records in one write, so that a crash cannot separate two disks that have swapped paths.
+func (m *memory) remember(records ...record) error {
+	list := m.records()
+	for _, r := range records {
+		if !slices.Contains(list, r) {
+			list = replaceRecord(list, r.ID, r)
+		}
+	}
+	if slices.Equal(list, m.records()) {
+		return nil
+	}
+	return m.store(memoryFile{list})
+}
+
+// retire keeps only the path of a disk.
+func (m *memory) retire(r record) error {
+	return m.store(memoryFile{replaceRecord(m.records(), r.ID, record{Path: r.Path})})
+}
+
+// replaceRecord returns a new list, in which the record of a disk is retired, and next is added.
+func replaceRecord(old []record, id slot.DiskID, next record) (list []record) {
+	for _, r := range old {
 		if r.ID == id {
 			r = record{Path: r.Path}
 		}
 		if r != (record{Path: next.Path}) {
-			file.Disks = append(file.Disks, r)
+			list = append(list, r)
 		}
 	}
-	file.Disks = append(file.Disks, next)
+	return append(list, next)
+}
+
+func (m *memory) store(file memoryFile) error {
 	b, err := jsonfile.Encode(memoryMagic, memoryVersion, file)
 	if err == nil {
 		err = durable.WriteFile(m.dir, memoryName, b)

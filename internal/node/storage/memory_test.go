@@ -16,7 +16,8 @@ func TestMemoryGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := filepath.Join(m.dir, memoryName)
-	saveErr := cmp.Or(m.replace(7, record{"/old", 7, "c"}), m.replace(7, record{"/new", 7, "c"}))
+	saveErr := cmp.Or(m.remember(record{Path: "/old", ID: 7, Cluster: "c"}),
+		m.remember(record{Path: "/new", ID: 7, Cluster: "c"}))
 	b, err := os.ReadFile(path)
 	if err := cmp.Or(saveErr, err, os.Truncate(path, int64(len(b)/2))); err != nil {
 		t.Fatal(err)

@@ -26,6 +26,7 @@ const (
 type repair struct {
 	missing    slot.Set // as of the last check
 	reportable bool     // false while a pending copy's first pull has not ended
+	noSpace    bool     // the last pull has failed for that reason
 	retryAt    time.Time
 	backoff    retry.Backoff
 }
@@ -48,6 +49,18 @@ func (k *keeper) retryPulls() {
 	}
 }
 
+// resumePulls ends the wait of the repairs that have found the disk full.
+func (k *keeper) resumePulls() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, r := range k.repairs {
+		if r.noSpace {
+			r.noSpace = false
+			k.retryNow(r)
+		}
+	}
+}
+
 // runPulls fills one copy at a time, so that a hard disk writes in order.
 func (k *keeper) runPulls(ctx context.Context) {
 	for ctx.Err() == nil && k.disk.Status().Failure == nil {
@@ -65,6 +78,7 @@ func (k *keeper) runPulls(ctx context.Context) {
 		current := k.repairs[segment] == r
 		if current {
 			r.retryAt, k.copies[segment].pulled = time.Now().Add(r.backoff.Next()), true
+			r.noSpace = errors.Is(err, errors.KindNoSpace)
 			k.schedule(segment, true)
 		}
 		k.mu.Unlock()

@@ -88,6 +88,13 @@ func (r *reporter) refresh(ctx context.Context, done func() bool) error {
 	})
 }
 
+// catchUp returns once the keepers have all that was committed before the call.
+func (r *reporter) catchUp(ctx context.Context, wait time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	return r.refresh(ctx, func() bool { return false })
+}
+
 func (r *reporter) run(ctx context.Context) {
 	s := r.service
 	backoff, quietUntil := retry.Backoff{Min: 20 * time.Millisecond, Max: reportEvery}, time.Now().Add(warnAfter)
@@ -128,7 +135,7 @@ func (r *reporter) request() (req *poolpb.ReportRequest, drives []participant) {
 			continue
 		}
 		req.Disks = append(req.Disks, d.report())
-		drives = append(drives, participant{record{d.path, d.id, d.cluster}, d, d.keeper})
+		drives = append(drives, participant{d.record(), d, d.keeper})
 		if d.keeper != nil && d.refusal == "" {
 			d.keeper.addNews(req)
 			r.resync = r.resync || !d.keeper.isListed()
@@ -203,11 +210,10 @@ func (r *reporter) apply(req *poolpb.ReportRequest, reply *poolpb.ReportResponse
 		segments[i].Dropped = "" // a copy holds dropped slots like live ones, so the bitmap would only take memory
 	}
 	moved := r.setLocations(reply.Disks)
-	for i := range drives {
-		d := &drives[i]
-		if err := r.applyVerdict(d, reply); err != nil {
-			return err
-		}
+	if err := r.applyVerdicts(drives, reply); err != nil {
+		return err
+	}
+	for _, d := range drives {
 		if d.keeper != nil {
 			d.keeper.list(segments, r.rounds)
 			d.keeper.order(req.Discarded, reply.Discards)
@@ -231,36 +237,52 @@ func (r *reporter) setLocations(list []*poolpb.Location) (changed bool) {
 	return changed
 }
 
-// applyVerdict remembers a disk that the leader accepts, and takes any other disk out of use.
-func (r *reporter) applyVerdict(d *participant, reply *poolpb.ReportResponse) error {
-	s, refusal := r.service, &poolpb.Refusal{}
-	if i := slices.IndexFunc(reply.Refusals, func(r *poolpb.Refusal) bool { return r.Disk == uint64(d.ID) }); i >= 0 {
-		refusal.Reason = cmp.Or(reply.Refusals[i].Reason, "the leader refuses it")
-		refusal.Forgotten = reply.Refusals[i].Forgotten
-	} else if len(reply.Clusters) > 0 && !slices.Contains(reply.Clusters, d.Cluster) {
-		refusal.Reason = fmt.Sprintf("it belongs to another cluster, %q; empty it to use it here", d.Cluster)
-	}
-	s.mu.Lock()
-	news := d.drive.refusal != refusal.Reason
-	d.drive.refusal = refusal.Reason
-	s.mu.Unlock()
-	if refusal.Reason == "" {
-		if slices.Contains(s.memory.records(), d.record) {
-			return nil
+// applyVerdicts remembers the disks that the leader accepts, and takes the others out of use.
+func (r *reporter) applyVerdicts(drives []participant, reply *poolpb.ReportResponse) error {
+	s := r.service
+	var accepted []record
+	for i := range drives {
+		d := &drives[i]
+		reason, forgotten := refusalOf(d.record, reply)
+		s.setRefusal(d, reason)
+		if reason == "" {
+			accepted = append(accepted, d.record)
+		} else if d.keeper != nil {
+			d.keeper.suspend()
+			d.keeper = nil
 		}
-		return s.memory.replace(d.ID, d.record)
+		if forgotten {
+			if err := s.forget(d); err != nil {
+				return err
+			}
+		}
 	}
+	return s.memory.remember(accepted...)
+}
+
+// refusalOf returns no reason for a disk that the leader accepts.
+func refusalOf(d record, reply *poolpb.ReportResponse) (reason string, forgotten bool) {
+	for _, refusal := range reply.Refusals {
+		if refusal.Disk == uint64(d.ID) {
+			return cmp.Or(refusal.Reason, "the leader refuses it"), refusal.Forgotten
+		}
+	}
+	if len(reply.Clusters) > 0 && !slices.Contains(reply.Clusters, d.Cluster) {
+		return fmt.Sprintf("it belongs to another cluster, %q; empty it to use it here", d.Cluster), false
+	}
+	return "", false
+}
+
+func (s *Service) setRefusal(d *participant, reason string) {
+	s.mu.Lock()
+	news := d.drive.id == d.ID && d.drive.refusal != reason // the drive may have found another disk meanwhile
 	if news {
-		s.opt.Log.Warn("a pool disk is out of use", "disk", d.ID, "path", d.Path, "because", refusal.Reason)
+		d.drive.refusal = reason
 	}
-	if d.keeper != nil {
-		d.keeper.suspend()
-		d.keeper = nil
+	s.mu.Unlock()
+	if news && reason != "" {
+		s.opt.Log.Warn("a pool disk is out of use", "disk", d.ID, "path", d.Path, "because", reason)
 	}
-	if refusal.Forgotten {
-		return s.forget(d)
-	}
-	return nil
 }
 
 // forget closes a disk for good. During an Add it does nothing, and the leader repeats its refusal.
@@ -271,11 +293,13 @@ func (s *Service) forget(d *participant) error {
 	default:
 		return nil
 	}
-	err := s.memory.replace(d.ID, record{Path: d.Path})
-	if err == nil {
-		s.remove(d.drive)
+	if err := s.memory.retire(d.record); err != nil {
+		return err
 	}
-	return err
+	for _, current := range s.find(func(other *drive) bool { return other.id == d.ID && other.path == d.Path }) {
+		s.remove(current)
+	}
+	return nil
 }
 
 func stampToWire(s slot.Stamp) *poolpb.Stamp {

@@ -51,6 +51,9 @@ func (k *keeper) scrub(ctx context.Context, position disk.ScrubPosition, resumab
 			continue
 		}
 		err := k.scrubCopy(ctx, segment, sum)
+		if err == nil {
+			k.restoreHoles(ctx, segment)
+		}
 		if _, listed := k.lookup(segment); err != nil && listed {
 			return err
 		}
@@ -61,9 +64,12 @@ func (k *keeper) scrub(ctx context.Context, position disk.ScrubPosition, resumab
 			_ = k.disk.SaveScrub(ctx, position) // a full disk is scrubbed too
 		}
 	}
+	if err := k.disk.Status().Failure; err != nil {
+		return err
+	}
 	position.Next, position.Finished = 0, time.Now().UTC()
 	_ = k.disk.SaveScrub(ctx, position) // likewise
-	return nil
+	return k.disk.Status().Failure
 }
 
 func (k *keeper) scrubCopy(ctx context.Context, segment slot.SegmentID, sum *poolpb.DiskScrub) error {
@@ -76,15 +82,38 @@ func (k *keeper) scrubCopy(ctx context.Context, segment slot.SegmentID, sum *poo
 		bad, err = c.segment.Held(), nil
 	}
 	sum.CheckedBytes += bytes
-	sum.DamagedSlots += uint64(bad.Count())
 	if bad == "" {
 		return err
 	}
 	defer k.recheck(segment, "")
-	if missing, err := k.pull(ctx, segment); err == nil { // otherwise runPulls retries
+	missing, pullErr := k.pull(ctx, segment)
+	if pullErr != nil { // runPulls retries
+		missing = bad
+	}
+	if missing != "" {
+		// The other copies may have heard first that these slots are free. Without a leader, they count as damaged.
+		_ = k.drive.service.reporter.catchUp(ctx, leaderWait)
+	}
+	if now, listed := k.lookup(segment); listed && now.ID == c.ID {
+		bad = bad.Intersect(now.segment.Held())
+		sum.DamagedSlots += uint64(bad.Count())
 		sum.RepairedSlots += uint64(bad.Minus(missing).Count())
 	}
 	return err
+}
+
+// restoreHoles frees the space that a copy takes beyond its slots. After an error, the scrub goes on.
+func (k *keeper) restoreHoles(ctx context.Context, segment slot.SegmentID) {
+	c, listed := k.lookup(segment)
+	if !listed || c.Pending {
+		return
+	}
+	s := c.segment
+	layout := disk.Layout{Held: s.Held(), Free: s.Free, Next: s.Next, Blocks: s.DiskBlocks()}
+	err := k.disk.RestoreHoles(ctx, segment, layout, func(bytes int) { k.pacer.wait(ctx, bytes) })
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errors.KindNotExist) {
+		k.log.Warn("cannot punch the holes of a copy again", "segment", segment, "error", err)
+	}
 }
 
 // verify reads slots from the disk, as background work. It returns the bad slots, and the bytes of the others.
@@ -111,9 +140,7 @@ func (s *Service) Scrub(ctx context.Context, _ *poolpb.ScrubDisksRequest) (*pool
 	if len(s.Reports()) == 0 {
 		return reply, nil
 	}
-	fresh, cancel := context.WithTimeout(ctx, leaderWait)
-	defer cancel()
-	if err := s.reporter.refresh(fresh, func() bool { return false }); err != nil {
+	if err := s.reporter.catchUp(ctx, leaderWait); err != nil {
 		return nil, err
 	}
 	var wg sync.WaitGroup

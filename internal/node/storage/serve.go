@@ -2,14 +2,19 @@ package storage
 
 import (
 	"context"
+	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 	"dfs/internal/pool"
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 )
+
+// A write to a full disk is tried each punchPoll, for at most punchWait.
+const punchPoll, punchWait = 10 * time.Millisecond, 10 * time.Second
 
 var _ poolrpc.Disks = (*Service)(nil)
 
@@ -85,7 +90,19 @@ func (k *keeper) write(ctx context.Context, s *poolrpc.Slot) error {
 			return err
 		}
 	}
-	return k.disk.Write(ctx, disk.Head{Info: s.Info, Sums: s.Sums}, s.Buffer)
+	return k.writeAfterPunches(ctx, s)
+}
+
+// writeAfterPunches waits for the checks if the disk is full, because the leader grants the room of free slots at once.
+func (k *keeper) writeAfterPunches(ctx context.Context, s *poolrpc.Slot) error {
+	for began := time.Now(); ; {
+		mayFree := k.isChecking()
+		err := k.disk.Write(ctx, disk.Head{Info: s.Info, Sums: s.Sums}, s.Buffer)
+		worthWaiting := mayFree && errors.Is(err, errors.KindNoSpace) && time.Since(began) < punchWait
+		if !worthWaiting || retry.Sleep(ctx, punchPoll) != nil {
+			return err
+		}
+	}
 }
 
 // Sync implements poolrpc.Disks.

@@ -3,12 +3,14 @@
 //
 // # Contract
 //
-// The node punches only slots that the table calls free, and deletes a copy only on the leader's order. It reports a
-// copy that the table does not list. Each time a disk is opened, all its copies are compared with the table, because
-// the disk may have been rolled back. Absent and damaged slots are reported as missing, and pulled from other copies.
+// The node punches only slots that the table calls free, and zeros that are no part of any slot. It deletes a copy only
+// on the leader's order, and reports a copy that the table does not list. Each time a disk is opened, all its copies
+// are compared with the table, because the disk may have been rolled back. Absent and damaged slots are reported as
+// missing, and pulled from other copies.
 //
-// A disk is remembered before it takes data, and a remembered path is never formatted again. No fault of a pool disk
-// stops the node. While the table does not change, nothing touches a disk between scrubs.
+// A disk is remembered before it takes data, and only Add formats a remembered path again. Only Add takes a disk
+// from another node, too. No fault of a pool disk stops the node.
+// While the table does not change, a disk sees one read a day between scrubs.
 //
 // Lock order: Service.changing, Service.mu, keeper.mu. Nothing blocks under the last two.
 package storage
@@ -21,6 +23,7 @@ import (
 	"sync"
 	"time"
 
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/internal/pool"
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/poolrpc"
@@ -51,7 +54,9 @@ type Options struct {
 	Cluster       Cluster // the Service closes it
 	// StoreWrites, if not nil, counts the writes of the node's store. Background work yields to those too.
 	StoreWrites func() uint64
-	Log         *slog.Logger
+	// Owner divides the file system of the store. It is nil without a store.
+	Owner *diskspace.Owner
+	Log   *slog.Logger
 }
 
 // Service is the pool disks of a node.
@@ -71,7 +76,8 @@ type Service struct {
 	drives []*drive
 }
 
-// Open opens the node's disks. It fails for a new directory that cannot be a disk, but never for a remembered one.
+// Open opens the node's disks. It fails for a new directory that cannot be a disk, but never for a dead or
+// remembered one.
 func Open(opt Options) (*Service, error) {
 	opt.Machine = cmp.Or[disk.Machine](opt.Machine, disk.OS{})
 	opt.Log = cmp.Or(opt.Log, slog.New(slog.DiscardHandler))

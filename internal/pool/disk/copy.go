@@ -181,6 +181,12 @@ func (c *copyFile) record(id slot.Stamp) {
 	c.disk.setCopy(c.segment, storedCopy{id, used})
 }
 
+// recordUse is record for a copy that keeps its id.
+func (c *copyFile) recordUse() {
+	id, _ := c.disk.CopyID(c.segment)
+	c.record(id)
+}
+
 // Discard deletes a copy durably, unless the copy's id is newer than id.
 func (d *Disk) Discard(ctx context.Context, segment slot.SegmentID, id slot.Stamp) error {
 	return d.withCopy(ctx, segment, func(c *copyFile) error {
@@ -192,11 +198,30 @@ func (d *Disk) Discard(ctx context.Context, segment slot.SegmentID, id slot.Stam
 		if err := d.failure(); err != nil || !exists || stored.Compare(id) > 0 {
 			return err
 		}
-		if err := d.dir.Remove(copyName(segment, stored)); err != nil && !errors.Is(err, errors.KindNotExist) {
-			return d.checkWrite(err)
-		}
-		c.closeFile()
-		d.setCopy(segment, storedCopy{})
-		return d.fail(d.dir.SyncDir())
+		return d.freeing(func() error { return c.remove(stored) })
 	})
+}
+
+// remove needs syncing and lock.
+func (c *copyFile) remove(id slot.Stamp) error {
+	d, name := c.disk, copyName(c.segment, id)
+	last, openErr := d.dir.Open(name, false)
+	if openErr == nil {
+		defer func() { _ = last.Close() }() // nothing was written
+	}
+	if err := d.dir.Remove(name); err != nil && !errors.Is(err, errors.KindNotExist) {
+		return d.checkWrite(err)
+	}
+	c.closeFile()
+	d.setCopy(c.segment, storedCopy{})
+	if err := d.fail(d.dir.SyncDir()); err != nil {
+		return err
+	}
+	d.mu.Lock()
+	mayBeRead := c.users > 1 // a reader would take the holes for damage
+	d.mu.Unlock()
+	if openErr == nil && !mayBeRead {
+		last.EmptyIfRemoved()
+	}
+	return nil
 }

@@ -3,35 +3,45 @@ package disk
 import (
 	"cmp"
 	"context"
+	stderrors "errors"
 	"sync"
 	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/internal/pool/slot"
 )
 
 const (
-	reserveBytesMax = 256 << 20 // left free on a disk of its own, for summaries and the file system's extents
-	readErrorsMax   = 100       // fail the disk; fewer are bad sectors, which a repair overwrites
-	closeWait       = 2 * time.Second
+	readErrorsMax = 100 // fail the disk; fewer are bad sectors, which a repair overwrites
+	closeWait     = 2 * time.Second
 )
+
+// errFailed is part of each Status.Failure.
+var errFailed = stderrors.New("has failed")
 
 // Disk is an open pool disk. It is safe for concurrent use.
 type Disk struct {
 	FileSystem  string // see Machine.FileSystem
 	SharesStore bool
+	MountPoint  bool // see Machine.IsMountPoint
+	Hardware    Hardware
 
-	path    string
-	dir     Dir
-	buffers sync.Pool // of *buffer
-	saving  mutex     // of the scrub's position
+	path     string
+	dir      Dir
+	buffers  sync.Pool        // of *buffer
+	saving   mutex            // of the scrub's position
+	resizing mutex            // see freeing
+	share    *diskspace.Share // of the store's file system, or nil
 	*watchdog
 
 	mu         sync.Mutex
 	label      Label
 	status     Status
+	room       roomState
 	readErrors int
+	nextProbe  time.Time
 	copies     map[slot.SegmentID]storedCopy
 	open       map[slot.SegmentID]*copyFile
 }
@@ -53,12 +63,13 @@ type Status struct {
 }
 
 // Open opens and locks a directory, with or without a label. store is the directory of the node's store, or "".
-// Open changes nothing. It returns when ctx ends, even if the disk hangs.
+// Open changes nothing. It returns soon after ctx ends, even if the disk hangs.
 func Open(ctx context.Context, m Machine, path, store string) (*Disk, error) {
-	d := &Disk{path: path, watchdog: newWatchdog(path), saving: make(mutex, 1),
+	d := &Disk{path: path, watchdog: newWatchdog(path), saving: make(mutex, 1), resizing: make(mutex, 1),
 		copies: map[slot.SegmentID]storedCopy{}, open: map[slot.SegmentID]*copyFile{}}
-	opened := make(chan error)
+	opened, ended := make(chan error), make(chan struct{})
 	go func() {
+		defer close(ended)
 		var err error
 		if d.dir, err = m.Open(path); err == nil {
 			if err = d.scan(m, store); err != nil {
@@ -80,6 +91,7 @@ func Open(ctx context.Context, m Machine, path, store string) (*Disk, error) {
 		}
 		return d, nil
 	case <-ctx.Done():
+		awaitUnlock(ended)
 		return nil, HangError(path)
 	}
 }
@@ -92,6 +104,8 @@ func (d *Disk) scan(m Machine, store string) error {
 	if d.FileSystem, err = m.FileSystem(d.path); err != nil {
 		return err
 	}
+	d.MountPoint = m.IsMountPoint(d.path)
+	d.Hardware = d.dir.Hardware()
 	if store != "" {
 		other, err := m.FileSystem(store)
 		d.SharesStore = err == nil && other == d.FileSystem
@@ -116,10 +130,25 @@ func (d *Disk) scan(m Machine, store string) error {
 	return err
 }
 
+// Share makes a disk on the store's file system take its room from that file system's owner. No other call may be under way.
+func (d *Disk) Share(owner *diskspace.Owner) {
+	if !d.SharesStore || owner == nil {
+		return
+	}
+	d.share = owner.Join(func() uint64 { return d.Status().UsedBytes })
+	free := d.share.Room(d.Status().FreeBytes)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.status.FreeBytes = free
+}
+
 // Close writes the summaries and unlocks the directory. It does not wait long for a hanging disk.
 func (d *Disk) Close() {
 	if !d.stop() {
 		return
+	}
+	if d.share != nil {
+		d.share.Leave()
 	}
 	closed := make(chan struct{})
 	go func() {
@@ -128,8 +157,13 @@ func (d *Disk) Close() {
 		d.closeIdle(0)
 		_ = d.dir.Close() // all that counts was synced
 	}()
+	awaitUnlock(closed)
+}
+
+// awaitUnlock lets the caller open the directory again at once, unless the disk hangs.
+func awaitUnlock(unlocked <-chan struct{}) {
 	select {
-	case <-closed:
+	case <-unlocked:
 	case <-time.After(closeWait):
 	}
 }
@@ -144,15 +178,6 @@ func (d *Disk) Status() Status {
 	return status
 }
 
-// Poll measures the free space and closes idle copies. Call it about once a second. It causes no I/O on an idle disk.
-// KindNotExist means that the disk is no longer at its path.
-func (d *Disk) Poll(ctx context.Context) error {
-	return d.run(ctx, func() error {
-		d.closeIdle(copyIdleMax)
-		return d.measure()
-	})
-}
-
 func (d *Disk) measure() error {
 	name := labelName
 	if d.Label().ID == 0 {
@@ -165,19 +190,22 @@ func (d *Disk) measure() error {
 	if v.ReadOnly {
 		_ = d.fail(errors.New(errors.KindReadOnly, "its file system is read-only"))
 	}
-	reserve := min(v.SizeBytes/100, reserveBytesMax)
-	if d.SharesStore {
-		reserve = v.SizeBytes / 10
+	free := diskspace.PoolRoom(v.SizeBytes, v.FreeBytes)
+	if d.share != nil {
+		free = d.share.Room(free)
+	} else if d.SharesStore {
+		free = diskspace.PoolRoomBesideStore(v.SizeBytes, v.FreeBytes)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.status.FreeBytes = v.FreeBytes - min(v.FreeBytes, reserve)
+	d.room.noInodes = v.NoInodes
+	d.status.FreeBytes = free
 	return nil
 }
 
 // allocate takes bytes from the free space. It measures again before it refuses.
 func (d *Disk) allocate(bytes uint64) error {
-	if d.Status().FreeBytes < bytes {
+	if d.Status().FreeBytes < bytes || d.share != nil && !d.share.Take(bytes) {
 		if err := d.measure(); err != nil {
 			return err
 		}
@@ -193,11 +221,11 @@ func (d *Disk) allocate(bytes uint64) error {
 
 // checkWrite fails the disk, unless the error says nothing about the disk's health.
 func (d *Disk) checkWrite(err error) error {
-	if err == nil {
-		return nil
+	if isFull(err) {
+		d.setLimit(err)
+		return errors.New(errors.KindNoSpace, "the pool disk %s is full: %w", escape.ShellWord(d.path), err)
 	}
-	switch errors.KindOf(err) {
-	case errors.KindNoSpace, errors.KindNotExist, errors.KindTooManyFiles, errors.KindNoMemory:
+	if err == nil || isShortage(err) || errors.Is(err, errors.KindNotExist) {
 		return err
 	}
 	return d.fail(err)
@@ -213,8 +241,8 @@ func (d *Disk) fail(err error) error {
 			kind = errors.KindReadOnly
 		}
 		d.status.Failure = cmp.Or(d.status.Failure, errors.New(kind,
-			"the pool disk %s has failed: %w; see dmesg, and after a repair run: dfs disk add %[1]s",
-			escape.ShellWord(d.path), err))
+			"the pool disk %s %w: %w; see dmesg, and after a repair run: dfs disk add %[1]s",
+			escape.ShellWord(d.path), errFailed, err))
 	}
 	return d.status.Failure
 }

@@ -2,13 +2,14 @@
 //
 //	label.json                    the disk's id and its cluster
 //	scrub.json                    the position of the scrub
+//	dfs.probe                     one block, whose daily read shows that an idle disk works
 //	SEGMENT-GENERATION-INDEX.copy a copy; the name has the copy's id, so a rename raises the id atomically
 //
 // # Contract
 //
 // A slot is durable once Sync has returned for it. A crash may tear any other slot, and Write replaces a torn slot.
 // Write refuses other bytes for a slot that the copy holds, and any bytes for a punched slot. Read verifies each block.
-// Only Punch and Discard delete, and their caller needs a committed entry for that.
+// Only Punch, RestoreHoles and Discard delete, and their caller needs a committed entry for that.
 //
 // A copy begins with a summary of its slots. An entry is written only after the sync of what it describes, and is not
 // synced itself. So a Put costs no seek to the summary. Loading a copy recovers the entries that a crash has lost:
@@ -18,8 +19,9 @@
 //  3. Sync the file, and add the intact slots.
 //
 // An error of a write or a sync fails the disk until it is opened again, because Linux reports such an error only once.
-// A failed disk still serves reads. All I/O runs on the disk's own goroutines, so a caller can leave a
-// hanging disk behind. Only such a goroutine outlives Close.
+// The exception is a write into a rotten record, which costs only the slots in that record. A failed disk still serves
+// reads, until Poll finds it dead. All I/O runs on the disk's own goroutines, so a caller can leave a hanging disk
+// behind. Only such a goroutine outlives Close.
 //
-// Lock order: copyFile.syncing, copyFile.lock, Disk.mu. Nothing blocks under Disk.mu.
+// Lock order: copyFile.syncing, copyFile.lock, Disk.resizing, Disk.saving, Disk.mu. Nothing blocks under Disk.mu.
 package disk

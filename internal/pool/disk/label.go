@@ -3,6 +3,7 @@ package disk
 import (
 	"cmp"
 	"context"
+	stderrors "errors"
 	"math/rand/v2"
 	"time"
 
@@ -67,6 +68,7 @@ func (d *Disk) checkUsable() error {
 	names, err := d.dir.List()
 	delete(names, "lost+found")
 	delete(names, temporaryName)
+	delete(names, probeName)
 	if len(names) > 0 {
 		return errors.New(errors.KindNotEmpty, "it is not empty; use a new directory, such as %s",
 			escape.ShellWord(d.path+"/dfs-pool"))
@@ -152,6 +154,11 @@ func explain(path string, err error) error {
 	switch kind {
 	case errors.KindNotExist:
 		cause = "it does not exist; mount the disk, or create the directory"
+	case errors.KindIO:
+		if stderrors.Is(err, errFailed) {
+			return err
+		}
+		cause = "it has failed (" + cause + "); see dmesg, and mount it anew or replace it"
 	case errors.KindNotDir:
 		cause = "it is not a directory; make a file system on the device, mount it, and name the mount point"
 	case errors.KindBusy:

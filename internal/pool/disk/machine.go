@@ -6,6 +6,8 @@ type Machine interface {
 	Open(path string) (Dir, error)
 	// FileSystem returns a name that is equal for paths on one file system of one machine.
 	FileSystem(path string) (string, error)
+	// IsMountPoint reports whether path is known to be on another file system than the directory above.
+	IsMountPoint(path string) bool
 }
 
 // Dir is an open directory. It is safe for concurrent use. A change of names is durable after SyncDir.
@@ -18,15 +20,32 @@ type Dir interface {
 	SyncDir() error
 	// List returns the bytes that each entry takes on the disk.
 	List() (map[string]uint64, error)
-	// Stat does not wake a sleeping disk. KindNotExist means that the path no longer leads to this entry.
-	Stat(name string) (Volume, error)
 	Close() error
+	Device
+}
+
+// Device is what lies below a Dir.
+type Device interface {
+	// Stat does not wake a sleeping disk. It fails if the kernel knows that the file system or its device is dead.
+	// KindNotExist means that the path no longer leads to this entry.
+	Stat(name string) (Volume, error)
+	// Settle makes Stat count all that was synced, punched or removed so far.
+	Settle()
+	// Probe reads one block from the device itself.
+	Probe() error
+	Hardware() Hardware
+}
+
+// Hardware is what is printed on a drive. An unknown field is empty.
+type Hardware struct {
+	Model  string `json:"model,omitempty"`
+	Serial string `json:"serial,omitempty"`
 }
 
 // Volume describes a file system.
 type Volume struct {
 	SizeBytes, FreeBytes uint64
-	ReadOnly             bool
+	ReadOnly, NoInodes   bool
 }
 
 // File is an open sparse file. It is safe for concurrent use. A change is durable after Sync.
@@ -35,6 +54,12 @@ type File interface {
 	ReadAt(p []byte, off int64) error
 	WriteAt(p []byte, off int64) error
 	Punch(off, n int64) error
+	// FreesWholeExtents reports whether Punch frees only those extents that it leaves no block of.
+	FreesWholeExtents() bool
+	// Allocate takes the space of the first n bytes, if the file system can do that without writing.
+	Allocate(n int64) error
+	// EmptyIfRemoved makes sure that a file without a name has given its space back when Close returns.
+	EmptyIfRemoved()
 	Sync() error
 	// WriteBehind waits for the write-back that is under way, and starts the write-back of all dirty pages.
 	WriteBehind() error
@@ -43,6 +68,8 @@ type File interface {
 	// Evict removes the clean pages of a range from the page cache.
 	Evict(off, n int64)
 	Size() (int64, error)
+	// RecordBytes returns the size of the units that the file system reads and writes whole, or 0.
+	RecordBytes() int64
 	// Used returns the bytes that the file takes on the disk.
 	Used() (uint64, error)
 	Close() error

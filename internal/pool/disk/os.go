@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -34,12 +35,28 @@ func (OS) FileSystem(path string) (string, error) {
 	return strings.TrimSpace(string(boot)) + "/" + id, err
 }
 
+// IsMountPoint implements Machine. A sandbox hides /home behind a read-only tmpfs, and binds single directories into
+// that. These look like mount points, whether or not a disk is mounted.
+func (OS) IsMountPoint(path string) bool {
+	parent := filepath.Dir(path)
+	var volume unix.Statfs_t
+	statErr := unix.Statfs(parent, &volume)
+	hidden := volume.Type == unix.TMPFS_MAGIC && volume.Flags&unix.ST_RDONLY != 0
+	own, ownErr := diskspace.ID(path)
+	above, aboveErr := diskspace.ID(parent)
+	return cmp.Or(statErr, ownErr, aboveErr) == nil && !hidden && own != above
+}
+
 // Open implements Machine. All later calls are relative to the open directory, so none reaches a bare mount point.
 func (m OS) Open(path string) (Dir, error) {
 	var volume unix.Statfs_t
 	if unix.Statfs(path, &volume) == nil && volume.Type == unix.FUSE_SUPER_MAGIC {
 		return nil, errors.New(errors.KindInvalid,
 			"it is inside dfs or another FUSE file system; choose a directory on a local disk")
+	}
+	devices := devicesOf(path)
+	if devices.gone() {
+		return nil, errDeviceGone()
 	}
 	if _, err := os.Stat(filepath.Join(path, labelName)); err != nil {
 		if err := m.checkMounted(path); err != nil {
@@ -54,7 +71,7 @@ func (m OS) Open(path string) (Dir, error) {
 	if err != nil {
 		return nil, cmp.Or(err, lock.Close())
 	}
-	return &osDir{root, lock}, nil
+	return &osDir{root, lock, devices, volume.Type}, nil
 }
 
 // checkMounted refuses a path below a mount point that fstab lists, and on which nothing is mounted.
@@ -85,7 +102,9 @@ func mountPoints(file string) (points []string) {
 
 type osDir struct {
 	*os.Root
-	lock *os.File
+	lock    *os.File
+	devices blockDevices
+	kind    int64 // the file system's magic number
 }
 
 func (d *osDir) Open(name string, create bool) (File, error) {
@@ -100,8 +119,9 @@ func (d *osDir) Open(name string, create bool) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	osFile{f}.advise(0, 0, unix.FADV_RANDOM) // see Disk.Prefetch
-	return osFile{f}, nil
+	file := &osFile{File: f, kind: d.kind}
+	file.advise(0, 0, unix.FADV_RANDOM) // see Disk.Prefetch
+	return file, nil
 }
 
 func (d *osDir) SyncDir() error { return d.lock.Sync() }
@@ -117,17 +137,6 @@ func (d *osDir) List() (map[string]uint64, error) {
 	return used, err
 }
 
-func (d *osDir) Stat(name string) (Volume, error) {
-	var ours, seen unix.Stat_t
-	var v unix.Statfs_t
-	fd := int(d.lock.Fd())
-	err := cmp.Or(unix.Fstatat(fd, name, &ours, 0), unix.Stat(filepath.Join(d.Name(), name), &seen), unix.Fstatfs(fd, &v))
-	if err == nil && (ours.Dev != seen.Dev || ours.Ino != seen.Ino) {
-		err = unix.ENOENT
-	}
-	return Volume{v.Blocks * uint64(v.Frsize), v.Bavail * uint64(v.Frsize), v.Flags&unix.ST_RDONLY != 0}, err
-}
-
 func usedBytes(info fs.FileInfo, err error) (uint64, error) {
 	if err != nil {
 		return 0, err
@@ -135,9 +144,13 @@ func usedBytes(info fs.FileInfo, err error) (uint64, error) {
 	return uint64(info.Sys().(*syscall.Stat_t).Blocks) * 512, nil
 }
 
-type osFile struct{ *os.File }
+type osFile struct {
+	*os.File
+	kind    int64 // see osDir
+	growing sync.Mutex
+}
 
-func (f osFile) ReadAt(p []byte, off int64) error {
+func (f *osFile) ReadAt(p []byte, off int64) error {
 	n, err := f.File.ReadAt(p, off)
 	if err == io.EOF {
 		clear(p[n:])
@@ -146,13 +159,8 @@ func (f osFile) ReadAt(p []byte, off int64) error {
 	return err
 }
 
-func (f osFile) WriteAt(p []byte, off int64) error {
-	_, err := f.File.WriteAt(p, off)
-	return err
-}
-
 // control makes a system call. A concurrent Close cannot give the descriptor to another file meanwhile.
-func (f osFile) control(name string, call func(fd int) error) error {
+func (f *osFile) control(name string, call func(fd int) error) error {
 	raw, err := f.SyscallConn()
 	if err != nil {
 		return err
@@ -165,28 +173,36 @@ func (f osFile) control(name string, call func(fd int) error) error {
 	return os.NewSyscallError(name, cmp.Or(closed, err))
 }
 
-func (f osFile) Sync() error { return f.control("fdatasync", unix.Fdatasync) }
+func (f *osFile) Sync() error { return f.control("fdatasync", unix.Fdatasync) }
 
-func (f osFile) Punch(off, n int64) error {
+func (f *osFile) Punch(off, n int64) error {
 	return f.control("fallocate", func(fd int) error {
 		return unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, n)
 	})
 }
 
-func (f osFile) WriteBehind() error {
+func (f *osFile) WriteBehind() error {
 	return f.control("sync_file_range", func(fd int) error {
 		return unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
 	})
 }
 
-func (f osFile) Prefetch(off, n int64) { f.advise(off, n, unix.FADV_WILLNEED) }
+func (f *osFile) Prefetch(off, n int64) { f.advise(off, n, unix.FADV_WILLNEED) }
 
-func (f osFile) Evict(off, n int64) { f.advise(off, n, unix.FADV_DONTNEED) }
+func (f *osFile) Evict(off, n int64) { f.advise(off, n, unix.FADV_DONTNEED) }
 
-func (f osFile) advise(off, n int64, advice int) {
+func (f *osFile) advise(off, n int64, advice int) {
 	_ = f.control("fadvise", func(fd int) error { return unix.Fadvise(fd, off, n, advice) }) // only a hint
 }
 
-func (f osFile) Size() (int64, error) { return f.Seek(0, io.SeekEnd) }
+func (f *osFile) Size() (int64, error) { return f.Seek(0, io.SeekEnd) }
 
-func (f osFile) Used() (uint64, error) { return usedBytes(f.Stat()) }
+func (f *osFile) Used() (uint64, error) { return usedBytes(f.Stat()) }
+
+func (f *osFile) RecordBytes() int64 {
+	info, err := f.Stat()
+	if err != nil {
+		return 0
+	}
+	return int64(info.Sys().(*syscall.Stat_t).Blksize) //nolint:unconvert // an int32 on arm64
+}

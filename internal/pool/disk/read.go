@@ -5,6 +5,7 @@ import (
 	stderrors "errors"
 	"math/bits"
 	"os"
+	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/slot"
@@ -112,6 +113,7 @@ func (d *Disk) checkRead(err error) error {
 	}
 	d.mu.Lock()
 	d.readErrors++
+	d.nextProbe = time.Time{}
 	tooMany := d.readErrors >= readErrorsMax
 	d.mu.Unlock()
 	if tooMany {
@@ -134,17 +136,9 @@ func (d *Disk) Verify(ctx context.Context, segment slot.SegmentID, slots slot.Se
 	var bad slot.Set
 	var bytes int
 	err := d.withContents(ctx, segment, func(c *copyFile) error {
-		s, held := d.newBuffer(), slots.Intersect(c.held)
-		defer s.release()
-		c.evict(held)
-		prefetch(c.file(), held)
-		for n := range held.All() {
-			if s.read(c.file(), c.ref(n), slot.Full) == nil {
-				bytes += s.Mask.Count() * slot.BlockSize
-				continue
-			}
-			c.setState(slot.SetOf(n), stateUnknown)
-			c.damaged = c.damaged.Union(slot.SetOf(n))
+		before := c.held
+		bytes = c.verify(slots)
+		if c.held != before {
 			c.writeSummary()
 		}
 		bad = slots.Minus(c.held).Minus(c.punched)
@@ -154,4 +148,21 @@ func (d *Disk) Verify(ctx context.Context, segment slot.SegmentID, slots slot.Se
 		return "", 0, err
 	}
 	return bad, bytes, nil
+}
+
+// verify marks those held slots as damaged that cannot be read, and returns the bytes of the others. It needs lock.
+func (c *copyFile) verify(slots slot.Set) (bytes int) {
+	s, held := c.disk.newBuffer(), slots.Intersect(c.held)
+	defer s.release()
+	c.evict(held)
+	prefetch(c.file(), held)
+	for n := range held.All() {
+		if s.read(c.file(), c.ref(n), slot.Full) == nil {
+			bytes += s.Mask.Count() * slot.BlockSize
+			continue
+		}
+		c.setState(slot.SetOf(n), stateUnknown)
+		c.damaged = c.damaged.Union(slot.SetOf(n))
+	}
+	return bytes
 }

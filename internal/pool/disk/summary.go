@@ -127,12 +127,13 @@ func (c *copyFile) writeSummary() {
 	if len(c.unwritten) == 0 || c.disk.failure() != nil {
 		return
 	}
-	for from, to := range runs(slot.SetOf(slices.Collect(maps.Keys(c.unwritten))...)) {
+	entries := c.unwritten
+	c.unwritten = map[int]entry{} // a write may find damage, which adds entries
+	for from, to := range runs(slot.SetOf(slices.Collect(maps.Keys(entries))...)) {
 		var b []byte
 		for n := from; n < to; n++ {
-			b = c.unwritten[n].appendTo(b)
+			b = entries[n].appendTo(b)
 		}
-		_ = c.disk.checkWrite(c.file().WriteAt(b, int64(from)*entryBytes))
+		_ = c.writeAt(b, int64(from)*entryBytes)
 	}
-	c.unwritten = map[int]entry{}
 }

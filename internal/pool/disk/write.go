@@ -2,6 +2,7 @@ package disk
 
 import (
 	"context"
+	"iter"
 	"maps"
 
 	"dfs/internal/base/errors"
@@ -57,18 +58,35 @@ func (c *copyFile) admit(s *buffer) (done bool, err error) {
 	return err == nil, nil
 }
 
-func (c *copyFile) write(s *buffer) error {
+// storedBlocks returns the blocks of the image that are no holes.
+func (s *buffer) storedBlocks() slot.Set {
 	stored := append(make([]int, 0, slot.Blocks), 0)
 	for _, block := range s.Mask.All() {
 		stored = append(stored, 1+block)
 	}
-	for from, to := range runs(slot.SetOf(stored...)) {
-		from, to = from*slot.BlockSize, to*slot.BlockSize
-		if err := c.file().WriteAt(s.image[from:to], slotOffset(s.Slot)+int64(from)); err != nil {
-			return c.disk.checkWrite(err)
+	return slot.SetOf(stored...)
+}
+
+// parts yields each run of the given blocks of the image, and its offset in the copy.
+func (s *buffer) parts(blocks slot.Set) iter.Seq2[int64, []byte] {
+	return func(yield func(int64, []byte) bool) {
+		for from, to := range runs(blocks) {
+			from, to = from*slot.BlockSize, to*slot.BlockSize
+			if !yield(slotOffset(s.Slot)+int64(from), s.image[from:to]) {
+				return
+			}
 		}
-		c.dirtyBytes += to - from
 	}
+}
+
+func (c *copyFile) write(s *buffer) error {
+	for off, part := range s.parts(s.storedBlocks()) {
+		if err := c.writeAt(part, off); err != nil {
+			return err
+		}
+		c.dirtyBytes += len(part)
+	}
+	c.recordUse()
 	c.unsynced[s.Slot], c.damaged = new(s.Info), c.damaged.Minus(slot.SetOf(s.Slot))
 	if c.dirtyBytes < writeBehindBytes {
 		return nil
@@ -128,8 +146,7 @@ func (c *copyFile) synced(batch map[int]*slot.Info) error {
 	if len(c.unwritten) >= unwrittenMax {
 		c.writeSummary()
 	}
-	id, _ := c.disk.CopyID(c.segment)
-	c.record(id)
+	c.recordUse()
 	return nil
 }
 
@@ -144,7 +161,7 @@ func (d *Disk) Punch(ctx context.Context, segment slot.SegmentID, free slot.Set)
 			c.lock.Lock()
 			defer c.lock.Unlock()
 			if err = c.load(); err == nil && c.punched != free {
-				err = c.punchSome(free)
+				err = d.freeing(func() error { return c.punchSome(free) })
 			}
 			done = c.punched == free
 			return err
@@ -162,8 +179,8 @@ func (c *copyFile) punchSome(free slot.Set) error {
 	c.setState(c.punched.Minus(free), stateUnknown)
 	slots, count := free.Minus(c.punched), 0
 	for from, to := range runs(slots) {
-		if err := c.file().Punch(slotOffset(from), int64(to-from)*ImageBytes); err != nil {
-			return c.disk.checkWrite(err)
+		if err := c.punch(slotOffset(from), int64(to-from)*ImageBytes); err != nil {
+			return err
 		}
 		if count++; count == punchRunsMax {
 			slots = slots.Intersect(slot.Range(0, to))

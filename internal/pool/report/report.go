@@ -15,6 +15,8 @@ type Pool struct {
 	UsedBytes      uint64 `json:"used_bytes"`
 	AvailableBytes uint64 `json:"available_bytes"`
 	SnapshotBytes  uint64 `json:"snapshot_bytes"` // the part of UsedBytes that only snapshots hold
+	ReleasedBytes  uint64 `json:"released_bytes"` // the part of UsedBytes that df counts as free already
+	OwedBytes      uint64 `json:"owed_bytes"`     // promised by fallocate beyond the room of the working disks
 	Segments       int    `json:"segments"`
 
 	Safety Safety `json:"safety"`
@@ -42,6 +44,10 @@ type Work struct {
 	HealStartsInSeconds uint64 `json:"heal_starts_in_seconds"` // while the leader waits for a silent node
 	HealSeconds         uint64 `json:"heal_seconds"`           // an estimate; 0 if there is none yet
 	Blocked             string `json:"blocked,omitempty"`      // why healing or draining cannot finish
+
+	MoveWaits string `json:"move_waits,omitempty"` // why MoveBytes do not move now
+	FreeWaits string `json:"free_waits,omitempty"` // why FreeBytes are not freed now
+	HealWaits string `json:"heal_waits,omitempty"` // why healing waits, if it is not Blocked
 }
 
 // Node is a storage node, or a member with disks.
@@ -68,7 +74,7 @@ const (
 	Missing  DiskState = "missing"
 	Failed   DiskState = "failed"
 	Hanging  DiskState = "hanging"
-	Refused  DiskState = "refused" // a clone, or of another cluster
+	Refused  DiskState = "refused" // of another node or cluster, or a clone
 )
 
 // Disk is a pool disk. Its sizes are those on the disk.
@@ -84,4 +90,8 @@ type Disk struct {
 	PulledBytes   uint64    `json:"pulled_bytes"`   // since its node started
 	RepairedSlots uint64    `json:"repaired_slots"` // likewise
 	Scrubbed      time.Time `json:"scrubbed,omitzero"`
+
+	Model         string `json:"model,omitempty"` // of the drive, as of the last time that the disk worked
+	Serial        string `json:"serial,omitempty"`
+	UnknownToNode bool   `json:"unknown_to_node,omitempty"` // it is missing because its node's data directory is new
 }

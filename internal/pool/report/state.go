@@ -1,4 +1,18 @@
 package report
 
+import "strings"
+
 // Readable reports whether a disk in this state serves its copies.
 func (s DiskState) Readable() bool { return s == OK || s == Full || s == Draining || s == Drained }
+
+// Hardware returns what is known of the drive's model and serial number, or "".
+func (d Disk) Hardware() string {
+	var parts []string
+	if d.Model != "" {
+		parts = append(parts, "model "+d.Model)
+	}
+	if d.Serial != "" {
+		parts = append(parts, "serial "+d.Serial)
+	}
+	return strings.Join(parts, ", ")
+}

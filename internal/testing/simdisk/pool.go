@@ -3,6 +3,7 @@ package simdisk
 import (
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,6 +20,9 @@ var _ disk.Machine = Mounts{}
 
 // FileSystem implements disk.Machine. To let a disk share the store's file system, mount it at the data directory too.
 func (m Mounts) FileSystem(path string) (string, error) { return fmt.Sprintf("%p", m[path]), nil }
+
+// IsMountPoint implements disk.Machine.
+func (m Mounts) IsMountPoint(path string) bool { return m[path] != m[filepath.Dir(path)] }
 
 // Open implements disk.Machine. It takes no lock.
 func (m Mounts) Open(path string) (disk.Dir, error) {
@@ -144,6 +148,12 @@ func (d poolDir) Stat(name string) (disk.Volume, error) {
 	return disk.Volume{SizeBytes: uint64(pages) * page, FreeBytes: uint64(max(0, pages-d.used())) * page}, nil
 }
 
+func (d poolDir) Probe() error { return d.access() }
+
+func (poolDir) Settle() {}
+
+func (poolDir) Hardware() disk.Hardware { return disk.Hardware{} }
+
 type poolFile struct{ blockFile }
 
 func (f poolFile) ReadAt(p []byte, off int64) error {
@@ -153,6 +163,11 @@ func (f poolFile) ReadAt(p []byte, off int64) error {
 	return f.blockFile.ReadAt(p, off)
 }
 
+func (poolFile) FreesWholeExtents() bool { return false }
+func (poolFile) EmptyIfRemoved()         {}
+func (poolFile) Allocate(int64) error    { return nil }
+
+func (poolFile) RecordBytes() int64  { return page }
 func (poolFile) WriteBehind() error  { return nil }
 func (poolFile) Prefetch(_, _ int64) {}
 func (poolFile) Evict(_, _ int64)    {}
