@@ -26,7 +26,7 @@ helpers=({mount,umount}.{dfs,fuse.dfs,fuseblk.dfs})
 each_file() {
 	$1 755 "$program" cat "$binary"
 	local name
-	for name in dfs.service dfs-{mount,retry,share}@.service dfs-{running,mounted}.target; do
+	for name in dfs{,-sandbox}.service dfs-{mount,retry,share}@.service dfs-{running,mounted}.target; do
 		$1 644 "$prefix/lib/systemd/system/$name" unit "$name"
 	done
 	$1 755 "$prefix/lib/systemd/system-generators/dfs-fstab-generator" cat "$here/systemd/dfs-fstab-generator"
@@ -36,7 +36,7 @@ each_file() {
 	$1 644 "$prefix/share/fish/vendor_completions.d/dfs.fish" "$native" completion fish
 	$1 644 "$prefix/share/dfs/alerts.yml" cat "$here/monitoring/alerts.yml"
 	$1 644 "$prefix/share/dfs/dashboard.json" cat "$here/monitoring/dashboard.json"
-	for name in smb.conf ganesha.conf; do
+	for name in smb.conf ganesha.conf with-dfs.conf; do
 		$1 644 "$prefix/share/dfs/examples/$name" cat "$here/examples/$name"
 	done
 }

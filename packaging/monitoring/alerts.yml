@@ -52,6 +52,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is more than 2 minutes behind"
           description: Run dfs status.
+      - alert: DfsFull
+        expr: dfs_space_full == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "writes fail with ENOSPC"
+          description: Run dfs status, which names the full part and the next step.
       - alert: DfsStoreFilling
         expr: dfs_store_used_bytes / (dfs_store_capacity_bytes > 0) > 0.85 and dfs_node_is_leader == 1
         for: 5m
@@ -73,7 +80,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the disk of {{ $labels.instance }} is nearly full"
-          description: Free space on that disk. A node stops when its disk is full.
+          description: Free space on that disk. Writes fail while a member has no room.
       - alert: DfsDamagedBlocks
         expr: increase(dfs_node_bad_blocks_total[1h]) > 0
         labels: {severity: warning}

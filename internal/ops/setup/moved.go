@@ -7,10 +7,12 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"dfs/admin"
 	"dfs/blockstore/raftstore"
+	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/base/retry"
@@ -25,12 +27,14 @@ const addressPoll = 5 * time.Second
 
 // move is the change of address that a machine seems to have had.
 type move struct {
-	from, to string
-	// sameSubnet is typical of DHCP. Without it, from may as well be a router that forwards the port.
-	sameSubnet bool
+	from, to netip.Addr // to is invalid if the machine has no address
+	port     string
+	// certain is set if from is in the machine's own subnet, or if no route leads there. Otherwise from may as well be
+	// a router that forwards the port.
+	certain bool
 }
 
-// findMove reports whether advertised has an IP address that this machine lacks, while it has another one.
+// findMove reports whether advertised has an IP address that this machine lacks.
 func findMove(ctx context.Context, advertised string, members []string) (move, bool) {
 	host, port := parse.HostPort(advertised)
 	old, err := netip.ParseAddr(host)
@@ -51,27 +55,61 @@ func findMove(ctx context.Context, advertised string, members []string) (move, b
 			now = own.Addr()
 		}
 	}
-	m := move{from: advertised, sameSubnet: now.IsValid()}
-	if !m.sameSubnet {
-		now = sourceToward(ctx, members)
+	isRouted := sourceToward(ctx, []string{advertised}).IsValid()
+	m := move{from: old, to: now, port: port, certain: now.IsValid() || !isRouted}
+	if !m.to.IsGlobalUnicast() {
+		m.to = sourceToward(ctx, members)
 	}
-	m.to = net.JoinHostPort(now.String(), port)
-	return m, now.IsGlobalUnicast()
+	if !m.to.IsGlobalUnicast() {
+		m.to, _ = mainAddress() // invalid without a network
+	}
+	return m, ctx.Err() == nil // or no route was looked up
 }
 
-// advice says how to record the move. c is nil for a plain node.
+// advice names the cause, and says how to record the move. c is nil for a plain node.
 func (m move) advice(c *config.Config) string {
-	text := fmt.Sprintf("the node advertises %s, but this machine is at %s; if its address has changed, ", m.from, m.to)
-	if c == nil {
-		return text + "restart the node with the new one in --listen or --advertise, and run: dfs node move " + m.to
+	switch {
+	case !m.to.IsValid():
+		return fmt.Sprintf("this machine no longer has the address %s of its node, nor any other: "+
+			"connect it to the network, and run dfs status", m.from)
+	case m.certain:
+		return fmt.Sprintf("this machine no longer has the address %s of its node, and is now at %s; "+
+			"give it that address back, or %s", m.from, m.to, m.steps(c))
 	}
-	from, _ := parse.HostPort(m.from)
-	to, _ := parse.HostPort(m.to)
-	if isService(c.Dir) && net.ParseIP(from).To4() != nil && net.ParseIP(to).To4() != nil {
-		return text + fmt.Sprintf("run as root: sed -Ei '/listen:|advertise:/s/%s/%s/' %s && systemctl restart dfs && dfs node move",
-			from, to, c.File())
+	return fmt.Sprintf("this machine does not have the address %s of its node, and is at %s; "+
+		"unless a router forwards that address, %s", m.from, m.to, m.steps(c))
+}
+
+func (m move) steps(c *config.Config) string {
+	switch {
+	case c == nil:
+		return "restart the node with the new one in --listen or --advertise, and run: dfs node move " +
+			escape.ShellWord(net.JoinHostPort(m.to.String(), m.port))
+	case len(m.edits(c)) == 0:
+		return "restart the node with the new one in its flags, and run: dfs node move --config " + escape.ShellWord(c.Dir)
 	}
-	return text + fmt.Sprintf("put the new one into %s, restart the node, and run: dfs node move --config %s", c.File(), escape.ShellWord(c.Dir))
+	edit := "sed -Ei " + escape.ShellWord(strings.Join(m.edits(c), ";")) + " " + escape.ShellWord(c.File())
+	if isService(c.Dir) {
+		return "run as root: " + edit + " && systemctl restart dfs && dfs node move"
+	}
+	return "run: " + edit + "; then restart the node, and run: dfs node move --config " + escape.ShellWord(c.Dir)
+}
+
+// edits returns a sed command for each setting that has the old address.
+func (m move) edits(c *config.Config) (edits []string) {
+	for _, key := range []string{"listen", "advertise", "http"} {
+		address, _ := parse.Address(c.ServerValue(key)) // "" has no host
+		host, port := parse.HostPort(address)
+		if ip, err := netip.ParseAddr(host); err != nil || ip.Unmap() != m.from {
+			continue
+		}
+		value := net.JoinHostPort(m.to.String(), port)
+		if m.to.Is6() { // YAML would read its brackets as a list
+			value = `"` + value + `"`
+		}
+		edits = append(edits, fmt.Sprintf("s/%s: +[^ ,}]+/%[1]s: %s/", key, value))
+	}
+	return edits
 }
 
 // MoveAdvice says how to record a node's new address, or returns "" if the machine has the advertised one.
@@ -87,7 +125,7 @@ func MoveAdvice(ctx context.Context, advertised string, c *config.Config) string
 	return ""
 }
 
-// AdviseMove replaces the next step of s if this machine's node is missing because its address has changed.
+// AdviseMove corrects the next step of s if this machine's node is missing because its address has changed.
 // c may be nil.
 func AdviseMove(ctx context.Context, s *admin.Status, c *config.Config) {
 	if c == nil || !c.IsNode() {
@@ -98,9 +136,28 @@ func AdviseMove(ctx context.Context, s *admin.Status, c *config.Config) {
 	if !slices.ContainsFunc(s.Nodes, missing) {
 		return
 	}
-	if m, ok := findMove(ctx, own, c.Addresses()); ok && m.sameSubnet {
+	switch m, ok := findMove(ctx, own, c.Addresses()); {
+	case !ok:
+	case m.certain:
 		s.Next = m.advice(c)
+	default:
+		s.Next += "; " + m.advice(c)
 	}
+}
+
+// ExplainOutage adds the cause and the next step to the error of a command that got no reply, if the machine lacks
+// the address of its node. err and c may be nil.
+func ExplainOutage(ctx context.Context, err error, c *config.Config) error {
+	gotNoReply := errors.Is(err, errors.KindUnavailable) || errors.Is(err, errors.KindTimeout)
+	isMember := c != nil && c.IsNode() && !c.IsStorage()
+	if !gotNoReply || !isMember {
+		return err
+	}
+	own, _ := parse.Address(nodeOf(c).Address) // "" has not moved
+	if advice := MoveAdvice(ctx, own, c); advice != "" {
+		return fmt.Errorf("%w\n%s", err, advice)
+	}
+	return err
 }
 
 // WatchAddress logs the next step when the machine of a running node gets another address. It returns when ctx ends.
@@ -114,7 +171,7 @@ func WatchAddress(ctx context.Context, replica *raftstore.Node, advertised strin
 				advice = fmt.Sprintf("the cluster knows this node at %s; run here: dfs node move %s", m.Address, advertised)
 			}
 		}
-		if m, ok := findMove(ctx, advertised, members); ok && (m.sameSubnet || leaderless) {
+		if m, ok := findMove(ctx, advertised, members); ok && m.to.IsValid() && (m.certain || leaderless) {
 			advice = m.advice(c)
 		}
 		if advice == last && advice != logged { // two polls outlast an election, or a dfs node move that is under way

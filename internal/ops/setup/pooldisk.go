@@ -11,10 +11,12 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/internal/base/retry"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/storage"
+	"dfs/internal/ops/backup"
 	"dfs/internal/ops/systemd"
 	"dfs/internal/pool/report"
 )
@@ -50,15 +52,32 @@ func (p plan) checkDisks(configDir string) error {
 	return storage.Check("", p.disks)
 }
 
+// OnSystemDisk reports whether dir shares a file system with this machine's programs or their state.
+func OnSystemDisk(dir string) bool {
+	own, err := diskspace.ID(dir)
+	return err == nil && slices.ContainsFunc([]string{"/", "/usr", "/var", "/var/lib"}, func(system string) bool {
+		other, err := diskspace.ID(system)
+		return err == nil && other == own
+	})
+}
+
+// AddedDisk is the result of AddPoolDisk.
+type AddedDisk struct {
+	admin.AddedDisk
+	OnSystemDisk bool // known only for a node on this machine
+}
+
 // AddPoolDisk gives dir to the running node id, or to the node on this machine if id is empty.
 func AddPoolDisk(ctx context.Context, client *admin.Client, target *config.Target, id, dir string,
-) (added admin.AddedDisk, err error) {
+) (added AddedDisk, err error) {
 	paths, err := DiskPaths([]string{dir})
 	if err != nil {
 		return added, err
 	}
 	if c := target.Config; c != nil && c.IsNode() && (id == "" || id == c.ServerValue("id")) {
-		return nodeOf(c).addPoolDisk(ctx, client, paths[0])
+		added.AddedDisk, err = nodeOf(c).addPoolDisk(ctx, client, paths[0])
+		added.OnSystemDisk = err == nil && OnSystemDisk(paths[0])
+		return added, err
 	}
 	addr, err := addressOf(ctx, client, target.Addrs, id)
 	if err != nil {
@@ -67,7 +86,9 @@ func AddPoolDisk(ctx context.Context, client *admin.Client, target *config.Targe
 	if !filepath.IsAbs(dir) && !cluster.SameHost(addr) {
 		return added, errors.New(errors.KindInvalid, "node %s is on another machine: give the disk's absolute path", id)
 	}
-	return client.AddDisk(ctx, addr, paths[0])
+	added.AddedDisk, err = client.AddDisk(ctx, addr, paths[0])
+	added.OnSystemDisk = err == nil && cluster.SameHost(addr) && OnSystemDisk(paths[0])
+	return added, err
 }
 
 func (n *Node) addPoolDisk(ctx context.Context, client *admin.Client, dir string) (added admin.AddedDisk, err error) {
@@ -94,7 +115,7 @@ func (n *Node) adoptPoolDisk(ctx context.Context, dir string) (undo func() error
 	if err := storage.Check("", []string{dir}); err != nil {
 		return nil, err
 	}
-	return systemd.AdoptDisk(ctx, dir)
+	return systemd.AdoptDisk(ctx, dir, backup.MountPointOf(dir))
 }
 
 // adoptListedDisks prepares the service for the disks that are new in its settings. A disk that the service has had

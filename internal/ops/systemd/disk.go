@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	stderrors "errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,15 +30,31 @@ func diskDropInText(dir string) string { return dropInText("a pool disk", dir) }
 func dropInText(purpose, dir string) string {
 	// Unlike BindPaths, ReadWritePaths does not pin a disk that the host unmounts. But it cannot show a hidden directory.
 	setting := "ReadWritePaths"
+	if isHidden(dir) {
+		setting = "BindPaths"
+	}
 	var mounts []string
 	for above := dir; above != "/"; above = filepath.Dir(above) {
 		mounts = append(mounts, unit.UnitNamePathEscape(above)+".mount")
-		if slices.Contains([]string{"/home", "/root", "/run/user", "/tmp", "/var/tmp"}, above) {
-			setting = "BindPaths"
-		}
 	}
 	return fmt.Sprintf("# Written by dfs: %s.\n[Unit]\nAfter=%s\n\n[Service]\n%s=\"-%s\"\n",
 		purpose, strings.Join(mounts, " "), setting, strings.ReplaceAll(dir, "%", "%%"))
+}
+
+// isHidden reports whether the sandbox replaces a directory above path by an empty one.
+func isHidden(path string) bool {
+	return slices.ContainsFunc([]string{"/home", "/root", "/run/user", "/tmp", "/var/tmp"},
+		func(hidden string) bool { return strings.HasPrefix(path+"/", hidden+"/") })
+}
+
+// opening returns the path to let through the sandbox for dir. That is the whole disk if possible: opening a directory
+// of a disk makes a mount inside that disk, which then stays in use after the host unmounts it.
+func opening(dir, mountPoint string) string {
+	usedBySystem := slices.Contains([]string{"/", "/boot", "/etc", "/opt", "/run", "/usr", "/var", "/var/lib"}, mountPoint)
+	if usedBySystem || isHidden(dir) || isHidden(mountPoint) {
+		return dir
+	}
+	return mountPoint
 }
 
 // CheckDiskPath reports whether a unit file can name dir.
@@ -62,8 +79,10 @@ func OwnsDisk(dir string) bool {
 }
 
 // AdoptDisk gives dir and all that is in it to the node's user, and lets dir through the sandbox from the next start.
-func AdoptDisk(ctx context.Context, dir string) (undo func() error, err error) {
-	if err := CheckDiskPath(dir); err != nil {
+// mountPoint is that of dir's file system.
+func AdoptDisk(ctx context.Context, dir, mountPoint string) (undo func() error, err error) {
+	opened := opening(dir, mountPoint)
+	if err := CheckDiskPath(opened); err != nil {
 		return nil, err
 	}
 	var before unix.Stat_t
@@ -73,7 +92,7 @@ func AdoptDisk(ctx context.Context, dir string) (undo func() error, err error) {
 	if err := GiveDataDir(ctx, dir); err != nil {
 		return nil, errors.New(errors.KindOf(err), "cannot give %s to the user %s: %w", dir, User, err)
 	}
-	return addDropIn(ctx, diskDropIn(dir), diskDropInText(dir), func() error { return giveBack(dir, &before) })
+	return addDropIn(ctx, diskDropIn(dir), diskDropInText(opened), func() error { return giveBack(dir, &before) })
 }
 
 func giveBack(dir string, before *unix.Stat_t) error {
@@ -92,6 +111,7 @@ func addDropIn(ctx context.Context, file, text string, restoreOwner func() error
 		return stderrors.Join(err, os.RemoveAll(file), run(context.WithoutCancel(ctx), "systemctl", "daemon-reload"))
 	}
 	if err = os.MkdirAll(filepath.Dir(file), 0o755); err == nil {
+		text = thisMachine(ctx, slog.New(slog.DiscardHandler)).fit(text)
 		err = durable.Replace(file, []byte(text), 0o644)
 	}
 	if err == nil {

@@ -19,3 +19,15 @@ func TestDiskDropIn(t *testing.T) {
 		t.Error("a path with a newline is accepted")
 	}
 }
+
+func TestOpening(t *testing.T) {
+	for _, c := range []struct{ dir, mountPoint, want string }{
+		{dir: "/srv/disk1/pool", mountPoint: "/srv/disk1", want: "/srv/disk1"},
+		{dir: "/var/pool", mountPoint: "/var", want: "/var/pool"},
+		{dir: "/tmp/disk/pool", mountPoint: "/tmp/disk", want: "/tmp/disk/pool"},
+	} {
+		if got := opening(c.dir, c.mountPoint); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
