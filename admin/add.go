@@ -75,7 +75,7 @@ func (c *Client) admit(ctx context.Context, s *Status, id, addr string, progress
 	}
 	for deadline := time.Now().Add(startWait); ; {
 		var err error
-		if node.status, err = c.joinerAt(ctx, id, addr); err == nil {
+		if node.status, err = c.joinerAt(ctx, s, id, addr); err == nil {
 			return node, cmp.Or(node.hasFeatures(s), node.reaches(s, c.seedList()))
 		}
 		if kind := errors.KindOf(err); kind == errors.KindForeign || kind == errors.KindExist {
@@ -83,7 +83,7 @@ func (c *Client) admit(ctx context.Context, s *Status, id, addr string, progress
 		}
 		if time.Now().After(deadline) {
 			return node, errors.New(errors.KindUnavailable, "node %s does not answer at %s: start it first, with %s (%w)",
-				id, addr, c.joinCommand(id), err)
+				id, addr, s.joinCommand(id, c.seedList()), err)
 		}
 		report(progress, Event{Step: StepWaiting, Node: id, Address: addr, Err: err})
 		if retry.Sleep(ctx, pollInterval) != nil {
@@ -92,14 +92,9 @@ func (c *Client) admit(ctx context.Context, s *Status, id, addr string, progress
 	}
 }
 
-// joinCommand tells an operator how to start a new node. The client does not know whether its dialer uses TLS.
-func (c *Client) joinCommand(id string) string {
-	return fmt.Sprintf("dfs join, or in a plain cluster with dfs server --id %s --join %s", id, c.seedList())
-}
-
 // joinerAt returns the status of node id at addr. KindExist: another node is there. KindForeign: the node belongs to
 // another cluster.
-func (c *Client) joinerAt(ctx context.Context, id, addr string) (*raftstore.Status, error) {
+func (c *Client) joinerAt(ctx context.Context, s *Status, id, addr string) (*raftstore.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	conn, err := c.cluster.Conn(addr)
@@ -107,7 +102,7 @@ func (c *Client) joinerAt(ctx context.Context, id, addr string) (*raftstore.Stat
 		return nil, err
 	}
 	info, err := cluster.Ask(ctx, conn)
-	start := fmt.Sprintf("start node %s there on an empty data directory, with %s", id, c.joinCommand(id))
+	start := fmt.Sprintf("start node %s there on an empty data directory, with %s", id, s.joinCommand(id, c.seedList()))
 	switch {
 	case err != nil:
 		return nil, err
@@ -134,8 +129,12 @@ func (n candidate) reaches(s *Status, seeds string) error {
 	}
 	onLoopback := func(m Node) bool { return replies(m) && parse.IsLoopback(parse.Host(m.Address)) }
 	if m := find(s.Nodes, onLoopback); m != nil && !cluster.SameHost(n.address) {
+		setting := "--listen ADDRESS --insecure-listen"
+		if s.usesTLS() {
+			setting = "ADDRESS as listen and advertise in its dfs.yaml"
+		}
 		return refused(errors.KindInvalid, fmt.Sprintf("node %s has the loopback address %s, which %s cannot reach", m.ID, m.Address, n.address),
-			fmt.Sprintf("restart node %s with --listen ADDRESS --insecure-listen, and run dfs node move ADDRESS first", m.ID))
+			fmt.Sprintf("restart node %s with %s, and run dfs node move ADDRESS first", m.ID, setting))
 	}
 	return nil
 }

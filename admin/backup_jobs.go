@@ -21,6 +21,7 @@ const (
 	WarnJobFailed  WarningKind = "backup_job_failed"
 	WarnJobOverdue WarningKind = "backup_job_overdue"
 	WarnJobDamage  WarningKind = "backup_job_damage"
+	WarnJobDoubt   WarningKind = "backup_job_doubt"
 )
 
 // addJobTimeout includes the node's trial of the target.
@@ -126,7 +127,7 @@ func (s *Status) warnOfJobs(now time.Time) {
 			j.Running, next = false, jobNodeRemedy(j.Node)
 		}
 		if !j.LastGood.IsZero() {
-			good = "its last good backup is of " + j.LastGood.UTC().Format("2006-01-02 15:04 UTC")
+			good = "its last " + backupjob.Quality(*j) + " backup is of " + j.LastGood.UTC().Format("2006-01-02 15:04 UTC")
 		}
 		warn := func(kind WarningKind, cause, next string) {
 			s.Warnings = append(s.Warnings, Warning{Kind: kind, Node: j.Node, Subject: j.Name,
@@ -139,6 +140,9 @@ func (s *Status) warnOfJobs(now time.Time) {
 			warn(WarnJobOverdue, "is overdue and still running; "+good, "check the link from node "+j.Node+" to the target")
 		case j.Overdue(now):
 			warn(WarnJobOverdue, "is overdue; "+good, next)
+		}
+		if j.Doubt != "" {
+			warn(WarnJobDoubt, "prunes nothing in doubt: "+j.Doubt, "settle that, and "+next)
 		}
 		if j.Damage != "" {
 			warn(WarnJobDamage, "has found damage: "+j.Damage,

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
@@ -27,8 +28,9 @@ func (c *Client) LostFiles(ctx context.Context, progress func(FsckProgress)) (fi
 	if cause := checked.HeldBecause; cause != nil {
 		return nil, false, errors.New(errors.KindOf(cause), "the search for lost files needs a snapshot: %w", cause)
 	}
+	losses := []fsck.Kind{fsck.LostData, fsck.UnreachableData, fsck.BadPointer, fsck.BadMap}
 	for _, p := range checked.Problems {
-		if kind := fsck.Kind(p.Kind); kind == fsck.LostData || kind == fsck.UnreachableData || kind == fsck.BadPointer && p.Ino != 0 {
+		if kind := fsck.Kind(p.Kind); slices.Contains(losses, kind) && p.Ino != 0 {
 			files = append(files, LostFile{Ino: p.Ino, Path: p.Path, Unreachable: kind == fsck.UnreachableData, Text: p.Text})
 		}
 	}

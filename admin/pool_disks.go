@@ -100,7 +100,8 @@ func findDisk(pool *Pool, name string) (PoolDisk, error) {
 		for _, d := range n.Disks {
 			byID := len(prefix) >= diskPrefixMin && strings.HasPrefix(d.ID, prefix)
 			if byID || n.ID == node && d.Path == path.Clean(dir) {
-				found, places = append(found, d), append(places, fmt.Sprintf("%s (%s:%s)", d.ID, n.ID, d.Path))
+				found = append(found, d)
+				places = append(places, fmt.Sprintf("%s (%s:%s, %s)", d.ID, n.ID, d.Path, d.State))
 			}
 		}
 	}

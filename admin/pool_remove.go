@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
@@ -45,11 +46,23 @@ func (c *Client) retireDisks(ctx context.Context, id string, progress func(Event
 	switch {
 	case n == nil:
 	case n.Up:
-		_, err = c.leavePool(ctx, n, false, progress)
+		err = c.leavePoolForSuccessor(ctx, n, progress)
 	case len(n.Disks) > 0:
 		report(progress, Event{Step: StepDisksKept, Node: id})
 	}
 	return err
+}
+
+// leavePoolForSuccessor waits a little for room, because a new member can vote before it has reported its disks.
+func (c *Client) leavePoolForSuccessor(ctx context.Context, n *PoolNode, progress func(Event)) error {
+	const reportWait, pause = 10 * time.Second, 500 * time.Millisecond
+	for began := time.Now(); ; {
+		_, err := c.leavePool(ctx, n, false, progress)
+		roomMayCome := errors.Is(err, errors.KindNoSpace) && time.Since(began) < reportWait
+		if !roomMayCome || retry.Sleep(ctx, pause) != nil {
+			return err
+		}
+	}
 }
 
 // settledPool is PoolStatus, but waits until a new leader knows which nodes run.

@@ -110,9 +110,11 @@ func (s *Status) warnOfQuota(q Quota, used, limit uint64, flag, figures, raised 
 	if percent >= quotaFullPercent {
 		kind, state = WarnQuotaFull, "is full"
 	}
+	var command string
 	if q.Path != "" {
-		next = fmt.Sprintf("remove files there, or run dfs quota set --%s %s %s", flag, raised, escape.ShellWord(q.Path))
+		command = fmt.Sprintf("dfs quota set --%s %s %s%s", flag, raised, escape.ShellWord(q.Path), s.clusterFlag())
+		next = "remove files there, or run " + command
 	}
 	s.Warnings = append(s.Warnings, Warning{Kind: kind, Subject: fmt.Sprintf("%d %s", q.Inode, flag), Next: next,
-		Cause: fmt.Sprintf("a quota %s: %s are used in %s", state, figures, escape.Name(q.Name()))})
+		Cause: fmt.Sprintf("a quota %s: %s are used in %s", state, figures, escape.Name(q.Name())), Command: command})
 }

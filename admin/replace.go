@@ -33,7 +33,7 @@ func (c *Client) ReplaceNode(ctx context.Context, old, id, addr string, progress
 		return err
 	}
 	if node.is(*status.member(old)) {
-		return replacesItself(id)
+		return c.replacesItself(status, id)
 	}
 	blockers := node.blockers(status)
 	if other := find(blockers, func(m Node) bool { return m.ID != old }); other != nil {
@@ -62,9 +62,9 @@ func (c *Client) ReplaceNode(ctx context.Context, old, id, addr string, progress
 	return nil
 }
 
-func replacesItself(id string) error {
-	return errors.New(errors.KindInvalid, "node %s %w: start the new node on an empty data directory, with dfs server --join and a new id",
-		id, ErrReplacesItself)
+func (c *Client) replacesItself(s *Status, id string) error {
+	return errors.New(errors.KindInvalid, "node %s %w: start the new node under a new id on an empty data directory, with %s",
+		id, ErrReplacesItself, s.joinCommand("NEW", c.seedList()))
 }
 
 // checkReplaceable refuses an old node that is no member, or that still runs under the new node's id.
@@ -72,7 +72,7 @@ func (c *Client) checkReplaceable(s *Status, old, id string) error {
 	member := s.member(old)
 	switch {
 	case old == id && (member == nil || replies(*member)):
-		return replacesItself(id)
+		return c.replacesItself(s, id)
 	case member != nil:
 		return nil
 	}
@@ -147,9 +147,12 @@ func checkRemoval(s *Status, id string) error {
 	if member == nil || !member.Voter || member.State == StateLost || remaining >= 3 {
 		return nil
 	}
+	comeback := "for a new disk in the same machine, see: dfs node replace --help"
+	if s.usesTLS() {
+		comeback = "a machine that was reinstalled or has a new disk comes back with dfs join --replace TOKEN"
+	}
 	return refused(errors.KindInvalid, fmt.Sprintf("removing node %s would leave %d of the 3 voters that it takes to survive a failure", id, remaining),
-		"add a node first, or use --force; for a new disk in the same machine, see: dfs node replace --help; "+
-			"a reinstalled machine comes back with dfs join --replace TOKEN")
+		"add a node first, or use --force; "+comeback)
 }
 
 // remove has the leader remove a member.

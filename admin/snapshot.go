@@ -17,11 +17,13 @@ import (
 // Snapshot is a read-only version of the whole file system.
 type Snapshot struct {
 	Name      string    `json:"name"`
-	Index     uint64    `json:"index"` // in the log; its blockstore.View
-	Time      time.Time `json:"time"`  // on the leader's clock
-	UsedBytes uint64    `json:"used_bytes"`
+	Index     uint64    `json:"index"`      // in the log; its blockstore.View
+	Time      time.Time `json:"time"`       // on the leader's clock
+	UsedBytes uint64    `json:"used_bytes"` // in the store
 	// HeldBytes is the space that only this snapshot needs, and that its removal frees.
 	HeldBytes uint64 `json:"held_bytes"`
+	// PoolHeldBytes is the part of HeldBytes that lies in the pool.
+	PoolHeldBytes uint64 `json:"pool_held_bytes"`
 }
 
 // CreateSnapshot takes a snapshot that holds every operation that had returned on any mount. It waits until each
@@ -109,7 +111,8 @@ func (c *Client) findSnapshot(ctx context.Context, name string) (Snapshot, error
 
 func snapshotOf(s *snapshotpb.Snapshot) Snapshot {
 	return Snapshot{Name: s.GetName(), Index: s.GetIndex(), Time: time.Unix(0, s.GetUnixNanos()).UTC(),
-		UsedBytes: s.GetUsedBlocks() * wal.BlockSize, HeldBytes: s.GetHeldBlocks() * wal.BlockSize}
+		UsedBytes: s.GetUsedBlocks() * wal.BlockSize, HeldBytes: (s.GetHeldBlocks() + s.GetPoolHeldBlocks()) * wal.BlockSize,
+		PoolHeldBytes: s.GetPoolHeldBlocks() * wal.BlockSize}
 }
 
 // askSnapshots is callLeader for the snapshot service.

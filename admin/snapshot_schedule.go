@@ -20,8 +20,12 @@ type SnapshotSchedule struct {
 type SnapshotStatus struct {
 	Count int `json:"count"`
 	// HeldBytes is the part of the used space that only snapshots need. It is an upper bound while files are written.
-	HeldBytes uint64           `json:"held_bytes"`
-	Schedule  SnapshotSchedule `json:"schedule"`
+	HeldBytes uint64 `json:"held_bytes"`
+	// PoolHeldBytes is the part of HeldBytes that lies in the pool.
+	PoolHeldBytes uint64           `json:"pool_held_bytes"`
+	Schedule      SnapshotSchedule `json:"schedule"`
+	// WaitsUntil is set while a scheduled snapshot waits for data to move to the pool. It is taken then at the latest.
+	WaitsUntil time.Time `json:"waits_until,omitzero"`
 	// Error says why the schedule's last run failed, and FailingSince is the time of the first failure in a row.
 	Error        string    `json:"error,omitempty"`
 	FailingSince time.Time `json:"failing_since,omitzero"`
@@ -56,8 +60,12 @@ func askOverview(ctx context.Context, leader snapshotpb.SnapshotsClient) (*Snaps
 		return nil, err
 	}
 	keep := reply.GetSchedule()
-	s := &SnapshotStatus{Count: int(reply.GetCount()), HeldBytes: reply.GetHeldBlocks() * wal.BlockSize,
+	s := &SnapshotStatus{Count: int(reply.GetCount()), PoolHeldBytes: reply.GetPoolHeldBlocks() * wal.BlockSize,
 		Schedule: SnapshotSchedule{Hourly: int(keep.GetHourly()), Daily: int(keep.GetDaily()), Weekly: int(keep.GetWeekly())}}
+	s.HeldBytes = reply.GetHeldBlocks()*wal.BlockSize + s.PoolHeldBytes
+	if deadline := reply.GetWaitsUntilUnixNanos(); deadline != 0 {
+		s.WaitsUntil = time.Unix(0, deadline).UTC()
+	}
 	if f := reply.GetFailure(); f != nil {
 		s.Error, s.FailingSince = f.GetError(), time.Unix(0, f.GetSinceUnixNanos()).UTC()
 	}

@@ -13,6 +13,7 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/base/retry"
+	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/watchpb"
 )
 
@@ -75,6 +76,10 @@ type Status struct {
 	Survives *int `json:"survives,omitempty"`
 	// Faults lists what needs attention in a degraded cluster, the most urgent first.
 	Faults []Warning `json:"faults,omitempty"`
+	// Shortages says why Full is set.
+	Shortages []Warning `json:"shortages,omitempty"`
+	// Space is nil while the capacity or the state of the pool is unknown.
+	Space *Space `json:"space,omitempty"`
 	// LimitedBy is the member whose disk limits the capacity. It is empty if the disks are alike, or not the limit.
 	LimitedBy string `json:"limited_by,omitempty"`
 	// Warnings lists what is slow or will soon fail. They do not affect Verdict.
@@ -94,7 +99,9 @@ type Status struct {
 	// Leader is the leader's own report, or nil.
 	Leader *raftstore.Status `json:"-"`
 
-	watch *watchpb.OverviewResponse
+	watch    *watchpb.OverviewResponse
+	holdings *snapshotpb.Holdings // nil while space is ample, and from a leader of release 0.3
+	seeds    string               // names the cluster in suggested commands
 }
 
 // Status asks every node and judges the cluster. A cluster that is down is no error.
@@ -111,8 +118,9 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 	}
 	status := replies.status(c.seeds)
 	status.Cluster = c.cluster.ID()
+	status.seeds = c.seedList()
 	c.askLeader(ctx, status)
-	status.judge(c.seedList())
+	status.judge(status.seeds)
 	status.addWarnings(time.Now())
 	if err := c.checkHosts(ctx); err != nil {
 		status.Cause, status.Next = status.noLeader(err.Error()), ""

@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestAdviceAfterChangeOfAddress(t *testing.T) {
@@ -37,6 +39,36 @@ func TestLimitedBy(t *testing.T) {
 			r["a:1"].Space.CapacityBlocks = c.capacityGiB << 18
 			if s, err := (&fakeCluster{reports: r}).dial(t).Status(t.Context()); err != nil || s.LimitedBy != c.want {
 				t.Errorf("%+v: %+v, %v", c, s, err)
+			}
+		})
+	}
+}
+
+func TestAdviceFitsTheKindOfCluster(t *testing.T) {
+	for _, c := range []struct {
+		expires      time.Time
+		want, banned string
+	}{{want: "dfs server", banned: "dfs join"}, {expires: time.Now(), want: "dfs join", banned: "dfs server"}} {
+		synctest.Test(t, func(t *testing.T) {
+			oneSilent := healthyReports("a", "b", "c")
+			delete(oneSilent, "c:1")
+			for _, r := range []reports{oneSilent, healthyReports("a", "b")} {
+				r["a:1"].CertificateExpires = c.expires
+				client := (&fakeCluster{reports: r}).dial(t)
+				s, err := client.Status(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, advice := range []string{
+					s.Next,
+					fmt.Sprint(client.AddNode(t.Context(), "d", "d:1", nil)),
+					fmt.Sprint(client.AddNode(t.Context(), "d", "b:1", nil)),
+					fmt.Sprint(client.ReplaceNode(t.Context(), "b", "b", "b:1", nil)),
+				} {
+					if !strings.Contains(advice, c.want) || strings.Contains(advice, c.banned) {
+						t.Errorf("want only %s: %s", c.want, advice)
+					}
+				}
 			}
 		})
 	}

@@ -41,4 +41,8 @@ func (c *Client) askLeader(ctx context.Context, s *Status) {
 		asks.Go(func() { s.Quotas, _ = quotasAt(ctx, conn, false) })
 	}
 	asks.Wait()
+	if s.needsHoldings() {
+		reply, _ := snapshotpb.NewSnapshotsClient(conn).Overview(ctx, &snapshotpb.OverviewRequest{Holdings: true})
+		s.holdings = reply.GetHoldings()
+	}
 }

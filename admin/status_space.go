@@ -2,81 +2,95 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/base/room"
+	poolreport "dfs/internal/pool/report"
+	"dfs/internal/pool/table"
 	"dfs/wal"
 )
 
-const (
-	// largeFilesPercent is the part of the store that large files may fill in a cluster with a pool.
-	largeFilesPercent = 80
-	// forecastDays is how far ahead status warns that space will run out.
-	forecastDays = 14
-)
+// forecastDays is how far ahead status warns that space will run out.
+const forecastDays = 14
 
-// fullness says why writes fail with ENOSPC, and what to do. The cause is empty if they do not.
-func (s *Status) fullness() (cause, next string) {
-	space := s.Leader.Space
-	if isFull(space) {
-		cause = "the store is full, so writes fail with ENOSPC"
-		if s.Pool != nil {
-			cause += fmt.Sprintf("; pool disks do not enlarge the store, and node %s is the smallest voter", s.smallestVoter())
-		}
-		return cause, s.spaceRemedy(fullRemedy)
-	}
-	space.CapacityBlocks = space.CapacityBlocks * largeFilesPercent / 100
-	if cause, next = s.poolRefusal(); cause != "" && isFull(space) {
-		return cause + ", so writes of large files fail with ENOSPC", next
-	}
-	return "", ""
-}
+func blocksText(blocks uint64) string { return parse.SizeText(blocks * wal.BlockSize) }
 
-// poolRefusal says why the pool takes no more data, and what to do. The cause is empty if it does.
-func (s *Status) poolRefusal() (cause, next string) {
-	if !s.knowsPool() {
-		return "", ""
-	}
-	p := s.Pool
-	if margin := min(p.UsedBytes/100, fullBlocksMax*wal.BlockSize); p.Writable && p.AvailableBytes > margin {
-		return "", ""
-	}
-	if !p.Writable {
-		return "too few nodes have a working pool disk", "bring back what dfs disk ls shows as out of use, or " + addDiskRemedy
-	}
-	return "the pool is full", s.poolSpaceRemedy()
-}
-
-func (s *Status) poolSpaceRemedy() string {
-	return s.spaceRemedy("remove files, or " + addDiskRemedy)
-}
-
-// warnOfPool is silent about what the verdict reports.
-func (s *Status) warnOfPool() {
-	if !s.knowsPool() {
+// warnOfSpace is silent about what the verdict reports.
+func (s *Status) warnOfSpace() {
+	if s.Leader == nil {
 		return
 	}
-	p := s.Pool
-	if p.Work.Blocked != "" && p.Safety.DegradedSegments == 0 {
+	if p := s.Pool; s.knowsPool() && p.Work.Blocked != "" && p.Safety.DegradedSegments == 0 {
 		s.warn(WarnDrain, "", "a drain cannot finish: "+escape.FirstLine(p.Work.Blocked), s.poolSpaceRemedy())
 	}
-	cause, next := s.poolRefusal()
-	switch size := p.UsedBytes + p.AvailableBytes; {
-	case s.Full:
-	case cause != "":
-		s.warn(WarnPoolFull, "", cause+", so new data stays in the store", next)
-	case p.UsedBytes*100 >= size*fillingPercent:
-		s.warn(WarnPoolFilling, "", fmt.Sprintf("the pool is filling up: %d%% is used, and %s is left",
-			p.UsedBytes*100/size, parse.SizeText(p.AvailableBytes)), s.poolSpaceRemedy())
+	s.warnOfHolders()
+	if s.Full {
+		return
+	}
+	a := s.settled()
+	if room.Filling(a.Store.Used, a.Store.Capacity) {
+		s.warn(WarnFilling, "", fillingText(partStore, a.Store.Used, a.Store.Free()), s.spaceRemedy(fullRemedy))
+	}
+	switch p := a.Pool; {
+	case !p.Enabled:
+	case !p.TakesMoves():
+		refusal := s.poolRefusal()
+		s.warn(WarnPoolFull, "", refusal.Cause+", so new data stays in the store, where "+
+			blocksText(a.Store.Share())+" is left for it", refusal.Next)
+	case room.Filling(p.Used, p.Used+p.Available):
+		s.warn(WarnPoolFilling, "", fillingText(partPool, p.Used, p.Available), s.poolSpaceRemedy())
+	}
+	s.warnOfOutage()
+	s.warnOfGrowth(a)
+}
+
+func fillingText(part string, used, left uint64) string {
+	return fmt.Sprintf("the %s is filling up: %d%% is used, and %s is left", part, used*100/(used+left), blocksText(left))
+}
+
+// lastingStore returns the settled and grown store, without the data that is on its way to the pool.
+func (s *Status) lastingStore() room.Store {
+	a := s.settled()
+	a.Store = s.grown(a.Store)
+	if !a.Pool.TakesMoves() {
+		return a.Store
+	}
+	live := a.Store.Used - blocksOf(s.holdings.GetStore())
+	a.Store.Used -= min(live, s.Pool.Work.MoveBytes/wal.BlockSize)
+	return a.Store
+}
+
+// outageRoom returns what can be written after one more failure, if that failure stops the pool and the room is scarce.
+func (s *Status) outageRoom() (blocks uint64, scarce bool) {
+	if s.Survives == nil || *s.Survives == 0 || !s.account().Pool.TakesMoves() {
+		return 0, false
+	}
+	takesData := func(d poolreport.Disk) bool { return d.State == poolreport.OK || d.State == poolreport.Full }
+	nodes := 0
+	for _, n := range s.Pool.Nodes {
+		if slices.ContainsFunc(n.Disks, takesData) {
+			nodes++
+		}
+	}
+	store := s.lastingStore()
+	crowded := store.Crowded() || s.storeHolding().exceeded()
+	return store.Share(), nodes-*s.Survives < table.CopiesMin && crowded
+}
+
+// warnOfOutage leaves a store that snapshots have crowded to their warning.
+func (s *Status) warnOfOutage() {
+	if left, scarce := s.outageRoom(); scarce && !s.storeHolding().exceeded() {
+		s.warn(WarnOutage, "", "while a node with pool disks is down, new data stays in the store, where only "+
+			blocksText(left)+" is left for it",
+			s.spaceRemedy("remove files from the store, such as small ones, or on a further node "+addDiskRemedy))
 	}
 }
 
 // warnOfGrowth reports the parts that will be full within forecastDays.
-func (s *Status) warnOfGrowth() {
-	if s.Leader == nil || s.Full {
-		return
-	}
+func (s *Status) warnOfGrowth(a room.Account) {
 	forecast := func(part string, leftBytes, bytesPerDay uint64, next string) {
 		if leftBytes/forecastDays >= bytesPerDay {
 			return
@@ -86,11 +100,10 @@ func (s *Status) warnOfGrowth() {
 			Cause: fmt.Sprintf("the %s will be full in about %s: it grows by %s a day, and %s is left",
 				part, days(left), parse.SizeText(bytesPerDay), parse.SizeText(leftBytes))})
 	}
-	if space := s.Leader.Space; space.CapacityBlocks > space.UsedBlocks {
-		forecast("store", (space.CapacityBlocks-space.UsedBlocks)*wal.BlockSize, s.watch.GetStoreBytesPerDay(),
-			s.spaceRemedy(fullRemedy))
+	if free := s.grown(a.Store).Free(); free > 0 {
+		forecast(partStore, free*wal.BlockSize, s.watch.GetStoreBytesPerDay(), s.spaceRemedy(fullRemedy))
 	}
-	if refusal, _ := s.poolRefusal(); s.knowsPool() && refusal == "" {
-		forecast("pool", s.Pool.AvailableBytes, s.watch.GetPoolBytesPerDay(), s.poolSpaceRemedy())
+	if a.Pool.TakesMoves() {
+		forecast(partPool, a.Pool.Available*wal.BlockSize, s.watch.GetPoolBytesPerDay(), s.poolSpaceRemedy())
 	}
 }

@@ -62,6 +62,7 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
+// Reservations do not count, because the leader recalls them before it refuses a write.
 func TestIsFull(t *testing.T) {
 	const gib = 1 << 18
 	for space, want := range map[blockstore.Space]bool{
@@ -70,11 +71,15 @@ func TestIsFull(t *testing.T) {
 		{CapacityBlocks: 4096, UsedBlocks: 3900}:                                       true,
 		{CapacityBlocks: 4096, UsedBlocks: 5000}:                                       true,
 		{CapacityBlocks: 100 * gib, UsedBlocks: 99 * gib}:                              false,
-		{CapacityBlocks: 100 * gib, UsedBlocks: 99 * gib, ReservedBlocks: gib}:         true,
+		{CapacityBlocks: 100 * gib, UsedBlocks: 100*gib - 1000}:                        true,
+		{CapacityBlocks: 100 * gib, UsedBlocks: 99 * gib, ReservedBlocks: gib}:         false,
 		{CapacityBlocks: 10000 * gib, UsedBlocks: 9990 * gib, ReservedBlocks: gib / 4}: false,
 	} {
-		if got := isFull(space); got != want {
-			t.Errorf("%+v: full is %t", space, got)
+		s := &Status{Leader: healthyReports("a")["a:1"]}
+		s.Leader.Space = space
+		s.judgeSpace()
+		if s.Full != want {
+			t.Errorf("%+v: full is %t", space, s.Full)
 		}
 	}
 }

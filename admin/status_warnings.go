@@ -10,7 +10,6 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/base/stats"
-	"dfs/wal"
 )
 
 // WarningKind names a condition for programs.
@@ -31,6 +30,8 @@ const (
 	WarnDrain       WarningKind = "drain_blocked"
 	WarnRunningOut  WarningKind = "running_out"
 	WarnNotify      WarningKind = "notification"
+	WarnSnapshots   WarningKind = "snapshots_filling" // its Subject is "store" or "pool"
+	WarnOutage      WarningKind = "no_outage_room"
 )
 
 // Warning is a condition that slows the cluster or will become a failure. It does not affect the verdict.
@@ -43,13 +44,14 @@ type Warning struct {
 	// Subject tells apart the conditions of one kind on one node, such as two disks. Notifications take a condition
 	// with the same Kind, Node and Subject for the same problem.
 	Subject string `json:"subject,omitempty"`
+	// Command is the shell line at the end of Next, if that makes room and has nothing to fill in.
+	Command string `json:"command,omitempty"`
 }
 
 // The thresholds of the warnings.
 const (
 	streakCountMin    = 2
 	streakTimeMin     = 3 * time.Second
-	fillingPercent    = 85
 	diskFreeBytesMin  = 256 << 20
 	day               = 24 * time.Hour
 	certificateNotice = 30 * day
@@ -63,14 +65,13 @@ func lasts(s stats.Slow) bool { return s.Count >= streakCountMin && s.Time >= st
 func (s *Status) addWarnings(now time.Time) {
 	for _, n := range filter(s.Nodes, replies) {
 		s.warnOfDisk(n)
+		s.warnOfRoom(n)
 		s.warnOfLinks(n)
 		s.warnOfLag(n)
 		s.warnOfCertificate(n, now)
 	}
-	s.warnOfFilling()
-	s.warnOfPool()
+	s.warnOfSpace()
 	s.warnOfQuotas()
-	s.warnOfGrowth()
 	s.warnOfSnapshots(now)
 	s.warnOfJobs(now)
 	s.warnOfTargets()
@@ -100,10 +101,6 @@ func (s *Status) warnOfDisk(n Node) {
 	if cause := n.Details.Repairs.ScrubError; cause != "" {
 		s.warn(WarnScrub, n.ID, fmt.Sprintf("the scrub of node %s has failed: %s", n.ID, escape.FirstLine(cause)),
 			"check that disk (dmesg), and with all nodes up run dfs scrub --node "+n.ID)
-	}
-	if free := n.Details.DeviceFreeBytes; n.Details.DeviceUsedBytes > 0 && free < diskFreeBytesMin {
-		s.warn(WarnFilling, n.ID, fmt.Sprintf("the disk of node %s has only %s free, and a node stops when its disk is full",
-			n.ID, parse.SizeText(free)), "free space on that disk, or move to a larger one with dfs node replace")
 	}
 }
 
@@ -151,12 +148,17 @@ func (s *Status) warnOfLag(n Node) {
 	overworked := s.Leader.Stats != nil && !lasts(own.SlowSync) && slices.ContainsFunc(s.Leader.Stats.Peers, func(p raftstore.PeerStats) bool {
 		return string(p.Node) == n.ID && lasts(p.Slow) && isSlowReceiver(&n, p.Slow)
 	})
-	switch cause := fmt.Sprintf("node %s lags by %d log entries", n.ID, *n.Lag); {
-	case overworked:
-		s.warn(WarnLagging, n.ID, fmt.Sprintf("%s, and takes %v to store each request", cause, rounded(own.SlowIntake.Mean())),
-			"look for other load on its processors and its disk (top, iostat -x)")
-	case *n.Lag > LagMax:
-		s.warn(WarnLagging, n.ID, cause, "if the lag does not shrink, run dfs doctor on that node")
+	var symptoms []string
+	next := "if the lag does not shrink, run dfs doctor on that node"
+	if *n.Lag > LagMax {
+		symptoms = append(symptoms, fmt.Sprintf("lags by %d log entries", *n.Lag))
+	}
+	if overworked {
+		symptoms = append(symptoms, fmt.Sprintf("takes %v to store each request", rounded(own.SlowIntake.Mean())))
+		next = "look for other load on its processors and its disk (top, iostat -x)"
+	}
+	if len(symptoms) > 0 {
+		s.warn(WarnLagging, n.ID, "node "+n.ID+" "+strings.Join(symptoms, ", and "), next)
 	}
 }
 
@@ -165,24 +167,6 @@ func (s *Status) warnOfCertificate(n Node, now time.Time) {
 		s.warn(WarnCertificate, n.ID, fmt.Sprintf("the certificate of node %s expires in %s, on %s", n.ID, days(end.Sub(now)),
 			end.UTC().Format(time.DateOnly)), "a node renews its own certificate, so read its log for the reason, and check its clock")
 	}
-}
-
-// warnOfFilling is silent about a full store, which the verdict reports.
-func (s *Status) warnOfFilling() {
-	if s.Leader == nil || s.Full {
-		return
-	}
-	used, capacity := s.Leader.Space.UsedBlocks, s.Leader.Space.CapacityBlocks
-	if capacity == 0 || used*100 < capacity*fillingPercent {
-		return
-	}
-	cause, next := fmt.Sprintf("the store is filling up: %d%% is used, and %s is left", used*100/capacity,
-		parse.SizeText((capacity-used)*wal.BlockSize)), fullRemedy
-	if s.Snapshots != nil && s.Snapshots.HeldBytes > 0 {
-		cause += "; snapshots hold " + parse.SizeText(s.Snapshots.HeldBytes)
-		next = snapshotsRemedy + next
-	}
-	s.warn(WarnFilling, "", cause, next)
 }
 
 func (s *Status) warnOfSnapshots(now time.Time) {

@@ -30,7 +30,7 @@ var warningCases = map[string]struct {
 	"leader's disk":  {func(r reports) { r["a:1"].Stats.SlowSync = crawl }, `^slow_disk a: .*takes 2s.*dfs node stepdown.*\n$`},
 	"follower's disk": {func(r reports) { slowTo(r, "b"); r["b:1"].Stats.SlowSync, r["b:1"].Stats.SlowIntake = crawl, crawl },
 		`^slow_disk b: .*\n$`},
-	"overworked follower": {func(r reports) { slowTo(r, "b"); r["b:1"].Stats.SlowIntake = crawl }, `^lagging b: .*takes 2s to store.*\n$`},
+	"overworked follower": {func(r reports) { slowTo(r, "b"); r["b:1"].Stats.SlowIntake = crawl }, `^lagging b: node b takes 2s to store.*\n$`},
 	"one link":            {func(r reports) { slowTo(r, "c") }, `^slow_link a: the link from node a to node c is slow: 1 Mbit/s.*\n$`},
 	"all links":           {func(r reports) { slowTo(r, "b", "c") }, `^slow_link a: the links from node a .*to b.*to c.*stepdown.*\n$`},
 	"link to a spinning disk": {func(r reports) {

@@ -61,6 +61,7 @@ func (s *Status) judge(seeds string) {
 		s.fault(Warning{Kind: FaultNode, Node: n.ID, Cause: n.trouble(), Next: s.remedy(n, seeds)})
 	}
 	s.judgePool(seeds)
+	s.judgeSpace()
 	s.Verdict, s.Survives = Healthy, s.survives()
 	var causes []string
 	if s.Survives != nil {
@@ -80,39 +81,11 @@ func (s *Status) judge(seeds string) {
 	default:
 		causes = slices.Insert(causes, 0, fmt.Sprintf("all %d nodes are up", len(s.Nodes)+s.storageNodes()))
 	}
-	if cause, next := s.fullness(); cause != "" {
-		s.Full, s.Next = true, cmp.Or(s.Next, next)
-		causes = slices.Insert(causes, 0, cause)
+	for i, short := range s.Shortages {
+		s.Next = cmp.Or(s.Next, short.Next)
+		causes = slices.Insert(causes, i, short.Cause)
 	}
 	s.Cause = strings.Join(causes, "; ")
-}
-
-// A store is full when less than a hundredth of it can be reserved, within these bounds.
-const (
-	fullBlocksMin = 512   // 2 MiB: more than the largest write
-	fullBlocksMax = 16384 // 64 MiB
-)
-
-const (
-	fullRemedy      = "remove files, raise --capacity, or move to larger disks with dfs node replace"
-	snapshotsRemedy = "remove snapshots (see dfs snapshot ls), "
-)
-
-// spaceRemedy completes advice on gaining space. Removing files frees nothing while a snapshot contains them.
-func (s *Status) spaceRemedy(next string) string {
-	if s.Snapshots != nil && s.Snapshots.Count > 0 {
-		return snapshotsRemedy + next
-	}
-	return next
-}
-
-// isFull reports whether the store has no room left. Mounts reserve space ahead of their writes, so in a small store
-// that is mostly unused, reservations alone do not count.
-func isFull(space blockstore.Space) bool {
-	capacity := space.CapacityBlocks
-	margin := min(max(capacity/100, fullBlocksMin), fullBlocksMax, capacity/10)
-	reserved := min(space.ReservedBlocks, capacity/10)
-	return capacity > 0 && space.UsedBlocks+reserved+margin >= capacity
 }
 
 // majority is the number of voters that the cluster needs.
@@ -149,9 +122,12 @@ func (s *Status) tolerance() string {
 		return "one more failure can lose data"
 	case spare == 0:
 		return "one more failure stops the file system"
-	default:
-		return fmt.Sprintf("%d more may fail", *s.Survives)
 	}
+	text := fmt.Sprintf("%d more may fail", *s.Survives)
+	if left, scarce := s.outageRoom(); scarce && !s.Full {
+		text += ", but then only " + blocksText(left) + " of large files can be written"
+	}
+	return text
 }
 
 // urgency orders the states by which to repair first.
@@ -204,9 +180,9 @@ func (s *Status) remedy(n Node, seeds string) string {
 		}
 		return fmt.Sprintf("dfs node replace -c %s %s %s %s", seeds, n.ID, heir.ID, n.Address)
 	case n.State == StateFailed:
-		return fmt.Sprintf("start node %s; %s", n.ID, replaceRemedy(n, seeds))
+		return fmt.Sprintf("start node %s; %s", n.ID, s.replaceRemedy(n, seeds))
 	case n.State == StateSilent:
-		return fmt.Sprintf("start node %s; %s; %s", n.ID, moveRemedy(n.ID), replaceRemedy(n, seeds))
+		return fmt.Sprintf("start node %s; %s; %s", n.ID, moveRemedy(n.ID), s.replaceRemedy(n, seeds))
 	case hasStaleAddress(n):
 		return n.advertiseRemedy()
 	case !n.Voter:
@@ -221,9 +197,26 @@ func moveRemedy(id string) string {
 	return "if the address of " + id + " has changed, correct its advertise setting, restart it, and run dfs node move there"
 }
 
-func replaceRemedy(n Node, seeds string) string {
-	return fmt.Sprintf("if its disk is lost, run dfs join --replace there, with a token if it was reinstalled; "+
-		"in a plain cluster, start an empty node with dfs server --join and then: "+
+// usesTLS reports whether the nodes have certificates. Nodes are added and replaced by other commands then.
+func (s *Status) usesTLS() bool {
+	return slices.ContainsFunc(s.Nodes, func(n Node) bool { return replies(n) && !n.Details.CertificateExpires.IsZero() })
+}
+
+const joinWithToken = "dfs join TOKEN, after dfs token create --role node"
+
+// joinCommand is how to start a new node.
+func (s *Status) joinCommand(id, seeds string) string {
+	if s.usesTLS() {
+		return joinWithToken
+	}
+	return fmt.Sprintf("dfs server --id %s --join %s", id, seeds)
+}
+
+func (s *Status) replaceRemedy(n Node, seeds string) string {
+	if s.usesTLS() {
+		return "if its disk is lost, run dfs join --replace there, with a token if it was reinstalled"
+	}
+	return fmt.Sprintf("if its disk is lost, start an empty node with dfs server --join and then: "+
 		"dfs node replace -c %s %s NEW ADDRESS", seeds, n.ID)
 }
 
@@ -247,7 +240,10 @@ func (s *Status) addCommand(seeds string) string {
 	if n := find(s.Others, in(StateOutside)); n != nil {
 		return fmt.Sprintf("dfs node add -c %s %s %s", seeds, n.ID, n.Address)
 	}
-	return fmt.Sprintf("add a third node with dfs join; in a plain cluster, start it with dfs server --join and then: dfs node add -c %s NEW ADDRESS", seeds)
+	if s.usesTLS() {
+		return "add a third node with " + joinWithToken
+	}
+	return fmt.Sprintf("start a third node with dfs server --join and then: dfs node add -c %s NEW ADDRESS", seeds)
 }
 
 func (s *Status) noLeader(cause string) string {

@@ -24,8 +24,9 @@ const (
 )
 
 const (
-	addDiskRemedy = "add a disk with dfs disk add DIR"
-	resumeRemedy  = "dfs fsck, and then dfs pool resume"
+	addDiskRemedy   = "add a disk with dfs disk add DIR"
+	bringBackRemedy = "bring back the nodes and disks that are out of use (see dfs disk ls), and erase none of them"
+	resumeRemedy    = "dfs fsck, and then dfs pool resume"
 )
 
 // fault records a cause that degrades the cluster. The first fault supplies the next step.
@@ -43,7 +44,7 @@ func (s *Status) judgeDamage() {
 	if safety.LostBytes > 0 {
 		s.Critical = true
 		s.fault(Warning{Kind: FaultLost, Cause: parse.SizeText(safety.LostBytes) + " of file data is lost",
-			Next: "dfs pool status --lost names the files; restore them from a backup, or remove them"})
+			Next: s.lostDataRemedy()})
 	}
 	if safety.Stopped != "" {
 		s.Critical = true
@@ -54,8 +55,17 @@ func (s *Status) judgeDamage() {
 		s.Critical = true
 		s.fault(Warning{Kind: FaultUnreachable,
 			Cause: parse.SizeText(safety.UnreachableBytes) + " of file data is only on disks that do not work now",
-			Next:  "bring back the nodes and disks that are out of use (see dfs disk ls), and erase none of them"})
+			Next:  bringBackRemedy})
 	}
+}
+
+func (s *Status) lostDataRemedy() string {
+	for _, n := range s.Pool.Nodes {
+		if slices.ContainsFunc(n.Disks, func(d poolreport.Disk) bool { return d.State == poolreport.Refused }) {
+			return fmt.Sprintf("a refused disk of node %s may have that data, so do not erase it; see dfs disk ls", n.ID)
+		}
+	}
+	return "dfs pool status --lost names the files; restore them from a backup, or remove them"
 }
 
 // judgePool records the other faults of the pool.
@@ -69,24 +79,34 @@ func (s *Status) judgePool(seeds string) {
 		return
 	}
 	for _, n := range s.Pool.Nodes {
-		s.judgePoolNode(n)
+		s.judgePoolNode(n, s.diskCommands(n.ID, seeds))
 	}
 	if s.Pool.Safety.Recovered {
 		s.fault(Warning{Kind: FaultRecovered, Cause: "the pool frees no space since the cluster was recovered",
 			Next: "start every node that has disks; run " + resumeRemedy})
 	}
 	if s.Pool.Safety.DegradedSegments > 0 {
-		if s.Pool.Work.Blocked != "" {
-			wait = addDiskRemedy + "; each copy needs a node of its own"
-		}
-		s.fault(Warning{Kind: FaultCopies, Cause: "some data lacks copies, and " + healingText(s.Pool.Work), Next: wait})
+		s.judgeCopies(wait)
 	}
 }
 
-func (s *Status) judgePoolNode(n poolreport.Node) {
+func (s *Status) judgeCopies(wait string) {
+	healing, next := healingText(s.Pool.Work), wait
+	switch safety := s.Pool.Safety; {
+	case safety.UnreachableBytes > 0:
+		healing, next = "healing cannot finish until a disk with that data works", bringBackRemedy
+	case s.Pool.Work.Blocked != "":
+		next = addDiskRemedy + "; each copy needs a node of its own"
+	case safety.LostBytes > 0:
+		healing, next = "healing cannot finish while files have lost data", s.lostDataRemedy()
+	}
+	s.fault(Warning{Kind: FaultCopies, Cause: "some data lacks copies, and " + healing, Next: next})
+}
+
+func (s *Status) judgePoolNode(n poolreport.Node, commands diskCommands) {
 	if n.Up {
 		for _, d := range n.Disks {
-			s.judgeDisk(n.ID, d)
+			s.judgeDisk(n, d, commands)
 		}
 		return
 	}
@@ -94,33 +114,12 @@ func (s *Status) judgePoolNode(n poolreport.Node) {
 		return
 	}
 	f := Warning{Kind: FaultNode, Node: n.ID, Cause: fmt.Sprintf("node %s does not report on its disks", n.ID),
-		Next: "read the log of node " + n.ID}
+		Next: "if its data directory is new, mount its disks, and " + commands.add(n.Disks...)}
 	if s.member(n.ID) == nil {
 		f.Cause = fmt.Sprintf("storage node %s has been silent for %s", n.ID, spanText(n.SilentSeconds))
 		f.Next = fmt.Sprintf("start node %s; if it is gone for good: dfs node remove %[1]s", n.ID)
 	}
 	s.fault(f)
-}
-
-// judgeDisk leaves the disk's path and error to dfs disk ls, because the console hides a text from its first path on.
-func (s *Status) judgeDisk(node string, d poolreport.Disk) {
-	var trouble, first string
-	switch d.State {
-	case poolreport.Failed:
-		trouble, first = "has failed", "check it (dmesg)"
-	case poolreport.Hanging:
-		trouble, first = "hangs", "check it and its cable (dmesg)"
-	case poolreport.Missing, poolreport.Offline:
-		trouble, first = "is missing", "mount it again"
-	case poolreport.Refused:
-		trouble, first = "is a clone, or belongs to another cluster", "mount the right disk there"
-	default:
-		return
-	}
-	s.fault(Warning{Kind: FaultDisk, Node: node, Subject: d.ID,
-		Cause: fmt.Sprintf("disk %s of node %s %s", d.ID, node, trouble),
-		Next: fmt.Sprintf("find the disk with dfs disk ls, and %s; to replace it, %s, and run dfs disk forget %s",
-			first, addDiskRemedy, d.ID)})
 }
 
 func healingText(w poolreport.Work) string {

@@ -32,7 +32,7 @@ func newPooledCluster() *pooledCluster {
 		AvailableBytes: 140 << 30, Safety: poolreport.Safety{Survives: 2}}}
 	for _, id := range []string{"a", "b", "c", "s"} {
 		p.Nodes = append(p.Nodes, poolreport.Node{ID: id, Up: true, Storage: id == "s",
-			Disks: []poolreport.Disk{{ID: "d" + id, State: poolreport.OK}}})
+			Disks: []poolreport.Disk{{ID: "d" + id, Path: "/my disk", State: poolreport.OK}}})
 	}
 	p.reports = healthyReports("a", "b", "c")
 	p.reports["a:1"].ActiveFeatures = blockstore.FeatureCatalog | blockstore.FeaturePool
@@ -60,7 +60,16 @@ var poolVerdictCases = map[string]struct {
 	"failed disk": {func(p *pooledCluster) {
 		p.Nodes[1].Disks[0].State, p.Safety = poolreport.Failed, poolreport.Safety{DegradedSegments: 3}
 		p.Work = poolreport.Work{HealBytes: 3 << 30, HealSeconds: 600}
-	}, `^degraded: one more failure can lose data; disk db of node b has failed; .*3.0 GiB will take about 10 minutes.*forget db$`},
+	}, `^degraded: one more failure can lose data; disk db of node b has failed; .*3.0 GiB will take about 10 minutes.*` +
+		`forget db.*on b, run: dfs disk add '/my disk'.*$`},
+	"a member without its list of disks": {func(p *pooledCluster) { p.Nodes[1].Up = false },
+		`node b does not report on its disks.*on b, run: dfs disk add '/my disk'`},
+	"nothing to heal from": {func(p *pooledCluster) { p.Safety.UnreachableBytes, p.Safety.DegradedSegments = 1, 1 },
+		`healing cannot finish until a disk with that data works`},
+	"lost data and a refused disk": {func(p *pooledCluster) {
+		p.Safety = poolreport.Safety{LostBytes: 1, DegradedSegments: 1}
+		p.Nodes[1].Disks[0].State = poolreport.Refused
+	}, `healing cannot finish.*Next: a refused disk of node b may have that data`},
 	"draining disk": {func(p *pooledCluster) { p.Nodes[1].Disks[0].State = poolreport.Draining }, `^healthy.*$`},
 	"silent storage node": {func(p *pooledCluster) {
 		p.Nodes[3].Up, p.Nodes[3].SilentSeconds, p.Safety.DegradedSegments, p.Work.HealStartsInSeconds = false, 60, 1, 540

@@ -10,6 +10,7 @@ import (
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/room"
 )
 
 // Linux's fallocate modes and lseek's whences.
@@ -31,14 +32,14 @@ func (s *Server) Allocate(ctx context.Context, id Handle, off, length uint64, mo
 	if err := h.mayAllocate(off, length, mode); err != nil {
 		return err
 	}
-	if err := h.takeLostWrite(); err != nil {
-		return err
-	}
 	a := &allocation{from: off, to: off + length, at: off, mode: mode} // again, it goes on where it was: others may have written before that
 	if part, ok := partDone(ctx); ok {
 		a.at = max(a.at, part.At)
 	}
 	err = s.doThrough(ctx, h, func(ss *session) error {
+		if err := h.takeLostWrite(); err != nil {
+			return err
+		}
 		err := ss.allocateSteps(ctx, h, a)
 		if err != nil && !isSessionEnd(err) {
 			ss.dropAllocated(h.hold(ss), pagecoherence.Span{From: off, To: off + length})
@@ -67,6 +68,7 @@ type allocation struct {
 	mode     uint32
 	done     bool
 	pooled   bool // the blocks count against the pool
+	large    bool // beyond the session's credit, so other mounts must see it at once
 	room     admission
 }
 
@@ -90,6 +92,9 @@ func (ss *session) allocateSteps(ctx context.Context, h *handle, a *allocation) 
 		})
 		if err == errAwaitRoom {
 			err = a.room.await(ctx, ss, h.ino)
+		}
+		if a.done && a.large && err == nil {
+			return ss.flushNode(ctx, n)
 		}
 		if a.done || err != nil && !stderrors.Is(err, errUnfinished) {
 			return err
@@ -123,10 +128,13 @@ func (ss *session) allocateNext(ctx context.Context, n *node, a *allocation, kil
 	}
 	const windowBytes = contents.WindowBlocks * blockSize
 	stop := min(a.to, (a.at/windowBytes+1)*windowBytes)
-	if !a.pooled && a.mode&fallocPunchHole == 0 {
-		if _, err := a.room.take(ctx, ss, n, a.at, stop, true); err != nil {
-			return err
-		}
+	if a.pooled {
+		err = a.room.takeZeros(ctx, ss, n, a.at, stop)
+	} else if a.mode&fallocPunchHole == 0 {
+		_, err = a.room.take(ctx, ss, n, a.at, stop, true)
+	}
+	if err != nil {
+		return err
 	}
 	if err := ss.allocateStep(ctx, n, a, stop, killPriv); err != nil {
 		return err
@@ -190,7 +198,7 @@ func (ss *session) roomFor(ctx context.Context, in *layout.Inode, blocks uint64)
 		if err != nil {
 			return ss.waited(ctx, err, "asking for the space")
 		}
-		free := sp.CapacityBlocks - min(sp.CapacityBlocks, sp.UsedBlocks)
+		free := room.Store{Capacity: sp.CapacityBlocks, Used: sp.UsedBlocks}.Free()
 		if blocks-have <= free {
 			return nil
 		}

@@ -201,6 +201,11 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 		if err := ss.maySetAttr(ctx, c, n, in, hd, a); err != nil {
 			return err
 		}
+		if grows := a.Size != nil && *a.Size > in.Size; grows && hd != nil {
+			if err := hd.takeLostWrite(); err != nil {
+				return err
+			}
+		}
 		if err := ss.setAttr(ctx, c, n, a); err != nil {
 			return err
 		}

@@ -138,7 +138,7 @@ func TestPoolRevokeOfAStream(t *testing.T) {
 
 func TestPoolStreamsShareABoundedQueue(t *testing.T) {
 	withStream(t, func(t *testing.T, f *pooledFile) {
-		f.delayPuts(time.Second)
+		f.delayPuts(700 * time.Millisecond) // a batch at the end of a grant takes two Puts, which must not be a stall
 		var writers sync.WaitGroup
 		for i := range 24 {
 			_, h := f.create(RootIno, strconv.Itoa(i))

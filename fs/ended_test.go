@@ -26,7 +26,7 @@ func (s *closingStore) Read(context.Context, []blockstore.ReadSpan, uint64) ([]b
 }
 
 // TestCopyOverSessionEnd: a copy whose first part is lost with the session ends short, without an error, as a write does that the kernel has split. The program goes on, and
-// must hear of the loss at its close or fsync.
+// must hear of the loss before it leaves a hole, and at its close or fsync.
 func TestCopyOverSessionEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1<<20)
@@ -52,7 +52,8 @@ func TestCopyOverSessionEnd(t *testing.T) {
 		w.attach(b)
 		defer time.Sleep(time.Second) // the old session is buried
 		b.must(<-copied)
-		b.write(to, "the rest", copyStep)
+		_, err := b.Write(ctx, to, []byte("the rest"), copyStep, false)
+		want(t, "the write of the rest", err, syscall.EIO)
 		want(t, "close", b.Flush(ctx, to, 0), syscall.EIO)
 		want(t, "fsync", b.Fsync(ctx, to, false), syscall.EIO)
 		want(t, "fsync, the loss having been told", b.Fsync(ctx, to, false), 0)

@@ -1,10 +1,17 @@
 package fs
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync"
+	"time"
+
+	"dfs/internal/base/retry"
 )
+
+// forgetWait is the longest that statfs waits for the kernel to forget removed files.
+const forgetWait = time.Second
 
 // knownTable holds the inodes that lost their last name through this server's kernel and that it has not forgotten yet: directories
 // removed, inodes replaced by a rename, files unlinked while open. They are orphans that nobody needs to have open any more: a process may have one
@@ -12,6 +19,8 @@ import (
 type knownTable struct {
 	mu  sync.Mutex
 	set map[uint64]struct{}
+	// awaited has those with data, until the reaper has them or a statfs has waited for them in vain.
+	awaited map[uint64]struct{}
 }
 
 // note adds ino if the tx, committed, left it to the kernel. The inode is locked exclusive.
@@ -23,8 +32,43 @@ func (k *knownTable) note(t *tx, ino uint64) {
 	defer k.mu.Unlock()
 	if k.set == nil {
 		k.set = map[uint64]struct{}{}
+		k.awaited = map[uint64]struct{}{}
 	}
 	k.set[ino] = struct{}{}
+	hasData := func(ti txInode) bool { return ti.n.ino == ino && ti.new.IsRegular() && ti.new.Blocks > 0 }
+	if slices.ContainsFunc(t.inodes, hasData) {
+		k.awaited[ino] = struct{}{}
+	}
+}
+
+// awaitForgotten waits until the reaper has the removed files that are not open. The call that drops a file's last
+// reference only queues the FORGET (fuse_evict_inode), so the program's next request may overtake it.
+func (k *knownTable) awaitForgotten(ctx context.Context, isOpen func(ino uint64) bool) {
+	k.mu.Lock()
+	files := slices.Collect(maps.Keys(k.awaited))
+	k.mu.Unlock()
+	began := time.Now()
+	backoff := retry.Backoff{Min: 50 * time.Microsecond, Max: 10 * time.Millisecond}
+	for _, ino := range slices.DeleteFunc(files, isOpen) {
+		for k.isAwaited(ino) {
+			if time.Since(began) >= forgetWait || backoff.Wait(ctx) != nil {
+				k.endWait(ino)
+			}
+		}
+	}
+}
+
+func (k *knownTable) isAwaited(ino uint64) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	_, ok := k.awaited[ino]
+	return ok
+}
+
+func (k *knownTable) endWait(ino uint64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.awaited, ino)
 }
 
 func (k *knownTable) has(ino uint64) bool {
@@ -58,11 +102,13 @@ func (s *Server) unknown(ino uint64) bool {
 	if s.handles.isOpen(ino) || s.calls.knows(Ino(ino)) {
 		return false
 	}
+	s.known.endWait(ino)
 	return s.known.remove(ino)
 }
 
 // Forgotten frees an unlinked inode that the kernel has let go of, in the background.
 func (s *Server) Forgotten(ino Ino) {
+	defer s.known.endWait(uint64(ino))
 	if !s.known.remove(uint64(ino)) || s.handles.isOpen(uint64(ino)) {
 		return
 	}

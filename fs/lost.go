@@ -67,11 +67,12 @@ type loss uint8
 
 const (
 	lossAtWrite   loss = 1 << iota // the next write
+	lossAtSplit                    // a write before that one, whose error the kernel may turn into a short count
 	lossAtRelease                  // the release, unless a close comes first
 	lossAtSync                     // the next fsync, and each close before it
 
 	lossNone   loss = 0
-	lossUntold      = lossAtWrite | lossAtRelease | lossAtSync
+	lossUntold      = lossAtWrite | lossAtSplit | lossAtRelease | lossAtSync
 )
 
 // tellLost returns the report of lost data if it is due at this call, after which it is due no more at those in `ends`.
@@ -88,10 +89,32 @@ func (h *handle) tellLost(at, ends loss) error {
 	return errLost()
 }
 
-// takeLostWrite returns what a write through h is to report of lost data, once a descriptor.
-func (h *handle) takeLostWrite() error { return h.tellLost(lossAtWrite, lossAtWrite) }
+// takeLostWrite returns what a change of the contents through h is to report of lost data, once a descriptor. It must
+// be called under the session that makes the change, because the one before may have ended while the call waited.
+func (h *handle) takeLostWrite() error { return h.tellLost(lossAtWrite, lossAtWrite|lossAtSplit) }
 
-// takeLostSync is the same for an fsync, which also reports what was lost before the file was opened. A thin client's numbered request is done
+// tellLostWrite is takeLostWrite for a write at off, whose error may not reach the program:
+//
+//  1. The kernel splits a write(2) into requests (fuse_perform_write), and a later one of them fails.
+//  2. The program gets a short count, and writes the rest. That write must fail too, or it would follow a hole.
+//
+// A copy never ends the report, because libraries fall back to write(2) when copy_file_range fails.
+func (h *handle) tellLostWrite(off uint64, w writing) error {
+	if w.copied > 0 {
+		return h.tellLost(lossAtWrite, lossNone)
+	}
+	first := h.tellLost(lossAtSplit, lossAtSplit)
+	if mayBeSplit := off > 0 || w.atEnd; !mayBeSplit {
+		_ = h.takeLostWrite() // a program that starts again needs no second report
+		return first
+	}
+	if first != nil {
+		return first
+	}
+	return h.takeLostWrite()
+}
+
+// takeLostSync is takeLostWrite for an fsync, which also reports what was lost before the file was opened. A thin client's numbered request is done
 // again, and what it was answered before is durable: it has lost nothing.
 func (s *Server) takeLostSync(ctx context.Context, h *handle) error {
 	err := h.tellLost(lossAtSync, lossUntold)

@@ -78,6 +78,14 @@ func (f movingFile) Copy(ctx context.Context, piece uint64, rewrite bool) (move 
 		move, err = f.n.data.BeginMove(ctx, in, piece, rewrite)
 		return err
 	})
+	complete := false
+	if move != nil && err == nil {
+		complete, err = move.ReadPooled(ctx)
+	}
+	if move != nil && !complete {
+		move.Close()
+		return nil, err
+	}
 	return move, err
 }
 

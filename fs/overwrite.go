@@ -2,15 +2,18 @@ package fs
 
 import (
 	"context"
+	"slices"
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/space"
+	"dfs/fs/layout"
+	"dfs/internal/base/room"
 )
 
 // admitOverwrites takes room for the blocks that the assembled operation writes beyond those that it allocates.
 func (t *tx) admitOverwrites(ctx context.Context, delta int64) error {
 	ss := t.ss
-	t.overwrite = space.Overwrite{Blocks: t.op.BlocksWritten() - max(0, delta), Removal: t.removes(delta)}
+	t.overwrite = space.Overwrite{Blocks: t.op.BlocksWritten() - max(0, delta), Beyond: t.beyondCapacity(delta)}
 	if ss.overwrites.TryTake(t.overwrite) {
 		return nil
 	}
@@ -22,16 +25,23 @@ func (t *tx) admitOverwrites(ctx context.Context, delta int64) error {
 	return ss.waited(ctx, ss.overwrites.Take(bctx, t.overwrite), "waiting for room to overwrite blocks")
 }
 
-// removes reports whether the operation frees blocks, removes a name or changes the orphan list. A move does not count.
-func (t *tx) removes(delta int64) bool {
-	if delta < 0 || t.needed {
-		return t.adopts == nil
+// beyondCapacity returns the operation's part of the allowance for work that makes room.
+func (t *tx) beyondCapacity(delta int64) int64 {
+	switch {
+	case t.adopts != nil:
+		return room.MoveSteps
+	case delta < 0, t.needed, len(t.orph) > 0, slices.ContainsFunc(t.inodes, txInode.shrinks):
+		return room.RemovalSteps
 	}
-	for i := range t.inodes {
-		if ti := &t.inodes[i]; ti.old != nil && (ti.new.Nlink < ti.old.Nlink ||
-			ti.old.MapPages > 0 && contents.DataBlocks(ti.new) < contents.DataBlocks(ti.old)) {
-			return true
-		}
+	return 0
+}
+
+// shrinks reports whether the inode loses a name or pooled blocks, or begins or ends a truncation in steps.
+func (ti txInode) shrinks() bool {
+	if ti.old == nil {
+		return false
 	}
-	return len(t.orph) > 0
+	losesPooled := ti.old.MapPages > 0 && contents.DataBlocks(ti.new) < contents.DataBlocks(ti.old)
+	truncates := (ti.old.Flags^ti.new.Flags)&layout.FlagTruncating != 0 || ti.new.Freeing()
+	return ti.new.Nlink < ti.old.Nlink || losesPooled || truncates
 }

@@ -10,6 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/retry"
+	"dfs/internal/base/room"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
@@ -123,10 +124,12 @@ func TestPoolCountsAllocations(t *testing.T) {
 	})
 }
 
-// heldStore is a store that snapshots have filled.
+// heldStore is a store that snapshots have filled, and in which moves have used their allowance.
 type heldStore struct{ *fstest.Store }
 
-func (heldStore) Headroom() blockstore.Headroom { return blockstore.Headroom{Window: 256} }
+func (heldStore) Headroom() blockstore.Headroom {
+	return blockstore.Headroom{Window: 256, Free: -room.MoveSteps}
+}
 
 func TestPoolMoveIsNoRemoval(t *testing.T) {
 	withMoved(t, func(t *testing.T, f *pooledFile) {

@@ -177,7 +177,9 @@ func (s *Server) StatFSAt(ctx context.Context, _ *Caller, ino Ino) (StatFS, erro
 	err = s.query(ctx, func(ss *session) error {
 		tree, err := ss.treeOf(ctx, uint64(ino))
 		if tree != 0 {
+			growth := ss.unreported.growth(ss.be.Log.Durable(), tree)
 			room, _, err = ss.quotaRoom(ctx, tree)
+			room.Free = room.Free.Minus(growth).Positive()
 		}
 		return err
 	})

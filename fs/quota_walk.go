@@ -116,17 +116,23 @@ func (ss *session) labelEntry(ctx context.Context, dir uint64, e DirEntry) error
 		return err
 	}
 	defer p.unlock()
-	if now, err := ss.find(ctx, p.of(dir), e.Name); err != nil || now.Ino != ino {
-		return err
-	}
-	tree := p.of(dir).in.Load().Tree()
-	in, err := ss.load(ctx, p.of(ino))
-	if err != nil || in.Quota.Within == tree {
-		return err
-	}
 	t := ss.newTx()
 	defer t.done()
+	_, err := t.commitLabel(ctx, p.of(dir), e.Name, p.of(ino))
+	return err
+}
+
+// commitLabel gives n the tree of dir, if name still leads to n. It reports whether the label had to change.
+func (t *tx) commitLabel(ctx context.Context, dir *node, name string, n *node) (bool, error) {
+	if now, err := t.ss.find(ctx, dir, name); err != nil || now.Ino != n.ino {
+		return false, err
+	}
+	tree := dir.in.Load().Tree()
+	in, err := t.ss.load(ctx, n)
+	if err != nil || in.Quota.Within == tree {
+		return false, err
+	}
 	t.bill.Exempt = true
-	relabel(t.edit(p.of(ino)), tree, in.Quota.Limit)
-	return t.commit(ctx)
+	relabel(t.edit(n), tree, in.Quota.Limit)
+	return true, t.commit(ctx)
 }

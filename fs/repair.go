@@ -115,6 +115,12 @@ func (r *repair) run(ctx context.Context) (applied bool, err error) {
 		return r.dropSlot(ctx, r.Slot)
 	case fsck.PunchLost:
 		return r.punchLost(ctx, r.Slot)
+	case fsck.ClearPointers:
+		return r.clearPointers(ctx)
+	case fsck.AdjustZeros:
+		return r.adjustZeros(ctx)
+	case fsck.MoveCharge:
+		return r.moveCharge(ctx)
 	case fsck.ChargeBlocks, fsck.ChargeFiles, fsck.DeclareQuota:
 		return r.correctLedger(ctx)
 	}

@@ -6,6 +6,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
+	"dfs/wal"
 )
 
 // dropSlot drops a live slot unless its owner points to it. s.Mask has the stored blocks.
@@ -47,5 +48,46 @@ func (r *repair) punchLost(ctx context.Context, s slot.Info) (bool, error) {
 	if err := e.Discard(s.Piece, s.Mask); err != nil {
 		return false, err
 	}
+	return true, r.t.commit(ctx)
+}
+
+// clearPointers makes holes of the blocks behind the file's damaged pointers.
+func (r *repair) clearPointers(ctx context.Context) (bool, error) {
+	if _, err := r.ss.load(ctx, r.n); err != nil {
+		return false, unlessGone(err)
+	}
+	return r.ss.clearDamage(ctx, r.n, 0)
+}
+
+// clearDamage commits contents.Edit.ClearDamage. n is loaded, and locked exclusive. The flush afterwards keeps the
+// queue of direct writes from rewriting the record.
+func (ss *session) clearDamage(ctx context.Context, n *node, keep uint64) (cleared bool, err error) {
+	source := contentsSource{ss}
+	if gen := wal.Gen(n.lastGen.Load()); gen != 0 {
+		if err := source.Flush(ctx, n.ino, gen); err != nil {
+			return false, err
+		}
+	}
+	t := ss.newTx()
+	defer t.done()
+	t.needed = true
+	in := t.edit(n)
+	if changed, err := t.blocks.Edit(ctx, &n.data, in).ClearDamage(keep); err != nil || !changed {
+		return false, err
+	}
+	if visible := keep*blockSize < in.Size; visible {
+		ss.stampChange(in, true)
+	}
+	if err := t.commit(ctx); err != nil {
+		return false, err
+	}
+	n.data.Reset()
+	err = source.Flush(ctx, n.ino, t.gen)
+	return err == nil, err
+}
+
+// adjustZeros adds a difference, which stays right while mounts allocate.
+func (r *repair) adjustZeros(ctx context.Context) (bool, error) {
+	r.t.blocks.AddZeros(r.Links)
 	return true, r.t.commit(ctx)
 }

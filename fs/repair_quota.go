@@ -26,3 +26,9 @@ func (r *repair) correctLedger(ctx context.Context) (bool, error) {
 	}
 	return true, r.ss.flush(ctx, r.t.gen) // no inode has changed, so a revoke would not wait for the record
 }
+
+// moveCharge may take the file's new quota beyond its limit.
+func (r *repair) moveCharge(ctx context.Context) (bool, error) {
+	moved, err := r.t.commitLabel(ctx, r.dir, r.Name, r.n)
+	return moved, unlessGone(err)
+}

@@ -44,6 +44,7 @@ type session struct {
 	queue      *direct.Queue // is be.Log
 	quotas     quota.Leader  // nil without Options.Quotas
 	allowances *allowance.Stock
+	unreported unreported
 
 	reaper   reaper
 	sweeper  sweeper

@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"dfs/blockstore"
-	"dfs/fs/internal/mover"
 	"dfs/internal/base/errors"
 	"dfs/wal"
 )
@@ -65,7 +64,7 @@ func (ss *session) unreserve(ctx context.Context) error {
 }
 
 // reserve takes n blocks for a commit. KindNoSpace. A full store does not refuse the few blocks that are needed to
-// remove anything from it: an orphan page, or the session of a thin client.
+// remove anything from it: an orphan page, or the session of a thin client. Nor does it refuse a first write.
 func (ss *session) reserve(ctx context.Context, n int64, needed bool) error {
 	if ss.blocks.TryTake(n) {
 		return nil
@@ -78,7 +77,13 @@ func (ss *session) reserve(ctx context.Context, n int64, needed bool) error {
 	}
 	bctx, cancel = ss.bound(ctx)
 	defer cancel()
-	return ss.waited(ctx, ss.be.Store.ReserveBeyond(bctx, uint64(n)), "reserving space for a removal")
+	for got := int64(0); got < n; got += blockstore.ReserveBeyondMax {
+		if err := ss.be.Store.ReserveBeyond(bctx, uint64(min(n-got, blockstore.ReserveBeyondMax))); err != nil {
+			ss.blocks.Return(got)
+			return ss.waited(ctx, err, "reserving space beyond the capacity")
+		}
+	}
+	return nil
 }
 
 // newInode takes a fresh inode number. The caller returns one that it does not use to ss.inodes.
@@ -90,30 +95,4 @@ func (ss *session) newInode(ctx context.Context) (uint64, error) {
 	defer cancel()
 	ino, err := ss.inodes.Take(bctx)
 	return ino, ss.waited(ctx, err, "taking inode numbers")
-}
-
-// StatFS tells sizes from the counts of the store and the pool.
-func (s *Server) StatFS(ctx context.Context) (StatFS, error) {
-	var out StatFS
-	err := s.query(ctx, func(ss *session) error {
-		bctx, cancel := ss.bound(ctx)
-		defer cancel()
-		sp, err := ss.be.Store.Space(bctx)
-		if err != nil {
-			return ss.waited(ctx, err, "asking for the space")
-		}
-		used := min(sp.CapacityBlocks, sp.UsedBlocks)
-		free := sp.CapacityBlocks - used
-		// Reserved blocks are available, because the leader recalls them.
-		out = StatFS{Blocks: sp.CapacityBlocks, Free: free, Avail: free, Files: sp.CapacityBlocks, FilesFree: free}
-		if !ss.mover.Active() {
-			return nil
-		}
-		pooled, err := ss.mover.Space(bctx)
-		if pooled.Enabled {
-			out.Blocks, out.Free, out.Avail = mover.Totals(sp, pooled)
-		}
-		return ss.waited(ctx, err, "asking for the pool's space")
-	})
-	return out, err
 }

@@ -1,6 +1,7 @@
 package fs
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
 
@@ -112,6 +113,14 @@ func (ss *session) finishTruncate(ctx context.Context, n *node) error {
 	}
 	for freed := 0; freed < freeTurn; {
 		changed, done, err := ss.truncateWindow(ctx, n, &at)
+		if errors.Is(err, errors.KindCorrupt) {
+			cleared, clearErr := ss.clearDamage(ctx, n, n.in.Load().TrimFrom)
+			if cleared {
+				at = contents.Cursor{}
+				continue
+			}
+			err = cmp.Or(clearErr, err)
+		}
 		if err != nil || done {
 			return err
 		}

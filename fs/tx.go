@@ -30,7 +30,7 @@ type tx struct {
 	gen    wal.Gen
 	done_  bool
 	known  bool // its unlinked inode is left to the kernel: see knownTable
-	needed bool // for removing anything: a full store does not refuse its blocks
+	needed bool // for removing anything, or promised by fallocate: a full store does not refuse its blocks
 	past   bool // of a write past the kernel's pages that may fail yet, and be taken back
 	// completion is what it means for the thin client's request that it is part of.
 	completion completion
@@ -241,6 +241,7 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 	t.gen = gen
 	ss.allowances.Spend(&t.bill)
 	ss.orph.committed(t)
+	ss.unreported.committed(t)
 	return 0, nil
 }
 

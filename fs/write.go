@@ -1,6 +1,7 @@
 package fs
 
 import (
+	"bytes"
 	"context"
 	stderrors "errors"
 	"syscall"
@@ -50,6 +51,7 @@ type writing struct {
 	atEnd    bool
 	part     bool   // of a copy: not its end
 	copied   uint64 // of a copy: bytes done with this
+	before   []byte // the part of the piece that was written before a wait for room
 	room     admission
 }
 
@@ -57,15 +59,15 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 	if !h.mayWrite() || h.dir {
 		return 0, errors.Of(errors.KindBadHandle)
 	}
-	if err := h.takeLostWrite(); err != nil {
-		return 0, err
-	}
 	at = off
 	live := s.cur.Load()
 	for done := 0; done < len(data) || done == 0; {
 		piece := data[done:min(len(data), done+writeHold)]
 		var start uint64
 		err := s.doThrough(ctx, h, func(ss *session) (err error) {
+			if err := h.tellLostWrite(off, w); err != nil {
+				return err
+			}
 			if w.kind == IOWriteBack && (s.kernel.RefusesWriteBack(h.ino) || ss != live) {
 				return errors.New(errors.KindIO, "what was changed through a mapping before the session with the cluster ended is lost")
 			}
@@ -139,18 +141,30 @@ func (ss *session) writePiece(ctx context.Context, h *handle, data []byte, off u
 			defer n.kernel.InodeUnlocks()
 		}
 	}
-	for {
-		switch at, err = ss.writeLocked(ctx, u, pending, h, data, off, &w); {
-		case err == errAwaitRoom:
+	for done := 0; ; {
+		at, err = ss.writeLocked(ctx, u, pending, h, data[done:], off+uint64(done), &w)
+		resumable := !w.atEnd || Written(err) == 0 // an append must stay contiguous
+		switch {
+		case err == nil:
+			return at - uint64(done), nil
+		case err == errAwaitRoom, resumable && w.room.asksAgain(ctx, ss, err):
+			done += Written(err)
+			w.before = data[:done]
 			err = w.room.await(ctx, ss, h.ino)
 		case stderrors.Is(err, errUnfinished):
 			err = ss.freeBefore(ctx, ss.writeUse(h, ss.s.kernel.PageSize.LastPartial(written), w), end)
-		default:
-			return at, err
 		}
-		if err != nil {
+		if err == nil {
+			continue
+		}
+		if done == 0 {
 			return 0, err
 		}
+		if short := new(ShortWrite); stderrors.As(err, &short) {
+			done += short.Done
+			err = short.Cause
+		}
+		return 0, ss.afterSteps(ctx, off, 0, uint64(done), err)
 	}
 }
 
@@ -174,6 +188,9 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 	}
 	if !in.IsRegular() {
 		return 0, errors.Of(errors.KindInvalid)
+	}
+	if err := w.checkBefore(ctx, n, in, off); err != nil {
+		return 0, err
 	}
 	resumed := uint64(0) // bytes of an append that are there already
 	if w.atEnd {
@@ -209,6 +226,20 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 	}
 	ss.expectRevoke(n)
 	return off - resumed, ss.answer(ctx, true)
+}
+
+// checkBefore lets a write go on at off only if its first part has survived the wait for room, during which the file was
+// unlocked. Otherwise the write ends short, because a complete one must be atomic. A mapping has no such promise.
+func (w *writing) checkBefore(ctx context.Context, n *node, in *layout.Inode, off uint64) error {
+	if len(w.before) == 0 || w.kind == IOWriteBack {
+		return nil
+	}
+	now := make([]byte, len(w.before))
+	got, err := n.data.ReadAt(ctx, in, now, off-uint64(len(now)))
+	if err != nil || bytes.Equal(now[:got], w.before) {
+		return err
+	}
+	return errors.New(errors.KindNoSpace, "the store was full, and the written part has changed during the wait for room")
 }
 
 // restoreTails is pagecoherence.File.RestoreTails on the contents of n.
@@ -276,6 +307,11 @@ func (ss *session) writeSteps(ctx context.Context, n *node, data []byte, off, re
 	movable mover.Write) (written uint64, err error) {
 	streams := ss.streams(n, movable)
 	if movable.Ino != 0 && !streams {
+		if !movable.Streams() {
+			if movable.Stored, err = n.data.Stored(ctx, off/slot.PieceBytes); err != nil {
+				return 0, err
+			}
+		}
 		defer ss.mover.Wrote(movable)
 	}
 	for done := 0; done < len(data); {
@@ -286,12 +322,13 @@ func (ss *session) writeSteps(ctx context.Context, n *node, data []byte, off, re
 		}
 		end := done+step == len(data) && !w.part
 		t := ss.newTx()
+		t.needed = w.room.promised()
 		t.past = w.kind == IODirect && w.copied == 0 && !(w.atEnd && end)
 		switch {
 		case end && w.copied > 0:
 			t.completes(completion{at: w.copied})
 		case end:
-			t.completes(completion{at: off - resumed})
+			t.completes(completion{at: off - resumed - uint64(len(w.before))})
 		case w.atEnd:
 			t.completion = completion{state: layout.ClientPart, at: off - resumed, done: resumed + uint64(done+step)}
 		}

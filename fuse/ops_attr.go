@@ -186,6 +186,7 @@ func (c *conn) RemoveXAttr(cancel <-chan struct{}, h *gofuse.InHeader, attr stri
 func (c *conn) StatFs(cancel <-chan struct{}, h *gofuse.InHeader, out *gofuse.StatfsOut) gofuse.Status {
 	r := c.begin(cancel, h, "statfs")
 	defer c.end(r)
+	c.awaitCloses(r)
 	s, err := c.fs.StatFSAt(r, &r.caller, fs.Ino(h.NodeId))
 	if err != nil {
 		return c.status(r, err)

@@ -180,6 +180,7 @@ func (c *conn) Fallocate(cancel <-chan struct{}, in *gofuse.FallocateIn) gofuse.
 func (c *conn) Flush(cancel <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 	r := c.begin(cancel, &in.InHeader, "flush")
 	defer c.end(r)
+	c.releases.flushed.Store(in.NodeId)
 	return c.status(r, c.fs.Flush(r, fs.Handle(in.Fh), in.LockOwner))
 }
 

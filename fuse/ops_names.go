@@ -127,6 +127,7 @@ func (c *conn) making(r *inflight, dir uint64, name string, out *gofuse.EntryOut
 func (c *conn) Unlink(cancel <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
 	r := c.begin(cancel, h, "unlink")
 	defer c.end(r)
+	c.releases.removed.Store(true)
 	return c.status(r, c.lasting(r, func() error { return c.fs.Unlink(r, &r.caller, fs.Ino(h.NodeId), name) }))
 }
 
@@ -158,6 +159,7 @@ func (c *conn) lookedUp(r *inflight, name string, e *fs.Entry, err error, lease 
 func (c *conn) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, oldName, newName string) gofuse.Status {
 	r := c.begin(cancel, &in.InHeader, "rename")
 	defer c.end(r)
+	c.releases.removed.Store(true)
 	from, to := dcache.Name{Dir: in.NodeId, Name: oldName}, dcache.Name{Dir: in.Newdir, Name: newName}
 	if in.Flags&unix.RENAME_EXCHANGE == 0 {
 		r.caller.Takes = fs.Ino(c.renames.ExpectedDir(in.Pid, to))

@@ -22,6 +22,8 @@ type releaseOrder struct {
 	// reading is held shared from before a read of /dev/fuse until a RELEASE from that read is in pending.
 	reading  sync.RWMutex
 	finished atomic.Uint64 // RELEASEs served so far
+	removed  atomic.Bool   // the mount has ever unlinked or renamed something
+	flushed  atomic.Uint64 // the inode of the last FLUSH, until a RELEASE of it arrives
 
 	mu      sync.Mutex
 	pending map[uint64]uint64 // the inode of each RELEASE that is being served, by the request's number
@@ -33,6 +35,7 @@ func (o *releaseOrder) arrived(h *gofuse.InHeader) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		o.pending[h.Unique] = h.NodeId
+		o.flushed.CompareAndSwap(h.NodeId, 0)
 	}
 }
 
@@ -68,12 +71,12 @@ func (o *releaseOrder) awaitReaders(wake func() error) {
 	}
 }
 
-// awaitPending waits for the RELEASEs of ino that are pending now.
+// awaitPending waits for the RELEASEs of ino that are pending now, or for all of them if ino is 0.
 func (o *releaseOrder) awaitPending(ctx context.Context, ino uint64) {
 	var earlier []uint64
 	o.mu.Lock()
 	for number, of := range o.pending {
-		if of == ino {
+		if of == ino || ino == 0 {
 			earlier = append(earlier, number)
 		}
 	}
@@ -106,6 +109,19 @@ func (c *conn) afterReleases(r *inflight, try func() (conflict bool)) {
 	if c.releases.finished.Load() != finished {
 		try()
 	}
+}
+
+// awaitCloses lets statfs see the files that programs have closed, because a removed one is freed by its RELEASE.
+func (c *conn) awaitCloses(r *inflight) {
+	if !c.releases.removed.Load() {
+		return
+	}
+	if ino := c.releases.flushed.Swap(0); ino != 0 {
+		c.releases.awaitReaders(func() error { return c.wakeReaders(ino) })
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r), time.Second)
+	defer cancel()
+	c.releases.awaitPending(ctx, 0)
 }
 
 // wakeReaders makes the kernel send a request for each worker that reads. The kernel answers an empty

@@ -84,6 +84,7 @@ func Dial(ctx context.Context, addrs []string, opt Options) (*Client, error) {
 		return nil, err
 	}
 	opt.Wait = cmp.Or(opt.Wait, 30*time.Second)
+	ctx = fileconn.WithMemberWatch(ctx, target.RememberMembers)
 	conn, err := fileconn.DialWith(ctx, target.Addrs, opt.Wait, target.Dial)
 	if err != nil {
 		return nil, err

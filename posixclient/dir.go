@@ -111,6 +111,9 @@ func (f *File) ReadDir(n int) ([]os.DirEntry, error) {
 	if f.c.view == virtualView {
 		return f.readVirtualDir(n)
 	}
+	if err := f.checkInside(); err != nil {
+		return nil, pathError("readdir", f.path, err)
+	}
 	var list []os.DirEntry
 	for !f.ended && (n <= 0 || len(list) < n) {
 		most := 0 // as many as the node gives

@@ -28,6 +28,9 @@ func (f *File) setAttr(op string, r *filepb.SetAttrRequest) error {
 	if f.c.view != liveView {
 		return pathError(op, f.path, errors.Of(errors.KindReadOnly))
 	}
+	if err := f.checkInside(); err != nil {
+		return pathError(op, f.path, err)
+	}
 	r.Caller, r.Ino = f.c.caller(), f.open.Ino()
 	return pathError(op, f.path, change(f.c, op+" "+f.path, filepb.FilesClient.SetAttr, r))
 }

@@ -34,7 +34,9 @@ func (c *Client) Open(path string, flags int, perm os.FileMode) (*File, error) {
 // fileOf is a File of an inode, open nowhere yet.
 func (c *Client) fileOf(path string, flags uint32, ino uint64, dir bool) *File {
 	o := c.conn.NewOpen(ino, flags, dir, c.caller())
-	return &File{c: c, path: path, open: o, flags: o.Flags(), dir: dir, position: fileconn.NewGate(), owner: o.Wanted()}
+	f := &File{c: c, path: path, open: o, flags: o.Flags(), dir: dir, position: fileconn.NewGate(), owner: o.Wanted()}
+	f.streamPort = fileconn.NewStreamPort(streamTarget{f})
+	return f
 }
 
 func (c *Client) open(path string, flags uint32, perm os.FileMode) (*File, error) {

@@ -60,10 +60,8 @@ func (c *Client) at(view uint64) *Client {
 	return &d
 }
 
+// root returns the top directory in the client's view. Inode numbers are never reused, so one number serves all views.
 func (c *Client) root() (node, error) {
-	if c.top != nil && c.view != liveView {
-		return c.topInSnapshot()
-	}
 	attr, err := c.getAttr(c.topIno())
 	return node{attr, c}, err
 }
@@ -143,6 +141,7 @@ func (c *Client) virtualEntries(dir, cookie uint64, only string) ([]virtualEntry
 		case err == nil:
 			entries = append(entries, virtualEntry{top, name, s.GetView()})
 		case errors.Is(err, errors.KindNotExist), errors.Is(err, errors.KindStale): // it lacks the subtree, or is removed
+		case c.top != nil && errors.Is(err, errors.KindAccess): // the directory was out of the certificate's reach then
 		default:
 			return nil, err
 		}

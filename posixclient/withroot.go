@@ -2,21 +2,19 @@ package posixclient
 
 import (
 	"path"
-	"slices"
 
 	"dfs/internal/base/errors"
 )
 
 // subtree is the directory that a client takes for the root.
-type subtree struct {
-	ino   uint64
-	names []string // its path from the real root
-}
+type subtree struct{ ino uint64 }
 
 // WithRoot returns a client that is confined to dir, as by chroot(2): neither ".." nor a symbolic link leads out.
-// Its /.dfs/snapshots shows dir in each snapshot that has dir. It shares the connection.
+// Its /.dfs/snapshots shows this directory under whatever name it had, and never another one that had its path.
+// It shares the connection.
 //
 // dir must not lead through a symbolic link (ENOTDIR). The client stays in the directory if that is renamed.
+// An open directory that is moved out can no longer be listed or changed (ESTALE). An open file stays open.
 func (c *Client) WithRoot(dir string) (*Client, error) {
 	names := split(path.Clean("/" + dir))
 	if len(names) == 0 {
@@ -26,11 +24,8 @@ func (c *Client) WithRoot(dir string) (*Client, error) {
 	if err != nil {
 		return nil, pathError("open", dir, err)
 	}
-	if c.top != nil {
-		names = slices.Concat(c.top.names, names)
-	}
 	d := *c
-	d.dir, d.top = nil, &subtree{n.GetIno(), names}
+	d.dir, d.top = nil, &subtree{n.GetIno()}
 	return &d, nil
 }
 
@@ -42,12 +37,33 @@ func (c *Client) topIno() uint64 {
 	return c.top.ino
 }
 
-func (c *Client) topInSnapshot() (node, error) {
-	n, err := c.descend(rootIno, c.top.names)
-	if errors.Is(err, errors.KindNotDir) || errors.Is(err, errors.KindAccess) {
-		err = errors.Of(errors.KindNotExist)
+// checkInside refuses an open directory that has left the directory of WithRoot.
+func (f *File) checkInside() error {
+	if !f.dir || f.c.top == nil || f.c.view != liveView {
+		return nil
 	}
-	return n, err
+	err := f.c.ascendToTop(f.Ino())
+	if errors.Is(err, errors.KindAccess) { // a directory that may not be searched hides its parent
+		if n, walkErr := f.c.walk(f.path, true); walkErr == nil && n.c.view == liveView && n.GetIno() == f.Ino() {
+			return nil
+		}
+	}
+	return err
+}
+
+func (c *Client) ascendToTop(dir uint64) error {
+	const depthMax = 4096
+	for depth := 0; dir != c.top.ino; depth++ {
+		if dir == rootIno || depth == depthMax {
+			return errors.Of(errors.KindStale)
+		}
+		parent, err := c.lookup(dir, "..")
+		if err != nil {
+			return err
+		}
+		dir = parent.GetIno()
+	}
+	return nil
 }
 
 // descend walks through directories only. names is not empty.

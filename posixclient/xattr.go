@@ -81,6 +81,9 @@ func (f *File) xattrs() xattrs {
 		if err := f.open.Alive(); err != nil {
 			return err
 		}
+		if err := f.checkInside(); err != nil {
+			return err
+		}
 		return use(node{&filepb.Attr{Ino: f.open.Ino()}, f.c})
 	}}
 }

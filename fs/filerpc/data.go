@@ -177,17 +177,14 @@ func (s *Server) read(ctx context.Context, r *filepb.ReadRequest) (*answers.Lent
 	return &answers.Lent{Message: &filepb.DataResponse{Data: buf[:n]}, Loan: loan}, nil
 }
 
-func (s *Server) Write(ctx context.Context, r *filepb.WriteRequest) (*filepb.WriteResponse, error) {
-	open, err := s.find(ctx, r.GetHandle(), false)
-	if err != nil {
-		return nil, err
-	}
-	if open.dir || !open.live() {
-		return nil, errors.Of(errors.KindBadHandle)
-	}
+func (s *Server) writeOnce(ctx context.Context, open *handle, r *filepb.WriteRequest) (*filepb.WriteResponse, error) {
 	out := &filepb.WriteResponse{}
 	done, err := s.once(ctx, func(ctx context.Context) (err error) {
+		if err := s.checkOrder(ctx, open, r); err != nil {
+			return err
+		}
 		out.At, err = s.write(open.asWriter(ctx), open, r)
+		open.wrote.occur()
 		out.Missing = 0
 		if n := fs.Written(err); n > 0 && r.GetFlags()&filepb.WriteMayBeShort != 0 {
 			out.Missing, err = uint64(len(r.GetData())-n), nil

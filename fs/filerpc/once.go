@@ -45,7 +45,7 @@ func (s *Server) OpenSession(ctx context.Context, r *filepb.SessionRequest) (*fi
 		s.release([]*handle{{files: f, h: h}})
 		return nil, err
 	}
-	return &filepb.SessionResponse{Session: uint64(ino), Generation: generation}, nil
+	return &filepb.SessionResponse{Session: uint64(ino), Generation: generation, OrdersWrites: true}, nil
 }
 
 // CloseSession implements filepb.FilesServer.

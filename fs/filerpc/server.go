@@ -131,6 +131,7 @@ type handle struct {
 	opener *fs.Caller
 	grant  *grant // of its ticket; nil: it has none
 	payer  string // whose share it and its locks count against: a certificate, or a client without one
+	wrote  *event // occurs when a write has been applied, before it is durable
 }
 
 // asWriter names the opener as the writer behind a change of content.

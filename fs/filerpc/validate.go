@@ -29,7 +29,7 @@ const (
 	groupsMax = 1 << 16        // Linux's NGROUPS_MAX
 	noID      = math.MaxUint32 // (uid_t)-1, which names no user or group
 
-	writeFlagsKnown = writeKillPriv | writeAs | writeAtEnd | filepb.WriteMayBeShort
+	writeFlagsKnown = writeKillPriv | writeAs | writeAtEnd | filepb.WriteMayBeShort | filepb.WriteInOrder
 )
 
 // validating returns desc with validate between the server's interceptor and each method.

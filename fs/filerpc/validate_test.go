@@ -35,7 +35,7 @@ func TestInvalidFields(t *testing.T) {
 		{"GetAttr", &filepb.InodeRequest{Ino: ino, Caller: as(1, make([]uint32, 1<<16+1)...)}},
 		{"OpenSession", &filepb.SessionRequest{Client: []byte("short")}},
 		{"Read", &filepb.ReadRequest{Handle: h, Offset: 1 << 63}},
-		{"Write", &filepb.WriteRequest{Handle: h, Flags: 16}},
+		{"Write", &filepb.WriteRequest{Handle: h, Flags: 32}},
 		{"SetLock", &filepb.LockRequest{Handle: h, Lock: &filepb.Lock{Type: 257}}},
 	} {
 		wantKind(t, c.method, s.call(c.method, c.request), errors.KindInvalid)

@@ -20,6 +20,7 @@ type node struct {
 	ino, blocks, size uint64
 	parent            uint64 // of a directory: its ".."
 	from              uint64 // a directory that names it, 0: none met
+	tree              uint64 // the quota that is charged for it
 	mode, nlink       uint32
 	refs, subdirs     uint32 // names that lead to it; names in it that lead to directories
 	xattrBlocks       uint32
@@ -30,12 +31,13 @@ type node struct {
 type nodeState uint8
 
 const (
-	damaged    nodeState = 1 << iota // the inode block does not decode: nothing else is said of it
-	linked                           // reaches the root
-	visiting                         // on the way up from some directory
-	cutOff                           // does not reach the root
-	hasVDisk                         // has present blocks
-	unreadable                       // damaged, and its block does not fit its checksum
+	damaged     nodeState = 1 << iota // the inode block does not decode: nothing else is said of it
+	linked                            // reaches the root
+	visiting                          // on the way up from some directory
+	cutOff                            // does not reach the root
+	hasVDisk                          // has present blocks
+	unreadable                        // damaged, and its block does not fit its checksum
+	namedInTree                       // has a name under the quota that is charged for it
 )
 
 func (n *node) typ() uint32 { return n.mode & syscall.S_IFMT }
@@ -208,6 +210,7 @@ func (c *checker) inode(ino uint64, data []byte) {
 		return
 	}
 	n := node{ino: ino, blocks: in.Blocks, size: in.Size, parent: in.Parent, mode: in.Mode, nlink: in.Nlink, flags: in.Flags}
+	n.tree = in.Tree()
 	in.XattrBlocks(func(_, count uint64) { n.xattrBlocks += uint32(count) })
 	c.nodes = append(c.nodes, n)
 	c.recount(in)

@@ -32,6 +32,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
 	"dfs/internal/base/quota"
 	"dfs/wal"
 )
@@ -123,7 +124,7 @@ func (p Problem) String() string {
 	case p.Path == "":
 		return fmt.Sprintf("%s: inode %d: %s", p.Kind, p.Ino, p.Text)
 	}
-	return fmt.Sprintf("%s: inode %d (%s): %s", p.Kind, p.Ino, p.Path, p.Text)
+	return fmt.Sprintf("%s: inode %d (%s): %s", p.Kind, p.Ino, escape.Line(p.Path), p.Text)
 }
 
 // Report is what a check found.

@@ -63,8 +63,13 @@ func (c *checker) mapPage(m *mapScan, ino, block uint64) error {
 		c.pool.pointer(owner, p)
 	})
 	if damage != nil {
+		if !m.damaged {
+			c.repairs.add(Repair{Action: ClearPointers, Ino: ino})
+		}
 		m.damaged, c.pool.damagedMaps[ino] = true, true
-		c.problem(BadMap, ino, "page %d: %v", block-filemap.Base, damage)
+		page := block - filemap.Base
+		c.problem(BadMap, ino, "page %d, for the 32 MiB at offset %d: %v",
+			page, page*filemap.PageBlocks*slot.BlockSize, damage)
 	} else if err == nil && m.pooled == before {
 		c.problem(BadMap, ino, "page %d is present, but has no pointer", block-filemap.Base)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"hash/maphash"
 
+	"dfs/fs/layout"
 	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
@@ -128,6 +129,7 @@ func (k *poolCheck) segments() error {
 	}
 	if k.TableIndex == k.ViewIndex && k.zeros != k.Table.Zeros && len(k.damagedMaps) == 0 {
 		k.c.problem(UsedCount, 0, "the pool counts %d blocks of allocated zeros, but the maps have %d", k.Table.Zeros, k.zeros)
+		k.c.repairs.add(Repair{Action: AdjustZeros, Ino: layout.RootIno, Links: int64(k.zeros - k.Table.Zeros)})
 	}
 	if k.Disks != nil {
 		return k.copies()

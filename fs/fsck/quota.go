@@ -15,6 +15,19 @@ func (c *checker) recount(in *layout.Inode) {
 	c.recounted.Apply(0, events)
 }
 
+// checkCharge is called for each name of a file. At the last one, it reports a file that has no name left under the
+// quota that is charged for it. Labels prove nothing while a walk is due.
+func (c *checker) checkCharge(dir, file *node, name string) {
+	if file.tree == dir.tree {
+		file.state |= namedInTree
+	}
+	stranded := file.refs == file.nlink && file.state&namedInTree == 0
+	if stranded && len(c.recounted.Walks) == 0 {
+		c.problem(BadQuota, file.ino, "none of its names is under the quota that is charged for it")
+		c.repairs.add(Repair{Action: MoveCharge, Ino: file.ino, Dir: dir.ino, Name: name})
+	}
+}
+
 // quotas compares the cluster's ledger with the recount.
 func (c *checker) quotas() error {
 	kept, found := c.o.Quotas, &c.recounted.Ledger

@@ -25,6 +25,10 @@ const (
 	ChargeBlocks // add Links blocks to the use of the quota of Ino
 	ChargeFiles  // add Links files to the use of the quota of Ino
 	DeclareQuota // enter Ino into the table of quotas as its inode has it
+
+	ClearPointers // turn the blocks behind the damaged pointers of Ino into holes
+	AdjustZeros   // add Links blocks to the pool's count of allocated zeros
+	MoveCharge    // charge Ino to the quota around Dir, where it has Name
 )
 
 // Repair is one change that removes a problem. It stays right while the file system is in use, as long as no other
@@ -41,7 +45,7 @@ type Repair struct {
 
 // repairPlan collects repairs by action.
 type repairPlan struct {
-	lists  [DeclareQuota + 1][]Repair
+	lists  [MoveCharge + 1][]Repair
 	unsafe bool // the file system has formats that this binary cannot judge
 }
 
@@ -62,7 +66,8 @@ func (p *repairPlan) next() []Repair {
 	list := slices.Concat(p.lists[RemoveName], p.lists[Salvage])
 	if len(list) == 0 {
 		list = slices.Concat(p.lists[AdjustLinks], p.lists[Reattach], p.lists[ReplaceNULs], p.lists[DropSlot], p.lists[PunchLost],
-			p.lists[ChargeBlocks], p.lists[ChargeFiles], p.lists[DeclareQuota])
+			p.lists[ChargeBlocks], p.lists[ChargeFiles], p.lists[DeclareQuota], p.lists[ClearPointers], p.lists[AdjustZeros],
+			p.lists[MoveCharge])
 	}
 	return list[:min(len(list), repairsMax)]
 }

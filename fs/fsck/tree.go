@@ -109,6 +109,7 @@ func (c *checker) entry(dir *node, e layout.Entry) {
 		c.problem(BadType, dir.ino, "its name %q says type %#o, inode %d is of type %#o", e.Name, e.Type, e.Ino, n.typ())
 	}
 	if !n.dir() {
+		c.checkCharge(dir, n, e.Name)
 		return
 	}
 	dir.subdirs++

@@ -109,6 +109,8 @@ func FuzzInode(f *testing.F) {
 	f.Add(newDirInode().Encode())
 	link := &Inode{Ino: 0x1234, Mode: syscall.S_IFLNK | 0o777, Nlink: 1, Flags: FlagInline, Size: 1, Inline: []byte("x")}
 	f.Add(link.Encode())
+	link.Quota.Within = 17
+	f.Add(link.Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) < 16 {
 			return

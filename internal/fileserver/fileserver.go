@@ -54,8 +54,6 @@ type Options struct {
 	Clock func() time.Duration
 
 	Logger *slog.Logger
-
-	inHandler bool // see RunCall
 }
 
 // FileServer is an fs.Server with its session, which it renews when it was lost.

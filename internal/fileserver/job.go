@@ -38,12 +38,6 @@ func RunJob(ctx context.Context, cl *cluster.Cluster, name string, log *slog.Log
 	return withFiles(ctx, cl, Options{Name: name, Logger: log}, work)
 }
 
-// RunCall is RunJob inside a gRPC handler. It returns as soon as ctx ends, and leaves the session to its lease then,
-// because a stopping server holds its mutex while it waits for handlers.
-func RunCall(ctx context.Context, cl *cluster.Cluster, name string, log *slog.Logger, work func(*fs.Server) error) error {
-	return withFiles(ctx, cl, Options{Name: name, Logger: log, inHandler: true}, work)
-}
-
 // withFiles runs a job on a file server of its own, without a kernel. The loss of the session fails the job.
 func withFiles(ctx context.Context, cl *cluster.Cluster, opt Options, work func(*fs.Server) error) error {
 	opt.FS = fs.Options{CacheBytes: jobCacheBytes, OrphanInterval: -1, NoAtime: true, Quotas: quotaLeader(cl),
@@ -83,9 +77,6 @@ func withSession(ctx context.Context, cl *cluster.Cluster, opt Options,
 	closing, stop := context.WithTimeout(context.WithoutCancel(ctx), closeWait)
 	defer stop()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })()
-	if opt.inHandler {
-		defer context.AfterFunc(ctx, stop)()
-	}
 	err = stderrors.Join(err, server.Close(closing))
 	if cerr := be.closeClerk(closing); !errors.Is(cerr, errors.KindSessionEnded) {
 		err = stderrors.Join(err, cerr)

@@ -13,8 +13,10 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/base/room"
 	"dfs/internal/fileserver/backlog"
 	"dfs/internal/net/cluster"
+	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
@@ -25,12 +27,12 @@ const (
 	moverPoll = 500 * time.Millisecond
 	// fileQuiet is how long a file is left to its writer's mover, and overwriteRest how long an overwrite stays.
 	fileQuiet, overwriteRest = 4 * time.Second, 5 * time.Minute
-	// From pressurePercent of the store's capacity on, overwrites do not rest.
-	pressurePercent = 70
 	// The pause after a scan is scanPause times its duration, or pressurePause times under pressure.
 	scanPause, pressurePause = 50, 4
 	// rescanAfter is the time between scans while nothing is written and nothing can move yet.
 	rescanAfter = 30 * time.Second
+	// sweepAfter is the least time between two searches for hollow pieces.
+	sweepAfter = 10 * time.Second
 	// roundPieces is how many pieces are handed to the file server at a time, and rewritesMax how many may be queued.
 	roundPieces, rewritesMax = 256, 1 << 16
 	// rememberedMax bounds the recent moves that are remembered.
@@ -38,30 +40,49 @@ const (
 )
 
 // Mover is the leader's mover. It moves to the pool what no other file server moves: files from before the pool,
-// leftovers of ended sessions, and overwrites that have rested. It holds a session only while it moves.
+// leftovers of ended sessions, overwrites that have rested or lack room, and the remains of hollow slots.
+// It holds a session only while it moves.
 type Mover struct {
 	device  backlog.Device
 	log     *slog.Logger
 	state   func() (now storeState, active bool) // active: this node leads a cluster with a pool
-	hasRoom func(ctx context.Context) bool
+	space   func(ctx context.Context) (pool.Space, error)
 	session func(ctx context.Context, work func(*fs.Server) error) error
 
 	// Only Run uses these.
-	history []storeState             // of the last overwriteRest, and one older
-	moved   map[slot.Owner]time.Time // in the last overwriteRest
-	next    time.Time                // no scan starts earlier
-	failed  int                      // rounds in a row
+	history   []storeState             // of the last overwriteRest, and one older
+	moved     map[slot.Owner]time.Time // in the last overwriteRest
+	next      time.Time                // no scan starts earlier
+	sweep     backlog.Sweep
+	nextSweep time.Time
+	failed    int // rounds in a row
 
 	mu       sync.Mutex
 	scanned  storeState // before the last scan; zero if this leader has not scanned
 	totals   backlog.Totals
 	rewrites []slot.Owner
+	poolWait backlog.Wait // at the last look
+	failure  error        // of the last round
 }
 
 type storeState struct {
 	blockstore.Space
 	lastWrite uint64
+	snapshot  uint64 // the log index of the newest, or 0
 	at        time.Time
+}
+
+func stateOf(s *blockstore.State) storeState {
+	now := storeState{Space: s.Space(), lastWrite: s.LastWriteIndex(), at: time.Now()}
+	if views := s.Views(); len(views) > 0 {
+		now.snapshot = uint64(views[len(views)-1])
+	}
+	return now
+}
+
+// held reports whether a move would be refused after its Put.
+func (s storeState) held() bool {
+	return s.snapshot > 0 && room.MovesSpent(s.CapacityBlocks, s.UsedBlocks)
 }
 
 // NewMover returns the mover of a node, which works only while that node leads a cluster with a pool.
@@ -70,18 +91,17 @@ func NewMover(replica retiredSource, device backlog.Device, cl *cluster.Cluster,
 	m.state = func() (now storeState, active bool) {
 		if replica.Leadership().Self {
 			replica.View(func(s *blockstore.State, _ uint64) {
-				now, active = storeState{s.Space(), s.LastWriteIndex(), time.Now()}, s.Pool().Copies > 0
+				now, active = stateOf(s), s.Pool().Copies > 0
 			})
 		}
 		return now, active
 	}
-	m.hasRoom = func(ctx context.Context) bool {
+	m.space = func(ctx context.Context) (pool.Space, error) {
 		ctx, cancel := context.WithTimeout(ctx, closeWait)
 		defer cancel()
 		client := poolrpc.Dial(cl, poolrpc.Options{Log: log})
 		defer client.Close()
-		sp, err := client.Space(ctx)
-		return err == nil && sp.Available >= slot.PieceBlocks
+		return client.Space(ctx)
 	}
 	m.session = func(ctx context.Context, work func(*fs.Server) error) error {
 		return withFiles(ctx, cl, Options{Name: "pool mover", Node: node, Logger: log}, work)
@@ -89,15 +109,45 @@ func NewMover(replica retiredSource, device backlog.Device, cl *cluster.Cluster,
 	return m
 }
 
-// Backlog returns the bytes that wait in the store for a move, without recent overwrites. They are not known while the
-// store has grown since the last scan.
-func (m *Mover) Backlog() (bytes uint64, known bool) {
+// Status returns what waits in the store for a move, and why. It does no I/O.
+func (m *Mover) Status() backlog.Status {
 	now, active := m.state()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	bytes = (m.totals.Due + m.totals.Busy) * slot.BlockSize
+	status := backlog.Status{Bytes: (m.totals.Due + m.totals.Busy) * slot.BlockSize}
 	grown := now.UsedBlocks >= m.scanned.UsedBlocks+filemap.FileBytesMin/slot.BlockSize
-	return bytes, active && !m.scanned.at.IsZero() && (bytes > 0 || !grown)
+	status.Known = active && !m.scanned.at.IsZero() && (status.Bytes > 0 || !grown)
+	switch {
+	case status.Bytes == 0:
+	case now.held():
+		status.Wait = backlog.WaitStoreHeld
+	case m.poolWait != backlog.WaitNone:
+		status.Wait = m.poolWait
+	case m.failure != nil:
+		status.Wait, status.Failure = backlog.WaitFailure, m.failure
+	case m.totals.Due == 0:
+		status.Wait = backlog.WaitBusyFiles
+	}
+	return status
+}
+
+// hasRoom reports whether the store and the pool allow a move, and notes the pool's reason if they do not.
+func (m *Mover) hasRoom(ctx context.Context) bool {
+	if now, _ := m.state(); now.held() {
+		return false
+	}
+	sp, err := m.space(ctx)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case err != nil || !sp.Writable:
+		m.poolWait = backlog.WaitPoolDown
+	case !sp.TakesMoves():
+		m.poolWait = backlog.WaitPoolFull
+	default:
+		m.poolWait = backlog.WaitNone
+	}
+	return m.poolWait == backlog.WaitNone
 }
 
 // Rewrite asks for new slots for these pieces, so that their segments become empty. It does not wait. The caller asks
@@ -119,10 +169,16 @@ func (m *Mover) Run(ctx context.Context) {
 			m.publish(storeState{}, backlog.Totals{})
 			continue
 		}
-		if m.remember(now); !m.wanted(ctx, now) {
+		m.remember(now)
+		m.findHollow(ctx, now)
+		if !m.wanted(ctx, now) {
 			continue
 		}
-		if err := m.round(ctx, now); err == nil {
+		err := m.round(ctx, now)
+		m.mu.Lock()
+		m.failure = err
+		m.mu.Unlock()
+		if err == nil {
 			m.failed = 0
 		} else if ctx.Err() == nil {
 			m.failed = min(m.failed+1, 6)
@@ -151,14 +207,45 @@ func (m *Mover) wanted(ctx context.Context, now storeState) bool {
 	m.mu.Lock()
 	last, totals, rewrites := m.scanned, m.totals, len(m.rewrites)
 	m.mu.Unlock()
-	return !now.at.Before(m.next) && (last.at.IsZero() || last.lastWrite != now.lastWrite || totals.Busy > 0 ||
-		totals.Resting > 0 && now.at.Sub(last.at) >= rescanAfter || (totals.Due > 0 || rewrites > 0) && m.hasRoom(ctx))
+	switch {
+	case now.at.Before(m.next):
+		return false
+	case last.at.IsZero(), last.lastWrite != now.lastWrite, totals.Busy > 0:
+		return true
+	case totals.Resting > 0 && now.at.Sub(last.at) >= rescanAfter:
+		return true
+	case totals.Resting+totals.Patches > 0 && last.Space != now.Space:
+		return true
+	}
+	return (totals.Due > 0 || rewrites > 0) && m.hasRoom(ctx)
+}
+
+// findHollow queues rewrites for the next hollow pieces, once the earlier rewrites are done.
+func (m *Mover) findHollow(ctx context.Context, now storeState) {
+	m.mu.Lock()
+	queued := len(m.rewrites)
+	m.mu.Unlock()
+	if queued > 0 || now.at.Before(m.nextSweep) || m.sweep.Done(now.lastWrite) {
+		return
+	}
+	hollow, err := m.sweep.Step(ctx, m.device, now.lastWrite)
+	if err != nil && ctx.Err() == nil {
+		m.log.Warn("could not search for mostly unused slots; will retry", "error", err)
+	}
+	m.Rewrite(hollow)
+	pause := scanPause * time.Since(now.at)
+	if err != nil || !m.sweep.Midway() {
+		pause = max(pause, sweepAfter)
+	}
+	m.nextSweep = time.Now().Add(pause)
 }
 
 // round counts the backlog, and then moves what is due.
 func (m *Mover) round(ctx context.Context, now storeState) error {
-	policy, pause := backlog.Policy{Quiet: fileQuiet, Rested: m.history[0].lastWrite}, time.Duration(scanPause)
-	if now.UsedBlocks >= now.CapacityBlocks*pressurePercent/100 {
+	policy := backlog.Policy{Quiet: fileQuiet, Rested: m.history[0].lastWrite, Held: now.snapshot}
+	pause := time.Duration(scanPause)
+	store := room.Store{Capacity: now.CapacityBlocks, Used: now.UsedBlocks}
+	if store.Pressure() {
 		policy.Quiet, policy.Urgent, pause = time.Second, true, pressurePause
 	}
 	maps.DeleteFunc(m.moved, func(_ slot.Owner, at time.Time) bool { return now.at.Sub(at) >= overwriteRest })
@@ -169,11 +256,16 @@ func (m *Mover) round(ctx context.Context, now storeState) error {
 		return err
 	}
 	m.next = time.Now().Add(pause * time.Since(start))
+	policy.Chosen = totals.Choose(store)
 	m.mu.Lock()
 	rewrites := m.rewrites
 	m.scanned, m.totals, m.rewrites = now, totals, nil
 	m.mu.Unlock()
-	if totals.Due == 0 && len(rewrites) == 0 || !m.hasRoom(ctx) {
+	hasWork := totals.Due > 0 || len(rewrites) > 0
+	if !hasWork && totals.Busy == 0 {
+		return nil
+	}
+	if hasRoom := m.hasRoom(ctx); !hasRoom || !hasWork { // Status needs the pool's state for busy files too
 		return nil
 	}
 	return m.session(ctx, func(files *fs.Server) error {

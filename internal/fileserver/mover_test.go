@@ -14,6 +14,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver/snapview"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/fstest"
 	"dfs/wal"
@@ -27,6 +28,9 @@ type movingCluster struct {
 	mover           *Mover
 	files, leader   *fs.Server
 	sessions, scans atomic.Int32
+	reads           atomic.Int32
+	held, snapshot  atomic.Uint64 // as the mover sees them
+	poolFull        atomic.Bool
 
 	mu      sync.Mutex
 	changed map[blockstore.ChunkID]uint64 // by write
@@ -42,11 +46,15 @@ func withMover(t *testing.T, test func(*testing.T, *movingCluster)) {
 		c.mover = NewMover(nil, c, nil, "", slog.New(slog.DiscardHandler))
 		c.mover.state = func() (storeState, bool) {
 			_, records, used := c.disk.Counts()
-			return storeState{blockstore.Space{CapacityBlocks: capacity, UsedBlocks: uint64(used)}, uint64(records), time.Now()}, true
+			space := blockstore.Space{CapacityBlocks: capacity, UsedBlocks: uint64(used) + c.held.Load()}
+			return storeState{Space: space, lastWrite: uint64(records), snapshot: c.snapshot.Load(), at: time.Now()}, true
 		}
-		c.mover.hasRoom = func(ctx context.Context) bool {
-			sp, _ := c.disk.PoolClient(blockstore.Session{}).Space(ctx)
-			return sp.Available > 0
+		c.mover.space = func(ctx context.Context) (pool.Space, error) {
+			if c.poolFull.Load() {
+				return pool.Space{Enabled: true, Writable: true}, nil
+			}
+			account, err := c.disk.PoolClient(blockstore.Session{}).Account(ctx, false)
+			return account.Pool, err
 		}
 		c.mover.session = func(ctx context.Context, work func(*fs.Server) error) error {
 			c.sessions.Add(1)
@@ -99,6 +107,7 @@ func (c *movingCluster) Presence(span wal.Span, present []byte) error {
 }
 
 func (c *movingCluster) Read(span wal.Span, dst, present []byte) ([]blockstore.BadBlock, error) {
+	c.reads.Add(1)
 	data, bitmap, err := c.disk.Checked().Read(c.t.Context(), span)
 	copy(dst, data)
 	copy(present, bitmap)
@@ -128,7 +137,8 @@ func (c *movingCluster) write(name string, first, count uint64) fs.Ino {
 func (c *movingCluster) after(wait time.Duration, live, backlog uint64) {
 	c.t.Helper()
 	time.Sleep(wait)
-	bytes, known := c.mover.Backlog()
+	status := c.mover.Status()
+	bytes, known := status.Bytes, status.Known
 	if got := c.pool.Table().LiveBlocks; got != live || !known || bytes != backlog*wal.BlockSize {
 		c.t.Fatalf("%d live blocks, and a backlog of %d (known: %v)", got, bytes/wal.BlockSize, known)
 	}
@@ -140,7 +150,7 @@ func TestLeaderMovesLeftoversAndThenRests(t *testing.T) {
 		c.write("small", 0, 15)
 		c.write("just large", 0, 16)
 		ino := c.write("large", 0, 300)
-		if _, known := c.mover.Backlog(); known {
+		if c.mover.Status().Known {
 			t.Error("the backlog is known before a scan")
 		}
 		c.after(time.Minute, 0, 316)

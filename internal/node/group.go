@@ -72,7 +72,7 @@ func (g *group) openReplica(opt *Options, m *mux.Mux) (err error) {
 		ID: opt.ID, Dir: opt.Data, Advertise: opt.Advertise, Bootstrap: opt.Bootstrap, Join: opt.Join,
 		LogKind: opt.LogKind, CapacityBlocks: opt.CapacityBlocks, Limits: opt.Limits, Logger: opt.Logger, Fatal: opt.Fatal,
 		Mux: m, Dial: opt.Host.Dial, Seg: opt.Host.Seg, Power: opt.Host.Power,
-		FoundingFeatures: blockstore.SupportedFeatures,
+		FoundingFeatures: blockstore.SupportedFeatures, Disk: opt.disk, Recall: g.Recall,
 	}
 	// A start with a wrong id must not bind an empty directory to that id, so this comes before any write.
 	if err := opts.CheckNames(); err != nil {
@@ -87,7 +87,8 @@ func (g *group) openReplica(opt *Options, m *mux.Mux) (err error) {
 		return err
 	}
 	g.device, err = device.Open(dir, device.Options{
-		NodeID: string(opt.ID), ClusterID: incarnation, Create: true, Logger: opt.Logger, Volume: opt.Host.Volume})
+		NodeID: string(opt.ID), ClusterID: incarnation, Create: true, Logger: opt.Logger, Volume: opt.Host.Volume,
+		Disk: opt.disk})
 	if err != nil {
 		return err
 	}
@@ -121,9 +122,9 @@ func (g *group) register(opt *Options, server *host) error {
 		AtLeader: maintenance.BackupJobs{Cluster: g.peers}.AtLeader, Worker: opt.Jobs, Log: g.log})
 	g.jobs.Register(server)
 	upgrade.Register(server, g.replica, g.locks, g.log)
-	g.snapshots = snapshots.NewManager(g.replica, g.locks.Barrier, g.log)
-	g.snapshots.Register(server)
 	g.openPool(opt, server)
+	g.snapshots = snapshots.NewManager(g.replica, g.pool.leader, g.locks.Barrier, g.log)
+	g.snapshots.Register(server)
 	g.quotas = quotas.Register(server, g.replica, g.locks, g.peers, g.log)
 	maintenance.Register(server, g.replica, g.log)
 	server.each(filerpc.NewChecker(g.replica, g.device).WithPool(g.peers).Register)

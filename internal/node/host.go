@@ -25,6 +25,9 @@ import (
 // drainWait is how long calls in flight may still take when a node stops.
 const drainWait = time.Second
 
+// cancelWait is how long a stopping node then waits for the handlers that it has cancelled.
+const cancelWait = 2 * time.Second
+
 // host is the network side of a node: its one port, the mux that divides it, and the gRPC servers.
 type host struct {
 	mux   *mux.Mux
@@ -40,8 +43,9 @@ type host struct {
 	guard     *transport.Guard // nil on a plain node
 	enrolment atomic.Pointer[enrolment]
 
-	closing atomic.Bool
-	wg      sync.WaitGroup
+	closing  atomic.Bool
+	cutConns context.CancelFunc // closes the connections of both gRPC servers
+	wg       sync.WaitGroup
 }
 
 // openHost opens the port. Nothing is accepted before serve. With credentials, it makes opt.Host.Dial use TLS.
@@ -62,13 +66,15 @@ func openHost(opt *Options) (*host, error) {
 		creds = passThrough{}
 		options = append(options, access.ServerOptions(creds, string(opt.ID), opt.Logger)...)
 	}
-	options = append(options, grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
+	cutter := connCutter{TransportCredentials: creds}
+	cutter.ctx, h.cutConns = context.WithCancel(context.Background())
+	options = append(options, grpc.Creds(cutter), grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
 	clients := sessions.NewThinClients(string(opt.ID))
 	options = append(options, clients.ServerOptions()...)
 	h.mux, h.thinConns = mux.New(listener, opt.Logger), newConnQueue(listener.Addr())
 	h.thin = grpc.NewServer(slices.Concat(options, answers.ThinServerOptions())...)
 	h.pool = poolrpc.NewServer(opt.Host.Dial)
-	creds = readConnDispatcher{thinDispatcher{creds, h.thinConns}, h.reads, h.pool}
+	creds = readConnDispatcher{thinDispatcher{cutter, h.thinConns}, h.reads, h.pool}
 	h.grpc = grpc.NewServer(append(options, grpc.Creds(creds))...)
 	clients.Register(h)
 	return h, nil
@@ -127,18 +133,21 @@ func (h *host) enrol(conn *tls.Conn) {
 // otherwise go on leading while no client can reach it.
 func (h *host) serve(fatal func(error)) {
 	run := func(name string, serve func() error) {
-		h.wg.Go(func() {
-			if err := serve(); err != nil && !h.closing.Load() {
-				fatal(errors.New(errors.KindIO, "the node's %s listener at %s has ended: %w", name, h.mux.Addr(), err))
-			}
-		})
+		if err := serve(); err != nil && !h.closing.Load() {
+			fatal(errors.New(errors.KindIO, "the node's %s listener at %s has ended: %w", name, h.mux.Addr(), err))
+		}
 	}
-	run("TCP", h.mux.Serve)
-	run("gRPC", func() error { return h.grpc.Serve(h.mux.GRPC()) })
-	run("thin clients'", func() error { return h.thin.Serve(h.thinConns) })
+	h.wg.Go(func() { run("TCP", h.mux.Serve) })
+	// These two return only after the last handler, so close does not wait for them.
+	go run("gRPC", func() error { return h.grpc.Serve(h.mux.GRPC()) })
+	go run("thin clients'", func() error { return h.thin.Serve(h.thinConns) })
 }
 
-// close stops the gRPC servers and closes the port. Calls in flight get drainWait, or until ctx ends.
+// close stops the gRPC servers and closes the port. Calls in flight get drainWait, or until ctx ends. They are
+// then cancelled, and a handler that outlasts cancelWait is left behind.
+//
+// close must not call Server.Stop, which needs the mutex that GracefulStop holds while it waits for handlers.
+// That wait would have no limit, and would stop virtual time.
 func (h *host) close(ctx context.Context) {
 	h.closing.Store(true)
 	ctx, cancel := context.WithTimeout(ctx, drainWait)
@@ -153,7 +162,11 @@ func (h *host) close(ctx context.Context) {
 	select {
 	case <-drained:
 	case <-ctx.Done():
-		h.each((*grpc.Server).Stop)
+	}
+	h.cutConns()
+	select {
+	case <-drained:
+	case <-time.After(cancelWait):
 	}
 	h.reads.Close()
 	h.pool.Close()

@@ -16,6 +16,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/internal/net/transport"
 	"dfs/internal/node/jobs"
 	"dfs/internal/node/storage"
@@ -34,7 +35,7 @@ type Options struct {
 	Bootstrap map[blockstore.NodeID]string
 	Join      []string
 	LogKind   raftstore.LogKind
-	// CapacityBlocks, if not 0, is the admitted capacity instead of the measured one.
+	// CapacityBlocks, if not 0, is an upper bound of the measured capacity.
 	CapacityBlocks uint64
 	// Limits bounds what the replica uses; zero fields stand for their defaults.
 	Limits raftstore.Limits
@@ -62,6 +63,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Fatal is called once when this node must stop (a failed disk, an entry it cannot decode, a listener that ended).
 	Fatal func(error)
+
+	disk *diskspace.Owner // of a member's data directory; Start sets it
 }
 
 func (opt *Options) complete() {
@@ -89,6 +92,13 @@ func (h *Host) listen(addr string) (net.Listener, error) {
 	return transport.Listen(addr)
 }
 
+func (h *Host) diskOwner(data string) *diskspace.Owner {
+	if h.Seg.FS != nil {
+		return diskspace.NewSimulatedOwner(h.Seg.FS.FreeBytes)
+	}
+	return diskspace.NewOwner(data)
+}
+
 // Node is a running node: a host on the network, the Raft group that it serves, and a file service for thin clients.
 type Node struct {
 	host  *host
@@ -112,10 +122,12 @@ func Start(opt Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	opt.disk = opt.Host.diskOwner(opt.Data)
+	opt.disk.MakeRoom(0)
 	g, err := openGroup(&opt, h)
 	if err != nil {
 		h.close(context.Background())
-		return nil, err
+		return nil, opt.disk.Explain(err)
 	}
 	n := &Node{host: h, group: g, files: newFileService(&opt, g.peers)}
 	h.each(n.files.rpc.Register)

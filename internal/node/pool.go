@@ -22,7 +22,7 @@ func (g *group) openPool(opt *Options, h *host) {
 	g.pool.leader = poolleader.New(poolleader.Options{
 		Replica: g.replica, Sessions: g.locks, Log: g.log,
 		Inspector: g.pool.client,
-		Backlog:   g.pool.mover.Backlog, Rewrite: g.pool.mover.Rewrite,
+		Backlog:   g.pool.mover.Status, Rewrite: g.pool.mover.Rewrite,
 	})
 	g.pool.leader.Register(h)
 }

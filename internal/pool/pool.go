@@ -16,6 +16,7 @@ package pool
 import (
 	"context"
 
+	"dfs/internal/base/room"
 	"dfs/internal/pool/slot"
 )
 
@@ -37,14 +38,7 @@ type Grant struct {
 }
 
 // Space is the room in the pool, in blocks of file data: copies and slot heads are left out.
-type Space struct {
-	Enabled   bool
-	Writable  bool   // enough nodes with working disks are up
-	Used      uint64 // by live and dropped slots, and by allocated zeros
-	Available uint64 // 0 unless Writable
-	Freeing   uint64 // the part of Used that the collector may free soon
-	Shared    uint64 // how much of the store's free space lies on the same file systems as Available
-}
+type Space = room.Pool
 
 // Reader reads slots. It is safe for concurrent use.
 type Reader interface {
@@ -61,11 +55,14 @@ type Client interface {
 	// although it failed, so the writer must end that number too. KindNoSpace means that the pool is full,
 	// KindUnavailable that it cannot take writes now, and KindNotSupported that it is not enabled.
 	Grant(ctx context.Context, number uint64, slots int) (Grant, error)
+	// GrantPromised is Grant, but may take the room that is kept for allocated zeros.
+	GrantPromised(ctx context.Context, number uint64, slots int) (Grant, error)
 	// Put returns when every copy has synced the slots, which belong to g. After an error the writer ends g. The client
 	// names the failed copy in its next request for a grant. Put does not touch the buffers after it has returned.
 	Put(ctx context.Context, g Grant, slots []slot.Data) error
-	// Space asks the leader. A cluster without a pool, or with an older leader, gives the zero Space.
-	Space(ctx context.Context) (Space, error)
+	// Account asks the leader. With settle, the leader first frees what no snapshot holds, for a few seconds at most.
+	// An older leader leaves the Store zero, and one without a pool the Pool.
+	Account(ctx context.Context, settle bool) (room.Account, error)
 }
 
 // Inspector is the pool as the collector and fsck use it.

@@ -8,6 +8,7 @@ import (
 	"math/bits"
 
 	"dfs/fs/layout"
+	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -158,23 +159,26 @@ func (f *File) readMapped(ctx context.Context, first uint64, blocks [][]byte) er
 	return f.ss.ReadSlots(ctx, pooled)
 }
 
-// Survey counts the blocks of the bytes [off, end) that the store lacks, and those of them that were never written.
-func (f *File) Survey(ctx context.Context, off, end uint64) (unstored, unwritten uint64, err error) {
+// Unstored counts the blocks of a range that the store lacks.
+type Unstored struct{ Holes, Zeros, Pooled uint64 }
+
+// Survey counts the blocks of the bytes [off, end) that the store lacks.
+func (f *File) Survey(ctx context.Context, off, end uint64) (Unstored, error) {
 	first, last := off/blockSize, blocksFor(end)
 	present, err := f.present(ctx, first, last)
 	if err != nil {
-		return 0, 0, err
+		return Unstored{}, err
 	}
-	unstored, unwritten = last-first-present, last-first-present
+	u := Unstored{Holes: last - first - present}
 	for piece, mask := range pieces(first, last) {
 		p, err := f.Pointer(ctx, piece)
 		if err != nil {
-			return 0, 0, err
+			return Unstored{}, err
 		}
-		unstored += uint64((p.Present() & mask).Count())
-		unwritten += uint64((p.Zeros & mask).Count())
+		u.Pooled += uint64((p.Mask & mask).Count())
+		u.Zeros += uint64((p.Zeros & mask).Count())
 	}
-	return unstored, unwritten, nil
+	return u, nil
 }
 
 // repoint is the one function that changes a pointer. It derives the record's events and the inode's counts of the map.
@@ -222,7 +226,10 @@ func (e Edit) unmap(first, end uint64) error {
 	for first < end && e.in.MapPages > 0 {
 		stop := min(end, pageEnd(first))
 		frame, err := e.f.frame(e.ctx, pageOf(first), true)
-		if err != nil {
+		if e.skips(err) {
+			first = stop
+			continue
+		} else if err != nil {
 			return err
 		}
 		empty := emptyPage(frame.Data())
@@ -234,7 +241,8 @@ func (e Edit) unmap(first, end uint64) error {
 			continue
 		}
 		for piece, mask := range pieces(first, stop) {
-			if err := e.repoint(piece, func(p filemap.Pointer) filemap.Pointer { return p.Without(mask) }); err != nil {
+			err := e.repoint(piece, func(p filemap.Pointer) filemap.Pointer { return p.Without(mask) })
+			if err != nil && !e.skips(err) {
 				return err
 			}
 		}
@@ -242,6 +250,9 @@ func (e Edit) unmap(first, end uint64) error {
 	}
 	return nil
 }
+
+// skips reports whether err is damage to the map of a file that is being freed.
+func (e Edit) skips(err error) bool { return e.freeing && errors.Is(err, errors.KindCorrupt) }
 
 // mapZeros makes the blocks [first, end) allocated zeros of the pool.
 func (e Edit) mapZeros(first, end uint64) error {

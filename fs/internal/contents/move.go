@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
@@ -17,9 +18,11 @@ type Move struct {
 	slot.Data
 	f      *File
 	buffer *[slot.PieceBytes]byte
-	change uint64      // Inode.Change at the time of the copy
-	ctime  layout.Time // a salvage restarts Inode.Change
-	stale  atomic.Bool // since then this session has changed the piece, or has released the cluster lock
+	from   filemap.Pointer // at the time of the copy
+	unread slot.Data       // the blocks that ReadPooled has to fill
+	change uint64          // Inode.Change at the time of the copy
+	ctime  layout.Time     // a salvage restarts Inode.Change
+	stale  atomic.Bool     // since then this session has changed the piece, or has released the cluster lock
 }
 
 var pieceBuffers = sync.Pool{New: func() any { return new([slot.PieceBytes]byte) }}
@@ -53,40 +56,94 @@ func (f *File) locate(ctx context.Context, piece uint64) (p filemap.Pointer, sto
 	return p, slot.Mask(c.word(piece%perChunk)) &^ p.Present(), err
 }
 
-// BeginMove copies all current blocks of a piece. It returns nil if the store has none of them, unless rewrite asks for
-// a new slot anyway.
+// Stored returns the blocks of a piece that are in the store.
+func (f *File) Stored(ctx context.Context, piece uint64) (slot.Mask, error) {
+	_, stored, err := f.locate(ctx, piece)
+	return stored, err
+}
+
+// BeginMove copies the blocks of a piece that the store or the cache has, and ReadPooled must follow. It returns nil if
+// the store has none, unless rewrite asks for a new slot anyway.
 func (f *File) BeginMove(ctx context.Context, in *layout.Inode, piece uint64, rewrite bool) (*Move, error) {
 	p, stored, err := f.locate(ctx, piece)
 	if err != nil || stored == 0 && (!rewrite || p.Mask == 0) {
 		return nil, err
 	}
-	m := &Move{f: f, buffer: pieceBuffers.Get().(*[slot.PieceBytes]byte), change: in.Change, ctime: in.Ctime}
+	m := &Move{f: f, buffer: pieceBuffers.Get().(*[slot.PieceBytes]byte), from: p, change: in.Change, ctime: in.Ctime}
 	m.Owner, m.Mask = f.owner(piece), stored|p.Mask
-	for from, to := range runsOf(piece, m.Mask) {
-		data := m.buffer[len(m.Blocks)*blockSize:][:(to-from)*blockSize]
+	for _, i := range m.Mask.All() {
+		m.Blocks = append(m.Blocks, m.block(i))
+	}
+	for from, to := range runsOf(piece, stored) {
+		data := m.buffer[from%slot.PieceBlocks*blockSize:][:(to-from)*blockSize]
 		if err := f.readBlocks(ctx, data, from*blockSize); err != nil {
 			return nil, err
 		}
-		m.Blocks = slices.AppendSeq(m.Blocks, slices.Chunk(data, blockSize))
 	}
+	m.copyCached()
 	f.moves.mu.Lock()
 	defer f.moves.mu.Unlock()
 	f.moves.list = append(f.moves.list, m)
 	return m, nil
 }
 
+// block returns the copy of the piece's block i.
+func (m *Move) block(i int) []byte { return m.buffer[i*blockSize:][:blockSize:blockSize] }
+
+// copyCached copies the pooled blocks that are cached, and lists the others as unread.
+func (m *Move) copyCached() {
+	if m.from.Mask == 0 {
+		return
+	}
+	var frames [slot.PieceBlocks]*blockcache.Frame
+	m.f.cache.GetRun(layout.DataAddr(m.Ino, m.Piece*slot.PieceBlocks), frames[:])
+	defer m.f.cache.Unref(frames[:]...)
+	m.unread.Info = slot.Info{Ref: m.from.Ref, Owner: m.Owner}
+	for _, i := range m.from.Mask.All() {
+		if frames[i] != nil {
+			copy(m.block(i), frames[i].Data())
+		} else {
+			m.unread.Mask |= 1 << i
+			m.unread.Blocks = append(m.unread.Blocks, m.block(i))
+		}
+	}
+}
+
+// ReadPooled completes the copy from the piece's old slot, and reports whether it could. It needs no lock, because a
+// slot never changes. A piece that has changed meanwhile may have lost its slot, which is no error.
+func (m *Move) ReadPooled(ctx context.Context) (complete bool, err error) {
+	if m.unread.Mask == 0 {
+		return true, nil
+	}
+	err = m.f.ss.ReadSlots(ctx, []slot.Data{m.unread})
+	if err != nil && m.stale.Load() {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // Current reports whether the copy still equals the piece, and is worth adopting. in is the committed inode. If the file
-// has changed in an unknown place, Current compares the bytes. So the quiet pieces of a busy file can move.
+// has changed in an unknown place, Current compares the pointer and the stored bytes. So the quiet pieces of a busy file
+// can move.
 func (m *Move) Current(ctx context.Context, in *layout.Inode) (bool, error) {
 	if !m.stale.Load() || in.Change == m.change && in.Ctime == m.ctime {
 		return true, nil
 	}
-	now, err := m.f.BeginMove(ctx, in, m.Piece, false)
+	p, stored, err := m.f.locate(ctx, m.Piece)
+	if err != nil || p != m.from || stored|p.Mask != m.Mask {
+		return false, err
+	}
+	now, err := m.f.BeginMove(ctx, in, m.Piece, true)
 	if now == nil {
 		return false, err
 	}
 	defer now.Close()
-	return now.Mask == m.Mask && slices.EqualFunc(now.Blocks, m.Blocks, bytes.Equal), nil
+	for _, i := range stored.All() {
+		if !bytes.Equal(now.block(i), m.block(i)) {
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 // Close frees the copy. It needs no lock.
@@ -166,3 +223,6 @@ func (e Edit) Discard(piece uint64, blocks slot.Mask) error {
 
 // DropSlot drops a live slot to which nothing points.
 func (c *Changes) DropSlot(s slot.Info) { c.events.Drop(s.Ref, s.Mask.Count()) }
+
+// AddZeros corrects the pool's count of allocated zeros.
+func (c *Changes) AddZeros(blocks int64) { c.events.AddZeros(blocks) }

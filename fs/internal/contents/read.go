@@ -6,7 +6,9 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
+	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool/filemap"
 	"dfs/wal"
 )
 
@@ -154,6 +156,9 @@ func (f *File) load(ctx context.Context, l *blockcache.Load, frames []*blockcach
 	blocks := make([][]byte, len(frames))
 	for i, frame := range frames {
 		blocks[i] = frame.Data()
+	}
+	if filemap.IsPage(spans[0].Block) {
+		ctx = damage.Report(ctx) // a removal can do without the page
 	}
 	var err error
 	if first := spans[0].Block; first < layout.DataBlocksMax && f.mapped.Load() {

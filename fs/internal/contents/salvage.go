@@ -5,7 +5,6 @@ import (
 	"math/bits"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
 	"dfs/wal"
 )
@@ -27,9 +26,14 @@ func (c *Changes) Salvage(ctx context.Context, f *File, keep uint64) (Remains, e
 	left, a := Remains{Blocks: data, Size: end * blockSize, Stored: data}, layout.InodeAddr(f.ino)
 	spans := []wal.Span{{VDisk: a.VDisk, Block: a.Block, Count: 1}, f.span(keep, wal.BlocksMax)}
 	if keep > 0 {
-		if err := c.salvageMap(ctx, f, &left); err != nil {
+		m, err := c.clearDamage(ctx, f)
+		if err != nil {
 			return Remains{}, err
 		}
+		left.Pooled, left.MapPages = m.pooled, m.pages
+		left.Blocks += m.pooled + m.pages
+		left.Stored += m.pages + m.emptied
+		left.Size = max(left.Size, m.end*blockSize)
 		spans = append(spans[:1], f.span(keep, filemap.Base), f.span(filemap.Base+filemap.PagesMax, wal.BlocksMax))
 	}
 	for _, span := range spans {
@@ -41,40 +45,6 @@ func (c *Changes) Salvage(ctx context.Context, f *File, keep uint64) (Remains, e
 		left.Stored += count
 	}
 	return left, nil
-}
-
-// salvageMap adds the map to left, and clears its damaged pointers.
-func (c *Changes) salvageMap(ctx context.Context, f *File, left *Remains) (err error) {
-	page := c.Scratch()
-	for block := uint64(filemap.Base); ; block++ {
-		if block, err = f.nextPage(ctx, block); err != nil || !filemap.IsPage(block) {
-			return err
-		}
-		if err := f.ss.ReadInto(ctx, f.ino, []wal.Span{f.span(block, block+1)}, [][]byte{page}); err != nil {
-			return err
-		}
-		first, damaged := (block-filemap.Base)*filemap.PageBlocks, false
-		for piece := range pieces(first, pageEnd(first)) {
-			p, err := filemap.Get(page, f.owner(piece))
-			if errors.Is(err, errors.KindCorrupt) {
-				filemap.Set(page, f.owner(piece), filemap.Pointer{})
-				damaged = true
-			} else if err != nil {
-				return err
-			}
-			for from, to := range runsOf(piece, p.Present()) {
-				left.Pooled, left.Blocks, left.Size = left.Pooled+to-from, left.Blocks+to-from, max(left.Size, to*blockSize)
-			}
-		}
-		if left.Stored++; emptyPage(page) {
-			c.blocks = append(c.blocks, overlayBlock{addr: layout.DataAddr(f.ino, block), data: zeroBlock[:], freed: true})
-			continue
-		}
-		if left.MapPages, left.Blocks = left.MapPages+1, left.Blocks+1; damaged {
-			c.Metadata(ctx, f).Put(block, page)
-			page = c.Scratch()
-		}
-	}
 }
 
 // scan returns how many blocks of span the store has, and the block after the last of them.

@@ -2,7 +2,6 @@ package contents
 
 import (
 	"dfs/fs/layout"
-	"dfs/internal/base/errors"
 )
 
 // WindowBlocks is how many blocks (256 MiB) one operation frees or allocates at most.
@@ -41,7 +40,7 @@ func (e Edit) Truncate(size uint64) (inSteps bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if above := DataBlocks(in) - below; oneStep(in, above) {
+	if above := DataBlocks(in) - below; oneStep(in, above) && !e.emptiesDamagedMap() {
 		return false, e.trimFrom(keep, above)
 	}
 	e.f.moves.invalidate(keep, layout.DataBlocksMax)
@@ -128,8 +127,15 @@ func (e Edit) Free() error {
 	if e.in.Blocks > 0 {
 		e.c.trims = append(e.c.trims, e.f.span(0, layout.XattrEnd))
 	}
-	if err := e.unmap(0, layout.DataBlocksMax); err != nil && !errors.Is(err, errors.KindCorrupt) {
+	e.freeing = true
+	if err := e.unmap(0, layout.DataBlocksMax); err != nil {
 		return err
+	}
+	for i := range e.c.blocks {
+		// A page that keeps a damaged pointer would otherwise be written again behind the trim.
+		if b := &e.c.blocks[i]; b.addr.VDisk == e.f.ino && b.repointed.End != 0 {
+			b.data, b.freed = zeroBlock[:], true
+		}
 	}
 	e.in.Blocks, e.in.Pooled = 0, 0
 	return nil

@@ -16,6 +16,7 @@ type Edit struct {
 	in  *layout.Inode
 
 	poolZeros bool // allocated zeros go into the map
+	freeing   bool // the whole file goes
 }
 
 // Edit opens f for a change. in is the operation's copy of the inode.

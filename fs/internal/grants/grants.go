@@ -10,6 +10,7 @@ package grants
 import (
 	"context"
 	"sync"
+	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/pool"
@@ -29,11 +30,12 @@ type Stock struct {
 	commit func(table.Events) error
 	turn   chan struct{} // a mutex for Take, which a waiter can give up
 
-	mu      sync.Mutex
-	open    map[uint64]*grant // by number, those being requested too
-	current *grant            // has unused slots, or is nil
-	number  uint64            // of the last request
-	size    int               // of the next request
+	mu       sync.Mutex
+	open     map[uint64]*grant // by number, those being requested too
+	current  *grant            // has unused slots, or is nil
+	number   uint64            // of the last request
+	size     int               // of the next request
+	promised time.Time         // until when requests may take the room that is kept for allocated zeros
 }
 
 type grant struct {
@@ -97,7 +99,11 @@ func (s *Stock) request(ctx context.Context) (err error) {
 	s.open[g.number] = g
 	s.mu.Unlock()
 
-	g.Grant, err = s.client.Grant(ctx, g.number, size)
+	if s.UsesPromised() {
+		g.Grant, err = s.client.GrantPromised(ctx, g.number, slotsMin)
+	} else {
+		g.Grant, err = s.client.Grant(ctx, g.number, size)
+	}
 
 	s.mu.Lock()
 	if err == nil && g.ctx.Err() != nil {
@@ -111,6 +117,20 @@ func (s *Stock) request(ctx context.Context) (err error) {
 		_ = s.end(g.number, g.number) // the end of the session ends it too
 	}
 	return err
+}
+
+// UsePromised lets the requests of the next d take the room that is kept for allocated zeros.
+func (s *Stock) UsePromised(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.promised = time.Now().Add(d)
+}
+
+// UsesPromised reports whether UsePromised is in effect.
+func (s *Stock) UsesPromised() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Now().Before(s.promised)
 }
 
 // Empty reports whether the session has no grant.

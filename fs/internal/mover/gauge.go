@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"dfs/internal/base/room"
 	"dfs/internal/pool"
-	"dfs/internal/pool/slot"
 )
 
 // recheckAfter is how long a session believes that the cluster has no pool.
@@ -21,8 +21,7 @@ type gauge struct {
 
 type reading struct {
 	pool.Space
-	at    time.Time
-	zeros atomic.Uint64 // the blocks that this session has allocated since
+	at time.Time
 }
 
 // read returns a report that is younger than age.
@@ -33,13 +32,17 @@ func (g *gauge) read(ctx context.Context, age time.Duration) (*reading, error) {
 	if r := g.last.Load(); r != nil && time.Since(r.at) < age {
 		return r, nil
 	}
-	sp, err := g.client.Space(ctx)
+	account, err := g.client.Account(ctx, false)
 	if err != nil {
 		return nil, err
 	}
+	return g.note(account.Pool), nil
+}
+
+func (g *gauge) note(sp pool.Space) *reading {
 	r := &reading{Space: sp, at: time.Now()}
 	g.last.Store(r)
-	return r, nil
+	return r
 }
 
 func (g *gauge) enabled() bool {
@@ -70,16 +73,35 @@ func (m *Mover) Active() bool {
 // Writable reports whether the pool took writes at the last report. The mover renews the report while it has work.
 func (m *Mover) Writable() bool {
 	r := m.gauge.last.Load()
-	return r != nil && r.Writable && (r.Available >= slot.PieceBlocks || !m.grants.Empty())
+	return r != nil && r.TakesMoves()
 }
 
-// Space asks the leader for the pool's space.
-func (m *Mover) Space(ctx context.Context) (pool.Space, error) {
-	r, err := m.gauge.read(ctx, 0)
-	if err != nil {
-		return pool.Space{}, err
+// TakesZeros reports whether allocated zeros can count against the pool.
+func (m *Mover) TakesZeros(ctx context.Context) (bool, error) {
+	r, err := m.gauge.read(ctx, recheckAfter)
+	if err == nil && r.Enabled && !r.Writable {
+		r, err = m.gauge.read(ctx, 0)
 	}
-	return r.Space, nil
+	return err == nil && r.Writable, err
+}
+
+// Account asks the leader for the cluster's space. See pool.Client for settle.
+func (m *Mover) Account(ctx context.Context, settle bool) (account room.Account, err error) {
+	if m.gauge.client != nil && (settle || m.Active()) {
+		if account, err = m.gauge.client.Account(ctx, settle); err != nil {
+			return account, err
+		}
+		m.gauge.note(account.Pool)
+	}
+	if account.Store.Capacity == 0 {
+		account.Store, err = m.storeSpace(ctx)
+	}
+	return account, err
+}
+
+func (m *Mover) storeSpace(ctx context.Context) (room.Store, error) {
+	sp, err := m.host.StoreSpace(ctx)
+	return room.Store{Capacity: sp.CapacityBlocks, Used: sp.UsedBlocks}, err
 }
 
 // Require returns KindNotSupported unless the cluster has a pool.
@@ -87,7 +109,7 @@ func (m *Mover) Require(ctx context.Context) error {
 	if m.gauge.enabled() {
 		return nil
 	}
-	if sp, err := m.Space(ctx); err != nil || sp.Enabled {
+	if sp, err := m.gauge.read(ctx, 0); err != nil || sp.Enabled {
 		return err
 	}
 	return errNoPool

@@ -11,6 +11,7 @@ import (
 	"dfs/fs/internal/grants"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/base/room"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -45,7 +46,7 @@ type Mover struct {
 	log    *slog.Logger
 	grants *grants.Stock
 	gauge  gauge
-	share  share
+	shares [room.Kinds]share
 	moved  atomic.Uint64 // pieces so far
 	moving atomic.Int32  // batches now
 	held   atomic.Int32  // those of them for which writes wait
@@ -135,11 +136,14 @@ func (m *Mover) step() (more bool) {
 
 func (m *Mover) work(ctx context.Context, batch []slot.Owner) {
 	sp, err := m.gauge.read(ctx, tick)
+	if err == nil && sp.Enabled && !m.hasRoom(sp.Space) {
+		sp, err = m.gauge.read(ctx, 0) // a failure costs a whole tick
+	}
 	switch {
 	case err != nil:
 		err = poolError{err}
 	case !sp.Enabled:
-	case sp.Available < slot.PieceBlocks && m.grants.Empty():
+	case !m.hasRoom(sp.Space):
 		err = poolError{errors.Of(errors.KindNoSpace)}
 	default:
 		err = m.moveBatch(ctx, batch, false)
@@ -164,6 +168,20 @@ func (m *Mover) work(ctx context.Context, batch []slot.Owner) {
 	}
 }
 
+func (m *Mover) hasRoom(sp pool.Space) bool {
+	return sp.TakesMoves() || sp.TakesFirstWrites() && m.grants.UsesPromised()
+}
+
+// usePromised lets moves take the room that is kept for allocated zeros, because a write to such zeros waits for them.
+func (m *Mover) usePromised() { m.grants.UsePromised(2 * tick) }
+
+// hasWork reports whether the session knows of data in the store that could move.
+func (m *Mover) hasWork() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.queue.pieces) > 0 || m.workers > 0
+}
+
 // behind reports whether writers should wait for the mover.
 func (m *Mover) behind() bool {
 	m.mu.Lock()
@@ -171,7 +189,7 @@ func (m *Mover) behind() bool {
 	return len(m.queue.due) >= backlogMax && !m.paused && time.Since(m.advanced) < stallAfter
 }
 
-// hurry makes all pieces due, and reports whether any are left to move.
+// hurry makes more pieces due, and reports whether any are left to move.
 func (m *Mover) hurry() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

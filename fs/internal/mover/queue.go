@@ -22,25 +22,31 @@ const (
 // Write describes a write of the bytes [Off, End) to a file that may move.
 type Write struct {
 	Ino, Off, End uint64
-	Appends       bool // it ends at the end of the file
-	Fresh         bool // it extends the file, or fills blocks that were never written
+	Appends       bool      // it ends at the end of the file
+	Fresh         bool      // it extends the file, or fills blocks that were never written
+	Stored        slot.Mask // unless it streams: the blocks of its first piece that were in the store before
 }
 
 // Streams reports whether the write may be part of a stream.
 func (w Write) Streams() bool { return w.Fresh || w.End-w.Off >= bulkBytes }
 
-// queue decides when the pieces that a session has written are due. Small overwrites never make a piece due.
+// queue decides when the pieces that a session has written are due. Small overwrites make a piece due only when the
+// store is short of room.
 type queue struct {
-	pieces map[slot.Owner]progress
-	due    []slot.Owner // oldest first
+	pieces      map[slot.Owner]progress
+	due         []slot.Owner // oldest first
+	batchBlocks uint64       // what the last batch frees
 }
 
 type progress struct {
 	written    time.Time
+	stored     slot.Mask // the blocks that are known to be in the store
 	streamed   slot.Mask // the blocks that a stream has completed
 	edge, tail bool      // a stream has written the piece's first or last byte, and the file's last
 	due        bool
 }
+
+func (p progress) blocks() uint64 { return uint64(p.stored.Count()) }
 
 func (q *queue) note(w Write, now time.Time) {
 	stream := w.Streams()
@@ -53,8 +59,13 @@ func (q *queue) note(w Write, now time.Time) {
 		if !known && len(q.pieces) >= trackedMax {
 			continue
 		}
-		if p.written = now; stream {
-			from, to := max(w.Off, base)-base, min(w.End-base, slot.PieceBytes)
+		from, to := max(w.Off, base)-base, min(w.End-base, slot.PieceBytes)
+		if !stream && base <= w.Off {
+			p.stored = w.Stored
+		}
+		p.stored |= slot.Run(int(from/slot.BlockSize), int((to+slot.BlockSize-1)/slot.BlockSize))
+		p.written = now
+		if stream {
 			p.streamed |= slot.Run(int(from/slot.BlockSize), int(to/slot.BlockSize))
 			p.edge, p.tail = p.edge || from == 0 || to == slot.PieceBytes, p.tail || w.Appends
 		}
@@ -71,19 +82,26 @@ func (q *queue) schedule(o slot.Owner) {
 	}
 }
 
-// age schedules the tails that have rested, or all pieces if the store is short of room. It forgets old pieces.
-func (q *queue) age(now time.Time, all bool) {
+// age schedules the tails that have rested, and forgets old pieces. If a writer waits for room, tails do not rest, and
+// some piece is due afterwards unless there is none.
+func (q *queue) age(now time.Time, writerWaits bool) {
 	before := len(q.due)
 	for o, p := range q.pieces {
 		switch rest := now.Sub(p.written); {
 		case p.due:
-		case all || p.edge && p.tail && rest >= tailRest:
+		case p.tail && writerWaits, p.tail && p.edge && rest >= tailRest:
 			q.schedule(o)
 		case rest >= forgetAfter:
 			delete(q.pieces, o)
 		}
 	}
 	slices.SortFunc(q.due[before:], slot.Owner.Compare)
+	if writerWaits && len(q.due) == 0 {
+		q.scheduleFullest(slot.PieceBlocks)
+	}
+	if len(q.pieces) >= trackedMax*7/8 {
+		q.forgetEmptiest()
+	}
 }
 
 // take removes the next batch. A later write to one of its pieces enters that piece again.
@@ -91,7 +109,9 @@ func (q *queue) take() []slot.Owner {
 	n := min(len(q.due), batchPieces)
 	batch := q.due[:n:n]
 	q.due = q.due[n:]
+	q.batchBlocks = 0
 	for _, o := range batch {
+		q.batchBlocks += q.pieces[o].blocks()
 		delete(q.pieces, o)
 	}
 	return batch

@@ -5,98 +5,132 @@ import (
 	"sync"
 	"time"
 
-	"dfs/blockstore"
 	"dfs/fs/internal/space"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool"
-	"dfs/internal/pool/slot"
+	"dfs/internal/base/room"
 )
 
 const (
-	// sharePercent is how full large files may make the store. Data that only passes through may go on to
-	// transitPercent, so that small files cannot lock large ones out of an empty pool.
-	sharePercent, transitPercent = 80, 90
-	// A session measures the store again after it has written 1/creditShare of the capacity, or creditMax blocks.
-	creditShare, creditMax = 32, 1 << 16
 	// roomPoll is how often a waiting writer measures.
 	roomPoll = 100 * time.Millisecond
-	// A waiting writer delays a revoke by revokeDelay, or by revokeDelayMax in a store above transitPercent.
+	// A waiting writer delays a revoke by revokeDelay, or by revokeDelayMax if the store cannot take its data.
 	revokeDelay, revokeDelayMax = time.Second, 5 * time.Second
-	// A writer gives up when nothing has changed for fullPatience in a full pool, and otherwise for roomPatience.
-	fullPatience, roomPatience = grantIdle + 2*tick, 20 * time.Second
 )
 
-var errNoRoom = errors.New(errors.KindNoSpace, "large files have filled their %d%% of the store, and no more can move "+
-	"to the pool; see \"dfs pool status\": %w", sharePercent, space.ErrFull)
-
-// Demand is what an operation on a large file adds to the store.
-type Demand struct {
-	Blocks  uint64
-	Movable bool
+// patience returns how long a verdict must stand before a writer fails.
+func patience(v room.Verdict) time.Duration {
+	switch v {
+	case room.Wait:
+		return time.Minute
+	case room.Blocked:
+		return 20 * time.Second // for a node's restart, or a round of the leader's mover
+	}
+	return 2 * time.Second // for the disks' next reports
 }
 
-// share is a session's account of the large files' share of the store.
+// share is what a session knows of the room for one kind of demand.
 type share struct {
 	mu      sync.Mutex
-	credit  uint64     // blocks that may be added without measuring
-	stuck   pool.Space // what waiting writers have seen since stuckAt
-	stuckAt time.Time
+	credit  uint64 // blocks that may be added without measuring
+	renewed time.Time
+
+	stall       stall // what waiting writers have seen from first to last
+	first, last time.Time
+}
+
+type stall struct {
+	verdict  room.Verdict
+	poolUsed uint64 // changes while movers or the collector advance
 }
 
 // TryTake admits a demand if that needs no wait. Otherwise the caller releases its locks, calls Await and tries again.
-func (m *Mover) TryTake(d Demand) bool {
+func (m *Mover) TryTake(d room.Demand) bool {
 	if d.Blocks == 0 || !m.gauge.enabled() {
 		return true
 	}
-	if d.Movable && m.behind() {
+	if d.Moves() && m.behind() {
 		return false
 	}
-	m.share.mu.Lock()
-	defer m.share.mu.Unlock()
-	if m.share.credit < d.Blocks {
-		return false
-	}
-	m.share.credit -= d.Blocks
-	return true
+	return m.shares[d.Kind].take(d)
 }
 
-// Await admits a demand after TryTake has failed. It waits for the movers and the collector while they make progress.
+// Await admits a demand after TryTake has failed. It waits while room is on its way.
 // revoking returns the age of a revoke that may wait for the caller. An old one ends the wait: a mover may have sent it.
 // The error has space.ErrFull in its chain if there is no room.
-func (m *Mover) Await(ctx context.Context, d Demand, revoking func() time.Duration) error {
-	for d.Movable && m.behind() && revoking() < revokeDelay && ctx.Err() == nil {
+func (m *Mover) Await(ctx context.Context, d room.Demand, revoking func() time.Duration) error {
+	for d.Moves() && m.behind() && revoking() < revokeDelay && ctx.Err() == nil {
 		pause(ctx, m.nextBatch(), roomPoll)
 	}
-	for {
+	if ample, err := m.admitIfAmple(ctx, d); ample || err != nil {
+		return err
+	}
+	share := &m.shares[d.Kind]
+	// Above its limit the store hides waiting data from the account. So the mover counts as idle only if it was idle
+	// both before and after a measurement.
+	for moving, settle := true, false; ; {
 		wake := m.nextBatch()
-		store, err := m.measure(ctx, d)
+		account, err := m.measure(ctx, settle)
 		if err != nil {
 			return err
 		}
-		if free := freeBelow(store, sharePercent); free >= d.Blocks {
-			m.share.renew(min(free-d.Blocks, store.CapacityBlocks/creditShare, creditMax))
+		m.relieve(account.Store)
+		verdict, credit := account.Decide(d, moving || m.hasWork())
+		if verdict == room.Admit {
+			m.renew(d.Kind, credit)
 			return nil
 		}
-		busy := m.hurry()
-		sp, err := m.Space(ctx)
-		if err != nil {
-			return err
+		if d.Kind == room.FirstWrite && !account.Pool.TakesMoves() {
+			m.usePromised()
 		}
-		fits := freeBelow(store, transitPercent) >= d.Blocks
-		if d.Movable && !busy && fits && sp.Available >= d.Blocks+batchPieces*slot.PieceBlocks {
+		settled := settle
+		moving = m.hurry()
+		settle = !moving || verdict != room.Wait || !account.Pool.TakesMoves()
+		if settle && !settled {
+			continue
+		}
+		if share.stalled(verdict, account.Pool) || nearDeadline(ctx) {
+			return noRoom(account)
+		}
+		fits := verdict != room.Refuse && d.Blocks <= account.Store.Free()
+		if waited := revoking(); fits && waited >= revokeDelay {
 			return nil
-		}
-		if m.share.hopeless(sp) || nearDeadline(ctx) {
-			return errNoRoom
-		}
-		if waited := revoking(); fits && waited >= revokeDelay || waited >= revokeDelayMax {
-			if !fits && sp.Available < slot.PieceBlocks {
-				return errNoRoom
-			}
-			return nil
+		} else if waited >= revokeDelayMax {
+			return noRoom(account)
 		}
 		pause(ctx, wake, roomPoll)
+		if share.take(d) { // another writer has renewed the credit
+			return nil
+		}
 	}
+}
+
+// admitIfAmple admits a demand that is so far from any limit that neither the session's pending records nor the age of
+// the pool's last report matter.
+func (m *Mover) admitIfAmple(ctx context.Context, d room.Demand) (bool, error) {
+	last := m.gauge.last.Load()
+	if last == nil || d.Kind == room.Allocation || d.Kind == room.AllocationStep {
+		return false, nil
+	}
+	store, err := m.storeSpace(ctx)
+	if err != nil {
+		return false, err
+	}
+	d.Blocks += room.CreditMax
+	verdict, credit := room.Account{Store: store, Pool: last.Space}.Decide(d, true)
+	if verdict != room.Admit || d.Blocks > store.Share() {
+		return false, nil
+	}
+	m.relieve(store)
+	m.renew(d.Kind, credit)
+	return true, nil
+}
+
+// measure returns an account that includes the session's own records.
+func (m *Mover) measure(ctx context.Context, settle bool) (room.Account, error) {
+	if err := m.host.Flush(ctx); err != nil {
+		return room.Account{}, err
+	}
+	return m.Account(ctx, settle)
 }
 
 func nearDeadline(ctx context.Context) bool {
@@ -104,73 +138,59 @@ func nearDeadline(ctx context.Context) bool {
 	return ok && time.Until(deadline) < 5*roomPoll
 }
 
-// measure returns the store's space. Near the limit it counts the session's pending records too.
-func (m *Mover) measure(ctx context.Context, d Demand) (blockstore.Space, error) {
-	store, err := m.host.StoreSpace(ctx)
-	if err != nil || freeBelow(store, sharePercent) >= d.Blocks+creditMax {
-		return store, err
+func noRoom(a room.Account) error {
+	cause := "the store and the pool have too little room"
+	switch a.Full() {
+	case room.StoreFull:
+		cause = "the store is too full for data to pass through it to the pool"
+	case room.PoolFull:
+		cause = "the pool is full, and so is the large files' share of the store"
+	case room.PoolDown:
+		cause = "the pool takes no writes, and the large files' share of the store is full"
 	}
-	if err := m.host.Flush(ctx); err != nil {
-		return store, err
-	}
-	return m.host.StoreSpace(ctx)
+	return errors.New(errors.KindNoSpace, "%s; see \"dfs status\": %w", cause, space.ErrFull)
 }
 
-func freeBelow(store blockstore.Space, percent uint64) uint64 {
-	limit := store.CapacityBlocks * percent / 100
-	return limit - min(limit, store.UsedBlocks)
+// renew sets the credit of one kind. An allocation may take the room on which the credit for writes rests.
+func (m *Mover) renew(kind room.Kind, credit uint64) {
+	if kind == room.Allocation {
+		m.shares[room.Write].renew(0)
+	}
+	m.shares[kind].renew(credit)
 }
 
 func (s *share) renew(credit uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.credit, s.stuck = credit, pool.Space{}
+	s.credit = credit
+	s.renewed = time.Now()
+	s.stall = stall{}
 }
 
-// hopeless reports whether the pool has stood still for too long. Later writers then fail at once, until it changes.
-func (s *share) hopeless(sp pool.Space) bool {
+// take spends credit. The store's last fifth covers old credit for data, but not the larger one for allocations.
+func (s *share) take(d room.Demand) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	patience := roomPatience
-	if sp.Available = min(sp.Available/slot.PieceBlocks, 1); sp.Writable && sp.Available == 0 && sp.Freeing == 0 {
-		patience = fullPatience
+	expired := d.Kind == room.Allocation && time.Since(s.renewed) >= recheckAfter
+	if expired || s.credit < d.Blocks {
+		return false
 	}
-	if sp.Shared = 0; sp != s.stuck { // other programs change the disks' free space all the time
-		s.stuck, s.stuckAt = sp, time.Now()
-	}
-	return time.Since(s.stuckAt) >= patience
+	s.credit -= d.Blocks
+	return true
 }
 
-// TakeZeros reports whether the pool has room for so many allocated zeros. It waits for the collector if that would
-// help. The caller holds no lock.
-func (m *Mover) TakeZeros(ctx context.Context, blocks uint64) (bool, error) {
-	r, err := m.gauge.read(ctx, recheckAfter)
-	if err != nil || !r.Enabled {
-		return false, err
+// stalled reports whether a verdict has stood for too long. The writers that follow then fail at once.
+func (s *share) stalled(v room.Verdict, p room.Pool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := stall{verdict: v}
+	if v != room.Refuse {
+		now.poolUsed = p.Used
 	}
-	if r.zeros.Add(blocks) <= r.Available/creditShare {
-		return true, nil
+	if now != s.stall || time.Since(s.last) >= forgetAfter {
+		s.stall = now
+		s.first = time.Now()
 	}
-	if err := m.host.Flush(ctx); err != nil {
-		return false, err
-	}
-	for {
-		if r, err = m.gauge.read(ctx, 0); err != nil {
-			return false, err
-		}
-		if r.zeros.Add(blocks) <= r.Available {
-			return r.Writable, nil
-		}
-		if !r.Writable || blocks > r.Available+r.Freeing || m.share.hopeless(r.Space) || nearDeadline(ctx) {
-			return false, nil
-		}
-		pause(ctx, nil, roomPoll)
-	}
-}
-
-// Totals returns what df shows for the store and an enabled pool together, in blocks. available is for large files.
-func Totals(store blockstore.Space, sp pool.Space) (size, free, available uint64) {
-	beside := func(blocks uint64) uint64 { return sp.Available + blocks - min(blocks, sp.Shared) }
-	free = beside(freeBelow(store, 100))
-	return min(store.UsedBlocks, store.CapacityBlocks) + sp.Used + free, free, beside(freeBelow(store, sharePercent))
+	s.last = time.Now()
+	return time.Since(s.first) >= patience(v)
 }

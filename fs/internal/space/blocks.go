@@ -21,8 +21,12 @@ import (
 // an inode without room, and freeing blocks does not cure them.
 var ErrFull = errors.New(errors.KindNoSpace, "the block store is full: remove files or add capacity")
 
-// scarceFor is how long after a refusal only the needed blocks are requested, without a batch.
-const scarceFor = 2 * time.Second
+const (
+	// scarceFor is how long after a refusal the batch stays smaller.
+	scarceFor = 2 * time.Second
+	// A refusal divides the batch by batchDivisor. Below batchMin blocks, only the needed blocks are requested.
+	batchDivisor, batchMin = 4, 256
+)
 
 // BlockSource is what Blocks needs of its session.
 type BlockSource interface {
@@ -50,6 +54,7 @@ type Blocks struct {
 	genSum      int64         // the sum of the deltas in gen
 	refill      chan struct{} // closed when the background refill ends; nil: none runs
 	scarceUntil time.Time
+	scarceBatch int64 // replaces batch until scarceUntil
 }
 
 // NewBlocks returns an empty stock. ended is closed when the session ends.
@@ -68,7 +73,7 @@ func (b *Blocks) TryTake(n int64) bool {
 		return false
 	}
 	b.stock -= n
-	low := b.stock < b.batch/2 && b.refill == nil && !b.scarceLocked()
+	low := b.stock < b.batch/2 && b.refill == nil && b.stock < b.batchLocked()/2
 	if low {
 		b.refill = make(chan struct{})
 	}
@@ -81,18 +86,8 @@ func (b *Blocks) TryTake(n int64) bool {
 
 // Take gets n blocks from the cluster after TryTake has failed. ErrFull if there are not enough.
 func (b *Blocks) Take(ctx context.Context, n int64) error {
-	b.mu.Lock()
-	scarce := b.scarceLocked()
-	b.mu.Unlock()
-	if !scarce {
-		err := b.source.Reserve(ctx, uint64(n+b.batch))
-		if err == nil {
-			b.Return(b.batch)
-		}
-		if !errors.Is(err, errors.KindNoSpace) {
-			return err
-		}
-		b.NoteScarce()
+	if err := b.reserveBatch(ctx, n); !errors.Is(err, errors.KindNoSpace) {
+		return err
 	}
 	err := b.takeScarce(ctx, n)
 	if err != ErrFull {
@@ -104,11 +99,38 @@ func (b *Blocks) Take(ctx context.Context, n int64) error {
 	return b.takeScarce(ctx, n)
 }
 
-// NoteScarce stops the requests for whole batches for a while.
-func (b *Blocks) NoteScarce() {
+// reserveBatch reserves n blocks for the caller, and the largest batch that fits for the stock. KindNoSpace if none does.
+func (b *Blocks) reserveBatch(ctx context.Context, n int64) error {
+	b.mu.Lock()
+	batch := b.batchLocked()
+	b.mu.Unlock()
+	for batch > 0 {
+		err := b.source.Reserve(ctx, uint64(n+batch))
+		if err == nil {
+			b.Return(batch)
+		}
+		if !errors.Is(err, errors.KindNoSpace) {
+			return err
+		}
+		batch /= batchDivisor
+		if batch < batchMin {
+			batch = 0
+		}
+		batch = b.limitBatch(batch)
+	}
+	return ErrFull
+}
+
+// NoteScarce stops the requests for batches for a while.
+func (b *Blocks) NoteScarce() { b.limitBatch(0) }
+
+// limitBatch bounds the batch for a while, and returns it.
+func (b *Blocks) limitBatch(most int64) int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.scarceBatch = min(most, b.batchLocked())
 	b.scarceUntil = time.Now().Add(scarceFor)
+	return b.scarceBatch
 }
 
 // takeScarce tries all that this session can do: pending records may free blocks, a refill may be in flight, and the
@@ -158,7 +180,7 @@ func (b *Blocks) Committed(gen wal.Gen, delta, taken int64) (used int64) {
 	b.genSum += delta
 	used = max(0, b.genSum) - before
 	b.stock += taken - used
-	if delta < 0 {
+	if delta < 0 && b.scarceBatch == 0 {
 		b.scarceUntil = time.Time{}
 	}
 	return used
@@ -180,19 +202,19 @@ func (b *Blocks) TakeAll() int64 {
 	return n
 }
 
-func (b *Blocks) scarceLocked() bool { return time.Now().Before(b.scarceUntil) }
+func (b *Blocks) batchLocked() int64 {
+	if time.Now().Before(b.scarceUntil) {
+		return b.scarceBatch
+	}
+	return b.batch
+}
 
 func (b *Blocks) runRefill(ctx context.Context) {
-	err := b.source.Reserve(ctx, uint64(b.batch))
+	_ = b.reserveBatch(ctx, 0) // Take asks again
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	close(b.refill)
 	b.refill = nil
-	if err == nil {
-		b.stock += b.batch
-	} else if errors.Is(err, errors.KindNoSpace) {
-		b.scarceUntil = time.Now().Add(scarceFor)
-	}
 }
 
 func (b *Blocks) awaitRefill(ctx context.Context) error {

@@ -9,10 +9,6 @@ import (
 	"dfs/wal"
 )
 
-// removalBlocks is how far removals may exceed the capacity while snapshots exist: 16 MiB. A removal rewrites inodes and
-// directories, and frees only the blocks that no snapshot holds.
-const removalBlocks = 4096
-
 var errHeld = errors.New(errors.KindNoSpace, "snapshots hold the space that this change would reuse; see "+
 	"\"dfs snapshot ls\": %w", ErrFull)
 
@@ -30,8 +26,8 @@ type OverwriteSource interface {
 
 // Overwrite is the demand of one operation.
 type Overwrite struct {
-	Blocks  int64 // written without a reservation
-	Removal bool  // the operation removes a name or frees blocks
+	Blocks int64 // written without a reservation
+	Beyond int64 // how far it may take the headroom below zero, because it makes room
 }
 
 // Overwrites keeps a session within its blockstore.Headroom. It is safe for concurrent use.
@@ -92,9 +88,7 @@ func (o *Overwrites) try(w Overwrite, settled bool) (ok bool, oldest wal.Gen) {
 		o.pending = o.pending[1:]
 	}
 	room := o.source.Headroom()
-	if w.Removal {
-		room.Free += removalBlocks
-	}
+	room.Free += w.Beyond
 	inWindow := o.taken+w.Blocks <= room.Window
 	if len(o.pending) > 0 {
 		oldest = o.pending[0].gen

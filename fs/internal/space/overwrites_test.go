@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"dfs/blockstore"
+	"dfs/internal/base/room"
 	"dfs/wal"
 )
 
@@ -48,14 +49,14 @@ func TestOverwritesStayWithinTheHeadroom(t *testing.T) {
 	if gen != 15 {
 		t.Errorf("%d blocks were overwritten where 15 were free", gen)
 	}
-	removal := Overwrite{Blocks: removalBlocks, Removal: true}
+	removal := Overwrite{Blocks: room.RemovalSteps, Beyond: room.RemovalSteps}
 	if err := o.Take(t.Context(), removal); err != nil {
 		t.Errorf("a removal from a full store: %v", err)
 	}
-	if o.TryTake(Overwrite{Blocks: 1, Removal: true}) {
+	if o.TryTake(Overwrite{Blocks: 1, Beyond: room.RemovalSteps}) {
 		t.Error("a removal beyond the ceiling was admitted")
 	}
-	if o.Return(removal); !o.TryTake(Overwrite{Blocks: 1, Removal: true}) {
+	if o.Return(removal); !o.TryTake(Overwrite{Blocks: 1, Beyond: room.RemovalSteps}) {
 		t.Error("what an operation returned stays taken")
 	}
 }

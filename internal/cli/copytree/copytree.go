@@ -26,6 +26,8 @@ type Options struct {
 	Recursive bool // copy directories; copy symlinks and special files as what they are
 	Preserve  bool // keep mode, ACLs, times and, where permitted, the owner
 	Archive   bool // Recursive and Preserve, and keep hard links and extended attributes
+	// StopAtError ends the copy with the error of the first file that fails.
+	StopAtError bool
 	// Messages receives one line for each file that is skipped, and progress bars if it is a terminal.
 	Messages io.Writer
 }
@@ -123,12 +125,12 @@ func (c *copier) skipOrStop(from Path, err error) error {
 	switch {
 	case c.ctx.Err() != nil:
 		return errors.New(errors.KindInterrupted, "interrupted while copying %s", from)
-	case err == nil || isUnreachable(err):
+	case err == nil || c.StopAtError || isUnreachable(err):
 		return err
 	}
 	c.skipped++
 	c.denied = c.denied || isDenied(err)
-	_, err = fmt.Fprintf(c.Messages, "dfs: %s\n", escape.Text(err.Error()))
+	_, err = fmt.Fprintf(c.Messages, "dfs: %s\n", escape.Line(err.Error()))
 	return err
 }
 

@@ -12,6 +12,8 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/client/fileconn"
+	"dfs/posixclient"
 )
 
 func (c *copier) copyFile(from, to Path, info os.FileInfo) error {
@@ -35,15 +37,14 @@ func (c *copier) copyFile(from, to Path, info os.FileInfo) error {
 		return err
 	}
 	t := transfer{in, out, c.buf, newProgress(c.Messages, info)}
-	if holdsHoles && isSparse(info) {
+	remote, streams := out.(*posixclient.File)
+	switch {
+	case holdsHoles && isSparse(info):
 		err = t.copySparse()
-	} else {
-		if holdsHoles && to.FS.side() != Local() && info.Size() > 2*chunkBytes {
-			err = t.copyOverlapped(info.Size())
-		}
-		if err == nil {
-			_, err = t.copyUpTo(math.MaxInt64)
-		}
+	case holdsHoles && streams && info.Size() > 2*fileconn.ChunkBytes:
+		err = t.copyStream(fileconn.NewStream(remote, 0))
+	default:
+		_, err = t.copyUpTo(math.MaxInt64)
 	}
 	err = cmp.Or(err, out.Close())
 	t.progress.end(err)
@@ -78,6 +79,12 @@ type transfer struct {
 // copyUpTo copies n bytes between the current offsets, or fewer if the source ends.
 func (t transfer) copyUpTo(n int64) (int64, error) {
 	return io.CopyBuffer(io.MultiWriter(t.out, t.progress), io.LimitReader(t.in, n), t.buf)
+}
+
+// copyStream copies all of the source. The limit hides the source's WriteTo, which would not use the buffer.
+func (t transfer) copyStream(out *fileconn.Stream) error {
+	_, err := io.CopyBuffer(io.MultiWriter(out, t.progress), io.LimitReader(t.in, math.MaxInt64), t.buf)
+	return cmp.Or(err, out.Flush())
 }
 
 // copySparse copies only the ranges that hold data.

@@ -53,7 +53,6 @@ type attributes interface {
 
 type file interface {
 	io.ReadWriteSeeker
-	io.WriterAt
 	io.Closer
 	Truncate(size int64) error
 }

@@ -28,6 +28,23 @@ type Retention struct {
 	Yearly  int `json:"yearly,omitempty"`
 }
 
+// ReadBack says how much of its repository a job downloads to verify it.
+type ReadBack string
+
+// The amounts. Roots and the index are read in any case.
+const (
+	ReadBackAll  ReadBack = "" // new packs, and the old ones in turn
+	ReadBackNew  ReadBack = "new"
+	ReadBackNone ReadBack = "none"
+)
+
+// Unsettled describes a backup that is stored, but whose run has failed afterwards.
+type Unsettled struct {
+	Began    time.Time `json:"began"`
+	Number   uint32    `json:"number"`
+	Verified bool      `json:"verified"`
+}
+
 // Settings are what the user chooses.
 type Settings struct {
 	Name           string    `json:"name"`
@@ -36,6 +53,8 @@ type Settings struct {
 	At             string    `json:"at,omitempty"` // such as 03:00, in the node's time zone
 	Keep           Retention `json:"keep"`
 	BytesPerSecond int64     `json:"bytes_per_second,omitempty"`
+	ReadBack       ReadBack  `json:"read_back,omitempty"`
+	AllowForeign   bool      `json:"allow_foreign,omitempty"` // back up beside another file system's backups
 }
 
 // Job is an entry of the catalog. Its times are on the clock of its node.
@@ -45,6 +64,8 @@ type Job struct {
 	Node         string   `json:"node"`
 	Recipients   string   `json:"recipients_digest"` // a repository with other recipients is refused
 	Repositories []string `json:"repositories"`      // the ids seen at the target, the latest first
+	// Guarded makes a run refuse the repository of another file system or job. A job of release 0.3 only warns.
+	Guarded bool `json:"guarded,omitempty"`
 
 	Due       time.Time `json:"due"` // of the next backup; only a good one advances it
 	Running   bool      `json:"running"`
@@ -53,6 +74,8 @@ type Job struct {
 	LastGood  time.Time `json:"last_good,omitzero"` // when the last run began that left a whole backup
 	Error     string    `json:"error,omitempty"`    // of the last run
 	Damage    string    `json:"damage,omitempty"`   // that the last verification found
+	Doubt     string    `json:"doubt,omitempty"`    // why the last run has kept more than Keep says, with the remedy
+	Unsettled Unsettled `json:"unsettled,omitzero"`
 }
 
 var validName = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]{0,39}$`)
@@ -73,6 +96,8 @@ func (s Settings) Validate() error {
 		why = "--at needs whole days after --every, such as 1d or 7d"
 	case min(s.Keep.Last, s.Keep.Daily, s.Keep.Weekly, s.Keep.Monthly, s.Keep.Yearly) < 0:
 		why = "no --keep flag may be negative"
+	case s.ReadBack != ReadBackAll && s.ReadBack != ReadBackNew && s.ReadBack != ReadBackNone:
+		why = "--read-back must be all, new or none"
 	default:
 		return nil
 	}

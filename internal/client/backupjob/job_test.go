@@ -6,6 +6,7 @@ import (
 	_ "time/tzdata"
 
 	"dfs/internal/testing/golden"
+	"dfs/internal/testing/jsonfuzz"
 )
 
 var (
@@ -71,10 +72,9 @@ func example() []byte {
 func TestGolden(t *testing.T) { golden.Check(t, "job-v1.hex", example()) }
 
 func FuzzDecode(f *testing.F) {
-	f.Add(example())
-	f.Fuzz(func(t *testing.T, b []byte) {
+	jsonfuzz.Run(f, func(t *testing.T, b []byte) {
 		if j, err := Decode(b); err == nil && !j.NextDue(night).After(night) {
 			t.Errorf("%+v is due in the past", j)
 		}
-	})
+	}, example())
 }

@@ -62,6 +62,12 @@ func (j Job) ShouldRun(now time.Time) bool {
 	return !now.Before(j.Due) || j.clockWentBack(now)
 }
 
+// HasCurrentBackup reports whether the last run has stored a backup before it failed, and no later one is due yet.
+func (j Job) HasCurrentBackup(now time.Time) bool {
+	began := j.Unsettled.Began.In(now.Location())
+	return !began.IsZero() && !now.Before(began) && now.Before(j.NextDue(began))
+}
+
 // Overdue reports whether a backup is late enough for a warning. A run in progress gets a day.
 func (j Job) Overdue(now time.Time) bool {
 	if j.Running && now.Sub(j.Attempted) < day && j.Setbacks == 1 {
@@ -83,6 +89,16 @@ func (j Job) State(now time.Time) string {
 		return "overdue"
 	case j.LastGood.IsZero():
 		return "waiting"
+	case j.ReadBack == ReadBackNone:
+		return "unverified"
 	}
 	return "ok"
+}
+
+// Quality returns the adjective for the backup that LastGood dates.
+func Quality(j Job) string {
+	if j.ReadBack == ReadBackNone {
+		return "unverified"
+	}
+	return "good"
 }

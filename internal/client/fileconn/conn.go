@@ -8,12 +8,14 @@
 // done once all the same (once.go): the nodes keep its number and its outcome with the change itself. Where they cannot tell any more, that
 // is told (KindIO). An Open (an open file or directory) is opened again, by its inode number, on whichever node is in use, and
 // that as soon as the node changes, so that a file that has lost its name stays.
+//
+// The other nodes are those that were dialled, and the members as the node in use last listed them (members.go).
 package fileconn
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,12 +37,14 @@ const retryPause = 200 * time.Millisecond
 // Conn is the client's connection to the file service of one node at a time;
 // when that node fails, the next call goes to another.
 type Conn struct {
-	addrs []string
-	dial  cluster.Dialer // nil: plain TCP
-	id    []byte         // this client's secret name
-	name  string         // see WithName
-	wait  time.Duration
-	turn  Gate // held by who searches a node
+	dial cluster.Dialer // nil: plain TCP
+	id   []byte         // this client's secret name
+	name string         // see WithName
+	wait time.Duration
+	turn Gate // held by who searches a node
+
+	members      members
+	restrictions Restrictions
 
 	session session
 	proofs  proofs
@@ -50,15 +54,15 @@ type Conn struct {
 	opened atomic.Uint64 // the last number given to an open file
 	outage atomic.Bool   // see waitRanOut
 
-	mu      sync.Mutex
-	cluster string // the id of the nodes' cluster, "" while it is not known
-	current *Attachment
-	opens   map[*Open]struct{}
-	locks   map[lockOwner]*heldLocks
-	visited map[string]string     // the incarnation that each address had last
-	left    map[string][]leftOpen // by incarnation
-	next    int                   // index of the address to try next
-	closed  bool
+	mu        sync.Mutex
+	cluster   string // the id of the nodes' cluster, "" while it is not known
+	current   *Attachment
+	opens     map[*Open]struct{}
+	locks     map[lockOwner]*heldLocks
+	visited   map[string]string     // the incarnation that each address had last
+	left      map[string][]leftOpen // by incarnation
+	lastTried string                // the address after which a search begins
+	closed    bool
 }
 
 // Attachment is a live Attach stream to one node.
@@ -78,7 +82,7 @@ type Attachment struct {
 // New makes a connection to the cluster with these nodes, without a node yet. wait bounds the search for one that
 // answers, and all tries of one call; not above 0: for ever.
 func New(addrs []string, wait time.Duration) *Conn {
-	c := &Conn{addrs: addrs, id: make([]byte, 16), wait: wait, turn: NewGate(), opens: map[*Open]struct{}{}, locks: map[lockOwner]*heldLocks{},
+	c := &Conn{members: members{dialled: addrs}, id: make([]byte, 16), wait: wait, turn: NewGate(), opens: map[*Open]struct{}{}, locks: map[lockOwner]*heldLocks{},
 		visited: map[string]string{}, left: map[string][]leftOpen{}}
 	_, _ = rand.Read(c.id)  // never fails: crypto/rand
 	c.opened.Store(1 << 32) // nodes of older versions number files themselves, from 1 on
@@ -94,6 +98,8 @@ func DialWith(ctx context.Context, addrs []string, wait time.Duration, dial clus
 	c := New(addrs, wait)
 	c.dial = dial
 	c.name, _ = ctx.Value(nameKey{}).(string)
+	c.restrictions, _ = ctx.Value(restrictionsKey{}).(Restrictions)
+	c.members.changed, _ = ctx.Value(membersKey{}).(func([]string))
 	a, err := c.Get(ctx)
 	if err == nil {
 		err = c.learnCluster(ctx, a)
@@ -108,7 +114,7 @@ func DialWith(ctx context.Context, addrs []string, wait time.Duration, dial clus
 // learnCluster asks all nodes of which cluster they are, and that of a, which is in use, if need be again: the others do not wait for a slow one. From
 // then on a node of another cluster is not used, whoever has its address.
 func (c *Conn) learnCluster(ctx context.Context, a *Attachment) error {
-	cl, err := cluster.Dial(c.addrs, cluster.Options{Dialer: c.dial})
+	cl, err := cluster.Dial(c.members.dialled, cluster.Options{Dialer: c.dial})
 	if err != nil {
 		return err
 	}
@@ -117,9 +123,9 @@ func (c *Conn) learnCluster(ctx context.Context, a *Attachment) error {
 		return err
 	}
 	c.mu.Lock()
-	c.cluster = cl.ID()
+	c.cluster = cmp.Or(cl.ID(), c.cluster)
 	c.mu.Unlock()
-	if err := c.belongs(ctx, a); errors.Is(err, errors.KindForeign) {
+	if err := c.learnMembers(ctx, a); errors.Is(err, errors.KindForeign) {
 		return err
 	}
 	return nil
@@ -133,16 +139,7 @@ func (c *Conn) belongs(ctx context.Context, a *Attachment) error {
 	if want == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, attachWait)
-	defer cancel()
-	info, err := cluster.Ask(ctx, a.CC)
-	if err != nil {
-		return err
-	}
-	if info.ClusterID != want {
-		return errors.New(errors.KindForeign, "the node at %s (%s) is of cluster %q, not of %q: correct the list of addresses", a.Addr, info.Node, info.ClusterID, want)
-	}
-	return nil
+	return c.learnMembers(ctx, a)
 }
 
 // ID is the client's secret name, 16 random bytes.
@@ -198,15 +195,6 @@ func (c *Conn) Get(ctx context.Context) (*Attachment, error) {
 	}
 }
 
-// addr is the address to try now; the next call gives the next one.
-func (c *Conn) addr() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	addr := c.addrs[c.next%len(c.addrs)]
-	c.next++
-	return addr
-}
-
 func (c *Conn) use(a *Attachment) (*Attachment, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -215,19 +203,20 @@ func (c *Conn) use(a *Attachment) (*Attachment, error) {
 		return nil, errors.New(errors.KindBadHandle, "the client is closed")
 	}
 	c.current = a
-	c.next = slices.Index(c.addrs, a.Addr) + 1 // others may have been asked meanwhile
+	c.lastTried = a.Addr // others may have been asked meanwhile
 	c.arrivedLocked(a)
 	go c.follow(a)
+	go c.watchMembers(a)
 	return a, nil
 }
 
 // unreachable is the error of a search that found no node: of the context, if that ended it.
 func (c *Conn) unreachable(ctx context.Context, last error) error {
 	if err := ctx.Err(); err != nil {
-		return errors.New(errors.KindOf(err), "searching a node of %v: %w", c.addrs, err)
+		return errors.New(errors.KindOf(err), "searching a node of %v: %w", c.addrs(), err)
 	}
 	c.waitRanOut()
-	return errors.New(errors.KindUnavailable, "no file service of the nodes %v answers (%w); check that they run and that a majority of them is up (dfs status)", c.addrs, last)
+	return errors.New(errors.KindUnavailable, "no file service of the nodes %v answers (%w); check that they run and that a majority of them is up (dfs status)", c.addrs(), last)
 }
 
 // attach opens the client's session on the node at addr.
@@ -264,6 +253,9 @@ func (c *Conn) attach(ctx context.Context, addr string) (*Attachment, error) {
 	a.Incarnation = got.incarnation
 	if got.confined {
 		a.Files = filepb.NewFilesClient(provingConn{cc, &c.proofs})
+	}
+	if c.restrictions != (Restrictions{}) {
+		a.Files = restrictedFiles{a.Files, c.restrictions}
 	}
 	return a, nil
 }
@@ -378,7 +370,7 @@ func (c *Conn) call(ctx context.Context, what string, patient bool, doubt func()
 			c.waitRanOut()
 			return unsure(doubt(), what, errors.New(errors.KindUnavailable, "%s: no node could do it within %s: %w", what, c.wait, err))
 		}
-		if tries%len(c.addrs) != 0 {
+		if tries%len(c.addrs()) != 0 {
 			continue
 		}
 		if retry.Sleep(ctx, retryPause) != nil {

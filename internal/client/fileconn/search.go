@@ -37,9 +37,10 @@ func (c *Conn) attachAny(ctx context.Context) (*Attachment, error) {
 	var search cluster.Search[int, answer]
 	var said []string
 	var refusal refusedError
-	for turn := 0; turn < len(c.addrs) || search.Pending() > 0; turn++ {
+	nodes := len(c.addrs())
+	for turn := 0; turn < nodes || search.Pending() > 0; turn++ {
 		var deadline time.Time
-		if turn < len(c.addrs) {
+		if turn < nodes {
 			addr := c.addr()
 			search.Ask(turn, func() answer {
 				a, err := c.attach(ctx, addr)

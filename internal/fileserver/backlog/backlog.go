@@ -8,13 +8,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
-
-// pageChunks is how many chunks are listed at a time.
-const pageChunks = 1024
 
 // Device is the part of blockstore.Device that a scan reads.
 type Device interface {
@@ -25,12 +21,16 @@ type Device interface {
 
 // Policy says which pieces are due.
 type Policy struct {
-	// Rested is a log index. A chunk that has not changed since then is due.
+	// Rested is a log index. A chunk that has not changed since then is due, except for its patched pieces.
 	Rested uint64
 	// Quiet is how long a file must have been unchanged for its newer chunks. Until then its writer moves them.
 	Quiet time.Duration
-	// Urgent makes newer overwrites of pooled pieces due like other data.
+	// Urgent makes mostly overwritten pieces due without a rest, like other data.
 	Urgent bool
+	// Held is the log index of the newest snapshot. The move of an older chunk frees nothing yet.
+	Held uint64
+	// Chosen says how many of the patched pieces are due. It comes from the Totals of an earlier scan.
+	Chosen Patched
 	// Moved has the times of recent moves. A piece that was wholly overwritten since has no pointer that shows this.
 	Moved map[slot.Owner]time.Time
 }
@@ -40,109 +40,127 @@ type Totals struct {
 	Due     uint64
 	Busy    uint64 // due once their file is quiet
 	Resting uint64 // recent overwrites
+	Patches uint64 // in patched pieces, recent or not
+
+	patched     Patched
+	busyPatches uint64
 }
 
 // Scan calls due for each piece that is due, in order. It skips damaged files.
 func Scan(ctx context.Context, device Device, policy Policy, due func(slot.Owner) error) (Totals, error) {
-	s := scan{device: device, policy: policy, due: due}
-	for after := (*blockstore.ChunkID)(nil); ctx.Err() == nil; {
-		chunks, err := device.Chunks(after, pageChunks)
-		if err != nil || len(chunks) == 0 {
+	s := scan{reader: reader{device: device}, policy: policy, due: due}
+	for c, err := range fileChunks(ctx, device, nil) {
+		if err == nil {
+			err = s.chunk(c)
+		}
+		if err != nil {
 			return s.totals, err
 		}
-		for i, c := range chunks {
-			if c.VDisk > layout.MaxIno {
-				return s.totals, nil
-			}
-			if err := s.chunk(c, i+1 < len(chunks) && chunks[i+1].VDisk != c.VDisk); err != nil {
-				return s.totals, err
-			}
-		}
-		after = &chunks[len(chunks)-1].ChunkID
 	}
-	return s.totals, ctx.Err()
+	err := s.finishPiece()
+	return s.totals, err
 }
 
 type scan struct {
-	device Device
+	reader
 	policy Policy
 	due    func(slot.Owner) error
 	totals Totals
-
-	ino   uint64
-	in    *layout.Inode // of ino; nil if it may not move
-	last  slot.Owner    // given to due; the first piece has two chunks
-	block [wal.BlockSize]byte
+	piece  storedPiece // being counted; a file's first piece has two chunks
 }
 
-// chunk visits one chunk. final says that its vdisk has no later chunk.
-func (s *scan) chunk(c blockstore.ChunkInfo, final bool) error {
+// storedPiece is the part of a piece that the store has.
+type storedPiece struct {
+	slot.Owner
+	file    *layout.Inode
+	blocks  uint64
+	changed uint64 // a log index
+}
+
+func (s *scan) movable(ino uint64) bool {
+	in := s.inode(ino)
+	return in != nil && in.Movable()
+}
+
+func (s *scan) chunk(c listedChunk) error {
 	span := c.Span()
-	if span.Block >= layout.DataBlocksMax || c.VDisk == s.ino && s.in == nil {
+	if span.Block >= layout.DataBlocksMax || c.VDisk == s.ino && !s.movable(c.VDisk) {
 		return nil
 	}
 	present := make([]byte, (span.Count+7)/8)
 	if err := s.device.Presence(span, present); err != nil {
 		return err
 	}
-	has := func(i uint64) uint64 { return uint64(present[i/8] >> (i % 8) & 1) }
-	if c.Chunk == 0 && final && has(span.Count-1) == 0 || !s.open(c.VDisk) {
+	has := func(i uint64) bool { return present[i/8]>>(i%8)&1 != 0 }
+	if small := c.Chunk == 0 && c.final && !has(span.Count-1); small || !s.movable(c.VDisk) {
 		return nil // the inodes of small files are not read
 	}
-	var blocks uint64
 	for i := range span.Count {
-		blocks += has(i)
-		if b := span.Block + i; blocks > 0 && (i+1 == span.Count || (b+1)%slot.PieceBlocks == 0) {
-			if err := s.piece(slot.Owner{Ino: c.VDisk, Piece: b / slot.PieceBlocks}, blocks, c.LastIndex); err != nil {
+		if !has(i) {
+			continue
+		}
+		if o := (slot.Owner{Ino: c.VDisk, Piece: (span.Block + i) / slot.PieceBlocks}); o != s.piece.Owner {
+			if err := s.finishPiece(); err != nil {
 				return err
 			}
-			blocks = 0
+			s.piece = storedPiece{Owner: o, file: s.in}
 		}
+		s.piece.blocks++
+		s.piece.changed = max(s.piece.changed, c.LastIndex)
 	}
 	return nil
 }
 
-// open reports whether an inode may move.
-func (s *scan) open(ino uint64) bool {
-	if ino != s.ino {
-		s.ino, s.in = ino, nil
-		if s.read(layout.InodeAddr(ino)) {
-			if in, err := layout.DecodeInode(ino, s.block[:]); err == nil && in.Movable() {
-				s.in = in
-			}
-		}
+func (s *scan) finishPiece() error {
+	if s.piece.blocks > 0 && s.count(s.piece) {
+		return s.due(s.piece.Owner)
 	}
-	return s.in != nil
+	return nil
 }
 
-func (s *scan) read(a wal.Addr) bool {
-	var present [1]byte
-	bad, err := s.device.Read(wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}, s.block[:], present[:])
-	return err == nil && len(bad) == 0 && present[0] != 0
-}
-
-func (s *scan) piece(o slot.Owner, blocks, changed uint64) error {
-	switch recent := changed > s.policy.Rested; {
-	case recent && !s.policy.Urgent && s.wasPooled(o):
-		s.totals.Resting += blocks
-	case recent && time.Since(s.in.Ctime.Time()).Abs() < s.policy.Quiet:
-		s.totals.Busy += blocks
+// count adds a piece to the totals, and reports whether it is due.
+func (s *scan) count(p storedPiece) (due bool) {
+	var pooled uint64
+	if p.file.MapPages > 0 {
+		pooled = uint64(s.pointer(p.Owner).Mask.Count())
+	}
+	movedAt, moved := s.policy.Moved[p.Owner]
+	overwritten := pooled > 0 || moved && p.file.Mtime.Time().After(movedAt)
+	switch {
+	case p.blocks < pooled:
+		return s.countPatched(p)
+	case overwritten && s.recent(p) && !s.policy.Urgent:
+		s.totals.Resting += p.blocks
+	case s.busy(p):
+		s.totals.Busy += p.blocks
 	default:
-		if s.totals.Due += blocks; o != s.last {
-			s.last = o
-			return s.due(o)
-		}
-	}
-	return nil
-}
-
-func (s *scan) wasPooled(o slot.Owner) bool {
-	if at, moved := s.policy.Moved[o]; moved && s.in.Mtime.Time().After(at) {
+		s.totals.Due += p.blocks
 		return true
 	}
-	if s.in.MapPages == 0 || !s.read(layout.DataAddr(o.Ino, filemap.Block(o.Piece))) {
-		return false
+	return false
+}
+
+func (s *scan) countPatched(p storedPiece) (due bool) {
+	s.totals.Patches += p.blocks
+	if s.recent(p) {
+		s.totals.Resting += p.blocks
+	} else {
+		s.totals.patched.rested[p.blocks]++
+		due = s.policy.Chosen.rested.take(p.blocks)
 	}
-	p, _ := filemap.Get(s.block[:], o) // the mover reports damage
-	return p.Mask != 0
+	switch {
+	case p.changed <= s.policy.Held:
+	case s.busy(p):
+		s.totals.busyPatches += p.blocks
+	default:
+		s.totals.patched.freeable[p.blocks]++
+		due = due || s.policy.Chosen.freeable.take(p.blocks)
+	}
+	return due
+}
+
+func (s *scan) recent(p storedPiece) bool { return p.changed > s.policy.Rested }
+
+func (s *scan) busy(p storedPiece) bool {
+	return s.recent(p) && time.Since(p.file.Ctime.Time()).Abs() < s.policy.Quiet
 }

@@ -136,6 +136,7 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 	host, _ := os.Hostname() // the name only labels the mount
 	name := lockstate.MountName(host, c.Dir, os.Getpid())
 	if c.Thin {
+		ctx = fileconn.WithMemberWatch(ctx, c.Target.RememberMembers)
 		remote, err := filerpc.DialRemoteWith(fileconn.WithName(ctx, name), c.Target.Addrs, c.QuorumWait, c.Target.Dial)
 		return thinClient{remote}, err
 	}

@@ -8,9 +8,10 @@ import (
 	"dfs/internal/fileserver/router"
 )
 
-// ThinTree returns what a thin mount of subdir would show, and the identity of this process.
+// ThinTree returns what a share of subdir shows, and the identity of this process.
 func ThinTree(ctx context.Context, remote *filerpc.Remote, subdir string) (*router.Router, *fs.Caller, error) {
 	owner := processCaller()
-	tree, err := router.New(ctx, thinClient{remote}, router.Options{Subdir: subdir, Tree: router.DefaultTree, Owner: owner})
+	options := router.Options{Subdir: subdir, Tree: router.DefaultTree, Owner: owner, SameDirectory: true}
+	tree, err := router.New(ctx, thinClient{remote}, options)
 	return tree, owner, err
 }

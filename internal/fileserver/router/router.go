@@ -13,7 +13,8 @@
 // The kernel's root is always node 1. So within a branch, the mounted directory and the file system's root swap their
 // numbers. Invalidations must pass through Router.Node for that reason.
 //
-// A subdirectory is a convenience and not a security boundary: the file service confines clients.
+// A subdirectory is a convenience and not a security boundary: the file service confines clients. A server for
+// others needs Options.SameDirectory and Router.CheckInside.
 package router
 
 import (
@@ -57,6 +58,8 @@ type Options struct {
 	Subdir string     // the directory that becomes the root, as a clean absolute path; "" is "/"
 	Tree   string     // the name of the virtual tree; "" leaves the tree out
 	Owner  *fs.Caller // who resolves Subdir
+	// SameDirectory makes the snapshots show the root directory under whatever name it had, not what was at Subdir.
+	SameDirectory bool
 
 	Monitor *activity.Monitor // what the virtual files show; nil: an idle mount
 }
@@ -91,6 +94,7 @@ func New(ctx context.Context, source Source, o Options) (*Router, error) {
 	r.top = r.live
 	r.top.number = topBranch
 	r.snapshots.init(source, o)
+	r.snapshots.liveRoot = root
 	r.tree = branch{files: newTree(&r.snapshots, o.Monitor), number: treeBranch, root: fs.RootIno} // it uses whole node ids
 	return r, nil
 }

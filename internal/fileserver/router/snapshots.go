@@ -24,8 +24,9 @@ type place struct {
 // A branch keeps its number until its snapshot is removed, its last handle is closed, and the kernel has forgotten its
 // top. A dentry pins its parent, so the kernel then has no node of the branch, and no cached data under its number.
 type snapshots struct {
-	source  Views
-	options Options
+	source   Views
+	options  Options
+	liveRoot fs.Ino
 
 	mu       sync.RWMutex
 	byNumber map[uint64]*branch
@@ -92,7 +93,7 @@ func (s *snapshots) open(ctx context.Context, p place) (*branch, error) {
 		return b, nil
 	}
 	files := s.source.At(p.view)
-	root, err := resolve(ctx, files, s.options)
+	root, err := s.rootIn(ctx, files)
 	if err == nil {
 		_, err = files.GetAttr(ctx, s.options.Owner, root) // the subtree of a confined client may be missing
 	}
@@ -108,6 +109,14 @@ func (s *snapshots) open(ctx context.Context, p place) (*branch, error) {
 	}
 	s.byPlace[p] = b
 	return b, nil
+}
+
+// rootIn returns the inode that a snapshot shows at its top.
+func (s *snapshots) rootIn(ctx context.Context, files fs.FileSystem) (fs.Ino, error) {
+	if s.options.SameDirectory {
+		return s.liveRoot, nil // inode numbers are never reused; a snapshot that lacks this one replies KindStale
+	}
+	return resolve(ctx, files, s.options)
 }
 
 // isAbsent reports whether err says that the mounted directory cannot be reached in a snapshot. That never changes.

@@ -101,7 +101,7 @@ func nodeSizes(tab *table.Table, disks conditions) map[string]uint64 {
 	sizes := map[string]uint64{}
 	for _, d := range tab.Disks {
 		if disks[d.ID].Working && d.State != table.DiskDraining {
-			sizes[d.Node] += room(disks[d.ID].Size, 0)
+			sizes[d.Node] += minus(disks[d.ID].Size, disks[d.ID].Size/marginFraction)
 		}
 	}
 	return sizes
@@ -130,7 +130,7 @@ func (t *term) checkMembers(ctx context.Context) (err error) {
 	members := t.Replica.MemberFeatures(ctx)
 	if len(members) == 1 {
 		return errors.New(errors.KindInvalid, "a cluster of one node cannot have a pool, because all files depend on "+
-			"that node's store: add members first (see: dfs node add --help)")
+			"that node's store: add members first, or put --data on a mirror (see \"One box\" in docs/pool.md)")
 	}
 	for _, m := range members {
 		if m.Version == "" {

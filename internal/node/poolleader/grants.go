@@ -146,13 +146,18 @@ func (r *roster) request(tab *table.Table, in *poolpb.GrantRequest) (out placeme
 		if c.Working && d.State != table.DiskDraining && !failed {
 			nodes[d.Node] = true
 			out.Disks = append(out.Disks, placement.Disk{ID: d.ID, Node: d.Node, Size: c.Size / slot.Blocks,
-				Free: c.Free / slot.Blocks, Busy: report.BusyPercent >= busyPercent})
+				Free: c.ForNewData() / slot.Blocks, Busy: report.BusyPercent >= busyPercent})
 		}
 	}
 	if len(nodes) < table.CopiesMin {
 		return out, errors.New(errors.KindBusy, "fewer than %d nodes have a working pool disk", table.CopiesMin)
 	}
 	out.Copies, out.Slots = min(tab.Copies, len(nodes)), int(min(in.Slots, slot.PerSegment))
+	if tab.Zeros > 0 && !in.Promised {
+		slots, _ := vacant(tab, disks)
+		spare := minus(slots*slot.PieceBlocks, tab.Zeros) / slot.PieceBlocks
+		out.Slots = int(min(uint64(out.Slots), spare))
+	}
 	out.Segments = len(tab.Segments)
 	for _, id := range tab.OpenSegments {
 		if s := tab.Segment(id); tab.Writable(s) {

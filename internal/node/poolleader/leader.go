@@ -22,6 +22,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/fileserver/backlog"
 	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
@@ -46,7 +47,7 @@ type Options struct {
 	Sessions  Sessions
 	Inspector pool.Inspector
 	// Backlog returns what is left to move from the store to the pool.
-	Backlog func() (bytes uint64, known bool)
+	Backlog func() backlog.Status
 	// Rewrite has pieces moved to new slots.
 	Rewrite func(owners []slot.Owner)
 	Log     *slog.Logger
@@ -103,7 +104,8 @@ type term struct {
 	Options
 	number    uint64
 	collector *collector.Collector
-	wake      chan struct{} // of the healing loop
+	wake      chan struct{}      // of the healing loop
+	collect   chan chan struct{} // asks the collector for a round, after which it closes the channel
 
 	changing *semaphore.Weighted // held by an operator's command from its checks to its commit
 	granting *semaphore.Weighted // held from a placement to its commit
@@ -116,7 +118,7 @@ type term struct {
 }
 
 func (l *Leader) lead(ctx context.Context, number uint64) {
-	t := &term{Options: l.opt, number: number, wake: make(chan struct{}, 1),
+	t := &term{Options: l.opt, number: number, wake: make(chan struct{}, 1), collect: make(chan chan struct{}),
 		changing: semaphore.NewWeighted(1), granting: semaphore.NewWeighted(1)}
 	t.collector = collector.New(t, t.Log)
 	for t.recordRecovery(ctx) != nil {

@@ -79,6 +79,9 @@ func TestADiskIsClonedMovedAndRolledBack(t *testing.T) {
 		s.must(s.write("new", 2*mib))
 		s.idle()
 		s.stop("a")
+		s.awaitDisk("a", report.Offline)
+		s.await("the leader to stop waiting for a", func(p report.Pool) bool { return !p.Settling })
+		s.add("c")
 		s.awaitDisk("c", report.OK)
 		if p := s.idle(); diskOf(p, "c").UsedBytes/mib != 2 || p.Safety.Survives != 1 {
 			s.t.Errorf("the stale clone has not caught up: %+v", p)

@@ -13,6 +13,7 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -67,7 +68,8 @@ func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error 
 		return errors.New(errors.KindPermission, "%s may not report for node %q", id, in.Node)
 	}
 	malformed := func(d *poolpb.DiskReport) bool {
-		return max(len(d.Path), len(d.Cluster), len(d.FileSystem)) > pathMax || max(d.UsedBytes, d.FreeBytes) > diskBytesMax
+		return max(len(d.Path), len(d.Cluster), len(d.FileSystem), len(d.Shortage)) > pathMax ||
+			max(len(d.Model), len(d.Serial)) > nameMax || max(d.UsedBytes, d.FreeBytes) > diskBytesMax
 	}
 	if in.Node == "" || in.Address == "" || max(len(in.Node), len(in.Address), len(in.Version)) > nameMax ||
 		max(len(in.Disks), len(in.Copies), len(in.Strays), len(in.Discarded)) > listMax ||
@@ -112,8 +114,11 @@ func (r *roster) diskChanges(tab *table.Table, n *nodeReport, cluster string) (c
 		if len(tab.Segments) > 0 {
 			next.State = table.DiskFilling
 		}
+		if d.Health != poolpb.Health_HEALTH_OK && known {
+			next.Blocks = old.Blocks
+		}
 		resized := max(old.Blocks, next.Blocks)-min(old.Blocks, next.Blocks) > old.Blocks/8
-		if !known || old.Node != n.Node || d.Health == poolpb.Health_HEALTH_OK && (old.Path != d.Path || resized) {
+		if !known || old.Node != n.Node || old.Path != d.Path || resized {
 			changes = append(changes, next)
 		}
 	}
@@ -146,9 +151,15 @@ func (r *roster) refusal(tab *table.Table, node string, d *poolpb.DiskReport,
 	case !known || old.Node == node:
 		return "", false
 	case !healthy:
-		return fmt.Sprintf("the disk has moved to node %s", old.Node), there.working()
+		gone := d.Health == poolpb.Health_HEALTH_MISSING
+		return fmt.Sprintf("the disk has moved to node %s", old.Node), gone && there.working()
 	case there.working() || there.is(poolpb.Health_HEALTH_HANGING):
-		return fmt.Sprintf("the disk is a clone of %s on node %s: use an empty directory", old.Path, old.Node), false
+		return fmt.Sprintf("the disk is a clone of %s on node %s, or its original; erase neither while the pool lacks "+
+			"data; to use this one, stop node %[2]s, and on node %s run: dfs disk add %s",
+			escape.ShellWord(old.Path), old.Node, node, escape.ShellWord(d.Path)), false
+	case d.Unattended:
+		return fmt.Sprintf("the disk has moved from node %s, or is a clone of a disk there; if it has moved, on node %s "+
+			"run: dfs disk add %s", old.Node, node, escape.ShellWord(d.Path)), false
 	case !r.down(id):
 		return fmt.Sprintf("node %s had this disk, and has not reported to the new leader yet", old.Node), false
 	}
@@ -224,6 +235,7 @@ func (r *roster) record(tab *table.Table, n *nodeReport) {
 			// A disk that was refused until now, or was just opened, may be an old clone of the checked one.
 			inUse := n.has(tab, 0) && d.Problem == ""
 			next.checked = inUse && (continues && r.disks[id].checked || d.Backlog == 0 && len(n.Copies) < listMax)
+			next.overhead = r.overhead(tab, n, next)
 		}
 		r.disks[id] = next
 	}

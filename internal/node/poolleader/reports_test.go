@@ -58,3 +58,14 @@ func TestALateDiscardSparesTheLastCopyOfASlot(t *testing.T) {
 		}
 	}
 }
+
+// A node of release 0.3 cannot say that the operator is adding a disk.
+func TestAnOlderNodeCanTakeAMovedDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, tab := newRoster(), &table.Table{Disks: []table.Disk{{ID: 1, Node: "a"}}}
+		time.Sleep(silentAfter)
+		if reason, _ := r.refusal(tab, "b", &poolpb.DiskReport{Id: 1}, ""); reason != "" {
+			t.Error(reason)
+		}
+	})
+}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"dfs/internal/base/retry"
-	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
@@ -20,8 +19,6 @@ const (
 	silentAfter = 5 * time.Second // a node counts as down
 	hangWait    = time.Minute     // the longest wait for a hanging disk before healing
 	pollPause   = 20 * time.Millisecond
-
-	overheadFraction = 128 // of a disk is left for summaries and the file system's own blocks
 )
 
 // roster is what the nodes have reported in this term.
@@ -31,6 +28,7 @@ type roster struct {
 	disks     map[slot.DiskID]diskReport // from the node that the table names
 	dismissed map[slot.DiskID]time.Time  // when a forgotten disk was last reported
 	evicted   map[slot.DiskID]time.Time  // when the operator forgot a refused disk, by its alias
+	owed      map[slot.DiskID]uint64     // see healing.Plan; replaced, and never changed
 }
 
 type nodeReport struct {
@@ -43,10 +41,9 @@ type nodeReport struct {
 type diskReport struct {
 	*poolpb.DiskReport
 	at, worked time.Time
-	checked    bool // see healing.Condition
+	checked    bool   // see healing.Condition
+	overhead   uint64 // see roster.overhead
 }
-
-type conditions = map[slot.DiskID]healing.Condition
 
 func newRoster() roster {
 	return roster{began: time.Now(), nodes: map[string]*nodeReport{}, disks: map[slot.DiskID]diskReport{},
@@ -61,10 +58,14 @@ func alias(node string, id slot.DiskID) slot.DiskID {
 
 // clone returns a roster for reading, which later reports do not affect.
 func (r *roster) clone() roster {
-	return roster{began: r.began, nodes: maps.Clone(r.nodes), disks: maps.Clone(r.disks)}
+	return roster{began: r.began, nodes: maps.Clone(r.nodes), disks: maps.Clone(r.disks), owed: r.owed}
 }
 
 func (n *nodeReport) up() bool { return n != nil && time.Since(n.at) < silentAfter }
+
+func (n *nodeReport) lists(id slot.DiskID) bool {
+	return slices.ContainsFunc(n.Disks, func(d *poolpb.DiskReport) bool { return d.Id == uint64(id) })
+}
 
 func (d diskReport) fresh() bool { return d.DiskReport != nil && time.Since(d.at) < silentAfter }
 
@@ -100,33 +101,6 @@ func (r *roster) patience(tab *table.Table, id slot.DiskID) time.Duration {
 	}
 	return max(0, wait-r.since(d.worked))
 }
-
-// conditions describes each disk of the table. Disks on one file system divide its free space.
-func (r *roster) conditions(tab *table.Table) conditions {
-	sharers := map[string]uint64{}
-	for _, d := range tab.Disks {
-		if report := r.disks[d.ID]; report.working() && report.FileSystem != "" && d.State != table.DiskDraining {
-			sharers[report.FileSystem]++
-		}
-	}
-	all := make(conditions, len(tab.Disks))
-	for _, d := range tab.Disks {
-		report := r.disks[d.ID]
-		if !report.working() {
-			all[d.ID] = healing.Condition{Size: d.Blocks, Gone: r.patience(tab, d.ID) == 0,
-				Readable: report.is(poolpb.Health_HEALTH_FAILED)}
-			continue
-		}
-		used := report.UsedBytes / slot.BlockSize
-		size := used + report.FreeBytes/slot.BlockSize/max(1, sharers[report.FileSystem])
-		all[d.ID] = healing.Condition{Working: true, Readable: true, Checked: report.checked,
-			Size: size, Free: room(size, max(used, tab.DiskBlocks[d.ID]))}
-	}
-	return all
-}
-
-// room returns the blocks that a disk can still take.
-func room(size, used uint64) uint64 { return size - min(size, used+size/overheadFraction) }
 
 // settled is current, but gives the nodes time to report to a new leader.
 func (l *Leader) settled(ctx context.Context, limit time.Duration) (*term, error) {

@@ -41,6 +41,7 @@ func (t *term) runHealing(ctx context.Context) {
 				return
 			}
 			t.progress.note(plan)
+			t.roster.owed = plan.Owed
 			plan.Changes = append(plan.Changes, t.roster.upkeep(tab)...)
 		})
 		if err := t.Propose(ctx, plan.Changes...); err != nil {
@@ -92,11 +93,19 @@ func (p *progress) seconds(blocks uint64) uint64 {
 
 func (t *term) runCollector(ctx context.Context) {
 	var rewritten slot.SegmentID
-	for lastRewrite := time.Now(); retry.Sleep(ctx, roundInterval) == nil; {
+	for lastRewrite := time.Now(); ; {
+		done := make(chan struct{})
+		select {
+		case done = <-t.collect:
+		case <-time.After(roundInterval):
+		case <-ctx.Done():
+			return
+		}
 		var tab *table.Table
 		var index uint64
 		t.view(func(now *table.Table, applied uint64) { tab, index = now.Clone(), applied })
 		t.collector.Round(ctx, tab, index)
+		close(done)
 		if time.Since(lastRewrite) >= rewriteInterval {
 			var owners []slot.Owner
 			if owners, rewritten = t.collector.Sparse(ctx, tab, rewritten); len(owners) > 0 {
@@ -104,6 +113,19 @@ func (t *term) runCollector(ctx context.Context) {
 			}
 			lastRewrite = time.Now()
 		}
+	}
+}
+
+// awaitCollector starts a round of the collector, and waits until the round or ctx ends.
+func (t *term) awaitCollector(ctx context.Context) {
+	done := make(chan struct{})
+	select {
+	case t.collect <- done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
 	}
 }
 

@@ -2,54 +2,104 @@ package poolleader
 
 import (
 	"context"
+	"slices"
+	"time"
 
+	"dfs/blockstore"
 	"dfs/internal/pool/placement"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
 )
 
+// settleWait bounds the work for a request to settle. It is below a client's timeout for one attempt.
+const settleWait = 3 * time.Second
+
 // Space implements poolpb.PoolServer.
-func (s poolService) Space(ctx context.Context, _ *poolpb.SpaceRequest) (out *poolpb.SpaceResponse, err error) {
+func (s poolService) Space(ctx context.Context, in *poolpb.SpaceRequest) (*poolpb.SpaceResponse, error) {
 	t, err := s.settled(ctx, lateAfter)
 	if err != nil {
 		return nil, err
 	}
-	held, stopped := t.collector.Status()
-	t.view(func(tab *table.Table, _ uint64) {
-		if out = t.roster.space(tab); stopped == "" && !tab.Recovered {
-			out.Freeing = tab.DroppedBlocks - min(held, tab.DroppedBlocks)
-		}
-	})
-	return out, nil
+	if in.GetSettle() {
+		t.settle(ctx)
+	}
+	return t.account(), nil
 }
 
-// space counts granted slots as available, and free slots too that the nodes have yet to punch.
+// settle frees what no snapshot holds. Freed room starts moves, which count as held in the store until the next
+// measurement. So it measures again if records have arrived meanwhile.
+func (t *term) settle(ctx context.Context) {
+	const measurementsMax = 4
+	ctx, cancel := context.WithTimeout(ctx, settleWait)
+	defer cancel()
+	if t.account().Freeing > 0 {
+		t.awaitCollector(ctx)
+	}
+	charged := func() (blocks uint64) {
+		t.Replica.View(func(s *blockstore.State, _ uint64) { blocks = s.Charged() })
+		return blocks
+	}
+	for range measurementsMax {
+		before := charged()
+		if t.Replica.SettleHeld(ctx) != nil || charged() == before { // an estimate that stays is never too low
+			return
+		}
+	}
+}
+
+// account reads the store and the pool at one index, so that a move counts in exactly one of them.
+func (t *term) account() (out *poolpb.SpaceResponse) {
+	held, stopped := t.collector.Status()
+	t.Replica.View(func(s *blockstore.State, _ uint64) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		tab, store := s.Pool(), s.Space()
+		out = t.roster.space(tab)
+		out.StoreCapacity, out.StoreUsed = store.CapacityBlocks, store.UsedBlocks
+		if stopped == "" && !tab.Recovered {
+			out.Freeing = minus(tab.DroppedBlocks, held)
+		}
+		if out.Freeing > 0 && len(s.Views()) == 0 {
+			out.Released = out.Freeing
+		}
+	})
+	return out
+}
+
+// vacant returns the slots that the working disks can take beyond the granted ones.
+func vacant(tab *table.Table, disks conditions) (slots uint64, writable bool) {
+	free := map[string]uint64{}
+	for _, d := range tab.Disks {
+		if c := disks[d.ID]; c.Working && d.State != table.DiskDraining {
+			free[d.Node] += c.ForNewData() / slot.Blocks
+		}
+	}
+	if len(free) < table.CopiesMin {
+		return 0, false
+	}
+	return placement.Usable(free, min(tab.Copies, len(free))), true
+}
+
+// space counts granted slots as available, if their disks can take them.
 func (r *roster) space(tab *table.Table) *poolpb.SpaceResponse {
 	if !enabled(tab) {
 		return &poolpb.SpaceResponse{}
 	}
-	out := &poolpb.SpaceResponse{Enabled: true, Used: tab.LiveBlocks + tab.DroppedBlocks + tab.Zeros}
-	disks, free := r.conditions(tab), map[string]uint64{}
-	for _, d := range tab.Disks {
-		if c := disks[d.ID]; c.Working && d.State != table.DiskDraining {
-			free[d.Node] += room(c.Size, tab.DiskBlocks[d.ID]) / slot.Blocks
-			if report := r.disks[d.ID]; report.SharesStore {
-				out.Shared = max(out.Shared, report.FreeBytes/slot.BlockSize)
-			}
-		}
-	}
-	if out.Writable = len(free) >= table.CopiesMin; !out.Writable {
-		out.Shared = 0
+	disks := r.conditions(tab)
+	slots, writable := vacant(tab, disks)
+	out := &poolpb.SpaceResponse{Enabled: true, Writable: writable, Used: tab.LiveBlocks + tab.DroppedBlocks + tab.Zeros}
+	if !writable {
 		return out
 	}
-	slots, counted := placement.Usable(free, min(tab.Copies, len(free))), map[slot.SegmentID]bool{}
-	for _, g := range tab.Grants {
-		if !counted[g.Segment] {
-			counted[g.Segment] = true
-			slots += uint64(tab.Segment(g.Segment).Granted.Count())
+	overbooked := func(c table.Copy) bool { return disks[c.Disk].Overbooked }
+	for _, s := range grantedSegments(tab) {
+		if !slices.ContainsFunc(s.Copies, overbooked) {
+			slots += uint64(s.Granted.Count())
 		}
 	}
-	out.Available = slots*slot.PieceBlocks - min(slots*slot.PieceBlocks, tab.Zeros)
+	out.Promised = min(slots*slot.PieceBlocks, tab.Zeros)
+	out.Available = slots*slot.PieceBlocks - out.Promised
+	out.Owed = tab.Zeros - out.Promised
 	return out
 }

@@ -8,7 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/internal/base/parse"
+	"dfs/internal/fileserver/backlog"
 	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
@@ -45,9 +47,20 @@ func (l *Leader) Overview() (status report.Pool, leading bool) {
 	return status, false
 }
 
+// Backlog returns what is left to move from the store to the pool.
+func (l *Leader) Backlog() backlog.Status { return l.opt.Backlog() }
+
+// HeldRuns returns what snapshots hold in the pool, as collector.Collector.Runs does. It is nil unless this node leads.
+func (l *Leader) HeldRuns() map[[2]blockstore.View]uint64 {
+	if t := l.term.Load(); t != nil {
+		return t.collector.Runs()
+	}
+	return nil
+}
+
 // status reads each stage of the work before the stage that it feeds, so that no work is missed on its way.
 func (t *term) status() report.Pool {
-	moving, known := t.Backlog()
+	moving := t.Backlog()
 	held, stopped := t.collector.Status()
 	var (
 		tab   *table.Table
@@ -59,19 +72,20 @@ func (t *term) status() report.Pool {
 	if !enabled(tab) {
 		return report.Pool{Idle: true, Nodes: r.describeNodes(tab, disks)}
 	}
-	space, plan := r.space(tab), healing.Next(tab, disks)
+	space, plan := t.account(), healing.Next(tab, disks)
 	held = min(held, tab.DroppedBlocks)
 	out := report.Pool{Enabled: true, Copies: tab.Copies, HealAfterSeconds: tab.HealAfterSeconds, Writable: space.Writable,
 		Settling: r.settling(tab, silentAfter), UsedBytes: space.Used * slot.BlockSize,
 		AvailableBytes: space.Available * slot.BlockSize, SnapshotBytes: held * slot.BlockSize,
+		ReleasedBytes: space.Released * slot.BlockSize, OwedBytes: space.Owed * slot.BlockSize,
 		Segments: len(tab.Segments), Safety: r.safety(tab), Nodes: r.describeNodes(tab, disks)}
 	out.Safety.Stopped = stopped
-	out.Work = report.Work{MoveBytes: moving, FreeBytes: (tab.DroppedBlocks - held) * slot.BlockSize}
+	out.Work = report.Work{MoveBytes: moving.Bytes, FreeBytes: (tab.DroppedBlocks - held) * slot.BlockSize}
 	if out.Settling {
 		return out
 	}
 	out.Work.HealBytes, out.Work.RebalanceBytes = plan.HealBlocks*slot.BlockSize, plan.RebalanceBlocks*slot.BlockSize
-	out.Idle = known && out.Work == report.Work{} && plan.Unfinished+len(plan.Changes) == 0 && r.caughtUp(tab)
+	out.Idle = moving.Known && out.Work == report.Work{} && plan.Unfinished+len(plan.Changes) == 0 && r.caughtUp(tab)
 	out.Work.HealStartsInSeconds = r.healStartsIn(tab)
 	if plan.BlockedBlocks > 0 {
 		out.Work.Blocked = fmt.Sprintf("no other node has a working disk with room for another copy of %s",
@@ -85,7 +99,33 @@ func (t *term) status() report.Pool {
 	} else {
 		out.Work.HealSeconds = speed.seconds(plan.HealBlocks)
 	}
+	out.Work.MoveWaits = moving.Reason()
+	out.Work.FreeWaits = freeWaits(out, t.collector.Stalled())
+	out.Work.HealWaits = healWaits(out)
 	return out
+}
+
+func freeWaits(p report.Pool, stalled bool) string {
+	switch {
+	case p.Work.FreeBytes == 0:
+	case p.Safety.Stopped != "" || p.Safety.Recovered:
+		return "the pool has not been resumed"
+	case stalled && p.Safety.UnreachableBytes > 0:
+		return "no disk with that data works"
+	case stalled:
+		return "the leader could not check that the data is unused, and will retry"
+	}
+	return ""
+}
+
+func healWaits(p report.Pool) string {
+	switch {
+	case p.Safety.UnreachableBytes > 0:
+		return "some data is on no working disk"
+	case p.Work.HealStartsInSeconds > 0:
+		return "a node or a disk may still come back"
+	}
+	return ""
 }
 
 // caughtUp reports whether each working disk has done all that the table asks of it.
@@ -168,7 +208,7 @@ func (r *roster) describeNodes(tab *table.Table, disks conditions) []report.Node
 		for _, d := range n.Disks {
 			if refusal := n.refusals[slot.DiskID(d.Id)]; n.up() && refusal != nil && !refusal.Forgotten {
 				byNode[id] = append(byNode[id],
-					report.Disk{ID: alias(id, slot.DiskID(d.Id)).String(), Path: d.Path,
+					report.Disk{ID: alias(id, slot.DiskID(d.Id)).String(), Path: d.Path, Model: d.Model, Serial: d.Serial,
 						State: report.Refused, Problem: refusal.Reason})
 			}
 		}
@@ -197,7 +237,8 @@ func (r *roster) describeDisk(tab *table.Table, d table.Disk, c healing.Conditio
 	in := r.disks[d.ID]
 	out := report.Disk{ID: d.ID.String(), Path: d.Path, State: report.OK, Problem: in.GetProblem(), Segments: segments,
 		SizeBytes: c.Size * slot.BlockSize, UsedBytes: tab.DiskBlocks[d.ID] * slot.BlockSize,
-		SharesStore: in.GetSharesStore(), PulledBytes: in.GetPulledBytes(), RepairedSlots: in.GetRepairedSlots()}
+		SharesStore: in.GetSharesStore(), PulledBytes: in.GetPulledBytes(), RepairedSlots: in.GetRepairedSlots(),
+		Model: in.GetModel(), Serial: in.GetSerial()}
 	if c.Working {
 		out.UsedBytes = in.UsedBytes
 	}
@@ -215,10 +256,12 @@ func (r *roster) describeDisk(tab *table.Table, d table.Disk, c healing.Conditio
 		out.State = report.Hanging
 	case !c.Working:
 		out.State = report.Missing
+		out.UnknownToNode = !r.nodes[d.Node].lists(d.ID)
 	case draining:
 		out.State = report.Draining
 	case c.Free < slot.Blocks:
 		out.State = report.Full
+		out.Problem = in.Shortage
 	}
 	return out
 }

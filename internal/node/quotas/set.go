@@ -37,7 +37,7 @@ func (s *Service) Set(ctx context.Context, in *quotapb.SetRequest) (*quotapb.Quo
 	}
 	name := path.Join("/", string(in.Path))
 	var dir fs.Ino
-	err := fileserver.RunCall(ctx, s.peers, "dfs quota", s.log, func(files *fs.Server) (err error) {
+	err := fileserver.RunJob(ctx, s.peers, "dfs quota", s.log, func(files *fs.Server) (err error) {
 		if dir, err = router.Resolve(ctx, files, name); err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/fileserver/backlog"
 	"dfs/internal/wire/snapshotpb"
 )
 
@@ -27,9 +28,16 @@ type Replica interface {
 	SnapshotUsage() blockstore.SnapshotUsage
 }
 
+// Pool is the part of poolleader.Leader that a Manager uses. Neither method does I/O.
+type Pool interface {
+	Backlog() backlog.Status
+	HeldRuns() map[[2]blockstore.View]uint64
+}
+
 // Manager creates and removes snapshots while its node leads. It is safe for concurrent use.
 type Manager struct {
 	replica     Replica
+	pool        Pool
 	barrier     func(context.Context) error
 	log         *slog.Logger
 	rescheduled chan struct{} // wakes Run
@@ -38,9 +46,10 @@ type Manager struct {
 }
 
 // NewManager returns a Manager. barrier is lockserver.Server.Barrier.
-func NewManager(replica Replica, barrier func(context.Context) error, log *slog.Logger) *Manager {
+func NewManager(replica Replica, pool Pool, barrier func(context.Context) error, log *slog.Logger) *Manager {
 	return &Manager{
-		replica: replica, barrier: barrier, log: log, rescheduled: make(chan struct{}, 1), wallClock: time.Now,
+		replica: replica, pool: pool, barrier: barrier, log: log,
+		rescheduled: make(chan struct{}, 1), wallClock: time.Now,
 	}
 }
 

@@ -75,6 +75,8 @@ func (s schedule) validate() error {
 type history struct {
 	// Taken is the name of each period's last snapshot. It keeps a snapshot that a user has removed from coming back.
 	Taken map[period]string `json:"taken"`
+	// Postponed has the deadline of each period whose snapshot waits for data to leave the store.
+	Postponed map[period]time.Time `json:"postponed,omitempty"`
 	// Error says why the last run failed, and FailingSince is the time of the first failure in a row.
 	Error        string    `json:"error,omitempty"`
 	FailingSince time.Time `json:"failing_since,omitzero"`

@@ -46,7 +46,11 @@ func (m *Manager) Run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			m.log.Error("cannot run the snapshot schedule", "error", err)
 		}
-		timer.Reset(time.Until(time.Now().Truncate(runEvery).Add(runEvery)))
+		every := runEvery
+		if runs, _ := historyDocument.load(m); !runs.waitsUntil().IsZero() { // runSchedule has reported the error
+			every = postponedRetry
+		}
+		timer.Reset(time.Until(time.Now().Truncate(every).Add(every)))
 	}
 }
 
@@ -66,7 +70,7 @@ func (m *Manager) runSchedule(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	now, after := m.wallClock(), history{Taken: map[period]string{}}
+	now, after := m.wallClock(), history{Taken: map[period]string{}, Postponed: map[period]time.Time{}}
 	if keep[hourly]+keep[daily]+keep[weekly] > 0 && m.awaitsClock(now) {
 		return nil
 	}
@@ -76,10 +80,11 @@ func (m *Manager) runSchedule(ctx context.Context) error {
 			continue
 		}
 		after.Taken[p] = before.Taken[p]
-		if name := p.nameAt(now); name != before.Taken[p] && failure == nil { // one failed barrier is enough
-			if _, failure = m.create(ctx, name); failure == nil || errors.Is(failure, errors.KindExist) {
-				after.Taken[p], failure = name, nil // KindExist: an earlier leader took it and could not record that
-			}
+		if deadline, waits := before.Postponed[p]; waits && p.nameAt(now) != before.Taken[p] {
+			after.Postponed[p] = deadline
+		}
+		if failure == nil { // one failed barrier is enough
+			failure = m.takeIfDue(ctx, p, now, &after)
 		}
 		failure = cmp.Or(failure, m.prune(ctx, p, keep[p]))
 	}
@@ -89,13 +94,29 @@ func (m *Manager) runSchedule(ctx context.Context) error {
 	if failure != nil {
 		after.Error, after.FailingSince = failure.Error(), cmp.Or(before.FailingSince, now.UTC())
 	}
-	if after.Error == before.Error && maps.Equal(after.Taken, before.Taken) {
+	sameWaits := maps.EqualFunc(after.Postponed, before.Postponed, time.Time.Equal)
+	if after.Error == before.Error && maps.Equal(after.Taken, before.Taken) && sameWaits {
 		return nil
 	}
 	if failure != nil {
 		m.log.Error("a scheduled snapshot failed; it is retried every minute", "error", failure)
 	}
 	return historyDocument.store(ctx, m, after)
+}
+
+// takeIfDue takes or postpones the snapshot of the current period, and notes that in h.
+func (m *Manager) takeIfDue(ctx context.Context, p period, now time.Time, h *history) error {
+	name := p.nameAt(now)
+	if name == h.Taken[p] || m.postpone(ctx, p, now, h) {
+		return nil
+	}
+	_, err := m.create(ctx, name)
+	if err != nil && !errors.Is(err, errors.KindExist) { // an earlier leader took it and could not record that
+		return err
+	}
+	h.Taken[p] = name
+	delete(h.Postponed, p)
+	return nil
 }
 
 // prune removes all but the newest keep snapshots of a period. It goes by log order, not by time, so a wrong clock

@@ -13,11 +13,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/fileserver/backlog"
 	"dfs/internal/testing/golden"
 	"dfs/internal/wire/snapshotpb"
 )
-
-const day = 24 * time.Hour
 
 // fakeCluster is two nodes on one state machine. Virtual time begins on Saturday, 2000-01-01, at midnight UTC.
 type fakeCluster struct {
@@ -28,6 +27,8 @@ type fakeCluster struct {
 	state      *blockstore.State
 	leader     *fakeNode
 	barrierErr error
+	backlog    backlog.Status
+	pooled     map[[2]blockstore.View]uint64
 	flushed    bool                   // a barrier has passed since the last snapshot
 	dieAfter   blockstore.CommandKind // the leader applies the next such command, and loses the lead before it replies
 }
@@ -45,7 +46,7 @@ func simulate(t *testing.T, features blockstore.Features, script func(c *fakeClu
 		c.must(res.Err)
 		for i := range c.nodes {
 			n := &fakeNode{c: c, changes: make(chan blockstore.Leadership, 16)}
-			n.service.m = NewManager(n, n.barrier, slog.New(slog.DiscardHandler))
+			n.service.m = NewManager(n, c, n.barrier, slog.New(slog.DiscardHandler))
 			c.nodes[i] = n
 			go n.service.m.Run(t.Context())
 		}
@@ -178,6 +179,14 @@ func (n *fakeNode) View(f func(*blockstore.State, uint64)) {
 }
 
 func (n *fakeNode) SnapshotUsage() blockstore.SnapshotUsage { return blockstore.SnapshotUsage{} }
+
+func (c *fakeCluster) HeldRuns() map[[2]blockstore.View]uint64 { return c.pooled }
+
+func (c *fakeCluster) Backlog() backlog.Status {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.backlog
+}
 
 func TestRetention(t *testing.T) {
 	simulate(t, allFeatures, func(c *fakeCluster) {

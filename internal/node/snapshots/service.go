@@ -53,6 +53,11 @@ func (s service) List(ctx context.Context, _ *snapshotpb.ListRequest) (*snapshot
 	for _, snapshot := range list {
 		out.Snapshots = append(out.Snapshots, snapshotToWire(snapshot, usage.Exclusive[snapshot.View]))
 	}
+	for _, run := range placeRuns(list, s.m.pool.HeldRuns()) {
+		if run.First == run.Last {
+			out.Snapshots[run.First].PoolHeldBlocks += run.Blocks
+		}
+	}
 	return out, nil
 }
 
@@ -68,8 +73,12 @@ func (s service) SetSchedule(ctx context.Context, in *snapshotpb.Schedule) (*sna
 }
 
 // Overview implements snapshotpb.SnapshotsServer.
-func (s service) Overview(context.Context, *snapshotpb.OverviewRequest) (*snapshotpb.OverviewResponse, error) {
-	return s.m.Overview()
+func (s service) Overview(ctx context.Context, in *snapshotpb.OverviewRequest) (*snapshotpb.OverviewResponse, error) {
+	out, err := s.m.Overview()
+	if err == nil && in.GetHoldings() {
+		out.Holdings = s.m.holdings(ctx)
+	}
+	return out, err
 }
 
 // Overview sums up the snapshots from the memory of the leader.
@@ -87,6 +96,9 @@ func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, run := range placeRuns(list, m.pool.HeldRuns()) {
+		out.PoolHeldBlocks += run.Blocks
+	}
 	out.StalestBackup, out.UnfinishedBackup = stalestBackups(m.withoutJobs(list), m.backupRuns())
 	keep, err := scheduleDocument.load(m)
 	if err != nil {
@@ -97,6 +109,9 @@ func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
 		return nil, err
 	}
 	out.Schedule = &snapshotpb.Schedule{Hourly: keep[hourly], Daily: keep[daily], Weekly: keep[weekly]}
+	if deadline := runs.waitsUntil(); !deadline.IsZero() {
+		out.WaitsUntilUnixNanos = deadline.UnixNano()
+	}
 	if runs.Error != "" {
 		out.Failure = &snapshotpb.Failure{SinceUnixNanos: runs.FailingSince.UnixNano(), Error: runs.Error}
 	}

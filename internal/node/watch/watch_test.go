@@ -3,8 +3,10 @@ package watch
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/observe/notify"
 	"dfs/internal/testing/golden"
+	"dfs/internal/testing/jsonfuzz"
 	"dfs/internal/wire/watchpb"
 )
 
@@ -242,10 +245,7 @@ func TestGoldenDocuments(t *testing.T) {
 }
 
 func FuzzDocuments(f *testing.F) {
-	for _, b := range exampleDocuments() {
-		f.Add(b)
-	}
-	f.Fuzz(func(_ *testing.T, b []byte) {
+	jsonfuzz.Run(f, func(_ *testing.T, b []byte) {
 		settings, _ := targetDocument.decode(b)
 		l, _ := ledgerDocument.decode(b)
 		describe("", settings, l)
@@ -253,5 +253,5 @@ func FuzzDocuments(f *testing.F) {
 		history, _ := usageDocument.decode(b)
 		history.growth()
 		_, _ = localDocument.decode(b)
-	})
+	}, slices.Collect(maps.Values(exampleDocuments()))...)
 }

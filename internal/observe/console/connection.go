@@ -42,6 +42,14 @@ func (c *Connection) Sessions(ctx context.Context) ([]admin.Session, error) {
 	return ask(ctx, c, (*admin.Client).Sessions)
 }
 
+// ThinClients implements Cluster.
+func (c *Connection) ThinClients(ctx context.Context) []admin.ThinClient {
+	list, _ := ask(ctx, c, func(client *admin.Client, ctx context.Context) ([]admin.ThinClient, error) {
+		return client.ThinClients(ctx), nil
+	}) // the other queries report a failed dial
+	return list
+}
+
 // Locks implements Cluster.
 func (c *Connection) Locks(ctx context.Context, withPaths bool) (*admin.Locks, error) {
 	return ask(ctx, c, func(client *admin.Client, ctx context.Context) (*admin.Locks, error) {

@@ -46,6 +46,7 @@ var contentTypes = map[string]string{
 type Cluster interface {
 	Status(ctx context.Context) (*admin.Status, error)
 	Sessions(ctx context.Context) ([]admin.Session, error)
+	ThinClients(ctx context.Context) []admin.ThinClient
 	Locks(ctx context.Context, withPaths bool) (*admin.Locks, error)
 	Snapshots(ctx context.Context) ([]admin.Snapshot, error)
 }
@@ -60,6 +61,7 @@ type Console struct {
 
 	status         *source[*admin.Status]
 	sessions       *source[[]admin.Session]
+	counters       *source[clientCounters]
 	locks          *source[*admin.Locks]
 	locksWithPaths *source[*admin.Locks]
 	snapshots      *source[[]admin.Snapshot]
@@ -82,7 +84,8 @@ func New(ctx context.Context, node string, cluster Cluster, events *Events) *Con
 			return status, err
 		}),
 		sessions: newSource(ctx, cluster.Sessions), snapshots: newSource(ctx, cluster.Snapshots),
-		locks: locks(false), locksWithPaths: locks(true),
+		counters: newSource(ctx, func(ctx context.Context) (clientCounters, error) { return countersOf(ctx, cluster) }),
+		locks:    locks(false), locksWithPaths: locks(true),
 	}
 }
 
@@ -92,8 +95,8 @@ func (c *Console) Sample(ctx context.Context) {
 	defer ticker.Stop()
 	for {
 		wait, cancel := context.WithTimeout(ctx, sampleInterval*9/10)
-		c.sessions.refresh()
-		c.history.add(time.Now(), c.status.read(wait), c.sessions.read(wait))
+		c.counters.refresh()
+		c.history.add(time.Now(), c.status.read(wait), c.counters.read(wait))
 		cancel()
 		select {
 		case <-ctx.Done():

@@ -52,11 +52,16 @@ func (f *fake) Status(ctx context.Context) (*admin.Status, error) {
 
 func (f *fake) Sessions(ctx context.Context) ([]admin.Session, error) {
 	seconds, err := f.reply(ctx)
-	counters := &admin.SessionCounters{ReadBytes: seconds * 500}
+	counters := &admin.SessionCounters{ReadBytes: seconds * 500, WrittenBytes: seconds * 7000}
 	counters.Latency.Counts[10] = seconds
 	sessions := []admin.Session{{Usage: &admin.SessionUsage{Counters: counters}}, {}}
 	sessions[1].ID = 1
 	return sessions, err
+}
+
+func (f *fake) ThinClients(context.Context) []admin.ThinClient {
+	counters := &admin.SessionCounters{WrittenBytes: uint64(time.Since(f.start).Seconds()) * 2000}
+	return []admin.ThinClient{{Usage: admin.SessionUsage{Counters: counters}}}
 }
 
 func (f *fake) Locks(ctx context.Context, withPaths bool) (*admin.Locks, error) {
@@ -157,6 +162,17 @@ func TestRepliesWhileTheClusterHangs(t *testing.T) {
 		time.Sleep(queryTimeout)
 		if s := poll(t, c).Sessions; s.AgeMillis != 0 || s.Error != "" {
 			t.Errorf("after the recovery, the sessions are %+v", s)
+		}
+	})
+}
+
+// Pooled data passes no log, so only the counters of the mount and the thin client have it.
+func TestThroughputIncludesThePool(t *testing.T) {
+	simulate(t, func(t *testing.T, c *Console, _ *fake) {
+		go c.Sample(t.Context())
+		time.Sleep(sampleInterval + time.Second)
+		if text, err := json.Marshal(c.history.list()); err != nil || !strings.Contains(string(text), `"written":9000`) {
+			t.Errorf("the history is %s, %v", text, err)
 		}
 	})
 }

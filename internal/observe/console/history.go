@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -12,13 +13,15 @@ import (
 const (
 	sampleInterval = 10 * time.Second
 	pointsMax      = int(time.Hour / sampleInterval)
+	thinWait       = time.Second // how long a silent node may delay a sample
 )
 
 // point describes the interval that ends at Time. A nil figure is unknown, and leaves a gap in its chart.
 type point struct {
 	Time      int64    `json:"time"`                // Unix milliseconds
 	Committed *float64 `json:"committed,omitempty"` // bytes per second that the leader has applied
-	Read      *float64 `json:"read,omitempty"`      // bytes per second that programs have read from mounts
+	Read      *float64 `json:"read,omitempty"`      // bytes per second that clients have read
+	Written   *float64 `json:"written,omitempty"`   // likewise, to the store or the pool
 	Commit    *latency `json:"commit,omitempty"`
 	Operation *latency `json:"operation,omitempty"`
 }
@@ -38,23 +41,23 @@ func latencyOf(s stats.Snapshot) *latency {
 
 // history turns cumulative counters into the points of the last hour.
 type history struct {
-	mu       sync.Mutex
-	points   []point
-	status   reading[*admin.Status] // the previous sample
-	sessions reading[[]admin.Session]
+	mu      sync.Mutex
+	points  []point
+	status  reading[*admin.Status] // the previous sample
+	clients reading[clientCounters]
 }
 
-func (h *history) add(now time.Time, status reading[*admin.Status], sessions reading[[]admin.Session]) {
+func (h *history) add(now time.Time, status reading[*admin.Status], clients reading[clientCounters]) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := point{Time: now.UnixMilli()}
 	if seconds, ok := interval(h.status, status); ok {
 		p.setLeader(h.status.value, status.value, seconds)
 	}
-	if seconds, ok := interval(h.sessions, sessions); ok {
-		p.setMounts(h.sessions.value, sessions.value, seconds)
+	if seconds, ok := interval(h.clients, clients); ok {
+		p.setClients(h.clients.value, clients.value, seconds)
 	}
-	h.status, h.sessions = status, sessions
+	h.status, h.clients = status, clients
 	h.points = append(slices.Delete(h.points, 0, max(0, len(h.points)+1-pointsMax)), p)
 }
 
@@ -82,27 +85,50 @@ func (p *point) setLeader(before, after *admin.Status, seconds float64) {
 	}
 }
 
-// setMounts sums over the sessions that have reported counters in both samples.
-func (p *point) setMounts(before, after []admin.Session, seconds float64) {
-	earlier := make(map[uint64]*admin.SessionCounters, len(before))
-	for _, s := range before {
-		earlier[s.ID] = countersOf(s)
-	}
-	var rate float64
+// setClients sums over the clients that have reported counters in both samples.
+func (p *point) setClients(before, after clientCounters, seconds float64) {
+	var read, written float64
 	var operations stats.Snapshot
-	for _, s := range after {
-		if a, b := earlier[s.ID], countersOf(s); a != nil && b != nil && b.ReadBytes >= a.ReadBytes {
-			rate += float64(b.ReadBytes-a.ReadBytes) / seconds
-			operations = operations.Add(b.Latency.Sub(a.Latency))
-			p.Read = &rate
+	for id, b := range after {
+		a := before[id]
+		if a == nil || b == nil {
+			continue
 		}
+		if restarted := b.ReadBytes < a.ReadBytes || b.WrittenBytes < a.WrittenBytes; restarted {
+			continue
+		}
+		read += float64(b.ReadBytes-a.ReadBytes) / seconds
+		written += float64(b.WrittenBytes-a.WrittenBytes) / seconds
+		operations = operations.Add(b.Latency.Sub(a.Latency))
+		p.Read, p.Written = &read, &written
 	}
 	p.Operation = latencyOf(operations)
 }
 
-func countersOf(s admin.Session) *admin.SessionCounters {
-	if s.Usage == nil {
-		return nil
+// clientCounters has the counters of mounts and thin clients, or nil for one that reports none. Unlike the leader's
+// counters, they include the data of the pool.
+type clientCounters map[clientID]*admin.SessionCounters
+
+type clientID struct {
+	id   uint64
+	thin bool
+}
+
+func countersOf(ctx context.Context, cluster Cluster) (clientCounters, error) {
+	sessions, err := cluster.Sessions(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return s.Usage.Counters
+	counters := clientCounters{}
+	for _, s := range sessions {
+		if s.Usage != nil {
+			counters[clientID{id: s.ID}] = s.Usage.Counters
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, thinWait)
+	defer cancel()
+	for _, c := range cluster.ThinClients(ctx) {
+		counters[clientID{id: c.ID, thin: true}] = c.Usage.Counters
+	}
+	return counters, nil
 }

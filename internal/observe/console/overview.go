@@ -9,6 +9,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/lockstate"
+	"dfs/internal/client/backupjob"
 	"dfs/internal/pool/report"
 	"dfs/wal"
 )
@@ -59,17 +60,26 @@ var (
 	notAPath      = regexp.MustCompile(`^(i/o|I/O|input/output|[kKMGT]?i?(B|bit)/s)[,.;:)]*$`)
 )
 
-// text hides paths from a monitor. A path can contain any character, so nothing after its beginning is kept.
+const (
+	hidden          = "[hidden: admins only]"
+	removeSnapshots = "dfs snapshot rm " // precedes the names of snapshots
+)
+
+// text hides paths and snapshots' names from a monitor. They can contain any character, so nothing after their
+// beginning is kept.
 func (v viewer) text(s string) string {
 	if v.admin {
 		return s
+	}
+	if before, _, names := strings.Cut(s, removeSnapshots); names {
+		s = before + removeSnapshots + hidden
 	}
 	for _, word := range wordWithSlash.FindAllStringIndex(s, -1) {
 		if !notAPath.MatchString(s[word[0]:word[1]]) {
 			if quote := strings.IndexByte(s[:word[0]], '"'); quote >= 0 { // a relative path may begin before the word
 				word[0] = quote
 			}
-			return s[:word[0]] + "[hidden: admins only]"
+			return s[:word[0]] + hidden
 		}
 	}
 	return s
@@ -85,6 +95,8 @@ type statusView struct {
 	Cause         string                `json:"cause"`
 	Next          string                `json:"next"`
 	Warnings      []admin.Warning       `json:"warnings"`
+	Shortages     []admin.Warning       `json:"shortages"`
+	Space         *admin.Space          `json:"space"`
 	UsedBytes     uint64                `json:"used_bytes"`
 	CapacityBytes uint64                `json:"capacity_bytes"` // 0 without a leader
 	Nodes         []nodeView            `json:"nodes"`
@@ -97,6 +109,7 @@ type jobView struct {
 	Node     string    `json:"node"`
 	State    string    `json:"state"`
 	LastGood time.Time `json:"last_good,omitzero"`
+	Unread   bool      `json:"unread,omitempty"` // the job does not read its backups back
 }
 
 type nodeView struct {
@@ -114,12 +127,19 @@ type nodeView struct {
 	Error     string        `json:"error"`
 }
 
-func (v viewer) status(s *admin.Status) statusView {
-	view := statusView{Cluster: s.Cluster, Verdict: s.Verdict, Full: s.Full, Cause: v.text(s.Cause), Next: v.text(s.Next)}
-	for _, w := range s.Warnings {
+func (v viewer) warnings(list []admin.Warning) (shown []admin.Warning) {
+	for _, w := range list {
 		w.Cause, w.Next = v.text(w.Cause), v.text(w.Next)
-		view.Warnings = append(view.Warnings, w)
+		w.Command = "" // Next has it
+		shown = append(shown, w)
 	}
+	return shown
+}
+
+func (v viewer) status(s *admin.Status) statusView {
+	view := statusView{Cluster: s.Cluster, Verdict: s.Verdict, Full: s.Full,
+		Cause: v.diskText(s.Cause, s.Pool), Next: v.diskText(s.Next, s.Pool),
+		Warnings: v.warnings(s.Warnings), Shortages: v.warnings(s.Shortages), Space: s.Space}
 	if s.Leader != nil {
 		view.UsedBytes, view.CapacityBytes = s.Leader.Space.UsedBlocks*wal.BlockSize, s.Leader.Space.CapacityBlocks*wal.BlockSize
 	}
@@ -137,7 +157,8 @@ func (v viewer) status(s *admin.Status) statusView {
 		view.Nodes = append(view.Nodes, node)
 	}
 	for _, j := range s.BackupJobs {
-		view.Jobs = append(view.Jobs, jobView{j.Name, j.Node, j.State(time.Now()), j.LastGood})
+		unread := j.ReadBack == backupjob.ReadBackNone
+		view.Jobs = append(view.Jobs, jobView{j.Name, j.Node, j.State(time.Now()), j.LastGood, unread})
 	}
 	view.Critical = s.Critical
 	v.addPool(&view, s.Pool)

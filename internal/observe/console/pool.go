@@ -2,9 +2,12 @@ package console
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
 	"dfs/admin"
+	"dfs/internal/base/escape"
 	"dfs/internal/pool/report"
 )
 
@@ -22,6 +25,7 @@ func (v viewer) addPool(view *statusView, p *report.Pool) {
 	}
 	view.Pool = &poolView{Copies: p.Copies, UsedBytes: p.UsedBytes, AvailableBytes: p.AvailableBytes, Work: p.Work}
 	view.Pool.Work.Blocked = v.text(p.Work.Blocked)
+	view.Pool.Work.MoveWaits = v.text(p.Work.MoveWaits)
 	for _, n := range p.Nodes {
 		i := slices.IndexFunc(view.Nodes, func(member nodeView) bool { return member.ID == n.ID })
 		if i < 0 {
@@ -32,12 +36,35 @@ func (v viewer) addPool(view *statusView, p *report.Pool) {
 			i, view.Nodes = len(view.Nodes), append(view.Nodes, node)
 		}
 		for _, d := range n.Disks {
-			if d.Problem = v.text(d.Problem); !v.admin {
+			d.Problem = v.diskText(d.Problem, p)
+			if !v.admin {
 				d.Path = ""
 			}
 			view.Nodes[i].Disks = append(view.Nodes[i].Disks, d)
 		}
 	}
+}
+
+// diskText is text for a message that may name the disks of p, which may be nil. The ends of their paths are known,
+// so a monitor can see the command that follows one.
+func (v viewer) diskText(s string, p *report.Pool) string {
+	if v.admin || p == nil || !strings.Contains(s, "/") {
+		return v.text(s)
+	}
+	var paths []string
+	for _, n := range p.Nodes {
+		for _, d := range n.Disks {
+			if d.Path != "" {
+				paths = append(paths, regexp.QuoteMeta(escape.Name(d.Path)), regexp.QuoteMeta(escape.ShellWord(d.Path)))
+			}
+		}
+	}
+	wholePath, err := regexp.Compile(`(^|[ (])(?:` + strings.Join(paths, "|") + `)([,.:;)]*(?: |$))`)
+	if err != nil || len(paths) == 0 {
+		return v.text(s)
+	}
+	wholePath.Longest()
+	return v.text(wholePath.ReplaceAllString(s, "${1}DIR$2"))
 }
 
 // noteDisks reports each disk whose state differs between two readings.

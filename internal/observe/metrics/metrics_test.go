@@ -43,6 +43,9 @@ func everything() string {
 		Status: raftstore.Status{Node: "a", CertificateExpires: time.Now(),
 			Stats: &raftstore.Stats{Sync: h.Snapshot(), Peers: []raftstore.PeerStats{{Node: "b"}}}}}
 	node.Pool = examplePool()
+	node.Status.Space.CapacityBlocks = 1000
+	node.Status.Space.UsedBlocks = 800
+	node.Snapshots.HeldBlocks, node.Snapshots.PoolHeldBlocks = 1, 2
 	node.Quotas = []quota.Report{{}}
 	node.Jobs = []backupjob.Job{{}}
 	mount := Mount{Stats: activity.Stats{Operations: []activity.OperationStats{{Name: "read"}}}}

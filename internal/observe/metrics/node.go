@@ -74,6 +74,7 @@ func (n Node) export(out sink) {
 	}
 	exportSpeed(out, s.Stats)
 	exportSnapshots(out, n.Snapshots)
+	exportSpace(out, s.Space, n.Pool)
 	exportPool(out, n.Pool)
 	exportJobs(out, n.Jobs)
 	exportQuotas(out, n.Quotas)
@@ -105,7 +106,12 @@ func exportSnapshots(out sink, s *snapshotpb.OverviewResponse) {
 		return
 	}
 	out.gauge("snapshots", "Snapshots of the file system.", float64(s.GetCount()))
-	out.gauge("snapshots_held_bytes", "Used space that only snapshots need.", float64(s.GetHeldBlocks())*wal.BlockSize)
+	out.gauge("snapshots_held_bytes", "Used space that only snapshots need.",
+		float64(s.GetHeldBlocks()+s.GetPoolHeldBlocks())*wal.BlockSize)
+	out.gauge("snapshots_pool_held_bytes", "Space in the pool that only snapshots need.",
+		float64(s.GetPoolHeldBlocks())*wal.BlockSize)
+	out.flag("snapshot_schedule_waiting", "Whether a scheduled snapshot waits for data to move to the pool.",
+		s.GetWaitsUntilUnixNanos() != 0)
 	out.flag("snapshot_schedule_failing", "Whether the last scheduled snapshot failed.", s.GetFailure() != nil)
 	out.flag("backup_unfinished", "Whether the first backup into a directory has yet to finish.",
 		s.GetUnfinishedBackup() != nil)

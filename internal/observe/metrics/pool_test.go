@@ -25,3 +25,12 @@ func TestDisksAreExportedWithoutPaths(t *testing.T) {
 		t.Error("the metrics have a path")
 	}
 }
+
+func TestSpaceCountsThePool(t *testing.T) {
+	text := everything()
+	for _, line := range []string{"space_full 1", "space_available_bytes 0", "snapshots_held_bytes 12288"} {
+		if !strings.Contains(text, "\ndfs_"+line+"\n") {
+			t.Errorf("no line %s", line)
+		}
+	}
+}

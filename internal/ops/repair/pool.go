@@ -10,8 +10,8 @@ import (
 	"dfs/internal/pool/slot"
 )
 
-// requireAllDisks refuses to give up pooled data while a disk is away. That disk may have a copy that the table does not
-// list, for example after dfs node recover.
+// requireAllDisks refuses to give up pooled data while a disk is away or refused. That disk may have a copy that the
+// table does not list, for example after dfs node recover.
 func (r *run) requireAllDisks(ctx context.Context, repairs []fsck.Repair) error {
 	if !slices.ContainsFunc(repairs, func(r fsck.Repair) bool { return r.Action == fsck.PunchLost }) {
 		return nil
@@ -29,10 +29,14 @@ func allDisksWork(status *report.Pool) error {
 	}
 	for _, n := range status.Nodes {
 		for _, d := range n.Disks {
-			if slices.Contains([]report.DiskState{report.Offline, report.Missing, report.Failed, report.Hanging}, d.State) {
+			if !d.State.Readable() {
 				return errors.New(errors.KindBusy, "pool disk %s of node %s is %s, and may have data that seems lost; "+
-					"bring it back before a repair, or run: dfs disk forget %[1]s", d.ID, n.ID, d.State)
+					"bring it back before a repair (see: dfs disk ls), or run: dfs disk forget %[1]s", d.ID, n.ID, d.State)
 			}
+		}
+		if n.Storage && !n.Up { // only a running node's refused disks are listed
+			return errors.New(errors.KindBusy, "storage node %s is silent, and may have data that seems lost; "+
+				"start it before a repair, or run: dfs node remove %[1]s", n.ID)
 		}
 	}
 	return nil

@@ -73,8 +73,8 @@ func Run(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Optio
 			return report, err
 		}
 		for _, p := range report.Problems {
-			if fsck.Kind(p.Kind) == fsck.LostData { // no later check can name the file
-				o.Log(fsck.Problem{Kind: fsck.LostData, Ino: p.Ino, Path: p.Path, Text: p.Text}.String())
+			if kind := fsck.Kind(p.Kind); kind == fsck.LostData || kind == fsck.BadMap { // no later check can name the file
+				o.Log(fsck.Problem{Kind: kind, Ino: p.Ino, Path: p.Path, Text: p.Text}.String())
 			}
 		}
 		if applied, err := r.apply(ctx, report.Repairs); err != nil || !applied {
@@ -164,10 +164,16 @@ func describe(r fsck.Repair) string {
 	case r.Action == fsck.PunchLost:
 		return fmt.Sprintf("%d lost bytes in the 256 KiB at offset %d of inode %d now read as zeros",
 			r.Slot.Mask.Count()*slot.BlockSize, r.Slot.Piece*slot.PieceBytes, r.Ino)
+	case r.Action == fsck.ClearPointers:
+		return fmt.Sprintf("cleared the damaged pointers of inode %d; their data now reads as zeros", r.Ino)
+	case r.Action == fsck.AdjustZeros:
+		return fmt.Sprintf("changed the pool's count of allocated zeros by %+d blocks", r.Links)
 	case r.Action == fsck.ChargeBlocks:
 		return fmt.Sprintf("changed the use of the quota of inode %d by %+d blocks", r.Ino, r.Links)
 	case r.Action == fsck.ChargeFiles:
 		return fmt.Sprintf("changed the use of the quota of inode %d by %+d files", r.Ino, r.Links)
+	case r.Action == fsck.MoveCharge:
+		return fmt.Sprintf("charged inode %d to the quotas around its name %q in directory %d", r.Ino, r.Name, r.Dir)
 	case r.Action == fsck.DeclareQuota:
 		return fmt.Sprintf("made the table of quotas agree with inode %d", r.Ino)
 	case r.Action == fsck.Reattach:

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/room"
 	"dfs/internal/pool"
 	"dfs/internal/wire/poolpb"
 )
@@ -30,12 +31,24 @@ func askLeader[Q, R any](ctx context.Context, c *Client, method poolMethod[Q, R]
 	return reply, err
 }
 
-// Space is pool.Client's Space.
-func (c *Client) Space(ctx context.Context) (pool.Space, error) {
-	s, err := askLeader(ctx, c, poolpb.PoolClient.Space, &poolpb.SpaceRequest{})
+// Account is pool.Client's Account.
+func (c *Client) Account(ctx context.Context, settle bool) (room.Account, error) {
+	s, err := askLeader(ctx, c, poolpb.PoolClient.Space, &poolpb.SpaceRequest{Settle: settle})
 	if errors.Is(err, errors.KindNotSupported) {
-		return pool.Space{}, nil
+		return room.Account{}, nil
 	}
+	return room.Account{Store: room.Store{Capacity: s.GetStoreCapacity(), Used: s.GetStoreUsed()}, Pool: SpaceOf(s)}, err
+}
+
+// Space returns the pool's part of the account.
+func (c *Client) Space(ctx context.Context) (pool.Space, error) {
+	account, err := c.Account(ctx, false)
+	return account.Pool, err
+}
+
+// SpaceOf returns the pool's part of a reply.
+func SpaceOf(s *poolpb.SpaceResponse) pool.Space {
 	return pool.Space{Enabled: s.GetEnabled(), Writable: s.GetWritable(), Used: s.GetUsed(), Available: s.GetAvailable(),
-		Freeing: s.GetFreeing(), Shared: s.GetShared()}, err
+		Freeing: s.GetFreeing(), Shared: s.GetShared(), Released: s.GetReleased(), Promised: s.GetPromised(),
+		Owed: s.GetOwed()}
 }

@@ -32,7 +32,16 @@ func (c *Client) Writer(id uint64, token [16]byte) pool.Client {
 
 // Grant implements pool.Client.
 func (w *writer) Grant(ctx context.Context, number uint64, slots int) (pool.Grant, error) {
-	q := &poolpb.GrantRequest{Writer: w.id, Token: w.token[:], Number: number, Slots: uint32(slots)}
+	return w.grant(ctx, &poolpb.GrantRequest{Number: number, Slots: uint32(slots)})
+}
+
+// GrantPromised implements pool.Client.
+func (w *writer) GrantPromised(ctx context.Context, number uint64, slots int) (pool.Grant, error) {
+	return w.grant(ctx, &poolpb.GrantRequest{Number: number, Slots: uint32(slots), Promised: true})
+}
+
+func (w *writer) grant(ctx context.Context, q *poolpb.GrantRequest) (pool.Grant, error) {
+	q.Writer, q.Token = w.id, w.token[:]
 	for _, disk := range w.failed.list() {
 		q.FailedDisks = append(q.FailedDisks, uint64(disk))
 	}
@@ -43,7 +52,7 @@ func (w *writer) Grant(ctx context.Context, number uint64, slots int) (pool.Gran
 	case err != nil:
 		return pool.Grant{}, err
 	}
-	g := pool.Grant{Number: number, Segment: slot.SegmentID(reply.GetSegment()), First: int(reply.GetFirst()),
+	g := pool.Grant{Number: q.Number, Segment: slot.SegmentID(reply.GetSegment()), First: int(reply.GetFirst()),
 		Count: int(reply.GetCount()), Index: reply.GetIndex()}
 	for _, at := range reply.GetCopies() {
 		g.Copies = append(g.Copies, locationOf(at))

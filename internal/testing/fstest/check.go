@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"dfs/blockstore"
+	"dfs/internal/base/damage"
 	"dfs/wal"
 )
 
@@ -41,8 +42,8 @@ func (c Checked) Chunks(ctx context.Context, after *blockstore.ChunkID, limit in
 
 // Presence tells which blocks are there.
 func (c Checked) Presence(ctx context.Context, span wal.Span) ([]byte, error) {
-	_, present, err := c.Read(ctx, span)
-	return present, err
+	_, present, _ := c.Read(ctx, span) // a rotten block is present
+	return present, nil
 }
 
 // Read returns blocks.
@@ -54,5 +55,5 @@ func (c Checked) Read(ctx context.Context, span wal.Span) (data, present []byte,
 			present[i/8] |= 1 << (i % 8)
 		}
 	}
-	return data, present, nil
+	return data, present, checkRot(damage.Report(ctx), data)
 }

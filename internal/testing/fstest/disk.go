@@ -346,6 +346,11 @@ func (s *Store) Read(ctx context.Context, spans []blockstore.ReadSpan, minIndex 
 	if s.d.index < minIndex {
 		return nil, 0, errors.New(errors.KindTimeout, "fstest: index %d is not reached", minIndex)
 	}
+	for _, result := range out {
+		if err := checkRot(ctx, result.Data); err != nil {
+			return nil, 0, err
+		}
+	}
 	return out, s.d.index, nil
 }
 

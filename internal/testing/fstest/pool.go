@@ -8,6 +8,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/room"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -156,14 +157,29 @@ func (p *Pool) space() pool.Space {
 	t := p.table
 	sp := pool.Space{Enabled: true, Writable: !p.down, Freeing: t.DroppedBlocks}
 	sp.Used = t.LiveBlocks + t.DroppedBlocks + t.Zeros
-	taken := sp.Used
-	for _, s := range t.Segments {
-		taken += uint64(s.Granted.Count() * slot.PieceBlocks)
-	}
 	if sp.Writable {
-		sp.Available = p.capacity - min(p.capacity, taken)
+		vacant := p.capacity - min(p.capacity, t.LiveBlocks+t.DroppedBlocks)
+		sp.Promised = min(vacant, t.Zeros)
+		sp.Available = vacant - sp.Promised
+		sp.Owed = t.Zeros - sp.Promised
 	}
 	return sp
+}
+
+// grantable returns the slots that a new grant can have. p may be nil.
+func (p *Pool) grantable(promised bool) int {
+	if p == nil {
+		return 0
+	}
+	sp := p.space()
+	if promised {
+		sp.Available += sp.Promised
+	}
+	slots := int(sp.Available / slot.PieceBlocks)
+	for _, s := range p.table.Segments {
+		slots -= s.Granted.Count()
+	}
+	return max(0, slots)
 }
 
 // PoolClient returns a session's client. The pool may be enabled later.
@@ -178,17 +194,25 @@ func (c poolClient) Get(ctx context.Context, reads []slot.Data) error {
 	return c.d.Pool().Get(ctx, reads)
 }
 
-func (c poolClient) Space(context.Context) (pool.Space, error) {
+func (c poolClient) Account(context.Context, bool) (room.Account, error) {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
-	return c.d.pool.space(), nil
+	return room.Account{Store: room.Store{Capacity: c.d.capacity, Used: uint64(c.d.used)}, Pool: c.d.pool.space()}, nil
 }
 
 func (c poolClient) Grant(_ context.Context, number uint64, slots int) (pool.Grant, error) {
+	return c.grant(number, slots, false)
+}
+
+func (c poolClient) GrantPromised(_ context.Context, number uint64, slots int) (pool.Grant, error) {
+	return c.grant(number, slots, true)
+}
+
+func (c poolClient) grant(number uint64, slots int, promised bool) (pool.Grant, error) {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
 	p := c.d.pool
-	switch slots = min(slots, int(p.space().Available/slot.PieceBlocks)); {
+	switch slots = min(slots, p.grantable(promised)); {
 	case p == nil:
 		return pool.Grant{}, errors.Of(errors.KindNotSupported)
 	case c.d.writers[c.writer] == nil:

@@ -44,9 +44,8 @@ type Cluster interface {
 
 // hold is the dropped slots of a segment to which one snapshot points.
 type hold struct {
-	view   blockstore.View
-	slots  slot.Set
-	blocks uint64
+	view  blockstore.View
+	slots slot.Set
 }
 
 // Collector serves one term of a leader. Only one Round may run at a time.
@@ -57,7 +56,7 @@ type Collector struct {
 
 	mu      sync.Mutex
 	holds   map[slot.SegmentID][]hold
-	held    map[blockstore.View]uint64 // the blocks of all holds
+	held    map[blockstore.View]byOldest // the blocks of all holds
 	failed  map[slot.SegmentID]time.Time
 	lost    lostSlots // of this round
 	stopped string
@@ -66,7 +65,7 @@ type Collector struct {
 // New returns a Collector.
 func New(cluster Cluster, log *slog.Logger) *Collector {
 	return &Collector{cluster: cluster, log: log, holds: map[slot.SegmentID][]hold{},
-		held: map[blockstore.View]uint64{}, failed: map[slot.SegmentID]time.Time{}}
+		held: map[blockstore.View]byOldest{}, failed: map[slot.SegmentID]time.Time{}}
 }
 
 // Status returns the dropped blocks that existing snapshots are known to hold, and why the collector has stopped.
@@ -75,9 +74,18 @@ func (c *Collector) Status() (heldBlocks uint64, stopped string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, v := range views {
-		heldBlocks += c.held[v]
+		for _, blocks := range c.held[v] {
+			heldBlocks += blocks
+		}
 	}
 	return heldBlocks, c.stopped
+}
+
+// Stalled reports whether some dropped slots could not be examined lately.
+func (c *Collector) Stalled() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.failed) > 0
 }
 
 // Resume lets a stopped collector try again.
@@ -146,14 +154,18 @@ func (c *Collector) collect(ctx context.Context, s *table.Segment, due slot.Set,
 		c.stop(live[0])
 		return nil
 	}
-	for _, v := range slices.Backward(c.cluster.Snapshots()) {
+	views := c.cluster.Snapshots()
+	for i, v := range slices.Backward(views) {
 		var held []slot.Info
 		held, infos = c.split(ctx, v, infos, index)
+		blocks := byOldest{}
+		c.findOldest(ctx, views[:i+1], held, index, blocks)
 		if uint64(v) <= s.Changed { // the snapshot may be older than the drop
+			blocks.add(views[0], lost)
 			held, lost = append(held, lost...), nil
 		}
-		slots, blocks := total(held)
-		c.remember(s.ID, hold{v, slots, blocks})
+		slots, _ := total(held)
+		c.remember(s.ID, hold{v, slots}, blocks)
 		due = due.Minus(slots)
 	}
 	slots, blocks := total(infos)
@@ -229,16 +241,21 @@ func total(infos []slot.Info) (_ slot.Set, blocks uint64) {
 	return slot.SetOf(slots...), blocks
 }
 
-func (c *Collector) remember(id slot.SegmentID, h hold) {
+func (c *Collector) remember(id slot.SegmentID, h hold, blocks byOldest) {
 	if h.slots == "" {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.held[h.view] += h.blocks
+	if c.held[h.view] == nil {
+		c.held[h.view] = byOldest{}
+	}
+	for oldest, n := range blocks {
+		c.held[h.view][oldest] += n
+	}
 	holds := c.holds[id]
 	if i := slices.IndexFunc(holds, func(old hold) bool { return old.view == h.view }); i >= 0 {
-		holds[i] = hold{h.view, holds[i].slots.Union(h.slots), holds[i].blocks + h.blocks}
+		holds[i].slots = holds[i].slots.Union(h.slots)
 	} else {
 		c.holds[id] = append(holds, h)
 	}

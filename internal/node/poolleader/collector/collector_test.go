@@ -129,3 +129,29 @@ func TestSparseSegmentsOfAHalfFullTable(t *testing.T) {
 		t.Errorf("got %v from %d summaries", owners, c.reads)
 	}
 }
+
+func TestRunsNameTheOldestAndTheNewestHolder(t *testing.T) {
+	const snapshots = 7
+	for oldest := blockstore.View(1); oldest <= snapshots; oldest++ {
+		for newest := oldest; newest <= snapshots; newest++ {
+			c, collector := newCluster()
+			for v := blockstore.View(1); v <= snapshots; v++ {
+				c.pages[v] = page(oldest <= v && v <= newest)
+			}
+			collector.Round(t.Context(), c.table(), 10)
+			want := map[[2]blockstore.View]uint64{{oldest, newest}: 3}
+			if got := collector.Runs(); !maps.Equal(got, want) || collector.Stalled() {
+				t.Errorf("got %v, want %v; stalled is %t", got, want, collector.Stalled())
+			}
+		}
+	}
+}
+
+func TestASilentDiskStallsTheCollector(t *testing.T) {
+	c, collector := newCluster()
+	c.silent = io.EOF
+	collector.Round(t.Context(), c.table(), 10)
+	if !collector.Stalled() {
+		t.Error("the collector does not report the wait")
+	}
+}

@@ -34,12 +34,18 @@ type Condition struct {
 	Checked    bool   // its node has compared it with the table since it returned
 	Gone       bool   // it does not work, and the leader has stopped waiting
 	Size, Free uint64 // in blocks; Free leaves out what grants and pending copies will take
+	Owed       uint64 // from the last Plan
+	Overbooked bool   // it has no room for the slots that its copies lack, or that are granted
 }
+
+// ForNewData returns the blocks that may be granted.
+func (c Condition) ForNewData() uint64 { return c.Free - min(c.Free, c.Owed) }
 
 // Plan is the next steps, and all the work that is left.
 type Plan struct {
 	Changes []table.Change
 	Recall  map[slot.SegmentID]bool // segments whose grants are in the way
+	Owed    map[slot.DiskID]uint64  // blocks for copies that later plans will add
 
 	HealBlocks, RebalanceBlocks uint64
 	BlockedBlocks               uint64 // the part of both for which no disk has room
@@ -53,6 +59,7 @@ type disk struct {
 	used, share int64 // used leaves out surplus copies
 	pulls       int
 	pulling     uint64
+	owes        uint64
 }
 
 func (d *disk) stays() bool   { return !d.Gone && d.State != table.DiskDraining }
@@ -76,7 +83,8 @@ type planner struct {
 }
 
 func newPlanner(t *table.Table, conditions map[slot.DiskID]Condition) *planner {
-	p := &planner{Plan: Plan{Recall: map[slot.SegmentID]bool{}}, table: t, disks: map[slot.DiskID]*disk{}}
+	plan := Plan{Recall: map[slot.SegmentID]bool{}, Owed: map[slot.DiskID]uint64{}}
+	p := &planner{Plan: plan, table: t, disks: map[slot.DiskID]*disk{}}
 	for _, d := range t.Disks {
 		p.disks[d.ID] = &disk{Disk: d, Condition: conditions[d.ID]}
 		p.list = append(p.list, p.disks[d.ID])
@@ -111,7 +119,9 @@ func Next(t *table.Table, conditions map[slot.DiskID]Condition) Plan {
 		inOrder := good == t.Copies && staying == good && len(s.Copies) == good
 		switch {
 		case dataBlocks(s) == 0 && s.Granted == "" && s.Held() == "":
-			if !t.Recovered && (!inOrder || !s.Open()) {
+			// A used segment has summaries, which an empty pool should not keep.
+			leftover := s.Next > 0 && t.LiveBlocks+t.DroppedBlocks == 0
+			if !t.Recovered && (!inOrder || !s.Open() || leftover) {
 				p.propose(s, table.RemoveSegment(s.ID))
 			}
 			continue
@@ -169,7 +179,7 @@ func Shortfall(t *table.Table, conditions map[slot.DiskID]Condition, leaving []s
 // stays reports whether a copy counts towards the segment's copies. A node repairs missing slots by itself.
 func (p *planner) stays(c table.Copy) bool {
 	d := p.disks[c.Disk]
-	return d.stays() && (c.Complete() || d.Working && d.Size >= p.table.DiskBlocks[d.ID])
+	return d.stays() && (c.Complete() || d.Working && !d.Overbooked)
 }
 
 // nodes appends the different nodes of the counted copies.
@@ -206,12 +216,15 @@ func (p *planner) heal(s *table.Segment) {
 	if p.searches >= searchesMax || s.Granted == "" && !slices.ContainsFunc(s.Copies, supplies) {
 		return
 	}
-	if d := p.target(s, p.nodes(nil, s, p.stays)); d == nil {
+	nodes := p.nodes(nil, s, p.stays)
+	if d := p.target(s, nodes); d == nil {
 		p.BlockedBlocks += dataBlocks(s)
 	} else if !d.saturated() {
 		d.reserve(s)
 		p.pull(s, d)
+		nodes = append(nodes, d.Node)
 	}
+	p.owe(s, nodes)
 }
 
 // target returns the best disk for another copy, outside the given nodes, or nil.

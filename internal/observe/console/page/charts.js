@@ -16,7 +16,7 @@ const charts = [
     title: "Throughput",
     format: (n) => bytes(n) + "/s",
     ceiling: (max) => roundUp(Math.max(max, 1024), 1024, [1, 2, 4, 10, 20, 40, 60, 100, 200, 400, 600, 1024]),
-    series: [["committed", (p) => p.committed], ["read", (p) => p.read]],
+    series: [["written", (p) => p.written], ["read", (p) => p.read], ["store", (p) => p.committed]],
   },
   latency("Commit latency", "commit"),
   latency("Operation latency", "operation"),

@@ -37,7 +37,8 @@ function judge(part) {
   if (s.full) title += tone === "good" ? ", but full" : " and full";
   else if (tone === "good" && warnings.length) title += `, with ${count(warnings.length, "warning")}`;
   if (tone === "good" && (s.full || warnings.length)) tone = "warn";
-  return { tone, title, cause: s.cause + ".", next: s.next, warnings, space: s.capacity_bytes > 0 && s };
+  const notes = [...(s.shortages ?? []).filter((short) => short.next !== s.next), ...warnings];
+  return { tone, title, cause: s.cause + ".", next: s.next, warnings: notes, space: s.capacity_bytes > 0 && s };
 }
 
 function drawVerdict(part) {
@@ -56,13 +57,16 @@ function drawVerdict(part) {
   replace(find("#verdict .space"), space && drawSpace(space));
 }
 
-function drawSpace({ used_bytes, capacity_bytes, pool }) {
+function drawSpace({ used_bytes, capacity_bytes, pool, space }) {
   const part = (name, used, total) =>
     [el("p", pool && `${name}: `, el("b", bytes(used)), ` of ${bytes(total)} used`), meter(used, total, name)];
   const pending = (job) => pool.work[`${job}_bytes`] > 0 && ` · ${bytes(pool.work[`${job}_bytes`])} to ${job}`;
+  const waits = ([job, name]) => pool.work[`${job}_waits`] && el("small", `${name} waits: ${pool.work[`${job}_waits`]}.`);
   return [
+    pool && space && el("p", el("b", bytes(space.available_bytes)), " available, as in df"),
     pool && [part("Pool", pool.used_bytes, pool.used_bytes + pool.available_bytes),
-      el("small", `${pool.copies} copies`, ["heal", "move", "rebalance", "free"].map(pending))],
+      el("small", `${pool.copies} copies`, ["heal", "move", "rebalance", "free"].map(pending)),
+      Object.entries({ heal: "Healing", move: "Moving", free: "Freeing" }).map(waits)],
     part("Store", used_bytes, capacity_bytes)];
 }
 
@@ -148,20 +152,23 @@ function drawLocks({ locks, awaited, contended, truncated }) {
 function drawSnapshots(list) {
   const summary = state.overview.status.data?.snapshots;
   const kept = Object.entries(summary?.schedule ?? {}).filter(([, n]) => n).map(([period, n]) => `${n} ${period}`);
-  const held = state.overview.status.data?.pool ? ">Held in the store" : ">Held alone";
   const row = (s) => [[el("span.name", s.name || moment(s.time)), s.name && el("small", moment(s.time))],
     bytes(s.used_bytes), bytes(s.held_bytes)];
   return [
     summary?.error && el("p", badge("warn", "The schedule fails"), " ", summary.error),
-    list.length ? folded("snapshots", list, (shown) => table(["Snapshot", ">Size", held], shown.map(row))) :
+    list.length ? folded("snapshots", list, (shown) => table(["Snapshot", ">Size", ">Held alone"], shown.map(row))) :
       empty("There are no snapshots."),
+    list.length > 0 && summary?.held_bytes > 0 && empty(`Together they hold ${bytes(summary.held_bytes)}` +
+      (summary.pool_held_bytes ? `, ${bytes(summary.pool_held_bytes)} of it in the pool.` : ".")),
+    summary?.waits_until &&
+      empty(`The next one waits for data to move to the pool, until ${moment(summary.waits_until)} at the latest.`),
     summary && empty(kept.length ? `The schedule keeps ${kept.join(", ")}.` : "No schedule is set.")];
 }
 
 function drawJobs({ jobs }) {
   const row = (j) => [[el("span.name", j.name), el("small", `on ${j.node}`)],
     ["failed", "damaged", "overdue"].includes(j.state) ? badge("warn", j.state) : j.state,
-    j.last_good ? moment(j.last_good) : "none"];
+    j.last_good ? moment(j.last_good) + (j.unread ? " (not read back)" : "") : "none"];
   return jobs?.length ? table(["Job", "State", "Last good backup"], jobs.map(row)) : empty("No backup job is known.");
 }
 

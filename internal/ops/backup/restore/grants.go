@@ -99,7 +99,8 @@ func (gs *grants) request(ctx context.Context) *grant {
 	gs.mu.Unlock()
 	var granted pool.Grant
 	err := flow.Bounded(ctx, func(ctx context.Context) (err error) {
-		granted, err = gs.pool.Grant(ctx, g.Number, grantSlots)
+		// The backup's data comes before its allocated zeros.
+		granted, err = gs.pool.GrantPromised(ctx, g.Number, grantSlots)
 		return err
 	})
 	gs.mu.Lock()

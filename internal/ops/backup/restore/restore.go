@@ -82,8 +82,10 @@ func (r *restore) findPool(ctx context.Context) error {
 	if l.Pool == nil {
 		return nil
 	}
-	return flow.Bounded(ctx, func(ctx context.Context) (err error) {
-		if l.poolSpace, err = l.Pool.Space(ctx); l.poolSpace.Enabled {
+	return flow.Bounded(ctx, func(ctx context.Context) error {
+		account, err := l.Pool.Account(ctx, false)
+		l.poolSpace = account.Pool
+		if l.poolSpace.Enabled {
 			r.pooler = &pooler{loader: l, grants: newGrants(l.Pool, l.Log)}
 			l.OnRecall(r.pooler.grants.recall)
 		}

@@ -1,0 +1,86 @@
+package backlog
+
+import (
+	"context"
+	"iter"
+
+	"dfs/blockstore"
+	"dfs/fs/layout"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/slot"
+	"dfs/wal"
+)
+
+// pageChunks is how many chunks are listed at a time.
+const pageChunks = 1024
+
+// listedChunk is a chunk of a file.
+type listedChunk struct {
+	blockstore.ChunkInfo
+	final bool // it is known to be the file's last
+}
+
+// fileChunks yields the chunks of all files that follow a chunk. An error ends the sequence.
+func fileChunks(ctx context.Context, device Device, after *blockstore.ChunkID) iter.Seq2[listedChunk, error] {
+	return func(yield func(listedChunk, error) bool) {
+		for ctx.Err() == nil {
+			chunks, err := device.Chunks(after, pageChunks)
+			if err != nil {
+				yield(listedChunk{}, err)
+			}
+			if err != nil || len(chunks) == 0 {
+				return
+			}
+			for i, c := range chunks {
+				final := i+1 < len(chunks) && chunks[i+1].VDisk != c.VDisk
+				if c.VDisk > layout.MaxIno || !yield(listedChunk{c, final}, nil) {
+					return
+				}
+			}
+			after = &chunks[len(chunks)-1].ChunkID
+		}
+		yield(listedChunk{}, ctx.Err())
+	}
+}
+
+// reader reads inodes and map pages, and keeps the last of each. It hides damage, which a mover reports.
+type reader struct {
+	device Device
+
+	ino      uint64
+	in       *layout.Inode
+	pageAddr wal.Addr
+
+	block, page [wal.BlockSize]byte
+}
+
+// inode returns nil for a free or damaged inode.
+func (r *reader) inode(ino uint64) *layout.Inode {
+	if ino != r.ino {
+		r.ino, r.in = ino, nil
+		if r.read(layout.InodeAddr(ino), r.block[:]) {
+			if in, err := layout.DecodeInode(ino, r.block[:]); err == nil {
+				r.in = in
+			}
+		}
+	}
+	return r.in
+}
+
+// pointer returns the zero Pointer in place of a damaged one.
+func (r *reader) pointer(o slot.Owner) filemap.Pointer {
+	if a := layout.DataAddr(o.Ino, filemap.Block(o.Piece)); a != r.pageAddr {
+		r.pageAddr = a
+		if !r.read(a, r.page[:]) {
+			clear(r.page[:])
+		}
+	}
+	p, _ := filemap.Get(r.page[:], o)
+	return p
+}
+
+func (r *reader) read(a wal.Addr, dst []byte) bool {
+	var present [1]byte
+	bad, err := r.device.Read(wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}, dst, present[:])
+	return err == nil && len(bad) == 0 && present[0] != 0
+}

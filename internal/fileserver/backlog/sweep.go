@@ -1,0 +1,111 @@
+package backlog
+
+import (
+	"context"
+	"encoding/binary"
+
+	"dfs/blockstore"
+	"dfs/fs/layout"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/slot"
+	"dfs/wal"
+)
+
+// A step of a Sweep ends with the chunk in which it has read stepPages map pages, or has found stepPieces pieces.
+const stepPages, stepPieces = 1024, 4096
+
+// Sweep finds hollow pieces: those that have lost more than half of their slot to holes or truncation. The first pass
+// reads all map pages. Later ones read the chunks of pages that have changed, or that had such a piece. The zero Sweep
+// is ready.
+type Sweep struct {
+	from  uint64              // the chunks that last changed before this log index have been read
+	began uint64              // the last write before this pass
+	after *blockstore.ChunkID // nil between passes
+	// before and found have the chunks with hollow pieces, of the last pass and of this one.
+	before, found map[blockstore.ChunkID]bool
+}
+
+// Midway reports whether a pass has begun and has not ended.
+func (w *Sweep) Midway() bool { return w.after != nil }
+
+// Done reports whether a step can find nothing, given the log index of the last write.
+func (w *Sweep) Done(lastWrite uint64) bool {
+	return !w.Midway() && len(w.before) == 0 && w.from > lastWrite
+}
+
+// Step begins or continues a pass. It skips damaged pointers.
+func (w *Sweep) Step(ctx context.Context, device Device, lastWrite uint64) ([]slot.Owner, error) {
+	if !w.Midway() {
+		w.began = lastWrite
+		w.found = map[blockstore.ChunkID]bool{}
+	}
+	step := sweepStep{reader: reader{device: device}}
+	for c, err := range fileChunks(ctx, device, w.after) {
+		if err != nil {
+			return nil, err
+		}
+		unchanged := c.LastIndex < w.from && !w.before[c.ChunkID]
+		if unchanged || !filemap.IsPage(c.Span().Block) {
+			continue
+		}
+		known := len(step.hollow)
+		if err := step.chunk(c.Span()); err != nil {
+			return nil, err
+		}
+		if len(step.hollow) > known {
+			w.found[c.ChunkID] = true
+		}
+		if step.pages >= stepPages || len(step.hollow) >= stepPieces {
+			w.after = new(c.ChunkID)
+			return step.hollow, nil
+		}
+	}
+	*w = Sweep{from: w.began + 1, before: w.found}
+	return step.hollow, nil
+}
+
+type sweepStep struct {
+	reader
+	pages  int
+	hollow []slot.Owner
+}
+
+// chunk visits a chunk of map pages.
+func (s *sweepStep) chunk(span wal.Span) error {
+	var present [blockstore.ChunkBlocks / 8]byte
+	if err := s.device.Presence(span, present[:]); err != nil {
+		return err
+	}
+	for i := range span.Count {
+		if present[i/8]>>(i%8)&1 == 0 {
+			continue
+		}
+		s.pages++
+		first := (span.Block + i - filemap.Base) * filemap.PerPage
+		for piece := first; piece < first+filemap.PerPage; piece++ {
+			if err := s.piece(slot.Owner{Ino: span.VDisk, Piece: piece}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *sweepStep) piece(o slot.Owner) error {
+	p := s.pointer(o)
+	if 2*p.Mask.Count() >= p.Stored {
+		return nil
+	}
+	var stored [slot.PieceBlocks / 8]byte
+	span := wal.Span{VDisk: o.Ino, Block: o.Piece * slot.PieceBlocks, Count: slot.PieceBlocks}
+	if err := s.device.Presence(span, stored[:]); err != nil {
+		return err
+	}
+	if left := p.Mask | slot.Mask(binary.LittleEndian.Uint64(stored[:])); 2*left.Count() >= p.Stored {
+		return nil
+	}
+	if in := s.inode(o.Ino); in != nil && in.Flags&layout.FlagKeep == 0 {
+		s.hollow = append(s.hollow, o)
+	}
+	return nil
+}

@@ -1,0 +1,69 @@
+package poolleader_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"dfs/internal/pool/report"
+	"dfs/internal/testing/simdisk"
+)
+
+func TestANearlyFullPoolKeepsItsSizeWhileFilesComeAndGo(t *testing.T) {
+	run(t, []int{16, 12, 8}, func(s *site, _ map[string]*simdisk.Disk) {
+		const kept, rounds = 5, 12
+		size := s.idle().AvailableBytes
+		// Removals may leave the room on one disk, but no disk's own size changes.
+		sizes := map[string]uint64{}
+		steady := func(p report.Pool) bool {
+			for _, n := range p.Nodes {
+				sizes[n.ID] = max(sizes[n.ID], n.Disks[0].SizeBytes)
+				if n.Disks[0].SizeBytes < sizes[n.ID]-mib/2 {
+					s.t.Fatalf("a disk of %d bytes has shrunk: %+v", sizes[n.ID], n)
+				}
+			}
+			return p.Idle
+		}
+		for i := range rounds + kept {
+			if i >= kept {
+				s.remove(fmt.Sprint(i - kept))
+			}
+			if i < rounds {
+				s.must(s.write(fmt.Sprint(i), 3*mib))
+			}
+			if p := s.await("an idle pool", steady); p.Segments > 40 {
+				s.t.Fatalf("round %d: %+v", i, p)
+			}
+		}
+		s.await("empty disks", func(p report.Pool) bool {
+			return p.Segments == 0 && p.AvailableBytes == size && diskOf(p, "a").UsedBytes == 0
+		})
+	})
+}
+
+func TestHealingGetsRoomBeforeNewData(t *testing.T) {
+	run(t, []int{12, 12, 12}, func(s *site, _ map[string]*simdisk.Disk) {
+		for i := range 16 {
+			s.must(s.write(fmt.Sprint(i), mib))
+		}
+		s.idle()
+		s.stop("c")
+		s.await("blocked healing", func(p report.Pool) bool { return p.Work.Blocked != "" })
+		time.Sleep(10 * time.Second)
+		for i := range 3 {
+			s.remove(fmt.Sprint(i))
+		}
+		began := time.Now()
+		s.await("the freed room to be used", func(p report.Pool) bool {
+			if p.AvailableBytes > 0 {
+				s.t.Fatalf("new data may take room: %+v", p)
+			}
+			return time.Since(began) > 15*time.Second
+		})
+		for i := range 6 {
+			s.remove(fmt.Sprint(3 + i))
+		}
+		s.await("room after healing", func(p report.Pool) bool { return p.Idle && p.AvailableBytes > 3*mib })
+		s.verify()
+	})
+}

@@ -1,0 +1,36 @@
+package console
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"dfs/admin"
+	"dfs/internal/pool/report"
+)
+
+func TestMonitorSeesTheCommandAfterADisksPath(t *testing.T) {
+	for text, want := range map[string]string{
+		"/srv/a has failed: dfs disk forget 1":        "DIR has failed: dfs disk forget 1",
+		"at /srv/a b: run dfs disk add '/srv/a b'; x": "at DIR: run dfs disk add DIR; x",
+		"read /srv/another: failed":                   "read [hidden: admins only]",
+		"read /srv/a/file: failed":                    "read [hidden: admins only]",
+	} {
+		disks := []report.Disk{{Path: "/srv/a", Problem: text}, {Path: "/srv/a b"}, {}}
+		view := viewer{}.status(&admin.Status{Cause: text, Next: text, Pool: &report.Pool{Nodes: []report.Node{{Disks: disks}}}})
+		if problem := view.Nodes[0].Disks[0].Problem; view.Cause != want || view.Next != want || problem != want {
+			t.Errorf("got %q, %q and %q, want %q", view.Cause, view.Next, problem, want)
+		}
+	}
+}
+
+func TestMonitorSeesNoSnapshotsNameInAdvice(t *testing.T) {
+	const command = "dfs snapshot rm 'my secret'"
+	advice := []admin.Warning{{Next: "run: " + command, Command: command}}
+	s := &admin.Status{Next: advice[0].Next, Warnings: advice, Shortages: advice}
+	for _, v := range []viewer{{admin: false}, {admin: true}} {
+		if view := fmt.Sprint(v.status(s)); strings.Contains(view, "secret") != v.admin {
+			t.Errorf("%+v sees %s", v, view)
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package posixclient
+
+import (
+	"context"
+	"syscall"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/client/fileconn"
+	"dfs/internal/wire/filepb"
+)
+
+// streamPort gives File's embedded field an unexported name.
+type streamPort = fileconn.StreamPort
+
+var _ fileconn.Streamable = (*File)(nil)
+
+// streamTarget is a File as a fileconn.StreamTarget.
+type streamTarget struct{ *File }
+
+func (f streamTarget) WriteInOrder(data []byte, off int64) (written int, err error) {
+	if f.flags&syscall.O_APPEND != 0 { // a stream may repeat a write, which an append would double
+		return 0, nil
+	}
+	err = f.change("write", func(ctx context.Context, a *fileconn.Attachment, h *filepb.Handle) error {
+		if !a.OrdersWrites() {
+			return nil
+		}
+		const flags = filepb.WriteMayBeShort | filepb.WriteInOrder
+		r, err := a.Files.Write(ctx, &filepb.WriteRequest{Handle: h, Offset: uint64(off), Data: data, Flags: flags})
+		if err == nil {
+			written, err = r.Written(data)
+		}
+		return err
+	})
+	if errors.Is(err, errors.KindAgain) {
+		return 0, nil
+	}
+	return written, pathError("write", f.path, err)
+}
