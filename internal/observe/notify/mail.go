@@ -73,17 +73,36 @@ func (e envelope) compose(m Message) (*mail.Msg, error) {
 	return msg, cmp.Or(msg.From(e.from), msg.To(e.to...))
 }
 
-// sendMail keeps its connection until ctx ends.
 func (t *Target) sendMail(ctx context.Context, m Message) error {
+	if t.url.User == nil {
+		return t.submit(ctx, m)
+	}
+	password, _ := t.url.User.Password()
+	login := &passwordLogin{user: t.url.User.Username(), password: password, withoutTLS: t.mail.plain}
+	err := t.submit(ctx, m, mail.WithSMTPAuthCustom(login))
+	if login.needsChallenge() {
+		err = t.submit(ctx, m,
+			mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(login.user), mail.WithPassword(password))
+	}
+	if err != nil {
+		return t.redactMail(err)
+	}
+	return nil
+}
+
+// submit sends m over a connection of its own.
+func (t *Target) submit(ctx context.Context, m Message, login ...mail.Option) error {
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
 	msg, err := t.mail.compose(m)
 	if err != nil {
 		return err
 	}
-	port, policy, auth, dial := "587", mail.TLSMandatory, mail.SMTPAuthAutoDiscover, new(net.Dialer).DialContext
+	port, policy, dial := "587", mail.TLSMandatory, new(net.Dialer).DialContext
 	if t.url.Scheme == "smtps" { // with this policy, the library notices that the connection has TLS already
 		port, policy, dial = "465", mail.TLSOpportunistic, new(tls.Dialer).DialContext
 	} else if t.mail.plain {
-		port, policy, auth = "25", mail.NoTLS, mail.SMTPAuthPlainNoEnc
+		port, policy = "25", mail.NoTLS
 	}
 	options := []mail.Option{mail.WithTLSPolicy(policy), mail.WithTimeout(Timeout),
 		mail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) {
@@ -93,11 +112,7 @@ func (t *Target) sendMail(ctx context.Context, m Message) error {
 			}
 			return conn, err
 		})}
-	if user := t.url.User; user != nil {
-		password, _ := user.Password()
-		options = append(options, mail.WithSMTPAuth(auth), mail.WithUsername(user.Username()), mail.WithPassword(password))
-	}
-	client, err := mail.NewClient(t.url.Hostname(), options...)
+	client, err := mail.NewClient(t.url.Hostname(), append(options, login...)...)
 	if err != nil {
 		return err
 	}

@@ -2,10 +2,12 @@ package notify
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/base/escape"
 )
 
 // Event is the reason for a message.
@@ -24,34 +26,35 @@ const titleBytesMax = 150
 
 // Message is one notification. Its JSON form is the body of a webhook, so fields are only ever added.
 type Message struct {
-	Event    Event           `json:"event"`
-	Cluster  string          `json:"cluster"`
-	Node     string          `json:"node"` // the sender
-	Time     time.Time       `json:"time"`
-	Verdict  admin.Verdict   `json:"verdict"`
-	Critical bool            `json:"critical"`
-	Full     bool            `json:"full"`
-	Cause    string          `json:"cause"`
-	Next     string          `json:"next"`
-	Faults   []admin.Warning `json:"faults"`
-	Warnings []admin.Warning `json:"warnings"`
-	Title    string          `json:"title"`
-	Text     string          `json:"text"`
+	Event     Event           `json:"event"`
+	Cluster   string          `json:"cluster"`
+	Node      string          `json:"node"` // the sender
+	Time      time.Time       `json:"time"`
+	Verdict   admin.Verdict   `json:"verdict"`
+	Critical  bool            `json:"critical"`
+	Full      bool            `json:"full"`
+	Cause     string          `json:"cause"`
+	Next      string          `json:"next"`
+	Faults    []admin.Warning `json:"faults"`
+	Warnings  []admin.Warning `json:"warnings"`
+	Shortages []admin.Warning `json:"shortages,omitempty"`
+	Title     string          `json:"title"`
+	Text      string          `json:"text"`
 }
 
 // Compose returns the message with which node reports s.
 func Compose(event Event, node string, s *admin.Status, now time.Time) Message {
 	m := Message{Event: event, Cluster: s.Cluster, Node: node, Time: now.UTC().Truncate(time.Second),
-		Verdict: s.Verdict, Critical: s.Critical, Full: s.Full, Cause: s.Cause, Next: s.Next,
+		Verdict: s.Verdict, Critical: s.Critical, Full: s.Full, Cause: s.Cause, Next: s.Next, Shortages: s.Shortages,
 		Faults: append([]admin.Warning{}, s.Faults...), Warnings: append([]admin.Warning{}, s.Warnings...)}
 	// A mail reader would decode a name that looks like an encoded word of RFC 2047.
 	title := strings.ReplaceAll(fmt.Sprintf("dfs %.8s: %s", s.Cluster, m.headline()), "=?", "= ?")
-	m.Title = shorten(line(title), titleBytesMax)
+	m.Title = shorten(escape.Line(title), titleBytesMax)
 	var text strings.Builder
 	paragraph := func(cause, next string) {
-		text.WriteString(line(cause) + "\n")
+		text.WriteString(escape.Line(cause) + "\n")
 		if next != "" {
-			text.WriteString("Next: " + line(next) + "\n")
+			text.WriteString("Next: " + escape.Line(next) + "\n")
 		}
 		text.WriteString("\n")
 	}
@@ -61,7 +64,7 @@ func Compose(event Event, node string, s *admin.Status, now time.Time) Message {
 	verdict := *s
 	verdict.Next = ""
 	paragraph(verdict.Summary(), s.Next)
-	for _, f := range s.Faults {
+	for _, f := range slices.Concat(s.Faults, s.Shortages) {
 		if f.Next != s.Next {
 			paragraph(f.Cause, f.Next)
 		}
@@ -69,7 +72,7 @@ func Compose(event Event, node string, s *admin.Status, now time.Time) Message {
 	for _, w := range s.Warnings {
 		paragraph("warning: "+w.Cause, w.Next)
 	}
-	fmt.Fprintf(&text, "Sent by node %s of cluster %s at %s UTC.\n", line(node), s.Cluster, m.Time.Format(time.DateTime))
+	fmt.Fprintf(&text, "Sent by node %s of cluster %s at %s UTC.\n", escape.Line(node), s.Cluster, m.Time.Format(time.DateTime))
 	m.Text = text.String()
 	return m
 }

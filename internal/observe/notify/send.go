@@ -3,14 +3,14 @@ package notify
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"mime"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"dfs/internal/base/escape"
@@ -20,9 +20,8 @@ import (
 const Timeout = 20 * time.Second
 
 const (
-	errorBytesMax  = 300
-	ntfyBytesMax   = 4000 // ntfy turns a longer message into an attachment
-	secretBytesMin = 4    // shorter parts of a URL are too common in other words
+	errorBytesMax = 300
+	ntfyBytesMax  = 4000 // ntfy turns a longer message into an attachment
 )
 
 // Send delivers m, or pings a heartbeat's URL. An error is one short line of printable text.
@@ -43,28 +42,13 @@ func (t *Target) Send(ctx context.Context, m Message) error {
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err
 	}
-	return errors.New(shorten(line(t.redact(err.Error())), errorBytesMax))
-}
-
-// redact removes the secrets that a server may have repeated in its reply.
-func (t *Target) redact(text string) string {
-	var secrets []string
-	if user := t.url.User; user != nil {
-		password, _ := user.Password()
-		for _, s := range []string{"\x00" + user.Username() + "\x00" + password, password, user.Username()} {
-			secrets = append(secrets, base64.StdEncoding.EncodeToString([]byte(s)), s)
-		}
-	}
-	for _, secret := range append(secrets, t.url.RequestURI(), t.url.Path, t.url.RawQuery) {
-		if len(secret) >= secretBytesMin {
-			text = strings.ReplaceAll(text, secret, "[hidden]")
-		}
-	}
-	return text
+	return errors.New(shorten(escape.Line(err.Error()), errorBytesMax))
 }
 
 func (t *Target) sendHTTP(ctx context.Context, m Message) error {
-	request, err := t.request(ctx, m)
+	var connected atomic.Bool // until then, no server knows the URL
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	request, err := t.request(httptrace.WithClientTrace(ctx, trace), m)
 	if err != nil {
 		return err
 	}
@@ -75,14 +59,14 @@ func (t *Target) sendHTTP(ctx context.Context, m Message) error {
 	}
 	defer client.CloseIdleConnections() // also cancels a dial that has outlived the request
 	reply, err := client.Do(request)
+	if err != nil && connected.Load() {
+		return redactHTTP(err)
+	}
 	if err != nil {
 		return err
 	}
-	_ = reply.Body.Close() // unread, because error pages repeat the URL
-	if reply.StatusCode/100 != 2 {
-		return fmt.Errorf("the server replied with %d %s", reply.StatusCode, http.StatusText(reply.StatusCode))
-	}
-	return nil
+	defer reply.Body.Close()
+	return checkReply(reply)
 }
 
 func (t *Target) request(ctx context.Context, m Message) (request *http.Request, err error) {
@@ -99,7 +83,7 @@ func (t *Target) request(ctx context.Context, m Message) (request *http.Request,
 		}
 	default:
 		header.Set("Content-Type", "application/json")
-		if body, err = json.Marshal(m); err != nil {
+		if body, err = json.Marshal(t.webhookBody(m)); err != nil {
 			return nil, err
 		}
 	}
@@ -108,9 +92,6 @@ func (t *Target) request(ctx context.Context, m Message) (request *http.Request,
 	}
 	return request, err
 }
-
-// line returns s as one line of printable text.
-func line(s string) string { return strings.NewReplacer("\n", `\n`, "\t", " ").Replace(escape.Text(s)) }
 
 func shorten(s string, bytesMax int) string {
 	if len(s) <= bytesMax {

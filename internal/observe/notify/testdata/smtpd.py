@@ -1,9 +1,10 @@
 """Runs aiosmtpd on loopback until standard input ends. The argument is a file with a certificate and its key.
 
-Prints the ports of a plain, a STARTTLS and a TLS server, and then each mail as Python parses it. All lines are JSON.
+Prints the ports of its servers by name, and then each mail as Python parses it. All lines are JSON.
 """
 import asyncio
 import email.policy
+import hmac
 import json
 import ssl
 import sys
@@ -19,6 +20,21 @@ class Printer:
         return "250 OK"
 
 
+class BrokenCram(Printer):
+    """Offers CRAM-MD5, but has only hashed passwords, with which that cannot work."""
+
+    async def auth_CRAM__MD5(self, server, args):
+        await server.challenge_auth("<1@localhost>")
+        return AuthResult(success=False, handled=False)
+
+
+class Cram(Printer):
+    async def auth_CRAM__MD5(self, server, args):
+        reply = await server.challenge_auth("<1@localhost>")
+        digest = hmac.new(b"pass/word", b"<1@localhost>", "md5").hexdigest()
+        return AuthResult(success=reply.decode() == "me@example.org " + digest, handled=False)
+
+
 def authenticate(server, session, envelope, mechanism, data):
     return AuthResult(success=(data.login, data.password) == (b"me@example.org", b"pass/word"), handled=False)
 
@@ -28,8 +44,8 @@ async def main():
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(sys.argv[1])
 
-    async def listen(wrap=None, **options):
-        server = await loop.create_server(lambda: SMTP(Printer(), hostname="localhost", **options), "127.0.0.1", 0, ssl=wrap)
+    async def listen(wrap=None, handler=Printer, **options):
+        server = await loop.create_server(lambda: SMTP(handler(), hostname="localhost", **options), "127.0.0.1", 0, ssl=wrap)
         return server.sockets[0].getsockname()[1]
 
     login = {"authenticator": authenticate, "auth_required": True}
@@ -37,6 +53,9 @@ async def main():
         "plain": await listen(),
         "starttls": await listen(tls_context=tls, require_starttls=True, auth_exclude_mechanism=["PLAIN"], **login),
         "tls": await listen(tls, auth_require_tls=False, **login),
+        "broken cram": await listen(tls, BrokenCram, auth_require_tls=False, **login),
+        "broken plain": await listen(tls, Cram, auth_require_tls=False, auth_required=True),
+        "only cram": await listen(tls, Cram, auth_require_tls=False, auth_exclude_mechanism=["PLAIN", "LOGIN"], **login),
     }), flush=True)
     await loop.run_in_executor(None, sys.stdin.read)
 
