@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"dfs/internal/testing/golden"
+	"dfs/internal/testing/jsonfuzz"
 )
 
 func saved(t testing.TB) (*Runner, []byte) {
@@ -27,14 +28,13 @@ func TestGoldenCredentials(t *testing.T) {
 
 func FuzzCredentials(f *testing.F) {
 	r, b := saved(f)
-	f.Add(b)
 	f.Add(b[:len(b)-4])
-	f.Fuzz(func(t *testing.T, b []byte) {
+	jsonfuzz.Run(f, func(t *testing.T, b []byte) {
 		if err := os.WriteFile(r.Dir+"/id", b, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := r.loadCredentials("id"); err != nil && !strings.Contains(err.Error(), "dfs backup job add") {
 			t.Errorf("no advice in: %v", err)
 		}
-	})
+	}, b)
 }

@@ -36,14 +36,30 @@ type Outcome struct {
 	Verified               bool   // the next two fields are known
 	Whole                  bool   // the new backup can be restored
 	Damage                 string
+	Added                  bool   // the run has stored a backup
+	Number                 uint32 // of that backup
+	Doubt                  string // as in the job
+}
+
+// Task is a job as a Worker gets it.
+type Task struct {
+	backupjob.Job
+	Credentials []byte
+	Others      []backupjob.Job // the cluster's other jobs
+	Requested   bool            // by a user, who wants a backup of the present state
+}
+
+func newTask(j backupjob.Job, all []backupjob.Job) Task {
+	others := slices.DeleteFunc(slices.Clone(all), func(other backupjob.Job) bool { return other.Name == j.Name })
+	return Task{Job: j, Others: others}
 }
 
 // Worker does the work on a target. It is safe for concurrent use, and its errors hold no secret.
 type Worker interface {
-	// Try checks that the target has a repository that the job can write.
-	Try(ctx context.Context, j backupjob.Job, credentials []byte) (Outcome, error)
+	// Try checks that the target has a repository that the job can and may write.
+	Try(ctx context.Context, t Task) (Outcome, error)
 	// Run backs up, verifies and prunes.
-	Run(ctx context.Context, j backupjob.Job, credentials []byte) (Outcome, error)
+	Run(ctx context.Context, t Task) (Outcome, error)
 }
 
 // Options says what a Runner works with.
@@ -117,7 +133,7 @@ func (r *Runner) plan(jobs []backupjob.Job) (steps []func()) {
 	}
 	for _, j := range jobs {
 		if j.Node == r.Node && r.Worker != nil && r.runs[j.Name] == nil && j.ShouldRun(time.Now()) {
-			steps = append(steps, func() { r.start(j) })
+			steps = append(steps, func() { r.start(newTask(j, jobs)) })
 		}
 	}
 	return steps

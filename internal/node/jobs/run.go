@@ -23,13 +23,14 @@ type run struct {
 }
 
 // start needs r.mu.
-func (r *Runner) start(j backupjob.Job) *run {
+func (r *Runner) start(t Task) *run {
+	j := t.Job
 	ctx, cancel := context.WithCancel(r.life)
 	active := &run{id: j.ID, cancel: cancel, done: make(chan struct{}), job: j}
 	r.runs[j.Name] = active
 	r.wg.Go(func() {
 		defer cancel()
-		if active.err = r.execute(ctx, &active.job); active.err != nil {
+		if active.err = r.execute(ctx, t, &active.job); active.err != nil {
 			r.Log.Warn("a backup job has ended without a result", "job", j.Name, "error", active.err)
 		}
 		r.mu.Lock()
@@ -40,7 +41,8 @@ func (r *Runner) start(j backupjob.Job) *run {
 	return active
 }
 
-func (r *Runner) execute(ctx context.Context, j *backupjob.Job) error {
+// execute records the start and the result of a run in j, and in the catalog.
+func (r *Runner) execute(ctx context.Context, t Task, j *backupjob.Job) error {
 	began := time.Now()
 	j.Running, j.Attempted, j.Setbacks = true, began, j.Setbacks+1
 	if err := r.record(ctx, *j, j.ID); err != nil {
@@ -49,18 +51,14 @@ func (r *Runner) execute(ctx context.Context, j *backupjob.Job) error {
 	var outcome Outcome
 	credentials, err := r.loadCredentials(j.ID)
 	if err == nil {
-		outcome, err = r.Worker.Run(ctx, *j, credentials)
+		t.Credentials = credentials
+		outcome, err = r.Worker.Run(ctx, t)
 	}
 	if ctx.Err() != nil {
 		return errors.New(errors.KindIO, "the run was interrupted: the job was changed or removed, or its node stops")
 	}
 	j.Running, j.Attempted, j.Error = false, time.Now(), ""
-	if outcome.identify(j); outcome.Verified {
-		j.Damage = outcome.Damage
-	}
-	if outcome.Whole {
-		j.LastGood, j.Due = began, j.NextDue(j.Attempted)
-	}
+	outcome.apply(j, began, err != nil)
 	switch {
 	case err != nil:
 		j.Error = fmt.Sprintf("%.1000s", escape.FirstLine(err.Error()))
@@ -74,9 +72,39 @@ func (r *Runner) execute(ctx context.Context, j *backupjob.Job) error {
 	return r.record(ctx, *j, j.ID)
 }
 
+// apply notes what a run has achieved.
+func (o Outcome) apply(j *backupjob.Job, began time.Time, failed bool) {
+	o.identify(j)
+	if o.Added {
+		j.Unsettled = backupjob.Unsettled{Began: began, Number: o.Number}
+	}
+	if o.Added || o.Doubt != "" {
+		j.Doubt = o.Doubt
+	}
+	if o.Verified {
+		j.Damage = o.Damage
+		j.Unsettled.Verified = true
+	}
+	if o.Whole {
+		j.LastGood = j.Unsettled.Began
+		covered := j.Attempted
+		if !o.Added { // a backup that fell due during a retry is still to be made
+			covered = j.LastGood.In(began.Location())
+		}
+		j.Due = j.NextDue(covered)
+	}
+	needsRepair := o.Verified && o.Damage != "" // which only a further backup does
+	if !failed || needsRepair {
+		j.Unsettled = backupjob.Unsettled{}
+	}
+}
+
 // identify notes the repository in the job.
 func (o Outcome) identify(j *backupjob.Job) {
 	if o.Repository != "" {
+		if slices.Index(j.Repositories, o.Repository) != 0 {
+			j.Unsettled = backupjob.Unsettled{} // is on another disk
+		}
 		others := slices.DeleteFunc(slices.Clone(j.Repositories), func(id string) bool { return id == o.Repository })
 		j.Repositories = append([]string{o.Repository}, others[:min(len(others), repositoriesMax-1)]...)
 		j.Recipients = o.Recipients

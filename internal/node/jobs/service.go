@@ -35,11 +35,17 @@ func (s service) Add(ctx context.Context, in *jobpb.AddRequest) (*jobpb.Job, err
 	case len(in.GetCredentials()) > credentialsBytesMax:
 		return nil, errors.New(errors.KindInvalid, "the credentials are over %d bytes", credentialsBytesMax)
 	}
-	j, replaces, err := s.r.successor(ctx, wanted.Settings)
+	all, err := s.r.fetch(ctx)
 	if err != nil {
 		return nil, err
 	}
-	outcome, err := s.r.Worker.Try(ctx, j, in.GetCredentials())
+	j, replaces, err := s.r.successor(all, wanted.Settings)
+	if err != nil {
+		return nil, err
+	}
+	trial := newTask(j, all)
+	trial.Credentials = in.GetCredentials()
+	outcome, err := s.r.Worker.Try(ctx, trial)
 	if err != nil { // the target's own kind of error would be taken for the node's
 		return nil, errors.New(errors.KindIO, "node %s cannot use the target, so nothing was changed: %v", s.r.Node, err)
 	}
@@ -56,10 +62,9 @@ func (s service) Add(ctx context.Context, in *jobpb.AddRequest) (*jobpb.Job, err
 }
 
 // successor returns a job of this node. It has the results of the job that it replaces, if there is one.
-func (r *Runner) successor(ctx context.Context, s backupjob.Settings) (j backupjob.Job, replaces string, _ error) {
-	jobs, err := r.fetch(ctx)
+func (r *Runner) successor(jobs []backupjob.Job, s backupjob.Settings) (j backupjob.Job, replaces string, _ error) {
 	for _, other := range jobs {
-		// Two retentions on one repository would remove each other's backups.
+		// The worker also compares the repositories' ids.
 		sameTarget := path.Clean(other.Target) == path.Clean(s.Target)
 		if other.Name == s.Name && sameTarget {
 			j = other
@@ -71,9 +76,15 @@ func (r *Runner) successor(ctx context.Context, s backupjob.Settings) (j backupj
 	if j.EverySeconds != s.EverySeconds || j.At != s.At {
 		j.Due = s.FirstDue(time.Now())
 	}
+	if j.ReadBack == backupjob.ReadBackNone && s.ReadBack != backupjob.ReadBackNone {
+		j.LastGood = time.Time{} // that backup was not read back
+	}
 	replaces = j.ID
 	j.Settings, j.ID, j.Node, j.Running, j.Attempted = s, rand.Text(), r.Node, false, time.Time{}
-	return j, replaces, err
+	j.Guarded = true
+	j.Doubt = ""
+	j.Unsettled = backupjob.Unsettled{}
+	return j, replaces, nil
 }
 
 // Run implements jobpb.BackupJobsServer. A run in progress has an older snapshot, so another one follows it.
@@ -107,6 +118,8 @@ func (r *Runner) startNamed(ctx context.Context, name string) (_ *run, started b
 	case r.runs[name] != nil:
 		return r.runs[name], false, nil
 	default:
-		return r.start(j), true, nil
+		t := newTask(j, jobs)
+		t.Requested = true
+		return r.start(t), true, nil
 	}
 }

@@ -48,9 +48,12 @@ type Result struct {
 	Resumed bool   // an interrupted backup was finished first
 	Read    uint64 // bytes of blocks read from the cluster
 	Written uint64 // bytes written to the target
+	// Incomplete says that the newest backup has zeros in place of data that the cluster has lost.
+	Incomplete bool
 }
 
 // ToStream writes the snapshot o.Snapshot to out. If since names a snapshot, it writes only the changes after that one.
+// Lost data ends it with KindCorrupt, because a stream cannot be marked incomplete.
 func ToStream(ctx context.Context, c Cluster, out io.Writer, since string, o Options) (Result, error) {
 	snapshots, err := c.Logical().Snapshots(ctx)
 	if err != nil {
@@ -80,7 +83,7 @@ func ToStream(ctx context.Context, c Cluster, out io.Writer, since string, o Opt
 		return Result{}, err
 	}
 	job.result.Written = uint64(w.Size())
-	err = job.dump(ctx, header, w)
+	err = job.dump(ctx, c.Logical(), header, w)
 	return job.result, err
 }
 
@@ -108,7 +111,7 @@ func (j *job) header(ctx context.Context, s blockstore.Snapshot, earlier archive
 }
 
 // dump completes the archive that w has begun.
-func (j *job) dump(ctx context.Context, header archive.Header, w *archive.Writer) error {
+func (j *job) dump(ctx context.Context, from logical.Store, header archive.Header, w *archive.Writer) error {
 	encoder, err := archive.NewEncoder(j.options.Recipients)
 	if err != nil {
 		return err
@@ -118,7 +121,7 @@ func (j *job) dump(ctx context.Context, header archive.Header, w *archive.Writer
 		total = j.result.Read + header.UsedBlocks*wal.BlockSize
 	}
 	before := w.Size()
-	d := dump{snapshots: j.cluster.Logical(), header: header, out: w, encoder: encoder, wrote: func(read uint64) {
+	d := dump{snapshots: from, header: header, out: w, encoder: encoder, wrote: func(read uint64) {
 		j.result.Read += read
 		j.options.Advance(j.result.Read, total)
 	}}

@@ -37,6 +37,8 @@ type Entry struct {
 	Base   *Entry         // nil if the backup is full or its base is missing
 	// Err says why the backup cannot be restored, as far as the headers and indexes of its chain show.
 	Err error
+	// Incomplete says that the backup, or one that it needs, has zeros in place of lost data.
+	Incomplete bool
 }
 
 // Chain returns the backups that restore e, the full one first.
@@ -111,6 +113,7 @@ func (l *Listing) add(number int, path string) {
 		e.Base = l.baseOf(e.Header)
 		e.Err = cmp.Or(e.Err, e.chainErr())
 	}
+	e.Incomplete = IsMarked(path) || e.Base != nil && e.Base.Incomplete
 	l.Entries = append(l.Entries, e)
 }
 

@@ -112,7 +112,9 @@ func TestMoveIsNoChangeButAHoleIs(t *testing.T) {
 	w.disk.EnablePool(poolBlocks)
 	m = w.mount()
 	m.move("file")
-	w.backup(dir, Options{})
+	if r := w.backup(dir, Options{}); r.Read > 16*wal.BlockSize {
+		t.Errorf("the backup after the move has %d bytes", r.Read)
+	}
 	if got := w.diff(1, 2); len(got) > 0 || w.disk.Pool().Table().LiveBlocks != 768 {
 		t.Errorf("after the move: %q", got)
 	}
@@ -126,6 +128,29 @@ func TestMoveIsNoChangeButAHoleIs(t *testing.T) {
 	fresh.wantFile("file", data)
 	_, err := ToDirectory(ctx, withoutPool, t.TempDir(), Options{})
 	wantError(t, err, errors.KindAgain, "the pool was enabled")
+}
+
+func TestBackupHasOnlyTheChangedBlocksOfMovedPieces(t *testing.T) {
+	w, dir, data := pooledWorld(t, roomy), t.TempDir(), random(1, 8*slot.PieceBytes)
+	m := w.mount()
+	m.write("file", 0, data)
+	m.move("file")
+	m.punch("file", 0, wal.BlockSize)
+	w.backup(dir, Options{})
+	clear(data[:wal.BlockSize])
+	m.write("file", 0, data[:wal.BlockSize]) // reads like the hole, but is a block
+	for piece := range uint64(8) {
+		at := piece*slot.PieceBytes + (1+7*piece)*wal.BlockSize
+		data[at]++
+		m.write("file", at, data[at:at+1])
+	}
+	m.move("file")
+	if r := w.backup(dir, Options{}); r.Read != 10*wal.BlockSize {
+		t.Errorf("the backup of an inode and 9 blocks has %d", r.Read/wal.BlockSize)
+	}
+	fresh := newWorld(t, roomy)
+	fresh.mustRestore(dir)
+	fresh.wantFile("file", data)
 }
 
 func TestPooledChangesContinueAfterAnyChunk(t *testing.T) {
@@ -251,7 +276,7 @@ func TestDirectoriesAndKeptFilesAreRestoredToTheStore(t *testing.T) {
 	small.wantFile("kept", data)
 }
 
-func TestLostSlotStopsABackup(t *testing.T) {
+func TestLostSlotMakesABackupIncomplete(t *testing.T) {
 	w, dir := pooledWorld(t, roomy), t.TempDir()
 	m := w.mount()
 	m.write("file", 0, random(1, 1<<20))
@@ -261,9 +286,25 @@ func TestLostSlotStopsABackup(t *testing.T) {
 			w.disk.Pool().Lose(slot.Ref{Segment: s.ID, Slot: n})
 		}
 	}
-	_, err := w.tryBackup(dir, Options{})
-	wantError(t, err, errors.KindCorrupt, fmt.Sprintf("remove snapshot %q", w.list[0].Name))
+	w.backupIncomplete(dir)
 	m.set("file", fs.SetAttr{Size: new(uint64(0))})
-	must(t, w.remove(ctx, w.list[0].Name))
+	w.backupComplete(dir)
+}
+
+func TestLostOldSlotDoesNotHideAChange(t *testing.T) {
+	w, dir, zeros := pooledWorld(t, roomy), t.TempDir(), make([]byte, slot.PieceBytes)
+	m := w.mount()
+	m.write("file", 0, random(1, slot.PieceBytes))
+	m.move("file")
 	w.backup(dir, Options{})
+	old := w.disk.Pool().Table().Segments[0].ID
+	w.disk.Pool().Lose(slot.Ref{Segment: old})
+	m.write("file", 0, zeros)
+	m.move("file")
+	if r := w.backup(dir, Options{}); r.Incomplete {
+		t.Error("the backup depends on replaced data")
+	}
+	fresh := newWorld(t, roomy)
+	fresh.mustRestore(dir)
+	fresh.wantFile("file", zeros)
 }

@@ -19,7 +19,7 @@ type PruneOptions struct {
 	Reporter
 }
 
-// Prune keeps the newest o.Keep backups that can be restored, all later files, and every backup that these need. It
+// Prune keeps the newest o.Keep backups that restore completely, all later files, and every backup that these need. It
 // removes the others, unless o.DryRun is set, and returns them.
 //
 // Before it removes anything, it verifies the backups that it counts. Damage makes it keep older backups too, and
@@ -56,6 +56,9 @@ func Prune(ctx context.Context, dir string, o PruneOptions) (removed []*Entry, e
 			return removed, err
 		}
 		removed = append(removed, e)
+		if err := removeMark(e.Path); err != nil {
+			return removed, err
+		}
 	}
 	return removed, cmp.Or(durable.SyncDir(dir), damage)
 }
@@ -83,10 +86,10 @@ func (l *Listing) verifyNewest(ctx context.Context, o PruneOptions) (damage erro
 					"dfs backup --full starts a new chain", link.Path)
 			}
 		}
-		if e.Err == nil {
-			intact++
-		} else {
+		if e.Err != nil {
 			o.Noticef("%v", e.Err)
+		} else if !e.Incomplete {
+			intact++
 		}
 	}
 	return damage
@@ -99,7 +102,7 @@ func (l *Listing) unneeded(keep int) (list []*Entry, err error) {
 		switch {
 		case errors.Is(e.Err, errors.KindTooNew):
 			return nil, e.Err // its base is unknown
-		case keep > 0 && e.Err == nil:
+		case keep > 0 && e.Err == nil && !e.Incomplete:
 			keep--
 		case keep == 0 && !needed[e]:
 			list = append(list, e)

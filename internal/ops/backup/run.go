@@ -182,7 +182,9 @@ func (r *run) resume(ctx context.Context, e *Entry) error {
 	}
 	r.result.Resumed = true
 	r.options.Full = false // the resumed backup is the full one
-	r.options.Noticef("backup %d is complete", e.Number)
+	if !r.result.Incomplete {
+		r.options.Noticef("backup %d is complete", e.Number)
+	}
 	return nil
 }
 
@@ -251,6 +253,9 @@ func (r *run) addBackup(ctx context.Context) error {
 	} else if base != nil {
 		header.Base = base.Header.Snapshot
 	}
+	if err := removeMark(fileOf(r.dir, number, completeSuffix)); err != nil { // of a discarded attempt
+		return err
+	}
 	p, err := openPartial(fileOf(r.dir, number, partialSuffix))
 	if err != nil {
 		return err
@@ -286,6 +291,8 @@ func (r *run) whyNotBase(e *Entry, h archive.Header) string {
 	switch {
 	case e.Err != nil:
 		return e.Err.Error()
+	case e.Incomplete:
+		return fmt.Sprintf("backup %d is incomplete", e.Number)
 	case e.Header.Cluster != h.Cluster || e.Header.Recipients != h.Recipients:
 		return fmt.Sprintf("backup %d has another cluster or other recipients", e.Number)
 	case !r.exists(e.Header.Snapshot):
@@ -297,8 +304,11 @@ func (r *run) whyNotBase(e *Entry, h archive.Header) string {
 }
 
 func (r *run) complete(ctx context.Context, number int, h archive.Header, p *partial, w *archive.Writer) (err error) {
-	if err := r.dump(ctx, h, w); errors.Is(err, errors.KindTimeout) {
-		// A block without a good copy also ends here, and stays in this snapshot even after the file is replaced.
+	skipped := skipLog{path: fileOf(r.dir, number, completeSuffix)}
+	source := r.cluster.Logical()
+	source.Skip = skipped.add
+	if err := r.dump(ctx, source, h, w); errors.Is(err, errors.KindTimeout) {
+		// A block without a good copy ends here while a node is down, and stays in this snapshot.
 		return errors.New(errors.KindTimeout,
 			"%w. The same command continues this backup; to start afresh instead, remove snapshot %q", err, h.Name)
 	} else if errors.Is(err, errors.KindCorrupt) {
@@ -307,6 +317,8 @@ func (r *run) complete(ctx context.Context, number int, h archive.Header, p *par
 	} else if err != nil {
 		return err
 	}
+	source.NameSkipped(ctx, h.Snapshot.View, skipped.spans, r.options.Reporter)
+	r.result.Incomplete = IsMarked(skipped.path)
 	r.result.Number = number
 	if r.result.Path, err = p.commit(); err == nil {
 		r.record(ctx, "")
@@ -325,7 +337,7 @@ func (r *run) removeSnapshots(ctx context.Context) error {
 	}
 	var needed archive.Point
 	for _, e := range r.listing.Entries {
-		if e.Err == nil && r.exists(e.Header.Snapshot) {
+		if e.Err == nil && !e.Incomplete && r.exists(e.Header.Snapshot) {
 			needed = e.Header.Snapshot
 		}
 	}

@@ -14,7 +14,8 @@ import (
 // is the empty store.
 //
 // The store shows a move to the pool as a trim, and a hole in a pooled piece not at all. So its changes are merged with
-// a comparison of both views' pointers. A piece that got a new slot counts as written. Healing changes no pointer.
+// a comparison of both views' pointers. Where a piece has changed its slot, the bytes are compared too. Healing changes
+// no pointer.
 func (s Store) Changes(ctx context.Context, from, to blockstore.View, after *blockstore.ChunkID,
 	f func(blockstore.Change) error,
 ) error {
@@ -26,7 +27,7 @@ func (s Store) Changes(ctx context.Context, from, to blockstore.View, after *blo
 			return f(c)
 		})
 	}
-	m := merger{stored: cursor{reader: s.Reader, from: from, to: to, after: after}, yield: f}
+	m := merger{stored: cursor{reader: s.Reader, from: from, to: to, after: after}, yield: f, store: s}
 	m.stored.wanted = func(span wal.Span) bool { return !IsMap(span) }
 	if after != nil {
 		m.after = *after
@@ -52,6 +53,10 @@ type merger struct {
 	stored cursor
 	after  blockstore.ChunkID
 	yield  func(blockstore.Change) error
+	store  Store
+	// comparisonFailed makes all further moved blocks count as written. A backup must not depend on a disk that has
+	// only old data, or wait for it again and again.
+	comparisonFailed bool
 }
 
 // page yields all changes up to the end of the blocks that a changed map page covers.
@@ -61,29 +66,43 @@ func (m *merger) page(ctx context.Context, old, now *Page) error {
 	if err := m.stored.each(ctx, &id, m.yield); err != nil {
 		return err
 	}
+	var changes []chunkChange
 	for ; id.Span().Block < first+filemap.PageBlocks; id.Chunk++ {
 		c, next := blockstore.Change{ChunkID: id}, blockstore.ChunkID{VDisk: id.VDisk, Chunk: id.Chunk + 1}
 		err := m.stored.each(ctx, &next, func(stored blockstore.Change) error {
 			c = stored
 			return nil
 		})
-		if err == nil && id.Compare(m.after) > 0 {
-			err = m.merge(c, old, now)
-		}
 		if err != nil {
+			return err
+		}
+		if id.Compare(m.after) > 0 {
+			changes = append(changes, merge(c, old, now))
+		}
+	}
+	if !m.comparisonFailed {
+		m.comparisonFailed = m.store.dropMoves(ctx, m.stored.from, m.stored.to, changes) != nil
+	}
+	for _, c := range changes {
+		if anyBit(c.Written) || anyBit(c.Trimmed) {
+			if err := m.yield(c.Change); err != nil {
+				return err
+			}
+		}
+		if err := m.skipUnknown(c.Span(), now); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// merge yields the store's change of a chunk together with the change of its pointers, unless nothing differs.
-func (m *merger) merge(c blockstore.Change, old, now *Page) error {
+// merge returns the store's change of a chunk together with the change of its pointers.
+func merge(c blockstore.Change, old, now *Page) chunkChange {
 	span := c.Span()
 	written, trimmed := make([]byte, span.Count/8), make([]byte, span.Count/8)
 	copy(written, c.Written)
 	copy(trimmed, c.Trimmed)
-	var changed byte
+	moved := make([]byte, len(written))
 	for i := range written {
 		a := wal.Addr{VDisk: span.VDisk, Block: span.Block + 8*uint64(i)}
 		was, is, shift := old.Of(PieceAt(a)), now.Of(PieceAt(a)), a.Block%slot.PieceBlocks
@@ -91,12 +110,25 @@ func (m *merger) merge(c blockstore.Change, old, now *Page) error {
 		if was.Ref == is.Ref {
 			same |= was.Mask & is.Mask
 		}
+		before := was.Present() | old.unknown[PieceAt(a)]
+		same &^= old.unknown[PieceAt(a)] | now.unknown[PieceAt(a)]
 		written[i] |= byte(is.Present() &^ same >> shift)
-		trimmed[i] = (trimmed[i] | byte(was.Present()>>shift)) &^ (written[i] | byte(is.Present()>>shift))
-		changed |= written[i] | trimmed[i]
+		if was.Ref != is.Ref {
+			moved[i] = written[i] & (trimmed[i] | byte(was.Mask>>shift))
+		}
+		trimmed[i] = (trimmed[i] | byte(before>>shift)) &^ (written[i] | byte(is.Present()>>shift))
 	}
-	if changed == 0 {
-		return nil
+	return chunkChange{blockstore.Change{ChunkID: c.ChunkID, Written: written, Trimmed: trimmed}, moved}
+}
+
+// skipUnknown reports the pieces of a chunk whose pointers are damaged.
+func (m *merger) skipUnknown(chunk wal.Span, now *Page) error {
+	for block := chunk.Block; block < chunk.Block+chunk.Count; block += slot.PieceBlocks {
+		if piece := PieceAt(wal.Addr{VDisk: chunk.VDisk, Block: block}); now.unknown[piece] != 0 {
+			if err := m.store.skip(pieceSpan(piece)); err != nil {
+				return err
+			}
+		}
 	}
-	return m.yield(blockstore.Change{ChunkID: c.ChunkID, Written: written, Trimmed: trimmed})
+	return nil
 }

@@ -14,6 +14,8 @@ import (
 type Page struct {
 	wal.Addr
 	Pointers [filemap.PerPage]filemap.Pointer
+	// unknown has the blocks that each damaged pointer may have had: those that the store lacks.
+	unknown map[slot.Owner]slot.Mask
 }
 
 // IsContent reports whether a span lies where a regular file has its contents.
@@ -52,7 +54,12 @@ func (p *Page) Pooled() (blocks uint64) {
 }
 
 // beyondStore returns the pooled blocks less the page's own, which the store counts.
-func (p *Page) beyondStore() uint64 { return max(p.Pooled(), 1) - 1 }
+func (p *Page) beyondStore() uint64 {
+	if absent := p.Pooled() == 0 && p.unknown == nil; absent {
+		return 0
+	}
+	return p.Pooled() - 1 // may wrap around, which a sum undoes
+}
 
 // ReadPages returns the map pages at the given addresses.
 func ReadPages(ctx context.Context, r blockstore.Reader, minIndex uint64, addrs []wal.Addr) ([]*Page, error) {
@@ -68,15 +75,15 @@ func ReadPages(ctx context.Context, r blockstore.Reader, minIndex uint64, addrs 
 }
 
 // MapChanges calls f, in order, with both versions of each map page that may differ between two views. A from of 0 is
-// the empty store. It leaves out the inodes below firstIno.
+// the empty store. It leaves out the inodes below firstIno. Damaged pointers appear as allocated zeros.
 func (s Store) MapChanges(ctx context.Context, from, to blockstore.View, firstIno uint64,
 	f func(old, now *Page) error,
 ) error {
 	return s.ChangedPages(ctx, from, to, firstIno, func(addrs []wal.Addr) error {
-		now, err := ReadPages(ctx, s.Reader.At(to), 0, addrs)
+		now, err := s.paddedPages(ctx, to, addrs)
 		var old []*Page
 		if err == nil && from != 0 {
-			old, err = ReadPages(ctx, s.Reader.At(from), 0, addrs)
+			old, err = s.paddedPages(ctx, from, addrs)
 		}
 		for i := 0; i < len(addrs) && err == nil; i++ {
 			if from == 0 {

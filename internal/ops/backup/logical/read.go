@@ -7,6 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
+	"dfs/internal/base/damage"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
@@ -16,17 +17,11 @@ import (
 // Read fills the start of data with the blocks of spans, at most ReadBlocksMax. Absent blocks read as zeros.
 func (s Store) Read(ctx context.Context, v blockstore.View, spans []wal.Span, data []byte) error {
 	blocks := slices.Collect(slices.Chunk(data[:countBlocks(spans)*wal.BlockSize], wal.BlockSize))
-	r := s.Reader.At(v)
 	if s.Pool == nil {
-		return readInto(ctx, r, 0, spans, blocks)
+		return s.readStored(ctx, v, spans, blocks)
 	}
-	addrs := make([]wal.Addr, 0, len(blocks))
-	for _, span := range spans {
-		for i := range span.Count {
-			addrs = append(addrs, wal.Addr{VDisk: span.VDisk, Block: span.Block + i})
-		}
-	}
-	pointers, err := pointersOf(ctx, r, addrs)
+	addrs := addrsOf(spans)
+	pointers, err := s.pointersOf(ctx, v, addrs)
 	if err != nil {
 		return err
 	}
@@ -34,7 +29,7 @@ func (s Store) Read(ctx context.Context, v blockstore.View, spans []wal.Span, da
 	for i, a := range addrs {
 		plan.add(a, pointers[i], blocks[i])
 	}
-	if err := readInto(ctx, r, 0, plan.spans, plan.blocks); err != nil {
+	if err := s.readStored(ctx, v, plan.spans, plan.blocks); err != nil {
 		return err
 	}
 	for i, a := range addrs {
@@ -45,11 +40,21 @@ func (s Store) Read(ctx context.Context, v blockstore.View, spans []wal.Span, da
 	if len(plan.slots) == 0 {
 		return nil
 	}
-	return flow.Bounded(ctx, func(ctx context.Context) error { return s.Pool.Get(ctx, plan.slots) })
+	return s.readPooled(ctx, plan.slots)
 }
 
-// pointersOf returns the pointer of each block's piece.
-func pointersOf(ctx context.Context, r blockstore.Reader, addrs []wal.Addr) ([]filemap.Pointer, error) {
+func addrsOf(spans []wal.Span) []wal.Addr {
+	addrs := make([]wal.Addr, 0, countBlocks(spans))
+	for _, span := range spans {
+		for i := range span.Count {
+			addrs = append(addrs, wal.Addr{VDisk: span.VDisk, Block: span.Block + i})
+		}
+	}
+	return addrs
+}
+
+// pointersOf returns the pointer of each block's piece. It skips a piece with a damaged one, and leaves that empty.
+func (s Store) pointersOf(ctx context.Context, v blockstore.View, addrs []wal.Addr) ([]filemap.Pointer, error) {
 	var pages []wal.Addr
 	users := map[wal.Addr][]int{}
 	for i, a := range addrs {
@@ -61,13 +66,18 @@ func pointersOf(ctx context.Context, r blockstore.Reader, addrs []wal.Addr) ([]f
 		}
 	}
 	pointers := make([]filemap.Pointer, len(addrs))
-	return pointers, ReadEach(ctx, r, 0, pages, func(n int, page []byte) (err error) {
+	return pointers, eachPage(ctx, s.Reader.At(v), pages, func(n int, page []byte) error {
 		for _, i := range users[pages[n]] {
-			if pointers[i], err = filemap.Get(page, PieceAt(addrs[i])); err != nil {
-				break
+			p, damaged, err := pointerIn(page, PieceAt(addrs[i]))
+			if damaged {
+				err = s.skip(pieceSpan(PieceAt(addrs[i])))
 			}
+			if err != nil {
+				return err
+			}
+			pointers[i] = p
 		}
-		return err
+		return nil
 	})
 }
 
@@ -139,7 +149,7 @@ func readInto(ctx context.Context, r blockstore.Reader, minIndex uint64, spans [
 		return nil
 	}
 	return flow.Bounded(ctx, func(ctx context.Context) error {
-		return blockstore.ReadInto(ctx, r, spans, minIndex, blocks)
+		return blockstore.ReadInto(damage.Report(ctx), r, spans, minIndex, blocks)
 	})
 }
 

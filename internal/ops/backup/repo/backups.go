@@ -16,19 +16,28 @@ type Backup struct {
 	Header archive.Header // zero if the root cannot be read
 	Added  uint64         // bytes
 	Err    error          // why the backup is not whole
+	// Incomplete says that the backup lacks blocks that the cluster could not read.
+	Incomplete bool
+}
+
+// ErrIncomplete returns the error for a backup that lacks blocks that the cluster could not read.
+func ErrIncomplete(n format.Name) error {
+	return errors.New(errors.KindCorrupt, "backup %d is incomplete: it has all but some data that the cluster could not "+
+		"read. Replace or remove the files that dfs fsck names, and back up again", n.Number)
 }
 
 // Backups reads every root, oldest first.
 func (v *Inventory) Backups(ctx context.Context) (list []Backup, _ error) {
 	for _, n := range v.Names(format.KindRoot) {
 		b := Backup{Name: n}
-		switch root, err := v.repo.Root(ctx, n); {
+		switch root, err := v.Root(ctx, n); {
 		case errors.Is(err, errors.KindCorrupt):
 			b.Err = errors.New(errors.KindCorrupt, "backup %d cannot be read: %w", n.Number, err)
 		case err != nil:
 			return nil, err
 		default:
 			b.Header, b.Added, b.Err = root.Header, root.Added, v.CheckWhole(n, root)
+			b.Incomplete = root.Incomplete()
 		}
 		list = append(list, b)
 	}

@@ -5,10 +5,9 @@ import (
 	"crypto/rand"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/repo/format"
 )
 
-// The ballast holds room for a prune's lock and for findings, so that both can be written to a full target.
+// The ballast holds room for a prune's lock, the manifest and findings, so that they can be written to a full target.
 const (
 	ballastName  = "ballast"
 	ballastBytes = 2 << 20
@@ -30,10 +29,10 @@ func MayBeFull(err error) bool {
 }
 
 // putUrgently gives up the ballast if the target has no room.
-func (r *Repository) putUrgently(ctx context.Context, s format.Stored, data []byte) error {
-	err := r.Put(ctx, s, data)
+func (r *Repository) putUrgently(ctx context.Context, path string, data []byte) error {
+	err := r.putCopy(ctx, path, data)
 	if MayBeFull(err) && r.Target.Delete(ctx, ballastName) == nil {
-		err = r.Put(ctx, s, data)
+		err = r.putCopy(ctx, path, data)
 	}
 	return err
 }

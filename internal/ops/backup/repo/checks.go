@@ -56,7 +56,7 @@ func (v *Inventory) SaveChecks(ctx context.Context) error {
 	}
 	name := format.Name{Kind: format.KindChecks, ID: format.NewID()}
 	b := v.Checks.Encode(name)
-	if err := v.repo.putUrgently(ctx, format.Stored{Name: name}, b); err != nil {
+	if err := v.repo.putUrgently(ctx, name.String(), b); err != nil {
 		return err
 	}
 	for _, old := range v.Names(format.KindChecks) {

@@ -3,8 +3,12 @@
 //
 // # Contract
 //
-// Every root is a complete backup, and is written after all that it names. The content of a name never changes.
-// So a crash leaves at most objects that no root names, and objects that lack their second copy.
+// Every root is a backup by itself, and is written after all that it names. Only the manifest and the locks are ever
+// rewritten. So a crash leaves at most objects that no root names, and objects that lack their second copy.
+//
+// A root joins the manifest before its run reports success, and leaves it before a prune deletes it. Package prune
+// states the proof that deleting needs. Other code deletes only what no backup needs: notes, temporary objects, locks,
+// the ballast, findings that it has replaced, and its own unreported root.
 //
 // Only the holder of the lock adds or removes roots, index parts, packs and notes. The holder may lose the lock while
 // it is suspended. These rules keep every reported backup whole even then:

@@ -185,6 +185,7 @@ func TestDamageToEachObject(t *testing.T) {
 			t.Run(name+" "+how, func(t *testing.T) {
 				w := start.fork(t)
 				w.spoil(name, how)
+				w.stored.Age(repo.LockExpiry) // damage renews no lock
 				_, err := repo.Open(ctx, w.stored, w.repo.Address)
 				must(t, err)
 				lost += w.wantOnlyLossOf(name)

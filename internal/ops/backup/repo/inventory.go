@@ -22,10 +22,15 @@ type Inventory struct {
 	Sizes     map[format.Name]int64
 	Temporary []string // unfinished objects of a holder of the lock
 	Checks    format.Checks
+	Manifest  format.Manifest // of generation 0 if none is stored
 
 	repo    *Repository
 	round   uint32 // of new findings
 	changed bool   // Checks differs from what is stored
+
+	savedManifest []byte // what both copies hold, if they agree
+	probed        map[format.Name]bool
+	omitted       bool // a listing lacked an object that exists
 }
 
 // Inventory lists the repository and reads its findings. It lists the roots first, so that it has their objects even
@@ -36,15 +41,26 @@ func (r *Repository) Inventory(ctx context.Context) (*Inventory, error) {
 		err = v.list(ctx, format.KindConfig, format.KindNote, format.KindChecks, format.KindIndex, format.KindPack)
 	}
 	if err == nil {
+		err = v.probe(ctx, Config())
+	}
+	if err == nil {
 		err = v.readChecks(ctx)
 	}
 	return v, err
 }
 
-// List returns an inventory of some kinds of object, without findings.
+// List returns an inventory of some kinds of object, without findings. The roots include those of the manifest.
 func (r *Repository) List(ctx context.Context, kinds ...format.Kind) (*Inventory, error) {
-	v := &Inventory{Sizes: map[format.Name]int64{}, Checks: format.Checks{}, repo: r, round: 1}
-	return v, v.list(ctx, kinds...)
+	v := r.newInventory()
+	if err := v.list(ctx, kinds...); err != nil || !slices.Contains(kinds, format.KindRoot) {
+		return v, err
+	}
+	return v, v.findRoots(ctx)
+}
+
+func (r *Repository) newInventory() *Inventory {
+	return &Inventory{Sizes: map[format.Name]int64{}, Checks: format.Checks{}, probed: map[format.Name]bool{},
+		repo: r, round: 1}
 }
 
 func (v *Inventory) list(ctx context.Context, kinds ...format.Kind) (err error) {

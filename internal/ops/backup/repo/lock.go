@@ -10,8 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/ops/backup/repo/format"
@@ -23,6 +21,7 @@ const (
 	renewInterval = time.Minute
 	unlockWait    = 10 * time.Second
 	lockAttempts  = 3
+	holderName    = "locks/holder"
 )
 
 // Purpose says what a lock is for.
@@ -39,6 +38,9 @@ const (
 // A process writes its own lock object and then lists the others, so at least one of two rivals sees the other.
 // It takes over by deleting a stale lock object. Renewals rewrite only the second copy, so they cannot bring a deleted
 // lock back.
+//
+// A listing may omit a rival. So a process finally writes its lock's name to holderName, and thereby takes over from
+// any rival that it has not seen.
 type Lock struct {
 	repo     *Repository
 	name     format.Name
@@ -73,13 +75,12 @@ func (r *Repository) Lock(ctx context.Context, p Purpose) (*Lock, error) {
 func (r *Repository) tryLock(ctx context.Context, p Purpose) (*Lock, error) {
 	l := &Lock{repo: r, name: format.Name{Kind: format.KindLock, ID: format.NewID()}, owner: thisProcess(p)}
 	ctx, l.stop = context.WithCancel(ctx)
-	put := r.Put
-	if p == ForPrune {
-		put = r.putUrgently
-	}
-	err := put(ctx, format.Stored{Name: l.name}, l.owner.Encode(l.name))
+	err := l.put(ctx, l.name.String(), l.owner.Encode(l.name))
 	if err == nil {
 		err = l.removeOthers(ctx)
+	}
+	if err == nil {
+		err = l.put(ctx, holderName, []byte(l.name.String()))
 	}
 	if err != nil {
 		l.Unlock()
@@ -91,6 +92,22 @@ func (r *Repository) tryLock(ctx context.Context, p Purpose) (*Lock, error) {
 		}
 	})
 	return l, nil
+}
+
+func (l *Lock) put(ctx context.Context, path string, data []byte) error {
+	if Purpose(l.owner.Purpose) == ForPrune {
+		return l.repo.putUrgently(ctx, path, data)
+	}
+	return l.repo.putCopy(ctx, path, data)
+}
+
+func (l *Lock) isHolder(ctx context.Context) (bool, error) {
+	own := l.name.String()
+	b, err := l.repo.Target.Get(ctx, holderName, 0, int64(len(own)))
+	if isDamage(err) {
+		return false, nil
+	}
+	return string(b) == own, err
 }
 
 func (l *Lock) removeOthers(ctx context.Context) error {
@@ -125,16 +142,19 @@ func (l *Lock) removeOthers(ctx context.Context) error {
 	return nil
 }
 
-// checkAbandoned accepts a recent lock if it is gone or damaged, or if its process on this machine has ended.
+// checkAbandoned accepts a recent lock if it is gone, or if its process on this machine has ended.
 func (l *Lock) checkAbandoned(ctx context.Context, n format.Name, age time.Duration) error {
 	var o format.Owner
-	b, err := l.repo.ReadCopy(ctx, n)
+	b, err := l.repo.Target.Get(ctx, n.String(), 0, configBytesMax)
 	if err == nil {
 		o, err = format.DecodeOwner(n, b)
 	}
 	switch {
-	case errors.Is(err, errors.KindCorrupt):
+	case errors.Is(err, errors.KindNotExist):
 		return nil
+	case isDamage(err):
+		return errors.New(errors.KindBusy, "%s has a lock that cannot be read; try again when it expires, in %v",
+			l.repo.Address, (LockExpiry - age).Round(time.Second))
 	case err != nil:
 		return err
 	case o.Space != "" && o.Space == l.owner.Space && stderrors.Is(syscall.Kill(o.PID, 0), syscall.ESRCH):
@@ -147,8 +167,12 @@ func (l *Lock) checkAbandoned(ctx context.Context, n format.Name, age time.Durat
 
 // Check gives KindBusy if another process has taken over. Success shows that none has done so at any time before.
 func (l *Lock) Check(ctx context.Context) error {
-	_, err := l.repo.ReadCopy(ctx, l.name)
-	if errors.Is(err, errors.KindCorrupt) {
+	holds, err := l.isHolder(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = l.repo.ReadCopy(ctx, l.name)
+	if errors.Is(err, errors.KindCorrupt) || err == nil && !holds {
 		return errors.New(errors.KindBusy, "this %s has lost its lock on %s to another process; run it again",
 			l.owner.Purpose, l.repo.Address)
 	}
@@ -161,6 +185,9 @@ func (l *Lock) Unlock() {
 	l.renewing.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), unlockWait)
 	defer cancel()
+	if holds, _ := l.isHolder(ctx); holds {
+		_ = l.repo.Target.Delete(ctx, holderName)
+	}
 	_ = l.repo.Target.Delete(ctx, l.name.String())
 	_ = l.repo.Target.Delete(ctx, l.name.Copy(true).String())
 }
@@ -172,12 +199,7 @@ func (l *Lock) Delete(ctx context.Context, paths []string) error {
 		if err := l.Check(ctx); err != nil {
 			return err
 		}
-		g, ctx := errgroup.WithContext(ctx)
-		g.SetLimit(callsAtOnce)
-		for _, path := range batch {
-			g.Go(func() error { return l.repo.Target.Delete(ctx, path) })
-		}
-		if err := g.Wait(); err != nil {
+		if err := l.repo.Delete(ctx, batch); err != nil {
 			return err
 		}
 	}

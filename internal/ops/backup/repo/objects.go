@@ -3,6 +3,8 @@ package repo
 import (
 	"context"
 
+	"golang.org/x/sync/errgroup"
+
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/repo/format"
 )
@@ -22,18 +24,23 @@ func (r *Repository) checkPresent(ctx context.Context) error {
 
 // Put writes every copy of an object.
 func (r *Repository) Put(ctx context.Context, s format.Stored, data []byte) error {
-	if len(data) > format.ObjectBytesMax {
-		return errors.New(errors.KindTooBig, "%s would be over %d MiB", s.Name, format.ObjectBytesMax>>20)
-	}
 	for _, n := range s.Copies() {
-		if err := r.Target.Put(ctx, n.String(), data); err != nil {
-			if errors.Is(err, errors.KindNotExist) {
-				return errors.New(errors.KindNoDevice, "%w; the repository or a part of it is gone", err)
-			}
+		if err := r.putCopy(ctx, n.String(), data); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (r *Repository) putCopy(ctx context.Context, path string, data []byte) error {
+	if len(data) > format.ObjectBytesMax {
+		return errors.New(errors.KindTooBig, "%s would be over %d MiB", path, format.ObjectBytesMax>>20)
+	}
+	err := r.Target.Put(ctx, path, data)
+	if errors.Is(err, errors.KindNotExist) {
+		return errors.New(errors.KindNoDevice, "%w; the repository or a part of it is gone", err)
+	}
+	return err
 }
 
 // Range reads a part of one copy, without checking it. A missing or unreadable copy gives KindCorrupt.
@@ -93,4 +100,14 @@ func (r *Repository) Part(ctx context.Context, p format.Part) ([]format.Entry, e
 		return nil, err
 	}
 	return format.DecodePart(p, b)
+}
+
+// Delete removes objects. The holder of the lock uses Lock.Delete instead.
+func (r *Repository) Delete(ctx context.Context, paths []string) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(callsAtOnce)
+	for _, path := range paths {
+		g.Go(func() error { return r.Target.Delete(ctx, path) })
+	}
+	return g.Wait()
 }

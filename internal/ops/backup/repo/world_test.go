@@ -2,6 +2,7 @@ package repo_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"math/rand/v2"
@@ -76,6 +77,9 @@ type cluster struct {
 	live  blocks
 	views []blocks // also those of removed snapshots; view 0 is empty
 	list  []blockstore.Snapshot
+	id    string
+	runs  map[string]*snapshotpb.BackupRun // by place
+	taken time.Time                        // of new snapshots; zero: now
 }
 
 func (c *cluster) create(_ context.Context, name string) error {
@@ -84,7 +88,8 @@ func (c *cluster) create(_ context.Context, name string) error {
 	if _, err := backup.FindSnapshot(c.list, name); err == nil {
 		return errors.Of(errors.KindExist)
 	}
-	c.list = append(c.list, blockstore.Snapshot{View: blockstore.View(len(c.views)), Name: name, Time: time.Now()})
+	c.list = append(c.list, blockstore.Snapshot{View: blockstore.View(len(c.views)), Name: name,
+		Time: cmp.Or(c.taken, time.Now())})
 	c.views = append(c.views, maps.Clone(c.live))
 	return nil
 }
@@ -131,8 +136,18 @@ func (c *cluster) Changes(_ context.Context, from, to blockstore.View, after *bl
 	return slices.SortedFunc(maps.Values(chunks), byChunk), nil, nil
 }
 
-func (*cluster) Last(context.Context, string) (*snapshotpb.BackupRun, error) { return nil, nil }
-func (*cluster) Record(context.Context, *snapshotpb.BackupRun) error         { return nil }
+func (c *cluster) Last(_ context.Context, place string) (*snapshotpb.BackupRun, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.runs[place], nil
+}
+
+func (c *cluster) Record(_ context.Context, run *snapshotpb.BackupRun) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.runs[run.GetPlace()] = run
+	return nil
+}
 
 // world is a cluster and its repository.
 type world struct {
@@ -151,6 +166,7 @@ func newWorld(t testing.TB) *world {
 	w := &world{TB: t, stored: &targettest.Memory{}, random: rand.New(rand.NewPCG(1, 2)), entropy: 16,
 		cluster: &cluster{live: blocks{layout.SuperAddr(): (&layout.Super{}).Encode()}, views: []blocks{nil}},
 		options: save.Options{PackBytes: 1 << 10, PartEntries: 4}}
+	w.id, w.runs = "one", map[string]*snapshotpb.BackupRun{}
 	var err error
 	w.repo, err = repo.Init(ctx, w.stored, target.Address{Scheme: target.S3}, archive.Recipients{})
 	must(t, err)
@@ -161,7 +177,8 @@ func newWorld(t testing.TB) *world {
 
 func (w world) fork(t testing.TB) *world {
 	w.TB, w.stored, w.repo, w.random = t, w.stored.Clone(), new(*w.repo), rand.New(rand.NewPCG(3, 4))
-	w.cluster = &cluster{live: maps.Clone(w.live), views: slices.Clone(w.views), list: slices.Clone(w.list)}
+	w.cluster = &cluster{live: maps.Clone(w.live), views: slices.Clone(w.views), list: slices.Clone(w.list),
+		id: w.id, runs: maps.Clone(w.runs)}
 	w.repo.Target = w.stored
 	return &w
 }
@@ -197,9 +214,12 @@ func (w *world) write(ino, first, count uint64) {
 	}
 }
 
+func (w *world) source() backup.Cluster {
+	return backup.Cluster{ID: w.id, Reader: w.cluster, Runs: w.cluster, CreateSnapshot: w.create, RemoveSnapshot: w.remove}
+}
+
 func (w *world) tryBackup() (save.Result, error) {
-	c := backup.Cluster{ID: "one", Reader: w.cluster, Runs: w.cluster, CreateSnapshot: w.create, RemoveSnapshot: w.remove}
-	return save.Run(ctx, c, w.repo, w.options)
+	return save.Run(ctx, w.source(), w.repo, w.options)
 }
 
 func (w *world) backup() save.Result {
@@ -289,7 +309,7 @@ func (w *world) wantRecovery() save.Result {
 	result := w.backup()
 	must(w, w.prune(1))
 	w.wantWhole(1)
-	root, want := w.newest(), 2+2+1+1 // config, root, ballast, findings
+	root, want := w.newest(), 2+2+2+1+1 // config, manifest, root, ballast, findings
 	for s := range root.Objects() {
 		want += len(s.Copies())
 	}

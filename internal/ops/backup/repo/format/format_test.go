@@ -44,9 +44,19 @@ func codecs(t testing.TB) []codec {
 		Recipients: archive.Digest{1}}}
 	note := &Note{*root, 11, wal.Addr{VDisk: 1, Block: 2}, entries}
 	checks := Checks{{KindPack, true, 0, 8}: {2, true}, {KindRoot, false, 1, 9}: {1, false}}
+	incomplete := *note
+	incomplete.Skipped = []wal.Span{{VDisk: 4, Block: 8192, Count: 8192}, {VDisk: 5, Count: 1}}
+	manifest := Manifest{Generation: 3, Exhaustive: true, Removed: []Name{{KindRoot, false, 2, 6}}, Members: []Member{
+		{Name: Name{KindRoot, false, 1, 9}, Cluster: "a", Series: "b", Snapshot: root.Header.Snapshot, BesideGap: true},
+		{Name: Name{KindRoot, false, 3, 8}, Cluster: "a", Series: "b", Incomplete: true},
+		{Name: Name{KindRoot, false, 4, 7}},
+	}}
 	return []codec{
+		codecOf(t, Name{Kind: KindManifest}, manifest, Manifest.Encode, DecodeManifest),
 		codecOf(t, Name{KindRoot, false, 1, 9}, root, (*Root).Encode, DecodeRoot),
 		codecOf(t, Name{KindNote, false, 2, 9}, note, (*Note).Encode, DecodeNote),
+		codecOf(t, Name{KindRoot, false, 1, 9}, &incomplete.Root, (*Root).Encode, DecodeRoot),
+		codecOf(t, Name{KindNote, false, 2, 9}, &incomplete, (*Note).Encode, DecodeNote),
 		codecOf(t, Name{Kind: KindChecks, ID: 9}, checks, Checks.Encode, DecodeChecks),
 		codecOf(t, Name{Kind: KindLock, ID: 9}, Owner{"prune", "host", "space", 42}, Owner.Encode, DecodeOwner),
 		codecOf(t, part.Stored().Name, entries, func(entries []Entry, n Name) []byte {
@@ -67,8 +77,17 @@ func sampleConfig(t testing.TB) []byte {
 func TestGolden(t *testing.T) {
 	golden.Check(t, "config-v1.hex", sampleConfig(t))
 	golden.Check(t, "packs-v1.hex", Seal(Name{Kind: KindPack, ID: 7}, append(Begin(nil), "payload"...)))
+	seen := map[Kind]bool{}
 	for _, c := range codecs(t) {
-		golden.Check(t, c.name.Kind.Dir()+"-v1.hex", c.sample)
+		kind := c.name.Kind.Dir()
+		if c.name.Kind == KindManifest {
+			kind = "manifest"
+		}
+		if seen[c.name.Kind] {
+			kind += "-incomplete"
+		}
+		seen[c.name.Kind] = true
+		golden.Check(t, kind+"-v1.hex", c.sample)
 	}
 }
 
@@ -85,6 +104,9 @@ func TestDamageIsTold(t *testing.T) {
 		}
 		if _, err := c.reencode(Seal(c.name, []byte(magic+"\x02\x00"))); !errors.Is(err, errors.KindTooNew) {
 			t.Errorf("%s of version 2: %v", c.name, err)
+		}
+		if c.name.Kind == KindManifest { // has no id
+			c.name.Kind = KindChecks
 		}
 		if c.name.ID++; Check(c.name, c.sample) == nil {
 			t.Errorf("%s accepts the content of another object", c.name)

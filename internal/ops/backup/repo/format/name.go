@@ -23,9 +23,10 @@ const (
 	KindNote
 	KindChecks
 	KindLock
+	KindManifest
 )
 
-var dirs = []string{".", "packs", "index", "roots", "notes", "checks", "locks"}
+var dirs = []string{".", "packs", "index", "roots", "notes", "checks", "locks", "."}
 
 // Dir returns the directory of the objects of this kind.
 func (k Kind) Dir() string { return dirs[k] }
@@ -89,6 +90,9 @@ func (n Name) String() string {
 	switch n.Kind {
 	case KindConfig:
 		base = "config"
+	case KindManifest:
+		// Release 0.3 does not maintain the manifest, but deletes a file of this name before it changes any root.
+		return "config.manifest" + n.suffix() + ".tmp"
 	case KindPack:
 		base = base[:1] + "/" + base // a directory of FAT32 holds about 20,000 such names
 	case KindRoot, KindNote:
@@ -99,6 +103,11 @@ func (n Name) String() string {
 
 // ParseName accepts exactly the results of Name.String.
 func ParseName(text string) (n Name, ok bool) {
+	for _, n := range []Name{{Kind: KindManifest}, {Kind: KindManifest, Second: true}} {
+		if n.String() == text {
+			return n, true
+		}
+	}
 	dir, _, _ := strings.Cut(text, "/")
 	base, second := strings.CutSuffix(path.Base(text), secondSuffix)
 	number, id, numbered := strings.Cut(base, "-")

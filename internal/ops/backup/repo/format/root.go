@@ -11,12 +11,14 @@ import (
 	"dfs/wal"
 )
 
-// Root is one complete backup.
+// Root is one backup. It needs no other root.
 type Root struct {
 	Header archive.Header // of a full backup
 	Added  uint64         // bytes of packs and index parts that were written for this backup
 	Packs  []Pack         // all that the parts use, by ascending ID
 	Parts  []Part         // by ascending address
+	// Skipped has the blocks that the cluster could not read, in ascending order.
+	Skipped []wal.Span
 }
 
 // Pack describes a pack.
@@ -73,10 +75,16 @@ func (r *Root) FindPack(id ID) (int, bool) {
 //	cluster id, snapshot name, digest of the recipients, snapshot index and time, used blocks, next inode, added bytes
 //	packs: each with id, size, twice
 //	parts: each with id, size, first vdisk and block, entries, and uses: each with the pack's position, and bytes
-func (r *Root) Encode(n Name) []byte { return Seal(n, r.append(Begin(nil))) }
+func (r *Root) Encode(n Name) []byte { return r.seal(n, r.append(Begin(nil))) }
 
 // DecodeRoot is the reverse of Root.Encode.
-func DecodeRoot(n Name, b []byte) (*Root, error) { return decode(n, b, readRoot) }
+func DecodeRoot(n Name, b []byte) (*Root, error) {
+	return decode(n, b, func(r *fields.Reader) *Root {
+		root := readRoot(r)
+		root.Skipped = readSkipped(r)
+		return root
+	})
+}
 
 func (r *Root) append(b []byte) []byte {
 	h := r.Header
@@ -148,12 +156,14 @@ type Note struct {
 // Encode returns the object: the body of a root, the base, the next vdisk and block, and the body of an index part.
 func (n *Note) Encode(name Name) []byte {
 	b := fields.Append(n.append(Begin(nil)), uint64(n.Base), n.Next.VDisk, n.Next.Block)
-	return Seal(name, appendEntries(b, n.Tail))
+	return n.seal(name, appendEntries(b, n.Tail))
 }
 
 // DecodeNote is the reverse of Note.Encode.
 func DecodeNote(n Name, b []byte) (*Note, error) {
 	return decode(n, b, func(r *fields.Reader) *Note {
-		return &Note{Root: *readRoot(r), Base: ID(r.Uint()), Next: readAddr(r), Tail: readEntries(r)}
+		note := &Note{Root: *readRoot(r), Base: ID(r.Uint()), Next: readAddr(r), Tail: readEntries(r)}
+		note.Skipped = readSkipped(r)
+		return note
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"sort"
 
 	"dfs/fs/layout"
+	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/extract"
 	"dfs/internal/ops/backup/flow"
@@ -73,6 +74,11 @@ func (r *Reader) Image(root *format.Root) extract.Image {
 func (r *Reader) Entries(ctx context.Context, root *format.Root, span wal.Span) iter.Seq2[format.Entry, error] {
 	first, end := format.Entry{Span: span}.First(), format.Entry{Span: span}.End()
 	return func(yield func(format.Entry, error) bool) {
+		if span.Count > 0 && root.Skips(span) {
+			yield(format.Entry{}, errors.New(errors.KindCorrupt,
+				"the backup is incomplete: the cluster could not read this data"))
+			return
+		}
 		parts := root.Parts
 		after := sort.Search(len(parts), func(i int) bool { return archive.Compare(parts[i].First, first) > 0 })
 		for _, part := range parts[max(after-1, 0):] {

@@ -34,7 +34,11 @@ type Restoration struct {
 
 // Restoration checks the key and the superblock, so that an unusable backup changes nothing.
 func (r *Reader) Restoration(ctx context.Context, root *format.Root) (*Restoration, error) {
-	return &Restoration{reader: r, root: root, lostFiles: map[uint64]bool{}}, r.CheckKey(ctx, root)
+	lost := map[uint64]bool{}
+	for _, s := range root.Skipped {
+		lost[s.VDisk] = true
+	}
+	return &Restoration{reader: r, root: root, lostFiles: lost}, r.CheckKey(ctx, root)
 }
 
 // Source is a restore.Source.

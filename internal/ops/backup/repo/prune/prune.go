@@ -1,10 +1,9 @@
-// Package prune removes expired backups from a repository, and then the objects that no backup needs. It needs no key,
-// and works on a full target. After a crash at any point, every backup that is still listed is whole.
 package prune
 
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/flow"
@@ -14,9 +13,21 @@ import (
 
 // Options of a prune.
 type Options struct {
-	Keep   Retention
-	DryRun bool // take no lock, read no pack and change nothing
+	Keep       Retention // with Forget or Leftovers it may be zero, and then keeps all
+	Series     string    // the only series to which Keep applies; empty: each
+	Forget     []uint    // the numbers of backups that the user gives up
+	Leftovers  bool      // the user confirms that every backup is listed
+	NoReadBack bool      // a pack counts as whole if it has its size
+	DryRun     bool      // take no lock, read no pack and change nothing
 	flow.Reporter
+}
+
+// Validate refuses options that keep nothing or ask for nothing.
+func (o Options) Validate() error {
+	if explicit := len(o.Forget) > 0 || o.Leftovers; explicit && o.Keep == (Retention{}) {
+		return nil
+	}
+	return o.Keep.Validate()
 }
 
 // Result says what was removed, also after an error.
@@ -24,39 +35,60 @@ type Result struct {
 	Removed []format.Name // roots, oldest first
 	Kept    int
 	Freed   uint64 // bytes
+	Doubt   string // why more stays than the retention asks for, with the remedy
 }
 
 type prune struct {
 	Options
-	repo      *repo.Repository
-	lock      *repo.Lock
-	inventory *repo.Inventory
-	result    Result
+	repo       *repo.Repository
+	unwritable bool       // the target takes no write
+	lock       *repo.Lock // nil if it does not, and in a dry run
+	inventory  *repo.Inventory
+	result     Result
 }
 
 // Run prunes a repository:
 //
-//  1. Check that the newest backup is whole, and read back those of its objects that never were. Otherwise stop.
-//  2. Delete the progress notes and the expired roots.
-//  3. Read each kept root and its index. Stop if any of that fails.
-//  4. Delete the index parts and packs that they do not name.
-func Run(ctx context.Context, r *repo.Repository, o Options) (_ Result, err error) {
-	if err := o.Keep.Validate(); err != nil {
+//  1. Establish the proof, or stop.
+//  2. Mark the expired backups as removed in the manifest.
+//  3. Delete their roots, and the progress notes.
+//  4. Delete the index parts and packs that no kept backup names.
+func Run(ctx context.Context, r *repo.Repository, o Options) (Result, error) {
+	if err := o.Validate(); err != nil {
 		return Result{}, err
 	}
-	p := &prune{Options: o, repo: r}
-	if !o.DryRun {
-		if p.lock, err = r.Lock(ctx, repo.ForPrune); err != nil {
+	result, full := (&prune{Options: o, repo: r}).run(ctx)
+	// Forget may name the backup on which a concurrent run builds, so it needs the lock.
+	if !errors.Is(full, errors.KindNoSpace) || len(result.Removed) > 0 || len(o.Forget) > 0 {
+		return result, full
+	}
+	result, err := (&prune{Options: o, repo: r, unwritable: true}).run(ctx)
+	if inVain := len(result.Removed) == 0 && result.Freed == 0; err != nil || inVain {
+		return result, cmp.Or(err, full)
+	}
+	rest, err := (&prune{Options: o, repo: r}).run(ctx)
+	result.Freed += rest.Freed
+	if errors.Is(err, errors.KindNoSpace) {
+		o.Noticef("warning: there is still no room, so the removed backups show as damaged until the next prune: %v", err)
+		return result, nil
+	}
+	return result, err
+}
+
+func (p *prune) run(ctx context.Context) (_ Result, err error) {
+	if !p.DryRun && !p.unwritable {
+		if p.lock, err = p.repo.Lock(ctx, repo.ForPrune); err != nil {
 			return Result{}, err
 		}
 		defer p.lock.Unlock()
 	}
-	if p.inventory, err = r.Inventory(ctx); err != nil {
+	if p.inventory, err = p.repo.Inventory(ctx); err != nil {
 		return Result{}, err
 	}
-	if err = p.steps(ctx); !o.DryRun {
-		if after := cmp.Or(p.inventory.SaveChecks(ctx), r.KeepBallast(ctx)); repo.MayBeFull(after) {
-			o.Noticef("warning: there is still no room: %v", after)
+	err = p.steps(ctx)
+	if p.lock != nil {
+		if after := cmp.Or(p.inventory.SaveChecks(ctx), p.repo.KeepBallast(ctx)); repo.MayBeFull(after) {
+			p.Noticef("warning: there is still no room: %v", after)
 		} else {
 			err = cmp.Or(err, after)
 		}
@@ -66,35 +98,42 @@ func Run(ctx context.Context, r *repo.Repository, o Options) (_ Result, err erro
 
 func (p *prune) steps(ctx context.Context) error {
 	v := p.inventory
-	kept, expired := p.Keep.split(v.Names(format.KindRoot))
-	if p.result.Kept = len(kept); len(kept) == 0 {
-		return nil
-	}
-	if err := p.checkWhole(ctx, kept[len(kept)-1]); errors.Is(err, errors.KindCorrupt) {
-		return errors.New(errors.KindCorrupt, "nothing is removed, because the newest backup is not whole: %w; "+
-			"make a new one with %s", err, p.repo.Command("backup"))
-	} else if err != nil {
+	if err := v.Reconcile(ctx); err != nil || len(v.Manifest.Members)+len(p.Forget) == 0 {
 		return err
 	}
-	if err := p.remove(ctx, append(v.Names(format.KindNote), expired...), v.Temporary); err != nil {
+	if p.Leftovers {
+		v.Manifest.Exhaustive = true
+	}
+	if !v.Manifest.Exhaustive {
+		p.result.Doubt = "some objects belong to an interrupted run, or to a backup that the target does not list. " +
+			"They stay, and so do the backups that may share data with such a one. If dfs backup ls shows every backup, " +
+			"run: " + p.repo.Command("backup prune --leftovers")
+	}
+	c, err := p.choose()
+	if err != nil {
 		return err
 	}
-	p.result.Removed = expired
-	needed := map[format.Name]bool{repo.Config().Name: true}
-	for _, n := range kept {
-		if err := p.mark(ctx, n, needed); errors.Is(err, errors.KindCorrupt) {
-			return errors.New(errors.KindCorrupt, "no pack is removed while backup %d is kept: %w. "+
-				"To give that backup up, delete %s and %s", n.Number, err, n, n.Copy(true))
-		} else if err != nil {
+	p.result.Kept = len(c.kept)
+	needed, err := p.prove(ctx, c)
+	if err != nil {
+		return err
+	}
+	garbage, err := p.candidates(ctx, slices.Concat(v.Manifest.Removed, c.expired))
+	if err != nil {
+		return err
+	}
+	garbage = slices.DeleteFunc(garbage, func(n format.Name) bool { return needed[n] })
+	if p.unwritable { // after an interruption, only the roots could show which objects may go
+		if err := p.remove(ctx, garbage, nil); err != nil {
 			return err
 		}
+		garbage = nil
 	}
-	var garbage []format.Name
-	for _, n := range append(v.Names(format.KindIndex), v.Names(format.KindPack)...) {
-		if !needed[n] {
-			garbage = append(garbage, n)
-		}
+	v.Manifest.Members = slices.DeleteFunc(v.Manifest.Members, func(b format.Member) bool { return !needed[b.Name] })
+	if err := p.removeRoots(ctx, c.expired); err != nil {
+		return err
 	}
+	p.result.Removed = c.expired
 	for n := range v.Checks {
 		if !needed[n.Copy(false)] {
 			v.Forget(n)
@@ -103,66 +142,45 @@ func (p *prune) steps(ctx context.Context) error {
 	return p.remove(ctx, garbage, nil)
 }
 
-func (p *prune) checkWhole(ctx context.Context, name format.Name) error {
+func (p *prune) removeRoots(ctx context.Context, expired []format.Name) error {
 	v := p.inventory
-	root, err := p.repo.Root(ctx, name)
-	if err != nil {
+	if err := p.remove(ctx, v.Manifest.Removed, nil); err != nil { // the last prune may not have finished
 		return err
 	}
-	var unread []format.Name
-	for s := range root.Objects() {
-		for _, n := range s.Copies() {
-			// The index is small, and a backup is worthless without it, so no earlier finding counts for it.
-			if !p.DryRun && v.Sound(n, s.Size) && (v.Checks[n].Round == 0 || n.Kind == format.KindIndex) {
-				unread = append(unread, n)
-			}
+	v.Manifest.Removed = expired
+	if p.lock != nil {
+		if err := v.SaveManifest(ctx, p.lock); err != nil {
+			return err
 		}
 	}
-	if _, err := v.ReadBack(ctx, unread, p.Reporter); err != nil {
-		return err
+	if !p.sweeps() {
+		return p.remove(ctx, expired, nil)
 	}
-	return v.CheckWhole(name, root)
+	return p.remove(ctx, append(v.Names(format.KindNote), expired...), v.Temporary)
 }
 
-// mark adds what a backup needs. It takes the packs from the index as well as from the root's summary of it.
-func (p *prune) mark(ctx context.Context, name format.Name, needed map[format.Name]bool) error {
-	root, err := p.repo.Root(ctx, name)
-	if err != nil {
-		return err
-	}
-	needed[name] = true
-	for _, pack := range root.Packs {
-		needed[pack.Stored().Name] = true
-	}
-	var unread []format.Part
-	for _, part := range root.Parts {
-		if n := part.Stored().Name; !needed[n] {
-			needed[n], unread = true, append(unread, part)
-		}
-	}
-	return flow.Pipeline(ctx, flow.Each(unread), p.repo.Part, func(_ context.Context, entries []format.Entry) error {
-		for _, e := range entries {
-			needed[e.Frame.Stored().Name] = true
-		}
-		return nil
-	})
-}
-
-// remove deletes every copy of some objects, and further paths.
+// remove deletes every copy of some objects, and further paths. A root must not outlast its packs, so its copies are
+// deleted whether or not they are listed.
 func (p *prune) remove(ctx context.Context, names []format.Name, paths []string) error {
 	var bytes int64
 	for _, name := range names {
 		for _, n := range []format.Name{name, name.Copy(true)} {
-			if size, ok := p.inventory.Sizes[n]; ok {
-				paths, bytes = append(paths, n.String()), bytes+size
+			if size, listed := p.inventory.Sizes[n]; listed || n.Kind == format.KindRoot {
+				paths = append(paths, n.String())
+				bytes += size
 			}
 		}
 	}
-	if !p.DryRun {
-		if err := p.lock.Delete(ctx, paths); err != nil {
-			return err
-		}
+	var err error
+	switch {
+	case p.DryRun:
+	case p.unwritable:
+		err = p.repo.Delete(ctx, paths)
+	default:
+		err = p.lock.Delete(ctx, paths)
 	}
-	p.result.Freed += uint64(bytes)
-	return nil
+	if err == nil {
+		p.result.Freed += uint64(bytes)
+	}
+	return err
 }

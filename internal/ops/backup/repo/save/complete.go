@@ -13,6 +13,10 @@ import (
 
 // complete writes a backup from the point that a note describes. The result becomes the base.
 func (r *run) complete(ctx context.Context, start *format.Note) error {
+	// An exhaustive manifest lets a prune remove what this run leaves if it is interrupted.
+	if err := r.inventory.SaveManifest(ctx, r.lock); err != nil {
+		return err
+	}
 	base := &format.Root{}
 	if start.Base != 0 {
 		base = r.base
@@ -25,14 +29,20 @@ func (r *run) complete(ctx context.Context, start *format.Note) error {
 	} else if err != nil {
 		return err
 	}
-	name := format.NewRootName(r.newest.Number+1, root.Header.Snapshot.Time())
+	name := format.NewRootName(r.number, root.Header.Snapshot.Time())
 	if err := r.commit(ctx, name, root); err != nil {
 		return err
 	}
+	if err := r.enrol(ctx, name, root); err != nil {
+		return err
+	}
+	r.number++
 	r.newest, r.base = name, root
 	r.result.Root, r.result.Header = name, root.Header
 	r.result.Header.Base = base.Header.Snapshot
+	r.result.Incomplete = root.Incomplete()
 	r.record(ctx, "")
+	r.cluster.Logical().NameSkipped(ctx, root.Header.Snapshot.View, root.Skipped, r.Reporter)
 	return nil
 }
 
@@ -43,10 +53,18 @@ func (r *run) transfer(ctx context.Context, start *format.Note, base *format.Roo
 		return nil, err
 	}
 	view := start.Header.Snapshot.View
-	e := newEncoder(r.cluster.Logical(), view, codec)
-	m := &merger{parts: base.Parts, refresh: r.chooseRefresh(base), smallPart: r.PartEntries / 4, load: r.loadPart}
+	var skipped skipList
+	skipped.add(start.Skipped...)
+	store := r.cluster.Logical()
+	store.Skip = func(span wal.Span) error {
+		skipped.add(span)
+		return nil
+	}
+	e := newEncoder(store, view, codec)
+	m := &merger{store: store, view: view, start: start.Next, parts: base.Parts, skipped: wholeChunks(base.Skipped),
+		refresh: r.chooseRefresh(base), smallPart: r.PartEntries / 4, load: r.loadPart}
 	uploads, ctx := newUploader(ctx, r.repo)
-	w := &writer{Note: *start, options: r.Options, base: base, uploads: uploads, lock: r.lock}
+	w := &writer{Note: *start, options: r.Options, base: base, uploads: uploads, lock: r.lock, skipped: &skipped}
 	if notes := r.inventory.Names(format.KindNote); len(notes) > 0 {
 		w.lastNote = notes[len(notes)-1]
 	}
@@ -56,7 +74,7 @@ func (r *run) transfer(ctx context.Context, start *format.Note, base *format.Roo
 	}
 	err = flow.Pipeline(ctx, func(ctx context.Context, emit func(*batch) error) error {
 		m.out.emit = emit
-		return m.run(ctx, e.store, base.Header.Snapshot.View, view, start.Next)
+		return m.run(ctx, base.Header.Snapshot.View)
 	}, e.encode, func(_ context.Context, b *batch) error {
 		w.add(b)
 		e.release(b)
@@ -114,6 +132,9 @@ func (r *run) checkWhole(ctx context.Context, name format.Name, root *format.Roo
 		return err
 	}
 	r.inventory.Sizes = now.Sizes
+	if err := now.FindUnlisted(ctx, root); err != nil {
+		return err
+	}
 	if err := now.CheckWhole(name, root); err != nil {
 		return errors.New(errors.KindCorrupt, "%w; run the backup again", err)
 	}

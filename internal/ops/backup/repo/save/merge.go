@@ -17,6 +17,9 @@ var endOfStore = wal.Addr{VDisk: math.MaxUint64, Block: math.MaxUint64}
 
 // merger walks the previous index beside a snapshot's changes. It loads only the parts that must be rewritten.
 type merger struct {
+	store     logical.Store
+	view      blockstore.View
+	start     wal.Addr // an interrupted run has done what is below
 	load      func(context.Context, format.Part) ([]format.Entry, error)
 	refresh   map[format.ID]bool
 	smallPart int // a part with fewer entries joins a rewritten predecessor
@@ -26,13 +29,24 @@ type merger struct {
 	entries   []format.Entry // the rest of the loaded part
 	rewriting bool           // the last part was loaded
 	refreshed uint64         // blocks
+
+	skipped    []wal.Span // whole chunks that the base lacks, and that are not yet reached
+	lastReread blockstore.ChunkID
 }
 
-// run emits the new index from an address on.
-func (m *merger) run(ctx context.Context, store logical.Store, from, to blockstore.View, start wal.Addr) error {
-	err := m.advance(ctx, start, false)
-	if err == nil && from != to {
-		err = store.Changes(ctx, from, to, nil, func(c blockstore.Change) error { return m.apply(ctx, c, start) })
+// run emits the new index. from is the snapshot of the base, or 0.
+func (m *merger) run(ctx context.Context, from blockstore.View) error {
+	err := m.advance(ctx, m.start, false)
+	if err == nil && from != m.view {
+		err = m.store.Changes(ctx, from, m.view, nil, func(c blockstore.Change) error {
+			if err := m.rereadSkipped(ctx, c.ChunkID); err != nil || c.Compare(m.lastReread) <= 0 {
+				return err
+			}
+			return m.apply(ctx, c)
+		})
+	}
+	if err == nil {
+		err = m.rereadSkipped(ctx, blockstore.ChunkOf(endOfStore))
 	}
 	if err == nil {
 		err = m.advance(ctx, endOfStore, true)
@@ -43,7 +57,8 @@ func (m *merger) run(ctx context.Context, store logical.Store, from, to blocksto
 	return m.out.finish()
 }
 
-func (m *merger) apply(ctx context.Context, c blockstore.Change, start wal.Addr) error {
+func (m *merger) apply(ctx context.Context, c blockstore.Change) error {
+	start := m.start
 	var plan logical.Plan
 	plan.Add(c)
 	for _, e := range plan.Extents {
@@ -52,10 +67,7 @@ func (m *merger) apply(ctx context.Context, c blockstore.Change, start wal.Addr)
 		} else if archive.Compare(e.First(), start) < 0 {
 			e = e.Slice(start.Block-e.Block, e.Block+e.Count-start.Block)
 		}
-		err := m.advance(ctx, e.First(), true)
-		if err == nil {
-			err = m.advance(ctx, format.Entry{Span: e.Span}.End(), false)
-		}
+		err := m.discard(ctx, format.Entry{Span: e.Span})
 		if err == nil && e.Kind == archive.Data {
 			err = m.out.read(e.Span)
 		}
@@ -64,6 +76,14 @@ func (m *merger) apply(ctx context.Context, c blockstore.Change, start wal.Addr)
 		}
 	}
 	return nil
+}
+
+// discard keeps the previous index up to e, and drops what e covers.
+func (m *merger) discard(ctx context.Context, e format.Entry) error {
+	if err := m.advance(ctx, e.First(), true); err != nil {
+		return err
+	}
+	return m.advance(ctx, e.End(), false)
 }
 
 // advance keeps or discards all of the previous index below an address.

@@ -13,12 +13,7 @@ func (r *run) resume(ctx context.Context) error {
 	if len(names) == 0 {
 		return nil
 	}
-	var note *format.Note
-	name := names[len(names)-1]
-	b, err := r.repo.ReadCopy(ctx, name)
-	if err == nil {
-		note, err = format.DecodeNote(name, b)
-	}
+	note, err := r.inventory.Note(ctx, names[len(names)-1])
 	if err != nil && !errors.Is(err, errors.KindCorrupt) {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"dfs/blockstore"
@@ -29,6 +30,8 @@ import (
 type Options struct {
 	Snapshot string // to back up; if empty, the run takes one
 	Full     bool   // read everything, and share no object with earlier backups
+	// AllowForeign accepts a repository whose newest backup this cluster does not descend from.
+	AllowForeign bool
 	// PackBytes and PartEntries are the sizes to aim for. The defaults are 16 MiB and 4096.
 	PackBytes, PartEntries int
 	flow.Reporter
@@ -42,6 +45,9 @@ type Result struct {
 	Read      uint64         // bytes of blocks read from the cluster
 	Refreshed uint64         // the part of Read that had not changed
 	Written   uint64         // bytes of packs, index parts and roots
+	// Incomplete says that the backup lacks blocks that the cluster could not read.
+	Incomplete bool
+	Foreign    []format.Name // the backups of other series
 }
 
 type run struct {
@@ -51,14 +57,16 @@ type run struct {
 	lock      *repo.Lock
 	inventory *repo.Inventory
 	snapshots []blockstore.Snapshot
-	newest    format.Name  // zero if there is no root
-	base      *format.Root // the newest root; nil if it cannot be read
+	newest    format.Name     // zero if there is no root
+	base      *format.Root    // the newest root; nil if it cannot be read
+	number    uint32          // of the next backup
+	continued map[string]bool // the series that it continues
 	result    Result
 }
 
 // Run makes a backup:
 //
-//  1. Take the lock, and replace lost copies of the objects that are stored twice.
+//  1. Take the lock, refuse a foreign repository, and replace lost copies of the objects that are stored twice.
 //  2. Finish an interrupted backup, if its note is still of use.
 //  3. Take a snapshot, and write its changes along with the current blocks of sparse and damaged packs.
 //  4. Remove this repository's older snapshots.
@@ -108,11 +116,22 @@ func (r *run) prepare(ctx context.Context) (err error) {
 	if r.inventory, err = r.repo.Inventory(ctx); err != nil {
 		return err
 	}
+	trusted := r.inventory.Manifest.Exhaustive
+	if err := r.inventory.Reconcile(ctx); err != nil {
+		return err
+	}
+	if err := r.admit(ctx); err != nil {
+		return err
+	}
 	if roots := r.inventory.Names(format.KindRoot); len(roots) > 0 {
 		r.newest = roots[len(roots)-1]
-		if r.base, err = r.repo.Root(ctx, r.newest); err != nil && !errors.Is(err, errors.KindCorrupt) {
+		if r.base, err = r.inventory.Root(ctx, r.newest); err != nil && !errors.Is(err, errors.KindCorrupt) {
 			return err
 		}
+	}
+	r.number = r.newest.Number + 1
+	if !trusted {
+		r.number = max(r.number, r.lastFinished()+1)
 	}
 	if err := r.lock.Delete(ctx, r.inventory.Temporary); err != nil {
 		return err
@@ -125,10 +144,25 @@ func (r *run) prepare(ctx context.Context) (err error) {
 
 func (r *run) prefix() string { return "backup-" + r.repo.ID + "-" }
 
+// lastFinished returns the number of this cluster's last backup as its snapshots show it, or 0. A finished backup
+// removes the older snapshots, so the oldest is its own.
+func (r *run) lastFinished() uint32 {
+	resumable := len(r.inventory.Names(format.KindNote)) > 0
+	if resumable || len(r.inventory.Names(format.KindIndex)) == 0 {
+		return 0 // the snapshot may be that of an unfinished first backup
+	}
+	for _, s := range r.snapshots {
+		digits, ours := strings.CutPrefix(s.Name, r.prefix())
+		if number, err := strconv.ParseUint(digits, 10, 30); ours && err == nil {
+			return uint32(number)
+		}
+	}
+	return 0
+}
+
 // exists reports whether the cluster has the snapshot of a backup.
 func (r *run) exists(h archive.Header) bool {
-	return h.Cluster == r.cluster.ID &&
-		slices.ContainsFunc(r.snapshots, func(s blockstore.Snapshot) bool { return archive.PointOf(s) == h.Snapshot })
+	return h.Cluster == r.cluster.ID && r.hasSnapshot(h.Snapshot)
 }
 
 func (r *run) record(ctx context.Context, unfinished string) {
@@ -158,7 +192,7 @@ func (r *run) whyNotBase(of blockstore.View) string {
 func (r *run) takeSnapshot(ctx context.Context) (_ blockstore.Snapshot, err error) {
 	name := r.Snapshot
 	if name == "" {
-		name = fmt.Sprintf("%s%06d", r.prefix(), r.newest.Number+1)
+		name = fmt.Sprintf("%s%06d", r.prefix(), r.number)
 		r.record(ctx, name)
 		if err = r.cluster.CreateSnapshot(ctx, name); err == nil {
 			r.snapshots, err = r.cluster.Logical().Snapshots(ctx)
@@ -188,7 +222,8 @@ func (r *run) add(ctx context.Context) error {
 			r.Noticef("%s, so this run reads and uploads everything", why)
 		}
 		if start.Header, err = r.cluster.Logical().Header(ctx, s, earlier); err != nil {
-			return err
+			// No run can resume this snapshot, and it would keep a restore out of an empty cluster.
+			return cmp.Or(err, r.cleanUp(ctx))
 		}
 		start.Header.Cluster, start.Header.Recipients = r.cluster.ID, r.repo.Recipients.Digest()
 		if err := r.complete(ctx, &start); !r.lostBase(&start, err) {

@@ -25,6 +25,7 @@ type writer struct {
 	base        *format.Root
 	uploads     *uploader
 	lock        *repo.Lock
+	skipped     *skipList
 	open        [classes]openPack
 
 	lastNote  format.Name
@@ -156,6 +157,7 @@ func (w *writer) summary() *format.Root {
 	}
 	root, used := w.Root, make([]bool, len(w.base.Packs))
 	root.Packs = slices.Clone(w.Packs)
+	root.Skipped = w.skipped.joined()
 	use := func(uses []format.Use) {
 		for _, u := range uses {
 			if i, ok := w.base.FindPack(u.Pack); ok && !used[i] {

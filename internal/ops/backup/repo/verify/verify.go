@@ -25,6 +25,8 @@ type Options struct {
 	Share float64
 	// BytesMin is read again even if Share is less.
 	BytesMin int64
+	// NoPacks checks only the sizes of packs.
+	NoPacks bool
 	flow.Reporter
 }
 
@@ -42,7 +44,7 @@ func Run(ctx context.Context, r *repo.Repository, o Options) (result Result, _ e
 	if err != nil {
 		return result, err
 	}
-	needed, err := neededCopies(ctx, r, v)
+	needed, err := neededCopies(ctx, v)
 	if err != nil {
 		return result, err
 	}
@@ -72,7 +74,7 @@ func Run(ctx context.Context, r *repo.Repository, o Options) (result Result, _ e
 }
 
 // neededCopies returns every copy that the repository should have, with its size or 0.
-func neededCopies(ctx context.Context, r *repo.Repository, v *repo.Inventory) (map[format.Name]int64, error) {
+func neededCopies(ctx context.Context, v *repo.Inventory) (map[format.Name]int64, error) {
 	needed := map[format.Name]int64{}
 	need := func(s format.Stored) {
 		for _, n := range s.Copies() {
@@ -82,7 +84,7 @@ func neededCopies(ctx context.Context, r *repo.Repository, v *repo.Inventory) (m
 	need(repo.Config())
 	for _, n := range v.Names(format.KindRoot) {
 		need(format.Stored{Name: n, Twice: true})
-		root, err := r.Root(ctx, n)
+		root, err := v.Root(ctx, n)
 		if errors.Is(err, errors.KindCorrupt) {
 			continue // Inventory.Backups reports it
 		} else if err != nil {
@@ -106,7 +108,7 @@ func assess(ctx context.Context, r *repo.Repository, v *repo.Inventory, needed m
 		if changed, err := updateRoots(ctx, r, v); !changed {
 			return unsound(v, needed), backups, err
 		}
-		if needed, err = neededCopies(ctx, r, v); err != nil {
+		if needed, err = neededCopies(ctx, v); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -121,7 +123,8 @@ func updateRoots(ctx context.Context, r *repo.Repository, v *repo.Inventory) (ch
 	for _, root := range v.Names(format.KindRoot) {
 		for _, n := range []format.Name{root, root.Copy(true)} {
 			size, exists := now.Sizes[n]
-			changed = changed || size != v.Sizes[n]
+			old, existed := v.Sizes[n]
+			changed = changed || size != old || exists != existed
 			if v.Sizes[n] = size; !exists {
 				delete(v.Sizes, n)
 			}
@@ -134,7 +137,9 @@ func choose(v *repo.Inventory, needed map[format.Name]int64, o Options) []format
 	names := slices.SortedFunc(maps.Keys(needed), func(a, b format.Name) int {
 		return cmp.Or(cmp.Compare(v.Checks[a].Round, v.Checks[b].Round), a.Compare(b))
 	})
-	names = slices.DeleteFunc(names, func(n format.Name) bool { return v.Sizes[n] == 0 })
+	names = slices.DeleteFunc(names, func(n format.Name) bool {
+		return v.Sizes[n] == 0 || o.NoPacks && n.Kind == format.KindPack
+	})
 	var budget float64
 	for _, n := range names {
 		budget += o.Share * float64(v.Sizes[n])

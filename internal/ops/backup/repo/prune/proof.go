@@ -1,0 +1,185 @@
+package prune
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/repo"
+	"dfs/internal/ops/backup/repo/format"
+)
+
+// choice divides the backups. Each list ascends.
+type choice struct {
+	kept, expired []format.Name
+	replacements  []format.Name // the kept backups that must be whole
+}
+
+// choose applies points 1 and 2 of the proof.
+func (p *prune) choose() (c choice, _ error) {
+	m := p.inventory.Manifest
+	for _, number := range p.Forget {
+		if !slices.ContainsFunc(m.Members, func(b format.Member) bool { return uint(b.Name.Number) == number }) {
+			return c, errors.New(errors.KindNotExist, "there is no backup %d; see %s", number, p.repo.Command("backup ls"))
+		}
+	}
+	for series, members := range m.Series() {
+		kept := p.keptOf(series, members)
+		var newest, newestComplete []format.Name
+		for _, b := range members {
+			if !kept[b.Name] {
+				c.expired = append(c.expired, b.Name)
+				continue
+			}
+			c.kept = append(c.kept, b.Name)
+			newest = []format.Name{b.Name}
+			if !b.Incomplete {
+				newestComplete = newest
+			}
+		}
+		if len(kept) < len(members) {
+			c.replacements = slices.Concat(c.replacements, newest, newestComplete)
+		}
+	}
+	if len(c.kept) == 0 {
+		return c, errors.New(errors.KindInvalid, "at least one backup must stay")
+	}
+	slices.SortFunc(c.kept, format.Name.Compare)
+	slices.SortFunc(c.expired, format.Name.Compare)
+	c.replacements = append(c.replacements, c.kept[len(c.kept)-1])
+	slices.SortFunc(c.replacements, format.Name.Compare)
+	c.replacements = slices.Compact(c.replacements)
+	return c, nil
+}
+
+// keptOf applies the retention to a series, and again to its complete backups. So an incomplete one displaces none.
+func (p *prune) keptOf(series string, members []format.Member) map[format.Name]bool {
+	foreign := series == "" || p.Series != "" && p.Series != series
+	kept := map[format.Name]bool{}
+	var all, complete []format.Name
+	for _, b := range members {
+		if slices.Contains(p.Forget, uint(b.Name.Number)) {
+			continue
+		}
+		inDoubt := b.BesideGap && !p.inventory.Manifest.Exhaustive
+		if foreign || inDoubt || p.Keep == (Retention{}) {
+			kept[b.Name] = true
+		}
+		all = append(all, b.Name)
+		if !b.Incomplete {
+			complete = append(complete, b.Name)
+		}
+	}
+	for _, names := range [][]format.Name{all, complete} {
+		selected, _ := p.Keep.split(names)
+		for _, n := range selected {
+			kept[n] = true
+		}
+	}
+	return kept
+}
+
+// prove establishes points 3 and 4, and returns the objects that must stay.
+func (p *prune) prove(ctx context.Context, c choice) (map[format.Name]bool, error) {
+	for _, n := range slices.Backward(c.replacements) {
+		err := p.checkWhole(ctx, n)
+		if errors.Is(err, errors.KindCorrupt) && n == c.kept[len(c.kept)-1] {
+			return nil, errors.New(errors.KindCorrupt, "nothing is removed, because the newest backup is not whole: %w; "+
+				"make a new one with %s", err, p.repo.Command("backup"))
+		} else if err != nil {
+			return nil, p.blockedBy(n, err)
+		}
+	}
+	needed := map[format.Name]bool{repo.Config().Name: true}
+	for _, n := range c.kept {
+		if err := p.mark(ctx, n, needed); err != nil {
+			return nil, p.blockedBy(n, err)
+		}
+	}
+	return needed, nil
+}
+
+func (p *prune) blockedBy(n format.Name, err error) error {
+	if !errors.Is(err, errors.KindCorrupt) {
+		return err
+	}
+	words := "backup prune --forget "
+	for _, number := range p.Forget {
+		words += fmt.Sprint(number, ",")
+	}
+	return errors.New(errors.KindCorrupt, "nothing is removed while backup %d is kept: %w. Check the target's disk. "+
+		"To give that backup up: %s", n.Number, err, p.repo.Command(fmt.Sprint(words, n.Number)))
+}
+
+// candidates returns the index parts and packs that may go unless a kept backup needs them.
+func (p *prune) candidates(ctx context.Context, expired []format.Name) ([]format.Name, error) {
+	listed := append(p.inventory.Names(format.KindIndex), p.inventory.Names(format.KindPack)...)
+	if p.sweeps() {
+		return listed, nil
+	}
+	named := map[format.Name]bool{}
+	for _, n := range expired {
+		root, err := p.repo.Root(ctx, n)
+		if errors.Is(err, errors.KindCorrupt) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		for s := range root.Objects() {
+			named[s.Name] = true
+		}
+	}
+	return slices.DeleteFunc(listed, func(n format.Name) bool { return !named[n] }), nil
+}
+
+// sweeps reports whether objects that no backup names may go.
+func (p *prune) sweeps() bool { return p.inventory.Manifest.Exhaustive && !p.unwritable }
+
+func (p *prune) checkWhole(ctx context.Context, name format.Name) error {
+	v := p.inventory
+	root, err := v.Root(ctx, name)
+	if err != nil {
+		return err
+	}
+	var unread []format.Name
+	for s := range root.Objects() {
+		for _, n := range s.Copies() {
+			// The index is small, and a backup is worthless without it, so no earlier finding counts for it.
+			due := n.Kind == format.KindIndex || v.Checks[n].Round == 0 && !p.NoReadBack
+			if due && !p.DryRun && v.Sound(n, s.Size) {
+				unread = append(unread, n)
+			}
+		}
+	}
+	if _, err := v.ReadBack(ctx, unread, p.Reporter); err != nil {
+		return err
+	}
+	return v.CheckWhole(name, root)
+}
+
+// mark adds what a backup needs. It takes the packs from the index as well as from the root's summary of it.
+func (p *prune) mark(ctx context.Context, name format.Name, needed map[format.Name]bool) error {
+	root, err := p.repo.Root(ctx, name)
+	if err != nil {
+		return err
+	}
+	needed[name] = true
+	for _, pack := range root.Packs {
+		needed[pack.Stored().Name] = true
+	}
+	var unread []format.Part
+	for _, part := range root.Parts {
+		if n := part.Stored().Name; !needed[n] {
+			needed[n] = true
+			unread = append(unread, part)
+		}
+	}
+	return flow.Pipeline(ctx, flow.Each(unread), p.repo.Part, func(_ context.Context, entries []format.Entry) error {
+		for _, e := range entries {
+			needed[e.Frame.Stored().Name] = true
+		}
+		return nil
+	})
+}

@@ -1,0 +1,152 @@
+package unattended
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/client/backupjob"
+	"dfs/internal/node/jobs"
+	"dfs/internal/ops/backup"
+	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/repo"
+	"dfs/internal/ops/backup/repo/prune"
+	"dfs/internal/ops/backup/repo/save"
+	"dfs/internal/ops/backup/repo/verify"
+)
+
+const (
+	verifyCycle = 30 * 24 * time.Hour // a job's runs read the whole repository back once in this time
+	// verifyBytesMin lets each run read all of a small repository.
+	verifyBytesMin = 64 << 20
+)
+
+// Run is one run of a job on an open repository.
+type Run struct {
+	Task     jobs.Task
+	Cluster  backup.Cluster
+	Repo     *repo.Repository
+	Reporter flow.Reporter
+	Outcome  jobs.Outcome
+}
+
+// Do backs up, verifies and prunes. If the last run has failed after its backup, Do first verifies that one. It then
+// adds another only if that one is damaged or removed, or for a user who waits.
+func (r *Run) Do(ctx context.Context) error {
+	t := r.Task
+	sameDisk := slices.Index(t.Repositories, r.Repo.ID) == 0
+	isRetry := sameDisk && t.HasCurrentBackup(time.Now())
+	if isRetry {
+		newest, err := r.verify(ctx, !t.Unsettled.Verified)
+		if err != nil {
+			return err
+		}
+		if removed := newest.Name.Number < t.Unsettled.Number; removed {
+			r.Outcome.Whole = false
+		} else if newest.Err == nil && !t.Requested {
+			return r.finish(ctx, newest)
+		}
+	}
+	if err := r.save(ctx); err != nil {
+		return err
+	}
+	newest, err := r.verify(ctx, !isRetry)
+	if err != nil {
+		return err
+	}
+	return r.finish(ctx, newest)
+}
+
+func (r *Run) save(ctx context.Context) error {
+	options := save.Options{AllowForeign: r.Task.AllowForeign || !r.Task.Guarded, Reporter: r.Reporter}
+	saved, err := save.Run(ctx, r.Cluster, r.Repo, options)
+	if repo.MayBeFull(err) {
+		if pruned, failure := r.prune(ctx); failure != nil {
+			r.Reporter.Noticef("cannot make room: %v", failure)
+		} else if len(pruned.Removed) > 0 {
+			saved, err = save.Run(ctx, r.Cluster, r.Repo, options)
+		}
+	}
+	if errors.Is(err, errors.KindForeign) {
+		return fmt.Errorf("the settings of dfs backup job add do not allow this target: %w", err)
+	} else if err != nil {
+		return err
+	}
+	r.Outcome.Added = true
+	r.Outcome.Number = saved.Root.Number
+	r.Outcome.Verified, r.Outcome.Whole = false, false
+	if len(saved.Foreign) > 0 && !r.Task.AllowForeign {
+		r.Outcome.Doubt = fmt.Sprintf("the backups of another file system stay (%d in all). If that is intended, repeat "+
+			"dfs backup job add with --allow-foreign. Otherwise see dfs restore --help, and %s",
+			len(saved.Foreign), r.Repo.Command("backup ls"))
+	}
+	return nil
+}
+
+// verify returns this cluster's newest backup. takeTurn says whether a share of the old packs is due.
+// The damage of older backups is reported only once, because no run can repair them.
+func (r *Run) verify(ctx context.Context, takeTurn bool) (repo.Backup, error) {
+	options := verify.Options{NoPacks: r.Task.ReadBack == backupjob.ReadBackNone, Reporter: r.Reporter}
+	if takeTurn && r.Task.ReadBack == backupjob.ReadBackAll {
+		options.Share = min(1, float64(r.Task.Every())/float64(verifyCycle))
+		options.BytesMin = verifyBytesMin
+	}
+	checked, err := verify.Run(ctx, r.Repo, options)
+	if archivedOrCapped := errors.Is(err, errors.KindNotSupported) || errors.Is(err, errors.KindQuota); archivedOrCapped {
+		err = fmt.Errorf("%w. To read less, repeat dfs backup job add with --read-back new or --read-back none", err)
+	}
+	if err != nil {
+		return repo.Backup{}, fmt.Errorf("verifying the new backup: %w", err)
+	}
+	newest, damaged := repo.Backup{Err: r.Repo.NoBackups()}, 0
+	for _, b := range checked.Backups {
+		if unreadable := b.Header.Cluster == ""; unreadable || b.Header.Cluster == r.Cluster.ID {
+			newest = b
+		}
+		if b.Err != nil {
+			damaged++
+		}
+	}
+	o := &r.Outcome
+	o.Verified = true
+	o.Whole = newest.Err == nil && !newest.Incomplete
+	switch {
+	case newest.Err != nil:
+		o.Damage = fmt.Sprintf("%d of %d backups are damaged, including the newest", damaged, len(checked.Backups))
+	case len(checked.Found) > 0 || o.Damage != "":
+		o.Damage = fmt.Sprintf("%d of %d backups have lost data, and the newest is whole; damaged or missing objects: %d",
+			damaged, len(checked.Backups), len(checked.Damaged))
+	}
+	return newest, nil
+}
+
+func (r *Run) finish(ctx context.Context, newest repo.Backup) error {
+	if newest.Err != nil {
+		return nil // the outcome has the damage
+	}
+	if _, err := r.prune(ctx); err != nil {
+		return fmt.Errorf("pruning after the backup: %w", err)
+	}
+	if newest.Incomplete {
+		return repo.ErrIncomplete(newest.Name)
+	}
+	return nil
+}
+
+func (r *Run) prune(ctx context.Context) (prune.Result, error) {
+	if r.Task.Keep == (backupjob.Retention{}) {
+		return prune.Result{}, nil
+	}
+	if rival := rivalOf(r.Task, r.Repo); rival != "" {
+		r.Outcome.Doubt = fmt.Sprintf("job %s uses the same repository, so all backups stay. "+
+			"Remove one of the two, as with dfs backup job rm %[1]s", rival)
+		return prune.Result{}, nil
+	}
+	result, err := prune.Run(ctx, r.Repo, prune.Options{Keep: prune.Retention(r.Task.Keep), Series: r.Cluster.ID,
+		NoReadBack: r.Task.ReadBack == backupjob.ReadBackNone, Reporter: r.Reporter})
+	r.Outcome.Doubt = cmp.Or(r.Outcome.Doubt, result.Doubt)
+	return result, err
+}
