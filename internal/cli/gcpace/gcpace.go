@@ -34,10 +34,15 @@ func ForNode() {
 }
 
 func pace(percent func(liveBytes uint64) int) {
+	follow(func(liveBytes uint64) { debug.SetGCPercent(percent(liveBytes)) })
+}
+
+// follow calls adjust now and after each collection.
+func follow(adjust func(liveBytes uint64)) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(live)
-	debug.SetGCPercent(percent(live[0].Value.Uint64()))
-	runtime.AddCleanup(new(*byte), func(struct{}) { pace(percent) }, struct{}{}) // runs after the next collection
+	adjust(live[0].Value.Uint64())
+	runtime.AddCleanup(new(*byte), func(struct{}) { follow(adjust) }, struct{}{}) // runs after the next collection
 }
 
 // ForBuffers is the alternative to Start for a process whose heap consists of large buffers. Such a heap has few

@@ -11,7 +11,7 @@ import (
 
 const (
 	lengthBytes = 4
-	headBytes   = 4096
+	headBytes   = 9 << 10 // holds two paths
 	// requestsMax is the number of requests of one connection that a library works on at once.
 	requestsMax = 8
 )
@@ -20,7 +20,7 @@ const (
 type Protocol interface {
 	// Length returns the length of the whole message.
 	Length(head []byte) int
-	// Request sees the first 4 KiB of a request, and may change them. If it returns a reply, the library does not
+	// Request sees the first 9 KiB of a request, and may change them. If it returns a reply, the library does not
 	// get the request. An error ends the connection.
 	Request(g *Gate, head []byte) (reply []byte, err error)
 	// Reply sees the first write of each of the library's replies.

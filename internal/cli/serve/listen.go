@@ -13,8 +13,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"golang.org/x/net/netutil"
 )
 
 const (
@@ -24,11 +22,10 @@ const (
 	GreetingWait = 30 * time.Second
 	// SilenceMax is how long a client may stall a transfer or ignore keep-alive probes.
 	SilenceMax = 2 * time.Minute
-
-	connectionsMax = 256
 )
 
 // Listen listens on HOST:PORT, or on a Unix socket that only this user may open. It changes the umask for a moment.
+// A protocol must call LoggedIn for each connection that it admits.
 func Listen(addr string) (net.Listener, error) {
 	network := "tcp"
 	if path, ok := strings.CutPrefix(addr, UnixPrefix); ok {
@@ -43,7 +40,7 @@ func Listen(addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return netutil.LimitListener(l, connectionsMax), nil
+	return newPlaces(l), nil
 }
 
 func removeDeadSocket(path string) {

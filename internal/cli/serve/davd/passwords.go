@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"net/netip"
 	"regexp"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/crypto/bcrypt"
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/unicode/norm"
 
@@ -22,6 +22,9 @@ import (
 
 // wrongPasswordDelay is how long a wrong password holds up all requests from its address.
 const wrongPasswordDelay = time.Second
+
+// checksMax bounds the checks in progress, and so the wrong passwords per second from all addresses together.
+const checksMax = 64
 
 var (
 	bcryptHash       = regexp.MustCompile(`^(\$2[aby]\$\d\d\$[./A-Za-z0-9]{53})($|:| #)`)
@@ -60,30 +63,55 @@ func userName(name string) string {
 // passwords checks logins against a file, which it reads each time.
 type passwords struct {
 	path     string
-	seed     maphash.Seed
-	turns    [256]chan struct{} // a lock for each group of addresses
-	verified sync.Map           // from a hash to the digest of its password, since bcrypt is too slow for every request
+	verified sync.Map // from a hash to the digest of its password, since bcrypt is too slow for every request
+	checks   *semaphore.Weighted
+
+	mu    sync.Mutex
+	turns map[netip.Prefix]*turn
+}
+
+// turn lets the requests of one network check their passwords one at a time.
+type turn struct {
+	lock     *semaphore.Weighted
+	requests int // guarded by passwords.mu
 }
 
 func newPasswords(path string) *passwords {
-	p := &passwords{path: path, seed: maphash.MakeSeed()}
-	for i := range p.turns {
-		p.turns[i] = make(chan struct{}, 1)
+	return &passwords{path: path, checks: semaphore.NewWeighted(checksMax), turns: map[netip.Prefix]*turn{}}
+}
+
+func (p *passwords) join(network netip.Prefix) *turn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.turns[network] == nil {
+		p.turns[network] = &turn{lock: semaphore.NewWeighted(1)}
 	}
-	return p
+	p.turns[network].requests++
+	return p.turns[network]
+}
+
+func (p *passwords) leave(network netip.Prefix) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.turns[network].requests--
+	if p.turns[network].requests == 0 {
+		delete(p.turns, network)
+	}
 }
 
 // check makes right passwords wait for their turn too. Otherwise the lack of a quick reply would reveal a wrong one.
-func (p *passwords) check(ctx context.Context, from, user, password string) error {
-	peer, _ := netip.ParseAddrPort(from)
-	network, _ := peer.Addr().Prefix(min(peer.Addr().BitLen(), 64))
-	turn := p.turns[maphash.Comparable(p.seed, network)%uint64(len(p.turns))]
-	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
-	case <-ctx.Done():
-		return ctx.Err()
+func (p *passwords) check(ctx context.Context, from netip.Addr, user, password string) error {
+	network := serve.Network(from)
+	turn := p.join(network)
+	defer p.leave(network)
+	if err := turn.lock.Acquire(ctx, 1); err != nil {
+		return err
 	}
+	defer turn.lock.Release(1)
+	if err := p.checks.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer p.checks.Release(1)
 	hashes, err := ReadPasswords(p.path)
 	if err != nil {
 		return err

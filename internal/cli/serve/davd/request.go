@@ -1,149 +1,140 @@
 package davd
 
 import (
-	"bytes"
-	"cmp"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
-
-	"golang.org/x/net/webdav"
-)
-
-const (
-	xmlBytesMax    = 64 << 10
-	lockSecondsMax = 3600
 )
 
 var (
+	methods = map[string]func(*request) error{
+		http.MethodGet: (*request).get, http.MethodHead: (*request).get, http.MethodOptions: (*request).options,
+		http.MethodPut: (*request).put, http.MethodDelete: (*request).delete, "MKCOL": (*request).mkcol,
+		"PROPFIND": (*request).propfind, "PROPPATCH": (*request).proppatch,
+		"COPY": (*request).transfer, "MOVE": (*request).transfer,
+		"LOCK": (*request).lock, "UNLOCK": (*request).unlock,
+	}
 	readMethods = []string{http.MethodGet, http.MethodHead, http.MethodOptions, "PROPFIND"}
-	errChanged  = refusal{http.StatusPreconditionFailed, "the file is not in the state that the request expects"}
 )
 
-// request is one authenticated request, and the webdav.FileSystem on which the library serves it.
+// request is one authenticated request.
 type request struct {
 	*Server
-	http *http.Request
-	path string
-
-	listed     map[string]info // what a PROPFIND has fetched, by path
-	entries    []os.FileInfo   // of the directory of a PROPFIND
-	wantsQuota bool
-	transfer   transfer
-	failure    error // the first error for which the library has no fitting status
+	http    *http.Request
+	out     *response
+	path    string   // in the share
+	body    []byte   // except for a PUT
+	changes []change // what begin has reserved
 }
 
-func (q *request) serve(w http.ResponseWriter) error {
-	method := q.http.Method
-	if !slices.Contains(readMethods, method) {
-		if q.ReadOnly {
-			return refusal{http.StatusForbidden, "this share is read-only"}
-		}
-		if err := q.checkConditions(); err != nil {
+func (q *request) serve() error {
+	name, ok := q.pathOf(q.http.URL)
+	handle := methods[q.http.Method]
+	switch {
+	case !ok:
+		return refusal{http.StatusNotFound, "this share is at " + q.href("/", true) + "; a proxy must not remove that prefix"}
+	case q.ReadOnly && !slices.Contains(readMethods, q.http.Method):
+		return refusal{http.StatusForbidden, "this share is read-only"}
+	case handle == nil:
+		return refusal{http.StatusMethodNotAllowed, "this method is not supported; upload with PUT"}
+	}
+	q.path = name
+	if q.http.Method != http.MethodPut {
+		if err := q.readBody(); err != nil {
 			return err
 		}
 	}
-	if method == http.MethodGet || method == http.MethodHead {
-		return q.get(w)
-	}
-	if err := q.prepare(); err != nil {
-		return err
-	}
-	if method == "MKCOL" { // parallel uploads all make their directory, and the library would reply 423 to the later ones
-		q.making.Lock()
-		defer q.making.Unlock()
-	}
-	held := &heldResponse{ResponseWriter: w}
-	(&webdav.Handler{FileSystem: q, LockSystem: q.locks}).ServeHTTP(held, q.http)
-	if held.status >= http.StatusBadRequest {
-		_ = q.note(refusal{held.status, webdav.StatusText(held.status)})
-	}
-	if err := cmp.Or(q.failure, q.finishTransfer(q.failure == nil)); err != nil {
-		return err
-	}
-	if held.status != 0 {
-		w.WriteHeader(held.status)
-	}
-	return nil
+	defer func() { q.locks.end(q.changes) }()
+	return handle(q)
 }
 
-// note records err as the request's failure, and returns it. The library handles missing files itself.
-func (q *request) note(err error) error {
-	if _, refused := err.(refusal); !refused && isMissing(err) {
-		return os.ErrNotExist
+func (q *request) readBody() (err error) {
+	q.body, err = io.ReadAll(io.LimitReader(q.http.Body, xmlBytesMax+1))
+	if len(q.body) > xmlBytesMax {
+		return refusal{http.StatusRequestEntityTooLarge, "the request's body is larger than 64 KiB"}
 	}
-	q.failure = cmp.Or(q.failure, err)
 	return err
 }
 
-// prepare refuses what the library would do wrongly or without a bound.
-func (q *request) prepare() error {
-	header := q.http.Header
-	if q.http.Method == http.MethodPut {
-		if header.Get("Content-Range") != "" {
-			return refusal{http.StatusBadRequest, "a PUT must have the whole file"}
-		}
-		return nil
+// isDeep reads the header Depth of a request that allows 0 and infinity.
+func (q *request) isDeep() (bool, error) {
+	switch strings.ToLower(q.http.Header.Get("Depth")) {
+	case "", "infinity":
+		return true, nil
+	case "0":
+		return false, nil
 	}
-	text, err := io.ReadAll(io.LimitReader(q.http.Body, xmlBytesMax+1))
+	return false, refusal{http.StatusBadRequest, "the header Depth must be 0 or infinity"}
+}
+
+// statIfExists returns nil for a missing file.
+func (q *request) statIfExists(name string) (os.FileInfo, error) { return ifExists(q.Files.Stat(name)) }
+
+func ifExists(stat os.FileInfo, err error) (os.FileInfo, error) {
+	if isMissing(err) {
+		return nil, nil
+	}
+	return stat, err
+}
+
+func (q *request) options() error {
+	stat, err := q.statIfExists(q.path)
 	if err != nil {
 		return err
 	}
-	if len(text) > xmlBytesMax {
-		return refusal{http.StatusRequestEntityTooLarge, "the request's body is larger than 64 KiB"}
+	allowed := "OPTIONS, LOCK, GET, HEAD, DELETE, PROPPATCH, COPY, MOVE, UNLOCK, PROPFIND"
+	if stat == nil {
+		allowed = "OPTIONS, LOCK, PUT, MKCOL"
+	} else if !stat.IsDir() {
+		allowed += ", PUT"
 	}
-	q.http.Body = io.NopCloser(bytes.NewReader(text))
-	switch q.http.Method {
-	case http.MethodPost:
-		return refusal{http.StatusMethodNotAllowed, "upload with PUT"}
-	case http.MethodDelete:
-		if q.path == "/" || strings.Contains(q.http.RequestURI, "#") {
-			return refusal{http.StatusForbidden, "the share itself or a fragment cannot be deleted"}
-		}
-	case "LOCK": // the lock of a client that has crashed must expire
-		if n, err := strconv.Atoi(strings.TrimPrefix(header.Get("Timeout"), "Second-")); err != nil || n > lockSecondsMax {
-			header.Set("Timeout", fmt.Sprint("Second-", lockSecondsMax))
-		}
-	case "COPY", "MOVE":
-		return q.prepareTransfer()
-	case "PROPFIND":
-		q.wantsQuota = bytes.Contains(text, []byte("quota-"))
-		return q.prepareListing()
-	}
+	q.out.Header().Set("Allow", allowed)
+	q.out.Header().Set("DAV", "1, 2")
+	q.out.Header().Set("MS-Author-Via", "DAV")
 	return nil
 }
 
-// checkConditions evaluates the conditional headers of a change, which the library ignores.
-func (q *request) checkConditions() error {
-	header := q.http.Header
-	match, noneMatch := strings.Join(header.Values("If-Match"), ","), strings.Join(header.Values("If-None-Match"), ",")
-	since, _ := http.ParseTime(header.Get("If-Unmodified-Since"))
-	if match == "" && noneMatch == "" && since.IsZero() {
-		return nil
+func (q *request) mkcol() error {
+	if len(q.body) > 0 {
+		return refusal{http.StatusUnsupportedMediaType, "a MKCOL must have no body"}
 	}
-	current, err := q.Files.Stat(q.path)
-	if err != nil && !isMissing(err) {
+	// Parallel uploads all make their directory. The later ones expect 405, whatever is locked inside it.
+	if stat, _ := q.statIfExists(q.path); stat != nil {
+		return refusal{http.StatusMethodNotAllowed, "the name exists"}
+	}
+	if err := q.begin(change{path: q.path, name: true, shared: true}); err != nil {
 		return err
 	}
-	matches := func(list string) bool {
-		return err == nil && slices.ContainsFunc(strings.Split(list, ","), func(tag string) bool {
-			tag = strings.TrimSpace(tag)
-			return tag == "*" || tag == etag(current)
-		})
+	if err := q.Files.Mkdir(q.path, 0o777); err != nil {
+		return inDirectory(err)
 	}
-	modified := err == nil && !since.IsZero() && current.ModTime().Truncate(time.Second).After(since)
-	if match != "" && !matches(match) || match == "" && modified || matches(strings.ReplaceAll(noneMatch, "W/", "")) {
-		return errChanged
-	}
+	q.out.WriteHeader(http.StatusCreated)
 	return nil
 }
 
-func (q *request) get(w http.ResponseWriter) error {
+func (q *request) delete() error {
+	if q.path == "/" || strings.Contains(q.http.RequestURI, "#") {
+		return refusal{http.StatusForbidden, "the share itself or a fragment cannot be deleted"}
+	}
+	if err := q.begin(change{path: q.path, name: true}); err != nil {
+		return err
+	}
+	_, err := q.Files.Stat(q.path)
+	if err == nil {
+		err = q.Files.RemoveAll(q.path)
+	}
+	if err == nil || isMissing(err) { // a mount may have removed a locked file
+		q.locks.unlockTree(q.path)
+	}
+	if err == nil {
+		q.out.WriteHeader(http.StatusNoContent)
+	}
+	return err
+}
+
+func (q *request) get() error {
 	f, err := q.Files.Open(q.path, os.O_RDONLY, 0)
 	if err != nil {
 		return err
@@ -154,16 +145,16 @@ func (q *request) get(w http.ResponseWriter) error {
 		return err
 	}
 	if stat.IsDir() {
-		return q.showListing(w)
+		return q.showListing()
 	}
 	content := q.buffers.NewReader(f, stat.Size())
 	defer content.Discard()
 	if strings.Contains(q.http.Header.Get("Range"), ",") { // ServeContent would read from a goroutine that outlives it
 		q.http.Header.Del("Range")
 	}
-	w.Header().Set("ETag", etag(stat))
-	w.Header().Set("Content-Type", contentType(q.path))
-	w.Header().Set("Content-Disposition", "attachment")
-	http.ServeContent(w, q.http, "", stat.ModTime(), io.NewSectionReader(content, 0, stat.Size()))
+	q.out.Header().Set("ETag", etag(stat))
+	q.out.Header().Set("Content-Type", contentType(q.path))
+	q.out.Header().Set("Content-Disposition", "attachment")
+	http.ServeContent(q.out, q.http, "", stat.ModTime(), io.NewSectionReader(content, 0, stat.Size()))
 	return nil
 }

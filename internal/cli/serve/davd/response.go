@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"os"
 	"syscall"
 	"time"
 
@@ -48,6 +49,22 @@ func isMissing(err error) bool {
 	return status == http.StatusNotFound
 }
 
+// unlessHidden drops the error of an entry that has vanished, or that the share may not read.
+func unlessHidden(err error) error {
+	if isMissing(err) || errors.Is(err, os.ErrPermission) {
+		return nil
+	}
+	return err
+}
+
+// inDirectory translates the error of making a name.
+func inDirectory(err error) error {
+	if isMissing(err) {
+		return refusal{http.StatusConflict, "the directory for the new name does not exist"}
+	}
+	return err
+}
+
 // body is a request's body that may take any time while it makes progress.
 type body struct {
 	io.ReadCloser
@@ -82,26 +99,4 @@ func (r *response) Write(p []byte) (int, error) {
 
 func (r *response) ReadFrom(from io.Reader) (int64, error) {
 	return io.CopyBuffer(struct{ io.Writer }{r}, from, make([]byte, copyBytes))
-}
-
-// heldResponse holds back the library's reply, unless that has an XML body. The library's statuses hide the cause of
-// a failure: a full disk is 405, and an unreachable cluster 404.
-type heldResponse struct {
-	http.ResponseWriter
-	status int
-}
-
-func (h *heldResponse) WriteHeader(status int) {
-	if status < http.StatusBadRequest && h.Header().Get("Content-Type") != "" {
-		h.ResponseWriter.WriteHeader(status)
-	} else {
-		h.status = status
-	}
-}
-
-func (h *heldResponse) Write(p []byte) (int, error) {
-	if h.status != 0 {
-		return len(p), nil
-	}
-	return h.ResponseWriter.Write(p)
 }

@@ -1,8 +1,9 @@
-// Package davd serves WebDAV with x/net/webdav, and listings for browsers.
+// Package davd serves WebDAV (RFC 4918, classes 1 and 2), and listings for browsers.
 //
 // An upload goes to a file without a name, which replaces the old file only when it is complete. The reply to a PUT
 // means that the file is durable and visible everywhere. A failed COPY or MOVE keeps the destination.
-// WebDAV's locks live in this process, and bind only its clients.
+// WebDAV's locks live in this process, and bind only its clients. A listing is sent while it is read; a failure in
+// its midst aborts the connection.
 package davd
 
 import (
@@ -12,11 +13,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"path"
-	"sync"
+	"net/netip"
 	"time"
 
-	"golang.org/x/net/webdav"
+	"golang.org/x/sync/semaphore"
 
 	"dfs/internal/cli/serve"
 	"dfs/posixclient"
@@ -31,8 +31,10 @@ const (
 type Options struct {
 	Files             *posixclient.Client
 	ReadOnly          bool
-	Htpasswd          string // a file, which is read for each request
-	CertFile, KeyFile string // read for each connection; "" means no TLS
+	Htpasswd          string         // a file, which is read for each request
+	CertFile, KeyFile string         // read for each connection; "" means no TLS
+	Prefix            string         // the path of the share's URL, from ParsePrefix
+	TrustedProxies    []netip.Prefix // whose X-Forwarded-For names the client
 	Log               *slog.Logger
 }
 
@@ -40,14 +42,16 @@ type Options struct {
 type Server struct {
 	Options
 	passwords *passwords
-	locks     webdav.LockSystem
+	locks     *lockTable
 	buffers   *serve.Buffers
-	making    sync.Mutex // held during a MKCOL
+	mover     serve.Mover
+	sorting   *semaphore.Weighted // bytes of listings for browsers
 }
 
 // New returns a share that does not listen yet.
 func New(opt Options) *Server {
-	return &Server{Options: opt, passwords: newPasswords(opt.Htpasswd), locks: webdav.NewMemLS(), buffers: serve.NewBuffers()}
+	return &Server{Options: opt, passwords: newPasswords(opt.Htpasswd), locks: newLockTable(), buffers: serve.NewBuffers(),
+		sorting: semaphore.NewWeighted(sortBytesMax)}
 }
 
 // Certificate reads the TLS certificate.
@@ -58,7 +62,7 @@ func (o Options) Certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 
 // Serve runs until ctx ends. It speaks only HTTP/1, so the limit on connections also bounds the requests.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	server := &http.Server{Handler: s, MaxHeaderBytes: headerBytesMax,
+	server := &http.Server{Handler: s, MaxHeaderBytes: headerBytesMax, ConnContext: connContext,
 		ReadTimeout: serve.GreetingWait, IdleTimeout: serve.SilenceMax,
 		ErrorLog: slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug)}
 	if s.CertFile != "" {
@@ -77,6 +81,16 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	return server.Close()
 }
 
+type connKey struct{}
+
+// connContext ends with the connection, so that an evicted stranger's request stops waiting for its password check.
+func connContext(_ context.Context, conn net.Conn) context.Context {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	return context.WithValue(serve.WhileOpen(conn), connKey{}, conn)
+}
+
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// The sandbox keeps users' HTML and SVG files from running as pages of this origin.
@@ -89,11 +103,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !s.admit(out, r) {
 		return
 	}
-	q := &request{Server: s, http: r.Clone(r.Context()), path: clean(r.URL.Path), listed: map[string]info{}}
+	q := &request{Server: s, http: r.Clone(r.Context()), out: out}
 	q.http.Body = &body{r.Body, out.control}
-	if err := q.serve(out); err != nil {
+	if err := q.serve(); err != nil {
 		status, text := explain(err)
-		if status >= http.StatusInternalServerError || r.Method == http.MethodPut {
+		if status >= http.StatusInternalServerError || r.Method == http.MethodPut || r.Method == "MOVE" {
 			s.Log.Warn("request failed", "method", r.Method, "path", q.path, "error", err)
 		}
 		if out.started { // a partial reply must not look complete
@@ -106,12 +120,17 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // admit checks the password, and replies if it refuses.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request) bool {
+	conn, _ := r.Context().Value(connKey{}).(net.Conn)
+	if s.isProxied(r) { // a proxy reuses a user's connection for strangers
+		serve.LoggedOut(conn)
+	}
 	if user, password, ok := r.BasicAuth(); ok {
-		err := s.passwords.check(r.Context(), r.RemoteAddr, user, password)
+		err := s.passwords.check(r.Context(), s.clientOf(r), user, password)
 		if err == nil {
+			serve.LoggedIn(conn)
 			return true
 		}
-		s.Log.Warn("login failed", "from", r.RemoteAddr, "error", err)
+		s.Log.Warn("login failed", "from", s.origin(r), "error", err)
 		if !errors.Is(err, errWrongPassword) {
 			http.Error(w, "the share cannot check passwords; see its log", http.StatusServiceUnavailable)
 			return false
@@ -122,4 +141,10 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-func clean(name string) string { return path.Clean("/" + name) }
+// origin names a request's client for the log.
+func (s *Server) origin(r *http.Request) string {
+	if s.isProxied(r) {
+		return s.clientOf(r).String()
+	}
+	return r.RemoteAddr
+}

@@ -2,124 +2,144 @@ package davd
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"net/url"
 	"os"
 	"path"
 	"strings"
 	"syscall"
+	"time"
 
-	"dfs/posixclient"
+	"dfs/internal/cli/serve"
 )
 
-// transfer is the state of a COPY or a MOVE. The library removes the destination before it knows that it can succeed.
-// So a file replaces a file atomically, and any other destination is set aside until the end.
+// transfer is a COPY or a MOVE.
 type transfer struct {
-	source os.FileInfo
-	to     string
-	aside  string      // the old destination's temporary name
-	made   os.FileInfo // the top directory of the copy
+	*request
+	isMove, deep, overwrite bool
+	mtime                   *time.Time  // for the copy of a single file
+	from, to                string      // without symbolic links on the way
+	source, old             os.FileInfo // old is nil if the destination is new
 }
 
 var errOverlap = refusal{http.StatusForbidden, "the source and the destination overlap"}
 
-func (q *request) prepareTransfer() error {
-	header := q.http.Header
-	destination, err := url.Parse(header.Get("Destination"))
-	overwrite := strings.ToUpper(cmp.Or(header.Get("Overwrite"), "T"))
-	if err != nil || destination.Path == "" || overwrite != "T" && overwrite != "F" {
-		return refusal{http.StatusBadRequest, "the header Destination or Overwrite is not valid"}
-	}
-	if strings.ContainsAny(header.Get("Destination"), "#?") { // /photos/#1.jpg would replace /photos
-		return refusal{http.StatusBadRequest, "in the header Destination, write # as %23 and ? as %3F"}
-	}
-	header.Set("Overwrite", overwrite)
-	t := &q.transfer
-	if t.to = clean(destination.Path); contains(q.path, t.to) || contains(t.to, q.path) {
-		return errOverlap
-	}
-	if t.source, err = q.Files.Stat(q.path); err != nil {
+func (q *request) transfer() error {
+	destination, err := q.destination()
+	if err != nil {
 		return err
 	}
-	if _, err = q.Files.Stat(path.Dir(t.to)); isMissing(err) {
-		return refusal{http.StatusConflict, "the destination's directory does not exist"}
+	t := &transfer{request: q, isMove: q.http.Method == "MOVE"}
+	if err := t.parseHeaders(); err != nil {
+		return err
 	}
-	return err
-}
-
-func contains(dir, name string) bool { return dir == "/" || strings.HasPrefix(name+"/", dir+"/") }
-
-func (q *request) clearDestination(name string) error {
-	t := &q.transfer
-	if name != t.to { // another client writes into the copy
-		return syscall.ENOTEMPTY
+	changes := []change{{path: destination, name: true}}
+	if t.isMove {
+		changes = append(changes, change{path: q.path, name: true})
 	}
-	old, err := q.Files.Lstat(name)
-	switch {
+	if err := q.begin(changes...); err != nil {
+		return err
+	}
+	if err := t.locate(destination); err != nil {
+		return err
+	}
+	switch err := t.run(); {
+	case errors.Is(err, serve.ErrSourceRemains):
+		return refusal{http.StatusConflict, err.Error() +
+			"; do not repeat this MOVE, which would replace the destination by that part, but move its files singly"}
+	case errors.Is(err, syscall.EXDEV): // too many names
+		return refusal{http.StatusBadGateway, err.Error()}
+	case errors.Is(err, os.ErrExist) && !t.overwrite:
+		return errChanged
 	case err != nil:
 		return err
-	case inode(old) == inode(t.source):
-		return errOverlap
-	case !old.IsDir() && !t.source.IsDir():
-		return nil
 	}
-	aside := nameBeside(name)
-	if err := q.Files.Rename(name, aside); err != nil {
-		return err
+	if t.isMove {
+		q.locks.unlockTree(q.path)
 	}
-	t.aside = aside
-	if _, err = q.Files.Stat(q.path); isMissing(err) { // a symbolic link led into the destination
-		return errOverlap
+	q.locks.unlockBelow(destination) // its own lock stays, for an editor that saves by renaming
+	if t.old == nil {
+		q.out.WriteHeader(http.StatusCreated)
+	} else {
+		q.out.WriteHeader(http.StatusNoContent)
 	}
-	return err
+	return nil
 }
 
-// finishTransfer removes the old destination after a success, and restores it after a failure.
-func (q *request) finishTransfer(succeeded bool) (err error) {
-	t := q.transfer
+func (q *request) destination() (string, error) {
+	text := q.http.Header.Get("Destination")
+	u, err := url.Parse(text)
+	if err != nil || u.Path == "" {
+		return "", refusal{http.StatusBadRequest, "the header Destination is not valid"}
+	}
+	name, ok := q.pathOf(u)
 	switch {
-	case t.aside == "":
-	case succeeded:
-		err = q.Files.RemoveAll(t.aside)
-	default:
-		if t.made != nil {
-			err = q.Files.RemoveAll(t.to)
-		}
-		err = cmp.Or(err, q.Files.Rename2(t.aside, t.to, posixclient.RenameNoReplace))
+	case strings.ContainsAny(text, "#?"): // /photos/#1.jpg would replace /photos
+		return "", refusal{http.StatusBadRequest, "in the header Destination, write # as %23 and ? as %3F"}
+	case !q.isOwnHost(q.http, u):
+		return "", refusal{http.StatusBadGateway, "the destination is on another server; if this request came through " +
+			"a proxy, start the share with --trusted-proxy " + serve.Peer(q.http.RemoteAddr).String()}
+	case !ok:
+		return "", refusal{http.StatusBadGateway, "the destination is outside this share"}
+	case contains(q.path, name) || contains(name, q.path):
+		return "", errOverlap
 	}
-	if err != nil {
-		q.Log.Error("the old destination remains under another name", "destination", t.to, "name", t.aside, "error", err)
+	return name, nil
+}
+
+func (t *transfer) parseHeaders() (err error) {
+	overwrite := strings.ToUpper(cmp.Or(t.http.Header.Get("Overwrite"), "T"))
+	if overwrite != "T" && overwrite != "F" {
+		return refusal{http.StatusBadRequest, "the header Overwrite must be T or F"}
+	}
+	t.overwrite = overwrite == "T"
+	if t.deep, err = t.isDeep(); err != nil {
+		return err
+	}
+	if !t.isMove {
+		t.mtime, err = t.wantedMtime()
 	}
 	return err
 }
 
-// listForCopy returns the entries that the library is to copy. It copies symbolic links itself, as links, and leaves
-// out the copy, so that no COPY runs in a circle.
-func (q *request) listForCopy(dir string) (list []os.FileInfo, _ error) {
-	entries, err := q.Files.ReadDir(dir)
-	if err != nil {
-		return nil, err
+// locate finds both ends. If the source is a symbolic link, a MOVE takes the link and a COPY its target.
+func (t *transfer) locate(destination string) error {
+	if _, err := t.Files.Stat(t.path); err != nil { // a broken link counts as missing
+		return err
 	}
-	for _, e := range entries {
-		stat, err := e.Info()
-		switch {
-		case err != nil:
-		case e.Type() == os.ModeSymlink:
-			err = q.copyLink(path.Join(dir, e.Name()))
-		case (e.IsDir() || e.Type().IsRegular()) && inode(stat) != inode(q.transfer.made):
-			list = append(list, stat)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return list, nil
-}
-
-func (q *request) copyLink(name string) error {
-	target, err := q.Files.Readlink(name)
+	target, err := serve.RealPath(t.Files, t.path)
 	if err != nil {
 		return err
 	}
-	return q.Files.Symlink(target, q.transfer.to+strings.TrimPrefix(name, q.path))
+	t.from = target
+	if t.isMove {
+		if t.from, err = resolveParent(t.Files, t.path); err != nil {
+			return err
+		}
+	}
+	if t.source, err = t.Files.Lstat(t.from); err != nil {
+		return err
+	}
+	if _, err := t.Files.Stat(path.Dir(destination)); err != nil {
+		return inDirectory(err)
+	}
+	if t.to, err = resolveParent(t.Files, destination); err != nil {
+		return inDirectory(err)
+	}
+	t.old, err = t.Files.Lstat(t.to)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return inDirectory(err)
+	}
+	switch {
+	case t.isMove && t.source.IsDir() && !t.deep:
+		return refusal{http.StatusBadRequest, "a MOVE of a directory needs the depth infinity"}
+	case t.old == nil:
+		return nil
+	case !t.overwrite:
+		return errChanged
+	case contains(t.to, target), contains(t.to, t.from), contains(t.from, t.to), inode(t.old) == inode(t.source):
+		return errOverlap
+	}
+	return nil
 }

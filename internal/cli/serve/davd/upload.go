@@ -10,6 +10,7 @@ import (
 	"path"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -19,58 +20,116 @@ import (
 // uploadDepth is the number of pieces in flight. Each waits for a commit.
 const uploadDepth = 12
 
-// upload is a file that gets its name at Close, unless the request has failed. If the share dies before that, the
-// cluster frees the file.
+// mtimeHeader carries a file's modification time, as on ownCloud.
+const mtimeHeader = "X-OC-Mtime"
+
+// upload is a file that gets its name when it is complete. If the share dies before that, the cluster frees the file.
 type upload struct {
-	unsupported
-	q    *request
-	path string
-	file *posixclient.File
+	q          *request
+	path       string
+	mode       os.FileMode
+	mtime      *time.Time
+	replace    bool
+	isCopy     bool
+	properties []byte // of a copy's source
+	file       *posixclient.File
 }
 
-var _ io.ReaderFrom = (*upload)(nil)
-
-func (q *request) newUpload(name string, mode os.FileMode) (*upload, error) {
-	old, err := q.Files.Stat(name)
-	switch {
-	case isMissing(err):
-		err = nil
-	case err == nil && old.IsDir():
-		err = syscall.EISDIR
-	case err == nil:
-		err = q.Files.Access(name, unix.W_OK)
+func (q *request) put() error {
+	if q.http.Header.Get("Content-Range") != "" {
+		return refusal{http.StatusBadRequest, "a PUT must have the whole file"}
 	}
+	mtime, err := q.wantedMtime()
+	if err != nil {
+		return err
+	}
+	old, err := q.statIfExists(q.path)
+	if err != nil {
+		return err
+	}
+	if err := q.begin(change{path: q.path, name: old == nil}); err != nil {
+		return err
+	}
+	if old != nil && old.IsDir() {
+		return syscall.EISDIR
+	}
+	u := &upload{q: q, path: q.path, mode: 0o666, mtime: mtime,
+		replace: q.http.Header.Get("If-None-Match") != "*" && q.http.Header.Get("Overwrite") != "F"}
+	stat, err := u.run(q.http.Body)
+	if err != nil {
+		return err
+	}
+	q.out.Header().Set("ETag", etag(stat))
+	q.out.WriteHeader(http.StatusCreated)
+	return nil
+}
+
+// wantedMtime returns nil if the request names no time.
+func (q *request) wantedMtime() (*time.Time, error) {
+	text := q.http.Header.Get(mtimeHeader)
+	if text == "" {
+		return nil, nil
+	}
+	mtime, ok := parseTime(text)
+	if !ok {
+		return nil, refusal{http.StatusBadRequest, "the header " + mtimeHeader + " must have the seconds since 1970"}
+	}
+	return &mtime, nil
+}
+
+// run returns the new file's attributes.
+func (u *upload) run(content io.Reader) (_ os.FileInfo, err error) {
+	if u.replace {
+		if err := u.q.Files.Access(u.path, unix.W_OK); err != nil && !isMissing(err) {
+			return nil, err
+		}
+	}
+	if u.file, err = u.q.Files.Open(path.Dir(u.path), os.O_RDWR|posixclient.OpenTmpfile, u.mode); err != nil {
+		return nil, inDirectory(err)
+	}
+	defer func() { _ = u.file.Close() }() // all changes are durable already
+	w := u.q.buffers.NewWriter(u.file, uploadDepth)
+	_, err = io.CopyBuffer(io.NewOffsetWriter(w, 0), struct{ io.Reader }{content}, make([]byte, copyBytes))
+	if err := cmp.Or(err, w.Flush()); err != nil {
+		return nil, err
+	}
+	if u.mtime != nil {
+		if err := u.file.Chtimes(time.Now(), *u.mtime); err != nil {
+			return nil, err
+		}
+	}
+	stat, err := u.file.Stat()
 	if err != nil {
 		return nil, err
 	}
-	f, err := q.Files.Open(path.Dir(name), os.O_RDWR|posixclient.OpenTmpfile, mode)
-	return &upload{q: q, path: name, file: f}, err
-}
-
-// ReadFrom serves the library's io.Copy. Unlike Write, it sees that the source has failed.
-func (u *upload) ReadFrom(from io.Reader) (int64, error) {
-	w := u.q.buffers.NewWriter(u.file, uploadDepth)
-	n, err := io.CopyBuffer(io.NewOffsetWriter(w, 0), struct{ io.Reader }{from}, make([]byte, copyBytes))
-	u.q.failure = cmp.Or(u.q.failure, err, w.Flush())
-	return n, u.q.failure
-}
-
-func (u *upload) Stat() (os.FileInfo, error) {
-	stat, err := u.file.Stat()
-	u.q.failure = cmp.Or(u.q.failure, err)
-	return info{stat}, err
-}
-
-func (u *upload) Close() error {
-	if u.q.failure == nil {
-		u.q.failure = u.publish()
+	if err := u.setProperties(stat.Mode()); err != nil {
+		return nil, err
 	}
-	_ = u.file.Close() // all changes are durable already
-	return u.q.failure
+	if err := u.publish(); err != nil {
+		return nil, err
+	}
+	if u.mtime != nil {
+		u.q.out.Header().Set(mtimeHeader, "accepted")
+	}
+	return stat, nil
+}
+
+// setProperties makes the file writable meanwhile, as setxattr(2) demands.
+func (u *upload) setProperties(mode os.FileMode) error {
+	if u.properties == nil {
+		return nil
+	}
+	if err := u.file.Chmod(mode | 0o200); err != nil {
+		return err
+	}
+	if err := u.file.Setxattr(propertiesAttr, u.properties, 0); err != nil {
+		return err
+	}
+	return u.file.Chmod(mode)
 }
 
 func (u *upload) publish() error {
-	if u.q.http.Method == http.MethodPut { // a mount may have changed the file during the upload
+	if !u.isCopy { // a mount may have changed the file during the upload
 		if err := u.q.checkConditions(); err != nil {
 			return err
 		}
@@ -78,9 +137,7 @@ func (u *upload) publish() error {
 	switch err := u.file.Link(u.path); {
 	case !errors.Is(err, os.ErrExist):
 		return err
-	case u.q.http.Method == "LOCK":
-		return nil
-	case !u.q.mayReplace():
+	case !u.replace:
 		return errChanged
 	}
 	if err := u.inherit(); err != nil && !isMissing(err) {
@@ -97,14 +154,10 @@ func (u *upload) publish() error {
 	return err
 }
 
-func (q *request) mayReplace() bool {
-	return q.http.Header.Get("If-None-Match") != "*" && q.http.Header.Get("Overwrite") != "F"
-}
-
 // inherit copies the old file's permissions and user attributes, and its owner and group where that is allowed.
 func (u *upload) inherit() error {
 	old, err := u.q.Files.Stat(u.path)
-	if err != nil {
+	if err != nil || old.IsDir() { // a link to a directory has nothing to pass on
 		return err
 	}
 	names, err := u.q.Files.Listxattr(u.path)
@@ -113,6 +166,9 @@ func (u *upload) inherit() error {
 	}
 	for _, name := range names {
 		if !strings.HasPrefix(name, "user.") && name != "system.posix_acl_access" {
+			continue
+		}
+		if u.isCopy && name == propertiesAttr {
 			continue
 		}
 		value, err := u.q.Files.Getxattr(u.path, name)
@@ -129,5 +185,10 @@ func (u *upload) inherit() error {
 	return u.file.Chmod(old.Mode().Perm())
 }
 
-// nameBeside returns an unused name in the directory of name.
-func nameBeside(name string) string { return path.Join(path.Dir(name), ".dfs-webdav-"+rand.Text()) }
+// nameBeside returns an unused name in the directory of name. It ends with the old name, for whoever finds it after
+// a crash.
+func nameBeside(name string) string {
+	const nameBytesMax = 255
+	beside := ".dfs-webdav-" + rand.Text() + "-" + path.Base(name)
+	return path.Join(path.Dir(name), beside[:min(len(beside), nameBytesMax)])
+}

@@ -28,6 +28,11 @@ func attrOf(a fs.Attr) p9.Attr {
 }
 
 func (f *file) GetAttr(p9.AttrMask) (p9.QID, p9.AttrMask, p9.Attr, error) {
+	if isOpen, _ := f.opens.state(f.ino); !isOpen {
+		if err := f.checkInside(); err != nil {
+			return p9.QID{}, p9.AttrMask{}, p9.Attr{}, errno(err)
+		}
+	}
 	e, err := f.Files.GetAttr(f.ctx, f.Caller, f.ino)
 	return qid(f.ino, e.Attr.Mode), basicAttrs, attrOf(e.Attr), errno(err)
 }
@@ -44,10 +49,14 @@ func (f *file) SetAttr(has p9.SetAttrMask, a p9.SetAttr) error {
 	if f.writes {
 		handle = f.handle
 	}
-	return f.change(func() error {
+	apply := func() error {
 		_, err := f.Files.SetAttr(f.ctx, f.Caller, f.ino, handle, set)
 		return err
-	})
+	}
+	if _, writes := f.opens.state(f.ino); writes {
+		return f.change(apply)
+	}
+	return f.change(apply, f)
 }
 
 func optional[T any](present bool, value T) *T {

@@ -24,6 +24,8 @@ type file struct {
 	*connection
 	ino    fs.Ino
 	isDir  bool
+	parent fs.Ino // with name, where the client found it
+	name   string
 	handle fs.Handle // 0 until it is open
 	writes bool
 
@@ -38,6 +40,9 @@ func (f *file) Open(flags p9.OpenFlags) (_ p9.QID, _ uint32, err error) {
 	if f.ReadOnly && (f.writes || flags&syscall.O_TRUNC != 0) {
 		return p9.QID{}, 0, linux.EROFS
 	}
+	if err := f.checkInside(); err != nil {
+		return p9.QID{}, 0, errno(err)
+	}
 	var handle fs.Handle
 	mode := uint32(syscall.S_IFREG)
 	if f.isDir {
@@ -48,17 +53,21 @@ func (f *file) Open(flags p9.OpenFlags) (_ p9.QID, _ uint32, err error) {
 	}
 	if err == nil {
 		f.handle = handle
+		f.opens.add(f, 1)
 	}
 	return qid(f.ino, mode), 0, errno(err)
 }
 
 func (f *file) Create(name string, flags p9.OpenFlags, mode p9.FileMode, _ p9.UID, _ p9.GID) (p9.File, p9.QID, uint32, error) {
-	made := &file{connection: f.connection, writes: flags.Mode() != p9.ReadOnly}
+	made := &file{connection: f.connection, parent: f.ino, name: name, writes: flags.Mode() != p9.ReadOnly}
 	id, err := f.makeNode(func() (e fs.Entry, err error) {
 		e, made.handle, _, err = f.Files.Create(f.ctx, f.Caller, f.ino, name, uint32(mode), uint32(flags&(openFlags|syscall.O_EXCL)))
 		return e, err
 	})
 	made.ino = fs.Ino(id.Path)
+	if err == nil {
+		f.opens.add(made, 1)
+	}
 	return made, id, 0, err
 }
 
@@ -114,6 +123,7 @@ func (f *file) Close() error {
 	case f.isDir:
 		return errno(f.Files.ReleaseDir(ctx, f.handle))
 	}
+	f.opens.add(f, -1)
 	for owner := range f.lockOwners {
 		_ = f.Files.Flush(ctx, f.handle, owner) // it fails if the locks are lost already
 	}

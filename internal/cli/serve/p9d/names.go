@@ -13,7 +13,7 @@ import (
 
 func (f *file) Walk(names []string) ([]p9.QID, p9.File, error) {
 	if len(names) == 0 {
-		return nil, &file{connection: f.connection, ino: f.ino, isDir: f.isDir}, nil
+		return nil, &file{connection: f.connection, ino: f.ino, isDir: f.isDir, parent: f.parent, name: f.name}, nil
 	}
 	ids, child, _, _, err := f.WalkGetAttr(names)
 	return ids, child, err
@@ -24,12 +24,19 @@ func (f *file) WalkGetAttr(names []string) ([]p9.QID, p9.File, p9.AttrMask, p9.A
 	if len(names) != 1 {
 		return nil, nil, p9.AttrMask{}, p9.Attr{}, linux.ENOSYS
 	}
+	if err := f.checkInside(); err != nil {
+		return nil, nil, p9.AttrMask{}, p9.Attr{}, errno(err)
+	}
 	e, err := f.Files.Lookup(f.ctx, f.Caller, f.ino, names[0])
-	child := &file{connection: f.connection, ino: e.Attr.Ino, isDir: e.Attr.Mode&syscall.S_IFMT == syscall.S_IFDIR}
+	child := &file{connection: f.connection, ino: e.Attr.Ino, isDir: e.Attr.Mode&syscall.S_IFMT == syscall.S_IFDIR,
+		parent: f.ino, name: names[0]}
 	return []p9.QID{qid(e.Attr.Ino, e.Attr.Mode)}, child, basicAttrs, attrOf(e.Attr), errno(err)
 }
 
 func (f *file) Readdir(cookie uint64, bytesMax uint32) (list p9.Dirents, _ error) {
+	if err := f.checkInside(); err != nil {
+		return nil, errno(err)
+	}
 	const entryBytes = 24 // without the name
 	room := int(min(bytesMax, messageBytesMax))
 	err := f.Files.ReadDir(f.ctx, f.handle, cookie, false, func(e fs.DirEntry) bool {
@@ -44,6 +51,9 @@ func (f *file) Readdir(cookie uint64, bytesMax uint32) (list p9.Dirents, _ error
 }
 
 func (f *file) Readlink() (string, error) {
+	if err := f.checkInside(); err != nil {
+		return "", errno(err)
+	}
 	target, err := f.Files.Readlink(f.ctx, f.Caller, f.ino)
 	return target, errno(err)
 }
@@ -53,7 +63,7 @@ func (f *file) makeNode(do func() (fs.Entry, error)) (id p9.QID, err error) {
 		e, err := do()
 		id = qid(e.Attr.Ino, e.Attr.Mode)
 		return err
-	})
+	}, f)
 	return id, err
 }
 
@@ -72,12 +82,17 @@ func (f *file) Mknod(name string, mode p9.FileMode, major, minor uint32, _ p9.UI
 }
 
 func (f *file) Link(target p9.File, name string) error {
-	_, err := f.makeNode(func() (fs.Entry, error) { return f.Files.Link(f.ctx, f.Caller, target.(*file).ino, f.ino, name) })
-	return err
+	linked := target.(*file)
+	return f.change(func() error {
+		_, err := f.Files.Link(f.ctx, f.Caller, linked.ino, f.ino, name)
+		return err
+	}, f, linked)
 }
 
+// RenameAt passes EXDEV on, because the client is a mount, on which programs copy by themselves.
 func (f *file) RenameAt(name string, dir p9.File, newName string) error {
-	return f.change(func() error { return f.Files.Rename(f.ctx, f.Caller, f.ino, name, dir.(*file).ino, newName, 0) })
+	to := dir.(*file)
+	return f.change(func() error { return f.Files.Rename(f.ctx, f.Caller, f.ino, name, to.ino, newName, 0) }, f, to)
 }
 
 // UnlinkAt also serves Tremove, for which the library passes no flags even for a directory.
@@ -89,10 +104,11 @@ func (f *file) UnlinkAt(name string, flags uint32) error {
 			}
 		}
 		return f.Files.Rmdir(f.ctx, f.Caller, f.ino, name)
-	})
+	}, f)
 }
 
 // Rename is for clients. The library's server calls RenameAt.
 func (*file) Rename(p9.File, string) error { return linux.ENOSYS }
 
-func (*file) Renamed(p9.File, string) {}
+// Renamed runs under the library's rename lock, which excludes all calls that read the name.
+func (f *file) Renamed(dir p9.File, name string) { f.parent, f.name = dir.(*file).ino, name }

@@ -1,7 +1,7 @@
 // Package p9d serves 9P2000.L with hugelgupf/p9. It authenticates nobody, and ignores the user that a client names.
 //
 // Every change is durable and visible everywhere at its reply. A fid names an inode. Clients resolve symbolic links
-// themselves and the library refuses "..", so no walk leaves the share.
+// themselves and the library refuses "..", so no walk leaves the share. inside.go deals with files that are moved out.
 package p9d
 
 import (
@@ -18,7 +18,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/cli/serve"
-	"dfs/internal/fileserver/seam"
+	"dfs/internal/fileserver/router"
 )
 
 // Message types.
@@ -36,7 +36,7 @@ const (
 
 // Server is a 9P share.
 type Server struct {
-	Files    seam.FileSystem
+	Files    *router.Router
 	Caller   *fs.Caller
 	ReadOnly bool
 }
@@ -59,10 +59,12 @@ type connection struct {
 	ctx      context.Context
 	conn     net.Conn
 	lockSeed maphash.Seed
+	opens    openFiles
 }
 
 // Attach lifts the deadline, because a kernel's mount cannot reconnect.
 func (c *connection) Attach() (p9.File, error) {
+	serve.LoggedIn(c.conn)
 	return &file{connection: c, ino: fs.RootIno, isDir: true}, c.conn.SetDeadline(time.Time{})
 }
 
@@ -100,10 +102,15 @@ func errno(err error) error {
 	return linux.Errno(errors.Errno(err))
 }
 
-// change runs do unless the share is read-only.
-func (c *connection) change(do func() error) error {
+// change runs do unless the share is read-only, or one of the files has left it.
+func (c *connection) change(do func() error, files ...*file) error {
 	if c.ReadOnly {
 		return linux.EROFS
+	}
+	for _, f := range files {
+		if err := f.checkInside(); err != nil {
+			return errno(err)
+		}
 	}
 	return errno(do())
 }

@@ -34,7 +34,7 @@ func (s *session) setstat(r *sftp.Request) (err error) {
 	if attrs == nil {
 		return sftp.ErrSSHFxBadMessage
 	}
-	var target attrSetter = namedFile{s.Files, r.Filepath}
+	var target attrSetter = namedFile{s.Files, s.paths.first}
 	if s.subject != nil { // after a lost write, the final size and time would make the file look complete
 		target, err = s.subject, s.subject.writer.Flush()
 	}

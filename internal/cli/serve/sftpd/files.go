@@ -18,6 +18,7 @@ var (
 	_ sftp.OpenFileWriter       = (*session)(nil)
 	_ sftp.PosixRenameFileCmder = (*session)(nil)
 	_ sftp.StatVFSFileCmder     = (*session)(nil)
+	_ sftp.RealPathFileLister   = (*session)(nil)
 	_ sftp.LstatFileLister      = (*session)(nil)
 	_ sftp.ReadlinkFileLister   = (*session)(nil)
 )
@@ -78,7 +79,7 @@ func refusal(err error) error {
 	switch {
 	case errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS):
 		return sftp.ErrSSHFxPermissionDenied
-	case errors.Is(err, syscall.ENOTDIR):
+	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.ELOOP), errors.Is(err, os.ErrNotExist):
 		return sftp.ErrSSHFxNoSuchFile
 	}
 	return err
@@ -98,8 +99,8 @@ func (s *session) open(path string, flags int, mode os.FileMode) (*file, error) 
 	return s.opened, nil
 }
 
-func (s *session) Fileread(r *sftp.Request) (io.ReaderAt, error) {
-	return s.open(r.Filepath, os.O_RDONLY, 0)
+func (s *session) Fileread(*sftp.Request) (io.ReaderAt, error) {
+	return s.open(s.paths.first, os.O_RDONLY, 0)
 }
 
 func (s *session) Filewrite(r *sftp.Request) (io.WriterAt, error) { return s.OpenFile(r) }
@@ -122,7 +123,7 @@ func (s *session) OpenFile(r *sftp.Request) (sftp.WriterAtReaderAt, error) {
 	if attrs := r.Attributes(); attrs != nil && r.AttrFlags().Permissions {
 		mode = attrs.FileMode()
 	}
-	return s.open(r.Filepath, flags, mode)
+	return s.open(s.paths.first, flags, mode)
 }
 
 func (s *session) Filecmd(r *sftp.Request) error {
@@ -134,19 +135,19 @@ func (s *session) Filecmd(r *sftp.Request) error {
 	case "Setstat":
 		err = s.setstat(r)
 	case "Rename":
-		err = s.Files.Rename2(r.Filepath, r.Target, posixclient.RenameNoReplace)
+		err = s.move(posixclient.RenameNoReplace)
 	case "PosixRename":
-		err = s.Files.Rename(r.Filepath, r.Target)
+		err = s.move(0)
 	case "Mkdir":
-		err = s.Files.Mkdir(r.Filepath, dirMode(s.dirAttrs))
+		err = s.Files.Mkdir(s.paths.first, dirMode(s.dirAttrs))
 	case "Rmdir":
-		err = s.Files.Rmdir(r.Filepath)
+		err = s.Files.Rmdir(s.paths.first)
 	case "Remove":
-		err = s.Files.Unlink(r.Filepath)
+		err = s.Files.Unlink(s.paths.first)
 	case "Link":
-		err = s.Files.Link(r.Filepath, r.Target)
+		err = s.Files.Link(s.paths.first, s.paths.second)
 	case "Symlink":
-		err = s.Files.Symlink(r.Filepath, r.Target)
+		err = s.Files.Symlink(r.Filepath, s.paths.second) // the library leaves the target as it is
 	default:
 		err = sftp.ErrSSHFxOpUnsupported
 	}
@@ -155,11 +156,22 @@ func (s *session) Filecmd(r *sftp.Request) error {
 
 func (s *session) PosixRename(r *sftp.Request) error { return s.Filecmd(r) }
 
-func (s *session) Readlink(path string) (string, error) { return s.Files.Readlink(path) }
+func (s *session) move(flags uint32) error {
+	err := s.mover.Move(s.ctx, s.Files, s.paths.first, s.paths.second, flags)
+	if err != nil { // OpenSSH's clients show only "Failure"
+		s.Log.Warn("rename failed", "error", err)
+	}
+	return err
+}
 
-func (s *session) StatVFS(r *sftp.Request) (*sftp.StatVFS, error) {
+func (s *session) Readlink(string) (string, error) {
+	target, err := s.Files.Readlink(s.paths.first)
+	return target, refusal(err)
+}
+
+func (s *session) StatVFS(*sftp.Request) (*sftp.StatVFS, error) {
 	const blockBytes, readOnlyFlag = 4096, 1
-	u, err := s.Files.StatFSAt(r.Filepath)
+	u, err := s.Files.StatFSAt(s.paths.first)
 	stat := &sftp.StatVFS{Bsize: blockBytes, Frsize: blockBytes, Namemax: 255,
 		Blocks: u.Total / blockBytes, Bfree: u.Free / blockBytes, Bavail: u.Available / blockBytes}
 	if s.ReadOnly {
@@ -171,15 +183,15 @@ func (s *session) StatVFS(r *sftp.Request) (*sftp.StatVFS, error) {
 func (s *session) Filelist(r *sftp.Request) (sftp.ListerAt, error) {
 	switch {
 	case r.Method == "List":
-		return s.open(r.Filepath, os.O_RDONLY|posixclient.OpenDirectory, 0)
+		return s.open(s.paths.first, os.O_RDONLY|posixclient.OpenDirectory, 0)
 	case s.subject != nil:
 		return listOne(s.subject.Stat())
 	}
-	return listOne(s.Files.Stat(r.Filepath))
+	return listOne(s.Files.Stat(s.paths.first))
 }
 
-func (s *session) Lstat(r *sftp.Request) (sftp.ListerAt, error) {
-	return listOne(s.Files.Lstat(r.Filepath))
+func (s *session) Lstat(*sftp.Request) (sftp.ListerAt, error) {
+	return listOne(s.Files.Lstat(s.paths.first))
 }
 
 // statResult is a list of one file.

@@ -1,18 +1,13 @@
 package sftpd
 
 import (
-	"crypto/ed25519"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
 
-	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/cli/serve"
 )
 
@@ -46,32 +41,4 @@ func ReadKeys(path string) (fingerprints []string, err error) {
 		return nil
 	})
 	return fingerprints, err
-}
-
-// hostKey reads the server's key, which it makes at the first start.
-func hostKey(path string) (ssh.Signer, error) {
-	data, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) {
-		data, err = makeHostKey(path)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return ssh.ParsePrivateKey(data)
-}
-
-func makeHostKey(path string) ([]byte, error) {
-	_, key, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		return nil, err
-	}
-	block, err := ssh.MarshalPrivateKey(key, "")
-	if err != nil {
-		return nil, err
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, err
-	}
-	data := pem.EncodeToMemory(block)
-	return data, durable.Replace(path, data, 0o600)
 }

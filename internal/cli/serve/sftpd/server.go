@@ -27,7 +27,7 @@ type Options struct {
 	Files          *posixclient.Client
 	ReadOnly       bool
 	AuthorizedKeys string // a file, which is read at each login
-	HostKey        string // a file, which is made if it is missing
+	HostKey        string // a file, which is made with those of the other key types if it is missing
 	Log            *slog.Logger
 }
 
@@ -36,22 +36,20 @@ type Server struct {
 	opt     Options
 	config  ssh.ServerConfig
 	buffers *serve.Buffers
+	mover   serve.Mover
 }
 
-// New reads or makes the host key.
+// New reads or makes the host keys.
 func New(opt Options) (*Server, error) {
-	key, err := hostKey(opt.HostKey)
-	if err != nil {
-		return nil, fmt.Errorf("the host key %s: %w; name another file with --host-key", opt.HostKey, err)
-	}
-	opt.Log.Info("host key", "file", opt.HostKey, "fingerprint", ssh.FingerprintSHA256(key.PublicKey()))
 	s := &Server{opt: opt, buffers: serve.NewBuffers()}
 	safe := ssh.SupportedAlgorithms()
 	s.config.KeyExchanges, s.config.MACs, s.config.PublicKeyAuthAlgorithms = safe.KeyExchanges, safe.MACs, safe.PublicKeyAuths
 	// OpenSSH prefers ChaCha20 if it is offered, for which x/crypto has no assembly on amd64.
 	s.config.Ciphers = []string{ssh.CipherAES128GCM, ssh.CipherAES256GCM, ssh.CipherAES128CTR, ssh.CipherAES256CTR}
 	s.config.PublicKeyCallback = s.checkKey
-	s.config.AddHostKey(key)
+	if err := s.addHostKeys(); err != nil {
+		return nil, err
+	}
 	return s, nil
 }
 
@@ -75,10 +73,12 @@ func (s *Server) serveConn(ctx context.Context, conn net.Conn) {
 		s.opt.Log.Warn("login failed", "from", conn.RemoteAddr().String(), "error", err)
 		return
 	}
+	serve.LoggedIn(conn)
+	_ = conn.SetDeadline(time.Time{})
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go ssh.DiscardRequests(requests)
-	go keepAlive(ctx, conn, secure)
+	go keepAlive(ctx, secure)
 	var sessions errgroup.Group
 	sessions.SetLimit(sessionsMax)
 	for offer := range channels {
@@ -91,10 +91,11 @@ func (s *Server) serveConn(ctx context.Context, conn net.Conn) {
 	_ = sessions.Wait() // the errors are those of a closed connection
 }
 
-// keepAlive extends the deadline while the client replies to probes, so that an idle sshfs mount stays.
-func keepAlive(ctx context.Context, conn net.Conn, secure ssh.Conn) {
+// keepAlive probes the client, and waits for each reply without a limit: a paused client reads nothing. TCP finds a
+// machine that is gone. It resends a probe for about 15 minutes, while its own keep-alive would give up after 150 s.
+func keepAlive(ctx context.Context, secure ssh.Conn) {
 	const probeEvery = 30 * time.Second
-	for conn.SetDeadline(time.Now().Add(probeEvery+serve.SilenceMax)) == nil {
+	for {
 		select {
 		case <-ctx.Done():
 			return

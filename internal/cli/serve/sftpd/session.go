@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"syscall"
 
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
@@ -17,12 +18,23 @@ import (
 const (
 	typeInit          = 1
 	typeVersion       = 2
+	typeOpen          = 3
 	typeClose         = 4
 	typeRead          = 5
 	typeWrite         = 6
+	typeLstat         = 7
 	typeFstat         = 8
+	typeSetstat       = 9
 	typeFsetstat      = 10
+	typeOpendir       = 11
+	typeRemove        = 13
 	typeMkdir         = 14
+	typeRmdir         = 15
+	typeRealpath      = 16
+	typeStat          = 17
+	typeRename        = 18
+	typeReadlink      = 19
+	typeSymlink       = 20
 	typeStatus        = 101
 	typeHandle        = 102
 	typeExtended      = 200
@@ -42,24 +54,29 @@ const (
 //   - It runs writes out of order, and lets other requests overtake them.
 //   - It lacks the extensions fsync and limits, and drops the mode of a new directory.
 //   - It turns fstat and fsetstat into calls by path, which reach another file after a rename.
+//   - It removes ".." from paths without regard to symbolic links.
 //
 // The fields need no lock, because every request but a read runs alone.
 type session struct {
 	Options
+	ctx     context.Context
 	buffers *serve.Buffers
+	mover   *serve.Mover
 
 	handles  map[string]*file
-	opened   *file  // the file whose handle the next reply has
-	subject  *file  // the file of the running fstat or fsetstat
-	dirAttrs []byte // the attributes of the running mkdir
-	previous byte   // the type of the last request
+	opened   *file        // the file whose handle the next reply has
+	subject  *file        // the file of the running fstat or fsetstat
+	paths    requestPaths // of the running request
+	dirAttrs []byte       // the attributes of the running mkdir
+	previous byte         // the type of the last request
 
 	written []*file // the files that may hold gathered writes; no two have the same inode
 }
 
 func (s *Server) serveSession(ctx context.Context, channel io.ReadWriteCloser) {
-	h := &session{Options: s.opt, buffers: s.buffers, handles: map[string]*file{}}
-	gate, _ := serve.NewGate(ctx, channel, h)
+	h := &session{Options: s.opt, buffers: s.buffers, mover: &s.mover, handles: map[string]*file{}}
+	var gate *serve.Gate
+	gate, h.ctx = serve.NewGate(ctx, channel, h)
 	handlers := sftp.Handlers{FileGet: h, FilePut: h, FileCmd: h, FileList: h}
 	err := sftp.NewRequestServer(gate, handlers, sftp.WithRSMaxTxPacket(dataBytesMax)).Serve()
 	if !errors.Is(err, io.EOF) && ctx.Err() == nil {
@@ -78,6 +95,11 @@ func (s *session) Request(g *serve.Gate, head []byte) ([]byte, error) {
 	if err := s.awaitTurn(g, kind, rest); err != nil {
 		return nil, err
 	}
+	paths, ok := cutPaths(kind, head[headerBytes:])
+	if !ok {
+		return status(id, syscall.ENAMETOOLONG), nil
+	}
+	s.paths = paths
 	switch f := s.handles[operand]; kind {
 	case typeInit:
 		return version(), nil
@@ -185,7 +207,7 @@ func packet(kind byte, id uint32, body []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(append(p, kind), id), body...)
 }
 
-// cutString splits off an SSH string. Both results are empty if the string is incomplete.
+// cutString splits off an SSH string. If the string is incomplete, s is empty and rest is nil.
 func cutString(b []byte) (s string, rest []byte) {
 	if len(b) < 4 {
 		return "", nil
