@@ -20,11 +20,14 @@ import (
 
 // backupFlags are the flags of dfs backup.
 type backupFlags struct {
-	options    backup.Options
-	recipients []string
-	since      string
-	json       bool
+	options      backup.Options
+	recipients   []string
+	since        string
+	json         bool
+	allowForeign bool
 }
+
+const allowForeignUsage = "accept a repository with the backups of another file system; they all stay"
 
 // backupReport is the output of dfs backup --json.
 type backupReport struct {
@@ -61,6 +64,7 @@ stopped.`,
 	flags.StringArrayVarP(&f.recipients, "recipient", "r", nil, "encrypt to this age public `KEY`; may be repeated")
 	flags.BoolVar(&f.options.NoEncryption, "no-encryption", false, "with --full: stop encrypting a chain")
 	flags.BoolVar(&f.options.Moved, "moved", false, "accept that a chain is on another mount point than last time")
+	flags.BoolVar(&f.allowForeign, "allow-foreign", false, allowForeignUsage)
 	flags.StringVar(&f.since, "since", "", "with -: write only the changes since this snapshot")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON (with -: to standard error)")
 	c.PreRunE = func(c *cobra.Command, args []string) error { return f.check(c, args[len(args)-1]) }
@@ -113,7 +117,10 @@ func (f *backupFlags) run(ctx context.Context, o *operator) error {
 	if err != nil {
 		return err
 	}
-	return f.print(o, result, 0, time.Since(start))
+	if err := f.print(o, result, 0, time.Since(start)); err != nil || !result.Incomplete {
+		return err
+	}
+	return backup.ErrIncomplete(result.Number)
 }
 
 func (f *backupFlags) print(o *operator, result backup.Result, refreshed uint64, took time.Duration) error {

@@ -42,9 +42,10 @@ func newBackupJobCommand() *cobra.Command {
 // jobFlags are the flags of dfs backup job add.
 type jobFlags struct {
 	*targetFlags
-	job   admin.BackupJob
-	every time.Duration
-	keep  *prune.Retention
+	job      admin.BackupJob
+	every    time.Duration
+	keep     *prune.Retention
+	readBack string
 }
 
 func newJobAddCommand() *cobra.Command {
@@ -58,6 +59,8 @@ Repeat the command with the same NAME and TARGET to change the settings, the cre
 	f := &jobFlags{targetFlags: addTargetFlags(c), keep: addRetentionFlags(c)}
 	durationVar(c.Flags(), &f.every, "every", 24*time.Hour, "the time between two backups, such as 6h or 1d")
 	c.Flags().StringVar(&f.job.At, "at", "", "the time of day on the node, as `HH:MM` (default: start now)")
+	c.Flags().StringVar(&f.readBack, "read-back", "all", "the `PACKS` to download and verify: all (in turn), new or none")
+	c.Flags().BoolVar(&f.job.AllowForeign, "allow-foreign", false, allowForeignUsage)
 	c.Flags().StringVar(&f.job.Node, "node", "", "the member that runs the job (default: the one on this machine)")
 	return refuseNonPaths(operate(c, 2, nil, f.add))
 }
@@ -72,6 +75,11 @@ func (f *jobFlags) complete(name, text string) (target.Address, error) {
 	j.Name, j.Target, j.EverySeconds, j.Keep = name, text, int64(f.every/time.Second), backupjob.Retention(*f.keep)
 	if slices.ContainsFunc([]string{"keep", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly"}, changed) {
 		err = cmp.Or(err, f.keep.Validate())
+	}
+	if f.readBack == "" {
+		err = stderrors.New("the word after --read-back is empty")
+	} else if f.readBack != "all" {
+		j.ReadBack = backupjob.ReadBack(f.readBack)
 	}
 	if changed("at") && j.At == "" {
 		err = stderrors.New("the time after --at is empty")
@@ -99,6 +107,10 @@ func (f *jobFlags) add(ctx context.Context, o *operator) error {
 	}
 	o.printf("node %s runs job %s %s, next at %s; to try it now: dfs backup job run %[2]s%[5]s\n",
 		j.Node, j.Name, jobSchedule(j), jobTime(j.Due), o.clusterArguments(f.command))
+	if !j.Guarded {
+		o.notice("warning: node " + j.Node + " is older than this command. It ignores --read-back, and prunes the " +
+			"backups of any file system in the target. Upgrade it, and repeat this command")
+	}
 	if j.Keep == (backupjob.Retention{}) {
 		o.notice("the job keeps every backup; to bound the repository, repeat this command with --keep-daily 30")
 	}
@@ -109,7 +121,11 @@ func (f *jobFlags) add(ctx context.Context, o *operator) error {
 }
 
 func runJob(ctx context.Context, o *operator) error {
-	switch j, err := o.client.RunBackupJob(ctx, o.operands[0]); {
+	j, err := o.client.RunBackupJob(ctx, o.operands[0])
+	if err == nil && j.Doubt != "" {
+		o.notice("warning: " + j.Doubt)
+	}
+	switch {
 	case err != nil:
 		return err
 	case j.Error != "":
@@ -117,6 +133,9 @@ func runJob(ctx context.Context, o *operator) error {
 	case j.Damage != "":
 		return errors.New(errors.KindCorrupt, "job %s has found damage: %s. Run it again to repair the current data",
 			j.Name, j.Damage)
+	case j.ReadBack == backupjob.ReadBackNone:
+		o.printf("job %s has made a backup, and has not read it back; the next is due at %s\n", j.Name, jobTime(j.Due))
+		return nil
 	default:
 		o.printf("job %s has made a good backup; the next is due at %s\n", j.Name, jobTime(j.Due))
 		return nil
@@ -130,11 +149,15 @@ func removeJob(ctx context.Context, o *operator) error {
 
 func showJobs(o *operator, jobs []admin.BackupJob) {
 	table("NAME\tNODE\tSTATE\tLAST GOOD\tDUE\tSCHEDULE\tTARGET", func(j admin.BackupJob) string {
-		return strings.Join([]string{j.Name, j.Node, j.State(time.Now()), jobTime(j.LastGood), jobTime(j.Due),
+		last := jobTime(j.LastGood)
+		if j.ReadBack == backupjob.ReadBackNone && !j.LastGood.IsZero() {
+			last += " (not read back)"
+		}
+		return strings.Join([]string{j.Name, j.Node, j.State(time.Now()), last, jobTime(j.Due),
 			jobSchedule(j), escape.Name(j.Target)}, "\t")
 	})(o, jobs)
 	for _, j := range jobs {
-		if problem := cmp.Or(j.Error, j.Damage); problem != "" {
+		if problem := cmp.Or(j.Error, j.Damage, j.Doubt); problem != "" {
 			o.printf("job %s: %s\n", j.Name, problem)
 		}
 	}
@@ -142,7 +165,8 @@ func showJobs(o *operator, jobs []admin.BackupJob) {
 
 func (o *operator) printJobStatus(jobs []admin.BackupJob) {
 	for _, j := range jobs {
-		o.printf("backup job %s: %s; last good backup: %s\n", j.Name, j.State(time.Now()), jobTime(j.LastGood))
+		o.printf("backup job %s: %s; last %s backup: %s\n", j.Name, j.State(time.Now()), backupjob.Quality(j),
+			jobTime(j.LastGood))
 	}
 }
 

@@ -28,6 +28,8 @@ import (
 
 // backupRow is one backup in the output of dfs backup ls --json.
 type backupRow struct {
+	incomplete bool
+
 	Number    int       `json:"number"`
 	File      string    `json:"file"`
 	Bytes     int64     `json:"bytes"`
@@ -53,6 +55,9 @@ func rowOf(e *backup.Entry) backupRow {
 	}
 	if e.Err != nil {
 		row.Error = e.Err.Error()
+	} else if e.Incomplete {
+		row.Error = backup.ErrIncomplete(e.Number).Error()
+		row.incomplete = true
 	}
 	return row
 }
@@ -60,6 +65,8 @@ func rowOf(e *backup.Entry) backupRow {
 func (r backupRow) line() string {
 	kind := "full"
 	switch {
+	case r.incomplete:
+		kind = "incomplete"
 	case r.Error != "":
 		kind = "unusable"
 	case !r.Full:
@@ -154,12 +161,17 @@ needed; with --identity, the command also checks that the key opens the backups.
 
 func (o *operator) verify(ctx context.Context, name string, source backup.Source, d *archive.Decoder) error {
 	good, err := backup.Verify(ctx, source, d, o.reporter("verifying"))
+	state := "intact"
+	if name != standardStream && backup.IsMarked(name) {
+		state = "undamaged, but incomplete"
+	}
 	for _, v := range good {
 		note := ""
 		if !v.Decoded {
 			note = " (not decrypted: no --identity)"
 		}
-		o.printf("%s: the %s backup of snapshot %s is intact%s\n", name, backupKind(v.Header), escape.Name(v.Header.Name), note)
+		o.printf("%s: the %s backup of snapshot %s is %s%s\n",
+			name, backupKind(v.Header), escape.Name(v.Header.Name), state, note)
 	}
 	return err
 }
@@ -192,6 +204,9 @@ func (o *operator) verifyDirectory(ctx context.Context, dir string, d *archive.D
 		return errors.New(errors.KindCorrupt, "%d of %d backups cannot be restored; dfs backup --full starts a new chain",
 			len(bad), len(listing.Entries))
 	}
+	if newest := listing.Entries[len(listing.Entries)-1]; newest.Incomplete {
+		return backup.ErrIncomplete(newest.Number)
+	}
 	return nil
 }
 
@@ -200,6 +215,7 @@ func newBackupPruneCommand() *cobra.Command {
 		Use: "prune --keep N TARGET", Short: "remove old backups",
 		Long: `Remove the backups that no --keep flag selects. Only days, weeks, months and years that have a backup
 count. Nothing is removed from a repository unless its newest backup is whole. No key is needed.
+If a repository holds several file systems, the flags apply to each alone.
 
 A chain takes only --keep, and its old backups can go only after dfs backup --full. The backups to
 keep are read first. A damaged one does not count, so an older one stays, and the exit code is 1.`,
@@ -208,19 +224,29 @@ keep are read first. A damaged one does not count, so an older one stays, and th
 	keep := addRetentionFlags(c)
 	dryRun := c.Flags().BoolP("dry-run", "n", false, "only print what would be removed")
 	newDecoder := addIdentityFlag(c)
-	c.PreRunE = func(c *cobra.Command, _ []string) error { return usage(c, keep.Validate()) }
+	var options prune.Options
+	c.Flags().UintSliceVar(&options.Forget, "forget", nil, "remove the backups with these `NUMBERS`, such as 3,4")
+	c.Flags().BoolVar(&options.Leftovers, "leftovers", false, "confirm that every backup is listed; remove what none needs")
+	c.Flags().BoolVar(&options.NoReadBack, "no-read-back", false, "check only the sizes of the newest backup's packs")
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		options.Keep, options.DryRun = *keep, *dryRun
+		return usage(c, options.Validate())
+	}
 	onRepository := func(ctx context.Context, o *operator, r *repo.Repository) error {
 		if c.Flags().Changed("identity") {
 			if _, _, err := openBackup(ctx, r, "", newDecoder); err != nil {
 				return err
 			}
 		}
-		return o.pruneRepository(ctx, r, prune.Options{Keep: *keep, DryRun: *dryRun})
+		return o.pruneRepository(ctx, r, options)
 	}
 	return offline(c, 1, addTargetFlags(c).either(onRepository, func(ctx context.Context, o *operator) error {
 		decoder, err := newDecoder()
 		if err != nil {
 			return err
+		}
+		if len(options.Forget) > 0 || options.Leftovers || options.NoReadBack {
+			return usage(c, stderrors.New("--forget, --leftovers and --no-read-back need a repository"))
 		}
 		removed, err := backup.Prune(ctx, o.operands[0],
 			backup.PruneOptions{Keep: keep.Last, DryRun: *dryRun, Decoder: decoder, Reporter: o.reporter("verifying")})
@@ -266,7 +292,7 @@ owners if root runs the command. Nothing is overwritten. TARGET may be the file 
 		if err != nil {
 			return err
 		}
-		chain, err := findChain(o.operands[0], *at)
+		chain, err := o.findChain(o.operands[0], *at)
 		if err != nil {
 			return err
 		}
@@ -312,7 +338,7 @@ func isDirectory(path string) bool {
 	return path != standardStream && err == nil && info.IsDir()
 }
 
-func findChain(dir, at string) ([]*backup.Entry, error) {
+func (o *operator) findChain(dir, at string) ([]*backup.Entry, error) {
 	listing, err := backup.List(dir)
 	if err != nil {
 		return nil, err
@@ -320,6 +346,13 @@ func findChain(dir, at string) ([]*backup.Entry, error) {
 	entry, err := listing.Find(at)
 	if err != nil {
 		return nil, err
+	}
+	if entry.Incomplete && at == "" {
+		return nil, errors.New(errors.KindCorrupt, "the newest backup is incomplete: some files have zeros in place of "+
+			"data that the cluster had lost. To use it anyway, add --at %d", entry.Number)
+	}
+	if entry.Incomplete {
+		o.notice(fmt.Sprintf("warning: backup %d is incomplete, so some files have zeros in place of data", entry.Number))
 	}
 	return entry.Chain()
 }
@@ -335,6 +368,11 @@ func openStream(ctx context.Context, c *cobra.Command, path string) (_ backup.So
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, nil, err
+	}
+	if backup.IsMarked(path) {
+		_ = f.Close() // only opened
+		return nil, nil, errors.New(errors.KindCorrupt, "%s is incomplete: some files have zeros in place of data that "+
+			"the cluster had lost. To use it anyway, give its directory", escape.Name(path))
 	}
 	return backup.FromStream(f, path), func() { _ = f.Close() }, nil
 }

@@ -3,7 +3,6 @@ package main
 import (
 	stderrors "errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,20 +17,14 @@ import (
 // Operands of backup and restore that are valid local paths, but were not meant as such. A remote address is never
 // quoted, because it may contain a password.
 
-var (
-	urlOperand    = regexp.MustCompile(`^[^/]+://`)
-	remoteOperand = regexp.MustCompile(`^([^/]*:|\\\\)`) // as for scp, or a Windows share
+// commandWords are what people may try as subcommands of dfs backup.
+var commandWords = strings.Fields(`add cancel check clean config create delete diff disable enable forget help history
+	info init job jobs log logs mount now remove restore resume rm run schedule setup show start stats status stop`)
 
-	// commandWords are what people may try as subcommands of dfs backup.
-	commandWords = strings.Fields(`add cancel check clean config create delete diff disable enable forget help history
-		info init job jobs log logs mount now remove restore resume rm run schedule setup show start stats status stop`)
-)
-
-const remoteRemedy = "write sftp://user@host/path, or mount the remote storage and give its path"
-
-// refuseNonPaths makes c refuse private keys as arguments, and URLs other than that of its target.
+// refuseNonPaths makes c refuse private keys as arguments, a malformed target, and URLs other than the target.
 func refuseNonPaths(c *cobra.Command) *cobra.Command {
 	takesCluster := c.Flags().Lookup("cluster") != nil
+	takesTarget := c.Name() != "keygen"
 	c.Args = cobra.MatchAll(c.Args, func(c *cobra.Command, args []string) error {
 		paths := args
 		if takesCluster {
@@ -40,10 +33,9 @@ func refuseNonPaths(c *cobra.Command) *cobra.Command {
 		switch {
 		case slices.ContainsFunc(args, archive.HasPrivateKey):
 			return usage(c, stderrors.New("an argument is a private key, which belongs in the file after --identity"))
-		case slices.ContainsFunc(paths[1:], urlOperand.MatchString),
-			c.Name() == "keygen" && urlOperand.MatchString(paths[0]):
+		case slices.ContainsFunc(paths[1:], target.IsURL), !takesTarget && target.IsURL(paths[0]):
 			return usage(c, stderrors.New("only a TARGET can be a URL"))
-		case urlOperand.MatchString(paths[0]):
+		case takesTarget && paths[0] != "":
 			_, err := target.Parse(paths[0])
 			return usage(c, err)
 		}
@@ -84,19 +76,13 @@ func addBesideDirectory(parent, sub *cobra.Command) {
 	}
 }
 
-// checkNewDirectory refuses to create a backup directory whose name probably means something else.
+// checkNewDirectory refuses to create a backup directory whose name was probably meant as a subcommand.
 func checkNewDirectory(c *cobra.Command, dir string) error {
 	const typoLengthMin = 5 // most shorter names resemble "ls"
 	// A name such as "month" stays a directory, although it resembles a newer subcommand.
 	guarded := func(subcommand string) bool { return !slices.Contains(commandWords, subcommand) }
 	switch {
-	case isDirectory(dir), urlOperand.MatchString(dir):
-	case remoteOperand.MatchString(dir):
-		return stderrors.New("TARGET looks like an address on another machine: " + remoteRemedy +
-			". For a local directory of that name, put ./ before it")
-	case strings.HasPrefix(dir, "~/"):
-		return stderrors.New("no shell has expanded the ~ in TARGET: give the full path")
-	case strings.Contains(dir, "/"):
+	case isDirectory(dir), strings.Contains(dir, "/"):
 	case slices.Contains(commandWords, dir),
 		len(dir) >= typoLengthMin && slices.ContainsFunc(c.SuggestionsFor(dir), guarded):
 		return fmt.Errorf("%q is neither a subcommand nor an existing directory. To create that directory, write ./%s",

@@ -5,6 +5,8 @@ import (
 	"context"
 	stderrors "errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -128,13 +130,17 @@ func (f *backupFlags) toRepository(ctx context.Context, o *operator, r *repo.Rep
 	}
 	defer source.close()
 	start := time.Now()
-	saved, err := save.Run(ctx, source.Cluster, r,
-		save.Options{Snapshot: f.options.Snapshot, Full: f.options.Full, Reporter: o.reporter("backing up")})
+	saved, err := save.Run(ctx, source.Cluster, r, save.Options{Snapshot: f.options.Snapshot, Full: f.options.Full,
+		AllowForeign: f.allowForeign, Reporter: o.reporter("backing up")})
 	if err != nil {
 		return err
 	}
-	return f.print(o, backup.Result{Header: saved.Header, Number: int(saved.Root.Number), Path: pathIn(r, saved.Root),
+	err = f.print(o, backup.Result{Header: saved.Header, Number: int(saved.Root.Number), Path: pathIn(r, saved.Root),
 		Resumed: saved.Resumed, Read: saved.Read, Written: saved.Written}, saved.Refreshed, time.Since(start))
+	if err == nil && saved.Incomplete {
+		return repo.ErrIncomplete(saved.Root)
+	}
+	return err
 }
 
 func (o *operator) listRepository(ctx context.Context, r *repo.Repository, asJSON bool) error {
@@ -148,12 +154,15 @@ func (o *operator) listRepository(ctx context.Context, r *repo.Repository, asJSO
 	}
 	rows, lines := []backupRow{}, []string{"NUMBER\tTAKEN\tSTATE\tADDED\tRESTORES\tSNAPSHOT"}
 	for _, b := range backups {
-		rows = append(rows, rowOf(&backup.Entry{
-			Number: int(b.Name.Number), Path: pathIn(r, b.Name), Size: int64(b.Added), Header: b.Header, Err: b.Err}))
 		state := "whole"
 		if b.Err != nil {
 			state = "damaged"
+		} else if b.Incomplete {
+			state = "incomplete"
+			b.Err = repo.ErrIncomplete(b.Name)
 		}
+		rows = append(rows, rowOf(&backup.Entry{
+			Number: int(b.Name.Number), Path: pathIn(r, b.Name), Size: int64(b.Added), Header: b.Header, Err: b.Err}))
 		if b.Header.Encrypted() {
 			state += ", encrypted"
 		}
@@ -171,6 +180,27 @@ func (o *operator) listRepository(ctx context.Context, r *repo.Repository, asJSO
 	o.notice("the repository takes " + parse.SizeText(uint64(size)))
 	if len(inventory.Names(format.KindNote)) > 0 {
 		o.notice("a backup is unfinished; the next run continues it")
+	}
+	return o.noteSeries(ctx, inventory)
+}
+
+// noteSeries says which backups belong together, if there are those of several file systems.
+func (o *operator) noteSeries(ctx context.Context, v *repo.Inventory) error {
+	if err := v.Enrol(ctx); err != nil {
+		return err
+	}
+	series := v.Manifest.Series()
+	delete(series, "")
+	if len(series) < 2 {
+		return nil
+	}
+	o.notice("the repository holds several file systems; retention applies to each alone, and --at chooses a backup:")
+	for _, cluster := range slices.Sorted(maps.Keys(series)) {
+		var numbers []string
+		for _, b := range series[cluster] {
+			numbers = append(numbers, fmt.Sprint(b.Name.Number))
+		}
+		o.notice("  cluster " + escape.Name(cluster) + ": " + strings.Join(numbers, ","))
 	}
 	return nil
 }
@@ -202,9 +232,15 @@ func (o *operator) verifyRepository(ctx context.Context, r *repo.Repository, d *
 				return err
 			}
 		}
-		o.printf("backup %d of snapshot %s is intact%s\n", b.Name.Number, escape.Name(b.Header.Name), note)
+		state := "intact"
+		if b.Incomplete {
+			state = "undamaged, but incomplete"
+		}
+		o.printf("backup %d of snapshot %s is %s%s\n", b.Name.Number, escape.Name(b.Header.Name), state, note)
 	}
 	switch all := len(result.Backups); {
+	case result.Backups[all-1].Incomplete:
+		return repo.ErrIncomplete(result.Backups[all-1].Name)
 	case bad > 0 && result.Backups[all-1].Err == nil:
 		return errors.New(errors.KindCorrupt, "%d of %d backups are damaged. The newest is whole, "+
 			"and dfs backup prune removes the others when they expire", bad, all)
@@ -240,6 +276,9 @@ func (o *operator) pruneRepository(ctx context.Context, r *repo.Repository, opti
 	}
 	if err == nil {
 		o.printf("%s %s; backups kept: %d\n", freed, parse.SizeText(result.Freed), result.Kept)
+	}
+	if err == nil && result.Doubt != "" {
+		o.notice("warning: " + result.Doubt)
 	}
 	return err
 }

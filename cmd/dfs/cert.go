@@ -75,12 +75,20 @@ func revokeCertificate(ctx context.Context, o *operator) error {
 		return errors.New(errors.KindInvalid,
 			"this is a token, not a name from dfs cert ls; to remove the token, run: dfs token rm %s", t.Secret.ID())
 	}
+	enrolled, err := o.client.Certificates(ctx)
+	if err != nil {
+		return err
+	}
 	if err := o.client.Revoke(ctx, name); err != nil {
 		return err
 	}
-	if strings.Contains(name, "@") {
+	isStorage := func(c admin.Certificate) bool { return c.Name == name && c.Role == string(pki.RoleStorage) }
+	switch {
+	case strings.Contains(name, "@"):
 		o.printf("%s is revoked\n", name)
-	} else {
+	case slices.ContainsFunc(enrolled, isStorage):
+		o.printf("storage node %s is revoked; to give up its disks too, run: dfs node remove %[1]s\n", name)
+	default:
 		o.printf("node %s and its admin identity are revoked; %s\n", name, rotateAdvice)
 	}
 	return nil

@@ -127,7 +127,7 @@ func (r *readiness) daemon() bool { return r.pipe != nil }
 // warn passes one line of warning on to the user. It must come before ready.
 func (r *readiness) warn(text string) {
 	if r.pipe != nil {
-		_, _ = io.WriteString(r.pipe, warningPrefix+text+"\n")
+		_, _ = io.WriteString(r.pipe, warningPrefix+escape.Line(text)+"\n")
 	}
 }
 
@@ -172,7 +172,7 @@ func newLogger(level, format string) (*slog.Logger, error) {
 	case "text":
 		return slog.New(loglimit.New(slog.NewTextHandler(os.Stderr, options))), nil
 	case "json":
-		return slog.New(loglimit.New(slog.NewJSONHandler(os.Stderr, options))), nil
+		return slog.New(loglimit.New(slog.NewJSONHandler(escape.JSONWriter{To: os.Stderr}, options))), nil
 	}
 	return nil, usageError{fmt.Errorf("--log-format %q: want text or json", format)}
 }

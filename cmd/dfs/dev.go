@@ -142,6 +142,8 @@ func devBanner(data string, s *devcluster.State) string {
 	if err != nil {
 		self = "dfs"
 	}
+	self, data = escape.ShellWord(self), escape.ShellWord(data)
+	dir := escape.ShellWord(s.Dir)
 	var rows strings.Builder
 	dead := s.Dead()
 	for _, n := range s.Nodes {
@@ -149,7 +151,7 @@ func devBanner(data string, s *devcluster.State) string {
 		if slices.Contains(dead, n.ID) {
 			process = "NOT RUNNING"
 		}
-		fmt.Fprintf(&rows, "  node %s   %-21s %-11s log %s\n", n.ID, n.Address, process, n.Log)
+		fmt.Fprintf(&rows, "  node %s   %-21s %-11s log %s\n", n.ID, n.Address, process, escape.Line(n.Log))
 	}
 	switch {
 	case len(dead) == 0:
@@ -159,13 +161,13 @@ func devBanner(data string, s *devcluster.State) string {
 	default:
 		fmt.Fprintf(&b, "\ndfs is NOT ready: node %s ended, and a majority must run; stop it (below) and start it again.\n\n", strings.Join(dead, ", "))
 	}
-	fmt.Fprintf(&b, "  mount    %s\n  cluster  %s\n%s", s.Dir, s.Addresses(), rows.String())
+	fmt.Fprintf(&b, "  mount    %s\n  cluster  %s\n%s", dir, s.Addresses(), rows.String())
 	fmt.Fprintf(&b, "  data     %s\n", data)
 	if url := s.Console(); url != "" {
 		fmt.Fprintf(&b, "  console  %s\n", url)
 	}
 	fmt.Fprintf(&b, "\ntry\n")
-	fmt.Fprintf(&b, "  echo hello > %s/hello && cat %s/hello\n", s.Dir, s.Dir)
+	fmt.Fprintf(&b, "  echo hello > %s/hello && cat %s/hello\n", dir, dir)
 	fmt.Fprintf(&b, "  %s status %s\n", self, s.Addresses())
 	if s.Pool {
 		fmt.Fprintf(&b, "  %s pool status %s\n", self, s.Addresses())

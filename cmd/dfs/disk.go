@@ -13,6 +13,7 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/ops/setup"
+	"dfs/internal/pool/report"
 )
 
 const diskOperand = "DISK is an id from dfs disk ls, its first four or more digits, or NODE:PATH."
@@ -45,12 +46,10 @@ A disk of this cluster that has moved to another path or machine is added in the
 		if d.SharesStore {
 			o.printf("it shares a file system with the node's data directory; if you meant another disk, that disk is "+
 				"not mounted: run dfs disk forget %s\n", d.ID+o.clusterArguments(c))
+		} else if d.OnSystemDisk {
+			o.printLines(systemDiskWarning(d.Path, d.ID+o.clusterArguments(c)))
 		}
-		ctx, cancel := context.WithTimeout(ctx, time.Second) // only for the hint
-		defer cancel()
-		if pool, err := o.client.PoolStatus(ctx); err == nil && !pool.Enabled {
-			o.printf("when each box has its disks, run: dfs pool enable%s\n", o.clusterArguments(c))
-		}
+		o.adviseOnPool(ctx, c, d.ID)
 		return nil
 	})
 }
@@ -100,6 +99,9 @@ func showDisks(o *operator, disks []diskRow) {
 			d.ID, d.Node, d.State, parse.SizeText(d.UsedBytes), parse.SizeText(d.SizeBytes), d.Path)
 	})(o, disks)
 	for _, d := range disks {
+		if hardware := d.Hardware(); hardware != "" && d.State != report.OK {
+			o.printf("disk %s: %s\n", d.ID, hardware)
+		}
 		if d.Problem != "" {
 			o.printf("node %s: %s\n", d.Node, d.Problem)
 		}
@@ -138,7 +140,9 @@ func newDiskForgetCommand(wait *time.Duration) *cobra.Command {
 func (o *operator) changed(result string) func(notes []string, err error) error {
 	return func(notes []string, err error) error {
 		if err == nil {
-			o.printf("%s\n", strings.Join(append([]string{result}, notes...), "\n"))
+			for _, line := range append([]string{result}, notes...) {
+				o.printf("%s\n", line)
+			}
 		}
 		return err
 	}

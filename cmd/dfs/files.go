@@ -184,25 +184,6 @@ func newStatCommand() *cobra.Command {
 		})
 }
 
-func newMkdirCommand() *cobra.Command {
-	var parents bool
-	var modeArg string
-	cmd := fileCommand("mkdir DIR", "make a directory", "  dfs mkdir -p /notes/2026", paths(1),
-		func(c *cobra.Command, client *posixclient.Client, args []string) error {
-			mode, err := parse.Mode(modeArg)
-			if err != nil {
-				return usageError{err}
-			}
-			if parents {
-				return client.MkdirAll(args[0], mode)
-			}
-			return client.Mkdir(args[0], mode)
-		})
-	cmd.Flags().BoolVarP(&parents, "parents", "p", false, "create missing parents; no error if the directory exists")
-	cmd.Flags().StringVar(&modeArg, "mode", "0755", "permission bits, octal, before the umask")
-	return cmd
-}
-
 func newRmCommand() *cobra.Command {
 	var recursive bool
 	cmd := fileCommand("rm PATH…", "remove files, and directories with -r", "  dfs rm /notes/old\n  dfs rm -r /build", operands{least: 1, variadic: true},

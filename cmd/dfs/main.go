@@ -47,7 +47,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := commandFor(filepath.Base(os.Args[0])).ExecuteContext(ctx); err != nil {
-		fmt.Fprintf(os.Stderr, "dfs: %s\n", escape.Text(token.Redact(err.Error())))
+		fmt.Fprintf(os.Stderr, "dfs: %s\n", token.Redact(escape.Error(err)))
 		os.Exit(exitCode(err))
 	}
 }

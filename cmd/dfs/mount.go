@@ -13,10 +13,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"dfs/fuse"
+	"dfs/internal/base/escape"
 	"dfs/internal/cli/devcluster"
 	"dfs/internal/cli/gcpace"
 	"dfs/internal/fileserver/mounting"
 	"dfs/internal/fileserver/router"
+	"dfs/internal/ops/setup"
 	"dfs/internal/ops/systemd"
 )
 
@@ -160,7 +162,7 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 	gcpace.Start()
 	m, err := mounting.Start(ctx, c, log)
 	if err != nil {
-		return ready.failed(err)
+		return ready.failed(setup.ExplainOutage(ctx, err, c.Target.Config))
 	}
 	if server != nil {
 		startMountHTTP(server, m, c.Target, log)
@@ -171,7 +173,7 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 		log.Warn(warning)
 		ready.warn(warning)
 	}
-	ready.ready(fmt.Sprintf("mounted at %s\n", c.Dir))
+	ready.ready(escape.Sprintf("mounted at %s\n", c.Dir))
 	if f.foreground {
 		systemd.Ready(log)
 	}

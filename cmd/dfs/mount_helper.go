@@ -94,7 +94,7 @@ func newUmountHelper(name string) *cobra.Command {
 		if err != nil {
 			return &childError{code: exitUmountFailed, text: err.Error()}
 		}
-		_, err = fmt.Fprintf(helperOutput(c), "%s is flushed\n", escape.Text(args[0]))
+		_, err = fmt.Fprintf(helperOutput(c), "%s is flushed\n", escape.Line(args[0]))
 		return err
 	}
 	return c
@@ -130,7 +130,7 @@ Run it as root, once on each machine that mounts, after putting dfs in its final
 
 func printEach(c *cobra.Command, before string, items []string, after string) error {
 	for _, item := range items {
-		if _, err := fmt.Fprintln(c.OutOrStdout(), before+item+after); err != nil {
+		if _, err := fmt.Fprintln(c.OutOrStdout(), escape.Line(before+item+after)); err != nil {
 			return err
 		}
 	}

@@ -123,8 +123,11 @@ func (o *operator) showEvent(e admin.Event) {
 	case admin.StepApplying:
 		o.progress.show("node %s has applied %d of %d entries", e.Node, e.Applied, e.Target)
 	case admin.StepCaughtUp:
-		o.printf("node %s has caught up: %d chunks, %s copied, entry %d applied\n",
-			e.Node, e.CatchUp.ChunksDone, parse.SizeText(e.CatchUp.Bytes), e.Applied)
+		copied := "" // a node that finds all of the data in the log copies no chunks
+		if e.CatchUp.Bytes > 0 {
+			copied = fmt.Sprintf("%d chunks, %s copied, ", e.CatchUp.ChunksDone, parse.SizeText(e.CatchUp.Bytes))
+		}
+		o.printf("node %s has caught up: %sentry %d applied\n", e.Node, copied, e.Applied)
 	case admin.StepPromoted:
 		o.printf("node %s votes\n", e.Node)
 	case admin.StepRemoved:

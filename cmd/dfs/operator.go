@@ -15,6 +15,7 @@ import (
 	"dfs/admin"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
+	"dfs/internal/ops/setup"
 )
 
 // The commands that look after a cluster. Package admin does their work.
@@ -71,17 +72,24 @@ func operate(c *cobra.Command, n int, leaderWait *time.Duration, run action) *co
 		defer client.Close()
 		o := newOperator(c)
 		o.client, o.target = client, target
-		return o.run(c.Context(), operands, run)
+		err = o.run(c.Context(), operands, run)
+		if leaderWait == nil {
+			return err
+		}
+		return setup.ExplainOutage(c.Context(), err, target.Config)
 	}
 	return c
 }
 
 func (o *operator) usesTLS() bool { return o.target != nil && o.target.Config != nil }
 
-// printf writes a result. Most of the text comes from the nodes, so control characters are escaped.
-func (o *operator) printf(format string, args ...any) {
+// printf writes a result. Names and the nodes' texts are escaped, so only the format can begin a line.
+func (o *operator) printf(format string, args ...any) { o.printLines(escape.Sprintf(format, args...)) }
+
+// printLines writes a text whose newlines are meant, and escapes the other control characters.
+func (o *operator) printLines(text string) {
 	o.progress.end()
-	_, err := io.WriteString(o.out, escape.Text(fmt.Sprintf(format, args...)))
+	_, err := io.WriteString(o.out, escape.Text(text))
 	o.printErr = cmp.Or(o.printErr, err)
 }
 
@@ -176,15 +184,17 @@ func table[T any](header string, row func(T) string) func(*operator, []T) {
 func (o *operator) printTable(rows []string) {
 	var table strings.Builder
 	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, strings.Join(rows, "\n"))
+	for _, row := range rows {
+		fmt.Fprintln(w, strings.ReplaceAll(escape.Text(row), "\n", `\n`))
+	}
 	o.printErr = cmp.Or(o.printErr, w.Flush())
-	o.printf("%s", &table)
+	o.printLines(table.String())
 }
 
 // printJSON writes a result as indented JSON.
 func (o *operator) printJSON(result any) error {
 	o.progress.end()
-	e := json.NewEncoder(o.out)
+	e := json.NewEncoder(escape.JSONWriter{To: o.out})
 	e.SetIndent("", "  ")
 	return e.Encode(result)
 }

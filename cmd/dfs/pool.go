@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/internal/auth/access"
 	"dfs/internal/fileserver"
 )
 
@@ -79,6 +80,11 @@ from their directory. PATH starts at the root of dfs. If the command is interrup
 		path, err := rootedPath(c, o.operands[0])
 		if err != nil {
 			return err
+		}
+		if o.usesTLS() {
+			if err := access.CheckBlocks(o.target.Credentials.Identity(), c.CommandPath()); err != nil {
+				return err
+			}
 		}
 		cl, err := o.dialCluster(ctx)
 		if err != nil {

@@ -11,8 +11,10 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/base/retry"
+	"dfs/internal/pool/report"
 )
 
 // idlePoll is the time between two queries of dfs pool status --wait-idle.
@@ -94,6 +96,8 @@ func (o *operator) showPool(p *admin.Pool) {
 		}
 		if !p.Writable && !p.Settling {
 			space += "; the pool takes no writes, so new data stays in the store"
+		} else if !p.Settling && !report.SpaceOf(p).TakesMoves() {
+			space += "; the pool is full: dfs status says how to make room"
 		}
 		o.printf("copies  %d, healed after %v of silence\nspace   %s\nsafety  %s\nwork    %s\n",
 			p.Copies, time.Duration(p.HealAfterSeconds)*time.Second, space, poolSafetyText(p), poolWorkText(p))
@@ -133,12 +137,14 @@ func poolWorkText(p *admin.Pool) string {
 	seconds := func(n uint64) string { return (time.Duration(n) * time.Second).String() }
 	w := p.Work
 	add(w.MoveBytes > 0, parse.SizeText(w.MoveBytes)+" to move")
-	add(w.MoveBytes > 0 && p.Writable && p.AvailableBytes == 0, "the pool is full: remove files, or run dfs disk add DIR")
+	add(w.MoveWaits != "", "moving waits: "+escape.FirstLine(w.MoveWaits))
 	add(w.HealBytes > 0, parse.SizeText(w.HealBytes)+" to heal")
+	add(w.HealWaits != "", "healing waits: "+w.HealWaits)
 	add(w.HealStartsInSeconds > 0, "healing starts in "+seconds(w.HealStartsInSeconds))
 	add(w.HealSeconds > 0, "healing takes about "+seconds(w.HealSeconds))
 	add(w.RebalanceBytes > 0, parse.SizeText(w.RebalanceBytes)+" to drain or rebalance")
 	add(w.FreeBytes > 0, parse.SizeText(w.FreeBytes)+" to free")
+	add(w.FreeWaits != "", "freeing waits: "+w.FreeWaits)
 	add(w.Blocked != "", "blocked: "+w.Blocked)
 	add(p.Safety.Stopped != "", "the collector has stopped: "+p.Safety.Stopped)
 	add(p.Safety.Recovered || p.Safety.Stopped != "", "nothing is freed: run dfs fsck, then dfs pool resume")

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
 	"dfs/internal/node"
 	"dfs/internal/ops/setup"
@@ -98,7 +99,7 @@ dfs fsck. The pool frees nothing until that check passes, or until dfs pool resu
 func survivorText(s *node.Survivor, data string) string {
 	var b strings.Builder
 	var others []string
-	fmt.Fprintf(&b, "%s is the data directory of node %s of cluster %s\n", data, s.Node, s.Cluster)
+	fmt.Fprintf(&b, "%s is the data directory of node %s of cluster %s\n", escape.Line(data), s.Node, s.Cluster)
 	for _, m := range s.Members {
 		kind := "votes"
 		if !m.Voter {

@@ -8,15 +8,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/cli/doctor"
 	"dfs/internal/cli/gcpace"
 	"dfs/internal/client/quotarpc"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/repo"
+	"dfs/internal/ops/backup/repo/format"
 	"dfs/internal/ops/backup/restore"
 	"dfs/internal/pool/poolrpc"
 )
@@ -48,11 +51,18 @@ again. To get single files back, use dfs backup extract.`,
 		if err != nil {
 			return err
 		}
+		roots, err := r.List(ctx, format.KindRoot)
+		if err == nil {
+			err = o.noteSeries(ctx, roots)
+		}
+		if err != nil {
+			o.notice("warning: cannot read the other backups: " + err.Error())
+		}
 		restoration, err := reader.Restoration(ctx, root)
 		if err != nil {
 			return err
 		}
-		if err := o.restoreAndPrint(ctx, restoration.Source, *asJSON); err != nil {
+		if err := o.restoreAndPrint(ctx, c, restoration.Source, *asJSON); err != nil {
 			return err
 		}
 		return restoration.ReportLosses(ctx, o.reporter("searching"))
@@ -63,21 +73,22 @@ again. To get single files back, use dfs backup extract.`,
 		if err != nil {
 			return err
 		}
-		source, done, err := openRestoreSource(ctx, c, o.operands[0], *at)
+		source, done, err := o.openRestoreSource(ctx, c, o.operands[0], *at)
 		if err != nil {
 			return err
 		}
 		defer done()
-		return o.restoreAndPrint(ctx, backup.Decoded(source, decoder), *asJSON)
+		return o.restoreAndPrint(ctx, c, backup.Decoded(source, decoder), *asJSON)
 	})))
 }
 
-func (o *operator) restoreAndPrint(ctx context.Context, source restore.Source, asJSON bool) error {
+func (o *operator) restoreAndPrint(ctx context.Context, c *cobra.Command, source restore.Source, asJSON bool) error {
 	start := time.Now()
 	result, err := o.restore(ctx, source)
 	if err != nil {
 		return err
 	}
+	defer o.listRoutines(ctx, c)
 	h, took := result.Header, time.Since(start)
 	if asJSON {
 		return o.printJSON(restoreReport{h.Name, h.Snapshot.Time(), result.Backups, result.Written, took.Seconds()})
@@ -88,9 +99,25 @@ func (o *operator) restoreAndPrint(ctx context.Context, source restore.Source, a
 	return nil
 }
 
-func openRestoreSource(ctx context.Context, c *cobra.Command, path, at string) (_ backup.Source, done func(), _ error) {
+// listRoutines says what a restore does not bring back.
+func (o *operator) listRoutines(ctx context.Context, c *cobra.Command) {
+	o.notice("a backup holds only the file system. Check it with dfs fsck" + o.clusterArguments(c) +
+		", and set up again:")
+	status, err := o.client.Status(ctx)
+	if err != nil {
+		status = &admin.Status{}
+	}
+	targets, _ := o.client.NotifyTargets(ctx) // in doubt, the list is longer
+	for _, r := range doctor.MissingRoutines(status, targets) {
+		o.notice("  " + r.Name + ": " + r.Command + o.clusterArguments(c))
+	}
+	o.notice("  the logins of other machines, and shares: dfs token create --help; dfs serve --help")
+}
+
+func (o *operator) openRestoreSource(ctx context.Context, c *cobra.Command, path, at string,
+) (_ backup.Source, done func(), _ error) {
 	if isDirectory(path) {
-		chain, err := findChain(path, at)
+		chain, err := o.findChain(path, at)
 		return backup.FromChain(chain), func() {}, err
 	}
 	if at != "" {
@@ -124,5 +151,10 @@ func (o *operator) restore(ctx context.Context, source restore.Source) (restore.
 	target := restore.Target{Store: s.Store, Clerk: s.Clerk, Log: s.Log, Reader: s.Store, FenceOthers: s.FenceOthers,
 		Pool: slots.Writer(uint64(session.Writer), session.Token), OnRecall: s.OnRecall,
 		Quotas: quotarpc.Client{Cluster: cl}}
-	return restore.Run(ctx, target, source, o.reporter("restoring"))
+	report := o.reporter("restoring")
+	result, err := restore.Run(ctx, target, source, report)
+	if err == nil {
+		backup.RecordOrigin(ctx, maintenance.BackupRuns{Cluster: cl}, result.Header, report)
+	}
+	return result, err
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	stderrors "errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -14,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/auth/pki"
-	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/cli/gcpace"
 	"dfs/internal/cli/serve"
 	"dfs/internal/client/config"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/ops/systemd"
 	"dfs/posixclient"
 )
@@ -35,9 +34,10 @@ func newServeCommand() *cobra.Command {
 
 // share is what the subcommands of dfs serve have in common.
 type share struct {
-	listen             string
-	readOnly, insecure bool
-	wait               time.Duration
+	listen                   string
+	readOnly, insecure       bool
+	allowSetID, allowDevices bool
+	wait                     time.Duration
 
 	// These are set before a protocol starts.
 	dir      string
@@ -72,6 +72,8 @@ func (s *share) command(name, short, example string, check func() error, run fun
 	addClusterFlag(flags)
 	flags.StringVar(&s.listen, "listen", "", "the `ADDRESS` to listen on: HOST:PORT, :PORT or unix:PATH (required)")
 	flags.BoolVar(&s.readOnly, "read-only", false, "refuse all changes")
+	flags.BoolVar(&s.allowSetID, "allow-suid", false, "let users make set-user-id and set-group-id programs")
+	flags.BoolVar(&s.allowDevices, "allow-dev", false, "let users make device nodes, and change who may use them")
 	durationVar(flags, &s.wait, "wait", 30*time.Second, "how long to wait for a node to reply")
 	return cmd
 }
@@ -102,19 +104,17 @@ func (s *share) exposed() bool {
 }
 
 func (s *share) open(ctx context.Context, run func(context.Context) error) (err error) {
+	// Both also apply to a connection that run opens.
+	ctx = fileconn.WithRestrictions(ctx, fileconn.Restrictions{NoSetID: !s.allowSetID, NoDevices: !s.allowDevices})
+	ctx = fileconn.WithMemberWatch(ctx, s.target.RememberMembers)
 	client, err := dialFiles(ctx, s.target, s.wait, false)
 	if err != nil {
 		return err
 	}
 	defer closing(&err, client.Close)
 	// Gathered writes are still sent after a signal.
-	if s.files, err = client.WithContext(context.WithoutCancel(ctx)).WithRoot(s.dir); err == nil {
-		_, err = s.files.Stat("/")
-	}
-	if stderrors.Is(err, os.ErrNotExist) && !strings.HasPrefix(s.dir, "/.dfs") {
-		return fmt.Errorf("%w; make it with: dfs mkdir -p %s", err, escape.ShellWord(s.dir))
-	} else if err != nil {
-		return fmt.Errorf("%w; PATH must be a directory outside the snapshots, with no symbolic link on the way", err)
+	if err := s.enterRoot(client.WithContext(context.WithoutCancel(ctx))); err != nil {
+		return err
 	}
 	if s.listener, err = serve.Listen(s.listen); err != nil {
 		return err

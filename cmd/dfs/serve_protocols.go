@@ -60,7 +60,11 @@ func defaultHostKey() (string, error) {
 func newServeWebDAVCommand() *cobra.Command {
 	var s share
 	var opt davd.Options
+	var proxies []string
 	check := func() error {
+		if err := parseProxyFlags(&opt, proxies); err != nil {
+			return err
+		}
 		switch {
 		case opt.Htpasswd == "":
 			return stderrors.New("name the password file with --htpasswd FILE; make it with: htpasswd -cB FILE USER")
@@ -86,7 +90,24 @@ func newServeWebDAVCommand() *cobra.Command {
 	cmd.Flags().StringVar(&opt.CertFile, "tls-cert", "", "the `FILE` with the certificate chain for HTTPS")
 	cmd.Flags().StringVar(&opt.KeyFile, "tls-key", "", "the `FILE` with that certificate's key")
 	cmd.Flags().BoolVar(&s.insecure, "insecure-listen", false, "allow plain HTTP beyond loopback")
+	cmd.Flags().StringVar(&opt.Prefix, "prefix", "", "the `PATH` in the share's URL, such as /dav")
+	cmd.Flags().StringSliceVar(&proxies, "trusted-proxy", nil,
+		"the `ADDRESSES` or networks of reverse proxies, which must set X-Forwarded-For")
 	return cmd
+}
+
+func parseProxyFlags(opt *davd.Options, proxies []string) (err error) {
+	if opt.Prefix, err = davd.ParsePrefix(opt.Prefix); err != nil {
+		return fmt.Errorf("--prefix: %w", err)
+	}
+	for _, text := range proxies {
+		network, err := davd.ParseProxy(text)
+		if err != nil {
+			return fmt.Errorf("--trusted-proxy: %w", err)
+		}
+		opt.TrustedProxies = append(opt.TrustedProxies, network)
+	}
+	return nil
 }
 
 func newServe9PCommand() *cobra.Command {

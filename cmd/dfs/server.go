@@ -12,6 +12,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
+	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/cli/devcluster"
 	"dfs/internal/cli/gcpace"
@@ -86,7 +87,7 @@ func (f *serverFlags) register(c *cobra.Command) {
 	c.Flags().StringVar(&f.bootstrap, "bootstrap", "", "the first members, the same list on each: a=host:port,b=host:port,…")
 	c.Flags().StringVar(&f.join, "join", "", "members of the cluster to join: host:port,…")
 	c.Flags().StringVar(&f.log, "raft-log", string(raftstore.LogSeg), "the Raft log store: seglog or boltdb")
-	c.Flags().StringVar(&f.capacity, "capacity", "", "the most data that the cluster accepts, such as 100G (default: 90% of what the smallest replica's disk can hold)")
+	c.Flags().StringVar(&f.capacity, "capacity", "", "an upper bound of the store's capacity, such as 100G (default: what the smallest member's disk allows)")
 	sizeVar(c.Flags(), &f.limits.CheckpointBytes, "checkpoint", "256M", "amount of log between checkpoints, which bounds the replay after a crash")
 	sizeVar(c.Flags(), &f.limits.TrailingBytes, "keep-log", "128M", "amount of older log to keep, so that nodes can catch up after downtime")
 	durationVar(c.Flags(), &f.limits.HeartbeatTimeout, "heartbeat-timeout", 800*time.Millisecond,
@@ -152,7 +153,7 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 		}
 		// What makes a replica stop may hang its clean end, too.
 		time.AfterFunc(5*time.Second, func() {
-			fmt.Fprintf(os.Stderr, "dfs: %v\n", err)
+			fmt.Fprintf(os.Stderr, "dfs: %s\n", escape.Error(err))
 			os.Exit(exitFailed)
 		})
 	}

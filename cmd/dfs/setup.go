@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"strings"
 
@@ -26,13 +27,22 @@ import (
 
 func setupCommands() []*cobra.Command {
 	return []*cobra.Command{newInitCommand(), newJoinCommand(), newLoginCommand(), newSecureCommand(),
-		newAdoptDiskCommand()}
+		newAdoptDiskCommand(), newRefreshSandboxCommand()}
 }
 
 func newAdoptDiskCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "adopt-disk", Short: "give a new data disk to the node's user; dfs.service runs this", Hidden: true,
 		Args: noArgs, RunE: func(c *cobra.Command, _ []string) error { return setup.AdoptDisk(c.Context()) },
+	}
+}
+
+func newRefreshSandboxCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "refresh-sandbox", Short: "keep dead disks out of the node's unit; dfs-sandbox.service runs this", Hidden: true,
+		Args: noArgs, RunE: func(c *cobra.Command, _ []string) error {
+			return systemd.RefreshSandbox(c.Context(), slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil)))
+		},
 	}
 }
 
@@ -103,7 +113,7 @@ func runInstall(c *cobra.Command, from string, opt setup.NodeOptions) error {
 	if err != nil {
 		return err
 	}
-	return say(c, "This node uses TLS from now on.\n"+nodeText(node)+"Delete "+from+", which holds the cluster's keys.\n")
+	return say(c, "This node uses TLS from now on.\n"+nodeText(node)+"Delete "+escape.Line(from)+", which holds the cluster's keys.\n")
 }
 
 func newJoinCommand() *cobra.Command {
@@ -117,7 +127,8 @@ the service. The node copies the data and then votes. If this command is interru
 A token of the role storage makes a storage node, which has pool disks but neither the store nor a vote.
 
 With --replace, the node takes the place of the lost member that has its id or its address. A reinstalled machine
-needs a token for that. A machine that has a new data disk and its old configuration needs none.
+needs a token for that. A machine that has a new data disk and its old configuration needs none. The node takes back
+the pool disks that are mounted at their old paths.
 
 With - as TOKEN, the token is read from standard input, where other users of the machine cannot see it.`,
 		Example: "  dfs join TOKEN\n  dfs join --data /srv/dfs TOKEN\n  dfs join --disk /srv/disk1 TOKEN\n  dfs join --replace TOKEN\n" +
@@ -128,9 +139,14 @@ With - as TOKEN, the token is read from standard input, where other users of the
 				return err
 			}
 			if node.Config.IsStorage() {
-				return awaitStorage(c, node)
+				err = awaitStorage(c, node)
+			} else {
+				err = awaitVote(c, node)
 			}
-			return awaitVote(c, node)
+			if err == nil && node.Started && node.Replaces {
+				return returnDisks(c, node)
+			}
+			return err
 		},
 	}
 	addNodeFlags(c, &opt)
@@ -195,9 +211,14 @@ func barText(done, total uint64) string {
 // nodeText describes a node, and says how to start it if it does not run.
 func nodeText(n *setup.Node) string {
 	text := fmt.Sprintf("  node           %s\n  address        %s\n  configuration  %s\n  data           %s\n",
-		n.ID, n.Address, n.Config.Dir, n.Data)
+		n.ID, n.Address, escape.Line(n.Config.Dir), escape.Line(n.Data))
 	for _, dir := range n.Config.Disks() {
-		text += "  disk           " + dir + "\n"
+		text += "  disk           " + escape.Line(dir) + "\n"
+	}
+	for _, dir := range n.Config.Disks() {
+		if setup.OnSystemDisk(dir) {
+			text += systemDiskWarning(dir, escape.ShellWord(n.ID+":"+dir)+" --config "+escape.ShellWord(n.Config.Dir))
+		}
 	}
 	if text += "\n"; n.Started {
 		return text
@@ -228,7 +249,7 @@ With - as TOKEN, the token is read from standard input, where other users of the
 			if err != nil {
 				return err
 			}
-			return say(c, fmt.Sprintf("Logged in as %s; the configuration is in %s.\nTry: %s%s\n", id.Name, dir, firstUse(id.Role), configArgument(c)))
+			return say(c, escape.Sprintf("Logged in as %s; the configuration is in %s.\nTry: %s%s\n", id.Name, dir, firstUse(id.Role), configArgument(c)))
 		},
 	}
 	addDirToWriteFlag(c)
@@ -271,7 +292,7 @@ nothing in the cluster. The output lists the remaining steps, which need a short
   4. on each machine that mounts:                 dfs login TOKEN    (from dfs token create --role mount)
   5. delete %[2]s and its copies
 A storage node then enrols by itself: dfs join --id ID --data DATA TOKEN    (from dfs token create --role storage)
-`, strings.Join(ids, ", "), dir, ids[0])
+`, strings.Join(ids, ", "), escape.ShellWord(dir), ids[0])
 		return nil
 	})
 }

@@ -68,14 +68,13 @@ host:port and no cluster is given in another way.`,
 func newSnapshotListCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{
 		Use: "ls [CLUSTER]", Short: "list the snapshots and the space that each holds",
-		Long: `List the snapshots, oldest first. SIZE is the space that the file system used at that time.
-HOLDS is the space that only this snapshot needs, which its removal frees. Space that several
-snapshots share is in no row; dfs status shows the total. Both columns leave out the pool. For
-several snapshots, and for the pool, use dfs snapshot space.`,
+		Long: `List the snapshots, oldest first. HOLDS is the space that only this snapshot needs, in the store and
+in the pool, which its removal frees. Space that several snapshots share is in no row: dfs status shows
+the total, and dfs snapshot space that of any group. STORE is what the store used at that time.`,
 		Example: "  dfs snapshot ls 127.0.0.1:7470\n  dfs snapshot ls --json | jq -r '.[].name'",
 	}
 	asJSON := c.Flags().Bool("json", false, "print the list as JSON")
-	show := table("NAME\tCREATED\tSIZE\tHOLDS", func(s admin.Snapshot) string {
+	show := table("NAME\tCREATED\tSTORE\tHOLDS", func(s admin.Snapshot) string {
 		return fmt.Sprintf("%s\t%s\t%s\t%s",
 			s.Name, s.Time.Local().Format(timeLayout), parse.SizeText(s.UsedBytes), parse.SizeText(s.HeldBytes))
 	})
@@ -175,6 +174,7 @@ but 0 only stops taking them. Without flags, the command shows the schedule.`,
 			return o.printJSON(s)
 		}
 		o.printf("%s\n", scheduleText(s.Schedule))
+		o.printScheduleWait(s)
 		o.printScheduleFailure(s)
 		return nil
 	})
@@ -185,6 +185,13 @@ func scheduleText(s admin.SnapshotSchedule) string {
 		return "no snapshots are scheduled"
 	}
 	return fmt.Sprintf("the schedule keeps %d hourly, %d daily and %d weekly snapshots", s.Hourly, s.Daily, s.Weekly)
+}
+
+func (o *operator) printScheduleWait(s *admin.SnapshotStatus) {
+	if !s.WaitsUntil.IsZero() {
+		o.printf("a scheduled snapshot waits for data to move to the pool, until %s at the latest\n",
+			s.WaitsUntil.Local().Format(timeLayout))
+	}
 }
 
 func (o *operator) printScheduleFailure(s *admin.SnapshotStatus) {
@@ -199,6 +206,12 @@ func (o *operator) printSnapshotStatus(s *admin.SnapshotStatus) {
 	if s == nil || *s == (admin.SnapshotStatus{}) {
 		return
 	}
-	o.printf("snapshots: %d, holding %s of the used space; %s\n",
-		s.Count, parse.SizeText(s.HeldBytes), scheduleText(s.Schedule))
+	parts := ""
+	if s.PoolHeldBytes > 0 {
+		parts = fmt.Sprintf(" (%s in the store, %s in the pool)",
+			parse.SizeText(s.HeldBytes-s.PoolHeldBytes), parse.SizeText(s.PoolHeldBytes))
+	}
+	o.printf("snapshots: %d, holding %s of the used space%s; %s\n",
+		s.Count, parse.SizeText(s.HeldBytes), parts, scheduleText(s.Schedule))
+	o.printScheduleWait(s)
 }

@@ -7,11 +7,8 @@ import (
 	stderrors "errors"
 	"fmt"
 	"io"
-	"strings"
 	"syscall"
 	"time"
-	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -131,7 +128,7 @@ func (p *diffPrinter) print(d snapdiff.Difference) error {
 	if p.count++; p.count == 1 {
 		separator = "["
 	}
-	_, err = fmt.Fprintf(p.out, "%s\n  %s", separator, printableJSON(encoded))
+	_, err = fmt.Fprintf(p.out, "%s\n  %s", separator, escape.JSON(encoded))
 	return err
 }
 
@@ -142,19 +139,4 @@ func (p *diffPrinter) end() {
 	} else if p.json {
 		_, _ = io.WriteString(p.out, "\n]\n")
 	}
-}
-
-// printableJSON escapes the control and format characters that encoding/json leaves raw.
-func printableJSON(encoded []byte) string {
-	var out strings.Builder
-	for _, r := range string(encoded) {
-		if unicode.IsGraphic(r) {
-			out.WriteRune(r)
-			continue
-		}
-		for _, unit := range utf16.AppendRune(nil, r) {
-			fmt.Fprintf(&out, `\u%04x`, unit)
-		}
-	}
-	return out.String()
 }

@@ -13,6 +13,7 @@ import (
 	"dfs/admin"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/client/config"
 	"dfs/internal/ops/setup"
 	"dfs/wal"
 )
@@ -20,6 +21,7 @@ import (
 type statusFlags struct {
 	json, check, strict, waitHealthy bool
 	wait                             time.Duration
+	namesConfig                      bool // with --config, which the suggested commands lack
 }
 
 func newStatusCommand() *cobra.Command {
@@ -42,6 +44,7 @@ LAG is the number of log entries that the leader has applied and the node has no
   dfs status --wait-healthy          # before restarting the next node
   dfs status --json | jq -r .verdict`,
 		PreRunE: func(c *cobra.Command, _ []string) error {
+			f.namesConfig = configDir(c) != ""
 			if c.Flags().Changed("wait") && !f.waitHealthy {
 				return usage(c, fmt.Errorf("--wait limits --wait-healthy: write --wait-healthy --wait %v", f.wait))
 			}
@@ -49,7 +52,7 @@ LAG is the number of log entries that the leader has applied and the node has no
 		},
 	}
 	c.Flags().BoolVar(&f.json, "json", false, "print all details as JSON")
-	c.Flags().BoolVar(&f.check, "check", false, "exit with 4 if the cluster is degraded or its store is full")
+	c.Flags().BoolVar(&f.check, "check", false, "exit with 4 if the cluster is degraded or full")
 	c.Flags().BoolVar(&f.strict, "strict", false, "like --check, and also exit with 4 if there is a warning")
 	c.Flags().BoolVar(&f.waitHealthy, "wait-healthy", false, "wait until the cluster is healthy and every node has caught up; else exit with 3 or 4")
 	durationVar(c.Flags(), &f.wait, "wait", 5*time.Minute, "how long --wait-healthy waits")
@@ -102,7 +105,7 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	for _, n := range slices.Concat(s.Nodes, s.Others) {
 		rows = append(rows, statusRow(n))
 	}
-	o.printTable(rows)
+	o.printTable(append(rows, storageRows(s)...))
 	o.printf("\n")
 	if leader := s.Leader; leader != nil {
 		capacity := "unmeasured capacity"
@@ -124,8 +127,16 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	o.printScrubStatus(s.Nodes)
 	o.printSnapshotStatus(s.Snapshots)
 	o.printJobStatus(s.BackupJobs)
+	if advises := s.Next != "" || len(s.Warnings) > 0; advises && f.namesConfig && o.usesTLS() {
+		o.printf("before the commands below, run: export %s=%s\n", config.Variable, escape.ShellWord(o.target.Config.Dir))
+	}
 	for _, w := range s.Warnings {
 		o.printf("warning: %s. Next: %s\n", w.Cause, w.Next)
+	}
+	for _, short := range s.Shortages {
+		if short.Next != s.Next {
+			o.printf("full: %s. Next: %s\n", short.Cause, short.Next)
+		}
 	}
 	last := *s
 	if s.Verdict == admin.Down { // the command's error has the cause
@@ -149,6 +160,24 @@ func statusRow(n admin.Node) string {
 		n.ID, n.Address, roleText(n), lag, parse.SizeText(uint64(d.LogBytes)),
 		parse.SizeText(d.DeviceUsedBytes), parse.SizeText(d.DeviceFreeBytes), d.Repairs.Found,
 		d.Repairs.Repaired, statusNote(n))
+}
+
+// storageRows lists the pool's nodes that are no members. The verdict counts them too.
+func storageRows(s *admin.Status) (rows []string) {
+	if s.Pool == nil {
+		return nil
+	}
+	for _, n := range s.Pool.Nodes {
+		if slices.ContainsFunc(s.Nodes, func(member admin.Node) bool { return member.ID == n.ID }) {
+			continue
+		}
+		note := "see dfs disk ls"
+		if !n.Up {
+			note = "does not report to the leader"
+		}
+		rows = append(rows, fmt.Sprintf("%s\t%s\tstorage\t-\t-\t-\t-\t-\t%s", n.ID, n.Address, note))
+	}
+	return rows
 }
 
 func roleText(n admin.Node) string {

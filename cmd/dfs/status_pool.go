@@ -20,6 +20,10 @@ func (o *operator) printPoolSummary(s *admin.Status) {
 	}
 	o.printf("pool: %s of %s used, in %d copies on %d disks\n",
 		parse.SizeText(p.UsedBytes), parse.SizeText(p.UsedBytes+p.AvailableBytes), p.Copies, disks)
+	if df := s.Space; df != nil {
+		o.printf("together, as in df: %s of %s used, %s available for large files\n",
+			parse.SizeText(df.UsedBytes), parse.SizeText(df.SizeBytes), parse.SizeText(df.AvailableBytes))
+	}
 	for _, n := range p.Nodes {
 		for _, d := range n.Disks {
 			if d.State != report.OK && !p.Settling {
@@ -28,4 +32,5 @@ func (o *operator) printPoolSummary(s *admin.Status) {
 			}
 		}
 	}
+	o.printPoolScrubStatus(p.Nodes)
 }

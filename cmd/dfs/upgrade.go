@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/internal/base/escape"
 )
 
 func newUpgradeCommand() *cobra.Command {
@@ -43,13 +44,15 @@ func (o *operator) printUpgrade(s *admin.UpgradeStatus) {
 			if p.Version == "" {
 				supports = "?"
 			}
-			rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s", kind, cell(p.Name), cell(cmp.Or(p.Version, "no answer")), supports))
+			rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s",
+				kind, escape.Line(p.Name), escape.Line(cmp.Or(p.Version, "no answer")), supports))
 		}
 	}
 	addRows("node", s.Nodes)
 	addRows("session", s.Sessions)
 	for _, c := range s.ThinClients {
-		rows = append(rows, fmt.Sprintf("thin\t%s\t%s\t-", cell(c.Name), cell(cmp.Or(c.Version, "3888cbe or older"))))
+		rows = append(rows, fmt.Sprintf("thin\t%s\t%s\t-",
+			escape.Line(c.Name), escape.Line(cmp.Or(c.Version, "3888cbe or older"))))
 	}
 	o.printTable(rows)
 	if s.UnlistedSessions > 0 {
@@ -65,7 +68,10 @@ func (o *operator) printUpgrade(s *admin.UpgradeStatus) {
 	case len(s.Blockers) == 0:
 		o.printf("ready to activate %s: run dfs upgrade finish, which cannot be undone\n", featureList(s.Pending))
 	default:
-		o.printf("not ready to activate %s:\n  %s\n", featureList(s.Pending), strings.Join(s.Blockers, "\n  "))
+		o.printf("not ready to activate %s:\n", featureList(s.Pending))
+		for _, blocker := range s.Blockers {
+			o.printf("  %s\n", blocker)
+		}
 	}
 }
 
@@ -83,6 +89,3 @@ func versionsDiffer(s *admin.UpgradeStatus) bool {
 }
 
 func featureList(names []string) string { return cmp.Or(strings.Join(names, ", "), "none") }
-
-// cell keeps a text within one cell of a table.
-func cell(text string) string { return strings.NewReplacer("\t", `\t`, "\n", `\n`).Replace(text) }

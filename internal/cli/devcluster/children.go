@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
 )
 
 // NodesMax is the size of the largest dev cluster.
@@ -99,7 +100,8 @@ func (cs *children) watch(ctx context.Context, out io.Writer) error {
 		case <-ctx.Done():
 			return nil
 		case c := <-cs.exits:
-			_, err := fmt.Fprintf(out, "%s (pid %d) ended: %s; its log is %s\n", c.name, c.cmd.Process.Pid, c.cmd.ProcessState, c.log)
+			_, err := fmt.Fprintf(out, "%s (pid %d) ended: %s; its log is %s\n",
+				c.name, c.cmd.Process.Pid, c.cmd.ProcessState, escape.Line(c.log))
 			if err != nil || c.isMount() {
 				return err
 			}

@@ -21,7 +21,7 @@ import (
 func Stop(ctx context.Context, data string, out io.Writer) error {
 	state, err := readState(data)
 	if os.IsNotExist(err) && !isLocked(data) {
-		_, err = fmt.Fprintln(out, "nothing runs here: there is no", statePath(data))
+		_, err = fmt.Fprintln(out, "nothing runs here: there is no", escape.Line(statePath(data)))
 		return err
 	}
 	if os.IsNotExist(err) { // the first start is under way
@@ -53,7 +53,7 @@ func Stop(ctx context.Context, data string, out io.Writer) error {
 	if hadMount || hadExtraMounts || hadSupervisor {
 		outcome = "stopped"
 	}
-	_, err = fmt.Fprintf(out, "%s; the data is kept in %s\n", outcome, data)
+	_, err = fmt.Fprintf(out, "%s; the data is kept in %s\n", outcome, escape.Line(data))
 	return err
 }
 
@@ -68,7 +68,7 @@ func stopExtraMounts(ctx context.Context, state *State, out io.Writer) (found bo
 		if fuse.Mounted(m.dir) {
 			found = true
 			if opt.Force {
-				_, err := fmt.Fprintf(out, "%s is given up: too few nodes run to flush it\n", escape.Text(m.dir))
+				_, err := fmt.Fprintf(out, "%s is given up: too few nodes run to flush it\n", escape.Line(m.dir))
 				if err != nil {
 					return found, err
 				}

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/internal/base/escape"
+	"dfs/internal/ops/setup"
+)
+
+// adviceWait bounds the calls that only choose a hint.
+const adviceWait = 5 * time.Second
+
+// systemDiskWarning describes a pool disk for which setup.OnSystemDisk holds. forget names it to dfs disk forget.
+func systemDiskWarning(dir, forget string) string {
+	return "warning: " + escape.ShellWord(dir) + " is on the system disk, which pool data can fill; " +
+		"if you meant another disk, that disk is not mounted: run dfs disk forget " + forget + "\n"
+}
+
+// adviseOnPool prints the step that follows dfs disk add in a cluster without a pool.
+func (o *operator) adviseOnPool(ctx context.Context, c *cobra.Command, diskID string) {
+	ctx, cancel := context.WithTimeout(ctx, adviceWait)
+	defer cancel()
+	if pool, err := o.client.PoolStatus(ctx); err != nil || pool.Enabled {
+		return
+	}
+	if status, err := o.client.Status(ctx); err == nil && len(status.Nodes) == 1 {
+		o.printf("the disk stays unused while the cluster has one member, because the pool keeps copies on different boxes\n"+
+			"to protect one box against a dead disk, put --data on a mirror instead (see \"One box\" in docs/pool.md)\n"+
+			"to free this disk for the mirror, run: dfs disk forget %s\n", diskID+o.clusterArguments(c))
+		return
+	}
+	o.printf("when each box has its disks, run: dfs pool enable%s\n", o.clusterArguments(c))
+}
+
+// returnDisks ends dfs join --replace. A disk that stays away is no failure of the join.
+func returnDisks(c *cobra.Command, node *setup.Node) error {
+	o := newOperator(c)
+	err := node.ReturnDisks(c.Context(), func(path string, err error) {
+		path = escape.ShellWord(path)
+		if err != nil {
+			o.printf("the pool disk at %s is not back: %v\nmount it, and run: dfs disk add %[1]s%[3]s\n",
+				path, err, configArgument(c))
+			return
+		}
+		o.printf("the pool disk at %s is back, with its data\n", path)
+	})
+	return cmp.Or(err, o.printErr)
+}
