@@ -1,7 +1,8 @@
 # shellcheck shell=bash
 # The machines of story.sh: their network, disks and power switches. The caller sets $out.
 
-declare -A address=([box1]=10.0.0.1 [box2]=10.0.0.2 [box3]=10.0.0.3 [box4]=10.0.0.4 [desk]=10.0.0.9)
+declare -A address=([box1]=10.0.0.1 [box2]=10.0.0.2 [box3]=10.0.0.3 [box4]=10.0.0.4 [tiny]=10.0.0.5
+	[vault]=10.0.0.8 [desk]=10.0.0.9)
 declare -A nspawn # the process that runs the machine
 declare -A disk   # the loop device of its data disk
 
@@ -21,7 +22,7 @@ make_network() {
 
 # install_system NAME gives a machine a fresh Debian, with the package in root's home directory.
 install_system() {
-	local root=$out/run/$1 layer
+	local root=$out/run/$1 layer name
 	layer=$(mktemp -d "$root.XXXXXX")
 	if [ -d "$root" ]; then umount "$root"; fi
 	mkdir -p "$root" "$layer"/{upper,work}
@@ -29,21 +30,32 @@ install_system() {
 	echo "$1" >"$root/etc/hostname"
 	systemd-id128 new >"$root/etc/machine-id"
 	: >"$root/etc/resolv.conf"
+	for name in "${!address[@]}"; do echo "${address[$name]} $name"; done >"$root/etc/hosts"
+	printf '%s\n' '127.0.0.1 localhost' "${address[box1]} box" >>"$root/etc/hosts"
+	printf '#!/bin/sh\ncase $1 in *yes/no*) echo yes ;; *) echo %s ;; esac\n' "$password" >"$root/usr/bin/ssh-askpass"
+	chmod +x "$root/usr/bin/ssh-askpass"
 	systemctl --quiet --root "$root" mask timers.target e2scrub_reap.service console-getty.service
 	printf '%s\n' 'quiet "2";' 'Dpkg::Use-Pty "0";' >"$root/etc/apt/apt.conf.d/quiet"
 	cp "$out"/run/dfs_*.deb "$root/root"
 }
 
-# new_disk NAME puts an empty ext4 disk into a machine.
-new_disk() {
+# new_device TYPE SIZE makes a loop device with an empty file system, and sets $device.
+new_device() {
 	local image holder
 	image=$(mktemp "$out/run/disk.XXXXXX")
-	mkfs.ext4 -q "$image" 4G >/dev/null
-	disk[$1]=$(losetup --find --show "$image")
+	truncate --size "$2" "$image"
+	"mkfs.$1" -q "$image" >/dev/null
+	device=$(losetup --find --show "$image")
 	# The kernel defers the detachment until the last close, which is the end of this shell.
 	# shellcheck disable=SC2034
-	exec {holder}<"${disk[$1]}"
-	losetup --detach "${disk[$1]}"
+	exec {holder}<"$device"
+	losetup --detach "$device"
+}
+
+# new_disk NAME puts an empty data disk into a machine.
+new_disk() {
+	new_device ext4 4G
+	disk[$1]=$device
 	plug_disk "$1"
 }
 
@@ -71,7 +83,8 @@ power_on() {
 		(
 			echo $BASHPID >"$(mktemp -d "/sys/fs/cgroup/$name.XXXXXX")/cgroup.procs"
 			exec systemd-nspawn --boot --directory "$out/run/$name" --register no --keep-unit --link-journal no \
-				--resolv-conf off --console read-only --network-namespace-path "/run/netns/$name" --bind /dev/fuse
+				--resolv-conf off --console read-only --network-namespace-path "/run/netns/$name" --bind /dev/fuse \
+				--system-call-filter open_by_handle_at # for the NFS server
 		) >>"$out/logs/$name.console" 2>&1 &
 		nspawn[$name]=$!
 	done
@@ -83,24 +96,29 @@ power_off() {
 	for name; do
 		kill "${nspawn[$name]}" # systemd-nspawn starts an orderly shutdown
 		wait "${nspawn[$name]}"
+		unset "nspawn[$name]"
 	done
 }
 
 pull_plug() {
-	kill -KILL "$(init_of "$1")"
-	wait "${nspawn[$1]}" || true
+	local name
+	for name; do
+		kill -KILL "$(init_of "$name")"
+		wait "${nspawn[$name]}" || true
+		unset "nspawn[$name]"
+	done
 }
 
 init_of() { pgrep --parent "${nspawn[$1]}" --exact systemd; }
 
-# on NAME SCRIPT runs a script as root, in a scope as a login would.
+# on NAME SCRIPT runs a script as root, in a scope as a login would. The script has no terminal, so prompts read its input.
 on() {
 	local init
 	init=$(init_of "$1") || return
 	(
 		echo $BASHPID >"/sys/fs/cgroup$(sed -n 's/^0:://p' "/proc/$init/cgroup")/cgroup.procs"
 		exec timeout 5m nsenter --all --target "$init" env -i -C /root HOME=/root PATH=/usr/sbin:/usr/bin \
-			systemd-run --quiet --scope bash -e -o pipefail -c "$2"
+			USER=root EDITOR=true SSH_ASKPASS_REQUIRE=force setsid --wait systemd-run --quiet --scope bash -e -o pipefail -c "$2"
 	)
 }
 
@@ -114,7 +132,8 @@ eventually() {
 
 save_journals() {
 	local name
-	for name in "${!nspawn[@]}"; do
+	for name in "${!address[@]}"; do
+		[ -d "$out/run/$name" ] || continue
 		journalctl --directory "$out/run/$name/var/log/journal" >"$out/logs/$name.journal" || true
 	done
 }

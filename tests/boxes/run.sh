@@ -1,34 +1,25 @@
 #!/usr/bin/env bash
-# Tests the Debian package on three boxes and a desktop, each a container with its own systemd: tests/boxes/run.sh
+# Tests the Debian package and the manual on several machines, each a container with its own systemd: tests/boxes/run.sh
 #
-#   STEPS     what follows the README's lines: any of "notify backup reboot disk reinstall pool" (default: all)
+#   STEPS     what follows the README's lines: any of the steps below, in that order (default: all)
 #   PACKAGE   the package to test (default: one built from this tree)
 #   MIRROR    the Debian mirror of the base image
 #
 # The base image is kept in out/boxes/base. After a failure, each machine's journal is in out/boxes/logs.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-steps=${STEPS:-notify backup reboot disk reinstall pool}
+known="notify backup shares reboot recipes disk reinstall pool disaster mirror"
+steps=${STEPS:-$known}
 for step in $steps; do
-	[[ $step =~ ^(notify|backup|reboot|disk|reinstall|pool)$ ]] ||
-		{ echo "STEPS: unknown step $step; known are notify, backup, reboot, disk, reinstall and pool" >&2; exit 2; }
+	[[ " $known " == *" $step "* ]] || { echo "STEPS: unknown step $step; known are: $known" >&2; exit 2; }
 done
+[ "$steps" != "$known" ] || steps+=" coverage"
 out=$PWD/out/boxes
 mkdir -p "$out"
 exec 9>"$out/lock"
 flock -n 9 || { echo "another make test-boxes is running in this directory" >&2; exit 1; }
 
-recipe=(--variant=minbase "--include=systemd-sysv,dbus,fuse3,iproute2" bookworm)
-if [ ! -d "$out/base" ] || ! grep -qsxF -- "${recipe[*]}" "$out/built-by"; then
-	echo "building the base image, once; see $out/base.log"
-	rm -rf --one-file-system "$out/base" "$out/built-by"
-	# shellcheck disable=SC2016 # the fields are apt's
-	mirror=${MIRROR:-$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)}
-	unshare --mount debootstrap "${recipe[@]}" "$out/base" ${mirror:+"$mirror"} >"$out/base.log" 2>&1 ||
-		{ tail "$out/base.log" >&2; exit 1; }
-	rm -f "$out"/base/var/cache/apt/archives/*.deb "$out"/base/var/lib/apt/lists/*_*
-	echo "${recipe[*]}" >"$out/built-by"
-fi
+tests/boxes/image.sh "$out"
 
 rm -rf --one-file-system "$out/run" "$out/logs"
 mkdir "$out/run" "$out/logs"

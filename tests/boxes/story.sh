@@ -4,33 +4,23 @@ set -Eeuo pipefail
 [ $$ = 1 ] || { echo "run this with: make test-boxes" >&2; exit 2; }
 out=$1
 shift
-. tests/boxes/machines.sh
-. tests/boxes/notify.sh
-. tests/boxes/backup.sh
+for part in machines manual notify backup shares recipes pool disaster; do
+	# shellcheck disable=SC1090
+	. "tests/boxes/$part.sh"
+done
 trap '[ $BASH_SUBSHELL != 0 ] || { echo "FAILED in ${FUNCNAME[*]:-}, lines $LINENO ${BASH_LINENO[*]}"; save_journals; }' ERR
 trap 'exit 1' INT TERM
 
 say() { echo "---- $SECONDS s: $*"; }
 
-# follow PAGE HEADING types each line of a section that has a prompt. TOKEN stands for the last token that was printed.
-follow() {
-	local lines line token=
-	mapfile -t lines < <(sed -nE "/^## $2\$/,/^## /s/^    ((box[0-9]|desk)# )/\\1/p" "$1")
-	[ ${#lines[@]} -gt 0 ]
-	for line in "${lines[@]}"; do
-		echo "$line"
-		line=${line//TOKEN/$token}
-		on "${line%%#*}" "${line#*# }" 2>&1 | tee "$out/run/output"
-		token=$(grep -oE -m 1 'dfs1[a-z0-9]{40,}' "$out/run/output" || echo "$token")
-	done
-}
+voters="box1 box2 box3"
 
 check_cluster() {
 	on box1 'dfs status --wait-healthy'
-	[ "$(on box1 'dfs node ls' | awk '$3 == "yes" { print $1 }' | xargs)" = "box1 box2 box3" ]
+	[ "$(on box1 'dfs node ls' | awk '$3 == "yes" { print $1 }' | xargs)" = "$voters" ]
 	on box1 'dfs compare && dfs fsck'
 	on desk 'cmp large /mnt/dfs/large && date >>/mnt/dfs/log && sync /mnt/dfs'
-	on box3 'mountpoint /srv/dfs && test -d /srv/dfs/blocks'
+	[[ $voters != *box3* ]] || on box3 'mountpoint /srv/dfs && test -d /srv/dfs/blocks'
 }
 
 first_steps() {
@@ -43,7 +33,7 @@ first_steps() {
 	on box1 'mount --mkdir -t tmpfs usb /media/usb'
 	follow README.md 'A cluster of your own'
 	on desk 'grep hello /mnt/dfs/notes && head -c 16M /dev/urandom >large && cp large /mnt/dfs && sync /mnt/dfs'
-	on box1 'dfs backup verify /media/usb/dfs'
+	on box1 'dfs backup verify /media/usb/dfs && test -d /media/usb/dfs/roots'
 }
 
 # in_order NAME BOOT TEXT… checks that the texts first appear in this order in systemd's messages of a boot.
@@ -124,44 +114,6 @@ step_reinstall() {
 	follow docs/repair.md 'Reinstall a machine'
 }
 
-# pool_disk NAME DIR mounts a disk for the pool. Its contents are in /run, so they outlast an unmount.
-pool_disk() { on "$1" "mount --mkdir -t tmpfs -o size=512M pool '/run$2' && mount --mkdir --bind '/run$2' '$2'"; }
-
-disk_is() { on box1 'dfs disk ls' | grep -E " $1 +$3 .* $2\$"; }
-
-step_pool() {
-	say "pool disks that were mounted before and after the node's start, and one in a directory that the sandbox hides"
-	local name
-	for name in box1 box2 box3; do pool_disk $name /srv/disk1; done
-	on box2 'systemctl restart dfs'
-	follow docs/pool.md 'Start'
-	pool_disk box1 '/home/my disk'
-	on box1 'dfs disk add "/home/my disk" && dfs pool status --wait-idle --wait 2m'
-
-	say "a refused directory keeps its owner"
-	pool_disk box1 /srv/other
-	on box1 'touch /srv/other/mine && ! dfs disk add /srv/other && rm /srv/other/mine'
-	on box1 'mkdir /srv/other/{a,b} && dfs disk add /srv/other/a && ! dfs disk add /srv/other/b'
-	[ -z "$(on box1 'find /srv/other /srv/other/b -maxdepth 0 -user dfs')" ]
-
-	say "a node starts without its pool disk, and takes the disk back"
-	on box2 'systemctl stop dfs && umount /srv/disk1 && systemctl start dfs'
-	eventually disk_is box2 /srv/disk1 missing
-	on box2 'systemctl stop dfs && rmdir /srv/disk1 && systemctl start dfs'
-	on box2 'mount --mkdir --bind /run/srv/disk1 /srv/disk1 && dfs disk add /srv/disk1'
-	eventually disk_is box2 /srv/disk1 ok
-
-	say "a storage node, with one more disk by command and one in its settings"
-	install_system box4
-	power_on box4
-	for name in 1 2 3; do pool_disk box4 /srv/disk$name; done
-	follow docs/pool.md 'Add a storage node'
-	on box4 'dfs disk add /srv/disk2 && echo "    - /srv/disk3" >>/etc/dfs/dfs.yaml && systemctl restart dfs'
-	for name in 1 2 3; do eventually disk_is box4 /srv/disk$name ok; done
-	on box1 'dfs pool status --wait-idle --wait 2m && dfs scrub && dfs node remove box4'
-	power_off box4
-}
-
 first_steps
 check_cluster
 for step; do
@@ -169,4 +121,5 @@ for step; do
 	check_cluster
 done
 say "done"
-power_off desk box1 box2 box3
+power_off desk
+power_off "${!nspawn[@]}"
