@@ -15,7 +15,7 @@ PKG ?=
 export CGO_ENABLED := 0
 
 .PHONY: build install uninstall deb demo demo-mount demo-stop demo-clean
-.PHONY: test test-vm test-boxes check race lint bench bench-boxes bench-peers bench-docs bench-report soak repeat spec errcover clean
+.PHONY: test test-vm test-boxes check race lint bench bench-boxes bench-peers bench-docs bench-report soak soak-year repeat spec errcover clean
 
 build: ## build bin/dfs
 	@set -e; go=$$(scripts/setup.sh build | tail -n 1); mkdir -p bin; \
@@ -110,6 +110,11 @@ bench-report: ## rewrite the tables and plots of docs/performance.md from docs/p
 
 soak: ## the long forms of the tests in about MINUTES=30, from where the last run ended (WORLDS=1 clusters under faults side by side); counts add up in out/soak-results.json
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/soak.sh "$$go" $${MINUTES:-30} $${WORLDS:-1}
+
+soak-year: ## a year in the life of a nearly full cluster, for MINUTES=25 (DFS_SEED= replays); logs of a failure go to out/soak-logs
+	@set -e; go=$$(scripts/setup.sh test | tail -n 1); \
+	PATH="$$(dirname "$$go"):$$PATH" DFS_SOAK_MINUTES=$${MINUTES:-25} DFS_LOGS="$${DFS_LOGS:-$(CURDIR)/out/soak-logs}" \
+	"$$go" test -count=1 -v -timeout 0 ./tests/year
 
 repeat: ## the fault and concurrency packages TIMES=20 times in a row (JOBS=5 of them side by side), each round noted in out/repeats.txt
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/repeat.sh "$$go" $${TIMES:-20} $${JOBS:-5}

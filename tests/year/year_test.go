@@ -1,0 +1,141 @@
+package year
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"testing"
+	"time"
+
+	"dfs/tests/harness"
+	"dfs/tests/soak"
+)
+
+const (
+	kib = 1 << 10
+	mib = 1 << 20
+
+	// shortRun is the time after which the short form begins no further day, provided that it has had a whole month.
+	shortRun = 3 * time.Minute
+	// patience bounds each wait.
+	patience = 3 * time.Minute
+	// fullPercentMin is the least Use% that df may show on any evening.
+	fullPercentMin = 85
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+// year is one run of the test.
+type year struct {
+	*site
+	files    *files
+	programs *programs
+	nights   *nights
+	faults   *faults
+	operator *operator
+	days     []sample
+}
+
+func TestYear(test *testing.T) {
+	lasts := shortRun
+	if soak.Time() > 0 {
+		lasts = soak.Time()
+	}
+	end := time.Now().Add(lasts)
+	t := newReporter(test, chooseSeed(test))
+	s := newSite(t)
+	defer t.recordState(s)
+
+	y := newYear(s, rand.New(rand.NewPCG(t.seed, 0)))
+	for day := 0; day < monthDays || time.Now().Before(end); day++ {
+		t.when = fmt.Sprintf("on day %d (%s)", day, eventOf(day))
+		y.live(day)
+	}
+
+	t.when = fmt.Sprintf("in the checks after %d days", len(y.days))
+	y.operator.visit()
+	soak.Figures(t, "%d days, %d calls refused with ENOSPC; the operator's steps: %v",
+		len(y.days), y.files.refusals.Load(), y.operator.steps)
+	if y.files.refusals.Load() == 0 {
+		t.Fatal("the cluster has never run out of space")
+	}
+	compareQuarters(t, y.days)
+	y.await(y.checkStoreDisks)
+	y.checkData()
+	y.removeEverything()
+	y.checkProcesses()
+}
+
+func chooseSeed(t *testing.T) uint64 {
+	text := os.Getenv("DFS_SEED")
+	if text == "" {
+		return uint64(rand.Uint32())
+	}
+	seed, err := strconv.ParseUint(text, 10, 64)
+	must(t, err)
+	return seed
+}
+
+func newYear(s *site, random *rand.Rand) *year {
+	y := &year{site: s, files: newFiles(s), faults: newFaults(s, fork(random))}
+	y.programs = newPrograms(y.files, random)
+	y.nights = newNights(y.files)
+	y.operator = &operator{site: s, nights: y.nights, photos: y.programs.photos, steps: map[string]int{}}
+	return y
+}
+
+// live runs one day.
+func (y *year) live(day int) {
+	began := time.Now()
+	if eventOf(day) != holiday {
+		y.operator.visit()
+	}
+	morning := time.Since(began)
+
+	y.work(day)
+	df := harness.DF(y.t, y.desk.Dir)
+	fullPercent := 100 * df.Used / (df.Used + df.Avail)
+	if fullPercent < fullPercentMin {
+		y.t.Fatalf("the cluster is only %d%% full", fullPercent)
+	}
+	evening := time.Since(began)
+
+	y.nights.run(day)
+	y.checkProcesses()
+	took := time.Since(began)
+	measured := y.measure(took)
+	y.days = append(y.days, measured)
+	y.t.Logf("day %d (%s): %.1f+%.1f+%.1f s, %d%% full, store %.0f MiB, %.0f segments, %d ENOSPC so far",
+		day, eventOf(day), morning.Seconds(), (evening - morning).Seconds(), (took - evening).Seconds(),
+		fullPercent, measured.storeMiB, measured.segments, y.files.refusals.Load())
+}
+
+// work runs the programs side by side, under the day's fault.
+func (y *year) work(day int) {
+	jobs := y.programs.jobs()
+	results := make(chan error, len(jobs))
+	for _, job := range jobs {
+		go func() { results <- job(day) }()
+	}
+	y.faults.strike(day)
+	timeout := time.After(patience)
+	for range jobs {
+		select {
+		case err := <-results:
+			must(y.t, unlessRefused(err))
+		case <-timeout:
+			y.t.Fatalf("a program has not finished its day's work in %v", patience)
+		}
+	}
+}
+
+// fork returns a generator for another goroutine.
+func fork(random *rand.Rand) *rand.Rand { return rand.New(rand.NewPCG(random.Uint64(), 0)) }
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
