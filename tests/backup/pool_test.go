@@ -79,7 +79,7 @@ func restoreDuringHealing(t *testing.T, c *harness.Cluster, files []string) {
 	c.Run("pool", "set", "--copies", "3")
 	c.WaitPool("third copies", func(p report.Pool) bool { return p.Copies == 3 && p.Safety.DegradedSegments == 0 })
 	_, err = pipe.Write(chain[28<<20:])
-	if err := cmp.Or(err, pipe.Close(), cmd.Wait()); err != nil || strings.Contains(messages.String(), "fsck") {
+	if err := cmp.Or(err, pipe.Close(), cmd.Wait()); err != nil || strings.Contains(messages.String(), "run dfs fsck") {
 		t.Fatalf("%v: %s", err, &messages)
 	}
 }

@@ -149,11 +149,16 @@ func (b browser) errors() (entries []struct{ Message string }) {
 	return entries
 }
 
-// inspect checks that the page fits the window's width and has raised no error, and saves a picture.
+// inspect checks that the page fits the window's width, cuts off no text and has raised no error, and saves a picture.
 func (b browser) inspect(name string) {
 	b.t.Helper()
 	if excess := evaluate[int](b, "document.documentElement.scrollWidth - innerWidth"); excess > 0 {
 		b.t.Errorf("%s: the page is %d pixels wider than the window", name, excess)
+	}
+	const clipped = `[...document.querySelectorAll("main *")].filter((e) => getComputedStyle(e).overflow !== "visible" &&
+		e.innerText && (e.scrollHeight > e.clientHeight || e.scrollWidth > e.clientWidth)).map((e) => e.innerText)`
+	if texts := evaluate[[]string](b, clipped); len(texts) > 0 {
+		b.t.Errorf("%s: the page cuts off %q", name, texts)
 	}
 	if entries := b.errors(); len(entries) > 0 {
 		b.t.Errorf("%s: the browser reports %v", name, entries)

@@ -143,6 +143,8 @@ func (h hostile) Sessions(context.Context) (list []admin.Session, _ error) {
 	return list, nil
 }
 
+func (hostile) ThinClients(context.Context) []admin.ThinClient { return nil }
+
 func (h hostile) Locks(context.Context, bool) (*admin.Locks, error) {
 	return &admin.Locks{
 		Contended: []admin.ContendedFile{{Inode: 8, Path: nasty("/contended"), Revokes: 90}},
@@ -192,7 +194,7 @@ func testHostileText(b browser) {
 // checkChart draws an hour of rising throughput with one figure missing.
 func checkChart(b browser) {
 	got := evaluate[string](b, `import("./charts.js").then(({ drawCharts }) => {
-		const hour = Array.from({ length: 360 }, (_, i) => ({ time: i * 1e4, committed: i === 100 ? undefined : i * 1024 }));
+		const hour = Array.from({ length: 360 }, (_, i) => ({ time: i * 1e4, written: i === 100 ? undefined : i * 1024 }));
 		const [chart] = drawCharts(hour);
 		return chart.querySelector("svg").ariaLabel + "; lines: " + chart.querySelectorAll(".line").length;
 	})`)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"time"
 
 	"dfs/admin"
 	"dfs/blockstore"
@@ -24,6 +25,7 @@ func (damagedPool) Status(context.Context) (*admin.Status, error) {
 	}
 	failed := disk("2", report.Failed, 900)
 	failed.Path, failed.Problem = nasty("/srv/"), nasty("write /srv/problem")
+	failed.Problem += ": input/output error; check the disk and its cable, or replace it and run: dfs disk forget 2"
 	s := &admin.Status{Verdict: admin.Degraded, Critical: true, Cause: "1.0 MiB of file data is lost",
 		Leader: &raftstore.Status{Space: blockstore.Space{CapacityBlocks: 1 << 24, UsedBlocks: 1 << 20}},
 		Pool: &report.Pool{Copies: 2, UsedBytes: 3 << 40, AvailableBytes: 5 << 40, Work: report.Work{HealBytes: 9 << 30},
@@ -31,6 +33,10 @@ func (damagedPool) Status(context.Context) (*admin.Status, error) {
 				{ID: "a", Up: true, Disks: []report.Disk{disk("1", report.OK, 1024), failed}},
 				{ID: "s", Up: true, Disks: []report.Disk{disk("3", report.Full, 4090), disk("4", report.Draining, 70)}},
 				{ID: "t", Disks: []report.Disk{disk("5", report.Offline, 2000)}}}}}
+	s.Pool.Work.MoveBytes, s.Pool.Work.MoveWaits = 1<<30, "the pool is full"
+	s.Space = &admin.Space{AvailableBytes: 3 << 20}
+	s.Snapshots = &admin.SnapshotStatus{HeldBytes: 101 << 20, PoolHeldBytes: 100 << 20, WaitsUntil: time.Now()}
+	s.Shortages = []admin.Warning{{Cause: "snapshots hold 100.0 MiB of the pool", Next: "run: dfs snapshot rm monday"}}
 	for _, id := range []string{"a", "witness"} {
 		s.Nodes = append(s.Nodes, admin.Node{ID: id, State: admin.StateUp, Voter: true, Details: s.Leader})
 	}
@@ -46,6 +52,8 @@ func testPool(b browser) {
 		b.emulate(desktop, "light")
 		b.open(server.URL)
 		b.await("#verdict.bad", "Critical", "3 TiB of 8 TiB", "2 copies", "9 GiB to heal")
+		b.await("#verdict", "3 MiB available", "Moving waits: the pool is full", "dfs snapshot rm")
+		b.await("#snapshots", "hold 101 MiB, 100 MiB of it in the pool", "waits for data to move")
 		b.await(".node.warn", "1 TiB of 4 TiB", "failed")
 		b.await(".node.bad", "storage", "silent", "offline")
 		b.await("#nodes", "No pool disks", "draining", "full")

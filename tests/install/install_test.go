@@ -44,10 +44,11 @@ func (l layout) files(t *testing.T, binary string) map[string]string {
 	}
 	plain := []string{"lib/systemd/system/" + systemd.Unit, "lib/systemd/system/dfs-mount@.service", "lib/sysusers.d/dfs.conf",
 		"lib/systemd/system/dfs-retry@.service", "lib/systemd/system/dfs-running.target",
+		"lib/systemd/system/dfs-sandbox.service",
 		"lib/systemd/system/dfs-mounted.target", "lib/systemd/system/dfs-share@.service",
 		"share/bash-completion/completions/dfs", "share/fish/vendor_completions.d/dfs.fish", "share/zsh/" + l.zsh + "/_dfs",
 		"share/dfs/alerts.yml", "share/dfs/dashboard.json",
-		"share/dfs/examples/smb.conf", "share/dfs/examples/ganesha.conf",
+		"share/dfs/examples/smb.conf", "share/dfs/examples/ganesha.conf", "share/dfs/examples/with-dfs.conf",
 		"share/man/man8/mount.dfs.8" + l.manSuffix, "share/man/man8/umount.dfs.8" + l.manSuffix}
 	for _, page := range commandPages(t, binary) {
 		plain = append(plain, "share/man/man1/"+page+".1"+l.manSuffix)
@@ -136,7 +137,7 @@ func checkManPages(t *testing.T, dir string) {
 func checkUnits(t *testing.T, dir string) {
 	node, mount := dir+"/"+systemd.Unit, dir+"/dfs-mount@mnt-dfs.service"
 	// systemd-analyze also reports on the machine's own units, and succeeds despite an unknown key.
-	out := run(t, "/", "systemd-analyze", "verify", "--man=no", node, mount,
+	out := run(t, "/", "systemd-analyze", "verify", "--man=no", node, mount, dir+"/dfs-sandbox.service",
 		dir+"/dfs-running.target", dir+"/dfs-mounted.target", dir+"/dfs-share@photos.service")
 	if strings.Contains(out, "dfs") {
 		t.Errorf("systemd-analyze verify:\n%s", out)

@@ -180,6 +180,10 @@ func (c *client) fail(err error) {
 		_ = c.file.Close()
 		c.file = nil
 	}
+	// Each failed call stays undecided in the history, and hundreds of them are too many to judge.
+	for errors.Is(err, unix.ENOSPC) && c.w.disksFull.Load() && c.w.t.Context().Err() == nil {
+		time.Sleep(50 * time.Millisecond)
+	}
 }
 
 func (c *client) fd() int { return int(c.file.Fd()) }

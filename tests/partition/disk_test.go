@@ -167,14 +167,16 @@ func fullOn(count int) fault {
 // fill fills the disks of so many nodes, and waits until they meet that, or the leader has seen it and admits no more.
 func (w *world) fill(first, count int) (heal func(), what string) {
 	w.t.Helper()
+	w.disksFull.Store(true)
 	stop, refused := w.grow()
 	var list []*harness.Node
 	for i := range count {
 		n := w.c.Nodes[(first+i)%len(w.c.Nodes)]
 		f, err := os.Create(filler(n))
 		must(w.t, err)
-		for size := int64(diskBytes); size >= 4096; size /= 2 {
-			for at := int64(0); unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, at, size) == nil; at += size {
+		for at, size := int64(0), int64(diskBytes); size >= 4096; size /= 2 {
+			for unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, at, size) == nil {
+				at += size
 			}
 		}
 		_ = f.Close()
@@ -191,6 +193,7 @@ func (w *world) fill(first, count int) (heal func(), what string) {
 	})
 	w.tally.Add(fmt.Sprintf("disks full on %d of %d nodes", count, len(w.c.Nodes)), 1)
 	return func() {
+		defer w.disksFull.Store(false)
 		stop.Store(true)
 		for _, n := range list {
 			must(w.t, os.Remove(filler(n)))
@@ -201,7 +204,7 @@ func (w *world) fill(first, count int) (heal func(), what string) {
 		}
 		w.decided(list)
 		w.up()
-		harness.Eventually(w.t, patience, "the leader to see that there is room again", func() bool { // it looks every 30 s
+		harness.Eventually(w.t, patience, "the leader to see that there is room again", func() bool {
 			var st unix.Statfs_t
 			return unix.Statfs(w.mounts[0].Dir, &st) == nil && st.Bavail*uint64(st.Bsize) > diskBytes/16
 		})

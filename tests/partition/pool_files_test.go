@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"dfs/internal/pool/report"
@@ -31,7 +29,6 @@ const (
 type stream struct {
 	path            string // below the mounts
 	written, synced int
-	gap             bool // a write that waited for the next session may follow lost ones
 }
 
 func (f *stream) content(size int) []byte {
@@ -46,10 +43,7 @@ func (f *stream) write(m *harness.Mount, size int, midway func()) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() {
-		err = cmp.Or(err, file.Close())
-		f.gap = errors.Is(err, syscall.EIO)
-	}()
+	defer func() { err = cmp.Or(err, file.Close()) }()
 	for part := range slices.Chunk(f.content(size), mib/4) {
 		if f.written == size-tailBytes {
 			midway()
@@ -74,11 +68,6 @@ func (f *stream) judge(got []byte) error {
 		return fmt.Errorf("%s has %d bytes; %d were synced, and %d written", f.path, len(got), f.synced, f.written)
 	}
 	want := f.content(len(got))
-	for i := f.synced; f.gap && i < len(got); i++ {
-		if got[i] == 0 {
-			want[i] = 0
-		}
-	}
 	if !bytes.Equal(got, want) {
 		return fmt.Errorf("the %d bytes of %s are not those that were written", len(got), f.path)
 	}

@@ -47,7 +47,8 @@ type world struct {
 	growing   sync.WaitGroup // what grow writes
 	slowest   time.Duration  // answer after healing
 	undecided int            // histories that took too long to judge
-	snapshots []*snapshot    // that exist or may exist, oldest first
+	disksFull atomic.Bool
+	snapshots []*snapshot // that exist or may exist, oldest first
 
 	lead   *harness.Node // the leader as the faults of a round begin
 	others []*harness.Node

@@ -23,6 +23,7 @@ func TestQuotas(t *testing.T) {
 	run("four mounts fill one quota", func(s site) { s.fill(mounts) })
 	run("recall and statfs", func(s site) { s.recall(mounts[1], mounts[3]) })
 	run("nesting", site.nesting)
+	run("stranded charge", site.strandedCharge)
 	run("depth", site.depth)
 	s.Check()
 }

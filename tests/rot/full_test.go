@@ -110,8 +110,8 @@ func TestFullStore(t *testing.T) {
 	c.Check()
 }
 
-// One node's disk runs full for good, because the cluster was told to admit more: that node stops and says why, the others
-// go on, and nothing acknowledged is lost.
+// The cluster is told to admit more than one node's disk holds: writers get ENOSPC, that node goes on, and nothing
+// acknowledged is lost.
 func TestFullDisk(t *testing.T) {
 	var small *harness.Node
 	c := harness.Start(t, harness.Options{Args: append([]string{"--capacity", "10G"}, smallLog...), Prepare: func(c *harness.Cluster) {
@@ -119,20 +119,10 @@ func TestFullDisk(t *testing.T) {
 		smallDisk(t, small, 400)
 	}})
 	m := c.Mount()
-	after := 0
-	want, err := fill(t, m, 600, func() bool { // and 20 MiB more without it
-		if small.Process().Exited() {
-			after++
-		}
-		return after > 20
-	})
-	if err != nil {
-		t.Fatalf("a write failed because one disk of three is full: %v", err)
+	want, err := fill(t, m, 600, small.Process().Exited)
+	if !errors.Is(err, syscall.ENOSPC) || small.Process().Exited() {
+		t.Fatalf("%v after %d MiB, want ENOSPC; the node said: %s", err, len(want), harness.Tail(small.Log, 1))
 	}
-	if !small.Process().Exited() {
-		t.Fatalf("%d MiB were written, and the node with the small disk still runs", len(want))
-	}
-	t.Logf("%d MiB were written; the node said: %s", len(want), harness.Tail(small.Log, 1))
 	m.Unmount()
 	harness.SameTree(t, "through a new mount", want, harness.Hashes(t, c.Mount().Dir))
 	c.Run("fsck", c.Addresses())

@@ -12,7 +12,7 @@ func TestStatusShowsTheLastScrubAfterARestart(t *testing.T) {
 	want := func(when string) {
 		t.Helper()
 		out := c.Run("status", "--wait-healthy", c.Addresses())
-		if !regexp.MustCompile(`last full scrub: ` + c.Nodes[0].ID + ` ` + when).MatchString(out) {
+		if !regexp.MustCompile(`last full scrub of the store: ` + c.Nodes[0].ID + ` ` + when).MatchString(out) {
 			t.Errorf("want a last scrub of %s in:\n%s", when, out)
 		}
 	}

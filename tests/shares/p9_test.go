@@ -116,6 +116,7 @@ func (s *site) test9P(t *testing.T) {
 
 func (s *share) testOpenFid(t *testing.T) {
 	root, conn := s.attach(t)
+	defer func() { _ = root.Close() }() // or its finalizer could use conn during a raw request
 	write(t, s.path("open"), "")
 	f, err := open9P(root, "open", p9.ReadWrite)
 	must(t, err)

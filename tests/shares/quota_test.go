@@ -26,6 +26,10 @@ func (s *site) testQuota(t *testing.T) {
 	fails(t, out, err, "Failure")
 	has(t, read(t, sh.log), "quota exceeded")
 	equal(t, strings.HasPrefix(read(t, source), read(t, sh.path("large"))), true)
+	lines := strings.Split(sh.sftp(t, "rm large\ndf"), "\n")
+	if used := strings.Fields(lines[3])[1]; len(used) > 2 {
+		t.Errorf("df shows %s KiB as used after the removal", used)
+	}
 
 	sh = serve("webdav")
 	has(t, run(t, "rclone", rcloneArgs("about", "--json", sh.davRemote(t, "http"))...), `"total": 2097152`)

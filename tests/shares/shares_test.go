@@ -47,14 +47,17 @@ func TestShares(t *testing.T) {
 	t.Run("sftp", s.testSFTP)
 	t.Run("webdav", s.testWebDAV)
 	t.Run("9p", s.test9P)
+	t.Run("strangers", s.testStrangers)
 	t.Run("subtree", s.testSubtree)
 	t.Run("quota", s.testQuota)
 	t.Run("failover", s.testFailover)
 	t.Run("silent clients", testSilent)
 }
 
-func newSite(t *testing.T) *site {
-	c := harness.Start(t, harness.Options{TLS: true})
+func newSite(t *testing.T) *site { return newSiteOf(t, 3) }
+
+func newSiteOf(t *testing.T, nodes int) *site {
+	c := harness.Start(t, harness.Options{TLS: true, Nodes: nodes})
 	s := &site{Cluster: c, mount: c.Mount(), key: c.Dir + "/key", htpasswd: c.Dir + "/htpasswd"}
 	s.config = s.login(t, "share")
 	run(t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", s.key)
@@ -137,10 +140,12 @@ func (s *site) testRefusals(t *testing.T) {
 	limited := s.Dir + "/limited"
 	write(t, limited, `from="127.0.0.1" `+read(t, s.key+".pub"))
 	for args, want := range map[string]string{
-		"9p":                                                     "--listen needs",
-		"9p --listen :0 /missing":                                "no authentication",
-		"9p --listen 127.0.0.1:0 /missing":                       "dfs mkdir -p /missing",
-		"9p --listen 127.0.0.1:0 /9p/up":                         "no symbolic link",
+		"9p":                               "--listen needs",
+		"9p --listen :0 /missing":          "no authentication",
+		"9p --listen 127.0.0.1:0 /missing": "dfs mkdir -p /missing",
+		"9p --listen 127.0.0.1:0 /9p/up":   "no symbolic link",
+		"webdav --listen 127.0.0.1:0 --prefix https://box/dav":   "such as /dav",
+		"webdav --listen 127.0.0.1:0 --trusted-proxy nginx":      "not an IP address",
 		"9p --listen unix:" + limited:                            "in use",
 		"webdav --listen :0 --htpasswd " + limited:               "--tls-cert",
 		"webdav --listen 127.0.0.1:0 --htpasswd " + limited:      "htpasswd -nB",

@@ -59,6 +59,15 @@ func (s *site) testWebDAV(t *testing.T) {
 	t.Run("transfers", sh.testTransfers)
 	t.Run("names", sh.testNames)
 	t.Run("guards", sh.testGuards)
+	t.Run("locks", sh.testLocks)
+	t.Run("times", sh.testTimes)
+	t.Run("properties", sh.testProperties)
+	t.Run("davfs2", sh.testDavfsDirectly)
+	t.Run("cadaver", func(t *testing.T) { sh.testCadaver(t, "http://"+sh.addr+"/", "cadaver") })
+	t.Run("bare nginx", sh.testBareProxy)
+	t.Run("nginx from the manual", s.testManualProxy)
+	t.Run("quotas", s.testTransfersWithQuotas)
+	t.Run("large listings", s.testLargeListings)
 	t.Run("read-only with TLS", func(t *testing.T) {
 		cert, key := t.TempDir()+"/cert", t.TempDir()+"/key"
 		run(t, "openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=share",
@@ -72,10 +81,7 @@ func (s *site) testWebDAV(t *testing.T) {
 
 // testLitmus expects the failures that docs/shares.md lists.
 func (s *share) testLitmus(t *testing.T) {
-	for suite, want := range map[string]string{"basic": "", "copymove": "", "http": "",
-		"props": "propfind_invalid2 propset propmanyns propget",
-		"locks": "owner_modify fail_complex_cond_put lock_shared owner_modify",
-	} {
+	for suite, want := range map[string]string{"basic": "", "copymove": "", "http": "", "props": "", "locks": "lock_shared"} {
 		out, _ := try(t, "", "env", "TESTS="+suite, "litmus", "http://"+s.addr+"/", "user", password)
 		has(t, out, "summary for `"+suite)
 		var failed []string

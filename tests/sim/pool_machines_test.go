@@ -89,6 +89,8 @@ func (b *bay) list() []*poolDisk {
 
 func (b *bay) FileSystem(path string) (string, error) { return path, nil }
 
+func (b *bay) IsMountPoint(string) bool { return true }
+
 func (b *bay) Open(path string) (pooldisk.Dir, error) {
 	for _, d := range b.list() {
 		if d.path == path {

@@ -24,7 +24,6 @@ func TestDirectWritesWhileDisksHang(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.synced.Store(streamBytesMax)
-			f.gaps.Store(new(func() bool { return false }))
 			p.streams.all = append(p.streams.all, f)
 		}
 		time.Sleep(5 * time.Second)

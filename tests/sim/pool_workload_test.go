@@ -31,8 +31,6 @@ type streamFile struct {
 	file
 	synced  atomic.Int64
 	removed atomic.Bool // or about to be
-	// gaps reports whether a write may have reached the next session, after the loss of earlier writes.
-	gaps atomic.Pointer[func() bool]
 }
 
 type streams struct {
@@ -67,9 +65,8 @@ func (f *streamFile) check(w *world, reader string, off int, got []byte) {
 	if bytes.Equal(got, want) {
 		return
 	}
-	gaps, synced := (*f.gaps.Load())(), int(f.synced.Load())
 	for i := range got {
-		if got[i] != want[i] && (got[i] != 0 || !gaps || off+i < synced) {
+		if got[i] != want[i] {
 			w.fail("rule 5: %s reads %.16x instead of %.16x at byte %d of %s", reader, got[i:], want[i:], off+i, f.name)
 			return
 		}
@@ -149,7 +146,7 @@ func (t *poolTask) stream(ctx context.Context, s *fileserver.FileServer) error {
 }
 
 func (t *poolTask) writeStream(ctx context.Context, s *fileserver.FileServer) error {
-	name, session := fmt.Sprint("stream", t.w.number()), s.Clerk().Session().Writer
+	name := fmt.Sprint("stream", t.w.number())
 	e, h, _, err := s.Create(ctx, kernel, fs.RootIno, name, 0o644, rdwr)
 	if err != nil {
 		return err
@@ -159,18 +156,6 @@ func (t *poolTask) writeStream(ctx context.Context, s *fileserver.FileServer) er
 		return err
 	}
 	f := &streamFile{file: file{name, e.Attr.Ino}}
-	changed := func() bool {
-		now := s.Clerk().Session().Writer
-		return now != session && now != 0
-	}
-	if changed() {
-		return nil
-	}
-	f.gaps.Store(&changed)
-	defer func() {
-		gaps := changed()
-		f.gaps.Store(new(func() bool { return gaps }))
-	}()
 	t.p.streams.mu.Lock()
 	t.p.streams.all = append(t.p.streams.all, f)
 	t.p.streams.mu.Unlock()
@@ -189,7 +174,7 @@ func (t *poolTask) fill(ctx context.Context, s *fileserver.FileServer, h fs.Hand
 	size := filemap.FileBytesMin + t.rng.IntN(streamBytesMax-filemap.FileBytesMin)
 	step := pick(t.rng, []int{requestBytes, 100_000, 3 * slot.PieceBytes})
 	t.w.note("%s writes %d bytes to %s, inode %d", t.m.name, size, f.name, f.ino)
-	for off := 0; off < size && !(*f.gaps.Load())(); off += step {
+	for off := 0; off < size; off += step {
 		end := min(off+step, size)
 		if _, err := s.Write(ctx, h, f.content(off, end-off), uint64(off), false); err != nil {
 			return err

@@ -282,7 +282,7 @@ func (s *totals) failures(test string) string {
 	var lines []string
 	for _, o := range s.outcomes {
 		if len(o.Failed) > 0 && o.judged() {
-			first, _, _ := strings.Cut(strings.TrimSpace(o.Failed[0]), "\n")
+			first := strings.Join(strings.Fields(o.Failed[0]), " ")
 			lines = append(lines, fmt.Sprintf("seed %d: %.300s\n  again: %s", o.Seed, first, o.again(test)))
 		}
 	}

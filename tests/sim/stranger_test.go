@@ -41,7 +41,7 @@ func TestStrangerRepairsNothing(t *testing.T) {
 		w.stranger(c, a.replica().Applied())
 		w.net.cut("a", "b", true)
 		w.net.cut("b", "a", true)
-		for range 10 {
+		for range 40 { // a flip in an absent slot damages nothing
 			a.disk.Rot()
 		}
 		if sum, err := a.replica().Scrub(ctx, nil); err != nil || sum.Bad == 0 || sum.Repaired > 0 {

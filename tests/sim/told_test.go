@@ -16,7 +16,7 @@ func TestFailuresNamed(t *testing.T) {
 		want     string
 	}{
 		{"none", []outcome{{Seed: 6}, stopped}, ""},
-		{"one", []outcome{{Seed: 6}, stopped, wrong}, "failed seeds: 1\nseed 7: /a: this history cannot be:" + again},
+		{"one", []outcome{{Seed: 6}, stopped, wrong}, "failed seeds: 1\nseed 7: /a: this history cannot be: write 1 read 2" + again},
 		{"it was said to stop, and is wrong", []outcome{{Seed: 7, Failed: append([]string{"why"}, stopped.Failed...)}}, "failed seeds: 1\nseed 7: why" + again},
 		{"a line without an end", []outcome{{Seed: 7, Failed: []string{strings.Repeat("x", 5000)}}}, "failed seeds: 1\nseed 7: " + strings.Repeat("x", 300) + again},
 		{"many", make([]outcome, failuresMost+3), ""},
@@ -25,7 +25,7 @@ func TestFailuresNamed(t *testing.T) {
 			for i := range c.outcomes {
 				c.outcomes[i] = wrong
 			}
-			c.want = "failed seeds: 13\n" + strings.Repeat("seed 7: /a: this history cannot be:"+again+"\n", failuresMost) + "and 3 more"
+			c.want = "failed seeds: 13\n" + strings.Repeat("seed 7: /a: this history cannot be: write 1 read 2"+again+"\n", failuresMost) + "and 3 more"
 		}
 		s := totals{outcomes: c.outcomes}
 		if got := s.failures("TestSimulation"); got != c.want {

@@ -33,6 +33,7 @@ tests:
       - {series: 'dfs_disk_slow_streak_seconds{job="dfs", instance="a"}', values: 9x90}
       - {series: 'dfs_raft_applied_index{job="dfs", instance="a"}', values: 0+90000x90}
       - {series: 'dfs_store_used_bytes{job="dfs", instance="a"}', values: 10+1x90}
+      - {series: 'dfs_space_full{job="dfs", instance="a"}', values: 1x90}
       - {series: 'dfs_store_capacity_bytes{job="dfs", instance="a"}', values: 100x90}
       - {series: 'dfs_node_disk_free_bytes{job="dfs", instance="a"}', values: 1000x90}
       - {series: 'dfs_node_bad_blocks_total{job="dfs", instance="a"}', values: 3+1x90}
@@ -56,6 +57,7 @@ tests:
           - {labels: '{alertname="DfsSlowDisk", instance="a"}', value: 1}
           - {labels: '{alertname="DfsSlowPeer", instance="a"}', value: 1}
           - {labels: '{alertname="DfsFollowerLagging", instance="b"}', value: 1}
+          - {labels: '{alertname="DfsFull", instance="a"}', value: 1}
           - {labels: '{alertname="DfsStoreFilling", instance="a"}', value: 1}
           - {labels: '{alertname="DfsStoreFullSoon", instance="a"}', value: 1}
           - {labels: '{alertname="DfsNodeDiskFull", instance="a"}', value: 1}
