@@ -25,6 +25,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"dfs/bench/lab"
 )
 
 type config struct {
@@ -42,7 +44,8 @@ type config struct {
 	json     string
 	profiles string
 
-	many *manyFiles
+	many       *manyFiles
+	fileSystem lab.FileSystem // of a site's disks
 }
 
 // result is one line of the report.
@@ -63,9 +66,10 @@ type scenario struct {
 var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"restart", benchRestart},
 	{"beside", benchBeside}, {"cached", benchCached}, {"walk", benchWalk}, {"pingpong", benchPingPong}, {"append", benchAppend},
 	{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}, {"console", benchConsole},
-	{"pool", benchPool}, {"poolstate", benchPoolState}, {"shares", benchShares},
+	{"pool", benchPool}, {"poolstate", benchPoolState}, {"shares", benchShares}, {"listings", benchListings},
 	{"repospeed", benchRepoSpeed}, {"repolink", benchRepoLink}, {"repoyear", benchRepoYear},
 	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"quota", benchQuota}, {"repochange", benchRepoChange},
+	{"space", benchFill}, {"scatter", benchScatter}, {"recorder", benchRecorder},
 }
 
 func main() {

@@ -30,6 +30,7 @@ type route struct {
 	name     string
 	pid      int // of its share
 	up, down func(local, name string) error
+	list     func() error // lists the root; only SFTP and WebDAV have it
 }
 
 // shareFarm is a TLS cluster with a mount, and the servers in front of it.
@@ -38,16 +39,23 @@ type shareFarm struct {
 	servers []*exec.Cmd
 }
 
+func newShareFarm(c config, name string) *shareFarm {
+	c.profiles = "" // neither a share nor sshd has a profiling port
+	return &shareFarm{farm: &farm{c: c, dir: filepath.Join(c.dir, name), host: "127.0.0.1"}}
+}
+
+func (f *shareFarm) close() error {
+	for _, server := range f.servers {
+		_ = server.Process.Kill()
+		_ = server.Wait()
+	}
+	return f.stop()
+}
+
 // benchShares compares SFTP with OpenSSH's server on a mount and WebDAV with dfs cp, and measures the shares' memory.
 func benchShares(c config) (r []result, err error) {
-	c.profiles = "" // neither a share nor sshd has a profiling port
-	f := &shareFarm{farm: &farm{c: c, dir: filepath.Join(c.dir, "shares"), host: "127.0.0.1"}}
-	defer func() {
-		for _, server := range f.servers {
-			_, _ = server.Process.Kill(), server.Wait()
-		}
-		err = cmp.Or(err, f.stop())
-	}()
+	f := newShareFarm(c, "shares")
+	defer func() { err = cmp.Or(err, f.close()) }()
 	if err := f.startWarm(f.startTLSNodes, f.configOf("desk")); err != nil {
 		return nil, err
 	}
@@ -178,9 +186,16 @@ func (f *shareFarm) peakAfter(share route, clients int, bytes int64) (uint64, er
 				os.Remove(back), removeSynced(f.mounts[0].dir, name))
 		})
 	}
-	process, err := procfs.NewProc(share.pid)
-	if err := cmp.Or(group.Wait(), err); err != nil {
+	if err := group.Wait(); err != nil {
 		return 0, fmt.Errorf("%s: %w", share.name, err)
+	}
+	return share.peakBytes()
+}
+
+func (r route) peakBytes() (uint64, error) {
+	process, err := procfs.NewProc(r.pid)
+	if err != nil {
+		return 0, err
 	}
 	status, err := process.NewStatus()
 	return status.VmHWM, err

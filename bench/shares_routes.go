@@ -56,6 +56,7 @@ func (f *shareFarm) sftpRoute(name string, pid int, addr, root string) route {
 		return nil
 	}
 	return route{name: name, pid: pid,
+		list: func() error { return sftp("ls", "-1f", root+"/") },
 		up:   func(local, name string) error { return sftp("put -f", local, root+"/"+name) },
 		down: func(local, name string) error { return sftp("get", root+"/"+name, local) }}
 }
@@ -97,6 +98,7 @@ func (f *shareFarm) startWebDAV() (route, error) {
 			return err
 		}
 		r.ContentLength = length
+		r.Header.Set("Depth", "1") // for PROPFIND
 		r.SetBasicAuth("user", password)
 		reply, err := http.DefaultClient.Do(r)
 		if err != nil {
@@ -115,7 +117,8 @@ func (f *shareFarm) startWebDAV() (route, error) {
 		return send(http.MethodPut, name, file, info.Size(), io.Discard)
 	}
 	down := func(file *os.File, name string) error { return send(http.MethodGet, name, nil, 0, file) }
-	return route{"WebDAV", pid, withLocal(os.Open, up), withLocal(os.Create, down)}, err
+	list := func() error { return send("PROPFIND", "", nil, 0, io.Discard) }
+	return route{name: "WebDAV", pid: pid, up: withLocal(os.Open, up), down: withLocal(os.Create, down), list: list}, err
 }
 
 func (f *shareFarm) start9P() (route, error) {
@@ -136,7 +139,7 @@ func (f *shareFarm) start9P() (route, error) {
 			return copyInPieces(file, io.NewSectionReader(fid, 0, math.MaxInt64))
 		})
 	}
-	return route{"9P", pid, withLocal(os.Open, up), withLocal(os.Create, down)}, err
+	return route{name: "9P", pid: pid, up: withLocal(os.Open, up), down: withLocal(os.Create, down)}, err
 }
 
 // with9P attaches to a path over a new connection.

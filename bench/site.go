@@ -57,6 +57,7 @@ func startSite(ctx context.Context, c config, sw software, sizes [][]int64, limi
 	if s.lab, err = lab.Open(); err != nil {
 		return s, err
 	}
+	s.lab.FileSystem = c.fileSystem
 	for i, disks := range sizes {
 		b := &box{name: fmt.Sprint("box", i)}
 		s.boxes = append(s.boxes, b)

@@ -15,6 +15,16 @@ import (
 // Limits throttles a disk's reads, and its writes. A zero field is no limit.
 type Limits struct{ BytesPerSecond, OperationsPerSecond int }
 
+// FileSystem is a kind of local file system.
+type FileSystem string
+
+// The file systems of disks.
+const (
+	Ext4  FileSystem = "ext4"
+	XFS   FileSystem = "xfs"
+	Btrfs FileSystem = "btrfs"
+)
+
 // Disk is a mounted file system.
 type Disk struct {
 	Dir   string
@@ -25,8 +35,12 @@ type Disk struct {
 func (l *Lab) AddDisk(dir string, sizeBytes int64, limits Limits) (*Disk, error) {
 	image := dir + ".img"
 	l.onClose(func() error { return os.RemoveAll(image) })
-	const format = `mkdir -p "$1"; truncate -s "$3" "$2"; mkfs.ext4 -q -m 0 -b 4096 -E lazy_itable_init=0,lazy_journal_init=1 "$2"`
-	if err := script(format, dir, image, fmt.Sprint(sizeBytes)); err != nil {
+	kind, options := cmp.Or(l.FileSystem, Ext4), ""
+	if kind == Ext4 {
+		options = "-m 0 -b 4096 -E lazy_itable_init=0,lazy_journal_init=1"
+	}
+	const format = `mkdir -p "$1"; truncate -s "$3" "$2"; "mkfs.$4" -q $5 "$2"`
+	if err := script(format, dir, image, fmt.Sprint(sizeBytes), string(kind), options); err != nil {
 		return nil, err
 	}
 	device, err := output(exec.Command("losetup", "--find", "--show", "--direct-io=on", image))
@@ -34,7 +48,7 @@ func (l *Lab) AddDisk(dir string, sizeBytes int64, limits Limits) (*Disk, error)
 		return nil, err
 	}
 	l.onClose(func() error { return script(`losetup --detach "$1"`, device) })
-	if err := unix.Mount(device, dir, "ext4", 0, ""); err != nil {
+	if err := unix.Mount(device, dir, string(kind), 0, ""); err != nil {
 		return nil, os.NewSyscallError("mount", err)
 	}
 	l.onClose(func() error { return os.NewSyscallError("umount", unix.Unmount(dir, unix.MNT_DETACH)) })
