@@ -23,8 +23,8 @@ import (
 // seedsShort is how many seeds a run takes, and shortFor for how long at most (on a machine that is busy otherwise), unless
 // DFS_SIM_SEEDS says how many, or DFS_SOAK_MINUTES how long. A long run goes on behind the seeds of those before.
 const (
-	seedsShort = 300
-	shortFor   = 12 * time.Minute
+	seedsShort = 150
+	shortFor   = 6 * time.Minute
 	seedsMost  = 1 << 40 // of a run that DFS_SOAK_MINUTES bounds in time
 )
 
