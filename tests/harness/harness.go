@@ -211,7 +211,6 @@ type Status struct {
 		LogBytes        int64
 		DeviceUsedBytes uint64
 		DeviceFreeBytes uint64
-		Space           struct{ CapacityBlocks, UsedBlocks uint64 }
 		CatchUp         struct {
 			Active       bool
 			ChunksPulled uint64

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/loopdev"
 )
 
 // FileSystem is a kind of local file system.
@@ -70,7 +70,7 @@ func (d *Disk) Resize(bytes int64) (device string) {
 	out, err := exec.Command("losetup", "--noheadings", "--output", "NAME", "--associated", d.image()).Output()
 	d.check(err)
 	device = strings.TrimSpace(string(out))
-	smalldisk.Resize(d.t, device, d.image(), bytes)
+	loopdev.Resize(d.t, device, d.image(), bytes)
 	return device
 }
 

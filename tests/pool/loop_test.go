@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/loopdev"
 	"dfs/internal/testing/smalldisk"
 	"dfs/tests/harness"
 )
@@ -75,7 +76,7 @@ func (d *drive) renew() (old string) {
 // unplug takes the device from under the mounted file system.
 func (d *drive) unplug() {
 	smalldisk.Run(d.t, "sync", "-f", d.dir)
-	smalldisk.Resize(d.t, d.device, d.renew(), 0)
+	loopdev.Resize(d.t, d.device, d.renew(), 0)
 }
 
 // shutDown stops the file system as the kernel does after a fatal error.

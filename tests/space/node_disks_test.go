@@ -3,6 +3,7 @@ package space
 import (
 	"cmp"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/admin"
 	"dfs/internal/base/room"
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/smalldisk"
@@ -234,7 +236,12 @@ func TestTheLastRoomIsKeptForRemovingASnapshot(t *testing.T) {
 
 	harness.Eventually(t, time.Minute, "the end of the allowance for removals", func() bool {
 		leaveFree(t, disk, 6<<20)
-		space := b.StatusOf(n).Details.Space
+		var status admin.Status
+		b.must(json.Unmarshal([]byte(b.Run("status", "--json", b.Addresses())), &status))
+		if status.Nodes[0].Details == nil {
+			return false
+		}
+		space := status.Nodes[0].Details.Space
 		return space.CapacityBlocks+room.Allowance(space.UsedBlocks) <= space.UsedBlocks
 	})
 	b.Run("snapshot", "rm", b.Addresses(), "before")

@@ -1,7 +1,9 @@
-package smalldisk
+// Package loopdev changes loop devices for tests.
+package loopdev
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -17,7 +19,9 @@ func Resize(t testing.TB, device, image string, bytes int64) {
 		if err := os.Truncate(image, bytes); err != nil {
 			t.Fatal(err)
 		}
-		Run(t, "losetup", "--set-capacity", device)
+		if out, err := exec.Command("losetup", "--set-capacity", device).CombinedOutput(); err != nil {
+			t.Fatalf("losetup --set-capacity %s: %v\n%s", device, err, out)
+		}
 		sectors, err := os.ReadFile(filepath.Join("/sys/block", filepath.Base(device), "size"))
 		if err != nil {
 			t.Fatal(err)
