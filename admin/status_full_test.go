@@ -111,6 +111,11 @@ var spaceCases = map[string]struct {
 		b.fillPool(50, held{size: 25}, held{first: 1, last: 1, size: 25})
 		b.Pool.Work.MoveBytes = 25 * percent * wal.BlockSize
 	}, `\nsnapshots_full pool: .* rm s0 s1$`},
+	"one snapshot fills the store, and all of them the pool": {func(b twoBoxes) {
+		b.fillStore(5, held{size: 95})
+		b.fillPool(55, held{size: 1}, held{first: 1, last: 1, size: 10}, held{first: 2, last: 2, size: 10},
+			held{first: 3, last: 3, size: 10})
+	}, `^the store is full.*snapshots hold 9.3 GiB of the store.*\nsnapshots_full store: .* rm s0$`},
 	"a member's disk": {func(b twoBoxes) {
 		b.fillStore(100)
 		b.Nodes[2].Details.Disk = &raftstore.DiskStatus{Short: true, OtherBytes: 1 << 30}

@@ -66,14 +66,19 @@ func (s *Status) poolHolding() holding {
 		budget: room.FillingBudget(s.holdings.GetLivePoolBlocks()+p.Owed, size), waiting: s.Pool.Work.MoveBytes / wal.BlockSize}
 }
 
-// helpfulRemoval returns snapshots whose removal lets a full cluster take writes again, or nil.
+// helpfulRemoval returns snapshots whose removal lets a full cluster take writes again, or nil. Emptying a part comes
+// last, because that may help only through the few snapshots that also fill the other part.
 func (s *Status) helpfulRemoval() (holding, removal) {
-	for _, h := range []holding{s.poolHolding(), s.storeHolding()} {
-		h.budget = h.budget.Urgent()
-		if !h.exceeded() {
-			continue
-		}
-		for _, target := range []uint64{h.budget.Target(), 0} {
+	for _, emptying := range []bool{false, true} {
+		for _, h := range []holding{s.poolHolding(), s.storeHolding()} {
+			h.budget = h.budget.Urgent()
+			if !h.exceeded() {
+				continue
+			}
+			target := h.budget.Target()
+			if emptying {
+				target = 0
+			}
 			chosen := s.choose(h, target)
 			after := afterFreeing(s.settled(), chosen.frees(s.holdings.Store), chosen.frees(s.holdings.Pool))
 			if after.Full() == room.None {
