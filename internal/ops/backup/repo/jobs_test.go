@@ -11,6 +11,7 @@ import (
 	"dfs/internal/client/backupjob"
 	"dfs/internal/node/jobs"
 	"dfs/internal/ops/backup"
+	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo/prune"
 	"dfs/internal/ops/backup/repo/unattended"
 	"dfs/wal"
@@ -123,6 +124,22 @@ func TestOriginalOutlivesATrial(t *testing.T) {
 	trial.wantNumbers("123467")
 	original.job(original.keepOne())
 	original.wantNumbers("78")
+}
+
+// A first attempt at a restore has made a backup, which the user gives up before the second attempt.
+func TestForgottenSuccessorLeavesTheSeries(t *testing.T) {
+	w := twoYears(t)
+	first, second, outdated := w.restored("first"), w.restored("second"), w.stranger("outdated")
+	backup.RecordOrigin(ctx, outdated.cluster, archive.Header{Cluster: w.id, Snapshot: archive.Point{View: 3}},
+		backup.Reporter{})
+	first.backup()
+	second.wantRefusal()
+	_, err := prune.Run(ctx, w.repo, prune.Options{Forget: []uint{5}})
+	must(t, err)
+	outdated.wantRefusal()
+	w.stranger("new").wantRefusal()
+	second.job(second.keepOne())
+	w.wantNumbers("5")
 }
 
 func TestStoredRivalsPruneNothing(t *testing.T) {

@@ -55,7 +55,11 @@ func (r *run) admit(ctx context.Context) (err error) {
 }
 
 // descendsFromAll reports whether the state includes every backup that another cluster has made in its series.
+// If those were all forgotten, the maker of the newest remaining backup takes that cluster's place.
 func (r *run) descendsFromAll(ctx context.Context, cluster string, members []format.Member) (bool, error) {
+	if !slices.ContainsFunc(members, func(b format.Member) bool { return b.Cluster == cluster }) {
+		cluster = members[len(members)-1].Cluster
+	}
 	var latest archive.Point
 	for _, b := range members {
 		if b.Cluster == cluster && b.Snapshot.View > latest.View {
