@@ -104,12 +104,12 @@ func routines(d desk) {
 }
 
 func secondJob(d desk) {
-	s := targettest.SFTP(d.T, d.dir, "")
+	s := targettest.SFTP(d.T, d.dir, "-d "+d.dir) // in place of the home
 	d.env = s.Environ()
 	must(d.T, os.Symlink("r", d.dir+"/link"))
 	d.job(0, "", addNightly())
 	defer d.job(0, "", "rm nightly")
-	for _, alias := range []string{"link", s.URL("r")} {
+	for _, alias := range []string{"link", s.URL("r"), strings.Replace(s.URL("r"), d.dir, "/~", 1)} {
 		d.job(1, "dfs backup job rm nightly", "add second "+alias+" --keep 1 --at "+laterToday())
 	}
 }
