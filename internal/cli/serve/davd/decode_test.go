@@ -2,8 +2,10 @@ package davd
 
 import (
 	"bytes"
+	"math"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -76,6 +78,18 @@ func TestParseTime(t *testing.T) {
 			t.Errorf("%q: %v, %v", text, got, ok)
 		}
 	}
+}
+
+// FuzzTime checks that an accepted number of seconds keeps its value.
+func FuzzTime(f *testing.F) {
+	f.Add("-1000000000.25")
+	f.Add("Sun, 09 Sep 2001 01:46:40 GMT")
+	f.Fuzz(func(t *testing.T, text string) {
+		got, ok := parseTime(text)
+		if want, err := strconv.ParseFloat(text, 64); ok && err == nil && math.Abs(float64(got.Unix())-want) > 1 {
+			t.Errorf("%q is read as %v", text, got)
+		}
+	})
 }
 
 func TestParsePrefix(t *testing.T) {
