@@ -17,6 +17,8 @@ import (
 
 var errQuotaInTheWay = refusal{http.StatusConflict, "the destination is a directory with a quota; a file cannot replace it"}
 
+var errHalfMoved = errors.New("the move has failed, and a part of the source may be at the destination")
+
 // replacement is a transfer that takes several steps:
 //
 //  1. It finds the directories to keep. A quota ends with its directory, so a directory that both trees have is kept
@@ -53,18 +55,28 @@ func (t *transfer) move(from, to string, flags uint32) error {
 
 func (r *replacement) run() error {
 	err := r.apply()
-	steps := r.commit
-	if err != nil {
-		steps = r.undo
-		slices.Reverse(steps)
+	if err == nil {
+		r.cleanUp(r.commit) // the transfer is complete, even if a part of the old version stays aside
+		return r.remains
 	}
+	slices.Reverse(r.undo)
+	isUndone := r.cleanUp(r.undo) && r.remains == nil
+	if movesEntries := r.isMove && len(r.kept) > 0; movesEntries && !isUndone {
+		return fmt.Errorf("%w: %w", errHalfMoved, err)
+	}
+	return err
+}
+
+// cleanUp runs all steps, and reports whether they have succeeded.
+func (r *replacement) cleanUp(steps []func() error) (ok bool) {
+	ok = true
 	for _, step := range steps {
-		if failure := step(); failure != nil {
-			r.Log.Error("a COPY or MOVE has left files behind", "destination", r.to, "error", failure)
-			err = cmp.Or(err, r.remains, failure)
+		if err := step(); err != nil {
+			r.Log.Error("a COPY or MOVE has left files behind", "destination", r.to, "error", err)
+			ok = false
 		}
 	}
-	return cmp.Or(err, r.remains)
+	return ok
 }
 
 func (r *replacement) apply() error {
@@ -197,10 +209,11 @@ func (r *replacement) fill(from, to string) error {
 		return err
 	}
 	r.commit = append(r.commit, func() error {
-		if err := r.Files.Rmdir(from); err != nil {
-			return fmt.Errorf("%w: %w", serve.ErrSourceRemains, err)
+		err := r.Files.Rmdir(from)
+		if err != nil && r.remains == nil {
+			r.remains = fmt.Errorf("%w: %w", serve.ErrSourceRemains, err)
 		}
-		return nil
+		return err
 	})
 	return nil
 }

@@ -45,9 +45,9 @@ func (q *request) transfer() error {
 		return err
 	}
 	switch err := t.run(); {
-	case errors.Is(err, serve.ErrSourceRemains):
+	case errors.Is(err, serve.ErrSourceRemains), errors.Is(err, errHalfMoved):
 		return refusal{http.StatusConflict, err.Error() +
-			"; do not repeat this MOVE, which would replace the destination by that part, but move its files singly"}
+			"; do not repeat this MOVE, which would replace the destination by the rest, but move those files singly"}
 	case errors.Is(err, syscall.EXDEV): // too many names
 		return refusal{http.StatusBadGateway, err.Error()}
 	case errors.Is(err, os.ErrExist) && !t.overwrite:

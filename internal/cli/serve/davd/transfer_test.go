@@ -204,3 +204,54 @@ func TestAFailedMoveIntoAQuotaIsExplained(t *testing.T) {
 		}
 	}
 }
+
+// A client that repeats such a MOVE would replace the files that have moved by the rest of the source.
+func TestAMoveThatIsHalfUndoneWarnsAgainstARepetition(t *testing.T) {
+	const probe, secondFile, firstFileBack = 1, 4, 5 // the second rename sets the old file aside
+	for _, c := range []struct {
+		undoFails     bool
+		status, names int // names is the number of files that the source has afterwards
+		reply         string
+	}{
+		{status: http.StatusInsufficientStorage, names: 2, reply: "no space"},
+		{undoFails: true, status: http.StatusConflict, names: 1, reply: "do not repeat"},
+	} {
+		w := newWorld(t)
+		w.write("from/second")
+		renames := 0
+		reply := w.transfer(c.status, "MOVE", "/to", func(method string) error {
+			if method != "Rename" {
+				return nil
+			}
+			renames++
+			switch {
+			case renames == probe:
+				return dfserrors.Of(dfserrors.KindCrossDevice)
+			case renames == secondFile, renames == firstFileBack && c.undoFails:
+				return dfserrors.Of(dfserrors.KindNoSpace)
+			}
+			return nil
+		})
+		source, err := w.other.ReadDir("from")
+		w.must(err)
+		if len(source) != c.names || !strings.Contains(reply, c.reply) {
+			t.Errorf("%+v: the source has %d names, and the reply is %q", c, len(source), reply)
+		}
+	}
+}
+
+func TestACompleteTransferSucceedsIfTheOldVersionCannotBeRemoved(t *testing.T) {
+	for _, method := range []string{"COPY", "MOVE"} {
+		w := newWorld(t)
+		w.transfer(http.StatusNoContent, method, "/to", func(method string) error {
+			if method == "Unlink" {
+				return dfserrors.Of(dfserrors.KindAccess)
+			}
+			return nil
+		})
+		w.wantNames("to", "new")
+		if !strings.Contains(w.log.String(), ".dfs-webdav-") {
+			t.Errorf("the log does not name the old version: %s", w.log.String())
+		}
+	}
+}
