@@ -1,6 +1,7 @@
 package fs
 
 import (
+	"fmt"
 	"syscall"
 	"testing"
 
@@ -97,4 +98,34 @@ func TestDamagedMapIsNotClearedByAPartialTruncation(t *testing.T) {
 		want(f.t, "a truncation that keeps lost data", err, syscall.EIO)
 		f.remove()
 	})
+}
+
+// The damaged page follows intact ones, which a removal in steps has freed by then.
+func TestDamageLaterInAMap(t *testing.T) {
+	for _, c := range []struct{ pages, gap, damaged uint64 }{
+		{pages: 3, gap: 1, damaged: 1}, {pages: 3, gap: 1000, damaged: 2},
+		{pages: 40, gap: 1, damaged: 20}, {pages: 40, gap: 1, damaged: 39}, {pages: 40, gap: 1000, damaged: 30},
+	} {
+		for name, change := range map[string]func(*pooledFile){
+			"remove":   (*pooledFile).remove,
+			"truncate": func(f *pooledFile) { f.resize(0) },
+			"repair":   func(f *pooledFile) { f.repairOnce(); f.verify(); f.remove() },
+		} {
+			t.Run(fmt.Sprint(name, c), func(t *testing.T) {
+				withMoved(t, func(_ *testing.T, f *pooledFile) {
+					for page := range c.pages {
+						f.must(f.Allocate(ctx, f.h, page*c.gap*mapPageBytes+4*pieceBytes, blockSize, fallocKeepSize))
+					}
+					f.close()
+					f.clerk.End(nil)
+					f.w.disk.Rot(layout.DataAddr(uint64(f.ino), filemap.Base+c.damaged*c.gap))
+					f = f.elsewhere()
+					change(f)
+					f.wantPooled(0)
+					f.repairOnce() // the count of zeros
+					f.pool.Collect()
+				})
+			})
+		}
+	}
 }
