@@ -67,6 +67,34 @@ func TestFsckWithThePool(t *testing.T) {
 	stop()
 }
 
+func TestFsckGivesUpNoDataThatARefusedCloneMayHave(t *testing.T) {
+	s := newSite(t, harness.Options{Nodes: 2})
+	a, b := s.AddStorage("first", s.NewDisk(128*mib)), s.Nodes[0]
+	b.AddDisk(s.NewDisk(128 * mib))
+	s.Run("pool", "enable", "--copies", "2")
+	s.writePooled("film", 2*mib)
+	s.WaitIdle()
+	s.kill(a)
+	clone := s.NewDisk(128 * mib)
+	s.must(os.CopyFS(clone.Dir, os.DirFS(a.Disks[0].Dir)))
+	s.AddStorage("second", clone)
+	if d := clone.In(s.PoolStatus()); d.State != report.Refused {
+		t.Fatalf("the clone has taken the place of a silent disk: %+v", d)
+	}
+	a.Start()
+	s.waitState(a.Disks[0], report.OK)
+	s.WaitIdle()
+
+	a.Disks[0].Rot()
+	b.Disks[0].Rot()      // the same blocks
+	_, _ = s.Try("scrub") // it cannot repair them
+	s.WaitPool("the loss", func(p report.Pool) bool { return p.Safety.LostBytes > 0 })
+	s.refuses("is refused.*dfs disk forget "+s.id(clone), "fsck", "--repair")
+	s.Run("disk", "forget", s.id(clone))
+	s.WaitPool("the clone to go", func(p report.Pool) bool { return clone.In(p).ID == "" })
+	s.says("/film.*lost bytes", "fsck", "--repair")
+}
+
 func TestFsckResumesARecoveredPool(t *testing.T) {
 	s := newSite(t, harness.Options{TLS: true})
 	a, b := s.twoBoxes(s.NewDisk(128 * mib))
