@@ -100,6 +100,26 @@ func TestDamagedMapIsNotClearedByAPartialTruncation(t *testing.T) {
 	})
 }
 
+// The truncation began before the damage, which lies in the part that stays.
+func TestDamagedMapIsNotClearedByAResumedTruncation(t *testing.T) {
+	withDamagedMap(t, 40, func(f *pooledFile, _ int) {
+		ss := f.cur.Load()
+		f.must(ss.withInode(ctx, exclusive(uint64(f.ino)), func(n *node, _ *layout.Inode) error {
+			t := ss.newTx()
+			defer t.done()
+			in := t.edit(n)
+			in.Flags |= layout.FlagTruncating
+			in.TrimFrom = in.Size / blockSize
+			t.addOrphan(n.ino, layout.OrphanTruncating)
+			return t.commit(ctx)
+		}))
+		want(f.t, "a write that must finish the truncation", f.put(len(f.data), blockSize), syscall.EIO)
+		_, err := f.Read(ctx, f.h, make([]byte, 1), 0)
+		want(f.t, "a read of the lost data", err, syscall.EIO)
+		f.remove()
+	})
+}
+
 // The damaged page follows intact ones, which a removal in steps has freed by then.
 func TestDamageLaterInAMap(t *testing.T) {
 	for _, c := range []struct{ pages, gap, damaged uint64 }{
