@@ -109,7 +109,7 @@ func NewMover(replica retiredSource, device backlog.Device, cl *cluster.Cluster,
 	return m
 }
 
-// Status returns what waits in the store for a move, and why. It does no I/O.
+// Status returns what waits in the store for a move, and why moves or rewrites wait. It does no I/O.
 func (m *Mover) Status() backlog.Status {
 	now, active := m.state()
 	m.mu.Lock()
@@ -118,14 +118,14 @@ func (m *Mover) Status() backlog.Status {
 	grown := now.UsedBlocks >= m.scanned.UsedBlocks+filemap.FileBytesMin/slot.BlockSize
 	status.Known = active && !m.scanned.at.IsZero() && (status.Bytes > 0 || !grown)
 	switch {
-	case status.Bytes == 0:
+	case status.Bytes == 0 && len(m.rewrites) == 0:
 	case now.held():
 		status.Wait = backlog.WaitStoreHeld
 	case m.poolWait != backlog.WaitNone:
 		status.Wait = m.poolWait
 	case m.failure != nil:
 		status.Wait, status.Failure = backlog.WaitFailure, m.failure
-	case m.totals.Due == 0:
+	case m.totals.Due == 0 && m.totals.Busy > 0:
 		status.Wait = backlog.WaitBusyFiles
 	}
 	return status
@@ -258,19 +258,27 @@ func (m *Mover) round(ctx context.Context, now storeState) error {
 	m.next = time.Now().Add(pause * time.Since(start))
 	policy.Chosen = totals.Choose(store)
 	m.mu.Lock()
-	rewrites := m.rewrites
-	m.scanned, m.totals, m.rewrites = now, totals, nil
+	m.scanned, m.totals = now, totals
+	hasWork := totals.Due > 0 || len(m.rewrites) > 0
 	m.mu.Unlock()
-	hasWork := totals.Due > 0 || len(rewrites) > 0
 	if !hasWork && totals.Busy == 0 {
 		return nil
 	}
 	if hasRoom := m.hasRoom(ctx); !hasRoom || !hasWork { // Status needs the pool's state for busy files too
 		return nil
 	}
+	rewrites := m.takeRewrites()
 	return m.session(ctx, func(files *fs.Server) error {
 		return cmp.Or(m.moveDue(ctx, files, policy), files.MovePieces(ctx, rewrites, true))
 	})
+}
+
+func (m *Mover) takeRewrites() []slot.Owner {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	rewrites := m.rewrites
+	m.rewrites = nil
+	return rewrites
 }
 
 // moveDue goes on after the failure of a file, as long as this node leads and the pool has room.

@@ -97,9 +97,21 @@ func TestHollowSlotsAreRewritten(t *testing.T) {
 		c.changed[blockstore.ChunkOf(wal.Addr{VDisk: uint64(e.Attr.Ino), Block: filemap.Base})] = now.lastWrite
 		c.mu.Unlock()
 		c.after(time.Minute, 5*slot.PieceBlocks, 0)
+		c.poolFull.Store(true)
+		for range 20 {
+			c.write("empty", 0, 0) // begins a round
+			time.Sleep(3 * time.Second)
+			if got := c.mover.Status(); got.Wait != backlog.WaitPoolFull {
+				t.Fatalf("while rewrites wait for a full pool, the status is %+v", got)
+			}
+		}
+		c.poolFull.Store(false)
 		c.pool.SetDown(false)
 		const live = 1 + 31 + 2*slot.PieceBlocks + 1
 		c.after(time.Minute, live, 0)
+		if reason := c.mover.Status().Reason(); reason != "" {
+			t.Errorf("after the rewrites, moving still waits: %s", reason)
+		}
 
 		reads := c.reads.Load()
 		c.write("empty", 0, 0)

@@ -1,6 +1,6 @@
 package backlog
 
-// Wait is what keeps data in the store that should move to the pool.
+// Wait is what keeps data from moving to the pool, or out of mostly unused slots.
 type Wait int
 
 // The reasons to wait.

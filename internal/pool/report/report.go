@@ -45,7 +45,7 @@ type Work struct {
 	HealSeconds         uint64 `json:"heal_seconds"`           // an estimate; 0 if there is none yet
 	Blocked             string `json:"blocked,omitempty"`      // why healing or draining cannot finish
 
-	MoveWaits string `json:"move_waits,omitempty"` // why MoveBytes do not move now
+	MoveWaits string `json:"move_waits,omitempty"` // why MoveBytes, or the rest of mostly unused slots, do not move now
 	FreeWaits string `json:"free_waits,omitempty"` // why FreeBytes are not freed now
 	HealWaits string `json:"heal_waits,omitempty"` // why healing waits, if it is not Blocked
 }
