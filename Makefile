@@ -79,11 +79,11 @@ lint: ## gofmt, golangci-lint, and go vet and a build for arm64
 # The benchmarks take RUN=stat,sharing to choose rows, ROUNDS=3, and further flags in BENCHFLAGS.
 ROUNDS ?= 3
 BENCH = "$$go" -C bench run . -dfs "$(BIN)" -rounds $(ROUNDS) $(BENCHFLAGS)
-FIGURES := $(CURDIR)/docs/performance.json
+FIGURES := $(CURDIR)/docs/reference/performance.json
 ALL_SYSTEMS := dfs,tls,dfs-0.5ms,L,E,raft,moosefs,glusterfs
 
 bench: RUN ?= speed,sharing,tools,scale
-bench: build ## measure dfs and its baselines (RUN=scenarios for the other figures of docs/performance.md)
+bench: build ## measure dfs and its baselines (RUN=scenarios for the other figures of docs/reference/performance.md)
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); $(BENCH) -run "$(RUN)" -systems dfs,tls,dfs-0.5ms,L,E,raft
 
 bench-peers: RUN ?= speed,sharing
@@ -98,15 +98,15 @@ bench-boxes: build ## dfs with TLS beside MooseFS, on boxes with their own links
 
 # A missed target fails a run of the benchmark, but belongs in the report.
 bench-docs: RUN ?= speed,sharing,tools,scale
-bench-docs: build ## measure all systems into docs/performance.json, then bench-report (BEFORE= the last release's binary, for readcpu)
+bench-docs: build ## measure all systems into docs/reference/performance.json, then bench-report (BEFORE= the last release's binary, for readcpu)
 	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh test | tail -n 1); \
 	$(BENCH) -json "$(FIGURES)" -run "$(RUN)" -systems $(ALL_SYSTEMS) || true; \
-	$(BENCH) -json "$(CURDIR)/docs/performance-boxes.json" -boxes all -rounds 1 || true; \
+	$(BENCH) -json "$(CURDIR)/docs/reference/performance-boxes.json" -boxes all -rounds 1 || true; \
 	[ -z "$(BEFORE)" ] || $(BENCH) -json "$(FIGURES)" -run readcpu -systems dfs,before -before "$(abspath $(BEFORE))" || true
 	@$(MAKE) --no-print-directory bench-report
 
-bench-report: ## rewrite the tables and plots of docs/performance.md from docs/performance.json
-	@set -e; go=$$(scripts/setup.sh check | tail -n 1); "$$go" -C bench run . -json "$(FIGURES)" -report "$(CURDIR)/docs/performance.md"
+bench-report: ## rewrite the tables and plots of docs/reference/performance.md from docs/reference/performance.json
+	@set -e; go=$$(scripts/setup.sh check | tail -n 1); "$$go" -C bench run . -json "$(FIGURES)" -report "$(CURDIR)/docs/reference/performance.md"
 
 soak: ## the long forms of the tests in about MINUTES=30, from where the last run ended (WORLDS=1 clusters under faults side by side); counts add up in out/soak-results.json
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/soak.sh "$$go" $${MINUTES:-30} $${WORLDS:-1}

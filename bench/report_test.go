@@ -30,7 +30,7 @@ func reportedResults() results {
 func TestReport(t *testing.T) {
 	dir := t.TempDir()
 	resultsPath, pagePath := filepath.Join(dir, "results.json"), filepath.Join(dir, "page.md")
-	page, err := os.ReadFile("../docs/performance.md")
+	page, err := os.ReadFile("../docs/reference/performance.md")
 	if err := cmp.Or(err, os.WriteFile(pagePath, page, 0o644), reportedResults().addTo(resultsPath)); err != nil {
 		t.Fatal(err)
 	}

@@ -65,7 +65,7 @@ back_up_to_vault() {
 	power_on vault
 	on vault "useradd --create-home me && chpasswd <<<me:$password && systemctl start ssh"
 	on box1 'rm -rf .ssh'
-	follow docs/backup.md 'Backup and restore' box1
+	follow docs/guides/backup.md 'Backup and restore' box1
 	on box1 'cat backup.key' | on desk 'cat >backup.key'
 }
 
@@ -75,20 +75,20 @@ follow_backup_page() {
 	on desk 'mkdir -p /mnt/dfs/photos && cp large /mnt/dfs/photos'
 	back_up_to_vault
 	stands_for=([TARGET]=$vault_target [NAME]=nightly)
-	follow docs/backup.md 'Back up' box1
-	follow docs/backup.md 'List and verify' box1
+	follow docs/guides/backup.md 'Back up' box1
+	follow docs/guides/backup.md 'List and verify' box1
 	on box1 'mkdir /mnt/backups'
-	start_line docs/backup.md 'dfs backup mount' box1 browse
+	start_line docs/guides/backup.md 'dfs backup mount' box1 browse
 	eventually on box1 'grep hello /mnt/backups/*/notes'
 	on box1 'systemctl stop browse'
 
 	on box1 'mkdir /backup && dfs backup init /backup/dfs && for _ in 1 2 3; do dfs backup /backup/dfs; done'
-	follow docs/backup.md 'Get a file back' box1
+	follow docs/guides/backup.md 'Get a file back' box1
 	on box1 'cat /tmp/photos/large' | on desk 'cmp - large'
 
 	# The lines of jobs get all their optional flags.
 	stands_for=([TARGET]=/backup/dfs [NAME]=second ['… N']='daily 3' [ID]=box1 ['[']='' [']']='')
-	for command in 'add NAME' ls 'run NAME' 'rm NAME'; do type_line docs/backup.md "dfs backup job $command" box1; done
+	for command in 'add NAME' ls 'run NAME' 'rm NAME'; do type_line docs/guides/backup.md "dfs backup job $command" box1; done
 	stands_for=()
 	on desk 'rm -r /mnt/dfs/photos'
 }

@@ -71,9 +71,9 @@ step_coverage() {
 	local page
 	{
 		command_lines README.md dfs                  # needs a checkout and Go; tests/dev runs the demo
-		find_line docs/shares.md 'sudo mount -t 9p ' # needs a kernel module; make test-vm has it
+		find_line docs/guides/shares.md 'sudo mount -t 9p ' # needs a kernel module; make test-vm has it
 	} >>"$out/run/covered"
-	for page in README.md docs/{pool,backup,shares}.md; do
+	for page in README.md docs/guides/{pool,backup,shares}.md; do
 		if command_lines "$page" | grep -vxF -f "$out/run/covered"; then
 			echo "no step types these lines of $page"
 			return 1

@@ -26,9 +26,9 @@ step_pool() {
 
 	say "a disk is replaced, and a tree is kept in the store"
 	pool_disk box2 /srv/disk2
-	follow docs/pool.md 'Replace a disk'
+	follow docs/guides/pool.md 'Replace a disk'
 	on desk 'mkdir /mnt/dfs/vm && cp large /mnt/dfs/vm'
-	follow docs/pool.md 'Keep a tree in the store' box1
+	follow docs/guides/pool.md 'Keep a tree in the store' box1
 }
 
 start_pool() {
@@ -36,7 +36,7 @@ start_pool() {
 	local name
 	for name in box1 box2 box3; do pool_disk $name /srv/disk1 xfs; done
 	on box2 'systemctl restart dfs'
-	follow docs/pool.md 'Start'
+	follow docs/guides/pool.md 'Start'
 	pool_disk box1 '/home/my disk' xfs
 	on box1 'dfs disk add "/home/my disk" && dfs pool status --wait-idle --wait 2m'
 
@@ -88,7 +88,7 @@ lose_idle_disks() {
 lose_store_disk() {
 	say "a box gets a new store disk, and keeps its pool disk"
 	swap_disk box3
-	follow docs/repair.md 'Put a new disk in the same machine'
+	follow docs/guides/repair.md 'Put a new disk in the same machine'
 	disk_is box3 /srv/disk1 ok
 }
 
@@ -98,8 +98,8 @@ add_storage_node() {
 	install_system box4
 	power_on box4
 	for name in 1 2 3; do pool_disk box4 /srv/disk$name; done
-	type_line docs/pool.md '--role storage' box1
-	type_line docs/pool.md 'box4# apt install' box4
+	type_line docs/guides/pool.md '--role storage' box1
+	type_line docs/guides/pool.md 'box4# apt install' box4
 	on box4 'dfs disk add /srv/disk2 && echo "    - /srv/disk3" >>/etc/dfs/dfs.yaml && systemctl restart dfs'
 	for name in 1 2 3; do eventually disk_is box4 /srv/disk$name ok; done
 
@@ -111,7 +111,7 @@ add_storage_node() {
 	for name in 1 2 3; do mount_pool_disk box4 /srv/disk$name; done
 	eventually disk_is box4 /srv/disk1 offline
 	enter box1 'dfs token create --role storage'
-	follow docs/pool.md 'Remove or reinstall a box'
+	follow docs/guides/pool.md 'Remove or reinstall a box'
 	for name in 1 2 3; do eventually disk_is box4 /srv/disk$name ok; done
 	on box1 'dfs pool status --wait-idle --wait 2m && dfs scrub && dfs node remove box4'
 	power_off box4

@@ -9,13 +9,13 @@ servers_reply() {
 step_recipes() {
 	say "the recipes for Samba and NFS"
 	install_system box4
-	find_line docs/recipes.md 'none  /mnt/dfs' >"$out/run/fstab-line"
+	find_line docs/guides/recipes.md 'none  /mnt/dfs' >"$out/run/fstab-line"
 	power_on box4
 	on box4 "apt install ./dfs_*.deb && dfs login $(on box1 'dfs token create --role mount')"
 	on box4 'cat >>/etc/fstab && systemctl daemon-reload && systemctl start /mnt/dfs' <"$out/run/fstab-line"
 	on box4 'mkdir -m 777 /mnt/dfs/shared && echo hello >/mnt/dfs/shared/note && systemctl enable --now rpcbind'
-	follow docs/recipes.md Samba box4
-	follow docs/recipes.md NFS box4
+	follow docs/guides/recipes.md Samba box4
+	follow docs/guides/recipes.md NFS box4
 	eventually servers_reply
 
 	say "after a power cut, their machine boots long before the nodes"

@@ -15,7 +15,7 @@ import (
 	"dfs/tests/soak"
 )
 
-// thinDiffers are scripts in which a thin client's mount differs from a local file system, as docs/differences.md says.
+// thinDiffers are scripts in which a thin client's mount differs from a local file system, as docs/reference/differences.md says.
 var thinDiffers = map[string]bool{
 	"descriptors": true, // O_PATH descriptors and working directories of what has no name any more
 }

@@ -38,7 +38,7 @@ func begin(t *testing.T, db, first, rest string) (commit func() error) {
 }
 
 // TestWokenBesideATransaction: a program that lost its file lock goes on while another is in its transaction. It cannot write the database. But calls by name are
-// not fenced (docs/differences.md): its rollback removes the other's journal. The other commits all the same, and reports an I/O error when it finds no journal to remove.
+// not fenced (docs/reference/differences.md): its rollback removes the other's journal. The other commits all the same, and reports an I/O error when it finds no journal to remove.
 func TestWokenBesideATransaction(t *testing.T) {
 	c := harness.Start(t, harness.Options{})
 	c.WaitReady()

@@ -57,7 +57,7 @@ func TestChangingMembers(t *testing.T) {
 	desk.run(t, "dfs fsck && dfs compare", "identical")
 }
 
-// TestPlainToTLS follows the procedure in docs/cluster.md, on a cluster that the release has founded.
+// TestPlainToTLS follows the procedure in docs/guides/cluster.md, on a cluster that the release has founded.
 func TestPlainToTLS(t *testing.T) {
 	t.Parallel()
 	network := harness.NewNetwork(t, 3)

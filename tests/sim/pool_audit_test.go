@@ -134,7 +134,7 @@ func (a *audit) hasCopies(d *poolDisk) bool {
 	return slices.ContainsFunc(a.observe().Segments, func(s *table.Segment) bool { return s.CopyOn(listed.ID) >= 0 })
 }
 
-// The layout of a copy, as docs/formats.md gives it.
+// The layout of a copy, as docs/internals/formats.md gives it.
 const summaryBytes, headMagic = slot.PerSegment * 32, "dfsH"
 
 func slotOffset(n int) int64 { return summaryBytes + int64(n)*pooldisk.ImageBytes }

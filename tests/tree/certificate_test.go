@@ -142,11 +142,11 @@ func useSubtree(t *testing.T, dir, whole string) {
 	wantError(t, "a file in a directory that was moved out", err, syscall.ESTALE)
 }
 
-// buildOutside follows docs/library.md in a new module, and returns the program.
+// buildOutside follows docs/reference/library.md in a new module, and returns the program.
 func buildOutside(t *testing.T) string {
 	clone, err := filepath.Abs("../..")
 	must(t, err)
-	page, err := os.ReadFile(clone + "/docs/library.md")
+	page, err := os.ReadFile(clone + "/docs/reference/library.md")
 	must(t, err)
 	edits := regexp.MustCompile(`(?m)^    go (mod edit .*)$`).FindAllStringSubmatch(string(page), -1)
 	program := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(string(page))

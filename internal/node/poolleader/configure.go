@@ -130,7 +130,7 @@ func (t *term) checkMembers(ctx context.Context) (err error) {
 	members := t.Replica.MemberFeatures(ctx)
 	if len(members) == 1 {
 		return errors.New(errors.KindInvalid, "a cluster of one node cannot have a pool, because all files depend on "+
-			"that node's store: add members first, or put --data on a mirror (see \"One box\" in docs/pool.md)")
+			"that node's store: add members first, or put --data on a mirror (see \"One box\" in docs/guides/pool.md)")
 	}
 	for _, m := range members {
 		if m.Version == "" {

@@ -52,7 +52,7 @@ func deadLinks(path, text string) (dead []string) {
 }
 
 func TestLinks(t *testing.T) {
-	for path, text := range documents(t, "*.md", "docs/*.md", "docs/*/*.md", "spec/*.md") {
+	for path, text := range documents(t, "*.md", "docs/*/*.md", "docs/*/*/*.md", "spec/*.md") {
 		for _, target := range deadLinks(path, text) {
 			t.Errorf("%s links to %s, which is not there", path, target)
 		}
