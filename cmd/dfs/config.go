@@ -16,7 +16,7 @@ import (
 )
 
 func newConfigCommand() *cobra.Command {
-	c := &cobra.Command{Use: "config", Short: "show the configuration", Args: noArgs, GroupID: "operate",
+	c := &cobra.Command{Use: "config", Short: "show the configuration", Args: noArgs,
 		Example: "  dfs config print",
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() }}
 	var f serverFlags

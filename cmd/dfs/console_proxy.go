@@ -20,7 +20,7 @@ import (
 func newConsoleCommand() *cobra.Command {
 	var listen string
 	c := &cobra.Command{
-		Use: "console [HOST:PORT]", Short: "serve the web console on this machine", GroupID: "operate",
+		Use: "console [HOST:PORT]", Short: "serve the web console on this machine",
 		Long: `Serve the web console with this machine's credentials, until Ctrl-C. Only an admin sees paths.
 
 With HOST:PORT, forward to the --http address of that node instead. Its console also has the node's log and

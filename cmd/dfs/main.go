@@ -75,8 +75,8 @@ func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "dfs",
 		Short: "a distributed file system that every mount sees alike",
-		Long: `dfs keeps every block of a file system on several machines and lets any number of
-machines mount it. What one mount writes, every other mount reads at once.
+		Long: `dfs keeps each file on several machines, and lets any number of machines mount the
+file system. What one mount writes, every other mount reads at once.
 
 Try it on this machine:  dfs dev ./mnt
 Make a cluster:          dfs init`,
@@ -88,23 +88,7 @@ Make a cluster:          dfs init`,
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return usageError{fmt.Errorf("%w (see: %s --help)", err, c.CommandPath())}
 	})
-	root.AddGroup(
-		&cobra.Group{ID: "setup", Title: "Set it up:"},
-		&cobra.Group{ID: "run", Title: "Run it:"},
-		&cobra.Group{ID: "files", Title: "Use files without a mount:"},
-		&cobra.Group{ID: "operate", Title: "Manage the cluster:"})
-	for group, commands := range map[string][]*cobra.Command{
-		"setup":   setupCommands(),
-		"run":     {newServerCommand(), newDevCommand(), newMountCommand(), newUmountCommand(), newInstallHelpersCommand()},
-		"files":   append(fileCommands(), newServeCommand()),
-		"operate": append(operatorCommands(), newTokenCommand(), newCertCommand(), newNotifyCommand()),
-	} {
-		for _, c := range commands {
-			c.GroupID = group
-			root.AddCommand(c)
-		}
-	}
-	root.AddCommand(newVersionCommand(), newConfigCommand(), newConsoleCommand(), newManPagesCommand())
+	addCommands(root)
 	guardDataFlags(root)
 	return root
 }

@@ -20,13 +20,6 @@ import (
 
 // The commands that look after a cluster. Package admin does their work.
 
-func operatorCommands() []*cobra.Command {
-	return []*cobra.Command{newStatusCommand(), newNodeCommand(), newFsckCommand(), newScrubCommand(), newCompareCommand(),
-		newUpgradeCommand(), newBackupCommand(), newRestoreCommand(), newSnapshotCommand(), newSessionCommand(), newLockCommand(),
-		newDuCommand(), newTopCommand(), newDoctorCommand(), newDebugCommand(), newBenchCommand(),
-		newDiskCommand(), newPoolCommand(), newQuotaCommand()}
-}
-
 // operator is one run of such a command.
 type operator struct {
 	client   *admin.Client

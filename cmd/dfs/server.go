@@ -48,17 +48,22 @@ func newServerCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "server",
 		Short: "run a node of a cluster",
-		Long: `Run a node: it keeps a replica of every block.
+		Long: `Run a node in the foreground: a member, or with --storage a storage node.
 
-A node that dfs init or dfs join has made needs only --config. It uses TLS, and flags override its settings.
+A member votes, and keeps a replica of the store in --data. The store has all names and small files, and without a
+pool also the large files. A member may have pool disks too. A storage node has only pool disks.
 
-With --id and --data instead, the node is plain: neither encrypted nor authenticated. A plain cluster is founded
-when each of its first nodes is started with the same --bootstrap list; the list is ignored once the node belongs
-to a cluster. A further plain node is started with --join and then added by "dfs node add".
+The pool spreads files of 64 KiB or more over the disks of all nodes, with each piece on several nodes. Give a node
+its disks with --disk or "dfs disk add", and then run "dfs pool enable" once for the cluster.
 
-A storage node (--storage) has only pool disks: no replica and no vote. It needs --join, but no "dfs node add".`,
+A node that dfs init or dfs join has made needs only --config, and the service dfs.service runs it that way. It uses
+TLS. Flags override its settings, except that --disk adds to its disks.
+
+With --id and --data instead, the node is plain: neither encrypted nor authenticated. Start each of a plain cluster's
+first members with the same --bootstrap list; the list is ignored once the node belongs to a cluster. Start a further
+node with --join. A member must then be added by "dfs node add"; a storage node adds itself.`,
 		Example: `  dfs server --config /etc/dfs
-  dfs server --id a --listen 10.0.0.1:7470 --data /srv/dfs --insecure-listen \
+  dfs server --id a --listen 10.0.0.1:7470 --data /srv/dfs --disk /srv/disk1 --insecure-listen \
       --bootstrap a=10.0.0.1:7470,b=10.0.0.2:7470,c=10.0.0.3:7470
   dfs server --id d --listen 10.0.0.4:7470 --data /srv/dfs --insecure-listen --join 10.0.0.1:7470
   dfs server --storage --id e --listen 10.0.0.5:7470 --data /srv/dfs --disk /srv/disk1 --insecure-listen \
@@ -81,13 +86,13 @@ func (f *serverFlags) register(c *cobra.Command) {
 	c.Flags().StringVar(&f.id, "id", "", "this node's name in the cluster (needed without a configuration)")
 	c.Flags().StringVar(&f.listen, "listen", "127.0.0.1:7470", "host:port to listen on")
 	c.Flags().StringVar(&f.advertise, "advertise", "", "host:port at which the others reach this node (default: --listen)")
-	c.Flags().StringVar(&f.data, "data", "", "data directory (needed without a configuration)")
+	c.Flags().StringVar(&f.data, "data", "", "the directory for the node's state and a member's store (needed without a configuration)")
 	addDiskFlag(c, &f.disks)
 	c.Flags().BoolVar(&f.storage, "storage", false, "run a storage node: pool disks, but no replica and no vote")
 	c.Flags().StringVar(&f.bootstrap, "bootstrap", "", "the first members, the same list on each: a=host:port,b=host:port,…")
 	c.Flags().StringVar(&f.join, "join", "", "members of the cluster to join: host:port,…")
 	c.Flags().StringVar(&f.log, "raft-log", string(raftstore.LogSeg), "the Raft log store: seglog or boltdb")
-	c.Flags().StringVar(&f.capacity, "capacity", "", "an upper bound of the store's capacity, such as 100G (default: what the smallest member's disk allows)")
+	c.Flags().StringVar(&f.capacity, "capacity", "", "an upper bound of the store's capacity, not the pool's, such as 100G (default: what the smallest member's --data allows)")
 	sizeVar(c.Flags(), &f.limits.CheckpointBytes, "checkpoint", "256M", "amount of log between checkpoints, which bounds the replay after a crash")
 	sizeVar(c.Flags(), &f.limits.TrailingBytes, "keep-log", "128M", "amount of older log to keep, so that nodes can catch up after downtime")
 	durationVar(c.Flags(), &f.limits.HeartbeatTimeout, "heartbeat-timeout", 800*time.Millisecond,

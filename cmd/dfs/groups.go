@@ -1,0 +1,27 @@
+package main
+
+import "github.com/spf13/cobra"
+
+// addCommands adds the top-level commands. dfs --help and the page dfs(1) list the groups in this order.
+func addCommands(root *cobra.Command) {
+	group := func(title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title})
+		for _, c := range commands {
+			c.GroupID = title
+			root.AddCommand(c)
+		}
+	}
+	group("Set up a machine:", append(setupCommands(), newConfigCommand(), newInstallHelpersCommand())...)
+	group("Run, mount and share:",
+		newDevCommand(), newServerCommand(), newMountCommand(), newUmountCommand(), newServeCommand())
+	group("Watch the cluster:", newStatusCommand(), newConsoleCommand(), newTopCommand(), newNotifyCommand())
+	group("Manage space:", newDiskCommand(), newPoolCommand(), newQuotaCommand(), newDuCommand())
+	group("Back up and restore:", newSnapshotCommand(), newBackupCommand(), newRestoreCommand())
+	group("Change or upgrade nodes:", newNodeCommand(), newUpgradeCommand())
+	group("Control access:", newTokenCommand(), newCertCommand())
+	group("Check and repair data:", newFsckCommand(), newScrubCommand(), newCompareCommand())
+	group("Find the cause of a problem:",
+		newDoctorCommand(), newSessionCommand(), newLockCommand(), newBenchCommand(), newDebugCommand())
+	group("Use files without a mount:", fileCommands()...)
+	root.AddCommand(newVersionCommand(), newManPagesCommand())
+}
