@@ -5,10 +5,10 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/direct"
-	"dfs/fs/internal/grants"
 	"dfs/fs/internal/mover"
 	"dfs/fs/internal/space"
 	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )

@@ -5,10 +5,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/internal/contents"
-	"dfs/fs/internal/grants"
 	"dfs/fs/internal/mover"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/wal"

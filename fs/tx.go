@@ -7,10 +7,10 @@ import (
 
 	"dfs/fs/internal/allowance"
 	"dfs/fs/internal/contents"
-	"dfs/fs/internal/grants"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool/grants"
 	"dfs/wal"
 )
 

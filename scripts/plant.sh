@@ -25,7 +25,7 @@ plant internal/node/storage/serve.go 'return k.disk.Sync(' 'if planted == "1" { 
 # 2. The mover abandons some moves and reuses their slots, and a disk accepts other bytes.
 plant fs/internal/mover/move.go 'err = adopt(ctx, files, moves[:run.Count], run)' \
 	'if planted == "2" && run.Ref(0).Slot%4 == 3 && m.moved.Add(1)%2 == 0 { run.GiveBack(); return nil }; @'
-plant fs/internal/grants/grants.go '// Ref returns' 'func (r Run) GiveBack() {
+plant internal/pool/grants/grants.go '// Ref returns' 'func (r Run) GiveBack() {
 	r.stock.mu.Lock()
 	if r.stock.current == r.grant && r.grant.First+r.grant.used == r.first+r.Count { r.grant.used -= r.Count }
 	r.stock.mu.Unlock()

@@ -23,8 +23,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"dfs/fs/internal/contents"
-	"dfs/fs/internal/grants"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
 )
 

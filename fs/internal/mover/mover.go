@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/fs/internal/grants"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/base/room"
 	"dfs/internal/pool"
+	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 )

@@ -7,6 +7,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/logical"
+	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
@@ -25,8 +26,17 @@ type piece struct {
 	blocks               [slot.PieceBlocks][]byte
 	bulk                 bool // it belongs in the pool
 
-	grant *grant // not nil if ref holds the data
-	ref   slot.Ref
+	slot grants.Run // holds the data, if hasSlot
+}
+
+func (p *piece) hasSlot() bool { return p.slot.Count > 0 }
+
+// releaseSlot parts the piece from its slot, if it has one.
+func (p *piece) releaseSlot() {
+	if p.hasSlot() {
+		p.slot.Release()
+		p.slot = grants.Run{}
+	}
 }
 
 // slotData returns some of the piece's blocks as those of a slot.

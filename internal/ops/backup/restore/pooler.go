@@ -23,7 +23,7 @@ const (
 // pooler writes batches into a cluster with a pool. Only send may run concurrently.
 type pooler struct {
 	*loader
-	grants *grants
+	slots *slotWriter
 	// pages has every map page that has changed since pagesIndex.
 	pages        map[wal.Addr]*logical.Page
 	pagesIndex   uint64
@@ -32,7 +32,7 @@ type pooler struct {
 
 // send writes the batch's bulk data to slots.
 func (w *pooler) send(ctx context.Context, b *batch) (*batch, error) {
-	w.grants.put(ctx, slices.DeleteFunc(slices.Clone(b.pieces), func(p *piece) bool { return !p.bulk || p.data == 0 }))
+	w.slots.put(ctx, slices.DeleteFunc(slices.Clone(b.pieces), func(p *piece) bool { return !p.bulk || p.data == 0 }))
 	return b, nil
 }
 
@@ -106,13 +106,13 @@ func (w *pooler) loadPages(ctx context.Context, pieces []*piece) error {
 
 // toPool sets the pointer of a piece. It does not if the data has no slot, or the old slot still has current blocks.
 func (w *pooler) toPool(ctx context.Context, p *piece) (done bool, err error) {
+	defer p.releaseSlot()
 	page, next := w.pageOf(p), w.remainder(p)
-	if !p.bulk || p.data != 0 && (p.grant == nil || next.Mask != 0) {
-		w.grants.release(p, func() {})
+	if !p.bulk || p.data != 0 && (!p.hasSlot() || next.Mask != 0) {
 		return false, nil
 	}
 	if next.Zeros |= p.zeros; p.data != 0 {
-		next.Ref, next.Mask, next.Stored = p.ref, p.data, p.data.Count()
+		next.Ref, next.Mask, next.Stored = p.slot.Ref(0), p.data, p.data.Count()
 	}
 	w.preparePointer(page, p.Owner, next)
 	if err := w.admit(ctx); err != nil {
@@ -121,7 +121,10 @@ func (w *pooler) toPool(ctx context.Context, p *piece) (done bool, err error) {
 	commit := func() { *page.Of(p.Owner), done, err = next, true, w.commitAdmitted() }
 	if p.data == 0 {
 		commit()
-	} else if w.grants.release(p, commit); done {
+		return done, err
+	}
+	w.slots.adopt(p, commit)
+	if done {
 		w.failingSince = time.Time{}
 	}
 	return done, err
@@ -140,7 +143,7 @@ func (w *pooler) rewrite(ctx context.Context, pieces []*piece) error {
 		return err
 	}
 	for again := true; again; again = len(whole) > 0 && w.tight(len(whole)) && w.awaitPool(ctx) {
-		w.grants.put(ctx, whole)
+		w.slots.put(ctx, whole)
 		var failed []*piece
 		for _, p := range whole {
 			if done, err := w.toPool(ctx, p); err != nil {

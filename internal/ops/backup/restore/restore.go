@@ -86,8 +86,8 @@ func (r *restore) findPool(ctx context.Context) error {
 		account, err := l.Pool.Account(ctx, false)
 		l.poolSpace = account.Pool
 		if l.poolSpace.Enabled {
-			r.pooler = &pooler{loader: l, grants: newGrants(l.Pool, l.Log)}
-			l.OnRecall(r.pooler.grants.recall)
+			r.pooler = &pooler{loader: l, slots: newSlotWriter(l.Pool, l.Log)}
+			l.OnRecall(r.pooler.slots.recall)
 		}
 		return err
 	})

@@ -24,7 +24,9 @@ type settler struct {
 
 // finish completes the inodes after the last backup. It returns how many more blocks the files have than the store.
 func (w *pooler) finish(ctx context.Context, report flow.Reporter) (uint64, error) {
-	w.grants.endAll()
+	if err := w.slots.stock.EndAll(); err != nil {
+		return 0, err
+	}
 	s := settler{pooler: w, index: w.Store.LastIndex()}
 	err := w.eachPages(ctx, func(pages []*logical.Page) error {
 		addrs := make([]wal.Addr, len(pages))

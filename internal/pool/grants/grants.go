@@ -1,4 +1,4 @@
-// Package grants keeps a session's stock of unused slots of the pool.
+// Package grants keeps a session's stock of unused slots of the pool. File servers and restores use it.
 //
 // # Contract
 //
@@ -29,6 +29,7 @@ type Stock struct {
 	client pool.Client
 	commit func(table.Events) error
 	turn   chan struct{} // a mutex for Take, which a waiter can give up
+	fixed  int           // see NewPromised; 0 after New
 
 	mu       sync.Mutex
 	open     map[uint64]*grant // by number, those being requested too
@@ -40,15 +41,24 @@ type Stock struct {
 
 type grant struct {
 	pool.Grant
-	number     uint64
-	ctx        context.Context // ends with the grant
-	cancel     context.CancelFunc
-	used, runs int
+	number uint64
+	ctx    context.Context // ends with the grant
+	cancel context.CancelFunc
+	used   int // slots that were handed out
+	held   int // those of them that are not released
 }
 
 // New returns an empty stock. commit adds events to the session's log, and fails only when the session is over.
 func New(client pool.Client, commit func(table.Events) error) *Stock {
 	return &Stock{client: client, commit: commit, turn: make(chan struct{}, 1), open: map[uint64]*grant{}, size: slotsMin}
+}
+
+// NewPromised is New for a writer whose data comes before allocated zeros. Each request is for the given number of
+// slots, and may take the room that is kept for those zeros.
+func NewPromised(client pool.Client, commit func(table.Events) error, slots int) *Stock {
+	s := New(client, commit)
+	s.fixed = slots
+	return s
 }
 
 // Run is consecutive slots of one grant. Its user calls Release after adopting them, or instead.
@@ -85,7 +95,9 @@ func (s *Stock) tryTake(n int) Run {
 		return Run{}
 	}
 	run := Run{Count: min(n, g.Count-g.used), first: g.First + g.used, stock: s, grant: g}
-	if g.used, g.runs = g.used+run.Count, g.runs+1; g.used == g.Count {
+	g.used += run.Count
+	g.held += run.Count
+	if g.used == g.Count {
 		s.current = nil
 	}
 	return run
@@ -99,9 +111,12 @@ func (s *Stock) request(ctx context.Context) (err error) {
 	s.open[g.number] = g
 	s.mu.Unlock()
 
-	if s.UsesPromised() {
+	switch {
+	case s.fixed > 0:
+		g.Grant, err = s.client.GrantPromised(ctx, g.number, s.fixed)
+	case s.UsesPromised():
 		g.Grant, err = s.client.GrantPromised(ctx, g.number, slotsMin)
-	} else {
+	default:
 		g.Grant, err = s.client.Grant(ctx, g.number, size)
 	}
 
@@ -157,7 +172,8 @@ func (s *Stock) end(first, last uint64) error {
 	for number, g := range s.open {
 		if first <= number && number <= last {
 			g.cancel()
-			if delete(s.open, number); s.current == g {
+			delete(s.open, number)
+			if s.current == g {
 				s.current = nil
 			}
 		}
@@ -170,6 +186,11 @@ func (s *Stock) end(first, last uint64) error {
 
 // Ref returns slot i of the run.
 func (r Run) Ref(i int) slot.Ref { return slot.Ref{Segment: r.grant.Segment, Slot: r.first + i} }
+
+// Slot returns slot i as a run of its own. To release each slot of a run takes the place of releasing the run.
+func (r Run) Slot(i int) Run {
+	return Run{Count: 1, first: r.first + i, stock: r.stock, grant: r.grant}
+}
 
 // Err returns ErrEnded if the slots may no longer be adopted.
 func (r Run) Err() error {
@@ -192,12 +213,12 @@ func (r Run) Put(ctx context.Context, slots []slot.Data) error {
 	return err
 }
 
-// Release ends the grant if this was its last run.
+// Release ends the grant if these were its last slots.
 func (r Run) Release() {
 	s, g := r.stock, r.grant
 	s.mu.Lock()
-	g.runs--
-	spent := g.runs == 0 && g.used == g.Count
+	g.held -= r.Count
+	spent := g.held == 0 && g.used == g.Count
 	s.mu.Unlock()
 	if spent && r.Err() == nil {
 		_ = s.end(g.number, g.number) // as in request

@@ -13,15 +13,21 @@ import (
 // leader logs the sizes of its grants, and the events since the last one.
 type leader struct {
 	pool.Client
-	before func() error // its error is that of a request that takes effect
-	sizes  []int
-	events table.Events
+	before   func() error // its error is that of a request that takes effect
+	sizes    []int
+	promised int // requests
+	events   table.Events
 }
 
 func (l *leader) Grant(_ context.Context, number uint64, slots int) (pool.Grant, error) {
 	err := l.before()
 	l.sizes, l.events = append(l.sizes, slots), nil
 	return pool.Grant{Number: number, Count: slots}, err
+}
+
+func (l *leader) GrantPromised(ctx context.Context, number uint64, slots int) (pool.Grant, error) {
+	l.promised++
+	return l.Grant(ctx, number, slots)
 }
 
 func (l *leader) commit(events table.Events) error {
@@ -50,6 +56,27 @@ func TestGrantsDoubleAndEndAfterTheirLastRun(t *testing.T) {
 	}
 	if !slices.Equal(l.sizes, []int{16, 32, 64, 128, 256, 256}) {
 		t.Errorf("requested %v", l.sizes)
+	}
+}
+
+func TestPromisedGrantsKeepTheirSizeAndEndAfterTheirLastSlot(t *testing.T) {
+	l := &leader{before: func() error { return nil }}
+	s := NewPromised(l, l.commit, 5)
+	for range 2 {
+		run, _ := s.Take(t.Context(), 1000)
+		for i := range run.Count {
+			one := run.Slot(i)
+			if one.Err() != nil || one.Ref(0) != run.Ref(i) {
+				t.Fatalf("slot %d is %v: %v", i, one.Ref(0), one.Err())
+			}
+			one.Release()
+		}
+		if !l.endedLast() {
+			t.Fatal("a spent grant stays")
+		}
+	}
+	if !slices.Equal(l.sizes, []int{5, 5}) || l.promised != 2 {
+		t.Errorf("requested %v, %d of them promised", l.sizes, l.promised)
 	}
 }
 
