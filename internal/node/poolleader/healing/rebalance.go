@@ -7,9 +7,17 @@ import (
 	"dfs/internal/pool/table"
 )
 
-// setShares gives each disk its part of the data, in proportion to what it would hold in a full pool.
+const (
+	// strandedFraction of the usable space may be lost to uneven disks before rebalancing evens them out.
+	strandedFraction = 20
+	// overshootFraction of its share is the most by which a move may leave a disk above that share.
+	overshootFraction = 10
+)
+
+// setShares gives each disk its part of the data, in proportion to what it would hold in a full pool. It also finds out
+// whether space is stranded.
 func (p *planner) setShares(data uint64) {
-	sizes, free := map[string]uint64{}, map[string]uint64{}
+	sizes, free := map[string]uint64{}, map[string]uint64{} // by node
 	for _, d := range p.list {
 		if d.stays() {
 			sizes[d.Node] += d.Size
@@ -17,66 +25,80 @@ func (p *planner) setShares(data uint64) {
 		}
 	}
 	usable := placement.Usable(sizes, p.table.Copies)
-	p.stranded = placement.Usable(free, p.table.Copies)+data < usable-usable/20
+	usableWithoutMoves := data + placement.Usable(free, p.table.Copies)
+	p.stranded = usableWithoutMoves < usable-usable/strandedFraction
 	for _, d := range p.list {
-		if d.share = 0; d.stays() && usable > 0 && d.Size > 0 {
+		d.share = 0
+		if d.stays() && usable > 0 && d.Size > 0 {
+			// A node that is larger than the usable space has one copy of everything, which its disks divide.
 			d.share = int64(float64(data) * float64(d.Size) / float64(max(usable, sizes[d.Node])))
 		}
 	}
 }
 
-// rebalance moves copies to new disks. It evens out the other disks only if that gains space.
+// rebalance moves copies to the filling disks, which are new or have returned. If there are none, it evens out all
+// disks, but only if that gains space.
 func (p *planner) rebalance(settled []*table.Segment) {
-	if p.HealBlocks > p.BlockedBlocks {
-		return
-	}
-	filling := func(d *disk) bool { return d.Working && d.State == table.DiskFilling }
-	all := p.stranded && !slices.ContainsFunc(p.list, filling)
+	evenOutAll := p.stranded && !slices.ContainsFunc(p.list, (*disk).isFilling)
 	for _, d := range p.list {
-		if !d.Working || !d.stays() || !filling(d) && !all {
+		receives := d.isFilling() || evenOutAll
+		if !receives || !d.takesCopies() {
 			continue
 		}
 		p.fill(d, settled)
-		if d.State == table.DiskFilling && d.pulls == 0 && p.Unfinished == 0 && p.searches < searchesMax {
+		noMoveIsLeft := d.pulls == 0 && p.Unfinished == 0 && p.maySearch()
+		if d.isFilling() && noMoveIsLeft {
 			p.setState(d, table.DiskActive)
 		}
 	}
 }
 
-// fill starts moves to a disk. It replaces the segments that it takes with nil.
-func (p *planner) fill(d *disk, settled []*table.Segment) {
+func (d *disk) isFilling() bool { return d.Working && d.State == table.DiskFilling }
+
+// fill starts moves to a disk until it has its share. It replaces the segments that it takes with nil, so that a plan
+// moves only one copy of each.
+func (p *planner) fill(to *disk, settled []*table.Segment) {
 	for i, s := range settled {
-		if p.searches++; d.excess() >= 0 || p.searches >= searchesMax {
+		p.searches++
+		if to.excess() >= 0 || !p.maySearch() {
 			return
 		}
-		if d.saturated() {
-			p.RebalanceBlocks += uint64(-d.excess())
+		if to.saturated() {
+			p.RebalanceBlocks += uint64(-to.excess()) // for later plans
 			return
 		}
 		if s == nil {
 			continue
 		}
-		from, blocks := p.source(s, d), int64(dataBlocks(s))
-		// Each move lowers the sum of the squared excesses, so rebalancing ends.
-		evens := blocks > 0 && from.excess() > 0 && blocks < from.excess()-d.excess()
-		if evens && d.excess()+blocks <= d.share/10 && d.accepts(s, sealedBlocks(s)) {
-			d.reserve(s)
-			p.pull(s, d)
-			from.used -= blocks
-			p.RebalanceBlocks += uint64(blocks)
-			p.Unfinished++
-			settled[i] = nil
+		from := p.relievedBy(s, to)
+		if !evensOut(from, to, int64(dataBlocks(s))) || !to.accepts(s, sealedBlocks(s)) {
+			continue
 		}
+		p.addCopy(s, to)
+		from.used -= int64(dataBlocks(s))
+		p.RebalanceBlocks += dataBlocks(s)
+		p.Unfinished++
+		settled[i] = nil
 	}
 }
 
-// source returns the disk whose copy would be surplus after a move to the given disk.
-func (p *planner) source(s *table.Segment, to *disk) (from *disk) {
-	if i := slices.IndexFunc(s.Copies, func(c table.Copy) bool { return p.disks[c.Disk].Node == to.Node }); i >= 0 {
-		return p.disks[s.Copies[i].Disk]
-	}
+// evensOut reports whether a move of so many blocks is worth making. Each such move lowers the sum of the squared
+// excesses, so rebalancing ends.
+func evensOut(from, to *disk, blocks int64) bool {
+	narrowsGap := blocks > 0 && blocks < from.excess()-to.excess()
+	overshoots := to.excess()+blocks > to.share/overshootFraction
+	return from.excess() > 0 && narrowsGap && !overshoots
+}
+
+// relievedBy returns the disk whose copy would be surplus after a move to the given disk: one on the same node, or else
+// the one with the most excess.
+func (p *planner) relievedBy(s *table.Segment, to *disk) (from *disk) {
 	for _, c := range s.Copies {
-		if d := p.disks[c.Disk]; from == nil || d.excess() > from.excess() {
+		d := p.disks[c.Disk]
+		if d.Node == to.Node {
+			return d
+		}
+		if from == nil || d.excess() > from.excess() {
 			from = d
 		}
 	}

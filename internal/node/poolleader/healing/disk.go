@@ -1,0 +1,83 @@
+package healing
+
+import (
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+)
+
+// A disk takes another pending copy while it has fewer than pullsMin. It takes up to pullsMax while they are smaller
+// than pullBlocks together.
+const (
+	pullsMin   = 2
+	pullsMax   = 32
+	pullBlocks = 256 << 20 / slot.BlockSize
+)
+
+// Condition is what the leader knows about a disk beyond the table.
+type Condition struct {
+	Working    bool
+	Readable   bool   // its node may still supply slots
+	Checked    bool   // its node has compared it with the table since it returned
+	Gone       bool   // it does not work, and the leader has stopped waiting
+	Size, Free uint64 // in blocks; Free leaves out what grants and pending copies will take
+	Owed       uint64 // from the last Plan
+	Overbooked bool   // it has no room for the slots that its copies lack, or that are granted
+}
+
+// ForNewData returns the blocks that may be granted.
+func (c Condition) ForNewData() uint64 { return c.Free - min(c.Free, c.Owed) }
+
+// disk is a disk as it will be after the steps that are planned so far. Its sizes are in blocks.
+type disk struct {
+	table.Disk
+	Condition
+	used    int64  // by data, with the pending copies and without the surplus ones
+	share   int64  // what used would be in an even pool
+	pulls   int    // pending copies
+	pulling uint64 // their data
+	owes    uint64 // to copies that later plans will add
+}
+
+// stays reports whether the disk is to keep its copies.
+func (d *disk) stays() bool { return !d.Gone && d.State != table.DiskDraining }
+
+// takesCopies reports whether the disk may get new copies now.
+func (d *disk) takesCopies() bool { return d.Working && d.stays() }
+
+// excess is negative for a disk that has less than its share.
+func (d *disk) excess() int64 { return d.used - d.share }
+
+func (d *disk) usedOfShare() float64 { return float64(d.used) / float64(d.share+1) }
+
+// saturated reports whether the disk has enough pending copies to keep it busy.
+func (d *disk) saturated() bool {
+	if d.pulls < pullsMin {
+		return false
+	}
+	return d.pulls >= pullsMax || d.pulling >= pullBlocks
+}
+
+// accepts reports whether a copy of s, which takes the given blocks, may be added to the disk.
+func (d *disk) accepts(s *table.Segment, blocks uint64) bool {
+	return d.takesCopies() && d.Free >= blocks && s.CopyOn(d.ID) < 0
+}
+
+// reserve counts the room of a new copy of s.
+func (d *disk) reserve(s *table.Segment) {
+	d.used += int64(dataBlocks(s))
+	d.Free -= sealedBlocks(s)
+}
+
+// countPull counts the work of a pending copy of s.
+func (d *disk) countPull(s *table.Segment) {
+	d.pulls++
+	d.pulling += dataBlocks(s)
+}
+
+// dataBlocks returns the data that a complete copy holds.
+func dataBlocks(s *table.Segment) uint64 { return s.LiveBlocks + s.DroppedBlocks }
+
+// sealedBlocks returns what a copy takes on a disk, with the slots' heads, if the segment's grants end now.
+func sealedBlocks(s *table.Segment) uint64 {
+	return s.DiskBlocks() - uint64(s.Granted.Count()*slot.Blocks)
+}

@@ -1,0 +1,47 @@
+// Package healing plans the next steps that give each segment its copies. Healing, draining, rebalancing and a change
+// of the number of copies are one mechanism:
+//
+//  1. Seal the segment: close it, and recall its grants, so that no writer can add a slot that a new copy would miss.
+//  2. Add a pending copy. Its node pulls the slots from the other copies, and reports when it is complete.
+//  3. Remove a surplus copy, once enough other nodes have complete copies on disks that work and have been checked.
+//
+// Next is a pure function of the table and the disks' conditions. The leader calls it about once a second, proposes the
+// plan's changes and recalls its grants. The table checks each change again when it applies it. A plan is never stored,
+// so a new leader continues where the old one stopped.
+//
+// # Counting copies
+//
+// Copies on one node count once. A copy is good if it is complete and its disk works now. A copy stays if the segment
+// can count on it in the long run: its disk is neither gone nor draining, and the copy is complete or its disk is able
+// to complete it. So a copy on a silent disk stays but is not good, and a copy on a draining disk is good but does not
+// stay.
+//
+// # One plan
+//
+// Next puts each segment into the first class that fits. N is the number of copies that the pool wants.
+//
+//	empty    no data and no grant               it is removed, unless it is settled and can take new data
+//	settled  N copies, which are good and stay  nothing is to be done, but rebalancing may move one copy
+//	short    fewer than N copies stay           it gets one pending copy (heal.go)
+//	surplus  more than N copies are listed      the least useful copy is removed if that is safe (trim.go)
+//	waiting  any other                          a pull is under way, or a disk is silent
+//
+// Short segments are served after the others are classified, those with the fewest good copies first. Room for the
+// copies that cannot start yet is kept from new data (owed.go). Rebalancing comes last, and only when no healing can
+// make progress (rebalance.go). It only adds a copy: a later plan finds the segment surplus, and completes the move.
+//
+// After dfs node recover, the table may be older than the disks. Until the operator resumes the pool, a plan adds
+// missing copies, but removes and rebalances nothing.
+//
+// # Example
+//
+// N is 2. Disks a, b and c are on three nodes. An open segment has copies on a and b, and a writer has a grant in it.
+//
+//	event                          good  stay  class    the next plan
+//	a stops replying               b     a b   waiting  is empty
+//	the leader gives a up          b     b     short    closes the segment, and recalls the grant
+//	the grant ends                 b     b     short    adds a pending copy on c
+//	c's node begins to pull        b     b c   surplus  is empty, because only b's copy would be complete without a's
+//	c's node reports a whole copy  b c   b c   surplus  removes a's copy, and marks a to be filled if it returns
+//	that is applied                b c   b c   settled  is empty
+package healing

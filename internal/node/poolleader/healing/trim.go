@@ -1,0 +1,68 @@
+package healing
+
+import (
+	"cmp"
+	"slices"
+
+	"dfs/internal/pool/table"
+)
+
+// usefulness ranks the copies of a surplus segment, from the first to be removed to the last.
+type usefulness int
+
+const (
+	copyLeaving usefulness = iota // it does not stay
+	copyFaulty                    // spare, and it lacks slots or its disk does not work
+	copyOlder                     // spare, and another staying copy is at least as new
+	copyNewest                    // spare, but its removal would undo a move
+	copyNeeded                    // not spare: without it, the staying copies would be on too few nodes
+)
+
+// trim removes the least useful copy of a surplus segment, once enough other copies are reliable.
+func (p *planner) trim(s *table.Segment) {
+	surplus := p.leastUseful(s)
+	d := p.disks[surplus.Disk]
+	d.used -= int64(dataBlocks(s)) // also if the removal has to wait, or rebalancing would relieve this disk twice
+	if p.table.Recovered || !p.table.Surplus(s, surplus, p.isReliable) {
+		return
+	}
+	p.propose(s, table.RemoveCopy{Disk: surplus.Disk, Segment: s.ID, ID: surplus.ID})
+	if d.Gone && d.State == table.DiskActive { // if it returns, it is like a new disk
+		p.setState(d, table.DiskFilling)
+	}
+}
+
+// isReliable reports whether the removal of another copy may rest on c. A disk that has not been checked may have been
+// rolled back, and then holds less than the table says.
+func (p *planner) isReliable(c table.Copy) bool {
+	d := p.disks[c.Disk]
+	return p.stays(c) && d.Working && d.Checked
+}
+
+// leastUseful returns the copy to remove. Among equally useful ones, that is the copy on the disk with the most excess.
+func (p *planner) leastUseful(s *table.Segment) table.Copy {
+	nodesNeeded := min(p.countNodes(s, p.stays), p.table.Copies)
+	return slices.MinFunc(s.Copies, func(a, b table.Copy) int {
+		return cmp.Or(
+			cmp.Compare(p.usefulness(s, a, nodesNeeded), p.usefulness(s, b, nodesNeeded)),
+			cmp.Compare(p.disks[b.Disk].excess(), p.disks[a.Disk].excess()),
+		)
+	})
+}
+
+func (p *planner) usefulness(s *table.Segment, c table.Copy, nodesNeeded int) usefulness {
+	remains := func(other table.Copy) bool { return other.Disk != c.Disk && p.stays(other) }
+	remainsAndIsAsNew := func(other table.Copy) bool { return remains(other) && other.ID.Compare(c.ID) >= 0 }
+	switch {
+	case !p.stays(c):
+		return copyLeaving
+	case p.countNodes(s, remains) < nodesNeeded:
+		return copyNeeded
+	case !p.disks[c.Disk].Working || c.Missing != "":
+		return copyFaulty
+	case slices.ContainsFunc(s.Copies, remainsAndIsAsNew):
+		return copyOlder
+	default:
+		return copyNewest
+	}
+}
