@@ -34,20 +34,19 @@ func (m *mapScan) noteStored(span wal.Span, present []byte) {
 }
 
 // eachPointer calls f for the pointers of one map page. damage is why some or all of them are unknown.
-func (c *checker) eachPointer(ino, block uint64, f func(slot.Owner, filemap.Pointer)) (damage, err error) {
-	page, _, err := c.r.Read(c.ctx, wal.Span{VDisk: ino, Block: block, Count: 1})
+func (c *checker) eachPointer(at filemap.PageAddr, f func(slot.Owner, filemap.Pointer)) (damage, err error) {
+	page, _, err := c.r.Read(c.ctx, at.Span())
 	if errors.Is(err, errors.KindCorrupt) {
 		return err, nil
 	} else if err != nil {
 		return nil, err
 	}
-	for i := range uint64(filemap.PerPage) {
-		owner := slot.Owner{Ino: ino, Piece: (block-filemap.Base)*filemap.PerPage + i}
-		if p, err := filemap.Get(page, owner); err != nil {
+	for e, err := range at.Entries(page) {
+		if err != nil {
 			damage = err
 			c.repairs.unsafe = c.repairs.unsafe || errors.Is(err, errors.KindTooNew)
-		} else if p.Present() != 0 {
-			f(owner, p)
+		} else {
+			f(e.Owner, e.Pointer)
 		}
 	}
 	return damage, nil
@@ -55,9 +54,10 @@ func (c *checker) eachPointer(ino, block uint64, f func(slot.Owner, filemap.Poin
 
 // mapPage checks one page. The page of a lost inode counts too, because a salvage keeps the map.
 func (c *checker) mapPage(m *mapScan, ino, block uint64) error {
+	at := filemap.PageAt(ino, block)
 	before := m.pooled
 	m.pages++
-	damage, err := c.eachPointer(ino, block, func(owner slot.Owner, p filemap.Pointer) {
+	damage, err := c.eachPointer(at, func(owner slot.Owner, p filemap.Pointer) {
 		m.pooled += uint64(p.Present().Count())
 		m.twice += (m.stored[owner.Piece] & p.Present()).Count()
 		c.pool.pointer(owner, p)
@@ -67,11 +67,10 @@ func (c *checker) mapPage(m *mapScan, ino, block uint64) error {
 			c.repairs.add(Repair{Action: ClearPointers, Ino: ino})
 		}
 		m.damaged, c.pool.damagedMaps[ino] = true, true
-		page := block - filemap.Base
 		c.problem(BadMap, ino, "page %d, for the 32 MiB at offset %d: %v",
-			page, page*filemap.PageBlocks*slot.BlockSize, damage)
+			at.Number(), at.Covered().Block*slot.BlockSize, damage)
 	} else if err == nil && m.pooled == before {
-		c.problem(BadMap, ino, "page %d is present, but has no pointer", block-filemap.Base)
+		c.problem(BadMap, ino, "page %d is present, but has no pointer", at.Number())
 	}
 	return err
 }

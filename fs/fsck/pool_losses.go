@@ -90,12 +90,15 @@ func (l *lossCheck) chunk(span wal.Span) error {
 	}
 	l.c.progress("files with lost data", uint64(len(l.files)))
 	present, err := l.c.r.Presence(l.c.ctx, span)
-	for i := uint64(0); i < span.Count && err == nil; i++ {
-		if present[i/8]>>(i%8)&1 != 0 {
-			_, err = l.c.eachPointer(span.VDisk, span.Block+i, l.judge) // the scan has reported damage
+	if err != nil {
+		return err
+	}
+	for at := range filemap.Pages(span, present) {
+		if _, err := l.c.eachPointer(at, l.judge); err != nil { // the scan has reported damage
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 func (l *lossCheck) judge(owner slot.Owner, p filemap.Pointer) {

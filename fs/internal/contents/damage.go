@@ -57,21 +57,18 @@ func (c *Changes) clearDamage(ctx context.Context, f *File) (m mapCensus, err er
 			return m, err
 		}
 		together := f.ss.ReadInto(ctx, f.ino, []wal.Span{run}, pages)
-		for i, page := range pages {
-			block, err := first+uint64(i), together
-			if present[i/8]>>(i%8)&1 == 0 || !filemap.IsPage(block) {
-				continue
+		for at := range filemap.Pages(run, present) {
+			page, err := pages[at.Block-first], together
+			if errors.Is(err, errors.KindCorrupt) {
+				err = f.ss.ReadInto(ctx, f.ino, []wal.Span{at.Span()}, [][]byte{page})
 			}
 			if errors.Is(err, errors.KindCorrupt) {
-				err = f.ss.ReadInto(ctx, f.ino, []wal.Span{f.span(block, block+1)}, [][]byte{page})
-			}
-			if errors.Is(err, errors.KindCorrupt) {
-				m.firstDamaged = min(m.firstDamaged, (block-filemap.Base)*filemap.PageBlocks)
+				m.firstDamaged = min(m.firstDamaged, at.Covered().Block)
 				clear(page)
 			} else if err != nil {
 				return m, err
 			}
-			if err := c.clearPage(f, block, page, &m); err != nil {
+			if err := c.clearPage(at, page, &m); err != nil {
 				return m, err
 			}
 		}
@@ -79,18 +76,16 @@ func (c *Changes) clearDamage(ctx context.Context, f *File) (m mapCensus, err er
 }
 
 // clearPage clears the damaged pointers of a stored page, and counts the others.
-func (c *Changes) clearPage(f *File, block uint64, stored []byte, m *mapCensus) error {
-	first := (block - filemap.Base) * filemap.PageBlocks
-	b := overlayBlock{addr: layout.DataAddr(f.ino, block), data: slices.Clone(stored), meta: true}
-	for piece := range pieces(first, pageEnd(first)) {
-		p, err := filemap.Get(stored, f.owner(piece))
+func (c *Changes) clearPage(at filemap.PageAddr, stored []byte, m *mapCensus) error {
+	b := overlayBlock{addr: at.Addr, data: slices.Clone(stored), meta: true}
+	for e, err := range at.Entries(stored) {
 		if errors.Is(err, errors.KindCorrupt) {
-			filemap.Set(b.data, f.owner(piece), filemap.Pointer{})
-			m.firstDamaged = min(m.firstDamaged, piece*slot.PieceBlocks)
+			filemap.Set(b.data, e.Owner, filemap.Pointer{})
+			m.firstDamaged = min(m.firstDamaged, e.Owner.Piece*slot.PieceBlocks)
 		} else if err != nil {
 			return err
 		}
-		for from, to := range runsOf(piece, p.Present()) {
+		for from, to := range runsOf(e.Owner.Piece, e.Present()) {
 			m.pooled += to - from
 			m.end = to
 		}

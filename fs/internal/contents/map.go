@@ -100,7 +100,7 @@ func (f *File) askNext(ctx context.Context, block uint64) (uint64, error) {
 	if err != nil || !filemap.IsPage(page) {
 		return next, err
 	}
-	return min(next, max(block, (page-filemap.Base)*filemap.PageBlocks)), nil
+	return min(next, max(block, filemap.PageAt(f.ino, page).Covered().Block)), nil
 }
 
 // nextPage returns the first map page from page on that the store has, or a block beyond the map.

@@ -49,7 +49,7 @@ type reader struct {
 
 	ino      uint64
 	in       *layout.Inode
-	pageAddr wal.Addr
+	pageAddr filemap.PageAddr
 
 	block, page [wal.BlockSize]byte
 }
@@ -67,15 +67,20 @@ func (r *reader) inode(ino uint64) *layout.Inode {
 	return r.in
 }
 
-// pointer returns the zero Pointer in place of a damaged one.
-func (r *reader) pointer(o slot.Owner) filemap.Pointer {
-	if a := layout.DataAddr(o.Ino, filemap.Block(o.Piece)); a != r.pageAddr {
-		r.pageAddr = a
-		if !r.read(a, r.page[:]) {
+// pageAt returns an empty page in place of a damaged one. The result is valid until the next page is read.
+func (r *reader) pageAt(at filemap.PageAddr) []byte {
+	if at != r.pageAddr {
+		r.pageAddr = at
+		if !r.read(at.Addr, r.page[:]) {
 			clear(r.page[:])
 		}
 	}
-	p, _ := filemap.Get(r.page[:], o)
+	return r.page[:]
+}
+
+// pointer returns the zero Pointer in place of a damaged one.
+func (r *reader) pointer(o slot.Owner) filemap.Pointer {
+	p, _ := filemap.Get(r.pageAt(filemap.PageOf(o)), o)
 	return p
 }
 

@@ -76,14 +76,13 @@ func (s *sweepStep) chunk(span wal.Span) error {
 	if err := s.device.Presence(span, present[:]); err != nil {
 		return err
 	}
-	for i := range span.Count {
-		if present[i/8]>>(i%8)&1 == 0 {
-			continue
-		}
+	for at := range filemap.Pages(span, present[:]) {
 		s.pages++
-		first := (span.Block + i - filemap.Base) * filemap.PerPage
-		for piece := first; piece < first+filemap.PerPage; piece++ {
-			if err := s.piece(slot.Owner{Ino: span.VDisk, Piece: piece}); err != nil {
+		for e, err := range at.Entries(s.pageAt(at)) {
+			if err != nil {
+				continue
+			}
+			if err := s.piece(e.Owner, e.Pointer); err != nil {
 				return err
 			}
 		}
@@ -91,8 +90,7 @@ func (s *sweepStep) chunk(span wal.Span) error {
 	return nil
 }
 
-func (s *sweepStep) piece(o slot.Owner) error {
-	p := s.pointer(o)
+func (s *sweepStep) piece(o slot.Owner, p filemap.Pointer) error {
 	if 2*p.Mask.Count() >= p.Stored {
 		return nil
 	}

@@ -58,10 +58,10 @@ func TestTheCollectorFindsEachMap(t *testing.T) {
 		s.must(s.write("song", mib))
 		s.idle()
 		views, maps := poolleader.ViewsOf(s.nodes[s.leader()].Replica()), 0
-		s.must(views.EachPage(s.t.Context(), blockstore.Live, 1, func(o slot.Owner) error {
-			page, err := views.Page(s.t.Context(), blockstore.Live, o, 1)
+		s.must(views.EachPage(s.t.Context(), blockstore.Live, 1, func(at filemap.PageAddr) error {
+			page, err := views.Page(s.t.Context(), blockstore.Live, at, 1)
 			s.must(err)
-			p, err := filemap.Get(page, o)
+			p, err := filemap.Get(page, at.Owner(0))
 			if p.Mask == slot.Full {
 				maps++
 			}

@@ -148,10 +148,10 @@ func (t *term) Summary(ctx context.Context, disk slot.DiskID, segment slot.Segme
 }
 
 // Page implements collector.Cluster.
-func (t *term) Page(ctx context.Context, v blockstore.View, o slot.Owner, minIndex uint64) ([]byte, error) {
+func (t *term) Page(ctx context.Context, v blockstore.View, at filemap.PageAddr, minIndex uint64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, readWait)
 	defer cancel()
-	span := blockstore.ReadSpan{VDisk: o.Ino, Block: filemap.Block(o.Piece), Count: 1}
+	span := blockstore.ReadSpan{VDisk: at.VDisk, Block: at.Block, Count: 1}
 	results, _, err := t.Replica.LocalAt(v).ReadLocal(ctx, []blockstore.ReadSpan{span}, minIndex)
 	if err != nil {
 		return nil, err
@@ -160,24 +160,30 @@ func (t *term) Page(ctx context.Context, v blockstore.View, o slot.Owner, minInd
 }
 
 // EachPage implements collector.Cluster.
-func (t *term) EachPage(ctx context.Context, v blockstore.View, minIndex uint64, f func(slot.Owner) error) error {
-	if _, err := t.Page(ctx, v, slot.Owner{Ino: 1}, minIndex); err != nil { // a listing cannot wait for an index
+func (t *term) EachPage(ctx context.Context, v blockstore.View, minIndex uint64, f func(filemap.PageAddr) error) error {
+	// A listing cannot wait for an index, so a read does.
+	if _, err := t.Page(ctx, v, filemap.PageAt(1, filemap.Base), minIndex); err != nil {
 		return err
 	}
 	for after := (*blockstore.ChunkID)(nil); ; {
 		chunks, next, err := t.Replica.ChangesLocal(ctx, 0, v, after)
+		if err != nil {
+			return err
+		}
 		for _, c := range chunks {
-			span := c.Span()
-			isMap := layout.KindOfVDisk(span.VDisk) == layout.VDiskInode && filemap.IsPage(span.Block)
-			for i := uint64(0); isMap && i < span.Count && err == nil; i++ {
-				if c.Written[i/8]>>(i%8)&1 != 0 {
-					err = f(slot.Owner{Ino: span.VDisk, Piece: (span.Block + i - filemap.Base) * filemap.PerPage})
+			if layout.KindOfVDisk(c.VDisk) != layout.VDiskInode || !filemap.IsPage(c.Span().Block) {
+				continue
+			}
+			for at := range filemap.Pages(c.Span(), c.Written) {
+				if err := f(at); err != nil {
+					return err
 				}
 			}
 		}
-		if after = next; err != nil || next == nil {
-			return err
+		if next == nil {
+			return nil
 		}
+		after = next
 	}
 }
 

@@ -7,6 +7,12 @@
 //
 //	0  kind u8    1  blocks stored u8    2  slot u16    4  CRC32C of inode, piece and the other 28 bytes
 //	8  segment u64    16  mask u64    24  mask of zeros u64
+//
+// # Reading
+//
+// Get decodes one pointer. To walk a map, Pages finds the pages in a bitmap of the store's blocks, and PageAddr.Entries
+// decodes each. None of them reads the store or hides damage: the caller batches its reads, and decides what an
+// unreadable page or pointer means.
 package filemap
 
 import (

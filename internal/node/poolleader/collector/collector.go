@@ -32,10 +32,10 @@ const (
 type Cluster interface {
 	// Summary lists the slots in one copy, within a bounded time.
 	Summary(ctx context.Context, disk slot.DiskID, segment slot.SegmentID) ([]slot.Info, error)
-	// Page reads the map page of a piece, at minIndex or later. An absent page is all zeros.
-	Page(ctx context.Context, v blockstore.View, o slot.Owner, minIndex uint64) ([]byte, error)
-	// EachPage calls f with the first piece of each map page that a view has, at minIndex or later.
-	EachPage(ctx context.Context, v blockstore.View, minIndex uint64, f func(slot.Owner) error) error
+	// Page reads a map page, at minIndex or later. An absent page is all zeros.
+	Page(ctx context.Context, v blockstore.View, at filemap.PageAddr, minIndex uint64) ([]byte, error)
+	// EachPage calls f with each map page that a view has, at minIndex or later.
+	EachPage(ctx context.Context, v blockstore.View, minIndex uint64, f func(filemap.PageAddr) error) error
 	// Snapshots lists the snapshots, oldest first. The list is as new as each page that was read before.
 	Snapshots() []blockstore.View
 	// Propose returns when the changes are applied.
@@ -211,13 +211,13 @@ func (c *Collector) owners(ctx context.Context, s *table.Segment, wanted slot.Se
 // split divides slots by whether a view points to them. A slot whose pointer cannot be read is in neither list.
 func (c *Collector) split(ctx context.Context, v blockstore.View, infos []slot.Info,
 	index uint64) (used, unused []slot.Info) {
-	byPage := map[slot.Owner][]slot.Info{}
+	byPage := map[filemap.PageAddr][]slot.Info{}
 	for _, info := range infos {
-		first := slot.Owner{Ino: info.Ino, Piece: info.Piece - info.Piece%filemap.PerPage}
-		byPage[first] = append(byPage[first], info)
+		at := filemap.PageOf(info.Owner)
+		byPage[at] = append(byPage[at], info)
 	}
-	for first, infos := range byPage {
-		page, err := c.cluster.Page(ctx, v, first, index)
+	for at, infos := range byPage {
+		page, err := c.cluster.Page(ctx, v, at, index)
 		if err != nil {
 			continue
 		}

@@ -49,15 +49,15 @@ func (c *cluster) Summary(context.Context, slot.DiskID, slot.SegmentID) ([]slot.
 	return c.summary, c.silent
 }
 
-func (c *cluster) Page(_ context.Context, v blockstore.View, o slot.Owner, minIndex uint64) ([]byte, error) {
-	if c.beforeRead(); c.pages[v] == nil || minIndex < c.segment.Changed || filemap.Block(o.Piece) != filemap.Base+1 {
+func (c *cluster) Page(_ context.Context, v blockstore.View, at filemap.PageAddr, minIndex uint64) ([]byte, error) {
+	if c.beforeRead(); c.pages[v] == nil || minIndex < c.segment.Changed || at.Block != filemap.Base+1 {
 		return nil, io.EOF
 	}
 	return c.pages[v], nil
 }
 
-func (c *cluster) EachPage(_ context.Context, _ blockstore.View, _ uint64, f func(slot.Owner) error) error {
-	return f(slot.Owner{Ino: dropped.Ino, Piece: filemap.PerPage})
+func (c *cluster) EachPage(_ context.Context, _ blockstore.View, _ uint64, f func(filemap.PageAddr) error) error {
+	return f(filemap.PageAt(dropped.Ino, filemap.Base+1))
 }
 
 func (c *cluster) Snapshots() []blockstore.View { return slices.Sorted(maps.Keys(c.pages))[1:] }

@@ -52,18 +52,24 @@ func (c *Collector) collectLost(ctx context.Context, lost lostSlots, index uint6
 	return c.cluster.Propose(ctx, changes...)
 }
 
-// search returns the lost slots to which a view points.
+// search returns the lost slots to which a view points. It fails at a page or pointer that it cannot read, because
+// that may point to any of them.
 func (c *Collector) search(ctx context.Context, v blockstore.View, lost lostSlots,
 	index uint64) (used []slot.Info, err error) {
-	err = c.cluster.EachPage(ctx, v, index, func(o slot.Owner) error {
-		page, err := c.cluster.Page(ctx, v, o, index)
-		for end := o.Piece + filemap.PerPage; o.Piece < end && err == nil; o.Piece++ {
-			var p filemap.Pointer
-			if p, err = filemap.Get(page, o); lost[p.Segment].Has(p.Slot) {
-				used = append(used, slot.Info{Ref: p.Ref, Owner: o, Mask: p.Mask})
+	err = c.cluster.EachPage(ctx, v, index, func(at filemap.PageAddr) error {
+		page, err := c.cluster.Page(ctx, v, at, index)
+		if err != nil {
+			return err
+		}
+		for e, err := range at.Entries(page) {
+			if err != nil {
+				return err
+			}
+			if lost[e.Segment].Has(e.Slot) {
+				used = append(used, slot.Info{Ref: e.Ref, Owner: e.Owner, Mask: e.Mask})
 			}
 		}
-		return err
+		return nil
 	})
 	return used, err
 }

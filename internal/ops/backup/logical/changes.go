@@ -5,7 +5,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
@@ -61,13 +60,13 @@ type merger struct {
 
 // page yields all changes up to the end of the blocks that a changed map page covers.
 func (m *merger) page(ctx context.Context, old, now *Page) error {
-	first := now.Owner(0).Piece * slot.PieceBlocks
-	id := blockstore.ChunkOf(wal.Addr{VDisk: now.VDisk, Block: first})
+	covered := now.Covered()
+	id := blockstore.ChunkOf(wal.Addr{VDisk: now.VDisk, Block: covered.Block})
 	if err := m.stored.each(ctx, &id, m.yield); err != nil {
 		return err
 	}
 	var changes []chunkChange
-	for ; id.Span().Block < first+filemap.PageBlocks; id.Chunk++ {
+	for ; id.Span().Block < covered.Block+covered.Count; id.Chunk++ {
 		c, next := blockstore.Change{ChunkID: id}, blockstore.ChunkID{VDisk: id.VDisk, Chunk: id.Chunk + 1}
 		err := m.stored.each(ctx, &next, func(stored blockstore.Change) error {
 			c = stored

@@ -65,36 +65,47 @@ func pointerIn(page []byte, o slot.Owner) (p filemap.Pointer, damaged bool, err 
 func surveyPages(ctx context.Context, r blockstore.Reader, addrs []wal.Addr) ([]*Page, error) {
 	pages := make([]*Page, len(addrs))
 	return pages, eachPage(ctx, r, addrs, func(n int, block []byte) error {
-		p := &Page{Addr: addrs[n]}
+		p := emptyPage(addrs[n])
 		pages[n] = p
-		var damaged []int
-		for i := range p.Pointers {
-			pointer, bad, err := pointerIn(block, p.Owner(i))
-			if err != nil {
-				return err
-			}
-			p.Pointers[i] = pointer
-			if bad {
-				damaged = append(damaged, i)
-			}
-		}
-		if damaged == nil {
-			return nil
+		damaged, err := p.decodeIntact(block)
+		if err != nil || damaged == nil {
+			return err
 		}
 		return flow.Bounded(ctx, func(ctx context.Context) error { return p.markUnknown(ctx, r, damaged) })
 	})
 }
 
-func (p *Page) markUnknown(ctx context.Context, r blockstore.Reader, damaged []int) error {
-	covered := pieceSpan(p.Owner(0))
-	covered.Count = filemap.PageBlocks
+// decodeIntact sets the intact pointers of a page from eachPage, and returns the pieces of the others.
+func (p *Page) decodeIntact(block []byte) (damaged []slot.Owner, err error) {
+	if block == nil {
+		for i := range p.Pointers {
+			damaged = append(damaged, p.Owner(i))
+		}
+		return damaged, nil
+	}
+	for e, err := range p.Entries(block) {
+		switch {
+		case err == nil:
+			*p.Of(e.Owner) = e.Pointer
+		case errors.Is(err, errors.KindCorrupt):
+			damaged = append(damaged, e.Owner)
+		default:
+			return nil, err
+		}
+	}
+	return damaged, nil
+}
+
+func (p *Page) markUnknown(ctx context.Context, r blockstore.Reader, damaged []slot.Owner) error {
+	covered := p.Covered()
 	stored, _, err := r.Presence(ctx, covered, 0)
 	if err != nil {
 		return err
 	}
 	p.unknown = map[slot.Owner]slot.Mask{}
-	for _, i := range damaged {
-		p.unknown[p.Owner(i)] = ^slot.Mask(binary.LittleEndian.Uint64(stored[8*i:]))
+	for _, o := range damaged {
+		firstBit := pieceSpan(o).Block - covered.Block
+		p.unknown[o] = ^slot.Mask(binary.LittleEndian.Uint64(stored[firstBit/8:]))
 	}
 	return nil
 }

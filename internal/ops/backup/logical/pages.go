@@ -12,7 +12,7 @@ import (
 
 // Page is a decoded page of a file's map. An absent page has no pointers.
 type Page struct {
-	wal.Addr
+	filemap.PageAddr
 	Pointers [filemap.PerPage]filemap.Pointer
 	// unknown has the blocks that each damaged pointer may have had: those that the store lacks.
 	unknown map[slot.Owner]slot.Mask
@@ -34,13 +34,7 @@ func PieceAt(a wal.Addr) slot.Owner {
 	return slot.Owner{Ino: a.VDisk, Piece: a.Block / slot.PieceBlocks}
 }
 
-// PageAddr returns the place of a piece's pointer.
-func PageAddr(o slot.Owner) wal.Addr { return wal.Addr{VDisk: o.Ino, Block: filemap.Block(o.Piece)} }
-
-// Owner returns the piece of pointer i.
-func (p *Page) Owner(i int) slot.Owner {
-	return slot.Owner{Ino: p.VDisk, Piece: (p.Block-filemap.Base)*filemap.PerPage + uint64(i)}
-}
+func emptyPage(a wal.Addr) *Page { return &Page{PageAddr: filemap.PageAddr{Addr: a}} }
 
 // Of returns the pointer of one of the page's pieces.
 func (p *Page) Of(o slot.Owner) *filemap.Pointer { return &p.Pointers[o.Piece%filemap.PerPage] }
@@ -64,13 +58,16 @@ func (p *Page) beyondStore() uint64 {
 // ReadPages returns the map pages at the given addresses.
 func ReadPages(ctx context.Context, r blockstore.Reader, minIndex uint64, addrs []wal.Addr) ([]*Page, error) {
 	pages := make([]*Page, len(addrs))
-	return pages, ReadEach(ctx, r, minIndex, addrs, func(n int, block []byte) (err error) {
-		p := &Page{Addr: addrs[n]}
-		for i := 0; i < filemap.PerPage && err == nil; i++ {
-			p.Pointers[i], err = filemap.Get(block, p.Owner(i))
-		}
+	return pages, ReadEach(ctx, r, minIndex, addrs, func(n int, block []byte) error {
+		p := emptyPage(addrs[n])
 		pages[n] = p
-		return err
+		for e, err := range p.Entries(block) {
+			if err != nil {
+				return err
+			}
+			*p.Of(e.Owner) = e.Pointer
+		}
+		return nil
 	})
 }
 
@@ -87,7 +84,7 @@ func (s Store) MapChanges(ctx context.Context, from, to blockstore.View, firstIn
 		}
 		for i := 0; i < len(addrs) && err == nil; i++ {
 			if from == 0 {
-				old = append(old, &Page{Addr: addrs[i]})
+				old = append(old, emptyPage(addrs[i]))
 			}
 			err = f(old[i], now[i])
 		}
@@ -102,11 +99,9 @@ func (s Store) ChangedPages(ctx context.Context, from, to blockstore.View, first
 	var addrs []wal.Addr
 	c := cursor{reader: s.Reader, from: from, to: to, after: &blockstore.ChunkID{VDisk: firstIno}, wanted: IsMap}
 	err := c.each(ctx, nil, func(c blockstore.Change) error {
-		span := c.Span()
-		for i := range span.Count {
-			if HasBit(c.Written, i) || HasBit(c.Trimmed, i) {
-				addrs = append(addrs, wal.Addr{VDisk: span.VDisk, Block: span.Block + i})
-			}
+		changed := changedBlocks(c)
+		for at := range filemap.Pages(c.Span(), changed[:]) {
+			addrs = append(addrs, at.Addr)
 			if len(addrs) == ReadBlocksMax {
 				if err := f(addrs); err != nil {
 					return err
@@ -120,4 +115,13 @@ func (s Store) ChangedPages(ctx context.Context, from, to blockstore.View, first
 		return err
 	}
 	return f(addrs)
+}
+
+// changedBlocks returns the bitmap of the blocks that were written or trimmed.
+func changedBlocks(c blockstore.Change) (bitmap [blockstore.ChunkBlocks / 8]byte) {
+	copy(bitmap[:], c.Written)
+	for i := range min(len(bitmap), len(c.Trimmed)) {
+		bitmap[i] |= c.Trimmed[i]
+	}
+	return bitmap
 }

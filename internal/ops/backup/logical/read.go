@@ -58,7 +58,7 @@ func (s Store) pointersOf(ctx context.Context, v blockstore.View, addrs []wal.Ad
 	var pages []wal.Addr
 	users := map[wal.Addr][]int{}
 	for i, a := range addrs {
-		if page := PageAddr(PieceAt(a)); IsContent(wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}) {
+		if page := filemap.PageOf(PieceAt(a)).Addr; IsContent(wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}) {
 			if users[page] == nil {
 				pages = append(pages, page)
 			}

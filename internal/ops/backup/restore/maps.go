@@ -23,12 +23,12 @@ func (l *loader) preparePointer(page *logical.Page, o slot.Owner, next filemap.P
 	after := before + old.Replace(next, &events)
 	l.op.Sections.Append(wal.SectionPool, events)
 	if after == 0 {
-		l.op.Trim(wal.Span{VDisk: page.VDisk, Block: page.Block, Count: 1})
+		l.op.Trim(page.Span())
 		l.op.AllocDelta = -1
 		return
 	}
 	if before == 0 {
-		l.op.Zero(wal.Span{VDisk: page.VDisk, Block: page.Block, Count: 1})
+		l.op.Zero(page.Span())
 		l.op.AllocDelta = 1
 	}
 	block, offset := make([]byte, wal.BlockSize), o.Piece%filemap.PerPage*filemap.PointerBytes

@@ -74,7 +74,7 @@ func (w *pooler) tight(pieces int) bool {
 	return w.capacity > 0 && w.used+uint64(pieces)*slot.PieceBlocks > w.capacity/8
 }
 
-func (w *pooler) pageOf(p *piece) *logical.Page { return w.pages[logical.PageAddr(p.Owner)] }
+func (w *pooler) pageOf(p *piece) *logical.Page { return w.pages[filemap.PageOf(p.Owner).Addr] }
 
 // remainder returns the pooled blocks that p leaves as they are.
 func (w *pooler) remainder(p *piece) filemap.Pointer {
@@ -91,7 +91,7 @@ func (w *pooler) loadPages(ctx context.Context, pieces []*piece) error {
 	var missing []wal.Addr
 	for _, p := range pieces {
 		if w.pageOf(p) == nil {
-			missing = append(missing, logical.PageAddr(p.Owner))
+			missing = append(missing, filemap.PageOf(p.Owner).Addr)
 		}
 	}
 	pages, err := logical.ReadPages(ctx, w.Store, w.pagesIndex, slices.Compact(missing))
