@@ -87,6 +87,7 @@ func TestWhatIsFreed(t *testing.T) {
 		"lost, with a live pointer":     {prepare: func(c *cluster) { c.lose(); c.pages[0] = page(true) }, stopped: true},
 		"lost, with a later snapshot":   {prepare: func(c *cluster) { c.lose(); c.pages[11] = page(true) }},
 		"lost, with an unreadable map":  {prepare: func(c *cluster) { c.lose(); c.pages[0] = nil }},
+		"lost, with a damaged pointer":  {prepare: func(c *cluster) { c.lose(); c.pages[0][0] = 1 }},
 		"lost, with a snapshot":         {prepare: func(c *cluster) { c.lose(); c.pages[5] = page(true) }},
 	} {
 		c, collector := newCluster()
