@@ -49,14 +49,16 @@ type Options struct {
 	NoDirect bool
 	// Volume replaces the data and checksum files of the directory (tests). The map is then not synced.
 	Volume Volume
-	// Disk, if not nil, makes room when a write finds the disk full.
-	Disk *diskspace.Owner
+	// The disk's owner, if there is one, makes room when a write finds the disk full.
+	diskOption //nolint:unused // package diskspace uses it through an interface
 
 	volume    window.Volume // tests: in place of the directory's data and checksum files
 	noSync    bool          // tests: the map's file is not synced
 	behindMin int           // tests: window.Options.BehindMin
 	lateMax   int           // tests: window.Options.LateMax
 }
+
+type diskOption = diskspace.Option //nolint:unused // embedded in Options
 
 // Validate fills in defaults and refuses what cannot be.
 func (o *Options) Validate() error {
@@ -132,7 +134,7 @@ func Open(dir string, opt Options) (*Device, error) {
 		if err := diskspace.DisableCopyOnWrite(dir); err != nil {
 			opt.Logger.Warn("cannot turn off copy-on-write, so overwrites may fill the disk; run dfs doctor", "err", err)
 		}
-		files.Volume = &window.HostVolume{Dir: dir, Direct: !opt.NoDirect, Disk: opt.Disk}
+		files.Volume = &window.HostVolume{Dir: dir, Direct: !opt.NoDirect, Disk: diskspace.OwnerOf(&opt)}
 	}
 	d.chunks, d.windows = chunkmap.New(&d.status, opt.CacheChunks, files)
 	if err := d.open(&opt); err != nil {
@@ -157,9 +159,9 @@ func (d *Device) open(opt *Options) error {
 	d.chunks.Table = store
 	if opt.Volume != nil {
 		d.chunks.Table = givenMap{store, opt.Volume}
-	} else if opt.Disk != nil {
-		d.chunks.Table = retryingMap{store, opt.Disk}
-		d.commitOnHost = opt.Disk.Retry
+	} else if disk := diskspace.OwnerOf(opt); disk != nil {
+		d.chunks.Table = retryingMap{store, disk}
+		d.commitOnHost = disk.Retry
 	}
 	st, err := store.State()
 	if err != nil {

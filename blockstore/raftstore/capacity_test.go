@@ -58,7 +58,8 @@ func TestLogFollowsASmallDisk(t *testing.T) {
 		c.disks = map[string]*simdisk.Disk{"a": simdisk.New(p), "b": simdisk.New(p), "c": simdisk.New(p)}
 		c.limit.CheckpointBytes, c.limit.TrailingBytes = 0, 0
 		for id, d := range c.disks {
-			c.startWith(id, func(o *Options) { o.Disk = diskspace.NewSimulatedOwner(simdisk.Log{Disk: d}.FreeBytes) })
+			owner := diskspace.NewSimulatedOwner(simdisk.Log{Disk: d}.FreeBytes)
+			c.startWith(id, func(o *Options) { diskspace.SetOwner(o, owner) })
 		}
 		w := c.writer('x')
 		w.write(7, 0, 8, 'A', 8)

@@ -45,23 +45,25 @@ func (n *Node) open() (err error) {
 	}
 	n.buildParts()
 	n.retention.setKeepBytes()
-	n.opts.Disk.SetStore(n.disk.figures)
-	_, _ = n.opts.Disk.Measure() // tendLoop reports a failure
+	n.disk.owner.SetStore(n.disk.figures)
+	_, _ = n.disk.owner.Measure() // tendLoop reports a failure
 	return nil
 }
 
 // adoptDisk fits the log to its disk.
 func (n *Node) adoptDisk() {
 	o := &n.opts
-	if o.Disk == nil {
-		o.Disk = diskspace.NewSimulatedOwner(func() (int64, error) {
+	owner := diskspace.OwnerOf(o)
+	if owner == nil {
+		owner = diskspace.NewSimulatedOwner(func() (int64, error) {
 			u, err := n.device.Usage()
 			return int64(u.Free), err
 		})
 	} else if o.Seg.SegmentBytes == 0 {
-		o.Seg.SegmentBytes = o.Disk.SegmentBytes()
+		o.Seg.SegmentBytes = owner.SegmentBytes()
 	}
-	o.Seg.Disk = o.Disk
+	diskspace.SetOwner(o, owner)
+	diskspace.SetOwner(&o.Seg, owner)
 }
 
 func (n *Node) openIdentity() error {
@@ -128,8 +130,8 @@ func (n *Node) openReplica() (err error) {
 func (n *Node) buildParts() {
 	o, limits, log, view, a, copier := &n.opts, n.limits, n.log, n.clusterView, n.applier, n.replica.Copier
 	n.elections, n.followers = raftnet.NewElections(limits.HeartbeatTimeout, n.raft.Load, log), new(raftnet.Followers)
-	n.disk = &localDisk{owner: o.Disk, view: view, applier: a, stores: n.stores, copier: copier, dev: n.device,
-		bound: o.CapacityBlocks, limits: limits, log: log, longLog: make(chan struct{}, 1)}
+	n.disk = &localDisk{owner: diskspace.OwnerOf(&n.opts), view: view, applier: a, stores: n.stores, copier: copier,
+		dev: n.device, bound: o.CapacityBlocks, limits: limits, log: log, longLog: make(chan struct{}, 1)}
 	kept := &retention{view: view, stores: n.stores, followers: n.followers, copier: copier, dev: n.device,
 		limits: limits, log: log}
 	n.proposer = &proposer{view: view, applier: a, limits: limits, closing: n.life.closing, raftOver: n.life.raftOver,
@@ -153,7 +155,7 @@ func (n *Node) fsm() fsm { return fsm{n.clusterView, n.applier, n.replica.Copier
 
 // commitFile makes a change of one of this node's small files.
 func (n *Node) commitFile(change func() error) error {
-	n.opts.Disk.MakeRoom(0)
+	diskspace.OwnerOf(&n.opts).MakeRoom(0)
 	return raftlog.Commit(n.opts.Power, change)
 }
 

@@ -44,8 +44,8 @@ type Options struct {
 
 	// CapacityBlocks, if not 0, is an upper bound of the measured capacity.
 	CapacityBlocks uint64
-	// Disk divides the file system of Dir. With nil, the node makes its own, which holds no ballast.
-	Disk *diskspace.Owner
+	// The disk's owner divides the file system of Dir. Without one, the node makes its own, which holds no ballast.
+	diskOption //nolint:unused // package diskspace uses it through an interface
 	// Recall, if not nil, makes the writers return their unused reservations. The leader calls it when it has lowered
 	// the capacity below them.
 	Recall func(context.Context) error
@@ -55,6 +55,8 @@ type Options struct {
 	// Power is that of files which stay on the host where Device and Seg.FS do not (tests).
 	Power Power
 }
+
+type diskOption = diskspace.Option //nolint:unused // embedded in Options
 
 // Limits bounds what a node uses; a zero field stands for its default.
 type Limits struct {

@@ -14,6 +14,7 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/internal/fileserver"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/mux"
@@ -72,8 +73,9 @@ func (g *group) openReplica(opt *Options, m *mux.Mux) (err error) {
 		ID: opt.ID, Dir: opt.Data, Advertise: opt.Advertise, Bootstrap: opt.Bootstrap, Join: opt.Join,
 		LogKind: opt.LogKind, CapacityBlocks: opt.CapacityBlocks, Limits: opt.Limits, Logger: opt.Logger, Fatal: opt.Fatal,
 		Mux: m, Dial: opt.Host.Dial, Seg: opt.Host.Seg, Power: opt.Host.Power,
-		FoundingFeatures: blockstore.SupportedFeatures, Disk: opt.disk, Recall: g.Recall,
+		FoundingFeatures: blockstore.SupportedFeatures, Recall: g.Recall,
 	}
+	diskspace.SetOwner(&opts, opt.disk)
 	// A start with a wrong id must not bind an empty directory to that id, so this comes before any write.
 	if err := opts.CheckNames(); err != nil {
 		return err
@@ -86,10 +88,11 @@ func (g *group) openReplica(opt *Options, m *mux.Mux) (err error) {
 	if err != nil {
 		return err
 	}
-	g.device, err = device.Open(dir, device.Options{
+	deviceOptions := device.Options{
 		NodeID: string(opt.ID), ClusterID: incarnation, Create: true, Logger: opt.Logger, Volume: opt.Host.Volume,
-		Disk: opt.disk})
-	if err != nil {
+	}
+	diskspace.SetOwner(&deviceOptions, opt.disk)
+	if g.device, err = device.Open(dir, deviceOptions); err != nil {
 		return err
 	}
 	if g.peers, err = cluster.Dial([]string{opt.Advertise}, cluster.Options{Log: opt.Logger, Dialer: opt.Host.Dial}); err != nil {

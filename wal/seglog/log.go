@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/internal/base/pagemem"
 )
 
@@ -119,7 +120,7 @@ func build(dir string, opts Options) (*Log, error) {
 	fs := opts.FS
 	if fs == nil {
 		var err error
-		if fs, err = openDir(dir, opts.Buffered, opts.Disk); err != nil {
+		if fs, err = openDir(dir, opts.Buffered, diskspace.OwnerOf(&opts)); err != nil {
 			return nil, err
 		}
 	}
@@ -244,7 +245,7 @@ func (l *Log) appendGroup(entries []Entry) (int, error) {
 // endsEarly reports whether a sparse segment is sealed before it is full. Either a filled file is ready, or the disk has
 // too little room to wait: a cut frees only whole segments.
 func (l *Log) endsEarly(seg *segment) bool {
-	step := l.opts.Disk.Step()
+	step := diskspace.OwnerOf(&l.opts).Step()
 	switch {
 	case seg.filled:
 		return false
@@ -275,7 +276,8 @@ func (l *Log) writeGroup(seg *segment, entries []Entry, g groupHead) ([]entryRef
 	}
 	g.pos, g.chain = uint64(seg.end), seg.chain
 	if len(entries) > 0 {
-		if err := l.opts.Disk.Retry(func() error { return l.writeAhead(seg, seg.end+g.span()) }); err != nil {
+		disk := diskspace.OwnerOf(&l.opts)
+		if err := disk.Retry(func() error { return l.writeAhead(seg, seg.end+g.span()) }); err != nil {
 			return nil, err
 		}
 	}

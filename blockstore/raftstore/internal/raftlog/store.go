@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/wal/seglog"
 )
 
@@ -113,7 +114,7 @@ func Open(kind Kind, dir string, o Options) (*Store, error) {
 	} else {
 		var bolt *boltBackend
 		bolt, err = openBoltBackend(boltFile)
-		s.back = retryingBackend{bolt, o.Seg.Disk}
+		s.back = retryingBackend{bolt, diskspace.OwnerOf(&o.Seg)}
 	}
 	if err != nil {
 		return nil, err
