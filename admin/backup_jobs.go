@@ -16,6 +16,9 @@ import (
 // BackupJob is a scheduled backup with its last result. It holds no secret.
 type BackupJob = backupjob.Job
 
+// UnsettledBackup describes a backup that is stored, although its job's run has failed afterwards.
+type UnsettledBackup = backupjob.Unsettled
+
 // The kinds of warnings about a backup job. Their Subject is the job's name.
 const (
 	WarnJobFailed  WarningKind = "backup_job_failed"
