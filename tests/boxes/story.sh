@@ -23,17 +23,45 @@ check_cluster() {
 	[[ $voters != *box3* ]] || on box3 'mountpoint /srv/dfs && test -d /srv/dfs/blocks'
 }
 
-first_steps() {
-	say "the README's lines"
-	make_network
+# join_boxes installs three boxes and a desktop, and makes a cluster of the boxes.
+join_boxes() {
+	local name
 	for name in box1 box2 box3 desk; do install_system $name; done
 	for name in box1 box2 box3; do add_disk $name; done
 	power_on box1 box2 box3 desk
 	for name in box1 box2 box3; do on $name 'systemctl start srv-dfs.mount'; done
+	follow README.md 'Join the boxes'
+}
+
+mount_and_back_up() {
 	on box1 'mount --mkdir -t tmpfs usb /media/usb'
-	follow README.md 'A cluster of your own'
+	follow README.md 'Mount it'
+	follow README.md 'Take a snapshot and a backup'
 	on desk 'grep hello /mnt/dfs/notes && head -c 16M /dev/urandom >large && cp large /mnt/dfs && sync /mnt/dfs'
 	on box1 'dfs backup verify /media/usb/dfs && test -d /media/usb/dfs/roots'
+}
+
+# The first cluster has no pool yet, so that step_pool enables one on existing files.
+first_steps() {
+	say "the README's lines, without its disks"
+	make_network
+	join_boxes
+	mount_and_back_up
+}
+
+step_readme() {
+	say "all of the README's lines, on new machines"
+	local name
+	power_off desk
+	pull_plug "${!nspawn[@]}"
+	voters="box1 box2 box3"
+	join_boxes
+	for name in $voters; do pool_disk "$name" /srv/disk1; done
+	follow README.md 'Add the disks'
+	mount_and_back_up
+	on box1 'dfs pool status --wait-idle --wait 2m'
+	# Two of the boxes hold each piece of the file of 16 MiB.
+	[ "$(for name in $voters; do on "$name" 'du -sm /srv/disk1'; done | awk '{ sum += $1 } END { print sum }')" -ge 32 ]
 }
 
 # in_order NAME BOOT TEXT… checks that the texts first appear in this order in systemd's messages of a boot.
