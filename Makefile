@@ -83,7 +83,7 @@ FIGURES := $(CURDIR)/docs/reference/performance.json
 ALL_SYSTEMS := dfs,tls,dfs-0.5ms,L,E,raft,moosefs,glusterfs
 
 bench: RUN ?= speed,sharing,tools,scale
-bench: build ## measure dfs and its baselines (RUN=scenarios for the other figures of docs/reference/performance.md)
+bench: build ## measure dfs and its baselines (RUN=scenarios for the other figures of the docs)
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); $(BENCH) -run "$(RUN)" -systems dfs,tls,dfs-0.5ms,L,E,raft
 
 bench-peers: RUN ?= speed,sharing
