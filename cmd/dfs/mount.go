@@ -52,7 +52,7 @@ CLUSTER lists the addresses of any of the nodes: host:port,host:port,… If it i
 dfs uses --cluster, $DFS_CLUSTER or the configuration. With :/PATH or --subdir, only that directory is mounted.
 
 --via makes a thin mount, for a machine that should not access blocks directly. A thin mount has no cache, so it
-is slower. It sends each call to one of the listed nodes, and fails over to the next. The nodes check permissions.
+is slower. It sends each call to one node, and fails over to another. The nodes check permissions.
 A cluster without TLS treats every user as nobody, unless its nodes run with --allow-ids.
 A certificate of the role client always gives a thin mount.
 

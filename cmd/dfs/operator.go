@@ -112,9 +112,9 @@ func newScrubCommand() *cobra.Command {
 func newCompareCommand() *cobra.Command {
 	var wait time.Duration
 	c := &cobra.Command{
-		Use: "compare [CLUSTER]", Short: "check that all nodes store the same data",
-		Long: `Check that all nodes store the same data, while the cluster is in use. Data that is being written is
-compared again, for up to --wait. The exit code is 1 if the nodes differ.`,
+		Use: "compare [CLUSTER]", Short: "check that all members have the same store",
+		Long: `Check that all members have the same store, while the cluster is in use. Data that is being written is
+compared again, for up to --wait. The exit code is 1 if the members differ. dfs scrub checks the pool.`,
 		Example: "  dfs compare 127.0.0.1:7470\n  dfs compare --wait 5m 127.0.0.1:7470    # under heavy writes",
 	}
 	durationVar(c.Flags(), &wait, "wait", time.Minute, "how long to wait for the replicas to reach the same state")
