@@ -1,6 +1,9 @@
 package blockstore
 
-import "dfs/internal/base/errors"
+import (
+	"dfs/internal/base/errors"
+	"dfs/internal/base/fields"
+)
 
 // The operations of a ChangeCatalog command take the place of a record. The log entry's checksum covers them.
 //
@@ -12,29 +15,29 @@ import "dfs/internal/base/errors"
 //	uv  number of entries, in key order; each: uv length and key, uv length and value, uv version
 
 func encodeCatalogOps(ops []CatalogOp) []byte {
-	b := appendUvarints(nil, uint64(len(ops)))
+	b := fields.Append(nil, uint64(len(ops)))
 	for _, op := range ops {
-		b = appendUvarints(b, uint64(op.Action), op.IfVersion)
-		b = appendString(b, op.Key)
-		b = appendString(b, string(op.Value))
+		b = fields.Append(b, uint64(op.Action), op.IfVersion)
+		b = fields.AppendString(b, op.Key)
+		b = fields.AppendString(b, string(op.Value))
 	}
 	return b
 }
 
 // decodeCatalogOps decodes and validates a command's operations. Their values alias b.
 func decodeCatalogOps(b []byte) ([]CatalogOp, error) {
-	r := reader{b: b}
-	count := r.uvarint()
+	r := fields.Reader{Rest: b}
+	count := r.Uint()
 	if count > CatalogOpsMax || len(b) > CatalogChangeBytesMax {
 		return nil, errors.New(errors.KindTooBig, "a catalog change has %d operations in %d bytes; the limits are %d and %d",
 			count, len(b), CatalogOpsMax, CatalogChangeBytesMax)
 	}
 	ops := make([]CatalogOp, count)
 	for i := range ops {
-		ops[i] = CatalogOp{Action: CatalogAction(r.small(uint64(CatalogCheck))), IfVersion: r.uvarint(),
-			Key: r.string(CatalogChangeBytesMax), Value: r.bytes(r.uvarint())}
+		ops[i] = CatalogOp{Action: CatalogAction(r.UpTo(uint64(CatalogCheck))), IfVersion: r.Uint(),
+			Key: r.String(CatalogChangeBytesMax), Value: r.Bytes(r.Uint())}
 	}
-	if r.bad || len(r.b) != 0 || count == 0 {
+	if r.Bad || len(r.Rest) != 0 || count == 0 {
 		return nil, errors.New(errors.KindInvalid, "a catalog change is empty or malformed")
 	}
 	seen := make(map[string]bool, count)
@@ -66,20 +69,21 @@ func (op CatalogOp) validate() error {
 }
 
 func (c *catalog) appendTo(b []byte) []byte {
-	b = appendUvarints(b, c.version, uint64(len(c.entries)))
+	b = fields.Append(b, c.version, uint64(len(c.entries)))
 	for _, e := range c.entries {
-		b = appendString(b, e.Key)
-		b = appendString(b, string(e.Value))
-		b = appendUvarints(b, e.Version)
+		b = fields.AppendString(b, e.Key)
+		b = fields.AppendString(b, string(e.Value))
+		b = fields.Append(b, e.Version)
 	}
 	return b
 }
 
-func (c *catalog) readFrom(r *reader) {
+func (c *catalog) readFrom(r *fields.Reader) {
 	const entryBytesMin = 4
-	c.version = r.uvarint()
-	for n := r.count(entryBytesMin, CatalogEntriesMax); n > 0; n-- {
-		e := CatalogEntry{Key: r.string(CatalogKeyBytesMax), Value: []byte(r.string(CatalogValueBytesMax)), Version: r.uvarint()}
+	c.version = r.Uint()
+	for n := r.CountSized(CatalogEntriesMax, entryBytesMin); n > 0; n-- {
+		e := CatalogEntry{Key: r.String(CatalogKeyBytesMax), Value: []byte(r.String(CatalogValueBytesMax)),
+			Version: r.Uint()}
 		c.entries = append(c.entries, e)
 		c.bytes += e.size()
 	}

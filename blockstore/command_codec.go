@@ -2,10 +2,10 @@ package blockstore
 
 import (
 	"encoding/binary"
-	"math/bits"
 
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/fields"
 	"dfs/internal/base/quota"
 	"dfs/internal/pool/table"
 	"dfs/wal"
@@ -80,8 +80,8 @@ func (c *Command) EncodedSize() int {
 	return CommandOverheadMax + len(c.Name) + len(c.Record)
 }
 
-func commandSum(header, fields []byte) uint32 {
-	return crc.Update(crc.Checksum(header[4:8]), fields)
+func commandSum(header, body []byte) uint32 {
+	return crc.Update(crc.Checksum(header[4:8]), body)
 }
 
 // CommandHeadMax is how many bytes of a command StartsCommand needs at most.
@@ -117,15 +117,15 @@ func DecodeCommand(b []byte) (Command, error) {
 	if len(b) < end {
 		return c, errors.New(errors.KindCorrupt, "blockstore: damaged command: its fields do not fit its %d bytes", len(b))
 	}
-	r := reader{b: b[commandHeaderLen:end]}
-	if got, want := commandSum(b, r.b), binary.LittleEndian.Uint32(b[8:]); got != want {
+	r := fields.Reader{Rest: b[commandHeaderLen:end]}
+	if got, want := commandSum(b, r.Rest), binary.LittleEndian.Uint32(b[8:]); got != want {
 		return c, errors.New(errors.KindCorrupt, "blockstore: damaged command: checksum %08x, expected %08x", got, want)
 	}
 	if c.Kind = CommandKind(b[5]); c.Kind == 0 || c.Kind > commandKindLast {
 		return Command{}, errors.New(errors.KindTooNew, "blockstore: a command of unknown kind %d; this binary knows kinds up to %d: upgrade it", c.Kind, commandKindLast)
 	}
 	recordLen := c.readFields(&r)
-	if r.bad || len(r.b) != 0 || recordLen != uint64(len(b)-end) {
+	if r.Bad || len(r.Rest) != 0 || recordLen != uint64(len(b)-end) {
 		return Command{}, errors.New(errors.KindCorrupt, "blockstore: damaged command of kind %d: its fields do not fit its %d bytes", b[5], len(b))
 	}
 	if recordLen > 0 {
@@ -134,17 +134,17 @@ func DecodeCommand(b []byte) (Command, error) {
 	return c, nil
 }
 
-func (c *Command) readFields(r *reader) (recordLen uint64) {
-	c.Writer = WriterID(r.uvarint())
-	copy(c.Token[:], r.bytes(uint64(len(c.Token))))
-	c.Epoch = Epoch(r.uvarint())
-	c.Seq = r.uvarint()
-	c.Op = r.uvarint()
-	c.Count = r.uvarint()
-	c.TTLMilli = r.uvarint()
-	c.Value = r.uvarint()
-	c.Name = r.string(NameBytesMax)
-	return r.uvarint()
+func (c *Command) readFields(r *fields.Reader) (recordLen uint64) {
+	c.Writer = WriterID(r.Uint())
+	copy(c.Token[:], r.Bytes(uint64(len(c.Token))))
+	c.Epoch = Epoch(r.Uint())
+	c.Seq = r.Uint()
+	c.Op = r.Uint()
+	c.Count = r.Uint()
+	c.TTLMilli = r.Uint()
+	c.Value = r.Uint()
+	c.Name = r.String(NameBytesMax)
+	return r.Uint()
 }
 
 // Validate tells whether a command may be proposed: it is one that every
@@ -282,38 +282,4 @@ func (c *Command) outOfBounds() string {
 		}
 	}
 	return ""
-}
-
-// reader takes fields from the front of b; bad is set, and stays, at the first that does not fit.
-type reader struct {
-	b   []byte
-	bad bool
-}
-
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 || n != (bits.Len64(v|1)+6)/7 {
-		r.bad = true
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *reader) bytes(n uint64) []byte {
-	if r.bad || n > uint64(len(r.b)) {
-		r.bad = true
-		return nil
-	}
-	b := r.b[:n]
-	r.b = r.b[n:]
-	return b
-}
-
-func (r *reader) string(most uint64) string {
-	n := r.uvarint()
-	if n > most {
-		r.bad = true
-	}
-	return string(r.bytes(n))
 }

@@ -6,6 +6,7 @@ import (
 
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/fields"
 )
 
 // The encoded state, as a snapshot holds it. Integers are little-endian, "uv" is
@@ -35,17 +36,18 @@ func (s *State) Encode() []byte {
 	e := make([]byte, stateHeaderLen, 256+128*len(s.writers)+12*s.rangeCount+4*len(s.retired))
 	binary.LittleEndian.PutUint32(e, stateMagic)
 	binary.LittleEndian.PutUint16(e[4:], stateVersion)
-	e = appendUvarints(e, s.applied, s.lastWrite, uint64(s.epoch), s.epochIndex, uint64(s.nextWriter), s.nextInode, s.used, s.reserved)
-	e = appendUvarints(e, uint64(len(s.settings)))
+	e = fields.Append(e, s.applied, s.lastWrite, uint64(s.epoch), s.epochIndex, uint64(s.nextWriter), s.nextInode,
+		s.used, s.reserved)
+	e = fields.Append(e, uint64(len(s.settings)))
 	for _, g := range s.settings {
-		e = appendString(e, g.Name)
-		e = appendUvarints(e, g.Value)
+		e = fields.AppendString(e, g.Name)
+		e = fields.Append(e, g.Value)
 	}
-	e = appendUvarints(e, uint64(len(s.retired)))
+	e = fields.Append(e, uint64(len(s.retired)))
 	for _, id := range s.retired {
-		e = appendUvarints(e, uint64(id))
+		e = fields.Append(e, uint64(id))
 	}
-	e = appendUvarints(e, uint64(len(s.writers)))
+	e = fields.Append(e, uint64(len(s.writers)))
 	for _, w := range s.writers {
 		e = w.appendTo(e)
 	}
@@ -58,30 +60,16 @@ func (s *State) Encode() []byte {
 }
 
 func (w *writer) appendTo(e []byte) []byte {
-	e = appendUvarints(e, uint64(w.id))
+	e = fields.Append(e, uint64(w.id))
 	e = append(e, w.token[:]...)
-	e = appendString(e, w.name)
-	e = appendUvarints(e, w.ttlMilli, w.opened, uint64(w.epoch), w.seq, w.lastWrite, w.reserved, uint64(len(w.inodes)))
+	e = fields.AppendString(e, w.name)
+	e = fields.Append(e, w.ttlMilli, w.opened, uint64(w.epoch), w.seq, w.lastWrite, w.reserved, uint64(len(w.inodes)))
 	for _, r := range w.inodes {
-		e = appendUvarints(e, r.First, r.Count)
+		e = fields.Append(e, r.First, r.Count)
 	}
 	l := &w.last
-	refused := uint64(0)
-	if l.refused {
-		refused = 1
-	}
-	return appendUvarints(e, l.op, uint64(l.command), l.index, l.inodes.First, l.inodes.Count, refused, uint64(l.kind))
-}
-
-func appendUvarints(e []byte, list ...uint64) []byte {
-	for _, v := range list {
-		e = binary.AppendUvarint(e, v)
-	}
-	return e
-}
-
-func appendString(e []byte, s string) []byte {
-	return append(binary.AppendUvarint(e, uint64(len(s))), s...)
+	refused := fields.Bit(l.refused)
+	return fields.Append(e, l.op, uint64(l.command), l.index, l.inodes.First, l.inodes.Count, refused, uint64(l.kind))
 }
 
 // DecodeState decodes what Encode made, and checks its invariants. Errors:
@@ -102,14 +90,14 @@ func DecodeState(b []byte) (*State, error) {
 		return nil, errors.New(errors.KindCorrupt, "blockstore: damaged state: checksum %08x, expected %08x", got, want)
 	}
 	s := NewState()
-	r := reader{b: b[stateHeaderLen:]}
+	r := fields.Reader{Rest: b[stateHeaderLen:]}
 	s.readFrom(&r)
 	if le.Uint16(b[4:]) == stateVersionFeatures {
 		if err := s.readSections(&r); err != nil {
 			return nil, err
 		}
 	}
-	if r.bad || len(r.b) != 0 {
+	if r.Bad || len(r.Rest) != 0 {
 		return nil, errors.New(errors.KindCorrupt, "blockstore: damaged state: its fields do not fit its %d bytes", len(b))
 	}
 	if what := s.broken(); what != "" {
@@ -118,22 +106,22 @@ func DecodeState(b []byte) (*State, error) {
 	return s, nil
 }
 
-func (s *State) readFrom(r *reader) {
-	s.applied = r.uvarint()
-	s.lastWrite = r.uvarint()
-	s.epoch = Epoch(r.uvarint())
-	s.epochIndex = r.uvarint()
-	s.nextWriter = WriterID(r.uvarint())
-	s.nextInode = r.uvarint()
-	s.used = r.uvarint()
-	s.reserved = r.uvarint()
-	for n := r.count(2, SettingsMax); n > 0; n-- {
-		s.settings = append(s.settings, Setting{r.string(SettingNameBytesMax), r.uvarint()})
+func (s *State) readFrom(r *fields.Reader) {
+	s.applied = r.Uint()
+	s.lastWrite = r.Uint()
+	s.epoch = Epoch(r.Uint())
+	s.epochIndex = r.Uint()
+	s.nextWriter = WriterID(r.Uint())
+	s.nextInode = r.Uint()
+	s.used = r.Uint()
+	s.reserved = r.Uint()
+	for n := r.CountSized(SettingsMax, 2); n > 0; n-- {
+		s.settings = append(s.settings, Setting{r.String(SettingNameBytesMax), r.Uint()})
 	}
-	for n := r.count(1, math.MaxUint64); n > 0; n-- { // RetiredMax can be passed, one writer at a time
-		s.retired = append(s.retired, WriterID(r.uvarint()))
+	for n := r.Count(math.MaxUint64); n > 0; n-- { // RetiredMax can be passed, one writer at a time
+		s.retired = append(s.retired, WriterID(r.Uint()))
 	}
-	for n := r.count(32, WritersMax); n > 0 && !r.bad; n-- {
+	for n := r.CountSized(WritersMax, 32); n > 0 && !r.Bad; n-- {
 		w := readWriter(r)
 		s.writers = append(s.writers, w)
 		s.byToken[w.token] = w
@@ -141,47 +129,27 @@ func (s *State) readFrom(r *reader) {
 	}
 }
 
-func readWriter(r *reader) *writer {
-	w := &writer{id: WriterID(r.uvarint())}
-	copy(w.token[:], r.bytes(uint64(len(w.token))))
-	w.name = r.string(NameBytesMax)
-	w.ttlMilli = r.uvarint()
-	w.opened = r.uvarint()
-	w.epoch = Epoch(r.uvarint())
-	w.seq = r.uvarint()
-	w.lastWrite = r.uvarint()
-	w.reserved = r.uvarint()
-	for n := r.count(2, InodeRangesMax); n > 0; n-- {
-		w.inodes = append(w.inodes, InodeRange{r.uvarint(), r.uvarint()})
+func readWriter(r *fields.Reader) *writer {
+	w := &writer{id: WriterID(r.Uint())}
+	copy(w.token[:], r.Bytes(uint64(len(w.token))))
+	w.name = r.String(NameBytesMax)
+	w.ttlMilli = r.Uint()
+	w.opened = r.Uint()
+	w.epoch = Epoch(r.Uint())
+	w.seq = r.Uint()
+	w.lastWrite = r.Uint()
+	w.reserved = r.Uint()
+	for n := r.CountSized(InodeRangesMax, 2); n > 0; n-- {
+		w.inodes = append(w.inodes, InodeRange{r.Uint(), r.Uint()})
 	}
 	l := &w.last
-	l.op = r.uvarint()
-	l.command = CommandKind(r.small(uint64(commandKindLast)))
-	l.index = r.uvarint()
-	l.inodes = InodeRange{r.uvarint(), r.uvarint()}
-	l.refused = r.small(1) == 1
-	l.kind = errors.Kind(r.small(1<<32 - 1))
+	l.op = r.Uint()
+	l.command = CommandKind(r.UpTo(uint64(commandKindLast)))
+	l.index = r.Uint()
+	l.inodes = InodeRange{r.Uint(), r.Uint()}
+	l.refused = r.Bool()
+	l.kind = errors.Kind(r.UpTo(1<<32 - 1))
 	return w
-}
-
-// count reads a number of things of at least `size` bytes each, at most `most`.
-func (r *reader) count(size int, most uint64) uint64 {
-	n := r.small(most)
-	if r.bad || n > uint64(len(r.b)/size) {
-		r.bad = true
-		return 0
-	}
-	return n
-}
-
-// small reads a number that is at most `most`.
-func (r *reader) small(most uint64) uint64 {
-	v := r.uvarint()
-	if v > most {
-		r.bad = true
-		return 0
-	}
-	return v
 }
 
 // broken says which invariant of State does not hold, "" if all do.

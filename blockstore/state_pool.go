@@ -31,11 +31,7 @@ type poolSection struct{ table.Table }
 
 func (p *poolSection) appendTo(b []byte) []byte { return p.AppendTo(b) }
 
-func (p *poolSection) readFrom(r *reader) {
-	rest := fields.Reader{Rest: r.b, Bad: r.bad}
-	p.Table = *table.Read(&rest)
-	r.b, r.bad = rest.Rest, rest.Bad
-}
+func (p *poolSection) readFrom(r *fields.Reader) { p.Table = *table.Read(r) }
 
 func (p *poolSection) broken(applied uint64) string {
 	for _, s := range p.Segments {

@@ -16,11 +16,7 @@ type quotaSection struct{ quota.Table }
 func (q *quotaSection) appendTo(b []byte) []byte { return q.AppendTo(b) }
 func (q *quotaSection) broken(uint64) string     { return "" }
 
-func (q *quotaSection) readFrom(r *reader) {
-	rest := fields.Reader{Rest: r.b, Bad: r.bad}
-	q.Table = quota.ReadTable(&rest)
-	r.b, r.bad = rest.Rest, rest.Bad
-}
+func (q *quotaSection) readFrom(r *fields.Reader) { q.Table = quota.ReadTable(r) }
 
 func (s *State) requireQuotas() error {
 	if !s.features.Has(FeatureQuotas) {

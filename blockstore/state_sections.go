@@ -1,6 +1,9 @@
 package blockstore
 
-import "dfs/internal/base/errors"
+import (
+	"dfs/internal/base/errors"
+	"dfs/internal/base/fields"
+)
 
 // A state with active features is encoded as version 2: the fields of version 1, followed by
 //
@@ -13,7 +16,7 @@ const stateVersionFeatures = 2
 // section is the part of the State that belongs to one feature.
 type section interface {
 	appendTo(b []byte) []byte
-	readFrom(r *reader)
+	readFrom(r *fields.Reader)
 	// broken names an invariant that does not hold at the applied index, or returns "".
 	broken(applied uint64) string
 }
@@ -37,7 +40,7 @@ func (s *State) sections() []section {
 }
 
 func (s *State) appendSections(b []byte) []byte {
-	b = appendUvarints(b, uint64(s.features))
+	b = fields.Append(b, uint64(s.features))
 	for _, sec := range s.sections() {
 		b = sec.appendTo(b)
 	}
@@ -45,10 +48,10 @@ func (s *State) appendSections(b []byte) []byte {
 }
 
 // readSections fails only for an unknown feature. It reports damage through r.
-func (s *State) readSections(r *reader) error {
-	s.features = Features(r.uvarint())
-	if r.bad || s.features == 0 {
-		r.bad = true
+func (s *State) readSections(r *fields.Reader) error {
+	s.features = Features(r.Uint())
+	if r.Bad || s.features == 0 {
+		r.Bad = true
 		return nil
 	}
 	if unknown := s.features &^ knownFeatures; unknown != 0 {

@@ -1,6 +1,10 @@
 package blockstore
 
-import "time"
+import (
+	"time"
+
+	"dfs/internal/base/fields"
+)
 
 // The state's section of FeatureSnapshots:
 //
@@ -21,20 +25,20 @@ var _ section = (*snapshotTable)(nil)
 const snapshotBytesMin = 7
 
 func (t *snapshotTable) appendTo(b []byte) []byte {
-	b = appendUvarints(b, t.held, t.charged, t.deleted, uint64(len(t.list)))
+	b = fields.Append(b, t.held, t.charged, t.deleted, uint64(len(t.list)))
 	for _, x := range t.list {
-		b = appendUvarints(b, uint64(x.View), uint64(x.Time.UnixNano()), x.UsedBlocks, x.NextInode, uint64(x.NextWriter))
-		b = appendString(b, x.Name)
+		b = fields.Append(b, uint64(x.View), uint64(x.Time.UnixNano()), x.UsedBlocks, x.NextInode, uint64(x.NextWriter))
+		b = fields.AppendString(b, x.Name)
 	}
 	return b
 }
 
-func (t *snapshotTable) readFrom(r *reader) {
-	t.held, t.charged, t.deleted = r.small(reservedMax), r.uvarint(), r.uvarint()
-	for range r.count(snapshotBytesMin, SnapshotsMax) {
+func (t *snapshotTable) readFrom(r *fields.Reader) {
+	t.held, t.charged, t.deleted = r.UpTo(reservedMax), r.Uint(), r.Uint()
+	for range r.CountSized(SnapshotsMax, snapshotBytesMin) {
 		t.list = append(t.list, Snapshot{
-			View: View(r.uvarint()), Time: time.Unix(0, int64(r.uvarint())).UTC(), UsedBlocks: r.uvarint(),
-			NextInode: r.uvarint(), NextWriter: WriterID(r.uvarint()), Name: r.string(SnapshotNameBytesMax),
+			View: View(r.Uint()), Time: time.Unix(0, int64(r.Uint())).UTC(), UsedBlocks: r.Uint(),
+			NextInode: r.Uint(), NextWriter: WriterID(r.Uint()), Name: r.String(SnapshotNameBytesMax),
 		})
 	}
 }

@@ -2,10 +2,10 @@ package wal
 
 import (
 	"encoding/binary"
-	"math/bits"
 
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/fields"
 )
 
 // The encoded record. Integers are little-endian, "uv" is a minimal uvarint.
@@ -40,14 +40,12 @@ const (
 // BlocksMax is the number of blocks of a vdisk: block numbers are below it.
 const BlocksMax = 1 << 52
 
-func uvarintLen(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
-
 func extentHeaderLen(a Addr) int {
-	return uvarintLen(a.VDisk) + uvarintLen(a.Block) + extentFixedLen
+	return fields.Len(a.VDisk) + fields.Len(a.Block) + extentFixedLen
 }
 
 func spanLen(s Span) int {
-	return uvarintLen(s.VDisk) + uvarintLen(s.Block) + uvarintLen(s.Count)
+	return fields.Len(s.VDisk) + fields.Len(s.Block) + fields.Len(s.Count)
 }
 
 // follows reports whether next begins at the byte at which prev ends.
@@ -175,18 +173,17 @@ func DecodeRecord(b []byte) (*Record, error) {
 	}
 	le := binary.LittleEndian
 	extents, trims, zeros := le.Uint32(b[24:]), le.Uint32(b[28:]), le.Uint32(b[32:])
-	c := &cursor{b: b, at: recordHeaderLen}
+	c := &cursor{Reader: fields.Reader{Rest: b[recordHeaderLen:]}, b: b}
 	n := countRanges(c, extents)
-	spansAt := c.at
 	// A span takes three bytes or more, so no count can make us allocate much.
-	if c.bad || uint64(trims)+uint64(zeros) > uint64(len(b)-spansAt)/3 {
+	if c.Bad || uint64(trims)+uint64(zeros) > uint64(len(c.Rest))/3 {
 		return nil, errors.New(errors.KindCorrupt, "wal: damaged record: its extents do not fit its %d bytes", len(b))
 	}
 	c.summed = checksummedFrom
 	r := &Record{AllocDelta: int64(le.Uint64(b[16:]))}
 	if n > 0 {
 		r.Ranges = make([]Range, 0, n)
-		c.at = recordHeaderLen
+		c.Rest = b[recordHeaderLen:]
 		for range extents {
 			r.Ranges = c.ranges(r.Ranges)
 		}
@@ -194,7 +191,7 @@ func DecodeRecord(b []byte) (*Record, error) {
 	r.Trims = c.spans(trims)
 	r.Zeros = c.spans(zeros)
 	r.Sections = c.sections()
-	if c.bad || c.at != len(b) || le.Uint16(b[4:]) != r.Sections.recordVersion() {
+	if c.Bad || c.More() || le.Uint16(b[4:]) != r.Sections.recordVersion() {
 		return nil, errors.New(errors.KindCorrupt, "wal: damaged record: its spans do not fit its %d bytes", len(b))
 	}
 	if got, want := crc.Update(c.sum, b[c.summed:]), le.Uint32(b[8:]); got != want {
@@ -221,64 +218,53 @@ func checkRecordHeader(b []byte) error {
 // countRanges walks the extents, checks them, and returns how many ranges they are.
 func countRanges(c *cursor, extents uint32) int {
 	n := 0
-	for i := uint32(0); i < extents && !c.bad; i++ {
-		_, off, size := c.extent()
-		n += (int(off) + int(size) + BlockSize - 1) / BlockSize
+	for i := uint32(0); i < extents && !c.Bad; i++ {
+		_, off, data := c.extent()
+		n += (int(off) + len(data) + BlockSize - 1) / BlockSize
 	}
 	return n
 }
 
-// cursor reads b from at on; bad is set, and stays, at the first thing that
-// does not fit. sum is the checksum of what comes before summed.
+// cursor reads the fields of the record b. sum is the checksum of what comes before summed.
 type cursor struct {
+	fields.Reader
 	b      []byte
-	at     int
-	bad    bool
 	sum    uint32
 	summed int
 }
 
-func (c *cursor) uvarint() uint64 {
-	v, n := binary.Uvarint(c.b[c.at:])
-	if n <= 0 || n != uvarintLen(v) {
-		c.bad = true
-		return 0
-	}
-	c.at += n
-	return v
-}
+// at returns the offset in b of the next field.
+func (c *cursor) at() int { return len(c.b) - len(c.Rest) }
 
-// extent reads a header and steps over its bytes, which end at c.at.
-func (c *cursor) extent() (a Addr, off, size uint32) {
-	a = Addr{VDisk: c.uvarint(), Block: c.uvarint()}
-	if c.bad || len(c.b)-c.at < extentFixedLen {
-		c.bad = true
-		return a, 0, 0
+// extent reads a header and its bytes, which end at c.at().
+func (c *cursor) extent() (a Addr, off uint32, data []byte) {
+	a = Addr{VDisk: c.Uint(), Block: c.Uint()}
+	fixed := c.Bytes(extentFixedLen)
+	if c.Bad {
+		return a, 0, nil
 	}
-	off = uint32(binary.LittleEndian.Uint16(c.b[c.at:]))
-	size = binary.LittleEndian.Uint32(c.b[c.at+2:])
-	c.at += extentFixedLen
-	if size == 0 || off >= BlockSize || uint64(size) > uint64(len(c.b)-c.at) ||
-		a.Block >= BlocksMax || (uint64(off)+uint64(size)+BlockSize-1)/BlockSize > BlocksMax-a.Block {
-		c.bad = true
-		return a, 0, 0
+	off = uint32(binary.LittleEndian.Uint16(fixed))
+	size := uint64(binary.LittleEndian.Uint32(fixed[2:]))
+	data = c.Bytes(size)
+	if c.Bad || size == 0 || off >= BlockSize ||
+		a.Block >= BlocksMax || (uint64(off)+size+BlockSize-1)/BlockSize > BlocksMax-a.Block {
+		c.Bad = true
+		return a, 0, nil
 	}
-	c.at += int(size)
-	return a, off, size
+	return a, off, data
 }
 
 // ranges reads an extent and appends its ranges, one a block.
 func (c *cursor) ranges(to []Range) []Range {
-	a, off, size := c.extent()
-	if c.bad {
+	a, off, data := c.extent()
+	if c.Bad {
 		return to
 	}
-	data := c.b[c.at-int(size) : c.at : c.at]
 	for len(data) > 0 {
 		n := min(BlockSize-int(off), len(data))
 		r := Range{Addr: a, Off: off, Data: data[:n]}
 		if n == BlockSize {
-			r.Sum = c.block(c.at - len(data))
+			r.Sum = c.block(c.at() - len(data))
 		}
 		to = append(to, r)
 		data, off = data[n:], 0
@@ -296,14 +282,14 @@ func (c *cursor) block(at int) uint32 {
 }
 
 func (c *cursor) spans(n uint32) []Span {
-	if n == 0 || c.bad {
+	if n == 0 || c.Bad {
 		return nil
 	}
 	list := make([]Span, 0, n)
 	for range n {
-		s := Span{VDisk: c.uvarint(), Block: c.uvarint(), Count: c.uvarint()}
-		if c.bad || !validSpan(s) {
-			c.bad = true
+		s := Span{VDisk: c.Uint(), Block: c.Uint(), Count: c.Uint()}
+		if c.Bad || !validSpan(s) {
+			c.Bad = true
 			return nil
 		}
 		list = append(list, s)

@@ -67,17 +67,17 @@ func (s *Sections) appendTo(b []byte) []byte {
 // sections reads the rest of the record. The result aliases the encoding.
 func (c *cursor) sections() (s Sections) {
 	for i := range s.data {
-		rest := c.b[c.at:]
-		if len(rest) <= sectionHeaderLen || rest[0] != byte(i+1) {
+		if len(c.Rest) <= sectionHeaderLen || c.Rest[0] != byte(i+1) {
 			continue
 		}
-		n, body := binary.LittleEndian.Uint32(rest[1:]), rest[sectionHeaderLen:]
-		if n == 0 || uint64(n) > uint64(len(body)) {
-			c.bad = true
+		header := c.Bytes(sectionHeaderLen)
+		if c.Bad {
 			break
 		}
-		s.data[i] = body[:n:n]
-		c.at += sectionHeaderLen + int(n)
+		s.data[i] = c.Bytes(uint64(binary.LittleEndian.Uint32(header[1:])))
+		if len(s.data[i]) == 0 {
+			c.Bad = true
+		}
 	}
 	return s
 }

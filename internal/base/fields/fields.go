@@ -14,6 +14,9 @@ func Append(b []byte, values ...uint64) []byte {
 	return b
 }
 
+// Len returns the number of bytes that Append takes for v.
+func Len(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
+
 // AppendString appends the length of s, and s.
 func AppendString(b []byte, s string) []byte { return append(Append(b, uint64(len(s))), s...) }
 
@@ -37,7 +40,7 @@ func (r *Reader) More() bool { return !r.Bad && len(r.Rest) > 0 }
 // Uint reads a uvarint.
 func (r *Reader) Uint() uint64 {
 	v, n := binary.Uvarint(r.Rest)
-	if r.Bad || n != (bits.Len64(v|1)+6)/7 {
+	if r.Bad || n != Len(v) {
 		r.Bad = true
 		return 0
 	}
@@ -58,18 +61,27 @@ func (r *Reader) UpTo(limit uint64) uint64 {
 func (r *Reader) Bool() bool { return r.UpTo(1) == 1 }
 
 // Count reads the length of a list of at most limit elements, each of which takes at least a byte.
-func (r *Reader) Count(limit uint64) int {
-	if n := r.UpTo(limit); n <= uint64(len(r.Rest)) {
+func (r *Reader) Count(limit uint64) int { return r.CountSized(limit, 1) }
+
+// CountSized is Count for elements that take at least bytesMin bytes each.
+func (r *Reader) CountSized(limit uint64, bytesMin int) int {
+	if n := r.UpTo(limit); n <= uint64(len(r.Rest)/bytesMin) {
 		return int(n)
 	}
 	r.Bad = true
 	return 0
 }
 
-// String reads a string of at most limit bytes.
-func (r *Reader) String(limit uint64) string {
-	n := r.Count(limit)
-	s := string(r.Rest[:n])
+// Bytes reads n bytes. They alias the input, and have no spare capacity.
+func (r *Reader) Bytes(n uint64) []byte {
+	if r.Bad || n > uint64(len(r.Rest)) {
+		r.Bad = true
+		return nil
+	}
+	b := r.Rest[:n:n]
 	r.Rest = r.Rest[n:]
-	return s
+	return b
 }
+
+// String reads a string of at most limit bytes.
+func (r *Reader) String(limit uint64) string { return string(r.Bytes(r.UpTo(limit))) }
