@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"context"
 	stderrors "errors"
-	"fmt"
-	"os"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,17 +11,15 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/cli/gcpace"
-	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/backupset"
 )
 
 // backupFlags are the flags of dfs backup.
 type backupFlags struct {
-	options      backup.Options
-	recipients   []string
-	since        string
-	json         bool
-	allowForeign bool
+	options    backupset.SaveOptions
+	recipients []string
+	json       bool
 }
 
 const allowForeignUsage = "accept a repository with the backups of another file system; they all stay"
@@ -64,8 +59,8 @@ stopped.`,
 	flags.StringArrayVarP(&f.recipients, "recipient", "r", nil, "encrypt to this age public `KEY`; may be repeated")
 	flags.BoolVar(&f.options.NoEncryption, "no-encryption", false, "with --full: stop encrypting a chain")
 	flags.BoolVar(&f.options.Moved, "moved", false, "accept that a chain is on another mount point than last time")
-	flags.BoolVar(&f.allowForeign, "allow-foreign", false, allowForeignUsage)
-	flags.StringVar(&f.since, "since", "", "with -: write only the changes since this snapshot")
+	flags.BoolVar(&f.options.AllowForeign, "allow-foreign", false, allowForeignUsage)
+	flags.StringVar(&f.options.Since, "since", "", "with -: write only the changes since this snapshot")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON (with -: to standard error)")
 	c.PreRunE = func(c *cobra.Command, args []string) error { return f.check(c, args[len(args)-1]) }
 	c.AddCommand(newBackupListCommand(), newBackupVerifyCommand(), newBackupPruneCommand(), newBackupExtractCommand(),
@@ -73,7 +68,7 @@ stopped.`,
 	for _, sub := range c.Commands() {
 		refuseNonPaths(sub)
 	}
-	refuseNonPaths(operate(c, 1, nil, addTargetFlags(c).either(f.toRepository, f.run)))
+	refuseNonPaths(operate(c, 1, nil, addTargetFlags(c).open(f.run)))
 	addBesideDirectory(c, refuseNonPaths(newBackupInitCommand(&f)))
 	addBesideDirectory(c, refuseNonPaths(newBackupMountCommand()))
 	addBesideDirectory(c, newBackupJobCommand())
@@ -86,9 +81,9 @@ func (f *backupFlags) check(c *cobra.Command, dir string) (err error) {
 		err = stderrors.New("TARGET is empty")
 	case c.Flags().Changed("snapshot") && f.options.Snapshot == "":
 		err = stderrors.New("the name after --snapshot is empty")
-	case dir != standardStream && f.since != "":
+	case dir != backupset.Pipe && f.options.Since != "":
 		err = stderrors.New("--since is only for standard output; a directory knows its own base")
-	case dir == standardStream && escape.IsTerminal(c.OutOrStdout()):
+	case dir == backupset.Pipe && escape.IsTerminal(c.OutOrStdout()):
 		err = stderrors.New("standard output is a terminal; redirect it to a file or a pipe")
 	default:
 		f.options.Recipients, err = archive.ParseRecipients(f.recipients)
@@ -99,62 +94,35 @@ func (f *backupFlags) check(c *cobra.Command, dir string) (err error) {
 	return cmp.Or(exclusiveFlags(c, "full", "since"), exclusiveFlags(c, "recipient", "no-encryption"))
 }
 
-func (f *backupFlags) run(ctx context.Context, o *operator) error {
-	source, err := o.openSnapshots(ctx)
-	if err != nil {
-		return err
+func (f *backupFlags) run(ctx context.Context, o *operator, to backups) error {
+	if o.operands[0] == backupset.Pipe {
+		o.out = o.progress.out // standard output carries the backup
 	}
-	defer source.close()
 	gcpace.ForBuffers()
-	start := time.Now()
-	f.options.Reporter = o.reporter("backing up")
-	var result backup.Result
-	if dir := o.operands[0]; dir == standardStream {
-		result, err = f.toOutput(ctx, o, source)
-	} else {
-		result, err = backup.ToDirectory(ctx, source.Cluster, dir, f.options)
-	}
+	saved, err := to.Save(ctx, o.cluster(), f.options)
 	if err != nil {
 		return err
 	}
-	if err := f.print(o, result, 0, time.Since(start)); err != nil || !result.Incomplete {
+	if err := f.print(o, saved); err != nil {
 		return err
 	}
-	return backup.ErrIncomplete(result.Number)
+	return saved.Err
 }
 
-func (f *backupFlags) print(o *operator, result backup.Result, refreshed uint64, took time.Duration) error {
-	h := result.Header
+func (f *backupFlags) print(o *operator, saved backupset.Saved) error {
+	h := saved.Header
 	if f.json {
-		return o.printJSON(backupReport{Number: result.Number, File: result.Path, Snapshot: h.Name, Time: h.Snapshot.Time(),
-			Full: h.Full(), Resumed: result.Resumed, BytesRead: result.Read, BytesWritten: result.Written,
-			Refreshed: refreshed, Seconds: took.Seconds()})
+		return o.printJSON(backupReport{Number: saved.Number, File: saved.Path, Snapshot: h.Name, Time: h.Snapshot.Time(),
+			Full: h.Full(), Resumed: saved.Resumed, BytesRead: saved.Read, BytesWritten: saved.Written,
+			Refreshed: saved.Refreshed, Seconds: saved.Took.Seconds()})
 	}
-	if result.Path != "" {
-		o.printf("%s: ", result.Path)
+	if saved.Path != "" {
+		o.printf("%s: ", saved.Path)
 	}
 	o.printf("%s backup of snapshot %s; %s read, %s written in %v\n",
-		backupKind(h), h.Name, parse.SizeText(result.Read), parse.SizeText(result.Written),
-		took.Round(100*time.Millisecond))
+		backupKind(h), h.Name, parse.SizeText(saved.Read), parse.SizeText(saved.Written),
+		saved.Took.Round(100*time.Millisecond))
 	return nil
-}
-
-// toOutput writes the backup to standard output, and sends later results to standard error.
-func (f *backupFlags) toOutput(ctx context.Context, o *operator, source *snapshotSource) (backup.Result, error) {
-	name, release, err := o.namedOrTemporary(ctx, f.options.Snapshot, "backup")
-	if err != nil {
-		return backup.Result{}, err
-	}
-	defer release()
-	out := o.out
-	o.out, f.options.Snapshot = o.progress.out, name
-	result, err := backup.ToStream(ctx, source.Cluster, interruptibleOutput{ctx, out}, f.since, f.options)
-	if file, ok := out.(*os.File); ok && err == nil {
-		if err := file.Sync(); err != nil && !stderrors.Is(err, syscall.EINVAL) { // a pipe cannot be synced
-			return result, fmt.Errorf("the backup may be incomplete: %w", err)
-		}
-	}
-	return result, err
 }
 
 func backupKind(h archive.Header) string {

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/backupset"
 	"dfs/internal/ops/backup/target"
 )
 
@@ -48,10 +48,7 @@ func refuseNonPaths(c *cobra.Command) *cobra.Command {
 // arguments then backs up into that directory. Flags that both commands define must share their variables.
 func addBesideDirectory(parent, sub *cobra.Command) {
 	parent.AddCommand(sub)
-	if !isDirectory(sub.Name()) {
-		return
-	}
-	if listing, err := backup.List(sub.Name()); err != nil || len(listing.Entries)+len(listing.Partial) == 0 {
+	if !backupset.HoldsChain(sub.Name()) {
 		return
 	}
 	sub.Flags().AddFlagSet(parent.Flags())
@@ -82,7 +79,7 @@ func checkNewDirectory(c *cobra.Command, dir string) error {
 	// A name such as "month" stays a directory, although it resembles a newer subcommand.
 	guarded := func(subcommand string) bool { return !slices.Contains(commandWords, subcommand) }
 	switch {
-	case isDirectory(dir), strings.Contains(dir, "/"):
+	case backupset.IsDirectory(dir), strings.Contains(dir, "/"):
 	case slices.Contains(commandWords, dir),
 		len(dir) >= typoLengthMin && slices.ContainsFunc(c.SuggestionsFor(dir), guarded):
 		return fmt.Errorf("%q is neither a subcommand nor an existing directory. To create that directory, write ./%s",

@@ -1,111 +1,31 @@
 package main
 
 import (
-	"cmp"
 	"context"
+	stderrors "errors"
 	"fmt"
 	"io"
+	"os"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"dfs/admin"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/client/config"
-	"dfs/internal/net/cluster"
-	"dfs/internal/net/transport"
-	"dfs/internal/node"
-	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/backupset"
+	"dfs/internal/ops/backup/online"
 )
 
 // What the commands that read snapshots or backups share.
 
-// standardStream is the operand that stands for standard input or output.
-const standardStream = "-"
+const progressInterval = 100 * time.Millisecond
 
-const (
-	dialWait         = 30 * time.Second
-	progressInterval = 100 * time.Millisecond
-)
-
-// dialCluster returns connections for reading and writing blocks, once a leader replies.
-func (o *operator) dialCluster(ctx context.Context) (*cluster.Cluster, error) {
-	cl, err := cluster.Dial(o.target.Addrs, cluster.Options{Dialer: o.target.Dial})
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, dialWait)
-	defer cancel()
-	if _, _, err := cl.Leader(ctx); err != nil {
-		cl.Close()
-		return nil, err
-	}
-	return cl, nil
-}
-
-// snapshotSource is a cluster whose snapshots a command reads.
-type snapshotSource struct {
-	backup.Cluster
-	connections *cluster.Cluster
-	disconnect  func()
-}
-
-func (o *operator) openSnapshots(ctx context.Context) (*snapshotSource, error) {
-	cl, err := o.dialCluster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s := &snapshotSource{connections: cl, Cluster: backup.Cluster{ID: cl.ID(), RemoveSnapshot: o.client.RemoveSnapshot}}
-	s.Runs = maintenance.BackupRuns{Cluster: cl}
-	s.CreateSnapshot = func(ctx context.Context, name string) error {
-		_, err := o.client.CreateSnapshot(ctx, name)
-		return err
-	}
-	if s.disconnect, err = s.Connect(ctx, cl); err != nil {
-		cl.Close()
-		return nil, err
-	}
-	return s, nil
-}
-
-func (s *snapshotSource) close() {
-	s.disconnect()
-	s.connections.Close()
-}
-
-// ownTarget lets a node reach its cluster as a command would.
-func ownTarget(opt node.Options) *config.Target {
-	return &config.Target{Addrs: []string{cmp.Or(opt.Advertise, opt.Listen)}, Dial: transport.Dialer(opt.Credentials)}
-}
-
-// connector is openSnapshots for a process that reads snapshots now and then.
-func connector(to *config.Target) backup.Connector {
-	return func(ctx context.Context) (backup.Cluster, func(), error) {
-		client, err := admin.Dial(ctx, to.Addrs, admin.Options{Dial: to.Dial})
-		if err != nil {
-			return backup.Cluster{}, nil, err
-		}
-		source, err := (&operator{client: client, target: to}).openSnapshots(ctx)
-		if err != nil {
-			client.Close()
-			return backup.Cluster{}, nil, err
-		}
-		return source.Cluster, func() { source.close(); client.Close() }, nil
-	}
-}
-
-// namedOrTemporary returns name, or the name of a temporary snapshot if name is empty.
-func (o *operator) namedOrTemporary(ctx context.Context, name, purpose string) (_ string, release func(), _ error) {
-	if name != "" {
-		return name, func() {}, nil
-	}
-	taken, release, err := o.client.TemporarySnapshot(ctx, purpose)
-	return taken.Name, release, err
-}
+// cluster returns the command's cluster, for work on its blocks.
+func (o *operator) cluster() online.Cluster { return online.Cluster{Admin: o.client, Target: o.target} }
 
 // offline completes a command that needs no cluster.
 func offline(c *cobra.Command, operands int, run action) *cobra.Command {
@@ -118,6 +38,10 @@ func offline(c *cobra.Command, operands int, run action) *cobra.Command {
 func (o *operator) notice(text string) {
 	o.progress.end()
 	_, _ = fmt.Fprintln(o.progress.out, escape.Text(text))
+}
+
+func (o *operator) observer() backupset.Observer {
+	return backupset.Observer{Notice: o.notice, Begin: o.reporter}
 }
 
 // reporter shows progress as "verb: so many bytes".
@@ -160,6 +84,14 @@ func exclusiveFlags(c *cobra.Command, a, b string) error {
 	return nil
 }
 
+// openStdin returns the command's input, unless that is a terminal.
+func openStdin(c *cobra.Command) (io.Reader, error) {
+	if f, ok := c.InOrStdin().(*os.File); ok && escape.IsTerminal(f) {
+		return nil, usage(c, stderrors.New("standard input is a terminal; redirect it from a file or a pipe"))
+	}
+	return interruptibleInput(c.Context(), c.InOrStdin()), nil
+}
+
 // interruptibleInput returns a reader of in whose reads end with ctx, even if in blocks.
 func interruptibleInput(ctx context.Context, in io.Reader) io.Reader {
 	r, w := io.Pipe()
@@ -186,4 +118,15 @@ func (w interruptibleOutput) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	return len(b), nil
+}
+
+func (w interruptibleOutput) Sync() error {
+	file, ok := w.out.(*os.File)
+	if !ok {
+		return nil
+	}
+	if err := file.Sync(); !stderrors.Is(err, syscall.EINVAL) { // a pipe cannot be synced
+		return err
+	}
+	return nil
 }

@@ -3,13 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
 
 	"dfs/internal/base/parse"
 	"dfs/internal/cli/gcpace"
-	"dfs/internal/ops/backup/repo"
+	"dfs/internal/ops/backup/backupset"
 	"dfs/internal/ops/backup/target"
 )
 
@@ -40,42 +41,50 @@ func (f *targetFlags) options(a target.Address) (o target.Options, err error) {
 	return o, err
 }
 
-// repositoryAction is a command's work on an open repository.
-type repositoryAction func(context.Context, *operator, *repo.Repository) error
-
-// onRepository returns an action that opens the first operand.
-func (f *targetFlags) onRepository(run repositoryAction) action {
-	return func(ctx context.Context, o *operator) error {
-		a, err := target.Parse(o.operands[0])
-		if err != nil {
-			return usage(f.command, err)
-		}
-		options, err := f.options(a)
-		if err != nil {
-			return err
-		}
-		r, err := repo.Dial(ctx, a, options)
-		if err != nil {
-			return err
-		}
-		defer r.Target.Close()
-		gcpace.ForBuffers()
-		return run(ctx, o, r)
+// openRepository opens the first operand, which must be a repository.
+func (f *targetFlags) openRepository(ctx context.Context, o *operator) (*backupset.Repository, error) {
+	a, err := target.Parse(o.operands[0])
+	if err != nil {
+		return nil, usage(f.command, err)
 	}
+	options, err := f.options(a)
+	if err != nil {
+		return nil, err
+	}
+	gcpace.ForBuffers()
+	return backupset.OpenRepository(ctx, a, options, o.observer())
 }
 
-// either returns an action that chooses by the format of the first operand.
-func (f *targetFlags) either(onRepository repositoryAction, onChain action) action {
+// backups is the open TARGET of a command.
+type backups struct {
+	backupset.Set
+	inRepository bool // some flags and some wording depend on the format
+}
+
+// open returns an action that opens the first operand, and passes it to run.
+func (f *targetFlags) open(run func(context.Context, *operator, backups) error) action {
 	return func(ctx context.Context, o *operator) error {
-		if a, err := target.Parse(o.operands[0]); err == nil && o.operands[0] != standardStream && repo.At(a) {
-			return f.onRepository(onRepository)(ctx, o)
+		path := o.operands[0]
+		if backupset.IsRepository(path) {
+			r, err := f.openRepository(ctx, o)
+			if err != nil {
+				return err
+			}
+			defer r.Close()
+			return run(ctx, o, backups{Set: r, inRepository: true})
 		}
 		for _, name := range repositoryFlags {
 			if f.command.Flags().Changed(name) {
 				return usage(f.command, fmt.Errorf("--%s needs a repository, and %s is none: "+
-					"mount its disk, or create one with dfs backup init", name, o.operands[0]))
+					"mount its disk, or create one with dfs backup init", name, path))
 			}
 		}
-		return onChain(ctx, o)
+		chain := backupset.Chain{
+			Path:     path,
+			Observer: o.observer(),
+			Stdin:    func() (io.Reader, error) { return openStdin(f.command) },
+			Stdout:   interruptibleOutput{ctx, o.out},
+		}
+		return run(ctx, o, backups{Set: chain})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"dfs/internal/node"
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
+	"dfs/internal/ops/backup/online"
 	"dfs/internal/ops/diskuse"
 )
 
@@ -23,7 +24,7 @@ func addConsole(ctx context.Context, server *web.Server, running *node.Node, opt
 		Addr:    running.Replica().Status().Address,
 		Options: admin.Options{LeaderWait: consoleLeaderWait, Dial: transport.Dialer(opt.Credentials)},
 	}
-	c := console.New(ctx, string(opt.ID), withPooledSizes(ctx, cluster, ownTarget(opt)), events)
+	c := console.New(ctx, string(opt.ID), withPooledSizes(ctx, cluster, online.OwnTarget(opt)), events)
 	server.Handle("/", c)
 	go c.Sample(ctx)
 	return func() {
@@ -40,7 +41,7 @@ type pooledSizes struct {
 }
 
 func withPooledSizes(life context.Context, c console.Cluster, at *config.Target) console.Cluster {
-	return &pooledSizes{c, life, diskuse.SnapshotSizes{Connect: connector(at)}}
+	return &pooledSizes{c, life, diskuse.SnapshotSizes{Connect: online.Connector(at)}}
 }
 
 // Snapshots implements console.Cluster.

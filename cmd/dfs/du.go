@@ -15,6 +15,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/ops/backup/online"
 	"dfs/internal/ops/diskuse"
 	"dfs/wal"
 )
@@ -42,11 +43,11 @@ space of overwritten and removed files that snapshots still hold. Neither counts
 	top := c.Flags().Uint("top", 20, "show the `N` largest directories below PATH; 0 shows all")
 	asJSON := c.Flags().Bool("json", false, "print the directories as JSON")
 	withPath := operate(c, 1, nil, func(ctx context.Context, o *operator) error {
-		source, err := o.openSnapshots(ctx)
+		source, err := o.cluster().OpenSnapshots(ctx)
 		if err != nil {
 			return err
 		}
-		defer source.close()
+		defer source.Close()
 		return o.withCurrentView(ctx, source, "du", func(now blockstore.View) error {
 			dirs, err := diskuse.Directories(ctx, source.Logical(), o.operands[0], now)
 			if err != nil {
@@ -102,13 +103,13 @@ func (r duRow) text() string {
 }
 
 // withCurrentView calls measure with a temporary snapshot, or with the live view if the cluster takes no snapshot.
-func (o *operator) withCurrentView(ctx context.Context, source *snapshotSource, purpose string,
+func (o *operator) withCurrentView(ctx context.Context, source *online.Snapshots, purpose string,
 	measure func(blockstore.View) error,
 ) error {
 	now := blockstore.Live
 	if taken, release, err := o.client.TemporarySnapshot(ctx, purpose); err == nil {
 		defer release()
-		if now, err = source.view(ctx, taken.Name); err != nil {
+		if now, err = source.View(ctx, taken.Name); err != nil {
 			return err
 		}
 	} else if _, listErr := source.Logical().Snapshots(ctx); listErr != nil {

@@ -72,7 +72,7 @@ func (o *operator) resumeCheckedPool(ctx context.Context, report *admin.FsckRepo
 }
 
 func (o *operator) repair(ctx context.Context, node string, progress func(admin.FsckProgress)) (*admin.FsckReport, error) {
-	cl, err := o.dialCluster(ctx)
+	cl, err := o.cluster().Dial(ctx)
 	if err != nil {
 		return nil, err
 	}

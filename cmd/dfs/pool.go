@@ -86,7 +86,7 @@ from their directory. PATH starts at the root of dfs. If the command is interrup
 				return err
 			}
 		}
-		cl, err := o.dialCluster(ctx)
+		cl, err := o.cluster().Dial(ctx)
 		if err != nil {
 			return err
 		}

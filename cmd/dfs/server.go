@@ -162,7 +162,7 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 			os.Exit(exitFailed)
 		})
 	}
-	opt.Jobs = unattended.Worker{Connect: connector(ownTarget(opt)), Log: log}
+	opt.Jobs = unattended.NewWorker(opt)
 	started := systemd.ExtendStart(log)
 	running, err := node.Start(opt)
 	started()

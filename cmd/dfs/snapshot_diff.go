@@ -13,9 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/blockstore"
 	"dfs/internal/base/escape"
-	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/snapdiff"
 )
 
@@ -52,36 +50,25 @@ removal and an addition.`,
 }
 
 func (o *operator) diff(ctx context.Context, from, to string, yield func(snapdiff.Difference) error) error {
-	source, err := o.openSnapshots(ctx)
+	source, err := o.cluster().OpenSnapshots(ctx)
 	if err != nil {
 		return err
 	}
-	defer source.close()
-	fromView, err := source.view(ctx, from)
+	defer source.Close()
+	fromView, err := source.View(ctx, from)
 	if err != nil {
 		return err
 	}
-	to, release, err := o.namedOrTemporary(ctx, to, "diff")
+	to, release, err := o.cluster().NamedOrTemporary(ctx, to, "diff")
 	if err != nil {
 		return err
 	}
 	defer release()
-	toView, err := source.view(ctx, to)
+	toView, err := source.View(ctx, to)
 	if err != nil {
 		return err
 	}
 	return snapdiff.Diff(ctx, source.Reader, fromView, toView, yield)
-}
-
-func (s *snapshotSource) view(ctx context.Context, name string) (blockstore.View, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialWait)
-	defer cancel()
-	snapshots, err := s.Reader.Snapshots(ctx)
-	if err != nil {
-		return 0, err
-	}
-	found, err := backup.FindSnapshot(snapshots, name)
-	return found.View, err
 }
 
 // diffRow is one element in the output of dfs snapshot diff --json.

@@ -30,14 +30,14 @@ includes the space that these snapshots share only with each other. Copies are n
 	}
 	asJSON := c.Flags().Bool("json", false, "print the result as JSON")
 	return operateOnSnapshots(c, wait, func(ctx context.Context, o *operator, names []string) error {
-		source, err := o.openSnapshots(ctx)
+		source, err := o.cluster().OpenSnapshots(ctx)
 		if err != nil {
 			return err
 		}
-		defer source.close()
+		defer source.Close()
 		views := make([]blockstore.View, len(names))
 		for i, name := range names {
-			if views[i], err = source.view(ctx, name); err != nil {
+			if views[i], err = source.View(ctx, name); err != nil {
 				return err
 			}
 		}

@@ -3,6 +3,9 @@
 // A backup is one archive (package archive). A full backup holds every block of a snapshot, and an incremental one the
 // changes since its base. A chain is a full backup and the incremental ones that lead from it to some point.
 //
+// This package holds the code of chains. Package repo has repositories, backupset puts both behind one interface, and
+// online connects them to a running cluster.
+//
 // # Directory
 //
 //	directory.json   a random id, which names the snapshots that runs into this directory take

@@ -45,6 +45,8 @@ var directions = []direction{
 	{from: []string{"dfs/admin"}, deny: []string{"dfs/fuse", "dfs/posixclient"}, why: "admin reaches nodes over the wire"},
 	{from: []string{"dfs/internal/cli/shell", "dfs/internal/cli/copytree"}, deny: []string{"dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse"},
 		why: "these are thin clients"},
+	{from: []string{"dfs/cmd"}, deny: internal("ops/backup/repo", "ops/backup/restore", "ops/backup/extract"),
+		allow: internal("ops/backup/repo/prune", "ops/backup/repo/unattended"), why: "commands reach backups through backupset"},
 	{from: []string{"dfs/wal"}, deny: []string{"dfs/"}, why: "wal knows nobody",
 		allow: append(internal("base/blockio", "base/crc", "base/hostfile/diskspace", "base/errors",
 			"base/fields", "base/hostfile/lockfile", "base/pagemem"), "dfs/wal")},

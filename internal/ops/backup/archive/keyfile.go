@@ -1,15 +1,18 @@
 package archive
 
 import (
+	"cmp"
 	stderrors "errors"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 
 	"filippo.io/age"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/parse"
 )
 
@@ -25,6 +28,23 @@ var (
 func HasPrivateKey(text string) bool {
 	const longerThanAName = 40
 	return len(privateKey.FindString(strings.ToUpper(text))) > longerThanAName
+}
+
+// CreateKeyFile writes a new private key durably to path, which must not exist. It returns the key's recipient.
+func CreateKeyFile(path string) (recipient string, _ error) {
+	key, recipient, err := GenerateKey()
+	if err != nil {
+		return "", err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return "", err
+	}
+	_, err = f.Write(key)
+	if err := cmp.Or(err, f.Sync(), f.Close(), durable.SyncDir(filepath.Dir(path))); err != nil {
+		return "", stderrors.Join(err, os.Remove(path))
+	}
+	return recipient, nil
 }
 
 // ReadIdentities reads key files in the format of age-keygen. It ignores their encoding, case and white space, and any

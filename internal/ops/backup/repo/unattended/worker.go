@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/node"
 	"dfs/internal/node/jobs"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/online"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/save"
 	"dfs/internal/ops/backup/target"
@@ -22,11 +24,16 @@ const tryPatience = 15 * time.Second
 
 // Worker implements jobs.Worker. Its credentials are target.Credentials as JSON.
 type Worker struct {
-	Connect backup.Connector
-	Log     *slog.Logger
+	connect backup.Connector
+	log     *slog.Logger
 }
 
 var _ jobs.Worker = Worker{}
+
+// NewWorker returns the worker of the node that opt describes. It connects to that node for each run.
+func NewWorker(opt node.Options) Worker {
+	return Worker{connect: online.Connector(online.OwnTarget(opt)), log: opt.Logger}
+}
 
 func open(ctx context.Context, j jobs.Task, patience time.Duration) (*repo.Repository, jobs.Outcome, error) {
 	a, err := target.Parse(j.Target)
@@ -97,7 +104,7 @@ func (w Worker) Try(ctx context.Context, t jobs.Task) (jobs.Outcome, error) {
 }
 
 func (w Worker) admit(ctx context.Context, r *repo.Repository) error {
-	cluster, disconnect, err := w.Connect(ctx)
+	cluster, disconnect, err := w.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -112,12 +119,12 @@ func (w Worker) Run(ctx context.Context, t jobs.Task) (jobs.Outcome, error) {
 		return outcome, err
 	}
 	defer r.Target.Close()
-	cluster, disconnect, err := w.Connect(ctx)
+	cluster, disconnect, err := w.connect(ctx)
 	if err != nil {
 		return outcome, err
 	}
 	defer disconnect()
-	report := flow.Reporter{Notice: func(text string) { w.Log.Info("backup job", "job", t.Name, "notice", text) }}
+	report := flow.Reporter{Notice: func(text string) { w.log.Info("backup job", "job", t.Name, "notice", text) }}
 	run := Run{Task: t, Cluster: cluster, Repo: r, Reporter: report, Outcome: outcome}
 	err = run.Do(ctx)
 	return run.Outcome, err

@@ -1,0 +1,221 @@
+package backupset
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/ops/backup"
+	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/extract"
+	"dfs/internal/ops/backup/online"
+)
+
+// Pipe is the path that stands for standard input or output.
+const Pipe = "-"
+
+// Chain is a Set of archives. Verify and Restore read a file or a pipe as archives that follow each other.
+type Chain struct {
+	Path     string // a directory, a file or Pipe
+	Observer Observer
+	Stdin    func() (io.Reader, error) // is called only to read Pipe
+	Stdout   Output
+}
+
+var _ Set = Chain{}
+
+// Output receives a backup that goes to Pipe.
+type Output interface {
+	io.Writer
+	// Sync makes the written bytes durable, if the output is a file.
+	Sync() error
+}
+
+// IsDirectory reports whether path is an existing directory, as opposed to a file or Pipe.
+func IsDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return path != Pipe && err == nil && info.IsDir()
+}
+
+// HoldsChain reports whether path is a directory with a backup of a chain, finished or not.
+func HoldsChain(path string) bool {
+	if !IsDirectory(path) {
+		return false
+	}
+	listing, err := backup.List(path)
+	return err == nil && len(listing.Entries)+len(listing.Partial) > 0
+}
+
+// Save implements Set.
+func (c Chain) Save(ctx context.Context, from online.Cluster, o SaveOptions) (Saved, error) {
+	source, err := from.OpenSnapshots(ctx)
+	if err != nil {
+		return Saved{}, err
+	}
+	defer source.Close()
+	start := time.Now()
+	options := backup.Options{Snapshot: o.Snapshot, Full: o.Full, NoEncryption: o.NoEncryption, Moved: o.Moved,
+		Recipients: o.Recipients, Reporter: c.Observer.Begin("backing up")}
+	var saved Saved
+	if c.Path == Pipe {
+		saved.Result, err = c.saveToPipe(ctx, from, source.Cluster, o.Since, options)
+	} else {
+		saved.Result, err = backup.ToDirectory(ctx, source.Cluster, c.Path, options)
+	}
+	saved.Took = time.Since(start)
+	if saved.Incomplete {
+		saved.Err = backup.ErrIncomplete(saved.Number)
+	}
+	return saved, err
+}
+
+func (c Chain) saveToPipe(ctx context.Context, from online.Cluster, source backup.Cluster, since string,
+	o backup.Options,
+) (backup.Result, error) {
+	name, release, err := from.NamedOrTemporary(ctx, o.Snapshot, "backup")
+	if err != nil {
+		return backup.Result{}, err
+	}
+	defer release()
+	o.Snapshot = name
+	result, err := backup.ToStream(ctx, source, c.Stdout, since, o)
+	if err != nil {
+		return result, err
+	}
+	if err := c.Stdout.Sync(); err != nil {
+		return result, fmt.Errorf("the backup may be incomplete: %w", err)
+	}
+	return result, nil
+}
+
+// List implements Set.
+func (c Chain) List(context.Context) (Listing, error) {
+	found, err := backup.List(c.Path)
+	if err != nil {
+		return Listing{}, err
+	}
+	var listing Listing
+	for _, e := range found.Entries {
+		listing.Backups = append(listing.Backups, describeEntry(e))
+	}
+	listing.Explain = func(context.Context) error {
+		c.explain(found)
+		return nil
+	}
+	return listing, nil
+}
+
+func describeEntry(e *backup.Entry) Backup {
+	b := Backup{Number: e.Number, Path: e.Path, Bytes: e.Size, Header: e.Header}
+	if e.Header != (archive.Header{}) {
+		b.Taken = e.Header.Snapshot.Time()
+	}
+	if e.Base != nil {
+		b.Base = e.Base.Number
+	}
+	switch {
+	case e.Err != nil:
+		b.State, b.Err = Damaged, e.Err
+	case e.Incomplete:
+		b.State, b.Err = Incomplete, backup.ErrIncomplete(e.Number)
+	}
+	return b
+}
+
+func (c Chain) explain(found *backup.Listing) {
+	for _, e := range found.Entries {
+		if e.Err != nil {
+			c.Observer.Notice(e.Err.Error())
+		}
+	}
+	for _, e := range found.Partial {
+		size := parse.SizeText(uint64(e.Size))
+		c.Observer.Notice(fmt.Sprintf("backup %d is unfinished, with %s so far", e.Number, size))
+	}
+}
+
+// Prune implements Set.
+func (c Chain) Prune(ctx context.Context, o PruneOptions) (Pruned, error) {
+	removed, err := backup.Prune(ctx, c.Path, backup.PruneOptions{Keep: o.Keep.Last, DryRun: o.DryRun,
+		Decoder: o.Decoder, Reporter: c.Observer.Begin("verifying")})
+	var pruned Pruned
+	for _, e := range slices.Backward(removed) {
+		pruned.Removed = append(pruned.Removed, describeEntry(e))
+	}
+	return pruned, err
+}
+
+// Extract implements Set.
+func (c Chain) Extract(ctx context.Context, from Choice, path, dest string) (extract.Result, error) {
+	links, err := c.find(from.At)
+	if err != nil {
+		return extract.Result{}, err
+	}
+	return backup.Extract(ctx, links, from.Decoder, path, dest, c.Observer.Begin("extracting"))
+}
+
+// Restore implements Set. A file or a pipe is restored to its end, whatever from.At says.
+func (c Chain) Restore(ctx context.Context, from Choice, into online.Cluster) (Restored, error) {
+	if IsDirectory(c.Path) {
+		links, err := c.find(from.At)
+		if err != nil {
+			return Restored{}, err
+		}
+		return restoreInto(ctx, into, backup.Decoded(backup.FromChain(links), from.Decoder), c.Observer)
+	}
+	archives, done, err := c.openStream()
+	if err != nil {
+		return Restored{}, err
+	}
+	defer done()
+	return restoreInto(ctx, into, backup.Decoded(archives, from.Decoder), c.Observer)
+}
+
+// find returns the files that restore a backup, the full one first. An incomplete backup must be named.
+func (c Chain) find(at string) ([]*backup.Entry, error) {
+	listing, err := backup.List(c.Path)
+	if err != nil {
+		return nil, err
+	}
+	e, err := listing.Find(at)
+	if err != nil {
+		return nil, err
+	}
+	if e.Incomplete && at == "" {
+		return nil, errors.New(errors.KindCorrupt, "the newest backup is incomplete: some files have zeros in place of "+
+			"data that the cluster had lost. To use it anyway, add --at %d", e.Number)
+	}
+	if e.Incomplete {
+		c.Observer.Notice(
+			fmt.Sprintf("warning: backup %d is incomplete, so some files have zeros in place of data", e.Number))
+	}
+	return e.Chain()
+}
+
+// openStream opens a file of concatenated backups, or standard input.
+func (c Chain) openStream() (_ backup.Source, done func(), _ error) {
+	if c.Path == Pipe {
+		in, err := c.Stdin()
+		if err != nil {
+			return nil, nil, err
+		}
+		return backup.FromStream(in, "standard input"), func() {}, nil
+	}
+	f, err := os.Open(c.Path)
+	if err != nil {
+		return nil, nil, err
+	}
+	done = func() { _ = f.Close() } // only read
+	if backup.IsMarked(c.Path) {
+		done()
+		return nil, nil, errors.New(errors.KindCorrupt, "%s is incomplete: some files have zeros in place of data that "+
+			"the cluster had lost. To use it anyway, give its directory", escape.Name(c.Path))
+	}
+	return backup.FromStream(f, c.Path), done, nil
+}

@@ -1,0 +1,70 @@
+package backupset
+
+import (
+	"context"
+	"fmt"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup"
+)
+
+// Verify implements Set. A file or a pipe is read up to its first damage, which is then the error.
+func (c Chain) Verify(ctx context.Context, o VerifyOptions) error {
+	if IsDirectory(c.Path) {
+		return c.verifyDirectory(ctx, o)
+	}
+	archives, done, err := c.openStream()
+	if err != nil {
+		return err
+	}
+	defer done()
+	return c.verifyArchives(ctx, c.Path, archives, o)
+}
+
+func (c Chain) verifyDirectory(ctx context.Context, o VerifyOptions) error {
+	listing, err := backup.List(c.Path)
+	if err != nil {
+		return err
+	}
+	newest, err := listing.Find("")
+	if err != nil {
+		return err
+	}
+	damaged := map[*backup.Entry]bool{}
+	for _, e := range listing.Entries {
+		var damage error
+		switch {
+		case e.Err != nil:
+			damage = e.Err
+		case damaged[e.Base]:
+			damage = fmt.Errorf("%s needs %s, which cannot be restored", e.Path, e.Base.Path)
+		default:
+			damage = c.verifyArchives(ctx, e.Path, backup.FromDisk(e), o)
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if damage != nil {
+			damaged[e] = true
+			o.Damaged(damage)
+		}
+	}
+	switch {
+	case len(damaged) > 0:
+		return errors.New(errors.KindCorrupt, "%d of %d backups cannot be restored; dfs backup --full starts a new chain",
+			len(damaged), len(listing.Entries))
+	case newest.Incomplete:
+		return backup.ErrIncomplete(newest.Number)
+	}
+	return nil
+}
+
+// verifyArchives reads the archives of one file or pipe.
+func (c Chain) verifyArchives(ctx context.Context, path string, archives backup.Source, o VerifyOptions) error {
+	intact, err := backup.Verify(ctx, archives, o.Decoder, c.Observer.Begin("verifying"))
+	incomplete := path != Pipe && backup.IsMarked(path)
+	for _, v := range intact {
+		o.Intact(Verified{Path: path, Header: v.Header, Incomplete: incomplete, Decoded: v.Decoded})
+	}
+	return err
+}
