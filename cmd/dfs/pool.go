@@ -19,7 +19,7 @@ func newPoolCommand() *cobra.Command {
 	wait := leaderGroup(c)
 	c.AddCommand(newPoolEnableCommand(wait), newPoolSetCommand(wait), newPoolStatusCommand(wait), newPoolKeepCommand(wait),
 		operate(&cobra.Command{Use: "resume [CLUSTER]", Short: "let the pool free space again",
-			Long: `After dfs node recover, and after the collector has found a contradiction, the pool frees nothing.
+			Long: `The pool frees nothing after dfs node recover, or once its collector has found a contradiction.
 Run dfs fsck and dfs pool status --lost first. This command accepts what they report.`,
 			Example: "  dfs fsck && dfs pool resume",
 		}, 0, wait, func(ctx context.Context, o *operator) error {
