@@ -93,12 +93,9 @@ func (h *heldSpace) everDeleted() (deleted bool) {
 	return deleted
 }
 
-// settleLoop keeps State.Held exact while this node leads.
-func (h *heldSpace) settleLoop(ctx context.Context) {
+// settleLoop keeps State.Held exact until ctx ends. It is work for leading.Run.
+func (h *heldSpace) settleLoop(ctx context.Context, _ uint64) {
 	for retry.Sleep(ctx, heldInterval) == nil {
-		if !h.view.Leadership().Self {
-			continue
-		}
 		if _, err := h.settle(ctx); err != nil && h.view.Leadership().Self && ctx.Err() == nil {
 			h.log.Warn("cannot record the space that snapshots hold; trying again", "err", err)
 		}

@@ -18,6 +18,7 @@ import (
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/leading"
 )
 
 // Node is one replica: it owns the Raft instance, its log and the state machine. Build it with Open, run it with Start, end it with
@@ -149,7 +150,7 @@ func (n *Node) run() {
 	spawn(func() { n.usageLoop(ctx) })
 	spawn(func() { n.capacityLoop(ctx) })
 	spawn(func() { n.reclaimLoop(ctx) })
-	spawn(func() { n.settleLoop(ctx) })
+	spawn(func() { leading.Run(ctx, n, n.settleLoop) })
 	spawn(func() { n.replica.Run(ctx) })
 }
 

@@ -10,6 +10,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/leading"
 	"dfs/internal/base/quota"
 	"dfs/internal/client/quotarpc"
 	"dfs/internal/net/cluster"
@@ -73,10 +74,8 @@ func withSession(ctx context.Context, cl *cluster.Cluster, opt Options,
 	}
 	err = work(server, be.parts())
 
-	// A node that stops still ends the session in order if that takes no time.
-	closing, stop := context.WithTimeout(context.WithoutCancel(ctx), closeWait)
+	closing, stop := closingContext(ctx)
 	defer stop()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })()
 	err = stderrors.Join(err, server.Close(closing))
 	if cerr := be.closeClerk(closing); !errors.Is(cerr, errors.KindSessionEnded) {
 		err = stderrors.Join(err, cerr)
@@ -84,4 +83,15 @@ func withSession(ctx context.Context, cl *cluster.Cluster, opt Options,
 	be.store.Close()
 	_ = be.log.Close() // server.Close has reported what was not flushed
 	return be.clerk.Session().Writer, err
+}
+
+// closingContext bounds the orderly end of a job's session. An abandoned session keeps its locks for a whole lease, so
+// the end of a term does not cut that short. A node that stops allows it one more second.
+func closingContext(ctx context.Context) (closing context.Context, release func()) {
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeWait)
+	unwatch := context.AfterFunc(leading.Lifetime(ctx), func() { time.AfterFunc(time.Second, cancel) })
+	return closing, func() {
+		unwatch()
+		cancel()
+	}
 }

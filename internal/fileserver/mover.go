@@ -11,7 +11,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/base/room"
 	"dfs/internal/fileserver/backlog"
@@ -45,7 +44,7 @@ const (
 type Mover struct {
 	device  backlog.Device
 	log     *slog.Logger
-	state   func() (now storeState, active bool) // active: this node leads a cluster with a pool
+	state   func() (now storeState, active bool) // active: the cluster has a pool
 	space   func(ctx context.Context) (pool.Space, error)
 	session func(ctx context.Context, work func(*fs.Server) error) error
 
@@ -85,15 +84,13 @@ func (s storeState) held() bool {
 	return s.snapshot > 0 && room.MovesSpent(s.CapacityBlocks, s.UsedBlocks)
 }
 
-// NewMover returns the mover of a node, which works only while that node leads a cluster with a pool.
+// NewMover returns the mover of a node, which does nothing before Run.
 func NewMover(replica retiredSource, device backlog.Device, cl *cluster.Cluster, node string, log *slog.Logger) *Mover {
 	m := &Mover{device: device, log: log, moved: map[slot.Owner]time.Time{}}
 	m.state = func() (now storeState, active bool) {
-		if replica.Leadership().Self {
-			replica.View(func(s *blockstore.State, _ uint64) {
-				now, active = stateOf(s), s.Pool().Copies > 0
-			})
-		}
+		replica.View(func(s *blockstore.State, _ uint64) {
+			now, active = stateOf(s), s.Pool().Copies > 0
+		})
 		return now, active
 	}
 	m.space = func(ctx context.Context) (pool.Space, error) {
@@ -160,13 +157,12 @@ func (m *Mover) Rewrite(owners []slot.Owner) {
 	m.rewrites = slices.Compact(m.rewrites)
 }
 
-// Run works until ctx ends.
+// Run moves data while the cluster has a pool, until ctx ends. It is work for leading.Run.
 func (m *Mover) Run(ctx context.Context) {
+	defer m.forgetTerm()
 	for retry.Sleep(ctx, moverPoll) == nil {
 		now, active := m.state()
 		if !active {
-			m.history = nil
-			m.publish(storeState{}, backlog.Totals{})
 			continue
 		}
 		m.remember(now)
@@ -196,10 +192,14 @@ func (m *Mover) remember(now storeState) {
 	}
 }
 
-func (m *Mover) publish(scanned storeState, totals backlog.Totals) {
+// forgetTerm drops what other leaders' work will make outdated.
+func (m *Mover) forgetTerm() {
+	m.history = nil
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.scanned, m.totals = scanned, totals
+	m.scanned = storeState{}
+	m.totals = backlog.Totals{}
+	m.failure = nil
 }
 
 // wanted reports whether a scan may find anything new.
@@ -281,7 +281,7 @@ func (m *Mover) takeRewrites() []slot.Owner {
 	return rewrites
 }
 
-// moveDue goes on after the failure of a file, as long as this node leads and the pool has room.
+// moveDue goes on after the failure of a file, as long as the term lasts and the pool has room.
 func (m *Mover) moveDue(ctx context.Context, files *fs.Server, policy backlog.Policy) (failure error) {
 	var pieces []slot.Owner
 	_, err := backlog.Scan(ctx, m.device, policy, func(o slot.Owner) error {
@@ -291,8 +291,8 @@ func (m *Mover) moveDue(ctx context.Context, files *fs.Server, policy backlog.Po
 		if pieces = append(pieces, o); len(pieces) < roundPieces {
 			return nil
 		}
-		if _, active := m.state(); !active {
-			return errors.Of(errors.KindNotLeader)
+		if err := ctx.Err(); err != nil {
+			return err
 		}
 		err := files.MovePieces(ctx, pieces, false)
 		if failure, pieces = cmp.Or(failure, err), pieces[:0]; err != nil && (!files.Live() || !m.hasRoom(ctx)) {

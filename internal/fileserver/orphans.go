@@ -24,11 +24,10 @@ const (
 
 // retiredSource is what the collector reads of its node's replica.
 type retiredSource interface {
-	Leadership() blockstore.Leadership
 	View(f func(s *blockstore.State, applied uint64))
 }
 
-// CollectOrphans frees, while this node leads, what ended sessions left on their orphan lists. It returns when ctx ends.
+// CollectOrphans frees what ended sessions left on their orphan lists, until ctx ends. It is work for leading.Run.
 // It holds a session only during a round, because a new leader would wait a whole lease for a dead leader's session.
 func CollectOrphans(ctx context.Context, replica retiredSource, cl *cluster.Cluster, log *slog.Logger) {
 	var (
@@ -42,9 +41,7 @@ func CollectOrphans(ctx context.Context, replica retiredSource, cl *cluster.Clus
 	}
 	for retry.Sleep(ctx, retiredPoll) == nil {
 		var retired []blockstore.WriterID
-		if replica.Leadership().Self {
-			replica.View(func(s *blockstore.State, _ uint64) { retired = s.Retired() })
-		}
+		replica.View(func(s *blockstore.State, _ uint64) { retired = s.Retired() })
 		if len(retired) == 0 {
 			collector, visited = fs.Collector{}, nil
 			continue

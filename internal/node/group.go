@@ -15,7 +15,6 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/diskspace"
-	"dfs/internal/fileserver"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/mux"
 	"dfs/internal/node/issuer"
@@ -146,17 +145,13 @@ func (g *group) members() ([]cluster.Member, uint64) {
 	return list, g.replica.Applied()
 }
 
-// start runs the replica, the lock service and the collection of orphans.
+// start runs the replica, the lock service and the services' background work.
 func (g *group) start(fatal func(error)) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
 	g.wg.Go(func() { g.watcher.Run(ctx) })
 	g.wg.Go(func() { g.jobs.Run(ctx) })
-	g.wg.Go(func() { g.snapshots.Run(ctx) })
-	g.wg.Go(func() { g.pool.run(ctx) })
-	g.wg.Go(func() { g.quotas.Run(ctx) })
-	g.wg.Go(func() { maintenance.RemoveAbandoned(ctx, g.replica, g.log) })
-	g.wg.Go(func() { fileserver.CollectOrphans(ctx, g.replica, g.peers, g.log) })
+	g.startLeaderWork(ctx)
 	g.wg.Go(func() {
 		if err := g.locks.Run(ctx); err != nil && ctx.Err() == nil {
 			fatal(err)

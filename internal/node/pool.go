@@ -1,9 +1,6 @@
 package node
 
 import (
-	"context"
-	"sync"
-
 	"dfs/internal/fileserver"
 	"dfs/internal/node/poolleader"
 	"dfs/internal/pool/poolrpc"
@@ -25,12 +22,4 @@ func (g *group) openPool(opt *Options, h *host) {
 		Backlog:   g.pool.mover.Status, Rewrite: g.pool.mover.Rewrite,
 	})
 	g.pool.leader.Register(h)
-}
-
-func (p *groupPool) run(ctx context.Context) {
-	defer p.client.Close()
-	var moving sync.WaitGroup
-	defer moving.Wait()
-	moving.Go(func() { p.mover.Run(ctx) })
-	p.leader.Run(ctx)
 }

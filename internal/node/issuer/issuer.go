@@ -31,6 +31,9 @@ const (
 	tickEvery = time.Second
 	// callWait bounds one call to another node, with the search for the leader.
 	callWait = 5 * time.Second
+	// maintenanceWait bounds one step of the background work.
+	maintenanceWait    = 2 * callWait
+	maintenanceFailure = "cannot maintain the certificates"
 )
 
 // Replica is what an Issuer needs of the node's replica.
@@ -103,7 +106,7 @@ func (i *Issuer) Enrolled(_ context.Context, p pki.Peer) (pki.Identity, error) {
 // Serve runs the enrolment exchange on a connection without a client certificate.
 func (i *Issuer) Serve(conn *tls.Conn) { i.exchange.Serve(i.serving, conn) }
 
-// Run does the background work until ctx ends. Exchanges end with it.
+// Run does every member's background work until ctx ends. Exchanges end with it.
 func (i *Issuer) Run(ctx context.Context) {
 	context.AfterFunc(ctx, i.stopServing)
 	done := make(chan struct{})
@@ -111,8 +114,22 @@ func (i *Issuer) Run(ctx context.Context) {
 		defer close(done)
 		repeat(ctx, i.log, "cannot update the list of enrolled keys", func(context.Context) error { return i.store.sync() })
 	}()
-	repeat(ctx, i.log, "cannot maintain the certificates", i.maintain)
+	repeat(ctx, i.log, maintenanceFailure, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, maintenanceWait)
+		defer cancel()
+		return i.refreshOwn(ctx)
+	})
 	<-done
+}
+
+// MaintainRoster prunes tokens and follows the membership, until ctx ends. It is work for leading.Run.
+func (i *Issuer) MaintainRoster(ctx context.Context) {
+	repeat(ctx, i.log, maintenanceFailure, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, maintenanceWait)
+		defer cancel()
+		_, err := i.change(ctx, nil)
+		return err
+	})
 }
 
 // repeat calls step once in each tick. It logs a failure when it first appears, unless it only shows that there is
@@ -130,19 +147,6 @@ func repeat(ctx context.Context, log *slog.Logger, failure string, step func(con
 			return
 		}
 	}
-}
-
-func (i *Issuer) maintain(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*callWait)
-	defer cancel()
-	var leading error
-	if i.replica.Leadership().Self {
-		_, leading = i.change(ctx, nil)
-	}
-	if err := i.refreshOwn(ctx); err != nil {
-		return err
-	}
-	return leading
 }
 
 // change is store.change for edit, which may be nil. It first prunes tokens and follows the membership, so that no

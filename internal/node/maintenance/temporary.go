@@ -12,13 +12,11 @@ import (
 
 const abandonedPoll = time.Second
 
-// RemoveAbandoned removes, while this node leads, the temporary snapshots of ended sessions. It returns when ctx ends.
+// RemoveAbandoned removes the temporary snapshots of ended sessions, until ctx ends. It is work for leading.Run.
 func RemoveAbandoned(ctx context.Context, replica blockstore.Proposer, log *slog.Logger) {
 	for retry.Sleep(ctx, abandonedPoll) == nil {
 		var snapshots []blockstore.Snapshot
-		if replica.Leadership().Self {
-			replica.View(func(state *blockstore.State, _ uint64) { snapshots = abandoned(state) })
-		}
+		replica.View(func(state *blockstore.State, _ uint64) { snapshots = abandoned(state) })
 		for _, s := range snapshots {
 			if _, err := replica.Propose(ctx, blockstore.DeleteSnapshotCommand(s.View)); err != nil {
 				break // the next leader or round tries again

@@ -78,27 +78,6 @@ type adminService struct {
 	*Leader
 }
 
-// Run serves each term in which this node leads, until ctx ends.
-func (l *Leader) Run(ctx context.Context) {
-	changes := l.opt.Replica.WatchLeadership(ctx)
-	for now := (blockstore.Leadership{}); ctx.Err() == nil; {
-		var wg sync.WaitGroup
-		during, cancel := context.WithCancel(ctx)
-		began := now
-		if began.Self {
-			wg.Go(func() { l.lead(during, began.Term) })
-		}
-		for now.Self == began.Self && now.Term == began.Term && ctx.Err() == nil {
-			select {
-			case now = <-changes:
-			case <-ctx.Done():
-			}
-		}
-		cancel()
-		wg.Wait()
-	}
-}
-
 // term is one period in which this node leads.
 type term struct {
 	Options
@@ -117,7 +96,8 @@ type term struct {
 	progress progress
 }
 
-func (l *Leader) lead(ctx context.Context, number uint64) {
+// Lead serves one term, until ctx ends. It is work for leading.Run.
+func (l *Leader) Lead(ctx context.Context, number uint64) {
 	t := &term{Options: l.opt, number: number, wake: make(chan struct{}, 1), collect: make(chan chan struct{}),
 		changing: semaphore.NewWeighted(1), granting: semaphore.NewWeighted(1)}
 	t.collector = collector.New(t, t.Log)

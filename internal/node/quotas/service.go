@@ -34,7 +34,7 @@ type Service struct {
 	paths   map[uint64]knownPath
 }
 
-// Register adds the service to a gRPC server. The caller starts Run.
+// Register adds the service to a gRPC server. The caller starts RunWalks.
 func Register(r grpc.ServiceRegistrar, replica *raftstore.Node, locks *lockserver.Server, peers *cluster.Cluster,
 	log *slog.Logger) *Service {
 	s := &Service{replica: replica, locks: locks, peers: peers, log: log, listing: semaphore.NewWeighted(1),

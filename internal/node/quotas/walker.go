@@ -7,16 +7,16 @@ import (
 	"slices"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/quota"
 	"dfs/internal/fileserver"
 )
 
 // The leader checks its own state for walks every walkPoll. Failures double that time, up to walkPollMax.
 const walkPoll, walkPollMax = time.Second, 30 * time.Second
 
-// Run does the pending walks while this node leads, until ctx ends. It holds a session only during a walk.
-func (s *Service) Run(ctx context.Context) {
+// RunWalks does the pending walks until ctx ends. It is work for leading.Run, and holds a session only during a walk.
+func (s *Service) RunWalks(ctx context.Context) {
 	for pause := walkPoll; ; {
 		select {
 		case <-ctx.Done():
@@ -35,7 +35,8 @@ func (s *Service) Run(ctx context.Context) {
 
 func (s *Service) walk(ctx context.Context) error {
 	var dirs []uint64
-	if s.view(func(t *quota.Table, _ uint64) { dirs = slices.Sorted(maps.Keys(t.Walks)) }) != nil || len(dirs) == 0 {
+	s.replica.View(func(state *blockstore.State, _ uint64) { dirs = slices.Sorted(maps.Keys(state.Quotas().Walks)) })
+	if len(dirs) == 0 {
 		return nil
 	}
 	return fileserver.RunJob(ctx, s.peers, "quota walk", s.log, func(files *fs.Server) (failure error) {

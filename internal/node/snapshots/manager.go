@@ -23,7 +23,6 @@ type Replica interface {
 	Propose(ctx context.Context, cmd blockstore.Command) (blockstore.Result, error)
 	ProveLeadership(ctx context.Context) error
 	Leadership() blockstore.Leadership
-	WatchLeadership(ctx context.Context) <-chan blockstore.Leadership
 	View(f func(s *blockstore.State, applied uint64))
 	SnapshotUsage() blockstore.SnapshotUsage
 }
@@ -40,9 +39,9 @@ type Manager struct {
 	pool        Pool
 	barrier     func(context.Context) error
 	log         *slog.Logger
-	rescheduled chan struct{} // wakes Run
+	rescheduled chan struct{} // wakes RunSchedule
 	wallClock   func() time.Time
-	behindSince time.Time // when Run found wallClock behind; zero if it is not
+	behindSince time.Time // when RunSchedule found wallClock behind; zero if it is not
 }
 
 // NewManager returns a Manager. barrier is lockserver.Server.Barrier.

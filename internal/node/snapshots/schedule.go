@@ -115,7 +115,7 @@ func (d document[T]) store(ctx context.Context, m *Manager, value T) error {
 	return err
 }
 
-// setSchedule replaces the schedule, and has Run apply it at once.
+// setSchedule replaces the schedule, and has RunSchedule apply it at once.
 func (m *Manager) setSchedule(ctx context.Context, s schedule) error {
 	if err := s.validate(); err != nil {
 		return err

@@ -19,39 +19,32 @@ const (
 	leaderRetry = time.Second
 )
 
-// Run carries out the schedule whenever this node leads. It returns when ctx ends or the replica closes.
-func (m *Manager) Run(ctx context.Context) {
-	leadership := m.replica.WatchLeadership(ctx)
-	timer := time.NewTimer(runEvery)
-	defer timer.Stop()
+// RunSchedule carries out the schedule until ctx ends. It is work for leading.Run.
+func (m *Manager) RunSchedule(ctx context.Context) {
 	for {
+		err := m.applySchedule(ctx)
+		if err != nil && !lostLead(err) && ctx.Err() == nil {
+			m.log.Error("cannot run the snapshot schedule", "error", err)
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case _, open := <-leadership:
-			if !open {
-				return
-			}
 		case <-m.rescheduled:
-		case <-timer.C:
+		case <-time.After(m.pauseAfter(err)):
 		}
-		if !m.replica.Leadership().Self {
-			continue
-		}
-		err := m.runSchedule(ctx)
-		if lostLead(err) {
-			timer.Reset(leaderRetry)
-			continue
-		}
-		if err != nil && ctx.Err() == nil {
-			m.log.Error("cannot run the snapshot schedule", "error", err)
-		}
-		every := runEvery
-		if runs, _ := historyDocument.load(m); !runs.waitsUntil().IsZero() { // runSchedule has reported the error
-			every = postponedRetry
-		}
-		timer.Reset(time.Until(time.Now().Truncate(every).Add(every)))
 	}
+}
+
+// pauseAfter returns the time until the next look at the schedule, given the outcome of the last one.
+func (m *Manager) pauseAfter(err error) time.Duration {
+	if lostLead(err) {
+		return leaderRetry
+	}
+	every := runEvery
+	if runs, _ := historyDocument.load(m); !runs.waitsUntil().IsZero() { // applySchedule has reported the error
+		every = postponedRetry
+	}
+	return time.Until(time.Now().Truncate(every).Add(every))
 }
 
 // lostLead reports whether err comes from a change of leader. The next leader then repeats the run.
@@ -59,9 +52,9 @@ func lostLead(err error) bool {
 	return errors.Is(err, errors.KindNotLeader) || errors.Is(err, errors.KindUnavailable)
 }
 
-// runSchedule takes the snapshots that are due, removes those beyond the retention, and records the outcome. It
+// applySchedule takes the snapshots that are due, removes those beyond the retention, and records the outcome. It
 // returns only the errors that it cannot record. Periods that the cluster was down for are skipped.
-func (m *Manager) runSchedule(ctx context.Context) error {
+func (m *Manager) applySchedule(ctx context.Context) error {
 	keep, err := scheduleDocument.load(m)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/leading"
 	"dfs/internal/fileserver/backlog"
 	"dfs/internal/testing/golden"
 	"dfs/internal/wire/snapshotpb"
@@ -48,7 +49,7 @@ func simulate(t *testing.T, features blockstore.Features, script func(c *fakeClu
 			n := &fakeNode{c: c, changes: make(chan blockstore.Leadership, 16)}
 			n.service.m = NewManager(n, c, n.barrier, slog.New(slog.DiscardHandler))
 			c.nodes[i] = n
-			go n.service.m.Run(t.Context())
+			go leading.Run(t.Context(), n, func(ctx context.Context, _ uint64) { n.service.m.RunSchedule(ctx) })
 		}
 		c.elect(c.nodes[0])
 		script(c)

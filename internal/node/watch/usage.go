@@ -25,10 +25,11 @@ type sample struct {
 	PoolBytes  int64     `json:"pool_bytes"`
 }
 
-// sampleUsage takes the samples whenever this node leads, until ctx ends.
-func (w *Watcher) sampleUsage(ctx context.Context) {
-	for retry.Sleep(ctx, sampleCheckEvery) == nil {
-		if !w.Replica.Leadership().Self || w.requireCatalog() != nil {
+// SampleUsage takes the daily samples until ctx ends. It is work for leading.Run.
+func (w *Watcher) SampleUsage(ctx context.Context) {
+	// The checks are timed from the node's start, so that short terms do not put them off for ever.
+	for retry.Sleep(ctx, sampleCheckEvery-time.Since(w.created)%sampleCheckEvery) == nil {
+		if w.requireCatalog() != nil {
 			continue
 		}
 		if err := w.addSample(ctx, time.Now().UTC()); err != nil && ctx.Err() == nil {

@@ -12,7 +12,7 @@ package watch
 import (
 	"context"
 	"log/slog"
-	"sync"
+	"time"
 
 	"dfs/admin"
 	"dfs/blockstore"
@@ -40,21 +40,19 @@ type Options struct {
 // Watcher is one member's part.
 type Watcher struct {
 	Options
-	adding chan struct{} // held while a target is added
-	tested chan struct{} // a test has succeeded, so failed deliveries are retried at once
+	created time.Time
+	adding  chan struct{} // held while a target is added
+	tested  chan struct{} // a test has succeeded, so failed deliveries are retried at once
 }
 
-// New returns a Watcher that does nothing before Run.
+// New returns a Watcher that does nothing before Run or SampleUsage.
 func New(opt Options) *Watcher {
-	return &Watcher{Options: opt, adding: make(chan struct{}, 1), tested: make(chan struct{}, 1)}
+	return &Watcher{Options: opt, created: time.Now(), adding: make(chan struct{}, 1), tested: make(chan struct{}, 1)}
 }
 
-// Run watches until ctx ends.
+// Run sends notifications until ctx ends. Every member runs it.
 func (w *Watcher) Run(ctx context.Context) {
-	var sampler sync.WaitGroup
-	sampler.Go(func() { w.sampleUsage(ctx) })
 	(&notifier{Watcher: w, channels: map[string]*channel{}, done: make(chan delivery)}).run(ctx)
-	sampler.Wait()
 }
 
 func (w *Watcher) send(ctx context.Context, settings notify.Settings, m notify.Message) error {

@@ -15,6 +15,7 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
+	"dfs/internal/base/leading"
 	"dfs/internal/observe/notify"
 	"dfs/internal/wire/watchpb"
 )
@@ -43,6 +44,7 @@ type member struct {
 	id      string
 	service service
 	stop    func()
+	changes chan blockstore.Leadership
 }
 
 // simulate runs script with a as the leader, and with one webhook.
@@ -64,10 +66,12 @@ func (w *world) restart(id string) {
 	}
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var running sync.WaitGroup
-	m := &member{w: w, id: id, stop: func() { cancel(); running.Wait() }}
+	m := &member{w: w, id: id, stop: func() { cancel(); running.Wait() }, changes: make(chan blockstore.Leadership, 1)}
+	m.changes <- m.Leadership()
 	m.service.Watcher = New(Options{Node: id, File: filepath.Join(w.dir, id), Replica: m, Status: m.status, Send: m.send,
 		Log: slog.New(slog.DiscardHandler)})
 	running.Go(func() { m.service.Run(ctx) })
+	running.Go(func() { leading.Run(ctx, m, func(ctx context.Context, _ uint64) { m.service.SampleUsage(ctx) }) })
 	w.t.Cleanup(m.stop)
 	w.nodes[id] = m
 }
@@ -107,6 +111,9 @@ func (w *world) fail(disks ...string) {
 
 func (w *world) changeLeader() {
 	w.locked(func() { w.leader = map[string]string{"a": "b", "b": "a"}[w.leader] })
+	for _, m := range w.nodes {
+		m.changes <- m.Leadership()
+	}
 }
 
 // pass lets time pass, and returns what has been delivered since the last call.
@@ -146,6 +153,8 @@ func (m *member) Leadership() (l blockstore.Leadership) {
 	})
 	return l
 }
+
+func (m *member) WatchLeadership(context.Context) <-chan blockstore.Leadership { return m.changes }
 
 func (m *member) View(f func(*blockstore.State, uint64)) {
 	m.w.locked(func() { f(m.w.state, m.w.index) })
