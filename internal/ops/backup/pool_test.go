@@ -41,6 +41,7 @@ func (m *mount) move(name string) {
 	for i := range pieces {
 		pieces[i] = slot.Owner{Ino: uint64(e.Attr.Ino), Piece: uint64(i)}
 	}
+	must(m.t, m.SyncAll(ctx)) // MovePieces skips a piece that a bulk write is moving
 	must(m.t, cmp.Or(err, m.MovePieces(ctx, pieces, false)))
 }
 
