@@ -7,7 +7,6 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
 
@@ -22,7 +21,7 @@ type Operation struct {
 }
 
 // Write describes a write of a stream to one piece of the operation's first File. It is zero for other operations.
-// If the write frees a map page, it must reserve space as if it did not.
+// If the write frees a map page, it must reserve space as if it did not, because Rewrite may keep the page.
 type Write struct {
 	Streams   bool
 	EndsPiece bool
@@ -34,47 +33,46 @@ type File struct {
 	contents.Effect
 	Old, New layout.Inode
 	Whole    bool // the operation creates or frees the inode
-	amended  bool // the record lacks a change of Old or New
+	amended  bool // Rewrite has changed Old or New, and the record does not show that yet
 }
 
+// entry is an operation in the queue.
 type entry struct {
 	Operation
 	gen    wal.Gen
-	bytes  int64
-	buffer *[]byte
-	hold   *hold
-	pooled bool
-	sent   chan struct{} // nil unless somebody waits
+	bytes  int64         // what it counts for in the window; Rewrite does not change that
+	buffer *[]byte       // has the data of the record's ranges
+	hold   *hold         // nil unless it is a write that has waited for the pool
+	pooled bool          // Rewrite has made the write point to a slot
+	gone   chan struct{} // closed when it has left the queue; nil unless somebody waits
 }
 
-const (
-	// An entry counts for entryBytes beyond its record, and for blockBytes for each block that it allocates or frees.
-	entryBytes, blockBytes = 1024, 16
-	bufferStep             = 8 << 10
-)
+// An entry counts for entryBytes beyond its record, and for blockBytes for each block that it allocates or frees.
+const entryBytes, blockBytes = 1024, 16
 
-// buffers has a pool for each multiple of bufferStep.
-var buffers [wal.RecordBytesMax/bufferStep + 2]sync.Pool
-
+// newEntry copies the operation, whose memory the caller reuses.
 func newEntry(op Operation) *entry {
-	size := op.Bytes()
-	e := &entry{Operation: op, bytes: int64(size) + entryBytes + blockBytes*max(op.AllocDelta, -op.AllocDelta)}
-	e.Trims, e.Zeros, e.Ranges = slices.Clone(op.Trims), slices.Clone(op.Zeros), slices.Clone(op.Ranges)
-	if class := size/bufferStep + 1; class > 1 {
-		e.buffer, _ = buffers[class].Get().(*[]byte)
-		size = class * bufferStep
-	}
-	if e.buffer == nil {
-		e.buffer = new(make([]byte, size))
-	}
+	recordBytes := op.Bytes()
+	blocks := max(op.AllocDelta, -op.AllocDelta)
+	e := &entry{Operation: op, bytes: int64(recordBytes) + entryBytes + blockBytes*blocks, buffer: takeBuffer(recordBytes)}
+	e.Trims = slices.Clone(op.Trims)
+	e.Zeros = slices.Clone(op.Zeros)
+	e.Ranges = slices.Clone(op.Ranges)
 	free := *e.buffer
 	for i, r := range e.Ranges {
 		n := copy(free, r.Data)
-		e.Ranges[i].Data, free = free[:n], free[n:]
+		e.Ranges[i].Data = free[:n]
+		free = free[n:]
+	}
+	if e.Streams {
+		// A write that moves inline data to block 0 may change a second piece. It is an ordinary operation.
+		changed := e.Files[0].Pieces
+		e.Streams = changed.End == changed.First+1
 	}
 	return e
 }
 
+// held reports whether the entry must stay in the queue.
 func (e *entry) held() bool { return e.hold != nil && e.hold.state != ended && !e.pooled }
 
 // file returns nil if the operation leaves the inode alone.
@@ -87,41 +85,46 @@ func (e *entry) file(ino uint64) *File {
 	return nil
 }
 
-// writes reports whether the operation is a write of a stream to f.
-func (e *entry) writes(f *File) bool { return e.Streams && f == &e.Files[0] }
+// streamsTo reports whether the operation is a write of a stream to f, which is one of its files.
+func (e *entry) streamsTo(f *File) bool { return e.Streams && f == &e.Files[0] }
 
-// pointerAfter returns the pointer that a write leaves, unless it is pooled.
+// pointerAfter returns the pointer that a write of a stream leaves, unless it is pooled.
 func (e *entry) pointerAfter() filemap.Pointer { return e.Pointer.Without(e.Files[0].Changed) }
 
-// setPointer makes a write store its piece's pointer.
-func (e *entry) setPointer(p filemap.Pointer) {
-	var page [slot.BlockSize]byte
-	owner := slot.Owner{Ino: e.Files[0].New.Ino, Piece: e.Files[0].First}
-	filemap.Set(page[:], owner, p)
-	addr, off := layout.DataAddr(owner.Ino, filemap.Block(owner.Piece)), owner.Piece%filemap.PerPage*filemap.PointerBytes
-	e.replace(addr, wal.Range{Addr: addr, Off: uint32(off), Data: slices.Clone(page[off:][:filemap.PointerBytes])})
+// whenGone returns a channel that release closes.
+func (e *entry) whenGone() <-chan struct{} {
+	if e.gone == nil {
+		e.gone = make(chan struct{})
+	}
+	return e.gone
 }
 
-// replace replaces the record's changes of one block.
-func (e *entry) replace(addr wal.Addr, ranges ...wal.Range) {
-	e.Ranges = append(slices.DeleteFunc(e.Ranges, func(r wal.Range) bool { return r.Addr == addr }), ranges...)
-}
-
-// finish brings the record's changes of inodes up to date.
-func (e *entry) finish() {
-	for i := range e.Files {
-		if f := &e.Files[i]; f.amended {
-			addr := layout.InodeAddr(f.New.Ino)
-			e.replace(addr, layout.DiffRanges(addr, f.Old.Encode(), f.New.Encode())...)
-		}
+// release ends an entry that has left the queue.
+func (e *entry) release() {
+	returnBuffer(e.buffer)
+	if e.gone != nil {
+		close(e.gone)
 	}
 }
 
-func (e *entry) close() {
-	if class := len(*e.buffer) / bufferStep; class > 1 {
-		buffers[class].Put(e.buffer)
+// Buffers of at least two bufferSteps are reused. buffers[n] has those of n steps.
+const bufferStep = 8 << 10
+
+var buffers [wal.RecordBytesMax/bufferStep + 2]sync.Pool
+
+func takeBuffer(size int) *[]byte {
+	if size < bufferStep {
+		return new(make([]byte, size))
 	}
-	if e.sent != nil {
-		close(e.sent)
+	steps := size/bufferStep + 1
+	if buffer, ok := buffers[steps].Get().(*[]byte); ok {
+		return buffer
+	}
+	return new(make([]byte, steps*bufferStep))
+}
+
+func returnBuffer(buffer *[]byte) {
+	if steps := len(*buffer) / bufferStep; steps > 1 {
+		buffers[steps].Put(buffer)
 	}
 }

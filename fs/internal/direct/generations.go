@@ -6,7 +6,9 @@ import (
 	"dfs/wal"
 )
 
-// generations translates between the queue's generations and the log's. A waiting operation has a generation to itself.
+// generations translates between the queue's generations and the log's. An operation needs its generation at Add,
+// before the log has chosen one. So each waiting operation gets a generation to itself, and many of these later map to
+// one of the log. While the queue is empty, both advance in step.
 type generations struct {
 	mu      sync.Mutex
 	durable pair
@@ -16,6 +18,7 @@ type generations struct {
 // pair says that the queue's generations up to own are durable when the log's generation is.
 type pair struct{ own, log wal.Gen }
 
+// lastSent returns the generations of the last operation that has reached the log.
 func (g *generations) lastSent() pair {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -45,17 +48,19 @@ func (g *generations) passed(log wal.Gen) wal.Gen {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if last := g.last(); last.log != log {
-		g.pending = append(g.pending, pair{last.own + log - last.log, log})
+		advance := log - last.log
+		g.pending = append(g.pending, pair{own: last.own + advance, log: log})
 	}
 	return g.last().own
 }
 
-// durableAt returns the newest durable generation, given the log's.
+// durableAt returns the newest durable generation, given the log's. It forgets the pairs before.
 func (g *generations) durableAt(log wal.Gen) wal.Gen {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for len(g.pending) > 0 && g.pending[0].log <= log {
-		g.durable, g.pending = g.pending[0], g.pending[1:]
+		g.durable = g.pending[0]
+		g.pending = g.pending[1:]
 	}
 	return g.durable.own
 }
@@ -64,9 +69,13 @@ func (g *generations) durableAt(log wal.Gen) wal.Gen {
 func (g *generations) inLog(own wal.Gen) wal.Gen {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	p := g.durable
-	for i := 0; p.own < own && i < len(g.pending); i++ {
-		p = g.pending[i]
+	if own <= g.durable.own {
+		return g.durable.log
 	}
-	return p.log
+	for _, p := range g.pending {
+		if own <= p.own {
+			return p.log
+		}
+	}
+	return g.last().log
 }

@@ -1,0 +1,69 @@
+package direct
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"dfs/internal/pool/slot"
+)
+
+// batchesMax is how many batches move at a time. It is small, because batches that start together end in any order.
+const batchesMax = 5
+
+// startBatches hands each batch that is due to the mover. The pieces of a batch share a sync of the pool's disks.
+func (q *Queue) startBatches() {
+	for {
+		batch, due := q.holds.nextBatch(q.window.batchPieces())
+		if !due || q.holds.batches == batchesMax {
+			return
+		}
+		for _, h := range batch {
+			q.holds.advance(h, moving)
+		}
+		q.holds.batches++
+		q.host.Go(func(ctx context.Context) { q.moveBatch(ctx, batch) })
+	}
+}
+
+// nextBatch returns the oldest holds that are ready or urgent, at most size. They are due if they are that many, or if
+// one is urgent.
+func (hs *holds) nextBatch(size int) (batch []*hold, due bool) {
+	hs.order = slices.DeleteFunc(hs.order, func(h *hold) bool { return h.state >= moving })
+	for _, h := range hs.order {
+		if h.state == filling {
+			continue
+		}
+		batch = append(batch, h)
+		if len(batch) == size {
+			return batch, true
+		}
+		if h.state == urgent {
+			due = true
+		}
+	}
+	return batch, due
+}
+
+// moveBatch waits for the mover without q.mu, and then ends the holds, whether or not their writes were rewritten.
+func (q *Queue) moveBatch(ctx context.Context, batch []*hold) {
+	pieces := make([]slot.Owner, len(batch))
+	for i, h := range batch {
+		pieces[i] = h.Owner
+	}
+	err := q.host.Move(ctx, pieces)
+
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.holds.batches--
+	if err != nil {
+		q.giveUp()
+		return
+	}
+	for _, h := range batch {
+		q.holds.advance(h, ended)
+	}
+	newest := batch[len(batch)-1]
+	q.window.resize(q.Bytes(), len(batch), time.Since(newest.lastWrite))
+	q.holdsChanged()
+}

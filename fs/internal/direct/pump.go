@@ -1,0 +1,118 @@
+package direct
+
+import (
+	"context"
+	"time"
+
+	"dfs/wal"
+)
+
+// sealBytes is how much data one record points to. Such records are small, so the log would seal them too late.
+const sealBytes = 8 << 20
+
+// pump hands the entries to the log until none is left. It is the only goroutine that removes entries. When the session
+// ends, it stops waiting for holds.
+func (q *Queue) pump() {
+	for {
+		first, ok := q.peek()
+		if !ok {
+			return
+		}
+		if first.pause > 0 {
+			q.sleep(first.pause)
+			continue
+		}
+		_ = q.log.Admit(q.ctx, first.recordBytes) // Commit reports a final error
+		pooledBytes := q.sendFirst()
+		q.seal(pooledBytes)
+	}
+}
+
+// head describes the first entry.
+type head struct {
+	recordBytes int
+	pause       time.Duration // after which to look again; 0 if the entry may go to the log
+}
+
+// peek describes the first entry. If there is none, the pump must end, and the next Add starts another.
+func (q *Queue) peek() (first head, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.entries) == 0 {
+		q.pumping = false
+		return head{}, false
+	}
+	e := q.entries[0]
+	if e.held() {
+		first.pause = q.checkFirstHold(e.hold, time.Now())
+	}
+	first.recordBytes = e.Bytes()
+	return first, true
+}
+
+func (q *Queue) sleep(atMost time.Duration) {
+	select {
+	case <-q.wake:
+	case <-time.After(atMost):
+	case <-q.ctx.Done():
+	}
+}
+
+// sendFirst commits the first entry and removes it. It returns the entry's size if its data has gone to the pool.
+// After the log's final error it only removes the entry.
+func (q *Queue) sendFirst() (pooledBytes int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	e := q.entries[0]
+	if q.err == nil {
+		q.commit(e)
+	}
+	q.entries[0] = nil
+	q.entries = q.entries[1:]
+	q.holds.lastSent = time.Now()
+	queued := q.bytes.Add(-e.bytes)
+	q.window.leave(queued, e.bytes)
+	e.release()
+
+	if e.pooled {
+		q.stats.Pooled++
+		return e.bytes
+	}
+	if e.hold != nil {
+		q.stats.Logged++
+	}
+	return 0
+}
+
+func (q *Queue) commit(e *entry) {
+	e.encodeInodes()
+	gen, err := q.log.Commit(&e.Op)
+	if err != nil {
+		q.err = err
+		q.bypass(q.entries)
+		return
+	}
+	q.gens.sent(pair{own: e.gen, log: gen})
+	e.Sent(gen, &e.Op, e.pooled)
+}
+
+// seals counts the data that has skipped the log since the pump last started a flush.
+type seals struct {
+	bytes    int64
+	flushing wal.Gen // the log's generation of that flush
+}
+
+// seal starts a flush after each sealBytes, and first waits for the flush before. That bounds the data that is not
+// durable.
+func (q *Queue) seal(pooledBytes int64) {
+	q.seals.bytes += pooledBytes
+	if q.seals.bytes < sealBytes {
+		return
+	}
+	if q.seals.flushing != 0 {
+		_ = q.log.Flush(q.ctx, q.seals.flushing) // Commit reports a final error
+	}
+	gen := q.LastSent()
+	q.seals = seals{flushing: gen}
+	q.host.Go(func(ctx context.Context) { _ = q.log.Flush(ctx, gen) })
+}
