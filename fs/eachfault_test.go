@@ -313,8 +313,8 @@ func (m *mount) checkIdle(other *mount) {
 	ss := m.cur.Load()
 	sp, err := m.store.Space(ctx)
 	m.must(err)
-	if int64(sp.ReservedBlocks) != ss.blocks.Stock() {
-		m.t.Errorf("%d blocks are reserved, the session knows of %d", sp.ReservedBlocks, ss.blocks.Stock())
+	if int64(sp.ReservedBlocks) != ss.space.Blocks.Stock() {
+		m.t.Errorf("%d blocks are reserved, the session knows of %d", sp.ReservedBlocks, ss.space.Blocks.Stock())
 	}
 	ss.cache.CheckInvariants()
 	if pinned := ss.cache.Pinned(); len(pinned) > 0 {

@@ -14,7 +14,6 @@ const hintedReadMax = 8
 type handOverHints struct {
 	inBlocks atomic.Bool   // when the inode was last read, its data was in blocks and not inline
 	tail     atomic.Uint64 // the offset at which the last write ended
-	runStart atomic.Uint64 // the offset at which the unsynced, consecutive writes up to tail began
 	lastRead atomic.Uint64 // the first block << 8 | the number of blocks
 
 	wrote        atomic.Bool   // the inode has changed during this hold of the lock

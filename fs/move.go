@@ -30,40 +30,43 @@ func (s *Server) MovePieces(ctx context.Context, pieces []slot.Owner, rewrite bo
 	return s.do(ctx, func(ss *session) error { return ss.mover.Move(ctx, pieces, rewrite) })
 }
 
-// moverHost connects package mover to a session.
-type moverHost struct{ spaceSource }
+// moverHost implements mover.Host.
+type moverHost struct{ ss *session }
 
-func (h moverHost) Open(ino uint64) mover.File { return movingFile{h.ss, h.ss.node(ino)} }
+var _ mover.Host = moverHost{}
 
 func (h moverHost) Flush(ctx context.Context) error { return h.ss.drain(ctx, 0) }
+func (h moverHost) Go(f func(context.Context))      { h.ss.spawn(f) }
 
 func (h moverHost) StoreSpace(ctx context.Context) (blockstore.Space, error) {
 	return h.ss.be.Store.Space(ctx)
 }
 
-func (h moverHost) Commit(events table.Events) error {
-	t := h.ss.newTx()
+// movingFiles implements mover.Files: the steps of a move that need a file's lock or a transaction.
+type movingFiles struct{ ss *session }
+
+var _ mover.Files = movingFiles{}
+
+func (f movingFiles) Retain(ino uint64) (release func()) {
+	n := f.ss.node(ino)
+	return func() { f.ss.put(n) }
+}
+
+func (f movingFiles) Commit(events table.Events) error {
+	t := f.ss.newTx()
 	defer t.done()
 	t.op.Sections.Append(wal.SectionPool, events)
 	_, err := t.hand(0, 0)
 	return err
 }
 
-// movingFile implements mover.File.
-type movingFile struct {
-	ss *session
-	n  *node
-}
-
-func (f movingFile) Close() { f.ss.put(f.n) }
-
 // ifMovable calls step with the file locked, unless the file is gone or must stay as it is.
-func (f movingFile) ifMovable(ctx context.Context, u use, step func(in *layout.Inode) error) error {
-	err := f.ss.withInode(ctx, u, func(_ *node, in *layout.Inode) error {
+func (f movingFiles) ifMovable(ctx context.Context, u use, step func(n *node, in *layout.Inode) error) error {
+	err := f.ss.withInode(ctx, u, func(n *node, in *layout.Inode) error {
 		if !in.Movable() {
 			return nil
 		}
-		return step(in)
+		return step(n, in)
 	})
 	if errors.Is(err, errors.KindStale) {
 		return nil
@@ -71,48 +74,83 @@ func (f movingFile) ifMovable(ctx context.Context, u use, step func(in *layout.I
 	return err
 }
 
-func (f movingFile) Copy(ctx context.Context, piece uint64, rewrite bool) (move *contents.Move, err error) {
+func (f movingFiles) Copy(ctx context.Context, piece slot.Owner, rewrite bool) (move *contents.Move, err error) {
 	ctx, cancel := context.WithTimeout(ctx, revokePatience) // writers wait behind a read of a damaged block
 	defer cancel()
-	err = f.ifMovable(ctx, shared(f.n.ino), func(in *layout.Inode) (err error) {
-		move, err = f.n.data.BeginMove(ctx, in, piece, rewrite)
+	err = f.ifMovable(ctx, shared(piece.Ino), func(n *node, in *layout.Inode) (err error) {
+		move, err = n.data.BeginMove(ctx, in, piece.Piece, rewrite)
 		return err
 	})
+	if move == nil {
+		return nil, err
+	}
 	complete := false
-	if move != nil && err == nil {
+	if err == nil {
 		complete, err = move.ReadPooled(ctx)
 	}
-	if move != nil && !complete {
+	if !complete {
 		move.Close()
 		return nil, err
 	}
-	return move, err
+	return move, nil
 }
 
 // Adopt does not wait for room in the log, because the queue may be waiting for it. The pool's speed bounds its records.
-func (f movingFile) Adopt(ctx context.Context, moves []*contents.Move, run grants.Run) error {
-	return f.ifMovable(ctx, exclusive(f.n.ino), func(in *layout.Inode) error {
-		f.n.limitMemory(f.ss.be.Log.Durable())
+func (f movingFiles) Adopt(ctx context.Context, moves []*contents.Move, run grants.Run) error {
+	return f.ifMovable(ctx, exclusive(moves[0].Ino), func(n *node, in *layout.Inode) error {
+		n.limitMemory(f.ss.be.Log.Durable())
 		var logged []*contents.Move
 		for _, m := range moves {
 			current, err := m.Current(ctx, in)
-			adopted := false
-			if current {
-				adopted, err = f.adoptInQueue(ctx, m, run)
-			}
 			if err != nil {
 				return err
 			}
-			if current && !adopted {
+			if !current {
+				continue
+			}
+			adopted, err := f.adoptInQueue(ctx, n, m, run)
+			if err != nil {
+				return err
+			}
+			if !adopted {
 				logged = append(logged, m)
 			}
 		}
-		return f.adoptLogged(ctx, logged, run)
+		return f.adoptLogged(ctx, n, logged, run)
 	})
 }
 
-// adoptLogged commits the current moves whose data has passed through the log.
-func (f movingFile) adoptLogged(ctx context.Context, moves []*contents.Move, run grants.Run) error {
+// adoptInQueue lets waiting writes adopt the slot of a current move, and reports whether they did. Its tx is never
+// committed. It only gives the caches the state in which the rewritten queue ends.
+func (f movingFiles) adoptInQueue(ctx context.Context, n *node, m *contents.Move, run grants.Run) (bool, error) {
+	ss := f.ss
+	if ss.queue.Bytes() == 0 {
+		return false, nil
+	}
+	t := ss.newTx()
+	defer t.done()
+	t.adopts = &run
+	t.gen = wal.Gen(n.lastGen.Load())
+	in := t.edit(n)
+	if err := t.blocks.Edit(ctx, &n.data, in).Adopt(m); err != nil {
+		return false, err
+	}
+	pageAbsent := in.MapPages > n.in.Load().MapPages
+
+	ss.commitMu.Lock() // the record that ends the grant then comes behind the rewritten writes
+	defer ss.commitMu.Unlock()
+	if err := run.Err(); err != nil {
+		return false, err
+	}
+	if !ss.queue.Rewrite(m.Info, pageAbsent) {
+		return false, nil
+	}
+	t.swap()
+	return true, nil
+}
+
+// adoptLogged commits the current moves whose data passes through the log.
+func (f movingFiles) adoptLogged(ctx context.Context, n *node, moves []*contents.Move, run grants.Run) error {
 	if len(moves) == 0 {
 		return nil
 	}
@@ -120,7 +158,7 @@ func (f movingFile) adoptLogged(ctx context.Context, moves []*contents.Move, run
 	defer t.done()
 	t.adopts = &run
 	for _, m := range moves {
-		if err := t.blocks.Edit(ctx, &f.n.data, t.edit(f.n)).Adopt(m); err != nil {
+		if err := t.blocks.Edit(ctx, &n.data, t.edit(n)).Adopt(m); err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"dfs/fs/internal/contents"
+	"dfs/fs/internal/direct"
 	"dfs/fs/internal/locality"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
@@ -39,6 +40,7 @@ type node struct {
 	kernel pagecoherence.File
 
 	hints handOverHints
+	run   direct.Run // guarded by lk
 
 	atimeTried atomic.Int64 // unix seconds of the last relatime attempt
 

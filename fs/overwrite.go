@@ -14,7 +14,7 @@ import (
 func (t *tx) admitOverwrites(ctx context.Context, delta int64) error {
 	ss := t.ss
 	t.overwrite = space.Overwrite{Blocks: t.op.BlocksWritten() - max(0, delta), Beyond: t.beyondCapacity(delta)}
-	if ss.overwrites.TryTake(t.overwrite) {
+	if ss.space.Overwrites.TryTake(t.overwrite) {
 		return nil
 	}
 	if t.optional {
@@ -22,7 +22,7 @@ func (t *tx) admitOverwrites(ctx context.Context, delta int64) error {
 	}
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
-	return ss.waited(ctx, ss.overwrites.Take(bctx, t.overwrite), "waiting for room to overwrite blocks")
+	return ss.waited(ctx, ss.space.Overwrites.Take(bctx, t.overwrite), "waiting for room to overwrite blocks")
 }
 
 // beyondCapacity returns the operation's part of the allowance for work that makes room.

@@ -33,12 +33,11 @@ type session struct {
 
 	cache  *blockcache.Cache
 	nodes  nodeTable
-	blocks *space.Blocks
+	space  space.Stocks
 	inodes *space.Inodes
 	orph   orphans
 	wanted wanted
 
-	overwrites *space.Overwrites
 	pool       pool.Client // nil without Options.Pool
 	mover      *mover.Mover
 	queue      *direct.Queue // is be.Log
@@ -61,21 +60,23 @@ func newSession(s *Server, be Backend) *session {
 	ss := &session{s: s, be: adaptBackend(be)}
 	ss.ctx, ss.end = context.WithCancelCause(context.Background())
 	source := spaceSource{ss}
-	ss.queue = direct.New(ss.ctx, be.Log, directHost{source}, int64(s.opts.CacheBlocks)*blockSize)
-	ss.be.Log = ss.queue
-	ss.cache = blockcache.New(s.opts.CacheBlocks, ss.queue.Durable)
-	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
-	ss.blocks = space.NewBlocks(source, s.opts.ReserveBatch, ss.ctx.Done())
-	ss.overwrites = space.NewOverwrites(source)
+	ss.space.Blocks = space.NewBlocks(source, s.opts.ReserveBatch, ss.ctx.Done())
+	ss.space.Overwrites = space.NewOverwrites(source)
 	ss.inodes = space.NewInodes(source, s.opts.InodeBatch, s.log)
 	if s.opts.Pool != nil {
 		ss.pool = s.opts.Pool(be.Clerk.Session())
 	}
+	ss.mover = mover.New(movingFiles{ss}, moverHost{ss}, ss.pool, s.log)
+	ss.queue = direct.New(ss.ctx, direct.Options{
+		Log: be.Log, Mover: ss.mover, Space: ss.space, Go: ss.spawn, CacheBytes: int64(s.opts.CacheBlocks) * blockSize,
+	})
+	ss.be.Log = ss.queue
+	ss.cache = blockcache.New(s.opts.CacheBlocks, ss.queue.Durable)
+	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
 	if s.opts.Quotas != nil {
 		ss.quotas = s.opts.Quotas(be.Clerk.Session())
 	}
 	ss.allowances = allowance.New(ss.quotas, ss.be.Log, &ss.commitMu)
-	ss.mover = mover.New(moverHost{source}, ss.pool, s.log)
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}
 	ss.reaper.ss = ss
 	ss.sweeper.ss = ss

@@ -51,13 +51,13 @@ func (s spaceSource) TakeInodes(ctx context.Context, n uint64) (blockstore.Inode
 // ReturnReservation gives back the unused reserved blocks and allowances. The clerk calls it for a recall.
 func (s *Server) ReturnReservation(ctx context.Context) error {
 	return s.do(ctx, func(ss *session) error {
-		ss.blocks.NoteScarce()
+		ss.space.Blocks.NoteScarce()
 		return cmp.Or(ss.unreserve(ctx), ss.releaseAllowances())
 	})
 }
 
 func (ss *session) unreserve(ctx context.Context) error {
-	if unused := ss.blocks.TakeAll(); unused > 0 {
+	if unused := ss.space.Blocks.TakeAll(); unused > 0 {
 		return ss.be.Store.Unreserve(ctx, uint64(unused))
 	}
 	return nil
@@ -66,12 +66,12 @@ func (ss *session) unreserve(ctx context.Context) error {
 // reserve takes n blocks for a commit. KindNoSpace. A full store does not refuse the few blocks that are needed to
 // remove anything from it: an orphan page, or the session of a thin client. Nor does it refuse a first write.
 func (ss *session) reserve(ctx context.Context, n int64, needed bool) error {
-	if ss.blocks.TryTake(n) {
+	if ss.space.Blocks.TryTake(n) {
 		return nil
 	}
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
-	err := ss.blocks.Take(bctx, n)
+	err := ss.space.Blocks.Take(bctx, n)
 	if !needed || !errors.Is(err, errors.KindNoSpace) {
 		return ss.waited(ctx, err, "reserving space")
 	}
@@ -79,7 +79,7 @@ func (ss *session) reserve(ctx context.Context, n int64, needed bool) error {
 	defer cancel()
 	for got := int64(0); got < n; got += blockstore.ReserveBeyondMax {
 		if err := ss.be.Store.ReserveBeyond(bctx, uint64(min(n-got, blockstore.ReserveBeyondMax))); err != nil {
-			ss.blocks.Return(got)
+			ss.space.Blocks.Return(got)
 			return ss.waited(ctx, err, "reserving space beyond the capacity")
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"dfs/fs/internal/allowance"
 	"dfs/fs/internal/contents"
+	"dfs/fs/internal/direct"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
@@ -37,7 +38,7 @@ type tx struct {
 	overwrite  space.Overwrite // what admitOverwrites took
 	optional   bool            // the operation fails rather than waits for room
 	adopts     *grants.Run     // the slots of a move, which changes nothing that programs see
-	stream     stream
+	stream     direct.Write
 	bill       allowance.Bill
 }
 
@@ -157,7 +158,7 @@ func (t *tx) commit(ctx context.Context) error {
 		return err
 	}
 	if err := t.admitOverwrites(ctx, delta); err != nil {
-		ss.blocks.Return(taken)
+		ss.space.Blocks.Return(taken)
 		return err
 	}
 	missing, err := t.handWithinQuota(ctx, delta, taken)
@@ -169,8 +170,8 @@ func (t *tx) commit(ctx context.Context) error {
 		}
 	}
 	if err != nil {
-		ss.blocks.Return(taken)
-		ss.overwrites.Return(t.overwrite)
+		ss.space.Blocks.Return(taken)
+		ss.space.Overwrites.Return(t.overwrite)
 		return err
 	}
 	t.swap()

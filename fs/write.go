@@ -305,7 +305,7 @@ func resumedAppend(ctx context.Context, size uint64, length int) (uint64, error)
 // writeSteps writes data at off, behind the resumed bytes of an append. With an error it tells how many bytes were committed before.
 func (ss *session) writeSteps(ctx context.Context, n *node, data []byte, off, resumed uint64, w writing,
 	movable mover.Write) (written uint64, err error) {
-	streams := ss.streams(n, movable)
+	streams := n.streams(ss.queue, movable)
 	if movable.Ino != 0 && !streams {
 		if !movable.Streams() {
 			if movable.Stored, err = n.data.Stored(ctx, off/slot.PieceBytes); err != nil {

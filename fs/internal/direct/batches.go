@@ -22,7 +22,7 @@ func (q *Queue) startBatches() {
 			q.holds.advance(h, moving)
 		}
 		q.holds.batches++
-		q.host.Go(func(ctx context.Context) { q.moveBatch(ctx, batch) })
+		q.spawn(func(ctx context.Context) { q.moveBatch(ctx, batch) })
 	}
 }
 
@@ -51,7 +51,7 @@ func (q *Queue) moveBatch(ctx context.Context, batch []*hold) {
 	for i, h := range batch {
 		pieces[i] = h.Owner
 	}
-	err := q.host.Move(ctx, pieces)
+	err := q.mover.MoveHeld(ctx, pieces)
 
 	q.mu.Lock()
 	defer q.mu.Unlock()

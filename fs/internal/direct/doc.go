@@ -23,8 +23,9 @@
 //
 // The steps are:
 //
-//  1. The file server waits in Admit until the window has room. It locks the file, builds the operation, calls Add,
-//     and updates its caches. write(2) returns, and readers see the data in the cache.
+//  1. The file server waits in Admit until the window has room. It locks the file, and asks Streams whether the write
+//     belongs to a stream. It builds one operation for each piece, calls Add, and updates its caches. write(2)
+//     returns, and readers see the data in the cache.
 //  2. Add gives the write the hold of its piece (holds.go). When the piece is complete, or somebody waits for it, or
 //     its writer has stopped, it joins a batch for the mover (batches.go).
 //  3. The mover copies each piece's current blocks, and puts them into a new slot. The file is not locked during the Put.
@@ -33,6 +34,9 @@
 //  5. The holds of the batch end, and the pump commits the operations at the head of the queue (pump.go).
 //  6. The space of each operation is settled for the record as it was committed. A write that still carries its data is
 //     reported to the mover, which later takes the piece from the store.
+//
+// The queue calls the mover and the stocks of space, and not the file server. The mover calls the file server for steps
+// 3 and 4, through mover.Files.
 //
 // If a piece changes during its Put, nobody adopts that slot. The holds end all the same, so those writes go to the log
 // with their data, unless a later move finds them still in the queue.

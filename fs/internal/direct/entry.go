@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"dfs/fs/internal/contents"
+	"dfs/fs/internal/mover"
+	"dfs/fs/internal/space"
 	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
 	"dfs/wal"
@@ -14,18 +16,18 @@ import (
 type Operation struct {
 	wal.Op
 	Write
-	Files []File // every regular file whose inode changes
-	// Sent is called in log order, under the queue's mutex, with the log's generation and the operation as it was
-	// committed. pooled says that the write went to the pool.
-	Sent func(gen wal.Gen, op *wal.Op, pooled bool)
+	Files []File      // every regular file whose inode changes
+	Taken space.Taken // the queue settles it when the operation reaches the log
+
+	fromCommit bool // it has no Taken
 }
 
 // Write describes a write of a stream to one piece of the operation's first File. It is zero for other operations.
 // If the write frees a map page, it must reserve space as if it did not, because Rewrite may keep the page.
 type Write struct {
-	Streams   bool
-	EndsPiece bool
-	Pointer   filemap.Pointer // the piece's, before the write
+	Streams bool
+	Movable mover.Write     // the operation's part of the write
+	Pointer filemap.Pointer // the piece's, before the write
 }
 
 // File is what an operation does to one file.

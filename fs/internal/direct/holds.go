@@ -45,13 +45,7 @@ type holds struct {
 	failed   time.Time            // when the pool failed; zero again from the next held write on
 }
 
-// Accepts reports whether the writes of a stream are held now.
-func (q *Queue) Accepts() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.holds.accepts()
-}
-
+// accepts reports whether the writes of a stream are held now.
 func (hs *holds) accepts() bool {
 	if hs.failed.IsZero() {
 		return true
@@ -88,7 +82,7 @@ func (q *Queue) hold(e *entry) {
 	q.window.shrunk = 0
 	f := &e.Files[0]
 	e.hold = q.holds.join(slot.Owner{Ino: f.New.Ino, Piece: f.First}, time.Now())
-	if e.EndsPiece {
+	if endsPiece := e.Movable.End%slot.PieceBytes == 0; endsPiece {
 		q.holds.advance(e.hold, ready)
 		q.startBatches()
 	}

@@ -93,7 +93,12 @@ func (q *Queue) commit(e *entry) {
 		return
 	}
 	q.gens.sent(pair{own: e.gen, log: gen})
-	e.Sent(gen, &e.Op, e.pooled)
+	if !e.fromCommit {
+		q.space.Committed(gen, &e.Op, e.Taken)
+	}
+	if e.Movable.Ino != 0 && !e.pooled {
+		q.mover.Wrote(e.Movable)
+	}
 }
 
 // seals counts the data that has skipped the log since the pump last started a flush.
@@ -114,5 +119,5 @@ func (q *Queue) seal(pooledBytes int64) {
 	}
 	gen := q.LastSent()
 	q.seals = seals{flushing: gen}
-	q.host.Go(func(ctx context.Context) { _ = q.log.Flush(ctx, gen) })
+	q.spawn(func(ctx context.Context) { _ = q.log.Flush(ctx, gen) })
 }

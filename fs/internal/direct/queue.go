@@ -5,18 +5,44 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"dfs/fs/internal/mover"
+	"dfs/fs/internal/space"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
 
-// Host is what a Queue needs of its session.
-type Host interface {
-	// Move moves pieces to the pool, and calls Rewrite for them.
-	Move(ctx context.Context, pieces []slot.Owner) error
+// Mover is what a Queue needs of mover.Mover.
+type Mover interface {
+	// Writable reports whether the pool takes writes.
+	Writable() bool
+	// MoveHeld moves pieces to the pool, which leads to a Rewrite for each that has not changed meanwhile.
+	MoveHeld(ctx context.Context, pieces []slot.Owner) error
+	// Wrote notes a write whose data has gone to the log. It does not wait, or call the Queue.
+	Wrote(w mover.Write)
+}
+
+// Space is what a Queue needs of space.Stocks.
+type Space interface {
+	// Committed settles an operation in a generation of the log behind the queue. It does not wait, or call the Queue.
+	Committed(gen wal.Gen, op *wal.Op, taken space.Taken)
+}
+
+var (
+	_ Mover = (*mover.Mover)(nil)
+	_ Space = space.Stocks{}
+)
+
+// Options are the parts of the session with which a Queue works.
+type Options struct {
+	Log   wal.Log
+	Mover Mover
+	Space Space
 	// Go runs f in the background. It may drop f when the session is ending.
-	Go(f func(ctx context.Context))
+	Go func(f func(ctx context.Context))
+	// CacheBytes is the size of the cache in which the waiting blocks stay.
+	CacheBytes int64
 }
 
 // Queue is a wal.Log with generations of its own. It is safe for concurrent use. An empty Queue has no goroutine, and
@@ -24,7 +50,9 @@ type Host interface {
 type Queue struct {
 	ctx   context.Context // ends with the session
 	log   wal.Log
-	host  Host
+	mover Mover
+	space Space
+	spawn func(f func(ctx context.Context))
 	gens  generations
 	wake  chan struct{} // makes the pump look at the first entry again
 	bytes atomic.Int64  // of the entries; changes under mu
@@ -41,19 +69,21 @@ type Queue struct {
 
 var _ wal.Log = (*Queue)(nil)
 
-// New returns an empty Queue before log. The waiting blocks stay in a cache of cacheBytes.
-func New(ctx context.Context, log wal.Log, host Host, cacheBytes int64) *Queue {
+// New returns an empty Queue. ctx ends with the session.
+func New(ctx context.Context, opts Options) *Queue {
 	return &Queue{
 		ctx:    ctx,
-		log:    log,
-		host:   host,
+		log:    opts.Log,
+		mover:  opts.Mover,
+		space:  opts.Space,
+		spawn:  opts.Go,
 		wake:   make(chan struct{}, 1),
 		holds:  holds{open: map[slot.Owner]*hold{}},
-		window: newWindow(cacheBytes),
+		window: newWindow(opts.CacheBytes),
 	}
 }
 
-// Bytes returns the size of the waiting operations. It is 0 exactly if Operation.Sent has returned for all of them.
+// Bytes returns the size of the waiting operations. It is 0 exactly if the space of all of them is settled.
 func (q *Queue) Bytes() int64 { return q.bytes.Load() }
 
 // Stats describes a Queue.
@@ -119,11 +149,12 @@ func await(ctx context.Context, done <-chan struct{}) error {
 }
 
 // Commit implements wal.Log. Unless the queue is empty, an operation that changes an inode must use Add instead.
+// Commit settles no space.
 func (q *Queue) Commit(op *wal.Op) (wal.Gen, error) {
 	q.mu.Lock()
 	if len(q.entries) > 0 || q.err != nil {
 		q.mu.Unlock()
-		return q.Add(Operation{Op: *op, Sent: func(wal.Gen, *wal.Op, bool) {}})
+		return q.Add(Operation{Op: *op, fromCommit: true})
 	}
 	defer q.mu.Unlock()
 	gen, err := q.log.Commit(op)

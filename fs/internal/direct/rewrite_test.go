@@ -14,6 +14,8 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/contents"
+	"dfs/fs/internal/mover"
+	"dfs/fs/internal/space"
 	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
@@ -53,7 +55,7 @@ func TestEveryPrefixIsAStateThatProgramsSaw(t *testing.T) {
 	t.Logf("%d calls of Rewrite have changed the queue", rewrites)
 }
 
-// TestWorkedExample is the example of the package comment.
+// TestWorkedExample is the example of the package comment, followed by a write that no move takes.
 func TestWorkedExample(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSession(t, 1)
@@ -76,6 +78,11 @@ func TestWorkedExample(t *testing.T) {
 				t.Errorf("after operation %d the mask is %b and the inode %+v, want %+v", i+1, p.Mask, in, want)
 			}
 		}
+		s.write(f, piece*slot.PieceBytes, 1, true)
+		s.send(1)
+		if len(s.books.wrote) != 1 {
+			t.Errorf("the mover has heard of %+v, but only the last write has gone to the log with its data", s.books.wrote)
+		}
 	})
 }
 
@@ -86,6 +93,7 @@ type session struct {
 	cache    *blockcache.Cache
 	queue    *Queue
 	log      *steppedLog
+	books    books
 	files    []*file
 	waiting  []outcome // of the operations in the queue
 	rewrites int
@@ -124,15 +132,20 @@ func (l *steppedLog) Commit(op *wal.Op) (wal.Gen, error) {
 	return l.gen, nil
 }
 
-// idleHost starts no move, so that the test chooses the moment of each.
-type idleHost struct{}
+// books is the queue's Mover and Space. It notes what it is told.
+type books struct {
+	Mover
+	wrote     []mover.Write
+	allocated int64
+}
 
-func (idleHost) Move(context.Context, []slot.Owner) error { return nil }
-func (idleHost) Go(func(context.Context))                 {}
+func (b *books) Wrote(w mover.Write)                            { b.wrote = append(b.wrote, w) }
+func (b *books) Committed(_ wal.Gen, op *wal.Op, _ space.Taken) { b.allocated += op.AllocDelta }
 
 func newSession(t *testing.T, seed int64) *session {
 	s := &session{disk: newDisk(t), rand: rand.New(rand.NewSource(seed)), log: &steppedLog{admit: make(chan struct{})}}
-	s.queue = New(t.Context(), s.log, idleHost{}, 0)
+	startNoMove := func(func(context.Context)) {} // the test chooses the moment of each
+	s.queue = New(t.Context(), Options{Log: s.log, Mover: &s.books, Space: &s.books, Go: startNoMove})
 	s.cache = blockcache.New(1024, s.queue.Durable)
 	t.Cleanup(s.cache.Close)
 	for _, ino := range inodes {
@@ -203,7 +216,7 @@ func (s *session) write(f *file, at uint64, size int, streams bool) {
 	if streams {
 		p, err := f.data.Pointer(s.t.Context(), at/slot.PieceBytes)
 		s.must(err)
-		w = Write{Streams: true, Pointer: p}
+		w = Write{Streams: true, Movable: mover.Write{Ino: f.in.Ino, Off: at, End: at + uint64(size)}, Pointer: p}
 	}
 	s.commit(f, w, func(e contents.Edit, _ *layout.Inode) error { return e.Write(data, at, false) })
 }
@@ -252,7 +265,6 @@ func (s *session) commit(f *file, w Write, change func(contents.Edit, *layout.In
 	in.Change++
 	s.must(change(changes.Edit(s.t.Context(), &f.data, &in), &in))
 	op := Operation{Write: w, Files: []File{{Effect: changes.Effect(&f.data), Old: f.in, New: in}}}
-	op.Sent = func(wal.Gen, *wal.Op, bool) {}
 	changes.Assemble(&op.Op)
 	op.Ranges = append(op.Ranges, layout.DiffRanges(layout.InodeAddr(in.Ino), f.in.Encode(), in.Encode())...)
 	op.AllocDelta = contents.StoreDelta(&f.in, &in)
@@ -314,6 +326,9 @@ func (s *session) send(count int) {
 			s.t.Fatalf("the record allocates %d blocks, but has reserved %d", record.AllocDelta, want.reserved)
 		}
 		s.apply(record)
+		if used := int64(len(s.blocks) - len(inodes)); s.books.allocated != used {
+			s.t.Fatalf("%d blocks are settled, but %d are in use", s.books.allocated, used)
+		}
 		s.checkTable()
 		s.checkFile(&want)
 	}

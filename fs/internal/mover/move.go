@@ -7,7 +7,8 @@
 //  1. Copy all of the piece's current blocks, under the shared lock.
 //  2. Put the copy into a granted slot.
 //  3. Under the exclusive lock, if the copy is current and the grant still exists, commit one operation that points to
-//     the slot and trims the store's blocks.
+//     the slot and trims the store's blocks. If the piece's writes still wait before the log, rewrite those instead
+//     (package direct).
 //
 // A move that fails changes nothing. The queue is only a hint, because the leader's mover finds every piece that a
 // session forgets. An idle Mover has no goroutine and no grant.
@@ -26,6 +27,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
 )
 
 const (
@@ -35,13 +37,18 @@ const (
 	putWait = 30 * time.Second
 )
 
-// File is an inode that its session keeps in memory until Close. Its methods take the locks that they need.
-type File interface {
+// Files is the one interface through which a move, and so a bulk write, calls the file server. It is safe for
+// concurrent use. Each method takes the locks that it needs.
+type Files interface {
+	// Retain keeps an inode in memory from before step 1 until after step 3. It takes no lock of the inode.
+	Retain(ino uint64) (release func())
 	// Copy is step 1. It returns nil if there is nothing to move.
-	Copy(ctx context.Context, piece uint64, rewrite bool) (*contents.Move, error)
-	// Adopt is step 3. It skips the copies that are not current.
+	Copy(ctx context.Context, piece slot.Owner, rewrite bool) (*contents.Move, error)
+	// Adopt is step 3 for moves of one file. It skips the copies that are not current. The result is not durable yet.
+	// It returns grants.ErrEnded if the run's grant has ended.
 	Adopt(ctx context.Context, moves []*contents.Move, run grants.Run) error
-	Close()
+	// Commit adds the end of grants to the log. It does not wait.
+	Commit(events table.Events) error
 }
 
 // poolError is a failure of the pool, which would stop the moves of other files too.
@@ -96,15 +103,17 @@ var errNoPool = errors.New(errors.KindNotSupported, "this cluster has no pool: r
 func (m *Mover) moveBatch(ctx context.Context, pieces []slot.Owner, rewrite bool) (failure error) {
 	m.moving.Add(1)
 	defer m.moving.Add(-1)
-	files := map[uint64]File{}
+	retained := map[uint64]bool{}
 	var moves []*contents.Move
 	for _, o := range pieces {
-		if files[o.Ino] == nil {
-			files[o.Ino] = m.host.Open(o.Ino)
-			defer files[o.Ino].Close()
+		if !retained[o.Ino] {
+			retained[o.Ino] = true
+			release := m.files.Retain(o.Ino)
+			defer release()
 		}
-		move, err := files[o.Ino].Copy(ctx, o.Piece, rewrite)
-		if failure = cmp.Or(failure, err); move != nil {
+		move, err := m.files.Copy(ctx, o, rewrite)
+		failure = cmp.Or(failure, err)
+		if move != nil {
 			defer move.Close()
 			moves = append(moves, move)
 		}
@@ -115,11 +124,13 @@ func (m *Mover) moveBatch(ctx context.Context, pieces []slot.Owner, rewrite bool
 		if err != nil {
 			return poolError{err}
 		}
-		err = adopt(ctx, files, moves[:run.Count], run)
-		if run.Release(); err == grants.ErrEnded {
+		err = m.adopt(ctx, moves[:run.Count], run)
+		run.Release()
+		if err == grants.ErrEnded {
 			return poolError{err}
 		}
-		failure, moves = cmp.Or(failure, err), moves[run.Count:]
+		failure = cmp.Or(failure, err)
+		moves = moves[run.Count:]
 		m.moved.Add(uint64(run.Count))
 	}
 	return failure
@@ -144,14 +155,16 @@ func (m *Mover) put(ctx context.Context, moves []*contents.Move) (grants.Run, er
 	return run, err
 }
 
-// adopt commits one operation for each file. The moves are sorted.
-func adopt(ctx context.Context, files map[uint64]File, moves []*contents.Move, run grants.Run) (failure error) {
+// adopt is step 3, with one call for each file. The moves are sorted.
+func (m *Mover) adopt(ctx context.Context, moves []*contents.Move, run grants.Run) (failure error) {
 	for len(moves) > 0 {
 		n := 1
 		for n < len(moves) && moves[n].Ino == moves[0].Ino {
 			n++
 		}
-		failure, moves = cmp.Or(failure, files[moves[0].Ino].Adopt(ctx, moves[:n], run)), moves[n:]
+		err := m.files.Adopt(ctx, moves[:n], run)
+		failure = cmp.Or(failure, err)
+		moves = moves[n:]
 	}
 	return failure
 }

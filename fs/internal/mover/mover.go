@@ -14,7 +14,6 @@ import (
 	"dfs/internal/pool"
 	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
 )
 
 const (
@@ -28,11 +27,8 @@ const (
 	stallAfter = 3 * time.Second
 )
 
-// Host is what a Mover needs of its session.
+// Host is what a Mover needs of its session to measure the room, and to work in the background.
 type Host interface {
-	Open(ino uint64) File
-	// Commit adds events to the log. It does not wait.
-	Commit(events table.Events) error
 	// Flush makes all committed operations durable.
 	Flush(ctx context.Context) error
 	StoreSpace(ctx context.Context) (blockstore.Space, error)
@@ -42,6 +38,7 @@ type Host interface {
 
 // Mover is the mover of one session. It is safe for concurrent use.
 type Mover struct {
+	files  Files
 	host   Host
 	log    *slog.Logger
 	grants *grants.Stock
@@ -61,8 +58,9 @@ type Mover struct {
 }
 
 // New returns an idle Mover. client is nil for a session that cannot reach a pool.
-func New(host Host, client pool.Client, log *slog.Logger) *Mover {
-	m := &Mover{host: host, log: log, grants: grants.New(client, host.Commit), batchEnd: make(chan struct{})}
+func New(files Files, host Host, client pool.Client, log *slog.Logger) *Mover {
+	m := &Mover{files: files, host: host, log: log, batchEnd: make(chan struct{})}
+	m.grants = grants.New(client, files.Commit)
 	m.gauge.client = client
 	m.queue.reset()
 	return m

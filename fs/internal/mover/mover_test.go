@@ -18,13 +18,12 @@ import (
 
 // slowHost has an empty store, and takes perPiece to find that a piece need not move.
 type slowHost struct {
-	File
+	Files
 	ctx      context.Context
 	perPiece time.Duration
 }
 
-func (h slowHost) Open(uint64) File           { return h }
-func (slowHost) Close()                       {}
+func (slowHost) Retain(uint64) func()         { return func() {} }
 func (slowHost) Commit(table.Events) error    { return nil }
 func (slowHost) Flush(context.Context) error  { return nil }
 func (h slowHost) Go(f func(context.Context)) { go f(h.ctx) }
@@ -33,7 +32,7 @@ func (slowHost) StoreSpace(context.Context) (blockstore.Space, error) {
 	return blockstore.Space{CapacityBlocks: 1 << 30}, nil
 }
 
-func (h slowHost) Copy(ctx context.Context, _ uint64, _ bool) (*contents.Move, error) {
+func (h slowHost) Copy(ctx context.Context, _ slot.Owner, _ bool) (*contents.Move, error) {
 	return nil, retry.Sleep(ctx, h.perPiece)
 }
 
@@ -49,7 +48,8 @@ func TestWritersWaitOnlyForAMoverThatAdvances(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			disk, ctx, start := fstest.NewDisk(1), t.Context(), time.Now()
 			disk.EnablePool(1 << 30)
-			m := New(slowHost{ctx: ctx, perPiece: c.perPiece}, disk.PoolClient(blockstore.Session{}), slog.New(slog.DiscardHandler))
+			host := slowHost{ctx: ctx, perPiece: c.perPiece}
+			m := New(host, host, disk.PoolClient(blockstore.Session{}), slog.New(slog.DiscardHandler))
 			err := m.Require(ctx)
 			for i := uint64(0); i < 2*backlogMax && err == nil; i++ {
 				if d := (room.Demand{Kind: room.Write, Blocks: slot.PieceBlocks}); !m.TryTake(d) {
