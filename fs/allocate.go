@@ -7,10 +7,8 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/pagecoherence"
-	"dfs/fs/internal/space"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/room"
 )
 
 // Linux's fallocate modes and lseek's whences.
@@ -40,7 +38,7 @@ func (s *Server) Allocate(ctx context.Context, id Handle, off, length uint64, mo
 		if err := h.takeLostWrite(); err != nil {
 			return err
 		}
-		err := ss.allocateSteps(ctx, h, a)
+		err := a.allocateSteps(ctx, ss, h)
 		if err != nil && !isSessionEnd(err) {
 			ss.dropAllocated(h.hold(ss), pagecoherence.Span{From: off, To: off + length})
 		}
@@ -74,7 +72,7 @@ type allocation struct {
 
 // allocateSteps does an allocation window by window. The lock is given back after each: all may take minutes, and who keeps a lock for so long
 // that others want loses the session.
-func (ss *session) allocateSteps(ctx context.Context, h *handle, a *allocation) error {
+func (a *allocation) allocateSteps(ctx context.Context, ss *session, h *handle) error {
 	n := h.hold(ss)
 	if err := a.choosePool(ctx, ss, h.ino); err != nil {
 		return err
@@ -85,7 +83,7 @@ func (ss *session) allocateSteps(ctx context.Context, h *handle, a *allocation) 
 		}
 		err := ss.do1(ctx, exclusive(h.ino), func(n *node) error {
 			defer n.kernel.InodeUnlocks()
-			if err := ss.allocateNext(ctx, n, a, h.killPriv); err != nil || !a.done {
+			if err := a.allocateNext(ctx, ss, n, h.killPriv); err != nil || !a.done {
 				return err
 			}
 			return ss.answer(ctx, true)
@@ -107,7 +105,7 @@ func (ss *session) allocateSteps(ctx context.Context, h *handle, a *allocation) 
 }
 
 // allocateNext does the next window of an allocation.
-func (ss *session) allocateNext(ctx context.Context, n *node, a *allocation, killPriv bool) error {
+func (a *allocation) allocateNext(ctx context.Context, ss *session, n *node, killPriv bool) error {
 	in, err := ss.load(ctx, n)
 	if err != nil {
 		return err
@@ -119,7 +117,7 @@ func (ss *session) allocateNext(ctx context.Context, n *node, a *allocation, kil
 		return err
 	}
 	a.pooled = a.pooled && in.Flags&layout.FlagKeep == 0
-	if err := ss.allocateFrom(ctx, n, a); err != nil {
+	if err := a.allocateFrom(ctx, ss, n); err != nil {
 		return err
 	}
 	if a.at >= a.to {
@@ -136,7 +134,7 @@ func (ss *session) allocateNext(ctx context.Context, n *node, a *allocation, kil
 	if err != nil {
 		return err
 	}
-	if err := ss.allocateStep(ctx, n, a, stop, killPriv); err != nil {
+	if err := a.allocateStep(ctx, ss, n, stop, killPriv); err != nil {
 		return err
 	}
 	a.at, a.done = stop, stop == a.to
@@ -144,7 +142,7 @@ func (ss *session) allocateNext(ctx context.Context, n *node, a *allocation, kil
 }
 
 // allocateFrom looks at what the file is like before a window: whether there is room for all, and what need not be done.
-func (ss *session) allocateFrom(ctx context.Context, n *node, a *allocation) error {
+func (a *allocation) allocateFrom(ctx context.Context, ss *session, n *node) error {
 	in, first := n.in.Load(), a.at == a.from
 	switch {
 	case a.mode&fallocPunchHole != 0 && first:
@@ -159,10 +157,10 @@ func (ss *session) allocateFrom(ctx context.Context, n *node, a *allocation) err
 		}
 		a.at = max(a.at, next*blockSize)
 	case first:
-		if err := ss.fitsQuota(ctx, in, (a.to-a.from)/blockSize); err != nil || a.pooled {
+		if err := ss.quotas.fits(ctx, in, (a.to-a.from)/blockSize); err != nil || a.pooled {
 			return err
 		}
-		return ss.roomFor(ctx, in, (a.to-a.from)/blockSize)
+		return ss.space.fits(ctx, in, (a.to-a.from)/blockSize)
 	case a.mode&fallocKeepSize == 0 && in.Size < a.at:
 		a.at = a.to // it was truncated since the last window: as if that had come after all of them
 	}
@@ -185,34 +183,8 @@ func (h *handle) mayAllocate(off, length uint64, mode uint32) error {
 	return nil
 }
 
-// roomFor refuses an allocation of so many blocks that it cannot fit, before it fills the store. KindNoSpace.
-func (ss *session) roomFor(ctx context.Context, in *layout.Inode, blocks uint64) error {
-	have := contents.DataBlocks(in)
-	if blocks <= contents.WindowBlocks || blocks <= have {
-		return nil
-	}
-	bctx, cancel := ss.bound(ctx)
-	defer cancel()
-	for flushed := false; ; flushed = true {
-		sp, err := ss.be.Store.Space(bctx)
-		if err != nil {
-			return ss.waited(ctx, err, "asking for the space")
-		}
-		free := room.Store{Capacity: sp.CapacityBlocks, Used: sp.UsedBlocks}.Free()
-		if blocks-have <= free {
-			return nil
-		}
-		if flushed {
-			return errors.New(errors.KindNoSpace, "an allocation of %d blocks where %d are free: %w", blocks, free, space.ErrFull)
-		}
-		if err := ss.be.Log.Flush(bctx, 0); err != nil { // as in reserve: what is pending may free blocks
-			return ss.waited(ctx, err, "flushing before the store is called full")
-		}
-	}
-}
-
 // allocateStep does [a.at, end), within one window.
-func (ss *session) allocateStep(ctx context.Context, n *node, a *allocation, end uint64, killPriv bool) error {
+func (a *allocation) allocateStep(ctx context.Context, ss *session, n *node, end uint64, killPriv bool) error {
 	t := ss.newTx()
 	defer t.done()
 	t.completion = completion{state: layout.ClientPart, at: end}
@@ -233,7 +205,7 @@ func (ss *session) allocateStep(ctx context.Context, n *node, a *allocation, end
 	if err := t.commit(ctx); err != nil || done {
 		return err
 	}
-	return ss.allocateStep(ctx, n, a, end, killPriv)
+	return a.allocateStep(ctx, ss, n, end, killPriv)
 }
 
 // copyStep is how much CopyRange moves at a time.

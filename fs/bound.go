@@ -19,6 +19,12 @@ func (ss *session) bound(ctx context.Context) (context.Context, context.CancelFu
 	return ss.s.bound(ctx)
 }
 
+// clusterWaits is how the parts of a session wait for the cluster: they bound the wait, and pass its error through waited.
+type clusterWaits interface {
+	bound(ctx context.Context) (context.Context, context.CancelFunc)
+	waited(ctx context.Context, err error, what string) error
+}
+
 // boundContext is context.WithDeadline, made when somebody first wants to wait for it: most operations find what they need at
 // hand, and a timer costs more than some of them.
 type boundContext struct {

@@ -34,7 +34,7 @@ func (s *Server) Close(ctx context.Context) error {
 	}
 	err := ss.drain(ctx, 0)
 	// Freeing makes dirty data, for which Close would have to wait. Without a cluster the orphan list keeps that work.
-	reachable := err == nil && ss.returnReservation(ctx)
+	reachable := err == nil && ss.space.close(ctx)
 	if reachable {
 		s.releaseKernelFiles()
 		reaping, cancel := context.WithTimeout(ctx, closeReapWait)
@@ -63,22 +63,6 @@ func (s *Server) markClosed(ss *session) {
 	s.closed = true
 	s.cur.CompareAndSwap(ss, nil)
 	s.signalLocked()
-}
-
-// returnReservation gives unused blocks back, and reports whether the cluster seems to answer.
-// It waits no longer than the lease, because the end of the session frees the reservation too.
-func (ss *session) returnReservation(ctx context.Context) (reachable bool) {
-	lease := ss.be.Clerk.LeaseLeft()
-	if lease <= 0 {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, lease)
-	defer cancel()
-	err := ss.unreserve(ctx)
-	if err != nil {
-		ss.s.log.Warn("could not release reserved space", "err", err)
-	}
-	return err == nil
 }
 
 // releaseKernelFiles closes the kernel's handles and forgets the unlinked inodes that the kernel still knew.

@@ -29,6 +29,12 @@
 //	internal/blockcache      cached blocks and their replacement
 //	internal/pagecoherence   what the kernel may hold of a file
 //	internal/space           reserved blocks and unused inode numbers
+//	internal/direct          the queue in which bulk writes wait for the pool; it describes their whole path
+//	internal/mover           moves pieces to the pool, through movingFiles
+//	blockReader              reads from the store and the pool
+//	reservation, admission   a session's room in the store; one large write's room in the store and the pool
+//	quotaClient, labelWalk   a session's allowances; passing a new quota on to all below
+//	usage                    the figures of statfs
 //	orphans, reaper, sweeper the orphan list, freeing in steps, and finding what to free
 //	Collector                the same for ended sessions, without a mount
 //	prefetcher               read-ahead

@@ -64,7 +64,7 @@ func (ss *session) checkFormat(ctx context.Context) error {
 func (ss *session) readSuper(ctx context.Context) (*layout.Super, error) {
 	index := ss.minIndex(lockserver.LockID(layout.RootIno))
 	ss.superIndex.Store(index)
-	block, err := ss.fetchBlock(ctx, layout.SuperAddr(), index)
+	block, err := ss.reader.fetchBlock(ctx, layout.SuperAddr(), index)
 	if err != nil {
 		return nil, err
 	}

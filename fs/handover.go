@@ -66,7 +66,7 @@ func (h handOver) loadAlong(ctx context.Context, n *node, first, count uint64) (
 	}
 	// An inode that is not loaded has no pending record, so the store's blocks are current.
 	spans := alongSpans(n.ino, first, min(count, alongMax))
-	res, err := ss.read(ctx, spans, ss.minIndex(n.id()))
+	res, err := ss.reader.read(ctx, spans, ss.minIndex(n.id()))
 	if err != nil {
 		return nil, err
 	}

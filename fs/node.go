@@ -217,7 +217,7 @@ func (n *node) found(in *layout.Inode) (*layout.Inode, error) {
 
 // fetchInode reads an inode at or after minIndex. KindStale if it is free.
 func (ss *session) fetchInode(ctx context.Context, ino, minIndex uint64) (*layout.Inode, error) {
-	block, err := ss.fetchBlock(ctx, layout.InodeAddr(ino), minIndex)
+	block, err := ss.reader.fetchBlock(ctx, layout.InodeAddr(ino), minIndex)
 	if err != nil {
 		return nil, err
 	}

@@ -68,24 +68,24 @@ func (w *wanted) long() bool {
 }
 
 // ask puts a question to the store, bounded in time.
-func (ss *session) ask(ctx context.Context, what string, question func(context.Context) error) error {
-	bctx, cancel := ss.bound(ctx)
+func (r *blockReader) ask(ctx context.Context, what string, question func(context.Context) error) error {
+	bctx, cancel := r.waits.bound(ctx)
 	defer cancel()
 	qctx, end := context.WithCancelCause(bctx)
 	defer end(nil)
-	defer time.AfterFunc(askPatience, func() { ss.giveWay(qctx, end) }).Stop()
+	defer time.AfterFunc(askPatience, func() { r.giveWay(qctx, end) }).Stop()
 	err := question(qctx)
 	if cause := context.Cause(qctx); err != nil && errors.Is(cause, errors.KindIO) {
 		return errors.New(errors.KindIO, "%s: %w", what, cause)
 	}
-	return ss.waited(ctx, err, what)
+	return r.waits.waited(ctx, err, what)
 }
 
 // giveWay ends a question when a revoke has waited for long. Without a lease it is the cluster that does not answer, which is waited for.
-func (ss *session) giveWay(ctx context.Context, end context.CancelCauseFunc) {
+func (r *blockReader) giveWay(ctx context.Context, end context.CancelCauseFunc) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	for !ss.wanted.long() || ss.be.Clerk.LeaseLeft() <= 0 {
+	for !r.wanted.long() || r.be.Clerk.LeaseLeft() <= 0 {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

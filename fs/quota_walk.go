@@ -15,7 +15,7 @@ const walkPage = 256
 func (s *Server) QuotaDepth(ctx context.Context, dir, planned Ino) (depth int, err error) {
 	err = s.do(ctx, func(ss *session) error {
 		depth = 0
-		return ss.ascend(ctx, uint64(dir), func(in *layout.Inode) bool {
+		return quotaDir{ss, uint64(dir)}.ascend(ctx, func(in *layout.Inode) bool {
 			if !in.Quota.Limit.IsZero() || Ino(in.Ino) == planned {
 				depth++
 			}
@@ -29,19 +29,33 @@ func (s *Server) QuotaDepth(ctx context.Context, dir, planned Ino) (depth int, e
 // must have activated quotas.
 func (s *Server) SetQuota(ctx context.Context, dir Ino, limit quota.Amount) error {
 	return s.do(ctx, func(ss *session) error {
-		return ss.editLabel(ctx, uint64(dir), func(in *layout.Inode) { relabel(in, in.Quota.Within, limit) })
+		return quotaDir{ss, uint64(dir)}.editLabel(ctx, func(in *layout.Inode) { relabel(in, in.Quota.Within, limit) })
 	})
 }
 
-func (ss *session) editLabel(ctx context.Context, dir uint64, edit func(*layout.Inode)) error {
-	if err := ss.admit(ctx, admitSmall); err != nil {
+// quotaDir reads and changes the quota label of one directory. Its caller holds no inode's lock.
+type quotaDir struct {
+	ss  *session
+	ino uint64
+}
+
+func (d quotaDir) label(ctx context.Context) (label quota.Label, err error) {
+	err = d.ss.withInode(ctx, shared(d.ino), func(_ *node, in *layout.Inode) error {
+		label = in.Quota
+		return nil
+	})
+	return label, err
+}
+
+func (d quotaDir) editLabel(ctx context.Context, edit func(*layout.Inode)) error {
+	if err := d.ss.admit(ctx, admitSmall); err != nil {
 		return err
 	}
-	return ss.withInode(ctx, exclusive(dir), func(n *node, in *layout.Inode) error {
+	return d.ss.withInode(ctx, exclusive(d.ino), func(n *node, in *layout.Inode) error {
 		if !in.IsDir() || in.Nlink == 0 {
-			return staleInode(dir)
+			return staleInode(d.ino)
 		}
-		t := ss.newTx()
+		t := d.ss.newTx()
 		defer t.done()
 		t.bill.Exempt = true
 		edit(t.edit(n))
@@ -49,9 +63,33 @@ func (ss *session) editLabel(ctx context.Context, dir uint64, edit func(*layout.
 	})
 }
 
+// ascend visits the directory and those above it, while visit returns true.
+func (d quotaDir) ascend(ctx context.Context, visit func(*layout.Inode) bool) error {
+	const depthMax = 1 << 20
+	next := d.ino
+	for range depthMax {
+		at, more := next, false
+		err := d.ss.withInode(ctx, shared(at), func(_ *node, in *layout.Inode) error {
+			if !in.IsDir() {
+				return errors.Of(errors.KindNotDir)
+			}
+			next = in.Parent
+			more = visit(in)
+			return nil
+		})
+		if err != nil || !more || at == layout.RootIno {
+			return err
+		}
+	}
+	return errors.New(errors.KindCorrupt, "directory %d has no way to the root; run dfs fsck", next)
+}
+
 // WalkQuota is for dfs's own use. It passes a directory's tree on to all below, and skips what earlier walks finished.
 func (s *Server) WalkQuota(ctx context.Context, dir Ino) error {
-	return s.do(ctx, func(ss *session) error { return unlessGone(ss.walk(ctx, uint64(dir), true)) })
+	return s.do(ctx, func(ss *session) error {
+		walk := labelWalk{dir: quotaDir{ss, uint64(dir)}, top: true}
+		return unlessGone(walk.run(ctx))
+	})
 }
 
 func unlessGone(err error) error {
@@ -61,51 +99,66 @@ func unlessGone(err error) error {
 	return err
 }
 
-// walk labels the entries of dir, depth first. Entries that arrive meanwhile get their label from their own operation.
-// If dir itself gets another tree meanwhile, its mark changes and stays for the next walk.
-func (ss *session) walk(ctx context.Context, dir uint64, top bool) error {
-	var label quota.Label
-	err := ss.withInode(ctx, shared(dir), func(_ *node, in *layout.Inode) error {
-		label = in.Quota
-		return nil
-	})
+// labelWalk passes the tree of one directory on to its entries, depth first. Entries that arrive meanwhile get their
+// label from their own operation.
+type labelWalk struct {
+	dir    quotaDir
+	top    bool   // the walk began here
+	cookie uint64 // of the last entry that it has seen
+}
+
+// run ends by clearing the directory's mark. If the directory gets another tree meanwhile, the mark changes and stays
+// for the next walk.
+func (w *labelWalk) run(ctx context.Context) error {
+	label, err := w.dir.label(ctx)
 	if err != nil || label.Walk == 0 {
 		return err
 	}
-	for cookie, more := uint64(0), true; more; {
-		page, _, _, err := ss.listNames(ctx, dir, cookie, walkPage)
-		if err != nil {
+	for more := true; more; {
+		if more, err = w.labelPage(ctx); err != nil {
 			return err
 		}
-		for _, e := range page {
-			if cookie = e.Cookie; e.Name == "." || e.Name == ".." {
-				continue
-			}
-			if err = ss.labelEntry(ctx, dir, e); err == nil && isDirType(e.Type) {
-				err = ss.walk(ctx, uint64(e.Ino), false)
-			}
-			if unlessGone(err) != nil {
-				return err
-			}
-		}
-		more = len(page) > 0
 	}
-	if top && ss.quotas != nil { // the allowances so far were granted against an incomplete count
+	if ss := w.dir.ss; w.top && ss.quotas.enabled() { // the allowances so far were granted against an incomplete count
 		if err := ss.flush(ctx, 0); err != nil {
 			return err
 		}
-		if err := ss.quotas.Recall(ctx, label.Tree(dir)); err != nil {
+		if err := ss.quotas.leader.Recall(ctx, label.Tree(w.dir.ino)); err != nil {
 			return err
 		}
 	}
-	return ss.editLabel(ctx, dir, func(in *layout.Inode) {
+	return w.dir.editLabel(ctx, func(in *layout.Inode) {
 		if in.Quota.Walk == label.Walk {
 			in.Quota.Walk = 0
 		}
 	})
 }
 
-func (ss *session) labelEntry(ctx context.Context, dir uint64, e DirEntry) error {
+// labelPage labels the next entries and all below them, and reports whether there were any.
+func (w *labelWalk) labelPage(ctx context.Context) (more bool, err error) {
+	page, _, _, err := w.dir.ss.listNames(ctx, w.dir.ino, w.cookie, walkPage)
+	if err != nil {
+		return false, err
+	}
+	for _, e := range page {
+		w.cookie = e.Cookie
+		if e.Name == "." || e.Name == ".." {
+			continue
+		}
+		err := w.labelEntry(ctx, e)
+		if err == nil && isDirType(e.Type) {
+			below := labelWalk{dir: quotaDir{w.dir.ss, uint64(e.Ino)}}
+			err = below.run(ctx)
+		}
+		if unlessGone(err) != nil {
+			return false, err
+		}
+	}
+	return len(page) > 0, nil
+}
+
+func (w *labelWalk) labelEntry(ctx context.Context, e DirEntry) error {
+	ss, dir := w.dir.ss, w.dir.ino
 	if err := ss.admit(ctx, admitSmall); err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func (r *reaper) reapLater(ino uint64) {
 			r.ss.s.log.Warn("could not free the blocks of an unlinked or truncated file; will retry", "inode", ino, "err", err)
 		}
 	})
-	r.ss.unreported.reaping()
+	r.ss.usage.reaping()
 }
 
 // background runs a job that may free blocks.

@@ -65,7 +65,7 @@ func (s *Server) Rename(ctx context.Context, c *Caller, dir Ino, name string, ne
 			}
 		}()
 		for {
-			if err := ss.findCrossing(ctx, &r); err != nil {
+			if err := r.crossing.settle(ctx, ss, r.dir, r.newDir); err != nil {
 				return err
 			}
 			again, err := ss.renameOnce(ctx, &r)

@@ -56,20 +56,19 @@ func (r *repair) clearPointers(ctx context.Context) (bool, error) {
 	if _, err := r.ss.load(ctx, r.n); err != nil {
 		return false, unlessGone(err)
 	}
-	return r.ss.clearDamage(ctx, r.n, 0)
+	return r.t.clearDamage(ctx, r.n, 0)
 }
 
-// clearDamage commits contents.Edit.ClearDamage. n is loaded, and locked exclusive. The flush afterwards keeps the
-// queue of direct writes from rewriting the record.
-func (ss *session) clearDamage(ctx context.Context, n *node, keep uint64) (cleared bool, err error) {
+// clearDamage commits contents.Edit.ClearDamage in an empty tx. n is loaded, and locked exclusive. The flush afterwards
+// keeps the queue of direct writes from rewriting the record.
+func (t *tx) clearDamage(ctx context.Context, n *node, keep uint64) (cleared bool, err error) {
+	ss := t.ss
 	source := contentsSource{ss}
 	if gen := wal.Gen(n.lastGen.Load()); gen != 0 {
 		if err := source.Flush(ctx, n.ino, gen); err != nil {
 			return false, err
 		}
 	}
-	t := ss.newTx()
-	defer t.done()
 	t.needed = true
 	in := t.edit(n)
 	if changed, err := t.blocks.Edit(ctx, &n.data, in).ClearDamage(keep); err != nil || !changed {

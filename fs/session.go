@@ -12,8 +12,6 @@ import (
 	"dfs/fs/internal/mover"
 	"dfs/fs/internal/space"
 	"dfs/fs/layout"
-	"dfs/internal/base/quota"
-	"dfs/internal/pool"
 )
 
 // session is what a Server keeps for one Backend. Its caches die with it. Its methods are the steps of operations:
@@ -33,17 +31,16 @@ type session struct {
 
 	cache  *blockcache.Cache
 	nodes  nodeTable
-	space  space.Stocks
 	inodes *space.Inodes
 	orph   orphans
 	wanted wanted
 
-	pool       pool.Client // nil without Options.Pool
-	mover      *mover.Mover
-	queue      *direct.Queue // is be.Log
-	quotas     quota.Leader  // nil without Options.Quotas
-	allowances *allowance.Stock
-	unreported unreported
+	reader blockReader
+	space  reservation
+	quotas quotaClient
+	usage  usage
+	mover  *mover.Mover
+	queue  *direct.Queue // is be.Log
 
 	reaper   reaper
 	sweeper  sweeper
@@ -60,23 +57,27 @@ func newSession(s *Server, be Backend) *session {
 	ss := &session{s: s, be: adaptBackend(be)}
 	ss.ctx, ss.end = context.WithCancelCause(context.Background())
 	source := spaceSource{ss}
+	ss.space = reservation{be: &ss.be, waits: ss, log: s.log}
 	ss.space.Blocks = space.NewBlocks(source, s.opts.ReserveBatch, ss.ctx.Done())
 	ss.space.Overwrites = space.NewOverwrites(source)
 	ss.inodes = space.NewInodes(source, s.opts.InodeBatch, s.log)
+	ss.reader = blockReader{be: &ss.be, wanted: &ss.wanted, waits: ss}
 	if s.opts.Pool != nil {
-		ss.pool = s.opts.Pool(be.Clerk.Session())
+		ss.reader.pool = s.opts.Pool(be.Clerk.Session())
 	}
-	ss.mover = mover.New(movingFiles{ss}, moverHost{ss}, ss.pool, s.log)
+	ss.mover = mover.New(movingFiles{ss}, moverHost{ss}, ss.reader.pool, s.log)
 	ss.queue = direct.New(ss.ctx, direct.Options{
-		Log: be.Log, Mover: ss.mover, Space: ss.space, Go: ss.spawn, CacheBytes: int64(s.opts.CacheBlocks) * blockSize,
+		Log: be.Log, Mover: ss.mover, Space: ss.space.Stocks, Go: ss.spawn, CacheBytes: int64(s.opts.CacheBlocks) * blockSize,
 	})
 	ss.be.Log = ss.queue
 	ss.cache = blockcache.New(s.opts.CacheBlocks, ss.queue.Durable)
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
 	if s.opts.Quotas != nil {
-		ss.quotas = s.opts.Quotas(be.Clerk.Session())
+		ss.quotas.leader = s.opts.Quotas(be.Clerk.Session())
 	}
-	ss.allowances = allowance.New(ss.quotas, ss.be.Log, &ss.commitMu)
+	ss.quotas.allowances = allowance.New(ss.quotas.leader, ss.be.Log, &ss.commitMu)
+	ss.quotas.waits = ss
+	ss.usage.ss = ss
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}
 	ss.reaper.ss = ss
 	ss.sweeper.ss = ss

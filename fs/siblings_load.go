@@ -77,7 +77,7 @@ func (s *siblings) readScratch(ctx context.Context, spans []blockstore.ReadSpan,
 		*scratch = slices.AppendSeq(*scratch, slices.Chunk(make([]byte, lack*blockSize), blockSize))
 	}
 	blocks := (*scratch)[:count]
-	err := s.ss.readBuffers(ctx, spans, index, blocks)
+	err := s.ss.reader.readBuffers(ctx, spans, index, blocks)
 	if err == nil {
 		use(blocks)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"dfs/blockstore"
-	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 
@@ -27,7 +26,7 @@ func (s spaceSource) Settle(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.ss.unreserve(ctx); err != nil {
+	if err := s.ss.space.unreserve(ctx); err != nil {
 		return err
 	}
 	return s.ss.be.Room.SettleHeadroom(ctx)
@@ -52,38 +51,8 @@ func (s spaceSource) TakeInodes(ctx context.Context, n uint64) (blockstore.Inode
 func (s *Server) ReturnReservation(ctx context.Context) error {
 	return s.do(ctx, func(ss *session) error {
 		ss.space.Blocks.NoteScarce()
-		return cmp.Or(ss.unreserve(ctx), ss.releaseAllowances())
+		return cmp.Or(ss.space.unreserve(ctx), ss.quotas.release(ss.ctx, ss.newTx))
 	})
-}
-
-func (ss *session) unreserve(ctx context.Context) error {
-	if unused := ss.space.Blocks.TakeAll(); unused > 0 {
-		return ss.be.Store.Unreserve(ctx, uint64(unused))
-	}
-	return nil
-}
-
-// reserve takes n blocks for a commit. KindNoSpace. A full store does not refuse the few blocks that are needed to
-// remove anything from it: an orphan page, or the session of a thin client. Nor does it refuse a first write.
-func (ss *session) reserve(ctx context.Context, n int64, needed bool) error {
-	if ss.space.Blocks.TryTake(n) {
-		return nil
-	}
-	bctx, cancel := ss.bound(ctx)
-	defer cancel()
-	err := ss.space.Blocks.Take(bctx, n)
-	if !needed || !errors.Is(err, errors.KindNoSpace) {
-		return ss.waited(ctx, err, "reserving space")
-	}
-	bctx, cancel = ss.bound(ctx)
-	defer cancel()
-	for got := int64(0); got < n; got += blockstore.ReserveBeyondMax {
-		if err := ss.be.Store.ReserveBeyond(bctx, uint64(min(n-got, blockstore.ReserveBeyondMax))); err != nil {
-			ss.space.Blocks.Return(got)
-			return ss.waited(ctx, err, "reserving space beyond the capacity")
-		}
-	}
-	return nil
 }
 
 // newInode takes a fresh inode number. The caller returns one that it does not use to ss.inodes.

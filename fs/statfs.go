@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/errors"
 	"dfs/internal/base/quota"
 	"dfs/internal/base/room"
 	"dfs/wal"
@@ -21,7 +22,7 @@ func (s *Server) StatFS(ctx context.Context) (StatFS, error) {
 	err := s.query(ctx, func(ss *session) error {
 		bctx, cancel := ss.bound(ctx)
 		defer cancel()
-		account, err := ss.ownAccount(bctx)
+		account, err := ss.usage.account(bctx)
 		if err != nil {
 			return ss.waited(ctx, err, "asking for the space")
 		}
@@ -33,9 +34,39 @@ func (s *Server) StatFS(ctx context.Context) (StatFS, error) {
 	return out, err
 }
 
-// ownAccount returns the account with all that the session has done. It waits for removals, because only the leader
+// StatFSAt is StatFS within the quotas around an inode. It waits for no lock.
+func (s *Server) StatFSAt(ctx context.Context, _ *Caller, ino Ino) (StatFS, error) {
+	out, err := s.StatFS(ctx)
+	if err != nil {
+		return out, err
+	}
+	var left quota.Room
+	err = s.query(ctx, func(ss *session) (err error) {
+		left, err = ss.usage.quotaRoom(ctx, uint64(ino))
+		return err
+	})
+	if left.Limit.Blocks > 0 {
+		out.Blocks = uint64(left.Limit.Blocks)
+		out.Free = uint64(left.Free.Blocks)
+		out.Avail = min(out.Avail, out.Free)
+	}
+	if left.Limit.Files > 0 {
+		out.Files = uint64(left.Limit.Files)
+		out.FilesFree = uint64(left.Free.Files)
+	}
+	return out, err
+}
+
+// usage gives statfs the leader's figures for the store, the pool and the quotas, with the session's own changes.
+type usage struct {
+	ss *session
+	unreported
+}
+
+// account returns the account with all that the session has done. It waits for removals, because only the leader
 // knows what they free. Writes are simply added.
-func (ss *session) ownAccount(ctx context.Context) (room.Account, error) {
+func (u *usage) account(ctx context.Context) (room.Account, error) {
+	ss := u.ss
 	patience := removalWait
 	if limit := ss.s.opts.QuorumWait; limit > 0 {
 		patience = min(patience, limit/2) // the rest is for the request to the leader
@@ -43,21 +74,54 @@ func (ss *session) ownAccount(ctx context.Context) (room.Account, error) {
 	waiting, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	ss.s.known.awaitForgotten(waiting, ss.s.handles.isOpen)
-	removals, unsettled := ss.unreported.removals()
+	removals, unsettled := u.removals()
 	if unsettled {
 		ss.reaper.awaitAll(waiting)
-		removals, _ = ss.unreported.removals()
-		if ss.unreported.removedAfter(ss.be.Log.Durable()) {
+		removals, _ = u.removals()
+		if u.removedAfter(ss.be.Log.Durable()) {
 			_ = ss.drain(waiting, 0) // the figures are then older, or the next request fails too
 		}
 	}
 	snapshots := ss.be.Room.Headroom().Free != blockstore.Unlimited.Free
-	growth := ss.unreported.growth(ss.be.Log.Durable(), 0)
+	growth := u.growth(ss.be.Log.Durable(), 0)
 	account, err := ss.mover.Account(ctx, unsettled && snapshots)
 	if err == nil {
-		ss.unreported.settle(removals)
+		u.settle(removals)
 	}
 	return account.With(uint64(growth.Blocks)), err
+}
+
+// quotaRoom returns the room in the quotas around an inode. It is zero if there are none.
+func (u *usage) quotaRoom(ctx context.Context, ino uint64) (quota.Room, error) {
+	tree, err := u.treeOf(ctx, ino)
+	if tree == 0 {
+		return quota.Room{}, err
+	}
+	growth := u.growth(u.ss.be.Log.Durable(), tree)
+	left, _, err := u.ss.quotas.room(ctx, tree)
+	left.Free = left.Free.Minus(growth).Positive()
+	return left, err
+}
+
+// treeOf reads an inode's tree without its lock. A removed inode has none.
+func (u *usage) treeOf(ctx context.Context, ino uint64) (uint64, error) {
+	if n := u.ss.nodes.peek(ino); n != nil {
+		if in := n.in.Load(); in != nil {
+			return in.Tree(), nil
+		}
+	}
+	_, index, err := u.ss.quotas.room(ctx, 0)
+	if index == 0 {
+		return 0, err
+	}
+	in, err := u.ss.loadLoose(ctx, ino, index)
+	if errors.Is(err, errors.KindStale) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	return in.Tree(), nil
 }
 
 // unreported is what a session has changed and the leader's figures may lack. It is safe for concurrent use.

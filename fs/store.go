@@ -5,14 +5,23 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/lockserver"
 	"dfs/wal"
 )
 
+// blockReader reads from the store and the pool, past the cache. Each read gives way to a lasting revoke: see patience.go.
+type blockReader struct {
+	be     *completeBackend
+	pool   pool.Client // nil without Options.Pool
+	wanted *wanted
+	waits  clusterWaits
+}
+
 // fetchBlock reads one block past the cache.
-func (ss *session) fetchBlock(ctx context.Context, a wal.Addr, minIndex uint64) ([]byte, error) {
-	res, err := ss.read(ctx, []blockstore.ReadSpan{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, minIndex)
+func (r *blockReader) fetchBlock(ctx context.Context, a wal.Addr, minIndex uint64) ([]byte, error) {
+	res, err := r.read(ctx, []blockstore.ReadSpan{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, minIndex)
 	if err != nil {
 		return nil, err
 	}
@@ -20,10 +29,11 @@ func (ss *session) fetchBlock(ctx context.Context, a wal.Addr, minIndex uint64) 
 }
 
 // read is Store.Read, bounded in time.
-func (ss *session) read(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, error) {
+func (r *blockReader) read(ctx context.Context, spans []blockstore.ReadSpan,
+	minIndex uint64) ([]blockstore.ReadResult, error) {
 	var res []blockstore.ReadResult
-	err := ss.ask(ctx, "reading blocks", func(ctx context.Context) (err error) {
-		res, _, err = ss.be.Store.Read(ctx, spans, minIndex)
+	err := r.ask(ctx, "reading blocks", func(ctx context.Context) (err error) {
+		res, _, err = r.be.Store.Read(ctx, spans, minIndex)
 		return err
 	})
 	if err != nil {
@@ -33,21 +43,29 @@ func (ss *session) read(ctx context.Context, spans []blockstore.ReadSpan, minInd
 }
 
 // readBuffers is read into one buffer for each block, at most blockstore.ReadBlocksMax.
-func (ss *session) readBuffers(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, blocks [][]byte) error {
-	return ss.ask(ctx, "reading blocks", func(ctx context.Context) error {
-		return blockstore.ReadInto(ctx, ss.be.Store, spans, minIndex, blocks)
+func (r *blockReader) readBuffers(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, blocks [][]byte) error {
+	return r.ask(ctx, "reading blocks", func(ctx context.Context) error {
+		return blockstore.ReadInto(ctx, r.be.Store, spans, minIndex, blocks)
 	})
+}
+
+// readSlots is pool.Reader.Get, bounded in time.
+func (r *blockReader) readSlots(ctx context.Context, reads []slot.Data) error {
+	if r.pool == nil {
+		return errors.New(errors.KindIO, "inode %d has data in the pool, which this file server cannot reach", reads[0].Ino)
+	}
+	return r.ask(ctx, "reading from the pool", func(ctx context.Context) error { return r.pool.Get(ctx, reads) })
 }
 
 // contentsSource connects package contents to a session.
 type contentsSource struct{ ss *session }
 
 func (s contentsSource) ReadInto(ctx context.Context, ino uint64, spans []wal.Span, blocks [][]byte) error {
-	return s.ss.readBuffers(ctx, spans, s.ss.minIndex(lockserver.LockID(ino)), blocks)
+	return s.ss.reader.readBuffers(ctx, spans, s.ss.minIndex(lockserver.LockID(ino)), blocks)
 }
 
 func (s contentsSource) Presence(ctx context.Context, ino uint64, span wal.Span) (bitmap []byte, err error) {
-	err = s.ss.ask(ctx, "asking which blocks are present", func(ctx context.Context) (err error) {
+	err = s.ss.reader.ask(ctx, "asking which blocks are present", func(ctx context.Context) (err error) {
 		bitmap, _, err = s.ss.be.Store.Presence(ctx, span, s.ss.minIndex(lockserver.LockID(ino)))
 		return err
 	})
@@ -55,7 +73,7 @@ func (s contentsSource) Presence(ctx context.Context, ino uint64, span wal.Span)
 }
 
 func (s contentsSource) SkipAbsent(ctx context.Context, ino uint64, from wal.Addr) (next uint64, err error) {
-	err = s.ss.ask(ctx, "asking for the next present block", func(ctx context.Context) (err error) {
+	err = s.ss.reader.ask(ctx, "asking for the next present block", func(ctx context.Context) (err error) {
 		next, err = s.ss.be.Store.SkipAbsent(ctx, from.VDisk, from.Block, s.ss.minIndex(lockserver.LockID(ino)))
 		return err
 	})
@@ -64,10 +82,7 @@ func (s contentsSource) SkipAbsent(ctx context.Context, ino uint64, from wal.Add
 
 // ReadSlots reports a freed slot as KindIO, because no slot is freed while a valid lock covers its pointer.
 func (s contentsSource) ReadSlots(ctx context.Context, reads []slot.Data) error {
-	if s.ss.pool == nil {
-		return errors.New(errors.KindIO, "inode %d has data in the pool, which this file server cannot reach", reads[0].Ino)
-	}
-	err := s.ss.ask(ctx, "reading from the pool", func(ctx context.Context) error { return s.ss.pool.Get(ctx, reads) })
+	err := s.ss.reader.readSlots(ctx, reads)
 	if !errors.Is(err, errors.KindStale) && !errors.Is(err, errors.KindCorrupt) {
 		return err
 	}

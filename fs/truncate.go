@@ -114,7 +114,9 @@ func (ss *session) finishTruncate(ctx context.Context, n *node) error {
 	for freed := 0; freed < freeTurn; {
 		changed, done, err := ss.truncateWindow(ctx, n, &at)
 		if errors.Is(err, errors.KindCorrupt) {
-			cleared, clearErr := ss.clearDamage(ctx, n, n.in.Load().TrimFrom)
+			t := ss.newTx()
+			cleared, clearErr := t.clearDamage(ctx, n, n.in.Load().TrimFrom)
+			t.done()
 			if cleared {
 				at = contents.Cursor{}
 				continue

@@ -154,7 +154,7 @@ func (t *tx) commit(ctx context.Context) error {
 	if t.stream.Streams && t.blocks.FreesPage() {
 		taken++ // see direct.Write
 	}
-	if err := ss.reserve(ctx, taken, t.needed); err != nil {
+	if err := ss.space.reserve(ctx, taken, t.needed); err != nil {
 		return err
 	}
 	if err := t.admitOverwrites(ctx, delta); err != nil {
@@ -164,7 +164,7 @@ func (t *tx) commit(ctx context.Context) error {
 	missing, err := t.handWithinQuota(ctx, delta, taken)
 	if missing > 0 {
 		// Whoever removes something from a full store may need a page for it, and gives back more later.
-		if err = ss.reserve(ctx, missing, true); err == nil {
+		if err = ss.space.reserve(ctx, missing, true); err == nil {
 			taken += missing
 			_, err = t.handWithinQuota(ctx, delta, taken)
 		}
@@ -226,7 +226,7 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 	if missing = delta + ss.orph.lacks(t) - taken; missing > 0 {
 		return missing, nil
 	}
-	if !ss.allowances.Lacks(&t.bill).IsZero() {
+	if !ss.quotas.allowances.Lacks(&t.bill).IsZero() {
 		return 0, errNoAllowance
 	}
 	pages := ss.orph.assign(t)
@@ -240,9 +240,9 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 		return 0, err
 	}
 	t.gen = gen
-	ss.allowances.Spend(&t.bill)
+	ss.quotas.allowances.Spend(&t.bill)
 	ss.orph.committed(t)
-	ss.unreported.committed(t)
+	ss.usage.committed(t)
 	return 0, nil
 }
 

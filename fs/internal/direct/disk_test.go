@@ -150,7 +150,8 @@ func (d *disk) checkCounts(in *layout.Inode) {
 		pooled += uint64(d.pointer(slot.Owner{Ino: in.Ino, Piece: piece}).Present().Count())
 	}
 	if in.Blocks != stored+pooled || in.Pooled != pooled || in.MapPages != pages {
-		d.t.Fatalf("%d blocks are stored, %d of them map pages, and %d pooled, but the inode is %+v", stored, pages, pooled, in)
+		d.t.Fatalf("%d blocks are stored, %d of them map pages, and %d pooled, but the inode is %+v",
+			stored, pages, pooled, in)
 	}
 }
 
