@@ -156,17 +156,24 @@ but 0 only stops taking them. Without flags, the command shows the schedule.`,
 		if err != nil {
 			return err
 		}
-		before := s.Schedule
+		before, given := s.Schedule, false
 		update := func(flag string, keep *int, value int) {
 			if c.Flags().Changed(flag) {
 				*keep = value
+				given = true
 			}
 		}
 		update("hourly", &s.Schedule.Hourly, *hourly)
 		update("daily", &s.Schedule.Daily, *daily)
 		update("weekly", &s.Schedule.Weekly, *weekly)
-		if s.Schedule != before {
+		mayRepair := given && s.Error != "" // setting the schedule replaces an unreadable record of it
+		if s.Schedule != before || mayRepair {
 			if err := o.client.SetSnapshotSchedule(ctx, s.Schedule); err != nil {
+				return err
+			}
+		}
+		if mayRepair {
+			if s, err = o.client.SnapshotStatus(ctx); err != nil {
 				return err
 			}
 		}

@@ -13,11 +13,13 @@ import (
 // KeyPrefix and a job's name are the job's key in the catalog.
 const KeyPrefix = "backup/job/"
 
+// The frame of a stored job; see package jsonfile.
 const (
-	magic          = "dfs-backup-job"
-	version        = 1
-	targetBytesMax = 1024
+	Magic   = "dfs-backup-job"
+	Version = 1
 )
+
+const targetBytesMax = 1024
 
 // Retention has the numbers of backups to keep. The zero value keeps all.
 type Retention struct {
@@ -106,13 +108,13 @@ func (s Settings) Validate() error {
 
 // Encode returns the job as it is sent and stored.
 func (j Job) Encode() (*jobpb.Job, error) {
-	b, err := jsonfile.Encode(magic, version, j)
+	b, err := jsonfile.Encode(Magic, Version, j)
 	return &jobpb.Job{Document: b}, err
 }
 
 // Decode returns a valid job, or an error.
 func Decode(document []byte) (j Job, _ error) {
-	if err := jsonfile.Decode(document, magic, version, &j); err != nil {
+	if err := jsonfile.Decode(document, Magic, Version, &j); err != nil {
 		return Job{}, err
 	}
 	return j, j.Validate()

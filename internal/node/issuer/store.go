@@ -2,7 +2,6 @@ package issuer
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"maps"
 	"reflect"
@@ -14,6 +13,7 @@ import (
 	"dfs/internal/auth/roster"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/rpcerr"
+	"dfs/internal/node/catalog"
 )
 
 // Bounds of one catalog command, with room for the head.
@@ -162,7 +162,7 @@ func (s *store) write(ctx context.Context, t *table, r *roster.Roster) (err erro
 	size := 0
 	for _, op := range difference(t.rows, rows) {
 		if len(batch) == batchOpsMax || size > batchBytesMax {
-			if err := s.propose(ctx, append(batch, head)); err != nil {
+			if err := catalog.Commit(ctx, s.replica, append(batch, head)...); err != nil {
 				return err
 			}
 			batch, size, head.IfVersion = nil, 0, 0
@@ -170,7 +170,7 @@ func (s *store) write(ctx context.Context, t *table, r *roster.Roster) (err erro
 		batch, size = append(batch, op), size+len(op.Key)+len(op.Value)
 	}
 	head.Action, head.Value = blockstore.CatalogPut, rows[roster.HeadKey]
-	return s.propose(ctx, append(batch, head))
+	return catalog.Commit(ctx, s.replica, append(batch, head)...)
 }
 
 // difference returns the operations that turn one set of rows into another, without the head. Deletions come first.
@@ -187,9 +187,4 @@ func difference(from, to map[string][]byte) (ops []blockstore.CatalogOp) {
 		}
 	}
 	return ops
-}
-
-func (s *store) propose(ctx context.Context, ops []blockstore.CatalogOp) error {
-	result, err := s.replica.Propose(ctx, blockstore.CatalogCommand(ops...))
-	return cmp.Or(err, result.Err)
 }

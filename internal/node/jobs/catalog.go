@@ -8,6 +8,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/backupjob"
+	"dfs/internal/node/catalog"
 	"dfs/internal/wire/jobpb"
 )
 
@@ -16,21 +17,32 @@ const (
 	leaderWait = 30 * time.Second
 )
 
-// In returns the jobs of a state that this version can read.
-func In(s *blockstore.State) (jobs []backupjob.Job) {
-	for _, e := range s.CatalogList(backupjob.KeyPrefix) {
-		if j, err := backupjob.Decode(e.Value); err == nil {
-			jobs = append(jobs, j)
+var jobKind = catalog.Kind[backupjob.Job]{
+	Prefix: backupjob.KeyPrefix, Magic: backupjob.Magic, Format: backupjob.Version, Validate: backupjob.Job.Validate,
+	Remedy: "no job runs until you remove this one with dfs backup job rm",
+}
+
+// placeholder is listed for an unreadable job, so that any client can show the error and remove the job. It has no ID.
+func placeholder(e catalog.Entry[backupjob.Job]) backupjob.Job {
+	settings := backupjob.Settings{Name: e.ID, Target: "unknown", EverySeconds: 24 * 60 * 60}
+	return backupjob.Job{Settings: settings, Node: "unknown", Error: e.Err.Error()}
+}
+
+func isPlaceholder(j backupjob.Job) bool { return j.ID == "" && j.Error != "" }
+
+// In returns the jobs that a replica has, with a placeholder for each unreadable one.
+func In(replica catalog.Viewer) (jobs []backupjob.Job) {
+	for _, e := range jobKind.List(replica) {
+		if e.Err != nil {
+			e.Value = placeholder(e)
 		}
+		jobs = append(jobs, e.Value)
 	}
 	return jobs
 }
 
 // Known returns the jobs as this node's replica has them.
-func (r *Runner) Known() (jobs []backupjob.Job) {
-	r.Replica.View(func(s *blockstore.State, _ uint64) { jobs = In(s) })
-	return jobs
-}
+func (r *Runner) Known() []backupjob.Job { return In(r.Replica) }
 
 func (r *Runner) askLeader(ctx context.Context, call func(context.Context, jobpb.BackupJobsClient) error) error {
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
@@ -38,7 +50,8 @@ func (r *Runner) askLeader(ctx context.Context, call func(context.Context, jobpb
 	return r.AtLeader(ctx, call)
 }
 
-// fetch returns the current jobs.
+// fetch returns the current jobs. It fails while one is unreadable, because any credentials and any repository may be
+// that job's.
 func (r *Runner) fetch(ctx context.Context) ([]backupjob.Job, error) {
 	var list *jobpb.ListResponse
 	if err := r.askLeader(ctx, func(ctx context.Context, leader jobpb.BackupJobsClient) (err error) {
@@ -47,7 +60,13 @@ func (r *Runner) fetch(ctx context.Context) ([]backupjob.Job, error) {
 	}); err != nil {
 		return nil, err
 	}
-	return backupjob.DecodeList(list)
+	jobs, err := backupjob.DecodeList(list)
+	for _, j := range jobs {
+		if isPlaceholder(j) {
+			return nil, errors.New(errors.KindCorrupt, "%s", j.Error)
+		}
+	}
+	return jobs, err
 }
 
 func (r *Runner) record(ctx context.Context, j backupjob.Job, replaces string) error {
@@ -62,65 +81,71 @@ func (r *Runner) record(ctx context.Context, j backupjob.Job, replaces string) e
 }
 
 // entries returns the jobs as of a moment after the call began.
-func (s service) entries(ctx context.Context) ([]blockstore.CatalogEntry, error) {
+func (s service) entries(ctx context.Context) ([]catalog.Entry[backupjob.Job], error) {
 	if err := s.r.Replica.ProveLeadership(ctx); err != nil {
 		return nil, err
 	}
 	return s.localEntries()
 }
 
-func (s service) localEntries() (entries []blockstore.CatalogEntry, err error) {
+func (s service) localEntries() (_ []catalog.Entry[backupjob.Job], err error) {
 	s.r.Replica.View(func(state *blockstore.State, _ uint64) {
-		entries = state.CatalogList(backupjob.KeyPrefix)
 		err = cmp.Or(state.Require(blockstore.FeatureCatalog), state.Require(blockstore.FeatureSnapshots))
 	})
-	return entries, err
+	return jobKind.List(s.r.Replica), err
 }
 
-// List implements jobpb.BackupJobsServer.
+// List implements jobpb.BackupJobsServer. A job is passed on as it is stored, with fields that this version lacks.
 func (s service) List(ctx context.Context, in *jobpb.ListRequest) (*jobpb.ListResponse, error) {
 	entries, err := s.localEntries()
 	if !in.GetLocal() {
 		entries, err = s.entries(ctx)
 	}
+	if err != nil {
+		return nil, err
+	}
 	out := &jobpb.ListResponse{}
 	for _, e := range entries {
-		out.Jobs = append(out.Jobs, &jobpb.Job{Document: e.Value})
+		job := &jobpb.Job{Document: e.Stored}
+		if e.Err != nil {
+			if job, err = placeholder(e).Encode(); err != nil {
+				return nil, err
+			}
+		}
+		out.Jobs = append(out.Jobs, job)
 	}
-	return out, err
+	return out, nil
 }
 
 // Record implements jobpb.BackupJobsServer.
 func (s service) Record(ctx context.Context, in *jobpb.RecordRequest) (*jobpb.Done, error) {
 	document := in.GetJob().GetDocument()
-	j, invalid := backupjob.Decode(document)
+	j, err := jobKind.Decode(document)
+	if err != nil {
+		return nil, err
+	}
 	entries, err := s.entries(ctx)
-	op := blockstore.CatalogOp{Action: blockstore.CatalogPut, Key: backupjob.KeyPrefix + j.Name, Value: document}
-	var old backupjob.Job
+	if err != nil {
+		return nil, err
+	}
+	var old catalog.Entry[backupjob.Job]
 	for _, e := range entries {
-		if e.Key == op.Key && err == nil {
-			op.IfVersion = e.Version
-			old, err = backupjob.Decode(e.Value)
+		if e.ID == j.Name {
+			old = e
 		}
 	}
 	switch {
-	case invalid != nil || err != nil:
-		return nil, cmp.Or(invalid, err)
-	case old.ID != j.ID && old.ID != in.GetReplaces():
+	case old.Err != nil:
+		return nil, old.Err
+	case old.Value.ID != j.ID && old.Value.ID != in.GetReplaces():
 		return nil, errors.New(errors.KindStale, "job %s was changed or removed meanwhile: see dfs backup job ls", j.Name)
-	case old.ID == "" && len(entries) >= jobsMax:
+	case old.Value.ID == "" && len(entries) >= jobsMax:
 		return nil, errors.New(errors.KindInvalid, "there are %d jobs already: see dfs backup job ls", jobsMax)
 	}
-	return s.propose(ctx, op)
+	return &jobpb.Done{}, catalog.Commit(ctx, s.r.Replica, jobKind.PutOp(j.Name, document, old.Version))
 }
 
 // Remove implements jobpb.BackupJobsServer.
 func (s service) Remove(ctx context.Context, in *jobpb.NameRequest) (*jobpb.Done, error) {
-	return s.propose(ctx, blockstore.CatalogOp{
-		Action: blockstore.CatalogDelete, Key: backupjob.KeyPrefix + in.GetName(), IfVersion: blockstore.AnyVersion})
-}
-
-func (s service) propose(ctx context.Context, op blockstore.CatalogOp) (*jobpb.Done, error) {
-	result, err := s.r.Replica.Propose(ctx, blockstore.CatalogCommand(op))
-	return &jobpb.Done{}, cmp.Or(err, result.Err)
+	return &jobpb.Done{}, catalog.Commit(ctx, s.r.Replica, jobKind.DeleteOp(in.GetName()))
 }

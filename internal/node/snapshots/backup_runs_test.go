@@ -33,7 +33,7 @@ func TestOnlyAFirstBackupShowsAsUnfinished(t *testing.T) {
 				t.Errorf("during %s: %v", name, got)
 			}
 		}
-		golden.Check(t, "backup-run-v1.hex", c.leader.service.m.runEntries()[0].Value)
+		golden.Check(t, "backup-run-v1.hex", c.leader.service.m.runEntries()[0].Stored)
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/node/catalog"
 	"dfs/internal/node/jobs"
 	"dfs/internal/wire/snapshotpb"
 )
@@ -18,7 +18,6 @@ import (
 // The catalog has the last run of dfs backup for each directory and place, under runPrefix + "ID/PLACE".
 const (
 	runPrefix   = "snapshot/backup/"
-	runMagic    = "dfs-backup-run"
 	runsMax     = 256 // a further run evicts the oldest
 	runBytesMax = 2 << 10
 )
@@ -26,7 +25,7 @@ const (
 var (
 	// backupName matches the snapshots that package backup takes. The group is the id of the backup directory.
 	backupName = regexp.MustCompile(`^backup-([0-9a-f]{8})-[0-9]{6,}$`)
-	runKey     = regexp.MustCompile(`^` + runPrefix + `[0-9a-f]{8}/[0-9a-f]{64}$`)
+	runID      = regexp.MustCompile(`^[0-9a-f]{8}/[0-9a-f]{64}$`)
 )
 
 // backupRun is the stored part of a snapshotpb.BackupRun.
@@ -35,21 +34,27 @@ type backupRun struct {
 	Unfinished string `json:"unfinished,omitempty"`
 }
 
+var runKind = catalog.Kind[backupRun]{
+	Prefix: runPrefix, Magic: "dfs-backup-run", Format: 1, Remedy: "the next backup of that directory replaces it"}
+
 // runEntries returns the recorded runs, newest first.
-func (m *Manager) runEntries() (entries []blockstore.CatalogEntry) {
-	m.replica.View(func(s *blockstore.State, _ uint64) { entries = s.CatalogList(runPrefix) })
-	slices.SortFunc(entries, func(a, b blockstore.CatalogEntry) int { return cmp.Compare(b.Version, a.Version) })
+func (m *Manager) runEntries() []catalog.Entry[backupRun] {
+	entries := runKind.List(m.replica)
+	slices.SortFunc(entries, func(a, b catalog.Entry[backupRun]) int { return cmp.Compare(b.Version, a.Version) })
 	return entries
 }
 
-// backupRuns decodes runEntries. It leaves out the entries that this version cannot read.
+func runToWire(e catalog.Entry[backupRun]) *snapshotpb.BackupRun {
+	id, place, _ := strings.Cut(e.ID, "/")
+	return &snapshotpb.BackupRun{
+		DirectoryId: id, Place: place, MountPoint: e.Value.MountPoint, Unfinished: e.Value.Unfinished}
+}
+
+// backupRuns returns the readable runs, newest first.
 func (m *Manager) backupRuns() (runs []*snapshotpb.BackupRun) {
 	for _, entry := range m.runEntries() {
-		var run backupRun
-		if jsonfile.Decode(entry.Value, runMagic, documentVersion, &run) == nil {
-			id, place, _ := strings.Cut(strings.TrimPrefix(entry.Key, runPrefix), "/")
-			runs = append(runs, &snapshotpb.BackupRun{
-				DirectoryId: id, Place: place, MountPoint: run.MountPoint, Unfinished: run.Unfinished})
+		if entry.Err == nil {
+			runs = append(runs, runToWire(entry))
 		}
 	}
 	return runs
@@ -61,10 +66,16 @@ func (s service) LastBackupRun(ctx context.Context, in *snapshotpb.LastBackupRun
 	if err := s.m.replica.ProveLeadership(ctx); err != nil {
 		return nil, err
 	}
-	for _, run := range s.m.backupRuns() {
-		if run.GetPlace() == in.GetPlace() {
+	for _, entry := range s.m.runEntries() {
+		run := runToWire(entry)
+		if run.GetPlace() != in.GetPlace() {
+			continue
+		}
+		if entry.Err == nil {
 			return run, nil
 		}
+		// An error would keep the backup from running, and so from replacing the entry.
+		s.m.log.Warn("a backup cannot be compared with the last one into its place", "error", entry.Err)
 	}
 	return &snapshotpb.BackupRun{}, nil
 }
@@ -72,23 +83,20 @@ func (s service) LastBackupRun(ctx context.Context, in *snapshotpb.LastBackupRun
 // RecordBackupRun implements snapshotpb.SnapshotsServer.
 func (s service) RecordBackupRun(ctx context.Context, in *snapshotpb.BackupRun,
 ) (*snapshotpb.RecordBackupRunResponse, error) {
-	key := runPrefix + in.GetDirectoryId() + "/" + in.GetPlace()
-	value, err := jsonfile.Encode(runMagic, documentVersion, backupRun{in.GetMountPoint(), in.GetUnfinished()})
-	if err != nil || !runKey.MatchString(key) || len(value) > runBytesMax {
+	id := in.GetDirectoryId() + "/" + in.GetPlace()
+	value, err := runKind.Encode(backupRun{in.GetMountPoint(), in.GetUnfinished()})
+	if err != nil || !runID.MatchString(id) || len(value) > runBytesMax {
 		return nil, errors.New(errors.KindInvalid, "the record of a backup is malformed or over %d bytes", runBytesMax)
 	}
 	if _, err := s.m.list(ctx); err != nil { // requires the feature
 		return nil, err
 	}
-	ops := []blockstore.CatalogOp{
-		{Action: blockstore.CatalogPut, Key: key, Value: value, IfVersion: blockstore.AnyVersion}}
-	others := slices.DeleteFunc(s.m.runEntries(), func(e blockstore.CatalogEntry) bool { return e.Key == key })
+	ops := []blockstore.CatalogOp{runKind.PutOp(id, value, blockstore.AnyVersion)}
+	others := slices.DeleteFunc(s.m.runEntries(), func(e catalog.Entry[backupRun]) bool { return e.ID == id })
 	for i := runsMax - 1; i < len(others) && len(ops) < blockstore.CatalogOpsMax; i++ {
-		ops = append(ops,
-			blockstore.CatalogOp{Action: blockstore.CatalogDelete, Key: others[i].Key, IfVersion: blockstore.AnyVersion})
+		ops = append(ops, runKind.DeleteOp(others[i].ID))
 	}
-	_, err = s.m.propose(ctx, blockstore.CatalogCommand(ops...))
-	return &snapshotpb.RecordBackupRunResponse{}, err
+	return &snapshotpb.RecordBackupRunResponse{}, catalog.Commit(ctx, s.m.replica, ops...)
 }
 
 // restingMax is how long one of a job's disks may be away before it counts as forgotten.
@@ -96,15 +104,13 @@ const restingMax = 90 * 24 * time.Hour
 
 // withoutJobs removes the snapshots of backup jobs, which have warnings of their own.
 func (m *Manager) withoutJobs(list []blockstore.Snapshot) []blockstore.Snapshot {
-	m.replica.View(func(state *blockstore.State, _ uint64) {
-		for _, j := range jobs.In(state) {
-			list = slices.DeleteFunc(list, func(s blockstore.Snapshot) bool {
-				match := backupName.FindStringSubmatch(s.Name)
-				return match != nil && slices.Contains(j.Repositories, match[1]) &&
-					time.Since(s.Time) < j.Every()+restingMax
-			})
-		}
-	})
+	for _, j := range jobs.In(m.replica) {
+		list = slices.DeleteFunc(list, func(s blockstore.Snapshot) bool {
+			match := backupName.FindStringSubmatch(s.Name)
+			return match != nil && slices.Contains(j.Repositories, match[1]) &&
+				time.Since(s.Time) < j.Every()+restingMax
+		})
+	}
 	return list
 }
 

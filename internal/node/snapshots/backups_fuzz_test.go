@@ -16,7 +16,7 @@ type fixedReplica struct {
 func (r fixedReplica) View(f func(*blockstore.State, uint64)) { f(r.state, 0) }
 
 func FuzzBackupRuns(f *testing.F) {
-	sample := jsonfuzz.Sample(f, runMagic, backupRun{MountPoint: "/backup", Unfinished: "backup-0123abcd-000001"})
+	sample := jsonfuzz.Sample(f, runKind.Magic, backupRun{MountPoint: "/backup", Unfinished: "backup-0123abcd-000001"})
 	jsonfuzz.Run(f, func(t *testing.T, document []byte) {
 		state := blockstore.NewState()
 		put := func(key string, value []byte) blockstore.Command {

@@ -1,6 +1,7 @@
 package snapshots
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -9,7 +10,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/node/catalog"
 )
 
 // keepMax bounds the snapshots that a schedule keeps. It leaves room in the table for manual snapshots and backups.
@@ -82,37 +83,19 @@ type history struct {
 	FailingSince time.Time `json:"failing_since,omitzero"`
 }
 
-// document is a catalog entry that holds a T in the frame of package jsonfile.
-type document[T schedule | history] struct{ key, magic string }
-
-const documentVersion = 1
+const scheduleRemedy = "to replace it, set the schedule again with dfs snapshot schedule"
 
 var (
-	scheduleDocument = document[schedule]{"snapshot/schedule", "dfs-snapshot-schedule"}
-	historyDocument  = document[history]{"snapshot/history", "dfs-snapshot-history"}
+	scheduleKind = catalog.Kind[schedule]{
+		Prefix: "snapshot/schedule", Magic: "dfs-snapshot-schedule", Format: 1, Remedy: scheduleRemedy}
+	historyKind = catalog.Kind[history]{
+		Prefix: "snapshot/history", Magic: "dfs-snapshot-history", Format: 1, Remedy: scheduleRemedy}
 )
 
-// load returns the stored value, or the zero value if there is none.
-func (d document[T]) load(m *Manager) (value T, err error) {
-	var entry blockstore.CatalogEntry
-	m.replica.View(func(s *blockstore.State, _ uint64) { entry, _ = s.CatalogGet(d.key) })
-	if entry.Version == 0 {
-		return value, nil
-	}
-	if err := jsonfile.Decode(entry.Value, d.magic, documentVersion, &value); err != nil {
-		return value, errors.New(errors.KindOf(err), "catalog entry %s: %w", d.key, err)
-	}
-	return value, nil
-}
-
-func (d document[T]) store(ctx context.Context, m *Manager, value T) error {
-	b, err := jsonfile.Encode(d.magic, documentVersion, value)
-	if err != nil {
-		return err
-	}
-	_, err = m.propose(ctx, blockstore.CatalogCommand(
-		blockstore.CatalogOp{Action: blockstore.CatalogPut, Key: d.key, Value: b, IfVersion: blockstore.AnyVersion}))
-	return err
+// loadSchedule returns the schedule and its history. One that is absent or unreadable is zero.
+func (m *Manager) loadSchedule() (_ schedule, _ history, unreadable error) {
+	s, h := scheduleKind.Get(m.replica, ""), historyKind.Get(m.replica, "")
+	return s.Value, h.Value, cmp.Or(s.Err, h.Err)
 }
 
 // setSchedule replaces the schedule, and has RunSchedule apply it at once.
@@ -123,7 +106,8 @@ func (m *Manager) setSchedule(ctx context.Context, s schedule) error {
 	if _, err := m.list(ctx); err != nil { // the catalog may be active while snapshots are not
 		return err
 	}
-	if err := scheduleDocument.store(ctx, m, s); err != nil {
+	discard := historyKind.DiscardOps(m.replica, "")
+	if err := scheduleKind.Put(ctx, m.replica, "", s, blockstore.AnyVersion, discard...); err != nil {
 		return err
 	}
 	chans.Wake(m.rescheduled)

@@ -41,7 +41,7 @@ func (m *Manager) pauseAfter(err error) time.Duration {
 		return leaderRetry
 	}
 	every := runEvery
-	if runs, _ := historyDocument.load(m); !runs.waitsUntil().IsZero() { // applySchedule has reported the error
+	if runs := historyKind.Get(m.replica, "").Value; !runs.waitsUntil().IsZero() {
 		every = postponedRetry
 	}
 	return time.Until(time.Now().Truncate(every).Add(every))
@@ -55,11 +55,7 @@ func lostLead(err error) bool {
 // applySchedule takes the snapshots that are due, removes those beyond the retention, and records the outcome. It
 // returns only the errors that it cannot record. Periods that the cluster was down for are skipped.
 func (m *Manager) applySchedule(ctx context.Context) error {
-	keep, err := scheduleDocument.load(m)
-	if err != nil {
-		return err
-	}
-	before, err := historyDocument.load(m)
+	keep, before, err := m.loadSchedule()
 	if err != nil {
 		return err
 	}
@@ -94,7 +90,7 @@ func (m *Manager) applySchedule(ctx context.Context) error {
 	if failure != nil {
 		m.log.Error("a scheduled snapshot failed; it is retried every minute", "error", failure)
 	}
-	return historyDocument.store(ctx, m, after)
+	return historyKind.Put(ctx, m.replica, "", after, blockstore.AnyVersion)
 }
 
 // takeIfDue takes or postpones the snapshot of the current period, and notes that in h.

@@ -261,9 +261,9 @@ func TestFailureIsKeptUntilARunSucceeds(t *testing.T) {
 			t.Errorf("the failure is %v", f)
 		}
 		c.wantNames("auto-hourly-2000-01-01T00")
-		entry, _ := c.state.CatalogGet(historyDocument.key)
+		entry, _ := c.state.CatalogGet(historyKind.Prefix)
 		golden.Check(t, "history-v1.hex", entry.Value)
-		entry, _ = c.state.CatalogGet(scheduleDocument.key)
+		entry, _ = c.state.CatalogGet(scheduleKind.Prefix)
 		golden.Check(t, "schedule-v1.hex", entry.Value)
 
 		c.set(func() { c.barrierErr = nil })

@@ -100,13 +100,9 @@ func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
 		out.PoolHeldBlocks += run.Blocks
 	}
 	out.StalestBackup, out.UnfinishedBackup = stalestBackups(m.withoutJobs(list), m.backupRuns())
-	keep, err := scheduleDocument.load(m)
-	if err != nil {
-		return nil, err
-	}
-	runs, err := historyDocument.load(m)
-	if err != nil {
-		return nil, err
+	keep, runs, unreadable := m.loadSchedule()
+	if unreadable != nil { // no run can have recorded this failure
+		runs = history{Error: unreadable.Error(), FailingSince: m.wallClock()}
 	}
 	out.Schedule = &snapshotpb.Schedule{Hourly: keep[hourly], Daily: keep[daily], Weekly: keep[weekly]}
 	if deadline := runs.waitsUntil(); !deadline.IsZero() {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/base/hostfile/jsonfile"
 	"dfs/internal/observe/notify"
 )
 
@@ -20,6 +21,20 @@ type localTarget struct {
 	Alone    ledger          `json:"alone"`
 }
 
+const (
+	localMagic   = "dfs-notify"
+	localVersion = 1
+)
+
+func (s localState) encode() ([]byte, error) { return jsonfile.Encode(localMagic, localVersion, s) }
+
+func decodeLocal(content []byte) (state localState, _ error) {
+	if err := jsonfile.Decode(content, localMagic, localVersion, &state); err != nil {
+		return nil, err
+	}
+	return state, nil
+}
+
 func (n *notifier) loadLocal() {
 	content, err := os.ReadFile(n.File)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -27,7 +42,7 @@ func (n *notifier) loadLocal() {
 	}
 	var state localState
 	if err == nil {
-		state, err = localDocument.decode(content)
+		state, err = decodeLocal(content)
 	}
 	if err != nil {
 		n.Log.Warn("ignoring this node's record of notifications", "file", n.File, "error", err)
@@ -47,7 +62,7 @@ func (n *notifier) saveLocal() {
 	for id, c := range n.channels {
 		state[id] = localTarget{c.settings, c.alone.ledger}
 	}
-	content, err := localDocument.encode(state)
+	content, err := state.encode()
 	if err == nil && !bytes.Equal(content, n.saved) {
 		err = durable.Replace(n.File, content, 0o600)
 	}

@@ -1,8 +1,8 @@
 package watch
 
 import (
+	"cmp"
 	"context"
-	"maps"
 	"sync"
 	"time"
 
@@ -62,18 +62,21 @@ func (n *notifier) followCatalog() {
 		return
 	}
 	n.catalogVersion = version
-	targets, ledgers := targetDocument.list(n.Replica), ledgerDocument.list(n.Replica)
-	maps.DeleteFunc(n.channels, func(id string, _ *channel) bool { return targets[id].version == 0 })
-	for id, t := range targets {
-		if n.channels[id] == nil {
-			n.channels[id] = &channel{id: id}
+	channels := map[string]*channel{}
+	for _, t := range targetKind.List(n.Replica) {
+		if t.Err != nil { // the leader's Overview reports it
+			continue
 		}
-		c, l := n.channels[id], ledgers[id].value
-		c.settings, c.version = t.value, t.version
-		if l.Revision > c.recorded {
-			c.shared.ledger, c.recorded = l, l.Revision
+		c := cmp.Or(n.channels[t.ID], &channel{id: t.ID})
+		c.settings, c.version = t.Value, t.Version
+		l := ledgerKind.Get(n.Replica, t.ID)
+		c.frozen = l.Err != nil
+		if l.Value.Revision > c.recorded {
+			c.shared.ledger, c.recorded = l.Value, l.Value.Revision
 		}
+		channels[t.ID] = c
 	}
+	n.channels = channels
 	n.saveLocal()
 }
 
@@ -144,15 +147,21 @@ func (n *notifier) finish(ctx context.Context, d delivery) {
 func (n *notifier) record(ctx context.Context) {
 	n.saveLocal()
 	for id, c := range n.channels {
-		if c.shared.Revision == c.recorded || !n.Replica.Leadership().Self {
+		if c.shared.Revision == c.recorded || c.frozen || !n.Replica.Leadership().Self {
 			continue
 		}
-		err := ledgerDocument.put(ctx, n.Replica, id, stored[ledger]{c.shared.ledger, blockstore.AnyVersion},
-			targetDocument.op(blockstore.CatalogCheck, id, c.version))
-		if err != nil {
+		if err := n.recordLedger(ctx, c); err != nil {
 			n.Log.Warn("cannot record a notification, so another leader may repeat it", "target", id, "error", err)
 			return
 		}
 		c.recorded = c.shared.Revision
 	}
+}
+
+// recordLedger stores a channel's ledger, unless its target has been changed or removed.
+func (n *notifier) recordLedger(ctx context.Context, c *channel) error {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	sameTarget := targetKind.CheckOp(c.id, c.version)
+	return ledgerKind.Put(ctx, n.Replica, c.id, c.shared.ledger, blockstore.AnyVersion, sameTarget)
 }

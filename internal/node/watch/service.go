@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
+	"dfs/internal/node/catalog"
 	"dfs/internal/observe/notify"
 	"dfs/internal/wire/watchpb"
 )
@@ -36,11 +36,11 @@ func (w *Watcher) requireCatalog() (err error) {
 }
 
 // targets returns the targets as of a moment after the call began.
-func (s service) targets(ctx context.Context) (map[string]stored[notify.Settings], error) {
+func (s service) targets(ctx context.Context) ([]catalog.Entry[notify.Settings], error) {
 	if err := s.Replica.ProveLeadership(ctx); err != nil {
 		return nil, err
 	}
-	return targetDocument.list(s.Replica), s.requireCatalog()
+	return targetKind.List(s.Replica), s.requireCatalog()
 }
 
 // AddTarget implements watchpb.WatchServer.
@@ -61,15 +61,17 @@ func (s service) AddTarget(ctx context.Context, in *watchpb.AddTargetRequest) (*
 		return nil, err
 	}
 	id, version := fmt.Sprintf("%06x", rand.N(1<<24)), uint64(0)
-	for known, t := range targets {
-		if t.value.URL == settings.URL {
-			id, version = known, t.version
+	for _, t := range targets {
+		if t.Value.URL == settings.URL {
+			id, version = t.ID, t.Version
 		}
 	}
 	if version == 0 && len(targets) >= targetsMax {
 		return nil, errors.New(errors.KindInvalid, "there are %d targets already: remove one with dfs notify rm ID", targetsMax)
 	}
-	if err := targetDocument.put(ctx, s.Replica, id, stored[notify.Settings]{settings, version}); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	if err := targetKind.Put(ctx, s.Replica, id, settings, version, usageKind.DiscardOps(s.Replica, "")...); err != nil {
 		return nil, err
 	}
 	out := describe(id, settings, ledger{})
@@ -79,9 +81,10 @@ func (s service) AddTarget(ctx context.Context, in *watchpb.AddTargetRequest) (*
 
 // RemoveTarget implements watchpb.WatchServer.
 func (s service) RemoveTarget(ctx context.Context, in *watchpb.TargetRequest) (*watchpb.RemoveTargetResponse, error) {
-	return &watchpb.RemoveTargetResponse{}, propose(ctx, s.Replica,
-		targetDocument.op(blockstore.CatalogDelete, in.GetId(), blockstore.AnyVersion),
-		ledgerDocument.op(blockstore.CatalogDelete, in.GetId(), blockstore.AnyVersion))
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	err := catalog.Commit(ctx, s.Replica, targetKind.DeleteOp(in.GetId()), ledgerKind.DeleteOp(in.GetId()))
+	return &watchpb.RemoveTargetResponse{}, err
 }
 
 // ListTargets implements watchpb.WatchServer.
@@ -96,26 +99,31 @@ func (s service) TestTarget(ctx context.Context, in *watchpb.TargetRequest) (*wa
 	if err != nil {
 		return nil, err
 	}
-	t, found := targets[in.GetId()]
-	if !found {
+	i := slices.IndexFunc(targets, func(t catalog.Entry[notify.Settings]) bool { return t.ID == in.GetId() })
+	if i < 0 {
 		return nil, errors.New(errors.KindNotExist, "no target has that id: see dfs notify ls")
+	}
+	t := targets[i]
+	if t.Err != nil {
+		return s.describeStored(t), nil
 	}
 	status, err := s.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var outcome ledger
-	if outcome.setError(s.send(ctx, t.value, notify.Compose(notify.Test, s.Node, status, time.Now()))); outcome.Error == "" {
+	outcome.setError(s.send(ctx, t.Value, notify.Compose(notify.Test, s.Node, status, time.Now())))
+	if outcome.Error == "" {
 		chans.Wake(s.tested)
 	}
-	return describe(in.GetId(), t.value, outcome), nil
+	return describe(in.GetId(), t.Value, outcome), nil
 }
 
 // Overview implements watchpb.WatchServer.
 func (s service) Overview(context.Context, *watchpb.OverviewRequest) (*watchpb.OverviewResponse, error) {
 	out := &watchpb.OverviewResponse{}
-	out.StoreBytesPerDay, out.PoolBytesPerDay = usageDocument.list(s.Replica)[""].value.growth()
-	for _, t := range s.describeAll(targetDocument.list(s.Replica)) {
+	out.StoreBytesPerDay, out.PoolBytesPerDay = usageKind.Get(s.Replica, "").Value.growth()
+	for _, t := range s.describeAll(targetKind.List(s.Replica)) {
 		if t.GetError() != "" {
 			t.Destination = ""
 			out.Failing = append(out.Failing, t)
@@ -124,12 +132,21 @@ func (s service) Overview(context.Context, *watchpb.OverviewRequest) (*watchpb.O
 	return out, nil
 }
 
-func (s service) describeAll(targets map[string]stored[notify.Settings]) (list []*watchpb.Target) {
-	ledgers := ledgerDocument.list(s.Replica)
-	for _, id := range slices.Sorted(maps.Keys(targets)) {
-		list = append(list, describe(id, targets[id].value, ledgers[id].value))
+func (s service) describeAll(targets []catalog.Entry[notify.Settings]) (list []*watchpb.Target) {
+	for _, t := range targets {
+		list = append(list, s.describeStored(t))
 	}
 	return list
+}
+
+// describeStored describes a target with its ledger. If either is unreadable, that is the target's error.
+func (s service) describeStored(t catalog.Entry[notify.Settings]) *watchpb.Target {
+	l := ledgerKind.Get(s.Replica, t.ID)
+	out := describe(t.ID, t.Value, l.Value)
+	if err := cmp.Or(t.Err, l.Err); err != nil {
+		out.Error = err.Error()
+	}
+	return out
 }
 
 func describe(id string, settings notify.Settings, l ledger) *watchpb.Target {

@@ -39,9 +39,12 @@ func (w *Watcher) SampleUsage(ctx context.Context) {
 }
 
 func (w *Watcher) addSample(ctx context.Context, now time.Time) error {
-	entry := usageDocument.list(w.Replica)[""]
+	entry := usageKind.Get(w.Replica, "")
+	if entry.Err != nil {
+		return entry.Err
+	}
 	// Samples from the future were taken with a wrong clock.
-	history := slices.DeleteFunc(entry.value, func(s sample) bool { return s.Time.After(now.Add(day)) })
+	history := slices.DeleteFunc(entry.Value, func(s sample) bool { return s.Time.After(now.Add(day)) })
 	if len(history) > 0 && now.Sub(history[len(history)-1].Time) < day {
 		return nil
 	}
@@ -55,8 +58,10 @@ func (w *Watcher) addSample(ctx context.Context, now time.Time) error {
 	} else if status.Leader.ActiveFeatures.Has(blockstore.FeaturePool) {
 		return nil
 	}
-	entry.value = append(history[max(0, len(history)+1-samplesMax):], s)
-	return usageDocument.put(ctx, w.Replica, "", entry)
+	history = append(history[max(0, len(history)+1-samplesMax):], s)
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	return usageKind.Put(ctx, w.Replica, "", history, entry.Version)
 }
 
 // growth returns the bytes per day by which the store and the pool grow. A move into the pool is no growth.

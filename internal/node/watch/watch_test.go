@@ -181,7 +181,7 @@ func TestLedgerFitsIntoTheCatalog(t *testing.T) {
 		for p := range l.Problems {
 			l.Problems[p] = episode{Relapses: relapsesMax, Ended: time.Now()}
 		}
-		if size := len(must(ledgerDocument.encode(l))); size > blockstore.CatalogValueBytesMax {
+		if size := len(must(ledgerKind.Encode(l))); size > blockstore.CatalogValueBytesMax {
 			t.Fatalf("%d bytes", size)
 		}
 	}
@@ -232,9 +232,9 @@ func exampleDocuments() map[string][]byte {
 	l := ledger{Revision: 3, Alarmed: true, Sent: at, Error: "refused",
 		Problems: map[problem]episode{problemOf(admin.Warning{Kind: "disk", Node: "a", Subject: "d"}): {1, at}}}
 	return map[string][]byte{
-		"target": must(targetDocument.encode(settings)), "ledger": must(ledgerDocument.encode(l)),
-		"usage": must(usageDocument.encode(usageHistory{{at, 1, 2}})),
-		"local": must(localDocument.encode(localState{"3fa9c1": {settings, l}})),
+		"target": must(targetKind.Encode(settings)), "ledger": must(ledgerKind.Encode(l)),
+		"usage": must(usageKind.Encode(usageHistory{{at, 1, 2}})),
+		"local": must(localState{"3fa9c1": {settings, l}}.encode()),
 	}
 }
 
@@ -246,12 +246,12 @@ func TestGoldenDocuments(t *testing.T) {
 
 func FuzzDocuments(f *testing.F) {
 	jsonfuzz.Run(f, func(_ *testing.T, b []byte) {
-		settings, _ := targetDocument.decode(b)
-		l, _ := ledgerDocument.decode(b)
+		settings, _ := targetKind.Decode(b)
+		l, _ := ledgerKind.Decode(b)
 		describe("", settings, l)
 		l.told([]problem{"full"}, time.Now())
-		history, _ := usageDocument.decode(b)
+		history, _ := usageKind.Decode(b)
 		history.growth()
-		_, _ = localDocument.decode(b)
+		_, _ = decodeLocal(b)
 	}, slices.Collect(maps.Values(exampleDocuments()))...)
 }

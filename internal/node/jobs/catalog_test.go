@@ -1,0 +1,81 @@
+package jobs
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+
+	"dfs/blockstore"
+	"dfs/internal/client/backupjob"
+	"dfs/internal/node/catalog"
+	"dfs/internal/wire/jobpb"
+)
+
+// soloReplica always leads.
+type soloReplica struct{ state *blockstore.State }
+
+func (r soloReplica) Propose(_ context.Context, cmd blockstore.Command) (blockstore.Result, error) {
+	result, _ := r.state.Apply(r.state.Applied()+1, cmd)
+	return result, nil
+}
+
+func (r soloReplica) ProveLeadership(context.Context) error  { return nil }
+func (r soloReplica) View(f func(*blockstore.State, uint64)) { f(r.state, r.state.Applied()) }
+
+// lister is a client that can only list.
+type lister struct {
+	jobpb.BackupJobsClient
+	leader service
+}
+
+func (l lister) List(ctx context.Context, in *jobpb.ListRequest, _ ...grpc.CallOption) (*jobpb.ListResponse, error) {
+	return l.leader.List(ctx, in)
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func TestAnUnreadableJobKeepsItsEntryAndItsCredentials(t *testing.T) {
+	ctx, replica := t.Context(), soloReplica{blockstore.NewState()}
+	features := blockstore.FeatureCatalog | blockstore.FeatureSnapshots
+	replica.state.Apply(1, blockstore.Command{Kind: blockstore.CmdActivateFeatures, Value: uint64(features)})
+	r, _ := saved(t)
+	leader := service{r: r}
+	r.Replica = replica
+	r.Log = slog.New(slog.DiscardHandler)
+	r.AtLeader = func(ctx context.Context, call func(context.Context, jobpb.BackupJobsClient) error) error {
+		return call(ctx, lister{leader: leader})
+	}
+	job, other := backupjob.Job{Settings: nightly, ID: "id"}, backupjob.Job{Settings: nightly, ID: "other"}
+	other.Name = "other"
+	newer := jobKind
+	newer.Format++
+	must(0, catalog.Commit(ctx, replica,
+		newer.PutOp(job.Name, must(newer.Encode(job)), 0), jobKind.PutOp(other.Name, must(jobKind.Encode(other)), 0)))
+
+	listed := must(backupjob.DecodeList(must(leader.List(ctx, &jobpb.ListRequest{}))))
+	if len(listed) != 2 || !strings.Contains(listed[0].Error, "dfs backup job rm") || listed[1].ID != other.ID {
+		t.Errorf("the jobs are %+v", listed)
+	}
+	if _, err := leader.Record(ctx, &jobpb.RecordRequest{Job: must(job.Encode())}); err == nil {
+		t.Error("a record has replaced the entry")
+	}
+	r.poll()
+	if ids := r.credentialIDs(); !slices.Contains(ids, job.ID) {
+		t.Error("the credentials are gone")
+	}
+
+	must(leader.Remove(ctx, &jobpb.NameRequest{Name: job.Name}))
+	r.poll()
+	if ids := r.credentialIDs(); len(ids) > 0 {
+		t.Errorf("after the removal, the node has the credentials %q", ids)
+	}
+}
