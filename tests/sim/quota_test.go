@@ -197,14 +197,11 @@ func (q *quotaRun) checkAtRest() {
 		_ = m.stop() // it reports what faults have lost
 	}
 	q.awaitWalks()
-	if w.checkAtRest(); !w.ok() {
+	img := w.checkAtRest()
+	if !w.ok() {
 		return
 	}
-	images, _, err := w.imagesAtRest(ctx)
-	if err == nil {
-		err = checkQuotaImage(ctx, images[0])
-	}
-	if err != nil {
+	if err := checkQuotaImage(ctx, img); err != nil {
 		w.fail("%v", err)
 	}
 }

@@ -319,7 +319,8 @@ func (m *image) Read(ctx context.Context, span wal.Span) (data, present []byte, 
 }
 
 // checkAtRest compares all replicas when nothing is done any more, and checks the file system.
-func (w *world) checkAtRest() {
+// It returns the image that it has checked, or nil.
+func (w *world) checkAtRest() *image {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	var images []*image
@@ -331,12 +332,13 @@ func (w *world) checkAtRest() {
 		}
 		if try == 20 || ctx.Err() != nil {
 			w.fail("the cluster does not come to rest: %v", err)
-			return
+			return nil
 		}
 		time.Sleep(500 * time.Millisecond)
 	}
 	w.same(ids, images)
 	w.whole(images[0])
+	return images[0]
 }
 
 // whole has fsck check the file system as it is in img.
