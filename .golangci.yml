@@ -9,6 +9,9 @@ linters:
       # A request is carried as raft made it, with the field that older versions of raft look at.
       - path: blockstore/raftstore/.*frame
         text: "SA1019: .*AppendEntriesRequest..Leader is deprecated"
+      # These released names are deprecated only for other programs.
+      - linters: [staticcheck]
+        text: "SA1019: .* is deprecated: for dfs's own use"
       # The same call twice in one condition: a test asks twice because the first changes something.
       - path: _test\.go
         text: SA4000

@@ -7,7 +7,9 @@ import (
 	"dfs/wal"
 )
 
-// Pool returns the pool's table, for dfs's own use. It is empty unless FeaturePool is active.
+// Pool returns the pool's table. It is empty unless FeaturePool is active.
+//
+// Deprecated: for dfs's own use. Programs call admin.Client.PoolStatus.
 func (s *State) Pool() *table.Table { return &s.pool.Table }
 
 // EncodeLater returns a function that gives what Encode would give now. That function encodes the pool's table, and may

@@ -12,7 +12,9 @@ import (
 
 // Package direct describes a bulk write. This file has the way into its queue, and move.go the calls from the mover.
 
-// DirectWrites is for dfs's own use. It describes the live session's writes to the pool.
+// DirectWrites describes the live session's writes to the pool.
+//
+// Deprecated: for dfs's own use. Programs call admin.Client.Sessions.
 func (s *Server) DirectWrites() direct.Stats {
 	if ss := s.cur.Load(); ss != nil {
 		return ss.queue.Stats()

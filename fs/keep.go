@@ -7,8 +7,10 @@ import (
 	"dfs/internal/pool/slot"
 )
 
-// KeepInStore is for dfs's own use. It sets or clears the flag that keeps a file out of the pool, and that a directory
-// passes on to new inodes. Setting it also moves a file's data back. No time stamp changes.
+// KeepInStore sets or clears the flag that keeps a file out of the pool, and that a directory passes on to new inodes.
+// Setting it also moves a file's data back. No time stamp changes.
+//
+// Deprecated: for dfs's own use. Programs run dfs pool keep.
 func (s *Server) KeepInStore(ctx context.Context, ino Ino, keep bool) error {
 	return s.do(ctx, func(ss *session) error {
 		bctx, cancel := ss.bound(ctx)

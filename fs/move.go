@@ -24,8 +24,10 @@ func (s *Server) EndGrants() error {
 	return ss.mover.EndGrants()
 }
 
-// MovePieces is for dfs's own use. It moves pieces to the pool, and skips those that may not move or that change
-// meanwhile. With rewrite, pieces that are in the pool already get new slots.
+// MovePieces moves pieces to the pool, and skips those that may not move or that change meanwhile. With rewrite, pieces
+// that are in the pool already get new slots.
+//
+// Deprecated: for dfs's own use. The cluster moves data by itself.
 func (s *Server) MovePieces(ctx context.Context, pieces []slot.Owner, rewrite bool) error {
 	return s.do(ctx, func(ss *session) error { return ss.mover.Move(ctx, pieces, rewrite) })
 }

@@ -11,7 +11,9 @@ import (
 // walkPage is how many entries a walk lists at a time.
 const walkPage = 256
 
-// QuotaDepth is for dfs's own use. It counts the quotas from dir up to the root, as if planned had one too.
+// QuotaDepth counts the quotas from dir up to the root, as if planned had one too.
+//
+// Deprecated: for dfs's own use. Programs call admin.Client.SetQuota.
 func (s *Server) QuotaDepth(ctx context.Context, dir, planned Ino) (depth int, err error) {
 	err = s.do(ctx, func(ss *session) error {
 		depth = 0
@@ -25,8 +27,9 @@ func (s *Server) QuotaDepth(ctx context.Context, dir, planned Ino) (depth int, e
 	return depth, err
 }
 
-// SetQuota is for dfs's own use. It sets a directory's limit, or removes the quota if the limit is zero. The cluster
-// must have activated quotas.
+// SetQuota sets a directory's limit, or removes the quota if the limit is zero. The cluster must have activated quotas.
+//
+// Deprecated: for dfs's own use. Programs call admin.Client.SetQuota.
 func (s *Server) SetQuota(ctx context.Context, dir Ino, limit quota.Amount) error {
 	return s.do(ctx, func(ss *session) error {
 		return quotaDir{ss, uint64(dir)}.editLabel(ctx, func(in *layout.Inode) { relabel(in, in.Quota.Within, limit) })
@@ -84,7 +87,9 @@ func (d quotaDir) ascend(ctx context.Context, visit func(*layout.Inode) bool) er
 	return errors.New(errors.KindCorrupt, "directory %d has no way to the root; run dfs fsck", next)
 }
 
-// WalkQuota is for dfs's own use. It passes a directory's tree on to all below, and skips what earlier walks finished.
+// WalkQuota passes a directory's tree on to all below, and skips what earlier walks finished.
+//
+// Deprecated: for dfs's own use. Programs call admin.Client.SetQuota.
 func (s *Server) WalkQuota(ctx context.Context, dir Ino) error {
 	return s.do(ctx, func(ss *session) error {
 		walk := labelWalk{dir: quotaDir{ss, uint64(dir)}, top: true}

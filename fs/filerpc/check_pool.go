@@ -8,7 +8,9 @@ import (
 	"dfs/internal/wire/filepb"
 )
 
-// WithPool is for dfs's own use. It lets the checks of snapshots ask the pool's disks, and returns c.
+// WithPool lets the checks of snapshots ask the pool's disks, and returns c.
+//
+// Deprecated: for dfs's own use. Programs call admin.Client.FsckSnapshot.
 func (c *Checker) WithPool(peers *cluster.Cluster) *Checker {
 	c.peers = peers
 	return c
