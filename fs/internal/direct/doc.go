@@ -10,7 +10,8 @@
 //   - Operations reach the log whole and in the order of Add and Commit. All operations behind a held write wait too.
 //   - Every prefix of the queue leads to a state that programs saw, before and after each Rewrite. Only the place of
 //     the data differs. So a crash, which loses the queue and a tail of the log, leaves a consistent file system.
-//   - An operation is durable when Flush has returned for its generation, and not before.
+//   - An operation is durable at the latest when Flush has returned for its generation. A synced slot alone does not
+//     make a write durable.
 //   - No record points to a slot that a copy lacks.
 //   - The queue needs no pool. If the pool fails or is slow, the waiting operations go to the log as they are. So a
 //     write is held for at most holdMax.
@@ -32,14 +33,18 @@
 //  4. When every copy has synced the slot, the file server locks the file. If the piece has not changed since step 3,
 //     it calls Rewrite. If no waiting write can adopt the slot, it commits the adoption as an operation of its own.
 //  5. The holds of the batch end, and the pump commits the operations at the head of the queue (pump.go).
-//  6. The space of each operation is settled for the record as it was committed. A write that still carries its data is
+//  6. The space of each operation is settled for the record as it was committed. A write that was not rewritten is
 //     reported to the mover, which later takes the piece from the store.
 //
 // The queue calls the mover and the stocks of space, and not the file server. The mover calls the file server for steps
 // 3 and 4, through mover.Files.
 //
 // If a piece changes during its Put, nobody adopts that slot. The holds end all the same, so those writes go to the log
-// with their data, unless a later move finds them still in the queue.
+// with their data, unless a later move finds them still in the queue. The end of its grant frees the slot.
+//
+// If the pool fails, the mover tries the batch once more with another grant. If the move still fails, or a time limit of
+// holds.go runs out, all holds end. New writes are held again after retryAfter, once no batch is moving. Programs see no
+// error, as long as the store has room for their data.
 //
 // # Example of a Rewrite
 //

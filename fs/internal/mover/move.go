@@ -10,8 +10,8 @@
 //     the slot and trims the store's blocks. If the piece's writes still wait before the log, rewrite those instead
 //     (package direct).
 //
-// A move that fails changes nothing. The queue is only a hint, because the leader's mover finds every piece that a
-// session forgets. An idle Mover has no goroutine and no grant.
+// A move that fails changes nothing. The Mover's own queue of pieces is only a hint, because the leader's mover finds
+// every piece that a session forgets. An idle Mover has no goroutine and no grant.
 package mover
 
 import (
