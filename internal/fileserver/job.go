@@ -56,7 +56,8 @@ func withFiles(ctx context.Context, cl *cluster.Cluster, opt Options, work func(
 	return err
 }
 
-// withSession gives work a new file server and a new session, closes both, and returns the session's writer.
+// withSession gives work a new file server and a new session, closes both, and returns the session's writer. The end of
+// a term does not interrupt the opening, because the next leader would wait a whole lease for the abandoned session.
 func withSession(ctx context.Context, cl *cluster.Cluster, opt Options,
 	work func(*fs.Server, fs.Backend) error) (blockstore.WriterID, error) {
 	var server *fs.Server
@@ -66,7 +67,7 @@ func withSession(ctx context.Context, cl *cluster.Cluster, opt Options,
 	if err != nil {
 		return 0, err
 	}
-	opening, cancel := context.WithTimeout(ctx, closeWait)
+	opening, cancel := context.WithTimeout(leading.Lifetime(ctx), closeWait)
 	defer cancel()
 	be, err := openBackend(opening, cl, server, opt)
 	if err != nil {

@@ -57,8 +57,8 @@ func awaitChange(ctx context.Context, changes <-chan membership.Leadership, old 
 
 type lifetimeKey struct{}
 
-// Lifetime returns the context that Run was given, if ctx comes from Run, and else ctx itself. It lets work that cleans
-// up after its term tell whether the node is stopping too.
+// Lifetime returns the context that Run was given, if ctx comes from Run, and else ctx itself. It is for a step that the
+// end of a term must not interrupt, but a stop of the node may.
 func Lifetime(ctx context.Context) context.Context {
 	if lifetime, found := ctx.Value(lifetimeKey{}).(context.Context); found {
 		return lifetime
