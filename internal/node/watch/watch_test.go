@@ -32,10 +32,10 @@ func TestOneMessageRemindersAndAnAllClear(t *testing.T) {
 		w.expect(soon, "a:problem")
 		w.fail("x", "y")
 		w.expect(soon, "a:problem")
-		index := w.index
+		index := w.lastIndex()
 		w.expect(day - time.Minute)
-		if w.index > index+1 {
-			t.Errorf("a day without news took %d log entries", w.index-index)
+		if entries := w.lastIndex() - index; entries > 1 {
+			t.Errorf("a day without news took %d log entries", entries)
 		}
 		w.expect(time.Hour, "a:reminder")
 		w.fail()

@@ -99,6 +99,11 @@ func (w *world) locked(f func()) {
 	f()
 }
 
+func (w *world) lastIndex() (index uint64) {
+	w.locked(func() { index = w.index })
+	return index
+}
+
 // fail makes exactly these disks fail.
 func (w *world) fail(disks ...string) {
 	w.locked(func() {
