@@ -9,6 +9,9 @@
 //  2. The entry is not taken for an absent one. No work builds on it and writes it back, so an upgrade finds it intact.
 //  3. It hides no other entry, and fails no listing.
 //  4. The command that its Kind names as the remedy replaces or removes it, without reading it.
+//
+// The record of a backup's last run is an exception to rule 2. Its remedy is the next backup, which therefore runs as
+// if there were no record.
 package catalog
 
 import (

@@ -19,7 +19,8 @@
 //  2. Of the open segments that fit, the one with the lowest cost is chosen, and among equals the oldest. The cost is
 //     mainly the other writers that the grant would meet on its nodes' links; see type cost.
 //  3. Unless that segment costs nothing, or OpenMax segments are open, new segments compete with it: one on the disks
-//     that are best one by one, and one on the disks of each other writer. A new segment has to be cheaper to win.
+//     that are best one by one, and one on the disks of each other writer. A new segment has to be cheaper to win. If
+//     no open segment fits, the new ones are always tried.
 //  4. If nothing fits, the grant is halved, and the choice starts again at step 2.
 package placement
 

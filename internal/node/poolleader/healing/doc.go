@@ -2,7 +2,8 @@
 // of the number of copies are one mechanism:
 //
 //  1. Seal the segment: close it, and recall its grants, so that no writer can add a slot that a new copy would miss.
-//  2. Add a pending copy. Its node pulls the slots from the other copies, and reports when it is complete.
+//  2. Add a pending copy. Its node pulls the slots from the other copies (package storage), and reports those that it
+//     still lacks. A copy is complete once it has been reported and lacks none.
 //  3. Remove a surplus copy, once enough other nodes have complete copies on disks that work and have been checked.
 //
 // Next is a pure function of the table and the disks' conditions. The leader calls it about once a second, proposes the
@@ -10,6 +11,9 @@
 // so a new leader continues where the old one stopped.
 //
 // # Counting copies
+//
+// A disk is gone once the leader stops waiting for it: at once if its node reports it as failed or missing, and
+// otherwise after the pool's delay for healing, or sooner if it hangs (roster.patience in package poolleader).
 //
 // Copies on one node count once. A copy is good if it is complete and its disk works now. A copy stays if the segment
 // can count on it in the long run: its disk is neither gone nor draining, and the copy is complete or its disk is able
@@ -20,15 +24,16 @@
 //
 // Next puts each segment into the first class that fits. N is the number of copies that the pool wants.
 //
-//	empty    no data and no grant               it is removed, unless it is settled and can take new data
+//	empty    no data and no grant               it is removed, unless it is worth keeping for new data
 //	settled  N copies, which are good and stay  nothing is to be done, but rebalancing may move one copy
 //	short    fewer than N copies stay           it gets one pending copy (heal.go)
 //	surplus  more than N copies are listed      the least useful copy is removed if that is safe (trim.go)
 //	waiting  any other                          a pull is under way, or a disk is silent
 //
 // Short segments are served after the others are classified, those with the fewest good copies first. Room for the
-// copies that cannot start yet is kept from new data (owed.go). Rebalancing comes last, and only when no healing can
-// make progress (rebalance.go). It only adds a copy: a later plan finds the segment surplus, and completes the move.
+// copies that cannot start yet is kept from new data (owed.go). Rebalancing comes last (rebalance.go). It waits while
+// data lacks good copies, also because of a silent disk, unless no disk has room to heal that data. It only adds a
+// copy: a later plan finds the segment surplus, and completes the move.
 //
 // After dfs node recover, the table may be older than the disks. Until the operator resumes the pool, a plan adds
 // missing copies, but removes and rebalances nothing.
