@@ -32,8 +32,7 @@ const (
 	// callWait bounds one call to another node, with the search for the leader.
 	callWait = 5 * time.Second
 	// maintenanceWait bounds one step of the background work.
-	maintenanceWait    = 2 * callWait
-	maintenanceFailure = "cannot maintain the certificates"
+	maintenanceWait = 2 * callWait
 )
 
 // Replica is what an Issuer needs of the node's replica.
@@ -114,21 +113,24 @@ func (i *Issuer) Run(ctx context.Context) {
 		defer close(done)
 		repeat(ctx, i.log, "cannot update the list of enrolled keys", func(context.Context) error { return i.store.sync() })
 	}()
-	repeat(ctx, i.log, maintenanceFailure, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, maintenanceWait)
-		defer cancel()
-		return i.refreshOwn(ctx)
-	})
+	i.maintain(ctx, i.refreshOwn)
 	<-done
 }
 
 // MaintainRoster prunes tokens and follows the membership, until ctx ends. It is work for leading.Run.
 func (i *Issuer) MaintainRoster(ctx context.Context) {
-	repeat(ctx, i.log, maintenanceFailure, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, maintenanceWait)
-		defer cancel()
+	i.maintain(ctx, func(ctx context.Context) error {
 		_, err := i.change(ctx, nil)
 		return err
+	})
+}
+
+// maintain repeats step until ctx ends, and bounds each call by maintenanceWait.
+func (i *Issuer) maintain(ctx context.Context, step func(context.Context) error) {
+	repeat(ctx, i.log, "cannot maintain the certificates", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, maintenanceWait)
+		defer cancel()
+		return step(ctx)
 	})
 }
 

@@ -151,8 +151,7 @@ func (t *term) Summary(ctx context.Context, disk slot.DiskID, segment slot.Segme
 func (t *term) Page(ctx context.Context, v blockstore.View, at filemap.PageAddr, minIndex uint64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, readWait)
 	defer cancel()
-	span := blockstore.ReadSpan{VDisk: at.VDisk, Block: at.Block, Count: 1}
-	results, _, err := t.Replica.LocalAt(v).ReadLocal(ctx, []blockstore.ReadSpan{span}, minIndex)
+	results, _, err := t.Replica.LocalAt(v).ReadLocal(ctx, []blockstore.ReadSpan{at.Span()}, minIndex)
 	if err != nil {
 		return nil, err
 	}
