@@ -9,7 +9,7 @@
 // before it) or SyncAll has returned, or at once with O_SYNC and O_DSYNC. A crash of
 // the file server leaves a prefix of its operations, each whole; what the
 // log holds back is never older than its FlushAfter and one acknowledgement.
-// A write on its way to the pool, and all behind it, can wait up to 4 s before the log (package direct).
+// A write to the pool, and every later operation, can also wait up to 4 s to enter the log (package direct).
 //
 // Data that was acknowledged and then lost, because the session with the cluster was ended, is
 // told as EIO once to every descriptor of that file. A cluster that does not answer is waited for,

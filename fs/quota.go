@@ -49,7 +49,7 @@ func relabel(in *layout.Inode, within uint64, limit quota.Amount) {
 // crossing says whether a rename leads from one quota to another. Different labels do not prove that during a walk.
 type crossing struct{ suspected, known, crosses bool }
 
-// settle decides a suspicion about two directories, before the rename takes its locks.
+// settle finds out whether a suspected crossing is real. It runs before the rename takes its locks.
 func (c *crossing) settle(ctx context.Context, ss *session, from, to uint64) error {
 	if !c.suspected {
 		return nil

@@ -192,7 +192,7 @@ func (m *Mover) remember(now storeState) {
 	}
 }
 
-// forgetTerm drops what other leaders' work will make outdated.
+// forgetTerm clears the results of this term's scans, because the next leader will move data too.
 func (m *Mover) forgetTerm() {
 	m.history = nil
 	m.mu.Lock()

@@ -187,7 +187,7 @@ func (s *Stock) end(first, last uint64) error {
 // Ref returns slot i of the run.
 func (r Run) Ref(i int) slot.Ref { return slot.Ref{Segment: r.grant.Segment, Slot: r.first + i} }
 
-// Slot returns slot i as a run of its own. To release each slot of a run takes the place of releasing the run.
+// Slot returns slot i as a run of its own. The caller releases either each slot or the whole run, not both.
 func (r Run) Slot(i int) Run {
 	return Run{Count: 1, first: r.first + i, stock: r.stock, grant: r.grant}
 }

@@ -134,8 +134,8 @@ type Choice struct {
 type Restored struct {
 	restore.Result
 	Took time.Duration
-	// ReportLosses names the files whose data the backup had lost in notices, and then gives KindCorrupt. It returns nil
-	// if there are none.
+	// ReportLosses sends notices that name the files for which the backup lacks data, and then returns KindCorrupt.
+	// It returns nil if there are no such files.
 	ReportLosses func(context.Context) error
 }
 

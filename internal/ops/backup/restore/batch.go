@@ -31,7 +31,7 @@ type piece struct {
 
 func (p *piece) hasSlot() bool { return p.slot.Count > 0 }
 
-// releaseSlot parts the piece from its slot, if it has one.
+// releaseSlot releases the piece's slot, if it has one.
 func (p *piece) releaseSlot() {
 	if p.hasSlot() {
 		p.slot.Release()
