@@ -16,10 +16,16 @@ import (
 	"dfs/internal/base/hostfile/durable"
 )
 
-// A layout is named SOFTWARE-BOXES, with -hdd for disks of 150 operations a second. "store" is dfs without a pool.
-var layoutName = regexp.MustCompile(`^(pool|store|moosefs)-([3-9])(-hdd)?$`)
+// A layout is named SOFTWARE-BOXES. "store" is dfs without a pool. With -hdd, the disks do 150 operations a second, and
+// the store and MooseFS's master lie on the machine's own disk. With -bbr, TCP uses BBR instead of CUBIC.
+var layoutName = regexp.MustCompile(`^(pool|store|moosefs)-([3-9])(-hdd)?(-bbr)?$`)
 
-var boxLayouts = []string{"pool-3", "moosefs-3", "pool-6", "moosefs-6", "store-3", "pool-3-hdd", "moosefs-3-hdd"}
+// The layouts of -boxes all. Each list is one table of the report.
+var (
+	cubicLayouts = []string{"pool-3", "moosefs-3", "pool-6", "moosefs-6", "store-3", "pool-3-hdd", "moosefs-3-hdd"}
+	bbrLayouts   = []string{"pool-3-bbr", "pool-6-bbr"}
+	boxLayouts   = slices.Concat(cubicLayouts, bbrLayouts)
+)
 
 // boxLoad measures some rows on a site.
 type boxLoad struct {
@@ -32,11 +38,14 @@ type boxLoad struct {
 var boxLoads = []boxLoad{
 	{"one", (*site).oneClient, ``, false},
 	{"three", (*site).threeClients, ``, false},
+	{"small", (*site).copySmallFiles, `^(pool|moosefs)-3(-hdd.*)?$`, false},
+	{"sixteen", (*site).sixteenWriters, `^(pool|moosefs)-3(-hdd.*)?$`, false},
 	{"photos", (*site).copyPhotos, `^(pool|moosefs)-3$`, false},
 	{"eight", (*site).eightWriters, `^(pool|moosefs)-3$`, false},
 	{"dfscp", (*site).copyThin, `^pool-3$`, false},
-	{"beside", (*site).syncBesideBulk, `-3`, false},
+	{"beside", (*site).syncBesideBulk, `-3(-hdd)?$`, false},
 	{"ends", (*site).readEnds, `-3$`, false},
+	{"slowdisk", (*site).writeBesideSlowDisk, `^(pool|moosefs)-6$`, true},
 	{"heal", (*site).healIdle, `^pool-6$`, true},
 	{"healread", (*site).healBesideReader, `^pool-6$`, true},
 	{"losedisk", (*site).loseDisk, `^pool-6$`, true},
@@ -84,7 +93,7 @@ func runBoxes(ctx context.Context, c config, machine string) error {
 			failures = append(failures, r.addTo(c.json))
 		}
 	}
-	fmt.Print(table(r.boxRows(), layouts...))
+	fmt.Print(r.boxTable(layouts))
 	return errors.Join(append(failures, r.missedBoxBounds(), ctx.Err())...)
 }
 
@@ -92,10 +101,18 @@ func startLayout(ctx context.Context, c config, layout string) (*site, error) {
 	parts := layoutName.FindStringSubmatch(layout)
 	boxes, _ := strconv.Atoi(parts[2]) // it is a digit
 	limits := lab.Limits{BytesPerSecond: 36e6}
-	if parts[3] != "" {
+	hardDisks, storeSize := parts[3] != "", ""
+	if hardDisks {
 		limits.OperationsPerSecond = 150
+		storeSize = "4G"
 	}
-	sw := map[string]software{"pool": siteDFS{pool: true}, "store": siteDFS{}, "moosefs": siteMooseFS{}}[parts[1]]
+	if parts[4] != "" {
+		c.congestion = lab.BBR
+	}
+	var sw software = siteDFS{pool: parts[1] == "pool", storeSize: storeSize}
+	if parts[1] == "moosefs" {
+		sw = siteMooseFS{masterApart: hardDisks}
+	}
 	return startSite(ctx, c, sw, slices.Repeat([][]int64{{8 * gibi}}, boxes), limits)
 }
 

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"dfs/bench/lab"
 )
 
 var errNotHit = errors.New("the write ended before it had used the box that was to fail")
@@ -45,6 +47,16 @@ func (s *site) longestPause(victims []*box, fail func(*box) error) (longest floa
 	return longest, file.Sync()
 }
 
+// writeBesideSlowDisk includes the time in which the cluster finds out that the disk is slow.
+func (s *site) writeBesideSlowDisk(f figures) (err error) {
+	last := s.boxes[len(s.boxes)-1]
+	if err := last.disks[0].Throttle(lab.Limits{BytesPerSecond: mebi}); err != nil {
+		return err
+	}
+	f["slowdisk"], _, err = s.writeFiles(1, s.scaled(384))
+	return err
+}
+
 func (s *site) loseDisk(f figures) (err error) {
 	f["pausedisk"], err = s.longestPause(s.boxes[farmNodes:], func(b *box) error { return b.disks[0].Fail() })
 	return err
@@ -64,7 +76,7 @@ func (s *site) loseLeader(f figures) (err error) {
 // heal fills the pool, and cuts the power of the last box. From the first copied bytes until all segments have their
 // copies, it calls beside again and again. It returns the bytes that the box held, and the seconds.
 func (s *site) heal(beside func() error) (lost, seconds float64, err error) {
-	_, err = s.writeFiles(1, s.scaled(768))
+	_, _, err = s.writeFiles(1, s.scaled(768))
 	if err = cmp.Or(err, s.cool(), s.administer("pool", "set", "--heal-after", "5s")); err != nil {
 		return 0, 0, err
 	}

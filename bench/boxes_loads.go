@@ -2,9 +2,11 @@ package main
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"dfs/internal/base/hostfile/durable"
@@ -22,22 +24,27 @@ func (s *site) work(desk int, name string) string {
 	return filepath.Join(s.desks[desk].mnt, "work", name)
 }
 
-// rate runs n tasks at once, each of which moves size bytes. It returns MB/s.
-func (s *site) rate(row string, n int, size int64, task func(i int) error) (float64, error) {
+// rate runs n tasks at once, each of which moves size bytes. It returns their MB/s together, and the speed of the slowest
+// divided by that of the fastest.
+func (s *site) rate(row string, n int, size int64, task func(i int) error) (speed, fairness float64, err error) {
 	defer s.profile(row)()
-	start := time.Now()
-	err := inParallel(n, task)
-	return float64(int64(n)*size) / 1e6 / time.Since(start).Seconds(), err
+	start, seconds := time.Now(), make([]float64, n)
+	err = inParallel(n, func(i int) error {
+		defer func() { seconds[i] = time.Since(start).Seconds() }()
+		return task(i)
+	})
+	longest := slices.Max(seconds)
+	return float64(int64(n)*size) / 1e6 / longest, slices.Min(seconds) / longest, err
 }
 
 // writeFiles writes one file from each of the first desktops.
-func (s *site) writeFiles(desks int, size int64) (float64, error) {
+func (s *site) writeFiles(desks int, size int64) (speed, fairness float64, err error) {
 	return s.rate(fmt.Sprint("write", desks), desks, size, func(i int) error {
 		return workload.WriteFile(s.ctx, s.work(i, fmt.Sprint(i)), size)
 	})
 }
 
-func (s *site) readFiles(desks int, size int64) (float64, error) {
+func (s *site) readFiles(desks int, size int64) (speed, fairness float64, err error) {
 	return s.rate(fmt.Sprint("read", desks), desks, size, func(i int) error {
 		return workload.ReadFile(s.ctx, s.work(i, fmt.Sprint(i)), size)
 	})
@@ -49,7 +56,7 @@ func (s *site) oneClient(f figures) error {
 	if err != nil {
 		return err
 	}
-	f["write1"], err = s.writeFiles(1, size)
+	f["write1"], _, err = s.writeFiles(1, size)
 	if err = cmp.Or(err, s.cool()); err != nil {
 		return err
 	}
@@ -58,47 +65,62 @@ func (s *site) oneClient(f figures) error {
 		return err
 	}
 	f["diskbytes"] = float64(after-before) / float64(peerCopies*size)
-	f["read1"], err = s.readFiles(1, size)
+	f["read1"], _, err = s.readFiles(1, size)
 	return err
 }
 
 func (s *site) threeClients(f figures) (err error) {
 	size := s.scaled(192)
-	f["write3"], err = s.writeFiles(siteDesks, size)
+	f["write3"], f["writefair"], err = s.writeFiles(siteDesks, size)
 	if err = cmp.Or(err, s.cool()); err != nil {
 		return err
 	}
-	f["read3"], err = s.readFiles(siteDesks, size)
+	f["read3"], f["readfair"], err = s.readFiles(siteDesks, size)
 	return err
 }
 
-func (s *site) eightWriters(f figures) (err error) {
-	size := s.scaled(24)
-	f["write8"], err = s.rate("write8", 8, size, func(i int) error {
+// writeStreams writes so many files at once on one mount.
+func (s *site) writeStreams(f figures, streams int, size int64) (err error) {
+	row := fmt.Sprint("write", streams)
+	f[row], _, err = s.rate(row, streams, size, func(i int) error {
 		return workload.WriteFile(s.ctx, s.work(0, fmt.Sprint(i)), size)
 	})
 	return err
 }
 
+func (s *site) eightWriters(f figures) error { return s.writeStreams(f, 8, s.scaled(24)) }
+
+func (s *site) sixteenWriters(f figures) error { return s.writeStreams(f, 16, s.scaled(16)) }
+
 // copyIn makes a local directory of files, and returns the MB/s at which transfer copies it.
 func (s *site) copyIn(row string, files, size int64, transfer func(source string) error) (float64, error) {
 	source, err := os.MkdirTemp(s.dir, "source")
+	content := make([]byte, size)
 	for i := int64(0); i < files && err == nil; i++ {
-		err = workload.WriteFile(s.ctx, filepath.Join(source, fmt.Sprint(i)), size)
+		_, _ = rand.Read(content) // it never fails
+		err = os.WriteFile(filepath.Join(source, fmt.Sprint(i)), content, 0o644)
+	}
+	if err == nil {
+		err = execute("sync", "--file-system", source)
 	}
 	if err != nil {
 		return 0, err
 	}
-	speed, err := s.rate(row, 1, files*size, func(int) error { return transfer(source) })
+	speed, _, err := s.rate(row, 1, files*size, func(int) error { return transfer(source) })
 	return speed, cmp.Or(err, os.RemoveAll(source))
 }
 
-func (s *site) copyPhotos(f figures) (err error) {
-	f["photos"], err = s.copyIn("photos", s.scaled(64)/mebi, 3*mebi, func(source string) error {
-		return cmp.Or(execute("cp", "-r", source, s.work(0, "photos")), durable.SyncDir(s.desks[0].mnt))
+// copyTree measures cp -r of 192 MiB in files of one size.
+func (s *site) copyTree(f figures, row string, size int64) (err error) {
+	f[row], err = s.copyIn(row, max(1, s.scaled(192)/size), size, func(source string) error {
+		return cmp.Or(execute("cp", "-r", source, s.work(0, row)), durable.SyncDir(s.desks[0].mnt))
 	})
 	return err
 }
+
+func (s *site) copyPhotos(f figures) error { return s.copyTree(f, "photos", 3*mebi) }
+
+func (s *site) copySmallFiles(f figures) error { return s.copyTree(f, "small", 200<<10) }
 
 func (s *site) copyThin(f figures) (err error) {
 	f["dfscp"], err = s.copyIn("dfscp", 1, s.scaled(192), func(source string) error {

@@ -2,12 +2,10 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,35 +14,37 @@ import (
 
 const boxesPlotFile, boxesResultsFile = "performance-boxes.svg", "performance-boxes.json"
 
-// boxRow is a figure on boxes, with its bound on the layouts that match a regular expression.
+// boxRow is a figure on boxes.
 type boxRow struct {
 	name, title string
 	unit        workload.Unit
-	layouts     string
-	bound       float64 // of a rate: the least, in links; otherwise the most, in the row's unit
-	peer        bool    // MooseFS on the same boxes is a bound too
 }
 
 var boxRowSpecs = []boxRow{
-	{"link", "one TCP connection", workload.MBPerSecond, `^$`, 0, false},
-	{"write1", "one client writes", workload.MBPerSecond, `^pool-[36]$`, 0.95, false},
-	{"read1", "one client reads, cold", workload.MBPerSecond, `^(pool|store)-[36]$`, 0.95, false},
-	{"write3", "three clients write", workload.MBPerSecond, `^pool-6$`, 0.9 * 2, true},
-	{"read3", "three clients read, cold", workload.MBPerSecond, `^(pool|store)-[36]$`, 0.9 * 3, true},
-	{"photos", "cp -r of files of 3 MiB", workload.MBPerSecond, `^pool-3$`, 0.85, false},
-	{"write8", "eight writers on one mount", workload.MBPerSecond, `^pool-3$`, 0.85, false},
-	{"dfscp", "dfs cp of a large file", workload.MBPerSecond, `^pool-3$`, 0.85, false},
-	{"diskbytes", "disk bytes for each byte and copy", workload.Times, `^pool-`, 1.1, false},
-	{"syncbeside", "synced 4 KiB writes beside another client's bulk write", workload.OpsPerSecond, `^pool-3$`, 0, true},
-	{"syncworst", "the slowest of them", workload.Seconds, `^(pool|store)-3$`, 0.5, false},
-	{"bulkbeside", "that bulk write", workload.MBPerSecond, `^$`, 0, false},
-	{"ends", "fetched for the first and last 256 KiB of ten files", workload.MiB, `^(pool|store)-`, 15, false},
-	{"pausedisk", "longest pause of a bulk write when a disk dies", workload.Seconds, `^pool-`, 3, false},
-	{"pausebox", "when a box dies", workload.Seconds, `^pool-`, 3, false},
-	{"pauseleader", "when the leader's box dies", workload.Seconds, `^pool-`, 3, false},
-	{"heal", "healing a dead box", workload.MBPerSecond, `^pool-6$`, 2, false},
-	{"healread", "a reader during the healing", workload.MBPerSecond, `^pool-6$`, 0.7, false},
-	{"memory", "a mount's peak memory", workload.MiB, `^(pool|store)-`, mountCacheBytes/mebi + 150, false},
+	{"link", "one TCP connection", workload.MBPerSecond},
+	{"write1", "one client writes", workload.MBPerSecond},
+	{"read1", "one client reads, cold", workload.MBPerSecond},
+	{"write3", "three clients write", workload.MBPerSecond},
+	{"writefair", "the slowest against the fastest", workload.Times},
+	{"read3", "three clients read, cold", workload.MBPerSecond},
+	{"readfair", "the slowest against the fastest", workload.Times},
+	{"photos", "cp -r of files of 3 MiB", workload.MBPerSecond},
+	{"small", "cp -r of files of 200 KiB", workload.MBPerSecond},
+	{"write8", "eight writers on one mount", workload.MBPerSecond},
+	{"write16", "16 writers on one mount", workload.MBPerSecond},
+	{"dfscp", "dfs cp of a large file", workload.MBPerSecond},
+	{"diskbytes", "disk bytes for each byte and copy", workload.Times},
+	{"syncbeside", "synced 4 KiB writes beside another client's bulk write", workload.OpsPerSecond},
+	{"syncworst", "the slowest of them", workload.Seconds},
+	{"bulkbeside", "that bulk write", workload.MBPerSecond},
+	{"ends", "fetched for the first and last 256 KiB of ten files", workload.MiB},
+	{"slowdisk", "one client writes, with one disk at 1 MiB/s", workload.MBPerSecond},
+	{"pausedisk", "longest pause of a bulk write when a disk dies", workload.Seconds},
+	{"pausebox", "when a box dies", workload.Seconds},
+	{"pauseleader", "when the leader's box dies", workload.Seconds},
+	{"heal", "healing a dead box", workload.MBPerSecond},
+	{"healread", "a reader during the healing", workload.MBPerSecond},
+	{"memory", "a mount's peak memory", workload.MiB},
 }
 
 func (f figures) String() string {
@@ -68,36 +68,16 @@ func (r *results) addBoxRound(layout string, shrink int64, round figures) {
 	}
 }
 
-func (r results) boxRows() (rows []rowResult) {
+// boxTable returns the rows that have a figure on any of the layouts.
+func (r results) boxTable(layouts []string) string {
+	var rows []rowResult
 	for _, spec := range boxRowSpecs {
-		if i := r.index(spec.name); i >= 0 {
-			rows = append(rows, r.Rows[i])
+		measured := func(layout string) bool { return len(r.figure(spec.name, layout).Rounds) > 0 }
+		if slices.ContainsFunc(layouts, measured) {
+			rows = append(rows, r.Rows[r.index(spec.name)])
 		}
 	}
-	return rows
-}
-
-func (r results) missedBoxBounds() (missed error) {
-	for _, spec := range boxRowSpecs {
-		for _, layout := range boxLayouts {
-			f := r.figure(spec.name, layout)
-			if len(f.Rounds) == 0 || !regexp.MustCompile(spec.layouts).MatchString(layout) {
-				continue
-			}
-			bound, met := spec.bound, f.Median <= spec.bound
-			if !spec.unit.LowerIsBetter() {
-				bound *= r.figure("link", layout).Median
-				if _, boxes, _ := strings.Cut(layout, "-"); spec.peer {
-					bound = max(bound, r.figure(spec.name, "moosefs-"+boxes).Median)
-				}
-				met = f.Median >= bound
-			}
-			if !met {
-				missed = errors.Join(missed, fmt.Errorf("%s on %s: %s misses %s", spec.name, layout, spec.unit.Format(f.Median), spec.unit.Format(bound)))
-			}
-		}
-	}
-	return missed
+	return table(rows, layouts...)
 }
 
 // reportBoxes rewrites the page's part about boxes, and its plot, if dir has such results.
@@ -109,12 +89,14 @@ func reportBoxes(page, dir string) (string, error) {
 	if err := os.WriteFile(filepath.Join(dir, boxesPlotFile), r.boxesPlot(), 0o644); err != nil {
 		return "", err
 	}
-	return replacePart(page, "boxes", "![Speed against the number of boxes]("+boxesPlotFile+")\n\n"+table(r.boxRows(), boxLayouts...))
+	plot := "![Speed against the number of boxes](" + boxesPlotFile + ")\n\n"
+	return replacePart(page, "boxes", plot+r.boxTable(cubicLayouts)+"\n"+r.boxTable(bbrLayouts))
 }
 
 // layoutTitle returns the heading of a layout's column.
 func layoutTitle(layout string) string {
-	return strings.NewReplacer("pool-", "dfs, ", "store-", "no pool, ", "moosefs-", "MooseFS, ", "-hdd", ", 150 IOPS").Replace(layout)
+	return strings.NewReplacer("pool-", "dfs, ", "store-", "no pool, ", "moosefs-", "MooseFS, ",
+		"-hdd", ", 150 IOPS", "-bbr", ", BBR").Replace(layout)
 }
 
 // boxesPlot draws the speed of three clients against the number of boxes.

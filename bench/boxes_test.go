@@ -7,10 +7,11 @@ import (
 
 func TestBoxBounds(t *testing.T) {
 	var r results
-	r.addBoxRound("pool-6", 1, figures{"link": 20, "write1": 19.5, "read1": 18, "write3": 38, "pausebox": 2, "pausedisk": 4})
-	r.addBoxRound("moosefs-6", 1, figures{"link": 20, "write1": 5, "write3": 39})
-	want := "read1 on pool-6: 18.0 MB/s misses 19.0 MB/s\nwrite3 on pool-6: 38.0 MB/s misses 39.0 MB/s\n" +
-		"pausedisk on pool-6: 4.00 s misses 3.00 s"
+	r.addBoxRound("pool-6", 1, figures{"link": 20, "write1": 19.5, "read1": 18, "write3": 38, "writefair": 0.7,
+		"pausebox": 2, "pausedisk": 4})
+	r.addBoxRound("moosefs-6", 1, figures{"link": 20, "write1": 5, "write3": 40, "writefair": 0.1})
+	want := "read1 on pool-6: 18.0 MB/s misses 19.0 MB/s\nwrite3 on pool-6: 38.0 MB/s misses 38.8 MB/s\n" +
+		"writefair on pool-6: 0.700 times misses 0.800 times\npausedisk on pool-6: 4.00 s misses 3.00 s"
 	if err := r.missedBoxBounds(); err == nil || err.Error() != want {
 		t.Errorf("missed: %v", err)
 	}

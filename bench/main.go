@@ -46,6 +46,7 @@ type config struct {
 
 	many       *manyFiles
 	fileSystem lab.FileSystem // of a site's disks
+	congestion lab.Congestion // of a site's links
 }
 
 // result is one line of the report.

@@ -58,6 +58,7 @@ func startSite(ctx context.Context, c config, sw software, sizes [][]int64, limi
 		return s, err
 	}
 	s.lab.FileSystem = c.fileSystem
+	s.lab.Congestion = c.congestion
 	for i, disks := range sizes {
 		b := &box{name: fmt.Sprint("box", i)}
 		s.boxes = append(s.boxes, b)

@@ -10,14 +10,20 @@ import (
 )
 
 // siteMooseFS has a chunk server on each box, and the master on the first.
-type siteMooseFS struct{}
+type siteMooseFS struct {
+	masterApart bool // the master's files are not on the box's disk
+}
 
 func (m siteMooseFS) startServers(s *site) error {
 	if _, err := exec.LookPath("mfsmaster"); err != nil {
 		return fmt.Errorf("%w (scripts/setup.sh peers installs it)", err)
 	}
 	master := s.boxes[0]
-	err := m.startServer(s, master, "mfsmaster", "EXPORTS_FILENAME = DIR/exports",
+	home := master.disks[0].Dir
+	if m.masterApart {
+		home = s.path(master, "data")
+	}
+	err := m.startServer(s, master, home, "mfsmaster", "EXPORTS_FILENAME = DIR/exports",
 		map[string]string{"metadata.mfs": "MFSM NEW", "exports": "* / rw,alldirs,admin,maproot=0:0\n"})
 	if err == nil {
 		err = await(func() error {
@@ -27,7 +33,7 @@ func (m siteMooseFS) startServers(s *site) error {
 	}
 	for _, b := range s.boxes {
 		chunks := filepath.Join(b.disks[0].Dir, "chunks")
-		err = cmp.Or(err, os.Mkdir(chunks, 0o755), m.startServer(s, b, "mfschunkserver",
+		err = cmp.Or(err, os.Mkdir(chunks, 0o755), m.startServer(s, b, b.disks[0].Dir, "mfschunkserver",
 			"HDD_CONF_FILENAME = DIR/disks\nMASTER_HOST = "+master.Address, map[string]string{"disks": chunks + "\n"}))
 	}
 	desk := s.desks[0]
@@ -43,9 +49,10 @@ func (m siteMooseFS) startServers(s *site) error {
 	})
 }
 
-// startServer starts a program in a new directory with the given files. DIR in the settings stands for that directory.
-func (siteMooseFS) startServer(s *site, b *box, program, settings string, files map[string]string) error {
-	dir := filepath.Join(b.disks[0].Dir, program)
+// startServer starts a program in a new directory below home, with the given files. DIR in the settings stands for that
+// directory.
+func (siteMooseFS) startServer(s *site, b *box, home, program, settings string, files map[string]string) error {
+	dir := filepath.Join(home, program)
 	files["config"] = strings.ReplaceAll(settings+"\nWORKING_USER = root\nWORKING_GROUP = root\nDATA_PATH = DIR\n", "DIR", dir)
 	for name, content := range files {
 		if err := cmp.Or(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644)); err != nil {

@@ -28,6 +28,7 @@ const (
 // Disk is a mounted file system.
 type Disk struct {
 	Dir   string
+	lab   *Lab
 	sysfs string
 }
 
@@ -52,12 +53,20 @@ func (l *Lab) AddDisk(dir string, sizeBytes int64, limits Limits) (*Disk, error)
 		return nil, os.NewSyscallError("mount", err)
 	}
 	l.onClose(func() error { return os.NewSyscallError("umount", unix.Unmount(dir, unix.MNT_DETACH)) })
-	d := &Disk{Dir: dir, sysfs: filepath.Join("/sys/block", filepath.Base(device))}
-	number, err := os.ReadFile(d.sysfs + "/dev")
-	if err != nil || limits == (Limits{}) {
-		return d, err
+	d := &Disk{Dir: dir, lab: l, sysfs: filepath.Join("/sys/block", filepath.Base(device))}
+	if limits == (Limits{}) {
+		return d, nil
 	}
-	return d, l.throttle(strings.TrimSpace(string(number)), limits)
+	return d, d.Throttle(limits)
+}
+
+// Throttle sets the disk's limits.
+func (d *Disk) Throttle(limits Limits) error {
+	number, err := os.ReadFile(d.sysfs + "/dev")
+	if err != nil {
+		return err
+	}
+	return d.lab.throttle(strings.TrimSpace(string(number)), limits)
 }
 
 const cgroups = "/sys/fs/cgroup/"

@@ -29,8 +29,20 @@ ip -n "$2" address add "$4/24" dev eth0
 ip -n "$2" link set eth0 up
 ip -n "$2" link set lo up`
 
-const shape = `tc -n "$1" qdisc add dev "$3" root tbf rate 200mbit burst 128kb latency 50ms
-tc -n "$2" qdisc add dev eth0 root tbf rate 200mbit burst 128kb latency 50ms`
+const shape = `tc -n "$1" qdisc add dev "$3" root tbf rate 200mbit burst 128kb latency 10ms
+tc -n "$2" qdisc add dev eth0 root tbf rate 200mbit burst 128kb latency 10ms`
+
+// A route may name any algorithm that the kernel has. A namespace's default must be one that the machine allows.
+const chooseCongestion = `ip -n "$1" route replace 192.0.2.0/24 dev eth0 congctl "$2"`
+
+// Congestion is an algorithm of TCP's congestion control.
+type Congestion string
+
+// The algorithms of hosts. Debian's default is CUBIC.
+const (
+	CUBIC Congestion = "cubic"
+	BBR   Congestion = "bbr"
+)
 
 // AddHost adds a host.
 func (l *Lab) AddHost() (*Host, error) {
@@ -42,8 +54,14 @@ func (l *Lab) AddHost() (*Host, error) {
 	return h, script(plug, l.name, h.space, h.port, h.Address)
 }
 
-// Throttle limits the host's link to 200 Mbit/s in each direction.
-func (h *Host) Throttle() error { return script(shape, h.lab.name, h.space, h.port) }
+// Throttle limits the host's link to 200 Mbit/s in each direction, with a queue of 10 ms. The host's TCP then uses the
+// lab's Congestion.
+func (h *Host) Throttle() error {
+	if err := script(shape, h.lab.name, h.space, h.port); err != nil {
+		return err
+	}
+	return script(chooseCongestion, h.space, string(cmp.Or(h.lab.Congestion, CUBIC)))
+}
 
 // Command returns a command that runs on the host's network. It shares the machine's mounts.
 func (h *Host) Command(args ...string) *exec.Cmd {

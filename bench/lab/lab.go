@@ -17,6 +17,7 @@ import (
 // Lab owns hosts and disks. A process has one Lab at a time. It is not safe for concurrent use.
 type Lab struct {
 	FileSystem FileSystem // of new disks; Ext4 if empty
+	Congestion Congestion // of throttled hosts; CUBIC if empty
 
 	name   string // of the bridge's namespace, and the prefix of the hosts'
 	hosts  int

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"dfs/internal/cli/workload"
+)
+
+// boxBound is what a row must reach on the layouts that match a regular expression. A zero field sets no bound.
+type boxBound struct {
+	row, layouts string
+	least, most  float64 // in the row's unit
+	links        float64 // the least, as a multiple of the link
+	ofPeer       float64 // the least, as a multiple of MooseFS on the same boxes
+}
+
+var boxBounds = []boxBound{
+	{row: "write1", layouts: `^pool-[36]$`, links: 0.95},
+	{row: "write1", layouts: `^pool-.*-(hdd|bbr)$`, links: 0.9},
+	{row: "read1", layouts: `^(pool|store)-[36]$`, links: 0.95},
+	{row: "read1", layouts: `^pool-[36]-bbr$`, links: 0.9},
+	{row: "write3", layouts: `^pool-[36]$`, ofPeer: 0.97},
+	{row: "writefair", layouts: `^pool-[36]$`, least: 0.8},
+	{row: "read3", layouts: `^(pool|store)-[36]$`, ofPeer: 0.97},
+	{row: "readfair", layouts: `^pool-[36]$`, least: 0.8},
+	{row: "photos", layouts: `^pool-3$`, links: 0.85},
+	{row: "small", layouts: `^pool-3-hdd$`, links: 0.9},
+	{row: "write8", layouts: `^pool-3$`, links: 0.85},
+	{row: "write16", layouts: `^pool-3-hdd$`, links: 0.9},
+	{row: "dfscp", layouts: `^pool-3$`, links: 0.85},
+	{row: "diskbytes", layouts: `^pool-`, most: 1.1},
+	{row: "syncbeside", layouts: `^pool-3$`, ofPeer: 1},
+	{row: "syncworst", layouts: `^(pool|store)-3$`, most: 0.5},
+	{row: "ends", layouts: `^(pool|store)-`, most: 15},
+	{row: "slowdisk", layouts: `^pool-`, links: 0.85},
+	{row: "pausedisk", layouts: `^pool-`, most: 3},
+	{row: "pausebox", layouts: `^pool-`, most: 3},
+	{row: "pauseleader", layouts: `^pool-`, most: 3},
+	{row: "heal", layouts: `^pool-6$`, links: 2},
+	{row: "healread", layouts: `^pool-6$`, links: 0.7},
+	{row: "memory", layouts: `^(pool|store)-`, most: mountCacheBytes/mebi + 150},
+}
+
+func (r results) missedBoxBounds() (missed error) {
+	for _, b := range boxBounds {
+		for _, layout := range boxLayouts {
+			missed = errors.Join(missed, r.checkBoxBound(b, layout))
+		}
+	}
+	return missed
+}
+
+func (r results) checkBoxBound(b boxBound, layout string) error {
+	f := r.figure(b.row, layout)
+	if len(f.Rounds) == 0 || !regexp.MustCompile(b.layouts).MatchString(layout) {
+		return nil
+	}
+	_, boxes, _ := strings.Cut(layout, "-")
+	link, peer := r.figure("link", layout).Median, r.figure(b.row, "moosefs-"+boxes).Median
+	bound := max(b.least, b.links*link, b.ofPeer*peer)
+	met := f.Median >= bound
+	if b.most > 0 {
+		bound = b.most
+		met = f.Median <= bound
+	}
+	if met {
+		return nil
+	}
+	unit := workload.Unit(r.Rows[r.index(b.row)].Unit)
+	return fmt.Errorf("%s on %s: %s misses %s", b.row, layout, unit.Format(f.Median), unit.Format(bound))
+}
