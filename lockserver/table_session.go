@@ -342,6 +342,9 @@ func (t *Table) End(id blockstore.WriterID, why string) {
 // answers nothing from caches any more.
 func (t *Table) Ended(now time.Time, id blockstore.WriterID, index uint64, quiet bool) {
 	s := t.sessions[id]
+	if s != nil && s.over && quiet { // a refresh has seen the closed writer first
+		t.free(now, s)
+	}
 	if s == nil || s.over {
 		return
 	}
