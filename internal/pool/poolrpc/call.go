@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	stderrors "errors"
-	"net"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/net/mux"
-	"dfs/internal/net/transport"
 )
 
 // call is one request in progress, at its caller.
@@ -23,9 +21,16 @@ type call struct {
 	detach   func() bool // keeps the end of the call's context from closing the connection
 }
 
-// call sends q, and runs exchange once the node has begun to reply. It first takes a permit, unless limit is nil. Each
-// error is a *CopyError.
+// call is exchange, but each error is a *CopyError.
 func (ps *peers) call(ctx context.Context, p *peer, limit permits, q request, exchange func(*call) error) error {
+	if err := ps.exchange(ctx, p, limit, q, exchange); err != nil {
+		return blame(q.disk, err)
+	}
+	return nil
+}
+
+// exchange sends q, and runs exchange once the node has begun to reply. It first takes a permit, unless limit is nil.
+func (ps *peers) exchange(ctx context.Context, p *peer, limit permits, q request, exchange func(*call) error) error {
 	c := &call{peer: p}
 	ctx, stop := watch(ctx, q.patience+2*time.Duration(ps.delay.Load()), c.progress)
 	defer stop()
@@ -52,7 +57,7 @@ func (ps *peers) call(ctx context.Context, p *peer, limit permits, q request, ex
 		}
 		err = errors.New(errors.KindUnavailable, "node at %s: %v", p.address, cmp.Or(context.Cause(ctx), err))
 	}
-	return blame(q.disk, err)
+	return err
 }
 
 // start sends q and waits for the first byte of a reply. The node may have closed an idle connection, so only the
@@ -66,7 +71,6 @@ func (c *call) start(ctx context.Context, ps *peers, q request) error {
 			if err != nil {
 				return err
 			}
-			limitUnsent(socket)
 			c.conn, hello = &conn{socket: socket, in: buffered(socket)}, append([]byte(mux.PoolMagic), version)
 		}
 		socket := c.socket
@@ -102,39 +106,4 @@ func (c *call) Read(p []byte) (int, error) {
 	c.received.Add(uint64(n))
 	c.peer.received.Add(uint64(n))
 	return n, err
-}
-
-// sendFunc passes a slot on to the next copy.
-type sendFunc func(net.Buffers) error
-
-var errNotSent = errors.New(errors.KindUnavailable, "the next copy has stopped receiving")
-
-// put runs produce, which sends the slots, and waits for the verdict of the rest of the chain.
-func (c *call) put(produce func(sendFunc) error) error {
-	verdict := make(chan error, 1)
-	go func() {
-		f, err := readFrame(c, bodyBytesMax)
-		if err == nil && f.typ != frameDone {
-			err = f.failure()
-		}
-		if err != nil {
-			_ = c.socket.Close() // ends a blocked send
-		}
-		verdict <- err
-	}()
-	sent := true
-	err := produce(func(buffers net.Buffers) error {
-		if _, err := transport.WriteBuffers(c.socket, buffers); err != nil {
-			sent = false
-			return errNotSent
-		}
-		return nil
-	})
-	if !sent {
-		return cmp.Or(<-verdict, errNotSent)
-	}
-	if err != nil {
-		_ = c.socket.Close()
-	}
-	return cmp.Or(err, <-verdict)
 }

@@ -2,11 +2,13 @@
 //
 // # Contract
 //
-// Data travels on pool connections to the node's port, apart from gRPC. A connection serves one request at a time. A
-// request names a disk by its random id, so a node of another cluster can only refuse the request.
+// Data travels on pool connections to the node's port, apart from gRPC. A request names a disk by its random id, so a
+// node of another cluster can only refuse the request. Replies have the order of the requests. A Put may follow a Put
+// that has no reply yet, and every other request has the connection to itself. A failure of a Put ends the connection.
 //
 // A Put passes along a chain of copies. Each node verifies a slot, forwards it and writes it. A node takes the next
 // address from its own table. It replies once its own disk and the rest of the chain have synced.
+// Meanwhile it receives the next Put. So a writer is one TCP stream on each link of the chain (pipe.go).
 //
 // A node sends a heartbeat while it works on a request. So each party judges only its neighbour: a caller gives up on a
 // node that is silent on all connections, and a node gives up on a disk that completes nothing. A slow link is neither.

@@ -14,7 +14,6 @@ import (
 
 const (
 	// The most requests of one client to one node at a time.
-	peerPutsMax  = 8
 	peerGetsMax  = 16
 	peerOtherMax = 4 // pulls and summaries
 
@@ -34,13 +33,12 @@ type peers struct {
 
 // peer is a node at one address.
 type peer struct {
-	address            string
-	sameHost           bool
-	puts, gets, others permits
-	turn               permits       // see awaitTurn
-	received           atomic.Uint64 // bytes on all connections
-	outstanding        atomic.Int64  // blocks of the reads in progress
-	idle               []*conn       // guarded by peers.mu; the most recently used is last
+	address      string
+	sameHost     bool
+	gets, others permits
+	received     atomic.Uint64 // bytes on all connections
+	outstanding  atomic.Int64  // blocks of the reads in progress
+	idle         []*conn       // guarded by peers.mu; the most recently used is last
 }
 
 // conn is the caller's end of a pool connection.
@@ -67,8 +65,8 @@ func (ps *peers) at(address string) *peer {
 	defer ps.mu.Unlock()
 	p := ps.byAddress[address]
 	if p == nil {
-		p = &peer{address: address, sameHost: cluster.SameHost(address), turn: make(permits, sendersMax),
-			puts: make(permits, peerPutsMax), gets: make(permits, peerGetsMax), others: make(permits, peerOtherMax)}
+		p = &peer{address: address, sameHost: cluster.SameHost(address),
+			gets: make(permits, peerGetsMax), others: make(permits, peerOtherMax)}
 		ps.byAddress[address] = p
 	}
 	return p

@@ -98,7 +98,7 @@ func TestPutsSurviveSlowSharedLinks(t *testing.T) {
 				if i%2 == 0 {
 					slices.Reverse(g.Copies)
 				}
-				for range peerPutsMax + 2 {
+				for range unansweredMax + 2 {
 					puts = append(puts, func() error { return c.Put(t.Context(), g, slots) })
 				}
 			}
@@ -129,9 +129,11 @@ func TestNodeRefusesDamagedSlot(t *testing.T) {
 		peers, buffers := w.client("client").peers, encodeData(pieces(0, 1, 3)[0])
 		buffers[1][5000]++
 		q := request{typ: framePut, disk: 1, segment: testSegment, patience: putPatience, slots: 1}
-		err := peers.call(t.Context(), peers.at(w.nodes[0].Address), nil, q, func(c *call) error {
-			return c.put(func(send sendFunc) error { return send(buffers) })
-		})
+		put, err := newPipes(t.Context(), peers).send(t.Context(), peers.at(w.nodes[0].Address), q,
+			func(send sendFunc) error { return send(buffers) })
+		if err == nil {
+			err = put.verdict(t.Context())
+		}
 		if err == nil || len(w.nodes[0].slots) > 0 {
 			t.Fatalf("the slot was written: %v", err)
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,29 +27,46 @@ type served struct {
 	server  *Server
 	socket  net.Conn
 	in      *bufio.Reader
-	state   atomic.Int32
 	writing permits
 	owed    atomic.Int32 // replies that the caller still expects; no heartbeat may follow the last one
+	failed  atomic.Bool  // the last frame has been sent; changes under writing
+
+	onward     *pipes        // to the next copies
+	unanswered permits       // one for each Put
+	answered   chan struct{} // closed when all received Puts have their replies; belongs to serve
+
+	mu       sync.Mutex
+	requests int          // in progress
+	state    atomic.Int32 // changes under mu, except by an eviction
+}
+
+func newServed(s *Server, socket net.Conn) *served {
+	c := &served{server: s, socket: socket, in: buffered(socket), writing: make(permits, 1),
+		unanswered: make(permits, unansweredMax), answered: make(chan struct{})}
+	close(c.answered)
+	return c
 }
 
 func (c *served) serve() {
 	ctx, cancel := context.WithCancel(c.server.ctx)
 	context.AfterFunc(ctx, func() { _ = c.socket.Close() })
 	defer cancel()
+	c.onward = newPipes(ctx, c.server.peers)
 	_ = c.socket.SetReadDeadline(time.Now().Add(stallMax)) // here and below, the read reports a closed socket
 	if v, err := c.in.ReadByte(); err != nil {
 		return
 	} else if v != version {
 		c.fail(0, errors.New(errors.KindTooNew, "the node does not know version %d of pool connections: upgrade it", v))
+		c.awaitClose()
 		return
 	}
 	c.server.serving.Go(func() {
 		defer cancel() // the caller has gone, so its request ends
 		c.sendHeartbeats(ctx)
 	})
-	for {
+	for !c.failed.Load() {
 		f, err := readFrame(c.in, bodyBytesMax)
-		if err != nil || c.state.Swap(connBusy) == connEvicted {
+		if err != nil || !c.begin() {
 			return
 		}
 		q, err := f.request()
@@ -56,27 +74,55 @@ func (c *served) serve() {
 			err = c.handle(ctx, q)
 		}
 		if err != nil {
+			<-c.answered
 			c.fail(q.disk, err)
-			return
 		}
+	}
+	c.awaitClose()
+}
+
+// begin counts a request. It reports false if the connection has been evicted.
+func (c *served) begin() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.requests++
+	return c.state.Swap(connBusy) != connEvicted
+}
+
+// end follows each request that has succeeded.
+func (c *served) end() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.requests--
+	if c.requests == 0 {
 		c.state.Store(connIdle)
 		_ = c.socket.SetReadDeadline(time.Now().Add(stallMax))
 	}
 }
 
-func (c *served) handle(ctx context.Context, q request) error {
-	switch q.typ {
-	case framePut:
+func (c *served) handle(ctx context.Context, q request) (err error) {
+	if q.typ == framePut {
 		return c.put(ctx, q)
-	case frameGet:
-		return c.get(ctx, q)
-	case frameSummary:
-		return c.summary(ctx, q)
 	}
+	<-c.answered
+	switch q.typ {
+	case frameGet:
+		err = c.get(ctx, q)
+	case frameSummary:
+		err = c.summary(ctx, q)
+	default:
+		c.damaged(q)
+	}
+	if err == nil {
+		c.end()
+	}
+	return err
+}
+
+func (c *served) damaged(q request) {
 	for _, w := range q.wants {
 		c.server.disks.Damaged(q.disk, slot.Ref{Segment: q.segment, Slot: w.slot})
 	}
-	return nil
 }
 
 func (c *served) sendHeartbeats(ctx context.Context) {
@@ -97,7 +143,7 @@ func (c *served) sendHeartbeats(ctx context.Context) {
 func (c *served) heartbeat() error {
 	c.writing <- struct{}{}
 	defer c.writing.release()
-	if c.owed.Load() <= 0 {
+	if c.owed.Load() <= 0 || c.failed.Load() {
 		return nil
 	}
 	return c.write(net.Buffers{frame{typ: frameHeartbeat}.encode()})
@@ -106,6 +152,9 @@ func (c *served) heartbeat() error {
 func (c *served) reply(buffers ...[]byte) error {
 	c.writing <- struct{}{}
 	defer c.writing.release()
+	if c.failed.Load() {
+		return net.ErrClosed
+	}
 	c.owed.Add(-1)
 	return c.write(buffers)
 }
@@ -119,14 +168,22 @@ func (c *served) write(buffers net.Buffers) error {
 	return err
 }
 
-// fail sends the connection's last frame, and waits for the caller to close. A socket that is closed with unread input
-// is reset, which could destroy the frame.
+// fail sends the connection's last frame, unless an earlier request has failed.
 func (c *served) fail(disk slot.DiskID, err error) {
-	c.owed.Store(0)
-	if c.server.ctx.Err() == nil && c.reply(blame(disk, err).encode()) == nil {
-		_ = c.socket.SetReadDeadline(time.Now().Add(patienceMax))
-		_, _ = io.Copy(io.Discard, c.in)
+	c.writing <- struct{}{}
+	defer c.writing.release()
+	if c.failed.Swap(true) || c.server.ctx.Err() != nil {
+		return
 	}
+	_ = c.write(net.Buffers{blame(disk, err).encode()}) // a failed write closes the socket
+	_ = c.socket.SetReadDeadline(time.Now().Add(patienceMax))
+}
+
+// awaitClose lets the caller close first. A socket that is closed with unread input is reset, which could destroy the
+// last frame.
+func (c *served) awaitClose() {
+	_ = c.socket.SetReadDeadline(time.Now().Add(patienceMax))
+	_, _ = io.Copy(io.Discard, c.in)
 }
 
 func (c *served) get(ctx context.Context, q request) error {

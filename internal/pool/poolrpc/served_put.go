@@ -4,47 +4,71 @@ import (
 	"context"
 	"net"
 	"slices"
-	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
 
-// syncBlocks is how much of a long Put is written before a sync starts in the background. The last sync is then short.
-const syncBlocks = 4 << 20 / slot.BlockSize
+// unansweredMax bounds the Puts of one connection that wait for their syncs.
+const unansweredMax = 16
 
+// put receives a Put. Its sync and its reply follow in the background, while the connection's next Put arrives.
 func (c *served) put(ctx context.Context, q request) error {
-	c.owed.Store(1)
-	if err := c.heartbeat(); err != nil { // the caller sends no slot before this
+	c.owed.Add(1)
+	if err := c.heartbeat(); err != nil { // a caller may send no slot before this
 		return err
 	}
+	if err := c.unanswered.acquire(ctx); err != nil {
+		return err
+	}
+	written, onward, err := c.take(ctx, q)
+	if err != nil {
+		return err
+	}
+	_ = c.socket.SetReadDeadline(time.Time{}) // end sets the next one
+	previous, answered := c.answered, make(chan struct{})
+	c.answered = answered
+	c.server.serving.Go(func() {
+		defer close(answered)
+		defer c.unanswered.release()
+		err := c.server.sync(ctx, q, written)
+		if err == nil && onward != nil {
+			err = onward.verdict(ctx)
+		}
+		<-previous
+		if err != nil {
+			c.fail(q.disk, err)
+		} else if c.reply(frame{typ: frameDone}.encode()) == nil {
+			c.end()
+		}
+	})
+	return nil
+}
+
+// take receives, forwards and writes the slots. onward is nil at the end of the chain.
+func (c *served) take(ctx context.Context, q request) (written slot.Set, onward *pipedPut, err error) {
 	limit := c.server.puts[len(q.chain)]
 	if err := limit.acquire(ctx); err != nil {
-		return err
+		return "", nil, err
 	}
 	defer limit.release()
 	next, err := c.server.nextCopy(ctx, q)
 	if err != nil {
-		return err
+		return "", nil, err
 	}
 	if next == nil {
-		err = c.store(ctx, q, func(net.Buffers) error { return nil })
-	} else {
-		onward := q
-		onward.disk, onward.chain = q.chain[0], q.chain[1:]
-		err = c.server.peers.call(ctx, next, nil, onward, func(call *call) error {
-			return call.put(func(forward sendFunc) error { return c.store(ctx, q, forward) })
-		})
+		written, err = c.store(ctx, q, func(net.Buffers) error { return nil })
+		return written, nil, err
 	}
-	if err != nil {
+	rest := q
+	rest.disk, rest.chain = q.chain[0], q.chain[1:]
+	onward, err = c.onward.send(ctx, next, rest, func(forward sendFunc) (err error) {
+		written, err = c.store(ctx, q, forward)
 		return err
-	}
-	return c.reply(frame{typ: frameDone}.encode())
+	})
+	return written, onward, err
 }
 
 // nextCopy finds the chain's next node in this node's table. It returns nil at the end of the chain.
@@ -65,48 +89,36 @@ func (s *Server) nextCopy(ctx context.Context, q request) (*peer, error) {
 	return s.peers.at(copies[i].Address), nil
 }
 
-// store receives, forwards, writes and syncs the slots of a Put. The sockets' buffers keep both links busy during a write.
-func (c *served) store(ctx context.Context, q request, forward sendFunc) error {
-	group, ctx := errgroup.WithContext(ctx)
-	server, work, syncDue := c.server, diskWork{disk: q.disk, writing: true}, make(chan struct{}, 1)
-	var synced atomic.Pointer[slot.Set] // what the next sync must cover
-	group.Go(func() error {
-		sync := func(ctx context.Context) error { return server.disks.Sync(ctx, q.disk, q.segment, *synced.Load()) }
-		for range syncDue {
-			if err := server.onDisk(ctx, work, q.patience, sync); err != nil {
-				return err
-			}
+// store passes each slot on before it writes the slot. The sockets' buffers keep both links busy during a write.
+func (c *served) store(ctx context.Context, q request, forward sendFunc) (slot.Set, error) {
+	server := c.server
+	s := server.slots.get()
+	write := func(ctx context.Context) error { return server.disks.Write(ctx, q.disk, s) }
+	written := make([]int, 0, q.slots)
+	for range q.slots {
+		if err := c.receive(q.segment, s); err != nil {
+			return "", errors.New(errors.KindUnavailable, "receiving a slot: %v", err)
 		}
-		return nil
-	})
-	group.Go(func() error {
-		defer close(syncDue)
-		s, unsynced, written := server.slots.get(), 0, []int(nil)
-		write := func(ctx context.Context) error { return server.disks.Write(ctx, q.disk, s) }
-		for left := q.slots; left > 0 && ctx.Err() == nil; left-- {
-			if err := c.receive(q.segment, s); err != nil {
-				return errors.New(errors.KindUnavailable, "receiving a slot: %v", err)
-			}
-			if err := forward(s.encode()); err != nil {
-				return err
-			}
-			if err := server.onDisk(ctx, work, q.patience, write); err != nil {
-				return err
-			}
-			written = append(written, s.Slot)
-			if unsynced += s.Mask.Count(); unsynced >= syncBlocks || left == 1 {
-				unsynced = 0
-				synced.Store(new(slot.SetOf(written...)))
-				chans.Wake(syncDue)
-			}
+		if err := forward(s.encode()); err != nil {
+			return "", err
 		}
-		server.slots.put(s)
-		return ctx.Err()
-	})
-	if err := group.Wait(); err != nil {
-		return blame(q.disk, err)
+		if err := server.onDisk(ctx, diskWork{disk: q.disk, writing: true}, q.patience, write); err != nil {
+			return "", err
+		}
+		written = append(written, s.Slot)
 	}
-	return nil
+	server.slots.put(s) // not after an error, because the disk may still use the buffer
+	return slot.SetOf(written...), nil
+}
+
+// sync makes the slots of a Put durable. It is short even after a long Put, because the disk writes behind.
+func (s *Server) sync(ctx context.Context, q request, written slot.Set) error {
+	if written == "" {
+		return nil
+	}
+	return s.onDisk(ctx, diskWork{disk: q.disk, writing: true}, q.patience, func(ctx context.Context) error {
+		return s.disks.Sync(ctx, q.disk, q.segment, written)
+	})
 }
 
 // receive reads and verifies one slot.

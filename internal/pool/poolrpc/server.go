@@ -11,7 +11,7 @@ import (
 	"dfs/internal/pool/table"
 )
 
-// The limits of one node. Each request in progress has one slot's buffer, and further requests wait.
+// The limits of one node. Each request that moves slots has one slot's buffer, and further requests wait.
 const (
 	servedConnsMax = 512
 	servedGetsMax  = 48
@@ -71,7 +71,7 @@ func (s *Server) Serve(socket net.Conn) {
 		_ = socket.Close()
 		return
 	}
-	c := &served{server: s, socket: socket, in: buffered(socket), writing: make(permits, 1)}
+	c := newServed(s, socket)
 	s.conns[c] = struct{}{}
 	s.serving.Go(func() {
 		c.serve()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/fields"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -21,13 +22,14 @@ type writer struct {
 	*Client
 	id     uint64
 	token  [16]byte
+	pipes  *pipes
 	failed suspects
 }
 
 // Writer returns the pool as one session uses it. A Put that a copy has failed returns a *CopyError. To fill a link,
 // keep several Puts in progress, because each ends with a sync.
 func (c *Client) Writer(id uint64, token [16]byte) pool.Client {
-	return &writer{Client: c, id: id, token: token}
+	return &writer{Client: c, id: id, token: token, pipes: newPipes(c.ctx, c.peers)}
 }
 
 // Grant implements pool.Client.
@@ -67,31 +69,12 @@ func (w *writer) Put(ctx context.Context, g pool.Grant, slots []slot.Data) error
 	}
 	ctx, cancel := w.untilClose(ctx)
 	defer cancel()
-	chain := slices.Clone(g.Copies)
-	// Chains on the same nodes have one order, so they reuse their connections and do not cross.
-	slices.SortFunc(chain, func(a, b pool.Location) int {
-		return cmp.Or(w.distance(a)-w.distance(b), cmp.Compare(a.Node, b.Node))
-	})
+	chain := w.chain(g.Copies)
 	q := request{typ: framePut, disk: chain[0].Disk, segment: g.Segment, patience: putPatience, index: g.Index, slots: len(slots)}
 	for _, at := range chain[1:] {
 		q.chain = append(q.chain, at.Disk)
 	}
-	p := w.peers.at(chain[0].Address)
-	err := w.peers.call(ctx, p, p.puts, q, func(call *call) error {
-		return call.put(func(send sendFunc) error {
-			endTurn, err := p.awaitTurn(ctx)
-			if err != nil {
-				return err
-			}
-			defer endTurn()
-			for _, d := range slots {
-				if err := send(encodeData(d)); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	})
+	err := w.put(ctx, w.peers.at(chain[0].Address), q, slots)
 	switch {
 	case err == nil, errors.Is(err, errors.KindStale): // the grant has ended, which is no disk's fault
 	case ctx.Err() != nil:
@@ -100,6 +83,38 @@ func (w *writer) Put(ctx context.Context, g pool.Grant, slots []slot.Data) error
 		w.Log.Warn("a write to the pool failed", "segment", g.Segment, "error", err)
 	}
 	return err
+}
+
+// chain orders the copies. It begins with the nearest one. The leader's comes last, because the last node sends no
+// slots, and commits would queue behind those. Chains on the same nodes have one order, so they do not cross.
+func (w *writer) chain(copies []pool.Location) []pool.Location {
+	leader := w.cluster.KnownLeader()
+	return slices.SortedFunc(slices.Values(copies), func(a, b pool.Location) int {
+		return cmp.Or(cmp.Compare(w.distance(a), w.distance(b)),
+			cmp.Compare(fields.Bit(a.Address == leader), fields.Bit(b.Address == leader)),
+			cmp.Compare(a.Node, b.Node))
+	})
+}
+
+// put sends the slots again if they were lost behind another Put. A copy accepts the same bytes twice.
+func (w *writer) put(ctx context.Context, to *peer, q request, slots []slot.Data) error {
+	produce := func(send sendFunc) error {
+		for _, d := range slots {
+			if err := send(encodeData(d)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for {
+		put, err := w.pipes.send(ctx, to, q, produce)
+		if err == nil {
+			err = put.verdict(ctx)
+		}
+		if err != errResend {
+			return err
+		}
+	}
 }
 
 func checkPut(g pool.Grant, slots []slot.Data) error {
