@@ -23,13 +23,12 @@ plant() {
 plant internal/node/storage/serve.go 'return k.disk.Sync(' 'if planted == "1" { return nil }; @'
 
 # 2. The mover abandons some moves and reuses their slots, and a disk accepts other bytes.
-plant fs/internal/mover/move.go 'err = m.adopt(ctx, moves[:run.Count], run)' \
+plant fs/internal/mover/move.go 'err := m.adopt(ctx, moves, run)' \
 	'if planted == "2" && run.Ref(0).Slot%4 == 3 && m.moved.Add(1)%2 == 0 { run.GiveBack(); return nil }; @'
 plant internal/pool/grants/grants.go '// Ref returns' 'func (r Run) GiveBack() {
 	r.stock.mu.Lock()
 	if r.stock.current == r.grant && r.grant.First+r.grant.used == r.first+r.Count { r.grant.used -= r.Count }
 	r.stock.mu.Unlock()
-	r.Release()
 }
 @'
 plant internal/pool/disk/write.go 'case c.damaged.Has(s.Slot)' '@, planted == "2"'

@@ -33,7 +33,7 @@ import (
 const (
 	// A session copies at most workersMax batches at a time: 16 MiB.
 	batchPieces, workersMax = 16, 4
-	// putWait bounds a request for slots together with their Put.
+	// putWait bounds a request for slots, and their Put.
 	putWait = 30 * time.Second
 )
 
@@ -119,40 +119,53 @@ func (m *Mover) moveBatch(ctx context.Context, pieces []slot.Owner, rewrite bool
 		}
 	}
 	slices.SortFunc(moves, func(a, b *contents.Move) int { return a.Compare(b.Owner) })
-	for len(moves) > 0 {
-		run, err := m.put(ctx, moves)
-		if err != nil {
-			return poolError{err}
-		}
-		err = m.adopt(ctx, moves[:run.Count], run)
-		run.Release()
-		if err == grants.ErrEnded {
-			return poolError{err}
-		}
-		failure = cmp.Or(failure, err)
-		moves = moves[run.Count:]
-		m.moved.Add(uint64(run.Count))
-	}
-	return failure
+	return cmp.Or(m.moveCopies(ctx, moves), failure)
 }
 
-// put is step 2 for as many of the moves as one grant takes.
-func (m *Mover) put(ctx context.Context, moves []*contents.Move) (grants.Run, error) {
-	ctx, cancel := context.WithTimeout(ctx, putWait)
-	defer cancel()
-	run, err := m.grants.Take(ctx, len(moves))
-	if err != nil {
-		return run, err
+// moveCopies does steps 2 and 3. Moves that do not fit into one grant have several Puts. These start together, because
+// the rest would otherwise be sent after the following batches, whose writes would all wait for it.
+func (m *Mover) moveCopies(ctx context.Context, moves []*contents.Move) error {
+	if len(moves) == 0 {
+		return nil
 	}
+	takeCtx, cancel := context.WithTimeout(ctx, putWait)
+	defer cancel()
+	run, err := m.grants.Take(takeCtx, len(moves))
+	if err != nil {
+		return poolError{err}
+	}
+	if run.Count == len(moves) {
+		return m.moveRun(ctx, moves, run)
+	}
+	first := make(chan error, 1)
+	go func() { first <- m.moveRun(ctx, moves[:run.Count], run) }()
+	restErr := m.moveCopies(ctx, moves[run.Count:])
+	firstErr := <-first
+	if poolFailed(restErr) {
+		return restErr
+	}
+	return cmp.Or(firstErr, restErr)
+}
+
+// moveRun does steps 2 and 3 for the moves of one run, and releases the run.
+func (m *Mover) moveRun(ctx context.Context, moves []*contents.Move, run grants.Run) error {
+	defer run.Release()
 	slots := make([]slot.Data, run.Count)
 	for i := range slots {
 		moves[i].Ref = run.Ref(i)
 		slots[i] = moves[i].Data
 	}
-	if err = run.Put(ctx, slots); err != nil {
-		run.Release()
+	putCtx, cancel := context.WithTimeout(ctx, putWait)
+	defer cancel()
+	if err := run.Put(putCtx, slots); err != nil {
+		return poolError{err}
 	}
-	return run, err
+	err := m.adopt(ctx, moves, run)
+	if err == grants.ErrEnded {
+		return poolError{err}
+	}
+	m.moved.Add(uint64(run.Count))
+	return err
 }
 
 // adopt is step 3, with one call for each file. The moves are sorted.
