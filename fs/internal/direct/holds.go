@@ -33,6 +33,7 @@ const (
 type hold struct {
 	slot.Owner
 	state                 holdState
+	bytes                 int64 // of its entries; constant once it is moving
 	firstWrite, lastWrite time.Time
 }
 
@@ -82,6 +83,7 @@ func (q *Queue) hold(e *entry) {
 	q.window.shrunk = 0
 	f := &e.Files[0]
 	e.hold = q.holds.join(slot.Owner{Ino: f.New.Ino, Piece: f.First}, time.Now())
+	e.hold.bytes += e.bytes
 	if endsPiece := e.Movable.End%slot.PieceBytes == 0; endsPiece {
 		q.holds.advance(e.hold, ready)
 		q.startBatches()

@@ -1,20 +1,16 @@
 package direct
 
-import (
-	"time"
-
-	"dfs/internal/pool/slot"
-)
+import "time"
 
 const (
 	windowBytesMin, windowBytesMax = 4 << 20, 24 << 20
 	// The window grows while batches take less than growBelow, and shrinks while they take more than shrinkAbove.
-	growBelow, shrinkAbove = 350 * time.Millisecond, 550 * time.Millisecond
+	growBelow, shrinkAbove = 550 * time.Millisecond, 700 * time.Millisecond
 	// contentionLasts is how long the window shrinks after a small flush has waited behind a stream.
 	contentionLasts = time.Second
-	// batchesPerWindow keeps the link busy while earlier batches are being synced.
-	batchesPerWindow = 6
-	batchPiecesMin   = 4
+	// Each batch costs a hard disk one sync, so batches are large. The window has room for two and for spareBytes, which
+	// keeps the link busy while a batch is being synced.
+	batchBytesMax, spareBytes = 6 << 20, 2 << 20
 	// Operations of up to smallBytes may exceed the window by smallRoom, so that a stream does not delay them.
 	smallBytes, smallRoom = 32 << 10, 2 << 20
 	// promiseFor is how long room is kept for admitted operations. It is short, because one that fails never arrives.
@@ -97,19 +93,19 @@ func (w *window) leave(queued, bytes int64) {
 	}
 }
 
-// batchPieces returns the size of a full batch.
-func (w *window) batchPieces() int {
-	return max(batchPiecesMin, int(w.size/batchesPerWindow/slot.PieceBytes))
-}
+// batchBytes returns the size of a full batch.
+func (w *window) batchBytes() int64 { return min(batchBytesMax, (w.size-spareBytes)/2) }
 
 // resize notes that a batch has reached the pool so long after its last write.
-func (w *window) resize(queued int64, pieces int, took time.Duration) {
-	step := int64(pieces) * slot.PieceBytes / 2
+func (w *window) resize(queued, batchBytes int64, took time.Duration) {
+	step := batchBytes / 2
 	contended := time.Now().Before(w.contendedUntil)
 	inUse := queued > w.size/2
 	switch {
-	case took > shrinkAbove || contended:
+	case contended:
 		w.size = max(w.size-step, windowBytesMin)
+	case took > shrinkAbove: // gently, because the batches behind this one are as late
+		w.size = max(w.size-step/2, windowBytesMin)
 	case took < growBelow && inUse:
 		w.size = min(w.size+step, w.sizeMax)
 	}
