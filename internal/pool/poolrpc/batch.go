@@ -128,7 +128,15 @@ func (b *batch) ask(ctx context.Context, from source) error {
 	}
 	return b.client.peers.call(ctx, p, limit, q, func(call *call) (err error) {
 		damage := request{typ: frameDamaged, disk: from.Disk, segment: b.segment}
+		isStream := blocks > slot.PieceBlocks
+		if isStream {
+			b.client.streams.Add(1)
+			defer b.client.streams.Add(-1)
+		}
 		for _, r := range b.reads {
+			if isStream {
+				call.window.shareAsReader(call.socket, p, int(b.client.streams.Load()))
+			}
 			refusal, err := r.receive(call)
 			switch {
 			case err != nil:

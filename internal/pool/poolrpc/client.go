@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"dfs/internal/net/cluster"
@@ -32,7 +33,8 @@ type Client struct {
 	locations locationCache
 	suspects  suspects
 	slots     slotCache
-	rotation  int // makes clients choose differently among equal copies
+	streams   atomic.Int32 // requests for several slots that are being received
+	rotation  int          // makes clients choose differently among equal copies
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc

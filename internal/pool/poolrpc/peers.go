@@ -36,15 +36,17 @@ type peer struct {
 	address      string
 	sameHost     bool
 	gets, others permits
-	received     atomic.Uint64 // bytes on all connections
-	outstanding  atomic.Int64  // blocks of the reads in progress
-	idle         []*conn       // guarded by peers.mu; the most recently used is last
+	nearAt       atomic.Pointer[time.Time] // see nearFor
+	received     atomic.Uint64             // bytes on all connections
+	outstanding  atomic.Int64              // blocks of the reads in progress
+	idle         []*conn                   // guarded by peers.mu; the most recently used is last
 }
 
 // conn is the caller's end of a pool connection.
 type conn struct {
 	socket net.Conn
 	in     *bufio.Reader
+	window receiveWindow
 	expiry *time.Timer // runs while the connection is idle
 }
 

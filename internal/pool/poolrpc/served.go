@@ -34,6 +34,8 @@ type served struct {
 	onward     *pipes        // to the next copies
 	unanswered permits       // one for each Put
 	answered   chan struct{} // closed when all received Puts have their replies; belongs to serve
+	fromWriter bool          // the current Put begins its chain here; belongs to serve, like window
+	window     receiveWindow
 
 	mu       sync.Mutex
 	requests int          // in progress

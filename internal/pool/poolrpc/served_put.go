@@ -54,39 +54,38 @@ func (c *served) take(ctx context.Context, q request) (written slot.Set, onward 
 		return "", nil, err
 	}
 	defer limit.release()
-	next, err := c.server.nextCopy(ctx, q)
+	copies, err := c.server.copies(ctx, q)
 	if err != nil {
 		return "", nil, err
 	}
-	if next == nil {
+	c.fromWriter = len(copies) == 1+len(q.chain)
+	if len(q.chain) == 0 {
 		written, err = c.store(ctx, q, func(net.Buffers) error { return nil })
 		return written, nil, err
 	}
 	rest := q
 	rest.disk, rest.chain = q.chain[0], q.chain[1:]
-	onward, err = c.onward.send(ctx, next, rest, func(forward sendFunc) (err error) {
+	next := slices.IndexFunc(copies, func(at pool.Location) bool { return at.Disk == rest.disk })
+	if next < 0 {
+		return "", nil, blame(rest.disk, errors.New(errors.KindNotExist, "it has no copy of segment %v", q.segment))
+	}
+	to := c.server.peers.at(copies[next].Address)
+	onward, err = c.onward.send(ctx, to, rest, func(forward sendFunc) (err error) {
 		written, err = c.store(ctx, q, forward)
 		return err
 	})
 	return written, onward, err
 }
 
-// nextCopy finds the chain's next node in this node's table. It returns nil at the end of the chain.
-func (s *Server) nextCopy(ctx context.Context, q request) (*peer, error) {
+// copies returns the copies of the Put's segment in this node's table.
+func (s *Server) copies(ctx context.Context, q request) ([]pool.Location, error) {
 	ctx, stop := watch(ctx, q.patience+2*time.Duration(s.peers.delay.Load()), func() (_, _ uint64) { return 0, 0 })
 	defer stop()
 	copies, err := s.disks.Copies(ctx, q.segment, q.index)
 	if err != nil && ctx.Err() != nil {
 		return nil, errors.New(errors.KindUnavailable, "its node has not received the table of log index %d", q.index)
 	}
-	if err != nil || len(q.chain) == 0 {
-		return nil, err
-	}
-	i := slices.IndexFunc(copies, func(at pool.Location) bool { return at.Disk == q.chain[0] })
-	if i < 0 {
-		return nil, blame(q.chain[0], errors.New(errors.KindNotExist, "it has no copy of segment %v", q.segment))
-	}
-	return s.peers.at(copies[i].Address), nil
+	return copies, err
 }
 
 // store passes each slot on before it writes the slot. The sockets' buffers keep both links busy during a write.
@@ -123,6 +122,9 @@ func (s *Server) sync(ctx context.Context, q request, written slot.Set) error {
 
 // receive reads and verifies one slot.
 func (c *served) receive(segment slot.SegmentID, s *Slot) error {
+	if c.fromWriter { // a stream from another copy must be able to catch up after a pause
+		c.window.shareAsNode(c.socket, c.server.receivingPuts())
+	}
 	_ = c.socket.SetReadDeadline(time.Now().Add(stallMax)) // the read reports a closed socket
 	f, err := readFrame(c.in, bodyBytesMax)
 	if err != nil {

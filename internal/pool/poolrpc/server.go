@@ -102,6 +102,14 @@ func (s *Server) Close() {
 	s.peers.close()
 }
 
+// receivingPuts returns the number of connections on which slots are arriving.
+func (s *Server) receivingPuts() (n int) {
+	for _, limit := range s.puts {
+		n += len(limit)
+	}
+	return n
+}
+
 // onDisk runs an operation, and gives up with KindTimeout if the disk completes no such work for patience.
 func (s *Server) onDisk(ctx context.Context, work diskWork, patience time.Duration, op func(context.Context) error) error {
 	ctx, stop := watch(ctx, patience, func() (own, shared uint64) {
