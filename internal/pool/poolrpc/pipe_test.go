@@ -121,7 +121,7 @@ func TestFailedSyncFailsTheLaterPutsOfItsDisk(t *testing.T) {
 
 // The second of three Puts is cancelled while it waits, while it sends, and while it is being synced.
 func TestCancelledPutHarmsNoOther(t *testing.T) {
-	for _, after := range []time.Duration{10 * time.Millisecond, 60 * time.Millisecond, 200 * time.Millisecond} {
+	for _, after := range []time.Duration{10 * time.Millisecond, 110 * time.Millisecond, 300 * time.Millisecond} {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.nodes[2].delay("Sync", 300*time.Millisecond, nil)
 			c, g := w.writer("client")
