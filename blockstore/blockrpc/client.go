@@ -138,7 +138,7 @@ func (c *caller) onLeader(ctx context.Context, what string, f func(ctx context.C
 		if err != nil {
 			return errors.New(errors.KindOf(err), "block store: %s: %w", what, err)
 		}
-		actx, cancel := context.WithTimeout(ctx, c.opts.AttemptTimeout)
+		actx, cancel := c.cluster.Attempt(ctx, c.opts.AttemptTimeout)
 		err = f(actx, conn)
 		cancel()
 		if err == nil || (!retriable(err) && ctx.Err() == nil) {

@@ -10,6 +10,35 @@ import (
 	"dfs/internal/base/retry"
 )
 
+// leaderTerm tells the calls to a leader that a later leader is known. Cluster.mu guards it.
+type leaderTerm struct {
+	ctx    context.Context // nil until a call needs it
+	cancel context.CancelFunc
+}
+
+func (t *leaderTerm) end() {
+	if t.ctx != nil {
+		t.cancel()
+	}
+	*t = leaderTerm{}
+}
+
+// Attempt returns the context of one call to the leader. It is also cancelled when the leader of a later term is found,
+// because a box that has lost power says nothing.
+func (c *Cluster) Attempt(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.term.ctx == nil {
+		c.term.ctx, c.term.cancel = context.WithCancel(context.Background())
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	detach := context.AfterFunc(c.term.ctx, cancel)
+	return ctx, func() {
+		detach()
+		cancel()
+	}
+}
+
 // AskLeader repeats a call until a leader replies or ctx ends. timeout bounds each attempt.
 func (c *Cluster) AskLeader(ctx context.Context, timeout time.Duration,
 	call func(context.Context, *grpc.ClientConn) error) error {
@@ -20,14 +49,14 @@ func (c *Cluster) AskLeader(ctx context.Context, timeout time.Duration,
 			return err
 		}
 		address := c.KnownLeader()
-		attempt, cancel := context.WithTimeout(ctx, timeout)
+		attempt, cancel := c.Attempt(ctx, timeout)
 		err = call(attempt, conn)
 		cancel()
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
 		switch errors.KindOf(err) {
-		case errors.KindNotLeader, errors.KindUnavailable, errors.KindTimeout:
+		case errors.KindNotLeader, errors.KindUnavailable, errors.KindTimeout, errors.KindInterrupted:
 			c.Failed(address, err)
 		default:
 			return err

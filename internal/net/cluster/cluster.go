@@ -102,6 +102,7 @@ type Cluster struct {
 	membersIndex uint64
 	leader       *node // nil: unknown
 	leadership   membership.Leadership
+	term         leaderTerm
 	selfTermMax  uint64 // greatest term in which a node said that it leads
 	hint         string // address of the likely leader, "" if none
 	round        *round // a search under way
