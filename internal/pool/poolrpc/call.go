@@ -15,6 +15,7 @@ import (
 // call is one request in progress, at its caller.
 type call struct {
 	*conn
+	peers    *peers
 	peer     *peer
 	started  atomic.Bool // it no longer waits for a permit
 	received atomic.Uint64
@@ -31,8 +32,8 @@ func (ps *peers) call(ctx context.Context, p *peer, limit permits, q request, ex
 
 // exchange sends q, and runs exchange once the node has begun to reply. It first takes a permit, unless limit is nil.
 func (ps *peers) exchange(ctx context.Context, p *peer, limit permits, q request, exchange func(*call) error) error {
-	c := &call{peer: p}
-	ctx, stop := watch(ctx, q.patience+2*time.Duration(ps.delay.Load()), c.progress)
+	c := &call{peers: ps, peer: p}
+	ctx, stop := watch(ctx, ps.patience(q), c.progress)
 	defer stop()
 	var err error
 	if limit != nil {
@@ -41,7 +42,7 @@ func (ps *peers) exchange(ctx context.Context, p *peer, limit permits, q request
 		}
 	}
 	if err == nil {
-		err = c.start(ctx, ps, q)
+		err = c.start(ctx, q)
 	}
 	if err == nil {
 		if err = exchange(c); !c.detach() || err != nil || !ps.keep(p, c.conn) {
@@ -62,7 +63,8 @@ func (ps *peers) exchange(ctx context.Context, p *peer, limit permits, q request
 
 // start sends q and waits for the first byte of a reply. The node may have closed an idle connection, so only the
 // failure of a new connection counts.
-func (c *call) start(ctx context.Context, ps *peers, q request) error {
+func (c *call) start(ctx context.Context, q request) error {
+	ps := c.peers
 	c.started.Store(true)
 	for began := time.Now(); ctx.Err() == nil; {
 		var hello []byte
@@ -80,7 +82,7 @@ func (c *call) start(ctx context.Context, ps *peers, q request) error {
 			_, err = c.in.Peek(1)
 		}
 		if err == nil {
-			ps.delay.Store(max(int64(min(time.Since(began), delayMax)), ps.delay.Load()/8*7))
+			ps.noteDelay(time.Since(began))
 			return nil
 		}
 		c.detach()

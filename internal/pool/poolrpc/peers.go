@@ -74,6 +74,15 @@ func (ps *peers) at(address string) *peer {
 	return p
 }
 
+func (ps *peers) noteDelay(sample time.Duration) {
+	ps.delay.Store(max(int64(min(sample, delayMax)), ps.delay.Load()/8*7))
+}
+
+// patience lengthens a request's own by the current delay of the links.
+func (ps *peers) patience(q request) patienceFunc {
+	return func() time.Duration { return q.patience + 2*time.Duration(ps.delay.Load()) }
+}
+
 // take returns an idle connection, or nil.
 func (ps *peers) take(p *peer) *conn {
 	ps.mu.Lock()

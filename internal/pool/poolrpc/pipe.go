@@ -5,11 +5,13 @@ import (
 	stderrors "errors"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/net/transport"
+	"dfs/internal/pool/slot"
 )
 
 var (
@@ -21,15 +23,20 @@ var (
 // sendFunc passes a slot on to the next copy.
 type sendFunc func(net.Buffers) error
 
-// pipes sends the Puts of one source, in the order of the calls. The Puts to one node share a connection, and each
-// follows the one before without waiting for its reply. It is safe for concurrent use.
+// pipes sends the Puts of one source, in the order of the calls. The Puts along one route share a connection, and
+// each follows the one before without waiting for its reply. It is safe for concurrent use.
 type pipes struct {
 	ctx   context.Context // ends all pipes
 	peers *peers
 
-	mu     sync.Mutex
-	byPeer map[*peer]*pipe // the newest
+	mu      sync.Mutex
+	byRoute map[string]*pipe // the newest, until its call has returned
 }
+
+// route is the addresses of a chain's nodes, in order.
+type route []string
+
+func (r route) key() string { return strings.Join(r, " ") }
 
 // pipe is one call that carries several Puts. It closes when no reply is owed, or with the first failure.
 type pipe struct {
@@ -55,12 +62,12 @@ type pipedPut struct {
 }
 
 func newPipes(ctx context.Context, ps *peers) *pipes {
-	return &pipes{ctx: ctx, peers: ps, byPeer: map[*peer]*pipe{}}
+	return &pipes{ctx: ctx, peers: ps, byRoute: map[string]*pipe{}}
 }
 
 // send sends q, and runs produce, which sends the slots. The caller then waits for the Put's verdict. Neither an error
 // of produce nor the end of ctx harms the other Puts.
-func (ps *pipes) send(ctx context.Context, to *peer, q request, produce func(sendFunc) error) (*pipedPut, error) {
+func (ps *pipes) send(ctx context.Context, to route, q request, produce func(sendFunc) error) (*pipedPut, error) {
 	put := &pipedPut{request: q, sent: make(chan struct{}), done: make(chan struct{})}
 	isFirst, err := ps.enter(ctx, to, put)
 	if err != nil {
@@ -88,7 +95,7 @@ func (ps *pipes) send(ctx context.Context, to *peer, q request, produce func(sen
 
 // enter waits until put is the last Put of a pipe, and has the permit to send. The request of a pipe's first Put is
 // sent with the start of the call.
-func (ps *pipes) enter(ctx context.Context, to *peer, put *pipedPut) (isFirst bool, _ error) {
+func (ps *pipes) enter(ctx context.Context, to route, put *pipedPut) (isFirst bool, _ error) {
 	for ctx.Err() == nil {
 		p, isNew := ps.open(to, put)
 		if isNew {
@@ -108,23 +115,32 @@ func (ps *pipes) enter(ctx context.Context, to *peer, put *pipedPut) (isFirst bo
 	return false, context.Cause(ctx)
 }
 
-// open returns the pipe that takes Puts to a node. If there is none, it starts one with put.
-func (ps *pipes) open(to *peer, put *pipedPut) (_ *pipe, isNew bool) {
+// open returns the pipe that takes Puts along a route. If there is none, it starts one with put.
+func (ps *pipes) open(to route, put *pipedPut) (_ *pipe, isNew bool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	if p := ps.byPeer[to]; p != nil && !p.isClosed() {
+	if p := ps.byRoute[to.key()]; p != nil && !p.isClosed() {
 		return p, false
 	}
 	ctx, cancel := context.WithCancel(ps.ctx)
 	p := &pipe{cancel: cancel, begun: make(chan struct{}), ended: make(chan struct{}), sending: make(permits, 1)}
 	p.sending <- struct{}{}
 	p.add(put)
-	ps.byPeer[to] = p
+	ps.byRoute[to.key()] = p
 	go func() {
 		defer cancel()
-		p.end(ps.peers.exchange(ctx, to, nil, put.request, p.readVerdicts))
+		p.end(ps.peers.exchange(ctx, ps.peers.at(to[0]), nil, put.request, p.readVerdicts))
+		ps.forget(to, p)
 	}()
 	return p, true
+}
+
+func (ps *pipes) forget(to route, p *pipe) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if ps.byRoute[to.key()] == p {
+		delete(ps.byRoute, to.key())
+	}
 }
 
 func (p *pipe) isClosed() bool {
@@ -198,6 +214,7 @@ func (p *pipe) readVerdicts(c *call) error {
 		if f.typ != frameDone {
 			return f.failure()
 		}
+		c.peers.noteDelay(0) // the pipe takes no samples after its first reply
 		<-put.sent
 		if p.isAborted(put) {
 			return context.Canceled
@@ -253,13 +270,28 @@ func (p *pipe) errorFor(put *pipedPut) error {
 	if !fromNode || put == p.owed[0] {
 		return blame(put.disk, p.err)
 	}
-	usesDisk := failure.Disk == put.disk || slices.Contains(put.chain, failure.Disk)
-	grantHasEnded := errors.Is(failure, errors.KindStale)
-	if usesDisk && !grantHasEnded {
+	position := slices.Index(p.owed[0].disks(), failure.Disk)
+	switch {
+	case position < 0, concernsOneSegment(failure):
+		return errResend
+	case errors.Is(failure, errors.KindUnavailable): // the whole node, probably
+		return &CopyError{Disk: put.disks()[position], Err: failure.Err}
+	case put.disks()[position] == failure.Disk:
 		return failure
 	}
 	return errResend
 }
+
+func concernsOneSegment(err error) bool {
+	switch errors.KindOf(err) {
+	case errors.KindStale, errors.KindNotExist, errors.KindExist, errors.KindInvalid:
+		return true
+	}
+	return false
+}
+
+// disks returns the Put's disks in the order of its route.
+func (put *pipedPut) disks() []slot.DiskID { return append([]slot.DiskID{put.disk}, put.chain...) }
 
 // verdict returns nil once all copies have synced the Put. Other results are a *CopyError, errResend and the end of ctx.
 func (put *pipedPut) verdict(ctx context.Context) error {

@@ -84,16 +84,17 @@ func TestPutsShareOneConnectionAndEndInOrder(t *testing.T) {
 }
 
 func TestEndedGrantFailsOnlyItsOwnPut(t *testing.T) {
-	for _, method := range []string{"Write", "Sync"} {
+	kinds := map[string]errors.Kind{"Copies": errors.KindNotExist, "Write": errors.KindStale, "Sync": errors.KindStale}
+	for method, kind := range kinds {
 		for guilty := range 3 {
 			inWorld(t, func(t *testing.T, w *world) {
-				w.nodes[guilty].failCall(method, 2, errors.Of(errors.KindStale))
+				w.nodes[guilty].failCall(method, 2, errors.Of(kind))
 				c, g := w.writer("client")
 				var results []<-chan error
 				for i := range 4 {
 					results = append(results, startPut(t.Context(), c, g, pieces(i, i+1, slot.Full)))
 				}
-				wantKind(t, <-results[1], errors.KindStale)
+				wantKind(t, <-results[1], kind)
 				for _, i := range []int{0, 2, 3} {
 					must(t, <-results[i])
 					w.wantSynced(slot.SetOf(i))
@@ -144,19 +145,28 @@ func TestCancelledPutHarmsNoOther(t *testing.T) {
 	}
 }
 
+// Each Put has other disks of the same nodes.
 func TestPutsToADeadNodeFailTogether(t *testing.T) {
 	for dead := range 3 {
 		inWorld(t, func(t *testing.T, w *world) {
-			c, g := w.writer("client")
+			c, first := w.writer("client")
+			grants := slices.Repeat([]pool.Grant{first}, 5)
+			for i := range grants {
+				grants[i].Copies = slices.Clone(first.Copies)
+				for node := range grants[i].Copies {
+					grants[i].Copies[node].Disk += slot.DiskID(10 * (i + 1))
+				}
+				w.locked(func() { w.copies = append(w.copies, grants[i].Copies...) })
+			}
 			time.AfterFunc(60*time.Millisecond, func() { w.nodes[dead].setDead(true) })
 			start := time.Now()
 			var results []<-chan error
-			for i := range 5 {
+			for i, g := range grants {
 				results = append(results, startPut(t.Context(), c, g, pieces(8*i, 8*i+8, slot.Full)))
 			}
-			for _, result := range results {
-				if err := <-result; err == nil || blame(0, err).Disk != w.nodes[dead].Disk {
-					t.Errorf("with %s dead: %v", w.nodes[dead].Node, err)
+			for i, result := range results {
+				if err := <-result; err == nil || blame(0, err).Disk != grants[i].Copies[dead].Disk {
+					t.Errorf("Put %d with %s dead: %v", i, w.nodes[dead].Node, err)
 				}
 			}
 			if took := time.Since(start); took > 2500*time.Millisecond {
@@ -164,6 +174,23 @@ func TestPutsToADeadNodeFailTogether(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPipeForgetsAnOldDelay(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, g := w.writer("client")
+		c.(*writer).peers.noteDelay(time.Second)
+		var results []<-chan error
+		for i := range 64 {
+			results = append(results, startPut(t.Context(), c, g, pieces(i, i+1, slot.Full)))
+		}
+		must(t, <-results[40])
+		w.nodes[0].setDead(true)
+		start := time.Now()
+		if err := <-results[63]; err == nil || time.Since(start) > 2500*time.Millisecond {
+			t.Errorf("after %v: %v", time.Since(start), err)
+		}
+	})
 }
 
 // A reply that comes before the slots must not let the connection be used again while they are being sent.
@@ -174,11 +201,11 @@ func TestEarlyReplyDoesNotEndAPut(t *testing.T) {
 		defer ps.close()
 		go func() { _, _ = io.Copy(io.Discard, far) }()
 		go func() { _, _ = far.Write(frame{typ: frameDone}.encode()) }()
-		to := ps.at("node.test:1")
+		to := route{"node.test:1"}
 		_, err := newPipes(t.Context(), ps).send(t.Context(), to, request{typ: framePut, patience: putPatience},
 			func(sendFunc) error {
 				synctest.Wait()
-				if ps.take(to) != nil {
+				if ps.take(ps.at(to[0])) != nil {
 					t.Error("the connection is idle during the Put")
 				}
 				return nil

@@ -129,7 +129,7 @@ func TestNodeRefusesDamagedSlot(t *testing.T) {
 		peers, buffers := w.client("client").peers, encodeData(pieces(0, 1, 3)[0])
 		buffers[1][5000]++
 		q := request{typ: framePut, disk: 1, segment: testSegment, patience: putPatience, slots: 1}
-		put, err := newPipes(t.Context(), peers).send(t.Context(), peers.at(w.nodes[0].Address), q,
+		put, err := newPipes(t.Context(), peers).send(t.Context(), route{w.nodes[0].Address}, q,
 			func(send sendFunc) error { return send(buffers) })
 		if err == nil {
 			err = put.verdict(t.Context())
@@ -169,14 +169,23 @@ func TestPutReplacesClosedConnections(t *testing.T) {
 func TestFullServerEvictsIdleConnections(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		n, cl := w.nodes[0], w.client("client").cluster
-		for range servedConnsMax + 10 {
+		var tenth time.Time
+		for i := range servedConnsMax + 10 {
 			c := Dial(cl, Options{})
 			t.Cleanup(c.Close)
 			_, err := c.Summary(t.Context(), n.Location, testSegment)
 			must(t, err)
+			if i == 9 {
+				tenth = time.Now()
+			}
 		}
 		if synctest.Wait(); len(n.server.conns) != servedConnsMax {
 			t.Errorf("%d connections", len(n.server.conns))
+		}
+		for c := range n.server.conns {
+			if c.idleSince.Load() <= tenth.UnixNano() {
+				t.Fatal("one of the ten oldest connections is left")
+			}
 		}
 		time.Sleep(idleMax)
 		if synctest.Wait(); len(n.server.conns) > 0 {

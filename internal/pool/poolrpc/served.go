@@ -37,9 +37,10 @@ type served struct {
 	fromWriter bool          // the current Put begins its chain here; belongs to serve, like window
 	window     receiveWindow
 
-	mu       sync.Mutex
-	requests int          // in progress
-	state    atomic.Int32 // changes under mu, except by an eviction
+	mu        sync.Mutex
+	requests  int          // in progress
+	state     atomic.Int32 // changes under mu, except by an eviction
+	idleSince atomic.Int64 // in Unix nanoseconds
 }
 
 func newServed(s *Server, socket net.Conn) *served {
@@ -97,6 +98,7 @@ func (c *served) end() {
 	defer c.mu.Unlock()
 	c.requests--
 	if c.requests == 0 {
+		c.idleSince.Store(time.Now().UnixNano())
 		c.state.Store(connIdle)
 		_ = c.socket.SetReadDeadline(time.Now().Add(stallMax))
 	}

@@ -65,11 +65,10 @@ func (c *served) take(ctx context.Context, q request) (written slot.Set, onward 
 	}
 	rest := q
 	rest.disk, rest.chain = q.chain[0], q.chain[1:]
-	next := slices.IndexFunc(copies, func(at pool.Location) bool { return at.Disk == rest.disk })
-	if next < 0 {
-		return "", nil, blame(rest.disk, errors.New(errors.KindNotExist, "it has no copy of segment %v", q.segment))
+	to, err := routeOf(q, copies)
+	if err != nil {
+		return "", nil, err
 	}
-	to := c.server.peers.at(copies[next].Address)
 	onward, err = c.onward.send(ctx, to, rest, func(forward sendFunc) (err error) {
 		written, err = c.store(ctx, q, forward)
 		return err
@@ -77,9 +76,21 @@ func (c *served) take(ctx context.Context, q request) (written slot.Set, onward 
 	return written, onward, err
 }
 
+// routeOf finds the rest of a Put's chain among the copies.
+func routeOf(q request, copies []pool.Location) (to route, _ error) {
+	for _, disk := range q.chain {
+		i := slices.IndexFunc(copies, func(at pool.Location) bool { return at.Disk == disk })
+		if i < 0 {
+			return nil, blame(disk, errors.New(errors.KindNotExist, "it has no copy of segment %v", q.segment))
+		}
+		to = append(to, copies[i].Address)
+	}
+	return to, nil
+}
+
 // copies returns the copies of the Put's segment in this node's table.
 func (s *Server) copies(ctx context.Context, q request) ([]pool.Location, error) {
-	ctx, stop := watch(ctx, q.patience+2*time.Duration(s.peers.delay.Load()), func() (_, _ uint64) { return 0, 0 })
+	ctx, stop := watch(ctx, s.peers.patience(q), func() (_, _ uint64) { return 0, 0 })
 	defer stop()
 	copies, err := s.disks.Copies(ctx, q.segment, q.index)
 	if err != nil && ctx.Err() != nil {

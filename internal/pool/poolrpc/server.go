@@ -1,8 +1,11 @@
 package poolrpc
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -81,9 +84,11 @@ func (s *Server) Serve(socket net.Conn) {
 	})
 }
 
-// evictLocked closes one idle connection, if there is any.
+// evictLocked closes the connection that has been idle for longest, if there is any. One that has only just become
+// idle may have a Put on its way, whose failure would be blamed on a disk.
 func (s *Server) evictLocked() bool {
-	for c := range s.conns {
+	byAge := func(a, b *served) int { return cmp.Compare(a.idleSince.Load(), b.idleSince.Load()) }
+	for _, c := range slices.SortedFunc(maps.Keys(s.conns), byAge) {
 		if c.state.CompareAndSwap(connIdle, connEvicted) {
 			_ = c.socket.Close()
 			delete(s.conns, c)
@@ -112,7 +117,7 @@ func (s *Server) receivingPuts() (n int) {
 
 // onDisk runs an operation, and gives up with KindTimeout if the disk completes no such work for patience.
 func (s *Server) onDisk(ctx context.Context, work diskWork, patience time.Duration, op func(context.Context) error) error {
-	ctx, stop := watch(ctx, patience, func() (own, shared uint64) {
+	ctx, stop := watch(ctx, func() time.Duration { return patience }, func() (own, shared uint64) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return 0, s.completed[work]

@@ -24,9 +24,12 @@ const (
 // progressFunc returns two counters: one of the watched work, and one of all work on the same node or disk.
 type progressFunc func() (own, shared uint64)
 
+// patienceFunc returns how long the shared counter may stand still.
+type patienceFunc func() time.Duration
+
 // watch returns a context that ends, with a cause of KindTimeout, when progress stops. It counts ticks instead of
 // reading the clock, so a pause of this process is not blamed on the other side.
-func watch(parent context.Context, patience time.Duration, progress progressFunc) (_ context.Context, stop func()) {
+func watch(parent context.Context, patience patienceFunc, progress progressFunc) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(parent)
 	var mu sync.Mutex
 	var timer *time.Timer
@@ -38,7 +41,7 @@ func watch(parent context.Context, patience time.Duration, progress progressFunc
 		mu.Lock()
 		defer mu.Unlock()
 		ownNow, sharedNow := progress()
-		if own.tick(ownNow) >= stallMax || shared.tick(sharedNow) >= patience {
+		if own.tick(ownNow) >= stallMax || shared.tick(sharedNow) >= patience() {
 			cancel(errors.New(errors.KindTimeout, "no progress for %v", own.still))
 		} else if ctx.Err() == nil {
 			timer.Reset(watchEvery)

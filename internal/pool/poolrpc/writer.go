@@ -71,10 +71,12 @@ func (w *writer) Put(ctx context.Context, g pool.Grant, slots []slot.Data) error
 	defer cancel()
 	chain := w.chain(g.Copies)
 	q := request{typ: framePut, disk: chain[0].Disk, segment: g.Segment, patience: putPatience, index: g.Index, slots: len(slots)}
+	to := route{chain[0].Address}
 	for _, at := range chain[1:] {
 		q.chain = append(q.chain, at.Disk)
+		to = append(to, at.Address)
 	}
-	err := w.put(ctx, w.peers.at(chain[0].Address), q, slots)
+	err := w.put(ctx, to, q, slots)
 	switch {
 	case err == nil, errors.Is(err, errors.KindStale): // the grant has ended, which is no disk's fault
 	case ctx.Err() != nil:
@@ -97,7 +99,7 @@ func (w *writer) chain(copies []pool.Location) []pool.Location {
 }
 
 // put sends the slots again if they were lost behind another Put. A copy accepts the same bytes twice.
-func (w *writer) put(ctx context.Context, to *peer, q request, slots []slot.Data) error {
+func (w *writer) put(ctx context.Context, to route, q request, slots []slot.Data) error {
 	produce := func(send sendFunc) error {
 		for _, d := range slots {
 			if err := send(encodeData(d)); err != nil {
