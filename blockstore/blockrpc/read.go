@@ -258,7 +258,7 @@ type outcome[T any] struct {
 
 // askRound asks each candidate at most once.
 func askRound[T any](ctx context.Context, c *caller, minIndex uint64, via route, ask question[T]) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.opts.AttemptTimeout)
+	ctx, cancel := c.cluster.Attempt(ctx, c.opts.AttemptTimeout)
 	defer cancel()
 	cand := c.candidates(minIndex, via)
 	results := make(chan outcome[T], len(cand))
