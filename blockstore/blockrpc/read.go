@@ -258,7 +258,7 @@ type outcome[T any] struct {
 
 // askRound asks each candidate at most once.
 func askRound[T any](ctx context.Context, c *caller, minIndex uint64, via route, ask question[T]) (T, error) {
-	ctx, cancel := c.cluster.Attempt(ctx, c.opts.AttemptTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.opts.AttemptTimeout)
 	defer cancel()
 	cand := c.candidates(minIndex, via)
 	results := make(chan outcome[T], len(cand))
@@ -359,6 +359,11 @@ func askOne[T any](ctx context.Context, c *caller, t candidate, minIndex uint64,
 
 // askNode asks the node at addr.
 func askNode[T any](ctx context.Context, c *caller, conn *grpc.ClientConn, addr string, wait uint32, minIndex uint64, ask question[T]) (val T, err error) {
+	if asLeader := wait > 0; asLeader {
+		var cancel context.CancelFunc
+		ctx, cancel = c.cluster.Attempt(ctx, c.opts.AttemptTimeout)
+		defer cancel()
+	}
 	start := time.Now()
 	val, err = ask(ctx, conn, wait)
 	switch {

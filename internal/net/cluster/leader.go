@@ -368,7 +368,7 @@ func (c *Cluster) settle(ans *answer) bool {
 		return true // a term has one leader: it answers at a second address, and who has a stream to the first need not begin anew
 	}
 	l.Address = cmp.Or(l.Address, ans.n.addr)
-	if known := c.leadership.Term; known != 0 && l.Term > known {
+	if l.Term > c.leadership.Term {
 		c.term.end()
 	}
 	// Callers reach it where we did, whatever it calls itself.
