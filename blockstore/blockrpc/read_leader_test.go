@@ -12,9 +12,7 @@ func TestReadLeavesASilentLeaderForALaterOne(t *testing.T) {
 		index := g.nodes[1].Applied()
 		g.nodes[0].set(func(r *fakeReplica) { r.lag = 2 })
 		g.nodes[2].set(func(r *fakeReplica) { r.lag = 2 })
-		hang := make(chan struct{})
-		defer close(hang)
-		g.nodes[1].set(func(r *fakeReplica) { r.hang = hang })
+		g.nodes[1].set(func(r *fakeReplica) { r.hang = make(chan struct{}) })
 		time.AfterFunc(time.Second, func() {
 			g.nodes[2].set(func(r *fakeReplica) { r.lag = 0 })
 			c.SetEpoch(g.lead(2, c.session))
