@@ -82,7 +82,7 @@ BENCH = "$$go" -C bench run . -dfs "$(BIN)" -rounds $(ROUNDS) $(BENCHFLAGS)
 FIGURES := $(CURDIR)/docs/reference/performance.json
 ALL_SYSTEMS := dfs,tls,dfs-0.5ms,L,E,raft,moosefs,glusterfs
 
-bench: RUN ?= speed,sharing,tools,scale
+bench: RUN ?= speed,sharing,cpu,tools,scale
 bench: build ## measure dfs and its baselines (RUN=scenarios for the other figures of the docs)
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); $(BENCH) -run "$(RUN)" -systems dfs,tls,dfs-0.5ms,L,E,raft
 
@@ -97,12 +97,12 @@ bench-boxes: build ## dfs with TLS beside MooseFS, on boxes with their own links
 	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh test | tail -n 1); $(BENCH) -boxes "$(BOXES)" -run "$(RUN)"
 
 # A missed target fails a run of the benchmark, but belongs in the report.
-bench-docs: RUN ?= speed,sharing,tools,scale
-bench-docs: build ## measure all systems into docs/reference/performance.json, then bench-report (BEFORE= the last release's binary, for readcpu)
+bench-docs: RUN ?= speed,sharing,cpu,tools,scale
+bench-docs: build ## measure all systems into docs/reference/performance.json, then bench-report (BEFORE= the last release's binary, for writecpu and readcpu)
 	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh test | tail -n 1); \
 	$(BENCH) -json "$(FIGURES)" -run "$(RUN)" -systems $(ALL_SYSTEMS) || true; \
 	$(BENCH) -json "$(CURDIR)/docs/reference/performance-boxes.json" -boxes all -rounds 1 || true; \
-	[ -z "$(BEFORE)" ] || $(BENCH) -json "$(FIGURES)" -run readcpu -systems dfs,before -before "$(abspath $(BEFORE))" || true
+	[ -z "$(BEFORE)" ] || $(BENCH) -json "$(FIGURES)" -run cpu -systems pool,before-pool -before "$(abspath $(BEFORE))" || true
 	@$(MAKE) --no-print-directory bench-report
 
 bench-report: ## rewrite the tables and plots of docs/reference/performance.md from docs/reference/performance.json

@@ -81,11 +81,12 @@ func main() {
 	flag.IntVar(&c.rounds, "rounds", 3, "rounds of each measurement; the median counts")
 	flag.Int64Var(&c.shrink, "shrink", 1, "divide the sizes of the rows, snapshots and backup by this, from 1 to 100, for a quick trial")
 	flag.StringVar(&c.systems, "systems", "dfs,tls,L,E,raft", "the systems that the rows run on: dfs, tls (dfs with TLS), pool (with TLS and a pool),\n"+
-		"before (see -before), L (a go-fuse loopback mount), E (a local directory), raft (bare Raft),\n"+
+		"plain-pool (with a pool, without TLS), before and before-pool (dfs and pool with the binary of -before),\n"+
+		"L (a go-fuse loopback mount), E (a local directory), raft (bare Raft),\n"+
 		"dfs-0.5ms (dfs with a round trip of 0.5 ms between its machines), moosefs, glusterfs")
 	flag.StringVar(&c.boxes, "boxes", "", fmt.Sprint("measure on boxes with their own links and disks: all, or some of ", boxLayouts,
 		";\n-run then chooses from ", boxLoadNames()))
-	flag.StringVar(&c.before, "before", "", "another dfs binary, measured as the system \"before\"")
+	flag.StringVar(&c.before, "before", "", "another dfs binary, measured as the systems \"before\" and \"before-pool\"")
 	flag.StringVar(&c.tree, "tree", "", "the source tree to unpack (default: Go's)")
 	flag.Float64Var(&c.seconds, "seconds", 2, "the length of the rows that are bounded by time")
 	flag.Int64Var(&c.warmMiB, "warm", -1, "MiB that each system writes before the rows write, sync and sync16 (-1: 512 divided by -shrink)")

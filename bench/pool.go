@@ -164,23 +164,3 @@ func (s *site) pulledBytes() (total uint64, _ error) {
 	}
 	return total, err
 }
-
-// startPool starts TLS nodes, gives each a directory as its disk, and enables the pool.
-func (f *farm) startPool() error {
-	if err := f.startTLSNodes(); err != nil {
-		return err
-	}
-	for i := range farmNodes {
-		dir, err := os.MkdirTemp(f.dir, "disk")
-		if err == nil {
-			_, err = f.command(fmt.Sprint("n", i), "disk", "add", dir)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return await(func() error {
-		_, err := f.command("n0", "pool", "enable")
-		return err
-	})
-}

@@ -39,6 +39,14 @@ type target struct {
 	Value    float64 `json:"value"`
 }
 
+// system returns the system that is to reach the target.
+func (t target) system() string {
+	if t.Baseline == systemBeforePool {
+		return systemPool
+	}
+	return systemDFS
+}
+
 // figure is the result of one row on one system. It has either rounds or an error.
 type figure struct {
 	Median float64   `json:"median,omitempty"`

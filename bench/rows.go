@@ -17,6 +17,7 @@ import (
 const (
 	setSpeed     = "speed"     // rows that run on any directory
 	setSharing   = "sharing"   // rows that need two mounts
+	setCPU       = "cpu"       // rows that report the processor time of another row
 	setTools     = "tools"     // rows that only dfs has
 	setScale     = "scale"     // rows of dfs with many files; they take minutes and run once
 	setScenarios = "scenarios" // not rows; see scenario
@@ -50,7 +51,8 @@ var rowSpecs = []rowSpec{
 	{"gitadd", setSpeed, target{systemLoopback, 1.25}, ""},
 	{"gitstatus", setSpeed, target{systemLoopback, 2}, ""},
 	{"rm", setSpeed, target{systemLoopback, 1.5}, ""},
-	{"readcpu", setTools, target{systemBefore, 3}, ""},
+	{"writecpu", setCPU, target{systemBeforePool, 1.43}, ""},
+	{"readcpu", setCPU, target{systemBeforePool, 1.43}, ""},
 	{"cp", setTools, target{Value: 1.5}, ""},
 	{"follow", setSharing, target{Value: 10}, ""},
 	{"uploadls", setSharing, target{Value: 0.3}, ""},
@@ -80,6 +82,8 @@ func rowRunsOn(row, system string) bool {
 	switch specOf(row).set {
 	case setSharing:
 		return system != systemLoopback && system != systemLocal
+	case setCPU:
+		return slices.Contains([]string{systemDFS, systemTLS, systemPool, systemPlainPool, systemBefore, systemBeforePool}, system)
 	case setTools:
 		return system == systemDFS || system == systemTLS || system == systemBefore
 	case setScale:
@@ -93,9 +97,8 @@ func singleRound(plan workload.Group) bool { return specOf(plan[len(plan)-1].Nam
 // groups returns all rows, bound to the file system m.
 func (m *mounted) groups() []workload.Group {
 	groups := workload.Groups(m.tree)
-	// readcpu reports the costs of read, so it follows that row directly.
-	read := slices.IndexFunc(groups[0], func(row workload.Row) bool { return row.Name == "read" })
-	groups[0] = slices.Insert(groups[0], read+1, m.readCPURow())
+	groups[0] = m.withCPURow(groups[0], "write", "written")
+	groups[0] = m.withCPURow(groups[0], "read", "read cold")
 	return slices.Concat(groups, []workload.Group{m.copyRows()}, workload.SharingGroups(m.withSecondMount), []workload.Group{m.scaleRows()})
 }
 
@@ -114,7 +117,7 @@ func setMembers(set string) (names []string) {
 	return names
 }
 
-var allSets = []string{setSpeed, setSharing, setTools, setScale, setScenarios}
+var allSets = []string{setSpeed, setSharing, setCPU, setTools, setScale, setScenarios}
 
 func describeSets() string {
 	var lines []string

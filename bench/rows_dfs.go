@@ -31,15 +31,18 @@ func (m *mounted) withSecondMount(dir string, use func(other string) error) erro
 	return cmp.Or(use(filepath.Join(root, filepath.Base(dir))), m.system.unmount(1))
 }
 
-func (m *mounted) readCPURow() workload.Row {
-	return workload.Row{Name: "readcpu", Title: "processor time per GiB read cold, mount and nodes together",
-		Unit: workload.Seconds, Needs: "read",
+// withCPURow adds a row that reports the processor time of the named row, and so must follow it directly.
+func (m *mounted) withCPURow(g workload.Group, name, verb string) workload.Group {
+	i := slices.IndexFunc(g, func(row workload.Row) bool { return row.Name == name })
+	return slices.Insert(g, i+1, workload.Row{
+		Name: name + "cpu", Title: "processor time per GiB " + verb + ", mount and nodes together",
+		Unit: workload.Seconds, Needs: name,
 		Run: func(t *workload.Trial) (total float64, _ error) {
 			for _, seconds := range m.last.cpu {
 				total += seconds
 			}
 			return total * gibi / float64(t.LargeBytes), nil
-		}}
+		}})
 }
 
 func (m *mounted) copyRows() workload.Group {

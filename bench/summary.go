@@ -48,8 +48,8 @@ func (r *runner) print(entrants []*entrant) error {
 		for _, e := range entrants {
 			cells = append(cells, row.figureCell(e.name))
 		}
-		verdict := row.verdict(systemDFS)
-		if row.Systems[systemDFS].Error != "" {
+		verdict := row.verdict(row.Target.system())
+		if row.Systems[row.Target.system()].Error != "" {
 			verdict = "failed"
 		}
 		if verdict == "failed" || verdict == "missed" {
@@ -81,7 +81,7 @@ func (r rowResult) targetCells() (reached, goal string) {
 		return r.figureCell(systemDFS), fmt.Sprintf("at most %g %s", r.Target.Value, r.Unit)
 	}
 	reached = "-"
-	if ratio, ok := r.ratio(systemDFS, r.Target.Baseline); ok {
+	if ratio, ok := r.ratio(r.Target.system(), r.Target.Baseline); ok {
 		reached = fmt.Sprintf("%.2f %s", ratio, r.Target.Baseline)
 	}
 	return reached, fmt.Sprintf("%g %s", r.Target.Value, r.Target.Baseline)

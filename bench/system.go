@@ -31,13 +31,15 @@ type process struct {
 
 // The names of the systems.
 const (
-	systemDFS      = "dfs"
-	systemTLS      = "tls"
-	systemPool     = "pool"
-	systemBefore   = "before"
-	systemLoopback = "L"
-	systemLocal    = "E"
-	systemRaft     = "raft" // no file system; see bareRaft
+	systemDFS        = "dfs"
+	systemTLS        = "tls"
+	systemPool       = "pool"
+	systemPlainPool  = "plain-pool"
+	systemBefore     = "before"
+	systemBeforePool = "before-pool"
+	systemLoopback   = "L"
+	systemLocal      = "E"
+	systemRaft       = "raft" // no file system; see bareRaft
 )
 
 var errNoSuchSystem = errors.New("there is no such system; see -help")
@@ -50,11 +52,14 @@ func newSystem(c config, name string) (system, error) {
 		return &dfsSystem{c: c, tls: true}, nil
 	case systemPool:
 		return &dfsSystem{c: c, tls: true, pool: true}, nil
-	case systemBefore:
+	case systemPlainPool:
+		return &dfsSystem{c: c, pool: true}, nil
+	case systemBefore, systemBeforePool:
 		if c.dfs = c.before; c.dfs == "" {
 			return nil, fmt.Errorf("name its dfs binary with -before")
 		}
-		return &dfsSystem{c: c}, nil
+		pool := name == systemBeforePool
+		return &dfsSystem{c: c, tls: pool, pool: pool}, nil
 	case systemDistant:
 		return &distantSystem{dfsSystem: dfsSystem{c: c}}, nil
 	case systemMooseFS:

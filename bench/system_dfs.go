@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 )
@@ -16,13 +17,39 @@ type dfsSystem struct {
 
 func (s *dfsSystem) start(dir string) error {
 	s.farm = &farm{c: s.c, dir: dir, host: "127.0.0.1"}
-	if s.pool {
-		return s.farm.startPool()
-	}
+	startNodes := s.farm.startPlainNodes
 	if s.tls {
-		return s.farm.startTLSNodes()
+		startNodes = s.farm.startTLSNodes
 	}
-	return s.farm.startPlainNodes()
+	if err := startNodes(); err != nil || !s.pool {
+		return err
+	}
+	return s.startPool()
+}
+
+// startPool gives each node a directory as its disk, and enables the pool.
+func (s *dfsSystem) startPool() error {
+	for i := range farmNodes {
+		dir, err := os.MkdirTemp(s.farm.dir, "disk")
+		if err != nil {
+			return err
+		}
+		if err := s.administer(i, "disk", "add", dir); err != nil {
+			return err
+		}
+	}
+	return s.administer(0, "pool", "enable")
+}
+
+// administer repeats a command on a node's machine until it succeeds.
+func (s *dfsSystem) administer(node int, args ...string) error {
+	return await(func() error {
+		if !s.tls {
+			return execute(s.c.dfs, append(args, "--cluster", strings.Join(s.farm.addrs, ","))...)
+		}
+		_, err := s.farm.command(fmt.Sprint("n", node), args...)
+		return err
+	})
 }
 
 // configFlags returns the flags that give a mount or a file command its certificate.
