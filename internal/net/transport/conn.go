@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	stderrors "errors"
+	"io"
 	"net"
 	"sync"
 
@@ -37,7 +38,7 @@ type Conn struct {
 }
 
 func newConn(raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn, config *tls.Config) *Conn {
-	s := &socket{Conn: raw, allowance: handshakeBytesMax}
+	s := &socket{Conn: raw, raw: rawIO(raw), allowance: handshakeBytesMax}
 	return &Conn{Conn: raw, socket: s, tls: side(s, config)}
 }
 
@@ -113,6 +114,7 @@ func WriteBuffers(conn net.Conn, buffers net.Buffers) (int64, error) {
 // socket is the connection below a tls.Conn. It batches the records in both directions.
 type socket struct {
 	net.Conn
+	raw io.ReadWriter
 
 	// Only the reader uses these.
 	unread    []byte        // what the listener has read to tell TLS from plain
@@ -126,7 +128,7 @@ type socket struct {
 }
 
 // admit lifts the limit on reads.
-func (s *socket) admit() { s.readAhead = bufio.NewReaderSize(s.Conn, readAheadBytes) }
+func (s *socket) admit() { s.readAhead = bufio.NewReaderSize(s.raw, readAheadBytes) }
 
 func (s *socket) Read(p []byte) (int, error) {
 	if s.readAhead != nil {
@@ -184,7 +186,7 @@ func (s *socket) flush() {
 
 func (s *socket) send(p []byte) {
 	if len(p) > 0 && s.writeErr == nil {
-		_, s.writeErr = s.Conn.Write(p)
+		_, s.writeErr = s.raw.Write(p)
 	}
 }
 
