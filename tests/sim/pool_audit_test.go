@@ -180,8 +180,12 @@ type auditedCopy struct {
 
 // WriteAt compares the heads of a slot, which have its owner and the checksums of its blocks.
 func (c auditedCopy) WriteAt(p []byte, off int64) error {
-	if a, n := c.disk.audit, slotAt(off); off == slotOffset(n) && bytes.HasPrefix(p, []byte(headMagic)) {
-		ref, hash := slot.Ref{Segment: c.segment, Slot: n}, maphash.Bytes(a.seed, p[:slot.BlockSize])
+	for at := 0; at < len(p); at += pooldisk.ImageBytes {
+		a, n := c.disk.audit, slotAt(off+int64(at))
+		if off+int64(at) != slotOffset(n) || !bytes.HasPrefix(p[at:], []byte(headMagic)) {
+			break
+		}
+		ref, hash := slot.Ref{Segment: c.segment, Slot: n}, maphash.Bytes(a.seed, p[at:][:slot.BlockSize])
 		a.mu.Lock()
 		if a.heads[ref] = cmp.Or(a.heads[ref], hash); a.heads[ref] != hash {
 			a.p.w.fail("rule 2: %v writes a second content to slot %v", c.disk, ref)

@@ -73,31 +73,54 @@ func (s *Service) Write(ctx context.Context, id slot.DiskID, data *poolrpc.Slot)
 	return k.write(ctx, data)
 }
 
-// write checks a slot against the table. The disk refuses a slot that is punched after this check.
-func (k *keeper) write(ctx context.Context, s *poolrpc.Slot) error {
-	c, listed := k.lookup(s.Segment)
-	switch {
-	case !listed:
-		return errors.New(errors.KindNotExist, "the table lists no copy of segment %v on disk %v", s.Segment, k.id)
-	case s.Slot >= c.segment.Next:
-		return errors.New(errors.KindInvalid, "slot %v was never granted", s.Ref)
-	case c.segment.Free.Has(s.Slot):
-		return errors.New(errors.KindStale, "slot %v is free", s.Ref)
+// WriteRun implements poolrpc.Disks.
+func (s *Service) WriteRun(ctx context.Context, id slot.DiskID, run *poolrpc.Run) error {
+	k, err := s.keeperOf(id)
+	if err != nil {
+		return err
 	}
-	if stored, exists := k.disk.CopyID(s.Segment); !exists || stored.Compare(c.ID) < 0 {
-		defer k.recheck(s.Segment, "") // finds the stray if the copy was discarded meanwhile
-		if err := k.disk.Create(ctx, s.Segment, c.ID); err != nil {
+	heads := make([]disk.Head, len(run.Slots))
+	for i, data := range run.Slots {
+		s.traffic.countProgram(data.Mask)
+		heads[i] = disk.Head{Info: data.Info, Sums: data.Sums}
+	}
+	return k.writeChecked(ctx, func() error { return k.disk.WriteRun(ctx, heads, run.Memory) }, run.Slots...)
+}
+
+func (k *keeper) write(ctx context.Context, s *poolrpc.Slot) error {
+	head := disk.Head{Info: s.Info, Sums: s.Sums}
+	return k.writeChecked(ctx, func() error { return k.disk.Write(ctx, head, s.Buffer) }, s)
+}
+
+// writeChecked checks slots of one segment against the table, and then calls write. The disk refuses a slot that is
+// punched after this check.
+func (k *keeper) writeChecked(ctx context.Context, write func() error, slots ...*poolrpc.Slot) error {
+	segment := slots[0].Segment
+	c, listed := k.lookup(segment)
+	for _, s := range slots {
+		switch {
+		case !listed:
+			return errors.New(errors.KindNotExist, "the table lists no copy of segment %v on disk %v", segment, k.id)
+		case s.Slot >= c.segment.Next:
+			return errors.New(errors.KindInvalid, "slot %v was never granted", s.Ref)
+		case c.segment.Free.Has(s.Slot):
+			return errors.New(errors.KindStale, "slot %v is free", s.Ref)
+		}
+	}
+	if stored, exists := k.disk.CopyID(segment); !exists || stored.Compare(c.ID) < 0 {
+		defer k.recheck(segment, "") // finds the stray if the copy was discarded meanwhile
+		if err := k.disk.Create(ctx, segment, c.ID); err != nil {
 			return err
 		}
 	}
-	return k.writeAfterPunches(ctx, s)
+	return k.writeAfterPunches(ctx, write)
 }
 
 // writeAfterPunches waits for the checks if the disk is full, because the leader grants the room of free slots at once.
-func (k *keeper) writeAfterPunches(ctx context.Context, s *poolrpc.Slot) error {
+func (k *keeper) writeAfterPunches(ctx context.Context, write func() error) error {
 	for began := time.Now(); ; {
 		mayFree := k.isChecking()
-		err := k.disk.Write(ctx, disk.Head{Info: s.Info, Sums: s.Sums}, s.Buffer)
+		err := write()
 		worthWaiting := mayFree && errors.Is(err, errors.KindNoSpace) && time.Since(began) < punchWait
 		if !worthWaiting || retry.Sleep(ctx, punchPoll) != nil {
 			return err
@@ -140,6 +163,28 @@ func (s *Service) Read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, 
 		s.traffic.countProgram(data.Mask)
 	}
 	return nil
+}
+
+// ReadRun implements poolrpc.Disks. It leaves it to Read to report a disk that is not in use, or a free slot.
+func (s *Service) ReadRun(ctx context.Context, id slot.DiskID, run *poolrpc.Run) (bool, error) {
+	k, unused := s.keeperOf(id)
+	if unused != nil {
+		return false, nil
+	}
+	first := run.Slots[0].Ref
+	heads, err := k.disk.ReadRun(ctx, first, run.Memory)
+	if heads == nil {
+		return false, err
+	}
+	wanted := slot.Range(first.Slot, first.Slot+len(heads))
+	if c, listed := k.lookup(first.Segment); listed && c.segment.Free.Intersect(wanted) != "" {
+		return false, nil
+	}
+	for i, data := range run.Slots {
+		data.Info, data.Sums = heads[i].Info, heads[i].Sums
+		s.traffic.countProgram(data.Mask)
+	}
+	return true, nil
 }
 
 // Summary implements poolrpc.Disks.

@@ -27,8 +27,9 @@ type copyFile struct {
 	disk    *Disk
 	segment slot.SegmentID
 
-	users   int // guarded by Disk.mu, like the next two fields
-	lastUse time.Time
+	users    int // guarded by Disk.mu, like the next two fields
+	lastUse  time.Time
+	runsRead slot.Set // the first slot of each
 
 	syncing mutex
 	lock    mutex                // orders all changes of the file, and guards contents

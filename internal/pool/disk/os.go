@@ -119,7 +119,7 @@ func (d *osDir) Open(name string, create bool) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	file := &osFile{File: f, kind: d.kind}
+	file := &osFile{File: f, direct: d.openDirect(name), kind: d.kind}
 	file.advise(0, 0, unix.FADV_RANDOM) // see Disk.Prefetch
 	return file, nil
 }
@@ -146,12 +146,13 @@ func usedBytes(info fs.FileInfo, err error) (uint64, error) {
 
 type osFile struct {
 	*os.File
-	kind    int64 // see osDir
+	direct  *os.File // nil, or the same file with O_DIRECT
+	kind    int64    // see osDir
 	growing sync.Mutex
 }
 
 func (f *osFile) ReadAt(p []byte, off int64) error {
-	n, err := f.File.ReadAt(p, off)
+	n, err := f.transfer((*os.File).ReadAt, p, off)
 	if err == io.EOF {
 		clear(p[n:])
 		return nil

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"os"
 	"syscall"
 	"unsafe"
 
@@ -35,7 +36,7 @@ func (f *osFile) WriteAt(p []byte, off int64) error {
 			return err
 		}
 	}
-	if _, err := f.File.WriteAt(p, off); err != nil {
+	if _, err := f.transfer((*os.File).WriteAt, p, off); err != nil {
 		return err
 	}
 	if f.FreesWholeExtents() && off >= summaryBytes {

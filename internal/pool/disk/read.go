@@ -61,19 +61,24 @@ func prefetch(f File, slots slot.Set) {
 
 // withFile calls use without the copy's lock.
 func (d *Disk) withFile(ctx context.Context, segment slot.SegmentID, use func(File) error) error {
-	return d.withCopy(ctx, segment, func(c *copyFile) (err error) {
-		f := c.file()
-		if f == nil {
-			c.lock.Lock()
-			err = c.openFile()
-			f = c.file()
-			c.lock.Unlock()
-		}
+	return d.withCopy(ctx, segment, func(c *copyFile) error {
+		f, err := c.fileForReading()
 		if err != nil {
 			return err
 		}
 		return use(f)
 	})
+}
+
+// fileForReading takes the copy's lock only to open the file.
+func (c *copyFile) fileForReading() (File, error) {
+	if f := c.file(); f != nil {
+		return f, nil
+	}
+	c.lock.Lock()
+	defer c.lock.Unlock()
+	err := c.openFile()
+	return c.file(), err
 }
 
 // read fills s. After an error, Head is the slot's head if that is intact, and zero otherwise.

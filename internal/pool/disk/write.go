@@ -21,17 +21,24 @@ const (
 // with KindStale, and other bytes than the slot's with KindExist. image has ImageBytes, with block b at offset
 // (1+b)*BlockSize. Write overwrites the first block of image. After an error the caller must not reuse image.
 func (d *Disk) Write(ctx context.Context, head Head, image []byte) error {
+	s := d.encode(head, image)
+	return d.withContents(ctx, head.Segment, func(c *copyFile) error { return c.store(s) })
+}
+
+// encode puts the head into the first block of image.
+func (d *Disk) encode(head Head, image []byte) *buffer {
 	for _, absent := range (^head.Mask).All() {
 		head.Sums[absent] = 0
 	}
-	s := &buffer{head, d, image}
 	head.encode(image[:slot.BlockSize])
-	return d.withContents(ctx, head.Segment, func(c *copyFile) error {
-		if done, err := c.admit(s); done || err != nil {
-			return err
-		}
-		return c.write(s)
-	})
+	return &buffer{head, d, image}
+}
+
+func (c *copyFile) store(s *buffer) error {
+	if done, err := c.admit(s); done || err != nil {
+		return err
+	}
+	return c.write(s)
 }
 
 // admit enforces that a slot is written once. It reports whether the copy has these bytes already.
@@ -86,8 +93,15 @@ func (c *copyFile) write(s *buffer) error {
 		}
 		c.dirtyBytes += len(part)
 	}
+	return c.written(s)
+}
+
+// written records slots that now wait for a sync.
+func (c *copyFile) written(slots ...*buffer) error {
 	c.recordUse()
-	c.unsynced[s.Slot], c.damaged = new(s.Info), c.damaged.Minus(slot.SetOf(s.Slot))
+	for _, s := range slots {
+		c.unsynced[s.Slot], c.damaged = new(s.Info), c.damaged.Minus(slot.SetOf(s.Slot))
+	}
 	if c.dirtyBytes < writeBehindBytes {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // batchSlots is the size of a request: long enough to pay for a seek, and short enough to spread a read over the copies.
-const batchSlots = 4
+const batchSlots = slot.PerRun
 
 // read is the blocks of one slot that are still wanted. So each copy needs to supply only what the others could not.
 type read struct {

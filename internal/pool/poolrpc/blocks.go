@@ -47,10 +47,7 @@ func (s *Slot) encode() net.Buffers {
 
 // encodeData computes the checksums, and returns the frame and the blocks.
 func encodeData(d slot.Data) net.Buffers {
-	s := Slot{Info: d.Info}
-	for rank, block := range d.Mask.All() {
-		s.Sums[block] = d.Sum(block, d.Blocks[rank])
-	}
+	s := Slot{Info: d.Info, Sums: d.Sums()}
 	return join(net.Buffers{s.encodeHead()}, d.Blocks)
 }
 
@@ -62,8 +59,9 @@ func readBlocks(in io.Reader, d slot.Data, sums *[slot.PieceBlocks]uint32) (bad 
 		}
 	}
 	bad.Ref, bad.Owner = d.Ref, d.Owner
+	found := d.Sums()
 	for rank, block := range d.Mask.All() {
-		if d.Sum(block, d.Blocks[rank]) != sums[block] {
+		if found[block] != sums[block] {
 			bad.Mask, bad.Blocks = bad.Mask|1<<block, append(bad.Blocks, d.Blocks[rank])
 		}
 	}

@@ -34,6 +34,7 @@ func (s *Slot) Data() slot.Data {
 // Disks are a node's pool disks. They are safe for concurrent use, and each method returns when ctx ends. A Slot is not
 // reused after an error, so a hanging system call may keep its buffer.
 type Disks interface {
+	RunDisks
 	// Copies waits for a table that is as new as index, and returns the segment's copies in that table.
 	Copies(ctx context.Context, segment slot.SegmentID, index uint64) ([]pool.Location, error)
 	// Write stores a verified slot. It changes only the scratch space of s.

@@ -200,6 +200,9 @@ func (c *served) get(ctx context.Context, q request) error {
 		return err
 	}
 	defer limit.release()
+	if served, err := c.getRun(ctx, q); served || err != nil {
+		return err
+	}
 	var batch slot.Set
 	for _, w := range q.wants {
 		if len(q.wants) > 1 && w.mask.Count() >= slot.PieceBlocks/2 {

@@ -101,24 +101,23 @@ func (s *Server) copies(ctx context.Context, q request) ([]pool.Location, error)
 
 // store passes each slot on before it writes the slot. The sockets' buffers keep both links busy during a write.
 func (c *served) store(ctx context.Context, q request, forward sendFunc) (slot.Set, error) {
-	server := c.server
-	s := server.slots.get()
-	write := func(ctx context.Context) error { return server.disks.Write(ctx, q.disk, s) }
+	in := intake{server: c.server, q: q}
+	defer in.release()
 	written := make([]int, 0, q.slots)
-	for range q.slots {
+	for left := q.slots; left > 0; left-- {
+		s := in.next(left)
 		if err := c.receive(q.segment, s); err != nil {
 			return "", errors.New(errors.KindUnavailable, "receiving a slot: %v", err)
 		}
 		if err := forward(s.encode()); err != nil {
 			return "", err
 		}
-		if err := server.onDisk(ctx, diskWork{disk: q.disk, writing: true}, q.patience, write); err != nil {
+		written = append(written, s.Slot)
+		if err := in.write(ctx); err != nil {
 			return "", err
 		}
-		written = append(written, s.Slot)
 	}
-	server.slots.put(s) // not after an error, because the disk may still use the buffer
-	return slot.SetOf(written...), nil
+	return slot.SetOf(written...), in.await()
 }
 
 // sync makes the slots of a Put durable. It is short even after a long Put, because the disk writes behind.

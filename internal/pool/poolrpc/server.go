@@ -9,12 +9,13 @@ import (
 	"sync"
 	"time"
 
+	"dfs/internal/base/pagemem"
 	"dfs/internal/net/transport"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 )
 
-// The limits of one node. Each request that moves slots has one slot's buffer, and further requests wait.
+// The limits of one node. Each request that moves slots has one slot's buffer or Runs, and further requests wait.
 const (
 	servedConnsMax = 512
 	servedGetsMax  = 48
@@ -27,6 +28,7 @@ type Server struct {
 	disks Disks
 	peers *peers
 	slots slotCache
+	runs  *pagemem.Mappings
 
 	gets, others permits
 	// puts is indexed by the number of copies that follow. A Put waits only for one with a lower index, so chains that
@@ -51,7 +53,7 @@ type diskWork struct {
 // NewServer returns a server that forwards through dial. It closes each connection until Handle is called.
 func NewServer(dial transport.DialFunc) *Server {
 	s := &Server{peers: newPeers(dial), gets: make(permits, servedGetsMax), others: make(permits, servedOtherMax),
-		conns: map[*served]struct{}{}, completed: map[diskWork]uint64{}}
+		runs: pagemem.NewMappings(servedRunsMax), conns: map[*served]struct{}{}, completed: map[diskWork]uint64{}}
 	for i := range s.puts {
 		s.puts[i] = make(permits, servedPutsMax)
 	}

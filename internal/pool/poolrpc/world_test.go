@@ -18,6 +18,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/membership"
+	"dfs/internal/base/pagemem"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/mux"
@@ -210,6 +211,8 @@ type testNode struct {
 	synced, damaged          slot.Set
 	badSectors               slot.Mask
 	syncs, reads, background int
+	runs                     int
+	inUse                    []*pagemem.Mapping
 	fault                    func(ctx context.Context, method string) error
 }
 

@@ -22,6 +22,7 @@ const (
 	PieceBytes  = PieceBlocks * BlockSize
 	Blocks      = 1 + PieceBlocks // of a full slot on a disk, with its head
 	PerSegment  = 4096            // at most
+	PerRun      = 4               // consecutive slots that are worth a seek, and that a disk moves in one request
 )
 
 // DiskID is the random id in a disk's label. 0 is no disk.
@@ -106,8 +107,10 @@ type Info struct {
 
 // Sum returns the checksum of one block of the piece. Its seed makes a misplaced block fail, and it is never 0, so a
 // hole in a copy does not pass for data.
-func (i Info) Sum(block int, data []byte) uint32 {
-	var seed [32]byte
+func (i Info) Sum(block int, data []byte) uint32 { return i.sum(new([32]byte), block, data) }
+
+// sum uses seed as scratch space. Package crc32 makes that escape to the heap.
+func (i Info) sum(seed *[32]byte, block int, data []byte) uint32 {
 	for n, v := range [...]uint64{uint64(i.Segment), uint64(i.Slot), i.Ino, i.Piece*PieceBlocks + uint64(block)} {
 		binary.LittleEndian.PutUint64(seed[8*n:], v)
 	}
@@ -118,4 +121,13 @@ func (i Info) Sum(block int, data []byte) uint32 {
 type Data struct {
 	Info
 	Blocks [][]byte
+}
+
+// Sums returns the Sum of each block of the mask, by block number.
+func (d Data) Sums() (sums [PieceBlocks]uint32) {
+	seed := new([32]byte)
+	for rank, block := range d.Mask.All() {
+		sums[block] = d.sum(seed, block, d.Blocks[rank])
+	}
+	return sums
 }
