@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"bufio"
 	"crypto/tls"
 	"crypto/x509"
 	stderrors "errors"
@@ -13,11 +12,9 @@ import (
 )
 
 const (
-	// gatherBytes is how much ciphertext is collected for one write system call. A tls.Conn by itself makes one call
-	// for each record of 16 KiB.
+	// gatherBytes is how much ciphertext one system call may carry. A tls.Conn by itself makes one call for each record
+	// of 16 KiB.
 	gatherBytes = 288 << 10
-	// readAheadBytes is how much ciphertext one read system call may fetch.
-	readAheadBytes = 128 << 10
 	// handshakeBytesMax bounds what is read from a peer before it is admitted.
 	handshakeBytesMax = 128 << 10
 )
@@ -104,11 +101,26 @@ func (c *Conn) Close() error {
 
 // WriteBuffers sends the buffers in few system calls, on a plain or a TLS connection. It sets the elements to nil.
 func WriteBuffers(conn net.Conn, buffers net.Buffers) (int64, error) {
-	if c, ok := conn.(*Conn); ok {
-		defer clear(buffers)
+	defer clear(buffers)
+	switch c := conn.(type) {
+	case *Conn:
 		return c.writeBuffers(buffers...)
+	case *prefixed:
+		return WriteBuffers(c.Conn, buffers)
+	}
+	if len(buffers) == 1 {
+		n, err := rawIO(conn).Write(buffers[0])
+		return int64(n), err
 	}
 	return buffers.WriteTo(conn)
+}
+
+// Reader returns the cheapest way to read conn. The caller reads conn in no other way afterwards.
+func Reader(conn net.Conn) io.Reader {
+	if c, ok := conn.(*prefixed); ok && len(c.prefix) == 0 {
+		return Reader(c.Conn)
+	}
+	return rawIO(conn)
 }
 
 // socket is the connection below a tls.Conn. It batches the records in both directions.
@@ -117,9 +129,9 @@ type socket struct {
 	raw io.ReadWriter
 
 	// Only the reader uses these.
-	unread    []byte        // what the listener has read to tell TLS from plain
-	allowance int           // what the peer may still send before it is admitted
-	readAhead *bufio.Reader // nil until the peer is admitted
+	unread    []byte     // what the listener has read to tell TLS from plain
+	allowance int        // what the peer may still send before it is admitted
+	readAhead *readAhead // nil until the peer is admitted
 
 	// A tls.Conn also writes from Read, for example to reply to a key update.
 	mu       sync.Mutex
@@ -128,7 +140,7 @@ type socket struct {
 }
 
 // admit lifts the limit on reads.
-func (s *socket) admit() { s.readAhead = bufio.NewReaderSize(s.raw, readAheadBytes) }
+func (s *socket) admit() { s.readAhead = &readAhead{source: s.raw} }
 
 func (s *socket) Read(p []byte) (int, error) {
 	if s.readAhead != nil {

@@ -53,9 +53,9 @@ type conn struct {
 // buffered saves a plain connection a system call for each block. TLS has a buffer of its own.
 func buffered(socket net.Conn) *bufio.Reader {
 	if _, secure := transport.PeerOf(socket); secure {
-		return bufio.NewReaderSize(socket, 512)
+		return bufio.NewReaderSize(transport.Reader(socket), 512)
 	}
-	return bufio.NewReaderSize(socket, 32<<10)
+	return bufio.NewReaderSize(transport.Reader(socket), 32<<10)
 }
 
 func newPeers(dial transport.DialFunc) *peers {
