@@ -91,8 +91,11 @@ func (s *buffer) read(f File, ref slot.Ref, want slot.Mask) (err error) {
 	first, end := 1+bits.TrailingZeros64(uint64(want)), 1+bits.Len64(uint64(want))
 	if want == 0 || first <= gapBlocksMax {
 		err = readBlocks(0, end)
-	} else if err = readBlocks(0, 1); err == nil {
-		err = readBlocks(first, end)
+	} else {
+		f.Prefetch(slotOffset(ref.Slot)+int64(first*slot.BlockSize), int64((end-first)*slot.BlockSize)) // beside the head
+		if err = readBlocks(0, 1); err == nil {
+			err = readBlocks(first, end)
+		}
 	}
 	if err != nil {
 		return err
