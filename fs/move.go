@@ -80,7 +80,12 @@ func (f movingFiles) Copy(ctx context.Context, piece slot.Owner, rewrite bool) (
 	ctx, cancel := context.WithTimeout(ctx, revokePatience) // writers wait behind a read of a damaged block
 	defer cancel()
 	err = f.ifMovable(ctx, shared(piece.Ino), func(n *node, in *layout.Inode) (err error) {
-		move, err = n.data.BeginMove(ctx, in, piece.Piece, rewrite)
+		if data, giveBack := f.ss.queue.Lend(piece); data != nil {
+			move, err = n.data.BeginMoveOf(ctx, in, piece.Piece, data, giveBack)
+		}
+		if move == nil && err == nil {
+			move, err = n.data.BeginMove(ctx, in, piece.Piece, rewrite)
+		}
 		return err
 	})
 	if move == nil {

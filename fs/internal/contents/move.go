@@ -18,6 +18,7 @@ type Move struct {
 	slot.Data
 	f      *File
 	buffer *[slot.PieceBytes]byte
+	free   func()          // gives the buffer back
 	from   filemap.Pointer // at the time of the copy
 	unread slot.Data       // the blocks that ReadPooled has to fill
 	change uint64          // Inode.Change at the time of the copy
@@ -69,26 +70,49 @@ func (f *File) BeginMove(ctx context.Context, in *layout.Inode, piece uint64, re
 	if err != nil || stored == 0 && (!rewrite || p.Mask == 0) {
 		return nil, err
 	}
-	m := &Move{f: f, buffer: pieceBuffers.Get().(*[slot.PieceBytes]byte), from: p, change: in.Change, ctime: in.Ctime}
-	m.Owner, m.Mask = f.owner(piece), stored|p.Mask
-	for _, i := range m.Mask.All() {
-		m.Blocks = append(m.Blocks, m.block(i))
-	}
+	buffer := pieceBuffers.Get().(*[slot.PieceBytes]byte)
+	m := &Move{f: f, buffer: buffer, free: func() { pieceBuffers.Put(buffer) }, from: p}
 	for from, to := range runsOf(piece, stored) {
 		data := m.buffer[from%slot.PieceBlocks*blockSize:][:(to-from)*blockSize]
 		if err := f.readBlocks(ctx, data, from*blockSize); err != nil {
 			return nil, err
 		}
 	}
+	m.open(in, piece, stored|p.Mask)
 	m.copyCached()
-	f.moves.mu.Lock()
-	defer f.moves.mu.Unlock()
-	f.moves.list = append(f.moves.list, m)
 	return m, nil
 }
 
-// block returns the copy of the piece's block i.
-func (m *Move) block(i int) []byte { return m.buffer[i*blockSize:][:blockSize:blockSize] }
+// BeginMoveOf is BeginMove for a caller that has the current bytes of a whole piece. The Move only reads them, and
+// calls giveBack when it is closed. Without a Move, giveBack has been called.
+func (f *File) BeginMoveOf(ctx context.Context, in *layout.Inode, piece uint64, data *[slot.PieceBytes]byte,
+	giveBack func()) (*Move, error) {
+	p, stored, err := f.locate(ctx, piece)
+	if err != nil || stored != slot.Full {
+		giveBack()
+		return nil, err
+	}
+	m := &Move{f: f, buffer: data, free: giveBack, from: p}
+	m.open(in, piece, stored)
+	return m, nil
+}
+
+// open describes the copy, and lists the Move in its file.
+func (m *Move) open(in *layout.Inode, piece uint64, mask slot.Mask) {
+	m.change, m.ctime = in.Change, in.Ctime
+	m.Owner, m.Mask = m.f.owner(piece), mask
+	m.Blocks = make([][]byte, mask.Count())
+	for rank, i := range mask.All() {
+		m.Blocks[rank] = m.block(i)
+	}
+	ms := &m.f.moves
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	ms.list = append(ms.list, m)
+}
+
+// block returns the copy of the piece's block i. Its capacity lets the pool's client send adjacent blocks as one.
+func (m *Move) block(i int) []byte { return m.buffer[i*blockSize:][:blockSize] }
 
 // copyCached copies the pooled blocks that are cached, and lists the others as unread.
 func (m *Move) copyCached() {
@@ -148,7 +172,7 @@ func (m *Move) Current(ctx context.Context, in *layout.Inode) (bool, error) {
 
 // Close frees the copy. It needs no lock.
 func (m *Move) Close() {
-	pieceBuffers.Put(m.buffer)
+	m.free()
 	ms := &m.f.moves
 	ms.mu.Lock()
 	defer ms.mu.Unlock()

@@ -29,7 +29,8 @@
 //     returns, and readers see the data in the cache.
 //  2. Add gives the write the hold of its piece (holds.go). When the piece is complete, or somebody waits for it, or
 //     its writer has stopped, it joins a batch for the mover (batches.go).
-//  3. The mover copies each piece's current blocks, and puts them into a new slot. The file is not locked during the Put.
+//  3. The mover copies each piece's current blocks, or borrows them from a write (lend.go), and puts them into a new
+//     slot. The file is not locked during the Put.
 //  4. When every copy has synced the slot, the file server locks the file. If the piece has not changed since step 3,
 //     it calls Rewrite. If no waiting write can adopt the slot, it commits the adoption as an operation of its own.
 //  5. The holds of the batch end, and the pump commits the operations at the head of the queue (pump.go).

@@ -3,6 +3,7 @@ package direct
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/mover"
@@ -43,7 +44,7 @@ type entry struct {
 	Operation
 	gen    wal.Gen
 	bytes  int64         // what it counts for in the window; Rewrite does not change that
-	buffer *[]byte       // has the data of the record's ranges
+	buffer *buffer       // has the data of the record's ranges
 	hold   *hold         // nil unless it is a write that has waited for the pool
 	pooled bool          // Rewrite has made the write point to a slot
 	gone   chan struct{} // closed when it has left the queue; nil unless somebody waits
@@ -60,7 +61,7 @@ func newEntry(op Operation) *entry {
 	e.Trims = slices.Clone(op.Trims)
 	e.Zeros = slices.Clone(op.Zeros)
 	e.Ranges = slices.Clone(op.Ranges)
-	free := *e.buffer
+	free := e.buffer.bytes
 	for i, r := range e.Ranges {
 		n := copy(free, r.Data)
 		e.Ranges[i].Data = free[:n]
@@ -103,7 +104,7 @@ func (e *entry) whenGone() <-chan struct{} {
 
 // release ends an entry that has left the queue.
 func (e *entry) release() {
-	returnBuffer(e.buffer)
+	e.buffer.release()
 	if e.gone != nil {
 		close(e.gone)
 	}
@@ -114,19 +115,27 @@ const bufferStep = 8 << 10
 
 var buffers [wal.RecordBytesMax/bufferStep + 2]sync.Pool
 
-func takeBuffer(size int) *[]byte {
-	if size < bufferStep {
-		return new(make([]byte, size))
-	}
-	steps := size/bufferStep + 1
-	if buffer, ok := buffers[steps].Get().(*[]byte); ok {
-		return buffer
-	}
-	return new(make([]byte, steps*bufferStep))
+// buffer belongs to an entry and to those who have borrowed it with Lend. The last of them frees it.
+type buffer struct {
+	bytes []byte
+	users atomic.Int32
 }
 
-func returnBuffer(buffer *[]byte) {
-	if steps := len(*buffer) / bufferStep; steps > 1 {
-		buffers[steps].Put(buffer)
+func takeBuffer(size int) *buffer {
+	steps := size/bufferStep + 1
+	b, reused := buffers[steps].Get().(*buffer)
+	if !reused {
+		if steps > 1 {
+			size = steps * bufferStep
+		}
+		b = &buffer{bytes: make([]byte, size)}
+	}
+	b.users.Store(1)
+	return b
+}
+
+func (b *buffer) release() {
+	if steps := len(b.bytes) / bufferStep; b.users.Add(-1) == 0 && steps > 1 {
+		buffers[steps].Put(b)
 	}
 }
