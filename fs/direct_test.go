@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"dfs/fs/layout"
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
@@ -245,4 +246,19 @@ func TestPoolEveryPrefixOfAStream(t *testing.T) {
 			s.checkCrash(w.disk.Clone())
 		})
 	})
+}
+
+func TestPoolLongStreamLeavesTheCacheToTheKernel(t *testing.T) {
+	for _, kernel := range []Invalidator{nil, &hook{f: func() {}}} {
+		withStream(t, func(t *testing.T, f *pooledFile) {
+			f = f.on(f.w.mount(Options{ReserveBatch: 64, Invalidator: kernel}))
+			synctest.Wait()
+			f.stream(0, streamCachedBytes+2<<20, 1<<20)
+			cached := func(off uint64) bool { return f.cur.Load().cache.Has(layout.DataAddr(uint64(f.ino), off/blockSize)) }
+			if cached(1<<20) != (kernel == nil) || !cached(3<<20) {
+				t.Errorf("with the kernel %v, the cache has the old block: %v, the newer: %v", kernel, cached(1<<20), cached(3<<20))
+			}
+			f.verify()
+		})
+	}
 }

@@ -3,6 +3,7 @@ package fs
 import (
 	"context"
 	"math/bits"
+	"runtime"
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
@@ -82,10 +83,20 @@ func (p *prefetcher) blocks(ino, first, count uint64) {
 	}
 	ss.spawn(func(ctx context.Context) {
 		defer func() { <-p.slots }()
+		growStack()
 		n := ss.node(ino)
 		defer ss.put(n)
 		p.read(ctx, n, first, count)
 	})
+}
+
+// growStack gives a new goroutine the stack that a read from the network needs. Growing it in steps, each time with
+// many frames to adjust, would cost a twentieth of the mount's time for a long read.
+//
+//go:noinline
+func growStack() {
+	var frame [12 << 10]byte
+	runtime.KeepAlive(&frame)
 }
 
 // read is blocks in the foreground.

@@ -18,6 +18,9 @@ const (
 	writeStep = 256 << 10
 	// writeHold is how many bytes are written under one holding of the lock.
 	writeHold = 4 << 20
+	// streamCachedBytes is how much of a stream stays in the block cache if the kernel caches it too. It is more than
+	// can be dirty.
+	streamCachedBytes = 48 << 20
 )
 
 // Write writes data. It goes in steps of at most writeStep bytes, each a record that has its data and the size
@@ -347,6 +350,9 @@ func (ss *session) writeSteps(ctx context.Context, n *node, data []byte, off, re
 			return uint64(done), err
 		}
 		done += step
+	}
+	if kernelCaches := w.kind == IOPages && ss.s.opts.Invalidator != nil; streams && kernelCaches && off >= streamCachedBytes {
+		n.data.Evict((off-streamCachedBytes)/blockSize, len(data)/blockSize+1)
 	}
 	return uint64(len(data)), nil
 }

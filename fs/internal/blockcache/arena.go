@@ -27,7 +27,7 @@ func (a *arena) get() []byte {
 		}
 		a.slabs = append(a.slabs, slab)
 		for off := slabBytes - wal.BlockSize; off >= 0; off -= wal.BlockSize {
-			a.free = append(a.free, slab[off:off+wal.BlockSize:off+wal.BlockSize])
+			a.free = append(a.free, slab[off:off+wal.BlockSize])
 		}
 	}
 	b := a.free[len(a.free)-1]

@@ -57,7 +57,10 @@ type Frame struct {
 }
 
 // Data is the block's content. It is valid while the caller holds a reference.
-func (f *Frame) Data() []byte { return f.buf }
+func (f *Frame) Data() []byte { return f.buf[:wal.BlockSize:wal.BlockSize] }
+
+// Target is Data for a Load. Its capacity covers the next frames in memory, so that adjacent ones can share a read.
+func (f *Frame) Target() []byte { return f.buf }
 
 // New returns a cache of limit frames. durable reports the newest durable generation of the log.
 func New(limit int, durable func() wal.Gen) *Cache {

@@ -105,6 +105,7 @@ func (c *Cache) evictOne() bool {
 func (c *Cache) Evict(a wal.Addr, n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.settle()
 	for i := n - 1; i >= 0; i-- { // backwards, so that the next inserts get the buffers in their order
 		if f := c.table.get(wal.Addr{VDisk: a.VDisk, Block: a.Block + uint64(i)}); f != nil && f.refs == 0 && f.list != &c.dirty {
 			c.dropFrame(f)

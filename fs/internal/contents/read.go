@@ -155,7 +155,7 @@ func (f *File) frame(ctx context.Context, block uint64, meta bool) (*blockcache.
 func (f *File) load(ctx context.Context, l *blockcache.Load, frames []*blockcache.Frame, spans ...wal.Span) error {
 	blocks := make([][]byte, len(frames))
 	for i, frame := range frames {
-		blocks[i] = frame.Data()
+		blocks[i] = frame.Target()
 	}
 	if filemap.IsPage(spans[0].Block) {
 		ctx = damage.Report(ctx) // a removal can do without the page
