@@ -58,6 +58,7 @@ func TestLongTransfersUseRunsIfThereAreAny(t *testing.T) {
 
 func TestAPutArrivesWhileTheDiskWrites(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		w.socketBytes = 2 * slot.PieceBytes
 		for _, n := range w.nodes {
 			n.delay("Write", 10*time.Millisecond, nil) // as fast as the link
 		}
