@@ -34,7 +34,7 @@ func (s *dfsSystem) startPool() error {
 		if err != nil {
 			return err
 		}
-		if err := s.administer(i, "disk", "add", dir); err != nil {
+		if err := s.administer(i, "disk", "add", "--node", fmt.Sprint("n", i), dir); err != nil {
 			return err
 		}
 	}
