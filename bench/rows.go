@@ -83,7 +83,8 @@ func rowRunsOn(row, system string) bool {
 	case setSharing:
 		return system != systemLoopback && system != systemLocal
 	case setCPU:
-		return slices.Contains([]string{systemDFS, systemTLS, systemPool, systemPlainPool, systemBefore, systemBeforePool}, system)
+		ours := []string{systemDFS, systemTLS, systemPool, systemPlainPool, systemBefore, systemBeforePool}
+		return slices.Contains(ours, system)
 	case setTools:
 		return system == systemDFS || system == systemTLS || system == systemBefore
 	case setScale:

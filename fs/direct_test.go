@@ -256,7 +256,8 @@ func TestPoolLongStreamLeavesTheCacheToTheKernel(t *testing.T) {
 			f.stream(0, streamCachedBytes+2<<20, 1<<20)
 			cached := func(off uint64) bool { return f.cur.Load().cache.Has(layout.DataAddr(uint64(f.ino), off/blockSize)) }
 			if cached(1<<20) != (kernel == nil) || !cached(3<<20) {
-				t.Errorf("with the kernel %v, the cache has the old block: %v, the newer: %v", kernel, cached(1<<20), cached(3<<20))
+				t.Errorf("with the kernel %v, the cache has the old block: %v, the newer: %v",
+					kernel, cached(1<<20), cached(3<<20))
 			}
 			f.verify()
 		})

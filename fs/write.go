@@ -351,7 +351,8 @@ func (ss *session) writeSteps(ctx context.Context, n *node, data []byte, off, re
 		}
 		done += step
 	}
-	if kernelCaches := w.kind == IOPages && ss.s.opts.Invalidator != nil; streams && kernelCaches && off >= streamCachedBytes {
+	kernelCaches := w.kind == IOPages && ss.s.opts.Invalidator != nil
+	if streams && kernelCaches && off >= streamCachedBytes {
 		n.data.Evict((off-streamCachedBytes)/blockSize, len(data)/blockSize+1)
 	}
 	return uint64(len(data)), nil
