@@ -75,6 +75,56 @@ func (Health) EnumDescriptor() ([]byte, []int) {
 	return file_pool_proto_rawDescGZIP(), []int{0}
 }
 
+// Speed is a node's verdict on a disk's writes. An older node reports none.
+type Speed int32
+
+const (
+	Speed_SPEED_NORMAL  Speed = 0
+	Speed_SPEED_LAGGING Speed = 1 // writes have just waited too long, and the node is about to test the disk
+	Speed_SPEED_SLOW    Speed = 2
+)
+
+// Enum value maps for Speed.
+var (
+	Speed_name = map[int32]string{
+		0: "SPEED_NORMAL",
+		1: "SPEED_LAGGING",
+		2: "SPEED_SLOW",
+	}
+	Speed_value = map[string]int32{
+		"SPEED_NORMAL":  0,
+		"SPEED_LAGGING": 1,
+		"SPEED_SLOW":    2,
+	}
+)
+
+func (x Speed) Enum() *Speed {
+	p := new(Speed)
+	*p = x
+	return p
+}
+
+func (x Speed) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Speed) Descriptor() protoreflect.EnumDescriptor {
+	return file_pool_proto_enumTypes[1].Descriptor()
+}
+
+func (Speed) Type() protoreflect.EnumType {
+	return &file_pool_proto_enumTypes[1]
+}
+
+func (x Speed) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Speed.Descriptor instead.
+func (Speed) EnumDescriptor() ([]byte, []int) {
+	return file_pool_proto_rawDescGZIP(), []int{1}
+}
+
 type Location struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Disk          uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
@@ -732,10 +782,12 @@ type DiskReport struct {
 	Model         string                 `protobuf:"bytes,15,opt,name=model,proto3" json:"model,omitempty"`                                       // of the drive, as of the last time that the disk was open
 	Serial        string                 `protobuf:"bytes,16,opt,name=serial,proto3" json:"serial,omitempty"`
 	// No Disks.Add waits for this disk, so it must not take the id from another node's disk. Release 0.3 never sets this.
-	Unattended    bool   `protobuf:"varint,17,opt,name=unattended,proto3" json:"unattended,omitempty"`
-	Shortage      string `protobuf:"bytes,18,opt,name=shortage,proto3" json:"shortage,omitempty"` // why free_bytes is less than the file system shows, if it is
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Unattended          bool   `protobuf:"varint,17,opt,name=unattended,proto3" json:"unattended,omitempty"`
+	Shortage            string `protobuf:"bytes,18,opt,name=shortage,proto3" json:"shortage,omitempty"` // why free_bytes is less than the file system shows, if it is
+	Speed               Speed  `protobuf:"varint,19,opt,name=speed,proto3,enum=dfs.pool.v1.Speed" json:"speed,omitempty"`
+	WriteBytesPerSecond uint64 `protobuf:"varint,20,opt,name=write_bytes_per_second,json=writeBytesPerSecond,proto3" json:"write_bytes_per_second,omitempty"` // of a slow disk
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *DiskReport) Reset() {
@@ -892,6 +944,20 @@ func (x *DiskReport) GetShortage() string {
 		return x.Shortage
 	}
 	return ""
+}
+
+func (x *DiskReport) GetSpeed() Speed {
+	if x != nil {
+		return x.Speed
+	}
+	return Speed_SPEED_NORMAL
+}
+
+func (x *DiskReport) GetWriteBytesPerSecond() uint64 {
+	if x != nil {
+		return x.WriteBytesPerSecond
+	}
+	return 0
 }
 
 // CopyReport says that a pull has ended, or that a copy's missing slots differ from the table's. A node repeats it
@@ -1206,7 +1272,8 @@ type ReportResponse struct {
 	Disks         []*Location `protobuf:"bytes,5,rep,name=disks,proto3" json:"disks,omitempty"`       // all disks of the pool
 	Discards      []*CopyName `protobuf:"bytes,6,rep,name=discards,proto3" json:"discards,omitempty"` // delete the copy unless its id on the disk is newer; repeated until reported as done
 	Refusals      []*Refusal  `protobuf:"bytes,7,rep,name=refusals,proto3" json:"refusals,omitempty"`
-	Clusters      []string    `protobuf:"bytes,8,rep,name=clusters,proto3" json:"clusters,omitempty"` // the ids that this cluster has had; a label may name any of them
+	Clusters      []string    `protobuf:"bytes,8,rep,name=clusters,proto3" json:"clusters,omitempty"`                     // the ids that this cluster has had; a label may name any of them
+	UnixNanos     int64       `protobuf:"varint,9,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"` // the leader's time of day, by which all nodes pace background work; 0 from an older leader
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1297,6 +1364,13 @@ func (x *ReportResponse) GetClusters() []string {
 	return nil
 }
 
+func (x *ReportResponse) GetUnixNanos() int64 {
+	if x != nil {
+		return x.UnixNanos
+	}
+	return 0
+}
+
 var File_pool_proto protoreflect.FileDescriptor
 
 const file_pool_proto_rawDesc = "" +
@@ -1354,7 +1428,7 @@ const file_pool_proto_rawDesc = "" +
 	"\bCopyName\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x06R\asegment\x12\"\n" +
-	"\x02id\x18\x03 \x01(\v2\x12.dfs.pool.v1.StampR\x02id\"\xa9\x04\n" +
+	"\x02id\x18\x03 \x01(\v2\x12.dfs.pool.v1.StampR\x02id\"\x88\x05\n" +
 	"\n" +
 	"DiskReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -1380,7 +1454,9 @@ const file_pool_proto_rawDesc = "" +
 	"\n" +
 	"unattended\x18\x11 \x01(\bR\n" +
 	"unattended\x12\x1a\n" +
-	"\bshortage\x18\x12 \x01(\tR\bshortage\"Q\n" +
+	"\bshortage\x18\x12 \x01(\tR\bshortage\x12(\n" +
+	"\x05speed\x18\x13 \x01(\x0e2\x12.dfs.pool.v1.SpeedR\x05speed\x123\n" +
+	"\x16write_bytes_per_second\x18\x14 \x01(\x04R\x13writeBytesPerSecond\"Q\n" +
 	"\n" +
 	"CopyReport\x12)\n" +
 	"\x04copy\x18\x01 \x01(\v2\x15.dfs.pool.v1.CopyNameR\x04copy\x12\x18\n" +
@@ -1405,7 +1481,7 @@ const file_pool_proto_rawDesc = "" +
 	"\aRefusal\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
-	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\xb2\x02\n" +
+	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\xd1\x02\n" +
 	"\x0eReportResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.dfs.pool.v1.StampR\x05stamp\x12\x1a\n" +
@@ -1414,12 +1490,19 @@ const file_pool_proto_rawDesc = "" +
 	"\x05disks\x18\x05 \x03(\v2\x15.dfs.pool.v1.LocationR\x05disks\x121\n" +
 	"\bdiscards\x18\x06 \x03(\v2\x15.dfs.pool.v1.CopyNameR\bdiscards\x120\n" +
 	"\brefusals\x18\a \x03(\v2\x14.dfs.pool.v1.RefusalR\brefusals\x12\x1a\n" +
-	"\bclusters\x18\b \x03(\tR\bclusters*R\n" +
+	"\bclusters\x18\b \x03(\tR\bclusters\x12\x1d\n" +
+	"\n" +
+	"unix_nanos\x18\t \x01(\x03R\tunixNanos*R\n" +
 	"\x06Health\x12\r\n" +
 	"\tHEALTH_OK\x10\x00\x12\x12\n" +
 	"\x0eHEALTH_MISSING\x10\x01\x12\x11\n" +
 	"\rHEALTH_FAILED\x10\x02\x12\x12\n" +
-	"\x0eHEALTH_HANGING\x10\x032\x8c\x02\n" +
+	"\x0eHEALTH_HANGING\x10\x03*<\n" +
+	"\x05Speed\x12\x10\n" +
+	"\fSPEED_NORMAL\x10\x00\x12\x11\n" +
+	"\rSPEED_LAGGING\x10\x01\x12\x0e\n" +
+	"\n" +
+	"SPEED_SLOW\x10\x022\x8c\x02\n" +
 	"\x04Pool\x12>\n" +
 	"\x05Grant\x12\x19.dfs.pool.v1.GrantRequest\x1a\x1a.dfs.pool.v1.GrantResponse\x12A\n" +
 	"\x06Locate\x12\x1a.dfs.pool.v1.LocateRequest\x1a\x1b.dfs.pool.v1.LocateResponse\x12>\n" +
@@ -1438,55 +1521,57 @@ func file_pool_proto_rawDescGZIP() []byte {
 	return file_pool_proto_rawDescData
 }
 
-var file_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_pool_proto_goTypes = []any{
 	(Health)(0),            // 0: dfs.pool.v1.Health
-	(*Location)(nil),       // 1: dfs.pool.v1.Location
-	(*GrantRequest)(nil),   // 2: dfs.pool.v1.GrantRequest
-	(*GrantResponse)(nil),  // 3: dfs.pool.v1.GrantResponse
-	(*LocateRequest)(nil),  // 4: dfs.pool.v1.LocateRequest
-	(*LocateResponse)(nil), // 5: dfs.pool.v1.LocateResponse
-	(*SpaceRequest)(nil),   // 6: dfs.pool.v1.SpaceRequest
-	(*SpaceResponse)(nil),  // 7: dfs.pool.v1.SpaceResponse
-	(*Stamp)(nil),          // 8: dfs.pool.v1.Stamp
-	(*CopyName)(nil),       // 9: dfs.pool.v1.CopyName
-	(*DiskReport)(nil),     // 10: dfs.pool.v1.DiskReport
-	(*CopyReport)(nil),     // 11: dfs.pool.v1.CopyReport
-	(*StrayCopy)(nil),      // 12: dfs.pool.v1.StrayCopy
-	(*ReportRequest)(nil),  // 13: dfs.pool.v1.ReportRequest
-	(*Refusal)(nil),        // 14: dfs.pool.v1.Refusal
-	(*ReportResponse)(nil), // 15: dfs.pool.v1.ReportResponse
+	(Speed)(0),             // 1: dfs.pool.v1.Speed
+	(*Location)(nil),       // 2: dfs.pool.v1.Location
+	(*GrantRequest)(nil),   // 3: dfs.pool.v1.GrantRequest
+	(*GrantResponse)(nil),  // 4: dfs.pool.v1.GrantResponse
+	(*LocateRequest)(nil),  // 5: dfs.pool.v1.LocateRequest
+	(*LocateResponse)(nil), // 6: dfs.pool.v1.LocateResponse
+	(*SpaceRequest)(nil),   // 7: dfs.pool.v1.SpaceRequest
+	(*SpaceResponse)(nil),  // 8: dfs.pool.v1.SpaceResponse
+	(*Stamp)(nil),          // 9: dfs.pool.v1.Stamp
+	(*CopyName)(nil),       // 10: dfs.pool.v1.CopyName
+	(*DiskReport)(nil),     // 11: dfs.pool.v1.DiskReport
+	(*CopyReport)(nil),     // 12: dfs.pool.v1.CopyReport
+	(*StrayCopy)(nil),      // 13: dfs.pool.v1.StrayCopy
+	(*ReportRequest)(nil),  // 14: dfs.pool.v1.ReportRequest
+	(*Refusal)(nil),        // 15: dfs.pool.v1.Refusal
+	(*ReportResponse)(nil), // 16: dfs.pool.v1.ReportResponse
 }
 var file_pool_proto_depIdxs = []int32{
-	1,  // 0: dfs.pool.v1.GrantResponse.copies:type_name -> dfs.pool.v1.Location
-	1,  // 1: dfs.pool.v1.LocateResponse.disks:type_name -> dfs.pool.v1.Location
-	8,  // 2: dfs.pool.v1.CopyName.id:type_name -> dfs.pool.v1.Stamp
+	2,  // 0: dfs.pool.v1.GrantResponse.copies:type_name -> dfs.pool.v1.Location
+	2,  // 1: dfs.pool.v1.LocateResponse.disks:type_name -> dfs.pool.v1.Location
+	9,  // 2: dfs.pool.v1.CopyName.id:type_name -> dfs.pool.v1.Stamp
 	0,  // 3: dfs.pool.v1.DiskReport.health:type_name -> dfs.pool.v1.Health
-	9,  // 4: dfs.pool.v1.CopyReport.copy:type_name -> dfs.pool.v1.CopyName
-	9,  // 5: dfs.pool.v1.StrayCopy.copy:type_name -> dfs.pool.v1.CopyName
-	10, // 6: dfs.pool.v1.ReportRequest.disks:type_name -> dfs.pool.v1.DiskReport
-	8,  // 7: dfs.pool.v1.ReportRequest.since:type_name -> dfs.pool.v1.Stamp
-	11, // 8: dfs.pool.v1.ReportRequest.copies:type_name -> dfs.pool.v1.CopyReport
-	12, // 9: dfs.pool.v1.ReportRequest.strays:type_name -> dfs.pool.v1.StrayCopy
-	9,  // 10: dfs.pool.v1.ReportRequest.discarded:type_name -> dfs.pool.v1.CopyName
-	8,  // 11: dfs.pool.v1.ReportResponse.stamp:type_name -> dfs.pool.v1.Stamp
-	1,  // 12: dfs.pool.v1.ReportResponse.disks:type_name -> dfs.pool.v1.Location
-	9,  // 13: dfs.pool.v1.ReportResponse.discards:type_name -> dfs.pool.v1.CopyName
-	14, // 14: dfs.pool.v1.ReportResponse.refusals:type_name -> dfs.pool.v1.Refusal
-	2,  // 15: dfs.pool.v1.Pool.Grant:input_type -> dfs.pool.v1.GrantRequest
-	4,  // 16: dfs.pool.v1.Pool.Locate:input_type -> dfs.pool.v1.LocateRequest
-	6,  // 17: dfs.pool.v1.Pool.Space:input_type -> dfs.pool.v1.SpaceRequest
-	13, // 18: dfs.pool.v1.Pool.Report:input_type -> dfs.pool.v1.ReportRequest
-	3,  // 19: dfs.pool.v1.Pool.Grant:output_type -> dfs.pool.v1.GrantResponse
-	5,  // 20: dfs.pool.v1.Pool.Locate:output_type -> dfs.pool.v1.LocateResponse
-	7,  // 21: dfs.pool.v1.Pool.Space:output_type -> dfs.pool.v1.SpaceResponse
-	15, // 22: dfs.pool.v1.Pool.Report:output_type -> dfs.pool.v1.ReportResponse
-	19, // [19:23] is the sub-list for method output_type
-	15, // [15:19] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	1,  // 4: dfs.pool.v1.DiskReport.speed:type_name -> dfs.pool.v1.Speed
+	10, // 5: dfs.pool.v1.CopyReport.copy:type_name -> dfs.pool.v1.CopyName
+	10, // 6: dfs.pool.v1.StrayCopy.copy:type_name -> dfs.pool.v1.CopyName
+	11, // 7: dfs.pool.v1.ReportRequest.disks:type_name -> dfs.pool.v1.DiskReport
+	9,  // 8: dfs.pool.v1.ReportRequest.since:type_name -> dfs.pool.v1.Stamp
+	12, // 9: dfs.pool.v1.ReportRequest.copies:type_name -> dfs.pool.v1.CopyReport
+	13, // 10: dfs.pool.v1.ReportRequest.strays:type_name -> dfs.pool.v1.StrayCopy
+	10, // 11: dfs.pool.v1.ReportRequest.discarded:type_name -> dfs.pool.v1.CopyName
+	9,  // 12: dfs.pool.v1.ReportResponse.stamp:type_name -> dfs.pool.v1.Stamp
+	2,  // 13: dfs.pool.v1.ReportResponse.disks:type_name -> dfs.pool.v1.Location
+	10, // 14: dfs.pool.v1.ReportResponse.discards:type_name -> dfs.pool.v1.CopyName
+	15, // 15: dfs.pool.v1.ReportResponse.refusals:type_name -> dfs.pool.v1.Refusal
+	3,  // 16: dfs.pool.v1.Pool.Grant:input_type -> dfs.pool.v1.GrantRequest
+	5,  // 17: dfs.pool.v1.Pool.Locate:input_type -> dfs.pool.v1.LocateRequest
+	7,  // 18: dfs.pool.v1.Pool.Space:input_type -> dfs.pool.v1.SpaceRequest
+	14, // 19: dfs.pool.v1.Pool.Report:input_type -> dfs.pool.v1.ReportRequest
+	4,  // 20: dfs.pool.v1.Pool.Grant:output_type -> dfs.pool.v1.GrantResponse
+	6,  // 21: dfs.pool.v1.Pool.Locate:output_type -> dfs.pool.v1.LocateResponse
+	8,  // 22: dfs.pool.v1.Pool.Space:output_type -> dfs.pool.v1.SpaceResponse
+	16, // 23: dfs.pool.v1.Pool.Report:output_type -> dfs.pool.v1.ReportResponse
+	20, // [20:24] is the sub-list for method output_type
+	16, // [16:20] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_pool_proto_init() }
@@ -1499,7 +1584,7 @@ func file_pool_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pool_proto_rawDesc), len(file_pool_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
