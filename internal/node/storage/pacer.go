@@ -22,15 +22,34 @@ const (
 	requestBytes  = 64 << 10 // the least that a request counts as, for its seek
 )
 
+// leaderClock tells the leader's time of day. Until a leader has sent that, it tells this node's.
+type leaderClock struct {
+	local       func() time.Time
+	offsetNanos atomic.Int64
+}
+
+// follow takes the time from a reply of the leader. An older leader sends 0.
+func (c *leaderClock) follow(unixNanos int64) {
+	if unixNanos != 0 {
+		c.offsetNanos.Store(unixNanos - c.local().UnixNano())
+	}
+}
+
+// period numbers the intervals of probeEvery.
+func (c *leaderClock) period() int64 {
+	return (c.local().UnixNano() + c.offsetNanos.Load()) / int64(probeEvery)
+}
+
 // traffic measures what programs ask of the node.
 type traffic struct {
 	poolBytes          atomic.Uint64
 	storeWrites        func() uint64 // may be nil
 	pulling, supplying *pacer        // the two directions of the node's link
+	clock              leaderClock
 }
 
 func newTraffic(storeWrites func() uint64) *traffic {
-	t := &traffic{storeWrites: storeWrites}
+	t := &traffic{storeWrites: storeWrites, clock: leaderClock{local: time.Now}}
 	t.pulling, t.supplying = t.newPacer(), t.newPacer()
 	return t
 }
@@ -50,8 +69,8 @@ func (t *traffic) programBytes() uint64 {
 // which measures its speed. In the other windows it gives up programWeight times what programs used in the window
 // before, down to shareMin. So programs find room to speed up, and work on an idle node never waits.
 //
-// Probes start at multiples of probeEvery in the time of day. A pull passes the pacers of two nodes, and a probe of one
-// alone would measure the other's limit. If the clocks differ, speedMin bounds that error.
+// A pull passes the pacers of two nodes, and a probe of one alone would measure the other's limit. So all nodes probe at
+// the same multiples of probeEvery on the leader's clock, whatever their own clocks say.
 type pacer struct {
 	traffic *traffic
 
@@ -60,9 +79,9 @@ type pacer struct {
 	bytes    int       // of background work in the window
 	programs uint64    // programBytes at start
 	demand   float64   // of programs, in bytes per second; it fades slowly, since a reader moves from node to node
-	probed   time.Time
-	speed    float64 // the highest since the probe
-	limit    float64 // 0: none
+	probed   int64     // the period of the last probe
+	speed    float64   // the highest since the probe
+	limit    float64   // 0: none
 	next     time.Time
 }
 
@@ -79,9 +98,9 @@ func (p *pacer) charge(bytes int) time.Duration {
 	programs := p.traffic.programBytes()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now := time.Now()
-	if now.Sub(p.start) >= paceWindow || p.probeDue(now) {
-		p.nextWindow(now, programs)
+	now, period := time.Now(), p.traffic.clock.period()
+	if now.Sub(p.start) >= paceWindow || p.probeDue(period) {
+		p.nextWindow(now, period, programs)
 	}
 	if p.bytes += bytes; p.limit == 0 {
 		p.next = now
@@ -93,16 +112,17 @@ func (p *pacer) charge(bytes int) time.Duration {
 	return pause
 }
 
-func (p *pacer) probeDue(now time.Time) bool { return !now.Truncate(probeEvery).Equal(p.probed) }
+// probeDue ignores a step back into the previous period, which a delayed reply of the leader can cause.
+func (p *pacer) probeDue(period int64) bool { return period != p.probed && period != p.probed-1 }
 
-func (p *pacer) nextWindow(now time.Time, programs uint64) {
+func (p *pacer) nextWindow(now time.Time, period int64, programs uint64) {
 	elapsed := max(now.Sub(p.start), paceWindow)
 	p.speed = max(p.speed, float64(p.bytes)/elapsed.Seconds())
 	p.demand *= math.Pow(0.75, elapsed.Seconds()/paceWindow.Seconds())
 	p.demand = max(p.demand, float64(programs-min(programs, p.programs))/elapsed.Seconds())
 	p.start, p.bytes, p.programs, p.limit = now, 0, programs, 0
-	if p.probeDue(now) || elapsed > 2*pauseMax {
-		p.probed, p.speed = now.Truncate(probeEvery), speedMin
+	if p.probeDue(period) || elapsed > 2*pauseMax {
+		p.probed, p.speed = period, speedMin
 	} else if yield := programWeight * p.demand; yield > p.speed/10 {
 		p.limit = max(shareMin*p.speed, p.speed-yield)
 	}

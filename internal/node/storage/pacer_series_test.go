@@ -1,11 +1,13 @@
 package storage
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"dfs/internal/pool/slot"
+	"dfs/internal/wire/poolpb"
 )
 
 // pullShare pulls through the pacers of both ends, and returns the share of the link that the pull has got.
@@ -50,4 +52,38 @@ func TestPacerRecoversFromAnEmptyProbe(t *testing.T) {
 			t.Errorf("the pull has %.4f of the link", share)
 		}
 	})
+}
+
+func TestPacersInSeriesNeedNoAgreeingClocks(t *testing.T) {
+	for _, skew := range []time.Duration{time.Second, -7 * time.Second, 1000*time.Hour + 4*time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			from, to := busyFor(time.Hour), busyFor(time.Hour)
+			to.clock.local = func() time.Time { return time.Now().Add(skew) }
+			for _, node := range []*traffic{from, to} {
+				reportTo(t, node, time.Now().Add(3*time.Second).UnixNano())
+				reportTo(t, node, 0) // an older leader
+			}
+			pullShare(t, from, to, time.Minute)
+			if share := pullShare(t, from, to, time.Minute); share < 0.1 {
+				t.Errorf("with a skew of %v, the pull has %.4f of the link", skew, share)
+			}
+		})
+	}
+}
+
+// leaderAt is a cluster whose leader replies with a time.
+type leaderAt struct {
+	Cluster
+	unixNanos int64
+}
+
+func (l leaderAt) Report(context.Context, *poolpb.ReportRequest) (*poolpb.ReportResponse, uint64, error) {
+	return &poolpb.ReportResponse{UnixNanos: l.unixNanos}, 1, nil
+}
+
+func reportTo(t *testing.T, node *traffic, leaderNanos int64) {
+	r := reporter{service: &Service{traffic: node, opt: Options{Cluster: leaderAt{unixNanos: leaderNanos}}}}
+	if _, _, err := r.call(t.Context(), &poolpb.ReportRequest{}); err != nil {
+		t.Fatal(err)
+	}
 }

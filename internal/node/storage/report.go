@@ -196,6 +196,7 @@ func (r *reporter) call(ctx context.Context, req *poolpb.ReportRequest) (*poolpb
 		return nil, 0, errors.New(errors.KindNotReached, "the leader's table is older than this node's")
 	}
 	r.newest = stamp
+	r.service.traffic.clock.follow(reply.UnixNanos)
 	return reply, term, nil
 }
 
