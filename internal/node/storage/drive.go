@@ -105,6 +105,7 @@ func (d *drive) use(ctx context.Context, opened *disk.Disk) (err error) {
 	wg.Go(func() { k.runChecks(work) })
 	wg.Go(func() { k.runPulls(work) })
 	wg.Go(func() { k.runScrubs(work) })
+	wg.Go(func() { k.runSpeedTests(work) })
 	err = d.watch(ctx, k)
 	s.mu.Lock()
 	if err == nil || errors.Is(err, errors.KindNotExist) {
@@ -191,6 +192,8 @@ func (d *drive) report() *poolpb.DiskReport {
 			r.FileSystem = "" // or the leader would divide the room again
 		}
 		r.ScrubbedUnix = max(0, k.disk.Status().Scrub.Finished.Unix())
+		speed := k.currentSpeed()
+		r.Speed, r.WriteBytesPerSecond = speed.state, speed.bytesPerSecond
 		if r.Problem == "" {
 			r.Backlog = k.backlog()
 		}

@@ -13,7 +13,7 @@ import (
 	"dfs/internal/wire/poolpb"
 )
 
-// keeper keeps one open disk equal to the table. Its three goroutines check, pull and scrub.
+// keeper keeps one open disk equal to the table. Its goroutines check, pull, scrub, and test the disk's speed.
 type keeper struct {
 	drive *drive
 	disk  *disk.Disk
@@ -23,7 +23,8 @@ type keeper struct {
 
 	wakeChecks, wakePulls chan struct{}
 
-	mu sync.Mutex
+	mu    sync.Mutex
+	speed speed
 	agenda
 }
 

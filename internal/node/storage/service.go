@@ -10,7 +10,7 @@
 //
 // A disk is remembered before it takes data, and only Add formats a remembered path again. Only Add takes a disk
 // from another node, too. No fault of a pool disk stops the node.
-// While the table does not change, a disk sees one read a day between scrubs.
+// While the table does not change, a disk sees one read a day between scrubs, unless it is slow (speed.go).
 //
 // Lock order: Service.changing, Service.mu, keeper.mu. Nothing blocks under the last two.
 package storage

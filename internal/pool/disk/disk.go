@@ -34,6 +34,7 @@ type Disk struct {
 	saving   mutex            // of the scrub's position
 	resizing mutex            // see freeing
 	share    *diskspace.Share // of the store's file system, or nil
+	meter    *meter
 	*watchdog
 
 	mu         sync.Mutex
@@ -66,12 +67,13 @@ type Status struct {
 // Open changes nothing. It returns soon after ctx ends, even if the disk hangs.
 func Open(ctx context.Context, m Machine, path, store string) (*Disk, error) {
 	d := &Disk{path: path, watchdog: newWatchdog(path), saving: make(mutex, 1), resizing: make(mutex, 1),
-		copies: map[slot.SegmentID]storedCopy{}, open: map[slot.SegmentID]*copyFile{}}
+		meter: newMeter(), copies: map[slot.SegmentID]storedCopy{}, open: map[slot.SegmentID]*copyFile{}}
 	opened, ended := make(chan error), make(chan struct{})
 	go func() {
 		defer close(ended)
-		var err error
-		if d.dir, err = m.Open(path); err == nil {
+		dir, err := m.Open(path)
+		if err == nil {
+			d.dir = meteredDir{dir, d.meter}
 			if err = d.scan(m, store); err != nil {
 				_ = d.dir.Close() // nothing was written
 			}
