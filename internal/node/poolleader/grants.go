@@ -146,7 +146,7 @@ func (r *roster) request(tab *table.Table, in *poolpb.GrantRequest) (out placeme
 		if c.Working && d.State != table.DiskDraining && !failed {
 			nodes[d.Node] = true
 			out.Disks = append(out.Disks, placement.Disk{ID: d.ID, Node: d.Node, Size: c.Size / slot.Blocks,
-				Free: c.ForNewData() / slot.Blocks, Busy: report.BusyPercent >= busyPercent})
+				Free: c.ForNewData() / slot.Blocks, Busy: report.BusyPercent >= busyPercent, Slow: report.lags()})
 		}
 	}
 	if len(nodes) < table.CopiesMin {

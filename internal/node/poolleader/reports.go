@@ -56,6 +56,9 @@ func (s poolService) Report(ctx context.Context, in *poolpb.ReportRequest) (*poo
 	t.view(func(tab *table.Table, index uint64) {
 		t.roster.record(tab, n)
 		out = t.roster.reply(tab, n, index)
+		if len(t.roster.beganToLag) > 0 {
+			chans.Wake(t.wake)
+		}
 	})
 	if len(out.Clusters) == 0 {
 		out.Clusters = []string{cluster}
@@ -237,6 +240,9 @@ func (r *roster) record(tab *table.Table, n *nodeReport) {
 			next.checked = inUse && (continues && r.disks[id].checked || d.Backlog == 0 && len(n.Copies) < listMax)
 			next.overhead = r.overhead(tab, n, next)
 		}
+		if next.lags() && !r.disks[id].lags() {
+			r.beganToLag = append(r.beganToLag, id)
+		}
 		r.disks[id] = next
 	}
 }
@@ -247,7 +253,7 @@ func (n *nodeReport) has(tab *table.Table, index uint64) bool {
 }
 
 func (r *roster) reply(tab *table.Table, n *nodeReport, index uint64) *poolpb.ReportResponse {
-	out := &poolpb.ReportResponse{Enabled: enabled(tab),
+	out := &poolpb.ReportResponse{Enabled: enabled(tab), UnixNanos: time.Now().UnixNano(),
 		Stamp:    &poolpb.Stamp{Generation: uint32(tab.Generation), Index: index},
 		Clusters: slices.Clone(tab.Clusters), Refusals: slices.Collect(maps.Values(n.refusals))}
 	for _, d := range tab.Disks {

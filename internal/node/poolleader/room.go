@@ -39,7 +39,8 @@ func (r *roster) conditions(tab *table.Table) conditions {
 		offered := report.FreeBytes / slot.BlockSize / max(1, sharers[report.FileSystem])
 		size := report.UsedBytes/slot.BlockSize + offered
 		taken := tab.DiskBlocks[d.ID] + report.overhead
-		c := healing.Condition{Working: true, Readable: true, Checked: report.checked, Size: size, Owed: r.owed[d.ID]}
+		c := healing.Condition{Working: true, Readable: true, Checked: report.checked, Slow: report.slow(),
+			Size: size, Owed: r.owed[d.ID]}
 		// A node that offers nothing may be short of more than its punches will free.
 		c.Overbooked = offered == 0 || taken > size
 		if !c.Overbooked {

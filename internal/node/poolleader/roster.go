@@ -29,6 +29,8 @@ type roster struct {
 	dismissed map[slot.DiskID]time.Time  // when a forgotten disk was last reported
 	evicted   map[slot.DiskID]time.Time  // when the operator forgot a refused disk, by its alias
 	owed      map[slot.DiskID]uint64     // see healing.Plan; replaced, and never changed
+
+	beganToLag []slot.DiskID // since the last recallFromLagging
 }
 
 type nodeReport struct {

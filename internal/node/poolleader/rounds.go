@@ -32,6 +32,7 @@ func (t *term) runHealing(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+		t.recallFromLagging(ctx)
 		began := time.Now()
 		plan := healing.Next(t.survey())
 		pause = max(roundPause, 10*time.Since(began)) // planning takes at most a tenth of a core

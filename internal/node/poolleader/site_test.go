@@ -25,6 +25,7 @@ import (
 	"dfs/internal/net/cluster"
 	"dfs/internal/node"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/pooltest"
 	"dfs/internal/testing/simdisk"
 	"dfs/internal/wire/poolpb"
 	"dfs/wal/seglog"
@@ -40,6 +41,7 @@ type site struct {
 	listeners sync.Map
 	nodes     map[string]*node.Node
 	stores    map[string]*simdisk.Disk
+	drives    map[string]*pooltest.Drive // under the pool disks
 	client    *cluster.Cluster
 	files     *fileserver.FileServer
 	sizes     map[string]int
@@ -56,7 +58,7 @@ func run(t *testing.T, diskMiB []int, test func(s *site, disks map[string]*simdi
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{t: t, dir: t.TempDir(), nodes: map[string]*node.Node{}, stores: map[string]*simdisk.Disk{},
 			founders: map[blockstore.NodeID]string{"a": "a:1", "b": "b:1", "c": "c:1", "d": "d:1", "e": "e:1"},
-			sizes:    map[string]int{}}
+			sizes:    map[string]int{}, drives: map[string]*pooltest.Drive{}}
 		disks := map[string]*simdisk.Disk{}
 		for i, id := range []string{"a", "b", "c", "d", "e"} {
 			if s.stores[id] = newDisk(1 << 30); i < len(diskMiB) {
@@ -95,6 +97,7 @@ func (s *site) dial(ctx context.Context, addr string) (net.Conn, error) {
 func (s *site) start(id string, disk *simdisk.Disk) {
 	listener, store := bufconn.Listen(64<<10), s.stores[id]
 	s.listeners.Store(id+":1", listener)
+	s.drives[id] = new(pooltest.Drive)
 	opt := node.Options{ID: blockstore.NodeID(id), Listen: id + ":1", Data: filepath.Join(s.dir, id),
 		Bootstrap: s.founders,
 		LogKind:   raftstore.LogSeg, CapacityBlocks: 8 * mib / 4096, Logger: slog.New(slog.DiscardHandler),
@@ -102,7 +105,7 @@ func (s *site) start(id string, disk *simdisk.Disk) {
 			TrailingBytes: mib, ScrubPause: -1},
 		Fatal: func(err error) { s.t.Errorf("node %s: %v", id, err) },
 		Host: node.Host{Listen: func(string) (net.Listener, error) { return listener, nil }, Dial: s.dial,
-			Volume: simdisk.Volume{Disk: store}, Disks: simdisk.Mounts{"/disk": disk},
+			Volume: simdisk.Volume{Disk: store}, Disks: s.drives[id].Under(simdisk.Mounts{"/disk": disk}),
 			Seg: seglog.Options{SegmentBytes: mib, SpareAfter: 32 << 10, FS: simdisk.Log{Disk: store}}}}
 	if disk != nil {
 		opt.Disks = []string{"/disk"}

@@ -242,6 +242,9 @@ func (r *roster) describeDisk(tab *table.Table, d table.Disk, c healing.Conditio
 	if c.Working {
 		out.UsedBytes = in.UsedBytes
 	}
+	if c.Slow {
+		out.Slow, out.WriteBytesPerSecond = true, in.WriteBytesPerSecond
+	}
 	if at := in.GetScrubbedUnix(); at > 0 && at < 1<<36 { // JSON refuses years with five digits
 		out.Scrubbed = time.Unix(at, 0).UTC()
 	}

@@ -35,11 +35,14 @@ func (c *chooser) bestDisks() (disks []slot.DiskID) {
 	return disks
 }
 
-// compare puts the better candidate first: the one with the smaller loss, then the bridge, the cheaper and the emptier.
+// compare puts the better candidate first: the one with the smaller loss, then the one that is not slow, the bridge,
+// the cheaper and the emptier.
 func (a candidate) compare(b candidate) int {
 	switch {
 	case a.loss != b.loss:
 		return cmp.Compare(a.loss, b.loss)
+	case a.Slow != b.Slow:
+		return cmp.Compare(a.cost.slowDisks, b.cost.slowDisks)
 	case a.isBridge && !b.isBridge:
 		return -1
 	case b.isBridge && !a.isBridge:

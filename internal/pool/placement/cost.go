@@ -15,6 +15,7 @@ func (w writerSet) count() uint8 { return uint8(bits.OnesCount64(uint64(w))) }
 
 // cost is what slows a grant down on a set of disks. An earlier field outweighs all later ones.
 type cost struct {
+	slowDisks            uint8
 	writersOnBusiestNode uint8 // a writer gets its share of that node's link
 	writersMet           uint8 // on any of the nodes
 	repeatedDisks        uint8 // which this writer's previous grant is on too
@@ -23,6 +24,8 @@ type cost struct {
 
 func (a cost) compare(b cost) int {
 	switch {
+	case a.slowDisks != b.slowDisks:
+		return cmp.Compare(a.slowDisks, b.slowDisks)
 	case a.writersOnBusiestNode != b.writersOnBusiestNode:
 		return cmp.Compare(a.writersOnBusiestNode, b.writersOnBusiestNode)
 	case a.writersMet != b.writersMet:
@@ -43,6 +46,9 @@ func (c *chooser) cost(disks ...slot.DiskID) (total cost) {
 		total.writersOnBusiestNode = max(total.writersOnBusiestNode, writers.count())
 		if slices.Contains(c.Previous, id) {
 			total.repeatedDisks++
+		}
+		if d.Slow {
+			total.slowDisks++
 		}
 		if d.Busy {
 			total.busyDisks++

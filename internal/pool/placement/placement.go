@@ -13,14 +13,16 @@
 // of each of its nodes by that node's loss, which is n for a small node and 0 for a node with at least U free. A set of
 // disks fits if the losses of its nodes do not exceed the slack.
 //
+// That holds for slow disks too. They are avoided until their node has at least U free, and so is needed for all of U.
+//
 // # One choice
 //
 //  1. The grant has the slots that were asked for, but at most an eighth of U.
 //  2. Of the open segments that fit, the one with the lowest cost is chosen, and among equals the oldest. The cost is
-//     mainly the other writers that the grant would meet on its nodes' links; see type cost.
+//     mainly its slow disks, and then the other writers that the grant would meet on its nodes' links; see type cost.
 //  3. Unless that segment costs nothing, or OpenMax segments are open, new segments compete with it: one on the disks
 //     that are best one by one, and one on the disks of each other writer. A new segment has to be cheaper to win. If
-//     no open segment fits, the new ones are always tried.
+//     no open segment fits, the new ones are always tried. One with fewer slow disks may exceed OpenMax.
 //  4. If nothing fits, the grant is halved, and the choice starts again at step 2.
 package placement
 
@@ -70,7 +72,7 @@ type Disk struct {
 	ID         slot.DiskID
 	Node       string
 	Size, Free uint64
-	Busy       bool
+	Busy, Slow bool
 }
 
 // Segment is an open segment.
@@ -158,7 +160,8 @@ func (c *chooser) cheapestSegment() (best Segment, found bool) {
 	for _, s := range c.Open {
 		consider(s)
 	}
-	newOneMayHelp := lowest != cost{} && len(c.Open) < OpenMax(len(c.Disks))
+	avoidsSlowDisk := lowest.slowDisks > 0 && c.cost(c.bestDisks()...).slowDisks < lowest.slowDisks
+	newOneMayHelp := avoidsSlowDisk || lowest != cost{} && len(c.Open) < OpenMax(len(c.Disks))
 	if found && !newOneMayHelp {
 		return best, true
 	}

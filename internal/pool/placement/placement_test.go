@@ -145,3 +145,35 @@ func TestEachDiskSharesDataWithMostOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestASlowDiskIsAvoided(t *testing.T) {
+	for name, p := range map[string]*pool{"six nodes": newPool(3, 6, 6, large), "two disks each": newPool(3, 3, 6, large)} {
+		for len(p.Open) < OpenMax(len(p.Disks)) {
+			p.Open = append(p.Open, Segment{ID: slot.SegmentID(len(p.left)), Disks: []slot.DiskID{0, 1, 2}})
+			p.left = append(p.left, slot.PerSegment)
+		}
+		p.Disks[0].Slow, p.Previous = true, []slot.DiskID{0, 1, 2}
+		for p.Segments = range 30 {
+			if c, ok := p.grant(); !ok || slices.Contains(c.Disks, 0) {
+				t.Fatalf("%s: grant %d is %+v", name, p.Segments, c)
+			}
+		}
+	}
+}
+
+func TestASlowDiskCostsNoSpace(t *testing.T) {
+	const size = 10_000
+	// unused is the number of slots after which the slow disk is needed for all of the usable space.
+	for _, c := range []struct{ nodes, unused int }{{3, 0}, {4, size / 3}, {6, size}} {
+		p, granted := newPool(3, c.nodes, c.nodes, func() uint64 { return size }), 0
+		p.Disks[0].Slow = true
+		for choice, ok := p.grant(); ok; choice, ok = p.grant() {
+			if granted += choice.Slots; granted < c.unused-p.Slots && p.Disks[0].Free < size {
+				t.Fatalf("on %d nodes, the slow disk is used after %d slots", c.nodes, granted)
+			}
+		}
+		if want := c.nodes * size / 3; granted != want {
+			t.Errorf("on %d nodes, %d slots of %d were granted", c.nodes, granted, want)
+		}
+	}
+}

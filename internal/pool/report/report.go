@@ -91,6 +91,10 @@ type Disk struct {
 	RepairedSlots uint64    `json:"repaired_slots"` // likewise
 	Scrubbed      time.Time `json:"scrubbed,omitzero"`
 
+	// Slow is no State, because an older client takes a disk in an unknown state for missing.
+	Slow                bool   `json:"slow,omitempty"`
+	WriteBytesPerSecond uint64 `json:"write_bytes_per_second,omitempty"` // only of a slow disk
+
 	Model         string `json:"model,omitempty"` // of the drive, as of the last time that the disk worked
 	Serial        string `json:"serial,omitempty"`
 	UnknownToNode bool   `json:"unknown_to_node,omitempty"` // it is missing because its node's data directory is new

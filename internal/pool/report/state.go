@@ -5,6 +5,17 @@ import "strings"
 // Readable reports whether a disk in this state serves its copies.
 func (s DiskState) Readable() bool { return s == OK || s == Full || s == Draining || s == Drained }
 
+// StateText returns the disk's state for people, which includes whether the disk is slow.
+func (d Disk) StateText() string {
+	switch {
+	case !d.Slow:
+		return string(d.State)
+	case d.State == OK:
+		return "slow"
+	}
+	return string(d.State) + ",slow"
+}
+
 // Hardware returns what is known of the drive's model and serial number, or "".
 func (d Disk) Hardware() string {
 	var parts []string

@@ -19,6 +19,7 @@ type Condition struct {
 	Readable   bool   // its node may still supply slots
 	Checked    bool   // its node has compared it with the table since it returned
 	Gone       bool   // it does not work, and the leader has stopped waiting
+	Slow       bool   // it gets a copy only if no other disk can take that
 	Size, Free uint64 // in blocks; Free leaves out what grants and pending copies will take
 	Owed       uint64 // from the last Plan
 	Overbooked bool   // it has no room for the slots that its copies lack, or that are granted

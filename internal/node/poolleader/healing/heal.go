@@ -50,6 +50,8 @@ func (p *planner) target(s *table.Segment, nodes []string) (best *disk) {
 // isBetterTarget reports whether a should get a new copy rather than b. The first difference decides.
 func isBetterTarget(a, b *disk) bool {
 	switch {
+	case a.Slow != b.Slow:
+		return b.Slow
 	case a.isOverfilled() != b.isOverfilled():
 		// It is better to wait for a saturated disk, because rebalancing would move the same data again.
 		return b.isOverfilled()

@@ -225,3 +225,31 @@ func TestADrainKeepsTheRemainsOfADamagedSlot(t *testing.T) {
 		t.Errorf("the drain does not end: %+v", w.Segments[0])
 	}
 }
+
+var slowDisk = Condition{Working: true, Readable: true, Checked: true, Slow: true}
+
+func TestASlowDiskIsFilledOnlyAfterItsRecovery(t *testing.T) {
+	w := newWorld(t, 2, 1000, 1000, 1000)
+	w.write(900)
+	id := w.addDisk(4, 1000, table.DiskFilling)
+	w.broken[id] = slowDisk
+	if w.finish(); w.pulled > 0 || w.plan().RebalanceBlocks > 0 {
+		t.Errorf("%d blocks have moved, and the plan is %+v", w.pulled, w.plan())
+	}
+	clear(w.broken)
+	if w.finish(); w.DiskBlocks[id] == 0 {
+		t.Error("the disk stays empty")
+	}
+}
+
+func TestHealingUsesASlowDiskLast(t *testing.T) {
+	w := newWorld(t, 2, 1000, 1000, 1000)
+	w.write(600)
+	id := w.addDisk(4, 1000, table.DiskActive)
+	w.broken[id], w.broken[1] = slowDisk, Condition{Gone: true}
+	if w.finish(); w.DiskBlocks[id] > 0 {
+		t.Errorf("the slow disk has got %d blocks", w.DiskBlocks[id])
+	}
+	w.broken[2] = Condition{Gone: true}
+	w.finish() // only the slow disk can take the second copies
+}

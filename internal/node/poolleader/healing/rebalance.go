@@ -37,12 +37,12 @@ func (p *planner) setShares(data uint64) {
 }
 
 // rebalance moves copies to the filling disks, which are new or have returned. If there are none, it evens out all
-// disks, but only if that gains space.
+// disks, but only if that gains space. A slow disk receives nothing until it has recovered.
 func (p *planner) rebalance(settled []*table.Segment) {
 	evenOutAll := p.stranded && !slices.ContainsFunc(p.list, (*disk).isFilling)
 	for _, d := range p.list {
 		receives := d.isFilling() || evenOutAll
-		if !receives || !d.takesCopies() {
+		if !receives || !d.takesCopies() || d.Slow {
 			continue
 		}
 		p.fill(d, settled)
@@ -53,7 +53,7 @@ func (p *planner) rebalance(settled []*table.Segment) {
 	}
 }
 
-func (d *disk) isFilling() bool { return d.Working && d.State == table.DiskFilling }
+func (d *disk) isFilling() bool { return d.Working && !d.Slow && d.State == table.DiskFilling }
 
 // fill starts moves to a disk until it has its share. It replaces the segments that it takes with nil, so that a plan
 // moves only one copy of each.
