@@ -70,6 +70,7 @@ func (s *Status) addWarnings(now time.Time) {
 		s.warnOfLag(n)
 		s.warnOfCertificate(n, now)
 	}
+	s.warnOfPoolDisks()
 	s.warnOfSpace()
 	s.warnOfQuotas()
 	s.warnOfSnapshots(now)
@@ -101,6 +102,22 @@ func (s *Status) warnOfDisk(n Node) {
 	if cause := n.Details.Repairs.ScrubError; cause != "" {
 		s.warn(WarnScrub, n.ID, fmt.Sprintf("the scrub of node %s has failed: %s", n.ID, escape.FirstLine(cause)),
 			"check that disk (dmesg), and with all nodes up run dfs scrub --node "+n.ID)
+	}
+}
+
+func (s *Status) warnOfPoolDisks() {
+	if !s.knowsPool() {
+		return
+	}
+	for _, n := range s.Pool.Nodes {
+		for _, d := range n.Disks {
+			if d.Slow {
+				s.Warnings = append(s.Warnings, Warning{Kind: WarnSlowDisk, Node: n.ID, Subject: d.ID,
+					Cause: fmt.Sprintf("disk %s of node %s is slow: it writes %s/s, so new data avoids it where possible",
+						d.ID, n.ID, parse.SizeText(d.WriteBytesPerSecond)),
+					Next: "look for other load or errors on that disk (iostat -x, dmesg, smartctl), or retire it with dfs disk drain"})
+			}
+		}
 	}
 }
 

@@ -71,6 +71,10 @@ var poolVerdictCases = map[string]struct {
 		p.Nodes[1].Disks[0].State = poolreport.Refused
 	}, `healing cannot finish.*Next: a refused disk of node b may have that data`},
 	"draining disk": {func(p *pooledCluster) { p.Nodes[1].Disks[0].State = poolreport.Draining }, `^healthy.*$`},
+	"slow disk": {func(p *pooledCluster) {
+		p.Nodes[3].Disks[0].Slow, p.Nodes[3].Disks[0].WriteBytesPerSecond = true, 1<<20
+	},
+		`^healthy.*\nslow_disk: disk ds of node s is slow: it writes 1.0 MiB/s.*$`},
 	"silent storage node": {func(p *pooledCluster) {
 		p.Nodes[3].Up, p.Nodes[3].SilentSeconds, p.Safety.DegradedSegments, p.Work.HealStartsInSeconds = false, 60, 1, 540
 	}, `^degraded: 1 more may fail; storage node s has been silent for 60 s; .*starts in 9 minutes. Next: start node s`},

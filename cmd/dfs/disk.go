@@ -96,10 +96,10 @@ func showDisks(o *operator, disks []diskRow) {
 			d.Path = strconv.Quote(d.Path)
 		}
 		return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s",
-			d.ID, d.Node, d.State, parse.SizeText(d.UsedBytes), parse.SizeText(d.SizeBytes), d.Path)
+			d.ID, d.Node, d.StateText(), parse.SizeText(d.UsedBytes), parse.SizeText(d.SizeBytes), d.Path)
 	})(o, disks)
 	for _, d := range disks {
-		if hardware := d.Hardware(); hardware != "" && d.State != report.OK {
+		if hardware := d.Hardware(); hardware != "" && (d.State != report.OK || d.Slow) {
 			o.printf("disk %s: %s\n", d.ID, hardware)
 		}
 		if d.Problem != "" {

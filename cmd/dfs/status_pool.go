@@ -26,9 +26,9 @@ func (o *operator) printPoolSummary(s *admin.Status) {
 	}
 	for _, n := range p.Nodes {
 		for _, d := range n.Disks {
-			if d.State != report.OK && !p.Settling {
+			if (d.State != report.OK || d.Slow) && !p.Settling {
 				o.printf("disk %s of node %s, at %s: %s\n", d.ID, n.ID, escape.Name(d.Path),
-					cmp.Or(escape.FirstLine(d.Problem), string(d.State)))
+					cmp.Or(escape.FirstLine(d.Problem), d.StateText()))
 			}
 		}
 	}

@@ -146,6 +146,13 @@ groups:
         annotations:
           summary: "disk {{ $labels.disk }} of node {{ $labels.node }} does not work"
           description: Run dfs status.
+      - alert: DfsPoolDiskSlow
+        expr: dfs_pool_disk_slow == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "disk {{ $labels.disk }} of node {{ $labels.node }} is slow"
+          description: Look for other load or errors on that disk. To retire it, run dfs disk drain.
       - alert: DfsPoolNodeSilent
         expr: dfs_pool_node_up == 0
         for: 2m

@@ -26,12 +26,14 @@ func (damagedPool) Status(context.Context) (*admin.Status, error) {
 	failed := disk("2", report.Failed, 900)
 	failed.Path, failed.Problem = nasty("/srv/"), nasty("write /srv/problem")
 	failed.Problem += ": input/output error; check the disk and its cable, or replace it and run: dfs disk forget 2"
+	slow := disk("6", report.OK, 10)
+	slow.Slow = true
 	s := &admin.Status{Verdict: admin.Degraded, Critical: true, Cause: "1.0 MiB of file data is lost",
 		Leader: &raftstore.Status{Space: blockstore.Space{CapacityBlocks: 1 << 24, UsedBlocks: 1 << 20}},
 		Pool: &report.Pool{Copies: 2, UsedBytes: 3 << 40, AvailableBytes: 5 << 40, Work: report.Work{HealBytes: 9 << 30},
 			Nodes: []report.Node{
 				{ID: "a", Up: true, Disks: []report.Disk{disk("1", report.OK, 1024), failed}},
-				{ID: "s", Up: true, Disks: []report.Disk{disk("3", report.Full, 4090), disk("4", report.Draining, 70)}},
+				{ID: "s", Up: true, Disks: []report.Disk{disk("3", report.Full, 4090), disk("4", report.Draining, 70), slow}},
 				{ID: "t", Disks: []report.Disk{disk("5", report.Offline, 2000)}}}}}
 	s.Pool.Work.MoveBytes, s.Pool.Work.MoveWaits = 1<<30, "the pool is full"
 	s.Space = &admin.Space{AvailableBytes: 3 << 20}
@@ -56,7 +58,7 @@ func testPool(b browser) {
 		b.await("#snapshots", "hold 101 MiB, 100 MiB of it in the pool", "waits for data to move")
 		b.await(".node.warn", "1 TiB of 4 TiB", "failed")
 		b.await(".node.bad", "storage", "silent", "offline")
-		b.await("#nodes", "No pool disks", "draining", "full")
+		b.await("#nodes", "No pool disks", "draining", "full", "slow")
 		if fill := evaluate[string](b, `document.querySelector(".disk rect").getAttribute("width")`); fill != "25.0%" {
 			b.t.Errorf("a quarter of a disk is drawn as %s", fill)
 		}

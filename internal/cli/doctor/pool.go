@@ -41,6 +41,6 @@ func judgePoolDisk(c check, faults []admin.Warning, node string, d report.Disk) 
 		c.add(Warning, fmt.Sprintf("%s: damaged slots repaired since the node started: %d", name, d.RepairedSlots),
 			"check the disk (dmesg, smartctl); to retire it, run dfs disk drain "+d.ID)
 	default:
-		c.ok("%s: %s, %s of %s used", name, d.State, parse.SizeText(d.UsedBytes), parse.SizeText(d.SizeBytes))
+		c.ok("%s: %s, %s of %s used", name, d.StateText(), parse.SizeText(d.UsedBytes), parse.SizeText(d.SizeBytes))
 	}
 }

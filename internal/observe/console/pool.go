@@ -74,18 +74,18 @@ func noteDisks(before, after *report.Pool, note func(good bool, message string))
 	}
 	type diskState struct {
 		id    string
-		state report.DiskState
+		state string
 	}
 	known := map[diskState]bool{}
 	for _, n := range before.Nodes {
 		for _, d := range n.Disks {
-			known[diskState{d.ID, d.State}] = true
+			known[diskState{d.ID, d.StateText()}] = true
 		}
 	}
 	for _, n := range after.Nodes {
 		for _, d := range n.Disks {
-			if !known[diskState{d.ID, d.State}] {
-				note(d.State.Readable(), fmt.Sprintf("disk %s of node %s: %s", d.ID, n.ID, d.State))
+			if !known[diskState{d.ID, d.StateText()}] {
+				note(d.State.Readable() && !d.Slow, fmt.Sprintf("disk %s of node %s: %s", d.ID, n.ID, d.StateText()))
 			}
 		}
 	}

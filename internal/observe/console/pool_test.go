@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,5 +33,19 @@ func TestMonitorSeesNoSnapshotsNameInAdvice(t *testing.T) {
 		if view := fmt.Sprint(v.status(s)); strings.Contains(view, "secret") != v.admin {
 			t.Errorf("%+v sees %s", v, view)
 		}
+	}
+}
+
+func TestASlowDiskIsOneEvent(t *testing.T) {
+	pool := func(slow bool) *report.Pool {
+		return &report.Pool{Nodes: []report.Node{{ID: "a", Disks: []report.Disk{{ID: "1", State: report.OK, Slow: slow}}}}}
+	}
+	var got []string
+	note := func(good bool, message string) { got = append(got, fmt.Sprint(good, " ", message)) }
+	noteDisks(pool(false), pool(true), note)
+	noteDisks(pool(true), pool(true), note)
+	noteDisks(pool(true), pool(false), note)
+	if want := []string{"false disk 1 of node a: slow", "true disk 1 of node a: ok"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -43,6 +43,7 @@ func exportPool(out sink, p *report.Pool) {
 func exportDisk(out sink, d report.Disk) {
 	out.with("state", string(d.State)).gauge("pool_disk_info", "The state of the disk.", 1)
 	out.flag("pool_disk_up", "Whether the disk serves its copies.", d.State.Readable())
+	out.flag("pool_disk_slow", "Whether the disk writes so slowly that new data avoids it.", d.Slow)
 	out.gauge("pool_disk_size_bytes", "Space of the disk that the pool may use.", float64(d.SizeBytes))
 	out.gauge("pool_disk_used_bytes", "Space that the disk's copies take.", float64(d.UsedBytes))
 	out.counter("pool_disk_pulled_bytes_total", "Bytes copied to the disk from other disks.", d.PulledBytes)

@@ -9,14 +9,14 @@ import (
 
 func examplePool() *report.Pool {
 	return &report.Pool{Enabled: true, Nodes: []report.Node{{ID: "s", Up: true, Disks: []report.Disk{
-		{ID: "1", State: report.Draining, UsedBytes: 7}, {ID: "1", State: report.Refused},
+		{ID: "1", State: report.Draining, UsedBytes: 7, Slow: true}, {ID: "1", State: report.Refused},
 		{ID: "2", State: report.Failed, Path: "/srv/private", Problem: "/srv/private: I/O error"}}}}}
 }
 
 func TestDisksAreExportedWithoutPaths(t *testing.T) {
 	text := everything()
 	for _, line := range []string{`up{disk="1",node="s"} 1`, `up{disk="2",node="s"} 0`, `used_bytes{disk="1",node="s"} 7`,
-		`info{disk="2",node="s",state="failed"} 1`} {
+		`info{disk="2",node="s",state="failed"} 1`, `slow{disk="1",node="s"} 1`, `slow{disk="2",node="s"} 0`} {
 		if !strings.Contains(text, "\ndfs_pool_disk_"+line+"\n") {
 			t.Errorf("no line %s", line)
 		}

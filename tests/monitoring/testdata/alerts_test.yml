@@ -84,6 +84,7 @@ tests:
       - {series: 'dfs_pool_disk_up{node="a", disk="1"}', values: 1x60 0x60}
       - {series: 'dfs_pool_disk_up{node="s", disk="2"}', values: 1x60 0x60}
       - {series: 'dfs_pool_disk_repaired_slots_total{node="a", disk="1"}', values: 0x60 1x60}
+      - {series: 'dfs_pool_disk_slow{node="a", disk="3"}', values: 0x60 1x60}
       - {series: 'dfs_pool_lost_bytes', values: 0x60 1x60}
       - {series: 'dfs_pool_unreachable_bytes', values: 0x60 1x60}
       - {series: 'dfs_pool_degraded_segments', values: 0x60 1x60}
@@ -97,6 +98,7 @@ tests:
         eval_time: 100m
         exp_samples:
           - {labels: '{alertname="DfsPoolDiskDown"}', value: 1}
+          - {labels: '{alertname="DfsPoolDiskSlow"}', value: 1}
           - {labels: '{alertname="DfsPoolNodeSilent"}', value: 1}
           - {labels: '{alertname="DfsPoolDataLost"}', value: 1}
           - {labels: '{alertname="DfsPoolDataUnreachable"}', value: 1}

@@ -70,11 +70,12 @@ function drawSpace({ used_bytes, capacity_bytes, pool, space }) {
     part("Store", used_bytes, capacity_bytes)];
 }
 
-const diskTone = (d) => diskTones[d.state] ?? "bad";
+const diskTone = (d) => d.slow ? "warn" : diskTones[d.state] ?? "bad";
+const diskState = (d) => !d.slow ? d.state : d.state === "ok" ? "slow" : `${d.state}, slow`;
 
 function drawDisk(d) {
   return el(`li.disk.${diskTone(d)}`,
-    el("div.title", el("b.name", d.path || d.id), badge(diskTone(d), d.state)),
+    el("div.title", el("b.name", d.path || d.id), badge(diskTone(d), diskState(d))),
     meter(d.used_bytes, d.size_bytes, "Pool disk"),
     el("small", el("span", d.size_bytes ? `${bytes(d.used_bytes)} of ${bytes(d.size_bytes)}` : "size unknown"),
       d.path && el("span", d.id)),
