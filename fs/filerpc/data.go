@@ -184,7 +184,7 @@ func (s *Server) writeOnce(ctx context.Context, open *handle, r *filepb.WriteReq
 			return err
 		}
 		out.At, err = s.write(open.asWriter(ctx), open, r)
-		open.wrote.occur()
+		open.wrote.occur(err)
 		out.Missing = 0
 		if n := fs.Written(err); n > 0 && r.GetFlags()&filepb.WriteMayBeShort != 0 {
 			out.Missing, err = uint64(len(r.GetData())-n), nil

@@ -39,7 +39,7 @@ func (s *Server) keep(ctx context.Context, wanted *filepb.Handle, h handle) (num
 		return 0, false, errors.New(errors.KindTooManyFiles, "%d files open, which is this client's share on node %s",
 			s.handles.Held(h.payer), s.opt.Node)
 	}
-	h.wrote = &event{}
+	h.wrote = &writeEvent{}
 	c.handles[number] = &h
 	return number, false, nil
 }

@@ -31,9 +31,9 @@ func (s *Server) Write(ctx context.Context, r *filepb.WriteRequest) (*filepb.Wri
 		return s.writeOnce(ctx, open, r)
 	}
 	for {
-		wrote := open.wrote.next()
+		wrote, lastFailed := open.wrote.next()
 		out, err := s.writeOnce(ctx, open, r)
-		if !stderrors.Is(err, errEarly) {
+		if !stderrors.Is(err, errEarly) || lastFailed { // after a failure, nothing fills the gap
 			return out, err
 		}
 		select {
@@ -58,24 +58,26 @@ func (s *Server) checkOrder(ctx context.Context, open *handle, r *filepb.WriteRe
 	return err
 }
 
-// event wakes all who wait for its next occurrence.
-type event struct {
-	mu      sync.Mutex
-	waiting chan struct{}
+// writeEvent wakes all who wait for the next write through a handle.
+type writeEvent struct {
+	mu         sync.Mutex
+	waiting    chan struct{}
+	lastFailed bool
 }
 
-func (e *event) next() <-chan struct{} {
+func (e *writeEvent) next() (occurred <-chan struct{}, lastFailed bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.waiting == nil {
 		e.waiting = make(chan struct{})
 	}
-	return e.waiting
+	return e.waiting, e.lastFailed
 }
 
-func (e *event) occur() {
+func (e *writeEvent) occur(result error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.lastFailed = result != nil
 	if e.waiting != nil {
 		close(e.waiting)
 		e.waiting = nil

@@ -129,9 +129,9 @@ type handle struct {
 	dir   bool
 	// opener is who opened a file. With its KillPriv, writes clear the file's set-id bits.
 	opener *fs.Caller
-	grant  *grant // of its ticket; nil: it has none
-	payer  string // whose share it and its locks count against: a certificate, or a client without one
-	wrote  *event // occurs when a write has been applied, before it is durable
+	grant  *grant      // of its ticket; nil: it has none
+	payer  string      // whose share it and its locks count against: a certificate, or a client without one
+	wrote  *writeEvent // occurs when a write has been applied, before it is durable
 }
 
 // asWriter names the opener as the writer behind a change of content.

@@ -7,7 +7,8 @@ import "dfs/internal/base/errors"
 const WriteMayBeShort = 8
 
 // WriteInOrder is the flag of a WriteRequest that must leave no hole. The node waits for earlier writes through the same
-// handle to extend the file up to the offset. If they stall, it refuses with KindAgain. The request must carry a Once.
+// handle to extend the file up to the offset. If they stall or fail, it refuses with KindAgain. The request must carry
+// a Once.
 const WriteInOrder = 16
 
 // Written is how many bytes of data, all that was sent, were written. KindCorrupt if the answer is none to that.
