@@ -17,6 +17,11 @@ var _ fileconn.Streamable = (*File)(nil)
 // streamTarget is a File as a fileconn.StreamTarget.
 type streamTarget struct{ *File }
 
+func (f streamTarget) Size() (int64, error) {
+	attr, err := f.c.getAttr(f.open.Ino())
+	return int64(attr.GetSize()), err
+}
+
 func (f streamTarget) WriteInOrder(data []byte, off int64) (written int, err error) {
 	if f.flags&syscall.O_APPEND != 0 { // a stream may repeat a write, which an append would double
 		return 0, nil

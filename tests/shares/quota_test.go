@@ -30,6 +30,7 @@ func (s *site) testQuota(t *testing.T) {
 	if used := strings.Fields(lines[3])[1]; len(used) > 2 {
 		t.Errorf("df shows %s KiB as used after the removal", used)
 	}
+	sh.testLateFailure(t, read(t, source)[:limit+1<<19])
 
 	sh = serve("webdav")
 	has(t, run(t, "rclone", rcloneArgs("about", "--json", sh.davRemote(t, "http"))...), `"total": 2097152`)

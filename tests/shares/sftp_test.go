@@ -34,6 +34,7 @@ func (s *site) testSFTP(t *testing.T) {
 	t.Run("openssh", sh.testOpenSSH)
 	t.Run("sshfs", sh.testSSHFS)
 	t.Run("two handles", sh.testTwoHandles)
+	t.Run("requests follow writes", sh.testRequestsFollowWrites)
 	t.Run("rclone", func(t *testing.T) {
 		host, port := parse.HostPort(sh.addr)
 		sh.testRclone(t, ":sftp,user=user,shell_type=none,host="+host+",port="+port+",key_file='"+s.key+"':")

@@ -51,7 +51,7 @@ func (r *Reader) readSome(p []byte, off int64) (int, error) {
 	if n < len(rest) {
 		return n, nil
 	}
-	r.buffers.release(first.data)
+	r.buffers.chunks.Release(first.data)
 	if r.ahead = r.ahead[1:]; first.err != nil {
 		r.Discard()
 	}
@@ -63,7 +63,7 @@ func (r *Reader) prefetch(off int64) {
 		off = r.ahead[n-1].off + pieceBytes
 	}
 	for ; len(r.ahead) < Parallel && off < r.size; off += pieceBytes {
-		buffer := r.buffers.take()
+		buffer := r.buffers.chunks.Take()
 		if buffer == nil {
 			return
 		}
@@ -81,7 +81,7 @@ func (r *Reader) prefetch(off int64) {
 func (r *Reader) Discard() {
 	for _, p := range r.ahead {
 		<-p.done
-		r.buffers.release(p.data)
+		r.buffers.chunks.Release(p.data)
 	}
 	r.ahead = nil
 }

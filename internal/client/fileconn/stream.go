@@ -1,7 +1,9 @@
 package fileconn
 
 import (
+	"cmp"
 	"io"
+	"math"
 	"time"
 )
 
@@ -19,6 +21,8 @@ type StreamTarget interface {
 	// WriteInOrder writes at most ChunkBytes once the file is off bytes long. It returns how many bytes are durable.
 	// Without an error, those may be fewer than given, or none.
 	WriteInOrder(data []byte, off int64) (int, error)
+	// Size returns the file's length.
+	Size() (int64, error)
 }
 
 // StreamPort is embedded by a file that takes streams. It adds nothing to the exported API of that file.
@@ -32,79 +36,188 @@ func (p StreamPort) streamTarget() StreamTarget { return p.target }
 // Streamable is a file with a StreamPort, such as a *posixclient.File.
 type Streamable interface{ streamTarget() StreamTarget }
 
-// Stream extends a file with several writes in flight. Whatever fails, the process included, the file gains a prefix of
-// the stream. With a node that cannot order writes, they go one at a time.
+// Stream gathers consecutive writes into chunks, and keeps several in flight. Whatever fails, the process included, the
+// file gains a prefix of the stream, unless somebody else extends it between two calls of Flush.
 //
-// Nobody else may change the file's size meanwhile. A Stream holds up to 13 MiB, and is not safe for concurrent use.
-// After an error, no write is in flight, and every call returns that error.
+// A node orders writes by the file's size. So chunks go one at a time if they overwrite, if the file has
+// O_APPEND, or if the node is too old to order them.
+//
+// A Stream holds up to 13 buffers, and none after Flush. Without a buffer it writes through. It is not safe for
+// concurrent use. After an error, no write is in flight, and every call returns that error.
 type Stream struct {
 	target  StreamTarget
+	buffers *Buffers
 	next    int64    // the offset of filling
 	filling []byte   // not sent yet
 	pending []*chunk // oldest first
-	spare   []byte
-	pace    pacer
-	err     error
+	// orderedAfter is the offset beyond which only this stream extends the file.
+	orderedAfter int64
+	pace         pacer
+	err          error
 }
 
-// chunk is a write in flight. Its results are valid once done is closed.
+// notProbed is Stream.orderedAfter until a chunk is full, so that small writes cost no request for the size.
+const notProbed = math.MaxInt64
+
+// chunk is a write in flight. Its results are valid once done is closed, which happens in the stream's order.
 type chunk struct {
-	data []byte
-	off  int64
+	data    []byte
+	off     int64
+	ordered bool
 
-	done    chan struct{}
-	written int
-	took    time.Duration
-	err     error
+	done     chan struct{}
+	took     time.Duration
+	repeated bool // the node refused the ordered write, or did only a part
+	err      error
 }
 
-// NewStream starts a stream at the end of a file of the given size. It does not use or move the file's offset.
-func NewStream(file Streamable, size int64) *Stream {
-	return &Stream{target: file.streamTarget(), next: size}
+// NewStream starts a stream at off, with buffers of its own. It does not use or move the file's offset.
+func NewStream(file Streamable, off int64) *Stream { return new(Buffers).NewStream(file, off) }
+
+// NewStream starts a stream that shares b with others.
+func (b *Buffers) NewStream(file Streamable, off int64) *Stream {
+	return &Stream{target: file.streamTarget(), buffers: b, next: off, orderedAfter: notProbed}
+}
+
+// Buffered returns the number of bytes that wait for the rest of their chunk.
+func (s *Stream) Buffered() int { return len(s.filling) }
+
+// WriteAt is Write at an offset. If that is not where the last write ended, it calls Flush first.
+func (s *Stream) WriteAt(p []byte, off int64) (int, error) {
+	if off != s.next+int64(len(s.filling)) {
+		if err := s.Flush(); err != nil {
+			return 0, err
+		}
+		s.next = off
+	}
+	return s.Write(p)
 }
 
 // Write copies p into the stream. Only Flush tells whether the bytes have reached the file.
 func (s *Stream) Write(p []byte) (accepted int, err error) {
 	for accepted < len(p) && s.err == nil {
-		n := min(len(p)-accepted, ChunkBytes-len(s.filling))
-		s.filling = append(s.filling, p[accepted:accepted+n]...)
-		accepted += n
-		if len(s.filling) == ChunkBytes {
-			s.send()
-		}
+		accepted += s.add(p[accepted:])
 	}
 	return accepted, s.err
 }
 
 // Flush returns when all accepted bytes are durable. The stream may go on afterwards.
 func (s *Stream) Flush() error {
-	if len(s.filling) > 0 {
+	if s.filling != nil {
 		s.send()
 	}
 	s.drain()
+	s.orderedAfter = notProbed
 	return s.err
 }
 
-func (s *Stream) send() {
-	if len(s.pending) >= s.pace.limit() {
-		if inOrder := s.finishOldest(); !inOrder {
-			s.drain() // new writes would wait behind those that must be repeated, and be refused too
-		}
+// add accepts the beginning of p, and returns its length.
+func (s *Stream) add(p []byte) (n int) {
+	if s.filling == nil {
+		s.filling = s.takeBuffer()
 	}
 	if s.err != nil {
+		return 0
+	}
+	if s.filling == nil {
+		n, s.err = s.target.WriteAt(p, s.next)
+		s.next += int64(n)
+		return n
+	}
+	n = min(len(p), ChunkBytes-len(s.filling))
+	s.filling = append(s.filling, p[:n]...)
+	if len(s.filling) == ChunkBytes {
+		s.probe()
+		s.send()
+	}
+	return n
+}
+
+// takeBuffer returns nil only when no write is in flight.
+func (s *Stream) takeBuffer() []byte {
+	for len(s.pending) > 0 && s.pending[0].isDone() {
+		s.finishOldest()
+	}
+	for s.err == nil {
+		reserve := 0
+		if len(s.pending) > 1 {
+			reserve = buffersReserved
+		}
+		if buffer := s.buffers.takeLeaving(reserve); buffer != nil || len(s.pending) == 0 {
+			return buffer
+		}
+		s.finishOldest()
+	}
+	return nil
+}
+
+// probe finds where the order begins. If the size cannot be read, the chunk goes alone, and may well succeed.
+func (s *Stream) probe() {
+	if s.orderedAfter != notProbed {
 		return
 	}
-	c := &chunk{data: s.filling, off: s.next, done: make(chan struct{})}
-	s.pending = append(s.pending, c)
+	if size, err := s.target.Size(); err == nil {
+		s.orderedAfter = max(size, s.next)
+	}
+}
+
+func (s *Stream) send() {
+	c := &chunk{data: s.filling, off: s.next, ordered: s.next > s.orderedAfter, done: make(chan struct{})}
+	s.filling = nil
 	s.next += int64(len(c.data))
-	s.filling, s.spare = s.spare, nil
+	if !c.ordered {
+		s.drain()
+	} else if len(s.pending) >= s.pace.limit() {
+		s.finishOldest()
+	}
+	if s.err != nil {
+		s.buffers.Release(c.data)
+		return
+	}
+	var previous *chunk
+	if n := len(s.pending); n > 0 {
+		previous = s.pending[n-1]
+	}
+	s.pending = append(s.pending, c)
 	s.pace.start()
 	go func() {
 		defer close(c.done)
-		start := time.Now()
-		c.written, c.err = s.target.WriteInOrder(c.data, c.off)
-		c.took = time.Since(start)
+		c.err = c.write(s.target, previous)
+		if c.err != nil {
+			s.buffers.abandon() // gRPC may still be sending from it
+		} else {
+			s.buffers.Release(c.data)
+		}
 	}()
+}
+
+// write returns when c and all chunks before it are durable, or have failed.
+func (c *chunk) write(target StreamTarget, previous *chunk) (err error) {
+	written := 0
+	if c.ordered {
+		start := time.Now()
+		written, err = target.WriteInOrder(c.data, c.off)
+		c.took = time.Since(start)
+	}
+	if previous != nil {
+		<-previous.done
+		err = cmp.Or(previous.err, err)
+	}
+	if err != nil || written == len(c.data) {
+		return err
+	}
+	c.repeated = c.ordered
+	_, err = target.WriteAt(c.data[written:], c.off+int64(written)) // all earlier bytes are durable
+	return err
+}
+
+func (c *chunk) isDone() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
 }
 
 func (s *Stream) drain() {
@@ -113,24 +226,18 @@ func (s *Stream) drain() {
 	}
 }
 
-// finishOldest completes the oldest write, and reports whether its first request was enough.
-func (s *Stream) finishOldest() bool {
+// finishOldest waits for the oldest write. If that failed or was repeated, it waits for all: new writes would queue
+// behind those that must be repeated, and be refused too.
+func (s *Stream) finishOldest() {
 	c := s.pending[0]
 	s.pending[0] = nil
 	s.pending = s.pending[1:]
 	<-c.done
 	s.pace.end(c.took)
-	s.spare = c.data[:0]
-	switch {
-	case s.err != nil:
-	case c.err != nil:
-		s.err = c.err
-	case c.written < len(c.data): // all earlier bytes are durable, so a plain write leaves no hole
-		_, s.err = s.target.WriteAt(c.data[c.written:], c.off+int64(c.written))
-	default:
-		return true
+	s.err = c.err
+	if c.err != nil || c.repeated {
+		s.drain()
 	}
-	return false
 }
 
 // pacer spreads the starts of the writes. Writes that start together share the link and end together, and the link is

@@ -39,6 +39,12 @@ func (f *slowFile) WriteAt(data []byte, off int64) (int, error) {
 	return n, err
 }
 
+func (f *slowFile) Size() (int64, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return int64(len(f.data)), nil
+}
+
 func TestStreamOverlapsWrites(t *testing.T) {
 	data := make([]byte, 10*ChunkBytes+5)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)

@@ -17,9 +17,6 @@ import (
 	"dfs/posixclient"
 )
 
-// uploadDepth is the number of pieces in flight. Each waits for a commit.
-const uploadDepth = 12
-
 // mtimeHeader carries a file's modification time, as on ownCloud.
 const mtimeHeader = "X-OC-Mtime"
 
@@ -88,7 +85,7 @@ func (u *upload) run(content io.Reader) (_ os.FileInfo, err error) {
 		return nil, inDirectory(err)
 	}
 	defer func() { _ = u.file.Close() }() // all changes are durable already
-	w := u.q.buffers.NewWriter(u.file, uploadDepth)
+	w := u.q.buffers.NewWriter(u.file)
 	_, err = io.CopyBuffer(io.NewOffsetWriter(w, 0), struct{ io.Reader }{content}, make([]byte, copyBytes))
 	if err := cmp.Or(err, w.Flush()); err != nil {
 		return nil, err

@@ -93,8 +93,7 @@ func (s *session) open(path string, flags int, mode os.FileMode) (*file, error) 
 	if err != nil {
 		return nil, refusal(err)
 	}
-	// One piece is in flight at a time, because clients resume a failed upload at the file's size.
-	s.opened = &file{File: f, writer: s.buffers.NewWriter(f, 1), log: s.Log,
+	s.opened = &file{File: f, writer: s.buffers.NewWriter(f), log: s.Log,
 		readable: flags&os.O_WRONLY == 0, writable: flags&(os.O_WRONLY|os.O_RDWR) != 0}
 	return s.opened, nil
 }

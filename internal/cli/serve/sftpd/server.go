@@ -1,6 +1,7 @@
 // Package sftpd serves SFTP version 3 with pkg/sftp. It offers no shell, command or forwarding.
 //
 // A session's requests take effect in their order; only reads overlap. A write is acknowledged when it is gathered.
+// Several may then be in flight to the node, and a failure leaves a prefix of them (fileconn.Stream).
 // The reply to a close or an fsync means that the file's writes are durable and visible everywhere.
 package sftpd
 
