@@ -22,6 +22,7 @@ const (
 	shareClients     = 50
 	shareClientBytes = 32 << 20
 	shareRatioMin    = 0.9
+	sftpUpRatioMin   = 1.0
 	shareMemoryMax   = 256 << 20
 )
 
@@ -65,8 +66,8 @@ func benchShares(c config) (r []result, err error) {
 			return nil, err
 		}
 	}
-	for i, baseline := range routes[3:] {
-		rates, err := f.compare(routes[i], baseline)
+	for i, upRatioMin := range []float64{sftpUpRatioMin, shareRatioMin} {
+		rates, err := f.compare(routes[i], routes[3+i], [2]float64{upRatioMin, shareRatioMin})
 		if r = append(r, rates...); err != nil {
 			return r, err
 		}
@@ -128,7 +129,8 @@ func (f *shareFarm) roundTrip(way route, source string, bytes int64) (rates [2]f
 	return rates, cmp.Or(err, execute("cmp", source, back), os.Remove(back), removeSynced(m.dir, "large"))
 }
 
-func (f *shareFarm) compare(share, baseline route) (r []result, _ error) {
+// compare measures a share against a baseline. ratiosMin has the bounds up and down.
+func (f *shareFarm) compare(share, baseline route, ratiosMin [2]float64) (r []result, _ error) {
 	bytes := shareRoundBytes / f.c.shrink
 	source, err := f.source(bytes)
 	if err != nil {
@@ -151,7 +153,7 @@ func (f *shareFarm) compare(share, baseline route) (r []result, _ error) {
 			name:    fmt.Sprintf("%s: %d MiB %s", share.name, bytes>>20, direction),
 			value:   fmt.Sprintf("%.0f MB/s = %.2f x (%.0f)", median(ours), ratio, ours),
 			against: fmt.Sprintf("%s: %.0f MB/s (%.0f)", baseline.name, median(theirs), theirs),
-			bound:   fmt.Sprintf("at least %.1f x", shareRatioMin), met: ratio >= shareRatioMin,
+			bound:   fmt.Sprintf("at least %.1f x", ratiosMin[i]), met: ratio >= ratiosMin[i],
 		})
 	}
 	return r, nil
