@@ -16,7 +16,10 @@ func socketPair(t *testing.T) (near, far *net.TCPConn) {
 	l := must(Listen("127.0.0.1:0"))
 	defer l.Close()
 	near, far = must(Dial(t.Context(), l.Addr().String())).(*net.TCPConn), must(l.Accept()).(*net.TCPConn)
-	t.Cleanup(func() { near.Close(); far.Close() })
+	t.Cleanup(func() {
+		_ = near.Close()
+		_ = far.Close()
+	})
 	return near, far
 }
 
@@ -25,7 +28,7 @@ func TestRawIOCarriesMoreThanTheSocketHolds(t *testing.T) {
 	sent := make([]byte, 8<<20)
 	must(rand.Read(sent))
 	go func() {
-		defer near.Close()
+		defer func() { _ = near.Close() }()
 		if n, err := rawIO(near).Write(sent); n != len(sent) || err != nil {
 			t.Errorf("%d bytes were written: %v", n, err)
 		}

@@ -2,8 +2,9 @@ package transport
 
 import "io"
 
-// readAhead is a buffered reader that has a buffer only while much input is waiting. So an idle connection takes no
-// memory, and a short message is not copied. It owns the buffer from a read into it until its last byte is consumed.
+// readAhead is a buffered reader that has a buffer only while much input is waiting. So a short message is not
+// copied, and an idle connection has a buffer only if its last read was exactly as long as it could be. readAhead owns
+// the buffer from a read into it until its last byte is consumed.
 type readAhead struct {
 	source  io.Reader // returns either bytes or an error
 	backlog bool      // the last read of source was as long as it could be
