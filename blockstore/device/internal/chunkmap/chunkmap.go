@@ -142,8 +142,9 @@ func decodeState(b []byte) (State, error) {
 
 // boltMap is the Table on a bbolt file.
 type boltMap struct {
-	db  *bolt.DB
-	gap gapCache
+	db       *bolt.DB
+	gap      gapCache
+	resident residency
 }
 
 var _ Table = (*boltMap)(nil)
@@ -220,6 +221,7 @@ func (m *boltMap) view(f func(tx *bolt.Tx) error) (err error) {
 		if tx.Bucket(bucketChunks) == nil || tx.Bucket(bucketState) == nil {
 			return errors.New(errors.KindCorrupt, "chunk map lacks its buckets: rebuild this node from the others")
 		}
+		m.resident.charge(tx, entriesPerPage)
 		return f(tx)
 	})
 }
@@ -251,6 +253,7 @@ func (m *boltMap) Ascend(from blockstore.ChunkID, f func(blockstore.ChunkID, Ent
 			if err != nil {
 				return err
 			}
+			m.resident.charge(tx, 1)
 			if !f(id, e) {
 				return nil
 			}
