@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
-	"sort"
 	"syscall"
 
 	"dfs/blockstore"
@@ -55,7 +54,7 @@ type checker struct {
 	r       Reader
 	o       Options
 	rep     *Report
-	nodes   []node // ascending by ino
+	nodes   nodeTable
 	orphans map[uint64]orphanState
 	repairs repairPlan
 	maps    map[uint64]mapCounts // by inode: what the mapped inodes count
@@ -79,13 +78,7 @@ func (c *checker) progress(step string, done uint64) {
 }
 
 // node finds an inode, nil if there is none.
-func (c *checker) node(ino uint64) *node {
-	i := sort.Search(len(c.nodes), func(i int) bool { return c.nodes[i].ino >= ino })
-	if i < len(c.nodes) && c.nodes[i].ino == ino {
-		return &c.nodes[i]
-	}
-	return nil
-}
+func (c *checker) node(ino uint64) *node { return c.nodes.find(ino) }
 
 // eachChunk calls f for the chunks with present blocks of the vdisks first..last.
 func (c *checker) eachChunk(first, last uint64, f func(wal.Span) error) error {
@@ -182,7 +175,7 @@ func (c *checker) tables() error {
 		if layout.KindOfVDisk(span.VDisk) != layout.VDiskTable {
 			return c.unknown(span)
 		}
-		c.progress("inodes", uint64(len(c.nodes)))
+		c.progress("inodes", uint64(c.nodes.count))
 		return c.eachBlock(span, func(block uint64, data []byte) {
 			ino, ok := layout.InodeAt(wal.Addr{VDisk: span.VDisk, Block: block})
 			if !ok {
@@ -190,7 +183,7 @@ func (c *checker) tables() error {
 				return
 			}
 			if data == nil { // reported
-				c.nodes = append(c.nodes, node{ino: ino, state: damaged | unreadable})
+				c.nodes.add(node{ino: ino, state: damaged | unreadable})
 				c.repairs.add(Repair{Action: Salvage, Ino: ino, Unreadable: true})
 				return
 			}
@@ -204,7 +197,7 @@ func (c *checker) inode(ino uint64, data []byte) {
 	in, err := layout.DecodeInode(ino, data)
 	if err != nil {
 		c.problem(BadInode, ino, "%v", err)
-		c.nodes = append(c.nodes, node{ino: ino, state: damaged})
+		c.nodes.add(node{ino: ino, state: damaged})
 		c.repairs.add(Repair{Action: Salvage, Ino: ino})
 		c.repairs.unsafe = c.repairs.unsafe || errors.Is(err, errors.KindTooNew)
 		return
@@ -212,7 +205,7 @@ func (c *checker) inode(ino uint64, data []byte) {
 	n := node{ino: ino, blocks: in.Blocks, size: in.Size, parent: in.Parent, mode: in.Mode, nlink: in.Nlink, flags: in.Flags}
 	n.tree = in.Tree()
 	in.XattrBlocks(func(_, count uint64) { n.xattrBlocks += uint32(count) })
-	c.nodes = append(c.nodes, n)
+	c.nodes.add(n)
 	c.recount(in)
 	if in.MapPages > 0 {
 		c.maps[ino] = mapCounts{in.MapPages, in.Pooled}

@@ -64,8 +64,7 @@ func (c *checker) openDir(ino uint64) (*layout.Dir, error) {
 // directories walks every directory and counts references.
 func (c *checker) directories() error {
 	done := uint64(0)
-	for i := range c.nodes {
-		n := &c.nodes[i]
+	for n := range c.nodes.all {
 		if !n.dir() || n.flags&layout.FlagTruncating != 0 { // the latter is being freed
 			continue
 		}
@@ -124,8 +123,7 @@ func (c *checker) entry(dir *node, e layout.Entry) {
 
 // links compares link counts with names, and orphans with their lists.
 func (c *checker) links() error {
-	for i := range c.nodes {
-		n := &c.nodes[i]
+	for n := range c.nodes.all {
 		if n.state&damaged != 0 {
 			continue
 		}
@@ -191,8 +189,8 @@ func (c *checker) reachable() error {
 	if root != nil {
 		root.state |= linked
 	}
-	for i := range c.nodes {
-		if n := &c.nodes[i]; n.dir() {
+	for n := range c.nodes.all {
+		if n.dir() {
 			c.climb(n)
 		}
 	}

@@ -39,8 +39,8 @@ func (c *checker) inodeVDisks() error {
 		return err
 	}
 	c.vdiskDone(n, cur)
-	for i := range c.nodes { // inodes that should have blocks and have none
-		if n := &c.nodes[i]; n.state&(hasVDisk|damaged) == 0 {
+	for n := range c.nodes.all { // inodes that should have blocks and have none
+		if n.state&(hasVDisk|damaged) == 0 {
 			c.vdiskDone(n, regions{vdisk: n.ino})
 		}
 	}
