@@ -43,7 +43,7 @@ func (c *Checker) checkSnapshot(ctx context.Context, view blockstore.View, o fsc
 		defer disks.Close()
 		o.Pool.Disks = disks
 	}
-	return fsck.Check(ctx, snapshotBlocks{c.snapshots, c.snapshots.LocalAt(view), view}, o)
+	return fsck.Check(ctx, &snapshotBlocks{replica: c.snapshots, local: c.snapshots.LocalAt(view), view: view}, o)
 }
 
 // snapshotBlocks is the fsck.Reader of a snapshot. Like any read, it repairs a damaged block from another replica.
@@ -51,16 +51,36 @@ type snapshotBlocks struct {
 	replica blockstore.SnapshotReplica
 	local   blockstore.LocalReader
 	view    blockstore.View
+
+	// The replica lists far more chunks at a time than fsck asks for.
+	last    blockstore.ChunkID     // that Chunks has returned
+	surplus []blockstore.ChunkInfo // the listed chunks after last
 }
 
-func (b snapshotBlocks) Chunks(ctx context.Context, after *blockstore.ChunkID, limit int) (chunks []blockstore.ChunkInfo, err error) {
+func (b *snapshotBlocks) Chunks(ctx context.Context, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, error) {
+	chunks := b.surplus
+	if continues := after != nil && *after == b.last && len(chunks) > 0; !continues {
+		var err error
+		if chunks, err = b.list(ctx, after); err != nil {
+			return nil, err
+		}
+	}
+	n := min(limit, len(chunks))
+	if n > 0 {
+		b.last, b.surplus = chunks[n-1].ChunkID, chunks[n:]
+	}
+	return chunks[:n:n], nil
+}
+
+// list returns the chunks with present blocks of the next page that has any.
+func (b *snapshotBlocks) list(ctx context.Context, after *blockstore.ChunkID) (chunks []blockstore.ChunkInfo, err error) {
 	for {
 		var page []blockstore.Change
 		if page, after, err = b.replica.ChangesLocal(ctx, 0, b.view, after); err != nil {
 			return nil, err
 		}
 		for _, c := range page {
-			if len(chunks) < limit && slices.ContainsFunc(c.Written, func(bits byte) bool { return bits != 0 }) {
+			if slices.ContainsFunc(c.Written, func(bits byte) bool { return bits != 0 }) {
 				chunks = append(chunks, blockstore.ChunkInfo{ChunkID: c.ChunkID})
 			}
 		}
@@ -70,12 +90,12 @@ func (b snapshotBlocks) Chunks(ctx context.Context, after *blockstore.ChunkID, l
 	}
 }
 
-func (b snapshotBlocks) Presence(ctx context.Context, span wal.Span) ([]byte, error) {
+func (b *snapshotBlocks) Presence(ctx context.Context, span wal.Span) ([]byte, error) {
 	present, _, err := b.local.PresenceLocal(ctx, span, uint64(b.view))
 	return present, err
 }
 
-func (b snapshotBlocks) Read(ctx context.Context, span wal.Span) (data, present []byte, err error) {
+func (b *snapshotBlocks) Read(ctx context.Context, span wal.Span) (data, present []byte, err error) {
 	results, _, err := b.local.ReadLocal(ctx, []wal.Span{span}, uint64(b.view))
 	if err != nil {
 		return nil, nil, err
