@@ -15,7 +15,7 @@ const (
 	// growthBytes is how much a small heap may grow between two collections.
 	growthBytes = 24 << 20
 	// nodeGrowthBytes is how much a node's heap may grow between two collections.
-	nodeGrowthBytes = 192 << 20
+	nodeGrowthBytes = 96 << 20
 	// percentMin is the growth of a large heap.
 	percentMin = 30
 	// percentMax keeps the runtime's least heap size, which is 4 MiB for each 100 percent, at growthBytes.
