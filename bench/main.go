@@ -70,7 +70,7 @@ var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"resta
 	{"pool", benchPool}, {"poolstate", benchPoolState}, {"shares", benchShares}, {"listings", benchListings},
 	{"repospeed", benchRepoSpeed}, {"repolink", benchRepoLink}, {"repoyear", benchRepoYear},
 	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"quota", benchQuota}, {"repochange", benchRepoChange},
-	{"space", benchFill}, {"scatter", benchScatter}, {"recorder", benchRecorder},
+	{"space", benchFill}, {"scatter", benchScatter}, {"recorder", benchRecorder}, {"nodememory", benchNodeMemory},
 }
 
 func main() {
