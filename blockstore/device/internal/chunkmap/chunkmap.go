@@ -373,9 +373,9 @@ func (m *Map) Lookup(id blockstore.ChunkID) (Entry, bool, error) {
 	return m.Table.Get(id)
 }
 
-// list returns up to max chunks of the map as it is now, in [lo, hi], in order.
+// merge is list at the cost of a copy of every uncommitted change in [lo, hi].
 // Several vdisks cost a look at every change that is not committed.
-func (m *Map) list(lo, hi blockstore.ChunkID, max int) ([]Listed, error) {
+func (m *Map) merge(lo, hi blockstore.ChunkID, max int) ([]Listed, error) {
 	fresh := map[blockstore.ChunkID]Entry{}
 	m.mapMu.Lock()
 	m.delta.collect(lo, hi, fresh)

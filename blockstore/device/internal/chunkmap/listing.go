@@ -17,6 +17,39 @@ func Successor(after *blockstore.ChunkID) (id blockstore.ChunkID, ok bool) {
 	return id, *after != LastID
 }
 
+// list returns up to limit chunks of the map as it is now, in [lo, hi], in order. It first tries a range that the table
+// alone would fill, or each page of a walk would copy all the uncommitted changes after it.
+func (m *Map) list(lo, hi blockstore.ChunkID, limit int) ([]Listed, error) {
+	if lo.VDisk == hi.VDisk || m.uncommittedChunks() <= limit {
+		return m.merge(lo, hi, limit)
+	}
+	end, left := hi, limit+limit/8 // some of the table's chunks may have been removed
+	err := m.Table.Ascend(lo, func(id blockstore.ChunkID, _ Entry) bool {
+		left--
+		if left <= 0 && geom.Less(id, hi) {
+			end = id
+		}
+		return left > 0
+	})
+	if err != nil {
+		return nil, err
+	}
+	page, err := m.merge(lo, end, limit)
+	if err != nil || len(page) == limit || end == hi {
+		return page, err
+	}
+	return m.merge(lo, hi, limit)
+}
+
+func (m *Map) uncommittedChunks() int {
+	m.mapMu.Lock()
+	defer m.mapMu.Unlock()
+	if m.frozen == nil {
+		return len(m.delta.entries)
+	}
+	return len(m.delta.entries) + len(m.frozen.entries)
+}
+
 // ListAfter returns up to limit stacks that follow after.
 func (m *Map) ListAfter(after *blockstore.ChunkID, limit int) ([]Listed, error) {
 	from, ok := Successor(after)
