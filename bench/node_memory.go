@@ -17,7 +17,11 @@ const (
 func benchNodeMemory(c config) (_ []result, err error) {
 	s := source{farm: &farm{c: c, dir: filepath.Join(c.dir, "nodememory"), host: "127.0.0.1"}}
 	defer func() { err = cmp.Or(err, s.stop()) }()
-	if err := s.startPool(); err != nil {
+	if err := s.startTLSNodes(); err != nil {
+		return nil, err
+	}
+	system := dfsSystem{c: c, farm: s.farm, tls: true}
+	if err := system.startPool(); err != nil {
 		return nil, err
 	}
 	m, err := s.mount("--config", s.configOf("desk"))
