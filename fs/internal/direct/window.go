@@ -8,8 +8,8 @@ const (
 	growBelow, shrinkAbove = 550 * time.Millisecond, 700 * time.Millisecond
 	// contentionLasts is how long the window shrinks after a small flush has waited behind a stream.
 	contentionLasts = time.Second
-	// Each batch costs a hard disk one sync, so batches are large. The window has room for two and for spareBytes, which
-	// keeps the link busy while a batch is being synced.
+	// Each batch costs a hard disk one sync, so batches are large. The window holds two batches plus spareBytes. That
+	// keeps the link busy while one batch is being synced.
 	batchBytesMax, spareBytes = 6 << 20, 2 << 20
 	// Operations of up to smallBytes may exceed the window by smallRoom, so that a stream does not delay them.
 	smallBytes, smallRoom = 32 << 10, 2 << 20
@@ -104,7 +104,7 @@ func (w *window) resize(queued, batchBytes int64, took time.Duration) {
 	switch {
 	case contended:
 		w.size = max(w.size-step, windowBytesMin)
-	case took > shrinkAbove: // gently, because the batches behind this one are as late
+	case took > shrinkAbove: // half a step, because each batch that is already in flight will be late too
 		w.size = max(w.size-step/2, windowBytesMin)
 	case took < growBelow && inUse:
 		w.size = min(w.size+step, w.sizeMax)

@@ -33,7 +33,7 @@ import (
 const (
 	// A session copies at most workersMax batches at a time: 16 MiB.
 	batchPieces, workersMax = 16, 4
-	// putWait bounds a request for slots, and their Put.
+	// putWait bounds each request for slots, and each Put.
 	putWait = 30 * time.Second
 )
 
@@ -122,8 +122,8 @@ func (m *Mover) moveBatch(ctx context.Context, pieces []slot.Owner, rewrite bool
 	return cmp.Or(m.moveCopies(ctx, moves), failure)
 }
 
-// moveCopies does steps 2 and 3. Moves that do not fit into one grant have several Puts. These start together, because
-// the rest would otherwise be sent after the following batches, whose writes would all wait for it.
+// moveCopies does steps 2 and 3. Moves that do not fit into one grant have several Puts. These start together. Otherwise
+// the second Put would be sent after later batches, and the writes of those batches would wait for it.
 func (m *Mover) moveCopies(ctx context.Context, moves []*contents.Move) error {
 	if len(moves) == 0 {
 		return nil

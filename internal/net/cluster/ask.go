@@ -24,7 +24,7 @@ func (t *leaderTerm) end() {
 }
 
 // Attempt returns the context of one call to the leader. It is also cancelled when the leader of a later term is found,
-// because a box that has lost power says nothing.
+// because a leader that has lost power does not close its connections.
 func (c *Cluster) Attempt(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

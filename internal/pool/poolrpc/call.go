@@ -22,7 +22,7 @@ type call struct {
 	detach   func() bool // keeps the end of the call's context from closing the connection
 }
 
-// call is exchange, but each error is a *CopyError.
+// call runs ps.exchange, and returns each error as a *CopyError. An error that names no disk is blamed on q's.
 func (ps *peers) call(ctx context.Context, p *peer, limit permits, q request, exchange func(*call) error) error {
 	if err := ps.exchange(ctx, p, limit, q, exchange); err != nil {
 		return blame(q.disk, err)
@@ -30,7 +30,8 @@ func (ps *peers) call(ctx context.Context, p *peer, limit permits, q request, ex
 	return nil
 }
 
-// exchange sends q, and runs exchange once the node has begun to reply. It first takes a permit, unless limit is nil.
+// exchange sends q, and runs the given function once the node has begun to reply. It first takes a permit, unless limit
+// is nil.
 func (ps *peers) exchange(ctx context.Context, p *peer, limit permits, q request, exchange func(*call) error) error {
 	c := &call{peers: ps, peer: p}
 	ctx, stop := watch(ctx, ps.patience(q), c.progress)

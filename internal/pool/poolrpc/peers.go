@@ -36,7 +36,7 @@ type peer struct {
 	address      string
 	sameHost     bool
 	gets, others permits
-	nearAt       atomic.Pointer[time.Time] // see nearFor
+	nearAt       atomic.Pointer[time.Time] // when a connection last had a round trip of at most nearRoundTrip
 	received     atomic.Uint64             // bytes on all connections
 	outstanding  atomic.Int64              // blocks of the reads in progress
 	idle         []*conn                   // guarded by peers.mu; the most recently used is last
@@ -78,7 +78,7 @@ func (ps *peers) noteDelay(sample time.Duration) {
 	ps.delay.Store(max(int64(min(sample, delayMax)), ps.delay.Load()/8*7))
 }
 
-// patience lengthens a request's own by the current delay of the links.
+// patience returns the request's patience plus twice the links' current delay.
 func (ps *peers) patience(q request) patienceFunc {
 	return func() time.Duration { return q.patience + 2*time.Duration(ps.delay.Load()) }
 }

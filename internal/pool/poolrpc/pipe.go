@@ -258,8 +258,8 @@ func (p *pipe) end(err error) {
 	close(p.ended)
 }
 
-// errorFor returns what the closed pipe means for a Put that is not done. A failure that the Put would meet again is its
-// own, so that the Puts to a silent node do not each wait in turn.
+// errorFor returns the result of an unfinished Put after its pipe has closed. The Put inherits the pipe's failure if a
+// retry would fail in the same way, so the Puts to a silent node time out together. Otherwise the result is errResend.
 func (p *pipe) errorFor(put *pipedPut) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -309,7 +309,7 @@ func (put *pipedPut) verdict(ctx context.Context) error {
 	}
 }
 
-// failure is verdict for a Put that could not be sent.
+// failure waits for the reason why the Put could not be sent. It never returns nil.
 func (put *pipedPut) failure(ctx context.Context) error {
 	if err := put.verdict(ctx); err != nil {
 		return err

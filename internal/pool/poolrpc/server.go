@@ -15,7 +15,7 @@ import (
 	"dfs/internal/pool/table"
 )
 
-// The limits of one node. Each request that moves slots has one slot's buffer or Runs, and further requests wait.
+// The limits of one node. Each request that moves slots holds a buffer, and further requests wait.
 const (
 	servedConnsMax = 512
 	servedGetsMax  = 48

@@ -11,12 +11,13 @@ import (
 
 // Streams that arrive over one link overflow a short queue before it. Their losses leave one stream a third of
 // another's speed for many seconds, and with BBR they cause timeouts. So the receiver gives each stream an equal
-// window, and the windows together fit into the queue. The socket's buffer keeps its size. A failure costs only speed.
+// window, and the windows together fit into the queue. The socket's buffer keeps its size.
+// If the window cannot be set, only speed suffers.
 const (
 	// The streams to a reader divide readerBytes, which fill a gigabit link with a round trip of 2.6 ms. Those to a
 	// node get more, because their acknowledgements wait behind the slots that the node forwards.
 	readerBytes, nodeBytes = 320 << 10, 448 << 10
-	// readerStreamsMin is what the default read-ahead starts.
+	// readerStreamsMin is the number of requests that the default read-ahead has in flight.
 	readerStreamsMin = 4
 	// segmentsMin is the least window, in TCP segments.
 	segmentsMin = 32
@@ -55,8 +56,9 @@ func (p *peer) readerShare(info *unix.TCPInfo, streams int, now time.Time) int {
 	return readerBytes / streams
 }
 
-// shareAsNode cannot tell a distant writer from one that has never met an empty queue. So a writer also gets twice what
-// its rate needs at its least round trip, which lets it speed up until a queue forms.
+// shareAsNode gives a writer an equal part of nodeBytes, or twice its bandwidth-delay product if that is more. So a
+// distant writer can speed up until a queue forms. The round trip alone does not show the distance, because a connection
+// that was opened behind a queue also has a long one.
 func (w *receiveWindow) shareAsNode(socket net.Conn, streams int) {
 	w.set(socket, streams, func(info *unix.TCPInfo) int {
 		return max(nodeBytes/streams, 2*w.neededBytes(info, time.Now()))
