@@ -28,6 +28,22 @@ type PoolSettings struct {
 	HealAfter time.Duration // how long a node may be silent before its data is copied again; whole seconds
 }
 
+// PoolLayout is a request for copies or for parity, with the pool's other settings.
+type PoolLayout struct {
+	PoolSettings
+	Parity uint32 // the nodes whose loss the data survives; it excludes Copies
+	Enable bool   // as EnablePool, instead of SetPool
+	DryRun bool   // only check the request, and return its forecast
+}
+
+// PoolForecast is the effect of a PoolLayout. Its sizes count file data once.
+type PoolForecast struct {
+	SizeBytes    uint64 // of the pool, once all data is converted
+	UsedBytes    uint64
+	ConvertBytes uint64 // at most
+	Notes        []string
+}
+
 // PoolStatus asks the leader about the pool. It lists nodes and disks before the pool is enabled too. A leader of an
 // earlier release causes KindNotSupported.
 func (c *Client) PoolStatus(ctx context.Context) (*Pool, error) { return c.askPool(ctx, false) }
@@ -73,14 +89,41 @@ func (c *Client) SetPool(ctx context.Context, s PoolSettings) (notes []string, e
 }
 
 func (c *Client) configurePool(ctx context.Context, s PoolSettings, enable bool) ([]string, error) {
+	request, err := c.configureRequest(ctx, s, enable)
+	if err != nil {
+		return nil, err
+	}
+	return changePool(ctx, c, poolpb.PoolAdminClient.Configure, request)
+}
+
+func (c *Client) configureRequest(ctx context.Context, s PoolSettings, enable bool) (*poolpb.ConfigureRequest, error) {
 	if s.HealAfter < 0 || s.HealAfter%time.Second != 0 {
 		return nil, errors.New(errors.KindInvalid, "cannot heal after %v: give whole seconds, such as 10m", s.HealAfter)
 	}
-	if _, err := c.PoolStatus(ctx); err != nil { // explains a leader that is too old
-		return nil, err
+	_, err := c.PoolStatus(ctx) // explains a leader that is too old
+	return &poolpb.ConfigureRequest{Enable: enable, Copies: s.Copies, HealAfterSeconds: uint64(s.HealAfter / time.Second)}, err
+}
+
+// SetPoolLayout is EnablePool or SetPool with parity and dry runs. Existing data is converted in the background. After
+// the first parity, the cluster refuses nodes, full mounts and backup commands of releases without it. A leader of such
+// a release causes KindNotSupported.
+func (c *Client) SetPoolLayout(ctx context.Context, l PoolLayout) (PoolForecast, error) {
+	settings, err := c.configureRequest(ctx, l.PoolSettings, l.Enable)
+	if err != nil {
+		return PoolForecast{}, err
 	}
-	return changePool(ctx, c, poolpb.PoolAdminClient.Configure,
-		&poolpb.ConfigureRequest{Enable: enable, Copies: s.Copies, HealAfterSeconds: uint64(s.HealAfter / time.Second)})
+	var reply *poolpb.ArrangeResponse
+	err = c.callLeader(ctx, changeTimeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		reply, err = poolpb.NewPoolAdminClient(conn).Arrange(ctx,
+			&poolpb.ArrangeRequest{Settings: settings, Parity: l.Parity, DryRun: l.DryRun})
+		return err
+	})
+	if errors.Is(err, errors.KindNotImpl) {
+		err = errors.New(errors.KindNotSupported,
+			"the leader's release has neither parity nor dry runs: upgrade every node first (see: dfs upgrade status)")
+	}
+	return PoolForecast{SizeBytes: reply.GetSizeBytes(), UsedBytes: reply.GetUsedBytes(),
+		ConvertBytes: reply.GetConvertBytes(), Notes: reply.GetNotes()}, err
 }
 
 // ResumePool lets the pool free space again, after a recovery or after the collector has stopped.

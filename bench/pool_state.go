@@ -86,7 +86,7 @@ func largeState() (*blockstore.State, error) {
 		for n := random.IntN(10); n < slot.PerSegment; n += 1 + random.IntN(19) {
 			free[n/8] |= 1 << (n % 8)
 		}
-		s := &pooltable.Segment{ID: pool.NextSegment(), Kind: pooltable.Replicated, Slots: slot.PerSegment,
+		s := &pooltable.Segment{ID: pool.NextSegment(), Slots: slot.PerSegment,
 			Next:    slot.PerSegment,
 			Changed: index, Free: slot.SetFrom(free[:])}
 		s.LiveBlocks = uint64(s.Next-s.Free.Count()) * slot.PieceBlocks

@@ -18,8 +18,9 @@ const (
 	FeatureSnapshots                      // snapshots of the whole store
 	FeaturePool                           // file contents on pool disks; only dfs pool enable activates it
 	FeatureQuotas                         // directory quotas; the first dfs quota set activates it
+	FeatureParity                         // shards in the pool; the first --parity activates it
 
-	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool | FeatureQuotas
+	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool | FeatureQuotas | FeatureParity
 )
 
 // SupportedFeatures is the set that founding a cluster and dfs upgrade finish activate.
@@ -34,7 +35,7 @@ func (f Features) Has(want Features) bool { return f&want == want }
 
 // Names lists the features in bit order. A feature of a newer binary is named by its bit, as in "feature-7".
 func (f Features) Names() []string {
-	known := [...]string{"catalog", "snapshots", "pool", "quotas"}
+	known := [...]string{"catalog", "snapshots", "pool", "quotas", "parity"}
 	names := []string{}
 	for rest := uint64(f); rest != 0; rest &= rest - 1 {
 		if bit := bits.TrailingZeros64(rest); bit < len(known) {

@@ -48,7 +48,7 @@ func (c *caller) At(v blockstore.View) blockstore.Reader { return viewReader{c, 
 func (c *caller) Snapshots(ctx context.Context) ([]blockstore.Snapshot, error) {
 	var in *blockpb.SnapshotsResponse
 	err := c.onLeader(ctx, "listing snapshots", func(ctx context.Context, cc *grpc.ClientConn) (err error) {
-		in, err = blockpb.NewBlockStoreClient(cc).Snapshots(ctx, &blockpb.SnapshotsRequest{KnowsPool: true})
+		in, err = blockpb.NewBlockStoreClient(cc).Snapshots(ctx, &blockpb.SnapshotsRequest{KnowsPool: true, KnowsParity: true})
 		return err
 	})
 	if err != nil && !errors.Is(err, errors.KindNotImpl) {
@@ -68,7 +68,8 @@ func (c *caller) Changes(ctx context.Context, from, to blockstore.View, after *b
 	const what = "listing changed blocks"
 	ask := func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.ChangesResponse, error) {
 		return blockpb.NewBlockStoreClient(cc).Changes(ctx,
-			&blockpb.ChangesRequest{From: uint64(from), To: uint64(to), After: cursorOf(after), WaitMillis: wait, KnowsPool: true})
+			&blockpb.ChangesRequest{From: uint64(from), To: uint64(to), After: cursorOf(after), WaitMillis: wait,
+				KnowsPool: true, KnowsParity: true})
 	}
 	var in *blockpb.ChangesResponse
 	if to == blockstore.Live {

@@ -27,13 +27,16 @@ func (b *blockServer) proveLeadership(ctx context.Context) error {
 	return b.s.withLeader(b.s.replica.ProveLeadership(ctx))
 }
 
-// checkKnowsPool refuses a caller that would take pooled blocks for holes. An older dfs backup lists the snapshots
-// before it changes anything. It would retry an error of most other kinds.
-func (b *blockServer) checkKnowsPool(knows bool) (err error) {
+// checkKnowsPool refuses a caller that would take pooled blocks for holes, or cannot read shards. An older dfs backup
+// lists the snapshots before it changes anything. It would retry an error of most other kinds.
+func (b *blockServer) checkKnowsPool(knows, knowsParity bool) (err error) {
 	b.s.replica.View(func(st *blockstore.State, _ uint64) {
 		if !knows && st.Pool().Copies > 0 {
 			err = errors.New(errors.KindInvalid, "this dfs is too old for the cluster's pool, and would miss "+
 				"the contents of large files; upgrade dfs on this machine, and run the command again")
+		} else if !knowsParity && st.Features().Has(blockstore.FeatureParity) {
+			err = errors.New(errors.KindInvalid, "this dfs is too old for the parity of the cluster's pool; "+
+				"upgrade dfs on this machine, and run the command again")
 		}
 	})
 	return err
@@ -44,7 +47,7 @@ func (b *blockServer) Snapshots(ctx context.Context, in *blockpb.SnapshotsReques
 	if err := b.proveLeadership(ctx); err != nil {
 		return nil, err
 	}
-	if err := b.checkKnowsPool(in.KnowsPool); err != nil {
+	if err := b.checkKnowsPool(in.KnowsPool, in.KnowsParity); err != nil {
 		return nil, err
 	}
 	out := &blockpb.SnapshotsResponse{}
@@ -72,7 +75,7 @@ func (b *blockServer) Changes(ctx context.Context, in *blockpb.ChangesRequest) (
 	if err != nil {
 		return nil, err
 	}
-	if err := b.checkKnowsPool(in.KnowsPool); err != nil {
+	if err := b.checkKnowsPool(in.KnowsPool, in.KnowsParity); err != nil {
 		return nil, err
 	}
 	page, next, err := b.s.replica.ChangesLocal(ctx, from, to, chunkAt(in.After))

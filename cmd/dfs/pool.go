@@ -2,13 +2,10 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"dfs/admin"
 	"dfs/internal/auth/access"
 	"dfs/internal/fileserver"
 )
@@ -26,48 +23,6 @@ Run dfs fsck and dfs pool status --lost first. This command accepts what they re
 			return o.changed("the pool frees space")(o.client.ResumePool(ctx))
 		}))
 	return c
-}
-
-// addPoolSettings defines the flags of dfs pool enable and dfs pool set.
-func addPoolSettings(c *cobra.Command) *admin.PoolSettings {
-	s := new(admin.PoolSettings)
-	c.Flags().Uint32Var(&s.Copies, "copies", 0, "the number `N` of nodes that store each piece (at first 3)")
-	durationVar(c.Flags(), &s.HealAfter, "heal-after", 0,
-		"how long a node may be silent before its data is copied again (at first 10m)")
-	c.PreRunE = func(c *cobra.Command, _ []string) error {
-		switch {
-		case c.Flags().Changed("copies") && s.Copies < 2:
-			return usage(c, fmt.Errorf("--copies %d would lose data with the first disk: give 2 or more", s.Copies))
-		case c.Flags().Changed("heal-after") && (s.HealAfter <= 0 || s.HealAfter%time.Second != 0):
-			return usage(c, fmt.Errorf("--heal-after %v: give one or more whole seconds, such as 10m", s.HealAfter))
-		}
-		return nil
-	}
-	return s
-}
-
-func newPoolEnableCommand(wait *time.Duration) *cobra.Command {
-	c := &cobra.Command{Use: "enable [CLUSTER]", Short: "start keeping large files on the pool's disks",
-		Long: `Keep the contents of large files on the disks from dfs disk add. Existing files move in the background.
-This cannot be undone. Upgrade every node and every full mount first.`,
-		Example: "  dfs pool enable\n  dfs pool enable --copies 2    # two boxes and a witness"}
-	s := addPoolSettings(c)
-	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
-		const result = "the pool is enabled; large files move to it in the background (see: dfs pool status)"
-		return o.changed(result)(o.client.EnablePool(ctx, *s))
-	})
-}
-
-func newPoolSetCommand(wait *time.Duration) *cobra.Command {
-	c := &cobra.Command{Use: "set [CLUSTER]", Short: "change the number of copies, or the wait before healing",
-		Example: "  dfs pool set --copies 3\n  dfs pool set --heal-after 1d    # before a box goes away for repair"}
-	s := addPoolSettings(c)
-	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
-		if *s == (admin.PoolSettings{}) {
-			return usage(c, errors.New("nothing to set: give --copies or --heal-after"))
-		}
-		return o.changed("the settings are in effect (see: dfs pool status)")(o.client.SetPool(ctx, *s))
-	})
 }
 
 func newPoolKeepCommand(wait *time.Duration) *cobra.Command {

@@ -26,7 +26,7 @@ func newPoolStatusCommand(wait *time.Duration) *cobra.Command {
 		Example: "  dfs pool status\n  dfs pool status --wait-idle --wait 1h\n  dfs pool status --lost"}
 	asJSON := c.Flags().Bool("json", false, "print JSON")
 	idle := c.Flags().Bool("wait-idle", false,
-		"wait until nothing is left to move, heal, rebalance or free; without a limit unless --wait is given")
+		"wait until nothing is left to move, heal, convert, rebalance or free; without a limit unless --wait is given")
 	lost := c.Flags().Bool("lost", false, "list the files with data that no working disk has; exit with 1 if there are any")
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return exclusiveFlags(c, "wait-idle", "lost") }
 	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
@@ -99,13 +99,31 @@ func (o *operator) showPool(p *admin.Pool) {
 		} else if !p.Settling && !report.SpaceOf(p).TakesMoves() {
 			space += "; the pool is full: dfs status says how to make room"
 		}
-		o.printf("copies  %d, healed after %v of silence\nspace   %s\nsafety  %s\nwork    %s\n",
-			p.Copies, time.Duration(p.HealAfterSeconds)*time.Second, space, poolSafetyText(p), poolWorkText(p))
+		if p.SavedBytes > 0 {
+			space += "; parity saves " + parse.SizeText(p.SavedBytes) + " on the disks"
+		}
+		redundancy := fmt.Sprintf("copies  %d", p.Copies)
+		if p.Parity > 0 {
+			redundancy = fmt.Sprintf("parity  %d", p.Parity)
+		}
+		o.printf("%s, healed after %v of silence\nspace   %s\n", redundancy, time.Duration(p.HealAfterSeconds)*time.Second, space)
+		if len(p.Layouts) > 0 {
+			o.printf("layout  %s\n", poolLayoutText(p))
+		}
+		o.printf("safety  %s\nwork    %s\n", poolSafetyText(p), poolWorkText(p))
 	}
 	if disks := diskRows(p); len(disks) > 0 {
 		o.printf("\n")
 		showDisks(o, disks)
 	}
+}
+
+func poolLayoutText(p *admin.Pool) string {
+	var parts []string
+	for _, l := range p.Layouts {
+		parts = append(parts, fmt.Sprintf("%s as %s", parse.SizeText(l.Bytes), l.Name()))
+	}
+	return strings.Join(parts, "; ")
 }
 
 func poolSafetyText(p *admin.Pool) string {
@@ -122,7 +140,11 @@ func poolSafetyText(p *admin.Pool) string {
 		parts = append(parts, fmt.Sprintf("the data survives the loss of %d more of its nodes or disks", s.Survives))
 	}
 	if n := p.Safety.DegradedSegments; n > 0 && !p.Settling {
-		parts = append(parts, fmt.Sprintf("%d of %d segments lack a copy", n, p.Segments))
+		lacking := "a copy"
+		if len(p.Layouts) > 0 {
+			lacking = "a shard"
+		}
+		parts = append(parts, fmt.Sprintf("%d of %d segments lack %s", n, p.Segments, lacking))
 	}
 	return strings.Join(parts, "; ")
 }
@@ -142,6 +164,8 @@ func poolWorkText(p *admin.Pool) string {
 	add(w.HealWaits != "", "healing waits: "+w.HealWaits)
 	add(w.HealStartsInSeconds > 0, "healing starts in "+seconds(w.HealStartsInSeconds))
 	add(w.HealSeconds > 0, "healing takes about "+seconds(w.HealSeconds))
+	add(w.ConvertBytes > 0, fmt.Sprintf("%s of %s to convert", parse.SizeText(w.ConvertBytes), parse.SizeText(p.UsedBytes)))
+	add(w.ConvertWaits != "", "converting waits: "+w.ConvertWaits)
 	add(w.RebalanceBytes > 0, parse.SizeText(w.RebalanceBytes)+" to drain or rebalance")
 	add(w.FreeBytes > 0, parse.SizeText(w.FreeBytes)+" to free")
 	add(w.FreeWaits != "", "freeing waits: "+w.FreeWaits)

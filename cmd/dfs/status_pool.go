@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 
 	"dfs/admin"
 	"dfs/internal/base/escape"
@@ -18,8 +19,15 @@ func (o *operator) printPoolSummary(s *admin.Status) {
 	for _, n := range p.Nodes {
 		disks += len(n.Disks)
 	}
-	o.printf("pool: %s of %s used, in %d copies on %d disks\n",
-		parse.SizeText(p.UsedBytes), parse.SizeText(p.UsedBytes+p.AvailableBytes), p.Copies, disks)
+	redundancy := fmt.Sprintf("in %d copies", p.Copies)
+	if p.Parity > 0 {
+		redundancy = fmt.Sprintf("with parity %d", p.Parity)
+	}
+	o.printf("pool: %s of %s used, %s on %d disks\n",
+		parse.SizeText(p.UsedBytes), parse.SizeText(p.UsedBytes+p.AvailableBytes), redundancy, disks)
+	if p.Work.ConvertBytes > 0 {
+		o.printf("%s are left to convert (see: dfs pool status)\n", parse.SizeText(p.Work.ConvertBytes))
+	}
 	if df := s.Space; df != nil {
 		o.printf("together, as in df: %s of %s used, %s available for large files\n",
 			parse.SizeText(df.UsedBytes), parse.SizeText(df.SizeBytes), parse.SizeText(df.AvailableBytes))

@@ -46,8 +46,13 @@ func (s *silentDisks) add(disk slot.DiskID, cause error) {
 type survey struct {
 	segment *table.Segment // as it was after the copies had replied; nil if it is gone
 	copies  []pool.Location
-	holds   map[slot.DiskID]slot.Set // of the copies that replied
-	slots   map[int]slot.Info        // that some copy holds
+	holds   map[table.Copy]slot.Set // of the copies that replied
+	slots   map[int]slot.Info       // of which some copy holds a shard
+}
+
+// decodes reports whether the copies hold enough shards of a slot.
+func (v survey) decodes(n int) bool {
+	return v.segment.Decodes(func(c table.Copy) bool { return v.holds[c].Has(n) })
 }
 
 // survey asks a segment's copies, and then the leader. It starts again if the copies have changed meanwhile, because
@@ -60,7 +65,7 @@ func (k *poolCheck) survey(ctx context.Context, id slot.SegmentID) (v survey, er
 		if slices.Equal(before, v.segment.Copies) {
 			return v, nil
 		}
-		v.holds, v.slots = map[slot.DiskID]slot.Set{}, map[int]slot.Info{}
+		v.holds, v.slots = map[table.Copy]slot.Set{}, map[int]slot.Info{}
 		for i, at := range v.copies {
 			if k.silent.has(at.Disk) {
 				continue
@@ -76,7 +81,7 @@ func (k *poolCheck) survey(ctx context.Context, id slot.SegmentID) (v survey, er
 					held, v.slots[info.Slot] = append(held, info.Slot), info
 				}
 			}
-			v.holds[at.Disk] = slot.SetOf(held...)
+			v.holds[v.segment.Copies[i]] = slot.SetOf(held...)
 		}
 	}
 }
@@ -120,7 +125,7 @@ func (k *poolCheck) copies() error {
 // survey count.
 func (v survey) shortCopies(heldBefore slot.Set) (problems []Problem) {
 	for _, listed := range v.segment.Copies {
-		holds, replied := v.holds[listed.Disk]
+		holds, replied := v.holds[listed]
 		lacks := heldBefore.Minus(v.segment.Free).Minus(listed.Missing).Minus(holds)
 		if replied && !listed.Pending && lacks != "" {
 			problems = append(problems, Problem{Kind: ShortCopy, Text: fmt.Sprintf(

@@ -19,7 +19,7 @@ type lossCheck struct {
 	files    map[uint64]*fileLoss
 }
 
-// gap is the slots of a segment to which the view points, and which no copy has listed.
+// gap is the slots of a segment to which the view points, and of which the copies have listed too few shards.
 type gap struct {
 	slots   slot.Set
 	copies  []pool.Location
@@ -45,7 +45,7 @@ func (l *lossCheck) note(v survey) {
 	var absent []int
 	var owners uint64
 	for n := range slot.SetFrom(u.slots[:]).All() {
-		if info, held := v.slots[n]; held {
+		if info := v.slots[n]; v.decodes(n) {
 			owners += l.fingerprint(n, info.Owner, info.Mask.Count())
 		} else {
 			absent = append(absent, n)

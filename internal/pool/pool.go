@@ -11,6 +11,21 @@
 //  4. Only a committed entry deletes.
 //  5. Missing is never zeros: a reader verifies each block.
 //  6. While the pool cannot take writes, data goes to the block store.
+//
+// # Parity
+//
+// A segment's layout has k data shards and m spare ones, each on a node of its own. Whole copies are the layout with
+// k = 1. A stripe never leaves its slot (slot.Shard), so parity is never updated, and pointers know nothing of it.
+//
+//  1. A record may point to a slot only after every shard has synced it. A segment that takes writes has m ≥ 1.
+//  2. Each shard's head has the slot's owner, its mask and the writer's checksums of all its blocks. A decoded block is
+//     verified against these, and so is a shard with a rotten head. Parity is test-decoded before it counts.
+//  3. A block counts as zeros in its row only if the head's mask says that it is absent. A pointer's mask may be smaller.
+//  4. A shard's bytes depend only on k and its index. Every name of a shard has both. Shards of different k are never
+//     decoded together.
+//  5. Except by forgetting a disk, a shard goes only if one layout keeps at least k complete shards on different nodes,
+//     and as many spare ones as before or as the settings ask. The leader also requires that their disks work, and have
+//     been checked.
 package pool
 
 import (
@@ -26,6 +41,9 @@ type Location struct {
 	Node    string
 	Address string
 	Down    bool // the leader knows that the disk does not work now, so it is asked last
+
+	Shard      slot.Shard
+	Incomplete bool // the copy may lack slots
 }
 
 // Grant is a run of unused slots that one writer may fill. It ends by that writer's record, or with its session.
@@ -43,8 +61,8 @@ type Space = room.Pool
 // Reader reads slots. It is safe for concurrent use.
 type Reader interface {
 	// Get fills the buffers of each read, and verifies every block. It tries all copies, and retries unreachable ones
-	// until ctx ends. KindStale means that a slot is free, and KindCorrupt that no copy has a good block. After an
-	// error the content of the buffers is undefined. Get does not touch the buffers after it has returned.
+	// until ctx ends. KindStale means that a slot is free, and KindCorrupt that the copies cannot supply a block. After
+	// an error the content of the buffers is undefined. Get does not touch the buffers after it has returned.
 	Get(ctx context.Context, reads []slot.Data) error
 }
 

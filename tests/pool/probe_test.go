@@ -78,9 +78,9 @@ func TestRotOnBtrfsDoesNotFailTheDisk(t *testing.T) {
 	device := newDrive(t, "btrfs", t.TempDir()+"/image").mount(t.TempDir())
 	put := func(n int) {
 		d, s := openDisk(t, device.dir), pooltest.Slot(slot.Ref{Segment: segment, Slot: n}, 1, 1)
-		must(t, d.Create(t.Context(), segment, slot.Stamp{Index: 1}))
-		must(t, d.Write(t.Context(), disk.Head{Info: s.Info, Sums: s.Sums}, s.Buffer))
-		must(t, d.Sync(t.Context(), segment, slot.Range(0, n+1)))
+		must(t, d.Create(t.Context(), slot.Part{Segment: segment}, slot.Stamp{Index: 1}))
+		must(t, d.Write(t.Context(), s.Head, s.Buffer))
+		must(t, d.Sync(t.Context(), slot.Part{Segment: segment}, slot.Range(0, n+1)))
 		d.Close()
 		must(t, d.Status().Failure)
 	}

@@ -31,13 +31,13 @@ func newLoneCopy(t *testing.T, dir string, mask slot.Mask) *loneCopy {
 	c := &loneCopy{t: t, dir: dir, mask: mask}
 	c.open()
 	must(t, c.Format(t.Context(), "cluster"))
-	must(t, c.Create(t.Context(), 1, slot.Stamp{Index: 1}))
+	must(t, c.Create(t.Context(), slot.Part{Segment: 1}, slot.Stamp{Index: 1}))
 	c.emptyBytes = c.Room().FreeBytes
 	for n := range copySlots {
 		s := pooltest.Slot(slot.Ref{Segment: 1, Slot: n}, mask, 1)
-		must(t, c.Write(t.Context(), disk.Head{Info: s.Info, Sums: s.Sums}, s.Buffer))
+		must(t, c.Write(t.Context(), s.Head, s.Buffer))
 	}
-	must(t, c.Sync(t.Context(), 1, slot.Range(0, copySlots)))
+	must(t, c.Sync(t.Context(), slot.Part{Segment: 1}, slot.Range(0, copySlots)))
 	must(t, c.Poll(t.Context()))
 	return c
 }
@@ -53,12 +53,12 @@ func (c *loneCopy) punchEveryOther() {
 	for n := 0; n < copySlots; n += 2 {
 		c.free = c.free.Union(slot.SetOf(n))
 	}
-	must(c.t, c.Punch(c.t.Context(), 1, c.free))
+	must(c.t, c.Punch(c.t.Context(), slot.Part{Segment: 1}, c.free))
 }
 
-func (c *loneCopy) layout() disk.Layout {
+func (c *loneCopy) layout() disk.Listing {
 	held := slot.Range(0, copySlots).Minus(c.free)
-	return disk.Layout{Held: held, Free: c.free, Next: copySlots, Blocks: uint64(held.Count() * (1 + c.mask.Count()))}
+	return disk.Listing{Held: held, Free: c.free, Next: copySlots, Blocks: uint64(held.Count() * (1 + c.mask.Count()))}
 }
 
 // check compares the disk's figures and contents with the slots that are not free.
@@ -91,10 +91,10 @@ func TestACopyTakesOnlyTheSpaceOfItsSlots(t *testing.T) {
 			c.Close()
 			copyWithoutHoles(t, c.dir)
 			c.open()
-			must(t, c.RestoreHoles(t.Context(), 1, c.layout(), func(int) {}))
+			must(t, c.RestoreHoles(t.Context(), slot.Part{Segment: 1}, c.layout(), func(int) {}))
 			c.check("after rsync and a scrub")
 
-			must(t, c.Discard(t.Context(), 1, slot.Stamp{Index: 1}))
+			must(t, c.Discard(t.Context(), slot.Part{Segment: 1}, slot.Stamp{Index: 1}))
 			c.free = slot.Range(0, copySlots)
 			c.check("after the discard")
 		}
@@ -111,7 +111,7 @@ func TestAPoolDiskWithoutAFreeBytePunchesAndDeletes(t *testing.T) {
 			t.Errorf("%d bytes are used after the punches", used)
 		}
 		smalldisk.Fill(t, d.Dir)
-		must(t, c.Discard(t.Context(), 1, slot.Stamp{Index: 1}))
+		must(t, c.Discard(t.Context(), slot.Part{Segment: 1}, slot.Stamp{Index: 1}))
 		must(t, c.Status().Failure)
 	})
 }

@@ -114,6 +114,7 @@ var table = map[string]rule{
 
 	poolpb.PoolAdmin_Status_FullMethodName:    status,
 	poolpb.PoolAdmin_Configure_FullMethodName: adminAct,
+	poolpb.PoolAdmin_Arrange_FullMethodName:   adminAct,
 	poolpb.PoolAdmin_Drain_FullMethodName:     adminAct,
 	poolpb.PoolAdmin_Forget_FullMethodName:    adminAct,
 	poolpb.PoolAdmin_Resume_FullMethodName:    adminAct,

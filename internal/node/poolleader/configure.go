@@ -9,10 +9,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/parse"
 	"dfs/internal/base/retry"
-	"dfs/internal/node/upgrade"
-	"dfs/internal/pool/placement"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
@@ -45,46 +42,118 @@ func (s adminService) change(ctx context.Context,
 
 // Configure implements poolpb.PoolAdminServer.
 func (s adminService) Configure(ctx context.Context, in *poolpb.ConfigureRequest) (*poolpb.ChangeResponse, error) {
-	if in.Copies != 0 && (in.Copies < table.CopiesMin || in.Copies > table.CopiesMax) {
-		return nil, errors.New(errors.KindInvalid, "the pool keeps %d to %d copies, not %d", table.CopiesMin,
-			table.CopiesMax, in.Copies)
-	}
-	if in.HealAfterSeconds > healAfterDaysMax*24*3600 {
-		return nil, errors.New(errors.KindInvalid, "--heal-after is at most %d days", healAfterDaysMax)
-	}
-	return s.change(ctx, func(t *term) ([]string, error) { return t.configure(ctx, in) })
+	out, err := s.Arrange(ctx, &poolpb.ArrangeRequest{Settings: in})
+	return &poolpb.ChangeResponse{Notes: out.GetNotes()}, err
 }
 
-func (t *term) configure(ctx context.Context, in *poolpb.ConfigureRequest) ([]string, error) {
-	tab, disks := t.survey()
-	next := table.Settings{Copies: cmp.Or(int(in.Copies), tab.Copies, defaultCopies),
-		HealAfterSeconds: cmp.Or(in.HealAfterSeconds, tab.HealAfterSeconds, defaultHealAfterSeconds)}
+// Arrange implements poolpb.PoolAdminServer.
+func (s adminService) Arrange(ctx context.Context, in *poolpb.ArrangeRequest) (*poolpb.ArrangeResponse, error) {
+	if err := checkSettings(in); err != nil {
+		return nil, err
+	}
+	out := &poolpb.ArrangeResponse{}
+	_, err := s.change(ctx, func(t *term) ([]string, error) { return nil, t.configure(ctx, in, out) })
+	return out, err
+}
+
+func checkSettings(in *poolpb.ArrangeRequest) error {
+	copies := in.Settings.GetCopies()
 	switch {
-	case !enabled(tab) && !in.Enable:
-		return nil, errNotEnabled()
-	case !enabled(tab):
-		if err := t.checkMembers(ctx); err != nil {
-			return nil, err
-		}
-	case in.Enable && next != tab.Settings:
-		return nil, errors.New(errors.KindExist, "the pool is enabled already, with other settings: "+
-			"run dfs pool set --copies %d --heal-after %ds", next.Copies, next.HealAfterSeconds)
+	case copies != 0 && (copies < table.CopiesMin || copies > table.CopiesMax):
+		return errors.New(errors.KindInvalid, "the pool keeps %d to %d copies, not %d", table.CopiesMin, table.CopiesMax, copies)
+	case copies != 0 && in.Parity != 0:
+		return errors.New(errors.KindInvalid, "--copies and --parity exclude each other")
+	case in.Parity > slot.ParityMax:
+		return errors.New(errors.KindInvalid, "the pool's parity is 1 or %d, not %d: to survive more failures, use --copies",
+			slot.ParityMax, in.Parity)
+	case in.Settings.GetHealAfterSeconds() > healAfterDaysMax*24*3600:
+		return errors.New(errors.KindInvalid, "--heal-after is at most %d days", healAfterDaysMax)
 	}
-	for began := time.Now(); next.Copies > tab.Copies; tab, disks = t.survey() { // a new disk's report may be on its way
-		err := checkCopies(tab, disks, next.Copies)
-		if err == nil {
-			break
-		}
-		if time.Since(began) > lateAfter || retry.Sleep(ctx, roundPause) != nil {
-			return nil, err
+	return nil
+}
+
+// nextSettings keeps what the request does not name.
+func nextSettings(old table.Settings, in *poolpb.ArrangeRequest) table.Settings {
+	next := table.Settings{Copies: cmp.Or(old.Copies, defaultCopies), Parity: old.Parity,
+		HealAfterSeconds: cmp.Or(in.Settings.GetHealAfterSeconds(), old.HealAfterSeconds, defaultHealAfterSeconds)}
+	if copies := in.Settings.GetCopies(); copies != 0 {
+		next.Copies, next.Parity = int(copies), false
+	} else if in.Parity != 0 {
+		next.Copies, next.Parity = 1+int(in.Parity), true
+	}
+	return next
+}
+
+// flagFor returns the flag that asks for the settings' redundancy.
+func flagFor(s table.Settings) string {
+	if s.Parity {
+		return fmt.Sprintf("--parity %d", s.Spare())
+	}
+	return fmt.Sprintf("--copies %d", s.Copies)
+}
+
+func redundancyOf(s table.Settings) string {
+	if s.Parity {
+		return fmt.Sprintf("parity %d", s.Spare())
+	}
+	return fmt.Sprintf("%d copies", s.Copies)
+}
+
+// needs begins a sentence on what the settings need.
+func needs(s table.Settings) string {
+	if s.Parity {
+		return redundancyOf(s) + " needs"
+	}
+	return redundancyOf(s) + " need"
+}
+
+func (t *term) configure(ctx context.Context, in *poolpb.ArrangeRequest, out *poolpb.ArrangeResponse) error {
+	tab, _ := t.survey()
+	next, enabling := nextSettings(tab.Settings, in), in.Settings.GetEnable()
+	switch {
+	case !enabled(tab) && !enabling:
+		return errNotEnabled()
+	case enabled(tab) && enabling && next != tab.Settings:
+		return errors.New(errors.KindExist, "the pool is enabled already, with other settings: "+
+			"run dfs pool set %s --heal-after %ds", flagFor(next), next.HealAfterSeconds)
+	}
+	features := t.inactive(next)
+	if err := t.checkNodes(ctx, features); err != nil {
+		return err
+	}
+	tab, disks, err := t.awaitFit(ctx, next, in.Parity != 0)
+	if err != nil {
+		return err
+	}
+	forecast(tab, disks, next, out)
+	out.Notes = append(t.settingsNotes(next, enabling), parityNotes(tab, disks, next)...)
+	if in.DryRun {
+		_, err := t.checkSessions(features)
+		return err
+	}
+	if err := t.activate(ctx, features); err != nil {
+		return err
+	}
+	return t.commit(ctx, blockstore.Session{}, t.settingsChanges(next, in.Parity != 0)...)
+}
+
+// awaitFit retries for a moment, because a new disk's report may be on its way.
+func (t *term) awaitFit(ctx context.Context, next table.Settings, widening bool) (*table.Table, conditions, error) {
+	for began := time.Now(); ; {
+		tab, disks := t.survey()
+		err := checkFit(tab, disks, next, widening)
+		if err == nil || time.Since(began) > lateAfter || retry.Sleep(ctx, roundPause) != nil {
+			return tab, disks, err
 		}
 	}
+}
+
+func (t *term) settingsChanges(next table.Settings, widening bool) []table.Change {
 	changes := []table.Change{table.SetCluster{ID: t.Replica.ClusterID()}, table.SetSettings(next)}
-	if !enabled(tab) {
-		if err := t.activate(ctx); err != nil {
-			return nil, err
-		}
-		tab, _ = t.survey()
+	if widening {
+		changes = append(changes, table.SetWidening{On: true, For: next})
+	}
+	if tab, _ := t.survey(); !enabled(tab) {
 		for _, n := range tab.Nodes {
 			changes = append(changes, table.SetNode(n))
 		}
@@ -93,76 +162,7 @@ func (t *term) configure(ctx context.Context, in *poolpb.ConfigureRequest) ([]st
 		}
 		changes = append(changes, table.Forget{Disks: tab.Forgotten})
 	}
-	return t.settingsNotes(next, in.Enable), t.commit(ctx, blockstore.Session{}, changes...)
-}
-
-// nodeSizes returns the blocks of each node's working disks, without those that are draining.
-func nodeSizes(tab *table.Table, disks conditions) map[string]uint64 {
-	sizes := map[string]uint64{}
-	for _, d := range tab.Disks {
-		if disks[d.ID].Working && d.State != table.DiskDraining {
-			sizes[d.Node] += minus(disks[d.ID].Size, disks[d.ID].Size/marginFraction)
-		}
-	}
-	return sizes
-}
-
-func checkCopies(tab *table.Table, disks conditions, copies int) error {
-	sizes := nodeSizes(tab, disks)
-	if len(sizes) < copies {
-		advice := "run dfs disk add DIR on more nodes"
-		if len(sizes) >= table.CopiesMin {
-			advice += fmt.Sprintf(", or use --copies %d", len(sizes))
-		}
-		return errors.New(errors.KindInvalid, "%d copies need %d nodes with working disks, and the cluster has %d: %s",
-			copies, copies, len(sizes), advice)
-	}
-	usable := placement.Usable(sizes, copies) / slot.Blocks * slot.PieceBytes
-	if used := (tab.LiveBlocks + tab.DroppedBlocks) * slot.BlockSize; used > usable {
-		return errors.New(errors.KindNoSpace, "with %d copies the disks have room for %s, and the pool holds %s: "+
-			"run dfs disk add DIR first", copies, parse.SizeText(usable), parse.SizeText(used))
-	}
-	return nil
-}
-
-// checkMembers names the member that cannot have a pool.
-func (t *term) checkMembers(ctx context.Context) (err error) {
-	members := t.Replica.MemberFeatures(ctx)
-	if len(members) == 1 {
-		return errors.New(errors.KindInvalid, "a cluster of one node cannot have a pool, because all files depend on "+
-			"that node's store: add members first, or put --data on a mirror (see \"One box\" in docs/guides/pool.md)")
-	}
-	for _, m := range members {
-		if m.Version == "" {
-			return errors.New(errors.KindBusy, "node %s does not reply, so it may be too old for the pool: start it first", m.ID)
-		} else if !m.Features.Has(blockstore.FeaturePool) {
-			return errors.New(errors.KindBusy, "node %s runs dfs %s, which has no pool: upgrade it first", m.ID, m.Version)
-		}
-	}
-	t.Replica.View(func(s *blockstore.State, _ uint64) { err = s.Require(blockstore.SupportedFeatures) })
-	return err
-}
-
-// activate activates the feature, if every member and session supports it.
-func (t *term) activate(ctx context.Context) error {
-	for began := time.Now(); ; {
-		err := t.activateForSessions(ctx)
-		if !errors.Is(err, errors.KindAgain) || time.Since(began) > lateAfter || retry.Sleep(ctx, roundPause) != nil {
-			return err
-		}
-	}
-}
-
-func (t *term) activateForSessions(ctx context.Context) error {
-	sessions, err := t.Sessions.Sessions()
-	if err != nil {
-		return err
-	}
-	last, err := upgrade.CheckSessions(sessions, blockstore.FeaturePool)
-	if err != nil {
-		return err
-	}
-	return t.Replica.ActivateFeatures(ctx, blockstore.FeaturePool, last)
+	return changes
 }
 
 func (t *term) settingsNotes(s table.Settings, enabling bool) (notes []string) {
@@ -173,8 +173,8 @@ func (t *term) settingsNotes(s table.Settings, enabling bool) (notes []string) {
 		}
 	}
 	if tolerated := (voters - 1) / 2; s.Copies-1 < tolerated {
-		notes = append(notes, fmt.Sprintf("the voters survive the loss of %d nodes, but large files with %d copies "+
-			"survive only the loss of %d", tolerated, s.Copies, s.Copies-1))
+		notes = append(notes, fmt.Sprintf("the voters survive the loss of %d nodes, but large files with %s "+
+			"survive only the loss of %d", tolerated, redundancyOf(s), s.Spare()))
 	}
 	if enabling && len(t.Snapshots()) > 0 {
 		notes = append(notes, "existing snapshots keep the store's blocks of moved files, until those snapshots are removed")

@@ -7,6 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/pool/placement"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -53,10 +54,19 @@ func (s poolService) Grant(ctx context.Context, in *poolpb.GrantRequest) (*poolp
 		}
 		out = t.granted(in)
 	}
-	if out == nil || len(out.Copies) < table.CopiesMin {
+	if out == nil || !hasSpareShard(out.Copies) {
 		return nil, errors.New(errors.KindBusy, "the pool's disks are changing")
 	}
 	return out, nil
+}
+
+// hasSpareShard reports whether a grant's copies survive a failure. A disk may have been forgotten since the grant.
+func hasSpareShard(copies []*poolpb.Location) bool {
+	if len(copies) == 0 {
+		return false
+	}
+	shard, _ := slot.ShardFrom(uint64(copies[0].Shard))
+	return len(copies) > shard.Width()
 }
 
 // granted returns the requested grant if the table has it.
@@ -66,7 +76,9 @@ func (t *term) granted(in *poolpb.GrantRequest) (out *poolpb.GrantResponse) {
 			s := tab.Segment(g.Segment)
 			out = &poolpb.GrantResponse{Segment: uint64(s.ID), First: uint32(g.First), Count: uint32(g.Count), Index: s.Changed}
 			for _, c := range s.Copies {
-				out.Copies = append(out.Copies, locate(tab, c.Disk, false))
+				at := locate(tab, c.Disk, false)
+				at.Shard = uint32(c.Shard.Code())
+				out.Copies = append(out.Copies, at)
 			}
 		}
 	})
@@ -97,7 +109,8 @@ func (t *term) grant(ctx context.Context, session blockstore.Session, in *poolpb
 	}
 	var changes []table.Change
 	if choice.ID == 0 {
-		choice.ID, changes = next, append(changes, table.CreateSegment{Slots: choice.SegmentSlots, Disks: choice.Disks})
+		choice.ID = next
+		changes = append(changes, table.CreateSegment{Slots: choice.SegmentSlots, Width: choice.Width, Disks: choice.Disks})
 	}
 	t.writes = slices.DeleteFunc(t.writes, func(w write) bool { return w.writer == session.Writer })
 	t.writes = slices.Insert(t.writes, 0, write{session.Writer, choice.Disks, time.Now(), index})
@@ -123,7 +136,8 @@ func (t *term) writing(writer blockstore.WriterID) (previous []slot.DiskID, othe
 	return previous, others
 }
 
-// request describes the disks and segments that a writer can use. While nodes are down, segments get fewer copies.
+// request describes the disks and segments that a writer can use. While nodes are down, segments get narrower,
+// and then get fewer copies.
 func (r *roster) request(tab *table.Table, in *poolpb.GrantRequest) (out placement.Request, err error) {
 	if !enabled(tab) {
 		return out, errNotEnabled()
@@ -144,15 +158,16 @@ func (r *roster) request(tab *table.Table, in *poolpb.GrantRequest) (out placeme
 		failed := slices.Contains(in.FailedDisks, uint64(d.ID)) || len(in.FailedDisks) > 0 &&
 			time.Since(report.at) > lateAfter
 		if c.Working && d.State != table.DiskDraining && !failed {
-			nodes[d.Node] = true
-			out.Disks = append(out.Disks, placement.Disk{ID: d.ID, Node: d.Node, Size: c.Size / slot.Blocks,
-				Free: c.ForNewData() / slot.Blocks, Busy: report.BusyPercent >= busyPercent, Slow: report.lags()})
+			nodes[d.Domain()] = true
+			out.Disks = append(out.Disks, placement.Disk{ID: d.ID, Node: d.Domain(), Size: c.Size,
+				Free: c.ForNewData(), Busy: report.BusyPercent >= busyPercent, Slow: report.lags()})
 		}
 	}
 	if len(nodes) < table.CopiesMin {
 		return out, errors.New(errors.KindBusy, "fewer than %d nodes have a working pool disk", table.CopiesMin)
 	}
-	out.Copies, out.Slots = min(tab.Copies, len(nodes)), int(min(in.Slots, slot.PerSegment))
+	out.Scheme = healing.SchemeOf(tab.Settings).On(len(nodes))
+	out.Slots = int(min(in.Slots, slot.PerSegment))
 	if tab.Zeros > 0 && !in.Promised {
 		slots, _ := vacant(tab, disks)
 		spare := minus(slots*slot.PieceBlocks, tab.Zeros) / slot.PieceBlocks
@@ -161,7 +176,7 @@ func (r *roster) request(tab *table.Table, in *poolpb.GrantRequest) (out placeme
 	out.Segments = len(tab.Segments)
 	for _, id := range tab.OpenSegments {
 		if s := tab.Segment(id); tab.Writable(s) {
-			open := placement.Segment{ID: id, Disks: make([]slot.DiskID, len(s.Copies))}
+			open := placement.Segment{ID: id, Width: s.Copies[0].Shard.Width(), Disks: make([]slot.DiskID, len(s.Copies))}
 			for i, c := range s.Copies {
 				open.Disks[i] = c.Disk
 			}

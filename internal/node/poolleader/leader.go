@@ -81,10 +81,11 @@ type adminService struct {
 // term is one period in which this node leads.
 type term struct {
 	Options
-	number    uint64
-	collector *collector.Collector
-	wake      chan struct{}      // of the healing loop
-	collect   chan chan struct{} // asks the collector for a round, after which it closes the channel
+	number      uint64
+	collector   *collector.Collector
+	wake        chan struct{}      // of the healing loop
+	collect     chan chan struct{} // asks the collector for a round, after which it closes the channel
+	shardsFound atomic.Bool        // see holdBackShards
 
 	changing *semaphore.Weighted // held by an operator's command from its checks to its commit
 	granting *semaphore.Weighted // held from a placement to its commit

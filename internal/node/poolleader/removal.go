@@ -57,16 +57,16 @@ func checkRoom(tab *table.Table, disks conditions, leaving []slot.DiskID) error 
 	nodes := map[string]bool{}
 	for _, d := range tab.Disks {
 		if !disks[d.ID].Gone && d.State != table.DiskDraining && !slices.Contains(leaving, d.ID) {
-			nodes[d.Node] = true
+			nodes[d.Domain()] = true
 		}
 	}
 	advice := "run dfs disk add DIR first"
 	if fewer := min(len(nodes), tab.Copies-1); fewer >= table.CopiesMin {
-		advice += fmt.Sprintf(", or dfs pool set --copies %d", fewer)
+		advice += ", or dfs pool set " + flagFor(table.Settings{Copies: fewer, Parity: tab.Parity})
 	}
 	if len(nodes) < tab.Copies {
-		return errors.New(errors.KindNoSpace, "the other disks have no room: %d copies need %d nodes with disks, "+
-			"and %d would remain: %s", tab.Copies, tab.Copies, len(nodes), advice)
+		return errors.New(errors.KindNoSpace, "the other disks have no room: %s %d nodes with disks, "+
+			"and %d would remain: %s", needs(tab.Settings), tab.Copies, len(nodes), advice)
 	}
 	if blocks := healing.Shortfall(tab, disks, leaving); blocks > 0 {
 		return errors.New(errors.KindNoSpace, "the other disks have no room for %s of the copies: %s",

@@ -36,6 +36,7 @@ func (s poolService) Report(ctx context.Context, in *poolpb.ReportRequest) (*poo
 	if err := t.checkReport(ctx, in); err != nil {
 		return nil, err
 	}
+	t.holdBackShards(in)
 	n, cluster := &nodeReport{ReportRequest: in, refusals: map[slot.DiskID]*poolpb.Refusal{}}, t.Replica.ClusterID()
 	var changes []table.Change
 	t.view(func(tab *table.Table, index uint64) {
@@ -81,6 +82,9 @@ func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error 
 	}
 	if !blockstore.Features(in.Features).Has(blockstore.FeaturePool) {
 		return errors.New(errors.KindTooNew, "node %q does not support the pool: upgrade it", in.Node)
+	}
+	if t.hasParity() && !blockstore.Features(in.Features).Has(blockstore.FeatureParity) {
+		return errors.New(errors.KindTooNew, "node %q does not support the pool's parity: upgrade it", in.Node)
 	}
 	if in.Storage && slices.ContainsFunc(t.Replica.Members(),
 		func(m raftstore.Member) bool { return string(m.ID) == in.Node }) {
@@ -201,9 +205,9 @@ func (r *roster) copyChanges(tab *table.Table, n *nodeReport, index uint64) (cha
 func (r *roster) strayChanges(tab *table.Table, name table.CopyName, index uint64) []table.Change {
 	s, discard := tab.Segment(name.Segment), table.DiscardStray(name)
 	switch {
-	case s != nil && s.CopyOn(name.Disk) >= 0 || slices.Contains(tab.DiscardsOn(name.Disk), name):
+	case s != nil && s.Find(name.Disk, name.Shard) >= 0 || slices.Contains(tab.DiscardsOn(name.Disk), name):
 	case s != nil && (tab.Recovered || !tab.Surplus(s, table.Copy{}, r.reliable)):
-		return []table.Change{table.CloseSegment(s.ID), table.AddCopy{Segment: s.ID, Disk: name.Disk}}
+		return []table.Change{table.CloseSegment(s.ID), table.AddCopy{Segment: s.ID, Disk: name.Disk, Shard: name.Shard}}
 	case discard.Check(tab, index) == nil:
 		return []table.Change{discard}
 	}
@@ -289,11 +293,15 @@ func (r *roster) reply(tab *table.Table, n *nodeReport, index uint64) *poolpb.Re
 }
 
 func nameFromWire(c *poolpb.CopyName) table.CopyName {
-	return table.CopyName{Disk: slot.DiskID(c.GetDisk()), Segment: slot.SegmentID(c.GetSegment()),
+	shard, valid := slot.ShardFrom(uint64(c.GetShard()))
+	if !valid {
+		return table.CopyName{} // no node owns that disk
+	}
+	return table.CopyName{Disk: slot.DiskID(c.GetDisk()), Segment: slot.SegmentID(c.GetSegment()), Shard: shard,
 		ID: slot.Stamp{Generation: slot.Generation(c.GetId().GetGeneration()), Index: c.GetId().GetIndex()}}
 }
 
 func nameToWire(n table.CopyName) *poolpb.CopyName {
-	return &poolpb.CopyName{Disk: uint64(n.Disk), Segment: uint64(n.Segment),
+	return &poolpb.CopyName{Disk: uint64(n.Disk), Segment: uint64(n.Segment), Shard: uint32(n.Shard.Code()),
 		Id: &poolpb.Stamp{Generation: uint32(n.ID.Generation), Index: n.ID.Index}}
 }

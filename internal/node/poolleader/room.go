@@ -9,7 +9,8 @@ import (
 	"dfs/internal/wire/poolpb"
 )
 
-// marginFraction of a disk is never granted. It covers the overhead that arises between two reports.
+// marginFraction of a disk is never granted. It covers the overhead that arises between two reports, and gives
+// a full pool the room to convert.
 const marginFraction = 128
 
 type conditions = map[slot.DiskID]healing.Condition
@@ -33,7 +34,7 @@ func (r *roster) conditions(tab *table.Table) conditions {
 		report := r.disks[d.ID]
 		if !report.working() {
 			all[d.ID] = healing.Condition{Size: d.Blocks, Gone: r.patience(tab, d.ID) == 0,
-				Readable: report.is(poolpb.Health_HEALTH_FAILED)}
+				Overdue: r.since(report.worked) >= healAfter(tab), Readable: report.is(poolpb.Health_HEALTH_FAILED)}
 			continue
 		}
 		offered := report.FreeBytes / slot.BlockSize / max(1, sharers[report.FileSystem])
@@ -45,6 +46,7 @@ func (r *roster) conditions(tab *table.Table) conditions {
 		c.Overbooked = offered == 0 || taken > size
 		if !c.Overbooked {
 			c.Free = minus(size, taken+size/marginFraction)
+			c.Margin = size - taken - c.Free
 		}
 		all[d.ID] = c
 	}
@@ -75,8 +77,8 @@ func (r *roster) overhead(tab *table.Table, n *nodeReport, d diskReport) uint64 
 // grantedBlocks returns the part of the table's blocks on a disk that may be unwritten.
 func grantedBlocks(tab *table.Table, id slot.DiskID) (blocks uint64) {
 	for _, s := range grantedSegments(tab) {
-		if s.CopyOn(id) >= 0 {
-			blocks += uint64(s.Granted.Count()) * slot.Blocks
+		if i := s.CopyOn(id); i >= 0 {
+			blocks += s.GrantedBlocks(s.Copies[i].Shard.Width())
 		}
 	}
 	return blocks

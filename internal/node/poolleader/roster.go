@@ -92,9 +92,13 @@ func (r *roster) down(id slot.DiskID) bool {
 	return !d.working() && (d.DiskReport != nil || time.Since(r.began) >= silentAfter)
 }
 
+func healAfter(tab *table.Table) time.Duration {
+	return max(silentAfter, time.Duration(tab.HealAfterSeconds)*time.Second)
+}
+
 // patience returns how much longer the leader waits for a disk that does not work.
 func (r *roster) patience(tab *table.Table, id slot.DiskID) time.Duration {
-	d, wait := r.disks[id], max(silentAfter, time.Duration(tab.HealAfterSeconds)*time.Second)
+	d, wait := r.disks[id], healAfter(tab)
 	switch d.GetHealth() {
 	case poolpb.Health_HEALTH_FAILED, poolpb.Health_HEALTH_MISSING:
 		return 0

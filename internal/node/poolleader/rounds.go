@@ -33,6 +33,7 @@ func (t *term) runHealing(ctx context.Context) {
 			return
 		}
 		t.recallFromLagging(ctx)
+		t.admitShards(ctx)
 		began := time.Now()
 		plan := healing.Next(t.survey())
 		pause = max(roundPause, 10*time.Since(began)) // planning takes at most a tenth of a core
@@ -62,7 +63,7 @@ func (r *roster) upkeep(tab *table.Table) (changes []table.Change) {
 	}
 	for _, order := range tab.Discards {
 		if r.disks[order.Disk].working() && needed(tab, order, r.works) {
-			changes = append(changes, table.AddCopy{Segment: order.Segment, Disk: order.Disk})
+			changes = append(changes, table.AddCopy{Segment: order.Segment, Disk: order.Disk, Shard: order.Shard})
 		}
 	}
 	for _, id := range tab.OpenSegments[:max(0, len(tab.OpenSegments)-2*placement.OpenMax(len(tab.Disks)))] {
@@ -133,19 +134,19 @@ func (t *term) awaitCollector(ctx context.Context) {
 var _ collector.Cluster = (*term)(nil)
 
 // Summary implements collector.Cluster.
-func (t *term) Summary(ctx context.Context, disk slot.DiskID, segment slot.SegmentID) ([]slot.Info, error) {
+func (t *term) Summary(ctx context.Context, disk slot.DiskID, part slot.Part) ([]slot.Info, error) {
 	var at pool.Location
 	var down bool
 	t.view(func(tab *table.Table, _ uint64) {
 		l := locate(tab, disk, false)
-		at, down = pool.Location{Disk: disk, Node: l.Node, Address: l.Address}, t.roster.down(disk)
+		at, down = pool.Location{Disk: disk, Node: l.Node, Address: l.Address, Shard: part.Shard}, t.roster.down(disk)
 	})
 	if down {
 		return nil, errors.New(errors.KindUnavailable, "disk %v does not work", disk)
 	}
 	ctx, cancel := context.WithTimeout(ctx, readWait)
 	defer cancel()
-	return t.Inspector.Summary(ctx, at, segment)
+	return t.Inspector.Summary(ctx, at, part.Segment)
 }
 
 // Page implements collector.Cluster.

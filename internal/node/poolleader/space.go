@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/pool/placement"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -69,16 +70,38 @@ func (t *term) account() (out *poolpb.SpaceResponse) {
 
 // vacant returns the slots that the working disks can take beyond the granted ones.
 func vacant(tab *table.Table, disks conditions) (slots uint64, writable bool) {
-	free := map[string]uint64{}
+	return slotsIn(tab, tab.Settings, disks, healing.Condition.ForNewData)
+}
+
+// slotsIn returns the slots that fit into the given blocks of each disk that takes new data.
+func slotsIn(tab *table.Table, settings table.Settings, disks conditions,
+	blocks func(healing.Condition) uint64) (slots uint64, writable bool) {
+	var rooms []placement.Disk
 	for _, d := range tab.Disks {
-		if c := disks[d.ID]; c.Working && d.State != table.DiskDraining {
-			free[d.Node] += c.ForNewData() / slot.Blocks
+		if takesData(d, disks) {
+			rooms = append(rooms, placement.Disk{Node: d.Domain(), Free: blocks(disks[d.ID])})
 		}
 	}
-	if len(free) < table.CopiesMin {
+	nodes := countNodes(tab, disks)
+	if nodes < table.CopiesMin {
 		return 0, false
 	}
-	return placement.Usable(free, min(tab.Copies, len(free))), true
+	return healing.SchemeOf(settings).On(nodes).Slots(rooms), true
+}
+
+func takesData(d table.Disk, disks conditions) bool {
+	return disks[d.ID].Working && d.State != table.DiskDraining
+}
+
+// countNodes counts the failure domains that take new data.
+func countNodes(tab *table.Table, disks conditions) int {
+	domains := map[string]bool{}
+	for _, d := range tab.Disks {
+		if takesData(d, disks) {
+			domains[d.Domain()] = true
+		}
+	}
+	return len(domains)
 }
 
 // space counts granted slots as available, if their disks can take them.

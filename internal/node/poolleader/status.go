@@ -80,29 +80,64 @@ func (t *term) status() report.Pool {
 		ReleasedBytes: space.Released * slot.BlockSize, OwedBytes: space.Owed * slot.BlockSize,
 		Segments: len(tab.Segments), Safety: r.safety(tab), Nodes: r.describeNodes(tab, disks)}
 	out.Safety.Stopped = stopped
+	describeLayouts(tab, &out)
 	out.Work = report.Work{MoveBytes: moving.Bytes, FreeBytes: (tab.DroppedBlocks - held) * slot.BlockSize}
 	if out.Settling {
 		return out
 	}
 	out.Work.HealBytes, out.Work.RebalanceBytes = plan.HealBlocks*slot.BlockSize, plan.RebalanceBlocks*slot.BlockSize
+	out.Work.ConvertBytes = plan.ConvertBlocks * slot.BlockSize
 	out.Idle = moving.Known && out.Work == report.Work{} && plan.Unfinished+len(plan.Changes) == 0 && r.caughtUp(tab)
 	out.Work.HealStartsInSeconds = r.healStartsIn(tab)
-	if plan.BlockedBlocks > 0 {
-		out.Work.Blocked = fmt.Sprintf("no other node has a working disk with room for another copy of %s",
-			parse.SizeText(plan.BlockedBlocks*slot.BlockSize))
-	} else if out.Safety.LostBytes > 0 && !plan.Pulling && slices.ContainsFunc(tab.Segments,
-		func(s *table.Segment) bool { return len(s.Copies) > tab.Copies && s.Lacking(table.AnyCopy) != "" }) {
-		out.Work.Blocked = "copies with the remains of lost data stay while a file or a snapshot uses that data " +
-			"(see: dfs pool status --lost)"
-	} else if tab.Recovered && plan.RebalanceBlocks > 0 && plan.HealBlocks == 0 {
-		out.Work.Blocked = "no copy is removed after a recovery, until dfs pool resume"
-	} else {
+	out.Work.Blocked = blocked(tab, plan, out.Safety)
+	if out.Work.Blocked == "" {
 		out.Work.HealSeconds = speed.seconds(plan.HealBlocks)
 	}
+	out.Work.ConvertWaits = convertWaits(tab, plan)
 	out.Work.MoveWaits = moving.Reason()
 	out.Work.FreeWaits = freeWaits(out, t.collector.Stalled())
 	out.Work.HealWaits = healWaits(out)
 	return out
+}
+
+// blocked says why healing or draining cannot finish, or returns "".
+func blocked(tab *table.Table, plan healing.Plan, safety report.Safety) string {
+	size := func(blocks uint64) string { return parse.SizeText(blocks * slot.BlockSize) }
+	keepsRemains := func(s *table.Segment) bool {
+		return len(s.Copies) > 0 && len(s.Copies) > tab.Spare()+s.Copies[0].Shard.Width() && s.Lacking(table.AnyCopy) != ""
+	}
+	switch {
+	case plan.TooFullBlocks > 0:
+		return fmt.Sprintf("every node that works has a shard of %s already, and narrower layouts would fill the pool "+
+			"beyond 90%%", size(plan.TooFullBlocks))
+	case plan.AwaitDiskBlocks > 0:
+		return fmt.Sprintf("%s wait for a new disk, because no other node can take their shards; to go on with fewer "+
+			"nodes, run dfs node remove", size(plan.AwaitDiskBlocks))
+	case plan.BlockedBlocks > 0:
+		return "no other node has a working disk with room for another copy of " + size(plan.BlockedBlocks)
+	case safety.LostBytes > 0 && !plan.Pulling && slices.ContainsFunc(tab.Segments, keepsRemains):
+		return "copies with the remains of lost data stay while a file or a snapshot uses that data " +
+			"(see: dfs pool status --lost)"
+	case tab.Recovered && plan.RebalanceBlocks > 0 && plan.HealBlocks == 0:
+		return "no copy is removed after a recovery, until dfs pool resume"
+	}
+	return ""
+}
+
+func convertWaits(tab *table.Table, plan healing.Plan) string {
+	switch {
+	case plan.ConvertBlocks > 0 && tab.Recovered:
+		return "the pool has not been resumed"
+	case plan.NoRoomBlocks > 0 && !plan.Converting:
+		return fmt.Sprintf("the disks are too full to convert %s: remove some files or snapshots, or run dfs disk add DIR",
+			parse.SizeText(plan.NoRoomBlocks*slot.BlockSize))
+	case plan.SkippedBlocks > 0:
+		return fmt.Sprintf("%s are skipped, because parts of them are unreadable (see: dfs pool status --lost)",
+			parse.SizeText(plan.SkippedBlocks*slot.BlockSize))
+	case plan.ConvertBlocks > 0 && !plan.Pulling && plan.HealBlocks > 0:
+		return "healing comes first"
+	}
+	return ""
 }
 
 func freeWaits(p report.Pool, stalled bool) string {
@@ -145,52 +180,6 @@ func (r *roster) healStartsIn(tab *table.Table) (seconds uint64) {
 		}
 	}
 	return seconds
-}
-
-func (r *roster) safety(tab *table.Table) report.Safety {
-	out := report.Safety{Survives: tab.Copies - 1, Recovered: tab.Recovered}
-	nodeOf := map[slot.DiskID]string{}
-	for _, d := range tab.Disks {
-		if !r.down(d.ID) {
-			nodeOf[d.ID] = d.Node
-		}
-	}
-	works := func(c table.Copy) bool { return nodeOf[c.Disk] != "" }
-	for _, s := range tab.Segments {
-		blocks := s.LiveBlocks + s.DroppedBlocks
-		copies := fewestCopies(s, nodeOf)
-		if blocks == 0 || copies >= tab.Copies {
-			continue
-		}
-		out.DegradedSegments++
-		out.Survives = min(out.Survives, max(0, copies-1))
-		if copies == 0 {
-			lost, slotBytes := s.Lacking(table.AnyCopy), blocks*slot.BlockSize/uint64(max(1, s.Held().Count()))
-			out.LostBytes += uint64(lost.Count()) * slotBytes
-			out.UnreachableBytes += uint64(s.Lacking(works).Minus(lost).Count()) * slotBytes
-		}
-	}
-	return out
-}
-
-// fewestCopies returns the least number of nodes that hold any one slot of a segment, on the disks in nodeOf.
-func fewestCopies(s *table.Segment, nodeOf map[slot.DiskID]string) int {
-	holders := func(n int) int {
-		nodes := make([]string, 0, table.CopiesMax)
-		for _, c := range s.Copies {
-			if node := nodeOf[c.Disk]; node != "" && !c.Pending && !c.Missing.Has(n) && !slices.Contains(nodes, node) {
-				nodes = append(nodes, node)
-			}
-		}
-		return len(nodes)
-	}
-	fewest := holders(0)
-	for _, c := range s.Copies {
-		for n := range c.Missing.All() {
-			fewest = min(fewest, holders(n))
-		}
-	}
-	return fewest
 }
 
 func (r *roster) describeNodes(tab *table.Table, disks conditions) []report.Node {

@@ -143,7 +143,7 @@ func TestAFullDiskLeavesTheStoreATenth(t *testing.T) {
 			r.Error(got)
 		}
 		a.disk.RotBlock(block(ref(s, 1)))
-		a.Damaged(a.id, ref(s, 1))
+		a.Damaged(a.id, s.Whole(), 1)
 		r.lacks(a, s)
 		r.free(ref(s, 0))
 		settle()

@@ -20,7 +20,7 @@ const (
 // runChecks compares scheduled copies with the table, until ctx ends or the disk fails.
 func (k *keeper) runChecks(ctx context.Context) {
 	for ctx.Err() == nil && k.disk.Status().Failure == nil {
-		segment, urgent, ok := k.nextCheck()
+		part, urgent, ok := k.nextCheck()
 		if !ok {
 			select {
 			case <-k.wakeChecks:
@@ -28,10 +28,10 @@ func (k *keeper) runChecks(ctx context.Context) {
 			}
 			continue
 		}
-		if err := k.check(ctx, segment); err != nil && ctx.Err() == nil {
-			k.log.Debug("cannot check a copy", "segment", segment, "error", err)
+		if err := k.check(ctx, part); err != nil && ctx.Err() == nil {
+			k.log.Debug("cannot check a copy", "segment", part, "error", err)
 			k.mu.Lock()
-			k.schedule(segment, false)
+			k.schedule(part, false)
 			k.mu.Unlock()
 			_ = retry.Sleep(ctx, checkRetryPause) // the loop checks ctx
 		} else if !urgent {
@@ -40,14 +40,14 @@ func (k *keeper) runChecks(ctx context.Context) {
 	}
 }
 
-func (k *keeper) nextCheck() (segment slot.SegmentID, urgent, ok bool) {
+func (k *keeper) nextCheck() (part slot.Part, urgent, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if segment, urgent = k.urgent.pop(); !urgent {
-		segment, ok = k.routine.pop()
+	if part, urgent = k.urgent.pop(); !urgent {
+		part, ok = k.routine.pop()
 	}
 	k.checking = urgent || ok
-	return segment, urgent, k.checking
+	return part, urgent, k.checking
 }
 
 // isChecking reports whether the disk may lag behind the table.
@@ -58,9 +58,9 @@ func (k *keeper) isChecking() bool {
 }
 
 // check checks a listed copy first. That raises the id on the disk, so a late order spares the copy.
-func (k *keeper) check(ctx context.Context, segment slot.SegmentID) error {
+func (k *keeper) check(ctx context.Context, part slot.Part) error {
 	k.mu.Lock()
-	c, orders := k.copies[segment], slices.Clone(k.discards[segment])
+	c, orders := k.copies[part], slices.Clone(k.discards[part])
 	k.mu.Unlock()
 	if c != nil {
 		if err := k.checkListed(ctx, c); err != nil {
@@ -68,27 +68,27 @@ func (k *keeper) check(ctx context.Context, segment slot.SegmentID) error {
 		}
 	}
 	for _, id := range orders {
-		if err := k.discard(ctx, order{segment, id}); err != nil {
+		if err := k.discard(ctx, order{part, id}); err != nil {
 			return err
 		}
 	}
 	if c != nil {
 		return nil
 	}
-	return k.checkUnlisted(ctx, segment)
+	return k.checkUnlisted(ctx, part)
 }
 
 func (k *keeper) discard(ctx context.Context, o order) error {
-	if err := k.disk.Discard(ctx, o.segment, o.id); err != nil {
+	if err := k.disk.Discard(ctx, o.part, o.id); err != nil {
 		return err
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.discards[o.segment] = slices.DeleteFunc(k.discards[o.segment], func(id slot.Stamp) bool { return id == o.id })
-	if len(k.discards[o.segment]) == 0 {
-		delete(k.discards, o.segment)
+	k.discards[o.part] = slices.DeleteFunc(k.discards[o.part], func(id slot.Stamp) bool { return id == o.id })
+	if len(k.discards[o.part]) == 0 {
+		delete(k.discards, o.part)
 	}
-	delete(k.strays, o.segment)
+	delete(k.strays, o.part)
 	k.discarded[o] = true
 	if len(k.discards) == 0 {
 		k.drive.service.reporter.notify()
@@ -96,16 +96,16 @@ func (k *keeper) discard(ctx context.Context, o order) error {
 	return nil
 }
 
-func (k *keeper) checkUnlisted(ctx context.Context, segment slot.SegmentID) error {
-	id, _ := k.disk.CopyID(segment)
-	held, err := k.disk.Held(ctx, segment)
+func (k *keeper) checkUnlisted(ctx context.Context, part slot.Part) error {
+	id, _ := k.disk.CopyID(part)
+	held, err := k.disk.Held(ctx, part)
 	if errors.Is(err, errors.KindNotExist) {
 		return nil
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if err == nil && k.listed && k.copies[segment] == nil {
-		k.strays[segment] = &poolpb.StrayCopy{Copy: k.name(segment, id), Slots: []byte(held)}
+	if err == nil && k.listed && k.copies[part] == nil {
+		k.strays[part] = &poolpb.StrayCopy{Copy: k.name(part, id), Slots: []byte(held)}
 	}
 	return err
 }
@@ -119,20 +119,20 @@ func (k *keeper) checkListed(ctx context.Context, c *listedCopy) error {
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	segment := before.segment.ID
-	if err != nil || k.copies[segment] != c {
+	part := before.part()
+	if err != nil || k.copies[part] != c {
 		c.suspect = c.suspect.Union(before.suspect)
 		return err
 	}
 	missing := before.segment.Held().Minus(held)
 	if missing == "" && c.Complete() {
-		delete(k.repairs, segment)
+		delete(k.repairs, part)
 		return nil
 	}
-	r := k.repairs[segment]
+	r := k.repairs[part]
 	if r == nil {
 		r = newRepair()
-		k.repairs[segment] = r
+		k.repairs[part] = r
 	}
 	if missing.Minus(r.missing) != "" {
 		k.retryNow(r)
@@ -145,20 +145,20 @@ func (k *keeper) checkListed(ctx context.Context, c *listedCopy) error {
 
 // conform creates the copy, punches its free slots and verifies its suspect ones. It returns what the copy then holds.
 func (k *keeper) conform(ctx context.Context, c listedCopy) (slot.Set, error) {
-	segment := c.segment.ID
-	if err := k.disk.Create(ctx, segment, c.ID); err != nil {
-		if _, exists := k.disk.CopyID(segment); !exists && errors.Is(err, errors.KindNoSpace) {
+	part := c.part()
+	if err := k.disk.Create(ctx, part, c.ID); err != nil {
+		if _, exists := k.disk.CopyID(part); !exists && errors.Is(err, errors.KindNoSpace) {
 			return "", nil
 		}
 		return "", err
 	}
-	if err := k.disk.Punch(ctx, segment, c.segment.Free); err != nil {
+	if err := k.disk.Punch(ctx, part, c.segment.Free); err != nil {
 		return "", err
 	}
-	held, err := k.disk.Held(ctx, segment)
+	held, err := k.disk.Held(ctx, part)
 	if err != nil {
 		return "", err
 	}
-	bad, _, err := k.verify(ctx, segment, c.suspect.Intersect(held))
+	bad, _, err := k.verify(ctx, part, c.suspect.Intersect(held))
 	return held.Minus(bad), err
 }

@@ -40,7 +40,7 @@ func TestAReadStartsARepair(t *testing.T) {
 	run(t, func(r rig) {
 		a, b := r.node("a"), r.node("b")
 		s := r.fill(a, b)
-		a.Damaged(a.id, ref(s, 0)) // a false claim
+		a.Damaged(a.id, s.Whole(), 0) // a false claim
 		a.disk.RotBlock(block(ref(s, 1)))
 		r.fails(r.read(a, ref(s, 1)), errors.KindCorrupt, "damaged")
 		r.lacks(a, s)
@@ -220,8 +220,8 @@ func TestMemoryForEachCopy(t *testing.T) {
 		free, dropped := slot.SetFrom(bytes.Repeat([]byte{1}, 512)), slot.SetFrom(bytes.Repeat([]byte{2}, 512))
 		copies := []table.Copy{{Disk: a.id, ID: slot.Stamp{Index: 1}}, {Disk: 1}, {Disk: 2}}
 		for id := range slot.SegmentID(segments) {
-			r.ok(opened.Create(r.Context(), id+1, copies[0].ID))
-			log.table.Segments = append(log.table.Segments, &table.Segment{ID: id + 1, Kind: table.Replicated, Changed: 1,
+			r.ok(opened.Create(r.Context(), (id + 1).Whole(), copies[0].ID))
+			log.table.Segments = append(log.table.Segments, &table.Segment{ID: id + 1, Changed: 1,
 				Slots: slot.PerSegment, Next: slot.PerSegment, Free: free, Dropped: dropped, Copies: copies})
 		}
 		opened.Close()

@@ -31,29 +31,31 @@ type keeper struct {
 // agenda is what a keeper knows of the table, and what is left to do.
 type agenda struct {
 	listed    bool // copies has all that the table lists on this disk
-	copies    map[slot.SegmentID]*listedCopy
-	repairs   map[slot.SegmentID]*repair
-	strays    map[slot.SegmentID]*poolpb.StrayCopy
-	discards  map[slot.SegmentID][]slot.Stamp // the orders that are not done
-	discarded map[order]bool                  // all orders; true: done, and to be reported
+	copies    map[slot.Part]*listedCopy
+	repairs   map[slot.Part]*repair
+	strays    map[slot.Part]*poolpb.StrayCopy
+	discards  map[slot.Part][]slot.Stamp // the orders that are not done
+	discarded map[order]bool             // all orders; true: done, and to be reported
 
-	urgent, routine queue // of segments to check
+	urgent, routine queue // of parts to check
 	checking        bool
 }
 
 type order struct {
-	segment slot.SegmentID
-	id      slot.Stamp
+	part slot.Part
+	id   slot.Stamp
 }
 
 // listedCopy is a copy that the table lists on this disk. A copy with a new id gets a new listedCopy.
 type listedCopy struct {
 	*table.Copy
 	segment *table.Segment
-	round   uint64   // in which the leader last sent the segment
+	round   uint64   // in which the leader last sent the part
 	suspect slot.Set // to be verified by the next check
 	pulled  bool     // a pull has ended
 }
+
+func (c listedCopy) part() slot.Part { return slot.Part{Segment: c.segment.ID, Shard: c.Shard} }
 
 func newKeeper(d *drive, opened *disk.Disk) *keeper {
 	id := opened.Label().ID
@@ -67,8 +69,8 @@ func newKeeper(d *drive, opened *disk.Disk) *keeper {
 func (k *keeper) suspend() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.agenda = agenda{copies: map[slot.SegmentID]*listedCopy{}, repairs: map[slot.SegmentID]*repair{},
-		strays: map[slot.SegmentID]*poolpb.StrayCopy{}, discards: map[slot.SegmentID][]slot.Stamp{},
+	k.agenda = agenda{copies: map[slot.Part]*listedCopy{}, repairs: map[slot.Part]*repair{},
+		strays: map[slot.Part]*poolpb.StrayCopy{}, discards: map[slot.Part][]slot.Stamp{},
 		discarded: map[order]bool{}}
 }
 
@@ -79,10 +81,10 @@ func (k *keeper) isListed() bool {
 }
 
 // lookup returns a snapshot of a listed copy.
-func (k *keeper) lookup(segment slot.SegmentID) (listedCopy, bool) {
+func (k *keeper) lookup(part slot.Part) (listedCopy, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if c := k.copies[segment]; c != nil {
+	if c := k.copies[part]; c != nil {
 		return *c, true
 	}
 	return listedCopy{}, false
@@ -93,56 +95,63 @@ func (k *keeper) list(segments []*table.Segment, round uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, s := range segments {
-		i := slices.IndexFunc(s.Copies, func(c table.Copy) bool { return c.Disk == k.id })
-		if i < 0 {
-			k.unlist(s.ID)
-			continue
-		}
-		own, c := &s.Copies[i], k.copies[s.ID]
-		switch {
-		case c == nil || c.ID != own.ID:
-			// The summary may list a damaged slot: a crash can lose the correction, and a stray is never scrubbed.
-			c = &listedCopy{suspect: own.Missing}
-			if own.Pending {
-				c.suspect = s.Held()
+		for shard := range slot.Shards() {
+			part := slot.Part{Segment: s.ID, Shard: shard}
+			if i := s.Find(k.id, shard); i >= 0 {
+				k.listCopy(part, s, &s.Copies[i], round)
+			} else {
+				k.unlist(part)
 			}
-			k.copies[s.ID] = c
-			delete(k.repairs, s.ID)
-			delete(k.strays, s.ID)
-			k.schedule(s.ID, k.listed || !own.Complete())
-		case *c.Copy != *own || c.segment.Free != s.Free || c.segment.Held() != s.Held():
-			k.schedule(s.ID, true)
 		}
-		if r := k.repairs[s.ID]; r != nil && !slices.Equal(c.segment.Copies, s.Copies) {
-			k.retryNow(r)
-		}
-		c.Copy, c.segment, c.round = own, s, round
 	}
 }
 
+// listCopy needs mu.
+func (k *keeper) listCopy(part slot.Part, s *table.Segment, own *table.Copy, round uint64) {
+	c := k.copies[part]
+	switch {
+	case c == nil || c.ID != own.ID:
+		// The summary may list a damaged slot: a crash can lose the correction, and a stray is never scrubbed.
+		c = &listedCopy{suspect: own.Missing}
+		if own.Pending {
+			c.suspect = s.Held()
+		}
+		k.copies[part] = c
+		delete(k.repairs, part)
+		delete(k.strays, part)
+		k.schedule(part, k.listed || !own.Complete())
+	case *c.Copy != *own || c.segment.Free != s.Free || c.segment.Held() != s.Held():
+		k.schedule(part, true)
+	}
+	if r := k.repairs[part]; r != nil && !slices.Equal(c.segment.Copies, s.Copies) {
+		k.retryNow(r)
+	}
+	c.Copy, c.segment, c.round = own, s, round
+}
+
 // unlist needs mu.
-func (k *keeper) unlist(segment slot.SegmentID) {
-	if k.copies[segment] != nil {
-		delete(k.copies, segment)
-		delete(k.repairs, segment)
-		k.schedule(segment, true)
+func (k *keeper) unlist(part slot.Part) {
+	if k.copies[part] != nil {
+		delete(k.copies, part)
+		delete(k.repairs, part)
+		k.schedule(part, true)
 	}
 }
 
 // endListing follows a round in which the leader has sent all segments.
 func (k *keeper) endListing(round uint64) {
-	stored := slices.Sorted(maps.Keys(k.disk.Copies()))
+	stored := slices.SortedFunc(maps.Keys(k.disk.Copies()), slot.Part.Compare)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.listed = true
-	for segment, c := range k.copies {
+	for part, c := range k.copies {
 		if c.round != round {
-			k.unlist(segment)
+			k.unlist(part)
 		}
 	}
-	for _, segment := range stored {
-		if k.copies[segment] == nil && k.strays[segment] == nil {
-			k.schedule(segment, false)
+	for _, part := range stored {
+		if k.copies[part] == nil && k.strays[part] == nil {
+			k.schedule(part, false)
 		}
 	}
 }
@@ -152,42 +161,48 @@ func (k *keeper) order(reported, orders []*poolpb.CopyName) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, name := range orders {
-		o := order{slot.SegmentID(name.Segment), stampFromWire(name.Id)}
-		if _, known := k.discarded[o]; known || name.Disk != uint64(k.id) {
+		o, isOwn := k.orderFromWire(name)
+		if _, known := k.discarded[o]; known || !isOwn {
 			continue
 		}
-		if c := k.copies[o.segment]; c != nil && c.ID.Compare(o.id) <= 0 {
-			k.unlist(o.segment)
+		if c := k.copies[o.part]; c != nil && c.ID.Compare(o.id) <= 0 {
+			k.unlist(o.part)
 		}
 		k.discarded[o] = false
-		k.discards[o.segment] = append(k.discards[o.segment], o.id)
-		k.schedule(o.segment, true)
+		k.discards[o.part] = append(k.discards[o.part], o.id)
+		k.schedule(o.part, true)
 	}
 	for _, name := range reported {
-		if name.Disk == uint64(k.id) {
-			delete(k.discarded, order{slot.SegmentID(name.Segment), stampFromWire(name.Id)})
+		if o, isOwn := k.orderFromWire(name); isOwn {
+			delete(k.discarded, o)
 		}
 	}
 }
 
+func (k *keeper) orderFromWire(name *poolpb.CopyName) (_ order, isOwn bool) {
+	shard, valid := slot.ShardFrom(uint64(name.Shard))
+	part := slot.Part{Segment: slot.SegmentID(name.Segment), Shard: shard}
+	return order{part, stampFromWire(name.Id)}, valid && name.Disk == uint64(k.id)
+}
+
 // schedule needs mu.
-func (k *keeper) schedule(segment slot.SegmentID, urgent bool) {
+func (k *keeper) schedule(part slot.Part, urgent bool) {
 	if urgent {
-		k.urgent.push(segment)
+		k.urgent.push(part)
 	} else {
-		k.routine.push(segment)
+		k.routine.push(part)
 	}
 	chans.Wake(k.wakeChecks)
 }
 
 // recheck schedules a check that also verifies the suspect slots.
-func (k *keeper) recheck(segment slot.SegmentID, suspect slot.Set) {
+func (k *keeper) recheck(part slot.Part, suspect slot.Set) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if c := k.copies[segment]; c != nil {
+	if c := k.copies[part]; c != nil {
 		c.suspect = c.suspect.Union(suspect)
 	}
-	k.schedule(segment, true)
+	k.schedule(part, true)
 }
 
 // backlog counts the copies with work left. A repair that has failed waits for a source, and is not counted.
@@ -206,19 +221,20 @@ func (k *keeper) backlog() uint64 {
 	return uint64(n)
 }
 
-func (k *keeper) name(segment slot.SegmentID, id slot.Stamp) *poolpb.CopyName {
-	return &poolpb.CopyName{Disk: uint64(k.id), Segment: uint64(segment), Id: stampToWire(id)}
+func (k *keeper) name(part slot.Part, id slot.Stamp) *poolpb.CopyName {
+	return &poolpb.CopyName{Disk: uint64(k.id), Segment: uint64(part.Segment), Shard: uint32(part.Shard.Code()),
+		Id: stampToWire(id)}
 }
 
 // addNews adds what the table does not show yet to a report.
 func (k *keeper) addNews(req *poolpb.ReportRequest) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for segment, r := range k.repairs {
-		c := k.copies[segment]
+	for part, r := range k.repairs {
+		c := k.copies[part]
 		missing := r.missing.Minus(c.segment.Free)
 		if r.reportable && (c.Pending || c.Missing != missing) && len(req.Copies) < reportListMax {
-			req.Copies = append(req.Copies, &poolpb.CopyReport{Copy: k.name(segment, c.ID), Missing: []byte(missing)})
+			req.Copies = append(req.Copies, &poolpb.CopyReport{Copy: k.name(part, c.ID), Missing: []byte(missing)})
 		}
 	}
 	for _, stray := range k.strays {
@@ -228,32 +244,32 @@ func (k *keeper) addNews(req *poolpb.ReportRequest) {
 	}
 	for o, done := range k.discarded {
 		if done && len(req.Discarded) < reportListMax {
-			req.Discarded = append(req.Discarded, k.name(o.segment, o.id))
+			req.Discarded = append(req.Discarded, k.name(o.part, o.id))
 		}
 	}
 }
 
 // queue is a FIFO without duplicates.
 type queue struct {
-	order []slot.SegmentID
-	has   map[slot.SegmentID]bool
+	order []slot.Part
+	has   map[slot.Part]bool
 }
 
-func (q *queue) push(segment slot.SegmentID) {
+func (q *queue) push(part slot.Part) {
 	if q.has == nil {
-		q.has = map[slot.SegmentID]bool{}
+		q.has = map[slot.Part]bool{}
 	}
-	if !q.has[segment] {
-		q.order, q.has[segment] = append(q.order, segment), true
+	if !q.has[part] {
+		q.order, q.has[part] = append(q.order, part), true
 	}
 }
 
-func (q *queue) pop() (segment slot.SegmentID, ok bool) {
+func (q *queue) pop() (part slot.Part, ok bool) {
 	if len(q.order) == 0 {
 		*q = queue{}
-		return 0, false
+		return part, false
 	}
-	segment, q.order = q.order[0], q.order[1:]
-	delete(q.has, segment)
-	return segment, true
+	part, q.order = q.order[0], q.order[1:]
+	delete(q.has, part)
+	return part, true
 }

@@ -3,13 +3,10 @@ package storage
 import (
 	"cmp"
 	"context"
-	"math/rand/v2"
-	"slices"
 	"time"
 
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/fields"
 	"dfs/internal/base/retry"
 	"dfs/internal/pool"
 	"dfs/internal/pool/poolrpc"
@@ -64,7 +61,7 @@ func (k *keeper) resumePulls() {
 // runPulls fills one copy at a time, so that a hard disk writes in order.
 func (k *keeper) runPulls(ctx context.Context) {
 	for ctx.Err() == nil && k.disk.Status().Failure == nil {
-		segment, r, wait := k.nextPull()
+		part, r, wait := k.nextPull()
 		if r == nil {
 			select {
 			case <-k.wakePulls:
@@ -73,23 +70,23 @@ func (k *keeper) runPulls(ctx context.Context) {
 			}
 			continue
 		}
-		missing, err := k.pull(ctx, segment)
+		missing, err := k.pull(ctx, part)
 		k.mu.Lock()
-		current := k.repairs[segment] == r
+		current := k.repairs[part] == r
 		if current {
-			r.retryAt, k.copies[segment].pulled = time.Now().Add(r.backoff.Next()), true
+			r.retryAt, k.copies[part].pulled = time.Now().Add(r.backoff.Next()), true
 			r.noSpace = errors.Is(err, errors.KindNoSpace)
-			k.schedule(segment, true)
+			k.schedule(part, true)
 		}
 		k.mu.Unlock()
 		if current && ctx.Err() == nil && (err != nil || missing != "") {
-			k.log.Warn("a copy stays incomplete for now", "segment", segment, "slots", missing.Count(), "error", err)
+			k.log.Warn("a copy stays incomplete for now", "segment", part, "slots", missing.Count(), "error", err)
 		}
 	}
 }
 
-// nextPull chooses the due repair whose segment has the fewest complete copies. If none is due, it says when one is.
-func (k *keeper) nextPull() (segment slot.SegmentID, next *repair, wait time.Duration) {
+// nextPull chooses the due repair whose segment has the fewest spare shards. If none is due, it says when one is.
+func (k *keeper) nextPull() (part slot.Part, next *repair, wait time.Duration) {
 	locations := k.drive.service.locations()
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -102,28 +99,34 @@ func (k *keeper) nextPull() (segment slot.SegmentID, next *repair, wait time.Dur
 			wait = min(wait, left)
 			continue
 		}
-		complete := 0
-		for _, c := range k.copies[id].segment.Copies {
-			if c.Complete() && !locations[c.Disk].Down {
-				complete++
-			}
-		}
-		if next == nil || cmp.Or(cmp.Compare(complete, fewest), cmp.Compare(id, segment)) < 0 {
-			segment, next, fewest = id, r, complete
+		spare := spareShards(k.copies[id].segment, locations)
+		if next == nil || cmp.Or(cmp.Compare(spare, fewest), id.Compare(part)) < 0 {
+			part, next, fewest = id, r, spare
 		}
 	}
-	return segment, next, wait
+	return part, next, wait
 }
 
-// sources returns the copies, the most promising first. Equals are shuffled, which spreads the load.
-func (k *keeper) sources(s *table.Segment) (from []pool.Location) {
-	locations, copies := k.drive.service.locations(), slices.Clone(s.Copies)
-	rand.Shuffle(len(copies), func(i, j int) { copies[i], copies[j] = copies[j], copies[i] })
-	rank := func(c table.Copy) uint64 { return 2*fields.Bit(locations[c.Disk].Down) + fields.Bit(!c.Complete()) }
-	slices.SortStableFunc(copies, func(a, b table.Copy) int { return cmp.Compare(rank(a), rank(b)) })
-	for _, c := range copies {
-		// A damaged slot of this disk may have the blocks that the other copies lack.
-		if l, ok := locations[c.Disk]; ok && (c.Disk != k.id || !c.Pending) {
+// spareShards estimates the failures that a segment survives. It counts twins too.
+func spareShards(s *table.Segment, locations map[slot.DiskID]pool.Location) int {
+	var complete [slot.WidthMax + 1]int // by width
+	spare := table.NoLayout
+	for _, c := range s.Copies {
+		if width := c.Shard.Width(); c.Complete() && !locations[c.Disk].Down {
+			complete[width]++
+			spare = max(spare, complete[width]-width)
+		}
+	}
+	return spare
+}
+
+// sources returns the copies from which own may pull.
+func (k *keeper) sources(own listedCopy) (from []pool.Location) {
+	locations := k.drive.service.locations()
+	for _, c := range own.segment.Copies {
+		// A damaged slot of this copy may have the blocks that the other copies lack.
+		if l, ok := locations[c.Disk]; ok && (c != *own.Copy || !c.Pending) {
+			l.Shard, l.Incomplete = c.Shard, !c.Complete() || c == *own.Copy
 			from = append(from, l)
 		}
 	}
@@ -131,32 +134,32 @@ func (k *keeper) sources(s *table.Segment) (from []pool.Location) {
 }
 
 // pull fetches and syncs the slots that a copy lacks. It returns those that the copies have not supplied.
-func (k *keeper) pull(ctx context.Context, segment slot.SegmentID) (missing slot.Set, err error) {
-	c, listed := k.lookup(segment)
+func (k *keeper) pull(ctx context.Context, part slot.Part) (missing slot.Set, err error) {
+	c, listed := k.lookup(part)
 	if !listed {
 		return "", nil
 	}
-	if err := k.disk.Create(ctx, segment, c.ID); err != nil {
+	if err := k.disk.Create(ctx, part, c.ID); err != nil {
 		return "", err
 	}
-	held, err := k.disk.Held(ctx, segment)
+	held, err := k.disk.Held(ctx, part)
 	if missing = c.segment.Held().Minus(held); err != nil || missing == "" {
 		return "", err
 	}
 	service, written := k.drive.service, []int(nil)
 	sync := func() error {
-		err := k.disk.Sync(ctx, segment, slot.SetOf(written...))
+		err := k.disk.Sync(ctx, part, slot.SetOf(written...))
 		if err == nil && !c.Pending {
 			k.drive.repairedSlots.Add(uint64(len(written)))
 		}
 		written = nil
 		return ignoreFreed(err)
 	}
-	missing, err = service.opt.Cluster.Pull(ctx, k.sources(c.segment), segment, missing, func(s *poolrpc.Slot) error {
+	missing, err = service.opt.Cluster.Pull(ctx, k.sources(c), part, missing, func(s *poolrpc.Slot) error {
 		if err := k.write(ctx, s); err != nil {
 			return ignoreFreed(err)
 		}
-		bytes := s.Mask.Count() * slot.BlockSize
+		bytes := s.Rows().Count() * slot.BlockSize
 		k.drive.pulledBytes.Add(uint64(bytes))
 		service.traffic.pulling.wait(ctx, bytes)
 		if written = append(written, s.Slot); len(written) == pullSyncSlots {

@@ -125,7 +125,7 @@ func (r rig) grant(slots int, a, b *node) slot.SegmentID {
 
 func ref(segment slot.SegmentID, n int) slot.Ref { return slot.Ref{Segment: segment, Slot: n} }
 
-func block(ref slot.Ref) []byte { return pooltest.Slot(ref, mask, 1).Block(0) }
+func block(ref slot.Ref) []byte { return pooltest.Slot(ref, mask, 1).Row(0) }
 
 func (r rig) put(n *node, ref slot.Ref) error {
 	return r.Put(r.Context(), n.id, pooltest.Slot(ref, mask, 1))

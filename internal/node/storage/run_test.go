@@ -34,7 +34,7 @@ func TestEachSlotOfARunIsCheckedAgainstTheTable(t *testing.T) {
 		a := r.nodeOn("a", &pooltest.Wrapped{Machine: simdisk.Mounts{"/d": newDisk()}, Wrap: wrap}, "/d")
 		s := r.grant(8, a, r.node("b"))
 		_, index := r.Table()
-		_, err := a.Copies(r.Context(), s, index)
+		_, err := a.Copies(r.Context(), s.Whole(), index)
 		r.ok(err)
 		r.fails(a.WriteRun(r.Context(), a.id, runAt(s, 5)), errors.KindInvalid, "never granted")
 		r.ok(a.WriteRun(r.Context(), a.id, runAt(s, 0)))

@@ -44,23 +44,23 @@ func (k *keeper) runScrubs(ctx context.Context) {
 // scrub verifies and repairs the copies from a position on. A resumable pass saves its position after each copy.
 func (k *keeper) scrub(ctx context.Context, position disk.ScrubPosition, resumable bool, sum *poolpb.DiskScrub) error {
 	k.mu.Lock()
-	segments := slices.Sorted(maps.Keys(k.copies))
+	parts := slices.SortedFunc(maps.Keys(k.copies), slot.Part.Compare)
 	k.mu.Unlock()
-	for _, segment := range segments {
-		if segment < position.Next {
-			continue
-		}
-		err := k.scrubCopy(ctx, segment, sum)
+	parts = slices.DeleteFunc(parts, func(p slot.Part) bool { return p.Segment < position.Next })
+	for i, part := range parts {
+		err := k.scrubCopy(ctx, part, sum)
 		if err == nil {
-			k.restoreHoles(ctx, segment)
+			k.restoreHoles(ctx, part)
 		}
-		if _, listed := k.lookup(segment); err != nil && listed {
+		if _, listed := k.lookup(part); err != nil && listed {
 			return err
 		}
 		if !k.isListed() {
 			return errors.New(errors.KindUnavailable, "the leader has taken the disk out of use")
 		}
-		if position.Next = segment + 1; resumable {
+		endsSegment := i+1 == len(parts) || parts[i+1].Segment != part.Segment
+		if endsSegment && resumable {
+			position.Next = part.Segment + 1
 			_ = k.disk.SaveScrub(ctx, position) // a full disk is scrubbed too
 		}
 	}
@@ -72,12 +72,12 @@ func (k *keeper) scrub(ctx context.Context, position disk.ScrubPosition, resumab
 	return k.disk.Status().Failure
 }
 
-func (k *keeper) scrubCopy(ctx context.Context, segment slot.SegmentID, sum *poolpb.DiskScrub) error {
-	c, listed := k.lookup(segment)
+func (k *keeper) scrubCopy(ctx context.Context, part slot.Part, sum *poolpb.DiskScrub) error {
+	c, listed := k.lookup(part)
 	if !listed || c.Pending {
 		return nil
 	}
-	bad, bytes, err := k.verify(ctx, segment, c.segment.Held())
+	bad, bytes, err := k.verify(ctx, part, c.segment.Held())
 	if errors.Is(err, errors.KindNotExist) {
 		bad, err = c.segment.Held(), nil
 	}
@@ -85,8 +85,8 @@ func (k *keeper) scrubCopy(ctx context.Context, segment slot.SegmentID, sum *poo
 	if bad == "" {
 		return err
 	}
-	defer k.recheck(segment, "")
-	missing, pullErr := k.pull(ctx, segment)
+	defer k.recheck(part, "")
+	missing, pullErr := k.pull(ctx, part)
 	if pullErr != nil { // runPulls retries
 		missing = bad
 	}
@@ -94,7 +94,7 @@ func (k *keeper) scrubCopy(ctx context.Context, segment slot.SegmentID, sum *poo
 		// The other copies may have heard first that these slots are free. Without a leader, they count as damaged.
 		_ = k.drive.service.reporter.catchUp(ctx, leaderWait)
 	}
-	if now, listed := k.lookup(segment); listed && now.ID == c.ID {
+	if now, listed := k.lookup(part); listed && now.ID == c.ID {
 		bad = bad.Intersect(now.segment.Held())
 		sum.DamagedSlots += uint64(bad.Count())
 		sum.RepairedSlots += uint64(bad.Minus(missing).Count())
@@ -103,25 +103,25 @@ func (k *keeper) scrubCopy(ctx context.Context, segment slot.SegmentID, sum *poo
 }
 
 // restoreHoles frees the space that a copy takes beyond its slots. After an error, the scrub goes on.
-func (k *keeper) restoreHoles(ctx context.Context, segment slot.SegmentID) {
-	c, listed := k.lookup(segment)
+func (k *keeper) restoreHoles(ctx context.Context, part slot.Part) {
+	c, listed := k.lookup(part)
 	if !listed || c.Pending {
 		return
 	}
 	s := c.segment
-	layout := disk.Layout{Held: s.Held(), Free: s.Free, Next: s.Next, Blocks: s.DiskBlocks()}
-	err := k.disk.RestoreHoles(ctx, segment, layout, func(bytes int) { k.pacer.wait(ctx, bytes) })
+	listing := disk.Listing{Held: s.Held(), Free: s.Free, Next: s.Next, Blocks: s.DiskBlocks(part.Shard.Width())}
+	err := k.disk.RestoreHoles(ctx, part, listing, func(bytes int) { k.pacer.wait(ctx, bytes) })
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errors.KindNotExist) {
-		k.log.Warn("cannot punch the holes of a copy again", "segment", segment, "error", err)
+		k.log.Warn("cannot punch the holes of a copy again", "segment", part, "error", err)
 	}
 }
 
 // verify reads slots from the disk, as background work. It returns the bad slots, and the bytes of the others.
-func (k *keeper) verify(ctx context.Context, segment slot.SegmentID, slots slot.Set) (slot.Set, uint64, error) {
+func (k *keeper) verify(ctx context.Context, part slot.Part, slots slot.Set) (slot.Set, uint64, error) {
 	var bad slot.Set
 	var total uint64
 	for batch := range slices.Chunk(slices.Collect(slots.All()), verifySlots) {
-		found, bytes, err := k.disk.Verify(ctx, segment, slot.SetOf(batch...))
+		found, bytes, err := k.disk.Verify(ctx, part, slot.SetOf(batch...))
 		if err != nil {
 			return bad, total, err
 		}
@@ -129,7 +129,7 @@ func (k *keeper) verify(ctx context.Context, segment slot.SegmentID, slots slot.
 		k.pacer.wait(ctx, bytes)
 	}
 	if bad != "" {
-		k.log.Warn("a copy has damaged or absent slots", "segment", segment, "slots", bad.Count())
+		k.log.Warn("a copy has damaged or absent slots", "segment", part, "slots", bad.Count())
 	}
 	return bad, total, nil
 }

@@ -38,12 +38,12 @@ func (s *Service) locations() map[slot.DiskID]pool.Location {
 }
 
 // Copies implements poolrpc.Disks.
-func (s *Service) Copies(ctx context.Context, segment slot.SegmentID, index uint64) ([]pool.Location, error) {
+func (s *Service) Copies(ctx context.Context, part slot.Part, index uint64) ([]pool.Location, error) {
 	var found *table.Segment
 	err := s.reporter.refresh(ctx, func() bool {
 		for _, d := range s.drives {
 			if d.keeper != nil && found == nil && s.reporter.stamp.Index >= index {
-				c, _ := d.keeper.lookup(segment)
+				c, _ := d.keeper.lookup(part)
 				found = c.segment
 			}
 		}
@@ -53,12 +53,12 @@ func (s *Service) Copies(ctx context.Context, segment slot.SegmentID, index uint
 		return nil, err
 	}
 	if found == nil {
-		return nil, errors.New(errors.KindNotExist, "node %s has no working copy of segment %v", s.opt.Node, segment)
+		return nil, errors.New(errors.KindNotExist, "node %s has no working copy of segment %v", s.opt.Node, part)
 	}
 	locations, copies := s.locations(), make([]pool.Location, len(found.Copies))
 	for i, c := range found.Copies {
 		copies[i] = locations[c.Disk]
-		copies[i].Disk = c.Disk
+		copies[i].Disk, copies[i].Shard = c.Disk, c.Shard
 	}
 	return copies, nil
 }
@@ -69,7 +69,7 @@ func (s *Service) Write(ctx context.Context, id slot.DiskID, data *poolrpc.Slot)
 	if err != nil {
 		return err
 	}
-	s.traffic.countProgram(data.Mask)
+	s.traffic.countProgram(data.Rows())
 	return k.write(ctx, data)
 }
 
@@ -79,37 +79,36 @@ func (s *Service) WriteRun(ctx context.Context, id slot.DiskID, run *poolrpc.Run
 	if err != nil {
 		return err
 	}
-	heads := make([]disk.Head, len(run.Slots))
+	heads := make([]slot.Head, len(run.Slots))
 	for i, data := range run.Slots {
-		s.traffic.countProgram(data.Mask)
-		heads[i] = disk.Head{Info: data.Info, Sums: data.Sums}
+		s.traffic.countProgram(data.Rows())
+		heads[i] = data.Head
 	}
 	return k.writeChecked(ctx, func() error { return k.disk.WriteRun(ctx, heads, run.Memory) }, run.Slots...)
 }
 
 func (k *keeper) write(ctx context.Context, s *poolrpc.Slot) error {
-	head := disk.Head{Info: s.Info, Sums: s.Sums}
-	return k.writeChecked(ctx, func() error { return k.disk.Write(ctx, head, s.Buffer) }, s)
+	return k.writeChecked(ctx, func() error { return k.disk.Write(ctx, s.Head, s.Buffer) }, s)
 }
 
-// writeChecked checks slots of one segment against the table, and then calls write. The disk refuses a slot that is
+// writeChecked checks slots of one part against the table, and then calls write. The disk refuses a slot that is
 // punched after this check.
 func (k *keeper) writeChecked(ctx context.Context, write func() error, slots ...*poolrpc.Slot) error {
-	segment := slots[0].Segment
-	c, listed := k.lookup(segment)
+	part := slots[0].Part()
+	c, listed := k.lookup(part)
 	for _, s := range slots {
 		switch {
 		case !listed:
-			return errors.New(errors.KindNotExist, "the table lists no copy of segment %v on disk %v", segment, k.id)
+			return errors.New(errors.KindNotExist, "the table lists no copy of segment %v on disk %v", part, k.id)
 		case s.Slot >= c.segment.Next:
 			return errors.New(errors.KindInvalid, "slot %v was never granted", s.Ref)
 		case c.segment.Free.Has(s.Slot):
 			return errors.New(errors.KindStale, "slot %v is free", s.Ref)
 		}
 	}
-	if stored, exists := k.disk.CopyID(segment); !exists || stored.Compare(c.ID) < 0 {
-		defer k.recheck(segment, "") // finds the stray if the copy was discarded meanwhile
-		if err := k.disk.Create(ctx, segment, c.ID); err != nil {
+	if stored, exists := k.disk.CopyID(part); !exists || stored.Compare(c.ID) < 0 {
+		defer k.recheck(part, "") // finds the stray if the copy was discarded meanwhile
+		if err := k.disk.Create(ctx, part, c.ID); err != nil {
 			return err
 		}
 	}
@@ -129,38 +128,67 @@ func (k *keeper) writeAfterPunches(ctx context.Context, write func() error) erro
 }
 
 // Sync implements poolrpc.Disks.
-func (s *Service) Sync(ctx context.Context, id slot.DiskID, segment slot.SegmentID, slots slot.Set) error {
+func (s *Service) Sync(ctx context.Context, id slot.DiskID, part slot.Part, slots slot.Set) error {
 	k, err := s.keeperOf(id)
 	if err != nil {
 		return err
 	}
-	return k.disk.Sync(ctx, segment, slots)
+	return k.disk.Sync(ctx, part, slots)
 }
 
-// Read implements poolrpc.Disks. It works without a table too, since a slot's head says what the slot holds.
+// Read implements poolrpc.Disks.
 func (s *Service) Read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, background bool) error {
+	return s.read(ctx, id, data, background, func(d *disk.Disk) (slot.Mask, error) {
+		head, err := d.Read(ctx, data.Ref, data.Mask, data.Buffer)
+		if err != nil {
+			return 0, err
+		}
+		data.Owner, data.Mask, data.Sums = head.Owner, data.Mask&head.Mask, head.Sums
+		return data.Mask, nil
+	})
+}
+
+// ReadRows implements poolrpc.Disks.
+func (s *Service) ReadRows(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, want slot.Mask,
+	background bool) (supply poolrpc.Supply, err error) {
+	err = s.read(ctx, id, data, background, func(d *disk.Disk) (slot.Mask, error) {
+		found, err := d.ReadRows(ctx, data.Part(), data.Slot, want, data.Buffer)
+		if found.Damaged {
+			s.Damaged(id, data.Part(), data.Slot)
+		}
+		if found.HasHead {
+			data.Head = found.Head
+		}
+		supply = poolrpc.Supply{Rows: found.Rows, HasHead: found.HasHead}
+		return found.Rows, err
+	})
+	return supply, err
+}
+
+// read works without a table too, since a slot's head says what the slot holds. fromDisk returns the rows that it read.
+func (s *Service) read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, background bool,
+	fromDisk func(*disk.Disk) (slot.Mask, error)) error {
 	k, err := s.keeperOf(id)
 	if err != nil {
 		return err
 	}
 	if data.Batch != "" {
-		k.disk.Prefetch(ctx, data.Segment, data.Batch)
+		k.disk.Prefetch(ctx, data.Part(), data.Batch)
 	}
-	head, err := k.disk.Read(ctx, data.Ref, data.Mask, data.Buffer)
-	if c, listed := k.lookup(data.Segment); listed && c.segment.Free.Has(data.Slot) {
+	rows, err := fromDisk(k.disk)
+	if c, listed := k.lookup(data.Part()); listed && c.segment.Free.Has(data.Slot) {
 		return errors.New(errors.KindStale, "slot %v is free", data.Ref)
 	}
 	if errors.Is(err, errors.KindCorrupt) || errors.Is(err, errors.KindNotExist) {
-		s.Damaged(id, data.Ref)
+		s.Damaged(id, data.Part(), data.Slot)
 	}
 	if err != nil {
 		return err
 	}
-	data.Owner, data.Mask, data.Sums = head.Owner, data.Mask&head.Mask, head.Sums
 	if background {
-		s.traffic.supplying.wait(ctx, data.Mask.Count()*slot.BlockSize)
+		s.traffic.supplying.wait(ctx, rows.Count()*slot.BlockSize)
 	} else {
-		s.traffic.countProgram(data.Mask)
+		s.traffic.countProgram(rows)
 	}
 	return nil
 }
@@ -171,38 +199,38 @@ func (s *Service) ReadRun(ctx context.Context, id slot.DiskID, run *poolrpc.Run)
 	if unused != nil {
 		return false, nil
 	}
-	first := run.Slots[0].Ref
-	heads, err := k.disk.ReadRun(ctx, first, run.Memory)
+	part, first := run.Slots[0].Part(), run.Slots[0].Slot
+	heads, err := k.disk.ReadRun(ctx, part, first, run.Memory)
 	if heads == nil {
 		return false, err
 	}
-	wanted := slot.Range(first.Slot, first.Slot+len(heads))
-	if c, listed := k.lookup(first.Segment); listed && c.segment.Free.Intersect(wanted) != "" {
+	wanted := slot.Range(first, first+len(heads))
+	if c, listed := k.lookup(part); listed && c.segment.Free.Intersect(wanted) != "" {
 		return false, nil
 	}
 	for i, data := range run.Slots {
-		data.Info, data.Sums = heads[i].Info, heads[i].Sums
-		s.traffic.countProgram(data.Mask)
+		data.Head = heads[i]
+		s.traffic.countProgram(data.Rows())
 	}
 	return true, nil
 }
 
 // Summary implements poolrpc.Disks.
-func (s *Service) Summary(ctx context.Context, id slot.DiskID, segment slot.SegmentID) ([]slot.Info, error) {
+func (s *Service) Summary(ctx context.Context, id slot.DiskID, part slot.Part) ([]slot.Info, error) {
 	k, err := s.keeperOf(id)
 	if err != nil {
 		return nil, err
 	}
-	return k.disk.Summary(ctx, segment)
+	return k.disk.Summary(ctx, part)
 }
 
 // Damaged implements poolrpc.Disks.
-func (s *Service) Damaged(id slot.DiskID, ref slot.Ref) {
+func (s *Service) Damaged(id slot.DiskID, part slot.Part, n int) {
 	k, err := s.keeperOf(id)
 	if err != nil {
 		return
 	}
-	if c, listed := k.lookup(ref.Segment); listed && ref.Slot < c.segment.Next && !c.Missing.Has(ref.Slot) {
-		k.recheck(ref.Segment, slot.SetOf(ref.Slot))
+	if c, listed := k.lookup(part); listed && n < c.segment.Next && !c.Missing.Has(n) {
+		k.recheck(part, slot.SetOf(n))
 	}
 }

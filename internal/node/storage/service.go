@@ -38,7 +38,7 @@ type Cluster interface {
 	// Report makes one attempt to call the leader, and returns the leader's term too.
 	Report(ctx context.Context, req *poolpb.ReportRequest) (reply *poolpb.ReportResponse, term uint64, err error)
 	// Pull is poolrpc.Client.Pull.
-	Pull(ctx context.Context, from []pool.Location, segment slot.SegmentID, slots slot.Set,
+	Pull(ctx context.Context, from []pool.Location, part slot.Part, slots slot.Set,
 		each func(*poolrpc.Slot) error) (missing slot.Set, err error)
 	Close()
 }

@@ -56,12 +56,12 @@ func runOnDrive(t *testing.T, speed pooltest.Speed, test func(*speedRig)) {
 
 // write writes whole slots, and syncs them once.
 func (s *speedRig) write(slots int) {
-	_, err := s.Copies(s.Context(), s.segment, 0)
+	_, err := s.Copies(s.Context(), s.segment.Whole(), 0)
 	s.ok(err)
 	for n := range slots {
 		s.ok(s.Write(s.Context(), s.id, pooltest.Slot(ref(s.segment, s.written+n), slot.Full, 1)))
 	}
-	s.ok(s.Sync(s.Context(), s.id, s.segment, slot.Range(s.written, s.written+slots)))
+	s.ok(s.Sync(s.Context(), s.id, s.segment.Whole(), slot.Range(s.written, s.written+slots)))
 	s.written += slots
 }
 

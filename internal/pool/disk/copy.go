@@ -24,8 +24,8 @@ func (m mutex) Unlock() { <-m }
 
 // copyFile is a copy that is in use, or was lately. Its file need not exist.
 type copyFile struct {
-	disk    *Disk
-	segment slot.SegmentID
+	disk *Disk
+	part slot.Part
 
 	users    int // guarded by Disk.mu, like the next two fields
 	lastUse  time.Time
@@ -47,17 +47,17 @@ type contents struct {
 }
 
 // withCopy runs f as a call of the disk.
-func (d *Disk) withCopy(ctx context.Context, segment slot.SegmentID, f func(*copyFile) error) error {
+func (d *Disk) withCopy(ctx context.Context, part slot.Part, f func(*copyFile) error) error {
 	return d.run(ctx, func() error {
-		c := d.acquire(segment)
+		c := d.acquire(part)
 		defer d.release(c, false)
 		return f(c)
 	})
 }
 
 // withContents is withCopy with the copy locked and loaded.
-func (d *Disk) withContents(ctx context.Context, segment slot.SegmentID, f func(*copyFile) error) error {
-	return d.withCopy(ctx, segment, func(c *copyFile) error {
+func (d *Disk) withContents(ctx context.Context, part slot.Part, f func(*copyFile) error) error {
+	return d.withCopy(ctx, part, func(c *copyFile) error {
 		c.lock.Lock()
 		defer c.lock.Unlock()
 		if err := c.load(); err != nil {
@@ -67,13 +67,13 @@ func (d *Disk) withContents(ctx context.Context, segment slot.SegmentID, f func(
 	})
 }
 
-func (d *Disk) acquire(segment slot.SegmentID) *copyFile {
+func (d *Disk) acquire(part slot.Part) *copyFile {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	c := d.open[segment]
+	c := d.open[part]
 	if c == nil {
-		c = &copyFile{disk: d, segment: segment, syncing: make(mutex, 1), lock: make(mutex, 1)}
-		d.open[segment] = c
+		c = &copyFile{disk: d, part: part, syncing: make(mutex, 1), lock: make(mutex, 1)}
+		d.open[part] = c
 	}
 	c.users++
 	c.lastUse = time.Now()
@@ -86,7 +86,7 @@ func (d *Disk) release(c *copyFile, idle bool) {
 	evict := c.users == 0 && (idle || len(d.open) > openMax) &&
 		(len(c.unsynced)+len(c.unwritten) == 0 || d.status.Failure != nil)
 	if evict {
-		delete(d.open, c.segment)
+		delete(d.open, c.part)
 	}
 	d.mu.Unlock()
 	if evict {
@@ -97,12 +97,12 @@ func (d *Disk) release(c *copyFile, idle bool) {
 // closeIdle closes the copies that have not been used for the given time.
 func (d *Disk) closeIdle(idle time.Duration) {
 	d.mu.Lock()
-	segments := slices.DeleteFunc(slices.Sorted(maps.Keys(d.open)), func(s slot.SegmentID) bool {
+	parts := slices.DeleteFunc(slices.SortedFunc(maps.Keys(d.open), slot.Part.Compare), func(s slot.Part) bool {
 		return d.open[s].users > 0 || time.Since(d.open[s].lastUse) < idle
 	})
 	d.mu.Unlock()
-	for _, segment := range segments {
-		c := d.acquire(segment)
+	for _, part := range parts {
+		c := d.acquire(part)
 		c.syncing.Lock()
 		c.lock.Lock()
 		if len(c.unsynced) > 0 {
@@ -114,6 +114,9 @@ func (d *Disk) closeIdle(idle time.Duration) {
 		d.release(c, true)
 	}
 }
+
+// offset returns where a slot begins in the file.
+func (c *copyFile) offset(n int) int64 { return slotOffset(c.part.Shard, n) }
 
 // file returns the open file, or nil.
 func (c *copyFile) file() File {
@@ -128,15 +131,15 @@ func (c *copyFile) openFile() error {
 	if c.file() != nil {
 		return nil
 	}
-	id, ok := c.disk.CopyID(c.segment)
+	id, ok := c.disk.CopyID(c.part)
 	if !ok {
-		return errors.New(errors.KindNotExist, "the disk has no copy of segment %v", c.segment)
+		return errors.New(errors.KindNotExist, "the disk has no copy of segment %v", c.part)
 	}
-	f, err := c.disk.dir.Open(copyName(c.segment, id), false)
+	f, err := c.disk.dir.Open(copyName(c.part, id), false)
 	if err == nil {
 		c.handle.Store(&f)
 	} else if errors.Is(err, errors.KindNotExist) {
-		c.disk.setCopy(c.segment, storedCopy{})
+		c.disk.setCopy(c.part, storedCopy{})
 	}
 	return c.disk.checkWrite(err)
 }
@@ -149,22 +152,22 @@ func (c *copyFile) closeFile() {
 }
 
 // Create makes sure that the disk has a copy whose id is durable, and at least id. An older copy keeps its slots.
-func (d *Disk) Create(ctx context.Context, segment slot.SegmentID, id slot.Stamp) error {
-	return d.withCopy(ctx, segment, func(c *copyFile) error {
+func (d *Disk) Create(ctx context.Context, part slot.Part, id slot.Stamp) error {
+	return d.withCopy(ctx, part, func(c *copyFile) error {
 		c.lock.Lock()
 		defer c.lock.Unlock()
 		if err := c.openFile(); err != nil && !errors.Is(err, errors.KindNotExist) {
 			return err
 		}
-		old, exists := d.CopyID(segment)
+		old, exists := d.CopyID(part)
 		if err := d.failure(); err != nil || exists && old.Compare(id) >= 0 {
 			return err
 		}
 		f, err := c.file(), error(nil)
 		if exists {
-			err = d.dir.Rename(copyName(segment, old), copyName(segment, id))
+			err = d.dir.Rename(copyName(part, old), copyName(part, id))
 		} else {
-			f, err = d.dir.Open(copyName(segment, id), true)
+			f, err = d.dir.Open(copyName(part, id), true)
 		}
 		if err != nil {
 			return d.checkWrite(err)
@@ -179,23 +182,23 @@ func (d *Disk) Create(ctx context.Context, segment slot.SegmentID, id slot.Stamp
 // record updates the disk's record of the copy. It needs lock.
 func (c *copyFile) record(id slot.Stamp) {
 	used, _ := c.file().Used() // only for reports
-	c.disk.setCopy(c.segment, storedCopy{id, used})
+	c.disk.setCopy(c.part, storedCopy{id, used})
 }
 
 // recordUse is record for a copy that keeps its id.
 func (c *copyFile) recordUse() {
-	id, _ := c.disk.CopyID(c.segment)
+	id, _ := c.disk.CopyID(c.part)
 	c.record(id)
 }
 
 // Discard deletes a copy durably, unless the copy's id is newer than id.
-func (d *Disk) Discard(ctx context.Context, segment slot.SegmentID, id slot.Stamp) error {
-	return d.withCopy(ctx, segment, func(c *copyFile) error {
+func (d *Disk) Discard(ctx context.Context, part slot.Part, id slot.Stamp) error {
+	return d.withCopy(ctx, part, func(c *copyFile) error {
 		c.syncing.Lock()
 		defer c.syncing.Unlock()
 		c.lock.Lock()
 		defer c.lock.Unlock()
-		stored, exists := d.CopyID(segment)
+		stored, exists := d.CopyID(part)
 		if err := d.failure(); err != nil || !exists || stored.Compare(id) > 0 {
 			return err
 		}
@@ -205,7 +208,7 @@ func (d *Disk) Discard(ctx context.Context, segment slot.SegmentID, id slot.Stam
 
 // remove needs syncing and lock.
 func (c *copyFile) remove(id slot.Stamp) error {
-	d, name := c.disk, copyName(c.segment, id)
+	d, name := c.disk, copyName(c.part, id)
 	last, openErr := d.dir.Open(name, false)
 	if openErr == nil {
 		defer func() { _ = last.Close() }() // nothing was written
@@ -214,7 +217,7 @@ func (c *copyFile) remove(id slot.Stamp) error {
 		return d.checkWrite(err)
 	}
 	c.closeFile()
-	d.setCopy(c.segment, storedCopy{})
+	d.setCopy(c.part, storedCopy{})
 	if err := d.fail(d.dir.SyncDir()); err != nil {
 		return err
 	}

@@ -43,8 +43,8 @@ type Disk struct {
 	room       roomState
 	readErrors int
 	nextProbe  time.Time
-	copies     map[slot.SegmentID]storedCopy
-	open       map[slot.SegmentID]*copyFile
+	copies     map[slot.Part]storedCopy
+	open       map[slot.Part]*copyFile
 }
 
 // storedCopy is what stays in memory of each copy.
@@ -67,7 +67,7 @@ type Status struct {
 // Open changes nothing. It returns soon after ctx ends, even if the disk hangs.
 func Open(ctx context.Context, m Machine, path, store string) (*Disk, error) {
 	d := &Disk{path: path, watchdog: newWatchdog(path), saving: make(mutex, 1), resizing: make(mutex, 1),
-		meter: newMeter(), copies: map[slot.SegmentID]storedCopy{}, open: map[slot.SegmentID]*copyFile{}}
+		meter: newMeter(), copies: map[slot.Part]storedCopy{}, open: map[slot.Part]*copyFile{}}
 	opened, ended := make(chan error), make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -121,8 +121,8 @@ func (d *Disk) scan(m Machine, store string) error {
 		d.status.Scrub = ScrubPosition{Started: d.label.Created}
 	}
 	for name, used := range names {
-		if segment, id, ok := parseCopyName(name); ok && id.Compare(d.copies[segment].id) > 0 {
-			d.setCopy(segment, storedCopy{id, used})
+		if part, id, ok := parseCopyName(name); ok && id.Compare(d.copies[part].id) > 0 {
+			d.setCopy(part, storedCopy{id, used})
 		}
 	}
 	err = d.measure()
@@ -252,30 +252,30 @@ func (d *Disk) fail(err error) error {
 func (d *Disk) failure() error { return d.fail(nil) }
 
 // Copies returns the id of each copy on the disk.
-func (d *Disk) Copies() map[slot.SegmentID]slot.Stamp {
+func (d *Disk) Copies() map[slot.Part]slot.Stamp {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	ids := make(map[slot.SegmentID]slot.Stamp, len(d.copies))
-	for segment, c := range d.copies {
-		ids[segment] = c.id
+	ids := make(map[slot.Part]slot.Stamp, len(d.copies))
+	for part, c := range d.copies {
+		ids[part] = c.id
 	}
 	return ids
 }
 
-// CopyID returns the id of a segment's copy, if the disk has one.
-func (d *Disk) CopyID(segment slot.SegmentID) (slot.Stamp, bool) {
+// CopyID returns the id of a part's copy, if the disk has one.
+func (d *Disk) CopyID(part slot.Part) (slot.Stamp, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	c, ok := d.copies[segment]
+	c, ok := d.copies[part]
 	return c.id, ok
 }
 
 // setCopy records a copy. The zero storedCopy removes the record.
-func (d *Disk) setCopy(segment slot.SegmentID, c storedCopy) {
+func (d *Disk) setCopy(part slot.Part, c storedCopy) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.status.UsedBytes += c.usedBytes - d.copies[segment].usedBytes
-	if d.copies[segment] = c; c == (storedCopy{}) {
-		delete(d.copies, segment)
+	d.status.UsedBytes += c.usedBytes - d.copies[part].usedBytes
+	if d.copies[part] = c; c == (storedCopy{}) {
+		delete(d.copies, part)
 	}
 }

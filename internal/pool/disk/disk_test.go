@@ -36,7 +36,7 @@ func newRig(t *testing.T, m disk.Machine, path string) *rig {
 	t.Cleanup(func() { r.Close() })
 	r.ok(r.CheckUsable(t.Context()))
 	r.ok(r.Format(t.Context(), "cluster"))
-	r.ok(r.Create(t.Context(), segment, firstID))
+	r.ok(r.Create(t.Context(), segment.Whole(), firstID))
 	return r
 }
 
@@ -125,21 +125,21 @@ func ref(n int) slot.Ref { return slot.Ref{Segment: segment, Slot: n} }
 
 func (r *rig) write(n int, mask slot.Mask, version int) error {
 	s := pooltest.Slot(ref(n), mask, version)
-	return r.Write(r.t.Context(), disk.Head{Info: s.Info, Sums: s.Sums}, s.Buffer)
+	return r.Write(r.t.Context(), slot.Head{Info: s.Info, Sums: s.Sums}, s.Buffer)
 }
 
 func (r *rig) put(n int, mask slot.Mask, version int) error {
 	if err := r.write(n, mask, version); err != nil {
 		return err
 	}
-	return r.Sync(r.t.Context(), segment, slot.SetOf(n))
+	return r.Sync(r.t.Context(), segment.Whole(), slot.SetOf(n))
 }
 
 func (r *rig) read(n int, mask slot.Mask, version int) error {
 	got, want := pooltest.Slot(ref(n), 0, 0), pooltest.Slot(ref(n), mask, version)
 	_, err := r.Read(r.t.Context(), ref(n), mask, got.Buffer)
 	for _, block := range mask.All() {
-		if err == nil && !bytes.Equal(got.Block(block), want.Block(block)) {
+		if err == nil && !bytes.Equal(got.Row(block), want.Row(block)) {
 			r.t.Fatalf("block %d of slot %d has wrong bytes", block, n)
 		}
 	}
@@ -148,7 +148,7 @@ func (r *rig) read(n int, mask slot.Mask, version int) error {
 
 func (r *rig) holds(want slot.Set) {
 	r.t.Helper()
-	list, err := r.Summary(r.t.Context(), segment)
+	list, err := r.Summary(r.t.Context(), segment.Whole())
 	r.ok(err)
 	for _, info := range list {
 		if !want.Has(info.Slot) || info.Piece != uint64(info.Slot) {
@@ -187,8 +187,8 @@ func TestAPunchedSlotStaysEmpty(t *testing.T) {
 		r.ok(r.put(1, 1, 1))
 		r.ok(r.write(2, slot.Full, 1))
 		everyOther := slot.SetFrom(bytes.Repeat([]byte{0x55}, 40))
-		r.ok(r.Punch(r.t.Context(), segment, everyOther))
-		r.fails(r.Sync(r.t.Context(), segment, slot.SetOf(2)), errors.KindStale)
+		r.ok(r.Punch(r.t.Context(), segment.Whole(), everyOther))
+		r.fails(r.Sync(r.t.Context(), segment.Whole(), slot.SetOf(2)), errors.KindStale)
 		for range 2 {
 			r.fails(r.put(0, slot.Full, 1), errors.KindStale)
 			r.fails(r.put(318, 1, 1), errors.KindStale)
@@ -199,7 +199,7 @@ func TestAPunchedSlotStaysEmpty(t *testing.T) {
 			}
 			r.reopen()
 		}
-		r.ok(r.Punch(r.t.Context(), segment, "")) // the table after a recovery
+		r.ok(r.Punch(r.t.Context(), segment.Whole(), "")) // the table after a recovery
 		r.ok(r.put(0, slot.Full, 1))
 	})
 }
@@ -208,12 +208,12 @@ func TestALateOrderSparesANewerCopy(t *testing.T) {
 	onBoth(t, func(r *rig) {
 		ctx, newer := r.t.Context(), slot.Stamp{Generation: 1, Index: 2}
 		r.ok(r.put(0, 1, 1))
-		r.ok(r.Create(ctx, segment, newer))
-		r.ok(r.Create(ctx, segment, firstID))
+		r.ok(r.Create(ctx, segment.Whole(), newer))
+		r.ok(r.Create(ctx, segment.Whole(), firstID))
 		r.reopen()
-		r.ok(r.Discard(ctx, segment, firstID))
+		r.ok(r.Discard(ctx, segment.Whole(), firstID))
 		r.ok(r.read(0, 1, 1))
-		r.ok(r.Discard(ctx, segment, newer))
+		r.ok(r.Discard(ctx, segment.Whole(), newer))
 		r.fails(r.put(1, 1, 1), errors.KindNotExist)
 		if r.reopen(); len(r.Copies()) != 0 {
 			r.t.Error("the copy is still there")
@@ -240,7 +240,7 @@ func TestATornSlotIsReplaced(t *testing.T) {
 	simulated(t, func(r *rig, d *simdisk.Disk, _ *meter) {
 		r.ok(r.put(0, 3, 1))
 		r.ok(r.write(1, 3, 1))
-		d.RotBlock(pooltest.Slot(ref(1), 3, 1).Block(1))
+		d.RotBlock(pooltest.Slot(ref(1), 3, 1).Row(1))
 		r.crash(d, simdisk.Nothing)
 		r.holds(slot.SetOf(0))
 		r.fails(r.read(1, 3, 1), errors.KindCorrupt)
@@ -256,11 +256,11 @@ func TestAFailedSyncIsNeverRetried(t *testing.T) {
 		r.ok(r.write(1, 1, 1))
 		d.ErrorsIn(1, 1)
 		for range 2 {
-			r.fails(r.Sync(r.t.Context(), segment, slot.SetOf(1)), errors.KindIO)
+			r.fails(r.Sync(r.t.Context(), segment.Whole(), slot.SetOf(1)), errors.KindIO)
 		}
 		r.ok(r.read(0, 1, 1))
 		r.crash(d, simdisk.Everything)
-		r.fails(r.Sync(r.t.Context(), segment, slot.SetOf(1)), errors.KindStale)
+		r.fails(r.Sync(r.t.Context(), segment.Whole(), slot.SetOf(1)), errors.KindStale)
 	})
 }
 
@@ -295,7 +295,7 @@ func TestBulkWritesSuitAHardDisk(t *testing.T) {
 		const slots = 64
 		for n := range slots {
 			if r.ok(r.write(n, slot.Full, 1)); n%32 == 31 {
-				r.ok(r.Sync(r.t.Context(), segment, slot.Range(0, n+1)))
+				r.ok(r.Sync(r.t.Context(), segment.Whole(), slot.Range(0, n+1)))
 			}
 		}
 		r.reopen()
@@ -314,7 +314,7 @@ func TestBulkWritesSuitAHardDisk(t *testing.T) {
 func TestAPunchIsDurable(t *testing.T) {
 	simulated(t, func(r *rig, d *simdisk.Disk, _ *meter) {
 		r.ok(r.put(0, 1, 1))
-		r.ok(r.Punch(r.t.Context(), segment, slot.SetOf(0)))
+		r.ok(r.Punch(r.t.Context(), segment.Whole(), slot.SetOf(0)))
 		r.crash(d, simdisk.Everything)
 		r.fails(r.read(0, 1, 1), errors.KindNotExist)
 	})

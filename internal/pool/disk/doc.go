@@ -1,15 +1,16 @@
-// Package disk is one pool disk: a locked directory with a label, and one sparse file for each copy of a segment.
+// Package disk is one pool disk: a locked directory with a label, and one sparse file for each copy of a segment's shard.
 //
 //	label.json                    the disk's id and its cluster
 //	scrub.json                    the position of the scrub
 //	dfs.probe                     one block, whose daily read shows that an idle disk works
 //	SEGMENT-GENERATION-INDEX.copy a copy; the name has the copy's id, so a rename raises the id atomically
+//	SEGMENT-GENERATION-INDEX.kWIDTH.SHARD.shard   the same for one shard of a wider layout
 //
 // # Contract
 //
 // A slot is durable once Sync has returned for it. A crash may tear any other slot, and Write replaces a torn slot.
 // Write refuses other bytes for a slot that the copy holds, and any bytes for a punched slot. Read verifies each block,
-// and ReadRun leaves that to its caller.
+// and ReadRun and ReadRows leave that to their caller.
 // Only Punch, RestoreHoles and Discard delete, and their caller needs a committed entry for that.
 //
 // A copy begins with a summary of its slots. An entry is written only after the sync of what it describes, and is not

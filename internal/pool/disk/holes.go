@@ -14,23 +14,23 @@ const (
 	extentFraction = 256
 )
 
-// Layout is what a committed table says about a segment.
-type Layout struct {
+// Listing is what a committed table says about a segment.
+type Listing struct {
 	Held, Free slot.Set
 	Next       int    // the first slot that was never granted
 	Blocks     uint64 // the most that the slots take
 }
 
-// RestoreHoles punches a copy again if it takes more space than its layout explains, as after rsync without --sparse.
+// RestoreHoles punches a copy again if it takes more space than its listing explains, as after rsync without --sparse.
 // It calls pace after each step. It punches two kinds of ranges, under the lock that orders all writes:
 //
 //   - Slots that the table calls free, and that Punch has punched before.
 //   - Blocks that read as zeros, so no byte changes: those that an intact slot lacks, the slots that were never
 //     granted, and their part of the summary.
-func (d *Disk) RestoreHoles(ctx context.Context, segment slot.SegmentID, l Layout, pace func(bytes int)) error {
+func (d *Disk) RestoreHoles(ctx context.Context, part slot.Part, l Listing, pace func(bytes int)) error {
 	var size int64
 	var used uint64
-	err := d.withContents(ctx, segment, func(c *copyFile) (err error) {
+	err := d.withContents(ctx, part, func(c *copyFile) (err error) {
 		if used, err = c.file().Used(); err == nil {
 			size, err = c.file().Size()
 		}
@@ -40,9 +40,9 @@ func (d *Disk) RestoreHoles(ctx context.Context, segment slot.SegmentID, l Layou
 	if err != nil || used/slot.BlockSize <= l.Blocks+summaryBlocks+l.Blocks/extentFraction+1 {
 		return err
 	}
-	for from := 0; from < slot.PerSegment && (from == 0 || slotOffset(from) < size); from += holeSlots {
-		slots := slot.Range(from, from+holeSlots).Intersect(slotsAt(0, size))
-		err := d.withCopy(ctx, segment, func(c *copyFile) error {
+	for from := 0; from < slot.PerSegment && (from == 0 || slotOffset(part.Shard, from) < size); from += holeSlots {
+		slots := slot.Range(from, from+holeSlots).Intersect(slotsAt(part.Shard, 0, size))
+		err := d.withCopy(ctx, part, func(c *copyFile) error {
 			c.syncing.Lock()
 			defer c.syncing.Unlock()
 			c.lock.Lock()
@@ -52,13 +52,13 @@ func (d *Disk) RestoreHoles(ctx context.Context, segment slot.SegmentID, l Layou
 		if err != nil {
 			return err
 		}
-		pace(slots.Count() * ImageBytes)
+		pace(slots.Count() * int(imageBytes(part.Shard)))
 	}
 	return nil
 }
 
 // restoreHoles needs syncing and lock.
-func (c *copyFile) restoreHoles(l Layout, slots slot.Set, withSummary bool) error {
+func (c *copyFile) restoreHoles(l Listing, slots slot.Set, withSummary bool) error {
 	if err := c.load(); err != nil {
 		return err
 	}
@@ -72,15 +72,16 @@ func (c *copyFile) restoreHoles(l Layout, slots slot.Set, withSummary bool) erro
 	}
 	s := c.disk.newBuffer()
 	defer s.release()
+	image := s.Buffer[:imageBytes(c.part.Shard)]
 	for n := range slots.All() {
 		var err error
 		switch {
 		case l.Free.Has(n) && c.punched.Has(n):
-			err = c.punch(slotOffset(n), ImageBytes)
+			err = c.punch(c.offset(n), int64(len(image)))
 		case l.Held.Has(n) && c.held.Has(n):
 			err = c.restoreHeld(s, n)
-		case n >= l.Next && c.file().ReadAt(s.image, slotOffset(n)) == nil:
-			err = c.punchZeros(s.image, slotOffset(n))
+		case n >= l.Next && c.file().ReadAt(image, c.offset(n)) == nil:
+			err = c.punchZeros(image, c.offset(n))
 		}
 		if err != nil {
 			return err
@@ -103,17 +104,17 @@ func (c *copyFile) restoreSummary() error {
 
 // restoreHeld leaves a damaged slot as it is.
 func (c *copyFile) restoreHeld(s *buffer, n int) error {
-	if s.read(c.file(), c.ref(n), slot.Full) != nil {
+	if s.read(c.file(), c.part, n, slot.Full) != nil {
 		return nil
 	}
 	stored := s.storedBlocks()
-	for off, part := range s.parts(slot.Range(0, slot.Blocks).Minus(stored)) {
-		if err := c.punchZeros(part, off); err != nil {
+	for off, extent := range s.extents(slot.Range(0, s.Shard.SlotBlocks()).Minus(stored)) {
+		if err := c.punchZeros(extent, off); err != nil {
 			return err
 		}
 	}
-	for off, part := range s.parts(stored) {
-		if err := c.separate(part, off); err != nil {
+	for off, extent := range s.extents(stored) {
+		if err := c.separate(extent, off); err != nil {
 			return err
 		}
 	}
@@ -122,11 +123,13 @@ func (c *copyFile) restoreHeld(s *buffer, n int) error {
 
 // punchZeros punches a range that was just read, if it holds only zeros.
 func (c *copyFile) punchZeros(read []byte, off int64) error {
-	if len(read) == 0 || bytes.Count(read, []byte{0}) != len(read) {
+	if len(read) == 0 || !isZeros(read) {
 		return nil
 	}
 	return c.punch(off, int64(len(read)))
 }
+
+func isZeros(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }
 
 // separate writes back a range that was just read, if the range would otherwise keep the punched rest of its extent.
 func (c *copyFile) separate(read []byte, off int64) error {

@@ -119,7 +119,8 @@ func (d *osDir) Open(name string, create bool) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	file := &osFile{File: f, direct: d.openDirect(name), kind: d.kind}
+	file := &osFile{File: f, kind: d.kind}
+	file.direct, file.runBytes = d.openDirect(name)
 	file.advise(0, 0, unix.FADV_RANDOM) // see Disk.Prefetch
 	return file, nil
 }
@@ -146,9 +147,10 @@ func usedBytes(info fs.FileInfo, err error) (uint64, error) {
 
 type osFile struct {
 	*os.File
-	direct  *os.File // nil, or the same file with O_DIRECT
-	kind    int64    // see osDir
-	growing sync.Mutex
+	direct   *os.File // nil, or the same file with O_DIRECT
+	runBytes int64    // the size of the transfers that use direct
+	kind     int64    // see osDir
+	growing  sync.Mutex
 }
 
 func (f *osFile) ReadAt(p []byte, off int64) error {

@@ -18,50 +18,49 @@ const (
 
 // buffer is a slot in memory.
 type buffer struct {
-	Head
-	disk  *Disk
-	image []byte // as in the file
+	slot.Image
+	disk *Disk
 }
 
 func (d *Disk) newBuffer() *buffer {
 	if s, ok := d.buffers.Get().(*buffer); ok {
 		return s
 	}
-	return &buffer{disk: d, image: make([]byte, ImageBytes)}
+	return d.bufferAt(make([]byte, ImageBytes))
 }
 
-func (s *buffer) block(n int) []byte { return s.image[(1+n)*slot.BlockSize:][:slot.BlockSize] }
+func (d *Disk) bufferAt(image []byte) *buffer { return &buffer{slot.Image{Buffer: image}, d} }
 
 func (s *buffer) release() { s.disk.buffers.Put(s) }
 
-// Read reads a slot's head, and verifies those wanted blocks that the slot has. It fails with KindNotExist for an
-// absent slot, and with KindCorrupt for a damaged or unreadable one. image is as for Write.
-func (d *Disk) Read(ctx context.Context, ref slot.Ref, want slot.Mask, image []byte) (Head, error) {
-	s := &buffer{disk: d, image: image}
-	if err := d.withFile(ctx, ref.Segment, func(f File) error { return s.read(f, ref, want) }); err != nil {
-		return Head{}, err
+// Read reads a slot's head from a whole copy, and verifies those wanted blocks that the slot has. It fails with
+// KindNotExist for an absent slot, and with KindCorrupt for a damaged or unreadable one. image is as for Write.
+func (d *Disk) Read(ctx context.Context, ref slot.Ref, want slot.Mask, image []byte) (slot.Head, error) {
+	s, part := d.bufferAt(image), ref.Segment.Whole()
+	if err := d.withFile(ctx, part, func(f File) error { return s.read(f, part, ref.Slot, want) }); err != nil {
+		return slot.Head{}, err
 	}
 	return s.Head, nil
 }
 
 // Prefetch starts reading slots with few seeks. The disk does not read ahead by itself, because a reader asks other
 // copies for the slots that follow.
-func (d *Disk) Prefetch(ctx context.Context, segment slot.SegmentID, slots slot.Set) {
-	_ = d.withFile(ctx, segment, func(f File) error { // Read reports any error
-		prefetch(f, slots)
+func (d *Disk) Prefetch(ctx context.Context, part slot.Part, slots slot.Set) {
+	_ = d.withFile(ctx, part, func(f File) error { // Read reports any error
+		prefetch(f, part.Shard, slots)
 		return nil
 	})
 }
 
-func prefetch(f File, slots slot.Set) {
+func prefetch(f File, shard slot.Shard, slots slot.Set) {
 	for from, to := range runs(slots) {
-		f.Prefetch(slotOffset(from), int64(to-from)*ImageBytes)
+		f.Prefetch(slotOffset(shard, from), int64(to-from)*imageBytes(shard))
 	}
 }
 
 // withFile calls use without the copy's lock.
-func (d *Disk) withFile(ctx context.Context, segment slot.SegmentID, use func(File) error) error {
-	return d.withCopy(ctx, segment, func(c *copyFile) error {
+func (d *Disk) withFile(ctx context.Context, part slot.Part, use func(File) error) error {
+	return d.withCopy(ctx, part, func(c *copyFile) error {
 		f, err := c.fileForReading()
 		if err != nil {
 			return err
@@ -81,34 +80,40 @@ func (c *copyFile) fileForReading() (File, error) {
 	return c.file(), err
 }
 
-// read fills s. After an error, Head is the slot's head if that is intact, and zero otherwise.
-func (s *buffer) read(f File, ref slot.Ref, want slot.Mask) (err error) {
-	s.Head = Head{}
-	readBlocks := func(from, to int) error {
-		from, to = from*slot.BlockSize, to*slot.BlockSize
-		return s.disk.checkRead(f.ReadAt(s.image[from:to], slotOffset(ref.Slot)+int64(from)))
-	}
-	first, end := 1+bits.TrailingZeros64(uint64(want)), 1+bits.Len64(uint64(want))
-	if want == 0 || first <= gapBlocksMax {
-		err = readBlocks(0, end)
-	} else {
-		f.Prefetch(slotOffset(ref.Slot)+int64(first*slot.BlockSize), int64((end-first)*slot.BlockSize)) // beside the head
-		if err = readBlocks(0, 1); err == nil {
-			err = readBlocks(first, end)
-		}
-	}
-	if err != nil {
+// read fills s with the head and the wanted rows of slot n. After an error, Head is the slot's head if that is intact,
+// and zero otherwise.
+func (s *buffer) read(f File, part slot.Part, n int, want slot.Mask) (err error) {
+	s.Head = slot.Head{}
+	want &= part.Shard.Rows(slot.Full)
+	if err := s.fetch(f, slotOffset(part.Shard, n), want); err != nil {
 		return err
 	}
-	if s.Head, err = decodeHead(ref, s.image); err != nil {
+	if s.Head, err = decodeHead(part, n, s.Buffer); err != nil {
 		return err
 	}
-	for _, block := range (want & s.Mask).All() {
-		if s.Sum(block, s.block(block)) != s.Sums[block] {
-			return errors.New(errors.KindCorrupt, "block %d of slot %v is damaged", block, ref)
-		}
+	if bad := s.Check(want&s.Rows(), s.Row); bad != 0 {
+		return errors.New(errors.KindCorrupt, "block %d of slot %v is damaged", bits.TrailingZeros64(uint64(bad)), s.Ref)
 	}
 	return nil
+}
+
+// fetch reads the head and the wanted rows of the slot at an offset.
+func (s *buffer) fetch(f File, off int64, want slot.Mask) error {
+	first, end := 1+bits.TrailingZeros64(uint64(want)), 1+bits.Len64(uint64(want))
+	if want == 0 || first <= gapBlocksMax {
+		return s.fetchBlocks(f, off, 0, end)
+	}
+	f.Prefetch(off+int64(first*slot.BlockSize), int64((end-first)*slot.BlockSize)) // beside the head
+	if err := s.fetchBlocks(f, off, 0, 1); err != nil {
+		return err
+	}
+	return s.fetchBlocks(f, off, first, end)
+}
+
+// fetchBlocks reads the blocks [from, to) of the image. The head is block 0.
+func (s *buffer) fetchBlocks(f File, off int64, from, to int) error {
+	from, to = from*slot.BlockSize, to*slot.BlockSize
+	return s.disk.checkRead(f.ReadAt(s.Buffer[from:to], off+int64(from)))
 }
 
 // checkRead counts an error of a read.
@@ -133,17 +138,17 @@ func (d *Disk) checkRead(err error) error {
 // evict makes the next read of the slots reach the disk.
 func (c *copyFile) evict(slots slot.Set) {
 	for from, to := range runs(slots) {
-		start := slotOffset(from) &^ (folioBytesMax - 1)
-		c.file().Evict(start, (slotOffset(to)-start+folioBytesMax-1)&^(folioBytesMax-1))
+		start := c.offset(from) &^ (folioBytesMax - 1)
+		c.file().Evict(start, (c.offset(to)-start+folioBytesMax-1)&^(folioBytesMax-1))
 	}
 }
 
 // Verify reads a few slots from the disk itself. It returns those that are damaged or absent, and the bytes that were
 // intact. The copy no longer holds the damaged slots, so Write replaces them. Read still serves their good blocks.
-func (d *Disk) Verify(ctx context.Context, segment slot.SegmentID, slots slot.Set) (slot.Set, int, error) {
+func (d *Disk) Verify(ctx context.Context, part slot.Part, slots slot.Set) (slot.Set, int, error) {
 	var bad slot.Set
 	var bytes int
-	err := d.withContents(ctx, segment, func(c *copyFile) error {
+	err := d.withContents(ctx, part, func(c *copyFile) error {
 		before := c.held
 		bytes = c.verify(slots)
 		if c.held != before {
@@ -163,10 +168,10 @@ func (c *copyFile) verify(slots slot.Set) (bytes int) {
 	s, held := c.disk.newBuffer(), slots.Intersect(c.held)
 	defer s.release()
 	c.evict(held)
-	prefetch(c.file(), held)
+	prefetch(c.file(), c.part.Shard, held)
 	for n := range held.All() {
-		if s.read(c.file(), c.ref(n), slot.Full) == nil {
-			bytes += s.Mask.Count() * slot.BlockSize
+		if s.read(c.file(), c.part, n, slot.Full) == nil {
+			bytes += s.Rows().Count() * slot.BlockSize
 			continue
 		}
 		c.setState(slot.SetOf(n), stateUnknown)

@@ -44,7 +44,7 @@ func (c *copyFile) change(off, n int64, do func() error) error {
 		if err := c.file().WriteAt(remains, record*size); err != nil {
 			return c.disk.checkWrite(err)
 		}
-		touched := slotsAt(record*size, size)
+		touched := slotsAt(c.part.Shard, record*size, size)
 		c.verify(touched)
 		unsynced := slot.SetOf(slices.Collect(maps.Keys(c.unsynced))...)
 		c.setState(touched.Intersect(unsynced), stateUnknown) // or their sync would acknowledge zeros
@@ -70,11 +70,11 @@ func (c *copyFile) readRemains(off, n int64) (remains []byte, intact bool) {
 }
 
 // slotsAt returns the slots that overlap a range of a copy.
-func slotsAt(off, n int64) slot.Set {
+func slotsAt(shard slot.Shard, off, n int64) slot.Set {
 	if off+n <= summaryBytes {
 		return ""
 	}
-	first := max(0, off-summaryBytes) / ImageBytes
-	last := (off + n - 1 - summaryBytes) / ImageBytes
+	first := max(0, off-summaryBytes) / imageBytes(shard)
+	last := (off + n - 1 - summaryBytes) / imageBytes(shard)
 	return slot.Range(int(first), min(int(last)+1, slot.PerSegment))
 }

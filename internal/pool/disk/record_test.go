@@ -77,7 +77,7 @@ func TestARottenRecordCostsOnlyItsSlots(t *testing.T) {
 					unreadable = append(unreadable, n)
 				}
 			}
-			r.ok(r.Punch(t.Context(), segment, free))
+			r.ok(r.Punch(t.Context(), segment.Whole(), free))
 			for _, n := range unreadable {
 				r.ok(r.put(n, slot.Full, 1))
 			}
@@ -117,7 +117,7 @@ func TestASlotThatRotsBeforeItsSyncIsNotAcknowledged(t *testing.T) {
 	r.ok(r.write(unsynced, slot.Full, 1))
 	rotten[2] = true
 	r.ok(r.put(unsynced+1, slot.Full, 1))
-	r.fails(r.Sync(t.Context(), segment, slot.SetOf(unsynced)), errors.KindStale)
+	r.fails(r.Sync(t.Context(), segment.Whole(), slot.SetOf(unsynced)), errors.KindStale)
 	r.ok(r.put(unsynced, slot.Full, 1))
 	r.ok(r.read(unsynced, slot.Full, 1))
 }

@@ -59,7 +59,7 @@ func TestADiskOffersOnlyWhatItsFileSystemAllows(t *testing.T) {
 			if room := r.Room(); room.FreeBytes > 0 || room.Shortage == "" {
 				t.Errorf("at the quota: %+v", room)
 			}
-			r.ok(r.Punch(t.Context(), segment, slot.Range(0, 24)))
+			r.ok(r.Punch(t.Context(), segment.Whole(), slot.Range(0, 24)))
 			r.watch(60)
 			if room := r.Room(); room.FreeBytes < 23*disk.ImageBytes || room.FreeBytes > 24*disk.ImageBytes {
 				t.Errorf("after 24 slots were freed: %+v", room)
@@ -79,7 +79,7 @@ func TestRestoringHolesChangesNoByte(t *testing.T) {
 	for n := range 6 {
 		r.ok(r.put(n, slot.Run(2, 5), 1))
 	}
-	r.ok(r.Punch(t.Context(), segment, slot.SetOf(0)))
+	r.ok(r.Punch(t.Context(), segment.Whole(), slot.SetOf(0)))
 	r.Close()
 	names, err := filepath.Glob(r.path + "/*.copy")
 	r.ok(err)
@@ -92,8 +92,8 @@ func TestRestoringHolesChangesNoByte(t *testing.T) {
 	r.reopen()
 	used := r.Room().UsedBytes
 
-	layout := disk.Layout{Free: slot.SetOf(0, 1), Held: slot.SetOf(2, 3), Next: 4}
-	r.ok(r.RestoreHoles(t.Context(), segment, layout, func(int) {}))
+	layout := disk.Listing{Free: slot.SetOf(0, 1), Held: slot.SetOf(2, 3), Next: 4}
+	r.ok(r.RestoreHoles(t.Context(), segment.Whole(), layout, func(int) {}))
 	after, err := os.ReadFile(names[0])
 	r.ok(err)
 	if !bytes.Equal(before, after) {

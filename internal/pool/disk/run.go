@@ -8,22 +8,24 @@ import (
 	"dfs/internal/pool/slot"
 )
 
-// runBytes is the size of slot.PerRun consecutive slots in a copy.
-const runBytes = slot.PerRun * ImageBytes
+// runBytes returns the size of slot.PerRun consecutive slots in a copy of a shard.
+func runBytes(shard slot.Shard) int64 { return slot.PerRun * imageBytes(shard) }
 
-func imageAt(memory *pagemem.Mapping, i int) []byte { return memory.Bytes[i*ImageBytes:][:ImageBytes] }
+func imageAt(memory *pagemem.Mapping, shard slot.Shard, i int) []byte {
+	return memory.Bytes[int64(i)*imageBytes(shard):][:imageBytes(shard)]
+}
 
-// WriteRun is Write for up to slot.PerRun slots of one segment, whose images follow each other in memory. If they are
+// WriteRun is Write for up to slot.PerRun slots of one part, whose images follow each other in memory. If they are
 // as many, full and consecutive, they take one write. After an error any of them may be written.
-func (d *Disk) WriteRun(ctx context.Context, heads []Head, memory *pagemem.Mapping) error {
+func (d *Disk) WriteRun(ctx context.Context, heads []slot.Head, memory *pagemem.Mapping) error {
 	slots := make([]*buffer, len(heads))
 	for i, head := range heads {
-		slots[i] = d.encode(head, imageAt(memory, i))
+		slots[i] = d.encode(head, imageAt(memory, head.Shard, i))
 	}
-	return d.withContents(ctx, heads[0].Segment, func(c *copyFile) error {
+	return d.withContents(ctx, heads[0].Part(), func(c *copyFile) error {
 		defer runtime.KeepAlive(memory) // the caller may have left
 		if c.takesWhole(slots) {
-			return c.writeWhole(slots, memory.Bytes[:runBytes])
+			return c.writeWhole(slots, memory.Bytes[:runBytes(c.part.Shard)])
 		}
 		for _, s := range slots {
 			if err := c.store(s); err != nil {
@@ -51,7 +53,7 @@ func (c *copyFile) writeWhole(slots []*buffer, images []byte) error {
 			return err
 		}
 	}
-	if err := c.writeAt(images, slotOffset(slots[0].Slot)); err != nil {
+	if err := c.writeAt(images, c.offset(slots[0].Slot)); err != nil {
 		return err
 	}
 	c.dirtyBytes += len(images)
@@ -65,12 +67,12 @@ func (c *copyFile) writeWhole(slots []*buffer, images []byte) error {
 //   - The run was read lately. Read puts it into the page cache for further readers.
 //
 // After an error the caller must not reuse memory.
-func (d *Disk) ReadRun(ctx context.Context, first slot.Ref, memory *pagemem.Mapping) ([]Head, error) {
-	var heads []Head
-	err := d.withCopy(ctx, first.Segment, func(c *copyFile) error {
+func (d *Disk) ReadRun(ctx context.Context, part slot.Part, first int, memory *pagemem.Mapping) ([]slot.Head, error) {
+	var heads []slot.Head
+	err := d.withCopy(ctx, part, func(c *copyFile) error {
 		defer runtime.KeepAlive(memory) // the caller may have left
-		if c.noteRunRead(first.Slot) {
-			heads = c.readRun(first.Slot, memory)
+		if c.noteRunRead(first) {
+			heads = c.readRun(first, memory)
 		}
 		return nil
 	})
@@ -91,14 +93,14 @@ func (c *copyFile) noteRunRead(first int) bool {
 	return true
 }
 
-func (c *copyFile) readRun(first int, memory *pagemem.Mapping) []Head {
+func (c *copyFile) readRun(first int, memory *pagemem.Mapping) []slot.Head {
 	f, err := c.fileForReading()
-	if err != nil || f.ReadAt(memory.Bytes[:runBytes], slotOffset(first)) != nil {
+	if err != nil || f.ReadAt(memory.Bytes[:runBytes(c.part.Shard)], c.offset(first)) != nil {
 		return nil
 	}
-	heads := make([]Head, slot.PerRun)
+	heads := make([]slot.Head, slot.PerRun)
 	for i := range heads {
-		heads[i], err = decodeHead(c.ref(first+i), imageAt(memory, i))
+		heads[i], err = decodeHead(c.part, first+i, imageAt(memory, c.part.Shard, i))
 		if err != nil || heads[i].Mask != slot.Full {
 			return nil
 		}

@@ -16,11 +16,11 @@ import (
 )
 
 // runOf returns full slots of one version.
-func runOf(version int, slots ...int) (heads []disk.Head, memory *pagemem.Mapping) {
+func runOf(version int, slots ...int) (heads []slot.Head, memory *pagemem.Mapping) {
 	memory = pagemem.NewMappings(1).Get()
 	for i, n := range slots {
 		s := pooltest.Slot(ref(n), slot.Full, version)
-		heads = append(heads, disk.Head{Info: s.Info, Sums: s.Sums})
+		heads = append(heads, slot.Head{Info: s.Info, Sums: s.Sums})
 		copy(memory.Bytes[i*disk.ImageBytes:], s.Buffer)
 	}
 	return heads, memory
@@ -36,12 +36,12 @@ func (r *rig) readRun(first int) bool {
 	r.t.Helper()
 	_, memory := runOf(0)
 	defer runtime.KeepAlive(memory)
-	heads, err := r.ReadRun(r.t.Context(), ref(first), memory)
+	heads, err := r.ReadRun(r.t.Context(), segment.Whole(), first, memory)
 	r.ok(err)
 	for i, head := range heads {
 		want := pooltest.Slot(ref(first+i), slot.Full, 1)
 		blocks := memory.Bytes[i*disk.ImageBytes+slot.BlockSize:][:slot.PieceBytes]
-		if head != (disk.Head{Info: want.Info, Sums: want.Sums}) || !bytes.Equal(blocks, want.Buffer[slot.BlockSize:]) {
+		if head != (slot.Head{Info: want.Info, Sums: want.Sums}) || !bytes.Equal(blocks, want.Buffer[slot.BlockSize:]) {
 			r.t.Fatalf("slot %d has a wrong head or wrong bytes", first+i)
 		}
 	}
@@ -60,7 +60,7 @@ func TestRunsAndSingleSlotsSeeEachOther(t *testing.T) {
 		r.ok(r.writeRun(1, 9, 11, 12, 13))
 		r.ok(r.writeRun(1, 14, 15))
 		all := slot.Range(4, 16).Minus(slot.SetOf(10))
-		r.ok(r.Sync(r.t.Context(), segment, all))
+		r.ok(r.Sync(r.t.Context(), segment.Whole(), all))
 		r.reopen()
 		r.holds(all)
 		for n := range all.All() {
@@ -74,9 +74,9 @@ func TestARunWritesNoSlotTwice(t *testing.T) {
 		r.ok(r.write(2, slot.Full, 1))
 		r.fails(r.writeRun(2, 2, 3, 4, 5), errors.KindExist)
 		r.ok(r.writeRun(1, 0, 1, 2, 3))
-		r.ok(r.Sync(r.t.Context(), segment, slot.Range(0, 4)))
+		r.ok(r.Sync(r.t.Context(), segment.Whole(), slot.Range(0, 4)))
 		r.fails(r.writeRun(2, 0, 1, 2, 3), errors.KindExist)
-		r.ok(r.Punch(r.t.Context(), segment, slot.SetOf(7)))
+		r.ok(r.Punch(r.t.Context(), segment.Whole(), slot.SetOf(7)))
 		r.fails(r.writeRun(1, 4, 5, 6, 7), errors.KindStale)
 		r.fails(r.read(7, slot.Full, 1), errors.KindNotExist)
 		if !r.readRun(0) {

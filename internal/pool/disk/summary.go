@@ -14,18 +14,18 @@ import (
 const unwrittenMax = 256
 
 // Held returns the synced slots of a copy, without those that were found damaged.
-func (d *Disk) Held(ctx context.Context, segment slot.SegmentID) (slot.Set, error) {
+func (d *Disk) Held(ctx context.Context, part slot.Part) (slot.Set, error) {
 	var held slot.Set
-	if err := d.withContents(ctx, segment, func(c *copyFile) error { held = c.held; return nil }); err != nil {
+	if err := d.withContents(ctx, part, func(c *copyFile) error { held = c.held; return nil }); err != nil {
 		return "", err
 	}
 	return held, nil
 }
 
 // Summary describes the slots that Held returns, in order.
-func (d *Disk) Summary(ctx context.Context, segment slot.SegmentID) ([]slot.Info, error) {
+func (d *Disk) Summary(ctx context.Context, part slot.Part) ([]slot.Info, error) {
 	var list []slot.Info
-	err := d.withContents(ctx, segment, func(c *copyFile) error {
+	err := d.withContents(ctx, part, func(c *copyFile) error {
 		stored, s := c.readSummary(), d.newBuffer()
 		defer s.release()
 		for n := range c.held.All() {
@@ -35,7 +35,7 @@ func (d *Disk) Summary(ctx context.Context, segment slot.SegmentID) ([]slot.Info
 			}
 			if e.state == stateHeld {
 				list = append(list, e.Info)
-			} else if s.read(c.file(), c.ref(n), 0) == nil {
+			} else if s.read(c.file(), c.part, n, 0) == nil {
 				list = append(list, s.Info)
 			}
 		}
@@ -47,7 +47,7 @@ func (d *Disk) Summary(ctx context.Context, segment slot.SegmentID) ([]slot.Info
 	return list, nil
 }
 
-func (c *copyFile) ref(n int) slot.Ref { return slot.Ref{Segment: c.segment, Slot: n} }
+func (c *copyFile) ref(n int) slot.Ref { return c.part.Ref(n) }
 
 // readSummary returns the stored entries. An unreadable summary counts as empty.
 func (c *copyFile) readSummary() []byte {
@@ -71,12 +71,13 @@ func (c *copyFile) load() error {
 	stored := c.readSummary()
 	for n := range slot.PerSegment {
 		e := decodeEntry(c.ref(n), stored[n*entryBytes:])
-		switch end := slotOffset(n) + int64(1+bits.Len64(uint64(e.Mask)))*slot.BlockSize; {
+		rows := c.part.Shard.Rows(e.Mask)
+		switch end := c.offset(n) + int64(1+bits.Len64(uint64(rows)))*slot.BlockSize; {
 		case e.state == statePunched:
 			punched = append(punched, n)
 		case e.state == stateHeld && end <= size:
 			held = append(held, n)
-		case e.state == stateHeld || slotOffset(n) < size:
+		case e.state == stateHeld || c.offset(n) < size:
 			unknown = append(unknown, n)
 		}
 	}
@@ -92,9 +93,9 @@ func (c *copyFile) probe(slots slot.Set, summary []byte) {
 	defer s.release()
 	c.evict(slots) // after a failed write-back, the cache has pages that the disk lacks
 	for n := range slots.All() {
-		err := s.read(c.file(), c.ref(n), 0)
+		err := s.read(c.file(), c.part, n, 0)
 		if err == nil {
-			err = s.read(c.file(), c.ref(n), slot.Full)
+			err = s.read(c.file(), c.part, n, slot.Full)
 		}
 		if err == nil {
 			c.unsynced[n] = new(s.Info)

@@ -18,20 +18,20 @@ const (
 )
 
 // Write writes one slot to an existing copy. The caller has verified the head's sums. Write refuses a punched slot
-// with KindStale, and other bytes than the slot's with KindExist. image has ImageBytes, with block b at offset
-// (1+b)*BlockSize. Write overwrites the first block of image. After an error the caller must not reuse image.
-func (d *Disk) Write(ctx context.Context, head Head, image []byte) error {
+// with KindStale, and other bytes than the slot's with KindExist. image is a slot.Image's Buffer.
+// Write overwrites the first block of image. After an error the caller must not reuse image.
+func (d *Disk) Write(ctx context.Context, head slot.Head, image []byte) error {
 	s := d.encode(head, image)
-	return d.withContents(ctx, head.Segment, func(c *copyFile) error { return c.store(s) })
+	return d.withContents(ctx, head.Part(), func(c *copyFile) error { return c.store(s) })
 }
 
 // encode puts the head into the first block of image.
-func (d *Disk) encode(head Head, image []byte) *buffer {
+func (d *Disk) encode(head slot.Head, image []byte) *buffer {
 	for _, absent := range (^head.Mask).All() {
 		head.Sums[absent] = 0
 	}
-	head.encode(image[:slot.BlockSize])
-	return &buffer{head, d, image}
+	encodeHead(&head, image[:slot.BlockSize])
+	return &buffer{slot.Image{Head: head, Buffer: image}, d}
 }
 
 func (c *copyFile) store(s *buffer) error {
@@ -51,12 +51,12 @@ func (c *copyFile) admit(s *buffer) (done bool, err error) {
 	case c.damaged.Has(s.Slot):
 		return false, nil
 	case !c.held.Has(s.Slot) && c.unsynced[s.Slot] == nil:
-		return false, c.disk.allocate(uint64(1+s.Mask.Count()) * slot.BlockSize)
+		return false, c.disk.allocate(uint64(1+s.Rows().Count()) * slot.BlockSize)
 	}
 	old := c.disk.newBuffer()
 	defer old.release()
-	err = old.read(c.file(), s.Ref, slot.Full)
-	if old.Head != (Head{}) && old.Head != s.Head {
+	err = old.read(c.file(), c.part, s.Slot, slot.Full)
+	if old.Head != (slot.Head{}) && old.Head != s.Head {
 		return false, errors.New(errors.KindExist, "slot %v holds other bytes", s.Ref)
 	}
 	if err != nil {
@@ -68,18 +68,18 @@ func (c *copyFile) admit(s *buffer) (done bool, err error) {
 // storedBlocks returns the blocks of the image that are no holes.
 func (s *buffer) storedBlocks() slot.Set {
 	stored := append(make([]int, 0, slot.Blocks), 0)
-	for _, block := range s.Mask.All() {
-		stored = append(stored, 1+block)
+	for _, row := range s.Rows().All() {
+		stored = append(stored, 1+row)
 	}
 	return slot.SetOf(stored...)
 }
 
-// parts yields each run of the given blocks of the image, and its offset in the copy.
-func (s *buffer) parts(blocks slot.Set) iter.Seq2[int64, []byte] {
+// extents yields each run of the given blocks of the image, and its offset in the copy.
+func (s *buffer) extents(blocks slot.Set) iter.Seq2[int64, []byte] {
 	return func(yield func(int64, []byte) bool) {
 		for from, to := range runs(blocks) {
 			from, to = from*slot.BlockSize, to*slot.BlockSize
-			if !yield(slotOffset(s.Slot)+int64(from), s.image[from:to]) {
+			if !yield(slotOffset(s.Shard, s.Slot)+int64(from), s.Buffer[from:to]) {
 				return
 			}
 		}
@@ -87,11 +87,11 @@ func (s *buffer) parts(blocks slot.Set) iter.Seq2[int64, []byte] {
 }
 
 func (c *copyFile) write(s *buffer) error {
-	for off, part := range s.parts(s.storedBlocks()) {
-		if err := c.writeAt(part, off); err != nil {
+	for off, extent := range s.extents(s.storedBlocks()) {
+		if err := c.writeAt(extent, off); err != nil {
 			return err
 		}
-		c.dirtyBytes += len(part)
+		c.dirtyBytes += len(extent)
 	}
 	return c.written(s)
 }
@@ -111,8 +111,8 @@ func (c *copyFile) written(slots ...*buffer) error {
 
 // Sync returns once the given written slots are durable. Concurrent calls share a sync, and writes go on meanwhile.
 // KindStale means that a slot was deleted since its Write.
-func (d *Disk) Sync(ctx context.Context, segment slot.SegmentID, slots slot.Set) error {
-	return d.withCopy(ctx, segment, func(c *copyFile) error {
+func (d *Disk) Sync(ctx context.Context, part slot.Part, slots slot.Set) error {
+	return d.withCopy(ctx, part, func(c *copyFile) error {
 		c.syncing.Lock()
 		defer c.syncing.Unlock()
 		c.lock.Lock()
@@ -131,7 +131,7 @@ func (d *Disk) Sync(ctx context.Context, segment slot.SegmentID, slots slot.Set)
 		if err := c.synced(batch); err != nil || slots.Minus(c.held) == "" {
 			return err
 		}
-		return errors.New(errors.KindStale, "slots of segment %v were deleted before their sync", segment)
+		return errors.New(errors.KindStale, "slots of segment %v were deleted before their sync", part)
 	})
 }
 
@@ -166,10 +166,10 @@ func (c *copyFile) synced(batch map[int]*slot.Info) error {
 
 // Punch frees the space of slots, and refuses later writes to them. free has all free slots of the segment. A punched
 // slot that is not among them takes writes again, because dfs node recover can take the table back in time.
-func (d *Disk) Punch(ctx context.Context, segment slot.SegmentID, free slot.Set) error {
+func (d *Disk) Punch(ctx context.Context, part slot.Part, free slot.Set) error {
 	for {
 		var done bool
-		err := d.withCopy(ctx, segment, func(c *copyFile) (err error) {
+		err := d.withCopy(ctx, part, func(c *copyFile) (err error) {
 			c.syncing.Lock()
 			defer c.syncing.Unlock()
 			c.lock.Lock()
@@ -193,7 +193,7 @@ func (c *copyFile) punchSome(free slot.Set) error {
 	c.setState(c.punched.Minus(free), stateUnknown)
 	slots, count := free.Minus(c.punched), 0
 	for from, to := range runs(slots) {
-		if err := c.punch(slotOffset(from), int64(to-from)*ImageBytes); err != nil {
+		if err := c.punch(c.offset(from), c.offset(to)-c.offset(from)); err != nil {
 			return err
 		}
 		if count++; count == punchRunsMax {

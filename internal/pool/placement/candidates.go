@@ -28,7 +28,7 @@ func (c *chooser) bestDisks() (disks []slot.DiskID) {
 	}
 	slices.SortFunc(candidates, candidate.compare)
 	for _, d := range candidates {
-		if len(disks) < c.Copies && !c.hasNode(disks, d.Node) {
+		if len(disks) < c.shards && !c.hasNode(disks, d.Node) {
 			disks = append(disks, d.ID)
 		}
 	}
@@ -60,7 +60,7 @@ func (d *Disk) freeFraction() float64 { return float64(d.Free) / float64(d.Size)
 // avoided its previous disks would split the nodes into fixed groups, and only a failed node's own group could supply
 // its data. The previous disks take turns.
 func (c *chooser) isBridge(d *Disk) bool {
-	hasSpareNodes := len(c.free) > c.Copies
+	hasSpareNodes := len(c.free) > c.shards
 	continuesAlone := len(c.Others) == 0 && len(c.Previous) > 0
 	isDue := c.Segments%bridgeEvery == bridgeEvery-1
 	if !hasSpareNodes || !continuesAlone || !isDue {

@@ -14,7 +14,7 @@ func (c *chooser) setSlots(slots uint64) {
 		sum += min(free, usableAfter)
 	}
 	c.slots = slots
-	c.slack = sum - uint64(c.Copies)*usableAfter
+	c.slack = sum - uint64(c.shards)*usableAfter
 }
 
 // loss returns how much of the slack the grant would use up on a disk's node. The disk must have room for the grant.
@@ -27,7 +27,7 @@ func (c *chooser) loss(d *Disk) uint64 {
 // fits reports whether the disks can take the grant: there is one for each copy, each is on a node of its own and has
 // room, and U falls by no more than the grant.
 func (c *chooser) fits(disks []slot.DiskID) bool {
-	if len(disks) != c.Copies {
+	if len(disks) != c.shards {
 		return false
 	}
 	var loss uint64

@@ -15,6 +15,8 @@
 //
 // That holds for slow disks too. They are avoided until their node has at least U free, and so is needed for all of U.
 //
+// With parity, c is the number of shards of a layout, and the same holds for each width in turn (scheme.go).
+//
 // # One choice
 //
 //  1. The grant has the slots that were asked for, but at most an eighth of U.
@@ -67,10 +69,10 @@ func Usable(free map[string]uint64, copies int) uint64 {
 	return sum / uint64(copies)
 }
 
-// Disk is a disk that takes writes. Its sizes are in slots.
+// Disk is a disk that takes writes. Its sizes are in blocks.
 type Disk struct {
 	ID         slot.DiskID
-	Node       string
+	Node       string // its failure domain
 	Size, Free uint64
 	Busy, Slow bool
 }
@@ -78,17 +80,19 @@ type Disk struct {
 // Segment is an open segment.
 type Segment struct {
 	ID    slot.SegmentID
-	Disks []slot.DiskID
+	Width int
+	Disks []slot.DiskID // of a new segment: by the index of their shard
 }
 
 // Request is all that a choice depends on.
 type Request struct {
-	Copies, Slots int
-	Segments      int // in the table
-	Disks         []Disk
-	Open          []Segment       // oldest first
-	Previous      []slot.DiskID   // of this writer's last grant
-	Others        [][]slot.DiskID // where each other writer is writing
+	Scheme
+	Slots    int
+	Segments int // in the table
+	Disks    []Disk
+	Open     []Segment       // oldest first
+	Previous []slot.DiskID   // of this writer's last grant
+	Others   [][]slot.DiskID // where each other writer is writing
 }
 
 // Choice is the place of a grant. If ID is 0, a segment of SegmentSlots slots has to be created.
@@ -97,21 +101,32 @@ type Choice struct {
 	Slots, SegmentSlots int
 }
 
-// Choose places a grant of up to r.Slots slots. It fails only if U is 0.
+// Choose places a grant of up to r.Slots slots, in the widest layout that has room. It fails only if U is 0.
 func Choose(r Request) (Choice, bool) {
 	r.Others = r.Others[:min(len(r.Others), OthersMax)]
+	for width := r.WidthMax; width >= 1; width-- {
+		if choice, found := chooseAt(r, width); found {
+			return choice, true
+		}
+	}
+	return Choice{}, false
+}
+
+func chooseAt(r Request, width int) (Choice, bool) {
 	c := chooser{
 		Request: r,
+		width:   width,
+		shards:  width + r.Spare,
 		disks:   make(map[slot.DiskID]*Disk, len(r.Disks)),
 		free:    map[string]uint64{},
 		writers: map[string]writerSet{},
 	}
-	c.survey(r.Disks)
+	c.survey()
 	slotsMax := (c.usable + grantsPerPool - 1) / grantsPerPool
 	for slots := min(uint64(r.Slots), slotsMax); slots > 0; slots /= 2 {
 		c.setSlots(slots)
 		if s, found := c.cheapestSegment(); found {
-			return Choice{Segment: s, Slots: int(slots), SegmentSlots: c.segmentSlots(s.Disks)}, true
+			return Choice{Segment: c.arrange(s), Slots: int(slots), SegmentSlots: c.segmentSlots(s.Disks)}, true
 		}
 	}
 	return Choice{}, false
@@ -120,19 +135,22 @@ func Choose(r Request) (Choice, bool) {
 // chooser is the state of one call of Choose.
 type chooser struct {
 	Request
-	disks   map[slot.DiskID]*Disk
-	free    map[string]uint64    // by node
-	writers map[string]writerSet // by node
-	usable  uint64               // U
+	width, shards int
+	disks         map[slot.DiskID]*Disk // with their sizes in slots of this width
+	free          map[string]uint64     // by node
+	writers       map[string]writerSet  // by node
+	usable        uint64                // U
 
 	slots uint64 // of the grant that is being tried
 	slack uint64 // the greatest loss that its nodes may have together
 }
 
 // survey fills in the maps and U.
-func (c *chooser) survey(all []Disk) {
-	for i, d := range all {
-		c.disks[d.ID] = &all[i]
+func (c *chooser) survey() {
+	blocks := uint64(slot.SlotBlocks(c.width))
+	for _, d := range c.Disks {
+		d.Size, d.Free = d.Size/blocks, d.Free/blocks
+		c.disks[d.ID] = &d
 		c.free[d.Node] += d.Free
 	}
 	for writer, disks := range c.Others {
@@ -142,7 +160,7 @@ func (c *chooser) survey(all []Disk) {
 			}
 		}
 	}
-	c.usable = Usable(c.free, c.Copies)
+	c.usable = Usable(c.free, c.shards)
 }
 
 // cheapestSegment does steps 2 and 3 of a choice.
@@ -158,7 +176,9 @@ func (c *chooser) cheapestSegment() (best Segment, found bool) {
 		}
 	}
 	for _, s := range c.Open {
-		consider(s)
+		if s.Width == c.width {
+			consider(s)
+		}
 	}
 	avoidsSlowDisk := lowest.slowDisks > 0 && c.cost(c.bestDisks()...).slowDisks < lowest.slowDisks
 	newOneMayHelp := avoidsSlowDisk || lowest != cost{} && len(c.Open) < OpenMax(len(c.Disks))
@@ -170,6 +190,17 @@ func (c *chooser) cheapestSegment() (best Segment, found bool) {
 		consider(Segment{Disks: disks})
 	}
 	return best, found
+}
+
+// arrange gives a new segment its width. Readers use only the data shards, so the indexes rotate between segments.
+func (c *chooser) arrange(s Segment) Segment {
+	s.Width = c.width
+	if s.ID != 0 || s.Width == 1 {
+		return s
+	}
+	sorted, first := slices.Sorted(slices.Values(s.Disks)), c.Segments%len(s.Disks)
+	s.Disks = slices.Concat(sorted[first:], sorted[:first])
+	return s
 }
 
 // segmentSlots returns the size of a new segment on the given disks.

@@ -17,9 +17,9 @@ type pool struct {
 }
 
 func newPool(copies, nodes, disks int, size func() uint64) *pool {
-	p := &pool{Request: Request{Copies: copies, Slots: 256}, left: []int{0}}
+	p := &pool{Request: Request{Scheme: Scheme{Spare: copies - 1, WidthMax: 1}, Slots: 256}, left: []int{0}}
 	for i := range disks {
-		n := size()
+		n := size() * slot.Blocks
 		p.Disks = append(p.Disks, Disk{ID: slot.DiskID(i), Node: fmt.Sprint(i % nodes), Size: n, Free: n})
 	}
 	return p
@@ -40,7 +40,7 @@ func (p *pool) grant() (Choice, bool) {
 	p.left[c.ID] -= c.Slots
 	p.Open = slices.DeleteFunc(p.Open, func(s Segment) bool { return p.left[s.ID] == 0 })
 	for _, id := range c.Disks {
-		p.Disks[id].Free -= uint64(c.Slots)
+		p.Disks[id].Free -= uint64(c.Slots * slot.SlotBlocks(c.Width))
 	}
 	p.Previous = c.Disks
 	return c, true
@@ -53,7 +53,7 @@ func TestAllOfTheUsableSpaceIsGranted(t *testing.T) {
 		p := newPool(2+random.IntN(2), nodes, nodes+random.IntN(5), func() uint64 { return 120 + random.Uint64N(1900) })
 		free := map[string]uint64{}
 		for _, d := range p.Disks {
-			free[d.Node] += d.Free
+			free[d.Node] += d.Free / slot.Blocks
 		}
 		var granted, sum uint64
 		for c, ok := p.grant(); ok; c, ok = p.grant() {
@@ -64,14 +64,14 @@ func TestAllOfTheUsableSpaceIsGranted(t *testing.T) {
 					used[d.Node] = true
 				}
 			}
-			if len(used) != p.Copies {
+			if len(used) != p.Spare+1 {
 				t.Fatalf("seed %d: %v repeats a node or overfills a disk", seed, c)
 			}
 		}
 		for _, f := range free {
 			sum += min(f, granted+1)
 		}
-		if want := Usable(free, p.Copies); granted != want || sum >= uint64(p.Copies)*(granted+1) {
+		if want := Usable(free, p.Spare+1); granted != want || sum >= uint64(p.Spare+1)*(granted+1) {
 			t.Errorf("seed %d: granted %d slots of %d on %v", seed, granted, want, free)
 		}
 	}
@@ -125,7 +125,7 @@ func BenchmarkChooseAmongAThousandDisks(b *testing.B) {
 func TestSegmentsGrowWithThePool(t *testing.T) {
 	disks := []Disk{{ID: 1, Node: "a", Size: 1 << 24, Free: 1 << 24}, {ID: 2, Node: "b", Size: 1 << 24, Free: 1 << 24}}
 	for segments, want := range map[int]int{0: 96, 1000: slot.PerSegment, 100_000: slot.PerSegment} {
-		if c, _ := Choose(Request{Copies: 2, Slots: 16, Segments: segments, Disks: disks}); c.SegmentSlots != want {
+		if c, _ := Choose(Request{Scheme: Scheme{Spare: 1, WidthMax: 1}, Slots: 16, Segments: segments, Disks: disks}); c.SegmentSlots != want {
 			t.Errorf("beside %d segments, a new one has %d slots, want %d", segments, c.SegmentSlots, want)
 		}
 	}

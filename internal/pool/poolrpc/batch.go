@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"dfs/internal/base/errors"
@@ -20,7 +21,11 @@ type read struct {
 	whole   *Slot // receives a pulled slot; Blocks is nil until a copy has supplied its owner and mask
 	refused bool  // a copy has refused the read as damaged
 	absent  bool  // a copy has none of the blocks
+
+	head *slot.Head // the first intact one that came with rows
 }
+
+func (r *read) isDone() bool { return r.Mask == 0 }
 
 // batch is some reads of one segment.
 type batch struct {
@@ -31,6 +36,7 @@ type batch struct {
 	reads      []*read // those that are not done
 
 	// Of the last try:
+	failing     sync.Mutex    // guards unreachable while requests run in parallel
 	unreachable error         // why a copy that may have the data did not supply it
 	silent      []slot.DiskID // whose request failed as a whole
 }
@@ -38,6 +44,21 @@ type batch struct {
 // try reads what the copies can supply now.
 func (b *batch) try(ctx context.Context, sources []source) {
 	b.unreachable, b.silent = nil, nil
+	if slices.ContainsFunc(sources, source.isShard) {
+		b.gather(ctx, sources)
+	} else {
+		b.askCopies(ctx, sources)
+	}
+}
+
+func (s source) isShard() bool { return s.Shard != slot.Whole }
+
+func (s source) isSuspect(suspects []slot.DiskID) bool {
+	return s.Down || slices.Contains(suspects, s.Disk)
+}
+
+// askCopies reads whole copies with the requests that every release serves.
+func (b *batch) askCopies(ctx context.Context, sources []source) {
 	b.askEach(ctx, sources)
 	var left []*read
 	for _, r := range b.reads {
@@ -76,27 +97,29 @@ func (b *batch) askEach(ctx context.Context, sources []source) {
 	if len(sources) == 0 {
 		return
 	}
-	first := (b.client.rotation + b.reads[0].Slot/batchSlots) % len(sources)
+	first := b.rotation() % len(sources)
 	sources = slices.Concat(sources[first:], sources[:first])
 	for len(sources) > 0 && len(b.reads) > 0 && ctx.Err() == nil {
-		i := b.client.best(sources)
+		i := b.client.best(sources, b.client.suspects.list())
 		if err := b.ask(ctx, sources[i]); err != nil && ctx.Err() == nil {
 			b.silent = append(b.silent, sources[i].Disk)
 			b.failed(sources[i].Disk, err)
 		}
 		sources = slices.Delete(sources, i, i+1)
-		if b.reads = slices.DeleteFunc(b.reads, func(r *read) bool { return r.Mask == 0 }); len(b.reads) > 0 {
+		if b.reads = slices.DeleteFunc(b.reads, (*read).isDone); len(b.reads) > 0 {
 			b.client.locations.set(b.segment, nil)
 		}
 	}
 }
 
+// rotation spreads the batches of a long read over equal copies.
+func (b *batch) rotation() int { return b.client.rotation + b.reads[0].Slot/batchSlots }
+
 // best returns the index of the copy to read: one that works, is complete, is near, and has the least outstanding work.
-func (c *Client) best(sources []source) (best int) {
-	suspects := c.suspects.list()
+func (c *Client) best(sources []source, suspects []slot.DiskID) (best int) {
 	var least [4]uint64
 	for i, s := range sources {
-		cost := [...]uint64{fields.Bit(s.Down || slices.Contains(suspects, s.Disk)), fields.Bit(s.incomplete),
+		cost := [...]uint64{fields.Bit(s.isSuspect(suspects)), fields.Bit(s.Incomplete),
 			uint64(c.distance(s.Location)), uint64(c.peers.at(s.Address).outstanding.Load())}
 		if i == 0 || slices.Compare(cost[:], least[:]) < 0 {
 			best, least = i, cost
@@ -106,18 +129,46 @@ func (c *Client) best(sources []source) (best int) {
 }
 
 func (b *batch) failed(disk slot.DiskID, err error) {
+	b.failing.Lock()
+	defer b.failing.Unlock()
 	b.unreachable = err
 	if b.client.suspects.add(disk, suspectFor) {
 		b.client.Log.Warn("a read from the pool failed; trying the other copies", "segment", b.segment, "error", err)
 	}
 }
 
-// ask reads from one copy, and reports damage to its node.
+// ask reads from one whole copy.
 func (b *batch) ask(ctx context.Context, from source) error {
-	q := request{typ: frameGet, disk: from.Disk, segment: b.segment, patience: b.patience, background: b.background}
-	var blocks int64
+	var wants []want
 	for _, r := range b.reads {
-		q.wants, blocks = append(q.wants, want{r.Slot, r.Mask}), blocks+int64(r.Mask.Count())
+		wants = append(wants, want{r.Slot, r.Mask})
+	}
+	return b.request(ctx, from, frameGet, wants, func(in io.Reader, i int) (outcome, error) {
+		r := b.reads[i]
+		refusal, err := r.receive(in)
+		r.refused = r.refused || errors.Is(refusal, errors.KindCorrupt)
+		r.absent = r.absent || errors.Is(refusal, errors.KindNotExist)
+		if refusal != nil {
+			return outcome{refusal: refusal}, err
+		}
+		return outcome{damaged: r.Mask}, err
+	})
+}
+
+// outcome is the result of the reply for one slot.
+type outcome struct {
+	refusal error
+	damaged slot.Mask
+}
+
+// request gets slots from one copy, and reports damage to its node. receive reads the reply for wants[i].
+func (b *batch) request(ctx context.Context, from source, typ frameType, wants []want,
+	receive func(in io.Reader, i int) (outcome, error)) error {
+	q := request{typ: typ, disk: from.Disk, segment: b.segment, shard: from.Shard, patience: b.patience,
+		background: b.background, wants: wants}
+	var blocks int64
+	for _, w := range wants {
+		blocks += int64(w.mask.Count())
 	}
 	p := b.client.peers.at(from.Address)
 	p.outstanding.Add(blocks)
@@ -127,30 +178,26 @@ func (b *batch) ask(ctx context.Context, from source) error {
 		limit = p.others
 	}
 	return b.client.peers.call(ctx, p, limit, q, func(call *call) (err error) {
-		damage := request{typ: frameDamaged, disk: from.Disk, segment: b.segment}
-		isStream := blocks > slot.PieceBlocks
+		damage := request{typ: frameDamaged, disk: from.Disk, segment: b.segment, shard: from.Shard}
+		isStream := blocks >= int64(from.Shard.SlotBlocks())
 		if isStream {
 			b.client.streams.Add(1)
 			defer b.client.streams.Add(-1)
 		}
-		for _, r := range b.reads {
+		for i, w := range wants {
 			if isStream {
 				call.window.shareAsReader(call.socket, p, int(b.client.streams.Load()))
 			}
-			refusal, err := r.receive(call)
+			got, err := receive(call, i)
 			switch {
 			case err != nil:
 				return err
-			case refusal == nil && r.Mask != 0:
-				damage.wants = append(damage.wants, want{r.Slot, r.Mask})
-			case errors.Is(refusal, errors.KindTimeout), errors.Is(refusal, errors.KindTooNew): // the node's last frame
-				return refusal
-			case errors.Is(refusal, errors.KindCorrupt):
-				r.refused = true
-			case errors.Is(refusal, errors.KindNotExist):
-				r.absent = true
-			case refusal != nil && !lacks(refusal):
-				b.failed(from.Disk, refusal)
+			case got.damaged != 0:
+				damage.wants = append(damage.wants, want{w.slot, got.damaged})
+			case errors.Is(got.refusal, errors.KindTimeout), errors.Is(got.refusal, errors.KindTooNew): // the node's last frame
+				return got.refusal
+			case got.refusal != nil && !lacks(got.refusal):
+				b.failed(from.Disk, got.refusal)
 			}
 		}
 		if len(damage.wants) > 0 {

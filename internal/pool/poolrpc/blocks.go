@@ -16,6 +16,7 @@ type slotCache struct{ free sync.Pool }
 
 func (c *slotCache) get() *Slot {
 	if s, ok := c.free.Get().(*Slot); ok {
+		s.Head = slot.Head{}
 		return s
 	}
 	return NewSlot()
@@ -39,24 +40,49 @@ func join(buffers net.Buffers, blocks [][]byte) net.Buffers {
 
 // encode returns the frame and the blocks. The frame lies just before the first block, so a dense slot takes one write.
 func (s *Slot) encode() net.Buffers {
-	head, end := s.encodeHead(), (1+bits.TrailingZeros64(uint64(s.Mask)))*slot.BlockSize
-	place := s.Buffer[end-len(head) : end]
-	copy(place, head)
-	return join(net.Buffers{place}, s.Data().Blocks)
+	return s.behind(s.encodeHead(), s.Mask)
+}
+
+// behind returns a frame, and then rows of the buffer.
+func (s *Slot) behind(frame []byte, rows slot.Mask) net.Buffers {
+	if rows == 0 {
+		return net.Buffers{frame}
+	}
+	end := (1 + bits.TrailingZeros64(uint64(rows))) * slot.BlockSize
+	place := s.Buffer[end-len(frame) : end]
+	copy(place, frame)
+	return join(net.Buffers{place}, rowsAt(rows, s.Row))
+}
+
+func rowsAt(rows slot.Mask, place func(row int) []byte) [][]byte {
+	list := make([][]byte, rows.Count())
+	for rank, row := range rows.All() {
+		list[rank] = place(row)
+	}
+	return list
+}
+
+// fill reads into each block in turn.
+func fill(in io.Reader, blocks [][]byte) error {
+	for _, b := range join(nil, blocks) {
+		if _, err := io.ReadFull(in, b); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // encodeData computes the checksums, and returns the frame and the blocks.
 func encodeData(d slot.Data) net.Buffers {
-	s := Slot{Info: d.Info, Sums: d.Sums()}
+	var s Slot
+	s.Info, s.Sums = d.Info, d.Sums()
 	return join(net.Buffers{s.encodeHead()}, d.Blocks)
 }
 
 // readBlocks fills the blocks of d, and returns those that do not fit their checksums.
 func readBlocks(in io.Reader, d slot.Data, sums *[slot.PieceBlocks]uint32) (bad slot.Data, err error) {
-	for _, b := range join(nil, d.Blocks) {
-		if _, err := io.ReadFull(in, b); err != nil {
-			return d, err
-		}
+	if err := fill(in, d.Blocks); err != nil {
+		return d, err
 	}
 	bad.Ref, bad.Owner = d.Ref, d.Owner
 	found := d.Sums()

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/net/cluster"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
+	"dfs/internal/pool/stripe"
 )
 
 // suspectFor is how long a disk is avoided after a failure.
@@ -33,6 +34,7 @@ type Client struct {
 	locations locationCache
 	suspects  suspects
 	slots     slotCache
+	coder     *stripe.Coder
 	streams   atomic.Int32 // requests for several slots that are being received
 	rotation  int          // makes clients choose differently among equal copies
 
@@ -48,7 +50,8 @@ var (
 // Dial returns a client of cl's pool. It does no I/O.
 func Dial(cl *cluster.Cluster, o Options) *Client {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	c := &Client{Options: o, cluster: cl, peers: newPeers(cl.Dialer()), rotation: rand.IntN(1 << 16)}
+	c := &Client{Options: o, cluster: cl, peers: newPeers(cl.Dialer()), coder: stripe.NewCoder(),
+		rotation: rand.IntN(1 << 16)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }

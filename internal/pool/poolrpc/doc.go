@@ -10,6 +10,10 @@
 // address from its own table. It replies once its own disk and the rest of the chain have synced.
 // Meanwhile it receives the next Put. So a writer is one TCP stream on each link of the chain (pipe.go).
 //
+// With parity, the writer sends whole slots to one node of the layout, and takes another node for its next Put. That node
+// verifies the slots, cuts them into shards, and puts each other shard to its node (served_stripe.go). A reader gets
+// rows of the data shards in parallel, and decodes what it cannot get (gather.go).
+//
 // A node sends a heartbeat while it works on a request. So each party judges only its neighbour: a caller gives up on a
 // node that is silent on all connections, and a node gives up on a disk that completes nothing. A slow link is neither.
 //
@@ -20,12 +24,18 @@
 //	frame     CRC32C of the rest u32 | length of the body u32 | type u8 | body      (little-endian)
 //
 //	put       request, then a slot frame for each slot   →  heartbeat, then done or failure
+//	stripe    the same, for a layout with parity
+//	put       request with a shard, then a rows frame for each slot
+//	get rows  request, whose masks have rows             →  rows or a failure for each wanted slot
 //	get       request                                    →  a slot or a failure for each wanted slot
 //	summary   request                                    →  list or failure
 //	damaged   request                                       (no reply)
 //
 //	request   disk | segment | patience in ms | background | index | slots | n × next disk | n × (slot | mask)
+//	          | shard, unless that is whole
 //	slot      slot | inode | piece | mask | a checksum u32 for each block; the blocks follow the frame
+//	rows      slot | rows; then, unless the head is unreadable: inode | piece | mask | a checksum u32 for each block,
+//	          and for each stored row of parity; the rows follow the frame
 //	list      n × (slot | inode | piece | mask)
 //	failure   disk | error kind | text
 package poolrpc

@@ -37,7 +37,14 @@ const (
 	frameHeartbeat
 	frameDone
 	frameFailure
+	frameStripe
+	frameGetRows
+	frameRows
 )
+
+func (t frameType) isRequest() bool {
+	return t >= framePut && t <= frameDamaged || t == frameStripe || t == frameGetRows
+}
 
 var errBadFrame = errors.New(errors.KindInvalid, "a frame on a pool connection is damaged or unexpected")
 
@@ -89,14 +96,17 @@ type request struct {
 	typ        frameType
 	disk       slot.DiskID
 	segment    slot.SegmentID
+	shard      slot.Shard    // of the copy on disk
 	patience   time.Duration // how long a node or a disk may make no progress
 	background bool
 
 	index uint64        // put: of the grant
 	slots int           // put: how many follow
-	chain []slot.DiskID // put: the copies after this one
+	chain []slot.DiskID // put: the copies after this one; stripe: the other shards
 	wants []want        // get and damaged
 }
+
+func (q request) part() slot.Part { return slot.Part{Segment: q.segment, Shard: q.shard} }
 
 type want struct {
 	slot int
@@ -112,6 +122,9 @@ func (q request) encode() []byte {
 	b = fields.Append(b, uint64(len(q.wants)))
 	for _, w := range q.wants {
 		b = fields.Append(b, uint64(w.slot), uint64(w.mask))
+	}
+	if q.shard != slot.Whole {
+		b = fields.Append(b, q.shard.Code())
 	}
 	return frame{q.typ, b}.encode()
 }
@@ -129,7 +142,24 @@ func (f frame) request() (request, error) {
 	for range r.Count(wantsMax) {
 		q.wants = append(q.wants, want{int(r.UpTo(slot.PerSegment - 1)), slot.Mask(r.Uint())})
 	}
-	return q, finish(r, f.typ >= framePut && f.typ <= frameDamaged)
+	if r.More() {
+		q.shard, _ = slot.ShardFrom(r.Uint())
+		r.Bad = r.Bad || q.shard == slot.Whole
+	}
+	return q, finish(r, f.typ.isRequest() && q.fitsShard())
+}
+
+// fitsShard reports whether a request of this type can be meant for its shard.
+func (q request) fitsShard() bool {
+	switch q.typ {
+	case frameGet:
+		return q.shard == slot.Whole
+	case framePut:
+		return q.shard == slot.Whole || len(q.chain) == 0
+	case frameStripe:
+		return q.shard != slot.Whole && len(q.chain) >= q.shard.Width()
+	}
+	return true
 }
 
 func appendInfo(b []byte, i slot.Info) []byte {
@@ -144,10 +174,23 @@ func readInfo(r *fields.Reader, segment slot.SegmentID) slot.Info {
 // encodeHead returns the frame that precedes the slot's blocks.
 func (s *Slot) encodeHead() []byte {
 	b := appendInfo(make([]byte, 0, 32+4*s.Mask.Count()), s.Info)
-	for _, block := range s.Mask.All() {
-		b = binary.LittleEndian.AppendUint32(b, s.Sums[block])
+	return frame{frameSlot, appendSums(b, s.Mask, s.Sums[:])}.encode()
+}
+
+func appendSums(b []byte, which slot.Mask, sums []uint32) []byte {
+	for _, i := range which.All() {
+		b = binary.LittleEndian.AppendUint32(b, sums[i])
 	}
-	return frame{frameSlot, b}.encode()
+	return b
+}
+
+// readSums reverses appendSums. b must be long enough.
+func readSums(b []byte, which slot.Mask, sums []uint32) (rest []byte) {
+	clear(sums)
+	for rank, i := range which.All() {
+		sums[i] = binary.LittleEndian.Uint32(b[4*rank:])
+	}
+	return b[4*which.Count():]
 }
 
 // head sets the Info and the Sums of s.
@@ -157,10 +200,7 @@ func (f frame) head(segment slot.SegmentID, s *Slot) error {
 	if f.typ != frameSlot || r.Bad || s.Mask == 0 || len(r.Rest) != 4*s.Mask.Count() {
 		return errBadFrame
 	}
-	clear(s.Sums[:])
-	for rank, block := range s.Mask.All() {
-		s.Sums[block] = binary.LittleEndian.Uint32(r.Rest[4*rank:])
-	}
+	readSums(r.Rest, s.Mask, s.Sums[:])
 	return nil
 }
 

@@ -75,14 +75,14 @@ func TestGetCombinesDamagedCopies(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		slots, c := w.store(pieces(0, 2, slot.Full)), w.client("n1")
 		for i, n := range w.nodes {
-			clear(n.slots[1].Block(i))
+			clear(n.slots[1].Row(i))
 		}
 		must(t, readBack(t.Context(), c, slots))
 		if synctest.Wait(); w.nodes[1].damaged != slot.SetOf(1) {
 			t.Error("the damage was not reported")
 		}
 		for _, n := range w.nodes {
-			n.slots[1].Block(9)[0]++
+			n.slots[1].Row(9)[0]++
 		}
 		wantKind(t, readBack(t.Context(), c, slots), errors.KindCorrupt)
 		if lost, err := c.Probe(t.Context(), w.copies, slots[1].Info); lost != 1<<9 || err != nil {
@@ -143,12 +143,12 @@ func TestPullSkipsWhatNoCopyHas(t *testing.T) {
 		for i, n := range w.nodes[:2] {
 			delete(n.slots, 5)
 			delete(n.slots, 6+i)
-			n.slots[9].Block(2 * i)[0]++
+			n.slots[9].Row(2 * i)[0]++
 			n.slots[10].Sums[2*i]++
 			n.slots[11+i].Ino++
 		}
 		start, pulled := time.Now(), 0
-		missing, err := w.client("client").Pull(t.Context(), w.copies, testSegment, slot.Range(0, 40), func(s *Slot) error {
+		missing, err := w.client("client").Pull(t.Context(), w.copies, testPart, slot.Range(0, 40), func(s *Slot) error {
 			want := slots[s.Slot]
 			if pulled++; !sameData(s.Data(), want) || !slices.Equal(s.encodeHead(), encodeData(want)[0]) {
 				return fmt.Errorf("slot %d is wrong", s.Slot)
@@ -183,7 +183,7 @@ func TestPullAsksACopyThatIsDownLast(t *testing.T) {
 		w.nodes[2].setDead(true)
 		from, start := slices.Clone(w.copies), time.Now()
 		from[2].Down = true
-		missing, err := w.client("client").Pull(t.Context(), from, testSegment, slot.Range(0, 40), func(*Slot) error { return nil })
+		missing, err := w.client("client").Pull(t.Context(), from, testPart, slot.Range(0, 40), func(*Slot) error { return nil })
 		if err != nil || missing != "" || time.Since(start) > time.Second {
 			t.Errorf("%d slots are missing after %v: %v", missing.Count(), time.Since(start), err)
 		}

@@ -18,7 +18,7 @@ func (c *Client) Locate(ctx context.Context, segment slot.SegmentID) (*table.Seg
 	return found.segment, copies, err
 }
 
-// Probe reads blocks, and returns those that every copy lacks. It fails if a copy that may have them does not work.
+// Probe reads blocks, and returns those that the copies cannot supply. It fails if a copy that may have them does not work.
 func (c *Client) Probe(ctx context.Context, copies []pool.Location, blocks slot.Info) (slot.Mask, error) {
 	ctx, cancel := c.untilClose(ctx)
 	defer cancel()
@@ -40,7 +40,8 @@ func (c *Client) Probe(ctx context.Context, copies []pool.Location, blocks slot.
 func (c *Client) Summary(ctx context.Context, at pool.Location, segment slot.SegmentID) (list []slot.Info, err error) {
 	ctx, cancel := c.untilClose(ctx)
 	defer cancel()
-	p, q := c.peers.at(at.Address), request{typ: frameSummary, disk: at.Disk, segment: segment, patience: patienceMax}
+	p := c.peers.at(at.Address)
+	q := request{typ: frameSummary, disk: at.Disk, segment: segment, shard: at.Shard, patience: patienceMax}
 	err = c.peers.call(ctx, p, p.others, q, func(call *call) error {
 		f, err := readFrame(call, listBytesMax)
 		if err != nil {

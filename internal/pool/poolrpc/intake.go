@@ -22,10 +22,11 @@ func (in *intake) next(left int) *Slot {
 		in.run = in.server.newRun()
 	}
 	if in.run != nil {
-		return in.run.add()
+		return in.run.add(in.q.shard)
 	}
 	if in.single == nil {
 		in.single = in.server.slots.get()
+		in.single.Shard = in.q.shard
 	}
 	return in.single
 }

@@ -23,8 +23,7 @@ const (
 // source is a copy to read from.
 type source struct {
 	pool.Location
-	id         slot.Stamp
-	incomplete bool
+	id slot.Stamp
 }
 
 // located is what a table says about a segment.
@@ -98,7 +97,9 @@ func (c *Client) learn(segment slot.SegmentID, reply *poolpb.LocateResponse) (lo
 		if at.GetDown() {
 			c.suspects.add(listed.Disk, suspectFor)
 		}
-		found.sources = append(found.sources, source{locationOf(at), listed.ID, !listed.Complete()})
+		from := source{locationOf(at), listed.ID}
+		from.Shard, from.Incomplete = listed.Shard, !listed.Complete()
+		found.sources = append(found.sources, from)
 	}
 	c.locations.set(segment, found.sources)
 	return found, nil

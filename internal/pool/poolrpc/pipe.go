@@ -11,6 +11,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/net/transport"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
 
@@ -35,6 +36,13 @@ type pipes struct {
 
 // route is the addresses of a chain's nodes, in order.
 type route []string
+
+func routeAlong(copies []pool.Location) (r route) {
+	for _, at := range copies {
+		r = append(r, at.Address)
+	}
+	return r
+}
 
 func (r route) key() string { return strings.Join(r, " ") }
 

@@ -13,7 +13,7 @@ func TestPullReadsAroundBadSectors(t *testing.T) {
 			for i, n := range w.nodes {
 				n.badSectors = 1<<i | everywhere
 			}
-			missing, err := w.client("client").Pull(t.Context(), w.copies, testSegment, slot.SetOf(0), func(s *Slot) error {
+			missing, err := w.client("client").Pull(t.Context(), w.copies, testPart, slot.SetOf(0), func(s *Slot) error {
 				if !sameData(s.Data(), slots[0]) {
 					t.Errorf("pulled a wrong slot: %+v", s.Info)
 				}

@@ -11,7 +11,7 @@ import (
 // servedRunsMax bounds the Runs of a node. Further requests handle one slot at a time.
 const servedRunsMax = 16
 
-// Run is a few slots of one segment that a disk can read or write in one request.
+// Run is a few slots of one part that a disk can read or write in one request.
 //
 // One request owns a Run. It does not give the memory back after an error of RunDisks, because a system call may still
 // be using that memory.
@@ -38,9 +38,10 @@ func (s *Server) newRun() *Run {
 }
 
 // add appends a slot whose buffer has unspecified content.
-func (r *Run) add() *Slot {
-	const size = slot.Blocks * slot.BlockSize
-	s := &Slot{Buffer: r.Memory.Bytes[len(r.Slots)*size:][:size:size]}
+func (r *Run) add(shard slot.Shard) *Slot {
+	size := shard.SlotBlocks() * slot.BlockSize
+	s := slotAt(r.Memory.Bytes[len(r.Slots)*size:][:size:size])
+	s.Shard = shard
 	r.Slots = append(r.Slots, s)
 	return s
 }
@@ -48,7 +49,7 @@ func (r *Run) add() *Slot {
 // wantsRun reports whether a get is part of a program's long read.
 func (q request) wantsRun() bool {
 	for i, w := range q.wants {
-		if w.mask != slot.Full || w.slot != q.wants[0].slot+i {
+		if w.mask != q.shard.Rows(slot.Full) || w.slot != q.wants[0].slot+i {
 			return false
 		}
 	}
@@ -65,7 +66,7 @@ func (c *served) getRun(ctx context.Context, q request) (served bool, err error)
 		return false, nil
 	}
 	for _, w := range q.wants {
-		run.add().Ref = slot.Ref{Segment: q.segment, Slot: w.slot}
+		run.add(q.shard).Ref = q.part().Ref(w.slot)
 	}
 	err = c.server.onDisk(ctx, diskWork{disk: q.disk}, q.patience, func(ctx context.Context) (err error) {
 		served, err = c.server.disks.ReadRun(ctx, q.disk, run)
@@ -82,7 +83,7 @@ func (c *served) getRun(ctx context.Context, q request) (served bool, err error)
 		return false, nil
 	}
 	for _, s := range run.Slots {
-		if err := c.reply(s.encode()...); err != nil {
+		if err := c.reply(q.replyWith(s, Supply{Rows: s.Rows(), HasHead: true})...); err != nil {
 			return false, err
 		}
 	}

@@ -105,12 +105,12 @@ func (c *served) end() {
 }
 
 func (c *served) handle(ctx context.Context, q request) (err error) {
-	if q.typ == framePut {
+	if q.typ == framePut || q.typ == frameStripe {
 		return c.put(ctx, q)
 	}
 	<-c.answered
 	switch q.typ {
-	case frameGet:
+	case frameGet, frameGetRows:
 		err = c.get(ctx, q)
 	case frameSummary:
 		err = c.summary(ctx, q)
@@ -125,7 +125,7 @@ func (c *served) handle(ctx context.Context, q request) (err error) {
 
 func (c *served) damaged(q request) {
 	for _, w := range q.wants {
-		c.server.disks.Damaged(q.disk, slot.Ref{Segment: q.segment, Slot: w.slot})
+		c.server.disks.Damaged(q.disk, q.part(), w.slot)
 	}
 }
 
@@ -190,48 +190,6 @@ func (c *served) awaitClose() {
 	_, _ = io.Copy(io.Discard, c.in)
 }
 
-func (c *served) get(ctx context.Context, q request) error {
-	c.owed.Store(int32(len(q.wants)))
-	limit := c.server.gets
-	if q.background {
-		limit = c.server.others
-	}
-	if err := limit.acquire(ctx); err != nil {
-		return err
-	}
-	defer limit.release()
-	if served, err := c.getRun(ctx, q); served || err != nil {
-		return err
-	}
-	var batch slot.Set
-	for _, w := range q.wants {
-		if len(q.wants) > 1 && w.mask.Count() >= slot.PieceBlocks/2 {
-			batch = batch.Union(slot.SetOf(w.slot))
-		}
-	}
-	for _, w := range q.wants {
-		s := c.server.slots.get()
-		s.Batch, batch = batch, ""
-		s.Info = slot.Info{Ref: slot.Ref{Segment: q.segment, Slot: w.slot}, Mask: w.mask}
-		err := c.server.onDisk(ctx, diskWork{disk: q.disk}, q.patience, func(ctx context.Context) error {
-			return c.server.disks.Read(ctx, q.disk, s, q.background)
-		})
-		if err == nil && s.Mask == 0 {
-			err = errors.New(errors.KindNotExist, "slot %v has none of the wanted blocks", s.Ref)
-		}
-		if err == nil {
-			err = c.reply(s.encode()...)
-			c.server.slots.put(s)
-		} else if ctx.Err() == nil && !errors.Is(err, errors.KindTimeout) {
-			err = c.reply(blame(q.disk, err).encode())
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (c *served) summary(ctx context.Context, q request) error {
 	c.owed.Store(1)
 	if err := c.server.others.acquire(ctx); err != nil {
@@ -240,7 +198,7 @@ func (c *served) summary(ctx context.Context, q request) error {
 	defer c.server.others.release()
 	var list []slot.Info
 	err := c.server.onDisk(ctx, diskWork{disk: q.disk}, stallMax, func(ctx context.Context) (err error) {
-		list, err = c.server.disks.Summary(ctx, q.disk, q.segment)
+		list, err = c.server.disks.Summary(ctx, q.disk, q.part())
 		return err
 	})
 	if err != nil {

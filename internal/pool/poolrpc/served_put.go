@@ -2,7 +2,7 @@ package poolrpc
 
 import (
 	"context"
-	"net"
+	"io"
 	"slices"
 	"time"
 
@@ -34,8 +34,8 @@ func (c *served) put(ctx context.Context, q request) error {
 		defer close(answered)
 		defer c.unanswered.release()
 		err := c.server.sync(ctx, q, written)
-		if err == nil && onward != nil {
-			err = onward.verdict(ctx)
+		for i := 0; err == nil && i < len(onward); i++ {
+			err = onward[i].verdict(ctx)
 		}
 		<-previous
 		if err != nil {
@@ -47,8 +47,20 @@ func (c *served) put(ctx context.Context, q request) error {
 	return nil
 }
 
-// take receives, forwards and writes the slots. onward is nil at the end of the chain.
-func (c *served) take(ctx context.Context, q request) (written slot.Set, onward *pipedPut, err error) {
+// take receives and writes the slots. onward are the Puts that pass them on to other nodes.
+func (c *served) take(ctx context.Context, q request) (written slot.Set, onward []*pipedPut, err error) {
+	switch {
+	case q.typ == frameStripe:
+		return c.takeStripe(ctx, q)
+	case q.shard != slot.Whole:
+		written, err = c.takeShard(ctx, q)
+		return written, nil, err
+	}
+	return c.takeChain(ctx, q)
+}
+
+// takeChain passes each slot on before it writes the slot. The sockets' buffers keep both links busy during a write.
+func (c *served) takeChain(ctx context.Context, q request) (written slot.Set, onward []*pipedPut, err error) {
 	limit := c.server.puts[len(q.chain)]
 	if err := limit.acquire(ctx); err != nil {
 		return "", nil, err
@@ -60,56 +72,60 @@ func (c *served) take(ctx context.Context, q request) (written slot.Set, onward 
 	}
 	c.fromWriter = len(copies) == 1+len(q.chain)
 	if len(q.chain) == 0 {
-		written, err = c.store(ctx, q, func(net.Buffers) error { return nil })
+		written, err = c.store(ctx, q, func(s *Slot) error { return c.receive(q.segment, s) })
 		return written, nil, err
 	}
 	rest := q
 	rest.disk, rest.chain = q.chain[0], q.chain[1:]
-	to, err := routeOf(q, copies)
+	following, err := q.locate(copies)
 	if err != nil {
 		return "", nil, err
 	}
-	onward, err = c.onward.send(ctx, to, rest, func(forward sendFunc) (err error) {
-		written, err = c.store(ctx, q, forward)
+	next, err := c.onward.send(ctx, routeAlong(following), rest, func(forward sendFunc) (err error) {
+		written, err = c.store(ctx, q, func(s *Slot) error {
+			if err := c.receive(q.segment, s); err != nil {
+				return err
+			}
+			return forward(s.encode())
+		})
 		return err
 	})
-	return written, onward, err
+	return written, []*pipedPut{next}, err
 }
 
-// routeOf finds the rest of a Put's chain among the copies.
-func routeOf(q request, copies []pool.Location) (to route, _ error) {
+// locate finds the Put's other disks among the copies of its layout.
+func (q request) locate(copies []pool.Location) (others []pool.Location, _ error) {
 	for _, disk := range q.chain {
-		i := slices.IndexFunc(copies, func(at pool.Location) bool { return at.Disk == disk })
+		i := slices.IndexFunc(copies, func(at pool.Location) bool {
+			return at.Disk == disk && at.Shard.Width() == q.shard.Width()
+		})
 		if i < 0 {
 			return nil, blame(disk, errors.New(errors.KindNotExist, "it has no copy of segment %v", q.segment))
 		}
-		to = append(to, copies[i].Address)
+		others = append(others, copies[i])
 	}
-	return to, nil
+	return others, nil
 }
 
 // copies returns the copies of the Put's segment in this node's table.
 func (s *Server) copies(ctx context.Context, q request) ([]pool.Location, error) {
 	ctx, stop := watch(ctx, s.peers.patience(q), func() (_, _ uint64) { return 0, 0 })
 	defer stop()
-	copies, err := s.disks.Copies(ctx, q.segment, q.index)
+	copies, err := s.disks.Copies(ctx, q.part(), q.index)
 	if err != nil && ctx.Err() != nil {
 		return nil, errors.New(errors.KindUnavailable, "its node has not received the table of log index %d", q.index)
 	}
 	return copies, err
 }
 
-// store passes each slot on before it writes the slot. The sockets' buffers keep both links busy during a write.
-func (c *served) store(ctx context.Context, q request, forward sendFunc) (slot.Set, error) {
+// store writes the slots of a Put. produce fills the buffer of each.
+func (c *served) store(ctx context.Context, q request, produce func(*Slot) error) (slot.Set, error) {
 	in := intake{server: c.server, q: q}
 	defer in.release()
 	written := make([]int, 0, q.slots)
 	for left := q.slots; left > 0; left-- {
 		s := in.next(left)
-		if err := c.receive(q.segment, s); err != nil {
-			return "", errors.New(errors.KindUnavailable, "receiving a slot: %v", err)
-		}
-		if err := forward(s.encode()); err != nil {
+		if err := produce(s); err != nil {
 			return "", err
 		}
 		written = append(written, s.Slot)
@@ -126,26 +142,40 @@ func (s *Server) sync(ctx context.Context, q request, written slot.Set) error {
 		return nil
 	}
 	return s.onDisk(ctx, diskWork{disk: q.disk, writing: true}, q.patience, func(ctx context.Context) error {
-		return s.disks.Sync(ctx, q.disk, q.segment, written)
+		return s.disks.Sync(ctx, q.disk, q.part(), written)
 	})
 }
 
-// receive reads and verifies one slot.
+// receive reads and verifies one slot, or its rows in s.Shard.
 func (c *served) receive(segment slot.SegmentID, s *Slot) error {
-	if c.fromWriter { // a stream from another copy must be able to catch up after a pause
+	if c.fromWriter { // a stream from another node must be able to catch up after a pause
 		c.window.shareAsNode(c.socket, c.server.receivingPuts())
 	}
 	_ = c.socket.SetReadDeadline(time.Now().Add(stallMax)) // the read reports a closed socket
-	f, err := readFrame(c.in, bodyBytesMax)
+	if err := s.receive(c.in, segment); err != nil {
+		return errors.New(errors.KindUnavailable, "receiving a slot: %v", err)
+	}
+	return nil
+}
+
+func (s *Slot) receive(in io.Reader, segment slot.SegmentID) error {
+	f, err := readFrame(in, bodyBytesMax)
 	if err != nil {
 		return err
 	}
-	if err := f.head(segment, s); err != nil {
+	if s.Shard == slot.Whole {
+		err = f.head(segment, s)
+	} else {
+		err = f.allRows(slot.Part{Segment: segment, Shard: s.Shard}, &s.Head)
+	}
+	if err != nil {
 		return err
 	}
-	bad, err := readBlocks(c.in, s.Data(), &s.Sums)
-	if err == nil && bad.Mask != 0 {
+	if err := fill(in, rowsAt(s.Rows(), s.Row)); err != nil {
+		return err
+	}
+	if s.Check(s.Rows(), s.Row) != 0 {
 		return errors.New(errors.KindCorrupt, "slot %v was damaged on its way", s.Ref)
 	}
-	return err
+	return nil
 }

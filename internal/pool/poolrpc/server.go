@@ -7,11 +7,13 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"dfs/internal/base/pagemem"
 	"dfs/internal/net/transport"
 	"dfs/internal/pool/slot"
+	"dfs/internal/pool/stripe"
 	"dfs/internal/pool/table"
 )
 
@@ -21,6 +23,7 @@ const (
 	servedGetsMax  = 48
 	servedOtherMax = 16 // pulls and summaries
 	servedPutsMax  = 24 // for each position in a chain
+	servedCutsMax  = 16 // Puts that this node cuts into shards
 )
 
 // Server is a node's side of the pool connections. It is safe for concurrent use.
@@ -29,11 +32,16 @@ type Server struct {
 	peers *peers
 	slots slotCache
 	runs  *pagemem.Mappings
+	coder *stripe.Coder
 
 	gets, others permits
 	// puts is indexed by the number of copies that follow. A Put waits only for one with a lower index, so chains that
 	// run in opposite directions cannot deadlock.
 	puts [table.CopiesMax]permits
+	// A Put of one shard takes no permit. Its sender needs all nodes of the layout at once, so two senders could deadlock.
+	// The senders' own cuts bound those Puts.
+	cuts      permits
+	shardPuts atomic.Int32
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -53,7 +61,8 @@ type diskWork struct {
 // NewServer returns a server that forwards through dial. It closes each connection until Handle is called.
 func NewServer(dial transport.DialFunc) *Server {
 	s := &Server{peers: newPeers(dial), gets: make(permits, servedGetsMax), others: make(permits, servedOtherMax),
-		runs: pagemem.NewMappings(servedRunsMax), conns: map[*served]struct{}{}, completed: map[diskWork]uint64{}}
+		runs: pagemem.NewMappings(servedRunsMax), conns: map[*served]struct{}{}, completed: map[diskWork]uint64{},
+		coder: stripe.NewCoder(), cuts: make(permits, servedCutsMax)}
 	for i := range s.puts {
 		s.puts[i] = make(permits, servedPutsMax)
 	}
@@ -114,7 +123,7 @@ func (s *Server) receivingPuts() (n int) {
 	for _, limit := range s.puts {
 		n += len(limit)
 	}
-	return n
+	return n + len(s.cuts) + int(s.shardPuts.Load())
 }
 
 // onDisk runs an operation, and gives up with KindTimeout if the disk completes no such work for patience.

@@ -34,6 +34,8 @@ const (
 	linkRate      = 25e6 // bytes a second
 )
 
+var testPart = slot.Part{Segment: testSegment}
+
 // world is a leader and three nodes with one disk each, on a simulated network.
 type world struct {
 	poolpb.UnimplementedPoolServer
@@ -194,7 +196,7 @@ func (w *world) Grant(_ context.Context, q *poolpb.GrantRequest) (*poolpb.GrantR
 func (w *world) Locate(context.Context, *poolpb.LocateRequest) (*poolpb.LocateResponse, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s := table.Segment{ID: testSegment, Kind: table.Replicated, Slots: slot.PerSegment, Next: slot.PerSegment, Free: w.free}
+	s := table.Segment{ID: testSegment, Slots: slot.PerSegment, Next: slot.PerSegment, Free: w.free}
 	for _, at := range w.copies {
 		s.Copies = append(s.Copies, table.Copy{Disk: at.Disk})
 	}
@@ -209,6 +211,7 @@ type testNode struct {
 
 	slots                    map[int]*Slot
 	synced, damaged          slot.Set
+	rottenHeads              bool
 	badSectors               slot.Mask
 	syncs, reads, background int
 	runs                     int
@@ -253,19 +256,19 @@ func (n *testNode) do(ctx context.Context, method string, f func() error) (err e
 	return err
 }
 
-func (n *testNode) Copies(ctx context.Context, _ slot.SegmentID, _ uint64) (copies []pool.Location, err error) {
+func (n *testNode) Copies(ctx context.Context, _ slot.Part, _ uint64) (copies []pool.Location, err error) {
 	err = n.do(ctx, "Copies", func() error { copies = n.w.copies; return nil })
 	return copies, err
 }
 
 func (n *testNode) Write(ctx context.Context, _ slot.DiskID, s *Slot) error {
 	return n.do(ctx, "Write", func() error {
-		n.slots[s.Slot] = &Slot{Info: s.Info, Sums: s.Sums, Buffer: bytes.Clone(s.Buffer)}
+		n.slots[s.Slot] = &Slot{Image: slot.Image{Head: s.Head, Buffer: bytes.Clone(s.Buffer)}}
 		return nil
 	})
 }
 
-func (n *testNode) Sync(ctx context.Context, _ slot.DiskID, _ slot.SegmentID, slots slot.Set) error {
+func (n *testNode) Sync(ctx context.Context, _ slot.DiskID, _ slot.Part, slots slot.Set) error {
 	return n.do(ctx, "Sync", func() error { n.synced, n.syncs = n.synced.Union(slots), n.syncs+1; return nil })
 }
 
@@ -287,7 +290,25 @@ func (n *testNode) Read(ctx context.Context, _ slot.DiskID, s *Slot, background 
 	})
 }
 
-func (n *testNode) Summary(ctx context.Context, _ slot.DiskID, _ slot.SegmentID) (list []slot.Info, err error) {
+func (n *testNode) ReadRows(ctx context.Context, _ slot.DiskID, s *Slot, want slot.Mask, _ bool) (supply Supply, err error) {
+	err = n.do(ctx, "Read", func() error {
+		n.reads++
+		stored := n.slots[s.Slot]
+		if stored == nil || stored.Shard != s.Shard {
+			return errors.New(errors.KindNotExist, "no such slot")
+		}
+		supply = Supply{Rows: want & s.Shard.Rows(slot.Full) &^ n.badSectors, HasHead: !n.rottenHeads}
+		if supply.HasHead {
+			s.Head = stored.Head
+			supply.Rows &= s.Rows()
+		}
+		copy(s.Buffer, stored.Buffer)
+		return nil
+	})
+	return supply, err
+}
+
+func (n *testNode) Summary(ctx context.Context, _ slot.DiskID, _ slot.Part) (list []slot.Info, err error) {
 	err = n.do(ctx, "Summary", func() error {
 		for i := range n.synced.All() {
 			list = append(list, n.slots[i].Info)
@@ -297,8 +318,8 @@ func (n *testNode) Summary(ctx context.Context, _ slot.DiskID, _ slot.SegmentID)
 	return list, err
 }
 
-func (n *testNode) Damaged(_ slot.DiskID, ref slot.Ref) {
-	n.w.locked(func() { n.damaged = n.damaged.Union(slot.SetOf(ref.Slot)) })
+func (n *testNode) Damaged(_ slot.DiskID, _ slot.Part, i int) {
+	n.w.locked(func() { n.damaged = n.damaged.Union(slot.SetOf(i)) })
 }
 
 func must(t testing.TB, err error) {
@@ -321,7 +342,7 @@ func pieces(from, to int, mask slot.Mask) (list []slot.Data) {
 		s := NewSlot()
 		s.Info = slot.Info{Ref: slot.Ref{Segment: testSegment, Slot: n}, Owner: slot.Owner{Ino: 5, Piece: uint64(n)}, Mask: mask}
 		for _, block := range mask.All() {
-			_, _ = rand.NewChaCha8([32]byte{byte(n), byte(block)}).Read(s.Block(block))
+			_, _ = rand.NewChaCha8([32]byte{byte(n), byte(block)}).Read(s.Row(block))
 		}
 		list = append(list, s.Data())
 	}

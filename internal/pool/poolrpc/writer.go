@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"dfs/internal/base/errors"
@@ -18,12 +19,16 @@ import (
 // pool takes no writes without that disk.
 const failedFor = 10 * time.Second
 
+// turns is divisible by each number of shards.
+const turns = 60
+
 type writer struct {
 	*Client
 	id     uint64
 	token  [16]byte
 	pipes  *pipes
 	failed suspects
+	turn   atomic.Uint32 // chooses the node that cuts the next Put into shards
 }
 
 // Writer returns the pool as one session uses it. A Put that a copy has failed returns a *CopyError. To fill a link,
@@ -57,7 +62,12 @@ func (w *writer) grant(ctx context.Context, q *poolpb.GrantRequest) (pool.Grant,
 	g := pool.Grant{Number: q.Number, Segment: slot.SegmentID(reply.GetSegment()), First: int(reply.GetFirst()),
 		Count: int(reply.GetCount()), Index: reply.GetIndex()}
 	for _, at := range reply.GetCopies() {
-		g.Copies = append(g.Copies, locationOf(at))
+		location := locationOf(at)
+		var valid bool
+		if location.Shard, valid = slot.ShardFrom(uint64(at.GetShard())); !valid {
+			return pool.Grant{}, errors.New(errors.KindTooNew, "cannot write segment %v: upgrade this binary", g.Segment)
+		}
+		g.Copies = append(g.Copies, location)
 	}
 	return g, nil
 }
@@ -69,14 +79,16 @@ func (w *writer) Put(ctx context.Context, g pool.Grant, slots []slot.Data) error
 	}
 	ctx, cancel := w.untilClose(ctx)
 	defer cancel()
-	chain := w.chain(g.Copies)
-	q := request{typ: framePut, disk: chain[0].Disk, segment: g.Segment, patience: putPatience, index: g.Index, slots: len(slots)}
-	to := route{chain[0].Address}
-	for _, at := range chain[1:] {
-		q.chain = append(q.chain, at.Disk)
-		to = append(to, at.Address)
+	typ, order := framePut, w.chain(g.Copies)
+	if order[0].Shard != slot.Whole {
+		typ, order = frameStripe, w.nextInTurn(order)
 	}
-	err := w.put(ctx, to, q, slots)
+	q := request{typ: typ, disk: order[0].Disk, segment: g.Segment, shard: order[0].Shard, patience: putPatience,
+		index: g.Index, slots: len(slots)}
+	for _, at := range order[1:] {
+		q.chain = append(q.chain, at.Disk)
+	}
+	err := w.put(ctx, routeAlong(order), q, slots)
 	switch {
 	case err == nil, errors.Is(err, errors.KindStale): // the grant has ended, which is no disk's fault
 	case ctx.Err() != nil:
@@ -96,6 +108,13 @@ func (w *writer) chain(copies []pool.Location) []pool.Location {
 			cmp.Compare(fields.Bit(a.Address == leader), fields.Bit(b.Address == leader)),
 			cmp.Compare(a.Node, b.Node))
 	})
+}
+
+// nextInTurn puts another copy first with each call. A node that cuts a Put sends more than it receives, so one node's
+// link would be the limit.
+func (w *writer) nextInTurn(copies []pool.Location) []pool.Location {
+	first := (w.rotation + int(w.turn.Add(1)%turns)) % len(copies)
+	return slices.Concat(copies[first:], copies[:first])
 }
 
 // put sends the slots again if they were lost behind another Put. A copy accepts the same bytes twice.
@@ -120,7 +139,8 @@ func (w *writer) put(ctx context.Context, to route, q request, slots []slot.Data
 }
 
 func checkPut(g pool.Grant, slots []slot.Data) error {
-	if len(g.Copies) < table.CopiesMin || len(g.Copies) > table.CopiesMax || len(slots) > g.Count {
+	hasSpare := len(g.Copies) > 0 && len(g.Copies) > g.Copies[0].Shard.Width()
+	if !hasSpare || len(g.Copies) > table.CopiesMax || len(slots) > g.Count {
 		return errors.New(errors.KindInvalid, "a Put of %d slots to a grant of %d slots and %d copies",
 			len(slots), g.Count, len(g.Copies))
 	}

@@ -7,10 +7,11 @@ import "time"
 type Pool struct {
 	Enabled          bool   `json:"enabled"`
 	Copies           int    `json:"copies"`
+	Parity           int    `json:"parity,omitempty"` // 0 with whole copies; otherwise Copies is one more
 	HealAfterSeconds uint64 `json:"heal_after_seconds"`
 	Writable         bool   `json:"writable"`
 	Settling         bool   `json:"settling"` // the leader is new, and some nodes have not reported yet
-	Idle             bool   `json:"idle"`     // nothing is left to move, heal, rebalance or free
+	Idle             bool   `json:"idle"`     // nothing is left to move, heal, convert, rebalance or free
 
 	UsedBytes      uint64 `json:"used_bytes"`
 	AvailableBytes uint64 `json:"available_bytes"`
@@ -19,9 +20,20 @@ type Pool struct {
 	OwedBytes      uint64 `json:"owed_bytes"`     // promised by fallocate beyond the room of the working disks
 	Segments       int    `json:"segments"`
 
+	Layouts    []Layout `json:"layouts,omitempty"`     // the widest first; none in a pool of whole copies
+	SavedBytes uint64   `json:"saved_bytes,omitempty"` // on the disks, against whole copies that are as safe
+
 	Safety Safety `json:"safety"`
 	Work   Work   `json:"work"`
 	Nodes  []Node `json:"nodes"`
+}
+
+// Layout is the data that has one number of data shards, and of spare shards. One data shard means whole copies.
+type Layout struct {
+	Data      int    `json:"data"`
+	Spare     int    `json:"spare"`
+	Bytes     uint64 `json:"bytes"`
+	DiskBytes uint64 `json:"disk_bytes"` // of all shards
 }
 
 // Safety says what the data is exposed to.
@@ -40,14 +52,16 @@ type Work struct {
 	HealBytes      uint64 `json:"heal_bytes"`
 	RebalanceBytes uint64 `json:"rebalance_bytes"` // draining included
 	FreeBytes      uint64 `json:"free_bytes"`
+	ConvertBytes   uint64 `json:"convert_bytes,omitempty"` // that are to get another layout
 
 	HealStartsInSeconds uint64 `json:"heal_starts_in_seconds"` // while the leader waits for a silent node
 	HealSeconds         uint64 `json:"heal_seconds"`           // an estimate; 0 if there is none yet
 	Blocked             string `json:"blocked,omitempty"`      // why healing or draining cannot finish
 
-	MoveWaits string `json:"move_waits,omitempty"` // why MoveBytes, or the rest of mostly unused slots, do not move now
-	FreeWaits string `json:"free_waits,omitempty"` // why FreeBytes are not freed now
-	HealWaits string `json:"heal_waits,omitempty"` // why healing waits, if it is not Blocked
+	MoveWaits    string `json:"move_waits,omitempty"`    // why MoveBytes, or the rest of mostly unused slots, do not move now
+	FreeWaits    string `json:"free_waits,omitempty"`    // why FreeBytes are not freed now
+	HealWaits    string `json:"heal_waits,omitempty"`    // why healing waits, if it is not Blocked
+	ConvertWaits string `json:"convert_waits,omitempty"` // why some data is not converted now
 }
 
 // Node is a storage node, or a member with disks.

@@ -1,6 +1,9 @@
 package report
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // Readable reports whether a disk in this state serves its copies.
 func (s DiskState) Readable() bool { return s == OK || s == Full || s == Draining || s == Drained }
@@ -26,4 +29,15 @@ func (d Disk) Hardware() string {
 		parts = append(parts, "serial "+d.Serial)
 	}
 	return strings.Join(parts, ", ")
+}
+
+// Name returns the layout for people, such as "2 copies" or "4 data + 2 parity".
+func (l Layout) Name() string {
+	switch {
+	case l.Data > 1:
+		return fmt.Sprintf("%d data + %d parity", l.Data, l.Spare)
+	case l.Spare == 0:
+		return "1 copy"
+	}
+	return fmt.Sprintf("%d copies", 1+l.Spare)
 }

@@ -13,6 +13,9 @@ const SetBytesMax = PerSegment / 8
 // and equal sets are equal strings.
 type Set string
 
+// everySlot lends its memory to the sets of all slots of a segment.
+var everySlot = Set(bytes.Repeat([]byte{0xff}, SetBytesMax))
+
 // SetOf returns the set of the given slots.
 func SetOf(slots ...int) Set {
 	var b [SetBytesMax]byte
@@ -29,6 +32,9 @@ func SetFrom(bitmap []byte) Set {
 
 // Range returns the set of the slots [from, to).
 func Range(from, to int) Set {
+	if from == 0 && to%8 == 0 && to <= PerSegment {
+		return everySlot[:to/8]
+	}
 	var b [SetBytesMax]byte
 	for i := from / 8; i*8 < to; i++ {
 		b[i] = byte(Run(max(0, from-i*8), min(8, to-i*8)))

@@ -1,7 +1,7 @@
 // Package slot defines the units of the pool: their sizes, their ids and their checksums.
 //
 // A piece is an aligned 256 KiB of a file. A slot holds one version of one piece, and is written once. A segment is a
-// run of slots, and each of its copies is one file on a pool disk.
+// run of slots. Each of its copies is one file on a pool disk, and holds the slots whole, or one shard of each.
 package slot
 
 import (

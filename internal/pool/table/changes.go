@@ -44,6 +44,11 @@ const (
 	changeEndForget
 	changeCluster
 	changeResume
+	changeCreateStriped
+	changeAddShard
+	changeAddLayout
+	changeRemoveLayout
+	changeWidening
 )
 
 // Encode returns the form of changes in a log entry. A CRC32C follows them; the command has the magic and the version.
@@ -81,10 +86,10 @@ func readChange(r *fields.Reader) Change {
 	case changeDisk:
 		return SetDisk(readDisk(r))
 	case changeCreate:
-		c := CreateSegment{Slots: readSlots(r)}
-		for range r.Count(CopiesMax) {
-			c.Disks = append(c.Disks, slot.DiskID(r.Uint()))
-		}
+		return CreateSegment{Slots: readSlots(r), Disks: readList(r, CopiesMax, readDiskID)}
+	case changeCreateStriped:
+		c := CreateSegment{Width: readWidth(r), Slots: readSlots(r), Disks: readList(r, CopiesMax, readDiskID)}
+		r.Bad = r.Bad || c.Width == 1
 		return c
 	case changeGrant:
 		return GrantSlots{Number: r.Uint(), Segment: slot.SegmentID(r.Uint()), Count: readSlots(r)}
@@ -93,7 +98,15 @@ func readChange(r *fields.Reader) Change {
 	case changeClose:
 		return CloseSegment(r.Uint())
 	case changeAddCopy:
-		return AddCopy{slot.SegmentID(r.Uint()), readDiskID(r)}
+		return AddCopy{Segment: slot.SegmentID(r.Uint()), Disk: readDiskID(r)}
+	case changeAddShard:
+		return AddCopy{Segment: slot.SegmentID(r.Uint()), Disk: readDiskID(r), Shard: shardFrom(r, r.Uint())}
+	case changeAddLayout:
+		return AddLayout{Segment: slot.SegmentID(r.Uint()), Width: readWidth(r), Disks: readList(r, CopiesMax, readDiskID)}
+	case changeRemoveLayout:
+		return RemoveLayout{Segment: slot.SegmentID(r.Uint()), Width: readWidth(r)}
+	case changeWidening:
+		return SetWidening{On: r.Bool(), For: readSettings(r)}
 	case changeMissing:
 		return SetMissing{readCopyName(r), readSet(r)}
 	case changeRemoveCopy:
@@ -140,7 +153,11 @@ func (c SetSettings) apply(t *Table, _ Entry) error {
 	if c.Copies < CopiesMin || c.Copies > CopiesMax {
 		return errors.New(errors.KindInvalid, "the pool keeps %d to %d copies, not %d", CopiesMin, CopiesMax, c.Copies)
 	}
+	if c.Parity && Settings(c).Spare() > slot.ParityMax {
+		return errors.New(errors.KindInvalid, "the pool's parity is at most %d", slot.ParityMax)
+	}
 	t.Settings = Settings(c)
+	t.Widening = t.Widening && c.Parity
 	return nil
 }
 
@@ -187,7 +204,8 @@ func (c SetDisk) apply(t *Table, e Entry) error {
 // CreateSegment adds an empty segment, whose id is NextSegment.
 type CreateSegment struct {
 	Slots int
-	Disks []slot.DiskID
+	Width int           // 0 means 1
+	Disks []slot.DiskID // by the index of their shard
 }
 
 // NextSegment returns the id that the next segment will have.
@@ -196,43 +214,39 @@ func (t *Table) NextSegment() slot.SegmentID {
 }
 
 func (c CreateSegment) appendTo(b []byte) []byte {
-	b = fields.Append(b, changeCreate, uint64(c.Slots), uint64(len(c.Disks)))
-	for _, id := range c.Disks {
-		b = fields.Append(b, uint64(id))
+	if c.Width > 1 {
+		b = fields.Append(b, changeCreateStriped, uint64(c.Width))
+	} else {
+		b = append(b, changeCreate)
 	}
-	return b
+	return appendList(fields.Append(b, uint64(c.Slots)), c.Disks, appendDiskID)
 }
 
 func (c CreateSegment) apply(t *Table, e Entry) error {
 	if len(t.Segments) >= SegmentsMax || t.Created == math.MaxUint32 {
 		return errors.New(errors.KindNoSpace, "the pool has its limit of %d segments", SegmentsMax)
 	}
-	s := Segment{ID: t.NextSegment(), Kind: Replicated, Slots: c.Slots}
-	for _, id := range c.Disks {
-		s.Copies = append(s.Copies, Copy{Disk: id, ID: slot.Stamp{Generation: t.Generation, Index: e.Index}})
-	}
+	width := max(1, c.Width)
+	s := Segment{ID: t.NextSegment(), Slots: c.Slots, Copies: t.newLayout(e, width, c.Disks)}
 	if !t.Writable(&s) {
-		return errors.New(errors.KindAgain, "a segment needs slots, and %d active disks of different nodes", CopiesMin)
+		return errors.New(errors.KindAgain, "a segment needs slots, and %d active disks of different nodes", width+1)
 	}
 	t.Created++
 	t.put(e.Index, s)
 	return nil
 }
 
-// Writable reports whether a segment may take a new grant.
+// Writable reports whether a segment may take a new grant. It then has one layout, with at least one spare shard.
 func (t *Table) Writable(s *Segment) bool {
-	if !s.Open() {
+	if !s.Open() || len(s.Copies) == 0 {
 		return false
 	}
-	nodes := make([]string, 0, CopiesMax)
-	for _, c := range s.Copies {
-		d, ok := t.Disk(c.Disk)
-		if !ok || d.State == DiskDraining || !c.Complete() || slices.Contains(nodes, d.Node) {
-			return false
-		}
-		nodes = append(nodes, d.Node)
+	takesWrites := func(c Copy) bool {
+		d, known := t.Disk(c.Disk)
+		return known && d.State != DiskDraining && c.Complete()
 	}
-	return len(nodes) >= CopiesMin
+	width := s.Copies[0].Shard.Width()
+	return len(s.Copies) > width && len(t.Spread(s, width, takesWrites)) == len(s.Copies)
 }
 
 // GrantSlots gives up to Count slots to the entry's writer. It does nothing if the writer has a grant with that number.

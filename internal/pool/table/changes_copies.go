@@ -33,7 +33,7 @@ func (t *Table) sealedSegment(id slot.SegmentID) (*Segment, error) {
 // Listed returns the segment of a copy and the copy's position, or nil.
 func (t *Table) Listed(n CopyName) (*Segment, int) {
 	if s := t.Segment(n.Segment); s != nil {
-		if i := s.CopyOn(n.Disk); i >= 0 && s.Copies[i].ID == n.ID {
+		if i := s.Find(n.Disk, n.Shard); i >= 0 && s.Copies[i].ID == n.ID {
 			return s, i
 		}
 	}
@@ -52,13 +52,18 @@ func (c CloseSegment) apply(t *Table, e Entry) error {
 	return nil
 }
 
-// AddCopy lists a pending copy of a sealed segment. It cancels an order to discard an older copy on that disk.
+// AddCopy lists a pending copy of a sealed segment. It cancels an order to discard an older copy of that shard on that
+// disk.
 type AddCopy struct {
 	Segment slot.SegmentID
 	Disk    slot.DiskID
+	Shard   slot.Shard
 }
 
 func (c AddCopy) appendTo(b []byte) []byte {
+	if c.Shard != slot.Whole {
+		return fields.Append(b, changeAddShard, uint64(c.Segment), uint64(c.Disk), c.Shard.Code())
+	}
 	return fields.Append(b, changeAddCopy, uint64(c.Segment), uint64(c.Disk))
 }
 
@@ -67,12 +72,21 @@ func (c AddCopy) apply(t *Table, e Entry) error {
 	if err != nil {
 		return err
 	}
-	if _, known := t.Disk(c.Disk); !known || s.CopyOn(c.Disk) >= 0 || len(s.Copies) >= listedMax {
+	if _, known := t.Disk(c.Disk); !known || s.Find(c.Disk, c.Shard) >= 0 || len(s.Copies) >= listedMax {
 		return errors.New(errors.KindAgain, "disk %v cannot take a copy of segment %v", c.Disk, c.Segment)
 	}
-	id := slot.Stamp{Generation: t.Generation, Index: e.Index}
-	t.edit(e, s, func(s *Segment) { s.Copies = append(s.Copies, Copy{Disk: c.Disk, ID: id, Pending: true}) })
-	return EndDiscard{c.Disk, c.Segment, id}.apply(t, e)
+	t.addPending(e, s, Copy{Disk: c.Disk, Shard: c.Shard, ID: slot.Stamp{Generation: t.Generation, Index: e.Index}})
+	return nil
+}
+
+func (t *Table) addPending(e Entry, s *Segment, copies ...Copy) {
+	t.edit(e, s, func(s *Segment) {
+		for _, c := range copies {
+			c.Pending = true
+			s.Copies = append(s.Copies, c)
+			t.endDiscard(s.NameOf(c))
+		}
+	})
 }
 
 // SetMissing records which slots a copy lacks. The copy is no longer pending.
@@ -90,22 +104,19 @@ func (c SetMissing) apply(t *Table, e Entry) error {
 	if s == nil {
 		return errors.New(errors.KindAgain, "segment %v has no such copy", c.Copy.Segment)
 	}
-	t.edit(e, s, func(s *Segment) { s.Copies[i].Pending, s.Copies[i].Missing = false, c.Missing.Intersect(s.Held()) })
+	// If all slots are missing, the result shares the memory of the held set.
+	missing := s.Held().Intersect(c.Missing)
+	t.edit(e, s, func(s *Segment) { s.Copies[i].Pending, s.Copies[i].Missing = false, missing })
 	return nil
 }
 
-// Surplus reports whether Copies different nodes have other copies that are complete and counted. A slot that all
-// copies lack is no exception, because this copy may have the slot's last good blocks.
+// Surplus reports whether the other counted copies have a complete layout, with the spare shards that the settings ask
+// for. A slot that all copies lack is no exception, because this copy may have the slot's last good blocks.
 func (t *Table) Surplus(s *Segment, surplus Copy, counts func(Copy) bool) bool {
-	var nodes []string
-	for _, c := range s.Copies {
-		d, _ := t.Disk(c.Disk)
-		covers := c.Disk != surplus.Disk && c.Complete()
-		if covers && counts(c) && !slices.Contains(nodes, d.Node) {
-			nodes = append(nodes, d.Node)
-		}
-	}
-	return len(nodes) >= max(t.Copies, CopiesMin)
+	return t.SpareShards(s, func(c Copy) bool {
+		isOther := c.Disk != surplus.Disk || c.Shard != surplus.Shard
+		return isOther && c.Complete() && counts(c)
+	}) >= t.Spare()
 }
 
 // AnyCopy counts every copy.
@@ -150,7 +161,7 @@ func (c RemoveSegment) apply(t *Table, _ Entry) error {
 		return err
 	}
 	for _, old := range s.Copies {
-		t.discard(CopyName{old.Disk, s.ID, old.ID})
+		t.discard(s.NameOf(old))
 	}
 	t.count(s, -1)
 	i, _ := t.findSegment(s.ID)
@@ -172,7 +183,7 @@ func (c DiscardStray) Check(t *Table, index uint64) error {
 		return errors.New(errors.KindAgain, "the copy of segment %v on disk %v is newer than the table", c.Segment, c.Disk)
 	}
 	_, known := t.Disk(c.Disk)
-	if s := t.Segment(c.Segment); !known || s != nil && (s.CopyOn(c.Disk) >= 0 || !t.Surplus(s, Copy{}, AnyCopy)) {
+	if s := t.Segment(c.Segment); !known || s != nil && (s.Find(c.Disk, c.Shard) >= 0 || !t.Surplus(s, Copy{}, AnyCopy)) {
 		return errors.New(errors.KindAgain, "segment %v may need its copy on disk %v", c.Segment, c.Disk)
 	}
 	return t.mayDelete(1)
@@ -194,10 +205,14 @@ func (c EndDiscard) appendTo(b []byte) []byte {
 }
 
 func (c EndDiscard) apply(t *Table, _ Entry) error {
-	if i, found := t.findDiscard(CopyName(c)); found && t.Discards[i].ID.Compare(c.ID) <= 0 {
+	t.endDiscard(CopyName(c))
+	return nil
+}
+
+func (t *Table) endDiscard(n CopyName) {
+	if i, found := t.findDiscard(n); found && t.Discards[i].ID.Compare(n.ID) <= 0 {
 		t.Discards = slices.Delete(t.Discards, i, i+1)
 	}
-	return nil
 }
 
 // DiscardsOn returns the part of Discards that is for one disk.
@@ -229,5 +244,5 @@ func (t *Table) findDiscard(n CopyName) (int, bool) {
 }
 
 func (n CopyName) compare(other CopyName) int {
-	return cmp.Or(cmp.Compare(n.Disk, other.Disk), cmp.Compare(n.Segment, other.Segment))
+	return cmp.Or(cmp.Compare(n.Disk, other.Disk), cmp.Compare(n.Segment, other.Segment), n.Shard.Compare(other.Shard))
 }

@@ -49,7 +49,7 @@ func (c Forget) appendTo(b []byte) []byte {
 	return fields.Append(fields.AppendString(b, c.Node), fields.Bit(c.AcceptLoss))
 }
 
-// Loses returns the number of slots that the disks may hold, and that no counted copy on another disk holds.
+// Loses returns the number of slots that the disks may hold, and that the counted copies on other disks cannot supply.
 func (c Forget) Loses(t *Table, counts func(Copy) bool) (slots int) {
 	stays := func(other Copy) bool { return !slices.Contains(c.Disks, other.Disk) && counts(other) }
 	for _, s := range t.Segments {
@@ -57,7 +57,7 @@ func (c Forget) Loses(t *Table, counts func(Copy) bool) (slots int) {
 		for _, leaving := range s.Copies {
 			if slices.Contains(c.Disks, leaving.Disk) {
 				lost = lost.Union(s.Lacking(stays).Minus(leaving.Missing))
-				if !slices.ContainsFunc(s.Copies, stays) {
+				if !s.Decodes(stays) {
 					lost = lost.Union(s.Granted)
 				}
 			}

@@ -9,21 +9,39 @@ import (
 	"dfs/internal/pool/slot"
 )
 
+// Values of the encoding.
+const (
+	flagRecovered, flagWidening = 1, 2
+
+	segmentFormat = 1
+	withParity    = 16
+	shardShift    = 32
+
+	copyPending, copyEmpty = 1, 2
+)
+
 // AppendTo appends the encoded table. The state around it has the magic, the version and the checksum. Numbers are
 // uvarints, and each list, string and set begins with its length.
 //
-//	copies, heal-after, generation, created, zeros, recovered
+//	copies, heal-after, generation, created, zeros, flags (1 recovered, 2 widening)
 //	clusters  id
 //	forgotten disk
 //	discards  disk, segment, generation, index
 //	nodes     id, address, storage
 //	disks     id, node, path, blocks, state
-//	segments  id, kind, closed, slots, next, changed, live blocks, dropped blocks, granted, dropped, free,
+//	segments  id, 1, closed, slots, next, changed, live blocks, dropped blocks, granted, dropped, free,
 //	          copies: disk, generation, index, pending, missing
 //	grants    writer, number, segment, first, count
+//
+// Parity uses only values that a table without parity never has, and that a release without parity refuses:
+//
+//	copies      plus 16 with parity
+//	generation  of a copy or a discard: plus 2³² times the code of its shard
+//	pending     2 for a shard that lacks all held slots; missing is then empty
 func (t *Table) AppendTo(b []byte) []byte {
 	b = slices.Grow(b, t.sizeHint())
-	b = fields.Append(t.appendFields(b), uint64(t.Generation), uint64(t.Created), t.Zeros, fields.Bit(t.Recovered))
+	b = fields.Append(t.appendFields(b), uint64(t.Generation), uint64(t.Created), t.Zeros,
+		fields.Bit(t.Recovered)*flagRecovered|fields.Bit(t.Widening)*flagWidening)
 	b = appendList(b, t.Clusters, func(id string, b []byte) []byte { return fields.AppendString(b, id) })
 	b = appendList(b, t.Forgotten, appendDiskID)
 	b = appendList(b, t.Discards, CopyName.appendFields)
@@ -45,7 +63,9 @@ func (t *Table) sizeHint() int {
 // Read decodes a table. Damage and a broken invariant set r.Bad.
 func Read(r *fields.Reader) *Table {
 	t := &Table{Settings: readSettings(r), Generation: readGeneration(r), Created: uint32(r.UpTo(math.MaxUint32))}
-	t.Zeros, t.Recovered = r.UpTo(zerosMax), r.Bool()
+	t.Zeros = r.UpTo(zerosMax)
+	flags := r.UpTo(flagRecovered | flagWidening)
+	t.Recovered, t.Widening = flags&flagRecovered != 0, flags&flagWidening != 0
 	t.Clusters = readList(r, clustersMax, func(r *fields.Reader) string { return r.String(textMax) })
 	t.Forgotten = readList(r, DisksMax, readDiskID)
 	t.Discards = readList(r, discardsMax, readCopyName)
@@ -113,10 +133,36 @@ func readSet(r *fields.Reader) slot.Set {
 }
 
 func (s Settings) appendFields(b []byte) []byte {
-	return fields.Append(b, uint64(s.Copies), s.HealAfterSeconds)
+	return fields.Append(b, uint64(s.Copies)+fields.Bit(s.Parity)*withParity, s.HealAfterSeconds)
 }
 
-func readSettings(r *fields.Reader) Settings { return Settings{int(r.UpTo(CopiesMax)), r.Uint()} }
+func readSettings(r *fields.Reader) Settings {
+	copies := r.UpTo(withParity + 1 + slot.ParityMax)
+	s := Settings{Copies: int(copies % withParity), Parity: copies >= withParity, HealAfterSeconds: r.Uint()}
+	r.Bad = r.Bad || s.Copies > CopiesMax
+	return s
+}
+
+func readWidth(r *fields.Reader) int {
+	width := int(r.UpTo(slot.WidthMax))
+	r.Bad = r.Bad || width == 0
+	return width
+}
+
+func shardFrom(r *fields.Reader, code uint64) slot.Shard {
+	shard, valid := slot.ShardFrom(code)
+	r.Bad = r.Bad || !valid
+	return shard
+}
+
+func appendCopyID(b []byte, shard slot.Shard, id slot.Stamp) []byte {
+	return fields.Append(b, shard.Code()<<shardShift|uint64(id.Generation), id.Index)
+}
+
+func readCopyID(r *fields.Reader) (slot.Shard, slot.Stamp) {
+	both := r.Uint()
+	return shardFrom(r, both>>shardShift), slot.Stamp{Generation: slot.Generation(both), Index: r.Uint()}
+}
 
 func (n Node) appendFields(b []byte) []byte {
 	return fields.Append(fields.AppendString(fields.AppendString(b, n.ID), n.Address), fields.Bit(n.Storage))
@@ -135,32 +181,48 @@ func readDisk(r *fields.Reader) Disk {
 
 // AppendTo appends the encoded segment. The leader sends segments to nodes and readers in this form too.
 func (s *Segment) AppendTo(b []byte) []byte {
-	b = fields.Append(b, uint64(s.ID), uint64(s.Kind), fields.Bit(s.Closed), uint64(s.Slots), uint64(s.Next), s.Changed,
+	b = fields.Append(b, uint64(s.ID), segmentFormat, fields.Bit(s.Closed), uint64(s.Slots), uint64(s.Next), s.Changed,
 		s.LiveBlocks, s.DroppedBlocks)
 	for _, set := range [...]slot.Set{s.Granted, s.Dropped, s.Free} {
 		b = fields.AppendString(b, string(set))
 	}
-	return appendList(b, s.Copies, Copy.appendFields)
+	return appendList(b, s.Copies, s.appendCopy)
 }
 
 // ReadSegment decodes a segment. Damage sets r.Bad.
 func ReadSegment(r *fields.Reader) *Segment {
-	s := &Segment{ID: slot.SegmentID(r.Uint()), Kind: SegmentKind(r.UpTo(math.MaxUint8)), Closed: r.Bool(),
+	id, format := slot.SegmentID(r.Uint()), r.Uint()
+	s := &Segment{ID: id, Closed: r.Bool(),
 		Slots: readSlots(r), Next: readSlots(r), Changed: r.Uint(), LiveBlocks: r.Uint(), DroppedBlocks: r.Uint(),
-		Granted: readSet(r), Dropped: readSet(r), Free: readSet(r), Copies: readList(r, listedMax, readCopy)}
-	r.Bad = r.Bad || s.Kind != Replicated || s.Next > s.Slots ||
+		Granted: readSet(r), Dropped: readSet(r), Free: readSet(r)}
+	s.Copies = readList(r, listedMax, s.readCopy)
+	r.Bad = r.Bad || format != segmentFormat || s.Next > s.Slots ||
 		max(s.Granted.End(), s.Dropped.End(), s.Free.End()) > s.Next ||
 		s.Granted.Intersect(s.Dropped) != "" || s.Granted.Union(s.Dropped).Intersect(s.Free) != ""
 	return s
 }
 
-func (c Copy) appendFields(b []byte) []byte {
-	b = fields.Append(b, uint64(c.Disk), uint64(c.ID.Generation), c.ID.Index, fields.Bit(c.Pending))
-	return fields.AppendString(b, string(c.Missing))
+// appendCopy has a short form for an empty shard, because one emptied disk may have a shard of every segment.
+func (s *Segment) appendCopy(c Copy, b []byte) []byte {
+	state := fields.Bit(c.Pending) * copyPending
+	if c.Shard != slot.Whole && !c.Pending && c.Missing != "" && c.Missing == s.Held() {
+		state, c.Missing = copyEmpty, ""
+	}
+	b = appendCopyID(fields.Append(b, uint64(c.Disk)), c.Shard, c.ID)
+	return fields.AppendString(fields.Append(b, state), string(c.Missing))
 }
 
-func readCopy(r *fields.Reader) Copy {
-	return Copy{slot.DiskID(r.Uint()), slot.Stamp{Generation: readGeneration(r), Index: r.Uint()}, r.Bool(), readSet(r)}
+func (s *Segment) readCopy(r *fields.Reader) Copy {
+	c := Copy{Disk: readDiskID(r)}
+	c.Shard, c.ID = readCopyID(r)
+	state := r.UpTo(copyEmpty)
+	c.Pending = state == copyPending
+	c.Missing = readSet(r)
+	if state == copyEmpty {
+		r.Bad = r.Bad || c.Shard == slot.Whole || c.Missing != ""
+		c.Missing = s.Held()
+	}
+	return c
 }
 
 func (g Grant) appendFields(b []byte) []byte {
@@ -178,9 +240,11 @@ func readDiskID(r *fields.Reader) slot.DiskID { return slot.DiskID(r.Uint()) }
 func readDiskState(r *fields.Reader) DiskState { return DiskState(r.UpTo(uint64(DiskFilling))) }
 
 func (n CopyName) appendFields(b []byte) []byte {
-	return fields.Append(b, uint64(n.Disk), uint64(n.Segment), uint64(n.ID.Generation), n.ID.Index)
+	return appendCopyID(fields.Append(b, uint64(n.Disk), uint64(n.Segment)), n.Shard, n.ID)
 }
 
 func readCopyName(r *fields.Reader) CopyName {
-	return CopyName{readDiskID(r), slot.SegmentID(r.Uint()), slot.Stamp{Generation: readGeneration(r), Index: r.Uint()}}
+	n := CopyName{Disk: readDiskID(r), Segment: slot.SegmentID(r.Uint())}
+	n.Shard, n.ID = readCopyID(r)
+	return n
 }

@@ -6,6 +6,9 @@
 // The leader changes the table with Changes, and writers with the Events in their records. Like the rest of the state,
 // the table reads no clock and no map in map order. A refusal changes nothing.
 //
+// A segment's copies of one width form a layout (layouts.go). A segment has several only while it is converted, or after
+// a recovery.
+//
 // A Table is not safe for concurrent use. A Segment never changes, so a reader may keep one, or a Clone of the table.
 package table
 
@@ -33,8 +36,20 @@ const (
 
 // Settings are the operator's choices.
 type Settings struct {
-	Copies           int // 0 until the pool is enabled
+	Copies           int // one more than the failures that the data survives; 0 until the pool is enabled
 	HealAfterSeconds uint64
+	Parity           bool // segments may be wider than one data shard
+}
+
+// Spare returns the number of shards that a layout should have beyond its data shards.
+func (s Settings) Spare() int { return max(s.Copies, CopiesMin) - 1 }
+
+// WidthMax returns the most data shards that a layout should have.
+func (s Settings) WidthMax() int {
+	if s.Parity {
+		return slot.WidthMax
+	}
+	return 1
 }
 
 // Node is a node that has reported disks.
@@ -63,9 +78,13 @@ type Disk struct {
 	State  DiskState
 }
 
-// Copy is one copy of a segment.
+// Domain returns the disk's failure domain. Shards in one domain count as one.
+func (d Disk) Domain() string { return d.Node }
+
+// Copy is one file of a segment: a copy of one of its shards.
 type Copy struct {
 	Disk    slot.DiskID
+	Shard   slot.Shard
 	ID      slot.Stamp
 	Pending bool     // its node is still pulling the slots
 	Missing slot.Set // live or dropped slots that the copy lacks
@@ -74,16 +93,9 @@ type Copy struct {
 // Complete reports whether the copy holds every live and dropped slot.
 func (c Copy) Complete() bool { return !c.Pending && c.Missing == "" }
 
-// SegmentKind says how a segment is stored.
-type SegmentKind uint8
-
-// Replicated is the kind of segment whose copies each hold all slots.
-const Replicated SegmentKind = 1
-
 // Segment is a run of slots. A slot below Next that is in none of the sets is live.
 type Segment struct {
 	ID      slot.SegmentID
-	Kind    SegmentKind
 	Closed  bool // it takes no new grants
 	Slots   int
 	Next    int    // the first unused slot
@@ -103,37 +115,48 @@ func (s *Segment) IsLive(n int) bool {
 // Held returns the live and the dropped slots, which every complete copy holds.
 func (s *Segment) Held() slot.Set { return slot.Range(0, s.Next).Minus(s.Granted).Minus(s.Free) }
 
-// DiskBlocks returns the most that one copy takes on its disk, with heads and granted slots.
-func (s *Segment) DiskBlocks() uint64 {
-	return s.LiveBlocks + s.DroppedBlocks + uint64(s.Next-s.Free.Count()+s.Granted.Count()*slot.PieceBlocks)
+// SealedBlocks returns what one shard of a layout takes on its disk, with the heads, if the segment's grants end now.
+// That is exact for whole copies. For shards it is an upper bound, unless the slots' blocks are scattered.
+func (s *Segment) SealedBlocks(width int) uint64 {
+	slots, k := uint64(s.Next-s.Free.Count()-s.Granted.Count()), uint64(width)
+	rows := (s.LiveBlocks + s.DroppedBlocks + slots*(k-1)) / k
+	if width > 1 {
+		rows = min(rows, slots*uint64(slot.SlotBlocks(width)-1))
+	}
+	return slots + rows
 }
+
+// GrantedBlocks returns what the granted slots may add to SealedBlocks.
+func (s *Segment) GrantedBlocks(width int) uint64 {
+	return uint64(s.Granted.Count() * slot.SlotBlocks(width))
+}
+
+// DiskBlocks returns the sum of SealedBlocks and GrantedBlocks.
+func (s *Segment) DiskBlocks(width int) uint64 { return s.SealedBlocks(width) + s.GrantedBlocks(width) }
 
 // Open reports whether the segment has slots left to grant.
 func (s *Segment) Open() bool { return !s.Closed && s.Next < s.Slots }
 
-// CopyOn returns the position in Copies of the copy on a disk, or -1.
+// CopyOn returns the position in Copies of the first copy on a disk, or -1.
 func (s *Segment) CopyOn(disk slot.DiskID) int {
 	return slices.IndexFunc(s.Copies, func(c Copy) bool { return c.Disk == disk })
 }
 
-// Lacking returns the live and dropped slots that none of the counted copies is known to hold.
-func (s *Segment) Lacking(counts func(Copy) bool) slot.Set {
-	if slices.ContainsFunc(s.Copies, func(c Copy) bool { return c.Complete() && counts(c) }) {
-		return ""
-	}
-	lacking := s.Held()
-	for _, c := range s.Copies {
-		if !c.Pending && counts(c) {
-			lacking = lacking.Intersect(c.Missing)
-		}
-	}
-	return lacking
+// Find returns the position in Copies of a disk's copy of a shard, or -1.
+func (s *Segment) Find(disk slot.DiskID, shard slot.Shard) int {
+	return slices.IndexFunc(s.Copies, func(c Copy) bool { return c.Disk == disk && c.Shard == shard })
+}
+
+// NameOf returns the name of one of the segment's copies.
+func (s *Segment) NameOf(c Copy) CopyName {
+	return CopyName{Disk: c.Disk, Segment: s.ID, Shard: c.Shard, ID: c.ID}
 }
 
 // CopyName names a copy, which the table need not list.
 type CopyName struct {
 	Disk    slot.DiskID
 	Segment slot.SegmentID
+	Shard   slot.Shard
 	ID      slot.Stamp
 }
 
@@ -151,6 +174,7 @@ type Table struct {
 	Created    uint32   // segments of this generation
 	Zeros      uint64   // blocks that fallocate has allocated
 	Recovered  bool     // nothing is freed or discarded until Resume
+	Widening   bool     // segments are converted to wider layouts, until none is left that fits one
 	Clusters   []string // the ids that the cluster has had, oldest first
 
 	Nodes    []Node     // by ID
@@ -158,7 +182,7 @@ type Table struct {
 	Segments []*Segment // by ID
 	Grants   []Grant    // oldest first
 
-	Discards  []CopyName    // orders to delete, by disk and segment
+	Discards  []CopyName    // orders to delete, by disk, segment and shard
 	Forgotten []slot.DiskID // whose nodes have not learnt that yet, oldest first
 
 	// The rest is derived from the segments.
@@ -255,10 +279,14 @@ func (t *Table) count(s *Segment, sign int) {
 	}
 	t.LiveBlocks += uint64(sign) * s.LiveBlocks
 	t.DroppedBlocks += uint64(sign) * s.DroppedBlocks
-	blocks := uint64(sign) * s.DiskBlocks()
+	var blocks [slot.WidthMax + 1]uint64
+	for width := range s.Widths() {
+		blocks[width] = uint64(sign) * s.DiskBlocks(width)
+	}
 	for _, c := range s.Copies {
 		t.DiskChanged[c.Disk] = max(t.DiskChanged[c.Disk], s.Changed)
-		if t.DiskBlocks[c.Disk] += blocks; t.DiskBlocks[c.Disk] == 0 {
+		t.DiskBlocks[c.Disk] += blocks[c.Shard.Width()]
+		if t.DiskBlocks[c.Disk] == 0 {
 			delete(t.DiskBlocks, c.Disk)
 		}
 	}

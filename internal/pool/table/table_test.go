@@ -24,12 +24,12 @@ type script struct {
 // newScript makes segment 1 on the disks 1 and 2. Its slot 0 is live, 1 is dropped, and 2 and 3 are granted.
 func newScript(t testing.TB) *script {
 	s := &script{t: t}
-	s.must(SetCluster{ID: "first"}, SetSettings{2, 600})
+	s.must(SetCluster{ID: "first"}, SetSettings{Copies: 2, HealAfterSeconds: 600})
 	for id := slot.DiskID(1); id <= 4; id++ {
 		node := fmt.Sprint("n", int(id))
 		s.must(SetNode{node, node + ":1", id == 4}, SetDisk{ID: id, Node: node, Path: "/d", Blocks: 1000})
 	}
-	s.must(CreateSegment{8, []slot.DiskID{1, 2}}, GrantSlots{1, 1, 4})
+	s.must(CreateSegment{8, 0, []slot.DiskID{1, 2}}, GrantSlots{1, 1, 4})
 	if err := s.record(sampleEvents()); err != nil {
 		t.Fatal(err)
 	}
@@ -110,9 +110,9 @@ func TestOnlySurplusCopiesAreRemoved(t *testing.T) {
 	s := newScript(t)
 	first := s.name(1, 1)
 	s.must(CloseSegment(1))
-	s.refuses("the segment is closed and has a grant", AddCopy{1, 3}, GrantSlots{2, 1, 1})
+	s.refuses("the segment is closed and has a grant", AddCopy{1, 3, slot.Whole}, GrantSlots{2, 1, 1})
 	s.EndWriter(s.index, 1)
-	s.must(AddCopy{1, 3})
+	s.must(AddCopy{1, 3, slot.Whole})
 	s.refuses("the new copy is pending", RemoveCopy(first))
 	s.must(SetMissing{s.name(1, 3), slot.SetOf(1)})
 	s.refuses("the new copy lacks a dropped slot", RemoveCopy(first), Forget{Disks: []slot.DiskID{1, 2}})
@@ -122,17 +122,17 @@ func TestOnlySurplusCopiesAreRemoved(t *testing.T) {
 	s.refuses("the data needs it", RemoveCopy(s.name(1, 2)), DiscardStray(s.name(1, 2)), RemoveSegment(1),
 		FreeSlots{1, slot.SetOf(0), 64})
 	s.refuses("the table is older than the disk", DiscardStray{Disk: 4, Segment: 2},
-		DiscardStray{4, 1, slot.Stamp{Index: 99}})
+		DiscardStray{4, 1, slot.Whole, slot.Stamp{Index: 99}})
 	if !slices.Equal(s.Discards, []CopyName{first}) {
 		t.Errorf("the orders are %v", s.Discards)
 	}
-	s.must(AddCopy{1, 1})
+	s.must(AddCopy{1, 1, slot.Whole})
 	s.refuses("it names the older copy", SetMissing{first, ""}, RemoveCopy(first))
 }
 
 func TestRecoveryDeletesNothingUntilResume(t *testing.T) {
 	s := newScript(t)
-	s.must(SetCluster{"second", 70}, SetCluster{"second", 80}, AddCopy{1, 3})
+	s.must(SetCluster{"second", 70}, SetCluster{"second", 80}, AddCopy{1, 3, slot.Whole})
 	s.must(SetMissing{s.name(1, 3), ""})
 	s.EndWriter(s.index, 1)
 	deletions := []Change{FreeSlots{1, slot.SetOf(1), 10}, RemoveCopy(s.name(1, 1)), DiscardStray{Disk: 4, Segment: 2}}
@@ -154,8 +154,8 @@ func TestRandomChangesKeepEveryAdoptedSlot(t *testing.T) {
 		for step := range uint64(400) {
 			ref := slot.Ref{Segment: 1 + slot.SegmentID(random.IntN(4)), Slot: random.IntN(3)}
 			id, name := ref.Segment, s.name(ref.Segment, disk())
-			changes := []Change{CreateSegment{3, []slot.DiskID{disk(), disk()}}, GrantSlots{step, id, 2}, CloseSegment(id),
-				AddCopy{id, disk()}, SetMissing{name, ""}, RemoveCopy(name), RemoveSegment(id), DiscardStray(name),
+			changes := []Change{CreateSegment{3, 0, []slot.DiskID{disk(), disk()}}, GrantSlots{step, id, 2}, CloseSegment(id),
+				AddCopy{id, disk(), slot.Whole}, SetMissing{name, ""}, RemoveCopy(name), RemoveSegment(id), DiscardStray(name),
 				EndDiscard(name), FreeSlots{id, slot.SetOf(ref.Slot), 64}, Forget{Disks: []slot.DiskID{disk()}}}
 			_ = s.try(changes[random.IntN(len(changes)-1+int(step/300))]) // most are refused
 			var e Events
@@ -181,10 +181,10 @@ func TestRandomChangesKeepEveryAdoptedSlot(t *testing.T) {
 
 // everyChange has each kind once, in the order of their numbers.
 func everyChange() []Change {
-	name := CopyName{3, 1, slot.Stamp{Generation: 2, Index: 300}}
-	return []Change{SetSettings{3, 60}, SetNode{"n5", "n5:1", true}, SetDisk{5, "n5", "/e", 900, DiskFilling},
-		CreateSegment{16, []slot.DiskID{2, 5}}, GrantSlots{9, 2, 4}, FreeSlots{1, slot.SetOf(1), 10}, CloseSegment(1),
-		AddCopy{1, 3}, SetMissing{name, slot.SetOf(9)}, RemoveCopy(name), RemoveSegment(2), DiscardStray(name),
+	name := CopyName{3, 1, slot.Whole, slot.Stamp{Generation: 2, Index: 300}}
+	return []Change{SetSettings{Copies: 3, HealAfterSeconds: 60}, SetNode{"n5", "n5:1", true}, SetDisk{5, "n5", "/e", 900, DiskFilling},
+		CreateSegment{16, 0, []slot.DiskID{2, 5}}, GrantSlots{9, 2, 4}, FreeSlots{1, slot.SetOf(1), 10}, CloseSegment(1),
+		AddCopy{1, 3, slot.Whole}, SetMissing{name, slot.SetOf(9)}, RemoveCopy(name), RemoveSegment(2), DiscardStray(name),
 		EndDiscard(name),
 		SetDiskState{1, DiskActive, DiskDraining}, Forget{[]slot.DiskID{4}, "n4", true}, EndForget(4),
 		SetCluster{"second", 7}, Resume{}}

@@ -109,7 +109,8 @@ func (c *Cluster) news(req *poolpb.ReportRequest) (changes []table.Change) {
 		}
 	}
 	name := func(n *poolpb.CopyName) table.CopyName {
-		return table.CopyName{Disk: slot.DiskID(n.Disk), Segment: slot.SegmentID(n.Segment),
+		shard, _ := slot.ShardFrom(uint64(n.Shard))
+		return table.CopyName{Disk: slot.DiskID(n.Disk), Segment: slot.SegmentID(n.Segment), Shard: shard,
 			ID: slot.Stamp{Index: n.Id.Index}}
 	}
 	for _, r := range req.Copies {
@@ -138,7 +139,8 @@ func (c *Cluster) reply(req *poolpb.ReportRequest) *poolpb.ReportResponse {
 	}
 	for _, n := range t.Discards {
 		reply.Discards = append(reply.Discards,
-			&poolpb.CopyName{Disk: uint64(n.Disk), Segment: uint64(n.Segment), Id: &poolpb.Stamp{Index: n.ID.Index}})
+			&poolpb.CopyName{Disk: uint64(n.Disk), Segment: uint64(n.Segment), Shard: uint32(n.Shard.Code()),
+				Id: &poolpb.Stamp{Index: n.ID.Index}})
 	}
 	for _, id := range t.Forgotten {
 		reply.Refusals = append(reply.Refusals, &poolpb.Refusal{Disk: uint64(id), Reason: "forgotten", Forgotten: true})
@@ -172,7 +174,7 @@ func (c *Cluster) Read(ctx context.Context, id slot.DiskID, ref slot.Ref, backgr
 func (c *Cluster) Put(ctx context.Context, id slot.DiskID, s *poolrpc.Slot) error {
 	node, err := c.nodeOf(id)
 	if _, index := c.Table(); err == nil {
-		_, err = node.Copies(ctx, s.Segment, index)
+		_, err = node.Copies(ctx, s.Part(), index)
 	}
 	if err == nil {
 		err = node.Write(ctx, id, s)
@@ -180,15 +182,15 @@ func (c *Cluster) Put(ctx context.Context, id slot.DiskID, s *poolrpc.Slot) erro
 	if err != nil {
 		return err
 	}
-	return node.Sync(ctx, id, s.Segment, slot.SetOf(s.Slot))
+	return node.Sync(ctx, id, s.Part(), slot.SetOf(s.Slot))
 }
 
 // Pull implements storage.Cluster.
-func (c *Cluster) Pull(ctx context.Context, from []pool.Location, segment slot.SegmentID, slots slot.Set,
+func (c *Cluster) Pull(ctx context.Context, from []pool.Location, part slot.Part, slots slot.Set,
 	each func(*poolrpc.Slot) error) (slot.Set, error) {
 	for _, at := range from {
 		for n := range slots.All() {
-			s, err := c.Read(ctx, at.Disk, slot.Ref{Segment: segment, Slot: n}, true)
+			s, err := c.Read(ctx, at.Disk, part.Ref(n), true)
 			if err != nil {
 				continue
 			}

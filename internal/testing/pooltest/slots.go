@@ -14,9 +14,9 @@ func Slot(ref slot.Ref, mask slot.Mask, version int) *poolrpc.Slot {
 	s.Info = slot.Info{Ref: ref, Owner: slot.Owner{Ino: 100, Piece: uint64(ref.Slot)}, Mask: mask}
 	for _, block := range mask.All() {
 		for at := 0; at < slot.BlockSize; at += 512 {
-			binary.LittleEndian.PutUint64(s.Block(block)[at:], uint64(ref.Segment)<<32|uint64(version<<24|ref.Slot<<8|block))
+			binary.LittleEndian.PutUint64(s.Row(block)[at:], uint64(ref.Segment)<<32|uint64(version<<24|ref.Slot<<8|block))
 		}
-		s.Sums[block] = s.Sum(block, s.Block(block))
+		s.Sums[block] = s.Sum(block, s.Row(block))
 	}
 	return s
 }

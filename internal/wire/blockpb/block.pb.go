@@ -1089,7 +1089,8 @@ func (x *RetiredResponse) GetWriters() []uint64 {
 
 type SnapshotsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	KnowsPool     bool                   `protobuf:"varint,1,opt,name=knows_pool,json=knowsPool,proto3" json:"knows_pool,omitempty"` // the caller does not take pooled blocks for holes
+	KnowsPool     bool                   `protobuf:"varint,1,opt,name=knows_pool,json=knowsPool,proto3" json:"knows_pool,omitempty"`       // the caller does not take pooled blocks for holes
+	KnowsParity   bool                   `protobuf:"varint,2,opt,name=knows_parity,json=knowsParity,proto3" json:"knows_parity,omitempty"` // the caller can read every layout of the pool
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1127,6 +1128,13 @@ func (*SnapshotsRequest) Descriptor() ([]byte, []int) {
 func (x *SnapshotsRequest) GetKnowsPool() bool {
 	if x != nil {
 		return x.KnowsPool
+	}
+	return false
+}
+
+func (x *SnapshotsRequest) GetKnowsParity() bool {
+	if x != nil {
+		return x.KnowsParity
 	}
 	return false
 }
@@ -1266,7 +1274,8 @@ type ChangesRequest struct {
 	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
 	After         *ChunkCursor           `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"` // absent: from the start
 	WaitMillis    uint32                 `protobuf:"varint,4,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"`
-	KnowsPool     bool                   `protobuf:"varint,5,opt,name=knows_pool,json=knowsPool,proto3" json:"knows_pool,omitempty"` // as in SnapshotsRequest
+	KnowsPool     bool                   `protobuf:"varint,5,opt,name=knows_pool,json=knowsPool,proto3" json:"knows_pool,omitempty"`       // as in SnapshotsRequest
+	KnowsParity   bool                   `protobuf:"varint,6,opt,name=knows_parity,json=knowsParity,proto3" json:"knows_parity,omitempty"` // likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1332,6 +1341,13 @@ func (x *ChangesRequest) GetWaitMillis() uint32 {
 func (x *ChangesRequest) GetKnowsPool() bool {
 	if x != nil {
 		return x.KnowsPool
+	}
+	return false
+}
+
+func (x *ChangesRequest) GetKnowsParity() bool {
+	if x != nil {
+		return x.KnowsParity
 	}
 	return false
 }
@@ -1593,10 +1609,11 @@ const file_block_proto_rawDesc = "" +
 	"\bheadroom\x18\x04 \x01(\v2\x16.dfs.block.v1.HeadroomR\bheadroom\"\x10\n" +
 	"\x0eRetiredRequest\"+\n" +
 	"\x0fRetiredResponse\x12\x18\n" +
-	"\awriters\x18\x01 \x03(\x04R\awriters\"1\n" +
+	"\awriters\x18\x01 \x03(\x04R\awriters\"T\n" +
 	"\x10SnapshotsRequest\x12\x1d\n" +
 	"\n" +
-	"knows_pool\x18\x01 \x01(\bR\tknowsPool\"O\n" +
+	"knows_pool\x18\x01 \x01(\bR\tknowsPool\x12!\n" +
+	"\fknows_parity\x18\x02 \x01(\bR\vknowsParity\"O\n" +
 	"\x11SnapshotsResponse\x12:\n" +
 	"\tsnapshots\x18\x01 \x03(\v2\x1c.dfs.block.v1.StoredSnapshotR\tsnapshots\"\xb8\x01\n" +
 	"\x0eStoredSnapshot\x12\x12\n" +
@@ -1609,7 +1626,7 @@ const file_block_proto_rawDesc = "" +
 	"\n" +
 	"next_inode\x18\x05 \x01(\x04R\tnextInode\x12\x1f\n" +
 	"\vnext_writer\x18\x06 \x01(\x04R\n" +
-	"nextWriter\"\xa5\x01\n" +
+	"nextWriter\"\xc8\x01\n" +
 	"\x0eChangesRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12/\n" +
@@ -1617,7 +1634,8 @@ const file_block_proto_rawDesc = "" +
 	"\vwait_millis\x18\x04 \x01(\rR\n" +
 	"waitMillis\x12\x1d\n" +
 	"\n" +
-	"knows_pool\x18\x05 \x01(\bR\tknowsPool\"9\n" +
+	"knows_pool\x18\x05 \x01(\bR\tknowsPool\x12!\n" +
+	"\fknows_parity\x18\x06 \x01(\bR\vknowsParity\"9\n" +
 	"\vChunkCursor\x12\x14\n" +
 	"\x05vdisk\x18\x01 \x01(\x04R\x05vdisk\x12\x14\n" +
 	"\x05chunk\x18\x02 \x01(\x04R\x05chunk\"u\n" +

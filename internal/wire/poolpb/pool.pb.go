@@ -130,7 +130,8 @@ type Location struct {
 	Disk          uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
-	Down          bool                   `protobuf:"varint,4,opt,name=down,proto3" json:"down,omitempty"` // the leader knows that the disk does not work now
+	Down          bool                   `protobuf:"varint,4,opt,name=down,proto3" json:"down,omitempty"`   // the leader knows that the disk does not work now
+	Shard         uint32                 `protobuf:"varint,5,opt,name=shard,proto3" json:"shard,omitempty"` // only in a grant; see slot.Shard.Code
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -191,6 +192,13 @@ func (x *Location) GetDown() bool {
 		return x.Down
 	}
 	return false
+}
+
+func (x *Location) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
 }
 
 type GrantRequest struct {
@@ -708,6 +716,7 @@ type CopyName struct {
 	Disk          uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	Segment       uint64                 `protobuf:"fixed64,2,opt,name=segment,proto3" json:"segment,omitempty"`
 	Id            *Stamp                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	Shard         uint32                 `protobuf:"varint,4,opt,name=shard,proto3" json:"shard,omitempty"` // see slot.Shard.Code
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -761,6 +770,13 @@ func (x *CopyName) GetId() *Stamp {
 		return x.Id
 	}
 	return nil
+}
+
+func (x *CopyName) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
 }
 
 type DiskReport struct {
@@ -1376,12 +1392,13 @@ var File_pool_proto protoreflect.FileDescriptor
 const file_pool_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"pool.proto\x12\vdfs.pool.v1\"`\n" +
+	"pool.proto\x12\vdfs.pool.v1\"v\n" +
 	"\bLocation\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x12\n" +
-	"\x04down\x18\x04 \x01(\bR\x04down\"\xa9\x01\n" +
+	"\x04down\x18\x04 \x01(\bR\x04down\x12\x14\n" +
+	"\x05shard\x18\x05 \x01(\rR\x05shard\"\xa9\x01\n" +
 	"\fGrantRequest\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x16\n" +
@@ -1424,11 +1441,12 @@ const file_pool_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x01 \x01(\rR\n" +
 	"generation\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\\\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"r\n" +
 	"\bCopyName\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x06R\asegment\x12\"\n" +
-	"\x02id\x18\x03 \x01(\v2\x12.dfs.pool.v1.StampR\x02id\"\x88\x05\n" +
+	"\x02id\x18\x03 \x01(\v2\x12.dfs.pool.v1.StampR\x02id\x12\x14\n" +
+	"\x05shard\x18\x04 \x01(\rR\x05shard\"\x88\x05\n" +
 	"\n" +
 	"DiskReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +

@@ -171,6 +171,135 @@ func (x *ConfigureRequest) GetHealAfterSeconds() uint64 {
 	return 0
 }
 
+type ArrangeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Settings      *ConfigureRequest      `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
+	Parity        uint32                 `protobuf:"varint,2,opt,name=parity,proto3" json:"parity,omitempty"` // 0: unchanged, or none if the settings have copies
+	DryRun        bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ArrangeRequest) Reset() {
+	*x = ArrangeRequest{}
+	mi := &file_pool_admin_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ArrangeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ArrangeRequest) ProtoMessage() {}
+
+func (x *ArrangeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pool_admin_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ArrangeRequest.ProtoReflect.Descriptor instead.
+func (*ArrangeRequest) Descriptor() ([]byte, []int) {
+	return file_pool_admin_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ArrangeRequest) GetSettings() *ConfigureRequest {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *ArrangeRequest) GetParity() uint32 {
+	if x != nil {
+		return x.Parity
+	}
+	return 0
+}
+
+func (x *ArrangeRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+// ArrangeResponse has sizes of file data, as in the status.
+type ArrangeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Notes         []string               `protobuf:"bytes,1,rep,name=notes,proto3" json:"notes,omitempty"`
+	SizeBytes     uint64                 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"` // of the pool, once all data is converted
+	UsedBytes     uint64                 `protobuf:"varint,3,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
+	ConvertBytes  uint64                 `protobuf:"varint,4,opt,name=convert_bytes,json=convertBytes,proto3" json:"convert_bytes,omitempty"` // that get another layout, or more shards
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ArrangeResponse) Reset() {
+	*x = ArrangeResponse{}
+	mi := &file_pool_admin_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ArrangeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ArrangeResponse) ProtoMessage() {}
+
+func (x *ArrangeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pool_admin_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ArrangeResponse.ProtoReflect.Descriptor instead.
+func (*ArrangeResponse) Descriptor() ([]byte, []int) {
+	return file_pool_admin_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ArrangeResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+func (x *ArrangeResponse) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *ArrangeResponse) GetUsedBytes() uint64 {
+	if x != nil {
+		return x.UsedBytes
+	}
+	return 0
+}
+
+func (x *ArrangeResponse) GetConvertBytes() uint64 {
+	if x != nil {
+		return x.ConvertBytes
+	}
+	return 0
+}
+
 type DrainRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Disks         []uint64               `protobuf:"fixed64,1,rep,packed,name=disks,proto3" json:"disks,omitempty"`
@@ -182,7 +311,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_pool_admin_proto_msgTypes[3]
+	mi := &file_pool_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -194,7 +323,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[3]
+	mi := &file_pool_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -207,7 +336,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{3}
+	return file_pool_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DrainRequest) GetDisks() []uint64 {
@@ -243,7 +372,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_pool_admin_proto_msgTypes[4]
+	mi := &file_pool_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -255,7 +384,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[4]
+	mi := &file_pool_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -268,7 +397,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{4}
+	return file_pool_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ForgetRequest) GetDisks() []uint64 {
@@ -307,7 +436,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_pool_admin_proto_msgTypes[5]
+	mi := &file_pool_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -319,7 +448,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[5]
+	mi := &file_pool_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -332,7 +461,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{5}
+	return file_pool_admin_proto_rawDescGZIP(), []int{7}
 }
 
 type ChangeResponse struct {
@@ -344,7 +473,7 @@ type ChangeResponse struct {
 
 func (x *ChangeResponse) Reset() {
 	*x = ChangeResponse{}
-	mi := &file_pool_admin_proto_msgTypes[6]
+	mi := &file_pool_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -356,7 +485,7 @@ func (x *ChangeResponse) String() string {
 func (*ChangeResponse) ProtoMessage() {}
 
 func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[6]
+	mi := &file_pool_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -369,7 +498,7 @@ func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeResponse.ProtoReflect.Descriptor instead.
 func (*ChangeResponse) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{6}
+	return file_pool_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ChangeResponse) GetNotes() []string {
@@ -391,7 +520,18 @@ const file_pool_admin_proto_rawDesc = "" +
 	"\x10ConfigureRequest\x12\x16\n" +
 	"\x06enable\x18\x01 \x01(\bR\x06enable\x12\x16\n" +
 	"\x06copies\x18\x02 \x01(\rR\x06copies\x12,\n" +
-	"\x12heal_after_seconds\x18\x03 \x01(\x04R\x10healAfterSeconds\"W\n" +
+	"\x12heal_after_seconds\x18\x03 \x01(\x04R\x10healAfterSeconds\"|\n" +
+	"\x0eArrangeRequest\x129\n" +
+	"\bsettings\x18\x01 \x01(\v2\x1d.dfs.pool.v1.ConfigureRequestR\bsettings\x12\x16\n" +
+	"\x06parity\x18\x02 \x01(\rR\x06parity\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x8a\x01\n" +
+	"\x0fArrangeResponse\x12\x14\n" +
+	"\x05notes\x18\x01 \x03(\tR\x05notes\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12\x1d\n" +
+	"\n" +
+	"used_bytes\x18\x03 \x01(\x04R\tusedBytes\x12#\n" +
+	"\rconvert_bytes\x18\x04 \x01(\x04R\fconvertBytes\"W\n" +
 	"\fDrainRequest\x12\x14\n" +
 	"\x05disks\x18\x01 \x03(\x06R\x05disks\x12\x12\n" +
 	"\x04undo\x18\x02 \x01(\bR\x04undo\x12\x1d\n" +
@@ -406,10 +546,11 @@ const file_pool_admin_proto_rawDesc = "" +
 	"check_only\x18\x04 \x01(\bR\tcheckOnly\"\x0f\n" +
 	"\rResumeRequest\"&\n" +
 	"\x0eChangeResponse\x12\x14\n" +
-	"\x05notes\x18\x01 \x03(\tR\x05notes2\xde\x02\n" +
+	"\x05notes\x18\x01 \x03(\tR\x05notes2\xa4\x03\n" +
 	"\tPoolAdmin\x12A\n" +
 	"\x06Status\x12\x1a.dfs.pool.v1.StatusRequest\x1a\x1b.dfs.pool.v1.StatusResponse\x12G\n" +
-	"\tConfigure\x12\x1d.dfs.pool.v1.ConfigureRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12?\n" +
+	"\tConfigure\x12\x1d.dfs.pool.v1.ConfigureRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12D\n" +
+	"\aArrange\x12\x1b.dfs.pool.v1.ArrangeRequest\x1a\x1c.dfs.pool.v1.ArrangeResponse\x12?\n" +
 	"\x05Drain\x12\x19.dfs.pool.v1.DrainRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12A\n" +
 	"\x06Forget\x12\x1a.dfs.pool.v1.ForgetRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12A\n" +
 	"\x06Resume\x12\x1a.dfs.pool.v1.ResumeRequest\x1a\x1b.dfs.pool.v1.ChangeResponseB\x1aZ\x18dfs/internal/wire/poolpbb\x06proto3"
@@ -426,32 +567,37 @@ func file_pool_admin_proto_rawDescGZIP() []byte {
 	return file_pool_admin_proto_rawDescData
 }
 
-var file_pool_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_pool_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_pool_admin_proto_goTypes = []any{
 	(*StatusRequest)(nil),    // 0: dfs.pool.v1.StatusRequest
 	(*StatusResponse)(nil),   // 1: dfs.pool.v1.StatusResponse
 	(*ConfigureRequest)(nil), // 2: dfs.pool.v1.ConfigureRequest
-	(*DrainRequest)(nil),     // 3: dfs.pool.v1.DrainRequest
-	(*ForgetRequest)(nil),    // 4: dfs.pool.v1.ForgetRequest
-	(*ResumeRequest)(nil),    // 5: dfs.pool.v1.ResumeRequest
-	(*ChangeResponse)(nil),   // 6: dfs.pool.v1.ChangeResponse
+	(*ArrangeRequest)(nil),   // 3: dfs.pool.v1.ArrangeRequest
+	(*ArrangeResponse)(nil),  // 4: dfs.pool.v1.ArrangeResponse
+	(*DrainRequest)(nil),     // 5: dfs.pool.v1.DrainRequest
+	(*ForgetRequest)(nil),    // 6: dfs.pool.v1.ForgetRequest
+	(*ResumeRequest)(nil),    // 7: dfs.pool.v1.ResumeRequest
+	(*ChangeResponse)(nil),   // 8: dfs.pool.v1.ChangeResponse
 }
 var file_pool_admin_proto_depIdxs = []int32{
-	0, // 0: dfs.pool.v1.PoolAdmin.Status:input_type -> dfs.pool.v1.StatusRequest
-	2, // 1: dfs.pool.v1.PoolAdmin.Configure:input_type -> dfs.pool.v1.ConfigureRequest
-	3, // 2: dfs.pool.v1.PoolAdmin.Drain:input_type -> dfs.pool.v1.DrainRequest
-	4, // 3: dfs.pool.v1.PoolAdmin.Forget:input_type -> dfs.pool.v1.ForgetRequest
-	5, // 4: dfs.pool.v1.PoolAdmin.Resume:input_type -> dfs.pool.v1.ResumeRequest
-	1, // 5: dfs.pool.v1.PoolAdmin.Status:output_type -> dfs.pool.v1.StatusResponse
-	6, // 6: dfs.pool.v1.PoolAdmin.Configure:output_type -> dfs.pool.v1.ChangeResponse
-	6, // 7: dfs.pool.v1.PoolAdmin.Drain:output_type -> dfs.pool.v1.ChangeResponse
-	6, // 8: dfs.pool.v1.PoolAdmin.Forget:output_type -> dfs.pool.v1.ChangeResponse
-	6, // 9: dfs.pool.v1.PoolAdmin.Resume:output_type -> dfs.pool.v1.ChangeResponse
-	5, // [5:10] is the sub-list for method output_type
-	0, // [0:5] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	2, // 0: dfs.pool.v1.ArrangeRequest.settings:type_name -> dfs.pool.v1.ConfigureRequest
+	0, // 1: dfs.pool.v1.PoolAdmin.Status:input_type -> dfs.pool.v1.StatusRequest
+	2, // 2: dfs.pool.v1.PoolAdmin.Configure:input_type -> dfs.pool.v1.ConfigureRequest
+	3, // 3: dfs.pool.v1.PoolAdmin.Arrange:input_type -> dfs.pool.v1.ArrangeRequest
+	5, // 4: dfs.pool.v1.PoolAdmin.Drain:input_type -> dfs.pool.v1.DrainRequest
+	6, // 5: dfs.pool.v1.PoolAdmin.Forget:input_type -> dfs.pool.v1.ForgetRequest
+	7, // 6: dfs.pool.v1.PoolAdmin.Resume:input_type -> dfs.pool.v1.ResumeRequest
+	1, // 7: dfs.pool.v1.PoolAdmin.Status:output_type -> dfs.pool.v1.StatusResponse
+	8, // 8: dfs.pool.v1.PoolAdmin.Configure:output_type -> dfs.pool.v1.ChangeResponse
+	4, // 9: dfs.pool.v1.PoolAdmin.Arrange:output_type -> dfs.pool.v1.ArrangeResponse
+	8, // 10: dfs.pool.v1.PoolAdmin.Drain:output_type -> dfs.pool.v1.ChangeResponse
+	8, // 11: dfs.pool.v1.PoolAdmin.Forget:output_type -> dfs.pool.v1.ChangeResponse
+	8, // 12: dfs.pool.v1.PoolAdmin.Resume:output_type -> dfs.pool.v1.ChangeResponse
+	7, // [7:13] is the sub-list for method output_type
+	1, // [1:7] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_pool_admin_proto_init() }
@@ -465,7 +611,7 @@ func file_pool_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pool_admin_proto_rawDesc), len(file_pool_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	PoolAdmin_Status_FullMethodName    = "/dfs.pool.v1.PoolAdmin/Status"
 	PoolAdmin_Configure_FullMethodName = "/dfs.pool.v1.PoolAdmin/Configure"
+	PoolAdmin_Arrange_FullMethodName   = "/dfs.pool.v1.PoolAdmin/Arrange"
 	PoolAdmin_Drain_FullMethodName     = "/dfs.pool.v1.PoolAdmin/Drain"
 	PoolAdmin_Forget_FullMethodName    = "/dfs.pool.v1.PoolAdmin/Forget"
 	PoolAdmin_Resume_FullMethodName    = "/dfs.pool.v1.PoolAdmin/Resume"
@@ -38,6 +39,8 @@ type PoolAdminClient interface {
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
 	// Configure enables the pool or changes its settings.
 	Configure(ctx context.Context, in *ConfigureRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
+	// Arrange is Configure with parity and dry runs. It is another call, because an older leader ignores new fields.
+	Arrange(ctx context.Context, in *ArrangeRequest, opts ...grpc.CallOption) (*ArrangeResponse, error)
 	// Drain is refused if the other disks have no room for the copies.
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
 	// Forget removes disks, or a node with its disks. It is refused if they may hold the last copy of a slot.
@@ -68,6 +71,16 @@ func (c *poolAdminClient) Configure(ctx context.Context, in *ConfigureRequest, o
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ChangeResponse)
 	err := c.cc.Invoke(ctx, PoolAdmin_Configure_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *poolAdminClient) Arrange(ctx context.Context, in *ArrangeRequest, opts ...grpc.CallOption) (*ArrangeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ArrangeResponse)
+	err := c.cc.Invoke(ctx, PoolAdmin_Arrange_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -114,6 +127,8 @@ type PoolAdminServer interface {
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
 	// Configure enables the pool or changes its settings.
 	Configure(context.Context, *ConfigureRequest) (*ChangeResponse, error)
+	// Arrange is Configure with parity and dry runs. It is another call, because an older leader ignores new fields.
+	Arrange(context.Context, *ArrangeRequest) (*ArrangeResponse, error)
 	// Drain is refused if the other disks have no room for the copies.
 	Drain(context.Context, *DrainRequest) (*ChangeResponse, error)
 	// Forget removes disks, or a node with its disks. It is refused if they may hold the last copy of a slot.
@@ -135,6 +150,9 @@ func (UnimplementedPoolAdminServer) Status(context.Context, *StatusRequest) (*St
 }
 func (UnimplementedPoolAdminServer) Configure(context.Context, *ConfigureRequest) (*ChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Configure not implemented")
+}
+func (UnimplementedPoolAdminServer) Arrange(context.Context, *ArrangeRequest) (*ArrangeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Arrange not implemented")
 }
 func (UnimplementedPoolAdminServer) Drain(context.Context, *DrainRequest) (*ChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Drain not implemented")
@@ -198,6 +216,24 @@ func _PoolAdmin_Configure_Handler(srv interface{}, ctx context.Context, dec func
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(PoolAdminServer).Configure(ctx, req.(*ConfigureRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _PoolAdmin_Arrange_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ArrangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PoolAdminServer).Arrange(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PoolAdmin_Arrange_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PoolAdminServer).Arrange(ctx, req.(*ArrangeRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -270,6 +306,10 @@ var PoolAdmin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Configure",
 			Handler:    _PoolAdmin_Configure_Handler,
+		},
+		{
+			MethodName: "Arrange",
+			Handler:    _PoolAdmin_Arrange_Handler,
 		},
 		{
 			MethodName: "Drain",

@@ -31,7 +31,7 @@ const (
 // Cluster is what a Collector needs of the leader. It is safe for concurrent use.
 type Cluster interface {
 	// Summary lists the slots in one copy, within a bounded time.
-	Summary(ctx context.Context, disk slot.DiskID, segment slot.SegmentID) ([]slot.Info, error)
+	Summary(ctx context.Context, disk slot.DiskID, part slot.Part) ([]slot.Info, error)
 	// Page reads a map page, at minIndex or later. An absent page is all zeros.
 	Page(ctx context.Context, v blockstore.View, at filemap.PageAddr, minIndex uint64) ([]byte, error)
 	// EachPage calls f with each map page that a view has, at minIndex or later.
@@ -189,7 +189,7 @@ func (c *Collector) collect(ctx context.Context, s *table.Segment, due slot.Set,
 func (c *Collector) owners(ctx context.Context, s *table.Segment, wanted slot.Set) (found, lost []slot.Info) {
 	absent := s.Lacking(table.AnyCopy)
 	for i := 0; i < len(s.Copies) && wanted != ""; i++ {
-		infos, err := c.cluster.Summary(ctx, s.Copies[i].Disk, s.ID)
+		infos, err := c.cluster.Summary(ctx, s.Copies[i].Disk, slot.Part{Segment: s.ID, Shard: s.Copies[i].Shard})
 		if err != nil {
 			absent = ""
 			continue

@@ -44,7 +44,7 @@ func newCluster() (*cluster, *Collector) {
 
 func (c *cluster) table() *table.Table { return &table.Table{Segments: []*table.Segment{&c.segment}} }
 
-func (c *cluster) Summary(context.Context, slot.DiskID, slot.SegmentID) ([]slot.Info, error) {
+func (c *cluster) Summary(context.Context, slot.DiskID, slot.Part) ([]slot.Info, error) {
 	c.reads++
 	return c.summary, c.silent
 }

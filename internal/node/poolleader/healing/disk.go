@@ -19,8 +19,10 @@ type Condition struct {
 	Readable   bool   // its node may still supply slots
 	Checked    bool   // its node has compared it with the table since it returned
 	Gone       bool   // it does not work, and the leader has stopped waiting
+	Overdue    bool   // it has not worked for the pool's delay, even if it was gone at once
 	Slow       bool   // it gets a copy only if no other disk can take that
 	Size, Free uint64 // in blocks; Free leaves out what grants and pending copies will take
+	Margin     uint64 // the room beyond Free, which only conversions may take
 	Owed       uint64 // from the last Plan
 	Overbooked bool   // it has no room for the slots that its copies lack, or that are granted
 }
@@ -37,6 +39,10 @@ type disk struct {
 	pulls   int    // pending copies
 	pulling uint64 // their data
 	owes    uint64 // to copies that later plans will add
+
+	relief      uint64 // that the conversions under way will free
+	repaid      uint64 // that the conversions in owes will free
+	workingRoom uint64 // that the widening of its largest segment takes
 }
 
 // stays reports whether the disk is to keep its copies.
@@ -58,27 +64,21 @@ func (d *disk) saturated() bool {
 	return d.pulls >= pullsMax || d.pulling >= pullBlocks
 }
 
-// accepts reports whether a copy of s, which takes the given blocks, may be added to the disk.
-func (d *disk) accepts(s *table.Segment, blocks uint64) bool {
-	return d.takesCopies() && d.Free >= blocks && s.CopyOn(d.ID) < 0
+// accepts reports whether a copy of a shard, which takes the given blocks, may be added to the disk.
+func (d *disk) accepts(s *table.Segment, shard slot.Shard, blocks uint64) bool {
+	return d.takesCopies() && d.Free >= blocks && s.Find(d.ID, shard) < 0
 }
 
-// reserve counts the room of a new copy of s.
-func (d *disk) reserve(s *table.Segment) {
-	d.used += int64(dataBlocks(s))
-	d.Free -= sealedBlocks(s)
+// reserve counts the room of a new copy in a layout.
+func (d *disk) reserve(l layout) {
+	d.used += int64(l.shardBlocks())
+	fromFree := min(d.Free, l.diskBlocks())
+	d.Free -= fromFree
+	d.Margin -= min(d.Margin, l.diskBlocks()-fromFree)
 }
 
-// countPull counts the work of a pending copy of s.
-func (d *disk) countPull(s *table.Segment) {
+// countPull counts the work of a pending copy in a layout.
+func (d *disk) countPull(l layout) {
 	d.pulls++
-	d.pulling += dataBlocks(s)
-}
-
-// dataBlocks returns the data that a complete copy holds.
-func dataBlocks(s *table.Segment) uint64 { return s.LiveBlocks + s.DroppedBlocks }
-
-// sealedBlocks returns what a copy takes on a disk, with the slots' heads, if the segment's grants end now.
-func sealedBlocks(s *table.Segment) uint64 {
-	return s.DiskBlocks() - uint64(s.Granted.Count()*slot.Blocks)
+	d.pulling += l.shardBlocks()
 }

@@ -6,6 +6,8 @@
 //     still lacks. A copy is complete once it has been reported and lacks none.
 //  3. Remove a surplus copy, once enough other nodes have complete copies on disks that work and have been checked.
 //
+// A conversion is the same with a whole layout: it adds all pending copies of the new one, and later removes the old one.
+//
 // Next is a pure function of the table and the disks' conditions. The leader calls it about once a second, proposes the
 // plan's changes and recalls its grants. The table checks each change again when it applies it. A plan is never stored,
 // so a new leader continues where the old one stopped.
@@ -15,14 +17,16 @@
 // A disk is gone once the leader stops waiting for it: at once if its node reports it as failed or missing, and
 // otherwise after the pool's delay for healing, or sooner if it hangs (roster.patience in package poolleader).
 //
-// Copies on one node count once. A copy is good if it is complete and its disk works now. A copy stays if the segment
+// A layout of width k needs k different shards, and the pool wants m spare ones. Copies on one node count once, and so
+// do twins: copies of one shard. A copy is good if it is complete and its disk works now. A copy stays if the segment
 // can count on it in the long run: its disk is neither gone nor draining, and the copy is complete or its disk is able
 // to complete it. So a copy on a silent disk stays but is not good, and a copy on a draining disk is good but does not
 // stay.
 //
 // # One plan
 //
-// Next puts each segment into the first class that fits. N is the number of copies that the pool wants.
+// Next chooses the layout that each segment is to keep (layout.go), and puts the segment into the first class that fits.
+// N is k + m for that layout.
 //
 //	empty    no data and no grant               it is removed, unless it is worth keeping for new data
 //	settled  N copies, which are good and stay  nothing is to be done, but rebalancing may move one copy
@@ -35,8 +39,21 @@
 // data lacks good copies, also because of a silent disk, unless no disk has room to heal that data. It only adds a
 // copy: a later plan finds the segment surplus, and completes the move.
 //
+// # Conversions
+//
+// A segment with several layouts loses the others as soon as that is safe, and they heal until then. So one step both
+// finishes and cancels a conversion. A conversion begins (convert.go, site.go) for one of three reasons:
+//
+//   - The settings no longer allow parity.
+//   - A wider layout fits, and the table's Widening flag is set. An operator's command sets the flag, and so does a plan
+//     that finds a twentieth of the pool stranded. A plan clears it when no segment is left that a wider layout fits.
+//   - A short layout has no disk for its next copy, so it narrows. That follows a drain or more parity in any case.
+//     After a loss, it needs a segment without redundancy or a removed node, and ends when the pool is 90% full.
+//
+// Conversions that heal nothing wait for healing, and rebalancing waits for conversions.
+//
 // After dfs node recover, the table may be older than the disks. Until the operator resumes the pool, a plan adds
-// missing copies, but removes and rebalances nothing.
+// missing copies, but removes, converts and rebalances nothing.
 //
 // # Example
 //

@@ -6,38 +6,51 @@ import (
 	"dfs/internal/pool/table"
 )
 
-// heal gives a short segment one more copy, and sets room aside for the copies that it lacks after that.
-func (p *planner) heal(s *table.Segment) {
+// heal gives a short layout one more copy, and sets room aside for the copies that it lacks after that. A conversion
+// takes its place if the segment is due for one anyway, or if no disk can take that copy.
+func (p *planner) heal(l layout) {
 	if !p.maySearch() {
 		return
 	}
 	// A segment with grants goes on even without a source, so that its writers are recalled.
-	if s.Granted == "" && !p.hasSource(s) {
+	if l.Granted == "" && !l.Decodes(p.isReadable) {
 		return
 	}
-	nodes := p.appendNodes(nil, s, p.stays)
-	switch target := p.target(s, nodes); {
-	case target == nil:
-		p.BlockedBlocks += dataBlocks(s)
-	case target.saturated(): // a later plan adds the copy
-	default:
-		p.addCopy(s, target)
-		nodes = append(nodes, target.Node)
+	isUrgent := l.width <= p.WidthMax && p.hasLoss(l)
+	if l.isOnly() && p.isDue(l) && !isUrgent && p.convert(l) {
+		return
 	}
-	p.owe(s, nodes)
+	staying, hasTarget := p.addAbsent(l)
+	if !hasTarget && p.narrow(l) {
+		return
+	}
+	if !hasTarget {
+		p.BlockedBlocks += dataBlocks(l.Segment)
+	}
+	p.owe(l, staying)
 }
 
-// hasSource reports whether a new copy could pull slots from somewhere.
-func (p *planner) hasSource(s *table.Segment) bool {
-	return slices.ContainsFunc(s.Copies, func(c table.Copy) bool { return p.disks[c.Disk].Readable })
+// addAbsent plans a copy of a shard that the layout lacks, unless its target is busy. It returns the staying copies.
+func (p *planner) addAbsent(l layout) (staying []table.Copy, hasTarget bool) {
+	staying = p.spread(l, p.stays)
+	target := p.target(l, staying)
+	if target != nil && !target.saturated() {
+		c := table.Copy{Disk: target.ID, Shard: l.absentShard(staying)}
+		p.addCopy(l, c.Shard, target)
+		staying = append(staying, c)
+	}
+	return staying, target != nil
 }
 
-// target returns the best disk for another copy, outside the given nodes, or nil.
-func (p *planner) target(s *table.Segment, nodes []string) (best *disk) {
+// isReadable reports whether a new copy could pull slots from c.
+func (p *planner) isReadable(c table.Copy) bool { return p.disks[c.Disk].Readable }
+
+// target returns the best disk for the next copy beside the staying ones, or nil.
+func (p *planner) target(l layout, staying []table.Copy) (best *disk) {
 	p.searches += len(p.list)
-	blocks := sealedBlocks(s)
+	shard, blocks := l.absentShard(staying), l.diskBlocks()
 	for _, d := range p.list {
-		if !d.accepts(s, blocks) || slices.Contains(nodes, d.Node) {
+		if !d.accepts(l.Segment, shard, blocks) || p.sharesDomain(d, staying) {
 			continue
 		}
 		if best == nil || isBetterTarget(d, best) {
@@ -45,6 +58,10 @@ func (p *planner) target(s *table.Segment, nodes []string) (best *disk) {
 		}
 	}
 	return best
+}
+
+func (p *planner) sharesDomain(d *disk, copies []table.Copy) bool {
+	return slices.ContainsFunc(copies, func(c table.Copy) bool { return p.disks[c.Disk].Domain() == d.Domain() })
 }
 
 // isBetterTarget reports whether a should get a new copy rather than b. The first difference decides.

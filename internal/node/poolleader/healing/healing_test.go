@@ -64,17 +64,18 @@ func (w *world) conditions() map[slot.DiskID]Condition {
 // write fills new segments, and returns the slots for which there was no room.
 func (w *world) write(slots int) int {
 	for slots > 0 {
-		r, conditions := placement.Request{Copies: w.Copies, Slots: slots}, w.conditions()
+		r, conditions := placement.Request{Scheme: SchemeOf(w.Settings), Slots: slots}, w.conditions()
 		for _, d := range w.Disks {
 			r.Disks = append(r.Disks,
-				placement.Disk{ID: d.ID, Node: d.Node, Size: d.Blocks / slot.Blocks, Free: conditions[d.ID].Free / slot.Blocks})
+				placement.Disk{ID: d.ID, Node: d.Node, Size: d.Blocks, Free: conditions[d.ID].Free})
 		}
 		c, ok := placement.Choose(r)
 		if !ok {
 			break
 		}
 		id, count := w.NextSegment(), min(c.Slots, c.SegmentSlots)
-		w.apply(table.CreateSegment{Slots: c.SegmentSlots, Disks: c.Disks}, table.GrantSlots{Segment: id, Count: count})
+		w.apply(table.CreateSegment{Slots: c.SegmentSlots, Width: c.Width, Disks: c.Disks},
+			table.GrantSlots{Segment: id, Count: count})
 		var events table.Events
 		for n := range count {
 			events.Adopt(slot.Ref{Segment: id, Slot: n}, slot.PieceBlocks)
@@ -104,8 +105,8 @@ func (w *world) run() Plan {
 		for _, s := range w.Segments {
 			for _, c := range s.Copies {
 				if c.Pending && w.random.IntN(2) == 0 {
-					w.apply(table.SetMissing{Copy: table.CopyName{Disk: c.Disk, Segment: s.ID, ID: c.ID}})
-					w.pulled += s.LiveBlocks
+					w.apply(table.SetMissing{Copy: s.NameOf(c)})
+					w.pulled += s.LiveBlocks / uint64(c.Shard.Width())
 				}
 			}
 		}

@@ -1,31 +1,53 @@
 package healing
 
 import (
-	"slices"
-
+	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 )
 
-// owe sets room aside for the copies that a segment lacks beyond those on the given nodes, so that new data cannot take
-// it. A disk may owe more than it has: the room that removals make there then goes to healing too.
-func (p *planner) owe(s *table.Segment, nodes []string) {
-	blocks := sealedBlocks(s)
-	for len(nodes) < p.table.Copies {
-		d := p.roomiest(s, blocks, nodes)
+// owe sets room aside for the copies that a layout lacks beyond the staying ones, so that new data cannot take it. A
+// disk may owe more than it has: the room that removals make there then goes to healing too.
+func (p *planner) owe(l layout, staying []table.Copy) {
+	for len(staying) < p.shards(l) {
+		d := p.roomiest(l, staying)
 		if d == nil {
 			return
 		}
-		d.owes += blocks
-		p.Owed[d.ID] = d.owes
-		nodes = append(nodes, d.Node)
+		d.owes += l.diskBlocks()
+		staying = append(staying, table.Copy{Disk: d.ID, Shard: l.absentShard(staying)})
 	}
 }
 
-// roomiest returns the disk with the most spare room that could hold a copy of s, outside the given nodes, or nil.
-func (p *planner) roomiest(s *table.Segment, blocks uint64, nodes []string) (best *disk) {
+// oweSite sets room aside for a conversion that takes space, and that a later plan will begin.
+func (p *planner) oweSite(s site) {
+	if s.fit != fitsLater || len(s.disks) == 0 {
+		return
+	}
+	for _, d := range s.disks {
+		d.owes += s.to.diskBlocks()
+	}
+	for _, c := range s.from.Copies {
+		p.disks[c.Disk].repaid += s.from.diskBlocks()
+	}
+}
+
+// owed returns what each disk owes.
+func (p *planner) owed() map[slot.DiskID]uint64 {
+	owed := map[slot.DiskID]uint64{}
+	for _, d := range p.list {
+		if d.owes > d.repaid {
+			owed[d.ID] = d.owes - d.repaid
+		}
+	}
+	return owed
+}
+
+// roomiest returns the disk with the most spare room that could hold the next copy beside the staying ones, or nil.
+func (p *planner) roomiest(l layout, staying []table.Copy) (best *disk) {
+	shard, blocks := l.absentShard(staying), l.diskBlocks()
 	for _, d := range p.list {
 		isRoomier := best == nil || d.spare() > best.spare()
-		if isRoomier && d.couldHold(s, blocks) && !slices.Contains(nodes, d.Node) {
+		if isRoomier && d.couldHold(l.Segment, shard, blocks) && !p.sharesDomain(d, staying) {
 			best = d
 		}
 	}
@@ -36,6 +58,6 @@ func (p *planner) roomiest(s *table.Segment, blocks uint64, nodes []string) (bes
 func (d *disk) spare() int64 { return int64(d.Free) - int64(d.owes) }
 
 // couldHold is accepts, once enough other data has been removed from the disk.
-func (d *disk) couldHold(s *table.Segment, blocks uint64) bool {
-	return !d.Overbooked && d.Size >= blocks && d.accepts(s, 0)
+func (d *disk) couldHold(s *table.Segment, shard slot.Shard, blocks uint64) bool {
+	return !d.Overbooked && d.Size >= blocks && d.accepts(s, shard, 0)
 }

@@ -1,8 +1,6 @@
 package healing
 
 import (
-	"slices"
-
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 )
@@ -18,43 +16,86 @@ type Plan struct {
 	BlockedBlocks   uint64 // the part of both for which no disk has room
 	Unfinished      int    // segments that have data or grants, and are not settled
 	Pulling         bool   // some copy is pending
+	Conversions
+}
+
+// Conversions is the work that changes layouts, and what stands in its way. Its sizes count a segment's data once.
+type Conversions struct {
+	Converting    bool   // a conversion is under way, or will begin without a change of the disks
+	ConvertBlocks uint64 // that are left to convert
+	NoRoomBlocks  uint64 // the part of ConvertBlocks for which the disks have no room
+	SkippedBlocks uint64 // that are not converted, because some of their slots are unreadable
+
+	// The parts of BlockedBlocks that a narrower layout could heal:
+	AwaitDiskBlocks uint64 // they still have redundancy, or their disk may return
+	TooFullBlocks   uint64 // the pool would get too full
 }
 
 // Next returns the plan for a table.
 func Next(t *table.Table, conditions map[slot.DiskID]Condition) Plan {
 	p := newPlanner(t, conditions)
-	var short [table.CopiesMax + 1][]*table.Segment // by the number of good copies
-	var settled []*table.Segment
+	var work backlog
 	for _, s := range t.Segments {
-		good := p.countNodes(s, p.isGood)
-		staying := p.countNodes(s, p.stays)
-		isSettled := good == t.Copies && staying == t.Copies && len(s.Copies) == t.Copies
-		switch {
-		case isEmpty(s):
-			p.removeIfUseless(s, isSettled)
-		case isSettled:
-			settled = append(settled, s)
-		case staying < t.Copies:
-			p.countUnfinished(s, good)
-			rank := min(good, t.Copies)
-			short[rank] = append(short[rank], s)
-		case len(s.Copies) > t.Copies:
-			p.countUnfinished(s, good)
-			p.trim(s)
-		default: // waiting
-			p.countUnfinished(s, good)
+		p.classify(s, &work)
+	}
+	for _, layouts := range work.short {
+		for _, l := range layouts {
+			p.heal(l)
 		}
 	}
-	for _, segments := range short {
-		for _, s := range segments {
-			p.heal(s)
-		}
+	for _, l := range work.retiring {
+		p.addAbsent(l)
 	}
 	healingGoesOn := p.HealBlocks > p.BlockedBlocks
-	if !healingGoesOn && p.maySearch() && !t.Recovered {
-		p.rebalance(settled)
+	for _, l := range work.due {
+		if healingGoesOn && (t.Widening || l.width > p.WidthMax) {
+			p.ConvertBlocks += dataBlocks(l.Segment)
+		} else if healingGoesOn || !p.convert(l) {
+			work.settled = append(work.settled, l)
+		}
 	}
+	p.steerWidening(healingGoesOn || t.Recovered)
+	if !healingGoesOn && !p.Converting && p.maySearch() && !t.Recovered {
+		p.rebalance(work.settled)
+	}
+	p.Owed = p.owed()
 	return p.Plan
+}
+
+// backlog is the layouts that need a search among the disks.
+type backlog struct {
+	short    [table.CopiesMax + 1][]layout // by one more than their good spare shards
+	retiring []layout                      // short, and to be removed when a conversion ends
+	due      []layout                      // settled, but to be converted
+	settled  []layout
+}
+
+// classify takes a segment's next step if that needs no search, and otherwise adds the segment to the backlog.
+func (p *planner) classify(s *table.Segment, work *backlog) {
+	l := p.goal(s)
+	good, staying := p.table.SpareShards(s, p.isGood), p.spare(l, p.stays)
+	isSettled := good == p.Spare && staying == p.Spare && len(s.Copies) == p.shards(l)
+	switch {
+	case isEmpty(s):
+		p.removeIfUseless(s, isSettled)
+		return
+	case isSettled && p.isDue(l):
+		work.due = append(work.due, l)
+		return
+	case isSettled:
+		work.settled = append(work.settled, l)
+		return
+	}
+	p.countUnfinished(l, good)
+	if !l.isOnly() {
+		work.retiring = append(work.retiring, p.retire(l)...)
+	}
+	if staying < p.Spare {
+		rank := max(0, min(good, p.Spare)+1)
+		work.short[rank] = append(work.short[rank], l)
+	} else if l.isOnly() && len(s.Copies) > p.shards(l) {
+		p.trim(l)
+	}
 }
 
 func isEmpty(s *table.Segment) bool { return dataBlocks(s) == 0 && s.Granted == "" && s.Held() == "" }
@@ -72,50 +113,11 @@ func (p *planner) removeIfUseless(s *table.Segment, isSettled bool) {
 	}
 }
 
-func (p *planner) countUnfinished(s *table.Segment, goodCopies int) {
+func (p *planner) countUnfinished(l layout, goodSpare int) {
 	p.Unfinished++
-	if goodCopies < p.table.Copies {
-		p.HealBlocks += dataBlocks(s)
-	} else {
-		p.RebalanceBlocks += dataBlocks(s)
+	if goodSpare < p.Spare {
+		p.HealBlocks += dataBlocks(l.Segment)
+	} else if l.isOnly() {
+		p.RebalanceBlocks += dataBlocks(l.Segment)
 	}
-}
-
-// Shortfall returns the blocks for which the other disks have no room, if the given disks leave. It places the copies
-// of all draining disks as heal would.
-func Shortfall(t *table.Table, conditions map[slot.DiskID]Condition, leaving []slot.DiskID) (blocks uint64) {
-	p := newPlanner(t, conditions)
-	for _, d := range p.list {
-		if slices.Contains(leaving, d.ID) {
-			d.State = table.DiskDraining
-		}
-	}
-	p.setShares(t.LiveBlocks + t.DroppedBlocks)
-	for _, s := range t.Segments {
-		if !p.reserveReplacements(s) {
-			blocks += dataBlocks(s)
-		}
-	}
-	return blocks
-}
-
-// reserveReplacements reserves room for the copies that must replace those on draining disks. It reports whether all
-// of them fit.
-func (p *planner) reserveReplacements(s *table.Segment) bool {
-	nodes := p.appendNodes(nil, s, p.stays)
-	for _, c := range s.Copies {
-		if len(nodes) >= p.table.Copies {
-			break
-		}
-		if p.disks[c.Disk].State != table.DiskDraining {
-			continue
-		}
-		target := p.target(s, nodes)
-		if target == nil {
-			return false
-		}
-		target.reserve(s)
-		nodes = append(nodes, target.Node)
-	}
-	return true
 }

@@ -1,8 +1,7 @@
 package healing
 
 import (
-	"slices"
-
+	"dfs/internal/pool/placement"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 )
@@ -16,35 +15,71 @@ const (
 // planner is the state of one call of Next or Shortfall. It never changes the table.
 type planner struct {
 	Plan
+	placement.Scheme
 	table    *table.Table
 	disks    map[slot.DiskID]*disk
 	list     []*disk // by ID, so that ties are broken alike in every plan
 	searches int
-	stranded bool // uneven disks waste much of the free space
+
+	listedDomains  int  // with a disk that is not draining
+	workingDomains int  // with a disk that takes copies
+	isUncertain    bool // the leader is still waiting for a silent disk
+	stranded       bool // uneven disks or narrow layouts waste much of the free space
+	widens         bool // narrow layouts are due for conversion
+	widened        bool // this plan has found one that will be widened
 }
 
 func newPlanner(t *table.Table, conditions map[slot.DiskID]Condition) *planner {
-	plan := Plan{Recall: map[slot.SegmentID]bool{}, Owed: map[slot.DiskID]uint64{}}
-	p := &planner{Plan: plan, table: t, disks: map[slot.DiskID]*disk{}}
+	p := &planner{Plan: Plan{Recall: map[slot.SegmentID]bool{}}, Scheme: SchemeOf(t.Settings), table: t,
+		disks: map[slot.DiskID]*disk{}}
 	for _, listed := range t.Disks {
 		d := &disk{Disk: listed, Condition: conditions[listed.ID]}
 		p.disks[d.ID] = d
 		p.list = append(p.list, d)
+		p.isUncertain = p.isUncertain || d.stays() && !d.Working
 	}
-	var data uint64
+	p.listedDomains = p.countDomains(func(d *disk) bool { return d.State != table.DiskDraining })
+	p.workingDomains = p.countDomains((*disk).takesCopies)
+	var stored uint64
 	for _, s := range t.Segments {
-		data += dataBlocks(s)
-		for _, c := range s.Copies {
-			d := p.disks[c.Disk]
-			d.used += int64(dataBlocks(s))
-			if c.Pending {
-				p.Pulling = true
-				d.countPull(s)
-			}
+		stored += p.countCopies(s)
+	}
+	p.setShares(stored)
+	p.widens = t.Parity && (t.Widening || p.stranded)
+	return p
+}
+
+// SchemeOf returns the layouts that the settings allow.
+func SchemeOf(s table.Settings) placement.Scheme {
+	return placement.Scheme{Spare: s.Spare(), WidthMax: s.WidthMax()}
+}
+
+func (p *planner) countDomains(counts func(*disk) bool) int {
+	domains := map[string]bool{}
+	for _, d := range p.list {
+		if counts(d) {
+			domains[d.Domain()] = true
 		}
 	}
-	p.setShares(data)
-	return p
+	return len(domains)
+}
+
+// countCopies adds a segment to its disks. It returns what the segment takes on all disks once it is settled.
+func (p *planner) countCopies(s *table.Segment) (stored uint64) {
+	l := layout{s, 1}
+	for _, c := range s.Copies {
+		l = layoutOf(s, c)
+		d := p.disks[c.Disk]
+		d.used += int64(l.shardBlocks())
+		if c.Pending {
+			p.Pulling = true
+			d.countPull(l)
+		}
+		if l.width < p.Widest(p.workingDomains) {
+			d.workingRoom = max(d.workingRoom, s.SealedBlocks(l.width+1))
+		}
+	}
+	return l.shardBlocks() * uint64(p.shards(l))
 }
 
 func (p *planner) maySearch() bool { return p.searches < searchesMax }
@@ -56,22 +91,8 @@ func (p *planner) isGood(c table.Copy) bool { return c.Complete() && p.disks[c.D
 func (p *planner) stays(c table.Copy) bool {
 	d := p.disks[c.Disk]
 	canComplete := d.Working && !d.Overbooked
-	return d.stays() && (c.Complete() || canComplete)
-}
-
-// appendNodes appends the different nodes of the counted copies.
-func (p *planner) appendNodes(nodes []string, s *table.Segment, counts func(table.Copy) bool) []string {
-	for _, c := range s.Copies {
-		if node := p.disks[c.Disk].Node; counts(c) && !slices.Contains(nodes, node) {
-			nodes = append(nodes, node)
-		}
-	}
-	return nodes
-}
-
-// countNodes returns the number of different nodes of the counted copies.
-func (p *planner) countNodes(s *table.Segment, counts func(table.Copy) bool) int {
-	return len(p.appendNodes(make([]string, 0, table.CopiesMax), s, counts))
+	isWanted := c.Shard.Index() < c.Shard.Width()+p.Spare // less parity drops the last shard, so reads need no decoding
+	return d.stays() && isWanted && (c.Complete() || canComplete)
 }
 
 // propose adds a change that needs a sealed segment. While writers have grants in the segment, it adds only the steps
@@ -91,11 +112,11 @@ func (p *planner) propose(s *table.Segment, change table.Change) {
 	p.Changes = append(p.Changes, change)
 }
 
-// addCopy plans a pending copy of s on d.
-func (p *planner) addCopy(s *table.Segment, d *disk) {
-	d.reserve(s)
-	d.countPull(s)
-	p.propose(s, table.AddCopy{Segment: s.ID, Disk: d.ID})
+// addCopy plans a pending copy of a shard on d.
+func (p *planner) addCopy(l layout, shard slot.Shard, d *disk) {
+	d.reserve(l)
+	d.countPull(l)
+	p.propose(l.Segment, table.AddCopy{Segment: l.ID, Disk: d.ID, Shard: shard})
 }
 
 func (p *planner) setState(d *disk, to table.DiskState) {

@@ -3,7 +3,6 @@ package healing
 import (
 	"slices"
 
-	"dfs/internal/pool/placement"
 	"dfs/internal/pool/table"
 )
 
@@ -14,31 +13,35 @@ const (
 	overshootFraction = 10
 )
 
-// setShares gives each disk its part of the data, in proportion to what it would hold in a full pool. It also finds out
-// whether space is stranded.
-func (p *planner) setShares(data uint64) {
-	sizes, free := map[string]uint64{}, map[string]uint64{} // by node
+// setShares gives each disk its part of the stored blocks, in proportion to what it would hold in a full pool. It also
+// finds out whether space is stranded.
+func (p *planner) setShares(stored uint64) {
+	sizes, free := map[string]uint64{}, map[string]uint64{} // by domain
 	for _, d := range p.list {
 		if d.stays() {
-			sizes[d.Node] += d.Size
-			free[d.Node] += d.Size - min(d.Size, uint64(d.used))
+			sizes[d.Domain()] += d.Size
+			free[d.Domain()] += d.Size - min(d.Size, uint64(d.used))
 		}
 	}
-	usable := placement.Usable(sizes, p.table.Copies)
-	usableWithoutMoves := data + placement.Usable(free, p.table.Copies)
-	p.stranded = usableWithoutMoves < usable-usable/strandedFraction
+	usable, mostPerDomain := p.Fill(sizes)
+	usableNow, _ := p.Fill(free)
+	p.stranded = p.table.LiveBlocks+p.table.DroppedBlocks+usableNow < usable-usable/strandedFraction
+	var storedWhenFull uint64
+	for _, size := range sizes {
+		storedWhenFull += min(size, mostPerDomain)
+	}
 	for _, d := range p.list {
-		d.share = 0
 		if d.stays() && usable > 0 && d.Size > 0 {
-			// A node that is larger than the usable space has one copy of everything, which its disks divide.
-			d.share = int64(float64(data) * float64(d.Size) / float64(max(usable, sizes[d.Node])))
+			// A very large domain has one shard of everything, which its disks divide.
+			whenFull := float64(d.Size) * min(1, float64(mostPerDomain)/float64(sizes[d.Domain()]))
+			d.share = int64(float64(stored) * whenFull / float64(storedWhenFull))
 		}
 	}
 }
 
 // rebalance moves copies to the filling disks, which are new or have returned. If there are none, it evens out all
 // disks, but only if that gains space. A slow disk receives nothing until it has recovered.
-func (p *planner) rebalance(settled []*table.Segment) {
+func (p *planner) rebalance(settled []layout) {
 	evenOutAll := p.stranded && !slices.ContainsFunc(p.list, (*disk).isFilling)
 	for _, d := range p.list {
 		receives := d.isFilling() || evenOutAll
@@ -55,10 +58,10 @@ func (p *planner) rebalance(settled []*table.Segment) {
 
 func (d *disk) isFilling() bool { return d.Working && !d.Slow && d.State == table.DiskFilling }
 
-// fill starts moves to a disk until it has its share. It replaces the segments that it takes with nil, so that a plan
-// moves only one copy of each.
-func (p *planner) fill(to *disk, settled []*table.Segment) {
-	for i, s := range settled {
+// fill starts moves to a disk until it has its share. It clears the layouts that it takes, so that a plan moves only
+// one copy of each.
+func (p *planner) fill(to *disk, settled []layout) {
+	for i, l := range settled {
 		p.searches++
 		if to.excess() >= 0 || !p.maySearch() {
 			return
@@ -67,18 +70,19 @@ func (p *planner) fill(to *disk, settled []*table.Segment) {
 			p.RebalanceBlocks += uint64(-to.excess()) // for later plans
 			return
 		}
-		if s == nil {
+		if l.Segment == nil {
 			continue
 		}
-		from := p.relievedBy(s, to)
-		if !evensOut(from, to, int64(dataBlocks(s))) || !to.accepts(s, sealedBlocks(s)) {
+		moved := p.relievedBy(l, to)
+		from := p.disks[moved.Disk]
+		if !evensOut(from, to, int64(l.shardBlocks())) || !to.accepts(l.Segment, moved.Shard, l.diskBlocks()) {
 			continue
 		}
-		p.addCopy(s, to)
-		from.used -= int64(dataBlocks(s))
-		p.RebalanceBlocks += dataBlocks(s)
+		p.addCopy(l, moved.Shard, to)
+		from.used -= int64(l.shardBlocks())
+		p.RebalanceBlocks += dataBlocks(l.Segment)
 		p.Unfinished++
-		settled[i] = nil
+		settled[i] = layout{}
 	}
 }
 
@@ -90,16 +94,17 @@ func evensOut(from, to *disk, blocks int64) bool {
 	return from.excess() > 0 && narrowsGap && !overshoots
 }
 
-// relievedBy returns the disk whose copy would be surplus after a move to the given disk: one on the same node, or else
-// the one with the most excess.
-func (p *planner) relievedBy(s *table.Segment, to *disk) (from *disk) {
-	for _, c := range s.Copies {
+// relievedBy returns the copy that would be surplus after a move to the given disk: one in the same domain, or else the
+// one on the disk with the most excess.
+func (p *planner) relievedBy(l layout, to *disk) table.Copy {
+	from := l.Copies[0]
+	for _, c := range l.Copies {
 		d := p.disks[c.Disk]
-		if d.Node == to.Node {
-			return d
+		if d.Domain() == to.Domain() {
+			return c
 		}
-		if from == nil || d.excess() > from.excess() {
-			from = d
+		if d.excess() > p.disks[from.Disk].excess() {
+			from = c
 		}
 	}
 	return from

@@ -13,20 +13,20 @@ type usefulness int
 const (
 	copyLeaving usefulness = iota // it does not stay
 	copyFaulty                    // spare, and it lacks slots or its disk does not work
-	copyOlder                     // spare, and another staying copy is at least as new
+	copyOlder                     // spare, and a staying twin is at least as new
 	copyNewest                    // spare, but its removal would undo a move
 	copyNeeded                    // not spare: without it, the staying copies would be on too few nodes
 )
 
-// trim removes the least useful copy of a surplus segment, once enough other copies are reliable.
-func (p *planner) trim(s *table.Segment) {
-	surplus := p.leastUseful(s)
+// trim removes the least useful copy of a surplus layout, once enough other copies are reliable.
+func (p *planner) trim(l layout) {
+	surplus := p.leastUseful(l)
 	d := p.disks[surplus.Disk]
-	d.used -= int64(dataBlocks(s)) // also if the removal has to wait, or rebalancing would relieve this disk twice
-	if p.table.Recovered || !p.table.Surplus(s, surplus, p.isReliable) {
+	d.used -= int64(l.shardBlocks()) // also if the removal has to wait, or rebalancing would relieve this disk twice
+	if p.table.Recovered || !p.table.Surplus(l.Segment, surplus, p.isReliable) {
 		return
 	}
-	p.propose(s, table.RemoveCopy{Disk: surplus.Disk, Segment: s.ID, ID: surplus.ID})
+	p.propose(l.Segment, table.RemoveCopy(l.NameOf(surplus)))
 	if d.Gone && d.State == table.DiskActive { // if it returns, it is like a new disk
 		p.setState(d, table.DiskFilling)
 	}
@@ -40,27 +40,29 @@ func (p *planner) isReliable(c table.Copy) bool {
 }
 
 // leastUseful returns the copy to remove. Among equally useful ones, that is the copy on the disk with the most excess.
-func (p *planner) leastUseful(s *table.Segment) table.Copy {
-	nodesNeeded := min(p.countNodes(s, p.stays), p.table.Copies)
-	return slices.MinFunc(s.Copies, func(a, b table.Copy) int {
+func (p *planner) leastUseful(l layout) table.Copy {
+	spareNeeded := min(p.spare(l, p.stays), p.Spare)
+	return slices.MinFunc(l.Copies, func(a, b table.Copy) int {
 		return cmp.Or(
-			cmp.Compare(p.usefulness(s, a, nodesNeeded), p.usefulness(s, b, nodesNeeded)),
+			cmp.Compare(p.usefulness(l, a, spareNeeded), p.usefulness(l, b, spareNeeded)),
 			cmp.Compare(p.disks[b.Disk].excess(), p.disks[a.Disk].excess()),
 		)
 	})
 }
 
-func (p *planner) usefulness(s *table.Segment, c table.Copy, nodesNeeded int) usefulness {
-	remains := func(other table.Copy) bool { return other.Disk != c.Disk && p.stays(other) }
-	remainsAndIsAsNew := func(other table.Copy) bool { return remains(other) && other.ID.Compare(c.ID) >= 0 }
+func (p *planner) usefulness(l layout, c table.Copy, spareNeeded int) usefulness {
+	remains := func(other table.Copy) bool { return other != c && p.stays(other) }
+	remainsAndIsAsNew := func(other table.Copy) bool {
+		return remains(other) && other.Shard == c.Shard && other.ID.Compare(c.ID) >= 0
+	}
 	switch {
 	case !p.stays(c):
 		return copyLeaving
-	case p.countNodes(s, remains) < nodesNeeded:
+	case p.spare(l, remains) < spareNeeded:
 		return copyNeeded
 	case !p.disks[c.Disk].Working || c.Missing != "":
 		return copyFaulty
-	case slices.ContainsFunc(s.Copies, remainsAndIsAsNew):
+	case slices.ContainsFunc(l.Copies, remainsAndIsAsNew):
 		return copyOlder
 	default:
 		return copyNewest

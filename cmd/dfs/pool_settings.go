@@ -1,0 +1,83 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/admin"
+	"dfs/internal/base/parse"
+	"dfs/internal/pool/slot"
+)
+
+// addPoolSettings defines the flags of dfs pool enable and dfs pool set.
+func addPoolSettings(c *cobra.Command) *admin.PoolLayout {
+	s := new(admin.PoolLayout)
+	c.Flags().Uint32Var(&s.Copies, "copies", 0, "the number `N` of nodes that store each piece (at first 3)")
+	c.Flags().Uint32Var(&s.Parity, "parity", 0, "instead of copies: survive the loss of `M` nodes, 1 or 2, on less space")
+	durationVar(c.Flags(), &s.HealAfter, "heal-after", 0,
+		"how long a node may be silent before its data is copied again (at first 10m)")
+	c.Flags().BoolVar(&s.DryRun, "dry-run", false, "change nothing; show the space afterwards, and how much data would move")
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		switch {
+		case c.Flags().Changed("copies") && s.Copies < 2:
+			return usage(c, fmt.Errorf("--copies %d would lose data with the first disk: give 2 or more", s.Copies))
+		case c.Flags().Changed("parity") && (s.Parity < 1 || s.Parity > slot.ParityMax):
+			return usage(c, fmt.Errorf("--parity %d: give 1 or 2, or use --copies for whole copies", s.Parity))
+		case c.Flags().Changed("heal-after") && (s.HealAfter <= 0 || s.HealAfter%time.Second != 0):
+			return usage(c, fmt.Errorf("--heal-after %v: give one or more whole seconds, such as 10m", s.HealAfter))
+		}
+		return exclusiveFlags(c, "copies", "parity")
+	}
+	return s
+}
+
+func newPoolEnableCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{Use: "enable [CLUSTER]", Short: "start keeping large files on the pool's disks",
+		Long: `Keep the contents of large files on the disks from dfs disk add. Existing files move in the background.
+This cannot be undone. Upgrade every node and every full mount first.`,
+		Example: "  dfs pool enable\n  dfs pool enable --copies 2    # two boxes and a witness\n" +
+			"  dfs pool enable --parity 1    # three or more boxes"}
+	s := addPoolSettings(c)
+	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		s.Enable = true
+		return o.setPool(ctx, *s, "the pool is enabled; large files move to it in the background (see: dfs pool status)")
+	})
+}
+
+func newPoolSetCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{Use: "set [CLUSTER]", Short: "change the copies or the parity, or the wait before healing",
+		Long: `Existing data is converted in the background, while it is in use. Before the first --parity, upgrade every node,
+every full mount and every machine that runs dfs backup.`,
+		Example: "  dfs pool set --copies 3\n  dfs pool set --parity 1 --dry-run\n" +
+			"  dfs pool set --heal-after 1d    # before a box goes away for repair"}
+	s := addPoolSettings(c)
+	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		if s.PoolSettings == (admin.PoolSettings{}) && s.Parity == 0 {
+			return usage(c, errors.New("nothing to set: give --copies, --parity or --heal-after"))
+		}
+		return o.setPool(ctx, *s, "the settings are in effect (see: dfs pool status)")
+	})
+}
+
+// setPool uses the older calls where they suffice, because every leader serves those.
+func (o *operator) setPool(ctx context.Context, l admin.PoolLayout, result string) error {
+	switch isPlain := l.Parity == 0 && !l.DryRun; {
+	case isPlain && l.Enable:
+		return o.changed(result)(o.client.EnablePool(ctx, l.PoolSettings))
+	case isPlain:
+		return o.changed(result)(o.client.SetPool(ctx, l.PoolSettings))
+	}
+	f, err := o.client.SetPoolLayout(ctx, l)
+	if l.DryRun {
+		result = fmt.Sprintf("nothing was changed; the pool would hold %s, of which %s are used, and up to %s would move",
+			parse.SizeText(f.SizeBytes), parse.SizeText(f.UsedBytes), parse.SizeText(f.ConvertBytes))
+	} else if f.ConvertBytes > 0 {
+		result = fmt.Sprintf("up to %s are converted in the background, and the pool then holds %s (see: dfs pool status)",
+			parse.SizeText(f.ConvertBytes), parse.SizeText(f.SizeBytes))
+	}
+	return o.changed(result)(f.Notes, err)
+}

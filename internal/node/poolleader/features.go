@@ -1,0 +1,129 @@
+package poolleader
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/node/upgrade"
+	"dfs/internal/pool/table"
+	"dfs/internal/wire/poolpb"
+)
+
+func (t *term) hasParity() (active bool) {
+	t.Replica.View(func(s *blockstore.State, _ uint64) { active = s.Features().Has(blockstore.FeatureParity) })
+	return active
+}
+
+// inactive returns the features that must be checked and activated for some settings.
+func (t *term) inactive(s table.Settings) (features blockstore.Features) {
+	t.view(func(tab *table.Table, _ uint64) {
+		if !enabled(tab) {
+			features = blockstore.FeaturePool
+		}
+	})
+	if s.Parity && !t.hasParity() {
+		features |= blockstore.FeatureParity
+	}
+	return features
+}
+
+// checkNodes names a member or a storage node that may lack one of the features.
+func (t *term) checkNodes(ctx context.Context, features blockstore.Features) (err error) {
+	if features == 0 {
+		return nil
+	}
+	members := t.Replica.MemberFeatures(ctx)
+	if len(members) == 1 && features.Has(blockstore.FeaturePool) {
+		return errors.New(errors.KindInvalid, "a cluster of one node cannot have a pool, because all files depend on "+
+			"that node's store: add members first, or put --data on a mirror (see \"One box\" in docs/guides/pool.md)")
+	}
+	for _, m := range members {
+		if err := checkNode(string(m.ID), m.Version, m.Features, features); err != nil {
+			return err
+		}
+	}
+	if features.Has(blockstore.FeatureParity) {
+		t.view(func(tab *table.Table, _ uint64) { err = t.roster.checkStorageNodes(tab, features) })
+	}
+	if err == nil {
+		t.Replica.View(func(s *blockstore.State, _ uint64) { err = s.Require(blockstore.SupportedFeatures) })
+	}
+	return err
+}
+
+func (r *roster) checkStorageNodes(tab *table.Table, features blockstore.Features) error {
+	for _, listed := range tab.Nodes {
+		n := r.nodes[listed.ID]
+		if !n.up() {
+			n = &nodeReport{}
+		}
+		if err := checkNode(listed.ID, n.GetVersion(), blockstore.Features(n.GetFeatures()), features); listed.Storage && err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkNode takes an empty version for a node that does not reply.
+func checkNode(id, version string, has, wanted blockstore.Features) error {
+	name := "parity"
+	if wanted.Has(blockstore.FeaturePool) {
+		name = "the pool"
+	}
+	switch lacks := wanted &^ has; {
+	case version == "":
+		return errors.New(errors.KindBusy, "node %s does not reply, so it may be too old for %s: start it first", id, name)
+	case lacks != 0:
+		return errors.New(errors.KindBusy, "node %s runs dfs %s, which has no %s: upgrade it first", id, version, lacks.Names()[0])
+	}
+	return nil
+}
+
+// activate activates features, if every member and session supports them.
+func (t *term) activate(ctx context.Context, features blockstore.Features) error {
+	for began := time.Now(); features != 0; {
+		last, err := t.checkSessions(features)
+		if err == nil {
+			err = t.Replica.ActivateFeatures(ctx, features, last)
+		}
+		if !errors.Is(err, errors.KindAgain) || time.Since(began) > lateAfter || retry.Sleep(ctx, roundPause) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *term) checkSessions(features blockstore.Features) (last blockstore.WriterID, _ error) {
+	if features == 0 {
+		return 0, nil
+	}
+	sessions, err := t.Sessions.Sessions()
+	if err != nil {
+		return 0, err
+	}
+	return upgrade.CheckSessions(sessions, features)
+}
+
+// holdBackShards keeps shards out of a table without parity. Disks have such shards if dfs node recover has taken the
+// state back to before the first --parity. Their node keeps them, and reports them again.
+func (t *term) holdBackShards(in *poolpb.ReportRequest) {
+	isShard := func(c *poolpb.StrayCopy) bool { return c.Copy.GetShard() != 0 }
+	if slices.ContainsFunc(in.Strays, isShard) && !t.hasParity() {
+		t.shardsFound.Store(true)
+		in.Strays = slices.DeleteFunc(in.Strays, isShard)
+	}
+}
+
+// admitShards activates parity after holdBackShards has found shards.
+func (t *term) admitShards(ctx context.Context) {
+	if !t.shardsFound.Swap(false) || t.inactive(table.Settings{}) != 0 {
+		return
+	}
+	if err := t.activate(ctx, blockstore.FeatureParity); err != nil {
+		t.Log.Warn("the disks have shards of parity, which the cluster cannot use yet", "error", err)
+	}
+}

@@ -1,0 +1,195 @@
+package healing
+
+import (
+	"slices"
+
+	"dfs/internal/pool/table"
+)
+
+// narrowingPercent is how full the pool may get by narrowing after a loss.
+const narrowingPercent = 90
+
+// isDue reports whether the settings, or a widening, ask for another layout than l.
+func (p *planner) isDue(l layout) bool {
+	return l.width > p.WidthMax || p.widens && l.width < p.Widest(p.workingDomains)
+}
+
+// convert begins the conversion of a segment that is due, or counts why it cannot begin. It reports whether the segment
+// will be converted without a change of the disks.
+func (p *planner) convert(l layout) bool {
+	if p.table.Recovered {
+		return false
+	}
+	if !l.Decodes(p.isGood) {
+		p.SkippedBlocks += dataBlocks(l.Segment)
+		return false
+	}
+	if l.width > p.WidthMax {
+		return p.toCopies(l)
+	}
+	return p.widen(l)
+}
+
+func (p *planner) toCopies(l layout) bool {
+	site := p.findSite(l, layout{l.Segment, 1}, p.On(p.workingDomains).Spare)
+	if site.fit <= fitsInPlace {
+		p.countNoRoom(l)
+		return false
+	}
+	p.begin(site)
+	p.oweSite(site)
+	return true
+}
+
+// widen takes the widest layout that has room, and that saves space.
+func (p *planner) widen(l layout) bool {
+	lacksRoom := false
+	for width := p.Widest(p.workingDomains); width > l.width; width-- {
+		wider := layout{l.Segment, width}
+		if p.totalBlocks(wider) > p.totalBlocks(l) { // the heads of very short slots
+			continue
+		}
+		site := p.findSite(l, wider, p.Spare)
+		if site.fit > fitsInPlace {
+			p.widened = true
+			p.begin(site)
+			return true
+		}
+		lacksRoom = lacksRoom || site.fit == fitsInPlace
+	}
+	if lacksRoom && p.table.Widening {
+		p.countNoRoom(l)
+	}
+	return false
+}
+
+func (p *planner) totalBlocks(l layout) uint64 { return uint64(p.shards(l)) * l.diskBlocks() }
+
+func (p *planner) countNoRoom(l layout) {
+	p.ConvertBlocks += dataBlocks(l.Segment)
+	p.NoRoomBlocks += dataBlocks(l.Segment)
+}
+
+// narrow is for a short layout whose next copy no disk can take. A narrower layout needs fewer nodes, and more space.
+// It reports whether the segment will be converted without a change of the disks.
+func (p *planner) narrow(l layout) bool {
+	if l.width == 1 || !l.isOnly() || p.table.Recovered || !l.Decodes(p.isGood) {
+		return false
+	}
+	isOrdered := slices.ContainsFunc(l.Copies, p.isDraining) || p.table.Widening && !p.hasLoss(l)
+	if !isOrdered && !p.hasWaitedEnough(l) {
+		p.AwaitDiskBlocks += dataBlocks(l.Segment)
+		return false
+	}
+	site := p.findNarrower(l)
+	switch {
+	case site.fit <= fitsInPlace:
+		return false
+	case !isOrdered && p.percentFullAfter(site) > narrowingPercent:
+		p.TooFullBlocks += dataBlocks(l.Segment)
+		return false
+	}
+	p.begin(site)
+	if isOrdered {
+		p.oweSite(site)
+	}
+	return true
+}
+
+func (p *planner) isDraining(c table.Copy) bool { return p.disks[c.Disk].State == table.DiskDraining }
+
+// hasWaitedEnough reports whether a short layout should stop waiting for a new disk: the operator has removed the nodes
+// that it needs, or it has had no redundancy for the pool's delay.
+func (p *planner) hasWaitedEnough(l layout) bool {
+	if p.listedDomains < p.shards(l) {
+		return true
+	}
+	mayReturn := func(c table.Copy) bool { return !p.disks[c.Disk].Working && !p.disks[c.Disk].Overdue }
+	return p.spare(l, p.stays) <= 0 && !slices.ContainsFunc(l.Copies, mayReturn)
+}
+
+// findNarrower returns the widest narrower layout that has room, and more spare shards than those of l that stay.
+func (p *planner) findNarrower(l layout) (best site) {
+	spare := p.On(p.workingDomains).Spare
+	if spare <= max(0, p.spare(l, p.stays)) {
+		return best
+	}
+	for width := l.width - 1; width >= 1 && best.fit <= fitsInPlace; width-- {
+		if found := p.findSite(l, layout{l.Segment, width}, spare); found.fit > best.fit {
+			best = found
+		}
+	}
+	return best
+}
+
+// begin adds the new layout if its site is ready. Otherwise a later plan does.
+func (p *planner) begin(s site) {
+	p.Converting = true
+	p.ConvertBlocks += dataBlocks(s.to.Segment)
+	if s.fit != fitsNow {
+		return
+	}
+	change := table.AddLayout{Segment: s.to.ID, Width: s.to.width}
+	for _, d := range s.disks {
+		d.reserve(s.to)
+		d.countPull(s.to)
+		change.Disks = append(change.Disks, d.ID)
+	}
+	p.expectRemoval(s.from)
+	p.propose(s.to.Segment, change)
+}
+
+// expectRemoval counts the room that a layout will leave.
+func (p *planner) expectRemoval(l layout) {
+	for _, c := range l.Copies {
+		if d := p.disks[c.Disk]; l.has(c) {
+			d.used -= int64(l.shardBlocks())
+			d.relief += l.diskBlocks()
+		}
+	}
+}
+
+// retire removes a segment's other layouts as soon as that is safe. That finishes or cancels a conversion. It returns
+// those of them that need healing meanwhile.
+func (p *planner) retire(goal layout) (short []layout) {
+	isStuck := goal.Lacking(table.AnyCopy) != ""
+	if isStuck {
+		p.SkippedBlocks += dataBlocks(goal.Segment)
+	} else {
+		p.ConvertBlocks += dataBlocks(goal.Segment)
+	}
+	isPulling := slices.ContainsFunc(goal.Copies, func(c table.Copy) bool { return goal.has(c) && !c.Complete() })
+	for width := range goal.Widths() {
+		other, change := layout{goal.Segment, width}, table.RemoveLayout{Segment: goal.ID, Width: width}
+		if other == goal {
+			continue
+		}
+		isRemovable := p.replaces(goal, other) && change.Check(p.table) == nil
+		if isRemovable {
+			p.propose(goal.Segment, change)
+		} else if p.hasLoss(other) && p.spare(other, p.isGood) > p.spare(goal, p.isGood) {
+			short = append(short, other)
+		}
+		if isRemovable || isPulling && !isStuck {
+			p.Converting = true
+			p.expectRemoval(other)
+		}
+	}
+	return short
+}
+
+// replaces reports whether the data is as safe with the reliable copies of goal alone as the settings ask, or safer than
+// with other.
+func (p *planner) replaces(goal, other layout) bool {
+	spare := p.spare(goal, p.isReliable)
+	return spare >= p.Spare || spare >= 0 && spare > p.spare(other, p.isGood)
+}
+
+// steerWidening keeps the table's flag set from the first step of a widening to its end.
+func (p *planner) steerWidening(isPaused bool) {
+	allWork := !slices.ContainsFunc(p.list, func(d *disk) bool { return !d.Working && d.State != table.DiskDraining })
+	isOver := !isPaused && allWork && !p.Converting && p.NoRoomBlocks == 0 && p.maySearch()
+	if p.table.Widening && isOver || !p.table.Widening && p.widened {
+		p.Changes = append(p.Changes, table.SetWidening{On: !p.table.Widening, For: p.table.Settings})
+	}
+}

@@ -1,0 +1,98 @@
+package healing
+
+import (
+	"cmp"
+	"slices"
+
+	"dfs/internal/base/fields"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+)
+
+// layout is a segment's copies of one width.
+type layout struct {
+	*table.Segment
+	width int
+}
+
+func layoutOf(s *table.Segment, c table.Copy) layout { return layout{s, c.Shard.Width()} }
+
+// has reports whether a copy of the segment belongs to the layout.
+func (l layout) has(c table.Copy) bool { return c.Shard.Width() == l.width }
+
+// isOnly reports whether the segment has no other layout.
+func (l layout) isOnly() bool {
+	return !slices.ContainsFunc(l.Copies, func(c table.Copy) bool { return !l.has(c) })
+}
+
+// dataBlocks returns the segment's data.
+func dataBlocks(s *table.Segment) uint64 { return s.LiveBlocks + s.DroppedBlocks }
+
+// shardBlocks returns the data that one complete copy holds.
+func (l layout) shardBlocks() uint64 { return dataBlocks(l.Segment) / uint64(l.width) }
+
+// diskBlocks returns what one copy takes on its disk, with the slots' heads, if the segment's grants end now.
+func (l layout) diskBlocks() uint64 { return l.SealedBlocks(l.width) }
+
+// absentShard returns the first shard that is none of the given copies'.
+func (l layout) absentShard(present []table.Copy) slot.Shard {
+	for index := 0; ; index++ {
+		shard := slot.ShardOf(l.width, index)
+		if shard == slot.Whole || !slices.ContainsFunc(present, func(c table.Copy) bool { return c.Shard == shard }) {
+			return shard
+		}
+	}
+}
+
+// shards returns the number of copies that the settings ask of a layout.
+func (p *planner) shards(l layout) int { return l.width + p.Spare }
+
+func (p *planner) spread(l layout, counts func(table.Copy) bool) []table.Copy {
+	return p.table.Spread(l.Segment, l.width, counts)
+}
+
+// spare returns the failures that the layout survives with the counted copies. It is negative if they are too few.
+func (p *planner) spare(l layout, counts func(table.Copy) bool) int {
+	return len(p.spread(l, counts)) - l.width
+}
+
+// hasLoss reports whether a layout is short of a copy that the table lists. Without a loss it may still be short,
+// because the settings have changed, or a disk was forgotten.
+func (p *planner) hasLoss(l layout) bool {
+	return p.spare(l, p.stays) < min(p.Spare, p.spare(l, table.AnyCopy))
+}
+
+// goal returns the layout that the segment is to keep.
+func (p *planner) goal(s *table.Segment) layout {
+	if len(s.Copies) == 0 {
+		return layout{s, 1}
+	}
+	best := layoutOf(s, s.Copies[0])
+	for width := range s.Widths() {
+		if l := (layout{s, width}); l != best && p.merit(l).compare(p.merit(best)) > 0 {
+			best = l
+		}
+	}
+	return best
+}
+
+// merit ranks the layouts of a segment. An earlier field outweighs all later ones.
+type merit struct {
+	staying int  // spare shards, up to those that the settings ask for
+	good    int  // spare shards; they count only between layouts that need healing
+	allowed bool // by the settings
+	width   int
+}
+
+func (p *planner) merit(l layout) merit {
+	m := merit{staying: min(p.spare(l, p.stays), p.Spare), allowed: l.width <= p.WidthMax, width: l.width}
+	if m.staying < p.Spare {
+		m.good = p.spare(l, p.isGood)
+	}
+	return m
+}
+
+func (a merit) compare(b merit) int {
+	return cmp.Or(cmp.Compare(a.staying, b.staying), cmp.Compare(a.good, b.good),
+		cmp.Compare(fields.Bit(a.allowed), fields.Bit(b.allowed)), cmp.Compare(a.width, b.width))
+}

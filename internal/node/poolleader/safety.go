@@ -1,0 +1,82 @@
+package poolleader
+
+import (
+	"cmp"
+	"slices"
+
+	"dfs/internal/pool/report"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+)
+
+func (r *roster) safety(tab *table.Table) report.Safety {
+	out := report.Safety{Survives: tab.Spare(), Recovered: tab.Recovered}
+	isUp := map[slot.DiskID]bool{}
+	for _, d := range tab.Disks {
+		isUp[d.ID] = !r.down(d.ID)
+	}
+	works := func(c table.Copy) bool { return isUp[c.Disk] }
+	for _, s := range tab.Segments {
+		blocks := s.LiveBlocks + s.DroppedBlocks
+		spare := leastSpare(tab, s, works)
+		if blocks == 0 || spare >= tab.Spare() {
+			continue
+		}
+		out.DegradedSegments++
+		out.Survives = min(out.Survives, max(0, spare))
+		if spare < 0 {
+			lost, slotBytes := s.Lacking(table.AnyCopy), blocks*slot.BlockSize/uint64(max(1, s.Held().Count()))
+			out.LostBytes += uint64(lost.Count()) * slotBytes
+			out.UnreachableBytes += uint64(s.Lacking(works).Minus(lost).Count()) * slotBytes
+		}
+	}
+	return out
+}
+
+// leastSpare returns the fewest spare shards that any one slot of a segment has on the counted copies.
+func leastSpare(tab *table.Table, s *table.Segment, counts func(table.Copy) bool) int {
+	least := table.CopiesMax
+	for n := range s.Classes() {
+		least = min(least, tab.SpareShards(s, func(c table.Copy) bool { return c.Holds(n) && counts(c) }))
+	}
+	return least
+}
+
+// describeLayouts says how much data has each layout, and what that saves. A pool that has only whole copies lists none.
+func describeLayouts(tab *table.Table, out *report.Pool) {
+	var layouts []report.Layout
+	for _, s := range tab.Segments {
+		width, shards := mainLayout(tab, s)
+		bytes := (s.LiveBlocks + s.DroppedBlocks) * slot.BlockSize
+		if bytes == 0 || shards == 0 {
+			continue
+		}
+		spare := max(0, shards-width)
+		i := slices.IndexFunc(layouts, func(l report.Layout) bool { return l.Data == width && l.Spare == spare })
+		if i < 0 {
+			i = len(layouts)
+			layouts = append(layouts, report.Layout{Data: width, Spare: spare})
+		}
+		layouts[i].Bytes += bytes
+		layouts[i].DiskBytes += uint64(shards) * s.SealedBlocks(width) * slot.BlockSize
+		out.SavedBytes += minus(uint64(spare+1)*s.SealedBlocks(1), uint64(width+spare)*s.SealedBlocks(width)) * slot.BlockSize
+	}
+	slices.SortFunc(layouts, func(a, b report.Layout) int { return cmp.Or(b.Data-a.Data, b.Spare-a.Spare) })
+	if tab.Parity {
+		out.Parity = tab.Spare()
+	}
+	if tab.Parity || len(layouts) > 0 && layouts[0].Data > 1 {
+		out.Layouts = layouts
+	}
+}
+
+// mainLayout returns the layout that holds a segment's data now, and its different shards.
+func mainLayout(tab *table.Table, s *table.Segment) (width, shards int) {
+	isFilled := func(c table.Copy) bool { return !c.Pending }
+	for w := range s.Widths() {
+		if n := len(tab.Spread(s, w, isFilled)); width == 0 || n-w > shards-width {
+			width, shards = w, n
+		}
+	}
+	return width, shards
+}

@@ -1,0 +1,75 @@
+package poolrpc
+
+import (
+	"context"
+	"net"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/pool/slot"
+)
+
+// get serves a request for blocks or for rows.
+func (c *served) get(ctx context.Context, q request) error {
+	c.owed.Store(int32(len(q.wants)))
+	limit := c.server.gets
+	if q.background {
+		limit = c.server.others
+	}
+	if err := limit.acquire(ctx); err != nil {
+		return err
+	}
+	defer limit.release()
+	if served, err := c.getRun(ctx, q); served || err != nil {
+		return err
+	}
+	batch := q.mostlyWanted()
+	for _, w := range q.wants {
+		s := c.server.slots.get()
+		s.Batch, batch = batch, ""
+		supply, err := c.server.read(ctx, q, w, s)
+		if err == nil {
+			err = c.reply(q.replyWith(s, supply)...)
+			c.server.slots.put(s)
+		} else if ctx.Err() == nil && !errors.Is(err, errors.KindTimeout) {
+			err = c.reply(blame(q.disk, err).encode())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mostlyWanted returns the slots that are worth prefetching.
+func (q request) mostlyWanted() (slots slot.Set) {
+	for _, w := range q.wants {
+		if len(q.wants) > 1 && w.mask.Count() >= q.shard.SlotBlocks()/2 {
+			slots = slots.Union(slot.SetOf(w.slot))
+		}
+	}
+	return slots
+}
+
+// read reads one wanted slot into s.
+func (s *Server) read(ctx context.Context, q request, w want, into *Slot) (supply Supply, err error) {
+	into.Ref, into.Shard = q.part().Ref(w.slot), q.shard
+	err = s.onDisk(ctx, diskWork{disk: q.disk}, q.patience, func(ctx context.Context) (err error) {
+		if q.typ == frameGetRows {
+			supply, err = s.disks.ReadRows(ctx, q.disk, into, w.mask, q.background)
+			return err
+		}
+		into.Mask = w.mask
+		return s.disks.Read(ctx, q.disk, into, q.background)
+	})
+	if err == nil && q.typ == frameGet && into.Mask == 0 {
+		err = errors.New(errors.KindNotExist, "slot %v has none of the wanted blocks", into.Ref)
+	}
+	return supply, err
+}
+
+func (q request) replyWith(s *Slot, supply Supply) net.Buffers {
+	if q.typ == frameGetRows {
+		return s.encodeRows(supply)
+	}
+	return s.encode()
+}
