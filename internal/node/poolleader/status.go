@@ -134,7 +134,7 @@ func convertWaits(tab *table.Table, plan healing.Plan) string {
 	case plan.SkippedBlocks > 0:
 		return fmt.Sprintf("%s are skipped, because parts of them are unreadable (see: dfs pool status --lost)",
 			parse.SizeText(plan.SkippedBlocks*slot.BlockSize))
-	case plan.ConvertBlocks > 0 && !plan.Pulling && plan.HealBlocks > 0:
+	case plan.ConvertBlocks > 0 && !plan.Converting && plan.HealBlocks > 0:
 		return "healing comes first"
 	}
 	return ""

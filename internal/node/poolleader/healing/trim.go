@@ -35,8 +35,7 @@ func (p *planner) trim(l layout) {
 // isReliable reports whether the removal of another copy may rest on c. A disk that has not been checked may have been
 // rolled back, and then holds less than the table says.
 func (p *planner) isReliable(c table.Copy) bool {
-	d := p.disks[c.Disk]
-	return p.stays(c) && d.Working && d.Checked
+	return p.stays(c) && p.isGood(c) && p.disks[c.Disk].Checked
 }
 
 // leastUseful returns the copy to remove. Among equally useful ones, that is the copy on the disk with the most excess.
