@@ -19,7 +19,7 @@
 //
 // # One choice
 //
-//  1. The grant has the slots that were asked for, but at most an eighth of U.
+//  1. The grant has the slots that were asked for, but at most an eighth of U. Beside other writers it is short.
 //  2. Of the open segments that fit, the one with the lowest cost is chosen, and among equals the oldest. The cost is
 //     mainly its slow disks, and then the other writers that the grant would meet on its nodes' links; see type cost.
 //  3. Unless that segment costs nothing, or OpenMax segments are open, new segments compete with it: one on the disks
@@ -40,6 +40,9 @@ const (
 	OthersMax = 64
 
 	grantsPerPool = 8 // one grant takes at most this fraction of the usable space
+
+	// turnSlots bounds a grant while writers share nodes unequally. They change places with each grant.
+	turnSlots = 64
 
 	segmentsPerDisk = 16 // at least, so that healing and rebalancing have small units
 	segmentSlotsMin = 4
@@ -123,6 +126,9 @@ func chooseAt(r Request, width int) (Choice, bool) {
 	}
 	c.survey()
 	slotsMax := (c.usable + grantsPerPool - 1) / grantsPerPool
+	if len(r.Others) > 0 && len(c.free) > c.shards {
+		slotsMax = min(slotsMax, turnSlots)
+	}
 	for slots := min(uint64(r.Slots), slotsMax); slots > 0; slots /= 2 {
 		c.setSlots(slots)
 		if s, found := c.cheapestSegment(); found {
