@@ -13,6 +13,9 @@ import (
 // a full pool the room to convert.
 const marginFraction = 128
 
+// reserveFraction of a disk is the part of its margin that no conversion may take.
+const reserveFraction = 512
+
 type conditions = map[slot.DiskID]healing.Condition
 
 // conditions describes each disk of the table. It is the only source of a disk's room, for Space, grants, healing,
@@ -46,7 +49,7 @@ func (r *roster) conditions(tab *table.Table) conditions {
 		c.Overbooked = offered == 0 || taken > size
 		if !c.Overbooked {
 			c.Free = minus(size, taken+size/marginFraction)
-			c.Margin = size - taken - c.Free
+			c.Margin = minus(size, taken+c.Free+size/reserveFraction)
 		}
 		all[d.ID] = c
 	}

@@ -17,11 +17,7 @@ func (p *planner) isDue(l layout) bool {
 // convert begins the conversion of a segment that is due, or counts why it cannot begin. It reports whether the segment
 // will be converted without a change of the disks.
 func (p *planner) convert(l layout) bool {
-	if p.table.Recovered {
-		return false
-	}
-	if !l.Decodes(p.isGood) {
-		p.SkippedBlocks += dataBlocks(l.Segment)
+	if p.table.Recovered || !l.Decodes(p.isGood) {
 		return false
 	}
 	if l.width > p.WidthMax {
@@ -30,9 +26,17 @@ func (p *planner) convert(l layout) bool {
 	return p.widen(l)
 }
 
+// postpone counts a segment that is due, but that must first lose a copy or finish a pull.
+func (p *planner) postpone(l layout) {
+	if l.Decodes(p.isGood) && (p.table.Widening || l.width > p.WidthMax) {
+		p.Converting = true
+		p.ConvertBlocks += dataBlocks(l.Segment)
+	}
+}
+
 func (p *planner) toCopies(l layout) bool {
 	site := p.findSite(l, layout{l.Segment, 1}, p.On(p.workingDomains).Spare)
-	if site.fit <= fitsInPlace {
+	if site.fit == fitsNot {
 		p.countNoRoom(l)
 		return false
 	}
@@ -41,23 +45,23 @@ func (p *planner) toCopies(l layout) bool {
 	return true
 }
 
-// widen takes the widest layout that has room, and that saves space.
+// widen takes the widest layout that has room, and that saves space. On unequal nodes some segments stay narrow. That is
+// a lack of room only while much space is stranded.
 func (p *planner) widen(l layout) bool {
-	lacksRoom := false
+	wouldSave := false
 	for width := p.Widest(p.workingDomains); width > l.width; width-- {
 		wider := layout{l.Segment, width}
 		if p.totalBlocks(wider) > p.totalBlocks(l) { // the heads of very short slots
 			continue
 		}
-		site := p.findSite(l, wider, p.Spare)
-		if site.fit > fitsInPlace {
+		wouldSave = true
+		if site := p.findSite(l, wider, p.Spare); site.fit != fitsNot {
 			p.widened = true
 			p.begin(site)
 			return true
 		}
-		lacksRoom = lacksRoom || site.fit == fitsInPlace
 	}
-	if lacksRoom && p.table.Widening {
+	if wouldSave && p.stranded && p.table.Widening {
 		p.countNoRoom(l)
 	}
 	return false
@@ -83,7 +87,7 @@ func (p *planner) narrow(l layout) bool {
 	}
 	site := p.findNarrower(l)
 	switch {
-	case site.fit <= fitsInPlace:
+	case site.fit == fitsNot:
 		return false
 	case !isOrdered && p.percentFullAfter(site) > narrowingPercent:
 		p.TooFullBlocks += dataBlocks(l.Segment)
@@ -114,10 +118,8 @@ func (p *planner) findNarrower(l layout) (best site) {
 	if spare <= max(0, p.spare(l, p.stays)) {
 		return best
 	}
-	for width := l.width - 1; width >= 1 && best.fit <= fitsInPlace; width-- {
-		if found := p.findSite(l, layout{l.Segment, width}, spare); found.fit > best.fit {
-			best = found
-		}
+	for width := l.width - 1; width >= 1 && best.fit == fitsNot; width-- {
+		best = p.findSite(l, layout{l.Segment, width}, spare)
 	}
 	return best
 }
@@ -153,9 +155,7 @@ func (p *planner) expectRemoval(l layout) {
 // those of them that need healing meanwhile.
 func (p *planner) retire(goal layout) (short []layout) {
 	isStuck := goal.Lacking(table.AnyCopy) != ""
-	if isStuck {
-		p.SkippedBlocks += dataBlocks(goal.Segment)
-	} else {
+	if !isStuck {
 		p.ConvertBlocks += dataBlocks(goal.Segment)
 	}
 	isPulling := slices.ContainsFunc(goal.Copies, func(c table.Copy) bool { return goal.has(c) && !c.Complete() })

@@ -18,6 +18,8 @@ type world struct {
 	index  uint64
 	broken map[slot.DiskID]Condition
 	pulled uint64 // blocks
+
+	marginFraction uint64 // 0: the disks have no margin
 }
 
 // newWorld has one node for each size, which is in slots.
@@ -56,6 +58,10 @@ func (w *world) conditions() map[slot.DiskID]Condition {
 			w.t.Fatalf("disk %v is overfull", d.ID)
 		}
 		c.Size, c.Free = d.Blocks, d.Blocks-w.DiskBlocks[d.ID]
+		if w.marginFraction > 0 {
+			c.Margin = min(c.Free, d.Blocks/w.marginFraction)
+			c.Free -= c.Margin
+		}
 		all[d.ID] = c
 	}
 	return all
@@ -101,18 +107,33 @@ func (w *world) run() Plan {
 		if len(plan.Changes) == 0 && !plan.Pulling {
 			return plan
 		}
-		w.apply(plan.Changes...)
-		for _, s := range w.Segments {
-			for _, c := range s.Copies {
-				if c.Pending && w.random.IntN(2) == 0 {
-					w.apply(table.SetMissing{Copy: s.NameOf(c)})
-					w.pulled += s.LiveBlocks / uint64(c.Shard.Width())
-				}
-			}
-		}
+		w.carryOut(plan)
 	}
 	w.t.Fatal("the work does not end")
 	return Plan{}
+}
+
+func (w *world) isGood(c table.Copy) bool {
+	condition, broken := w.broken[c.Disk]
+	return c.Complete() && (!broken || condition.Working)
+}
+
+// carryOut applies a plan, and finishes some pulls.
+func (w *world) carryOut(plan Plan) {
+	w.t.Helper()
+	before := w.Clone()
+	w.apply(plan.Changes...)
+	for _, s := range w.Segments {
+		if spare := before.SpareShards(before.Segment(s.ID), w.isGood); w.SpareShards(s, w.isGood) < min(spare, w.Spare()) {
+			w.t.Fatalf("a plan has made %+v of %+v", s, before.Segment(s.ID))
+		}
+		for _, c := range s.Copies {
+			if c.Pending && w.isGood(table.Copy{Disk: c.Disk}) && w.random.IntN(2) == 0 {
+				w.apply(table.SetMissing{Copy: s.NameOf(c)})
+				w.pulled += s.LiveBlocks / uint64(c.Shard.Width())
+			}
+		}
+	}
 }
 
 func (w *world) finish() {

@@ -47,14 +47,15 @@ func Next(t *table.Table, conditions map[slot.DiskID]Condition) Plan {
 		p.addAbsent(l)
 	}
 	healingGoesOn := p.HealBlocks > p.BlockedBlocks
+	conversionsWait := p.HealBlocks > p.BlockedBlocks+work.lostBlocks
 	for _, l := range work.due {
-		if healingGoesOn && (t.Widening || l.width > p.WidthMax) {
+		if conversionsWait && (t.Widening || l.width > p.WidthMax) {
 			p.ConvertBlocks += dataBlocks(l.Segment)
-		} else if healingGoesOn || !p.convert(l) {
+		} else if conversionsWait || !p.convert(l) {
 			work.settled = append(work.settled, l)
 		}
 	}
-	p.steerWidening(healingGoesOn || t.Recovered)
+	p.steerWidening(conversionsWait || t.Recovered)
 	if !healingGoesOn && !p.Converting && p.maySearch() && !t.Recovered {
 		p.rebalance(work.settled)
 	}
@@ -68,6 +69,8 @@ type backlog struct {
 	retiring []layout                      // short, and to be removed when a conversion ends
 	due      []layout                      // settled, but to be converted
 	settled  []layout
+
+	lostBlocks uint64 // of segments with slots that no healing can restore
 }
 
 // classify takes a segment's next step if that needs no search, and otherwise adds the segment to the backlog.
@@ -87,8 +90,16 @@ func (p *planner) classify(s *table.Segment, work *backlog) {
 		return
 	}
 	p.countUnfinished(l, good)
+	if s.Lacking(table.AnyCopy) != "" {
+		work.lostBlocks += dataBlocks(s)
+		if l.width != p.Widest(p.workingDomains) || !l.isOnly() {
+			p.SkippedBlocks += dataBlocks(s)
+		}
+	}
 	if !l.isOnly() {
 		work.retiring = append(work.retiring, p.retire(l)...)
+	} else if staying >= p.Spare && p.isDue(l) {
+		p.postpone(l)
 	}
 	if staying < p.Spare {
 		rank := max(0, min(good, p.Spare)+1)

@@ -51,7 +51,7 @@ func (p *planner) reserveReplacements(l layout) bool {
 // reserveNarrower counts the room that a narrower layout takes in place of l. It reports whether there is one that fits.
 func (p *planner) reserveNarrower(l layout) bool {
 	site := p.findNarrower(l)
-	if site.fit <= fitsInPlace {
+	if site.fit == fitsNot {
 		return false
 	}
 	for _, c := range l.Copies {

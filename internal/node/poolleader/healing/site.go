@@ -11,9 +11,8 @@ import (
 type fit int
 
 const (
-	fitsNever   fit = iota
-	fitsInPlace     // only if the old layout were gone first
-	fitsLater       // after the pulls and conversions that are under way
+	fitsNot   fit = iota
+	fitsLater     // after the pulls and conversions that are under way
 	fitsNow
 )
 
@@ -44,7 +43,7 @@ func (p *planner) findSite(from, to layout, spare int) site {
 		return s
 	}
 	p.searches += len(p.list)
-	offers := slices.DeleteFunc(p.offers(s, shards), func(o offer) bool { return o.fit == fitsNever })
+	offers := slices.DeleteFunc(p.offers(s, shards), func(o offer) bool { return o.fit == fitsNot })
 	if len(offers) < shards {
 		return s
 	}
@@ -84,8 +83,7 @@ func (p *planner) offers(s site, shards int) (offers []offer) {
 
 // compare puts the better offer first. It is better to wait for a roomy domain than to strand its room.
 func (a offer) compare(b offer) int {
-	return cmp.Or(cmp.Compare(min(b.fit, fitsLater), min(a.fit, fitsLater)),
-		cmp.Compare(fields.Bit(a.disk.Slow), fields.Bit(b.disk.Slow)), cmp.Compare(b.room, a.room))
+	return cmp.Or(cmp.Compare(fields.Bit(a.disk.Slow), fields.Bit(b.disk.Slow)), cmp.Compare(b.room, a.room))
 }
 
 // freedOn returns what the old layout takes on a disk.
@@ -107,11 +105,13 @@ func (s site) fitOn(d *disk, gains bool) fit {
 	if gains {
 		atEnd += d.Margin
 	}
+	var kept uint64
+	if gains && freed < needed {
+		kept = d.workingRoom
+	}
 	switch {
-	case d.Overbooked || atEnd < needed:
-		return fitsNever
-	case now+d.relief < needed, gains && freed < needed && atEnd < needed+d.workingRoom:
-		return fitsInPlace
+	case d.Overbooked, atEnd < needed+kept, now+d.relief < needed:
+		return fitsNot
 	case now < needed || d.saturated():
 		return fitsLater
 	}
