@@ -45,7 +45,31 @@ func (damagedPool) Status(context.Context) (*admin.Status, error) {
 	return s, nil
 }
 
+// convertingPool is halfway from copies to parity.
+type convertingPool struct{ damagedPool }
+
+func (p convertingPool) Status(ctx context.Context) (*admin.Status, error) {
+	s, err := p.damagedPool.Status(ctx)
+	s.Pool.Parity, s.Pool.Safety.Survives, s.Pool.SavedBytes = 1, 1, 700<<30
+	s.Pool.Work = report.Work{ConvertBytes: 1 << 40, ConvertWaits: "healing comes first"}
+	return s, err
+}
+
+func testParity(b browser) {
+	c := console.New(b.t.Context(), "a", convertingPool{}, new(console.Events))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), pki.RoleMonitor)))
+	}))
+	defer server.Close()
+	b.emulate(desktop, "light")
+	b.open(server.URL)
+	b.await("#verdict", "Parity 1", "survives 1 more failure", "saves 700 GiB", "1 TiB to convert", "Converting waits: healing")
+	b.inspect("pool-parity")
+	b.open("about:blank")
+}
+
 func testPool(b browser) {
+	testParity(b)
 	c := console.New(b.t.Context(), "a", damagedPool{}, new(console.Events))
 	for _, role := range []pki.Role{pki.RoleMonitor, pki.RoleAdmin} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

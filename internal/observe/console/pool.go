@@ -13,6 +13,9 @@ import (
 
 type poolView struct {
 	Copies         int         `json:"copies"`
+	Parity         int         `json:"parity,omitempty"`
+	Survives       int         `json:"survives"`
+	SavedBytes     uint64      `json:"saved_bytes,omitempty"`
 	UsedBytes      uint64      `json:"used_bytes"`
 	AvailableBytes uint64      `json:"available_bytes"`
 	Work           report.Work `json:"work"`
@@ -23,7 +26,8 @@ func (v viewer) addPool(view *statusView, p *report.Pool) {
 	if p == nil || p.Settling {
 		return
 	}
-	view.Pool = &poolView{Copies: p.Copies, UsedBytes: p.UsedBytes, AvailableBytes: p.AvailableBytes, Work: p.Work}
+	view.Pool = &poolView{Copies: p.Copies, UsedBytes: p.UsedBytes, AvailableBytes: p.AvailableBytes, Work: p.Work,
+		Parity: p.Parity, Survives: p.Safety.Survives, SavedBytes: p.SavedBytes}
 	view.Pool.Work.Blocked = v.text(p.Work.Blocked)
 	view.Pool.Work.MoveWaits = v.text(p.Work.MoveWaits)
 	for _, n := range p.Nodes {

@@ -14,6 +14,7 @@ func exportPool(out sink, p *report.Pool) {
 	out.flag("pool_writable", "Whether the pool takes new data.", p.Writable)
 	out.gauge("pool_used_bytes", "File data in the pool, without copies.", float64(p.UsedBytes))
 	out.gauge("pool_available_bytes", "File data that the pool has room for.", float64(p.AvailableBytes))
+	out.gauge("pool_saved_bytes", "Disk space that parity saves against whole copies.", float64(p.SavedBytes))
 	safety, work := p.Safety, p.Work
 	out.gauge("pool_survivable_failures", "Further failures that the pool's data survives.", float64(safety.Survives))
 	out.gauge("pool_degraded_segments", "Segments with too few copies.", float64(safety.DegradedSegments))
@@ -24,6 +25,7 @@ func exportPool(out sink, p *report.Pool) {
 	out.gauge("pool_heal_seconds", "Estimated duration of the remaining healing.", float64(work.HealSeconds))
 	for op, bytes := range map[string]uint64{
 		"move": work.MoveBytes, "heal": work.HealBytes, "rebalance": work.RebalanceBytes, "free": work.FreeBytes,
+		"convert": work.ConvertBytes,
 	} {
 		out.with("op", op).gauge("pool_pending_bytes", "Data that the pool has yet to work on.", float64(bytes))
 	}

@@ -57,6 +57,12 @@ function drawVerdict(part) {
   replace(find("#verdict .space"), space && drawSpace(space));
 }
 
+function redundancy({ copies, parity, survives, saved_bytes }) {
+  const failures = survives === 1 ? "1 more failure" : `${survives || "no"} more failures`;
+  return [parity ? `Parity ${parity}` : `${copies} copies`, ` · survives ${failures}`,
+    saved_bytes > 0 && ` · saves ${bytes(saved_bytes)} on the disks`];
+}
+
 function drawSpace({ used_bytes, capacity_bytes, pool, space }) {
   const part = (name, used, total) =>
     [el("p", pool && `${name}: `, el("b", bytes(used)), ` of ${bytes(total)} used`), meter(used, total, name)];
@@ -65,8 +71,8 @@ function drawSpace({ used_bytes, capacity_bytes, pool, space }) {
   return [
     pool && space && el("p", el("b", bytes(space.available_bytes)), " available, as in df"),
     pool && [part("Pool", pool.used_bytes, pool.used_bytes + pool.available_bytes),
-      el("small", `${pool.copies} copies`, ["heal", "move", "rebalance", "free"].map(pending)),
-      Object.entries({ heal: "Healing", move: "Moving", free: "Freeing" }).map(waits)],
+      el("small", redundancy(pool), ["heal", "convert", "move", "rebalance", "free"].map(pending)),
+      Object.entries({ heal: "Healing", convert: "Converting", move: "Moving", free: "Freeing" }).map(waits)],
     part("Store", used_bytes, capacity_bytes)];
 }
 
