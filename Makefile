@@ -80,7 +80,7 @@ lint: ## gofmt, golangci-lint, and go vet and a build for arm64
 ROUNDS ?= 3
 BENCH = "$$go" -C bench run . -dfs "$(BIN)" -rounds $(ROUNDS) $(BENCHFLAGS)
 FIGURES := $(CURDIR)/docs/reference/performance.json
-ALL_SYSTEMS := dfs,tls,dfs-0.5ms,L,E,raft,moosefs,glusterfs
+ALL_SYSTEMS := pool,plain-pool,tls,dfs,E,moosefs,glusterfs
 
 bench: RUN ?= speed,sharing,cpu,tools,scale
 bench: build ## measure dfs and its baselines (RUN=scenarios for the other figures of the docs)

@@ -16,15 +16,19 @@ import (
 	"dfs/internal/base/hostfile/durable"
 )
 
-// A layout is named SOFTWARE-BOXES. "store" is dfs without a pool. With -hdd, the disks do 150 operations a second, and
-// the store and MooseFS's master lie on the machine's own disk. With -bbr, TCP uses BBR instead of CUBIC.
-var layoutName = regexp.MustCompile(`^(pool|store|moosefs)-([3-9])(-hdd)?(-bbr)?$`)
+// A layout is named SOFTWARE-BOXES. "store" is dfs without a pool, and "parityM" has that parity instead of three copies.
+// With -hdd, the disks do 150 operations a second, and the store and MooseFS's master lie on the machine's own disk.
+// With -bbr, TCP uses BBR instead of CUBIC.
+var layoutName = regexp.MustCompile(`^(pool|store|moosefs|parity[12])-([3-9])(-hdd)?(-bbr)?$`)
+
+const boxDiskBytesPerSecond = 36e6
 
 // The layouts of -boxes all. Each list is one table of the report.
 var (
-	cubicLayouts = []string{"pool-3", "moosefs-3", "pool-6", "moosefs-6", "store-3", "pool-3-hdd", "moosefs-3-hdd"}
-	bbrLayouts   = []string{"pool-3-bbr", "pool-6-bbr"}
-	boxLayouts   = slices.Concat(cubicLayouts, bbrLayouts)
+	cubicLayouts  = []string{"pool-3", "moosefs-3", "pool-6", "moosefs-6", "store-3", "pool-3-hdd", "moosefs-3-hdd"}
+	bbrLayouts    = []string{"pool-3-bbr", "pool-6-bbr"}
+	parityLayouts = []string{"parity1-3", "parity2-6", "parity1-3-hdd"}
+	boxLayouts    = slices.Concat(cubicLayouts, bbrLayouts, parityLayouts)
 )
 
 // boxLoad measures some rows on a site.
@@ -49,8 +53,11 @@ var boxLoads = []boxLoad{
 	{"heal", (*site).healIdle, `^pool-6$`, true},
 	{"healread", (*site).healBesideReader, `^pool-6$`, true},
 	{"losedisk", (*site).loseDisk, `^pool-6$`, true},
-	{"losebox", (*site).loseBox, `^pool-[36]$`, true},
+	{"losebox", (*site).loseBox, `^(pool-[36]|parity2-6)$`, true},
 	{"loseleader", (*site).loseLeader, `^pool-6$`, true},
+	{"readdown", (*site).readWithBoxesDown, `^parity.-[36]$`, true},
+	{"rebuild", (*site).rebuildDisk, `^parity2-6$`, true},
+	{"convertread", (*site).convertBesideReader, `^parity1-3$`, true},
 }
 
 func boxLoadNames() (names []string) {
@@ -100,7 +107,7 @@ func runBoxes(ctx context.Context, c config, machine string) error {
 func startLayout(ctx context.Context, c config, layout string) (*site, error) {
 	parts := layoutName.FindStringSubmatch(layout)
 	boxes, _ := strconv.Atoi(parts[2]) // it is a digit
-	limits := lab.Limits{BytesPerSecond: 36e6}
+	limits := lab.Limits{BytesPerSecond: boxDiskBytesPerSecond}
 	hardDisks, storeSize := parts[3] != "", ""
 	if hardDisks {
 		limits.OperationsPerSecond = 150
@@ -109,7 +116,8 @@ func startLayout(ctx context.Context, c config, layout string) (*site, error) {
 	if parts[4] != "" {
 		c.congestion = lab.BBR
 	}
-	var sw software = siteDFS{pool: parts[1] == "pool", storeSize: storeSize}
+	parity, _ := strconv.Atoi(strings.TrimPrefix(parts[1], "parity")) // 0 for the others
+	var sw software = siteDFS{pool: parts[1] != "store", parity: parity, storeSize: storeSize}
 	if parts[1] == "moosefs" {
 		sw = siteMooseFS{masterApart: hardDisks}
 	}
@@ -139,6 +147,9 @@ func measureLayout(ctx context.Context, c config, layout string, loads []boxLoad
 	}
 	peak := max(s.mountPeakBytes, s.desks[0].peakBytes())
 	r.addBoxRound(layout, c.shrink, figures{"memory": float64(peak) / mebi})
+	if s.parity() > 0 && len(s.boxes) > farmNodes { // the first storage node never loses power
+		r.addBoxRound(layout, c.shrink, figures{"nodememory": float64(s.boxes[farmNodes].peakBytes()) / mebi})
+	}
 	return nil
 }
 

@@ -15,6 +15,7 @@ type boxBound struct {
 	least, most  float64 // in the row's unit
 	links        float64 // the least, as a multiple of the link
 	ofPeer       float64 // the least, as a multiple of MooseFS on the same boxes
+	ofCopies     float64 // the least, as a multiple of dfs with three copies on the same boxes
 }
 
 var boxBounds = []boxBound{
@@ -42,6 +43,19 @@ var boxBounds = []boxBound{
 	{row: "heal", layouts: `^pool-6$`, links: 2},
 	{row: "healread", layouts: `^pool-6$`, links: 0.7},
 	{row: "memory", layouts: `^(pool|store)-`, most: mountCacheBytes/mebi + 150},
+
+	{row: "diskspace", layouts: `^parity1-3`, most: 1.6},
+	{row: "diskspace", layouts: `^parity2-6`, most: 1.65},
+	{row: "write1", layouts: `^parity.-[36]$`, links: 0.9},
+	{row: "read1", layouts: `^parity.-[36]$`, links: 0.95},
+	{row: "readdown", layouts: `^parity`, links: 0.85},
+	{row: "write3", layouts: `^parity2-6$`, ofCopies: 1.15},
+	{row: "write1", layouts: `^parity.*-hdd$`, ofCopies: 0.8},
+	{row: "read1", layouts: `^parity.*-hdd$`, ofCopies: 0.8},
+	{row: "rebuild", layouts: `^parity`, links: 0.8},
+	{row: "convertread", layouts: `^parity`, links: 0.7},
+	{row: "pausebox", layouts: `^parity`, most: 3},
+	{row: "nodememory", layouts: `^parity`, most: 256},
 }
 
 func (r results) missedBoxBounds() (missed error) {
@@ -60,7 +74,7 @@ func (r results) checkBoxBound(b boxBound, layout string) error {
 	}
 	_, boxes, _ := strings.Cut(layout, "-")
 	link, peer := r.figure("link", layout).Median, r.figure(b.row, "moosefs-"+boxes).Median
-	bound := max(b.least, b.links*link, b.ofPeer*peer)
+	bound := max(b.least, b.links*link, b.ofPeer*peer, b.ofCopies*r.figure(b.row, "pool-"+boxes).Median)
 	met := f.Median >= bound
 	if b.most > 0 {
 		bound = b.most

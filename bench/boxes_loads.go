@@ -64,7 +64,11 @@ func (s *site) oneClient(f figures) error {
 	if err != nil {
 		return err
 	}
-	f["diskbytes"] = float64(after-before) / float64(peerCopies*size)
+	if s.parity() == 0 {
+		f["diskbytes"] = float64(after-before) / float64(peerCopies*size)
+	} else if f["diskspace"], err = s.diskSpacePerByte(); err != nil {
+		return err
+	}
 	f["read1"], _, err = s.readFiles(1, size)
 	return err
 }

@@ -34,6 +34,7 @@ var boxRowSpecs = []boxRow{
 	{"write16", "16 writers on one mount", workload.MBPerSecond},
 	{"dfscp", "dfs cp of a large file", workload.MBPerSecond},
 	{"diskbytes", "disk bytes for each byte and copy", workload.Times},
+	{"diskspace", "disk space for each byte", workload.Times},
 	{"syncbeside", "synced 4 KiB writes beside another client's bulk write", workload.OpsPerSecond},
 	{"syncworst", "the slowest of them", workload.Seconds},
 	{"bulkbeside", "that bulk write", workload.MBPerSecond},
@@ -44,7 +45,11 @@ var boxRowSpecs = []boxRow{
 	{"pauseleader", "when the leader's box dies", workload.Seconds},
 	{"heal", "healing a dead box", workload.MBPerSecond},
 	{"healread", "a reader during the healing", workload.MBPerSecond},
+	{"readdown", "one client reads, with as many boxes down as the parity allows", workload.MBPerSecond},
+	{"rebuild", "a box receives while its replaced disk is rebuilt", workload.MBPerSecond},
+	{"convertread", "a reader during a conversion from two copies", workload.MBPerSecond},
 	{"memory", "a mount's peak memory", workload.MiB},
+	{"nodememory", "a storage node's peak memory", workload.MiB},
 }
 
 func (f figures) String() string {
@@ -60,7 +65,7 @@ func (r *results) addBoxRound(layout string, shrink int64, round figures) {
 		if value, ok := round[spec.name]; ok {
 			rounds := append(r.figure(spec.name, layout).Rounds, value)
 			f := figure{Rounds: rounds, Median: median(rounds), Shrink: shrink}
-			if spec.name == "memory" || spec.name == "syncworst" {
+			if strings.HasSuffix(spec.name, "memory") || spec.name == "syncworst" {
 				f.Median = slices.Max(rounds)
 			}
 			r.set(rowResult{Name: spec.name, Title: spec.title, Unit: string(spec.unit), LowerIsBetter: spec.unit.LowerIsBetter()}, layout, f)
@@ -90,12 +95,16 @@ func reportBoxes(page, dir string) (string, error) {
 		return "", err
 	}
 	plot := "![Speed against the number of boxes](" + boxesPlotFile + ")\n\n"
+	if page, err = replacePart(page, "parity", r.boxTable(parityLayouts)); err != nil {
+		return "", err
+	}
 	return replacePart(page, "boxes", plot+r.boxTable(cubicLayouts)+"\n"+r.boxTable(bbrLayouts))
 }
 
 // layoutTitle returns the heading of a layout's column.
 func layoutTitle(layout string) string {
 	return strings.NewReplacer("pool-", "dfs, ", "store-", "no pool, ", "moosefs-", "MooseFS, ",
+		"parity1-", "parity 1, ", "parity2-", "parity 2, ",
 		"-hdd", ", 150 IOPS", "-bbr", ", BBR").Replace(layout)
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
-	"strings"
 )
 
 const (
@@ -39,31 +38,20 @@ func benchNodeMemory(c config) (_ []result, err error) {
 		return nil, err
 	}
 	large, err := s.peakAfterWalks(files[tenth:])
-	if err != nil {
-		return nil, err
-	}
-	thin, err := s.peakAfterWalks(nil, "--via", strings.Join(s.addrs, ","))
-	row := func(name string, peak int64, yardstick string, yardstickPeak int64) result {
-		return result{
-			name: name, value: fmt.Sprintf("%d MiB", peak/mebi),
-			against: fmt.Sprintf("%s: %d MiB", yardstick, yardstickPeak/mebi),
-			bound:   fmt.Sprintf("under %d MiB", nodeMemoryMax/mebi), met: peak < nodeMemoryMax,
-		}
-	}
-	return []result{
-		row(fmt.Sprintf("a node's peak memory through find, du and fsck of %d files", len(files)), large,
-			"for a tenth of the files", small),
-		row("the same after a further round with a thin mount", thin, "before it", large),
-	}, err
+	return []result{{
+		name:  fmt.Sprintf("a node's peak memory through find, du and fsck of %d files", len(files)),
+		value: fmt.Sprintf("%d MiB", large/mebi), against: fmt.Sprintf("for a tenth of the files: %d MiB", small/mebi),
+		bound: fmt.Sprintf("under %d MiB", nodeMemoryMax/mebi), met: large < nodeMemoryMax,
+	}}, err
 }
 
-// peakAfterWalks adds files, mounts anew with the flags, and runs find, dfs du and dfs fsck. It returns the highest
+// peakAfterWalks adds files, mounts anew, and runs find, dfs du and dfs fsck. It returns the highest
 // peak of any node.
-func (s source) peakAfterWalks(files []int, mountFlags ...string) (peak int64, _ error) {
+func (s source) peakAfterWalks(files []int) (peak int64, _ error) {
 	if err := cmp.Or(s.write(files, nodeMemoryFileBytes), s.unmount(s.mounts[0])); err != nil {
 		return 0, err
 	}
-	if err := s.remount(s.mounts[0], append(mountFlags, "--config", s.configOf("desk"))...); err != nil {
+	if err := s.remount(s.mounts[0], "--config", s.configOf("desk")); err != nil {
 		return 0, err
 	}
 	if err := execute("find", s.root, "-size", "+1M"); err != nil { // -size makes it stat each file

@@ -13,12 +13,12 @@ import (
 // peersPlotFile is written beside the page.
 const peersPlotFile = "performance-peers.svg"
 
-// reportedSystems are the page's columns. TLS comes first, because dfs init makes such a cluster.
-var reportedSystems = []string{systemTLS, systemDFS, systemDistant, systemMooseFS, systemGlusterFS, systemLocal}
+// reportedSystems are the page's columns. TLS and a pool come first, because the README sets up such a cluster.
+var reportedSystems = []string{systemPool, systemPlainPool, systemTLS, systemMooseFS, systemGlusterFS, systemLocal}
 
 var systemTitles = map[string]string{
-	systemTLS: "dfs with TLS", systemDFS: "plain", systemDistant: "plain at 0.5 ms",
-	systemMooseFS: "MooseFS", systemGlusterFS: "GlusterFS", systemLocal: "local ext4",
+	systemPool: "dfs", systemPlainPool: "without TLS", systemTLS: "without a pool", systemDFS: "without both",
+	systemBeforePool: "release 0.3", systemMooseFS: "MooseFS", systemGlusterFS: "GlusterFS", systemLocal: "local ext4",
 }
 
 // writeReport rewrites the marked parts of a Markdown page, and the plot, from a results file.
@@ -39,10 +39,10 @@ func writeReport(resultsPath, pagePath string) error {
 		return err
 	}
 	page := string(old)
-	plot := fmt.Sprintf("![Speed of dfs with TLS against each peer](%s)\n\n", peersPlotFile)
+	plot := fmt.Sprintf("![Speed of dfs against each peer](%s)\n\n", peersPlotFile)
 	for _, part := range [][2]string{
 		{"speed", plot + table(r.rowsOf(setSpeed, setSharing), reportedSystems...) + r.failures()},
-		{"other", table(r.rowsOf(setCPU, setTools, setScale), systemTLS, systemDFS)},
+		{"other", table(r.rowsOf(setCPU, setTools, setScale), systemPool, systemBeforePool, systemTLS, systemDFS)},
 		{"machine", r.caption()},
 	} {
 		if page, err = replacePart(page, part[0], part[1]); err != nil {
@@ -80,9 +80,6 @@ func (r results) rowsOf(sets ...string) (rows []rowResult) {
 
 func (r results) caption() string {
 	text := fmt.Sprintf("On the machine of these figures, %s.\n", r.Machine)
-	if r.RoundTripMillis > 0 {
-		text += fmt.Sprintf("In the column \"plain at 0.5 ms\", the measured round trip is %.2f ms.\n", r.RoundTripMillis)
-	}
 	for _, row := range r.Rows {
 		for _, f := range row.Systems {
 			if f.Shrink > 1 {

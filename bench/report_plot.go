@@ -29,10 +29,10 @@ const (
 
 func peersPlot(rows []rowResult) dotPlot {
 	against := func(peer, shape string) series {
-		return series{"against " + systemTitles[peer], shape, func(r rowResult) (float64, bool) { return r.ratio(systemTLS, peer) }}
+		return series{"against " + systemTitles[peer], shape, func(r rowResult) (float64, bool) { return r.ratio(systemPool, peer) }}
 	}
 	return dotPlot{
-		title:  "dfs with TLS against its peers, each with three copies",
+		title:  "dfs with TLS and a pool against its peers, each with three copies",
 		axis:   "speed of dfs ÷ speed of the peer; right of 1, dfs is faster",
 		rows:   rows,
 		series: []series{against(systemMooseFS, blueDot), against(systemGlusterFS, orangeDiamond)},

@@ -17,12 +17,12 @@ func oneRound(value float64) figure {
 func reportedResults() results {
 	return results{Machine: "a system call takes 1µs", RoundTripMillis: 0.619, Rows: []rowResult{
 		{Name: "unpack", Title: "tar <&>", Unit: "s", LowerIsBetter: true, Target: target{systemLoopback, 1.5}, Systems: map[string]figure{
-			systemDFS: oneRound(2), systemTLS: oneRound(4), systemMooseFS: oneRound(8), systemGlusterFS: oneRound(1)}},
+			systemPlainPool: oneRound(2), systemPool: oneRound(4), systemMooseFS: oneRound(8), systemGlusterFS: oneRound(1)}},
 		{Name: "read", Title: "read", Unit: "MB/s", Target: target{systemLoopback, 0.6}, Systems: map[string]figure{
-			systemDFS: oneRound(599), systemTLS: oneRound(500), systemLoopback: oneRound(1000),
+			systemPlainPool: oneRound(599), systemPool: oneRound(500), systemLoopback: oneRound(1000),
 			systemMooseFS: oneRound(200), systemGlusterFS: {Error: "glusterd is not installed"}}},
 		{Name: "follow", Title: "follow", Unit: "ms", LowerIsBetter: true, Target: target{Value: 10},
-			Systems: map[string]figure{systemDFS: oneRound(5)}},
+			Systems: map[string]figure{systemPlainPool: oneRound(5)}},
 	}}
 }
 
@@ -46,8 +46,8 @@ func TestReport(t *testing.T) {
 		t.Error("a second report changed the page")
 	}
 	for _, want := range []string{
-		"round trip is 0.62 ms",
-		"| workload | dfs with TLS | plain | plain at 0.5 ms | MooseFS | GlusterFS | local ext4 |",
+		"a system call takes 1µs",
+		"| workload | dfs | without TLS | without a pool | MooseFS | GlusterFS | local ext4 |",
 		"| `read`: read | 500 MB/s | 599 MB/s | - | 200 MB/s | failed | - |\n| `unpack`:",
 		"| 4.00 s | 2.00 s | - | 8.00 s | 1.00 s | - |",
 		"| `follow`: follow | - | 5.00 ms |",

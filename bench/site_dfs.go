@@ -15,7 +15,8 @@ const siteDebugAddr = "127.0.0.1:6060"
 
 // siteDFS is dfs with TLS, set up as the README says. The first three boxes vote, and the others are storage nodes.
 type siteDFS struct {
-	pool bool
+	pool   bool
+	parity int // 0: three copies
 	// storeSize, if set, is the store's capacity, and keeps the store off the boxes' disks.
 	storeSize string
 }
@@ -68,6 +69,9 @@ func (d siteDFS) startServers(s *site) error {
 	return await(func() error {
 		if status, err := s.poolStatus(); len(status.Nodes) < len(s.boxes) {
 			return fmt.Errorf("only %d boxes have reported their disks: %v", len(status.Nodes), err)
+		}
+		if d.parity > 0 {
+			return s.administer("pool", "enable", "--parity", fmt.Sprint(d.parity))
 		}
 		return s.administer("pool", "enable")
 	})
