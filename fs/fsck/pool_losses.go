@@ -8,6 +8,7 @@ import (
 	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
 	"dfs/wal"
 )
 
@@ -22,8 +23,9 @@ type lossCheck struct {
 // gap is the slots of a segment to which the view points, and of which the copies have listed too few shards.
 type gap struct {
 	slots   slot.Set
-	copies  []pool.Location
-	certain bool // every copy has replied
+	listed  []table.Copy
+	copies  []pool.Location // one for each of listed
+	certain bool            // every copy has replied
 }
 
 type fileLoss struct{ lost, unreachable extent }
@@ -53,7 +55,7 @@ func (l *lossCheck) note(v survey) {
 	}
 	switch {
 	case len(absent) > 0:
-		l.gaps[id] = gap{slot.SetOf(absent...), v.copies, len(v.holds) == len(v.copies)}
+		l.gaps[id] = gap{slot.SetOf(absent...), v.segment.Copies, v.copies, len(v.holds) == len(v.copies)}
 	case owners == u.owners:
 	case len(l.misowned) < misownedMax:
 		l.misowned[id] = v.slots
@@ -113,7 +115,7 @@ func (l *lossCheck) judge(owner slot.Owner, p filemap.Pointer) {
 	lost := slot.Info{Ref: p.Ref, Owner: owner, Mask: p.Mask}
 	if g.certain && !l.c.repairs.full(PunchLost) { // a repair must spare the good blocks of a damaged slot
 		var err error
-		if lost.Mask, err = l.Disks.Probe(l.c.ctx, g.copies, lost); err != nil {
+		if lost.Mask, err = l.probe(g, lost); err != nil {
 			g.certain = false
 			l.gaps[p.Segment] = g
 		} else if lost.Mask != 0 {
@@ -127,5 +129,21 @@ func (l *lossCheck) judge(owner slot.Owner, p filemap.Pointer) {
 		file.lost.add(owner.Piece, lost.Mask)
 	} else {
 		file.unreachable.add(owner.Piece, p.Mask)
+	}
+}
+
+// probe returns the blocks that the copies cannot supply. It starts again if the copies have changed since the survey,
+// because the slot may have been repaired, and then moved or converted.
+func (l *lossCheck) probe(g gap, blocks slot.Info) (slot.Mask, error) {
+	for {
+		lost, err := l.Disks.Probe(l.c.ctx, g.copies, blocks)
+		if err != nil || lost == 0 {
+			return lost, err
+		}
+		now, copies, err := l.Disks.Locate(l.c.ctx, blocks.Segment)
+		if err != nil || now == nil || slices.Equal(now.Copies, g.listed) {
+			return lost, err
+		}
+		g.listed, g.copies = now.Copies, copies
 	}
 }
