@@ -45,10 +45,10 @@ func (s *buffer) readRows(f File, part slot.Part, n int, want slot.Mask) (Remain
 	case err == nil:
 		found.HasHead = true
 		found.Rows &= found.Head.Rows()
-	case errors.Is(err, errors.KindTooNew), s.areZeros(found.Rows):
-		return Remains{}, err
-	default:
+	case errors.Is(err, errors.KindCorrupt), errors.Is(err, errors.KindNotExist) && !s.areZeros(found.Rows):
 		found.Damaged = true
+	default:
+		return Remains{}, err
 	}
 	return found, nil
 }
