@@ -119,9 +119,8 @@ type rowsAsk struct {
 	reader *rowRead // or nil
 
 	// The reply:
-	refused bool
-	head    *slot.Head // nil if the copy has no intact one
-	got     slot.Mask  // rows that are in their places, and that fit the head if there is one
+	head *slot.Head // nil if the copy has no intact one
+	got  slot.Mask  // rows that are in their places, and that fit the head if there is one
 }
 
 func (b *batch) askRows(ctx context.Context, from source, asks []*rowsAsk) error {
@@ -142,7 +141,6 @@ func (a *rowsAsk) receive(in io.Reader, part slot.Part) (outcome, error) {
 		return outcome{}, err
 	}
 	if f.typ == frameFailure {
-		a.refused = true
 		return outcome{refusal: f.failure()}, nil
 	}
 	head := new(slot.Head)

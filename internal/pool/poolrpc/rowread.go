@@ -165,9 +165,9 @@ func (r *rowRead) shards() int {
 	return r.width + slot.ParityMax
 }
 
-// take takes in a source's reply.
+// take takes in a source's reply. A source that has refused some rows may still have others.
 func (r *rowRead) take(source int, a *rowsAsk) {
-	if a.refused || a.head != nil && !r.accepts(a.head) {
+	if a.head != nil && !r.accepts(a.head) {
 		r.tried[source] = slot.Full
 		return
 	}
@@ -182,16 +182,17 @@ func (r *rowRead) take(source int, a *rowsAsk) {
 	}
 }
 
-// accepts reports whether a head describes the wanted slot. A pull learns the owner and the mask from the first head.
+// accepts reports whether a head describes the wanted slot. A pull learns the owner and the mask from the first head, and
+// stores its checksums, so all further heads must be the same.
 func (r *rowRead) accepts(head *slot.Head) bool {
 	switch {
+	case r.whole == nil && head.Owner != r.Owner:
+		return false
 	case r.head != nil:
-		return r.head.SameSlot(head)
+		return r.whole == nil || r.head.SameSlot(head)
 	case r.whole != nil:
 		r.whole.Head = slot.Head{Info: head.Info, Sums: head.Sums}
 		r.missing &= head.Mask
-	case head.Owner != r.Owner:
-		return false
 	}
 	r.head = head
 	return true
