@@ -2,9 +2,11 @@ package poolrpc
 
 import (
 	"context"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
+	"dfs/internal/base/errors"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
@@ -25,6 +27,9 @@ func (c *served) takeStripe(ctx context.Context, q request) (written slot.Set, o
 	others, err := q.locate(copies)
 	if err != nil {
 		return "", nil, err
+	}
+	if sharesNode(others) {
+		return "", nil, errors.New(errors.KindStale, "a disk of segment %v has moved to the node of another shard", q.segment)
 	}
 	c.fromWriter = true
 	group, ctx := errgroup.WithContext(ctx)
@@ -50,6 +55,13 @@ func (c *served) takeStripe(ctx context.Context, q request) (written slot.Set, o
 	})
 	err = group.Wait()
 	return written, onward, err
+}
+
+// sharesNode reports whether two legs would have one pipe. The second would wait for the whole Put of the first, and the
+// first for slots that are not cut while the second's queue is full.
+func sharesNode(others []pool.Location) bool {
+	addresses := slices.Sorted(slices.Values(routeAlong(others)))
+	return len(slices.Compact(addresses)) < len(others)
 }
 
 // leg is the way of one shard to its node.
