@@ -205,7 +205,7 @@ func ReadSegment(r *fields.Reader) *Segment {
 // appendCopy has a short form for an empty shard, because one emptied disk may have a shard of every segment.
 func (s *Segment) appendCopy(c Copy, b []byte) []byte {
 	state := fields.Bit(c.Pending) * copyPending
-	if c.Shard != slot.Whole && !c.Pending && c.Missing != "" && c.Missing == s.Held() {
+	if s.isEmptyShard(c) {
 		state, c.Missing = copyEmpty, ""
 	}
 	b = appendCopyID(fields.Append(b, uint64(c.Disk)), c.Shard, c.ID)
@@ -219,10 +219,15 @@ func (s *Segment) readCopy(r *fields.Reader) Copy {
 	c.Pending = state == copyPending
 	c.Missing = readSet(r)
 	if state == copyEmpty {
-		r.Bad = r.Bad || c.Shard == slot.Whole || c.Missing != ""
+		r.Bad = r.Bad || c.Missing != ""
 		c.Missing = s.Held()
 	}
+	r.Bad = r.Bad || s.isEmptyShard(c) != (state == copyEmpty)
 	return c
+}
+
+func (s *Segment) isEmptyShard(c Copy) bool {
+	return c.Shard != slot.Whole && !c.Pending && c.Missing != "" && c.Missing == s.Held()
 }
 
 func (g Grant) appendFields(b []byte) []byte {
