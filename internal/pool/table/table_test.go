@@ -205,6 +205,8 @@ func TestGolden(t *testing.T) {
 // Whatever a table accepts, it can be saved and loaded again.
 func FuzzEntries(f *testing.F) {
 	f.Add(Encode(everyChange()...), []byte(sampleEvents()))
+	f.Add(Encode(everyParityChange()...), []byte(sampleEvents()))
+	f.Add(Encode(slices.Concat([]Change{SetCluster{"second", 7}, Resume{}}, everyParityChange())...), []byte{})
 	f.Fuzz(func(t *testing.T, encoded, events []byte) {
 		s := newScript(t)
 		changes, _ := Decode(seal(bytes.Clone(encoded[:max(0, len(encoded)-sumBytes)])))
@@ -218,6 +220,7 @@ func FuzzEntries(f *testing.F) {
 
 func FuzzRead(f *testing.F) {
 	f.Add(newScript(f).AppendTo(nil))
+	f.Add(sampleParityTable(f).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := &fields.Reader{Rest: b}
 		if table := Read(r); !r.Bad && !bytes.Equal(append(table.AppendTo(nil), r.Rest...), b) {
