@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/base/crc"
+	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/jsonfile"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/golden"
@@ -16,6 +18,9 @@ var goldenInfo = slot.Info{Ref: slot.Ref{Segment: 1<<32 | 7, Slot: 9},
 func encodedHead(h slot.Head) []byte {
 	b := make([]byte, slot.BlockSize)
 	encodeHead(&h, b)
+	if h.Shard != slot.Whole {
+		return b[:shardChecksumAt+4]
+	}
 	return b[:headChecksumAt+4]
 }
 
@@ -40,6 +45,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(encodedHead(slot.Head{Info: goldenInfo}))
 	f.Add(entry{goldenInfo, stateHeld}.appendTo(nil))
 	f.Add([]byte("0000000100000007-1-42.copy"))
+	f.Add([]byte("0000000100000007-1-42.k3.4.shard"))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		b, other := make([]byte, slot.BlockSize), slot.Ref{Segment: goldenInfo.Segment}
 		copy(b, input)
@@ -55,6 +61,74 @@ func FuzzDecode(f *testing.F) {
 		}
 		if part, id, ok := parseCopyName(string(input)); ok && copyName(part, id) != string(input) {
 			t.Errorf("name %q", input)
+		}
+	})
+}
+
+var goldenShardHead = slot.Head{Info: goldenInfo, Sums: [64]uint32{0: 0x11223344, 2: 0x55667788},
+	Shard: slot.ShardOf(2, 3), ParitySums: [32]uint32{0x99aabbcc, 0xddeeff00}}
+
+func TestGoldenShard(t *testing.T) {
+	golden.Check(t, "head-v2.hex", encodedHead(goldenShardHead))
+	if name := copyName(goldenShardHead.Part(), slot.Stamp{Generation: 1, Index: 42}); name != "0000000100000007-1-42.k2.3.shard" {
+		t.Error(name)
+	}
+}
+
+func TestEachShardHasOneName(t *testing.T) {
+	id := slot.Stamp{Generation: 1, Index: 42}
+	for shard := range slot.Shards() {
+		want := slot.Part{Segment: 7, Shard: shard}
+		if part, got, ok := parseCopyName(copyName(want, id)); !ok || part != want || got != id {
+			t.Errorf("%s is %v with the id %v", copyName(want, id), part, got)
+		}
+	}
+	for _, end := range []string{"k0.0.shard", "k1.0.shard", "k1.1.shard", "k2.4.shard", "k2.8.shard", "k5.0.shard",
+		"k258.0.shard", "k02.0.shard", "k2.0.copy", "k2.0.shard.tmp", "shard"} {
+		if part, _, ok := parseCopyName("0000000000000007-1-42." + end); ok {
+			t.Errorf("%s is %v", end, part)
+		}
+	}
+}
+
+func TestAHeadPassesOnlyIntactAndInItsShard(t *testing.T) {
+	b := make([]byte, slot.BlockSize)
+	for _, written := range []slot.Head{{Info: goldenInfo}, goldenShardHead} {
+		encodeHead(&written, b)
+		for shard := range slot.Shards() {
+			h, err := decodeHead(slot.Part{Segment: written.Segment, Shard: shard}, written.Slot, b)
+			if shard == written.Shard && h != written || shard != written.Shard && !errors.Is(err, errors.KindCorrupt) {
+				t.Errorf("the head of shard %v, in shard %v: %v", written.Shard, shard, err)
+			}
+		}
+		for i := range encodedHead(written) {
+			b[i]++
+			if _, err := decodeHead(written.Part(), written.Slot, b); !errors.Is(err, errors.KindCorrupt) {
+				t.Errorf("byte %d in the head of shard %v: %v", i, written.Shard, err)
+			}
+			b[i]--
+		}
+	}
+}
+
+// FuzzShardHead repairs the checksums, so that the fuzzer gets past them.
+func FuzzShardHead(f *testing.F) {
+	f.Add(encodedHead(goldenShardHead))
+	f.Fuzz(func(t *testing.T, input []byte) {
+		b, fitting := make([]byte, slot.BlockSize), 0
+		copy(b, input)
+		for _, at := range []int{headChecksumAt, shardChecksumAt} {
+			le.PutUint32(b[at:], crc.Checksum(b[:at]))
+		}
+		for shard := range slot.Shards() {
+			h, err := decodeHead(slot.Part{Segment: goldenInfo.Segment, Shard: shard}, goldenInfo.Slot, b)
+			if err != nil {
+				continue
+			}
+			fitting++
+			if fitting > 1 || !bytes.HasPrefix(b, encodedHead(h)) {
+				t.Errorf("head %v", h)
+			}
 		}
 	})
 }
