@@ -32,7 +32,7 @@ func TestGoldenFrames(t *testing.T) {
 }
 
 func TestDamagedFramesAreRefused(t *testing.T) {
-	for _, b := range sampleFrames() {
+	for _, b := range slices.Concat(sampleFrames(), sampleShardFrames()) {
 		for i := range b {
 			b[i]++
 			if _, err := readFrame(bytes.NewReader(b), bodyBytesMax); err == nil {
@@ -69,7 +69,7 @@ func roundTrip[T any](t *testing.T, f frame, decode func(frame) (T, error), enco
 }
 
 func FuzzFrames(f *testing.F) {
-	for _, b := range sampleFrames() {
+	for _, b := range slices.Concat(sampleFrames(), sampleShardFrames()) {
 		f.Add(b[frameHeadBytes-1], b[frameHeadBytes:], b)
 	}
 	whole := NewSlot()

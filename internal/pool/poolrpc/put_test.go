@@ -50,18 +50,20 @@ func TestPutBeginsAtTheLocalCopy(t *testing.T) {
 	})
 }
 
+var putFaults = map[string]func(*testNode){
+	"dead":          func(n *testNode) { n.setDead(true) },
+	"dying":         func(n *testNode) { time.AfterFunc(40*time.Millisecond, func() { n.setDead(true) }) },
+	"stopping":      func(n *testNode) { time.AfterFunc(40*time.Millisecond, n.server.Close) },
+	"stale table":   func(n *testNode) { n.delay("Copies", time.Hour, nil) },
+	"hanging write": func(n *testNode) { n.delay("Write", time.Hour, nil) },
+	"hanging sync":  func(n *testNode) { n.delay("Sync", time.Hour, nil) },
+	"full":          func(n *testNode) { n.delay("Write", 0, errors.Of(errors.KindNoSpace)) },
+	"failing sync":  func(n *testNode) { n.delay("Sync", 0, errors.Of(errors.KindIO)) },
+}
+
 func TestPutNamesTheGuiltyCopy(t *testing.T) {
 	slots := pieces(0, 6, slot.Full)
-	for name, fault := range map[string]func(*testNode){
-		"dead":          func(n *testNode) { n.setDead(true) },
-		"dying":         func(n *testNode) { time.AfterFunc(40*time.Millisecond, func() { n.setDead(true) }) },
-		"stopping":      func(n *testNode) { time.AfterFunc(40*time.Millisecond, n.server.Close) },
-		"stale table":   func(n *testNode) { n.delay("Copies", time.Hour, nil) },
-		"hanging write": func(n *testNode) { n.delay("Write", time.Hour, nil) },
-		"hanging sync":  func(n *testNode) { n.delay("Sync", time.Hour, nil) },
-		"full":          func(n *testNode) { n.delay("Write", 0, errors.Of(errors.KindNoSpace)) },
-		"failing sync":  func(n *testNode) { n.delay("Sync", 0, errors.Of(errors.KindIO)) },
-	} {
+	for name, fault := range putFaults {
 		for guilty := range 3 {
 			t.Run(fmt.Sprint(name, guilty), func(t *testing.T) {
 				inWorld(t, func(t *testing.T, w *world) {

@@ -36,7 +36,7 @@ const (
 
 var testPart = slot.Part{Segment: testSegment}
 
-// world is a leader and three nodes with one disk each, on a simulated network.
+// world is a leader and nodes with one disk each, on a simulated network. At first it has three whole copies.
 type world struct {
 	poolpb.UnimplementedPoolServer
 	t           *testing.T
@@ -96,14 +96,26 @@ func inWorld(t *testing.T, f func(*testing.T, *world)) {
 		poolpb.RegisterPoolServer(leader, w)
 		go func() { _ = leader.Serve(w.leader) }()
 		t.Cleanup(leader.Stop)
-		for i := range 3 {
-			at := pool.Location{Disk: slot.DiskID(i + 1), Node: fmt.Sprint("n", i), Address: fmt.Sprintf("n%d.test:1", i)}
-			n := &testNode{w: w, Location: at, slots: map[int]*Slot{}}
-			n.start()
-			w.nodes, w.copies = append(w.nodes, n), append(w.copies, at)
-		}
+		w.newLayout(1, 2)
 		f(t, w)
 	})
+}
+
+// newLayout starts a node for each shard of a layout, which becomes the only one that the table lists.
+func (w *world) newLayout(width, spare int) (nodes []*testNode) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.copies = nil
+	for index := range width + spare {
+		i := len(w.nodes)
+		at := pool.Location{Disk: slot.DiskID(i + 1), Node: fmt.Sprint("n", i), Address: fmt.Sprintf("n%d.test:1", i),
+			Shard: slot.ShardOf(width, index)}
+		n := &testNode{w: w, Location: at, slots: map[int]*Slot{}}
+		n.start()
+		nodes = append(nodes, n)
+		w.nodes, w.copies = append(w.nodes, n), append(w.copies, at)
+	}
+	return nodes
 }
 
 func (w *world) locked(f func()) {
@@ -179,7 +191,8 @@ func (w *world) Info() cluster.Info {
 
 func (w *world) locations() (list []*poolpb.Location) {
 	for _, at := range w.copies {
-		list = append(list, &poolpb.Location{Disk: uint64(at.Disk), Node: at.Node, Address: at.Address})
+		list = append(list, &poolpb.Location{Disk: uint64(at.Disk), Node: at.Node, Address: at.Address,
+			Shard: uint32(at.Shard.Code()), Down: at.Down})
 	}
 	return list
 }
@@ -198,7 +211,7 @@ func (w *world) Locate(context.Context, *poolpb.LocateRequest) (*poolpb.LocateRe
 	defer w.mu.Unlock()
 	s := table.Segment{ID: testSegment, Slots: slot.PerSegment, Next: slot.PerSegment, Free: w.free}
 	for _, at := range w.copies {
-		s.Copies = append(s.Copies, table.Copy{Disk: at.Disk})
+		s.Copies = append(s.Copies, table.Copy{Disk: at.Disk, Shard: at.Shard, Pending: at.Incomplete})
 	}
 	return &poolpb.LocateResponse{Segments: [][]byte{s.AppendTo(nil)}, Disks: w.locations()}, nil
 }
@@ -213,6 +226,7 @@ type testNode struct {
 	synced, damaged          slot.Set
 	rottenHeads              bool
 	badSectors               slot.Mask
+	erased                   slot.Mask // rows that are zeros, like the head
 	syncs, reads, background int
 	runs                     int
 	inUse                    []*pagemem.Mapping
@@ -281,10 +295,11 @@ func (n *testNode) Read(ctx context.Context, _ slot.DiskID, s *Slot, background 
 		if stored == nil {
 			return errors.New(errors.KindNotExist, "no such slot")
 		}
-		if s.Mask&n.badSectors != 0 {
+		if s.Mask&n.badSectors != 0 || n.rottenHeads {
 			return errors.New(errors.KindCorrupt, "bad sector")
 		}
 		s.Owner, s.Mask, s.Sums = stored.Owner, s.Mask&stored.Mask, stored.Sums
+		s.ParitySums = stored.ParitySums // for ReadRun
 		copy(s.Buffer, stored.Buffer)
 		return nil
 	})
@@ -294,7 +309,7 @@ func (n *testNode) ReadRows(ctx context.Context, _ slot.DiskID, s *Slot, want sl
 	err = n.do(ctx, "Read", func() error {
 		n.reads++
 		stored := n.slots[s.Slot]
-		if stored == nil || stored.Shard != s.Shard {
+		if stored == nil || stored.Shard != s.Shard || n.erased != 0 && want&^n.erased == 0 {
 			return errors.New(errors.KindNotExist, "no such slot")
 		}
 		supply = Supply{Rows: want & s.Shard.Rows(slot.Full) &^ n.badSectors, HasHead: !n.rottenHeads}
