@@ -19,10 +19,11 @@ const inoPooled = 40
 // pooledImage has a file with two slots on two disks. It is checked at index 10, with the table of index 20.
 type pooledImage struct {
 	*image
-	segment *table.Segment
-	now     []*table.Segment            // the leader's next replies; the last one is repeated
-	disks   map[slot.DiskID][]slot.Info // a disk that is not here is unreachable
-	rotten  slot.Mask
+	segment  *table.Segment
+	now      []*table.Segment            // the leader's next replies; the last one is repeated
+	disks    map[slot.DiskID][]slot.Info // a disk that is not here is unreachable
+	rotten   slot.Mask
+	repaired slot.DiskID // has even the rotten blocks
 }
 
 func pieceInfo(n int) slot.Info {
@@ -55,6 +56,25 @@ func (m *pooledImage) adoptThird() {
 	m.hold(pieceInfo(0), pieceInfo(1), pieceInfo(2))
 }
 
+// stripe gives the segment two data shards and one of parity, on the disks 1 to 3.
+func (m *pooledImage) stripe() {
+	m.segment.Copies = nil
+	for index := range 3 {
+		disk := slot.DiskID(1 + index)
+		m.segment.Copies = append(m.segment.Copies, table.Copy{Disk: disk, Shard: slot.ShardOf(2, index)})
+		m.disks[disk] = m.disks[1]
+	}
+}
+
+// stripeWithRot is stripe with damage in slot 1 of each shard.
+func (m *pooledImage) stripeWithRot(lost slot.Mask) {
+	m.stripe()
+	m.rotten = lost
+	for i := range m.segment.Copies {
+		m.segment.Copies[i].Missing = slot.SetOf(1)
+	}
+}
+
 // meanwhile changes the segment while its copies are asked.
 func (m *pooledImage) meanwhile(change func(*table.Segment)) {
 	next := *m.segment
@@ -67,7 +87,7 @@ func (m *pooledImage) Locate(context.Context, slot.SegmentID) (s *table.Segment,
 		m.now = m.now[1:]
 	}
 	for _, c := range s.Copies {
-		copies = append(copies, pool.Location{Disk: c.Disk})
+		copies = append(copies, pool.Location{Disk: c.Disk, Shard: c.Shard})
 	}
 	return s, copies, nil
 }
@@ -79,7 +99,10 @@ func (m *pooledImage) Summary(_ context.Context, at pool.Location, _ slot.Segmen
 	return nil, errors.New(errors.KindUnavailable, "no reply")
 }
 
-func (m *pooledImage) Probe(_ context.Context, _ []pool.Location, blocks slot.Info) (slot.Mask, error) {
+func (m *pooledImage) Probe(_ context.Context, copies []pool.Location, blocks slot.Info) (slot.Mask, error) {
+	if slices.ContainsFunc(copies, func(at pool.Location) bool { return at.Disk == m.repaired }) {
+		return 0, nil
+	}
 	return blocks.Mask & m.rotten, nil
 }
 
@@ -124,6 +147,33 @@ var poolCases = map[string]struct {
 	"one rotten block": {func(m *pooledImage) {
 		m.segment.Copies[0].Missing, m.segment.Copies[1].Missing, m.rotten = slot.SetOf(1), slot.SetOf(1), 0b100
 	}, []Kind{LostData}, slotRepair(PunchLost, 1, 0b100)},
+
+	"shards":         {change: (*pooledImage).stripe},
+	"one shard away": {change: func(m *pooledImage) { m.stripe(); delete(m.disks, 1) }},
+	"shards lack different slots": {func(m *pooledImage) {
+		m.stripe()
+		m.disks[1], m.disks[2] = m.disks[3][:1], m.disks[3][1:]
+	}, []Kind{ShortCopy}, nil},
+	"one shard is left": {func(m *pooledImage) { m.stripe(); m.hold(pieceInfo(0)); m.rotten = 0b1010 },
+		[]Kind{LostData, ShortCopy}, slotRepair(PunchLost, 1, 0b1010)},
+	"one shard is left, and one away": {func(m *pooledImage) { m.stripe(); m.hold(); delete(m.disks, 1) },
+		[]Kind{UnreachableData, ShortCopy}, nil},
+	"twins are left": {func(m *pooledImage) {
+		m.stripe()
+		m.segment.Copies[1].Shard, m.disks[3] = m.segment.Copies[0].Shard, m.disks[3][:1]
+	}, []Kind{LostData, ShortCopy}, slotRepair(PunchLost, 1, 0b1110)},
+	"shards of two widths are left": {func(m *pooledImage) {
+		m.stripe()
+		m.segment.Copies[1].Shard, m.disks[3] = slot.ShardOf(3, 1), m.disks[3][:1]
+	}, []Kind{LostData, ShortCopy}, slotRepair(PunchLost, 1, 0b1110)},
+	"rot in different rows": {change: func(m *pooledImage) { m.stripeWithRot(0) }},
+	"rot in one row":        {func(m *pooledImage) { m.stripeWithRot(0b11) }, []Kind{LostData}, slotRepair(PunchLost, 1, 0b10)},
+	"repaired and converted after the survey": {change: func(m *pooledImage) {
+		m.stripeWithRot(slot.Full) // the old shards are discarded when they are probed
+		m.meanwhile(func(*table.Segment) {})
+		m.meanwhile(func(s *table.Segment) { s.Copies = []table.Copy{{Disk: 4}, {Disk: 5}} })
+		m.repaired = 4
+	}},
 }
 
 func TestPool(t *testing.T) {
@@ -142,7 +192,7 @@ func TestPool(t *testing.T) {
 			if !slices.Equal(slices.Compact(kinds), c.problems) || !slices.Equal(r.Repairs, c.repairs) {
 				t.Errorf("problems %v, repairs %+v", r.Problems, r.Repairs)
 			}
-			if len(r.Skipped) != max(0, 2-len(m.disks)) {
+			if len(r.Skipped) != max(0, len(m.segment.Copies)-len(m.disks)) {
 				t.Errorf("skipped %q", r.Skipped)
 			}
 		})
