@@ -15,6 +15,8 @@ tests/sim TestPoolSimulation 3
 tests/coherence TestPool 1
 tests/enumerate TestWrites 2
 tests/enumerate TestRecords 2
+tests/enumerate TestParityCrashes 1
+tests/enumerate TestParityDiskErrors 1
 tests/coherence TestMounts 5
 tests/coherence TestManyMounts 3
 tests/coherence TestRaces 1

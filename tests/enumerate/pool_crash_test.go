@@ -11,17 +11,19 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/simdisk"
+	"dfs/tests/soak"
 )
 
 // TestPoolCrashes cuts the power of a whole site within each operation of the story, on whichever disk.
 func TestPoolCrashes(t *testing.T) {
 	t.Parallel()
-	if err := poolCrashes(t, noDefect); err != nil {
+	if err := poolCrashes(t, poolTrial{script: withCopies}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -38,7 +40,7 @@ func TestPoolCrashesCatchDefects(t *testing.T) {
 		"a hole read as zeros":     {readHoles, errWrongBytes},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := poolCrashes(t, c.plant)
+			err := poolCrashes(t, poolTrial{script: withCopies, plant: c.plant})
 			if t.Log(err); !errors.Is(err, c.want) {
 				t.Errorf("want: %v", c.want)
 			}
@@ -46,12 +48,65 @@ func TestPoolCrashesCatchDefects(t *testing.T) {
 	}
 }
 
+// TestParityCrashes is TestPoolCrashes for a segment with parity. The long form repeats it with other torn writes.
+func TestParityCrashes(t *testing.T) {
+	t.Parallel()
+	for range soak.Rounds(1, 1) {
+		if err := poolCrashes(t, poolTrial{script: withParity}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestParityDiskErrors fails each operation of the pool disks with EIO, and cuts the power a little later. The short
+// form takes every fourth operation.
+func TestParityDiskErrors(t *testing.T) {
+	t.Parallel()
+	trial := poolTrial{script: withParity, diskErrors: true}
+	if soak.Time() == 0 {
+		trial.skips = 3
+	}
+	for range soak.Rounds(1, 1) {
+		if err := poolCrashes(t, trial); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestParityCrashesCatchDefects plants shards that are acknowledged without a sync.
+func TestParityCrashesCatchDefects(t *testing.T) {
+	t.Parallel()
+	err := poolCrashes(t, poolTrial{script: withParity, plant: skipSyncs})
+	if t.Log(err); !errors.Is(err, errSlotLost) {
+		t.Errorf("want: %v", errSlotLost)
+	}
+}
+
+// poolTrial says what one enumeration does.
+type poolTrial struct {
+	script     func(*poolSite) poolScript
+	plant      plant
+	skips      int  // operations between two faulty ones
+	diskErrors bool // the operation fails with EIO, and the power stays on for errorOutlives
+}
+
+// errorOutlives lets the nodes report twice, so that the story can act on an error that a node has swallowed.
+const errorOutlives = 2500 * time.Millisecond
+
+// poolScript is a story, and the checks of a restart after any part of it.
+type poolScript interface {
+	story() error
+	judge() error
+}
+
+func withCopies(s *poolSite) poolScript { return s }
+
 // poolCrashes returns the first violation.
-func poolCrashes(t *testing.T, p plant) (err error) {
+func poolCrashes(t *testing.T, trial poolTrial) (err error) {
 	rng, _ := draw(t)
-	base, restarts := poolImage{data: t.TempDir(), plant: p}, 0
+	base, restarts := poolImage{data: t.TempDir(), poolTrial: trial}, 0
 	inBubble(t, base.format)
-	for point, ended := 1, false; !ended && !t.Failed(); point++ {
+	for point, ended := 1+rng.IntN(1+trial.skips), false; !ended && !t.Failed(); point += 1 + trial.skips {
 		inBubble(t, func() error {
 			var crashed poolImage
 			if crashed, ended, err = base.crashIn(point, rng); err == nil {
@@ -60,7 +115,7 @@ func poolCrashes(t *testing.T, p plant) (err error) {
 			return nil
 		})
 		if err != nil {
-			return fmt.Errorf("crash in operation %d: %w", point, err)
+			return fmt.Errorf("fault in operation %d: %w", point, err)
 		}
 		if ended {
 			t.Logf("%d crash points, %d restarts", point, restarts)
@@ -69,7 +124,7 @@ func poolCrashes(t *testing.T, p plant) (err error) {
 	return nil
 }
 
-// format makes the image of a site with three empty pool disks.
+// format makes the image of a site with empty pool disks.
 func (i *poolImage) format() error {
 	power := simdisk.NewPower(nil)
 	for n := range i.disks {
@@ -94,28 +149,44 @@ func (i *poolImage) format() error {
 	})
 }
 
-// crashIn runs the story until the power fails within the given operation. ended says that the story has fewer.
+// crashIn runs the story with a fault in the given operation, until the power fails. ended says that the story has fewer.
 func (i poolImage) crashIn(point int, rng *rand.Rand) (crashed poolImage, ended bool, err error) {
 	if i, err = i.clone(rng); err != nil {
 		return i, false, err
 	}
+	power, arm := i.prepareFault(rng)
 	err = i.run(func(s *poolSite) error {
 		s.Silent.Store(false)
 		if err := s.await("the start", s.settled); err != nil {
 			return err
 		}
-		power := s.disks[diskReplica].Power
-		power.FailIn(point)
-		err := s.story()
-		if ended = !power.Off(); ended && err != nil {
+		arm(point)
+		err := i.script(s).story()
+		_, isHit := power.Hit()
+		if ended = !isHit; ended && err != nil {
 			return err
 		}
 		power.Cut()
+		s.disks[diskReplica].Cut()
 		synctest.Wait() // a checkpoint that has failed still removes its files on the host
 		crashed, err = s.clone(nil)
 		return err
 	})
 	return crashed, ended, err
+}
+
+// prepareFault returns the supply of the disks whose operations count, and the function that chooses the faulty one.
+func (i poolImage) prepareFault(rng *rand.Rand) (_ *simdisk.Power, arm func(point int)) {
+	site := i.disks[diskReplica].Power
+	if !i.diskErrors {
+		return site, site.FailIn
+	}
+	drives := simdisk.NewPower(rng)
+	drives.Fault = func(simdisk.Kind, error) { time.AfterFunc(errorOutlives, site.Cut) }
+	for _, d := range i.disks[:diskReplica] {
+		d.Power = drives
+	}
+	return drives, func(point int) { drives.ErrorsIn(point, 1) }
 }
 
 // judgeLosses restarts the site after each kind of loss that leaves different disks.
@@ -134,7 +205,7 @@ func (i poolImage) judgeLosses(rng *rand.Rand, restarts *int) error {
 		if !seen[sum] {
 			seen[sum] = true
 			*restarts++
-			if err := left.run((*poolSite).judge); err != nil {
+			if err := left.run(func(s *poolSite) error { return i.script(s).judge() }); err != nil {
 				return fmt.Errorf("%v: %w", loss, err)
 			}
 		}
@@ -159,6 +230,7 @@ type plantedFile struct {
 }
 
 func (f plantedFile) Sync() error {
+	time.Sleep(f.node.syncTakes)
 	if f.node.defect == skipSyncs {
 		return nil
 	}
@@ -177,12 +249,13 @@ func (f plantedFile) ReadAt(p []byte, off int64) error {
 // plantedNode lies above a storage service.
 type plantedNode struct {
 	poolrpc.Disks
-	defect  plant
-	writing atomic.Bool
+	defect    plant
+	syncTakes time.Duration
+	writing   atomic.Bool
 }
 
 func (n *plantedNode) wrap(name string, f disk.File) disk.File {
-	if strings.HasSuffix(name, ".copy") {
+	if strings.HasSuffix(name, ".copy") || strings.HasSuffix(name, ".shard") {
 		return plantedFile{f, n}
 	}
 	return f

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"path/filepath"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/node/storage"
@@ -19,17 +20,22 @@ const (
 	diskA = iota
 	diskB
 	diskC
+	diskD
 	diskReplica
 )
 
-var poolNodes = [diskReplica]string{"a", "b", "c"}
+var poolNodes = [diskReplica]string{"a", "b", "c", "d"}
+
+// syncStep is how much longer each disk takes for a sync than the one before it. So the nodes finish the same work one
+// after another, and a reply or a removal that does not wait for the last one has crash points behind it.
+const syncStep = 25 * time.Millisecond
 
 // poolImage is a site that is switched off.
 type poolImage struct {
 	disks [diskReplica + 1]*simdisk.Disk
 	ids   [diskReplica]slot.DiskID
 	data  string // the parent of the nodes' data directories, which do not change after the first start
-	plant plant
+	poolTrial
 	facts poolFacts
 }
 
@@ -45,13 +51,14 @@ func (i poolImage) clone(rng *rand.Rand) (_ poolImage, err error) {
 	return i, nil
 }
 
-// poolSite is three storage nodes, and a real replica with their table.
+// poolSite is four storage nodes, and a real replica with their table.
 type poolSite struct {
 	poolImage
 	*pooltest.Cluster
-	ctx   context.Context // ends with the power
-	log   *replicaLog
-	nodes [diskReplica]*storage.Service
+	network *pooltest.Network
+	ctx     context.Context // ends with the power
+	log     *replicaLog
+	nodes   [diskReplica]*storage.Service
 }
 
 // run starts a site whose leader is silent, calls f, and cuts the power.
@@ -69,21 +76,25 @@ func (i poolImage) run(f func(*poolSite) error) error {
 	if err := s.log.openWriter(); err != nil {
 		return err
 	}
+	if s.network, err = pooltest.NewNetwork(s.Cluster); err != nil {
+		return err
+	}
+	defer s.network.Close()
 	for n, name := range poolNodes {
 		if i.facts.lost[n] {
 			continue
 		}
-		planted := &plantedNode{defect: i.plant}
+		planted := &plantedNode{defect: i.plant, syncTakes: time.Duration(n) * syncStep}
 		s.nodes[n], err = storage.Open(storage.Options{Node: name, Storage: true, Data: filepath.Join(i.data, name),
 			Disks: []string{"/d"}, Machine: &pooltest.Wrapped{Machine: simdisk.Mounts{"/d": i.disks[n]}, Wrap: planted.wrap},
-			Cluster: s.Cluster})
+			Cluster: s.network.Connect(name)})
 		if err != nil {
 			return err
 		}
 		defer s.nodes[n].Close()
 		s.nodes[n].Start()
 		planted.Disks = s.nodes[n]
-		s.Serve(name, planted)
+		s.network.Serve(name, planted)
 	}
 	defer m.disk.Cut()
 	return f(s)

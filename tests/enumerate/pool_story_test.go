@@ -39,7 +39,7 @@ type poolFacts struct {
 	put     [diskReplica]slot.Set // acknowledged, and not adopted yet
 	adopted slot.Set
 	freed   bool
-	rotten  bool // on diskA, and not repaired yet
+	rotten  bool // and not repaired yet
 	lost    [diskReplica]bool
 }
 
@@ -56,8 +56,11 @@ var poolContents = [poolSlots]slot.Data{
 
 // story takes a segment through its life. It ends early when the power fails.
 func (s *poolSite) story() error {
-	checkpoint := func() error { return s.log.machine.node.Checkpoint(s.ctx) }
-	for _, step := range []func() error{s.write, s.free, s.rot, checkpoint, s.move, s.loseDisk} {
+	return s.play(s.write, s.free, s.rot, s.checkpoint, s.move, s.loseDisk)
+}
+
+func (s *poolSite) play(steps ...func() error) error {
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
 		}
@@ -67,6 +70,8 @@ func (s *poolSite) story() error {
 	}
 	return s.await("the end", s.settled)
 }
+
+func (s *poolSite) checkpoint() error { return s.log.machine.node.Checkpoint(s.ctx) }
 
 func (s *poolSite) write() error {
 	err := s.Change(table.CreateSegment{Slots: poolSlots, Disks: s.ids[:diskC]},
@@ -157,8 +162,8 @@ func (s *poolSite) settled() bool {
 }
 
 func (s *poolSite) await(what string, done func() bool) error {
-	for range 200 {
-		if err := retry.Sleep(s.ctx, 50*time.Millisecond); err != nil || done() {
+	for range 500 {
+		if err := retry.Sleep(s.ctx, 20*time.Millisecond); err != nil || done() {
 			return err
 		}
 	}
@@ -168,19 +173,7 @@ func (s *poolSite) await(what string, done func() bool) error {
 // judge checks a restarted site before the nodes can repair anything, and again once they have settled.
 func (s *poolSite) judge() error {
 	synctest.Wait()
-	if now := s.segment(); s.facts.adopted.Minus(now.Held()) != "" || s.facts.freed && !now.Free.Has(slotFreed) {
-		return fmt.Errorf("the table has lost an acknowledged entry: %+v", now)
-	}
-	if err := s.judgeReads(); err != nil {
-		return err
-	}
-	if t, _ := s.Table(); len(t.Grants) > 0 {
-		fence := blockstore.Command{Kind: blockstore.CmdFenceWriter, Writer: blockstore.WriterID(t.Grants[0].Writer)}
-		if err := s.log.propose(fence); err != nil {
-			return err
-		}
-	}
-	if err := s.heal(); err != nil {
+	if err := inOrder(s.judgeTable, s.judgeReads, s.fenceWriter, s.heal); err != nil {
 		return err
 	}
 	if s.Silent.Store(false); s.facts.rotten {
@@ -190,6 +183,32 @@ func (s *poolSite) judge() error {
 		s.facts.rotten = false
 	}
 	return wrap(errors.Join(s.await("the healing", s.settled), s.judgeReads(), s.judgeLeaks()), "after settling")
+}
+
+// inOrder returns the first error.
+func inOrder(steps ...func() error) error {
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *poolSite) judgeTable() error {
+	if now := s.segment(); s.facts.adopted.Minus(now.Held()) != "" || s.facts.freed && !now.Free.Has(slotFreed) {
+		return fmt.Errorf("the table has lost an acknowledged entry: %+v", now)
+	}
+	return nil
+}
+
+// fenceWriter ends the grant that the crash has left.
+func (s *poolSite) fenceWriter() error {
+	t, _ := s.Table()
+	if len(t.Grants) == 0 {
+		return nil
+	}
+	return s.log.propose(blockstore.Command{Kind: blockstore.CmdFenceWriter, Writer: blockstore.WriterID(t.Grants[0].Writer)})
 }
 
 // judgeReads checks that each copy has what it has acknowledged, and that no read returns wrong bytes.

@@ -1,5 +1,5 @@
-// Package pooltest runs real storage services under a leader that a test scripts, without a network. The leader records
-// what nodes report, and decides nothing.
+// Package pooltest runs real storage services under a leader that a test scripts. The leader records what nodes report,
+// and decides nothing. A Cluster alone passes whole copies between the nodes by calls; shards need a Network.
 package pooltest
 
 import (
@@ -134,9 +134,7 @@ func (c *Cluster) reply(req *poolpb.ReportRequest) *poolpb.ReportResponse {
 			}
 		}
 	}
-	for _, d := range t.Disks {
-		reply.Disks = append(reply.Disks, &poolpb.Location{Disk: uint64(d.ID), Node: d.Node, Address: d.Node})
-	}
+	reply.Disks = locations(t)
 	for _, n := range t.Discards {
 		reply.Discards = append(reply.Discards,
 			&poolpb.CopyName{Disk: uint64(n.Disk), Segment: uint64(n.Segment), Shard: uint32(n.Shard.Code()),
@@ -146,6 +144,13 @@ func (c *Cluster) reply(req *poolpb.ReportRequest) *poolpb.ReportResponse {
 		reply.Refusals = append(reply.Refusals, &poolpb.Refusal{Disk: uint64(id), Reason: "forgotten", Forgotten: true})
 	}
 	return reply
+}
+
+func locations(t *table.Table) (list []*poolpb.Location) {
+	for _, d := range t.Disks {
+		list = append(list, &poolpb.Location{Disk: uint64(d.ID), Node: d.Node, Address: d.Node})
+	}
+	return list
 }
 
 func (c *Cluster) nodeOf(id slot.DiskID) (poolrpc.Disks, error) {
