@@ -4,7 +4,27 @@
  *
  * There is one piece of one file, and one segment. Each disk is on a node of its own. Every step is one atomic option
  * of a loop, so the state holds no program counters. Sets of slots, disks, versions and copy ids are bit masks.
+ *
+ * The segment here has copies. -DPARITY selects the processes of pool_layouts.pml instead, for shards and conversions.
  */
+
+#define only(i) (1 << (i))
+#define has(set, i) (((set) >> (i)) & 1)
+#define add(set, i) set = set | only(i)
+#define remove(set, i) set = set & ~only(i)
+#define several(set) (((set) & ((set) - 1)) != 0)
+
+#define invariant(holds, report) :: d_step { !(holds) -> printf(report); assert(false) }
+
+#ifdef GOAL
+#define reach(goal, now) if :: GOAL == goal && (now) -> printf("REACHED\n"); assert(false) :: else fi
+#else
+#define reach(goal, now) skip
+#endif
+
+#ifdef PARITY
+#include "pool_layouts.pml"
+#else
 
 #ifndef WRITERS
 #define WRITERS 1       /* file servers, at most 2 */
@@ -43,17 +63,8 @@
 #define None 3          /* no slot, or no writer */
 #define Zeros 7         /* a version of the piece that nobody wrote */
 
-#define only(i) (1 << (i))
-#define has(set, i) (((set) >> (i)) & 1)
-#define add(set, i) set = set | only(i)
-#define remove(set, i) set = set & ~only(i)
-#define several(set) (((set) & ((set) - 1)) != 0)
-
 #ifdef GOAL
 mtype = { rewritten, cancelled, fencedPut, held, freed, stopped, unsynced, healed, lateOrder, reopened, direct, fallback };
-#define reach(goal, now) if :: GOAL == goal && (now) -> printf("REACHED\n"); assert(false) :: else fi
-#else
-#define reach(goal, now) skip
 #endif
 
 /* ---- the replicated state ---- */
@@ -560,8 +571,6 @@ proctype Healer(byte d) {
 #define refilled(d) (has(D[d].punched, 0) && D[d].data[0] || has(D[d].punched, 1) && D[d].data[1])
 #define orphaned(s) (has(granted, s) && has(fenced, grantee[s]) || has(live, s) && file.slot != s)
 
-#define invariant(holds, report) :: d_step { !(holds) -> printf(report); assert(false) }
-
 init {
 	d_step {
 		file.version = 1; file.slot = (POOLED -> 0 : None); live = POOLED;
@@ -590,3 +599,5 @@ init {
 	od
 #endif
 }
+
+#endif /* PARITY */

@@ -17,6 +17,15 @@ heal-free  | -DHEALS=2 -DPOOLED -DWRITES=1 -DSNAPSHOTS=1 -DPOWER -DLOSS | healin
 heal-twice | -DHEALS=2 -DWRITES=1 -DPOWER -DLOSS | a copy returns to a disk; late orders and reports
 heal-slots | -DHEALS=1 -DPOOLED -DSLOTS=2 -DSNAPSHOTS=1 -DPOWER -DLOSS | healing of two slots, beside a rewrite
 degraded   | -DHEALS=1 -DDEGRADED -DPOWER -DLOSS | a segment that starts with one copy
+put        | -DPARITY -DPUT -DBAD_CODE -DTRUNCATE -DPOWER -DLOSS | a Put to 2+1; wrong parity; a truncation
+put-narrow | -DPARITY -DPUT -DCONVERTS=1 -DSPARSE -DPOWER -DLOSS | a slot of one block; late shards of a Put beside a conversion
+rebuild    | -DPARITY -DDISKS=4 -DHEALS=1 -DBAD_CODE -DTRUNCATE -DPOWER -DLOSS | any shard of 2+1 is added to any disk
+widen      | -DPARITY -DK=1 -DCONVERTS=1 -DBAD_CODE -DPOWER -DLOSS | two copies become 2+1
+narrow     | -DPARITY -DCONVERTS=1 -DPROPOSALS -DPOWER -DLOSS | 2+1 becomes two copies; two removals in flight
+twice      | -DPARITY -DCONVERTS=2 -DPOWER | a conversion is repeated or reversed; late orders and reports
+heal-old   | -DPARITY -DDISKS=4 -DCONVERTS=1 -DHEALS=1 -DTARGETS=1 -DPOWER -DLOSS | healing beside a conversion
+no-spare   | -DPARITY -DDISKS=4 -DK=1 -DDEGRADED -DCONVERTS=1 -DPROPOSALS -DLOSS | one copy becomes 2+1, and a second disk is lost
+unchecked  | -DPARITY -DCONVERTS=1 -DNO_CHECKSUM | without a defect, a pull is right even without the writer's checksums
 END
 }
 
@@ -57,6 +66,26 @@ CHECK_AT_PROPOSAL  | -DLOST_ONLY -DHEALS=1 -DPOOLED | healing | the state machin
 NO_DELETE_ID       | -DLOST_ONLY -DHEALS=2 -DPOOLED -DLOSS | late messages | an order deletes only the copy it names
 NO_CREATE_ID       | -DLOST_ONLY -DHEALS=2 -DPOOLED -DLOSS | late messages | a copy's id never goes down
 NO_REPORT_ID       | -DLOST_ONLY -DHEALS=2 -DPOOLED -DLOSS | late messages | a report completes only the copy it names
+NO_SHARD_SYNC      | -DPARITY -DLOST_ONLY -DPUT -DPOWER | parity rule 1 | a node syncs its shard before it acknowledges
+NO_ALL_SHARDS      | -DPARITY -DLOST_ONLY -DPUT -DLOSS | parity rule 1 | a Put waits for every shard
+NO_SPARE_SHARD     | -DPARITY -DLOST_ONLY -DPUT -DDEGRADED -DLOSS | parity rule 1 | a grant needs k + 1 shards
+NO_TEST_DECODE     | -DPARITY -DLOST_ONLY -DPUT -DBAD_CODE -DLOSS | parity rule 2 | parity is test-decoded
+NO_CHECKSUM        | -DPARITY -DLOST_ONLY -DCONVERTS=1 -DBAD_CODE | parity rule 2 | a rebuilt block is verified
+POINTER_MASK       | -DPARITY -DLOST_ONLY -DTRUNCATE -DLOSS | parity rule 3 | a reader decodes with the head's mask
+ABSENT_IS_ZEROS    | -DPARITY -DLOST_ONLY -DCONVERTS=1 | parity rule 3 | a block that does not arrive is not zeros
+ONE_FILE           | -DPARITY -DLOST_ONLY -DCONVERTS=1 | parity rule 4 | a file's name has k and the index
+NO_ORDER_SHARD     | -DPARITY -DLOST_ONLY -DCONVERTS=1 | parity rule 4 | an order to discard names k and the index
+MIX_LAYOUTS        | -DPARITY -DLOST_ONLY -DCONVERTS=1 -DNO_CHECKSUM -DLOSS | parity rule 4 | a pull decodes shards of one k
+COUNT_TWINS        | -DPARITY -DLOST_ONLY -DDISKS=4 -DHEALS=1 -DLOSS | parity rule 5 | twins count as one shard
+COUNT_ONE_NODE     | -DPARITY -DLOST_ONLY -DHEALS=1 -DLOSS | parity rule 5 | the shards of one node count as one
+COUNT_NOT_PENDING  | -DPARITY -DLOST_ONLY -DCONVERTS=1 | parity rule 5 | a conversion ends when its shards are complete
+NO_SPARE_KEPT      | -DPARITY -DLOST_ONLY -DCONVERTS=1 -DLOSS | parity rule 5 | the layout that stays has a spare shard
+LEADER_CHECK_ONLY  | -DPARITY -DLOST_ONLY -DCONVERTS=1 -DPROPOSALS | parity rule 5 | the state machine counts the shards
+NO_WORKING_CHECK   | -DPARITY -DLOST_ONLY -DDISKS=4 -DK=1 -DDEGRADED -DCONVERTS=1 -DPROPOSALS -DLOSS | parity rule 5 | the leader counts only working disks
+NO_SEAL            | -DPARITY -DLOST_ONLY -DPUT -DCONVERTS=1 | changes | no pending shard while a slot is granted
+NO_ORDER_ID        | -DPARITY -DLOST_ONLY -DCONVERTS=2 | changes | an order spares a later file of the same shard
+NO_DONE_ID         | -DPARITY -DLOST_ONLY -DCONVERTS=2 | changes | a report completes only the id that it names
+DAMAGE             | -DPARITY -DLOST_ONLY -DCONVERTS=1 -DLOSS | a limit of rule 5 | no shard becomes incomplete during a conversion
 END
 }
 
@@ -75,5 +104,15 @@ unsynced  | heal-free | power fails between a pull and its sync
 healed    | heal-move | a moved piece has two complete copies without a lost disk
 reopened  | degraded | a healed segment takes a write
 lateOrder | heal-free | a copy is complete while an order to delete its predecessor is in flight
+adopted   | put | a record points to a slot of 2+1
+rebuilt   | rebuild | 2+1 has a spare shard again after a disk is forgotten
+moved     | rebuild | a shard moves to another disk
+widened   | widen | only 2+1 is left, in the table and on the disks
+abandoned | widen | a conversion is cancelled halfway
+retried   | widen | a shard is complete after a failed pull
+narrowed  | narrow | only two copies are left, in the table and on the disks
+rescued   | narrow | 2+1 loses a disk, and becomes two copies on the other two
+refused   | narrow | the state machine refuses a removal that the leader has checked
+outlived  | twice | a shard is complete while an order to discard its predecessor is in flight
 END
 }
