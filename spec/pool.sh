@@ -20,8 +20,8 @@ degraded   | -DHEALS=1 -DDEGRADED -DPOWER -DLOSS | a segment that starts with on
 put        | -DPARITY -DPUT -DBAD_CODE -DTRUNCATE -DPOWER -DLOSS | a Put to 2+1; wrong parity; a truncation
 put-narrow | -DPARITY -DPUT -DCONVERTS=1 -DSPARSE -DPOWER -DLOSS | a slot of one block; late shards of a Put beside a conversion
 rebuild    | -DPARITY -DDISKS=4 -DHEALS=1 -DBAD_CODE -DTRUNCATE -DPOWER -DLOSS | any shard of 2+1 is added to any disk
-widen      | -DPARITY -DK=1 -DCONVERTS=1 -DBAD_CODE -DPOWER -DLOSS | two copies become 2+1
-narrow     | -DPARITY -DCONVERTS=1 -DPROPOSALS -DPOWER -DLOSS | 2+1 becomes two copies; two removals in flight
+widen      | -DPARITY -DK=1 -DCONVERTS=1 -DBAD_CODE -DDAMAGE -DPOWER -DLOSS | two copies become 2+1
+narrow     | -DPARITY -DCONVERTS=1 -DPROPOSALS -DDAMAGE -DPOWER -DLOSS | 2+1 becomes two copies; two removals in flight
 twice      | -DPARITY -DCONVERTS=2 -DPOWER | a conversion is repeated or reversed; late orders and reports
 heal-old   | -DPARITY -DDISKS=4 -DCONVERTS=1 -DHEALS=1 -DTARGETS=1 -DPOWER -DLOSS | healing beside a conversion
 no-spare   | -DPARITY -DDISKS=4 -DK=1 -DDEGRADED -DCONVERTS=1 -DPROPOSALS -DLOSS | one copy becomes 2+1, and a second disk is lost
@@ -85,7 +85,7 @@ NO_WORKING_CHECK   | -DPARITY -DLOST_ONLY -DDISKS=4 -DK=1 -DDEGRADED -DCONVERTS=
 NO_SEAL            | -DPARITY -DLOST_ONLY -DPUT -DCONVERTS=1 | changes | no pending shard while a slot is granted
 NO_ORDER_ID        | -DPARITY -DLOST_ONLY -DCONVERTS=2 | changes | an order spares a later file of the same shard
 NO_DONE_ID         | -DPARITY -DLOST_ONLY -DCONVERTS=2 | changes | a report completes only the id that it names
-DAMAGE             | -DPARITY -DLOST_ONLY -DCONVERTS=1 -DLOSS | a limit of rule 5 | no shard becomes incomplete during a conversion
+COMPLETE_BEFORE    | -DPARITY -DLOST_ONLY -DCONVERTS=1 -DDAMAGE -DLOSS | rule 5 | a shard that lacks some slots still counted as spare
 END
 }
 

@@ -335,8 +335,10 @@ inline judge(set, wholeLayout, usable) {
 	:: wholeLayout ->
 #ifdef NO_SPARE_KEPT
 		before = NoSpare
-#else
+#elif defined(COMPLETE_BEFORE)
 		rate(counted, before)
+#else
+		rate(counted | missing & (set), before)
 #endif
 	:: else -> before = Spare
 	fi;

@@ -67,7 +67,8 @@ func (c RemoveLayout) Check(t *Table) error {
 	if err != nil {
 		return err
 	}
-	before := t.SpareShards(s, Copy.Complete)
+	// A shard that lacks one slot is still a spare for all others.
+	before := t.SpareShards(s, func(old Copy) bool { return old.Complete() || c.removes(old) && !old.Pending })
 	after := t.SpareShards(s, func(other Copy) bool { return other.Complete() && !c.removes(other) })
 	if after < 0 || after < min(before, t.Spare()) {
 		return errors.New(errors.KindAgain, "segment %v needs its layout of width %d", c.Segment, c.Width)

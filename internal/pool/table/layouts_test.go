@@ -340,3 +340,11 @@ func TestASegmentHasOneEncoding(t *testing.T) {
 		}
 	}
 }
+
+func TestAShardThatLacksOneSlotIsStillASpare(t *testing.T) {
+	s := newConverted(t)
+	s.must(AddLayout{1, 1, disks(4, 5)}, SetMissing{s.shard(2, 2), slot.SetOf(1)})
+	s.must(SetMissing{s.name(1, 4), ""})
+	s.refuses("one copy cannot replace a layout with a spare for most slots", RemoveLayout{1, 2})
+	s.must(SetMissing{s.name(1, 5), ""}, RemoveLayout{1, 2})
+}

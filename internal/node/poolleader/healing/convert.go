@@ -182,7 +182,8 @@ func (p *planner) retire(goal layout) (short []layout) {
 // with other.
 func (p *planner) replaces(goal, other layout) bool {
 	spare := p.spare(goal, p.isReliable)
-	return spare >= p.Spare || spare >= 0 && spare > p.spare(other, p.isGood)
+	mayHelp := func(c table.Copy) bool { return !c.Pending && p.disks[c.Disk].Working }
+	return spare >= p.Spare || spare >= 0 && spare > p.spare(other, mayHelp)
 }
 
 // steerWidening keeps the table's flag set from the first step of a widening to its end.
