@@ -167,7 +167,7 @@ func (p *planner) retire(goal layout) (short []layout) {
 		isRemovable := p.replaces(goal, other) && change.Check(p.table) == nil
 		if isRemovable {
 			p.propose(goal.Segment, change)
-		} else if p.hasLoss(other) && p.spare(other, p.isGood) > p.spare(goal, p.isGood) {
+		} else if p.hasLoss(other) && p.spare(other, p.isGood) >= p.spare(goal, p.isGood) { // goal may have no disk to heal on
 			short = append(short, other)
 		}
 		if isRemovable || isPulling && !isStuck {
