@@ -73,10 +73,10 @@ func (o *operator) setPool(ctx context.Context, l admin.PoolLayout, result strin
 	}
 	f, err := o.client.SetPoolLayout(ctx, l)
 	if l.DryRun {
-		result = fmt.Sprintf("nothing was changed; the pool would hold %s, of which %s are used, and up to %s would move",
+		result = fmt.Sprintf("nothing was changed; the pool's size would be %s, with %s used; up to %s would be converted",
 			parse.SizeText(f.SizeBytes), parse.SizeText(f.UsedBytes), parse.SizeText(f.ConvertBytes))
 	} else if f.ConvertBytes > 0 {
-		result = fmt.Sprintf("up to %s are converted in the background, and the pool then holds %s (see: dfs pool status)",
+		result = fmt.Sprintf("converting up to %s in the background; the pool's size will be %s (see: dfs pool status)",
 			parse.SizeText(f.ConvertBytes), parse.SizeText(f.SizeBytes))
 	}
 	return o.changed(result)(f.Notes, err)

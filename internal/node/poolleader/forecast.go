@@ -65,7 +65,7 @@ func forecast(tab *table.Table, disks conditions, next table.Settings, out *pool
 
 func parityNotes(tab *table.Table, disks conditions, next table.Settings) []string {
 	if nodes := countNodes(tab, disks); next.Parity && healing.SchemeOf(next).Widest(nodes) == 1 {
-		return []string{fmt.Sprintf("%s saves space from %d nodes with disks on; until then the pool keeps %d copies",
+		return []string{fmt.Sprintf("%s saves space only if %d or more nodes have disks; until then the pool keeps %d copies",
 			redundancyOf(next), next.Copies+1, next.Copies)}
 	}
 	return nil

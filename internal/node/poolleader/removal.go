@@ -69,7 +69,7 @@ func checkRoom(tab *table.Table, disks conditions, leaving []slot.DiskID) error 
 			"and %d would remain: %s", needs(tab.Settings), tab.Copies, len(nodes), advice)
 	}
 	if blocks := healing.Shortfall(tab, disks, leaving); blocks > 0 {
-		return errors.New(errors.KindNoSpace, "the other disks have no room for %s of the copies: %s",
+		return errors.New(errors.KindNoSpace, "the other disks have no room for %s of the data: %s",
 			parse.SizeText(blocks*slot.BlockSize), advice)
 	}
 	return nil
@@ -133,12 +133,15 @@ func (t *term) evict(aliases []slot.DiskID) {
 func checkForget(tab *table.Table, disks conditions, change table.Forget) (notes []string, err error) {
 	if slots := change.Loses(tab, func(c table.Copy) bool { return disks[c.Disk].Working }); slots > 0 {
 		size := parse.SizeText(uint64(slots) * slot.PieceBytes)
-		if change.AcceptLoss {
-			return []string{fmt.Sprintf("up to %s have no other working copy (see: dfs pool status --lost)", size)}, nil
+		loss, risk := "no other working copy", "remove the last copy"
+		if tab.Parity {
+			loss, risk = "too few working shards", "leave too few shards"
 		}
-		return nil, errors.New(errors.KindBusy, "that may remove the last copy of up to %s: bring the missing disks "+
-			"back, or run dfs disk drain first; to give the data up, run dfs disk forget --accept-loss %v", size,
-			change.Disks[0])
+		if change.AcceptLoss {
+			return []string{fmt.Sprintf("up to %s have %s (see: dfs pool status --lost)", size, loss)}, nil
+		}
+		return nil, errors.New(errors.KindBusy, "that may %s of up to %s: bring the missing disks back, or run "+
+			"dfs disk drain first; to give the data up, run dfs disk forget --accept-loss %v", risk, size, change.Disks[0])
 	}
 	var blocks uint64
 	var working []slot.DiskID
@@ -151,7 +154,7 @@ func checkForget(tab *table.Table, disks conditions, change table.Forget) (notes
 		err = checkRoom(tab, disks, working)
 	}
 	if blocks > 0 {
-		notes = append(notes, fmt.Sprintf("%s have fewer copies until the pool has healed",
+		notes = append(notes, fmt.Sprintf("%s have less redundancy until the pool has healed",
 			parse.SizeText(blocks*slot.BlockSize)))
 	}
 	return notes, err
