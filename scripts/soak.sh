@@ -10,8 +10,9 @@ tests/partition TestPauses 8
 tests/partition TestLossyDisks 4
 tests/partition TestFailover 28
 tests/partition TestPool 2
-tests/sim TestSimulation 5
-tests/sim TestPoolSimulation 3
+tests/sim TestSimulation 4
+tests/sim TestPoolSimulation 2
+tests/sim TestParitySimulation 2
 tests/coherence TestPool 1
 tests/enumerate TestWrites 2
 tests/enumerate TestRecords 2

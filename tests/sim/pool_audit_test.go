@@ -1,40 +1,34 @@
 package sim
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"hash/maphash"
-	"maps"
+	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/retry"
-	pooldisk "dfs/internal/pool/disk"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 )
 
-// audit compares the disks with the newest committed table. So it finds a violation of the rules 1 to 4 of package
-// pool even if the other copies hide it from the readers.
+// audit compares the disks with the newest committed table. So it finds a violation of a rule of package pool even if
+// the other copies hide it from the readers.
 type audit struct {
-	p    *poolRun
-	seed maphash.Seed
+	p        *poolRun
+	contents *contents
 
 	mu       sync.Mutex
 	table    *table.Table
 	index    uint64
-	heads    map[slot.Ref]uint64     // the hash of the first head that any disk got
-	discards map[table.CopyName]bool // all orders so far, without their ids
+	discards map[table.CopyName]slot.Stamp // the greatest id of all orders so far, by their names without an id
 }
 
 func newAudit(p *poolRun) *audit {
-	return &audit{p: p, seed: maphash.MakeSeed(), table: &table.Table{}, heads: map[slot.Ref]uint64{},
-		discards: map[table.CopyName]bool{}}
+	return &audit{p: p, contents: newContents(), table: &table.Table{}, discards: map[table.CopyName]slot.Stamp{}}
 }
 
 func (a *audit) run(ctx context.Context) {
@@ -61,11 +55,17 @@ func (a *audit) observe(replicas ...*raftstore.Node) *table.Table {
 		})
 	}
 	for _, order := range a.table.Discards {
-		a.discards[table.CopyName{Disk: order.Disk, Segment: order.Segment}] = true
+		name := table.CopyName{Disk: order.Disk, Segment: order.Segment, Shard: order.Shard}
+		if order.ID.Compare(a.discards[name]) > 0 {
+			a.discards[name] = order.ID
+		}
 	}
 	for _, s := range a.table.Segments {
 		if s.Changed > oldIndex && a.p.w.ok() {
-			a.checkSegment(cmp.Or(old.Segment(s.ID), &table.Segment{}), s)
+			before := cmp.Or(old.Segment(s.ID), &table.Segment{})
+			a.checkSegment(before, s)
+			a.checkRemovals(old, before, s)
+			a.countConversions(before, s)
 		}
 	}
 	return a.table
@@ -75,26 +75,40 @@ func (a *audit) observe(replicas ...*raftstore.Node) *table.Table {
 func (a *audit) checkSegment(old, s *table.Segment) {
 	a.p.count(slotAdopted, s.Held().Minus(old.Held()).Count())
 	a.p.count(slotFreed, s.Free.Intersect(old.Held()).Count())
-	if len(s.Copies) < table.CopiesMin && s.Held() != "" {
-		a.p.w.fail("rule 1: segment %v has data and %d copies", s.ID, len(s.Copies))
+	if (s.Held() != "" || s.Granted != "") && spareShards(s.Copies, ownDomain) < 1 {
+		a.p.w.fail("rule 1: segment %v has data or grants, and no spare shard: %v", s.ID, describeCopies(s))
 	}
-	disks := a.p.remainingDisks()
 	for _, c := range s.Copies {
-		listed, _ := a.table.Disk(c.Disk)
-		at := slices.IndexFunc(disks, func(d *poolDisk) bool { return d.path == listed.Path })
-		if c.Pending || at < 0 {
+		d, part := a.diskOf(c), slot.Part{Segment: s.ID, Shard: c.Shard}
+		if c.Pending || d.isLost() {
 			continue
 		}
-		if i := old.CopyOn(c.Disk); i >= 0 && old.Copies[i].Pending {
+		if i := old.Find(c.Disk, c.Shard); i >= 0 && old.Copies[i].Pending {
 			a.p.count(copyPulled, 1)
 		}
 		for n := range s.Held().Minus(c.Missing).All() {
-			if !disks[at].HasSynced(s.ID.String(), slotOffset(n)) {
-				a.p.w.fail("rule 1: index %d counts on slot %v/%d, which %v has not synced", a.index, s.ID, n, disks[at])
+			if !d.hasSynced(part, n) {
+				a.p.w.fail("%s: index %d counts on slot %d of %v, which %v has not synced", ruleFor(c.Shard, 1), a.index, n,
+					part, d)
 				return
 			}
 		}
 	}
+}
+
+// ruleFor names a rule that package pool has with one number both for whole copies and for parity.
+func ruleFor(shard slot.Shard, number int) string {
+	if shard == slot.Whole {
+		return fmt.Sprint("rule ", number)
+	}
+	return fmt.Sprint("parity rule ", number)
+}
+
+// diskOf returns the disk of a copy that the table lists. It needs mu.
+func (a *audit) diskOf(c table.Copy) *poolDisk {
+	listed, _ := a.table.Disk(c.Disk)
+	disks := a.p.allDisks()
+	return disks[slices.IndexFunc(disks, func(d *poolDisk) bool { return d.path == listed.Path })]
 }
 
 // checkSnapshot checks that a snapshot points to no free slot. Free is final, so one check at the end is enough.
@@ -113,13 +127,6 @@ func (a *audit) checkSnapshot(snap *snapshot) {
 	}
 }
 
-// written lists the slots that any disk has ever got.
-func (a *audit) written() []slot.Ref {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return slices.Collect(maps.Keys(a.heads))
-}
-
 func (a *audit) find(d *poolDisk) (table.Disk, bool) {
 	for _, listed := range a.observe().Disks {
 		if listed.Path == d.path {
@@ -132,73 +139,4 @@ func (a *audit) find(d *poolDisk) (table.Disk, bool) {
 func (a *audit) hasCopies(d *poolDisk) bool {
 	listed, _ := a.find(d)
 	return slices.ContainsFunc(a.observe().Segments, func(s *table.Segment) bool { return s.CopyOn(listed.ID) >= 0 })
-}
-
-// The layout of a copy, as docs/internals/formats.md gives it.
-const summaryBytes, headMagic = slot.PerSegment * 32, "dfsH"
-
-func slotOffset(n int) int64 { return summaryBytes + int64(n)*pooldisk.ImageBytes }
-func slotAt(off int64) int   { return int((off - summaryBytes) / pooldisk.ImageBytes) }
-
-// segmentOf returns 0 for a file that is no copy.
-func segmentOf(name string) slot.SegmentID {
-	id, _ := strconv.ParseUint(name[:min(16, len(name))], 16, 64)
-	return slot.SegmentID(id)
-}
-
-// auditedDir shows the audit what a node writes and deletes.
-type auditedDir struct {
-	pooldisk.Dir
-	disk *poolDisk
-}
-
-func (d auditedDir) Open(name string, create bool) (pooldisk.File, error) {
-	f, err := d.Dir.Open(name, create)
-	if err != nil || segmentOf(name) == 0 {
-		return f, err
-	}
-	return auditedCopy{f, d.disk, segmentOf(name)}, nil
-}
-
-func (d auditedDir) Remove(name string) error {
-	if a, segment := d.disk.audit, segmentOf(name); segment != 0 && !d.disk.Off() {
-		listed, _ := a.find(d.disk)
-		a.mu.Lock()
-		if !a.discards[table.CopyName{Disk: listed.ID, Segment: segment}] {
-			a.p.w.fail("rule 4: %v deletes %s without a committed order", d.disk, name)
-		}
-		a.mu.Unlock()
-	}
-	return d.Dir.Remove(name)
-}
-
-type auditedCopy struct {
-	pooldisk.File
-	disk    *poolDisk
-	segment slot.SegmentID
-}
-
-// WriteAt compares the heads of a slot, which have its owner and the checksums of its blocks.
-func (c auditedCopy) WriteAt(p []byte, off int64) error {
-	for at := 0; at < len(p); at += pooldisk.ImageBytes {
-		a, n := c.disk.audit, slotAt(off+int64(at))
-		if off+int64(at) != slotOffset(n) || !bytes.HasPrefix(p[at:], []byte(headMagic)) {
-			break
-		}
-		ref, hash := slot.Ref{Segment: c.segment, Slot: n}, maphash.Bytes(a.seed, p[at:][:slot.BlockSize])
-		a.mu.Lock()
-		if a.heads[ref] = cmp.Or(a.heads[ref], hash); a.heads[ref] != hash {
-			a.p.w.fail("rule 2: %v writes a second content to slot %v", c.disk, ref)
-		}
-		a.mu.Unlock()
-	}
-	return c.File.WriteAt(p, off)
-}
-
-func (c auditedCopy) Punch(off, n int64) error {
-	a, first, last := c.disk.audit, slotAt(off), slotAt(off+n-1)
-	if s := a.observe().Segment(c.segment); s != nil && slot.Range(first, last+1).Minus(s.Free) != "" {
-		a.p.w.fail("rule 4: %v punches slots %d to %d of segment %v, which are not all free", c.disk, first, last, s.ID)
-	}
-	return c.File.Punch(off, n)
 }

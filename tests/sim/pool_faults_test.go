@@ -16,24 +16,29 @@ const poolFaultsEvery = 1500 * time.Millisecond
 type poolSchedule struct {
 	schedule
 	p *poolRun
-	// Only the victim rots or is lost, because two copies survive no more. A lost victim gets a successor once the
-	// table lists no copy on it.
+	// Only the victim rots or is lost, because one spare shard survives no more. A lost victim gets a successor once the
+	// table lists no copy on it, and all data has a spare shard again.
 	victim   *poolDisk
 	draining bool
 }
 
 // disturb runs both schedules. Most seeds have fewer of the other faults, so that healing gets its turn.
 func (p *poolRun) disturb(others *schedule) {
-	s := &poolSchedule{schedule: schedule{w: p.w, rng: rand.New(rand.NewPCG(p.w.seed, 5)), end: others.end}, p: p}
+	s := &poolSchedule{p: p,
+		schedule: schedule{w: p.w, rng: rand.New(rand.NewPCG(p.w.seed, 5)), end: others.end, ill: others.ill}}
 	every := faultsEvery << s.rng.IntN(4)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { others.run(faultsFor, every) })
 	faults := []func(){s.rotDisk, s.rotDisk, s.rotDisk, s.loseDisk, s.hangDisk, s.hangDisk, s.breakDisk, s.drainDisk,
 		s.crashStorage, s.crashStorage, s.cutStorage, s.cutStorage, s.killStream}
+	if p.parity {
+		faults = append(faults, s.rotHead, s.loseDisk)
+		wg.Go(s.newRearranger().run)
+	}
 	for until := time.Now().Add(faultsFor); time.Now().Before(until) && p.w.ok(); {
 		time.Sleep(time.Duration(s.rng.Int64N(int64(2 * poolFaultsEvery))))
-		if s.victim == nil || s.victim.isLost() && !p.audit.hasCopies(s.victim) {
+		if s.victim == nil || s.victim.isLost() && !p.audit.hasCopies(s.victim) && p.audit.survivesALoss() {
 			s.victim = s.usedDisk()
 		}
 		pick(s.rng, faults)()
@@ -56,6 +61,7 @@ func (s *poolSchedule) rotDisk() {
 	if s.victim.isLost() {
 		return
 	}
+	s.victim.rotten.Store(true)
 	bits := 1 + s.rng.IntN(20)
 	for range bits {
 		if _, ok := s.victim.RotCopy(); !ok {
@@ -63,6 +69,14 @@ func (s *poolSchedule) rotDisk() {
 		}
 	}
 	s.w.fault("pool disk rots", "%d bits of %v", bits, s.victim)
+}
+
+// rotHead damages a head, which rotDisk hits only rarely.
+func (s *poolSchedule) rotHead() {
+	s.victim.rotten.Store(true)
+	if head := s.victim.lastHead.Load(); head != nil && !s.victim.isLost() && s.victim.RotBlock(*head) > 0 {
+		s.w.fault("head rots", "on %v", s.victim)
+	}
 }
 
 // loseDisk destroys a disk, and later puts an empty one beside it.
@@ -73,8 +87,11 @@ func (s *poolSchedule) loseDisk() {
 	}
 	s.w.fault("pool disk lost", "%v", d)
 	d.Cut()
-	at := d.place.Load()
-	s.later(s.between(time.Second, 20*time.Second), func() { s.p.newDisk(at.node, at.bay) })
+	at, delay := d.place.Load(), s.between(time.Second, 20*time.Second)
+	if s.p.parity { // a layout narrows only after that time
+		delay += healAfter
+	}
+	s.later(delay, func() { s.p.newDisk(at.node, at.bay) })
 }
 
 func (s *poolSchedule) hangDisk() {
@@ -132,11 +149,16 @@ func (s *poolSchedule) crashStorage() {
 			}
 		}
 		s.w.fault(kind, "%s for %v", n.id, length)
-		n.crash(power)
-		s.later(length, func() {
-			n.start()
-			n.ill.Store(false)
-		})
+		s.interrupt(n, power, length)
+	})
+}
+
+// interrupt crashes a storage node that the caller has marked as ill, and starts it again later.
+func (s *poolSchedule) interrupt(n *storageNode, power bool, length time.Duration) {
+	n.crash(power)
+	s.later(length, func() {
+		n.start()
+		n.ill.Store(false)
 	})
 }
 

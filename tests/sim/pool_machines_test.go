@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -31,6 +32,9 @@ type poolDisk struct {
 	added   atomic.Bool // its node uses it, as far as the operator knows
 	tending atomic.Bool // a command of the operator is under way
 	lost    atomic.Bool
+	rotten  atomic.Bool
+
+	lastHead atomic.Pointer[[]byte] // the block with the last head that was written
 }
 
 type place struct {
@@ -44,7 +48,7 @@ func (p *poolRun) newDisk(node string, b *bay) {
 	defer p.mu.Unlock()
 	rng := rand.New(rand.NewPCG(p.w.seed, uint64(500+len(p.disks))))
 	d := &poolDisk{Disk: simdisk.New(simdisk.NewPower(rng)), audit: p.audit, path: fmt.Sprint("/disk", len(p.disks))}
-	d.SetRoom((128 + rng.IntN(256)) << 20 / 4096)
+	d.SetRoom(cmp.Or(p.outset.diskMiB, 128+rng.IntN(256)) << 20 / 4096)
 	b.insert(node, d)
 	p.disks = append(p.disks, d)
 }

@@ -20,8 +20,11 @@ func (p *poolRun) checkAtRest() {
 	p.w.checkAtRest()
 	p.w.operator.checkAtRest()
 	p.await("the space of the snapshots", func(ctx context.Context, c *admin.Client) error {
-		return cmp.Or(p.idle(ctx, c), p.nothingLeaks())
+		return cmp.Or(p.idle(ctx, c), p.nothingLeaks(), p.layoutsAreSettled())
 	})
+	if p.w.ok() && p.parity {
+		p.readWithoutSpareDisks()
+	}
 }
 
 // disksInUse checks that the table lists exactly the disks that are not lost.
@@ -95,12 +98,30 @@ func (p *poolRun) nothingLeaks() error {
 	}
 	for _, d := range p.remainingDisks() {
 		listed, _ := p.audit.find(d)
-		for _, ref := range p.audit.written() {
-			s := t.Segment(ref.Segment)
-			want := s != nil && s.IsLive(ref.Slot) && s.CopyOn(listed.ID) >= 0
-			if got := d.HasSynced(ref.Segment.String(), slotOffset(ref.Slot)); got != want {
-				return fmt.Errorf("%v holds slot %v: %v, but the table says %v", d, ref, got, want)
+		for part, slots := range p.audit.contents.written() {
+			s := t.Segment(part.Segment)
+			for n := range slots.All() {
+				want := s != nil && s.IsLive(n) && s.Find(listed.ID, part.Shard) >= 0
+				if got := d.hasSynced(part, n); got != want {
+					return fmt.Errorf("%v holds slot %d of %v: %v, but the table says %v", d, n, part, got, want)
+				}
 			}
+		}
+	}
+	return nil
+}
+
+// layoutsAreSettled checks that all data has one layout that the settings allow, with each shard on a node of its own.
+func (p *poolRun) layoutsAreSettled() error {
+	t := p.audit.observe()
+	for _, s := range t.Segments {
+		if s.Held() == "" {
+			continue
+		}
+		widths := widthsOf(s.Copies)
+		isSettled := len(widths) == 1 && widths[0] <= t.WidthMax() && len(s.Copies) == widths[0]+t.Spare()
+		if !isSettled || spareShards(s.Copies, domainsIn(t)) != t.Spare() {
+			return fmt.Errorf("with the settings %+v, segment %v has %v", t.Settings, s.ID, describeCopies(s))
 		}
 	}
 	return nil

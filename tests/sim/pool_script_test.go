@@ -2,30 +2,40 @@ package sim
 
 import (
 	"cmp"
+	"context"
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
+	"dfs/admin"
 	"dfs/fs"
+	"dfs/internal/pool/report"
 	"dfs/wal"
 )
 
+// writeSynced writes a stream of the greatest size.
+func (p *poolRun) writeSynced(t *testing.T, m *mount, name string) {
+	t.Helper()
+	s, _, ctx := m.now()
+	e, h, _, err := s.Create(ctx, kernel, fs.RootIno, name, 0o644, rdwr)
+	f := &streamFile{file: file{name, e.Attr.Ino}}
+	if err == nil {
+		_, err = s.Write(ctx, h, f.content(0, streamBytesMax), 0, false)
+	}
+	if err := cmp.Or(err, s.Fsync(ctx, h, false)); err != nil {
+		t.Fatal(err)
+	}
+	f.synced.Store(streamBytesMax)
+	p.streams.all = append(p.streams.all, f)
+}
+
 // While all pool disks hang, direct writes go through the log. They survive a kill, and reach the pool later.
 func TestDirectWritesWhileDisksHang(t *testing.T) {
-	form{pooled: true}.script(t, func(w *world, m *mount) {
+	form{outsets: copyOutsets}.script(t, func(w *world, m *mount) {
 		p := w.pool
-		s, _, ctx := m.now()
-		write := func(name string) {
-			e, h, _, err := s.Create(ctx, kernel, fs.RootIno, name, 0o644, rdwr)
-			f := &streamFile{file: file{name, e.Attr.Ino}}
-			if err == nil {
-				_, err = s.Write(ctx, h, f.content(0, streamBytesMax), 0, false)
-			}
-			if err := cmp.Or(err, s.Fsync(ctx, h, false)); err != nil {
-				t.Fatal(err)
-			}
-			f.synced.Store(streamBytesMax)
-			p.streams.all = append(p.streams.all, f)
-		}
+		s, _, _ := m.now()
+		write := func(name string) { p.writeSynced(t, m, name) }
 		time.Sleep(5 * time.Second)
 		write("first") // the session learns of the pool
 		write("direct")
@@ -47,4 +57,48 @@ func TestDirectWritesWhileDisksHang(t *testing.T) {
 			t.Errorf("only %d bytes have reached the pool", live)
 		}
 	})
+}
+
+// A well filled pool follows its nodes without a command. The seeds' pools are too empty for that.
+func TestWidthFollowsTheNodes(t *testing.T) {
+	const files = 14
+	first := outset{layout: withParity(1), spare: 1, diskMiB: 24}
+	form{outsets: []outset{first}, parity: true}.script(t, func(w *world, m *mount) {
+		p := w.pool
+		awaitWidth := func(width int, after string) {
+			p.await(fmt.Sprintf("width %d after %s", width, after), p.settledAt(width, files*streamBytesMax))
+		}
+		time.Sleep(5 * time.Second)
+		for i := range files {
+			p.writeSynced(t, m, fmt.Sprint("file", i))
+		}
+		awaitWidth(2, "the writes")
+		p.join(p.storage[0])
+		awaitWidth(3, "a fourth node")
+		lost := p.allDisks()[0]
+		lost.lost.Store(true)
+		lost.Cut()
+		awaitWidth(2, "a loss")
+		p.newDisk(w.nodes[0].id, &w.nodes[0].bay)
+		awaitWidth(3, "a new disk")
+		m.crash()
+		p.checkAtRest()
+	})
+}
+
+// settledAt checks that the pool is idle, and that so many bytes have a width. Very short slots need not widen.
+func (p *poolRun) settledAt(width int, bytes uint64) command {
+	return func(ctx context.Context, c *admin.Client) error {
+		if err := cmp.Or(p.idle(ctx, c), p.layoutsAreSettled()); err != nil {
+			return err
+		}
+		status, err := c.PoolStatus(ctx)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(status.Layouts, func(l report.Layout) bool { return l.Data == width && l.Bytes >= bytes }) {
+			return fmt.Errorf("the layouts are %+v", status.Layouts)
+		}
+		return nil
+	}
 }

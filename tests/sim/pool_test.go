@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -13,7 +14,8 @@ import (
 
 // TestPoolSimulation is TestSimulation with pool disks on the members and on two storage nodes.
 func TestPoolSimulation(t *testing.T) {
-	form{name: "pool simulation", pooled: true, variable: "DFS_SIM_POOL_SEEDS", seeds: 16, limit: 3 * time.Minute}.test(t)
+	form{name: "pool simulation", outsets: copyOutsets, variable: "DFS_SIM_POOL_SEEDS", seeds: 16,
+		limit: 3 * time.Minute}.test(t)
 }
 
 // poolEvent is something that the seeds must reach, or their checks would prove nothing.
@@ -42,13 +44,18 @@ var poolEvents = []poolEvent{slotAdopted, slotFreed, slotKept, slotRepaired, cop
 const coverageSeeds = 12
 
 func (s *totals) printPool(t *testing.T) {
-	for _, event := range poolEvents {
+	events := poolEvents
+	if s.parity {
+		events = parityEvents
+	}
+	for _, event := range events {
 		count := 0
 		for _, o := range s.outcomes {
 			count += o.Pool[event]
 		}
 		soak.Figures(t, "%d %s", count, event)
-		if count == 0 && s.broken == 0 && len(s.outcomes) >= coverageSeeds {
+		isRequired := event != narrowedAfterLoss // few seeds reach it, and TestWidthFollowsTheNodes always does
+		if count == 0 && isRequired && s.broken == 0 && len(s.outcomes) >= coverageSeeds {
 			t.Errorf("no %s in %d seeds", event, len(s.outcomes))
 		}
 	}
@@ -57,6 +64,8 @@ func (s *totals) printPool(t *testing.T) {
 // poolRun is what a run with the pool adds to its world.
 type poolRun struct {
 	w       *world
+	parity  bool // the operator uses parity, and changes the settings
+	outset  outset
 	storage []*storageNode
 	audit   *audit
 	streams streams
@@ -69,8 +78,9 @@ type poolRun struct {
 	counts map[poolEvent]int
 }
 
-func newPoolRun(w *world) *poolRun {
-	p := &poolRun{w: w, counts: map[poolEvent]int{}, stop: func() {}}
+func newPoolRun(w *world, f form) *poolRun {
+	p := &poolRun{w: w, parity: f.parity, counts: map[poolEvent]int{}, stop: func() {}}
+	p.outset = f.outsets[w.seed%uint64(len(f.outsets))]
 	p.audit, p.streams.writing = newAudit(p), make(chan *mount)
 	return p
 }
@@ -81,17 +91,35 @@ func (p *poolRun) count(event poolEvent, n int) {
 	p.counts[event] += n
 }
 
-// begin adds the disks and enables the pool, with two or three copies.
+// outset is how a run begins.
+type outset struct {
+	layout         admin.PoolLayout
+	storage, spare int // nodes; the spare ones join later
+	diskMiB        int // 0 means that each disk draws its size
+}
+
+var copyOutsets = []outset{{layout: withCopies(2), storage: 2}, {layout: withCopies(3), storage: 2}}
+
+const healAfter = 6 * time.Second
+
+func withCopies(n uint32) admin.PoolLayout {
+	return admin.PoolLayout{PoolSettings: admin.PoolSettings{Copies: n, HealAfter: healAfter}}
+}
+
+// begin adds the disks and enables the pool.
 func (p *poolRun) begin() bool {
-	w := p.w
+	w, first := p.w, p.outset
 	for _, n := range w.nodes {
 		p.newDisk(n.id, &n.bay)
 	}
-	for _, id := range []string{"s0", "s1"} {
-		n := &storageNode{w: w, id: id, host: w.net.host(id)}
+	for i := range first.storage + first.spare {
+		n := &storageNode{w: w, id: fmt.Sprint("s", i)}
+		n.host = w.net.host(n.id)
+		n.ill.Store(true)
 		p.storage = append(p.storage, n)
-		p.newDisk(id, &n.bay)
-		n.start()
+		if i < first.storage {
+			p.join(n)
+		}
 	}
 	var ctx context.Context
 	ctx, p.stop = context.WithCancel(context.Background())
@@ -100,9 +128,25 @@ func (p *poolRun) begin() bool {
 	pad := func(ctx context.Context, _ *admin.Client) error { return p.padRegisters(ctx) }
 	return p.await("large register files", pad) &&
 		p.await("an enabled pool", func(ctx context.Context, c *admin.Client) error {
-			_, err := c.EnablePool(ctx, admin.PoolSettings{Copies: 2 + uint32(w.seed%2), HealAfter: 6 * time.Second})
-			return err
+			return enablePool(ctx, c, first.layout)
 		}) && p.await("the first disks", p.disksInUse)
+}
+
+func enablePool(ctx context.Context, c *admin.Client, l admin.PoolLayout) (err error) {
+	if l.Parity == 0 {
+		_, err = c.EnablePool(ctx, l.PoolSettings)
+		return err
+	}
+	l.Enable = true
+	_, err = c.SetPoolLayout(ctx, l)
+	return err
+}
+
+// join starts a new storage node with one disk.
+func (p *poolRun) join(n *storageNode) {
+	p.newDisk(n.id, &n.bay)
+	n.start()
+	n.ill.Store(false)
 }
 
 // work starts a streamer, a mover of registers and an editor on each file server.

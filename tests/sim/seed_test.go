@@ -81,8 +81,8 @@ const clockStands = "somebody waits for a mutex in virtual time, or never rests"
 
 func (f form) newWorld(t *testing.T, seed uint64) *world {
 	w := newWorld(t, seed)
-	if f.pooled {
-		w.pool = newPoolRun(w)
+	if f.pooled() {
+		w.pool = newPoolRun(w, f)
 	}
 	return w
 }
@@ -103,7 +103,7 @@ func (f form) runSeed(t *testing.T, seed uint64) (out outcome) {
 		})
 		out = outcome{Seed: seed, Virtual: w.lasted, Ran: cpu() - begin, Ops: len(w.history), Errors: w.errors, Faults: w.faults, Compared: w.compared,
 			Snaps: w.operator.counts, Locks: w.locks.counts, Failed: w.failed, trace: w.trace}
-		if f.pooled {
+		if f.pooled() {
 			out.Pool = w.pool.counts
 		}
 		for _, l := range w.ledgers {

@@ -38,12 +38,15 @@ func TestSimulation(t *testing.T) {
 
 // form is the simulation with or without the pool.
 type form struct {
-	name     string // in the tally
-	pooled   bool
+	name     string   // in the tally
+	outsets  []outset // of the pool, for one seed after another; none without a pool
+	parity   bool
 	variable string        // of the environment, which overrides seeds
 	seeds    int           // of a short run
 	limit    time.Duration // likewise
 }
+
+func (f form) pooled() bool { return len(f.outsets) > 0 }
 
 func (f form) test(t *testing.T) {
 	switch {
@@ -144,7 +147,7 @@ func (f form) supervise(t *testing.T) {
 	}
 	wg.Wait()
 	sum.print(t, from, workers, time.Since(begin))
-	if f.pooled {
+	if f.pooled() {
 		sum.printPool(t)
 	}
 	if n := len(sum.outcomes); n < seeds && seeds < seedsMost {
@@ -338,7 +341,7 @@ func (s *totals) print(t *testing.T, from, workers int, real time.Duration) {
 	}
 	soak.Figures(t, "%d file locks granted, %d of them under a delegation; %d requests for another mount's delegated file",
 		all.Locks.Granted, all.Locks.Delegated, all.Locks.Recalls)
-	if s.broken == 0 && !s.pooled && all.Locks.Recalls < (n-s.stopped)/2 {
+	if s.broken == 0 && !s.pooled() && all.Locks.Recalls < (n-s.stopped)/2 {
 		t.Errorf("only %d requests met a delegation in %d seeds", all.Locks.Recalls, n)
 	}
 	soak.Figures(t, "%d faults, %d a seed", faults, faults/n)

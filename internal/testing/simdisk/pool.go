@@ -56,7 +56,8 @@ func (d *Disk) RotCopy() (what string, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(d.names)), func(name string) bool {
-		return !strings.HasSuffix(name, ".copy") || len(d.files[d.names[name]].pages) == 0
+		isCopy := strings.HasSuffix(name, ".copy") || strings.HasSuffix(name, ".shard")
+		return !isCopy || len(d.files[d.names[name]].pages) == 0
 	})
 	if len(names) == 0 {
 		return "", false
@@ -172,12 +173,13 @@ func (poolFile) WriteBehind() error  { return nil }
 func (poolFile) Prefetch(_, _ int64) {}
 func (poolFile) Evict(_, _ int64)    {}
 
-// HasSynced reports whether any power loss would leave a file with this prefix, and with data in the sector at off.
-func (d *Disk) HasSynced(prefix string, off int64) bool {
+// HasSynced reports whether any power loss would leave a file with this prefix and suffix, and with data in the sector
+// at off.
+func (d *Disk) HasSynced(prefix, suffix string, off int64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for name, id := range d.durable {
-		if f := d.files[id]; strings.HasPrefix(name, prefix) {
+		if f := d.files[id]; strings.HasPrefix(name, prefix) && strings.HasSuffix(name, suffix) {
 			var now, zeros [sector]byte
 			f.get(now[:], off)
 			return now != zeros && !slices.Contains(f.versions[off/sector], zeros)
