@@ -158,6 +158,9 @@ func (s *Status) poolSpaceRemedy() string {
 	if s.lacksDisks() {
 		return disksBackRemedy + addDiskRemedy
 	}
+	if s.gainsRoom() {
+		return "wait for the conversion to parity, which frees space (see: dfs pool status), or " + addDiskRemedy
+	}
 	return s.spaceRemedy("remove files, or " + addDiskRemedy)
 }
 

@@ -8,7 +8,6 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/base/room"
-	poolreport "dfs/internal/pool/report"
 	"dfs/internal/pool/table"
 	"dfs/wal"
 )
@@ -68,7 +67,6 @@ func (s *Status) outageRoom() (blocks uint64, scarce bool) {
 	if s.Survives == nil || *s.Survives == 0 || !s.account().Pool.TakesMoves() {
 		return 0, false
 	}
-	takesData := func(d poolreport.Disk) bool { return d.State == poolreport.OK || d.State == poolreport.Full }
 	nodes := 0
 	for _, n := range s.Pool.Nodes {
 		if slices.ContainsFunc(n.Disks, takesData) {

@@ -53,9 +53,12 @@ func (s *Status) judgeDamage() {
 	}
 	if safety.UnreachableBytes > 0 && s.knowsPool() {
 		s.Critical = true
-		s.fault(Warning{Kind: FaultUnreachable,
-			Cause: parse.SizeText(safety.UnreachableBytes) + " of file data is only on disks that do not work now",
-			Next:  bringBackRemedy})
+		where := " of file data is only on disks that do not work now"
+		if s.hasShards() {
+			where = " of file data has too few shards on the disks that work now"
+		}
+		s.fault(Warning{Kind: FaultUnreachable, Cause: parse.SizeText(safety.UnreachableBytes) + where,
+			Next: bringBackRemedy})
 	}
 }
 
@@ -96,11 +99,50 @@ func (s *Status) judgeCopies(wait string) {
 	case safety.UnreachableBytes > 0:
 		healing, next = "healing cannot finish until a disk with that data works", bringBackRemedy
 	case s.Pool.Work.Blocked != "":
-		next = addDiskRemedy + "; each copy needs a node of its own"
+		next = s.healingRoomRemedy()
 	case safety.LostBytes > 0:
 		healing, next = "healing cannot finish while files have lost data", s.lostDataRemedy()
 	}
-	s.fault(Warning{Kind: FaultCopies, Cause: "some data lacks copies, and " + healing, Next: next})
+	lacking := "copies"
+	if s.hasShards() {
+		lacking = "shards"
+	}
+	s.fault(Warning{Kind: FaultCopies, Cause: "some data lacks " + lacking + ", and " + healing, Next: next})
+}
+
+// hasShards reports whether some data has parity. That may differ from the settings during a conversion.
+func (s *Status) hasShards() bool { return len(s.Pool.Layouts) > 0 && s.Pool.Layouts[0].Data > 1 }
+
+// lacksNodes reports whether the widest layout has more shards than there are nodes that can take one. A further disk
+// in one of those nodes does not complete that layout.
+func (s *Status) lacksNodes() bool {
+	nodes := 0
+	for _, n := range s.Pool.Nodes {
+		if n.Up && slices.ContainsFunc(n.Disks, takesData) {
+			nodes++
+		}
+	}
+	return s.hasShards() && nodes < s.Pool.Layouts[0].Data+s.Pool.Copies-1
+}
+
+func takesData(d poolreport.Disk) bool { return d.State == poolreport.OK || d.State == poolreport.Full }
+
+// healingRoomRemedy is the next step if no disk can take a missing copy.
+func (s *Status) healingRoomRemedy() string {
+	switch {
+	case s.lacksNodes():
+		return "each shard needs a node of its own: add a node with a disk, or run dfs disk add DIR on one that has none"
+	case s.hasShards():
+		return addDiskRemedy + "; each shard needs a node of its own"
+	}
+	return addDiskRemedy + "; each copy needs a node of its own"
+}
+
+// gainsRoom reports whether a conversion to wider layouts is under way. A loss or a drain converts to narrower ones.
+func (s *Status) gainsRoom() bool {
+	p := s.Pool
+	isConverting := p.Parity > 0 && p.Work.ConvertBytes > 0 && p.Work.ConvertWaits == ""
+	return isConverting && p.Safety.DegradedSegments == 0 && !s.lacksNodes()
 }
 
 func (s *Status) judgePoolNode(n poolreport.Node, commands diskCommands) {
@@ -118,6 +160,10 @@ func (s *Status) judgePoolNode(n poolreport.Node, commands diskCommands) {
 	if s.member(n.ID) == nil {
 		f.Cause = fmt.Sprintf("storage node %s has been silent for %s", n.ID, spanText(n.SilentSeconds))
 		f.Next = fmt.Sprintf("start node %s; if it is gone for good: dfs node remove %[1]s", n.ID)
+		if s.lacksNodes() {
+			f.Next = fmt.Sprintf("start node %s; if it is gone for good, add a node with a disk to take its shards, "+
+				"and then: dfs node remove %[1]s", n.ID)
+		}
 	}
 	s.fault(f)
 }

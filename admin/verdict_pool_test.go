@@ -51,6 +51,12 @@ func (p *pooledCluster) Overview(context.Context, *watchpb.OverviewRequest) (*wa
 	return &p.overview, nil
 }
 
+// stripe gives the data three data shards and one of parity, so that no node is spare.
+func (p *pooledCluster) stripe() {
+	p.Copies, p.Parity, p.Safety.Survives = 2, 1, 1
+	p.Layouts = []poolreport.Layout{{Data: 3, Spare: 1, Bytes: p.UsedBytes}}
+}
+
 // The patterns match the summary, followed by a line for each warning.
 var poolVerdictCases = map[string]struct {
 	change func(p *pooledCluster)
@@ -82,6 +88,35 @@ var poolVerdictCases = map[string]struct {
 		`^degraded: one more failure stops the file system; node c does not answer\. Next`},
 	"blocked healing": {func(p *pooledCluster) { p.Safety.DegradedSegments, p.Work.Blocked = 1, "no room" },
 		`^degraded: .*cannot finish: no room. Next: add a disk.*$`},
+	"parity and a silent storage node": {func(p *pooledCluster) {
+		p.stripe()
+		p.Nodes[3].Up, p.Safety.DegradedSegments = false, 1
+	}, `some data lacks shards.*Next: start node s; if it is gone for good, add a node .*and then: dfs node remove s$`},
+	"parity, a silent storage node and a spare one": {func(p *pooledCluster) {
+		p.stripe()
+		p.Nodes[3].Up, p.Layouts[0].Data = false, 2
+	}, `Next: start node s; if it is gone for good: dfs node remove s$`},
+	"parity and too few nodes": {func(p *pooledCluster) {
+		p.stripe()
+		p.Nodes, p.Safety.DegradedSegments, p.Work.Blocked = p.Nodes[:3], 1, "no room"
+	}, `Next: each shard needs a node of its own: add a node with a disk`},
+	"parity and too little room": {func(p *pooledCluster) {
+		p.stripe()
+		p.Safety.DegradedSegments, p.Work.Blocked = 1, "no room"
+	}, `Next: add a disk with dfs disk add DIR; each shard needs`},
+	"parity and unreachable data": {func(p *pooledCluster) {
+		p.stripe()
+		p.Safety.UnreachableBytes = 1
+	}, `^degraded: CRITICAL: .*too few shards on the disks that work.*erase none`},
+	"full during a conversion": {func(p *pooledCluster) {
+		p.stripe()
+		p.AvailableBytes, p.reports["a:1"].Space.UsedBlocks, p.Work.ConvertBytes = 0, 8e5, 1
+	}, `^healthy but full: .*Next: wait for the conversion`},
+	"too full to convert": {func(p *pooledCluster) {
+		p.stripe()
+		p.AvailableBytes, p.reports["a:1"].Space.UsedBlocks = 0, 8e5
+		p.Work = poolreport.Work{ConvertBytes: 1, ConvertWaits: "no room"}
+	}, `^healthy but full: .*Next: remove files`},
 	"blocked drain": {func(p *pooledCluster) { p.Work.Blocked = "no room" }, `^healthy.*\ndrain_blocked: .*no room$`},
 	"lost data comes first": {func(p *pooledCluster) { p.Safety.LostBytes = 1 << 20; delete(p.reports, "c:1") },
 		`^degraded: CRITICAL: .*1.0 MiB of file data is lost.*Next: dfs pool status --lost`},
