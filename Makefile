@@ -111,10 +111,10 @@ bench-report: ## rewrite the tables and plots of docs/reference/performance.md f
 soak: ## the long forms of the tests in about MINUTES=30, from where the last run ended (WORLDS=1 clusters under faults side by side); counts add up in out/soak-results.json
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/soak.sh "$$go" $${MINUTES:-30} $${WORLDS:-1}
 
-soak-year: ## a year in the life of a nearly full cluster, for MINUTES=25 (DFS_SEED= replays); logs of a failure go to out/soak-logs
+soak-year: ## a year in the life of a nearly full cluster, for MINUTES=25 with parity and as long with copies (DFS_SEED= replays); logs of a failure go to out/soak-logs
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); \
-	PATH="$$(dirname "$$go"):$$PATH" DFS_SOAK_MINUTES=$${MINUTES:-25} DFS_LOGS="$${DFS_LOGS:-$(CURDIR)/out/soak-logs}" \
-	"$$go" test -count=1 -v -timeout 0 ./tests/year
+	export PATH="$$(dirname "$$go"):$$PATH" DFS_SOAK_MINUTES=$${MINUTES:-25} DFS_LOGS="$${DFS_LOGS:-$(CURDIR)/out/soak-logs}"; \
+	for day in $${DFS_PARITY_DAY:-13 never}; do DFS_PARITY_DAY=$$day "$$go" test -count=1 -v -timeout 0 ./tests/year; done
 
 repeat: ## the fault and concurrency packages TIMES=20 times in a row (JOBS=5 of them side by side), each round noted in out/repeats.txt
 	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/repeat.sh "$$go" $${TIMES:-20} $${JOBS:-5}

@@ -6,5 +6,6 @@
 //  2. All programs work at the same time. On some days a fault strikes meanwhile.
 //  3. The night has a snapshot with retention, and a backup with prune.
 //
-// Every month has the same faults, so that months compare. A model has the hash of each file.
+// The pool begins with two copies, and is converted to parity on day 13, or on DFS_PARITY_DAY, which may be "never".
+// Every month with parity has the same faults, so that months compare. A model has the hash of each file.
 package year

@@ -13,6 +13,7 @@ const (
 	ordinary   event = "ordinary"
 	boxCrashes event = "a box crashes"
 	boxFreezes event = "a box freezes"
+	boxDies    event = "a box dies"
 	diskDies   event = "a disk dies"
 	hugeImport event = "an import fills the cluster"
 	holiday    event = "the operator is away"
@@ -20,8 +21,14 @@ const (
 
 const monthDays = 15
 
-// eventOf is the calendar. A torrent takes three days, so the outages and the import meet a half-written one.
-func eventOf(day int) event {
+// calendar says what happens on each day.
+type calendar struct{ parityDay int }
+
+// daysMin is the length of a run in which both copies and parity meet each fault.
+func (c calendar) daysMin() int { return max(0, c.parityDay) + monthDays }
+
+// eventOf lets the outages and the import meet a half-written torrent, which takes three days.
+func (c calendar) eventOf(day int) event {
 	switch day % monthDays {
 	case 1:
 		return boxFreezes
@@ -29,6 +36,10 @@ func eventOf(day int) event {
 		return hugeImport
 	case 5, 6:
 		return holiday
+	case 8:
+		if c.parityDay != never && day > c.parityDay {
+			return boxDies
+		}
 	case 10:
 		return boxCrashes
 	case 12:
@@ -54,7 +65,7 @@ func (f *faults) strike(day int) {
 	time.Sleep(time.Duration(f.random.IntN(100)) * time.Millisecond)
 	f.checkProcesses()
 	turn := f.first + day/monthDays
-	switch eventOf(day) {
+	switch f.eventOf(day) {
 	case boxFreezes:
 		f.boxes[0].frozen = true
 		f.boxes[0].Process().Signal(syscall.SIGSTOP)
@@ -62,6 +73,11 @@ func (f *faults) strike(day int) {
 		others := f.boxes[1:]
 		b := others[turn%len(others)]
 		b.killed = true
+		b.Kill()
+	case boxDies:
+		b := f.boxes[len(f.boxes)-1] // the storage node
+		f.drivesLost.Add(1)
+		b.killed, b.dead = true, true
 		b.Kill()
 	case diskDies:
 		d := f.drives[turn%len(f.drives)]
@@ -74,6 +90,8 @@ func (f *faults) strike(day int) {
 // start ends the box's outage, and reports whether there was one.
 func (b *box) start() bool {
 	switch {
+	case b.dead:
+		return false
 	case b.killed:
 		b.Start()
 		b.killed = false

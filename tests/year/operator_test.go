@@ -64,6 +64,7 @@ func adviceOf(status *admin.Status) []admin.Warning {
 
 var (
 	startAdvice   = regexp.MustCompile(`^start node (\w+)`)
+	newBoxAdvice  = regexp.MustCompile(`gone for good, add a node with a disk.* and then: dfs (node remove (\w+))$`)
 	replaceAdvice = regexp.MustCompile(
 		`run dfs (disk forget \w+), mount a new disk in its place, and on (\w+), run: dfs disk add (\S+)`)
 )
@@ -72,6 +73,11 @@ var (
 func (o *operator) follow(advice admin.Warning) (step string) {
 	if match := startAdvice.FindStringSubmatch(advice.Next); match != nil && o.box(match[1]).start() {
 		return "start a node"
+	}
+	if match := newBoxAdvice.FindStringSubmatch(advice.Next); match != nil && o.box(match[2]).dead {
+		o.replaceBox(o.box(match[2]))
+		o.Run(strings.Fields(match[1])...)
+		return "replace a box"
 	}
 	if match := replaceAdvice.FindStringSubmatch(advice.Next); match != nil && o.drive(match[3]).dead {
 		o.Run(strings.Fields(match[1])...)
@@ -102,6 +108,14 @@ func (o *operator) replace(b *box, d *drive) {
 		o.t.Fatalf("dfs disk add on node %s: %v\n%s", b.ID, err, out)
 	}
 	d.dead = false
+	o.drivesReplaced.Add(1)
+}
+
+// replaceBox starts a storage node with a new name. Its new disk is mounted in the place of the dead box's.
+func (o *operator) replaceBox(b *box) {
+	d := o.drive(b.Disks[0].Dir)
+	d.Replace(d.kind, d.bytes)
+	*b = box{Node: o.AddStorage(fmt.Sprint("d", len(o.Storage)), d.Disk)}
 	o.drivesReplaced.Add(1)
 }
 

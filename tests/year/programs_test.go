@@ -49,9 +49,7 @@ func newPrograms(f *files, random *rand.Rand) *programs {
 	for range clipsQuota / clipBytes {
 		must(f.t, p.recorder.record())
 	}
-	for p.photos.surplus() < 0 {
-		must(f.t, p.photos.add())
-	}
+	p.photos.fill()
 	return p
 }
 
@@ -124,7 +122,7 @@ type photos struct {
 }
 
 func (p *photos) work(day int) error {
-	if eventOf(day) != hugeImport {
+	if p.eventOf(day) != hugeImport {
 		return p.add()
 	}
 	for p.surplus() < p.empty.Size/2 {
@@ -146,6 +144,13 @@ func (p *photos) add() error {
 		return p.create(p.desk, name+".jpg", noise(p.random, 70*kib+p.random.IntN(330*kib)))
 	}
 	return p.create(p.desk, name+".xmp", noise(p.random, p.random.IntN(12*kib)))
+}
+
+// fill adds photos up to livePercent.
+func (p *photos) fill() {
+	for p.surplus() < 0 {
+		must(p.t, p.add())
+	}
 }
 
 // surplus returns by how many bytes all files together exceed livePercent.

@@ -45,13 +45,15 @@ const shareUser, sharePassword = "phone", "secret"
 // site is the cluster, with its hardware and its clients.
 type site struct {
 	*harness.Cluster
-	t            testing.TB
-	boxes        []*box
-	drives       []*drive
-	desk, server *harness.Mount
-	share        *harness.Process
-	shareURL     string
-	empty        harness.Usage // df before the first file
+	calendar
+	t              testing.TB
+	boxes          []*box
+	drives         []*drive
+	desk, server   *harness.Mount
+	share          *harness.Process
+	shareURL       string
+	empty          harness.Usage // df before the first file, plus the room that parity has added
+	emptyPoolBytes int64         // with two copies
 	// Programs read these two counts while faults strike.
 	drivesLost, drivesReplaced atomic.Int64
 }
@@ -60,6 +62,7 @@ type site struct {
 type box struct {
 	*harness.Node
 	killed, frozen bool
+	dead           bool // it is killed, and will never start again
 }
 
 // drive is a pool disk.
@@ -69,14 +72,14 @@ type drive struct {
 	dead bool
 }
 
-func newSite(t testing.TB) *site {
+func newSite(t testing.TB, days calendar) *site {
 	c := harness.Start(t, harness.Options{TLS: true, Prepare: func(c *harness.Cluster) {
 		for _, n := range c.Nodes {
 			m := storeMedia[n.ID]
 			n.StoreOn(c.NewLoopDisk(m.kind, m.bytes))
 		}
 	}})
-	s := &site{Cluster: c, t: t}
+	s := &site{Cluster: c, calendar: days, t: t}
 	for _, n := range c.Nodes {
 		for _, d := range s.newDrives(n.ID) {
 			n.AddDisk(d)
@@ -117,6 +120,7 @@ func (s *site) checkProportion() {
 		}
 		return nil
 	})
+	s.emptyPoolBytes = int64(pool)
 	s.t.Logf("the store has %d MiB, and the pool %d", store/mib, pool/mib)
 }
 

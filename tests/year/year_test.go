@@ -16,7 +16,7 @@ const (
 	kib = 1 << 10
 	mib = 1 << 20
 
-	// shortRun is the time after which the short form begins no further day, provided that it has had a whole month.
+	// shortRun is the time after which the short form begins no further day, provided that it has met each fault.
 	shortRun = 3 * time.Minute
 	// patience bounds each wait.
 	patience = 3 * time.Minute
@@ -44,12 +44,12 @@ func TestYear(test *testing.T) {
 	}
 	end := time.Now().Add(lasts)
 	t := newReporter(test, chooseSeed(test))
-	s := newSite(t)
+	s := newSite(t, calendar{parityDay: chooseParityDay(test)})
 	defer t.recordState(s)
 
 	y := newYear(s, rand.New(rand.NewPCG(t.seed, 0)))
-	for day := 0; day < monthDays || time.Now().Before(end); day++ {
-		t.when = fmt.Sprintf("on day %d (%s)", day, eventOf(day))
+	for day := 0; day < s.daysMin() || time.Now().Before(end); day++ {
+		t.when = fmt.Sprintf("on day %d (%s)", day, s.eventOf(day))
 		y.live(day)
 	}
 
@@ -62,9 +62,15 @@ func TestYear(test *testing.T) {
 	}
 	compareQuarters(t, y.days)
 	y.await(y.checkStoreDisks)
+	if s.parityDay != never {
+		y.await(y.checkLayouts)
+	}
 	y.checkData()
 	y.removeEverything()
 	y.checkProcesses()
+	if s.parityDay != never && soak.Time() > 0 {
+		y.restoreElsewhere()
+	}
 }
 
 func chooseSeed(t *testing.T) uint64 {
@@ -88,12 +94,18 @@ func newYear(s *site, random *rand.Rand) *year {
 // live runs one day.
 func (y *year) live(day int) {
 	began := time.Now()
-	if eventOf(day) != holiday {
+	if y.eventOf(day) != holiday {
 		y.operator.visit()
 	}
 	morning := time.Since(began)
 
+	if day == y.parityDay {
+		y.beginConversion()
+	}
 	y.work(day)
+	if day == y.parityDay {
+		y.endConversion()
+	}
 	df := harness.DF(y.t, y.desk.Dir)
 	fullPercent := 100 * df.Used / (df.Used + df.Avail)
 	if fullPercent < fullPercentMin {
@@ -107,7 +119,7 @@ func (y *year) live(day int) {
 	measured := y.measure(took)
 	y.days = append(y.days, measured)
 	y.t.Logf("day %d (%s): %.1f+%.1f+%.1f s, %d%% full, store %.0f MiB, %.0f segments, %d ENOSPC so far",
-		day, eventOf(day), morning.Seconds(), (evening - morning).Seconds(), (took - evening).Seconds(),
+		day, y.eventOf(day), morning.Seconds(), (evening - morning).Seconds(), (took - evening).Seconds(),
 		fullPercent, measured.storeMiB, measured.segments, y.files.refusals.Load())
 }
 
