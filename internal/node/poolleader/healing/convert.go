@@ -182,7 +182,7 @@ func (p *planner) retire(goal layout) (short []layout) {
 // with other.
 func (p *planner) replaces(goal, other layout) bool {
 	spare := p.spare(goal, p.isReliable)
-	mayHelp := func(c table.Copy) bool { return !c.Pending && p.disks[c.Disk].Working }
+	mayHelp := func(c table.Copy) bool { return p.disks[c.Disk].Working } // a pending copy may be a stray with data
 	return spare >= p.Spare || spare >= 0 && spare > p.spare(other, mayHelp)
 }
 

@@ -297,3 +297,28 @@ func (w *world) disturb() {
 		clear(w.broken)
 	}
 }
+
+func TestManyCopiesAskForNoThirdParityShard(t *testing.T) {
+	w := newParityWorld(t, 2, equal(4, 1000)...)
+	w.write(100)
+	w.addDisk(5, 1000, table.DiskActive)
+	w.apply(table.SetCluster{ID: "first"}, table.SetCluster{ID: "recovered"}, table.SetSettings{Copies: 4})
+	if plan := w.plan(); len(plan.Changes) > 0 {
+		t.Errorf("while no conversion may begin, the plan has %v", plan.Changes)
+	}
+	w.apply(table.Resume{})
+	w.wantAll(1, 3)
+}
+
+func TestAStrayCopyStaysWhileAShardIsSilent(t *testing.T) {
+	w := newParityWorld(t, 1, equal(3, 1000)...)
+	w.write(10)
+	id := w.Segments[0].ID
+	w.broken[1] = Condition{}
+	w.apply(table.CloseSegment(id), table.AddCopy{Segment: id, Disk: 2})
+	if w.run(); w.Segment(id).Find(2, slot.Whole) < 0 {
+		t.Error("the whole copy was discarded")
+	}
+	clear(w.broken)
+	w.wantAll(2, 1)
+}

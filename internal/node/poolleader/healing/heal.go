@@ -47,6 +47,9 @@ func (p *planner) isReadable(c table.Copy) bool { return p.disks[c.Disk].Readabl
 
 // target returns the best disk for the next copy beside the staying ones, or nil.
 func (p *planner) target(l layout, staying []table.Copy) (best *disk) {
+	if !l.canGrow(staying) {
+		return nil
+	}
 	p.searches += len(p.list)
 	shard, blocks := l.absentShard(staying), l.diskBlocks()
 	for _, d := range p.list {

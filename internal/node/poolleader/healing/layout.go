@@ -34,6 +34,12 @@ func (l layout) shardBlocks() uint64 { return dataBlocks(l.Segment) / uint64(l.w
 // diskBlocks returns what one copy takes on its disk, with the slots' heads, if the segment's grants end now.
 func (l layout) diskBlocks() uint64 { return l.SealedBlocks(l.width) }
 
+// canGrow reports whether the layout has a shard beyond the given copies. The settings may ask for more whole copies than
+// a layout with parity has spare shards.
+func (l layout) canGrow(present []table.Copy) bool {
+	return l.width == 1 || len(present) < l.width+slot.ParityMax
+}
+
 // absentShard returns the first shard that is none of the given copies'.
 func (l layout) absentShard(present []table.Copy) slot.Shard {
 	for index := 0; ; index++ {

@@ -8,7 +8,7 @@ import (
 // owe sets room aside for the copies that a layout lacks beyond the staying ones, so that new data cannot take it. A
 // disk may owe more than it has: the room that removals make there then goes to healing too.
 func (p *planner) owe(l layout, staying []table.Copy) {
-	for len(staying) < p.shards(l) {
+	for len(staying) < p.shards(l) && l.canGrow(staying) {
 		d := p.roomiest(l, staying)
 		if d == nil {
 			return
