@@ -42,8 +42,8 @@ func returnDisks(c *cobra.Command, node *setup.Node) error {
 	err := node.ReturnDisks(c.Context(), func(path string, err error) {
 		path = escape.ShellWord(path)
 		if err != nil {
-			o.printf("the pool disk at %s is not back: %v\nmount it, and run: dfs disk add %[1]s%[3]s\n",
-				path, err, configArgument(c))
+			o.printf("the pool disk at %s is not back: %v\nmount it, and run: dfs disk add %[1]s%[3]s\n"+
+				"if it is gone for good, find it in dfs disk ls, and run dfs disk forget\n", path, err, configArgument(c))
 			return
 		}
 		o.printf("the pool disk at %s is back, with its data\n", path)
