@@ -20,6 +20,8 @@ type (
 	PoolNode = poolreport.Node
 	// PoolDisk is a pool disk.
 	PoolDisk = poolreport.Disk
+	// PoolLayoutUsage is the data that has one layout.
+	PoolLayoutUsage = poolreport.Layout
 )
 
 // PoolSettings are the settings of the pool. A zero field keeps its present value, or takes the default.
