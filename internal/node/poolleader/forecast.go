@@ -68,5 +68,8 @@ func parityNotes(tab *table.Table, disks conditions, next table.Settings) []stri
 		return []string{fmt.Sprintf("%s saves space only if %d or more nodes have disks; until then the pool keeps %d copies",
 			redundancyOf(next), next.Copies+1, next.Copies)}
 	}
+	if tab.Parity && !next.Parity && len(tab.Segments) > 0 {
+		return []string{"data with parity becomes whole copies in the background, which takes more space"}
+	}
 	return nil
 }

@@ -108,7 +108,7 @@ func blocked(tab *table.Table, plan healing.Plan, safety report.Safety) string {
 	}
 	switch {
 	case plan.TooFullBlocks > 0:
-		return fmt.Sprintf("every node that works has a shard of %s already, and narrower layouts would fill the pool "+
+		return fmt.Sprintf("no other node can take the missing shards of %s, and narrower layouts would fill the pool "+
 			"beyond 90%%", size(plan.TooFullBlocks))
 	case plan.AwaitDiskBlocks > 0:
 		return fmt.Sprintf("%s wait for a new disk, because no other node can take their shards; to go on with fewer "+

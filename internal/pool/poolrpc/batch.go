@@ -179,6 +179,7 @@ func (b *batch) request(ctx context.Context, from source, typ frameType, wants [
 	}
 	return b.client.peers.call(ctx, p, limit, q, func(call *call) (err error) {
 		damage := request{typ: frameDamaged, disk: from.Disk, segment: b.segment, shard: from.Shard}
+		call.window.shard = from.Shard
 		isStream := blocks >= int64(from.Shard.SlotBlocks())
 		if isStream {
 			b.client.streams.Add(1)

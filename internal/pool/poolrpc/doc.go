@@ -10,7 +10,7 @@
 // address from its own table. It replies once its own disk and the rest of the chain have synced.
 // Meanwhile it receives the next Put. So a writer is one TCP stream on each link of the chain (pipe.go).
 //
-// With parity, the writer sends whole slots to one node of the layout, and takes another node for its next Put. That node
+// With parity, the writer sends whole slots to one node of the layout, and takes another node for each 2 MiB. That node
 // verifies the slots, cuts them into shards, and puts each other shard to its node (served_stripe.go). A reader gets
 // rows of the data shards in parallel, and decodes what it cannot get (gather.go).
 //

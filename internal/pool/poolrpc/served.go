@@ -31,11 +31,11 @@ type served struct {
 	owed    atomic.Int32 // replies that the caller still expects; no heartbeat may follow the last one
 	failed  atomic.Bool  // the last frame has been sent; changes under writing
 
-	onward     *pipes        // to the next copies
-	unanswered permits       // one for each Put
-	answered   chan struct{} // closed when all received Puts have their replies; belongs to serve
-	fromWriter bool          // the current Put begins its chain here; belongs to serve, like window
-	window     receiveWindow
+	onward       *pipes        // to the next copies
+	unanswered   permits       // one for each Put
+	answered     chan struct{} // closed when all received Puts have their replies; belongs to serve
+	sharesWindow bool          // of the current Put; belongs to serve, like window
+	window       receiveWindow
 
 	mu        sync.Mutex
 	requests  int          // in progress

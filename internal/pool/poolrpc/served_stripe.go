@@ -31,7 +31,6 @@ func (c *served) takeStripe(ctx context.Context, q request) (written slot.Set, o
 	if sharesNode(others) {
 		return "", nil, errors.New(errors.KindStale, "a disk of segment %v has moved to the node of another shard", q.segment)
 	}
-	c.fromWriter = true
 	group, ctx := errgroup.WithContext(ctx)
 	legs := make([]leg, len(others))
 	onward = make([]*pipedPut, len(others))
@@ -119,6 +118,5 @@ func (c *served) takeShard(ctx context.Context, q request) (slot.Set, error) {
 	if _, err := c.server.copies(ctx, q); err != nil { // the write needs a table with the grant
 		return "", err
 	}
-	c.fromWriter = false
 	return c.store(ctx, q, func(s *Slot) error { return c.receive(q.segment, s) })
 }

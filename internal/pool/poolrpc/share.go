@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/net/transport"
+	"dfs/internal/pool/slot"
 )
 
 // Streams that arrive over one link overflow a short queue before it. Their losses leave one stream a third of
@@ -19,8 +20,8 @@ const (
 	readerBytes, nodeBytes = 320 << 10, 448 << 10
 	// readerStreamsMin is the number of requests that the default read-ahead has in flight.
 	readerStreamsMin = 4
-	// segmentsMin is the least window, in TCP segments.
-	segmentsMin = 32
+	// The least window, in TCP segments. Shards have a lower one, because they travel in several times as many streams.
+	segmentsMin, shardSegmentsMin = 32, 12
 	// wholeWindow leaves the window to the socket's buffer.
 	wholeWindow = 1 << 30
 	// A reader limits the streams from a node for nearFor after one of them has shown a round trip of nearRoundTrip.
@@ -33,6 +34,7 @@ const (
 // limit when it tunes the buffer. streams is the number of transfers that are arriving, this one included.
 type receiveWindow struct {
 	limited bool
+	shard   slot.Shard // of the current request
 
 	measuredAt     time.Time
 	receivedBytes  uint64 // at that time
@@ -78,6 +80,13 @@ func leastRoundTrip(info *unix.TCPInfo) time.Duration {
 	return time.Duration(info.Min_rtt) * time.Microsecond
 }
 
+func (w *receiveWindow) leastSegments() int {
+	if w.shard == slot.Whole {
+		return segmentsMin
+	}
+	return shardSegmentsMin
+}
+
 // set gives a stream its share, or its whole window if it is alone.
 func (w *receiveWindow) set(socket net.Conn, streams int, share func(*unix.TCPInfo) int) {
 	shared := streams > 1
@@ -96,7 +105,7 @@ func (w *receiveWindow) set(socket net.Conn, streams int, share func(*unix.TCPIn
 	_ = raw.Control(func(fd uintptr) {
 		bytes := wholeWindow
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil && shared {
-			bytes = max(share(info), segmentsMin*int(info.Advmss))
+			bytes = max(share(info), w.leastSegments()*int(info.Advmss))
 		}
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, bytes)
 	})

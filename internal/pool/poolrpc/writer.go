@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fields"
 	"dfs/internal/pool"
@@ -19,8 +21,10 @@ import (
 // pool takes no writes without that disk.
 const failedFor = 10 * time.Second
 
-// turns is divisible by each number of shards.
-const turns = 60
+const (
+	turnSlots = 2 * slot.PerRun // that one node cuts into shards
+	turns     = 60              // divisible by each number of shards
+)
 
 type writer struct {
 	*Client
@@ -79,21 +83,17 @@ func (w *writer) Put(ctx context.Context, g pool.Grant, slots []slot.Data) error
 	}
 	ctx, cancel := w.untilClose(ctx)
 	defer cancel()
-	typ, order := framePut, w.chain(g.Copies)
-	if order[0].Shard != slot.Whole {
-		typ, order = frameStripe, w.nextInTurn(order)
+	var err error
+	if order := w.chain(g.Copies); order[0].Shard == slot.Whole {
+		err = w.put(ctx, framePut, g, order, slots)
+	} else {
+		err = w.putStripes(ctx, g, order, slots)
 	}
-	q := request{typ: typ, disk: order[0].Disk, segment: g.Segment, shard: order[0].Shard, patience: putPatience,
-		index: g.Index, slots: len(slots)}
-	for _, at := range order[1:] {
-		q.chain = append(q.chain, at.Disk)
-	}
-	err := w.put(ctx, routeAlong(order), q, slots)
 	switch {
 	case err == nil, errors.Is(err, errors.KindStale): // the grant has ended, which is no disk's fault
 	case ctx.Err() != nil:
 		return interrupted(ctx, err)
-	case w.failed.add(blame(q.disk, err).Disk, failedFor):
+	case w.failed.add(blame(g.Copies[0].Disk, err).Disk, failedFor):
 		w.Log.Warn("a write to the pool failed", "segment", g.Segment, "error", err)
 	}
 	return err
@@ -110,15 +110,25 @@ func (w *writer) chain(copies []pool.Location) []pool.Location {
 	})
 }
 
-// nextInTurn puts another copy first with each call. A node that cuts a Put sends more than it receives, so one node's
-// link would be the limit.
-func (w *writer) nextInTurn(copies []pool.Location) []pool.Location {
-	first := (w.rotation + int(w.turn.Add(1)%turns)) % len(copies)
-	return slices.Concat(copies[first:], copies[:first])
+// putStripes sends each few slots to another node, which cuts them into shards. That node sends more than it receives.
+// With long turns, writers would meet on one node's link while other links are idle.
+func (w *writer) putStripes(ctx context.Context, g pool.Grant, copies []pool.Location, slots []slot.Data) error {
+	var puts errgroup.Group
+	for turn := range slices.Chunk(slots, turnSlots) {
+		first := (w.rotation + int(w.turn.Add(1)%turns)) % len(copies)
+		puts.Go(func() error { return w.put(ctx, frameStripe, g, slices.Concat(copies[first:], copies[:first]), turn) })
+	}
+	return puts.Wait()
 }
 
-// put sends the slots again if they were lost behind another Put. A copy accepts the same bytes twice.
-func (w *writer) put(ctx context.Context, to route, q request, slots []slot.Data) error {
+// put sends slots to the first of the copies. It sends them again if they were lost behind another Put. A copy accepts
+// the same bytes twice.
+func (w *writer) put(ctx context.Context, typ frameType, g pool.Grant, order []pool.Location, slots []slot.Data) error {
+	q := request{typ: typ, disk: order[0].Disk, segment: g.Segment, shard: order[0].Shard, patience: putPatience,
+		index: g.Index, slots: len(slots)}
+	for _, at := range order[1:] {
+		q.chain = append(q.chain, at.Disk)
+	}
 	produce := func(send sendFunc) error {
 		for _, d := range slots {
 			if err := send(encodeData(d)); err != nil {
@@ -128,12 +138,15 @@ func (w *writer) put(ctx context.Context, to route, q request, slots []slot.Data
 		return nil
 	}
 	for {
-		put, err := w.pipes.send(ctx, to, q, produce)
+		put, err := w.pipes.send(ctx, routeAlong(order), q, produce)
 		if err == nil {
 			err = put.verdict(ctx)
 		}
+		if err == nil {
+			return nil
+		}
 		if err != errResend {
-			return err
+			return blame(q.disk, err)
 		}
 	}
 }
