@@ -8,7 +8,7 @@ go=$1 minutes=$2 worlds=$3 only=${4:-} all=100
 forms='tests/partition TestNemesis 8
 tests/partition TestPauses 8
 tests/partition TestLossyDisks 4
-tests/partition TestFailover 28
+tests/partition TestFailover 26
 tests/partition TestPool 2
 tests/sim TestSimulation 4
 tests/sim TestPoolSimulation 2

@@ -29,6 +29,11 @@ step_pool() {
 	follow docs/guides/pool.md 'Replace a disk'
 	on desk 'mkdir /mnt/dfs/vm && cp large /mnt/dfs/vm'
 	follow docs/guides/pool.md 'Keep a tree in the store' box1
+
+	say "the pool is converted to parity, and back"
+	follow docs/guides/pool.md 'Convert'
+	on box1 'dfs pool status | grep "2 data + 1 parity" && dfs scrub'
+	on box1 'dfs pool set --copies 2 && dfs pool status --wait-idle --wait 2m'
 }
 
 start_pool() {
