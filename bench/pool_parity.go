@@ -27,7 +27,8 @@ func benchParity(c config) (r []result, _ error) {
 }
 
 func fillWithParity(c config, parity int) (_ []result, err error) {
-	s, err := startSite(context.Background(), c, siteDFS{pool: true, parity: parity, storeSize: "64M"}, parityDisks, lab.Limits{})
+	software := siteDFS{pool: true, parity: parity, storeSize: "64M"}
+	s, err := startSite(context.Background(), c, software, parityDisks, lab.Limits{})
 	defer func() { err = cmp.Or(err, s.stop()) }()
 	if err != nil {
 		return nil, err

@@ -106,7 +106,8 @@ func (o *operator) showPool(p *admin.Pool) {
 		if p.Parity > 0 {
 			redundancy = fmt.Sprintf("parity  %d", p.Parity)
 		}
-		o.printf("%s, healed after %v of silence\nspace   %s\n", redundancy, time.Duration(p.HealAfterSeconds)*time.Second, space)
+		o.printf("%s, healed after %v of silence\nspace   %s\n",
+			redundancy, time.Duration(p.HealAfterSeconds)*time.Second, space)
 		if len(p.Layouts) > 0 {
 			o.printf("layout  %s\n", poolLayoutText(p))
 		}

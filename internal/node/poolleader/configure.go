@@ -60,7 +60,8 @@ func checkSettings(in *poolpb.ArrangeRequest) error {
 	copies := in.Settings.GetCopies()
 	switch {
 	case copies != 0 && (copies < table.CopiesMin || copies > table.CopiesMax):
-		return errors.New(errors.KindInvalid, "the pool keeps %d to %d copies, not %d", table.CopiesMin, table.CopiesMax, copies)
+		return errors.New(errors.KindInvalid, "the pool keeps %d to %d copies, not %d",
+			table.CopiesMin, table.CopiesMax, copies)
 	case copies != 0 && in.Parity != 0:
 		return errors.New(errors.KindInvalid, "--copies and --parity exclude each other")
 	case in.Parity > slot.ParityMax:

@@ -57,11 +57,14 @@ func (t *term) checkNodes(ctx context.Context, features blockstore.Features) (er
 
 func (r *roster) checkStorageNodes(tab *table.Table, features blockstore.Features) error {
 	for _, listed := range tab.Nodes {
+		if !listed.Storage {
+			continue
+		}
 		n := r.nodes[listed.ID]
 		if !n.up() {
 			n = &nodeReport{}
 		}
-		if err := checkNode(listed.ID, n.GetVersion(), blockstore.Features(n.GetFeatures()), features); listed.Storage && err != nil {
+		if err := checkNode(listed.ID, n.GetVersion(), blockstore.Features(n.GetFeatures()), features); err != nil {
 			return err
 		}
 	}
@@ -78,7 +81,8 @@ func checkNode(id, version string, has, wanted blockstore.Features) error {
 	case version == "":
 		return errors.New(errors.KindBusy, "node %s does not reply, so it may be too old for %s: start it first", id, name)
 	case lacks != 0:
-		return errors.New(errors.KindBusy, "node %s runs dfs %s, which has no %s: upgrade it first", id, version, lacks.Names()[0])
+		return errors.New(errors.KindBusy, "node %s runs dfs %s, which has no %s: upgrade it first",
+			id, version, lacks.Names()[0])
 	}
 	return nil
 }

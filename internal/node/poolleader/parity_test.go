@@ -44,7 +44,7 @@ func TestRefusalsAndDryRunsDoNotActivateParity(t *testing.T) {
 		_, err := s.arrange(&poolpb.ArrangeRequest{Parity: 1, Settings: &poolpb.ConfigureRequest{Enable: true}})
 		s.fails(err, errors.KindExist, "run dfs pool set --parity 1")
 		out, err := s.arrange(&poolpb.ArrangeRequest{Parity: 1, DryRun: true})
-		if !strings.Contains(strings.Join(out.GetNotes(), "\n"), "saves space from 3 nodes") {
+		if !strings.Contains(strings.Join(out.GetNotes(), "\n"), "saves space only if 3 or more nodes") {
 			s.t.Errorf("the dry run says %v: %v", out, err)
 		}
 		if p := s.idle(); s.hasParity() || p.Parity != 0 || p.Layouts != nil {

@@ -21,6 +21,8 @@ import (
 // flushWait bounds a status's wait for the sessions.
 const flushWait = 2 * time.Second
 
+const mayComeBack = "a node or a disk may still come back"
+
 // Status implements poolpb.PoolAdminServer.
 func (s adminService) Status(ctx context.Context, in *poolpb.StatusRequest) (*poolpb.StatusResponse, error) {
 	t, err := s.current(ctx)
@@ -93,7 +95,7 @@ func (t *term) status() report.Pool {
 	if out.Work.Blocked == "" {
 		out.Work.HealSeconds = speed.seconds(plan.HealBlocks)
 	}
-	out.Work.ConvertWaits = convertWaits(tab, plan)
+	out.Work.ConvertWaits = convertWaits(tab, plan, out.Work)
 	out.Work.MoveWaits = moving.Reason()
 	out.Work.FreeWaits = freeWaits(out, t.collector.Stalled())
 	out.Work.HealWaits = healWaits(out)
@@ -124,7 +126,7 @@ func blocked(tab *table.Table, plan healing.Plan, safety report.Safety) string {
 	return ""
 }
 
-func convertWaits(tab *table.Table, plan healing.Plan) string {
+func convertWaits(tab *table.Table, plan healing.Plan, work report.Work) string {
 	switch {
 	case plan.ConvertBlocks > 0 && tab.Recovered:
 		return "the pool has not been resumed"
@@ -134,6 +136,8 @@ func convertWaits(tab *table.Table, plan healing.Plan) string {
 	case plan.SkippedBlocks > 0:
 		return fmt.Sprintf("%s are skipped, because parts of them are unreadable (see: dfs pool status --lost)",
 			parse.SizeText(plan.SkippedBlocks*slot.BlockSize))
+	case plan.ConvertBlocks > 0 && work.HealStartsInSeconds > 0:
+		return mayComeBack
 	case plan.ConvertBlocks > 0 && !plan.Converting && plan.HealBlocks > 0:
 		return "healing comes first"
 	}
@@ -158,7 +162,7 @@ func healWaits(p report.Pool) string {
 	case p.Safety.UnreachableBytes > 0:
 		return "some data is on no working disk"
 	case p.Work.HealStartsInSeconds > 0:
-		return "a node or a disk may still come back"
+		return mayComeBack
 	}
 	return ""
 }

@@ -125,7 +125,8 @@ func BenchmarkChooseAmongAThousandDisks(b *testing.B) {
 func TestSegmentsGrowWithThePool(t *testing.T) {
 	disks := []Disk{{ID: 1, Node: "a", Size: 1 << 24, Free: 1 << 24}, {ID: 2, Node: "b", Size: 1 << 24, Free: 1 << 24}}
 	for segments, want := range map[int]int{0: 96, 1000: slot.PerSegment, 100_000: slot.PerSegment} {
-		if c, _ := Choose(Request{Scheme: Scheme{Spare: 1, WidthMax: 1}, Slots: 16, Segments: segments, Disks: disks}); c.SegmentSlots != want {
+		r := Request{Scheme: Scheme{Spare: 1, WidthMax: 1}, Slots: 16, Segments: segments, Disks: disks}
+		if c, _ := Choose(r); c.SegmentSlots != want {
 			t.Errorf("beside %d segments, a new one has %d slots, want %d", segments, c.SegmentSlots, want)
 		}
 	}
@@ -174,6 +175,16 @@ func TestASlowDiskCostsNoSpace(t *testing.T) {
 		}
 		if want := c.nodes * size / 3; granted != want {
 			t.Errorf("on %d nodes, %d slots of %d were granted", c.nodes, granted, want)
+		}
+	}
+}
+
+func TestWritersThatShareNodesUnequallyGetShortGrants(t *testing.T) {
+	for nodes, want := range map[int]int{3: 256, 6: turnSlots} {
+		p := newPool(3, nodes, nodes, large)
+		p.Others = [][]slot.DiskID{{0, 1, 2}}
+		if c, _ := Choose(p.Request); c.Slots != want {
+			t.Errorf("on %d nodes, a grant beside another writer has %d slots, want %d", nodes, c.Slots, want)
 		}
 	}
 }
