@@ -62,6 +62,22 @@ func (p *planner) spare(l layout, counts func(table.Copy) bool) int {
 	return len(p.spread(l, counts)) - l.width
 }
 
+// isSettled reports whether the segment has exactly the layout's shards, each good, staying and in a domain of its own.
+// Most segments do, so this needs no search and no memory.
+func (p *planner) isSettled(l layout) bool {
+	if len(l.Copies) != p.shards(l) {
+		return false
+	}
+	for i, c := range l.Copies {
+		isTwin := func(other table.Copy) bool { return c.Shard != slot.Whole && other.Shard == c.Shard }
+		isApart := !p.sharesDomain(p.disks[c.Disk], l.Copies[:i]) && !slices.ContainsFunc(l.Copies[:i], isTwin)
+		if !l.has(c) || !p.isGood(c) || !p.stays(c) || !isApart {
+			return false
+		}
+	}
+	return true
+}
+
 // hasLoss reports whether a layout is short of a copy that the table lists. Without a loss it may still be short,
 // because the settings have changed, or a disk was forgotten.
 func (p *planner) hasLoss(l layout) bool {

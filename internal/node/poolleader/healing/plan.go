@@ -76,8 +76,7 @@ type backlog struct {
 // classify takes a segment's next step if that needs no search, and otherwise adds the segment to the backlog.
 func (p *planner) classify(s *table.Segment, work *backlog) {
 	l := p.goal(s)
-	good, staying := p.table.SpareShards(s, p.isGood), p.spare(l, p.stays)
-	isSettled := good == p.Spare && staying == p.Spare && len(s.Copies) == p.shards(l)
+	isSettled := p.isSettled(l)
 	switch {
 	case isEmpty(s):
 		p.removeIfUseless(s, isSettled)
@@ -89,6 +88,7 @@ func (p *planner) classify(s *table.Segment, work *backlog) {
 		work.settled = append(work.settled, l)
 		return
 	}
+	good, staying := p.table.SpareShards(s, p.isGood), p.spare(l, p.stays)
 	p.countUnfinished(l, good)
 	if s.Lacking(table.AnyCopy) != "" {
 		work.lostBlocks += dataBlocks(s)
