@@ -21,6 +21,7 @@ import (
 	"dfs/internal/base/lockstate"
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
+	"dfs/internal/testing/chromium"
 	"dfs/tests/harness"
 )
 
@@ -32,10 +33,10 @@ const (
 )
 
 func TestInBrowser(t *testing.T) {
-	url := startBrowser(t).url
-	t.Run("dev cluster", func(t *testing.T) { testDevCluster(browser{t, url}) })
-	t.Run("pool", func(t *testing.T) { testPool(browser{t, url}) })
-	t.Run("hostile text", func(t *testing.T) { testHostileText(browser{t, url}) })
+	b := chromium.Start(t)
+	t.Run("dev cluster", func(t *testing.T) { testDevCluster(b.For(t)) })
+	t.Run("pool", func(t *testing.T) { testPool(b.For(t)) })
+	t.Run("hostile text", func(t *testing.T) { testHostileText(b.For(t)) })
 }
 
 func dfs(t *testing.T, args ...string) string {
@@ -72,50 +73,50 @@ func startDev(t *testing.T, data, dir string) (url string, kill func(node int)) 
 }
 
 // testDevCluster loads the page once, and watches it follow the cluster from healthy to gone.
-func testDevCluster(b browser) {
-	t, base := b.t, b.t.TempDir()
+func testDevCluster(b chromium.Browser) {
+	t, base := b.T, b.T.TempDir()
 	data := filepath.Join(base, "data")
 	url, kill := startDev(t, data, filepath.Join(base, markup))
-	b.emulate(desktop, "light")
-	b.open(url)
-	b.await("#verdict", "Healthy", "ll 3 nodes are up")
-	b.await("#nodes", "leader", "follower", "Disk free")
-	b.await("#sessions", markup, "active")
-	b.await("#locks", "Nobody waits")
-	b.click("#events button")
-	b.await("#events", "node is up")
-	if text := b.text("body"); strings.Contains(text, data) {
+	b.Emulate(desktop, "light")
+	b.Open(url)
+	b.Await("#verdict", "Healthy", "ll 3 nodes are up")
+	b.Await("#nodes", "leader", "follower", "Disk free")
+	b.Await("#sessions", markup, "active")
+	b.Await("#locks", "Nobody waits")
+	b.Click("#events button")
+	b.Await("#events", "node is up")
+	if text := b.Text("body"); strings.Contains(text, data) {
 		t.Errorf("a monitor sees the data directory:\n%s", text)
 	}
-	b.inspect("healthy")
+	b.Inspect("healthy")
 
 	const brightness = `Number(getComputedStyle(document.body).backgroundColor.match(/\d+/)[0])`
-	light := evaluate[int](b, brightness)
-	b.emulate(desktop, "dark")
-	if dark := evaluate[int](b, brightness); light < 200 || dark > 50 {
+	light := chromium.Evaluate[int](b, brightness)
+	b.Emulate(desktop, "dark")
+	if dark := chromium.Evaluate[int](b, brightness); light < 200 || dark > 50 {
 		t.Errorf("the background's brightness is %d when light and %d when dark", light, dark)
 	}
 
 	kill(0)
-	b.await("#verdict", "Degraded", "node a does not answer", "Next:")
-	b.await("#nodes li", "silent", "unknown")
-	b.await("#events", "node a is silent")
-	b.inspect("degraded-dark")
-	b.emulate(phone, "light")
-	b.inspect("degraded-phone")
+	b.Await("#verdict", "Degraded", "node a does not answer", "Next:")
+	b.Await("#nodes li", "silent", "unknown")
+	b.Await("#events", "node a is silent")
+	b.Inspect("degraded-dark")
+	b.Emulate(phone, "light")
+	b.Inspect("degraded-phone")
 
-	b.emulate(desktop, "light")
+	b.Emulate(desktop, "light")
 	kill(1)
-	b.await("#verdict", "Down", "1 of 3 nodes answer")
-	b.await("#sessions", "As of", markup)
-	b.inspect("down")
+	b.Await("#verdict", "Down", "1 of 3 nodes answer")
+	b.Await("#sessions", "As of", markup)
+	b.Inspect("down")
 
 	kill(2)
-	b.await("#verdict", "Unknown", "does not reply", "stale")
-	b.await("#freshness", "Stale since")
-	b.screenshot("stale")
-	b.open("about:blank")
-	b.errors() // discards the failed polls
+	b.Await("#verdict", "Unknown", "does not reply", "stale")
+	b.Await("#freshness", "Stale since")
+	b.Screenshot("stale")
+	b.Open("about:blank")
+	b.Errors() // discards the failed polls
 }
 
 // hostile is a cluster in which every text is markup, is too long for a line, and tries to reverse what follows.
@@ -159,46 +160,46 @@ func (hostile) Snapshots(context.Context) ([]admin.Snapshot, error) {
 }
 
 // testHostileText views the page as an admin, and below a prefix as dfs console serves it.
-func testHostileText(b browser) {
+func testHostileText(b chromium.Browser) {
 	var events console.Events
 	events.Tee(slog.New(slog.DiscardHandler)).Error(nasty("message"), "file", nasty("/file"))
-	c := http.StripPrefix("/prefix", console.New(b.t.Context(), nasty("self"), hostile{}, &events))
+	c := http.StripPrefix("/prefix", console.New(b.T.Context(), nasty("self"), hostile{}, &events))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), pki.RoleAdmin)))
 	}))
 	defer server.Close()
-	b.emulate(desktop, "light")
-	b.open(server.URL + "/prefix/")
+	b.Emulate(desktop, "light")
+	b.Open(server.URL + "/prefix/")
 	const shown = markup + `\u202e`
-	b.await("#verdict", "Cause"+shown, "next"+shown, "Warning"+shown, "remedy"+shown)
-	b.await("#nodes", "node"+shown, "address"+shown, "error"+shown)
-	b.await("#sessions", "/mnt/"+shown, "host"+shown, "1,000 sessions")
-	b.await("#sessions tbody tr", "disconnected")
-	b.await("#locks", "/locked"+shown, "/contended"+shown, "session 999", "disconnected", "4 s", "and 2 more")
-	b.await("#snapshots", "snapshot"+shown, "5 GiB")
-	b.await("#quotas", "/quota"+shown, "3 GiB of 4 GiB", "3 of 10 files", "counting")
-	b.await("#events", "message"+shown, "/file"+shown)
-	if evaluate[bool](b, `document.querySelector("#injected, main img") !== null`) {
-		b.t.Error("a name has become an element")
+	b.Await("#verdict", "Cause"+shown, "next"+shown, "Warning"+shown, "remedy"+shown)
+	b.Await("#nodes", "node"+shown, "address"+shown, "error"+shown)
+	b.Await("#sessions", "/mnt/"+shown, "host"+shown, "1,000 sessions")
+	b.Await("#sessions tbody tr", "disconnected")
+	b.Await("#locks", "/locked"+shown, "/contended"+shown, "session 999", "disconnected", "4 s", "and 2 more")
+	b.Await("#snapshots", "snapshot"+shown, "5 GiB")
+	b.Await("#quotas", "/quota"+shown, "3 GiB of 4 GiB", "3 of 10 files", "counting")
+	b.Await("#events", "message"+shown, "/file"+shown)
+	if chromium.Evaluate[bool](b, `document.querySelector("#injected, main img") !== null`) {
+		b.T.Error("a name has become an element")
 	}
-	b.inspect("hostile")
-	b.emulate(phone, "dark")
-	b.inspect("hostile-phone")
-	b.click("#sessions button")
-	if rows := evaluate[int](b, `document.querySelectorAll("#sessions tbody tr").length`); rows != 200 {
-		b.t.Errorf("the unfolded list has %d sessions", rows)
+	b.Inspect("hostile")
+	b.Emulate(phone, "dark")
+	b.Inspect("hostile-phone")
+	b.Click("#sessions button")
+	if rows := chromium.Evaluate[int](b, `document.querySelectorAll("#sessions tbody tr").length`); rows != 200 {
+		b.T.Errorf("the unfolded list has %d sessions", rows)
 	}
 	checkChart(b)
 }
 
 // checkChart draws an hour of rising throughput with one figure missing.
-func checkChart(b browser) {
-	got := evaluate[string](b, `import("./charts.js").then(({ drawCharts }) => {
+func checkChart(b chromium.Browser) {
+	got := chromium.Evaluate[string](b, `import("./charts.js").then(({ drawCharts }) => {
 		const hour = Array.from({ length: 360 }, (_, i) => ({ time: i * 1e4, written: i === 100 ? undefined : i * 1024 }));
 		const [chart] = drawCharts(hour);
 		return chart.querySelector("svg").ariaLabel + "; lines: " + chart.querySelectorAll(".line").length;
 	})`)
 	if want := "Throughput in the last 60 minutes: peak 359 KiB/s; lines: 2"; got != want {
-		b.t.Errorf("the chart is %q, want %q", got, want)
+		b.T.Errorf("the chart is %q, want %q", got, want)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/chromium"
 )
 
 // damagedPool is a cluster that has lost data, and has disks in many states.
@@ -55,47 +56,47 @@ func (p convertingPool) Status(ctx context.Context) (*admin.Status, error) {
 	return s, err
 }
 
-func testParity(b browser) {
-	c := console.New(b.t.Context(), "a", convertingPool{}, new(console.Events))
+func testParity(b chromium.Browser) {
+	c := console.New(b.T.Context(), "a", convertingPool{}, new(console.Events))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), pki.RoleMonitor)))
 	}))
 	defer server.Close()
-	b.emulate(desktop, "light")
-	b.open(server.URL)
-	b.await("#verdict", "Parity 1", "survives 1 more failure", "saves 700 GiB", "1 TiB to convert", "Converting waits: healing")
-	b.inspect("pool-parity")
-	b.open("about:blank")
+	b.Emulate(desktop, "light")
+	b.Open(server.URL)
+	b.Await("#verdict", "Parity 1", "survives 1 more failure", "saves 700 GiB", "1 TiB to convert", "Converting waits: healing")
+	b.Inspect("pool-parity")
+	b.Open("about:blank")
 }
 
-func testPool(b browser) {
+func testPool(b chromium.Browser) {
 	testParity(b)
-	c := console.New(b.t.Context(), "a", damagedPool{}, new(console.Events))
+	c := console.New(b.T.Context(), "a", damagedPool{}, new(console.Events))
 	for _, role := range []pki.Role{pki.RoleMonitor, pki.RoleAdmin} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			c.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), role)))
 		}))
-		b.emulate(desktop, "light")
-		b.open(server.URL)
-		b.await("#verdict.bad", "Critical", "3 TiB of 8 TiB", "2 copies", "9 GiB to heal")
-		b.await("#verdict", "3 MiB available", "Moving waits: the pool is full", "dfs snapshot rm")
-		b.await("#snapshots", "hold 101 MiB, 100 MiB of it in the pool", "waits for data to move")
-		b.await(".node.warn", "1 TiB of 4 TiB", "failed")
-		b.await(".node.bad", "storage", "silent", "offline")
-		b.await("#nodes", "No pool disks", "draining", "full", "slow")
-		if fill := evaluate[string](b, `document.querySelector(".disk rect").getAttribute("width")`); fill != "25.0%" {
-			b.t.Errorf("a quarter of a disk is drawn as %s", fill)
+		b.Emulate(desktop, "light")
+		b.Open(server.URL)
+		b.Await("#verdict.bad", "Critical", "3 TiB of 8 TiB", "2 copies", "9 GiB to heal")
+		b.Await("#verdict", "3 MiB available", "Moving waits: the pool is full", "dfs snapshot rm")
+		b.Await("#snapshots", "hold 101 MiB, 100 MiB of it in the pool", "waits for data to move")
+		b.Await(".node.warn", "1 TiB of 4 TiB", "failed")
+		b.Await(".node.bad", "storage", "silent", "offline")
+		b.Await("#nodes", "No pool disks", "draining", "full", "slow")
+		if fill := chromium.Evaluate[string](b, `document.querySelector(".disk rect").getAttribute("width")`); fill != "25.0%" {
+			b.T.Errorf("a quarter of a disk is drawn as %s", fill)
 		}
-		reply := evaluate[string](b, `fetch("api/overview").then((r) => r.text())`)
+		reply := chromium.Evaluate[string](b, `fetch("api/overview").then((r) => r.text())`)
 		if isAdmin := role == pki.RoleAdmin; strings.Contains(reply, "/srv/") != isAdmin {
-			b.t.Errorf("wrong paths for the role %s:\n%s", role, b.text("#nodes"))
+			b.T.Errorf("wrong paths for the role %s:\n%s", role, b.Text("#nodes"))
 		} else if isAdmin {
-			b.await("#nodes", "/srv/"+markup, "problem"+markup)
+			b.Await("#nodes", "/srv/"+markup, "problem"+markup)
 		}
-		b.inspect("pool-" + string(role))
-		b.emulate(phone, "dark")
-		b.inspect("pool-phone-" + string(role))
-		b.open("about:blank")
+		b.Inspect("pool-" + string(role))
+		b.Emulate(phone, "dark")
+		b.Inspect("pool-phone-" + string(role))
+		b.Open("about:blank")
 		server.Close()
 	}
 }
