@@ -19,8 +19,9 @@ const (
 	FeaturePool                           // file contents on pool disks; only dfs pool enable activates it
 	FeatureQuotas                         // directory quotas; the first dfs quota set activates it
 	FeatureParity                         // shards in the pool; the first --parity activates it
+	FeatureAccounts                       // accounts and the role share; dfs user add or dfs share enable activates it
 
-	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool | FeatureQuotas | FeatureParity
+	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool | FeatureQuotas | FeatureParity | FeatureAccounts
 )
 
 // SupportedFeatures is the set that founding a cluster and dfs upgrade finish activate.
@@ -35,7 +36,7 @@ func (f Features) Has(want Features) bool { return f&want == want }
 
 // Names lists the features in bit order. A feature of a newer binary is named by its bit, as in "feature-7".
 func (f Features) Names() []string {
-	known := [...]string{"catalog", "snapshots", "pool", "quotas", "parity"}
+	known := [...]string{"catalog", "snapshots", "pool", "quotas", "parity", "accounts"}
 	names := []string{}
 	for rest := uint64(f); rest != 0; rest &= rest - 1 {
 		if bit := bits.TrailingZeros64(rest); bit < len(known) {

@@ -49,9 +49,9 @@ The printed address contains a secret, so that other users of this machine canno
 func runLocalConsole(c *cobra.Command, listen string, o *operator) error {
 	role := pki.RoleAdmin // a plain cluster hides nothing
 	if creds := o.target.Credentials; creds != nil {
-		switch creds.Identity().Role {
-		case pki.RoleClient:
-			return errors.New("the role client may not see the cluster's state: run dfs console on a node, " +
+		switch own := creds.Identity().Role; own {
+		case pki.RoleClient, pki.RoleShare:
+			return errors.New("the role " + string(own) + " may not see the cluster's state: run dfs console on a node, " +
 				"or log in with a token from: dfs token create --role monitor")
 		case pki.RoleMonitor, pki.RoleMount:
 			role = pki.RoleMonitor

@@ -89,7 +89,7 @@ func (f *mountFlags) applyRole() error {
 		return nil
 	}
 	switch id := c.Target.Credentials.Identity(); id.Role {
-	case pki.RoleMonitor, pki.RoleStorage:
+	case pki.RoleMonitor, pki.RoleStorage, pki.RoleShare:
 		return fmt.Errorf("the certificate of %s in %s gives no access to files: "+
 			"log in with a token from dfs token create --role mount, or --role client", id, c.Target.Config.Dir)
 	case pki.RoleClient:

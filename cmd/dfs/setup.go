@@ -265,6 +265,8 @@ func firstUse(role pki.Role) string {
 		return "mkdir -p /mnt/dfs && dfs mount /mnt/dfs"
 	case pki.RoleClient:
 		return "dfs ls /"
+	case pki.RoleShare:
+		return "dfs serve accounts"
 	}
 	return "dfs status"
 }

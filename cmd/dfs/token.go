@@ -42,13 +42,14 @@ func newTokenCreateCommand(wait *time.Duration) *cobra.Command {
   storage  a node with pool disks only (dfs join); no vote, no store and no file names
   admin    every command, and all files as root
   mount    mounts; it can read and write all files, but cannot change the cluster
+  share    dfs serve accounts; files only as an account that has logged in
   client   thin mounts and file commands as one user, optionally in one subtree or read-only
   monitor  status, metrics and the web console; no files`,
 		Example: `  dfs token create --role node
   dfs token create --role mount --uses 10 --ttl 1d
   dfs token create --role client --uid 1000 --gid 1000 --subtree /photos --read-only`}
 	flags := c.Flags()
-	flags.StringVar(&opt.Role, "role", "", "node, storage, admin, mount, client or monitor")
+	flags.StringVar(&opt.Role, "role", "", "node, storage, admin, mount, share, client or monitor")
 	durationVar(flags, &opt.TTL, "ttl", time.Hour, "how long the token is valid")
 	flags.IntVar(&opt.Uses, "uses", 1, "how many machines may enrol with it")
 	flags.Var(&parsedValue[uint32]{target: &opt.UID, parse: parseOwnerID, typeName: "id"}, "uid",
@@ -92,7 +93,7 @@ func parseGroups(text string) (groups []uint32, err error) {
 // completeTokenOptions checks the flags of dfs token create, and fills in a client's defaults.
 func completeTokenOptions(c *cobra.Command, opt *admin.TokenOptions) error {
 	if opt.Role == "" {
-		return fmt.Errorf("--role is missing: give node, storage, admin, mount, client or monitor")
+		return fmt.Errorf("--role is missing: give node, storage, admin, mount, share, client or monitor")
 	}
 	role, err := pki.ParseRole(opt.Role)
 	if err != nil {

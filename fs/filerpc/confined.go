@@ -6,6 +6,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/fs/layout"
+	"dfs/internal/auth/account"
 	"dfs/internal/wire/filepb"
 )
 
@@ -38,7 +39,11 @@ func (s *Server) tree(ctx context.Context, caller *filepb.Caller, inodes ...uint
 	if f, err = s.inView(f, view); err != nil || !untrusted {
 		return f, err
 	}
-	return &confined{f, subtree{files: f, view: view, id: id, tickets: &s.tickets, proof: proof}}, nil
+	var below fs.FileSystem = f
+	if account.IsIdentity(id) {
+		below = household{f}
+	}
+	return &confined{f, subtree{files: below, view: view, id: id, tickets: &s.tickets, proof: proof}}, nil
 }
 
 // withOutcome admits the inode that an earlier request of the client's own session has made or opened.

@@ -16,6 +16,7 @@ import (
 //
 //	plain                      the claimed ids if Options.Identity allows them, and nobody otherwise
 //	role node, admin or mount  the claimed ids, root included
+//	with an account's ticket   the ids of that account (package internal/node/accounts)
 //	any other role             the ids in the certificate, whatever the request claims
 
 // clientOf returns the certificate of a caller that is not trusted to choose its ids.

@@ -17,6 +17,7 @@ import (
 	"dfs/internal/base/hostfile/diskspace"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/mux"
+	"dfs/internal/node/accounts"
 	"dfs/internal/node/issuer"
 	"dfs/internal/node/jobs"
 	"dfs/internal/node/maintenance"
@@ -128,6 +129,9 @@ func (g *group) register(opt *Options, server *host) error {
 	g.snapshots = snapshots.NewManager(g.replica, g.pool.leader, g.locks.Barrier, g.log)
 	g.snapshots.Register(server)
 	g.quotas = quotas.Register(server, g.replica, g.locks, g.peers, g.log)
+	accounts.Register(server,
+		accounts.Options{Replica: g.replica, Locks: g.locks, Peers: g.peers, Quotas: g.quotas, Log: g.log})
+	server.logins.Replica = g.replica
 	maintenance.Register(server, g.replica, g.log)
 	server.each(filerpc.NewChecker(g.replica, g.device).WithPool(g.peers).Register)
 	return nil

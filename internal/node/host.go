@@ -18,6 +18,7 @@ import (
 	"dfs/internal/net/mux"
 	"dfs/internal/net/readconn"
 	"dfs/internal/net/transport"
+	"dfs/internal/node/accounts"
 	"dfs/internal/node/sessions"
 	"dfs/internal/pool/poolrpc"
 )
@@ -39,6 +40,7 @@ type host struct {
 	thinConns *connQueue
 
 	fileCalls fileCalls
+	logins    accounts.Verifier
 
 	guard     *transport.Guard // nil on a plain node
 	enrolment atomic.Pointer[enrolment]
@@ -58,6 +60,7 @@ func openHost(opt *Options) (*host, error) {
 		return nil, err
 	}
 	h, options := &host{reads: readconn.NewServer(), fileCalls: newFileCalls()}, cluster.ServerOptions(nil)
+	options = append(options, h.logins.ServerOptions()...)
 	creds := cluster.TransportCredentials(nil)
 	if opt.Credentials != nil {
 		h.guard = transport.NewGuard(opt.Credentials, h.admit, opt.Logger)

@@ -57,3 +57,12 @@ func CallerPeer(ctx context.Context) (pki.Peer, bool) {
 func WithCaller(ctx context.Context, p pki.Peer) context.Context {
 	return peer.NewContext(ctx, &peer.Peer{AuthInfo: authInfo{peer: p}})
 }
+
+// ActAs returns a context of the same connection, for which Caller returns id.
+func ActAs(ctx context.Context, id pki.Identity) context.Context {
+	acting := peer.Peer{AuthInfo: authInfo{peer: pki.Peer{Identity: id}}}
+	if p, ok := peer.FromContext(ctx); ok {
+		acting.Addr = p.Addr
+	}
+	return peer.NewContext(ctx, &acting)
+}

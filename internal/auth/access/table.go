@@ -2,6 +2,7 @@ package access
 
 import (
 	"dfs/internal/auth/pki"
+	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/clusterpb"
 	"dfs/internal/wire/enrolpb"
@@ -27,11 +28,14 @@ type rule struct {
 }
 
 var (
-	everyone = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleClient, pki.RoleMonitor, pki.RoleStorage}}
+	everyone = rule{roles: []pki.Role{
+		pki.RoleAdmin, pki.RoleMount, pki.RoleClient, pki.RoleMonitor, pki.RoleStorage, pki.RoleShare}}
 	// status is for calls that change nothing and reveal no file name.
 	status = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleMonitor, pki.RoleStorage}}
 	// files is for the file service, which confines a client to its ids and its subtree.
 	files = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleClient}}
+	// logins is for a share with accounts. Its file calls have the role client once their ticket is verified.
+	logins = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleShare}}
 	// blocks is for what a file server needs. Such a call may change only blocks and the caller's own session.
 	blocks     = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount}}
 	adminQuery = rule{roles: []pki.Role{pki.RoleAdmin}}
@@ -68,6 +72,15 @@ var table = map[string]rule{
 	jobpb.BackupJobs_Run_FullMethodName:    adminAct,
 	jobpb.BackupJobs_Remove_FullMethodName: adminAct,
 	jobpb.BackupJobs_Record_FullMethodName: nodesOnly,
+
+	accountpb.Accounts_Activate_FullMethodName:          adminAct,
+	accountpb.Accounts_Add_FullMethodName:               {roles: adminAct.roles, audited: true, secret: true},
+	accountpb.Accounts_List_FullMethodName:              adminQuery,
+	accountpb.Accounts_Change_FullMethodName:            {roles: adminAct.roles, audited: true, secret: true},
+	accountpb.Accounts_Remove_FullMethodName:            adminAct,
+	accountpb.Accounts_LogIn_FullMethodName:             logins,
+	accountpb.Accounts_ChangeOwnPassword_FullMethodName: logins,
+	accountpb.Accounts_FindEnded_FullMethodName:         logins,
 
 	watchpb.Watch_Overview_FullMethodName:     status,
 	watchpb.Watch_ListTargets_FullMethodName:  adminQuery,

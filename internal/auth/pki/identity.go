@@ -36,13 +36,14 @@ const (
 	RoleAdmin   Role = "admin"
 	RoleMount   Role = "mount"
 	RoleStorage Role = "storage"
+	RoleShare   Role = "share"
 	RoleClient  Role = "client"
 	RoleMonitor Role = "monitor"
 )
 
 // Roles returns every role, the most trusted first.
 func Roles() []Role {
-	return []Role{RoleNode, RoleAdmin, RoleMount, RoleStorage, RoleClient, RoleMonitor}
+	return []Role{RoleNode, RoleAdmin, RoleMount, RoleStorage, RoleShare, RoleClient, RoleMonitor}
 }
 
 // IsServer reports whether the holder runs dfs server under a node id: as a member, or as a storage node.
@@ -51,7 +52,8 @@ func (r Role) IsServer() bool { return r == RoleNode || r == RoleStorage }
 // ParseRole returns the role with that name, or an error of KindInvalid.
 func ParseRole(name string) (Role, error) {
 	if !slices.Contains(Roles(), Role(name)) {
-		return "", errors.New(errors.KindInvalid, "unknown role %q: use node, storage, admin, mount, client or monitor", name)
+		return "", errors.New(errors.KindInvalid,
+			"unknown role %q: use node, storage, admin, mount, share, client or monitor", name)
 	}
 	return Role(name), nil
 }

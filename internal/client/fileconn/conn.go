@@ -45,6 +45,7 @@ type Conn struct {
 
 	members      members
 	restrictions Restrictions
+	login        Login
 
 	session session
 	proofs  proofs
@@ -97,6 +98,10 @@ func New(addrs []string, wait time.Duration) *Conn {
 func DialWith(ctx context.Context, addrs []string, wait time.Duration, dial cluster.Dialer) (*Conn, error) {
 	c := New(addrs, wait)
 	c.dial = dial
+	c.login, _ = ctx.Value(loginKey{}).(Login)
+	if c.login.Dial != nil {
+		c.dial = c.login.Dial
+	}
 	c.name, _ = ctx.Value(nameKey{}).(string)
 	c.restrictions, _ = ctx.Value(restrictionsKey{}).(Restrictions)
 	c.members.changed, _ = ctx.Value(membersKey{}).(func([]string))
@@ -222,7 +227,8 @@ func (c *Conn) unreachable(ctx context.Context, last error) error {
 // attach opens the client's session on the node at addr.
 func (c *Conn) attach(ctx context.Context, addr string) (*Attachment, error) {
 	var watch cluster.RefusalWatch
-	cc, err := grpc.NewClient(cluster.DialTarget(addr), cluster.DialOptions(nil, watch.Dialer(c.dial))...)
+	cc, err := grpc.NewClient(cluster.DialTarget(addr),
+		append(cluster.DialOptions(nil, watch.Dialer(c.dial)), c.login.dialOptions()...)...)
 	if err != nil {
 		return nil, errors.New(errors.KindInvalid, "address %s: %w", addr, err)
 	}

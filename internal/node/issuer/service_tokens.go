@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/token"
@@ -20,6 +21,9 @@ func (s *service) CreateToken(ctx context.Context, in *enrolpb.CreateTokenReques
 	}
 	peer, err := callerOf(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.checkRole(grant.Role); err != nil {
 		return nil, err
 	}
 	var t token.Token
@@ -39,6 +43,19 @@ func (s *service) CreateToken(ctx context.Context, in *enrolpb.CreateTokenReques
 	}
 	s.log.Info("token created", "token", t.Secret.ID(), "role", grant.Role, "by", callerName(ctx))
 	return &enrolpb.CreateTokenResponse{Token: t.Encode()}, nil
+}
+
+// checkRole keeps the role share out of the roster while a node may be too old to know that role.
+func (s *service) checkRole(role pki.Role) (err error) {
+	if role != pki.RoleShare || !s.replica.Leadership().Self { // a follower refuses the call anyway
+		return nil
+	}
+	s.replica.View(func(state *blockstore.State, _ uint64) {
+		if !state.Features().Has(blockstore.FeatureAccounts) {
+			err = errors.New(errors.KindNotSupported, "the role share needs accounts: first run dfs user add NAME")
+		}
+	})
+	return err
 }
 
 func (s *service) ListTokens(ctx context.Context, _ *enrolpb.ListTokensRequest) (*enrolpb.ListTokensResponse, error) {

@@ -21,9 +21,7 @@ import (
 const (
 	// countWait is how long Set waits for the walk, so that the quota of a small tree is exact at once.
 	countWait = time.Second
-	// sessionWait is how long an activation waits for sessions to reach this leader.
-	sessionWait = 3 * time.Second
-	pollPause   = 20 * time.Millisecond
+	pollPause = 20 * time.Millisecond
 )
 
 // Set implements quotapb.QuotasServer.
@@ -117,38 +115,5 @@ func (s *Service) checkBounds(ctx context.Context, files *fs.Server, dir fs.Ino)
 
 // Activate implements quotapb.QuotasServer.
 func (s *Service) Activate(ctx context.Context, _ *quotapb.Empty) (*quotapb.Empty, error) {
-	for began := time.Now(); ; {
-		err := s.activate(ctx)
-		if !errors.Is(err, errors.KindAgain) || time.Since(began) > sessionWait || retry.Sleep(ctx, pollPause) != nil {
-			return &quotapb.Empty{}, err
-		}
-	}
-}
-
-func (s *Service) activate(ctx context.Context) error {
-	const feature = blockstore.FeatureQuotas
-	var active bool
-	var unfinished error
-	s.replica.View(func(state *blockstore.State, _ uint64) {
-		active, unfinished = state.Features().Has(feature), state.Require(blockstore.SupportedFeatures)
-	})
-	if active || unfinished != nil {
-		return unfinished
-	}
-	for _, m := range s.replica.MemberFeatures(ctx) {
-		if m.Version == "" {
-			return errors.New(errors.KindBusy, "node %s does not reply, so it may be too old for quotas: start it first", m.ID)
-		} else if !m.Features.Has(feature) {
-			return errors.New(errors.KindBusy, "node %s runs dfs %s, which has no quotas: upgrade it first", m.ID, m.Version)
-		}
-	}
-	sessions, err := s.locks.Sessions()
-	if err != nil {
-		return err
-	}
-	last, err := upgrade.CheckSessions(sessions, feature)
-	if err != nil {
-		return err
-	}
-	return s.replica.ActivateFeatures(ctx, feature, last)
+	return &quotapb.Empty{}, upgrade.Activate(ctx, s.replica, s.locks, blockstore.FeatureQuotas)
 }

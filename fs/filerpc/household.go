@@ -1,0 +1,77 @@
+package filerpc
+
+import (
+	"context"
+	"syscall"
+
+	"dfs/fs"
+	"dfs/fs/layout"
+	"dfs/internal/auth/account"
+)
+
+// household is the file system below the confinement of an account. A share's clients send the modes and groups of
+// their own machines, which would lock the other accounts out of the shared folder. So what has the group
+// account.SharedGID keeps that group and its permission to write, and what is made in such a directory gets both.
+//
+// A check and its change are two steps. That is enough, because the owner may choose these permissions anyway.
+type household struct{ fs.FileSystem }
+
+// sharedMode returns the mode of an inode if that has the shared group.
+func (h household) sharedMode(ctx context.Context, who *fs.Caller, ino fs.Ino) (mode uint32, isShared bool) {
+	e, err := h.GetAttr(ctx, who, ino) // the change itself reports a failure
+	return e.Attr.Mode, err == nil && e.Attr.GID == account.SharedGID
+}
+
+// widen returns the caller and the mode for a new inode of a type in dir.
+func (h household) widen(ctx context.Context, who *fs.Caller, dir fs.Ino, kind, mode uint32) (*fs.Caller, uint32) {
+	if _, isShared := h.sharedMode(ctx, who, dir); !isShared {
+		return who, mode
+	}
+	member := *who
+	member.GID = account.SharedGID
+	member.Groups = append([]uint32{who.GID}, who.Groups...)
+	member.Umask &^= 0o070
+	return &member, mode | account.SharedMode(kind)&^syscall.S_IFMT
+}
+
+func (h household) Mkdir(ctx context.Context, who *fs.Caller, dir fs.Ino, name string, mode uint32) (fs.Entry, error) {
+	who, mode = h.widen(ctx, who, dir, syscall.S_IFDIR, mode)
+	return h.FileSystem.Mkdir(ctx, who, dir, name, mode)
+}
+
+func (h household) Create(ctx context.Context, who *fs.Caller, dir fs.Ino, name string, mode, flags uint32,
+) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
+	who, mode = h.widen(ctx, who, dir, syscall.S_IFREG, mode)
+	return h.FileSystem.Create(ctx, who, dir, name, mode, flags)
+}
+
+func (h household) Tmpfile(ctx context.Context, who *fs.Caller, dir fs.Ino, mode, flags uint32,
+) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
+	who, mode = h.widen(ctx, who, dir, syscall.S_IFREG, mode)
+	return h.FileSystem.Tmpfile(ctx, who, dir, mode, flags)
+}
+
+func (h household) SetAttr(ctx context.Context, who *fs.Caller, ino fs.Ino, open fs.Handle, a fs.SetAttr,
+) (fs.Entry, error) {
+	if a.Mode == nil && a.GID == nil {
+		return h.FileSystem.SetAttr(ctx, who, ino, open, a)
+	}
+	old, isShared := h.sharedMode(ctx, who, ino)
+	if isShared && a.GID != nil {
+		a.GID = new(uint32(account.SharedGID))
+	}
+	if isShared && a.Mode != nil {
+		a.Mode = new(*a.Mode | account.SharedMode(old&syscall.S_IFMT)&^syscall.S_IFMT)
+	}
+	return h.FileSystem.SetAttr(ctx, who, ino, open, a)
+}
+
+func (h household) SetXattr(ctx context.Context, who *fs.Caller, ino fs.Ino, name string, value []byte, flags uint32,
+) error {
+	if name == layout.XattrACLAccess || name == layout.XattrACLDefault {
+		if mode, isShared := h.sharedMode(ctx, who, ino); isShared {
+			value = account.WidenACL(value, mode)
+		}
+	}
+	return h.FileSystem.SetXattr(ctx, who, ino, name, value, flags)
+}

@@ -1,0 +1,110 @@
+// Package accountrpc is the client of the leader's Accounts service, for dfs user and for shares.
+package accountrpc
+
+import (
+	"context"
+	"crypto/rand"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"dfs/internal/auth/account"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
+	"dfs/internal/client/config"
+	"dfs/internal/net/cluster"
+	"dfs/internal/wire/accountpb"
+)
+
+// Client follows the leader. It is safe for concurrent use.
+type Client struct {
+	// Wait bounds a call, with the search for a leader. Dial sets 30 s.
+	Wait    time.Duration
+	cluster *cluster.Cluster
+}
+
+// Dial connects at the first call. It refuses a plain cluster on another machine.
+func Dial(target *config.Target) (*Client, error) {
+	for _, addr := range target.Addrs {
+		if target.Credentials == nil && !parse.IsLoopback(parse.Host(addr)) {
+			return nil, account.ErrPlain()
+		}
+	}
+	nodes, err := cluster.Dial(target.Addrs, cluster.Options{Dialer: target.Dial})
+	if err != nil {
+		return nil, err
+	}
+	return &Client{Wait: 30 * time.Second, cluster: nodes}, nil
+}
+
+// Close ends the connections.
+func (c *Client) Close() { c.cluster.Close() }
+
+// Members returns the addresses of the members that the client knows.
+func (c *Client) Members() (addrs []string) {
+	for _, m := range c.cluster.Members() {
+		addrs = append(addrs, m.Address)
+	}
+	return addrs
+}
+
+type method[Q, R any] func(accountpb.AccountsClient, context.Context, Q, ...grpc.CallOption) (R, error)
+
+func ask[Q, R any](ctx context.Context, c *Client, m method[Q, R], request Q) (reply R, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Wait)
+	defer cancel()
+	err = c.cluster.AskLeader(ctx, c.Wait, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		reply, err = m(accountpb.NewAccountsClient(conn), ctx, request)
+		return err
+	})
+	if errors.Is(err, errors.KindNotImpl) {
+		err = errors.New(errors.KindNotSupported, "the leader's version has no accounts: upgrade every node and mount first")
+	}
+	return reply, err
+}
+
+// Activate activates accounts for good, or names the node or mount that is too old.
+func (c *Client) Activate(ctx context.Context) error {
+	_, err := ask(ctx, c, accountpb.AccountsClient.Activate, &accountpb.Empty{})
+	return err
+}
+
+// Add adds an account with its home, and activates accounts if needed. It sets the request's id.
+func (c *Client) Add(ctx context.Context, request *accountpb.AddRequest) (*accountpb.AddResponse, error) {
+	request.Id = rand.Text()
+	return ask(ctx, c, accountpb.AccountsClient.Add, request)
+}
+
+// List returns the accounts, sorted by name.
+func (c *Client) List(ctx context.Context) ([]*accountpb.Account, error) {
+	reply, err := ask(ctx, c, accountpb.AccountsClient.List, &accountpb.Empty{})
+	return reply.GetAccounts(), err
+}
+
+// Change changes an account's password or keys, and ends its logins.
+func (c *Client) Change(ctx context.Context, request *accountpb.ChangeRequest) (*accountpb.Account, error) {
+	return ask(ctx, c, accountpb.AccountsClient.Change, request)
+}
+
+// Remove removes an account, and keeps its files.
+func (c *Client) Remove(ctx context.Context, name string) error {
+	_, err := ask(ctx, c, accountpb.AccountsClient.Remove, &accountpb.NameRequest{Name: name})
+	return err
+}
+
+// LogIn fails with KindPermission for wrong credentials.
+func (c *Client) LogIn(ctx context.Context, request *accountpb.LogInRequest) (*accountpb.Login, error) {
+	return ask(ctx, c, accountpb.AccountsClient.LogIn, request)
+}
+
+// ChangeOwnPassword ends the account's logins, and returns a new one. A wrong old password gives KindPermission.
+func (c *Client) ChangeOwnPassword(ctx context.Context, name, old, password string) (*accountpb.Login, error) {
+	request := &accountpb.OwnPasswordRequest{Name: name, OldPassword: []byte(old), NewPassword: []byte(password)}
+	return ask(ctx, c, accountpb.AccountsClient.ChangeOwnPassword, request)
+}
+
+// FindEnded returns those of the tickets that are no longer valid.
+func (c *Client) FindEnded(ctx context.Context, tickets []string) ([]string, error) {
+	reply, err := ask(ctx, c, accountpb.AccountsClient.FindEnded, &accountpb.Tickets{Tickets: tickets})
+	return reply.GetTickets(), err
+}

@@ -1,0 +1,114 @@
+package accounts
+
+import (
+	"context"
+	"time"
+
+	"dfs/internal/auth/access"
+	"dfs/internal/auth/account"
+	"dfs/internal/base/errors"
+	"dfs/internal/wire/accountpb"
+)
+
+// wrongPasswordDelay limits the guesses for one account, from all addresses and shares together.
+const wrongPasswordDelay = 250 * time.Millisecond
+
+func errWrong() error { return errors.New(errors.KindPermission, "wrong name, password or key") }
+
+// shareOf names the caller for its tickets. All shares of a plain cluster have the name "".
+func shareOf(ctx context.Context) string {
+	caller, _ := access.Caller(ctx)
+	return caller.Name
+}
+
+func loginOf(ctx context.Context, e entry) *accountpb.Login {
+	return &accountpb.Login{Name: e.Value.Name, Uid: e.Value.UID, Version: e.Version,
+		Ticket: e.Value.Ticket(shareOf(ctx), e.Version)}
+}
+
+// LogIn implements accountpb.AccountsServer.
+func (s *service) LogIn(ctx context.Context, in *accountpb.LogInRequest) (*accountpb.Login, error) {
+	if err := s.begin(ctx); err != nil {
+		return nil, err
+	}
+	id := account.ID(string(in.GetName()))
+	if len(in.GetPublicKey()) == 0 {
+		e, err := s.checkPassword(ctx, id, in.GetPassword())
+		if err != nil {
+			return nil, err
+		}
+		return loginOf(ctx, e), nil
+	}
+	e := accountKind.Get(s.Replica, id)
+	if !e.Value.Exists() || !e.Value.HasKey(account.Fingerprint(in.GetPublicKey())) {
+		return nil, errWrong()
+	}
+	return loginOf(ctx, e), nil
+}
+
+// checkPassword returns the entry of an account that has this password.
+func (s *service) checkPassword(ctx context.Context, id string, password []byte) (e entry, _ error) {
+	right, err := s.guesses.Check(ctx, id, func() (bool, error) {
+		if err := s.hashing.Acquire(ctx, 1); err != nil {
+			return false, err
+		}
+		defer s.hashing.Release(1)
+		e = accountKind.Get(s.Replica, id)
+		return e.Value.Password.Matches(string(password)) && e.Value.Exists(), nil
+	})
+	if err == nil && !right {
+		err = errWrong()
+	}
+	return e, err
+}
+
+// ChangeOwnPassword implements accountpb.AccountsServer.
+func (s *service) ChangeOwnPassword(ctx context.Context, in *accountpb.OwnPasswordRequest) (*accountpb.Login, error) {
+	if err := s.begin(ctx); err != nil {
+		return nil, err
+	}
+	if err := account.CheckPassword(string(in.GetNewPassword())); err != nil {
+		return nil, err
+	}
+	e, err := s.checkPassword(ctx, account.ID(in.GetName()), in.GetOldPassword())
+	if errors.Is(err, errors.KindPermission) { // an earlier attempt of this call may have made the change
+		return s.LogIn(ctx, &accountpb.LogInRequest{Name: []byte(in.GetName()), Password: in.GetNewPassword()})
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = s.exclusively(ctx, func() error {
+		a := e.Value
+		if err := s.setCredentials(ctx, &a, in.GetNewPassword(), nil); err != nil {
+			return err
+		}
+		if err := s.store(ctx, a, e.Version); err != nil {
+			return err
+		}
+		e = accountKind.Get(s.Replica, e.ID)
+		return e.Err
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.audit(ctx, "account changed", e.Value.Name)
+	return loginOf(ctx, e), nil
+}
+
+// FindEnded implements accountpb.AccountsServer.
+func (s *service) FindEnded(ctx context.Context, in *accountpb.Tickets) (*accountpb.Tickets, error) {
+	if len(in.GetTickets()) > 2*account.AccountsMax {
+		return nil, errors.New(errors.KindInvalid, "%d tickets are more than a share can have", len(in.GetTickets()))
+	}
+	if err := s.begin(ctx); err != nil {
+		return nil, err
+	}
+	ended := &accountpb.Tickets{}
+	for _, ticket := range in.GetTickets() {
+		id, _ := account.ParseTicket(ticket)
+		if e := accountKind.Get(s.Replica, id); !e.Value.Accepts(ticket, shareOf(ctx), e.Version) {
+			ended.Tickets = append(ended.Tickets, ticket)
+		}
+	}
+	return ended, nil
+}

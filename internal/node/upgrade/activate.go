@@ -1,0 +1,57 @@
+package upgrade
+
+import (
+	"context"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/lockserver"
+)
+
+const (
+	// sessionWait is how long an activation waits for sessions to reach this leader.
+	sessionWait = 3 * time.Second
+	pollPause   = 20 * time.Millisecond
+)
+
+// Activate activates a feature that its own command turns on, or names the node or mount that is too old.
+func Activate(ctx context.Context, replica Replica, locks *lockserver.Server, feature blockstore.Features) error {
+	for began := time.Now(); ; {
+		err := tryActivate(ctx, replica, locks, feature)
+		if !errors.Is(err, errors.KindAgain) || time.Since(began) > sessionWait || retry.Sleep(ctx, pollPause) != nil {
+			return err
+		}
+	}
+}
+
+func tryActivate(ctx context.Context, replica Replica, locks *lockserver.Server, feature blockstore.Features) error {
+	var active bool
+	var unfinished error
+	replica.View(func(state *blockstore.State, _ uint64) {
+		active, unfinished = state.Features().Has(feature), state.Require(blockstore.SupportedFeatures)
+	})
+	if active || unfinished != nil {
+		return unfinished
+	}
+	for _, m := range replica.MemberFeatures(ctx) {
+		switch {
+		case m.Version == "":
+			return errors.New(errors.KindBusy, "node %s does not reply, so it may be too old for %s: start it first",
+				m.ID, feature)
+		case !m.Features.Has(feature):
+			return errors.New(errors.KindBusy, "node %s runs dfs %s, which has no %s: upgrade it first",
+				m.ID, m.Version, feature)
+		}
+	}
+	sessions, err := locks.Sessions()
+	if err != nil {
+		return err
+	}
+	last, err := CheckSessions(sessions, feature)
+	if err != nil {
+		return err
+	}
+	return replica.ActivateFeatures(ctx, feature, last)
+}
