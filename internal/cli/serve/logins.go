@@ -22,7 +22,12 @@ func ReadLogins(path string, add func(line string) error) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	data, err := io.ReadAll(io.LimitReader(f, loginFileBytesMax+1))
+	return ParseLogins(path, f, add)
+}
+
+// ParseLogins is ReadLogins for the content of a file or a pipe.
+func ParseLogins(path string, content io.Reader, add func(line string) error) error {
+	data, err := io.ReadAll(io.LimitReader(content, loginFileBytesMax+1))
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 
+	"golang.org/x/sync/semaphore"
+
 	"dfs/internal/cli/copytree"
 	"dfs/posixclient"
 )
@@ -22,7 +24,8 @@ var ErrSourceRemains = errors.New("the copy is complete, but a part of the sourc
 
 // Mover renames for the clients of a share, which cannot copy after EXDEV as mv does. The zero value is ready for use.
 type Mover struct {
-	copying sync.Mutex // one copy runs at a time, because each takes about 30 MiB of buffers
+	copying sync.Mutex          // one copy runs at a time, because each takes about 30 MiB of buffers
+	all     *semaphore.Weighted // bounds the copies of several Movers; may be nil
 }
 
 // Move is files.Rename2 with the flags 0 or RenameNoReplace, which also crosses the border of a quota:
@@ -40,6 +43,12 @@ func (m *Mover) Move(ctx context.Context, files *posixclient.Client, from, to st
 	}
 	m.copying.Lock()
 	defer m.copying.Unlock()
+	if m.all != nil {
+		if err := m.all.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		defer m.all.Release(1)
+	}
 	files = files.WithContext(context.WithoutCancel(ctx))
 	source, err := pin(files, from)
 	if err != nil {
@@ -110,7 +119,7 @@ func copyWhole(ctx context.Context, source, destination pinnedName, flags uint32
 
 func copyInto(ctx context.Context, source pinnedName, into *posixclient.Client) error {
 	// A renamed file inherits no ACL.
-	if err := into.Removexattr("/", "system.posix_acl_default"); err != nil && !errors.Is(err, syscall.ENODATA) {
+	if err := into.Removexattr("/", defaultACL); err != nil && !errors.Is(err, syscall.ENODATA) {
 		return err
 	}
 	from := copytree.Path{FS: copytree.Cluster(source.dir), Name: source.name}

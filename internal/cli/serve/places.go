@@ -14,6 +14,8 @@ const (
 	usersMax = 256
 	// connectionsMax leaves room for logins while nearly all users' places are taken.
 	connectionsMax = usersMax + 64
+	// placesPerAccount bounds the connections of one account that are safe from eviction.
+	placesPerAccount = 32
 	// loginGrace is how long a new connection is safe from eviction, so that a burst of users do not evict each other.
 	loginGrace = 250 * time.Millisecond
 )
@@ -38,7 +40,8 @@ type place struct {
 	cancel   context.CancelFunc
 	network  netip.Prefix
 	accepted time.Time
-	isUser   bool // guarded by owner.mu
+	isUser   bool   // guarded by owner.mu
+	account  string // of a user; guarded by owner.mu
 }
 
 func newPlaces(l net.Listener) *places {
@@ -61,14 +64,35 @@ func Network(addr netip.Addr) netip.Prefix {
 }
 
 // LoggedIn protects a connection that came from Listen against eviction.
-func LoggedIn(conn net.Conn) { setUser(conn, true) }
+func LoggedIn(conn net.Conn) { LoggedInAs(conn, "") }
+
+// LoggedInAs is LoggedIn for an account, whose connections beyond its limit stay open to eviction. "" has no limit.
+func LoggedInAs(conn net.Conn, account string) {
+	c, ok := conn.(*place)
+	if !ok {
+		return
+	}
+	c.owner.update(func() {
+		c.isUser = false
+		c.account = account
+		c.isUser = account == "" || c.owner.placesOf(account) < placesPerAccount
+	})
+}
+
+// placesOf needs p.mu.
+func (p *places) placesOf(account string) (count int) {
+	for _, c := range p.open {
+		if c.isUser && c.account == account {
+			count++
+		}
+	}
+	return count
+}
 
 // LoggedOut undoes LoggedIn.
-func LoggedOut(conn net.Conn) { setUser(conn, false) }
-
-func setUser(conn net.Conn, isUser bool) {
+func LoggedOut(conn net.Conn) {
 	if c, ok := conn.(*place); ok {
-		c.owner.update(func() { c.isUser = isUser })
+		c.owner.update(func() { c.isUser = false })
 	}
 }
 

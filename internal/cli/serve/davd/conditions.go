@@ -69,7 +69,7 @@ func (q *request) begin(changes ...change) error {
 	if err != nil {
 		return err
 	}
-	locked := q.locks.begin(changes, tokensOf(lists))
+	locked := q.locks.begin(changes, q.user.Account, tokensOf(lists))
 	if locked == nil {
 		q.changes = changes
 	}
@@ -114,7 +114,7 @@ func (q *request) checkIf(lists []conditionList, changes []change) error {
 func (q *request) holds(list conditionList, paths []string) (bool, error) {
 	for _, c := range list.conditions {
 		matches := slices.ContainsFunc(paths, func(name string) bool {
-			l, ok := q.locks.find(name)
+			l, ok := q.ownLock(name)
 			return ok && l.token == c.token
 		})
 		if c.etag != "" {

@@ -38,7 +38,7 @@ func (r *replacement) publishStaged() error {
 func (r *replacement) copy(from, to string, source os.FileInfo) error {
 	switch source.Mode().Type() {
 	case 0:
-		return r.copyFile(from, &upload{path: to, mode: source.Mode().Perm()})
+		return r.copyFile(from, &upload{path: to, mode: source.Mode().Perm(), mtime: r.restoredTime(source)})
 	case os.ModeDir:
 		return r.copyDir(from, to, source)
 	case os.ModeSymlink:
@@ -76,9 +76,13 @@ func (r *replacement) copyDir(from, to string, source os.FileInfo) error {
 	if err := r.copyProperties(from, to); err != nil || !r.deep {
 		return err
 	}
-	return eachEntry(r.Files, from, func(entry os.FileInfo) error {
+	err := r.eachEntry(from, func(entry os.FileInfo) error {
 		return r.copy(path.Join(from, entry.Name()), path.Join(to, entry.Name()), entry)
 	})
+	if mtime := r.restoredTime(source); mtime != nil && err == nil {
+		return r.Files.Chtimes(to, *mtime, *mtime)
+	}
+	return err
 }
 
 func (t *transfer) copyProperties(from, to string) error {

@@ -12,25 +12,20 @@ import (
 // pageEntries is the number of a directory's entries that a request holds at once.
 const pageEntries = 1000
 
-// readPages passes a directory's entries to use, in the directory's order. Only the last page can be short.
-func readPages(files *posixclient.Client, dir string, use func([]os.FileInfo) error) error {
+// readPages passes a directory's entries to use, in the directory's order. Only the last page can be short,
+// unless serve.User.ReadDir leaves entries out.
+func (q *request) readPages(files *posixclient.Client, dir string, use func([]os.FileInfo) error) error {
 	f, err := files.Open(dir, os.O_RDONLY|posixclient.OpenDirectory, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }()
 	for {
-		entries, err := f.ReadDir(pageEntries)
+		page, err := q.user.ReadDir(f, pageEntries)
 		if err == io.EOF {
 			return nil
 		} else if err != nil {
 			return err
-		}
-		page := make([]os.FileInfo, len(entries))
-		for i, e := range entries {
-			if page[i], err = e.Info(); err != nil {
-				return err
-			}
 		}
 		if err := use(page); err != nil {
 			return err
@@ -38,8 +33,8 @@ func readPages(files *posixclient.Client, dir string, use func([]os.FileInfo) er
 	}
 }
 
-func eachEntry(files *posixclient.Client, dir string, use func(os.FileInfo) error) error {
-	return readPages(files, dir, func(page []os.FileInfo) error {
+func (q *request) eachEntry(dir string, use func(os.FileInfo) error) error {
+	return q.readPages(q.Files, dir, func(page []os.FileInfo) error {
 		for _, stat := range page {
 			if err := use(stat); err != nil {
 				return err

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/bcrypt"
+
+	"dfs/internal/cli/serve"
 )
 
 func TestLocksAreBoundedAndExpire(t *testing.T) {
@@ -27,7 +29,7 @@ func TestLocksAreBoundedAndExpire(t *testing.T) {
 		if err := add(locksMax); err != errTooManyLocks {
 			t.Errorf("a lock beyond the limit: %v", err)
 		}
-		if err := table.begin([]change{{path: "/other"}}, nil); err != nil {
+		if err := table.begin([]change{{path: "/other"}}, "", nil); err != nil {
 			t.Errorf("a change while the table is full: %v", err)
 		}
 		time.Sleep(time.Hour)
@@ -63,12 +65,12 @@ func TestAWrongPasswordDelaysOnlyItsNetwork(t *testing.T) {
 				t.Fatalf("network %d: %v after %v", network, err, time.Since(start))
 			}
 		}
-		for network := range checksMax {
+		for network := range serve.ChecksMax {
 			wrong.Go(func() { _ = check(network+1, "guess") })
 		}
 		wrong.Wait()
-		if took := time.Since(start); took != 2*wrongPasswordDelay || len(p.turns) > 0 {
-			t.Errorf("%d wrong passwords took %v, and left %d turns", checksMax+1, took, len(p.turns))
+		if took := time.Since(start); took != 2*serve.WrongPasswordDelay || p.guesses.Keys() > 0 {
+			t.Errorf("%d wrong passwords took %v, and left %d turns", serve.ChecksMax+1, took, p.guesses.Keys())
 		}
 	})
 }

@@ -33,6 +33,11 @@ func (q *request) lock() error {
 	if err != nil {
 		return err
 	}
+	if old != nil { // or a reader could stop all writers
+		if err := q.checkWritable(q.path); err != nil {
+			return err
+		}
+	}
 	if err := q.begin(change{path: q.path, name: old == nil}); err != nil {
 		return err
 	}
@@ -69,7 +74,7 @@ func (q *request) parseLock() (lock, error) {
 	if info.child("lockscope").child("exclusive") == nil || info.child("locktype").child("write") == nil {
 		return lock{}, refusal{http.StatusNotImplemented, "there are only exclusive write locks"}
 	}
-	l := lock{root: strings.Clone(q.path), token: newToken(), expires: q.lockExpiry()}
+	l := lock{root: strings.Clone(q.path), token: newToken(), account: q.user.Account, expires: q.lockExpiry()}
 	if owner := info.child("owner"); owner != nil {
 		l.owner = string(dav("owner", owner.children...).document())
 	}
@@ -100,7 +105,7 @@ func (q *request) refreshLock() error {
 	if err != nil || len(lists) == 0 {
 		return refusal{http.StatusBadRequest, "a LOCK needs a body, or a lock's token in the header If"}
 	}
-	l, ok := q.locks.find(q.path)
+	l, ok := q.ownLock(q.path)
 	if !ok || !slices.Contains(tokensOf(lists), l.token) || !q.locks.refresh(l, q.lockExpiry()) {
 		return refusal{http.StatusPreconditionFailed, "the file has no lock with this token"}
 	}
@@ -112,7 +117,7 @@ func (q *request) unlock() error {
 	if token == "" {
 		return refusal{http.StatusBadRequest, "an UNLOCK needs the header Lock-Token"}
 	}
-	if l, _ := q.locks.find(q.path); l.token != token {
+	if l, _ := q.ownLock(q.path); l.token != token {
 		return refusal{http.StatusConflict, "the file has no lock with this token"}
 	}
 	q.locks.unlock(token)
@@ -120,7 +125,16 @@ func (q *request) unlock() error {
 	return nil
 }
 
-// lockDiscovery lets a client find its lock again after a crash or a move.
+// ownLock returns the lock that covers a path, if that is the user's.
+func (q *request) ownLock(name string) (lock, bool) {
+	if l, ok := q.locks.find(name); ok && l.account == q.user.Account {
+		return l, true
+	}
+	return lock{}, false
+}
+
+// lockDiscovery lets a client find its lock again after a crash or a move. Of another account's lock, it shows the
+// account's name instead of the owner and the token.
 func (q *request) lockDiscovery(name string) *node {
 	l, ok := q.locks.find(name)
 	if !ok {
@@ -131,10 +145,16 @@ func (q *request) lockDiscovery(name string) *node {
 		depth = "infinity"
 	}
 	parts := []*node{lockType, lockScope, davText("depth", depth)}
-	if owner, err := parseXML([]byte(l.owner), "owner"); err == nil {
+	isOwn := l.account == q.user.Account
+	if !isOwn {
+		parts = append(parts, davText("owner", l.account))
+	} else if owner, err := parseXML([]byte(l.owner), "owner"); err == nil {
 		parts = append(parts, owner)
 	}
-	parts = append(parts, davText("timeout", fmt.Sprintf("Second-%.0f", max(1, time.Until(l.expires).Seconds()))),
-		dav("locktoken", davText("href", l.token)), dav("lockroot", davText("href", q.href(l.root, false))))
+	parts = append(parts, davText("timeout", fmt.Sprintf("Second-%.0f", max(1, time.Until(l.expires).Seconds()))))
+	if isOwn {
+		parts = append(parts, dav("locktoken", davText("href", l.token)))
+	}
+	parts = append(parts, dav("lockroot", davText("href", q.href(l.root, false))))
 	return dav("lockdiscovery", dav("activelock", parts...))
 }

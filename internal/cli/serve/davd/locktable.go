@@ -10,12 +10,16 @@ import (
 	"time"
 )
 
-const locksMax = 4096
+const (
+	locksMax        = 4096 // of a share with one identity
+	accountLocksMax = 256
+)
 
 var (
 	errLocked       = refusal{http.StatusLocked, "a client has locked the file"}
 	errBusy         = refusal{http.StatusLocked, "another request is changing the file"}
 	errTooManyLocks = refusal{http.StatusInsufficientStorage, "the share has 4,096 locks; unlock some, or wait until they expire"}
+	errAccountLocks = refusal{http.StatusInsufficientStorage, "you have 256 locks; unlock some, or wait until they expire"}
 )
 
 // lock is an exclusive write lock on a path.
@@ -23,6 +27,7 @@ type lock struct {
 	root    string
 	deep    bool // it covers all below root
 	token   string
+	account string // only this account can use the token
 	owner   string // an XML document, or ""
 	expires time.Time
 }
@@ -78,13 +83,15 @@ func (t *lockTable) find(name string) (_ lock, ok bool) {
 	}
 }
 
-// begin admits changes if tokens has the token of each lock that guards them. The caller must then call end.
-func (t *lockTable) begin(changes []change, tokens []string) error {
+// begin admits changes if each lock that guards them is the account's, and tokens has its token. The caller must then
+// call end.
+func (t *lockTable) begin(changes []change, account string, tokens []string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expire()
 	for _, l := range t.byRoot {
-		if slices.ContainsFunc(changes, l.guards) && !slices.Contains(tokens, l.token) {
+		isHeld := l.account == account && slices.Contains(tokens, l.token)
+		if !isHeld && slices.ContainsFunc(changes, l.guards) {
 			return errLocked
 		}
 	}
@@ -116,9 +123,13 @@ func (t *lockTable) add(l lock) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expire()
+	held := 0
 	for _, other := range t.byRoot {
 		if other.covers(l.root) || l.covers(other.root) {
 			return errLocked
+		}
+		if other.account == l.account {
+			held++
 		}
 	}
 	for _, c := range t.changes {
@@ -126,7 +137,10 @@ func (t *lockTable) add(l lock) error {
 			return errBusy
 		}
 	}
-	if len(t.byRoot) >= locksMax {
+	if l.account != "" && held >= accountLocksMax {
+		return errAccountLocks
+	}
+	if held >= locksMax {
 		return errTooManyLocks
 	}
 	t.byRoot[l.root] = l

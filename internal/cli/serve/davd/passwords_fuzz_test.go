@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"dfs/internal/auth/account"
 )
 
 func FuzzPasswordFile(f *testing.F) {
@@ -16,7 +18,7 @@ func FuzzPasswordFile(f *testing.F) {
 		}
 		hashes, _ := ReadPasswords(path)
 		for user := range hashes {
-			if user == "" || userName(user) != user {
+			if user == "" || account.Normal(user) != user {
 				t.Errorf("nobody can log in as %q", user)
 			}
 		}

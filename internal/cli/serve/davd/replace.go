@@ -41,7 +41,8 @@ func (t *transfer) run() error {
 	case t.source.IsDir() || oldIsDir:
 		return (&replacement{transfer: t, kept: map[string]bool{}, staged: map[string]string{}}).run()
 	case !t.isMove:
-		return t.copyFile(t.from, &upload{path: t.to, mode: t.source.Mode().Perm(), mtime: t.mtime, replace: t.overwrite})
+		mtime := cmp.Or(t.mtime, t.restoredTime(t.source))
+		return t.copyFile(t.from, &upload{path: t.to, mode: t.source.Mode().Perm(), mtime: mtime, replace: t.overwrite})
 	case t.overwrite:
 		return t.move(t.from, t.to, 0)
 	}
@@ -50,7 +51,7 @@ func (t *transfer) run() error {
 
 // move outlives its client, which may give up on a long copy into a quota.
 func (t *transfer) move(from, to string, flags uint32) error {
-	return t.mover.Move(context.WithoutCancel(t.http.Context()), t.Files, from, to, flags)
+	return t.user.Move(context.WithoutCancel(t.http.Context()), from, to, flags)
 }
 
 func (r *replacement) run() error {
@@ -136,7 +137,7 @@ func (r *replacement) findKept(from, to string) error {
 	if !r.deep {
 		return nil
 	}
-	return eachEntry(r.Files, from, func(entry os.FileInfo) error {
+	return r.eachEntry(from, func(entry os.FileInfo) error {
 		if !entry.IsDir() {
 			return nil
 		}
@@ -202,7 +203,7 @@ func (r *replacement) fill(from, to string) error {
 	if !r.deep {
 		return nil
 	}
-	err := eachEntry(r.Files, from, func(entry os.FileInfo) error {
+	err := r.eachEntry(from, func(entry os.FileInfo) error {
 		return r.place(path.Join(from, entry.Name()), path.Join(to, entry.Name()), entry)
 	})
 	if err != nil || !r.isMove {

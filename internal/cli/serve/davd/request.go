@@ -6,6 +6,10 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"dfs/internal/cli/serve"
+	"dfs/internal/cli/serve/davd/page"
+	"dfs/posixclient"
 )
 
 var (
@@ -22,6 +26,8 @@ var (
 // request is one authenticated request.
 type request struct {
 	*Server
+	user    *serve.User
+	Files   *posixclient.Client // the user's
 	http    *http.Request
 	out     *response
 	path    string   // in the share
@@ -43,6 +49,12 @@ func (q *request) serve() error {
 	q.path = name
 	if q.http.Method != http.MethodPut {
 		if err := q.readBody(); err != nil {
+			return err
+		}
+	}
+	// A PUT begins with a lookup of its own.
+	if q.http.Method != http.MethodPut && !slices.Contains(readMethods, q.http.Method) {
+		if err := q.checkReach(name); err != nil {
 			return err
 		}
 	}
@@ -121,7 +133,10 @@ func (q *request) delete() error {
 	if err := q.begin(change{path: q.path, name: true}); err != nil {
 		return err
 	}
-	_, err := q.Files.Stat(q.path)
+	stat, err := q.Files.Stat(q.path)
+	if err == nil {
+		err = q.checkRemovable(stat)
+	}
 	if err == nil {
 		err = q.Files.RemoveAll(q.path)
 	}
@@ -135,6 +150,9 @@ func (q *request) delete() error {
 }
 
 func (q *request) get() error {
+	if view := views[q.http.URL.RawQuery]; view != nil && q.user.IsAccount() {
+		return view(q)
+	}
 	f, err := q.Files.Open(q.path, os.O_RDONLY, 0)
 	if err != nil {
 		return err
@@ -143,6 +161,10 @@ func (q *request) get() error {
 	stat, err := f.Stat()
 	if err != nil {
 		return err
+	}
+	if stat.IsDir() && q.user.IsAccount() {
+		page.Serve(q.out, http.StatusOK, q.Prefix)
+		return nil
 	}
 	if stat.IsDir() {
 		return q.showListing()

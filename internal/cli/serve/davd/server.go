@@ -1,4 +1,5 @@
-// Package davd serves WebDAV (RFC 4918, classes 1 and 2), and listings for browsers.
+// Package davd serves WebDAV (RFC 4918, classes 1 and 2), and listings for browsers. With accounts, a browser
+// gets a file manager instead (package page), which reads through the views in browser.go.
 //
 // An upload goes to a file without a name, which replaces the old file only when it is complete. The reply to a PUT
 // means that the file is durable and visible everywhere. A failed COPY or MOVE keeps the destination.
@@ -9,7 +10,6 @@ package davd
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -29,6 +29,7 @@ const (
 
 // Options describes a share.
 type Options struct {
+	Accounts          *serve.Accounts // replaces Files and Htpasswd
 	Files             *posixclient.Client
 	ReadOnly          bool
 	Htpasswd          string         // a file, which is read for each request
@@ -44,20 +45,16 @@ type Server struct {
 	passwords *passwords
 	locks     *lockTable
 	buffers   *serve.Buffers
-	mover     serve.Mover
+	only      *serve.User // of a share without accounts
+	cookies   cookies
 	sorting   *semaphore.Weighted // bytes of listings for browsers
 }
 
 // New returns a share that does not listen yet.
 func New(opt Options) *Server {
 	return &Server{Options: opt, passwords: newPasswords(opt.Htpasswd), locks: newLockTable(), buffers: serve.NewBuffers(),
+		only: serve.OneIdentity(opt.Files), cookies: cookies{byDigest: map[cookieDigest]browserLogin{}},
 		sorting: semaphore.NewWeighted(sortBytesMax)}
-}
-
-// Certificate reads the TLS certificate.
-func (o Options) Certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-	cert, err := tls.LoadX509KeyPair(o.CertFile, o.KeyFile)
-	return &cert, err
 }
 
 // Serve runs until ctx ends. It speaks only HTTP/1, so the limit on connections also bounds the requests.
@@ -66,6 +63,9 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		ReadTimeout: serve.GreetingWait, IdleTimeout: serve.SilenceMax,
 		ErrorLog: slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug)}
 	if s.CertFile != "" {
+		if s.Accounts != nil {
+			l = redirecting{l}
+		}
 		l = tls.NewListener(l, &tls.Config{GetCertificate: s.Certificate})
 	}
 	failed := make(chan error, 1)
@@ -88,6 +88,9 @@ func connContext(_ context.Context, conn net.Conn) context.Context {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()
 	}
+	if wrapped, ok := conn.(*redirectingConn); ok {
+		conn = wrapped.Conn
+	}
 	return context.WithValue(serve.WhileOpen(conn), connKey{}, conn)
 }
 
@@ -100,51 +103,32 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out := &response{ResponseWriter: w, control: http.NewResponseController(w)}
 	out.extendDeadline()
 	defer out.extendDeadline()
-	if !s.admit(out, r) {
+	user := s.admit(out, r)
+	if user == nil {
 		return
 	}
-	q := &request{Server: s, http: r.Clone(r.Context()), out: out}
+	if user.IsAccount() { // the idle connections of many browsers must not make others wait
+		defer serve.LoggedOut(connOf(r))
+	}
+	q := &request{Server: s, user: user, Files: user.Files, http: r.Clone(r.Context()), out: out}
 	q.http.Body = &body{r.Body, out.control}
 	if err := q.serve(); err != nil {
-		status, text := explain(err)
-		if status >= http.StatusInternalServerError || r.Method == http.MethodPut || r.Method == "MOVE" {
-			s.Log.Warn("request failed", "method", r.Method, "path", q.path, "error", err)
-		}
-		if out.started { // a partial reply must not look complete
-			panic(http.ErrAbortHandler)
-		}
-		w.Header().Del("ETag")
-		http.Error(out, text, status)
+		q.fail(err)
 	}
 }
 
-// admit checks the password, and replies if it refuses.
-func (s *Server) admit(w http.ResponseWriter, r *http.Request) bool {
-	conn, _ := r.Context().Value(connKey{}).(net.Conn)
-	if s.isProxied(r) { // a proxy reuses a user's connection for strangers
-		serve.LoggedOut(conn)
+func (q *request) fail(err error) {
+	if q.user.WhileLoggedIn().Err() != nil {
+		err = errNoLogin
 	}
-	if user, password, ok := r.BasicAuth(); ok {
-		err := s.passwords.check(r.Context(), s.clientOf(r), user, password)
-		if err == nil {
-			serve.LoggedIn(conn)
-			return true
-		}
-		s.Log.Warn("login failed", "from", s.origin(r), "error", err)
-		if !errors.Is(err, errWrongPassword) {
-			http.Error(w, "the share cannot check passwords; see its log", http.StatusServiceUnavailable)
-			return false
-		}
+	status, _ := explain(err)
+	if method := q.http.Method; status >= http.StatusInternalServerError || method == http.MethodPut || method == "MOVE" {
+		q.Log.Warn("request failed", "method", method, "path", q.path, "error", err)
 	}
-	w.Header().Set("WWW-Authenticate", `Basic realm="dfs", charset="UTF-8"`)
-	http.Error(w, errWrongPassword.Error(), http.StatusUnauthorized)
-	return false
-}
-
-// origin names a request's client for the log.
-func (s *Server) origin(r *http.Request) string {
-	if s.isProxied(r) {
-		return s.clientOf(r).String()
+	if q.out.started { // a partial reply must not look complete
+		panic(http.ErrAbortHandler)
 	}
-	return r.RemoteAddr
+	q.out.Header().Del("ETag")
+	q.out.Header().Del("Content-Disposition")
+	q.refuse(q.out, q.http, err)
 }

@@ -30,6 +30,9 @@ func (q *request) transfer() error {
 	if err != nil {
 		return err
 	}
+	if err := q.checkReach(destination); err != nil {
+		return err
+	}
 	t := &transfer{request: q, isMove: q.http.Method == "MOVE"}
 	if err := t.parseHeaders(); err != nil {
 		return err

@@ -26,6 +26,7 @@ var (
 // file is an open file or directory.
 type file struct {
 	*posixclient.File
+	user               *serve.User
 	writer             *serve.Writer
 	readable, writable bool
 	log                *slog.Logger
@@ -64,14 +65,8 @@ func (f *file) Close() error {
 
 // ListAt ignores the offset, because SFTP reads a directory only in order.
 func (f *file) ListAt(list []os.FileInfo, _ int64) (int, error) {
-	entries, err := f.ReadDir(len(list))
-	for i := 0; i < len(entries) && err == nil; i++ {
-		list[i], err = entries[i].Info()
-	}
-	if err != nil {
-		return 0, err
-	}
-	return len(entries), nil
+	page, err := f.user.ReadDir(f.File, len(list))
+	return copy(list, page), err
 }
 
 // refusal gives err a form for which the library finds the right status.
@@ -93,7 +88,7 @@ func (s *session) open(path string, flags int, mode os.FileMode) (*file, error) 
 	if err != nil {
 		return nil, refusal(err)
 	}
-	s.opened = &file{File: f, writer: s.buffers.NewWriter(f), log: s.Log,
+	s.opened = &file{File: f, user: s.user, writer: s.buffers.NewWriter(f), log: s.Log,
 		readable: flags&os.O_WRONLY == 0, writable: flags&(os.O_WRONLY|os.O_RDWR) != 0}
 	return s.opened, nil
 }
@@ -144,7 +139,7 @@ func (s *session) Filecmd(r *sftp.Request) error {
 	case "Remove":
 		err = s.Files.Unlink(s.paths.first)
 	case "Link":
-		err = s.Files.Link(s.paths.first, s.paths.second)
+		err = s.user.Link(s.paths.first, s.paths.second)
 	case "Symlink":
 		err = s.Files.Symlink(r.Filepath, s.paths.second) // the library leaves the target as it is
 	default:
@@ -156,7 +151,7 @@ func (s *session) Filecmd(r *sftp.Request) error {
 func (s *session) PosixRename(r *sftp.Request) error { return s.Filecmd(r) }
 
 func (s *session) move(flags uint32) error {
-	err := s.mover.Move(s.ctx, s.Files, s.paths.first, s.paths.second, flags)
+	err := s.user.Move(s.ctx, s.paths.first, s.paths.second, flags)
 	if err != nil { // OpenSSH's clients show only "Failure"
 		s.Log.Warn("rename failed", "error", err)
 	}

@@ -7,11 +7,9 @@ package sftpd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -21,10 +19,17 @@ import (
 	"dfs/posixclient"
 )
 
-const sessionsMax = 10 // of one connection
+const (
+	sessionsMax = 10 // of one connection
+	// accountTriesMax leaves room for a password after the keys of an agent.
+	accountTriesMax = 12
+	// passwordWait replaces serve.GreetingWait where a person compares a fingerprint and types a password.
+	passwordWait = 2 * time.Minute
+)
 
 // Options describes a share.
 type Options struct {
+	Accounts       *serve.Accounts // replaces Files and AuthorizedKeys
 	Files          *posixclient.Client
 	ReadOnly       bool
 	AuthorizedKeys string // a file, which is read at each login
@@ -37,29 +42,20 @@ type Server struct {
 	opt     Options
 	config  ssh.ServerConfig
 	buffers *serve.Buffers
-	mover   serve.Mover
+	only    *serve.User // of a share without accounts
 }
 
 // New reads or makes the host keys.
 func New(opt Options) (*Server, error) {
-	s := &Server{opt: opt, buffers: serve.NewBuffers()}
+	s := &Server{opt: opt, buffers: serve.NewBuffers(), only: serve.OneIdentity(opt.Files)}
 	safe := ssh.SupportedAlgorithms()
 	s.config.KeyExchanges, s.config.MACs, s.config.PublicKeyAuthAlgorithms = safe.KeyExchanges, safe.MACs, safe.PublicKeyAuths
 	// OpenSSH prefers ChaCha20 if it is offered, for which x/crypto has no assembly on amd64.
 	s.config.Ciphers = []string{ssh.CipherAES128GCM, ssh.CipherAES256GCM, ssh.CipherAES128CTR, ssh.CipherAES256CTR}
-	s.config.PublicKeyCallback = s.checkKey
 	if err := s.addHostKeys(); err != nil {
 		return nil, err
 	}
 	return s, nil
-}
-
-func (s *Server) checkKey(_ ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
-	known, err := ReadKeys(s.opt.AuthorizedKeys)
-	if fingerprint := ssh.FingerprintSHA256(key); err == nil && !slices.Contains(known, fingerprint) {
-		err = errors.New("unknown key " + fingerprint)
-	}
-	return nil, err
 }
 
 // Serve runs until ctx ends.
@@ -68,16 +64,26 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 }
 
 func (s *Server) serveConn(ctx context.Context, conn net.Conn) {
-	_ = conn.SetDeadline(time.Now().Add(serve.GreetingWait))
-	secure, channels, requests, err := ssh.NewServerConn(conn, &s.config)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(serve.WhileOpen(conn), cancel)()
+	wait := serve.GreetingWait
+	if s.opt.Accounts != nil {
+		wait = passwordWait
+	}
+	_ = conn.SetDeadline(time.Now().Add(wait))
+	var user *serve.User
+	secure, channels, requests, err := ssh.NewServerConn(conn, s.configFor(ctx, conn))
+	if err == nil {
+		user, err = userOf(secure)
+	}
 	if err != nil {
 		s.opt.Log.Warn("login failed", "from", conn.RemoteAddr().String(), "error", err)
 		return
 	}
-	serve.LoggedIn(conn)
+	serve.LoggedInAs(conn, user.Account)
 	_ = conn.SetDeadline(time.Time{})
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	defer context.AfterFunc(user.WhileLoggedIn(), func() { _ = conn.Close() })()
 	go ssh.DiscardRequests(requests)
 	go keepAlive(ctx, secure)
 	var sessions errgroup.Group
@@ -85,7 +91,7 @@ func (s *Server) serveConn(ctx context.Context, conn net.Conn) {
 	for offer := range channels {
 		if offer.ChannelType() != "session" {
 			_ = offer.Reject(ssh.Prohibited, "this server offers only SFTP")
-		} else if !sessions.TryGo(func() error { return s.serveChannel(ctx, offer) }) {
+		} else if !sessions.TryGo(func() error { return s.serveChannel(ctx, user, offer) }) {
 			_ = offer.Reject(ssh.ResourceShortage, "too many sessions")
 		}
 	}
@@ -108,7 +114,13 @@ func keepAlive(ctx context.Context, secure ssh.Conn) {
 	}
 }
 
-func (s *Server) serveChannel(ctx context.Context, offer ssh.NewChannel) error {
+func (s *Server) serveChannel(ctx context.Context, user *serve.User, offer ssh.NewChannel) error {
+	if user.IsAccount() {
+		if !user.Sessions.TryAcquire(1) {
+			return offer.Reject(ssh.ResourceShortage, "this account has too many sessions")
+		}
+		defer user.Sessions.Release(1)
+	}
 	channel, requests, err := offer.Accept()
 	if err != nil {
 		return err
@@ -123,7 +135,7 @@ func (s *Server) serveChannel(ctx context.Context, offer ssh.NewChannel) error {
 		go ssh.DiscardRequests(requests)
 		var exit struct{ Status uint32 }
 		if isSFTP {
-			s.serveSession(ctx, channel)
+			s.serveSession(ctx, user, channel)
 		} else {
 			exit.Status = 1
 			_, _ = fmt.Fprintln(channel.Stderr(), "This dfs share offers only SFTP. Use sftp, sshfs or scp -s.")

@@ -61,7 +61,7 @@ type session struct {
 	Options
 	ctx     context.Context
 	buffers *serve.Buffers
-	mover   *serve.Mover
+	user    *serve.User
 
 	handles  map[string]*file
 	opened   *file        // the file whose handle the next reply has
@@ -73,8 +73,9 @@ type session struct {
 	written []*file // the files that may hold gathered writes; no two have the same inode
 }
 
-func (s *Server) serveSession(ctx context.Context, channel io.ReadWriteCloser) {
-	h := &session{Options: s.opt, buffers: s.buffers, mover: &s.mover, handles: map[string]*file{}}
+func (s *Server) serveSession(ctx context.Context, user *serve.User, channel io.ReadWriteCloser) {
+	h := &session{Options: s.opt, buffers: s.buffers, user: user, handles: map[string]*file{}}
+	h.Files = user.Files
 	var gate *serve.Gate
 	gate, h.ctx = serve.NewGate(ctx, channel, h)
 	handlers := sftp.Handlers{FileGet: h, FilePut: h, FileCmd: h, FileList: h}

@@ -1,0 +1,265 @@
+package serve
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	stderrors "errors"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"dfs/internal/auth/account"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/base/throttle"
+	"dfs/internal/client/accountrpc"
+	"dfs/internal/client/config"
+	"dfs/internal/client/fileconn"
+	"dfs/internal/wire/accountpb"
+	"dfs/posixclient"
+)
+
+const (
+	// WrongPasswordDelay is how long a wrong password holds up all passwords from its address.
+	WrongPasswordDelay = time.Second
+	// ChecksMax bounds the checks in progress, and so the wrong passwords per second from all addresses together.
+	ChecksMax = 64
+
+	// recheckEvery is the time between two queries for ended logins, and recheckWait bounds each.
+	recheckEvery, recheckWait = time.Second, 5 * time.Second
+	// copiesMax bounds the moves that copy, of all accounts together.
+	copiesMax    = 3
+	accountUmask = 0o022
+)
+
+// ErrWrongLogin does not reveal whether the account exists.
+var ErrWrongLogin = stderrors.New("wrong user or password")
+
+// Accounts logs the users of a share in. It keeps one connection to the cluster for each account, until the account is
+// changed or removed. It is safe for concurrent use.
+type Accounts struct {
+	ctx     context.Context // has the values for fileconn; ends with Close
+	cancel  context.CancelFunc
+	target  *config.Target
+	leader  *accountrpc.Client
+	log     *slog.Logger
+	guesses *throttle.Throttle[netip.Prefix]
+	copies  *semaphore.Weighted
+	running sync.WaitGroup
+
+	mu     sync.Mutex
+	logins map[string]*login // by account.ID
+}
+
+// login is an account's current ticket with its connection.
+type login struct {
+	*User
+	grant *accountpb.Login
+	end   context.CancelFunc
+	// password is the digest of the password, or nil. A WebDAV client sends its password with each request, and the
+	// leader's check is too slow for that. Accounts.mu guards it.
+	password []byte
+}
+
+// OpenAccounts fails unless a leader accepts the share's certificate. The values of ctx apply to each connection.
+func OpenAccounts(ctx context.Context, target *config.Target, wait time.Duration, log *slog.Logger) (*Accounts, error) {
+	leader, err := accountrpc.Dial(target)
+	if err != nil {
+		return nil, err
+	}
+	if wait > 0 {
+		leader.Wait = wait
+	}
+	if _, err := leader.FindEnded(ctx, nil); err != nil {
+		leader.Close()
+		return nil, err
+	}
+	a := &Accounts{target: target, leader: leader, log: log, logins: map[string]*login{},
+		guesses: throttle.New[netip.Prefix](WrongPasswordDelay, ChecksMax), copies: semaphore.NewWeighted(copiesMax)}
+	a.ctx, a.cancel = context.WithCancel(context.WithoutCancel(ctx)) // gathered writes are still sent after a signal
+	a.running.Go(a.watch)
+	return a, nil
+}
+
+// Close ends all logins. No other call may be in progress.
+func (a *Accounts) Close() {
+	a.cancel()
+	a.running.Wait()
+	a.leader.Close()
+}
+
+// ByPassword returns the user with that name and password, or ErrWrongLogin.
+func (a *Accounts) ByPassword(ctx context.Context, from netip.Addr, name, password string) (*User, error) {
+	return a.guess(ctx, from, password, func() (*accountpb.Login, error) {
+		if grant := a.known(name, password); grant != nil {
+			return grant, nil
+		}
+		return a.leader.LogIn(ctx, &accountpb.LogInRequest{Name: []byte(name), Password: []byte(password)})
+	})
+}
+
+// ChangePassword ends all logins of the account, and returns a new one. A wrong old password gives ErrWrongLogin.
+func (a *Accounts) ChangePassword(ctx context.Context, from netip.Addr, name, old, password string) (*User, error) {
+	return a.guess(ctx, from, password, func() (*accountpb.Login, error) {
+		return a.leader.ChangeOwnPassword(ctx, name, old, password)
+	})
+}
+
+// guess runs a check within the limit on wrong passwords. After a success, the account has that password.
+func (a *Accounts) guess(ctx context.Context, from netip.Addr, password string, check func() (*accountpb.Login, error),
+) (*User, error) {
+	var grant *accountpb.Login
+	right, err := a.guesses.Check(ctx, Network(from), func() (_ bool, err error) {
+		if grant, err = check(); isWrong(err) {
+			return false, nil
+		}
+		return err == nil, err
+	})
+	if err != nil {
+		return nil, err
+	} else if !right {
+		return nil, ErrWrongLogin
+	}
+	l, err := a.enter(ctx, grant)
+	if err != nil {
+		return nil, err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	l.password = digest(grant, password)
+	return l.User, nil
+}
+
+// isWrong tells the leader's verdict from a node's refusal of the share's certificate.
+func isWrong(err error) bool {
+	_, isRefused := stderrors.AsType[*errors.Refusal](err)
+	return errors.Is(err, errors.KindPermission) && !isRefused
+}
+
+func digest(grant *accountpb.Login, password string) []byte {
+	sum := sha256.Sum256([]byte(grant.GetTicket() + password))
+	return sum[:]
+}
+
+// known returns nil unless the account's login was made with this password.
+func (a *Accounts) known(name, password string) *accountpb.Login {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	l := a.logins[account.ID(name)]
+	if l == nil || subtle.ConstantTimeCompare(l.password, digest(l.grant, password)) != 1 {
+		return nil
+	}
+	return l.grant
+}
+
+// OfferKey returns ErrWrongLogin unless the account has the public key. The caller calls enter once the client has
+// proved that it has the private key.
+func (a *Accounts) OfferKey(ctx context.Context, name string, publicKey []byte) (enter func() (*User, error), _ error) {
+	grant, err := a.leader.LogIn(ctx, &accountpb.LogInRequest{Name: []byte(name), PublicKey: publicKey})
+	if isWrong(err) {
+		return nil, ErrWrongLogin
+	} else if err != nil {
+		return nil, err
+	}
+	return func() (*User, error) {
+		l, err := a.enter(ctx, grant)
+		if err != nil {
+			return nil, err
+		}
+		return l.User, nil
+	}, nil
+}
+
+// enter returns the login of a grant, and connects if that is new.
+func (a *Accounts) enter(ctx context.Context, grant *accountpb.Login) (*login, error) {
+	id := account.ID(grant.GetName())
+	a.mu.Lock()
+	current := a.logins[id]
+	a.mu.Unlock()
+	if current != nil && current.grant.GetTicket() == grant.GetTicket() {
+		return current, nil
+	}
+	l, err := a.connect(ctx, grant)
+	if err != nil {
+		return nil, err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch current = a.logins[id]; {
+	case current == nil:
+	case current.grant.GetTicket() == grant.GetTicket(): // another request was faster
+		l.end()
+		return current, nil
+	case current.grant.GetVersion() > grant.GetVersion(): // the account has changed meanwhile
+		l.end()
+		return nil, ErrWrongLogin
+	default:
+		current.end()
+	}
+	a.logins[id] = l
+	return l, nil
+}
+
+func (a *Accounts) connect(ctx context.Context, grant *accountpb.Login) (*login, error) {
+	dialing, cancel := context.WithCancel(a.ctx)
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	dialing = fileconn.WithLogin(dialing, fileconn.Login{Ticket: grant.GetTicket(), Dial: a.target.Dial})
+	dialing = fileconn.WithName(dialing, "share of "+grant.GetName())
+	addrs := slices.Concat(a.leader.Members(), a.target.Addrs)
+	slices.Sort(addrs)
+	options := posixclient.Options{Config: config.None, Umask: accountUmask, Wait: a.leader.Wait}
+	files, err := posixclient.Dial(dialing, slices.Compact(addrs), options)
+	if err != nil {
+		return nil, err
+	}
+	l := &login{grant: grant, User: &User{Account: grant.GetName(), uid: grant.GetUid(), mover: Mover{all: a.copies},
+		Sessions: semaphore.NewWeighted(SessionsMax), Walks: semaphore.NewWeighted(WalksMax)}}
+	l.life, l.end = context.WithCancel(a.ctx)
+	l.Files = files.WithContext(l.life)
+	a.running.Go(func() {
+		<-l.life.Done()
+		_ = files.Close() // it does not fail
+	})
+	return l, nil
+}
+
+// watch ends the logins whose tickets the nodes refuse. Without a leader they stay, so that they outlast an outage.
+func (a *Accounts) watch() {
+	for retry.Sleep(a.ctx, recheckEvery) == nil {
+		tickets := a.tickets()
+		if len(tickets) == 0 {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(a.ctx, recheckWait)
+		ended, _ := a.leader.FindEnded(ctx, tickets)
+		cancel()
+		a.end(ended)
+	}
+}
+
+func (a *Accounts) tickets() (tickets []string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, l := range a.logins {
+		tickets = append(tickets, l.grant.GetTicket())
+	}
+	return tickets
+}
+
+func (a *Accounts) end(tickets []string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for id, l := range a.logins {
+		if slices.Contains(tickets, l.grant.GetTicket()) {
+			a.log.Info("ending the logins of an account that was changed or removed", "account", l.Account)
+			l.end()
+			delete(a.logins, id)
+		}
+	}
+}

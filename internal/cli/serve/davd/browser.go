@@ -1,0 +1,80 @@
+package davd
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/internal/cli/serve"
+)
+
+// views are the queries of a GET with which the page reads. Only a share with accounts has them.
+var views = map[string]func(*request) error{
+	"list": (*request).list, "versions": (*request).versions, "deleted": (*request).deleted, "zip": (*request).zip,
+}
+
+var (
+	errNoFolder     = refusal{http.StatusConflict, "this is a file, not a folder"}
+	errTooManyWalks = refusal{http.StatusTooManyRequests,
+		fmt.Sprintf("you have %d zips or searches running; wait until one has ended", serve.WalksMax)}
+)
+
+// statFolder returns the attributes of the request's directory.
+func (q *request) statFolder() (os.FileInfo, error) {
+	stat, err := q.Files.Stat(q.path)
+	if err == nil && !stat.IsDir() {
+		return nil, errNoFolder
+	}
+	return stat, err
+}
+
+// beginWalk admits a request that takes memory for each name.
+func (q *request) beginWalk() (end func(), _ error) {
+	if !q.user.Walks.TryAcquire(1) {
+		return nil, errTooManyWalks
+	}
+	return func() { q.user.Walks.Release(1) }, nil
+}
+
+func (q *request) beginJSON() { q.out.Header().Set("Content-Type", "application/json") }
+
+// list sends a folder while it is read. Each entry is [name, size, seconds, isDir]. The name is percent-encoded,
+// because JSON has no other room for invalid UTF-8.
+func (q *request) list() error {
+	if _, err := q.statFolder(); err != nil {
+		return err
+	}
+	usage, err := q.Files.StatFSAt(q.path)
+	if err != nil {
+		return err
+	}
+	user, err := json.Marshal(q.user.Account)
+	if err != nil {
+		return err
+	}
+	isWritable := !q.ReadOnly && q.Files.Access(q.path, unix.W_OK) == nil
+	q.beginJSON()
+	out := bufio.NewWriterSize(q.out, sendBytes) // Flush reports the errors
+	_, _ = fmt.Fprintf(out, `{"user":%s,"writable":%t,"total":%d,"available":%d,"entries":[`,
+		user, isWritable, usage.Total, usage.Available)
+	separator := ""
+	err = q.readPages(q.Files, q.path, func(page []os.FileInfo) error {
+		page, err := q.visible(page)
+		for _, stat := range page {
+			_, err = fmt.Fprintf(out, `%s["%s",%d,%d,%t]`,
+				separator, url.PathEscape(stat.Name()), stat.Size(), stat.ModTime().Unix(), stat.IsDir())
+			separator = ","
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	_, _ = out.WriteString("]}")
+	return out.Flush()
+}

@@ -1,0 +1,84 @@
+package davd
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"dfs/internal/base/hostfile/durable"
+)
+
+// OwnCertificateFile is the name of a share's own certificate, with its key, in the share's state directory.
+const OwnCertificateFile = "webdav_certificate.pem"
+
+// ownCertificateYears is long, because every device must accept a new certificate again.
+const ownCertificateYears = 20
+
+// Certificate reads the TLS certificate.
+func (o Options) Certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	cert, err := tls.LoadX509KeyPair(o.CertFile, o.KeyFile)
+	return &cert, err
+}
+
+// Fingerprint returns the SHA-256 of a certificate, as browsers show it.
+func Fingerprint(der []byte) string {
+	return strings.ReplaceAll(fmt.Sprintf("% X", sha256.Sum256(der)), " ", ":")
+}
+
+// KeepCertificate makes a self-signed certificate for this machine's names and addresses, unless the file exists.
+func KeepCertificate(file string) error {
+	if _, err := os.Stat(file); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return err
+	}
+	template := ownTemplate()
+	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		return err
+	}
+	encodedKey, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
+	}
+	data := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})
+	data = append(data, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encodedKey})...)
+	return durable.Replace(file, data, 0o600)
+}
+
+func ownTemplate() *x509.Certificate {
+	now := time.Now()
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: "dfs share"}, DNSNames: []string{"localhost"},
+		NotBefore: now.AddDate(0, 0, -1), NotAfter: now.AddDate(ownCertificateYears, 0, 0), BasicConstraintsValid: true,
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
+	host, _ := os.Hostname()
+	if isASCII := utf8.RuneCountInString(host) == len(host); host != "" && isASCII {
+		short, _, _ := strings.Cut(host, ".")
+		template.DNSNames = append(template.DNSNames, host, short+".local")
+	}
+	addrs, _ := net.InterfaceAddrs() // the names are enough
+	for _, addr := range addrs {
+		if network, ok := addr.(*net.IPNet); ok && !network.IP.IsLinkLocalUnicast() {
+			template.IPAddresses = append(template.IPAddresses, network.IP)
+		}
+	}
+	return template
+}

@@ -1,0 +1,200 @@
+package davd
+
+import (
+	"encoding/json"
+	"errors"
+	"hash/maphash"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"dfs/internal/base/bytime"
+	"dfs/posixclient"
+)
+
+const (
+	virtualTree = "/.dfs"
+	byTime      = virtualTree + "/" + bytime.Dir
+
+	// deletedMax bounds the reply to a search for deleted entries.
+	deletedMax = 1000
+	// comparedMax bounds the entries of the folder in which that search looks.
+	comparedMax = 250_000
+)
+
+var errEnough = errors.New("the reply is full")
+
+// history is the reply to a search of the snapshots. The newest version comes first.
+type history struct {
+	Snapshots int       `json:"snapshots"`
+	More      bool      `json:"more"`
+	Versions  []version `json:"versions"`
+}
+
+// version is a file or a folder in a snapshot. Times are seconds since 1970.
+type version struct {
+	Name     string `json:"name"` // percent-encoded
+	Href     string `json:"href"`
+	Size     int64  `json:"size"`
+	Modified int64  `json:"modified"`
+	Snapshot int64  `json:"snapshot"`
+	IsDir    bool   `json:"dir"`
+}
+
+// sighting is the request's path in one snapshot.
+type sighting struct {
+	path  string
+	stat  os.FileInfo
+	taken time.Time
+}
+
+func (q *request) versionOf(name string, stat os.FileInfo, taken time.Time) version {
+	return version{Name: url.PathEscape(path.Base(name)), Href: q.href(name, stat.IsDir()), Size: stat.Size(),
+		Modified: stat.ModTime().Unix(), Snapshot: taken.Unix(), IsDir: stat.IsDir()}
+}
+
+// search calls visit for each snapshot in which the user can reach the request's path, and sends the result.
+func (q *request) search(visit func(sighting, *history) error) error {
+	snapshots, err := q.Files.ReadDir(byTime)
+	if err != nil {
+		return err
+	}
+	found := &history{Snapshots: len(snapshots), Versions: []version{}}
+	for _, snapshot := range slices.Backward(snapshots) {
+		if err := q.http.Context().Err(); err != nil {
+			return err
+		}
+		s := sighting{path: path.Join(byTime, snapshot.Name(), q.path)}
+		if s.taken, err = time.Parse(bytime.Layout, snapshot.Name()); err != nil {
+			return err
+		}
+		if s.stat, err = q.Files.Stat(s.path); err == nil {
+			err = visit(s, found)
+		}
+		if found.More = errors.Is(err, errEnough); found.More {
+			break
+		}
+		if err := unlessHidden(err); err != nil {
+			return err
+		}
+	}
+	q.beginJSON()
+	return json.NewEncoder(q.out).Encode(found)
+}
+
+// versions lists what a file was, without what it is now.
+func (q *request) versions() error {
+	end, err := q.beginWalk()
+	if err != nil {
+		return err
+	}
+	defer end()
+	current, err := q.statIfExists(q.path)
+	if err != nil {
+		return err
+	}
+	seen := map[fileVersion]bool{}
+	if current != nil {
+		seen[fileVersionOf(current)] = true
+	}
+	return q.search(func(s sighting, found *history) error {
+		if v := fileVersionOf(s.stat); s.stat.Mode().IsRegular() && !seen[v] {
+			seen[v] = true
+			found.Versions = append(found.Versions, q.versionOf(s.path, s.stat, s.taken))
+		}
+		return nil
+	})
+}
+
+// fileVersion is what etag compares, in a form that all snapshots share.
+type fileVersion struct {
+	ino              uint64
+	size, mtimeNanos int64
+}
+
+func fileVersionOf(stat os.FileInfo) fileVersion {
+	return fileVersion{ino: liveInode(stat), size: stat.Size(), mtimeNanos: stat.ModTime().UnixNano()}
+}
+
+// liveInode removes the bits with which posixclient tells the snapshots apart.
+func liveInode(stat os.FileInfo) uint64 { return inode(stat) & (1<<48 - 1) }
+
+// knownEntries is a set of names and inodes, which takes little memory. An entry with a known inode was only renamed.
+type knownEntries struct {
+	seed   maphash.Seed
+	hashes map[uint64]struct{}
+}
+
+// add reports whether the name and the inode are both new.
+func (k knownEntries) add(stat os.FileInfo) (isNew bool) {
+	before := len(k.hashes)
+	k.hashes[maphash.String(k.seed, stat.Name())] = struct{}{}
+	k.hashes[maphash.Comparable(k.seed, liveInode(stat))] = struct{}{}
+	return len(k.hashes) == before+2
+}
+
+// deleted lists the entries that a folder has lost, each from the newest snapshot that has it.
+func (q *request) deleted() error {
+	end, err := q.beginWalk()
+	if err != nil {
+		return err
+	}
+	defer end()
+	folder, err := q.statFolder()
+	if err != nil {
+		return err
+	}
+	known := knownEntries{seed: maphash.MakeSeed(), hashes: map[uint64]struct{}{}}
+	compare := func(dir string, isNew func(os.FileInfo) error) error {
+		return q.eachEntry(dir, func(stat os.FileInfo) error {
+			if len(known.hashes) > 2*comparedMax {
+				return refusal{http.StatusRequestEntityTooLarge, "this folder is too large to search; look in " + byTime}
+			}
+			if known.add(stat) {
+				return isNew(stat)
+			}
+			return nil
+		})
+	}
+	if err := compare(q.path, func(os.FileInfo) error { return nil }); err != nil {
+		return err
+	}
+	return q.search(func(s sighting, found *history) error {
+		if !s.stat.IsDir() || hasSameEntries(s.stat, folder) {
+			return nil
+		}
+		folder = s.stat
+		return compare(s.path, func(stat os.FileInfo) error {
+			if isTemporary(stat.Name()) || !stat.IsDir() && !stat.Mode().IsRegular() {
+				return nil
+			}
+			if len(found.Versions) == deletedMax {
+				return errEnough
+			}
+			found.Versions = append(found.Versions, q.versionOf(path.Join(s.path, stat.Name()), stat, s.taken))
+			return nil
+		})
+	})
+}
+
+// hasSameEntries relies on the ctime, which each change of a directory raises.
+func hasSameEntries(a, b os.FileInfo) bool {
+	statA, _ := posixclient.StatOf(a)
+	statB, _ := posixclient.StatOf(b)
+	return liveInode(a) == liveInode(b) && statA.Ctime.Equal(statB.Ctime)
+}
+
+// isTemporary recognises the names that a share uses during an upload or a move.
+func isTemporary(name string) bool { return strings.HasPrefix(name, ".dfs-") }
+
+// restoredTime returns the time for a copy of source. What an account restores from a snapshot keeps its time.
+func (t *transfer) restoredTime(source os.FileInfo) *time.Time {
+	if !t.user.IsAccount() || !contains(virtualTree, t.from) {
+		return nil
+	}
+	return new(source.ModTime())
+}

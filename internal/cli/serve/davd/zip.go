@@ -1,0 +1,184 @@
+package davd
+
+import (
+	"archive/zip"
+	"bufio"
+	"compress/flate"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"os"
+	"path"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+const (
+	// The directory at a zip's end is held in memory. These limits keep it below about 40 MiB.
+	zipNamesMax     = 100_000
+	zipNameBytesMax = 12 << 20
+
+	omissionsName = "NOT INCLUDED.txt"
+)
+
+var errZipTooLarge = refusal{http.StatusRequestEntityTooLarge,
+	"a zip holds at most 100,000 names, with 12 MiB of paths; download the subfolders singly"}
+
+// zipWalk visits what a zip holds: directories and regular files. It follows no symbolic link.
+type zipWalk struct {
+	*request
+	visit func(source, name string, stat os.FileInfo) error
+
+	names, nameBytes int
+	omitted          []string // what has vanished, what the user may not read, and links and devices
+}
+
+// walk visits source, which has that name in the zip, and all below it.
+func (w *zipWalk) walk(source, name string, stat os.FileInfo) error {
+	w.names++
+	w.nameBytes += len(name)
+	if w.names > zipNamesMax || w.nameBytes > zipNameBytesMax {
+		return errZipTooLarge
+	}
+	if err := w.http.Context().Err(); err != nil {
+		return err
+	}
+	if !stat.IsDir() && !stat.Mode().IsRegular() {
+		w.omitted = append(w.omitted, name)
+		return nil
+	}
+	err := w.visit(source, name, stat)
+	if err == nil && stat.IsDir() {
+		err = w.eachEntry(source, func(entry os.FileInfo) error {
+			return w.walk(path.Join(source, entry.Name()), name+"/"+portableName(entry.Name()), entry)
+		})
+	}
+	if isTop := source == w.path; err != nil && unlessHidden(err) == nil && !isTop {
+		w.omitted = append(w.omitted, name)
+		return nil
+	}
+	return err
+}
+
+// portableName percent-encodes what could mislead an unpacker or its terminal. Windows takes \ for a separator.
+func portableName(name string) string {
+	var out strings.Builder
+	for name != "" {
+		r, size := utf8.DecodeRuneInString(name)
+		isInvalid := r == utf8.RuneError && size == 1
+		if isInvalid || r == '\\' || unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
+			for _, b := range []byte(name[:size]) {
+				fmt.Fprintf(&out, "%%%02X", b)
+			}
+		} else {
+			out.WriteString(name[:size])
+		}
+		name = name[size:]
+	}
+	return out.String()
+}
+
+// zip counts first, because a reply that has begun cannot explain a refusal.
+func (q *request) zip() error {
+	end, err := q.beginWalk()
+	if err != nil {
+		return err
+	}
+	defer end()
+	stat, err := q.statFolder()
+	if err != nil {
+		return err
+	}
+	name := "home"
+	if q.path != "/" {
+		name = strings.ReplaceAll(portableName(path.Base(q.path)), ":", "%3A") // or it could name a drive
+	}
+	count := zipWalk{request: q, visit: func(string, string, os.FileInfo) error { return nil }}
+	if err := count.walk(q.path, name, stat); err != nil {
+		return err
+	}
+	q.out.Header().Set("Content-Type", "application/zip")
+	q.out.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name + ".zip"}))
+	if q.http.Method == http.MethodHead {
+		return nil
+	}
+	return q.sendZip(name, stat)
+}
+
+func (q *request) sendZip(name string, stat os.FileInfo) error {
+	out := bufio.NewWriterSize(q.out, copyBytes)
+	z := zipWriter{request: q, archive: zip.NewWriter(out), buffer: make([]byte, copyBytes)}
+	// Photos and videos do not shrink. Unlike the method Store, this framing lets streaming readers find a file's end.
+	framer, err := flate.NewWriter(nil, flate.NoCompression)
+	if err != nil {
+		return err
+	}
+	z.archive.RegisterCompressor(zip.Deflate, func(to io.Writer) (io.WriteCloser, error) {
+		framer.Reset(to)
+		return framer, nil
+	})
+	w := zipWalk{request: q, visit: z.add}
+	if err := w.walk(q.path, name, stat); err != nil {
+		return err
+	}
+	if err := z.addOmissions(w.omitted); err != nil {
+		return err
+	}
+	if err := z.archive.Close(); err != nil {
+		return err
+	}
+	return out.Flush()
+}
+
+type zipWriter struct {
+	*request
+	archive *zip.Writer
+	buffer  []byte
+}
+
+func (z zipWriter) create(name string, stat os.FileInfo) (io.Writer, error) {
+	header := &zip.FileHeader{Name: name, Modified: stat.ModTime(), Method: zip.Deflate}
+	header.SetMode(stat.Mode() & (os.ModeDir | os.ModePerm))
+	return z.archive.CreateHeader(header)
+}
+
+func (z zipWriter) add(source, name string, stat os.FileInfo) error {
+	if stat.IsDir() {
+		_, err := z.create(name+"/", stat)
+		return err
+	}
+	f, err := z.Files.Open(source, os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	if stat, err = f.Stat(); err != nil { // the name may have another file by now
+		return err
+	}
+	to, err := z.create(name, stat)
+	if err != nil {
+		return err
+	}
+	content := z.buffers.NewReader(f, stat.Size())
+	defer content.Discard()
+	if _, err := io.CopyBuffer(to, io.NewSectionReader(content, 0, stat.Size()), z.buffer); err != nil {
+		return fmt.Errorf("adding %q to a zip: %v", source, err) // whatever the cause, the zip must not end well
+	}
+	return nil
+}
+
+// addOmissions lies beside the folder, so it replaces none of the user's files.
+func (z zipWriter) addOmissions(names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	to, err := z.archive.Create(omissionsName)
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(to, "This zip lacks these links, and these files or folders that could not be read:\n\n"+
+		strings.Join(names, "\n")+"\n")
+	return err
+}

@@ -1,0 +1,122 @@
+package serve
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"os"
+	"path"
+	"strings"
+	"syscall"
+
+	"dfs/internal/auth/account"
+	"dfs/posixclient"
+)
+
+const (
+	accessACL  = "system.posix_acl_access"
+	defaultACL = "system.posix_acl_default"
+	// sharedPage is the number of a directory's entries that a walk holds at once.
+	sharedPage = 256
+)
+
+// hasSharedGroup reports whether the directory of name has the household's group.
+func (u *User) hasSharedGroup(name string) (bool, error) {
+	dir, _ := path.Split(strings.TrimRight(name, "/"))
+	info, err := u.Files.Stat("/" + dir)
+	if err != nil {
+		return false, err
+	}
+	stat, _ := posixclient.StatOf(info)
+	return stat.GID == account.SharedGID, nil
+}
+
+// shareIfArrived gives a renamed or linked tree the permissions that the nodes give to what an account creates in the
+// shared folder. A rename within that folder needs no walk.
+func (u *User) shareIfArrived(from, to string) error {
+	if isShared, err := u.hasSharedGroup(to); err != nil || !isShared {
+		return err
+	}
+	if wasShared, _ := u.hasSharedGroup(from); wasShared { // after an error, a walk does no harm
+		return nil
+	}
+	arrived, err := pin(u.Files, to)
+	if err != nil {
+		return err
+	}
+	info, err := arrived.dir.Lstat(arrived.name)
+	if err != nil {
+		return err
+	}
+	return u.share(arrived.dir, info)
+}
+
+// share changes an entry of parent, and all below it that the account owns. Each directory is the root of a client of
+// its own, so a symbolic link that another account swaps in cannot lead the walk into a home.
+func (u *User) share(parent *posixclient.Client, entry os.FileInfo) error {
+	var below error
+	if entry.IsDir() {
+		below = u.shareEntries(parent, entry.Name())
+	}
+	stat, _ := posixclient.StatOf(entry)
+	if stat.UID != u.uid || !entry.IsDir() && !entry.Mode().IsRegular() {
+		return below
+	}
+	return cmp.Or(below, shareOne(parent, entry, stat.GID))
+}
+
+// shareEntries goes on after an entry that fails for a reason of its own.
+func (u *User) shareEntries(parent *posixclient.Client, name string) error {
+	dir, err := parent.WithRoot(name)
+	if err != nil {
+		return err
+	}
+	f, err := dir.Open("/", os.O_RDONLY|posixclient.OpenDirectory, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	var first error
+	for {
+		page, err := u.ReadDir(f, sharedPage)
+		if err == io.EOF {
+			return first
+		} else if err != nil {
+			return err
+		}
+		for _, entry := range page {
+			err := u.share(dir, entry)
+			if err != nil && !concernsOneFile(err) && !errors.Is(err, os.ErrNotExist) {
+				return err
+			}
+			first = cmp.Or(first, err)
+		}
+	}
+}
+
+// shareOne sets the group first. The nodes then widen each mode and ACL that the account sets.
+func shareOne(parent *posixclient.Client, entry os.FileInfo, gid uint32) error {
+	name := entry.Name()
+	if gid != account.SharedGID {
+		if err := parent.Lchown(name, -1, account.SharedGID); err != nil {
+			return err
+		}
+	}
+	acl, err := parent.Lgetxattr(name, accessACL)
+	if err == nil {
+		err = parent.Lsetxattr(name, accessACL, acl, 0)
+	}
+	if err != nil && !errors.Is(err, syscall.ENODATA) {
+		return err
+	}
+	if !entry.IsDir() {
+		if entry.Mode()&0o060 == 0o060 {
+			return nil
+		}
+		return parent.Chmod(name, entry.Mode().Perm())
+	}
+	if err := parent.Lsetxattr(name, defaultACL, account.SharedACL(), 0); err != nil {
+		return err
+	}
+	return parent.Chmod(name, entry.Mode())
+}

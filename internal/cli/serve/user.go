@@ -1,0 +1,101 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/sys/unix"
+
+	"dfs/posixclient"
+)
+
+// The limits of an account on one share.
+const (
+	// SessionsMax bounds its SFTP sessions.
+	SessionsMax = 32
+	// WalksMax bounds its zips and its searches of the snapshots.
+	WalksMax = 2
+)
+
+// User is whom a request acts as: an account that has logged in, or the one identity of a share.
+type User struct {
+	Account  string // "" for a share with one identity
+	Files    *posixclient.Client
+	Sessions *semaphore.Weighted // has SessionsMax places; nil without an account
+	Walks    *semaphore.Weighted // has WalksMax places; nil without an account
+
+	uid   uint32
+	life  context.Context
+	mover Mover
+}
+
+// OneIdentity returns the User of a share without accounts.
+func OneIdentity(files *posixclient.Client) *User {
+	return &User{Files: files, life: context.Background()}
+}
+
+// IsAccount is false for a share with one identity.
+func (u *User) IsAccount() bool { return u.Account != "" }
+
+// WhileLoggedIn returns a context that ends when the account is changed or removed. Files fails from then on.
+func (u *User) WhileLoggedIn() context.Context { return u.life }
+
+// ReadDir returns up to n further entries of an open directory, or io.EOF. In an account's root, and in that of each
+// snapshot, it leaves out the folders that the account cannot enter.
+func (u *User) ReadDir(dir *posixclient.File, n int) (page []os.FileInfo, _ error) {
+	const rootIno = 1
+	filters := u.IsAccount() && dir.Ino() == rootIno
+	for len(page) == 0 {
+		entries, err := dir.ReadDir(n)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			info, err := e.Info()
+			if err != nil {
+				return nil, err
+			}
+			if filters && info.IsDir() {
+				err = u.Files.Access(dir.Name()+"/"+e.Name(), unix.X_OK)
+			}
+			if err == nil {
+				page = append(page, info)
+			} else if !errors.Is(err, os.ErrPermission) && !errors.Is(err, os.ErrNotExist) {
+				return nil, err
+			}
+		}
+	}
+	return page, nil
+}
+
+// Move is Mover.Move. What an account moves into the shared folder becomes the household's.
+func (u *User) Move(ctx context.Context, from, to string, flags uint32) error {
+	err := u.mover.Move(ctx, u.Files, from, to, flags)
+	if err == nil || errors.Is(err, ErrSourceRemains) {
+		u.arrived(from, to)
+	}
+	return err
+}
+
+// Link makes a hard link, and treats its file as Move does.
+func (u *User) Link(from, to string) error {
+	err := u.Files.Link(from, to)
+	if err == nil {
+		u.arrived(from, to)
+	}
+	return err
+}
+
+// arrived only logs a failure, because the name exists already.
+func (u *User) arrived(from, to string) {
+	if !u.IsAccount() {
+		return
+	}
+	if err := u.shareIfArrived(from, to); err != nil {
+		slog.Warn("other accounts may be unable to change what was moved into the shared folder",
+			"account", u.Account, "path", to, "error", err)
+	}
+}
