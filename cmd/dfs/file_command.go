@@ -111,6 +111,9 @@ func isRooted(path string) bool {
 
 // dialFiles connects as the calling user. Unknown host names end the wait at once, unless awaitNames is set.
 func dialFiles(ctx context.Context, target *config.Target, wait time.Duration, awaitNames bool) (*posixclient.Client, error) {
+	if creds := target.Credentials; creds != nil && creds.Identity().Role == pki.RoleShare {
+		return nil, fmt.Errorf("the certificate of %s gives no access to files: it is for dfs serve accounts", creds.Identity())
+	}
 	addrs := target.Addrs
 	opt := posixclient.Options{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid()), Wait: wait, Config: config.None}
 	if target.Config != nil {

@@ -11,8 +11,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
-	"dfs/internal/auth/pki"
+	"dfs/internal/auth/account"
 	"dfs/internal/base/parse"
 	"dfs/internal/cli/gcpace"
 	"dfs/internal/cli/serve"
@@ -28,7 +29,7 @@ func newServeCommand() *cobra.Command {
 		Example: "  dfs serve sftp --listen :2022 --authorized-keys ~/.ssh/authorized_keys /photos",
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	cmd.AddCommand(newServeSFTPCommand(), newServeWebDAVCommand(), newServe9PCommand())
+	cmd.AddCommand(newServeAccountsCommand(), newServeSFTPCommand(), newServeWebDAVCommand(), newServe9PCommand())
 	return cmd
 }
 
@@ -38,11 +39,14 @@ type share struct {
 	readOnly, insecure       bool
 	allowSetID, allowDevices bool
 	wait                     time.Duration
+	withAccounts             bool
+	stateDir                 string
 
 	// These are set before a protocol starts.
 	dir      string
 	target   *config.Target
-	files    *posixclient.Client // confined to dir
+	files    *posixclient.Client // confined to dir; nil with accounts
+	accounts *serve.Accounts
 	listener net.Listener
 	log      *slog.Logger
 }
@@ -51,34 +55,48 @@ type share struct {
 func (s *share) command(name, short, example string, check func() error, run func(context.Context) error) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: name + " [PATH]", Short: short, Example: "  dfs serve " + name + " " + example, Args: rangeArgs(0, 1),
-		RunE: func(c *cobra.Command, args []string) (err error) {
+		RunE: func(c *cobra.Command, args []string) error {
 			if err := s.parse(args); err != nil {
 				return usage(c, err)
 			}
-			if err := check(); err != nil {
-				return usageError{err}
-			}
-			if s.log, err = newLogger("info", "text"); err != nil {
-				return err
-			}
-			slog.SetDefault(s.log) // the renewal of the certificate logs there
-			if s.target, _, err = takeTarget(c, nil, 0); err != nil {
-				return err
-			}
-			return s.open(c.Context(), run)
+			return s.start(c, check, run)
 		},
 	}
 	flags := cmd.Flags()
-	addClusterFlag(flags)
+	s.addClusterFlags(flags)
 	flags.StringVar(&s.listen, "listen", "", "the `ADDRESS` to listen on: HOST:PORT, :PORT or unix:PATH (required)")
 	flags.BoolVar(&s.readOnly, "read-only", false, "refuse all changes")
 	flags.BoolVar(&s.allowSetID, "allow-suid", false, "let users make set-user-id and set-group-id programs")
 	flags.BoolVar(&s.allowDevices, "allow-dev", false, "let users make device nodes, and change who may use them")
-	durationVar(flags, &s.wait, "wait", 30*time.Second, "how long to wait for a node to reply")
 	return cmd
 }
 
+func (s *share) addClusterFlags(flags *pflag.FlagSet) {
+	addClusterFlag(flags)
+	durationVar(flags, &s.wait, "wait", 30*time.Second, "how long to wait for a node to reply")
+}
+
+func (s *share) start(c *cobra.Command, check func() error, run func(context.Context) error) (err error) {
+	if err := check(); err != nil {
+		return usageError{err}
+	}
+	if s.log, err = newLogger("info", "text"); err != nil {
+		return err
+	}
+	slog.SetDefault(s.log) // the renewal of the certificate logs there
+	if s.target, _, err = takeTarget(c, nil, 0); err != nil {
+		return err
+	}
+	return s.open(c.Context(), run)
+}
+
 func (s *share) parse(args []string) (err error) {
+	if s.withAccounts {
+		if len(args) > 0 {
+			return stderrors.New("--accounts takes no PATH, because the root is " + account.Root)
+		}
+		s.dir = account.Root
+	}
 	if len(args) > 0 {
 		if args[0] == "" { // an unset variable must not share everything
 			return stderrors.New("PATH is empty; write / to share all files")
@@ -88,34 +106,41 @@ func (s *share) parse(args []string) (err error) {
 		}
 	}
 	s.dir = path.Clean("/" + s.dir)
-	if strings.HasPrefix(s.listen, serve.UnixPrefix) {
-		return nil
-	}
-	if _, port, _ := net.SplitHostPort(s.listen); port == "" { // the default port is the node's
-		return stderrors.New("--listen needs HOST:PORT, :PORT or unix:PATH")
-	}
-	s.listen, err = parse.ListenAddress(s.listen)
+	s.listen, err = parseListen("--listen", s.listen)
 	return err
 }
 
-// exposed reports whether other machines could connect, although --insecure-listen is not given.
-func (s *share) exposed() bool {
-	return !s.insecure && !strings.HasPrefix(s.listen, serve.UnixPrefix) && !parse.IsLoopback(parse.Host(s.listen))
+func parseListen(flag, address string) (string, error) {
+	if strings.HasPrefix(address, serve.UnixPrefix) {
+		return address, nil
+	}
+	if _, port, _ := net.SplitHostPort(address); port == "" { // the default port is the node's
+		return "", stderrors.New(flag + " needs HOST:PORT, :PORT or unix:PATH")
+	}
+	return parse.ListenAddress(address)
 }
+
+// isLocal reports whether only this machine can connect to a listener's address.
+func isLocal(listen string) bool {
+	return strings.HasPrefix(listen, serve.UnixPrefix) || parse.IsLoopback(parse.Host(listen))
+}
+
+// exposed reports whether other machines could connect, although --insecure-listen is not given.
+func (s *share) exposed() bool { return !s.insecure && !isLocal(s.listen) }
 
 func (s *share) open(ctx context.Context, run func(context.Context) error) (err error) {
 	// Both also apply to a connection that run opens.
 	ctx = fileconn.WithRestrictions(ctx, fileconn.Restrictions{NoSetID: !s.allowSetID, NoDevices: !s.allowDevices})
 	ctx = fileconn.WithMemberWatch(ctx, s.target.RememberMembers)
-	client, err := dialFiles(ctx, s.target, s.wait, false)
+	connect := s.openFiles
+	if s.withAccounts {
+		connect = s.openAccounts
+	}
+	disconnect, err := connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer closing(&err, client.Close)
-	// Gathered writes are still sent after a signal.
-	if err := s.enterRoot(client.WithContext(context.WithoutCancel(ctx))); err != nil {
-		return err
-	}
+	defer closing(&err, disconnect)
 	if s.listener, err = serve.Listen(s.listen); err != nil {
 		return err
 	}
@@ -124,9 +149,23 @@ func (s *share) open(ctx context.Context, run func(context.Context) error) (err 
 	return run(ctx)
 }
 
+// openFiles sets s.files.
+func (s *share) openFiles(ctx context.Context) (closeFiles func() error, _ error) {
+	client, err := dialFiles(ctx, s.target, s.wait, false)
+	if err != nil {
+		return nil, err
+	}
+	// Gathered writes are still sent after a signal.
+	if err := s.enterRoot(client.WithContext(context.WithoutCancel(ctx))); err != nil {
+		_ = client.Close()
+		return nil, err
+	}
+	return client.Close, nil
+}
+
 // ready announces the share, and returns its listener.
 func (s *share) ready() net.Listener {
-	if creds := s.target.Credentials; creds != nil && creds.Identity().Role != pki.RoleClient {
+	if _, isClient := s.clientIdentity(); s.target.Credentials != nil && !isClient && !s.withAccounts {
 		s.log.Warn("the share's users act as this process's user; a certificate of the role client would limit them",
 			"uid", os.Geteuid())
 	}

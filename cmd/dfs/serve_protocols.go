@@ -11,26 +11,36 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/fs/filerpc"
-	"dfs/internal/cli/serve/davd"
 	"dfs/internal/cli/serve/p9d"
 	"dfs/internal/cli/serve/sftpd"
 	"dfs/internal/fileserver/mounting"
 )
 
+const hostKeyFile = "sftp_host_key"
+
 func newServeSFTPCommand() *cobra.Command {
 	var s share
 	var opt sftpd.Options
 	check := func() (err error) {
-		if opt.AuthorizedKeys == "" {
-			return stderrors.New("name the file with the users' public keys: --authorized-keys FILE")
+		switch {
+		case s.withAccounts && opt.AuthorizedKeys != "":
+			err = stderrors.New("give either --accounts or --authorized-keys")
+		case s.withAccounts:
+		case opt.AuthorizedKeys == "":
+			err = stderrors.New("name the file with the users' public keys: --authorized-keys FILE")
+		default:
+			_, err = sftpd.ReadKeys(opt.AuthorizedKeys)
 		}
-		if _, err = sftpd.ReadKeys(opt.AuthorizedKeys); err == nil && opt.HostKey == "" {
-			opt.HostKey, err = defaultHostKey()
+		if err != nil || opt.HostKey != "" {
+			return err
 		}
-		return err
+		if opt.HostKey, err = s.stateFile(hostKeyFile); err != nil {
+			return fmt.Errorf("%w; say where to keep the server's key: --host-key FILE", err)
+		}
+		return nil
 	}
 	run := func(ctx context.Context) error {
-		opt.Files, opt.ReadOnly, opt.Log = s.files, s.readOnly, s.log
+		opt.Accounts, opt.Files, opt.ReadOnly, opt.Log = s.accounts, s.files, s.readOnly, s.log
 		server, err := sftpd.New(opt)
 		if err != nil {
 			return err
@@ -39,75 +49,24 @@ func newServeSFTPCommand() *cobra.Command {
 	}
 	cmd := s.command("sftp", "share a directory with sftp, scp and sshfs",
 		"--listen :2022 --authorized-keys ~/.ssh/authorized_keys /photos", check, run)
-	cmd.Flags().StringVar(&opt.AuthorizedKeys, "authorized-keys", "", "the `FILE` with the users' public keys (required)")
+	cmd.Flags().StringVar(&opt.AuthorizedKeys, "authorized-keys", "", "the `FILE` with the users' public keys")
+	cmd.Flags().BoolVar(&s.withAccounts, "accounts", false, "serve the accounts of dfs user instead of --authorized-keys")
 	cmd.Flags().StringVar(&opt.HostKey, "host-key", "",
 		"the `FILE` with the server's key, made if missing (default sftp_host_key in $STATE_DIRECTORY or ~/.local/state/dfs)")
 	return cmd
 }
 
-func defaultHostKey() (string, error) {
-	dir := os.Getenv("STATE_DIRECTORY")
+// stateFile returns the path of a key that the share makes itself.
+func (s *share) stateFile(name string) (string, error) {
+	dir := cmp.Or(s.stateDir, os.Getenv("STATE_DIRECTORY"))
 	if dir == "" {
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return "", fmt.Errorf("%w; say where to keep the server's key: --host-key FILE", err)
+			return "", err
 		}
 		dir = filepath.Join(cmp.Or(os.Getenv("XDG_STATE_HOME"), filepath.Join(home, ".local", "state")), "dfs")
 	}
-	return filepath.Join(dir, "sftp_host_key"), nil
-}
-
-func newServeWebDAVCommand() *cobra.Command {
-	var s share
-	var opt davd.Options
-	var proxies []string
-	check := func() error {
-		if err := parseProxyFlags(&opt, proxies); err != nil {
-			return err
-		}
-		switch {
-		case opt.Htpasswd == "":
-			return stderrors.New("name the password file with --htpasswd FILE; make it with: htpasswd -cB FILE USER")
-		case (opt.CertFile == "") != (opt.KeyFile == ""):
-			return stderrors.New("give both --tls-cert and --tls-key")
-		case opt.CertFile != "":
-			if _, err := opt.Certificate(nil); err != nil {
-				return fmt.Errorf("--tls-cert and --tls-key: %w", err)
-			}
-		case s.exposed():
-			return stderrors.New("passwords would cross the network in the clear: add --tls-cert and --tls-key, or --insecure-listen")
-		}
-		_, err := davd.ReadPasswords(opt.Htpasswd)
-		return err
-	}
-	run := func(ctx context.Context) error {
-		opt.Files, opt.ReadOnly, opt.Log = s.files, s.readOnly, s.log
-		return davd.New(opt).Serve(ctx, s.ready())
-	}
-	cmd := s.command("webdav", "share a directory with file managers and browsers",
-		"--listen :8443 --htpasswd users --tls-cert cert.pem --tls-key key.pem /photos", check, run)
-	cmd.Flags().StringVar(&opt.Htpasswd, "htpasswd", "", "the `FILE` with the users and their bcrypt hashes (required)")
-	cmd.Flags().StringVar(&opt.CertFile, "tls-cert", "", "the `FILE` with the certificate chain for HTTPS")
-	cmd.Flags().StringVar(&opt.KeyFile, "tls-key", "", "the `FILE` with that certificate's key")
-	cmd.Flags().BoolVar(&s.insecure, "insecure-listen", false, "allow plain HTTP beyond loopback")
-	cmd.Flags().StringVar(&opt.Prefix, "prefix", "", "the `PATH` in the share's URL, such as /dav")
-	cmd.Flags().StringSliceVar(&proxies, "trusted-proxy", nil,
-		"the `ADDRESSES` or networks of reverse proxies, which must set X-Forwarded-For")
-	return cmd
-}
-
-func parseProxyFlags(opt *davd.Options, proxies []string) (err error) {
-	if opt.Prefix, err = davd.ParsePrefix(opt.Prefix); err != nil {
-		return fmt.Errorf("--prefix: %w", err)
-	}
-	for _, text := range proxies {
-		network, err := davd.ParseProxy(text)
-		if err != nil {
-			return fmt.Errorf("--trusted-proxy: %w", err)
-		}
-		opt.TrustedProxies = append(opt.TrustedProxies, network)
-	}
-	return nil
+	return filepath.Join(dir, name), nil
 }
 
 func newServe9PCommand() *cobra.Command {

@@ -1,0 +1,150 @@
+package main
+
+import (
+	"context"
+	stderrors "errors"
+	"fmt"
+	"net"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"dfs/internal/auth/account"
+	"dfs/internal/auth/pki"
+	"dfs/internal/cli/serve"
+	"dfs/internal/cli/serve/davd"
+	"dfs/internal/cli/serve/sftpd"
+	"dfs/internal/ops/systemd"
+)
+
+func newServeAccountsCommand() *cobra.Command {
+	s := &share{withAccounts: true}
+	web := &webdavFlags{share: s}
+	var sftpListen string
+	check := func() (err error) {
+		if s.listen, err = parseListen("--webdav-listen", s.listen); err != nil {
+			return err
+		}
+		if sftpListen, err = parseListen("--sftp-listen", sftpListen); err != nil {
+			return err
+		}
+		return web.check()
+	}
+	cmd := &cobra.Command{
+		Use: "accounts", Short: "serve the accounts of dfs user over SFTP, WebDAV and in the browser", Args: noArgs,
+		Long: `Serve each account its home and the shared folder. This is what the service of dfs share enable runs.
+It needs a login of the role share. On a cluster without TLS, it works on loopback only.`,
+		Example: "  dfs serve accounts\n  dfs serve accounts --webdav-listen 127.0.0.1:8080 --no-tls --trusted-proxy 127.0.0.1",
+		RunE: func(c *cobra.Command, _ []string) error {
+			return s.start(c, check, func(ctx context.Context) error { return serveBoth(ctx, web, sftpListen) })
+		},
+	}
+	flags := cmd.Flags()
+	s.addClusterFlags(flags)
+	flags.StringVar(&sftpListen, "sftp-listen", ":2022", "the `ADDRESS` for SFTP: HOST:PORT, :PORT or unix:PATH")
+	flags.StringVar(&s.listen, "webdav-listen", ":8443", "the `ADDRESS` for WebDAV and the browser")
+	web.addFlags(flags)
+	return cmd
+}
+
+// serveBoth runs until ctx ends or a protocol fails. The share's own listener is that of WebDAV.
+func serveBoth(ctx context.Context, web *webdavFlags, sftpListen string) error {
+	s := web.share
+	if err := s.checkAccountsAddress(sftpListen); err != nil {
+		return err
+	}
+	sftpListener, err := serve.Listen(sftpListen)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = sftpListener.Close() }()
+	hostKey, err := s.stateFile(hostKeyFile)
+	if err != nil {
+		return fmt.Errorf("%w; say where to keep the share's keys: --state DIR", err)
+	}
+	sftp, err := sftpd.New(sftpd.Options{Accounts: s.accounts, HostKey: hostKey, Log: s.log})
+	if err != nil {
+		return err
+	}
+	webdav, err := web.server()
+	if err != nil {
+		return err
+	}
+	protocols, ctx := errgroup.WithContext(ctx)
+	protocols.Go(func() error { return sftp.Serve(ctx, sftpListener) })
+	protocols.Go(func() error { return webdav.Serve(ctx, s.listener) })
+	for name, l := range map[string]net.Listener{"sftp": sftpListener, "webdav": s.listener} {
+		s.log.Info("serving", "path", account.Root, "protocol", name, "address", l.Addr().String())
+	}
+	systemd.Ready(s.log)
+	return protocols.Wait()
+}
+
+// checkAccountsAddress refuses what a cluster without TLS cannot protect.
+func (s *share) checkAccountsAddress(listen string) error {
+	if s.target.Credentials == nil && !isLocal(listen) {
+		return usageError{fmt.Errorf("%w; or listen on 127.0.0.1 instead of %s", account.ErrPlain(), listen)}
+	}
+	return nil
+}
+
+// openAccounts sets s.accounts.
+func (s *share) openAccounts(ctx context.Context) (closeAccounts func() error, err error) {
+	if err := s.checkAccountsAddress(s.listen); err != nil {
+		return nil, err
+	}
+	if creds := s.target.Credentials; creds != nil {
+		switch id := creds.Identity(); id.Role {
+		case pki.RoleShare:
+		case pki.RoleAdmin, pki.RoleNode:
+			s.log.Warn("this share's certificate may do everything; one of the role share would limit it to the accounts")
+		default:
+			return nil, fmt.Errorf("the certificate of %s cannot serve accounts: "+
+				"run dfs share enable, or log in with a token from dfs token create --role share", id)
+		}
+	}
+	if s.accounts, err = serve.OpenAccounts(ctx, s.target, s.wait, s.log); err != nil {
+		return nil, err
+	}
+	unfollow := s.target.Follow() // renews the certificate of all connections
+	return func() error {
+		s.accounts.Close()
+		unfollow()
+		return nil
+	}, nil
+}
+
+// checkAccountsTLS keeps passwords off the network, and chooses the share's own certificate if none is given.
+func (f *webdavFlags) checkAccountsTLS() (err error) {
+	switch {
+	case f.Htpasswd != "":
+		return stderrors.New("give either --accounts or --htpasswd")
+	case f.share.insecure:
+		return stderrors.New("accounts need TLS; behind a reverse proxy, listen on 127.0.0.1 with --no-tls")
+	case f.noTLS && f.CertFile != "":
+		return stderrors.New("give either --no-tls or --tls-cert")
+	case f.noTLS && !isLocal(f.share.listen):
+		return stderrors.New("--no-tls is for a reverse proxy on this machine: listen on 127.0.0.1:PORT or unix:PATH")
+	case f.noTLS || f.CertFile != "":
+		return nil
+	}
+	if f.ownCertificate, err = f.share.stateFile(davd.OwnCertificateFile); err != nil {
+		return fmt.Errorf("%w; say where to keep the share's certificate: --state DIR", err)
+	}
+	return nil
+}
+
+// useOwnCertificate makes the certificate at the first start.
+func (f *webdavFlags) useOwnCertificate() error {
+	f.CertFile, f.KeyFile = f.ownCertificate, f.ownCertificate
+	if err := davd.KeepCertificate(f.ownCertificate); err != nil {
+		return fmt.Errorf("making a certificate in %s: %w", filepath.Dir(f.ownCertificate), err)
+	}
+	cert, err := f.Certificate(nil)
+	if err != nil {
+		return fmt.Errorf("the certificate %s: %w; remove the file to get a new one", f.ownCertificate, err)
+	}
+	f.share.log.Info("certificate", "file", f.ownCertificate, "sha256", davd.Fingerprint(cert.Certificate[0]))
+	return nil
+}

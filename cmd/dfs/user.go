@@ -1,0 +1,249 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/admin"
+	"dfs/internal/auth/account"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/base/quota"
+	"dfs/internal/client/accountrpc"
+	"dfs/internal/wire/accountpb"
+)
+
+func newUserCommand() *cobra.Command {
+	c := &cobra.Command{Use: "user", Short: "add, list and remove the accounts that log in to shares",
+		Example: "  dfs user add anna --quota 200G\n  dfs user ls"}
+	wait := leaderGroup(c)
+	c.AddCommand(newUserAddCommand(wait), newUserListCommand(wait), newUserPasswdCommand(wait), newUserKeyCommand(wait),
+		operateOnAccounts(&cobra.Command{Use: "rm [CLUSTER] NAME", Short: "remove an account, and keep its files",
+			Example: "  dfs user rm anna"}, 1, wait, removeUser))
+	return c
+}
+
+// accountAction is the body of a subcommand of dfs user.
+type accountAction func(context.Context, *operator, *accountrpc.Client) error
+
+// operateOnAccounts is operate with a client of the Accounts service.
+func operateOnAccounts(c *cobra.Command, n int, wait *time.Duration, run accountAction) *cobra.Command {
+	return operate(c, n, wait, func(ctx context.Context, o *operator) error {
+		accounts, err := accountrpc.Dial(o.target)
+		if err != nil {
+			return err
+		}
+		defer accounts.Close()
+		accounts.Wait = max(*wait, time.Second)
+		return run(ctx, o, accounts)
+	})
+}
+
+// userAddition has the flags of dfs user add.
+type userAddition struct {
+	command  *cobra.Command
+	password passwordSource
+	keyFiles []string
+	quota    *uint64
+	uid      uint32
+	adopt    bool
+}
+
+func newUserAddCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{Use: "add [CLUSTER] NAME", Short: "add an account with a private home",
+		Long: `Add an account. It gets the private folder /home/NAME, and shares /home/shared with all accounts.
+The command asks for a password. From the first account on, the cluster refuses nodes and full
+mounts whose version has no accounts. That cannot be undone.`,
+		Example: `  dfs user add anna --quota 200G
+  dfs user add ben --uid 1000 --key ~/.ssh/id_ed25519.pub
+  dfs user add anna --adopt    # after a restore`}
+	a := &userAddition{command: c}
+	flags := c.Flags()
+	a.password.addFlag(c)
+	flags.Func("quota", "the most space for the home, as a `SIZE` such as 200G",
+		limitFlag(&a.quota, quota.BlockSize, "a size of 4K or more, such as 200G", parse.Size))
+	flags.StringArrayVar(&a.keyFiles, "key", nil, "a `FILE` with public SSH keys, or - for standard input (repeatable)")
+	flags.Var(&parsedValue[uint32]{target: &a.uid, parse: parseOwnerID, typeName: "id"}, "uid",
+		"the user id that the person has on mounts (default: an unused one above 70000)")
+	flags.BoolVar(&a.adopt, "adopt", false, "take over an existing /home/NAME, with its owner and its quota")
+	return operateOnAccounts(c, 1, wait, a.run)
+}
+
+// request checks all that needs no password, so that nobody types one in vain.
+func (a *userAddition) request(name string) (request *accountpb.AddRequest, err error) {
+	if err := account.CheckName(name); err != nil {
+		return nil, err
+	}
+	request = &accountpb.AddRequest{Name: name, Adopt: a.adopt}
+	if a.command.Flags().Changed("uid") {
+		if err := account.CheckUID(a.uid); err != nil {
+			return nil, err
+		}
+		request.Uid = &a.uid
+	}
+	if a.quota != nil {
+		if *a.quota == 0 && a.adopt {
+			return nil, errors.New("--adopt keeps the quota; remove it afterwards with dfs quota rm")
+		}
+		request.QuotaBlocks = int64((*a.quota + quota.BlockSize - 1) / quota.BlockSize)
+	}
+	for _, file := range a.keyFiles {
+		if file == "-" && a.password.fromStdin {
+			return nil, errors.New("standard input cannot have both the password and a key")
+		}
+		keys, err := readPublicKeys(a.command, file)
+		if err != nil {
+			return nil, err
+		}
+		request.Keys = append(request.Keys, keys...)
+	}
+	return request, nil
+}
+
+func (a *userAddition) run(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
+	name := o.operands[0]
+	request, err := a.request(name)
+	if err != nil {
+		return usageError{err}
+	}
+	if existing, err := findAccount(ctx, accounts, name); err == nil {
+		return fmt.Errorf("the account %s exists already; names ignore case", existing.GetName())
+	} else if !errors.Is(err, errNoAccount) {
+		return err
+	}
+	if request.Password, err = a.password.read(ctx, name, len(request.Keys) > 0); err != nil {
+		return err
+	}
+	reply, err := accounts.Add(ctx, request)
+	if err != nil {
+		return err
+	}
+	for _, warning := range reply.GetWarnings() {
+		a.command.PrintErrf("dfs: warning: %s\n", escape.Line(warning))
+	}
+	o.printf("added %s, with uid %d and the home %s\n", name, reply.GetAccount().GetUid(), account.Home(name))
+	return nil
+}
+
+var errNoAccount = errors.New("there is no account")
+
+func findAccount(ctx context.Context, accounts *accountrpc.Client, name string) (*accountpb.Account, error) {
+	list, err := accounts.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range list {
+		if account.ID(a.GetName()) != account.ID(name) {
+			continue
+		}
+		if a.GetError() != "" {
+			return nil, errors.New(a.GetError())
+		}
+		return a, nil
+	}
+	return nil, fmt.Errorf("%w %.40q: see dfs user ls", errNoAccount, name)
+}
+
+func newUserPasswdCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{Use: "passwd [CLUSTER] NAME", Short: "set the password of an account, and end its logins",
+		Example: "  dfs user passwd anna"}
+	var source passwordSource
+	source.addFlag(c)
+	return operateOnAccounts(c, 1, wait, func(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
+		a, err := findAccount(ctx, accounts, o.operands[0])
+		if err != nil {
+			return err
+		}
+		password, err := source.read(ctx, a.GetName(), false)
+		if err != nil {
+			return err
+		}
+		if _, err := accounts.Change(ctx, &accountpb.ChangeRequest{Name: a.GetName(), Password: password}); err != nil {
+			return err
+		}
+		o.printf("changed the password of %s; its logins end\n", a.GetName())
+		return nil
+	})
+}
+
+func removeUser(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
+	name := o.operands[0]
+	if a, err := findAccount(ctx, accounts, name); err == nil { // Remove reports a failure, or repairs it
+		name = a.GetName()
+	}
+	if err := accounts.Remove(ctx, name); err != nil {
+		return err
+	}
+	o.printf("removed %s; its logins end, and its files stay in %s\n", name, account.Home(name))
+	return nil
+}
+
+// userReport is an element of dfs user ls --json.
+type userReport struct {
+	Name        string        `json:"name"`
+	UID         uint32        `json:"uid"`
+	GID         uint32        `json:"gid"`
+	Home        string        `json:"home"`
+	HasPassword bool          `json:"has_password"`
+	Keys        []account.Key `json:"keys"`
+	Quota       *admin.Quota  `json:"quota,omitempty"`
+	Error       string        `json:"error,omitempty"` // why the account is unreadable
+}
+
+func reportOfUser(a *accountpb.Account, quotas []admin.Quota) userReport {
+	r := userReport{Name: a.GetName(), UID: a.GetUid(), GID: a.GetGid(), Home: account.Home(a.GetName()),
+		HasPassword: a.GetHasPassword(), Keys: []account.Key{}, Error: a.GetError()}
+	for _, k := range a.GetKeys() {
+		r.Keys = append(r.Keys, account.Key{Fingerprint: k.GetFingerprint(), Comment: k.GetComment()})
+	}
+	for _, q := range quotas {
+		if q.Path == r.Home {
+			r.Quota = &q
+		}
+	}
+	return r
+}
+
+func (r userReport) row() string {
+	used, limit, password := "-", "none", "no"
+	if r.Quota != nil {
+		used = parse.SizeText(r.Quota.UsedBytes)
+		if r.Quota.LimitBytes > 0 {
+			limit = parse.SizeText(r.Quota.LimitBytes)
+		}
+	}
+	if r.HasPassword {
+		password = "yes"
+	}
+	return fmt.Sprintf("%s\t%d\t%s\t%s\t%s\t%d\t%s",
+		r.Name, r.UID, used, limit, password, len(r.Keys), cmp.Or(r.Error, r.Home))
+}
+
+func newUserListCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{Use: "ls [CLUSTER]", Short: "list the accounts", Example: "  dfs user ls\n  dfs user ls --json"}
+	asJSON := c.Flags().Bool("json", false, "print the accounts as JSON")
+	return operateOnAccounts(c, 0, wait, func(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
+		list, err := accounts.List(ctx)
+		if err != nil {
+			return err
+		}
+		quotas, err := o.client.Quotas(ctx)
+		if err != nil {
+			return err
+		}
+		reports := []userReport{}
+		for _, a := range list {
+			reports = append(reports, reportOfUser(a, quotas))
+		}
+		if *asJSON {
+			return o.printJSON(reports)
+		}
+		table("NAME\tUID\tUSED\tQUOTA\tPASSWORD\tKEYS\tHOME", userReport.row)(o, reports)
+		return nil
+	})
+}

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/internal/base/escape"
+	"dfs/internal/cli/serve"
+	"dfs/internal/cli/serve/sftpd"
+	"dfs/internal/client/accountrpc"
+	"dfs/internal/wire/accountpb"
+)
+
+func newUserKeyCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{Use: "key", Short: "add, list and remove the SSH keys of an account", Args: noArgs,
+		Example: "  dfs user key add anna id_ed25519.pub\n  dfs user key ls anna",
+		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() }}
+	add := &cobra.Command{Use: "add [CLUSTER] NAME FILE", Short: "let the public keys in FILE log in; - is standard input",
+		Example: "  dfs user key add anna id_ed25519.pub"}
+	ls := &cobra.Command{Use: "ls [CLUSTER] NAME", Short: "list the keys", Example: "  dfs user key ls anna"}
+	rm := &cobra.Command{Use: "rm [CLUSTER] NAME KEY", Short: "remove the key with that fingerprint or comment",
+		Example: "  dfs user key rm anna anna@laptop"}
+	c.AddCommand(
+		operateOnAccounts(add, 2, wait, func(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
+			keys, err := readPublicKeys(add, o.operands[1])
+			if err != nil {
+				return usageError{err}
+			}
+			return o.printKeys(accounts.Change(ctx, &accountpb.ChangeRequest{Name: o.operands[0], AddKeys: keys}))
+		}),
+		operateOnAccounts(ls, 1, wait, func(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
+			return o.printKeys(findAccount(ctx, accounts, o.operands[0]))
+		}),
+		operateOnAccounts(rm, 2, wait, func(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
+			key := strings.TrimSpace(o.operands[1])
+			if key == "" {
+				return usage(rm, errEmptyKey)
+			}
+			return o.printKeys(accounts.Change(ctx, &accountpb.ChangeRequest{Name: o.operands[0], RemoveKey: key}))
+		}))
+	return c
+}
+
+var errEmptyKey = errors.New("KEY is empty: give a fingerprint or a comment from dfs user key ls")
+
+// printKeys takes the result of a call.
+func (o *operator) printKeys(a *accountpb.Account, err error) error {
+	if err == nil {
+		table("FINGERPRINT\tCOMMENT", func(k *accountpb.Key) string {
+			return k.GetFingerprint() + "\t" + escape.Line(k.GetComment())
+		})(o, a.GetKeys())
+	}
+	return err
+}
+
+// readPublicKeys reads keys in the format of authorized_keys. operand is a file, "-" for standard input, or a key.
+func readPublicKeys(c *cobra.Command, operand string) ([]*accountpb.Key, error) {
+	if operand == "-" {
+		return parsePublicKeys(c.Context(), "standard input", c.InOrStdin())
+	}
+	f, err := os.Open(operand)
+	if err == nil {
+		defer func() { _ = f.Close() }()
+		return parsePublicKeys(c.Context(), operand, f)
+	}
+	if isPasted := strings.Contains(operand, " AAAA") || strings.Contains(operand, "KEY-----"); isPasted {
+		return parsePublicKeys(c.Context(), "the argument", strings.NewReader(operand))
+	}
+	return nil, err
+}
+
+func parsePublicKeys(ctx context.Context, name string, content io.Reader) ([]*accountpb.Key, error) {
+	var keys []*accountpb.Key
+	err := untilStopped(ctx, func() error {
+		return serve.ParseLogins(name, content, func(line string) error {
+			key, err := sftpd.ParseKey(line)
+			keys = append(keys, &accountpb.Key{Fingerprint: key.Fingerprint, Comment: key.Comment})
+			return err
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return keys, nil
+}
