@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,7 +16,6 @@ import (
 	"dfs/internal/base/parse"
 	"dfs/internal/base/quota"
 	"dfs/internal/client/accountrpc"
-	"dfs/internal/wire/accountpb"
 )
 
 func newUserCommand() *cobra.Command {
@@ -75,16 +75,16 @@ mounts whose version has no accounts. That cannot be undone.`,
 }
 
 // request checks all that needs no password, so that nobody types one in vain.
-func (a *userAddition) request(name string) (request *accountpb.AddRequest, err error) {
+func (a *userAddition) request(name string) (request *accountrpc.Addition, err error) {
 	if err := account.CheckName(name); err != nil {
 		return nil, err
 	}
-	request = &accountpb.AddRequest{Name: name, Adopt: a.adopt}
+	request = &accountrpc.Addition{Name: name, Adopt: a.adopt}
 	if a.command.Flags().Changed("uid") {
 		if err := account.CheckUID(a.uid); err != nil {
 			return nil, err
 		}
-		request.Uid = &a.uid
+		request.UID = &a.uid
 	}
 	if a.quota != nil {
 		if *a.quota == 0 && a.adopt {
@@ -112,41 +112,38 @@ func (a *userAddition) run(ctx context.Context, o *operator, accounts *accountrp
 		return usageError{err}
 	}
 	if existing, err := findAccount(ctx, accounts, name); err == nil {
-		return fmt.Errorf("the account %s exists already; names ignore case", existing.GetName())
+		return fmt.Errorf("the account %s exists already; names ignore case", existing.Name)
 	} else if !errors.Is(err, errNoAccount) {
 		return err
 	}
 	if request.Password, err = a.password.read(ctx, name, len(request.Keys) > 0); err != nil {
 		return err
 	}
-	reply, err := accounts.Add(ctx, request)
+	added, warnings, err := accounts.Add(ctx, *request)
 	if err != nil {
 		return err
 	}
-	for _, warning := range reply.GetWarnings() {
+	for _, warning := range warnings {
 		a.command.PrintErrf("dfs: warning: %s\n", escape.Line(warning))
 	}
-	o.printf("added %s, with uid %d and the home %s\n", name, reply.GetAccount().GetUid(), account.Home(name))
+	o.printf("added %s, with uid %d and the home %s\n", name, added.UID, account.Home(name))
 	return nil
 }
 
 var errNoAccount = errors.New("there is no account")
 
-func findAccount(ctx context.Context, accounts *accountrpc.Client, name string) (*accountpb.Account, error) {
+func findAccount(ctx context.Context, accounts *accountrpc.Client, name string) (accountrpc.Account, error) {
 	list, err := accounts.List(ctx)
-	if err != nil {
-		return nil, err
+	i := slices.IndexFunc(list, func(a accountrpc.Account) bool { return account.ID(a.Name) == account.ID(name) })
+	switch {
+	case err != nil:
+		return accountrpc.Account{}, err
+	case i < 0:
+		return accountrpc.Account{}, fmt.Errorf("%w %.40q: see dfs user ls", errNoAccount, name)
+	case list[i].Error != "":
+		return list[i], errors.New(list[i].Error)
 	}
-	for _, a := range list {
-		if account.ID(a.GetName()) != account.ID(name) {
-			continue
-		}
-		if a.GetError() != "" {
-			return nil, errors.New(a.GetError())
-		}
-		return a, nil
-	}
-	return nil, fmt.Errorf("%w %.40q: see dfs user ls", errNoAccount, name)
+	return list[i], nil
 }
 
 func newUserPasswdCommand(wait *time.Duration) *cobra.Command {
@@ -159,14 +156,14 @@ func newUserPasswdCommand(wait *time.Duration) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		password, err := source.read(ctx, a.GetName(), false)
+		password, err := source.read(ctx, a.Name, false)
 		if err != nil {
 			return err
 		}
-		if _, err := accounts.Change(ctx, &accountpb.ChangeRequest{Name: a.GetName(), Password: password}); err != nil {
+		if _, err := accounts.Change(ctx, accountrpc.Change{Name: a.Name, Password: password}); err != nil {
 			return err
 		}
-		o.printf("changed the password of %s; its logins end\n", a.GetName())
+		o.printf("changed the password of %s; its logins end\n", a.Name)
 		return nil
 	})
 }
@@ -174,7 +171,7 @@ func newUserPasswdCommand(wait *time.Duration) *cobra.Command {
 func removeUser(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
 	name := o.operands[0]
 	if a, err := findAccount(ctx, accounts, name); err == nil { // Remove reports a failure, or repairs it
-		name = a.GetName()
+		name = a.Name
 	}
 	if err := accounts.Remove(ctx, name); err != nil {
 		return err
@@ -185,22 +182,13 @@ func removeUser(ctx context.Context, o *operator, accounts *accountrpc.Client) e
 
 // userReport is an element of dfs user ls --json.
 type userReport struct {
-	Name        string        `json:"name"`
-	UID         uint32        `json:"uid"`
-	GID         uint32        `json:"gid"`
-	Home        string        `json:"home"`
-	HasPassword bool          `json:"has_password"`
-	Keys        []account.Key `json:"keys"`
-	Quota       *admin.Quota  `json:"quota,omitempty"`
-	Error       string        `json:"error,omitempty"` // why the account is unreadable
+	accountrpc.Account
+	Home  string       `json:"home"`
+	Quota *admin.Quota `json:"quota,omitempty"`
 }
 
-func reportOfUser(a *accountpb.Account, quotas []admin.Quota) userReport {
-	r := userReport{Name: a.GetName(), UID: a.GetUid(), GID: a.GetGid(), Home: account.Home(a.GetName()),
-		HasPassword: a.GetHasPassword(), Keys: []account.Key{}, Error: a.GetError()}
-	for _, k := range a.GetKeys() {
-		r.Keys = append(r.Keys, account.Key{Fingerprint: k.GetFingerprint(), Comment: k.GetComment()})
-	}
+func reportOfUser(a accountrpc.Account, quotas []admin.Quota) userReport {
+	r := userReport{Account: a, Home: account.Home(a.Name)}
 	for _, q := range quotas {
 		if q.Path == r.Home {
 			r.Quota = &q

@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/internal/auth/account"
 	"dfs/internal/base/escape"
 	"dfs/internal/cli/serve"
 	"dfs/internal/cli/serve/sftpd"
 	"dfs/internal/client/accountrpc"
-	"dfs/internal/wire/accountpb"
 )
 
 func newUserKeyCommand(wait *time.Duration) *cobra.Command {
@@ -32,7 +32,7 @@ func newUserKeyCommand(wait *time.Duration) *cobra.Command {
 			if err != nil {
 				return usageError{err}
 			}
-			return o.printKeys(accounts.Change(ctx, &accountpb.ChangeRequest{Name: o.operands[0], AddKeys: keys}))
+			return o.printKeys(accounts.Change(ctx, accountrpc.Change{Name: o.operands[0], AddKeys: keys}))
 		}),
 		operateOnAccounts(ls, 1, wait, func(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
 			return o.printKeys(findAccount(ctx, accounts, o.operands[0]))
@@ -42,7 +42,7 @@ func newUserKeyCommand(wait *time.Duration) *cobra.Command {
 			if key == "" {
 				return usage(rm, errEmptyKey)
 			}
-			return o.printKeys(accounts.Change(ctx, &accountpb.ChangeRequest{Name: o.operands[0], RemoveKey: key}))
+			return o.printKeys(accounts.Change(ctx, accountrpc.Change{Name: o.operands[0], RemoveKey: key}))
 		}))
 	return c
 }
@@ -50,17 +50,17 @@ func newUserKeyCommand(wait *time.Duration) *cobra.Command {
 var errEmptyKey = errors.New("KEY is empty: give a fingerprint or a comment from dfs user key ls")
 
 // printKeys takes the result of a call.
-func (o *operator) printKeys(a *accountpb.Account, err error) error {
+func (o *operator) printKeys(a accountrpc.Account, err error) error {
 	if err == nil {
-		table("FINGERPRINT\tCOMMENT", func(k *accountpb.Key) string {
-			return k.GetFingerprint() + "\t" + escape.Line(k.GetComment())
-		})(o, a.GetKeys())
+		table("FINGERPRINT\tCOMMENT", func(k account.Key) string {
+			return k.Fingerprint + "\t" + escape.Line(k.Comment)
+		})(o, a.Keys)
 	}
 	return err
 }
 
 // readPublicKeys reads keys in the format of authorized_keys. operand is a file, "-" for standard input, or a key.
-func readPublicKeys(c *cobra.Command, operand string) ([]*accountpb.Key, error) {
+func readPublicKeys(c *cobra.Command, operand string) ([]account.Key, error) {
 	if operand == "-" {
 		return parsePublicKeys(c.Context(), "standard input", c.InOrStdin())
 	}
@@ -75,12 +75,12 @@ func readPublicKeys(c *cobra.Command, operand string) ([]*accountpb.Key, error) 
 	return nil, err
 }
 
-func parsePublicKeys(ctx context.Context, name string, content io.Reader) ([]*accountpb.Key, error) {
-	var keys []*accountpb.Key
+func parsePublicKeys(ctx context.Context, name string, content io.Reader) ([]account.Key, error) {
+	var keys []account.Key
 	err := untilStopped(ctx, func() error {
 		return serve.ParseLogins(name, content, func(line string) error {
 			key, err := sftpd.ParseKey(line)
-			keys = append(keys, &accountpb.Key{Fingerprint: key.Fingerprint, Comment: key.Comment})
+			keys = append(keys, key)
 			return err
 		})
 	})

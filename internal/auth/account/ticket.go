@@ -8,9 +8,6 @@ import (
 	"strings"
 )
 
-// TicketKey is the gRPC metadata that carries a ticket.
-const TicketKey = "dfs-login"
-
 // Ticket returns the proof that a share has logged in to the account. share is the name in the share's certificate.
 // version is the log index of the account's last change, which shows a lagging node that it cannot judge yet.
 //

@@ -3,7 +3,6 @@ package accountrpc
 
 import (
 	"context"
-	"crypto/rand"
 	"time"
 
 	"google.golang.org/grpc"
@@ -67,23 +66,6 @@ func ask[Q, R any](ctx context.Context, c *Client, m method[Q, R], request Q) (r
 func (c *Client) Activate(ctx context.Context) error {
 	_, err := ask(ctx, c, accountpb.AccountsClient.Activate, &accountpb.Empty{})
 	return err
-}
-
-// Add adds an account with its home, and activates accounts if needed. It sets the request's id.
-func (c *Client) Add(ctx context.Context, request *accountpb.AddRequest) (*accountpb.AddResponse, error) {
-	request.Id = rand.Text()
-	return ask(ctx, c, accountpb.AccountsClient.Add, request)
-}
-
-// List returns the accounts, sorted by name.
-func (c *Client) List(ctx context.Context) ([]*accountpb.Account, error) {
-	reply, err := ask(ctx, c, accountpb.AccountsClient.List, &accountpb.Empty{})
-	return reply.GetAccounts(), err
-}
-
-// Change changes an account's password or keys, and ends its logins.
-func (c *Client) Change(ctx context.Context, request *accountpb.ChangeRequest) (*accountpb.Account, error) {
-	return ask(ctx, c, accountpb.AccountsClient.Change, request)
 }
 
 // Remove removes an account, and keeps its files.

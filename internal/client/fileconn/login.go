@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/auth/account"
 	"dfs/internal/net/cluster"
+	"dfs/internal/wire/accountpb"
 )
 
 // Login makes a connection act as an account.
@@ -27,7 +27,7 @@ func (l Login) dialOptions() []grpc.DialOption {
 	if l.Ticket == "" {
 		return nil
 	}
-	return []grpc.DialOption{grpc.WithPerRPCCredentials(ticketMetadata{account.TicketKey: l.Ticket})}
+	return []grpc.DialOption{grpc.WithPerRPCCredentials(ticketMetadata{accountpb.TicketKey: l.Ticket})}
 }
 
 // ticketMetadata implements credentials.PerRPCCredentials.

@@ -46,7 +46,7 @@ func (v *Verifier) ticketOf(ctx context.Context, method string) (ticket string, 
 	if v.Replica == nil || !strings.HasPrefix(method, filesPrefix) {
 		return "", false
 	}
-	values := metadata.ValueFromIncomingContext(ctx, account.TicketKey)
+	values := metadata.ValueFromIncomingContext(ctx, accountpb.TicketKey)
 	if len(values) == 0 {
 		return "", false
 	}
