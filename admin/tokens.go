@@ -14,7 +14,7 @@ import (
 
 // Grant is what the holder of a certificate may do.
 type Grant struct {
-	Role string `json:"role"` // node, storage, admin, mount, client or monitor
+	Role string `json:"role"` // node, storage, admin, mount, share, client or monitor
 
 	// The remaining fields are for the role client only.
 	UID      uint32   `json:"uid"`

@@ -25,7 +25,7 @@ func TestPoolConnectionsNeedARole(t *testing.T) {
 	t.Parallel()
 	c := startTLSCluster(t, succeeded(pki.NewCA()), 1)
 	for role, want := range map[pki.Role]bool{pki.RoleNode: true, pki.RoleStorage: true, pki.RoleAdmin: true,
-		pki.RoleMount: true, pki.RoleClient: false, pki.RoleMonitor: false} {
+		pki.RoleMount: true, pki.RoleClient: false, pki.RoleMonitor: false, pki.RoleShare: false} {
 		if got := c.reachesDisks(t, c.dialer(role)); got != want {
 			t.Errorf("role %s: accepted %v, want %v", role, got, want)
 		}

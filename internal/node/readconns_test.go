@@ -71,6 +71,7 @@ func TestReadConnectionsNeedTheRoleForReads(t *testing.T) {
 	}
 	for role, want := range map[pki.Role]bool{
 		pki.RoleNode: true, pki.RoleAdmin: true, pki.RoleMount: true, pki.RoleClient: false, pki.RoleMonitor: false,
+		pki.RoleShare: false,
 	} {
 		if got := accepts(c.dialer(role)); got != want {
 			t.Errorf("role %s: accepted %v, want %v", role, got, want)

@@ -32,7 +32,10 @@ func TestWhichConnectionsAreThin(t *testing.T) {
 		role  pki.Role
 		first string
 		thin  bool
-	}{{pki.RoleMount, info, false}, {pki.RoleMount, files, true}, {pki.RoleClient, info, true}, {pki.RoleMonitor, info, true}} {
+	}{
+		{pki.RoleMount, info, false}, {pki.RoleMount, files, true}, {pki.RoleClient, info, true},
+		{pki.RoleMonitor, info, true}, {pki.RoleShare, info, true},
+	} {
 		conn := succeeded(grpc.NewClient(c.addrs[0], cluster.DialOptions(nil, cluster.Dialer(c.dialer(want.role)))...))
 		succeeded(0, callEmpty(t.Context(), conn, want.first, false))
 		err := conn.Invoke(t.Context(), info, &filepb.WriteRequest{Data: make([]byte, 2<<20)}, &filepb.Empty{})

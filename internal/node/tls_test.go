@@ -178,6 +178,9 @@ var forbidden = map[pki.Role]func(method string) bool{
 	},
 	pki.RoleClient:  func(m string) bool { return !hasAny(m, ".Files/", ".Cluster/Info", "/Renew", ".Visitors/Check") },
 	pki.RoleMonitor: func(m string) bool { return !isStatusCall(m) },
+	pki.RoleShare: func(m string) bool {
+		return !hasAny(m, ".Cluster/Info", "/Renew", ".Accounts/LogIn", ".Accounts/ChangeOwnPassword", ".Accounts/FindEnded")
+	},
 	pki.RoleStorage: func(m string) bool {
 		return !isStatusCall(m) && !hasAny(m, ".Pool/Report", ".Pool/Locate", "/FetchRoster")
 	},
@@ -193,6 +196,9 @@ func hasAny(s string, parts ...string) bool {
 }
 
 func (c *tlsCluster) testForbiddenCalls(t *testing.T) {
+	if len(forbidden) != len(pki.Roles())-1 {
+		t.Errorf("the policy has %d roles, and needs all but node: %v", len(forbidden), pki.Roles())
+	}
 	for role, isForbidden := range forbidden {
 		conn, tried := c.leader(t, role), 0
 		for method, streams := range c.methods() {

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/clusterpb"
 	"dfs/internal/wire/enrolpb"
@@ -33,7 +34,7 @@ var files = []protoreflect.FileDescriptor{
 	errpb.File_err_proto, filepb.File_file_proto, filepb.File_check_proto, lockpb.File_lock_proto,
 	maintenancepb.File_maintenance_proto, webpb.File_web_proto, sessionpb.File_session_proto,
 	upgradepb.File_upgrade_proto, snapshotpb.File_snapshot_proto,
-	poolpb.File_pool_proto, poolpb.File_pool_admin_proto,
+	poolpb.File_pool_proto, poolpb.File_pool_admin_proto, accountpb.File_account_proto,
 }
 
 // TestFieldsAreOnlyAdded: a node and a client of different versions understand each other as long as no
