@@ -9,7 +9,6 @@ import (
 	"dfs/internal/auth/account"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/quota"
-	"dfs/internal/fileserver"
 	"dfs/internal/node/catalog"
 	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/quotapb"
@@ -82,17 +81,16 @@ func (a *addition) run(ctx context.Context) error {
 	if err := a.setCredentials(ctx, &a.account, a.in.GetPassword(), a.in.GetKeys()); err != nil {
 		return err
 	}
-	err := fileserver.RunJob(ctx, a.Peers, "dfs user", a.Log, func(files *fs.Server) error { return a.makeHome(ctx, files) })
-	if err != nil {
+	if err := a.withFiles(ctx, func(files fs.FileSystem) error { return a.makeHome(ctx, files) }); err != nil {
 		return err
 	}
 	if blocks := a.in.GetQuotaBlocks(); blocks > 0 {
 		request := &quotapb.SetRequest{Path: []byte(account.Home(a.account.Name)), Blocks: &blocks}
-		if _, err := a.Quotas.Set(ctx, request); err != nil {
+		if _, err := a.setQuota(ctx, request); err != nil {
 			return errors.New(errors.KindOf(err), "the account was not added, because its quota failed: %w", err)
 		}
 	}
-	if err := a.store(ctx, a.account, accountKind.Get(a.Replica, a.earlier.ID).Version); err != nil {
+	if err := a.store(ctx, a.account, accountKind.Get(a.replica, a.earlier.ID).Version); err != nil {
 		return err
 	}
 	a.audit(ctx, "account added", a.account.Name)
@@ -102,7 +100,7 @@ func (a *addition) run(ctx context.Context) error {
 // readAccounts fails while an entry is unreadable, because that account may have any uid.
 func (a *addition) readAccounts() error {
 	a.earlier.ID = account.ID(a.account.Name)
-	for _, e := range accountKind.List(a.Replica) {
+	for _, e := range accountKind.List(a.replica) {
 		switch {
 		case e.Err != nil:
 			return e.Err
@@ -122,7 +120,7 @@ func (a *addition) makeHome(ctx context.Context, files fs.FileSystem) (err error
 	if a.homes, err = readHomes(ctx, files); err != nil {
 		return err
 	}
-	highest := highestKind.Get(a.Replica, "")
+	highest := highestKind.Get(a.replica, "")
 	if err := a.chooseIDs(highest); err != nil {
 		return err
 	}
@@ -220,5 +218,5 @@ func (a *addition) reserve(ctx context.Context, highest catalog.Entry[uint32]) e
 		return err
 	}
 	put := accountKind.PutOp(a.earlier.ID, encoded, a.earlier.Version)
-	return highestKind.Put(ctx, a.Replica, "", value, highest.Version, put)
+	return highestKind.Put(ctx, a.replica, "", value, highest.Version, put)
 }

@@ -39,7 +39,7 @@ func (s *service) LogIn(ctx context.Context, in *accountpb.LogInRequest) (*accou
 		}
 		return loginOf(ctx, e), nil
 	}
-	e := accountKind.Get(s.Replica, id)
+	e := accountKind.Get(s.replica, id)
 	if !e.Value.Exists() || !e.Value.HasKey(account.Fingerprint(in.GetPublicKey())) {
 		return nil, errWrong()
 	}
@@ -53,7 +53,7 @@ func (s *service) checkPassword(ctx context.Context, id string, password []byte)
 			return false, err
 		}
 		defer s.hashing.Release(1)
-		e = accountKind.Get(s.Replica, id)
+		e = accountKind.Get(s.replica, id)
 		return e.Value.Password.Matches(string(password)) && e.Value.Exists(), nil
 	})
 	if err == nil && !right {
@@ -85,7 +85,7 @@ func (s *service) ChangeOwnPassword(ctx context.Context, in *accountpb.OwnPasswo
 		if err := s.store(ctx, a, e.Version); err != nil {
 			return err
 		}
-		e = accountKind.Get(s.Replica, e.ID)
+		e = accountKind.Get(s.replica, e.ID)
 		return e.Err
 	})
 	if err != nil {
@@ -106,7 +106,7 @@ func (s *service) FindEnded(ctx context.Context, in *accountpb.Tickets) (*accoun
 	ended := &accountpb.Tickets{}
 	for _, ticket := range in.GetTickets() {
 		id, _ := account.ParseTicket(ticket)
-		if e := accountKind.Get(s.Replica, id); !e.Value.Accepts(ticket, shareOf(ctx), e.Version) {
+		if e := accountKind.Get(s.replica, id); !e.Value.Accepts(ticket, shareOf(ctx), e.Version) {
 			ended.Tickets = append(ended.Tickets, ticket)
 		}
 	}

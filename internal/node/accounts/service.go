@@ -14,16 +14,19 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
+	"dfs/fs"
 	"dfs/internal/auth/access"
 	"dfs/internal/auth/account"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
 	"dfs/internal/base/throttle"
+	"dfs/internal/fileserver"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/catalog"
 	"dfs/internal/node/quotas"
 	"dfs/internal/node/upgrade"
 	"dfs/internal/wire/accountpb"
+	"dfs/internal/wire/quotapb"
 	"dfs/lockserver"
 )
 
@@ -44,18 +47,45 @@ type Options struct {
 	Log     *slog.Logger
 }
 
+// replica is the part of raftstore.Node that the service uses.
+type replica interface {
+	catalog.Viewer
+	catalog.Proposer
+	ProveLeadership(ctx context.Context) error
+}
+
+// node is what the service needs of the leader.
+type node struct {
+	replica   replica
+	activate  func(context.Context) error
+	withFiles func(context.Context, func(fs.FileSystem) error) error // the changes are durable when it returns
+	setQuota  func(context.Context, *quotapb.SetRequest) (*quotapb.Quota, error)
+	log       *slog.Logger
+}
+
 type service struct {
 	accountpb.UnimplementedAccountsServer
-	Options
+	node
 	changing *semaphore.Weighted // one change at a time
 	hashing  *semaphore.Weighted // one hash at a time, so that logins take no more than a core
 	guesses  *throttle.Throttle[string]
 }
 
+func newService(n node) *service {
+	return &service{node: n, changing: semaphore.NewWeighted(1), hashing: semaphore.NewWeighted(1),
+		guesses: throttle.New[string](wrongPasswordDelay, account.AccountsMax)}
+}
+
 // Register adds the Accounts service to a gRPC server that was made with cluster.ServerOptions.
 func Register(to grpc.ServiceRegistrar, opt Options) {
-	accountpb.RegisterAccountsServer(to, &service{Options: opt, changing: semaphore.NewWeighted(1),
-		hashing: semaphore.NewWeighted(1), guesses: throttle.New[string](wrongPasswordDelay, account.AccountsMax)})
+	n := node{replica: opt.Replica, setQuota: opt.Quotas.Set, log: opt.Log}
+	n.activate = func(ctx context.Context) error {
+		return upgrade.Activate(ctx, opt.Replica, opt.Locks, blockstore.FeatureAccounts)
+	}
+	n.withFiles = func(ctx context.Context, work func(fs.FileSystem) error) error {
+		return fileserver.RunJob(ctx, opt.Peers, "dfs user", opt.Log, func(files *fs.Server) error { return work(files) })
+	}
+	accountpb.RegisterAccountsServer(to, newService(n))
 }
 
 // checkPrivate refuses a call that has crossed a network without TLS.
@@ -74,7 +104,7 @@ func (s *service) begin(ctx context.Context) error {
 	if err := checkPrivate(ctx); err != nil {
 		return err
 	}
-	return s.Replica.ProveLeadership(ctx)
+	return s.replica.ProveLeadership(ctx)
 }
 
 // exclusively runs a change.
@@ -93,13 +123,13 @@ func (s *service) exclusively(ctx context.Context, change func() error) error {
 func (s *service) store(ctx context.Context, a account.Account, replaces uint64) error {
 	a.Secret = make([]byte, 32)
 	_, _ = rand.Read(a.Secret) // it does not fail
-	return accountKind.Put(ctx, s.Replica, account.ID(a.Name), a, replaces)
+	return accountKind.Put(ctx, s.replica, account.ID(a.Name), a, replaces)
 }
 
 // audit stands in for the log of package access, which hides a request with a password.
 func (s *service) audit(ctx context.Context, event, name string) {
 	caller, _ := access.Caller(ctx)
-	s.Log.Info(event, "account", name, "by", caller.Name)
+	s.log.Info(event, "account", name, "by", caller.Name)
 }
 
 func errUnknown(name string) error {
@@ -119,17 +149,13 @@ func (s *service) Activate(ctx context.Context, _ *accountpb.Empty) (*accountpb.
 	return &accountpb.Empty{}, s.exclusively(ctx, func() error { return s.activate(ctx) })
 }
 
-func (s *service) activate(ctx context.Context) error {
-	return upgrade.Activate(ctx, s.Replica, s.Locks, blockstore.FeatureAccounts)
-}
-
 // List implements accountpb.AccountsServer.
 func (s *service) List(ctx context.Context, _ *accountpb.Empty) (*accountpb.ListResponse, error) {
 	if err := s.begin(ctx); err != nil {
 		return nil, err
 	}
 	out := &accountpb.ListResponse{}
-	for _, e := range accountKind.List(s.Replica) {
+	for _, e := range accountKind.List(s.replica) {
 		if e.Err != nil {
 			out.Accounts = append(out.Accounts, &accountpb.Account{Name: e.ID, Error: e.Err.Error()})
 		} else if e.Value.Exists() {
@@ -142,18 +168,18 @@ func (s *service) List(ctx context.Context, _ *accountpb.Empty) (*accountpb.List
 // Remove implements accountpb.AccountsServer. The files stay.
 func (s *service) Remove(ctx context.Context, in *accountpb.NameRequest) (*accountpb.Empty, error) {
 	return &accountpb.Empty{}, s.exclusively(ctx, func() error {
-		e := accountKind.Get(s.Replica, account.ID(in.GetName()))
+		e := accountKind.Get(s.replica, account.ID(in.GetName()))
 		if e.Version == 0 {
 			return errUnknown(in.GetName())
 		}
-		return catalog.Commit(ctx, s.Replica, accountKind.DeleteOp(e.ID))
+		return catalog.Commit(ctx, s.replica, accountKind.DeleteOp(e.ID))
 	})
 }
 
 // Change implements accountpb.AccountsServer.
 func (s *service) Change(ctx context.Context, in *accountpb.ChangeRequest) (out *accountpb.Account, _ error) {
 	err := s.exclusively(ctx, func() (err error) {
-		e := accountKind.Get(s.Replica, account.ID(in.GetName()))
+		e := accountKind.Get(s.replica, account.ID(in.GetName()))
 		a := e.Value
 		switch {
 		case e.Err != nil:
