@@ -17,7 +17,7 @@ import (
 // highestKind has the highest uid of the automatic range that an account has ever had.
 var highestKind = catalog.Kind[uint32]{
 	Prefix: "accounts/highest-uid", Magic: "dfs-account-uid", Format: 1,
-	Remedy: "give the next account a uid above that of all earlier ones, with --uid",
+	Remedy: "give the next account a uid from 70001 to 99999 that is above those of all earlier ones, with --uid",
 }
 
 // addition is one run of Add:
@@ -25,7 +25,7 @@ var highestKind = catalog.Kind[uint32]{
 //  1. It checks the request against the other accounts and the homes, and changes nothing if it refuses.
 //  2. It stores the account without a secret, which reserves the uid.
 //  3. It makes the folders, and sets the quota.
-//  4. It stores the secret, which completes the account.
+//  4. It stores the secret, which completes the account. That fails if another leader has begun an Add since step 2.
 //
 // After an interruption, the next Add of that name takes the home of step 3 for its own.
 type addition struct {
@@ -34,6 +34,7 @@ type addition struct {
 	account  account.Account
 	earlier  entry // under the same name
 	others   []account.Account
+	reserved uint64 // the version that step 2 has given both entries
 	homes    *homes
 	warnings []string
 }
@@ -90,7 +91,7 @@ func (a *addition) run(ctx context.Context) error {
 			return errors.New(errors.KindOf(err), "the account was not added, because its quota failed: %w", err)
 		}
 	}
-	if err := a.store(ctx, a.account, accountKind.Get(a.replica, a.earlier.ID).Version); err != nil {
+	if err := a.store(ctx, a.account, a.reserved, highestKind.CheckOp("", a.reserved)); err != nil {
 		return err
 	}
 	a.audit(ctx, "account added", a.account.Name)
@@ -209,14 +210,25 @@ func (a *addition) checkUnique() error {
 
 // reserve rewrites the highest uid even if that stays, so that a deposed leader cannot add an account meanwhile.
 func (a *addition) reserve(ctx context.Context, highest catalog.Entry[uint32]) error {
-	value := highest.Value
-	if account.IsAutomatic(a.account.UID) {
-		value = max(value, a.account.UID)
-	}
-	encoded, err := accountKind.Encode(a.account)
+	highestNow, err := raised(highest, a.account.UID, a.in.Uid != nil)
 	if err != nil {
 		return err
 	}
-	put := accountKind.PutOp(a.earlier.ID, encoded, a.earlier.Version)
-	return highestKind.Put(ctx, a.replica, "", value, highest.Version, put)
+	put := highestKind.PutOp("", highestNow, highest.Version)
+	if err := accountKind.Put(ctx, a.replica, a.earlier.ID, a.account, a.earlier.Version, put); err != nil {
+		return err
+	}
+	a.reserved = accountKind.Get(a.replica, a.earlier.ID).Version
+	return nil
+}
+
+// raised returns the stored form of the highest uid once an account has uid. Only the remedy replaces an unreadable one.
+func raised(highest catalog.Entry[uint32], uid uint32, isChosen bool) ([]byte, error) {
+	switch isRemedy := isChosen && account.IsAutomatic(uid); {
+	case highest.Err != nil && !isRemedy:
+		return highest.Stored, nil
+	case account.IsAutomatic(uid):
+		return highestKind.Encode(max(highest.Value, uid))
+	}
+	return highestKind.Encode(highest.Value)
 }

@@ -120,10 +120,10 @@ func (s *service) exclusively(ctx context.Context, change func() error) error {
 }
 
 // store puts an account in place of the entry with that version, which ends its logins.
-func (s *service) store(ctx context.Context, a account.Account, replaces uint64) error {
+func (s *service) store(ctx context.Context, a account.Account, replaces uint64, checks ...blockstore.CatalogOp) error {
 	a.Secret = make([]byte, 32)
 	_, _ = rand.Read(a.Secret) // it does not fail
-	return accountKind.Put(ctx, s.replica, account.ID(a.Name), a, replaces)
+	return accountKind.Put(ctx, s.replica, account.ID(a.Name), a, replaces, checks...)
 }
 
 // audit stands in for the log of package access, which hides a request with a password.
