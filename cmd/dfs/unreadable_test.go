@@ -56,6 +56,23 @@ func replyTo(t *testing.T, command string) string {
 	return out.String()
 }
 
+func TestAnOperatorGetsRidOfAnUnreadableAccount(t *testing.T) {
+	t.Setenv(config.Variable, config.None)
+	replica, address := startLeader(t)
+	t.Setenv(clusterVariable, address)
+	const key = "accounts/user/anna"
+	damage := blockstore.CatalogOp{Action: blockstore.CatalogPut, Key: key, Value: []byte("{")}
+	if err := catalog.Commit(t.Context(), replica, damage); err != nil {
+		t.Fatal(err)
+	}
+	if list := replyTo(t, "user ls"); !strings.Contains(list, "catalog entry "+key) {
+		t.Errorf("the list does not name %s:\n%s", key, list)
+	}
+	if after := replyTo(t, "user rm Anna") + replyTo(t, "user ls"); strings.Contains(after, key) {
+		t.Errorf("after dfs user rm:\n%s", after)
+	}
+}
+
 func TestAnOperatorGetsRidOfAnUnreadableCatalogEntry(t *testing.T) {
 	t.Setenv(config.Variable, config.None)
 	replica, address := startLeader(t)

@@ -1,0 +1,54 @@
+package access
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+
+	"dfs/internal/auth/pki"
+	"dfs/internal/wire/accountpb"
+)
+
+func TestAShareMayOnlyCheckLogins(t *testing.T) {
+	share := pki.Identity{Role: pki.RoleShare}
+	var allowed []string
+	for method := range table {
+		if Check(share, method) == nil {
+			allowed = append(allowed, shortName(method))
+		}
+	}
+	slices.Sort(allowed)
+	want := []string{"Accounts.ChangeOwnPassword", "Accounts.FindEnded", "Accounts.LogIn", "Cluster.Info", "Enrolment.Renew"}
+	if !slices.Equal(allowed, want) {
+		t.Errorf("a share may call %q", allowed)
+	}
+}
+
+func TestNoPasswordIsLogged(t *testing.T) {
+	const password = "correct-horse"
+	var log strings.Builder
+	e := &enforcer{log: slog.New(slog.NewTextHandler(&log, nil))}
+	ca, err := pki.NewCA()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx := WithCaller(t.Context(), pki.Peer{Identity: pki.Identity{Role: pki.RoleAdmin}, Certificate: ca.Certificate()})
+	for method, request := range map[string]any{
+		accountpb.Accounts_Add_FullMethodName:               &accountpb.AddRequest{Password: []byte(password)},
+		accountpb.Accounts_Change_FullMethodName:            &accountpb.ChangeRequest{Password: []byte(password)},
+		accountpb.Accounts_LogIn_FullMethodName:             &accountpb.LogInRequest{Password: []byte(password)},
+		accountpb.Accounts_ChangeOwnPassword_FullMethodName: &accountpb.OwnPasswordRequest{NewPassword: []byte(password)},
+	} {
+		serve := func(context.Context, any) (any, error) { return "served", nil }
+		if _, err := e.unary(ctx, request, &grpc.UnaryServerInfo{FullMethod: method}, serve); err != nil {
+			t.Error(err)
+		}
+	}
+	if text := log.String(); strings.Contains(text, password) || !strings.Contains(text, "Accounts.Add") {
+		t.Errorf("the log:\n%s", text)
+	}
+}
