@@ -1,13 +1,25 @@
 package davd
 
 import (
-	"os"
+	"net/http"
 	"path"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
 
 // The checks that keep accounts apart where the table of locks, and not the cluster, would decide.
+
+// checkPath runs before a request's handler.
+func (q *request) checkPath() error {
+	switch method := q.http.Method; {
+	case method == http.MethodDelete, method == "MOVE":
+		return q.checkRemovable(q.path)
+	case method == http.MethodPut, slices.Contains(readMethods, method): // a PUT begins with a lookup of its own
+		return nil
+	}
+	return q.checkReach(q.path)
+}
 
 // checkReach keeps an account's change of a name that it cannot reach away from the table of locks. The reply would
 // show whether another account has locked that name.
@@ -21,18 +33,23 @@ func (q *request) checkReach(name string) error {
 	return nil
 }
 
+// checkRemovable is checkReach for a name that is to be removed or replaced. It also refuses a home and the shared
+// folder, which a COPY or MOVE would empty because it cannot remove them.
+func (q *request) checkRemovable(name string) error {
+	if !q.user.IsAccount() {
+		return nil
+	}
+	stat, err := ifExists(q.Files.Lstat(name))
+	if err != nil || stat == nil || !stat.IsDir() {
+		return err
+	}
+	return q.checkWritable(path.Dir(name))
+}
+
 // checkWritable refuses an account that may not change name.
 func (q *request) checkWritable(name string) error {
 	if !q.user.IsAccount() {
 		return nil
 	}
 	return q.Files.Access(name, unix.W_OK)
-}
-
-// checkRemovable refuses to empty a home or the shared folder on the way to a removal that must fail.
-func (q *request) checkRemovable(stat os.FileInfo) error {
-	if !stat.IsDir() {
-		return nil
-	}
-	return q.checkWritable(path.Dir(q.path))
 }

@@ -52,11 +52,8 @@ func (q *request) serve() error {
 			return err
 		}
 	}
-	// A PUT begins with a lookup of its own.
-	if q.http.Method != http.MethodPut && !slices.Contains(readMethods, q.http.Method) {
-		if err := q.checkReach(name); err != nil {
-			return err
-		}
+	if err := q.checkPath(); err != nil {
+		return err
 	}
 	defer func() { q.locks.end(q.changes) }()
 	return handle(q)
@@ -133,10 +130,7 @@ func (q *request) delete() error {
 	if err := q.begin(change{path: q.path, name: true}); err != nil {
 		return err
 	}
-	stat, err := q.Files.Stat(q.path)
-	if err == nil {
-		err = q.checkRemovable(stat)
-	}
+	_, err := q.Files.Stat(q.path)
 	if err == nil {
 		err = q.Files.RemoveAll(q.path)
 	}

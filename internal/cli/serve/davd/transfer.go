@@ -30,7 +30,7 @@ func (q *request) transfer() error {
 	if err != nil {
 		return err
 	}
-	if err := q.checkReach(destination); err != nil {
+	if err := q.checkRemovable(destination); err != nil {
 		return err
 	}
 	t := &transfer{request: q, isMove: q.http.Method == "MOVE"}
