@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -105,25 +106,27 @@ func (a *Accounts) ByPassword(ctx context.Context, from netip.Addr, name, passwo
 
 // ChangePassword ends all logins of the account, and returns a new one. A wrong old password gives ErrWrongLogin.
 func (a *Accounts) ChangePassword(ctx context.Context, from netip.Addr, name, old, password string) (*User, error) {
+	if err := account.CheckPassword(password); err != nil {
+		return nil, err
+	}
 	return a.guess(ctx, from, password, func() (*accountpb.Login, error) {
 		return a.leader.ChangeOwnPassword(ctx, name, old, password)
 	})
 }
 
 // guess runs a check within the limit on wrong passwords. After a success, the account has that password.
+// Every failure counts as a wrong password. A known one gets its reply at once, so a guesser could otherwise hang up
+// before the leader's verdict, and try the next.
 func (a *Accounts) guess(ctx context.Context, from netip.Addr, password string, check func() (*accountpb.Login, error),
 ) (*User, error) {
 	var grant *accountpb.Login
-	right, err := a.guesses.Check(ctx, Network(from), func() (_ bool, err error) {
-		if grant, err = check(); isWrong(err) {
-			return false, nil
-		}
-		return err == nil, err
+	var failure error
+	_, err := a.guesses.Check(ctx, Network(from), func() (bool, error) {
+		grant, failure = check()
+		return failure == nil, nil
 	})
-	if err != nil {
+	if err := cmp.Or(err, loginError(failure)); err != nil {
 		return nil, err
-	} else if !right {
-		return nil, ErrWrongLogin
 	}
 	l, err := a.enter(ctx, grant)
 	if err != nil {
@@ -135,10 +138,12 @@ func (a *Accounts) guess(ctx context.Context, from netip.Addr, password string, 
 	return l.User, nil
 }
 
-// isWrong tells the leader's verdict from a node's refusal of the share's certificate.
-func isWrong(err error) bool {
-	_, isRefused := stderrors.AsType[*errors.Refusal](err)
-	return errors.Is(err, errors.KindPermission) && !isRefused
+// loginError turns a node's verdict into ErrWrongLogin, but not its refusal of the share's certificate.
+func loginError(err error) error {
+	if _, isRefused := stderrors.AsType[*errors.Refusal](err); errors.Is(err, errors.KindPermission) && !isRefused {
+		return ErrWrongLogin
+	}
+	return err
 }
 
 func digest(grant *accountpb.Login, password string) []byte {
@@ -161,10 +166,8 @@ func (a *Accounts) known(name, password string) *accountpb.Login {
 // proved that it has the private key.
 func (a *Accounts) OfferKey(ctx context.Context, name string, publicKey []byte) (enter func() (*User, error), _ error) {
 	grant, err := a.leader.LogIn(ctx, &accountpb.LogInRequest{Name: []byte(name), PublicKey: publicKey})
-	if isWrong(err) {
-		return nil, ErrWrongLogin
-	} else if err != nil {
-		return nil, err
+	if err != nil {
+		return nil, loginError(err)
 	}
 	return func() (*User, error) {
 		l, err := a.enter(ctx, grant)
@@ -216,7 +219,7 @@ func (a *Accounts) connect(ctx context.Context, grant *accountpb.Login) (*login,
 	options := posixclient.Options{Config: config.None, Umask: accountUmask, Wait: a.leader.Wait}
 	files, err := posixclient.Dial(dialing, slices.Compact(addrs), options)
 	if err != nil {
-		return nil, err
+		return nil, loginError(err) // the account may have changed since the grant
 	}
 	l := &login{grant: grant, User: &User{Account: grant.GetName(), uid: grant.GetUid(), mover: Mover{all: a.copies},
 		Sessions: semaphore.NewWeighted(SessionsMax), Walks: semaphore.NewWeighted(WalksMax)}}

@@ -188,7 +188,7 @@ func (c *Conn) Get(ctx context.Context) (*Attachment, error) {
 		if err == nil {
 			return c.use(a)
 		}
-		if errors.Is(err, errors.KindForeign) {
+		if errors.Is(err, errors.KindForeign) || c.login.hasEnded(err) {
 			return nil, err
 		}
 		if last == nil || search.Err() == nil { // else it says no more than that the time is over

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/wire/accountpb"
 )
@@ -21,6 +22,11 @@ type loginKey struct{}
 // WithLogin returns a context for DialWith.
 func WithLogin(ctx context.Context, l Login) context.Context {
 	return context.WithValue(ctx, loginKey{}, l)
+}
+
+// hasEnded reports whether err is a node's refusal of the ticket, which no other node would accept either.
+func (l Login) hasEnded(err error) bool {
+	return l.Ticket != "" && errors.Is(err, errors.KindPermission)
 }
 
 func (l Login) dialOptions() []grpc.DialOption {

@@ -1,6 +1,7 @@
 package fileconn
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
 	"strings"
@@ -37,6 +38,7 @@ func (c *Conn) attachAny(ctx context.Context) (*Attachment, error) {
 	var search cluster.Search[int, answer]
 	var said []string
 	var refusal refusedError
+	var ended error
 	nodes := len(c.addrs())
 	for turn := 0; turn < nodes || search.Pending() > 0; turn++ {
 		var deadline time.Time
@@ -53,6 +55,9 @@ func (c *Conn) attachAny(ctx context.Context) (*Attachment, error) {
 		case got.err != nil:
 			said = append(said, got.err.Error())
 			stderrors.As(got.err, &refusal)
+			if c.login.hasEnded(got.err) {
+				ended = got.err
+			}
 		default:
 			go search.Drain(func(late answer) {
 				if late.err == nil {
@@ -62,8 +67,8 @@ func (c *Conn) attachAny(ctx context.Context) (*Attachment, error) {
 			return got.a, nil
 		}
 	}
-	if refusal.error != nil && !c.attachedBefore() {
-		return nil, refusal.error
+	if final := cmp.Or(refusal.error, ended); final != nil && !c.attachedBefore() {
+		return nil, final
 	}
 	return nil, errors.New(errors.KindUnavailable, "%s", strings.Join(said, "; "))
 }
