@@ -2,6 +2,7 @@ package filerpc
 
 import (
 	"context"
+	"path"
 	"syscall"
 
 	"dfs/fs"
@@ -20,6 +21,18 @@ type household struct{ fs.FileSystem }
 func (h household) sharedMode(ctx context.Context, who *fs.Caller, ino fs.Ino) (mode uint32, isShared bool) {
 	e, err := h.GetAttr(ctx, who, ino) // the change itself reports a failure
 	return e.Attr.Mode, err == nil && e.Attr.GID == account.SharedGID
+}
+
+// staysShared is sharedMode for a change of permissions. It exempts a home, which its owner must be able to close.
+func (h household) staysShared(ctx context.Context, who *fs.Caller, ino fs.Ino) (mode uint32, isShared bool) {
+	mode, isShared = h.sharedMode(ctx, who, ino)
+	if !isShared || mode&syscall.S_IFMT != syscall.S_IFDIR {
+		return mode, isShared
+	}
+	parent, parentErr := h.Lookup(ctx, superuser, ino, "..")
+	root, rootErr := h.Lookup(ctx, superuser, fs.RootIno, path.Base(account.Root))
+	isHome := parentErr == nil && rootErr == nil && parent.Attr.Ino == root.Attr.Ino
+	return mode, !isHome
 }
 
 // widen returns the caller and the mode for a new inode of a type in dir.
@@ -56,7 +69,7 @@ func (h household) SetAttr(ctx context.Context, who *fs.Caller, ino fs.Ino, open
 	if a.Mode == nil && a.GID == nil {
 		return h.FileSystem.SetAttr(ctx, who, ino, open, a)
 	}
-	old, isShared := h.sharedMode(ctx, who, ino)
+	old, isShared := h.staysShared(ctx, who, ino)
 	if isShared && a.GID != nil {
 		a.GID = new(uint32(account.SharedGID))
 	}
@@ -69,7 +82,7 @@ func (h household) SetAttr(ctx context.Context, who *fs.Caller, ino fs.Ino, open
 func (h household) SetXattr(ctx context.Context, who *fs.Caller, ino fs.Ino, name string, value []byte, flags uint32,
 ) error {
 	if name == layout.XattrACLAccess || name == layout.XattrACLDefault {
-		if mode, isShared := h.sharedMode(ctx, who, ino); isShared {
+		if mode, isShared := h.staysShared(ctx, who, ino); isShared {
 			value = account.WidenACL(value, mode)
 		}
 	}
