@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 )
 
 // redirecting lies below TLS. It sends a browser to https if the user has typed the address without that scheme.
@@ -39,11 +40,21 @@ func (c *redirectingConn) Read(p []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	secure := url.URL{Scheme: "https", Host: r.Host, Path: r.URL.Path}
-	reply := http.Response{StatusCode: http.StatusFound, ProtoMajor: 1, ProtoMinor: 1, Close: true,
-		Header: http.Header{"Location": {secure.String()}}}
-	if err := reply.Write(c.Conn); err != nil {
+	if err := redirection(r).Write(c.Conn); err != nil {
 		return 0, err
 	}
 	return 0, io.EOF
+}
+
+// redirection refuses a request with a password. A script that follows redirects would keep sending it in the clear.
+func redirection(r *http.Request) *http.Response {
+	reply := &http.Response{StatusCode: http.StatusBadRequest, ProtoMajor: 1, ProtoMinor: 1, Close: true}
+	if r.Host == "" || r.Header.Get("Authorization") != "" {
+		reply.Body = io.NopCloser(strings.NewReader("this share needs TLS: begin its address with https://\n"))
+		return reply
+	}
+	secure := url.URL{Scheme: "https", Host: r.Host, Path: r.URL.Path}
+	reply.StatusCode = http.StatusFound
+	reply.Header = http.Header{"Location": {secure.String()}}
+	return reply
 }
