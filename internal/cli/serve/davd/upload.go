@@ -20,6 +20,8 @@ import (
 // mtimeHeader carries a file's modification time, as on ownCloud.
 const mtimeHeader = "X-OC-Mtime"
 
+const nameBytesMax = 255
+
 // upload is a file that gets its name when it is complete. If the share dies before that, the cluster frees the file.
 type upload struct {
 	q          *request
@@ -185,7 +187,6 @@ func (u *upload) inherit() error {
 // nameBeside returns an unused name in the directory of name. It ends with the old name, for whoever finds it after
 // a crash.
 func nameBeside(name string) string {
-	const nameBytesMax = 255
 	beside := ".dfs-webdav-" + rand.Text() + "-" + path.Base(name)
 	return path.Join(path.Dir(name), beside[:min(len(beside), nameBytesMax)])
 }

@@ -52,7 +52,11 @@ func (w *zipWalk) walk(source, name string, stat os.FileInfo) error {
 	err := w.visit(source, name, stat)
 	if err == nil && stat.IsDir() {
 		err = w.eachEntry(source, func(entry os.FileInfo) error {
-			return w.walk(path.Join(source, entry.Name()), name+"/"+portableName(entry.Name()), entry)
+			inZip, err := w.nameInZip(source, entry.Name())
+			if err != nil {
+				return err
+			}
+			return w.walk(path.Join(source, entry.Name()), name+"/"+inZip, entry)
 		})
 	}
 	if isTop := source == w.path; err != nil && unlessHidden(err) == nil && !isTop {
@@ -62,13 +66,35 @@ func (w *zipWalk) walk(source, name string, stat os.FileInfo) error {
 	return err
 }
 
+// nameInZip returns a portable name that no other entry of dir gets, so that unpacking overwrites nothing.
+func (w *zipWalk) nameInZip(dir, name string) (string, error) {
+	portable := portableName(name)
+	if portable == name {
+		return name, nil
+	}
+	for ; len(portable) <= nameBytesMax; portable += "%" { // portableName never ends an encoded name with that
+		if other, err := ifExists(w.Files.Lstat(path.Join(dir, portable))); other == nil {
+			return portable, err
+		}
+	}
+	return portable, nil
+}
+
 // portableName percent-encodes what could mislead an unpacker or its terminal. Windows takes \ for a separator.
 func portableName(name string) string {
+	if encoded := encodeName(name, `\`); encoded == name {
+		return name
+	}
+	return encodeName(name, `\%`) // or two names could get one encoding
+}
+
+// encodeName encodes invalid bytes, control characters and the reserved ones.
+func encodeName(name, reserved string) string {
 	var out strings.Builder
 	for name != "" {
 		r, size := utf8.DecodeRuneInString(name)
 		isInvalid := r == utf8.RuneError && size == 1
-		if isInvalid || r == '\\' || unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
+		if isInvalid || strings.ContainsRune(reserved, r) || unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
 			for _, b := range []byte(name[:size]) {
 				fmt.Fprintf(&out, "%%%02X", b)
 			}
