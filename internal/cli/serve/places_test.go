@@ -78,3 +78,37 @@ func TestUsersWaitForUsers(t *testing.T) {
 		}
 	})
 }
+
+func TestAnAccountTakesOnlyItsOwnPlaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPlaces(&endlessListener{})
+		logIn := func(account string) net.Conn {
+			conn := acceptFrom(t, p, "192.0.2.1")
+			LoggedInAs(conn, account)
+			return conn
+		}
+		safe := []net.Conn{logIn("ben")}
+		for range placesPerAccount {
+			safe = append(safe, logIn("anna"))
+		}
+		LoggedInAs(safe[1], "anna") // a further request on a connection needs no second place
+		beyond := logIn("anna")
+		for range 2 * connectionsMax {
+			logIn("anna")
+		}
+		LoggedOut(safe[2])
+		safe[2] = logIn("anna")
+		safe = append(safe, logIn("ben"))
+		for range connectionsMax {
+			logIn("anna")
+		}
+		for i, conn := range safe {
+			if WhileOpen(conn).Err() != nil {
+				t.Errorf("connection %d was evicted", i)
+			}
+		}
+		if WhileOpen(beyond).Err() == nil {
+			t.Error("a connection beyond the account's limit has stayed")
+		}
+	})
+}

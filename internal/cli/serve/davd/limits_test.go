@@ -74,3 +74,17 @@ func TestAWrongPasswordDelaysOnlyItsNetwork(t *testing.T) {
 		}
 	})
 }
+
+func TestLocksAreBoundedForEachAccount(t *testing.T) {
+	table := newLockTable()
+	add := func(account string, i int) error {
+		return table.add(lock{root: fmt.Sprint("/", account, i), account: account, expires: time.Now().Add(time.Hour)})
+	}
+	for i := range accountLocksMax {
+		must(t, add("anna", i))
+	}
+	if err := add("anna", accountLocksMax); err != errAccountLocks {
+		t.Errorf("a lock beyond the limit: %v", err)
+	}
+	must(t, add("ben", 0))
+}
