@@ -43,8 +43,8 @@ func (h household) widen(ctx context.Context, who *fs.Caller, dir fs.Ino, kind, 
 	member := *who
 	member.GID = account.SharedGID
 	member.Groups = append([]uint32{who.GID}, who.Groups...)
-	member.Umask &^= 0o070
-	return &member, mode | account.SharedMode(kind)&^syscall.S_IFMT
+	member.Umask &^= 0o770
+	return &member, account.SharedMode(kind, mode)
 }
 
 func (h household) Mkdir(ctx context.Context, who *fs.Caller, dir fs.Ino, name string, mode uint32) (fs.Entry, error) {
@@ -74,7 +74,7 @@ func (h household) SetAttr(ctx context.Context, who *fs.Caller, ino fs.Ino, open
 		a.GID = new(uint32(account.SharedGID))
 	}
 	if isShared && a.Mode != nil {
-		a.Mode = new(*a.Mode | account.SharedMode(old&syscall.S_IFMT)&^syscall.S_IFMT)
+		a.Mode = new(account.SharedMode(old, *a.Mode))
 	}
 	return h.FileSystem.SetAttr(ctx, who, ino, open, a)
 }

@@ -18,16 +18,17 @@ const (
 	aclVersion                   = 2
 	aclHeadBytes, aclEntryBytes  = 4, 8
 	tagOwner, tagGroup, tagOther = 0x01, 0x04, 0x20
-	tagMask                      = 0x10
+	tagUser, tagMask             = 0x02, 0x10
 	noID                         = 1<<32 - 1
 )
 
-// SharedMode adds what the group needs to a mode with a file type.
-func SharedMode(mode uint32) uint32 {
-	if mode&syscall.S_IFMT == syscall.S_IFDIR {
-		return mode | syscall.S_ISGID | 0o070
+// SharedMode returns the mode with which every account can change a file of that kind. The owner needs the permissions
+// too, because whoever replaces a file becomes its owner.
+func SharedMode(kind, mode uint32) uint32 {
+	if kind&syscall.S_IFMT == syscall.S_IFDIR {
+		return mode&^syscall.S_ISVTX | syscall.S_ISGID | 0o770
 	}
-	return mode | 0o060
+	return mode | 0o660
 }
 
 // SharedACL returns the default ACL of the shared folder, which overrides the umask of a mount's users.
@@ -41,12 +42,14 @@ func SharedACL() []byte {
 	return acl
 }
 
-// WidenACL is SharedMode for an ACL of a file with that mode.
+// WidenACL is SharedMode for an ACL of a file with that mode. An entry for a user overrides that of the group, so it
+// is widened too if its uid can only be an account's.
 func WidenACL(acl []byte, mode uint32) []byte {
-	needed := byte(SharedMode(mode&syscall.S_IFMT) >> 3 & 7)
+	needed := byte(SharedMode(mode, 0) >> 3 & 7)
 	acl = slices.Clone(acl)
 	for at := aclHeadBytes; at+aclEntryBytes <= len(acl); at += aclEntryBytes {
-		if tag := binary.LittleEndian.Uint16(acl[at:]); tag == tagGroup || tag == tagMask {
+		tag, id := binary.LittleEndian.Uint16(acl[at:]), binary.LittleEndian.Uint32(acl[at+4:])
+		if namesAccount := tag == tagUser && IsAutomatic(id); namesAccount || tag == tagGroup || tag == tagMask {
 			acl[at+2] |= needed
 		}
 	}

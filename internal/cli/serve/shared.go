@@ -110,7 +110,7 @@ func shareOne(parent *posixclient.Client, entry os.FileInfo, gid uint32) error {
 		return err
 	}
 	if !entry.IsDir() {
-		if entry.Mode()&0o060 == 0o060 {
+		if entry.Mode()&0o660 == 0o660 {
 			return nil
 		}
 		return parent.Chmod(name, entry.Mode().Perm())
