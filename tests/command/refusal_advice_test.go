@@ -9,10 +9,13 @@ import (
 
 func TestMissingRoleIsNoOutage(t *testing.T) {
 	s := startSecureSite(t)
+	const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
+	want(t, "an account, which the role share needs", s.on("a", "user", "add", "anna", "--key", key), 0, "added")
 	for role, commands := range map[string][]string{
-		"client":  {"status", "status --wait-healthy --wait 1s", "fsck", "fsck --repair", "scrub", "compare", "node ls"},
-		"monitor": {"fsck", "fsck --repair"},
-		"mount":   {"fsck", "fsck --repair"},
+		"client":  {"status", "status --wait-healthy --wait 1s", "fsck", "fsck --repair", "scrub", "compare", "node ls", "user ls"},
+		"share":   {"status", "fsck", "node ls", "user ls", "user rm anna"},
+		"monitor": {"fsck", "fsck --repair", "user ls"},
+		"mount":   {"fsck", "fsck --repair", "user ls", "user rm anna"},
 	} {
 		s.login(role)
 		for _, command := range commands {

@@ -75,18 +75,24 @@ func (s *site) startStorageNode() {
 	s.start("server", "--config", s.path(storageNode))
 }
 
-// enablePool makes a pool of two disks: one of the first member, and one of a new storage node.
+// enablePool makes a pool of the disks of addDisks.
 func (s *site) enablePool(storageAddress string) {
+	s.t.Helper()
+	s.addDisks(storageAddress)
+	s.run("pool enable --copies 2 --heal-after 1h")
+}
+
+// addDisks adds one disk to the first member, and one to a new storage node.
+func (s *site) addDisks(storageAddress string) {
 	s.t.Helper()
 	s.run("disk add " + s.newDisk(siteNodes[0]))
 	s.run(fmt.Sprintf("join %s --no-start --config %s --id %[2]s --listen %s --disk %s",
 		s.run("token create --role storage"), storageNode, storageAddress, s.newDisk(storageNode)))
 	s.startStorageNode()
 	s.waitDisks()
-	s.run("pool enable --copies 2 --heal-after 1h")
 }
 
-// waitDisks returns the disks of enablePool, once both work.
+// waitDisks returns the disks of addDisks, once both work.
 func (s *site) waitDisks() (disks []report.Disk) {
 	s.t.Helper()
 	harness.Eventually(s.t, time.Minute, "two working disks", func() bool {
