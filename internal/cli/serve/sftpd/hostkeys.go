@@ -51,7 +51,9 @@ func (s *Server) addHostKeys() error {
 			continue
 		}
 		key, err := file.load(path)
-		if err != nil {
+		if err != nil && s.opt.Accounts != nil { // dfs serve accounts has no --host-key
+			return fmt.Errorf("the host key %s: %w; repair the file, or remove it", path, err)
+		} else if err != nil {
 			return fmt.Errorf("the host key %s: %w; name another file with --host-key", path, err)
 		}
 		s.opt.Log.Info("host key", "file", path, "fingerprint", ssh.FingerprintSHA256(key.PublicKey()))
