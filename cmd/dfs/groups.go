@@ -13,7 +13,8 @@ func addCommands(root *cobra.Command) {
 	}
 	group("Set up a machine:", append(setupCommands(), newConfigCommand(), newInstallHelpersCommand())...)
 	group("Run, mount and share:",
-		newDevCommand(), newServerCommand(), newMountCommand(), newUmountCommand(), newServeCommand())
+		newDevCommand(), newServerCommand(), newMountCommand(), newUmountCommand(), newServeCommand(),
+		newShareCommand())
 	group("Watch the cluster:", newStatusCommand(), newConsoleCommand(), newTopCommand(), newNotifyCommand())
 	group("Manage space:", newDiskCommand(), newPoolCommand(), newQuotaCommand(), newDuCommand())
 	group("Back up and restore:", newSnapshotCommand(), newBackupCommand(), newRestoreCommand())

@@ -12,6 +12,7 @@ import (
 	"dfs/admin"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
+	"dfs/internal/ops/household"
 )
 
 // Level is the weight of a finding.
@@ -54,6 +55,7 @@ type Subject struct {
 	Cluster    Cluster
 	ClusterErr error  // why there is no connection to a cluster that was named
 	Data       string // a directory on the data disk; the default is that of a configured node
+	Share      *household.Health
 }
 
 // Run makes all checks.
@@ -72,6 +74,7 @@ func Run(ctx context.Context, s Subject) *Report {
 	}
 	checkTimeSync(r.check("clock"))
 	checkConfig(r, s, time.Now())
+	checkShare(r.check("share"), s.Share, time.Now())
 	checkCluster(ctx, r, s)
 	return r
 }

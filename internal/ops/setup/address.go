@@ -44,7 +44,7 @@ func chooseAddresses(ctx context.Context, listen, advertise string, members []st
 	case source.IsValid():
 		a.advertise = net.JoinHostPort(source.String(), port)
 	default:
-		ip, err := mainAddress()
+		ip, err := MainAddress()
 		if err != nil {
 			return a, err
 		}
@@ -110,8 +110,8 @@ type candidate struct {
 	ip     netip.Addr
 }
 
-// mainAddress returns the address at which other machines most likely reach this one.
-func mainAddress() (netip.Addr, error) {
+// MainAddress returns the address at which other machines most likely reach this one.
+func MainAddress() (netip.Addr, error) {
 	devices, err := net.Interfaces()
 	if err != nil {
 		return netip.Addr{}, errors.New(errors.KindIO, "listing the network interfaces: %w; give --listen ADDRESS", err)

@@ -61,7 +61,7 @@ func findMove(ctx context.Context, advertised string, members []string) (move, b
 		m.to = sourceToward(ctx, members)
 	}
 	if !m.to.IsGlobalUnicast() {
-		m.to, _ = mainAddress() // invalid without a network
+		m.to, _ = MainAddress() // invalid without a network
 	}
 	return m, ctx.Err() == nil // or no route was looked up
 }

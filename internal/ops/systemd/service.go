@@ -30,11 +30,11 @@ const (
 const dataDropIn = "/etc/systemd/system/" + Unit + ".d/data.conf"
 
 // Installed reports whether systemd runs this machine and has the node's unit.
-func Installed() bool {
-	if _, err := os.Stat("/run/systemd/system"); err != nil {
-		return false
-	}
-	return run(context.Background(), "systemctl", "cat", Unit) == nil
+func Installed() bool { return booted() && run(context.Background(), "systemctl", "cat", Unit) == nil }
+
+func booted() bool {
+	_, err := os.Stat("/run/systemd/system")
+	return err == nil
 }
 
 // CheckDataDir reports whether the service can use dir, an absolute path, as its data directory. AdoptNode changes the
@@ -72,7 +72,7 @@ func AdoptNode(ctx context.Context, dataDir string) error {
 	if err := CheckDataDir(dataDir); err != nil {
 		return err
 	}
-	uid, gid, err := serviceUser(ctx)
+	uid, gid, err := serviceUser(ctx, User)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func AdoptNode(ctx context.Context, dataDir string) error {
 
 // GiveDataDir makes the node's user the owner of dir and of all that is in it.
 func GiveDataDir(ctx context.Context, dir string) error {
-	uid, gid, err := serviceUser(ctx)
+	uid, gid, err := serviceUser(ctx, User)
 	if err != nil {
 		return err
 	}
@@ -111,10 +111,14 @@ func StartNode(ctx context.Context) error {
 	if run(ctx, "systemctl", "restart", Unit) == nil {
 		return nil
 	}
+	return startFailure(ctx, Unit)
+}
+
+func startFailure(ctx context.Context, unit string) error {
 	// Without a journal the advice below still stands.
-	tail, _ := exec.CommandContext(ctx, "journalctl", "--unit", Unit, "--lines", "8", "--output", "cat").Output()
+	tail, _ := exec.CommandContext(ctx, "journalctl", "--unit", unit, "--lines", "8", "--output", "cat").Output()
 	return errors.New(errors.KindIO, "%s did not start; see `systemctl status %[1]s`. Its log ends with:\n%s",
-		Unit, strings.TrimSpace(string(tail)))
+		unit, strings.TrimSpace(string(tail)))
 }
 
 func run(ctx context.Context, words ...string) error {
@@ -125,14 +129,14 @@ func run(ctx context.Context, words ...string) error {
 	return nil
 }
 
-// serviceUser returns the ids of User. The package creates the user, but `make install` does not.
-func serviceUser(ctx context.Context) (uid, gid int, err error) {
-	account, err := user.Lookup(User)
+// serviceUser returns the ids of a unit's user. The package creates the user, but `make install` does not.
+func serviceUser(ctx context.Context, name string) (uid, gid int, err error) {
+	account, err := user.Lookup(name)
 	if err != nil {
 		if err := run(ctx, "systemd-sysusers", "dfs.conf"); err != nil {
 			return 0, 0, err
 		}
-		account, err = user.Lookup(User)
+		account, err = user.Lookup(name)
 	}
 	if err == nil {
 		uid, err = strconv.Atoi(account.Uid)
@@ -141,7 +145,7 @@ func serviceUser(ctx context.Context) (uid, gid int, err error) {
 		gid, err = strconv.Atoi(account.Gid)
 	}
 	if err != nil {
-		return 0, 0, errors.New(errors.KindNotExist, "the service needs the local user %s: %w", User, err)
+		return 0, 0, errors.New(errors.KindNotExist, "the service needs the local user %s: %w", name, err)
 	}
 	return uid, gid, nil
 }

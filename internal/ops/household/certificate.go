@@ -1,0 +1,45 @@
+package household
+
+import (
+	"crypto/tls"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"dfs/internal/base/errors"
+)
+
+// The files in the service's directory that have a certificate for HTTPS, with its key.
+const (
+	copiedCertificate     = "copied_certificate.pem" // of Settings.CertFile and KeyFile
+	selfSignedCertificate = "webdav_certificate.pem" // made by dfs serve accounts
+)
+
+// readCertificate returns the content for copiedCertificate. Having both parts in one file, the running share never
+// sees a new certificate with an old key.
+func (s Settings) readCertificate() ([]byte, error) {
+	failed := func(err error) error { return errors.New(errors.KindOf(err), "--tls-cert and --tls-key: %w", err) }
+	chain, err := os.ReadFile(s.CertFile)
+	if err != nil {
+		return nil, failed(err)
+	}
+	key, err := os.ReadFile(s.KeyFile)
+	if err != nil {
+		return nil, failed(err)
+	}
+	if _, err := tls.X509KeyPair(chain, key); err != nil {
+		return nil, failed(err)
+	}
+	if s.CertFile == s.KeyFile {
+		return chain, nil
+	}
+	return slices.Concat(chain, []byte("\n"), key), nil
+}
+
+// certificateFile returns the file that the share serves HTTPS with.
+func (s Settings) certificateFile() string {
+	if s.CertFile != "" {
+		return filepath.Join(Service.StateDir(), copiedCertificate)
+	}
+	return filepath.Join(Service.StateDir(), selfSignedCertificate)
+}
