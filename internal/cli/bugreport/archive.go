@@ -85,6 +85,9 @@ var secrets = []struct {
 	{"private key", regexp.MustCompile(`(?s)^.*-----END [A-Z ]*PRIVATE KEY-----`)}, // the tail of a log begins inside a key
 	{"dfs1", regexp.MustCompile(`(?i)dfs1[a-z2-7]{16,}`)},
 	{"age-secret-key-", regexp.MustCompile(`(?i)AGE-SECRET-KEY-[A-Z0-9-]+`)},
+	// A reverse proxy in front of a share may log these headers.
+	{"__secure-dfs=", regexp.MustCompile(`__Secure-dfs=[\w-]+`)},
+	{"basic ", regexp.MustCompile(`(?i)authorization\W{1,8}basic [a-z0-9+/=]+`)},
 	{"http://", regexp.MustCompile(`http://[^/\s]+/[A-Z2-7]{26,}`)}, // the address that dfs console prints
 }
 

@@ -14,6 +14,8 @@ func TestRedact(t *testing.T) {
 		"a " + begin + "\nhost dfs[1]: MIGH":                      "a [redacted]",
 		"MIGH\n" + end + " b":                                     "[redacted] b",
 		"a DFS1ABCDEFGHIJKLMNOPQ234567 b":                         "a [redacted] b",
+		"Cookie: __Secure-dfs=ABC234; b":                          "Cookie: [redacted]; b",
+		`a Authorization: "Basic YW5uYTpz+/==" b`:                 `a [redacted]" b`,
 		"a AGE-SECRET-KEY-1QQPQ0 b":                               "a [redacted] b",
 		"a http://127.0.0.1:80/ABCDEFGHIJKLMNOPQRSTUVWXYZ/ b":     "a [redacted]/ b",
 		"node dfs1 at http://dfs1:7480/metrics has a private key": "node dfs1 at http://dfs1:7480/metrics has a private key",

@@ -100,7 +100,7 @@ func (a *Archive) AddJournal(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, journalWait)
 	defer cancel()
 	text, err := exec.CommandContext(ctx, program, "--no-pager", "--output=short-iso-precise", "--lines=5000",
-		"--unit=dfs.service", "--unit=dfs-mount@*.service").CombinedOutput()
+		"--unit=dfs.service", "--unit=dfs-mount@*.service", "--unit=dfs-share@*.service").CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("journalctl: %w: %.200s", err, bytes.TrimSpace(text))
 	}
