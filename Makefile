@@ -40,8 +40,8 @@ deb: build ## Debian packages in dist/ (ARCHS="amd64 arm64")
 		packaging/deb.sh "$(DIST)" $$arch "$$binary" "$(BIN)"; \
 	done
 
-demo: build ## three nodes on this machine and a mount at mnt/ (DIR= overrides)
-	@"$(BIN)" dev --background --data "$(DEMO)" "$(DIR)"
+demo: build ## three nodes on this machine, a mount at mnt/ (DIR= overrides), and a login for the browser
+	@"$(BIN)" dev --background --shares --data "$(DEMO)" "$(DIR)"
 
 demo-mount: build ## one more mount of the demo: make demo-mount DIR=/some/dir
 	@[ "$(DIR)" != "$(CURDIR)/mnt" ] || { echo "say where: make demo-mount DIR=/some/dir"; exit 2; }

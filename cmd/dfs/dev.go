@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
 	"dfs/internal/cli/devcluster"
 	"dfs/internal/client/config"
 	"dfs/internal/fileserver/mounting"
@@ -34,6 +35,7 @@ kept for the next start.`,
   dfs dev --data /srv/try /mnt/try
   dfs dev --background ./mnt      # returns once the mount is ready
   dfs dev --pool                  # with a pool disk for each node
+  dfs dev --shares                # with an account for the browser and SFTP
   dfs dev mount /mnt/second       # one more mount of the same cluster
   dfs dev stop`,
 		Args: rangeArgs(0, 1),
@@ -50,6 +52,7 @@ kept for the next start.`,
 	c.PersistentFlags().StringVar(&opt.Data, "data", ".dfs-dev", "directory for the nodes' data, logs and state")
 	c.Flags().BoolVar(&inBackground, "background", false, "return once the mount is ready, and keep running in the background")
 	c.Flags().BoolVar(&opt.Pool, "pool", false, "give each node a pool disk, and enable the pool with 2 copies")
+	c.Flags().BoolVar(&opt.Shares, "shares", false, "serve a demo account to browsers and over SFTP, on loopback")
 	c.Flags().IntVar(&opt.Nodes, "nodes", 3, "number of nodes (at the first start)")
 	c.Flags().StringVar(&opt.LogLevel, "log-level", "info", "what the processes log: debug, info, warn or error")
 	c.Flags().StringArrayVar(&opt.MountArgs, "mount-option", nil, "flag for the mount, such as --mount-option=--cache=512MiB (repeatable)")
@@ -82,7 +85,7 @@ func runDev(ctx context.Context, opt devcluster.Options, inBackground bool) (err
 		if opt.Pool && !running.State.Pool {
 			return fmt.Errorf("--pool needs a new start: %w", err)
 		}
-		_, err := fmt.Fprintf(opt.Out, "already running\n%s", devBanner(opt.Data, running.State))
+		_, err := fmt.Fprintf(opt.Out, "already running\n%s", devBanner(opt, running.State, demoPassword(running.State)))
 		return cmp.Or(err, running.State.CheckMajority())
 	}
 	if err != nil {
@@ -94,6 +97,9 @@ func runDev(ctx context.Context, opt devcluster.Options, inBackground bool) (err
 		if opt.Pool {
 			args = append(args, "--pool")
 		}
+		if opt.Shares {
+			args = append(args, "--shares")
+		}
 		for _, a := range opt.MountArgs {
 			args = append(args, "--mount-option="+a)
 		}
@@ -101,8 +107,11 @@ func runDev(ctx context.Context, opt devcluster.Options, inBackground bool) (err
 	}
 	defer supervisor.Close()
 	return ready.failed(supervisor.Run(ctx, func(state *devcluster.State) error {
-		banner := devBanner(opt.Data, state)
-		ready.ready(banner)
+		banner := devBanner(opt, state, demoPassword(state))
+		if ready.daemon() { // opt.Out is the log, which dfs debug collects
+			ready.ready(banner)
+			banner = devBanner(opt, state, "not logged")
+		}
 		_, err := io.WriteString(opt.Out, banner)
 		return err
 	}))
@@ -136,13 +145,13 @@ func mountDev(ctx context.Context, data, dir string, out io.Writer) error {
 	return background(ctx, []string{"mount", state.Addresses(), dir}, filepath.Join(data, mounting.FileName(dir, ".log")), out)
 }
 
-func devBanner(data string, s *devcluster.State) string {
+func devBanner(opt devcluster.Options, s *devcluster.State, password string) string {
 	var b strings.Builder
 	self, err := os.Executable()
 	if err != nil {
 		self = "dfs"
 	}
-	self, data = escape.ShellWord(self), escape.ShellWord(data)
+	self, data := escape.ShellWord(self), escape.ShellWord(opt.Data)
 	dir := escape.ShellWord(s.Dir)
 	var rows strings.Builder
 	dead := s.Dead()
@@ -166,6 +175,9 @@ func devBanner(data string, s *devcluster.State) string {
 	if url := s.Console(); url != "" {
 		fmt.Fprintf(&b, "  console  %s\n", url)
 	}
+	if opt.Shares || s.Share.Wanted() {
+		b.WriteString(devShareRows(s, password))
+	}
 	fmt.Fprintf(&b, "\ntry\n")
 	fmt.Fprintf(&b, "  echo hello > %s/hello && cat %s/hello\n", dir, dir)
 	fmt.Fprintf(&b, "  %s status %s\n", self, s.Addresses())
@@ -178,4 +190,27 @@ func devBanner(data string, s *devcluster.State) string {
 	fmt.Fprintf(&b, "  %s dev mount --data %s /tmp/second   # a second, independent mount\n", self, data)
 	fmt.Fprintf(&b, "stop\n  %s dev stop --data %s   (or Ctrl-C where it runs in the foreground)\n\n", self, data)
 	return escape.Text(b.String())
+}
+
+func demoPassword(s *devcluster.State) string {
+	password, err := s.DemoPassword()
+	if err != nil {
+		return "unknown: " + err.Error()
+	}
+	return password
+}
+
+func devShareRows(s *devcluster.State, password string) string {
+	switch {
+	case !s.Share.Wanted():
+		return "  share    NOT RUNNING: to have it, stop the cluster (below) and start it again\n"
+	case s.Share.Error != "":
+		return escape.Sprintf("  share    NOT RUNNING: %s\n", s.Share.Error)
+	case !s.ShareRuns():
+		return escape.Sprintf("  share    NOT RUNNING: it has ended; log %s\n", s.ShareLog())
+	}
+	host, port := parse.HostPort(s.Share.SFTP)
+	return escape.Sprintf("  files    https://%s/   (the browser warns, because the certificate is self-signed)\n"+
+		"  sftp     sftp -P %s %s@%s\n  login    %s, password %s\n",
+		s.Share.WebDAV, port, devcluster.DemoAccount, host, devcluster.DemoAccount, password)
 }

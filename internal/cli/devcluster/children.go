@@ -36,12 +36,15 @@ type child struct {
 
 func (c *child) isMount() bool { return c.cmd.Args[1] == "mount" }
 
+// isClient reports whether c needs the nodes until it has ended.
+func (c *child) isClient() bool { return c.cmd.Args[1] != "server" }
+
 func newChildren() (*children, error) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, errors.New(errors.KindIO, "making a pipe: %w", err)
 	}
-	return &children{lifelineRead: r, lifelineWrite: w, exits: make(chan *child, NodesMax+1)}, nil
+	return &children{lifelineRead: r, lifelineWrite: w, exits: make(chan *child, NodesMax+2)}, nil
 }
 
 // start runs this program with args, appends its output to log, and returns its pid.
@@ -60,7 +63,7 @@ func (cs *children) start(log string, args ...string) (int, error) {
 	c.cmd.Env = append(limitProcessors(os.Environ()), fmt.Sprint(lifelineVariable, "=", lifelineFD))
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.cmd.ExtraFiles = []*os.File{cs.lifelineRead}
-	if c.isMount() {
+	if c.isClient() {
 		c.cmd.ExtraFiles = []*os.File{cs.lifelineWrite}
 		c.cmd.SysProcAttr.Pdeathsig = syscall.SIGTERM
 	}
@@ -109,12 +112,12 @@ func (cs *children) watch(ctx context.Context, out io.Writer) error {
 	}
 }
 
-// stop ends the mount, which was started last, and then all nodes at once.
+// stop ends the share and the mount, which were started last, and then all nodes at once.
 func (cs *children) stop() (err error) {
 	for _, c := range slices.Backward(cs.started) {
 		_ = c.cmd.Process.Signal(syscall.SIGTERM) // it may have exited
-		if c.isMount() {
-			err = c.waitOrKill()
+		if c.isClient() {
+			err = cmp.Or(err, c.waitOrKill())
 		}
 	}
 	for _, c := range cs.started {

@@ -1,5 +1,5 @@
-// Package devcluster runs a cluster and a mount on this machine, for dfs dev. The nodes and the mount are child
-// processes of a supervisor, which starts them from its own executable.
+// Package devcluster runs a cluster and a mount on this machine, for dfs dev. The nodes, the mount and the share are
+// child processes of a supervisor, which starts them from its own executable.
 //
 // The data directory holds:
 //
@@ -7,11 +7,14 @@
 //	dev.lock    locked by the supervisor while it lives
 //	mounts/     one file for each extra mount, with its mount point
 //	node-a/ …   the nodes' data, beside node-a.log … and mount.log
+//	share/      the share's keys and the demo account's password, beside share.log
 //
 // The mount always ends before the nodes, so that it can flush. That also holds when the supervisor is killed:
 //
 //  1. The kernel sends SIGTERM to the mount (PR_SET_PDEATHSIG), which flushes and exits.
 //  2. The supervisor and the mount held the write end of a pipe, the lifeline. The nodes read its end of file and stop.
+//
+// The share ends in the same way as the mount.
 //
 // A recorded pid may have been reused, so a process gets a signal only if its command line still matches.
 // All paths passed to this package are absolute, and mount points are free of symlinks.

@@ -38,7 +38,7 @@ func awaitPrevious(data string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	processes := []process{{"the mount", state.Dir, state.MountPID}}
+	processes := []process{{"the share", state.Share.WebDAV, state.Share.PID}, {"the mount", state.Dir, state.MountPID}}
 	for _, n := range state.Nodes {
 		processes = append(processes, process{"node " + n.ID, n.Data, n.PID})
 	}

@@ -22,6 +22,7 @@ type State struct {
 	Dir      string `json:"dir"` // the mount point
 	Nodes    []Node `json:"nodes"`
 	Pool     bool   `json:"pool,omitempty"` // each node has a pool disk
+	Share    Share  `json:"share,omitzero"`
 
 	data   string // the data directory
 	copied bool   // the data directory was copied or moved, and has not been started since
@@ -113,6 +114,7 @@ func (s *State) relocate() {
 		if here != n.Data && !sameFile(here, n.Data) {
 			n.Data, n.Log, n.PID = here, filepath.Join(s.data, filepath.Base(n.Log)), 0
 			s.Dir, s.MountPID, s.copied = "", 0, true
+			s.Share.PID = 0
 		}
 	}
 }

@@ -20,6 +20,7 @@ type Options struct {
 	Dir       string // the mount point
 	Nodes     int    // counts only at the first start
 	Pool      bool   // a cluster keeps its pool at later starts
+	Shares    bool   // run dfs serve accounts, with DemoAccount
 	LogLevel  string
 	MountArgs []string  // further flags of dfs mount
 	Out       io.Writer // receives notes on what is waited for and what has ended
@@ -130,6 +131,11 @@ func (s *Supervisor) Run(ctx context.Context, ready func(*State) error) (err err
 			return err
 		}
 	}
+	if s.opt.Shares {
+		if err := startShare(ctx, state, children); err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
 	if err := ready(state); err != nil {
 		return err
 	}
@@ -151,6 +157,7 @@ func (s *Supervisor) loadState() (*State, error) {
 		}
 	}
 	state.Dir, state.Pool = s.opt.Dir, state.Pool || s.opt.Pool
+	state.Share = Share{SFTP: state.Share.SFTP, WebDAV: state.Share.WebDAV}
 	if err := checkPortsFree(state); err != nil {
 		return nil, err
 	}
