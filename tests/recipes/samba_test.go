@@ -49,6 +49,7 @@ func (s site) testSamba(t *testing.T) {
 		}
 	})
 	t.Run("oplocks", s.oplocks)
+	t.Run("household", s.household)
 }
 
 func (s site) previousVersions(t *testing.T) {

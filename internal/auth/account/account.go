@@ -75,7 +75,7 @@ func ID(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
 var (
 	nameForm = regexp.MustCompile(`^[A-Za-z]([A-Za-z0-9._-]{0,30}[A-Za-z0-9_])?$`)
 	// reservedNames belong to Linux, to the common folder and to sections of smb.conf.
-	reservedNames = []string{"root", "nobody", Shared, "global", "homes", "printers"}
+	reservedNames = []string{"root", "nobody", Shared, "global", "homes", "household", "printers"}
 )
 
 // CheckName returns an error of KindInvalid unless an account can have the name.
