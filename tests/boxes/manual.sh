@@ -67,13 +67,13 @@ start_line() {
 }
 
 step_coverage() {
-	say "no line of the four pages was left out"
+	say "no line of the five pages was left out"
 	local page
 	{
 		command_lines README.md dfs                  # needs a checkout and Go; tests/dev runs the demo
 		find_line docs/guides/shares.md 'sudo mount -t 9p ' # needs a kernel module; make test-vm has it
 	} >>"$out/run/covered"
-	for page in README.md docs/guides/{pool,backup,shares}.md; do
+	for page in README.md docs/guides/{pool,backup,shares,household}.md; do
 		if command_lines "$page" | grep -vxF -f "$out/run/covered"; then
 			echo "no step types these lines of $page"
 			return 1
