@@ -2,19 +2,16 @@ package main
 
 import (
 	"cmp"
-	"crypto/rand"
 	"fmt"
 	"io"
 	"math"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 
 	"github.com/hugelgupf/p9/p9"
-	"golang.org/x/crypto/bcrypt"
 )
 
 func (f *shareFarm) serve(protocol string, flags ...string) (addr string, pid int, err error) {
@@ -25,8 +22,12 @@ func (f *shareFarm) serve(protocol string, flags ...string) (addr string, pid in
 // sshKey serves as the user's key and as the host key.
 func (f *shareFarm) sshKey() string { return filepath.Join(f.dir, "key") }
 
+func (f *shareFarm) makeSSHKey() error {
+	return execute("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", f.sshKey())
+}
+
 func (f *shareFarm) startSFTP() (route, error) {
-	if err := execute("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", f.sshKey()); err != nil {
+	if err := f.makeSSHKey(); err != nil {
 		return route{}, err
 	}
 	addr, pid, err := f.serve("sftp", "--authorized-keys", f.sshKey()+".pub", "--host-key", f.sshKey())
@@ -43,7 +44,7 @@ func (f *shareFarm) startOpenSSH() (route, error) {
 	return f.sftpRoute("OpenSSH on a mount", pid, addr, f.mounts[0].dir), err
 }
 
-// sftpRoute uses the same key exchange and cipher with both servers.
+// sftpRoute uses the same key exchange and cipher with both servers. addr may begin with USER@.
 func (f *shareFarm) sftpRoute(name string, pid int, addr, root string) route {
 	sftp := func(command, from, to string) error {
 		cmd := exec.Command("sftp", "-b-", "-F", os.DevNull, "-i", f.sshKey(), "-oIdentitiesOnly=yes",
@@ -57,8 +58,8 @@ func (f *shareFarm) sftpRoute(name string, pid int, addr, root string) route {
 	}
 	return route{name: name, pid: pid,
 		list: func() error { return sftp("ls", "-1f", root+"/") },
-		up:   func(local, name string) error { return sftp("put -f", local, root+"/"+name) },
-		down: func(local, name string) error { return sftp("get", root+"/"+name, local) }}
+		up:   func(local, name string) error { return sftp("put -fR", local, root+"/"+name) },
+		down: func(local, name string) error { return sftp("get -R", root+"/"+name, local) }}
 }
 
 func (f *shareFarm) startCp() (route, error) {
@@ -83,42 +84,6 @@ func withLocal(open func(string) (*os.File, error), move func(*os.File, string) 
 func copyInPieces(to io.Writer, from io.Reader) error {
 	_, err := io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, 1<<20))
 	return err
-}
-
-func (f *shareFarm) startWebDAV() (route, error) {
-	password, users := rand.Text(), filepath.Join(f.dir, "htpasswd")
-	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
-	if err := cmp.Or(err, os.WriteFile(users, append([]byte("user:"), hash...), 0o600)); err != nil {
-		return route{}, err
-	}
-	addr, pid, err := f.serve("webdav", "--htpasswd", users)
-	send := func(method, name string, body io.Reader, length int64, to io.Writer) error {
-		r, err := http.NewRequest(method, "http://"+addr+"/"+name, body)
-		if err != nil {
-			return err
-		}
-		r.ContentLength = length
-		r.Header.Set("Depth", "1") // for PROPFIND
-		r.SetBasicAuth("user", password)
-		reply, err := http.DefaultClient.Do(r)
-		if err != nil {
-			return err
-		}
-		if reply.StatusCode >= http.StatusMultipleChoices {
-			err = fmt.Errorf("%s %s: %s", method, name, reply.Status)
-		}
-		return cmp.Or(err, copyInPieces(to, reply.Body), reply.Body.Close())
-	}
-	up := func(file *os.File, name string) error {
-		info, err := file.Stat()
-		if err != nil {
-			return err
-		}
-		return send(http.MethodPut, name, file, info.Size(), io.Discard)
-	}
-	down := func(file *os.File, name string) error { return send(http.MethodGet, name, nil, 0, file) }
-	list := func() error { return send("PROPFIND", "", nil, 0, io.Discard) }
-	return route{name: "WebDAV", pid: pid, up: withLocal(os.Open, up), down: withLocal(os.Create, down), list: list}, err
 }
 
 func (f *shareFarm) start9P() (route, error) {
