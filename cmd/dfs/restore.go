@@ -83,5 +83,6 @@ func (o *operator) listRoutines(ctx context.Context, c *cobra.Command) {
 	for _, r := range doctor.MissingRoutines(status, targets) {
 		o.notice("  " + r.Name + ": " + r.Command + o.clusterArguments(c))
 	}
+	o.notice("  the accounts of the homes in /home, if any: dfs user add NAME --adopt" + o.clusterArguments(c))
 	o.notice("  the logins of other machines, and shares: dfs token create --help; dfs serve --help")
 }
