@@ -1,0 +1,110 @@
+// Modal dialogs, menus, and the notice at the bottom of the page.
+import { button, el, fill, find, iconButton } from "./text.js";
+
+/** @typedef {import("./text.js").Child} Child */
+
+/** Shows a message until the next one, or until the user leaves the folder. @param {string} text */
+export function notify(text, isProblem = false) {
+  fill(find("#notice"), text && el(isProblem ? "div.card.bar.problem" : "div.card.bar", {},
+    el("p.name", {}, text), iconButton("close", "Dismiss", () => notify(""))));
+}
+
+/** Shows an error in the topmost dialog, or else as a notice. The login page explains an ended login. @param {any} error */
+export function report(error) {
+  if (!find("#login").hidden) return;
+  const place = [...document.querySelectorAll("dialog[open] [role=alert]")].at(-1);
+  if (place) fill(place, error.message);
+  else notify(error.message, true);
+}
+
+/**
+ * Opens a dialog, which is removed when it closes. The browser then returns the focus.
+ * @param {string} selector @param {string} title @param {Child[]} children @returns {HTMLDialogElement}
+ */
+export function openDialog(selector, title, ...children) {
+  const heading = el("h2.name", { id: `title-${document.querySelectorAll("dialog").length}` }, title);
+  const dialog = el(selector, {}, el("div.bar", {}, heading, iconButton("close", "Close", () => dialog.close())), ...children);
+  dialog.setAttribute("aria-labelledby", heading.id);
+  dialog.addEventListener("close", () => dialog.remove());
+  document.body.append(dialog);
+  dialog.showModal();
+  return dialog;
+}
+
+export function closeDialogs() {
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+}
+
+export function alertLine() {
+  const line = el("p.problem");
+  line.setAttribute("role", "alert");
+  return line;
+}
+
+/** @param {string} title @param {([label: string, action: () => unknown] | false)[]} items */
+export function openMenu(title, items) {
+  const choose = (/** @type {() => unknown} */ action) => {
+    dialog.close();
+    Promise.resolve().then(action).catch(report);
+  };
+  const buttons = items.map((item) => item && button("button.quiet", () => choose(item[1]), item[0]));
+  const dialog = openDialog("dialog.menu", title, ...buttons);
+  dialog.setAttribute("closedby", "any");
+  dialog.onkeydown = (event) => moveFocusByArrow(event, [...dialog.querySelectorAll(":scope > button")]);
+  buttons.find(Boolean).focus();
+}
+
+/** @param {KeyboardEvent} event @param {any[]} controls */
+export function moveFocusByArrow(event, controls) {
+  const step = { ArrowUp: -1, ArrowDown: 1 }[event.key];
+  if (!step) return;
+  event.preventDefault();
+  controls[controls.indexOf(event.target) + step]?.focus();
+}
+
+/**
+ * Runs work unless the element is busy already. It stays enabled, because a disabled control would lose the focus.
+ * @param {Element} element @param {() => unknown} work
+ */
+export async function whileBusy(element, work) {
+  if (element.hasAttribute("aria-busy")) return;
+  element.setAttribute("aria-busy", "true");
+  try {
+    await work();
+  } finally {
+    element.removeAttribute("aria-busy");
+  }
+}
+
+/**
+ * Opens a form. It stays open and shows the error if submit throws. Enter chooses the first of the choices.
+ * The promise settles when the dialog has closed and submit has ended.
+ * @param {{title: string, body: Child[], choices: string[], cancel?: string, isDestructive?: boolean,
+ *   submit?: (choice: string) => unknown}} form
+ * @returns {Promise<string>} the choice that succeeded, or ""
+ */
+export async function ask({ title, body, choices, cancel = "Cancel", isDestructive = false, submit }) {
+  const first = isDestructive ? "button.danger" : "button.primary";
+  const buttons = choices.map((value, i) => el(i === 0 ? first : "button", { value }, value));
+  const cancelButton = button("button", () => dialog.close(), cancel);
+  const problem = alertLine();
+  const form = el("form", { method: "post" }, ...body, problem, el("div.choices", {}, ...buttons, cancelButton));
+  const dialog = openDialog("dialog", title, form);
+  let chosen = "";
+  let running = Promise.resolve();
+  form.onsubmit = (/** @type {any} */ event) => {
+    event.preventDefault();
+    const choice = event.submitter?.value ?? choices[0];
+    const attempt = whileBusy(form, async () => {
+      fill(problem);
+      await submit?.(choice);
+      chosen = choice;
+      dialog.close();
+    });
+    running = Promise.all([running, attempt.catch(report)]).then();
+  };
+  (form.querySelector("input:not([hidden], [type=checkbox])") ?? (isDestructive ? cancelButton : buttons[0])).focus();
+  await new Promise((resolve) => dialog.addEventListener("close", resolve));
+  await running;
+  return chosen;
+}

@@ -1,0 +1,77 @@
+// The login page, and the menu of the account.
+import { folderURL } from "./names.js";
+import { el, fill, find } from "./text.js";
+import { logIn, logOut, setPassword } from "./server.js";
+import { ask, closeDialogs, notify, openMenu, whileBusy } from "./dialog.js";
+import { hideFolder, load, shown } from "./folder.js";
+import { cancelUploads, forgetUploadsUnlessOf } from "./upload.js";
+
+/** @param {string} reason */
+function showLogin(reason) {
+  const form = find("#login");
+  if (!form.hidden) return;
+  form.elements.username.value ||= shown.user;
+  closeDialogs();
+  notify("");
+  hideFolder();
+  document.title = "Log in · dfs";
+  fill(find("#login .problem"), reason);
+  form.hidden = false;
+  (form.elements.username.value ? form.elements.password : form.elements.username).focus();
+}
+
+/** @param {HTMLFormElement} form */
+async function submitLogin(form) {
+  const [name, password] = form.querySelectorAll("input");
+  fill(find("#login .problem"));
+  try {
+    await forgetUploadsUnlessOf(name.value.trim());
+    await logIn(name.value.trim(), password.value);
+  } catch (/** @type {any} */ error) {
+    fill(find("#login .problem"), error.message);
+    password.select();
+    return;
+  }
+  form.hidden = true; // password managers take this for a success
+  await load();
+  form.reset();
+  if (form.hidden) find("#heading h1").focus();
+  else fill(find("#login .problem"), "The browser did not keep the login. Allow cookies for this address, and use https.");
+}
+
+async function leave() {
+  cancelUploads();
+  await logOut();
+  history.pushState(null, "", folderURL([]));
+  shown.user = "";
+  showLogin("");
+  await forgetUploadsUnlessOf("");
+}
+
+async function changePassword() {
+  const field = (/** @type {string} */ autocomplete) => el("input", { type: "password", autocomplete, required: true });
+  const [old, wanted, repeated] = ["current-password", "new-password", "new-password"].map(field);
+  const body = [
+    el("input", { autocomplete: "username", value: shown.user, hidden: true }), // for password managers
+    el("label", {}, "Current password", old),
+    el("label", {}, "New password (at least 8 characters)", wanted),
+    el("label", {}, "New password again", repeated),
+    el("p.muted", {}, "Your other devices will have to log in again."),
+  ];
+  const submit = async () => {
+    if (wanted.value !== repeated.value) throw new Error("The two new passwords differ.");
+    await setPassword(old.value, wanted.value);
+    notify("Your password has been changed.");
+  };
+  await ask({ title: "Change password", body, choices: ["Change password"], submit });
+}
+
+export function startLogin() {
+  const form = find("#login");
+  form.onsubmit = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    whileBusy(form, () => submitLogin(form));
+  };
+  addEventListener("loggedout", () => showLogin(shown.user && "Your login has ended. Log in again to continue."));
+  find("#account").onclick = () => openMenu(shown.user, [["Change password", changePassword], ["Log out", leave]]);
+}

@@ -1,0 +1,140 @@
+// The page's requests. Each throws a Failure whose message can be shown. An ended login also sends the event "loggedout".
+import { decodeName, fileURL, folderURL, pathOf } from "./names.js";
+
+/**
+ * @typedef {import("./names.js").Path} Path
+ * @typedef {{name: string, folder: Path, isFolder: boolean, size: number, modified: number}} Entry times are in seconds
+ * @typedef {{user: string, writable: boolean, total: number, available: number, entries: Entry[]}} Listing
+ * @typedef {{snapshots: number, more: boolean, versions: (Entry & {snapshot: number})[]}} Versions
+ */
+
+export class Failure extends Error {
+  /** @param {number} status 0 if no reply came @param {string} message */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** @type {Record<number, string>} */
+const explanations = {
+  0: "The server cannot be reached. Check the connection and try again.",
+  401: "Your login has ended.",
+  403: "You do not have permission for this.",
+  404: "This file or folder does not exist. It may have been moved or deleted.",
+  412: "This name is taken by another file or folder.",
+  423: "Another program has locked this file. Close it there and try again.",
+  503: "The storage is not available at the moment. Try again in a minute.",
+  507: "There is not enough space.",
+};
+
+/** @param {number} status @param {string} reply @param {Record<number, string>} special replaces the usual messages */
+function failureOf(status, reply, special = {}) {
+  if (status === 401 && !special[401]) dispatchEvent(new Event("loggedout"));
+  const text = reply.trim();
+  const isSentence = /^[^<].{0,400}$/.test(text); // a proxy replies with HTML
+  const said = isSentence ? `${text[0].toUpperCase()}${text.slice(1)}.` : `The server replied with status ${status}.`;
+  return new Failure(status, special[status] ?? explanations[status] ?? said);
+}
+
+/** @returns {never} */
+function unreachable() {
+  throw failureOf(0, "");
+}
+
+/** @param {string} method @param {string} url @param {RequestInit} options @param {Record<number, string>} special */
+async function request(method, url, options = {}, special = {}) {
+  const reply = await fetch(url, { method, cache: "no-store", ...options }).catch(unreachable);
+  if (!reply.ok) throw failureOf(reply.status, await reply.text().catch(unreachable), special);
+  return reply;
+}
+
+/** @param {string} url */
+const getJSON = async (url) => (await request("GET", url)).json().catch(unreachable);
+
+/** @param {string} name @param {Record<string, string>} fields @param {Record<number, string>} [special] */
+const post = (name, fields, special) =>
+  request("POST", fileURL([".dfs", name]), { body: new URLSearchParams(fields) }, special);
+
+/** @param {string} name @param {string} password */
+export const logIn = (name, password) => post("login", { name, password }, { 401: "The name or the password is wrong." });
+
+export const logOut = () => post("logout", {});
+
+/** @param {string} old @param {string} wanted */
+export const setPassword = (old, wanted) => post("password", { old, new: wanted }, { 403: "The current password is wrong." });
+
+/** @param {Entry} entry */
+export const urlOf = ({ folder, name, isFolder }) => (isFolder ? folderURL : fileURL)([...folder, name]);
+
+/** @param {Path} folder @returns {Promise<Listing>} */
+export async function list(folder) {
+  const listing = await getJSON(folderURL(folder) + "?list");
+  const entries = listing.entries.map((/** @type {[string, number, number, boolean]} */ [name, size, modified, isFolder]) =>
+    ({ name: decodeName(name), folder, isFolder: Boolean(isFolder), size, modified }));
+  return { ...listing, entries };
+}
+
+/** @param {string} url @returns {Promise<Versions>} */
+async function searchSnapshots(url) {
+  const found = await getJSON(url);
+  const versions = (found.versions ?? []).map((/** @type {any} */ { name, href, dir, size, modified, snapshot }) =>
+    ({ name: decodeName(name), folder: pathOf(href).slice(0, -1), isFolder: dir, size, modified, snapshot }));
+  return { ...found, versions };
+}
+
+/** @param {Entry} file */
+export const earlierVersions = (file) => searchSnapshots(urlOf(file) + "?versions");
+
+/** @param {Path} folder */
+export const deletedEntries = (folder) => searchSnapshots(folderURL(folder) + "?deleted");
+
+/** @param {Path} path */
+export const makeFolder = (path) => request("MKCOL", folderURL(path), {}, { 405: explanations[412] });
+
+/** @param {Entry} entry */
+export const remove = (entry) => request("DELETE", urlOf(entry));
+
+/** Never overwrites. @param {"MOVE" | "COPY"} method @param {Entry} entry @param {Path} to */
+export const transfer = (method, entry, to) =>
+  request(method, urlOf(entry), { headers: { Destination: fileURL(to), Overwrite: "F" } });
+
+/** @param {Entry} file @param {number} length in bytes */
+export async function readStart(file, length) {
+  const reply = await request("GET", urlOf(file), { headers: { Range: `bytes=0-${length - 1}` } });
+  return reply.arrayBuffer().catch(unreachable);
+}
+
+/** Throws if a GET would fail. @param {string} url */
+export const probe = (url) => request("HEAD", url, {}, {
+  413: "This folder has too many files for one zip. Download its subfolders one by one.",
+  429: "Two of your zips or searches are running. Try again when one has finished.",
+});
+
+/**
+ * Uploads with XMLHttpRequest, because fetch reports no progress.
+ * @param {Path} path @param {File} file
+ * @param {{replace: boolean, signal: AbortSignal, onprogress: (sentBytes: number) => void}} options
+ * @returns {Promise<void>}
+ */
+export function put(path, file, { replace, signal, onprogress }) {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted();
+    const xhr = new XMLHttpRequest();
+    const abort = () => xhr.abort();
+    signal.addEventListener("abort", abort);
+    xhr.upload.onprogress = (event) => onprogress(event.loaded);
+    xhr.onloadend = () => {
+      signal.removeEventListener("abort", abort);
+      if (xhr.status >= 200 && xhr.status < 300) resolve();
+      else reject(failureOf(xhr.status, xhr.responseText, { 413: "The server or its proxy refuses a file of this size." }));
+    };
+    xhr.open("PUT", fileURL(path));
+    xhr.setRequestHeader("X-OC-Mtime", String(modifiedOf(file)));
+    if (!replace) xhr.setRequestHeader("If-None-Match", "*");
+    xhr.send(file);
+  });
+}
+
+/** @param {File} file @returns {number} seconds since 1970 */
+export const modifiedOf = (file) => Math.max(0, Math.floor(file.lastModified / 1000));

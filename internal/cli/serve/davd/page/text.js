@@ -1,0 +1,111 @@
+// Elements and formats. Strings enter the page only as text nodes, never as markup.
+import { visible } from "./names.js";
+
+/** @typedef {Node | string | false | undefined} Child */
+
+const batchRows = 60;
+
+/** @param {string} selector @returns {any} */
+export const find = (selector) => document.querySelector(selector);
+
+/** Replaces an element's children, and skips the false and empty ones. @param {Element} parent @param {Child[]} children */
+export function fill(parent, ...children) {
+  parent.replaceChildren(...children.flatMap((child) => (typeof child === "string" ? visible(child) : child) || []));
+}
+
+/**
+ * el("a.name", { href }, "text", child) makes an element with classes and properties.
+ * @param {string} selector @param {object} properties @param {Child[]} children @returns {any}
+ */
+export function el(selector, properties = {}, ...children) {
+  const [tag, ...classes] = selector.split(".");
+  const element = Object.assign(document.createElement(tag), properties);
+  element.classList.add(...classes);
+  fill(element, ...children);
+  return element;
+}
+
+/** @param {string} selector @param {() => unknown} onclick @param {Child[]} children */
+export const button = (selector, onclick, ...children) => el(selector, { type: "button", onclick }, ...children);
+
+/** @param {keyof shapes} shape @param {string} label @param {() => unknown} onclick */
+export function iconButton(shape, label, onclick) {
+  const element = button("button.quiet.square", onclick, icon(shape));
+  element.setAttribute("aria-label", visible(label));
+  return element;
+}
+
+/**
+ * Fills a list with at least so many rows, and adds more whenever its end comes near.
+ * @template T @param {Element} list @param {T[]} items @param {(item: T) => Element} drawRow
+ */
+export function fillInBatches(list, items, drawRow, atLeast = 0) {
+  const observer = new IntersectionObserver((changes) => {
+    if (changes.some((change) => change.isIntersecting && change.target.isConnected)) extend(batchRows);
+  }, { rootMargin: "800px" });
+  const extend = (/** @type {number} */ rows) => {
+    const drawn = list.childElementCount;
+    list.append(...items.slice(drawn, drawn + rows).map(drawRow));
+    observer.disconnect();
+    if (list.lastElementChild && list.childElementCount < items.length) observer.observe(list.lastElementChild);
+  };
+  observers.get(list)?.disconnect();
+  observers.set(list, observer);
+  list.replaceChildren();
+  extend(Math.max(batchRows, atLeast));
+}
+
+/** @type {WeakMap<Element, IntersectionObserver>} */
+const observers = new WeakMap();
+
+/** @param {number} n */
+export function bytes(n) {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+  let unit = 0;
+  for (; n >= 1024 && unit < units.length - 1; unit++) n /= 1024;
+  return `${Number(n.toFixed(n < 10 ? 1 : 0))} ${units[unit]}`;
+}
+
+/** @param {number} n @param {string} noun */
+export const count = (n, noun) => `${n.toLocaleString("en")} ${noun}${n === 1 ? "" : "s"}`;
+
+/** @param {string} name */
+export const quoted = (name) => `“${name}”`;
+
+/** @type {Intl.DateTimeFormat | undefined} */
+let timeFormat;
+
+/** @param {number} seconds since 1970 */
+export function moment(seconds) {
+  timeFormat ??= new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
+  const date = new Date(seconds * 1000);
+  return Number.isNaN(date.getTime()) ? "" : timeFormat.format(date);
+}
+
+const sheet = "M14 3H7a2 2 0 0 0-2 2v14a2 2 0 0 0 2 2h10a2 2 0 0 0 2-2V8zM14 3v5h5";
+const frame = "M5 4h14a2 2 0 0 1 2 2v12a2 2 0 0 1-2 2H5a2 2 0 0 1-2-2V6a2 2 0 0 1 2-2z";
+const shapes = {
+  folder: "M3 7a2 2 0 0 1 2-2h4l2 2.5h8a2 2 0 0 1 2 2V17a2 2 0 0 1-2 2H5a2 2 0 0 1-2-2z",
+  file: sheet,
+  text: sheet + "M9 13h6M9 17h4",
+  picture: frame + "M3 17l5-5 4 4 3-3 6 5M15.5 8.5v.1",
+  video: frame + "M10 9v6l5-3z",
+  audio: "M9 18V6l11-2v12M9 18a2.5 2.5 0 1 1-5 0 2.5 2.5 0 0 1 5 0M20 16a2.5 2.5 0 1 1-5 0 2.5 2.5 0 0 1 5 0",
+  user: "M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4.5 20.5a7.5 5.5 0 0 1 15 0",
+  more: "M5 11a1 1 0 1 0 .01 0M12 11a1 1 0 1 0 .01 0M19 11a1 1 0 1 0 .01 0",
+  download: "M12 4v11M7 11l5 5 5-5M5 20h14",
+  previous: "M15 5l-7 7 7 7",
+  next: "M9 5l7 7-7 7",
+  close: "M6 6l12 12M18 6 6 18",
+};
+
+/** @param {keyof shapes} shape */
+export function icon(shape) {
+  const [svg, path] = ["svg", "path"].map((tag) => document.createElementNS("http://www.w3.org/2000/svg", tag));
+  svg.setAttribute("class", `icon is-${shape}`);
+  svg.setAttribute("viewBox", "0 0 24 24");
+  svg.setAttribute("aria-hidden", "true");
+  path.setAttribute("d", shapes[shape]);
+  svg.append(path);
+  return svg;
+}

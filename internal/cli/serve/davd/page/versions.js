@@ -1,0 +1,87 @@
+// Earlier versions of a file and deleted entries of a folder, from the snapshots.
+import { freeName, titleOf } from "./names.js";
+import { button, bytes, el, fill, fillInBatches, icon, moment, quoted } from "./text.js";
+import { deletedEntries, earlierVersions, list, transfer } from "./server.js";
+import { alertLine, notify, openDialog, report, whileBusy } from "./dialog.js";
+import { downloadEntry, isViewable, kindOf, view } from "./viewer.js";
+import { load, shown } from "./folder.js";
+
+/**
+ * @typedef {import("./names.js").Path} Path
+ * @typedef {import("./server.js").Entry} Entry
+ * @typedef {import("./server.js").Versions} Versions
+ */
+
+/** Copies under a free name, which it returns. @param {Entry} version @param {Path} folder */
+async function restore(version, folder) {
+  const { entries } = await list(folder);
+  const taken = new Set(entries.map((entry) => entry.name));
+  for (let attemptsLeft = 10; ; attemptsLeft--) {
+    const name = freeName(version, "restored", taken);
+    try {
+      await transfer("COPY", version, [...folder, name]);
+      return name;
+    } catch (/** @type {any} */ error) {
+      if (error.status !== 412 || attemptsLeft === 0) throw error;
+      taken.add(name); // it is new, or the listing leaves it out
+    }
+  }
+}
+
+const noSnapshots = () => el("div.blank", {}, el("h2", {}, "There are no snapshots yet"),
+  el("p", {}, "Earlier versions and deleted files come from snapshots. Whoever runs this server can take one with ",
+    el("code", {}, "dfs snapshot create"), ", or have them taken on a schedule."));
+
+/**
+ * @param {{title: string, search: Promise<Versions>, none: string, hint: string,
+ *   describe: (version: Versions["versions"][0]) => [label: string, details: string]}} kind
+ */
+async function showSearch({ title, search, none, hint, describe }) {
+  const { path: folder, listing: { writable } } = shown;
+  const content = el("div.results", {}, el("p.blank", {}, "Searching the snapshots…"));
+  const dialog = openDialog("dialog.wide", title, content, alertLine());
+  const restoreAndShow = async (/** @type {Entry} */ version) => {
+    const name = await restore(version, folder);
+    dialog.close();
+    notify(`Restored as ${quoted(name)}.`);
+    await load(name);
+  };
+  const drawRow = (/** @type {Versions["versions"][0]} */ version) => {
+    const [label, details] = describe(version);
+    const look = isViewable(version) ? button("button", () => view(version), "View")
+      : button("button", () => downloadEntry(version).catch(report), "Download");
+    const back = button("button", () => whileBusy(back, () => restoreAndShow(version)).catch(report), "Restore");
+    const row = el("li.version", {}, icon(kindOf(version)),
+      el("p", {}, el("span.name", {}, label), el("small", {}, details)), el("div", {}, look, writable && back));
+    for (const control of [look, back]) control.setAttribute("aria-label", `${control.textContent} ${row.querySelector(".name").textContent}`);
+    return row;
+  };
+  try {
+    const { snapshots, more, versions } = await search;
+    if (snapshots === 0) return fill(content, noSnapshots());
+    if (versions.length === 0 && !more) return fill(content, el("p.blank", {}, none));
+    const rows = el("ul.rows");
+    fill(content, writable && el("p.muted", {}, hint), rows,
+      more && el("p.note", {}, "This list is not complete: the snapshots hold more than one search can show."));
+    fillInBatches(rows, versions, drawRow);
+  } catch (/** @type {any} */ error) {
+    fill(content, el("p.blank", {}, error.message));
+  }
+}
+
+/** @param {Entry} file */
+export const showVersions = (file) => showSearch({
+  title: `Earlier versions of ${quoted(file.name)}`,
+  search: earlierVersions(file),
+  none: "No snapshot has a different version of this file.",
+  hint: "Restore makes a copy beside the current file.",
+  describe: ({ modified, size, snapshot }) => [moment(modified), `${bytes(size)} · snapshot of ${moment(snapshot)}`],
+});
+
+export const showDeleted = () => showSearch({
+  title: `Deleted from ${quoted(titleOf(shown.path))}`,
+  search: deletedEntries(shown.path),
+  none: "No snapshot has a file that is missing from this folder.",
+  hint: "Snapshots have these, but the folder no longer does.",
+  describe: ({ name, isFolder, size, snapshot }) => [name, `${isFolder ? "Folder" : bytes(size)} · last seen ${moment(snapshot)}`],
+});
