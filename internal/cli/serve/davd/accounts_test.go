@@ -39,6 +39,7 @@ func TestHousehold(t *testing.T) {
 	h.share = New(Options{Accounts: accounts, Log: log})
 	t.Run("top folders are not emptied", h.testTopFoldersAreNotEmptied)
 	t.Run("locks in a home are private", h.testLocksInAHomeArePrivate)
+	t.Run("locks end with the login", h.testLocksEndWithTheLogin)
 	t.Run("cookies", h.testCookies)
 	t.Run("a zip's content", h.testZipContent)
 	t.Run("zips are limited", h.testZipsAreLimited)
@@ -110,8 +111,9 @@ func (h *household) testTopFoldersAreNotEmptied(t *testing.T) {
 	h.WantNames(t, "/shared/limited", "s")
 }
 
+const exclusive = `<lockinfo xmlns="DAV:"><lockscope><exclusive/></lockscope><locktype><write/></locktype></lockinfo>`
+
 func (h *household) testLocksInAHomeArePrivate(t *testing.T) {
-	const exclusive = `<lockinfo xmlns="DAV:"><lockscope><exclusive/></lockscope><locktype><write/></locktype></lockinfo>`
 	anna, ben := h.visit(t, "anna"), h.visit(t, "ben")
 	token := anna.send(http.StatusCreated, "LOCK /anna/locked", exclusive).Header().Get("Lock-Token")
 	accounttest.Write(t, ben.Files, "/ben/file")
@@ -128,6 +130,20 @@ func (h *household) testLocksInAHomeArePrivate(t *testing.T) {
 	ben.send(http.StatusPreconditionFailed, "PUT /shared/locked", "", "If: ("+token+")")
 	ben.send(http.StatusLocked, "PUT /shared/locked", "")
 	anna.send(http.StatusCreated, "PUT /shared/locked", "", "If: ("+token+")")
+}
+
+func (h *household) testLocksEndWithTheLogin(t *testing.T) {
+	h.Add(t, "dora")
+	dora, ben := h.visit(t, "dora"), h.visit(t, "ben")
+	dora.send(http.StatusCreated, "MKCOL /shared/blocked", "")
+	dora.send(http.StatusOK, "LOCK /shared/blocked", exclusive)
+	ben.send(http.StatusLocked, "PUT /shared/blocked/file", "")
+	must(t, h.Accounts.Remove(t.Context(), "dora"))
+	<-dora.WhileLoggedIn().Done()
+	if _, ok := h.share.locks.find("/shared/blocked"); ok {
+		t.Error("the lock is still found")
+	}
+	ben.send(http.StatusCreated, "PUT /shared/blocked/file", "")
 }
 
 func (h *household) testCookies(t *testing.T) {

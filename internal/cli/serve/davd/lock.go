@@ -74,7 +74,8 @@ func (q *request) parseLock() (lock, error) {
 	if info.child("lockscope").child("exclusive") == nil || info.child("locktype").child("write") == nil {
 		return lock{}, refusal{http.StatusNotImplemented, "there are only exclusive write locks"}
 	}
-	l := lock{root: strings.Clone(q.path), token: newToken(), account: q.user.Account, expires: q.lockExpiry()}
+	l := lock{root: strings.Clone(q.path), token: newToken(), account: q.user.Account, expires: q.lockExpiry(),
+		logout: q.user.WhileLoggedIn().Done()}
 	if owner := info.child("owner"); owner != nil {
 		l.owner = string(dav("owner", owner.children...).document())
 	}

@@ -30,6 +30,16 @@ type lock struct {
 	account string // only this account can use the token
 	owner   string // an XML document, or ""
 	expires time.Time
+	logout  <-chan struct{} // closed when the account's login ends; nil without an account
+}
+
+func (l lock) hasEnded(now time.Time) bool {
+	select {
+	case <-l.logout:
+		return true
+	default:
+		return !now.Before(l.expires)
+	}
 }
 
 func (l lock) covers(name string) bool { return l.root == name || l.deep && contains(l.root, name) }
@@ -66,7 +76,7 @@ func newLockTable() *lockTable {
 // expire needs t.mu.
 func (t *lockTable) expire() {
 	now := time.Now()
-	maps.DeleteFunc(t.byRoot, func(_ string, l lock) bool { return !now.Before(l.expires) })
+	maps.DeleteFunc(t.byRoot, func(_ string, l lock) bool { return l.hasEnded(now) })
 }
 
 // find returns the lock that covers a path.
@@ -74,7 +84,7 @@ func (t *lockTable) find(name string) (_ lock, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for root := name; ; root = path.Dir(root) {
-		if l, ok := t.byRoot[root]; ok && l.covers(name) && time.Now().Before(l.expires) {
+		if l, ok := t.byRoot[root]; ok && l.covers(name) && !l.hasEnded(time.Now()) {
 			return l, true
 		}
 		if root == "/" {
