@@ -78,6 +78,7 @@ function drawFrame(problem) {
   const { path, user, listing: { writable, total, available, entries } } = shown;
   document.title = `${visible(titleOf(path))} · dfs`;
   fill(find("#account"), icon("user"), el("span", {}, user));
+  find("#account").setAttribute("aria-label", `Account: ${user}`);
   find("#account").hidden = !user;
   fill(find("#heading h1"), titleOf(path));
   const above = path.map((_, depth) => path.slice(0, depth));
