@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -28,6 +29,7 @@ type Object = map[string]any
 // Session is a browser with one window. It accepts every TLS certificate.
 type Session struct {
 	driver *exec.Cmd
+	ended  chan struct{}
 	url    string
 }
 
@@ -69,10 +71,18 @@ func startDriver(dir string) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := driver.Start(); err != nil {
+	s := &Session{driver: driver, ended: make(chan struct{})}
+	started := make(chan error)
+	go func() {
+		defer close(s.ended)
+		runtime.LockOSThread() // Pdeathsig comes when the thread that started the process ends
+		defer runtime.UnlockOSThread()
+		started <- driver.Start()
+		_ = driver.Wait()
+	}()
+	if err := <-started; err != nil {
 		return nil, fmt.Errorf("%w; scripts/setup.sh test installs it", err)
 	}
-	s := &Session{driver: driver}
 	defer time.AfterFunc(patience, func() { _ = output.Close() }).Stop()
 	var line string
 	for lines := bufio.NewScanner(output); lines.Scan(); {
@@ -90,7 +100,7 @@ func startDriver(dir string) (*Session, error) {
 // kill ends the driver, with whatever is left of the browser.
 func (s *Session) kill() {
 	_ = syscall.Kill(-s.driver.Process.Pid, syscall.SIGKILL)
-	_ = s.driver.Wait()
+	<-s.ended
 }
 
 // Close ends the browser.
