@@ -96,15 +96,19 @@ func (s *Server) loginError(r *http.Request, err error) error {
 	return errCannotCheck
 }
 
-// refuse gives a browser the login page, and no challenge that would open its own dialog.
+// refuse gives a browser no challenge that would open its own dialog. It answers a navigation with the page, which asks
+// for the login or explains a folder that it cannot list.
 func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	status, text := explain(err)
 	destination := r.Header.Get("Sec-Fetch-Dest")
+	usesPage := s.Accounts != nil && destination != ""
+	needsLogin := status == http.StatusUnauthorized
+	_, isInShare := s.pathOf(r.URL)
+	isUnlistable := isInShare && (status == http.StatusNotFound || status == http.StatusForbidden)
 	switch {
-	case status != http.StatusUnauthorized:
-	case s.Accounts == nil || destination == "":
+	case needsLogin && !usesPage:
 		w.Header().Set("WWW-Authenticate", `Basic realm="dfs", charset="UTF-8"`)
-	case destination == "document":
+	case usesPage && destination == "document" && (needsLogin || isUnlistable):
 		page.Serve(w, status, s.Prefix)
 		return
 	}
