@@ -69,6 +69,7 @@ function move(entry) {
     const above = path.map((_, depth) => path.slice(0, depth));
     fill(trail, ...above.map((to) => button("button", () => enter(to), el("span.name", {}, titleOf(to)))));
     fill(heading, titleOf(path));
+    fill(rows.closest("form").querySelector("[role=alert]"));
     fillInBatches(rows, sortEntries(entries.filter((other) => other.isFolder && !isMoved(other))), ({ name }) =>
       el("li", {}, button("button", () => enter([...path, name]), icon("folder"), el("span.name", {}, name))));
     heading.focus();

@@ -3,7 +3,7 @@ import { button, el, fill, find, iconButton } from "./text.js";
 
 /** @typedef {import("./text.js").Child} Child */
 
-/** Shows a message until the next one, or until the user leaves the folder. @param {string} text */
+/** Shows a message until the user does something else. @param {string} text */
 export function notify(text, isProblem = false) {
   fill(find("#notice"), text && el(isProblem ? "div.card.bar.problem" : "div.card.bar", {},
     el("p.name", {}, text), iconButton("close", "Dismiss", () => notify(""))));
@@ -26,6 +26,7 @@ export function openDialog(selector, title, ...children) {
   const dialog = el(selector, {}, el("div.bar", {}, heading, iconButton("close", "Close", () => dialog.close())), ...children);
   dialog.setAttribute("aria-labelledby", heading.id);
   dialog.addEventListener("close", () => dialog.remove());
+  notify("");
   document.body.append(dialog);
   dialog.showModal();
   return dialog;

@@ -129,7 +129,8 @@ export async function load(focusName) {
   find("#folder").setAttribute("aria-busy", String(!isRefresh));
   const pending = list(path);
   moment(0); // loads the locale's data while the server works
-  const { listing, error } = await pending.then((listing) => ({ listing, error: null }), (error) => ({ listing: noListing, error }));
+  const { listing = noListing, error } = await pending.then(
+    (listing) => ({ listing, error: undefined }), (error) => ({ listing: undefined, error }));
   if (thisLoad !== lastLoad) return;
   find("#folder").removeAttribute("aria-busy");
   if (error?.status === 409 && path.length > 0) return loadFile(path);

@@ -5,7 +5,7 @@
 import { freeName, isSamePath, titleOf } from "./names.js";
 import { bytes, count, el, fill, find, moment, quoted } from "./text.js";
 import { Failure, list, makeFolder, modifiedOf, put } from "./server.js";
-import { ask } from "./dialog.js";
+import { ask, notify } from "./dialog.js";
 import { load, shown } from "./folder.js";
 
 /**
@@ -49,10 +49,9 @@ async function destinationOf(folder, mustBeFresh) {
 async function askAboutConflict(file, old) {
   const choices = old.isFolder ? ["Keep both"] : ["Keep both", "Replace"];
   if ([...choices, "Skip"].includes(batch.choiceForAll)) return batch.choiceForAll;
-  const line = (/** @type {string} */ label, /** @type {string} */ text) => [el("dt", {}, label), el("dd", {}, text)];
   const comparison = el("dl", {},
-    ...line("Existing", old.isFolder ? "a folder" : `${bytes(old.size)}, ${moment(old.modified)}`),
-    ...line("New", `${bytes(file.size)}, ${moment(modifiedOf(file))}`));
+    el("dt", {}, "Existing"), el("dd", {}, old.isFolder ? "A folder" : bytes(old.size), el("small", {}, moment(old.modified))),
+    el("dt", {}, "New"), el("dd", {}, bytes(file.size), el("small", {}, moment(modifiedOf(file)))));
   const forAll = el("input", { type: "checkbox" });
   const hasMore = batch.files.started < batch.files.total;
   const body = [comparison, hasMore && el("label.check", {}, forAll, "Do the same for the other files")];
@@ -207,6 +206,7 @@ async function runBatch() {
 /** Adds to the running uploads. A folder must come before its contents. @param {Upload[]} uploads */
 export function upload(uploads) {
   if (uploads.length === 0) return;
+  notify("");
   if (!batch.isRunning) closePanel();
   for (const next of uploads) {
     batch.uploads.push(next);

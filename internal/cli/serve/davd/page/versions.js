@@ -1,5 +1,5 @@
 // Earlier versions of a file and deleted entries of a folder, from the snapshots.
-import { freeName, titleOf } from "./names.js";
+import { freeName, titleOf, visible } from "./names.js";
 import { button, bytes, el, fill, fillInBatches, icon, moment, quoted } from "./text.js";
 import { deletedEntries, earlierVersions, list, transfer } from "./server.js";
 import { alertLine, notify, openDialog, report, whileBusy } from "./dialog.js";
@@ -34,7 +34,7 @@ const noSnapshots = () => el("div.blank", {}, el("h2", {}, "There are no snapsho
 
 /**
  * @param {{title: string, search: Promise<Versions>, none: string, hint: string,
- *   describe: (version: Versions["versions"][0]) => [label: string, details: string]}} kind
+ *   describe: (version: Versions["versions"][0]) => [label: string, beforeSnapshotTime: string]}} kind
  */
 async function showSearch({ title, search, none, hint, describe }) {
   const { path: folder, listing: { writable } } = shown;
@@ -51,10 +51,10 @@ async function showSearch({ title, search, none, hint, describe }) {
     const look = isViewable(version) ? button("button", () => view(version), "View")
       : button("button", () => downloadEntry(version).catch(report), "Download");
     const back = button("button", () => whileBusy(back, () => restoreAndShow(version)).catch(report), "Restore");
-    const row = el("li.version", {}, icon(kindOf(version)),
-      el("p", {}, el("span.name", {}, label), el("small", {}, details)), el("div", {}, look, writable && back));
-    for (const control of [look, back]) control.setAttribute("aria-label", `${control.textContent} ${row.querySelector(".name").textContent}`);
-    return row;
+    for (const control of [look, back]) control.setAttribute("aria-label", `${control.textContent} ${visible(label)}`);
+    return el("li.version", {}, icon(kindOf(version)),
+      el("p", {}, el("span.name", {}, label), el("small", {}, details, el("time", {}, moment(version.snapshot)))),
+      el("div", {}, look, writable && back));
   };
   try {
     const { snapshots, more, versions } = await search;
@@ -75,13 +75,13 @@ export const showVersions = (file) => showSearch({
   search: earlierVersions(file),
   none: "No snapshot has a different version of this file.",
   hint: "Restore makes a copy beside the current file.",
-  describe: ({ modified, size, snapshot }) => [moment(modified), `${bytes(size)} · snapshot of ${moment(snapshot)}`],
+  describe: ({ modified, size }) => [moment(modified), `${bytes(size)} · snapshot of `],
 });
 
 export const showDeleted = () => showSearch({
   title: `Deleted from ${quoted(titleOf(shown.path))}`,
   search: deletedEntries(shown.path),
   none: "No snapshot has a file that is missing from this folder.",
-  hint: "Snapshots have these, but the folder no longer does.",
-  describe: ({ name, isFolder, size, snapshot }) => [name, `${isFolder ? "Folder" : bytes(size)} · last seen ${moment(snapshot)}`],
+  hint: "These were deleted or moved away. Restore copies one back from a snapshot.",
+  describe: ({ name, isFolder, size }) => [name, `${isFolder ? "Folder" : bytes(size)} · last seen `],
 });

@@ -72,7 +72,8 @@ export function view(first, files = [first]) {
     fill(title, file.name);
     fill(position, `${index + 1} of ${files.length}`);
     fill(problem);
-    (kindOf(file) === "text" ? drawText : drawMedia)(file, stage).catch((error) => fill(stage, el("p.blank", {}, error.message)));
+    const draw = kindOf(file) === "text" ? drawText : drawMedia;
+    draw(file, stage).catch((error) => fill(stage, el("p.blank", {}, error.message)));
   };
   title.after(iconButton("download", "Download", () => downloadEntry(files[index]).catch(report)));
   if (files.length > 1) {
