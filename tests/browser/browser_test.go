@@ -68,8 +68,12 @@ func testLogin(u user) {
 	u.Await("#blank", "This folder is empty")
 	u.inspect("empty")
 	u.Open(u.url + "/ben/")
-	u.await(`/permission|does not exist/.test(document.querySelector("#blank").innerText)`)
+	u.Await("#blank", "You do not have permission")
 	u.inspect("forbidden")
+	u.Open(u.url + "/anna/gone/")
+	u.Await("#blank", "does not exist")
+	u.press("anna")
+	u.in("/anna")
 
 	u.visit("/shared")
 	u.press("Account: anna", "Log out")
@@ -102,13 +106,13 @@ func testHousehold(u user) {
 		if file.size > 0 {
 			must(u.T, os.Truncate(u.path(name), file.size))
 		}
-		modified := day.Add(time.Duration(i*i%11) * 1627 * time.Minute)
+		modified := day.Add(time.Duration(i) * 1499 * time.Minute)
 		must(u.T, os.Chtimes(u.path(name), modified, modified))
 	}
 	u.visit("/anna")
 	u.press("Summer holiday")
 	u.Await("#entries", "Day trips", "4.2 MiB", "185 MiB", "Aug 3, 2026")
-	u.Await("#folder", "2 folders, 5 files", "free of")
+	u.Await("#folder", "2 folders, 5 files", "free of 2 GiB")
 	u.inspect("household")
 	u.press("Actions for Beach at sunset.jpg")
 	u.inspect("menu")

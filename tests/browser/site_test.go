@@ -36,7 +36,7 @@ type site struct {
 func newSite(t *testing.T) *site {
 	c := harness.Start(t, harness.Options{TLS: true})
 	s := &site{Cluster: c, mount: c.Mount(), config: filepath.Join(c.Dir, "share"), uids: map[string]int{}}
-	s.addUser(t, "anna", "200G")
+	s.addUser(t, "anna", "2G")
 	token := strings.TrimSpace(c.Run("token", "create", "--role", "share"))
 	s.dfs(t, "", "login", token, "--name", "share", "--config", s.config)
 	s.relay = startRelay(t, s.serve(t))
