@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bufio"
 	"compress/flate"
+	"errors"
 	"fmt"
 	"io"
 	"mime"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"syscall"
 	"unicode"
 	"unicode/utf8"
 )
@@ -59,7 +61,8 @@ func (w *zipWalk) walk(source, name string, stat os.FileInfo) error {
 			return w.walk(path.Join(source, entry.Name()), name+"/"+inZip, entry)
 		})
 	}
-	if isTop := source == w.path; err != nil && unlessHidden(err) == nil && !isTop {
+	isUnreadable := errors.Is(err, syscall.EACCES) // EPERM means that the login has ended
+	if isTop := source == w.path; !isTop && err != nil && (isUnreadable || isMissing(err)) {
 		w.omitted = append(w.omitted, name)
 		return nil
 	}
