@@ -41,7 +41,7 @@ func (s *Server) tree(ctx context.Context, caller *filepb.Caller, inodes ...uint
 	}
 	var below fs.FileSystem = f
 	if account.IsIdentity(id) {
-		below = household{f}
+		below = household{FileSystem: f, namedIn: fs.Ino(proof.GetDir())}
 	}
 	return &confined{f, subtree{files: below, view: view, id: id, tickets: &s.tickets, proof: proof}}, nil
 }

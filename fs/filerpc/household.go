@@ -2,37 +2,41 @@ package filerpc
 
 import (
 	"context"
-	"path"
 	"syscall"
 
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/auth/account"
+	"dfs/internal/auth/pki"
 )
 
-// household is the file system below the confinement of an account. A share's clients send the modes and groups of
-// their own machines, which would lock the other accounts out of the shared folder. So what has the group
-// account.SharedGID keeps that group and its permission to write, and what is made in such a directory gets both.
+// household is the file system below the confinement of an account, for one request. A share's clients send the modes
+// and groups of their own machines, which would lock the other accounts out of the shared folder. So what has the group
+// account.SharedGID in that folder keeps the group and its permission to write, and what is made there gets both.
 //
 // A check and its change are two steps. That is enough, because the owner may choose these permissions anyway.
-type household struct{ fs.FileSystem }
-
-// sharedMode returns the mode of an inode if that has the shared group.
-func (h household) sharedMode(ctx context.Context, who *fs.Caller, ino fs.Ino) (mode uint32, isShared bool) {
-	e, err := h.GetAttr(ctx, who, ino) // the change itself reports a failure
-	return e.Attr.Mode, err == nil && e.Attr.GID == account.SharedGID
+type household struct {
+	fs.FileSystem
+	namedIn fs.Ino // the directory of the request's proof, as the client numbers it; 0 if the file has no name
 }
 
-// staysShared is sharedMode for a change of permissions. It exempts a home, which its owner must be able to close.
-func (h household) staysShared(ctx context.Context, who *fs.Caller, ino fs.Ino) (mode uint32, isShared bool) {
-	mode, isShared = h.sharedMode(ctx, who, ino)
-	if !isShared || mode&syscall.S_IFMT != syscall.S_IFDIR {
-		return mode, isShared
+// sharedMode returns the mode of an inode if that has the shared group, and lies in the shared folder.
+func (h household) sharedMode(ctx context.Context, who *fs.Caller, ino fs.Ino) (mode uint32, isShared bool) {
+	e, err := h.GetAttr(ctx, who, ino)
+	switch {
+	case err != nil || e.Attr.GID != account.SharedGID: // the change itself reports a failure
+		return 0, false
+	case e.Attr.Mode&syscall.S_IFMT == syscall.S_IFDIR:
+		return e.Attr.Mode, h.isInSharedFolder(ctx, ino)
 	}
-	parent, parentErr := h.Lookup(ctx, superuser, ino, "..")
-	root, rootErr := h.Lookup(ctx, superuser, fs.RootIno, path.Base(account.Root))
-	isHome := parentErr == nil && rootErr == nil && parent.Attr.Ino == root.Attr.Ino
-	return mode, !isHome
+	return e.Attr.Mode, h.namedIn == 0 || h.isInSharedFolder(ctx, h.namedIn)
+}
+
+// isInSharedFolder reports whether dir is the shared folder or below it.
+func (h household) isInSharedFolder(ctx context.Context, dir fs.Ino) bool {
+	folder := subtree{files: h.FileSystem, id: pki.Identity{Subtree: account.Home(account.Shared)}}
+	_, err := folder.admitDir(ctx, dir)
+	return dir != fs.RootIno && err == nil
 }
 
 // widen returns the caller and the mode for a new inode of a type in dir.
@@ -69,7 +73,7 @@ func (h household) SetAttr(ctx context.Context, who *fs.Caller, ino fs.Ino, open
 	if a.Mode == nil && a.GID == nil {
 		return h.FileSystem.SetAttr(ctx, who, ino, open, a)
 	}
-	old, isShared := h.staysShared(ctx, who, ino)
+	old, isShared := h.sharedMode(ctx, who, ino)
 	if isShared && a.GID != nil {
 		a.GID = new(uint32(account.SharedGID))
 	}
@@ -82,7 +86,7 @@ func (h household) SetAttr(ctx context.Context, who *fs.Caller, ino fs.Ino, open
 func (h household) SetXattr(ctx context.Context, who *fs.Caller, ino fs.Ino, name string, value []byte, flags uint32,
 ) error {
 	if name == layout.XattrACLAccess || name == layout.XattrACLDefault {
-		if mode, isShared := h.staysShared(ctx, who, ino); isShared {
+		if mode, isShared := h.sharedMode(ctx, who, ino); isShared {
 			value = account.WidenACL(value, mode)
 		}
 	}

@@ -20,24 +20,35 @@ const (
 	sharedPage = 256
 )
 
-// hasSharedGroup reports whether the directory of name has the household's group.
-func (u *User) hasSharedGroup(name string) (bool, error) {
+// parentOf does not clean the path, because ".." may follow a symbolic link.
+func parentOf(name string) string {
 	dir, _ := path.Split(strings.TrimRight(name, "/"))
-	info, err := u.Files.Stat("/" + dir)
+	return "/" + dir
+}
+
+// isShared reports whether dir has the household's group, and lies in the shared folder.
+func (u *User) isShared(dir string) (bool, error) {
+	info, err := u.Files.Stat(dir)
 	if err != nil {
 		return false, err
 	}
-	stat, _ := posixclient.StatOf(info)
-	return stat.GID == account.SharedGID, nil
+	if stat, _ := posixclient.StatOf(info); stat.GID != account.SharedGID {
+		return false, nil
+	}
+	resolved, err := RealPath(u.Files, dir)
+	return strings.HasPrefix(resolved+"/", "/"+account.Shared+"/"), err
 }
 
 // shareIfArrived gives a renamed or linked tree the permissions that the nodes give to what an account creates in the
 // shared folder. A rename within that folder needs no walk.
 func (u *User) shareIfArrived(from, to string) error {
-	if isShared, err := u.hasSharedGroup(to); err != nil || !isShared {
+	if parentOf(from) == parentOf(to) {
+		return nil
+	}
+	if isShared, err := u.isShared(parentOf(to)); err != nil || !isShared {
 		return err
 	}
-	if wasShared, _ := u.hasSharedGroup(from); wasShared { // after an error, a walk does no harm
+	if wasShared, _ := u.isShared(parentOf(from)); wasShared { // after an error, a walk does no harm
 		return nil
 	}
 	arrived, err := pin(u.Files, to)

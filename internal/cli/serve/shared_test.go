@@ -82,6 +82,16 @@ func (h *household) testWhatArrivesIsShared(t *testing.T) {
 	must(t, ben.Move(t.Context(), "/shared/copied", "/ben/taken", 0)) // it has files of both, and crosses a quota
 	h.WantNames(t, "/ben/taken/sub", "new photo")
 	h.WantNames(t, "/shared", "linked renamed")
+
+	// What has left the shared folder follows POSIX again, and is shared anew on its return.
+	must(t, anna.Move(t.Context(), "/shared/renamed", "/anna/back", 0))
+	must(t, anna.Files.Chmod("/anna/back/sub/photo", 0o600))
+	must(t, anna.Files.WriteFile("/anna/back/note", nil, 0o600))
+	h.wantMode(t, "/anna/back/sub/photo", 0o600, true)
+	h.wantMode(t, "/anna/back/note", 0o600, true)
+	must(t, anna.Move(t.Context(), "/anna/back/note", "/shared/note", 0))
+	h.wantMode(t, "/shared/note", 0o660, true)
+	must(t, anna.Files.Unlink("/shared/note"))
 }
 
 func (h *household) testAHomeCannotMove(t *testing.T) {
