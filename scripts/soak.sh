@@ -8,7 +8,7 @@ go=$1 minutes=$2 worlds=$3 only=${4:-} all=100
 forms='tests/partition TestNemesis 8
 tests/partition TestPauses 8
 tests/partition TestLossyDisks 4
-tests/partition TestFailover 26
+tests/partition TestFailover 24
 tests/partition TestPool 2
 tests/sim TestSimulation 4
 tests/sim TestPoolSimulation 2
@@ -27,6 +27,7 @@ tests/conformance TestThinMount 2
 tests/crash TestStartWithLongLog 1
 tests/hostile TestDeadAndSharing 2
 tests/hostile TestPausedAndSharing 2
+tests/accounts TestRandomRequests 2
 tests/thin TestStopServingNodes 4
 blockstore/raftstore TestEverySite 1
 blockstore/raftstore TestPowerLoss 1
