@@ -41,7 +41,10 @@ func (q *request) beginWalk() (end func(), _ error) {
 	return func() { q.user.Walks.Release(1) }, nil
 }
 
-func (q *request) beginJSON() { q.out.Header().Set("Content-Type", "application/json") }
+func (q *request) beginJSON() {
+	q.out.Header().Set("Content-Type", "application/json")
+	q.out.Header().Set("Cache-Control", "no-store") // a browser's back button ignores no-cache, even after a logout
+}
 
 // list sends a folder while it is read. Each entry is [name, size, seconds, isDir]. The name is percent-encoded,
 // because JSON has no other room for invalid UTF-8.
