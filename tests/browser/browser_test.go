@@ -175,8 +175,8 @@ func testTypedNames(u user) {
 		field string
 	}{{[]string{"New folder"}, "Name"}, {[]string{"Actions for a.txt", "Rename"}, "New name"}} {
 		u.press(form.open...)
-		for _, bad := range [][2]string{{" ", "Type a name"}, {"../x", "cannot contain a slash"}, {"..", "cannot be “.” or “..”"},
-			{strings.Repeat("語", 86), "too long"}, {"b.txt", "This name is taken"}} {
+		for _, bad := range [][2]string{{" ", "Type a name"}, {"../x", "cannot contain a slash"},
+			{"..", "cannot be “.” or “..”"}, {strings.Repeat("語", 86), "too long"}, {"b.txt", "This name is taken"}} {
 			u.enter(form.field, bad[0]+chromium.Enter)
 			u.Await(dialog, bad[1])
 		}
@@ -195,8 +195,9 @@ func testTypedNames(u user) {
 func testHostileNames(u user) {
 	t := u.T
 	const markup = `<img src=x onerror=alert(1)><b id=injected>`
-	shown := map[string]string{markup: markup, "gpj.\u202eexe\n": `gpj.\u202eexe\u000a`, "caf\xe9\xed\xa0\x80é": `caf\xE9\xED\xA0\x80é`,
-		`#1? 100%25 \..\ &+;'"`: `#1? 100%25 \..\ &+;'"`, strings.Repeat("W", 251): strings.Repeat("W", 251)}
+	shown := map[string]string{markup: markup, "gpj.\u202eexe\n": `gpj.\u202eexe\u000a`,
+		"caf\xe9\xed\xa0\x80é": `caf\xE9\xED\xA0\x80é`, `#1? 100%25 \..\ &+;'"`: `#1? 100%25 \..\ &+;'"`,
+		strings.Repeat("W", 251): strings.Repeat("W", 251)}
 	for name := range shown {
 		u.write(t, "anna/hostile/"+name+"/"+name+".txt", "in "+shown[name])
 	}
@@ -343,6 +344,10 @@ func testPrefix(u user) {
 	u.in("/anna/prefix")
 	u.Navigate("refresh")
 	u.sees("a b")
+	u.Open(base + "/shared/")
+	u.write(u.T, "anna/prefix/newer/", "")
+	u.Navigate("back") // to another document, for which a browser prefers what it has stored
+	u.sees("a b", "newer")
 	u.become("anna")
 }
 
@@ -351,6 +356,7 @@ func testPassword(u user) {
 	u.addUser(u.T, "cleo", "1G")
 	u.write(u.T, "cleo/diary.txt", "private")
 	u.become("cleo")
+	u.Await("#quota", "1 GiB free of 1 GiB") // not 1024 MiB
 	u.press("Account: cleo", "Change password")
 	u.inspect("password")
 	for _, try := range []struct{ old, wanted, repeated, message string }{

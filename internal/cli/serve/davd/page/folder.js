@@ -24,12 +24,12 @@ let lastLoad = 0;
 /** A refresh reuses the unchanged rows, so that a dialog can return the focus to one. @type {Map<string, HTMLElement>} */
 let drawnRows = new Map();
 
-/** @type {Intl.Collator | undefined} */
-let collator;
+const collator = new Intl.Collator(undefined, { numeric: true });
 
 /** Sorts in place: folders first, and "2" before "10". @param {Entry[]} entries */
 export function sortEntries(entries) {
-  const { compare } = (collator ??= new Intl.Collator(undefined, { numeric: true }));
+  const { compare } = collator;
+  entries.sort((a, b) => (a.name < b.name ? -1 : 1)); // nearly the right order, which saves most calls of the slow collator
   return entries.sort((a, b) => Number(b.isFolder) - Number(a.isFolder) || compare(a.name, b.name));
 }
 
@@ -127,9 +127,7 @@ export async function load(focusName) {
   const isRefresh = shown.listing !== noListing && isSamePath(path, shown.path);
   delete document.body.dataset.ready;
   find("#folder").setAttribute("aria-busy", String(!isRefresh));
-  const pending = list(path);
-  moment(0); // loads the locale's data while the server works
-  const { listing = noListing, error } = await pending.then(
+  const { listing = noListing, error } = await list(path).then(
     (listing) => ({ listing, error: undefined }), (error) => ({ listing: undefined, error }));
   if (thisLoad !== lastLoad) return;
   find("#folder").removeAttribute("aria-busy");
@@ -183,6 +181,7 @@ export function hideFolder() {
 export function startFolder(openEntryMenu) {
   onMenu = openEntryMenu;
   addEventListener("popstate", arrive);
+  addEventListener("pageshow", (event) => event.persisted && load());
   find("#entries").onkeydown = (/** @type {any} */ event) =>
     moveFocusByArrow(event, [...find("#entries").querySelectorAll(event.target.localName)]);
   load();

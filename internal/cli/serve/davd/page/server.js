@@ -44,7 +44,7 @@ function unreachable() {
 
 /** @param {string} method @param {string} url @param {RequestInit} options @param {Record<number, string>} special */
 async function request(method, url, options = {}, special = {}) {
-  const reply = await fetch(url, { method, cache: "no-store", ...options }).catch(unreachable);
+  const reply = await fetch(url, { method, ...options }).catch(unreachable);
   if (!reply.ok) throw failureOf(reply.status, await reply.text().catch(unreachable), special);
   return reply;
 }

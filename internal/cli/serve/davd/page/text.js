@@ -3,7 +3,7 @@ import { visible } from "./names.js";
 
 /** @typedef {Node | string | false | undefined} Child */
 
-const batchRows = 60;
+const batchRows = 30;
 
 /** @param {string} selector @returns {any} */
 export const find = (selector) => document.querySelector(selector);
@@ -62,7 +62,7 @@ const observers = new WeakMap();
 export function bytes(n) {
   const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
   let unit = 0;
-  for (; n >= 1024 && unit < units.length - 1; unit++) n /= 1024;
+  for (; Math.round(n) >= 1024 && unit < units.length - 1; unit++) n /= 1024;
   return `${Number(n.toFixed(n < 10 ? 1 : 0))} ${units[unit]}`;
 }
 
@@ -72,12 +72,10 @@ export const count = (n, noun) => `${n.toLocaleString("en")} ${noun}${n === 1 ? 
 /** @param {string} name */
 export const quoted = (name) => `“${name}”`;
 
-/** @type {Intl.DateTimeFormat | undefined} */
-let timeFormat;
+const timeFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
 
 /** @param {number} seconds since 1970 */
 export function moment(seconds) {
-  timeFormat ??= new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
   const date = new Date(seconds * 1000);
   return Number.isNaN(date.getTime()) ? "" : timeFormat.format(date);
 }

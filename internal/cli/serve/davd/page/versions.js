@@ -30,7 +30,7 @@ async function restore(version, folder) {
 
 const noSnapshots = () => el("div.blank", {}, el("h2", {}, "There are no snapshots yet"),
   el("p", {}, "Earlier versions and deleted files come from snapshots. Whoever runs this server can take one with ",
-    el("code", {}, "dfs snapshot create"), ", or have them taken on a schedule."));
+    el("code", {}, "dfs snapshot create"), ", or regular ones with ", el("code", {}, "dfs snapshot schedule"), "."));
 
 /**
  * @param {{title: string, search: Promise<Versions>, none: string, hint: string,
