@@ -357,6 +357,10 @@ func testPassword(u user) {
 	u.write(u.T, "cleo/diary.txt", "private")
 	u.become("cleo")
 	u.Await("#quota", "1 GiB free of 1 GiB") // not 1024 MiB
+	u.dfs(u.T, "", "quota", "set", "/home/cleo", "--size", "900T", "--config", u.Config)
+	u.Navigate("refresh")
+	u.Await("#quota", "of 900 TiB used; the server has")
+	u.inspect("large-quota")
 	u.press("Account: cleo", "Change password")
 	u.inspect("password")
 	for _, try := range []struct{ old, wanted, repeated, message string }{

@@ -63,8 +63,8 @@ func (q *request) list() error {
 	isWritable := !q.ReadOnly && q.Files.Access(q.path, unix.W_OK) == nil
 	q.beginJSON()
 	out := bufio.NewWriterSize(q.out, sendBytes) // Flush reports the errors
-	_, _ = fmt.Fprintf(out, `{"user":%s,"writable":%t,"total":%d,"available":%d,"entries":[`,
-		user, isWritable, usage.Total, usage.Available)
+	_, _ = fmt.Fprintf(out, `{"user":%s,"writable":%t,"total":%d,"used":%d,"available":%d,"entries":[`,
+		user, isWritable, usage.Total, usage.Total-usage.Free, usage.Available)
 	separator := ""
 	err = q.readPages(q.Files, q.path, func(page []os.FileInfo) error {
 		page, err := q.visible(page)

@@ -12,7 +12,7 @@ import { downloadEntry, isViewable, kindOf, view } from "./viewer.js";
  */
 
 /** @type {Listing} */
-const noListing = { user: "", writable: false, total: 0, available: 0, entries: [] };
+const noListing = { user: "", writable: false, total: 0, used: 0, available: 0, entries: [] };
 
 /** What the page shows. */
 export const shown = { path: /** @type {Path} */ ([]), listing: noListing, user: "" };
@@ -75,7 +75,7 @@ function drawEntries(atLeast) {
 
 /** Draws all but the rows. @param {string} problem why there is no listing, or "" */
 function drawFrame(problem) {
-  const { path, user, listing: { writable, total, available, entries } } = shown;
+  const { path, user, listing: { writable, total, used, available, entries } } = shown;
   document.title = `${visible(titleOf(path))} · dfs`;
   fill(find("#account"), icon("user"), el("span", {}, user));
   find("#account").setAttribute("aria-label", `Account: ${user}`);
@@ -86,9 +86,12 @@ function drawFrame(problem) {
 
   const isRoot = path.length === 0;
   find("#quota").hidden = isRoot || !total;
-  find("#quota").classList.toggle("full", available < total / 20);
-  fill(find("#quota span"), `${bytes(available)} free of ${bytes(total)}`);
-  find("#quota progress").value = total ? 1 - available / total : 0;
+  const isClusterTighter = available < (total - used) * 0.99;
+  const space = isClusterTighter ? `${bytes(used)} of ${bytes(total)} used; the server has ${bytes(available)} free`
+    : `${bytes(available)} free of ${bytes(total)}`;
+  find("#quota").classList.toggle("full", available < (used + available) / 20);
+  fill(find("#quota span"), space);
+  find("#quota progress").value = total ? used / total : 0;
   find("#tools").hidden = Boolean(problem) || (isRoot && !writable);
   for (const id of ["#upload", "#new-folder"]) find(id).hidden = !writable;
 

@@ -4,7 +4,7 @@ import { decodeName, fileURL, folderURL, pathOf } from "./names.js";
 /**
  * @typedef {import("./names.js").Path} Path
  * @typedef {{name: string, folder: Path, isFolder: boolean, size: number, modified: number}} Entry times are in seconds
- * @typedef {{user: string, writable: boolean, total: number, available: number, entries: Entry[]}} Listing
+ * @typedef {{user: string, writable: boolean, total: number, used: number, available: number, entries: Entry[]}} Listing
  * @typedef {{snapshots: number, more: boolean, versions: (Entry & {snapshot: number})[]}} Versions
  */
 
