@@ -1,6 +1,7 @@
 package accounts
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -45,7 +46,7 @@ var verbs = []verb{
 	}},
 	{"lstat", 1, func(_ *testing.T, a *actor, name, _ string) attempt {
 		_, err := a.sftp.Lstat(name)
-		return a.sftpOutcome(err, func() error { return unix.Lstat(name, &unix.Stat_t{}) }, name)
+		return a.sftpOutcome(err, hasEntry(name), name)
 	}},
 	{"statvfs", 1, func(_ *testing.T, a *actor, name, _ string) attempt {
 		_, err := a.sftp.StatVFS(name)
@@ -176,18 +177,61 @@ func transferring(method string) func(*testing.T, *actor, string, string) attemp
 	}
 }
 
+// resolve lets the kernel look each name up, but not "." and "..". Like a share, it can therefore step back out of a
+// directory that the account may not search, which leads only to where it has been.
+func resolve(name string) (string, error) {
+	const linksMax = 40
+	at, rest := "/", strings.Split(name, "/")
+	for links := 0; links <= linksMax; {
+		if len(rest) == 0 {
+			return at, nil
+		}
+		next := path.Join(at, rest[0])
+		rest = rest[1:]
+		switch target, err := os.Readlink(next); {
+		case errors.Is(err, unix.EINVAL): // it is no link
+			at = next
+		case err != nil:
+			return "", err
+		default:
+			if path.IsAbs(target) {
+				at = "/"
+			}
+			rest = append(strings.Split(target, "/"), rest...)
+			links++
+		}
+	}
+	return "", unix.ELOOP
+}
+
+func resolved(name string, use func(string) error) func() error {
+	return func() error {
+		target, err := resolve(name)
+		if err != nil {
+			return err
+		}
+		return use(target)
+	}
+}
+
 func accessible(name string, mask uint32) func() error {
-	return func() error { return unix.Access(name, mask) }
+	return resolved(name, func(target string) error { return unix.Access(target, mask) })
+}
+
+// hasEntry does not follow a symbolic link at the end.
+func hasEntry(name string) func() error {
+	dir, base := path.Split(name)
+	return resolved(dir, func(target string) error { return unix.Lstat(path.Join(target, base), &unix.Stat_t{}) })
 }
 
 func hasContent(name, want string) func() error {
-	return func() error {
-		data, err := os.ReadFile(name)
+	return resolved(name, func(target string) error {
+		data, err := os.ReadFile(target)
 		if err == nil && string(data) != want {
 			err = fmt.Errorf("the content is %q, not %q", data, want)
 		}
 		return err
-	}
+	})
 }
 
 func (a *actor) sftpOutcome(err error, onMount func() error, operands ...any) attempt {
