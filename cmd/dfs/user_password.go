@@ -58,6 +58,9 @@ func (p *passwordSource) readPiped(ctx context.Context) ([]byte, error) {
 	if err := account.CheckPassword(string(password)); err != nil {
 		return nil, usageError{err}
 	}
+	if len(bytes.TrimSpace(password)) < len(password) {
+		p.command.PrintErrln("dfs: warning: the password begins or ends with a space, which each login must have too")
+	}
 	return password, nil
 }
 

@@ -36,6 +36,7 @@ func asPowerShell(text string) string {
 
 func (s *site) testPasswords(t *testing.T) {
 	const composed, decomposed, latin1 = "Grüße für alle", "Gru\u0308ße fu\u0308r alle", "Gr\xfc\xdfe f\xfcr alle"
+	spaced := s.secret(" two  words: a+b&c%20 ")
 	long := s.secret(strings.Repeat("0123456789", 102))
 	spellings := []string{s.secret(composed), s.secret(decomposed), s.secret(latin1)}
 	for i, c := range []struct {
@@ -43,7 +44,7 @@ func (s *site) testPasswords(t *testing.T) {
 		right []string
 		wrong string
 	}{
-		{input: s.secret(" two  words: a+b&c%20 ") + "\n", right: []string{" two  words: a+b&c%20 "}, wrong: "two  words: a+b&c%20"},
+		{input: spaced + "\n", right: []string{spaced}, wrong: strings.TrimSpace(spaced)},
 		{input: long, right: []string{long}, wrong: long[:72]},
 		{input: s.secret("пароль 密码 🔑"), right: []string{"пароль 密码 🔑"}},
 		{input: "\ufeff" + composed + "\r\n", right: spellings},
@@ -52,7 +53,8 @@ func (s *site) testPasswords(t *testing.T) {
 		{input: asPowerShell(composed + "\r\n"), right: spellings[:1]},
 	} {
 		name := fmt.Sprint("password", i)
-		s.pipe(t, c.input, "user", "add", name, "--password-stdin")
+		out := s.pipe(t, c.input, "user", "add", name, "--password-stdin")
+		equal(t, strings.Contains(out, "ends with a space"), strings.HasSuffix(c.right[0], " "))
 		for _, password := range c.right {
 			s.logsIn(t, name, password)
 		}
