@@ -36,7 +36,8 @@ func (s *site) testCookies(t *testing.T) {
 	w.want(t, 201, "PUT /surfer/file", "text", "Origin: "+w.url, "Sec-Fetch-Site: same-origin")
 
 	change := url.Values{"old": {u.Password}, "new": {s.secret("the surfer's next one")}}.Encode()
-	for _, from := range []string{"Sec-Fetch-Site: cross-site", "Sec-Fetch-Site: same-site", "Origin: https://127.0.0.1:1", "Origin: null"} {
+	for _, from := range []string{"Sec-Fetch-Site: cross-site", "Sec-Fetch-Site: same-site",
+		"Origin: https://127.0.0.1:1", "Origin: null"} {
 		for _, method := range []string{"PUT", "DELETE", "MOVE", "COPY", "LOCK", "PROPPATCH", "MKCOL"} {
 			w.want(t, 403, method+" /surfer/file", "", from, "Destination: /shared/lured")
 		}

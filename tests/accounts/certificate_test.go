@@ -172,7 +172,10 @@ func TestPlainCluster(t *testing.T) {
 		anna, ben := s.add(t, "anna"), s.add(t, "ben")
 		s.share = s.Share(t)
 		s.dav(t, anna).want(t, 201, "PUT /anna/file", "text")
-		s.dav(t, ben).want(t, 403, "GET /anna/file", "")
+		trustsFirstCertificate := s.dav(t, ben)
+		s.share.Process().Stop()
+		s.share.Start(t)
+		trustsFirstCertificate.want(t, 403, "GET /anna/file", "")
 	})
 	t.Run("network", func(t *testing.T) {
 		c := harness.Start(t, harness.Options{Nodes: 1, Network: harness.NewNetwork(t, 1)})
@@ -181,5 +184,7 @@ func TestPlainCluster(t *testing.T) {
 			_, err := c.Try(args...)
 			has(t, fmt.Sprint(err), account.ErrPlain().Error())
 		}
+		_, err := c.Try("serve", "accounts", "--no-tls", "--state", c.Dir)
+		has(t, fmt.Sprint(err), "--no-tls is for a reverse proxy on this machine")
 	})
 }

@@ -15,8 +15,9 @@ import (
 	"unicode/utf8"
 )
 
-var oddNames = []string{`<img src=x onerror=alert(1)>.html`, `"; filename="x.exe`, "line\r\nSet-Cookie: a=b", `..\..\up`, "C:drive",
-	"100% & #1?.svg", "\x1b[2Jescape", "gpj.\u202eexe", "Grüße", "Gru\u0308ße", "latin\xfc", " spaces ", strings.Repeat("ü", 127)}
+var oddNames = []string{`<img src=x onerror=alert(1)>.html`, `"; filename="x.exe`, "line\r\nSet-Cookie: a=b",
+	`..\..\up`, "C:drive", "100% & #1?.svg", "\x1b[2Jescape", "gpj.\u202eexe", "Grüße",
+	"Gru\u0308ße", "latin\xfc", " spaces ", strings.Repeat("ü", 127)}
 
 func isPlainText(text string) bool {
 	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool {

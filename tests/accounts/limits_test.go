@@ -90,7 +90,8 @@ func (s *site) exhaustZips(t *testing.T, u harness.User) {
 		return w.do(t, "HEAD /greedy/videos/?zip", "").StatusCode == 200
 	})
 	stall()
-	for _, request := range []string{"HEAD /greedy/videos/?zip", "GET /greedy/?deleted", "GET /greedy/videos/sparse?versions"} {
+	for _, request := range []string{"HEAD /greedy/videos/?zip", "GET /greedy/?deleted",
+		"GET /greedy/videos/sparse?versions"} {
 		s.dav(t, u).want(t, 429, request, "")
 	}
 	w.want(t, 200, "GET /greedy/videos/?list", "")

@@ -70,7 +70,9 @@ func (s *site) testEndedLogins(t *testing.T) {
 		{name: "key-added", keepsPassword: true, keepsKey: true, change: func(l logins) {
 			s.dfs(t, "user", "key", "add", l.user.Name, second+".pub")
 		}},
-		{name: "key-removed", keepsPassword: true, change: func(l logins) { s.dfs(t, "user", "key", "rm", l.user.Name, "first") }},
+		{name: "key-removed", keepsPassword: true, change: func(l logins) {
+			s.dfs(t, "user", "key", "rm", l.user.Name, "first")
+		}},
 	} {
 		t.Log("the account", c.name)
 		u := s.add(t, c.name, "--key", first+".pub")

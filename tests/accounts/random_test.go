@@ -19,6 +19,7 @@ import (
 )
 
 const (
+	shortRounds      = 3
 	requestsPerRound = 400
 	snapshotEvery    = 150
 	// pathsMax ends a round whose copies have made the tree too large to judge quickly.
@@ -72,7 +73,7 @@ func TestRandomRequests(t *testing.T) {
 	first, _ := strconv.ParseInt(os.Getenv("DFS_SEED"), 10, 64)
 	first = cmp.Or(first, tally.Count(nextSeed), 1)
 	total := outcomes{granted: map[string]int{}, refused: map[string]int{}}
-	for i := range soak.Rounds(3, 1) {
+	for i := range soak.Rounds(shortRounds, 1) {
 		seed := first + int64(i)
 		if !t.Run(fmt.Sprint("DFS_SEED=", seed), func(t *testing.T) { s.newRound(t, seed, dora).run(t, total) }) {
 			return
@@ -80,19 +81,28 @@ func TestRandomRequests(t *testing.T) {
 		tally.Set(nextSeed, seed+1)
 		tally.Save()
 	}
+	total.check(t)
+	s.dfs(t, "fsck")
+}
+
+// check fails if the requests were too one-sided to show anything. A single round may lack a rare outcome.
+func (o outcomes) check(t *testing.T) {
 	granted, refused := 0, 0
+	var oneSided []string
 	for _, v := range verbs {
-		granted += total.granted[v.name]
-		refused += total.refused[v.name]
-		if total.granted[v.name] == 0 || total.refused[v.name] == 0 {
-			t.Errorf("%s was granted %d times, and refused %d times", v.name, total.granted[v.name], total.refused[v.name])
+		granted += o.granted[v.name]
+		refused += o.refused[v.name]
+		if o.granted[v.name] == 0 || o.refused[v.name] == 0 {
+			oneSided = append(oneSided, v.name)
 		}
 	}
 	soak.Figures(t, "%d requests granted, %d refused", granted, refused)
 	if min(granted, refused) < (granted+refused)/4 {
-		t.Error("the requests are too one-sided to show anything")
+		t.Error("less than a quarter of the requests have one of the outcomes")
 	}
-	s.dfs(t, "fsck")
+	if len(oneSided) > 0 && granted+refused >= shortRounds*requestsPerRound {
+		t.Errorf("%q were always granted, or always refused", oneSided)
+	}
 }
 
 // newRound needs an account that sends no request.
@@ -265,8 +275,8 @@ func (a *actor) disguise(name string) string {
 			detour = link
 		}
 	}
-	return pick(a.round, "/..", "/"+a.Name+"/..", "/shared/./../..", "/.dfs/..", "/.dfs/snapshots/s0/../../..", "/.."+account.Root,
-		detour, detour, detour+"/..", detour+"/../../../..") + name
+	return pick(a.round, "/..", "/"+a.Name+"/..", "/shared/./../..", "/.dfs/..", "/.dfs/snapshots/s0/../../..",
+		"/.."+account.Root, detour, detour, detour+"/..", detour+"/../../../..") + name
 }
 
 // encode sometimes percent-encodes dots and slashes.

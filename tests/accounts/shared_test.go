@@ -82,7 +82,8 @@ func (s *site) testBroughtToShared(t *testing.T, u harness.User) {
 			return nil
 		}
 	}
-	ways := map[string]func(from, to string) error{"rename": files.Rename, "MOVE": transfer("MOVE"), "COPY": transfer("COPY")}
+	ways := map[string]func(from, to string) error{
+		"rename": files.Rename, "MOVE": transfer("MOVE"), "COPY": transfer("COPY")}
 	home := "/" + u.Name
 	s.write(t, u, home+"/target", "stays private")
 	must(t, os.Chmod(s.homes.Path(home, "target"), 0o600))
@@ -90,8 +91,8 @@ func (s *site) testBroughtToShared(t *testing.T, u harness.User) {
 		t.Run(way, func(t *testing.T) {
 			from, to := path.Join(home, way), "/shared/"+u.Name+way
 			must(t, s.as(u, func() error {
-				return cmp.Or(makeTree(from), os.WriteFile(from+"/acl", nil, 0o600), os.Symlink(home+"/target", from+"/link"),
-					os.WriteFile(from+"-file", nil, 0o400))
+				return cmp.Or(makeTree(from), os.WriteFile(from+"/acl", nil, 0o600),
+					os.Symlink(home+"/target", from+"/link"), os.WriteFile(from+"-file", nil, 0o400))
 			}))
 			run(t, "", "setfacl", "-m", fmt.Sprintf("u:%d:r,g::-", s.ben.UID), s.homes.Path(from, "acl"))
 			run(t, "", "setfacl", "-d", "-m", "g::-", s.homes.Path(from))

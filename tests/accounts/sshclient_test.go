@@ -45,7 +45,8 @@ func dialSSH(t *testing.T, share *harness.Share, name string, auth ssh.AuthMetho
 	must(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	secure, channels, requests, err := ssh.NewClientConn(conn, share.SFTP, &ssh.ClientConfig{User: name,
-		Auth: []ssh.AuthMethod{auth}, HostKeyCallback: ssh.FixedHostKey(hostKey), HostKeyAlgorithms: []string{hostKey.Type()}})
+		Auth: []ssh.AuthMethod{auth}, HostKeyCallback: ssh.FixedHostKey(hostKey),
+		HostKeyAlgorithms: []string{hostKey.Type()}})
 	if err != nil {
 		return nil, err
 	}

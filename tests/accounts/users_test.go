@@ -37,8 +37,9 @@ func (s *site) testNames(t *testing.T) {
 	must(t, os.Symlink("anna", s.homes.Path("alias")))
 	before := s.state(t)
 	for want, names := range map[string][]string{
-		"reserved":        {"root", "Root", "shared", "SHARED", "nobody"},
-		"not valid":       {"", ".", "..", ".dfs", "../anna", "a/b", "a b", " anna", "anna.", "-x", "a:b", "jörg", "\u212Aarl", "a\x1b[2J", strings.Repeat("a", 33)},
+		"reserved": {"root", "Root", "shared", "SHARED", "nobody"},
+		"not valid": {"", ".", "..", ".dfs", "../anna", "a/b", "a b", " anna", "anna.", "-x", "a:b", "jörg",
+			"\u212Aarl", "a\x1b[2J", strings.Repeat("a", 33)},
 		"exists already":  {"anna", "Anna", "Media"},
 		"only in case":    {"media"},
 		"not a directory": {"notes", "alias"},
