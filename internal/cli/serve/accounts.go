@@ -214,10 +214,8 @@ func (a *Accounts) connect(ctx context.Context, grant *accountpb.Login) (*login,
 	defer context.AfterFunc(ctx, cancel)()
 	dialing = fileconn.WithLogin(dialing, fileconn.Login{Ticket: grant.GetTicket(), Dial: a.target.Dial})
 	dialing = fileconn.WithName(dialing, "share of "+grant.GetName())
-	addrs := slices.Concat(a.leader.Members(), a.target.Addrs)
-	slices.Sort(addrs)
 	options := posixclient.Options{Config: config.None, Umask: accountUmask, Wait: a.leader.Wait}
-	files, err := posixclient.Dial(dialing, slices.Compact(addrs), options)
+	files, err := posixclient.Dial(dialing, a.addresses(), options)
 	if err != nil {
 		return nil, loginError(err) // the account may have changed since the grant
 	}
@@ -230,6 +228,17 @@ func (a *Accounts) connect(ctx context.Context, grant *accountpb.Login) (*login,
 		_ = files.Close() // it does not fail
 	})
 	return l, nil
+}
+
+// addresses keeps the order of the configuration, so that an account uses the same node as other clients of this machine.
+func (a *Accounts) addresses() []string {
+	addrs := slices.Clone(a.target.Addrs)
+	for _, member := range a.leader.Members() {
+		if !slices.Contains(addrs, member) {
+			addrs = append(addrs, member)
+		}
+	}
+	return addrs
 }
 
 // watch ends the logins whose tickets the nodes refuse. Without a leader they stay, so that they outlast an outage.
