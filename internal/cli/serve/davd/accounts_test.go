@@ -125,6 +125,7 @@ func (h *household) testLocksInAHomeArePrivate(t *testing.T) {
 	}
 	anna.send(http.StatusNoContent, "UNLOCK /anna/locked", "", "Lock-Token: "+token)
 
+	anna.send(http.StatusForbidden, "LOCK /shared/", exclusive)
 	token = anna.send(http.StatusCreated, "LOCK /shared/locked", exclusive).Header().Get("Lock-Token")
 	ben.send(http.StatusConflict, "UNLOCK /shared/locked", "", "Lock-Token: "+token)
 	ben.send(http.StatusPreconditionFailed, "PUT /shared/locked", "", "If: ("+token+")")
