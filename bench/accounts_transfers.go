@@ -15,11 +15,11 @@ import (
 
 const (
 	accountRatioMin   = 0.95
-	accountLargeBytes = 256 << 20
-	accountSmallFiles = 500
+	accountLargeBytes = 128 << 20
+	accountSmallFiles = 200
 	accountSmallBytes = 4 << 10
 	// accountTurns multiplies the rounds, because the bound is closer to 1 than the noise of one round.
-	accountTurns = 3
+	accountTurns = 8
 )
 
 // sharePair has two ways into the same home: as its account, and through a share with one identity.
