@@ -66,7 +66,7 @@ The service gets a copy of --tls-cert and --tls-key. Repeat the command after ea
 				return err
 			}
 			if enabled.StaleCopy != nil {
-				fmt.Fprintf(c.ErrOrStderr(), "%sthe share keeps its copy of %s\n", warningPrefix, escape.Error(enabled.StaleCopy))
+				c.PrintErrf("%sthe share keeps its copy of %s\n", warningPrefix, escape.Error(enabled.StaleCopy))
 			}
 			return say(c, enabledText(c, enabled, by))
 		},

@@ -36,8 +36,11 @@ func (s *site) logInEverywhere(t *testing.T, u harness.User, key ssh.Signer) log
 func (l logins) awaitEnd(t *testing.T) {
 	t.Helper()
 	for _, c := range l.sessions {
-		ended := make(chan error, 1)
-		go func() { ended <- c.Wait() }()
+		ended := make(chan struct{})
+		go func() {
+			_ = c.Wait() // any end counts
+			close(ended)
+		}()
 		select {
 		case <-ended:
 		case <-time.After(endWait):

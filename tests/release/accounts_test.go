@@ -54,7 +54,9 @@ func TestAccountsWaitForTheUpgrade(t *testing.T) {
 	release, current := harness.Release03.Binary(t), harness.Binary(t)
 	const isOld = "runs dfs 57b2533"
 	c := startWith(t, release, 3, smallLog...)
-	user := func(args ...string) []string { return slices.Concat([]string{"user"}, args, []string{"-c", c.Addresses()}) }
+	user := func(args ...string) []string {
+		return slices.Concat([]string{"user"}, args, []string{"-c", c.Addresses()})
+	}
 	add := user("add", "anna", "--quota", "1M", "--key", keyFile(t))
 	old := c.Mount()
 

@@ -48,7 +48,7 @@ func (a Authority) renewLogin(ctx context.Context, serving bool) (*login, error)
 	if err := a.activateAccounts(ctx); err != nil {
 		return nil, err
 	}
-	problem := error(errors.New(errors.KindNotExist, "this machine is no node of a cluster with TLS, and has no admin login"))
+	problem := errors.New(errors.KindNotExist, "this machine is no node of a cluster with TLS, and has no admin login")
 	if current != nil {
 		problem = current.check(ctx, leaderWait)
 	}
