@@ -77,14 +77,7 @@ func checkNode(id, version string, has, wanted blockstore.Features) error {
 	if wanted.Has(blockstore.FeaturePool) {
 		name = "the pool"
 	}
-	switch lacks := wanted &^ has; {
-	case version == "":
-		return errors.New(errors.KindBusy, "node %s does not reply, so it may be too old for %s: start it first", id, name)
-	case lacks != 0:
-		return errors.New(errors.KindBusy, "node %s runs dfs %s, which has no %s: upgrade it first",
-			id, version, lacks.Names()[0])
-	}
-	return nil
+	return upgrade.CheckNode(id, version, has, wanted, name)
 }
 
 // activate activates features, if every member and session supports them.

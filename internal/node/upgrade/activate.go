@@ -36,13 +36,8 @@ func tryActivate(ctx context.Context, replica Replica, locks *lockserver.Server,
 		return unfinished
 	}
 	for _, m := range replica.MemberFeatures(ctx) {
-		switch {
-		case m.Version == "":
-			return errors.New(errors.KindBusy, "node %s does not reply, so it may be too old for %s: start it first",
-				m.ID, feature)
-		case !m.Features.Has(feature):
-			return errors.New(errors.KindBusy, "node %s runs dfs %s, which has no %s: upgrade it first",
-				m.ID, m.Version, feature)
+		if err := CheckNode(string(m.ID), m.Version, m.Features, feature, feature.String()); err != nil {
+			return err
 		}
 	}
 	sessions, err := locks.Sessions()
@@ -54,4 +49,17 @@ func tryActivate(ctx context.Context, replica Replica, locks *lockserver.Server,
 		return err
 	}
 	return replica.ActivateFeatures(ctx, feature, last)
+}
+
+// CheckNode fails with KindBusy if a node may lack a wanted feature. An empty version means that the node does not
+// reply. purpose names what the features are for.
+func CheckNode(id, version string, has, wanted blockstore.Features, purpose string) error {
+	switch lacks := wanted &^ has; {
+	case version == "":
+		return errors.New(errors.KindBusy, "node %s does not reply, so it may be too old for %s: start it first", id, purpose)
+	case lacks != 0:
+		return errors.New(errors.KindBusy, "node %s runs dfs %s, which has no %s: upgrade it first",
+			id, version, lacks.Names()[0])
+	}
+	return nil
 }
