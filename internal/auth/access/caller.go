@@ -53,16 +53,11 @@ func CallerPeer(ctx context.Context) (pki.Peer, bool) {
 	return info.peer, ok
 }
 
-// WithCaller returns a context for which CallerPeer returns p. It serves calls that do not arrive over a connection.
+// WithCaller returns a context for which CallerPeer returns p. It keeps the address of the connection, if there is one.
 func WithCaller(ctx context.Context, p pki.Peer) context.Context {
-	return peer.NewContext(ctx, &peer.Peer{AuthInfo: authInfo{peer: p}})
-}
-
-// ActAs returns a context of the same connection, for which Caller returns id.
-func ActAs(ctx context.Context, id pki.Identity) context.Context {
-	acting := peer.Peer{AuthInfo: authInfo{peer: pki.Peer{Identity: id}}}
-	if p, ok := peer.FromContext(ctx); ok {
-		acting.Addr = p.Addr
+	caller := peer.Peer{AuthInfo: authInfo{peer: p}}
+	if old, ok := peer.FromContext(ctx); ok {
+		caller.Addr = old.Addr
 	}
-	return peer.NewContext(ctx, &acting)
+	return peer.NewContext(ctx, &caller)
 }

@@ -40,7 +40,9 @@ var (
 	blocks     = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount}}
 	adminQuery = rule{roles: []pki.Role{pki.RoleAdmin}}
 	adminAct   = rule{roles: []pki.Role{pki.RoleAdmin}, audited: true}
-	nodesOnly  = rule{}
+	// adminSecretAct is adminAct for a request that holds a password or credentials.
+	adminSecretAct = rule{roles: adminAct.roles, audited: true, secret: true}
+	nodesOnly      = rule{}
 )
 
 // table has the rule of each gRPC method. A method without a row is refused.
@@ -68,15 +70,15 @@ var table = map[string]rule{
 	sessionpb.ThinClients_List_FullMethodName: status,
 
 	jobpb.BackupJobs_List_FullMethodName:   status,
-	jobpb.BackupJobs_Add_FullMethodName:    {roles: adminAct.roles, audited: true, secret: true},
+	jobpb.BackupJobs_Add_FullMethodName:    adminSecretAct,
 	jobpb.BackupJobs_Run_FullMethodName:    adminAct,
 	jobpb.BackupJobs_Remove_FullMethodName: adminAct,
 	jobpb.BackupJobs_Record_FullMethodName: nodesOnly,
 
 	accountpb.Accounts_Activate_FullMethodName:          adminAct,
-	accountpb.Accounts_Add_FullMethodName:               {roles: adminAct.roles, audited: true, secret: true},
+	accountpb.Accounts_Add_FullMethodName:               adminSecretAct,
 	accountpb.Accounts_List_FullMethodName:              adminQuery,
-	accountpb.Accounts_Change_FullMethodName:            {roles: adminAct.roles, audited: true, secret: true},
+	accountpb.Accounts_Change_FullMethodName:            adminSecretAct,
 	accountpb.Accounts_Remove_FullMethodName:            adminAct,
 	accountpb.Accounts_LogIn_FullMethodName:             logins,
 	accountpb.Accounts_ChangeOwnPassword_FullMethodName: logins,
@@ -84,7 +86,7 @@ var table = map[string]rule{
 
 	watchpb.Watch_Overview_FullMethodName:     status,
 	watchpb.Watch_ListTargets_FullMethodName:  adminQuery,
-	watchpb.Watch_AddTarget_FullMethodName:    {roles: adminAct.roles, audited: true, secret: true},
+	watchpb.Watch_AddTarget_FullMethodName:    adminSecretAct,
 	watchpb.Watch_RemoveTarget_FullMethodName: adminAct,
 	watchpb.Watch_TestTarget_FullMethodName:   adminAct,
 

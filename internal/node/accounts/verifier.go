@@ -12,6 +12,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/auth/access"
 	"dfs/internal/auth/account"
+	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/node/catalog"
@@ -97,9 +98,11 @@ func (s admittedStream) Context() context.Context { return s.ctx }
 // admit returns a context whose caller is the ticket's account.
 func (v *Verifier) admit(ctx context.Context, ticket string) (context.Context, error) {
 	share, usesTLS := access.Caller(ctx)
-	err := checkPrivate(ctx)
+	var err error
 	if usesTLS {
 		err = access.Check(share, accountpb.Accounts_LogIn_FullMethodName)
+	} else {
+		err = checkPrivate(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -114,7 +117,7 @@ func (v *Verifier) admit(ctx context.Context, ticket string) (context.Context, e
 	if !e.Value.Accepts(ticket, share.Name, e.Version) {
 		return nil, errors.New(errors.KindPermission, "the login has ended, because its account was changed or removed")
 	}
-	return access.ActAs(ctx, e.Value.Identity()), nil
+	return access.WithCaller(ctx, pki.Peer{Identity: e.Value.Identity()}), nil
 }
 
 // get returns an account as of at least the log index applied. It decodes each version once.
