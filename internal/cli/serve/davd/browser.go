@@ -15,7 +15,10 @@ import (
 
 // views are the queries of a GET with which the page reads. Only a share with accounts has them.
 var views = map[string]func(*request) error{
-	"list": (*request).list, "versions": (*request).versions, "deleted": (*request).deleted, "zip": (*request).zip,
+	"list":     (*request).list,
+	"versions": asWalk((*request).versions),
+	"deleted":  asWalk((*request).deleted),
+	"zip":      asWalk((*request).zip),
 }
 
 var (
@@ -33,12 +36,15 @@ func (q *request) statFolder() (os.FileInfo, error) {
 	return stat, err
 }
 
-// beginWalk admits a request that takes memory for each name.
-func (q *request) beginWalk() (end func(), _ error) {
-	if !q.user.Walks.TryAcquire(1) {
-		return nil, errTooManyWalks
+// asWalk counts a view against the account's limit on requests that take memory for each name.
+func asWalk(view func(*request) error) func(*request) error {
+	return func(q *request) error {
+		if !q.user.Walks.TryAcquire(1) {
+			return errTooManyWalks
+		}
+		defer q.user.Walks.Release(1)
+		return view(q)
 	}
-	return func() { q.user.Walks.Release(1) }, nil
 }
 
 func (q *request) beginJSON() {

@@ -13,9 +13,7 @@ import (
 // checkPath runs before a request's handler.
 func (q *request) checkPath() error {
 	switch method := q.http.Method; {
-	case method == http.MethodDelete, method == "MOVE":
-		return q.checkRemovable(q.path)
-	case method == "LOCK": // one lock must not cover the whole shared folder
+	case method == http.MethodDelete, method == "MOVE", method == "LOCK": // one lock must not cover the whole shared folder
 		return q.checkRemovable(q.path)
 	case method == http.MethodPut, slices.Contains(readMethods, method): // a PUT begins with a lookup of its own
 		return nil

@@ -88,11 +88,6 @@ func (q *request) search(visit func(sighting, *history) error) error {
 
 // versions lists what a file was, without what it is now.
 func (q *request) versions() error {
-	end, err := q.beginWalk()
-	if err != nil {
-		return err
-	}
-	defer end()
 	current, err := q.statIfExists(q.path)
 	if err != nil {
 		return err
@@ -139,11 +134,6 @@ func (k knownEntries) add(stat os.FileInfo) (isNew bool) {
 
 // deleted lists the entries that a folder has lost, each from the newest snapshot that has it.
 func (q *request) deleted() error {
-	end, err := q.beginWalk()
-	if err != nil {
-		return err
-	}
-	defer end()
 	folder, err := q.statFolder()
 	if err != nil {
 		return err

@@ -111,11 +111,6 @@ func encodeName(name, reserved string) string {
 
 // zip counts first, because a reply that has begun cannot explain a refusal.
 func (q *request) zip() error {
-	end, err := q.beginWalk()
-	if err != nil {
-		return err
-	}
-	defer end()
 	stat, err := q.statFolder()
 	if err != nil {
 		return err
