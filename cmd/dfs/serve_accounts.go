@@ -15,6 +15,7 @@ import (
 	"dfs/internal/cli/serve"
 	"dfs/internal/cli/serve/davd"
 	"dfs/internal/cli/serve/sftpd"
+	"dfs/internal/ops/household"
 	"dfs/internal/ops/systemd"
 )
 
@@ -42,8 +43,9 @@ It needs a login of the role share. On a cluster without TLS, it works on loopba
 	}
 	flags := cmd.Flags()
 	s.addClusterFlags(flags)
-	flags.StringVar(&sftpListen, "sftp-listen", ":2022", "the `ADDRESS` for SFTP: HOST:PORT, :PORT or unix:PATH")
-	flags.StringVar(&s.listen, "webdav-listen", ":8443", "the `ADDRESS` for WebDAV and the browser")
+	flags.StringVar(&sftpListen, "sftp-listen", household.DefaultSFTPListen,
+		"the `ADDRESS` for SFTP: HOST:PORT, :PORT or unix:PATH")
+	flags.StringVar(&s.listen, "webdav-listen", household.DefaultWebDAVListen, "the `ADDRESS` for WebDAV and the browser")
 	web.addFlags(flags)
 	return cmd
 }
@@ -59,7 +61,7 @@ func serveBoth(ctx context.Context, web *webdavFlags, sftpListen string) error {
 		return err
 	}
 	defer func() { _ = sftpListener.Close() }()
-	hostKey, err := s.stateFile(hostKeyFile)
+	hostKey, err := s.stateFile(household.HostKeyFile)
 	if err != nil {
 		return fmt.Errorf("%w; say where to keep the share's keys: --state DIR", err)
 	}
@@ -129,7 +131,7 @@ func (f *webdavFlags) checkAccountsTLS() (err error) {
 	case f.noTLS || f.CertFile != "":
 		return nil
 	}
-	if f.ownCertificate, err = f.share.stateFile(davd.OwnCertificateFile); err != nil {
+	if f.ownCertificate, err = f.share.stateFile(household.SelfSignedCertificate); err != nil {
 		return fmt.Errorf("%w; say where to keep the share's certificate: --state DIR", err)
 	}
 	return nil

@@ -14,9 +14,8 @@ import (
 	"dfs/internal/cli/serve/p9d"
 	"dfs/internal/cli/serve/sftpd"
 	"dfs/internal/fileserver/mounting"
+	"dfs/internal/ops/household"
 )
-
-const hostKeyFile = "sftp_host_key"
 
 func newServeSFTPCommand() *cobra.Command {
 	var s share
@@ -34,7 +33,7 @@ func newServeSFTPCommand() *cobra.Command {
 		if err != nil || opt.HostKey != "" {
 			return err
 		}
-		if opt.HostKey, err = s.stateFile(hostKeyFile); err != nil {
+		if opt.HostKey, err = s.stateFile(household.HostKeyFile); err != nil {
 			return fmt.Errorf("%w; say where to keep the server's key: --host-key FILE", err)
 		}
 		return nil

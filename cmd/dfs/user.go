@@ -124,7 +124,7 @@ func (a *userAddition) run(ctx context.Context, o *operator, accounts *accountrp
 		return err
 	}
 	for _, warning := range warnings {
-		a.command.PrintErrf("dfs: warning: %s\n", escape.Line(warning))
+		a.command.PrintErrf("%s%s\n", warningPrefix, escape.Line(warning))
 	}
 	o.printf("added %s, with uid %d and the home %s\n", name, added.UID, account.Home(name))
 	return nil

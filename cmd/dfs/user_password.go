@@ -59,7 +59,7 @@ func (p *passwordSource) readPiped(ctx context.Context) ([]byte, error) {
 		return nil, usageError{err}
 	}
 	if len(bytes.TrimSpace(password)) < len(password) {
-		p.command.PrintErrln("dfs: warning: the password begins or ends with a space, which each login must have too")
+		p.command.PrintErrln(warningPrefix + "the password begins or ends with a space, which each login must have too")
 	}
 	return password, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"dfs/internal/cli/serve/davd"
 	"dfs/internal/cli/serve/davd/page"
+	"dfs/internal/ops/household"
 	"dfs/tests/harness"
 )
 
@@ -75,14 +76,14 @@ func (s *site) testCookies(t *testing.T) {
 // behindNginx starts nginx with TLS and a location like the manual's, and returns a client of it.
 func behindNginx(t *testing.T, upstream string) *web {
 	front := &harness.Share{WebDAV: harness.FreeAddress(t), State: t.TempDir()}
-	must(t, davd.KeepCertificate(filepath.Join(front.State, davd.OwnCertificateFile)))
+	must(t, davd.KeepCertificate(filepath.Join(front.State, household.SelfSignedCertificate)))
 	config := "daemon off; master_process off; user root; pid nginx.pid; events {} http { access_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		config += kind + "_temp_path " + kind + ";\n"
 	}
 	config += fmt.Sprintf(`server { listen %s ssl; ssl_certificate %s; ssl_certificate_key %[2]s;
 		location /dav/ { proxy_pass http://%s; proxy_set_header X-Forwarded-For $remote_addr; proxy_http_version 1.1; } } }`,
-		front.WebDAV, davd.OwnCertificateFile, upstream)
+		front.WebDAV, household.SelfSignedCertificate, upstream)
 	must(t, os.WriteFile(front.State+"/nginx.conf", []byte(config), 0o600))
 	log := front.State + "/log"
 	nginx := harness.StartProcess(t, log, "nginx", "-p", front.State, "-c", "nginx.conf", "-e", "stderr")

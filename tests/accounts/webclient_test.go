@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"dfs/internal/cli/serve/davd"
+	"dfs/internal/ops/household"
 	"dfs/tests/harness"
 )
 
@@ -48,7 +48,7 @@ type reply struct {
 func newWeb(t *testing.T, share *harness.Share, u harness.User) *web {
 	t.Helper()
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(read(t, filepath.Join(share.State, davd.OwnCertificateFile))))
+	roots.AppendCertsFromPEM([]byte(read(t, filepath.Join(share.State, household.SelfSignedCertificate))))
 	transport := &http.Transport{DialContext: newDevice().DialContext, TLSClientConfig: &tls.Config{RootCAs: roots},
 		ExpectContinueTimeout: patience}
 	t.Cleanup(transport.CloseIdleConnections)

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"dfs/fs/layout"
 	"dfs/internal/cli/copytree"
 	"dfs/posixclient"
 )
@@ -119,7 +120,7 @@ func copyWhole(ctx context.Context, source, destination pinnedName, flags uint32
 
 func copyInto(ctx context.Context, source pinnedName, into *posixclient.Client) error {
 	// A renamed file inherits no ACL.
-	if err := into.Removexattr("/", defaultACL); err != nil && !errors.Is(err, syscall.ENODATA) {
+	if err := into.Removexattr("/", layout.XattrACLDefault); err != nil && !errors.Is(err, syscall.ENODATA) {
 		return err
 	}
 	from := copytree.Path{FS: copytree.Cluster(source.dir), Name: source.name}

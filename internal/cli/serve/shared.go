@@ -9,16 +9,13 @@ import (
 	"strings"
 	"syscall"
 
+	"dfs/fs/layout"
 	"dfs/internal/auth/account"
 	"dfs/posixclient"
 )
 
-const (
-	accessACL  = "system.posix_acl_access"
-	defaultACL = "system.posix_acl_default"
-	// sharedPage is the number of a directory's entries that a walk holds at once.
-	sharedPage = 256
-)
+// sharedPage is the number of a directory's entries that a walk holds at once.
+const sharedPage = 256
 
 // parentOf does not clean the path, because ".." may follow a symbolic link.
 func parentOf(name string) string {
@@ -113,9 +110,9 @@ func shareOne(parent *posixclient.Client, entry os.FileInfo, gid uint32) error {
 			return err
 		}
 	}
-	acl, err := parent.Lgetxattr(name, accessACL)
+	acl, err := parent.Lgetxattr(name, layout.XattrACLAccess)
 	if err == nil {
-		err = parent.Lsetxattr(name, accessACL, acl, 0)
+		err = parent.Lsetxattr(name, layout.XattrACLAccess, acl, 0)
 	}
 	if err != nil && !errors.Is(err, syscall.ENODATA) {
 		return err
@@ -126,7 +123,7 @@ func shareOne(parent *posixclient.Client, entry os.FileInfo, gid uint32) error {
 		}
 		return parent.Chmod(name, entry.Mode().Perm())
 	}
-	if err := parent.Lsetxattr(name, defaultACL, account.SharedACL(), 0); err != nil {
+	if err := parent.Lsetxattr(name, layout.XattrACLDefault, account.SharedACL(), 0); err != nil {
 		return err
 	}
 	return parent.Chmod(name, entry.Mode())

@@ -12,7 +12,7 @@ import (
 // The files in the service's directory that have a certificate for HTTPS, with its key.
 const (
 	copiedCertificate     = "copied_certificate.pem" // of Settings.CertFile and KeyFile
-	selfSignedCertificate = "webdav_certificate.pem" // made by dfs serve accounts
+	SelfSignedCertificate = "webdav_certificate.pem" // made by dfs serve accounts
 )
 
 // readCertificate returns the content for copiedCertificate. Having both parts in one file, the running share never
@@ -41,5 +41,5 @@ func (s Settings) certificateFile() string {
 	if s.CertFile != "" {
 		return filepath.Join(Service.StateDir(), copiedCertificate)
 	}
-	return filepath.Join(Service.StateDir(), selfSignedCertificate)
+	return filepath.Join(Service.StateDir(), SelfSignedCertificate)
 }

@@ -16,8 +16,8 @@ import (
 	"dfs/internal/ops/setup"
 )
 
-// hostKeyFile has the key that OpenSSH's clients prefer. dfs serve accounts makes it.
-const hostKeyFile = "sftp_host_key"
+// HostKeyFile has the key that OpenSSH's clients prefer. dfs serve accounts makes it.
+const HostKeyFile = "sftp_host_key"
 
 // Description is what people need to reach the share, and to recognise it.
 type Description struct {
@@ -53,7 +53,7 @@ func (s Settings) describe() (d *Description, err error) {
 }
 
 func readHostKey() (ssh.PublicKey, error) {
-	text, err := os.ReadFile(filepath.Join(Service.StateDir(), hostKeyFile))
+	text, err := os.ReadFile(filepath.Join(Service.StateDir(), HostKeyFile))
 	if err != nil {
 		return nil, err
 	}

@@ -21,9 +21,6 @@ import (
 	"dfs/internal/base/hostfile/durable"
 )
 
-// OwnCertificateFile is the name of a share's own certificate, with its key, in the share's state directory.
-const OwnCertificateFile = "webdav_certificate.pem"
-
 // ownCertificateYears is long, because every device must accept a new certificate again.
 const ownCertificateYears = 20
 

@@ -20,7 +20,7 @@ import (
 
 func ownCertificate(t *testing.T) Options {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "state", OwnCertificateFile)
+	file := filepath.Join(t.TempDir(), "state", "certificate.pem")
 	must(t, KeepCertificate(file))
 	return Options{CertFile: file, KeyFile: file, Log: slog.New(slog.DiscardHandler)}
 }
