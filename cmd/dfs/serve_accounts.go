@@ -34,8 +34,8 @@ func newServeAccountsCommand() *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use: "accounts", Short: "serve the accounts of dfs user over SFTP, WebDAV and in the browser", Args: noArgs,
-		Long: `Serve each account its home and the shared folder. This is what the service of dfs share enable runs.
-It needs a login of the role share. On a cluster without TLS, it works on loopback only.`,
+		Long: `Give each account access to its home and to the shared folder. dfs share enable runs this command as a service.
+The command needs a login of the role share. On a cluster without TLS, it works on loopback only.`,
 		Example: "  dfs serve accounts\n  dfs serve accounts --webdav-listen 127.0.0.1:8080 --no-tls --trusted-proxy 127.0.0.1",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return s.start(c, check, func(ctx context.Context) error { return serveBoth(ctx, web, sftpListen) })

@@ -74,7 +74,7 @@ mounts whose version has no accounts. That cannot be undone.`,
 	return operateOnAccounts(c, 1, wait, a.run)
 }
 
-// request checks all that needs no password, so that nobody types one in vain.
+// request checks the name and the flags before the command asks for a password.
 func (a *userAddition) request(name string) (request *accountrpc.Addition, err error) {
 	if err := account.CheckName(name); err != nil {
 		return nil, err
@@ -170,7 +170,7 @@ func newUserPasswdCommand(wait *time.Duration) *cobra.Command {
 
 func removeUser(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
 	name := o.operands[0]
-	if a, err := findAccount(ctx, accounts, name); err == nil { // Remove reports a failure, or repairs it
+	if a, err := findAccount(ctx, accounts, name); err == nil { // only for the spelling; Remove works without it
 		name = a.Name
 	}
 	if err := accounts.Remove(ctx, name); err != nil {

@@ -49,7 +49,7 @@ func newUserKeyCommand(wait *time.Duration) *cobra.Command {
 
 var errEmptyKey = errors.New("KEY is empty: give a fingerprint or a comment from dfs user key ls")
 
-// printKeys takes the result of a call.
+// printKeys prints the keys of the account that a call has returned, or returns the call's error.
 func (o *operator) printKeys(a accountrpc.Account, err error) error {
 	if err == nil {
 		table("FINGERPRINT\tCOMMENT", func(k account.Key) string {

@@ -1,8 +1,8 @@
 // Package account defines the household's accounts, their passwords and the tickets of their logins.
 //
-// An account is a uid with a home in Root, and file permissions do the rest. A share of the role share has no access
-// to files of its own. It presents a user's password or key to the leader, and gets a ticket. A node treats each file
-// call with a valid ticket like that of a client whose certificate has the account's ids and the subtree Root.
+// An account is a uid with a home in Root, and file permissions do the rest. A share's certificate alone gives no
+// access to files. The share sends a user's password or key to the leader, and gets a ticket. A node runs each file
+// call that has a valid ticket with the account's ids, and confines the call to Root.
 //
 // Each change of an account replaces its secret, which voids its tickets.
 package account
@@ -18,16 +18,16 @@ import (
 )
 
 const (
-	// Root holds the homes and Shared. It is the root of a share with accounts.
+	// Root holds the homes and the shared folder. It is the root of a share with accounts.
 	Root = "/home"
 
 	// The range of automatic uids lies above the uids of Linux's users, and below those of containers.
 	FirstUID, LastUID = SharedGID + 1, 99999
 
-	// AccountsMax is the limit of a cluster.
+	// AccountsMax is the greatest number of accounts in a cluster.
 	AccountsMax = 256
 
-	// identityPrefix begins no name of a certificate.
+	// identityPrefix marks the identity of an account. A certificate's name cannot contain a colon.
 	identityPrefix = "account:"
 )
 
@@ -57,7 +57,7 @@ func (a Account) Validate() error {
 	return CheckName(a.Name)
 }
 
-// Identity returns whom the nodes take the account's file calls for.
+// Identity returns the identity under which the nodes run the account's file calls.
 func (a Account) Identity() pki.Identity {
 	return pki.Identity{Role: pki.RoleClient, Name: identityPrefix + a.Name,
 		UID: a.UID, GID: a.GID, Groups: []uint32{SharedGID}, Subtree: Root}

@@ -28,7 +28,7 @@ type Password struct {
 	Hash      []byte `json:"hash"`
 }
 
-// Normal gives typed text one spelling. Some clients send Latin-1, and some send accents as separate characters.
+// Normal converts typed text to UTF-8 in NFC. Some clients send Latin-1, and some send accents as separate characters.
 func Normal(text string) string {
 	if !utf8.ValidString(text) {
 		text, _ = charmap.Windows1252.NewDecoder().String(text)

@@ -9,7 +9,7 @@ import (
 )
 
 // Ticket returns the proof that a share has logged in to the account. share is the name in the share's certificate.
-// version is the log index of the account's last change, which shows a lagging node that it cannot judge yet.
+// version is the log index of the account's last change, so a node can tell that its replica is too old.
 //
 //	ID/VERSION/MAC
 func (a Account) Ticket(share string, version uint64) string {

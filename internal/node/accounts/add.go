@@ -27,7 +27,7 @@ var highestKind = catalog.Kind[uint32]{
 //  3. It makes the folders, and sets the quota.
 //  4. It stores the secret, which completes the account. That fails if another leader has begun an Add since step 2.
 //
-// After an interruption, the next Add of that name takes the home of step 3 for its own.
+// After an interruption, the next Add of that name reuses the home of step 3 without --adopt.
 type addition struct {
 	*service
 	in       *accountpb.AddRequest

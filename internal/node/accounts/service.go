@@ -126,7 +126,7 @@ func (s *service) store(ctx context.Context, a account.Account, replaces uint64,
 	return accountKind.Put(ctx, s.replica, account.ID(a.Name), a, replaces, checks...)
 }
 
-// audit stands in for the log of package access, which hides a request with a password.
+// audit logs the account's name. Package access cannot, because it hides a request that may hold a password.
 func (s *service) audit(ctx context.Context, event, name string) {
 	caller, _ := access.Caller(ctx)
 	s.log.Info(event, "account", name, "by", caller.Name)
@@ -232,7 +232,7 @@ func (s *service) setCredentials(ctx context.Context, a *account.Account, passwo
 	return nil
 }
 
-// withoutKey takes a fingerprint or a comment.
+// withoutKey returns the account's keys except the one that has key as its fingerprint or comment.
 func withoutKey(a account.Account, key string) ([]account.Key, error) {
 	rest := slices.DeleteFunc(slices.Clone(a.Keys), func(k account.Key) bool {
 		return k.Fingerprint == key || k.Comment == key

@@ -53,7 +53,7 @@ func (q *request) beginJSON() {
 }
 
 // list sends a folder while it is read. Each entry is [name, size, seconds, isDir]. The name is percent-encoded,
-// because JSON has no other room for invalid UTF-8.
+// because a JSON string cannot hold invalid UTF-8.
 func (q *request) list() error {
 	if _, err := q.statFolder(); err != nil {
 		return err

@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The checks that keep accounts apart where the table of locks, and not the cluster, would decide.
+// The nodes check permissions, but all accounts share the table of WebDAV locks. These checks run before a request
+// reaches that table, or begins a removal that it could not finish.
 
 // checkPath runs before a request's handler.
 func (q *request) checkPath() error {
@@ -21,8 +22,8 @@ func (q *request) checkPath() error {
 	return q.checkReach(q.path)
 }
 
-// checkReach keeps an account's change of a name that it cannot reach away from the table of locks. The reply would
-// show whether another account has locked that name.
+// checkReach refuses a name that the account cannot look up. Otherwise a 423 would reveal that another account has
+// locked the name.
 func (q *request) checkReach(name string) error {
 	if !q.user.IsAccount() {
 		return nil

@@ -45,8 +45,8 @@ type version struct {
 	IsDir    bool   `json:"dir"`
 }
 
-// sighting is the request's path in one snapshot.
-type sighting struct {
+// snapshotEntry is the request's path in one snapshot.
+type snapshotEntry struct {
 	path  string
 	stat  os.FileInfo
 	taken time.Time
@@ -58,7 +58,7 @@ func (q *request) versionOf(name string, stat os.FileInfo, taken time.Time) vers
 }
 
 // search calls visit for each snapshot in which the user can reach the request's path, and sends the result.
-func (q *request) search(visit func(sighting, *history) error) error {
+func (q *request) search(visit func(snapshotEntry, *history) error) error {
 	snapshots, err := q.Files.ReadDir(byTime)
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ func (q *request) search(visit func(sighting, *history) error) error {
 		if err := q.http.Context().Err(); err != nil {
 			return err
 		}
-		s := sighting{path: path.Join(byTime, snapshot.Name(), q.path)}
+		s := snapshotEntry{path: path.Join(byTime, snapshot.Name(), q.path)}
 		if s.taken, err = time.Parse(bytime.Layout, snapshot.Name()); err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func (q *request) search(visit func(sighting, *history) error) error {
 	return json.NewEncoder(q.out).Encode(found)
 }
 
-// versions lists what a file was, without what it is now.
+// versions lists the distinct earlier versions of a file.
 func (q *request) versions() error {
 	current, err := q.statIfExists(q.path)
 	if err != nil {
@@ -96,7 +96,7 @@ func (q *request) versions() error {
 	if current != nil {
 		seen[fileVersionOf(current)] = true
 	}
-	return q.search(func(s sighting, found *history) error {
+	return q.search(func(s snapshotEntry, found *history) error {
 		if v := fileVersionOf(s.stat); s.stat.Mode().IsRegular() && !seen[v] {
 			seen[v] = true
 			found.Versions = append(found.Versions, q.versionOf(s.path, s.stat, s.taken))
@@ -153,7 +153,7 @@ func (q *request) deleted() error {
 	if err := compare(q.path, func(os.FileInfo) error { return nil }); err != nil {
 		return err
 	}
-	return q.search(func(s sighting, found *history) error {
+	return q.search(func(s snapshotEntry, found *history) error {
 		if !s.stat.IsDir() || hasSameEntries(s.stat, folder) {
 			return nil
 		}

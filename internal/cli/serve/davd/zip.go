@@ -188,12 +188,12 @@ func (z zipWriter) add(source, name string, stat os.FileInfo) error {
 	content := z.buffers.NewReader(f, stat.Size())
 	defer content.Discard()
 	if _, err := io.CopyBuffer(to, io.NewSectionReader(content, 0, stat.Size()), z.buffer); err != nil {
-		return fmt.Errorf("adding %q to a zip: %v", source, err) // whatever the cause, the zip must not end well
+		return fmt.Errorf("adding %q to a zip: %v", source, err) // not %w: walk would skip a partly written file
 	}
 	return nil
 }
 
-// addOmissions lies beside the folder, so it replaces none of the user's files.
+// addOmissions lists what the zip lacks. The list lies outside the zip's folder, so it replaces no file of the user.
 func (z zipWriter) addOmissions(names []string) error {
 	if len(names) == 0 {
 		return nil
