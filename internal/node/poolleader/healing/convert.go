@@ -77,7 +77,7 @@ func (p *planner) countNoRoom(l layout) {
 // narrow is for a short layout whose next copy no disk can take. A narrower layout needs fewer nodes, and more space.
 // It reports whether the segment will be converted without a change of the disks.
 func (p *planner) narrow(l layout) bool {
-	if l.width == 1 || !l.isOnly() || p.table.Recovered || !l.Decodes(p.isGood) {
+	if l.width == 1 || !l.isNarrowest() || p.table.Recovered || !l.Decodes(p.isGood) {
 		return false
 	}
 	isOrdered := slices.ContainsFunc(l.Copies, p.isDraining) || p.table.Widening && !p.hasLoss(l)

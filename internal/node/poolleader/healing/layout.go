@@ -25,6 +25,11 @@ func (l layout) isOnly() bool {
 	return !slices.ContainsFunc(l.Copies, func(c table.Copy) bool { return !l.has(c) })
 }
 
+// isNarrowest reports whether the segment has no narrower layout.
+func (l layout) isNarrowest() bool {
+	return !slices.ContainsFunc(l.Copies, func(c table.Copy) bool { return c.Shard.Width() < l.width })
+}
+
 // dataBlocks returns the segment's data.
 func dataBlocks(s *table.Segment) uint64 { return s.LiveBlocks + s.DroppedBlocks }
 
@@ -100,14 +105,16 @@ func (p *planner) goal(s *table.Segment) layout {
 
 // merit ranks the layouts of a segment. An earlier field outweighs all later ones.
 type merit struct {
-	staying int  // spare shards, up to those that the settings ask for
+	reach   int  // spare shards that the pool has nodes for, up to those that the settings ask for
+	staying int  // spare shards, likewise
 	good    int  // spare shards; they count only between layouts that need healing
 	allowed bool // by the settings
 	width   int
 }
 
 func (p *planner) merit(l layout) merit {
-	m := merit{staying: min(p.spare(l, p.stays), p.Spare), allowed: l.width <= p.WidthMax, width: l.width}
+	m := merit{reach: min(p.listedDomains-l.width, p.Spare), staying: min(p.spare(l, p.stays), p.Spare),
+		allowed: l.width <= p.WidthMax, width: l.width}
 	if m.staying < p.Spare {
 		m.good = p.spare(l, p.isGood)
 	}
@@ -115,6 +122,6 @@ func (p *planner) merit(l layout) merit {
 }
 
 func (a merit) compare(b merit) int {
-	return cmp.Or(cmp.Compare(a.staying, b.staying), cmp.Compare(a.good, b.good),
+	return cmp.Or(cmp.Compare(a.reach, b.reach), cmp.Compare(a.staying, b.staying), cmp.Compare(a.good, b.good),
 		cmp.Compare(fields.Bit(a.allowed), fields.Bit(b.allowed)), cmp.Compare(a.width, b.width))
 }
