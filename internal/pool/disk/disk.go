@@ -67,7 +67,8 @@ type Status struct {
 // Open changes nothing. It returns soon after ctx ends, even if the disk hangs.
 func Open(ctx context.Context, m Machine, path, store string) (*Disk, error) {
 	d := &Disk{path: path, watchdog: newWatchdog(path), saving: make(mutex, 1), resizing: make(mutex, 1),
-		meter: newMeter(), copies: map[slot.Part]storedCopy{}, open: map[slot.Part]*copyFile{}}
+		meter: newMeter(), copies: map[slot.Part]storedCopy{}, open: map[slot.Part]*copyFile{},
+		room: roomState{allocated: map[slot.Part]uint64{}}}
 	opened, ended := make(chan error), make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -180,47 +181,6 @@ func (d *Disk) Status() Status {
 	return status
 }
 
-func (d *Disk) measure() error {
-	name := labelName
-	if d.Label().ID == 0 {
-		name = "."
-	}
-	v, err := d.dir.Stat(name)
-	if err != nil {
-		return d.checkWrite(err)
-	}
-	if v.ReadOnly {
-		_ = d.fail(errors.New(errors.KindReadOnly, "its file system is read-only"))
-	}
-	free := diskspace.PoolRoom(v.SizeBytes, v.FreeBytes)
-	if d.share != nil {
-		free = d.share.Room(free)
-	} else if d.SharesStore {
-		free = diskspace.PoolRoomBesideStore(v.SizeBytes, v.FreeBytes)
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.room.noInodes = v.NoInodes
-	d.status.FreeBytes = free
-	return nil
-}
-
-// allocate takes bytes from the free space. It measures again before it refuses.
-func (d *Disk) allocate(bytes uint64) error {
-	if d.Status().FreeBytes < bytes || d.share != nil && !d.share.Take(bytes) {
-		if err := d.measure(); err != nil {
-			return err
-		}
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.status.FreeBytes < bytes {
-		return errors.New(errors.KindNoSpace, "the pool disk %s is full", escape.ShellWord(d.path))
-	}
-	d.status.FreeBytes -= bytes
-	return nil
-}
-
 // checkWrite fails the disk, unless the error says nothing about the disk's health.
 func (d *Disk) checkWrite(err error) error {
 	if isFull(err) {
@@ -270,10 +230,11 @@ func (d *Disk) CopyID(part slot.Part) (slot.Stamp, bool) {
 	return c.id, ok
 }
 
-// setCopy records a copy. The zero storedCopy removes the record.
+// setCopy records a copy, whose use now includes what was allocated for it. The zero storedCopy removes the record.
 func (d *Disk) setCopy(part slot.Part, c storedCopy) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	delete(d.room.allocated, part)
 	d.status.UsedBytes += c.usedBytes - d.copies[part].usedBytes
 	if d.copies[part] = c; c == (storedCopy{}) {
 		delete(d.copies, part)

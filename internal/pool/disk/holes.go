@@ -136,7 +136,8 @@ func (c *copyFile) separate(read []byte, off int64) error {
 	if len(read) == 0 || !c.file().FreesWholeExtents() {
 		return nil
 	}
-	if err := c.disk.allocate(uint64(len(read))); err != nil {
+	defer c.disk.endAllocation(c.part)
+	if err := c.disk.allocate(c.part, uint64(len(read))); err != nil {
 		return err
 	}
 	return c.writeAt(read, off)

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"time"
 
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/diskspace"
 	"dfs/internal/base/retry"
 	"dfs/internal/pool/slot"
 )
@@ -23,10 +26,18 @@ type Room struct {
 
 // roomState is guarded by Disk.mu.
 type roomState struct {
-	frozen       *Room // during Disk.freeing
+	frozen       *Room                // during Disk.freeing
+	allocated    map[slot.Part]uint64 // to writes under way: no longer in Status.FreeBytes, and not yet in UsedBytes
 	settledBytes uint64
 	noInodes     bool
 	limit        *limit
+}
+
+func (r *roomState) allocatedBytes() (sum uint64) {
+	for _, bytes := range r.allocated {
+		sum += bytes
+	}
+	return sum
 }
 
 // limit is the use at which the file system has refused a write for space. statfs shows neither a user's quota nor
@@ -38,7 +49,7 @@ type limit struct {
 	backoff   retry.Backoff
 }
 
-func (l *limit) freeBytes(usedBytes uint64) uint64 { return l.usedBytes - min(l.usedBytes, usedBytes) }
+func (l *limit) freeBytes(usedBytes uint64) uint64 { return minus(l.usedBytes, usedBytes) }
 
 // Room returns the disk's space from memory.
 func (d *Disk) Room() Room {
@@ -47,7 +58,7 @@ func (d *Disk) Room() Room {
 	if d.room.frozen != nil {
 		return *d.room.frozen
 	}
-	r := Room{UsedBytes: d.status.UsedBytes, FreeBytes: d.status.FreeBytes}
+	r := Room{UsedBytes: d.status.UsedBytes, FreeBytes: d.status.FreeBytes + d.room.allocatedBytes()}
 	switch l := d.room.limit; {
 	case d.room.noInodes && r.FreeBytes > 0:
 		r.FreeBytes, r.Shortage = 0, "its file system has no free inode; remove other programs' files there"
@@ -56,6 +67,65 @@ func (d *Disk) Room() Room {
 		r.Shortage = "its file system refuses writes (" + l.cause.Error() + "); check its quotas and its metadata space"
 	}
 	return r
+}
+
+// measure asks the file system for its free space. The reply may or may not count the changes that overlap the call, so
+// it gives only bounds. Within them, the previous figure stays.
+func (d *Disk) measure() error {
+	name := labelName
+	if d.Label().ID == 0 {
+		name = "."
+	}
+	usedBefore := d.Status().UsedBytes
+	v, err := d.dir.Stat(name)
+	if err != nil {
+		return d.checkWrite(err)
+	}
+	if v.ReadOnly {
+		_ = d.fail(errors.New(errors.KindReadOnly, "its file system is read-only"))
+	}
+	free := diskspace.PoolRoom(v.SizeBytes, v.FreeBytes)
+	if d.share != nil {
+		free = d.share.Room(free)
+	} else if d.SharesStore {
+		free = diskspace.PoolRoomBesideStore(v.SizeBytes, v.FreeBytes)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.room.noInodes = v.NoInodes
+	taken := minus(d.status.UsedBytes, usedBefore) + d.room.allocatedBytes()
+	freed := minus(usedBefore, d.status.UsedBytes)
+	least, most := minus(free, taken), free+freed
+	d.status.FreeBytes = min(max(d.status.FreeBytes, least), most)
+	return nil
+}
+
+// minus subtracts, and stops at 0.
+func minus(a, b uint64) uint64 { return a - min(a, b) }
+
+// allocate takes bytes from the free space, for a write to a copy. It measures again before it refuses. The caller holds
+// the copy's lock, and defers endAllocation.
+func (d *Disk) allocate(part slot.Part, bytes uint64) error {
+	if d.Status().FreeBytes < bytes || d.share != nil && !d.share.Take(bytes) {
+		if err := d.measure(); err != nil {
+			return err
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.status.FreeBytes < bytes {
+		return errors.New(errors.KindNoSpace, "the pool disk %s is full", escape.ShellWord(d.path))
+	}
+	d.status.FreeBytes -= bytes
+	d.room.allocated[part] += bytes
+	return nil
+}
+
+// endAllocation leaves the space of a write to the next measurement, unless setCopy has counted that space as used.
+func (d *Disk) endAllocation(part slot.Part) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.room.allocated, part)
 }
 
 // Divided reports whether Room is only this member's part of a file system that has other members' stores too.

@@ -73,6 +73,53 @@ func TestADiskOffersOnlyWhatItsFileSystemAllows(t *testing.T) {
 	}
 }
 
+// observed is a file that reports each write twice: before it takes space, and after.
+type observed struct {
+	disk.File
+	report func()
+}
+
+func (f observed) WriteAt(p []byte, off int64) error {
+	f.report()
+	defer f.report()
+	return f.File.WriteAt(p, off)
+}
+
+func TestAWriteUnderWayLeavesTheSizeAlone(t *testing.T) {
+	for _, polls := range []bool{false, true} {
+		report := func() {}
+		wrap := func(_ string, f disk.File) disk.File { return observed{f, func() { report() }} }
+		r := newRig(t, &pooltest.Wrapped{Machine: newMounts(), Wrap: wrap}, "/d")
+		r.ok(r.Poll(t.Context()))
+		first := r.Room()
+		report = func() {
+			if polls {
+				r.ok(r.Poll(t.Context()))
+			}
+			if now := r.Room(); now.UsedBytes+now.FreeBytes != first.UsedBytes+first.FreeBytes {
+				t.Errorf("with polls %v, the room went from %+v to %+v", polls, first, now)
+			}
+		}
+		r.ok(r.write(0, slot.Full, 1))
+		report()
+		report = func() {}
+	}
+}
+
+func TestARefusedWriteKeepsNoRoom(t *testing.T) {
+	var refusal error
+	wrap := func(_ string, f disk.File) disk.File { return rationed{f, func(int64) error { return refusal }} }
+	r := newRig(t, &pooltest.Wrapped{Machine: newMounts(), Wrap: wrap}, "/d")
+	r.ok(r.Poll(t.Context()))
+	free := r.Status().FreeBytes
+	refusal = syscall.ENOSPC
+	r.fails(r.write(0, slot.Full, 1), errors.KindNoSpace)
+	r.ok(r.Poll(t.Context()))
+	if now := r.Status().FreeBytes; now != free {
+		t.Errorf("%d bytes are free, and before the write %d were", now, free)
+	}
+}
+
 // The layout is wrong in each way that a late table, or one from before a recovery, can be.
 func TestRestoringHolesChangesNoByte(t *testing.T) {
 	r := newRig(t, disk.OS{}, t.TempDir())

@@ -48,6 +48,7 @@ func (c *copyFile) takesWhole(slots []*buffer) bool {
 }
 
 func (c *copyFile) writeWhole(slots []*buffer, images []byte) error {
+	defer c.disk.endAllocation(c.part)
 	for _, s := range slots {
 		if _, err := c.admit(s); err != nil {
 			return err

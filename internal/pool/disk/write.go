@@ -35,6 +35,7 @@ func (d *Disk) encode(head slot.Head, image []byte) *buffer {
 }
 
 func (c *copyFile) store(s *buffer) error {
+	defer c.disk.endAllocation(c.part)
 	if done, err := c.admit(s); done || err != nil {
 		return err
 	}
@@ -51,7 +52,7 @@ func (c *copyFile) admit(s *buffer) (done bool, err error) {
 	case c.damaged.Has(s.Slot):
 		return false, nil
 	case !c.held.Has(s.Slot) && c.unsynced[s.Slot] == nil:
-		return false, c.disk.allocate(uint64(1+s.Rows().Count()) * slot.BlockSize)
+		return false, c.disk.allocate(c.part, uint64(1+s.Rows().Count())*slot.BlockSize)
 	}
 	old := c.disk.newBuffer()
 	defer old.release()
