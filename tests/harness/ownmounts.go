@@ -9,8 +9,12 @@ import (
 )
 
 // MainInOwnNetworkAndMounts is MainInOwnNetwork in a private mount namespace, so tests may mount over system paths.
+//
+// A new mount namespace copies all mounts, and a copy keeps its file system alive. Its owner would then mount the same,
+// possibly failed, file system again. So a package needs this function if it creates mount namespaces, or remounts disks.
 func MainInOwnNetworkAndMounts(m *testing.M) {
-	if os.Getenv(ownNetworkVar) != "" {
+	hasNewNamespace := os.Getenv(ownNetworkVar) != "" && os.Getenv(launcherVariable) == ""
+	if hasNewNamespace {
 		if err := releaseInheritedMounts(); err != nil {
 			fmt.Fprintln(os.Stderr, "the mounts of these tests:", err)
 			os.Exit(1)
@@ -19,8 +23,7 @@ func MainInOwnNetworkAndMounts(m *testing.M) {
 	mainInNamespaces(m, syscall.CLONE_NEWNS)
 }
 
-// releaseInheritedMounts detaches this namespace's copies of other tests' mounts. A copy would keep its file system
-// alive after the owner has unmounted the original.
+// releaseInheritedMounts detaches this namespace's copies of other tests' mounts.
 func releaseInheritedMounts() error {
 	own, err := os.Readlink("/proc/self/ns/mnt")
 	if err != nil {

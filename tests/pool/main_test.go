@@ -16,7 +16,7 @@ const (
 	patience = time.Minute
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
+func TestMain(m *testing.M) { harness.MainInOwnNetworkAndMounts(m) }
 
 // site is a cluster with a mount, and the hashes of the files that the test has written.
 type site struct {

@@ -12,7 +12,7 @@ import (
 	"dfs/tests/harness"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
+func TestMain(m *testing.M) { harness.MainInOwnNetworkAndMounts(m) }
 
 // patience bounds every command and every wait.
 const patience = 2 * time.Minute
