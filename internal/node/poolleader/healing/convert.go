@@ -167,7 +167,7 @@ func (p *planner) retire(goal layout) (short []layout) {
 		isRemovable := p.replaces(goal, other) && change.Check(p.table) == nil
 		if isRemovable {
 			p.propose(goal.Segment, change)
-		} else if p.hasLoss(other) && p.spare(other, p.isGood) >= p.spare(goal, p.isGood) { // goal may have no disk to heal on
+		} else if p.healsMeanwhile(goal, other) {
 			short = append(short, other)
 		}
 		if isRemovable || isPulling && !isStuck {
@@ -176,6 +176,13 @@ func (p *planner) retire(goal layout) (short []layout) {
 		}
 	}
 	return short
+}
+
+// healsMeanwhile reports whether a layout that is to be removed needs another copy, because goal is no safer. If goal is
+// short too, it may have no disk to heal on.
+func (p *planner) healsMeanwhile(goal, other layout) bool {
+	areBothShort := max(p.spare(goal, p.stays), p.spare(other, p.stays)) < p.Spare
+	return (p.hasLoss(other) || areBothShort) && p.spare(other, p.isGood) >= p.spare(goal, p.isGood)
 }
 
 // replaces reports whether the data is as safe with the reliable copies of goal alone as the settings ask, or safer than

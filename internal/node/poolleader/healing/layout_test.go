@@ -45,6 +45,42 @@ func TestMoreParityAtTheEndOfADrain(t *testing.T) {
 	w.wantAll(1, 2)
 }
 
+// fillUp leaves no free space on the given disks.
+func (w *world) fillUp(ids ...slot.DiskID) {
+	for _, id := range ids {
+		d, _ := w.Disk(id)
+		d.Blocks = w.DiskBlocks[id]
+		w.apply(table.SetDisk(d))
+	}
+}
+
+// withStray has one segment of 3+1 on four full nodes. A whole copy of it is pending on disk 2.
+func withStray(t *testing.T) *world {
+	w := newParityWorld(t, 1, equal(4, 1000)...)
+	w.write(12)
+	id := w.Segments[0].ID
+	w.apply(table.CloseSegment(id), table.AddCopy{Segment: id, Disk: 2})
+	w.fillUp(1, 2, 3, 4)
+	return w
+}
+
+func TestAWideLayoutHealsWhileTheNarrowOneHasNoRoom(t *testing.T) {
+	w := withStray(t)
+	w.setParity(2)
+	w.apply(table.Forget{Disks: []slot.DiskID{1}})
+	w.apply(table.SetNode{ID: "1"}, table.SetDisk{ID: 9, Node: "1", Blocks: 6 * slot.Blocks, State: table.DiskFilling})
+	if w.run(); w.SpareShards(w.Segments[0], w.isGood) != 1 {
+		t.Errorf("the segment has %+v", w.Segments[0].Copies)
+	}
+}
+
+func TestAStrayCopyMakesNoRoomForADrain(t *testing.T) {
+	w := withStray(t)
+	if short := Shortfall(&w.Table, w.conditions(), []slot.DiskID{1}); short != w.LiveBlocks {
+		t.Errorf("%d blocks of %d are said not to fit", short, w.LiveBlocks)
+	}
+}
+
 func TestNoSegmentKeepsSeveralLayouts(t *testing.T) {
 	for seed := range uint64(1000) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -27,15 +27,15 @@ func Shortfall(t *table.Table, conditions map[slot.DiskID]Condition, leaving []s
 	return blocks
 }
 
-// reserveReplacements reserves room for the copies that must replace those on draining disks. It reports whether all
-// of them fit.
+// reserveReplacements reserves room in l for the copies that must replace those on draining disks, of any layout. It
+// reports whether all of them fit.
 func (p *planner) reserveReplacements(l layout) bool {
 	staying := p.spread(l, p.stays)
 	for _, c := range l.Copies {
 		if len(staying) >= p.shards(l) {
 			break
 		}
-		if !l.has(c) || !p.isDraining(c) {
+		if !p.isDraining(c) {
 			continue
 		}
 		target := p.target(l, staying)
