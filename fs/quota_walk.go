@@ -192,5 +192,10 @@ func (t *tx) commitLabel(ctx context.Context, dir *node, name string, n *node) (
 	}
 	t.bill.Exempt = true
 	relabel(t.edit(n), tree, in.Quota.Limit)
-	return true, t.commit(ctx)
+	if err := t.commit(ctx); err != nil {
+		return false, err
+	}
+	// The label must be durable before another session changes dir, or the ledger could forget the tree meanwhile.
+	dir.touched(t.gen)
+	return true, nil
 }

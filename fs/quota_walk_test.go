@@ -1,0 +1,37 @@
+package fs
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"dfs/fs/layout"
+	"dfs/internal/base/quota"
+)
+
+// The ledger forgets a tree that has lost its quota and seems empty. A label that arrived later would bring the tree
+// back without the trees around it, and so escape their limits.
+func TestAWalksLabelsAreDurableBeforeTheQuotaEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1<<20)
+		walker, operator := w.mount(Options{}), w.mount(Options{})
+		top, err := operator.Mkdir(ctx, nil, RootIno, "top", 0o755)
+		operator.must(err)
+		dir := top.Attr.Ino
+		file, h := operator.create(dir, "file")
+		operator.must(operator.Release(ctx, h))
+		operator.must(operator.SetQuota(ctx, dir, quota.Amount{Files: 10}))
+		walker.must(walker.do(ctx, func(ss *session) error {
+			walk := labelWalk{dir: quotaDir{ss, uint64(dir)}}
+			_, err := walk.labelPage(ctx)
+			return err
+		}))
+
+		operator.must(operator.SetQuota(ctx, dir, quota.Amount{}))
+
+		stored, err := layout.DecodeInode(uint64(file), w.disk.Block(layout.InodeAddr(uint64(file))))
+		operator.must(err)
+		if stored.Tree() != uint64(dir) {
+			t.Errorf("the stored file has the label %+v, and the walk gave it the tree %d", stored.Quota, dir)
+		}
+	})
+}
