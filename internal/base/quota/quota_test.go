@@ -45,6 +45,28 @@ func TestOffers(t *testing.T) {
 	}
 }
 
+// Tree 2 loses its quota and leaves the ledger. Writer 7 can spend its allowance as soon as that quota is set again.
+func TestAnAllowanceOutlivesItsTree(t *testing.T) {
+	table, _ := sample(t)
+	var e Events
+	use := Amount{10, 1}
+	e.Change(2, Inode{Label{Within: 1, Limit: Amount{80, 5}}, use}, Inode{Label{Within: 1}, use})
+	table.Apply(8, e)
+	if _, known := table.Trees[2]; known {
+		t.Fatalf("tree 2 stays: %+v", table)
+	}
+	claim := Claim{Account{Tree: 1}, Amount{21, 0}}
+	if got, err := table.Offer(8, claim); err != ErrHeld {
+		t.Errorf("of the room that writer 7 holds: got %+v, %v", got, err)
+	}
+	if !table.Holders(1)[7] || table.Holders(0)[7] {
+		t.Errorf("the holders are %v for tree 1, and %v for no tree", table.Holders(1), table.Holders(0))
+	}
+	if err := table.Grant(8, claim); err != nil {
+		t.Errorf("a grant that a released leader has committed: %v", err)
+	}
+}
+
 func TestGolden(t *testing.T) {
 	table, events := sample(t)
 	golden.Check(t, "table.hex", table.AppendTo(nil))

@@ -47,13 +47,32 @@ func (t *Table) EndWriter(writer uint64) { delete(t.allowances, writer) }
 
 // Offer returns how much a writer should be granted for a claim. Errors: ErrExceeded, ErrHeld.
 func (t *Table) Offer(writer uint64, c Claim) (Amount, error) {
+	return t.offer(writer, c, t.mayCharge)
+}
+
+// mayCharge lists the trees in which an allowance may yet be spent. An allowance outlives its tree, and is good again
+// when that directory gets a new quota. Until then the ledger does not know the trees around it, so all of them count.
+func (t *Table) mayCharge(a Account) []uint64 {
+	if t.isOrphan(a) {
+		return slices.Collect(maps.Keys(t.Trees))
+	}
+	return t.charged(a)
+}
+
+func (t *Table) isOrphan(a Account) bool {
+	_, known := t.Trees[a.Tree]
+	return !known
+}
+
+// offer counts each allowance against the trees that burdened lists for it.
+func (t *Table) offer(writer uint64, c Claim, burdened func(Account) []uint64) (Amount, error) {
 	trees, used := t.charged(c.Account), t.Used()
 	if !t.room(trees, used).Free.Covers(c.Amount) {
 		return Amount{}, ErrExceeded
 	}
 	for _, held := range t.allowances {
 		for account, amount := range held {
-			for _, id := range t.charged(account) {
+			for _, id := range burdened(account) {
 				used[id] = used[id].Plus(amount)
 			}
 		}
@@ -71,9 +90,10 @@ func (t *Table) Offer(writer uint64, c Claim) (Amount, error) {
 	return c.Amount, nil
 }
 
-// Grant adds exactly the claim to a writer's allowance, or fails like Offer.
+// Grant adds exactly the claim to a writer's allowance, or fails like Offer. It overlooks the allowances of trees that
+// have left the ledger, because all releases must apply a grant alike.
 func (t *Table) Grant(writer uint64, c Claim) error {
-	if _, err := t.Offer(writer, c); err != nil {
+	if _, err := t.offer(writer, c, t.charged); err != nil {
 		return err
 	}
 	held := t.allowances[writer]
@@ -88,7 +108,8 @@ func (t *Table) Holders(tree uint64) map[uint64]bool {
 	competes := func(id uint64) bool { return slices.Contains(around, id) }
 	for writer, held := range t.allowances {
 		for account := range held {
-			if len(held) >= accountsMax || slices.ContainsFunc(t.chain(account.Tree), competes) {
+			competesWithAll := tree != 0 && t.isOrphan(account)
+			if len(held) >= accountsMax || competesWithAll || slices.ContainsFunc(t.chain(account.Tree), competes) {
 				holders[writer] = true
 			}
 		}
