@@ -3,6 +3,8 @@ package storage_test
 import (
 	"bytes"
 	"runtime"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -169,9 +171,13 @@ func TestScrubNow(t *testing.T) {
 }
 
 // slowFile takes a second for each read.
-type slowFile struct{ disk.File }
+type slowFile struct {
+	disk.File
+	begin func() // a read
+}
 
 func (f slowFile) ReadAt(p []byte, off int64) error {
+	f.begin()
 	time.Sleep(time.Second)
 	return f.File.ReadAt(p, off)
 }
@@ -190,10 +196,13 @@ func TestThePeriodicScrubKeepsItsPosition(t *testing.T) {
 			r.start(b)
 			r.start(a)
 		}
-		a.options.Machine = &pooltest.Wrapped{Machine: a.mounts,
-			Wrap: func(_ string, f disk.File) disk.File { return slowFile{f} }}
+		var readsSecond atomic.Bool
+		a.options.Machine = &pooltest.Wrapped{Machine: a.mounts, Wrap: func(name string, f disk.File) disk.File {
+			return slowFile{f, func() { readsSecond.Store(strings.HasPrefix(name, second.Segment.String())) }}
+		}}
+		hasLeftFirst := func() bool { return intact(first) && readsSecond.Load() }
 		restartAfter(24)
-		for end := time.Now().Add(5 * time.Minute); !intact(first); time.Sleep(300 * time.Millisecond) {
+		for end := time.Now().Add(5 * time.Minute); !hasLeftFirst(); time.Sleep(300 * time.Millisecond) {
 			if time.Now().After(end) {
 				r.Fatal("no scrub has begun")
 			}
