@@ -17,8 +17,9 @@
 //  2. A prune deletes notes and roots before anything that they name, and checks its lock before each batch.
 //  3. A run checks its lock and lists its objects before it writes the root, and checks its lock again afterwards.
 //
-// A run that loses its lock at that very moment fails, but its root may stay and lose the run's new objects. Such a
-// backup is listed as damaged, and the next run replaces what it lacks.
+// A run that loses its lock at that very moment fails, but its root may stay and lose the run's new objects. The same
+// holds for a run that fails before its root joins the manifest, if a prune's listing omits that root. Such a backup is
+// listed as damaged, and the next run replaces what it lacks.
 //
 // Readers and verify take no lock. They may find that a prune has removed their backup.
 package repo

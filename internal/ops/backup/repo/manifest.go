@@ -3,6 +3,7 @@ package repo
 import (
 	"bytes"
 	"context"
+	stderrors "errors"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/repo/format"
@@ -16,6 +17,7 @@ func manifestCopies() []format.Name {
 // If that causes a tie, it has replaced the first.
 func (v *Inventory) readManifest(ctx context.Context) error {
 	var copies [2][]byte
+	exists := false
 	for i, n := range manifestCopies() {
 		var m format.Manifest
 		b, err := v.repo.ReadCopy(ctx, n)
@@ -29,7 +31,9 @@ func (v *Inventory) readManifest(ctx context.Context) error {
 			v.Manifest = m
 		}
 		copies[i] = b
+		exists = exists || !stderrors.Is(err, errMissing)
 	}
+	v.manifestLost = exists && v.Manifest.Generation == 0
 	if bytes.Equal(copies[0], copies[1]) {
 		v.savedManifest = copies[0]
 	}
@@ -86,7 +90,8 @@ func markGaps(members []format.Member) {
 }
 
 // Reconcile is Enrol for a full inventory. It also makes Manifest exhaustive if nothing hints at a further root:
-// the roots and notes explain every listed object, and the listings have omitted nothing that these name.
+// the roots and notes explain every listed object, the listings have omitted nothing that these name, and there is no
+// unreadable manifest that could name more.
 func (v *Inventory) Reconcile(ctx context.Context) error {
 	if err := v.Enrol(ctx); err != nil || v.Manifest.Exhaustive {
 		return err
@@ -106,7 +111,7 @@ func (v *Inventory) Reconcile(ctx context.Context) error {
 			delete(unexplained, s.Name)
 		}
 	}
-	v.Manifest.Exhaustive = len(unexplained) == 0 && !v.omitted
+	v.Manifest.Exhaustive = len(unexplained) == 0 && !v.omitted && !v.manifestLost
 	return nil
 }
 

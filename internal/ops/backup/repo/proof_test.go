@@ -194,7 +194,14 @@ func (m mishap) test(t *testing.T, start *world, seed uint64) {
 		w.stored.Capacity = 0
 		w.stored.Age(repo.LockExpiry)
 		w.verify(1)
-		_, err := prune.Run(ctx, w.repo, prune.Options{Keep: prune.Retention{Last: 1}, Leftovers: true})
+		last := prune.Options{Keep: prune.Retention{Last: 1}, Leftovers: true}
+		_, err := prune.Run(ctx, w.repo, last)
+		// A root that its run has not reported may lose its objects. The next run replaces that backup.
+		isUnreported := !outcome.Added && strings.HasSuffix(w.numbers(), "5")
+		if isUnreported && errors.Is(err, errors.KindCorrupt) {
+			w.backup()
+			_, err = prune.Run(ctx, w.repo, last)
+		}
 		must(w, err)
 		w.wantWhole(1)
 	})
@@ -236,6 +243,31 @@ func TestUnlistedRootKeepsItsObjects(t *testing.T) {
 			}
 		}
 	})
+}
+
+// No listed object hints at backup 2, which shares a pack with backup 3.
+func TestUnreadableManifestKeepsAnUnlistedBackup(t *testing.T) {
+	w := twoYears(t)
+	var others []string
+	for _, number := range "134" {
+		name, _ := format.ParseName(w.stored.Names("roots/00000" + string(number))[0])
+		root, err := w.repo.Root(ctx, name)
+		must(t, err)
+		for s := range root.Objects() {
+			others = append(others, s.Name.String())
+		}
+	}
+	isOnlyOfSecond := func(name string) bool {
+		n, isObject := format.ParseName(name)
+		isData := isObject && (n.Kind == format.KindIndex || n.Kind == format.KindPack)
+		return below("roots/000002")(name) || isData && !slices.Contains(others, n.Copy(false).String())
+	}
+	process := w.through(&unreliable{Target: w.stored, omits: isOnlyOfSecond, truncates: below("config.manifest")})
+	result, err := prune.Run(ctx, process.repo, prune.Options{Keep: yearly})
+	if err == nil && result.Doubt == "" {
+		t.Error("the manifest is unreadable unnoticed")
+	}
+	w.wantUnharmed("24")
 }
 
 func TestFindingsNameAnUnlistedRoot(t *testing.T) {
