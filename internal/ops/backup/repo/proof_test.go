@@ -196,9 +196,9 @@ func (m mishap) test(t *testing.T, start *world, seed uint64) {
 		w.verify(1)
 		last := prune.Options{Keep: prune.Retention{Last: 1}, Leftovers: true}
 		_, err := prune.Run(ctx, w.repo, last)
-		// A root that its run has not reported may lose its objects. The next run replaces that backup.
+		// An unlisted root that its run has not reported may lose its objects. The next run replaces that backup.
 		isUnreported := !outcome.Added && strings.HasSuffix(w.numbers(), "5")
-		if isUnreported && errors.Is(err, errors.KindCorrupt) {
+		if isUnreported && m.omits && errors.Is(err, errors.KindCorrupt) {
 			w.backup()
 			_, err = prune.Run(ctx, w.repo, last)
 		}
