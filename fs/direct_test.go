@@ -50,7 +50,7 @@ func (f *pooledFile) logged(load func()) uint64 {
 
 func TestPoolStreamsSkipTheLog(t *testing.T) {
 	const size = 6<<20 + 1234
-	// A piece that is overwritten during its Put goes to the log. The queue's largest window keeps the passes apart.
+	// A piece that is overwritten during its Put goes to the log. A file larger than the queue's window avoids that.
 	const beyondWindow = size + 24<<20
 	for name, load := range map[string]func(*pooledFile){
 		"large writes": func(f *pooledFile) { f.stream(0, size, 1<<20) },

@@ -10,8 +10,8 @@ import (
 
 // MainInOwnNetworkAndMounts is MainInOwnNetwork in a private mount namespace, so tests may mount over system paths.
 //
-// A new mount namespace copies all mounts, and a copy keeps its file system alive. Its owner would then mount the same,
-// possibly failed, file system again. So a package needs this function if it creates mount namespaces, or remounts disks.
+// A package needs this function if it creates mount namespaces, or remounts disks. A new namespace inherits all mounts,
+// and keeps their file systems mounted. A test that then remounts a failed disk gets the failed file system back.
 func MainInOwnNetworkAndMounts(m *testing.M) {
 	hasNewNamespace := os.Getenv(ownNetworkVar) != "" && os.Getenv(launcherVariable) == ""
 	if hasNewNamespace {

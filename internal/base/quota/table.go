@@ -50,8 +50,8 @@ func (t *Table) Offer(writer uint64, c Claim) (Amount, error) {
 	return t.offer(writer, c, t.mayCharge)
 }
 
-// mayCharge lists the trees in which an allowance may yet be spent. An allowance outlives its tree, and is good again
-// when that directory gets a new quota. Until then the ledger does not know the trees around it, so all of them count.
+// mayCharge lists the trees that an allowance may still be charged to. An allowance outlives its tree, and can be spent
+// again when that directory gets a new quota. Meanwhile the outer trees are unknown, so every tree counts.
 func (t *Table) mayCharge(a Account) []uint64 {
 	if t.isOrphan(a) {
 		return slices.Collect(maps.Keys(t.Trees))
@@ -64,15 +64,15 @@ func (t *Table) isOrphan(a Account) bool {
 	return !known
 }
 
-// offer counts each allowance against the trees that burdened lists for it.
-func (t *Table) offer(writer uint64, c Claim, burdened func(Account) []uint64) (Amount, error) {
+// offer counts each allowance against the trees that treesOf returns for its account.
+func (t *Table) offer(writer uint64, c Claim, treesOf func(Account) []uint64) (Amount, error) {
 	trees, used := t.charged(c.Account), t.Used()
 	if !t.room(trees, used).Free.Covers(c.Amount) {
 		return Amount{}, ErrExceeded
 	}
 	for _, held := range t.allowances {
 		for account, amount := range held {
-			for _, id := range burdened(account) {
+			for _, id := range treesOf(account) {
 				used[id] = used[id].Plus(amount)
 			}
 		}
@@ -90,8 +90,8 @@ func (t *Table) offer(writer uint64, c Claim, burdened func(Account) []uint64) (
 	return c.Amount, nil
 }
 
-// Grant adds exactly the claim to a writer's allowance, or fails like Offer. It overlooks the allowances of trees that
-// have left the ledger, because all releases must apply a grant alike.
+// Grant adds exactly the claim to a writer's allowance, or fails like Offer. It ignores the allowances of trees that
+// have left the ledger, because all releases must give the same result for a log entry.
 func (t *Table) Grant(writer uint64, c Claim) error {
 	if _, err := t.offer(writer, c, t.charged); err != nil {
 		return err

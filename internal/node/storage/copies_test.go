@@ -173,7 +173,7 @@ func TestScrubNow(t *testing.T) {
 // slowFile takes a second for each read.
 type slowFile struct {
 	disk.File
-	begin func() // a read
+	begin func() // is called before each read
 }
 
 func (f slowFile) ReadAt(p []byte, off int64) error {

@@ -121,7 +121,7 @@ func (d *Disk) allocate(part slot.Part, bytes uint64) error {
 	return nil
 }
 
-// endAllocation leaves the space of a write to the next measurement, unless setCopy has counted that space as used.
+// endAllocation drops an allocation that setCopy has not counted as used. The next measurement corrects the free space.
 func (d *Disk) endAllocation(part slot.Part) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -178,8 +178,8 @@ func (p *planner) retire(goal layout) (short []layout) {
 	return short
 }
 
-// healsMeanwhile reports whether a layout that is to be removed needs another copy, because goal is no safer. If goal is
-// short too, it may have no disk to heal on.
+// healsMeanwhile reports whether other needs another copy until it is removed. It does if it is at least as safe as goal,
+// and has lost a copy. It also does if both layouts are short, because no disk may have room for goal's next copy.
 func (p *planner) healsMeanwhile(goal, other layout) bool {
 	areBothShort := max(p.spare(goal, p.stays), p.spare(other, p.stays)) < p.Spare
 	return (p.hasLoss(other) || areBothShort) && p.spare(other, p.isGood) >= p.spare(goal, p.isGood)

@@ -42,8 +42,8 @@
 // # Conversions
 //
 // A segment with several layouts loses the others as soon as that is safe, and they heal until then. So one step both
-// finishes and cancels a conversion. If the pool has too few nodes for all of them, the segment keeps the narrowest, and
-// that one narrows further. A conversion begins (convert.go, site.go) for one of three reasons:
+// finishes and cancels a conversion. If no layout has enough nodes for its spare shards, the segment keeps the
+// narrowest, which then narrows further. A conversion begins (convert.go, site.go) for one of three reasons:
 //
 //   - The settings no longer allow parity.
 //   - A wider layout fits, and the table's Widening flag is set. An operator's command sets the flag, and so does a plan
