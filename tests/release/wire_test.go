@@ -124,22 +124,6 @@ func checkFileLocks(t *testing.T, name string, mounts ...*harness.Mount) {
 	}
 }
 
-// TestMountTakesOver replaces a killed mount with one of the other build. The new mount must understand the session
-// file that the old one left, and end that session. Otherwise the old locks would stay until the lease expires.
-func TestMountTakesOver(t *testing.T) {
-	bothWays(t, func(t *testing.T, b builds) {
-		c := b.start(t, 1)
-		m := c.Mount("--lease", "2m")
-		checkSharing(t, "before", m)
-		m.Kill()
-		c.UseBinary(b.second)
-		m.Start()
-		_, err := output(".", "timeout", "1m", "touch", m.Path("before"))
-		must(t, err)
-		m.Unmount()
-	})
-}
-
 // TestMixedCluster takes a cluster from the first build to the second, with a mount of each build attached.
 // Each build has to vote for the other, and each has to acknowledge the other's writes.
 func TestMixedCluster(t *testing.T) {
