@@ -31,7 +31,6 @@ type Inventory struct {
 	savedManifest []byte // what both copies hold, if they agree
 	probed        map[format.Name]bool
 	omitted       bool // a listing lacked an object that exists
-	manifestLost  bool // the manifest exists, but no copy of it can be read
 }
 
 // Inventory lists the repository and reads its findings. It lists the roots first, so that it has their objects even

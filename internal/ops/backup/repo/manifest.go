@@ -33,7 +33,9 @@ func (v *Inventory) readManifest(ctx context.Context) error {
 		copies[i] = b
 		exists = exists || !stderrors.Is(err, errMissing)
 	}
-	v.manifestLost = exists && v.Manifest.Generation == 0
+	if isLost := exists && v.Manifest.Generation == 0; isLost {
+		v.Manifest.Coverage = format.AfterLoss
+	}
 	if bytes.Equal(copies[0], copies[1]) {
 		v.savedManifest = copies[0]
 	}
@@ -89,11 +91,10 @@ func markGaps(members []format.Member) {
 	}
 }
 
-// Reconcile is Enrol for a full inventory. It also makes Manifest exhaustive if nothing hints at a further root:
-// the roots and notes explain every listed object, the listings have omitted nothing that these name, and there is no
-// unreadable manifest that could name more.
+// Reconcile is Enrol for a full inventory. It also makes an unproven Manifest exhaustive if nothing hints at a further
+// root: the roots and notes explain every listed object, and the listings have omitted nothing that these name.
 func (v *Inventory) Reconcile(ctx context.Context) error {
-	if err := v.Enrol(ctx); err != nil || v.Manifest.Exhaustive {
+	if err := v.Enrol(ctx); err != nil || v.Manifest.Coverage != format.Unproven {
 		return err
 	}
 	unexplained := map[format.Name]bool{}
@@ -111,7 +112,9 @@ func (v *Inventory) Reconcile(ctx context.Context) error {
 			delete(unexplained, s.Name)
 		}
 	}
-	v.Manifest.Exhaustive = len(unexplained) == 0 && !v.omitted && !v.manifestLost
+	if len(unexplained) == 0 && !v.omitted {
+		v.Manifest.Coverage = format.Exhaustive
+	}
 	return nil
 }
 

@@ -12,12 +12,24 @@ import (
 // Manifest names a repository's backups, because a listing may omit some.
 type Manifest struct {
 	Generation uint64 // counts the changes from 1 on
-	// Exhaustive says that there is no other backup. So an object that none of these needs is a leftover.
-	Exhaustive bool
+	Coverage   Coverage
 	Members    []Member // by ascending name
 	// Removed has the roots that the last prune set out to delete. They are no backups, even if they still exist.
 	Removed []Name
 }
+
+// Coverage says whether a manifest names every backup.
+type Coverage uint8
+
+// The values are stored.
+const (
+	// Unproven holds until a listing shows no hint of a further backup.
+	Unproven Coverage = iota
+	// Exhaustive says that there is no other backup. So an object that no member needs is a leftover.
+	Exhaustive
+	// AfterLoss says that an unreadable manifest may have named more backups. Only the user can rule that out.
+	AfterLoss
+)
 
 // Member is what must be known of a backup even while its root cannot be read.
 type Member struct {
@@ -58,12 +70,12 @@ func (m Manifest) Series() map[string][]Member {
 
 // Encode returns the object:
 //
-//	generation, exhaustive
+//	generation, coverage
 //	members: each with number, id, snapshot index and time, incomplete, beside a gap, and a bit that says whether
 //	         cluster and series follow. Otherwise they are those of the previous member.
 //	removed: each with number and id
 func (m Manifest) Encode(n Name) []byte {
-	b := fields.Append(Begin(nil), m.Generation, fields.Bit(m.Exhaustive), uint64(len(m.Members)))
+	b := fields.Append(Begin(nil), m.Generation, uint64(m.Coverage), uint64(len(m.Members)))
 	var previous Member
 	for _, e := range m.Members {
 		differs := e.Cluster != previous.Cluster || e.Series != previous.Series
@@ -84,7 +96,7 @@ func (m Manifest) Encode(n Name) []byte {
 // DecodeManifest is the reverse of Manifest.Encode.
 func DecodeManifest(n Name, b []byte) (Manifest, error) {
 	return decode(n, b, func(r *fields.Reader) Manifest {
-		m := Manifest{Generation: r.UpTo(math.MaxInt64), Exhaustive: r.Bool()}
+		m := Manifest{Generation: r.UpTo(math.MaxInt64), Coverage: Coverage(r.UpTo(uint64(AfterLoss)))}
 		readName := func() Name { return Name{Kind: KindRoot, Number: uint32(r.UpTo(math.MaxInt32)), ID: ID(r.Uint())} }
 		var previous Member
 		m.Members = readList(r, ObjectBytesMax, func() Member {

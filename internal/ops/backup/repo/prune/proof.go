@@ -63,7 +63,7 @@ func (p *prune) keptOf(series string, members []format.Member) map[format.Name]b
 		if slices.Contains(p.Forget, uint(b.Name.Number)) {
 			continue
 		}
-		inDoubt := b.BesideGap && !p.inventory.Manifest.Exhaustive
+		inDoubt := b.BesideGap && !p.knowsAllBackups()
 		if foreign || inDoubt || p.Keep == (Retention{}) {
 			kept[b.Name] = true
 		}
@@ -135,7 +135,23 @@ func (p *prune) candidates(ctx context.Context, expired []format.Name) ([]format
 }
 
 // sweeps reports whether objects that no backup names may go.
-func (p *prune) sweeps() bool { return p.inventory.Manifest.Exhaustive && !p.unwritable }
+func (p *prune) sweeps() bool { return p.knowsAllBackups() && !p.unwritable }
+
+func (p *prune) knowsAllBackups() bool { return p.inventory.Manifest.Coverage == format.Exhaustive }
+
+// doubt says why more stays than the retention asks for, with the remedy. It is empty if all backups are known.
+func (p *prune) doubt() string {
+	if p.knowsAllBackups() {
+		return ""
+	}
+	cause := "some objects belong to an interrupted run, or to a backup that the target does not list. " +
+		"They stay, and so do the backups that may share data with such a one. "
+	if p.inventory.Manifest.Coverage == format.AfterLoss {
+		cause = "the list of backups was unreadable, and may have named a backup that the target does not list. " +
+			"Objects that no known backup needs stay, and so do the backups that may share data with such a one. "
+	}
+	return cause + "If dfs backup ls shows every backup, run: " + p.repo.Command("backup prune --leftovers")
+}
 
 func (p *prune) checkWhole(ctx context.Context, name format.Name) error {
 	v := p.inventory

@@ -102,13 +102,9 @@ func (p *prune) steps(ctx context.Context) error {
 		return err
 	}
 	if p.Leftovers {
-		v.Manifest.Exhaustive = true
+		v.Manifest.Coverage = format.Exhaustive
 	}
-	if !v.Manifest.Exhaustive {
-		p.result.Doubt = "some objects belong to an interrupted run, or to a backup that the target does not list. " +
-			"They stay, and so do the backups that may share data with such a one. If dfs backup ls shows every backup, " +
-			"run: " + p.repo.Command("backup prune --leftovers")
-	}
+	p.result.Doubt = p.doubt()
 	c, err := p.choose()
 	if err != nil {
 		return err

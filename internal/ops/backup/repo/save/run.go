@@ -116,7 +116,7 @@ func (r *run) prepare(ctx context.Context) (err error) {
 	if r.inventory, err = r.repo.Inventory(ctx); err != nil {
 		return err
 	}
-	trusted := r.inventory.Manifest.Exhaustive
+	trusted := r.inventory.Manifest.Coverage == format.Exhaustive
 	if err := r.inventory.Reconcile(ctx); err != nil {
 		return err
 	}
