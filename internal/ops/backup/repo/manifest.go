@@ -13,9 +13,21 @@ func manifestCopies() []format.Name {
 	return format.Stored{Name: format.Name{Kind: format.KindManifest}, Twice: true}.Copies()
 }
 
-// readManifest takes the copy with the higher generation. A writer that has lost its lock can still replace one copy.
-// If that causes a tie, it has replaced the first.
+// readManifest retries once before it takes the manifest for lost, because only the user can clear that state.
 func (v *Inventory) readManifest(ctx context.Context) error {
+	isLost, err := v.readManifestCopies(ctx)
+	if isLost {
+		isLost, err = v.readManifestCopies(ctx)
+	}
+	if isLost {
+		v.Manifest.Coverage = format.AfterLoss
+	}
+	return err
+}
+
+// readManifestCopies takes the copy with the higher generation. A writer that has lost its lock can still replace one
+// copy. If that causes a tie, it has replaced the first. The manifest is lost if it exists, but no copy is readable.
+func (v *Inventory) readManifestCopies(ctx context.Context) (isLost bool, _ error) {
 	var copies [2][]byte
 	exists := false
 	for i, n := range manifestCopies() {
@@ -25,7 +37,7 @@ func (v *Inventory) readManifest(ctx context.Context) error {
 			m, err = format.DecodeManifest(n, b)
 		}
 		if err != nil && !isUnreadable(err) {
-			return err
+			return false, err
 		}
 		if m.Generation >= v.Manifest.Generation {
 			v.Manifest = m
@@ -33,13 +45,10 @@ func (v *Inventory) readManifest(ctx context.Context) error {
 		copies[i] = b
 		exists = exists || !stderrors.Is(err, errMissing)
 	}
-	if isLost := exists && v.Manifest.Generation == 0; isLost {
-		v.Manifest.Coverage = format.AfterLoss
-	}
 	if bytes.Equal(copies[0], copies[1]) {
 		v.savedManifest = copies[0]
 	}
-	return nil
+	return exists && v.Manifest.Generation == 0, nil
 }
 
 // SaveManifest writes Manifest, unless both copies are current.
@@ -64,6 +73,10 @@ func (v *Inventory) SaveManifest(ctx context.Context, l *Lock) error {
 
 // Enrol adds every known root to Manifest, in memory.
 func (v *Inventory) Enrol(ctx context.Context) error {
+	enrolled := map[format.Name]bool{}
+	for _, b := range v.Manifest.Members {
+		enrolled[b.Name] = true
+	}
 	for _, n := range v.Names(format.KindRoot) {
 		b := v.Manifest.Ensure(n)
 		if b.Cluster != "" {
@@ -75,19 +88,22 @@ func (v *Inventory) Enrol(ctx context.Context) error {
 			return err
 		}
 	}
-	if v.Manifest.Generation == 0 {
-		markGaps(v.Manifest.Members)
+	if v.Manifest.Coverage != format.Exhaustive {
+		markGaps(v.Manifest.Members, enrolled)
 	}
 	return nil
 }
 
-func markGaps(members []format.Member) {
+// markGaps sets BesideGap for the members that were not enrolled before.
+func markGaps(members []format.Member, enrolled map[format.Name]bool) {
 	present := map[uint32]bool{0: true}
 	for _, b := range members {
 		present[b.Name.Number] = true
 	}
 	for i, b := range members {
-		members[i].BesideGap = !present[b.Name.Number-1] || !present[b.Name.Number+1]
+		if !enrolled[b.Name] {
+			members[i].BesideGap = !present[b.Name.Number-1] || !present[b.Name.Number+1]
+		}
 	}
 }
 

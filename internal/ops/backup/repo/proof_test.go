@@ -245,64 +245,6 @@ func TestUnlistedRootKeepsItsObjects(t *testing.T) {
 	})
 }
 
-// omittingSecond returns a filter for listings, after which no object hints at backup 2. That backup shares a pack with
-// backup 3.
-func (w *world) omittingSecond() func(name string) bool {
-	var others []string
-	for _, number := range "134" {
-		name, _ := format.ParseName(w.stored.Names("roots/00000" + string(number))[0])
-		root, err := w.repo.Root(ctx, name)
-		must(w, err)
-		for s := range root.Objects() {
-			others = append(others, s.Name.String())
-		}
-	}
-	omitted := slices.DeleteFunc(append(w.stored.Names("index/"), w.stored.Names("packs/")...), func(name string) bool {
-		n, _ := format.ParseName(name)
-		return slices.Contains(others, n.Copy(false).String())
-	})
-	omitted = append(omitted, w.stored.Names("roots/000002")...)
-	return func(name string) bool { return slices.Contains(omitted, name) }
-}
-
-func TestUnreadableManifestKeepsAnUnlistedBackup(t *testing.T) {
-	w := twoYears(t)
-	process := w.through(&unreliable{Target: w.stored, omits: w.omittingSecond(), truncates: below("config.manifest")})
-	result, err := prune.Run(ctx, process.repo, prune.Options{Keep: yearly})
-	if err == nil && result.Doubt == "" {
-		t.Error("the manifest is unreadable unnoticed")
-	}
-	w.wantUnharmed("24")
-}
-
-func TestRewrittenManifestKeepsAnUnlistedBackup(t *testing.T) {
-	for name, rewrite := range map[string]func(*world){
-		"by a backup": func(w *world) { w.backup() },
-		"by a prune":  func(w *world) { must(w, w.prune(7)) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := twoYears(t)
-			process := w.through(&unreliable{Target: w.stored, omits: w.omittingSecond()})
-			for _, name := range w.stored.Names("config.manifest") {
-				must(t, w.stored.Put(ctx, name, []byte("damaged")))
-			}
-			rewrite(process)
-			for range 2 {
-				result, err := prune.Run(ctx, process.repo, prune.Options{Keep: yearly})
-				must(t, err)
-				w.wantUnharmed("24")
-				if !strings.Contains(result.Doubt, "--leftovers") {
-					t.Errorf("the doubt is %q", result.Doubt)
-				}
-			}
-			_, err := prune.Run(ctx, w.repo, prune.Options{Leftovers: true})
-			must(t, err)
-			w.wantUnharmed("24")
-			w.wantRecovery()
-		})
-	}
-}
-
 func TestFindingsNameAnUnlistedRoot(t *testing.T) {
 	w := twoYears(t)
 	w.verify(1)

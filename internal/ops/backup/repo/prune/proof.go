@@ -21,8 +21,13 @@ type choice struct {
 func (p *prune) choose() (c choice, _ error) {
 	m := p.inventory.Manifest
 	for _, number := range p.Forget {
-		if !slices.ContainsFunc(m.Members, func(b format.Member) bool { return uint(b.Name.Number) == number }) {
+		i := slices.IndexFunc(m.Members, func(b format.Member) bool { return uint(b.Name.Number) == number })
+		if i < 0 {
 			return c, errors.New(errors.KindNotExist, "there is no backup %d; see %s", number, p.repo.Command("backup ls"))
+		}
+		if p.mayShareWithUnlisted(m.Members[i]) {
+			return c, errors.New(errors.KindInvalid, "backup %d may share data with one that the target does not list. "+
+				"If %s shows every backup, add --leftovers", number, p.repo.Command("backup ls"))
 		}
 	}
 	for series, members := range m.Series() {
@@ -63,8 +68,7 @@ func (p *prune) keptOf(series string, members []format.Member) map[format.Name]b
 		if slices.Contains(p.Forget, uint(b.Name.Number)) {
 			continue
 		}
-		inDoubt := b.BesideGap && !p.knowsAllBackups()
-		if foreign || inDoubt || p.Keep == (Retention{}) {
+		if foreign || p.mayShareWithUnlisted(b) || p.Keep == (Retention{}) {
 			kept[b.Name] = true
 		}
 		all = append(all, b.Name)
@@ -139,6 +143,10 @@ func (p *prune) sweeps() bool { return p.knowsAllBackups() && !p.unwritable }
 
 func (p *prune) knowsAllBackups() bool { return p.inventory.Manifest.Coverage == format.Exhaustive }
 
+func (p *prune) mayShareWithUnlisted(b format.Member) bool {
+	return b.BesideGap && !p.knowsAllBackups()
+}
+
 // doubt says why more stays than the retention asks for, with the remedy. It is empty if all backups are known.
 func (p *prune) doubt() string {
 	if p.knowsAllBackups() {
@@ -148,7 +156,7 @@ func (p *prune) doubt() string {
 		"They stay, and so do the backups that may share data with such a one. "
 	if p.inventory.Manifest.Coverage == format.AfterLoss {
 		cause = "the list of backups was unreadable, and may have named a backup that the target does not list. " +
-			"Objects that no known backup needs stay, and so do the backups that may share data with such a one. "
+			"Objects that no known backup explains stay, and so do the backups that may share data with such a one. "
 	}
 	return cause + "If dfs backup ls shows every backup, run: " + p.repo.Command("backup prune --leftovers")
 }
