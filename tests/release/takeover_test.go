@@ -38,8 +38,9 @@ const skippedDevices = 500
 
 // mountWithHighNumber mounts the cluster, and returns a FUSE connection number that no other test's mount will reuse.
 //
-// A new mount waits for its predecessor's lease while any connection has the predecessor's number. The kernel gives
-// each file system without a disk the lowest free number, so placeholders occupy the low numbers during the call.
+// If any FUSE connection has a killed mount's number, the next mount waits for the killed mount's lease to expire.
+// That number is a device number, and the kernel assigns the lowest free one. So placeholder file systems occupy the
+// low numbers during the call.
 func mountWithHighNumber(t *testing.T, c *harness.Cluster, args ...string) (m *harness.Mount, connection int) {
 	t.Helper()
 	for range skippedDevices {

@@ -13,7 +13,7 @@ func manifestCopies() []format.Name {
 	return format.Stored{Name: format.Name{Kind: format.KindManifest}, Twice: true}.Copies()
 }
 
-// readManifest retries once before it takes the manifest for lost, because only the user can clear that state.
+// readManifest retries once before it sets AfterLoss, because only the user can clear that state.
 func (v *Inventory) readManifest(ctx context.Context) error {
 	isLost, err := v.readManifestCopies(ctx)
 	if isLost {

@@ -17,8 +17,8 @@ func (w *world) damageManifest() {
 	}
 }
 
-// omittingSecond returns a filter for listings, after which no object hints at backup 2. That backup shares a pack with
-// backup 3.
+// omittingSecond returns a listing filter that hides backup 2's root, and every object that only backup 2 uses.
+// Backup 2 also shares a pack with backup 3.
 func (w *world) omittingSecond() func(name string) bool {
 	var others []string
 	for _, number := range "134" {
@@ -42,7 +42,7 @@ func TestUnreadableManifestKeepsAnUnlistedBackup(t *testing.T) {
 	process := w.through(&unreliable{Target: w.stored, omits: w.omittingSecond(), truncates: below("config.manifest")})
 	result, err := prune.Run(ctx, process.repo, prune.Options{Keep: yearly})
 	if err == nil && result.Doubt == "" {
-		t.Error("the manifest is unreadable unnoticed")
+		t.Error("the prune did not report the unreadable manifest")
 	}
 	w.wantUnharmed("24")
 }

@@ -21,9 +21,9 @@ type Manifest struct {
 // Coverage says whether a manifest names every backup.
 type Coverage uint8
 
-// The values are stored.
+// The numbers are part of the stored format.
 const (
-	// Unproven holds until a listing shows no hint of a further backup.
+	// Unproven says that there may be other backups. A listing without unexplained objects can rule that out.
 	Unproven Coverage = iota
 	// Exhaustive says that there is no other backup. So an object that no member needs is a leftover.
 	Exhaustive
