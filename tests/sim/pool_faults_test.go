@@ -104,13 +104,16 @@ func (s *poolSchedule) hangDisk() {
 	s.later(length, d.Resume)
 }
 
-// breakDisk fails a write or a sync. The operator later adds the disk again.
+// breakDisk fails one operation. The operator later adds the disk again, and once more after a hang.
 func (s *poolSchedule) breakDisk() {
 	d, length := s.usedDisk(), s.between(time.Second, 10*time.Second)
 	s.w.fault("pool disk error", "%v for %v", d, length)
 	d.ErrorsIn(1+s.rng.IntN(5), 1)
 	s.later(length, func() {
 		d.ErrorsIn(1, 0)
+		d.added.Store(false)
+		// A node probes a disk before it marks the disk as failed. A hang delays that probe past the first add.
+		d.AwaitResume()
 		d.added.Store(false)
 	})
 }

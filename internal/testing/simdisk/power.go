@@ -133,6 +133,9 @@ func (p *Power) Resume() {
 	p.resume()
 }
 
+// AwaitResume returns when the current hang ends, or at once without one.
+func (p *Power) AwaitResume() { p.wait() }
+
 func (p *Power) resume() {
 	if p.hung != nil {
 		close(p.hung)
