@@ -13,23 +13,27 @@ func manifestCopies() []format.Name {
 	return format.Stored{Name: format.Name{Kind: format.KindManifest}, Twice: true}.Copies()
 }
 
-// readManifest retries once before it sets AfterLoss, because only the user can clear that state.
+// readManifest sets AfterLoss if the manifest exists, but no copy is readable. Only the user can clear that state, so
+// one failed read is not enough.
 func (v *Inventory) readManifest(ctx context.Context) error {
-	isLost, err := v.readManifestCopies(ctx)
-	if isLost {
-		isLost, err = v.readManifestCopies(ctx)
+	found, err := v.readManifestCopies(ctx)
+	if err != nil || found == 0 || v.Manifest.Generation > 0 {
+		return err
 	}
-	if isLost {
+	foundAgain, err := v.readManifestCopies(ctx)
+	if err != nil || v.Manifest.Generation > 0 {
+		return err
+	}
+	if failedReads := found + foundAgain; failedReads > 1 {
 		v.Manifest.Coverage = format.AfterLoss
 	}
-	return err
+	return nil
 }
 
 // readManifestCopies takes the copy with the higher generation. A writer that has lost its lock can still replace one
-// copy. If that causes a tie, it has replaced the first. The manifest is lost if it exists, but no copy is readable.
-func (v *Inventory) readManifestCopies(ctx context.Context) (isLost bool, _ error) {
+// copy. If that causes a tie, it has replaced the first. found counts the copies that are not missing.
+func (v *Inventory) readManifestCopies(ctx context.Context) (found int, _ error) {
 	var copies [2][]byte
-	exists := false
 	for i, n := range manifestCopies() {
 		var m format.Manifest
 		b, err := v.repo.ReadCopy(ctx, n)
@@ -37,18 +41,20 @@ func (v *Inventory) readManifestCopies(ctx context.Context) (isLost bool, _ erro
 			m, err = format.DecodeManifest(n, b)
 		}
 		if err != nil && !isUnreadable(err) {
-			return false, err
+			return 0, err
 		}
 		if m.Generation >= v.Manifest.Generation {
 			v.Manifest = m
 		}
 		copies[i] = b
-		exists = exists || !stderrors.Is(err, errMissing)
+		if !stderrors.Is(err, errMissing) {
+			found++
+		}
 	}
 	if bytes.Equal(copies[0], copies[1]) {
 		v.savedManifest = copies[0]
 	}
-	return exists && v.Manifest.Generation == 0, nil
+	return found, nil
 }
 
 // SaveManifest writes Manifest, unless both copies are current.
@@ -89,20 +95,22 @@ func (v *Inventory) Enrol(ctx context.Context) error {
 		}
 	}
 	if v.Manifest.Coverage != format.Exhaustive {
-		markGaps(v.Manifest.Members, enrolled)
+		markGaps(&v.Manifest, enrolled)
 	}
 	return nil
 }
 
-// markGaps sets BesideGap for the members that were not enrolled before.
-func markGaps(members []format.Member, enrolled map[format.Name]bool) {
+// markGaps sets BesideGap for the members that were not enrolled before. After the rebuild, new backups may reuse the
+// numbers of unlisted ones. So the numbers prove nothing about a member that joins later.
+func markGaps(m *format.Manifest, enrolled map[format.Name]bool) {
+	joinsLate := m.Generation > 0
 	present := map[uint32]bool{0: true}
-	for _, b := range members {
+	for _, b := range m.Members {
 		present[b.Name.Number] = true
 	}
-	for i, b := range members {
+	for i, b := range m.Members {
 		if !enrolled[b.Name] {
-			members[i].BesideGap = !present[b.Name.Number-1] || !present[b.Name.Number+1]
+			m.Members[i].BesideGap = joinsLate || !present[b.Name.Number-1] || !present[b.Name.Number+1]
 		}
 	}
 }

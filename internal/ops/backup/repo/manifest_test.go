@@ -85,6 +85,31 @@ func TestRelistedRootCountsAsBesideAGap(t *testing.T) {
 	w.wantUnharmed("24")
 }
 
+// A new backup takes the number 2 again, so the numbers do not show that the first backup 2 is unlisted.
+func TestReusedNumberHidesNoGap(t *testing.T) {
+	w := twoYears(t)
+	for _, s := range slices.Clone(w.list) { // as in a restored cluster
+		must(t, w.remove(ctx, s.Name))
+	}
+	second := w.stored.Names("roots/000002")
+	w.damageManifest()
+	isLaterRoot := func(name string) bool { return below("roots/")(name) && !below("roots/000001")(name) }
+	w.through(&unreliable{Target: w.stored, omits: isLaterRoot}).backup()
+	if roots := w.stored.Names("roots/000002"); len(roots) == len(second) {
+		t.Fatalf("the new backup has another number: %v", w.stored.Names("roots/"))
+	}
+
+	isSecond := func(name string) bool { return slices.Contains(second, name) }
+	_, err := prune.Run(ctx, w.through(&unreliable{Target: w.stored, omits: isSecond}).repo, prune.Options{Keep: yearly})
+	must(t, err)
+	name, _ := format.ParseName(second[0])
+	root, err := w.repo.Root(ctx, name)
+	must(t, err)
+	if wrong, err := w.restore(root); len(wrong) > 0 || err != nil {
+		t.Errorf("the first backup 2 has %d wrong blocks: %v", len(wrong), err)
+	}
+}
+
 func TestForgetBesideAGapNeedsLeftovers(t *testing.T) {
 	w := twoYears(t)
 	w.damageManifest()
@@ -114,4 +139,25 @@ func TestOneFailedReadLosesNoManifest(t *testing.T) {
 			t.Errorf("after %v: %s", kind, doubt)
 		}
 	}
+}
+
+func TestDamagedManifestIsLostThoughTheRetryFindsNone(t *testing.T) {
+	w := twoYears(t)
+	omits := w.omittingSecond()
+	w.damageManifest()
+	var reads atomic.Int32
+	vanishing := w.hooked(func(method, name string, call func() error) error {
+		readsManifest := method == "Get" && below("config.manifest")(name)
+		if readsManifest && reads.Add(1) > 2 {
+			return errors.Of(errors.KindNotExist)
+		}
+		return call()
+	})
+	process := w.through(&unreliable{Target: vanishing.repo.Target, omits: omits})
+	result, err := prune.Run(ctx, process.repo, prune.Options{Keep: yearly})
+	must(t, err)
+	if result.Doubt == "" {
+		t.Error("the prune did not report the unreadable manifest")
+	}
+	w.wantUnharmed("24")
 }

@@ -39,7 +39,7 @@ type Member struct {
 	Series     string
 	Snapshot   archive.Point
 	Incomplete bool
-	// BesideGap says that an adjacent number had no root when this member was taken from a listing.
+	// BesideGap says that an adjacent backup may have been unlisted when this member was taken from a listing.
 	BesideGap bool
 }
 
