@@ -145,7 +145,7 @@ func (s *Status) warnOfJobs(now time.Time) {
 			warn(WarnJobOverdue, "is overdue; "+good, next)
 		}
 		if j.Doubt != "" {
-			warn(WarnJobDoubt, "prunes nothing in doubt: "+j.Doubt, "settle that, and "+next)
+			warn(WarnJobDoubt, "keeps extra data: "+j.Doubt, "settle that, and "+next)
 		}
 		if j.Damage != "" {
 			warn(WarnJobDamage, "has found damage: "+j.Damage,
