@@ -80,7 +80,7 @@ func probe(t *testing.T, dav *web, files *session, name string) map[string]strin
 	for _, method := range []string{"GET", "HEAD", "OPTIONS", "PROPFIND", "PUT", "DELETE", "MKCOL"} {
 		send(method, method+" "+name, "", "Depth: 0")
 	}
-	for _, query := range []string{"?list", "?zip", "?versions", "?deleted"} {
+	for _, query := range []string{"?list", "?busy", "?zip", "?versions", "?deleted"} {
 		send(query, "GET "+name+query, "")
 	}
 	for _, method := range []string{"COPY", "MOVE"} {

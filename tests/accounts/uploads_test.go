@@ -77,11 +77,13 @@ func (s *site) testUploads(t *testing.T) {
 		interrupted := beginUpload(t, w, "/uploader/"+name)
 		_, err := interrupted.Write(make([]byte, quotaBytes/2))
 		must(t, err)
+		has(t, w.want(t, 200, "GET /uploader/"+name+"?busy", "").body, "true")
 		must(t, interrupted.CloseWithError(errors.New("the phone has left the house")))
 		equal(t, <-interrupted.status, 0)
 		harness.Eventually(t, patience, "the end of the upload", func() bool {
 			return strings.Contains(read(t, s.share.Log), "method=PUT path=/uploader/"+name)
 		})
+		has(t, w.want(t, 200, "GET /uploader/"+name+"?busy", "").body, "false")
 		keepsOld()
 	}
 	has(t, w.want(t, 507, "PUT /uploader/photo", strings.Repeat("x", quotaBytes+1)).body, "quota")

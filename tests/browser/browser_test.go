@@ -37,6 +37,7 @@ func TestFileManager(t *testing.T) {
 	u.scenario("drop", testDrop)
 	u.scenario("existing names", testExistingNames)
 	u.scenario("interrupted upload", testInterruptedUpload)
+	u.scenario("late cancellation", testLateCancellation)
 	u.scenario("quota", testQuota)
 	u.scenario("password", testPassword)
 	u.scenario("failover and restore", testFailoverAndRestore)

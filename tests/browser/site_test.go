@@ -21,6 +21,9 @@ import (
 const (
 	password = "correct hörse"
 	patience = time.Minute
+
+	heldAfterBytes   = 1 << 20   // of an upload
+	relayBufferBytes = 256 << 10 // the kernel would let a socket's buffer grow until it holds a whole upload
 )
 
 // site is a cluster with accounts, a mount that shows what is really stored, and a share behind a relay.
@@ -145,6 +148,9 @@ func startRelay(t *testing.T, target string) *relay {
 				_ = client.Close()
 				continue
 			}
+			if conn, ok := client.(*net.TCPConn); ok {
+				_ = conn.SetReadBuffer(relayBufferBytes) // fails only if the connection has ended
+			}
 			server, err := net.Dial("tcp", target)
 			if err != nil {
 				_ = client.Close()
@@ -172,14 +178,14 @@ func (r *relay) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// holdUpload runs start, and returns when the upload that it begins has passed a MiB and is held back.
+// holdUpload runs start, and returns when the upload that it begins is held back.
 func (r *relay) holdUpload(t *testing.T, start func()) (release func()) {
 	t.Helper()
 	gate, held := make(chan struct{}), make(chan struct{})
 	r.mu.Lock()
 	r.gate, r.held = gate, held
 	r.mu.Unlock()
-	r.allowance.Store(1 << 20)
+	r.allowance.Store(heldAfterBytes)
 	start()
 	select {
 	case <-held:

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"dfs/internal/testing/chromium"
 	"dfs/tests/harness"
 )
 
@@ -74,6 +75,27 @@ func (u user) replaceHeld(files ...string) (release func()) {
 	})
 }
 
+// cancelHeld cancels an upload that is held back. It returns when the page has asked the share about the outcome.
+func (u user) cancelHeld() {
+	chromium.Evaluate[bool](u.Browser, `performance.clearResourceTimings(), true`)
+	u.press("Cancel")
+	u.await(`performance.getEntriesByType("resource").some(({ name }) => name.endsWith("?busy"))`)
+}
+
+// The last bytes are in the sockets already, so the share stores the file in spite of the cancellation.
+func testLateCancellation(u user) {
+	t := u.T
+	u.write(t, "anna/late/photo.jpg", "old")
+	u.visit("/anna/late")
+	photo := large[:heldAfterBytes+16<<10]
+	release := u.replaceHeld(local(t, "photo.jpg", photo))
+	u.await(`document.querySelector("#sending progress").value === 1`)
+	u.cancelHeld()
+	release()
+	u.uploaded("Uploaded 1 file")
+	u.holds(t, "anna/late/photo.jpg", photo)
+}
+
 func testInterruptedUpload(u user) {
 	t := u.T
 	u.write(t, "anna/interrupted/film.bin", "old")
@@ -82,7 +104,7 @@ func testInterruptedUpload(u user) {
 	release := u.replaceHeld(files...)
 	u.await(`document.querySelector("#sending progress").value > 0`)
 	u.inspect("uploading")
-	u.press("Cancel")
+	u.cancelHeld()
 	release()
 	u.uploaded("Uploaded 0 of 2 files", "cancelled. The existing file is unchanged")
 

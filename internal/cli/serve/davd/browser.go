@@ -16,6 +16,7 @@ import (
 // views are the queries of a GET with which the page reads. Only a share with accounts has them.
 var views = map[string]func(*request) error{
 	"list":     (*request).list,
+	"busy":     (*request).busy,
 	"versions": asWalk((*request).versions),
 	"deleted":  asWalk((*request).deleted),
 	"zip":      asWalk((*request).zip),
@@ -50,6 +51,16 @@ func asWalk(view func(*request) error) func(*request) error {
 func (q *request) beginJSON() {
 	q.out.Header().Set("Content-Type", "application/json")
 	q.out.Header().Set("Cache-Control", "no-store") // a browser's back button ignores no-cache, even after a logout
+}
+
+// busy replies whether another request is changing the path. After an abort, an upload can still finish with the bytes
+// that are in transit.
+func (q *request) busy() error {
+	if _, err := q.statIfExists(q.path); err != nil { // checks the permission
+		return err
+	}
+	q.beginJSON()
+	return json.NewEncoder(q.out).Encode(q.locks.isChanging(q.path))
 }
 
 // list sends a folder while it is read. Each entry is [name, size, seconds, isDir]. The name is percent-encoded,

@@ -128,6 +128,13 @@ func (t *lockTable) end(changes []change) {
 	}
 }
 
+func (t *lockTable) isChanging(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, ok := t.changes[name]
+	return ok
+}
+
 // add grants a lock. The caller has begun a change of its root.
 func (t *lockTable) add(l lock) error {
 	t.mu.Lock()

@@ -75,6 +75,21 @@ export async function list(folder) {
   return { ...listing, entries };
 }
 
+const idleWaitMillis = 10000;
+const idlePollMillis = 200;
+
+/** Waits until no request is changing a path. It returns false after an error or a timeout. @param {Path} path */
+export async function awaitIdle(path) {
+  const signal = AbortSignal.timeout(idleWaitMillis);
+  const isBusy = async () => (await request("GET", fileURL(path) + "?busy", { signal })).json();
+  try {
+    while (await isBusy()) await new Promise((resolve) => setTimeout(resolve, idlePollMillis));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** @param {string} url @returns {Promise<Versions>} */
 async function searchSnapshots(url) {
   const found = await getJSON(url);

@@ -4,7 +4,7 @@
 // checked in a listing before the upload, and again after such an error.
 import { freeName, isSamePath, titleOf } from "./names.js";
 import { bytes, count, el, fill, find, moment, quoted } from "./text.js";
-import { Failure, list, makeFolder, modifiedOf, put } from "./server.js";
+import { awaitIdle, Failure, list, makeFolder, modifiedOf, put } from "./server.js";
 import { ask, notify } from "./dialog.js";
 import { load, shown } from "./folder.js";
 
@@ -17,6 +17,7 @@ import { load, shown } from "./folder.js";
 
 const refreshMillis = 3000;
 const smallBytes = 16 << 20; // up to this size, sending a file in vain is cheaper than a new listing
+const unreportedBytes = 16 << 20; // what a gigabit link can send between two progress events
 
 /** A Batch is the uploads from when the panel opens until none is left. */
 class Batch {
@@ -68,23 +69,28 @@ function checkSpace(file, { available }) {
 
 /**
  * Finds out what became of an upload without a reply. It returns as tryPut does.
- * @param {File} file @param {Path} path @param {Entry | undefined} replaced @param {boolean} wasSent
+ * The reported progress lags, and the share may still be storing the file. So only a later listing proves the outcome.
+ * @param {File} file @param {Path} path @param {Entry | undefined} replaced @param {number} sentBytes as last reported
  */
-async function diagnose(file, path, replaced, wasSent) {
+async function diagnose(file, path, replaced, sentBytes) {
   const isCancelled = batch.stopper.signal.aborted;
-  const destination = isCancelled ? undefined : await destinationOf(path.slice(0, -1), true).catch((error) => {
-    if (error.status) throw error;
-  });
+  const mayBeSent = file.size - sentBytes <= unreportedBytes;
+  const hasEnded = await awaitIdle(path);
+  const needsListing = hasEnded || !isCancelled;
+  const destination = needsListing && (await destinationOf(path.slice(0, -1), true).catch((error) => {
+    if (error.status) throw mayBeSent ? new Unconfirmed(error.status, error.message) : error;
+  }));
   if (destination) {
     const isLikeFile = (/** @type {Entry=} */ entry) => entry?.size === file.size && entry.modified === modifiedOf(file);
     const current = destination.entries.get(titleOf(path));
-    if (wasSent && isLikeFile(current) && !isLikeFile(replaced)) return true;
-    if (current && !replaced) return false;
-    checkSpace(file, destination);
+    if (isLikeFile(current) && !isLikeFile(replaced)) return true;
+    if (!isCancelled && current && !replaced) return false;
+    if (!isCancelled) checkSpace(file, destination);
   }
-  const what = isCancelled ? "The upload was cancelled" : "The upload was interrupted";
-  if (wasSent) throw new Unconfirmed(0, `${what} at its very end. Check whether the file has arrived.`);
-  throw new Failure(0, `${what}.`);
+  const what = isCancelled ? "The upload was cancelled." : "The upload was interrupted.";
+  const isProven = hasEnded && destination && sentBytes < file.size; // a proxy may still forward a complete upload
+  if (mayBeSent && !isProven) throw new Unconfirmed(0, `${what} Check whether the file has arrived.`);
+  throw new Failure(0, what);
 }
 
 /** An upload may have succeeded in spite of this Failure. */
@@ -107,7 +113,7 @@ async function tryPut(file, path, replaced) {
     if (error.status === 412) return false;
     if (error.status === 503) throw new Unconfirmed(503, error.message);
     if (error.status) throw error;
-    return diagnose(file, path, replaced, sentBytes === file.size);
+    return diagnose(file, path, replaced, sentBytes);
   }
 }
 
