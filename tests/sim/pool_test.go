@@ -40,24 +40,53 @@ const (
 var poolEvents = []poolEvent{slotAdopted, slotFreed, slotKept, slotRepaired, copyPulled, lossHealed, diskDrained,
 	registerPooled, streamVerified, wroteDirectly, fellBack, editLost, streamKilled}
 
-// coverageSeeds is the number of seeds that must reach every poolEvent.
-const coverageSeeds = 12
+const (
+	coverageSeeds = 12 // a run with fewer seeds need not reach every poolEvent
+	extraSeedsMax = 24 // that a short run adds to reach them
+)
+
+func (s *totals) events() []poolEvent {
+	if s.parity {
+		return parityEvents
+	}
+	return poolEvents
+}
+
+func (s *totals) countOf(event poolEvent) (count int) {
+	for _, o := range s.outcomes {
+		count += o.Pool[event]
+	}
+	return count
+}
+
+// missedEvents returns the events that this run must reach, but has not.
+func (s *totals) missedEvents() (missed []poolEvent) {
+	if s.broken > 0 || len(s.outcomes) < coverageSeeds {
+		return nil
+	}
+	for _, event := range s.events() {
+		isRequired := event != narrowedAfterLoss // few seeds reach it, and TestWidthFollowsTheNodes always does
+		if isRequired && s.countOf(event) == 0 {
+			missed = append(missed, event)
+		}
+	}
+	return missed
+}
+
+// reachAllEvents runs further seeds while an event is missed. The scheduler decides which seeds reach the rare events.
+func (s *totals) reachAllEvents(t *testing.T, first, workers int) {
+	end, until := first+extraSeedsMax, time.Now().Add(s.limit)
+	for seed := first; seed < end && len(s.missedEvents()) > 0; seed += workers {
+		s.runSeeds(t, seed, min(seed+workers, end), workers, until)
+	}
+}
 
 func (s *totals) printPool(t *testing.T) {
-	events := poolEvents
-	if s.parity {
-		events = parityEvents
+	for _, event := range s.events() {
+		soak.Figures(t, "%d %s", s.countOf(event), event)
 	}
-	for _, event := range events {
-		count := 0
-		for _, o := range s.outcomes {
-			count += o.Pool[event]
-		}
-		soak.Figures(t, "%d %s", count, event)
-		isRequired := event != narrowedAfterLoss // few seeds reach it, and TestWidthFollowsTheNodes always does
-		if count == 0 && isRequired && s.broken == 0 && len(s.outcomes) >= coverageSeeds {
-			t.Errorf("no %s in %d seeds", event, len(s.outcomes))
-		}
+	for _, event := range s.missedEvents() {
+		t.Errorf("no %s in %d seeds", event, len(s.outcomes))
 	}
 }
 

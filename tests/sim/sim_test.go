@@ -137,15 +137,10 @@ func (f form) supervise(t *testing.T) {
 	}
 	begin := time.Now()
 	workers := runtime.NumCPU()
-	var wg sync.WaitGroup
-	for i := range workers {
-		wg.Go(func() {
-			for seed := from + i; seed < from+seeds && time.Now().Before(until); {
-				seed = sum.worker(t, seed, workers, from+seeds, until)
-			}
-		})
+	sum.runSeeds(t, from, from+seeds, workers, until)
+	if isShort := os.Getenv(f.variable) == "" && soak.Time() == 0; isShort && f.pooled() {
+		sum.reachAllEvents(t, from+seeds, workers)
 	}
-	wg.Wait()
 	sum.print(t, from, workers, time.Since(begin))
 	if f.pooled() {
 		sum.printPool(t)
@@ -156,6 +151,19 @@ func (f form) supervise(t *testing.T) {
 	if short := sum.failures(t.Name()); short != "" {
 		t.Log(short) // last of all, as records of a run keep its end
 	}
+}
+
+// runSeeds runs the seeds from first up to, but not including, end. It starts none after until.
+func (s *totals) runSeeds(t *testing.T, first, end, workers int, until time.Time) {
+	var wg sync.WaitGroup
+	for i := range workers {
+		wg.Go(func() {
+			for seed := first + i; seed < end && time.Now().Before(until); {
+				seed = s.worker(t, seed, workers, end, until)
+			}
+		})
+	}
+	wg.Wait()
 }
 
 // worker runs a process with the seeds from seed on; it returns the seed with which the next process goes on.
