@@ -42,7 +42,7 @@ var poolEvents = []poolEvent{slotAdopted, slotFreed, slotKept, slotRepaired, cop
 
 const (
 	coverageSeeds = 12 // a run with fewer seeds need not reach every poolEvent
-	extraSeedsMax = 24 // that a short run adds to reach them
+	extraSeedsMax = 24 // a short run adds at most this many seeds to reach a missed poolEvent
 )
 
 func (s *totals) events() []poolEvent {

@@ -53,8 +53,8 @@ func (q *request) beginJSON() {
 	q.out.Header().Set("Cache-Control", "no-store") // a browser's back button ignores no-cache, even after a logout
 }
 
-// busy replies whether another request is changing the path. After an abort, an upload can still finish with the bytes
-// that are in transit.
+// busy replies whether another request is changing the path. The page asks after it aborts an upload, because the
+// bytes in transit may still complete that upload.
 func (q *request) busy() error {
 	if _, err := q.statIfExists(q.path); err != nil { // checks the permission
 		return err

@@ -69,7 +69,7 @@ function checkSpace(file, { available }) {
 
 /**
  * Finds out what became of an upload without a reply. It returns as tryPut does.
- * The reported progress lags, and the share may still be storing the file. So only a later listing proves the outcome.
+ * Progress events lag, and the share may still be storing the file. So the page waits for the share, and lists again.
  * @param {File} file @param {Path} path @param {Entry | undefined} replaced @param {number} sentBytes as last reported
  */
 async function diagnose(file, path, replaced, sentBytes) {
