@@ -5,6 +5,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/internal/testing/machine"
 )
 
 // Aligned returns n bytes that begin at a page, as O_DIRECT wants them, for as long as the process lives.
@@ -42,7 +44,7 @@ type AIO struct{ ctx uintptr }
 func NewAIO(t testing.TB) *AIO {
 	a := &AIO{}
 	if _, _, no := unix.Syscall(unix.SYS_IO_SETUP, 1, uintptr(unsafe.Pointer(&a.ctx)), 0); no != 0 {
-		t.Skipf("io_setup: %v", no)
+		machine.LeaveOut(t, "needs asynchronous I/O (io_setup: "+no.Error()+")")
 	}
 	t.Cleanup(func() { _, _, _ = unix.Syscall(unix.SYS_IO_DESTROY, a.ctx, 0, 0) })
 	return a

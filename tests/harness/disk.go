@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/machine"
 )
 
 // Disk is a directory for the pool.
@@ -29,6 +30,7 @@ func (c *Cluster) NewDisk(bytes int64) *Disk {
 	d.check(err)
 	c.t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 	if bytes > 0 {
+		machine.Need(c.t, machine.Mounts)
 		d.check(unix.Mount("none", dir, "tmpfs", 0, fmt.Sprint("size=", bytes)))
 	}
 	return d

@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"dfs/internal/client/config"
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 )
 
 // startWait bounds every wait for a process to become ready.
@@ -157,7 +159,8 @@ func (c *Cluster) cleanup() {
 	for _, n := range slices.Concat(c.Nodes, c.Storage) {
 		n.Kill()
 	}
-	if c.t.Failed() {
+	c.reportCrashes()
+	if tier.Unsuccessful(c.t) {
 		c.keepLogs()
 		for _, n := range slices.Concat(c.Nodes, c.Storage) {
 			c.t.Logf("log of node %s ends with:\n%s", n.ID, Tail(n.Log, 40))
@@ -391,6 +394,7 @@ type Mount struct {
 // Mount mounts the cluster at a new directory; it is unmounted at the end of the test.
 func (c *Cluster) Mount(args ...string) *Mount {
 	c.t.Helper()
+	machine.Need(c.t, machine.FUSE)
 	dir, err := os.MkdirTemp(c.Dir, "mnt-")
 	if err != nil {
 		c.t.Fatal(err)
@@ -459,7 +463,7 @@ func (m *Mount) Kill() {
 }
 
 func (m *Mount) cleanup() {
-	if m.cluster.t.Failed() {
+	if tier.Unsuccessful(m.cluster.t) {
 		m.cluster.t.Logf("log of the mount at %s ends with:\n%s", m.Dir, Tail(m.Log, 40))
 	}
 	_ = syscall.Unmount(m.Dir, syscall.MNT_DETACH)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/testing/loopdev"
+	"dfs/internal/testing/machine"
 )
 
 // FileSystem is a kind of local file system.
@@ -21,6 +22,16 @@ const (
 	XFS   FileSystem = "xfs"   // needs 300 MiB, of which its log takes 64
 	Btrfs FileSystem = "btrfs" // needs 109 MiB, of which its metadata take about 80
 )
+
+func (kind FileSystem) feature() machine.Feature {
+	switch kind {
+	case XFS:
+		return machine.XFS
+	case Btrfs:
+		return machine.Btrfs
+	}
+	return machine.LoopDevices
+}
 
 // NewLoopDisk is NewDisk with a new file system on a loop device. It may be called in Options.Prepare.
 func (c *Cluster) NewLoopDisk(kind FileSystem, bytes int64) *Disk {
@@ -40,6 +51,7 @@ func (d *Disk) Replace(kind FileSystem, bytes int64) {
 
 func (d *Disk) format(kind FileSystem, bytes int64) {
 	d.t.Helper()
+	machine.Need(d.t, kind.feature())
 	d.check(os.WriteFile(d.image(), nil, 0o600))
 	d.check(os.Truncate(d.image(), bytes))
 	if kind == Ext4 {

@@ -12,6 +12,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/internal/testing/machine"
 )
 
 // Network is a network of hosts, each a network namespace of its own with one interface, joined by a switch that is
@@ -55,6 +57,7 @@ const hostMTU = 32768
 // NewNetwork makes an empty network, which ends with the test; the package's TestMain must be Main. What lossy lines do follows from the seed.
 func NewNetwork(t testing.TB, seed uint64) *Network {
 	t.Helper()
+	machine.Need(t, machine.TUN)
 	n := &Network{t: t, lines: map[[2]int]Line{}, seed: seed, launcher: newLauncher(t)}
 	t.Cleanup(n.close)
 	return n

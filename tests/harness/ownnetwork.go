@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+
+	"dfs/internal/testing/machine"
 )
 
 // ownNetworkVar is set in the environment of a test process that has a network of its own.
@@ -24,6 +26,10 @@ func mainInNamespaces(m *testing.M, unshare uintptr) {
 			os.Exit(1)
 		}
 		Main(m)
+		return
+	}
+	if err := machine.Namespaces(); err != nil {
+		fmt.Println(machine.LeftOutTag + err.Error())
 		return
 	}
 	again := exec.Command("/proc/self/exe", os.Args[1:]...)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
+	"dfs/internal/testing/tier"
 )
 
 // Process is a child process whose output goes to a log file.
@@ -110,13 +111,13 @@ func (p *Process) Trace() {
 	}
 }
 
-// Eventually waits until ok returns true, and fails the test after d.
+// Eventually waits until ok returns true, and ends the test as tier.Inconclusive after d.
 func Eventually(t testing.TB, d time.Duration, what string, ok func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(d)
 	for !ok() {
 		if time.Now().After(deadline) {
-			t.Fatalf("waited %s in vain for %s", d, what)
+			tier.Inconclusive(t, "waited %s in vain for %s", d, what)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}

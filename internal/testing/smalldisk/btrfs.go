@@ -1,21 +1,20 @@
 package smalldisk
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/internal/testing/machine"
 )
 
-// Btrfs mounts a new btrfs of that size ("300M") for the time of the test, and returns its directory. It skips the
-// test unless the caller is root and has mkfs.btrfs.
+// Btrfs mounts a new btrfs of that size ("300M") for the time of the test, and returns its directory. It leaves the
+// test out on a machine that cannot.
 func Btrfs(t *testing.T, size string) string {
 	t.Helper()
-	if _, err := exec.LookPath("mkfs.btrfs"); err != nil || os.Geteuid() != 0 {
-		t.Skip("needs root and mkfs.btrfs")
-	}
+	machine.Need(t, machine.Btrfs)
 	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
 	Run(t, "truncate", "-s", size, image)
 	Run(t, "mkfs.btrfs", "-q", image)

@@ -8,14 +8,17 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/internal/testing/machine"
 )
 
 // New mounts a tmpfs of that size ("2m") for the time of the test, and returns its directory. It skips the test if that is not allowed.
 func New(t *testing.T, size string) string {
 	t.Helper()
+	machine.Need(t, machine.Mounts)
 	dir := t.TempDir()
 	if err := unix.Mount("none", dir, "tmpfs", 0, "size="+size); err != nil {
-		t.Skip("needs root:", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 	return dir

@@ -1,0 +1,112 @@
+// Package machine finds out what this machine lets tests do, and leaves out a test whose needs are not met.
+package machine
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+)
+
+// LeftOutTag precedes the reason in the output of a test or package that was left out. internal/tools/testrun lists
+// these reasons at the end of a run, and counts them as failures with CI=true.
+const LeftOutTag = "left out: "
+
+// A Feature is something that a test needs. It returns nil if the machine has it, and otherwise an error that reads
+// "needs …".
+type Feature func() error
+
+// The features of the kernel. Tests use all of them as root.
+var (
+	Root        Feature = isRoot
+	FUSE                = all(Root, device("FUSE", "/dev/fuse"))
+	LoopDevices         = all(Root, device("loop devices", "/dev/loop-control"), Program("losetup"), Program("mkfs.ext4"))
+	XFS                 = all(LoopDevices, Program("mkfs.xfs"), fileSystem("xfs"))
+	Btrfs               = all(LoopDevices, Program("mkfs.btrfs"), fileSystem("btrfs"))
+	Mounts              = all(Root, namespace("mount", syscall.CLONE_NEWNS)) // the right to mount, such as a tmpfs
+	Namespaces          = all(Mounts, namespace("network", syscall.CLONE_NEWNET), Program("ip"))
+	TUN                 = all(Namespaces, device("TUN devices", "/dev/net/tun"))
+)
+
+// Need leaves the test out unless the machine has all these features.
+func Need(t testing.TB, features ...Feature) {
+	t.Helper()
+	if err := all(features...)(); err != nil {
+		LeaveOut(t, err.Error())
+	}
+}
+
+// LeaveOut skips a test that this machine cannot run. The reason reads "needs …".
+func LeaveOut(t testing.TB, reason string) {
+	t.Helper()
+	t.Skip(LeftOutTag + reason)
+}
+
+// Program is the feature of having a program on the PATH.
+func Program(name string) Feature {
+	return func() error {
+		if _, err := exec.LookPath(name); err != nil {
+			return fmt.Errorf("needs the program %s", name)
+		}
+		return nil
+	}
+}
+
+// all returns a feature that reports the first missing one of its parts. It checks them only once.
+func all(parts ...Feature) Feature {
+	return sync.OnceValue(func() error {
+		for _, check := range parts {
+			if err := check(); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func isRoot() error {
+	if os.Geteuid() != 0 {
+		return errors.New("needs root")
+	}
+	return nil
+}
+
+func device(what, path string) Feature {
+	return func() error {
+		file, err := os.OpenFile(path, os.O_RDWR, 0)
+		if err != nil {
+			return fmt.Errorf("needs %s (%w)", what, err)
+		}
+		return file.Close()
+	}
+}
+
+// namespace tries to create one, because root in a container may lack that right.
+func namespace(kind string, flag uintptr) Feature {
+	return func() error {
+		probe := exec.Command("true")
+		probe.SysProcAttr = &syscall.SysProcAttr{Unshareflags: flag}
+		if err := probe.Run(); err != nil {
+			return fmt.Errorf("needs %s namespaces (%w)", kind, err)
+		}
+		return nil
+	}
+}
+
+// fileSystem accepts a driver that is loaded, or that the first mount will load.
+func fileSystem(name string) Feature {
+	return func() error {
+		loaded, _ := os.ReadFile("/proc/filesystems")
+		if strings.Contains(string(loaded), "\t"+name+"\n") {
+			return nil
+		}
+		if exec.Command("modprobe", "--dry-run", name).Run() != nil {
+			return fmt.Errorf("needs a kernel with %s", name)
+		}
+		return nil
+	}
+}

@@ -1,0 +1,79 @@
+// Package tier decides in which run a test takes part, and with which seed.
+//
+//	make test        every test without the marker Long; fixed seeds; any failure fails the run
+//	make test-long   the tests with the marker Long; seeds from the commit; an Inconclusive test gets a second run
+//	go test          the tests that its flags select, of both tiers; any failure fails the run
+package tier
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"testing"
+	"time"
+)
+
+// The environment of a run. internal/tools/testrun sets it.
+const (
+	Variable     = "DFS_TIER" // ShortRun, LongRun or empty
+	ShortRun     = "short"
+	LongRun      = "long"
+	SeedVariable = "DFS_SEED"
+)
+
+// The reasons with which this package skips a test. internal/tools/testrun looks for them in the test's output.
+const (
+	OtherRunTag     = "runs elsewhere: "
+	InconclusiveTag = "inconclusive: "
+)
+
+// Long moves a test from make test to make test-long. It must be the first statement of a top-level test, because
+// internal/tools/testrun finds the long tests in the source.
+func Long(t *testing.T) {
+	t.Helper()
+	if os.Getenv(Variable) == ShortRun {
+		t.Skip(OtherRunTag + "make test-long")
+	}
+}
+
+// Slow keeps a unit test out of the runs with -short, which are make check and make race. make test runs it.
+func Slow(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip(OtherRunTag + "make test")
+	}
+}
+
+// Inconclusive ends a test that has timed out, or whose random run has missed an event that its checks need. It is not
+// for wrong data or a broken invariant.
+//
+// The test fails, except in make test-long. There it is skipped, and then run once more, alone. A skip cannot hide
+// another failure: go test reports a test as failed if it has an error before or after the skip.
+func Inconclusive(t testing.TB, format string, args ...any) {
+	t.Helper()
+	cause := fmt.Sprintf(format, args...)
+	if os.Getenv(Variable) == LongRun {
+		t.Skip(InconclusiveTag + cause)
+	}
+	t.Fatal(cause)
+}
+
+// Unsuccessful reports whether a test has failed or was skipped, as Inconclusive may do. Its logs are then of interest.
+func Unsuccessful(t testing.TB) bool { return t.Failed() || t.Skipped() }
+
+// Seed returns the seed for a test's random choices, and logs it. That is DFS_SEED, which make test-long takes from
+// the commit. Without that variable, a soak takes the time, and every other run takes 1.
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	seed := uint64(1)
+	if text := os.Getenv(SeedVariable); text != "" {
+		var err error
+		if seed, err = strconv.ParseUint(text, 10, 63); err != nil {
+			t.Fatalf("%s: %v", SeedVariable, err)
+		}
+	} else if os.Getenv("DFS_SOAK_MINUTES") != "" {
+		seed = uint64(time.Now().UnixNano())
+	}
+	t.Logf("%s=%d", SeedVariable, seed)
+	return seed
+}
