@@ -15,7 +15,7 @@ PKG ?=
 export CGO_ENABLED := 0
 
 .PHONY: build install uninstall deb demo demo-mount demo-stop demo-clean
-.PHONY: test test-vm test-boxes check race lint bench bench-boxes bench-peers bench-docs bench-report soak soak-year repeat spec errcover clean
+.PHONY: test test-long test-vm test-boxes check race lint bench bench-boxes bench-peers bench-docs bench-report soak soak-year repeat spec errcover clean
 
 build: ## build bin/dfs
 	@set -e; go=$$(scripts/setup.sh build | tail -n 1); mkdir -p bin; \
@@ -54,12 +54,11 @@ demo-stop: ## unmount and stop everything the demo started
 demo-clean: demo-stop ## and remove its data
 	@rm -rf "$(DEMO)"; echo "the data is removed: $(DEMO)"
 
-test: ## what CI runs: lint, race and all tests; with PKG=./wal/... only the tests of these packages
-ifeq ($(PKG),)
-	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/lint.sh "$$go"; scripts/test.sh "$$go" race; scripts/test.sh "$$go" all
-else
-	@set -e; go=$$(scripts/setup.sh test "$(PKG)" | tail -n 1); scripts/test.sh "$$go" $(PKG)
-endif
+test: ## the short run: every unit test, and real processes for each part of dfs (PKG=./wal/... for some packages)
+	@exec scripts/test.sh short $(PKG)
+
+test-long: ## the rest: lint, the race detector, real servers, the releases and further seeds (PKG= for some packages)
+	@exec scripts/test.sh long $(PKG)
 
 test-vm: ## the package on Debian 12's kernel and systemd, under qemu (STEPS="coherence service"); not part of CI
 	@set -e; go=$$(scripts/setup.sh vm | tail -n 1); tests/vm/run.sh "$$go"
@@ -67,11 +66,11 @@ test-vm: ## the package on Debian 12's kernel and systemd, under qemu (STEPS="co
 test-boxes: ## the package on three boxes and a desktop, under systemd-nspawn (STEPS="reboot disk reinstall"); not part of CI
 	@set -e; scripts/setup.sh boxes >/dev/null; tests/boxes/run.sh
 
-check: ## the quick tests; needs no root
-	@set -e; go=$$(scripts/setup.sh check | tail -n 1); scripts/test.sh "$$go" quick
+check: ## gofmt, and the quick unit tests of what has changed; needs no root
+	@exec scripts/test.sh check
 
 race: ## the concurrent packages under the race detector
-	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/test.sh "$$go" race
+	@exec scripts/test.sh race
 
 lint: ## gofmt, golangci-lint, and go vet and a build for arm64
 	@set -e; go=$$(scripts/setup.sh check | tail -n 1); scripts/lint.sh "$$go"
@@ -84,22 +83,22 @@ ALL_SYSTEMS := pool,plain-pool,tls,dfs,E,moosefs,glusterfs
 
 bench: RUN ?= speed,sharing,cpu,tools,scale
 bench: build ## measure dfs and its baselines (RUN=scenarios for the other figures of the docs)
-	@set -e; go=$$(scripts/setup.sh test | tail -n 1); $(BENCH) -run "$(RUN)" -systems dfs,tls,dfs-0.5ms,L,E,raft
+	@set -e; go=$$(scripts/setup.sh long | tail -n 1); $(BENCH) -run "$(RUN)" -systems dfs,tls,dfs-0.5ms,L,E,raft
 
 bench-peers: RUN ?= speed,sharing
 bench-peers: build ## the same beside MooseFS and GlusterFS, which it installs
-	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh test | tail -n 1); \
+	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh long | tail -n 1); \
 	$(BENCH) -run "$(RUN)" -systems dfs,L,E,raft,moosefs,glusterfs
 
 BOXES ?= all
 bench-boxes: ROUNDS = 1
 bench-boxes: build ## dfs with TLS beside MooseFS, on boxes with their own links and disks (BOXES=pool-3,moosefs-3 RUN=one,three)
-	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh test | tail -n 1); $(BENCH) -boxes "$(BOXES)" -run "$(RUN)"
+	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh long | tail -n 1); $(BENCH) -boxes "$(BOXES)" -run "$(RUN)"
 
 # A missed target fails a run of the benchmark, but belongs in the report.
 bench-docs: RUN ?= speed,sharing,cpu,tools,scale
 bench-docs: build ## measure all systems into docs/reference/performance.json, then bench-report (BEFORE= the last release's binary, for writecpu and readcpu)
-	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh test | tail -n 1); \
+	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh long | tail -n 1); \
 	$(BENCH) -json "$(FIGURES)" -run "$(RUN)" -systems $(ALL_SYSTEMS) || true; \
 	$(BENCH) -json "$(CURDIR)/docs/reference/performance-boxes.json" -boxes all -rounds 1 || true; \
 	[ -z "$(BEFORE)" ] || $(BENCH) -json "$(FIGURES)" -run cpu -systems pool,before-pool -before "$(abspath $(BEFORE))" || true
@@ -109,21 +108,21 @@ bench-report: ## rewrite the tables and plots of docs/reference/performance.md f
 	@set -e; go=$$(scripts/setup.sh check | tail -n 1); "$$go" -C bench run . -json "$(FIGURES)" -report "$(CURDIR)/docs/reference/performance.md"
 
 soak: ## the long forms of the tests in about MINUTES=30, from where the last run ended (WORLDS=1 clusters under faults side by side); counts add up in out/soak-results.json
-	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/soak.sh "$$go" $${MINUTES:-30} $${WORLDS:-1}
+	@set -e; go=$$(scripts/setup.sh long | tail -n 1); scripts/soak.sh "$$go" $${MINUTES:-30} $${WORLDS:-1}
 
 soak-year: ## a year in the life of a nearly full cluster, for MINUTES=25 with parity and as long with copies (DFS_SEED= replays); logs of a failure go to out/soak-logs
-	@set -e; go=$$(scripts/setup.sh test | tail -n 1); \
+	@set -e; go=$$(scripts/setup.sh long | tail -n 1); \
 	export PATH="$$(dirname "$$go"):$$PATH" DFS_SOAK_MINUTES=$${MINUTES:-25} DFS_LOGS="$${DFS_LOGS:-$(CURDIR)/out/soak-logs}"; \
 	for day in $${DFS_PARITY_DAY:-13 never}; do DFS_PARITY_DAY=$$day "$$go" test -count=1 -v -timeout 0 ./tests/year; done
 
 repeat: ## the fault and concurrency packages TIMES=20 times in a row (JOBS=5 of them side by side), each round noted in out/repeats.txt
-	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/repeat.sh "$$go" $${TIMES:-20} $${JOBS:-5}
+	@set -e; go=$$(scripts/setup.sh long | tail -n 1); scripts/repeat.sh "$$go" $${TIMES:-20} $${JOBS:-5}
 
 spec: ## models of the lease protocol and of the pool, checked exhaustively (spec/README.md)
 	@set -e; scripts/setup.sh spec >/dev/null; spec/check.sh pool; spec/check.sh lease
 
 errcover: ## which errors of the storage packages no test has produced
-	@set -e; go=$$(scripts/setup.sh test | tail -n 1); scripts/errcover.sh "$$go"
+	@set -e; go=$$(scripts/setup.sh long | tail -n 1); scripts/errcover.sh "$$go"
 
 clean:
 	rm -rf bin dist

@@ -2,6 +2,8 @@ module dfs
 
 go 1.26.0
 
+tool dfs/internal/tools/testrun
+
 require (
 	charm.land/bubbletea/v2 v2.2.0
 	filippo.io/age v1.3.1

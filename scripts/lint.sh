@@ -6,10 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1
 release=0978fdd # tests/harness names it too
-git cat-file -e "$release^{commit}" 2>/dev/null || {
-	echo "lint compares with the release, commit $release, and cannot read that commit. In a shallow clone, run: git fetch --unshallow" >&2
-	exit 1
-}
+scripts/history.sh
 PATH=$(dirname "$go"):$PATH # golangci-lint runs the go command
 scripts/gofmt.sh "$go"
 golangci=$("$go" tool -n -modfile=lint/go.mod golangci-lint)

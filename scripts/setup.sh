@@ -3,8 +3,10 @@
 # version in go.mod, and Debian/Ubuntu packages. Prints nothing when all is there.
 #
 #   scripts/setup.sh build     what `make build` and `make demo` need
-#   scripts/setup.sh check     what `make check` and `make lint` need
-#   scripts/setup.sh test [PACKAGES]   what `make test` needs on top, root among it
+#   scripts/setup.sh check     what `make check` and `make lint` need: only Go
+#   scripts/setup.sh test      what `make test` needs; without root it only names the missing packages
+#   scripts/setup.sh race      what `make race` needs
+#   scripts/setup.sh long      what `make test-long`, the soak and the benchmarks need, root among it
 #   scripts/setup.sh spec      what `make spec` needs
 #   scripts/setup.sh deb       what `make deb` needs
 #   scripts/setup.sh vm        what `make test-vm` needs, root among it
@@ -14,7 +16,7 @@
 # The last line of its standard output is the go command to use.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-purpose=${1:?usage: scripts/setup.sh build|check|test|spec|deb|vm|boxes|peers}
+purpose=${1:?usage: scripts/setup.sh build|check|test|race|long|spec|deb|vm|boxes|peers}
 
 say() { echo "dfs setup: $*" >&2; }
 have() { command -v "$1" >/dev/null 2>&1; }
@@ -44,9 +46,23 @@ apt_install() {
 missing=()
 need() { have "$1" || missing+=("$2"); } # need COMMAND PACKAGE
 
-if [ "$purpose" = test ] && { [ "$(id -u)" -ne 0 ] || ! (: <>/dev/fuse) 2>/dev/null; }; then
-	say "the tests need root, and a /dev/fuse that can be opened: sudo make test. The quick tests need neither: make check"
-	[ "${2:-./...}" != ./... ] || exit 1
+# Programs that are no Debian packages go here. In the source tree they would belong to root after sudo.
+tools=${XDG_CACHE_HOME:-$HOME/.cache}/dfs-tools
+PATH=$PATH:/usr/sbin:/sbin:$tools
+
+# have_browser looks where internal/testing/chromium looks.
+have_browser() {
+	{ have "${DFS_CHROMIUM:-chromium}" || have chromium-browser || have google-chrome; } &&
+		{ have "${DFS_CHROMEDRIVER:-chromedriver}" || have chromium.chromedriver; }
+}
+
+# What no package can supply is checked before the first installation.
+if [ "$purpose" = long ]; then
+	[ "$(id -u)" -eq 0 ] || die "this needs root: use sudo. make test needs none"
+	if ! have_browser && grep -qsE '^ID(_LIKE)?=.*ubuntu' /etc/os-release; then
+		die "this needs a browser, and Ubuntu's chromium is a snap, which cannot read the tests' files. Install Google Chrome" \
+			"and its chromedriver, and put both on the PATH, or name them in DFS_CHROMIUM and DFS_CHROMEDRIVER"
+	fi
 fi
 
 want=$(awk '$1 == "go" { print $2; exit }' go.mod)
@@ -89,17 +105,17 @@ toolchain_by_module() {
 # unpack_promtool takes the program out of Debian's package, because installing the package would start a server.
 unpack_promtool() (
 	dir=$(mktemp -d) && trap 'rm -rf "$dir"' EXIT || exit
-	say "unpacking promtool into bin/"
+	say "unpacking promtool into $tools"
 	download() { (cd "$dir" && { apt-get download -qq promtool || apt-get download -qq prometheus; }) &>/dev/null; }
 	download || { apt_get update && download; } || exit
-	dpkg-deb --fsys-tarfile "$dir"/*.deb | tar -xO ./usr/bin/promtool >"$dir/promtool" && install -D "$dir/promtool" bin/promtool
+	dpkg-deb --fsys-tarfile "$dir"/*.deb | tar -xO ./usr/bin/promtool >"$dir/promtool" && install -D "$dir/promtool" "$tools/promtool"
 )
 
 # fetch_release_modules GO: some tests build the releases in a namespace without a network.
 fetch_release_modules() (
 	dir=$(mktemp -d) && trap 'rm -rf "$dir"' EXIT || exit
 	for commit in $(grep -oE '[0-9a-f]{40}' tests/harness/release.go); do
-		git cat-file -e "$commit" 2>/dev/null || continue # the tests explain a shallow clone
+		git cat-file -e "$commit" 2>/dev/null || continue # scripts/history.sh explains a shallow clone
 		git archive "$commit" go.mod go.sum | tar -x -C "$dir"
 		"$1" -C "$dir" mod download || die "the modules of the release ${commit:0:7} could not be downloaded"
 	done
@@ -136,44 +152,40 @@ if [ "$purpose" = peers ]; then # the benchmark reports a peer that is missing
 	install_peer mfsmount moosefs-client || true
 	install_peer glusterd glusterfs-server "glusterd.service glustereventsd.service" || true
 fi
-if [ "$purpose" = check ] || [ "$purpose" = test ]; then
-	[ -d /usr/lib/python3/dist-packages/aiosmtpd ] || missing+=(python3-aiosmtpd)
-fi
-if [ "$purpose" = check ]; then
-	need git git
-else
+if [ "$purpose" != check ]; then
 	need fusermount3 fuse3
 	need ip iproute2
 fi
-if [ "$purpose" = test ]; then
-	need git git
+if [ "$purpose" = test ] || [ "$purpose" = long ]; then
 	need xz xz-utils
-	need sqlite3 sqlite3
 	need python3 python3
-	need rsync rsync
 	need setfacl acl
 	need setfattr attr
 	need mkfs.ext4 e2fsprogs
 	need mkfs.xfs xfsprogs
 	need mkfs.btrfs btrfs-progs
+	need sftp openssh-client
+fi
+if [ "$purpose" = long ]; then
+	[ -d /usr/lib/python3/dist-packages/aiosmtpd ] || missing+=(python3-aiosmtpd)
+	need sqlite3 sqlite3
+	need rsync rsync
 	need mkfs.exfat exfatprogs
 	need mount.exfat-fuse exfat-fuse
 	need make make
 	need groff groff-base
 	need lintian lintian
 	need systemd-analyze systemd
-	need sftp openssh-client
 	need openssl openssl
 	need sshfs sshfs
 	need rclone rclone
 	need litmus litmus
 	need mount.davfs davfs2
 	need cadaver cadaver
-	need chromium chromium
-	need chromedriver chromium-driver
+	have_browser || missing+=(chromium chromium-driver)
 	[ -d /usr/share/fonts/truetype/dejavu ] || missing+=(fonts-dejavu-core)
 fi
-if [ "$purpose" = deb ] || [ "$purpose" = test ] || [ "$purpose" = vm ]; then
+if [ "$purpose" = deb ] || [ "$purpose" = long ] || [ "$purpose" = vm ]; then
 	need dpkg-deb dpkg
 fi
 if [ "$purpose" = vm ]; then
@@ -193,7 +205,7 @@ fi
 if [ "$purpose" = spec ]; then
 	need spin spin
 fi
-if [ "$purpose" = spec ] || [ "$purpose" = test ]; then # spin's verifier and the race detector are built with gcc
+if [ "$purpose" = spec ] || [ "$purpose" = race ] || [ "$purpose" = long ]; then # for spin's verifier and the race detector
 	need gcc gcc
 	[ -e /usr/include/stdio.h ] || missing+=(libc6-dev)
 fi
@@ -202,18 +214,24 @@ if [ -z "$gocmd" ] && ! have go; then
 	missing+=(golang-go)
 fi
 if [ ${#missing[@]} -gt 0 ]; then
-	if [ "$(id -u)" -ne 0 ]; then
-		say "this box lacks: ${missing[*]}. Run once: sudo apt-get install -y ${missing[*]}"
-		exit 1
+	if [ "$(id -u)" -eq 0 ] && have apt-get; then
+		apt_install ca-certificates "${missing[@]}"
+	else
+		if have apt-get; then
+			say "this box lacks: ${missing[*]}. Run once: sudo apt-get install -y ${missing[*]}"
+		else
+			say "this box lacks: ${missing[*]}; install them with its package manager"
+		fi
+		# make test can do without everything but Go.
+		[ "$purpose" = test ] && [[ ${missing[*]} != *golang-go* ]] || exit 1
+		say "the tests that need them will be left out"
 	fi
-	have apt-get || { say "this box lacks: ${missing[*]}; install them with its package manager"; exit 1; }
-	apt_install ca-certificates "${missing[@]}"
 fi
-if [ "$purpose" = test ]; then # tests/shares; the 9P clients come with a server
+if [ "$purpose" = long ]; then # tests/shares; the 9P clients come with a server
 	install_peer nginx nginx nginx.service
 	install_peer diodcat diod diod.service
 fi
-if [ "$purpose" = test ] && ! have promtool && [ ! -x bin/promtool ]; then
+if [ "$purpose" = long ] && ! have promtool; then
 	unpack_promtool || die "promtool could not be fetched, and tests/monitoring needs it: install Prometheus"
 fi
 if [ -z "$gocmd" ]; then
@@ -222,15 +240,15 @@ fi
 if [ -z "$gocmd" ]; then
 	gocmd=$(toolchain_by_module "$(command -v go)")
 fi
-if [ "$purpose" = test ]; then # the servers of tests/repository
+if [ "$purpose" = long ]; then # the servers of tests/repository
 	install_peer sshd openssh-server "ssh.service ssh.socket"
-	if ! have versitygw && [ ! -x bin/versitygw ]; then
-		say "building versitygw into bin/"
-		CGO_ENABLED=0 GOBIN=$PWD/bin nice "$gocmd" install github.com/versity/versitygw/cmd/versitygw@v1.8.0 >&2 ||
+	if ! have versitygw; then
+		say "building versitygw into $tools"
+		CGO_ENABLED=0 GOBIN=$tools nice "$gocmd" install github.com/versity/versitygw/cmd/versitygw@v1.8.0 >&2 ||
 			die "versitygw could not be built, and the tests of S3 need it"
 	fi
 fi
-if [ "$purpose" = test ]; then # tests/recipes; a package with services comes before those that depend on it
+if [ "$purpose" = long ]; then # tests/recipes; a package with services comes before those that depend on it
 	install_peer smbd samba "smbd.service nmbd.service samba-ad-dc.service"
 	install_peer "" samba-vfs-modules
 	install_peer "" python3-samba
@@ -241,7 +259,7 @@ if [ "$purpose" = test ]; then # tests/recipes; a package with services comes be
 	install_peer "" nfs-ganesha-vfs
 	install_peer nfs-cp libnfs-utils
 fi
-if [ "$purpose" = test ]; then
+if [ "$purpose" = long ]; then
 	fetch_release_modules "$gocmd"
 fi
 echo "$gocmd"

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -24,6 +25,7 @@ func holdLock(t *testing.T, path string) *os.File {
 
 // The real apt and dpkg-query work on an empty root here, so they know no package and reach no mirror.
 func TestSetupWaitsForAptAndStopsWithoutAPackage(t *testing.T) {
+	tier.Long(t)
 	root := t.TempDir()
 	write(t, root+"/apt.conf", `Dir "`+root+`"; Dir::State::status "`+root+`/var/lib/dpkg/status";`)
 	for _, file := range []string{"var/lib/dpkg/status", "etc/apt/sources.list", "var/cache/apt/archives/lock"} {
@@ -33,7 +35,7 @@ func TestSetupWaitsForAptAndStopsWithoutAPackage(t *testing.T) {
 	log, err := os.Create(root + "/log")
 	check(t, err)
 	defer log.Close()
-	setup := exec.CommandContext(t.Context(), checkout+"/scripts/setup.sh", "test")
+	setup := exec.CommandContext(t.Context(), checkout+"/scripts/setup.sh", "long")
 	setup.Env = append(os.Environ(), "APT_CONFIG="+root+"/apt.conf", "DPKG_ADMINDIR="+root+"/var/lib/dpkg")
 	setup.Stderr = log
 	check(t, setup.Start())

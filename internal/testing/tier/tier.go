@@ -15,9 +15,10 @@ import (
 
 // The environment of a run. internal/tools/testrun sets it.
 const (
-	Variable     = "DFS_TIER" // ShortRun, LongRun or empty
+	Variable     = "DFS_TIER" // one of the next three values, or empty
 	ShortRun     = "short"
 	LongRun      = "long"
+	SecondRun    = "second" // of an inconclusive test
 	SeedVariable = "DFS_SEED"
 )
 

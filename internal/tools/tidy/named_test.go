@@ -94,7 +94,7 @@ func (n *named) dirsOf(name string) (dirs []string) {
 // TestNamed: the tests that documents name are there, and the functions where guards are said to be.
 func TestNamed(t *testing.T) {
 	n := namesOf(sources(t))
-	for p, text := range documents(t, "docs/*/*.md", "docs/*/*/*.md", "spec/*.md", "scripts/slow-tests.txt") {
+	for p, text := range documents(t, "docs/*/*.md", "docs/*/*/*.md", "spec/*.md") {
 		for _, name := range n.stale(text) {
 			t.Errorf("%s names %s, which is not there", p, name)
 		}

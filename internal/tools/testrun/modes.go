@@ -1,0 +1,141 @@
+package main
+
+import (
+	"fmt"
+	"path"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"dfs/internal/testing/tier"
+)
+
+// mode is one way to run the tests.
+type mode struct {
+	target      string        // of make
+	budget      time.Duration // on 2 cores with empty Go caches; 0 means none
+	usesMachine bool          // its tests start dfs, mount it, and use loop devices
+	// plan returns the stages, which run one after the other. wholeTree is false if the user has chosen the packages.
+	plan func(packages []testPackage, wholeTree bool) []stage
+}
+
+var modes = map[string]mode{
+	"check": {target: "check", plan: planCheck},
+	"short": {target: "test", budget: 15 * time.Minute, usesMachine: true, plan: planShort},
+	"long":  {target: "test-long", budget: 40 * time.Minute, usesMachine: true, plan: planLong},
+	"race":  {target: "race", plan: planRace},
+}
+
+// A stage is a list of jobs, of which packagesAtOnce run side by side.
+type stage struct {
+	title string
+	jobs  []job
+}
+
+// job is one go test command.
+type job struct {
+	module   string // its directory
+	packages []string
+	flags    []string
+	env      []string
+}
+
+// packagesAtOnce keeps 2 cores busy. With more, real processes would miss their leases.
+const packagesAtOnce = 3
+
+// uncached are the flags of a run that must really happen. make lint has go vet.
+var uncached = []string{"-count=1", "-vet=off", "-timeout=30m", fmt.Sprint("-p=", packagesAtOnce)}
+
+func inTier(name string) string { return tier.Variable + "=" + name }
+
+// planCheck passes only flags with which go test uses its cache.
+func planCheck(packages []testPackage, _ bool) []stage {
+	env := []string{inTier(tier.ShortRun)}
+	units := importPaths(packages, rootModule, func(p testPackage) bool { return p.hasShort && !p.isSuite() })
+	api := []string{"-count=1", only("TestGoAPI", "TestRPCs")}
+	return []stage{
+		{"the quick unit tests", []job{{module: rootModule, packages: units, flags: []string{"-short"}, env: env}}},
+		{"the released API", []job{{module: rootModule, packages: []string{"./tests/release"}, flags: api, env: env}}},
+	}
+}
+
+func planShort(packages []testPackage, _ bool) (stages []stage) {
+	for _, module := range modules {
+		paths := importPaths(slowestFirst(packages), module, func(p testPackage) bool { return p.hasShort })
+		if len(paths) > 0 {
+			all := job{module: module, packages: paths, flags: uncached, env: []string{inTier(tier.ShortRun)}}
+			stages = append(stages, stage{"the short tests of " + path.Join("dfs", module), []job{all}})
+		}
+	}
+	return stages
+}
+
+// planLong has one job for each package, because a test's name can be long in one package and short in another.
+func planLong(packages []testPackage, wholeTree bool) (stages []stage) {
+	if wholeTree {
+		stages = planRace(packages, wholeTree)
+	}
+	var jobs []job
+	for _, p := range slowestFirst(packages) {
+		if len(p.long) > 0 {
+			jobs = append(jobs, p.job(tier.LongRun, p.long...))
+		}
+	}
+	return append(stages, stage{"the long tests", jobs})
+}
+
+// job returns the job that runs these top-level tests of the package.
+func (p testPackage) job(tierName string, tests ...string) job {
+	flags := append(slices.Clone(uncached), only(tests...))
+	return job{module: p.module, packages: []string{p.ImportPath}, flags: flags, env: []string{inTier(tierName)}}
+}
+
+func only(tests ...string) string { return "-run=^(" + strings.Join(tests, "|") + ")$" }
+
+// concurrent are the packages that also run under the race detector.
+var concurrent = strings.Fields(`
+	./blockstore/blockrpc/... ./blockstore/device/... ./blockstore/raftstore/... ./lockserver/... ./wal/...
+	./fs ./fs/filerpc/... ./fs/internal/... ./fuse/... ./posixclient
+	./internal/net/... ./internal/client/enrol/... ./internal/client/fileconn ./internal/auth/roster ./internal/auth/token
+	./internal/base/share ./internal/fileserver/router ./internal/node/issuer ./internal/node/storage
+	./internal/node/poolleader ./internal/pool/disk ./internal/pool/poolrpc ./internal/ops/backup/target
+	./internal/cli/serve/...`)
+
+func planRace([]testPackage, bool) []stage {
+	// When a member's address changes, hashicorp/raft rewrites the peer while updateLastAppended reads its unchanged id.
+	const libraryRace = "-skip=^(TestAllMembersMove|TestCopyAfterAllHaveMoved)$"
+	flags := append(slices.Clone(uncached), "-race", "-short", libraryRace)
+	// Go 1.26 gives all timers of a synctest bubble one race context. The detector crashes if two threads use it at once.
+	if strings.HasPrefix(runtime.Version(), "go1.26") {
+		flags = append(flags, "-cpu=1")
+	}
+	env := []string{inTier(tier.ShortRun), "CGO_ENABLED=1"}
+	return []stage{{"the race detector", []job{{module: rootModule, packages: concurrent, flags: flags, env: env}}}}
+}
+
+// slowSuites take the most time. A run that started one of them last would end with an idle core.
+var slowSuites = []string{"year", "partition", "pool", "release", "space", "sim"}
+
+// slowestFirst orders the packages: slowSuites, the other suites, and then the unit tests.
+func slowestFirst(packages []testPackage) []testPackage {
+	rank := func(p testPackage) int {
+		if i := slices.Index(slowSuites, strings.TrimPrefix(p.ImportPath, suitePrefix)); i >= 0 {
+			return i
+		}
+		if p.isSuite() {
+			return len(slowSuites)
+		}
+		return len(slowSuites) + 1
+	}
+	return slices.SortedStableFunc(slices.Values(packages), func(a, b testPackage) int { return rank(a) - rank(b) })
+}
+
+func importPaths(packages []testPackage, module string, wanted func(testPackage) bool) (paths []string) {
+	for _, p := range packages {
+		if p.module == module && wanted(p) {
+			paths = append(paths, p.ImportPath)
+		}
+	}
+	return paths
+}
