@@ -2,10 +2,10 @@ package harness
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 type errorRecorder struct {
@@ -23,12 +23,11 @@ func TestACrashInALogFailsTheTest(t *testing.T) {
 		"INFO started\nfatal error: concurrent map writes\n":  "concurrent map writes",
 		"==================\nWARNING: DATA RACE\nWrite at 0x": "DATA RACE",
 	} {
-		recorder := &errorRecorder{TB: t}
-		c := &Cluster{Dir: t.TempDir(), t: recorder}
-		if err := os.WriteFile(filepath.Join(c.Dir, "node-a.log"), []byte(log), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		c.reportCrashes()
+		recorder := &errorRecorder{}
+		t.Run("", func(t *testing.T) {
+			recorder.TB = t
+			StartProcess(recorder, filepath.Join(t.TempDir(), "log"), "printf", "%s", log).Wait(time.Minute)
+		})
 		if (recorder.errors == "") != (want == "") || !strings.Contains(recorder.errors, want) {
 			t.Errorf("the log %q gives the errors %q, want %q", log, recorder.errors, want)
 		}

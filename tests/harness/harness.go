@@ -159,7 +159,6 @@ func (c *Cluster) cleanup() {
 	for _, n := range slices.Concat(c.Nodes, c.Storage) {
 		n.Kill()
 	}
-	c.reportCrashes()
 	if tier.Unsuccessful(c.t) {
 		c.keepLogs()
 		for _, n := range slices.Concat(c.Nodes, c.Storage) {

@@ -25,6 +25,7 @@ type Process struct {
 // StartProcess runs path with args; it dies with the test process.
 func StartProcess(t testing.TB, log, path string, args ...string) *Process {
 	t.Helper()
+	watchForCrash(t, log)
 	f, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		t.Fatal(err)
@@ -59,6 +60,7 @@ func startOn(t testing.TB, host *Host, log, path string, args ...string) *Proces
 	if host == nil {
 		return StartProcess(t, log, path, args...)
 	}
+	watchForCrash(t, log)
 	p, err := host.net.launcher.start(host, launchRequest{Path: path, Args: args, Out: log, Err: log})
 	if err != nil {
 		t.Fatalf("starting %s on host %s: %v", path, host.Name, err)

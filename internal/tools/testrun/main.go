@@ -74,6 +74,7 @@ func runMode(ctx context.Context, m mode, patterns []string, began time.Time) er
 	err = r.run(ctx, m, patterns)
 	if err := scratch.close(); err != nil {
 		fmt.Fprintln(os.Stderr, "testrun: cleaning up:", err)
+		r.report.failures = append(r.report.failures, "cleaning up: "+err.Error()+"\n")
 	}
 	giveToOwnerOfTree(r.logs)
 	if err != nil {

@@ -32,6 +32,7 @@ func reportOf(options summaryOptions, lists ...[]event) (text string, passed boo
 
 func TestReport(t *testing.T) {
 	packageFails := outcome("p", "", "fail")
+	otherPasses := outcome("q", "U", "pass")
 	for _, c := range []struct {
 		name         string
 		events       [][]event
@@ -41,7 +42,7 @@ func TestReport(t *testing.T) {
 		{name: "passed", events: [][]event{outcome("p", "T", "pass", "noise"), outcome("p", "", "pass", "ok  \tp\t0.1s")},
 			passes: true, shows: "ok  \tp\t0.1s\n1 passed, 0 failed, 0 skipped\n", hides: "noise"},
 		{name: "failed", events: [][]event{outcome("p", "T", "fail", "why"), packageFails}, shows: "why"},
-		{name: "of the other tier", events: [][]event{outcome("p", "T", "skip", "runs elsewhere: make test-long")},
+		{name: "of the other tier", events: [][]event{outcome("p", "T", "skip", "runs elsewhere: make test-long"), otherPasses},
 			inCI: true, passes: true, hides: "p T"},
 		{name: "skipped by itself", events: [][]event{outcome("p", "T", "skip", "no /dev/fuse")}, shows: "no /dev/fuse"},
 		{name: "left out", events: [][]event{outcome("p", "T", "skip", "a.go:1: left out: needs root")},
@@ -54,7 +55,8 @@ func TestReport(t *testing.T) {
 		{name: "a race in another test's output",
 			events: [][]event{outcome("p", "T", "pass", "WARNING: DATA RACE"), outcome("p", "U", "fail"), packageFails}, shows: "DATA RACE"},
 		{name: "a failure without output", events: [][]event{outcome("p", "T", "fail"), packageFails}, shows: "each\np T\n"},
-		{name: "no tests", events: [][]event{outcome("p", "", "skip")}, passes: true},
+		{name: "a package without tests", events: [][]event{outcome("p", "", "skip"), otherPasses}, passes: true},
+		{name: "no test at all", events: [][]event{outcome("p", "", "skip")}, shows: "have no test"},
 		{name: "does not build", events: [][]event{{{Action: "build-output", Output: "undefined: x\n"}}, packageFails}, shows: "undefined: x"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -29,7 +29,12 @@ func openScratch(target string) (*scratch, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the directory for temporary files: %w", err)
 	}
-	name := fmt.Sprintf("dfs-run-%08x", crc32.ChecksumIEEE(fmt.Append(nil, os.Geteuid(), top, target)))
+	var place unix.Stat_t // tells containers apart, which have equal paths and share the loop devices
+	if err := unix.Stat(parent, &place); err != nil {
+		return nil, err
+	}
+	identity := fmt.Append(nil, os.Geteuid(), top, target, place.Dev, place.Ino)
+	name := fmt.Sprintf("dfs-run-%08x", crc32.ChecksumIEEE(identity))
 	s := &scratch{}
 	if s.dir, err = filepath.Abs(filepath.Join(parent, name)); err != nil {
 		return nil, err
@@ -80,7 +85,7 @@ func makeOwnDir(dir string) error {
 }
 
 func (s *scratch) env() []string {
-	return []string{"TMPDIR=" + s.dir, "GOTMPDIR=" + s.dir, "DFS_TEST_SHM=" + s.inMemory}
+	return []string{"TMPDIR=" + s.dir, "DFS_TEST_SHM=" + s.inMemory}
 }
 
 func (s *scratch) dirs() []string {
@@ -109,8 +114,8 @@ func (s *scratch) empty() error {
 
 // removeTree is os.RemoveAll, also for directories to which a test has denied its own user access.
 func removeTree(path string) error {
-	if os.RemoveAll(path) == nil {
-		return nil
+	if err := os.RemoveAll(path); err == nil || os.Geteuid() == 0 {
+		return err
 	}
 	_ = filepath.WalkDir(path, func(below string, entry os.DirEntry, _ error) error {
 		if entry != nil && entry.IsDir() {

@@ -33,6 +33,9 @@ func (r *report) summarize(o summaryOptions) (passed bool) {
 	if o.inCI && leftOut > 0 {
 		failures = append(failures, "with CI=true no test may be left out\n")
 	}
+	if len(r.finished)+leftOut+len(failures) == 0 {
+		failures = append(failures, "these packages have no test for make "+o.mode.target+"\n")
+	}
 	if len(failures) > 0 {
 		r.printf("---- failed, with the last lines of each\n%s", strings.Join(failures, ""))
 		if _, err := os.Stat(o.logs); err == nil {
