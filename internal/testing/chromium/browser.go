@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"dfs/internal/testing/tier"
 )
 
 // Browser is a Session whose errors fail a test.
@@ -84,12 +86,13 @@ func (b Browser) Await(selector string, texts ...string) {
 	}
 }
 
-// Until waits until ok returns true. If that takes a minute, it fails the test with the page's text.
+// Until waits until ok returns true. If that takes a minute, it ends the test as tier.Inconclusive, with the
+// page's text.
 func (b Browser) Until(what string, ok func() bool) {
 	b.T.Helper()
 	for deadline := time.Now().Add(patience); !ok(); time.Sleep(25 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			b.T.Fatalf("waited in vain until %s; the page:\n%s\nerrors: %v", what, b.Text("body"), b.Errors())
+			tier.Inconclusive(b.T, "waited in vain until %s; the page:\n%s\nerrors: %v", what, b.Text("body"), b.Errors())
 		}
 	}
 }

@@ -1,4 +1,5 @@
-// Package chromium drives headless Chromium through chromedriver. Both must be on PATH.
+// Package chromium drives headless Chromium through chromedriver. DFS_CHROMIUM and DFS_CHROMEDRIVER name the two
+// programs; without those variables, they must be on the PATH.
 //
 // A Session returns errors, for programs. A Browser wraps one for tests, and fails the test instead. If DFS_SCREENSHOTS
 // names a directory, a Browser saves its pictures there.
@@ -33,11 +34,30 @@ type Session struct {
 	url    string
 }
 
+// findProgram returns the program that an environment variable names, or else the first of names that is on the PATH.
+func findProgram(variable string, names ...string) (string, error) {
+	if chosen := os.Getenv(variable); chosen != "" {
+		path, err := exec.LookPath(chosen)
+		if err != nil {
+			return "", fmt.Errorf("%s: %w", variable, err)
+		}
+		return path, nil
+	}
+	for _, name := range names {
+		if path, err := exec.LookPath(name); err == nil {
+			return path, nil
+		}
+	}
+	return "", fmt.Errorf("none of %s is on the PATH. Install the packages chromium and chromium-driver (Debian), "+
+		"or Google Chrome and a chromedriver of the same version, or set %s to the program's path",
+		strings.Join(names, ", "), variable)
+}
+
 // Launch starts a browser that keeps its files in dir.
 func Launch(dir string) (*Session, error) {
-	binary, err := exec.LookPath("chromium")
+	binary, err := findProgram("DFS_CHROMIUM", "chromium", "chromium-browser", "google-chrome")
 	if err != nil {
-		return nil, fmt.Errorf("%w; scripts/setup.sh test installs it", err)
+		return nil, err
 	}
 	s, err := startDriver(dir)
 	if err != nil {
@@ -64,7 +84,11 @@ func Launch(dir string) (*Session, error) {
 }
 
 func startDriver(dir string) (*Session, error) {
-	driver := exec.Command("chromedriver", "--port=0")
+	binary, err := findProgram("DFS_CHROMEDRIVER", "chromedriver", "chromium.chromedriver")
+	if err != nil {
+		return nil, err
+	}
+	driver := exec.Command(binary, "--port=0")
 	driver.Env = append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "XDG_CACHE_HOME="+dir)
 	driver.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	output, err := driver.StdoutPipe()
@@ -81,7 +105,7 @@ func startDriver(dir string) (*Session, error) {
 		_ = driver.Wait()
 	}()
 	if err := <-started; err != nil {
-		return nil, fmt.Errorf("%w; scripts/setup.sh test installs it", err)
+		return nil, err
 	}
 	defer time.AfterFunc(patience, func() { _ = output.Close() }).Stop()
 	var line string

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 
 	"dfs/internal/ops/backup/target"
+	"dfs/internal/testing/tier"
 )
 
 // Server holds targets below a local directory.
@@ -63,18 +64,20 @@ func must(t testing.TB, err error) {
 // Directory presents a directory like the servers. It has no connections to cut.
 func Directory(t testing.TB, dir string) *Server { return &Server{Dir: dir, url: dir, t: t} }
 
-// Program finds what scripts/setup.sh has installed.
+// Program finds a program that make test-long installs. Those that come from no package are in the user's cache
+// directory.
 func Program(t testing.TB, name string) string {
+	t.Helper()
 	places := []string{name, "/usr/sbin/" + name}
-	for dir, _ := os.Getwd(); len(dir) > 1; dir = filepath.Dir(dir) {
-		places = append(places, filepath.Join(dir, "bin", name))
+	if cache, err := os.UserCacheDir(); err == nil {
+		places = append(places, filepath.Join(cache, "dfs-tools", name))
 	}
 	for _, place := range places {
 		if path, err := exec.LookPath(place); err == nil {
 			return path
 		}
 	}
-	t.Fatalf("%s is missing; scripts/setup.sh test installs it", name)
+	t.Fatalf("%s is missing: run make test-long once, which installs it", name)
 	return ""
 }
 
@@ -146,7 +149,7 @@ func S3(t testing.TB, dir string) *Server {
 			must(t, c.Close())
 			break
 		} else if time.Since(start) > time.Minute {
-			t.Fatalf("versitygw has not started: %v", err)
+			tier.Inconclusive(t, "versitygw has not started: %v", err)
 		}
 	}
 	f := newFront(t, func(c *net.TCPConn) { forward(c, inner) })
