@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/auth/account"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -40,6 +41,7 @@ type site struct {
 }
 
 func TestHousehold(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := newSite(t)
 	t.Run("shared folder", s.testSharedFolder)

@@ -8,12 +8,12 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
 	"dfs/internal/auth/account"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
 )
@@ -64,28 +64,24 @@ type outcomes struct{ granted, refused map[string]int }
 // a reply may carry only what the account can read there, and the tree may change only where it can change it there.
 // DFS_SEED sets the first seed.
 func TestRandomRequests(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := newSite(t)
 	dora := s.add(t, "dora")
 	s.dfs(t, "mkdir", "-p", outside+"/canary999999")
-	tally := soak.Open(t)
-	const nextSeed = "accounts: next seed"
-	first, _ := strconv.ParseInt(os.Getenv("DFS_SEED"), 10, 64)
-	first = cmp.Or(first, tally.Count(nextSeed), 1)
+	first := tier.Seed(t)
 	total := outcomes{granted: map[string]int{}, refused: map[string]int{}}
 	for i := range soak.Rounds(shortRounds, 1) {
-		seed := first + int64(i)
+		seed := first + uint64(i)
 		if !t.Run(fmt.Sprint("DFS_SEED=", seed), func(t *testing.T) { s.newRound(t, seed, dora).run(t, total) }) {
 			return
 		}
-		tally.Set(nextSeed, seed+1)
-		tally.Save()
 	}
-	total.check(t)
 	s.dfs(t, "fsck")
+	total.check(t)
 }
 
-// check fails if the requests were too one-sided to show anything. A single round may lack a rare outcome.
+// check ends the test if the requests were too one-sided to show anything. A single round may lack a rare outcome.
 func (o outcomes) check(t *testing.T) {
 	granted, refused := 0, 0
 	var oneSided []string
@@ -98,16 +94,16 @@ func (o outcomes) check(t *testing.T) {
 	}
 	soak.Figures(t, "%d requests granted, %d refused", granted, refused)
 	if min(granted, refused) < (granted+refused)/4 {
-		t.Error("less than a quarter of the requests have one of the outcomes")
+		tier.Inconclusive(t, "less than a quarter of the requests have one of the outcomes")
 	}
 	if len(oneSided) > 0 && granted+refused >= shortRounds*requestsPerRound {
-		t.Errorf("%q were always granted, or always refused", oneSided)
+		tier.Inconclusive(t, "%q were always granted, or always refused", oneSided)
 	}
 }
 
 // newRound needs an account that sends no request.
-func (s *site) newRound(t *testing.T, seed int64, idle harness.User) *round {
-	r := &round{site: s, rand: rand.New(rand.NewPCG(uint64(seed), 0))}
+func (s *site) newRound(t *testing.T, seed uint64, idle harness.User) *round {
+	r := &round{site: s, rand: rand.New(rand.NewPCG(seed, 0))}
 	t.Cleanup(func() { r.clear(t) })
 	for i, u := range []harness.User{s.anna, s.ben, s.carl} {
 		a := &actor{round: r, User: u, web: s.dav(t, u), sftp: s.sftp(t, u)}

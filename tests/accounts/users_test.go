@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"dfs/internal/auth/account"
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
@@ -101,6 +102,7 @@ func (s *site) testUIDs(t *testing.T) {
 
 // TestAdoption restores a backup into a new cluster. The folders around the homes have permissions of their own.
 func TestAdoption(t *testing.T) {
+	machine.Need(t, machine.FUSE, machine.Program("setfacl"), machine.Program("getfacl"))
 	t.Parallel()
 	old := &site{Cluster: harness.Start(t, harness.Options{TLS: true, Nodes: 1})}
 	root := old.Mount()

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -61,6 +62,7 @@ func (d desk) tool(name string, args ...string) {
 }
 
 func TestMishaps(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	m := c.Mount()

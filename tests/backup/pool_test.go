@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // A chain of release 0.2 restores into a pool, and the new cluster is backed up while its disks change.
 func TestBackupsWithAPool(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	released := harness.Release02.Binary(t)
 	old := harness.Start(t, harness.Options{Nodes: 1, TLS: true, Prepare: func(c *harness.Cluster) { c.UseBinary(released) }})

@@ -10,6 +10,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/maintenance"
+	"dfs/internal/testing/tier"
 	"dfs/lockserver"
 	"dfs/tests/harness"
 	"dfs/wal"
@@ -36,6 +37,7 @@ func destroyInode(t *testing.T, c *harness.Cluster, path string) {
 }
 
 func TestRepairAndTemporarySnapshots(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{})
 	m := c.Mount()

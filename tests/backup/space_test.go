@@ -12,6 +12,7 @@ import (
 
 	"dfs/admin"
 	"dfs/blockstore"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -47,6 +48,7 @@ func wantDu(t *testing.T, c *harness.Cluster, want []duRow, args ...string) {
 }
 
 func TestWhereTheSpaceWent(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	m := c.Mount()

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
@@ -95,6 +96,7 @@ func undelete(t *testing.T, c *harness.Cluster, mounts []*harness.Mount) {
 }
 
 func TestStory(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	t.Parallel()
 	old := harness.Start(t, harness.Options{})
 	mounts := []*harness.Mount{old.Mount(), old.Mount(), old.Mount()}

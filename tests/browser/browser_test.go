@@ -15,12 +15,14 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/testing/chromium"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
 func TestFileManager(t *testing.T) {
+	tier.Long(t)
 	u := user{chromium.Start(t), newSite(t)}
 	u.Emulate(desktop, "light")
 	u.scenario("login", testLogin)

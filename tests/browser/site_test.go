@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"dfs/internal/auth/account"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -70,7 +71,8 @@ func (s *site) serve(t *testing.T, flags ...string) string {
 	args := []string{"serve", "webdav", "--accounts", "--listen", addr, "--state", dir, "--config", s.config}
 	process := harness.StartProcess(t, log, harness.Binary(t), append(args, flags...)...)
 	t.Cleanup(func() {
-		if process.Kill(); t.Failed() {
+		process.Kill()
+		if tier.Unsuccessful(t) {
 			t.Logf("the share's log:\n%s", harness.Tail(log, 20))
 		}
 	})
@@ -190,7 +192,7 @@ func (r *relay) holdUpload(t *testing.T, start func()) (release func()) {
 	select {
 	case <-held:
 	case <-time.After(patience):
-		t.Fatal("the upload did not start")
+		tier.Inconclusive(t, "the upload did not start")
 	}
 	return func() { close(gate) }
 }

@@ -11,12 +11,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
 // TestMountDetachesLate checks what x-systemd.automount needs: a background mount stays in its caller's process group
 // until it is mounted, and then leaves the caller's session. `make test-vm` runs a real automount.
 func TestMountDetachesLate(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	c.WaitReady()
 	c.Nodes[0].Process().Signal(syscall.SIGSTOP)

@@ -9,6 +9,8 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/net/transport"
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -32,6 +34,8 @@ func (s *secureSite) listenAs(m pki.Material) (stop func()) {
 
 // To a machine in 1970, every certificate lies decades ahead. A node in 1970 issues its own certificate for that year.
 func TestMountWaitsForTheClock(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.FUSE)
 	now := time.Now()
 	ahead := now.AddDate(56, 0, 0)
 	for name, c := range map[string]struct {

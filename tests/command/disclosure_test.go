@@ -9,6 +9,8 @@ import (
 	"dfs/admin"
 	"dfs/internal/fileserver/mounting"
 	"dfs/internal/net/transport"
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 )
 
 func TestMisplacedTokenIsNotShown(t *testing.T) {
@@ -37,6 +39,8 @@ func TestMisplacedTokenIsNotShown(t *testing.T) {
 }
 
 func TestMountLogIsPrivateAndPointIsEscaped(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.FUSE)
 	s := startSecureSite(t)
 	dir := s.mountPoint("red\x1b[31m")
 	log, helper := mounting.DefaultLog(dir), s.path("umount.fuse.dfs")

@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
 // TestFstab: mount(8) and umount(8) themselves, with a line of fstab and a /sbin/mount.dfs, which only this test's mount namespace has.
 func TestFstab(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	r := newRoom(t)
 	mnt, fstab := filepath.Join(r.dir, "mnt"), filepath.Join(r.dir, "fstab")

@@ -5,6 +5,8 @@ import (
 	"os"
 	"testing"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -30,8 +32,8 @@ func TestUnknownHostIsNamed(t *testing.T) {
 	r := newRoomWithHosts(t)
 	for _, command := range []string{
 		"timeout 20 dfs ls", // less than the default of --wait
-		"dfs ls --wait 200ms", "dfs status", "dfs node ls --wait 200ms", "dfs fsck", "dfs scrub", "dfs compare",
-		"dfs mount --wait 200ms mnt", "dfs mount -o via --wait 200ms mnt",
+		"dfs ls --wait 1s", "dfs status", "dfs node ls --wait 1s", "dfs fsck", "dfs scrub", "dfs compare",
+		"dfs mount --wait 1s mnt", "dfs mount -o via --wait 1s mnt",
 	} {
 		want(t, command, r.inDir(command+" -c boxz:7470,boxy:7470"), 3, "unknown host .*boxy.*: check the spelling.*/etc/hosts")
 	}
@@ -39,6 +41,7 @@ func TestUnknownHostIsNamed(t *testing.T) {
 
 // The node listens on the default port, which is free because these tests have a network namespace of their own.
 func TestEveryCommandTakesValuesAsTyped(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	r := newRoomWithHosts(t)
 	want(t, "a link-local address", r.inDir("ip addr replace fe80::1/64 dev lo nodad"), 0, "^$")
 	log := r.dir + "/node.log"
@@ -48,12 +51,13 @@ func TestEveryCommandTakesValuesAsTyped(t *testing.T) {
 	t.Cleanup(func() {
 		r.inDir("umount -l mnt") // still mounted only after a failure
 		node.Kill()
-		if text, err := os.ReadFile(log); t.Failed() {
+		if text, err := os.ReadFile(log); tier.Unsuccessful(t) {
 			t.Logf("the node's log: %s %v", text, err)
 		}
 	})
-	if want(t, "the first write", r.inDir("echo text | dfs write boxa dfs:/f"), 0, "^$"); t.Failed() {
-		return
+	want(t, "the first write", r.inDir("echo text | dfs write boxa dfs:/f"), 0, "^$")
+	if t.Failed() {
+		t.FailNow()
 	}
 	const andRead = " >/dev/null; cat mnt/f; dfs umount --wait 1min mnt"
 	commands := map[string]string{

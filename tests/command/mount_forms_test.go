@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 )
 
 func TestMountOverMount(t *testing.T) {
@@ -17,6 +20,7 @@ func TestMountOverMount(t *testing.T) {
 }
 
 func TestMountWithoutPrivilege(t *testing.T) {
+	tier.Long(t)
 	const uid = 65534
 	r := newMountRoom(t)
 	r.must(fmt.Sprintf("cd %s && mkdir home && chown %d home mnt && mknod -m 666 fuse c 10 229 && mount --bind fuse /dev/fuse", r.dir, uid))
@@ -30,6 +34,7 @@ func TestMountWithoutPrivilege(t *testing.T) {
 }
 
 func TestMountOptions(t *testing.T) {
+	machine.Need(t, machine.LoopDevices) // for blkdev
 	r := newMountRoom(t)
 	r.must(r.bin + " install-helpers")
 	source, fstab := r.cluster.Addresses(), r.dir+"/fstab"

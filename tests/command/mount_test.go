@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -26,6 +28,8 @@ func want(t *testing.T, what string, r result, code int, says string) {
 
 // TestDevLife: a dev cluster is started, started again, killed in every way, and stopped.
 func TestDevLife(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.FUSE)
 	dir := t.TempDir()
 	data, mnt, second := filepath.Join(dir, "data"), filepath.Join(dir, "mnt"), filepath.Join(dir, "second")
 	dev := func(args ...string) result {
@@ -141,6 +145,8 @@ func killNode(t *testing.T, data, id string) {
 
 // TestMountHelper: a mount.dfs, called as mount(8) calls it (TestFstab has the real one); umount(8); a mount that outlives its quorum.
 func TestMountHelper(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.FUSE)
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	dir := t.TempDir()
 	helper := filepath.Join(dir, "mount.dfs")

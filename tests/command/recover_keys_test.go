@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"dfs/internal/auth/token"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // Node a is off while b and c revoke a machine. Then b and c are lost.
 func TestRecoverWarnsOfMissedRevocations(t *testing.T) {
+	tier.Long(t)
 	s := startSecureSite(t)
 	var lost []*harness.Process
 	for _, id := range []string{"b", "c"} {

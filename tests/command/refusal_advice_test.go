@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"dfs/internal/testing/machine"
 )
 
 func TestMissingRoleIsNoOutage(t *testing.T) {
@@ -52,6 +54,7 @@ func TestAdviceToLogInAgainWorks(t *testing.T) {
 }
 
 func TestFailedMountAdvisesAStatusThatWorks(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	s := startSecureSite(t)
 	s.login("mount")
 	s.login("client")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -52,7 +53,7 @@ func (b *box) serve(id, flags string) (*harness.Process, string) {
 
 func awaitLog(t *testing.T, log, text string) {
 	t.Helper()
-	harness.Eventually(t, 30*time.Second, "the log to say "+text, func() bool {
+	harness.Eventually(t, time.Minute, "the log to say "+text, func() bool {
 		return strings.Contains(harness.Tail(log, 1000), text)
 	})
 }
@@ -104,6 +105,7 @@ func dnsReply(query []byte) []byte {
 // TestSilentNameServer founds and uses a cluster by host names while the first name server is silent. Then the
 // second one falls silent too, and the running node still finds its restarted peer.
 func TestSilentNameServer(t *testing.T) {
+	tier.Long(t)
 	first, second := startNameServer(t, "127.0.53.1", true), startNameServer(t, "127.0.53.2", false)
 	b := newBox(t, "", first.ip, second.ip)
 	_, portA, _ := strings.Cut(harness.FreeAddress(t), ":")

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -40,6 +42,7 @@ func sessionOf(t *testing.T, c *harness.Cluster, m *harness.Mount) admin.Session
 }
 
 func TestStuckLockHolderIsNamed(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{})
 	holder, waiter := c.Mount("--lease", "2min"), c.Mount("--quorum-wait", "3s")
 	const name = "led\x1b[2Jger\n"
@@ -102,6 +105,8 @@ func TestStuckLockHolderIsNamed(t *testing.T) {
 }
 
 func TestSessionsWithCertificates(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.FUSE)
 	dir := t.TempDir()
 	on := func(machine string, args ...string) result {
 		return dfs(t, "", []string{"DFS_CONFIG=" + filepath.Join(dir, machine)}, args...)

@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // The last node that runs has a thin client's change in flight, which no majority will confirm.
 func TestStopWithoutMajority(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{Args: []string{"--allow-ids", "all"}})
 	last := c.Nodes[0]
 	copying := harness.StartProcess(t, t.TempDir()+"/log", "/bin/sh", "-c",

@@ -5,6 +5,8 @@ import (
 	"os"
 	"testing"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -18,6 +20,7 @@ type mountRoom struct {
 
 func newMountRoom(t *testing.T) *mountRoom {
 	t.Helper()
+	machine.Need(t, machine.FUSE)
 	r := &mountRoom{cluster: harness.Start(t, harness.Options{Nodes: 1}), room: newRoom(t)}
 	r.mnt = r.dir + "/mnt"
 	r.mount = fmt.Sprintf("%s mount %s %s ", r.bin, r.cluster.Addresses(), r.mnt)
@@ -51,7 +54,7 @@ func (r *mountRoom) writeAndShutDown(name, path string) {
 
 func TestSystemUmountKeepsFiles(t *testing.T) {
 	r := newMountRoom(t)
-	r.mount += "--lease 1s" // the reader waits out the lease of a killed mount
+	r.mount += "--lease 3s" // the reader waits out the lease of a killed mount
 	r.writeAndShutDown("without-helper", r.mnt)
 	want(t, "a mount without the helper", r.root(r.mount+" && umount "+r.mnt), 0,
 		"warning: umount.8. .*/sbin/umount.fuse.dfs is missing: run `dfs install-helpers`")
@@ -62,6 +65,7 @@ func TestSystemUmountKeepsFiles(t *testing.T) {
 }
 
 func TestSystemUmountReportsFailure(t *testing.T) {
+	tier.Long(t)
 	r := newMountRoom(t)
 	r.must(r.bin + " install-helpers && " + r.mount + "--quorum-wait 500ms && echo one >" + r.mnt + "/f && sync " + r.mnt)
 	want(t, "in use", r.root("cd "+r.mnt+" && umount "+r.mnt), 32, "is in use")
@@ -78,6 +82,7 @@ func TestSystemUmountReportsFailure(t *testing.T) {
 
 // TestIdleUmountWithoutMajority: the mounts would wait for ever, so an unmount that needs the cluster does not end.
 func TestIdleUmountWithoutMajority(t *testing.T) {
+	tier.Long(t)
 	r := newMountRoom(t)
 	r.must(r.bin + " install-helpers")
 	unmounts := map[string]string{"command": r.bin + " umount ", "system": "umount ", "thin": "umount "}

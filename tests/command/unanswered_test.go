@@ -5,6 +5,8 @@ import (
 	"net"
 	"testing"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -21,6 +23,8 @@ func silent(t *testing.T) string {
 
 // TestNoAnswer: commands for a cluster that does not answer end in their time, say what to look at, and exit with 3.
 func TestNoAnswer(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.FUSE)
 	mnt := t.TempDir()
 	for what, addr := range map[string]string{"nobody listens": harness.FreeAddress(t), "silence": silent(t)} {
 		t.Run(what, func(t *testing.T) {

@@ -3,10 +3,12 @@ package command
 import (
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestUpgradeStatusShowsOldThinMount(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	c.UseBinary(harness.ReleaseBinary(t))
 	c.Mount("--via") // the harness adds the addresses
@@ -14,6 +16,7 @@ func TestUpgradeStatusShowsOldThinMount(t *testing.T) {
 }
 
 func TestUpgradeStatusCountsMountsOfOldLeader(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{Nodes: 1, Prepare: func(c *harness.Cluster) { c.UseBinary(harness.ReleaseBinary(t)) }})
 	c.Mount()
 	typist{t, "", c.Addresses()}.run("", "upgrade status", 0, `sessions not shown: 1\.`)

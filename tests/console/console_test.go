@@ -22,6 +22,7 @@ import (
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
 	"dfs/internal/testing/chromium"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -33,6 +34,7 @@ const (
 )
 
 func TestInBrowser(t *testing.T) {
+	tier.Long(t)
 	b := chromium.Start(t)
 	t.Run("dev cluster", func(t *testing.T) { testDevCluster(b.For(t)) })
 	t.Run("pool", func(t *testing.T) { testPool(b.For(t)) })

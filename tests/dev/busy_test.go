@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
 // Ctrl-C leaves no dead mount point behind, even while a program has the mount open.
 func TestInterruptDetachesBusyMount(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	base := t.TempDir()
 	data, mnt := base+"/data", base+"/mnt"
 	supervisor := harness.StartProcess(t, base+"/log", harness.Binary(t), "dev", "--nodes", "1", "--data", data, mnt)

@@ -6,11 +6,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"dfs/internal/testing/tier"
 )
 
 // TestCopiedData: a copy of a cluster's directory is a cluster of its own. To start or stop it does nothing to the original, whose
 // processes and mounts its dev.json names.
 func TestCopiedData(t *testing.T) {
+	tier.Long(t)
 	base := t.TempDir()
 	data, copied, mnt, second := base+"/data", base+"/copy", base+"/mnt", base+"/second"
 	start := func(data string) { must(t, "dev", "--background", "--nodes", "1", "--data", data, mnt) }

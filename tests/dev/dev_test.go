@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
@@ -42,6 +43,7 @@ func mounted(t *testing.T, dir string) bool {
 // TestDevStops: a stop ends everything, also after somebody has unmounted a further mount by hand, and
 // the data is there again at the next start.
 func TestDevStops(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	base := t.TempDir()
 	data, first, second, third := filepath.Join(base, "data"), filepath.Join(base, "first"), filepath.Join(base, "second"), filepath.Join(base, "third")
 	t.Cleanup(func() {

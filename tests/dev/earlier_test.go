@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -62,6 +64,7 @@ func killSupervisor(t *testing.T, data string) (pid int) {
 // TestSupervisorKilled: with the supervisor alone killed the mount flushes what it has, while the nodes still run, and they end
 // after it. The next start waits for that, and has all.
 func TestSupervisorKilled(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	base := t.TempDir()
 	data, mnt := filepath.Join(base, "data"), filepath.Join(base, "mnt")
 	stopAtEnd(t, data)
@@ -97,6 +100,7 @@ func TestSupervisorKilled(t *testing.T) {
 // TestTwoClusters: two that start for the first time at once share no port and see nothing of each other; one whose
 // address another program has taken meanwhile says who that is.
 func TestTwoClusters(t *testing.T) {
+	tier.Long(t)
 	base := t.TempDir()
 	datas, mnts := [2]string{base + "/data-0", base + "/data-1"}, [2]string{base + "/mnt-0", base + "/mnt-1"}
 	var wg sync.WaitGroup

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -59,6 +60,7 @@ func (l demoLogin) listens() bool {
 }
 
 func TestShares(t *testing.T) {
+	tier.Long(t)
 	base := t.TempDir()
 	data, mnt := base+"/data", base+"/mnt"
 	start := func() string { return must(t, "dev", "--background", "--shares", "--nodes", "1", "--data", data, mnt) }
@@ -99,6 +101,7 @@ func TestShares(t *testing.T) {
 
 // make demo adds --shares to the command with which a release has started, or still runs, the same directory.
 func TestSharesForAnEarlierDemo(t *testing.T) {
+	tier.Long(t)
 	base := t.TempDir()
 	data, mnt := base+"/data", base+"/mnt"
 	start := func() string { return must(t, "dev", "--background", "--shares", "--data", data, mnt) }

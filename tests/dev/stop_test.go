@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -65,6 +66,7 @@ func stopWhileStarting(t *testing.T, data, mnt string, meanwhile func()) {
 // TestStopWhileStarting: a stop while a start is under way stops that one, and no process to which the pid of an earlier
 // supervisor has gone meanwhile.
 func TestStopWhileStarting(t *testing.T) {
+	tier.Long(t)
 	base := t.TempDir()
 	first, mnt := filepath.Join(base, "first"), filepath.Join(base, "mnt")
 	stopAtEnd(t, first)
@@ -95,6 +97,7 @@ func TestStopWhileStarting(t *testing.T) {
 // TestStopWithoutNodes: a cluster whose nodes were killed is stopped although a further mount cannot flush any more: only a new start
 // brings the nodes back.
 func TestStopWithoutNodes(t *testing.T) {
+	tier.Long(t)
 	base := t.TempDir()
 	data, mnt, second := base+"/data", base+"/mnt", base+"/second"
 	must(t, "dev", "--background", "--nodes", "1", "--data", data, mnt)

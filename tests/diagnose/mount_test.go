@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -36,6 +37,7 @@ func wantMatches(t *testing.T, text string, patterns ...string) {
 }
 
 func TestMountFiles(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{Nodes: 1, Args: []string{"--allow-ids", "all"}})
 	for kind, flags := range map[string][]string{"full": nil, "thin": {"-o", "via"}} {
 		m := c.Mount(flags...)

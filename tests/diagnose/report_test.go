@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"dfs/internal/cli/doctor"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -51,6 +52,7 @@ func unpack(t *testing.T, path string) map[string]string {
 }
 
 func TestDoctorAndDebug(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	if _, code := dfs(t, dir, "init", "--no-start", "--data", filepath.Join(dir, "data"), "--listen", harness.FreeAddress(t)); code != 0 {
 		t.Fatal("dfs init failed")

@@ -3,6 +3,8 @@ package install
 import (
 	"path/filepath"
 	"testing"
+
+	"dfs/internal/testing/tier"
 )
 
 // debianFiles is what the package holds beyond an installation from source.
@@ -36,6 +38,7 @@ func checkNeedrestart(t *testing.T, root string) {
 }
 
 func TestFstabGenerator(t *testing.T) {
+	tier.Long(t)
 	packaging, err := filepath.Abs(checkout + "/packaging")
 	check(t, err)
 	fstab, units := t.TempDir()+"/fstab", t.TempDir()

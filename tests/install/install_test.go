@@ -11,6 +11,7 @@ import (
 
 	"dfs/internal/fileserver/mounting"
 	"dfs/internal/ops/systemd"
+	"dfs/internal/testing/tier"
 )
 
 // maker runs make with a binary of its own. Without -trimpath the build finds the other tests' packages in the cache.
@@ -26,6 +27,7 @@ func (m maker) make(t *testing.T, args ...string) string {
 }
 
 func TestInstall(t *testing.T) {
+	tier.Long(t)
 	m := maker{t.TempDir() + "/dfs"}
 	t.Run("staged", m.testStaged)
 	t.Run("prefix", m.testPrefix)

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"dfs/internal/testing/tier"
 )
 
 const versionProgram = `package main
@@ -15,6 +17,7 @@ func main() { print(version.Current()) }
 
 // TestVersion builds a small program from the files that decide the version, in a repository of its own.
 func TestVersion(t *testing.T) {
+	tier.Long(t)
 	repo := t.TempDir()
 	run(t, checkout, "cp", "-r", "--parents", ".gitattributes", "packaging/version.sh", "internal/base/version", repo)
 	write(t, repo+"/go.mod", "module dfs\n\ngo 1.26.0\n")

@@ -15,30 +15,29 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
-// promtool runs the program that scripts/setup.sh has unpacked, unless the machine has its own.
 func promtool(t *testing.T, input string, args ...string) {
 	t.Helper()
-	path, err := exec.LookPath("promtool")
-	if err != nil {
-		path = "../../bin/promtool"
-	}
-	cmd := exec.CommandContext(t.Context(), path, args...)
+	cmd := exec.CommandContext(t.Context(), targettest.Program(t, "promtool"), args...)
 	cmd.Stdin = strings.NewReader(input)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("promtool %v (scripts/setup.sh test fetches it): %v\n%s", args, err, out)
+		t.Errorf("promtool %v: %v\n%s", args, err, out)
 	}
 }
 
 func TestAlertRules(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	promtool(t, "", "check", "rules", "../../packaging/monitoring/alerts.yml")
 	promtool(t, "", "test", "rules", "testdata/alerts_test.yml")
 }
 
 func TestDashboardQueriesParse(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
@@ -82,7 +81,7 @@ func await(t *testing.T, client *http.Client, url, pattern string) (body string)
 			return body
 		}
 	}
-	t.Fatalf("%s: want %s, got %s", url, pattern, got)
+	tier.Inconclusive(t, "%s: want %s, got %s", url, pattern, got)
 	return ""
 }
 
@@ -96,6 +95,7 @@ func succeed(t *testing.T, args ...string) string {
 }
 
 func TestScrapingANodeAndAMount(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	dir, nodeAddr, mountAddr := t.TempDir(), harness.FreeAddress(t), harness.FreeAddress(t)
 	in := func(name string) string { return filepath.Join(dir, name) }

@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	dfsnode "dfs/internal/node"
+	"dfs/internal/testing/tier"
 	"dfs/posixclient"
 	"dfs/tests/harness"
 	"dfs/wal"
@@ -110,6 +111,7 @@ func lacks(text string) func(string) bool {
 }
 
 func TestStatusNamesTheCause(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startSite(t)
 	t.Run("slow disk", func(t *testing.T) {
@@ -160,6 +162,7 @@ func TestStatusNamesTheCause(t *testing.T) {
 }
 
 func TestCauseOfADownClusterIsPrintedOnce(t *testing.T) {
+	tier.Long(t)
 	if out, code := dfs(t, "status", harness.FreeAddress(t)); code != 3 || strings.Count(out, "no leader: 0 of 1 nodes answer") != 1 {
 		t.Errorf("exit code %d\n%s", code, out)
 	}

@@ -11,11 +11,13 @@ import (
 	"testing"
 
 	"dfs/internal/observe/notify"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // Two boxes and a witness lose a disk. Every view shows that, and the advice of the message repairs the cluster.
 func TestLostPoolDiskIsSeenEverywhere(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	in := &inbox{messages: make(chan notify.Message, 1000)}
 	server := httptest.NewServer(in)

@@ -12,10 +12,12 @@ import (
 	"testing"
 
 	"dfs/internal/observe/notify"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestFullQuotaIsSeenEverywhere(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	in := &inbox{messages: make(chan notify.Message, 1000)}
 	server := httptest.NewServer(in)

@@ -8,11 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // The second start is of a moved data directory, and without --pool.
 func TestDevPool(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	data, mnt := filepath.Join(dir, "data"), filepath.Join(dir, "mnt")

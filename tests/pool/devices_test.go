@@ -11,6 +11,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -74,6 +75,7 @@ func (b *box) paste(next, command string) {
 }
 
 func TestAnIdleDiskDiesReturnsAndIsSwapped(t *testing.T) {
+	tier.Long(t)
 	onEachFileSystem(t, func(t *testing.T, kind string) {
 		b := newBox(t, kind)
 		b.restart(func() {}) // no write is pending, which could find the fault
@@ -123,6 +125,7 @@ func (b *box) swapWithANewDisk() {
 }
 
 func TestADeadDiskIsReplacedAtItsMountPoint(t *testing.T) {
+	tier.Long(t)
 	b := newBox(t, "xfs")
 	b.restart(b.drive.shutDown) // even a stat of its mount point fails now
 	b.waitState(b.disk, report.Failed)
@@ -148,6 +151,7 @@ func TestADeadDiskIsReplacedAtItsMountPoint(t *testing.T) {
 }
 
 func TestStatusBringsBackADiskThatItsNodeDoesNotKnow(t *testing.T) {
+	tier.Long(t)
 	b := newBox(t, "xfs")
 	b.restart(func() {
 		b.must(os.RemoveAll(b.node.Data))

@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // TestFaultsInABulkWrite kills the mount, and later stops one of two boxes, each in the middle of a file.
 func TestFaultsInABulkWrite(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{TLS: true})
 	_, b := s.twoBoxes(s.NewDisk(128 * mib))
 	s.remove("film")

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -22,6 +24,7 @@ func (s *site) twoBoxes(first *harness.Disk) (a, b *harness.Node) {
 }
 
 func TestTwoBoxesAndAWitness(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{TLS: true})
 	a, b := s.twoBoxes(s.NewDisk(128 * mib))
 	s.kill(b)
@@ -46,6 +49,7 @@ func TestTwoBoxesAndAWitness(t *testing.T) {
 }
 
 func TestPoolDiskFaults(t *testing.T) {
+	machine.Need(t, machine.LoopDevices)
 	s := newSite(t, harness.Options{TLS: true})
 	a, b := s.twoBoxes(s.NewExt4Disk(128 * mib))
 	if b.Disks[0].Rot() == 0 {
@@ -97,6 +101,7 @@ func TestPoolDiskFaults(t *testing.T) {
 }
 
 func TestHangingPoolDisk(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{TLS: true})
 	a, _ := s.twoBoxes(s.NewExt4Disk(128 * mib))
 	resume := a.Disks[0].Hang()
@@ -112,6 +117,7 @@ func TestHangingPoolDisk(t *testing.T) {
 
 // The survivor has missed the newest file, and the pool's disks are all on storage nodes.
 func TestPoolRecovery(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{TLS: true})
 	s.AddStorage("s1", s.NewDisk(128*mib))
 	s.AddStorage("s2", s.NewDisk(128*mib))

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -15,6 +16,7 @@ const unit = mib / 2
 
 // TestPooledFileCalls makes the same system calls on a pooled file and on a local one. The file is larger than the store.
 func TestPooledFileCalls(t *testing.T) {
+	tier.Long(t)
 	const size = 40 * unit
 	s := newSite(t, harness.Options{TLS: true, Args: []string{"--capacity", "16M"}, Pool: &harness.Pool{}})
 	data := make([]byte, size)

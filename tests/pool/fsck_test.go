@@ -10,6 +10,7 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -31,6 +32,7 @@ func (s *site) churn() (stop func()) {
 }
 
 func TestFsckWithThePool(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{TLS: true})
 	a, b := s.twoBoxes(s.NewDisk(128 * mib))
 	before, err := os.ReadFile(s.mount.Path("film"))
@@ -68,6 +70,7 @@ func TestFsckWithThePool(t *testing.T) {
 }
 
 func TestFsckGivesUpNoDataThatARefusedCloneMayHave(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{Nodes: 2})
 	a, b := s.AddStorage("first", s.NewDisk(128*mib)), s.Nodes[0]
 	b.AddDisk(s.NewDisk(128 * mib))
@@ -96,6 +99,7 @@ func TestFsckGivesUpNoDataThatARefusedCloneMayHave(t *testing.T) {
 }
 
 func TestFsckResumesARecoveredPool(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{TLS: true})
 	a, b := s.twoBoxes(s.NewDisk(128 * mib))
 	s.mount.Unmount()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
@@ -28,6 +29,7 @@ type site struct {
 
 // newSite lets the test run beside the others, which mostly wait for timers.
 func newSite(t *testing.T, opt harness.Options) *site {
+	machine.Need(t, machine.FUSE)
 	t.Parallel()
 	c := harness.Start(t, opt)
 	c.WaitReady()

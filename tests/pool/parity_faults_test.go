@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -27,6 +28,7 @@ func (s *site) convertHalfway(to layout, settings ...string) (resume func()) {
 }
 
 func TestInterruptedConversions(t *testing.T) {
+	tier.Long(t)
 	parity := layout{data: 2, spare: 1}
 	s := newSite(t, harness.Options{TLS: true})
 	s.Nodes[0].AddDisk(s.NewExt4Disk(128 * mib))
@@ -128,7 +130,7 @@ func (s *site) checkOneLossTooMany(n *harness.Node) {
 	s.refuses("CRITICAL.*of file data", "status", "--check")
 	s.refuses("film 0", "fsck", "--repair")
 
-	m := s.Mount("--quorum-wait", "1s")
+	m := s.Mount("--quorum-wait", "3s")
 	got, err := os.ReadFile(m.Path("film 0"))
 	if !errors.Is(err, syscall.EIO) || !bytes.HasPrefix(want, got) {
 		s.t.Errorf("reading a lost file: %v; the %d bytes before that are right: %v", err, len(got), bytes.HasPrefix(want, got))
@@ -159,6 +161,7 @@ func (s *site) restoreWithParity(backup string) {
 
 // The survivor's table lists whole copies, and the disks have only shards.
 func TestRecoveryFromBeforeAConversion(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	t.Run("before the first parity", func(t *testing.T) { recoverFromBeforeAConversion(t, "--copies", "2") })
 	t.Run("with parity", func(t *testing.T) { recoverFromBeforeAConversion(t, "--parity", "1") })

@@ -11,10 +11,12 @@ import (
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestBadParityInput(t *testing.T) {
+	tier.Long(t)
 	const diskBytes = 24 * mib
 	s := newSite(t, harness.Options{TLS: true, Args: []string{"--capacity", "8M"}})
 	for _, command := range []string{"enable", "set"} {
@@ -108,6 +110,7 @@ func (s *site) checkDryRun() {
 }
 
 func TestParityAndTheLastReleaseWithoutIt(t *testing.T) {
+	tier.Long(t)
 	release, current := harness.Release03.Binary(t), harness.Binary(t)
 	s := newSite(t, harness.Options{TLS: true, Pool: &harness.Pool{DiskBytes: 64 * mib, HealAfter: time.Hour},
 		Prepare: func(c *harness.Cluster) { c.UseBinary(release) }})

@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // TestParityStory follows one pool from the last release without parity to the rebuilding of a box.
 func TestParityStory(t *testing.T) {
+	tier.Long(t)
 	const diskBytes = 48 * mib
 	s := newSite(t, harness.Options{TLS: true, Args: smallStore,
 		Pool:    &harness.Pool{DiskBytes: diskBytes, HealAfter: time.Hour},

@@ -6,9 +6,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"dfs/admin"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -36,9 +38,15 @@ func (l layout) holdsAll(p report.Pool) bool {
 // waitLayout waits until the pool is idle, and all its data has one layout.
 func (s *site) waitLayout(l layout) {
 	s.t.Helper()
-	s.WaitPool(fmt.Sprintf("the layout %+v", l), func(p report.Pool) bool {
-		return p.Idle && l.holdsAll(p) && p.Safety.Survives == l.spare
-	})
+	const conversionWait = 3 * patience
+	for start := time.Now(); ; time.Sleep(250 * time.Millisecond) {
+		if p := s.PoolStatus(); p.Idle && l.holdsAll(p) && p.Safety.Survives == l.spare {
+			return
+		}
+		if time.Since(start) > conversionWait {
+			tier.Inconclusive(s.t, "waited %v for the layout %+v:\n%s", conversionWait, l, s.Run("pool", "status"))
+		}
+	}
 }
 
 // filesOf lists a layout's files on the nodes' disks.

@@ -12,6 +12,7 @@ import (
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/pooltest"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 )
 
 func openDisk(t *testing.T, dir string) *disk.Disk {
@@ -35,6 +36,7 @@ func idle(t *testing.T, d *disk.Disk, length time.Duration) (failure error) {
 }
 
 func TestAnIdleDeviceSeesOneReadADay(t *testing.T) {
+	tier.Long(t)
 	onEachFileSystem(t, func(t *testing.T, kind string) {
 		below := newDrive(t, "ext4", t.TempDir()+"/below").mount(t.TempDir())
 		device := newDrive(t, kind, below.dir+"/image").mount(t.TempDir())
@@ -63,6 +65,7 @@ func TestAnIdleDeviceSeesOneReadADay(t *testing.T) {
 }
 
 func TestAnExt4ErrorFailsAnIdleDisk(t *testing.T) {
+	tier.Long(t)
 	device := newDrive(t, "ext4", t.TempDir()+"/image").mount(t.TempDir())
 	d := openDisk(t, device.dir)
 	must(t, os.WriteFile("/sys/fs/ext4/"+filepath.Base(device.device)+"/trigger_fs_error", []byte("test"), 0))
@@ -74,6 +77,7 @@ func TestAnExt4ErrorFailsAnIdleDisk(t *testing.T) {
 
 // Like ZFS, btrfs refuses to change a part of a block whose checksum is wrong. Here that block is in the summary.
 func TestRotOnBtrfsDoesNotFailTheDisk(t *testing.T) {
+	tier.Long(t)
 	const segment = 1
 	device := newDrive(t, "btrfs", t.TempDir()+"/image").mount(t.TempDir())
 	put := func(n int) {

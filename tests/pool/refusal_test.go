@@ -10,10 +10,12 @@ import (
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestBadPoolInput(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{TLS: true, Args: smallStore})
 	a, b, c := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	s.refuses("dfs disk add", "pool", "enable")

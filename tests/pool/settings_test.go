@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestUndoneDrainMoreCopiesAndForcedRemoval(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{})
 	a, _ := s.twoBoxes(s.NewDisk(128 * mib))
 	n := s.AddStorage("s1")

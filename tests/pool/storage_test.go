@@ -12,10 +12,12 @@ import (
 	"dfs/internal/client/config"
 	"dfs/internal/net/transport"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestStorageNodeWithTLS(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{TLS: true, Nodes: 2})
 	first, second := s.AddStorage("s1", s.NewDisk(64*mib)), s.AddStorage("s2")
 	second.AddDisk(s.NewDisk(64 * mib))
@@ -103,6 +105,7 @@ func (s *site) checkRevocation(n *harness.Node) {
 }
 
 func TestPlainStorageNode(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{Nodes: 2})
 	old, n := s.Nodes[0], s.AddStorage("s1")
 	s.says("s1 .* no +storage", "node", "ls")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -16,6 +17,7 @@ var smallStore = []string{"--capacity", fmt.Sprint(storeBytes)}
 
 // TestPoolStory follows one cluster from the last release without a pool to a restore of its backup.
 func TestPoolStory(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{TLS: true, Args: smallStore,
 		Prepare: func(c *harness.Cluster) { c.UseBinary(harness.Release02.Binary(t)) }})
 	s.write("old film", 6*mib+123)

@@ -3,6 +3,7 @@ package private
 import (
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -13,6 +14,7 @@ func (m *machine) mountDisk(t *testing.T, name string) {
 }
 
 func TestDiskAddOnOneBox(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	m := newMachine(t, harness.NewNetwork(t, 41), "a")
 	m.mountDisk(t, "data")
@@ -33,6 +35,7 @@ func TestDiskAddOnOneBox(t *testing.T) {
 }
 
 func TestJoinReplaceReturnsPoolDisks(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	network := harness.NewNetwork(t, 42)
 	a, b, c := newMachine(t, network, "a"), newMachine(t, network, "b"), newMachine(t, network, "c")

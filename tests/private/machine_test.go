@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	testmachine "dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -26,6 +28,7 @@ type machine struct {
 
 func newMachine(t *testing.T, network *harness.Network, name string) *machine {
 	t.Helper()
+	testmachine.Need(t, testmachine.FUSE, testmachine.Program("hostname"))
 	scripts, err := filepath.Abs("testdata")
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +41,7 @@ func newMachine(t *testing.T, network *harness.Network, name string) *machine {
 	m.pid = holder.PID()
 	t.Cleanup(func() {
 		nodeLog := filepath.Join(dir, "log", "node.log")
-		if _, err := os.Stat(nodeLog); err == nil && t.Failed() {
+		if _, err := os.Stat(nodeLog); err == nil && tier.Unsuccessful(t) {
 			t.Logf("the node's log on %s ends with:\n%s", name, harness.Tail(nodeLog, 25))
 		}
 		_, _, _, _ = m.Run(patience, nil, "nsenter", m.enter(endAll)...) // the holder's end is the last resort

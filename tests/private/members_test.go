@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // TestChangingMembers follows a cluster until none of the addresses that its desk logged in with is left.
 func TestChangingMembers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	network := harness.NewNetwork(t, 2)
 	a, b, c := newMachine(t, network, "a"), newMachine(t, network, "pi"), newMachine(t, network, "pi")
@@ -59,6 +61,7 @@ func TestChangingMembers(t *testing.T) {
 
 // TestPlainToTLS follows the procedure in docs/guides/cluster.md, on a cluster that the release has founded.
 func TestPlainToTLS(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	network := harness.NewNetwork(t, 3)
 	boxes := []*machine{newMachine(t, network, "a"), newMachine(t, network, "b"), newMachine(t, network, "c")}

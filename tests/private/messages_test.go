@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -17,6 +18,7 @@ func (m *machine) paste(t *testing.T, command, pattern, result string) {
 
 // The machine is alone on its network, so no packet leaves it.
 func TestOnlyNodeGetsANewAddress(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	a := newMachine(t, harness.NewNetwork(t, 1), "a")
 	a.run(t, "dfs init && dfs status --wait-healthy && dfs mkdir /kept", "")
@@ -37,6 +39,7 @@ func TestOnlyNodeGetsANewAddress(t *testing.T) {
 }
 
 func TestNewAddressWithoutTheService(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	a := newMachine(t, harness.NewNetwork(t, 1), "a")
 	const config = ` --config "$HOME/my node"`
@@ -51,6 +54,7 @@ func TestNewAddressWithoutTheService(t *testing.T) {
 }
 
 func TestMessagesAreTrue(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	network := harness.NewNetwork(t, 1)
 	a, b, c := newMachine(t, network, "a"), newMachine(t, network, "b"), newMachine(t, network, "c")

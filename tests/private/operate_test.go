@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -22,6 +23,7 @@ print(get("api/overview"))' "$url"
 	rm url; kill $pid; wait $pid`
 
 func TestEverydayOperation(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	network := harness.NewNetwork(t, 7)
 	a, b, c := newMachine(t, network, "a"), newMachine(t, network, "b"), newMachine(t, network, "c")

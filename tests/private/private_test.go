@@ -8,6 +8,7 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/client/enrol"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -48,11 +49,22 @@ func (s *site) strangers(t *testing.T) {
 	at := s.box1.Address + ":7470"
 	s.stranger.fails(t, "dfs read --wait 1s "+at+" /diary", "TLS")
 	s.stranger.fails(t, "dfs status "+at, "TLS")
-	s.stranger.fails(t, harness.ReleaseBinary(t)+" read --wait 1s -c "+at+" /diary", at)
 	s.stranger.run(t, "dfs init --config other --no-start", "dfs server --config /run/home/other")
 	s.stranger.fails(t, "dfs read --wait 1s --config other "+at+" /diary", "another cluster")
 	s.stranger.fails(t, s.joinLine, "used")
 	s.stranger.fails(t, "dfs config print", "no configuration")
+}
+
+// The oldest release knows no TLS.
+func TestStrangerWithTheOldestRelease(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	network := harness.NewNetwork(t, 1)
+	box, stranger := newMachine(t, network, "box"), newMachine(t, network, "stranger")
+	at := box.Address + ":7470"
+	box.run(t, "dfs init", "address +"+at)
+	box.run(t, "echo "+secret+" | dfs write /diary && dfs read /diary", secret)
+	stranger.fails(t, harness.ReleaseBinary(t)+" read --wait 1s -c "+at+" /diary", at)
 }
 
 func (s *site) client(t *testing.T) {

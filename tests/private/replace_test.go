@@ -3,6 +3,7 @@ package private
 import (
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -10,6 +11,7 @@ import (
 const reinstall = "systemctl stop && rm -r /etc/dfs /var/lib/dfs"
 
 func TestJoinReplace(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	network := harness.NewNetwork(t, 17)
 	a, b, c := newMachine(t, network, "a"), newMachine(t, network, "b"), newMachine(t, network, "c")
@@ -69,6 +71,7 @@ func TestJoinReplace(t *testing.T) {
 }
 
 func TestAdoptDisk(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	m := newMachine(t, harness.NewNetwork(t, 18), "a")
 	const owner = " && dfs adopt-disk && stat -c %U /var/lib/disk"

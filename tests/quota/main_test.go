@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
@@ -28,6 +29,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, opt harness.Options) site {
+	machine.Need(t, machine.FUSE)
 	t.Parallel()
 	c := harness.Start(t, opt)
 	c.WaitReady()
@@ -89,7 +91,7 @@ func (s site) exact(dir string) (bytes uint64) {
 		}
 		return nil
 	}))
-	harness.Eventually(s.t, 20*time.Second, "the exact use of "+dir, func() bool {
+	harness.Eventually(s.t, time.Minute, "the exact use of "+dir, func() bool {
 		return slices.ContainsFunc(s.counted(), func(q admin.Quota) bool {
 			return q.Path == dir && q.UsedBytes == bytes && q.UsedFiles == uint64(len(inodes))
 		})

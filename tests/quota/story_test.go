@@ -12,12 +12,14 @@ import (
 	"dfs/internal/base/quota"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/maintenance"
+	"dfs/internal/testing/tier"
 	"dfs/posixclient"
 	"dfs/tests/harness"
 	"dfs/wal"
 )
 
 func TestUpgradeToQuotas(t *testing.T) {
+	tier.Long(t)
 	old := harness.Release02.Binary(t)
 	s := newSite(t, harness.Options{Prepare: func(c *harness.Cluster) { c.UseBinary(old) }})
 	oldThin := s.Mount("-o", "via")
@@ -53,6 +55,7 @@ func TestUpgradeToQuotas(t *testing.T) {
 }
 
 func TestQuotasSurvive(t *testing.T) {
+	tier.Long(t)
 	s := newSite(t, harness.Options{Nodes: 1})
 	chain, repository := filepath.Join(s.Dir, "chain"), filepath.Join(s.Dir, "repository")
 	s.Run("backup", "init", repository)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -38,6 +39,7 @@ type client interface {
 }
 
 func TestRecipes(t *testing.T) {
+	tier.Long(t)
 	s := site{Cluster: harness.Start(t, harness.Options{TLS: true})}
 	cover(t, "/mnt", "/run")
 	s.other, s.served = s.Mount(), s.mountAt(t, mountPoint, "-o", "dirsync")
@@ -119,7 +121,7 @@ func serve(t *testing.T, port, program string, args ...string) *harness.Process 
 			_ = syscall.Kill(-p.PID(), syscall.SIGKILL) // with its children
 			p.Wait(patience)
 		}
-		if t.Failed() {
+		if tier.Unsuccessful(t) {
 			t.Logf("%s:\n%s", program, harness.Tail(log, 30))
 		}
 	})

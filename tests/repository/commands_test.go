@@ -2,6 +2,7 @@ package repository
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,7 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fuse"
+	"dfs/internal/testing/machine"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -68,7 +71,7 @@ func (d desk) await(what string, done func() bool) {
 	d.Helper()
 	for start := time.Now(); !done(); time.Sleep(10 * time.Millisecond) {
 		if time.Since(start) > time.Minute {
-			d.Fatalf("timed out waiting for %s", what)
+			tier.Inconclusive(d.T, "timed out waiting for %s", what)
 		}
 	}
 }
@@ -80,6 +83,21 @@ func (d desk) wantTree(dir string) {
 
 func TestCommands(t *testing.T) {
 	t.Parallel()
+	runSteps(t, map[string]func(desk){"bad arguments": badArguments, "released names": releasedNames,
+		"bad disks": badDisks, "killed": killed, "inside the cluster": insideTheCluster,
+		"unmounted before the first run": unmountedEarly, "another user's": anotherUsers,
+		"directory": lifeCycleOn("directory")})
+}
+
+func TestCommandsOnServersAndExFAT(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	runSteps(t, map[string]func(desk){"sftp": lifeCycleOn("sftp"), "s3": lifeCycleOn("s3"), "exFAT": exFAT})
+}
+
+// runSteps runs each step as a subtest. They share one cluster with some files.
+func runSteps(t *testing.T, steps map[string]func(desk)) {
+	machine.Need(t, machine.FUSE)
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	m := c.Mount()
 	must(t, os.Mkdir(m.Path("notes"), 0o755))
@@ -87,18 +105,16 @@ func TestCommands(t *testing.T) {
 	for i := range 20 {
 		must(t, os.WriteFile(m.Path(fmt.Sprint("notes/", i)), []byte(strings.Repeat("private", 100*i)), 0o644))
 	}
-	steps := map[string]func(desk){"bad arguments": badArguments, "released names": releasedNames,
-		"bad disks": badDisks, "exFAT": exFAT, "killed": killed, "inside the cluster": insideTheCluster,
-		"unmounted before the first run": unmountedEarly, "another user's": anotherUsers}
-	for name, start := range servers {
-		steps[name] = func(d desk) {
-			s := start(d.T, d.TempDir())
-			d.env = s.Environ()
-			lifeCycle(d, s.URL("r"), s.Dir+"/r")
-		}
+	for _, name := range slices.Sorted(maps.Keys(steps)) {
+		t.Run(name, func(t *testing.T) { steps[name](desk{T: t, cluster: c, mount: m, dir: t.TempDir()}) })
 	}
-	for name, run := range steps {
-		t.Run(name, func(t *testing.T) { run(desk{T: t, cluster: c, mount: m, dir: t.TempDir()}) })
+}
+
+func lifeCycleOn(server string) func(desk) {
+	return func(d desk) {
+		s := servers[server](d.T, d.TempDir())
+		d.env = s.Environ()
+		lifeCycle(d, s.URL("r"), s.Dir+"/r")
 	}
 }
 

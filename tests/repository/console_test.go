@@ -7,10 +7,12 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestConsoleCountsPooledData(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	web := harness.FreeAddress(t)
 	c := harness.Start(t, harness.Options{Pool: &harness.Pool{}})

@@ -13,6 +13,7 @@ import (
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -82,6 +83,7 @@ func (d desk) shareWithRelease(target string) {
 }
 
 func TestDamagedMapCostsOnlyItsFile(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const size = 2 << 20
 	options := harness.Options{Pool: &harness.Pool{}, Args: []string{"--checkpoint", "1M"}}

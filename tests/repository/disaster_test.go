@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -23,6 +24,7 @@ func (d desk) onNewCluster() desk {
 }
 
 func TestBackupsSurviveMistakes(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	m := c.Mount()
@@ -170,6 +172,7 @@ func retryAfterBackup(d desk) {
 }
 
 func TestJobOutlivesARecovery(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{})
 	c.Mount().Unmount()

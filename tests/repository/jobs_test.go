@@ -12,6 +12,7 @@ import (
 	"dfs/admin"
 	"dfs/internal/testing/smalldisk"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -42,6 +43,7 @@ func (d desk) awaitPage(url, text string) {
 }
 
 func TestJobs(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	web := harness.FreeAddress(t)
 	c := harness.Start(t, harness.Options{Nodes: 1, Args: []string{"--http", web}})

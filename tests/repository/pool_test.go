@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestPooledRepository(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	start := func() *harness.Cluster {
 		c := harness.Start(t, harness.Options{})

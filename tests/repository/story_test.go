@@ -15,6 +15,7 @@ import (
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -34,6 +35,7 @@ func (d desk) subscribe() (await func(text string)) {
 }
 
 func TestUnattendedStory(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	t.Run("S3", func(t *testing.T) {
 		t.Parallel()

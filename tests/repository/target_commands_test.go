@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // TestCommandsOnFailingTargets follows each kind of a target's failure to what the user gets.
 func TestCommandsOnFailingTargets(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	together(t, map[string]func(desk){
 		"bad block behind OpenSSH": badBlockBehindOpenSSH, "unreadable object": unreadableObject,

@@ -18,6 +18,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 )
 
 var (
@@ -48,6 +49,7 @@ func firstRequests(n int, pattern string) func(*http.Request) bool {
 }
 
 func TestS3RetriesOneBadReply(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := newStage(t, "s3")
 	for name, reply := range map[string]targettest.Reply{
@@ -85,6 +87,7 @@ func TestS3RetriesOneBadReply(t *testing.T) {
 }
 
 func TestS3Refusals(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := newStage(t, "s3")
 	get := func() error { return s.get("d/x") }
@@ -125,6 +128,7 @@ func TestS3Refusals(t *testing.T) {
 }
 
 func TestS3ArchiveClassFromListing(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := newStage(t, "s3")
 	s.proxy.Answer(requests(""), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -139,6 +143,7 @@ func TestS3ArchiveClassFromListing(t *testing.T) {
 }
 
 func TestS3UntrustedServerIsNotRetried(t *testing.T) {
+	tier.Long(t)
 	var connections atomic.Int32
 	server := httptest.NewUnstartedServer(plainNotFound)
 	server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
@@ -158,6 +163,7 @@ func TestS3UntrustedServerIsNotRetried(t *testing.T) {
 }
 
 func TestS3LastingFailures(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	together(t, map[string]func(stage){
 		"a proxy without its server": func(s stage) {

@@ -16,10 +16,12 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 )
 
 // Three uploads that outlast the test must all be under way, and must not keep a lock from being renewed.
 func TestSFTPConnectionLimit(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	together(t, map[string]int{"one": 1, "two": 2}, func(t *testing.T, limit int) {
 		s, d := targettest.SFTP(t, t.TempDir(), ""), desk{T: t}
@@ -48,6 +50,7 @@ func TestSFTPConnectionLimit(t *testing.T) {
 }
 
 func TestKnownHostsAsOpenSSH(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := targettest.SFTP(t, t.TempDir(), "")
 	a, _ := s.Options("x")

@@ -11,6 +11,7 @@ import (
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/testing/smalldisk"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 )
 
 // together runs all cases at once. It is for cases that mostly wait, which t.Parallel would limit to the CPUs.
@@ -76,6 +77,7 @@ func (s stage) wantEveryCall(kind errors.Kind, text string) {
 
 // TestConformanceOfFailures requires the same kind of error from every target in the same state.
 func TestConformanceOfFailures(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	states := map[string]func(stage){"absent": stage.absent, "gone": stage.gone, "bad block": stage.badBlock,
 		"bad inode": stage.badInode, "full": stage.full, "denied": stage.denied, "unreachable": stage.unreachable}
@@ -154,6 +156,7 @@ func (s stage) unreachable() {
 
 // A link to a disk that is not mounted gives the error of a missing directory.
 func TestDanglingDirectoryIsNotEmpty(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	together(t, map[string]string{"directory": "directory", "sftp": "sftp"}, func(t *testing.T, kind string) {
 		s := newStage(t, kind).hasty(outagePatience)

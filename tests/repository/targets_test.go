@@ -18,6 +18,7 @@ import (
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/testing/smalldisk"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -110,33 +111,41 @@ func conform(t *testing.T, to target.Target) {
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	t.Run("memory", func(t *testing.T) { conform(t, &targettest.Memory{}) })
+	t.Run("directory", func(t *testing.T) { conformOnSmallDisk(t, "directory") })
+}
+
+func TestConformanceOfServers(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
 	t.Run("sftp without extensions", func(t *testing.T) {
 		conform(t, open(t, targettest.SFTP(t, t.TempDir(), "-P posix-rename,fsync,statvfs"), nil))
 	})
-	for name, start := range servers {
-		t.Run(name, func(t *testing.T) {
-			s := start(t, smalldisk.New(t, "8m"))
-			to := open(t, s, nil)
-			conform(t, to)
-			wantError(t, to.Put(t.Context(), "dd/large", make([]byte, 8<<20)), errors.KindNoSpace, "is full")
-			wantList(t, to, "dd", "dd/three:8")
-			for i := range 1100 { // more than a page of S3
-				must(t, os.WriteFile(fmt.Sprint(s.Dir, "/a b/c/dd/", i), nil, 0o600))
-			}
-			if list, err := to.List(t.Context(), "dd"); len(list) != 1101 {
-				t.Errorf("a long listing has %d objects: %v", len(list), err)
-			}
-			limited, start := open(t, s, func(o *target.Options) { o.BytesPerSecond = 1 << 20 }), time.Now()
-			must(t, limited.Put(t.Context(), "slow", make([]byte, 384<<10)))
-			_, err := limited.Get(t.Context(), "slow", 0, 1<<20)
-			if took := time.Since(start); err != nil || took < 550*time.Millisecond {
-				t.Errorf("768 KiB at 1 MiB/s took %v: %v", took, err)
-			}
-		})
+	t.Run("sftp", func(t *testing.T) { conformOnSmallDisk(t, "sftp") })
+	t.Run("s3", func(t *testing.T) { conformOnSmallDisk(t, "s3") })
+}
+
+func conformOnSmallDisk(t *testing.T, server string) {
+	s := servers[server](t, smalldisk.New(t, "8m"))
+	to := open(t, s, nil)
+	conform(t, to)
+	wantError(t, to.Put(t.Context(), "dd/large", make([]byte, 8<<20)), errors.KindNoSpace, "is full")
+	wantList(t, to, "dd", "dd/three:8")
+	for i := range 1100 { // more than a page of S3
+		must(t, os.WriteFile(fmt.Sprint(s.Dir, "/a b/c/dd/", i), nil, 0o600))
+	}
+	if list, err := to.List(t.Context(), "dd"); len(list) != 1101 {
+		t.Errorf("a long listing has %d objects: %v", len(list), err)
+	}
+	limited, start := open(t, s, func(o *target.Options) { o.BytesPerSecond = 1 << 20 }), time.Now()
+	must(t, limited.Put(t.Context(), "slow", make([]byte, 384<<10)))
+	_, err := limited.Get(t.Context(), "slow", 0, 1<<20)
+	if took := time.Since(start); err != nil || took < 550*time.Millisecond {
+		t.Errorf("768 KiB at 1 MiB/s took %v: %v", took, err)
 	}
 }
 
 func TestLostConnections(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, name := range []string{"sftp", "s3"} {
 		t.Run(name, func(t *testing.T) {
@@ -157,6 +166,7 @@ func TestLostConnections(t *testing.T) {
 }
 
 func TestSilentServer(t *testing.T) {
+	tier.Long(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer l.Close()
@@ -170,6 +180,7 @@ func TestSilentServer(t *testing.T) {
 }
 
 func TestWrongCredentials(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	refused := func(s *targettest.Server, text string, change func(*target.Credentials)) {
 		t.Helper()

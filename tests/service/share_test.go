@@ -16,12 +16,14 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/client/config"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 const defaultURL = "https://127.0.0.1:8443/"
 
 func TestEnableRepeatAndDisable(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{TLS: true, Nodes: 1})
 	m := newMachine(t, c.Nodes[0].Config)
 	out := m.enable() // before the cluster has any account
@@ -82,6 +84,7 @@ func (m machine) issueCertificate() {
 }
 
 func TestGivenCertificate(t *testing.T) {
+	tier.Long(t)
 	m := newMachine(t, newCluster(t).Config)
 	m.issueCertificate()
 	first := m.enable("--tls-cert", "chain.pem", "--tls-key", "the key.pem")
@@ -113,6 +116,7 @@ func (m machine) doctor() string {
 }
 
 func TestRepair(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	m := newMachine(t, c.Config)
 	fingerprints := m.fingerprints(m.enable())
@@ -156,6 +160,7 @@ func (m machine) interrupt(verb string, flags ...string) {
 }
 
 func TestInterruptions(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	for name, interrupt := range map[string]func(machine){
 		"before the enrolment is stored": func(m machine) {
@@ -186,6 +191,7 @@ func TestInterruptions(t *testing.T) {
 }
 
 func TestTokenAsOperand(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	m := newMachine(t, config.None)
 	token := func(c *harness.Cluster, role string) string { return c.Run("token", "create", "--role", role) }
@@ -211,6 +217,7 @@ func TestTokenAsOperand(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	m := newMachine(t, c.Config)
 	asUser := m.command("share", "enable")
@@ -277,6 +284,7 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestFailedStart(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	m := newMachine(t, c.Config)
 	write(t, stateDir+"sftp_host_key", "damaged")
@@ -297,6 +305,7 @@ func TestFailedStart(t *testing.T) {
 }
 
 func TestLoginMadeByHand(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	m := newMachine(t, config.None)
 	m.run("login", c.Run("token", "create", "--role", "share"), "--config", stateDir)
@@ -306,6 +315,7 @@ func TestLoginMadeByHand(t *testing.T) {
 
 // The share owns its directory, so a link there must not decide where root writes.
 func TestLinksInTheSharesDirectory(t *testing.T) {
+	tier.Long(t)
 	m := newMachine(t, newCluster(t).Config)
 	write(t, "/run/outside/key.pem", "untouched")
 	must(t, os.MkdirAll(stateDir, 0o700))

@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // TestFailoverToLaterNodes starts clients whose logins know only the first node, before and after two more join.
 func TestFailoverToLaterNodes(t *testing.T) {
+	tier.Long(t)
 	s := newSiteOf(t, 1)
 	s.mount.Unmount()
 	older := s.login(t, "older")

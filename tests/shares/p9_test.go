@@ -80,18 +80,6 @@ func (s *site) test9P(t *testing.T) {
 	sh := s.serve(t, "9p", "/9p")
 	root, _ := sh.attach(t)
 	t.Run("open file", sh.testOpenFid)
-	t.Run("diod", func(t *testing.T) {
-		socket := s.Dir + "/9p.sock"
-		s.serve(t, "9p", "/9p", "--listen", "unix:"+socket)
-		equal(t, run(t, "stat", "-c", "%a", socket), "600\n")
-		sh.readsAtOnce(t, func(name string) string { return run(t, "diodcat", "-s", socket, "-a", "/", name) })
-		mkdir(t, sh.path("many"))
-		for i := range 400 {
-			write(t, sh.path(fmt.Sprintf("many/entry%0200d", i)), "")
-		}
-		equal(t, strings.Count(run(t, "diodls", "-s", sh.addr, "-a", "/", "many"), "entry"), 400)
-		equal[error](t, root.UnlinkAt("many", 0), linux.ENOTEMPTY)
-	})
 	t.Run("confined", func(t *testing.T) {
 		for _, name := range waysOut {
 			if _, err := open9P(root, name, p9.ReadOnly); err == nil {
@@ -112,6 +100,21 @@ func (s *site) test9P(t *testing.T) {
 			equal[error](t, err, linux.EROFS)
 		}
 	})
+}
+
+func (s *site) testDiod(t *testing.T) {
+	sh := s.serve(t, "9p", "/9p")
+	root, _ := sh.attach(t)
+	socket := s.Dir + "/9p.sock"
+	s.serve(t, "9p", "/9p", "--listen", "unix:"+socket)
+	equal(t, run(t, "stat", "-c", "%a", socket), "600\n")
+	sh.readsAtOnce(t, func(name string) string { return run(t, "diodcat", "-s", socket, "-a", "/", name) })
+	mkdir(t, sh.path("many"))
+	for i := range 400 {
+		write(t, sh.path(fmt.Sprintf("many/entry%0200d", i)), "")
+	}
+	equal(t, strings.Count(run(t, "diodls", "-s", sh.addr, "-a", "/", "many"), "entry"), 400)
+	equal[error](t, root.UnlinkAt("many", 0), linux.ENOTEMPTY)
 }
 
 func (s *share) testOpenFid(t *testing.T) {

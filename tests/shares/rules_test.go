@@ -10,18 +10,25 @@ import (
 	"github.com/hugelgupf/p9/linux"
 	"github.com/hugelgupf/p9/p9"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestRules(t *testing.T) {
 	s := newSiteOf(t, 1)
 	t.Run("first start", s.testFirstStart)
-	t.Run("renamed root", s.testRenamedRoot)
 	t.Run("moved out", s.testMovedOut)
-	t.Run("privileges", s.testPrivileges)
 	t.Run("move into a quota", s.testMoveIntoQuota)
-	t.Run("paths as OpenSSH", s.testPathsAsOpenSSH)
 	t.Run("host keys", s.testHostKeys)
+}
+
+// TestRulesWithOtherPrograms needs diod, rclone and OpenSSH's server.
+func TestRulesWithOtherPrograms(t *testing.T) {
+	tier.Long(t)
+	s := newSiteOf(t, 1)
+	t.Run("renamed root", s.testRenamedRoot)
+	t.Run("privileges", s.testPrivileges)
+	t.Run("paths as OpenSSH", s.testPathsAsOpenSSH)
 }
 
 // testFirstStart pastes the advice of a share whose directory is missing, and of one that may not write.

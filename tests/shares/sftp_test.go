@@ -32,13 +32,8 @@ func (s *share) sftp(t *testing.T, commands ...string) string {
 func (s *site) testSFTP(t *testing.T) {
 	sh := s.serve(t, "sftp", "/sftp")
 	t.Run("openssh", sh.testOpenSSH)
-	t.Run("sshfs", sh.testSSHFS)
 	t.Run("two handles", sh.testTwoHandles)
 	t.Run("requests follow writes", sh.testRequestsFollowWrites)
-	t.Run("rclone", func(t *testing.T) {
-		host, port := parse.HostPort(sh.addr)
-		sh.testRclone(t, ":sftp,user=user,shell_type=none,host="+host+",port="+port+",key_file='"+s.key+"':")
-	})
 	t.Run("confined", func(t *testing.T) {
 		for _, name := range waysOut {
 			out, err := sh.trySFTP(t, "get "+name)
@@ -61,6 +56,15 @@ func (s *site) testSFTP(t *testing.T) {
 		write(t, keys, run(t, "ssh-keygen", "-y", "-f", s.Dir+"/state/host_key"))
 		out, err := sh.trySFTP(t, "ls")
 		fails(t, out, err, "Permission denied (publickey)")
+	})
+}
+
+func (s *site) testOtherSFTPClients(t *testing.T) {
+	sh := s.serve(t, "sftp", "/sftp")
+	t.Run("sshfs", sh.testSSHFS)
+	t.Run("rclone", func(t *testing.T) {
+		host, port := parse.HostPort(sh.addr)
+		sh.testRclone(t, ":sftp,user=user,shell_type=none,host="+host+",port="+port+",key_file='"+s.key+"':")
 	})
 }
 

@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -22,6 +24,9 @@ const (
 	password = "pass wörd"
 	patience = 2 * time.Minute
 )
+
+// openSSH stands for the package that also has ssh, scp and ssh-keygen.
+var openSSH = machine.Program("sftp")
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
@@ -40,13 +45,23 @@ type share struct {
 	process   *harness.Process
 }
 
+// TestShares needs only Go's clients and those of OpenSSH.
 func TestShares(t *testing.T) {
 	s := newSite(t)
-	testSilent := s.watchSilentClients(t)
 	t.Run("refusals", s.testRefusals)
 	t.Run("sftp", s.testSFTP)
 	t.Run("webdav", s.testWebDAV)
 	t.Run("9p", s.test9P)
+}
+
+func TestOtherClientsAndLimits(t *testing.T) {
+	tier.Long(t)
+	s := newSite(t)
+	testSilent := s.watchSilentClients(t)
+	t.Run("sftp", s.testOtherSFTPClients)
+	t.Run("webdav", s.testOtherWebDAVClients)
+	t.Run("diod", s.testDiod)
+	t.Run("large listings", s.testLargeListings)
 	t.Run("strangers", s.testStrangers)
 	t.Run("subtree", s.testSubtree)
 	t.Run("quota", s.testQuota)
@@ -57,6 +72,7 @@ func TestShares(t *testing.T) {
 func newSite(t *testing.T) *site { return newSiteOf(t, 3) }
 
 func newSiteOf(t *testing.T, nodes int) *site {
+	machine.Need(t, machine.FUSE, openSSH)
 	c := harness.Start(t, harness.Options{TLS: true, Nodes: nodes})
 	s := &site{Cluster: c, mount: c.Mount(), key: c.Dir + "/key", htpasswd: c.Dir + "/htpasswd"}
 	s.config = s.login(t, "share")
@@ -102,8 +118,12 @@ func (s *site) serve(t *testing.T, protocol, dir string, flags ...string) *share
 	}[protocol]...)
 	sh.process = harness.StartProcess(t, sh.log, harness.Binary(t), append(args, flags...)...)
 	t.Cleanup(func() {
-		if sh.process.Stop(); t.Failed() || sh.process.ExitCode() != 0 {
-			t.Errorf("the share exited with %d:\n%s", sh.process.ExitCode(), harness.Tail(sh.log, 20))
+		sh.process.Stop()
+		if code := sh.process.ExitCode(); code != 0 {
+			t.Errorf("the share exited with %d", code)
+		}
+		if tier.Unsuccessful(t) {
+			t.Logf("the share's log ends with:\n%s", harness.Tail(sh.log, 20))
 		}
 	})
 	harness.Eventually(t, patience, "the share's start", func() bool {

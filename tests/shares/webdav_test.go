@@ -53,21 +53,24 @@ func (s *share) davRemote(t *testing.T, scheme string) string {
 
 func (s *site) testWebDAV(t *testing.T) {
 	sh := s.serve(t, "webdav", "/webdav")
-	t.Run("rclone", func(t *testing.T) { sh.testRclone(t, sh.davRemote(t, "http")) })
-	t.Run("litmus", sh.testLitmus)
 	t.Run("uploads", sh.testUploads)
 	t.Run("transfers", sh.testTransfers)
 	t.Run("names", sh.testNames)
 	t.Run("guards", sh.testGuards)
 	t.Run("locks", sh.testLocks)
-	t.Run("times", sh.testTimes)
 	t.Run("properties", sh.testProperties)
+	t.Run("quotas", s.testTransfersWithQuotas)
+}
+
+func (s *site) testOtherWebDAVClients(t *testing.T) {
+	sh := s.serve(t, "webdav", "/webdav")
+	t.Run("rclone", func(t *testing.T) { sh.testRclone(t, sh.davRemote(t, "http")) })
+	t.Run("litmus", sh.testLitmus)
+	t.Run("times", sh.testTimes)
 	t.Run("davfs2", sh.testDavfsDirectly)
 	t.Run("cadaver", func(t *testing.T) { sh.testCadaver(t, "http://"+sh.addr+"/", "cadaver") })
 	t.Run("bare nginx", sh.testBareProxy)
 	t.Run("nginx from the manual", s.testManualProxy)
-	t.Run("quotas", s.testTransfersWithQuotas)
-	t.Run("large listings", s.testLargeListings)
 	t.Run("read-only with TLS", func(t *testing.T) {
 		cert, key := t.TempDir()+"/cert", t.TempDir()+"/key"
 		run(t, "openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=share",

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -65,6 +66,7 @@ func (r *recorder) run(what string) {
 }
 
 func TestRecorderRemovesFewClips(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, pool := range map[string]*harness.Pool{"store": nil, "pool": {DiskBytes: 24 << 20}} {
 		t.Run(name, func(t *testing.T) {
@@ -135,6 +137,7 @@ func fillWithFiles(t *testing.T, m *harness.Mount, size int) {
 }
 
 func TestFallocateKeepsItsRoom(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	start := func(t *testing.T) (*harness.Cluster, *harness.Mount) {
 		t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/pooltest"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -80,6 +81,7 @@ func (c *loneCopy) check(when string) {
 }
 
 func TestACopyTakesOnlyTheSpaceOfItsSlots(t *testing.T) {
+	tier.Long(t)
 	onEachPoolFileSystem(t, func(t *testing.T, kind harness.FileSystem) {
 		cluster := harness.Start(t, harness.Options{Nodes: 1})
 		for _, mask := range []slot.Mask{slot.Full, slot.Run(0, 25), slot.Run(3, 9) | slot.Run(40, 60)} {
@@ -102,6 +104,7 @@ func TestACopyTakesOnlyTheSpaceOfItsSlots(t *testing.T) {
 }
 
 func TestAPoolDiskWithoutAFreeBytePunchesAndDeletes(t *testing.T) {
+	tier.Long(t)
 	onEachPoolFileSystem(t, func(t *testing.T, kind harness.FileSystem) {
 		d := newPoolDisk(t, harness.Start(t, harness.Options{Nodes: 1}), kind, 16<<20)
 		c := newLoneCopy(t, d.Dir, slot.Full)

@@ -17,6 +17,7 @@ import (
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -131,6 +132,7 @@ func (c fillCase) run(t *testing.T) {
 
 // Each pool has all three file systems. make bench measures each one alone.
 func TestPoolDisksFillAsDFPromisesAndEmpty(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const ext4, xfs, btrfs = harness.Ext4, harness.XFS, harness.Btrfs
 	for name, test := range map[string]fillCase{
@@ -143,6 +145,7 @@ func TestPoolDisksFillAsDFPromisesAndEmpty(t *testing.T) {
 }
 
 func TestAScrubPunchesTheHolesThatRsyncHasFilled(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := newDiskSite(t)
 	copied := s.NewLoopDisk(harness.Ext4, 64<<20).Sub("pool")
@@ -184,6 +187,7 @@ func copyWithoutHoles(t *testing.T, dir string) {
 }
 
 func TestHealingPassesOverADiskWithoutInodes(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := newDiskSite(t)
 	dying, crowded := s.NewLoopDisk(harness.Ext4, 32<<20), s.NewLoopDisk(harness.Ext4, 32<<20)
@@ -208,6 +212,7 @@ func TestHealingPassesOverADiskWithoutInodes(t *testing.T) {
 }
 
 func TestDFFollowsAPoolDiskThatIsFilledEmptiedAndGrown(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := newDiskSite(t)
 	shared := s.NewLoopDisk(harness.XFS, 300<<20)
@@ -238,6 +243,7 @@ func TestDFFollowsAPoolDiskThatIsFilledEmptiedAndGrown(t *testing.T) {
 }
 
 func TestMembersOnOneFileSystemCountItsRoomOnce(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const size = 2 << 30
 	var shared *harness.Disk

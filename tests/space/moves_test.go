@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -82,6 +83,7 @@ func (b bothBackups) verify(want map[string]string) {
 }
 
 func TestFullStoreWithBackupsMovesToANewPool(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{TLS: true, Args: []string{"--capacity", "16M"}})
 	m, backups := c.Mount(), newBothBackups(t, c)
@@ -107,6 +109,7 @@ func TestFullStoreWithBackupsMovesToANewPool(t *testing.T) {
 }
 
 func TestRemovalsFromAHeldStoreAboveItsCapacityFlag(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, TLS: true, Args: []string{"--capacity", "300M"}})
 	m := c.Mount()
@@ -136,6 +139,7 @@ func TestRemovalsFromAHeldStoreAboveItsCapacityFlag(t *testing.T) {
 }
 
 func TestSmallChangesCostLittleInThePoolAndInBackups(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const pieces, pieceBytes = 128, 256 << 10
 	c := harness.Start(t, harness.Options{TLS: true, Pool: &harness.Pool{}})

@@ -18,7 +18,9 @@ import (
 	"dfs/admin"
 	"dfs/internal/base/room"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/machine"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -151,6 +153,7 @@ func fillAsAnotherProgram(t *testing.T, d *harness.Disk) string {
 }
 
 func TestOwnWritesStopNoNode(t *testing.T) {
+	machine.Need(t, machine.FUSE, machine.XFS, machine.Btrfs)
 	t.Parallel()
 	for name, o := range map[string]smallBoxOptions{
 		"shared":           {kinds: oneBoxOfEachKind, shared: true},
@@ -175,6 +178,7 @@ func TestOwnWritesStopNoNode(t *testing.T) {
 }
 
 func TestAnotherProgramFillsEveryDisk(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, shared := range []bool{false, true} {
 		t.Run(fmt.Sprint("shared=", shared), func(t *testing.T) {
@@ -221,6 +225,7 @@ func TestAnotherProgramFillsEveryDisk(t *testing.T) {
 
 // Under a snapshot, removals take blocks. They must leave the last room to the removal of that snapshot.
 func TestTheLastRoomIsKeptForRemovingASnapshot(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := startSmallBoxes(t, smallBoxOptions{kinds: []harness.FileSystem{harness.XFS}, bytes: 1 << 30})
 	n, disk := b.Nodes[0], b.disks[0]
@@ -269,6 +274,7 @@ func leaveFree(t *testing.T, d *harness.Disk, bytes int64) {
 
 // The mount has reserved room that the disk no longer has. Afterwards, more log than the ballast passes through the disk.
 func TestDiskIsFilledUnderAWriter(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := startSmallBoxes(t, smallBoxOptions{kinds: []harness.FileSystem{harness.XFS}, bytes: 9 << 30})
 	b.awaitBallast(16)
@@ -288,6 +294,7 @@ func TestDiskIsFilledUnderAWriter(t *testing.T) {
 }
 
 func TestGrownFileSystemGivesRoom(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, shared := range []bool{false, true} {
 		t.Run(fmt.Sprint("shared=", shared), func(t *testing.T) {
@@ -305,6 +312,7 @@ func TestGrownFileSystemGivesRoom(t *testing.T) {
 }
 
 func TestLargeStoreMovesToThePoolOnItsDisk(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := startSmallBoxes(t, smallBoxOptions{kinds: []harness.FileSystem{harness.Ext4, harness.Ext4}})
 	const large = 130 << 20 // three quarters of the capacity
@@ -318,6 +326,7 @@ func TestLargeStoreMovesToThePoolOnItsDisk(t *testing.T) {
 }
 
 func TestStorageNodeStartsOnAFullDisk(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, TLS: true})
 	for _, kind := range oneBoxOfEachKind {

@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // A mount and the nodes differ in their release, and so in their rules for space.
 func TestMixedReleasesFillAndEmptyAPool(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	release, current := harness.Release03.Binary(t), harness.Binary(t)
 	for name, b := range map[string]struct{ nodes, mount string }{

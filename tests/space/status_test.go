@@ -19,6 +19,7 @@ import (
 	"dfs/admin"
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -61,7 +62,7 @@ func (s advisedSite) await(what string, right func(code int, out string) bool, a
 	s.t.Helper()
 	var last string
 	defer func() {
-		if s.t.Failed() {
+		if tier.Unsuccessful(s.t) {
 			s.t.Log(last)
 		}
 	}()
@@ -123,6 +124,7 @@ func (s advisedSite) beginOutage() {
 }
 
 func TestSnapshotsFromAnOutageAreNamedBeforeTheNext(t *testing.T) {
+	tier.Long(t)
 	s := newAdvisedSite(t, false, 128<<20)
 	s.Run("snapshot", "create", "innocent")
 	s.beginOutage()
@@ -159,6 +161,7 @@ func TestSnapshotsFromAnOutageAreNamedBeforeTheNext(t *testing.T) {
 }
 
 func TestSnapshotsOfARandomWriterAreNamed(t *testing.T) {
+	tier.Long(t)
 	const imageBytes, writeBytes = 32 << 20, 64 << 10
 	s := newAdvisedSite(t, true, 96<<20)
 	must(t, s.write("image", imageBytes))
@@ -192,6 +195,7 @@ func TestSnapshotsOfARandomWriterAreNamed(t *testing.T) {
 }
 
 func TestSnapshotsInThePoolAreCountedAndNamed(t *testing.T) {
+	tier.Long(t)
 	s := newAdvisedSite(t, true, 64<<20)
 	for _, name := range []string{"own", "shared"} {
 		must(t, s.write(name, 20<<20))
@@ -219,6 +223,7 @@ func TestSnapshotsInThePoolAreCountedAndNamed(t *testing.T) {
 }
 
 func TestAStoreFullOfSmallFilesIsNamed(t *testing.T) {
+	tier.Long(t)
 	s := newAdvisedSite(t, false, 256<<20)
 	s.fill("note", 48<<10)
 	if err := s.write("film", 8<<20); !errors.Is(err, syscall.ENOSPC) {
@@ -233,6 +238,7 @@ func TestAStoreFullOfSmallFilesIsNamed(t *testing.T) {
 }
 
 func TestADiskThatAnotherProgramFillsIsNamed(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	var disk *harness.Disk
 	c := harness.Start(t, harness.Options{Nodes: 1, Prepare: func(c *harness.Cluster) {

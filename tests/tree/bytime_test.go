@@ -8,12 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/posixclient"
 )
 
 func isDirNamed(e os.DirEntry, name string) bool { return e.IsDir() && e.Name() == name }
 
 func TestSnapshotsByTime(t *testing.T) {
+	tier.Long(t)
 	const count = 4 // several of them share a second, unless the machine is very slow
 	c := startCluster(t)
 	client, err := posixclient.Dial(t.Context(), []string{c.Addresses()}, posixclient.Options{})

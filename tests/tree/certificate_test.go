@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -73,6 +74,7 @@ func startPrivate(t *testing.T) private {
 }
 
 func TestCertificates(t *testing.T) {
+	tier.Long(t)
 	p := startPrivate(t)
 	whole, err := p.mount("node", "none")
 	must(t, err)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
@@ -16,6 +17,7 @@ var kinds = map[string][]string{"full": nil, "thin": {"-o", "via"}}
 
 // startCluster starts one node that believes the ids of thin clients.
 func startCluster(t *testing.T) *harness.Cluster {
+	machine.Need(t, machine.FUSE)
 	return harness.Start(t, harness.Options{Nodes: 1, Args: []string{"--allow-ids", "all"}})
 }
 

@@ -14,6 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -93,6 +95,7 @@ func makeNullDevice(t *testing.T, path string) {
 func fdPath(fd int) string { return fmt.Sprintf("/proc/self/fd/%d", fd) }
 
 func TestSpecialFilesOnThinMounts(t *testing.T) {
+	tier.Long(t)
 	p, c := startPrivate(t), startCluster(t)
 	letOthersIn(t, p.dir)
 	letOthersIn(t, c.Dir)
@@ -155,6 +158,7 @@ func wantPrivileges(t *testing.T, dir string, setID, device bool) {
 }
 
 func TestPrivileges(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	p := startPrivate(t)
 	letOthersIn(t, p.dir)
 	full := p.mountWith("node", "full", "rw")

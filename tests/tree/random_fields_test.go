@@ -48,7 +48,7 @@ func sendArbitraryRequests(t *testing.T, rnd *rand.Rand, target *config.Target) 
 		f.fill(request)
 		err := node.CC.Invoke(t.Context(), "/dfs.file.v1.Files/"+string(m.Name()), request.Interface(), reply)
 		if err != nil && errors.Errno(err) == unix.EIO {
-			t.Fatalf("seed %d: %s %v: %v", *requestSeed, m.Name(), request.Interface(), err)
+			t.Fatalf("%s %v: %v", m.Name(), request.Interface(), err)
 		}
 		if r, ok := reply.(interface{ GetAttr() *filepb.Attr }); ok && err == nil {
 			f.inodes = append(f.inodes, r.GetAttr().GetIno())

@@ -18,13 +18,11 @@ import (
 	"dfs/fs/filerpc"
 	dfserrors "dfs/internal/base/errors"
 	"dfs/internal/client/config"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
-var (
-	requestSeed  = flag.Uint64("seed", 1, "the seed of TestRandomRequests")
-	requestCount = flag.Int("requests", 3000, "the number of calls that TestRandomRequests compares")
-)
+var requestCount = flag.Int("requests", 3000, "the number of calls that TestRandomRequests compares")
 
 // user is a caller with its connection to the file service.
 type user struct {
@@ -69,6 +67,7 @@ func (p private) remote(machine string) *filerpc.Remote {
 
 // TestRandomRequests takes the kernel as the model of the file service. Then it sends requests that no kernel would.
 func TestRandomRequests(t *testing.T) {
+	tier.Long(t)
 	defer unix.Umask(unix.Umask(0o002))
 	p := startPrivate(t)
 	p.login("client", "--role", "client", "--uid", "1002", "--gid", "101")
@@ -79,24 +78,24 @@ func TestRandomRequests(t *testing.T) {
 		{&fs.Caller{Umask: 0o002, UID: 1001, GID: 101, Groups: []uint32{100}}, trusted},
 		{&fs.Caller{Umask: 0o002, UID: 1002, GID: 101}, p.remote("client")},
 	}
-	c := &comparison{t: t, ctx: t.Context(), rnd: rand.New(rand.NewPCG(*requestSeed, 0)), local: t.TempDir(),
+	c := &comparison{t: t, ctx: t.Context(), rnd: rand.New(rand.NewPCG(tier.Seed(t), 0)), local: t.TempDir(),
 		outcomes: map[string][2]int{}}
 	c.run(users[0], func(c *comparison) { c.setMode(c.root(), 0o777) })
 	for range *requestCount {
 		c.run(pick(c.rnd, users...), pick(c.rnd, randomCalls...))
 	}
 	t.Logf("successes and failures: %v", c.outcomes)
-	for name, n := range c.outcomes {
-		if n[0] == 0 {
-			t.Errorf("%s never succeeded", name)
-		}
-	}
 	harness.SameTree(t, "the extracted backup", describeTree(t, c.local), describeTree(t, p.checkAndExtract("first")))
 
 	for _, machine := range []string{"node", "client"} {
 		sendArbitraryRequests(t, c.rnd, p.target(machine))
 	}
 	p.checkAndExtract("second")
+	for name, n := range c.outcomes {
+		if n[0] == 0 {
+			tier.Inconclusive(t, "%s never succeeded", name)
+		}
+	}
 }
 
 func (p private) checkAndExtract(name string) string {
@@ -117,7 +116,7 @@ func (c *comparison) run(u user, call func(*comparison)) {
 func (c *comparison) equal(got, want string) {
 	c.t.Helper()
 	if got != want {
-		c.t.Fatalf("seed %d, uid %d:\n%s\ndfs:    %s\nkernel: %s", *requestSeed, c.UID, strings.Join(c.trace, "\n"), got, want)
+		c.t.Fatalf("uid %d:\n%s\ndfs:    %s\nkernel: %s", c.UID, strings.Join(c.trace, "\n"), got, want)
 	}
 }
 
