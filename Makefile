@@ -18,7 +18,7 @@ export CGO_ENABLED := 0
 .PHONY: test test-long test-vm test-boxes check race lint bench bench-boxes bench-peers bench-docs bench-report soak soak-year repeat spec errcover clean
 
 build: ## build bin/dfs
-	@set -e; go=$$(scripts/setup.sh build | tail -n 1); mkdir -p bin; \
+	@set -e; go=$$(scripts/setup.sh build | tail -n 1); \
 	[ -x "$(BIN)" ] || echo "building dfs: the first time this takes a minute or two" >&2; \
 	"$$go" $(BUILD) -o "$(BIN)" ./cmd/dfs
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"dfs/internal/testing/tier"
 )
 
 // User is an account of dfs user. Its gid is its uid.
@@ -73,7 +75,7 @@ func (c *Cluster) Share(t testing.TB, flags ...string) *Share {
 	s.Start(t)
 	t.Cleanup(func() {
 		s.proc.Stop()
-		if t.Failed() {
+		if tier.Unsuccessful(t) {
 			t.Logf("log of the share ends with:\n%s", Tail(s.Log, 30))
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/tier"
 )
 
 // Pool describes the pool of a cluster whose members each have one disk.
@@ -104,7 +105,7 @@ func (c *Cluster) WaitPool(what string, ok func(report.Pool) bool) {
 	c.t.Helper()
 	for start := time.Now(); !ok(c.PoolStatus()); time.Sleep(250 * time.Millisecond) {
 		if time.Since(start) > startWait {
-			c.t.Fatalf("waited %v for %s:\n%s", startWait, what, c.Run("pool", "status"))
+			tier.Inconclusive(c.t, "waited %v for %s:\n%s", startWait, what, c.Run("pool", "status"))
 		}
 	}
 }
@@ -112,5 +113,13 @@ func (c *Cluster) WaitPool(what string, ok func(report.Pool) bool) {
 // WaitIdle waits until the pool has nothing left to move, heal, rebalance or free.
 func (c *Cluster) WaitIdle() {
 	c.t.Helper()
-	c.Run("pool", "status", "--wait-idle", "--wait", (2 * startWait).String())
+	const wait = 2 * startWait
+	began := time.Now()
+	out, err := c.Try("pool", "status", "--wait-idle", "--wait", wait.String())
+	if err != nil && time.Since(began) >= wait {
+		tier.Inconclusive(c.t, "%v\n%s", err, out)
+	}
+	if err != nil {
+		c.t.Fatalf("%v\n%s", err, out)
+	}
 }

@@ -28,7 +28,7 @@ type machine struct {
 
 func newMachine(t *testing.T, network *harness.Network, name string) *machine {
 	t.Helper()
-	testmachine.Need(t, testmachine.FUSE, testmachine.Program("hostname"))
+	testmachine.Need(t, testmachine.FUSE, testmachine.Containers, testmachine.Program("hostname"))
 	scripts, err := filepath.Abs("testdata")
 	if err != nil {
 		t.Fatal(err)

@@ -30,6 +30,7 @@ var (
 	Mounts              = all(Root, namespace("mount", syscall.CLONE_NEWNS)) // the right to mount, such as a tmpfs
 	Namespaces          = all(Mounts, namespace("network", syscall.CLONE_NEWNET), Program("ip"))
 	TUN                 = all(Namespaces, device("TUN devices", "/dev/net/tun"))
+	Containers          = all(Namespaces, namespace("PID", syscall.CLONE_NEWPID), fileSystem("overlay"))
 )
 
 // Need leaves the test out unless the machine has all these features.

@@ -89,7 +89,7 @@ func runMode(ctx context.Context, m mode, patterns []string, began time.Time) er
 // missingFeatures names what the machine lacks, so that nobody has to wait for the end of a run to learn it.
 func missingFeatures() string {
 	var reasons []string
-	for _, check := range []machine.Feature{machine.FUSE, machine.XFS, machine.Btrfs, machine.TUN} {
+	for _, check := range []machine.Feature{machine.FUSE, machine.XFS, machine.Btrfs, machine.TUN, machine.Containers} {
 		if err := check(); err != nil && !slices.Contains(reasons, err.Error()) {
 			reasons = append(reasons, err.Error())
 		}

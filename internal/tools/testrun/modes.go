@@ -115,7 +115,7 @@ func planRace([]testPackage, bool) []stage {
 }
 
 // slowSuites take the most time. A run that started one of them last would end with an idle core.
-var slowSuites = []string{"year", "partition", "pool", "release", "space", "sim"}
+var slowSuites = []string{"year", "partition", "pool", "release", "space", "sim", "command"}
 
 // slowestFirst orders the packages: slowSuites, the other suites, and then the unit tests.
 func slowestFirst(packages []testPackage) []testPackage {
