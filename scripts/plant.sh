@@ -1,94 +1,209 @@
 #!/usr/bin/env bash
-# Checks that the simulation catches a violation of each of the pool's rules 1 to 5, and of its parity rules p1 to p5:
-# scripts/plant.sh [RULE...]
-# The defects go into copies of the sources, through go's -overlay. One binary has them all, and DFS_PLANTED picks one.
+# Plants defects in the product, and checks that a test of make test catches each of them.
+#
+#   scripts/plant.sh [NAME...]                each plant's test must pass without the plant, and fail with it
+#   scripts/plant.sh --simulation [NAME...]   the simulation must report the pool's plants, within 12 seeds each
+#   scripts/plant.sh --anchors                only checks that the plants still fit the sources; compiles nothing
+#   scripts/plant.sh --list                   prints each plant's name, package and test
+#
+# The plants are in scripts/plants/*.sh, as calls of the functions plant, edit and violates below. They go into copies of
+# the sources, through go's -overlay. One build has them all, and DFS_PLANTED picks one. GO names the go command.
+#
+# The exit status is 1 if a plant was missed, and 2 if the plants could not be tried.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-rules=${*:-1 2 3 4 5 p1 p2 p3 p4 p5} seeds=12
+test_timeout=60s simulation_seeds=12
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# plant FILE OLD NEW replaces the first OLD. In NEW, @ stands for OLD.
+# The tests' seeds are fixed, and they leave nothing behind, even after a panic.
+unset "${!DFS_@}"
+export DFS_TIER=short TMPDIR=$work
+
+names=()
+declare -A package_of test_of simulation_of violation_of
+outdated=0
+
+# die MESSAGE... ends the script before any verdict.
+die() {
+	echo "$0: $*" >&2
+	exit 2
+}
+
+# misfit MESSAGE reports that the current plant no longer fits the sources.
+misfit() {
+	echo "$plants_file: update the plant $current: $1" >&2
+	outdated=1
+}
+
+# plant NAME PACKAGE TEST begins a plant. TEST is the top-level test in the directory PACKAGE that must catch it.
 plant() {
-	local copy=$work/src/$1 text
-	mkdir -p "${copy%/*}"
-	[ -e "$copy" ] || cp "$1" "$copy"
-	text=$(<"$copy")
-	[[ $text == *"$2"* ]] || { echo "update $0: $1 no longer has: $2" >&2; exit 2; }
-	printf '%s\n' "${text/"$2"/"${3/@/"$2"}"}" >"$copy"
-	printf '%s\nimport "os"\nvar planted = os.Getenv("DFS_PLANTED")\n' "$(grep -m1 '^package ' "$1")" \
-		>"${copy%/*}/planted.go"
-}
-
-# 1. A node acknowledges a Put without a sync.
-plant internal/node/storage/serve.go 'return k.disk.Sync(' 'if planted == "1" { return nil }; @'
-
-# 2. The mover abandons some moves and reuses their slots, and a disk accepts other bytes.
-plant fs/internal/mover/move.go 'err := m.adopt(ctx, moves, run)' \
-	'if planted == "2" && run.Ref(0).Slot%4 == 3 && m.moved.Add(1)%2 == 0 { run.GiveBack(); return nil }; @'
-plant internal/pool/grants/grants.go '// Ref returns' 'func (r Run) GiveBack() {
-	r.stock.mu.Lock()
-	if r.stock.current == r.grant && r.grant.First+r.grant.used == r.first+r.Count { r.grant.used -= r.Count }
-	r.stock.mu.Unlock()
-}
-@'
-plant internal/pool/disk/write.go 'case c.damaged.Has(s.Slot)' '@, planted == "2"'
-
-# 3. The collector ignores the snapshots.
-plant internal/node/poolleader/collector/collector.go 'var held []slot.Info' 'if planted == "3" { break }; @'
-
-# 4. A node takes the table's changes for the whole table, and deletes the copies that are not listed.
-plant internal/node/storage/report.go 'whole := ' '@planted == "4" && r.rounds%50 == 49 || '
-plant internal/node/storage/check.go 'return k.checkUnlisted(' \
-	'if id, ok := k.disk.CopyID(part); ok && planted == "4" { return k.disk.Discard(ctx, part, id) }; @'
-
-# 5. A reader takes the blocks that a copy cannot supply for zeros.
-plant internal/pool/poolrpc/batch.go 'r.refused = r.refused || ' \
-	'if planted == "5" && r.whole == nil && lacks(refusal) { for _, b := range r.Blocks { clear(b) }; r.Mask = 0 }; @'
-
-# p1. The node that cuts a stripe acknowledges the Put before the other shards have synced.
-plant internal/pool/poolrpc/served_put.go 'err = onward[i].verdict(ctx)' \
-	'if planted == "p1" && q.typ == frameStripe { go onward[i].verdict(ctx); continue }; @'
-
-# p2. The encoder gets one bit of some slots wrong, and stores that parity without the test decode.
-plant internal/pool/stripe/stripe.go 'to.SetParitySums(to.Row)' \
-	'if planted == "p2" && whole.Slot%16 == 15 { rows[size-1] ^= 1; to.SetParitySums(to.Row); continue }; @'
-
-# p3. A reader decodes as if the blocks outside its pointer's mask were absent.
-plant internal/pool/poolrpc/rowread.go 'r.head = head' \
-	'if planted == "p3" && r.whole == nil { narrow := *head; narrow.Mask &= r.Mask; head = &narrow }; @'
-
-# p4. An order to discard one shard deletes all of the disk's shards of that segment.
-plant internal/node/storage/check.go 'if err := k.disk.Discard(ctx, o.part, o.id)' 'for other := range k.disk.Copies() {
-	if id, _ := k.disk.CopyID(other); planted == "p4" && other.Segment == o.part.Segment && other != o.part {
-		k.disk.Discard(ctx, other, id)
-	}
-}
-@'
-
-# p5. The leader and the table remove a layout while the other one has pending shards.
-plant internal/node/poolleader/healing/convert.go 'spare := p.spare(goal, p.isReliable)' \
-	'@; if planted == "p5" { spare = p.spare(goal, p.stays) }'
-plant internal/pool/table/changes_layouts.go 'other.Complete()' '(@ || planted == "p5")'
-
-replacements=$(find "$work/src" -type f -printf '"%P": "%p",')
-echo "{\"Replace\": {${replacements%,}}}" >"$work/overlay.json"
-"${GO:-go}" test -vet=off -overlay "$work/overlay.json" -c -o "$work/sim" ./tests/sim
-
-missed=0
-for rule in $rules; do
-	case $rule in
-	p*) test=TestParitySimulation name="parity rule ${rule#p}" ;;
-	*) test=TestPoolSimulation name="rule $rule" ;;
+	current=$1
+	[ -z "${test_of[$1]-}" ] || die "two plants have the name $1"
+	names+=("$1")
+	package_of[$1]=$2
+	test_of[$1]=$3
+	case $(grep -hs -A1 "^func $3(" "$2"/*_test.go) in
+	'') misfit "$2 has no test $3" ;;
+	*tier.Long*) misfit "make test does not run $3" ;;
 	esac
-	for ((seed = 1; seed <= seeds; seed++)); do
-		if ! DFS_PLANTED=$rule DFS_SIM_SEED=$seed "$work/sim" -test.run "^$test\$" >"$work/log" 2>&1 &&
-			found=$(grep -m1 -o "VIOLATION $name: .*" "$work/log"); then
-			echo "caught by seed $seed: ${found#VIOLATION }"
-			continue 2
+}
+
+# edit FILE ANCHOR NEW replaces the text ANCHOR, which FILE must have exactly once.
+# In NEW, @ stands for ANCHOR, and PLANTED for the condition that the current plant is picked.
+edit() {
+	local file=$1 anchor=$2 new=$3 copy=$work/src/$1 text
+	if [ ! -e "$file" ]; then
+		misfit "$file no longer exists"
+		return
+	fi
+	if [ ! -e "$copy" ]; then
+		mkdir -p "${copy%/*}"
+		cat "$file" >"$copy"
+		printf '%s\nimport "os"\nvar planted = os.Getenv("DFS_PLANTED")\n' "$(grep -m1 '^package ' "$file")" \
+			>"${copy%/*}/planted.go"
+	fi
+	text=$(<"$copy")
+	case $text in
+	*"$anchor"*"$anchor"*) misfit "$file has this text more than once: $anchor" ;;
+	*"$anchor"*)
+		new=${new//PLANTED/"(planted == \"$current\")"}
+		new=${new//@/"$anchor"}
+		printf '%s\n' "${text/"$anchor"/"$new"}" >"$copy"
+		;;
+	*) misfit "$file no longer has this text: $anchor" ;;
+	esac
+}
+
+# violates TEST RULE says that TEST in tests/sim reports the current plant as a violation of RULE.
+violates() {
+	simulation_of[$current]=$1
+	violation_of[$current]=$2
+}
+
+# build PACKAGE... compiles the tests of these directories, with all plants.
+build() {
+	local replacements
+	replacements=$(find "$work/src" -type f -printf '"%P": "%p",')
+	echo "{\"Replace\": {${replacements%,}}}" >"$work/overlay.json"
+	"${GO:-go}" test -vet=off -ldflags=-w -overlay "$work/overlay.json" -c -o "$work/bin/" "${@/#/./}" ||
+		die "the tests do not compile with the plants"
+}
+
+# run_test PACKAGE TEST PLANT [FLAG...] runs one test, with its output in $work/log. PLANT may be empty.
+run_test() {
+	(cd "$1" && DFS_PLANTED=$3 "$work/bin/${1##*/}.test" -test.v -test.run "^$2\$" "${@:4}") >"$work/log" 2>&1
+}
+
+# check_unplanted PACKAGE TEST ends the script unless the test passes without a plant, in the short run.
+check_unplanted() {
+	if run_test "$1" "$2" "" -test.timeout $test_timeout && grep -q "^--- PASS: $2 " "$work/log"; then
+		return
+	fi
+	tail -n 30 "$work/log" >&2
+	die "$2 in $1 fails or is skipped without a plant, so it cannot show that a plant is caught"
+}
+
+# try_test NAME prints the verdict of a plant's test, and succeeds if the test has caught the plant.
+try_test() {
+	local package=${package_of[$1]} test=${test_of[$1]} verdict=caught note
+	if run_test "$package" "$test" "$1" -test.timeout $test_timeout -test.failfast; then
+		verdict=MISSED
+		note=" (the test passed)"
+	elif grep -q "^--- FAIL: $test " "$work/log"; then
+		note=""
+	elif grep -q '^panic: test timed out' "$work/log"; then
+		note=" (only by a time-out after $test_timeout)"
+	elif grep -q '^panic: ' "$work/log"; then
+		note=" (only by a panic)"
+	else
+		verdict=MISSED
+		note=" (ended without a verdict: $(tail -n 1 "$work/log"))"
+	fi
+	printf '%s  %-32s %s %s%s\n' $verdict "$1" "$package" "$test" "$note"
+	[ $verdict = caught ]
+}
+
+# try_simulation NAME prints the simulation's verdict on a plant, and succeeds if a seed has caught the plant.
+try_simulation() {
+	local seed found
+	for ((seed = 1; seed <= simulation_seeds; seed++)); do
+		# The simulations may belong to the long run.
+		if ! DFS_TIER='' DFS_SIM_SEED=$seed run_test tests/sim "${simulation_of[$1]}" "$1" -test.timeout 10m &&
+			found=$(grep -m1 -o "VIOLATION ${violation_of[$1]}: .*" "$work/log"); then
+			printf 'caught  %-32s seed %d: %s\n' "$1" $seed "${found#VIOLATION }"
+			return 0
 		fi
 	done
-	echo "MISSED by $seeds seeds: $name"
-	missed=1
+	printf 'MISSED  %-32s by %d seeds\n' "$1" $simulation_seeds
+	return 1
+}
+
+# try_all FUNCTION NAME... calls FUNCTION for each plant, prints the count, and succeeds if all were caught.
+try_all() {
+	local try=$1 caught=0 name
+	shift
+	for name; do
+		if "$try" "$name"; then
+			caught=$((caught + 1))
+		fi
+	done
+	echo "caught $caught of $# plants"
+	[ $caught = $# ]
+}
+
+# by_tests NAME... tries these plants, or else all, against their tests.
+by_tests() {
+	local name package test packages
+	[ $# -gt 0 ] || set -- "${names[@]}"
+	for name; do
+		echo "${package_of[$name]} ${test_of[$name]}"
+	done | sort -u >"$work/tests"
+	mapfile -t packages < <(cut -d' ' -f1 "$work/tests" | sort -u)
+	build "${packages[@]}"
+	while read -r package test; do
+		check_unplanted "$package" "$test" </dev/null
+	done <"$work/tests"
+	try_all try_test "$@"
+}
+
+# by_simulation NAME... tries these plants, or else all that violate a rule of the pool, against the simulation.
+by_simulation() {
+	local name
+	for name; do
+		[ -n "${simulation_of[$name]-}" ] || die "the simulation does not check the plant $name"
+	done
+	if [ $# = 0 ]; then
+		for name in "${names[@]}"; do
+			[ -z "${simulation_of[$name]-}" ] || set -- "$@" "$name"
+		done
+	fi
+	build tests/sim
+	try_all try_simulation "$@"
+}
+
+for plants_file in scripts/plants/*.sh; do
+	# shellcheck source=/dev/null
+	source "$plants_file"
 done
-exit $missed
+[ $outdated = 0 ] || exit 2
+
+mode=
+if [[ ${1-} == -* ]]; then
+	mode=$1
+	shift
+fi
+for name; do
+	[[ -n $name && -n ${test_of[$name]-} ]] || die "no plant has the name '$name'; --list prints the names"
+done
+case $mode in
+'') by_tests "$@" ;;
+--simulation) by_simulation "$@" ;;
+--anchors) echo "all ${#names[@]} plants fit the sources" ;;
+--list)
+	for name in "${names[@]}"; do
+		printf '%-32s %s %s\n' "$name" "${package_of[$name]}" "${test_of[$name]}"
+	done
+	;;
+*) die "usage: $0 [--simulation] [NAME...] | --anchors | --list" ;;
+esac
