@@ -69,7 +69,8 @@ edit fs/lost.go 'h.lost &^= ends' 'if !PLANTED { @ }'
 
 # Old entries of a recycled log segment never reappear.
 plant log-segment-keeps-salt wal/seglog TestOldUseDoesNotResurface
-edit wal/seglog/truncate.go 'salt: l.opts.Salt()' 'salt: func() uint64 { if PLANTED { return 1 }; return l.opts.Salt() }()'
+edit wal/seglog/truncate.go 'salt: l.opts.Salt()' \
+	'salt: func() uint64 { if PLANTED { return 1 }; return l.opts.Salt() }()'
 
 # A partly changed block has a synced double-write image.
 plant double-write-without-sync blockstore/device TestCrash
