@@ -11,6 +11,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/auth/account"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -50,6 +51,7 @@ func checkAccountsAreStored(t *testing.T, c *harness.Cluster, want bool) {
 
 // TestAccountsWaitForTheUpgrade tries to add an account at each stage of an upgrade from the last release without them.
 func TestAccountsWaitForTheUpgrade(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	release, current := harness.Release03.Binary(t), harness.Binary(t)
 	const isOld = "runs dfs 57b2533"
@@ -107,6 +109,7 @@ func TestAccountsWaitForTheUpgrade(t *testing.T) {
 // TestReleasesBesideAccounts has the releases' clients, storage node and restore work with a site that has an account,
 // and a certificate of the role share.
 func TestReleasesBesideAccounts(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	release, current := harness.Release03.Binary(t), harness.Binary(t)
 	s, key := newSite(t, release), keyFile(t)
@@ -131,12 +134,12 @@ func TestReleasesBesideAccounts(t *testing.T) {
 	s.binary = release
 	s.processes[1].Stop()
 	s.startStorageNode()
-	s.waitDisks()
+	s.waitDisks(2)
 	s.waitHealthy()
 	if list := s.run("cert ls"); !strings.Contains(list, "share@box") {
 		t.Errorf("the release lists:\n%s", list)
 	}
-	for _, r := range []harness.Release{harness.Release02, harness.Release03} { // 0.1 has no TLS
+	for _, r := range []harness.Release{harness.Release02, harness.Release03, harness.Release04} { // 0.1 has no TLS
 		s.binary = r.Binary(t)
 		s.run("cp --config guest file dfs:" + home + "/" + r.Version)
 	}

@@ -18,9 +18,10 @@ import (
 )
 
 func TestGoAPI(t *testing.T) {
+	current := publicObjects(t, root)
 	eachRelease(t, func(t *testing.T, r harness.Release) {
 		released := recorded(t, r.Version+"/api.txt", func() []string { return apiFacts(t, r.Source(t), nil) })
-		checkKept(t, released, apiFacts(t, root, released))
+		checkKept(t, released, objectFacts(current, released))
 	})
 }
 
@@ -31,13 +32,16 @@ func publicObjects(t *testing.T, dir string) map[string]types.Object {
 	all, err := output(dir, "go", "list", "-buildvcs=false", "-f", format, "./...")
 	must(t, err)
 	public := slices.DeleteFunc(strings.Fields(all), isInternal)
-	args := []string{"list", "-buildvcs=false", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}
+	args := []string{"list", "-buildvcs=false", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}\t{{.Dir}}"}
 	list, err := output(dir, "go", append(args, public...)...)
 	must(t, err)
 	exportFiles := map[string]string{}
 	for line := range strings.Lines(list) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		exportFiles[path] = file
+		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		exportFiles[fields[0]] = fields[1]
+		// Go's test cache does not see what go list reads. It does watch the files of a directory that the test lists.
+		_, err := os.ReadDir(fields[2])
+		must(t, err)
 	}
 	compiled := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(exportFiles[path])
@@ -70,7 +74,12 @@ type api struct {
 // apiFacts describes the module in dir. If released is not nil, names that it does not mention are left out.
 func apiFacts(t *testing.T, dir string, released []string) []string {
 	t.Helper()
-	objects := publicObjects(t, dir)
+	return objectFacts(publicObjects(t, dir), released)
+}
+
+// objectFacts is apiFacts for the result of publicObjects.
+func objectFacts(objects map[string]types.Object, released []string) []string {
+	objects = maps.Clone(objects)
 	if released != nil {
 		subjects := map[string]bool{}
 		for _, fact := range released {

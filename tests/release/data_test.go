@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -144,6 +146,7 @@ func storedAddresses(t *testing.T, i int) (addresses []string) {
 
 // TestOpensReleasedData is an upgrade of all nodes at once.
 func TestOpensReleasedData(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	tree := expectedTree(t)
 	t.Parallel()
 	for i, f := range fixtures {
@@ -167,6 +170,7 @@ func TestOpensReleasedData(t *testing.T) {
 
 // TestReleaseOpensNewData is a rollback of all nodes at once.
 func TestReleaseOpensNewData(t *testing.T) {
+	tier.Long(t)
 	tree := expectedTree(t)
 	t.Parallel()
 	for _, f := range fixtures {

@@ -12,6 +12,7 @@
 // pass fsck and return the recorded contents. The release must do the same with directories that this build writes.
 // The archive of 0.2 adds snapshots, TLS configurations, and a plain and an encrypted backup chain. That of 0.3
 // has a pool with its disks, a storage node, quotas, jobs, notifications, and a plain and an encrypted repository.
+// Release 0.4 has three: a pool with parity, a pool in mid-conversion, and accounts with a share's state.
 //
 // # The wire
 //
@@ -19,7 +20,8 @@
 //
 // # The release's binary
 //
-// Tests that run the release build it from this repository's history and keep it in the user's cache directory.
+// Tests that run the release build it from this repository's history and keep it in the user's cache directory. They
+// belong to make test-long. The other tests need only testdata.
 // Everything in testdata is derived from the release, never from this build, by
 //
 //	go test ./tests/release -record VERSION

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
@@ -31,6 +32,7 @@ var poolLines = []string{
 
 // TestPoolCommands covers the exit codes and JSON fields of the commands that came with release 0.3, and the webhook.
 func TestPoolCommands(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	t.Parallel()
 	checkBinarySince(t, harness.Release03, "pool-commands.txt", poolFacts)
 }

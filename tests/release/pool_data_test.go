@@ -10,18 +10,18 @@ import (
 	"testing"
 
 	"dfs/admin"
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
 // poolSiteDir is where the archive of 0.3 was made. It cannot move, because disks and jobs have absolute paths.
 const poolSiteDir = "/tmp/dfs-test-site-0.3"
 
-// newPoolSite returns an empty site in poolSiteDir. The caller holds the archive's storedAddresses.
+// newPoolSite returns an empty site in poolSiteDir. The caller has a /tmp of its own.
 func newPoolSite(t *testing.T, binary string) *site {
 	t.Helper()
 	must(t, os.RemoveAll(poolSiteDir))
 	must(t, os.Mkdir(poolSiteDir, 0o700))
-	t.Cleanup(func() { must(t, os.RemoveAll(poolSiteDir)) })
 	return &site{t: t, binary: binary, dir: poolSiteDir}
 }
 
@@ -49,8 +49,13 @@ func recordPoolSite(t *testing.T, archive string, addresses []string, in *inbox)
 
 // TestOpensReleasedPool runs this build on the pool, quotas, jobs, notifications and repositories of release 0.3.
 func TestOpensReleasedPool(t *testing.T) {
-	tree := expectedTree(t)
+	machine.Need(t, machine.FUSE)
 	t.Parallel()
+	harness.InOwnTmp(t, checkReleasedPool, "-record="+*record)
+}
+
+func checkReleasedPool(t *testing.T) {
+	tree := expectedTree(t)
 	addresses := storedAddresses(t, len(fixtures)+1)
 	in := newInbox(t, withPort(addresses[0], "17472"))
 	archive := filepath.Join("testdata", harness.Release03.Version, "site.tar.xz")
@@ -133,7 +138,7 @@ func checkScrubsAreKnown(t *testing.T, s *site) {
 			t.Errorf("node %s reports no scrub: %+v", n.ID, n)
 		}
 	}
-	for _, d := range s.waitDisks() {
+	for _, d := range s.waitDisks(2) {
 		if d.Scrubbed.IsZero() {
 			t.Errorf("disk %s reports no scrub", d.Path)
 		}
@@ -170,7 +175,7 @@ func checkPoolIsWhole(t *testing.T, s *site) {
 	if pool.Copies != 2 || pool.HealAfterSeconds != 3600 || pool.UsedBytes < 3<<20 {
 		t.Errorf("the pool is %+v", pool)
 	}
-	for _, d := range s.waitDisks() {
+	for _, d := range s.waitDisks(2) {
 		if d.Segments == 0 || d.RepairedSlots > 0 || d.PulledBytes > 0 {
 			t.Errorf("a disk is %+v", d)
 		}

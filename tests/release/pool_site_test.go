@@ -86,21 +86,27 @@ func (s *site) enablePool(storageAddress string) {
 func (s *site) addDisks(storageAddress string) {
 	s.t.Helper()
 	s.run("disk add " + s.newDisk(siteNodes[0]))
-	s.run(fmt.Sprintf("join %s --no-start --config %s --id %[2]s --listen %s --disk %s",
-		s.run("token create --role storage"), storageNode, storageAddress, s.newDisk(storageNode)))
-	s.startStorageNode()
-	s.waitDisks()
+	s.addStorageNode(storageAddress)
+	s.waitDisks(2)
 }
 
-// waitDisks returns the disks of addDisks, once both work.
-func (s *site) waitDisks() (disks []report.Disk) {
+// addStorageNode starts a new storage node with one disk.
+func (s *site) addStorageNode(address string) {
 	s.t.Helper()
-	harness.Eventually(s.t, time.Minute, "two working disks", func() bool {
+	s.run(fmt.Sprintf("join %s --no-start --config %s --id %[2]s --listen %s --disk %s",
+		s.run("token create --role storage"), storageNode, address, s.newDisk(storageNode)))
+	s.startStorageNode()
+}
+
+// waitDisks returns the pool's disks, once there are so many and all work.
+func (s *site) waitDisks(count int) (disks []report.Disk) {
+	s.t.Helper()
+	harness.Eventually(s.t, time.Minute, fmt.Sprint(count, " working disks"), func() bool {
 		disks = nil
 		for _, n := range query[admin.Pool](s, "pool status").Nodes {
 			disks = append(disks, n.Disks...)
 		}
-		return len(disks) == 2 && disks[0].State == "ok" && disks[1].State == "ok"
+		return len(disks) == count && !slices.ContainsFunc(disks, func(d report.Disk) bool { return d.State != report.OK })
 	})
 	return disks
 }

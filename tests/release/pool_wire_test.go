@@ -11,11 +11,13 @@ import (
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // TestMixedPool has a leader of one build manage disks and mounts of both, heal a disk, and enforce a quota.
 func TestMixedPool(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	bothWaysWith(t, harness.Release03, func(t *testing.T, b builds) {
 		c := b.start(t, 3)
@@ -52,12 +54,52 @@ func TestMixedPool(t *testing.T) {
 	})
 }
 
+// TestMixedParity has each build cut, store and decode shards of the other.
+func TestMixedParity(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	bothWaysWith(t, harness.Release04, func(t *testing.T, b builds) {
+		c := b.start(t, 3)
+		c.EnablePool(harness.Pool{HealAfter: time.Hour})
+		mounts := []*harness.Mount{c.Mount()}
+		must(t, os.WriteFile(mounts[0].Path("before"), filler, 0o644))
+		mounts[0].Sync()
+		c.WaitPooled(len(filler))
+
+		followers := c.Followers()
+		restartAs(t, c, b.second, followers[0])
+		c.Run("pool", "set", "--parity", "1")
+		c.WaitPool("the conversion", func(p report.Pool) bool { return p.Idle && hasOnlyLayout(p, 2, 1) })
+		mounts = append(mounts, c.Mount())
+		checkBulkSharing(t, mounts)
+		for _, m := range mounts {
+			m.Unmount()
+		}
+		c.Run("scrub")
+		c.Check()
+
+		stopCleanly(t, followers[1]) // one box of each build remains
+		for _, binary := range []string{b.first, b.second} {
+			c.UseBinary(binary)
+			m := c.Mount()
+			checkFile(t, m.Path("before"), filler)
+			for _, writer := range mounts {
+				name := filepath.Base(writer.Dir)
+				checkFile(t, m.Path(name), pattern(name, bulkBytes))
+			}
+			m.Unmount()
+		}
+	})
+}
+
+const bulkBytes = 5 << 20
+
 // checkBulkSharing has each mount write a file that is large enough for the pool. All mounts then read it.
 func checkBulkSharing(t *testing.T, mounts []*harness.Mount) {
 	t.Helper()
 	for _, writer := range mounts {
 		name := filepath.Base(writer.Dir)
-		data := pattern(name, 5<<20)
+		data := pattern(name, bulkBytes)
 		must(t, os.WriteFile(writer.Path(name), data, 0o644))
 		writer.Sync()
 		for _, reader := range mounts {
@@ -80,6 +122,7 @@ func checkSharedQuota(t *testing.T, c *harness.Cluster, mounts []*harness.Mount)
 // TestJobsChangeBuilds has the command of one build add remote jobs to a node of the other. The node then changes its
 // build, and continues with the stored jobs, credentials and repositories.
 func TestJobsChangeBuilds(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	bothWaysWith(t, harness.Release03, func(t *testing.T, b builds) {
 		servers := map[string]*targettest.Server{

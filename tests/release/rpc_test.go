@@ -61,17 +61,17 @@ func checkServed(t *testing.T, released []string, node *harness.Process, address
 	must(t, err)
 	defer func() { must(t, conn.Close()) }()
 	// gRPC's code would not tell a missing method from one that refuses, for example for lack of a pool.
-	missing := func(method string) bool {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	missing := func(method string, wait time.Duration) bool {
+		ctx, cancel := context.WithTimeout(t.Context(), wait)
 		defer cancel()
 		err := conn.Invoke(ctx, method, &emptypb.Empty{}, &emptypb.Empty{})
 		return errors.Is(rpcerr.FromStatus(err), errors.KindNotImpl)
 	}
-	if !missing("/dfs.block.v1.Admin/NoSuchMethod") {
+	if !missing("/dfs.block.v1.Admin/NoSuchMethod", time.Minute) {
 		t.Fatal("an unknown method counts as served")
 	}
 	for _, fact := range released {
-		if method, _, isRPC := strings.Cut(fact, ": rpc "); isRPC && missing(method) {
+		if method, _, isRPC := strings.Cut(fact, ": rpc "); isRPC && missing(method, 2*time.Second) {
 			t.Errorf("a node no longer serves %s", method)
 		}
 	}

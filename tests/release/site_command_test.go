@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
@@ -33,6 +34,7 @@ var siteLines = []string{
 
 // TestSiteCommands covers the exit codes and JSON fields of the commands that came with release 0.2.
 func TestSiteCommands(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	t.Parallel()
 	checkBinarySince(t, harness.Release02, "commands.txt", siteFacts)
 }

@@ -2,28 +2,37 @@ package release
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"dfs/admin"
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
+// longerLifetimes changes the constants for the certificates of a cluster and of a share.
+var longerLifetimes = strings.NewReplacer(
+	"Lifetime = 365 *", "Lifetime = 200 * 365 *", "ownCertificateYears = 20\n", "ownCertificateYears = 200\n")
+
 // longLivedRelease builds a release with one change: its certificates last 200 years, so the archive does not expire.
-// The file caFile of its source tree has that lifetime.
-func longLivedRelease(t *testing.T, r harness.Release, caFile string) string {
+// The named files of its source tree have their lifetimes.
+func longLivedRelease(t *testing.T, r harness.Release, files ...string) string {
 	t.Helper()
 	source, dir := r.Source(t), t.TempDir()
-	original, changed := filepath.Join(source, caFile), filepath.Join(dir, "ca.go")
-	text, err := os.ReadFile(original)
+	replace := map[string]string{}
+	for _, file := range files {
+		original, changed := filepath.Join(source, file), filepath.Join(dir, filepath.Base(file))
+		text, err := os.ReadFile(original)
+		must(t, err)
+		must(t, os.WriteFile(changed, []byte(longerLifetimes.Replace(string(text))), 0o644))
+		replace[original] = changed
+	}
+	text, err := json.Marshal(map[string]any{"Replace": replace})
 	must(t, err)
-	longer := strings.Replace(string(text), "Lifetime = 365 *", "Lifetime = 200 * 365 *", 1)
-	must(t, os.WriteFile(changed, []byte(longer), 0o644))
 	overlay, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "dfs")
-	must(t, os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, original, changed), 0o644))
+	must(t, os.WriteFile(overlay, text, 0o644))
 	_, err = output(source, "go", "build", "-buildvcs=false", "-overlay", overlay, "-o", binary, "./cmd/dfs")
 	must(t, err)
 	return binary
@@ -46,6 +55,7 @@ func recordSite(t *testing.T, archive string, addresses []string) {
 
 // TestOpensReleasedSite runs this build on the configurations, data directories and backups of release 0.2.
 func TestOpensReleasedSite(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	tree := expectedTree(t)
 	t.Parallel()
 	addresses := storedAddresses(t, len(fixtures))

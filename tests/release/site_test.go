@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -30,10 +33,18 @@ func newSite(t *testing.T, binary string) *site { return &site{t: t, binary: bin
 
 func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
 
+// password is that of every account that has one.
+const password = "correct horse"
+
 // try runs a command line, which is split at spaces.
 func (s *site) try(line string) (string, error) {
 	args := []string{"DFS_CONFIG=" + s.path(siteNodes[0]), "timeout", "2m", s.binary}
-	return output(s.dir, "env", slices.Concat(s.env, args, strings.Fields(line))...)
+	cmd := exec.Command("env", slices.Concat(s.env, args, strings.Fields(line))...)
+	cmd.Dir = s.dir
+	if strings.Contains(line, "--password-stdin") {
+		cmd.Stdin = strings.NewReader(password + "\n")
+	}
+	return outputOf(cmd)
 }
 
 func (s *site) run(line string) string {
@@ -57,7 +68,7 @@ func (s *site) start(args ...string) {
 	s.processes = append(s.processes, process)
 	s.t.Cleanup(process.Kill)
 	s.t.Cleanup(func() {
-		if s.t.Failed() {
+		if tier.Unsuccessful(s.t) {
 			s.t.Logf("the log of dfs %s ends with:\n%s", strings.Join(args, " "), harness.Tail(log, 20))
 		}
 	})
@@ -102,6 +113,7 @@ func (s *site) waitHealthy() {
 // mount returns a new mount point of the cluster, for the named configuration.
 func (s *site) mount(config string) string {
 	s.t.Helper()
+	machine.Need(s.t, machine.FUSE)
 	dir := s.t.TempDir()
 	s.start("mount", "--foreground", "--config", s.path(config), dir)
 	s.t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) }) // fails if the test has unmounted

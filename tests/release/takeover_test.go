@@ -8,12 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fuse"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // TestMountTakesOver replaces a killed mount with one of the other build. The new mount must understand the session
 // file that the old one left, and end that session. Otherwise the old locks would stay until the lease expires.
 func TestMountTakesOver(t *testing.T) {
+	tier.Long(t)
 	var oneAtATime sync.Mutex // a parallel mountWithHighNumber could get the killed mount's number
 	bothWays(t, func(t *testing.T, b builds) {
 		c := b.start(t, 1)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -91,6 +92,7 @@ func appendRecords(t *testing.T, path string) (stop func() []byte) {
 // TestRollingUpgrade takes the release's cluster to this build under a writer, back, and forward again. Then it
 // finishes the upgrade, after which only the release's thin clients are served.
 func TestRollingUpgrade(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	release, current := releaseBinary(t), harness.Binary(t)
 	c := startWith(t, release, 3, smallLog...)
@@ -167,6 +169,7 @@ func checkReleaseIsRefused(t *testing.T, c *harness.Cluster) {
 
 // TestFoundingFeatures checks that a new cluster starts with the features that all of its founders support.
 func TestFoundingFeatures(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := startWith(t, harness.Binary(t), 2)
 	if s := upgradeStatus(t, c); len(s.Active) == 0 || len(s.Pending) > 0 {

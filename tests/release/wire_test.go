@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -63,6 +64,7 @@ func checkSharing(t *testing.T, name string, mounts ...*harness.Mount) {
 
 // TestClients runs a mount, a thin mount and the commands of one build against a node of the other.
 func TestClients(t *testing.T) {
+	tier.Long(t)
 	tree := expectedTree(t)
 	bothWays(t, func(t *testing.T, b builds) {
 		c := b.start(t, 1)
@@ -127,6 +129,7 @@ func checkFileLocks(t *testing.T, name string, mounts ...*harness.Mount) {
 // TestMixedCluster takes a cluster from the first build to the second, with a mount of each build attached.
 // Each build has to vote for the other, and each has to acknowledge the other's writes.
 func TestMixedCluster(t *testing.T) {
+	tier.Long(t)
 	bothWays(t, func(t *testing.T, b builds) {
 		c := b.start(t, 3, smallLog...)
 		startAs := func(binary string, n *harness.Node) {

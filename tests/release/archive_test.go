@@ -1,0 +1,81 @@
+package release
+
+import (
+	"bytes"
+	"encoding/json"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/tests/harness"
+)
+
+// archivedDir stands for a site's directory in an archive of openSite.
+const archivedDir = "/archived-site"
+
+// The numbers for the storedAddresses of the archives of 0.4. The lower ones belong to older archives.
+const (
+	paritySite = 6 + iota
+	conversionSite
+	householdSite
+)
+
+// openSite unpacks a site of release 0.4 for this build. With -record, fill first makes that site with the release.
+// It must end all processes.
+func openSite(t *testing.T, name string, fill func(s *site)) *site {
+	t.Helper()
+	archive := filepath.Join("testdata", harness.Release04.Version, name+".tar.xz")
+	if recording(archive) {
+		lifetimes := []string{"internal/auth/pki/ca.go", "internal/cli/serve/davd/certificate.go"}
+		s := newSite(t, longLivedRelease(t, harness.Release04, lifetimes...))
+		fill(s)
+		s.changePaths(s.dir, archivedDir)
+		_, err := output(".", "tar", "--sparse", "--numeric-owner", "--exclude=data/ballast", "-cJf", archive,
+			"-C", s.dir, ".")
+		must(t, err)
+	}
+	s := newSite(t, harness.Binary(t))
+	_, err := output(".", "tar", "-xJf", archive, "-C", s.dir)
+	must(t, err)
+	s.changePaths(archivedDir, s.dir)
+	return s
+}
+
+// changePaths replaces a directory in the configurations, and in the nodes' lists of disks.
+func (s *site) changePaths(from, to string) {
+	s.t.Helper()
+	change := func(text []byte) []byte { return bytes.ReplaceAll(text, []byte(from), []byte(to)) }
+	s.rewrite("*/dfs.yaml", change)
+	s.rewrite("*/data/disks.json", func(text []byte) []byte {
+		const magic, version = "dfs-disks", 1
+		var body json.RawMessage
+		must(s.t, jsonfile.Decode(text, magic, version, &body))
+		text, err := jsonfile.Encode(magic, version, json.RawMessage(change(body)))
+		must(s.t, err)
+		return text
+	})
+}
+
+func (s *site) rewrite(pattern string, change func([]byte) []byte) {
+	s.t.Helper()
+	for _, name := range s.glob(pattern) {
+		must(s.t, os.WriteFile(s.path(name), change(s.read(name)), 0o600))
+	}
+}
+
+// glob returns the site's files that match a pattern, without the site's directory.
+func (s *site) glob(pattern string) []string {
+	s.t.Helper()
+	names, err := fs.Glob(os.DirFS(s.dir), pattern)
+	must(s.t, err)
+	return names
+}
+
+func (s *site) read(name string) []byte {
+	s.t.Helper()
+	data, err := os.ReadFile(s.path(name))
+	must(s.t, err)
+	return data
+}
