@@ -275,8 +275,9 @@ var model = porcupine.NondeterministicModel{
 	},
 }
 
-// checkHistory checks every object's history; it returns the objects whose history cannot be, and those that took too long.
-func checkHistory(history []op, timeout time.Duration) (wrong map[string][]op, late []string) {
+// checkHistory checks every object's history; it returns the objects whose history cannot be, and those that took
+// more than cpuMax of processor time.
+func checkHistory(history []op, cpuMax time.Duration) (wrong map[string][]op, late []string) {
 	objects := map[string][]op{}
 	for _, o := range history {
 		if o.obj != "" {
@@ -301,7 +302,7 @@ func checkHistory(history []op, timeout time.Duration) (wrong map[string][]op, l
 		for i, o := range list {
 			ops[i] = porcupine.Operation{ClientId: o.owner, Input: o, Call: int64(o.call), Return: int64(o.ret)}
 		}
-		switch porcupine.CheckOperationsTimeout(model.ToModel(), ops, timeout) {
+		switch decide(ops, cpuMax) {
 		case porcupine.Illegal:
 			wrong[name] = shorten(list)
 		case porcupine.Unknown:
@@ -309,6 +310,29 @@ func checkHistory(history []op, timeout time.Duration) (wrong map[string][]op, l
 		}
 	}
 	return wrong, late
+}
+
+// decide limits the search by processor time. Porcupine's own limit is real time, which a busy machine uses up.
+func decide(ops []porcupine.Operation, cpuMax time.Duration) porcupine.CheckResult {
+	const stepsPerLook = 64
+	limited := model.ToModel()
+	step, end := limited.Step, cpu()+cpuMax
+	steps, gaveUp := 0, false
+	limited.Step = func(state, input, output any) (bool, any) {
+		gaveUp = gaveUp || steps%stepsPerLook == 0 && cpu() >= end
+		steps++
+		if gaveUp { // with every step refused, the search unwinds at once
+			return false, state
+		}
+		return step(state, input, output)
+	}
+	switch {
+	case porcupine.CheckOperations(limited, ops):
+		return porcupine.Ok
+	case gaveUp:
+		return porcupine.Unknown
+	}
+	return porcupine.Illegal
 }
 
 // shorten cuts a history that cannot be behind the first operation with which it cannot.
@@ -386,8 +410,11 @@ func TestModel(t *testing.T) {
 			o := &tc.history[i]
 			o.obj, o.sure, o.ret = "x", true, o.call+1
 		}
-		if wrong, _ := checkHistory(tc.history, 0); (len(wrong) == 0) != tc.legal {
+		if wrong, _ := checkHistory(tc.history, checkMax); (len(wrong) == 0) != tc.legal {
 			t.Errorf("%s: legal is %v", what, !tc.legal)
+		}
+		if wrong, late := checkHistory(tc.history, 0); len(wrong) > 0 || len(late) != 1 {
+			t.Errorf("%s: without any time, %d histories are wrong and %d undecided", what, len(wrong), len(late))
 		}
 	}
 }

@@ -191,6 +191,7 @@ type stream struct {
 	last     time.Time     // when the newest segment arrives
 	end      error         // behind the queue
 	changed  chan struct{} // closed and replaced
+	reported bool          // a write at the receiving end has failed because of end
 }
 
 type segment struct {
@@ -207,8 +208,12 @@ func (s *stream) wake() {
 	s.changed = make(chan struct{})
 }
 
-// held tells whether nothing passes now.
+// held tells whether nothing passes now. An end that the receiving machine's writer has seen is never held back from its
+// reader. gRPC would spin until the reader sees it too, and virtual time would stand still.
 func (s *stream) held() bool {
+	if s.reported {
+		return false
+	}
 	return s.from.off || s.to.off || s.from.frozen || s.to.frozen || s.n.linkLocked(s.from.name, s.to.name).cut
 }
 
@@ -299,6 +304,7 @@ func (c *conn) Write(p []byte) (int, error) {
 			c.n.mu.Unlock()
 			return 0, net.ErrClosed
 		case s.end != nil && c.in.told(now): // who is not told writes on: gRPC begins calls on such a connection without a pause, until its reader is
+			c.in.reported = true
 			c.n.mu.Unlock()
 			return 0, syscall.EPIPE
 		case s.end != nil:

@@ -48,6 +48,10 @@ func TestBrokenToldToBoth(t *testing.T) {
 		if _, err := c.Write([]byte("x")); !errors.Is(err, syscall.EPIPE) {
 			t.Error("the writer is not told:", err)
 		}
+		n.cut("far", "near", true)
+		if _, err := c.Read(make([]byte, 8)); !errors.Is(err, syscall.ECONNRESET) {
+			t.Error("a later cut hides from the reader what the writer was told:", err)
+		}
 		for _, c := range []net.Conn{c, peer} {
 			c.Close()
 		}

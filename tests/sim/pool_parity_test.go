@@ -13,12 +13,18 @@ import (
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
+	"dfs/internal/testing/tier"
 )
 
+var parityForm = form{name: "parity simulation", test: "TestParitySimulation", outsets: parityOutsets, parity: true,
+	variable: "DFS_SIM_PARITY_SEEDS", seeds: 2, furtherSeeds: 12}
+
 // TestParitySimulation is TestPoolSimulation with parity. Storage nodes join, and the operator keeps changing the layout.
-func TestParitySimulation(t *testing.T) {
-	form{name: "parity simulation", outsets: parityOutsets, parity: true, variable: "DFS_SIM_PARITY_SEEDS",
-		seeds: 12, limit: 3 * time.Minute}.test(t)
+func TestParitySimulation(t *testing.T) { parityForm.run(t) }
+
+func TestFurtherParitySeeds(t *testing.T) {
+	tier.Long(t)
+	parityForm.runFurther(t)
 }
 
 const (
@@ -38,6 +44,9 @@ const (
 var parityEvents = []poolEvent{wroteParity1, wroteParity2, convertedToParity, convertedToCopies, conversionCancelled,
 	segmentWidened, segmentNarrowed, narrowedAfterLoss, shardRebuilt, conversionCrashed, readDegraded,
 	slotFreed, slotKept, slotRepaired, lossHealed, diskDrained, registerPooled, streamVerified, wroteDirectly}
+
+// rareParityEvents come in fewer than half of the seeds, so a run may miss them. TestRareParityEvents always reaches them.
+var rareParityEvents = []poolEvent{wroteParity2, segmentNarrowed, slotRepaired, readDegraded}
 
 func withParity(m uint32) admin.PoolLayout {
 	return admin.PoolLayout{Parity: m, PoolSettings: admin.PoolSettings{HealAfter: healAfter}}

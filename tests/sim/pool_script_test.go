@@ -86,6 +86,39 @@ func TestWidthFollowsTheNodes(t *testing.T) {
 	})
 }
 
+// Five nodes go from 4+1 to 3+2, and repair a head. The audit must see each of rareParityEvents.
+func TestRareParityEvents(t *testing.T) {
+	first := outset{layout: withParity(1), storage: 2, diskMiB: 24}
+	form{outsets: []outset{first}, parity: true}.script(t, func(w *world, m *mount) {
+		p := w.pool
+		awaitWidth := func(width int, after string) {
+			p.await(fmt.Sprintf("width %d after %s", width, after), p.settledAt(width, streamBytesMax))
+		}
+		time.Sleep(5 * time.Second)
+		p.writeSynced(t, m, "first")
+		awaitWidth(4, "the first write")
+		p.await("parity 2", func(ctx context.Context, c *admin.Client) error {
+			_, err := c.SetPoolLayout(ctx, withParity(2))
+			return err
+		})
+		awaitWidth(3, "the command")
+		p.writeSynced(t, m, "second")
+		awaitWidth(3, "the second write")
+		m.crash()
+		rotten := p.allDisks()[0]
+		rotten.rotten.Store(true)
+		rotten.RotBlock(*rotten.lastHead.Load())
+		p.checkAtRest()
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		for _, event := range rareParityEvents {
+			if p.counts[event] == 0 {
+				t.Errorf("no %s", event)
+			}
+		}
+	})
+}
+
 // settledAt checks that the pool is idle, and that so many bytes have a width. Very short slots need not widen.
 func (p *poolRun) settledAt(width int, bytes uint64) command {
 	return func(ctx context.Context, c *admin.Client) error {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -9,13 +10,19 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
 )
 
+var poolForm = form{name: "pool simulation", test: "TestPoolSimulation", outsets: copyOutsets,
+	variable: "DFS_SIM_POOL_SEEDS", seeds: 2, furtherSeeds: 8}
+
 // TestPoolSimulation is TestSimulation with pool disks on the members and on two storage nodes.
-func TestPoolSimulation(t *testing.T) {
-	form{name: "pool simulation", outsets: copyOutsets, variable: "DFS_SIM_POOL_SEEDS", seeds: 16,
-		limit: 3 * time.Minute}.test(t)
+func TestPoolSimulation(t *testing.T) { poolForm.run(t) }
+
+func TestFurtherPoolSeeds(t *testing.T) {
+	tier.Long(t)
+	poolForm.runFurther(t)
 }
 
 // poolEvent is something that the seeds must reach, or their checks would prove nothing.
@@ -40,11 +47,6 @@ const (
 var poolEvents = []poolEvent{slotAdopted, slotFreed, slotKept, slotRepaired, copyPulled, lossHealed, diskDrained,
 	registerPooled, streamVerified, wroteDirectly, fellBack, editLost, streamKilled}
 
-const (
-	coverageSeeds = 12 // a run with fewer seeds need not reach every poolEvent
-	extraSeedsMax = 24 // a short run adds at most this many seeds to reach a missed poolEvent
-)
-
 func (s *totals) events() []poolEvent {
 	if s.parity {
 		return parityEvents
@@ -52,41 +54,33 @@ func (s *totals) events() []poolEvent {
 	return poolEvents
 }
 
-func (s *totals) countOf(event poolEvent) (count int) {
+// countOf returns how often the event came, and in how many seeds.
+func (s *totals) countOf(event poolEvent) (count, seeds int) {
 	for _, o := range s.outcomes {
 		count += o.Pool[event]
+		seeds += min(o.Pool[event], 1)
 	}
-	return count
+	return count, seeds
 }
 
-// missedEvents returns the events that this run must reach, but has not.
+// missedEvents returns the events that a run of furtherSeeds must reach, but this one has not.
 func (s *totals) missedEvents() (missed []poolEvent) {
-	if s.broken > 0 || len(s.outcomes) < coverageSeeds {
-		return nil
-	}
 	for _, event := range s.events() {
-		isRequired := event != narrowedAfterLoss // few seeds reach it, and TestWidthFollowsTheNodes always does
-		if isRequired && s.countOf(event) == 0 {
+		isScripted := s.parity && slices.Contains(rareParityEvents, event)
+		if isScripted || event == narrowedAfterLoss { // few seeds reach that, and TestWidthFollowsTheNodes always does
+			continue
+		}
+		if count, _ := s.countOf(event); count == 0 {
 			missed = append(missed, event)
 		}
 	}
 	return missed
 }
 
-// reachAllEvents runs further seeds while an event is missed. The scheduler decides which seeds reach the rare events.
-func (s *totals) reachAllEvents(t *testing.T, first, workers int) {
-	end, until := first+extraSeedsMax, time.Now().Add(s.limit)
-	for seed := first; seed < end && len(s.missedEvents()) > 0; seed += workers {
-		s.runSeeds(t, seed, min(seed+workers, end), workers, until)
-	}
-}
-
 func (s *totals) printPool(t *testing.T) {
 	for _, event := range s.events() {
-		soak.Figures(t, "%d %s", s.countOf(event), event)
-	}
-	for _, event := range s.missedEvents() {
-		t.Errorf("no %s in %d seeds", event, len(s.outcomes))
+		count, seeds := s.countOf(event)
+		soak.Figures(t, "%d %s, in %d seeds", count, event, seeds)
 	}
 }
 

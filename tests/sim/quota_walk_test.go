@@ -13,7 +13,7 @@ import (
 func TestNothingEscapesAQuotaWalk(t *testing.T) {
 	const many = 300 // more than one page of a listing
 	script(t, func(w *world, m *mount) {
-		q := &quotaRun{w: w}
+		q := &quotaRun{w: w, quotaCounts: new(quotaCounts)}
 		defer w.operator.disconnect()
 		files, _, ctx := m.now()
 		err := q.prepare(ctx, files)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"dfs/fs"
@@ -16,8 +15,7 @@ import (
 func script(t *testing.T, f func(w *world, m *mount)) { form{}.script(t, f) }
 
 func (f form) script(t *testing.T, do func(w *world, m *mount)) {
-	synctest.Test(t, func(t *testing.T) {
-		w := f.newWorld(t, 1)
+	f.inVirtualTime(t, 1, func(t *testing.T, w *world) {
 		defer func() {
 			for _, line := range w.failed {
 				t.Error(line)

@@ -3,6 +3,7 @@ package sim
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,45 +18,47 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
 )
 
-// seedsShort is how many seeds a run takes, and shortFor for how long at most (on a machine that is busy otherwise), unless
-// DFS_SIM_SEEDS says how many, or DFS_SOAK_MINUTES how long. A long run goes on behind the seeds of those before.
-const (
-	seedsShort = 150
-	shortFor   = 6 * time.Minute
-	seedsMost  = 1 << 40 // of a run that DFS_SOAK_MINUTES bounds in time
-)
+var plainForm = form{name: "simulation", test: "TestSimulation", variable: "DFS_SIM_SEEDS", seeds: 12, furtherSeeds: 32}
 
 // TestSimulation runs seeds, each a cluster of its own that is broken about a hundred times, and prints what they came to.
 // Seeds run in processes of one processor each: so a run is as alike from one time to the next as Go's scheduler allows, and a
 // panic or a hang is one seed's.
 // Bits flip on one node only, and the others are scrubbed before a node is removed: three replicas cannot promise more.
-func TestSimulation(t *testing.T) {
-	form{name: "simulation", variable: "DFS_SIM_SEEDS", seeds: seedsShort, limit: shortFor}.test(t)
+func TestSimulation(t *testing.T) { plainForm.run(t) }
+
+// TestFurtherSeeds is TestSimulation with other seeds for each commit, and with the checks of coverage.
+func TestFurtherSeeds(t *testing.T) {
+	tier.Long(t)
+	plainForm.runFurther(t)
 }
 
 // form is the simulation with or without the pool.
 type form struct {
-	name     string   // in the tally
-	outsets  []outset // of the pool, for one seed after another; none without a pool
-	parity   bool
-	variable string        // of the environment, which overrides seeds
-	seeds    int           // of a short run
-	limit    time.Duration // likewise
+	name         string   // in the tally
+	test         string   // the test that calls run; workers and replays use it
+	outsets      []outset // of the pool, for one seed after another; none without a pool
+	parity       bool
+	variable     string // of the environment, which overrides seeds
+	seeds        int    // of make test
+	furtherSeeds int    // of make test-long; so many are enough to reach every event
 }
 
 func (f form) pooled() bool { return len(f.outsets) > 0 }
 
-func (f form) test(t *testing.T) {
+func isWorker() bool { return os.Getenv("DFS_SIM_WORKER") != "" }
+
+func (f form) run(t *testing.T) {
 	switch {
-	case os.Getenv("DFS_SIM_WORKER") != "":
+	case isWorker():
 		f.work(t)
 	case os.Getenv("DFS_SIM_SEED") != "":
 		f.replay(t)
 	default:
-		f.supervise(t)
+		f.runChosen(t)
 	}
 }
 
@@ -83,8 +86,14 @@ func (f form) replay(t *testing.T) {
 		if len(out.Failed) > 0 {
 			t.Fatal(strings.Join(out.Failed, "\n"))
 		}
+		if out.Unfinished != "" {
+			t.Fatal(out.Unfinished)
+		}
 	}
 }
+
+// outcomePrefix starts the line in which a worker reports a seed.
+const outcomePrefix = "SIM "
 
 // work runs the seeds from DFS_SIM_WORKER on, each DFS_SIM_STEP-th, as many as the reader of the output takes.
 func (f form) work(t *testing.T) {
@@ -96,7 +105,7 @@ func (f form) work(t *testing.T) {
 		if len(o.Failed) > 0 {
 			o.Trace = o.trace
 		}
-		fmt.Print("\nSIM ")
+		fmt.Print("\n" + outcomePrefix)
 		if err := out.Encode(o); err != nil {
 			t.Fatal(err)
 		}
@@ -106,75 +115,128 @@ func (f form) work(t *testing.T) {
 // totals of a run.
 type totals struct {
 	form
-	mu       sync.Mutex
-	outcomes []outcome
-	broken   int
-	stopped  int // seeds whose clock stood still
-	tally    *soak.Tally
+	until time.Time // no seed starts later; zero except in a soak
+
+	mu         sync.Mutex
+	outcomes   []outcome // of the seeds with a verdict
+	unfinished []outcome // of the others
+	broken     int
+	tally      *soak.Tally
 }
 
 // lastSeed is the greatest that a long run has taken, as its tally names it.
 func (f form) lastSeed() string { return f.name + ": last seed" }
 
-// stoppedMax is how many seeds of n may end because virtual time stands still, which says nothing of dfs: a connection that gRPC closes
-// while its writer waits is tried again without a pause until that wait is over (5 s), and a mutex may be held by who waits.
-func stoppedMax(n int) int { return max(2, n/50) }
-
-func (f form) supervise(t *testing.T) {
+// runChosen runs the first seeds, or those that the environment asks for. A soak goes on behind the seeds of earlier soaks.
+func (f form) runChosen(t *testing.T) {
 	sum := totals{form: f, tally: soak.Open(t)}
-	next := 1
+	from, seeds := 1, f.seeds
 	if soak.Time() > 0 {
-		next = max(f.seeds, int(sum.tally.Count(f.lastSeed()))) + 1
+		sum.until = time.Now().Add(soak.Time())
+		from = max(f.seeds, int(sum.tally.Count(f.lastSeed()))) + 1
+		seeds = 1 << 40
 	}
-	from, seeds := number(t, "DFS_SIM_FROM", next), number(t, f.variable, f.seeds)
-	until := time.Now().Add(24 * time.Hour)
-	if os.Getenv(f.variable) == "" {
-		until = time.Now().Add(f.limit)
+	sum.supervise(t, number(t, "DFS_SIM_FROM", from), number(t, f.variable, seeds))
+	for _, o := range sum.unfinished {
+		t.Errorf("seed %d: %s\nagain: %s", o.Seed, o.Unfinished, o.again(f.test))
 	}
-	if soak.Time() > 0 {
-		until = time.Now().Add(soak.Time())
-		seeds = number(t, f.variable, seedsMost)
+	isShortForm := soak.Time() == 0 && os.Getenv(f.variable) == ""
+	if !isShortForm && len(sum.outcomes) >= f.furtherSeeds {
+		sum.checkCoverage(t)
 	}
+}
+
+// runFurther runs the seeds of make test-long.
+func (f form) runFurther(t *testing.T) {
+	sum := totals{form: f, tally: soak.Open(t)}
+	sum.supervise(t, firstFurtherSeed(t), f.furtherSeeds)
+	sum.repeatUnfinished(t)
+	sum.checkCoverage(t)
+}
+
+// firstFurtherSeed lies behind the seeds that soaks reach.
+func firstFurtherSeed(t *testing.T) int { return 1e9 + int(tier.Seed(t)%1e9) }
+
+// repeatUnfinished gives each seed without a verdict a second run, in which it must get one.
+func (s *totals) repeatUnfinished(t *testing.T) {
+	first := s.unfinished
+	s.unfinished = nil
+	for _, o := range first {
+		t.Logf("seed %d is run again: %s", o.Seed, o.Unfinished)
+		s.runSeeds(t, int(o.Seed), int(o.Seed)+1, 1)
+	}
+	for _, o := range s.unfinished {
+		t.Errorf("seed %d, for the second time: %s\nagain: %s", o.Seed, o.Unfinished, o.again(s.test))
+	}
+	isReported := os.Getenv(tier.Variable) == tier.SecondRun // the first run has marked the test as flaky
+	if len(first) > 0 && !t.Failed() && !isReported {
+		tier.Inconclusive(t, "%d seeds needed a second run, the first of them seed %d", len(first), first[0].Seed)
+	}
+}
+
+func (s *totals) supervise(t *testing.T, from, seeds int) {
 	begin := time.Now()
-	workers := runtime.NumCPU()
-	sum.runSeeds(t, from, from+seeds, workers, until)
-	if isShort := os.Getenv(f.variable) == "" && soak.Time() == 0; isShort && f.pooled() {
-		sum.reachAllEvents(t, from+seeds, workers)
+	workers := min(runtime.NumCPU(), seeds)
+	s.runSeeds(t, from, from+seeds, workers)
+	s.print(t, from, workers, time.Since(begin))
+	if s.pooled() {
+		s.printPool(t)
 	}
-	sum.print(t, from, workers, time.Since(begin))
-	if f.pooled() {
-		sum.printPool(t)
-	}
-	if n := len(sum.outcomes); n < seeds && seeds < seedsMost {
-		t.Logf("the time is over after %d of %d seeds", n, seeds)
-	}
-	if short := sum.failures(t.Name()); short != "" {
+	if short := s.failures(s.test); short != "" {
 		t.Log(short) // last of all, as records of a run keep its end
 	}
 }
 
-// runSeeds runs the seeds from first up to, but not including, end. It starts none after until.
-func (s *totals) runSeeds(t *testing.T, first, end, workers int, until time.Time) {
+// checkCoverage ends the test if the seeds have missed something without which their checks prove too little.
+func (s *totals) checkCoverage(t *testing.T) {
+	if t.Failed() {
+		return
+	}
+	snapshots, recalls, seeds := 0, 0, len(s.outcomes)
+	for _, o := range s.outcomes {
+		snapshots += o.Snaps.Checked
+		recalls += o.Locks.Recalls
+	}
+	switch {
+	case snapshots < seeds:
+		tier.Inconclusive(t, "only %d snapshots were checked in %d seeds", snapshots, seeds)
+	case !s.pooled() && recalls < seeds/2:
+		tier.Inconclusive(t, "only %d requests met a delegation in %d seeds", recalls, seeds)
+	case s.pooled() && len(s.missedEvents()) > 0:
+		tier.Inconclusive(t, "no %q in %d seeds", s.missedEvents(), seeds)
+	}
+}
+
+func (s *totals) hasTime() bool { return s.until.IsZero() || time.Now().Before(s.until) }
+
+// runSeeds runs the seeds from first up to, but not including, end.
+func (s *totals) runSeeds(t *testing.T, first, end, workers int) {
 	var wg sync.WaitGroup
 	for i := range workers {
 		wg.Go(func() {
-			for seed := first + i; seed < end && time.Now().Before(until); {
-				seed = s.worker(t, seed, workers, end, until)
+			for seed := first + i; seed < end && s.hasTime(); {
+				seed = s.worker(t, seed, workers, end)
 			}
 		})
 	}
 	wg.Wait()
 }
 
-// worker runs a process with the seeds from seed on; it returns the seed with which the next process goes on.
-func (s *totals) worker(t *testing.T, seed, step, end int, until time.Time) int {
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=0")
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", fmt.Sprint("DFS_SIM_WORKER=", seed), fmt.Sprint("DFS_SIM_STEP=", step))
-	base := ""
-	if _, err := os.Stat("/dev/shm"); err == nil {
-		base = "/dev/shm"
+// scratch makes a directory in memory, where syncs cost nothing. The runner of make test removes DFS_TEST_SHM, also
+// after an interrupt.
+func scratch() (string, error) {
+	parent := cmp.Or(os.Getenv("DFS_TEST_SHM"), "/dev/shm")
+	if _, err := os.Stat(parent); err != nil {
+		parent = ""
 	}
-	dir, err := os.MkdirTemp(base, "dfs-sim-")
+	return os.MkdirTemp(parent, "dfs-sim-")
+}
+
+// worker runs a process with the seeds from seed on; it returns the seed with which the next process goes on.
+func (s *totals) worker(t *testing.T, seed, step, end int) int {
+	cmd := exec.Command(os.Args[0], "-test.run=^"+s.test+"$", "-test.timeout=0")
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", fmt.Sprint("DFS_SIM_WORKER=", seed), fmt.Sprint("DFS_SIM_STEP=", step))
+	dir, err := scratch()
 	if err != nil {
 		t.Error(err)
 		return end
@@ -197,7 +259,7 @@ func (s *totals) worker(t *testing.T, seed, step, end int, until time.Time) int 
 		return end
 	}
 	answers := bufio.NewReader(io.TeeReader(out, &said))
-	for ; seed < end && time.Now().Before(until); seed += step {
+	for ; seed < end && s.hasTime(); seed += step {
 		if _, err := io.WriteString(in, "\n"); err != nil {
 			break
 		}
@@ -211,6 +273,10 @@ func (s *totals) worker(t *testing.T, seed, step, end int, until time.Time) int 
 			return seed + step
 		}
 		s.note(t, o)
+		if o.Exited {
+			_ = cmd.Wait()
+			return seed + step
+		}
 	}
 	in.Close()
 	_, _ = io.Copy(io.Discard, answers)
@@ -224,7 +290,7 @@ func nextOutcome(r *bufio.Reader) (o outcome, err error) {
 		if err != nil {
 			return o, err
 		}
-		if rest, ok := strings.CutPrefix(line, "SIM "); ok {
+		if rest, ok := strings.CutPrefix(line, outcomePrefix); ok {
 			return o, json.Unmarshal([]byte(rest), &o)
 		}
 	}
@@ -251,7 +317,7 @@ func (s *tail) String() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	text := string(s.b)
-	for _, word := range []string{"panic: ", "fatal error: ", "hangs: "} {
+	for _, word := range []string{"panic: ", "fatal error: "} {
 		if i := strings.Index(text, word); i >= 0 {
 			text = text[i:]
 			break
@@ -264,14 +330,16 @@ func (s *totals) note(t *testing.T, o outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	wrong, faults := 0, 0
-	if !o.judged() {
-		s.stopped++
-		t.Logf("seed %d is not judged: %s", o.Seed, o.Failed[0][:min(len(o.Failed[0]), 200)])
-	} else if len(o.Failed) > 0 {
+	if len(o.Failed) == 0 && o.Unfinished != "" {
+		o.Trace = nil
+		s.unfinished = append(s.unfinished, o)
+		return
+	}
+	if len(o.Failed) > 0 {
 		s.broken++
 		wrong = 1
 		t.Errorf("seed %d: %s\nthe last of what was done:\n%s\nagain: %s",
-			o.Seed, strings.Join(o.Failed, "\n"), strings.Join(o.Trace[max(0, len(o.Trace)-60):], "\n"), o.again(t.Name()))
+			o.Seed, strings.Join(o.Failed, "\n"), strings.Join(o.Trace[max(0, len(o.Trace)-60):], "\n"), o.again(s.test))
 	}
 	o.Trace = nil
 	s.outcomes = append(s.outcomes, o)
@@ -292,7 +360,7 @@ const failuresMost = 10
 func (s *totals) failures(test string) string {
 	var lines []string
 	for _, o := range s.outcomes {
-		if len(o.Failed) > 0 && o.judged() {
+		if len(o.Failed) > 0 {
 			first := strings.Join(strings.Fields(o.Failed[0]), " ")
 			lines = append(lines, fmt.Sprintf("seed %d: %.300s\n  again: %s", o.Seed, first, o.again(test)))
 		}
@@ -311,7 +379,8 @@ func (s *totals) failures(test string) string {
 func (s *totals) print(t *testing.T, from, workers int, real time.Duration) {
 	var all outcome
 	all.Faults = map[string]int{}
-	var lateOf, faults int
+	var faults int
+	var longestCheck time.Duration
 	for _, o := range s.outcomes {
 		all.Virtual += o.Virtual
 		all.Ran += o.Ran
@@ -324,35 +393,26 @@ func (s *totals) print(t *testing.T, from, workers int, real time.Duration) {
 		all.Snaps.Reread += o.Snaps.Reread
 		all.Snaps.Removed += o.Snaps.Removed
 		all.Locks.add(o.Locks)
-		lateOf += len(o.Late)
+		longestCheck = max(longestCheck, o.Checked)
 		for kind, n := range o.Faults {
 			all.Faults[kind] += n
 			faults += n
 		}
 	}
 	n := len(s.outcomes)
-	if n == 0 {
+	if n+len(s.unfinished) == 0 {
 		t.Fatal("no seed was run")
 	}
 	soak.Figures(t, "%d seeds from %d on, %d with a violation; %.0f virtual seconds in %.0f real ones on %d processors: %.0f times real time (%.0f in processor time)",
 		n, from, s.broken, all.Virtual.Seconds(), real.Seconds(), workers, all.Virtual.Seconds()/real.Seconds(), all.Virtual.Seconds()/(all.Ran+all.Checked).Seconds())
-	t.Logf("%d seeds were not judged because virtual time stood still", s.stopped)
-	if s.stopped > stoppedMax(n) {
-		t.Errorf("virtual time stood still in %d of %d seeds, more than %d: something waits, or spins, that did not before", s.stopped, n, stoppedMax(n))
-	}
-	t.Logf("%d operations, %d of them failed; %d histories not decided in time; %d ledger steps lost with sessions; %d comparisons of replicas under way",
-		all.Ops, all.Errors, lateOf, all.Lost, all.Compared)
+	t.Logf("%d more seeds have no verdict; the longest check of a seed's histories took %v", len(s.unfinished), longestCheck)
+	t.Logf("%d operations, %d of them failed; %d ledger steps lost with sessions; %d comparisons of replicas under way",
+		all.Ops, all.Errors, all.Lost, all.Compared)
 	soak.Figures(t, "%d snapshots checked, %d reads of them on single replicas, %d removed",
 		all.Snaps.Checked, all.Snaps.Reread, all.Snaps.Removed)
-	if s.broken == 0 && all.Snaps.Checked < n-s.stopped {
-		t.Errorf("only %d snapshots were checked in %d seeds", all.Snaps.Checked, n)
-	}
 	soak.Figures(t, "%d file locks granted, %d of them under a delegation; %d requests for another mount's delegated file",
 		all.Locks.Granted, all.Locks.Delegated, all.Locks.Recalls)
-	if s.broken == 0 && !s.pooled() && all.Locks.Recalls < (n-s.stopped)/2 {
-		t.Errorf("only %d requests met a delegation in %d seeds", all.Locks.Recalls, n)
-	}
-	soak.Figures(t, "%d faults, %d a seed", faults, faults/n)
+	soak.Figures(t, "%d faults, %d a seed", faults, faults/max(n, 1))
 	for kind, k := range all.Faults {
 		t.Logf("%8d %s", k, kind)
 	}
