@@ -1,6 +1,7 @@
 package enumerate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -63,8 +64,10 @@ func (l *listener) Addr() net.Addr { return noAddr{} }
 // alone is the peers of a node that has none.
 type alone struct{ raftstore.PeerFetcher }
 
+// scratch makes a directory in memory, where bbolt's syncs cost nothing. The runner of make test removes DFS_TEST_SHM,
+// also after an interrupt.
 func scratch() (string, error) {
-	parent := "/dev/shm" // bbolt's syncs cost nothing there
+	parent := cmp.Or(os.Getenv("DFS_TEST_SHM"), "/dev/shm")
 	if _, err := os.Stat(parent); err != nil {
 		parent = ""
 	}

@@ -17,6 +17,7 @@ import (
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/simdisk"
+	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
 )
 
@@ -48,8 +49,17 @@ func TestPoolCrashesCatchDefects(t *testing.T) {
 	}
 }
 
-// TestParityCrashes is TestPoolCrashes for a segment with parity. The long form repeats it with other torn writes.
+// TestSomeParityCrashes takes every seventh crash point of TestParityCrashes.
+func TestSomeParityCrashes(t *testing.T) {
+	t.Parallel()
+	if err := poolCrashes(t, poolTrial{script: withParity, skips: 6}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestParityCrashes is TestPoolCrashes for a segment with parity. A soak repeats it with other torn writes.
 func TestParityCrashes(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for range soak.Rounds(1, 1) {
 		if err := poolCrashes(t, poolTrial{script: withParity}); err != nil {
@@ -58,9 +68,10 @@ func TestParityCrashes(t *testing.T) {
 	}
 }
 
-// TestParityDiskErrors fails each operation of the pool disks with EIO, and cuts the power a little later. The short
-// form takes every fourth operation.
+// TestParityDiskErrors fails each operation of the pool disks with EIO, and cuts the power a little later. Except in
+// a soak, it takes every fourth operation.
 func TestParityDiskErrors(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	trial := poolTrial{script: withParity, diskErrors: true}
 	if soak.Time() == 0 {

@@ -12,6 +12,7 @@ import (
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/fstest"
+	"dfs/internal/testing/tier"
 	"dfs/wal"
 )
 
@@ -119,6 +120,12 @@ func TestRecords(t *testing.T) {
 		inBubble(t, func() error { err = records(base, s, n); return nil })
 		return err
 	})
+}
+
+// TestFurtherRecords is TestRecords with the seed of make test-long, which draws other sequences for each commit.
+func TestFurtherRecords(t *testing.T) {
+	tier.Long(t)
+	TestRecords(t)
 }
 
 // inBubble runs f in virtual time.

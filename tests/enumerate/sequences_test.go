@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
 )
 
@@ -38,11 +39,13 @@ type place struct {
 
 func draw(t *testing.T) (*rand.Rand, *place) {
 	p := &place{tally: soak.Open(t), keeps: soak.Time() > 0 && os.Getenv("DFS_SEED")+os.Getenv("DFS_FROM")+os.Getenv("DFS_SEQUENCE") == ""}
-	seed, from := time.Now().UnixNano(), int64(0)
 	if p.keeps {
-		seed, from = max(p.tally.Count(t.Name()+": seed"), 1), p.tally.Count(t.Name()+": sequences done of the seed")
+		p.seed = max(p.tally.Count(t.Name()+": seed"), 1)
+		p.from = int(p.tally.Count(t.Name() + ": sequences done of the seed"))
+	} else {
+		p.seed = int64(tier.Seed(t))
+		p.from = int(number(t, "DFS_FROM", 0))
 	}
-	p.seed, p.from = number(t, "DFS_SEED", seed), int(number(t, "DFS_FROM", from))
 	t.Logf("DFS_SEED=%d DFS_FROM=%d", p.seed, p.from)
 	return rand.New(rand.NewPCG(uint64(p.seed), 1)), p
 }

@@ -9,12 +9,13 @@ import (
 
 	"dfs/fs/fsck"
 	"dfs/internal/testing/simdisk"
+	"dfs/internal/testing/tier"
 )
 
 var fsckDevice = fsck.FromDevice
 
-// shortWrites is how many sequences of each length the short run takes.
-const shortWrites = 8
+// shortWrites is how many sequences of each length a run takes, unless it is a soak.
+const shortWrites = 4
 
 // TestWrites loses the power of a node at each write, sync, rename and commit that reaches its disk.
 func TestWrites(t *testing.T) {
@@ -43,6 +44,12 @@ func TestWrites(t *testing.T) {
 		inBubble(t, func() error { err = writes(bases[base], maps.Clone(snapshots[base]), s, r, n); return nil })
 		return wrap(err, "DFS_SEED=%d DFS_FROM=%d draws the same again", place.seed, nth)
 	})
+}
+
+// TestFurtherWrites is TestWrites with the seed of make test-long, which draws other sequences for each commit.
+func TestFurtherWrites(t *testing.T) {
+	tier.Long(t)
+	TestWrites(t)
 }
 
 // baseDisk is the disk of a node with the tree that sequences begin with. It has a snapshot unless snapshots is nil.
