@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"dfs/internal/testing/tier"
 	"dfs/wal"
 )
 
@@ -27,6 +28,7 @@ func (l *hookedLog) Flush(ctx context.Context, gen wal.Gen) error {
 // TestAllocateAmongOthers: between two windows of an allocation another mount gets the file, whatever it wants to do with it, and what comes of
 // both is what one after the other would have left. For a thin client it is one request all the same.
 func TestAllocateAmongOthers(t *testing.T) {
+	tier.Slow(t)
 	const mib = 1 << 20
 	resize := func(size uint64) func(b *mount, ino Ino) {
 		return func(b *mount, ino Ino) {

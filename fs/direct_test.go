@@ -17,6 +17,7 @@ import (
 	"dfs/internal/base/retry"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/testing/fstest"
+	"dfs/internal/testing/tier"
 	"dfs/wal"
 )
 
@@ -225,6 +226,7 @@ func (s *streamModel) checkCrash(disk *fstest.Disk) {
 
 // Each operation is a record, and Puts end in any order.
 func TestPoolEveryPrefixOfAStream(t *testing.T) {
+	tier.Slow(t)
 	eachSeed(t, 6, func(t *testing.T, seed int64) {
 		synctest.Test(t, func(t *testing.T) {
 			w, crashes := newWorld(t, 1<<20), []*fstest.Disk(nil)

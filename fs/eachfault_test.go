@@ -17,6 +17,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/fstest"
+	"dfs/internal/testing/tier"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -236,6 +237,7 @@ var sceneOps = map[string]sceneOp{
 // TestEachFault fails each call to the cluster that an operation makes on a cold cache, one after another. If the call gets no answer, the operation does
 // without it, or fails with EIO, has changed nothing, and can be done again. If the session ends there, it is done in the next one.
 func TestEachFault(t *testing.T) {
+	tier.Slow(t)
 	first := newWorld(t, 1<<20)
 	s := newScene(first.mount(Options{}))
 	before := first.mount(Options{}).describe(RootIno)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/tier"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -96,6 +97,7 @@ func TestOrphans(t *testing.T) {
 
 // TestLargeTruncate frees more than one record may: in steps, and again after a crash between them.
 func TestLargeTruncate(t *testing.T) {
+	tier.Slow(t)
 	for _, cut := range []int{-1, 0, 1} {
 		w := newWorld(t, 1<<20)
 		m := w.mount(Options{})
@@ -268,6 +270,7 @@ func TestLeaseAtAnswer(t *testing.T) {
 
 // TestFsx does random reads, writes, truncations and mappings of holes on one file, with hardly any cache and with some.
 func TestFsx(t *testing.T) {
+	tier.Slow(t)
 	for _, blocks := range []int{1, 64, 100000} {
 		w := newWorld(t, 1<<20)
 		m := w.mount(Options{CacheBlocks: blocks})

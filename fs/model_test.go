@@ -11,10 +11,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/tests/soak"
+	"dfs/internal/testing/tier"
 )
 
 // A model of a POSIX file system in memory, and random operations on it and on a server.
@@ -476,10 +475,7 @@ func diffLines(got, want string) string {
 }
 
 func testSeed(t *testing.T) int64 {
-	seed := int64(1)
-	if soak.Time() > 0 {
-		seed = time.Now().Unix() // others than before
-	}
+	seed := int64(tier.Seed(t))
 	if s := os.Getenv("FS_SEED"); s != "" {
 		seed, _ = strconv.ParseInt(s, 10, 64)
 	}
@@ -489,6 +485,7 @@ func testSeed(t *testing.T) int64 {
 
 // TestModel compares a server with the model, with a roomy and with the least cache.
 func TestModel(t *testing.T) {
+	tier.Slow(t)
 	seed := testSeed(t)
 	for _, blocks := range []int{4096, 1} {
 		t.Run(fmt.Sprintf("cache-%d", blocks), func(t *testing.T) {
@@ -514,6 +511,7 @@ func TestModel(t *testing.T) {
 // TestCrashPrefix cuts the records at random places: what is left is a state that the mount went through, not
 // older than what was made durable.
 func TestCrashPrefix(t *testing.T) {
+	tier.Slow(t)
 	seed := testSeed(t)
 	for round := range int64(12) {
 		w := newWorld(t, 1<<20)

@@ -5,6 +5,7 @@ import (
 	"math/rand"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -300,6 +301,8 @@ type pageKernel struct {
 		sync.Mutex
 		data []byte // nil: not there
 	}
+
+	messages atomic.Int64
 }
 
 func (k *pageKernel) drop(i int) {
@@ -332,8 +335,8 @@ func (k *pageKernel) DropData(_ Ino, off, length uint64) {
 func (k *pageKernel) DropAttr(Ino)  {}
 func (k *pageKernel) DropNames(Ino) {}
 
-// onItsWay is the time of a message between the kernel and the file server.
-func onItsWay() { time.Sleep(time.Duration(rand.Intn(200)) * time.Microsecond) }
+// onItsWay is the time of a message between the kernel and the file server. It varies from 0 to 199 µs.
+func (k *pageKernel) onItsWay() { time.Sleep(time.Duration(k.messages.Add(73)%200) * time.Microsecond) }
 
 // read answers from page i, which it fills first if it is not there: locked.
 func (k *pageKernel) read(m *mount, h Handle, i int) byte {
@@ -351,7 +354,7 @@ func (k *pageKernel) read(m *mount, h Handle, i int) byte {
 	if err != nil {
 		m.t.Error(err)
 	}
-	onItsWay()
+	k.onItsWay()
 	k.set(i, data)
 	return data[0]
 }
@@ -368,8 +371,8 @@ func TestDirectWritesBesideFills(t *testing.T) {
 	ho := h0(t, other, "f")
 	var writers, readers sync.WaitGroup
 	stop := make(chan struct{})
-	for range 3 {
-		r := rand.New(rand.NewSource(rand.Int63()))
+	for seed := range int64(3) {
+		r := rand.New(rand.NewSource(seed))
 		readers.Go(func() {
 			for {
 				select {
@@ -402,7 +405,7 @@ func TestDirectWritesBesideFills(t *testing.T) {
 					k.drop(first + i)
 				}
 				data := bytes.Repeat([]byte{byte(v)}, 2*blockSize)
-				onItsWay()
+				k.onItsWay()
 				if _, err := m.WriteIO(ctx, h, data, uint64(first)*blockSize, IODirect, false, false); err != nil {
 					t.Error(err)
 				}

@@ -8,11 +8,13 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
+	"dfs/internal/testing/tier"
 	"dfs/wal"
 )
 
 // TestPoolModels repeats the model and property tests with a pool; see newWorld.
 func TestPoolModels(t *testing.T) {
+	tier.Slow(t)
 	for name, test := range map[string]func(*testing.T){
 		"model": TestModel, "mixed": TestMixed, "mixed crash": TestMixedCrash, "fsx": TestFsx,
 		"sparse": TestSparse, "copy": TestCopyOfHoles, "stripes": TestStripes, "crash prefix": TestCrashPrefix,

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/internal/testing/tier"
 )
 
 // TestSpillBesideAttributes: the content of a small file stays when it moves out of the inode, also where blocks of large attributes
@@ -70,6 +72,7 @@ func TestSpillAfterPunch(t *testing.T) {
 
 // TestSpillAfterFreeing: the same with a file that was emptied in steps, of which another server did the last.
 func TestSpillAfterFreeing(t *testing.T) {
+	tier.Slow(t)
 	_, disks := truncatedInSteps(t, 0)
 	for i, disk := range disks {
 		after := newWorld(t, 1<<20)

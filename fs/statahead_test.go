@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/tier"
 )
 
 // manyFiles makes empty files in a directory, all durable.
@@ -26,6 +27,7 @@ func manyFiles(a *mount, files int) (dir Ino, names []string) {
 // Removing many files is no question to the store for each, whatever order they are removed in, and whether the mount that does it
 // has forgotten them, has never seen them, or takes them from another.
 func TestRemoveManyInFewReads(t *testing.T) {
+	tier.Slow(t)
 	const files, cache = 1200, 600
 	for _, order := range []string{"made", "listed", "by four"} {
 		for _, other := range []bool{false, true} {

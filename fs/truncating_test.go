@@ -12,6 +12,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/fstest"
+	"dfs/internal/testing/tier"
 )
 
 // truncatedInSteps truncates "f" from 300 MiB to size, and returns the disk as it is before that and after each step.
@@ -32,6 +33,7 @@ func truncatedInSteps(t *testing.T, size uint64) (Ino, []*fstest.Disk) {
 // TestTruncationLeftToAnother: a truncation in steps that a file server did not finish is finished by the next one that writes to the file.
 // That the orphan list of the first has the file until somebody looks at it is nothing wrong.
 func TestTruncationLeftToAnother(t *testing.T) {
+	tier.Slow(t)
 	ino, disks := truncatedInSteps(t, 5000)
 	for _, disk := range disks {
 		after := newWorld(t, 1<<20)
@@ -51,6 +53,7 @@ func TestTruncationLeftToAnother(t *testing.T) {
 
 // TestUnlinkLeftToAnother: the same with a large file that is being freed: nobody finds it, and its blocks are freed by whoever adopts it.
 func TestUnlinkLeftToAnother(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, 1<<20)
 	w.walTarget = 1
 	a := w.mount(Options{})
@@ -138,6 +141,7 @@ func (s slowStore) Presence(ctx context.Context, span blockstore.ReadSpan, minIn
 
 // TestFreeingAmongOthers: while a server frees the blocks of a large file, which may take it minutes, the others get the file in between.
 func TestFreeingAmongOthers(t *testing.T) {
+	tier.Slow(t)
 	const size, cut = (2*freeTurn + 2) * trimWindow * blockSize, 5000
 	truncate := func(m *mount, ino Ino, size uint64) {
 		_, err := m.SetAttr(ctx, root, ino, 0, SetAttr{Size: &size})
@@ -244,6 +248,7 @@ func (k *lockedPage) DropNames(Ino) {}
 // TestWriteWhileFreeing: a write to a file whose blocks are still being freed does not wait for those behind it. One further behind does, and
 // the others get the file meanwhile, although the kernel has its page locked.
 func TestWriteWhileFreeing(t *testing.T) {
+	tier.Slow(t)
 	const size = 8 * freeTurn * trimWindow * blockSize
 	for name, c := range map[string]struct{ off, length uint64 }{
 		"at the start":                      {5000, 1},
@@ -292,6 +297,7 @@ func TestWriteWhileFreeing(t *testing.T) {
 
 // TestTruncatedWhileOpen: what a truncation has left to be freed is freed while the file is open, also without a name.
 func TestTruncatedWhileOpen(t *testing.T) {
+	tier.Slow(t)
 	for _, unlinked := range []bool{false, true} {
 		w := newWorld(t, 1<<20)
 		a, b := w.mount(Options{}), w.mount(Options{})
@@ -326,6 +332,7 @@ func TestTruncatedWhileOpen(t *testing.T) {
 // TestRoomWhileFreeing: who needs room while the blocks of a large file are freed waits until there is enough, not for all of them, and however long
 // that takes.
 func TestRoomWhileFreeing(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		const blocks = 4 * freeTurn * trimWindow
 		w := newWorld(t, blocks+20)
@@ -351,6 +358,7 @@ func TestRoomWhileFreeing(t *testing.T) {
 
 // TestNoRoomElsewhere: what is refused for want of room that no free block gives is refused at once while blocks are freed.
 func TestNoRoomElsewhere(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		const blocks = 4 * freeTurn * trimWindow
 		w := newWorld(t, 1<<22)

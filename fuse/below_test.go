@@ -10,6 +10,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/machine"
 )
 
 // failingFS has one directory, "d", that is looked up again each time; while it fails, nothing is known.
@@ -31,6 +32,7 @@ func (f *failingFS) Lookup(context.Context, *fs.Caller, fs.Ino, string) (fs.Entr
 // The kernel forgets a name whose LOOKUP fails, and unmounts what is below it. ENOMEM is the only error that it merely
 // reports.
 func TestMountedBelowFailure(t *testing.T) {
+	machine.Need(t, machine.FUSE, machine.Mounts)
 	f := &failingFS{fakeFS: &fakeFS{}}
 	m := mountFakeWith(t, f, Options{})
 	dir := filepath.Join(m.Dir(), "d")

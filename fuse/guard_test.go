@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
+	"dfs/internal/testing/machine"
 )
 
 // guardRole, in the environment, has this test's binary be a guard, or a mount whose READs are never answered.
@@ -131,6 +132,7 @@ func TestGuardByHand(t *testing.T) {
 // startSilent starts a mount of a silentFS at dir, whose lines come from said; "" is the end of it and of its guard.
 func startSilent(t *testing.T, dir, guarded string) (said chan string, p *os.Process) {
 	t.Helper()
+	machine.Need(t, machine.FUSE)
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

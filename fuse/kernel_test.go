@@ -19,6 +19,7 @@ import (
 	"dfs/internal/base/boottime"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver/seam"
+	"dfs/internal/testing/machine"
 )
 
 // fakeFS is a file system of one directory whose files are there when asked for; the size of a file, and which
@@ -98,6 +99,7 @@ func mountFake(t *testing.T, f *fakeFS) *Mount { return mountFakeWith(t, f, Opti
 
 func mountFakeWith(t *testing.T, f fs.FileSystem, o Options) *Mount {
 	t.Helper()
+	machine.Need(t, machine.FUSE)
 	o.Source, o.Logger = "fake", slog.New(slog.DiscardHandler)
 	m, err := New(t.TempDir(), f, o)
 	if err != nil {
@@ -223,18 +225,23 @@ func TestAwake(t *testing.T) {
 	f := &fakeFS{}
 	m := mountFake(t, f)
 	path := filepath.Join(m.Dir(), "5")
-	lstat(t, path)
-	f.mu.Lock()
-	f.version = 77 // behind the kernel's back
-	f.mu.Unlock()
-	if st := lstat(t, path); st.Size == 77 {
-		t.Fatal("nothing was cached: this test shows nothing")
+	size := int64(76)
+	for isCached := false; !isCached; { // on a busy machine the name may run out between the two looks
+		size++
+		if size > 100 {
+			t.Fatal("nothing was cached: this test shows nothing")
+		}
+		lstat(t, path)
+		f.mu.Lock()
+		f.version = uint64(size) // behind the kernel's back
+		f.mu.Unlock()
+		isCached = lstat(t, path).Size != size
 	}
 	stopped(m.conn)
 	if _, err := os.Lstat(filepath.Join(m.Dir(), "another")); !os.IsNotExist(err) {
 		t.Fatal(err)
 	}
-	if st := lstat(t, path); st.Size != 77 {
+	if st := lstat(t, path); st.Size != size {
 		t.Errorf("size %d is taken from the time before the stop", st.Size)
 	}
 }
@@ -316,6 +323,7 @@ func TestStuck(t *testing.T) {
 
 // TestUnmountWhileWaiting detaches a mount on which a request waits: it is answered, then the mount ends.
 func TestUnmountWhileWaiting(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	f := &fakeFS{block: make(chan struct{})}
 	m, err := New(t.TempDir(), f, Options{Source: "fake", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"dfs/fs"
 	"dfs/fuse/internal/procfs"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/machine"
 )
 
 // panickingFS panics in every lookup.
@@ -34,6 +35,7 @@ func TestPanicEndsProcess(t *testing.T) {
 		t.Log("the lookup ended with", exec.Command("stat", dir+"/name").Run())
 		os.Exit(0)
 	}
+	machine.Need(t, machine.FUSE, machine.Mounts)
 	child := exec.Command(os.Args[0], "-test.run=^TestPanicEndsProcess$")
 	child.Env = append(os.Environ(), childVariable+"="+t.TempDir())
 	child.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
@@ -114,6 +116,7 @@ func (f *flushingFS) SyncAll(context.Context) error {
 
 // TestBlockDeviceSyncs: a mount on a block device is flushed by syncfs(2) and by umount(2).
 func TestBlockDeviceSyncs(t *testing.T) {
+	machine.Need(t, machine.FUSE, machine.LoopDevices)
 	f := &flushingFS{}
 	m, err := New(t.TempDir(), f, Options{Source: "10.0.0.1:7470,10.0.0.2:7470", BlockDevice: true})
 	must(t, err)
@@ -147,6 +150,7 @@ func TestBlockDeviceSyncs(t *testing.T) {
 
 // TestMountOnTop: a mount may cover another, and never unmounts the one below.
 func TestMountOnTop(t *testing.T) {
+	machine.Need(t, machine.FUSE, machine.Mounts)
 	dir := t.TempDir()
 	must(t, unix.Mount("none", dir, "tmpfs", 0, ""))
 	m, err := New(dir, &fakeFS{}, Options{Source: "fake"})

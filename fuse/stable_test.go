@@ -16,6 +16,7 @@ import (
 
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
+	"dfs/internal/testing/machine"
 )
 
 // stableFS is a fakeFS whose directory last changed long ago, and whose mtime never changes. The directory lists one
@@ -32,9 +33,7 @@ type stableFS struct {
 const stableLink, stableDir = 2000, 2001
 
 func mountStable(t *testing.T) (*stableFS, *Mount) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root's mounts cache names for long")
-	}
+	machine.Need(t, machine.Root) // only root's mounts cache names for long
 	f := &stableFS{fakeFS: &fakeFS{perName: true}, waiting: make(chan struct{}, 64), proceed: make(chan struct{})}
 	return f, mountFakeWith(t, f, Options{})
 }

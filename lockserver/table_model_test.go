@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/testing/tier"
 )
 
 // The model: a log (fences, epochs, writes), tables of several reigns of which
@@ -458,6 +459,7 @@ func (w *world) checkHeld() {
 
 // TestTableModel runs many random schedules. DFS_LOCK_SEED runs one; as the table ranges over maps, a failure may need a -count to show again.
 func TestTableModel(t *testing.T) {
+	tier.Slow(t)
 	runs, steps := 150, 4000
 	if testing.Short() {
 		runs = 20

@@ -201,8 +201,9 @@ func TestClosedWhileOpenedAgain(t *testing.T) {
 // TestIdleClientComesBack: a client that has a file open finds a node again without being asked for anything, however long there was none: the file may
 // have no name.
 func TestIdleClientComesBack(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 1, filerpc.Options{Grace: 10 * time.Millisecond})
-	const wait = 300 * time.Millisecond
+	const wait = 2 * time.Second // it also bounds the first connection
 	open(t, w.clientOf(Options{Wait: wait}), "/f", os.O_RDWR|os.O_CREATE)
 	n := w.nodes[0]
 	again := make(chan struct{}, 1)

@@ -3,6 +3,8 @@ package wal
 import (
 	"math/rand/v2"
 	"testing"
+
+	"dfs/internal/testing/tier"
 )
 
 // disk is the model of a device: the blocks that are present.
@@ -86,6 +88,7 @@ func randomStep(r *rand.Rand, o *Op, model disk) {
 
 // TestOpOrder: whatever the order of the changes of an operation, its record gives the same blocks.
 func TestOpOrder(t *testing.T) {
+	tier.Slow(t)
 	r := rand.New(rand.NewPCG(5, 6))
 	for i := range 3000 {
 		model, dev := disk{}, disk{}

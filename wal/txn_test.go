@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"dfs/internal/testing/tier"
 )
 
 // checkIndex checks the invariant of txn: the pieces of a block are in order and disjoint, and name the newest bytes.
@@ -34,6 +36,7 @@ func checkIndex(t *testing.T, x *txn) {
 }
 
 func TestTxnRandom(t *testing.T) {
+	tier.Slow(t)
 	r := rand.New(rand.NewPCG(7, 8))
 	var x txn
 	for run := range 60 {

@@ -9,7 +9,7 @@ import (
 func TestRemovedDirectoryLeavesOnlyTrims(t *testing.T) {
 	const inodes, files = 1, 100
 	x, dir, parent := newTxn(), Addr{inodes, 10}, Addr{inodes, 9}
-	for _, i := range rand.Perm(files) {
+	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(files) {
 		commitTo(x, func(op *Op) {
 			op.Write(dir, uint32(20*i), fill(20, 1))
 			op.Trim(Span{VDisk: inodes, Block: dir.Block + 1 + uint64(i), Count: 1})

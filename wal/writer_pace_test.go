@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"dfs/internal/testing/tier"
 )
 
 // pacedSink acknowledges records at so many bytes a second.
@@ -22,6 +24,7 @@ func (*pacedSink) OnRelease(func([]byte)) {}
 
 // TestPendingFollowsTheSink: no more is pending than the sink takes in drainTime, from the start on, and a fast one is given all that may be.
 func TestPendingFollowsTheSink(t *testing.T) {
+	tier.Slow(t)
 	for rate, wantMiB := range map[int]int64{256 << 10: 4, 8 << 20: 8, 50 << 20: 12, 200 << 20: 20, 1 << 30: 32} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestWriter(t, &pacedSink{rate: rate}, Options{})

@@ -9,13 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/machine"
 )
 
 // TestNoHolePunching: without holes a device would end at its first trim and never open again.
 func TestNoHolePunching(t *testing.T) {
+	machine.Need(t, machine.Mounts)
 	dir := t.TempDir()
 	if err := unix.Mount("none", dir, "ramfs", 0, ""); err != nil {
-		t.Skip("needs root:", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 	for range 2 { // the second open shows that the first released the lock

@@ -12,6 +12,7 @@ import (
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
 	"dfs/internal/base/pagemem"
+	"dfs/internal/testing/machine"
 	"dfs/wal"
 )
 
@@ -38,7 +39,7 @@ func newColdChunk(t *testing.T) coldChunk {
 		t.Fatal(err)
 	}
 	if direct == nil || c.cachedPages(t) > 0 {
-		t.Skip("the temporary directory is not on a disk with direct I/O")
+		machine.LeaveOut(t, "needs TMPDIR on a disk with direct I/O")
 	}
 	return c
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"dfs/internal/testing/tier"
 )
 
 // connsOf is how many connections to and from a node are open.
@@ -21,6 +23,7 @@ func (c *cluster) connsOf(id string) (n int) {
 // TestCopyingNodeGathersNothing: while a node copies its raft takes no requests, and the leader of a newer term, or one that the copying node does not
 // know since its restart, asks again and again. What it asked before, and the connection that this came by, do not stay.
 func TestCopyingNodeGathersNothing(t *testing.T) {
+	tier.Slow(t)
 	for _, restart := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, "a", "b", "c")

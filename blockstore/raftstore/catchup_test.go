@@ -789,23 +789,16 @@ func TestReadIsOfOneIndex(t *testing.T) {
 	n := c.start("a")
 	w := c.writer('x')
 	w.write(7, 0, 16, 0, 16)
-	stop := make(chan struct{})
+	var done atomic.Bool
 	var wg sync.WaitGroup
-	wg.Add(1)
-	go func() {
-		defer wg.Done()
-		for tag := byte(1); ; tag++ {
-			select {
-			case <-stop:
-				return
-			default:
-				w.write(7, 0, 16, tag, 0)
-			}
-		}
-	}()
 	defer wg.Wait()
-	defer close(stop)
-	for begin := time.Now(); time.Since(begin) < 500*time.Millisecond; {
+	wg.Go(func() {
+		defer done.Store(true)
+		for i := range 300 {
+			w.write(7, 0, 16, byte(1+i), 0)
+		}
+	})
+	for !done.Load() {
 		res, _, err := n.ReadLocal(c.ctx(5*time.Second), []wal.Span{{VDisk: 7, Block: 0, Count: 1}, {VDisk: 7, Block: 1, Count: 14}, {VDisk: 7, Block: 15, Count: 1}}, 0)
 		if err != nil {
 			t.Fatal(err)

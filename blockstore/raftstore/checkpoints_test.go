@@ -11,12 +11,14 @@ import (
 
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/tier"
 	"dfs/wal"
 )
 
 // Small records that are written one at a time, as many small fsyncs make them, fill the log far faster than their bytes tell: each takes 4 KiB there.
 // The log still gets no longer than the limit says.
 func TestSmallRecordsAreCheckpointed(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	inVirtualTime(t, "small", func(t *testing.T) {
 		c := newCluster(t, "a", "b", "c")

@@ -10,12 +10,14 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/internal/testing/tier"
 )
 
 // TestSnapshotContradictsLog: a leader that was cut off has entries that nobody else has; the others go on without it, and keep none of the log that it
 // would need to see where they part, only a snapshot that ends within those entries, with the last of them, or behind them. It takes the
 // snapshot, goes on from there, and has no other entry than the others at any index, now and after a restart.
 func TestSnapshotContradictsLog(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for stale := range 14 {
 		for _, keeps := range []int64{1, 1 << 20} { // how much of its log the one that is cut off keeps behind a snapshot

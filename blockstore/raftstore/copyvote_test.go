@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"dfs/internal/testing/tier"
 )
 
 // TestCopyingNodeTakesMore: a node that copies votes and stores on when more is written meanwhile than the log for copies holds, and when it is sent a newer
 // manifest in the midst of its copy. So the two that are left of three go on, whichever is lost, also if the other was started again.
 func TestCopyingNodeTakesMore(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, newer := range []bool{false, true} {
 		for _, loss := range []string{"leader", "leader, the other restarts", "follower"} {

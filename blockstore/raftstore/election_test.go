@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"dfs/internal/testing/tier"
 )
 
 // TestElectionIsSoon: a dead leader has a successor one and a half heartbeat timeouts after its last word (rules 1 and 2 of elections). The bound has
@@ -98,6 +100,7 @@ func TestBetterCandidateStands(t *testing.T) {
 
 // TestNoSplitVotes: rule 5 of elections. Over a network so slow that two followers often ask each other at the same time, each election takes one term.
 func TestNoSplitVotes(t *testing.T) {
+	tier.Slow(t)
 	virtually(t, func(t *testing.T) {
 		c, _, _, _ := threeWithLimits(t)
 		for _, n := range c.running() {

@@ -11,6 +11,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/testing/simdisk"
+	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
 	"dfs/wal"
 )
@@ -23,6 +24,7 @@ import (
 //
 // The short run draws one of the faults for each operation; a long one does all.
 func TestEverySite(t *testing.T) {
+	tier.Slow(t)
 	faults := []string{"power", "kill", "error"}
 	synctest.Test(t, func(t *testing.T) {
 		s := newSiteRun(t)

@@ -13,12 +13,14 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/simdisk"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 )
 
 // A follower's disk fills: while a record is applied, while the log is appended to, while a spare segment is filled with zeros,
 // during a checkpoint, wherever the given number of pages ends. The replica stops and says why, or goes on where nothing is lost
 // by that (a spare segment); the group goes on; once there is room again the replica starts and has everything.
 func TestFullDisk(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, spare := range []int{0, 1, 3, 6, 12, 25, 40} {
 		inVirtualTime(t, fmt.Sprint(spare), func(t *testing.T) {
@@ -77,6 +79,7 @@ func TestFullDisk(t *testing.T) {
 // The log that is kept for who compares replicas, or copies one, leaves room on a small disk: a block is written over and over while somebody
 // asks each node for its chunks, and no node runs full.
 func TestLogHeldForCopiesLeavesRoom(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	inVirtualTime(t, "compare", func(t *testing.T) {
 		const room = 4096 // pages, 16 MiB

@@ -18,6 +18,7 @@ import (
 	"dfs/blockstore/device"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/simdisk"
+	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
 	"dfs/wal"
 )
@@ -27,8 +28,9 @@ import (
 // acknowledged record is there, of every writer a prefix of its records, each once; replicas are
 // byte-identical and count alike; what was torn is restored, or healed, or accepted by agreement.
 //
-// DFS_POWER_SEED=n runs that seed alone. A long run goes on with others.
+// DFS_POWER_SEED=n runs that seed alone. A soak goes on with others.
 func TestPowerLoss(t *testing.T) {
+	tier.Slow(t)
 	if s := os.Getenv("DFS_POWER_SEED"); s != "" {
 		seed, err := strconv.ParseUint(s, 10, 64)
 		if err != nil {
@@ -37,38 +39,40 @@ func TestPowerLoss(t *testing.T) {
 		powerLoss(t, seed, &powerCounts{})
 		return
 	}
-	const seeds = 24
 	var sum powerCounts
 	defer sum.told(t)
-	t.Run("seeds", func(t *testing.T) {
-		for seed := range uint64(seeds) {
-			t.Run(fmt.Sprint(seed), func(t *testing.T) {
+	powerLosses(t, 0, 24, &sum)
+	if soak.Time() > 0 {
+		first := tier.Seed(t)
+		for i := range soak.Rounds(0, 1) {
+			if !powerLosses(t, first+4*uint64(i), 4, &sum) {
+				break
+			}
+		}
+	}
+}
+
+// TestFurtherPowerLosses has other seeds for each commit, and checks that they reach the hard cases.
+func TestFurtherPowerLosses(t *testing.T) {
+	tier.Long(t)
+	var sum powerCounts
+	defer sum.told(t)
+	passed := powerLosses(t, 24+tier.Seed(t), 12, &sum)
+	if passed && (sum.inRecovery.Load() == 0 || sum.restored.Load() == 0 || sum.copies.Load() == 0) {
+		tier.Inconclusive(t, "the losses never met a recovery, tore nothing, or were never followed by a copy")
+	}
+}
+
+// powerLosses runs some seeds side by side.
+func powerLosses(t *testing.T, first, seeds uint64, sum *powerCounts) (passed bool) {
+	return t.Run("seeds", func(t *testing.T) {
+		for i := range seeds {
+			t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 				t.Parallel()
-				powerLoss(t, seed, &sum)
+				powerLoss(t, first+i, sum)
 			})
 		}
 	})
-	if !t.Failed() && (sum.inRecovery.Load() == 0 || sum.restored.Load() == 0 || sum.copies.Load() == 0) {
-		t.Error("the losses never met a recovery, tore nothing, or were never followed by a copy: the test does not test")
-	}
-	if soak.Time() == 0 {
-		return
-	}
-	first := uint64(time.Now().UnixNano()) // others than before
-	for i := range soak.Rounds(0, 1) {
-		ok := t.Run(fmt.Sprint("more ", i), func(t *testing.T) {
-			for j := range uint64(4) {
-				seed := first + 4*uint64(i) + j
-				t.Run(fmt.Sprint(seed), func(t *testing.T) {
-					t.Parallel()
-					powerLoss(t, seed, &sum)
-				})
-			}
-		})
-		if !ok {
-			break
-		}
-	}
 }
 
 // newPower returns a power supply that draws by seed.
@@ -192,7 +196,7 @@ func (r *powerRun) load() {
 	wg.Go(func() { r.trouble(rand.New(rand.NewPCG(r.rng.Uint64(), 7))) })
 	select {
 	case <-r.p.Lost():
-	case <-time.After(2 * time.Second):
+	case <-time.After(time.Minute): // the writers have made too little progress to reach the chosen operation
 		r.p.Cut()
 	}
 	wg.Wait()

@@ -7,6 +7,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
+	"dfs/internal/testing/tier"
 )
 
 // slowRate is what a slow follower's network brings it: an append is not given up at this rate, and nothing is caught up in the
@@ -83,6 +84,7 @@ func TestSlowFollowerCatchesUpFromTheLog(t *testing.T) {
 
 // A follower that is dead or cut off gets no more log than what is kept behind a checkpoint, from contactWithin after its last answer on.
 func TestDeadFollowerHoldsNoLog(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for name, end := range map[string]func(c *cluster, f *testNode){
 		"killed":  func(c *cluster, f *testNode) { c.stop(f.id) },

@@ -4,16 +4,18 @@ import (
 	"context"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/testing/tier"
 )
 
 // Nodes are stopped, started, cut off and checkpointed at random while records are written; in the end every replica
 // holds and counts what was acknowledged, and nothing twice.
-func disturbed(t *testing.T, kind LogKind, seed uint64, d time.Duration) {
+func disturbed(t *testing.T, kind LogKind, seed uint64, faults int) {
 	t.Parallel()
 	c := newCluster(t, "a", "b", "c")
 	c.kind = kind
@@ -21,17 +23,14 @@ func disturbed(t *testing.T, kind LogKind, seed uint64, d time.Duration) {
 	c.startAll()
 	w := c.writer('x')
 	rng := rand.New(rand.NewPCG(seed, 1))
-	stop := make(chan struct{})
+	var done atomic.Bool
 	var wg sync.WaitGroup
 	wg.Add(1)
 	go func() {
 		defer wg.Done()
-		for {
-			select {
-			case <-stop:
-				return
-			case <-time.After(time.Duration(rng.IntN(150)) * time.Millisecond):
-			}
+		defer done.Store(true)
+		for range faults {
+			time.Sleep(time.Duration(rng.IntN(150)) * time.Millisecond)
 			id := string(rune('a' + rng.IntN(3)))
 			switch rng.IntN(4) {
 			case 0:
@@ -50,7 +49,7 @@ func disturbed(t *testing.T, kind LogKind, seed uint64, d time.Duration) {
 		}
 	}()
 	tags := map[uint64]byte{}
-	for begin := time.Now(); time.Since(begin) < d; {
+	for !done.Load() {
 		block, tag := rng2(w.seq, 300), byte(w.seq)
 		fresh := int64(0)
 		if _, ok := tags[block]; !ok {
@@ -59,7 +58,6 @@ func disturbed(t *testing.T, kind LogKind, seed uint64, d time.Duration) {
 		w.write(7, block, 1, tag, fresh)
 		tags[block] = tag
 	}
-	close(stop)
 	wg.Wait()
 	c.leader()
 	c.caughtUp(w.last)
@@ -87,11 +85,12 @@ func disturbed(t *testing.T, kind LogKind, seed uint64, d time.Duration) {
 
 func rng2(x, n uint64) uint64 { return (x * 0x9e3779b97f4a7c15 >> 33) % n }
 
-func TestSoakSeglog(t *testing.T) { disturbed(t, LogSeg, 1, 3*time.Second) }
-func TestSoakBolt(t *testing.T)   { disturbed(t, LogBolt, 2, 2*time.Second) }
+func TestSoakSeglog(t *testing.T) { disturbed(t, LogSeg, 1, 15) }
+func TestSoakBolt(t *testing.T)   { disturbed(t, LogBolt, 2, 10) }
 
 // The default timing, in virtual time: a dead leader is replaced within 3 s, and an idle group does nearly nothing.
 func TestDefaultTimingInVirtualTime(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, "a", "b", "c")
 		c.kind = LogBolt

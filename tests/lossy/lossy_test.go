@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/testing/machine"
 )
 
 func must(t *testing.T, err error) {
@@ -23,6 +24,7 @@ func must(t *testing.T, err error) {
 
 func newDisk(t *testing.T) (d *Disk, dir string) {
 	t.Helper()
+	machine.Need(t, machine.FUSE)
 	dir = t.TempDir()
 	d, err := New(dir, t.TempDir())
 	must(t, err)

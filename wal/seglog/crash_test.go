@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/tier"
 )
 
 // diskModel is what a log over a fakeDisk must hold: between an acknowledged and a wanted state.
@@ -217,6 +218,7 @@ func crashRun(t *testing.T, seed uint64, at, again int) (sites int) {
 // TestKillEverywhere kills the process at every I/O site; the log is reopened, and then the power fails: what
 // the reopened log showed must still be there, though the killed process never synced it.
 func TestKillEverywhere(t *testing.T) {
+	tier.Slow(t)
 	everySite(t, 6, killRun)
 }
 
@@ -247,6 +249,7 @@ func killRun(t *testing.T, seed uint64, at int) {
 
 // TestCrashEverywhere crashes at every I/O site of random scripts, and for each also within the recovery.
 func TestCrashEverywhere(t *testing.T) {
+	tier.Slow(t)
 	seeds := uint64(12)
 	if testing.Short() {
 		seeds = 6
@@ -257,6 +260,7 @@ func TestCrashEverywhere(t *testing.T) {
 // TestFailEverywhere fails every I/O site once, without a crash: the call fails or the
 // failure was harmless (a spare), the log is dead afterwards, and a reopened one is right.
 func TestFailEverywhere(t *testing.T) {
+	tier.Slow(t)
 	everySite(t, 6, failRun)
 }
 
@@ -344,6 +348,7 @@ func TestOldUseDoesNotResurface(t *testing.T) {
 // TestPowerAfterAKill: a process dies at any point of giving a segment's file back, and the power fails at any point of the next process's putting it to
 // use again. A name that was not durable when the file got its new header would bring that back under the old name.
 func TestPowerAfterAKill(t *testing.T) {
+	tier.Slow(t)
 	for killed := 1; ; killed++ {
 		for failed := 1; ; failed++ {
 			died, down := powerAfterAKill(t, killed, failed)

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/machine"
 	"dfs/internal/testing/smalldisk"
 )
 
@@ -69,9 +70,10 @@ func TestCutSparseOnFullDisk(t *testing.T) {
 
 // On a disk that takes no new file, the files that are there tell that its file system has no direct I/O: they could not be opened otherwise.
 func TestNoDirectIOOnFullDisk(t *testing.T) {
+	machine.Need(t, machine.Mounts)
 	disk := t.TempDir()
 	if err := unix.Mount("none", disk, "hugetlbfs", 0, "nr_inodes=3"); err != nil { // it has none, and room for a directory and a file
-		t.Skip("needs root and huge pages:", err)
+		machine.LeaveOut(t, "needs a kernel with hugetlbfs: "+err.Error())
 	}
 	t.Cleanup(func() { _ = unix.Unmount(disk, unix.MNT_DETACH) })
 	dir := filepath.Join(disk, "log")

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"testing"
-	"time"
 )
 
 const killDirEnv = "SEGLOG_KILL_DIR"
@@ -24,8 +23,9 @@ func TestMain(m *testing.M) {
 // the first and the last index.
 func killChild(dir string) {
 	l, err := Open(dir, small())
+	rng := rand.New(rand.NewPCG(1, 2))
 	for err == nil {
-		next, n := l.Last()+1, uint64(rand.IntN(10))
+		next, n := l.Last()+1, uint64(rng.IntN(10))
 		var es []Entry
 		for i := next; i <= next+n; i++ {
 			es = append(es, Entry{Index: i, Data: payload(i, 1, int(i*97%6000))})
@@ -37,7 +37,7 @@ func killChild(dir string) {
 		if l.Last()-l.First() < 30 {
 			continue
 		}
-		switch rand.IntN(20) {
+		switch rng.IntN(20) {
 		case 0:
 			err = l.TruncateFront(l.Last() - 20)
 		case 1:
@@ -64,13 +64,13 @@ func TestKilledProcess(t *testing.T) {
 			t.Fatal(err)
 		}
 		var first, last uint64
-		var timer *time.Timer // once it has acknowledged something, however long that takes to begin
-		for sc := bufio.NewScanner(out); sc.Scan(); {
+		sc := bufio.NewScanner(out)
+		for lines := 1; sc.Scan(); lines++ {
 			if _, err := fmt.Sscan(sc.Text(), &first, &last); err != nil {
 				break // half a line
 			}
-			if timer == nil {
-				timer = time.AfterFunc(time.Duration(50+37*round)*time.Millisecond, func() { _ = cmd.Process.Kill() })
+			if lines == 100+74*round { // the child has gone on meanwhile
+				_ = cmd.Process.Kill()
 			}
 		}
 		if err := cmd.Wait(); err == nil || cmd.ProcessState.Exited() {

@@ -7,15 +7,22 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/internal/testing/machine"
 )
 
 // TestCapable: root is capable over every owner, a user over none, and the root of a user namespace over the ids mapped there.
 func TestCapable(t *testing.T) {
+	machine.Need(t, machine.Root)
 	start := func(attr *syscall.SysProcAttr) Task {
 		cmd := exec.Command("sleep", "1000")
 		attr.Pdeathsig = syscall.SIGKILL
 		cmd.SysProcAttr = attr
-		if err := cmd.Start(); err != nil {
+		err := cmd.Start()
+		if err != nil && attr.Cloneflags != 0 {
+			machine.LeaveOut(t, "needs user namespaces: "+err.Error())
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() {

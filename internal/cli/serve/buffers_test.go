@@ -31,7 +31,7 @@ func (f *slowFile) writer(buffers *Buffers) *Writer {
 }
 
 func (f *slowFile) WriteAt(p []byte, off int64) (int, error) {
-	time.Sleep(rand.N(commitTime / 4))
+	time.Sleep(time.Duration(rand.New(rand.NewPCG(1, uint64(off))).Int64N(int64(commitTime / 4))))
 	defer time.Sleep(commitTime)
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -13,7 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/machine"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 )
 
 var tiny = Sizes{LargeBytes: 2 << 20, Files: 120, Duration: time.Millisecond}
@@ -50,6 +52,8 @@ func quick(t *testing.T, dir string, sizes Sizes, failures func(row string) stri
 }
 
 func TestQuickMeasuresEveryRow(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.Program("sqlite3"), machine.Program("git"))
 	dir, repository := smalldisk.New(t, "64m"), t.TempDir()
 	t.Setenv("GIT_DIR", repository)
 	t.Setenv("GIT_INDEX_FILE", filepath.Join(repository, "index"))
@@ -59,6 +63,8 @@ func TestQuickMeasuresEveryRow(t *testing.T) {
 }
 
 func TestQuickGoesOnWhenSpaceRunsOut(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.Program("sqlite3"), machine.Program("git"))
 	dir := smalldisk.New(t, "256k")
 	sizes := tiny
 	sizes.Duration = time.Nanosecond

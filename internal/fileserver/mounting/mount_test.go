@@ -10,6 +10,7 @@ import (
 
 	"dfs/fuse"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/machine"
 )
 
 // unflushable is a file system whose changes reach no majority of the nodes.
@@ -20,6 +21,7 @@ func (unflushable) LeaseLeft() time.Duration      { return 0 }
 
 // TestStopWithoutFlush: a mount that is told to end and cannot flush says so, and leaves no dead mount point behind.
 func TestStopWithoutFlush(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	m, err := fuse.New(t.TempDir(), unflushable{}, fuse.Options{Source: "unflushable", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

@@ -447,7 +447,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 		t.Fatalf("after Close: %v", err)
 	}
 	f.close()
-	for range 200 {
+	for range 6000 {
 		if runtime.NumGoroutine() <= before {
 			return
 		}

@@ -11,10 +11,12 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/simdisk"
+	"dfs/internal/testing/tier"
 	"dfs/internal/wire/poolpb"
 )
 
 func TestUnequalDisksFillAndEmpty(t *testing.T) {
+	tier.Slow(t)
 	run(t, []int{30, 20, 10}, func(s *site, _ map[string]*simdisk.Disk) {
 		predicted := s.idle().AvailableBytes
 		if err := s.write("film", 48*mib); !errors.Is(err, errors.KindNoSpace) {
@@ -37,6 +39,7 @@ func TestUnequalDisksFillAndEmpty(t *testing.T) {
 }
 
 func TestADeadNodeHealsAndADiskDrains(t *testing.T) {
+	tier.Slow(t)
 	run(t, []int{60, 60, 60, 60}, func(s *site, disks map[string]*simdisk.Disk) {
 		s.must(s.write("film", 10*mib))
 		before := s.idle()

@@ -16,6 +16,7 @@ import (
 	"dfs/internal/observe/notify"
 	"dfs/internal/testing/golden"
 	"dfs/internal/testing/jsonfuzz"
+	"dfs/internal/testing/tier"
 	"dfs/internal/wire/watchpb"
 )
 
@@ -23,6 +24,7 @@ import (
 const soon = time.Minute + readEveryMax
 
 func TestOneMessageRemindersAndAnAllClear(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, func(w *world) {
 		w.fail("x")
 		w.expect(55 * time.Second)
@@ -89,6 +91,7 @@ func TestNewLeadersNeitherRepeatNorDelay(t *testing.T) {
 }
 
 func TestNodeWithoutMajorityReportsByItself(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, func(w *world) {
 		state := w.state
 		w.nodes["a"].stop()
@@ -188,6 +191,7 @@ func TestLedgerFitsIntoTheCatalog(t *testing.T) {
 }
 
 func TestSamplesContinueUnderANewLeader(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, func(w *world) {
 		for range 50 {
 			w.locked(func() { w.space.UsedBlocks += 256 })

@@ -11,10 +11,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 )
 
 // startSMTP returns the output of testdata/smtpd.py. It must precede the process's first check of a certificate.
 func startSMTP(t *testing.T) *json.Decoder {
+	if exec.Command("/usr/bin/python3", "-c", "import aiosmtpd").Run() != nil {
+		machine.LeaveOut(t, "needs the package python3-aiosmtpd")
+	}
 	lender := httptest.NewTLSServer(nil) // has a certificate for 127.0.0.1
 	lender.Close()
 	pair, file := lender.TLS.Certificates[0], filepath.Join(t.TempDir(), "server.pem")
@@ -35,10 +41,11 @@ func startSMTP(t *testing.T) *json.Decoder {
 }
 
 func TestMailThroughARealServer(t *testing.T) {
+	tier.Long(t)
 	server, message := startSMTP(t), oddMessage()
 	var ports map[string]int
 	if err := server.Decode(&ports); err != nil {
-		t.Fatalf("aiosmtpd does not start (%v); scripts/setup.sh installs it", err)
+		t.Fatalf("aiosmtpd does not start: %v", err)
 	}
 	const login = "me%40example.org:pass%2Fword@"
 	for _, c := range []struct{ start, port, query, refusal string }{

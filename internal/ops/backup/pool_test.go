@@ -19,6 +19,7 @@ import (
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/restore"
 	"dfs/internal/pool/slot"
+	"dfs/internal/testing/tier"
 	"dfs/wal"
 )
 
@@ -80,6 +81,7 @@ func (w *world) wantFile(name string, want []byte) {
 }
 
 func TestPooledChainRestoresWithAndWithoutAPool(t *testing.T) {
+	tier.Slow(t)
 	w, dir, r := pooledWorld(t, roomy), t.TempDir(), rand.New(rand.NewPCG(3, 4))
 	m := w.mount()
 	m.mkdir("many")
@@ -195,6 +197,7 @@ func largeChain(t *testing.T) (dir string, data []byte) {
 }
 
 func TestRestoreLargerThanTheStore(t *testing.T) {
+	tier.Slow(t)
 	dir, data := largeChain(t)
 	for name, mishap := range map[string]func(w *world) error{
 		"smooth":     func(*world) error { return nil },

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/pagemem"
+	"dfs/internal/testing/machine"
 )
 
 // TestHostErrors: what the host says of a file comes back with the file's name.
@@ -42,7 +43,7 @@ func TestHostErrors(t *testing.T) {
 func TestShortWrite(t *testing.T) {
 	fd, err := unix.MemfdCreate("short", unix.MFD_ALLOW_SEALING|unix.MFD_CLOEXEC)
 	if err != nil {
-		t.Skip("no files in memory:", err)
+		machine.LeaveOut(t, "needs memfd_create(2): "+err.Error())
 	}
 	f := &osFile{f: os.NewFile(uintptr(fd), "short")}
 	defer func() { _ = f.Close() }()

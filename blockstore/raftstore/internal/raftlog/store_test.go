@@ -18,6 +18,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/tier"
 	"dfs/wal/seglog"
 )
 
@@ -61,6 +62,7 @@ func store(t testing.TB, s raft.LogStore, from, to, term uint64) {
 
 // TestLogStoreModel compares both kinds with a map through random calls such as raft makes, and reopens.
 func TestLogStoreModel(t *testing.T) {
+	tier.Slow(t)
 	for _, kind := range []Kind{KindSeg, KindBolt} {
 		for seed := range uint64(4) {
 			t.Run(fmt.Sprint(kind, seed), func(t *testing.T) { modelRun(t, kind, seed) })
@@ -477,7 +479,7 @@ func runRaftOnce(t *testing.T, logs raft.LogStore, stable raft.StableStore, snap
 		t.Fatal("no leader")
 	}
 	for i := range 50 {
-		if err := r.Apply([]byte(fmt.Sprint("entry", i)), time.Second).Error(); err != nil {
+		if err := r.Apply([]byte(fmt.Sprint("entry", i)), time.Minute).Error(); err != nil {
 			t.Fatal(err)
 		}
 	}

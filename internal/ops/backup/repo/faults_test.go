@@ -13,6 +13,7 @@ import (
 	"dfs/internal/ops/backup/repo/format"
 	"dfs/internal/ops/backup/repo/load"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 	"dfs/wal"
 )
 
@@ -175,6 +176,7 @@ func (w *world) wantOnlyLossOf(name string) (lost int) {
 }
 
 func TestDamageToEachObject(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	start, lost := history(t), 0
 	start.verify(1)

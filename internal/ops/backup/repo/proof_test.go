@@ -20,6 +20,7 @@ import (
 	"dfs/internal/ops/backup/repo/prune"
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 )
 
 // unreliable gives wrong replies without an error. Its functions may be nil, and are called one at a time.
@@ -159,7 +160,8 @@ func TestNoMishapHarmsAKeptBackup(t *testing.T) {
 	t.Parallel()
 	seeds := []uint64{1}
 	if os.Getenv("DFS_SOAK_MINUTES") != "" {
-		seeds = append(seeds, rand.Uint64(), rand.Uint64(), rand.Uint64())
+		first := tier.Seed(t)
+		seeds = append(seeds, first+1, first+2, first+3)
 	}
 	eachRelease(t, func(t *testing.T, start *world) {
 		for name, m := range map[string]mishap{"fails": {fails: true}, "omits": {omits: true},

@@ -15,10 +15,12 @@ import (
 	"dfs/internal/ops/backup/repo/load"
 	"dfs/internal/ops/backup/repo/save"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/tier"
 	"dfs/wal"
 )
 
 func TestRandomChanges(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	for round := range 60 {
@@ -86,6 +88,7 @@ func TestChoiceOfBase(t *testing.T) {
 
 // Each run replaces 2% of 500 files. Files and packs are a 256th of their usual size.
 func TestYearOfRuns(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const files = 500
 	w := newWorld(t)
