@@ -26,6 +26,8 @@ type run struct {
 	history *check.History
 	stop    atomic.Bool
 	done    atomic.Int64 // operations
+	allowed atomic.Int64 // operations of each client, in a scripted round
+	clients []*client
 	ended   sync.WaitGroup
 
 	answered time.Duration
@@ -54,6 +56,9 @@ type client struct {
 	r        *rand.Rand
 	file     *os.File // nil: it must be opened (again)
 	unsynced check.Unsynced
+
+	steps     atomic.Int64
+	sinceSync int // steps
 }
 
 // clients makes the round's directory and starts one client of each kind on each mount.
@@ -69,22 +74,24 @@ func (w *world) clients(seed uint64) *run {
 		must(w.t, os.WriteFile(m.Path(s.dir, name), make([]byte, size), 0o644))
 	}
 	m.Sync()
+	s.allowPhase()
 	for i, m := range w.mounts {
 		for k, what := range []behaviour{registersClient{}, appendsClient{}, existenceClient{}, namesClient{}, counterClient{byFcntl: seed%2 == 0}} {
 			id := i*10 + k
 			c := &client{run: s, id: id, what: what, mount: m, r: rand.New(rand.NewPCG(seed, uint64(id)+100))}
+			s.clients = append(s.clients, c)
 			s.ended.Go(c.work)
 		}
 	}
 	return s
 }
 
-// warm waits until the clients have done something.
-func (s *run) warm() {
+// warm waits until the clients have done so many operations in all.
+func (s *run) warm(operations int64) {
 	s.w.t.Helper()
 	begun := time.Now()
 	s.w.within(s, "the beginning of a round", begun, func() {
-		for s.done.Load() < mountCount*50 && !s.stop.Load() {
+		for s.done.Load() < operations && !s.stop.Load() {
 			time.Sleep(10 * time.Millisecond)
 		}
 	})
@@ -115,15 +122,17 @@ func (s *run) bad() []string {
 // work goes on until the round ends; it ends with an fsync and a look.
 func (c *client) work() {
 	for !c.stop.Load() {
-		if !c.opened() {
+		if !c.mayStep() || !c.opened() {
 			time.Sleep(20 * time.Millisecond)
 			continue
 		}
 		next := c.what.step
-		if c.r.IntN(6) == 0 {
+		c.sinceSync++
+		if c.r.IntN(6) == 0 || c.w.scripted && c.sinceSync > unsyncedMax {
 			next = (*client).sync
 		}
 		err := next(c)
+		c.steps.Add(1)
 		c.done.Add(1)
 		if err != nil {
 			c.fail(err)
@@ -151,6 +160,8 @@ func (c *client) work() {
 	}
 }
 
+func (c *client) mayStep() bool { return !c.w.scripted || c.steps.Load() < c.allowed.Load() }
+
 // opened opens the file if it is not open.
 func (c *client) opened() bool {
 	if c.file == nil {
@@ -165,6 +176,7 @@ func (c *client) sync() error {
 		return err
 	}
 	c.unsynced.Kept()
+	c.sinceSync = 0
 	return nil
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
@@ -33,6 +34,7 @@ type disk struct {
 // newDisk makes a disk and mounts it where the node's data will be.
 func newDisk(t *testing.T, dir string) *disk {
 	t.Helper()
+	machine.Need(t, machine.LoopDevices)
 	image := filepath.Join(t.TempDir(), "disk")
 	must(t, os.WriteFile(image, nil, 0o600))
 	must(t, os.Truncate(image, diskBytes))

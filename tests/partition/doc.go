@@ -7,6 +7,8 @@
 // prints the command that runs the same round again. What the nemesis does and what each client asks follow from the
 // seed; how they interleave does not.
 //
+// The tests of make test have scripted rounds instead: a given fault, and a fixed number of operations.
+//
 // An operator takes and removes snapshots before and during the faults. Their contents are judged as reads in the same
 // histories, and must stay the same in later rounds.
 //

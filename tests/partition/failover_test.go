@@ -10,11 +10,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
 )
 
-// limit is what is promised of a machine that has nothing else to do, which only a long run is held to.
+// limit is what is promised of a machine that has nothing else to do, which only a soak is held to.
 func limit(promised time.Duration) time.Duration {
 	if onTime() {
 		return promised
@@ -23,9 +24,10 @@ func limit(promised time.Duration) time.Duration {
 }
 
 // TestFailover: the leader dies; writes go on soon, and the locks of living clients stay theirs. A client dies; its locks go to
-// others when its lease is over. In a long run that has the machine for itself, and figuresTake, throughput is measured, too.
+// others when its lease is over. In a soak that has the machine for itself, and figuresTake, throughput is measured, too.
 func TestFailover(t *testing.T) {
-	w := start(t, 1, serverArgs, nil)
+	tier.Long(t)
+	w := start(t, tier.Seed(t), serverArgs, nil)
 	for i := range soak.Rounds(2, 0.1) {
 		w.leaderDies(fmt.Sprintf("leader-%d", i))
 	}

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -26,7 +27,7 @@ func lossyDisks(w *world, c *harness.Cluster) {
 func (w *world) closed(f func() error) {
 	w.t.Helper()
 	var err error
-	for range 100 {
+	for end := time.Now().Add(patience); time.Now().Before(end); {
 		if err = f(); err == nil {
 			return
 		}
@@ -38,11 +39,13 @@ func (w *world) closed(f func() error) {
 // lossyFaults are faults of such disks.
 func lossyFaults() []fault {
 	return []fault{
-		{"power losses of all nodes", orderNodes, false, loseAll}, {"power losses of all nodes", orderNodes, false, loseAll},
+		powerLoss(), powerLoss(),
 		{"power losses of one node", orderNodes, false, loseOne}, failingDisk(),
 		{"kills", orderNodes, false, killLeader}, {"leader pauses", orderFirst, false, pauseLeader},
 	}
 }
+
+func powerLoss() fault { return fault{"power losses of all nodes", orderNodes, false, loseAll} }
 
 func failingDisk() fault { return fault{"disks failed", orderNodes, true, failDisk} }
 
@@ -85,12 +88,35 @@ func loseOne(w *world, r *rand.Rand) (func(), string) {
 func failDisk(w *world, r *rand.Rand) (func(), string) {
 	n := one(r, w.c.Nodes)
 	w.lossy[n].Fail(true)
+	w.writeBesideFailedDisk() // which gives the node something to write, too
 	harness.Eventually(w.t, patience, "the end of node "+n.ID+", whose disk fails", n.Process().Exited)
-	path := w.mounts[0].Path(fmt.Sprint("beside-a-dead-disk-", w.rounds))
-	must(w.t, os.WriteFile(path, []byte("x"), 0o644))
-	must(w.t, harness.SyncPath(path))
+	w.writeBesideFailedDisk()
 	return func() {
 		w.lossy[n].Fail(false)
 		w.up()
 	}, fmt.Sprintf("the disk of node %s failed", n.ID)
+}
+
+// writeBesideFailedDisk makes a file durable. It may fail only together with the mount's session: on a busy machine,
+// the change of leader can outlast a short lease.
+func (w *world) writeBesideFailedDisk() {
+	w.t.Helper()
+	m := w.mounts[0]
+	sessionsLost := func() int {
+		log, err := os.ReadFile(m.Log)
+		must(w.t, err)
+		return bytes.Count(log, []byte("the session with the cluster was ended"))
+	}
+	path := m.Path(fmt.Sprint("beside-a-dead-disk-", w.rounds))
+	harness.Eventually(w.t, patience, "a write beside a failed disk", func() bool {
+		before := sessionsLost()
+		err := os.WriteFile(path, []byte("x"), 0o644)
+		if err == nil {
+			err = harness.SyncPath(path)
+		}
+		if err != nil && sessionsLost() == before {
+			w.t.Fatal(err)
+		}
+		return err == nil
+	})
 }

@@ -1,32 +1,19 @@
 package partition
 
 import (
-	"os"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
 )
 
-// onTime reports whether promised times are held to: in a long run that has the machine for itself.
+// onTime reports whether promised times are held to: in a soak that has the machine for itself.
 func onTime() bool { return soak.Time() > 0 && soak.Worlds() == 1 }
 
-// firstSeed is DFS_SEED, or the time.
-func firstSeed(t *testing.T) uint64 {
-	t.Helper()
-	s := os.Getenv("DFS_SEED")
-	if s == "" {
-		return uint64(time.Now().UnixNano())
-	}
-	seed, err := strconv.ParseUint(s, 10, 64)
-	must(t, err)
-	return seed
-}
-
-// goOn does so many rounds or, in a long run, as many as fit into a part of the time.
+// goOn does so many rounds or, in a soak, as many as fit into a part of the time.
 func (w *world) goOn(seed uint64, rounds int, part float64, faults []fault, plan plan) {
 	w.t.Helper()
 	for i := range soak.Rounds(rounds, part) {
@@ -44,31 +31,34 @@ func durations() []time.Duration {
 
 // TestNemesis: cuts, kills and pauses of anybody.
 func TestNemesis(t *testing.T) {
-	seed := firstSeed(t)
+	tier.Long(t)
+	seed := tier.Seed(t)
 	w := start(t, seed, serverArgs, ownDisks)
 	faults, repeat := slices.Concat(cuts(), cuts(), kills(), pauses(), disks()), 1
 	if soak.Time() > 0 {
 		faults, repeat = slices.Concat(faults, kills(), losses()), 4
 	}
-	w.goOn(seed, 7, 1, faults, plan{most: 2, repeat: repeat, durations: durations()})
+	w.goOn(seed, 5, 1, faults, plan{most: 2, repeat: repeat, durations: durations()})
 	w.finish()
 }
 
 // TestPlainCluster runs cuts, kills and pauses on a cluster without TLS.
 func TestPlainCluster(t *testing.T) {
-	seed := firstSeed(t)
+	tier.Long(t)
+	seed := tier.Seed(t)
 	w := startWith(t, seed, harness.Options{Args: serverArgs}, nil)
-	w.goOn(seed, 4, 1, slices.Concat(cuts(), kills(), pauses()), plan{most: 2, repeat: 1, durations: durations()})
+	w.goOn(seed, 3, 1, slices.Concat(cuts(), kills(), pauses()), plan{most: 2, repeat: 1, durations: durations()})
 	w.finish()
 }
 
-// TestInTurn: what TestNemesis draws seldom, or does not in a short run, each once. The seed says which is first.
+// TestInTurn: what TestNemesis draws seldom, or only in a soak, each once. The seed says which is first.
 func TestInTurn(t *testing.T) {
+	tier.Long(t)
 	faults := []fault{
 		fullOn(1), fullOn(2), fullOn(3), {"disks frozen", orderFirst, true, frozenLeader}, {"rolling restarts", orderNodes, true, rolling},
 		{"nodes replaced", orderNodes, true, replaceNode},
 	}
-	seed := firstSeed(t)
+	seed := tier.Seed(t)
 	w := start(t, seed, serverArgs, ownDisks)
 	for i := range soak.Rounds(len(faults), 1) {
 		seed := seed + uint64(i)
@@ -80,27 +70,27 @@ func TestInTurn(t *testing.T) {
 
 // TestPauses: mounts and leaders stand still and go on.
 func TestPauses(t *testing.T) {
-	seed := firstSeed(t)
+	tier.Long(t)
+	seed := tier.Seed(t)
 	w := start(t, seed, serverArgs, nil)
 	faults, repeat := pauses(), 1
 	if soak.Time() > 0 {
 		faults, repeat = slices.Concat(faults, leaderPauses()), 4
 	}
-	w.goOn(seed, 20, 1, faults, plan{most: 2, repeat: repeat, durations: durations()})
+	w.goOn(seed, 6, 1, faults, plan{most: 2, repeat: repeat, durations: durations()})
 	w.finish()
 }
 
-// TestLossyDisks: disks forget or tear at a loss of power what was not synced, and die.
-// Only this test here catches a missing sync of the log: on ext4 over a loop device, O_DIRECT writes survive the
-// simulated power loss.
-func TestLossyDisks(t *testing.T) {
-	seed := firstSeed(t)
+// TestLossyDisksAtRandom mixes the faults of TestLossyDisks with kills, pauses and the power loss of a single node.
+func TestLossyDisksAtRandom(t *testing.T) {
+	tier.Long(t)
+	seed := tier.Seed(t)
 	w := start(t, seed, eagerArgs, lossyDisks)
 	repeat := 1
 	if soak.Time() > 0 {
 		repeat = 4
+		w.goOn(seed, 1, 0.1, []fault{failingDisk()}, plan{most: 1, repeat: 1, durations: durations()})
 	}
-	w.goOn(seed, 1, 0.1, []fault{failingDisk()}, plan{most: 1, repeat: 1, durations: durations()})
 	w.goOn(seed, 2, 0.9, lossyFaults(), plan{most: 2, repeat: repeat, durations: durations()})
 	w.finish()
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
 )
@@ -17,7 +18,8 @@ const poolDiskBytes = 1 << 30
 // TestPool adds a pool with two copies, a storage node, and clients that write large files. Each fault of the pool
 // comes once. Then they mix with cuts, kills and pauses.
 func TestPool(t *testing.T) {
-	seed := firstSeed(t)
+	tier.Long(t)
+	seed := tier.Seed(t)
 	w := start(t, seed, serverArgs, nil)
 	for _, n := range w.c.Nodes {
 		n.AddDisk(w.c.NewExt4Disk(poolDiskBytes))

@@ -99,7 +99,11 @@ func (o *operator) take() (*snapshot, error) {
 
 // read reads a snapshot through one of the mounts. The first read goes into the history, and later ones must equal it.
 func (o *operator) read(s *snapshot) {
-	m := one(o.r, o.w.mounts)
+	mounts := o.w.mounts
+	if o.w.scripted {
+		mounts = mounts[:steadyMounts]
+	}
+	m := one(o.r, mounts)
 	contents, err := readRound(m.Path(".dfs", "snapshots", s.name, s.dir))
 	switch {
 	case err != nil:

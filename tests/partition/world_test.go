@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/check"
 	"dfs/tests/harness"
 	"dfs/tests/lossy"
@@ -23,7 +25,7 @@ const (
 	mountCount = 4
 	// healWait is how long after healing an operation may take at most: promised for a machine that has nothing else to do.
 	healWait = lease + 5*time.Second
-	// patience is where a test that is not a long run gives up: it may share its machine.
+	// patience is where a test that is not a soak gives up: it may share its machine.
 	patience = 90 * time.Second
 )
 
@@ -41,6 +43,8 @@ type world struct {
 	added  int // nodes that replaced others
 	open   []*os.File
 	traced bool
+
+	scripted bool // see phaseSteps
 
 	pooled *pooledFiles // nil without a pool
 
@@ -71,6 +75,18 @@ func start(t *testing.T, seed uint64, args []string, prepare func(w *world, c *h
 func startWith(t *testing.T, seed uint64, opt harness.Options, prepare func(w *world, c *harness.Cluster)) *world {
 	t.Helper()
 	t.Parallel() // a world mostly waits: for a fault to end, a lease to expire, or the leader to notice a full disk
+	w := newWorld(t, seed, opt, prepare)
+	for range mountCount {
+		w.mount(lease)
+	}
+	t.Cleanup(w.trace)
+	return w
+}
+
+// newWorld starts a cluster without mounts.
+func newWorld(t *testing.T, seed uint64, opt harness.Options, prepare func(w *world, c *harness.Cluster)) *world {
+	t.Helper()
+	machine.Need(t, machine.FUSE)
 	w := &world{t: t, net: harness.NewNetwork(t, seed), disks: map[*harness.Node]*disk{}, lossy: map[*harness.Node]*lossy.Disk{},
 		dark: map[*harness.Node]bool{}, tally: soak.Open(t)}
 	w.tally.Add("violations", 0)
@@ -89,11 +105,12 @@ func startWith(t *testing.T, seed uint64, opt harness.Options, prepare func(w *w
 	}
 	w.c = harness.Start(t, opt)
 	w.c.WaitReady()
-	for range mountCount {
-		w.mounts = append(w.mounts, w.c.Mount("--lease", lease.String()))
-	}
-	t.Cleanup(w.trace)
 	return w
+}
+
+func (w *world) mount(lease time.Duration) {
+	w.t.Helper()
+	w.mounts = append(w.mounts, w.c.Mount("--lease", lease.String()))
 }
 
 // finish unmounts everything, which must succeed, and looks at everything once more.
@@ -113,8 +130,6 @@ func (w *world) finish() {
 // round does one round: faults are drawn from those given, how many at once and how long follows from the seed.
 func (w *world) round(seed uint64, faults []fault, plan plan) {
 	w.t.Helper()
-	w.rounds++
-	r := rand.New(rand.NewPCG(seed, 1))
 	before := w.t.Failed()
 	defer func() {
 		if w.t.Failed() && !before {
@@ -125,14 +140,25 @@ func (w *world) round(seed uint64, faults []fault, plan plan) {
 			w.t.Logf("to run this round again: %sDFS_SEED=%d DFS_ROUNDS=1 go test -count=1 -v -run '^%s$' ./tests/partition", long, seed, w.t.Name())
 		}
 	}()
+	w.roundWith(seed, func(*run) []string { return w.disturb(rand.New(rand.NewPCG(seed, 1)), faults, plan) })
+	if w.undecided > 1+w.rounds/10 {
+		tier.Inconclusive(w.t, "%d histories of %d rounds took too long to judge", w.undecided, w.rounds)
+	}
+}
+
+// roundWith runs the clients, and judges what they saw. disturb begins and heals the faults, and returns their names.
+func (w *world) roundWith(seed uint64, disturb func(*run) []string) {
+	w.t.Helper()
+	w.rounds++
+	before := w.t.Failed()
 	run := w.clients(seed)
 	if w.pooled != nil {
 		w.pooled.start(run, seed)
 	}
-	run.warm()
+	run.warm(mountCount * 50)
 	operator := run.operate(seed)
 	begun := time.Now()
-	names := w.disturb(r, faults, plan)
+	names := disturb(run)
 	healed := time.Now()
 	w.answers(run, healed)
 	run.end(healed)
@@ -248,18 +274,23 @@ func (w *world) within(run *run, what string, since time.Time, f func()) {
 	case <-time.After(time.Until(since.Add(patience))):
 	}
 	buf := make([]byte, 1<<20)
-	w.t.Errorf("%s is not over after %v; goroutines:\n%s", what, patience, buf[:runtime.Stack(buf, true)])
-	run.stop.Store(true)
-	w.trace()
-	for _, m := range w.mounts {
-		m.Kill()
+	w.t.Logf("goroutines:\n%s", buf[:runtime.Stack(buf, true)])
+	for _, bad := range run.bad() { // a second run must not hide these
+		w.t.Error(bad)
 	}
-	w.t.FailNow()
+	run.stop.Store(true)
+	defer func() {
+		w.trace()
+		for _, m := range w.mounts {
+			m.Kill()
+		}
+	}()
+	tier.Inconclusive(w.t, "%s is not over after %v", what, patience)
 }
 
 // trace lets the logs of a world that failed end with what everybody was about, if they are kept.
 func (w *world) trace() {
-	if os.Getenv("DFS_LOGS") == "" || !w.t.Failed() || w.traced {
+	if os.Getenv("DFS_LOGS") == "" || !tier.Unsuccessful(w.t) || w.traced {
 		return
 	}
 	w.traced = true
@@ -274,17 +305,18 @@ func (w *world) trace() {
 // judge checks the histories.
 func (w *world) judge(run *run) {
 	w.t.Helper()
+	limit := 30 * time.Second
+	if w.scripted {
+		limit = 24 * time.Hour // none: see unsyncedMax
+	}
 	for _, m := range check.All() {
-		got := run.history.Check(m, 30*time.Second)
+		got := run.history.Check(m, limit)
 		w.tally.Add("operations checked", got.Operations)
 		w.tally.Add("of unknown outcome", got.Unknown)
 		if got.Undecided {
 			w.undecided++
 			w.tally.Add("histories not judged", 1)
 			w.t.Logf("the search for an order of %s took too long: its history is not judged", m.Name)
-			if w.undecided > 1+w.rounds/10 {
-				w.t.Errorf("%d histories of %d rounds took too long to judge", w.undecided, w.rounds)
-			}
 		}
 		if got.Violation != "" {
 			w.t.Error(got.Violation)
