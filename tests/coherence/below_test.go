@@ -10,6 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -26,6 +28,7 @@ func mountBelow(t *testing.T, here, there string) *below {
 	t.Helper()
 	w := &below{t: t, here: here, there: there, point: filepath.Join(here, "point"), file: filepath.Join(here, "file")}
 	w.deep = filepath.Join(here, "above", "deep")
+	machine.Need(t, machine.Mounts)
 	must(t, os.MkdirAll(w.point, 0o777))
 	must(t, os.MkdirAll(w.deep, 0o777))
 	must(t, os.WriteFile(w.file, []byte("below"), 0o666))
@@ -100,6 +103,7 @@ func testMountBelow(t *testing.T, dirs []string) {
 // TestMountBelowFaults has something mounted inside a mount that is stopped for longer than its lease, and that then finds no majority: its calls
 // may fail, but what is mounted stays.
 func TestMountBelowFaults(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{})
 	c.WaitReady()
 	a := c.Mount("--lease", pausedLease.String(), "--quorum-wait", "10s")

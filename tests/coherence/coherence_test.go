@@ -5,67 +5,120 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
 )
 
-// TestMounts shares one cluster and its four mounts among the tests of live sharing.
+// TestMounts runs every test of live sharing. Of those with many cases or rounds it runs a quarter, unless a soak or
+// -short sets the amounts.
 func TestMounts(t *testing.T) {
-	c := harness.Start(t, harness.Options{Nodes: nodeCount(), Args: []string{"--allow-ids", "all"}})
-	c.WaitReady()
-	var dirs []string
-	var mounts []*harness.Mount
-	for range 4 {
-		m := c.Mount(steadyLease()...)
-		mounts = append(mounts, m)
-		dirs = append(dirs, m.Dir)
+	share := firstQuarter
+	if soak.Time() > 0 || testing.Short() {
+		share = whole
 	}
-	w := &world{mounts: mounts, dirs: dirs}
-	w.run(t, "matrix", 0.1, 3*time.Minute, w.testMatrix)
-	w.run(t, "racing", 0.1, 3*time.Minute, w.testRacingMatrix)
+	w := startSharing(t, share, steadyLease()...)
 	w.run(t, "locks", 0.02, 3*time.Minute, testLocks)
-	w.run(t, "pingpong", 0.04, 3*time.Minute, testPingPong)
 	w.run(t, "handover", 0.02, 3*time.Minute, testHandOver)
-	w.run(t, "append", 0.08, 3*time.Minute, testAppend)
 	w.run(t, "unlinked", 0.04, 3*time.Minute, testUnlinked)
-	w.run(t, "names", 0.08, 3*time.Minute, testNames)
 	w.run(t, "sticky", 0.01, 3*time.Minute, testSticky)
 	w.run(t, "setuid", 0.01, 3*time.Minute, testSetUserID)
 	w.run(t, "disowned", 0.005, 3*time.Minute, testDisowned)
 	w.run(t, "efault", 0.005, 3*time.Minute, testUnreadableMemory)
 	w.run(t, "mappedend", 0.005, 3*time.Minute, testMappedEnd)
 	w.run(t, "mappedappend", 0.005, 3*time.Minute, testAppendBesideMapping)
-	w.run(t, "sendfile", 0.02, 3*time.Minute, testSendfileAfterStat)
-	w.run(t, "hammer", 0.1, 3*time.Minute, testHammer)
-	w.run(t, "crossed", 0.1, 3*time.Minute, testCrossed)
-	runs := fsxRuns{changing: 1000 / shorter(), staying: 19_000 / shorter(), part: 0.15}.asked()
-	w.run(t, "fsx", runs.part, runs.limit(), runs.test)
 	w.run(t, "tmpfs", 0.01, 3*time.Minute, testMountBelow)
 	w.run(t, "signals", 0.01, 3*time.Minute, testSignals)
-	thin := c.Mount("-o", "via")
-	mounts = append(mounts, thin)
-	beside := &world{mounts: mounts, dirs: []string{dirs[0], thin.Dir}}
+	w.runDivided(t)
+	w.finish()
+}
+
+// TestMountsFurther runs the cases and rounds that TestMounts leaves.
+func TestMountsFurther(t *testing.T) {
+	tier.Long(t)
+	w := startSharing(t, otherQuarters)
+	w.runDivided(t)
+	w.finish()
+}
+
+// startSharing starts a cluster with four mounts, which get these flags.
+func startSharing(t *testing.T, share portion, flags ...string) *world {
+	machine.Need(t, machine.FUSE)
+	c := harness.Start(t, harness.Options{Nodes: nodeCount(), Args: []string{"--allow-ids", "all"}})
+	c.WaitReady()
+	w := &world{cluster: c, share: share}
+	for range 4 {
+		m := c.Mount(flags...)
+		w.mounts = append(w.mounts, m)
+		w.dirs = append(w.dirs, m.Dir)
+	}
+	return w
+}
+
+// runDivided runs the world's share of the tests that have many cases or rounds.
+func (w *world) runDivided(t *testing.T) {
+	w.run(t, "matrix", 0.1, 3*time.Minute, w.testMatrix)
+	w.run(t, "racing", 0.1, 3*time.Minute, w.testRacingMatrix)
+	w.run(t, "pingpong", 0.04, 3*time.Minute, w.testPingPong)
+	w.run(t, "append", 0.08, 3*time.Minute, w.testAppend)
+	w.run(t, "names", 0.08, 3*time.Minute, w.testNames)
+	w.run(t, "sendfile", 0.02, 3*time.Minute, w.testSendfileAfterStat)
+	w.run(t, "hammer", 0.1, 3*time.Minute, w.testHammer)
+	w.run(t, "crossed", 0.1, 3*time.Minute, w.testCrossed)
+	runs := fsxRuns{changing: w.share.of(1000 / shorter()), staying: w.share.of(19_000 / shorter()), part: 0.15}.asked()
+	w.run(t, "fsx", runs.part, runs.limit(), runs.test)
+	thin := w.cluster.Mount("-o", "via")
+	w.mounts = append(w.mounts, thin)
+	beside := &world{share: w.share, mounts: w.mounts, dirs: []string{w.dirs[0], thin.Dir}}
 	beside.run(t, "thin", 0.15, 3*time.Minute, beside.testThinMatrix)
-	beside.run(t, "lockafterclose", 0.02, 3*time.Minute, testLockAfterClose)
-	for _, m := range mounts {
+	beside.run(t, "lockafterclose", 0.02, 3*time.Minute, beside.testLockAfterClose)
+}
+
+func (w *world) finish() {
+	for _, m := range w.mounts {
 		m.Unmount()
 	}
-	c.Check()
+	w.cluster.Check()
 }
+
+// portion is the part of a test's cases or rounds that one tier runs.
+type portion int
+
+const (
+	whole         portion = iota
+	firstQuarter          // make test
+	otherQuarters         // make test-long
+)
+
+// of returns the portion's part of n rounds.
+func (p portion) of(n int) int {
+	switch p {
+	case firstQuarter:
+		return n / 4
+	case otherQuarters:
+		return n - n/4
+	}
+	return n
+}
+
+// has reports whether case i belongs to the portion.
+func (p portion) has(i int) bool { return p == whole || (i%4 == 0) == (p == firstQuarter) }
 
 // world is the cluster that the tests of one run share.
 type world struct {
-	mounts []*harness.Mount
-	dirs   []string
-	steps  atomic.Int64 // counted by a test that tells how it gets on
+	cluster *harness.Cluster
+	share   portion
+	mounts  []*harness.Mount
+	dirs    []string
+	steps   atomic.Int64 // counted by a test that tells how it gets on
 }
 
-// run runs one test in a new directory of the cluster; in a long run again and again, for a part of the time.
+// run runs one test in a new directory of the cluster; in a soak again and again, for a part of the time.
 func (w *world) run(t *testing.T, name string, part float64, limit time.Duration, test func(t *testing.T, dirs []string)) {
 	if t.Failed() && os.Getenv("DFS_COHERENCE_ALL") == "" {
 		return
@@ -126,10 +179,10 @@ func (w *world) stalls(done <-chan struct{}, limit time.Duration) bool {
 	}
 }
 
-// longer is how many times as much a test does at once in a long run.
+// longer is how many times as much a test does at once in a soak.
 const longer = 5
 
-// rounds is n, or more where a long run was asked for.
+// rounds is n, or more in a soak.
 func rounds(n int) int {
 	if soak.Time() > 0 {
 		return longer * n
@@ -153,24 +206,19 @@ func nodeCount() int {
 	return 3
 }
 
-// steadyLease returns the flags of a mount that must not lose its session. An emulated machine can stall for longer
-// than the default lease.
+// steadyLease returns the flags of a mount that must not lose its session. A busy or emulated machine can stall for
+// longer than the default lease.
 func steadyLease() []string {
-	if testing.Short() {
-		return []string{"--lease", "2m"}
+	if soak.Time() > 0 {
+		return nil
 	}
-	return nil
+	return []string{"--lease", "2m"}
 }
 
-// drawnSeed is the seed of a test's random choices, and is told.
+// drawnSeed is tier.Seed for math/rand.
 func drawnSeed(t *testing.T) int64 {
 	t.Helper()
-	seed, err := strconv.ParseInt(os.Getenv("DFS_SEED"), 10, 64)
-	if err != nil {
-		seed = time.Now().UnixNano()
-	}
-	t.Logf("DFS_SEED=%d replays it", seed)
-	return seed
+	return int64(tier.Seed(t))
 }
 
 func must(t testing.TB, err error) {

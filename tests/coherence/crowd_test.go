@@ -11,12 +11,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // TestManyMounts has eight mounts of one cluster, with caches from a single block on: all get on in one
 // directory, and what is right with a large cache is right with each of these.
 func TestManyMounts(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{})
 	c.WaitReady()
 	w := &world{}
@@ -25,7 +27,7 @@ func TestManyMounts(t *testing.T) {
 		w.mounts, w.dirs = append(w.mounts, m), append(w.dirs, m.Dir)
 	}
 	w.run(t, "crowd", 0.3, 3*time.Minute, w.testCrowd)
-	w.run(t, "append", 0.2, 3*time.Minute, func(t *testing.T, dirs []string) { testAppend(t, dirs[:3]) })
+	w.run(t, "append", 0.2, 3*time.Minute, func(t *testing.T, dirs []string) { w.testAppend(t, dirs[:3]) })
 	w.run(t, "matrix", 0.25, 3*time.Minute, func(t *testing.T, dirs []string) {
 		(&matrix{steps: &w.steps, dirs: dirs, thin: -1, rounds: 2, every: 12}).run(t)
 	})

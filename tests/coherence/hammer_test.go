@@ -14,9 +14,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// hammerRoundsMin includes one pause after which names are cached, and each kind of change after it.
+const hammerRoundsMin = 36
+
 // testHammer changes things through A while tasks look at them through B all the time, so that replies are on their way
 // to B's kernel whenever A's change takes B's locks away; then B must see the change at once.
-func testHammer(t *testing.T, dirs []string) {
+func (w *world) testHammer(t *testing.T, dirs []string) {
 	a, b := dirs[0], dirs[1]
 	must(t, os.WriteFile(filepath.Join(a, "f"), []byte("0"), 0o666))
 	must(t, os.WriteFile(filepath.Join(a, "n0"), nil, 0o666))
@@ -49,7 +52,7 @@ func testHammer(t *testing.T, dirs []string) {
 	}
 	began := time.Now()
 	n := 0
-	for ; time.Since(began) < 6*time.Second && !t.Failed(); n++ {
+	for ; n < max(hammerRoundsMin, w.share.of(128/shorter())) && !t.Failed(); n++ {
 		text := fmt.Sprint(n)
 		path := filepath.Join(a, "f")
 		switch n % 4 {
@@ -102,17 +105,18 @@ const crossedPages = 16
 
 // testCrossed has tasks on three mounts read, write, map, sync and reopen one file at the same time, two on each mount: the revokes meet
 // requests in every state. Each task owns one 8-byte word of each page, in which it only ever sees what it wrote last.
-func testCrossed(t *testing.T, dirs []string) {
+func (w *world) testCrossed(t *testing.T, dirs []string) {
 	must(t, os.WriteFile(filepath.Join(dirs[0], "f"), make([]byte, crossedPages*4096), 0o666))
-	const limit = 5 * time.Second
+	seed := drawnSeed(t)
+	began, steps := time.Now(), w.share.of(rounds(1200))
 	var wg sync.WaitGroup
-	var ops, slowest atomic.Int64
+	var slowest atomic.Int64
 	for i := range 6 {
 		wg.Go(func() {
-			c := &crosser{path: filepath.Join(dirs[i%3], "f"), task: i, r: rand.New(rand.NewSource(int64(i)))}
+			c := &crosser{path: filepath.Join(dirs[i%3], "f"), task: i, r: rand.New(rand.NewSource(seed + int64(i)))}
 			err := c.open()
 			defer c.close()
-			for began := time.Now(); err == nil && time.Since(began) < limit; ops.Add(1) {
+			for n := 0; err == nil && n < steps; n++ {
 				step := time.Now()
 				err = c.step()
 				took := int64(time.Since(step))
@@ -125,8 +129,8 @@ func testCrossed(t *testing.T, dirs []string) {
 		})
 	}
 	wg.Wait()
-	t.Logf("six tasks on three mounts and one file: %.0f operations/s, the slowest took %v", float64(ops.Load())/limit.Seconds(),
-		time.Duration(slowest.Load()).Round(time.Millisecond))
+	t.Logf("six tasks on three mounts and one file: %.0f operations/s, the slowest took %v",
+		float64(6*steps)/time.Since(began).Seconds(), time.Duration(slowest.Load()).Round(time.Millisecond))
 }
 
 // crosser is a task of testCrossed.

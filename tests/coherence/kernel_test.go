@@ -20,11 +20,8 @@ import (
 func testSignals(t *testing.T, dirs []string) {
 	self, err := os.Executable()
 	must(t, err)
-	helper := func(mode, dir string) *exec.Cmd {
-		cmd := exec.Command(self, "-test.run=^TestHelperProcess$")
-		cmd.Env = append(os.Environ(), "DFS_COHERENCE_HELPER="+mode, "DFS_COHERENCE_DIR="+dir)
-		return cmd
-	}
+	helper := exec.Command(self)
+	helper.Env = append(os.Environ(), timerVariable+"="+dirs[0])
 	stop := make(chan struct{})
 	done := make(chan struct{})
 	go func() { // keeps taking the locks away
@@ -39,7 +36,7 @@ func testSignals(t *testing.T, dirs []string) {
 			_ = os.Remove(filepath.Join(dirs[1], "busy"))
 		}
 	}()
-	out, err := helper("timer", dirs[0]).CombinedOutput()
+	out, err := helper.CombinedOutput()
 	close(stop)
 	<-done
 	if err != nil || !strings.Contains(string(out), "DONE") {
@@ -66,40 +63,34 @@ func testSignals(t *testing.T, dirs []string) {
 	must(t, exec.Command("flock", "-w", "60", filepath.Join(dirs[1], "lock"), "true").Run())
 }
 
-// TestHelperProcess is the other process of testSignals; by itself it does nothing.
-func TestHelperProcess(t *testing.T) {
-	dir := os.Getenv("DFS_COHERENCE_DIR")
-	if os.Getenv("DFS_COHERENCE_HELPER") == "timer" {
-		helperTimer(t, dir)
-		fmt.Println("DONE")
-	}
-}
+// timerVariable makes this test binary the other process of testSignals. Its value is the directory to work in.
+const timerVariable = "DFS_COHERENCE_TIMER"
 
-func helperTimer(t *testing.T, dir string) {
+func workUnderTimer(dir string) error {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGALRM)
 	if _, err := unix.Setitimer(unix.ITIMER_REAL, unix.Itimerval{Interval: unix.Timeval{Usec: 500}, Value: unix.Timeval{Usec: 500}}); err != nil {
-		t.Fatal(err)
+		return err
 	}
 	defer func() { _, _ = unix.Setitimer(unix.ITIMER_REAL, unix.Itimerval{}) }()
-	began := time.Now()
-	for i := 0; time.Since(began) < 1500*time.Millisecond; i++ {
+	for i := range 100 {
 		path := filepath.Join(dir, fmt.Sprintf("t%d", i%10))
 		fd, err := unix.Open(path, unix.O_CREAT|unix.O_RDWR, 0o666)
 		if err != nil {
-			t.Fatalf("open: %v", err)
+			return fmt.Errorf("open: %w", err)
 		}
 		if _, err := unix.Pwrite(fd, []byte("data"), 0); err != nil {
-			t.Fatalf("write: %v", err)
+			return fmt.Errorf("write: %w", err)
 		}
 		var st unix.Stat_t
 		if err := unix.Stat(filepath.Join(dir, "busy"), &st); err != nil && !errors.Is(err, unix.ENOENT) {
-			t.Fatalf("stat: %v", err)
+			return fmt.Errorf("stat: %w", err)
 		}
 		if err := unix.Close(fd); err != nil {
-			t.Fatalf("close: %v", err)
+			return fmt.Errorf("close: %w", err)
 		}
 		if err := unix.Unlink(path); err != nil {
-			t.Fatalf("unlink: %v", err)
+			return fmt.Errorf("unlink: %w", err)
 		}
 	}
+	return nil
 }

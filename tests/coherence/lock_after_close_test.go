@@ -4,23 +4,27 @@ import (
 	"fmt"
 	"os/exec"
 	"testing"
+
+	"dfs/internal/testing/machine"
 )
 
 // testLockAfterClose runs in a process of its own, because a fork in this one would keep closed descriptors open.
-func testLockAfterClose(t *testing.T, dirs []string) {
+func (w *world) testLockAfterClose(t *testing.T, dirs []string) {
+	machine.Need(t, machine.Program("python3"))
 	const script = `
 import fcntl, os, struct, sys
 whole = struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, 0, 0, 0)
 def ofd(fd): fcntl.fcntl(fd, fcntl.F_OFD_SETLK, whole)
 def flock(fd): fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
 held = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT)
-for lock in [ofd] * 500 + [flock] * 500:
+for lock in [ofd] * int(sys.argv[2]) + [flock] * int(sys.argv[2]):
     fd = os.open(sys.argv[1], os.O_RDWR)
     os.close(held)
     lock(held := fd)
 `
 	for i, dir := range dirs {
-		if out, err := exec.Command("python3", "-c", script, fmt.Sprint(dir, "/", i)).CombinedOutput(); err != nil {
+		cmd := exec.Command("python3", "-c", script, fmt.Sprint(dir, "/", i), fmt.Sprint(w.share.of(500)))
+		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", dir, err, out)
 		}
 	}

@@ -1,9 +1,21 @@
 package coherence
 
 import (
+	"fmt"
+	"os"
 	"testing"
 
 	"dfs/tests/harness"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
+func TestMain(m *testing.M) {
+	if dir := os.Getenv(timerVariable); dir != "" {
+		if err := workUnderTimer(dir); err != nil {
+			fmt.Println(err)
+			os.Exit(1)
+		}
+		fmt.Println("DONE")
+		return
+	}
+	harness.Main(m)
+}

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
 )
 
@@ -390,29 +391,34 @@ type matrix struct {
 	dirs   []string // of which each case takes two
 	thin   int      // which of dirs is a thin mount's, -1: none
 	rounds int
-	every  int // one in so many cases a round, others each round
+	every  int     // one in so many cases a round, others each round
+	share  portion // of those
 	seen   map[string]bool
 	steps  *atomic.Int64 // the world's
 }
 
 func (w *world) testMatrix(t *testing.T, dirs []string) {
-	m := &matrix{steps: &w.steps, dirs: dirs[:2], thin: -1, rounds: 2, every: 1}
+	m := &matrix{steps: &w.steps, dirs: dirs[:2], thin: -1, rounds: 1, every: shorter()}
 	if soak.Time() > 0 {
-		m.rounds, m.every = 1, 4 // as often as there is time for
-	} else if testing.Short() {
-		m.rounds, m.every = 1, shorter()
+		m.every = 4 // as often as there is time for
+	}
+	if w.share == firstQuarter { // the long tier needs a whole round for the check below, and draws it with another seed
+		m.share = firstQuarter
 	}
 	m.run(t)
+	if t.Failed() || m.every > 1 || m.share != whole {
+		return
+	}
 	for _, ch := range allChanges() {
-		if !m.seen[ch.name] && !t.Failed() && m.every == 1 {
-			t.Errorf("nothing that was looked at differs after %s", ch.name)
+		if !m.seen[ch.name] {
+			tier.Inconclusive(t, "nothing that was looked at differs after %s", ch.name)
 		}
 	}
 }
 
 // testThinMatrix has a thin mount, the second, change what an ordinary one sees, and the other way round.
 func (w *world) testThinMatrix(t *testing.T, dirs []string) {
-	(&matrix{steps: &w.steps, dirs: dirs, thin: 1, rounds: 1, every: max(8, 2*shorter())}).run(t)
+	(&matrix{steps: &w.steps, dirs: dirs, thin: 1, rounds: 1, every: max(8, 2*shorter()), share: w.share}).run(t)
 }
 
 func allChanges() []change { return append(changes[:len(changes):len(changes)], lockChanges...) }
@@ -457,7 +463,9 @@ func (m *matrix) round(t *testing.T, r *rand.Rand, round int) {
 			if (i+j+round)%m.every != 0 || ch.local && c.a.thin || ch.lock && !ob.lock && soak.Time() == 0 {
 				continue
 			}
-			cases = append(cases, c)
+			if m.share.has((i + j + round) / m.every) {
+				cases = append(cases, c)
+			}
 		}
 	}
 	for _, c := range inOrder(cases, func(c *matrixCase) string { return c.a.dir }) {

@@ -8,12 +8,14 @@ import (
 	"syscall"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // TestOwnWritesKeepPages: a large file stays in the page cache while its mount writes to it. The mount still shows every
 // new mtime, and what another mount writes, also if that happens while the first one is stopped.
 func TestOwnWritesKeepPages(t *testing.T) {
+	tier.Long(t)
 	const size, block = 4 << 20, 4096
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	c.WaitReady()

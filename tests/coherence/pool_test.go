@@ -12,6 +12,7 @@ import (
 
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
 )
@@ -26,6 +27,7 @@ const (
 
 // TestPool runs the matrix and fsx on pooled files, while one disk rots, and while the loss of a disk heals.
 func TestPool(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{Args: []string{"--allow-ids", "all"},
 		Pool: &harness.Pool{DiskBytes: poolDiskBytes}})
 	w := &world{mounts: []*harness.Mount{c.Mount(), c.Mount("--cache-blocks=64"), c.Mount("-o", "via")}}

@@ -5,21 +5,21 @@ import (
 	"math/rand"
 	"os"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/check"
 	"dfs/tests/harness"
-	"dfs/tests/soak"
 )
 
 // TestRaces has tasks on two mounts make, move, exchange and remove the same few names of files and directories at the same time, and looks for
 // an order of all they did that explains every answer, as a local file system would have given it.
 func TestRaces(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	c := harness.Start(t, harness.Options{Nodes: nodeCount()})
 	c.WaitReady()
 	w := &world{}
@@ -35,20 +35,16 @@ func TestRaces(t *testing.T) {
 }
 
 const (
-	racers    = 2 // tasks on each mount
-	raceSteps = 24
+	racers     = 2 // tasks on each mount
+	raceSteps  = 24
+	raceRounds = 48
 )
 
 func testRaces(t *testing.T, dirs []string) {
 	defer unix.Umask(unix.Umask(0))
-	seed := int64(1)
-	if s, err := strconv.ParseInt(os.Getenv("DFS_SEED"), 10, 64); err == nil {
-		seed = s
-	} else if soak.Time() > 0 {
-		seed = time.Now().UnixNano()
-	}
-	began, n, ops, wrong := time.Now(), 0, 0, 0
-	for ; time.Since(began) < 6*time.Second && wrong < 20; n++ {
+	seed := drawnSeed(t)
+	n, ops, wrong := 0, 0, 0
+	for ; n < rounds(raceRounds) && wrong < 20; n++ {
 		r := &race{seed: seed + int64(n), key: fmt.Sprint("r", n)}
 		got := r.run(t, dirs)
 		ops += got.Operations
@@ -84,7 +80,7 @@ func (r *race) run(t *testing.T, dirs []string) check.Result {
 	}
 	wg.Wait()
 	r.settled(t)
-	return r.h.Check(check.Entries(), 20*time.Second)
+	return r.h.Check(check.Entries(), 24*time.Hour) // no limit: every outcome is known, so the search is short
 }
 
 var raceKinds = []check.Kind{check.MakeFile, check.MakeDir, check.RemoveFile, check.RemoveDir, check.Move, check.Move, check.MoveNew, check.MoveNew, check.Exchange, check.Look}

@@ -66,7 +66,7 @@ func (w *world) testRacingMatrix(t *testing.T, dirs []string) {
 	slots := make(chan struct{}, racingParallel)
 	var wg sync.WaitGroup
 	for i, p := range pairs {
-		if draw.Intn(shorter()) != 0 {
+		if draw.Intn(shorter()) != 0 || !w.share.has(i) {
 			continue
 		}
 		slots <- struct{}{}

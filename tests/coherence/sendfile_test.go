@@ -11,8 +11,9 @@ import (
 )
 
 // testSendfileAfterStat serves the end of a growing file as a web server does: fstat, then sendfile up to that size.
-func testSendfileAfterStat(t *testing.T, dirs []string) {
-	const block, growths, appendsMax = 512, 600, 500_000
+func (w *world) testSendfileAfterStat(t *testing.T, dirs []string) {
+	const block = 512
+	growths, appendsMax := w.share.of(600), w.share.of(500_000)
 	writer, err := os.OpenFile(filepath.Join(dirs[0], "log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	must(t, err)
 	defer writer.Close()

@@ -103,7 +103,7 @@ func testLocks(t *testing.T, dirs []string) {
 
 // testPingPong lets two mounts answer each other through a file: A writes a number, B reads until it
 // sees it and writes it back elsewhere.
-func testPingPong(t *testing.T, dirs []string) {
+func (w *world) testPingPong(t *testing.T, dirs []string) {
 	name := "ball"
 	must(t, os.WriteFile(filepath.Join(dirs[0], name), make([]byte, 8192), 0o666))
 	a, err := os.OpenFile(filepath.Join(dirs[0], name), os.O_RDWR, 0)
@@ -112,7 +112,7 @@ func testPingPong(t *testing.T, dirs []string) {
 	b, err := os.OpenFile(filepath.Join(dirs[1], name), os.O_RDWR, 0)
 	must(t, err)
 	defer b.Close()
-	n := rounds(200)
+	n := w.share.of(rounds(200))
 	began := time.Now()
 	var buf [8]byte
 	for i := uint64(1); i <= uint64(n); i++ {
@@ -165,9 +165,9 @@ func median(d []time.Duration) time.Duration {
 }
 
 // testAppend appends to one file through every mount: no record is lost, torn or doubled.
-func testAppend(t *testing.T, dirs []string) {
+func (w *world) testAppend(t *testing.T, dirs []string) {
 	must(t, os.WriteFile(filepath.Join(dirs[0], "log"), nil, 0o666))
-	n := rounds(300)
+	n := w.share.of(rounds(300))
 	began := time.Now()
 	var wg sync.WaitGroup
 	for i := range 2 * len(dirs) {
@@ -259,8 +259,8 @@ func testUnlinked(t *testing.T, dirs []string) {
 
 // testNames makes, renames and removes names in one directory through every mount: every name is where the
 // one who made it put it, nothing is lost, nothing stalls.
-func testNames(t *testing.T, dirs []string) {
-	n := rounds(40)
+func (w *world) testNames(t *testing.T, dirs []string) {
+	n := w.share.of(rounds(40))
 	began := time.Now()
 	var slowest sync.Map
 	var wg sync.WaitGroup
