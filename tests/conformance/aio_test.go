@@ -4,7 +4,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -14,7 +13,7 @@ import (
 // TestAsyncDirectWrites writes a file anew with asynchronous direct writes while others read it through the page cache. What is read after such
 // a write was done is what it has written: the kernel drops pages before it, and none behind it.
 func TestAsyncDirectWrites(t *testing.T) {
-	m := harness.Start(t, harness.Options{}).Mount()
+	m := startMount(t)
 	for _, c := range []struct {
 		name  string
 		flags int
@@ -56,9 +55,9 @@ func asyncDirectWrites(t *testing.T, path string, flags, later int) {
 			}
 		})
 	}
-	r, got, rounds := open(unix.O_RDONLY), make([]byte, size), 0
-	for end := time.Now().Add(400 * time.Millisecond); time.Now().Before(end); rounds++ {
-		want := byte(1 + rounds%250)
+	r, got := open(unix.O_RDONLY), make([]byte, size)
+	for round := range 30 {
+		want := byte(1 + round)
 		for i := range buf {
 			buf[i] = want
 		}
@@ -70,9 +69,8 @@ func asyncDirectWrites(t *testing.T, path string, flags, later int) {
 		}
 		for i, b := range got {
 			if b != want {
-				t.Fatalf("round %d: byte %d is %d after a direct write of %d", rounds, i, b, want)
+				t.Fatalf("round %d: byte %d is %d after a direct write of %d", round, i, b, want)
 			}
 		}
 	}
-	t.Log(rounds, "rounds")
 }

@@ -12,8 +12,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
+
+// startMount starts a cluster and mounts it.
+func startMount(t *testing.T) *harness.Mount {
+	t.Helper()
+	machine.Need(t, machine.FUSE)
+	return harness.Start(t, harness.Options{}).Mount()
+}
 
 // script is one run of a sequence of operations in a directory, and the transcript of what came of them. It runs on a
 // thread of its own whose working directory is that directory, so its names are relative, whoever it becomes.

@@ -14,7 +14,7 @@ import (
 
 // TestLikeLocal does the same on the mount and in a local directory.
 func TestLikeLocal(t *testing.T) {
-	m := harness.Start(t, harness.Options{}).Mount()
+	m := startMount(t)
 	for _, scripts := range []map[string]func(*script){dataScripts, nameScripts, attrScripts} {
 		for name, f := range scripts {
 			compare(t, m, name, f)

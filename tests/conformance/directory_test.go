@@ -11,13 +11,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
 )
 
 // TestLargeDirectory makes and lists 100,000 entries of one directory, looks some of them up and removes some, and lists it while it
-// changes. The long form makes entries for a twelfth of its time, and does the rest with all of them.
+// changes. A soak makes entries for a twelfth of its time, and does the rest with all of them.
 func TestLargeDirectory(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{})
 	m := c.Mount()
 	dir := m.Path("large")

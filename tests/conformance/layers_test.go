@@ -11,12 +11,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
 // TestStackingCalls compares with a local file system what overlayfs and file servers need of a mount, and the
 // set-group-id rule for users outside a file's group. It runs on both kinds of mount.
 func TestStackingCalls(t *testing.T) {
+	machine.Need(t, machine.FUSE, machine.Mounts)
 	c := harness.Start(t, harness.Options{Nodes: 1, Args: []string{"--allow-ids", "all"}})
 	for kind, m := range map[string]*harness.Mount{"own": c.Mount(), "thin": c.Mount("-o", "via")} {
 		t.Run(kind+"-handles", func(t *testing.T) { fileHandles(t, m) }) // first: a script's thread may keep the mount busy

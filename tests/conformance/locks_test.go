@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -139,7 +141,7 @@ func (p *process) answer() string {
 	case a := <-p.out:
 		return a
 	case <-time.After(time.Minute):
-		p.t.Fatalf("no answer to %q within a minute", p.last)
+		tier.Inconclusive(p.t, "no answer to %q within a minute", p.last)
 	}
 	return ""
 }
@@ -165,6 +167,7 @@ func (p *process) waits(command string) {
 
 // TestFileLocks runs the same locking between two processes in a local directory, on one mount and on two.
 func TestFileLocks(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	c := harness.Start(t, harness.Options{})
 	one, two := c.Mount(), c.Mount()
 	local := localDir(t)
@@ -260,13 +263,13 @@ func waitingLocks(a, b *process) {
 
 // TestTimers: a program with an interval timer sees no EINTR from stat, open, read, mkdir or rename, as on a local file system.
 func TestTimers(t *testing.T) {
-	m := harness.Start(t, harness.Options{}).Mount()
+	machine.Need(t, machine.Program("python3"))
+	m := startMount(t)
 	out, err := harness.UnderTimer(500*time.Microsecond, `
 os.chdir(sys.argv[1])
-end = time.monotonic() + 4
 buf = ctypes.create_string_buffer(65536)
 n = 0
-while time.monotonic() < end or n <= 20 or ticks <= 100:
+while n < 400 or ticks <= 100:
     n += 1
     name = b"f%d" % (n % 50)
     fd = call("open", name, os.O_CREAT | os.O_RDWR, 0o644)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/pool/slot"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -95,6 +96,7 @@ func (c pooledCase) read(s *script) {
 // TestPool compares calls on pooled files with a local file system, on both kinds of mount. The files are read while a
 // disk rots, changed while a lost disk heals, and read again after the loss of a second disk.
 func TestPool(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{TLS: true, Pool: &harness.Pool{DiskBytes: poolDiskBytes}})
 	own, local := c.Mount(), localDir(t)
 	var cases []pooledCase

@@ -7,13 +7,11 @@ import (
 	"testing"
 
 	"github.com/hanwen/go-fuse/v2/posixtest"
-
-	"dfs/tests/harness"
 )
 
 // TestPosixtest runs all of go-fuse's own conformance tests on a mount.
 func TestPosixtest(t *testing.T) {
-	m := harness.Start(t, harness.Options{}).Mount()
+	m := startMount(t)
 	for _, name := range slices.Sorted(maps.Keys(posixtest.All)) {
 		if name == "FcntlFlockLocksFile" {
 			// It wants a process to be in the way of its own POSIX lock, which it is on no file system (go-fuse leaves it out of

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -28,6 +29,7 @@ func tool(t *testing.T, dir string, name string, args ...string) string {
 
 // TestPrograms: real programs run on a mount.
 func TestPrograms(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{})
 	m := c.Mount()
 	t.Run("go", func(t *testing.T) { goTree(t, m) })

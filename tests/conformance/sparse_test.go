@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
 
@@ -14,7 +15,7 @@ const fileSizeMax = 1 << 60
 
 // TestSparse uses files of up to the greatest size: whatever is done to one costs what its data costs, not what its size is.
 func TestSparse(t *testing.T) {
-	m := harness.Start(t, harness.Options{}).Mount()
+	m := startMount(t)
 	name := m.Path("sparse")
 	fd, err := unix.Open(name, unix.O_CREAT|unix.O_RDWR, 0o644)
 	if err != nil {
@@ -101,6 +102,7 @@ func TestSparse(t *testing.T) {
 
 // TestSeekMapped: what was stored through a mapping that is still there is data for SEEK_DATA and SEEK_HOLE, by which cp copies.
 func TestSeekMapped(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	c := harness.Start(t, harness.Options{Args: []string{"--allow-ids", "all"}})
 	for name, m := range map[string]*harness.Mount{"mount": c.Mount(), "thin": c.Mount("-o", "via")} {
 		t.Run(name, func(t *testing.T) { seekMapped(t, m.Path(name)) })

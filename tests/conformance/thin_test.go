@@ -11,6 +11,7 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/posixtest"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
 )
@@ -20,11 +21,12 @@ var thinDiffers = map[string]bool{
 	"descriptors": true, // O_PATH descriptors and working directories of what has no name any more
 }
 
-// thinSlow are left to the long run, while it has time: thousands of calls, each of which waits for a majority.
+// thinSlow are left to the soak, while it has time: thousands of calls, each of which waits for a majority.
 var thinSlow = map[string]bool{"rename": true, "readdir": true, "setid": true, "OpenSymlinkRace": true}
 
 // TestThinMount: what TestLikeLocal, TestFileLocks, TestPosixtest and TestPrograms do, on a mount through the nodes' file service.
 func TestThinMount(t *testing.T) {
+	tier.Long(t)
 	end := time.Now().Add(soak.Time())
 	skip := func(name string) bool { return thinDiffers[name] || thinSlow[name] && !time.Now().Before(end) }
 	c := harness.Start(t, harness.Options{Args: []string{"--allow-ids", "all"}})

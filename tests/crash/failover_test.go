@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/base/chans"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -20,6 +22,7 @@ type copier struct {
 	stop    chan struct{}
 	done    chan struct{}
 	copied  atomic.Int64
+	allowed atomic.Int64      // it waits once it has copied so many
 	failure error             // why it ended by itself
 	slowest time.Duration     // the longest that one file took
 	want    map[string]string // what was copied: path below to, and hash; looked at when done
@@ -41,10 +44,8 @@ func startCopier(t *testing.T, to string, n int) *copier {
 		defer close(c.done)
 		for round := 0; ; round++ {
 			for _, f := range files {
-				select {
-				case <-c.stop:
+				if !c.mayCopy() {
 					return
-				default:
 				}
 				rel := filepath.Join(fmt.Sprintf("copy-%d", round), f)
 				begun := time.Now()
@@ -67,10 +68,25 @@ func startCopier(t *testing.T, to string, n int) *copier {
 	return c
 }
 
+// mayCopy waits until a further file is allowed. It returns false if the copier is to stop.
+func (c *copier) mayCopy() bool {
+	for !chans.Closed(c.stop) {
+		if c.copied.Load() < c.allowed.Load() {
+			return true
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+	return false
+}
+
+// copierLead is how many files a copier may go beyond its goal, so that the next fault meets it at work.
+const copierLead = 300
+
 // advance waits until n more files are copied.
 func (c *copier) advance(t *testing.T, n int64, what string) {
 	t.Helper()
 	goal := c.copied.Load() + n
+	c.allowed.Store(goal + copierLead)
 	harness.Eventually(t, 90*time.Second, what, func() bool {
 		select {
 		case <-c.done:
@@ -96,22 +112,24 @@ func (c *copier) end(t *testing.T) map[string]string {
 func TestKillNodesUnderWriter(t *testing.T) { killNodesUnderWriter(t, startCluster(t)) }
 
 func TestKillPlainNodesUnderWriter(t *testing.T) {
+	tier.Long(t)
 	killNodesUnderWriter(t, harness.Start(t, harness.Options{}))
 }
 
 func killNodesUnderWriter(t *testing.T, c *harness.Cluster) {
-	m := c.Mount()
+	m := c.Mount("--lease", "2m") // it must not lose its session, however busy the machine is
 	w := startCopier(t, m.Dir, 3000)
 
-	w.advance(t, 300, "the start of the copy")
 	follower := c.Followers()[0]
+	w.advance(t, 300, "the start of the copy")
 	follower.Kill()
 	w.advance(t, 600, "files copied without a follower")
 	follower.Start()
-	w.advance(t, 300, "files copied after the follower's return")
+	w.advance(t, 200, "files copied after the follower's return")
 
 	c.WaitReady()
 	leader := c.WaitLeader()
+	w.advance(t, 100, "files copied by the whole cluster")
 	leader.Kill()
 	w.advance(t, 600, "files copied under the next leader")
 	leader.Start()

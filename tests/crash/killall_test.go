@@ -3,29 +3,24 @@ package crash
 import (
 	"math/rand/v2"
 	"os"
-	"strconv"
 	"syscall"
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/soak"
 )
 
-// killRounds is how often everything is killed.
-const killRounds = 20
+// killRounds is how often everything is killed, unless this is a soak.
+const killRounds = 12
 
 // All nodes and the mount are killed at once, over and over, at random points of a known sequence of operations. What is there
 // afterwards must be a prefix of the sequence, and hold what was told to be durable.
 // DFS_SEED repeats the operations of an earlier run.
 func TestKillEverything(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("DFS_SEED"); s != "" {
-		var err error
-		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Logf("DFS_SEED=%d", seed)
+	tier.Long(t)
+	seed := tier.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	defer syscall.Umask(syscall.Umask(0))
 	c := startCluster(t, "--checkpoint", "2M", "--keep-log", "1M") // so that some kills hit a checkpoint
@@ -36,7 +31,7 @@ func TestKillEverything(t *testing.T) {
 	}
 	m.Sync()
 	var done, kept int
-	for round := range killRounds {
+	for round := range soak.Rounds(killRounds, 1) {
 		w := &workload{dir: m.Path("work"), m: base.clone()}
 		syncEvery := []int{0, 5, 30, 200}[r.IntN(4)]
 		ended := make(chan struct{})

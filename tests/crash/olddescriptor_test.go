@@ -4,11 +4,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"dfs/internal/testing/tier"
 )
 
 // TestOldDescriptor: the kernel goes on to answer who has a file open in a mount whose process was killed, from its caches, until the lease is over. So the
 // next mount at the same place frees what the dead one held only if there is nobody.
 func TestOldDescriptor(t *testing.T) {
+	tier.Long(t)
 	c := startCluster(t)
 	m := c.Mount("--lease", "3s")
 	put := func(s string) {

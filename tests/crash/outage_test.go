@@ -8,14 +8,17 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // TestQueriesFailFastInOutage: with the majority down, only the first wait runs in full. Both kinds of mount then
 // fail queries at once, end at once if they are idle, and answer again when the cluster is back.
 func TestQueriesFailFastInOutage(t *testing.T) {
-	const wait = 4 * time.Second
+	tier.Long(t)
+	const wait = 8 * time.Second // also bounds each call before the outage, and a mount may take 2 s to end
 	c := startCluster(t)
+	c.WaitReady()
 	own := []string{"--quorum-wait", wait.String(), "--lease", "3s"}
 	thin := []string{"--quorum-wait", wait.String(), "-o", "via"}
 	mounts := []*harness.Mount{c.Mount(own...), c.Mount(thin...), c.Mount(own...), c.Mount(thin...)}

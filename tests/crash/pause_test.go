@@ -6,17 +6,19 @@ import (
 	"syscall"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // The leader stands still, long enough for another to be elected, and goes on, while a tree is written.
 func TestPauseLeader(t *testing.T) {
+	tier.Long(t)
 	c := startCluster(t)
 	m := c.Mount()
 	w := startCopier(t, m.Dir, 1500)
-	w.advance(t, 200, "the start of the copy")
 	for range 2 {
 		leader := c.WaitLeader()
+		w.advance(t, 200, "files copied by the whole cluster")
 		leader.Process().Signal(syscall.SIGSTOP)
 		w.advance(t, 300, "files copied while the leader stands still")
 		if now := c.WaitLeader(); now == leader {
@@ -37,6 +39,7 @@ func TestPauseLeader(t *testing.T) {
 // A mount stands still for longer than its lease, and another takes over what it held. When it goes on it serves the truth, tells what it
 // lost, and needs no remount.
 func TestPauseMount(t *testing.T) {
+	tier.Long(t)
 	c := startCluster(t)
 	frozen, other := c.Mount(), c.Mount()
 	f, err := os.OpenFile(frozen.Path("shared"), os.O_CREATE|os.O_RDWR, 0o644)

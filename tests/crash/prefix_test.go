@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -41,6 +42,7 @@ func waitSize(t *testing.T, path string, size int64) {
 }
 
 func TestPausedCopiesLeavePrefixes(t *testing.T) {
+	tier.Long(t)
 	const before = 2 << 20 // bytes of each copy
 	data := randomBytes(before + 4<<20)
 	for name, options := range map[string]harness.Options{"store": {Nodes: 1}, "pool": {Pool: &harness.Pool{}}} {
@@ -92,6 +94,7 @@ func TestPausedCopiesLeavePrefixes(t *testing.T) {
 }
 
 func TestInterruptedCpLeavesAPrefix(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	m, data, dir := c.Mount(), randomBytes(32<<20), t.TempDir()
 	source := filepath.Join(dir, "source")

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -47,6 +48,7 @@ func (r *returned) wait(t *testing.T, what string) error {
 // Two of three nodes are gone: calls wait, those of the mount with --quorum-wait fail with EIO after it, a waiting process can be
 // killed; and when the nodes are back all that was written becomes durable.
 func TestQuorumLost(t *testing.T) {
+	tier.Long(t)
 	c := startCluster(t)
 	patient, hasty := c.Mount("--quorum-wait", "5m"), c.Mount("--quorum-wait", "10s")
 	open := func(m *harness.Mount, name string) *os.File {

@@ -8,14 +8,16 @@ import (
 	"time"
 
 	"dfs/internal/base/pagemem"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
 )
 
 // Every node is killed with much log and started again: the mount that was there goes on and reads what was written. The time
-// from the start to the first read is printed. 128 MiB of log, or up to 1 GiB in a long run; a checkpoint covers all but the last
+// from the start to the first read is printed. 128 MiB of log, or up to 1 GiB in a soak; a checkpoint covers all but the last
 // 256 MiB of it at most, as is the default.
 func TestStartWithLongLog(t *testing.T) {
+	tier.Long(t)
 	c := startCluster(t, "--keep-log", "4G")
 	m := c.Mount("--cache", "16M")
 	want := map[string]string{}

@@ -8,12 +8,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // TestOneWayCut cuts one direction between a mount and all nodes, for longer than its lease, while it has dirty data and others
 // wait for what it holds: they go on when its lease is over, it tells what it lost and serves nothing old, and goes on by itself.
 func TestOneWayCut(t *testing.T) {
+	tier.Long(t)
 	net := harness.NewNetwork(t, 1)
 	c := harness.Start(t, harness.Options{Network: net})
 	c.WaitReady()

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -40,6 +41,7 @@ func begin(t *testing.T, db, first, rest string) (commit func() error) {
 // TestWokenBesideATransaction: a program that lost its file lock goes on while another is in its transaction. It cannot write the database. But calls by name are
 // not fenced (docs/reference/differences.md): its rollback removes the other's journal. The other commits all the same, and reports an I/O error when it finds no journal to remove.
 func TestWokenBesideATransaction(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{})
 	c.WaitReady()
 	stopped, other := c.Mount("--lease", lease.String()), c.Mount()

@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
-	"dfs/tests/soak"
 )
 
 // commit is a transaction, and what its program was told.
@@ -69,15 +70,14 @@ func (c *committer) count() int {
 // without an error, nothing that was committed is lost, and the mount works again once it goes on. What the program on it was at when it was stopped
 // may have failed or not: it lost its lock of the database. See lostItsJournal for what that may do to one other.
 func TestPausedAndSharing(t *testing.T) {
-	if soak.Time() < 30*time.Second { // it takes that long
-		return
-	}
+	tier.Long(t)
+	machine.Need(t, machine.FUSE, machine.Program("sqlite3"))
 	c := harness.Start(t, harness.Options{})
 	c.WaitReady()
 	var all []*committer
 	var mounts []*harness.Mount
-	for i := range 4 {
-		m := c.Mount("--lease", lease.String())
+	for i, flags := range [][]string{nil, nil, nil, {"--lease", lease.String()}} { // only the last may lose its session
+		m := c.Mount(flags...)
 		mounts = append(mounts, m)
 		all = append(all, &committer{who: i, db: m.Path("db")})
 	}

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -21,6 +22,7 @@ func (o operator) restartElsewhere() {
 
 // All nodes come back at new addresses. Status says so, and one command moves the cluster with all its replicas.
 func TestAllAddressesChange(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	o := newOperator(t, 3)
 	o.restartElsewhere()
@@ -48,6 +50,7 @@ func TestAllAddressesChange(t *testing.T) {
 
 // A majority moves while the third node is down. That node follows later.
 func TestMoveWithANodeDown(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	o := newOperator(t, 3)
 	all, late := o.Nodes, o.Nodes[2]
@@ -66,6 +69,7 @@ func TestMoveWithANodeDown(t *testing.T) {
 
 // A copy of a node that runs beside the original must not take over its membership.
 func TestCloneIsNotMoved(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	o := newOperator(t, 1)
 	original := o.Nodes[0]
@@ -85,6 +89,7 @@ func TestCloneIsNotMoved(t *testing.T) {
 
 // The only node gets a new address, which dfs node add records as well as dfs node move does.
 func TestOnlyNodeMoves(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	o := newOperator(t, 1)
 	o.restartElsewhere()
@@ -99,6 +104,7 @@ func TestOnlyNodeMoves(t *testing.T) {
 
 // One node grows to three. On the way it moves, as it must if it has listened on loopback so far.
 func TestOneNodeGrowsToThree(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	o := newOperator(t, 1)
 	o.restartElsewhere()
@@ -111,6 +117,7 @@ func TestOneNodeGrowsToThree(t *testing.T) {
 
 // Without TLS, each new node needs dfs node add, which status suggests.
 func TestOnePlainNodeGrowsToThree(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	o := startOperator(t, harness.Options{Nodes: 1})
 	o.expect(0, "healthy: the only node is up; there is no second copy", "status --check "+o.Addresses())

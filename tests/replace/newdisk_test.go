@@ -5,12 +5,15 @@ import (
 	"os"
 	"testing"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // A machine gets a new disk and comes back at the same address, under a new id or its old one. Status reports the
 // member as lost, and the command that it suggests repairs the cluster.
 func TestNewDiskAtTheSameAddress(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	t.Parallel()
 	for _, form := range []struct {
 		name, id string
@@ -53,6 +56,7 @@ func TestNewDiskAtTheSameAddress(t *testing.T) {
 
 // The founder loses its data and its configuration, and comes back under its old name and address.
 func TestReinstalledBox(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	o := newOperator(t, 3)
 	box := o.Nodes[0]

@@ -7,12 +7,16 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // Two of three nodes are lost for good. The third goes on alone with everything it had, two new ones are
 // added, and whatever is left of the old ones is refused.
-func TestRecover(t *testing.T) { onBothKinds(t, testRecover) }
+func TestRecover(t *testing.T) {
+	tier.Long(t)
+	onBothKinds(t, testRecover)
+}
 
 func testRecover(t *testing.T, tls bool) {
 	c := harness.Start(t, harness.Options{TLS: tls})

@@ -5,11 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // A node that was removed says so, whether it ran then or comes back later; it cannot disturb the others, and can be added again.
-func TestRemovedNode(t *testing.T) { onBothKinds(t, testRemovedNode) }
+func TestRemovedNode(t *testing.T) {
+	tier.Long(t)
+	onBothKinds(t, testRemovedNode)
+}
 
 func testRemovedNode(t *testing.T, tls bool) {
 	c := harness.Start(t, harness.Options{TLS: tls})

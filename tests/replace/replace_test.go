@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -17,7 +18,10 @@ const (
 )
 
 // A node loses its data directory. Under its old id it is refused; a new node in its place copies, votes and serves.
-func TestReplaceNode(t *testing.T) { onBothKinds(t, testReplaceNode) }
+func TestReplaceNode(t *testing.T) {
+	tier.Long(t)
+	onBothKinds(t, testReplaceNode)
+}
 
 func testReplaceNode(t *testing.T, tls bool) {
 	c := harness.Start(t, harness.Options{TLS: tls})

@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // The verdict and the exit codes follow the failure and the return of nodes.
 func TestVerdicts(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	o := newOperator(t, 3)
 	cluster := o.Addresses()
@@ -39,6 +41,7 @@ func TestVerdicts(t *testing.T) {
 
 // A rolling restart beside a mount, whose lease renewals keep the applied indexes apart.
 func TestRollingRestart(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	o := newOperator(t, 3)
 	m := o.Mount()
@@ -58,6 +61,7 @@ func TestRollingRestart(t *testing.T) {
 }
 
 func TestFullStoreIsReported(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	o := newOperator(t, 1, "--capacity", "16M")
 	cluster := o.Addresses()
@@ -74,6 +78,7 @@ func TestFullStoreIsReported(t *testing.T) {
 
 // Every command takes the cluster as its first argument, from -c before or after a subcommand, or from DFS_CLUSTER.
 func TestWaysToNameTheCluster(t *testing.T) {
+	tier.Long(t)
 	o := startOperator(t, harness.Options{Nodes: 1}) // plain, because a login would supply the addresses
 	addr := o.Addresses()
 	for _, command := range []struct{ words, operands, says string }{

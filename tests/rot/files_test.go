@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -131,6 +132,7 @@ func damages() []damage {
 // One file of a stopped node is damaged, each in turn. The node refuses to start and says which file and why, or serves
 // nothing wrong and mends itself.
 func TestDamagedFiles(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{Args: []string{"--checkpoint", "4M", "--keep-log", "2M"}})
 	m := c.Mount()
 	want := map[string]string{}

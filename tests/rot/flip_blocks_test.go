@@ -7,13 +7,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"dfs/internal/net/cluster"
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/internal/wire/blockpb"
 	"dfs/tests/harness"
 )
@@ -24,11 +24,8 @@ const checkpointBytes = 8 << 20
 // One in a hundred of a replica's blocks is damaged on its disk, or exchanged with another, while it runs and while it is stopped. No read shows it,
 // it is counted and repaired, and after a scrub it is gone.
 func TestFlippedBlocks(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if n, err := strconv.ParseUint(os.Getenv("DFS_SEED"), 10, 64); err == nil {
-		seed = n
-	}
-	t.Logf("seed %d", seed)
+	machine.Need(t, machine.FUSE)
+	seed := tier.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	c := harness.Start(t, harness.Options{Args: []string{"--checkpoint", fmt.Sprint(checkpointBytes)}})
 	m := c.Mount()

@@ -1,9 +1,9 @@
 package rot
 
 import (
-	"crypto/rand"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -11,11 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // A server that must not start says why: the directory is another node's, another cluster's or in use, or the port is.
 func TestForeignDirectories(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{})
 	other := harness.Start(t, harness.Options{Nodes: 1})
 	c.Mount().Unmount() // makes the file system
@@ -98,10 +100,14 @@ func missing(t *testing.T, c *harness.Cluster, free string) {
 
 // Whatever is sent to a node's port harms nothing.
 func TestGarbageToPort(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{})
 	m := c.Mount()
 	noise := make([]byte, 64<<10)
-	_, _ = rand.Read(noise)
+	r := rand.New(rand.NewPCG(tier.Seed(t), 0))
+	for i := range noise {
+		noise[i] = byte(r.Uint32())
+	}
 	pieces := [][]byte{nil, noise[:1], noise, []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), []byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + string(noise)),
 		{0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3}, []byte(strings.Repeat("\xff", 4096)), make([]byte, 1<<20)}
 	for _, n := range c.Nodes {

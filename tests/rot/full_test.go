@@ -9,12 +9,15 @@ import (
 	"syscall"
 	"testing"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // smallDisk mounts a file system of so many MiB at a node's data directory.
 func smallDisk(t *testing.T, n *harness.Node, mebibytes int) {
 	t.Helper()
+	machine.Need(t, machine.LoopDevices)
 	image := filepath.Join(t.TempDir(), "disk")
 	for _, cmd := range [][]string{{"truncate", "-s", fmt.Sprintf("%dM", mebibytes), image}, {"mkfs.ext4", "-q", image},
 		{"mkdir", "-p", n.Data}, {"mount", "-o", "loop", image, n.Data}} {
@@ -74,6 +77,7 @@ var smallLog = []string{"--checkpoint", "16M", "--keep-log", "8M"}
 
 // The smallest replica's disk bounds what the cluster admits: writers get ENOSPC before it is full, and every node goes on.
 func TestFullStore(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{Args: smallLog, Prepare: func(c *harness.Cluster) { smallDisk(t, c.Nodes[2], 450) }})
 	m := c.Mount()
 	want, err := fill(t, m, 450, func() bool { return false })
@@ -113,6 +117,7 @@ func TestFullStore(t *testing.T) {
 // The cluster is told to admit more than one node's disk holds: writers get ENOSPC, that node goes on, and nothing
 // acknowledged is lost.
 func TestFullDisk(t *testing.T) {
+	tier.Long(t)
 	var small *harness.Node
 	c := harness.Start(t, harness.Options{Args: append([]string{"--capacity", "10G"}, smallLog...), Prepare: func(c *harness.Cluster) {
 		small = c.Nodes[2]
@@ -130,6 +135,7 @@ func TestFullDisk(t *testing.T) {
 
 // Whatever a full store holds can be removed, through the mount that filled it and through those that come later, a thin client among them.
 func TestRemoveFromFullStore(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{Args: []string{"--capacity", "400M", "--allow-ids", "all"}})
 	m := c.Mount()
 	mounts := []*harness.Mount{m}

@@ -14,12 +14,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // Stores through a shared mapping into a hole take room only when they are written back. What finds none is told by msync, or with SIGBUS; the rest
 // is there. Where files are removed, the same stores succeed.
 func TestMappedStoresOfFullStore(t *testing.T) {
+	tier.Long(t)
 	const size = 24 << 20
 	c := harness.Start(t, harness.Options{Args: []string{"--capacity", "16M", "--allow-ids", "all"}})
 	reader := c.Mount()
@@ -98,6 +100,7 @@ func stored(t *testing.T, b []byte, v byte, before func()) (written bool) {
 // Two mounts write until the store is full, in files of their own and in turns in one, without an fsync. What either was told to be written is
 // there after it. What one of them removes makes room for both.
 func TestTwoMountsFillTheStore(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{Args: []string{"--capacity", "24M"}})
 	mounts := []*harness.Mount{c.Mount(), c.Mount()}
 	for round := range 3 {

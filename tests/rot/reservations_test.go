@@ -6,11 +6,13 @@ import (
 	"syscall"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // TestIdleWritersReturnTheirSpace fills a store of which two idle mounts have reserved 64 MiB each.
 func TestIdleWritersReturnTheirSpace(t *testing.T) {
+	tier.Long(t)
 	const usableBytes = 198 << 20
 	c := harness.Start(t, harness.Options{Nodes: 1, Args: []string{"--capacity", "200M"}})
 	for i := range 2 {

@@ -4,10 +4,12 @@ import (
 	"regexp"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestStatusShowsTheLastScrubAfterARestart(t *testing.T) {
+	tier.Long(t)
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	want := func(when string) {
 		t.Helper()

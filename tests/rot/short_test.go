@@ -8,12 +8,14 @@ import (
 	"syscall"
 	"testing"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // A write that finds no room for all of it tells how much it wrote: the file holds just that, through the page cache, past it and at the end
 // of the file, through a mount and through a thin client's.
 func TestShortWrites(t *testing.T) {
+	tier.Long(t)
 	// Eight writes of 255 blocks, and room for two steps of the next one.
 	c := harness.Start(t, harness.Options{Args: []string{"--capacity", "8760K", "--allow-ids", "all"}})
 	for name, m := range map[string]*harness.Mount{"mount": c.Mount(), "thin": c.Mount("--via")} {
@@ -46,6 +48,7 @@ func TestShortWrites(t *testing.T) {
 // A write past the page cache that finds no room does not cut off what another mount has made durable since this one saw the file: the kernel takes it
 // back by a truncation to the size that it knows. So does that of a thin client's mount.
 func TestFailedWriteCutsNothingElse(t *testing.T) {
+	tier.Long(t)
 	t.Run("mount", func(t *testing.T) { failedWrites(t) })
 	t.Run("thin", func(t *testing.T) { failedWrites(t, "--via") })
 }

@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // Overwrites that fill the store while snapshots hold the old blocks fail at the write, and no replica stops. Files can
 // still be removed, and removing the snapshots frees the space.
 func TestSnapshotsFillTheStore(t *testing.T) {
+	tier.Long(t)
 	const mebibytes, roundsMax = 48, 10
 	c := harness.Start(t, harness.Options{Args: smallLog, Prepare: func(c *harness.Cluster) { smallDisk(t, c.Nodes[2], 330) }})
 	m := c.Mount()

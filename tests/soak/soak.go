@@ -1,7 +1,7 @@
 // Package soak is what the long forms of the tests share: how long they may take, and the file that keeps what they did.
 //
 // With DFS_SOAK_MINUTES set (to a number that may have a fraction) tests run in their long form, each test for about so long. What counts
-// rounds in a short run goes on there until its time is over; DFS_ROUNDS asks for a number of rounds instead.
+// rounds otherwise goes on there until its time is over; DFS_ROUNDS asks for a number of rounds instead.
 package soak
 
 import (
@@ -13,19 +13,19 @@ import (
 	"time"
 )
 
-// Time is how long a test may take; 0 in a short run.
+// Time is how long a test may take; 0 outside a soak.
 func Time() time.Duration {
 	minutes, _ := strconv.ParseFloat(os.Getenv("DFS_SOAK_MINUTES"), 64)
 	return time.Duration(minutes * float64(time.Minute))
 }
 
-// Worlds is how many long runs go on side by side on this machine, each a process of its own that knows of the others by DFS_SOAK_WORLDS.
+// Worlds is how many soaks go on side by side on this machine, each a process of its own that knows of the others by DFS_SOAK_WORLDS.
 func Worlds() int {
 	n, _ := strconv.Atoi(os.Getenv("DFS_SOAK_WORLDS"))
 	return max(n, 1)
 }
 
-// Rounds counts from 0 to n-1 in a short run. In a long one it begins at least one round, and further ones while they fit into
+// Rounds counts from 0 to n-1 outside a soak. In a soak it begins at least one round, and further ones while they fit into
 // that part of its time, going by those before.
 func Rounds(n int, part float64) iter.Seq[int] {
 	lasts := time.Duration(float64(Time()) * part)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/posixclient"
 	"dfs/tests/harness"
 )
@@ -18,6 +19,7 @@ import (
 // TestMemoryUnderWrites: a node stays under 1 GiB while 16 clients each keep 64 writes of 1 MiB in flight, and a
 // further client is served meanwhile. Each client has a certificate of its own.
 func TestMemoryUnderWrites(t *testing.T) {
+	tier.Long(t)
 	const clients, inFlight, rounds = 16, 64, 2
 	c := harness.Start(t, harness.Options{Nodes: 1, TLS: true})
 	roles := []string{"--role mount", "--role client --uid 1000 --gid 1000"}

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -37,6 +39,7 @@ func owner(t *testing.T, path string) (uid, gid uint32) {
 
 // TestNobody: where the nodes believe no claim, whoever comes through the file service is nobody, root too.
 func TestNobody(t *testing.T) {
+	machine.Need(t, machine.FUSE)
 	c := harness.Start(t, harness.Options{})
 	enterable(t, c)
 	own, via := c.Mount(), c.Mount("-o", "via")
@@ -66,6 +69,7 @@ func TestNobody(t *testing.T) {
 
 // TestClaimedIdentity: where the nodes believe what is claimed, users see what a local file system would let them, their supplementary groups counted.
 func TestClaimedIdentity(t *testing.T) {
+	tier.Long(t)
 	c := start(t)
 	enterable(t, c)
 	m := c.Mount("-o", "via")
@@ -93,6 +97,7 @@ func TestClaimedIdentity(t *testing.T) {
 
 // TestMountForms: the forms in which a thin client's mount is asked for.
 func TestMountForms(t *testing.T) {
+	tier.Long(t)
 	c := start(t)
 	nodes := strings.Split(c.Addresses(), ",")
 	must(t, os.WriteFile(c.Mount().Path("f"), []byte("here"), 0o644))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"slices"
 	"strings"
@@ -15,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/tier"
 	"dfs/posixclient"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
@@ -74,11 +77,12 @@ func dial(t *testing.T, addresses string) library {
 
 // worker does what would come out otherwise if it were done twice, and fails at the first error.
 type worker struct {
-	name string
-	u    user
-	done atomic.Int64 // rounds
-	over atomic.Bool  // it has ended, whatever of
-	err  error        // to be looked at then
+	name    string
+	u       user
+	done    atomic.Int64 // rounds
+	allowed atomic.Int64 // it waits once it has done so many
+	over    atomic.Bool  // it has ended, whatever of
+	err     error        // to be looked at then
 }
 
 // round appends a line, makes a file that must not be there, moves it to where none is, makes and removes a directory.
@@ -118,14 +122,17 @@ func (w *worker) run(stop <-chan struct{}) {
 			return
 		default:
 		}
-		if w.err = w.round(log); w.err == nil {
+		if w.done.Load() >= w.allowed.Load() {
+			time.Sleep(5 * time.Millisecond)
+		} else if w.err = w.round(log); w.err == nil {
 			w.done.Add(1)
 		}
 	}
 }
 
 // underFaults runs workers of both kinds while fault is done to one node after the other, those that serve them first.
-func underFaults(t *testing.T, faults int, fault func(n *harness.Node)) {
+func underFaults(t *testing.T, faults iter.Seq[int], fault func(n *harness.Node)) {
+	machine.Need(t, machine.FUSE)
 	c := start(t)
 	setup := dial(t, c.Addresses())
 	for _, dir := range []string{"new", "old"} {
@@ -156,13 +163,19 @@ func underFaults(t *testing.T, faults int, fault func(n *harness.Node)) {
 	check(t, c, workers)
 }
 
-// work waits until each worker has done some rounds more, or has ended.
+// work waits until each worker has done some rounds more, or has ended. It allows further rounds, so that the next
+// fault meets the workers in the midst of one.
 func work(t *testing.T, workers []*worker) {
 	t.Helper()
-	time.Sleep(300 * time.Millisecond) // so that there are many
+	const awaited, allowed = 10, 60
+	var goals []int64
 	for _, w := range workers {
-		before := w.done.Load()
-		harness.Eventually(t, 3*time.Minute, "work of "+w.name, func() bool { return w.done.Load() >= before+2 || w.over.Load() })
+		done := w.done.Load()
+		goals = append(goals, done+awaited)
+		w.allowed.Store(done + allowed)
+	}
+	for i, w := range workers {
+		harness.Eventually(t, 3*time.Minute, "work of "+w.name, func() bool { return w.done.Load() >= goals[i] || w.over.Load() })
 	}
 }
 
@@ -215,7 +228,7 @@ func must(t *testing.T, err error) {
 
 // TestKillServingNodes: kill -9 of the node that serves, and of the next one, in the midst of appends, creates and renames.
 func TestKillServingNodes(t *testing.T) {
-	underFaults(t, 2, func(n *harness.Node) {
+	underFaults(t, soak.Rounds(2, 1), func(n *harness.Node) {
 		n.Kill()
 		time.Sleep(300 * time.Millisecond) // the others take over
 		n.Start()
@@ -227,6 +240,7 @@ const whole = 1 << 20
 
 // TestWritesOfOneRange: of writes to one range by two clients at once, one wins, whole, up to a MiB; of longer ones each MiB is one's or the other's.
 func TestWritesOfOneRange(t *testing.T) {
+	tier.Long(t)
 	c := start(t)
 	m := c.Mount("-o", "via")
 	nodes := strings.Split(c.Addresses(), ",")
@@ -318,6 +332,7 @@ func TestAppendsAreWhole(t *testing.T) {
 // TestOpenFilesOutliveTheirNode: a file that lost its name while it was open outlives the node that served its user, and so does one that never
 // had one. A descriptor with a file lock fails, because the lock is lost; one that has let its lock go does not.
 func TestOpenFilesOutliveTheirNode(t *testing.T) {
+	tier.Long(t)
 	c := start(t)
 	m := c.Mount("-o", "via")
 	f, err := os.OpenFile(m.Path("f"), os.O_RDWR|os.O_CREATE, 0o644)
@@ -382,12 +397,10 @@ func goesOn(t *testing.T, f *os.File, text string) string {
 }
 
 // TestStopServingNodes: the node that serves is stopped beyond its lease, and beyond the time after which its clients leave it; then it
-// wakes up, with what it had half done. (The short run has posixclient's TestStoppedNodeDoesNothingLate, where a node stops at the very point.)
+// wakes up, with what it had half done. (make test has posixclient's TestStoppedNodeDoesNothingLate, where a node stops at the very point.)
 func TestStopServingNodes(t *testing.T) {
-	if soak.Time() < time.Minute { // it takes that long
-		return
-	}
-	underFaults(t, 2, func(n *harness.Node) {
+	tier.Long(t)
+	underFaults(t, soak.Rounds(1, 1), func(n *harness.Node) {
 		n.Process().Signal(syscall.SIGSTOP)
 		time.Sleep(25 * time.Second)
 		n.Process().Signal(syscall.SIGCONT)
@@ -397,6 +410,7 @@ func TestStopServingNodes(t *testing.T) {
 // TestCloseOnStoppedNode: closing a file whose node has just stopped is no error, as it is none where the node is dead.
 // Close must wait longer than the 15 s after which a silent node is given up.
 func TestCloseOnStoppedNode(t *testing.T) {
+	tier.Long(t)
 	c := start(t)
 	f, err := dial(t, strings.Split(c.Addresses(), ",")[0]).open("f", os.O_WRONLY|os.O_CREATE)
 	must(t, err)

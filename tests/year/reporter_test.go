@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"dfs/internal/testing/tier"
 )
 
 // reporter is a test whose output, after a failure, ends with the cluster's state, the seed, the day and the cause.
@@ -21,9 +23,8 @@ type reporter struct {
 
 func newReporter(t *testing.T, seed uint64) *reporter {
 	r := &reporter{TB: t, seed: seed, when: "before the first day"}
-	t.Logf("DFS_SEED=%d", seed)
 	t.Cleanup(func() {
-		if t.Failed() {
+		if tier.Unsuccessful(t) {
 			t.Logf("\n%s\nDFS_SEED=%d failed %s:\n%s", r.state, seed, r.when, strings.Join(r.causes, "\n"))
 		}
 	})
@@ -44,7 +45,7 @@ func (r *reporter) Fatal(args ...any) { r.Fatalf("%s", fmt.Sprint(args...)) }
 
 // recordState must run before the cleanups end the processes.
 func (r *reporter) recordState(s *site) {
-	if !r.Failed() {
+	if !tier.Unsuccessful(r) {
 		return
 	}
 	args := []string{"-Tm", s.desk.Dir}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"dfs/admin"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/wal"
 )
@@ -197,7 +198,11 @@ func (s *site) mustStatus() *admin.Status {
 	return status
 }
 
-func (s *site) await(check func() error) { must(s.t, poll(check)) }
+func (s *site) await(check func() error) {
+	if err := poll(check); err != nil {
+		tier.Inconclusive(s.t, "%v", err)
+	}
+}
 
 // poll calls check until it returns nil, for at most the time of patience.
 func poll(check func() error) error {

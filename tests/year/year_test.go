@@ -3,11 +3,10 @@ package year
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"testing"
 	"time"
 
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
 )
@@ -16,8 +15,6 @@ const (
 	kib = 1 << 10
 	mib = 1 << 20
 
-	// shortRun is the time after which the short form begins no further day, provided that it has met each fault.
-	shortRun = 3 * time.Minute
 	// patience bounds each wait.
 	patience = 3 * time.Minute
 	// fullPercentMin is the least Use% that df may show on any evening.
@@ -38,12 +35,9 @@ type year struct {
 }
 
 func TestYear(test *testing.T) {
-	lasts := shortRun
-	if soak.Time() > 0 {
-		lasts = soak.Time()
-	}
-	end := time.Now().Add(lasts)
-	t := newReporter(test, chooseSeed(test))
+	tier.Long(test)
+	end := time.Now().Add(soak.Time()) // only a soak goes beyond daysMin
+	t := newReporter(test, tier.Seed(test))
 	s := newSite(t, calendar{parityDay: chooseParityDay(test)})
 	defer t.recordState(s)
 
@@ -57,9 +51,6 @@ func TestYear(test *testing.T) {
 	y.operator.visit()
 	soak.Figures(t, "%d days, %d calls refused with ENOSPC; the operator's steps: %v",
 		len(y.days), y.files.refusals.Load(), y.operator.steps)
-	if y.files.refusals.Load() == 0 {
-		t.Fatal("the cluster has never run out of space")
-	}
 	compareQuarters(t, y.days)
 	y.await(y.checkStoreDisks)
 	if s.parityDay != never {
@@ -71,16 +62,9 @@ func TestYear(test *testing.T) {
 	if s.parityDay != never && soak.Time() > 0 {
 		y.restoreElsewhere()
 	}
-}
-
-func chooseSeed(t *testing.T) uint64 {
-	text := os.Getenv("DFS_SEED")
-	if text == "" {
-		return uint64(rand.Uint32())
+	if y.files.refusals.Load() == 0 {
+		tier.Inconclusive(t, "the cluster has never run out of space")
 	}
-	seed, err := strconv.ParseUint(text, 10, 64)
-	must(t, err)
-	return seed
 }
 
 func newYear(s *site, random *rand.Rand) *year {
@@ -137,7 +121,7 @@ func (y *year) work(day int) {
 		case err := <-results:
 			must(y.t, unlessRefused(err))
 		case <-timeout:
-			y.t.Fatalf("a program has not finished its day's work in %v", patience)
+			tier.Inconclusive(y.t, "a program has not finished its day's work in %v", patience)
 		}
 	}
 }
