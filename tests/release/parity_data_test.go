@@ -6,11 +6,9 @@ import (
 	"slices"
 	"syscall"
 	"testing"
-	"time"
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/machine"
-	"dfs/tests/harness"
 )
 
 // storageProcess is the index of the storage node among the processes of a site with three members.
@@ -120,7 +118,7 @@ func (s *site) convertHalfway(addresses []string) {
 	storage := s.processes[storageProcess]
 	storage.Signal(syscall.SIGSTOP) // the leader still counts on it for some seconds
 	s.run("pool set --parity 1")
-	harness.Eventually(s.t, time.Minute, "the members to pull their shards", func() bool {
+	s.poll("the members to pull their shards", func() bool {
 		pulled := 0
 		for _, n := range query[report.Pool](s, "pool status").Nodes {
 			if len(n.Disks) > 0 && n.Disks[0].PulledBytes >= 3<<20/2 {
@@ -149,7 +147,7 @@ func TestOpensReleasedConversion(t *testing.T) {
 	s.checkPooledTree(tree) // the conversion cannot end without the storage node
 
 	s.startStorageNode()
-	harness.Eventually(t, 2*time.Minute, "the conversion to end", func() bool {
+	s.poll("the conversion to end", func() bool {
 		p := query[report.Pool](s, "pool status")
 		return p.Idle && hasOnlyLayout(p, 2, 1) && s.glob("disk-*/*.copy") == nil
 	})

@@ -15,7 +15,6 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/pool/report"
-	"dfs/tests/harness"
 )
 
 // storageNode names a site's storage node and its configuration directory.
@@ -101,7 +100,7 @@ func (s *site) addStorageNode(address string) {
 // waitDisks returns the pool's disks, once there are so many and all work.
 func (s *site) waitDisks(count int) (disks []report.Disk) {
 	s.t.Helper()
-	harness.Eventually(s.t, time.Minute, fmt.Sprint(count, " working disks"), func() bool {
+	s.poll(fmt.Sprint(count, " working disks"), func() bool {
 		disks = nil
 		for _, n := range query[admin.Pool](s, "pool status").Nodes {
 			disks = append(disks, n.Disks...)
@@ -146,7 +145,7 @@ func (s *site) fillPool() {
 // waitCounted returns the quotas, once their figures are final.
 func (s *site) waitCounted() (quotas []admin.Quota) {
 	s.t.Helper()
-	harness.Eventually(s.t, time.Minute, "the quotas to be counted", func() bool {
+	s.poll("the quotas to be counted", func() bool {
 		quotas = query[[]admin.Quota](s, "quota ls")
 		return !slices.ContainsFunc(quotas, func(q admin.Quota) bool { return q.Counting })
 	})
@@ -158,7 +157,7 @@ func (s *site) subscribe(in *inbox) {
 	s.t.Helper()
 	s.run("notify add --after 1s " + in.url + hookPath)
 	s.run("notify add --heartbeat " + in.url + heartbeatPath)
-	harness.Eventually(s.t, time.Minute, "a notification", s.hasNotified)
+	s.poll("a notification", s.hasNotified)
 }
 
 func (s *site) hasNotified() bool {

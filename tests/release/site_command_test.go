@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -50,7 +49,7 @@ func siteFacts(t *testing.T, binary string) (facts []string) {
 	must(t, err)
 	defer locked.Close()
 	must(t, unix.Flock(int(locked.Fd()), unix.LOCK_EX))
-	harness.Eventually(t, time.Minute, "the mount's first report", func() bool {
+	s.poll("the mount's first report", func() bool {
 		return strings.Contains(s.run("session ls --json"), `"counts"`)
 	})
 	facts = s.lineFacts(siteLines, strings.NewReplacer("MOUNT", dir, "EMPTY", empty.path(siteNodes[0])))

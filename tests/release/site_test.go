@@ -97,12 +97,23 @@ func (s *site) found(addresses ...string) {
 		}
 		s.run(fmt.Sprintf("%s --no-start --config %s --id %s --listen %s", command, name, name, address))
 		s.startNode(name)
-		harness.Eventually(s.t, time.Minute, "node "+name+" to vote", func() bool {
+		s.poll("node "+name+" to vote", func() bool {
 			out, _ := s.try("status --json") // fails until there is a leader
 			return strings.Count(out, `"voter": true`) == i+1
 		})
 	}
 	s.waitHealthy()
+}
+
+// poll waits for a condition that runs a command. It pauses between the tries, because each one starts a process.
+func (s *site) poll(what string, ok func() bool) {
+	s.t.Helper()
+	var pause time.Duration
+	harness.Eventually(s.t, 2*time.Minute, what, func() bool {
+		time.Sleep(pause)
+		pause = 250 * time.Millisecond
+		return ok()
+	})
 }
 
 func (s *site) waitHealthy() {
