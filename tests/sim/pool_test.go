@@ -1,10 +1,10 @@
 package sim
 
 import (
-	"slices"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
