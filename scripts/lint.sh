@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The static checks of both modules: scripts/lint.sh GO
-# gofmt, golangci-lint (pinned in lint/go.mod; it includes go vet), go vet and a build for arm64,
-# and builds of posixclient for macOS and Windows.
+# gofmt, the anchors of the plants, golangci-lint (pinned in lint/go.mod; it includes go vet), go vet and a build for
+# arm64, and builds of posixclient for macOS and Windows.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1
@@ -9,6 +9,7 @@ release=0978fdd # tests/harness names it too
 scripts/history.sh
 PATH=$(dirname "$go"):$PATH # golangci-lint runs the go command
 scripts/gofmt.sh "$go"
+scripts/plant.sh --anchors
 golangci=$("$go" tool -n -modfile=lint/go.mod golangci-lint)
 failed=0
 lint() { (cd "$module" && "$golangci" run --allow-serial-runners --show-stats=false "$@" ./...) || failed=1; }

@@ -157,6 +157,8 @@ if [ "$purpose" != check ]; then
 	need ip iproute2
 fi
 if [ "$purpose" = test ] || [ "$purpose" = long ]; then
+	need git git # the program, for a workload
+	need sqlite3 sqlite3
 	need xz xz-utils
 	need python3 python3
 	need setfacl acl
@@ -168,7 +170,6 @@ if [ "$purpose" = test ] || [ "$purpose" = long ]; then
 fi
 if [ "$purpose" = long ]; then
 	[ -d /usr/lib/python3/dist-packages/aiosmtpd ] || missing+=(python3-aiosmtpd)
-	need sqlite3 sqlite3
 	need rsync rsync
 	need mkfs.exfat exfatprogs
 	need mount.exfat-fuse exfat-fuse

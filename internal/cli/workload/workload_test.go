@@ -15,7 +15,6 @@ import (
 
 	"dfs/internal/testing/machine"
 	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/tier"
 )
 
 var tiny = Sizes{LargeBytes: 2 << 20, Files: 120, Duration: time.Millisecond}
@@ -52,7 +51,6 @@ func quick(t *testing.T, dir string, sizes Sizes, failures func(row string) stri
 }
 
 func TestQuickMeasuresEveryRow(t *testing.T) {
-	tier.Long(t)
 	machine.Need(t, machine.Program("sqlite3"), machine.Program("git"))
 	dir, repository := smalldisk.New(t, "64m"), t.TempDir()
 	t.Setenv("GIT_DIR", repository)
@@ -63,7 +61,6 @@ func TestQuickMeasuresEveryRow(t *testing.T) {
 }
 
 func TestQuickGoesOnWhenSpaceRunsOut(t *testing.T) {
-	tier.Long(t)
 	machine.Need(t, machine.Program("sqlite3"), machine.Program("git"))
 	dir := smalldisk.New(t, "256k")
 	sizes := tiny

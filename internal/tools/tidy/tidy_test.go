@@ -308,7 +308,7 @@ func TestNoMachine(t *testing.T) {
 	for _, s := range sources(t) {
 		check(s.path, s.text)
 	}
-	for path, text := range documents(t, "*.md", "docs/*/*.md", "docs/*/*/*.md", "Makefile", "scripts/*") {
+	for path, text := range documents(t, "*.md", "docs/*/*.md", "docs/*/*/*.md", "Makefile", "scripts/*.sh", "scripts/*/*.sh") {
 		check(path, text)
 	}
 }
