@@ -70,6 +70,7 @@ func (w *world) script(seed uint64, f fault, served []*harness.Mount) {
 		run.allowPhase()
 		run.awaitPhase("the work under the fault", served)
 		heal()
+		w.disturbed = false
 		run.allowPhase()
 		run.awaitPhase("the work after healing", w.mounts)
 		return []string{what}

@@ -44,7 +44,8 @@ type world struct {
 	open   []*os.File
 	traced bool
 
-	scripted bool // see phaseSteps
+	scripted  bool // see phaseSteps
+	disturbed bool // a fault may be under way
 
 	pooled *pooledFiles // nil without a pool
 
@@ -158,7 +159,9 @@ func (w *world) roundWith(seed uint64, disturb func(*run) []string) {
 	run.warm(mountCount * 50)
 	operator := run.operate(seed)
 	begun := time.Now()
+	w.disturbed = true
 	names := disturb(run)
+	w.disturbed = false
 	healed := time.Now()
 	w.answers(run, healed)
 	run.end(healed)
@@ -260,7 +263,8 @@ func (w *world) answers(run *run, healed time.Time) {
 	}
 }
 
-// within waits for f; if that takes too long it says who waits for what, and kills the mounts so that the test can end.
+// within waits for f. If that takes too long, or a node ends without a fault, it says who waits for what, and kills the
+// mounts so that the test can end.
 func (w *world) within(run *run, what string, since time.Time, f func()) {
 	w.t.Helper()
 	done := make(chan struct{})
@@ -268,10 +272,12 @@ func (w *world) within(run *run, what string, since time.Time, f func()) {
 		defer close(done)
 		f()
 	}()
-	select {
-	case <-done:
-		return
-	case <-time.After(time.Until(since.Add(patience))):
+	for time.Since(since) < patience && (w.disturbed || w.nodesRun()) {
+		select {
+		case <-done:
+			return
+		case <-time.After(time.Second):
+		}
 	}
 	buf := make([]byte, 1<<20)
 	w.t.Logf("goroutines:\n%s", buf[:runtime.Stack(buf, true)])
@@ -285,7 +291,20 @@ func (w *world) within(run *run, what string, since time.Time, f func()) {
 			m.Kill()
 		}
 	}()
-	tier.Inconclusive(w.t, "%s is not over after %v", what, patience)
+	tier.Inconclusive(w.t, "%s is not over after %v", what, time.Since(since).Round(time.Second))
+}
+
+// nodesRun fails the test for each node that has ended, and reports whether there is none.
+func (w *world) nodesRun() bool {
+	w.t.Helper()
+	all := true
+	for _, n := range w.c.Nodes {
+		if n.Process().Exited() {
+			w.t.Errorf("node %s ended by itself:\n%s", n.ID, harness.Tail(n.Log, 5))
+			all = false
+		}
+	}
+	return all
 }
 
 // trace lets the logs of a world that failed end with what everybody was about, if they are kept.
@@ -333,11 +352,8 @@ func (w *world) judge(run *run) {
 // whole checks that all nodes are back, and equal, and the file system is consistent.
 func (w *world) whole() {
 	w.t.Helper()
-	for _, n := range w.c.Nodes {
-		if n.Process().Exited() {
-			w.t.Errorf("node %s ended by itself:\n%s", n.ID, harness.Tail(n.Log, 5))
-			n.Start()
-		}
+	if !w.nodesRun() {
+		w.up()
 	}
 	w.c.WaitReady()
 	for _, command := range []string{"fsck", "compare"} {
