@@ -224,8 +224,8 @@ func at(lines []string, i int) string {
 	return "(nothing)"
 }
 
-// localDir is a directory of a local file system that has all of what is compared: the temporary directory on ext4,
-// else a tmpfs.
+// localDir returns a directory on ext4, which has all of what is compared. Where the temporary directory is on another
+// file system, it mounts an image.
 func localDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -233,9 +233,11 @@ func localDir(t *testing.T) string {
 	if err := unix.Statfs(dir, &st); err == nil && st.Type == unix.EXT4_SUPER_MAGIC {
 		return dir
 	}
-	if err := unix.Mount("none", dir, "tmpfs", 0, ""); err != nil {
-		t.Fatal(err)
-	}
+	machine.Need(t, machine.LoopDevices, machine.Mounts)
+	image := filepath.Join(t.TempDir(), "ext4")
+	tool(t, "/", "truncate", "--size", "2G", image) // sparse
+	tool(t, "/", "mkfs.ext4", "-q", "-b", "4096", "-I", "256", image)
+	tool(t, "/", "mount", "-o", "loop,noinit_itable", image, dir)
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 	return dir
 }
