@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 go=$1 minutes=$2 worlds=$3 only=${4:-} all=100
 forms='tests/partition TestNemesis 8
 tests/partition TestPauses 8
-tests/partition TestLossyDisks 4
+tests/partition TestLossyDisksAtRandom 4
 tests/partition TestFailover 24
 tests/partition TestPool 2
 tests/sim TestSimulation 4
@@ -21,10 +21,12 @@ tests/enumerate TestParityDiskErrors 1
 tests/coherence TestMounts 5
 tests/coherence TestManyMounts 3
 tests/coherence TestRaces 1
-tests/coherence TestPausedMount 1
+tests/coherence TestPausedMountWithoutCut 1
 tests/conformance TestLargeDirectory 3
 tests/conformance TestThinMount 2
 tests/crash TestStartWithLongLog 1
+tests/crash TestKillEverything 1
+tests/rot TestFlippedBlocks 1
 tests/hostile TestDeadAndSharing 2
 tests/hostile TestPausedAndSharing 2
 tests/accounts TestRandomRequests 2

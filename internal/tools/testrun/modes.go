@@ -53,7 +53,7 @@ func inTier(name string) string { return tier.Variable + "=" + name }
 func planCheck(packages []testPackage, _ bool) []stage {
 	env := []string{inTier(tier.ShortRun)}
 	units := importPaths(packages, rootModule, func(p testPackage) bool { return p.hasShort && !p.isSuite() })
-	api := []string{"-count=1", only("TestGoAPI", "TestRPCs")}
+	api := []string{only("TestGoAPI", "TestRPCs")}
 	return []stage{
 		{"the quick unit tests", []job{{module: rootModule, packages: units, flags: []string{"-short"}, env: env}}},
 		{"the released API", []job{{module: rootModule, packages: []string{"./tests/release"}, flags: api, env: env}}},
