@@ -117,12 +117,18 @@ func (p *Process) Trace() {
 func Eventually(t testing.TB, d time.Duration, what string, ok func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(d)
-	for !ok() {
+	for began := time.Now(); !ok(); began = time.Now() {
 		if time.Now().After(deadline) {
 			tier.Inconclusive(t, "waited %s in vain for %s", d, what)
 		}
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(pauseAfter(time.Since(began)))
 	}
+}
+
+// pauseAfter returns the pause after a check that took this long. Many checks run a dfs command, and would otherwise take
+// a whole core from the processes that they wait for.
+func pauseAfter(check time.Duration) time.Duration {
+	return min(max(3*check, 20*time.Millisecond), 200*time.Millisecond)
 }
 
 // LastWords is the error with which a process ended, from its log; other goroutines may log behind it. "": there is none.

@@ -41,11 +41,16 @@ type job struct {
 	env      []string
 }
 
-// packagesAtOnce keeps 2 cores busy. With more, real processes would miss their leases.
-const packagesAtOnce = 3
+// The numbers of packages that run at once on 2 cores.
+const (
+	packagesAtOnce      = 3 // with more, the long tests would miss their leases
+	shortPackagesAtOnce = 4 // short tests hold on a busy machine, and much of their time is waiting
+)
 
-// uncached are the flags of a run that must really happen. make lint has go vet.
-var uncached = []string{"-count=1", "-vet=off", "-timeout=30m", fmt.Sprint("-p=", packagesAtOnce)}
+// uncached returns the flags of a run that must really happen. make lint has go vet.
+func uncached(atOnce int) []string {
+	return []string{"-count=1", "-vet=off", "-timeout=30m", fmt.Sprint("-p=", atOnce)}
+}
 
 func inTier(name string) string { return tier.Variable + "=" + name }
 
@@ -64,7 +69,7 @@ func planShort(packages []testPackage, _ bool) (stages []stage) {
 	for _, module := range modules {
 		paths := importPaths(slowestFirst(packages), module, func(p testPackage) bool { return p.hasShort })
 		if len(paths) > 0 {
-			all := job{module: module, packages: paths, flags: uncached, env: []string{inTier(tier.ShortRun)}}
+			all := job{module: module, packages: paths, flags: uncached(shortPackagesAtOnce), env: []string{inTier(tier.ShortRun)}}
 			stages = append(stages, stage{"the short tests of " + path.Join("dfs", module), []job{all}})
 		}
 	}
@@ -87,7 +92,7 @@ func planLong(packages []testPackage, wholeTree bool) (stages []stage) {
 
 // job returns the job that runs these top-level tests of the package.
 func (p testPackage) job(tierName string, tests ...string) job {
-	flags := append(slices.Clone(uncached), only(tests...))
+	flags := append(uncached(packagesAtOnce), only(tests...))
 	return job{module: p.module, packages: []string{p.ImportPath}, flags: flags, env: []string{inTier(tierName)}}
 }
 
@@ -105,7 +110,7 @@ var concurrent = strings.Fields(`
 func planRace([]testPackage, bool) []stage {
 	// When a member's address changes, hashicorp/raft rewrites the peer while updateLastAppended reads its unchanged id.
 	const libraryRace = "-skip=^(TestAllMembersMove|TestCopyAfterAllHaveMoved)$"
-	flags := append(slices.Clone(uncached), "-race", "-short", libraryRace)
+	flags := append(uncached(packagesAtOnce), "-race", "-short", libraryRace)
 	// Go 1.26 gives all timers of a synctest bubble one race context. The detector crashes if two threads use it at once.
 	if strings.HasPrefix(runtime.Version(), "go1.26") {
 		flags = append(flags, "-cpu=1")
@@ -114,19 +119,22 @@ func planRace([]testPackage, bool) []stage {
 	return []stage{{"the race detector", []job{{module: rootModule, packages: concurrent, flags: flags, env: env}}}}
 }
 
-// slowSuites take the most time. A run that started one of them last would end with an idle core.
-var slowSuites = []string{"year", "partition", "pool", "release", "space", "sim", "command"}
+// slowPackages take the most time. A run that started one of them last would end with an idle core.
+var slowPackages = []string{
+	"dfs/tests/year", "dfs/tests/partition", "dfs/tests/pool", "dfs/tests/release", "dfs/tests/command", "dfs/tests/space",
+	"dfs/tests/sim", "dfs/posixclient", "dfs/blockstore/raftstore", "dfs/fs",
+}
 
-// slowestFirst orders the packages: slowSuites, the other suites, and then the unit tests.
+// slowestFirst orders the packages: slowPackages, the other suites, and then the other unit tests.
 func slowestFirst(packages []testPackage) []testPackage {
 	rank := func(p testPackage) int {
-		if i := slices.Index(slowSuites, strings.TrimPrefix(p.ImportPath, suitePrefix)); i >= 0 {
+		if i := slices.Index(slowPackages, p.ImportPath); i >= 0 {
 			return i
 		}
 		if p.isSuite() {
-			return len(slowSuites)
+			return len(slowPackages)
 		}
-		return len(slowSuites) + 1
+		return len(slowPackages) + 1
 	}
 	return slices.SortedStableFunc(slices.Values(packages), func(a, b testPackage) int { return rank(a) - rank(b) })
 }
