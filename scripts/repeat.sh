@@ -16,7 +16,7 @@ PATH=$(dirname "$go"):$PATH # tests run the go command, too
 bin=$(mktemp -d)
 trap 'rm -rf "$bin"' EXIT
 chmod 755 "$bin" # tests run them as other users, too
-export PATH bin DFS_BINARY=$bin/dfs DFS_SIM_SEEDS=300 DFS_SIM_FROM DFS_LOGS
+export PATH bin DFS_BINARY=$bin/dfs DFS_SIM_SEEDS=300 DFS_SIM_FROM DFS_SEED DFS_LOGS
 "$go" build -o "$DFS_BINARY" ./cmd/dfs
 "$go" test -c -o "$bin/" "${packages[@]/#/./}"
 
@@ -28,6 +28,7 @@ mkdir -p out
 touch out/repeats.txt
 for ((i = 1; i <= times; i++)); do
 	DFS_SIM_FROM=$((10001 + DFS_SIM_SEEDS * $(wc -l <out/repeats.txt))) DFS_LOGS=$PWD/out/repeat-logs/$(date +%m%d-%H%M%S) begin=$SECONDS
+	DFS_SEED=$DFS_SIM_FROM # of the other random tests
 	mkdir -p "$DFS_LOGS"
 	failed=$(xargs -n 1 -P "$jobs" bash -c 'run "$0"' <<<"${packages[*]}" | paste -sd ' ')
 	result=${failed:+FAILED: $failed}
