@@ -306,7 +306,7 @@ func newMixed(t *testing.T, w *world, seed int64) *mixed {
 	return x
 }
 
-// eachSeed runs f with so many seeds, or for the time of a long run.
+// eachSeed runs f with so many seeds, or for the time of a soak.
 func eachSeed(t *testing.T, n int, f func(t *testing.T, seed int64)) {
 	if run := f; strings.HasPrefix(t.Name(), "TestPoolModels/mixed") { // settle waits for the mover's timers
 		f = func(t *testing.T, seed int64) { synctest.Test(t, func(t *testing.T) { run(t, seed) }) }

@@ -149,7 +149,7 @@ func (r *crashRun) check(from uint64, suspectsAllowed bool) (suspects int) {
 	return len(bad)
 }
 
-// crashSeeds is n, or what DFS_CRASH_SEEDS says: more for a long run.
+// crashSeeds is n, or what DFS_CRASH_SEEDS says: more for a soak.
 func crashSeeds(n uint64) uint64 {
 	if v, err := strconv.ParseUint(os.Getenv("DFS_CRASH_SEEDS"), 10, 32); err == nil {
 		return v

@@ -22,7 +22,7 @@ import (
 // node.json, the note of a copy, the manifest) change whole or not at all in it. The node ends itself where the operation mattered; it starts again,
 // catches up, and is what the others are.
 //
-// The short run draws one of the faults for each operation; a long one does all.
+// make test draws one of the faults for each operation; a soak does all.
 func TestEverySite(t *testing.T) {
 	tier.Slow(t)
 	faults := []string{"power", "kill", "error"}

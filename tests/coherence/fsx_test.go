@@ -19,7 +19,7 @@ const fsxSizeMax = 64 << 10
 // each operation of a first run, seldom in a second.
 type fsxRuns struct {
 	changing, staying int
-	part              float64 // of the time of a long run
+	part              float64 // of the time of a soak
 }
 
 // asked returns as many operations as DFS_FSX_OPS says, done once, if that is set.

@@ -18,6 +18,6 @@
 // Every sixth sequence of TestWrites starts with a snapshot, takes another before its last operation, and ends by deleting one
 // of them and reclaiming its blocks. After each crash the acknowledged snapshots exist, and every block in them is unchanged.
 //
-// The short run takes all sequences of length one, and some of length two, by a seed that is printed. With DFS_SOAK_MINUTES set all of length two
-// are taken (no longer than that), seed after seed: each long run goes on where the one before it ended, as the file of results says (tests/soak).
+// Each tier takes a sample of the sequences, by a seed that is printed. A soak takes all sequences, seed after seed, for its time.
+// It goes on where the last soak ended, as the file of results says (tests/soak).
 package enumerate

@@ -34,7 +34,7 @@ type place struct {
 	seed  int64
 	from  int
 	tally *soak.Tally
-	keeps bool // a long run goes on where the one before it ended, unless it is told where to begin
+	keeps bool // a soak goes on where the one before it ended, unless it is told where to begin
 }
 
 func draw(t *testing.T) (*rand.Rand, *place) {

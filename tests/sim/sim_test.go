@@ -124,7 +124,7 @@ type totals struct {
 	tally      *soak.Tally
 }
 
-// lastSeed is the greatest that a long run has taken, as its tally names it.
+// lastSeed is the greatest that a soak has taken, as its tally names it.
 func (f form) lastSeed() string { return f.name + ": last seed" }
 
 // runChosen runs the first seeds, or those that the environment asks for. A soak goes on behind the seeds of earlier soaks.

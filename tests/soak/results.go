@@ -19,11 +19,11 @@ import (
 // wanted are the totals that runs should add up to.
 var wanted = map[string]int64{"leader pauses": 1000, "cuts": 300, "kills": 300, "power losses of all nodes": 50}
 
-// Tally counts what was done and found. That of a long run goes on from a file, DFS_SOAK_RESULTS or out/soak-results.json, and is
+// Tally counts what was done and found. That of a soak goes on from a file, DFS_SOAK_RESULTS or out/soak-results.json, and is
 // added to it by each Save, so that runs of any length add up, one after the other or side by side.
 type Tally struct {
 	t      testing.TB
-	path   string // "" in a short run
+	path   string // "" outside a soak
 	counts map[string]int64
 	fresh  []figure // that are not in the file yet
 }
@@ -98,7 +98,7 @@ func (y *Tally) Save() {
 		return
 	}
 	if err := y.save(); err != nil {
-		y.t.Errorf("the results of long runs: %v", err)
+		y.t.Errorf("the results of soaks: %v", err)
 	}
 }
 

@@ -199,7 +199,8 @@ func (r *report) noteSecondRun(first inconclusiveRun, log string) {
 	if slices.ContainsFunc(r.finished, hasPassed) {
 		r.flaky = append(r.flaky, fmt.Sprintf("FLAKY %s: %.*s\n    its log: %s\n", first.testID, lineLength, first.cause, log))
 	} else {
-		r.failures = append(r.failures, fmt.Sprintf("%s has not passed its second run\n    the log of the first: %s\n", first.testID, log))
+		failure := fmt.Sprintf("%s has not passed its second run\n    the log of the first: %s\n", first.testID, log)
+		r.failures = append(r.failures, failure)
 	}
 }
 

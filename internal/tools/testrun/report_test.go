@@ -47,17 +47,20 @@ func TestReport(t *testing.T) {
 		{name: "skipped by itself", events: [][]event{outcome("p", "T", "skip", "no /dev/fuse")}, shows: "no /dev/fuse"},
 		{name: "left out", events: [][]event{outcome("p", "T", "skip", "a.go:1: left out: needs root")},
 			passes: true, shows: "because each needs root\n    p: T\n0 passed, 0 failed, 1 skipped"},
-		{name: "left out in CI", events: [][]event{outcome("p", "T", "skip", "left out: needs root")}, inCI: true, shows: "CI=true"},
+		{name: "left out in CI", events: [][]event{outcome("p", "T", "skip", "left out: needs root")},
+			inCI: true, shows: "CI=true"},
 		{name: "a package left out", events: [][]event{outcome("p", "", "pass", "left out: needs root")},
 			passes: true, shows: "p: all tests"},
 		{name: "crashed", events: [][]event{{{Action: "output", Package: "p", Test: "T", Output: "panic: why\n"}}, packageFails},
 			shows: "panic: why"},
 		{name: "a race in another test's output",
-			events: [][]event{outcome("p", "T", "pass", "WARNING: DATA RACE"), outcome("p", "U", "fail"), packageFails}, shows: "DATA RACE"},
+			events: [][]event{outcome("p", "T", "pass", "WARNING: DATA RACE"), outcome("p", "U", "fail"), packageFails},
+			shows:  "DATA RACE"},
 		{name: "a failure without output", events: [][]event{outcome("p", "T", "fail"), packageFails}, shows: "each\np T\n"},
 		{name: "a package without tests", events: [][]event{outcome("p", "", "skip"), otherPasses}, passes: true},
 		{name: "no test at all", events: [][]event{outcome("p", "", "skip")}, shows: "have no test"},
-		{name: "does not build", events: [][]event{{{Action: "build-output", Output: "undefined: x\n"}}, packageFails}, shows: "undefined: x"},
+		{name: "does not build", events: [][]event{{{Action: "build-output", Output: "undefined: x\n"}}, packageFails},
+			shows: "undefined: x"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			text, passed := reportOf(summaryOptions{inCI: c.inCI}, c.events...)
@@ -94,7 +97,8 @@ func TestFailedAtTheEnd(t *testing.T) {
 		long = append(long, fmt.Sprint("    line ", i))
 	}
 	text, _ := reportOf(summaryOptions{},
-		outcome("p", "T/sub", "fail", "=== RUN   T/sub", "    p_test.go:3: why", "log of node a ends with:", "noise", "    --- FAIL: T/sub (0.00s)"),
+		outcome("p", "T/sub", "fail", "=== RUN   T/sub", "    p_test.go:3: why", "log of node a ends with:", "noise",
+			"    --- FAIL: T/sub (0.00s)"),
 		outcome("p", "T", "fail", "=== RUN   T", "--- FAIL: T (0.00s)"),
 		outcome("p", "Long", "fail", append(long, "--- FAIL: Long (0.00s)")...),
 		outcome("p", "", "fail", "FAIL", "exit status 1", "FAIL\tp\t0.1s"),

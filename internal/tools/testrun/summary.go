@@ -53,7 +53,8 @@ func (r *report) summarize(o summaryOptions) (passed bool) {
 }
 
 func (r *report) printTimes(m mode, took time.Duration) {
-	slowest := slices.SortedStableFunc(slices.Values(r.finished), func(a, b finishedTest) int { return cmp.Compare(b.took, a.took) })
+	slowest := slices.Clone(r.finished)
+	slices.SortStableFunc(slowest, func(a, b finishedTest) int { return cmp.Compare(b.took, a.took) })
 	r.printf("---- the slowest tests\n")
 	for _, test := range slowest[:min(len(slowest), slowestShown)] {
 		r.printf("%6.0f s  %s\n", test.took.Seconds(), test.testID)

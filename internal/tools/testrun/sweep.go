@@ -30,7 +30,7 @@ func sweep(dir string) error {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%s still has the processes %v, the mounts %q and the loop devices %v", dir, processes, mounts, devices)
+			return fmt.Errorf("%s still has processes %v, mounts %q and loop devices %v", dir, processes, mounts, devices)
 		}
 		for _, point := range slices.Backward(mounts) {
 			_ = unix.Unmount(point, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
