@@ -59,7 +59,7 @@ func TestFurtherPowerLosses(t *testing.T) {
 	defer sum.told(t)
 	passed := powerLosses(t, 24+tier.Seed(t), 12, &sum)
 	if passed && (sum.inRecovery.Load() == 0 || sum.restored.Load() == 0 || sum.copies.Load() == 0) {
-		tier.Inconclusive(t, "the losses never met a recovery, tore nothing, or were never followed by a copy")
+		tier.MissedEvent(t, "the losses never met a recovery, tore nothing, or were never followed by a copy")
 	}
 }
 

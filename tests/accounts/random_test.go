@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	shortRounds      = 3
+	fixedRounds      = 3 // the seeds 1 to 3 give each verb both outcomes, which other seeds often do not
 	requestsPerRound = 400
 	snapshotEvery    = 150
 	// pathsMax ends a round whose copies have made the tree too large to judge quickly.
@@ -71,8 +71,11 @@ func TestRandomRequests(t *testing.T) {
 	s.dfs(t, "mkdir", "-p", outside+"/canary999999")
 	first := tier.Seed(t)
 	total := outcomes{granted: map[string]int{}, refused: map[string]int{}}
-	for i := range soak.Rounds(shortRounds, 1) {
+	for i := range soak.Rounds(1+fixedRounds, 1) {
 		seed := first + uint64(i)
+		if isFixed := i > 0 && soak.Time() == 0; isFixed {
+			seed = uint64(i)
+		}
 		if !t.Run(fmt.Sprint("DFS_SEED=", seed), func(t *testing.T) { s.newRound(t, seed, dora).run(t, total) }) {
 			return
 		}
@@ -94,10 +97,10 @@ func (o outcomes) check(t *testing.T) {
 	}
 	soak.Figures(t, "%d requests granted, %d refused", granted, refused)
 	if min(granted, refused) < (granted+refused)/4 {
-		tier.Inconclusive(t, "less than a quarter of the requests have one of the outcomes")
+		tier.MissedEvent(t, "less than a quarter of the requests have one of the outcomes")
 	}
-	if len(oneSided) > 0 && granted+refused >= shortRounds*requestsPerRound {
-		tier.Inconclusive(t, "%q were always granted, or always refused", oneSided)
+	if len(oneSided) > 0 && granted+refused >= fixedRounds*requestsPerRound {
+		tier.MissedEvent(t, "%q were always granted, or always refused", oneSided)
 	}
 }
 

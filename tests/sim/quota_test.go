@@ -50,7 +50,7 @@ func TestQuotaSeeds(t *testing.T) {
 func TestFurtherQuotaSeeds(t *testing.T) {
 	tier.Long(t)
 	if reachedAll := runQuotaSeeds(t, firstFurtherSeed(t), 2); !reachedAll && !t.Failed() {
-		tier.Inconclusive(t, "the workload has missed a case")
+		tier.MissedEvent(t, "the workload has missed a case")
 	}
 }
 

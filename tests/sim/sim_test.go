@@ -199,11 +199,11 @@ func (s *totals) checkCoverage(t *testing.T) {
 	}
 	switch {
 	case snapshots < seeds:
-		tier.Inconclusive(t, "only %d snapshots were checked in %d seeds", snapshots, seeds)
+		tier.MissedEvent(t, "only %d snapshots were checked in %d seeds", snapshots, seeds)
 	case !s.pooled() && recalls < seeds/2:
-		tier.Inconclusive(t, "only %d requests met a delegation in %d seeds", recalls, seeds)
+		tier.MissedEvent(t, "only %d requests met a delegation in %d seeds", recalls, seeds)
 	case s.pooled() && len(s.missedEvents()) > 0:
-		tier.Inconclusive(t, "no %q in %d seeds", s.missedEvents(), seeds)
+		tier.MissedEvent(t, "no %q in %d seeds", s.missedEvents(), seeds)
 	}
 }
 

@@ -93,7 +93,7 @@ func TestRandomRequests(t *testing.T) {
 	p.checkAndExtract("second")
 	for name, n := range c.outcomes {
 		if n[0] == 0 {
-			tier.Inconclusive(t, "%s never succeeded", name)
+			tier.MissedEvent(t, "%s never succeeded", name)
 		}
 	}
 }

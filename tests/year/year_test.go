@@ -63,7 +63,7 @@ func TestYear(test *testing.T) {
 		y.restoreElsewhere()
 	}
 	if y.files.refusals.Load() == 0 {
-		tier.Inconclusive(t, "the cluster has never run out of space")
+		tier.MissedEvent(t, "the cluster has never run out of space")
 	}
 }
 

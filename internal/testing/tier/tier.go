@@ -26,6 +26,7 @@ const (
 const (
 	OtherRunTag     = "runs elsewhere: "
 	InconclusiveTag = "inconclusive: "
+	MissedEventTag  = "missed event: " // follows InconclusiveTag
 )
 
 // Long moves a test from make test to make test-long. It must be the first statement of a top-level test, because
@@ -45,8 +46,7 @@ func Slow(t *testing.T) {
 	}
 }
 
-// Inconclusive ends a test that has timed out, or whose random run has missed an event that its checks need. It is not
-// for wrong data or a broken invariant.
+// Inconclusive ends a test that has timed out. It is not for wrong data or a broken invariant.
 //
 // The test fails, except in make test-long. There it is skipped, and then run once more, alone. A skip cannot hide
 // another failure: go test reports a test as failed if it has an error before or after the skip.
@@ -57,6 +57,13 @@ func Inconclusive(t testing.TB, format string, args ...any) {
 		t.Skip(InconclusiveTag + cause)
 	}
 	t.Fatal(cause)
+}
+
+// MissedEvent is Inconclusive for a random run that has not reached an event which its checks need. The second run gets
+// another seed, because the same seed would probably miss the event again.
+func MissedEvent(t testing.TB, format string, args ...any) {
+	t.Helper()
+	Inconclusive(t, MissedEventTag+format, args...)
 }
 
 // Unsuccessful reports whether a test has failed or was skipped, as Inconclusive may do. Its logs are then of interest.

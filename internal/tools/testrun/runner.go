@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -120,10 +121,20 @@ func (r *runner) repeatInconclusive(ctx context.Context, packages []testPackage)
 			return err
 		}
 		r.report.printf("---- running %s once more, alone\n", first.testID)
-		if err := r.runJob(ctx, packages[i].job(tier.SecondRun, first.test)); err != nil {
+		second := packages[i].job(tier.SecondRun, first.test)
+		if strings.HasPrefix(first.cause, tier.MissedEventTag) {
+			second.env = append(second.env, otherSeed())
+		}
+		if err := r.runJob(ctx, second); err != nil {
 			return err
 		}
 		r.report.noteSecondRun(first, log)
 	}
 	return nil
+}
+
+// otherSeed returns the variable for a seed that lies far behind this run's, because a test may use consecutive seeds.
+func otherSeed() string {
+	seed, _ := strconv.ParseUint(os.Getenv(tier.SeedVariable), 10, 64)
+	return fmt.Sprintf("%s=%d", tier.SeedVariable, seed+1000)
 }

@@ -31,6 +31,7 @@ func runSample(t *testing.T, modeName string) (*runner, []string) {
 	tier.Slow(t)
 	runs := filepath.Join(t.TempDir(), "runs")
 	t.Setenv("SAMPLE_RUNS", runs)
+	t.Setenv(tier.SeedVariable, "7")
 	r := &runner{scratch: &scratch{dir: t.TempDir()}, report: newReport(new(strings.Builder)), logs: t.TempDir()}
 	must(t, r.run(t.Context(), modes[modeName], []string{samplePackage}))
 	return r, strings.Fields(read(t, runs))
@@ -58,18 +59,18 @@ func TestShortRunRepeatsNothing(t *testing.T) {
 	}
 }
 
-func TestLongRunRepeatsOnlyTimeOuts(t *testing.T) {
+func TestLongRunRepeatsOnlyInconclusiveTests(t *testing.T) {
 	r, ran := runSample(t, "long")
 	wrongData := []string{"TestWrongDataBeforeTimeOut", "TestWrongDataAfterTimeOut"}
-	timeOuts := []string{"TestOneTimeOut", "TestTwoTimeOuts"}
-	if want := slices.Concat(timeOuts, wrongData, timeOuts); !slices.Equal(ran, want) {
+	inconclusive := []string{"TestOneTimeOut", "TestSeedMissesEvent", "TestTwoTimeOuts"}
+	if want := slices.Concat(inconclusive, wrongData, inconclusive); !slices.Equal(ran, want) {
 		t.Errorf("ran %v, want %v", ran, want)
 	}
 	if failed, want := failedTests(r.report), append(wrongData, "TestTwoTimeOuts"); !slices.Equal(failed, want) {
 		t.Errorf("failed: %v, want %v", failed, want)
 	}
-	if len(r.report.flaky) != 1 || !strings.HasPrefix(r.report.flaky[0], "FLAKY "+samplePackage+" TestOneTimeOut: no leader") {
-		t.Fatalf("flaky: %q, want TestOneTimeOut", r.report.flaky)
+	if len(r.report.flaky) != 2 || !strings.HasPrefix(r.report.flaky[0], "FLAKY "+samplePackage+" TestOneTimeOut: no leader") {
+		t.Fatalf("flaky: %q, want TestOneTimeOut and TestSeedMissesEvent", r.report.flaky)
 	}
 	log, _ := lineAfter(r.report.flaky[0], "its log: ")
 	if kept := read(t, log); !strings.Contains(kept, "the state of the first run") {

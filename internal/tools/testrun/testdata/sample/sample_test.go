@@ -40,10 +40,20 @@ func TestOneTimeOut(t *testing.T) {
 	})
 }
 
+func TestSeedMissesEvent(t *testing.T) {
+	tier.Long(t)
+	isFirstRun(t)
+	if tier.Seed(t) == 7 {
+		tier.MissedEvent(t, "no repair")
+	}
+}
+
 func TestTwoTimeOuts(t *testing.T) {
 	tier.Long(t)
 	isFirstRun(t)
-	tier.Inconclusive(t, "no leader")
+	if tier.Seed(t) == 7 {
+		tier.Inconclusive(t, "no leader")
+	}
 }
 
 func TestWrongDataBeforeTimeOut(t *testing.T) {
