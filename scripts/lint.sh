@@ -8,20 +8,22 @@ go=$1
 release=0978fdd # tests/harness names it too
 scripts/history.sh
 PATH=$(dirname "$go"):$PATH # golangci-lint runs the go command
+export GOGC=${GOGC:-200} # less collecting, for more memory
 scripts/gofmt.sh "$go"
 scripts/plant.sh --anchors
 golangci=$("$go" tool -n -modfile=lint/go.mod golangci-lint)
 failed=0
+check_only=-gcflags='all=-l -dwarf=false' # code for other systems never runs, and compiles faster without these
 lint() { (cd "$module" && "$golangci" run --allow-serial-runners --show-stats=false "$@" ./...) || failed=1; }
 for module in . bench; do
-	GOARCH=arm64 "$go" -C $module vet ./... || failed=1
+	GOARCH=arm64 "$go" -C $module vet "$check_only" ./... || failed=1
 	lint --disable errcheck
 	# The release's tests leave errors unchecked, so errcheck reads only the newer lines of tests.
 	lint --enable-only errcheck --tests=false
 	lint --enable-only errcheck --new-from-rev $release
 done
-GOARCH=arm64 "$go" build -o /dev/null ./cmd/dfs
-GOOS=darwin GOARCH=arm64 "$go" build ./posixclient
-GOOS=windows GOARCH=amd64 "$go" build ./posixclient
+GOARCH=arm64 "$go" build "$check_only" -ldflags=-w -o /dev/null ./cmd/dfs
+GOOS=darwin GOARCH=arm64 "$go" build "$check_only" ./posixclient
+GOOS=windows GOARCH=amd64 "$go" build "$check_only" ./posixclient
 [ $failed = 0 ] || exit 1
 echo "lint: no findings"

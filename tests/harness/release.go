@@ -103,9 +103,9 @@ func buildRelease(dir, commit string) error {
 		return err
 	}
 	// The releases keep their version in different variables. The linker ignores those that do not exist.
-	version := fmt.Sprintf("-ldflags=-X main.version=%[1]s -X dfs/internal/version.linked=%[1]s "+
+	version := fmt.Sprintf("-ldflags=-w -X main.version=%[1]s -X dfs/internal/version.linked=%[1]s "+
 		"-X dfs/internal/base/version.linked=%[1]s", commit[:7])
-	return runIn(dir, "go", "build", "-buildvcs=false", version, "-o", "bin/dfs", "./cmd/dfs")
+	return runIn(dir, "go", "build", "-buildvcs=false", "-gcflags=dfs/...=-dwarf=false", version, "-o", "bin/dfs", "./cmd/dfs")
 }
 
 func runIn(dir, program string, args ...string) error {

@@ -122,7 +122,8 @@ func planRace([]testPackage, bool) []stage {
 // slowPackages take the most time. A run that started one of them last would end with an idle core.
 var slowPackages = []string{
 	"dfs/tests/year", "dfs/tests/partition", "dfs/tests/pool", "dfs/tests/release", "dfs/tests/command", "dfs/tests/space",
-	"dfs/tests/sim", "dfs/posixclient", "dfs/blockstore/raftstore", "dfs/fs",
+	"dfs/tests/replace", "dfs/tests/rot", "dfs/tests/coherence", "dfs/tests/sim", "dfs/tests/thin", "dfs/tests/shares",
+	"dfs/tests/repository", "dfs/tests/hostile", "dfs/posixclient", "dfs/blockstore/raftstore", "dfs/fs",
 }
 
 // slowestFirst orders the packages: slowPackages, the other suites, and then the other unit tests.
