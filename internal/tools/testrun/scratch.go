@@ -60,12 +60,16 @@ func openScratch(target string) (*scratch, error) {
 // diskForTemporaryFiles avoids a tmpfs, on which the tests would fill the memory, and could not test direct I/O.
 func diskForTemporaryFiles() string {
 	for _, dir := range []string{os.TempDir(), "/var/tmp"} {
-		var info unix.Statfs_t
-		if unix.Statfs(dir, &info) == nil && info.Type != unix.TMPFS_MAGIC && unix.Access(dir, unix.W_OK) == nil {
+		if !isTmpfs(dir) && unix.Access(dir, unix.W_OK) == nil {
 			return dir
 		}
 	}
 	return os.TempDir()
+}
+
+func isTmpfs(dir string) bool {
+	var info unix.Statfs_t
+	return unix.Statfs(dir, &info) == nil && info.Type == unix.TMPFS_MAGIC
 }
 
 // makeOwnDir creates a directory with the mode of /tmp, because tests also act as other users. It accepts an existing
