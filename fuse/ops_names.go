@@ -139,7 +139,7 @@ func (c *conn) Rmdir(cancel <-chan struct{}, h *gofuse.InHeader, name string) go
 	c.renames.EndCall(h.Pid, at)
 	err := c.lasting(r, func() error { return c.fs.Rmdir(r, &r.caller, fs.Ino(h.NodeId), name) })
 	if r.caller.Takes != 0 && errors.Is(err, errors.KindStale) {
-		c.renames.RmdirRefused(h.Pid, at)
+		c.renames.RmdirRefused(h.Pid)
 	}
 	return c.status(r, err)
 }

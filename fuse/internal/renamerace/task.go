@@ -9,6 +9,15 @@ type task struct {
 	pass   pass
 	to     dcache.Name // the name that got ESTALE
 	hidden uint64      // the inode that was found at to, and reported as missing
+
+	rmdirRestarted bool // the task is in the second pass of an rmdir
+}
+
+// endsRmdir reports whether a LOOKUP of name shows that the kernel has ended the task's rmdir without a request. The kernel
+// does so if a name is missing or no directory, but it may first look up that name once more.
+func (t *task) endsRmdir(name dcache.Name) bool {
+	hasLookedUp := t.last.At.Name != ""
+	return hasLookedUp && !t.last.IsDir && t.last.At != name
 }
 
 // pass says where in a rename a task is.

@@ -85,6 +85,9 @@ func (tr *Tracker) Judge(pid uint32, l Lookup) Verdict {
 			t.pass = second
 		}
 	}
+	if t.endsRmdir(l.At) {
+		t.rmdirRestarted = false
+	}
 	if t.last.At != l.At {
 		t.before = t.last
 	}
@@ -107,7 +110,9 @@ func (tr *Tracker) Judge(pid uint32, l Lookup) Verdict {
 // evict makes room; most tasks have exited long ago. A task in a second pass stays, or it would get a second ESTALE. The
 // caller holds mu.
 func (tr *Tracker) evict(now time.Time) {
-	maps.DeleteFunc(tr.tasks, func(_ uint32, t task) bool { return t.pass == first || now.Sub(t.last.Began) > dcache.LossMemory })
+	maps.DeleteFunc(tr.tasks, func(_ uint32, t task) bool {
+		return t.pass == first && !t.rmdirRestarted || now.Sub(t.last.Began) > dcache.LossMemory
+	})
 }
 
 // judgeFound judges t.last, which has found something. The old name of a rename came either from the kernel's cache, which
@@ -145,22 +150,26 @@ func (tr *Tracker) awaitedName(pid uint32) (to dcache.Name, ok bool) {
 func (tr *Tracker) ExpectedDir(pid uint32, name dcache.Name) uint64 {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	if t := tr.tasks[pid]; t.last.At == name && t.last.IsDir && t.pass == first {
+	if t := tr.tasks[pid]; t.last.At == name && t.last.IsDir && t.pass == first && !t.rmdirRestarted {
 		return t.last.Ino
 	}
 	return 0
 }
 
 // RenameRefused records that the task's RENAME to name gets ESTALE. The task's next LOOKUPs are its second pass.
-func (tr *Tracker) RenameRefused(pid uint32, name dcache.Name) { tr.restart(pid, name, refused) }
+func (tr *Tracker) RenameRefused(pid uint32, name dcache.Name) {
+	tr.restart(pid, task{pass: refused, to: name})
+}
 
-// RmdirRefused is RenameRefused for an RMDIR.
-func (tr *Tracker) RmdirRefused(pid uint32, name dcache.Name) { tr.restart(pid, name, ending) }
+// RmdirRefused records that the task's RMDIR gets ESTALE. Its second pass looks up the whole path again, and must not get
+// another one.
+func (tr *Tracker) RmdirRefused(pid uint32) { tr.restart(pid, task{rmdirRestarted: true}) }
 
-func (tr *Tracker) restart(pid uint32, name dcache.Name, in pass) {
+func (tr *Tracker) restart(pid uint32, t task) {
+	t.last.Began = time.Now()
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	tr.tasks[pid] = task{pass: in, to: name, last: Lookup{Began: time.Now()}}
+	tr.tasks[pid] = t
 }
 
 // EndCall records that a task has sent the last request of its call, which is about name. It returns the inode at that name
