@@ -8,12 +8,12 @@ go=$1
 release=0978fdd # tests/harness names it too
 scripts/history.sh
 PATH=$(dirname "$go"):$PATH # golangci-lint runs the go command
-export GOGC=${GOGC:-200} # less collecting, for more memory
+export GOGC=${GOGC:-200} # the compiler and the linter run faster with fewer garbage collections
 scripts/gofmt.sh "$go"
 scripts/plant.sh --anchors
 golangci=$("$go" tool -n -modfile=lint/go.mod golangci-lint)
 failed=0
-check_only=-gcflags='all=-l -dwarf=false' # code for other systems never runs, and compiles faster without these
+check_only=-gcflags='all=-l -dwarf=false' # no inlining or debug information: these builds are never run
 lint() { (cd "$module" && "$golangci" run --allow-serial-runners --show-stats=false "$@" ./...) || failed=1; }
 for module in . bench; do
 	GOARCH=arm64 "$go" -C $module vet "$check_only" ./... || failed=1
