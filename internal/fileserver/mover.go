@@ -49,7 +49,8 @@ type Mover struct {
 	next      time.Time    // no scan starts earlier
 	sweep     backlog.Sweep
 	nextSweep time.Time
-	failed    int // rounds in a row
+	found     []slot.Owner // by the sweep's last step
+	failed    int          // rounds in a row
 
 	mu       sync.Mutex
 	scanned  storeState // before the last scan; zero if this leader has not scanned
@@ -161,6 +162,7 @@ func (m *Mover) Run(ctx context.Context) {
 			continue
 		}
 		m.remember(now)
+		m.rewriteHollow()
 		m.findHollow(ctx, now)
 		if !m.wanted(ctx, now) {
 			continue
@@ -215,7 +217,20 @@ func (m *Mover) wanted(ctx context.Context, now storeState) bool {
 	return (totals.Due > 0 || rewrites > 0) && m.hasRoom(ctx)
 }
 
-// findHollow queues rewrites for the next hollow pieces, once the earlier rewrites are done.
+// rewriteHollow queues rewrites for the pieces that findHollow found one poll ago, if they are still hollow.
+func (m *Mover) rewriteHollow() {
+	if len(m.found) == 0 {
+		return
+	}
+	hollow, err := backlog.StillHollow(m.device, m.found)
+	if err != nil {
+		m.log.Warn("could not check mostly unused slots; will retry", "error", err)
+	}
+	m.found = nil
+	m.Rewrite(hollow)
+}
+
+// findHollow searches for the next hollow pieces, once the earlier rewrites are done.
 func (m *Mover) findHollow(ctx context.Context, now storeState) {
 	m.mu.Lock()
 	queued := len(m.rewrites)
@@ -227,7 +242,7 @@ func (m *Mover) findHollow(ctx context.Context, now storeState) {
 	if err != nil && ctx.Err() == nil {
 		m.log.Warn("could not search for mostly unused slots; will retry", "error", err)
 	}
-	m.Rewrite(hollow)
+	m.found = hollow
 	pause := scanPause * time.Since(now.at)
 	if err != nil || !m.sweep.Midway() {
 		pause = max(pause, sweepAfter)

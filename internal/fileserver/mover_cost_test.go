@@ -122,6 +122,36 @@ func TestHollowSlotsAreRewritten(t *testing.T) {
 	})
 }
 
+// halfApplied is a device on which a move has trimmed the first piece, and has not yet changed the pointer.
+type halfApplied struct {
+	*movingCluster
+	seen bool
+}
+
+func (d *halfApplied) Presence(span wal.Span, present []byte) error {
+	if firstPiece := span.Block == 0 && span.Count == slot.PieceBlocks; firstPiece && !d.seen {
+		d.seen = true
+		return nil
+	}
+	return d.movingCluster.Presence(span, present)
+}
+
+func TestAHalfAppliedMoveCausesNoRewrite(t *testing.T) {
+	withMover(t, func(t *testing.T, c *movingCluster) {
+		c.write("image", 0, slot.PieceBlocks)
+		c.after(time.Minute, slot.PieceBlocks, 0)
+		c.patch(0, 1, 40)
+		device := &halfApplied{movingCluster: c}
+		m := NewMover(nil, device, nil, "", c.mover.log)
+		now, _ := c.mover.state()
+		m.findHollow(t.Context(), now)
+		m.rewriteHollow()
+		if !device.seen || len(m.rewrites) > 0 {
+			t.Errorf("the sweep saw the piece: %v; rewrites: %v", device.seen, m.rewrites)
+		}
+	})
+}
+
 func TestMoverSaysWhatItWaitsFor(t *testing.T) {
 	withMover(t, func(t *testing.T, c *movingCluster) {
 		want := func(after time.Duration, wait backlog.Wait) {

@@ -64,6 +64,19 @@ func (w *Sweep) Step(ctx context.Context, device Device, lastWrite uint64) ([]sl
 	return step.hollow, nil
 }
 
+// StillHollow returns those of a step's pieces that are hollow now. A step may see a move half applied: the overwrites
+// are trimmed, and the pointer is still the old one. A needless rewrite would take the lock from the file's writer,
+// and so empty that writer's caches.
+func StillHollow(device Device, pieces []slot.Owner) ([]slot.Owner, error) {
+	step := sweepStep{reader: reader{device: device}}
+	for _, o := range pieces {
+		if err := step.piece(o, step.pointer(o)); err != nil {
+			return nil, err
+		}
+	}
+	return step.hollow, nil
+}
+
 type sweepStep struct {
 	reader
 	pages  int
