@@ -30,7 +30,7 @@ func benchScatter(c config) ([]result, error) {
 	}
 	return []result{{"space: scattered 16 KiB writes into a file of three times the store",
 		fmt.Sprintf("%.1f MiB/s = %.2f x", small/mebi, small/large),
-		fmt.Sprintf("with a large store: %.1f MiB/s", large/mebi), "at least 0.5 x", small >= large/2}}, nil
+		fmt.Sprintf("with a large store: %.1f MiB/s", large/mebi), "at least 0.6 x", small >= 0.6*large}}, nil
 }
 
 // scatterSpeed returns bytes per second. The clock starts when the writes have filled the small store.
