@@ -109,11 +109,11 @@ func (f movingFiles) Adopt(ctx context.Context, moves []*contents.Move, run gran
 		n.limitMemory(f.ss.be.Log.Durable())
 		var logged []*contents.Move
 		for _, m := range moves {
-			current, err := m.Current(ctx, in)
-			if err != nil {
+			if err := m.Check(ctx, in); err != nil {
 				return err
 			}
-			if !current {
+			// A delayed write gets a move of its own, which could not rewrite that write across this adoption.
+			if m.Current == 0 || m.Overtaken && f.ss.queue.Delays(m.Owner) {
 				continue
 			}
 			adopted, err := f.adoptInQueue(ctx, n, m, run)
@@ -128,11 +128,11 @@ func (f movingFiles) Adopt(ctx context.Context, moves []*contents.Move, run gran
 	})
 }
 
-// adoptInQueue lets waiting writes adopt the slot of a current move, and reports whether they did. Its tx is never
+// adoptInQueue lets waiting writes adopt the slot of a checked move, and reports whether they did. Its tx is never
 // committed. It only gives the caches the state in which the rewritten queue ends.
 func (f movingFiles) adoptInQueue(ctx context.Context, n *node, m *contents.Move, run grants.Run) (bool, error) {
 	ss := f.ss
-	if ss.queue.Bytes() == 0 {
+	if ss.queue.Bytes() == 0 || m.Overtaken {
 		return false, nil
 	}
 	t := ss.newTx()
@@ -157,7 +157,7 @@ func (f movingFiles) adoptInQueue(ctx context.Context, n *node, m *contents.Move
 	return true, nil
 }
 
-// adoptLogged commits the current moves whose data passes through the log.
+// adoptLogged commits the checked moves whose data passes through the log.
 func (f movingFiles) adoptLogged(ctx context.Context, n *node, moves []*contents.Move, run grants.Run) error {
 	if len(moves) == 0 {
 		return nil

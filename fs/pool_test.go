@@ -177,15 +177,16 @@ func TestPoolChangeDuringAMove(t *testing.T) {
 		during func(f *pooledFile) error
 		moves  bool
 	}{
-		"write to the piece":     {func(f *pooledFile) error { return f.put(7, 1) }, false},
-		"write to another piece": {func(f *pooledFile) error { return f.put(pieceBytes+7, 1) }, true},
-		"write elsewhere":        {func(f *pooledFile) error { return f.elsewhere().put(7, 1) }, false},
-		"other piece elsewhere":  {func(f *pooledFile) error { return f.elsewhere().put(pieceBytes, 1) }, true},
-		"read elsewhere":         {func(f *pooledFile) error { f.elsewhere().verify(); return nil }, true},
-		"truncation":             {func(f *pooledFile) error { f.resize(pieceBytes - 9); f.resize(pieceBytes); return nil }, false},
-		"keep":                   {func(f *pooledFile) error { return f.KeepInStore(ctx, f.ino, true) }, false},
-		"recall":                 {func(f *pooledFile) error { return f.EndGrants() }, false},
-		"failure":                {func(*pooledFile) error { return errors.Of(errors.KindIO) }, false},
+		"write to the piece":      {func(f *pooledFile) error { return f.put(7, 1) }, true},
+		"write to all its blocks": {func(f *pooledFile) error { return f.overwrite(0, slot.Full) }, false},
+		"write to another piece":  {func(f *pooledFile) error { return f.put(pieceBytes+7, 1) }, true},
+		"write elsewhere":         {func(f *pooledFile) error { return f.elsewhere().put(7, 1) }, true},
+		"other piece elsewhere":   {func(f *pooledFile) error { return f.elsewhere().put(pieceBytes, 1) }, true},
+		"read elsewhere":          {func(f *pooledFile) error { f.elsewhere().verify(); return nil }, true},
+		"truncation":              {func(f *pooledFile) error { f.resize(pieceBytes - 9); f.resize(pieceBytes); return nil }, true},
+		"keep":                    {func(f *pooledFile) error { return f.KeepInStore(ctx, f.ino, true) }, false},
+		"recall":                  {func(f *pooledFile) error { return f.EndGrants() }, false},
+		"failure":                 {func(*pooledFile) error { return errors.Of(errors.KindIO) }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withMoved(t, func(t *testing.T, f *pooledFile) {

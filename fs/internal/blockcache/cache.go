@@ -72,14 +72,21 @@ func (c *Cache) Limit() int { return c.limit }
 
 // GetRun fills frames with the consecutive blocks from a on, each with a reference, and returns how many it found. The
 // entry of a block that is absent or loading is nil.
-func (c *Cache) GetRun(a wal.Addr, frames []*Frame) (hits int) {
+func (c *Cache) GetRun(a wal.Addr, frames []*Frame) (hits int) { return c.refRun(a, frames, true) }
+
+// PeekRun is GetRun without an effect on which blocks are evicted next.
+func (c *Cache) PeekRun(a wal.Addr, frames []*Frame) (hits int) { return c.refRun(a, frames, false) }
+
+func (c *Cache) refRun(a wal.Addr, frames []*Frame, used bool) (hits int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range frames {
 		f := c.table.get(a)
 		if f != nil && f.loading == nil {
 			f.refs++
-			c.touch(f)
+			if used {
+				c.touch(f)
+			}
 			hits++
 		} else {
 			f = nil

@@ -11,13 +11,17 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
+	"dfs/wal"
 )
 
 // Move is a copy of a piece on its way to the pool. The caller sets Ref, and keeps the File until Close.
 type Move struct {
 	slot.Data
+	Current   slot.Mask // the blocks of the copy that equal the piece, as of the copy or of Check
+	Overtaken bool      // Check has found that the piece has changed since the copy
+
 	f      *File
-	buffer *[slot.PieceBytes]byte
+	buffer *pieceBuffer
 	free   func()          // gives the buffer back
 	from   filemap.Pointer // at the time of the copy
 	unread slot.Data       // the blocks that ReadPooled has to fill
@@ -26,7 +30,20 @@ type Move struct {
 	stale  atomic.Bool     // since then this session has changed the piece, or has released the cluster lock
 }
 
-var pieceBuffers = sync.Pool{New: func() any { return new([slot.PieceBytes]byte) }}
+type pieceBuffer = [slot.PieceBytes]byte
+
+var pieceBuffers = sync.Pool{New: func() any { return new(pieceBuffer) }}
+
+// blockOf returns block i of a piece. Its capacity lets the pool's client send adjacent blocks as one.
+func blockOf(buffer *pieceBuffer, i int) []byte { return buffer[i*blockSize:][:blockSize] }
+
+func blocksOf(buffer *pieceBuffer, mask slot.Mask) [][]byte {
+	blocks := make([][]byte, mask.Count())
+	for rank, i := range mask.All() {
+		blocks[rank] = blockOf(buffer, i)
+	}
+	return blocks
+}
 
 // moves lists the open Moves of a file.
 type moves struct {
@@ -70,22 +87,56 @@ func (f *File) BeginMove(ctx context.Context, in *layout.Inode, piece uint64, re
 	if err != nil || stored == 0 && (!rewrite || p.Mask == 0) {
 		return nil, err
 	}
-	buffer := pieceBuffers.Get().(*[slot.PieceBytes]byte)
+	buffer := pieceBuffers.Get().(*pieceBuffer)
 	m := &Move{f: f, buffer: buffer, free: func() { pieceBuffers.Put(buffer) }, from: p}
-	for from, to := range runsOf(piece, stored) {
-		data := m.buffer[from%slot.PieceBlocks*blockSize:][:(to-from)*blockSize]
-		if err := f.readBlocks(ctx, data, from*blockSize); err != nil {
-			return nil, err
-		}
+	if err := f.copyStored(ctx, buffer, piece, stored); err != nil {
+		return nil, err
 	}
 	m.open(in, piece, stored|p.Mask)
-	m.copyCached()
+	unread := f.copyCached(buffer, piece, p.Mask)
+	m.unread = slot.Data{Info: slot.Info{Ref: p.Ref, Owner: m.Owner, Mask: unread}, Blocks: blocksOf(buffer, unread)}
 	return m, nil
+}
+
+// copyStored copies stored blocks of a piece to their places in buffer. Those that the cache lacks take one request,
+// however scattered they are, because writers wait for the caller's lock.
+func (f *File) copyStored(ctx context.Context, buffer *pieceBuffer, piece uint64, stored slot.Mask) error {
+	missing := f.copyCached(buffer, piece, stored)
+	if missing == 0 {
+		return nil
+	}
+	if err := f.flushZeros(ctx); err != nil {
+		return err
+	}
+	var spans []wal.Span
+	for from, to := range runsOf(piece, missing) {
+		spans = append(spans, f.span(from, to))
+	}
+	return f.ss.ReadInto(ctx, f.ino, spans, blocksOf(buffer, missing))
+}
+
+// copyCached copies the wanted blocks of a piece that are cached, and returns the others. The copy is no use of those
+// blocks: the cache would keep pieces that have just moved, and evict the overwrites that move next.
+func (f *File) copyCached(buffer *pieceBuffer, piece uint64, wanted slot.Mask) (missing slot.Mask) {
+	if wanted == 0 {
+		return 0
+	}
+	var frames [slot.PieceBlocks]*blockcache.Frame
+	f.cache.PeekRun(layout.DataAddr(f.ino, piece*slot.PieceBlocks), frames[:])
+	defer f.cache.Unref(frames[:]...)
+	for _, i := range wanted.All() {
+		if frames[i] != nil {
+			copy(blockOf(buffer, i), frames[i].Data())
+		} else {
+			missing |= 1 << i
+		}
+	}
+	return missing
 }
 
 // BeginMoveOf is BeginMove for a caller that has the current bytes of a whole piece. The Move only reads them, and
 // calls giveBack when it is closed. Without a Move, giveBack has been called.
-func (f *File) BeginMoveOf(ctx context.Context, in *layout.Inode, piece uint64, data *[slot.PieceBytes]byte,
+func (f *File) BeginMoveOf(ctx context.Context, in *layout.Inode, piece uint64, data *pieceBuffer,
 	giveBack func()) (*Move, error) {
 	p, stored, err := f.locate(ctx, piece)
 	if err != nil || stored != slot.Full {
@@ -101,36 +152,12 @@ func (f *File) BeginMoveOf(ctx context.Context, in *layout.Inode, piece uint64, 
 func (m *Move) open(in *layout.Inode, piece uint64, mask slot.Mask) {
 	m.change, m.ctime = in.Change, in.Ctime
 	m.Owner, m.Mask = m.f.owner(piece), mask
-	m.Blocks = make([][]byte, mask.Count())
-	for rank, i := range mask.All() {
-		m.Blocks[rank] = m.block(i)
-	}
+	m.Current = mask
+	m.Blocks = blocksOf(m.buffer, mask)
 	ms := &m.f.moves
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	ms.list = append(ms.list, m)
-}
-
-// block returns the copy of the piece's block i. Its capacity lets the pool's client send adjacent blocks as one.
-func (m *Move) block(i int) []byte { return m.buffer[i*blockSize:][:blockSize] }
-
-// copyCached copies the pooled blocks that are cached, and lists the others as unread.
-func (m *Move) copyCached() {
-	if m.from.Mask == 0 {
-		return
-	}
-	var frames [slot.PieceBlocks]*blockcache.Frame
-	m.f.cache.GetRun(layout.DataAddr(m.Ino, m.Piece*slot.PieceBlocks), frames[:])
-	defer m.f.cache.Unref(frames[:]...)
-	m.unread.Info = slot.Info{Ref: m.from.Ref, Owner: m.Owner}
-	for _, i := range m.from.Mask.All() {
-		if frames[i] != nil {
-			copy(m.block(i), frames[i].Data())
-		} else {
-			m.unread.Mask |= 1 << i
-			m.unread.Blocks = append(m.unread.Blocks, m.block(i))
-		}
-	}
 }
 
 // ReadPooled completes the copy from the piece's old slot, and reports whether it could. It needs no lock, because a
@@ -146,28 +173,34 @@ func (m *Move) ReadPooled(ctx context.Context) (complete bool, err error) {
 	return err == nil, err
 }
 
-// Current reports whether the copy still equals the piece, and is worth adopting. in is the committed inode. If the file
-// has changed in an unknown place, Current compares the pointer and the stored bytes. So the quiet pieces of a busy file
-// can move.
-func (m *Move) Current(ctx context.Context, in *layout.Inode) (bool, error) {
+// Check removes the outdated blocks from Current. in is the committed inode, and the file stays locked
+// until Edit.Adopt. If the piece may have changed, Check compares the pointer and the stored bytes. So the pieces of a
+// busy file can move.
+func (m *Move) Check(ctx context.Context, in *layout.Inode) error {
 	if !m.stale.Load() || in.Change == m.change && in.Ctime == m.ctime {
-		return true, nil
+		return nil
 	}
+	m.Current = 0
 	p, stored, err := m.f.locate(ctx, m.Piece)
-	if err != nil || p != m.from || stored|p.Mask != m.Mask {
-		return false, err
+	if err != nil {
+		return err
 	}
-	now, err := m.f.BeginMove(ctx, in, m.Piece, true)
-	if now == nil {
-		return false, err
+	if hasOtherSlot := p.Mask != 0 && p.Ref != m.from.Ref || p.Mask&^m.from.Mask != 0; hasOtherSlot {
+		return nil // a pointer has one slot, so the adoption would lose those blocks
 	}
-	defer now.Close()
-	for _, i := range stored.All() {
-		if !bytes.Equal(now.block(i), m.block(i)) {
-			return false, nil
+	now := pieceBuffers.Get().(*pieceBuffer)
+	defer pieceBuffers.Put(now)
+	if err := m.f.copyStored(ctx, now, m.Piece, stored&m.Mask); err != nil {
+		return err
+	}
+	m.Current = p.Mask
+	for _, i := range (stored & m.Mask).All() {
+		if bytes.Equal(blockOf(now, i), blockOf(m.buffer, i)) {
+			m.Current |= 1 << i
 		}
 	}
-	return true, nil
+	m.Overtaken = p != m.from || m.Current != m.Mask || stored&^m.Mask != 0
+	return nil
 }
 
 // Close frees the copy. It needs no lock.
@@ -179,18 +212,20 @@ func (m *Move) Close() {
 	ms.list = slices.DeleteFunc(ms.list, func(other *Move) bool { return other == m })
 }
 
-// Adopt points to the slot of a current Move, and frees the piece's blocks in the store. Cached blocks stay valid.
-// An operation may adopt several pieces.
+// Adopt points to the current blocks of a checked Move, which has some, and frees them in the store. Blocks that were
+// written since the copy stay there. Cached blocks stay valid. An operation may adopt several pieces.
 func (e Edit) Adopt(m *Move) error {
 	_, stored, err := e.f.locate(e.ctx, m.Piece)
 	if err != nil {
 		return err
 	}
-	if first := m.Piece * slot.PieceBlocks; stored != 0 {
-		e.c.moved = append(e.c.moved, e.f.span(first, first+slot.PieceBlocks))
+	if staying := stored &^ m.Current; staying != stored {
+		for from, to := range runsOf(m.Piece, slot.Full&^staying) {
+			e.c.moved = append(e.c.moved, e.f.span(from, to))
+		}
 	}
 	return e.repoint(m.Piece, func(p filemap.Pointer) filemap.Pointer {
-		return filemap.Pointer{Ref: m.Ref, Stored: m.Mask.Count(), Mask: m.Mask, Zeros: p.Zeros}
+		return filemap.Pointer{Ref: m.Ref, Stored: m.Mask.Count(), Mask: m.Current, Zeros: p.Zeros}
 	})
 }
 

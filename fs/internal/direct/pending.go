@@ -1,6 +1,7 @@
 package direct
 
 import (
+	"slices"
 	"time"
 
 	"dfs/internal/base/chans"
@@ -88,6 +89,13 @@ func (q *Queue) delay(e *entry) {
 		q.pending.advance(e.pending, ready)
 		q.startBatches()
 	}
+}
+
+// Delays reports whether the queue has a write of a stream to the piece.
+func (q *Queue) Delays(piece slot.Owner) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.ContainsFunc(q.entries, func(e *entry) bool { return e.pending != nil && e.pending.Owner == piece })
 }
 
 // Closed notes that no more writes to a file are expected.

@@ -6,9 +6,9 @@
 //
 //  1. Copy all of the piece's current blocks, under the shared lock.
 //  2. Put the copy into a granted slot.
-//  3. Under the exclusive lock, if the copy is current and the grant still exists, commit one operation that points to
-//     the slot and trims the store's blocks. If the piece's writes still wait before the log, rewrite those instead
-//     (package direct).
+//  3. Under the exclusive lock, if the grant still exists, commit one operation that points to the copy's current blocks
+//     and trims them in the store. Blocks that have changed since step 1 stay there. If the piece's writes still wait
+//     before the log, and nothing has changed, rewrite those instead (package direct).
 //
 // A move that fails changes nothing. The Mover's own queue of pieces is only a hint, because the leader's mover finds
 // every piece that a session forgets. An idle Mover has no goroutine and no grant.
@@ -44,7 +44,7 @@ type Files interface {
 	Retain(ino uint64) (release func())
 	// Copy is step 1. It returns nil if there is nothing to move.
 	Copy(ctx context.Context, piece slot.Owner, rewrite bool) (*contents.Move, error)
-	// Adopt is step 3 for moves of one file. It skips the copies that are not current. The result is not durable yet.
+	// Adopt is step 3 for moves of one file. It skips the blocks that are not current. The result is not durable yet.
 	// It returns grants.ErrEnded if the run's grant has ended.
 	Adopt(ctx context.Context, moves []*contents.Move, run grants.Run) error
 	// Commit adds the end of grants to the log. It does not wait.

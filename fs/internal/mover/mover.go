@@ -150,7 +150,9 @@ func (m *Mover) work(ctx context.Context, batch []slot.Owner) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.workers--; poolFailed(err) {
+	m.workers--
+	m.queue.finish(batch)
+	if poolFailed(err) {
 		m.paused = true
 		for _, o := range batch {
 			m.queue.schedule(o)

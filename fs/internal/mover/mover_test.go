@@ -63,3 +63,22 @@ func TestWritersWaitOnlyForAMoverThatAdvances(t *testing.T) {
 		})
 	}
 }
+
+func TestAMovingPieceCountsOnlyItsNewBlocks(t *testing.T) {
+	var q queue
+	q.reset()
+	piece := slot.Owner{Ino: 16}
+	write := Write{Ino: piece.Ino, End: slot.BlockSize, Stored: slot.Run(10, 50)}
+	q.note(write, time.Now())
+	q.schedule(piece)
+	batch := q.take()
+	q.note(write, time.Now())
+	if staying, leaving := q.pieces[piece].blocks(), q.moving[piece]; staying != 1 || leaving != 41 {
+		t.Errorf("during the move, %d blocks stay and %d leave", staying, leaving)
+	}
+	q.finish(batch)
+	q.note(write, time.Now())
+	if staying := q.pieces[piece].blocks(); staying != 41 || len(q.moving) > 0 {
+		t.Errorf("after a move that freed nothing, %d blocks stay; moving: %v", staying, q.moving)
+	}
+}

@@ -33,9 +33,9 @@ func (w Write) Streams() bool { return w.Fresh || w.End-w.Off >= bulkBytes }
 // queue decides when the pieces that a session has written are due. Small overwrites make a piece due only when the
 // store is short of room.
 type queue struct {
-	pieces      map[slot.Owner]progress
-	due         []slot.Owner // oldest first
-	batchBlocks uint64       // what the last batch frees
+	pieces map[slot.Owner]progress
+	due    []slot.Owner          // oldest first
+	moving map[slot.Owner]uint64 // the pieces between take and finish, with the blocks that each frees
 }
 
 type progress struct {
@@ -60,7 +60,8 @@ func (q *queue) note(w Write, now time.Time) {
 			continue
 		}
 		from, to := max(w.Off, base)-base, min(w.End-base, slot.PieceBytes)
-		if !stream && base <= w.Off {
+		_, moving := q.moving[o] // the earlier blocks are then about to leave
+		if !stream && base <= w.Off && !moving {
 			p.stored = w.Stored
 		}
 		p.stored |= slot.Run(int(from/slot.BlockSize), int((to+slot.BlockSize-1)/slot.BlockSize))
@@ -109,12 +110,20 @@ func (q *queue) take() []slot.Owner {
 	n := min(len(q.due), batchPieces)
 	batch := q.due[:n:n]
 	q.due = q.due[n:]
-	q.batchBlocks = 0
 	for _, o := range batch {
-		q.batchBlocks += q.pieces[o].blocks()
+		q.moving[o] = q.pieces[o].blocks()
 		delete(q.pieces, o)
 	}
 	return batch
 }
 
-func (q *queue) reset() { *q = queue{pieces: map[slot.Owner]progress{}} }
+// finish notes the end of a batch, whether or not it has moved.
+func (q *queue) finish(batch []slot.Owner) {
+	for _, o := range batch {
+		delete(q.moving, o)
+	}
+}
+
+func (q *queue) reset() {
+	*q = queue{pieces: map[slot.Owner]progress{}, moving: map[slot.Owner]uint64{}}
+}

@@ -15,7 +15,10 @@ func (m *Mover) relieve(store space.Store) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	overwrites := space.Overwrites{Store: store, Leaving: m.queue.batchBlocks * uint64(m.workers)}
+	overwrites := space.Overwrites{Store: store}
+	for _, blocks := range m.queue.moving {
+		overwrites.Leaving += blocks
+	}
 	for _, p := range m.queue.pieces {
 		if p.due {
 			overwrites.Leaving += p.blocks()
