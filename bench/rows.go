@@ -50,6 +50,7 @@ var rowSpecs = []rowSpec{
 	{"create", setSpeed, target{systemLoopback, 1.5}, "create 5,000 files of 4 KiB in 50 directories"},
 	{"stat", setSpeed, target{systemLoopback, 1}, ""},
 	{"list", setSpeed, target{systemLoopback, 1}, ""},
+	{"listmixed", setSpeed, target{systemMooseFS, 1}, ""},
 	{"readsmall", setSpeed, target{systemLoopback, 1}, ""},
 	{"readwarm", setSpeed, target{systemLoopback, 3}, ""},
 	{"rename", setSpeed, target{systemLoopback, 1}, ""},
@@ -65,9 +66,10 @@ var rowSpecs = []rowSpec{
 	{"cp", setTools, target{Value: 1.5}, ""},
 	{"follow", setSharing, target{Value: 10}, ""},
 	{"uploadls", setSharing, target{Value: 0.3}, ""},
+	{"listother", setSharing, target{systemMooseFS, 1}, ""},
 	{"findmem", setScale, target{Value: 100}, ""},
 	{"findscale", setScale, target{Value: 1.3}, ""},
-	{"rmscale", setScale, target{Value: 1.3}, ""},
+	{"rmscale", setScale, target{Value: 1.2}, ""},
 }
 
 // specOf returns the zero rowSpec for a step that only prepares rows.
@@ -109,7 +111,8 @@ func (m *mounted) groups() []workload.Group {
 	groups := workload.Groups(m.tree)
 	groups[0] = m.withCPURow(groups[0], "write", "written")
 	groups[0] = m.withCPURow(groups[0], "read", "read cold")
-	return slices.Concat(groups, []workload.Group{m.copyRows()}, sharingGroups(m.withSecondMount), []workload.Group{m.scaleRows()})
+	return slices.Concat(groups, m.listingGroups(), []workload.Group{m.copyRows()}, sharingGroups(m.withSecondMount),
+		[]workload.Group{m.scaleRows()})
 }
 
 // setMembers returns the names in a set, or nil if there is no such set.

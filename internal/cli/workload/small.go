@@ -66,6 +66,36 @@ func (s FileSet) Create(ctx context.Context, threads int) error {
 	})
 }
 
+// CreateMixed makes the files like Create, but gives each directory one file in turn. A tree that grows for years
+// is mixed like that.
+func (s FileSet) CreateMixed(ctx context.Context) error {
+	buf := make([]byte, BlockBytes)
+	for turn := range filesPerDirectory {
+		for i := turn; i < s.Count; i += filesPerDirectory {
+			if turn == 0 {
+				if err := os.MkdirAll(s.directory(i), 0o755); err != nil {
+					return err
+				}
+			}
+			if err := cmp.Or(s.create(i, buf, false), ctx.Err()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// List lists each directory, and checks the sizes of its files.
+func (s FileSet) List(ctx context.Context) error {
+	for first := 0; first < s.Count; first += filesPerDirectory {
+		want := min(filesPerDirectory, s.Count-first)
+		if err := cmp.Or(listDirectory(s.directory(first), want), ctx.Err()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Verify reads all files and checks their contents.
 func (s FileSet) Verify(ctx context.Context) error { return s.visit(ctx, FileSet.read) }
 
@@ -148,16 +178,7 @@ func renameSmall(t *Trial) (float64, error) {
 }
 
 func listSmall(t *Trial) (float64, error) {
-	files := t.smallFiles()
-	seconds, err := t.Time(func() error {
-		for first := 0; first < files.Count; first += filesPerDirectory {
-			want := min(filesPerDirectory, files.Count-first)
-			if err := cmp.Or(listDirectory(files.directory(first), want), t.Context.Err()); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	seconds, err := t.Time(func() error { return t.smallFiles().List(t.Context) })
 	return float64(t.Files) / seconds, err
 }
 
