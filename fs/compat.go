@@ -5,6 +5,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/compat"
+	"dfs/internal/base/lockstate"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -22,13 +23,14 @@ type completeClerk struct {
 	lockserver.ReadingClerk
 	lockserver.FileLockKnower
 	lockPrefetcher
+	lockstate.Discarder
 }
 
 // adaptBackend adds a fallback for each method that the store or the clerk lacks.
 func adaptBackend(be Backend) completeBackend {
 	c, b := be.Clerk, basicBackend{be.Clerk}
 	clerk := &completeClerk{c, compat.Or[lockserver.ReadingClerk](c, b), compat.Or[lockserver.FileLockKnower](c, b),
-		compat.Or[lockPrefetcher](c, b)}
+		compat.Or[lockPrefetcher](c, b), compat.Or[lockstate.Discarder](c, lockstate.DiscardPort{})}
 	return completeBackend{be.Store, compat.Or[blockstore.HeadroomSource](be.Store, b), clerk, be.Log}
 }
 

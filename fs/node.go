@@ -11,6 +11,7 @@ import (
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -149,7 +150,10 @@ func (ss *session) put(n *node) {
 			if v.lastGen.Load() != 0 {
 				t.floor = max(t.floor, ss.be.Store.LastIndex(), ss.be.Log.LastIndex())
 			}
-			if v.in.Load() != nil && v.kernel.AttrsOnly() {
+			if in := v.in.Load(); in == freedInode {
+				// Inode numbers are never reused. The lock would only displace that of a file which still exists.
+				lockstate.Discard(ss.be.Clerk, v.ino, t.floor)
+			} else if in != nil && v.kernel.AttrsOnly() {
 				t.attrsOnly.add(v.ino)
 			}
 			t.unlink(v)

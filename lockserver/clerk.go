@@ -13,6 +13,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/boottime"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
 )
 
 // Transport finds the leader and opens a stream to it. The stream ends with
@@ -92,6 +93,8 @@ func (o *ClerkOptions) Validate() error {
 //
 // Lock order: mu alone. Holder, OnEpoch, transport are never called with it.
 type SessionClerk struct {
+	discardPort
+
 	o    ClerkOptions
 	t    Transport
 	stop context.CancelFunc
@@ -161,6 +164,7 @@ func NewClerk(t Transport, o ClerkOptions) (*SessionClerk, error) {
 	c.lease = leaseState{sent: map[uint64]time.Duration{}, changed: make(chan struct{})}
 	c.table.locks, c.table.early, c.table.habits = map[LockID]*clerkLock{}, map[LockID]struct{}{}, map[LockID]habit{}
 	c.files.init()
+	c.discardPort = lockstate.NewDiscardPort(c.discard)
 	c.report = clerkReport{opened: time.Now(), waits: map[LockID]*lockWait{}}
 	return c, nil
 }

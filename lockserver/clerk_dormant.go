@@ -110,7 +110,7 @@ func (t *clerkTable) nextIdle() *clerkLock {
 	e := t.held.Front()
 	t.held.MoveToBack(e)
 	l := e.Value.(*clerkLock)
-	if l.used || l.pins > 0 || l.revoke != revokeNone || len(l.waiters) > 0 {
+	if l.used || l.inUse() {
 		l.used = false
 		return nil
 	}

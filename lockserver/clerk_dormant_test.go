@@ -3,6 +3,8 @@ package lockserver
 import (
 	"testing"
 	"time"
+
+	"dfs/internal/base/lockstate"
 )
 
 // holdMany makes k hold the locks from 1 to count, of which the oldest become dormant.
@@ -78,4 +80,29 @@ func TestDormantOrderIsBounded(t *testing.T) {
 	if oldest, _ := d.oldest(); oldest != 1 || len(d.order) > 2*activeMax {
 		t.Errorf("the oldest lock is %d, in a queue of %d for two locks", oldest, len(d.order))
 	}
+}
+
+func TestDiscardReleasesIdleLocksWithoutRevoke(t *testing.T) {
+	sim(t, 1, func(t *testing.T, c *fakeCluster) {
+		const idle, pinned, unheld, index = 1, 2, 3, 1
+		a, b := c.client(ClerkOptions{}), c.client(ClerkOptions{})
+		holdMany(t, c, a, 2)
+		if !a.TryAcquire(Request{pinned, Exclusive}) {
+			t.Fatal("the lock is not held")
+		}
+		for _, ino := range []uint64{idle, pinned, unheld} {
+			lockstate.Discard(a, ino, index)
+		}
+		if a.Held(idle) != None || a.Held(pinned) != Exclusive {
+			t.Errorf("the idle lock has mode %d, the pinned one mode %d", a.Held(idle), a.Held(pinned))
+		}
+		a.Unpin(pinned)
+		if err := b.Acquire(t.Context(), Request{idle, Exclusive}); err != nil {
+			t.Fatal(err)
+		}
+		b.Unpin(idle)
+		if len(a.h.revoked) != 0 || b.MinIndex(idle) < index {
+			t.Errorf("%d revokes, and the next grant has index %d", len(a.h.revoked), b.MinIndex(idle))
+		}
+	})
 }

@@ -1,6 +1,9 @@
 package lockserver
 
-import "dfs/internal/base/chans"
+import (
+	"dfs/internal/base/chans"
+	"dfs/internal/base/lockstate"
+)
 
 const (
 	// evictorsMax bounds the goroutines that give back locks beyond ClerkOptions.LocksMax.
@@ -46,6 +49,24 @@ func (c *SessionClerk) evictExcess() {
 	t.evictors--
 	chans.Wake(c.wake)
 }
+
+// discardPort gives SessionClerk's embedded field an unexported name.
+type discardPort = lockstate.DiscardPort
+
+// discard is the clerk's lockstate.DiscardFunc. It keeps a lock of an own range, which takes no memory.
+func (c *SessionClerk) discard(ino, index uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := c.table.find(LockID(ino))
+	if l == nil || l.number == 0 || l.mode == None || l.inUse() || c.refusedLocked() != nil {
+		return
+	}
+	l.evicted = true
+	c.releasedLocked(l, None, index, false)
+}
+
+// inUse reports whether the lock is pinned, awaited or being revoked.
+func (l *clerkLock) inUse() bool { return l.pins > 0 || l.revoke != revokeNone || len(l.waiters) > 0 }
 
 // victim returns an idle lock, or nil if it finds none.
 func (t *clerkTable) victim() *clerkLock {

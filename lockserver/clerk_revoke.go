@@ -184,6 +184,10 @@ func (c *SessionClerk) released(l *clerkLock, to Mode, index uint64, open bool, 
 	if l.mode == Exclusive {
 		c.table.noteCost(took)
 	}
+	return c.releasedLocked(l, to, index, open)
+}
+
+func (c *SessionClerk) releasedLocked(l *clerkLock, to Mode, index uint64, open bool) (again bool) {
 	c.table.floor = max(c.table.floor, index)
 	if l.number == 0 {
 		c.leaveRangeLocked(l)

@@ -7,6 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/base/lockstate"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -26,6 +27,7 @@ type Clerk interface {
 	lockserver.Clerk
 	lockserver.ReadingClerk
 	lockserver.FileLockKnower
+	lockstate.Discarder
 	Prefetch(ctx context.Context, mode lockserver.Mode, ids []lockserver.LockID)
 }
 

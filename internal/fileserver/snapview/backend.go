@@ -6,6 +6,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/fileserver/seam"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -44,7 +45,7 @@ func (refusingLog) Durable() wal.Gen                     { return 0 }
 func (refusingLog) LastIndex() uint64                    { return 0 }
 
 // grantingClerk holds every lock for ever. Nobody changes a snapshot, so nothing has to be revoked.
-type grantingClerk struct{}
+type grantingClerk struct{ lockstate.DiscardPort }
 
 func (grantingClerk) Acquire(context.Context, ...lockserver.Request) error { return nil }
 func (grantingClerk) TryAcquire(lockserver.Request) bool                   { return true }

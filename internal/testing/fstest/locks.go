@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/base/retry"
 	"dfs/lockserver"
 )
@@ -61,6 +62,8 @@ func (t *Locks) Revokes() int {
 
 // Clerk is one file server's lockserver.Clerk.
 type Clerk struct {
+	lockstate.DiscardPort
+
 	t      *Locks
 	store  *Store
 	holder Holder
