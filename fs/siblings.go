@@ -3,6 +3,7 @@ package fs
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"dfs/fs/internal/locality"
@@ -32,6 +33,8 @@ type lockPrefetcher interface {
 type siblings struct {
 	ss      *session
 	tracker locality.Tracker
+	// lastIndex is the least index of the latest read of locked inodes. The next grants often carry no higher one.
+	lastIndex atomic.Uint64
 }
 
 func (s *siblings) init(ss *session) {
@@ -111,11 +114,13 @@ func (s *siblings) fetch(ctx context.Context, b *locality.Batch) {
 	if b.Need == locality.Exclusive {
 		mode = lockserver.Exclusive
 	}
-	ss.be.Clerk.Prefetch(ctx, mode, lockIDs(nodes))
 	if b.Takeover {
 		s.takeOver(ctx, nodes, mode)
+	} else {
+		ss.be.Clerk.Prefetch(ctx, mode, lockIDs(nodes))
 	}
-	if s.loadInodes(ctx, nodes, 0) != nil {
+	missing := s.unloaded(nodes)
+	if s.readInodes(ctx, missing, 0) != nil {
 		return
 	}
 	s.loadSmall(ctx, nodes, b.Need)
@@ -124,10 +129,14 @@ func (s *siblings) fetch(ctx context.Context, b *locality.Batch) {
 			n.prefetched.Brought(b)
 		}
 	}
+	if ss.nodes.limit >= locality.MixedInodesMax {
+		s.tracker.Read(b, inodeNumbers(missing))
+	}
 }
 
 // takeOver requests the missing locks from their holders, with one message. It first reads the inodes without locks, to
-// leave out busy files and numbers that their owner has not used yet.
+// leave out busy files and numbers that their owner has not used yet. It caches each inode, unless its grant
+// shows that the read may have missed a change.
 func (s *siblings) takeOver(ctx context.Context, nodes []*node, mode lockserver.Mode) {
 	ss, clerk := s.ss, s.ss.be.Clerk
 	wanted := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return clerk.Held(n.id()) >= mode })
@@ -138,10 +147,13 @@ func (s *siblings) takeOver(ctx context.Context, nodes []*node, mode lockserver.
 	wanted = slices.Compact(wanted) // Acquire pins a file with several links once
 	var reqs []lockserver.Request
 	var ids []lockserver.LockID
-	err := s.readScratch(ctx, inodeSpans(wanted), ss.lastIndex(), func(blocks [][]byte) {
+	inodes := make(map[*node]*layout.Inode, len(wanted))
+	index := max(s.lastIndex.Load(), ss.minIndex(wanted[0].id()))
+	err := s.readScratch(ctx, inodeSpans(wanted), index, func(blocks [][]byte) {
 		for i, n := range wanted {
 			if in, err := ss.decodeInode(n.ino, blocks[i]); err == nil && !busy(in, ss.s.opts.Now()) {
 				reqs, ids = append(reqs, lockserver.Request{ID: n.id(), Mode: mode}), append(ids, n.id())
+				inodes[n] = in
 			}
 		}
 	})
@@ -149,6 +161,9 @@ func (s *siblings) takeOver(ctx context.Context, nodes []*node, mode lockserver.
 	defer cancel()
 	if err == nil && clerk.Acquire(ctx, reqs...) == nil {
 		clerk.Unpin(ids...)
+	}
+	for n, in := range inodes {
+		s.keepInode(n, in, index)
 	}
 }
 
@@ -208,6 +223,14 @@ func lockIDs(nodes []*node) []lockserver.LockID {
 		ids[i] = n.id()
 	}
 	return ids
+}
+
+func inodeNumbers(nodes []*node) []uint64 {
+	inos := make([]uint64, len(nodes))
+	for i, n := range nodes {
+		inos[i] = n.ino
+	}
+	return inos
 }
 
 func (ss *session) putAll(nodes []*node) {

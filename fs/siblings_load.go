@@ -28,21 +28,34 @@ const (
 
 // loadInodes reads, in one request, those inodes that are not cached and whose locks are held. The read is at index or later.
 func (s *siblings) loadInodes(ctx context.Context, nodes []*node, index uint64) error {
-	ss, clerk := s.ss, s.ss.be.Clerk
+	return s.readInodes(ctx, s.unloaded(nodes), index)
+}
+
+// unloaded returns the nodes whose locks are held and whose inodes are not cached, in ascending order.
+func (s *siblings) unloaded(nodes []*node) []*node {
 	missing := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool {
-		return n.in.Load() != nil || clerk.Held(n.id()) == lockserver.None
+		return n.in.Load() != nil || s.ss.be.Clerk.Held(n.id()) == lockserver.None
 	})
+	slices.SortFunc(missing, byIno)
+	return missing
+}
+
+// readInodes is loadInodes for the result of unloaded.
+func (s *siblings) readInodes(ctx context.Context, missing []*node, index uint64) error {
+	ss, clerk := s.ss, s.ss.be.Clerk
 	if len(missing) == 0 {
 		return nil
 	}
-	slices.SortFunc(missing, byIno)
 	for _, n := range missing {
 		index = max(index, clerk.MinIndex(n.id()))
 	}
 	index = max(index, ss.minIndex(missing[0].id()))
+	s.lastIndex.Store(index)
 	return s.readScratch(ctx, inodeSpans(missing), index, func(blocks [][]byte) {
 		for i, n := range missing {
-			s.keepInode(n, blocks[i], index)
+			if in, err := ss.decodeInode(n.ino, blocks[i]); err == nil {
+				s.keepInode(n, in, index)
+			}
 		}
 	})
 }
@@ -86,11 +99,7 @@ func (s *siblings) readScratch(ctx context.Context, spans []blockstore.ReadSpan,
 
 // keepInode caches an inode that was read at index or later. If the lock has been elsewhere since, and the inode has
 // changed there, the new grant carries a higher index. A local change leaves the inode cached.
-func (s *siblings) keepInode(n *node, block []byte, index uint64) {
-	in, err := s.ss.decodeInode(n.ino, block)
-	if err != nil {
-		return
-	}
+func (s *siblings) keepInode(n *node, in *layout.Inode, index uint64) {
 	s.ss.ifIdle(n, lockserver.Shared, func() {
 		if n.in.Load() == nil && s.ss.be.Clerk.MinIndex(n.id()) <= index {
 			n.loaded(in)

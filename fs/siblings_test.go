@@ -14,6 +14,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/internal/locality"
+	"dfs/fs/layout"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
 )
@@ -229,5 +231,159 @@ func TestChangeDuringPrefetch(t *testing.T) {
 				t.Errorf("read %d bytes that begin with %.8q after another mount rewrote the file", len(got), got)
 			}
 		})
+	}
+}
+
+// listAll lists a directory with attributes.
+func (m *mount) listAll(dir Ino) {
+	h, err := m.OpenDir(ctx, root, dir)
+	m.must(err)
+	m.must(m.ReadDir(ctx, h, 0, true, func(DirEntry) bool { return true }))
+	m.must(m.ReleaseDir(ctx, h))
+}
+
+// inodeReadStore counts the inodes that are read, and the spans that they take.
+type inodeReadStore struct {
+	blockstore.Store
+	inodes, spans atomic.Int64
+}
+
+func (s *inodeReadStore) Read(ctx context.Context, spans []blockstore.ReadSpan, index uint64) ([]blockstore.ReadResult, uint64, error) {
+	for _, span := range spans {
+		if layout.KindOfVDisk(span.VDisk) == layout.VDiskTable {
+			s.spans.Add(1)
+			s.inodes.Add(int64(span.Count))
+		}
+	}
+	return s.Store.Read(ctx, spans, index)
+}
+
+func (m *mount) countInodeReads() *inodeReadStore {
+	store := &inodeReadStore{Store: m.store}
+	m.decorate(Backend{store, m.clerk, m.queue()})
+	return store
+}
+
+func TestMixedDirectoriesAreReadByRange(t *testing.T) {
+	const dirCount, count = 20, 600
+	w := newWorld(t, 1<<20)
+	a := w.mount(Options{})
+	var dirs []Ino
+	for i := range dirCount {
+		e, err := a.Mkdir(ctx, root, RootIno, fmt.Sprint("dir", i), 0o755)
+		a.must(err)
+		dirs = append(dirs, e.Attr.Ino)
+	}
+	for i := range count {
+		_, h := a.create(dirs[i%dirCount], fmt.Sprint("file", i))
+		a.must(a.Release(ctx, h))
+	}
+	a.must(a.SyncAll(ctx))
+	a.clerk.End(nil)
+	b := w.mount(Options{NoAtime: true})
+	store := b.countInodeReads()
+	for _, dir := range dirs {
+		b.listAll(dir)
+	}
+	if spans := store.spans.Load(); spans > count/2 {
+		t.Errorf("%d inodes were read in %d spans", count, spans)
+	}
+}
+
+func TestTakeoverReadsInodesOnce(t *testing.T) {
+	const count = 800
+	w := newWorld(t, 1<<20)
+	a, b := w.mount(Options{}), w.mount(Options{NoAtime: true})
+	files := smallFiles(a, count, count)
+	store := b.countInodeReads()
+	for _, f := range files {
+		b.lookup(f.dir, f.name)
+	}
+	if inodes := store.inodes.Load(); inodes > count*3/2 {
+		t.Errorf("%d inodes were read for %d files", inodes, count)
+	}
+}
+
+// A takeover reads inodes before it has their locks. The holder may have changes that are not in the store yet.
+func TestTakeoverSeesUnflushedChanges(t *testing.T) {
+	w := newWorld(t, 1<<20)
+	opts := Options{Now: func() time.Time { return time.Unix(1e9, 0) }} // no file counts as busy
+	a, b := w.mount(opts), w.mount(opts)
+	files := smallFiles(a, 100, 100)
+	changed := files[99]
+	h, _ := a.open(changed.ino, syscall.O_WRONLY)
+	done := make(chan struct{})
+	b.decorate(Backend{&interleavedStore{Store: b.store,
+		match: func(spans []blockstore.ReadSpan) bool {
+			last := spans[len(spans)-1]
+			return last.Count > 4 && last.Block+last.Count > uint64(changed.ino)
+		},
+		during: func() {
+			defer close(done)
+			a.write(h, "x", blockSize)
+		}}, b.clerk, b.queue()})
+	for _, f := range files[:20] {
+		b.lookup(f.dir, f.name)
+	}
+	<-done
+	e, err := b.GetAttr(ctx, root, changed.ino)
+	b.must(err)
+	if e.Attr.Size != blockSize+1 {
+		t.Errorf("the size is %d after another mount has appended a byte to %d", e.Attr.Size, blockSize)
+	}
+}
+
+func TestListingAfterRemovalsLocksExclusively(t *testing.T) {
+	const perDir = 100
+	w := newWorld(t, 1<<20)
+	files := coldFiles(w, 12*perDir, perDir)
+	m := w.mount(Options{NoAtime: true})
+	for _, f := range files[len(files)-perDir:] {
+		m.must(m.Unlink(ctx, root, f.dir, f.name))
+	}
+	exclusive := func(files []smallFile) (count int) {
+		m.listAll(files[0].dir)
+		for _, f := range files {
+			if m.clerk.Held(lockserver.LockID(f.ino)) == lockserver.Exclusive {
+				count++
+			}
+		}
+		return count
+	}
+	dirs := slices.Collect(slices.Chunk(files[:len(files)-perDir], perDir))
+	if count := exclusive(dirs[0]); count < perDir/2 {
+		t.Errorf("the first listing has taken %d exclusive locks for %d files", count, perDir)
+	}
+	last := 0
+	for _, dir := range dirs[1:] {
+		last = exclusive(dir)
+	}
+	if last > 0 {
+		t.Errorf("the last listing has taken %d exclusive locks, long after the last removal", last)
+	}
+}
+
+func TestLocksOfFreedInodesAreDiscarded(t *testing.T) {
+	w := newWorld(t, 1<<20)
+	files := coldFiles(w, 20, 20)
+	m := w.mount(Options{CacheInodes: 4})
+	var mu sync.Mutex
+	discarded := map[Ino]uint64{}
+	m.clerk.DiscardPort = lockstate.NewDiscardPort(func(ino, index uint64) {
+		mu.Lock()
+		defer mu.Unlock()
+		discarded[Ino(ino)] = index
+	})
+	removed := files[0]
+	m.must(m.Unlink(ctx, root, removed.dir, removed.name))
+	m.must(m.SyncAll(ctx))
+	index := m.store.LastIndex()
+	for _, f := range files[1:] {
+		m.lookup(f.dir, f.name)
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	if len(discarded) != 1 || discarded[removed.ino] < index {
+		t.Errorf("discarded %v after the removal of inode %d at index %d", discarded, removed.ino, index)
 	}
 }

@@ -2,14 +2,19 @@
 //
 // Every inode belongs to two groups. Its range is a run of consecutive inode numbers, which holds files that were
 // created together. Its slice is an interval of its directory's cookies, which holds files that are listed together.
-// A small directory is a single slice. Three rules start a batch, which fetches one group:
+// A small directory is a single slice. Five rules start a batch, which fetches one group:
 //
 //  1. Two of the recent cache misses lie in one group. Their order does not matter.
 //  2. A quarter of a batch has been used. The groups after it are then fetched before they are missed.
 //  3. Four more files of a group are missed after its batch, so another mount holds their locks. The group is then
 //     fetched again as a takeover, which may revoke locks. Rule 2 continues a takeover by one group.
+//  4. Three slices have had to read inodes of one range. So their directories were filled in turn, and the range also
+//     holds the files of the next ones. One read of the range costs less than a read for each of its inodes.
+//  5. A quarter of a batch of exclusive locks has been used, as by rm -r. The program will probably also change the
+//     files that it lists next. So the next four batches of rule 1 take exclusive locks in place of shared ones.
 //
-// The rules apply to each [Need] separately, so a program that only calls stat fetches no data and no exclusive lock.
+// Rules 1 to 3 apply to each [Need] separately, and rule 4 only to [Attrs]. So a program that only calls stat fetches
+// no data and no exclusive lock.
 package locality
 
 import (
@@ -30,6 +35,8 @@ const (
 	GroupMax = 256
 	// RunningMax bounds the batches in progress.
 	RunningMax = 8
+	// MixedInodesMax is the most inodes that rule 4 fetches for one set of directories. The cache must hold them.
+	MixedInodesMax = rangesKept * RangeInodes
 	// CookieEnd is the end of a directory's last slice.
 	CookieEnd = 1 << 62
 
@@ -41,6 +48,12 @@ const (
 	usedPart, usedMin = 4, 8
 	// takeoverMisses is the number of misses in rule 3.
 	takeoverMisses = 4
+	// mixedSlices is the number of slices in rule 4.
+	mixedSlices = 3
+	// rangesKept bounds the ranges whose slices are counted. Slices that spread over more ranges never meet rule 4.
+	rangesKept = 96
+	// promotionsMax is the number of batches in rule 5.
+	promotionsMax = 4
 	// refetchAfter is the least time between two batches of one group. It limits the cost of groups that other mounts hold.
 	refetchAfter = time.Second
 	// waitMax is how long after its start a batch is waited for. It may be stuck on a block that the waiter does not need.
@@ -149,6 +162,9 @@ type Tracker struct {
 	mu      sync.Mutex
 	misses  [needs][missesKept]Place // newest first
 	batches [batchesKept]*Batch      // newest first
+	readers map[Group]int            // by range: the slices that have read inodes of it
+	// promotions is how many more batches rule 5 makes exclusive.
+	promotions int
 }
 
 // Hit records an access to a cached inode.
@@ -162,6 +178,9 @@ func (t *Tracker) Hit(m *Marks, need Need) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if need == Exclusive {
+		t.promotions = promotionsMax
+	}
 	g := b.Group
 	for range groupsAhead {
 		if g = g.next(); g.From >= CookieEnd {
@@ -202,12 +221,47 @@ func (t *Tracker) Miss(p Place, sliceWidth uint64, need Need) *Batch {
 		b = t.takeOver(p, need)
 	}
 	if inRange && b == nil {
-		b = t.start(byNumber, need, false)
+		b = t.startMissed(byNumber, need)
 	}
 	if inSlice && b == nil {
-		b = t.start(slice, need, false)
+		b = t.startMissed(slice, need)
 	}
 	return b
+}
+
+// startMissed starts a batch of rule 1, and applies rule 5. An exclusive batch gets no lock that another mount shares.
+// The next miss in its group then starts an ordinary batch.
+func (t *Tracker) startMissed(g Group, need Need) *Batch {
+	if need == Attrs && t.promotions > 0 {
+		if b := t.start(g, Exclusive, false); b != nil {
+			t.promotions--
+			return b
+		}
+	}
+	return t.start(g, need, false)
+}
+
+// Read applies rule 4 after b has read the given inodes, which are in ascending order.
+func (t *Tracker) Read(b *Batch, inos []uint64) {
+	if b.Group.Dir == 0 || b.Need != Attrs || b.Takeover {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var g Group
+	for _, ino := range inos {
+		if g.has(Place{Ino: ino}) {
+			continue
+		}
+		g = aligned(0, ino, RangeInodes)
+		if t.readers == nil || t.readers[g] == 0 && len(t.readers) == rangesKept {
+			t.readers = map[Group]int{}
+		}
+		t.readers[g]++
+		if t.readers[g] >= mixedSlices && t.start(g, Attrs, false) != nil {
+			t.readers[g] = 1
+		}
+	}
 }
 
 // takeOver applies rule 3 to a miss.
