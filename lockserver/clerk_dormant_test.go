@@ -84,12 +84,13 @@ func TestDormantOrderIsBounded(t *testing.T) {
 
 func TestDiscardReleasesIdleLocksWithoutRevoke(t *testing.T) {
 	sim(t, 1, func(t *testing.T, c *fakeCluster) {
-		const idle, pinned, unheld, index = 1, 2, 3, 1
+		const idle, pinned, unheld = 1, 2, 3
 		a, b := c.client(ClerkOptions{}), c.client(ClerkOptions{})
 		holdMany(t, c, a, 2)
 		if !a.TryAcquire(Request{pinned, Exclusive}) {
 			t.Fatal("the lock is not held")
 		}
+		index := c.bump()
 		for _, ino := range []uint64{idle, pinned, unheld} {
 			lockstate.Discard(a, ino, index)
 		}
