@@ -265,7 +265,7 @@ func (m *mount) countInodeReads() *inodeReadStore {
 }
 
 func TestMixedDirectoriesAreReadByRange(t *testing.T) {
-	const dirCount, count = 20, 600
+	const dirCount, count = 50, 4000
 	w := newWorld(t, 1<<20)
 	a := w.mount(Options{})
 	var dirs []Ino
@@ -285,7 +285,7 @@ func TestMixedDirectoriesAreReadByRange(t *testing.T) {
 	for _, dir := range dirs {
 		b.listAll(dir)
 	}
-	if spans := store.spans.Load(); spans > count/2 {
+	if spans := store.spans.Load(); spans > count*2/5 {
 		t.Errorf("%d inodes were read in %d spans", count, spans)
 	}
 }
