@@ -32,6 +32,7 @@ type copyFile struct {
 	runsRead slot.Set // the first slot of each
 
 	syncing mutex
+	restEnd time.Time            // before which Sync starts no sync; guarded by syncing
 	lock    mutex                // orders all changes of the file, and guards contents
 	handle  atomic.Pointer[File] // set under lock; readers need no lock
 	contents

@@ -16,7 +16,7 @@ func imageAt(memory *pagemem.Mapping, shard slot.Shard, i int) []byte {
 }
 
 // WriteRun is Write for up to slot.PerRun slots of one part, whose images follow each other in memory. If they are
-// as many, full and consecutive, they take one write. After an error any of them may be written.
+// as many, consecutive and mostly full, they take one write. After an error any of them may be written.
 func (d *Disk) WriteRun(ctx context.Context, heads []slot.Head, memory *pagemem.Mapping) error {
 	slots := make([]*buffer, len(heads))
 	for i, head := range heads {
@@ -24,8 +24,8 @@ func (d *Disk) WriteRun(ctx context.Context, heads []slot.Head, memory *pagemem.
 	}
 	return d.withContents(ctx, heads[0].Part(), func(c *copyFile) error {
 		defer runtime.KeepAlive(memory) // the caller may have left
-		if c.takesWhole(slots) {
-			return c.writeWhole(slots, memory.Bytes[:runBytes(c.part.Shard)])
+		if gaps := gapsOf(slots); c.isNewRun(slots) && c.bridges(gaps) {
+			return c.writeWhole(slots, memory.Bytes[:runBytes(c.part.Shard)], gaps)
 		}
 		for _, s := range slots {
 			if err := c.store(s); err != nil {
@@ -36,26 +36,65 @@ func (d *Disk) WriteRun(ctx context.Context, heads []slot.Head, memory *pagemem.
 	})
 }
 
-// takesWhole reports whether the slots fill a run of the copy that has never been written.
-func (c *copyFile) takesWhole(slots []*buffer) bool {
+// isNewRun reports whether the slots are a run of the copy that has never been written.
+func (c *copyFile) isNewRun(slots []*buffer) bool {
 	for i, s := range slots {
 		written := c.held.Has(s.Slot) || c.unsynced[s.Slot] != nil || c.damaged.Has(s.Slot)
-		if written || s.Mask != slot.Full || s.Slot != slots[0].Slot+i {
+		if written || s.Slot != slots[0].Slot+i {
 			return false
 		}
 	}
 	return len(slots) == slot.PerRun
 }
 
-func (c *copyFile) writeWhole(slots []*buffer, images []byte) error {
+// gap is a range of a slot's image that has no rows.
+type gap struct {
+	off   int64 // in the copy
+	bytes []byte
+}
+
+func gapsOf(slots []*buffer) (gaps []gap) {
+	for _, s := range slots {
+		absent := slot.Range(0, s.Shard.SlotBlocks()).Minus(storedBlocks(s.Rows()))
+		for off, bytes := range s.extents(absent) {
+			gaps = append(gaps, gap{off, bytes})
+		}
+	}
+	return gaps
+}
+
+// bridges reports whether it is cheaper to write the gaps of a run and punch them than to write around them. Four photos
+// of 200 KiB then cost a hard disk one request instead of four. The file system must free exactly what is punched.
+func (c *copyFile) bridges(gaps []gap) bool {
+	if len(gaps) == 0 {
+		return true
+	}
+	var gapBytes int64
+	for _, g := range gaps {
+		gapBytes += int64(len(g.bytes))
+	}
+	mostlyFull := len(gaps) <= slot.PerRun && gapBytes <= runBytes(c.part.Shard)/3
+	return mostlyFull && c.recordBytes() == slot.BlockSize && !c.file().FreesWholeExtents()
+}
+
+// writeWhole writes a run with one request. If a crash leaves zeros in the gaps, RestoreHoles punches them.
+func (c *copyFile) writeWhole(slots []*buffer, images []byte, gaps []gap) error {
 	defer c.disk.endAllocation(c.part)
 	for _, s := range slots {
 		if _, err := c.admit(s); err != nil {
 			return err
 		}
 	}
+	for _, g := range gaps {
+		clear(g.bytes) // the memory has held other slots
+	}
 	if err := c.writeAt(images, c.offset(slots[0].Slot)); err != nil {
 		return err
+	}
+	for _, g := range gaps {
+		if err := c.punch(g.off, int64(len(g.bytes))); err != nil {
+			return err
+		}
 	}
 	c.dirtyBytes += len(images)
 	return c.written(slots...)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"maps"
+	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/slot"
@@ -15,6 +16,8 @@ const (
 	writeBehindBytes = 1 << 20
 	// punchRunsMax bounds the holes of one call, so that a busy hard disk does not seem to hang.
 	punchRunsMax = 128
+	// restMax bounds the time that a sync waits for further Puts.
+	restMax = 100 * time.Millisecond
 )
 
 // Write writes one slot to an existing copy. The caller has verified the head's sums. Write refuses a punched slot
@@ -124,16 +127,35 @@ func (d *Disk) Sync(ctx context.Context, part slot.Part, slots slot.Set) error {
 		if err := d.failure(); err != nil {
 			return err
 		}
-		batch := maps.Clone(c.unsynced)
-		c.dirtyBytes = 0
-		c.lock.Unlock()
-		_ = d.fail(c.file().Sync()) // synced returns the failure
-		c.lock.Lock()
-		if err := c.synced(batch); err != nil || slots.Minus(c.held) == "" {
+		if err := c.syncBesideWrites(); err != nil || slots.Minus(c.held) == "" {
 			return err
 		}
 		return errors.New(errors.KindStale, "slots of segment %v were deleted before their sync", part)
 	})
+}
+
+// syncBesideWrites syncs the file. It needs syncing and lock, and releases lock meanwhile.
+//
+// A sync costs a hard disk several seeks. If slots have arrived during one, more will follow. The next sync then waits
+// for as long as this one took, so that it covers more Puts, and the disk has time to write them.
+func (c *copyFile) syncBesideWrites() error {
+	if rest := time.Until(c.restEnd); rest > 0 {
+		c.lock.Unlock()
+		time.Sleep(rest)
+		c.lock.Lock()
+	}
+	batch := maps.Clone(c.unsynced)
+	c.dirtyBytes = 0
+	c.lock.Unlock()
+	began := time.Now()
+	_ = c.disk.fail(c.file().Sync()) // synced returns the failure
+	took := time.Since(began)
+	c.lock.Lock()
+	err := c.synced(batch)
+	if len(c.unsynced) > 0 {
+		c.restEnd = time.Now().Add(min(took, restMax))
+	}
+	return err
 }
 
 // syncLocked syncs the file. The caller holds lock, and no Sync is under way. Of two concurrent syncs, only one would
