@@ -31,6 +31,7 @@ package pool
 
 import (
 	"context"
+	"time"
 
 	"dfs/internal/pool/slot"
 	"dfs/internal/space"
@@ -76,6 +77,9 @@ type Client interface {
 	// Put returns when every copy has synced the slots, which belong to g. After an error the writer ends g. The client
 	// names the failed copy in its next request for a grant. Put does not touch the buffers after it has returned.
 	Put(ctx context.Context, g Grant, slots []slot.Data) error
+	// DiskTime returns how long the disks have needed for one write and the sync, in the slower of the recent Puts.
+	// It is 0 if unknown.
+	DiskTime() time.Duration
 	// ClusterSpace asks the leader. With settle, the leader first frees what no snapshot holds, for a few seconds at most.
 	// An older leader leaves the Store zero, and one without a pool the Pool.
 	ClusterSpace(ctx context.Context, settle bool) (space.Cluster, error)

@@ -2,6 +2,7 @@ package poolrpc
 
 import (
 	"context"
+	"time"
 
 	"dfs/internal/pool/slot"
 )
@@ -14,6 +15,8 @@ type intake struct {
 	run     *Run       // that is being filled; nil if the newest slot is single
 	single  *Slot      // nil until it is needed
 	writing chan error // the result of the Run at the disk, or nil
+	// slowest is the time of the longest write. It may be read while no write is under way.
+	slowest time.Duration
 }
 
 // next returns the place for the first of so many slots that are left.
@@ -63,6 +66,8 @@ func (in *intake) writeSingle(ctx context.Context) error {
 }
 
 func (in *intake) onDisk(ctx context.Context, write func(context.Context) error) error {
+	began := time.Now()
+	defer func() { in.slowest = max(in.slowest, time.Since(began)) }()
 	return in.server.onDisk(ctx, diskWork{disk: in.q.disk, writing: true}, in.q.patience, write)
 }
 

@@ -68,6 +68,8 @@ type pipedPut struct {
 	sent    chan struct{} // closed when its sender no longer uses the socket
 	done    chan struct{} // closed when all copies have synced
 	aborted bool          // its slots are incomplete; guarded by pipe.mu
+
+	diskTime time.Duration // from the reply; set before done is closed
 }
 
 func newPipes(ctx context.Context, ps *peers) *pipes {
@@ -223,6 +225,7 @@ func (p *pipe) readVerdicts(c *call) error {
 		if f.typ != frameDone {
 			return f.failure()
 		}
+		put.diskTime = f.diskTime()
 		c.peers.noteDelay(0) // the pipe takes no samples after its first reply
 		<-put.sent
 		if p.isAborted(put) {

@@ -33,22 +33,35 @@ func (c *served) put(ctx context.Context, q request) error {
 	c.server.serving.Go(func() {
 		defer close(answered)
 		defer c.unanswered.release()
-		err := c.server.sync(ctx, q, written)
-		for i := 0; err == nil && i < len(onward); i++ {
-			err = onward[i].verdict(ctx)
-		}
+		diskTime, err := c.awaitDurable(ctx, q, written, onward)
 		<-previous
 		if err != nil {
 			c.fail(q.disk, err)
-		} else if c.reply(frame{typ: frameDone}.encode()) == nil {
+		} else if c.reply(encodeDone(diskTime)) == nil {
 			c.end()
 		}
 	})
 	return nil
 }
 
+// awaitDurable returns when this copy and the onward ones have synced a Put, with the longest of their disk times.
+func (c *served) awaitDurable(ctx context.Context, q request, written stored, onward []*pipedPut) (time.Duration, error) {
+	began := time.Now()
+	if err := c.server.sync(ctx, q, written.slots); err != nil {
+		return 0, err
+	}
+	diskTime := written.slowestWrite + time.Since(began)
+	for _, put := range onward {
+		if err := put.verdict(ctx); err != nil {
+			return 0, err
+		}
+		diskTime = max(diskTime, put.diskTime)
+	}
+	return diskTime, nil
+}
+
 // take receives and writes the slots. onward are the Puts that pass them on to other nodes.
-func (c *served) take(ctx context.Context, q request) (written slot.Set, onward []*pipedPut, err error) {
+func (c *served) take(ctx context.Context, q request) (written stored, onward []*pipedPut, err error) {
 	c.window.shard, c.limitsWindow = q.shard, true
 	switch {
 	case q.typ == frameStripe:
@@ -61,15 +74,15 @@ func (c *served) take(ctx context.Context, q request) (written slot.Set, onward 
 }
 
 // takeChain passes each slot on before it writes the slot. The sockets' buffers keep both links busy during a write.
-func (c *served) takeChain(ctx context.Context, q request) (written slot.Set, onward []*pipedPut, err error) {
+func (c *served) takeChain(ctx context.Context, q request) (written stored, onward []*pipedPut, err error) {
 	limit := c.server.puts[len(q.chain)]
 	if err := limit.acquire(ctx); err != nil {
-		return "", nil, err
+		return stored{}, nil, err
 	}
 	defer limit.release()
 	copies, err := c.server.copies(ctx, q)
 	if err != nil {
-		return "", nil, err
+		return stored{}, nil, err
 	}
 	c.limitsWindow = len(copies) == 1+len(q.chain) // a stream from another copy must be able to catch up after a pause
 	if len(q.chain) == 0 {
@@ -80,7 +93,7 @@ func (c *served) takeChain(ctx context.Context, q request) (written slot.Set, on
 	rest.disk, rest.chain = q.chain[0], q.chain[1:]
 	following, err := q.locate(copies)
 	if err != nil {
-		return "", nil, err
+		return stored{}, nil, err
 	}
 	next, err := c.onward.send(ctx, routeAlong(following), rest, func(forward sendFunc) (err error) {
 		written, err = c.store(ctx, q, func(s *Slot) error {
@@ -119,22 +132,31 @@ func (s *Server) copies(ctx context.Context, q request) ([]pool.Location, error)
 	return copies, err
 }
 
+// stored is what a Put has written on this node.
+type stored struct {
+	slots        slot.Set
+	slowestWrite time.Duration
+}
+
 // store writes the slots of a Put. produce fills the buffer of each.
-func (c *served) store(ctx context.Context, q request, produce func(*Slot) error) (slot.Set, error) {
+func (c *served) store(ctx context.Context, q request, produce func(*Slot) error) (stored, error) {
 	in := intake{server: c.server, q: q}
 	defer in.release()
 	written := make([]int, 0, q.slots)
 	for left := q.slots; left > 0; left-- {
 		s := in.next(left)
 		if err := produce(s); err != nil {
-			return "", err
+			return stored{}, err
 		}
 		written = append(written, s.Slot)
 		if err := in.write(ctx); err != nil {
-			return "", err
+			return stored{}, err
 		}
 	}
-	return slot.SetOf(written...), in.await()
+	if err := in.await(); err != nil {
+		return stored{}, err
+	}
+	return stored{slots: slot.SetOf(written...), slowestWrite: in.slowest}, nil
 }
 
 // sync makes the slots of a Put durable. It is short even after a long Put, because the disk writes behind.

@@ -15,21 +15,21 @@ import (
 const queuedShardsMax = 2
 
 // takeStripe receives whole slots, and cuts them into shards. It writes its own shard, and puts each other one.
-func (c *served) takeStripe(ctx context.Context, q request) (written slot.Set, onward []*pipedPut, err error) {
+func (c *served) takeStripe(ctx context.Context, q request) (written stored, onward []*pipedPut, err error) {
 	if err := c.server.cuts.acquire(ctx); err != nil {
-		return "", nil, err
+		return stored{}, nil, err
 	}
 	defer c.server.cuts.release()
 	copies, err := c.server.copies(ctx, q)
 	if err != nil {
-		return "", nil, err
+		return stored{}, nil, err
 	}
 	others, err := q.locate(copies)
 	if err != nil {
-		return "", nil, err
+		return stored{}, nil, err
 	}
 	if sharesNode(others) {
-		return "", nil, errors.New(errors.KindStale, "a disk of segment %v has moved to the node of another shard", q.segment)
+		return stored{}, nil, errors.New(errors.KindStale, "a disk of segment %v has moved to the node of another shard", q.segment)
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	legs := make([]leg, len(others))
@@ -112,11 +112,11 @@ func (c *served) putShard(ctx context.Context, stripe request, l leg) (*pipedPut
 }
 
 // takeShard receives and writes a shard that another node has cut.
-func (c *served) takeShard(ctx context.Context, q request) (slot.Set, error) {
+func (c *served) takeShard(ctx context.Context, q request) (stored, error) {
 	c.server.shardPuts.Add(1)
 	defer c.server.shardPuts.Add(-1)
 	if _, err := c.server.copies(ctx, q); err != nil { // the write needs a table with the grant
-		return "", err
+		return stored{}, err
 	}
 	return c.store(ctx, q, func(s *Slot) error { return c.receive(q.segment, s) })
 }

@@ -33,6 +33,8 @@ type writer struct {
 	pipes  *pipes
 	failed suspects
 	turn   atomic.Uint32 // chooses the node that cuts the next Put into shards
+
+	diskTime diskTime
 }
 
 // Writer returns the pool as one session uses it. A Put that a copy has failed returns a *CopyError. To fill a link,
@@ -143,6 +145,7 @@ func (w *writer) put(ctx context.Context, typ frameType, g pool.Grant, order []p
 			err = put.verdict(ctx)
 		}
 		if err == nil {
+			w.diskTime.note(put.diskTime)
 			return nil
 		}
 		if err != errResend {
@@ -150,6 +153,9 @@ func (w *writer) put(ctx context.Context, typ frameType, g pool.Grant, order []p
 		}
 	}
 }
+
+// DiskTime implements pool.Client.
+func (w *writer) DiskTime() time.Duration { return w.diskTime.get() }
 
 func checkPut(g pool.Grant, slots []slot.Data) error {
 	hasSpare := len(g.Copies) > 0 && len(g.Copies) > g.Copies[0].Shard.Width()

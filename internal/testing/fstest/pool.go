@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
@@ -24,6 +25,8 @@ type Pool struct {
 	capacity uint64
 	down     bool
 	onPut    func(context.Context) error
+	speed    Speed
+	linkFree time.Time // when the link has sent all Puts so far
 }
 
 // EnablePool gives the disk a pool for capacity blocks of file data.
@@ -41,6 +44,33 @@ func (d *Disk) Pool() *Pool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.pool
+}
+
+// Speed is what Puts cost. They share one link, and each then waits for the disks. The zero value costs nothing.
+type Speed struct {
+	LinkBytesPerSecond float64
+	DiskTime           time.Duration
+}
+
+// SetSpeed applies to later Puts.
+func (p *Pool) SetSpeed(s Speed) {
+	p.d.mu.Lock()
+	defer p.d.mu.Unlock()
+	p.speed = s
+}
+
+// transmit occupies the link, and returns how long the Put takes.
+func (p *Pool) transmit(slots []slot.Data) time.Duration {
+	if p.speed == (Speed{}) {
+		return 0
+	}
+	var bytes float64
+	for _, s := range slots {
+		bytes += float64(s.Mask.Count() * slot.BlockSize)
+	}
+	takes := max(0, time.Until(p.linkFree)) + time.Duration(bytes/p.speed.LinkBytesPerSecond*float64(time.Second))
+	p.linkFree = time.Now().Add(takes)
+	return takes + p.speed.DiskTime
 }
 
 func (p *Pool) report(err error) {
@@ -192,6 +222,12 @@ func (c poolClient) Get(ctx context.Context, reads []slot.Data) error {
 	return c.d.Pool().Get(ctx, reads)
 }
 
+func (c poolClient) DiskTime() time.Duration {
+	c.d.mu.Lock()
+	defer c.d.mu.Unlock()
+	return c.d.pool.speed.DiskTime
+}
+
 func (c poolClient) ClusterSpace(context.Context, bool) (space.Cluster, error) {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
@@ -241,7 +277,9 @@ func (c poolClient) Put(ctx context.Context, g pool.Grant, slots []slot.Data) er
 			p.slots[s.Ref] = s
 		}
 	}
+	takes := p.transmit(slots)
 	c.d.mu.Unlock()
+	time.Sleep(takes)
 	switch {
 	case down:
 		return errors.Of(errors.KindUnavailable)
