@@ -22,6 +22,15 @@ func (s *Server) DirectWrites() direct.Stats {
 	return direct.Stats{}
 }
 
+// admitWrite is admit for a write to a file.
+func (ss *session) admitWrite(ctx context.Context, ino, off uint64, bytes int) error {
+	n := ss.node(ino)
+	defer ss.put(n)
+	return ss.admitBy(ctx, func(ctx context.Context) error {
+		return ss.queue.AdmitWrite(ctx, &n.run, off, off+uint64(bytes), bytes+admitSmall)
+	})
+}
+
 // streams reports whether a write to n, which is locked exclusive, should wait in q for the pool. w is zero if the file
 // may not move.
 func (n *node) streams(q *direct.Queue, w mover.Write) bool {

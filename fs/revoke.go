@@ -14,8 +14,8 @@ var _ lockserver.RevokePreparer = (*Server)(nil)
 
 // A revoke takes no lock of the cluster and no ilock. Package pagecoherence has the diagram. The steps:
 //
-//  1. PrepareRevoke, while pins are still handed out: let delayed writes reach the pool, and invalidate the kernel's
-//     pages or names.
+//  1. PrepareRevoke, while pins are still handed out: pause the streams and let their delayed writes reach the pool.
+//     Meanwhile invalidate the kernel's pages or names.
 //  2. Revoke, when no pin is left: invalidate what requests have left in the kernel since, until none runs.
 //  3. Flush the log up to the inode's last generation.
 //  4. Invalidate the kernel's attributes, then the cached blocks and the inode.
@@ -27,7 +27,6 @@ func (s *Server) PrepareRevoke(id lockserver.LockID, to lockserver.Mode) {
 	if ss == nil {
 		return
 	}
-	ss.queue.DrainFile(ss.ctx, uint64(id))
 	ss.wanted.begin(id)
 	if id.Fixed() {
 		return
@@ -37,9 +36,11 @@ func (s *Server) PrepareRevoke(id lockserver.LockID, to lockserver.Mode) {
 	if all, writable := s.handles.count(n.ino); all > 0 {
 		n.kernel.NoteHandOver(to, writable > 0)
 	}
+	flushed := ss.queue.Yield(n.ino)
 	n.kernel.BeginRevoke(to)
 	ss.flushEarly(n)
 	n.kernel.Invalidate(to)
+	<-flushed
 }
 
 // Revoke does steps 2 to 5.

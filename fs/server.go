@@ -305,9 +305,13 @@ func (ss *session) answer(ctx context.Context, committed bool) error {
 
 // admit waits until the log takes that many bytes more. Nothing may be pinned.
 func (ss *session) admit(ctx context.Context, bytes int) error {
+	return ss.admitBy(ctx, func(ctx context.Context) error { return ss.be.Log.Admit(ctx, bytes) })
+}
+
+func (ss *session) admitBy(ctx context.Context, awaitRoom func(context.Context) error) error {
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
-	if err := ss.be.Log.Admit(bctx, bytes); err != nil {
+	if err := awaitRoom(bctx); err != nil {
 		return ss.waited(ctx, err, "waiting for dirty data to be written")
 	}
 	if ss.cache.Overfull() {

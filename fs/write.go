@@ -173,7 +173,7 @@ func (ss *session) writePiece(ctx context.Context, h *handle, data []byte, off u
 
 // writeLocked does a piece. errUnfinished: it must wait for freeBefore.
 func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherence.Write, h *handle, data []byte, off uint64, w *writing) (uint64, error) {
-	if err := ss.admit(ctx, len(data)+admitSmall); err != nil {
+	if err := ss.admitWrite(ctx, h.ino, off, len(data)); err != nil {
 		return 0, err
 	}
 	l, err := ss.lockWrite(ctx, u, pending)

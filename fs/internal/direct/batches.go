@@ -9,9 +9,9 @@ import (
 )
 
 // At most batchesMax batches of batchPiecesMax pieces move at a time. That bounds the buffers of their copies.
-const batchesMax, batchPiecesMax = 5, 32
+const batchesMax, batchPiecesMax = 8, 20
 
-// startBatches hands each batch that is due to the mover. The pieces of a batch share a sync of the pool's disks.
+// startBatches hands each batch that is due to the mover. The pieces of a batch share a Put.
 func (q *Queue) startBatches() {
 	for {
 		batch, due := q.pending.nextBatch(q.limit.batchBytes())
@@ -26,8 +26,8 @@ func (q *Queue) startBatches() {
 	}
 }
 
-// nextBatch returns the oldest pieces that are ready or urgent, until they have fullBytes. They are due if the batch
-// is full, or if one is urgent.
+// nextBatch returns the oldest pieces that are ready or urgent, until they have fullBytes in whole runs of slots. They
+// are due if the batch is full, or if one is urgent.
 func (ps *pendingPieces) nextBatch(fullBytes int64) (batch []*pendingPiece, due bool) {
 	var bytes int64
 	ps.order = slices.DeleteFunc(ps.order, func(p *pendingPiece) bool { return p.state >= moving })
@@ -37,7 +37,7 @@ func (ps *pendingPieces) nextBatch(fullBytes int64) (batch []*pendingPiece, due 
 		}
 		batch = append(batch, p)
 		bytes += p.bytes
-		if bytes >= fullBytes || len(batch) == batchPiecesMax {
+		if wholeRuns := len(batch)%slot.PerRun == 0; wholeRuns && bytes >= fullBytes || len(batch) == batchPiecesMax {
 			return batch, true
 		}
 		if p.state == urgent {
@@ -68,6 +68,6 @@ func (q *Queue) moveBatch(ctx context.Context, batch []*pendingPiece) {
 		q.pending.advance(p, ended)
 	}
 	newest := batch[len(batch)-1]
-	q.limit.resize(q.Bytes(), bytes, time.Since(newest.lastWrite))
+	q.limit.resize(q.Bytes(), bytes, time.Since(newest.lastWrite), q.mover.DiskTime())
 	q.pendingChanged()
 }

@@ -48,6 +48,11 @@
 // pending.go runs out, all delays end. New writes are delayed again after retryAfter, once no batch is moving. Programs
 // see no error, as long as the store has room for their data.
 //
+// # Waiting
+//
+// An fsync or a revoke waits for all that is queued before it. So the queue is only as long as the link and the disks
+// need (limit.go), and the streams pause while another mount takes their locks (pause.go).
+//
 // # Example of a Rewrite
 //
 // A program writes 6 KiB to an empty piece, changes the file's mode, and writes the next 6 KiB. The file has no other
@@ -66,8 +71,8 @@
 //
 // # Locks
 //
-// Queue.mu guards the entries, the pending pieces and the limit, and is never held during a wait. It comes after the
-// caller's locks, and before the mutexes of the log, the mover, the stocks of space and generations.
+// Queue.mu guards the entries, the pending pieces, the limit and the pause, and is never held during a wait. It comes
+// after the caller's locks, and before the mutexes of the log, the mover, the stocks of space and generations.
 //
 // Step 4 needs the file's lock. So a caller that holds an inode's lock must not wait for a move: it calls Flush, or
 // Bypass before Drain. A caller without locks calls Drain, which lets the data go to the pool.

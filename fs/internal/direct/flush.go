@@ -2,8 +2,6 @@ package direct
 
 import (
 	"context"
-	"slices"
-	"time"
 
 	"dfs/wal"
 )
@@ -24,25 +22,6 @@ func (q *Queue) Flush(ctx context.Context, gen wal.Gen) error {
 // Drain waits until the operations up to gen (0: all so far) are in the log. It returns the argument for Flush.
 func (q *Queue) Drain(ctx context.Context, gen wal.Gen) (wal.Gen, error) {
 	return q.awaitSent(ctx, gen, q.hurry)
-}
-
-// DrainFile drains the queue if it holds a write to the file. Meanwhile large operations wait, so that few new writes
-// follow.
-func (q *Queue) DrainFile(ctx context.Context, ino uint64) {
-	q.mu.Lock()
-	delayed := slices.ContainsFunc(q.entries, func(e *entry) bool { return e.delayed() && e.pending.Ino == ino })
-	if !delayed {
-		q.mu.Unlock()
-		return
-	}
-	q.limit.drainers++
-	q.mu.Unlock()
-
-	_, _ = q.Drain(ctx, 0) // the caller's Flush reports an error
-
-	q.mu.Lock()
-	q.limit.drainers--
-	q.mu.Unlock()
 }
 
 // awaitSent waits until the entries up to gen have left the queue, and returns the generation of the last one, or gen
@@ -83,10 +62,6 @@ func (q *Queue) upTo(gen wal.Gen) []*entry {
 
 // hurry gets the entries into the log by the quicker way: with their data if it is little, and otherwise by a move.
 func (q *Queue) hurry(entries []*entry) {
-	last := entries[len(entries)-1]
-	if behindStream := q.limit.full() && !last.Streams; behindStream {
-		q.limit.contendedUntil = time.Now().Add(contentionLasts)
-	}
 	if q.logIsQuicker() {
 		q.bypass(entries)
 	} else {

@@ -3,16 +3,14 @@ package direct
 import "time"
 
 const (
-	limitBytesMin, limitBytesMax = 4 << 20, 24 << 20
-	// The limit grows while batches take less than growBelow, and shrinks while they take more than shrinkAbove.
-	growBelow, shrinkAbove = 550 * time.Millisecond, 700 * time.Millisecond
-	// contentionLasts is how long the limit shrinks after a small flush has waited behind a stream.
-	contentionLasts = time.Second
-	// Each batch costs a hard disk one sync, so batches are large. The limit allows two batches plus spareBytes. That
-	// keeps the link busy while one batch is being synced.
-	batchBytesMax, spareBytes = 6 << 20, 2 << 20
-	// Operations of up to smallBytes may exceed the limit by smallRoom, so that a stream does not delay them.
-	smallBytes, smallRoom = 32 << 10, 2 << 20
+	limitBytesMin, limitBytesFirst, limitBytesMax = 2 << 20, 4 << 20, 24 << 20
+	// The queue holds what the pool takes in diskTimes waits for a disk, so that the link stays busy during the syncs.
+	// With fast disks it holds queueTimeMin, which is four batches on a link of 200 Mbit/s.
+	queueTimeMin, queueTimeMax, diskTimes = 170 * time.Millisecond, 600 * time.Millisecond, 5
+	// Each batch costs a disk one sync, so a deeper queue has larger batches. The limit allows two of them plus spareBytes.
+	spareBytes = 4 << 20
+	// passingRoom is how far operations that pass the waiters may exceed the limit.
+	passingRoom = 2 << 20
 	// promiseFor is how long room is kept for admitted operations. It is short, because one that fails never arrives.
 	promiseFor = 50 * time.Millisecond
 )
@@ -23,23 +21,21 @@ type sizeLimit struct {
 	size, sizeMax int64
 	// shrunk is a quarter of the bytes that have left since the last delayed write, and is taken off the size. So after
 	// the end of a stream the queue empties, without stopping the other writers.
-	shrunk         int64
-	drainers       int // the calls of DrainFile, which keep large operations out
-	contendedUntil time.Time
-	promised       int64 // to admitted operations that have not arrived
-	promisedAt     time.Time
-	waiters        []*waiter
+	shrunk     int64
+	promised   int64 // to admitted operations that have not arrived
+	promisedAt time.Time
+	waiters    []*waiter
 }
 
 func newSizeLimit(cacheBytes int64) sizeLimit {
-	return sizeLimit{size: limitBytesMin, sizeMax: min(max(cacheBytes/4, limitBytesMin), limitBytesMax)}
+	return sizeLimit{size: limitBytesFirst, sizeMax: min(max(cacheBytes/4, limitBytesFirst), limitBytesMax)}
 }
 
 // waiter is an operation that waits for room.
 type waiter struct {
 	bytes    int64
 	woken    chan struct{}
-	admitted bool // false if the queue has emptied first, so that the operation must ask the log
+	admitted bool // false if the operation must ask again, because the queue has emptied or a pause has begun
 }
 
 // full reports whether operations wait for room.
@@ -48,11 +44,11 @@ func (l *sizeLimit) full() bool { return len(l.waiters) > 0 }
 func (l *sizeLimit) current() int64 { return l.size - l.shrunk }
 
 // enter admits an operation and returns nil, or adds a waiter for it. Waiters are served in order.
-func (l *sizeLimit) enter(queued, bytes int64) *waiter {
+func (l *sizeLimit) enter(queued, bytes int64, passes bool) *waiter {
 	if queued == 0 {
 		return nil
 	}
-	if bytes <= smallBytes && queued < l.current()+smallRoom {
+	if passes && queued < l.current()+passingRoom {
 		return nil
 	}
 	if !l.full() && l.promise(queued, bytes) {
@@ -69,7 +65,7 @@ func (l *sizeLimit) promise(queued, bytes int64) bool {
 		l.promised = 0
 		l.promisedAt = now
 	}
-	if l.drainers > 0 || queued+l.promised >= l.current() {
+	if queued+l.promised >= l.current() {
 		return false
 	}
 	l.promised += bytes
@@ -93,20 +89,24 @@ func (l *sizeLimit) leave(queued, bytes int64) {
 	}
 }
 
-// batchBytes returns the size of a full batch.
-func (l *sizeLimit) batchBytes() int64 { return min(batchBytesMax, (l.size-spareBytes)/2) }
+// dismiss makes all waiters ask again.
+func (l *sizeLimit) dismiss() {
+	for _, w := range l.waiters {
+		close(w.woken)
+	}
+	l.waiters = nil
+}
+
+// batchBytes returns the size from which whole runs of slots are a full batch. In a short queue, one run is.
+func (l *sizeLimit) batchBytes() int64 { return (l.size - spareBytes) / 2 }
 
 // resize notes that a batch has reached the pool so long after its last write.
-func (l *sizeLimit) resize(queued, batchBytes int64, took time.Duration) {
-	step := batchBytes / 2
-	contended := time.Now().Before(l.contendedUntil)
-	inUse := queued > l.size/2
-	switch {
-	case contended:
-		l.size = max(l.size-step, limitBytesMin)
-	case took > shrinkAbove: // half a step, because each batch that is already in flight will be late too
-		l.size = max(l.size-step/2, limitBytesMin)
-	case took < growBelow && inUse:
-		l.size = min(l.size+step, l.sizeMax)
+func (l *sizeLimit) resize(queued, batchBytes int64, took, diskTime time.Duration) {
+	target := min(max(diskTimes*diskTime, queueTimeMin), queueTimeMax)
+	// If all batches of the queue miss the target by one fraction, they together correct half of that fraction.
+	miss := max(float64(target-took)/float64(target), -1)
+	step := int64(miss * float64(batchBytes) / 2)
+	if inUse := queued > l.size/2; inUse || step < 0 {
+		l.size = min(max(l.size+step, limitBytesMin), l.sizeMax)
 	}
 }

@@ -79,7 +79,7 @@ func (ps *pendingPieces) join(piece slot.Owner, now time.Time) *pendingPiece {
 func (q *Queue) delay(e *entry) {
 	if retries := !q.pending.failed.IsZero(); retries {
 		q.pending.failed = time.Time{}
-		q.limit.size = limitBytesMin
+		q.limit.size = min(q.limit.size, limitBytesFirst)
 	}
 	q.limit.shrunk = 0
 	f := &e.Files[0]

@@ -4,10 +4,10 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"dfs/fs/internal/mover"
 	"dfs/fs/internal/stock"
-	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -19,6 +19,8 @@ type Mover interface {
 	Writable() bool
 	// MoveDelayed moves pieces to the pool, which leads to a Rewrite for each that has not changed meanwhile.
 	MoveDelayed(ctx context.Context, pieces []slot.Owner) error
+	// DiskTime is pool.Client.DiskTime.
+	DiskTime() time.Duration
 	// Wrote notes a write whose data has gone to the log. It does not wait, or call the Queue.
 	Wrote(w mover.Write)
 }
@@ -64,6 +66,7 @@ type Queue struct {
 	pumping bool
 	pending pendingPieces
 	limit   sizeLimit
+	pause   pause
 	stats   Stats
 }
 
@@ -111,33 +114,6 @@ func (q *Queue) Durable() wal.Gen { return q.gens.durableAt(q.log.Durable()) }
 
 // LastIndex implements wal.Log.
 func (q *Queue) LastIndex() uint64 { return q.log.LastIndex() }
-
-// Admit implements wal.Log. It waits for room in the log while the queue is empty, and below its own limit otherwise.
-func (q *Queue) Admit(ctx context.Context, bytes int) error {
-	for {
-		if q.Bytes() == 0 {
-			if err := q.log.Admit(ctx, bytes); err != nil {
-				return err
-			}
-			if stillEmpty := q.Bytes() == 0; stillEmpty {
-				return nil
-			}
-		}
-		q.mu.Lock()
-		waiter := q.limit.enter(q.Bytes(), int64(bytes))
-		q.mu.Unlock()
-		if waiter == nil {
-			return nil
-		}
-		chans.Wake(q.wake) // in a full queue the first piece cannot wait for more writes
-		if err := await(ctx, waiter.woken); err != nil {
-			return err
-		}
-		if waiter.admitted {
-			return nil
-		}
-	}
-}
 
 func await(ctx context.Context, done <-chan struct{}) error {
 	select {

@@ -1,6 +1,8 @@
 package direct
 
 import (
+	"sync/atomic"
+
 	"dfs/fs/internal/mover"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
@@ -8,7 +10,10 @@ import (
 )
 
 // Run follows the consecutive writes to one file since its last fsync. The file's exclusive lock guards it.
-type Run struct{ start uint64 }
+type Run struct {
+	start   uint64
+	streams atomic.Bool // the last write did; AdmitWrite reads it without the lock
+}
 
 // Previous describes a file before a write.
 type Previous struct {
@@ -20,6 +25,12 @@ type Previous struct {
 // New data streams once its run is large enough to move. An overwrite must be part of a run of a whole piece, because a
 // move copies whole pieces. Small overwrites never stream, and neither do small writes with an fsync after each.
 func (q *Queue) Streams(run *Run, w mover.Write, previous Previous) bool {
+	streams := q.streams(run, w, previous)
+	run.streams.Store(streams)
+	return streams
+}
+
+func (q *Queue) streams(run *Run, w mover.Write, previous Previous) bool {
 	if !w.Streams() || !q.mover.Writable() {
 		return false
 	}

@@ -123,3 +123,6 @@ func pause(ctx context.Context, wake <-chan struct{}, d time.Duration) {
 	case <-ctx.Done():
 	}
 }
+
+// DiskTime is pool.Client.DiskTime. The session must be able to reach a pool.
+func (m *Mover) DiskTime() time.Duration { return m.gauge.client.DiskTime() }
