@@ -39,8 +39,8 @@ edit internal/pool/poolrpc/batch.go 'r.refused = r.refused || ' \
 # The node that cuts a stripe acknowledges the Put before the other shards have synced.
 plant stripe-acknowledged-early internal/pool/poolrpc TestAStripedPutNamesTheGuiltyShard
 violates TestParitySimulation 'parity rule 1'
-edit internal/pool/poolrpc/served_put.go 'err = onward[i].verdict(ctx)' \
-	'if PLANTED && q.typ == frameStripe { go onward[i].verdict(ctx); continue }; @'
+edit internal/pool/poolrpc/served_put.go 'if err := put.verdict(ctx); err != nil {' \
+	'if PLANTED && q.typ == frameStripe { go put.verdict(ctx); continue }; @'
 
 # The encoder gets one bit of some slots wrong, and stores that parity without the test decode.
 plant wrong-parity internal/pool/stripe TestTheParityOfEverySlotDecodes
