@@ -124,7 +124,8 @@ func (s *site) copyTree(f figures, row string, size int64) (err error) {
 
 func (s *site) copyPhotos(f figures) error { return s.copyTree(f, "photos", 3*mebi) }
 
-// copySmallFiles reads the files back one after the other, as a viewer of photos does.
+// copySmallFiles reads the files back with tar. Like most programs, tar reads a file in small calls, so the kernel asks
+// for it in several requests. A program that reads a whole file in one call would cause only one.
 func (s *site) copySmallFiles(f figures) error {
 	const size = 200 << 10
 	if err := cmp.Or(s.copyTree(f, "small", size), s.cool()); err != nil {
@@ -132,13 +133,9 @@ func (s *site) copySmallFiles(f figures) error {
 	}
 	files := max(1, s.scaled(192)/size)
 	speed, _, err := s.rate("smallread", 1, files*size, func(int) error {
-		for i := range files {
-			name := s.work(0, fmt.Sprint("small/", i))
-			if content, err := os.ReadFile(name); err != nil || len(content) != size {
-				return cmp.Or(err, fmt.Errorf("%s has %d bytes", name, len(content)))
-			}
-		}
-		return nil
+		// Into a pipe, because tar reads no file if its output is /dev/null.
+		const archive = `set -o pipefail; test "$(tar -C "$1" -cf - small | wc -c)" -gt "$2"`
+		return execute("bash", "-c", archive, "bash", s.work(0, ""), fmt.Sprint(files*size))
 	})
 	f["smallread"] = speed
 	return err

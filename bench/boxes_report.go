@@ -30,7 +30,7 @@ var boxRowSpecs = []boxRow{
 	{"readfair", "the slowest reader against the fastest", unitTimes},
 	{"photos", "cp -r of files of 3 MiB", workload.MBPerSecond},
 	{"small", "cp -r of files of 200 KiB", workload.MBPerSecond},
-	{"smallread", "reading those files, cold", workload.MBPerSecond},
+	{"smallread", "tar of those files, cold", workload.MBPerSecond},
 	{"write8", "eight writers on one mount", workload.MBPerSecond},
 	{"write16", "16 writers on one mount", workload.MBPerSecond},
 	{"dfscp", "dfs cp of a large file", workload.MBPerSecond},
