@@ -77,7 +77,7 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 		return 0, err
 	}
 	n.hints.noteRead(first, end-min(first, end))
-	streaming := ss.prefetch.beforeRead(h, in, off, uint64(len(dst)))
+	streaming := ss.prefetch.beforeRead(ctx, h, n, in, off, off+uint64(len(dst)))
 	got, err := n.data.ReadAt(ctx, in, dst, off)
 	if err != nil {
 		return 0, err

@@ -7,6 +7,7 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
+	"dfs/internal/pool/slot"
 	"dfs/lockserver"
 )
 
@@ -32,6 +33,9 @@ type readWindow struct {
 	next      uint64 // the expected offset of the next read
 	requested uint64 // the end of what has been prefetched
 	size      uint64
+	// byPieces makes the prefetched range end with a piece. Each request for a part of a piece costs one operation on
+	// each disk with a data shard of that piece.
+	byPieces bool
 }
 
 // advance records a read of [off, end) and returns the bytes to prefetch, if from < to.
@@ -44,29 +48,60 @@ func (w *readWindow) advance(off, end, fileSize, limit uint64) (from, to uint64)
 	w.next = max(w.next, end)
 	w.size = min(max(uint64(1)<<bits.Len64((w.next-w.start)/2), readAheadMin), limit)
 	step := max(min(w.size/2, contents.ReadRun*blockSize), 1) // a large window advances by whole chunks of the store
-	from, to = max(w.requested, w.next), min((w.next+w.size)/step*step, fileSize)
+	to = (w.next + w.size) / step * step
+	if w.byPieces {
+		to = max(pieceStart(to), pieceEnd(w.next))
+	}
+	from, to = max(w.requested, w.next), min(to, fileSize)
 	w.requested = max(w.requested, to)
 	return from, to
 }
 
-// beforeRead prefetches behind a read of n bytes at off, if the reads through h are sequential. It reports whether they
-// stream a file that is larger than the cache.
-func (p *prefetcher) beforeRead(h *handle, in *layout.Inode, off, n uint64) (streaming bool) {
+// pieceStart and pieceEnd round an offset down and up to the border of a piece.
+func pieceStart(off uint64) uint64 { return off / slot.PieceBytes * slot.PieceBytes }
+func pieceEnd(off uint64) uint64   { return pieceStart(off + slot.PieceBytes - 1) }
+
+// beforeRead prefetches behind a read of the bytes [off, end), if the reads through h are sequential. It reports whether
+// they stream a file that is larger than the cache. The caller has locked n.
+func (p *prefetcher) beforeRead(ctx context.Context, h *handle, n *node, in *layout.Inode, off, end uint64) (streaming bool) {
 	cacheBytes := p.ss.cache.Limit() * blockSize
 	limit := min(p.ss.s.opts.ReadAheadBytes, cacheBytes/4)
-	if limit <= 0 || n == 0 || off >= in.Size || in.Flags&layout.FlagInline != 0 {
+	if limit <= 0 || end == off || off >= in.Size || in.Flags&layout.FlagInline != 0 {
 		return false
 	}
 	h.mu.Lock()
-	from, to := h.window.advance(off, off+n, in.Size, uint64(limit))
+	byPieces := in.MapPages > 0 && limit >= slot.PieceBytes
+	h.window.byPieces = byPieces
+	from, to := h.window.advance(off, end, in.Size, uint64(limit))
 	streaming = h.window.size == uint64(limit) && in.Size > uint64(cacheBytes)
 	h.mu.Unlock()
+	splitsPiece := byPieces && from == end && end < min(pieceEnd(end), to)
+	if !splitsPiece || n.data.Cached((end-1)/blockSize) {
+		p.bytes(h.ino, from, to)
+		return streaming
+	}
+	// The read itself misses the piece in which the prefetch begins, so one request fetches that piece for both.
+	border := min(pieceEnd(end), to)
+	p.bytes(h.ino, border, to)
+	readPiece(ctx, n, max(off, pieceStart(end)), border)
+	return streaming
+}
+
+// bytes reads the bytes [from, to) in the background.
+func (p *prefetcher) bytes(ino, from, to uint64) {
 	for first, last := from/blockSize, (to+blockSize-1)/blockSize; from < to && first < last; {
 		count := min(contents.ReadRun-first%contents.ReadRun, last-first)
-		p.blocks(h.ino, first, count)
+		p.blocks(ino, first, count)
 		first += count
 	}
-	return streaming
+}
+
+// readPiece reads the bytes [from, to) of one piece into the cache. Some of them may be damaged although the reader's
+// own are not, so it waits at most joinPatience.
+func readPiece(ctx context.Context, n *node, from, to uint64) {
+	ctx, cancel := context.WithTimeout(ctx, joinPatience)
+	defer cancel()
+	n.data.Prefetch(ctx, from/blockSize, (to+blockSize-1)/blockSize)
 }
 
 // blocks reads file data in the background if the inode's locks can be had without a wait. It gives up on damaged

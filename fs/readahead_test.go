@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"dfs/fs/layout"
+	"dfs/internal/pool/slot"
 )
 
 func TestWindowSurvivesReorderedReads(t *testing.T) {
@@ -67,4 +68,36 @@ func TestWindowGrowsWithTheRun(t *testing.T) {
 	if w.requested <= off || w.requested > 2*off {
 		t.Errorf("%d bytes are requested after a run of %d", w.requested, off)
 	}
+}
+
+// Each request for a part of a piece costs an operation on each of its disks.
+func TestSequentialReaderGetsEachPieceOnce(t *testing.T) {
+	for _, size := range []int{200 << 10, 700 << 10} {
+		withPool(t, 64, 64, func(t *testing.T, f *pooledFile) {
+			f.must(f.put(0, size))
+			f.wantPooled(uint64(size / blockSize))
+			reader, before := f.elsewhere(), f.pool.SlotReads()
+			for off, step := 0, 16<<10; off < size; off, step = off+step, min(2*step, 128<<10) { // as the kernel does
+				if reader.read(reader.h, step, uint64(off)) != string(f.data[off:min(off+step, size)]) {
+					t.Fatalf("wrong data at %d", off)
+				}
+				synctest.Wait()
+			}
+			if got, want := f.pool.SlotReads()-before, (size+pieceBytes-1)/pieceBytes; got != want {
+				t.Errorf("%d reads of slots for a file of %d pieces", got, want)
+			}
+		})
+	}
+}
+
+func TestRandomReadGetsOnlyItsBlock(t *testing.T) {
+	withMoved(t, func(t *testing.T, f *pooledFile) {
+		const block = slot.PieceBlocks + 3
+		reader := f.elsewhere()
+		reader.read(reader.h, blockSize, block*blockSize)
+		synctest.Wait()
+		if reader.cur.Load().cache.Has(layout.DataAddr(uint64(f.ino), block+1)) {
+			t.Error("the next block was read too")
+		}
+	})
 }

@@ -24,6 +24,7 @@ type Pool struct {
 	slots    map[slot.Ref]slot.Data
 	capacity uint64
 	down     bool
+	reads    int
 	onPut    func(context.Context) error
 	speed    Speed
 	linkFree time.Time // when the link has sent all Puts so far
@@ -148,10 +149,18 @@ func (p *Pool) isFree(ref slot.Ref) bool {
 	return s == nil || s.Free.Has(ref.Slot)
 }
 
+// SlotReads returns how often Get has been asked for blocks of a slot.
+func (p *Pool) SlotReads() int {
+	p.d.mu.Lock()
+	defer p.d.mu.Unlock()
+	return p.reads
+}
+
 // Get implements pool.Reader.
 func (p *Pool) Get(_ context.Context, reads []slot.Data) error {
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
+	p.reads += len(reads)
 	for _, r := range reads {
 		held := p.slots[r.Ref]
 		if p.isFree(r.Ref) {
@@ -227,6 +236,8 @@ func (c poolClient) DiskTime() time.Duration {
 	defer c.d.mu.Unlock()
 	return c.d.pool.speed.DiskTime
 }
+
+func (poolClient) TryGet(slot.Data) bool { return false }
 
 func (c poolClient) ClusterSpace(context.Context, bool) (space.Cluster, error) {
 	c.d.mu.Lock()
