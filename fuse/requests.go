@@ -11,6 +11,7 @@ import (
 	"unsafe"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/activity"
 )
@@ -158,12 +159,20 @@ func (l *requestLoop) answer(request *[]byte) error {
 	if n == 0 {
 		return nil
 	}
-	record(l.monitor, *request, (*reply)[:n], l.monitor.Uptime()-start)
+	took := l.monitor.Uptime() - start
+	record(l.monitor, *request, (*reply)[:n], took)
+	l.pool.beforeReply(*request, took, l.hasRequest)
 	for {
 		if _, err := syscall.Write(l.fd, (*reply)[:n]); err != syscall.EINTR {
 			return err
 		}
 	}
+}
+
+// hasRequest reports whether the kernel has a request that no worker has read yet.
+func (l *requestLoop) hasRequest() bool {
+	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(l.fd), Events: unix.POLLIN}}, 0) // an error counts as none
+	return n > 0
 }
 
 // redirect rewrites the requests that go-fuse would not pass on to the file system.

@@ -112,3 +112,23 @@ func TestIdlePoolSetsNoTimer(t *testing.T) {
 		}
 	})
 }
+
+func TestQueuedRequestEndsARunOfColdReads(t *testing.T) {
+	for _, c := range []struct {
+		took         time.Duration
+		queued, solo bool
+	}{
+		{took: 2 * quickReadMax, queued: true, solo: false},
+		{took: 2 * quickReadMax, queued: false, solo: true},
+		{took: quickReadMax / 2, queued: true, solo: true},
+	} {
+		withPool(t, 2, func(r *poolRig) {
+			r.sendMany(1, 4096)
+			read := gofuse.ReadIn{InHeader: gofuse.InHeader{Opcode: opcodeRead}}
+			r.send(1, 4096, func() { r.beforeReply(bytesOf(&read), c.took, func() bool { return c.queued }) })
+			if workers := r.alive.Load(); (workers == 1) != c.solo {
+				t.Errorf("%+v: %d workers", c, workers)
+			}
+		})
+	}
+}
