@@ -54,6 +54,9 @@ func (r *blockReader) readSlots(ctx context.Context, reads []slot.Data) error {
 	if r.pool == nil {
 		return errors.New(errors.KindIO, "inode %d has data in the pool, which this file server cannot reach", reads[0].Ino)
 	}
+	if len(reads) == 1 && r.pool.TryGet(reads[0]) {
+		return nil
+	}
 	return r.ask(ctx, "reading from the pool", func(ctx context.Context) error { return r.pool.Get(ctx, reads) })
 }
 

@@ -68,6 +68,9 @@ type Reader interface {
 // Client is the pool as one writer uses it. It is safe for concurrent use.
 type Client interface {
 	Reader
+	// TryGet is a shortcut for a Get of one small read. It usually returns within a millisecond, and always within a
+	// second. If it reports false, the content of the buffers is undefined, and the caller uses Get.
+	TryGet(read slot.Data) bool
 	// Grant asks for up to the given number of slots. The writer numbers its requests from 1. A request may take effect
 	// although it failed, so the writer must end that number too. KindNoSpace means that the pool is full,
 	// KindUnavailable that it cannot take writes now, and KindNotSupported that it is not enabled.

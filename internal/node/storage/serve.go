@@ -138,7 +138,7 @@ func (s *Service) Sync(ctx context.Context, id slot.DiskID, part slot.Part, slot
 
 // Read implements poolrpc.Disks.
 func (s *Service) Read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, background bool) error {
-	return s.read(ctx, id, data, background, func(d *disk.Disk) (slot.Mask, error) {
+	return s.read(ctx, id, data, background, func(ctx context.Context, d *disk.Disk) (slot.Mask, error) {
 		head, err := d.Read(ctx, data.Ref, data.Mask, data.Buffer)
 		if err != nil {
 			return 0, err
@@ -151,7 +151,7 @@ func (s *Service) Read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, 
 // ReadRows implements poolrpc.Disks.
 func (s *Service) ReadRows(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, want slot.Mask,
 	background bool) (supply poolrpc.Supply, err error) {
-	err = s.read(ctx, id, data, background, func(d *disk.Disk) (slot.Mask, error) {
+	err = s.read(ctx, id, data, background, func(ctx context.Context, d *disk.Disk) (slot.Mask, error) {
 		found, err := d.ReadRows(ctx, data.Part(), data.Slot, want, data.Buffer)
 		if found.Damaged {
 			s.Damaged(id, data.Part(), data.Slot)
@@ -167,15 +167,18 @@ func (s *Service) ReadRows(ctx context.Context, id slot.DiskID, data *poolrpc.Sl
 
 // read works without a table too, since a slot's head says what the slot holds. fromDisk returns the rows that it read.
 func (s *Service) read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, background bool,
-	fromDisk func(*disk.Disk) (slot.Mask, error)) error {
+	fromDisk func(context.Context, *disk.Disk) (slot.Mask, error)) error {
 	k, err := s.keeperOf(id)
 	if err != nil {
 		return err
 	}
+	if data.MayBlock {
+		ctx = disk.MayBlock(ctx)
+	}
 	if data.Batch != "" {
 		k.disk.Prefetch(ctx, data.Part(), data.Batch)
 	}
-	rows, err := fromDisk(k.disk)
+	rows, err := fromDisk(ctx, k.disk)
 	if c, listed := k.lookup(data.Part()); listed && c.segment.Free.Has(data.Slot) {
 		return errors.New(errors.KindStale, "slot %v is free", data.Ref)
 	}

@@ -97,10 +97,11 @@ func (s *buffer) read(f File, part slot.Part, n int, want slot.Mask) (err error)
 	return nil
 }
 
-// fetch reads the head and the wanted rows of the slot at an offset.
+// fetch reads the head and the wanted rows of the slot at an offset. One read covers both, unless the gap between them
+// is long, or longer than the rows. The head is often in the page cache, and then the gap would be read for nothing.
 func (s *buffer) fetch(f File, off int64, want slot.Mask) error {
 	first, end := 1+bits.TrailingZeros64(uint64(want)), 1+bits.Len64(uint64(want))
-	if want == 0 || first <= gapBlocksMax {
+	if gap := first - 1; want == 0 || gap <= min(gapBlocksMax, end-first) {
 		return s.fetchBlocks(f, off, 0, end)
 	}
 	f.Prefetch(off+int64(first*slot.BlockSize), int64((end-first)*slot.BlockSize)) // beside the head

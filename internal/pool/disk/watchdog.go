@@ -40,7 +40,16 @@ func newWatchdog(path string) *watchdog {
 	return &watchdog{hangErr: HangError(path), places: make(chan struct{}, callsMax), hung: make(chan struct{})}
 }
 
-// run calls f on another goroutine. After an error f may still be running, so the caller must not touch what f uses.
+type mayBlockKey struct{}
+
+// MayBlock returns a context in which a disk's calls run on the caller's goroutine, which saves two wake-ups. A call
+// that has begun then returns only when the disk replies.
+func MayBlock(ctx context.Context) context.Context {
+	return context.WithValue(ctx, mayBlockKey{}, true)
+}
+
+// run calls f on another goroutine, except under MayBlock. After an error f may still be running, so the caller must not
+// touch what f uses.
 func (w *watchdog) run(ctx context.Context, f func() error) error {
 	w.mu.Lock()
 	hung := w.hung
@@ -52,6 +61,9 @@ func (w *watchdog) run(ctx context.Context, f func() error) error {
 	for ctx.Err() == nil {
 		select {
 		case places <- struct{}{}:
+			if ctx.Value(mayBlockKey{}) != nil {
+				return w.watch(f)
+			}
 			places = nil
 			go func() { done <- w.watch(f) }()
 		case err := <-done:

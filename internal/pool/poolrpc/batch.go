@@ -1,6 +1,7 @@
 package poolrpc
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -97,8 +98,7 @@ func (b *batch) askEach(ctx context.Context, sources []source) {
 	if len(sources) == 0 {
 		return
 	}
-	first := b.rotation() % len(sources)
-	sources = slices.Concat(sources[first:], sources[:first])
+	sources = rotated(sources, b.rotation())
 	for len(sources) > 0 && len(b.reads) > 0 && ctx.Err() == nil {
 		i := b.client.best(sources, b.client.suspects.list())
 		if err := b.ask(ctx, sources[i]); err != nil && ctx.Err() == nil {
@@ -112,8 +112,23 @@ func (b *batch) askEach(ctx context.Context, sources []source) {
 	}
 }
 
-// rotation spreads the batches of a long read over equal copies.
-func (b *batch) rotation() int { return b.client.rotation + b.reads[0].Slot/batchSlots }
+// rotation spreads the batches of a long read over equal copies. A series of small reads stays with one node, whose
+// threads and processor caches then stay warm. Concurrent reads still spread, because best prefers an idle node.
+func (b *batch) rotation() int {
+	if len(b.reads) == 1 && isSmall(b.reads[0].Data) {
+		return b.client.rotation
+	}
+	return b.client.rotation + b.reads[0].Slot/batchSlots
+}
+
+// rotated returns the sources in the order of their nodes, beginning at another one for each rotation. So one rotation
+// chooses the same node for all segments that lie on the same nodes.
+func rotated(sources []source, rotation int) []source {
+	sources = slices.Clone(sources)
+	slices.SortStableFunc(sources, func(a, b source) int { return cmp.Compare(a.Node, b.Node) })
+	first := rotation % len(sources)
+	return slices.Concat(sources[first:], sources[:first])
+}
 
 // best returns the index of the copy to read: one that works, is complete, is near, and has the least outstanding work.
 func (c *Client) best(sources []source, suspects []slot.DiskID) (best int) {

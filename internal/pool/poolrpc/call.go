@@ -83,7 +83,9 @@ func (c *call) start(ctx context.Context, q request) error {
 			_, err = c.in.Peek(1)
 		}
 		if err == nil {
-			ps.noteDelay(time.Since(began))
+			delay := time.Since(began)
+			ps.noteDelay(delay)
+			c.peer.quick.Store(delay < quickReplyMax)
 			return nil
 		}
 		c.detach()

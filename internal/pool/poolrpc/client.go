@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -36,7 +37,10 @@ type Client struct {
 	slots     slotCache
 	coder     *stripe.Coder
 	streams   atomic.Int32 // requests for several slots that are being received
+	reading   atomic.Int32 // calls of Get and TryGet in progress
 	rotation  int          // makes clients choose differently among equal copies
+
+	awaitInput func(net.Conn) bool // pollInput, except in tests
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -51,7 +55,7 @@ var (
 func Dial(cl *cluster.Cluster, o Options) *Client {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	c := &Client{Options: o, cluster: cl, peers: newPeers(cl.Dialer()), coder: stripe.NewCoder(),
-		rotation: rand.IntN(1 << 16)}
+		rotation: rand.IntN(1 << 16), awaitInput: pollInput}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }

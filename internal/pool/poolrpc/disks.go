@@ -13,6 +13,8 @@ import (
 type Slot struct {
 	slot.Image
 	Batch slot.Set // in the first read of a request for several slots: those that it wants most of
+	// MayBlock lets a read run on the caller's goroutine. If the disk hangs, that read outlasts its context.
+	MayBlock bool
 }
 
 // NewSlot returns an empty slot with a buffer that fits any shard.
@@ -29,8 +31,8 @@ type Supply struct {
 	HasHead bool // otherwise only the Slot's Ref and Shard count
 }
 
-// Disks are a node's pool disks. They are safe for concurrent use, and each method returns when ctx ends. A Slot is not
-// reused after an error, so a hanging system call may keep its buffer.
+// Disks are a node's pool disks. They are safe for concurrent use, and each method returns when ctx ends, except as
+// Slot.MayBlock says. A Slot is not reused after an error, so a hanging system call may keep its buffer.
 type Disks interface {
 	RunDisks
 	// Copies waits for a table that is as new as index, and returns the copies of the part's segment in that table.

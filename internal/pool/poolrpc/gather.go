@@ -43,8 +43,7 @@ func (c *Client) layoutsOf(sources []source, rotation int) (layouts []layout) {
 		if len(rest) == 0 {
 			continue
 		}
-		first := rotation % len(rest)
-		for rest = slices.Concat(rest[first:], rest[:first]); len(rest) > 0; {
+		for rest = rotated(rest, rotation); len(rest) > 0; {
 			i := c.best(rest, suspects)
 			if !rest[i].Incomplete && !rest[i].isSuspect(suspects) {
 				l.trusted++

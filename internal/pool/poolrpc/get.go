@@ -33,6 +33,8 @@ func (c *Client) Get(ctx context.Context, reads []slot.Data) error {
 		}
 		last.reads = append(last.reads, &read{Data: d})
 	}
+	c.reading.Add(1)
+	defer c.reading.Add(-1)
 	ctx, cancel := c.untilClose(ctx)
 	defer cancel()
 	if len(batches) == 1 {

@@ -37,6 +37,7 @@ type peer struct {
 	sameHost     bool
 	gets, others permits
 	nearAt       atomic.Pointer[time.Time] // when a connection last had a round trip of at most nearRoundTrip
+	quick        atomic.Bool               // the last reply began within quickReplyMax
 	received     atomic.Uint64             // bytes on all connections
 	outstanding  atomic.Int64              // blocks of the reads in progress
 	idle         []*conn                   // guarded by peers.mu; the most recently used is last

@@ -30,12 +30,15 @@ type served struct {
 	writing permits
 	owed    atomic.Int32 // replies that the caller still expects; no heartbeat may follow the last one
 	failed  atomic.Bool  // the last frame has been sent; changes under writing
+	cancel  func()       // closes the socket, and ends the heartbeats
+	leave   func()       // frees the connection's place in the server; further calls do nothing
 
 	onward       *pipes        // to the next copies
 	unanswered   permits       // one for each Put
 	answered     chan struct{} // closed when all received Puts have their replies; belongs to serve
 	limitsWindow bool          // of the current Put; belongs to serve, like window
 	window       receiveWindow
+	readWatch    readWatch
 
 	mu        sync.Mutex
 	requests  int          // in progress
@@ -54,6 +57,7 @@ func (c *served) serve() {
 	ctx, cancel := context.WithCancel(c.server.ctx)
 	context.AfterFunc(ctx, func() { _ = c.socket.Close() })
 	defer cancel()
+	c.cancel = cancel
 	c.onward = newPipes(ctx, c.server.peers)
 	_ = c.socket.SetReadDeadline(time.Now().Add(stallMax)) // here and below, the read reports a closed socket
 	if v, err := c.in.ReadByte(); err != nil {

@@ -3,6 +3,7 @@ package poolrpc
 import (
 	"context"
 	"net"
+	"sync"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/slot"
@@ -18,7 +19,8 @@ func (c *served) get(ctx context.Context, q request) error {
 	if err := limit.acquire(ctx); err != nil {
 		return err
 	}
-	defer limit.release()
+	release := sync.OnceFunc(limit.release)
+	defer release()
 	if served, err := c.getRun(ctx, q); served || err != nil {
 		return err
 	}
@@ -26,7 +28,7 @@ func (c *served) get(ctx context.Context, q request) error {
 	for _, w := range q.wants {
 		s := c.server.slots.get()
 		s.Batch, batch = batch, ""
-		supply, err := c.server.read(ctx, q, w, s)
+		supply, err := c.read(ctx, q, w, s, release)
 		if err == nil {
 			err = c.reply(q.replyWith(s, supply)...)
 			c.server.slots.put(s)
@@ -50,17 +52,24 @@ func (q request) mostlyWanted() (slots slot.Set) {
 	return slots
 }
 
-// read reads one wanted slot into s.
-func (s *Server) read(ctx context.Context, q request, w want, into *Slot) (supply Supply, err error) {
+// read reads one wanted slot. release frees the request's permit. A program's read runs on the connection's goroutine.
+func (c *served) read(ctx context.Context, q request, w want, into *Slot, release func()) (supply Supply, err error) {
 	into.Ref, into.Shard = q.part().Ref(w.slot), q.shard
-	err = s.onDisk(ctx, diskWork{disk: q.disk}, q.patience, func(ctx context.Context) (err error) {
+	into.MayBlock = !q.background
+	read := func(ctx context.Context) (err error) {
 		if q.typ == frameGetRows {
-			supply, err = s.disks.ReadRows(ctx, q.disk, into, w.mask, q.background)
+			supply, err = c.server.disks.ReadRows(ctx, q.disk, into, w.mask, q.background)
 			return err
 		}
 		into.Mask = w.mask
-		return s.disks.Read(ctx, q.disk, into, q.background)
-	})
+		return c.server.disks.Read(ctx, q.disk, into, q.background)
+	}
+	work := diskWork{disk: q.disk}
+	if into.MayBlock {
+		err = c.onDiskBlocking(ctx, &blockingRead{work: work, patience: q.patience, release: release}, read)
+	} else {
+		err = c.server.onDisk(ctx, work, q.patience, read)
+	}
 	if err == nil && q.typ == frameGet && into.Mask == 0 {
 		err = errors.New(errors.KindNotExist, "slot %v has none of the wanted blocks", into.Ref)
 	}

@@ -87,12 +87,17 @@ func (s *Server) Serve(socket net.Conn) {
 	}
 	c := newServed(s, socket)
 	s.conns[c] = struct{}{}
-	s.serving.Go(func() {
-		c.serve()
+	s.serving.Add(1)
+	c.leave = sync.OnceFunc(func() {
+		defer s.serving.Done()
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.conns, c)
 	})
+	go func() {
+		defer c.leave()
+		c.serve()
+	}()
 }
 
 // evictLocked closes the connection that has been idle for longest, if there is any. One that has only just become
@@ -109,7 +114,7 @@ func (s *Server) evictLocked() bool {
 	return false
 }
 
-// Close closes all connections and waits for their requests.
+// Close closes all connections and waits for their requests, except for reads that are blocked on a disk.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.cancel()
@@ -129,9 +134,7 @@ func (s *Server) receivingPuts() (n int) {
 // onDisk runs an operation, and gives up with KindTimeout if the disk completes no such work for patience.
 func (s *Server) onDisk(ctx context.Context, work diskWork, patience time.Duration, op func(context.Context) error) error {
 	ctx, stop := watch(ctx, func() time.Duration { return patience }, func() (own, shared uint64) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return 0, s.completed[work]
+		return 0, s.completedOf(work)
 	})
 	defer stop()
 	if err := op(ctx); err != nil {
@@ -140,8 +143,18 @@ func (s *Server) onDisk(ctx context.Context, work diskWork, patience time.Durati
 		}
 		return err
 	}
+	s.countCompleted(work)
+	return nil
+}
+
+func (s *Server) countCompleted(work diskWork) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.completed[work]++
-	return nil
+}
+
+func (s *Server) completedOf(work diskWork) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.completed[work]
 }
