@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"dfs/fs/internal/contents"
+	"dfs/fs/internal/mover"
 	"dfs/internal/base/retry"
 	"dfs/internal/pool/slot"
 )
@@ -106,6 +108,33 @@ func TestPoolMoveYieldsToALaterMove(t *testing.T) {
 			return nil
 		})
 		f.moveNow(0)
+		f.elsewhere().verify()
+	})
+}
+
+// copyHook calls afterCopy after step 1 of each move.
+type copyHook struct {
+	movingFiles
+	afterCopy func()
+}
+
+func (h copyHook) Copy(ctx context.Context, piece slot.Owner, rewrite bool) (*contents.Move, error) {
+	defer h.afterCopy()
+	return h.movingFiles.Copy(ctx, piece, rewrite)
+}
+
+// With two copies in one operation, the first would free a block that the second does not point to.
+func TestPoolAPieceThatIsListedTwiceKeepsItsBlocks(t *testing.T) {
+	withMoved(t, func(t *testing.T, f *pooledFile) {
+		f.must(f.overwrite(0, slot.Run(0, 8)))
+		toggle := func() {
+			f.data[0] ^= 1
+			f.write(f.h, string(f.data[:blockSize]), 0)
+		}
+		ss, piece := f.cur.Load(), slot.Owner{Ino: uint64(f.ino)}
+		m := mover.New(copyHook{movingFiles{ss}, toggle}, moverHost{ss}, ss.reader.pool, f.Server.log)
+		f.must(m.Move(ctx, []slot.Owner{piece, piece}, false))
+		f.must(f.SyncAll(ctx))
 		f.elsewhere().verify()
 	})
 }

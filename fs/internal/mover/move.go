@@ -44,8 +44,8 @@ type Files interface {
 	Retain(ino uint64) (release func())
 	// Copy is step 1. It returns nil if there is nothing to move.
 	Copy(ctx context.Context, piece slot.Owner, rewrite bool) (*contents.Move, error)
-	// Adopt is step 3 for moves of one file. It skips the blocks that are not current. The result is not durable yet.
-	// It returns grants.ErrEnded if the run's grant has ended.
+	// Adopt is step 3 for moves of different pieces of one file. It skips the blocks that are not current. The result is
+	// not durable yet. It returns grants.ErrEnded if the run's grant has ended.
 	Adopt(ctx context.Context, moves []*contents.Move, run grants.Run) error
 	// Commit adds the end of grants to the log. It does not wait.
 	Commit(events table.Events) error
@@ -105,7 +105,10 @@ func (m *Mover) moveBatch(ctx context.Context, pieces []slot.Owner, rewrite bool
 	defer m.moving.Add(-1)
 	retained := map[uint64]bool{}
 	var moves []*contents.Move
-	for _, o := range pieces {
+	for i, o := range pieces {
+		if repeated := slices.Contains(pieces[:i], o); repeated {
+			continue
+		}
 		if !retained[o.Ino] {
 			retained[o.Ino] = true
 			release := m.files.Retain(o.Ino)
