@@ -7,8 +7,8 @@ const (
 	// The queue holds what the pool takes in diskTimes waits for a disk, so that the link stays busy during the syncs.
 	// With fast disks it holds queueTimeMin, which is four batches on a link of 200 Mbit/s.
 	queueTimeMin, queueTimeMax, diskTimes = 170 * time.Millisecond, 600 * time.Millisecond, 5
-	// Each batch costs a disk one sync, so a deeper queue has larger batches. The limit allows two of them plus spareBytes.
-	spareBytes = 4 << 20
+	// batchesPerQueue is the most batches into which a full queue is divided.
+	batchesPerQueue = 6
 	// passingRoom is how far operations that pass the waiters may exceed the limit.
 	passingRoom = 2 << 20
 	// promiseFor is how long room is kept for admitted operations. It is short, because one that fails never arrives.
@@ -19,6 +19,7 @@ const (
 // follows the time that the queue takes to drain. Queue.mu guards it. Its methods get the queue's bytes as queued.
 type sizeLimit struct {
 	size, sizeMax int64
+	target        time.Duration // in which the queue should drain
 	// shrunk is a quarter of the bytes that have left since the last delayed write, and is taken off the size. So after
 	// the end of a stream the queue empties, without stopping the other writers.
 	shrunk     int64
@@ -28,7 +29,8 @@ type sizeLimit struct {
 }
 
 func newSizeLimit(cacheBytes int64) sizeLimit {
-	return sizeLimit{size: limitBytesFirst, sizeMax: min(max(cacheBytes/4, limitBytesFirst), limitBytesMax)}
+	sizeMax := min(max(cacheBytes/4, limitBytesFirst), limitBytesMax)
+	return sizeLimit{size: limitBytesFirst, sizeMax: sizeMax, target: queueTimeMin}
 }
 
 // waiter is an operation that waits for room.
@@ -97,14 +99,18 @@ func (l *sizeLimit) dismiss() {
 	l.waiters = nil
 }
 
-// batchBytes returns the size from which whole runs of slots are a full batch. In a short queue, one run is.
-func (l *sizeLimit) batchBytes() int64 { return (l.size - spareBytes) / 2 }
+// batchBytes returns the size from which a batch is full. Each batch costs a sync. So the part of the queue that is only
+// there for slow disks is divided into just two batches: one is sent while the other is synced.
+func (l *sizeLimit) batchBytes() int64 {
+	forDisks := int64(float64(l.size) * float64(l.target-queueTimeMin) / float64(l.target))
+	return max(l.size/batchesPerQueue, forDisks/2)
+}
 
 // resize notes that a batch has reached the pool so long after its last write.
 func (l *sizeLimit) resize(queued, batchBytes int64, took, diskTime time.Duration) {
-	target := min(max(diskTimes*diskTime, queueTimeMin), queueTimeMax)
+	l.target = min(max(diskTimes*diskTime, queueTimeMin), queueTimeMax)
 	// If all batches of the queue miss the target by one fraction, they together correct half of that fraction.
-	miss := max(float64(target-took)/float64(target), -1)
+	miss := max(float64(l.target-took)/float64(l.target), -1)
 	step := int64(miss * float64(batchBytes) / 2)
 	if inUse := queued > l.size/2; inUse || step < 0 {
 		l.size = min(max(l.size+step, limitBytesMin), l.sizeMax)
