@@ -47,7 +47,7 @@ var boxLoads = []boxLoad{
 	{"eight", (*site).eightWriters, `^(pool|moosefs)-3$`, false},
 	{"dfscp", (*site).copyThin, `^pool-3$`, false},
 	{"beside", (*site).syncBesideBulk, `-3(-hdd)?$`, false},
-	{"ls", (*site).listBesideUploads, `^(pool|parity1|moosefs)-3$`, false},
+	{"ls", (*site).listBesideUploads, `^(pool|parity1)-3$`, false}, // on MooseFS the listings outlast the uploads
 	{"save", (*site).saveBesideUploads, `^(pool|parity1|moosefs)-3$`, false},
 	{"ends", (*site).readEnds, `-3$`, false},
 	{"slowdisk", (*site).writeBesideSlowDisk, `^(pool|moosefs)-6$`, true},
