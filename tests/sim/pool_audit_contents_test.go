@@ -89,11 +89,36 @@ func (c *contents) addHead(part slot.Part, n int, block []byte) error {
 	return nil
 }
 
-// addRow checks a data block against the writer's checksum, and parity as soon as its row is known.
+// isAbsent reports whether a slot's head leaves out a row of a shard. Parity is absent only with its whole row.
+func (s *slotContent) isAbsent(shard slot.Shard, row int) bool {
+	if shard.IsParity() {
+		return slot.Run(row*shard.Width(), (row+1)*shard.Width())&s.Mask == 0
+	}
+	return !s.Mask.Has(row*shard.Width() + shard.Index())
+}
+
+// areAbsent reports whether the rows from first to last hold nothing of a slot that has been written.
+func (c *contents) areAbsent(part slot.Part, n, first, last int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.slots[part.Ref(n)]
+	for row := first; row <= last; row++ {
+		if s == nil || !s.isAbsent(part.Shard, row) {
+			return false
+		}
+	}
+	return true
+}
+
+// addRow checks a data block against the writer's checksum, and parity as soon as its row is known. An absent row may
+// get zeros.
 func (c *contents) addRow(part slot.Part, n, row int, data []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.slots[part.Ref(n)]
+	if s.isAbsent(part.Shard, row) && isZero(data) {
+		return nil
+	}
 	if part.Shard.IsParity() {
 		s.parity = append(s.parity, parityBlock{part.Shard, row, foldOf(data)})
 		return c.checkParity(s)

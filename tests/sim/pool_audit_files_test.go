@@ -121,11 +121,22 @@ func (c auditedCopy) Punch(off, n int64) error {
 	first, _ := slotAt(c.part.Shard, off)
 	last, _ := slotAt(c.part.Shard, off+n-1)
 	s := a.observe().Segment(c.part.Segment)
-	if s != nil && slot.Range(max(0, first), last+1).Minus(s.Free) != "" && !c.isHoleOfShard(off, n) {
+	inUse := s != nil && slot.Range(max(0, first), last+1).Minus(s.Free) != ""
+	if inUse && !c.isGap(off, n) && !c.isHoleOfShard(off, n) {
 		a.p.w.fail("rule 4: %v punches slots %d to %d of %v, which are not all free", c.disk, first, last, c.part)
 	}
 	return c.File.Punch(off, n)
 }
+
+// isGap reports whether a range has only absent rows of one slot.
+func (c auditedCopy) isGap(off, n int64) bool {
+	first, firstBlock := slotAt(c.part.Shard, off)
+	last, lastBlock := slotAt(c.part.Shard, off+n-1)
+	inRowsOfOneSlot := first == last && firstBlock > 0
+	return inRowsOfOneSlot && c.disk.audit.contents.areAbsent(c.part, first, firstBlock-1, lastBlock-1)
+}
+
+func isZero(data []byte) bool { return len(bytes.TrimLeft(data, "\x00")) == 0 }
 
 // isHoleOfShard reports whether a range of a shard holds only zeros. A scrub punches such ranges if the shard is larger
 // than the table's estimate, as parity of scattered blocks is.
@@ -134,5 +145,5 @@ func (c auditedCopy) isHoleOfShard(off, n int64) bool {
 		return false
 	}
 	data := make([]byte, n)
-	return c.ReadAt(data, off) == nil && len(bytes.TrimLeft(data, "\x00")) == 0
+	return c.ReadAt(data, off) == nil && isZero(data)
 }
