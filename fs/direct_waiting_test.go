@@ -135,6 +135,15 @@ func TestPoolTheQueueFillsTheLinkWithAnyDisk(t *testing.T) {
 	}
 }
 
+func TestPoolTheQueueFillsTheLinkWithAWideStripe(t *testing.T) {
+	besideUploads(t, fastDisk, 1<<20, func(t *testing.T, f *pooledFile, u *uploads) {
+		f.pool.SetSpeed(fstest.Speed{LinkBytesPerSecond: linkBytesPerSecond, LinksTime: 150 * time.Millisecond, Disks: 6})
+		if share := u.linkShare(); share < 0.8 {
+			t.Errorf("the uploads use %.2f of the link", share)
+		}
+	})
+}
+
 // The kernel cannot invalidate a page while a write has it locked.
 func TestPoolARevokeMayWaitForAPausedWrite(t *testing.T) {
 	withStream(t, func(t *testing.T, f *pooledFile) {

@@ -80,9 +80,8 @@ type Client interface {
 	// Put returns when every copy has synced the slots, which belong to g. After an error the writer ends g. The client
 	// names the failed copy in its next request for a grant. Put does not touch the buffers after it has returned.
 	Put(ctx context.Context, g Grant, slots []slot.Data) error
-	// DiskTime returns how long the disks have needed for one write and the sync, in the slower of the recent Puts.
-	// It is 0 if unknown.
-	DiskTime() time.Duration
+	// PutCost describes the recent Puts. It is zero before the first.
+	PutCost() PutCost
 	// ClusterSpace asks the leader. With settle, the leader first frees what no snapshot holds, for a few seconds at most.
 	// An older leader leaves the Store zero, and one without a pool the Pool.
 	ClusterSpace(ctx context.Context, settle bool) (space.Cluster, error)
@@ -92,4 +91,10 @@ type Client interface {
 type Inspector interface {
 	// Summary lists the slots that one copy holds, in order, without reading their blocks.
 	Summary(ctx context.Context, at Location, segment slot.SegmentID) ([]slot.Info, error)
+}
+
+// PutCost is what a Put waits for, apart from the writer's own link.
+type PutCost struct {
+	DiskTime time.Duration // of one write and the sync, in the slower Puts
+	Disks    int           // each of which lies behind another link
 }

@@ -68,6 +68,6 @@ func (q *Queue) moveBatch(ctx context.Context, batch []*pendingPiece) {
 		q.pending.advance(p, ended)
 	}
 	newest := batch[len(batch)-1]
-	q.limit.resize(q.Bytes(), bytes, time.Since(newest.lastWrite), q.mover.DiskTime())
+	q.limit.resize(q.Bytes(), bytes, time.Since(newest.lastWrite), q.mover.PutCost())
 	q.pendingChanged()
 }

@@ -1,12 +1,18 @@
 package direct
 
-import "time"
+import (
+	"time"
+
+	"dfs/internal/pool"
+)
 
 const (
 	limitBytesMin, limitBytesFirst, limitBytesMax = 2 << 20, 4 << 20, 24 << 20
 	// The queue holds what the pool takes in diskTimes waits for a disk, so that the link stays busy during the syncs.
 	// With fast disks it holds queueTimeMin, which is four batches on a link of 200 Mbit/s.
 	queueTimeMin, queueTimeMax, diskTimes = 170 * time.Millisecond, 600 * time.Millisecond, 5
+	// queueTimePerDisk lengthens the queue for wide stripes, whose Puts wait for the busiest of many links.
+	queueTimePerDisk = 45 * time.Millisecond
 	// batchesPerQueue is the most batches into which a full queue is divided.
 	batchesPerQueue = 6
 	// passingRoom is how far operations that pass the waiters may exceed the limit.
@@ -107,8 +113,9 @@ func (l *sizeLimit) batchBytes() int64 {
 }
 
 // resize notes that a batch has reached the pool so long after its last write.
-func (l *sizeLimit) resize(queued, batchBytes int64, took, diskTime time.Duration) {
-	l.target = min(max(diskTimes*diskTime, queueTimeMin), queueTimeMax)
+func (l *sizeLimit) resize(queued, batchBytes int64, took time.Duration, cost pool.PutCost) {
+	needed := max(diskTimes*cost.DiskTime, time.Duration(cost.Disks)*queueTimePerDisk)
+	l.target = min(max(needed, queueTimeMin), queueTimeMax)
 	// If all batches of the queue miss the target by one fraction, they together correct half of that fraction.
 	miss := max(float64(l.target-took)/float64(l.target), -1)
 	step := int64(miss * float64(batchBytes) / 2)

@@ -4,11 +4,11 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"dfs/fs/internal/mover"
 	"dfs/fs/internal/stock"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
@@ -19,8 +19,8 @@ type Mover interface {
 	Writable() bool
 	// MoveDelayed moves pieces to the pool, which leads to a Rewrite for each that has not changed meanwhile.
 	MoveDelayed(ctx context.Context, pieces []slot.Owner) error
-	// DiskTime is pool.Client.DiskTime.
-	DiskTime() time.Duration
+	// PutCost is pool.Client.PutCost.
+	PutCost() pool.PutCost
 	// Wrote notes a write whose data has gone to the log. It does not wait, or call the Queue.
 	Wrote(w mover.Write)
 }

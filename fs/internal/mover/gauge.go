@@ -124,5 +124,5 @@ func pause(ctx context.Context, wake <-chan struct{}, d time.Duration) {
 	}
 }
 
-// DiskTime is pool.Client.DiskTime. The session must be able to reach a pool.
-func (m *Mover) DiskTime() time.Duration { return m.gauge.client.DiskTime() }
+// PutCost is pool.Client.PutCost. The session must be able to reach a pool.
+func (m *Mover) PutCost() pool.PutCost { return m.gauge.client.PutCost() }

@@ -18,7 +18,7 @@ func TestAWriterLearnsTheTimeOfTheSlowestDisk(t *testing.T) {
 				for i := range puts {
 					must(t, c.Put(t.Context(), g, pieces(i, i+1, 1)))
 				}
-				if got := c.DiskTime(); got < syncTakes*9/10 || got > syncTakes {
+				if got := c.PutCost(); got.DiskTime < syncTakes*9/10 || got.DiskTime > syncTakes || got.Disks != 3 {
 					t.Errorf("the writer estimates %v", got)
 				}
 			})
@@ -30,7 +30,7 @@ func TestTheWaitForTheLinkIsNoDiskTime(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, g := w.writer("client")
 		must(t, c.Put(t.Context(), g, pieces(0, 8, slot.Full)))
-		if got := c.DiskTime(); got != 0 {
+		if got := c.PutCost().DiskTime; got != 0 {
 			t.Errorf("the writer estimates %v", got)
 		}
 	})

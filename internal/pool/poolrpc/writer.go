@@ -35,6 +35,7 @@ type writer struct {
 	turn   atomic.Uint32 // chooses the node that cuts the next Put into shards
 
 	diskTime diskTime
+	putDisks atomic.Int32 // of the last Put
 }
 
 // Writer returns the pool as one session uses it. A Put that a copy has failed returns a *CopyError. To fill a link,
@@ -146,6 +147,7 @@ func (w *writer) put(ctx context.Context, typ frameType, g pool.Grant, order []p
 		}
 		if err == nil {
 			w.diskTime.note(put.diskTime)
+			w.putDisks.Store(int32(len(order)))
 			return nil
 		}
 		if err != errResend {
@@ -154,8 +156,10 @@ func (w *writer) put(ctx context.Context, typ frameType, g pool.Grant, order []p
 	}
 }
 
-// DiskTime implements pool.Client.
-func (w *writer) DiskTime() time.Duration { return w.diskTime.get() }
+// PutCost implements pool.Client.
+func (w *writer) PutCost() pool.PutCost {
+	return pool.PutCost{DiskTime: w.diskTime.get(), Disks: int(w.putDisks.Load())}
+}
 
 func checkPut(g pool.Grant, slots []slot.Data) error {
 	hasSpare := len(g.Copies) > 0 && len(g.Copies) > g.Copies[0].Shard.Width()

@@ -51,6 +51,8 @@ func (d *Disk) Pool() *Pool {
 type Speed struct {
 	LinkBytesPerSecond float64
 	DiskTime           time.Duration
+	LinksTime          time.Duration // on the links between the nodes
+	Disks              int
 }
 
 // SetSpeed applies to later Puts.
@@ -71,7 +73,7 @@ func (p *Pool) transmit(slots []slot.Data) time.Duration {
 	}
 	takes := max(0, time.Until(p.linkFree)) + time.Duration(bytes/p.speed.LinkBytesPerSecond*float64(time.Second))
 	p.linkFree = time.Now().Add(takes)
-	return takes + p.speed.DiskTime
+	return takes + p.speed.LinksTime + p.speed.DiskTime
 }
 
 func (p *Pool) report(err error) {
@@ -231,10 +233,10 @@ func (c poolClient) Get(ctx context.Context, reads []slot.Data) error {
 	return c.d.Pool().Get(ctx, reads)
 }
 
-func (c poolClient) DiskTime() time.Duration {
+func (c poolClient) PutCost() pool.PutCost {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
-	return c.d.pool.speed.DiskTime
+	return pool.PutCost{DiskTime: c.d.pool.speed.DiskTime, Disks: c.d.pool.speed.Disks}
 }
 
 func (poolClient) TryGet(slot.Data) bool { return false }
