@@ -105,8 +105,8 @@ func (l *sizeLimit) dismiss() {
 	l.waiters = nil
 }
 
-// batchBytes returns the size from which a batch is full. Each batch costs a sync. So the part of the queue that is only
-// there for slow disks is divided into just two batches: one is sent while the other is synced.
+// batchBytes returns the size from which a batch is full. Each batch costs a sync. So the part of the queue beyond
+// queueTimeMin is divided into just two batches: one is sent while the other is synced.
 func (l *sizeLimit) batchBytes() int64 {
 	forDisks := int64(float64(l.size) * float64(l.target-queueTimeMin) / float64(l.target))
 	return max(l.size/batchesPerQueue, forDisks/2)
