@@ -280,6 +280,16 @@ func (a *Accounts) recheck() {
 	a.end(ended)
 }
 
+// LoggedIn returns the accounts that have logged in since the share's start, and have not been changed since.
+func (a *Accounts) LoggedIn() (users []*User) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, l := range a.logins {
+		users = append(users, l.User)
+	}
+	return users
+}
+
 func (a *Accounts) tickets() (tickets []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -52,7 +52,7 @@ func (u *User) StartDir() string {
 	if !u.IsAccount() {
 		return "/"
 	}
-	home := "/" + u.Account
+	home := u.Home()
 	if err := u.Files.Access(home, unix.X_OK); errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 		return "/"
 	}
@@ -70,7 +70,7 @@ func (u *User) TopAdvice(prefix string) string {
 }
 
 // ReadDir returns up to n further entries of an open directory, or io.EOF. In an account's root, and in that of each
-// snapshot, it leaves out the folders that the account cannot enter.
+// snapshot, it leaves out the folders that the account cannot enter. It also leaves out hidden directories.
 func (u *User) ReadDir(dir *posixclient.File, n int) (page []os.FileInfo, _ error) {
 	const rootIno = 1
 	filters := u.IsAccount() && dir.Ino() == rootIno
@@ -80,6 +80,11 @@ func (u *User) ReadDir(dir *posixclient.File, n int) (page []os.FileInfo, _ erro
 			return nil, err
 		}
 		for _, e := range entries {
+			if isHidden, err := u.hides(dir, e.Name()); err != nil {
+				return nil, err
+			} else if isHidden {
+				continue
+			}
 			info, err := e.Info()
 			if err != nil {
 				return nil, err

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -20,6 +21,24 @@ var views = map[string]func(*request) error{
 	"versions": asWalk((*request).versions),
 	"deleted":  asWalk((*request).deleted),
 	"zip":      asWalk((*request).zip),
+}
+
+// actions are the queries of a POST with which the page changes files. Each reads its own body.
+var actions = map[string]func(*request) error{}
+
+// pageHandler returns the view or the action that the first key of the query names, or nil.
+func (q *request) pageHandler() func(*request) error {
+	key, _, _ := strings.Cut(q.http.URL.RawQuery, "&")
+	key, _, _ = strings.Cut(key, "=")
+	switch method := q.http.Method; {
+	case !q.user.IsAccount():
+		return nil
+	case method == http.MethodGet, method == http.MethodHead:
+		return views[key]
+	case method == http.MethodPost:
+		return actions[key]
+	}
+	return nil
 }
 
 var (

@@ -33,13 +33,13 @@ type request struct {
 	out      *response
 	path     string   // in the share, as storedPath spells it
 	sentPath string   // as the client spells it
-	body     []byte   // except for a PUT
+	body     []byte   // except for a PUT or a POST
 	changes  []change // what begin has reserved
 }
 
 func (q *request) serve() (err error) {
 	name, ok := q.pathOf(q.http.URL)
-	handle := methods[q.http.Method]
+	handle := q.handler()
 	switch {
 	case !ok:
 		return refusal{http.StatusNotFound, "this share is at " + q.href("/", true) + "; a proxy must not remove that prefix"}
@@ -52,7 +52,8 @@ func (q *request) serve() (err error) {
 	if q.path, err = q.storedTarget(name); err != nil {
 		return err
 	}
-	if q.http.Method != http.MethodPut && q.body == nil { // a request that starts over has its body
+	streamsBody := q.http.Method == http.MethodPut || q.http.Method == http.MethodPost
+	if !streamsBody && q.body == nil { // a request that starts over has its body
 		if err := q.readBody(); err != nil {
 			return err
 		}
@@ -62,6 +63,14 @@ func (q *request) serve() (err error) {
 	}
 	defer func() { q.locks.end(q.changes) }()
 	return handle(q)
+}
+
+// handler returns nil for an unknown method.
+func (q *request) handler() func(*request) error {
+	if handle := q.pageHandler(); handle != nil {
+		return handle
+	}
+	return methods[q.http.Method]
 }
 
 func (q *request) readBody() (err error) {
@@ -149,9 +158,6 @@ func (q *request) delete() error {
 }
 
 func (q *request) get() error {
-	if view := views[q.http.URL.RawQuery]; view != nil && q.user.IsAccount() {
-		return view(q)
-	}
 	f, err := q.Files.Open(q.path, os.O_RDONLY, 0)
 	if err != nil {
 		return err

@@ -72,6 +72,9 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		}
 		l = tls.NewListener(l, &tls.Config{GetCertificate: s.Certificate})
 	}
+	if s.Accounts != nil && !s.ReadOnly {
+		defer s.startExpiry(ctx)()
+	}
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve(l) }()
 	select {

@@ -1,0 +1,48 @@
+package davd
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"dfs/internal/base/retry"
+	"dfs/internal/serve"
+)
+
+const (
+	expiryEvery = time.Hour
+	// expiryPoll is how soon after a login the first expiry runs.
+	expiryPoll = 10 * time.Second
+)
+
+// expiries remove what has outlived its time in an account's hidden directories.
+var expiries = map[string]func(ctx context.Context, user *serve.User, now time.Time) error{}
+
+// startExpiry runs the expiries for each account that is logged in. A share cannot act as any other account.
+func (s *Server) startExpiry(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		last := map[string]time.Time{} // by account
+		for retry.Sleep(ctx, expiryPoll) == nil {
+			for _, user := range s.Accounts.LoggedIn() {
+				if time.Since(last[user.Account]) >= expiryEvery {
+					last[user.Account] = time.Now()
+					s.expire(ctx, user, time.Now())
+				}
+			}
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+func (s *Server) expire(ctx context.Context, user *serve.User, now time.Time) {
+	for what, expire := range expiries {
+		if err := expire(ctx, user, now); err != nil && ctx.Err() == nil {
+			s.Log.Warn("expired files remain", "of", what, "account", user.Account, "error", err)
+		}
+	}
+}

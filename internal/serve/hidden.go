@@ -1,0 +1,156 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"dfs/fs/layout"
+	"dfs/internal/auth/account"
+	"dfs/posixclient"
+)
+
+// HiddenKind is the beginning of a hidden directory's name, which ends with a number: the account's uid in a home, and
+// the household's gid in the shared folder.
+type HiddenKind string
+
+// The kinds of hidden directories.
+const (
+	Trash   HiddenKind = ".Trash-" // as freedesktop.org names it
+	Uploads HiddenKind = ".dfs-uploads-"
+)
+
+// UnfinishedPrefix begins the name of an unfinished upload. ReadDir shows such a name nowhere, because all accounts can
+// open the hidden directories of the shared folder.
+const UnfinishedPrefix = ".dfs-unfinished-"
+
+// SharedTop is the path of the shared folder.
+const SharedTop = "/" + account.Shared
+
+var (
+	hiddenName = regexp.MustCompile(`^(\.Trash-|\.dfs-uploads-)\d+$`)
+	topPath    = regexp.MustCompile(`^(/\.dfs/[^/]+/[^/]+)?/[^/]+$`)
+)
+
+// ErrHiddenNameTaken is the error for a hidden directory's name that somebody has used for something else.
+var ErrHiddenNameTaken = errors.New("is not a directory, or others can open it; rename it over SFTP")
+
+// HiddenDir is a directory that the page keeps in a top folder, which is a home or the shared folder. It counts against
+// that folder's quota. The listings of accounts leave it out.
+type HiddenDir struct {
+	Top   string
+	Files *posixclient.Client // has the hidden directory as its root
+
+	user *User
+	name string
+	top  *posixclient.Client // has the top folder as its root
+}
+
+// Home returns the path of the account's home.
+func (u *User) Home() string { return "/" + u.Account }
+
+// Tops returns the top folders in which the account keeps hidden directories.
+func (u *User) Tops() []string { return []string{u.Home(), SharedTop} }
+
+// TopFor returns the top folder whose hidden directories may hold the entries of dir. That is the shared folder if the
+// whole household can list and change dir, and else the home. So no entry gains a reader. dir has no symbolic links.
+func (u *User) TopFor(dir string) (string, error) {
+	if !strings.HasPrefix(dir+"/", SharedTop+"/") {
+		return u.Home(), nil
+	}
+	for ; dir != "/"; dir = path.Dir(dir) {
+		info, err := u.Files.Lstat(dir)
+		if err != nil {
+			return "", err
+		}
+		if isOpen, err := u.isOpenToHousehold(dir, info); err != nil || !isOpen {
+			return u.Home(), err
+		}
+	}
+	return SharedTop, nil
+}
+
+// isOpenToHousehold takes an ACL for a restriction, because the mode then shows only the ACL's mask.
+func (u *User) isOpenToHousehold(dir string, info os.FileInfo) (bool, error) {
+	stat, _ := posixclient.StatOf(info)
+	if stat.GID != account.SharedGID || info.Mode()&(0o070|os.ModeSticky) != 0o070 {
+		return false, nil
+	}
+	_, err := u.Files.Lgetxattr(dir, layout.XattrACLAccess)
+	if errors.Is(err, syscall.ENODATA) {
+		return true, nil
+	}
+	return false, err
+}
+
+// MakeHidden is OpenHidden, but makes a missing directory.
+func (u *User) MakeHidden(top string, kind HiddenKind) (HiddenDir, error) {
+	d, err := u.OpenHidden(top, kind)
+	if !errors.Is(err, os.ErrNotExist) {
+		return d, err
+	}
+	if err := u.Files.Mkdir(path.Join(top, u.hiddenName(top, kind)), 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+		return HiddenDir{}, err
+	}
+	return u.OpenHidden(top, kind)
+}
+
+func (u *User) hiddenName(top string, kind HiddenKind) string {
+	if top == SharedTop {
+		return fmt.Sprint(kind, account.SharedGID)
+	}
+	return fmt.Sprint(kind, u.uid)
+}
+
+// OpenHidden opens a hidden directory of one of Tops.
+func (u *User) OpenHidden(top string, kind HiddenKind) (d HiddenDir, err error) {
+	d = HiddenDir{Top: top, user: u, name: u.hiddenName(top, kind)}
+	if d.top, err = u.Files.WithRoot(top); err != nil {
+		return HiddenDir{}, err
+	}
+	info, err := d.top.Lstat(d.name)
+	if err != nil {
+		return HiddenDir{}, err
+	}
+	stat, _ := posixclient.StatOf(info)
+	isPrivate := stat.UID == u.uid && info.Mode().Perm()&0o077 == 0
+	if !info.IsDir() || top != SharedTop && !isPrivate {
+		return HiddenDir{}, fmt.Errorf("%s %w", d.Path(), ErrHiddenNameTaken)
+	}
+	d.Files, err = d.top.WithRoot(d.name)
+	return d, err
+}
+
+// Path returns the hidden directory's path in the share.
+func (d HiddenDir) Path() string { return path.Join(d.Top, d.name) }
+
+// Move is User.Move between two paths of the share, of which one lies in the hidden directory. Every account can change
+// the hidden directories of the shared folder. So there, neither a path nor a symbolic link may lead out of that folder.
+func (d HiddenDir) Move(ctx context.Context, from, to string, flags uint32) error {
+	if d.Top != SharedTop {
+		return d.user.Move(ctx, from, to, flags)
+	}
+	from, isFromInside := strings.CutPrefix(from, SharedTop+"/")
+	to, isToInside := strings.CutPrefix(to, SharedTop+"/")
+	if !isFromInside || !isToInside {
+		return syscall.EACCES
+	}
+	return d.user.mover.Move(ctx, d.top, "/"+from, "/"+to, flags)
+}
+
+// hides reports whether an account's listing of dir leaves out a name.
+func (u *User) hides(dir *posixclient.File, name string) (bool, error) {
+	if !u.IsAccount() || !strings.HasPrefix(name, ".") {
+		return false, nil
+	}
+	if !hiddenName.MatchString(name) {
+		return strings.HasPrefix(name, UnfinishedPrefix), nil
+	}
+	resolved, err := RealPath(u.Files, dir.Name())
+	return topPath.MatchString(resolved), err
+}
