@@ -3,10 +3,18 @@ import { button, el, fill, find, iconButton, messageOf } from "./text.js";
 
 /** @import { Child, Selector } from "./text.js" */
 
-/** Shows a message until the user does something else. @param {string} text */
-export function notify(text, isProblem = false) {
+/**
+ * Shows a message until the user does something else.
+ * @param {string} text
+ * @param {() => Promise<unknown>} [undo] runs at most once, from a button. It reloads the folder, and reports its success
+ */
+export function notify(text, isProblem = false, undo = undefined) {
+  const runUndo = () => {
+    notify("");
+    undo?.().catch(report);
+  };
   fill(find("#notice"), text && el(isProblem ? "div.card.bar.problem" : "div.card.bar", {},
-    el("p.name", {}, text), iconButton("close", "Dismiss", () => notify(""))));
+    el("p.name", {}, text), undo && button("button", runUndo, "Undo"), iconButton("close", "Dismiss", () => notify(""))));
 }
 
 /**

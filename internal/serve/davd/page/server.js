@@ -46,12 +46,12 @@ function failureOf(status, reply, special = {}) {
 }
 
 /** @returns {never} */
-function unreachable() {
+export function unreachable() {
   throw failureOf(0, "");
 }
 
 /** @param {string} method @param {string} url @param {RequestInit} options @param {Record<number, string>} special */
-async function request(method, url, options = {}, special = {}) {
+export async function request(method, url, options = {}, special = {}) {
   const reply = await fetch(url, { method, ...options }).catch(unreachable);
   if (!reply.ok) throw failureOf(reply.status, await reply.text().catch(unreachable), special);
   return reply;
