@@ -11,6 +11,9 @@ import (
 	"dfs/internal/serve/davd"
 )
 
+// loginsDirName is where a share's state directory has the logins of browsers.
+const loginsDirName = "browser_logins"
+
 // webdavFlags describes the WebDAV side of a share.
 type webdavFlags struct {
 	davd.Options
@@ -45,7 +48,7 @@ func (f *webdavFlags) addFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.KeyFile, "tls-key", "", "the `FILE` with that certificate's key")
 	flags.BoolVar(&f.noTLS, "no-tls", false, "serve accounts over plain HTTP, for a reverse proxy on this machine")
 	flags.StringVar(&f.share.stateDir, "state", "",
-		"the `DIR` for the keys that a share with accounts makes (default $STATE_DIRECTORY or ~/.local/state/dfs)")
+		"the `DIR` for the keys and logins of a share with accounts (default $STATE_DIRECTORY or ~/.local/state/dfs)")
 	flags.StringVar(&f.Prefix, "prefix", "", "the `PATH` in the share's URL, such as /dav")
 	flags.StringSliceVar(&f.proxies, "trusted-proxy", nil,
 		"the `ADDRESSES` or networks of reverse proxies, which must set X-Forwarded-For")
@@ -100,5 +103,11 @@ func (f *webdavFlags) server() (*davd.Server, error) {
 	}
 	s := f.share
 	f.Accounts, f.Files, f.ReadOnly, f.Log = s.accounts, s.files, s.readOnly, s.log
+	if s.withAccounts {
+		var err error
+		if f.LoginsDir, err = s.stateFile(loginsDirName); err != nil {
+			s.log.Warn("browsers must log in again after a restart; say where to keep their logins: --state DIR", "error", err)
+		}
+	}
 	return davd.New(f.Options), nil
 }

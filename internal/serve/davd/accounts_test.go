@@ -45,6 +45,8 @@ func TestHousehold(t *testing.T) {
 	t.Run("a quota is private", h.testAQuotaIsPrivate)
 	t.Run("a password outlasts other changes", h.testAPasswordOutlastsOtherChanges)
 	t.Run("cookies", h.testCookies)
+	t.Run("logins outlast a restart", h.testLoginsOutlastARestart)
+	t.Run("logins without a usable directory", h.testLoginsWithoutAUsableDirectory)
 	t.Run("a zip's content", h.testZipContent)
 	t.Run("a zip unpacks everywhere", h.testZipUnpacksEverywhere)
 	t.Run("zips are limited", h.testZipsAreLimited)

@@ -1,11 +1,16 @@
 package davd
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"maps"
+	"errors"
+	"fmt"
+	"log/slog"
 	"net/http"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"dfs/internal/serve"
@@ -18,67 +23,133 @@ const (
 	cookiesMax = 64
 )
 
-// cookies has the browsers that are logged in. A cookie is a random number that only this process knows.
+// cookies has the browsers that are logged in. A cookie is a random number that only its browser keeps.
 type cookies struct {
+	accounts *serve.Accounts
+	files    loginFiles
+	log      *slog.Logger
+
 	mu       sync.Mutex
-	byDigest map[cookieDigest]browserLogin
+	byDigest map[cookieDigest]*browserLogin
 }
 
-type cookieDigest [sha256.Size]byte
+// cookieDigest is a cookie's SHA-256, in hex.
+type cookieDigest string
 
 type browserLogin struct {
-	user    *serve.User
-	expires time.Time
+	savedLogin
+	user atomic.Pointer[serve.User] // nil from a restart until the browser's next request
 }
 
-func (l browserLogin) hasEnded() bool {
-	return l.user.WhileLoggedIn().Err() != nil || time.Now().After(l.expires)
+func digestOf(value string) cookieDigest {
+	return cookieDigest(fmt.Sprintf("%x", sha256.Sum256([]byte(value))))
 }
 
-func digestOf(value string) cookieDigest { return sha256.Sum256([]byte(value)) }
+// loadCookies begins with the logins that an earlier process has saved.
+func loadCookies(opt Options) *cookies {
+	c := &cookies{accounts: opt.Accounts, files: loginFiles(opt.LoginsDir), log: opt.Log,
+		byDigest: map[cookieDigest]*browserLogin{}}
+	saved, err := c.files.read()
+	if err != nil {
+		c.log.Warn("some browsers must log in again", "error", err)
+	}
+	for digest, l := range saved {
+		c.byDigest[digest] = &browserLogin{savedLogin: l}
+	}
+	return c
+}
 
 // add returns the value of a new cookie.
 func (c *cookies) add(user *serve.User) string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	maps.DeleteFunc(c.byDigest, func(_ cookieDigest, l browserLogin) bool { return l.hasEnded() })
-	var oldest cookieDigest
-	count := 0
-	for digest, l := range c.byDigest {
-		if l.user != user {
-			continue
-		}
-		if count == 0 || l.expires.Before(c.byDigest[oldest].expires) {
-			oldest = digest
-		}
-		count++
-	}
-	if count >= cookiesMax {
-		delete(c.byDigest, oldest)
-	}
 	value := rand.Text()
-	c.byDigest[digestOf(value)] = browserLogin{user: user, expires: time.Now().Add(cookieLife)}
+	l := &browserLogin{savedLogin: savedLogin{Version: loginFileVersion, Account: user.Account, Expires: time.Now().Add(cookieLife)}}
+	l.user.Store(user)
+	if err := c.save(l, value); err != nil {
+		c.log.Warn("a browser's login will not outlast a restart", "account", user.Account, "error", err)
+	}
+	c.mu.Lock()
+	surplus := c.surplus(user.Account)
+	c.byDigest[digestOf(value)] = l
+	c.mu.Unlock()
+	_ = c.end(surplus) // it logs a failure
 	return value
 }
 
-// find returns nil unless the request has the cookie of a login.
-func (c *cookies) find(r *http.Request) *serve.User {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, cookie := range r.CookiesNamed(cookieName) {
-		if l, ok := c.byDigest[digestOf(cookie.Value)]; ok && !l.hasEnded() {
-			return l.user
-		}
+func (c *cookies) save(l *browserLogin, value string) (err error) {
+	if c.files == "" {
+		return nil
 	}
-	return nil
+	if l.Sealed, err = c.accounts.Seal(l.user.Load(), value); err != nil {
+		return err
+	}
+	return c.files.write(digestOf(value), l.savedLogin)
 }
 
-func (c *cookies) remove(r *http.Request) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, cookie := range r.CookiesNamed(cookieName) {
-		delete(c.byDigest, digestOf(cookie.Value))
+// surplus returns the expired logins, and the account's oldest ones that leave no place for another. It needs c.mu.
+func (c *cookies) surplus(account string) []cookieDigest {
+	var expired, own []cookieDigest
+	for digest, l := range c.byDigest {
+		if time.Now().After(l.Expires) {
+			expired = append(expired, digest)
+		} else if l.Account == account {
+			own = append(own, digest)
+		}
 	}
+	slices.SortFunc(own, func(a, b cookieDigest) int { return c.byDigest[a].Expires.Compare(c.byDigest[b].Expires) })
+	return append(expired, own[:max(0, len(own)+1-cookiesMax)]...)
+}
+
+// end ends logins in this process. After an error, a restart may revive them.
+func (c *cookies) end(digests []cookieDigest) (err error) {
+	for _, digest := range digests {
+		c.mu.Lock()
+		delete(c.byDigest, digest)
+		c.mu.Unlock()
+		err = errors.Join(err, c.files.remove(digest))
+	}
+	if err != nil {
+		c.log.Warn("remove the file of an ended login before the share restarts", "error", err)
+	}
+	return err
+}
+
+// find returns nil unless the request has the cookie of a login. An error means that the leader gave no verdict.
+func (c *cookies) find(r *http.Request) (*serve.User, error) {
+	for _, cookie := range r.CookiesNamed(cookieName) {
+		if user, err := c.userOf(r.Context(), cookie.Value); !errors.Is(err, serve.ErrWrongLogin) {
+			return user, err
+		}
+	}
+	return nil, nil
+}
+
+func (c *cookies) userOf(ctx context.Context, value string) (_ *serve.User, err error) {
+	c.mu.Lock()
+	l := c.byDigest[digestOf(value)]
+	c.mu.Unlock()
+	if l == nil || time.Now().After(l.Expires) {
+		return nil, serve.ErrWrongLogin
+	}
+	user := l.user.Load()
+	if user == nil {
+		if user, err = c.accounts.Resume(ctx, l.Sealed, value); err != nil {
+			return nil, err
+		}
+		l.user.Store(user)
+	}
+	if user.WhileLoggedIn().Err() != nil {
+		return nil, serve.ErrWrongLogin
+	}
+	return user, nil
+}
+
+// remove ends the logins of a request's cookies.
+func (c *cookies) remove(r *http.Request) error {
+	var digests []cookieDigest
+	for _, cookie := range r.CookiesNamed(cookieName) {
+		digests = append(digests, digestOf(cookie.Value))
+	}
+	return c.end(digests)
 }
 
 // setCookie removes the cookie if value is "".

@@ -20,22 +20,28 @@ func withCookies(values ...string) *http.Request {
 
 func TestCookiesAreBoundedAndExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cookies{byDigest: map[cookieDigest]browserLogin{}}
+		c := loadCookies(Options{})
+		find := func(values ...string) *serve.User {
+			user, err := c.find(withCookies(values...))
+			must(t, err)
+			return user
+		}
 		anna, ben := serve.OneIdentity(nil), serve.OneIdentity(nil)
+		anna.Account, ben.Account = "anna", "ben"
 		bens := c.add(ben)
 		var annas []string
 		for range cookiesMax + 1 {
 			time.Sleep(time.Second)
 			annas = append(annas, c.add(anna))
 		}
-		if c.find(withCookies(annas[0], "")) != nil || c.find(withCookies("stale", annas[1])) != anna {
+		if find(annas[0], "") != nil || find("stale", annas[1]) != anna {
 			t.Error("a further login has not ended exactly the oldest")
 		}
-		if c.find(withCookies(bens)) != ben {
+		if find(bens) != ben {
 			t.Error("anna's logins have ended ben's")
 		}
 		time.Sleep(cookieLife + time.Second)
-		if c.find(withCookies(annas...)) != nil {
+		if find(annas...) != nil {
 			t.Error("an expired cookie works")
 		}
 		c.add(ben)

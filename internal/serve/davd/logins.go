@@ -23,6 +23,9 @@ var forms = map[string]func(*Server, http.ResponseWriter, *http.Request) error{
 var (
 	errNoLogin     = refusal{http.StatusUnauthorized, serve.ErrWrongLogin.Error()}
 	errCannotCheck = refusal{http.StatusServiceUnavailable, "the share cannot check passwords; see its log"}
+
+	errLogoutUnsaved = refusal{http.StatusInternalServerError,
+		"this browser is logged out, but the share could not record that on its disk; see its log"}
 )
 
 func connOf(r *http.Request) net.Conn {
@@ -77,8 +80,8 @@ func (s *Server) intercept(w http.ResponseWriter, r *http.Request) (replied bool
 }
 
 func (s *Server) identify(r *http.Request) (*serve.User, error) {
-	if user := s.cookies.find(r); user != nil {
-		return user, nil
+	if user, err := s.cookies.find(r); user != nil || err != nil {
+		return user, s.loginError(r, err)
 	}
 	name, password, ok := r.BasicAuth()
 	switch {
@@ -138,14 +141,16 @@ func (s *Server) logIn(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return s.loginError(r, err)
 	}
-	s.cookies.remove(r)
+	_ = s.cookies.remove(r) // it logs a failure, which must not prevent a login
 	s.setCookie(w, s.cookies.add(user))
 	return nil
 }
 
 func (s *Server) logOut(w http.ResponseWriter, r *http.Request) error {
-	s.cookies.remove(r)
 	s.setCookie(w, "")
+	if s.cookies.remove(r) != nil {
+		return errLogoutUnsaved
+	}
 	return nil
 }
 

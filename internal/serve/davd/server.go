@@ -37,6 +37,7 @@ type Options struct {
 	ReadOnly          bool
 	Htpasswd          string         // a file, which is read for each request
 	CertFile, KeyFile string         // read for each connection; "" means no TLS
+	LoginsDir         string         // keeps the logins of browsers across restarts; "" keeps none
 	Prefix            string         // the path of the share's URL, from ParsePrefix
 	TrustedProxies    []netip.Prefix // whose X-Forwarded-For names the client
 	Log               *slog.Logger
@@ -49,7 +50,7 @@ type Server struct {
 	locks     *lockTable
 	buffers   *serve.Buffers
 	only      *serve.User // of a share without accounts
-	cookies   cookies
+	cookies   *cookies
 	arrivals  atomic.Uint64
 	sorting   *semaphore.Weighted // bytes of listings for browsers
 }
@@ -57,7 +58,7 @@ type Server struct {
 // New returns a share that does not listen yet.
 func New(opt Options) *Server {
 	return &Server{Options: opt, passwords: newPasswords(opt.Htpasswd), locks: newLockTable(), buffers: serve.NewBuffers(),
-		only: serve.OneIdentity(opt.Files), cookies: cookies{byDigest: map[cookieDigest]browserLogin{}},
+		only: serve.OneIdentity(opt.Files), cookies: loadCookies(opt),
 		sorting: semaphore.NewWeighted(sortBytesMax)}
 }
 
