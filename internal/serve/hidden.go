@@ -129,18 +129,51 @@ func (u *User) OpenHidden(top string, kind HiddenKind) (d HiddenDir, err error) 
 // Path returns the hidden directory's path in the share.
 func (d HiddenDir) Path() string { return path.Join(d.Top, d.name) }
 
-// Move is User.Move between two paths of the share, of which one lies in the hidden directory. Every account can change
-// the hidden directories of the shared folder. So there, neither a path nor a symbolic link may lead out of that folder.
-func (d HiddenDir) Move(ctx context.Context, from, to string, flags uint32) error {
+// confine returns the client for changes between the hidden directory and the rest of the share, and the paths for that
+// client. Every account can change the hidden directories of the shared folder. So there, neither a path nor a symbolic
+// link may lead out of that folder.
+func (d HiddenDir) confine(paths ...string) (*posixclient.Client, []string, error) {
 	if d.Top != SharedTop {
+		return d.user.Files, paths, nil
+	}
+	confined := make([]string, len(paths))
+	for i, name := range paths {
+		if !strings.HasPrefix(name+"/", SharedTop+"/") {
+			return nil, nil, syscall.EACCES
+		}
+		confined[i] = path.Join("/", strings.TrimPrefix(name, SharedTop))
+	}
+	return d.top, confined, nil
+}
+
+// Move is User.Move between two paths of the share, of which one lies in the hidden directory.
+func (d HiddenDir) Move(ctx context.Context, from, to string, flags uint32) error {
+	files, paths, err := d.confine(from, to)
+	if err != nil {
+		return err
+	}
+	if d.Top != SharedTop { // what leaves a home may have to become the household's
 		return d.user.Move(ctx, from, to, flags)
 	}
-	from, isFromInside := strings.CutPrefix(from, SharedTop+"/")
-	to, isToInside := strings.CutPrefix(to, SharedTop+"/")
-	if !isFromInside || !isToInside {
-		return syscall.EACCES
+	return d.user.mover.Move(ctx, files, paths[0], paths[1], flags)
+}
+
+// Link is Move for a hard link.
+func (d HiddenDir) Link(from, to string) error {
+	files, paths, err := d.confine(from, to)
+	if err != nil {
+		return err
 	}
-	return d.user.mover.Move(ctx, d.top, "/"+from, "/"+to, flags)
+	return files.Link(paths[0], paths[1])
+}
+
+// MkdirAll makes the directories of a destination for Move.
+func (d HiddenDir) MkdirAll(dir string) error {
+	files, paths, err := d.confine(dir)
+	if err != nil {
+		return err
+	}
+	return files.MkdirAll(paths[0], 0o777)
 }
 
 // hides reports whether an account's listing of dir leaves out a name.

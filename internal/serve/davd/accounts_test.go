@@ -44,6 +44,7 @@ func TestHousehold(t *testing.T) {
 	t.Run("a refusal at the top names the folders", h.testARefusalAtTheTopNamesTheFolders)
 	t.Run("a quota is private", h.testAQuotaIsPrivate)
 	t.Run("a password outlasts other changes", h.testAPasswordOutlastsOtherChanges)
+	t.Run("the trash", h.testTrash)
 	t.Run("cookies", h.testCookies)
 	t.Run("logins outlast a restart", h.testLoginsOutlastARestart)
 	t.Run("logins without a usable directory", h.testLoginsWithoutAUsableDirectory)

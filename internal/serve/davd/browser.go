@@ -20,11 +20,17 @@ var views = map[string]func(*request) error{
 	"busy":     (*request).busy,
 	"versions": asWalk((*request).versions),
 	"deleted":  asWalk((*request).deleted),
+	"trash":    (*request).listTrash,
 	"zip":      asWalk((*request).zip),
 }
 
 // actions are the queries of a POST with which the page changes files. Each reads its own body.
-var actions = map[string]func(*request) error{}
+var actions = map[string]func(*request) error{
+	"trash":   (*request).moveToTrash,
+	"restore": (*request).restore,
+	"purge":   (*request).purge,
+	"empty":   (*request).emptyTrash,
+}
 
 // pageHandler returns the view or the action that the first key of the query names, or nil.
 func (q *request) pageHandler() func(*request) error {

@@ -40,12 +40,17 @@ func (q *request) hasLostLogin(err error) bool {
 
 // explainTop names the writable folders to an app that was given the share's root as its address.
 func (q *request) explainTop(err error) error {
+	if slices.Contains(readMethods, q.http.Method) || !q.user.IsRefusedAtTop(q.changedPath(), err) {
+		return err
+	}
+	return refusal{http.StatusForbidden, q.user.TopAdvice(q.Prefix)}
+}
+
+// changedPath returns the destination of a COPY or a MOVE, and else the request's path.
+func (q *request) changedPath() string {
 	changed := q.sentPath
 	if destination, _ := url.Parse(q.http.Header.Get("Destination")); destination != nil && destination.Path != "" {
 		changed, _ = q.pathOf(destination)
 	}
-	if slices.Contains(readMethods, q.http.Method) || !q.user.IsRefusedAtTop(changed, err) {
-		return err
-	}
-	return refusal{http.StatusForbidden, q.user.TopAdvice(q.Prefix)}
+	return changed
 }

@@ -122,7 +122,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ended: make(chan struct{})}
 	q := &request{Server: s, user: user, Files: user.Files, http: r.Clone(r.Context()), content: content, out: out}
 	if err := q.serveAcrossChanges(); err != nil {
-		q.fail(q.explainTop(err))
+		q.fail(q.explainFull(q.explainTop(err)))
 	}
 }
 

@@ -50,7 +50,7 @@ func (q *request) storedPath(sent string) (string, error) {
 // storedTarget is storedPath for the request's own path. A browser removes and moves only names from a listing. If such
 // a name is gone, its other spelling is another file.
 func (q *request) storedTarget(sent string) (string, error) {
-	removesName := q.http.Method == http.MethodDelete || q.http.Method == "MOVE"
+	removesName := q.http.Method == http.MethodDelete || q.http.Method == "MOVE" || q.movesToTrash()
 	if isBrowser := q.http.Header.Get("Origin") != ""; isBrowser && removesName {
 		return sent, nil
 	}

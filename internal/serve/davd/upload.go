@@ -184,8 +184,12 @@ func (u *upload) publish() error {
 	if err := u.file.Link(temporary); err != nil {
 		return err
 	}
-	err := u.q.Files.Rename(temporary, u.path)
+	untrash, err := u.q.trashReplaced(u.path)
+	if err == nil {
+		err = u.q.Files.Rename(temporary, u.path)
+	}
 	if err != nil {
+		untrash()
 		_ = u.q.Files.Unlink(temporary)
 	}
 	return err

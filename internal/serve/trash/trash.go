@@ -1,0 +1,139 @@
+// Package trash keeps what the page deletes or replaces, in the layout of freedesktop.org's Trash specification:
+//
+//	.Trash-UID/files/KEY             the file or folder
+//	.Trash-UID/info/KEY.trashinfo    where it was, and when it was deleted
+//
+// The info file is made first and removed last. So a crash can leave an info file without an entry, which expires, but
+// no entry without its origin. Each step is one rename or link, so several shares can use a trash at once.
+// All calls run as the account, and the nodes check its permissions.
+package trash
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"os"
+	"path"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/internal/serve"
+	"dfs/posixclient"
+)
+
+// Life is how long an entry stays in the trash.
+const Life = 30 * 24 * time.Hour
+
+const (
+	filesDir = "/files"
+	infoDir  = "/info"
+)
+
+// Trash is that of one top folder, as one account sees it.
+type Trash struct {
+	serve.HiddenDir
+	user *serve.User
+}
+
+// Open returns os.ErrNotExist if the top folder has no trash yet.
+func Open(user *serve.User, top string) (Trash, error) {
+	dir, err := user.OpenHidden(top, serve.Trash)
+	return Trash{HiddenDir: dir, user: user}, err
+}
+
+// For returns the trash that takes a name, whose directory has no symbolic links. It makes a missing trash.
+func For(user *serve.User, name string) (Trash, error) {
+	if err := user.Files.Access(path.Dir(name), unix.W_OK); err != nil {
+		return Trash{}, err
+	}
+	top, err := user.TopFor(path.Dir(name))
+	if err != nil {
+		return Trash{}, err
+	}
+	dir, err := user.MakeHidden(top, serve.Trash)
+	return Trash{HiddenDir: dir, user: user}, err
+}
+
+func entryPath(key string) string { return path.Join(filesDir, key) }
+
+// sharePath returns an entry's path in the share.
+func (t Trash) sharePath(key string) string { return t.Path() + entryPath(key) }
+
+// Put moves a file or a folder into the trash, and returns its key there.
+// After serve.ErrSourceRemains, the trash has a whole copy.
+func (t Trash) Put(ctx context.Context, name string) (key string, _ error) {
+	return t.add(name, func(to string) error { return t.Move(ctx, name, to, posixclient.RenameNoReplace) })
+}
+
+// Keep is Put for a file that is about to be replaced. A hard link lets the name stay until then, if the file can be
+// linked into the trash. undo is for a replacement that fails.
+func (t Trash) Keep(ctx context.Context, name string) (key string, undo func() error, err error) {
+	key, err = t.add(name, func(to string) error { return t.Link(name, to) })
+	if isUnlinkable := errors.Is(err, syscall.EXDEV) || errors.Is(err, syscall.EPERM); isUnlinkable {
+		key, err = t.Put(ctx, name)
+	}
+	return key, func() error { return t.unkeep(context.WithoutCancel(ctx), key, name) }, err
+}
+
+// unkeep leaves the entry in the trash if another file has the name. The failed replacement may have taken effect.
+func (t Trash) unkeep(ctx context.Context, key, name string) error {
+	kept, err := t.Files.Lstat(entryPath(key))
+	if err != nil {
+		return err
+	}
+	current, err := t.user.Files.Lstat(name)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		_, err = t.Restore(ctx, key)
+	case err == nil && inode(current) == inode(kept):
+		err = t.Purge(ctx, key)
+	}
+	return err
+}
+
+func inode(info os.FileInfo) uint64 {
+	stat, _ := posixclient.StatOf(info)
+	return stat.Ino
+}
+
+func (t Trash) add(name string, place func(to string) error) (key string, _ error) {
+	key = rand.Text()
+	now := time.Now()
+	record := info{origin: name, deleted: now, expires: now.Add(Life)}.encode(t.Top)
+	err := t.inSubdir(infoDir, func() error { return t.Files.CreateFile(infoPath(key), record, 0o600) })
+	if err == nil {
+		err = t.inSubdir(filesDir, func() error { return place(t.sharePath(key)) })
+	}
+	if err != nil {
+		_ = t.forgetIfGone(key) // the info file expires otherwise
+	}
+	return key, err
+}
+
+// inSubdir runs create, and makes a missing subdirectory for it.
+func (t Trash) inSubdir(dir string, create func() error) error {
+	if err := create(); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if err := t.Files.Mkdir(dir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+		return err
+	}
+	return create()
+}
+
+// forgetIfGone removes the info file of an entry that does not exist. A rename that has failed may have taken effect.
+func (t Trash) forgetIfGone(key string) error {
+	if _, err := t.Files.Lstat(entryPath(key)); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return unlessMissing(t.Files.Unlink(infoPath(key)))
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return err
+}
