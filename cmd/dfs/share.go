@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
 
+	"dfs/admin"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
@@ -136,9 +137,24 @@ func enabledText(c *cobra.Command, e *household.Enabled, by household.Authority)
 		text.WriteString("The certificate is self-signed, so each browser warns. Compare the fingerprint, and go on.\n")
 	}
 	if by.Admin == nil {
-		return text.String() + "On a node, give each person an account: " + dfs + " user add NAME --quota 200G\n"
+		text.WriteString("On a node, give each person an account: " + dfs + " user add NAME --quota 200G\n")
+		return text.String() + scheduleOffer(e.Schedule, dfs, "")
 	}
-	return text.String() + "Give each person an account: " + dfs + " user add NAME --quota 200G" + configArgument(c) + "\n"
+	text.WriteString("Give each person an account: " + dfs + " user add NAME --quota 200G" + configArgument(c) + "\n")
+	return text.String() + scheduleOffer(e.Schedule, dfs, configArgument(c))
+}
+
+// scheduleOffer is empty if the cluster has a schedule of snapshots. schedule is nil if that is unknown.
+func scheduleOffer(schedule *admin.SnapshotSchedule, dfs, config string) string {
+	const risk = "\nOnly the browser has a trash. What an app or a mount deletes can come back only from a snapshot.\n"
+	command := dfs + " snapshot schedule --hourly 24 --daily 7 --weekly 4" + config + "\n"
+	switch {
+	case schedule == nil:
+		return risk + "Unless the cluster has a schedule, run on a node: " + command
+	case *schedule == admin.SnapshotSchedule{}:
+		return risk + "The cluster has no schedule. To keep a month of snapshots, run: " + command
+	}
+	return ""
 }
 
 // addressesText lists where an account finds its files. An app cannot write to the root, so its address has the home.

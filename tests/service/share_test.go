@@ -48,6 +48,12 @@ func TestEnableRepeatAndDisable(t *testing.T) {
 		t.Errorf("the second call has changed the share:\n%s", again)
 	}
 
+	offer := m.find(out, `snapshot schedule .*`)
+	m.run(strings.Fields(offer)...)
+	if again := m.enable(); strings.Contains(again, "schedule") {
+		t.Errorf("a second schedule is offered:\n%s", again)
+	}
+
 	m.enable("--webdav-listen", "127.0.0.1:2022", "--sftp-listen", ":8443", "--prefix", `my $files/"a+b"`)
 	url := m.find(m.enable("--trusted-proxy", "127.0.0.1", "--legacy-ssh"), `https://127.0.0.1:2022/my\S+`)
 	m.wantServing(url)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"dfs/admin"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/lockfile"
 )
@@ -43,6 +44,8 @@ type Enabled struct {
 	NewLogin bool
 	// StaleCopy is why the certificate's files could not be read again. The share then keeps its earlier copy.
 	StaleCopy error
+	// Schedule is that of the cluster's snapshots, or nil if this machine cannot ask for it.
+	Schedule *admin.SnapshotSchedule
 }
 
 // version is the content of the files that configure the service.
@@ -87,7 +90,23 @@ func (m *Machine) Enable(ctx context.Context, by Authority, change func(*Setting
 	if err != nil {
 		return nil, err
 	}
-	return &Enabled{Description: *description, NewLogin: fresh != nil, StaleCopy: staleCopy}, nil
+	return &Enabled{Description: *description, NewLogin: fresh != nil, StaleCopy: staleCopy, Schedule: by.schedule(ctx)}, nil
+}
+
+func (by Authority) schedule(ctx context.Context) *admin.SnapshotSchedule {
+	if by.Admin == nil {
+		return nil
+	}
+	client, err := dialAdmin(ctx, by.Admin)
+	if err != nil {
+		return nil
+	}
+	defer client.Close()
+	status, err := client.SnapshotStatus(ctx)
+	if err != nil {
+		return nil
+	}
+	return &status.Schedule
 }
 
 func readVersion() (v version, err error) {
