@@ -22,6 +22,10 @@ var views = map[string]func(*request) error{
 	"deleted":  asWalk((*request).deleted),
 	"trash":    (*request).listTrash,
 	"zip":      asWalk((*request).zip),
+
+	"selection": asWalk((*request).zipSelection),
+	"search":    asWalk((*request).searchNames),
+	"thumbnail": (*request).thumbnail,
 }
 
 // actions are the queries of a POST with which the page changes files. Each reads its own body.
@@ -30,6 +34,7 @@ var actions = map[string]func(*request) error{
 	"restore": (*request).restore,
 	"purge":   (*request).purge,
 	"empty":   (*request).emptyTrash,
+	"select":  (*request).selectEntries,
 }
 
 // pageHandler returns the view or the action that the first key of the query names, or nil.

@@ -43,7 +43,7 @@ func (q *request) serve() (err error) {
 	switch {
 	case !ok:
 		return refusal{http.StatusNotFound, "this share is at " + q.href("/", true) + "; a proxy must not remove that prefix"}
-	case q.ReadOnly && !slices.Contains(readMethods, q.http.Method):
+	case q.ReadOnly && !slices.Contains(readMethods, q.http.Method) && !q.isSelecting():
 		return refusal{http.StatusForbidden, "this share is read-only"}
 	case handle == nil:
 		return refusal{http.StatusMethodNotAllowed, "this method is not supported; upload with PUT"}

@@ -22,6 +22,7 @@ import (
 
 	"dfs/internal/auth/account"
 	"dfs/internal/serve"
+	"dfs/internal/serve/thumbnail"
 	"dfs/posixclient"
 )
 
@@ -53,13 +54,16 @@ type Server struct {
 	cookies   *cookies
 	arrivals  atomic.Uint64
 	sorting   *semaphore.Weighted // bytes of listings for browsers
+
+	thumbnails *thumbnail.Maker
+	selections selections
 }
 
 // New returns a share that does not listen yet.
 func New(opt Options) *Server {
 	return &Server{Options: opt, passwords: newPasswords(opt.Htpasswd), locks: newLockTable(), buffers: serve.NewBuffers(),
 		only: serve.OneIdentity(opt.Files), cookies: loadCookies(opt),
-		sorting: semaphore.NewWeighted(sortBytesMax)}
+		sorting: semaphore.NewWeighted(sortBytesMax), thumbnails: thumbnail.NewMaker()}
 }
 
 // Serve runs until ctx ends. It speaks only HTTP/1, so the limit on connections also bounds the requests.

@@ -3,14 +3,17 @@ package davd
 import (
 	"archive/zip"
 	"bufio"
+	"cmp"
 	"compress/flate"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"net/http"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -35,37 +38,76 @@ type zipWalk struct {
 	omitted          []string // what has vanished, what the user may not read, and links and devices
 }
 
-// walk visits source, which has that name in the zip, and all below it.
-func (w *zipWalk) walk(source, name string, stat os.FileInfo) error {
+// walk visits source, which has that name in the zip, and what lies below it: all, or only some relative paths.
+func (w *zipWalk) walk(source, name string, stat os.FileInfo, only ...string) error {
+	if err := w.count(name); err != nil {
+		return err
+	}
+	if isWantedFile := stat.Mode().IsRegular() && len(only) == 0; !stat.IsDir() && !isWantedFile {
+		w.omitted = append(w.omitted, name)
+		return nil
+	}
+	err := w.visit(source, name, stat)
+	if err == nil && len(only) > 0 {
+		err = w.walkSelected(source, name, only)
+	} else if err == nil && stat.IsDir() {
+		err = w.walkEntries(source, name)
+	}
+	if isTop := source == w.path; isTop {
+		return err
+	}
+	return w.omitIfUnreadable(name, err)
+}
+
+// count checks the limits for one more name.
+func (w *zipWalk) count(name string) error {
 	w.names++
 	w.nameBytes += len(name)
 	if w.names > zipNamesMax || w.nameBytes > zipNameBytesMax {
 		return errZipTooLarge
 	}
-	if err := w.http.Context().Err(); err != nil {
-		return err
-	}
-	if !stat.IsDir() && !stat.Mode().IsRegular() {
-		w.omitted = append(w.omitted, name)
-		return nil
-	}
-	err := w.visit(source, name, stat)
-	if err == nil && stat.IsDir() {
-		folder := w.folderFor(source)
-		err = w.eachEntry(source, func(entry os.FileInfo) error {
-			inZip, err := folder.add(entry.Name())
-			if err != nil {
-				return err
-			}
-			return w.walk(path.Join(source, entry.Name()), name+"/"+inZip, entry)
-		})
-	}
+	return w.http.Context().Err()
+}
+
+func (w *zipWalk) omitIfUnreadable(name string, err error) error {
 	isUnreadable := errors.Is(err, syscall.EACCES) // EPERM means that the login has ended
-	if isTop := source == w.path; !isTop && err != nil && (isUnreadable || isMissing(err)) {
+	if err != nil && (isUnreadable || isMissing(err)) {
 		w.omitted = append(w.omitted, name)
 		return nil
 	}
 	return err
+}
+
+func (w *zipWalk) walkEntries(dir, name string) error {
+	folder := w.folderFor(dir)
+	return w.eachEntry(dir, func(entry os.FileInfo) error {
+		inZip, err := folder.add(entry.Name())
+		if err != nil {
+			return err
+		}
+		return w.walk(path.Join(dir, entry.Name()), name+"/"+inZip, entry)
+	})
+}
+
+func (w *zipWalk) walkSelected(dir, name string, paths []string) error {
+	folder, groups := w.folderFor(dir), byFirstName(paths)
+	for _, entry := range slices.Sorted(maps.Keys(groups)) {
+		inZip, err := folder.add(entry)
+		if err != nil {
+			return err
+		}
+		source, target := path.Join(dir, entry), name+"/"+inZip
+		stat, err := w.Files.Lstat(source)
+		if err == nil {
+			err = w.walk(source, target, stat, groups[entry]...)
+		} else {
+			err = cmp.Or(w.count(target), w.omitIfUnreadable(target, err))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // folderFor returns the zipFolder for the entries of a directory.
@@ -86,8 +128,11 @@ func (q *request) topName() (string, error) {
 	return top.add(path.Base(q.path))
 }
 
-// zip counts first, because a reply that has begun cannot explain a refusal.
-func (q *request) zip() error {
+func (q *request) zip() error { return q.zipOnly(nil) }
+
+// zipOnly sends these relative paths, or the whole folder if there are none. It counts first, because a reply that has
+// begun cannot explain a refusal.
+func (q *request) zipOnly(paths []string) error {
 	stat, err := q.statFolder()
 	if err != nil {
 		return err
@@ -97,7 +142,7 @@ func (q *request) zip() error {
 		return err
 	}
 	count := zipWalk{request: q, visit: func(string, string, os.FileInfo) error { return nil }}
-	if err := count.walk(q.path, name, stat); err != nil {
+	if err := count.walk(q.path, name, stat, paths...); err != nil {
 		return err
 	}
 	q.out.Header().Set("Content-Type", "application/zip")
@@ -105,10 +150,10 @@ func (q *request) zip() error {
 	if q.http.Method == http.MethodHead {
 		return nil
 	}
-	return q.sendZip(name, stat)
+	return q.sendZip(name, stat, paths)
 }
 
-func (q *request) sendZip(name string, stat os.FileInfo) error {
+func (q *request) sendZip(name string, stat os.FileInfo, paths []string) error {
 	out := bufio.NewWriterSize(q.out, copyBytes)
 	z := zipWriter{request: q, archive: zip.NewWriter(out), buffer: make([]byte, copyBytes)}
 	// Photos and videos do not shrink. Unlike the method Store, this framing lets streaming readers find a file's end.
@@ -121,7 +166,7 @@ func (q *request) sendZip(name string, stat os.FileInfo) error {
 		return framer, nil
 	})
 	w := zipWalk{request: q, visit: z.add}
-	if err := w.walk(q.path, name, stat); err != nil {
+	if err := w.walk(q.path, name, stat, paths...); err != nil {
 		return err
 	}
 	if err := z.addOmissions(w.omitted); err != nil {
