@@ -106,25 +106,25 @@ func testInterruptedUpload(u user) {
 	t := u.T
 	u.write(t, "anna/interrupted/film.bin", "old")
 	u.visit("/anna/interrupted")
-	files := []string{local(t, "film.bin", large), local(t, "next.txt", "next")}
-	release := u.replaceHeld(files...)
+	film := local(t, "film.bin", large)
+	release := u.replaceHeld(film)
 	u.await(`document.querySelector("#sending progress").value > 0`)
 	u.inspect("uploading")
-	u.cancelHeld()
+	u.press("Cancel")
 	release()
-	u.uploaded("Uploaded 0 of 2 files", "cancelled. The existing file is unchanged")
+	u.uploaded("Uploaded 0 of 1 file", "cancelled. The existing file is unchanged")
+	u.hasNoUnfinishedUploads()
 
-	release = u.replaceHeld(files...)
+	release = u.replaceHeld(film)
 	u.relay.disconnect()
 	release()
-	u.Await("#uploads", "interrupted. The existing file is unchanged")
+	u.Await("#sending", waiting)
 	u.inspect("interrupted")
 	u.lists(t, "anna/interrupted", "film.bin")
 	u.holds(t, "anna/interrupted/film.bin", "old")
 
 	u.relay.isDown.Store(false)
-	u.press("Try again", "Replace")
-	u.uploaded("Uploaded 2 files")
+	u.uploaded("Uploaded 1 file")
 	u.holds(t, "anna/interrupted/film.bin", large)
 }
 
@@ -144,7 +144,7 @@ func testQuota(u user) {
 
 	u.Choose(film, local(t, "small.txt", "fits"))
 	u.press("Replace")
-	u.Await("#uploads", "Uploaded 1 of 2 files", "not enough space: it needs 24 MiB", "The existing file is unchanged")
+	u.Await("#uploads", "Uploaded 1 of 2 files", "not enough space", "needs 24 MiB", "The existing file is unchanged")
 	u.sees("film.bin", "other.bin", "small.txt")
 	u.inspect("quota")
 	u.holds(t, "ben/film.bin", "old")

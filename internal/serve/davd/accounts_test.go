@@ -63,6 +63,11 @@ func TestHousehold(t *testing.T) {
 	t.Run("announced uploads", h.testAnnouncedUploads)
 	t.Run("a blind upload", h.testRefusalOfABlindUpload)
 	t.Run("a stalled upload", h.testStalledUpload)
+	t.Run("parts in any order", h.testPartsInAnyOrder)
+	t.Run("parts are taken over", h.testPartsAreTakenOver)
+	t.Run("parts are private", h.testPartsArePrivate)
+	t.Run("parts end as a PUT does", h.testPartsEndAsAPutDoes)
+	t.Run("parts expire", h.testPartsExpire)
 }
 
 // visitor sends the requests of an account.

@@ -18,6 +18,8 @@ import (
 var views = map[string]func(*request) error{
 	"list":     (*request).list,
 	"busy":     (*request).busy,
+	"state":    (*request).fileState,
+	"digest":   (*request).digestOfUpload,
 	"versions": asWalk((*request).versions),
 	"deleted":  asWalk((*request).deleted),
 	"trash":    (*request).listTrash,
@@ -35,6 +37,10 @@ var actions = map[string]func(*request) error{
 	"purge":   (*request).purge,
 	"empty":   (*request).emptyTrash,
 	"select":  (*request).selectEntries,
+	"begin":   (*request).beginUpload,
+	"part":    (*request).appendPart,
+	"finish":  (*request).finishUpload,
+	"discard": (*request).discardUpload,
 }
 
 // pageHandler returns the view or the action that the first key of the query names, or nil.

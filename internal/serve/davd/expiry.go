@@ -17,7 +17,8 @@ const (
 
 // expiries remove what has outlived its time in an account's hidden directories.
 var expiries = map[string]func(ctx context.Context, user *serve.User, now time.Time) error{
-	"the trash": expireTrash,
+	"the trash":          expireTrash,
+	"unfinished uploads": expireUnfinished,
 }
 
 // startExpiry runs the expiries for each account that is logged in. A share cannot act as any other account.

@@ -52,8 +52,7 @@ func (q *request) serve() (err error) {
 	if q.path, err = q.storedTarget(name); err != nil {
 		return err
 	}
-	streamsBody := q.http.Method == http.MethodPut || q.http.Method == http.MethodPost
-	if !streamsBody && q.body == nil { // a request that starts over has its body
+	if !q.streamsBody() && q.body == nil { // a request that starts over has its body
 		if err := q.readBody(); err != nil {
 			return err
 		}
@@ -71,6 +70,10 @@ func (q *request) handler() func(*request) error {
 		return handle
 	}
 	return methods[q.http.Method]
+}
+
+func (q *request) streamsBody() bool {
+	return q.http.Method == http.MethodPut || q.http.Method == http.MethodPost
 }
 
 func (q *request) readBody() (err error) {

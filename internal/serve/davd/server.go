@@ -126,7 +126,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ended: make(chan struct{})}
 	q := &request{Server: s, user: user, Files: user.Files, http: r.Clone(r.Context()), content: content, out: out}
 	if err := q.serveAcrossChanges(); err != nil {
-		q.fail(q.explainFull(q.explainTop(err)))
+		q.fail(q.explainFull(q.explainTop(q.freeRoomAfter(err, time.Now()))))
 	}
 }
 
@@ -149,7 +149,10 @@ func (q *request) fail(err error) {
 	}
 	q.out.Header().Del("ETag")
 	q.out.Header().Del("Content-Disposition")
-	if mayStillSend := q.http.Method == http.MethodPut && q.http.ContentLength != 0; mayStillSend {
+	if err == errBusy { // unlike a lock, this passes by itself
+		q.out.Header().Set("Retry-After", "1")
+	}
+	if mayStillSend := q.streamsBody() && q.http.ContentLength != 0; mayStillSend {
 		q.out.Header().Set("Connection", "close") // so net/http neither reads the rest itself, nor takes it for a request
 		defer q.content.linger()
 	}

@@ -60,8 +60,7 @@ func (q *request) put() error {
 	if old != nil && old.IsDir() {
 		return syscall.EISDIR
 	}
-	u := &upload{q: q, path: q.path, mode: 0o666, mtime: mtime, announcedBytes: q.announcedBytes(),
-		replace: q.http.Header.Get("If-None-Match") != "*" && q.http.Header.Get("Overwrite") != "F"}
+	u := &upload{q: q, path: q.path, mode: 0o666, mtime: mtime, announcedBytes: q.announcedBytes(), replace: q.mayReplace()}
 	stat, err := u.run(q.content)
 	if err != nil {
 		return err
@@ -69,6 +68,10 @@ func (q *request) put() error {
 	q.out.Header().Set("ETag", etag(stat))
 	q.out.WriteHeader(http.StatusCreated)
 	return nil
+}
+
+func (q *request) mayReplace() bool {
+	return q.http.Header.Get("If-None-Match") != "*" && q.http.Header.Get("Overwrite") != "F"
 }
 
 // announcedBytes also knows the header of macOS's Finder, which uploads in chunks.
@@ -93,23 +96,34 @@ func (q *request) wantedMtime() (*time.Time, error) {
 	return &mtime, nil
 }
 
-// run returns the new file's attributes.
-func (u *upload) run(content io.Reader) (_ os.FileInfo, err error) {
+// open makes the file without a name, if the user may upload to the path.
+func (u *upload) open() (err error) {
 	if u.replace {
 		if err := u.q.Files.Access(u.path, unix.W_OK); err != nil && !isMissing(err) {
-			return nil, err
+			return err
 		}
 	}
-	if u.file, err = u.q.Files.Open(path.Dir(u.path), os.O_RDWR|posixclient.OpenTmpfile, u.mode); err != nil {
-		return nil, inDirectory(err)
+	u.file, err = u.q.Files.Open(path.Dir(u.path), os.O_RDWR|posixclient.OpenTmpfile, u.mode)
+	return inDirectory(err)
+}
+
+// receive writes content into a file, from an offset on. After an error, the file has gained a prefix of the content.
+func (q *request) receive(file *posixclient.File, at int64, content io.Reader) error {
+	w := q.buffers.NewWriter(file)
+	_, err := io.CopyBuffer(io.NewOffsetWriter(w, at), struct{ io.Reader }{content}, make([]byte, copyBytes))
+	return cmp.Or(err, w.Flush())
+}
+
+// run returns the new file's attributes.
+func (u *upload) run(content io.Reader) (os.FileInfo, error) {
+	if err := u.open(); err != nil {
+		return nil, err
 	}
 	defer func() { _ = u.file.Close() }() // all changes are durable already
 	if err := u.checkRoom(); err != nil {
 		return nil, err
 	}
-	w := u.q.buffers.NewWriter(u.file)
-	_, err = io.CopyBuffer(io.NewOffsetWriter(w, 0), struct{ io.Reader }{content}, make([]byte, copyBytes))
-	if err := cmp.Or(err, w.Flush()); err != nil {
+	if err := u.q.receive(u.file, 0, content); err != nil {
 		return nil, err
 	}
 	if u.mtime != nil {

@@ -90,7 +90,7 @@ function drawFrame(problem) {
   fill(find("#quota span"), space);
   findOf(HTMLProgressElement, "#quota progress").value = total ? used / total : 0;
   find("#tools").hidden = Boolean(problem) || (isRoot && !writable);
-  for (const id of ["#upload", "#new-folder"]) find(id).hidden = !writable;
+  for (const id of ["#upload", "#upload-folder", "#new-folder"]) find(id).hidden = !writable;
 
   const folders = entries.filter((entry) => entry.isFolder).length;
   const files = entries.length - folders;

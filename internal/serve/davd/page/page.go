@@ -26,7 +26,7 @@ var files embed.FS
 // modules has each module after those that it imports.
 var modules = []string{"names.js", "text.js", "server.js", "trash.js", "dialog.js", "viewer.js", "folder.js",
 	"versions.js", "actions.js",
-	"upload.js", "drop.js", "login.js", "main.js"}
+	"uplink.js", "sender.js", "upload.js", "drop.js", "login.js", "main.js"}
 
 // document is the page, cut where the prefix belongs.
 type document struct {

@@ -37,7 +37,7 @@ const explanations = {
 };
 
 /** @param {number} status @param {string} reply @param {Record<number, string>} special replaces the usual messages */
-function failureOf(status, reply, special = {}) {
+export function failureOf(status, reply, special = {}) {
   if (status === 401 && !special[401]) dispatchEvent(new Event("loggedout"));
   const text = reply.trim();
   const isSentence = /^[^<].{0,400}$/.test(text); // a proxy replies with HTML
@@ -133,31 +133,6 @@ export const probe = (url) => request("HEAD", url, {}, {
   413: "This folder has too many files for one zip. Download its subfolders one by one.",
   429: "Two of your zips or searches are running. Try again when one has finished.",
 });
-
-/**
- * Uploads with XMLHttpRequest, because fetch reports no progress.
- * @param {Path} path @param {File} file
- * @param {{replace: boolean, signal: AbortSignal, onprogress: (sentBytes: number) => void}} options
- * @returns {Promise<void>}
- */
-export function put(path, file, { replace, signal, onprogress }) {
-  return new Promise((resolve, reject) => {
-    signal.throwIfAborted();
-    const xhr = new XMLHttpRequest();
-    const abort = () => xhr.abort();
-    signal.addEventListener("abort", abort);
-    xhr.upload.onprogress = (event) => onprogress(event.loaded);
-    xhr.onloadend = () => {
-      signal.removeEventListener("abort", abort);
-      if (xhr.status >= 200 && xhr.status < 300) resolve();
-      else reject(failureOf(xhr.status, xhr.responseText, { 413: "The server or its proxy refuses a file of this size." }));
-    };
-    xhr.open("PUT", fileURL(path));
-    xhr.setRequestHeader("X-OC-Mtime", String(modifiedOf(file)));
-    if (!replace) xhr.setRequestHeader("If-None-Match", "*");
-    xhr.send(file);
-  });
-}
 
 /** @param {File} file @returns {number} seconds since 1970 */
 export const modifiedOf = (file) => Math.max(0, Math.floor(file.lastModified / 1000));

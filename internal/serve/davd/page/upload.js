@@ -1,36 +1,49 @@
-// Uploads files one after another, and shows their progress and problems.
-//
-// If the server refuses a large upload early, a browser reports only a network error. So the name and the space are
-// checked in a listing before the upload, and again after such an error.
-import { freeName, isSamePath, titleOf } from "./names.js";
+// Uploads several files at once, asks about names that are taken, and shows the progress and the problems.
+import { freeName, titleOf } from "./names.js";
 import { bytes, count, el, fill, find, findOf, messageOf, moment, quoted } from "./text.js";
-import { awaitIdle, Failure, list, makeFolder, modifiedOf, put, statusOf } from "./server.js";
-import { ask, notify } from "./dialog.js";
+import { Failure, list, makeFolder, modifiedOf, statusOf } from "./server.js";
+import { moveToTrash, restoreTrashed } from "./trash.js";
+import { ask, notify, report, whileBusy } from "./dialog.js";
 import { load, shown } from "./folder.js";
+import { Uplink } from "./uplink.js";
+import { forgetOldUploadIDs, looksLike, Sender, Unconfirmed } from "./sender.js";
 
 /**
  * @import { Path } from "./names.js"
  * @import { Entry } from "./server.js"
+ * @import { Trashed } from "./trash.js"
  * @typedef {{path: Path, file?: File}} Upload without a file, it makes a folder
- * @typedef {{available: number, entries: Map<string, Entry>}} Destination
+ * @typedef {{path: Path, old: Trashed, isNewTrashed: boolean}} Replacement
  */
 
 const refreshMillis = 3000;
-const smallBytes = 16 << 20; // up to this size, sending a file in vain is cheaper than a new listing
-const unreportedBytes = 16 << 20; // what a gigabit link can send between two progress events
+const parallelUploads = 4; // a browser has six connections, and the page needs some to stay usable
 
 /** A Batch is the uploads from when the panel opens until none is left. */
 class Batch {
   /** @type {Upload[]} */ uploads = [];
   /** @type {Upload[]} */ failed = [];
-  /** @type {Map<string, Destination>} by path */ destinations = new Map();
-  stopper = new AbortController();
+  /** @type {Replacement[]} */ replacements = [];
+  /** @type {Map<Sender, string>} the files under way, with their names */ senders = new Map();
+  /** @type {Map<string, Promise<Entries>>} by path */ listings = new Map();
+  /** @type {Map<string, Promise<boolean>>} whether each folder of the batch was made, by path */ folders = new Map();
+  /** @type {Set<Promise<void>>} */ workers = new Set();
+  /** @type {Promise<unknown>} */ lastQuestion = Promise.resolve();
+  link = new Uplink(drawPanel);
   user = shown.user;
-  isRunning = false;
-  ended = Promise.resolve();
+  isLoggedOut = false;
   choiceForAll = "";
-  files = { total: 0, started: 0, stored: 0 };
-  bytes = { total: 0, finished: 0 };
+  refreshedAt = Date.now();
+  files = { total: 0, ended: 0, stored: 0, present: 0 };
+  bytes = { total: 0, ended: 0 };
+
+  get isRunning() {
+    return this.workers.size > 0;
+  }
+
+  get isStopped() {
+    return this.isLoggedOut || this.link.isCancelled;
+  }
 }
 
 let batch = new Batch();
@@ -48,120 +61,108 @@ class Entries extends Map {
   }
 }
 
+/** @template T @param {() => Promise<T>} start */
+const persistently = (start) => batch.link.persist(() => batch.link.watch(start));
+
 /** @param {Path} folder @param {boolean} mustBeFresh */
-async function destinationOf(folder, mustBeFresh) {
-  let destination = batch.destinations.get(folder.join("/"));
-  if (!destination || mustBeFresh) {
-    const { available, entries } = await list(folder);
-    destination = { available, entries: new Entries(entries.map((entry) => [entry.name, entry])) };
-    batch.destinations.set(folder.join("/"), destination);
+function entriesAtDestination(folder, mustBeFresh) {
+  let listing = batch.listings.get(folder.join("/"));
+  if (!listing || mustBeFresh) {
+    listing = persistently(() => list(folder)).then(({ entries }) => new Entries(entries.map((entry) => [entry.name, entry])));
+    batch.listings.set(folder.join("/"), listing);
   }
-  return destination;
+  return listing;
 }
 
 /** @param {File} file @param {Entry} old @returns {Promise<string>} "Keep both", "Replace" or "Skip" */
 async function askAboutConflict(file, old) {
+  if (batch.isStopped) throw new Failure(0, "The upload was cancelled.");
   const choices = old.isFolder ? ["Keep both"] : ["Keep both", "Replace"];
   if ([...choices, "Skip"].includes(batch.choiceForAll)) return batch.choiceForAll;
   const comparison = el("dl", {},
     el("dt", {}, "Existing"), el("dd", {}, old.isFolder ? "A folder" : bytes(old.size), el("small", {}, moment(old.modified))),
     el("dt", {}, "New"), el("dd", {}, bytes(file.size), el("small", {}, moment(modifiedOf(file)))));
   const forAll = el("input", { type: "checkbox" });
-  const hasMore = batch.files.started < batch.files.total;
+  const hasMore = batch.files.ended + 1 < batch.files.total;
   const body = [comparison, hasMore && el("label.check", {}, forAll, "Do the same for the other files")];
   const choice = (await ask({ title: `${quoted(old.name)} exists already`, body, choices, cancel: "Skip" })) || "Skip";
   if (forAll.checked) batch.choiceForAll = choice;
   return choice;
 }
 
-/** @param {File} file @param {Destination} destination */
-function checkSpace(file, { available }) {
-  if (file.size <= available) return;
-  throw new Failure(507, `There is not enough space: it needs ${bytes(file.size)}, and ${bytes(available)} are free.`);
+/** Asks when the earlier questions have their answers. @param {File} file @param {Entry} old */
+function askInTurn(file, old) {
+  const answer = batch.lastQuestion.then(() => askAboutConflict(file, old));
+  batch.lastQuestion = answer.catch(() => {});
+  return answer;
+}
+
+/** @param {unknown} error @param {File} file @param {boolean} isNameTaken */
+function explainUploadFailure(error, file, isNameTaken) {
+  if (!(error instanceof Error) || error instanceof Unconfirmed) return error;
+  const need = statusOf(error) === 507 ? ` This file needs ${bytes(file.size)}.` : "";
+  return new Failure(statusOf(error), error.message + need + (isNameTaken ? " The existing file is unchanged." : ""));
 }
 
 /**
- * Finds out what became of an upload without a reply. It returns as tryPut does.
- * Progress events lag, and the share may still be storing the file. So the page waits for the share, and lists again.
- * @param {File} file @param {Path} path @param {Entry | undefined} replaced @param {number} sentBytes as last reported
+ * Chooses the name, and sends the file.
+ * @param {File} file @param {Path} path @param {Sender} sender @returns {Promise<boolean>} whether it was sent
  */
-async function diagnose(file, path, replaced, sentBytes) {
-  const isCancelled = batch.stopper.signal.aborted;
-  const mayBeSent = file.size - sentBytes <= unreportedBytes;
-  const hasEnded = await awaitIdle(path);
-  const needsListing = hasEnded || !isCancelled;
-  const destination = needsListing && (await destinationOf(path.slice(0, -1), true).catch((error) => {
-    if (statusOf(error)) throw mayBeSent ? new Unconfirmed(statusOf(error), messageOf(error)) : error;
-  }));
-  if (destination) {
-    const isLikeFile = (/** @type {Entry=} */ entry) => entry?.size === file.size && entry.modified === modifiedOf(file);
-    const current = destination.entries.get(titleOf(path));
-    if (isLikeFile(current) && !isLikeFile(replaced)) return true;
-    if (!isCancelled && current && !replaced) return false;
-    if (!isCancelled) checkSpace(file, destination);
-  }
-  const what = isCancelled ? "The upload was cancelled." : "The upload was interrupted.";
-  const isProven = hasEnded && destination && sentBytes < file.size; // a proxy may still forward a complete upload
-  if (mayBeSent && !isProven) throw new Unconfirmed(0, `${what} Check whether the file has arrived.`);
-  throw new Failure(0, what);
-}
-
-/** An upload may have succeeded in spite of this Failure. */
-class Unconfirmed extends Failure {}
-
-/**
- * Uploads once. It returns false if the name has been taken meanwhile.
- * @param {File} file @param {Path} path @param {Entry} [replaced]
- */
-async function tryPut(file, path, replaced) {
-  let sentBytes = 0;
-  const onprogress = (/** @type {number} */ sent) => {
-    sentBytes = sent;
-    drawProgress(sent);
-  };
-  try {
-    await put(path, file, { replace: Boolean(replaced), signal: batch.stopper.signal, onprogress });
-    return true;
-  } catch (error) {
-    if (statusOf(error) === 412) return false;
-    if (statusOf(error) === 503) throw new Unconfirmed(503, messageOf(error));
-    if (statusOf(error)) throw error;
-    return diagnose(file, path, replaced, sentBytes);
-  }
-}
-
-/** @param {File} file @param {Path} path */
-async function storeFile(file, path) {
+async function storeFile(file, path, sender) {
   const folder = path.slice(0, -1);
   const wanted = { name: titleOf(path), folder, isFolder: false, size: file.size, modified: modifiedOf(file) };
-  let destination = await destinationOf(folder, file.size > smallBytes);
-  const old = destination.entries.get(wanted.name);
-  const choice = old && (await askAboutConflict(file, old));
-  if (choice === "Skip") return note(path, "Skipped. The existing one is unchanged.");
-  const replaced = choice === "Replace" ? old : undefined;
-  const name = replaced ? wanted.name : freeName(wanted, "new", destination.entries);
-  try {
-    if (file.size > destination.available) destination = await destinationOf(folder, true);
-    checkSpace(file, destination);
-    if (!(await tryPut(file, [...folder, name], replaced))) {
-      if (!(await destinationOf(folder, true)).entries.has(name)) throw new Failure(412, "This name cannot be used.");
-      return storeFile(file, path);
-    }
-  } catch (error) {
-    if (old && error instanceof Error && !(error instanceof Unconfirmed)) error.message += " The existing file is unchanged.";
-    throw error;
+  const entries = await entriesAtDestination(folder, false);
+  const otherFiles = { has: (/** @type {string} */ name) => entries.has(name) && !looksLike(entries.get(name), file) };
+  const freeOrOwnName = freeName(wanted, "new", otherFiles);
+  if (entries.has(freeOrOwnName)) {
+    batch.files.present++;
+    return false;
   }
-  destination.entries.set(name, { ...wanted, name });
+  const old = entries.get(wanted.name);
+  const choice = old && (await askInTurn(file, old));
+  if (choice === "Skip") {
+    note(path, "Skipped. The existing one is unchanged.");
+    return false;
+  }
+  const replaces = choice === "Replace";
+  const name = replaces ? wanted.name : freeOrOwnName;
+  const isStored = await sender.store([...folder, name], replaces).catch((error) => {
+    throw explainUploadFailure(error, file, Boolean(old));
+  });
+  if (!isStored) {
+    const isTaken = (await entriesAtDestination(folder, true)).has(name);
+    if (!isTaken && !replaces) throw new Failure(412, "This name cannot be used.");
+    return storeFile(file, path, sender);
+  }
+  entries.set(name, { ...wanted, name });
   batch.files.stored++;
+  if (sender.trashed) batch.replacements.push({ path, old: sender.trashed, isNewTrashed: false });
+  else if (replaces) note(path, "Undo cannot bring the old file back. Look for it in the trash.");
   if (name !== wanted.name) note(path, `Uploaded as ${quoted(name)}.`);
+  return true;
+}
+
+/** The parts stay after a failure that the user can repair, unless they fill the quota. @param {File} file @param {Path} path */
+async function uploadFile(file, path) {
+  const sender = new Sender(batch.link, file, [batch.user, ...path], drawProgress);
+  batch.senders.set(sender, titleOf(path));
+  drawPanel();
+  try {
+    if (!(await storeFile(file, path, sender))) await sender.discard();
+  } catch (error) {
+    if (batch.link.isCancelled || statusOf(error) === 507) await sender.discard();
+    throw error;
+  } finally {
+    batch.senders.delete(sender);
+  }
 }
 
 /** An existing folder is used as it is. @param {Path} path */
 async function storeFolder(path) {
-  await makeFolder(path).catch((error) => {
+  await persistently(() => makeFolder(path)).catch((error) => {
     if (statusOf(error) !== 405) throw error;
   });
-  await destinationOf(path, true).catch((error) => {
+  await entriesAtDestination(path, true).catch((error) => {
     throw statusOf(error) === 409 ? new Failure(409, "A file has the name of this folder.") : error;
   });
 }
@@ -171,55 +172,76 @@ function note(path, text, isProblem = false) {
   find("#uploads ul").append(el("li", {}, el("b.name", {}, titleOf(path)), el(isProblem ? "p.problem" : "p.muted", {}, text)));
 }
 
-/** @param {number} sentBytes of the current file */
-function drawProgress(sentBytes) {
-  findOf(HTMLProgressElement, "#sending progress").value = (batch.bytes.finished + sentBytes) / (batch.bytes.total || 1);
+function drawProgress() {
+  const sentBytes = [...batch.senders.keys()].reduce((sum, sender) => sum + sender.sentBytes, batch.bytes.ended);
+  findOf(HTMLProgressElement, "#sending progress").value = sentBytes / (batch.bytes.total || 1);
+}
+
+function uploadHeading() {
+  const { total, ended, stored, present } = batch.files;
+  if (batch.isRunning) return `Uploading ${Math.min(ended + 1, total)} of ${count(total, "file")}`;
+  const wanted = total - present;
+  return [
+    stored === wanted ? `Uploaded ${count(wanted, "file")}` : `Uploaded ${stored} of ${count(wanted, "file")}`,
+    batch.replacements.length > 0 && `replaced ${count(batch.replacements.length, "file")}`,
+    present > 0 && `${count(present, "file")} ${present === 1 ? "was" : "were"} there already`,
+  ].filter(Boolean).join("; ");
 }
 
 function drawPanel() {
-  const { isRunning, failed, uploads, files: { total, started, stored } } = batch;
-  const summary = stored === total ? `Uploaded ${count(total, "file")}` : `Uploaded ${stored} of ${count(total, "file")}`;
-  fill(find("#uploads h2"), isRunning ? `Uploading ${Math.max(started, 1)} of ${count(total, "file")}` : summary);
+  const { isRunning, failed, uploads, replacements, senders, link } = batch;
+  const [oldestName = ""] = senders.values();
+  fill(find("#uploads h2"), uploadHeading());
+  fill(find("#sending .name"), link.isWaiting ? "Waiting for the server. The upload will continue by itself." : oldestName);
   fill(find("#stop"), isRunning ? "Cancel" : "Close");
   find("#retry").hidden = isRunning || failed.length + uploads.length === 0;
+  find("#undo-upload").hidden = isRunning || replacements.length === 0;
   find("#sending").hidden = !isRunning;
   find("#uploads").hidden = false;
+  drawProgress();
 }
 
-/** Returns whether the next uploads can succeed. @param {Upload} next */
+/** Waits for the upload's folder first. It returns whether it has succeeded. @param {Upload} next */
 async function store(next) {
   const { path, file } = next;
-  if (file) batch.files.started++;
-  fill(find("#sending .name"), titleOf(path));
-  drawProgress(0);
-  drawPanel();
-  const isInFailedFolder = batch.failed.some((other) => !other.file && isSamePath(other.path, path.slice(0, other.path.length)));
   try {
-    if (isInFailedFolder) batch.failed.push(next);
-    else await (file ? storeFile(file, path) : storeFolder(path));
-    return true;
+    const hasFolder = (await batch.folders.get(path.slice(0, -1).join("/"))) ?? true;
+    if (hasFolder) await (file ? uploadFile(file, path) : storeFolder(path));
+    else batch.failed.push(next);
+    return hasFolder;
   } catch (error) {
     batch.failed.push(next);
+    batch.isLoggedOut ||= statusOf(error) === 401;
     note(path, messageOf(error), true);
-    return ![0, 401, 503].includes(statusOf(error));
+    return false;
   } finally {
-    batch.bytes.finished += file?.size ?? 0;
+    if (file) batch.files.ended++;
+    batch.bytes.ended += file?.size ?? 0;
   }
 }
 
-async function runBatch() {
-  batch.isRunning = true;
-  let refreshedAt = Date.now();
-  while (batch.uploads.length > 0 && !batch.stopper.signal.aborted) {
-    if (!(await store(/** @type {Upload} */ (batch.uploads.shift())))) break;
-    if (shown.user && document.body.dataset.ready && Date.now() - refreshedAt > refreshMillis) {
-      refreshedAt = Date.now();
+async function workOffUploads() {
+  do {
+    const next = /** @type {Upload} */ (batch.uploads.shift());
+    const succeeded = store(next);
+    if (!next.file) batch.folders.set(next.path.join("/"), succeeded);
+    await succeeded;
+    drawPanel();
+    const isRefreshDue = Date.now() - batch.refreshedAt > refreshMillis && !batch.link.isWaiting;
+    if (shown.user && document.body.dataset.ready && isRefreshDue) {
+      batch.refreshedAt = Date.now();
       load();
     }
-  }
-  batch.isRunning = false;
-  if (shown.user) load();
-  drawPanel();
+  } while (batch.uploads.length > 0 && !batch.isStopped);
+}
+
+function startUploadWorker() {
+  const worker = workOffUploads().finally(() => {
+    batch.workers.delete(worker);
+    if (!batch.isRunning && shown.user) load();
+    drawPanel();
+  });
+  batch.workers.add(worker);
 }
 
 /** Adds to the running uploads. A folder must come before its contents. @param {Upload[]} uploads */
@@ -232,7 +254,34 @@ export function upload(uploads) {
     if (next.file) batch.files.total++;
     batch.bytes.total += next.file?.size ?? 0;
   }
-  if (!batch.isRunning) batch.ended = runBatch();
+  while (batch.workers.size < parallelUploads && batch.uploads.length > 0 && !batch.isStopped) startUploadWorker();
+  drawPanel();
+}
+
+function retryUploads() {
+  const { failed, uploads, replacements } = batch;
+  const all = [...failed, ...uploads];
+  const folders = all.filter(({ file }) => !file).sort((a, b) => a.path.length - b.path.length);
+  upload([...folders, ...all.filter(({ file }) => file)]);
+  batch.replacements = replacements;
+}
+
+/** Moves the new files to the trash, and restores the old ones. After a failure, a further call does the rest. */
+async function undoReplacements() {
+  const undone = batch;
+  const total = undone.replacements.length;
+  try {
+    for (const replacement of [...undone.replacements].reverse()) {
+      if (!replacement.isNewTrashed) await moveToTrash(replacement.path);
+      replacement.isNewTrashed = true;
+      await restoreTrashed(replacement.old);
+      undone.replacements.pop();
+    }
+  } finally {
+    await load();
+  }
+  if (batch === undone) closePanel();
+  notify(`Restored ${count(total, "replaced file")}.`);
 }
 
 function closePanel() {
@@ -242,25 +291,46 @@ function closePanel() {
   fill(find("#uploads ul"));
 }
 
-export const cancelUploads = () => batch.stopper.abort();
+export const cancelUploads = () => batch.link.stopper.abort();
 
 /** Keeps one user's uploads from the next. @param {string} user as typed */
 export async function forgetUploadsUnlessOf(user) {
   cancelUploads();
-  await batch.ended;
+  await Promise.all(batch.workers);
   if (batch.user.toLowerCase() !== user.toLowerCase()) closePanel();
 }
 
+/** A file from a folder's chooser has its path, but the folders themselves are not listed. @param {File[]} files */
+function uploadsOfChosen(files) {
+  /** @type {Upload[]} */
+  const uploads = [];
+  const folders = new Set();
+  for (const file of files) {
+    const names = file.webkitRelativePath ? file.webkitRelativePath.split("/") : [file.name];
+    for (let depth = 1; depth < names.length; depth++) {
+      const folder = names.slice(0, depth);
+      if (!folders.has(folder.join("/"))) uploads.push({ path: [...shown.path, ...folder] });
+      folders.add(folder.join("/"));
+    }
+    uploads.push({ path: [...shown.path, ...names], file });
+  }
+  return uploads;
+}
+
 export function startUploads() {
-  const chooser = findOf(HTMLInputElement, "#chooser");
-  find("#upload").onclick = () => chooser.click();
-  chooser.onchange = () => {
-    upload([...(chooser.files ?? [])].map((file) => ({ path: [...shown.path, file.name], file })));
-    chooser.value = "";
-  };
+  for (const [opener, input] of [["#upload", "#chooser"], ["#upload-folder", "#folder-chooser"]]) {
+    const chooser = findOf(HTMLInputElement, input);
+    find(opener).onclick = () => chooser.click();
+    chooser.onchange = () => {
+      upload(uploadsOfChosen([...(chooser.files ?? [])]));
+      chooser.value = "";
+    };
+  }
   find("#stop").onclick = () => (batch.isRunning ? cancelUploads() : closePanel());
-  find("#retry").onclick = () => upload([...batch.failed, ...batch.uploads]);
+  find("#retry").onclick = retryUploads;
+  find("#undo-upload").onclick = () => whileBusy(find("#undo-upload"), undoReplacements).catch(report);
   addEventListener("beforeunload", (event) => {
     if (batch.isRunning) event.preventDefault();
   });
+  forgetOldUploadIDs();
 }

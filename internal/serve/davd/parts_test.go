@@ -1,0 +1,224 @@
+package davd
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"dfs/admin"
+	"dfs/internal/auth/account"
+	"dfs/internal/serve"
+	"dfs/internal/testing/accounttest"
+	"dfs/posixclient"
+)
+
+// partedUpload sends the requests of one upload in parts.
+type partedUpload struct {
+	visitor
+	target, id string
+}
+
+func (v visitor) parted(target string, id int) partedUpload {
+	return partedUpload{visitor: v, target: target, id: fmt.Sprintf("%032x", id)}
+}
+
+// post takes a query such as "part&at=0", into which it puts the id.
+func (u partedUpload) post(status int, query, body string, headers ...string) string {
+	u.Helper()
+	verb, rest, _ := strings.Cut(query, "&")
+	return u.send(status, fmt.Sprintf("POST %s?%s=%s&%s", u.target, verb, u.id, rest), body, headers...).Body.String()
+}
+
+func (u partedUpload) wantStored(query string, want int) {
+	u.Helper()
+	if got := u.post(http.StatusOK, query, ""); got != fmt.Sprintln(want) {
+		u.Errorf("%s: the share has %q bytes, want %d", query, got, want)
+	}
+}
+
+// sendAll leaves the upload unfinished.
+func (u partedUpload) sendAll(content string) {
+	u.Helper()
+	u.wantStored(fmt.Sprint("begin&size=", len(content)), 0)
+	u.post(http.StatusNoContent, "part&at=0", content)
+}
+
+// unfinishedNames returns what a mount shows in a hidden directory.
+func (v visitor) unfinishedNames(top string) (names []string) {
+	dir, err := v.OpenHidden(top, serve.Uploads)
+	must(v.T, err)
+	entries, err := dir.Files.ReadDir("/")
+	must(v.T, err)
+	for _, entry := range entries {
+		names = append(names, entry.Name())
+	}
+	return names
+}
+
+func (h *household) testPartsInAnyOrder(t *testing.T) {
+	h.Add(t, "olga")
+	olga := h.visit(t, "olga")
+	u := olga.parted("/olga/parted", 1)
+	u.post(http.StatusGone, "part&at=0", "abc")
+	u.wantStored("begin&size=6", 0)
+	u.post(http.StatusRequestedRangeNotSatisfiable, "part&at=3", "def")
+	u.post(http.StatusNoContent, "part&at=0", "abc")
+	u.post(http.StatusRequestedRangeNotSatisfiable, "part&at=0", "xyz")
+	u.post(http.StatusRequestedRangeNotSatisfiable, "finish&size=6", "")
+	olga.send(http.StatusNotFound, "GET /olga/parted", "")
+	u.wantStored("begin&size=6", 3)
+	u.post(http.StatusNoContent, "part&at=3", "def")
+	u.post(http.StatusCreated, "finish&size=6", "", "X-OC-Mtime: 1000")
+	u.post(http.StatusGone, "part&at=6", "late")
+	u.post(http.StatusGone, "finish&size=6", "")
+	u.post(http.StatusPreconditionFailed, "begin&size=6", "", "If-None-Match: *")
+	olga.wantContent("/olga/parted", "abcdef")
+	if state := olga.send(http.StatusOK, "GET /olga/parted?state", "").Body.String(); !strings.Contains(state, `"size":6,"modified":1000,`) {
+		t.Errorf("the state is %s", state)
+	}
+
+	for _, query := range []string{"begin", "begin&size=-1", "part&at=x", "finish&size=1e3"} {
+		u.post(http.StatusBadRequest, query, "")
+	}
+	olga.send(http.StatusBadRequest, "POST /olga/parted?begin=short&size=1", "")
+	olga.send(http.StatusBadRequest, fmt.Sprintf("GET /olga/parted?digest=%s&at=0&size=%d", u.id, digestBytesMax+1), "")
+	u.post(http.StatusInsufficientStorage, fmt.Sprint("begin&size=", quotaBytes+1), "")
+	olga.parted("/olga/missing/file", 1).post(http.StatusConflict, "begin&size=1", "")
+	olga.parted("/ben/file", 1).post(http.StatusForbidden, "begin&size=1", "")
+	if names := olga.unfinishedNames("/olga"); len(names) > 0 {
+		t.Errorf("refused uploads have left %q", names)
+	}
+}
+
+func (h *household) testPartsAreTakenOver(t *testing.T) {
+	anna := h.visit(t, "anna")
+	first, second := anna.parted("/anna/taken", 2), anna.parted("/anna/taken", 3)
+	first.sendAll("abc")
+	for range 2 { // the first reply may be lost
+		second.wantStored("begin&size=6&from="+first.id, 3)
+	}
+	first.post(http.StatusGone, "part&at=3", "xyz")
+	digest := anna.send(http.StatusOK, "GET /anna/taken?digest="+second.id+"&at=1&size=2", "").Body.String()
+	if want := fmt.Sprintf("\"%x\"\n", sha256.Sum256([]byte("bc"))); digest != want {
+		t.Errorf("the digest is %s, want %s", digest, want)
+	}
+
+	// A part that is still arriving must not reach the file after the takeover.
+	arriving := []change{{path: "/.dfs/" + anna.unfinishedNames("/anna")[0]}}
+	must(t, h.share.locks.begin(arriving, "anna", nil))
+	if reply := anna.send(http.StatusLocked, "POST /anna/taken?begin="+first.id+"&size=6&from="+second.id, ""); reply.Header().Get("Retry-After") == "" {
+		t.Error("the page would not try again")
+	}
+	h.share.locks.end(arriving)
+
+	second.post(http.StatusNoContent, "discard", "")
+	second.post(http.StatusNoContent, "discard", "")
+	second.post(http.StatusGone, "part&at=3", "def")
+}
+
+func (h *household) testPartsArePrivate(t *testing.T) {
+	anna, ben := h.visit(t, "anna"), h.visit(t, "ben")
+	annas, bens := anna.parted("/shared/surprise", 4), ben.parted("/shared/surprise", 4)
+	annas.sendAll("abc")
+	bens.post(http.StatusGone, "part&at=3", "x")
+	bens.post(http.StatusGone, "finish&size=3", "")
+	bens.post(http.StatusNoContent, "discard", "")
+	ben.send(http.StatusGone, "GET /shared/surprise?digest="+annas.id+"&at=0&size=3", "")
+	thief := ben.parted("/shared/surprise", 5)
+	thief.wantStored("begin&size=3&from="+annas.id, 0)
+	thief.post(http.StatusNoContent, "discard", "")
+	if name := anna.unfinishedNames("/shared")[0]; strings.Contains(name, "surprise") || strings.Contains(name, annas.id) {
+		t.Errorf("the name %s reveals the upload", name)
+	}
+	hidden := fmt.Sprint("/shared/", serve.Uploads, account.SharedGID, "/")
+	if listing := ben.send(http.StatusOK, "GET "+hidden+"?list", "").Body.String(); !strings.Contains(listing, `"entries":[]`) {
+		t.Errorf("ben sees %s", listing)
+	}
+	annas.post(http.StatusCreated, "finish&size=3", "")
+	ben.wantContent("/shared/surprise", "abc")
+}
+
+func (v visitor) permissions(name string) string {
+	info, err := v.Files.Stat(name)
+	must(v.T, err)
+	stat, _ := posixclient.StatOf(info)
+	attributes, err := v.Files.Listxattr(name)
+	must(v.T, err)
+	return fmt.Sprint(info.Mode(), stat.UID, stat.GID, attributes)
+}
+
+func (h *household) testPartsEndAsAPutDoes(t *testing.T) {
+	anna, ben := h.visit(t, "anna"), h.visit(t, "ben")
+	accounttest.Write(t, anna.Files, "/anna/parts quota/other")
+	_, err := h.Admin.SetQuota(t.Context(), account.Root+"/anna/parts quota", admin.QuotaLimits{Files: new(uint64(100))})
+	must(t, err)
+	for _, dir := range []string{"/anna", "/shared", "/anna/parts quota"} {
+		target := strings.ReplaceAll(dir, " ", "%20")
+		anna.send(http.StatusCreated, "PUT "+target+"/whole", "old")
+		u := anna.parted(target+"/in-parts", 6)
+		u.sendAll("new")
+		u.post(http.StatusCreated, "finish&size=3", "", "If-None-Match: *")
+		if got, want := anna.permissions(dir+"/in-parts"), anna.permissions(dir+"/whole"); got != want {
+			t.Errorf("in %s, the file has %s, but that of a PUT %s", dir, got, want)
+		}
+	}
+
+	must(t, anna.Files.Setxattr("/shared/whole", "user.tag", []byte("kept"), 0))
+	want := anna.permissions("/shared/whole")
+	u := anna.parted("/shared/whole", 7)
+	u.sendAll("new")
+	u.post(http.StatusPreconditionFailed, "finish&size=3", "", "If-None-Match: *")
+	u.post(http.StatusPreconditionFailed, "finish&size=3", "", `If-Match: "other"`)
+	token := ben.send(http.StatusOK, "LOCK /shared/whole", exclusive).Header().Get("Lock-Token")
+	u.post(http.StatusLocked, "finish&size=3", "")
+	ben.send(http.StatusNoContent, "UNLOCK /shared/whole", "", "Lock-Token: "+token)
+	anna.wantContent("/shared/whole", "old")
+	u.post(http.StatusCreated, "finish&size=3", "")
+	anna.wantContent("/shared/whole", "new")
+	if got := anna.permissions("/shared/whole"); got != want {
+		t.Errorf("the file has %s, but the replaced one had %s", got, want)
+	}
+
+	u = anna.parted("/anna/whole", 8)
+	u.sendAll("new")
+	must(t, anna.Files.Chmod("/anna/whole", 0o444))
+	u.post(http.StatusForbidden, "finish&size=3", "")
+	anna.parted("/anna/parts%20quota", 8).post(http.StatusMethodNotAllowed, "finish&size=3", "")
+	anna.wantContent("/anna/whole", "old")
+}
+
+func (h *household) testPartsExpire(t *testing.T) {
+	h.Add(t, "paul")
+	paul := h.visit(t, "paul")
+	u := paul.parted("/paul/film", 9)
+	u.sendAll("abc")
+	dir, err := paul.OpenHidden("/paul", serve.Uploads)
+	must(t, err)
+	must(t, dir.Files.WriteFile("own file", nil, os.ModePerm))
+	wantNames := func(want int) {
+		t.Helper()
+		if names := paul.unfinishedNames("/paul"); len(names) != want {
+			t.Errorf("the hidden directory has %q, want %d names", names, want)
+		}
+	}
+	h.share.expire(t.Context(), paul.User, time.Now().Add(unfinishedLife-time.Hour))
+	wantNames(2)
+	h.share.expire(t.Context(), paul.User, time.Now().Add(unfinishedLife+time.Hour))
+	wantNames(1)
+
+	u.sendAll("abc")
+	q := &request{Server: h.share, user: paul.User, Files: paul.Files, http: withCookies(), sentPath: "/paul/other"}
+	later := time.Now().Add(2 * unfinishedLifeIfFull)
+	if q.freeRoomAfter(syscall.EDQUOT, time.Now()) != syscall.EDQUOT || q.freeRoomAfter(syscall.EIO, later) != syscall.EIO {
+		t.Error("an upload was removed that is running, or although there is room")
+	}
+	if err := q.freeRoomAfter(syscall.EDQUOT, later); err != errRoomFreed {
+		t.Errorf("a full quota gives %v", err)
+	}
+	wantNames(1)
+}

@@ -1,0 +1,198 @@
+package browser
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"dfs/internal/serve"
+	"dfs/internal/testing/chromium"
+	"dfs/tests/harness"
+)
+
+const (
+	mebibyte = 1 << 20
+	waiting  = "Waiting for the server"
+)
+
+// behind returns the same user behind a proxy, whose handler decides what reaches the share.
+func (u user) behind(handle func(w http.ResponseWriter, r *http.Request, share http.Handler)) user {
+	target, err := url.Parse(u.url)
+	must(u.T, err)
+	share := httputil.NewSingleHostReverseProxy(target)
+	share.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} // the share has signed its own
+	share.ErrorLog = log.New(io.Discard, "", 0)
+	proxy := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, share) }))
+	proxy.Config.ErrorLog = share.ErrorLog
+	proxy.StartTLS()
+	u.T.Cleanup(func() {
+		proxy.CloseClientConnections()
+		proxy.Close()
+	})
+	proxied := *u.site
+	proxied.url = proxy.URL
+	u.site = &proxied
+	return u
+}
+
+// refuse reads the body first, as nginx does.
+func refuse(w http.ResponseWriter, r *http.Request, status int) {
+	_, _ = io.Copy(io.Discard, r.Body)
+	w.WriteHeader(status)
+}
+
+func (u user) hasNoUnfinishedUploads() {
+	u.T.Helper()
+	u.lists(u.T, fmt.Sprint("anna/", serve.Uploads, u.uids["anna"]))
+}
+
+// testUnreliableProxy has a proxy with nginx's default cap, which stalls once and loses each file's last reply.
+func testUnreliableProxy(u user) {
+	t := u.T
+	u.write(t, "anna/proxy/replaced.txt", "old")
+	var published sync.Map
+	var hasStalled atomic.Bool
+	u = u.behind(func(w http.ResponseWriter, r *http.Request, share http.Handler) {
+		switch query := r.URL.Query(); {
+		case r.ContentLength > mebibyte:
+			refuse(w, r, http.StatusRequestEntityTooLarge)
+		case query.Has("part") && query.Get("at") != "0" && !hasStalled.Swap(true):
+			_, _ = io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		case r.Method == http.MethodPut || query.Has("finish"):
+			if _, isSecond := published.LoadOrStore(r.URL.Path, true); isSecond {
+				t.Errorf("%s was stored twice", r.URL.Path)
+			}
+			share.ServeHTTP(httptest.NewRecorder(), r)
+			w.WriteHeader(http.StatusGatewayTimeout)
+		default:
+			share.ServeHTTP(w, r)
+		}
+	})
+	u.visit("/anna/proxy")
+	// The page's long timers can then be fired at once.
+	chromium.Evaluate[bool](u.Browser, `(window.longTimers = [], window.setTimeout = ((set) => (run, millis) => {
+		if (millis >= 20000) longTimers.push(run);
+		return set(run, millis);
+	})(setTimeout), true)`)
+	film := large[:5*mebibyte+7]
+	u.Choose(local(t, "film.bin", film))
+	u.Until("the proxy stalls", hasStalled.Load)
+	chromium.Evaluate[bool](u.Browser, `(longTimers.at(-1)(), true)`)
+	u.uploaded("Uploaded 1 file")
+	u.holds(t, "anna/proxy/film.bin", film)
+
+	photo := large[:2*mebibyte]
+	u.Choose(local(t, "replaced.txt", "the new one"), local(t, "photo.bin", photo), local(t, "empty.txt", ""))
+	u.press("Replace")
+	u.uploaded("Uploaded 3 files", "Look for it in the trash")
+	u.lists(t, "anna/proxy", "empty.txt", "film.bin", "photo.bin", "replaced.txt")
+	u.holds(t, "anna/proxy/photo.bin", photo)
+	u.holds(t, "anna/proxy/replaced.txt", "the new one")
+	u.hasNoUnfinishedUploads()
+}
+
+// testReload leaves the page while a file waits for its name.
+func testReload(u user) {
+	t := u.T
+	u.write(t, "anna/reload/", "")
+	var canFinish atomic.Bool
+	var sentBytes atomic.Int64
+	u = u.behind(func(w http.ResponseWriter, r *http.Request, share http.Handler) {
+		sentBytes.Add(r.ContentLength)
+		if r.URL.Query().Has("finish") && !canFinish.Load() {
+			refuse(w, r, http.StatusBadGateway)
+		} else {
+			share.ServeHTTP(w, r)
+		}
+	})
+	interrupt := func(files ...string) {
+		canFinish.Store(false)
+		u.visit("/anna/reload")
+		u.Choose(files...)
+		u.Await("#sending", waiting)
+		u.Await("#uploads h2", fmt.Sprintf("Uploading %d of", len(files)))
+		chromium.Evaluate[bool](u.Browser, // the user confirms that the page is to be left
+			`(addEventListener("beforeunload", (event) => event.stopImmediatePropagation(), true), true)`)
+		u.visit("/anna/reload")
+		canFinish.Store(true)
+		sentBytes.Store(0)
+	}
+	film := large[:9*mebibyte]
+	files := []string{local(t, "first.txt", "first"), local(t, "film.bin", film)}
+	interrupt(files...)
+	u.lists(t, "anna/reload", "first.txt")
+	u.Choose(files...)
+	u.uploaded("Uploaded 1 file; 1 file was there already")
+	u.holds(t, "anna/reload/film.bin", film)
+	equal(t, sentBytes.Load(), 0)
+
+	other := film[:len(film)-2] + "!!"
+	twins := []string{local(t, "twin.bin", film), local(t, "twin.bin", other)}
+	for _, twin := range twins {
+		must(t, os.Chtimes(twin, time.Unix(1e9, 0), time.Unix(1e9, 0)))
+	}
+	interrupt(twins[0])
+	u.Choose(twins[1])
+	u.uploaded("Uploaded 1 file")
+	u.holds(t, "anna/reload/twin.bin", other)
+	u.hasNoUnfinishedUploads()
+
+	canFinish.Store(false)
+	u.Choose(local(t, "cancelled.bin", film))
+	u.Await("#sending", waiting)
+	u.press("Cancel")
+	u.uploaded("Uploaded 0 of 1 file", "cancelled")
+	u.hasNoUnfinishedUploads()
+}
+
+func testVanishedFile(u user) {
+	t := u.T
+	u.write(t, "anna/vanished/gone.txt", "old")
+	u.visit("/anna/vanished")
+	gone := local(t, "gone.txt", "the new one")
+	u.Choose(gone)
+	u.Await(dialog, "exists already")
+	must(t, os.Remove(gone))
+	u.press("Replace")
+	u.uploaded("Uploaded 0 of 1 file", "changed or removed on your device")
+	u.holds(t, "anna/vanished/gone.txt", "old")
+}
+
+func testFolderAndUndo(u user) {
+	t := u.T
+	tree := filepath.Join(t.TempDir(), "trip")
+	must(t, os.MkdirAll(tree+"/day 1/evening", 0o755))
+	for name, content := range map[string]string{"a.txt": "the new one", "film.bin": large[:5*mebibyte], "day 1/evening/b.txt": "b"} {
+		must(t, os.WriteFile(filepath.Join(tree, name), []byte(content), 0o644))
+	}
+	u.write(t, "anna/folder/trip/a.txt", "old")
+	u.write(t, "anna/folder/trip/film.bin", "old film")
+	u.visit("/anna/folder")
+	for _, id := range chromium.Evaluate[map[string]string](u.Browser, `document.querySelector("#folder-chooser")`) {
+		must(t, u.Session.Do("POST", "/element/"+id+"/value", chromium.Object{"text": tree}, nil))
+	}
+	u.press("Do the same for the other files", "Replace")
+	u.Await("#uploads h2", "Uploaded 3 files; replaced 2 files")
+	u.inspect("replaced")
+	harness.SameTree(t, "the chosen folder", harness.Hashes(t, tree), harness.Hashes(t, u.path("anna/folder/trip")))
+	if text := u.Text("#uploads ul"); strings.TrimSpace(text) != "" {
+		t.Errorf("the panel says %q", text)
+	}
+	u.press("Undo the replacements")
+	u.Await("#notice", "Restored 2 replaced files")
+	u.lists(t, "anna/folder/trip", "a.txt", "day 1", "film.bin")
+	u.holds(t, "anna/folder/trip/a.txt", "old")
+	u.holds(t, "anna/folder/trip/film.bin", "old film")
+}
