@@ -69,7 +69,7 @@ var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"resta
 	{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}, {"console", benchConsole},
 	{"pool", benchPool}, {"parity", benchParity},
 	{"poolstate", benchPoolState}, {"shares", benchShares}, {"listings", benchListings},
-	{"accounts", benchAccounts}, {"accountmemory", benchAccountMemory},
+	{"accounts", benchAccounts}, {"accountmemory", benchAccountMemory}, {"uploads", benchUploads},
 	{"repospeed", benchRepoSpeed}, {"repolink", benchRepoLink}, {"repoyear", benchRepoYear},
 	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"quota", benchQuota}, {"repochange", benchRepoChange},
 	{"space", benchFill}, {"scatter", benchScatter}, {"recorder", benchRecorder}, {"nodememory", benchNodeMemory},
