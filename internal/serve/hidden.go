@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 	"syscall"
+	"time"
 
 	"dfs/fs/layout"
 	"dfs/internal/auth/account"
@@ -33,12 +34,12 @@ const UnfinishedPrefix = ".dfs-unfinished-"
 const SharedTop = "/" + account.Shared
 
 var (
-	hiddenName = regexp.MustCompile(`^(\.Trash-|\.dfs-uploads-)\d+$`)
+	hiddenName = regexp.MustCompile(`^(?:\.Trash-|\.dfs-uploads-)(\d+)$`)
 	topPath    = regexp.MustCompile(`^(/\.dfs/[^/]+/[^/]+)?/[^/]+$`)
 )
 
 // ErrHiddenNameTaken is the error for a hidden directory's name that somebody has used for something else.
-var ErrHiddenNameTaken = errors.New("is not a directory, or others can open it; rename it over SFTP")
+var ErrHiddenNameTaken = errors.New("is not a directory of this account; rename it over SFTP")
 
 // HiddenDir is a directory that the page keeps in a top folder, which is a home or the shared folder. It counts against
 // that folder's quota. The listings of accounts leave it out.
@@ -57,15 +58,32 @@ func (u *User) Home() string { return "/" + u.Account }
 // Tops returns the top folders in which the account keeps hidden directories.
 func (u *User) Tops() []string { return []string{u.Home(), SharedTop} }
 
+// NodeTime reads the clock that stamps the account's files. A chown that keeps the owner sets the home's ctime, and needs
+// no room.
+func (u *User) NodeTime() (time.Time, error) {
+	if err := u.Files.Chown(u.Home(), int(u.uid), -1); err != nil {
+		return time.Time{}, err
+	}
+	info, err := u.Files.Stat(u.Home())
+	if err != nil {
+		return time.Time{}, err
+	}
+	stat, _ := posixclient.StatOf(info)
+	return stat.Ctime, nil
+}
+
 // TopFor returns the top folder whose hidden directories may hold the entries of dir. That is the shared folder if the
 // whole household can list and change dir, and else the home. So no entry gains a reader. dir has no symbolic links.
+// A missing directory counts as open.
 func (u *User) TopFor(dir string) (string, error) {
 	if !strings.HasPrefix(dir+"/", SharedTop+"/") {
 		return u.Home(), nil
 	}
 	for ; dir != "/"; dir = path.Dir(dir) {
 		info, err := u.Files.Lstat(dir)
-		if err != nil {
+		if errors.Is(err, os.ErrNotExist) {
+			continue
+		} else if err != nil {
 			return "", err
 		}
 		if isOpen, err := u.isOpenToHousehold(dir, info); err != nil || !isOpen {
@@ -107,7 +125,7 @@ func (u *User) hiddenName(top string, kind HiddenKind) string {
 	return fmt.Sprint(kind, u.uid)
 }
 
-// OpenHidden opens a hidden directory of one of Tops.
+// OpenHidden opens a hidden directory of one of Tops. In a home, it closes a directory that a chmod -R has opened to others.
 func (u *User) OpenHidden(top string, kind HiddenKind) (d HiddenDir, err error) {
 	d = HiddenDir{Top: top, user: u, name: u.hiddenName(top, kind)}
 	if d.top, err = u.Files.WithRoot(top); err != nil {
@@ -118,9 +136,14 @@ func (u *User) OpenHidden(top string, kind HiddenKind) (d HiddenDir, err error) 
 		return HiddenDir{}, err
 	}
 	stat, _ := posixclient.StatOf(info)
-	isPrivate := stat.UID == u.uid && info.Mode().Perm()&0o077 == 0
-	if !info.IsDir() || top != SharedTop && !isPrivate {
+	isInHome := top != SharedTop
+	if !info.IsDir() || isInHome && stat.UID != u.uid {
 		return HiddenDir{}, fmt.Errorf("%s %w", d.Path(), ErrHiddenNameTaken)
+	}
+	if isInHome && info.Mode().Perm()&0o077 != 0 {
+		if err := d.top.Chmod(d.name, 0o700); err != nil {
+			return HiddenDir{}, err
+		}
 	}
 	d.Files, err = d.top.WithRoot(d.name)
 	return d, err
@@ -146,14 +169,12 @@ func (d HiddenDir) confine(paths ...string) (*posixclient.Client, []string, erro
 	return d.top, confined, nil
 }
 
-// Move is User.Move between two paths of the share, of which one lies in the hidden directory.
+// Move is Mover.Move between two paths of the share, of which one lies in the hidden directory. Unlike User.Move, it does
+// not widen permissions: a home's hidden directories serve only those parts of the shared folder that are restricted.
 func (d HiddenDir) Move(ctx context.Context, from, to string, flags uint32) error {
 	files, paths, err := d.confine(from, to)
 	if err != nil {
 		return err
-	}
-	if d.Top != SharedTop { // what leaves a home may have to become the household's
-		return d.user.Move(ctx, from, to, flags)
 	}
 	return d.user.mover.Move(ctx, files, paths[0], paths[1], flags)
 }
@@ -176,14 +197,27 @@ func (d HiddenDir) MkdirAll(dir string) error {
 	return files.MkdirAll(paths[0], 0o777)
 }
 
-// hides reports whether an account's listing of dir leaves out a name.
+// hides reports whether an account's listing of dir leaves out a name. A trash with another number, such as that of a
+// copied drive, stays visible, because the page neither shows nor empties it.
 func (u *User) hides(dir *posixclient.File, name string) (bool, error) {
 	if !u.IsAccount() || !strings.HasPrefix(name, ".") {
 		return false, nil
 	}
-	if !hiddenName.MatchString(name) {
+	match := hiddenName.FindStringSubmatch(name)
+	if match == nil {
 		return strings.HasPrefix(name, UnfinishedPrefix), nil
 	}
 	resolved, err := RealPath(u.Files, dir.Name())
-	return topPath.MatchString(resolved), err
+	if err != nil || !topPath.MatchString(resolved) {
+		return false, err
+	}
+	if path.Base(resolved) == account.Shared {
+		return match[1] == fmt.Sprint(account.SharedGID), nil
+	}
+	home, err := dir.Stat()
+	if err != nil {
+		return false, err
+	}
+	stat, _ := posixclient.StatOf(home)
+	return match[1] == fmt.Sprint(stat.UID), nil
 }

@@ -30,7 +30,7 @@ func (m matches) summary() string {
 func (h *household) testSearchByName(t *testing.T) {
 	anna, ben := h.visit(t, "anna"), h.visit(t, "ben")
 	accounttest.Write(t, ben.Files, "/ben/find/a/b/K\u00dcSTE 1%", "/ben/find/z\xf6/ku\u0308ste/x", "/ben/find/K\u00fcste",
-		"/ben/find/.dfs-k\u00fcste", "/ben/.Trash-1/k\u00fcste")
+		"/ben/find/.dfs-k\u00fcste", ben.trashDir("/ben")+"/k\u00fcste")
 	accounttest.Write(t, h.Homes, "/ben/find/closed/k\u00fcste")
 	must(t, ben.Files.Symlink("a", "/ben/find/k\u00fcste link"))
 	const all = "find/K%C3%BCste find/z%F6/ku%CC%88ste/ find/a/b/K%C3%9CSTE%201%25"

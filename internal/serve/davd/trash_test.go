@@ -20,6 +20,9 @@ func (h *household) testTrash(t *testing.T) {
 		"undo": h.testUndo, "restores": h.testRestoresNeverOverwrite, "replaced": h.testReplacedFiles,
 		"hidden": h.testTrashIsHidden, "shared": h.testSharedTrash, "expiry": h.testTrashExpires,
 		"quota": h.testTrashAndQuota, "purges": h.testPurges, "refusals": h.testTrashRefusals,
+		"clock": h.testAShareWithAWrongClock, "private": h.testRestoresStayPrivate, "entries": h.testRestoresTakeOnlyEntries,
+		"stuck": h.testWhatCannotBePurged, "chmod": h.testATrashAfterChmod, "others": h.testOtherTrashesAreListed,
+		"effect": h.testUndoAfterAReplacement,
 	} {
 		t.Run(name, func(t *testing.T) {
 			h.Add(t, name+"1")
@@ -185,6 +188,7 @@ func (h *household) testTrashExpires(t *testing.T, v visitor) {
 	desktop := "[Trash Info]\r\nPath=old/report\r\nDeletionDate=2001-01-01T00:00:00\r\n"
 	must(t, v.Files.WriteFile(dir+"/info/from a desktop.trashinfo", []byte(desktop), 0o600))
 
+	h.ageTrash(t, dir)
 	h.share.expire(t.Context(), v.User, time.Now().Add(trash.Life-time.Minute))
 	v.wantTrash("/expiry1", "/expiry1/old/report", "/expiry1/b", "/expiry1/folder")
 	h.share.expire(t.Context(), v.User, time.Now().Add(trash.Life+time.Minute))

@@ -5,11 +5,15 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"dfs/internal/auth/account"
 )
 
 func TestInfoHasTheFormatOfTheSpecification(t *testing.T) {
 	deleted := time.Date(2030, 1, 2, 3, 4, 5, 0, time.Local)
-	for origin, line := range map[string]string{"/anna/a b/ü%": "Path=a%20b/%C3%BC%25", "/shared/x/y": "Path=/home/shared/x/y"} {
+	for origin, line := range map[string]string{
+		"/anna/a b/ü%": "Path=a%20b/%C3%BC%25", "/shared/x/y": "Path=" + account.Root + "/shared/x/y",
+	} {
 		want := info{origin: origin, deleted: deleted, expires: deleted.Add(Life).UTC()}
 		text := string(want.encode("/anna"))
 		if !strings.HasPrefix(text, "[Trash Info]\n"+line+"\nDeletionDate=2030-01-02T03:04:05\n") {

@@ -23,9 +23,13 @@ func (t Trash) Purge(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	if entry.IsDir() && !strings.HasPrefix(key, purgingPrefix) {
+	key, isMarked := strings.CutPrefix(key, purgingPrefix)
+	switch {
+	case isMarked:
+		err = t.finishPurge(ctx, entryPath(purgingPrefix+key), key)
+	case entry.IsDir():
 		err = t.purgeFolder(ctx, key)
-	} else {
+	default:
 		err = t.removeTree(ctx, entryPath(key), entry)
 	}
 	if err != nil {
@@ -34,7 +38,7 @@ func (t Trash) Purge(ctx context.Context, key string) error {
 	return t.forgetIfGone(key)
 }
 
-// purgeFolder shows again what it could not remove. Without room for the mark, it removes the folder in place.
+// purgeFolder removes the folder in place if there is no room for the mark.
 func (t Trash) purgeFolder(ctx context.Context, key string) error {
 	name := entryPath(purgingPrefix + key)
 	switch err := t.Files.Rename2(entryPath(key), name, posixclient.RenameNoReplace); {
@@ -43,14 +47,24 @@ func (t Trash) purgeFolder(ctx context.Context, key string) error {
 	case err != nil:
 		return err
 	}
+	return t.finishPurge(ctx, name, key)
+}
+
+// finishPurge shows again, under its key, what a further attempt could not remove either.
+func (t Trash) finishPurge(ctx context.Context, name, key string) error {
 	entry, err := t.Files.Lstat(name)
 	if err == nil {
 		err = t.removeTree(ctx, name, entry)
 	}
-	if errors.Is(err, os.ErrPermission) {
+	if unlessMissing(err) != nil && leavesOthersRemovable(err) {
 		_ = t.Files.Rename2(name, entryPath(key), posixclient.RenameNoReplace) // else Expire goes on trying
 	}
 	return unlessMissing(err)
+}
+
+// leavesOthersRemovable includes the EPERM of a sticky directory. After that of an ended login, further calls just fail.
+func leavesOthersRemovable(err error) bool {
+	return concernsOneName(err) || errors.Is(err, syscall.EPERM)
 }
 
 // removeTree also empties the account's read-only directories, and goes on after a name that it may not remove.
@@ -77,7 +91,7 @@ func (t Trash) eachName(dir string, use func(os.FileInfo) error) error {
 	err := serve.OneIdentity(t.Files).ReadPages(t.Files, dir, pageEntries, func(page []os.FileInfo) error {
 		for _, entry := range page {
 			err := unlessMissing(use(entry))
-			if err != nil && !concernsOneName(err) {
+			if err != nil && !leavesOthersRemovable(err) {
 				return err
 			}
 			first = cmp.Or(first, err)
@@ -93,7 +107,7 @@ func (t Trash) Empty(ctx context.Context) error {
 	var first error
 	for _, entry := range entries {
 		err := unlessMissing(t.Purge(ctx, entry.Name()))
-		if err != nil && !concernsOneName(err) {
+		if err != nil && !leavesOthersRemovable(err) {
 			return err
 		}
 		first = cmp.Or(first, err)
@@ -112,7 +126,8 @@ func (t Trash) Expire(ctx context.Context, now time.Time) error {
 	return cmp.Or(t.eachName(infoDir, func(file os.FileInfo) error { return t.expireOne(ctx, file, now) }), unfinished)
 }
 
-// expireOne needs two clocks to agree on the deletion's age: the share's in the info file, and the node's on it.
+// expireOne needs two clocks to agree that the time is over: the share's with the date in the info file, and the node's
+// with that file's mtime.
 func (t Trash) expireOne(ctx context.Context, infoFile os.FileInfo, now time.Time) error {
 	key, isInfo := strings.CutSuffix(infoFile.Name(), infoSuffix)
 	if !isInfo || !IsKey(key) || now.Sub(infoFile.ModTime()) < Life {
@@ -120,6 +135,9 @@ func (t Trash) expireOne(ctx context.Context, infoFile os.FileInfo, now time.Tim
 	}
 	i, err := t.readInfo(key)
 	if err != nil || i.expires.IsZero() || now.Before(i.expires) {
+		return err
+	}
+	if nodeNow, err := t.user.NodeTime(); err != nil || nodeNow.Sub(infoFile.ModTime()) < Life {
 		return err
 	}
 	if err := t.Purge(ctx, key); !errors.Is(err, os.ErrNotExist) {

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"unicode/utf8"
 
+	"dfs/internal/serve"
 	"dfs/posixclient"
 )
 
@@ -22,8 +23,13 @@ const (
 
 // Restore moves an entry back, and returns its path. It never overwrites: it takes a free name, and makes missing
 // folders. If a file has the name of such a folder, or the account may not write there, it uses the top folder.
+// It does so too if the entry comes from a restricted part of the shared folder, which is now gone or open to all.
 func (t Trash) Restore(ctx context.Context, key string) (string, error) {
-	entry, err := t.Files.Lstat(entryPath(key))
+	entries, err := t.Files.WithRoot(filesDir) // refuses a symbolic link, which Move would follow out of the trash
+	if err != nil {
+		return "", err
+	}
+	entry, err := entries.Lstat(key)
 	if err != nil {
 		return "", err
 	}
@@ -43,6 +49,9 @@ func (t Trash) Restore(ctx context.Context, key string) (string, error) {
 
 func (t Trash) restoreTo(ctx context.Context, key, wanted string, isDir bool) (string, error) {
 	dir, name := path.Split(wanted)
+	if err := t.checkNoNewReaders(path.Dir(wanted)); err != nil {
+		return "", err
+	}
 	if err := t.MkdirAll(dir); errors.Is(err, os.ErrExist) {
 		return "", syscall.ENOTDIR
 	} else if err != nil {
@@ -58,6 +67,18 @@ func (t Trash) restoreTo(ctx context.Context, key, wanted string, isDir bool) (s
 		}
 	}
 	return "", syscall.EEXIST
+}
+
+// checkNoNewReaders refuses to move an entry of a home's trash to where the whole household can read it.
+func (t Trash) checkNoNewReaders(dir string) error {
+	if t.Top == serve.SharedTop {
+		return nil
+	}
+	top, err := t.user.TopFor(dir)
+	if err == nil && top != t.Top {
+		return syscall.EACCES
+	}
+	return err
 }
 
 // numbered returns "a.jpg", "a (restored).jpg", "a (restored 2).jpg" and so on.
