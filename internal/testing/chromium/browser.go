@@ -61,10 +61,7 @@ func (b Browser) Emulate(width int, scheme string) {
 		Object{"features": []Object{{"name": "prefers-color-scheme", "value": scheme}}}))
 }
 
-func (b Browser) resize(width, height int) {
-	b.must(b.Session.DevTools("Emulation.setDeviceMetricsOverride",
-		Object{"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false}))
-}
+func (b Browser) resize(width, height int) { b.must(b.Session.Resize(width, height)) }
 
 // Text returns what the first element that matches selector shows.
 func (b Browser) Text(selector string) string {

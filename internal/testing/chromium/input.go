@@ -11,6 +11,13 @@ const (
 	Up     = "\ue013"
 	Right  = "\ue014"
 	Down   = "\ue015"
+	Delete = "\ue017"
+)
+
+// Keys for TypeWith and PressWith.
+const (
+	Shift   = "\ue008"
+	Control = "\ue009"
 )
 
 // element waits until a JavaScript expression yields an element, and returns the path of its commands.
@@ -39,6 +46,23 @@ func (b Browser) Press(expression string) {
 	})
 }
 
+// PressWith is Press while a key is down.
+func (b Browser) PressWith(key, expression string) {
+	b.T.Helper()
+	at := b.reach(expression)
+	b.sendKeys(Object{"type": "keyDown", "value": key})
+	b.must(b.Session.Do("POST", "/actions", Object{"actions": []Object{{"type": "pointer", "id": "mouse", "actions": []Object{
+		{"type": "pointerMove", "x": int(at.X), "y": int(at.Y), "duration": 0},
+		{"type": "pointerDown", "button": 0}, {"type": "pointerUp", "button": 0},
+	}}}}, nil))
+	b.sendKeys(Object{"type": "keyUp", "value": key})
+}
+
+func (b Browser) sendKeys(actions ...Object) {
+	b.T.Helper()
+	b.must(b.Session.Do("POST", "/actions", Object{"actions": []Object{{"type": "key", "id": "keys", "actions": actions}}}, nil))
+}
+
 // Type presses keys, which go to the element that has the focus.
 func (b Browser) Type(keys string) {
 	b.T.Helper()
@@ -46,7 +70,15 @@ func (b Browser) Type(keys string) {
 	for _, key := range keys {
 		actions = append(actions, Object{"type": "keyDown", "value": string(key)}, Object{"type": "keyUp", "value": string(key)})
 	}
-	b.must(b.Session.Do("POST", "/actions", Object{"actions": []Object{{"type": "key", "id": "keys", "actions": actions}}}, nil))
+	b.sendKeys(actions...)
+}
+
+// TypeWith is Type while a key is down.
+func (b Browser) TypeWith(key, keys string) {
+	b.T.Helper()
+	b.sendKeys(Object{"type": "keyDown", "value": key})
+	b.Type(keys)
+	b.sendKeys(Object{"type": "keyUp", "value": key})
 }
 
 // Choose gives local files to the page's file input.
