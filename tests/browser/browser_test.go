@@ -35,6 +35,15 @@ func TestFileManager(t *testing.T) {
 	u.scenario("hostile content", testHostileContent)
 	u.scenario("keyboard", testKeyboard)
 	u.scenario("long folder", testLongFolder)
+	u.scenario("select by mouse", testSelectByMouse)
+	u.scenario("select by keyboard", testSelectByKeyboard)
+	u.scenario("select all", testSelectAll)
+	u.scenario("filter, search and sort", testFilterSearchAndSort)
+	u.scenario("grid", testGrid)
+	u.scenario("touch", testTouch)
+	u.scenario("viewer by touch", testViewerByTouch)
+	u.scenario("trash", testTrash)
+	u.scenario("trash without room", testTrashWithoutRoom)
 	u.scenario("prefix", testPrefix)
 	u.scenario("drop", testDrop)
 	u.scenario("existing names", testExistingNames)
@@ -84,7 +93,7 @@ func testLogin(u user) {
 
 	u.visit("/shared")
 	u.press("Account: anna", "Log out")
-	u.Await("#login", "Log in")
+	u.await(`!document.querySelector("#login").hidden`)
 	if u.is(`/anna|shared/.test(document.querySelector("main").textContent + document.querySelector("header").textContent)`) {
 		u.T.Error("the page keeps names after the logout")
 	}
@@ -95,7 +104,7 @@ func testLogin(u user) {
 
 func testNoSnapshots(u user) {
 	u.visit("/anna")
-	u.press("Deleted files")
+	u.press("More", "Restore from snapshots")
 	u.Await(dialog, "There are no snapshots yet", "dfs snapshot create")
 	u.inspect("no-snapshots")
 }
@@ -132,7 +141,7 @@ func testMoveAndZip(u user) {
 	u.write(t, "anna/move/to/a.txt", "other")
 	u.visit("/anna/move/from")
 	downloads := u.SaveDownloads()
-	u.press("Download zip")
+	u.press("More", "Download zip")
 	content := u.downloaded(downloads, "from.zip")
 	archive, err := zip.NewReader(bytes.NewReader(content), int64(len(content)))
 	must(t, err)
@@ -224,7 +233,7 @@ func testHostileNames(u user) {
 		u.sees("plain")
 		u.press("Actions for plain", "Delete", "Delete")
 		u.sees()
-		u.press("Deleted files", "Restore "+file)
+		u.press("More", "Restore from snapshots", "Restore "+file)
 		u.Await("#notice", "Restored as “"+file)
 		u.holds(t, folder+"/"+name+".txt", "in "+shown[name])
 		if u.is(`document.querySelector("#injected, img")`) {
@@ -285,12 +294,12 @@ func testKeyboard(u user) {
 	u.Type(enter)
 	u.focused("b.txt")
 
-	u.Type(chromium.Tab + enter + strings.Repeat(down, 4) + enter)
+	u.Type(chromium.Tab + enter + strings.Repeat(down, 5) + enter)
 	u.focused("Cancel")
 	u.Type(enter)
 	u.focused("Actions for b.txt")
 	u.holds(u.T, "anna/keys/b.txt", "second")
-	u.Type(enter + strings.Repeat(down, 4) + enter)
+	u.Type(enter + strings.Repeat(down, 5) + enter)
 	u.tabTo("Delete")
 	u.Type(enter)
 	u.focused("box")
@@ -340,7 +349,7 @@ func testPrefix(u user) {
 	u.sees("d.txt")
 	u.press("Actions for d.txt", "Delete", "Delete")
 	u.sees()
-	u.press("Deleted files", "Restore c.txt")
+	u.press("More", "Restore from snapshots", "Restore c.txt")
 	u.sees("c.txt")
 	u.press("prefix")
 	u.in("/anna/prefix")
@@ -467,7 +476,7 @@ func testFailoverAndRestore(u user) {
 	if _, err := os.Stat(u.path("anna/Letters")); !os.IsNotExist(err) {
 		t.Errorf("the deleted folder: %v", err)
 	}
-	u.press("Deleted files")
+	u.press("More", "Restore from snapshots")
 	u.Await(dialog, "Letters")
 	u.inspect("deleted")
 	u.press("Restore Letters")

@@ -76,7 +76,12 @@ func (u user) visit(folder string) {
 // sees waits until the folder's rows have exactly these names.
 func (u user) sees(names ...string) {
 	u.T.Helper()
-	u.await(`[...document.querySelectorAll("#entries .name")].map((e) => e.textContent).join("/") === ` +
+	u.awaitNames("#entries .name", names)
+}
+
+func (u user) awaitNames(selector string, names []string) {
+	u.T.Helper()
+	u.await(`[...document.querySelectorAll(` + literal(selector) + `)].map((e) => e.textContent).join("/") === ` +
 		literal(strings.Join(names, "/")))
 }
 
@@ -126,6 +131,7 @@ func (u user) checkErrors() {
 // inspect checks the screen on a desktop and a phone, and saves its pictures.
 func (u user) inspect(name string) {
 	u.T.Helper()
+	defer u.Emulate(chromium.Evaluate[int](u.Browser, "innerWidth"), "light")
 	schemes := []string{"light"}
 	if os.Getenv("DFS_SCREENSHOTS") != "" {
 		schemes = []string{"dark", "light"}
@@ -140,12 +146,11 @@ func (u user) inspect(name string) {
 		}
 		u.checkControls(name + " on a " + device.name)
 	}
-	u.Emulate(desktop, "light")
 }
 
 func (u user) checkControls(screen string) {
 	u.T.Helper()
-	u.CheckLayout(screen, "body :not(dialog, pre, ul, .results, script)")
+	u.CheckLayout(screen, "body :not(dialog, pre, ul, .results, script, .grid .name)") // a tile shortens its name
 	const unusable = controls + `.filter((e) => {
 		const { height, left, right } = (e.labels?.[0] ?? e).getBoundingClientRect();
 		return height < 44 || left < 0 || right > innerWidth || !` + labelOf + `(e);

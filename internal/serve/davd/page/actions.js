@@ -1,32 +1,19 @@
-// New folder, rename, move and delete, and the menu of an entry.
-import { checkedName, extensionOf, isSamePath, titleOf, visible } from "./names.js";
+// New folder, rename, move, copy and zip, and the menu of an entry.
+import { checkedName, extensionOf, folderURL, isSamePath, titleOf, visible } from "./names.js";
 import { button, el, fill, fillInBatches, icon, quoted } from "./text.js";
-import { list, makeFolder, remove, transfer } from "./server.js";
-import { ask, notify, openMenu, report } from "./dialog.js";
-import { downloadEntry } from "./viewer.js";
-import { load, shown, sortEntries } from "./folder.js";
+import { copyUnderFreeName, list, makeFolder, prepareZip, transfer } from "./server.js";
+import { openMenu, report } from "./dialog.js";
+import { download, downloadEntry } from "./viewer.js";
+import { keyOf } from "./selection.js";
+import { sortEntries } from "./order.js";
+import { canChange, navigate, shown } from "./folder.js";
 import { showVersions } from "./versions.js";
+import { askAndChange, changeEach, describeEntries, outcomeOf, outermost, undoFor } from "./changes.js";
+import { confirmDelete, confirmPurge, confirmRestore } from "./deletion.js";
 
 /** @import { Path } from "./names.js" */
 /** @import { Entry } from "./server.js" */
-
-/**
- * Asks for a change, and then reloads the folder. It does so after a failure too, which may have changed a part.
- * @param {Parameters<typeof ask>[0]} form
- * @param {() => Promise<{notice: string, focusName?: string}>} change
- */
-async function askAndChange(form, change) {
-  let wasTried = false;
-  let outcome = /** @type {{notice: string, focusName?: string}} */ ({ notice: "" });
-  const submit = async () => {
-    wasTried = true;
-    outcome = await change();
-  };
-  await ask({ ...form, submit });
-  if (!wasTried || !shown.user) return;
-  if (outcome.notice) notify(outcome.notice);
-  await load(outcome.focusName);
-}
+/** @import { Outcome } from "./changes.js" */
 
 /** @param {string} value */
 const nameInput = (value) => el("input", { value, autocomplete: "off", autocapitalize: "none", spellcheck: false });
@@ -55,56 +42,91 @@ function rename(entry) {
   });
 }
 
-/** @param {Entry} entry */
-function move(entry) {
+/**
+ * Asks for the folder to which entries should go.
+ * @param {"Move" | "Copy"} verb @param {Entry[]} entries
+ * @param {(target: Path, names: Set<string>) => Promise<Outcome>} change gets the names that the target has
+ */
+function askForFolder(verb, entries, change) {
   const trail = el("nav.trail");
   const heading = el("h3.name", { tabIndex: -1 });
   const rows = el("ul.rows.picker");
-  let target = entry.folder;
-  const draw = (/** @type {Path} */ path, /** @type {Entry[]} */ entries) => {
-    target = path;
-    const isMoved = (/** @type {Entry} */ other) => other.name === entry.name && isSamePath(path, entry.folder);
+  const excluded = new Set(entries.map(keyOf)); // a folder cannot go into itself
+  let target = { path: shown.path, children: shown.listing.entries };
+  const draw = (/** @type {Path} */ path, /** @type {Entry[]} */ children) => {
+    target = { path, children };
     const above = path.map((_, depth) => path.slice(0, depth));
     fill(trail, ...above.map((to) => button("button", () => enter(to), el("span.name", {}, titleOf(to)))));
     fill(heading, titleOf(path));
     rows.closest("form")?.querySelector("[role=alert]")?.replaceChildren();
-    fillInBatches(rows, sortEntries(entries.filter((other) => other.isFolder && !isMoved(other))), ({ name }) =>
+    fillInBatches(rows, sortEntries(children.filter((child) => child.isFolder && !excluded.has(keyOf(child)))), ({ name }) =>
       el("li", {}, button("button", () => enter([...path, name]), icon("folder"), el("span.name", {}, name))));
     heading.focus();
   };
   let entering = Promise.resolve();
   const enter = (/** @type {Path} */ path) => {
-    entering = entering.then(() => list(path)).then(({ entries }) => draw(path, entries)).catch(report);
+    entering = entering.then(() => list(path)).then((listing) => draw(path, listing.entries)).catch(report);
   };
-  const form = { title: `Move ${quoted(entry.name)}`, body: [el("div", {}, trail, heading), rows], choices: ["Move here"] };
-  const done = askAndChange(form, async () => {
+  const body = [el("div", {}, trail, heading), rows];
+  const done = askAndChange({ title: `${verb} ${describeEntries(entries)}`, body, choices: [`${verb} here`] }, async () => {
     await entering;
-    if (isSamePath(target, entry.folder)) throw new Error("It is in this folder already. Open the one that it should go to.");
-    await transfer("MOVE", entry, [...target, entry.name]);
-    return { notice: `Moved ${quoted(entry.name)} to ${quoted(titleOf(target))}.` };
+    return change(target.path, new Set(target.children.map((child) => child.name)));
   });
-  draw(entry.folder, shown.listing.entries);
+  draw(target.path, target.children);
   return done;
 }
 
-/** @param {Entry} entry */
-function confirmDelete(entry) {
-  const what = entry.isFolder ? "This deletes the folder and everything in it. " : "";
-  const body = [el("p", {}, `${what}It can be restored only if a snapshot has it.`)];
-  return askAndChange({ title: `Delete ${quoted(entry.name)}?`, body, choices: ["Delete"], isDestructive: true }, async () => {
-    await remove(entry);
-    return { notice: `Deleted ${quoted(entry.name)}.` };
+/** @param {(Entry & {origin: Path})[]} moved */
+async function moveBack(moved) {
+  const results = await changeEach("Moving back", moved, (entry) =>
+    transfer("MOVE", entry, [...entry.origin, entry.name]).then(() => entry));
+  return { ...outcomeOf(results, "moved back"), focusName: results.done[0]?.name };
+}
+
+/** @param {Entry[]} chosen */
+export function moveEntries(chosen) {
+  const entries = outermost(chosen);
+  return askForFolder("Move", entries, async (target) => {
+    const elsewhere = entries.filter((entry) => !isSamePath(entry.folder, target));
+    if (elsewhere.length === 0) {
+      throw new Error(`${entries.length > 1 ? "They are" : "It is"} in this folder already. Open another one.`);
+    }
+    const results = await changeEach("Moving", elsewhere, async (entry) => {
+      await transfer("MOVE", entry, [...target, entry.name]);
+      return { ...entry, folder: target, origin: entry.folder };
+    });
+    return { ...outcomeOf(results, "moved", ` to ${quoted(titleOf(target))}`), undo: undoFor(results.done, moveBack) };
   });
 }
 
+/** @param {Entry[]} chosen */
+export function copyEntries(chosen) {
+  const entries = outermost(chosen);
+  return askForFolder("Copy", entries, async (target, taken) => {
+    const results = await changeEach("Copying", entries, async (entry) =>
+      ({ ...entry, newName: await copyUnderFreeName(entry, target, "copy", taken) }));
+    const { done } = results;
+    const asName = done.length === 1 && done[0].newName !== done[0].name ? ` as ${quoted(done[0].newName)}` : "";
+    return outcomeOf(results, "copied", ` to ${quoted(titleOf(target))}${asName}`);
+  });
+}
+
+/** @param {Entry[]} entries */
+export const zipEntries = async (entries) => download(await prepareZip(shown.path, outermost(entries)));
+
 /** @param {Entry} entry */
 export function showEntryMenu(entry) {
-  const { writable } = shown.listing;
+  if (entry.trashed) {
+    return openMenu(entry.name, [["Restore", () => confirmRestore([entry])], ["Delete for good", () => confirmPurge([entry])]]);
+  }
+  const writable = canChange();
   openMenu(entry.name, [
     [entry.isFolder ? "Download zip" : "Download", () => downloadEntry(entry)],
     writable && ["Rename", () => rename(entry)],
-    writable && ["Move", () => move(entry)],
+    writable && ["Move", () => moveEntries([entry])],
+    ["Copy", () => copyEntries([entry])],
     !entry.isFolder && ["Earlier versions", () => showVersions(entry)],
-    writable && ["Delete", () => confirmDelete(entry)],
+    shown.screen === "search" && ["Show in its folder", () => navigate(folderURL(entry.folder), entry.name)],
+    writable && ["Delete", () => confirmDelete([entry])],
   ]);
 }

@@ -1,7 +1,10 @@
 // Modal dialogs, menus, and the notice at the bottom of the page.
-import { button, el, fill, find, iconButton, messageOf } from "./text.js";
+import { button, el, fill, find, icon, iconButton, messageOf } from "./text.js";
 
 /** @import { Child, Selector } from "./text.js" */
+
+/** The viewer borrows this element, because a modal dialog disables the rest of the page. */
+export const noticeArea = find("#notice");
 
 /**
  * Shows a message until the user does something else.
@@ -13,8 +16,8 @@ export function notify(text, isProblem = false, undo = undefined) {
     notify("");
     undo?.().catch(report);
   };
-  fill(find("#notice"), text && el(isProblem ? "div.card.bar.problem" : "div.card.bar", {},
-    el("p.name", {}, text), undo && button("button", runUndo, "Undo"), iconButton("close", "Dismiss", () => notify(""))));
+  fill(noticeArea, text && el(isProblem ? "div.card.bar.problem" : "div.card.bar", {},
+    el("p.name", {}, text), undo && button("button.undo", runUndo, "Undo"), iconButton("close", "Dismiss", () => notify(""))));
 }
 
 /**
@@ -54,14 +57,17 @@ export function alertLine() {
   return line;
 }
 
-/** @param {string} title @param {([label: string, action: () => unknown] | false)[]} items */
+/** @param {string} title @param {([label: string, action: () => unknown, isCurrent?: boolean] | false)[]} items */
 export function openMenu(title, items) {
   const choose = (/** @type {() => unknown} */ action) => {
     dialog.close();
     Promise.resolve().then(action).catch(report);
   };
-  const buttons = items.filter((item) => item !== false)
-    .map(([label, action]) => button("button.quiet", () => choose(action), label));
+  const buttons = items.filter((item) => item !== false).map(([label, action, isCurrent]) => {
+    const item = button("button.quiet", () => choose(action), label, isCurrent && icon("check"));
+    if (isCurrent) item.setAttribute("aria-current", "true");
+    return item;
+  });
   const dialog = openDialog("dialog.menu", title, ...buttons);
   dialog.setAttribute("closedby", "any");
   dialog.onkeydown = (event) => moveFocusByArrow(event, buttons);
@@ -69,7 +75,7 @@ export function openMenu(title, items) {
 }
 
 /** @param {KeyboardEvent} event @param {HTMLElement[]} controls */
-export function moveFocusByArrow(event, controls) {
+function moveFocusByArrow(event, controls) {
   const step = { ArrowUp: -1, ArrowDown: 1 }[event.key];
   if (!step) return;
   event.preventDefault();

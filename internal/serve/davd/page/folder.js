@@ -1,190 +1,268 @@
-// Shows the folder that the URL names. The body's attribute data-ready has its path while its rows can be used.
-import { folderURL, isSamePath, pathOf, titleOf, visible } from "./names.js";
-import { button, bytes, count, el, fill, fillInBatches, find, findOf, icon, iconButton, messageOf, moment } from "./text.js";
-import { list, statusOf, urlOf } from "./server.js";
-import { closeDialogs, moveFocusByArrow, notify, report } from "./dialog.js";
-import { downloadEntry, isViewable, kindOf, view } from "./viewer.js";
+// Shows the place that the URL names. While its rows can be used, the body's attribute data-ready has its path, followed
+// by "#search" or "#trash" on those screens.
+import { folded, folderURL, isSamePath, titleOf, visible } from "./names.js";
+import { button, bytes, count, el, fill, find, findOf, icon, messageOf, quoted } from "./text.js";
+import { statusOf, urlOf } from "./server.js";
+import { listTrash } from "./trash.js";
+import { closeDialogs, notify, report } from "./dialog.js";
+import { downloadEntry, isViewable, isViewerOpen, updateViewer, view, viewedURL } from "./viewer.js";
+import { focusRow, listed, rowIndexOf, selectOnly } from "./selection.js";
+import { inChosenOrder, isMostlyPhotos, prefersGrid, sortEntries } from "./order.js";
+import { drawEntries, link } from "./rows.js";
+import { placeOfURL, readPlace, sizeOfTrash, trashURL } from "./screens.js";
 
 /** @import { Path } from "./names.js" */
-/** @import { Entry, Listing } from "./server.js" */
+/** @import { Entry } from "./server.js" */
+/** @import { Content, Place } from "./screens.js" */
 
-/** @type {Listing} */
-const noListing = { user: "", writable: false, total: 0, used: 0, available: 0, entries: [] };
+/** @type {Content} */
+const noContent = {
+  listing: { user: "", writable: false, total: 0, used: 0, available: 0, entries: [] }, entries: [], remark: "",
+};
 
-/** What the page shows. */
-export const shown = { path: /** @type {Path} */ ([]), listing: noListing, user: "" };
+/** What the page shows. A problem says why there is no content. */
+export const shown = {
+  .../** @type {Place} */ ({ screen: "folder", path: [], searched: "" }), ...noContent, user: "", problem: "", hasPhotos: false,
+};
 
-/** @type {(entry: Entry) => void} */
-let onMenu;
-let lastLoad = 0;
+export const filterField = findOf(HTMLInputElement, "#find input");
 
-/** A refresh reuses the unchanged rows, so that a dialog can return the focus to one. @type {Map<string, HTMLElement>} */
-let drawnRows = new Map();
+/** @type {{openMenu: (entry: Entry) => void, remove: (file: Entry) => Promise<void>}} */
+let entryActions;
+let lastLoad = new AbortController();
+let lastLoadURL = "";
 
-const collator = new Intl.Collator(undefined, { numeric: true });
+/** A search of all files starts in a folder that nobody can change. */
+export const canChange = () => shown.listing.writable || (shown.screen === "search" && shown.path.length === 0);
 
-/** Sorts in place: folders first, and "2" before "10". @param {Entry[]} entries */
-export function sortEntries(entries) {
-  const { compare } = collator;
-  entries.sort((a, b) => (a.name < b.name ? -1 : 1)); // nearly the right order, which saves most calls of the slow collator
-  return entries.sort((a, b) => Number(b.isFolder) - Number(a.isFolder) || compare(a.name, b.name));
-}
-
-/** A link that the page follows itself, unless it is to open in another tab. @param {string} href @param {() => unknown} open */
-function link(href, open, /** @type {import("./text.js").Child[]} */ ...children) {
-  const onclick = (/** @type {MouseEvent} */ event) => {
-    if (event.ctrlKey || event.metaKey || event.shiftKey) return;
-    event.preventDefault();
-    open();
-  };
-  return el("a", { href, onclick }, ...children);
-}
-
-/** @param {Path} folder @param {string} name */
-function openEntry(folder, name) {
-  const { entries } = shown.listing;
-  const entry = entries.find((other) => other.name === name);
-  if (!entry || entry.isFolder) navigate([...folder, name]);
-  else if (isViewable(entry)) view(entry, entries.filter(isViewable));
-  else downloadEntry(entry).catch(report);
+/** @param {Entry} file */
+async function viewListed(file) {
+  const files = () => listed().filter(isViewable);
+  const last = await view(file, { files, remove: canChange() ? entryActions.remove : undefined });
+  const hasLostFocus = !document.activeElement?.closest("main, footer, dialog[open]");
+  if (hasLostFocus) focusRow(listed().indexOf(last), { preventScroll: true });
 }
 
 /** @param {Entry} entry */
-function drawEntry(entry) {
-  const details = el("span.details", {},
-    el("span.size", {}, !entry.isFolder && bytes(entry.size)), el("span.time", {}, moment(entry.modified)));
-  const label = el("span.label", {}, el("span.name", {}, entry.name), details);
-  return el("li", {}, link(urlOf(entry), () => openEntry(entry.folder, entry.name), icon(kindOf(entry)), label),
-    iconButton("more", `Actions for ${entry.name}`, () => onMenu(entry)));
+function openEntry(entry) {
+  if (entry.isFolder) navigate(urlOf(entry));
+  else if (isViewable(entry)) viewListed(entry);
+  else downloadEntry(entry).catch(report);
 }
 
-/** @param {number} atLeast */
-function drawEntries(atLeast) {
-  const reusable = drawnRows;
-  drawnRows = new Map();
-  fillInBatches(find("#entries"), shown.listing.entries, (entry) => {
-    const key = JSON.stringify(entry);
-    const row = reusable.get(key) ?? drawEntry(entry);
-    drawnRows.set(key, row);
-    return row;
-  }, atLeast);
+let isMeasuringTrash = false;
+
+/** @param {string} top a folder whose quota is nearly full */
+async function offerTrash(top) {
+  if (isMeasuringTrash) return;
+  isMeasuringTrash = true;
+  const trash = await listTrash(top).catch(() => undefined); // the folder is usable without this hint
+  isMeasuringTrash = false;
+  if (shown.path[0] !== top) return;
+  fill(find("#quota div"), Boolean(trash?.entries.length) && trash &&
+    link(trashURL, () => navigate(trashURL), `The trash holds ${sizeOfTrash(trash)}`));
 }
 
-/** Draws all but the rows. @param {string} problem why there is no listing, or "" */
-function drawFrame(problem) {
-  const { path, user, listing: { writable, total, used, available, entries } } = shown;
-  document.title = `${visible(titleOf(path))} · dfs`;
-  fill(find("#account"), icon("user"), el("span", {}, user));
-  find("#account").setAttribute("aria-label", `Account: ${user}`);
-  find("#account").hidden = !user;
-  fill(find("#heading h1"), titleOf(path));
-  const above = path.map((_, depth) => path.slice(0, depth));
-  fill(find("#trail"), ...above.map((to) => link(folderURL(to), () => navigate(to), el("span.name", {}, titleOf(to)))));
-
-  const isRoot = path.length === 0;
-  find("#quota").hidden = isRoot || !total;
+function drawQuota() {
+  const { path, listing: { total, used, available } } = shown;
+  find("#quota").hidden = path.length === 0 || !total;
   const isClusterTighter = available < (total - used) * 0.99;
   const space = isClusterTighter ? `${bytes(used)} of ${bytes(total)} used; the server has ${bytes(available)} free`
     : `${bytes(available)} free of ${bytes(total)}`;
-  find("#quota").classList.toggle("full", available < (used + available) / 20);
+  const isFull = available < (used + available) / 20;
+  find("#quota").classList.toggle("full", isFull);
   fill(find("#quota span"), space);
   findOf(HTMLProgressElement, "#quota progress").value = total ? used / total : 0;
-  find("#tools").hidden = Boolean(problem) || (isRoot && !writable);
-  for (const id of ["#upload", "#upload-folder", "#new-folder"]) find(id).hidden = !writable;
+  if (isFull && [shown.user, "shared"].includes(path[0])) offerTrash(path[0]);
+  else fill(find("#quota div"));
+}
+
+/** Hides the controls that do not apply. An element's attribute data-if names what it needs. */
+function drawControls() {
+  const { screen, path, listing, entries, problem } = shown;
+  /** @type {Record<string, boolean>} */
+  const holds = {
+    login: Boolean(shown.user),
+    content: !problem,
+    entries: entries.length > 0,
+    folder: screen === "folder",
+    below: path.length > 0,
+    writable: listing.writable,
+    changeable: canChange(),
+    trash: screen === "trash",
+    files: screen !== "trash",
+  };
+  for (const element of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("[data-if]"))) {
+    element.hidden = !element.dataset.if?.split(" ").every((condition) => holds[condition]);
+  }
+}
+
+/** Draws all that does not depend on the filter. */
+function drawFrame() {
+  const { screen, path, searched, user, remark } = shown;
+  const title = { folder: titleOf(path), search: `Search for ${quoted(searched)}`, trash: "Trash" }[screen];
+  document.title = `${visible(title)} · dfs`;
+  fill(find("#account"), icon("user"), el("span", {}, user));
+  find("#account").setAttribute("aria-label", `Account: ${user}`);
+  fill(find("#heading h1"), title);
+  const above = path.map((_, depth) => path.slice(0, depth)).concat(screen === "folder" ? [] : [path]);
+  fill(find("#trail"),
+    ...above.map((to) => link(folderURL(to), () => navigate(folderURL(to)), el("span.name", {}, titleOf(to)))));
+  fill(find("#remark"), remark);
+  filterField.placeholder = screen === "trash" ? "Filter" : "Filter or search";
+  drawQuota();
+  drawControls();
+  find("#login").hidden = true;
+  find("#folder").hidden = false;
+}
+
+/** @param {string} filter */
+function explainBlank(filter) {
+  const { screen, problem, entries, listing } = shown;
+  const blank = (/** @type {string} */ title, text = "") => [el("h2", {}, title), text && el("p", {}, text)];
+  if (problem) return [el("p", {}, problem), button("button", () => load(), "Try again")];
+  if (entries.length > 0) return blank(`No name here contains ${quoted(filter)}`);
+  if (screen === "search") return blank("Nothing was found");
+  if (screen === "trash") return blank("The trash is empty", "What you delete or replace on this page stays here for 30 days.");
+  return blank("This folder is empty", listing.writable ? "Choose Upload, or drop files here." : "");
+}
+
+/**
+ * Draws the entries that pass the filter, in the chosen order and layout.
+ * @param {{atLeast?: number, focusName?: string}} wanted the rows that must be drawn at once
+ * @returns {number} the index of focusName, or -1
+ */
+export function drawListed({ atLeast = 0, focusName } = {}) {
+  const { screen, searched, hasPhotos } = shown;
+  const typed = filterField.value.trim();
+  const filter = typed === searched ? "" : folded(typed);
+  const matches = filter ? shown.entries.filter(({ name }) => folded(name).includes(filter)) : shown.entries;
+  const entries = inChosenOrder(matches, screen);
+  const namedIndex = entries.findIndex((entry) => entry.name === focusName);
+  const isGrid = prefersGrid(hasPhotos);
+  const layout = screen === "folder" ? (isGrid ? "grid" : "list") : "results";
+  drawEntries(entries, { layout, open: openEntry, openMenu: entryActions.openMenu }, Math.max(atLeast, namedIndex + 1));
+  find("#entries").classList.toggle("filtered", Boolean(filter));
+  fill(find("#layout"), icon(isGrid ? "list" : "grid"));
+  find("#layout").title = isGrid ? "Show as list" : "Show as grid";
+  find("#layout").setAttribute("aria-label", find("#layout").title);
+  find("#search").hidden = !filter || screen === "trash";
+  fill(find("#search span"), `Search subfolders for ${quoted(typed)}`);
 
   const folders = entries.filter((entry) => entry.isFolder).length;
   const files = entries.length - folders;
   fill(find("#count"), [folders && count(folders, "folder"), files && count(files, "file")].filter(Boolean).join(", "));
   find("#blank").hidden = entries.length > 0;
-  if (problem) fill(find("#blank"), el("p", {}, problem), button("button", () => load(), "Try again"));
-  else fill(find("#blank"), el("h2", {}, "This folder is empty"), writable && el("p", {}, "Choose Upload, or drop files here."));
-  find("#login").hidden = true;
-  find("#folder").hidden = false;
+  fill(find("#blank"), ...explainBlank(typed));
+  return namedIndex;
 }
 
-/** @param {string} problem @param {boolean} isRefresh @param {string} [focusName] the entry that gets the focus */
-function drawFolder(problem, isRefresh, focusName) {
+/** @param {boolean} isRefresh @param {string} [focusName] the entry that gets the focus */
+function drawFolder(isRefresh, focusName) {
   const rows = find("#entries").children;
   const focused = /** @type {HTMLElement} */ (document.activeElement);
-  const focusedIndex = isRefresh ? [...rows].findIndex((row) => row.contains(focused)) : -1;
-  const namedIndex = shown.listing.entries.findIndex((entry) => entry.name === focusName);
-  drawFrame(problem);
-  drawEntries(Math.max(isRefresh ? rows.length : 0, namedIndex + 1));
-  const focusRow = (/** @type {number} */ index) => (rows[index]?.querySelector("a") ?? find("#heading h1")).focus();
-  if (namedIndex >= 0) focusRow(namedIndex);
+  const focusedIndex = isRefresh ? rowIndexOf(focused) : -1;
+  drawFrame();
+  const namedIndex = drawListed({ atLeast: isRefresh ? rows.length : 0, focusName });
+  if (isViewerOpen()) updateViewer(focusName);
+  else if (namedIndex >= 0) focusRow(namedIndex);
   else if (focusedIndex >= 0 && focused.isConnected) focused.focus({ preventScroll: true });
   else if (focusedIndex >= 0) focusRow(Math.min(focusedIndex, rows.length - 1));
-  else if (!focused.isConnected) focusRow(-1);
+  else if (!focused.isConnected || focused.closest("[hidden]")) focusRow(-1, { preventScroll: true });
 }
 
 /**
- * Reads the URL's folder and shows it. If the URL names a file, it opens that in its folder.
+ * Reads the URL's place and shows it. If the URL names a file, it opens that in its folder.
  * @param {string} [focusName] the entry that gets the focus
  */
 export async function load(focusName) {
-  const thisLoad = ++lastLoad;
-  const path = pathOf(location.pathname);
-  const isRefresh = shown.listing !== noListing && isSamePath(path, shown.path);
+  lastLoad.abort();
+  lastLoad = new AbortController();
+  const { signal } = lastLoad;
+  const place = placeOfURL();
+  const isSamePlace = isSamePath(place.path, shown.path) && place.screen === shown.screen && place.searched === shown.searched;
+  const isRefresh = shown.listing !== noContent.listing && isSamePlace;
+  if (location.href !== lastLoadURL) filterField.value = place.searched;
+  lastLoadURL = location.href;
   delete document.body.dataset.ready;
   find("#folder").setAttribute("aria-busy", String(!isRefresh));
-  const { listing = noListing, error } = await list(path).then(
-    (listing) => ({ listing, error: undefined }), (/** @type {unknown} */ error) => ({ listing: undefined, error }));
-  if (thisLoad !== lastLoad) return;
+  const { content, error } = await readPlace(place, signal).then(
+    (content) => ({ content, error: undefined }), (/** @type {unknown} */ error) => ({ content: noContent, error }));
+  if (signal.aborted) return;
   find("#folder").removeAttribute("aria-busy");
-  if (statusOf(error) === 409 && path.length > 0) return loadFile(path);
-  const keepsRows = isRefresh && (statusOf(error) === 0 || statusOf(error) >= 500);
+  const status = statusOf(error);
+  if (status === 409 && place.path.length > 0) return loadFile(place.path);
+  const keepsRows = isRefresh && (status === 0 || status === 429 || status >= 500);
   if (keepsRows) return report(error);
 
-  shown.path = path;
-  shown.listing = listing;
-  shown.user = listing.user || shown.user;
-  sortEntries(listing.entries);
-  if (!isRefresh) scrollTo(0, 0);
-  drawFolder(error ? messageOf(error) : "", isRefresh, focusName);
-  if (!error) document.body.dataset.ready = `/${path.map(visible).join("/")}`;
+  Object.assign(shown, place, content);
+  shown.user = content.listing.user || shown.user;
+  shown.problem = error ? messageOf(error) : "";
+  shown.hasPhotos = (isRefresh && shown.hasPhotos) || isMostlyPhotos(content.entries); // a deletion keeps the layout
+  sortEntries(content.entries);
+  if (!isRefresh) {
+    selectOnly([]);
+    fill(find("#quota div"));
+    scrollTo(0, 0);
+  }
+  drawFolder(isRefresh, focusName);
+  if (!isRefresh) reopenViewer();
+  const suffix = place.screen === "folder" ? "" : `#${place.screen}`;
+  if (!error) document.body.dataset.ready = `/${place.path.map(visible).join("/")}${suffix}`;
 }
 
 /** @param {Path} path @returns {Promise<void>} */
 async function loadFile(path) {
-  const folder = path.slice(0, -1);
   const name = titleOf(path);
-  history.replaceState(null, "", folderURL(folder));
+  history.replaceState(null, "", folderURL(path.slice(0, -1)));
   await load(name);
-  const file = shown.listing.entries.find((entry) => entry.name === name);
-  if (file && isViewable(file)) openEntry(folder, name);
+  const file = shown.entries.find((entry) => entry.name === name);
+  if (file && isViewable(file)) viewListed(file);
 }
 
-/** Shows the URL's folder after the URL has changed. If that is the parent, the folder that was left gets the focus. */
-function arrive() {
-  const isParent = isSamePath(pathOf(location.pathname), shown.path.slice(0, -1));
+/** Forward and a reload may lead to the viewer's entry in the history. If its file is gone, the entry is left again. */
+function reopenViewer() {
+  const url = viewedURL();
+  if (!url || isViewerOpen()) return;
+  const file = listed().find((entry) => urlOf(entry) === url);
+  if (file) viewListed(file);
+  else history.back();
+}
+
+/**
+ * Shows the URL's place after the URL has changed. If that is the parent, the folder that was left gets the focus.
+ * @param {string} [focusName]
+ */
+function arrive(focusName) {
+  const isParent = isSamePath(placeOfURL().path, shown.path.slice(0, -1));
   closeDialogs();
   notify("");
-  load(isParent ? shown.path.at(-1) : undefined);
+  selectOnly([]);
+  load(focusName ?? (isParent ? shown.path.at(-1) : undefined));
 }
 
-/** @param {Path} path */
-function navigate(path) {
-  if (!isSamePath(path, pathOf(location.pathname))) history.pushState(null, "", folderURL(path));
-  arrive();
+/** @param {string} url @param {string} [focusName] the entry that gets the focus */
+export function navigate(url, focusName) {
+  if (url !== location.pathname + location.hash) history.pushState(null, "", url);
+  arrive(focusName);
 }
 
 /** Removes the user's names from the page. */
 export function hideFolder() {
-  lastLoad++;
-  Object.assign(shown, { path: [], listing: noListing, user: "" });
-  drawFolder("", false);
+  lastLoad.abort();
+  lastLoadURL = "";
+  filterField.value = "";
+  selectOnly([]);
+  Object.assign(shown, noContent, { screen: "folder", path: [], searched: "", user: "", problem: "" });
+  drawFolder(false);
   delete document.body.dataset.ready;
   find("#folder").hidden = true;
 }
 
-/** @param {(entry: Entry) => void} openEntryMenu */
-export function startFolder(openEntryMenu) {
-  onMenu = openEntryMenu;
-  addEventListener("popstate", arrive);
+/** @param {typeof entryActions} actions */
+export function startFolder(actions) {
+  entryActions = actions;
+  addEventListener("popstate", () => (location.href === lastLoadURL ? reopenViewer() : arrive()));
   addEventListener("pageshow", (event) => event.persisted && load());
-  find("#entries").onkeydown = (event) => { // the focus stays in its column: the names, or the menu buttons
-    const column = event.target instanceof HTMLButtonElement ? "button" : "a";
-    moveFocusByArrow(event, [...find("#entries").querySelectorAll(column)]);
-  };
   load();
 }

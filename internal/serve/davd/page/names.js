@@ -24,7 +24,7 @@ export function decodeName(encoded) {
 const byteInHex = (surrogate) => surrogate.charCodeAt(0).toString(16).slice(2).toUpperCase();
 
 /** @param {string} name */
-const encodeName = (name) =>
+export const encodeName = (name) =>
   name.replace(/(\p{Cs})|\P{Cs}+/gu, (text, surrogate) => (surrogate ? `%${byteInHex(text)}` : encodeURIComponent(text)));
 
 /** @param {Path} path */
@@ -50,6 +50,9 @@ export const visible = (text) => text
   .replace(/[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu,
     (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`)
   .replace(/\p{Cs}/gu, (c) => `\\x${byteInHex(c)}`);
+
+/** Makes texts equal that differ only in case or Unicode form. @param {string} text */
+export const folded = (text) => text.toLowerCase().toUpperCase().normalize("NFC");
 
 /** @param {string} name @returns {string} with its dot, or "" */
 export const extensionOf = (name) => /.((?:\.tar)?\.\w{1,8})$/s.exec(name)?.[1] ?? "";

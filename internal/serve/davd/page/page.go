@@ -4,7 +4,7 @@
 // one document, whose inline script and style are allowed by their hashes. The script is the modules joined in the order
 // of the list below, without their import lines. So an import takes one line, and a top-level name must be unique.
 //
-// The document holds no user's data. It reads its folder from the URL, and server.js has all of its requests.
+// The document holds no user's data. It reads its folder from the URL, and server.js sends its requests.
 package page
 
 import (
@@ -24,9 +24,9 @@ import (
 var files embed.FS
 
 // modules has each module after those that it imports.
-var modules = []string{"names.js", "text.js", "server.js", "trash.js", "dialog.js", "viewer.js", "folder.js",
-	"versions.js", "actions.js",
-	"uplink.js", "sender.js", "upload.js", "drop.js", "login.js", "main.js"}
+var modules = []string{"names.js", "text.js", "server.js", "trash.js", "dialog.js", "viewer.js", "selection.js",
+	"thumbnails.js", "order.js", "rows.js", "screens.js", "folder.js", "versions.js", "changes.js", "deletion.js",
+	"actions.js", "tools.js", "uplink.js", "sender.js", "upload.js", "drop.js", "login.js", "main.js"}
 
 // document is the page, cut where the prefix belongs.
 type document struct {

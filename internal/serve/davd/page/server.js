@@ -1,9 +1,10 @@
 // The page's requests. Each throws a Failure whose message can be shown. An ended login also sends the event "loggedout".
-import { decodeName, fileURL, folderURL, pathOf } from "./names.js";
+import { decodeName, encodeName, fileURL, folderURL, freeName, pathOf } from "./names.js";
 
 /**
  * @import { Path } from "./names.js"
- * @typedef {{name: string, folder: Path, isFolder: boolean, size: number, modified: number}} Entry times are in seconds
+ * @typedef {{name: string, folder: Path, isFolder: boolean, size: number, modified: number,
+ *   trashed?: {top: string, id: string, expires?: number}}} Entry times are in seconds
  * @typedef {{user: string, writable: boolean, total: number, used: number, available: number, entries: Entry[]}} Listing
  * @typedef {Entry & {snapshot: number}} Version
  * @typedef {{snapshots: number, more: boolean, versions: Version[]}} Versions
@@ -42,6 +43,7 @@ export function failureOf(status, reply, special = {}) {
   const text = reply.trim();
   const isSentence = /^[^<].{0,400}$/.test(text); // a proxy replies with HTML
   const said = isSentence ? `${text[0].toUpperCase()}${text.slice(1)}.` : `The server replied with status ${status}.`;
+  if (status === 507 && isSentence) return new Failure(status, `${explanations[507]} ${said}`); // with the trash's size
   return new Failure(status, special[status] ?? explanations[status] ?? said);
 }
 
@@ -57,8 +59,8 @@ export async function request(method, url, options = {}, special = {}) {
   return reply;
 }
 
-/** @param {string} url @returns {Promise<unknown>} */
-const getJSON = async (url) => (await request("GET", url)).json().catch(unreachable);
+/** @param {string} url @param {AbortSignal} [signal] @returns {Promise<unknown>} */
+export const getJSON = async (url, signal) => (await request("GET", url, { signal })).json().catch(unreachable);
 
 /** @param {string} name @param {Record<string, string>} fields @param {Record<number, string>} [special] */
 const post = (name, fields, special) =>
@@ -81,6 +83,24 @@ export async function list(folder) {
   const entries = listing.entries.map(([name, size, modified, isFolder]) =>
     ({ name: decodeName(name), folder, isFolder: Boolean(isFolder), size, modified }));
   return { ...listing, entries };
+}
+
+/** @param {Path} folder @param {string} text @param {AbortSignal} signal @returns {Promise<{more: boolean, entries: Entry[]}>} */
+export async function searchBelow(folder, text, signal) {
+  const url = `${folderURL(folder)}?search=${encodeName(text)}`;
+  const found = /** @type {{more: boolean, entries: SentEntry[] | null}} */ (await getJSON(url, signal));
+  const entries = (found.entries ?? []).map(([relative, size, modified, isFolder]) => {
+    const path = [...folder, ...relative.split("/").map(decodeName)];
+    return { name: path[path.length - 1], folder: path.slice(0, -1), isFolder, size, modified };
+  });
+  return { more: found.more, entries };
+}
+
+/** @param {Path} folder @param {Entry[]} entries below it @returns {Promise<string>} the zip's URL */
+export async function prepareZip(folder, entries) {
+  const body = entries.map((entry) => [...entry.folder.slice(folder.length), entry.name].map(encodeName).join("/")).join("\n");
+  const reply = await request("POST", `${folderURL(folder)}?select`, { body });
+  return (await reply.json().catch(unreachable)).href;
 }
 
 const idleWaitMillis = 10000;
@@ -121,6 +141,26 @@ export const remove = (entry) => request("DELETE", urlOf(entry));
 /** Never overwrites. @param {"MOVE" | "COPY"} method @param {Entry} entry @param {Path} to */
 export const transfer = (method, entry, to) =>
   request(method, urlOf(entry), { headers: { Destination: fileURL(to), Overwrite: "F" } });
+
+/**
+ * @param {Entry} entry @param {Path} folder @param {string} label as for freeName
+ * @param {Set<string>} taken the folder's names, to which the new one is added
+ * @returns {Promise<string>} the copy's name
+ */
+export async function copyUnderFreeName(entry, folder, label, taken) {
+  for (let attemptsLeft = 10; ; attemptsLeft--) {
+    const name = freeName(entry, label, taken);
+    taken.add(name);
+    try {
+      await transfer("COPY", entry, [...folder, name]);
+      return name;
+    } catch (error) {
+      if (statusOf(error) === 412 && attemptsLeft > 0) continue; // the name is new, or the listing leaves it out
+      taken.delete(name);
+      throw error;
+    }
+  }
+}
 
 /** @param {Entry} file @param {number} length in bytes */
 export async function readStart(file, length) {

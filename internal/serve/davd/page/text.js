@@ -91,6 +91,16 @@ export function moment(seconds) {
   return Number.isNaN(date.getTime()) ? "" : timeFormat.format(date);
 }
 
+/** @type {Intl.DateTimeFormat | undefined} */
+let dayFormat; // only the trash needs it
+
+/** @param {number} [seconds] since 1970 */
+export function day(seconds = NaN) {
+  const date = new Date(seconds * 1000);
+  dayFormat ??= new Intl.DateTimeFormat(undefined, { dateStyle: "medium" });
+  return Number.isNaN(date.getTime()) ? "" : dayFormat.format(date);
+}
+
 const sheet = "M14 3H7a2 2 0 0 0-2 2v14a2 2 0 0 0 2 2h10a2 2 0 0 0 2-2V8zM14 3v5h5";
 const frame = "M5 4h14a2 2 0 0 1 2 2v12a2 2 0 0 1-2 2H5a2 2 0 0 1-2-2V6a2 2 0 0 1 2-2z";
 const shapes = {
@@ -105,6 +115,12 @@ const shapes = {
   download: "M12 4v11M7 11l5 5 5-5M5 20h14",
   previous: "M15 5l-7 7 7 7",
   next: "M9 5l7 7-7 7",
+  trash: "M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13M10 11v5M14 11v5",
+  search: "M17 10.5a6.5 6.5 0 1 1-13 0 6.5 6.5 0 0 1 13 0M15.5 15.5 20 20",
+  sort: "M8 19V5M4 9l4-4 4 4M16 5v14M12 15l4 4 4-4",
+  grid: "M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z",
+  list: "M9 6h11M9 12h11M9 18h11M4 6h1M4 12h1M4 18h1",
+  check: "M5 12l5 5 9-10",
   close: "M6 6l12 12M18 6 6 18",
 };
 

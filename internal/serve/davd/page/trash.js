@@ -1,10 +1,13 @@
 // The requests for the trash. A home and the shared folder each have one.
-import { fileURL, folderURL, pathOf } from "./names.js";
-import { request, unreachable } from "./server.js";
+import { decodeName, fileURL, folderURL, pathOf } from "./names.js";
+import { getJSON, request, unreachable } from "./server.js";
 
 /**
  * @import { Path } from "./names.js"
+ * @import { Entry } from "./server.js"
  * @typedef {{top: string, id: string}} Trashed top is the home or the shared folder whose trash has the entry
+ * @typedef {{bytes: number, more: boolean, entries: Entry[]}} TrashListing an entry's time is that of its deletion
+ * @typedef {{id: string, name: string, folder: string, dir: boolean, size: number, deleted: number, expires: number}} SentTrashed
  */
 
 /** Fails with the status 507 if the trash has no room. @param {Path} path @returns {Promise<Trashed>} */
@@ -14,4 +17,19 @@ export const moveToTrash = async (path) => (await request("POST", `${fileURL(pat
 export async function restoreTrashed({ top, id }) {
   const reply = await request("POST", `${folderURL([top])}?restore=${id}`);
   return pathOf((await reply.json().catch(unreachable)).href);
+}
+
+/** @param {Trashed} trashed */
+export const purgeTrashed = ({ top, id }) => request("POST", `${folderURL([top])}?purge=${id}`);
+
+/** @param {string} top */
+export const emptyTrash = (top) => request("POST", `${folderURL([top])}?empty`);
+
+/** @param {string} top @returns {Promise<TrashListing>} */
+export async function listTrash(top) {
+  const sent = /** @type {{bytes: number, more: boolean, entries: SentTrashed[] | null}} */ (
+    await getJSON(`${folderURL([top])}?trash`));
+  const entries = (sent.entries ?? []).map(({ id, name, folder, dir, size, deleted, expires }) =>
+    ({ name: decodeName(name), folder: pathOf(folder), isFolder: dir, size, modified: deleted, trashed: { top, id, expires } }));
+  return { ...sent, entries };
 }

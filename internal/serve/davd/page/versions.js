@@ -1,44 +1,30 @@
 // Earlier versions of a file and deleted entries of a folder, from the snapshots.
-import { freeName, titleOf, visible } from "./names.js";
+import { titleOf, visible } from "./names.js";
 import { button, bytes, el, fill, fillInBatches, icon, messageOf, moment, quoted } from "./text.js";
-import { deletedEntries, earlierVersions, list, statusOf, transfer } from "./server.js";
+import { copyUnderFreeName, deletedEntries, earlierVersions, list } from "./server.js";
 import { alertLine, notify, openDialog, report, whileBusy } from "./dialog.js";
 import { downloadEntry, isViewable, kindOf, view } from "./viewer.js";
-import { load, shown } from "./folder.js";
+import { canChange, load, shown } from "./folder.js";
 
 /** @import { Path } from "./names.js" */
 /** @import { Entry, Version, Versions } from "./server.js" */
 
-/** Copies under a free name, which it returns. @param {Entry} version @param {Path} folder */
-async function restore(version, folder) {
-  const { entries } = await list(folder);
-  const taken = new Set(entries.map((entry) => entry.name));
-  for (let attemptsLeft = 10; ; attemptsLeft--) {
-    const name = freeName(version, "restored", taken);
-    try {
-      await transfer("COPY", version, [...folder, name]);
-      return name;
-    } catch (error) {
-      if (statusOf(error) !== 412 || attemptsLeft === 0) throw error;
-      taken.add(name); // it is new, or the listing leaves it out
-    }
-  }
-}
-
 const noSnapshots = () => el("div.blank", {}, el("h2", {}, "There are no snapshots yet"),
-  el("p", {}, "Earlier versions and deleted files come from snapshots. Whoever runs this server can take one with ",
+  el("p", {}, "Snapshots keep earlier versions, and files that are not in the trash. ",
+    "Whoever runs this server can take one with ",
     el("code", {}, "dfs snapshot create"), ", or regular ones with ", el("code", {}, "dfs snapshot schedule"), "."));
 
 /**
- * @param {{title: string, search: Promise<Versions>, none: string, hint: string,
+ * @param {{title: string, folder: Path, search: Promise<Versions>, none: string, hint: string,
  *   describe: (version: Version) => [label: string, beforeSnapshotTime: string]}} kind
  */
-async function showSearch({ title, search, none, hint, describe }) {
-  const { path: folder, listing: { writable } } = shown;
+async function showSearch({ title, folder, search, none, hint, describe }) {
+  const writable = canChange();
   const content = el("div.results", {}, el("p.blank", {}, "Searching the snapshots…"));
   const dialog = openDialog("dialog.wide", title, content, alertLine());
   const restoreAndShow = async (/** @type {Entry} */ version) => {
-    const name = await restore(version, folder);
+    const { entries } = await list(folder);
+    const name = await copyUnderFreeName(version, folder, "restored", new Set(entries.map((entry) => entry.name)));
     dialog.close();
     notify(`Restored as ${quoted(name)}.`);
     await load(name);
@@ -69,6 +55,7 @@ async function showSearch({ title, search, none, hint, describe }) {
 /** @param {Entry} file */
 export const showVersions = (file) => showSearch({
   title: `Earlier versions of ${quoted(file.name)}`,
+  folder: file.folder,
   search: earlierVersions(file),
   none: "No snapshot has a different version of this file.",
   hint: "Restore makes a copy beside the current file.",
@@ -76,7 +63,8 @@ export const showVersions = (file) => showSearch({
 });
 
 export const showDeleted = () => showSearch({
-  title: `Deleted from ${quoted(titleOf(shown.path))}`,
+  title: `Restore from snapshots of ${quoted(titleOf(shown.path))}`,
+  folder: shown.path,
   search: deletedEntries(shown.path),
   none: "No snapshot has a file that is missing from this folder.",
   hint: "These were deleted or moved away. Restore copies one back from a snapshot.",

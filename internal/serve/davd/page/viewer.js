@@ -1,12 +1,13 @@
 // Opens files in place, or downloads them. HTML is shown as text and SVG as an image, so neither runs.
 import { extensionOf } from "./names.js";
-import { bytes, el, fill, iconButton, messageOf } from "./text.js";
+import { bytes, el, fill, find, iconButton, messageOf } from "./text.js";
 import { probe, readStart, urlOf } from "./server.js";
-import { alertLine, openDialog, report } from "./dialog.js";
+import { alertLine, noticeArea, openDialog, report, whileBusy } from "./dialog.js";
 
 /** @import { Entry } from "./server.js" */
 
 const textBytesMax = 256 << 10;
+const swipePixels = 50;
 
 /** @type {["picture" | "video" | "audio" | "text", RegExp][]} */
 const kinds = [
@@ -57,34 +58,140 @@ async function drawMedia(file, stage) {
   throw new Error("The browser cannot show this file. Download it to open it with another program.");
 }
 
-/** @param {Entry} first @param {Entry[]} files those that the arrows reach, with the first among them */
-export function view(first, files = [first]) {
-  let index = files.indexOf(first);
-  const position = el("span.muted");
-  const problem = alertLine();
-  const dialog = openDialog("dialog.viewer", "", problem, el("div.stage"));
-  const title = /** @type {HTMLElement} */ (dialog.querySelector("h2"));
-  const step = (/** @type {number} */ by) => {
-    index = (index + by + files.length) % files.length;
-    const file = files[index];
-    const stage = el("div.stage"); // a new one, so that a slow file cannot draw over the next
-    dialog.querySelector(".stage")?.replaceWith(stage);
-    if (!dialog.contains(document.activeElement)) dialog.querySelector("button")?.focus();
-    fill(title, file.name);
-    fill(position, `${index + 1} of ${files.length}`);
-    fill(problem);
-    const draw = kindOf(file) === "text" ? drawText : drawMedia;
-    draw(file, stage).catch((error) => fill(stage, el("p.blank", {}, messageOf(error))));
+/** The URL of the file that the current entry of the history shows. @returns {string | undefined} */
+export const viewedURL = () => history.state?.viewed;
+
+/** @param {HTMLElement} element @param {(by: number) => void} step */
+function stepBySwipe(element, step) {
+  /** @type {Touch | undefined} */
+  let start;
+  element.addEventListener("touchstart", ({ touches, target }) => {
+    const isZoomed = (visualViewport?.scale ?? 1) > 1.01; // the finger then moves the picture
+    start = touches.length === 1 && !isZoomed && !(target instanceof HTMLMediaElement) ? touches[0] : undefined;
+  }, { passive: true });
+  element.addEventListener("touchend", ({ changedTouches: [end] }) => {
+    if (!start) return;
+    const [right, down] = [end.clientX - start.clientX, end.clientY - start.clientY];
+    if (Math.abs(right) > Math.max(swipePixels, 2 * Math.abs(down))) step(-Math.sign(right));
+  });
+}
+
+/**
+ * Gives a dialog an entry in the history, so that Back closes it. Its Close button and Escape go back too.
+ * @param {HTMLDialogElement} dialog @param {string} viewed
+ * @returns {() => void} closes the dialog
+ */
+function closeByBack(dialog, viewed) {
+  if (!viewedURL()) history.pushState({ viewed }, "");
+  let isLeaving = false;
+  const leave = () => {
+    if (!isLeaving) history.back();
+    isLeaving = true;
   };
-  title.after(iconButton("download", "Download", () => downloadEntry(files[index]).catch(report)));
-  if (files.length > 1) {
-    dialog.append(el("div.steps", {},
-      iconButton("previous", "Previous", () => step(-1)), position, iconButton("next", "Next", () => step(1))));
+  const close = () => {
+    isLeaving = true;
+    for (const above of document.querySelectorAll(".viewer ~ dialog")) /** @type {HTMLDialogElement} */ (above).close();
+    dialog.close();
+  };
+  addEventListener("popstate", close);
+  dialog.addEventListener("close", () => {
+    removeEventListener("popstate", close);
+    leave(); // the end of a login closes the dialog directly
+  });
+  dialog.oncancel = (event) => {
+    event.preventDefault();
+    leave();
+  };
+  /** @type {HTMLElement} */ (dialog.querySelector(".bar > :last-child")).onclick = leave;
+  return leave;
+}
+
+/** @typedef {{files?: () => Entry[], remove?: (file: Entry) => Promise<void>}} ViewerOptions the arrows reach the files */
+
+class Viewer {
+  problem = alertLine();
+  position = el("span.muted");
+  steps = el("div.steps", {},
+    iconButton("previous", "Previous", () => this.step(-1)), this.position, iconButton("next", "Next", () => this.step(1)));
+  dialog = openDialog("dialog.viewer", "", this.problem, el("div.stage"), this.steps);
+  title = /** @type {HTMLElement} */ (this.dialog.querySelector("h2"));
+  /** @type {Entry[]} */ files = [];
+  index = 0;
+  drawn = ""; // identifies the content on the stage
+
+  /** @param {Entry} first @param {ViewerOptions} options */
+  constructor(first, { files = () => [first], remove }) {
+    const { dialog } = this;
+    this.file = first;
+    this.currentFiles = files;
+    this.leave = closeByBack(dialog, urlOf(first));
+    const deleteFile = () => whileBusy(this.title, () => remove?.(this.file)).catch(report);
+    this.title.after(iconButton("download", "Download", () => downloadEntry(this.file).catch(report)));
+    if (remove) this.title.after(iconButton("trash", "Delete", deleteFile));
+    dialog.append(noticeArea);
     dialog.onkeydown = (event) => {
       const by = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
       const isForOthers = event.target instanceof HTMLMediaElement || event.altKey || event.shiftKey;
-      if (by && !isForOthers) step(by);
+      if (by && !isForOthers) this.step(by);
+      if (event.key === "Delete" && !event.repeat) deleteFile();
     };
+    stepBySwipe(dialog, (by) => this.step(by));
+    this.update();
   }
-  step(0);
+
+  /** Stays at the current file. If that is gone, the next one takes its place. @param {string} [wantedName] */
+  update(wantedName) {
+    this.files = this.currentFiles();
+    if (this.files.length === 0) return this.leave();
+    const url = urlOf(this.file);
+    const wanted = this.files.findIndex((file) => file.name === wantedName);
+    const current = wanted >= 0 ? wanted : this.files.findIndex((file) => file.name === this.file.name && urlOf(file) === url);
+    this.index = current >= 0 ? current : Math.min(this.index, this.files.length - 1);
+    this.step(0);
+  }
+
+  /** @param {number} by */
+  step(by) {
+    const { dialog, files } = this;
+    if (files.length === 0) return;
+    this.index = (this.index + by + files.length) % files.length;
+    const file = files[this.index];
+    this.file = file;
+    this.steps.hidden = files.length === 1;
+    fill(this.position, `${this.index + 1} of ${files.length}`);
+    if (this.drawn !== JSON.stringify(file)) this.draw(file);
+    if (!dialog.contains(document.activeElement)) /** @type {HTMLElement} */ (dialog.querySelector(".bar > :last-child")).focus();
+  }
+
+  /** @param {Entry} file */
+  draw(file) {
+    const stage = el("div.stage"); // a new one, so that a slow file cannot draw over the next
+    this.drawn = JSON.stringify(file);
+    this.dialog.querySelector(".stage")?.replaceWith(stage);
+    fill(this.title, file.name);
+    fill(this.problem);
+    const draw = kindOf(file) === "text" ? drawText : drawMedia;
+    draw(file, stage).catch((error) => fill(stage, el("p.blank", {}, messageOf(error))));
+    if (viewedURL()) history.replaceState({ viewed: urlOf(file) }, "");
+  }
+}
+
+/** @type {Viewer | undefined} */
+let lastViewer;
+
+export const isViewerOpen = () => Boolean(lastViewer?.dialog.open);
+
+/** Follows a change of the viewer's files. @param {string} [wantedName] the file to show */
+export const updateViewer = (wantedName) => lastViewer?.update(wantedName);
+
+/** @param {Entry} first @param {ViewerOptions} options @returns {Promise<Entry>} the file at which the viewer was closed */
+export async function view(first, options = {}) {
+  const viewer = new Viewer(first, options);
+  lastViewer = viewer;
+  await new Promise((resolve) => viewer.dialog.addEventListener("close", resolve));
+  if (lastViewer === viewer) {
+    lastViewer = undefined;
+    find("footer").prepend(noticeArea);
+  }
+  return viewer.file;
 }

@@ -1,0 +1,58 @@
+// What a URL shows: a folder, the results of a search below it ("#search=TEXT"), or the trash ("/#trash").
+import { decodeName, folderURL, pathOf } from "./names.js";
+import { bytes, messageOf, quoted } from "./text.js";
+import { list, searchBelow } from "./server.js";
+import { listTrash } from "./trash.js";
+
+/**
+ * @import { Path } from "./names.js"
+ * @import { Entry, Listing } from "./server.js"
+ * @import { Screen } from "./order.js"
+ * @import { TrashListing } from "./trash.js"
+ * @typedef {{screen: Screen, path: Path, searched: string}} Place
+ * @typedef {{listing: Listing, entries: Entry[], remark: string}} Content the listing is that of the place's path
+ */
+
+const searchFragment = "#search=";
+
+export const trashURL = `${folderURL([])}#trash`;
+
+/** @param {Path} folder @param {string} text */
+export const searchURL = (folder, text) => folderURL(folder) + searchFragment + encodeURIComponent(text);
+
+/** @returns {Place} */
+export function placeOfURL() {
+  const { pathname, hash } = location;
+  const path = pathOf(pathname);
+  const searched = hash.startsWith(searchFragment) ? decodeName(hash.slice(searchFragment.length)) : "";
+  if (searched) return { screen: "search", path, searched };
+  return { screen: path.length === 0 && hash === "#trash" ? "trash" : "folder", path, searched };
+}
+
+/** @param {TrashListing} trash */
+export const sizeOfTrash = (trash) => (trash.more ? "more than " : "") + bytes(trash.bytes);
+
+/** A trash that cannot be read does not hide the other. @param {Listing} root @returns {Promise<Content>} */
+async function readTrashes(root) {
+  const tops = [root.user, "shared"].filter((top) => root.entries.some((entry) => entry.name === top));
+  const results = await Promise.allSettled(tops.map(listTrash));
+  const trashes = results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
+  if (trashes.length === 0 && results[0]?.status === "rejected") throw results[0].reason;
+  const sentences = results.map((result, i) => {
+    const whose = tops[i] === "shared" ? "The shared trash" : "Your trash";
+    if (result.status === "rejected") return `${whose} cannot be read. ${messageOf(result.reason)}`;
+    return result.value.entries.length > 0 && `${whose} holds ${sizeOfTrash(result.value)}.`;
+  });
+  if (trashes.some((trash) => trash.more)) sentences.push("This list is not complete: it has only the newest entries.");
+  return { listing: root, entries: trashes.flatMap((trash) => trash.entries), remark: sentences.filter(Boolean).join(" ") };
+}
+
+/** @param {Place} place @param {AbortSignal} signal ends a search @returns {Promise<Content>} */
+export async function readPlace({ screen, path, searched }, signal) {
+  const listing = await list(path);
+  if (screen === "trash") return readTrashes(listing);
+  if (screen === "folder") return { listing, entries: listing.entries, remark: "" };
+  const { entries, more } = await searchBelow(path, searched, signal);
+  const remark = `This result is not complete. Search a smaller folder, or for more than ${quoted(searched)}.`;
+  return { listing, entries, remark: more ? remark : "" };
+}
