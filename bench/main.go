@@ -70,6 +70,7 @@ var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"resta
 	{"pool", benchPool}, {"parity", benchParity},
 	{"poolstate", benchPoolState}, {"shares", benchShares}, {"listings", benchListings},
 	{"accounts", benchAccounts}, {"accountmemory", benchAccountMemory}, {"uploads", benchUploads},
+	{"actions", benchActions},
 	{"repospeed", benchRepoSpeed}, {"repolink", benchRepoLink}, {"repoyear", benchRepoYear},
 	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"quota", benchQuota}, {"repochange", benchRepoChange},
 	{"space", benchFill}, {"scatter", benchScatter}, {"recorder", benchRecorder}, {"nodememory", benchNodeMemory},
