@@ -124,7 +124,7 @@ func testReload(u user) {
 		u.Await("#sending", waiting)
 		u.Await("#uploads h2", fmt.Sprintf("Uploading %d of", len(files)))
 		chromium.Evaluate[bool](u.Browser, // the user confirms that the page is to be left
-			`(addEventListener("beforeunload", (event) => event.stopImmediatePropagation(), true), true)`)
+			`(BeforeUnloadEvent.prototype.preventDefault = () => {}, true)`)
 		u.visit("/anna/reload")
 		canFinish.Store(true)
 		sentBytes.Store(0)
