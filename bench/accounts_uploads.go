@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"dfs/internal/auth/account"
+	"dfs/internal/base/chans"
 	"dfs/internal/testing/chromium"
 )
 
@@ -249,7 +250,7 @@ func (l *cutLink) serve(listener net.Listener) {
 	}
 }
 
-// pass loses all that the browser sends after the cut, as a link does that fails without a notice.
+// pass takes in the rest of the request that is cut, and loses it, as a proxy may.
 func (l *cutLink) pass(browser net.Conn) {
 	defer func() { _ = browser.Close() }()
 	address := l.share.Load()
@@ -261,6 +262,12 @@ func (l *cutLink) pass(browser net.Conn) {
 		return
 	}
 	defer func() { _ = share.Close() }()
+	if !chans.Closed(l.cut) {
+		go func() { // the cut also ends the connections that are idle
+			<-l.cut
+			_ = share.Close()
+		}()
+	}
 	go func() {
 		_, _ = io.Copy(browser, share)
 		_ = browser.SetReadDeadline(time.Now().Add(cutLinkSilence))
