@@ -24,7 +24,7 @@ import (
 //
 //	POST ?begin=ID&size=N[&from=OLD]   makes the unfinished file unless it exists, and replies with its length
 //	GET  ?digest=ID&at=N&size=N        replies with the SHA-256 of a range
-//	POST ?part=ID&at=N                 appends the body, if the file has that length
+//	POST ?part=ID&at=N                 appends what the file lacks of the body, unless that leaves a gap
 //	POST ?finish=ID&size=N             gives the file its name, with the headers of a PUT
 //	POST ?discard=ID                   removes the unfinished file
 //
@@ -156,8 +156,8 @@ func (q *request) digestOfUpload() error {
 	return json.NewEncoder(q.out).Encode(hex.EncodeToString(hash.Sum(nil)))
 }
 
-// openAtLength begins a change of an unfinished upload, and opens its file if that has the expected length.
-func (q *request) openAtLength(name string, length int64, flags int, more ...change) (unfinished, *posixclient.File, error) {
+// openUnfinished begins a change of an unfinished upload, and opens its file.
+func (q *request) openUnfinished(name string, flags int, more ...change) (unfinished, *posixclient.File, error) {
 	if err := q.begin(append(more, q.changeOfUnfinished(name))...); err != nil {
 		return unfinished{}, nil, err
 	}
@@ -166,29 +166,30 @@ func (q *request) openAtLength(name string, length int64, flags int, more ...cha
 		return unfinished{}, nil, err
 	}
 	f, err := u.open(flags)
-	if err != nil {
-		return unfinished{}, nil, err
-	}
-	if stat, err := f.Stat(); err != nil || stat.Size() != length {
-		_ = f.Close()
-		return unfinished{}, nil, cmp.Or[error](err, errUploadLength)
-	}
-	return u, f, nil
+	return u, f, err
 }
 
-// appendPart keeps what has arrived of a part that is cut off.
+// appendPart keeps what has arrived of a part that is cut off. A browser repeats such a request without telling the page.
+// So the bytes that are stored already are skipped: a refusal would make the page send the part a third time.
 func (q *request) appendPart() error {
 	name, nameErr := q.unfinishedName("part")
 	at, atErr := q.byteCount("at")
 	if err := cmp.Or(nameErr, atErr); err != nil {
 		return err
 	}
-	_, f, err := q.openAtLength(name, at, os.O_WRONLY)
+	_, f, err := q.openUnfinished(name, os.O_WRONLY)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }() // all changes are durable already
-	if err := q.receive(f, at, q.content); err != nil {
+	stat, err := f.Stat()
+	if err != nil || at > stat.Size() {
+		return cmp.Or[error](err, errUploadLength)
+	}
+	if _, err = io.CopyN(io.Discard, q.content, stat.Size()-at); err == nil {
+		err = q.receive(f, stat.Size(), q.content)
+	}
+	if err != nil && err != io.EOF {
 		return err
 	}
 	q.out.WriteHeader(http.StatusNoContent)
@@ -206,11 +207,14 @@ func (q *request) finishUpload() error {
 	if old != nil && old.IsDir() {
 		return cmp.Or[error](q.checkConditions(), syscall.EISDIR)
 	}
-	u, f, err := q.openAtLength(name, size, os.O_RDONLY, change{path: q.path, name: old == nil})
+	u, f, err := q.openUnfinished(name, os.O_RDONLY, change{path: q.path, name: old == nil})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }() // all changes are durable already
+	if stat, err := f.Stat(); err != nil || stat.Size() != size {
+		return cmp.Or[error](err, errUploadLength)
+	}
 	if err := q.adoptAttributes(f, mtime); err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import { forgetOldUploadIDs, looksLike, Sender, Unconfirmed } from "./sender.js"
  */
 
 const refreshMillis = 3000;
+const redrawMillis = 250;
 const parallelUploads = 4; // a browser has six connections, and the page needs some to stay usable
 
 /** A Batch is the uploads from when the panel opens until none is left. */
@@ -144,9 +145,9 @@ async function storeFile(file, path, sender) {
 
 /** The parts stay after a failure that the user can repair, unless they fill the quota. @param {File} file @param {Path} path */
 async function uploadFile(file, path) {
-  const sender = new Sender(batch.link, file, [batch.user, ...path], drawProgress);
+  const sender = new Sender(batch.link, file, [batch.user, ...path], redrawPanelSoon);
   batch.senders.set(sender, titleOf(path));
-  drawPanel();
+  redrawPanelSoon();
   try {
     if (!(await storeFile(file, path, sender))) await sender.discard();
   } catch (error) {
@@ -201,6 +202,18 @@ function drawPanel() {
   drawProgress();
 }
 
+let isPanelRedrawDue = false;
+
+/** A frame for each progress event would take processor time from the uploads. */
+function redrawPanelSoon() {
+  if (isPanelRedrawDue) return;
+  isPanelRedrawDue = true;
+  setTimeout(() => {
+    isPanelRedrawDue = false;
+    if (batch.isRunning) drawPanel();
+  }, redrawMillis);
+}
+
 /** Waits for the upload's folder first. It returns whether it has succeeded. @param {Upload} next */
 async function store(next) {
   const { path, file } = next;
@@ -226,7 +239,7 @@ async function workOffUploads() {
     const succeeded = store(next);
     if (!next.file) batch.folders.set(next.path.join("/"), succeeded);
     await succeeded;
-    drawPanel();
+    redrawPanelSoon();
     const isRefreshDue = Date.now() - batch.refreshedAt > refreshMillis && !batch.link.isWaiting;
     if (shown.user && document.body.dataset.ready && isRefreshDue) {
       batch.refreshedAt = Date.now();
