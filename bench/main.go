@@ -71,6 +71,7 @@ var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"resta
 	{"poolstate", benchPoolState}, {"shares", benchShares}, {"listings", benchListings},
 	{"accounts", benchAccounts}, {"accountmemory", benchAccountMemory}, {"uploads", benchUploads},
 	{"actions", benchActions},
+	{"photos", benchPhotos}, {"photomemory", benchPhotoMemory},
 	{"repospeed", benchRepoSpeed}, {"repolink", benchRepoLink}, {"repoyear", benchRepoYear},
 	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"quota", benchQuota}, {"repochange", benchRepoChange},
 	{"space", benchFill}, {"scatter", benchScatter}, {"recorder", benchRecorder}, {"nodememory", benchNodeMemory},
