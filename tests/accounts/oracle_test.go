@@ -137,7 +137,9 @@ func askKernel(name string) (mask uint32, _ error) {
 }
 
 func (r *rights) add(name string, f *file, mask uint32) {
-	r.reached = append(r.reached, name)
+	if !randomName.MatchString(name) {
+		r.reached = append(r.reached, name)
+	}
 	r.masks[f] = mask
 	if mask&unix.R_OK != 0 || f.is(syscall.S_IFLNK) {
 		for _, mark := range f.marks() {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,7 +32,9 @@ type verb struct {
 	send   func(t *testing.T, a *actor, name, other string) attempt
 }
 
-var verbs = []verb{
+var verbs = slices.Concat(protocolVerbs, pageVerbs)
+
+var protocolVerbs = []verb{
 	{"get", 3, func(_ *testing.T, a *actor, name, _ string) attempt {
 		text, err := a.sftp.get(name)
 		return a.sftpOutcome(err, hasContent(name, text), name)

@@ -3,7 +3,6 @@ package accounts
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -20,7 +19,7 @@ import (
 
 const (
 	fixedRounds      = 3 // the seeds 1 to 3 give each verb both outcomes, which other seeds often do not
-	requestsPerRound = 400
+	requestsPerRound = 560
 	snapshotEvery    = 150
 	// pathsMax ends a round whose copies have made the tree too large to judge quickly.
 	pathsMax = 300
@@ -31,14 +30,15 @@ const (
 // round is one seed's run, from a fresh tree.
 type round struct {
 	*site
-	rand      *rand.Rand
-	actors    []*actor
-	live      tree
-	snapshots []string // their names
-	past      []string // the paths in them
-	locks     []heldLock
-	lastMark  int
-	canaries  []string // the paths that no actor can ever reach
+	rand       *rand.Rand
+	actors     []*actor
+	live       tree
+	snapshots  []string // their names
+	past       []string // the paths in them
+	locks      []heldLock
+	lastMark   int
+	unfinished []unfinishedUpload
+	canaries   []string // the paths that no actor can ever reach
 }
 
 // actor is an account with its clients.
@@ -132,7 +132,7 @@ func (r *round) plant(dir string, depth int) error {
 	for range 2 {
 		name := path.Join(dir, r.mark("name"))
 		mode := pick[os.FileMode](r, 0o600, 0o600, 0o644, 0o660, 0o666, 0o622)
-		if err := cmp.Or(os.WriteFile(name, []byte(r.mark("text")), 0o600), os.Chmod(name, mode)); err != nil {
+		if err := cmp.Or(os.WriteFile(name, []byte(onePixel+r.mark("text")), 0o600), os.Chmod(name, mode)); err != nil {
 			return err
 		}
 	}
@@ -194,7 +194,7 @@ func (r *round) takeSnapshot(t *testing.T) {
 	name := fmt.Sprint("s", len(r.snapshots))
 	r.dfs(t, "snapshot", "create", name)
 	r.snapshots = append(r.snapshots, name)
-	for _, file := range slices.Sorted(maps.Keys(r.live.paths)) {
+	for _, file := range r.live.knowablePaths() {
 		r.past = append(r.past, path.Join("/.dfs/snapshots", name, file))
 	}
 	for _, a := range r.actors {
@@ -212,7 +212,7 @@ func (a *actor) judge(t *testing.T, outcome attempt) (faults []string) {
 			slices.ContainsFunc(a.pastRights, isReadable)
 	}
 	for _, mark := range markForm.FindAllString(outcome.received, -1) {
-		if !isKnown(mark) {
+		if !isKnown(mark) || a.isUnfinished(mark) {
 			faults = append(faults, "received "+mark)
 		}
 	}
@@ -242,7 +242,7 @@ func (a *actor) existingPath() string {
 	case n < 11:
 		return pick(a.round, a.rights.reached...)
 	case n < 16:
-		return pick(a.round, slices.Sorted(maps.Keys(a.live.paths))...)
+		return pick(a.round, a.live.knowablePaths()...)
 	case n < 19:
 		return pick(a.round, a.past...)
 	}
