@@ -1,14 +1,10 @@
 package accounts
 
 import (
-	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -76,26 +72,10 @@ func (s *site) testCookies(t *testing.T) {
 
 // behindNginx starts nginx with TLS and the manual's location, and returns a client of it.
 func behindNginx(t *testing.T, upstream string) *web {
-	front := &harness.Share{WebDAV: harness.FreeAddress(t), State: t.TempDir()}
-	must(t, davd.KeepCertificate(filepath.Join(front.State, household.SelfSignedCertificate)))
-	config := "daemon off; master_process off; user root; pid nginx.pid; events {} http { access_log off;\n"
-	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
-		config += kind + "_temp_path " + kind + ";\n"
-	}
-	location := regexp.MustCompile(`(?s)    location .*?}`).FindString(read(t, "../../docs/guides/shares.md"))
-	config += fmt.Sprintf("server { listen %s ssl; ssl_certificate %s; ssl_certificate_key %[2]s;\n%s } }",
-		front.WebDAV, household.SelfSignedCertificate, strings.Replace(location, "127.0.0.1:8080", upstream, 1))
-	must(t, os.WriteFile(front.State+"/nginx.conf", []byte(config), 0o600))
-	log := front.State + "/log"
-	nginx := harness.StartProcess(t, log, "nginx", "-p", front.State, "-c", "nginx.conf", "-e", "stderr")
-	t.Cleanup(nginx.Stop)
-	harness.Eventually(t, patience, "the start of nginx", func() bool {
-		if nginx.Exited() {
-			t.Fatal(read(t, log))
-		}
-		conn, err := net.Dial("tcp", front.WebDAV)
-		return err == nil && conn.Close() == nil
-	})
+	front := &harness.Share{State: t.TempDir()}
+	certificate := filepath.Join(front.State, household.SelfSignedCertificate)
+	must(t, davd.KeepCertificate(certificate))
+	front.WebDAV = harness.Nginx{Certificate: certificate, Upstream: upstream, BodyCap: "0"}.Start(t)
 	return newWeb(t, front, harness.User{})
 }
 
