@@ -44,6 +44,12 @@ func OneIdentity(files *posixclient.Client) *User {
 // IsAccount is false for a share with one identity.
 func (u *User) IsAccount() bool { return u.Account != "" }
 
+// Owns reports whether a file is the account's.
+func (u *User) Owns(info os.FileInfo) bool {
+	stat, _ := posixclient.StatOf(info)
+	return stat.UID == u.uid
+}
+
 // WhileLoggedIn returns a context that ends when the account is changed or removed. Files fails from then on.
 func (u *User) WhileLoggedIn() context.Context { return u.life }
 

@@ -278,9 +278,12 @@ func (q *request) nameUnfinished(u unfinished, replaces bool) error {
 	}
 	flags, undo := uint32(posixclient.RenameNoReplace), func() {}
 	if replaces {
-		flags = 0
 		if undo, err = q.trashReplaced(q.path); err != nil {
 			return err
+		}
+		// The old file may have moved to the trash. What takes its name during a long copy must then stay.
+		if _, err := q.Files.Lstat(name); err == nil {
+			flags = 0
 		}
 	}
 	err = u.dir.Move(q.user.WhileLoggedIn(), u.path(), name, flags)

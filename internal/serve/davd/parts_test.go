@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"syscall"
@@ -206,19 +207,30 @@ func (h *household) testPartsExpire(t *testing.T) {
 			t.Errorf("the hidden directory has %q, want %d names", names, want)
 		}
 	}
-	h.share.expire(t.Context(), paul.User, time.Now().Add(unfinishedLife-time.Hour))
+	h.share.expire(t.Context(), paul.User, time.Now().Add(2*unfinishedLife)) // only the share's clock is ahead
 	wantNames(2)
-	h.share.expire(t.Context(), paul.User, time.Now().Add(unfinishedLife+time.Hour))
+	_, err = abandoned{}.remove(t.Context(), paul.User, "/paul")
+	must(t, err)
 	wantNames(1)
 
 	u.sendAll("abc")
-	q := &request{Server: h.share, user: paul.User, Files: paul.Files, http: withCookies(), sentPath: "/paul/other"}
-	later := time.Now().Add(2 * unfinishedLifeIfFull)
-	if q.freeRoomAfter(syscall.EDQUOT, time.Now()) != syscall.EDQUOT || q.freeRoomAfter(syscall.EIO, later) != syscall.EIO {
+	bens := h.visit(t, "ben").parted("/shared/film", 9)
+	bens.sendAll("abc")
+	q := &request{Server: h.share, user: paul.User, Files: paul.Files, sentPath: "/paul/other",
+		http: httptest.NewRequest(http.MethodPut, "/", nil)}
+	if q.freeRoomAfter(syscall.EDQUOT, 0) != syscall.EDQUOT {
+		t.Error("an app's refusal has changed")
+	}
+	q.http.Header.Set("Origin", "https://example.com")
+	if q.freeRoomAfter(syscall.EDQUOT, time.Minute) != syscall.EDQUOT || q.freeRoomAfter(syscall.EIO, 0) != syscall.EIO {
 		t.Error("an upload was removed that is running, or although there is room")
 	}
-	if err := q.freeRoomAfter(syscall.EDQUOT, later); err != errRoomFreed {
+	if err := q.freeRoomAfter(syscall.EDQUOT, 0); err != errRoomFreed {
 		t.Errorf("a full quota gives %v", err)
 	}
+	q.sentPath = "/shared/other"
+	_ = q.freeRoomAfter(syscall.EDQUOT, 0) // Ben's upload shows the outcome
+	bens.wantStored("begin&size=3", 3)
+	bens.post(http.StatusNoContent, "discard", "")
 	wantNames(1)
 }

@@ -126,7 +126,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ended: make(chan struct{})}
 	q := &request{Server: s, user: user, Files: user.Files, http: r.Clone(r.Context()), content: content, out: out}
 	if err := q.serveAcrossChanges(); err != nil {
-		q.fail(q.explainFull(q.explainTop(q.freeRoomAfter(err, time.Now()))))
+		q.fail(q.explainFull(q.explainTop(q.freeRoomAfter(err, unfinishedLifeIfFull))))
 	}
 }
 

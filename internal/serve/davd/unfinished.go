@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path"
@@ -22,9 +21,9 @@ import (
 const (
 	// unfinishedLife is how long an unfinished upload stays after its last change.
 	unfinishedLife = 48 * time.Hour
-	// unfinishedLifeIfFull replaces unfinishedLife when a request finds no room. Users cannot see unfinished uploads, so
+	// unfinishedLifeIfFull replaces unfinishedLife when an upload finds no room. Users cannot see unfinished uploads, so
 	// they could not free that room themselves.
-	unfinishedLifeIfFull = time.Minute
+	unfinishedLifeIfFull = 10 * time.Minute
 )
 
 var (
@@ -98,68 +97,79 @@ func (q *request) topOf(name string) (string, error) {
 	return q.user.TopFor(dir)
 }
 
-// removeUnfinished removes a top folder's unfinished uploads, of any account, that have not changed since a time.
-func removeUnfinished(ctx context.Context, user *serve.User, top string, since time.Time) (removed int, _ error) {
+// abandoned says which unfinished uploads to remove.
+type abandoned struct {
+	idle    time.Duration
+	onlyOwn bool
+}
+
+// remove takes the time from the nodes, because the share's clock may be ahead of theirs.
+func (a abandoned) remove(ctx context.Context, user *serve.User, top string) (removed int, _ error) {
 	dir, err := user.OpenHidden(top, serve.Uploads)
 	if holdsNoUpload(err) {
 		return 0, nil
 	} else if err != nil {
 		return 0, err
 	}
-	f, err := dir.Files.WithContext(ctx).Open("/", os.O_RDONLY|posixclient.OpenDirectory, 0)
+	entries, err := dir.Files.WithContext(ctx).ReadDir("/")
+	if err != nil || len(entries) == 0 {
+		return 0, err
+	}
+	now, err := user.NodeTime()
 	if err != nil {
 		return 0, err
 	}
-	defer func() { _ = f.Close() }()
-	for {
-		entries, err := f.ReadDir(pageEntries)
-		if err == io.EOF {
-			return removed, nil
-		} else if err != nil {
+	for _, entry := range entries {
+		if !a.matches(entry, user, now) {
+			continue
+		}
+		if err := dir.Files.Unlink(entry.Name()); err == nil {
+			removed++
+		} else if unlessHidden(err) != nil {
 			return removed, err
 		}
-		for _, entry := range entries {
-			if !isAbandoned(entry, since) {
-				continue
-			}
-			if err := dir.Files.Unlink(entry.Name()); err == nil {
-				removed++
-			} else if unlessHidden(err) != nil {
-				return removed, err
-			}
-		}
 	}
+	return removed, nil
 }
 
-// isAbandoned uses the ctime, because an attempt to finish an upload sets the mtime.
-func isAbandoned(entry os.DirEntry, since time.Time) bool {
+// matches uses the ctime, because an attempt to finish an upload sets the mtime.
+func (a abandoned) matches(entry os.DirEntry, user *serve.User, now time.Time) bool {
 	info, err := entry.Info()
 	if err != nil || !info.Mode().IsRegular() || !strings.HasPrefix(entry.Name(), serve.UnfinishedPrefix) {
 		return false
 	}
 	stat, _ := posixclient.StatOf(info)
-	return stat.Ctime.Before(since)
+	return now.Sub(stat.Ctime) >= a.idle && (!a.onlyOwn || user.Owns(info))
 }
 
-func expireUnfinished(ctx context.Context, user *serve.User, now time.Time) (failures error) {
+func expireUnfinished(ctx context.Context, user *serve.User, _ time.Time) (failures error) {
 	for _, top := range user.Tops() {
-		_, err := removeUnfinished(ctx, user, top, now.Add(-unfinishedLife))
+		_, err := abandoned{idle: unfinishedLife}.remove(ctx, user, top)
 		failures = errors.Join(failures, err)
 	}
 	return failures
 }
 
-// freeRoomAfter removes abandoned uploads if a request has failed for lack of room. It returns the error for the client.
-func (q *request) freeRoomAfter(failure error, now time.Time) error {
+// isPageUpload is false for WebDAV apps, which send no Origin.
+func (q *request) isPageUpload() bool {
+	query := q.http.URL.Query()
+	isUpload := q.http.Method == http.MethodPut || query.Has("begin") || query.Has("part")
+	return isUpload && q.user.IsAccount() && q.http.Header.Get("Origin") != ""
+}
+
+// freeRoomAfter removes the account's idle uploads if another of its uploads has failed for lack of room. It returns
+// the error for the client.
+func (q *request) freeRoomAfter(failure error, idle time.Duration) error {
 	isFull := errors.Is(failure, syscall.EDQUOT) || errors.Is(failure, syscall.ENOSPC)
-	if !isFull || !q.user.IsAccount() {
+	if !isFull || !q.isPageUpload() {
 		return failure
 	}
-	top, err := q.topOf(q.changedPath())
+	top, err := q.topOf(q.sentPath)
 	if err != nil {
 		return failure
 	}
-	if removed, _ := removeUnfinished(q.http.Context(), q.user, top, now.Add(-unfinishedLifeIfFull)); removed > 0 {
+	own := abandoned{idle: idle, onlyOwn: true}
+	if removed, _ := own.remove(q.http.Context(), q.user, top); removed > 0 {
 		return errRoomFreed
 	}
 	return failure

@@ -203,8 +203,8 @@ func (u *upload) publish() error {
 		err = u.q.Files.Rename(temporary, u.path)
 	}
 	if err != nil {
+		_ = u.q.Files.Unlink(temporary) // first, so that a rename without a reply cannot take effect later
 		untrash()
-		_ = u.q.Files.Unlink(temporary)
 	}
 	return err
 }
