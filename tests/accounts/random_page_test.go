@@ -57,7 +57,7 @@ var pageVerbs = []verb{
 	{"?restore", 3, changingTrash("restore")},
 	{"?purge", 2, changingTrash("purge")},
 	{"?empty", 1, func(t *testing.T, a *actor, _, _ string) attempt { return a.change(t, "POST "+a.anyTop()+"?empty", "") }},
-	{"?begin and ?part", 4, beginUpload},
+	{"?begin and ?part", 4, uploadUnfinished},
 	{"?digest", 2, continuing("GET %s?digest=%s&at=0&size=%d")},
 	{"?finish", 3, continuing("POST %s?finish=%s&size=%d&trash")},
 }
@@ -125,7 +125,7 @@ func changingTrash(action string) func(*testing.T, *actor, string, string) attem
 	}
 }
 
-func beginUpload(t *testing.T, a *actor, _, name string) attempt {
+func uploadUnfinished(t *testing.T, a *actor, _, name string) attempt {
 	u := unfinishedUpload{sender: a, path: a.encode(name), text: a.mark("text")}
 	u.id = fmt.Sprintf("%032x", a.lastMark)
 	outcome := a.change(t, fmt.Sprintf("POST %s?begin=%s&size=%d", u.path, u.id, len(u.text)), "")

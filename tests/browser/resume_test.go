@@ -180,9 +180,7 @@ func testFolderAndUndo(u user) {
 	u.write(t, "anna/folder/trip/a.txt", "old")
 	u.write(t, "anna/folder/trip/film.bin", "old film")
 	u.visit("/anna/folder")
-	for _, id := range chromium.Evaluate[map[string]string](u.Browser, `document.querySelector("#folder-chooser")`) {
-		must(t, u.Session.Do("POST", "/element/"+id+"/value", chromium.Object{"text": tree}, nil))
-	}
+	u.chooseFolder(tree)
 	u.press("Do the same for the other files", "Replace")
 	u.Await("#uploads h2", "Uploaded 3 files; replaced 2 files")
 	u.inspect("replaced")

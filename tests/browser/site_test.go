@@ -37,11 +37,16 @@ type site struct {
 	uids   map[string]int
 }
 
-func newSite(t *testing.T) *site {
+func newSiteWithoutShare(t *testing.T) *site {
 	c := harness.Start(t, harness.Options{TLS: true})
 	s := &site{Cluster: c, mount: c.Mount(), config: filepath.Join(c.Dir, "share"), uids: map[string]int{}}
 	s.addUser(t, "anna", "2G")
-	token := strings.TrimSpace(c.Run("token", "create", "--role", "share"))
+	return s
+}
+
+func newSite(t *testing.T) *site {
+	s := newSiteWithoutShare(t)
+	token := strings.TrimSpace(s.Run("token", "create", "--role", "share"))
 	s.dfs(t, "", "login", token, "--name", "share", "--config", s.config)
 	s.relay = startRelay(t, s.serve(t))
 	s.url = "https://" + s.relay.Addr().String()

@@ -64,6 +64,13 @@ func (u user) selects(names ...string) {
 	u.awaitNames("#entries li:has(:checked) .name", names)
 }
 
+// chooseFolder answers the dialog of the button "Upload folder".
+func (u user) chooseFolder(tree string) {
+	for _, id := range chromium.Evaluate[map[string]string](u.Browser, `document.querySelector("#folder-chooser")`) {
+		must(u.T, u.Session.Do("POST", "/element/"+id+"/value", chromium.Object{"text": tree}, nil))
+	}
+}
+
 // stored returns what the browser remembers for the share.
 func (u user) stored() string {
 	return chromium.Evaluate[string](u.Browser, "JSON.stringify(localStorage)")
