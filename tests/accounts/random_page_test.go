@@ -49,10 +49,18 @@ var pageVerbs = []verb{
 	}},
 	{"?select", 3, zipSelection},
 	{"POST ?trash", 4, func(t *testing.T, a *actor, name, _ string) attempt {
-		return a.withoutNewReaders(t, func() attempt { return a.change(t, "POST "+a.encode(name)+"?trash", "") })
+		outcome := a.change(t, "POST "+a.encode(name)+"?trash", "")
+		if outcome.ok {
+			a.wantNoNewReaders(t, outcome.request)
+		}
+		return outcome
 	}},
 	{"PUT ?trash", 2, func(t *testing.T, a *actor, name, _ string) attempt {
-		return a.withoutNewReaders(t, func() attempt { return a.change(t, "PUT "+a.encode(name)+"?trash", "") })
+		r, outcome := a.http(t, "PUT "+a.encode(name)+"?trash", "")
+		if r.Header.Get("X-Trashed") != "" {
+			a.wantNoNewReaders(t, outcome.request)
+		}
+		return outcome
 	}},
 	{"?restore", 3, changingTrash("restore")},
 	{"?purge", 2, changingTrash("purge")},
@@ -83,22 +91,17 @@ func zipSelection(t *testing.T, a *actor, name, _ string) attempt {
 	return outcome
 }
 
-// withoutNewReaders fails the test if a change lets another account read or list more than before.
-func (a *actor) withoutNewReaders(t *testing.T, change func() attempt) attempt {
-	outcome := change()
-	if !outcome.ok {
-		return outcome
-	}
+// wantNoNewReaders fails the test if the last request lets another account read or list more than before.
+func (a *actor) wantNoNewReaders(t *testing.T, request string) {
 	after := a.readTree(t, a.live)
 	for _, other := range a.actors {
 		other.rights = a.rightsOf(t, other.User, a.live, other.rights)
 		for mark := range a.rightsOf(t, other.User, after, other.rights).marks {
 			if other != a && !other.rights.marks[mark] {
-				t.Errorf("after %sof %s, %s can read %s", outcome.request, a.Name, other.Name, mark)
+				t.Errorf("after %sof %s, %s can read %s", request, a.Name, other.Name, mark)
 			}
 		}
 	}
-	return outcome
 }
 
 // changingTrash takes an id from the listing of any account.

@@ -93,11 +93,11 @@ func (m *Machine) Enable(ctx context.Context, by Authority, change func(*Setting
 	return &Enabled{Description: *description, NewLogin: fresh != nil, StaleCopy: staleCopy, Schedule: by.schedule(ctx)}, nil
 }
 
-func (by Authority) schedule(ctx context.Context) *admin.SnapshotSchedule {
-	if by.Admin == nil {
+func (a Authority) schedule(ctx context.Context) *admin.SnapshotSchedule {
+	if a.Admin == nil {
 		return nil
 	}
-	client, err := dialAdmin(ctx, by.Admin)
+	client, err := dialAdmin(ctx, a.Admin)
 	if err != nil {
 		return nil
 	}

@@ -276,7 +276,7 @@ func (q *request) nameUnfinished(u unfinished, replaces bool) error {
 	if err != nil {
 		return inDirectory(err)
 	}
-	flags, undo := uint32(posixclient.RenameNoReplace), func() {}
+	flags, undo := posixclient.RenameNoReplace, func() {}
 	if replaces {
 		if undo, err = q.trashReplaced(q.path); err != nil {
 			return err
