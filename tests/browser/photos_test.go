@@ -116,7 +116,10 @@ func testTouch(u user) {
 	t := u.T
 	u.onPhone()
 	u.visit("/" + holiday)
-	u.hold(photoName(1))
+	first := control(photoName(1))
+	const arrives = `.querySelector(".tile").replaceChildren(new Image())` // a thumbnail, while the finger rests
+	u.awaitThumbnail(photoName(1))
+	u.Hold(first, first+arrives+" ?? "+first+`.closest("li").matches(".selected")`)
 	u.Await("#selection", "1 selected", "Hold another one")
 	u.hold(photoName(31))
 	u.tap(photoName(31))
