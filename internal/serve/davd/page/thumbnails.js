@@ -46,7 +46,10 @@ function loadThumbnail(tile) {
 function loadNearestThumbnails() {
   const tiles = [...waitingTiles].filter((tile) => tile.isConnected).map((tile) => ({ tile, pixels: pixelsOffScreen(tile) }));
   tiles.sort((a, b) => a.pixels - b.pixels);
-  for (const { tile } of tiles.slice(0, thumbnailsAtOnce - loadingTiles.size)) loadThumbnail(tile);
+  for (const { tile, pixels } of tiles.slice(0, thumbnailsAtOnce - loadingTiles.size)) {
+    const wouldDelayScreen = pixels > 0 && [...loadingTiles.keys()].some((other) => pixelsOffScreen(other) === 0);
+    if (!wouldDelayScreen) loadThumbnail(tile);
+  }
 }
 
 const tileObserver = new IntersectionObserver((changes) => {
