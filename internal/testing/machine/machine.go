@@ -27,6 +27,7 @@ var (
 	LoopDevices         = all(Root, device("loop devices", "/dev/loop-control"), Program("losetup"), Program("mkfs.ext4"))
 	XFS                 = all(LoopDevices, Program("mkfs.xfs"), fileSystem("xfs"))
 	Btrfs               = all(LoopDevices, Program("mkfs.btrfs"), fileSystem("btrfs"))
+	Encryption          = all(LoopDevices, ext4Encryption)
 	Mounts              = all(Root, namespace("mount", syscall.CLONE_NEWNS)) // the right to mount, such as a tmpfs
 	Namespaces          = all(Mounts, namespace("network", syscall.CLONE_NEWNET), Program("ip"))
 	TUN                 = all(Namespaces, device("TUN devices", "/dev/net/tun"))
@@ -72,6 +73,13 @@ func all(parts ...Feature) Feature {
 func isRoot() error {
 	if os.Geteuid() != 0 {
 		return errors.New("needs root")
+	}
+	return nil
+}
+
+func ext4Encryption() error {
+	if _, err := os.Stat("/sys/fs/ext4/features/encryption"); err != nil {
+		return errors.New("needs a kernel whose ext4 can encrypt")
 	}
 	return nil
 }

@@ -1,0 +1,229 @@
+// Package vault is a member's data directory or a pool disk whose data the kernel encrypts.
+//
+//	encrypted/        the data, under an fscrypt policy with a random key
+//	encrypted/key     that key, because the kernel does not give a key back
+//	wraps/NAME        the key, encrypted with age: for the recovery key, for the passphrase, and for each other member
+//	node.json         or label.json: a Sentinel, which an older dfs refuses as too new
+//
+// # Contract
+//
+// A directory is a vault once it has the entry "encrypted". Create gives it that name last, after the wrap for the
+// recovery key is durable. So nothing is stored under a key that the recovery key cannot get. Nothing here removes or
+// replaces that entry.
+//
+// Each change of a file is atomic and durable. The bytes that it replaces are then overwritten. That is a best effort: a
+// crash may come first, and an SSD may keep the old bytes.
+package vault
+
+import (
+	"cmp"
+	stderrors "errors"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/base/hostfile/fscrypt"
+	"dfs/internal/base/hostfile/jsonfile"
+)
+
+const (
+	innerName = "encrypted"
+	draftName = innerName + ".new"
+	wrapsName = "wraps"
+	keyName   = "key"
+	// admittedName is an empty file with which the operator accepts a directory that dfs does not encrypt.
+	admittedName = "not-encrypted-by-dfs"
+)
+
+// State says how a directory is protected. The values are sent and shown.
+type State string
+
+// The states.
+const (
+	Plain    State = "plain"    // also a directory that is empty or absent
+	Admitted State = "admitted" // plain, with the operator's consent
+	Locked   State = "locked"
+	Unlocked State = "unlocked"
+)
+
+// IsEncrypted reports whether the directory is a vault.
+func (s State) IsEncrypted() bool { return s == Locked || s == Unlocked }
+
+// ErrLocked is part of the error of a call that needs the key.
+var ErrLocked = stderrors.New("is locked")
+
+// Dir is a directory that is a vault, or may become one. Its changes need one writer at a time.
+type Dir struct {
+	Path string
+	Files
+}
+
+// At returns the Dir at path.
+func At(path string) Dir { return Dir{Path: path} }
+
+// IsOwn reports whether an entry of a directory that is no vault belongs to this package. A directory with only such
+// entries counts as empty.
+func IsOwn(name string) bool { return slices.Contains([]string{draftName, wrapsName, admittedName}, name) }
+
+// Inner returns the path of a vault's encrypted directory.
+func (d Dir) Inner() string { return filepath.Join(d.Path, innerName) }
+
+// ID returns the identifier of a vault's key. It needs no key.
+func (d Dir) ID() (fscrypt.KeyID, error) {
+	id, err := fscrypt.PolicyOf(d.Inner())
+	if stderrors.Is(err, unix.ENODATA) || isUnsupported(err) {
+		err = errors.New(errors.KindInvalid, "%s is not encrypted, so it is probably a file-by-file copy; copy the "+
+			"whole device instead, or to use this copy without encryption, run: mv %[1]s/* %[2]s && rmdir %[1]s",
+			escape.ShellWord(d.Inner()), escape.ShellWord(d.Path))
+	}
+	return id, err
+}
+
+// State inspects the directory. It fails for a copy that has lost its encryption.
+func (d Dir) State() (State, error) {
+	if _, err := os.Lstat(d.Inner()); os.IsNotExist(err) || stderrors.Is(err, unix.ENOTDIR) {
+		if _, err := os.Stat(filepath.Join(d.Path, admittedName)); err == nil {
+			return Admitted, nil
+		}
+		return Plain, nil
+	}
+	id, err := d.ID()
+	if err != nil {
+		return "", err
+	}
+	switch hasKey, err := fscrypt.HasKey(d.Path, id); {
+	case err != nil:
+		return "", err
+	case hasKey:
+		return Unlocked, nil
+	}
+	return Locked, nil
+}
+
+// Data returns the directory that has the data: Inner for a vault, and else Path. It fails for a locked vault.
+func (d Dir) Data() (string, error) {
+	switch state, err := d.State(); {
+	case err != nil:
+		return "", err
+	case state == Locked:
+		return "", errors.New(errors.KindAccess, "%s %w; to open it with the recovery key, run: dfs unlock %[1]s",
+			escape.ShellWord(d.Path), ErrLocked)
+	case state == Unlocked:
+		return d.Inner(), nil
+	}
+	return d.Path, nil
+}
+
+// Admit records that the operator accepts the directory without encryption.
+func (d Dir) Admit() error { return durable.WriteShared(filepath.Join(d.Path, admittedName), nil) }
+
+// Sentinel takes the place of the file by which dfs recognises such a directory. Its Version is above that of the real
+// file, which lies in Inner.
+type Sentinel struct {
+	File, Magic string
+	Version     int
+}
+
+// KeepSentinel writes the sentinel, unless it is intact.
+func (d Dir) KeepSentinel(s Sentinel) error {
+	type body struct {
+		Data string `json:"data"`
+	}
+	content, err := jsonfile.Encode(s.Magic, s.Version, body{Data: innerName})
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(d.Path, s.File)
+	if old, err := os.ReadFile(path); err == nil && slices.Equal(old, content) {
+		return nil
+	}
+	return d.Replace(path, content)
+}
+
+// Create makes an unlocked vault of a directory that holds no data. The caller must keep other processes out. fill may
+// write the first files into the draft of Inner, or store the key elsewhere. After an error or a crash, the directory
+// is no vault, and Create may be repeated.
+func (d Dir) Create(recoveryRecipient string, fill func(draft string, key fscrypt.Key) error) error {
+	if _, err := os.Lstat(d.Inner()); !os.IsNotExist(err) {
+		return cmp.Or(err, errors.New(errors.KindExist, "%s is encrypted already", escape.ShellWord(d.Path)))
+	}
+	if err := CheckSupport(d.Path); err != nil {
+		return err
+	}
+	draft, wraps, key := filepath.Join(d.Path, draftName), filepath.Join(d.Path, wrapsName), fscrypt.NewKey()
+	if err := cmp.Or(os.RemoveAll(draft), os.RemoveAll(wraps)); err != nil {
+		return err
+	}
+	if err := d.Wrap(RecoveryWrap, key, Recipient{Public: recoveryRecipient}); err != nil {
+		return err
+	}
+	if err := d.makeDraft(draft, key); err != nil {
+		return err
+	}
+	if err := fill(draft, key); err != nil {
+		_ = fscrypt.RemoveKey(d.Path, key.ID()) // repeated attempts must not use up the user's quota of keys
+		return err
+	}
+	return d.rename(draft, d.Inner())
+}
+
+func (d Dir) makeDraft(draft string, key fscrypt.Key) error {
+	if err := os.Mkdir(draft, 0o700); err != nil {
+		return err
+	}
+	if err := fscrypt.AddKey(d.Path, key); err != nil {
+		return err
+	}
+	err := fscrypt.SetPolicy(draft, key.ID())
+	if err == nil {
+		err = d.Replace(filepath.Join(draft, keyName), key[:])
+	}
+	if err != nil {
+		_ = fscrypt.RemoveKey(d.Path, key.ID())
+	}
+	if stderrors.Is(err, unix.ENOPKG) {
+		return errors.New(errors.KindNotSupported, "the kernel lacks a cipher (%w); run: modprobe -a xts cts", err)
+	}
+	return err
+}
+
+// Unlock gives the kernel the vault's key. Another key is KindForeign.
+func (d Dir) Unlock(key fscrypt.Key) error {
+	if err := d.checkKey(key); err != nil {
+		return err
+	}
+	if err := fscrypt.AddKey(d.Path, key); err != nil {
+		return err
+	}
+	if _, err := d.Key(); err != nil {
+		_ = d.Replace(filepath.Join(d.Inner(), keyName), key[:]) // Key goes on reporting a file that stays damaged
+	}
+	return nil
+}
+
+// Key returns the key of an unlocked vault.
+func (d Dir) Key() (key fscrypt.Key, _ error) {
+	stored, err := os.ReadFile(filepath.Join(d.Inner(), keyName))
+	copy(key[:], stored)
+	if err == nil {
+		err = d.checkKey(key)
+	}
+	if err != nil {
+		return fscrypt.Key{}, errors.New(errors.KindCorrupt, "the key file of %s is unreadable (%w); to replace it, "+
+			"run: dfs unlock %[1]s", escape.ShellWord(d.Path), err)
+	}
+	return key, nil
+}
+
+func (d Dir) checkKey(key fscrypt.Key) error {
+	id, err := d.ID()
+	if err == nil && id != key.ID() {
+		err = errors.New(errors.KindForeign, "this is not the key of %s", escape.ShellWord(d.Path))
+	}
+	return err
+}
