@@ -88,6 +88,9 @@ func readRuling(r io.Reader, addr string) error {
 	case outcomeAdmitted:
 		return nil
 	case outcomeRetry:
+		if advice, isLocked := strings.CutPrefix(string(text), ErrLocked.Error()); isLocked {
+			return errors.New(errors.KindUnavailable, "node %s cannot accept this connection now: %w%s", addr, ErrLocked, advice)
+		}
 		return errors.New(errors.KindUnavailable, "node %s cannot accept this connection now: %s", addr, text)
 	default:
 		return refused("node %s refuses this certificate: %s", addr, text)

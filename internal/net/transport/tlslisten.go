@@ -22,15 +22,16 @@ const (
 // ListenOptions has the handlers of connections that are not admitted. A handler runs on its own goroutine, and the
 // connection is closed when it returns. It can read handshakeBytesMax bytes. A nil handler does nothing.
 type ListenOptions struct {
-	Enrol func(*tls.Conn) // for EnrolProtocol; the peer is not verified
-	Plain func(net.Conn)  // tells a peer without TLS what is wrong
+	Enrol  func(*tls.Conn) // for EnrolProtocol; the peer is not verified
+	Unlock func(*tls.Conn) // for UnlockProtocol; the peer is not verified
+	Plain  func(net.Conn)  // tells a peer without TLS what is wrong
 }
 
 // Listen returns a listener that yields only connections of type *Conn, whose peers are admitted. Closing it closes
 // inner and the connections that it has not yielded.
 func (g *Guard) Listen(inner net.Listener, opt ListenOptions) net.Listener {
 	l := &listener{guard: g, opt: opt, config: baseConfig()}
-	l.config.NextProtos = []string{Protocol, EnrolProtocol}
+	l.config.NextProtos = []string{Protocol, EnrolProtocol, UnlockProtocol}
 	l.config.ClientAuth = tls.RequestClientCert // TLS checks that the peer has the key, and admit checks the rest
 	l.config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return g.creds.TLSCertificate(), nil }
 	return Screen(inner, func(ctx context.Context, raw net.Conn) func() net.Conn {
@@ -72,9 +73,15 @@ func (l *listener) handshake(ctx context.Context, raw net.Conn) net.Conn {
 		l.logRefusal(raw, err)
 		return nil
 	}
-	if conn.tls.ConnectionState().NegotiatedProtocol == EnrolProtocol {
+	switch conn.tls.ConnectionState().NegotiatedProtocol {
+	case EnrolProtocol:
 		if l.opt.Enrol != nil && raw.SetDeadline(time.Now().Add(EnrolTimeout)) == nil {
 			l.opt.Enrol(conn.tls)
+		}
+		return nil
+	case UnlockProtocol:
+		if l.opt.Unlock != nil {
+			l.opt.Unlock(conn.tls)
 		}
 		return nil
 	}
