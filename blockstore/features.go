@@ -14,14 +14,16 @@ type Features uint64
 
 // The features.
 const (
-	FeatureCatalog   Features = 1 << iota // the replicated key/value table
-	FeatureSnapshots                      // snapshots of the whole store
-	FeaturePool                           // file contents on pool disks; only dfs pool enable activates it
-	FeatureQuotas                         // directory quotas; the first dfs quota set activates it
-	FeatureParity                         // shards in the pool; the first --parity activates it
-	FeatureAccounts                       // accounts and the role share; dfs user add or dfs share enable activates it
+	FeatureCatalog    Features = 1 << iota // the replicated key/value table
+	FeatureSnapshots                       // snapshots of the whole store
+	FeaturePool                            // file contents on pool disks; only dfs pool enable activates it
+	FeatureQuotas                          // directory quotas; the first dfs quota set activates it
+	FeatureParity                          // shards in the pool; the first --parity activates it
+	FeatureAccounts                        // accounts and the role share; dfs user add or dfs share enable activates it
+	FeatureEncryption                      // encryption at rest; dfs init --encrypt or dfs encryption enable activates it
 
-	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool | FeatureQuotas | FeatureParity | FeatureAccounts
+	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool | FeatureQuotas | FeatureParity | FeatureAccounts |
+		FeatureEncryption
 )
 
 // SupportedFeatures is the set that founding a cluster and dfs upgrade finish activate.
@@ -36,7 +38,7 @@ func (f Features) Has(want Features) bool { return f&want == want }
 
 // Names lists the features in bit order. A feature of a newer binary is named by its bit, as in "feature-7".
 func (f Features) Names() []string {
-	known := [...]string{"catalog", "snapshots", "pool", "quotas", "parity", "accounts"}
+	known := [...]string{"catalog", "snapshots", "pool", "quotas", "parity", "accounts", "encryption"}
 	names := []string{}
 	for rest := uint64(f); rest != 0; rest &= rest - 1 {
 		if bit := bits.TrailingZeros64(rest); bit < len(known) {

@@ -13,6 +13,7 @@ import (
 	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/clusterpb"
+	"dfs/internal/wire/encryptionpb"
 	"dfs/internal/wire/enrolpb"
 	"dfs/internal/wire/errpb"
 	"dfs/internal/wire/filepb"
@@ -35,6 +36,7 @@ var files = []protoreflect.FileDescriptor{
 	maintenancepb.File_maintenance_proto, webpb.File_web_proto, sessionpb.File_session_proto,
 	upgradepb.File_upgrade_proto, snapshotpb.File_snapshot_proto,
 	poolpb.File_pool_proto, poolpb.File_pool_admin_proto, accountpb.File_account_proto,
+	encryptionpb.File_encryption_proto,
 }
 
 // TestFieldsAreOnlyAdded: a node and a client of different versions understand each other as long as no

@@ -5,6 +5,7 @@ import (
 	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/clusterpb"
+	"dfs/internal/wire/encryptionpb"
 	"dfs/internal/wire/enrolpb"
 	"dfs/internal/wire/filepb"
 	"dfs/internal/wire/jobpb"
@@ -83,6 +84,9 @@ var table = map[string]rule{
 	accountpb.Accounts_LogIn_FullMethodName:             logins,
 	accountpb.Accounts_ChangeOwnPassword_FullMethodName: logins,
 	accountpb.Accounts_FindEnded_FullMethodName:         logins,
+
+	encryptionpb.Encryption_Member_FullMethodName: status,
+	encryptionpb.Encryption_Change_FullMethodName: adminSecretAct,
 
 	watchpb.Watch_Overview_FullMethodName:     status,
 	watchpb.Watch_ListTargets_FullMethodName:  adminQuery,

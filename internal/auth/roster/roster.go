@@ -30,6 +30,8 @@ const (
 
 	fileMagic = "dfs-roster"
 	version   = 1
+	// encryptedVersion is that of a File with Encryption. An older dfs would ignore the field, and store plain data.
+	encryptedVersion = 2
 )
 
 // Roster is one version of the list. Only the maker of a Roster or of a Clone may modify it.
@@ -44,6 +46,8 @@ type Head struct {
 	Cluster  string `json:"cluster"`  // pki.Identity.Cluster
 	Sequence uint64 `json:"sequence"` // counts the changes; a founder's Roster has 1
 	Trust    Trust  `json:"trust"`
+
+	Encryption *Encryption `json:"encryption,omitempty"` // nil unless it is enabled
 }
 
 // Grant is what a token allows, and what an enrolled key may do. The fields are those of pki.Identity.
@@ -117,9 +121,10 @@ func (r *Roster) Clone() *Roster {
 	return &Roster{Head: r.Head, Entries: slices.Clone(r.Entries), Tokens: slices.Clone(r.Tokens)}
 }
 
-// WithoutTokens returns a copy with no more than Accept needs.
+// WithoutTokens returns a copy with no more than a storage node needs.
 func (r *Roster) WithoutTokens() *Roster {
 	keys := &Roster{Head: r.Head, Entries: slices.Clone(r.Entries)}
+	keys.Encryption = r.Encryption.forStorage()
 	for i := range keys.Entries {
 		keys.Entries[i].Token = ""
 	}
@@ -176,7 +181,7 @@ func Load(dir string) (*Roster, error) {
 // Decode parses the content of File.
 func Decode(data []byte) (*Roster, error) {
 	r := new(Roster)
-	if err := jsonfile.Decode(data, fileMagic, version, r); err != nil {
+	if err := jsonfile.Decode(data, fileMagic, encryptedVersion, r); err != nil {
 		return nil, err
 	}
 	_, _, err := r.Trust.Parse()
@@ -184,7 +189,12 @@ func Decode(data []byte) (*Roster, error) {
 }
 
 // Encode returns the content of File.
-func (r *Roster) Encode() ([]byte, error) { return jsonfile.Encode(fileMagic, version, r) }
+func (r *Roster) Encode() ([]byte, error) {
+	if r.Encryption != nil {
+		return jsonfile.Encode(fileMagic, encryptedVersion, r)
+	}
+	return jsonfile.Encode(fileMagic, version, r)
+}
 
 // Save replaces File in dir atomically.
 func (r *Roster) Save(dir string) error {

@@ -1,0 +1,23 @@
+package roster
+
+// Encryption is a cluster's settings for encryption at rest. They are part of the Roster, because a node needs them
+// before it has a store. They hold no usable secret. A change replaces the whole value.
+type Encryption struct {
+	Recovery string `json:"recovery"` // the public half of the recovery key
+	// Manual keeps the secrets with which members unlock each other inside the encryption.
+	Manual bool `json:"manual,omitempty"`
+	// Passphrase and PassphraseIdentity are the fields of a vault.Recipient, or empty.
+	Passphrase         string `json:"passphrase,omitempty"`
+	PassphraseIdentity []byte `json:"passphrase_identity,omitempty"`
+	// Plain has the incarnations of the members that the cluster had when encryption was enabled. No other member may
+	// have a plain store.
+	Plain []string `json:"plain,omitempty"`
+}
+
+// forStorage leaves out what a storage node does not need. e may be nil.
+func (e *Encryption) forStorage() *Encryption {
+	if e == nil {
+		return nil
+	}
+	return &Encryption{Recovery: e.Recovery}
+}
