@@ -97,7 +97,18 @@ const (
 	Missing  DiskState = "missing"
 	Failed   DiskState = "failed"
 	Hanging  DiskState = "hanging"
+	Locked   DiskState = "locked"  // it is encrypted, and its node has not got the key
 	Refused  DiskState = "refused" // of another node or cluster, or a clone
+)
+
+// Encryption says how a disk is protected.
+type Encryption string
+
+// The kinds of protection.
+const (
+	Encrypted Encryption = "encrypted"
+	Admitted  Encryption = "admitted" // not encrypted by dfs, with the operator's consent
+	Plain     Encryption = "plain"    // from before encryption was enabled
 )
 
 // Disk is a pool disk. Its sizes are those on the disk.
@@ -124,4 +135,9 @@ type Disk struct {
 	Model         string `json:"model,omitempty"` // of the drive, as of the last time that the disk worked
 	Serial        string `json:"serial,omitempty"`
 	UnknownToNode bool   `json:"unknown_to_node,omitempty"` // it is missing because its node's data directory is new
+
+	// Encryption is empty in a cluster without encryption, and for a disk that the leader has not heard of in its term.
+	Encryption Encryption `json:"encryption,omitempty"`
+	// Recovery is the public half of the recovery key that opens an encrypted disk. It is empty if the wrap is damaged.
+	Recovery string `json:"recovery,omitempty"`
 }

@@ -30,6 +30,7 @@ const (
 	Health_HEALTH_MISSING Health = 1 // its directory has no label, or another one
 	Health_HEALTH_FAILED  Health = 2 // I/O errors, or read-only; reads may still work
 	Health_HEALTH_HANGING Health = 3
+	Health_HEALTH_LOCKED  Health = 4 // it is encrypted, and the kernel lacks its key
 )
 
 // Enum value maps for Health.
@@ -39,12 +40,14 @@ var (
 		1: "HEALTH_MISSING",
 		2: "HEALTH_FAILED",
 		3: "HEALTH_HANGING",
+		4: "HEALTH_LOCKED",
 	}
 	Health_value = map[string]int32{
 		"HEALTH_OK":      0,
 		"HEALTH_MISSING": 1,
 		"HEALTH_FAILED":  2,
 		"HEALTH_HANGING": 3,
+		"HEALTH_LOCKED":  4,
 	}
 )
 
@@ -802,8 +805,12 @@ type DiskReport struct {
 	Shortage            string `protobuf:"bytes,18,opt,name=shortage,proto3" json:"shortage,omitempty"` // why free_bytes is less than the file system shows, if it is
 	Speed               Speed  `protobuf:"varint,19,opt,name=speed,proto3,enum=dfs.pool.v1.Speed" json:"speed,omitempty"`
 	WriteBytesPerSecond uint64 `protobuf:"varint,20,opt,name=write_bytes_per_second,json=writeBytesPerSecond,proto3" json:"write_bytes_per_second,omitempty"` // of a slow disk
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// "encrypted", "admitted" or "plain", as of the last time that the node saw the disk. Empty from an older node, and
+	// if the node has not seen the disk since it started.
+	Encryption    string `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	Recovery      string `protobuf:"bytes,22,opt,name=recovery,proto3" json:"recovery,omitempty"` // the public half of the key that opens an encrypted disk; empty if its wrap is damaged
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DiskReport) Reset() {
@@ -974,6 +981,20 @@ func (x *DiskReport) GetWriteBytesPerSecond() uint64 {
 		return x.WriteBytesPerSecond
 	}
 	return 0
+}
+
+func (x *DiskReport) GetEncryption() string {
+	if x != nil {
+		return x.Encryption
+	}
+	return ""
+}
+
+func (x *DiskReport) GetRecovery() string {
+	if x != nil {
+		return x.Recovery
+	}
+	return ""
 }
 
 // CopyReport says that a pull has ended, or that a copy's missing slots differ from the table's. A node repeats it
@@ -1446,7 +1467,7 @@ const file_pool_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x06R\asegment\x12\"\n" +
 	"\x02id\x18\x03 \x01(\v2\x12.dfs.pool.v1.StampR\x02id\x12\x14\n" +
-	"\x05shard\x18\x04 \x01(\rR\x05shard\"\x88\x05\n" +
+	"\x05shard\x18\x04 \x01(\rR\x05shard\"\xc4\x05\n" +
 	"\n" +
 	"DiskReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -1474,7 +1495,11 @@ const file_pool_proto_rawDesc = "" +
 	"unattended\x12\x1a\n" +
 	"\bshortage\x18\x12 \x01(\tR\bshortage\x12(\n" +
 	"\x05speed\x18\x13 \x01(\x0e2\x12.dfs.pool.v1.SpeedR\x05speed\x123\n" +
-	"\x16write_bytes_per_second\x18\x14 \x01(\x04R\x13writeBytesPerSecond\"Q\n" +
+	"\x16write_bytes_per_second\x18\x14 \x01(\x04R\x13writeBytesPerSecond\x12\x1e\n" +
+	"\n" +
+	"encryption\x18\x15 \x01(\tR\n" +
+	"encryption\x12\x1a\n" +
+	"\brecovery\x18\x16 \x01(\tR\brecovery\"Q\n" +
 	"\n" +
 	"CopyReport\x12)\n" +
 	"\x04copy\x18\x01 \x01(\v2\x15.dfs.pool.v1.CopyNameR\x04copy\x12\x18\n" +
@@ -1510,12 +1535,13 @@ const file_pool_proto_rawDesc = "" +
 	"\brefusals\x18\a \x03(\v2\x14.dfs.pool.v1.RefusalR\brefusals\x12\x1a\n" +
 	"\bclusters\x18\b \x03(\tR\bclusters\x12\x1d\n" +
 	"\n" +
-	"unix_nanos\x18\t \x01(\x03R\tunixNanos*R\n" +
+	"unix_nanos\x18\t \x01(\x03R\tunixNanos*e\n" +
 	"\x06Health\x12\r\n" +
 	"\tHEALTH_OK\x10\x00\x12\x12\n" +
 	"\x0eHEALTH_MISSING\x10\x01\x12\x11\n" +
 	"\rHEALTH_FAILED\x10\x02\x12\x12\n" +
-	"\x0eHEALTH_HANGING\x10\x03*<\n" +
+	"\x0eHEALTH_HANGING\x10\x03\x12\x11\n" +
+	"\rHEALTH_LOCKED\x10\x04*<\n" +
 	"\x05Speed\x12\x10\n" +
 	"\fSPEED_NORMAL\x10\x00\x12\x11\n" +
 	"\rSPEED_LAGGING\x10\x01\x12\x0e\n" +
