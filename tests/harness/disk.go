@@ -97,11 +97,18 @@ func (d *Disk) Unplug() (plug func()) {
 // Fail makes all further I/O on an ext4 disk return EIO.
 func (d *Disk) Fail() {
 	d.t.Helper()
-	const shutdown, noLogFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
 	d.requireMounted()
-	f, err := os.Open(d.Dir)
-	d.check(err)
-	d.check(cmp.Or(unix.IoctlSetPointerInt(int(f.Fd()), shutdown, noLogFlush), f.Close()))
+	d.check(shutDownExt4(d.Dir))
+}
+
+// shutDownExt4 ends all I/O of the file system at dir, and loses what is not on its device yet.
+func shutDownExt4(dir string) error {
+	const shutdown, noLogFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(unix.IoctlSetPointerInt(int(f.Fd()), shutdown, noLogFlush), f.Close())
 }
 
 // Hang blocks all writes to an ext4 disk, until resume is called or the test's process ends.

@@ -39,6 +39,7 @@ type Cluster struct {
 	bin     string
 	network *Network // nil: all are on loopback
 	admin   *Host    // where commands run
+	encrypt bool
 }
 
 // Node is one node process.
@@ -61,6 +62,8 @@ type Options struct {
 	Pool  *Pool    // if set, each member gets a disk, and the pool is enabled
 	// TLS makes the cluster with dfs init and dfs join, and gives each mount a login of its own.
 	TLS bool
+	// Encrypt is TLS with dfs init --encrypt. Stores, and the disks of Pool, are on ext4 unless Prepare has placed them.
+	Encrypt bool
 	// Network puts each node and each mount on a host of its own, and commands on a further one.
 	Network *Network
 	// Prepare is called when the nodes are known and before they are started.
@@ -75,7 +78,7 @@ func Start(t testing.TB, opt Options) *Cluster {
 	if opt.Dir == "" {
 		opt.Dir = t.TempDir()
 	}
-	c := &Cluster{Dir: opt.Dir, t: t, bin: Binary(t), network: opt.Network}
+	c := &Cluster{Dir: opt.Dir, t: t, bin: Binary(t), network: opt.Network, encrypt: opt.Encrypt}
 	for i := range opt.Nodes {
 		c.Nodes = append(c.Nodes, c.node(string(rune('a'+i))))
 	}
@@ -86,7 +89,7 @@ func Start(t testing.TB, opt Options) *Cluster {
 		opt.Prepare(c)
 	}
 	t.Cleanup(c.cleanup)
-	if opt.TLS {
+	if opt.TLS || opt.Encrypt {
 		c.foundTLS(opt.Args)
 	} else {
 		for _, n := range c.Nodes {
@@ -489,10 +492,4 @@ func (m *Mount) Sync() {
 // Path joins names to the mount point.
 func (m *Mount) Path(names ...string) string {
 	return filepath.Join(append([]string{m.Dir}, names...)...)
-}
-
-// Mounted reports whether something is mounted at dir.
-func Mounted(dir string) bool {
-	table, err := os.ReadFile("/proc/self/mountinfo")
-	return err == nil && strings.Contains(string(table), " "+dir+" ")
 }

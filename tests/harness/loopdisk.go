@@ -18,7 +18,7 @@ type FileSystem string
 
 // The file systems of loop disks.
 const (
-	Ext4  FileSystem = "ext4"  // made without blocks reserved for root
+	Ext4  FileSystem = "ext4"  // made without blocks reserved for root, and with the feature encrypt
 	XFS   FileSystem = "xfs"   // needs 300 MiB, of which its log takes 64
 	Btrfs FileSystem = "btrfs" // needs 109 MiB, of which its metadata take about 80
 )
@@ -55,7 +55,7 @@ func (d *Disk) format(kind FileSystem, bytes int64) {
 	d.check(os.WriteFile(d.image(), nil, 0o600))
 	d.check(os.Truncate(d.image(), bytes))
 	if kind == Ext4 {
-		d.run("mkfs.ext4", "-q", "-b", "4096", "-m", "0", d.image())
+		d.run("mkfs.ext4", "-q", "-b", "4096", "-m", "0", "-O", "encrypt", d.image())
 	} else {
 		d.run("mkfs."+string(kind), "-q", d.image())
 	}

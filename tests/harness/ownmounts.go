@@ -42,3 +42,9 @@ func releaseInheritedMounts() error {
 	}
 	return err
 }
+
+// Mounted reports whether something is mounted at dir.
+func Mounted(dir string) bool {
+	table, err := os.ReadFile("/proc/self/mountinfo")
+	return err == nil && strings.Contains(string(table), " "+dir+" ")
+}

@@ -22,7 +22,11 @@ type Pool struct {
 func (c *Cluster) EnablePool(p Pool) {
 	c.t.Helper()
 	for _, n := range c.Nodes {
-		n.AddDisk(c.NewDisk(p.DiskBytes))
+		if c.encrypt {
+			n.AddDisk(c.NewExt4Disk(cmp.Or(p.DiskBytes, encryptedDiskBytes)))
+		} else {
+			n.AddDisk(c.NewDisk(p.DiskBytes))
+		}
 	}
 	c.Run("pool", "enable", "--copies", fmt.Sprint(cmp.Or(p.Copies, 2)),
 		"--heal-after", cmp.Or(p.HealAfter, 5*time.Second).String())

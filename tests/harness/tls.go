@@ -18,7 +18,11 @@ func (c *Cluster) foundTLS(args []string) {
 	c.t.Helper()
 	nodes, first := c.Nodes, c.Nodes[0]
 	c.Nodes = nodes[:1:1]
-	first.enrol("init")
+	if c.encrypt {
+		first.enrol("init", "--encrypt")
+	} else {
+		first.enrol("init")
+	}
 	first.StartWith(args...)
 	c.Config = first.Config
 	c.WaitLeader()
@@ -41,6 +45,9 @@ func (n *Node) Join(flags ...string) {
 func (n *Node) enrol(command ...string) {
 	c := n.cluster
 	c.t.Helper()
+	if c.encrypt {
+		n.ensureEncryptableStore()
+	}
 	n.Config = filepath.Join(c.Dir, "config-"+n.ID)
 	flags := []string{"--no-start", "--id", n.ID, "--listen", n.Address, "--data", n.Data}
 	c.configure(n.Host, n.Config, slices.Concat(command, flags)...)

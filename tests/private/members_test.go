@@ -18,45 +18,45 @@ func TestChangingMembers(t *testing.T) {
 
 	// A service that fails to start is started by a second dfs init.
 	a.fails(t, "touch /run/fail-to-start && dfs init --data /var/lib/elsewhere", "repeat this command")
-	a.run(t, `printf '  checkpoint: 1M\n  keep-log: 1M\n' >> /etc/dfs/dfs.yaml`, "") // so that new nodes copy chunks
-	a.run(t, "rm /run/fail-to-start && dfs init", "dfs token create --role node")
-	a.run(t, "echo "+secret+" > f && dfs cp f dfs:/diary && head -c 8M /dev/urandom > f && dfs cp f dfs:/large", "")
-	desk.run(t, "dfs login "+a.token(t, "--role admin"), "")
+	a.Must(t, `printf '  checkpoint: 1M\n  keep-log: 1M\n' >> /etc/dfs/dfs.yaml`, "") // so that new nodes copy chunks
+	a.Must(t, "rm /run/fail-to-start && dfs init", "dfs token create --role node")
+	a.Must(t, "echo "+secret+" > f && dfs cp f dfs:/diary && head -c 8M /dev/urandom > f && dfs cp f dfs:/large", "")
+	desk.Must(t, "dfs login "+a.token(t, "--role admin"), "")
 
 	// A node that is started later votes by itself. Two machines with one host name get different ids.
 	token := a.token(t, "--role node --uses 2")
-	b.run(t, "echo "+token+" | dfs join --no-start", "systemctl enable --now dfs.service")
+	b.Must(t, "echo "+token+" | dfs join --no-start", "systemctl enable --now dfs.service")
 	c.fails(t, "dfs join --id pi "+token, "taken")
-	c.run(t, "dfs join --no-start "+token, `node +pi-\w{4}\n`)
+	c.Must(t, "dfs join --no-start "+token, `node +pi-\w{4}\n`)
 
 	// The token is used up now, but a join that was interrupted after its enrolment can be repeated.
-	c.run(t, "cd /etc/dfs && rm dfs.yaml && mv credentials credentials.new", "")
-	c.run(t, "dfs join "+token, `node pi-\w{4} votes`)
-	b.run(t, "systemctl restart", "")
+	c.Must(t, "cd /etc/dfs && rm dfs.yaml && mv credentials credentials.new", "")
+	c.Must(t, "dfs join "+token, `node pi-\w{4} votes`)
+	b.Must(t, "systemctl restart", "")
 	desk.waitVoters(t, 3)
 
 	// The founder gets a new disk. It must not found the cluster again.
-	a.run(t, "systemctl stop && rm -r /var/lib/elsewhere/* && systemctl restart", "")
-	a.eventually(t, "grep vote /var/log/node.log", "does not vote.*dfs node replace")
-	a.run(t, "dfs node replace a a "+a.Address, "node a votes")
+	a.Must(t, "systemctl stop && rm -r /var/lib/elsewhere/* && systemctl restart", "")
+	a.Await(t, "grep vote /var/log/node.log", "does not vote.*dfs node replace")
+	a.Must(t, "dfs node replace a a "+a.Address, "node a votes")
 	desk.waitVoters(t, 3)
 
 	// A node moves to another port.
-	b.run(t, "sed -i '/listen\\|advertise/s/7470/7480/' /etc/dfs/dfs.yaml && systemctl restart && dfs node move", "node pi is now at .*:7480")
+	b.Must(t, "sed -i '/listen\\|advertise/s/7470/7480/' /etc/dfs/dfs.yaml && systemctl restart && dfs node move", "node pi is now at .*:7480")
 	desk.waitVoters(t, 3)
 
 	// The desk still finds the cluster after the only node in its settings has gone.
-	desk.run(t, "dfs node remove --force a", "node a is removed")
-	a.run(t, "systemctl stop", "")
-	desk.run(t, "! grep "+b.Address+" /etc/dfs/dfs.yaml && dfs read /diary", secret)
+	desk.Must(t, "dfs node remove --force a", "node a is removed")
+	a.Must(t, "systemctl stop", "")
+	desk.Must(t, "! grep "+b.Address+" /etc/dfs/dfs.yaml && dfs read /diary", secret)
 
 	// One survivor goes on alone with its keys, and the removed machine joins it afresh.
-	b.run(t, "systemctl stop", "")
-	c.run(t, "systemctl stop && dfs node recover --yes && systemctl restart", "one member of the new cluster")
-	desk.run(t, "dfs read /diary", secret)
-	a.run(t, "dfs join --force --id again "+c.token(t, "--role node"), "node again votes")
+	b.Must(t, "systemctl stop", "")
+	c.Must(t, "systemctl stop && dfs node recover --yes && systemctl restart", "one member of the new cluster")
+	desk.Must(t, "dfs read /diary", secret)
+	a.Must(t, "dfs join --force --id again "+c.token(t, "--role node"), "node again votes")
 	desk.waitVoters(t, 2)
-	desk.run(t, "dfs fsck && dfs compare", "identical")
+	desk.Must(t, "dfs fsck && dfs compare", "identical")
 }
 
 // TestPlainToTLS follows the procedure in docs/guides/cluster.md, on a cluster that the release has founded.
@@ -70,35 +70,35 @@ func TestPlainToTLS(t *testing.T) {
 	cluster := boxes[0].Address + "," + boxes[1].Address + "," + boxes[2].Address
 	startPlain := func(binary string) {
 		for _, m := range boxes {
-			m.run(t, "systemctl stop", "")
+			m.Must(t, "systemctl stop", "")
 		}
 		for _, m := range boxes {
-			m.run(t, binary+" server --id "+m.Name+" --listen "+m.Address+":7470 --data /var/lib/old --insecure-listen --allow-ids 0 "+
+			m.Must(t, binary+" server --id "+m.Name+" --listen "+m.Address+":7470 --data /var/lib/old --insecure-listen --allow-ids 0 "+
 				"--bootstrap "+list+" >>/var/log/node.log 2>&1 & echo $! > /run/dfs.pid", "")
 		}
-		desk.run(t, "dfs status --wait-healthy --config none "+cluster, "healthy")
+		desk.Must(t, "dfs status --wait-healthy --config none "+cluster, "healthy")
 	}
 	startPlain(harness.ReleaseBinary(t))
-	desk.run(t, "echo "+secret+" > f && dfs cp "+cluster+" f dfs:/diary", "")
+	desk.Must(t, "echo "+secret+" > f && dfs cp "+cluster+" f dfs:/diary", "")
 	startPlain("dfs")
 	desk.fails(t, "dfs secure "+cluster+" "+keys, "dfs upgrade finish")
-	desk.run(t, "dfs upgrade finish "+cluster, "")
-	desk.run(t, "dfs secure "+cluster+" "+keys, "keys of a, b, c")
+	desk.Must(t, "dfs upgrade finish "+cluster, "")
+	desk.Must(t, "dfs secure "+cluster+" "+keys, "keys of a, b, c")
 	desk.fails(t, "dfs secure "+cluster+" "+keys, "is not empty")
 	boxes[0].fails(t, "dfs init --from "+keys+"/a --data /var/lib/old", "still running")
 	for _, m := range boxes {
-		m.run(t, "systemctl stop", "")
+		m.Must(t, "systemctl stop", "")
 	}
 	boxes[0].fails(t, "dfs init --from "+keys+"/b --data /var/lib/old", "is for node b")
 	for _, m := range boxes {
-		m.run(t, "dfs init --from "+keys+"/"+m.Name+" --data /var/lib/old", "uses TLS")
+		m.Must(t, "dfs init --from "+keys+"/"+m.Name+" --data /var/lib/old", "uses TLS")
 	}
 
 	boxes[1].waitVoters(t, 3)
 	desk.fails(t, "dfs read --wait 1s "+cluster+" /diary", "TLS")
-	desk.run(t, "dfs login "+boxes[2].token(t, "--role mount")+" && dfs mount "+cluster+" /mnt/dfs && cat /mnt/dfs/diary && dfs umount /mnt/dfs", secret)
-	boxes[0].run(t, "dfs fsck && dfs compare", "3 replicas are identical")
+	desk.Must(t, "dfs login "+boxes[2].token(t, "--role mount")+" && dfs mount "+cluster+" /mnt/dfs && cat /mnt/dfs/diary && dfs umount /mnt/dfs", secret)
+	boxes[0].Must(t, "dfs fsck && dfs compare", "3 replicas are identical")
 
 	startPlain("dfs") // the way back
-	desk.run(t, "dfs read --config none "+cluster+" /diary", secret)
+	desk.Must(t, "dfs read --config none "+cluster+" /diary", secret)
 }

@@ -12,8 +12,8 @@ import (
 // paste runs the part of a command's output that the group of pattern matches, in an interactive user's shell.
 func (m *machine) paste(t *testing.T, command, pattern, result string) {
 	t.Helper()
-	printed := m.run(t, command+" 2>&1 || true", pattern)
-	m.run(t, "bash <<'END'\n"+regexp.MustCompile(pattern).FindStringSubmatch(printed)[1]+"\nEND", result)
+	printed := m.Must(t, command+" 2>&1 || true", pattern)
+	m.Must(t, "bash <<'END'\n"+regexp.MustCompile(pattern).FindStringSubmatch(printed)[1]+"\nEND", result)
 }
 
 // The machine is alone on its network, so no packet leaves it.
@@ -21,9 +21,9 @@ func TestOnlyNodeGetsANewAddress(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	a := newMachine(t, harness.NewNetwork(t, 1), "a")
-	a.run(t, "dfs init && dfs status --wait-healthy && dfs mkdir /kept", "")
+	a.Must(t, "dfs init && dfs status --wait-healthy && dfs mkdir /kept", "")
 	const lost, steps = "this machine no longer has the address ", `.*run as root: (.*)`
-	a.run(t, "ip address flush dev dfs0", "")
+	a.Must(t, "ip address flush dev dfs0", "")
 	a.fails(t, "dfs status", lost+a.Address+".*connect it")
 	for _, c := range []struct{ address, command, cause string }{
 		{"192.0.2.1/24 dev dfs0", "dfs status", lost + a.Address},
@@ -32,9 +32,9 @@ func TestOnlyNodeGetsANewAddress(t *testing.T) {
 			"does not have the address 192.0.2.17.*unless a router"},
 		{"2001:db8::1/64 dev dfs0 nodad", "dfs snapshot ls --wait 1s", lost + "198.51.100.1"},
 	} {
-		a.run(t, "ip address flush dev dfs0 && ip address add "+c.address, "")
+		a.Must(t, "ip address flush dev dfs0 && ip address add "+c.address, "")
 		a.paste(t, c.command, c.cause+steps, "node a is now at")
-		a.run(t, "dfs status --wait-healthy && dfs mount /mnt/dfs && ls /mnt/dfs && dfs umount /mnt/dfs", "kept")
+		a.Must(t, "dfs status --wait-healthy && dfs mount /mnt/dfs && ls /mnt/dfs && dfs umount /mnt/dfs", "kept")
 	}
 }
 
@@ -44,12 +44,12 @@ func TestNewAddressWithoutTheService(t *testing.T) {
 	a := newMachine(t, harness.NewNetwork(t, 1), "a")
 	const config = ` --config "$HOME/my node"`
 	const start = "setsid dfs server" + config + " >>/var/log/node.log 2>&1 </dev/null & echo $! >/run/dfs.pid"
-	a.run(t, "dfs init --data /var/lib/node --listen "+a.Address+config, "")
-	a.run(t, "{ "+start+"; } && dfs status --wait-healthy"+config, "")
-	a.run(t, "ip address flush dev dfs0 && ip address add 192.0.2.1/24 dev dfs0", "")
-	a.run(t, "dfs status"+config+" >advice; systemctl stop", "")
+	a.Must(t, "dfs init --data /var/lib/node --listen "+a.Address+config, "")
+	a.Must(t, "{ "+start+"; } && dfs status --wait-healthy"+config, "")
+	a.Must(t, "ip address flush dev dfs0 && ip address add 192.0.2.1/24 dev dfs0", "")
+	a.Must(t, "dfs status"+config+" >advice; systemctl stop", "")
 	a.paste(t, "cat advice", "no longer has the address .* run: (sed .*); then restart", "")
-	a.run(t, "{ "+start+"; }", "")
+	a.Must(t, "{ "+start+"; }", "")
 	a.paste(t, "cat advice", "run: (dfs node move .*)", "node a is now at 192.0.2.1")
 }
 
@@ -59,40 +59,40 @@ func TestMessagesAreTrue(t *testing.T) {
 	network := harness.NewNetwork(t, 1)
 	a, b, c := newMachine(t, network, "a"), newMachine(t, network, "b"), newMachine(t, network, "c")
 	const makeDisk, withDisk = "mkdir /var/lib/disk && ", " --disk /var/lib/disk"
-	join := joinLine(t, a.run(t, makeDisk+"dfs init"+withDisk, ""))
+	join := joinLine(t, a.Must(t, makeDisk+"dfs init"+withDisk, ""))
 	t.Run("a join that replays the log", func(t *testing.T) {
-		b.run(t, makeDisk+join+withDisk, `node b has caught up: entry \d+ applied`)
+		b.Must(t, makeDisk+join+withDisk, `node b has caught up: entry \d+ applied`)
 	})
 	t.Run("advice with TLS", func(t *testing.T) {
-		a.run(t, "dfs status", "Next: add a third node with dfs join TOKEN, after dfs token create --role node\n")
+		a.Must(t, "dfs status", "Next: add a third node with dfs join TOKEN, after dfs token create --role node\n")
 	})
 	t.Run("a role is refused before any wait", func(t *testing.T) {
-		c.run(t, "dfs login --config monitor "+a.token(t, "--role monitor"), "")
+		c.Must(t, "dfs login --config monitor "+a.token(t, "--role monitor"), "")
 		c.fails(t, "dfs pool keep --config monitor /", "^dfs: the certificate .* does not allow dfs pool keep")
 		c.paste(t, "dfs status --config monitor", "(export DFS_CONFIG=.*)", "")
 	})
-	c.run(t, join, "node c votes")
+	c.Must(t, join, "node c votes")
 	s := newMachine(t, network, "s")
-	s.run(t, "dfs join "+a.token(t, "--role storage"), "")
-	a.run(t, "dfs pool enable --copies 2", "")
+	s.Must(t, "dfs join "+a.token(t, "--role storage"), "")
+	a.Must(t, "dfs pool enable --copies 2", "")
 	t.Run("the nodes that are counted are listed", func(t *testing.T) {
-		a.run(t, "dfs status --wait-healthy", `(?s)\ns +\S+ +storage .*all 4 nodes are up`)
+		a.Must(t, "dfs status --wait-healthy", `(?s)\ns +\S+ +storage .*all 4 nodes are up`)
 	})
 	t.Run("names", func(t *testing.T) { testOddName(t, a) })
 	t.Run("a storage node has no CA key", func(t *testing.T) {
-		a.run(t, "dfs cert revoke s", "^storage node s is revoked; .*dfs node remove s\n$")
+		a.Must(t, "dfs cert revoke s", "^storage node s is revoked; .*dfs node remove s\n$")
 	})
 }
 
 func testOddName(t *testing.T, m *machine) {
 	const name = "'/x\nforged\u009b\u202e'"
-	m.run(t, "dfs mkdir "+name+" && dfs quota set --files 1 "+name, "")
-	m.eventually(t, "dfs status", "a quota is full.*forged")
+	m.Must(t, "dfs mkdir "+name+" && dfs quota set --files 1 "+name, "")
+	m.Await(t, "dfs status", "a quota is full.*forged")
 	for _, command := range []string{
 		"status", "status --json", "quota ls", "quota ls --json", "du", "du --json", "pool keep " + name,
 		"mkdir " + name, "quota rm " + name + "/missing", "dev stop --data " + name,
 	} {
-		_, out, _ := m.try(t, "dfs "+command)
+		_, out, _ := m.Try(t, "dfs "+command)
 		isRaw := strings.Contains(out, "\nforged") || strings.ContainsAny(out, "\u009b\u202e")
 		if isRaw || !strings.Contains(out, "forged") {
 			t.Errorf("dfs %q does not escape the name", command)

@@ -26,14 +26,14 @@ func TestThreeBoxes(t *testing.T) {
 	s.box1, s.box2, s.box3 = newMachine(t, network, "box1"), newMachine(t, network, "box2"), newMachine(t, network, "box3")
 	s.desk, s.stranger = newMachine(t, network, "desk"), newMachine(t, network, "stranger")
 
-	s.joinLine = joinLine(t, s.box1.run(t, "dfs init", "address +"+s.box1.Address+":7470"))
-	s.box2.run(t, s.joinLine, "node box2 votes")
-	s.box3.run(t, s.joinLine, "node box3 votes")
-	s.desk.run(t, "dfs login "+s.box1.token(t, "--role mount")+" && dfs mount /mnt/dfs", "mounted at /mnt/dfs")
+	s.joinLine = joinLine(t, s.box1.Must(t, "dfs init", "address +"+s.box1.Address+":7470"))
+	s.box2.Must(t, s.joinLine, "node box2 votes")
+	s.box3.Must(t, s.joinLine, "node box3 votes")
+	s.desk.Must(t, "dfs login "+s.box1.token(t, "--role mount")+" && dfs mount /mnt/dfs", "mounted at /mnt/dfs")
 
-	s.desk.run(t, "echo "+secret+" > /mnt/dfs/diary", "")
-	s.box3.run(t, "dfs read /diary", "^"+secret+"\n$")
-	s.box2.run(t, "dfs status --wait-healthy", "healthy")
+	s.desk.Must(t, "echo "+secret+" > /mnt/dfs/diary", "")
+	s.box3.Must(t, "dfs read /diary", "^"+secret+"\n$")
+	s.box2.Must(t, "dfs status --wait-healthy", "healthy")
 
 	t.Run("strangers", s.strangers)
 	t.Run("client", s.client)
@@ -49,7 +49,7 @@ func (s *site) strangers(t *testing.T) {
 	at := s.box1.Address + ":7470"
 	s.stranger.fails(t, "dfs read --wait 1s "+at+" /diary", "TLS")
 	s.stranger.fails(t, "dfs status "+at, "TLS")
-	s.stranger.run(t, "dfs init --config other --no-start", "dfs server --config /run/home/other")
+	s.stranger.Must(t, "dfs init --config other --no-start", "dfs server --config /run/home/other")
 	s.stranger.fails(t, "dfs read --wait 1s --config other "+at+" /diary", "another cluster")
 	s.stranger.fails(t, s.joinLine, "used")
 	s.stranger.fails(t, "dfs config print", "no configuration")
@@ -62,42 +62,42 @@ func TestStrangerWithTheOldestRelease(t *testing.T) {
 	network := harness.NewNetwork(t, 1)
 	box, stranger := newMachine(t, network, "box"), newMachine(t, network, "stranger")
 	at := box.Address + ":7470"
-	box.run(t, "dfs init", "address +"+at)
-	box.run(t, "echo "+secret+" | dfs write /diary && dfs read /diary", secret)
+	box.Must(t, "dfs init", "address +"+at)
+	box.Must(t, "echo "+secret+" | dfs write /diary && dfs read /diary", secret)
 	stranger.fails(t, harness.ReleaseBinary(t)+" read --wait 1s -c "+at+" /diary", at)
 }
 
 func (s *site) client(t *testing.T) {
-	s.desk.run(t, "cd /mnt/dfs && mkdir ann && echo hers > ann/note && echo his > ann/roots && chmod 600 ann/* && chown 1000 ann ann/note", "")
+	s.desk.Must(t, "cd /mnt/dfs && mkdir ann && echo hers > ann/note && echo his > ann/roots && chmod 600 ann/* && chown 1000 ann ann/note", "")
 	const limits = "--role client --uid 1000 --gid 1000 --subtree /ann"
-	s.stranger.run(t, "dfs login --config reader "+s.box2.token(t, limits+" --read-only"), "Logged in")
-	s.stranger.run(t, "dfs login --config writer "+s.box3.token(t, limits), "Logged in")
-	s.stranger.run(t, "dfs read --config reader /note", "^hers\n$")
+	s.stranger.Must(t, "dfs login --config reader "+s.box2.token(t, limits+" --read-only"), "Logged in")
+	s.stranger.Must(t, "dfs login --config writer "+s.box3.token(t, limits), "Logged in")
+	s.stranger.Must(t, "dfs read --config reader /note", "^hers\n$")
 	s.stranger.fails(t, "dfs read --config reader /roots", "permission denied")
 	s.stranger.fails(t, "dfs read --config reader /../diary", "no such file")
 	s.stranger.fails(t, "dfs mkdir --config reader /new", "read-only")
 	s.stranger.fails(t, "dfs node remove --force --config writer box3", "role")
-	s.stranger.run(t, "DFS_CONFIG=writer dfs mkdir /new", "")
-	s.desk.run(t, "stat -c %u /mnt/dfs/ann/new", "^1000\n$")
+	s.stranger.Must(t, "DFS_CONFIG=writer dfs mkdir /new", "")
+	s.desk.Must(t, "stat -c %u /mnt/dfs/ann/new", "^1000\n$")
 }
 
 // The desk has its configuration in the default place.
 func (s *site) addresses(t *testing.T) {
-	s.desk.run(t, "dfs status "+s.box2.Address, "healthy")
-	s.desk.run(t, "DFS_CLUSTER="+s.box3.Address+" dfs read diary", secret)
-	s.desk.run(t, "dfs ls ann", "note")
-	s.desk.run(t, "dfs ls "+s.box1.Address, "diary")
+	s.desk.Must(t, "dfs status "+s.box2.Address, "healthy")
+	s.desk.Must(t, "DFS_CLUSTER="+s.box3.Address+" dfs read diary", secret)
+	s.desk.Must(t, "dfs ls ann", "note")
+	s.desk.Must(t, "dfs ls "+s.box1.Address, "diary")
 	s.desk.fails(t, "dfs status --config none "+s.box2.Address, "TLS")
-	s.box1.run(t, "dfs status "+s.box3.Address, "healthy") // box1's file does not name box3
+	s.box1.Must(t, "dfs status "+s.box3.Address, "healthy") // box1's file does not name box3
 	s.box1.fails(t, "dfs status 127.0.0.1", "TLS")
-	s.box1.run(t, "dfs status --config /etc/dfs 127.0.0.1", "healthy")
+	s.box1.Must(t, "dfs status --config /etc/dfs 127.0.0.1", "healthy")
 	s.box1.fails(t, "dfs node remove box2 box3", "one argument too many")
 }
 
 func (s *site) tokens(t *testing.T) {
 	expiring := s.box1.token(t, "--role monitor --ttl 1s")
 	token := s.box1.token(t, "--role monitor")
-	foreign := strings.TrimPrefix(joinLine(t, s.stranger.run(t,
+	foreign := strings.TrimPrefix(joinLine(t, s.stranger.Must(t,
 		"dfs init --config twin --no-start --advertise "+s.box1.Address, "")), "dfs join ")
 	s.stranger.fails(t, "dfs join --config t "+foreign, "another cluster")
 	s.box2.fails(t, "dfs join "+foreign, "another cluster")
@@ -107,17 +107,17 @@ func (s *site) tokens(t *testing.T) {
 	s.stranger.fails(t, "dfs login --config t "+foreign, "use it with dfs join")
 	s.box1.fails(t, "dfs login "+token, "act as admin")
 	s.desk.fails(t, "dfs login "+token, "--force")
-	s.stranger.run(t, "dfs login --config t "+token[:40]+" '"+token[40:80]+"\n"+token[80:]+" '", "Logged in")
+	s.stranger.Must(t, "dfs login --config t "+token[:40]+" '"+token[40:80]+"\n"+token[80:]+" '", "Logged in")
 	s.stranger.fails(t, "echo "+token+" | dfs login --config u -", "used")
 	s.stranger.fails(t, "sleep 1; dfs login --config u "+expiring, "expired")
 	s.stranger.fails(t, "dfs login --config t --force "+expiring, "expired")
-	s.stranger.run(t, "dfs status --config t", "healthy")
+	s.stranger.Must(t, "dfs status --config t", "healthy")
 }
 
 // A certificate from the future is what a machine sees whose clock is behind.
 func (s *site) dates(t *testing.T) {
 	dir := t.TempDir()
-	s.box1.run(t, "cp -a /etc/dfs/. "+dir, "")
+	s.box1.Must(t, "cp -a /etc/dfs/. "+dir, "")
 	credentials := filepath.Join(dir, "credentials")
 	ca, err := pki.LoadCA(credentials)
 	must(t, err)
@@ -141,32 +141,32 @@ func must(t *testing.T, err error) {
 
 func (s *site) files(t *testing.T) {
 	const sums = "cat /etc/dfs/dfs.yaml /etc/dfs/credentials/*.pem | cksum"
-	before := s.box1.run(t, sums, "")
+	before := s.box1.Must(t, sums, "")
 	s.box1.fails(t, "dfs init", "already holds the configuration of node box1, and nothing was changed")
 	s.box1.fails(t, "dfs init --config second --listen :7480 --data /var/lib/dfs/node", "in use by node box1")
 	s.box1.fails(t, "dfs init --config second", "address already in use")
-	s.box1.run(t, sums, "^"+before)
-	s.box2.run(t, s.joinLine, "(?s)token was not used.*node box2 votes")
+	s.box1.Must(t, sums, "^"+before)
+	s.box2.Must(t, s.joinLine, "(?s)token was not used.*node box2 votes")
 	s.box1.fails(t, "setpriv --reuid 1000 dfs status", "sudo")
 
-	s.box1.run(t, `cp -a /etc/dfs copy && sed -i '1s/^/\xef\xbb\xbf/; s/$/\r/' copy/dfs.yaml && dfs status --config copy`, "healthy")
-	s.box1.run(t, "dfs config print --config copy --keep-log 1G", "(?s)id: box1\n.*checkpoint: 256M\n  keep-log: 1G\n")
+	s.box1.Must(t, `cp -a /etc/dfs copy && sed -i '1s/^/\xef\xbb\xbf/; s/$/\r/' copy/dfs.yaml && dfs status --config copy`, "healthy")
+	s.box1.Must(t, "dfs config print --config copy --keep-log 1G", "(?s)id: box1\n.*checkpoint: 256M\n  keep-log: 1G\n")
 	s.box1.fails(t, "chmod 644 copy/credentials/admin/key.pem && dfs status --config copy", "chmod 600")
 	s.box1.fails(t, "echo '  heartbeat-timeout: 1h' >> copy/dfs.yaml && dfs server --config copy", "heartbeat-timeout in line 8")
 	s.box1.fails(t, "echo 'colour: red' >> copy/dfs.yaml && dfs status --config copy", `line 9: unknown key "colour"`)
 }
 
 func (s *site) besidePlain(t *testing.T) {
-	s.box1.run(t, "DFS_CONFIG=/etc/dfs dfs dev --nodes 1 --background --data /var/lib/dev /mnt/dfs && echo plain > /mnt/dfs/f && "+
+	s.box1.Must(t, "DFS_CONFIG=/etc/dfs dfs dev --nodes 1 --background --data /var/lib/dev /mnt/dfs && echo plain > /mnt/dfs/f && "+
 		"dfs dev stop --data /var/lib/dev", "dfs is ready")
 	const at = "127.0.0.1:7480"
-	s.box1.run(t, "dfs server --id p --data /var/lib/p --listen "+at+" --bootstrap p="+at+" & "+
+	s.box1.Must(t, "dfs server --id p --data /var/lib/p --listen "+at+" --bootstrap p="+at+" & "+
 		"dfs node ls "+at+" && ! dfs node ls --wait 1s --config /etc/dfs "+at+"; code=$?; kill $!; wait; exit $code", `(?s)\np +`+at+`.*TLS`)
 }
 
 func (s *site) revocation(t *testing.T) {
-	s.desk.run(t, "dfs umount /mnt/dfs", "")
-	s.box2.run(t, "dfs cert revoke mount@desk", "")
-	s.desk.eventually(t, "dfs read --wait 1s -c "+s.box1.Address+" /diary", "revoked")
-	s.desk.run(t, "dfs login --force "+s.box1.token(t, "--role mount")+" && dfs read /diary && ls /etc/dfs", "(?s)"+secret+".*credentials.old-1")
+	s.desk.Must(t, "dfs umount /mnt/dfs", "")
+	s.box2.Must(t, "dfs cert revoke mount@desk", "")
+	s.desk.Await(t, "dfs read --wait 1s -c "+s.box1.Address+" /diary", "revoked")
+	s.desk.Must(t, "dfs login --force "+s.box1.token(t, "--role mount")+" && dfs read /diary && ls /etc/dfs", "(?s)"+secret+".*credentials.old-1")
 }
