@@ -4,6 +4,7 @@ import (
 	"bytes"
 	stderrors "errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/testing/machine"
-	"dfs/internal/testing/smalldisk"
 )
 
 // Image is the path of a file with an ext4, which is the disk of a Machine.
@@ -23,8 +23,10 @@ func NewImage(t testing.TB, size, features string) Image {
 	t.Helper()
 	machine.Need(t, machine.LoopDevices)
 	path := filepath.Join(t.TempDir(), "image")
-	smalldisk.Run(t, "truncate", "-s", size, path)
-	smalldisk.Run(t, "mkfs.ext4", "-q", "-b", "4096", "-m", "0", "-O", features, "-E", "lazy_journal_init", path)
+	mkfs := exec.Command("mkfs.ext4", "-q", "-b", "4096", "-m", "0", "-O", features, "-E", "lazy_journal_init", path, size)
+	if out, err := mkfs.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", mkfs, err, out)
+	}
 	return Image(path)
 }
 
