@@ -35,6 +35,10 @@ type trashed struct {
 	ID  string `json:"id"`
 }
 
+func trashedOf(added trash.Added) trashed {
+	return trashed{Top: path.Base(added.In.Top), ID: idOfKey(added.Key)}
+}
+
 // trashListing is the reply to the view "trash". Times are seconds since 1970, or 0 if there is none.
 type trashListing struct {
 	Bytes   int64        `json:"bytes"`
@@ -74,13 +78,13 @@ func (q *request) moveToTrash() error {
 	if err != nil {
 		return err
 	}
-	key, err := bin.Put(context.WithoutCancel(q.http.Context()), name)
+	added, err := bin.Put(context.WithoutCancel(q.http.Context()), name)
 	if err != nil {
 		return explainTrash(err)
 	}
 	q.locks.unlockTree(q.path)
 	q.beginJSON()
-	return json.NewEncoder(q.out).Encode(trashed{Top: path.Base(bin.Top), ID: idOfKey(key)})
+	return json.NewEncoder(q.out).Encode(trashedOf(added))
 }
 
 // trashFor also returns the name without symbolic links on the way.
@@ -113,11 +117,12 @@ func (q *request) trashReplaced(name string) (undo func(), _ error) {
 	if err != nil {
 		return nothing, err
 	}
-	key, unkeep, err := bin.Keep(q.http.Context(), name)
+	added, unkeep, err := bin.Keep(q.http.Context(), name)
 	if err != nil {
 		return nothing, explainTrash(err)
 	}
-	q.out.Header().Set(trashedHeader, path.Base(bin.Top)+"/"+idOfKey(key))
+	entry := trashedOf(added)
+	q.out.Header().Set(trashedHeader, entry.Top+"/"+entry.ID)
 	return func() {
 		q.out.Header().Del(trashedHeader)
 		if err := unkeep(); err != nil {

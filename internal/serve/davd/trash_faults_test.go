@@ -1,12 +1,17 @@
 package davd
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"dfs/admin"
+	"dfs/internal/auth/account"
+	"dfs/internal/serve"
 	"dfs/internal/serve/trash"
 	"dfs/internal/testing/accounttest"
 )
@@ -112,4 +117,76 @@ func (h *household) testUndoAfterAReplacement(t *testing.T, v visitor) {
 	must(t, v.Files.Rename("/effect1/new", "/effect1/a"))
 	must(t, undo())
 	v.wantTrash("/effect1", "/effect1/a")
+}
+
+// limit gives a directory a quota of its own, so that a folder's move into it or out of it copies.
+func (h *household) limit(t *testing.T, dir string) {
+	t.Helper()
+	_, err := h.Admin.SetQuota(t.Context(), account.Root+dir, admin.QuotaLimits{Files: new(uint64(100))})
+	must(t, err)
+}
+
+// The nodes open to the household whatever an account creates in the shared folder.
+func (h *household) testCopiesStayPrivate(t *testing.T, v visitor) {
+	const dir = "/shared/border"
+	ben := h.visit(t, "ben")
+	accounttest.Write(t, v.Files, dir+"/early/a", dir+"/private/a", dir+"/mixed/private/a", dir+"/letters/file", dir+"/open/a",
+		dir+"/closed/inner/a")
+	for _, name := range []string{"early", "private", "mixed/private", "letters/file", "closed", "closed/inner"} {
+		must(t, h.Homes.Chmod(dir+"/"+name, 0o700))
+	}
+	early := v.trash(dir + "/early")
+	h.limit(t, dir)
+	v.wantRestored(early, "/shared/early")
+	ben.send(http.StatusForbidden, "GET /shared/early/a", "")
+
+	private, open := v.trash(dir+"/private"), v.trash(dir+"/open")
+	v.trash(dir + "/mixed")
+	v.trash(dir + "/letters")
+	ben.wantTrash("/shared", dir+"/open")
+	v.wantTrash("/copies1", dir+"/letters", dir+"/mixed", dir+"/private")
+	ben.wantRestored(open, dir+"/open")
+	v.wantRestored(private, "/copies1/private")
+	v.wantContent("/copies1/private/a", dir+"/private/a")
+
+	v.wantRestored(v.trash(dir+"/closed/inner"), dir+"/closed/inner") // nobody else can enter that folder
+	must(t, h.Homes.Chmod(dir+"/closed", 0o750))
+	must(t, h.Homes.Chmod(dir+"/closed/inner", 0o700))
+	v.wantRestored(v.trash(dir+"/closed/inner"), "/copies1/inner")
+	for _, name := range []string{dir, "/shared/early", v.trashDir("/shared")} {
+		must(t, h.Homes.RemoveAll(name))
+	}
+}
+
+// Nobody may restore the rest of a folder whose purge was interrupted.
+func (h *household) testThePurgeMark(t *testing.T, v visitor) {
+	accounttest.Write(t, v.Files, "/mark1/folder/a")
+	entry := v.trash("/mark1/folder")
+	bin, err := trash.Open(v.User, "/mark1")
+	must(t, err)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := bin.Empty(ended); !errors.Is(err, context.Canceled) {
+		t.Fatalf("the purge was not interrupted: %v", err)
+	}
+	v.wantTrash("/mark1")
+	v.send(http.StatusNotFound, "POST /mark1/?restore="+entry.ID, "")
+	h.share.expire(t.Context(), v.User, time.Now())
+	h.WantNames(t, bin.Path()+"/files", "")
+	h.WantNames(t, bin.Path()+"/info", "")
+}
+
+// A move into the trash that fails may have made the entry.
+func (h *household) testAnEntryKeepsItsOrigin(t *testing.T, v visitor) {
+	const dir = "/origin1/limited"
+	accounttest.Write(t, v.Files, dir+"/folder/a")
+	accounttest.Write(t, h.Homes, dir+"/folder/sticky/of root")
+	must(t, h.Homes.Chmod(dir+"/folder/sticky", os.ModeSticky|os.ModePerm))
+	must(t, h.Homes.Chmod(dir+"/folder/sticky/of root", 0o644))
+	h.limit(t, dir)
+	text := v.send(http.StatusConflict, "POST "+dir+"/folder?trash", "").Body.String()
+	if !strings.Contains(text, serve.ErrSourceRemains.Error()) {
+		t.Errorf("the refusal is %q", text)
+	}
+	v.wantTrash("/origin1", dir+"/folder")
 }

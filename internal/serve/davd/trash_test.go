@@ -22,7 +22,8 @@ func (h *household) testTrash(t *testing.T) {
 		"quota": h.testTrashAndQuota, "purges": h.testPurges, "refusals": h.testTrashRefusals,
 		"clock": h.testAShareWithAWrongClock, "private": h.testRestoresStayPrivate, "entries": h.testRestoresTakeOnlyEntries,
 		"stuck": h.testWhatCannotBePurged, "chmod": h.testATrashAfterChmod, "others": h.testOtherTrashesAreListed,
-		"effect": h.testUndoAfterAReplacement,
+		"effect": h.testUndoAfterAReplacement, "copies": h.testCopiesStayPrivate, "mark": h.testThePurgeMark,
+		"origin": h.testAnEntryKeepsItsOrigin,
 	} {
 		t.Run(name, func(t *testing.T) {
 			h.Add(t, name+"1")

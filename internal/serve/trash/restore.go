@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"dfs/internal/serve"
-	"dfs/posixclient"
 )
 
 const (
@@ -23,7 +22,8 @@ const (
 
 // Restore moves an entry back, and returns its path. It never overwrites: it takes a free name, and makes missing
 // folders. If a file has the name of such a folder, or the account may not write there, it uses the top folder.
-// It does so too if the entry comes from a restricted part of the shared folder, which is now gone or open to all.
+// It does so too if the entry comes from a restricted part of the shared folder, which is now gone or open to all,
+// or if the way back needs a copy that would have new readers.
 func (t Trash) Restore(ctx context.Context, key string) (string, error) {
 	entries, err := t.Files.WithRoot(filesDir) // refuses a symbolic link, which Move would follow out of the trash
 	if err != nil {
@@ -62,7 +62,7 @@ func (t Trash) restoreTo(ctx context.Context, key, wanted string, isDir bool) (s
 		if _, err := t.user.Files.Lstat(to); err == nil { // a move across a quota would notice only after its copy
 			continue
 		}
-		if err := t.Move(ctx, t.sharePath(key), to, posixclient.RenameNoReplace); !errors.Is(err, os.ErrExist) {
+		if err := t.MoveWithoutOpening(ctx, t.sharePath(key), to); !errors.Is(err, os.ErrExist) {
 			return to, err
 		}
 	}

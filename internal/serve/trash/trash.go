@@ -61,20 +61,34 @@ func entryPath(key string) string { return path.Join(filesDir, key) }
 // sharePath returns an entry's path in the share.
 func (t Trash) sharePath(key string) string { return t.Path() + entryPath(key) }
 
-// Put moves a file or a folder into the trash, and returns its key there.
-// After serve.ErrSourceRemains, the trash has a whole copy.
-func (t Trash) Put(ctx context.Context, name string) (key string, _ error) {
-	return t.add(name, func(to string) error { return t.Move(ctx, name, to, posixclient.RenameNoReplace) })
+// Added is a new entry, with the trash that has it.
+type Added struct {
+	In  Trash
+	Key string
+}
+
+// Put moves a file or a folder into the trash. If a copy in the shared folder's trash would have new readers, the home's
+// trash takes it instead. After serve.ErrSourceRemains, the trash has a whole copy.
+func (t Trash) Put(ctx context.Context, name string) (Added, error) {
+	added, err := t.add(name, func(to string) error { return t.MoveWithoutOpening(ctx, name, to) })
+	if !errors.Is(err, serve.ErrWouldOpen) || t.Top != serve.SharedTop {
+		return added, err
+	}
+	own, err := t.user.MakeHidden(t.user.Home(), serve.Trash)
+	if err != nil {
+		return Added{}, err
+	}
+	return Trash{HiddenDir: own, user: t.user}.Put(ctx, name)
 }
 
 // Keep is Put for a file that is about to be replaced. A hard link lets the name stay until then, if the file can be
 // linked into the trash. undo is for a replacement that fails.
-func (t Trash) Keep(ctx context.Context, name string) (key string, undo func() error, err error) {
-	key, err = t.add(name, func(to string) error { return t.Link(name, to) })
+func (t Trash) Keep(ctx context.Context, name string) (added Added, undo func() error, err error) {
+	added, err = t.add(name, func(to string) error { return t.Link(name, to) })
 	if isUnlinkable := errors.Is(err, syscall.EXDEV) || errors.Is(err, syscall.EPERM); isUnlinkable {
-		key, err = t.Put(ctx, name)
+		added, err = t.Put(ctx, name)
 	}
-	return key, func() error { return t.unkeep(context.WithoutCancel(ctx), key, name) }, err
+	return added, func() error { return added.In.unkeep(context.WithoutCancel(ctx), added.Key, name) }, err
 }
 
 // unkeep leaves the entry in the trash if another file has the name. The failed replacement may have taken effect.
@@ -98,8 +112,8 @@ func inode(info os.FileInfo) uint64 {
 	return stat.Ino
 }
 
-func (t Trash) add(name string, place func(to string) error) (key string, _ error) {
-	key = rand.Text()
+func (t Trash) add(name string, place func(to string) error) (Added, error) {
+	key := rand.Text()
 	now := time.Now()
 	record := info{origin: name, deleted: now, expires: now.Add(Life)}.encode(t.Top)
 	err := t.inSubdir(infoDir, func() error { return t.Files.CreateFile(infoPath(key), record, 0o600) })
@@ -109,7 +123,7 @@ func (t Trash) add(name string, place func(to string) error) (key string, _ erro
 	if err != nil {
 		_ = t.forgetIfGone(key) // the info file expires otherwise
 	}
-	return key, err
+	return Added{In: t, Key: key}, err
 }
 
 // inSubdir runs create, and makes a missing subdirectory for it.
