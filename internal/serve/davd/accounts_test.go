@@ -65,6 +65,8 @@ func TestHousehold(t *testing.T) {
 	t.Run("a stalled upload", h.testStalledUpload)
 	t.Run("parts in any order", h.testPartsInAnyOrder)
 	t.Run("parts are taken over", h.testPartsAreTakenOver)
+	t.Run("a takeover waits for another share", h.testATakeoverWaitsForAnotherShare)
+	t.Run("a finish spares a newcomer", h.testAFinishSparesANewcomer)
 	t.Run("parts are private", h.testPartsArePrivate)
 	t.Run("parts end as a PUT does", h.testPartsEndAsAPutDoes)
 	t.Run("parts expire", h.testPartsExpire)

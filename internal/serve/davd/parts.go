@@ -30,6 +30,9 @@ import (
 //
 // One id stands for one local file in one tab. A page that wants to continue an earlier upload takes that over with
 // from, which renames the file. No part for the old id can arrive after that. The page then compares the digests.
+//
+// The page would not notice a part that another share is still writing. So a part holds a shared flock, and a takeover
+// needs the exclusive one. If a node's failure ends the flock, the part's writes fail too.
 
 // digestBytesMax bounds the range of one digest.
 const digestBytesMax = 16 << 20
@@ -100,6 +103,14 @@ func (q *request) beginUpload() error {
 func (q *request) takeOver(earlier, name string) (unfinished, error) {
 	u, err := q.findUnfinished(earlier)
 	if err != nil {
+		return unfinished{}, err
+	}
+	f, err := u.open(os.O_RDONLY)
+	if err != nil {
+		return unfinished{}, err
+	}
+	defer func() { _ = f.Close() }()
+	if err := u.lock(f, posixclient.LockExclusive); err != nil {
 		return unfinished{}, err
 	}
 	return unfinished{dir: u.dir, name: name}, u.dir.Files.Rename2(earlier, name, posixclient.RenameNoReplace)
@@ -177,11 +188,14 @@ func (q *request) appendPart() error {
 	if err := cmp.Or(nameErr, atErr); err != nil {
 		return err
 	}
-	_, f, err := q.openUnfinished(name, os.O_WRONLY)
+	u, f, err := q.openUnfinished(name, os.O_WRONLY)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }() // all changes are durable already
+	if err := u.lock(f, posixclient.LockShared); err != nil {
+		return err
+	}
 	stat, err := f.Stat()
 	if err != nil || at > stat.Size() {
 		return cmp.Or[error](err, errUploadLength)
@@ -278,11 +292,15 @@ func (q *request) nameUnfinished(u unfinished, replaces bool) error {
 	}
 	flags, undo := posixclient.RenameNoReplace, func() {}
 	if replaces {
+		old, err := ifExists(q.Files.Lstat(name))
+		if err != nil {
+			return err
+		}
 		if undo, err = q.trashReplaced(q.path); err != nil {
 			return err
 		}
-		// The old file may have moved to the trash. What takes its name during a long copy must then stay.
-		if _, err := q.Files.Lstat(name); err == nil {
+		// The old file may have moved to the trash. Whatever takes its name must then stay.
+		if now, err := q.Files.Lstat(name); err == nil && old != nil && inode(now) == inode(old) {
 			flags = 0
 		}
 	}

@@ -3,6 +3,7 @@ package davd
 import (
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -120,6 +121,70 @@ func (h *household) testPartsAreTakenOver(t *testing.T) {
 	second.post(http.StatusNoContent, "discard", "")
 	second.post(http.StatusNoContent, "discard", "")
 	second.post(http.StatusGone, "part&at=3", "def")
+}
+
+// hookedReader calls hook before its first byte.
+type hookedReader struct {
+	io.Reader
+	hook func()
+}
+
+func (r *hookedReader) Read(p []byte) (int, error) {
+	if hook := r.hook; hook != nil {
+		r.hook = nil
+		hook()
+	}
+	return r.Reader.Read(p)
+}
+
+// A part that lands after the page has compared the stored bytes would mix two files.
+func (h *household) testATakeoverWaitsForAnotherShare(t *testing.T) {
+	anna := h.visit(t, "anna")
+	elsewhere := visitor{t, anna.User, New(h.share.Options)}
+	first, second := anna.parted("/anna/two-shares", 10), elsewhere.parted("/anna/two-shares", 11)
+	first.sendAll("abc")
+	takeover := "begin&size=6&from=" + first.id
+	body := &hookedReader{Reader: strings.NewReader("def"), hook: func() { second.post(http.StatusLocked, takeover, "") }}
+	part := httptest.NewRequestWithContext(t.Context(), http.MethodPost, first.target+"?part="+first.id+"&at=3", body)
+	part.SetBasicAuth("anna", accounttest.Password)
+	h.share.ServeHTTP(httptest.NewRecorder(), part)
+	second.wantStored(takeover, 6)
+	second.post(http.StatusNoContent, "discard", "")
+}
+
+// hookedReply calls hook before each access to the headers.
+type hookedReply struct {
+	*httptest.ResponseRecorder
+	hook func()
+}
+
+func (r hookedReply) Header() http.Header {
+	r.hook()
+	return r.ResponseRecorder.Header()
+}
+
+// No link crosses the border of a quota, so the replaced file leaves its name before the upload takes it.
+func (h *household) testAFinishSparesANewcomer(t *testing.T) {
+	h.Add(t, "rita")
+	rita := h.visit(t, "rita")
+	const name = "/rita/limited/film"
+	accounttest.Write(t, rita.Files, name)
+	h.limit(t, "/rita/limited")
+	u := rita.parted(name, 12)
+	u.sendAll("new")
+	reply := hookedReply{ResponseRecorder: httptest.NewRecorder(), hook: func() {
+		if _, err := rita.Files.Lstat(name); isMissing(err) {
+			must(t, rita.Files.WriteFile(name, []byte("from a mount"), 0o600))
+		}
+	}}
+	finish := httptest.NewRequestWithContext(t.Context(), http.MethodPost, name+"?finish="+u.id+"&size=3&trash", nil)
+	finish.SetBasicAuth("rita", accounttest.Password)
+	h.share.ServeHTTP(reply, finish)
+	if reply.Code != http.StatusPreconditionFailed {
+		t.Errorf("the status is %d", reply.Code)
+	}
+	rita.wantContent(name, "from a mount")
+	rita.wantTrash("/rita", name)
 }
 
 func (h *household) testPartsArePrivate(t *testing.T) {

@@ -50,6 +50,20 @@ func (u unfinished) open(flags int) (*posixclient.File, error) {
 	return f, err
 }
 
+// lock takes a flock on the open file. It then checks the name, because a takeover may have come since the open.
+func (u unfinished) lock(f *posixclient.File, how int) error {
+	if err := f.Flock(how | posixclient.LockNoWait); errors.Is(err, syscall.EAGAIN) {
+		return errBusy
+	} else if err != nil {
+		return err
+	}
+	_, err := u.dir.Files.Lstat(u.name)
+	if isMissing(err) {
+		return errUploadGone
+	}
+	return err
+}
+
 // unfinishedName returns the file name for the id in a parameter of the query. The name depends on the account too, so
 // an id is useless to other accounts.
 func (q *request) unfinishedName(parameter string) (string, error) {
