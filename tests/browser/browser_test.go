@@ -40,6 +40,7 @@ func TestFileManager(t *testing.T) {
 	u.scenario("select all", testSelectAll)
 	u.scenario("filter, search and sort", testFilterSearchAndSort)
 	u.scenario("grid", testGrid)
+	u.scenario("left grid", testLeftGrid)
 	u.scenario("touch", testTouch)
 	u.scenario("viewer by touch", testViewerByTouch)
 	u.scenario("trash", testTrash)

@@ -111,6 +111,33 @@ func testGrid(u user) {
 	}
 }
 
+// testLeftGrid uses the photos of testGrid. A page that is left gives up its thumbnails, and gets them if it returns.
+func testLeftGrid(u user) {
+	u.onPhone()
+	u.visit("/" + holiday)
+	u.awaitThumbnail(photoName(1))
+	// The page is hidden just after its next request for a thumbnail.
+	const leave = `new Promise((resolve) => {
+		const Original = Image;
+		window.Image = function () {
+			const image = new Original();
+			window.Image = Original;
+			queueMicrotask(() => {
+				dispatchEvent(new Event("pagehide"));
+				resolve(image.src);
+			});
+			return image;
+		};
+		scrollTo(0, document.body.scrollHeight);
+	})`
+	equal(u.T, chromium.Evaluate[string](u.Browser, leave), "")
+	u.await(`dispatchEvent(new Event("pageshow"))`)
+	u.await(`[...document.querySelectorAll(".tile:not(:has(img))")].every((tile) => {
+		const isDamaged = tile.closest("li").textContent.includes("damaged");
+		return isDamaged || tile.getBoundingClientRect().bottom < 0;
+	})`)
+}
+
 // testTouch uses the photos of testGrid.
 func testTouch(u user) {
 	t := u.T

@@ -29,10 +29,10 @@ function loadThumbnail(tile) {
   const image = new Image();
   const end = (/** @type {Event} */ event) => {
     if (loadingTiles.get(tile) !== image) return;
-    if (event.type === "load") tile.replaceChildren(image);
     loadingTiles.delete(tile);
     tileObserver.unobserve(tile);
-    loadNearestThumbnails();
+    loadNearestThumbnails(); // first, because reading the tiles' positions after a change forces a layout
+    if (event.type === "load") tile.replaceChildren(image);
   };
   image.addEventListener("load", end);
   image.addEventListener("error", end);
@@ -41,6 +41,12 @@ function loadThumbnail(tile) {
   image.src = thumbnailURLs.get(tile) ?? "";
   waitingTiles.delete(tile);
   loadingTiles.set(tile, image);
+}
+
+/** Aborts the request, if there is one. @param {Element} tile */
+function stopLoading(tile) {
+  loadingTiles.get(tile)?.removeAttribute("src");
+  loadingTiles.delete(tile);
 }
 
 function loadNearestThumbnails() {
@@ -59,11 +65,19 @@ const tileObserver = new IntersectionObserver((changes) => {
       continue;
     }
     waitingTiles.delete(target);
-    loadingTiles.get(target)?.removeAttribute("src"); // aborts the request
-    loadingTiles.delete(target);
+    stopLoading(target);
   }
   loadNearestThumbnails();
 }, { rootMargin: `${nearPixels}px` });
+
+// A page that the browser keeps for its back button goes on loading, and the share would decode for nobody.
+addEventListener("pagehide", () => {
+  for (const tile of loadingTiles.keys()) {
+    stopLoading(tile);
+    waitingTiles.add(tile);
+  }
+});
+addEventListener("pageshow", loadNearestThumbnails);
 
 /** Replaces a tile's content by the entry's thumbnail, if it has one. @param {Element} tile @param {Entry} entry */
 export function showThumbnail(tile, entry) {
