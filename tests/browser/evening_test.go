@@ -50,8 +50,9 @@ func TestAFamilysEvening(t *testing.T) {
 	u.Await("#notice", "Deleted 30 files")
 	equal(t, len(harness.Hashes(t, u.path("anna/Camera"))), len(want)-30)
 	u.tap("Undo")
-	u.Await("#count", "41 files")
+	u.Await("#notice", "Restored")
 	harness.SameTree(t, "the restored folder", want, harness.Hashes(t, u.path("anna/Camera")))
+	u.Await("#count", "41 files")
 	u.checkErrors()
 }
 
