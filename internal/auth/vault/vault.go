@@ -111,7 +111,7 @@ func (d Dir) Data() (string, error) {
 	case err != nil:
 		return "", err
 	case state == Locked:
-		return "", errors.New(errors.KindAccess, "%s %w; to open it with the recovery key, run: dfs unlock %[1]s",
+		return "", errors.New(errors.KindAccess, "%s %w; to open it, run: dfs unlock %[1]s",
 			escape.ShellWord(d.Path), ErrLocked)
 	case state == Unlocked:
 		return d.Inner(), nil

@@ -1,0 +1,63 @@
+package unlock
+
+import (
+	stderrors "errors"
+	"maps"
+
+	"dfs/internal/auth/vault"
+)
+
+// keepFiles makes the wraps and secrets agree with the roster, as far as that needs no other member.
+func (u *Unlocker) keepFiles() (situation, error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	s, err := u.observe()
+	if err != nil || !s.mayDelete {
+		return s, err
+	}
+	isGone := func(key string) bool { return nodeWithKey(s.roster, key) == "" }
+	maps.DeleteFunc(u.problems, func(key string, _ error) bool { return key != "" && isGone(key) })
+	secretsErr := u.deleteSecrets(func(old secret) bool { return isGone(old.Owner) })
+	u.noteProblem("", stderrors.Join(secretsErr, u.keepWraps(s)))
+	return s, nil
+}
+
+// noteProblem needs mu.
+func (u *Unlocker) noteProblem(key string, problem error) {
+	if problem == nil {
+		delete(u.problems, key)
+		return
+	}
+	if u.problems[key] == nil {
+		u.opt.Log.Error("cannot keep or use the keys that unlock the stores", "error", problem)
+	}
+	u.problems[key] = problem
+}
+
+func (u *Unlocker) keepWraps(s situation) error {
+	if !s.store.IsEncrypted() {
+		return nil
+	}
+	settings := s.roster.Encryption
+	err := u.keepWrap(vault.RecoveryWrap, "the recovery key", vault.Recipient{Public: settings.Recovery})
+	if settings.Passphrase != "" {
+		to := vault.Recipient{Public: settings.Passphrase, Identity: settings.PassphraseIdentity}
+		err = stderrors.Join(err, u.keepWrap(vault.PassphraseWrap, "the passphrase", to))
+	}
+	for _, name := range u.opt.Store.WrapNames() {
+		isForMember := name != vault.RecoveryWrap && name != vault.PassphraseWrap
+		if isForMember && nodeWithKey(s.roster, name) == "" {
+			err = stderrors.Join(err, u.opt.Store.RemoveWrap(name))
+		}
+	}
+	return err
+}
+
+func (u *Unlocker) keepWrap(name, forWhom string, to vault.Recipient) error {
+	changed, err := u.opt.Store.KeepWrap(name, to)
+	if changed && err == nil {
+		u.opt.Log.Info("wrapped the store's key", "for", forWhom)
+		u.rewrapped.Store(true)
+	}
+	return err
+}
