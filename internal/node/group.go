@@ -17,6 +17,7 @@ import (
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/mux"
 	"dfs/internal/node/accounts"
+	"dfs/internal/node/encryption"
 	"dfs/internal/node/issuer"
 	"dfs/internal/node/jobs"
 	"dfs/internal/node/maintenance"
@@ -39,6 +40,8 @@ type group struct {
 	locks   *lockserver.Server
 	issuer  *issuer.Issuer   // nil without a credentials directory
 	creds   *pki.Credentials // set with issuer
+
+	encryption *encryption.Service // nil without an issuer or an unlocker
 
 	snapshots *snapshots.Manager
 	pool      groupPool
@@ -104,6 +107,7 @@ func (g *group) openReplica(opt *Options, m *mux.Mux) (err error) {
 }
 
 func (g *group) register(opt *Options, server *host) error {
+	g.openEncryption(opt, server)
 	options := blockrpc.ServerOptions{Node: opt.ID, Replica: g.replica, Peer: g.replica, Admin: g.adminNode(), Log: g.log}
 	options.ReadConns = server.reads
 	options.Sessions = g

@@ -64,7 +64,11 @@ func openHost(opt *Options) (*host, error) {
 	creds := cluster.TransportCredentials(nil)
 	if opt.Credentials != nil {
 		h.guard = transport.NewGuard(opt.Credentials, h.admit, opt.Logger)
-		listener = h.guard.Listen(listener, transport.ListenOptions{Enrol: h.enrol, Plain: mux.RefusePlain})
+		handlers := transport.ListenOptions{Enrol: h.enrol, Plain: mux.RefusePlain}
+		if opt.Unlocker != nil {
+			handlers.Unlock = opt.Unlocker.Serve
+		}
+		listener = h.guard.Listen(listener, handlers)
 		opt.Host.Dial = h.guard.Dialer(opt.Host.Dial)
 		creds = passThrough{}
 		options = append(options, access.ServerOptions(creds, string(opt.ID), opt.Logger)...)

@@ -7,6 +7,7 @@ import (
 	"dfs/blockstore/blockrpc"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/pki"
+	"dfs/internal/node/encryption"
 	"dfs/internal/node/issuer"
 )
 
@@ -31,14 +32,23 @@ func (g *group) adminNode() blockrpc.AdminNode {
 	if g.issuer == nil {
 		return g.replica
 	}
-	return enrolledNode{Node: g.replica, issuer: g.issuer, creds: g.creds}
+	return enrolledNode{Node: g.replica, issuer: g.issuer, creds: g.creds, encryption: g.encryption}
 }
 
 // enrolledNode is a replica with a certificate. It revokes the keys of the members that it removes.
 type enrolledNode struct {
 	*raftstore.Node
-	issuer *issuer.Issuer
-	creds  *pki.Credentials
+	issuer     *issuer.Issuer
+	creds      *pki.Credentials
+	encryption *encryption.Service // may be nil
+}
+
+func (n enrolledNode) AddNonvoter(ctx context.Context, id blockstore.NodeID, addr string) error {
+	add := func() error { return n.Node.AddNonvoter(ctx, id, addr) }
+	if n.encryption == nil {
+		return add()
+	}
+	return n.encryption.AddMember(ctx, id, addr, add)
 }
 
 func (n enrolledNode) Remove(ctx context.Context, id blockstore.NodeID) error {

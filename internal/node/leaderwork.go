@@ -25,6 +25,9 @@ func (g *group) startLeaderWork(ctx context.Context) {
 	if g.issuer != nil {
 		start(g.issuer.MaintainRoster)
 	}
+	if g.encryption != nil {
+		start(g.encryption.ActivateIfFounded)
+	}
 	g.wg.Go(func() {
 		defer g.pool.client.Close()
 		leading.Run(ctx, g.replica, g.pool.leader.Lead)

@@ -20,6 +20,7 @@ import (
 	"dfs/internal/net/transport"
 	"dfs/internal/node/jobs"
 	"dfs/internal/node/storage"
+	"dfs/internal/node/unlock"
 	"dfs/internal/observe/web"
 	"dfs/internal/pool/disk"
 	"dfs/internal/space/diskspace"
@@ -59,6 +60,9 @@ type Options struct {
 
 	// Credentials, if not nil, make every connection TLS. They must have the node's role and name ID.
 	Credentials *pki.Credentials
+
+	// Unlocker, if not nil, keeps the keys of an encrypted cluster. Data is then the directory that has the data.
+	Unlocker *unlock.Unlocker
 
 	// Host is what the node stands on; the zero value is this machine.
 	Host Host

@@ -45,6 +45,8 @@ type Place struct {
 	Replace bool   `json:"replace,omitempty"` // the node succeeds the lost member that has its id or its address
 	// FreeBytes is the room on the node's data disk, or nil if that is unknown.
 	FreeBytes *int64 `json:"free_bytes,omitempty"`
+	// Encrypts says that the node can encrypt its directories, or that the operator admits them without.
+	Encrypts bool `json:"encrypts,omitempty"`
 }
 
 // Key is a public key in PKIX form, with its signature of the session's challenge.

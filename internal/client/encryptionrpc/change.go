@@ -1,0 +1,52 @@
+package encryptionrpc
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/client/config"
+	"dfs/internal/net/cluster"
+	"dfs/internal/wire/encryptionpb"
+)
+
+// Changed is the result of Change.
+type Changed struct {
+	Behind []string // the members that have not followed yet
+}
+
+// Change has the leader change the settings, and waits until the running members have followed. wait bounds the search
+// for a leader.
+func Change(ctx context.Context, target *config.Target, wait time.Duration, request *encryptionpb.ChangeRequest,
+) (changed Changed, _ error) {
+	nodes, err := cluster.Dial(target.Addrs, cluster.Options{Dialer: target.Dial})
+	if err != nil {
+		return changed, err
+	}
+	defer nodes.Close()
+	wait = max(wait, askWait)
+	asking, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	var reply *encryptionpb.ChangeResponse
+	err = nodes.AskLeader(asking, wait, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		reply, err = encryptionpb.NewEncryptionClient(conn).Change(ctx, request)
+		return err
+	})
+	if errors.Is(err, errors.KindNotImpl) {
+		err = errors.New(errors.KindNotSupported, "the leader's version has no encryption: upgrade every node and mount first")
+	}
+	if err != nil || request.CheckOnly {
+		return changed, err
+	}
+	members := nodes.Members()
+	behind := AwaitWraps(ctx, target.Dial, cluster.Addresses(members), reply.Sequence)
+	for _, m := range members {
+		if slices.Contains(behind, m.Address) {
+			changed.Behind = append(changed.Behind, string(m.Node))
+		}
+	}
+	return changed, nil
+}

@@ -1,0 +1,24 @@
+package node
+
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/internal/node/encryption"
+	"dfs/internal/node/upgrade"
+)
+
+// openEncryption registers the service behind dfs encryption. It follows the opening of the replica, which has checked
+// that the store is this node's.
+func (g *group) openEncryption(opt *Options, h *host) {
+	if g.issuer == nil || opt.Unlocker == nil {
+		return
+	}
+	opt.Unlocker.Attach(g.issuer.SaveRoster)
+	g.encryption = encryption.Register(h, encryption.Options{
+		Rosters: g.issuer, State: opt.Unlocker.State, Members: g.replica.Members, Dial: opt.Host.Dial, Log: g.log,
+		Activate: func(ctx context.Context) error {
+			return upgrade.Activate(ctx, g.replica, g.locks, blockstore.FeatureEncryption)
+		},
+	})
+}

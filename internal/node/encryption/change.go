@@ -1,0 +1,104 @@
+package encryption
+
+import (
+	"cmp"
+	"context"
+
+	"dfs/internal/auth/roster"
+	"dfs/internal/auth/vault"
+	"dfs/internal/base/errors"
+	"dfs/internal/wire/encryptionpb"
+)
+
+// identityBytesMax bounds a passphrase's encrypted identity, which has about 300 bytes.
+const identityBytesMax = 1 << 10
+
+// Change implements encryptionpb.EncryptionServer.
+func (s *Service) Change(ctx context.Context, in *encryptionpb.ChangeRequest) (*encryptionpb.ChangeResponse, error) {
+	if err := s.admitting.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer s.admitting.Release(1)
+	if err := checkRecipients(in); err != nil {
+		return nil, err
+	}
+	r, err := s.opt.Rosters.ChangeRoster(ctx, func(r *roster.Roster) error { // proves that this node leads
+		_, err := s.apply(r.Encryption, in)
+		return err
+	})
+	if err == nil {
+		err = s.checkCluster(ctx, in)
+	}
+	if err != nil || in.CheckOnly {
+		return &encryptionpb.ChangeResponse{}, err
+	}
+	if r, err = s.opt.Rosters.ChangeRoster(ctx, func(r *roster.Roster) (err error) {
+		r.Encryption, err = s.apply(r.Encryption, in)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	s.opt.Log.Info("changed the settings of encryption", "recovery_key", r.Encryption.Recovery, "manual", r.Encryption.Manual,
+		"new_passphrase", in.Passphrase != "")
+	return &encryptionpb.ChangeResponse{Sequence: r.Sequence}, nil
+}
+
+func checkRecipients(in *encryptionpb.ChangeRequest) error {
+	if (in.Passphrase == "") != (len(in.PassphraseIdentity) == 0) || len(in.PassphraseIdentity) > identityBytesMax {
+		return errors.New(errors.KindInvalid, "a passphrase needs a recipient, and an identity of at most %d bytes", identityBytesMax)
+	}
+	if in.Enable && in.Recovery == "" {
+		return errors.New(errors.KindInvalid, "encryption needs a recovery key")
+	}
+	for _, public := range []string{in.Recovery, in.Passphrase} {
+		if _, err := vault.ParseRecipient(public); public != "" && err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkCluster activates the feature even for a check. So a refusal comes before the operator has a new recovery key.
+func (s *Service) checkCluster(ctx context.Context, in *encryptionpb.ChangeRequest) error {
+	if in.Enable && s.opt.CheckStorageNodes != nil {
+		if err := s.opt.CheckStorageNodes(ctx); err != nil {
+			return err
+		}
+	}
+	if in.Enable {
+		return s.opt.Activate(ctx)
+	}
+	if in.Mode == encryptionpb.Mode_MODE_MANUAL { // a plain member has no place that hides its secrets
+		return s.CheckMembers(ctx)
+	}
+	return nil
+}
+
+// apply returns the settings that follow from a request. old may be nil.
+func (s *Service) apply(old *roster.Encryption, in *encryptionpb.ChangeRequest) (*roster.Encryption, error) {
+	var next roster.Encryption
+	switch {
+	case old == nil && !in.Enable:
+		return nil, errNotEnabled()
+	case old == nil:
+		for _, m := range s.opt.Members() {
+			next.Plain = append(next.Plain, m.Incarnation)
+		}
+	case in.Enable && in.Recovery != old.Recovery:
+		return nil, errors.New(errors.KindExist, "encryption is enabled already (see: dfs encryption status); "+
+			"to replace the recovery key, run: dfs encryption set --new-recovery-key")
+	default:
+		next = *old
+	}
+	next.Recovery = cmp.Or(in.Recovery, next.Recovery)
+	if in.Passphrase != "" {
+		next.Passphrase, next.PassphraseIdentity = in.Passphrase, in.PassphraseIdentity
+	}
+	if in.Mode != encryptionpb.Mode_MODE_UNCHANGED {
+		next.Manual = in.Mode == encryptionpb.Mode_MODE_MANUAL
+	}
+	if next.Manual && next.Passphrase == "" {
+		return nil, errors.New(errors.KindNotExist, "the manual mode needs a passphrase: add --passphrase")
+	}
+	return &next, nil
+}

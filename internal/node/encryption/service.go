@@ -1,0 +1,132 @@
+// Package encryption is a member's service for the settings of encryption at rest. It also keeps plain stores out of an
+// encrypted cluster, because the log carries the keys of the pool disks.
+package encryption
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+	"google.golang.org/grpc"
+
+	"dfs/blockstore"
+	"dfs/blockstore/raftstore"
+	"dfs/internal/auth/roster"
+	"dfs/internal/auth/vault"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/client/encryptionrpc"
+	"dfs/internal/net/transport"
+	"dfs/internal/wire/encryptionpb"
+)
+
+// activateEvery is the pause between attempts to activate the feature in a new cluster.
+const activateEvery = time.Second
+
+// Rosters reads and changes the roster, as an issuer.Issuer does.
+type Rosters interface {
+	SaveRoster() (*roster.Roster, error)
+	ChangeRoster(ctx context.Context, edit func(*roster.Roster) error) (*roster.Roster, error)
+}
+
+// Options connects a Service to its node.
+type Options struct {
+	Rosters Rosters
+	State   func() (*encryptionpb.MemberState, error)
+	Members func() []raftstore.Member
+	Dial    transport.DialFunc
+	// Activate activates blockstore.FeatureEncryption, or names the member or mount that is too old.
+	Activate func(context.Context) error
+	// CheckStorageNodes, if set, names a storage node that may be too old.
+	CheckStorageNodes func(context.Context) error
+	Log               *slog.Logger
+}
+
+// Service implements encryptionpb.EncryptionServer.
+type Service struct {
+	encryptionpb.UnimplementedEncryptionServer
+	opt Options
+	// admitting keeps a member from being added while encryption is enabled.
+	admitting *semaphore.Weighted
+}
+
+// Register adds the service to a node's server.
+func Register(server grpc.ServiceRegistrar, opt Options) *Service {
+	s := &Service{opt: opt, admitting: semaphore.NewWeighted(1)}
+	encryptionpb.RegisterEncryptionServer(server, s)
+	return s
+}
+
+// settings returns nil unless encryption is enabled.
+func (s *Service) settings() *roster.Encryption {
+	r, _ := s.opt.Rosters.SaveRoster() // valid even with an error
+	return r.Encryption
+}
+
+// Member implements encryptionpb.EncryptionServer.
+func (s *Service) Member(context.Context, *encryptionpb.MemberRequest) (*encryptionpb.MemberState, error) {
+	return s.opt.State()
+}
+
+// ActivateIfFounded activates the feature in a cluster that dfs init --encrypt has made. It is work for leading.Run.
+func (s *Service) ActivateIfFounded(ctx context.Context) {
+	for s.settings() != nil && s.opt.Activate(ctx) != nil {
+		if retry.Sleep(ctx, activateEvery) != nil {
+			return
+		}
+	}
+}
+
+// AddMember calls add, which records a member or its new address, unless a new node would store the log in the clear.
+func (s *Service) AddMember(ctx context.Context, id blockstore.NodeID, addr string, add func() error) error {
+	if err := s.admitting.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer s.admitting.Release(1)
+	isMember := slices.ContainsFunc(s.opt.Members(), func(m raftstore.Member) bool { return m.ID == id })
+	if isMember || s.settings() == nil {
+		return add()
+	}
+	node := encryptionrpc.Ask(ctx, s.opt.Dial, addr)
+	switch {
+	case errors.Is(node.Err, errors.KindNotImpl):
+		return errors.New(errors.KindTooNew, "cannot add the node at %s: its version has no encryption; upgrade it", addr)
+	case node.Err != nil:
+		return errors.New(errors.KindUnavailable, "cannot ask the node at %s about its encryption: %w", addr, node.Err)
+	case vault.State(node.State.Store) == vault.Plain:
+		return errors.New(errors.KindInvalid, "cannot add node %s: the cluster is encrypted, and that node's store is not; "+
+			"stop the node, empty its data directory, and run dfs join --force with a new token", node.State.Node)
+	}
+	return add()
+}
+
+// CheckMembers fails while members have the plain stores with which encryption was enabled.
+func (s *Service) CheckMembers(ctx context.Context) error {
+	settings := s.settings()
+	if settings == nil {
+		return errNotEnabled()
+	}
+	var plain []string
+	for _, m := range s.opt.Members() {
+		if !slices.Contains(settings.Plain, m.Incarnation) {
+			continue
+		}
+		node := encryptionrpc.Ask(ctx, s.opt.Dial, cmp.Or(m.MovedTo, m.Address))
+		if isAdmitted := vault.State(node.State.GetStore()) == vault.Admitted; !isAdmitted {
+			plain = append(plain, string(m.ID))
+		}
+	}
+	if len(plain) > 0 {
+		return errors.New(errors.KindBusy, "the stores of some members are not encrypted yet (%s): "+
+			"convert them first (see: dfs encryption status)", strings.Join(plain, ", "))
+	}
+	return nil
+}
+
+func errNotEnabled() error {
+	return errors.New(errors.KindInvalid, "this cluster is not encrypted: begin with dfs encryption enable")
+}
