@@ -10,6 +10,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/parse"
+	"dfs/internal/ops/setup"
 )
 
 func newNodeCommand() *cobra.Command {
@@ -91,6 +92,9 @@ func replaceNode(ctx context.Context, o *operator) error {
 }
 
 func moveNodes(ctx context.Context, o *operator) error {
+	if err := setup.Introduce(ctx, o.target); err != nil {
+		return err
+	}
 	moved, err := o.client.MoveNodes(ctx, o.showEvent)
 	if err == nil && moved == 0 {
 		o.printf("every node answers at its recorded address\n")

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
@@ -45,7 +46,11 @@ log entry has the highest term. Among equal terms, choose the highest entry numb
 			if data == "" {
 				return usageError{fmt.Errorf("--data is needed: the data directory of the stopped node")}
 			}
-			err := recoverNode(c.Context(), data, configDir(c), yes, c.InOrStdin(), c.OutOrStdout())
+			data, err := vault.At(data).Data()
+			if err != nil {
+				return err
+			}
+			err = recoverNode(c.Context(), data, configDir(c), yes, c.InOrStdin(), c.OutOrStdout())
 			return cmp.Or(err, setup.ReturnToOwner(data))
 		},
 	}

@@ -165,6 +165,12 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 			os.Exit(exitFailed)
 		})
 	}
+	if err := openStore(ctx, &opt, configured); err != nil && ctx.Err() != nil {
+		log.Info("stopping")
+		return nil
+	} else if err != nil {
+		return explainLostAddress(ctx, err, opt, configured)
+	}
 	opt.Jobs = unattended.NewWorker(opt)
 	started := systemd.ExtendStart(log)
 	running, err := node.Start(opt)

@@ -16,6 +16,7 @@ import (
 	"dfs/admin"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/token"
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
@@ -55,6 +56,7 @@ func addNodeFlags(c *cobra.Command, opt *setup.NodeOptions) {
 	c.Flags().StringVar(&opt.Listen, "listen", "", "`HOST:PORT` to listen on (default: every interface, port 7470)")
 	c.Flags().StringVar(&opt.Advertise, "advertise", "", "`HOST:PORT` at which others reach this node (default: --listen, or this machine's main address)")
 	addDiskFlag(c, &opt.Disks)
+	addAdmitFlag(c, &opt.AllowUnencrypted)
 	c.Flags().BoolVar(&opt.NoStart, "no-start", false, "write the configuration, but do not start the service")
 	c.PreRunE = func(c *cobra.Command, _ []string) (err error) {
 		if opt.Disks, err = setup.DiskPaths(opt.Disks); err != nil {
@@ -68,16 +70,26 @@ func addNodeFlags(c *cobra.Command, opt *setup.NodeOptions) {
 func newInitCommand() *cobra.Command {
 	var opt setup.NodeOptions
 	var from string
+	var encrypt bool
 	c := &cobra.Command{
 		Use: "init", Short: "make this machine the first node of a new, private cluster", Args: noArgs,
 		Long: `Make a new cluster with a certificate authority of its own, write this machine's configuration, and start the
 service. The output ends with the line to run on two more machines.
 
+With --encrypt, the stores and pool disks of all nodes are encrypted. That needs ext4. The command prints the recovery key.
+
 Without systemd, or with a --config other than /etc/dfs, the output says how to start the node.`,
 		Example: "  dfs init\n  dfs init --data /srv/dfs --listen 10.0.0.1\n  dfs init --config ./a --listen 127.0.0.1:7471 --no-start",
 		RunE: func(c *cobra.Command, _ []string) error {
-			if from != "" {
+			switch {
+			case opt.AllowUnencrypted && !encrypt:
+				return usage(c, fmt.Errorf("%s needs --encrypt", vault.AdmitFlag))
+			case from != "" && encrypt:
+				return usage(c, fmt.Errorf("--from keeps the data as it is: leave out --encrypt, and run dfs encryption enable later"))
+			case from != "":
 				return runInstall(c, from, opt)
+			case encrypt:
+				opt.ShowRecoveryKey = func(key string) error { return showRecoveryKey(c, key) }
 			}
 			node, line, err := setup.Init(c.Context(), opt)
 			if err != nil {
@@ -88,11 +100,15 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 				next = "Each node stores all data: in " + systemd.DataDir + ", unless you add --data DIR to this line.\n" +
 					"On each of two more machines, run this within an hour:\n\n  dfs join " + line + "\n\n"
 			}
+			if encrypt {
+				next = loneMemberNote + next
+			}
 			return say(c, "This machine is the first node of a new cluster.\n"+nodeText(node)+next+
 				"For a machine that only mounts, make a token for dfs login: dfs token create --role mount"+configArgument(c)+"\n")
 		},
 	}
 	addNodeFlags(c, &opt)
+	c.Flags().BoolVar(&encrypt, "encrypt", false, "encrypt the stores and pool disks of this cluster")
 	c.Flags().StringVar(&from, "from", "", "move a plain node to TLS: install the `DIR` that dfs secure wrote for the node in --data")
 	return c
 }
@@ -190,6 +206,9 @@ func awaitVote(c *cobra.Command, node *setup.Node) error {
 			o.showEvent(p.Event)
 		}
 	})
+	if err == nil {
+		err = node.AwaitWraps(c.Context())
+	}
 	if err == nil && len(node.Config.Disks()) > 0 {
 		err = node.AwaitDisks(c.Context())
 	}

@@ -43,7 +43,7 @@ func defaultDataDir(configDir string) string {
 
 // hasRun reports whether a node has ever been started on the data directory.
 func hasRun(data string) bool {
-	return exists(filepath.Join(data, "blocks")) || node.IsStorageDir(data)
+	return isVault(data) || exists(filepath.Join(data, "blocks")) || node.IsStorageDir(data)
 }
 
 // checkUnused refuses a data directory that holds anything. With resumed, it accepts what claimData leaves.
@@ -56,9 +56,15 @@ func checkUnused(data string, resumed bool) error {
 	if resumed {
 		allowed = append(allowed, founderMark, founderMark+".tmp", identityFile, identityFile+".tmp")
 	}
-	i := slices.IndexFunc(entries, func(e os.DirEntry) bool { return !slices.Contains(allowed, e.Name()) })
+	isOther := func(e os.DirEntry) bool { return !slices.Contains(allowed, e.Name()) && !isLeftOfVault(e.Name()) }
+	i := slices.IndexFunc(entries, isOther)
 	if i < 0 {
 		return nil
+	}
+	if isVault(data) {
+		return errors.New(errors.KindExist, "the data directory %s has an encrypted store, and nothing was changed: give "+
+			"another with --data. This may be the last copy of the data: empty it for dfs join --replace "+
+			"only if dfs status shows that another node leads", data)
 	}
 	if node, _, err := raftstore.Identity(data); err == nil {
 		return errors.New(errors.KindExist, "the data directory %s is in use by node %s, and nothing was changed: give another "+

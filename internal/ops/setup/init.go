@@ -32,6 +32,9 @@ func Init(ctx context.Context, opt NodeOptions) (node *Node, token string, err e
 		if !current.IsNode() || !node.Service || opt.NoStart || hasRun(node.Data) || !isFounder(node.Data) || !node.matches(opt) {
 			return nil, "", alreadyConfigured(current, "for a second cluster, give --config DIR")
 		}
+		if opt.ShowRecoveryKey != nil && !IsEncrypted(current) {
+			return nil, "", alreadyConfigured(current, "to encrypt its cluster, see: dfs encryption enable --help")
+		}
 		return node, "", node.handOver(ctx, false)
 	}
 	if token, err = s.found(ctx, opt); err != nil {
@@ -53,6 +56,10 @@ func (s *staging) found(ctx context.Context, opt NodeOptions) (token string, err
 	if err := p.prepare(s.Dir); err != nil {
 		return "", err
 	}
+	unsupported, cause := p.checkEncryption(opt.AllowUnencrypted)
+	if opt.ShowRecoveryKey != nil && cause != nil {
+		return "", cause
+	}
 	if err := s.makeKeysDir(true); err != nil {
 		return "", err
 	}
@@ -60,6 +67,11 @@ func (s *staging) found(ctx context.Context, opt NodeOptions) (token string, err
 	first := &enrol.FirstToken{Addrs: s.Cluster, TTL: FirstTokenTTL, Uses: FirstTokenUses}
 	if token, err = enrol.Found(map[string]string{p.id: s.keysDir()}, first); err != nil {
 		return "", err
+	}
+	if opt.ShowRecoveryKey != nil {
+		if err := s.foundEncrypted(unsupported, opt.ShowRecoveryKey); err != nil {
+			return "", err
+		}
 	}
 	if err := claimData(p.data, p.id, true); err != nil {
 		return "", err

@@ -87,7 +87,8 @@ func (s *staging) enrolNode(ctx context.Context, t token.Token, opt NodeOptions)
 	if err := p.prepare(s.Dir); err != nil {
 		return err
 	}
-	place := exchange.Place{Address: p.advertise, Replace: opt.Replace}
+	unsupported, cause := p.checkEncryption(opt.AllowUnencrypted)
+	place := exchange.Place{Address: p.advertise, Replace: opt.Replace, Encrypts: cause == nil}
 	if free, err := diskspace.Free(p.data); err == nil { // the leader checks again when it adds the node
 		place.FreeBytes = &free
 	}
@@ -98,6 +99,12 @@ func (s *staging) enrolNode(ctx context.Context, t token.Token, opt NodeOptions)
 			"dfs node remove --force %s on one of them, and repeat this command", err, p.id)
 	case taken && opt.ID == "" && !opt.Replace:
 		identity, err = s.enrol(ctx, t, enrol.Options{Name: distinctID(p.id, p.advertise), Place: place})
+	}
+	if cause != nil && errors.Is(err, errors.KindNotSupported) {
+		return errors.New(errors.KindOf(cause), "the cluster is encrypted, and the token was not used: %w", cause)
+	}
+	if err == nil {
+		err = admitIfEncrypted(s.keysDir(), unsupported)
 	}
 	if err != nil {
 		return err
@@ -132,6 +139,9 @@ func resumeJoin(ctx context.Context, opt NodeOptions, current *config.Config) (*
 	if errors.Is(addresses{listen: current.ServerValue("listen")}.checkFree(), errors.KindBusy) && hasRun(node.Data) {
 		node.Started = true
 		return node, nil
+	}
+	if err := node.checkEncryption(opt.AllowUnencrypted); err != nil {
+		return nil, err
 	}
 	if !hasRun(node.Data) {
 		node.reportCapacityDrop(ctx, opt.CapacityDrop)

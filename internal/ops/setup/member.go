@@ -38,6 +38,12 @@ func Configure(opt *node.Options, c *config.Config) error {
 		return errors.New(errors.KindInvalid, "%s holds the credentials of %s, not of a node: dfs init or dfs join makes a node", c.Dir, id)
 	}
 	opt.Credentials = creds
+	return cmp.Or(FindCluster(opt, c), checkWritable(opt.Data))
+}
+
+// FindCluster says in opt whether the node founds a cluster or joins one. An encrypted node repeats it once opt.Data is
+// its unlocked store.
+func FindCluster(opt *node.Options, c *config.Config) error {
 	own := cmp.Or(opt.Advertise, opt.Listen)
 	if len(opt.Join) == 0 {
 		opt.Join = slices.DeleteFunc(c.Addresses(), func(addr string) bool { return parse.SameAddress(addr, own) })
@@ -49,7 +55,7 @@ func Configure(opt *node.Options, c *config.Config) error {
 		return errors.New(errors.KindInvalid, "the data directory %s is empty, and %s names no other node to copy from: "+
 			"is the data disk mounted?", opt.Data, c.File())
 	}
-	return checkWritable(opt.Data)
+	return nil
 }
 
 // Attend does a running node's chores until ctx ends. It makes the node a voter, and keeps the addresses in its

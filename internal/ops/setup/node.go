@@ -30,6 +30,10 @@ type NodeOptions struct {
 	NoStart bool
 	// Replace lets a joining node succeed the lost member that has its id or its address.
 	Replace bool
+	// ShowRecoveryKey, if set, makes Init found an encrypted cluster. It gets the key before anything depends on that.
+	ShowRecoveryKey func(key string) error
+	// AllowUnencrypted admits the directories that dfs cannot encrypt to an encrypted cluster.
+	AllowUnencrypted bool
 }
 
 // Node is a node whose configuration is in place.

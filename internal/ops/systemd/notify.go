@@ -34,6 +34,19 @@ type Health struct {
 // Failed. So probe should take the locks that the node's work needs: a deadlock then ends in a restart. A missing
 // quorum never does, because a restart cannot repair it.
 func Supervise(ctx context.Context, probe func() Health, log *slog.Logger) {
+	superviseWith(ctx, probe, log, func(lines ...string) { notify(log, lines...) })
+}
+
+// SuperviseWait is Supervise for a wait that comes before the node's start. So the end of ctx is no stop.
+func SuperviseWait(ctx context.Context, probe func() Health, log *slog.Logger) {
+	superviseWith(ctx, probe, log, func(lines ...string) {
+		if ctx.Err() == nil {
+			notify(log, lines...)
+		}
+	})
+}
+
+func superviseWith(ctx context.Context, probe func() Health, log *slog.Logger, send func(lines ...string)) {
 	if os.Getenv("NOTIFY_SOCKET") == "" {
 		return
 	}
@@ -41,7 +54,7 @@ func Supervise(ctx context.Context, probe func() Health, log *slog.Logger) {
 	if err != nil {
 		log.Warn("cannot read the settings of systemd's watchdog", "err", err)
 	}
-	supervise(ctx, probe, watchdog, func(lines ...string) { notify(log, lines...) })
+	supervise(ctx, probe, watchdog, send)
 }
 
 // Ready tells systemd, if it started this process, that the process is ready.

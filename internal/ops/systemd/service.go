@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
 )
@@ -52,7 +53,7 @@ func CheckDataDir(dir string) error {
 		return nil
 	}
 	for _, entry := range entries {
-		if entry.Name() != "lost+found" {
+		if entry.Name() != "lost+found" && !vault.IsOwn(entry.Name()) {
 			return errors.New(errors.KindExist, "the data directory %s holds other files, such as %q: give the node a "+
 				"directory of its own, such as %s", dir, entry.Name(), filepath.Join(dir, "dfs"))
 		}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/coreos/go-systemd/v22/daemon"
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/retry"
@@ -26,7 +27,10 @@ const (
 // The kernel's counters measure the progress, because a long part of a start runs inside bbolt.
 func ExtendStart(log *slog.Logger) (stop func()) {
 	ctx, stop := context.WithCancel(context.Background())
-	go extendStart(ctx, workDone, func(line string) { notify(log, line) })
+	go extendStart(ctx, workDone, func(line string) {
+		notify(log, line)
+		notify(log, daemon.SdNotifyWatchdog) // a node that was locked is ready already, and so has a watchdog instead
+	})
 	return stop
 }
 

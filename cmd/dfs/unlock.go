@@ -1,0 +1,171 @@
+package main
+
+import (
+	"context"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"dfs/internal/auth/roster"
+	"dfs/internal/auth/vault"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/client/config"
+	"dfs/internal/ops/setup"
+)
+
+// typedBytesMax bounds a passphrase or a key file on standard input.
+const typedBytesMax = 64 << 10
+
+func newUnlockCommand() *cobra.Command {
+	var check bool
+	c := &cobra.Command{
+		Use: "unlock [DIR]", Short: "open an encrypted store or pool disk with the passphrase or the recovery key",
+		Long: `Open this machine's store. Its node then starts, and unlocks the other members and the pool disks. With DIR,
+open that data directory or pool disk instead. This needs no running cluster.
+
+The command asks for the passphrase or the recovery key. Without a terminal, it reads standard input.`,
+		Example: "  dfs unlock\n  dfs unlock --check\n  dfs unlock /srv/disk1 < recovery-key.txt",
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) > 1 || vault.IsRecoveryKey(strings.Join(args, "")) {
+				return usage(c, errNoDirectory())
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				if _, err := os.Stat(args[0]); os.IsNotExist(err) {
+					return usage(c, errNoDirectory())
+				}
+				return runUnlock(c, vault.At(args[0]), nil, check)
+			}
+			own, err := config.Find(configDir(c))
+			if err != nil {
+				return err
+			}
+			if own == nil || !own.IsNode() || own.IsStorage() {
+				return usage(c, errors.New(errors.KindInvalid, "this machine has no member: run dfs unlock on a member, "+
+					"or name a data directory or a pool disk"))
+			}
+			return runUnlock(c, vault.At(own.ServerValue("data")), own, check)
+		},
+	}
+	addConfigFlag(c.Flags())
+	c.Flags().BoolVar(&check, "check", false, "only check that the passphrase or the recovery key is right")
+	return c
+}
+
+// errNoDirectory does not quote the argument, which may be a secret.
+func errNoDirectory() error {
+	return errors.New(errors.KindInvalid, "the only argument is an existing directory; dfs unlock asks for the "+
+		"passphrase or the key, because other users can see a command line")
+}
+
+// runUnlock takes the member's configuration if dir is its store, and else nil.
+func runUnlock(c *cobra.Command, dir vault.Dir, own *config.Config, check bool) error {
+	name, settings := escape.ShellWord(dir.Path), setup.EncryptionOf(own)
+	state, err := dir.State()
+	if errors.Is(err, errors.KindAccess) {
+		return errors.New(errors.KindAccess, "%w; run the command with sudo", err)
+	} else if err != nil {
+		return err
+	}
+	if !state.IsEncrypted() && (!check || settings == nil) {
+		return errors.New(errors.KindInvalid, "%s is not encrypted by dfs; if a disk belongs there, mount it", name)
+	}
+	if _, err := dir.Key(); err == nil && !check {
+		return say(c, name+" is unlocked already.\n")
+	}
+	typed, err := readTyped(c, "Passphrase or recovery key: ")
+	switch {
+	case err != nil:
+		return err
+	case check:
+		return checkTyped(c, dir, state, settings, typed)
+	}
+	key, err := dir.KeyFor(typed)
+	if err == nil {
+		err = dir.Unlock(key)
+	}
+	if err != nil {
+		return err
+	}
+	if own == nil {
+		return say(c, name+" is unlocked until its file system is unmounted.\n")
+	}
+	return say(c, "The store is unlocked. Its node now unlocks the other members (see: dfs status"+configArgument(c)+").\n")
+}
+
+// checkTyped tries the directory's wrap, and compares a recovery key with the cluster's. settings may be nil.
+func checkTyped(c *cobra.Command, dir vault.Dir, state vault.State, settings *roster.Encryption, typed string) error {
+	if state.IsEncrypted() {
+		if _, err := dir.KeyFor(typed); err != nil {
+			return err
+		}
+	}
+	if state.IsEncrypted() && !vault.IsRecoveryKey(typed) {
+		return say(c, "The passphrase is right.\n")
+	}
+	if !vault.IsRecoveryKey(typed) {
+		return errors.New(errors.KindInvalid, "that is no recovery key, and only an encrypted store can check a passphrase")
+	}
+	identity, err := vault.ParseRecoveryKey(typed)
+	if err != nil {
+		return err
+	}
+	if settings != nil && identity.Recipient().String() != settings.Recovery {
+		return errors.New(errors.KindAccess, "that is not the cluster's current recovery key, whose public half is %s",
+			settings.Recovery)
+	}
+	return say(c, "The recovery key is right.\n")
+}
+
+// terminalOf returns the descriptor of standard input, if that is a terminal.
+func terminalOf(c *cobra.Command) (descriptor int, isTerminal bool) {
+	in, isFile := c.InOrStdin().(*os.File)
+	if !isFile {
+		return 0, false
+	}
+	return int(in.Fd()), term.IsTerminal(int(in.Fd()))
+}
+
+// readTyped reads a passphrase, or a recovery key, which may have several lines.
+func readTyped(c *cobra.Command, prompt string) (typed string, err error) {
+	if terminal, isTerminal := terminalOf(c); isTerminal {
+		typed, err = askTyped(c.Context(), &passwordSource{command: c}, terminal, prompt)
+	} else {
+		typed, err = readPipedText(c)
+	}
+	if err == nil && strings.TrimSpace(typed) == "" {
+		err = usageError{errors.New(errors.KindInvalid, "nothing was typed, and nothing was changed")}
+	}
+	return typed, err
+}
+
+func askTyped(ctx context.Context, source *passwordSource, terminal int, prompt string) (typed string, _ error) {
+	for {
+		line, err := source.prompt(ctx, terminal, prompt)
+		typed += string(line) + "\n"
+		if err != nil || len(line) == 0 || !vault.IsCutShort(typed) {
+			return typed, err
+		}
+		prompt = "The rest of the key: "
+	}
+}
+
+func readPipedText(c *cobra.Command) (string, error) {
+	var text []byte
+	in := transform.NewReader(c.InOrStdin(), unicode.BOMOverride(transform.Nop))
+	if err := untilStopped(c.Context(), func() (err error) {
+		text, err = io.ReadAll(io.LimitReader(in, typedBytesMax))
+		return err
+	}); err != nil {
+		return "", err
+	}
+	return string(text), nil
+}
