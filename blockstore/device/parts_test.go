@@ -18,6 +18,7 @@ import (
 	"dfs/blockstore/device/internal/chunkmap"
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
+	"dfs/internal/base/hostfile/directio"
 )
 
 // The tests of this package drive a whole device. This file has all that they know of the inside of its parts.
@@ -97,7 +98,10 @@ func (d *Device) filePairs(c window.Class) reflect.Value {
 
 // descriptors returns the buffered and the direct descriptor of a real file.
 func descriptors(f window.File) (buffered, direct *os.File) {
-	return *fieldOf[*os.File](f, "f"), *fieldOf[*os.File](f, "direct")
+	if wrapped := *fieldOf[*directio.File](f, "direct"); wrapped != nil {
+		direct = wrapped.File
+	}
+	return *fieldOf[*os.File](f, "f"), direct
 }
 
 // cachedChunk is a chunk in the map's cache.

@@ -2,6 +2,7 @@ package seglog
 
 import (
 	stderrors "errors"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/directio"
 	"dfs/internal/base/hostfile/lockfile"
 	"dfs/internal/space/diskspace"
 )
@@ -167,14 +169,14 @@ func (o *osFS) Open(name string, create bool) (File, error) {
 		return nil, err
 	}
 	if !o.direct {
-		return &osFile{f: f, disk: o.disk}, nil
+		return &osFile{f: f, transfers: f, disk: o.disk}, nil
 	}
 	s, err := openFlags(o.path(name), flags|unix.O_DSYNC)
 	if err != nil {
 		_ = f.Close()
 		return nil, err
 	}
-	return &osFile{f: f, dsync: s, disk: o.disk}, nil
+	return &osFile{f: f, transfers: directio.Wrap(f), dsync: s, disk: o.disk}, nil
 }
 
 func openFlags(path string, flags int) (*os.File, error) {
@@ -213,13 +215,19 @@ func (o *osFS) List() ([]string, error) {
 
 // osFile is a file of the host; dsync is a second descriptor with O_DSYNC, nil in buffered mode.
 type osFile struct {
-	f     *os.File
-	dsync *os.File
-	disk  *diskspace.Owner // may be nil
+	f         *os.File
+	transfers readerWriterAt // of f; past the page cache, except in buffered mode
+	dsync     *os.File
+	disk      *diskspace.Owner // may be nil
 }
 
-func (f *osFile) ReadAt(p []byte, off int64) (int, error)  { return f.f.ReadAt(p, off) }
-func (f *osFile) WriteAt(p []byte, off int64) (int, error) { return f.f.WriteAt(p, off) }
+type readerWriterAt interface {
+	io.ReaderAt
+	io.WriterAt
+}
+
+func (f *osFile) ReadAt(p []byte, off int64) (int, error)  { return f.transfers.ReadAt(p, off) }
+func (f *osFile) WriteAt(p []byte, off int64) (int, error) { return f.transfers.WriteAt(p, off) }
 func (f *osFile) Sync() error                              { return f.f.Sync() }
 
 func (f *osFile) Truncate(size int64) error {

@@ -55,7 +55,7 @@ var directions = []direction{
 		why: "only backupset knows both formats"},
 	{from: []string{"dfs/wal"}, deny: []string{"dfs/"}, why: "wal knows nobody",
 		allow: append(internal("base/blockio", "base/crc", "space/diskspace", "base/errors",
-			"base/fields", "base/hostfile/lockfile", "base/pagemem"), "dfs/wal")},
+			"base/fields", "base/hostfile/directio", "base/hostfile/lockfile", "base/pagemem"), "dfs/wal")},
 	{from: []string{"dfs/wal/seglog"}, deny: []string{"dfs/wal$"}, why: "the segmented log knows no records"},
 	{from: []string{"dfs/blockstore/device"}, deny: []string{"dfs/blockstore/raftstore", "dfs/blockstore/blockrpc"}, tests: true, why: "the device knows neither Raft nor the network"},
 	{from: []string{"dfs/blockstore/raftstore"}, deny: []string{"dfs/blockstore/device", "dfs/blockstore/blockrpc"}, why: "raftstore works on interfaces"},

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/directio"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/pagemem"
 	"dfs/internal/space/diskspace"
@@ -43,7 +44,7 @@ func (v *HostVolume) Open(name string, create bool) (File, error) {
 	if v.Direct {
 		// A host file system without direct I/O refuses the open; the page cache does then.
 		if d, err := os.OpenFile(path, os.O_RDWR|unix.O_DIRECT, 0); err == nil {
-			of.direct = d
+			of.direct = directio.Wrap(d)
 		}
 	}
 	if v.Disk != nil {
@@ -84,14 +85,14 @@ func (v *HostVolume) Free() (uint64, error) {
 // keeps both views coherent: a direct write drops the cached pages of its range.
 type osFile struct {
 	f      *os.File
-	direct *os.File // nil: not available
+	direct *directio.File // nil: not available
 
 	scattered *os.File // for small reads of sparse layers (prefetch.go); nil: not available
 }
 
 func (o *osFile) ReadAt(p []byte, off int64) error { return readFull(o.f, p, off) }
 
-func readFull(f *os.File, p []byte, off int64) error {
+func readFull(f io.ReaderAt, p []byte, off int64) error {
 	n, err := f.ReadAt(p, off)
 	if err == io.EOF {
 		clear(p[n:])

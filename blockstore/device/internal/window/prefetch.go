@@ -13,7 +13,7 @@ const DirectReadMin = 512 << 10
 // allocation of pages. A long run does so unless its first block is cached. The check brings that block into the cache,
 // so a run that is read again while the host keeps the block is cached whole.
 func (o *osFile) BypassesCache(p []byte, off int64) bool {
-	if len(p) < DirectReadMin || o.scattered == nil || o.direct == nil {
+	if len(p) < DirectReadMin || o.scattered == nil || o.direct == nil || o.direct.IsEmulated() {
 		return false
 	}
 	_, err := unix.Preadv2(int(o.scattered.Fd()), [][]byte{p[:blockSize]}, off, unix.RWF_NOWAIT)
