@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/transport"
 	"dfs/internal/wire/blockpb"
 )
 
@@ -48,6 +49,7 @@ type fakeCluster struct {
 	changes []string // accepted so far, such as "remove c"
 	chunks  func(addr string) ([]*blockpb.ChunkHash, error)
 
+	locked   []string           // addresses that refuse as a locked member does
 	services func(*grpc.Server) // registers further services on each node; may be nil
 }
 
@@ -75,6 +77,9 @@ func (f *fakeCluster) dial(t *testing.T) *Client {
 	}
 	slices.Sort(seeds)
 	client, err := Dial(t.Context(), seeds, Options{Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+		if slices.Contains(f.locked, addr) {
+			return nil, errors.New(errors.KindUnavailable, "%w", transport.ErrLocked)
+		}
 		if l := listeners[addr]; l != nil {
 			return l.DialContext(ctx)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"dfs/admin/internal/verdict"
@@ -67,6 +68,8 @@ type Status struct {
 	Pool *Pool `json:"pool,omitempty"`
 	// Quotas is empty if there are none, or if the leader did not report on them.
 	Quotas []Quota `json:"quotas,omitempty"`
+	// Encryption is nil unless the cluster is known to be encrypted.
+	Encryption *Encryption `json:"encryption,omitempty"`
 	// Leader is the leader's own report, or nil.
 	Leader *raftstore.Status `json:"-"`
 
@@ -101,7 +104,10 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 		return nil, err
 	}
 	f := replies.Figures(c.seeds)
+	var asks sync.WaitGroup
+	asks.Go(func() { f.MemberStates = c.memberStates(ctx, f) })
 	c.askLeader(ctx, f)
+	asks.Wait()
 	f.HostsErr = c.checkHosts(ctx)
 	j := verdict.Judge(f, time.Now())
 	return &Status{Cluster: c.cluster.ID(), Verdict: j.Verdict, Full: j.Full, Cause: j.Cause, Next: j.Next,
@@ -109,7 +115,7 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 		Faults: j.Faults, Shortages: j.Shortages, Warnings: j.Warnings,
 		Nodes: nodesOf(f.Members), Others: nodesOf(f.Others), Leader: f.Leader,
 		Snapshots: snapshotStatusOf(f.Snapshots), BackupJobs: f.BackupJobs, Pool: f.Pool, Quotas: f.Quotas,
-		members: f.Members, others: f.Others, commands: f.Commands}, nil
+		Encryption: j.Encryption, members: f.Members, others: f.Others, commands: f.Commands}, nil
 }
 
 func nodesOf(list verdict.Nodes) (nodes []Node) {
@@ -157,6 +163,9 @@ func (c *Client) WaitHealthy(ctx context.Context, wait time.Duration, progress f
 
 // unreachable is the error for a member whose reply was needed.
 func unreachable(n verdict.Node) error {
+	if n.State == StateLocked {
+		return errors.New(errors.KindUnavailable, "%s; run dfs unlock there", n.Trouble())
+	}
 	return errors.New(errors.KindUnavailable, "node %s at %s does not answer: %s",
 		cmp.Or(n.ID, "?"), n.Address, escape.FirstLine(n.Error))
 }

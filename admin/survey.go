@@ -13,6 +13,7 @@ import (
 	"dfs/internal/base/parse"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/net/cluster"
+	"dfs/internal/wire/encryptionpb"
 	"dfs/internal/wire/jobpb"
 	"dfs/internal/wire/poolpb"
 	"dfs/internal/wire/quotapb"
@@ -31,7 +32,8 @@ func (c *Client) survey(ctx context.Context) verdict.Survey {
 	ask := func(addr string) {
 		search.Ask(parse.AddressKey(addr), func() verdict.Reply {
 			status, err := c.statusAt(ctx, addr)
-			return verdict.Reply{Address: addr, Status: status, Err: err}
+			isLocked := err != nil && c.cluster.FoundLockedStore(addr)
+			return verdict.Reply{Address: addr, Status: status, Err: err, Locked: isLocked}
 		})
 	}
 	for _, addr := range c.seeds {
@@ -99,10 +101,15 @@ func (c *Client) askLeader(ctx context.Context, f *verdict.Figures) {
 			}
 		})
 	}
-	if f.Leader.ActiveFeatures.Has(blockstore.FeaturePool) {
+	if f.Leader.ActiveFeatures.Has(blockstore.FeaturePool) || f.MayBeEncrypted() {
 		asks.Go(func() {
 			reply, _ := poolpb.NewPoolAdminClient(conn).Status(ctx, &poolpb.StatusRequest{})
-			if pool, err := poolOf(reply); err == nil && pool.Enabled {
+			pool, err := poolOf(reply)
+			if err != nil {
+				return
+			}
+			f.PoolNodes = pool.Nodes
+			if pool.Enabled {
 				f.Pool = pool
 			}
 		})
@@ -118,4 +125,25 @@ func (c *Client) askLeader(ctx context.Context, f *verdict.Figures) {
 		reply, _ := snapshots.Overview(ctx, &snapshotpb.OverviewRequest{Holdings: true})
 		f.Holdings = reply.GetHoldings()
 	}
+}
+
+// memberStates asks the members that have replied about their encryption. It leaves out those that do not reply again.
+func (c *Client) memberStates(ctx context.Context, f *verdict.Figures) []*encryptionpb.MemberState {
+	if !f.MayBeEncrypted() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	members := f.Members.Replying()
+	states := make([]*encryptionpb.MemberState, len(members))
+	var asks sync.WaitGroup
+	for i, n := range members {
+		if conn, err := c.cluster.Conn(n.ReachedAt); err == nil {
+			asks.Go(func() {
+				states[i], _ = encryptionpb.NewEncryptionClient(conn).Member(ctx, &encryptionpb.MemberRequest{})
+			})
+		}
+	}
+	asks.Wait()
+	return slices.DeleteFunc(states, func(s *encryptionpb.MemberState) bool { return s == nil })
 }

@@ -14,6 +14,13 @@ type (
 	WarningKind = verdict.WarningKind
 	// Space has SizeBytes, UsedBytes and AvailableBytes, as df shows them for the whole file system.
 	Space = verdict.Space
+	// Encryption has the Mode and the public Recovery key of an encrypted cluster, its Directories, its Notes and its
+	// latest Unlocks. docs/reference/status.md describes the fields.
+	Encryption = verdict.Encryption
+	// Directory says whether a member's store or a pool disk is encrypted and locked, and what opens it.
+	Directory = verdict.Directory
+	// Unlock says which Node has got its secret, By which member, From which IP address, and at what Time.
+	Unlock = verdict.Unlock
 )
 
 // The verdicts.
@@ -32,6 +39,7 @@ const (
 	StateMoved    = verdict.StateMoved    // runs at another address than the recorded one
 	StateLost     = verdict.StateLost     // a node with another data directory has its address
 	StateSilent   = verdict.StateSilent   // does not reply
+	StateLocked   = verdict.StateLocked   // runs, and waits for the key of its encrypted store
 
 	StateOutside = verdict.StateOutside // waits to be added, was removed, or has no cluster yet
 	StateClone   = verdict.StateClone   // runs on a copy of the data directory of a member that runs, too
@@ -80,4 +88,23 @@ const (
 	WarnJobOverdue   = verdict.WarnJobOverdue   // likewise
 	WarnJobDamage    = verdict.WarnJobDamage    // likewise
 	WarnJobDoubt     = verdict.WarnJobDoubt     // likewise
+	WarnUnencrypted  = verdict.WarnUnencrypted  // its Subject is "store" or "pool"
+	WarnWrap         = verdict.WarnWrap         // its Subject is a pool disk's id, or "" for the store
+	WarnNoUnlocker   = verdict.WarnNoUnlocker
+	WarnKeyChange    = verdict.WarnKeyChange // its Node is the member that the others wait for
+	WarnKeyUpkeep    = verdict.WarnKeyUpkeep
+)
+
+// The kinds of Encryption.Notes.
+const (
+	NoteAdmitted   = verdict.NoteAdmitted
+	NoteOneMember  = verdict.NoteOneMember
+	NoteSlowCipher = verdict.NoteSlowCipher
+	NoteBackup     = verdict.NoteBackup // its Subject is the job's name
+)
+
+// The values of Encryption.Mode.
+const (
+	ModePeers  = verdict.ModePeers  // two locked members unlock each other
+	ModeManual = verdict.ModeManual // only an unlocked member unlocks another
 )

@@ -52,7 +52,9 @@ func JobNodeRemedy(id string) string {
 func jobWarnings(f *Figures, now time.Time) (warnings []Warning) {
 	for _, j := range f.BackupJobs {
 		next, good := "run "+f.Commands.runJob(j.Name), "it has no good backup yet"
-		if f.Members.Replying().WithID(j.Node) == nil {
+		if locked := f.Members.In(StateLocked).WithID(j.Node); locked != nil {
+			next = locked.unlockRemedy()
+		} else if f.Members.Replying().WithID(j.Node) == nil {
 			next = JobNodeRemedy(j.Node)
 		}
 		if !j.LastGood.IsZero() {

@@ -9,13 +9,15 @@
 //
 // Shortages (why writes fail with ENOSPC) and warnings (what is slow, or will soon fail) never change the verdict.
 // So a cluster can be "healthy but full". A figure that an older node does not report causes no warning.
+// A lasting limit of encryption that the operator may have chosen is only a note, which nobody is notified of.
 //
 // # The order of faults
 //
 // The first fault supplies the next step, so faults are listed in the order in which to repair them:
 //
 //  1. Damage to the pool, which is critical: lost data, a stopped collector, unreachable data (pool.go).
-//  2. Members, by state: clone, moved, lost, failed, silent, detached, behind, and then up but no voter (members.go).
+//  2. Members, by state: clone, moved, lost, failed, locked, silent, detached, behind, and then up but no voter
+//     (members.go).
 //  3. The pool's nodes and disks, in the order of the leader's report (pool_disks.go).
 //  4. A pool that is paused after a recovery.
 //  5. Missing copies or shards, which the repairs above usually bring back.

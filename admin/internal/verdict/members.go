@@ -10,7 +10,8 @@ import (
 )
 
 // urgency orders the states by which to repair first.
-var urgency = []State{StateClone, StateMoved, StateLost, StateFailed, StateSilent, StateDetached, StateBehind, StateUp}
+var urgency = []State{StateClone, StateMoved, StateLost, StateFailed, StateLocked, StateSilent, StateDetached,
+	StateBehind, StateUp}
 
 // memberFaults lists the members that need attention and their clones, the most urgent first.
 func memberFaults(f *Figures) (faults []Warning) {
@@ -20,7 +21,11 @@ func memberFaults(f *Figures) (faults []Warning) {
 		return slices.Index(urgency, a.State) - slices.Index(urgency, b.State)
 	})
 	for _, n := range troubled {
-		faults = append(faults, Warning{Kind: FaultNode, Node: n.ID, Cause: n.Trouble(), Next: n.remedy(f.Others, f.Commands)})
+		fault := Warning{Kind: FaultNode, Node: n.ID, Cause: n.Trouble(), Next: n.remedy(f.Others, f.Commands)}
+		if n.State == StateLocked { // news, even if the member was reported as silent
+			fault.Subject = string(StateLocked)
+		}
+		faults = append(faults, fault)
 	}
 	return faults
 }
@@ -42,6 +47,8 @@ func (n Node) Trouble() string {
 		return fmt.Sprintf("node %s is lost: a node with another data directory has its address", n.ID)
 	case StateFailed:
 		return fmt.Sprintf("node %s has failed: %s", n.ID, escape.FirstLine(n.Details.Failure))
+	case StateLocked:
+		return n.name() + " is locked"
 	case StateSilent:
 		return fmt.Sprintf("node %s does not answer", n.ID)
 	case StateDetached:
@@ -68,6 +75,8 @@ func (n Node) remedy(others Nodes, dfs Commands) string {
 		return dfs.memberLine("node replace", n.ID, heir.ID, n.Address)
 	case n.State == StateFailed:
 		return fmt.Sprintf("start node %s; %s", n.ID, n.replaceRemedy(dfs))
+	case n.State == StateLocked:
+		return n.unlockRemedy()
 	case n.State == StateSilent:
 		return fmt.Sprintf("start node %s; %s; %s", n.ID, n.moveRemedy(), n.replaceRemedy(dfs))
 	case n.HasStaleAddress():
@@ -130,6 +139,8 @@ func whyDown(f *Figures) (cause, next string) {
 	switch {
 	case f.HostsErr != nil:
 		cause = f.HostsErr.Error()
+	case len(f.Members.In(StateLocked)) > 0 && !quorum && len(moves) == 0:
+		return whyLocked(f.Members)
 	case len(replying) == 0:
 		cause, next = needsMajority, "start the nodes, or correct the addresses"
 	case slices.ContainsFunc(replying, func(n Node) bool { return !n.IsMember && n.Details.Cluster != "" }):

@@ -19,6 +19,7 @@ const (
 	StateMoved    State = "moved"
 	StateLost     State = "lost"
 	StateSilent   State = "silent"
+	StateLocked   State = "locked"
 	StateOutside  State = "outside"
 	StateClone    State = "clone"
 )

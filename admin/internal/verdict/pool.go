@@ -197,8 +197,11 @@ func (p pool) narrowing() []Warning {
 		return nil
 	}
 	cause := "no disk can take the missing shards of " + parse.SizeText(p.Work.AwaitDiskBytes)
-	next := "bring back or replace the disk that had them; to rewrite that data for fewer nodes now, run: " +
-		p.dfs.Line("pool narrow")
+	next := "bring back or replace the disk that had them"
+	if p.hasLocked() {
+		next = "unlock the node or the disk that has them"
+	}
+	next += "; to rewrite that data for fewer nodes now, run: " + p.dfs.Line("pool narrow")
 	if p.Work.NarrowStartsInSeconds > 0 {
 		cause += ", so narrowing starts to rewrite that data in " + spanText(p.Work.NarrowStartsInSeconds)
 		next += "; to wait longer, run: " + p.dfs.Line("pool narrow --in 14d")

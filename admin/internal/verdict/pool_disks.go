@@ -46,6 +46,10 @@ func diskFaults(n report.Node, dfs Commands) (faults []Warning) {
 		switch {
 		case d.State.Readable():
 			continue
+		case d.State == report.Locked:
+			trouble = "is locked"
+			next = fmt.Sprintf("its node gets the key from the leader within seconds; if this lasts, see why with %s, "+
+				"or on %s, run: dfs unlock %s", dfs.Line("disk ls"), n.ID, escape.ShellWord(d.Path))
 		case d.State == report.Refused:
 			trouble = "is a clone, or belongs to another node or cluster"
 			next = fmt.Sprintf("see why with %s, and do not erase it while data is lacking; "+
@@ -89,5 +93,13 @@ func slowPoolDisks(nodes []report.Node, dfs Commands) (warnings []Warning) {
 func (p pool) lacksDisks() bool {
 	return p.isKnown() && slices.ContainsFunc(p.Nodes, func(n report.Node) bool {
 		return slices.ContainsFunc(n.Disks, func(d report.Disk) bool { return !d.State.Readable() })
+	})
+}
+
+// hasLocked reports whether a disk is locked, or the member that has it.
+func (p pool) hasLocked() bool {
+	return slices.ContainsFunc(p.Nodes, func(n report.Node) bool {
+		return p.members.In(StateLocked).WithID(n.ID) != nil ||
+			slices.ContainsFunc(n.Disks, func(d report.Disk) bool { return d.State == report.Locked })
 	})
 }

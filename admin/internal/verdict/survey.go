@@ -15,6 +15,7 @@ type Reply struct {
 	Address string
 	Status  *raftstore.Status
 	Err     error
+	Locked  bool // Err is the refusal of a member whose store is locked
 }
 
 // isFrom reports whether the reply comes from member m's data directory.
@@ -24,6 +25,9 @@ func (r Reply) isFrom(m raftstore.Member) bool {
 
 // node describes whoever replied, as a node that is no member.
 func (r Reply) node() Node {
+	if r.Locked {
+		return Node{Address: r.Address, State: StateLocked, Error: "its store is locked"}
+	}
 	if r.Status == nil {
 		return Node{Address: r.Address, State: StateSilent, Error: fmt.Sprint(r.Err)}
 	}

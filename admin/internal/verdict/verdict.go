@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/quota"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/pool/report"
+	"dfs/internal/wire/encryptionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/watchpb"
 )
@@ -40,6 +41,9 @@ type Figures struct {
 	Watch      *watchpb.OverviewResponse
 	BackupJobs []backupjob.Job // see SetBackupJobs
 	Quotas     []quota.Report
+
+	MemberStates []*encryptionpb.MemberState // of the members that have replied; empty unless MayBeEncrypted
+	PoolNodes    []report.Node               // from the leader, also before the pool is enabled
 }
 
 // Judgement is the result of Judge. admin.Status documents its fields.
@@ -50,13 +54,14 @@ type Judgement struct {
 	Survives                    *int
 	Space                       *Space
 	LimitedBy                   string
+	Encryption                  *Encryption
 	Faults, Shortages, Warnings []Warning
 }
 
 // Judge does not change f.
 func Judge(f *Figures, now time.Time) Judgement {
 	pool := poolOf(f)
-	j := Judgement{Verdict: Down, LimitedBy: limitingNode(f.Members, f.Leader)}
+	j := Judgement{Verdict: Down, LimitedBy: limitingNode(f.Members, f.Leader), Encryption: encryptionOf(f)}
 	var spaceWarnings []Warning
 	if f.Leader == nil {
 		j.Cause, j.Next = whyDown(f)
@@ -74,7 +79,8 @@ func Judge(f *Figures, now time.Time) Judgement {
 		spaceWarnings = space.warnings(j.Shortages, j.Survives)
 	}
 	j.Warnings = slices.Concat(memberWarnings(f, j.Shortages, now), pool.warnings(), spaceWarnings, quotaWarnings(f),
-		snapshotWarnings(f, now), jobWarnings(f, now), notifyWarnings(f), accountWarnings(f))
+		snapshotWarnings(f, now), jobWarnings(f, now), notifyWarnings(f), accountWarnings(f),
+		encryptionWarnings(f, j.Encryption))
 	return j
 }
 

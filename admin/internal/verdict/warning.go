@@ -16,7 +16,7 @@ type Warning struct {
 // WarningKind names a condition for programs.
 type WarningKind string
 
-// The kinds of faults, shortages and warnings. docs/reference/status.md gives the condition of each.
+// The kinds of faults, shortages, warnings and notes. docs/reference/status.md gives the condition of each.
 const (
 	FaultNode        WarningKind = "node"
 	FaultDisk        WarningKind = "disk"
@@ -56,4 +56,14 @@ const (
 	WarnJobOverdue   WarningKind = "backup_job_overdue"
 	WarnJobDamage    WarningKind = "backup_job_damage"
 	WarnJobDoubt     WarningKind = "backup_job_doubt"
+	WarnUnencrypted  WarningKind = "unencrypted"
+	WarnWrap         WarningKind = "wrap"
+	WarnNoUnlocker   WarningKind = "no_unlocker"
+	WarnKeyChange    WarningKind = "key_change"
+	WarnKeyUpkeep    WarningKind = "key_upkeep"
+
+	NoteAdmitted   WarningKind = "admitted"
+	NoteOneMember  WarningKind = "one_member"
+	NoteSlowCipher WarningKind = "slow_cipher"
+	NoteBackup     WarningKind = "backup_unencrypted"
 )

@@ -3,6 +3,7 @@ package backupjob
 
 import (
 	"regexp"
+	"strings"
 	"time"
 
 	"dfs/internal/base/errors"
@@ -108,6 +109,9 @@ func (s Settings) Validate() error {
 	}
 	return errors.New(errors.KindInvalid, "%s", why)
 }
+
+// IsUnencrypted reports whether the job's repository has no recipients. Their digest is all zeros then.
+func IsUnencrypted(j Job) bool { return j.Recipients != "" && strings.Trim(j.Recipients, "0") == "" }
 
 // Encode returns the job as it is sent and stored.
 func (j Job) Encode() (*jobpb.Job, error) {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	stderrors "errors"
 	"net"
 	"sync/atomic"
 
@@ -37,6 +38,18 @@ func (w *RefusalWatch) Refusal(addr string, err error) error {
 		return *dialErr
 	}
 	return nil
+}
+
+// FoundLockedStore reports whether the last dial to addr has found a member whose store is locked.
+func (c *Cluster) FoundLockedStore(addr string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := c.nodes[addr]
+	if n == nil {
+		return false
+	}
+	dialErr := n.watch.lastDial.Load()
+	return dialErr != nil && stderrors.Is(*dialErr, transport.ErrLocked)
 }
 
 // noteRefusalLocked records the outcome of a question to n.
