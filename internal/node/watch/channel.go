@@ -39,6 +39,7 @@ type delivery struct {
 	event    notify.Event
 	status   *admin.Status
 	problems []problem
+	unlocks  []admin.Unlock // the news of the event Unlock
 	began    time.Time
 	err      error
 }
@@ -83,7 +84,11 @@ func (c *channel) nextMessage(s *admin.Status, leads bool, now time.Time) delive
 	c.alone.expire(after, now)
 	if leads {
 		c.shared.expire(after, now)
-		if event := c.shared.due(problems, after, now); event != "" {
+		event := c.shared.due(problems, after, now)
+		if news := c.shared.newUnlocks(unlocksOf(s)); len(news) > 0 && event != notify.Problem {
+			return delivery{tracker: &c.shared, event: notify.Unlock, unlocks: news}
+		}
+		if event != "" {
 			return delivery{tracker: &c.shared, event: event, problems: problems}
 		}
 	}
@@ -105,6 +110,9 @@ func (c *channel) finish(d delivery, now time.Time) {
 	if d.err != nil && d.event != ping {
 		c.retryWait = min(max(2*c.retryWait, c.settings.After/4, tick), retryMax)
 		c.notBefore = now.Add(c.retryWait)
+	} else if d.event == notify.Unlock {
+		c.retryWait = 0
+		d.tracker.toldUnlocks(unlocksOf(d.status))
 	} else if d.event != ping {
 		c.retryWait = 0
 		d.tracker.told(d.problems, now)

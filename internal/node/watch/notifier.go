@@ -120,7 +120,7 @@ func (n *notifier) leads(ctx context.Context) bool {
 
 func (n *notifier) start(ctx context.Context, d delivery) {
 	d.channel.busy = true
-	settings, message := d.channel.settings, notify.Compose(d.event, n.Node, d.status, d.began)
+	settings, message := d.channel.settings, notify.Compose(d.event, n.Node, d.status, d.began, d.unlocks...)
 	n.deliveries.Go(func() {
 		if d.err = n.send(ctx, settings, message); ctx.Err() != nil {
 			return

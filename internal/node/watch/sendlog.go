@@ -51,6 +51,7 @@ type sendLog struct {
 	Alarmed  bool                `json:"alarmed,omitempty"` // the last message was about a problem
 	Sent     time.Time           `json:"sent,omitzero"`
 	Error    string              `json:"error,omitempty"` // of the last delivery
+	Unlocks  []toldUnlock        `json:"unlocks,omitempty"`
 }
 
 // episode is a problem that was reported. It is forgotten a day after its end.
@@ -142,7 +143,7 @@ func (l *sendLog) told(problems []problem, now time.Time) {
 		}
 		episodes[p] = e
 	}
-	*l = sendLog{Revision: l.Revision + 1, Problems: episodes, Alarmed: len(problems) > 0, Sent: now}
+	*l = sendLog{Revision: l.Revision + 1, Problems: episodes, Alarmed: len(problems) > 0, Sent: now, Unlocks: l.Unlocks}
 }
 
 // setError records the outcome of a delivery. It keeps the first error of a series, whose texts differ in port numbers.

@@ -70,9 +70,13 @@ func (s service) AddTarget(ctx context.Context, in *watchpb.AddTargetRequest) (*
 	if version == 0 && len(targets) >= targetsMax {
 		return nil, errors.New(errors.KindInvalid, "there are %d targets already: remove one with dfs notify rm ID", targetsMax)
 	}
+	ops := usageKind.DiscardOps(s.Replica, "")
+	if version == 0 {
+		ops = append(ops, s.skipPastUnlocks(ctx, id)...)
+	}
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	if err := targetKind.Put(ctx, s.Replica, id, settings, version, usageKind.DiscardOps(s.Replica, "")...); err != nil {
+	if err := targetKind.Put(ctx, s.Replica, id, settings, version, ops...); err != nil {
 		return nil, err
 	}
 	out := describe(id, settings, sendLog{})

@@ -33,6 +33,7 @@ type world struct {
 	cutOff    string // a node that reaches no leader
 	faults    []admin.Warning
 	warnings  []admin.Warning
+	unlocks   []admin.Unlock
 	space     blockstore.Space
 	broken    notify.Kind // deliveries of this kind hang until their timeout
 	attempts  int         // of those
@@ -169,6 +170,7 @@ func (m *member) status(context.Context) (*admin.Status, error) {
 	s := &admin.Status{Verdict: admin.Down, Nodes: []admin.Node{{ID: "a"}, {ID: "b"}}}
 	if m.Leadership().Leader != "" {
 		m.w.locked(func() { s.Faults, s.Warnings, s.Leader = m.w.faults, m.w.warnings, &raftstore.Status{Space: m.w.space} })
+		m.w.locked(func() { s.Encryption = &admin.Encryption{Unlocks: m.w.unlocks} })
 		if s.Verdict = admin.Healthy; len(s.Faults) > 0 {
 			s.Verdict = admin.Degraded
 		}

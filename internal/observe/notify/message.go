@@ -19,6 +19,7 @@ const (
 	Reminder Event = "reminder" // what was reported still lasts
 	Resolved Event = "resolved" // all is well again
 	Majority Event = "majority" // the sender has a leader again, but other problems remain
+	Unlock   Event = "unlock"   // a member has given a locked member its secret
 	Test     Event = "test"
 )
 
@@ -38,15 +39,17 @@ type Message struct {
 	Faults    []admin.Warning `json:"faults"`
 	Warnings  []admin.Warning `json:"warnings"`
 	Shortages []admin.Warning `json:"shortages,omitempty"`
+	Unlocks   []admin.Unlock  `json:"unlocks,omitempty"`
 	Title     string          `json:"title"`
 	Text      string          `json:"text"`
 }
 
-// Compose returns the message with which node reports s.
-func Compose(event Event, node string, s *admin.Status, now time.Time) Message {
+// Compose returns the message with which node reports s. Only the event Unlock has unlocks.
+func Compose(event Event, node string, s *admin.Status, now time.Time, unlocks ...admin.Unlock) Message {
 	m := Message{Event: event, Cluster: s.Cluster, Node: node, Time: now.UTC().Truncate(time.Second),
 		Verdict: s.Verdict, Critical: s.Critical, Full: s.Full, Cause: s.Cause, Next: s.Next, Shortages: s.Shortages,
-		Faults: append([]admin.Warning{}, s.Faults...), Warnings: append([]admin.Warning{}, s.Warnings...)}
+		Faults: append([]admin.Warning{}, s.Faults...), Warnings: append([]admin.Warning{}, s.Warnings...),
+		Unlocks: unlocks}
 	// A mail reader would decode a name that looks like an encoded word of RFC 2047.
 	title := strings.ReplaceAll(fmt.Sprintf("dfs %.8s: %s", s.Cluster, m.headline()), "=?", "= ?")
 	m.Title = escape.Shorten(escape.Line(title), titleBytesMax)
@@ -60,6 +63,10 @@ func Compose(event Event, node string, s *admin.Status, now time.Time) Message {
 	}
 	if event == Test {
 		paragraph("This is a test of dfs notify.", "")
+	}
+	for _, id := range m.unlockedNodes() {
+		paragraph(m.unlockText(id), "if you did not restart it and the power did not fail, it may be stolen: "+
+			"run dfs node remove "+escape.ShellWord(id))
 	}
 	verdict := *s
 	verdict.Next = ""
@@ -85,10 +92,32 @@ func (m Message) headline() string {
 		return "all is well again"
 	case Majority:
 		return "node " + m.Node + " has a leader again"
+	case Unlock:
+		return "unlocked: " + strings.Join(m.unlockedNodes(), ", ")
 	case Reminder:
 		return "reminder: " + m.worst()
 	}
 	return m.worst()
+}
+
+// unlockedNodes names each node once.
+func (m Message) unlockedNodes() (ids []string) {
+	for _, u := range m.Unlocks {
+		ids = append(ids, u.Node)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+func (m Message) unlockText(id string) string {
+	var handouts []string
+	for _, u := range m.Unlocks {
+		if u.Node == id {
+			handouts = append(handouts, fmt.Sprintf("by node %s at %s UTC, from the address %s",
+				u.By, u.Time.UTC().Format(time.DateTime), u.From))
+		}
+	}
+	return "node " + id + " was unlocked " + strings.Join(handouts, ", and ")
 }
 
 func (m Message) worst() string {

@@ -132,3 +132,13 @@ func TestFailuresShowNoSecret(t *testing.T) {
 		timeOut()
 	}
 }
+
+func TestUnlockMessageNamesGiversAndAddress(t *testing.T) {
+	at := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
+	m := Compose(Unlock, "a", &admin.Status{Cluster: "X", Verdict: admin.Healthy}, at,
+		admin.Unlock{Node: "c", By: "a", From: "192.0.2.3", Time: at}, admin.Unlock{Node: "c", By: "b", From: "192.0.2.3", Time: at})
+	const first = "node c was unlocked by node a at 2030-01-02 03:04:05 UTC, from the address 192.0.2.3, and by node b "
+	if m.Title != "dfs X: unlocked: c" || !strings.HasPrefix(m.Text, first) || strings.Count(m.Text, "dfs node remove c") != 1 {
+		t.Errorf("%s\n%s", m.Title, m.Text)
+	}
+}
