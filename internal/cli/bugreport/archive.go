@@ -84,6 +84,8 @@ var secrets = []struct {
 	{"private key", regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`)},
 	{"private key", regexp.MustCompile(`(?s)^.*-----END [A-Z ]*PRIVATE KEY-----`)}, // the tail of a log begins inside a key
 	{"dfs1", regexp.MustCompile(`(?i)dfs1[a-z2-7]{16,}`)},
+	// A whole recovery key in any form that dfs unlock takes, such as in groups or over two lines.
+	{"secret", regexp.MustCompile(`(?i)AGE[\s-]*SECRET[\s-]*KEY[\s-]*[1IL](?:(?:[\s-]|\\n)*[A-Z0-9]){58,}?\b`)},
 	{"age-secret-key-", regexp.MustCompile(`(?i)AGE-SECRET-KEY-[A-Z0-9-]+`)},
 	// A reverse proxy in front of a share may log these headers.
 	{"__secure-dfs=", regexp.MustCompile(`__Secure-dfs=[\w-]+`)},

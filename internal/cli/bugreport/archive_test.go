@@ -3,8 +3,11 @@ package bugreport
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+
+	"dfs/internal/auth/vault"
 )
 
 func TestRedact(t *testing.T) {
@@ -41,5 +44,19 @@ func TestLogsAreBoundedAtALine(t *testing.T) {
 	}
 	if logs, err := findLogs(dir); len(logs) != 1 {
 		t.Errorf("found %v, %v", logs, err)
+	}
+}
+
+func TestRecoveryKeyIsRedactedAsPeopleCopyIt(t *testing.T) {
+	key, public, err := vault.NewRecoveryKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	grouped := key[:16] + regexp.MustCompile(`.{4}`).ReplaceAllString(key[16:], " $0")
+	for _, copied := range []string{key, strings.ToLower(key), grouped, key[:40] + "\n  " + key[40:], key[:40] + `\n` + key[40:],
+		strings.ReplaceAll(key, "-", " ")} {
+		if got := string(redact([]byte("a " + copied + " b " + public))); got != "a [redacted] b "+public {
+			t.Errorf("%q becomes %q", copied, got)
+		}
 	}
 }
