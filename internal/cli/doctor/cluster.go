@@ -22,7 +22,8 @@ const (
 // warningChecks sorts the cluster's own warnings under the checks. The others go under "cluster".
 var warningChecks = map[admin.WarningKind]string{
 	admin.WarnSlowDisk: "disk", admin.WarnSlowLink: "network", admin.WarnCertificate: "certificate",
-	admin.WarnAccount: "accounts",
+	admin.WarnAccount: "accounts", admin.WarnUnencrypted: "encryption", admin.WarnWrap: "encryption",
+	admin.WarnNoUnlocker: "encryption", admin.WarnKeyChange: "encryption", admin.WarnKeyUpkeep: "encryption",
 }
 
 func checkCluster(ctx context.Context, r *Report, s Subject) {
@@ -44,6 +45,7 @@ func checkCluster(ctx context.Context, r *Report, s Subject) {
 		c.add(Problem, err.Error(), "correct that, and run dfs doctor again to check the nodes")
 		return
 	}
+	setup.AddLocalEncryption(status, s.Config)
 	setup.AdviseMove(ctx, status, s.Config)
 	if status.Verdict == admin.Healthy && !status.Full {
 		c.ok("%s", status.Summary())
@@ -55,6 +57,7 @@ func checkCluster(ctx context.Context, r *Report, s Subject) {
 	for _, w := range status.Warnings {
 		r.check(cmp.Or(warningChecks[w.Kind], "cluster")).add(Warning, w.Cause, w.Next)
 	}
+	checkBackupEncryption(r.check("encryption"), status)
 	checkPool(r.check("pool"), status)
 	checkSharedQuota(r.check("accounts"), status)
 	checkRoutines(ctx, r.check("routines"), s.Cluster, status)
@@ -73,6 +76,7 @@ type probe struct {
 	admin.Probe
 	node, address string
 	failure       string
+	isLocked      bool
 }
 
 func probeAll(ctx context.Context, cluster Cluster, nodes []admin.Node) []probe {
@@ -85,6 +89,7 @@ func probeAll(ctx context.Context, cluster Cluster, nodes []admin.Node) []probe 
 		p.node, p.address = "node "+cmp.Or(n.ID, "?"), cmp.Or(n.MovedTo, n.Address)
 		if n.Details == nil {
 			p.failure = cmp.Or(n.Error, "no reply")
+			p.isLocked = n.State == admin.StateLocked
 			continue
 		}
 		wg.Go(func() {
@@ -99,6 +104,10 @@ func probeAll(ctx context.Context, cluster Cluster, nodes []admin.Node) []probe 
 }
 
 func (p probe) judgeNetwork(c check) {
+	if p.isLocked { // the verdict has the next step
+		c.add(Skipped, fmt.Sprintf("this machine reaches %s at %s, which is locked", p.node, p.address), "")
+		return
+	}
 	if p.failure != "" {
 		c.add(Problem, fmt.Sprintf("this machine cannot use %s at %s: %s", p.node, p.address, p.failure),
 			"check that the node runs (systemctl status dfs), that it still has this address (else see dfs node move --help), "+

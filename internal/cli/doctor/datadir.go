@@ -1,15 +1,41 @@
 package doctor
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"dfs/internal/auth/vault"
+	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/space/diskspace"
 )
+
+// checkDataDir measures the directory that has the data, and reports whether that is encrypted. It does not look into
+// a locked one. dir may be empty.
+func checkDataDir(ctx context.Context, c check, dir string, isConfigured bool) (isVault bool) {
+	if dir == "" {
+		checkDisk(ctx, c, dir)
+		return false
+	}
+	state, err := vault.At(dir).State()
+	switch {
+	case errors.Is(err, errors.KindInvalid):
+		c.add(Problem, err.Error(), "do that, and run dfs doctor again")
+	case state == vault.Locked && isConfigured:
+		c.add(Problem, "the store in "+dir+" is locked", "start this node and another member, or run: dfs unlock")
+	case state == vault.Locked:
+		c.add(Problem, dir+" is locked", "run: dfs unlock "+escape.ShellWord(dir))
+	case state == vault.Unlocked:
+		checkDisk(ctx, c, vault.At(dir).Inner())
+	case !isConfigured || checkHoldsNode(c, dir): // checkDisk reports a directory that cannot be inspected
+		checkDisk(ctx, c, dir)
+	}
+	return state.IsEncrypted()
+}
 
 // checkHoldsNode returns false if a configured node's directory lacks the node. That is what a mount point looks like
 // without its disk, and a measurement would be of the disk below. Other failures are left to checkDisk.

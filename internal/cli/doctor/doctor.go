@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
 	"dfs/internal/ops/household"
+	"dfs/internal/ops/setup"
 )
 
 // Level is the weight of a finding.
@@ -69,8 +71,10 @@ func Run(ctx context.Context, s Subject) *Report {
 	m.checkKernel(r.check("kernel"))
 	m.checkFUSE(r.check("fuse"))
 	m.checkHelpers(r.check("helpers"))
-	if disk := r.check("disk"); !configured || checkHoldsNode(disk, s.Data) {
-		checkDisk(ctx, disk, s.Data)
+	isVault := checkDataDir(ctx, r.check("disk"), s.Data, configured)
+	if isVault || setup.IsEncrypted(s.Config) {
+		checkCipher(r.check("encryption"), vault.LacksAES())
+		m.checkSwap(r.check("encryption"))
 	}
 	checkTimeSync(r.check("clock"))
 	checkConfig(r, s, time.Now())

@@ -2,11 +2,8 @@ package unlock
 
 import (
 	"maps"
-	"runtime"
 	"slices"
 	"time"
-
-	"golang.org/x/sys/cpu"
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/roster"
@@ -45,7 +42,7 @@ func (u *Unlocker) State() (*encryptionpb.MemberState, error) {
 		return nil, err
 	}
 	state := &encryptionpb.MemberState{Node: u.opt.Credentials.Identity().Node, Store: string(s.store),
-		Sequence: s.roster.Sequence, SlowCipher: lacksAES()}
+		Sequence: s.roster.Sequence, SlowCipher: vault.LacksAES()}
 	settings := s.roster.Encryption
 	if settings == nil {
 		return state, nil
@@ -81,16 +78,4 @@ func (u *Unlocker) describePeer(state *encryptionpb.MemberState, s situation, pe
 	if lacksWrap || hasOldSecret {
 		state.Awaits = append(state.Awaits, peer.Name)
 	}
-}
-
-func lacksAES() bool {
-	switch runtime.GOARCH {
-	case "amd64", "386":
-		return !cpu.X86.HasAES
-	case "arm64":
-		return !cpu.ARM64.HasAES
-	case "arm":
-		return !cpu.ARM.HasAES
-	}
-	return false
 }
