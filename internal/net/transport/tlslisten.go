@@ -111,5 +111,8 @@ func (l *listener) logRefusal(raw net.Conn, cause error) {
 	if stderrors.Is(cause, net.ErrClosed) { // by this side
 		return
 	}
+	if stderrors.Is(cause, ErrLocked) { // no fault of the peer, and it would bury why the member stays locked
+		return
+	}
 	l.refusals.Warn(l.guard.log, "refused a connection", "from", raw.RemoteAddr().String(), "cause", cause)
 }
