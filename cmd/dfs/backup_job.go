@@ -118,6 +118,7 @@ func (f *jobFlags) add(ctx context.Context, o *operator) error {
 	if options.Credentials.SessionToken != "" {
 		o.notice("warning: the job fails once its AWS session token expires; repeat this command with a lasting key")
 	}
+	o.warnOfUnencryptedJob(ctx, j)
 	return nil
 }
 
@@ -163,11 +164,40 @@ func showJobs(o *operator, jobs []admin.BackupJob) {
 	}
 }
 
-func (o *operator) printJobStatus(jobs []admin.BackupJob) {
-	for _, j := range jobs {
+func (o *operator) printJobStatus(s *admin.Status) {
+	for _, j := range s.BackupJobs {
 		o.printf("backup job %s: %s; last %s backup: %s\n", j.Name, j.State(time.Now()), backupjob.Quality(j),
 			jobTime(j.LastGood))
+		if note, found := unencryptedJobNote(s, j.Name); found {
+			o.printf("note: %s. Next: %s\n", note.Cause, note.Next)
+		}
 	}
+}
+
+// warnOfUnencryptedJob says nothing if the cluster is not encrypted, or does not report its status.
+func (o *operator) warnOfUnencryptedJob(ctx context.Context, j admin.BackupJob) {
+	if !o.usesTLS() || !backupjob.IsUnencrypted(j) {
+		return
+	}
+	s, err := o.client.StatusWithLeader(ctx)
+	if err != nil {
+		return
+	}
+	if note, found := unencryptedJobNote(s, j.Name); found {
+		o.notice("warning: " + note.Cause + ". Next: " + note.Next)
+	}
+}
+
+func unencryptedJobNote(s *admin.Status, job string) (_ admin.Warning, found bool) {
+	if s.Encryption == nil {
+		return admin.Warning{}, false
+	}
+	for _, note := range s.Encryption.Notes {
+		if note.Kind == admin.NoteBackup && note.Subject == job {
+			return note, true
+		}
+	}
+	return admin.Warning{}, false
 }
 
 func jobTime(t time.Time) string {

@@ -18,7 +18,7 @@ func newEncryptionCommand() *cobra.Command {
 	c := &cobra.Command{Use: "encryption", Short: "encrypt the stores and pool disks, and manage their keys",
 		Example: "  dfs encryption status\n  dfs encryption set --unlock manual"}
 	wait := leaderGroup(c)
-	c.AddCommand(newEncryptionEnableCommand(wait), newEncryptionSetCommand(wait))
+	c.AddCommand(newEncryptionStatusCommand(), newEncryptionEnableCommand(wait), newEncryptionSetCommand(wait))
 	return c
 }
 

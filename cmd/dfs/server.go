@@ -165,7 +165,7 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 			os.Exit(exitFailed)
 		})
 	}
-	if err := openStore(ctx, &opt, configured); err != nil && ctx.Err() != nil {
+	if err := openStore(ctx, &opt, configured, server, &events); err != nil && ctx.Err() != nil {
 		log.Info("stopping")
 		return nil
 	} else if err != nil {

@@ -10,13 +10,17 @@ import (
 	"dfs/internal/client/config"
 	"dfs/internal/node"
 	"dfs/internal/node/unlock"
+	"dfs/internal/observe/console"
+	"dfs/internal/observe/web"
 	"dfs/internal/ops/setup"
 	"dfs/internal/ops/systemd"
 )
 
 // openStore comes before anything looks into a member's data directory. It encrypts a new store if the cluster is
 // encrypted, waits while the store is locked, and then points opt.Data at the data. configured is nil for a plain node.
-func openStore(ctx context.Context, opt *node.Options, configured *config.Config) (err error) {
+// server is nil without --http.
+func openStore(ctx context.Context, opt *node.Options, configured *config.Config, server *web.Server, events *console.Events,
+) (err error) {
 	store := vault.At(opt.Data)
 	if configured == nil {
 		if state, err := store.State(); err == nil && state.IsEncrypted() {
@@ -35,7 +39,13 @@ func openStore(ctx context.Context, opt *node.Options, configured *config.Config
 	}
 	go opt.Unlocker.Run(ctx)
 	if state, _ := store.State(); state == vault.Locked { // Data reports an error
-		if err := awaitUnlock(ctx, *opt); err != nil {
+		stopHTTP, err := serveLockedHTTP(ctx, server, *opt, configured, events)
+		if err != nil {
+			return err
+		}
+		err = awaitUnlock(ctx, *opt)
+		stopHTTP()
+		if err != nil {
 			return err
 		}
 	}

@@ -35,8 +35,8 @@ func newStatusCommand() *cobra.Command {
   down       there is no leader; exit code 3
 
 Warnings come before the verdict and do not change it: a slow disk or link, a lagging node, space that is
-running out, an expiring certificate, a failed scrub, a failing snapshot schedule, an overdue backup.
-dfs notify sends the verdict and the warnings to you.
+running out, an expiring certificate, a failed scrub, a failing snapshot schedule, an overdue backup,
+a disk that is left to encrypt. dfs notify sends the verdict and the warnings to you.
 
 LAG is the number of log entries that the leader has applied and the node has not.`,
 		Example: `  dfs status 127.0.0.1:7470
@@ -74,6 +74,7 @@ func (f *statusFlags) run(ctx context.Context, o *operator) (err error) {
 	if err != nil {
 		return err
 	}
+	setup.AddLocalEncryption(s, o.target.Config)
 	setup.AdviseMove(ctx, s, o.target.Config)
 	if err := f.print(o, s); err != nil {
 		return err
@@ -125,8 +126,11 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 		o.printf("node %s has the least disk space and limits the capacity, since every member holds the whole store\n", s.LimitedBy)
 	}
 	o.printScrubStatus(s.Nodes)
+	if s.Encryption != nil {
+		o.printf("%s (see: dfs encryption status)\n", encryptionSummary(s.Encryption))
+	}
 	o.printSnapshotStatus(s.Snapshots)
-	o.printJobStatus(s.BackupJobs)
+	o.printJobStatus(s)
 	if advises := s.Next != "" || len(s.Warnings) > 0; advises && f.namesConfig && o.usesTLS() {
 		o.printf("before the commands below, run: export %s=%s\n", config.Variable, escape.ShellWord(o.target.Config.Dir))
 	}
@@ -184,6 +188,8 @@ func roleText(n admin.Node) string {
 	switch {
 	case n.State == admin.StateLost:
 		return "lost"
+	case n.State == admin.StateLocked:
+		return "locked"
 	case n.State == admin.StateSilent:
 		return "no answer"
 	case !n.IsMember() && n.Details.Cluster != "":

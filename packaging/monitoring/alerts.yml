@@ -16,6 +16,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no leader"
           description: Run dfs status.
+      - alert: DfsNodeLocked
+        expr: dfs_node_locked == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "the store of {{ $labels.instance }} is locked"
+          description: Start the other members, or run dfs unlock on that node.
       - alert: DfsNodeNotReady
         expr: dfs_node_ready == 0 and dfs_node_has_leader == 1
         for: 15m

@@ -11,7 +11,7 @@ export type Status = {
   cluster: string; verdict: "healthy" | "degraded" | "down"; full: boolean; critical: boolean;
   cause: string; next: string; warnings: Warning[] | null; shortages: Warning[] | null;
   used_bytes: number; capacity_bytes: number; space: { available_bytes: number } | null; pool: Pool | null;
-  nodes: Node[]; snapshots: SnapshotSummary | null; jobs: Job[] | null; quotas: Quota[] | null;
+  nodes: Node[]; snapshots: SnapshotSummary | null; jobs: Job[] | null; quotas: Quota[] | null; encryption?: Encryption;
 };
 export type Warning = { cause: string; next: string };
 export type Pool = {
@@ -28,6 +28,11 @@ export type Node = {
 export type Disk = {
   id: string; path: string; state: string; slow?: boolean; problem?: string; used_bytes: number; size_bytes: number;
 };
+export type Encryption = {
+  mode: string; recovery: string; directories: Directory[] | null; notes: Warning[] | null; unlocks: Unlock[] | null;
+};
+export type Directory = { node: string; disk: string; state: string; openers: string };
+export type Unlock = { node: string; by: string; from: string; time: string };
 export type Job = { name: string; node: string; state: string; last_good?: string; unread?: boolean };
 export type Quota = {
   inode: number; path: string; counting: boolean;

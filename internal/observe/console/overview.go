@@ -102,6 +102,7 @@ type statusView struct {
 	Nodes         []nodeView            `json:"nodes"`
 	Snapshots     *admin.SnapshotStatus `json:"snapshots"`
 	Jobs          []jobView             `json:"jobs"`
+	Encryption    *encryptionView       `json:"encryption,omitempty"`
 }
 
 type jobView struct {
@@ -139,7 +140,8 @@ func (v viewer) warnings(list []admin.Warning) (shown []admin.Warning) {
 func (v viewer) status(s *admin.Status) statusView {
 	view := statusView{Cluster: s.Cluster, Verdict: s.Verdict, Full: s.Full, Critical: s.Critical,
 		Cause: v.diskText(s.Cause, s.Pool), Next: v.diskText(s.Next, s.Pool),
-		Warnings: v.warnings(s.Warnings), Shortages: v.warnings(s.Shortages), Space: s.Space}
+		Warnings: v.warnings(s.Warnings), Shortages: v.warnings(s.Shortages), Space: s.Space,
+		Encryption: v.encryption(s.Encryption)}
 	if s.Leader != nil {
 		view.UsedBytes, view.CapacityBytes = s.Leader.Space.UsedBlocks*wal.BlockSize, s.Leader.Space.CapacityBlocks*wal.BlockSize
 	}

@@ -50,6 +50,7 @@ func everything() string {
 	node.Jobs = []backupjob.Job{{}}
 	mount := Mount{Stats: activity.Stats{Operations: []activity.OperationStats{{Name: "read"}}}}
 	return get(routesOf(func() Node { return node }), "/metrics").Body.String() +
+		get(routesOf(func() LockedNode { return LockedNode{} }), "/metrics").Body.String() +
 		get(routesOf(func() Storage { return Storage{} }), "/metrics").Body.String() +
 		get(routesOf(func() Mount { return mount }), "/metrics").Body.String()
 }
@@ -118,4 +119,15 @@ func TestHungReadingsFailAndDoNotPileUp(t *testing.T) {
 			t.Errorf("%d readings are in progress", len(waiting))
 		}
 	})
+}
+
+func TestLockedNodeIsAliveAndNotReady(t *testing.T) {
+	routes := routesOf(func() LockedNode { return LockedNode{ID: "a"} })
+	alive, ready := get(routes, "/healthz"), get(routes, "/readyz")
+	if alive.Code != 200 || ready.Code != 503 || !strings.Contains(ready.Body.String(), "dfs unlock") {
+		t.Errorf("%d, %d: %s", alive.Code, ready.Code, ready.Body)
+	}
+	if text := get(routes, "/metrics").Body.String(); !strings.Contains(text, "\ndfs_node_locked 1\n") {
+		t.Errorf("the metrics are:\n%s", text)
+	}
 }

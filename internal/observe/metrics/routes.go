@@ -19,7 +19,7 @@ const (
 	readingTimeout = 5 * time.Second
 )
 
-// Reading is a Node or a Mount.
+// Reading is a Node, a LockedNode, a Storage or a Mount.
 type Reading interface {
 	Alive() error
 	Ready() error

@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"dfs/internal/auth/pki"
@@ -48,6 +49,7 @@ type Server struct {
 	listener net.Listener
 	routes   *http.ServeMux
 	http     *http.Server
+	gate     atomic.Pointer[gate] // nil before Start
 }
 
 // CheckAddress returns addr in the form for net.Listen, or an error of KindInvalid. It uses no network.
@@ -94,7 +96,10 @@ func (s *Server) Addr() string { return s.listener.Addr().String() }
 
 // Start serves in the background until Close. admit is used only if the server has credentials.
 func (s *Server) Start(admit Admit) {
-	s.http.Handler = newGate(s.opt, admit, s.routes)
+	if hasStarted := s.gate.Swap(newGate(s.opt, admit, s.routes)) != nil; hasStarted {
+		return
+	}
+	s.http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.gate.Load().ServeHTTP(w, r) })
 	listener := limitConns(s.http, s.listener)
 	if s.opt.Credentials != nil {
 		listener = newDualListener(listener, s.opt.Credentials)
@@ -104,6 +109,14 @@ func (s *Server) Start(admit Admit) {
 			s.opt.Log.Error("the HTTP server has stopped", "address", s.Addr(), "error", err)
 		}
 	}()
+}
+
+// Suspend removes the routes of a server that has started. Until the next Start, it replies with 503 and the reason.
+func (s *Server) Suspend(reason string) {
+	s.routes = http.NewServeMux()
+	s.gate.Store(newGate(s.opt, s.gate.Load().admit, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, reason, http.StatusServiceUnavailable)
+	})))
 }
 
 // Close closes the port and all connections.

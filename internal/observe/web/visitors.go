@@ -57,11 +57,13 @@ func (s *visitorService) Check(ctx context.Context, request *webpb.CheckRequest)
 	return &webpb.CheckResponse{Role: string(id.Role)}, nil
 }
 
-// Visitors is the Admit of a mount, which has no list of enrolled keys and asks the nodes. While no node replies,
-// their last reply about a key stays in force, so that monitoring goes on during an outage.
+// Visitors is the Admit of a mount or a locked member, which has no current list of enrolled keys and asks the nodes.
+// While no node replies, their last reply about a key stays in force, so that monitoring goes on during an outage.
 type Visitors struct {
 	Addrs func() []string // of the nodes
 	Dial  cluster.Dialer
+	// Fallback, if set, decides on a new key while no node replies.
+	Fallback func(pki.Peer) (pki.Identity, error)
 
 	mu    sync.Mutex
 	known map[pki.Fingerprint]visitor
@@ -82,6 +84,9 @@ func (v *Visitors) Admit(ctx context.Context, p pki.Peer, chain []*x509.Certific
 		switch role, err := v.ask(ctx, chain); {
 		case err == nil || errors.Is(err, errors.KindPermission):
 			last = visitor{role: role, refusal: err}
+		case !known && v.Fallback != nil:
+			id, refusal := v.Fallback(p)
+			last = visitor{role: id.Role, refusal: refusal}
 		case !known:
 			return pki.Identity{}, errors.New(errors.KindUnavailable, "no node can confirm the certificate now: %v", err)
 		}

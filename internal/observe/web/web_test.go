@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -107,6 +108,42 @@ func TestServerAndProxy(t *testing.T) {
 	} {
 		if _, err := StartProxy(t.Context(), "127.0.0.1:0", s.Addr(), creds, log); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
+func TestSuspendedServerTakesNewRoutes(t *testing.T) {
+	s := must(Listen(Options{Addr: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler)}))
+	defer s.Close()
+	expect := func(want string) {
+		t.Helper()
+		reply := must(http.Get("http://" + s.Addr() + "/x"))
+		defer func() { _ = reply.Body.Close() }()
+		if got := fmt.Sprintf("%d %s", reply.StatusCode, must(io.ReadAll(reply.Body))); !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	s.Handle("/", http.NotFoundHandler())
+	s.Start(nil)
+	expect("404")
+	s.Suspend("starting")
+	s.Handle("/", echo)
+	expect("503 starting")
+	s.Start(nil)
+	expect("200 monitor /x")
+}
+
+func TestFallbackDecidesWhileNoNodeReplies(t *testing.T) {
+	ca := must(pki.NewCA())
+	v := &Visitors{Addrs: func() []string { return []string{"a:1"} },
+		Dial:     func(context.Context, string) (net.Conn, error) { return nil, errors.Of(errors.KindUnavailable) },
+		Fallback: func(p pki.Peer) (pki.Identity, error) { return admitUnlessRevoked(t.Context(), p, nil) }}
+	for name, isAdmitted := range map[string]bool{"ann": true, "revoked": false} {
+		material := credentials(ca, pki.RoleMonitor, name).Material()
+		chain := []*x509.Certificate{material.Certificate}
+		id, err := v.Admit(t.Context(), must(pki.Verify(chain, material.CAs)), chain)
+		if isAdmitted && (err != nil || id.Role != pki.RoleMonitor) || !isAdmitted && !errors.Is(err, errors.KindPermission) {
+			t.Errorf("%s: %v, %v", name, id, err)
 		}
 	}
 }

@@ -23,9 +23,16 @@ const verdicts = {
   down: ["bad", "Down"],
 };
 /** @type {Partial<Record<string, Tone>>} */
-const nodeTones = { up: "good", behind: "warn", detached: "warn", moved: "warn", outside: "unknown" };
+const nodeTones = { up: "good", behind: "warn", detached: "warn", moved: "warn", locked: "warn", outside: "unknown" };
 /** @type {Partial<Record<string, Tone>>} */
-const diskTones = { ok: "good", full: "warn", draining: "warn", drained: "unknown" };
+const diskTones = { ok: "good", full: "warn", draining: "warn", locked: "warn", drained: "unknown" };
+/** @type {Partial<Record<string, Tone>>} */
+const directoryTones = { "encrypted, unlocked": "good", encrypted: "good", "encrypted, locked": "warn", "not encrypted": "warn" };
+/** @type {Partial<Record<string, string>>} */
+const unlockModes = {
+  peers: "Members unlock each other.",
+  manual: "After a power cut, one member needs dfs unlock.",
+};
 
 /** @param {number} used @param {number} total @param {string} label */
 function meter(used, total, label) {
@@ -46,6 +53,7 @@ function judge(part) {
     return { tone: "unknown", title: "Unknown", cause: `${why}.${last}` };
   }
   let [tone, title] = verdicts[s.critical ? "critical" : s.verdict];
+  if (s.verdict === "down" && s.nodes.some((n) => n.state === "locked")) title = "Locked";
   const warnings = s.warnings ?? [];
   if (s.full) title += tone === "good" ? ", but full" : " and full";
   else if (tone === "good" && warnings.length) title += `, with ${count(warnings.length, "warning")}`;
@@ -129,7 +137,7 @@ function drawNode(n, pool) {
       el("dl", fact("Lag", n.lag === null ? "unknown" : count(n.lag, "entry", "entries")),
         fact(pool ? "Store" : "Stored", bytes(n.used_bytes)), fact("Disk free", bytes(n.free_bytes))),
       meter(n.used_bytes, n.used_bytes + n.free_bytes, "Disk")],
-    !n.replies && n.role !== "storage" && el("p.absent", "No reply: lag and space are unknown."),
+    !n.replies && n.role !== "storage" && n.state !== "locked" && el("p.absent", "No reply: lag and space are unknown."),
     n.error && el("p.muted.reason", n.error),
     pool && (n.disks ? el("ul.disks", n.disks.map(drawDisk)) : el("p.muted.disks", "No pool disks.")));
 }
@@ -233,6 +241,21 @@ function drawQuotas({ quotas }) {
   return folded("quotas", [...quotas].sort((a, b) => fill(b) - fill(a)), (shown) => el("ul.rows", shown.map(row)));
 }
 
+/** @param {api.Status} status */
+function drawEncryption({ encryption }) {
+  if (!encryption) return null;
+  const { mode, recovery, directories, notes, unlocks } = encryption;
+  const row = (/** @type {api.Directory} */ d) => [
+    [el("span.name", d.node), el("small", d.disk ? `disk ${d.disk}` : "store")],
+    badge(directoryTones[d.state] ?? "unknown", d.state), d.openers];
+  const latest = unlocks?.[0];
+  return [
+    el("p", unlockModes[mode], recovery && [" The recovery key has the public half ", el("code", recovery), "."]),
+    folded("encryption", directories ?? [], (shown) => table(["Directory", "State", "Can be unlocked by"], shown.map(row))),
+    latest && empty(`Last unlock: node ${latest.node} by ${latest.by}, from ${latest.from}, at ${moment(latest.time)}.`),
+    notes?.map((note) => empty(`${sentence(note.cause)}. Next: ${note.next}.`))];
+}
+
 /** @param {api.Event[] | null} events */
 function drawEvents(events) {
   const levelBadge = (/** @type {string} */ level) =>
@@ -267,6 +290,8 @@ function draw() {
   replace(find("#role"), o.admin ? "Read-only, with the role admin." :
     "Read-only, with the role monitor. Paths, snapshot names and the text of logged errors are for admins only.");
   drawPart("nodes", o.status, (s) => el("ul.nodes", s.nodes.map((n) => drawNode(n, s.pool))));
+  find("#encryption").toggleAttribute("hidden", !o.status.data?.encryption);
+  drawPart("encryption", o.status, drawEncryption);
   replace(find("#charts .content"), drawCharts(o.history ?? []));
   drawPart("sessions", o.sessions, drawSessions);
   drawPart("locks", o.locks, drawLocks);

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"dfs/admin"
+)
+
+func TestEncryptionSummary(t *testing.T) {
+	store, disk := admin.Directory{Encryption: "encrypted"}, admin.Directory{Disk: "3fa9", Encryption: "encrypted"}
+	for want, e := range map[string]admin.Encryption{
+		"encryption is enabled":                                                         {Directories: []admin.Directory{store, {}}},
+		"encrypted at rest":                                                             {Directories: []admin.Directory{store}},
+		"encrypted at rest; the members unlock each other":                              {Mode: admin.ModePeers, Directories: []admin.Directory{store, store}},
+		"encrypted at rest; after a power cut, it needs dfs unlock":                     {Mode: admin.ModePeers, Directories: []admin.Directory{store, disk}},
+		"encrypted at rest, in part not by dfs; after a power cut, it needs dfs unlock": {Mode: admin.ModeManual, Directories: []admin.Directory{store, {Encryption: "admitted"}}},
+		"encryption is enabled, but the conversion is not finished":                     {Mode: admin.ModePeers, Directories: []admin.Directory{store, {Encryption: "plain"}}},
+	} {
+		if got := encryptionSummary(&e); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestEncryptionStatusRepeatsOnlyItsOwnWarnings(t *testing.T) {
+	s := &admin.Status{Verdict: admin.Degraded,
+		Faults:   []admin.Warning{{Node: "a", Subject: "3fa9", Cause: "locked disk"}, {Node: "b", Cause: "silent"}},
+		Warnings: []admin.Warning{{Kind: admin.WarnSlowDisk, Cause: "slow"}, {Kind: admin.WarnWrap, Cause: "old wrap"}},
+		Encryption: &admin.Encryption{Directories: []admin.Directory{{Node: "b"},
+			{Node: "a", Disk: "3fa9", Path: "/my\ndisk", Encryption: "encrypted", State: "locked"}}}}
+	var out strings.Builder
+	o := &operator{out: &out, progress: newStepLine(io.Discard)}
+	o.printEncryption(encryptionReportOf(s))
+	if text := out.String(); !strings.HasSuffix(text, "no leader\nwarning: locked disk. Next: \nwarning: old wrap. Next: \n") ||
+		strings.Contains(text, "\ndisk") {
+		t.Errorf("got:\n%s", text)
+	}
+}
