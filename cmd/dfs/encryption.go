@@ -8,7 +8,7 @@ import (
 
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
-	"dfs/internal/wire/encryptionpb"
+	"dfs/internal/client/encryptionrpc"
 )
 
 // loneMemberNote is for a cluster whose only member has an encrypted store.
@@ -33,7 +33,7 @@ disks. dfs encryption status lists what is left.`,
 		Example: "  dfs encryption enable",
 	}
 	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
-		change := &settingsChange{command: c, operator: o, wait: *wait, request: &encryptionpb.ChangeRequest{Enable: true}}
+		change := &settingsChange{command: c, operator: o, wait: *wait, request: encryptionrpc.Request{Enable: true}}
 		if err := change.makeRecoveryKey(); err != nil {
 			return err
 		}

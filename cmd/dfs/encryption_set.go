@@ -10,7 +10,6 @@ import (
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/encryptionrpc"
-	"dfs/internal/wire/encryptionpb"
 )
 
 type encryptionSetFlags struct {
@@ -33,23 +32,20 @@ A member or disk that is away follows when it is back. Until then, the old passp
 	c.Flags().StringVar(&f.mode, "unlock", "", "peers or manual")
 	c.Flags().BoolVar(&f.passphrase, "passphrase", false, "set or replace the passphrase for dfs unlock")
 	c.Flags().BoolVar(&f.newRecoveryKey, "new-recovery-key", false, "replace the recovery key, and print the new one")
-	operate(c, 0, wait, func(ctx context.Context, o *operator) error {
-		return f.run(ctx, &settingsChange{command: c, operator: o, wait: *wait, request: &encryptionpb.ChangeRequest{}})
+	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		return f.run(ctx, &settingsChange{command: c, operator: o, wait: *wait})
 	})
-	return c
 }
 
 func (f encryptionSetFlags) run(ctx context.Context, change *settingsChange) error {
-	modes := map[string]encryptionpb.Mode{"": encryptionpb.Mode_MODE_UNCHANGED,
-		"peers": encryptionpb.Mode_MODE_PEERS, "manual": encryptionpb.Mode_MODE_MANUAL}
-	mode, isKnown := modes[strings.ToLower(strings.TrimSpace(f.mode))]
-	switch {
-	case !isKnown:
+	switch mode := strings.ToLower(strings.TrimSpace(f.mode)); {
+	case mode == "peers", mode == "manual":
+		change.request.Manual = new(mode == "manual")
+	case mode != "":
 		return usage(change.command, errors.New(errors.KindInvalid, "--unlock is peers or manual"))
-	case mode == encryptionpb.Mode_MODE_UNCHANGED && !f.passphrase && !f.newRecoveryKey:
+	case !f.passphrase && !f.newRecoveryKey:
 		return usage(change.command, errors.New(errors.KindInvalid, "give --unlock, --passphrase or --new-recovery-key"))
 	}
-	change.request.Mode = mode
 	err := change.check(ctx)
 	if lacksPassphrase := errors.Is(err, errors.KindNotExist); lacksPassphrase || err == nil && f.passphrase {
 		err = change.askPassphrase()
@@ -71,7 +67,7 @@ type settingsChange struct {
 	command     *cobra.Command
 	operator    *operator
 	wait        time.Duration
-	request     *encryptionpb.ChangeRequest
+	request     encryptionrpc.Request
 	recoveryKey string   // "" unless it is new
 	behind      []string // the members that have not followed yet
 }
@@ -111,8 +107,7 @@ func (s *settingsChange) askPassphrase() error {
 			return usageError{errors.New(errors.KindInvalid, "the passphrases differ, and nothing was changed")}
 		}
 	}
-	to, err := vault.NewPassphrase(typed)
-	s.request.Passphrase, s.request.PassphraseIdentity = to.Public, to.Identity
+	s.request.Passphrase, err = vault.NewPassphrase(typed)
 	return err
 }
 
@@ -140,13 +135,14 @@ func (s *settingsChange) printResult() {
 	if s.recoveryKey != "" {
 		o.printf("The recovery key is replaced. Keep the old one until no store or disk has it (see: %s).\n", status)
 	}
-	if s.request.Passphrase != "" {
+	if s.request.Passphrase.Public != "" {
 		o.printf("The passphrase is set.\n")
 	}
-	switch s.request.Mode {
-	case encryptionpb.Mode_MODE_MANUAL:
+	switch {
+	case s.request.Manual == nil:
+	case *s.request.Manual:
 		o.printf("After a power cut, the cluster now waits until you run dfs unlock on a member.\n")
-	case encryptionpb.Mode_MODE_PEERS:
+	default:
 		o.printf("After a power cut, any two members now unlock each other.\n")
 	}
 	if len(s.behind) > 0 {
