@@ -21,6 +21,7 @@ import (
 const (
 	// PassphraseRunesMin is long, because a thief can guess at a stolen disk without any limit.
 	PassphraseRunesMin = 12
+	// PassphraseBytesMax keeps a wrong file from becoming the passphrase.
 	PassphraseBytesMax = 1024
 
 	// scryptWork is the logarithm of scrypt's cost: 256 MiB, and about a second.

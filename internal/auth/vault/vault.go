@@ -155,21 +155,42 @@ func (d Dir) Create(recoveryRecipient string, fill func(draft string, key fscryp
 	if err := CheckSupport(d.Path); err != nil {
 		return err
 	}
-	draft, wraps, key := filepath.Join(d.Path, draftName), filepath.Join(d.Path, wrapsName), fscrypt.NewKey()
-	if err := cmp.Or(os.RemoveAll(draft), os.RemoveAll(wraps)); err != nil {
+	draft, key := filepath.Join(d.Path, draftName), fscrypt.NewKey()
+	if err := d.removeDraft(draft); err != nil {
 		return err
 	}
-	if err := d.Wrap(RecoveryWrap, key, Recipient{Public: recoveryRecipient}); err != nil {
-		return err
+	err := d.makeDraft(draft, key)
+	if err == nil {
+		err = d.Wrap(RecoveryWrap, key, Recipient{Public: recoveryRecipient})
 	}
-	if err := d.makeDraft(draft, key); err != nil {
-		return err
+	if err == nil {
+		err = fill(draft, key)
 	}
-	if err := fill(draft, key); err != nil {
+	if err != nil {
 		_ = fscrypt.RemoveKey(d.Path, key.ID()) // repeated attempts must not use up the user's quota of keys
 		return err
 	}
 	return d.rename(draft, d.Inner())
+}
+
+// removeDraft removes what an interrupted Create has left, and nothing else. Wraps without a draft may be the only keys
+// of an Inner that was moved away.
+func (d Dir) removeDraft(draft string) error {
+	wraps := filepath.Join(d.Path, wrapsName)
+	if _, err := fscrypt.PolicyOf(draft); err == nil {
+		if err := cmp.Or(os.RemoveAll(wraps), durable.SyncDir(d.Path)); err != nil {
+			return err
+		}
+		return os.RemoveAll(draft)
+	}
+	_ = unix.Rmdir(draft) // a draft without a policy is empty
+	for _, path := range []string{draft, wraps} {
+		if isPresent(path) {
+			return errors.New(errors.KindNotEmpty, "%s is not empty: it has %s, which may be part of an earlier "+
+				"encrypted directory; remove that, or choose another directory", escape.ShellWord(d.Path), filepath.Base(path))
+		}
+	}
+	return nil
 }
 
 func (d Dir) makeDraft(draft string, key fscrypt.Key) error {
@@ -182,9 +203,6 @@ func (d Dir) makeDraft(draft string, key fscrypt.Key) error {
 	err := fscrypt.SetPolicy(draft, key.ID())
 	if err == nil {
 		err = d.Replace(filepath.Join(draft, keyName), key[:])
-	}
-	if err != nil {
-		_ = fscrypt.RemoveKey(d.Path, key.ID())
 	}
 	if stderrors.Is(err, unix.ENOPKG) {
 		return errors.New(errors.KindNotSupported, "the kernel lacks a cipher (%w); run: modprobe -a xts cts", err)

@@ -114,6 +114,14 @@ func TestVault(t *testing.T) {
 			t.Errorf("the image has the key, or %d wraps of it", wraps)
 		}
 	})
+	t.Run("wraps of a vault that was moved away", func(t *testing.T) {
+		d := create(t)
+		must(t, os.Rename(d.Inner(), d.Path+".kept"))
+		says(t, d.Create(recipient, writeLetter), "is not empty")
+		must(t, os.Rename(d.Path+".kept", d.Inner()))
+		lock(t, d)
+		opensWith(t, d, recovery)
+	})
 	t.Run("copy", func(t *testing.T) {
 		copied := At(t.TempDir())
 		smalldisk.Run(t, "cp", "-aT", create(t).Path, copied.Path)
