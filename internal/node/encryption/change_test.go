@@ -1,0 +1,118 @@
+package encryption
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+
+	"dfs/blockstore/raftstore"
+	"dfs/internal/auth/roster"
+	"dfs/internal/auth/vault"
+	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
+	"dfs/internal/net/transport"
+	"dfs/internal/wire/encryptionpb"
+)
+
+// member is a leader whose only member is itself.
+type member struct {
+	*Service
+	roster   roster.Roster
+	store    vault.State
+	self     raftstore.Member
+	tooOld   error
+	recovery string
+}
+
+func (m *member) SaveRoster() (*roster.Roster, error) { return &m.roster, nil }
+
+func (m *member) ChangeRoster(_ context.Context, edit func(*roster.Roster) error) (*roster.Roster, error) {
+	next := m.roster.Clone()
+	if err := edit(next); err != nil {
+		return nil, err
+	}
+	m.roster = *next
+	return next, nil
+}
+
+func newMember(t *testing.T) *member {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &member{store: vault.Plain, self: raftstore.Member{ID: "a", Incarnation: "1", Address: listener.Addr().String()}}
+	_, m.recovery, _ = vault.NewRecoveryKey()
+	server := grpc.NewServer(cluster.ServerOptions(nil)...)
+	m.Service = Register(server, Options{Rosters: m, Dial: transport.Dial, Log: slog.New(slog.DiscardHandler),
+		State: func() (*encryptionpb.MemberState, error) {
+			return &encryptionpb.MemberState{Store: string(m.store)}, nil
+		},
+		Members:  func() []raftstore.Member { return []raftstore.Member{m.self} },
+		Activate: func(context.Context) error { return m.tooOld }})
+	go func() { _ = server.Serve(listener) }()
+	t.Cleanup(server.Stop)
+	return m
+}
+
+// says expects no error for an empty text.
+func says(t *testing.T, err error, want string) {
+	t.Helper()
+	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		t.Errorf("got the error %v, want %q", err, want)
+	}
+}
+
+func (m *member) change(t *testing.T, in *encryptionpb.ChangeRequest, refusal string) {
+	t.Helper()
+	before := m.roster.Encryption
+	_, err := m.Change(t.Context(), in)
+	says(t, err, refusal)
+	if (err != nil || in.CheckOnly) && m.roster.Encryption != before {
+		t.Error("the settings have changed")
+	}
+}
+
+func TestChange(t *testing.T) {
+	m := newMember(t)
+	key, other, _ := vault.NewRecoveryKey()
+	m.change(t, &encryptionpb.ChangeRequest{Recovery: other}, "not encrypted")
+	m.change(t, &encryptionpb.ChangeRequest{Enable: true}, "needs a recovery key")
+	m.change(t, &encryptionpb.ChangeRequest{Enable: true, Recovery: key}, "no public age key")
+	enable := &encryptionpb.ChangeRequest{Enable: true, Recovery: m.recovery}
+	m.tooOld = errors.New(errors.KindBusy, "upgrade it first")
+	m.change(t, enable, "upgrade it first")
+	m.tooOld = nil
+	m.change(t, &encryptionpb.ChangeRequest{Enable: true, Recovery: other, CheckOnly: true}, "")
+	m.change(t, enable, "")
+	m.change(t, enable, "")
+	m.change(t, &encryptionpb.ChangeRequest{Enable: true, Recovery: other}, "enabled already")
+
+	manual := &encryptionpb.ChangeRequest{Mode: encryptionpb.Mode_MODE_MANUAL}
+	m.change(t, manual, "needs a passphrase")
+	m.change(t, &encryptionpb.ChangeRequest{Passphrase: other}, "and an identity")
+	m.change(t, &encryptionpb.ChangeRequest{Passphrase: other, PassphraseIdentity: []byte("x")}, "")
+	m.change(t, manual, "not encrypted yet (a)")
+	m.self.Incarnation = "2"
+	m.change(t, manual, "")
+	if got := m.roster.Encryption; !got.Manual || got.Recovery != m.recovery || got.Passphrase != other {
+		t.Errorf("the settings are %+v", got)
+	}
+}
+
+func TestNoPlainStoreGetsKeys(t *testing.T) {
+	m := newMember(t)
+	added := errors.New(errors.KindIO, "added")
+	add := func() error { return added }
+	says(t, m.AddMember(t.Context(), "b", m.self.Address, add), "added")
+	m.change(t, &encryptionpb.ChangeRequest{Enable: true, Recovery: m.recovery}, "")
+	says(t, m.CheckMembers(t.Context()), "not encrypted yet")
+	says(t, m.AddMember(t.Context(), "b", m.self.Address, add), "that node's store is not")
+	says(t, m.AddMember(t.Context(), "a", m.self.Address, add), "added") // a member that moves
+	m.store = vault.Admitted
+	says(t, m.CheckMembers(t.Context()), "")
+	says(t, m.AddMember(t.Context(), "b", m.self.Address, add), "added")
+}
