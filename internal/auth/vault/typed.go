@@ -88,7 +88,9 @@ func ParseRecoveryKey(text string) (*age.X25519Identity, error) {
 }
 
 // normalPassphrase is equal for the ways in which keyboards and editors give the same words.
-func normalPassphrase(text string) string { return norm.NFC.String(strings.Join(strings.Fields(text), " ")) }
+func normalPassphrase(text string) string {
+	return norm.NFC.String(strings.Join(strings.Fields(text), " "))
+}
 
 // CheckPassphrase reports why text cannot be a new passphrase.
 func CheckPassphrase(text string) error {

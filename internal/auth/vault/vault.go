@@ -68,7 +68,9 @@ func At(path string) Dir { return Dir{Path: path} }
 
 // IsOwn reports whether an entry of a directory that is no vault belongs to this package. A directory with only such
 // entries counts as empty.
-func IsOwn(name string) bool { return slices.Contains([]string{draftName, wrapsName, admittedName}, name) }
+func IsOwn(name string) bool {
+	return slices.Contains([]string{draftName, wrapsName, admittedName}, name)
+}
 
 // Inner returns the path of a vault's encrypted directory.
 func (d Dir) Inner() string { return filepath.Join(d.Path, innerName) }
@@ -127,14 +129,16 @@ func (d Dir) Admit() error { return durable.WriteShared(filepath.Join(d.Path, ad
 type Sentinel struct {
 	File, Magic string
 	Version     int
+	Label       any // nil, or what must be readable while the vault is locked
 }
 
 // KeepSentinel writes the sentinel, unless it is intact.
 func (d Dir) KeepSentinel(s Sentinel) error {
 	type body struct {
-		Data string `json:"data"`
+		Data  string `json:"data"`
+		Label any    `json:"label,omitempty"`
 	}
-	content, err := jsonfile.Encode(s.Magic, s.Version, body{Data: innerName})
+	content, err := jsonfile.Encode(s.Magic, s.Version, body{Data: innerName, Label: s.Label})
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/pool/slot"
@@ -28,6 +29,7 @@ type Disk struct {
 	MountPoint  bool // see Machine.IsMountPoint
 	Hardware    Hardware
 
+	machine     Machine
 	path        string
 	dir         Dir
 	buffers     sync.Pool           // of *buffer
@@ -41,6 +43,7 @@ type Disk struct {
 
 	mu         sync.Mutex
 	label      Label
+	protection Protection
 	status     Status
 	room       roomState
 	readErrors int
@@ -66,10 +69,12 @@ type Status struct {
 }
 
 // Open opens and locks a directory, with or without a label. store is the directory of the node's store, or "".
-// Open changes nothing. It returns soon after ctx ends, even if the disk hangs.
+// Open changes nothing. It returns soon after ctx ends, even if the disk hangs. It succeeds for a locked vault; see
+// IsLocked.
 func Open(ctx context.Context, m Machine, path, store string) (*Disk, error) {
 	d := &Disk{path: path, watchdog: newWatchdog(path), saving: make(mutex, 1), resizing: make(mutex, 1),
 		meter: newMeter(), copies: map[slot.Part]storedCopy{}, open: map[slot.Part]*copyFile{},
+		machine: m, protection: Protection{State: vault.Plain},
 		room: roomState{allocated: map[slot.Part]uint64{}, recounts: map[slot.Part]recount{}}}
 	opened, ended := make(chan error), make(chan struct{})
 	go func() {
@@ -115,10 +120,8 @@ func (d *Disk) scan(m Machine, store string) error {
 		other, err := m.FileSystem(store)
 		d.SharesStore = err == nil && other == d.FileSystem
 	}
-	if _, labelled := names[labelName]; labelled {
-		if err := d.readJSON(labelName, labelMagic, &d.label); err != nil {
-			return err
-		}
+	if names, err = d.findData(names); err != nil || d.IsLocked() {
+		return err
 	}
 	d.loadScrub()
 	d.mu.Lock()

@@ -6,6 +6,9 @@
 //	SEGMENT-TIMELINE-INDEX.copy   a copy; the name has the copy's id, so a rename raises the id atomically
 //	SEGMENT-TIMELINE-INDEX.kWIDTH.SHARD.shard   the same for one shard of a wider layout
 //
+// An encrypted disk is a vault. These files then lie in its encrypted directory, and the label.json outside is a sentinel
+// that repeats the label.
+//
 // # Contract
 //
 // A slot is durable once Sync has returned for it. A crash may tear any other slot, and Write replaces a torn slot.

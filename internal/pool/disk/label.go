@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	stderrors "errors"
+	"maps"
 	"math/rand/v2"
 	"time"
 
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/jsonfile"
@@ -38,6 +40,13 @@ func (d *Disk) Label() Label {
 	return d.label
 }
 
+func (d *Disk) readLabel(names map[string]uint64) error {
+	if _, labelled := names[labelName]; !labelled {
+		return nil
+	}
+	return d.readJSON(labelName, labelMagic, &d.label)
+}
+
 // CheckUsable reports why the directory cannot be added to a node. One without a label must be empty and have room.
 func (d *Disk) CheckUsable(ctx context.Context) error {
 	return d.run(ctx, func() error { return explain(d.path, d.checkUsable()) })
@@ -62,7 +71,8 @@ func (d *Disk) checkUsable() error {
 	delete(names, "lost+found")
 	delete(names, temporaryName)
 	delete(names, probeName)
-	if len(names) > 0 {
+	maps.DeleteFunc(names, d.isVaultLeftover)
+	if len(names) > 0 || d.Protection().State.IsEncrypted() {
 		return errors.New(errors.KindNotEmpty, "it is not empty; use a new directory, such as %s",
 			escape.ShellWord(d.path+"/dfs-pool"))
 	}
@@ -78,16 +88,24 @@ func (d *Disk) checkUsable() error {
 
 // Format labels a directory that has passed CheckUsable.
 func (d *Disk) Format(ctx context.Context, cluster string) error {
-	label := Label{ID: slot.DiskID(max(1, rand.Uint64())), Cluster: cluster, Created: time.Now().UTC()}
+	label := newLabel(cluster)
 	return d.run(ctx, func() error {
 		if err := d.writeJSON(labelName, labelMagic, label); err != nil {
 			return explain(d.path, err)
 		}
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.label, d.status.Scrub = label, ScrubPosition{Started: label.Created}
+		d.setLabel(label)
 		return nil
 	})
+}
+
+func newLabel(cluster string) Label {
+	return Label{ID: slot.DiskID(max(1, rand.Uint64())), Cluster: cluster, Created: time.Now().UTC()}
+}
+
+func (d *Disk) setLabel(label Label) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.label, d.status.Scrub = label, ScrubPosition{Started: label.Created}
 }
 
 func (d *Disk) createTemporary() (File, error) {
@@ -110,14 +128,19 @@ func (d *Disk) writeJSON(name, magic string, body any) error {
 	return cmp.Or(d.dir.Rename(temporaryName, name), d.dir.SyncDir())
 }
 
-func (d *Disk) readJSON(name, magic string, body any) error {
+func (d *Disk) readFile(name string) ([]byte, error) {
 	f, err := d.dir.Open(name, false)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	size, err := f.Size()
 	b := make([]byte, min(size, jsonBytesMax))
-	if err := cmp.Or(err, f.ReadAt(b, 0), f.Close()); err != nil {
+	return b, cmp.Or(err, f.ReadAt(b, 0), f.Close())
+}
+
+func (d *Disk) readJSON(name, magic string, body any) error {
+	b, err := d.readFile(name)
+	if err != nil {
 		return err
 	}
 	if err := jsonfile.Decode(b, magic, formatVersion, body); err != nil {
@@ -128,8 +151,8 @@ func (d *Disk) readJSON(name, magic string, body any) error {
 
 // explain words an error of opening or formatting for the operator.
 func explain(path string, err error) error {
-	if err == nil {
-		return nil
+	if err == nil || stderrors.Is(err, vault.ErrLocked) {
+		return err
 	}
 	kind, word, cause := errors.KindOf(err), escape.ShellWord(path), err.Error()
 	switch kind {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/base/hostfile/jsonfile"
 	"dfs/internal/testing/jsonfuzz"
 )
 
@@ -28,4 +29,13 @@ func FuzzLabelAndScrub(f *testing.F) {
 			}
 		}
 	}, jsonfuzz.Sample(f, labelMagic, Label{ID: 7, Cluster: "c"}), jsonfuzz.Sample(f, scrubMagic, ScrubPosition{Next: 3}))
+}
+
+func FuzzSentinel(f *testing.F) {
+	jsonfuzz.Run(f, func(t *testing.T, document []byte) {
+		isIntact := jsonfile.Decode(document, labelMagic, sentinelVersion, new(any)) == nil
+		if label := decodeSentinel(document); label.ID != 0 && !isIntact {
+			t.Errorf("a damaged sentinel names disk %v", label.ID)
+		}
+	}, jsonfuzz.Sample(f, labelMagic, map[string]any{"data": "encrypted", "label": Label{ID: 7, Cluster: "c"}}))
 }
