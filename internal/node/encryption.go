@@ -17,6 +17,7 @@ func (g *group) openEncryption(opt *Options, h *host) {
 	opt.Unlocker.Attach(g.issuer.SaveRoster)
 	g.encryption = encryption.Register(h, encryption.Options{
 		Rosters: g.issuer, State: opt.Unlocker.State, Members: g.replica.Members, Dial: opt.Host.Dial, Log: g.log,
+		CheckStorageNodes: func(ctx context.Context) error { return g.pool.leader.CheckStorageNodes(ctx) }, // opens later
 		Activate: func(ctx context.Context) error {
 			return upgrade.Activate(ctx, g.replica, g.locks, blockstore.FeatureEncryption)
 		},

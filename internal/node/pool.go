@@ -1,6 +1,9 @@
 package node
 
 import (
+	"context"
+
+	"dfs/internal/base/errors"
 	"dfs/internal/fileserver"
 	"dfs/internal/node/poolleader"
 	"dfs/internal/pool/poolrpc"
@@ -20,7 +23,27 @@ func (g *group) openPool(opt *Options, h *host) {
 		Replica: g.replica, Sessions: g.locks, Log: g.log,
 		Inspector: g.pool.client, Readable: g.pool.client.Readable,
 		Backlog: g.pool.mover.Status, Rewrite: g.pool.mover.Rewrite,
-		NarrowAfter: opt.NarrowAfter,
+		NarrowAfter: opt.NarrowAfter, Encryption: poolEncryption{g},
 	})
 	g.pool.leader.Register(h)
+}
+
+// poolEncryption implements poolleader.Encryption.
+type poolEncryption struct{ group *group }
+
+func (p poolEncryption) Recovery() string {
+	if p.group.issuer == nil {
+		return ""
+	}
+	if settings := p.group.issuer.Roster().Encryption; settings != nil {
+		return settings.Recovery
+	}
+	return ""
+}
+
+func (p poolEncryption) CheckMembers(ctx context.Context) error {
+	if p.group.encryption == nil {
+		return errors.New(errors.KindInvalid, "the leader was not started by dfs server, so its store is not encrypted")
+	}
+	return p.group.encryption.CheckMembers(ctx)
 }

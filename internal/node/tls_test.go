@@ -170,7 +170,7 @@ func TestTLSCluster(t *testing.T) {
 // forbidden states the policy independently of the table. A role may also lack calls that are not listed.
 var forbidden = map[pki.Role]func(method string) bool{
 	pki.RoleAdmin: func(m string) bool {
-		return hasAny(m, ".Peer/", "/Admit", "/RecordCertificate", "/OfferCA", "/FetchCA")
+		return hasAny(m, ".Peer/", "/Admit", "/RecordCertificate", "/OfferCA", "/FetchCA", ".DiskKeys/")
 	},
 	pki.RoleMount: func(m string) bool {
 		return !hasAny(m, ".BlockStore/", ".Lock/", ".Files/", ".Visitors/Check") && !isStatusCall(m) &&
@@ -182,7 +182,7 @@ var forbidden = map[pki.Role]func(method string) bool{
 		return !hasAny(m, ".Cluster/Info", "/Renew", ".Accounts/LogIn", ".Accounts/ChangeOwnPassword", ".Accounts/FindEnded")
 	},
 	pki.RoleStorage: func(m string) bool {
-		return !isStatusCall(m) && !hasAny(m, ".Pool/Report", ".Pool/Locate", "/FetchRoster")
+		return !isStatusCall(m) && !hasAny(m, ".Pool/Report", ".Pool/Locate", "/FetchRoster", ".DiskKeys/")
 	},
 }
 

@@ -44,6 +44,8 @@ var (
 	// adminSecretAct is adminAct for a request that holds a password or credentials.
 	adminSecretAct = rule{roles: adminAct.roles, audited: true, secret: true}
 	nodesOnly      = rule{}
+	// diskKeys is for the nodes that have pool disks. The service itself logs each key that it stores or gives out.
+	diskKeys = rule{roles: []pki.Role{pki.RoleStorage}, secret: true}
 )
 
 // table has the rule of each gRPC method. A method without a row is refused.
@@ -131,6 +133,10 @@ var table = map[string]rule{
 	poolpb.Pool_Locate_FullMethodName: blocks,
 	poolpb.Pool_Report_FullMethodName: {roles: []pki.Role{pki.RoleStorage}},
 
+	poolpb.DiskKeys_Prepare_FullMethodName: diskKeys,
+	poolpb.DiskKeys_Store_FullMethodName:   diskKeys,
+	poolpb.DiskKeys_Fetch_FullMethodName:   diskKeys,
+
 	poolpb.PoolAdmin_Status_FullMethodName:    status,
 	poolpb.PoolAdmin_Configure_FullMethodName: adminAct,
 	poolpb.PoolAdmin_Arrange_FullMethodName:   adminAct,
@@ -139,8 +145,9 @@ var table = map[string]rule{
 	poolpb.PoolAdmin_Narrow_FullMethodName:    adminAct,
 	poolpb.PoolAdmin_Resume_FullMethodName:    adminAct,
 
-	poolpb.Disks_Add_FullMethodName:   {roles: adminAct.roles, audited: true, own: true},
-	poolpb.Disks_Scrub_FullMethodName: adminAct,
+	poolpb.Disks_Add_FullMethodName:        {roles: adminAct.roles, audited: true, own: true},
+	poolpb.Disks_AddOrAdmit_FullMethodName: {roles: adminAct.roles, audited: true, own: true},
+	poolpb.Disks_Scrub_FullMethodName:      adminAct,
 
 	quotapb.Quotas_Grant_FullMethodName:    blocks,
 	quotapb.Quotas_Recall_FullMethodName:   blocks,

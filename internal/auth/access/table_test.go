@@ -11,6 +11,7 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/wire/accountpb"
+	"dfs/internal/wire/poolpb"
 )
 
 func TestAShareMayOnlyCheckLogins(t *testing.T) {
@@ -50,5 +51,20 @@ func TestNoPasswordIsLogged(t *testing.T) {
 	}
 	if text := log.String(); strings.Contains(text, password) || !strings.Contains(text, "Accounts.Add") {
 		t.Errorf("the log:\n%s", text)
+	}
+}
+
+func TestOnlyNodesHandleDiskKeys(t *testing.T) {
+	for _, method := range poolpb.DiskKeys_ServiceDesc.Methods {
+		name := "/" + poolpb.DiskKeys_ServiceDesc.ServiceName + "/" + method.MethodName
+		for _, role := range append([]pki.Role{pki.RoleNode}, everyone.roles...) {
+			hasDisks := role == pki.RoleNode || role == pki.RoleStorage
+			if err := Check(pki.Identity{Role: role}, name); (err == nil) != hasDisks {
+				t.Errorf("%s by the role %s: %v", name, role, err)
+			}
+		}
+		if !table[name].secret {
+			t.Errorf("the request of %s may be logged", name)
+		}
 	}
 }

@@ -1,11 +1,40 @@
 package poolleader
 
 import (
+	"log/slog"
+
+	"golang.org/x/sync/semaphore"
+
 	"dfs/blockstore/raftstore"
+	"dfs/internal/fileserver/backlog"
 	"dfs/internal/node/poolleader/collector"
+	"dfs/internal/node/poolleader/remains"
+	"dfs/internal/wire/poolpb"
 )
 
 // ViewsOf returns what the collector reads of a replica.
 func ViewsOf(replica *raftstore.Node) collector.Cluster {
 	return &term{Options: Options{Replica: replica}}
 }
+
+// Services is what a Leader registers.
+type Services struct {
+	*Leader
+	Pool poolpb.PoolServer
+	Keys poolpb.DiskKeysServer
+}
+
+// ServicesOf serves the current term of a replica that leads, without any background work.
+func ServicesOf(replica *raftstore.Node, encryption Encryption, log *slog.Logger) Services {
+	l := New(Options{Replica: replica, Encryption: encryption, Log: log,
+		Backlog: func() backlog.Status { return backlog.Status{} }})
+	t := &term{Options: l.opt, number: replica.Leadership().Term, changing: semaphore.NewWeighted(1),
+		reports: newReportSet()}
+	t.collector = collector.New(t, log)
+	t.examiner = remains.New(t, nil)
+	l.term.Store(t)
+	return Services{Leader: l, Pool: poolService{Leader: l}, Keys: keyService{Leader: l}}
+}
+
+// SpareKeysMax is spareKeysMax.
+const SpareKeysMax = spareKeysMax

@@ -76,6 +76,8 @@ func checkNode(id, version string, has, wanted blockstore.Features) error {
 	name := "parity"
 	if wanted.Has(blockstore.FeaturePool) {
 		name = "the pool"
+	} else if wanted.Has(blockstore.FeatureEncryption) {
+		name = "encryption"
 	}
 	return upgrade.CheckNode(id, version, has, wanted, name)
 }

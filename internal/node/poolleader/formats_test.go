@@ -1,11 +1,15 @@
 package poolleader
 
 import (
+	"bytes"
+	"reflect"
 	"testing"
 	"time"
 
+	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/testing/golden"
+	"dfs/internal/testing/jsonfuzz"
 )
 
 func TestGoldenNarrowing(t *testing.T) {
@@ -18,4 +22,24 @@ func TestGoldenNarrowing(t *testing.T) {
 	if got, err := narrowingKind.Decode(stored); got != sample {
 		t.Errorf("read back %+v: %v", got, err)
 	}
+}
+
+func TestGoldenDiskKey(t *testing.T) {
+	sample := diskKey{Disk: 7, Key: bytes.Repeat([]byte{1}, 64)}
+	stored, err := keyKind.Encode(sample)
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden.Check(t, "disk-key-v1.hex", stored)
+	if got, err := keyKind.Decode(stored); !reflect.DeepEqual(got, sample) {
+		t.Errorf("read back %+v: %v", got, err)
+	}
+}
+
+func FuzzDiskKey(f *testing.F) {
+	jsonfuzz.Run(f, func(t *testing.T, document []byte) {
+		if got, err := keyKind.Decode(document); err == nil && len(got.Key) != len(fscrypt.Key{}) {
+			t.Errorf("a key of %d bytes is accepted", len(got.Key))
+		}
+	}, jsonfuzz.Sample(f, keyKind.Magic, diskKey{Disk: 7, Key: make([]byte, 64)}))
 }

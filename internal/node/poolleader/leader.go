@@ -1,4 +1,4 @@
-// Package poolleader is the leader's side of the pool: the services Pool and PoolAdmin, healing and the collector.
+// Package poolleader is the leader's side of the pool: the services Pool, PoolAdmin and DiskKeys, healing and the collector.
 //
 // Every decision is an entry that the table checks when it is applied. What the nodes report about their disks is not
 // replicated: each term starts without it. Until the pool is enabled, a term keeps its table in memory too.
@@ -56,6 +56,7 @@ type Options struct {
 	Rewrite func(owners []slot.Owner)
 	// NarrowAfter replaces healing.NarrowAfter, unless it is 0. Simulations set it.
 	NarrowAfter time.Duration
+	Encryption  Encryption
 	Log         *slog.Logger
 }
 
@@ -75,6 +76,7 @@ func New(opt Options) *Leader {
 func (l *Leader) Register(r grpc.ServiceRegistrar) {
 	poolpb.RegisterPoolServer(r, poolService{Leader: l})
 	poolpb.RegisterPoolAdminServer(r, adminService{Leader: l})
+	poolpb.RegisterDiskKeysServer(r, keyService{Leader: l})
 }
 
 type poolService struct {

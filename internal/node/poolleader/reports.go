@@ -11,6 +11,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/access"
 	"dfs/internal/auth/pki"
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
@@ -37,6 +38,8 @@ func (s poolService) Report(ctx context.Context, in *poolpb.ReportRequest) (*poo
 		return nil, err
 	}
 	t.holdBackShards(in)
+	recovery := t.Encryption.Recovery()
+	completeEncryption(in, recovery != "")
 	n, cluster := &nodeReport{ReportRequest: in, refusals: map[slot.DiskID]*poolpb.Refusal{}}, t.Replica.ClusterID()
 	var changes []table.Change
 	t.view(func(tab *table.Table, index uint64) {
@@ -61,6 +64,7 @@ func (s poolService) Report(ctx context.Context, in *poolpb.ReportRequest) (*poo
 			chans.Wake(t.wake)
 		}
 	})
+	out.Recovery = recovery
 	if len(out.Clusters) == 0 {
 		out.Clusters = []string{cluster}
 	}
@@ -73,7 +77,7 @@ func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error 
 	}
 	malformed := func(d *poolpb.DiskReport) bool {
 		return max(len(d.Path), len(d.Cluster), len(d.FileSystem), len(d.Shortage)) > pathMax ||
-			max(len(d.Model), len(d.Serial)) > nameMax || max(d.UsedBytes, d.FreeBytes) > diskBytesMax
+			max(len(d.Model), len(d.Serial), len(d.Recovery)) > nameMax || max(d.UsedBytes, d.FreeBytes) > diskBytesMax
 	}
 	if in.Node == "" || in.Address == "" || max(len(in.Node), len(in.Address), len(in.Version)) > nameMax ||
 		max(len(in.Disks), len(in.Copies), len(in.Strays), len(in.Discarded)) > listMax ||
@@ -142,7 +146,7 @@ func (r *reportSet) refusal(tab *table.Table, node string, d *poolpb.DiskReport,
 	cluster string) (reason string, forgotten bool) {
 	id := slot.DiskID(d.Id)
 	old, known := tab.Disk(id)
-	there, healthy := r.disks[id], d.Health == poolpb.Health_HEALTH_OK
+	there, healthy := r.disks[id], d.Health == poolpb.Health_HEALTH_OK || d.Health == poolpb.Health_HEALTH_LOCKED
 	switch {
 	case slices.Contains(tab.Forgotten, id):
 		r.dismissed[id] = time.Now()
@@ -155,12 +159,16 @@ func (r *reportSet) refusal(tab *table.Table, node string, d *poolpb.DiskReport,
 		return fmt.Sprintf("the disk belongs to another cluster (%s): use an empty directory", d.Cluster), false
 	case !known && len(tab.Disks) >= table.DisksMax:
 		return fmt.Sprintf("the pool has its limit of %d disks", table.DisksMax), false
+	case !known && isNewAndPlain(d):
+		return fmt.Sprintf("the cluster encrypts its new disks, and this one is plain; upgrade node %s if its dfs is older, "+
+			"empty the directory, and add it again; or to use it as it is, on that node run: dfs disk add %s %s",
+			node, vault.AdmitFlag, escape.ShellWord(d.Path)), false
 	case !known || old.Node == node:
 		return "", false
 	case !healthy:
 		gone := d.Health == poolpb.Health_HEALTH_MISSING
 		return fmt.Sprintf("the disk has moved to node %s", old.Node), gone && there.working()
-	case there.working() || there.is(poolpb.Health_HEALTH_HANGING):
+	case there.working() || there.is(poolpb.Health_HEALTH_HANGING) || there.is(poolpb.Health_HEALTH_LOCKED):
 		return fmt.Sprintf("the disk is a clone of %s on node %s, or its original; erase neither while the pool lacks "+
 			"data; to use this one, stop node %[2]s, and on node %s run: dfs disk add %s",
 			escape.ShellWord(old.Path), old.Node, node, escape.ShellWord(d.Path)), false

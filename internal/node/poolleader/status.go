@@ -296,7 +296,8 @@ func (r *reportSet) describeDisk(tab *table.Table, d table.Disk, c healing.Condi
 	out := report.Disk{ID: d.ID.String(), Path: d.Path, State: report.OK, Problem: in.GetProblem(), Segments: segments,
 		SizeBytes: c.Size * slot.BlockSize, UsedBytes: tab.DiskBlocks[d.ID] * slot.BlockSize,
 		SharesStore: in.GetSharesStore(), PulledBytes: in.GetPulledBytes(), RepairedSlots: in.GetRepairedSlots(),
-		Model: in.GetModel(), Serial: in.GetSerial()}
+		Model: in.GetModel(), Serial: in.GetSerial(),
+		Encryption: report.Encryption(in.GetEncryption()), Recovery: in.GetRecovery()}
 	if c.Working {
 		out.UsedBytes = in.UsedBytes
 		out.Checking = !c.Checked || r.nodes[d.Node].mayHaveLostSlots(tab, d.ID)
@@ -316,6 +317,8 @@ func (r *reportSet) describeDisk(tab *table.Table, d table.Disk, c healing.Condi
 		out.State = report.Failed
 	case in.is(poolpb.Health_HEALTH_HANGING):
 		out.State = report.Hanging
+	case in.is(poolpb.Health_HEALTH_LOCKED):
+		out.State = report.Locked
 	case !c.Working:
 		out.State = report.Missing
 		out.UnknownToNode = !r.nodes[d.Node].lists(d.ID)

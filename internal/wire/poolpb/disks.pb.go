@@ -74,7 +74,8 @@ type AddDiskResponse struct {
 	Path          string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
 	FreeBytes     uint64                 `protobuf:"varint,4,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"` // that the pool may take
 	SharesStore   bool                   `protobuf:"varint,5,opt,name=shares_store,json=sharesStore,proto3" json:"shares_store,omitempty"`
-	Known         bool                   `protobuf:"varint,6,opt,name=known,proto3" json:"known,omitempty"` // the directory had a label already, and keeps its data
+	Known         bool                   `protobuf:"varint,6,opt,name=known,proto3" json:"known,omitempty"`          // the directory had a label already, and keeps its data
+	Encryption    string                 `protobuf:"bytes,7,opt,name=encryption,proto3" json:"encryption,omitempty"` // as in DiskReport; empty in a cluster without encryption
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -149,6 +150,13 @@ func (x *AddDiskResponse) GetKnown() bool {
 		return x.Known
 	}
 	return false
+}
+
+func (x *AddDiskResponse) GetEncryption() string {
+	if x != nil {
+		return x.Encryption
+	}
+	return ""
 }
 
 type ScrubDisksRequest struct {
@@ -321,7 +329,7 @@ const file_disks_proto_rawDesc = "" +
 	"\n" +
 	"\vdisks.proto\x12\vdfs.pool.v1\"$\n" +
 	"\x0eAddDiskRequest\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\"\xa1\x01\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\"\xc1\x01\n" +
 	"\x0fAddDiskResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
@@ -329,7 +337,10 @@ const file_disks_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\x04 \x01(\x04R\tfreeBytes\x12!\n" +
 	"\fshares_store\x18\x05 \x01(\bR\vsharesStore\x12\x14\n" +
-	"\x05known\x18\x06 \x01(\bR\x05known\"\x13\n" +
+	"\x05known\x18\x06 \x01(\bR\x05known\x12\x1e\n" +
+	"\n" +
+	"encryption\x18\a \x01(\tR\n" +
+	"encryption\"\x13\n" +
 	"\x11ScrubDisksRequest\"B\n" +
 	"\x12ScrubDisksResponse\x12,\n" +
 	"\x05disks\x18\x01 \x03(\v2\x16.dfs.pool.v1.DiskScrubR\x05disks\"\xba\x01\n" +
@@ -339,9 +350,11 @@ const file_disks_proto_rawDesc = "" +
 	"\rchecked_bytes\x18\x03 \x01(\x04R\fcheckedBytes\x12#\n" +
 	"\rdamaged_slots\x18\x04 \x01(\x04R\fdamagedSlots\x12%\n" +
 	"\x0erepaired_slots\x18\x05 \x01(\x04R\rrepairedSlots\x12\x18\n" +
-	"\aproblem\x18\x06 \x01(\tR\aproblem2\x93\x01\n" +
+	"\aproblem\x18\x06 \x01(\tR\aproblem2\xdc\x01\n" +
 	"\x05Disks\x12@\n" +
-	"\x03Add\x12\x1b.dfs.pool.v1.AddDiskRequest\x1a\x1c.dfs.pool.v1.AddDiskResponse\x12H\n" +
+	"\x03Add\x12\x1b.dfs.pool.v1.AddDiskRequest\x1a\x1c.dfs.pool.v1.AddDiskResponse\x12G\n" +
+	"\n" +
+	"AddOrAdmit\x12\x1b.dfs.pool.v1.AddDiskRequest\x1a\x1c.dfs.pool.v1.AddDiskResponse\x12H\n" +
 	"\x05Scrub\x12\x1e.dfs.pool.v1.ScrubDisksRequest\x1a\x1f.dfs.pool.v1.ScrubDisksResponseB\x1aZ\x18dfs/internal/wire/poolpbb\x06proto3"
 
 var (
@@ -367,11 +380,13 @@ var file_disks_proto_goTypes = []any{
 var file_disks_proto_depIdxs = []int32{
 	4, // 0: dfs.pool.v1.ScrubDisksResponse.disks:type_name -> dfs.pool.v1.DiskScrub
 	0, // 1: dfs.pool.v1.Disks.Add:input_type -> dfs.pool.v1.AddDiskRequest
-	2, // 2: dfs.pool.v1.Disks.Scrub:input_type -> dfs.pool.v1.ScrubDisksRequest
-	1, // 3: dfs.pool.v1.Disks.Add:output_type -> dfs.pool.v1.AddDiskResponse
-	3, // 4: dfs.pool.v1.Disks.Scrub:output_type -> dfs.pool.v1.ScrubDisksResponse
-	3, // [3:5] is the sub-list for method output_type
-	1, // [1:3] is the sub-list for method input_type
+	0, // 2: dfs.pool.v1.Disks.AddOrAdmit:input_type -> dfs.pool.v1.AddDiskRequest
+	2, // 3: dfs.pool.v1.Disks.Scrub:input_type -> dfs.pool.v1.ScrubDisksRequest
+	1, // 4: dfs.pool.v1.Disks.Add:output_type -> dfs.pool.v1.AddDiskResponse
+	1, // 5: dfs.pool.v1.Disks.AddOrAdmit:output_type -> dfs.pool.v1.AddDiskResponse
+	3, // 6: dfs.pool.v1.Disks.Scrub:output_type -> dfs.pool.v1.ScrubDisksResponse
+	4, // [4:7] is the sub-list for method output_type
+	1, // [1:4] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
 	1, // [1:1] is the sub-list for extension extendee
 	0, // [0:1] is the sub-list for field type_name

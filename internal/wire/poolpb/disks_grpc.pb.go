@@ -21,8 +21,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Disks_Add_FullMethodName   = "/dfs.pool.v1.Disks/Add"
-	Disks_Scrub_FullMethodName = "/dfs.pool.v1.Disks/Scrub"
+	Disks_Add_FullMethodName        = "/dfs.pool.v1.Disks/Add"
+	Disks_AddOrAdmit_FullMethodName = "/dfs.pool.v1.Disks/AddOrAdmit"
+	Disks_Scrub_FullMethodName      = "/dfs.pool.v1.Disks/Scrub"
 )
 
 // DisksClient is the client API for Disks service.
@@ -33,6 +34,9 @@ const (
 type DisksClient interface {
 	// Add labels an empty directory, or takes in a disk of this cluster. It returns once the leader has accepted the disk.
 	Add(ctx context.Context, in *AddDiskRequest, opts ...grpc.CallOption) (*AddDiskResponse, error)
+	// AddOrAdmit is Add, but admits a disk that cannot be encrypted. It is another call, because an older node ignores new
+	// fields.
+	AddOrAdmit(ctx context.Context, in *AddDiskRequest, opts ...grpc.CallOption) (*AddDiskResponse, error)
 	// Scrub verifies every copy on the node's disks now, and repairs what it can. Cancelling the call stops the pass.
 	Scrub(ctx context.Context, in *ScrubDisksRequest, opts ...grpc.CallOption) (*ScrubDisksResponse, error)
 }
@@ -49,6 +53,16 @@ func (c *disksClient) Add(ctx context.Context, in *AddDiskRequest, opts ...grpc.
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AddDiskResponse)
 	err := c.cc.Invoke(ctx, Disks_Add_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *disksClient) AddOrAdmit(ctx context.Context, in *AddDiskRequest, opts ...grpc.CallOption) (*AddDiskResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AddDiskResponse)
+	err := c.cc.Invoke(ctx, Disks_AddOrAdmit_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -73,6 +87,9 @@ func (c *disksClient) Scrub(ctx context.Context, in *ScrubDisksRequest, opts ...
 type DisksServer interface {
 	// Add labels an empty directory, or takes in a disk of this cluster. It returns once the leader has accepted the disk.
 	Add(context.Context, *AddDiskRequest) (*AddDiskResponse, error)
+	// AddOrAdmit is Add, but admits a disk that cannot be encrypted. It is another call, because an older node ignores new
+	// fields.
+	AddOrAdmit(context.Context, *AddDiskRequest) (*AddDiskResponse, error)
 	// Scrub verifies every copy on the node's disks now, and repairs what it can. Cancelling the call stops the pass.
 	Scrub(context.Context, *ScrubDisksRequest) (*ScrubDisksResponse, error)
 	mustEmbedUnimplementedDisksServer()
@@ -87,6 +104,9 @@ type UnimplementedDisksServer struct{}
 
 func (UnimplementedDisksServer) Add(context.Context, *AddDiskRequest) (*AddDiskResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Add not implemented")
+}
+func (UnimplementedDisksServer) AddOrAdmit(context.Context, *AddDiskRequest) (*AddDiskResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AddOrAdmit not implemented")
 }
 func (UnimplementedDisksServer) Scrub(context.Context, *ScrubDisksRequest) (*ScrubDisksResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Scrub not implemented")
@@ -130,6 +150,24 @@ func _Disks_Add_Handler(srv interface{}, ctx context.Context, dec func(interface
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Disks_AddOrAdmit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AddDiskRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DisksServer).AddOrAdmit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Disks_AddOrAdmit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DisksServer).AddOrAdmit(ctx, req.(*AddDiskRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Disks_Scrub_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ScrubDisksRequest)
 	if err := dec(in); err != nil {
@@ -158,6 +196,10 @@ var Disks_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Add",
 			Handler:    _Disks_Add_Handler,
+		},
+		{
+			MethodName: "AddOrAdmit",
+			Handler:    _Disks_AddOrAdmit_Handler,
 		},
 		{
 			MethodName: "Scrub",

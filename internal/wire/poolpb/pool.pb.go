@@ -808,7 +808,8 @@ type DiskReport struct {
 	// "encrypted", "admitted" or "plain", as of the last time that the node saw the disk. Empty from an older node, and
 	// if the node has not seen the disk since it started.
 	Encryption    string `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
-	Recovery      string `protobuf:"bytes,22,opt,name=recovery,proto3" json:"recovery,omitempty"` // the public half of the key that opens an encrypted disk; empty if its wrap is damaged
+	Recovery      string `protobuf:"bytes,22,opt,name=recovery,proto3" json:"recovery,omitempty"`      // the public half of the key that opens an encrypted disk; empty if its wrap is damaged
+	Remembered    bool   `protobuf:"varint,23,opt,name=remembered,proto3" json:"remembered,omitempty"` // a leader has accepted the disk on this node before
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -995,6 +996,13 @@ func (x *DiskReport) GetRecovery() string {
 		return x.Recovery
 	}
 	return ""
+}
+
+func (x *DiskReport) GetRemembered() bool {
+	if x != nil {
+		return x.Remembered
+	}
+	return false
 }
 
 // CopyReport says that a pull has ended, or that a copy's missing slots differ from the table's. A node repeats it
@@ -1311,6 +1319,7 @@ type ReportResponse struct {
 	Refusals      []*Refusal  `protobuf:"bytes,7,rep,name=refusals,proto3" json:"refusals,omitempty"`
 	Clusters      []string    `protobuf:"bytes,8,rep,name=clusters,proto3" json:"clusters,omitempty"`                     // the ids that this cluster has had; a label may name any of them
 	UnixNanos     int64       `protobuf:"varint,9,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"` // the leader's time of day, by which all nodes pace background work; 0 from an older leader
+	Recovery      string      `protobuf:"bytes,10,opt,name=recovery,proto3" json:"recovery,omitempty"`                    // the public half of the recovery key; empty in a cluster without encryption
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1408,6 +1417,13 @@ func (x *ReportResponse) GetUnixNanos() int64 {
 	return 0
 }
 
+func (x *ReportResponse) GetRecovery() string {
+	if x != nil {
+		return x.Recovery
+	}
+	return ""
+}
+
 var File_pool_proto protoreflect.FileDescriptor
 
 const file_pool_proto_rawDesc = "" +
@@ -1467,7 +1483,7 @@ const file_pool_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x06R\asegment\x12\"\n" +
 	"\x02id\x18\x03 \x01(\v2\x12.dfs.pool.v1.StampR\x02id\x12\x14\n" +
-	"\x05shard\x18\x04 \x01(\rR\x05shard\"\xc4\x05\n" +
+	"\x05shard\x18\x04 \x01(\rR\x05shard\"\xe4\x05\n" +
 	"\n" +
 	"DiskReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -1499,7 +1515,10 @@ const file_pool_proto_rawDesc = "" +
 	"\n" +
 	"encryption\x18\x15 \x01(\tR\n" +
 	"encryption\x12\x1a\n" +
-	"\brecovery\x18\x16 \x01(\tR\brecovery\"Q\n" +
+	"\brecovery\x18\x16 \x01(\tR\brecovery\x12\x1e\n" +
+	"\n" +
+	"remembered\x18\x17 \x01(\bR\n" +
+	"remembered\"Q\n" +
 	"\n" +
 	"CopyReport\x12)\n" +
 	"\x04copy\x18\x01 \x01(\v2\x15.dfs.pool.v1.CopyNameR\x04copy\x12\x18\n" +
@@ -1524,7 +1543,7 @@ const file_pool_proto_rawDesc = "" +
 	"\aRefusal\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
-	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\xd1\x02\n" +
+	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\xed\x02\n" +
 	"\x0eReportResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.dfs.pool.v1.StampR\x05stamp\x12\x1a\n" +
@@ -1535,7 +1554,9 @@ const file_pool_proto_rawDesc = "" +
 	"\brefusals\x18\a \x03(\v2\x14.dfs.pool.v1.RefusalR\brefusals\x12\x1a\n" +
 	"\bclusters\x18\b \x03(\tR\bclusters\x12\x1d\n" +
 	"\n" +
-	"unix_nanos\x18\t \x01(\x03R\tunixNanos*e\n" +
+	"unix_nanos\x18\t \x01(\x03R\tunixNanos\x12\x1a\n" +
+	"\brecovery\x18\n" +
+	" \x01(\tR\brecovery*e\n" +
 	"\x06Health\x12\r\n" +
 	"\tHEALTH_OK\x10\x00\x12\x12\n" +
 	"\x0eHEALTH_MISSING\x10\x01\x12\x11\n" +
