@@ -10,9 +10,12 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/pool/disk"
+	"dfs/internal/pool/slot"
 	"dfs/internal/wire/poolpb"
 )
 
@@ -30,7 +33,7 @@ type candidate struct {
 }
 
 // Check reports why the directories cannot be added to the node with the given data directory. It leaves them as they
-// are. data is "" for a node without a store.
+// are, so it cannot look into a locked disk. data is "" for a node without a store.
 func Check(data string, dirs []string) error {
 	var others []candidate
 	for _, path := range dirs {
@@ -63,7 +66,7 @@ func openCandidate(ctx context.Context, m disk.Machine, path, store string, othe
 	if c.Disk, err = disk.Open(ctx, m, path, store); err != nil {
 		return c, err
 	}
-	if err = c.conflict(others); err == nil {
+	if err = c.conflict(others); err == nil && !c.IsLocked() {
 		err = c.CheckUsable(ctx)
 	}
 	if err != nil {
@@ -149,12 +152,15 @@ func (s *Service) find(match func(*drive) bool) []*drive {
 	return slices.DeleteFunc(slices.Clone(s.drives), func(d *drive) bool { return !match(d) })
 }
 
+// openDisks includes the locked disks.
 func (s *Service) openDisks() (open []candidate) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range s.drives {
 		if d.keeper != nil {
 			open = append(open, candidate{d.path, d.keeper.disk})
+		} else if locked := d.lockedDisk(); locked != nil {
+			open = append(open, candidate{d.path, locked})
 		}
 	}
 	return open
@@ -191,24 +197,66 @@ func (s *Service) install(c candidate, offered bool) (added *drive, replaced []*
 	return added, replaced
 }
 
-// format labels a new disk, as soon as the cluster's id is known.
-func (s *Service) format(ctx context.Context, d *disk.Disk) error {
+// format labels a new disk, as soon as the cluster's id is known. In an encrypted cluster, it encrypts the disk.
+func (s *Service) format(ctx context.Context, c candidate, mayAdmit bool) error {
 	cluster, err := s.opt.Cluster.ID(ctx)
-	if err == nil {
-		err = d.CheckUsable(ctx)
-	}
 	if err != nil {
 		return err
 	}
-	return d.Format(ctx, cluster)
+	recovery, err := s.recoveryFor(ctx, c, mayAdmit)
+	if err == nil {
+		err = c.CheckUsable(ctx)
+	}
+	if err == nil && recovery == "" && mayAdmit {
+		err = c.Admit(ctx)
+	}
+	switch {
+	case err != nil:
+		return err
+	case recovery == "":
+		return c.Format(ctx, cluster)
+	}
+	return c.Encrypt(ctx, disk.NewVault{Cluster: cluster, Recovery: recovery, Files: s.opt.VaultFiles,
+		StoreKey: func(id slot.DiskID, key fscrypt.Key) error { return s.storeKey(ctx, id, key) }})
 }
 
 // Add implements poolpb.DisksServer.
 func (s *Service) Add(ctx context.Context, req *poolpb.AddDiskRequest) (*poolpb.AddDiskResponse, error) {
+	return s.add(ctx, filepath.Clean(req.Path), false)
+}
+
+// AddOrAdmit implements poolpb.DisksServer. It also admits a plain disk that is in use.
+func (s *Service) AddOrAdmit(ctx context.Context, req *poolpb.AddDiskRequest) (*poolpb.AddDiskResponse, error) {
+	path := filepath.Clean(req.Path)
+	inUse := s.workingDisk(path)
+	if inUse.Disk == nil || inUse.Protection().State != vault.Plain {
+		return s.add(ctx, path, true)
+	}
+	if err := inUse.Admit(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.reporter.catchUp(ctx, leaderWait); err != nil {
+		return nil, err
+	}
+	return s.describe(inUse, true), nil
+}
+
+// workingDisk returns a candidate without a Disk, unless the pool uses a disk at path.
+func (s *Service) workingDisk(path string) candidate {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.drives {
+		if health, _ := d.health(); d.path == path && health == poolpb.Health_HEALTH_OK && d.refusal == "" {
+			return candidate{path, d.keeper.disk}
+		}
+	}
+	return candidate{}
+}
+
+func (s *Service) add(ctx context.Context, path string, mayAdmit bool) (*poolpb.AddDiskResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	path := filepath.Clean(req.Path)
 	if len(s.find(func(d *drive) bool { return d.path == path })) > 0 {
 		_ = s.reporter.catchUp(ctx, reportTimeout) // that disk may have been forgotten just now; offer reports an error
 	}
@@ -220,7 +268,7 @@ func (s *Service) Add(ctx context.Context, req *poolpb.AddDiskRequest) (*poolpb.
 	if err := cmp.Or(s.ctx.Err(), ctx.Err()); err != nil {
 		return nil, err
 	}
-	c, err := s.reopen(ctx, path)
+	c, err := s.reopen(ctx, path, mayAdmit)
 	if err != nil {
 		return nil, err
 	}
@@ -228,7 +276,7 @@ func (s *Service) Add(ctx context.Context, req *poolpb.AddDiskRequest) (*poolpb.
 	defer cancelWait()
 	known := c.Label().ID != 0
 	if !known {
-		if err := s.format(ctx, c.Disk); err != nil {
+		if err := s.format(ctx, c, mayAdmit); err != nil {
 			c.Close()
 			return nil, err
 		}
@@ -236,12 +284,43 @@ func (s *Service) Add(ctx context.Context, req *poolpb.AddDiskRequest) (*poolpb.
 	if err := s.offer(ctx, c); err != nil {
 		return nil, err
 	}
-	return &poolpb.AddDiskResponse{Id: uint64(c.Label().ID), Node: s.opt.Node, Path: c.path,
-		FreeBytes: c.Status().FreeBytes, SharesStore: c.SharesStore, Known: known}, nil
+	return s.describe(c, known), nil
+}
+
+// describe follows the leader's acceptance of a disk.
+func (s *Service) describe(c candidate, known bool) *poolpb.AddDiskResponse {
+	out := &poolpb.AddDiskResponse{Id: uint64(c.Label().ID), Node: s.opt.Node, Path: c.path,
+		FreeBytes: c.Status().FreeBytes, SharesStore: c.SharesStore, Known: known}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.reporter.leader.recovery != "" {
+		out.Encryption = string(encryptionOf(c.Protection()))
+	}
+	return out
+}
+
+// openToAdd is openCandidate, but unlocks the disk. With mayAdmit, it admits a plain disk that has a label.
+func (s *Service) openToAdd(ctx context.Context, path string, mayAdmit bool) (candidate, error) {
+	isStoppedDrive := func(c candidate) bool { return c.path == path && c.IsLocked() }
+	others := slices.DeleteFunc(s.openDisks(), isStoppedDrive)
+	c, err := openCandidate(ctx, s.opt.Machine, path, s.storeDir(), others)
+	if err == nil && c.IsLocked() {
+		c.Close()
+		if err := s.unlock(ctx, path, c.Protection().KeyID); err != nil {
+			return c, err
+		}
+		c, err = openCandidate(ctx, s.opt.Machine, path, s.storeDir(), others)
+	}
+	if err == nil && mayAdmit && c.Label().ID != 0 && c.Protection().State == vault.Plain {
+		if err = c.Admit(ctx); err != nil {
+			c.Close()
+		}
+	}
+	return c, err
 }
 
 // reopen opens a candidate at a path where a drive may be out of use. Such a drive releases the directory meanwhile.
-func (s *Service) reopen(ctx context.Context, path string) (c candidate, err error) {
+func (s *Service) reopen(ctx context.Context, path string, mayAdmit bool) (c candidate, err error) {
 	var hangs bool
 	unusable := s.find(func(d *drive) bool {
 		health, _ := d.health()
@@ -254,7 +333,7 @@ func (s *Service) reopen(ctx context.Context, path string) (c candidate, err err
 	for _, d := range unusable {
 		d.stop()
 	}
-	c, err = openCandidate(ctx, s.opt.Machine, path, s.storeDir(), s.openDisks())
+	c, err = s.openToAdd(ctx, path, mayAdmit)
 	i := slices.IndexFunc(unusable, func(d *drive) bool { return s.memory.hasDisk(d.id) })
 	if err == nil && i >= 0 && c.mayBeBareMountPoint() {
 		c.Close()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 
+	"google.golang.org/grpc"
+
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/pool/poolrpc"
@@ -46,4 +48,22 @@ func (r remote) Report(ctx context.Context, req *poolpb.ReportRequest) (*poolpb.
 		err = errors.New(errors.KindNotImpl, "the leader %s runs a release without the pool; upgrade it", leader.Leader)
 	}
 	return reply, leader.Term, err
+}
+
+// ConnectKeys returns Options.Keys. Each call waits for a leader until its context ends.
+func ConnectKeys(members *cluster.Cluster) poolpb.DiskKeysClient {
+	return poolpb.NewDiskKeysClient(leaderConn{members: members})
+}
+
+// leaderConn sends each call to the current leader.
+type leaderConn struct {
+	grpc.ClientConnInterface // nil: DiskKeys has no streams
+	members                  *cluster.Cluster
+}
+
+func (c leaderConn) Invoke(ctx context.Context, method string, in, out any, options ...grpc.CallOption) error {
+	c.members.Used()
+	return c.members.AskLeader(ctx, leaderWait, func(ctx context.Context, conn *grpc.ClientConn) error {
+		return conn.Invoke(ctx, method, in, out, options...)
+	})
 }

@@ -18,6 +18,7 @@ import (
 const (
 	pollEvery   = time.Second
 	reopenEvery = 2 * time.Second
+	unlockPause = 10 * time.Millisecond // at least, between two attempts to unlock a disk
 )
 
 // drive is a path at which the node expects a disk. Its goroutine opens the disk, and watches it.
@@ -70,16 +71,46 @@ func (d *drive) start(opened *disk.Disk) {
 	})
 }
 
+// open returns the drive's disk once that is not locked. opened is the disk, if the caller has opened it.
+func (d *drive) open(ctx context.Context, opened *disk.Disk) (_ *disk.Disk, err error) {
+	s := d.service
+	for backoff := (retry.Backoff{Min: unlockPause, Max: reopenEvery}); ; opened = nil {
+		if opened == nil {
+			if err := d.checkVacant(); err != nil {
+				return nil, err
+			}
+			if opened, err = disk.Open(ctx, s.opt.Machine, d.path, s.storeDir()); err != nil {
+				return nil, err
+			}
+		}
+		if !opened.IsLocked() {
+			return opened, nil
+		}
+		err := d.identify(ctx, opened, nil)
+		opened.Close() // the operator may unmount a disk that waits for its key
+		if err != nil {
+			return nil, err
+		}
+		d.markTried()
+		err = s.unlock(ctx, d.path, opened.Protection().KeyID)
+		// Without a leader, the call itself has waited. A longer pause would delay the first reads after a power cut.
+		isLeaderless := errors.Is(err, errors.KindUnavailable) || errors.Is(err, errors.KindTimeout)
+		if err == nil || isLeaderless {
+			backoff.Reset()
+		} else if ctx.Err() == nil {
+			d.setProblem(lockedError{error: err, disk: opened})
+		}
+		if err := backoff.Wait(ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
 // use runs the disk until it disappears or ctx ends.
 func (d *drive) use(ctx context.Context, opened *disk.Disk) (err error) {
 	s := d.service
-	if opened == nil {
-		if err := d.checkVacant(); err != nil {
-			return err
-		}
-		if opened, err = disk.Open(ctx, s.opt.Machine, d.path, s.storeDir()); err != nil {
-			return err
-		}
+	if opened, err = d.open(ctx, opened); err != nil {
+		return err
 	}
 	defer opened.Close()
 	opened.Join(s.opt.Owner)
@@ -87,12 +118,12 @@ func (d *drive) use(ctx context.Context, opened *disk.Disk) (err error) {
 	isNew := d.id == 0
 	s.mu.Unlock()
 	if isNew && opened.Label().ID == 0 {
-		if err := s.format(ctx, opened); err != nil {
+		if err := s.format(ctx, candidate{d.path, opened}, false); err != nil {
 			return err
 		}
 	}
-	k, err := d.identify(ctx, opened)
-	if err != nil {
+	k := newKeeper(d, opened)
+	if err := d.identify(ctx, opened, k); err != nil {
 		return err
 	}
 	d.logged = ""
@@ -106,12 +137,14 @@ func (d *drive) use(ctx context.Context, opened *disk.Disk) (err error) {
 	wg.Go(func() { k.runPulls(work) })
 	wg.Go(func() { k.runScrubs(work) })
 	wg.Go(func() { k.runSpeedTests(work) })
+	wg.Go(func() { k.runKeyUpkeep(work) })
 	err = d.watch(ctx, k)
 	s.mu.Lock()
 	if err == nil || errors.Is(err, errors.KindNotExist) {
 		err = d.missing(0)
 	}
 	d.keeper, d.problem = nil, err
+	d.protection = opened.Protection()
 	s.mu.Unlock()
 	cancel()
 	wg.Wait()
@@ -167,6 +200,8 @@ func (d *drive) health() (poolpb.Health, error) {
 		status = d.keeper.disk.Status()
 	}
 	switch err := cmp.Or(d.problem, status.Failure); {
+	case d.lockedDisk() != nil:
+		return poolpb.Health_HEALTH_LOCKED, err
 	case errors.Is(err, errors.KindNotExist), errors.Is(err, errors.KindNoDevice):
 		return poolpb.Health_HEALTH_MISSING, err
 	case err != nil:
@@ -182,7 +217,13 @@ func (d *drive) report() *poolpb.DiskReport {
 	health, err := d.health()
 	r := &poolpb.DiskReport{Id: uint64(d.id), Path: d.path, Cluster: d.cluster, Health: health, Problem: d.refusal,
 		BusyPercent: d.busyPercent, PulledBytes: d.pulledBytes.Load(), RepairedSlots: d.repairedSlots.Load(),
-		Model: d.hardware.Model, Serial: d.hardware.Serial, Unattended: !d.offered}
+		Model: d.hardware.Model, Serial: d.hardware.Serial, Unattended: !d.offered,
+		Remembered: d.service.memory.hasDisk(d.id)}
+	protection := d.protection
+	if d.keeper != nil {
+		protection = d.keeper.disk.Protection()
+	}
+	r.Encryption, r.Recovery = string(encryptionOf(protection)), protection.Recovery
 	if err != nil {
 		r.Problem = escape.Text(err.Error())
 	}

@@ -17,50 +17,77 @@ const identifyEvery = 20 * time.Millisecond
 // identity is the disk that a drive expects. Two drives exchange theirs when one finds the other's disk, so a node
 // finds its disks at any of its paths. A clone needs its original's path, or an Add.
 type identity struct {
-	id       slot.DiskID // 0 until a new disk has its label
-	cluster  string
-	hardware disk.Hardware // as of the last time that the disk was open
-	refusal  string        // from the leader's last reply
+	id         slot.DiskID // 0 until a new disk has its label
+	cluster    string
+	hardware   disk.Hardware   // as of the last time that the disk was open
+	protection disk.Protection // likewise
+	refusal    string          // from the leader's last reply
 }
 
-// identify gives the drive a keeper for an open disk, if the node expects that disk and does not have it elsewhere.
-func (d *drive) identify(ctx context.Context, opened *disk.Disk) (*keeper, error) {
+// identify gives the drive an open disk, if the node expects that disk and does not have it elsewhere. k is the disk's
+// keeper, or nil for a locked disk.
+func (d *drive) identify(ctx context.Context, opened *disk.Disk, k *keeper) error {
 	ctx, cancel := context.WithTimeout(ctx, openWait)
 	defer cancel()
-	k := newKeeper(d, opened)
 	for {
-		undecided, err := d.tryIdentify(k)
+		undecided, err := d.tryIdentify(opened, k)
 		if !undecided || retry.Sleep(ctx, identifyEvery) != nil {
-			return k, err
+			return err
 		}
 	}
 }
 
-func (d *drive) tryIdentify(k *keeper) (undecided bool, err error) {
-	s := d.service
+func (d *drive) tryIdentify(opened *disk.Disk, k *keeper) (undecided bool, err error) {
+	s, label := d.service, opened.Label()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if d.id != 0 && d.id != k.id {
-		d.problem = d.missing(k.id)
-		i := slices.IndexFunc(s.drives, func(other *drive) bool { return other.id == k.id })
-		if k.id == 0 || i < 0 || s.drives[i].keeper != nil {
+	if label.ID == 0 && opened.IsLocked() { // its sentinel is damaged, so only the unlock will tell
+		label = disk.Label{ID: d.id, Cluster: d.cluster}
+	}
+	i := slices.IndexFunc(s.drives, func(other *drive) bool { return other.id == label.ID })
+	isExpected := d.id == label.ID || d.id == 0 && i < 0
+	if !isExpected {
+		d.problem = d.missing(label.ID)
+		if label.ID == 0 || d.id == 0 || i < 0 || s.drives[i].hasDisk() {
 			return false, d.problem
 		}
-		if k.disk.Status().Scrub.Cloned {
+		owner := s.drives[i]
+		if owner.isClone(opened) {
 			d.problem = errors.New(errors.KindNotExist, "%s holds a clone of disk %v instead of disk %v; mount the "+
 				"right disk, or if the clone's original is gone for good, run: dfs disk add %[1]s",
-				escape.ShellWord(d.path), k.id, d.id)
+				escape.ShellWord(d.path), label.ID, d.id)
 			return false, d.problem
 		}
 		// Not every clone is recognised, so the disk's own path must have been tried first.
-		if owner := s.drives[i]; owner.problem == nil || !d.exchange(owner) {
+		if owner.problem == nil || !d.exchange(owner) {
 			return true, d.problem
 		}
 	}
-	d.id, d.cluster = k.id, k.disk.Label().Cluster
-	d.hardware = k.disk.Hardware
-	d.keeper, d.problem = k, nil
+	d.id, d.cluster = label.ID, label.Cluster
+	d.hardware = opened.Hardware
+	d.protection = opened.Protection()
+	switch {
+	case k != nil:
+		d.keeper, d.problem = k, nil
+	case d.lockedDisk() == nil: // else the problem already says why the disk stays locked
+		d.problem = lockedError{disk: opened, error: errors.New(errors.KindAccess,
+			"%s is locked until node %s has its key from the leader; if that lasts, see: dfs status",
+			escape.ShellWord(d.path), s.opt.Node)}
+	}
 	return false, nil
+}
+
+// hasDisk reports whether the drive has found its disk. It needs Service.mu.
+func (d *drive) hasDisk() bool { return d.keeper != nil || d.lockedDisk() != nil }
+
+// isClone reports whether a disk with the label of the drive's disk is known to be a clone. It needs Service.mu.
+func (d *drive) isClone(found *disk.Disk) bool {
+	if !found.IsLocked() {
+		return found.Status().Scrub.Cloned
+	}
+	// Only a copy of the whole device is still a vault, and such a copy differs in nothing but the serial number.
+	own, other := d.hardware.Serial, found.Hardware.Serial
+	return own != "" && other != "" && own != other
 }
 
 // exchange needs Service.mu. It fails while drives are started or stopped.
@@ -81,7 +108,7 @@ func (d *drive) checkVacant() error {
 	d.service.mu.Lock()
 	defer d.service.mu.Unlock()
 	for _, other := range d.service.drives {
-		if other.path == d.path && other.keeper != nil {
+		if other != d && other.path == d.path && other.hasDisk() {
 			return errors.New(errors.KindNotExist, "disk %v has replaced disk %v; if that is gone for good, run: "+
 				"dfs disk forget %[2]v", other.id, d.id)
 		}

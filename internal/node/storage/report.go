@@ -42,6 +42,7 @@ type reporter struct {
 	rounds    uint64     // that have succeeded
 	replied   chan struct{}
 	locations map[slot.DiskID]pool.Location
+	leader    leaderState
 	contact   time.Time
 	err       error
 }
@@ -153,6 +154,9 @@ func (r *reporter) round(ctx context.Context) error {
 		return err
 	}
 	stamp := stampFromWire(reply.Stamp)
+	r.service.mu.Lock()
+	r.leader = leaderState{recovery: reply.Recovery, term: term, timeline: stamp.Timeline}
+	r.service.mu.Unlock()
 	whole := req.Since == nil || stamp.Timeline != r.stamp.Timeline
 	for {
 		if err := r.apply(req, reply, drives); err != nil {

@@ -12,6 +12,12 @@
 // from another node, too. No fault of a pool disk stops the node.
 // While the table does not change, a disk sees one read a day between scrubs, unless it is slow (speed.go).
 //
+// # Encrypted disks
+//
+// A new disk of an encrypted cluster becomes a vault. Its key is wrapped for the recovery key, and then committed to the
+// catalog, before the disk has a label (keys.go). A locked disk is identified by its sentinel, and is reported as locked
+// until the kernel has its key. It never has a keeper, so nothing takes it for an empty disk.
+//
 // # Wrong parity
 //
 // A parity shard has checksums of its own, so parity that was encoded wrongly fits them. A scrub therefore pulls the
@@ -39,6 +45,7 @@ import (
 	"sync"
 	"time"
 
+	"dfs/internal/auth/vault"
 	"dfs/internal/pool"
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/poolrpc"
@@ -69,6 +76,9 @@ type Options struct {
 	Disks         []string // to be added, unless they are remembered or forgotten
 	Machine       disk.Machine
 	Cluster       Cluster // the Service closes it
+	// Keys calls the leader. It is nil on a node without a credentials directory, whose cluster cannot be encrypted.
+	Keys       poolpb.DiskKeysClient
+	VaultFiles vault.Files // of new disks; tests cut the power with it
 	// StoreWrites, if not nil, counts the writes of the node's store. Background work yields to those too.
 	StoreWrites func() uint64
 	// Owner divides the file system of the store. It is nil without a store.
