@@ -12,6 +12,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
+	poolreport "dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/wire/poolpb"
 )
@@ -25,17 +26,39 @@ type AddedDisk struct {
 	FreeBytes      uint64 // that the pool may take
 	SharesStore    bool   // the node's store is on the same file system
 	Known          bool   // the directory was a disk of this cluster before, and keeps its data
+
+	Encryption poolreport.Encryption // as in PoolDisk
 }
 
 // AddDisk gives a directory to the pool. dir is an absolute path on the machine of the node at addr.
 func (c *Client) AddDisk(ctx context.Context, addr, dir string) (added AddedDisk, err error) {
+	return c.addDisk(ctx, addr, dir, poolpb.DisksClient.Add)
+}
+
+// AddOrAdmitDisk is AddDisk, but an encrypted cluster also takes a disk that dfs cannot encrypt. That includes a plain
+// disk that the node uses already. A node of a release without encryption causes KindNotSupported.
+func (c *Client) AddOrAdmitDisk(ctx context.Context, addr, dir string) (AddedDisk, error) {
+	return c.addDisk(ctx, addr, dir, func(disks poolpb.DisksClient, ctx context.Context, in *poolpb.AddDiskRequest,
+		options ...grpc.CallOption) (*poolpb.AddDiskResponse, error) {
+		reply, err := disks.AddOrAdmit(ctx, in, options...)
+		if errors.Is(err, errors.KindNotImpl) {
+			err = errors.New(errors.KindNotSupported, "the node at %s runs a release without encryption: upgrade it", addr)
+		}
+		return reply, err
+	})
+}
+
+func (c *Client) addDisk(ctx context.Context, addr, dir string,
+	rpc method[poolpb.DisksClient, *poolpb.AddDiskRequest, *poolpb.AddDiskResponse],
+) (added AddedDisk, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.leaderWait+changeTimeout)
 	defer cancel()
 	err = c.atDisks(addr, func(disks poolpb.DisksClient) error {
-		r, err := disks.Add(ctx, &poolpb.AddDiskRequest{Path: dir})
+		r, err := rpc(disks, ctx, &poolpb.AddDiskRequest{Path: dir})
 		if err == nil {
 			added = AddedDisk{ID: slot.DiskID(r.GetId()).String(), Node: r.GetNode(), Path: r.GetPath(),
-				FreeBytes: r.GetFreeBytes(), SharesStore: r.GetSharesStore(), Known: r.GetKnown()}
+				FreeBytes: r.GetFreeBytes(), SharesStore: r.GetSharesStore(), Known: r.GetKnown(),
+				Encryption: poolreport.Encryption(r.GetEncryption())}
 		}
 		return err
 	})

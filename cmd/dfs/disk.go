@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/ops/setup"
@@ -31,11 +32,16 @@ func newDiskAddCommand(wait *time.Duration) *cobra.Command {
 		Long: `Give an empty directory to the pool, usually the mount point of a disk. Run this on the disk's machine, while
 its node runs. The node remembers the disk.
 
-A disk of this cluster that has moved to another path or machine is added in the same way, and keeps its data.`,
+A disk of this cluster that has moved to another path or machine is added in the same way, and keeps its data.
+
+An encrypted cluster encrypts each new disk. That needs ext4 with the feature encrypt.`,
 		Example: "  dfs disk add /srv/disk1\n  dfs disk add --node b 127.0.0.1:7470 /srv/disk1"}
 	node := c.Flags().String("node", "", "the node that gets the disk (default: the one on this machine)")
+	mayAdmit := c.Flags().Bool(strings.TrimPrefix(vault.AdmitFlag, "--"), false,
+		"in an encrypted cluster, accept the disk even if dfs cannot encrypt it")
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
-		d, err := setup.AddPoolDisk(ctx, o.client, o.target, *node, o.operands[0])
+		d, err := setup.AddPoolDisk(ctx, o.client, o.target,
+			setup.NewDisk{Node: *node, Dir: o.operands[0], MayAdmit: *mayAdmit})
 		if err != nil {
 			return err
 		}
@@ -43,6 +49,7 @@ A disk of this cluster that has moved to another path or machine is added in the
 		if d.Known {
 			o.printf("the disk belonged to this cluster already, and keeps its data\n")
 		}
+		o.printLines(encryptionNote(d.Encryption))
 		if d.SharesStore {
 			o.printf("it shares a file system with the node's data directory; if you meant another disk, that disk is "+
 				"not mounted: run dfs disk forget %s\n", d.ID+o.clusterArguments(c))

@@ -9,6 +9,7 @@ import (
 
 	"dfs/internal/base/escape"
 	"dfs/internal/ops/setup"
+	"dfs/internal/pool/report"
 )
 
 // adviceWait bounds the calls that only choose a hint.
@@ -18,6 +19,19 @@ const adviceWait = 5 * time.Second
 func systemDiskWarning(dir, forget string) string {
 	return "warning: " + escape.ShellWord(dir) + " is on the system disk, which pool data can fill; " +
 		"if you meant another disk, that disk is not mounted: run dfs disk forget " + forget + "\n"
+}
+
+// encryptionNote is the line of dfs disk add about the disk's protection. A cluster without encryption has none.
+func encryptionNote(e report.Encryption) string {
+	switch e {
+	case report.Encrypted:
+		return "the disk is encrypted\n"
+	case report.Admitted:
+		return "the disk is not encrypted by dfs\n"
+	case report.Plain:
+		return "the disk is not encrypted yet; see: dfs encryption status\n"
+	}
+	return ""
 }
 
 // adviseOnPool prints the step that follows dfs disk add in a cluster without a pool.

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/auth/roster"
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/client/config"
@@ -67,15 +69,29 @@ type AddedDisk struct {
 	OnSystemDisk bool // known only for a node on this machine
 }
 
-// AddPoolDisk gives dir to the running node id, or to the node on this machine if id is empty.
-func AddPoolDisk(ctx context.Context, client *admin.Client, target *config.Target, id, dir string,
+// NewDisk is a request for AddPoolDisk.
+type NewDisk struct {
+	Node     string // "": the node on this machine
+	Dir      string
+	MayAdmit bool // see vault.AdmitFlag
+}
+
+// addDiskFunc is admin.Client.AddDisk or AddOrAdmitDisk.
+type addDiskFunc func(ctx context.Context, addr, dir string) (admin.AddedDisk, error)
+
+// AddPoolDisk gives a directory to a running node.
+func AddPoolDisk(ctx context.Context, client *admin.Client, target *config.Target, d NewDisk,
 ) (added AddedDisk, err error) {
+	id, dir, add := d.Node, d.Dir, client.AddDisk
+	if d.MayAdmit {
+		add = client.AddOrAdmitDisk
+	}
 	paths, err := DiskPaths([]string{dir})
 	if err != nil {
 		return added, err
 	}
 	if c := target.Config; c != nil && c.IsNode() && (id == "" || id == c.ServerValue("id")) {
-		added.AddedDisk, err = nodeOf(c).addPoolDisk(ctx, client, paths[0])
+		added.AddedDisk, err = nodeOf(c).addPoolDisk(ctx, add, paths[0])
 		added.OnSystemDisk = err == nil && OnSystemDisk(paths[0])
 		return added, err
 	}
@@ -86,14 +102,14 @@ func AddPoolDisk(ctx context.Context, client *admin.Client, target *config.Targe
 	if !filepath.IsAbs(dir) && !cluster.SameHost(addr) {
 		return added, errors.New(errors.KindInvalid, "node %s is on another machine: give the disk's absolute path", id)
 	}
-	added.AddedDisk, err = client.AddDisk(ctx, addr, paths[0])
+	added.AddedDisk, err = add(ctx, addr, paths[0])
 	added.OnSystemDisk = err == nil && cluster.SameHost(addr) && OnSystemDisk(paths[0])
 	return added, err
 }
 
-func (n *Node) addPoolDisk(ctx context.Context, client *admin.Client, dir string) (added admin.AddedDisk, err error) {
+func (n *Node) addPoolDisk(ctx context.Context, add addDiskFunc, dir string) (added admin.AddedDisk, err error) {
 	if !n.Service {
-		return client.AddDisk(ctx, n.Address, dir)
+		return add(ctx, n.Address, dir)
 	}
 	undo := func() error { return nil }
 	if !systemd.OwnsDisk(dir) { // else the node may hold the disk's lock, and is the one to judge it
@@ -102,7 +118,7 @@ func (n *Node) addPoolDisk(ctx context.Context, client *admin.Client, dir string
 		}
 	}
 	if err = systemd.ExposeDisk(ctx, dir); err == nil {
-		added, err = client.AddDisk(ctx, n.Address, dir)
+		added, err = add(ctx, n.Address, dir)
 		if err == nil || ctx.Err() != nil || errors.Is(err, errors.KindUnavailable) || errors.Is(err, errors.KindTimeout) {
 			return added, err // without a refusal, the node may have the disk
 		}
@@ -163,6 +179,23 @@ func addressOf(ctx context.Context, client *admin.Client, given []string, id str
 		"name one of %s with --node", len(local), ids)
 }
 
+// encryptNewDisks waits for the listed disks that the node is to encrypt. The node does that by itself, but would only
+// log what prevents it, such as members that are still plain.
+func (n *Node) encryptNewDisks(ctx context.Context, client *admin.Client) error {
+	if r, err := roster.Load(n.Config.CredentialsDir()); err != nil || r.Encryption == nil {
+		return nil // a node without a roster has no encryption
+	}
+	for _, dir := range n.Config.Disks() {
+		if state, _ := vault.At(dir).State(); state != vault.Plain || exists(filepath.Join(dir, diskLabelFile)) {
+			continue
+		}
+		if _, err := client.AddDisk(ctx, n.Address, dir); err != nil && !errors.Is(err, errors.KindExist) {
+			return errors.New(errors.KindOf(err), "node %s runs, but without a disk: %w", n.ID, err)
+		}
+	}
+	return nil
+}
+
 // AwaitDisks returns when the leader has heard from the node, which must be running. It fails if a disk is refused.
 func (n *Node) AwaitDisks(ctx context.Context) error {
 	client, err := dialAdmin(ctx, n.Config)
@@ -170,6 +203,9 @@ func (n *Node) AwaitDisks(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
+	if err := n.encryptNewDisks(ctx, client); err != nil {
+		return err
+	}
 	for start := time.Now(); time.Since(start) < reportWait && retry.Sleep(ctx, membersPoll) == nil; {
 		pool, err := client.PoolStatus(ctx)
 		if err != nil {

@@ -33,7 +33,7 @@ func (n *Node) ReturnDisks(ctx context.Context, outcome func(path string, err er
 			continue
 		}
 		if err == nil {
-			_, err = n.addPoolDisk(ctx, client, d.Path)
+			_, err = n.addPoolDisk(ctx, client.AddDisk, d.Path)
 		}
 		outcome(d.Path, err)
 	}
