@@ -25,6 +25,7 @@ func TestMembers(t *testing.T) {
 		"certificates do not count":    testCertificates,
 		"damage is repaired":           testDamage,
 		"a roster that is not durable": testUnsavedRoster,
+		"an owner that cannot write":   testUnwritableOwner,
 		"state":                        testState,
 		"running":                      testRunning,
 	} {
@@ -132,6 +133,18 @@ func testUnsavedRoster(s *site) {
 	if _, err := os.Stat(secrets); err == nil {
 		s.t.Error("a secret rests on a roster that a crash may lose")
 	}
+}
+
+// testUnwritableOwner has a holder that meets an owner again before that has stored its new wrap.
+func testUnwritableOwner(s *site) {
+	s.change([]*box{s.b}, s.setManual)
+	_, err := s.b.keepFiles()
+	must(s.t, err)
+	s.b.opt.Store.BeforeChange = func() error { return stderrors.New("the disk is full") }
+	s.change([]*box{s.a, s.b}, s.setManual)
+	s.reboot()
+	s.a.meets(s.b)
+	s.wantLocked(false, "with its old wrap", s.b)
 }
 
 func testState(s *site) {

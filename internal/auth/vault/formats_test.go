@@ -1,0 +1,16 @@
+package vault
+
+import (
+	"testing"
+
+	"dfs/internal/base/hostfile/fscrypt"
+	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/testing/golden"
+)
+
+func TestGoldenWrap(t *testing.T) {
+	content, err := jsonfile.Encode(wrapMagic, wrapVersion, wrap{Recipient: Recipient{Public: "age1", Identity: []byte("identity")},
+		KeyID: fscrypt.Key{1}.ID().String(), Key: []byte("key")})
+	must(t, err)
+	golden.Check(t, "wrap-v1.hex", content)
+}
