@@ -58,10 +58,7 @@ func OpenStable(path string, commit func(change func() error) error) (_ *Stable,
 		}
 	}()
 	if s.db, err = bbolt.Open(path, 0o600, nil); err == nil {
-		err = s.db.Update(func(tx *bbolt.Tx) error {
-			_, err := tx.CreateBucketIfNotExists([]byte(stableBucket))
-			return err
-		})
+		err = s.makeBucket()
 	}
 	if err != nil {
 		return nil, errors.New(errors.KindIO, "cannot open %s: %w", path, err)
@@ -70,6 +67,21 @@ func OpenStable(path string, commit func(change func() error) error) (_ *Stable,
 		return nil, err
 	}
 	return s, nil
+}
+
+// makeBucket writes only to a new file. Even an empty transaction needs room, and the disk may be full.
+func (s *Stable) makeBucket() error {
+	var exists bool
+	if err := s.db.View(func(tx *bbolt.Tx) error {
+		exists = tx.Bucket([]byte(stableBucket)) != nil
+		return nil
+	}); err != nil || exists {
+		return err
+	}
+	return s.db.Update(func(tx *bbolt.Tx) error {
+		_, err := tx.CreateBucket([]byte(stableBucket))
+		return err
+	})
 }
 
 // Close closes the file.

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -51,5 +52,26 @@ func TestVoteIsOneCommit(t *testing.T) {
 	}
 	if err := s.Set([]byte(keyVoteCandidate), []byte("c")); !errors.Is(err, errors.KindInvalid) {
 		t.Errorf("a candidate without a term: %v", err)
+	}
+}
+
+// Only a change releases ballast, so a write at the start could keep a node from starting on a full disk.
+func TestOpeningStableWritesNothing(t *testing.T) {
+	path := filepath.Join(t.TempDir(), StableFile)
+	var contents [2][]byte
+	for i := range contents {
+		s, err := OpenStable(path, nil)
+		if err == nil {
+			err = s.Close()
+		}
+		if err == nil {
+			contents[i], err = os.ReadFile(path)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if string(contents[0]) != string(contents[1]) {
+		t.Error("the second opening has changed the file")
 	}
 }
