@@ -92,7 +92,15 @@ func (s *Status) Err() error {
 }
 
 // Status asks every node and judges the cluster. A cluster that is down is no error.
-func (c *Client) Status(ctx context.Context) (*Status, error) {
+func (c *Client) Status(ctx context.Context) (*Status, error) { return c.status(ctx, false) }
+
+// StatusWithEncryption is Status, but asks about encryption even if the cluster shows no sign of it. A new cluster
+// shows none for about a second.
+func (c *Client) StatusWithEncryption(ctx context.Context) (*Status, error) {
+	return c.status(ctx, true)
+}
+
+func (c *Client) status(ctx context.Context, withEncryption bool) (*Status, error) {
 	if err := c.identify(ctx); err != nil {
 		return nil, err
 	}
@@ -105,7 +113,9 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 	}
 	f := replies.Figures(c.seeds)
 	var asks sync.WaitGroup
-	asks.Go(func() { f.MemberStates = c.memberStates(ctx, f) })
+	if withEncryption || f.MayBeEncrypted() {
+		asks.Go(func() { f.MemberStates = c.memberStates(ctx, f) })
+	}
 	c.askLeader(ctx, f)
 	asks.Wait()
 	f.HostsErr = c.checkHosts(ctx)

@@ -55,3 +55,11 @@ func TestOtherClustersAreNotAskedAboutEncryption(t *testing.T) {
 		t.Errorf("%d questions: %+v", asked, s.Encryption)
 	}
 }
+
+func TestNewClusterIsEncryptedBeforeItHasTheFeature(t *testing.T) {
+	f := &fakeCluster{reports: healthyReports("a"),
+		services: func(s *grpc.Server) { encryptionpb.RegisterEncryptionServer(s, new(askedMembers)) }}
+	if s, err := f.dial(t).StatusWithEncryption(t.Context()); err != nil || s.Encryption == nil {
+		t.Errorf("%+v, %v", s, err)
+	}
+}

@@ -129,9 +129,6 @@ func (c *Client) askLeader(ctx context.Context, f *verdict.Figures) {
 
 // memberStates asks the members that have replied about their encryption. It leaves out those that do not reply again.
 func (c *Client) memberStates(ctx context.Context, f *verdict.Figures) []*encryptionpb.MemberState {
-	if !f.MayBeEncrypted() {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	members := f.Members.Replying()

@@ -38,7 +38,7 @@ own machine. The exit code is 3 if no member runs.`,
 	}
 	asJSON := c.Flags().Bool("json", false, "print JSON")
 	return operate(c, 0, nil, func(ctx context.Context, o *operator) error {
-		s, err := o.client.Status(ctx)
+		s, err := o.client.StatusWithEncryption(ctx)
 		if err != nil {
 			return err
 		}

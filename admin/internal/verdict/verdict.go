@@ -42,7 +42,7 @@ type Figures struct {
 	BackupJobs []backupjob.Job // see SetBackupJobs
 	Quotas     []quota.Report
 
-	MemberStates []*encryptionpb.MemberState // of the members that have replied; empty unless MayBeEncrypted
+	MemberStates []*encryptionpb.MemberState // of the members that were asked, and have replied
 	PoolNodes    []report.Node               // from the leader, also before the pool is enabled
 }
 
