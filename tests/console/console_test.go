@@ -38,6 +38,7 @@ func TestInBrowser(t *testing.T) {
 	b := chromium.Start(t)
 	t.Run("dev cluster", func(t *testing.T) { testDevCluster(b.For(t)) })
 	t.Run("pool", func(t *testing.T) { testPool(b.For(t)) })
+	t.Run("locked cluster", func(t *testing.T) { testLockedCluster(b.For(t)) })
 	t.Run("hostile text", func(t *testing.T) { testHostileText(b.For(t)) })
 }
 
