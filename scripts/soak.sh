@@ -5,11 +5,13 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1 minutes=$2 worlds=$3 only=${4:-} all=100
-forms='tests/partition TestNemesis 8
-tests/partition TestPauses 8
+forms='tests/partition TestNemesis 6
+tests/partition TestPauses 6
 tests/partition TestLossyDisksAtRandom 4
 tests/partition TestFailover 24
 tests/partition TestPool 2
+tests/partition TestEncryptedPowerLoss 2
+tests/partition TestEncryptedDisks 2
 tests/sim TestSimulation 4
 tests/sim TestPoolSimulation 2
 tests/sim TestParitySimulation 2

@@ -32,14 +32,20 @@ type disk struct {
 }
 
 // newDisk makes a disk and mounts it where the node's data will be.
-func newDisk(t *testing.T, dir string) *disk {
+func (w *world) newDisk(dir string) *disk {
+	t := w.t
 	t.Helper()
 	machine.Need(t, machine.LoopDevices)
 	image := filepath.Join(t.TempDir(), "disk")
 	must(t, os.WriteFile(image, nil, 0o600))
 	must(t, os.Truncate(image, diskBytes))
 	must(t, os.MkdirAll(dir, 0o755))
-	for _, cmd := range [][]string{{"mkfs.ext4", "-q", "-m", "0", image}, {"losetup", "--find", "--show", image}} {
+	format := []string{"mkfs.ext4", "-q", "-m", "0", image}
+	if w.encrypted {
+		machine.Need(t, machine.Encryption)
+		format = append(format, "-O", "encrypt")
+	}
+	for _, cmd := range [][]string{format, {"losetup", "--find", "--show", image}} {
 		out, err := exec.Command(cmd[0], cmd[1:]...).CombinedOutput()
 		if err != nil {
 			t.Fatalf("%v: %v\n%s", cmd, err, out)
@@ -79,7 +85,7 @@ func (d *disk) remove() {
 // ownDisks gives each node a disk of its own.
 func ownDisks(w *world, c *harness.Cluster) {
 	for _, n := range c.Nodes {
-		w.disks[n] = newDisk(w.t, n.Data)
+		w.disks[n] = w.newDisk(n.Data)
 	}
 }
 
@@ -122,7 +128,9 @@ func (w *world) power(nodes []*harness.Node) (heal func()) {
 	w.t.Helper()
 	nodes = slices.DeleteFunc(nodes, func(n *harness.Node) bool { return w.dark[n] })
 	for _, n := range nodes {
-		must(w.t, w.disks[n].control(ext4Shutdown, withoutLogFlush))
+		for _, d := range w.disksOf(n) {
+			must(w.t, d.control(ext4Shutdown, withoutLogFlush))
+		}
 		w.dark[n] = true
 	}
 	for _, n := range nodes {
@@ -130,12 +138,20 @@ func (w *world) power(nodes []*harness.Node) (heal func()) {
 	}
 	return func() {
 		for _, n := range nodes {
-			w.disks[n].unmount()
-			must(w.t, w.disks[n].mount())
+			for _, d := range w.disksOf(n) {
+				d.unmount()
+				must(w.t, d.mount())
+				w.expectLocked(d)
+			}
 			w.dark[n] = false
 		}
 		w.up()
 	}
+}
+
+// disksOf returns the disks that lose power with a node.
+func (w *world) disksOf(n *harness.Node) []*disk {
+	return append([]*disk{w.disks[n]}, w.poolDisks[n]...)
 }
 
 func powerAll(w *world, r *rand.Rand) (func(), string) {
@@ -282,7 +298,7 @@ func replaceNode(w *world, r *rand.Rand) (func(), string) {
 	delete(w.disks, lost)
 	w.added++
 	id := fmt.Sprintf("n%d", w.added)
-	d := newDisk(w.t, filepath.Join(w.c.Dir, "node-"+id))
+	d := w.newDisk(filepath.Join(w.c.Dir, "node-"+id))
 	fresh := w.c.Add(id, serverArgs...)
 	d.node, w.disks[fresh] = fresh, d
 	w.c.WaitVoter(fresh)

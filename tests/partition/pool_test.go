@@ -26,13 +26,7 @@ func TestPool(t *testing.T) {
 	}
 	w.c.AddStorage("s", w.c.NewExt4Disk(poolDiskBytes))
 	w.c.Run("pool", "enable", "--copies", "2", "--heal-after", "5s")
-	w.pooled = &pooledFiles{w: w, archive: stream{path: "archive"}, reader: w.c.Mount()}
-	w.pooled.reader.Unmount()
-	for _, m := range w.mounts {
-		w.awaitDirectWrites(m)
-	}
-	must(t, w.pooled.archive.write(w.mounts[0], archiveBytes, func() {}))
-	w.c.WaitPooled(archiveBytes)
+	w.usePool()
 
 	own := []fault{
 		{"pool disks rotten", orderFirst, true, rotPoolDisk},
@@ -54,6 +48,18 @@ func TestPool(t *testing.T) {
 	if used := w.c.PoolStatus().UsedBytes; used != archiveBytes {
 		t.Errorf("the pool holds %d bytes, but the only large file has %d", used, archiveBytes)
 	}
+}
+
+// usePool writes the archive, and adds large files to each round.
+func (w *world) usePool() {
+	w.t.Helper()
+	w.pooled = &pooledFiles{w: w, archive: stream{path: "archive"}, reader: w.c.Mount()}
+	w.pooled.reader.Unmount()
+	for _, m := range w.mounts {
+		w.awaitDirectWrites(m)
+	}
+	must(w.t, w.pooled.archive.write(w.mounts[0], archiveBytes, func() {}))
+	w.c.WaitPooled(archiveBytes)
 }
 
 // logged returns how many bytes have passed through the log since the leader started.

@@ -47,7 +47,9 @@ type world struct {
 	scripted  bool // see phaseSteps
 	disturbed bool // a fault may be under way
 
-	pooled *pooledFiles // nil without a pool
+	encrypted bool
+	pooled    *pooledFiles              // nil without a pool
+	poolDisks map[*harness.Node][]*disk // those that lose power with their node
 
 	growing   sync.WaitGroup // what grow writes
 	slowest   time.Duration  // answer after healing
@@ -89,7 +91,7 @@ func newWorld(t *testing.T, seed uint64, opt harness.Options, prepare func(w *wo
 	t.Helper()
 	machine.Need(t, machine.FUSE)
 	w := &world{t: t, net: harness.NewNetwork(t, seed), disks: map[*harness.Node]*disk{}, lossy: map[*harness.Node]*lossy.Disk{},
-		dark: map[*harness.Node]bool{}, tally: soak.Open(t)}
+		dark: map[*harness.Node]bool{}, tally: soak.Open(t), encrypted: opt.Encrypt}
 	w.tally.Add("violations", 0)
 	t.Cleanup(func() {
 		if t.Failed() {
