@@ -184,6 +184,10 @@ func (d *drive) watch(ctx context.Context, k *keeper) error {
 func (d *drive) setProblem(err error) {
 	s := d.service
 	s.mu.Lock()
+	// A locked disk is closed between attempts, so a command may hold its directory for a moment. That is no failure.
+	if isInspected := d.lockedDisk() != nil && errors.Is(err, errors.KindBusy); isInspected {
+		err = d.problem
+	}
 	d.problem = err
 	s.mu.Unlock()
 	if d.logged != err.Error() {

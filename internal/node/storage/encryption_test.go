@@ -17,6 +17,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/base/hostfile/lockfile"
 	"dfs/internal/node/storage"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/pooltest"
@@ -121,6 +122,10 @@ func TestLostKeyIsStoredAgain(t *testing.T) {
 		r.reports(a, healthLocked, "dfs unlock")
 		r.ok(os.Mkdir(e.dir+"/second", 0o700))
 		r.fails(r.add(a, e.dir+"/second"), errors.KindExist, "same file system")
+		checking, err := lockfile.LockDir(e.dir) // as storage.Check does in a command
+		r.ok(err)
+		r.reports(a, healthLocked, "dfs unlock")
+		r.ok(checking.Close())
 		r.unlockByHand(e.dir)
 		if r.lacks(a, segment); !r.hasKeyOf(e.dir) {
 			r.Fatal("the key of a disk that was unlocked by hand is not stored")
