@@ -139,7 +139,7 @@ func TestAddIsCutAtEachStep(t *testing.T) {
 	runEncrypted(t, func(r *encryptedRig) {
 		var stepsLeft atomic.Int64
 		step := func() error {
-			if stepsLeft.Add(-1) < 0 {
+			if stepsLeft.Add(-1) == -1 { // only one step fails, so an ignored error would show
 				return errors.New(errors.KindUnavailable, "the cut")
 			}
 			return nil
