@@ -88,6 +88,9 @@ func newSite(t *testing.T, disk string, manual bool) *site {
 	s.a, s.b, s.c = s.newBox(top, "a"), s.newBox(top, "b"), s.newBox(top, "c")
 	s.change(s.boxes(), func(r *roster.Roster) {
 		r.Encryption = &roster.Encryption{Recovery: s.recovery.Recipient().String()}
+		for _, b := range s.boxes() {
+			r.Named(b.name).Member = true
+		}
 		if manual {
 			s.setManual(r)
 		}

@@ -12,7 +12,7 @@
 //  2. It replies to the other's greeting. A locked owner gets the secret of that recipient. Any other owner gets the
 //     recipient of its newest secret. If that secret is missing, or lies in the wrong place for the mode, the holder
 //     first stores a new one.
-//  3. It takes the other's reply: it unlocks its store, or wraps its key for a new recipient.
+//  3. It takes the other's reply: it unlocks its store, or wraps its key for a new recipient of a member.
 //
 // A holder deletes older secrets only when a greeting names the newest. So at every moment, an owner's wrap has its
 // secret, and a damaged wrap or secret is replaced like an outdated one. Two members have one meeting at a time, so an

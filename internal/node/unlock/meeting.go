@@ -128,11 +128,14 @@ func (m *meeting) replyTo(g greeting) (r reply) {
 		}
 		return r
 	}
-	if !g.Encrypted || !m.mayAdd {
+	switch {
+	case !m.mayAdd:
 		return r
-	}
-	if err == nil {
+	case err != nil:
+	case g.Encrypted:
 		r.Recipient, err = m.renewSecrets(secrets, g)
+	default: // secrets of the owner's earlier store must not hold up a change of mode
+		err = m.deleteSecrets(func(s secret) bool { return s.Owner == m.peerKey && s.place != placeFor(m.situation) })
 	}
 	m.problem = err
 	return r
@@ -161,12 +164,13 @@ func (m *meeting) renewSecrets(secrets []secret, g greeting) (recipient string, 
 func (m *meeting) take(r reply) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	isMember := m.roster.Named(m.peer).Member // another node gets no roster, and so would miss a change to manual
 	switch {
 	case r.Secret != "" && m.store == vault.Locked:
 		if err := m.unlockWith(r.Secret); err != nil {
 			m.problem = errors.New(errors.KindOf(err), "the secret from %s does not unlock the store: %w", m.peer, err)
 		}
-	case r.Recipient != "" && m.store == vault.Unlocked && m.mayAdd:
+	case r.Recipient != "" && m.store == vault.Unlocked && m.mayAdd && isMember:
 		m.problem = cmp.Or(m.keepWrap(m.peerKey, m.peer, vault.Recipient{Public: r.Recipient}), m.problem)
 	}
 }

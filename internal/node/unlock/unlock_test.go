@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,6 +27,9 @@ func TestMembers(t *testing.T) {
 		"damage is repaired":           testDamage,
 		"a roster that is not durable": testUnsavedRoster,
 		"an owner that cannot write":   testUnwritableOwner,
+		"no wrap goes back":            testUnsavedRecoveryKey,
+		"a node that is no member":     testAbandonedJoin,
+		"a store that became admitted": testAdmittedSuccessor,
 		"state":                        testState,
 		"running":                      testRunning,
 	} {
@@ -145,6 +149,41 @@ func testUnwritableOwner(s *site) {
 	s.reboot()
 	s.a.meets(s.b)
 	s.wantLocked(false, "with its old wrap", s.b)
+}
+
+// After a restart, the stored roster would bring back the old key, which the operator may have thrown away by then.
+func testUnsavedRecoveryKey(s *site) {
+	next := s.a.roster.Load().Clone()
+	next.Encryption = &roster.Encryption{Recovery: newIdentity(s.t).Recipient().String()}
+	s.a.Attach(func() (*roster.Roster, error) { return next, stderrors.New("the disk is full") })
+	s.a.meets(s.b)
+	state, err := s.a.State()
+	must(s.t, err)
+	if state.Recovery != s.recovery.Recipient().String() || !strings.Contains(state.Problem, roster.File) {
+		s.t.Errorf("the wrap is ahead of the stored roster, or nothing says why it is old: %v", state)
+	}
+}
+
+// A node that has enrolled but was never added gets no newer roster. So it would keep its secrets outside in manual mode.
+func testAbandonedJoin(s *site) {
+	s.change(s.boxes(), func(r *roster.Roster) { r.Named("c").Member = false })
+	key := s.a.roster.Load().Named("c").Key
+	must(s.t, s.a.store.RemoveWrap(key))
+	s.c.meets(s.a)
+	if s.a.store.RecipientOf(key) != "" {
+		s.t.Error("a node that is no member can unlock a member")
+	}
+}
+
+func testAdmittedSuccessor(s *site) {
+	must(s.t, os.RemoveAll(s.c.store.Inner()))
+	must(s.t, s.c.store.Admit())
+	s.change(s.boxes(), s.setManual)
+	state, err := s.a.State()
+	must(s.t, err)
+	if len(state.Awaits) > 0 {
+		s.t.Errorf("the change of mode waits for %v", state.Awaits)
+	}
 }
 
 func testState(s *site) {

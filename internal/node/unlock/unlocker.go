@@ -73,7 +73,8 @@ type situation struct {
 	store  vault.State
 	// mayDelete is set on a running member of an encrypted cluster.
 	mayDelete bool
-	// mayAdd also needs a durable roster. After a crash, an older one would make a new member's wrap look abandoned.
+	// mayAdd also needs a durable roster. After a crash, an older one would make a new member's wrap look abandoned,
+	// or bring back an old recovery key.
 	mayAdd bool
 }
 

@@ -4,7 +4,9 @@ import (
 	stderrors "errors"
 	"maps"
 
+	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
+	"dfs/internal/base/errors"
 )
 
 // keepFiles makes the wraps and secrets agree with the roster, as far as that needs no other member.
@@ -38,17 +40,26 @@ func (u *Unlocker) keepWraps(s situation) error {
 	if !s.store.IsEncrypted() {
 		return nil
 	}
-	settings := s.roster.Encryption
-	err := u.keepWrap(vault.RecoveryWrap, "the recovery key", vault.Recipient{Public: settings.Recovery})
-	if settings.Passphrase != "" {
-		to := vault.Recipient{Public: settings.Passphrase, Identity: settings.PassphraseIdentity}
-		err = stderrors.Join(err, u.keepWrap(vault.PassphraseWrap, "the passphrase", to))
-	}
+	err := u.keepTypedWraps(s)
 	for _, name := range u.opt.Store.WrapNames() {
 		isForMember := name != vault.RecoveryWrap && name != vault.PassphraseWrap
 		if isForMember && nodeWithKey(s.roster, name) == "" {
 			err = stderrors.Join(err, u.opt.Store.RemoveWrap(name))
 		}
+	}
+	return err
+}
+
+// keepTypedWraps keeps the wraps for what an operator types.
+func (u *Unlocker) keepTypedWraps(s situation) error {
+	if !s.mayAdd {
+		return errors.New(errors.KindIO, "cannot update %s in %s (see the node's log)", roster.File, u.opt.Credentials.Dir())
+	}
+	settings := s.roster.Encryption
+	err := u.keepWrap(vault.RecoveryWrap, "the recovery key", vault.Recipient{Public: settings.Recovery})
+	if settings.Passphrase != "" {
+		to := vault.Recipient{Public: settings.Passphrase, Identity: settings.PassphraseIdentity}
+		err = stderrors.Join(err, u.keepWrap(vault.PassphraseWrap, "the passphrase", to))
 	}
 	return err
 }
