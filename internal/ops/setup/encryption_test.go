@@ -2,6 +2,7 @@ package setup
 
 import (
 	stderrors "errors"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
+	dfsnode "dfs/internal/node"
 	"dfs/internal/testing/smalldisk"
 )
 
@@ -76,5 +78,34 @@ func testPlainStore(t *testing.T, store vault.Dir, settings roster.Encryption) {
 	settings.Plain = []string{incarnation}
 	if err := EncryptNewStore(store, &settings); err != nil || isVault(store.Path) {
 		t.Errorf("a known plain store was encrypted, or gives %v", err)
+	}
+}
+
+// A start looks for the cluster twice: in the outer directory, which may have a stale mark, and then in the store.
+func TestOnlyTheStoreMakesAFounder(t *testing.T) {
+	node := mustInit(t, newOptions(t))
+	must(t, node.Config.RememberMembers([]string{node.Address, "127.0.0.2:7470"}))
+	opt := dfsnode.Options{ID: "a", Listen: node.Address, Data: node.Data}
+	must(t, Configure(&opt, node.Config))
+	opt.Data = t.TempDir()
+	if err := FindCluster(&opt, node.Config); err != nil || opt.Bootstrap != nil || len(opt.Join) != 1 {
+		t.Errorf("the node founds %v and joins %v: %v", opt.Bootstrap, opt.Join, err)
+	}
+}
+
+func TestRunningMemberIsAdmitted(t *testing.T) {
+	opt := newOptions(t)
+	node := mustInit(t, opt)
+	r, err := roster.Load(node.Config.CredentialsDir())
+	must(t, err)
+	r.Encryption = &roster.Encryption{}
+	must(t, r.Save(node.Config.CredentialsDir()))
+	must(t, os.Mkdir(filepath.Join(node.Data, "blocks"), 0o700))
+	port, err := net.Listen("tcp", opt.Listen)
+	must(t, err)
+	defer func() { must(t, port.Close()) }()
+	opt.Replace, opt.AllowUnencrypted = true, true
+	if _, err := Rejoin(t.Context(), opt); err != nil || !isAdmitted(node.Data) {
+		t.Errorf("the store is not admitted: %v", err)
 	}
 }

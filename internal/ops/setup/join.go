@@ -136,12 +136,12 @@ func resumeJoin(ctx context.Context, opt NodeOptions, current *config.Config) (*
 		return nil, alreadyConfigured(current, forceAdvice)
 	}
 	node.Resumed, node.Replaces = true, opt.Replace
+	if err := node.checkEncryption(opt.AllowUnencrypted); err != nil {
+		return nil, err
+	}
 	if errors.Is(addresses{listen: current.ServerValue("listen")}.checkFree(), errors.KindBusy) && hasRun(node.Data) {
 		node.Started = true
 		return node, nil
-	}
-	if err := node.checkEncryption(opt.AllowUnencrypted); err != nil {
-		return nil, err
 	}
 	if !hasRun(node.Data) {
 		node.reportCapacityDrop(ctx, opt.CapacityDrop)

@@ -45,6 +45,7 @@ func Configure(opt *node.Options, c *config.Config) error {
 // its unlocked store.
 func FindCluster(opt *node.Options, c *config.Config) error {
 	own := cmp.Or(opt.Advertise, opt.Listen)
+	opt.Bootstrap = nil // the first call may have seen a stale mark
 	if len(opt.Join) == 0 {
 		opt.Join = slices.DeleteFunc(c.Addresses(), func(addr string) bool { return parse.SameAddress(addr, own) })
 	}
