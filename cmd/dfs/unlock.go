@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -42,7 +43,7 @@ The command asks for the passphrase or the recovery key. Without a terminal, it 
 				if _, err := os.Stat(args[0]); os.IsNotExist(err) {
 					return usage(c, errNoDirectory())
 				}
-				return runUnlock(c, vault.At(args[0]), nil, check)
+				return runUnlock(c, outerDir(args[0]), nil, check)
 			}
 			own, err := config.Find(configDir(c))
 			if err != nil {
@@ -58,6 +59,16 @@ The command asks for the passphrase or the recovery key. Without a terminal, it 
 	addConfigFlag(c.Flags())
 	c.Flags().BoolVar(&check, "check", false, "only check that the passphrase or the recovery key is right")
 	return c
+}
+
+// outerDir also takes the path of a vault's inner directory, which the node's log names.
+func outerDir(path string) vault.Dir {
+	clean := filepath.Clean(path)
+	outer := vault.At(filepath.Dir(clean))
+	if _, err := outer.ID(); err == nil && outer.Inner() == clean {
+		return outer
+	}
+	return vault.At(path)
 }
 
 // errNoDirectory does not quote the argument, which may be a secret.
