@@ -86,9 +86,9 @@ func (e *Encryption) Openers(d Directory) string {
 	if d.Passphrase {
 		openers = append(openers, "the passphrase")
 	}
-	switch {
-	case d.Recovery == "":
-	case d.Recovery == e.Recovery:
+	switch d.Recovery {
+	case "":
+	case e.Recovery:
 		openers = append(openers, "the recovery key")
 	default:
 		openers = append(openers, "an earlier recovery key")

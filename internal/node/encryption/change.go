@@ -22,7 +22,7 @@ func (s *Service) Change(ctx context.Context, in *encryptionpb.ChangeRequest) (*
 	if err := checkRecipients(in); err != nil {
 		return nil, err
 	}
-	r, err := s.opt.Rosters.ChangeRoster(ctx, func(r *roster.Roster) error { // proves that this node leads
+	_, err := s.opt.Rosters.ChangeRoster(ctx, func(r *roster.Roster) error { // proves that this node leads
 		_, err := s.apply(r.Encryption, in)
 		return err
 	})
@@ -32,10 +32,11 @@ func (s *Service) Change(ctx context.Context, in *encryptionpb.ChangeRequest) (*
 	if err != nil || in.CheckOnly {
 		return &encryptionpb.ChangeResponse{}, err
 	}
-	if r, err = s.opt.Rosters.ChangeRoster(ctx, func(r *roster.Roster) (err error) {
+	r, err := s.opt.Rosters.ChangeRoster(ctx, func(r *roster.Roster) (err error) {
 		r.Encryption, err = s.apply(r.Encryption, in)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return nil, err
 	}
 	s.opt.Log.Info("changed the settings of encryption", "recovery_key", r.Encryption.Recovery, "manual", r.Encryption.Manual,

@@ -225,7 +225,7 @@ func testRunning(s *site) {
 	case <-ctx.Done():
 	}
 	cancel()
-	<-awaited
+	must(t, <-awaited)
 	s.wantLocked(false, "after their meeting", s.a, s.b)
 }
 
