@@ -101,6 +101,7 @@ func (s *site) loseFirstRow(name string, disks map[string]*simdisk.Disk) (rotten
 		return disks[node].RotBlock(content(name, slot.BlockSize)) == 1
 	})
 	replaced := nodes[(i+1)%len(nodes)]
+	disks[replaced].RotBlock(content(name, slot.BlockSize)) // a forgotten copy serves repairs until its node hears of that
 	request := &poolpb.ForgetRequest{Disks: s.ids(s.idle(), replaced), AcceptLoss: true}
 	s.stop("e")
 	s.start("e", newDisk(30*mib))
