@@ -3,6 +3,7 @@
 set -Eeuo pipefail
 export HOME=~root
 . /payload/settings
+. /payload/encryption.sh
 state=/var/lib/guest-test # what the first boot leaves for the second
 unit_mount=dfs-mount@mnt-unit.service
 
@@ -219,6 +220,7 @@ if [ ! -e $state ]; then
 	dfs version
 	if [[ $steps = *coherence* ]]; then coherence_tests; fi
 	if [[ $steps = *9p* ]]; then kernel_9p; fi
+	if [[ $steps = *encryption* ]]; then encrypted_disks; fi
 	if [[ $steps = *service* ]]; then
 		found_cluster
 		mount_both_ways
