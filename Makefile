@@ -97,7 +97,7 @@ bench-peers: build ## the same beside MooseFS and GlusterFS, which it installs
 
 BOXES ?= all
 bench-boxes: ROUNDS = 1
-bench-boxes: build ## dfs with TLS beside MooseFS, on boxes with their own links and disks (BOXES=pool-3,moosefs-3 RUN=one,three)
+bench-boxes: build ## dfs with TLS beside MooseFS, on boxes with their own links and disks (BOXES=pool-3,moosefs-3 RUN=one,three; BOXES=encryption)
 	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh long | tail -n 1); $(BENCH) -boxes "$(BOXES)" -run "$(RUN)"
 
 # A missed target fails a run of the benchmark, but belongs in the report.
@@ -106,6 +106,7 @@ bench-docs: build ## measure all systems into docs/reference/performance.json, t
 	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh long | tail -n 1); \
 	$(BENCH) -json "$(FIGURES)" -run "$(RUN)" -systems $(ALL_SYSTEMS) || true; \
 	$(BENCH) -json "$(CURDIR)/docs/reference/performance-boxes.json" -boxes all -rounds 1 || true; \
+	$(BENCH) -json "$(CURDIR)/docs/reference/performance-boxes.json" -boxes encryption -rounds 1 || true; \
 	[ -z "$(BEFORE)" ] || $(BENCH) -json "$(FIGURES)" -run cpu -systems pool,before-pool -before "$(abspath $(BEFORE))" || true
 	@$(MAKE) --no-print-directory bench-report
 

@@ -17,9 +17,10 @@ import (
 )
 
 // A layout is named SOFTWARE-BOXES. "store" is dfs without a pool, and "parityM" has that parity instead of three copies.
+// "encrypted" and "unencrypted" are "pool" on an ext4 that can encrypt.
 // With -hdd, the disks do 150 operations a second, and the store and MooseFS's master lie on the machine's own disk.
 // With -bbr, TCP uses BBR instead of CUBIC.
-var layoutName = regexp.MustCompile(`^(pool|store|moosefs|parity[12])-([3-9])(-hdd)?(-bbr)?$`)
+var layoutName = regexp.MustCompile(`^(pool|store|moosefs|parity[12]|encrypted|unencrypted)-([3-9])(-hdd)?(-bbr)?$`)
 
 const boxDiskBytesPerSecond = 36e6
 
@@ -59,6 +60,7 @@ var boxLoads = []boxLoad{
 	{"readdown", (*site).readWithBoxesDown, `^parity.-[36]$`, true},
 	{"rebuild", (*site).rebuildDisk, `^parity2-6$`, true},
 	{"convertread", (*site).convertBesideReader, `^parity1-3$`, true},
+	{"powercut", (*site).readAfterPowerCut, `encrypted-3$`, true},
 }
 
 func boxLoadNames() (names []string) {
@@ -70,13 +72,19 @@ func boxLoadNames() (names []string) {
 
 // runBoxes measures the selected loads on each layout in turn. It fails if a load fails or a figure misses its bound.
 func runBoxes(ctx context.Context, c config, machine string) error {
-	layouts, selected := strings.Split(c.boxes, ","), strings.Split(cmp.Or(c.only, strings.Join(boxLoadNames(), ",")), ",")
-	if c.boxes == "all" {
+	layouts, turns := strings.Split(c.boxes, ","), 1
+	switch c.boxes {
+	case "all":
 		layouts = boxLayouts
+	case "encryption":
+		layouts, turns = encryptionLayouts, encryptionTurns
+		c.only = cmp.Or(c.only, encryptionLoads)
 	}
+	selected := strings.Split(cmp.Or(c.only, strings.Join(boxLoadNames(), ",")), ",")
 	for _, layout := range layouts {
-		if !layoutName.MatchString(layout) {
-			return fmt.Errorf("-boxes: there is no layout %q; choose all, or from %s", layout, boxLayouts)
+		strayEncryption := strings.Contains(layout, "encrypted") && !slices.Contains(encryptionLayouts, layout)
+		if !layoutName.MatchString(layout) || strayEncryption {
+			return fmt.Errorf("-boxes: there is no layout %q; choose all, encryption, or from %s", layout, boxLayouts)
 		}
 	}
 	for _, name := range selected {
@@ -86,7 +94,7 @@ func runBoxes(ctx context.Context, c config, machine string) error {
 	}
 	var failures []error
 	r := &results{Machine: machine}
-	for _, layout := range layouts {
+	for _, layout := range slices.Repeat(layouts, turns) {
 		loads := slices.DeleteFunc(slices.Clone(boxLoads), func(load boxLoad) bool {
 			return !slices.Contains(selected, load.name) || !regexp.MustCompile(load.layouts).MatchString(layout)
 		})
@@ -118,7 +126,10 @@ func startLayout(ctx context.Context, c config, layout string) (*site, error) {
 		c.congestion = lab.BBR
 	}
 	parity, _ := strconv.Atoi(strings.TrimPrefix(parts[1], "parity")) // 0 for the others
-	var sw software = siteDFS{pool: parts[1] != "store", parity: parity, storeSize: storeSize}
+	var sw software = siteDFS{pool: parts[1] != "store", parity: parity, storeSize: storeSize, encrypt: parts[1] == "encrypted"}
+	if strings.HasSuffix(parts[1], "encrypted") {
+		c.fileSystem = lab.EncryptableExt4
+	}
 	if parts[1] == "moosefs" {
 		sw = siteMooseFS{masterApart: hardDisks}
 	}

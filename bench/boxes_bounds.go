@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"dfs/internal/cli/workload"
@@ -16,6 +17,9 @@ type boxBound struct {
 	links        float64 // the least, as a multiple of the link
 	ofPeer       float64 // the least, as a multiple of MooseFS on the same boxes
 	ofCopies     float64 // the least, as a multiple of dfs with three copies on the same boxes
+
+	ofUnencrypted   float64 // the least, as a multiple of dfs without encryption
+	overUnencrypted float64 // the most by which the figure may exceed that without encryption, in the row's unit
 }
 
 var boxBounds = []boxBound{
@@ -62,11 +66,15 @@ var boxBounds = []boxBound{
 	{row: "convertread", layouts: `^parity`, links: 0.7},
 	{row: "pausebox", layouts: `^parity`, most: 3},
 	{row: "nodememory", layouts: `^parity`, most: 256},
+
+	{row: "write1", layouts: `^encrypted-`, ofUnencrypted: 0.97},
+	{row: "read1", layouts: `^encrypted-`, ofUnencrypted: 0.97},
+	{row: "powercut", layouts: `^encrypted-`, overUnencrypted: 5},
 }
 
 func (r results) missedBoxBounds() (missed error) {
 	for _, b := range boxBounds {
-		for _, layout := range boxLayouts {
+		for _, layout := range slices.Concat(boxLayouts, encryptionLayouts) {
 			missed = errors.Join(missed, r.checkBoxBound(b, layout))
 		}
 	}
@@ -81,7 +89,12 @@ func (r results) checkBoxBound(b boxBound, layout string) error {
 	_, boxes, _ := strings.Cut(layout, "-")
 	link, peer := r.figure("link", layout).Median, r.figure(b.row, "moosefs-"+boxes).Median
 	bound := max(b.least, b.links*link, b.ofPeer*peer, b.ofCopies*r.figure(b.row, "pool-"+boxes).Median)
+	unencrypted := r.figure(b.row, "unencrypted-"+boxes).Median
+	bound = max(bound, b.ofUnencrypted*unencrypted)
 	met := f.Median >= bound
+	if b.overUnencrypted > 0 && unencrypted > 0 {
+		b.most = unencrypted + b.overUnencrypted
+	}
 	if b.most > 0 {
 		bound = b.most
 		met = f.Median <= bound

@@ -53,6 +53,7 @@ var boxRowSpecs = []boxRow{
 	{"readdown", "one client reads, with as many boxes down as the parity allows", workload.MBPerSecond},
 	{"rebuild", "a box receives while its replaced disk is rebuilt", workload.MBPerSecond},
 	{"convertread", "a reader during a conversion from two copies", workload.MBPerSecond},
+	{"powercut", "from the start of the second box after a power cut to the first read", workload.Seconds},
 	{"memory", "a mount's peak memory", unitMiB},
 	{"nodememory", "a storage node's peak memory", unitMiB},
 }
@@ -120,6 +121,7 @@ var boxParts = []struct {
 	{"failures", figureList, []string{"parity1-3", "pool-3", "parity2-6", "pool-6"},
 		[]string{"pausedisk", "pausebox", "pauseleader", "heal", "healread", "readdown", "rebuild", "convertread"}},
 	{"footprint", figureList, []string{"parity1-3", "parity2-6"}, []string{"diskspace", "nodememory"}},
+	{"encryption", table, []string{"encrypted-3", "unencrypted-3"}, []string{"write1", "read1", "powercut"}},
 }
 
 // reportBoxes rewrites the page's parts about boxes, and their plot, if dir has such results.
@@ -148,6 +150,7 @@ func layoutTitle(layout string) string {
 	}
 	software := map[string]string{
 		"pool": "3 copies", "store": "no pool", "moosefs": "MooseFS", "parity1": "parity 1", "parity2": "parity 2",
+		"encrypted": "encrypted", "unencrypted": "unencrypted",
 	}
 	variant := strings.NewReplacer("-hdd", ", 150 IOPS", "-bbr", ", BBR").Replace(parts[3] + parts[4])
 	return fmt.Sprintf("%s, %s boxes%s", software[parts[1]], parts[2], variant)

@@ -19,3 +19,13 @@ func TestBoxBounds(t *testing.T) {
 		t.Errorf("the plot lacks 38 MB/s on six boxes:\n%s", plot)
 	}
 }
+
+func TestEncryptedBoxesAreBoundByUnencryptedOnes(t *testing.T) {
+	var r results
+	r.addBoxRound("unencrypted-3", 1, figures{"write1": 20, "read1": 20, "powercut": 2})
+	r.addBoxRound("encrypted-3", 1, figures{"write1": 19.5, "read1": 19, "powercut": 7.5})
+	want := "read1 on encrypted-3: 19.0 MB/s misses 19.4 MB/s\npowercut on encrypted-3: 7.50 s misses 7.00 s"
+	if err := r.missedBoxBounds(); err == nil || err.Error() != want {
+		t.Errorf("missed: %v", err)
+	}
+}

@@ -26,7 +26,8 @@ type farm struct {
 	mounts []*farmMount
 	spaces int
 
-	namespaceOf map[string]string // the path of a process's network namespace, by the name of its log
+	namespaceOf map[string]string   // the path of a process's network namespace, by the name of its log
+	enrolFlags  [farmNodes][]string // further flags of each node's dfs init or dfs join
 }
 
 // farmMount is one mount of a farm.

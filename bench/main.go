@@ -75,6 +75,7 @@ var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"resta
 	{"repospeed", benchRepoSpeed}, {"repolink", benchRepoLink}, {"repoyear", benchRepoYear},
 	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"quota", benchQuota}, {"repochange", benchRepoChange},
 	{"space", benchFill}, {"scatter", benchScatter}, {"recorder", benchRecorder}, {"nodememory", benchNodeMemory},
+	{"encryption", benchEncryption},
 }
 
 func main() {
@@ -86,9 +87,10 @@ func main() {
 	flag.Int64Var(&c.shrink, "shrink", 1, "divide the sizes of the rows, snapshots and backup by this, from 1 to 100, for a quick trial")
 	flag.StringVar(&c.systems, "systems", "dfs,tls,L,E,raft", "the systems that the rows run on: dfs, tls (dfs with TLS), pool (with TLS and a pool),\n"+
 		"plain-pool (with a pool, without TLS), before and before-pool (dfs and pool with the binary of -before),\n"+
+		"encrypted and unencrypted (pool, with an ext4 for each node),\n"+
 		"L (a go-fuse loopback mount), E (a local directory), raft (bare Raft),\n"+
 		"dfs-0.5ms (dfs with a round trip of 0.5 ms between its machines), moosefs, glusterfs")
-	flag.StringVar(&c.boxes, "boxes", "", fmt.Sprint("measure on boxes with their own links and disks: all, or some of ", boxLayouts,
+	flag.StringVar(&c.boxes, "boxes", "", fmt.Sprint("measure on boxes with their own links and disks: all, encryption, or some of ", boxLayouts,
 		";\n-run then chooses from ", boxLoadNames()))
 	flag.StringVar(&c.before, "before", "", "another dfs binary, measured as the systems \"before\" and \"before-pool\"")
 	flag.StringVar(&c.tree, "tree", "", "the source tree to unpack (default: Go's)")

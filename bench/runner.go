@@ -56,6 +56,12 @@ func runRows(ctx context.Context, c config, machine string, selected map[string]
 	if err := r.save(); err != nil {
 		return err
 	}
+	r.measureAll(ctx, entrants)
+	return errors.Join(append(r.failures, r.print(entrants))...)
+}
+
+// measureAll starts the entrants, lets them take turns, and stops them.
+func (r *runner) measureAll(ctx context.Context, entrants []*entrant) {
 	var starting sync.WaitGroup
 	for _, e := range entrants {
 		starting.Go(func() { e.startErr = e.start(ctx) })
@@ -65,7 +71,7 @@ func runRows(ctx context.Context, c config, machine string, selected map[string]
 		r.results.RoundTripMillis = max(r.results.RoundTripMillis, float64(roundTripOf(e.subject).Microseconds())/1000)
 	}
 	for group := range entrants[0].plans {
-		for round := range c.rounds {
+		for round := range r.c.rounds {
 			for turn := range entrants {
 				if e := entrants[(round+turn)%len(entrants)]; ctx.Err() == nil {
 					r.measure(ctx, e, e.plans[group], round)
@@ -78,7 +84,6 @@ func runRows(ctx context.Context, c config, machine string, selected map[string]
 			r.failures = append(r.failures, fmt.Errorf("stopping %s: %w", e.name, err))
 		}
 	}
-	return errors.Join(append(r.failures, r.print(entrants))...)
 }
 
 // entrants returns the systems that at least one selected row runs on.

@@ -19,6 +19,7 @@ type siteDFS struct {
 	parity int // 0: three copies
 	// storeSize, if set, is the store's capacity, and keeps the store off the boxes' disks.
 	storeSize string
+	encrypt   bool
 }
 
 // dfs runs a command with a box's configuration.
@@ -66,6 +67,11 @@ func (d siteDFS) startServers(s *site) error {
 	if !d.pool {
 		return nil
 	}
+	if d.encrypt {
+		if err := s.awaitEncryption(); err != nil {
+			return err
+		}
+	}
 	return await(func() error {
 		if status, err := s.poolStatus(); len(status.Nodes) < len(s.boxes) {
 			return fmt.Errorf("only %d boxes have reported their disks: %v", len(status.Nodes), err)
@@ -95,6 +101,8 @@ func (d siteDFS) startNode(s *site, i int) (err error) {
 		}
 	}
 	switch {
+	case i == 0 && d.encrypt:
+		err = s.administer(append([]string{"init", "--encrypt"}, flags...)...)
 	case i == 0:
 		err = s.administer(append([]string{"init"}, flags...)...)
 	case i < farmNodes:

@@ -31,15 +31,17 @@ type process struct {
 
 // The names of the systems.
 const (
-	systemDFS        = "dfs"
-	systemTLS        = "tls"
-	systemPool       = "pool"
-	systemPlainPool  = "plain-pool"
-	systemBefore     = "before"
-	systemBeforePool = "before-pool"
-	systemLoopback   = "L"
-	systemLocal      = "E"
-	systemRaft       = "raft" // no file system; see bareRaft
+	systemDFS         = "dfs"
+	systemTLS         = "tls"
+	systemPool        = "pool"
+	systemPlainPool   = "plain-pool"
+	systemBefore      = "before"
+	systemBeforePool  = "before-pool"
+	systemEncrypted   = "encrypted"
+	systemUnencrypted = "unencrypted"
+	systemLoopback    = "L"
+	systemLocal       = "E"
+	systemRaft        = "raft" // no file system; see bareRaft
 )
 
 var errNoSuchSystem = errors.New("there is no such system; see -help")
@@ -60,6 +62,8 @@ func newSystem(c config, name string) (system, error) {
 		}
 		pool := name == systemBeforePool
 		return &dfsSystem{c: c, tls: pool, pool: pool}, nil
+	case systemEncrypted, systemUnencrypted:
+		return &ext4System{dfsSystem: dfsSystem{c: c, tls: true, pool: true}, encrypt: name == systemEncrypted}, nil
 	case systemDistant:
 		return &distantSystem{dfsSystem: dfsSystem{c: c}}, nil
 	case systemMooseFS:

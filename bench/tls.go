@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"time"
 )
 
@@ -114,7 +115,8 @@ func (f *farm) startTLSNodes() error {
 	enrol := []string{"init"}
 	for i, addr := range f.addrs {
 		id := fmt.Sprintf("n%d", i)
-		out, err := f.command(id, append(enrol, "--no-start", "--id", id, "--listen", addr)...)
+		flags := []string{"--no-start", "--id", id, "--listen", addr}
+		out, err := f.command(id, slices.Concat(enrol, flags, f.enrolFlags[i])...)
 		if err != nil {
 			return err
 		}

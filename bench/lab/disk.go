@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -23,13 +24,17 @@ const (
 	Ext4  FileSystem = "ext4"
 	XFS   FileSystem = "xfs"
 	Btrfs FileSystem = "btrfs"
+	// EncryptableExt4 has the feature encrypt, which mkfs.ext4 leaves out.
+	EncryptableExt4 FileSystem = "encryptable ext4"
 )
 
 // Disk is a mounted file system.
 type Disk struct {
-	Dir   string
-	lab   *Lab
-	sysfs string
+	Dir    string
+	lab    *Lab
+	device string
+	kind   FileSystem // as mount(2) names it
+	sysfs  string
 }
 
 // AddDisk mounts a new disk at dir. Its image is a sparse file beside dir.
@@ -37,8 +42,11 @@ func (l *Lab) AddDisk(dir string, sizeBytes int64, limits Limits) (*Disk, error)
 	image := dir + ".img"
 	l.onClose(func() error { return os.RemoveAll(image) })
 	kind, options := cmp.Or(l.FileSystem, Ext4), ""
+	if kind == EncryptableExt4 {
+		kind, options = Ext4, "-O encrypt"
+	}
 	if kind == Ext4 {
-		options = "-m 0 -b 4096 -E lazy_itable_init=0,lazy_journal_init=1"
+		options += " -m 0 -b 4096 -E lazy_itable_init=0,lazy_journal_init=1"
 	}
 	const format = `mkdir -p "$1"; truncate -s "$3" "$2"; "mkfs.$4" -q $5 "$2"`
 	if err := script(format, dir, image, fmt.Sprint(sizeBytes), string(kind), options); err != nil {
@@ -53,7 +61,7 @@ func (l *Lab) AddDisk(dir string, sizeBytes int64, limits Limits) (*Disk, error)
 		return nil, os.NewSyscallError("mount", err)
 	}
 	l.onClose(func() error { return os.NewSyscallError("umount", unix.Unmount(dir, unix.MNT_DETACH)) })
-	d := &Disk{Dir: dir, lab: l, sysfs: filepath.Join("/sys/block", filepath.Base(device))}
+	d := &Disk{Dir: dir, lab: l, device: device, kind: kind, sysfs: filepath.Join("/sys/block", filepath.Base(device))}
 	if limits == (Limits{}) {
 		return d, nil
 	}
@@ -137,6 +145,31 @@ func (d *Disk) Evict() error {
 func (d *Disk) Fail() error {
 	const shutdown, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
 	return withDescriptor(d.Dir, func(fd int) error { return unix.IoctlSetPointerInt(fd, shutdown, withoutFlush) })
+}
+
+// Remount mounts the disk anew, so the kernel forgets its cache and its keys. No process may use the disk.
+func (d *Disk) Remount() error {
+	if err := unix.Unmount(d.Dir, 0); err != nil {
+		return os.NewSyscallError("umount", err)
+	}
+	if err := d.awaitRelease(); err != nil {
+		return err
+	}
+	return os.NewSyscallError("mount", unix.Mount(d.device, d.Dir, string(d.kind), 0, ""))
+}
+
+// awaitRelease waits until no mount namespace has the file system, which a mount would otherwise take over as it is.
+// Each ip -n has a copy of all mounts while it runs.
+func (d *Disk) awaitRelease() error {
+	for end := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		f, err := os.OpenFile(d.device, os.O_RDONLY|unix.O_EXCL, 0)
+		if err == nil {
+			return f.Close()
+		}
+		if time.Now().After(end) {
+			return err
+		}
+	}
 }
 
 func withDescriptor(path string, use func(fd int) error) error {

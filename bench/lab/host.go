@@ -78,6 +78,9 @@ func (h *Host) Output(args ...string) (string, error) { return output(h.Command(
 // Unplug drops all of the host's packets from now on.
 func (h *Host) Unplug() error { return script(`ip -n "$1" link set "$2" down`, h.lab.name, h.port) }
 
+// Plug takes Unplug back.
+func (h *Host) Plug() error { return script(`ip -n "$1" link set "$2" up`, h.lab.name, h.port) }
+
 // Do calls f on the host's network. Sockets that f opens stay there.
 func (h *Host) Do(f func() error) error {
 	runtime.LockOSThread()

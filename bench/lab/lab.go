@@ -14,7 +14,8 @@ import (
 	"strings"
 )
 
-// Lab owns hosts and disks. A process has one Lab at a time. It is not safe for concurrent use.
+// Lab owns hosts and disks. A process has one open Lab at a time. It is not safe for concurrent use.
+// The zero value can have unthrottled disks, and no hosts.
 type Lab struct {
 	FileSystem FileSystem // of new disks; Ext4 if empty
 	Congestion Congestion // of throttled hosts; CUBIC if empty
