@@ -109,7 +109,7 @@ func runUnlock(c *cobra.Command, dir vault.Dir, own *config.Config, check bool) 
 	if own == nil {
 		return say(c, name+" is unlocked until its file system is unmounted.\n")
 	}
-	return say(c, "The store is unlocked. Its node now unlocks the other members (see: dfs status"+configArgument(c)+").\n")
+	return say(c, "The store is unlocked. If its node runs, the other members follow (see: dfs status"+configArgument(c)+").\n")
 }
 
 // checkTyped tries the directory's wrap, and compares a recovery key with the cluster's. settings may be nil.

@@ -27,7 +27,7 @@ func CheckSupport(dir string) error {
 		return &os.PathError{Op: "statfs", Path: dir, Err: err}
 	}
 	unsupported := func(cause string) error {
-		return errors.New(errors.KindNotSupported, "dfs cannot encrypt %s: %s", escape.ShellWord(dir), cause)
+		return errors.New(errors.KindNotSupported, "%s cannot be encrypted: %s", escape.ShellWord(dir), cause)
 	}
 	const otherMeans = "LUKS or ZFS's encryption with " + AdmitFlag
 	if volume.Type != unix.EXT4_SUPER_MAGIC {

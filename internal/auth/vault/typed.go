@@ -152,8 +152,8 @@ func (d Dir) KeyFor(typed string) (fscrypt.Key, error) {
 func (d Dir) recoveryIdentity(typed string, of Recipient) (*age.X25519Identity, error) {
 	identity, err := ParseRecoveryKey(typed)
 	if err == nil && identity.Recipient().String() != of.Public {
-		err = errors.New(errors.KindAccess, "that is not the recovery key of %s: it is another cluster's, or one of "+
-			"the two has been replaced; the right key has the public half %s", escape.ShellWord(d.Path), of.Public)
+		err = errors.New(errors.KindAccess, "that is not the recovery key of %s: it is another cluster's, or older "+
+			"or newer than this directory's; the right key has the public half %s", escape.ShellWord(d.Path), of.Public)
 	}
 	return identity, err
 }
