@@ -121,7 +121,7 @@ func (m *Machine) Unplug(t *testing.T, dir string) Image {
 	t.Helper()
 	image := m.Disks[dir]
 	delete(m.Disks, dir)
-	m.Must(t, "umount "+dir, "")
+	m.Await(t, "umount "+dir+" && echo unmounted", "^unmounted") // a node closes a forgotten disk at its next report
 	image.waitDetached(t)
 	return image
 }

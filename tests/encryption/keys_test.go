@@ -1,0 +1,140 @@
+package encryption
+
+import (
+	"strings"
+	"testing"
+
+	"dfs/internal/auth/vault"
+	"dfs/internal/testing/tier"
+	"dfs/tests/harness"
+)
+
+const passphrase = "five words that nobody guesses"
+
+func TestWaysToUnlock(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := newEncryptedSite(t, roomy)
+	s.step("damaged wraps and secrets", s.damagedFiles)
+	s.step("a new recovery key", s.newRecoveryKey)
+	s.step("the recovery key without a cluster, and an older release", s.disksOnADesk)
+	s.step("the manual mode", s.manualMode)
+	s.step("new addresses in the manual mode", s.newAddressesInManualMode)
+	s.step("back to peers", s.backToPeers)
+	s.checkFiles(s.a)
+}
+
+// damagedFiles damages the secrets that a holds, the wraps of b for the other members, and those of c for the recovery key.
+func (s *site) damagedFiles() {
+	const damage = "printf damaged | dd conv=notrunc bs=1 seek=100 status=none of="
+	s.a.run("systemctl stop && "+damage+"/etc/dfs/credentials/unlock.json && sync -f /var/lib", "")
+	s.c.run("systemctl stop && rm "+store+"/wraps/recovery && sync -f "+store, "")
+	s.c.run(damage+poolDisk+"/wraps/recovery && sync -f "+poolDisk, "")
+	s.b.run("systemctl stop && cd "+store+"/wraps && for f in *; do [ $f = recovery ] || "+damage+"$f; done && sync -f .", "")
+	cutPower(s.nodes...)
+	powerOn(s.nodes...)
+	s.a.awaitUnlocked(store)
+	s.c.awaitUnlocked(store)
+	stayLocked(s.b)
+	s.b.run(typed(s.key)+"dfs unlock", "")
+	s.checkHealthy()
+	for _, dir := range []string{store, poolDisk} {
+		s.c.Await(s.t, typed(s.key)+"dfs unlock --check "+dir+" && echo passed", "passed")
+	}
+	s.awaitNothingLeft()
+	s.blackoutAfterRepairOf(s.a, s.b)
+}
+
+// awaitNothingLeft waits until status has no warning about encryption.
+func (s *site) awaitNothingLeft() {
+	s.t.Helper()
+	s.nodes[0].Await(s.t, "dfs status --strict && echo passed", "passed")
+}
+
+func (s *site) newRecoveryKey() {
+	old := s.key
+	s.key = keyIn(s.t, s.b.run("dfs encryption set --new-recovery-key", ""))
+	handwritten := strings.ToLower(s.key[:30]) + " \n " + s.key[30:50] + " " + s.key[50:]
+	for _, b := range s.nodes {
+		b.run(typed(handwritten)+"dfs unlock --check", "")
+		b.fails(typed(old)+"dfs unlock --check", "not the recovery key")
+		b.Await(s.t, typed(s.key)+"dfs unlock --check "+poolDisk+" && echo passed", "passed")
+		b.fails(typed(old)+"dfs unlock --check "+poolDisk, "not the recovery key")
+	}
+}
+
+// disksOnADesk takes the disks of a to a machine that has no configuration, and reaches no member.
+func (s *site) disksOnADesk() {
+	cutPower(s.nodes...)
+	desk := newBox(s.t, s.network, "desk")
+	for dir, image := range s.a.Disks {
+		desk.Plug(s.t, image, dir)
+	}
+	desk.refuseOlderRelease()
+	for dir := range s.a.Disks {
+		desk.run(typed(s.key)+"dfs unlock --check "+dir, "")
+		desk.wantState(dir, vault.Locked)
+		desk.run(typed(s.key)+"dfs unlock "+dir, "")
+	}
+	desk.run("cd "+store+"/encrypted && cat node.json "+poolDisk+"/encrypted/label.json", `"a"`)
+	desk.refuseOlderRelease()
+	desk.CutPower(s.t)
+	powerOn(s.nodes...)
+	s.checkHealthy()
+}
+
+// refuseOlderRelease checks that the newest release neither uses nor changes the box's encrypted disks. It may
+// leave an empty lock file, and an empty directory for its blocks.
+func (b *box) refuseOlderRelease() {
+	b.t.Helper()
+	const list = "find " + store + " " + poolDisk + " -mindepth 1 ! -path " + store + "/lock ! -path " + store + "/blocks " +
+		"-printf '%p %s %T@ %U\\n' | sort"
+	const at = "127.0.0.1:7480"
+	old := harness.Releases[len(harness.Releases)-1].Binary(b.t)
+	server := old + " server --id a --listen " + at + " --bootstrap a=" + at
+	b.run(list+" >before", "")
+	b.fails(server+withStore, "newer dfs")
+	b.fails(old+" node recover --yes"+withStore, "newer dfs")
+	b.fails(server+" --data /var/lib/old & "+old+" status --wait-healthy "+at+" && "+
+		old+" disk add -c "+at+" --node a "+poolDisk+"; code=$?; kill $!; wait; exit $code", "newer dfs")
+	b.run(list+" | diff before -", "")
+}
+
+// manualMode changes the mode while c is off.
+func (s *site) manualMode() {
+	s.c.CutPower(s.t)
+	s.a.fails(typed("too short")+"dfs encryption set --unlock manual", "at least 12 characters")
+	s.a.run(typed(passphrase)+"dfs encryption set --unlock manual", "have followed: c ")
+	cutPower(s.a, s.b)
+	powerOn(s.a, s.b)
+	stayLocked(s.a, s.b)
+
+	foreign, _, err := vault.NewRecoveryKey()
+	must(s.t, err)
+	s.a.fails(typed(passphrase+"s")+"dfs unlock", "passphrase is wrong")
+	s.a.fails(typed(foreign)+"dfs unlock", "another cluster")
+	s.a.fails("dfs unlock </dev/null", "nothing was typed")
+	s.a.wantState(store, vault.Locked)
+	s.a.run(typed(passphrase)+"dfs unlock", "")
+	s.c.PowerOn(s.t)
+	s.checkHealthy()
+
+	s.awaitNothingLeft()
+	cutPower(s.nodes...)
+	powerOn(s.nodes...)
+	stayLocked(s.nodes...)
+	s.c.run(typed(passphrase)+"dfs unlock", "")
+	s.checkHealthy()
+}
+
+func (s *site) newAddressesInManualMode() {
+	s.bootAtNewAddresses()
+	s.b.run(typed(s.key)+"dfs unlock", "")
+	s.moveAll(s.b)
+	s.checkHealthy()
+}
+
+func (s *site) backToPeers() {
+	s.b.run("dfs encryption set --unlock peers", "")
+	s.blackoutAfterRepairOf(s.b, s.c)
+}
