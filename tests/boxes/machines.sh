@@ -45,6 +45,7 @@ new_device() {
 	image=$(mktemp "$out/run/disk.XXXXXX")
 	truncate --size "$2" "$image"
 	"mkfs.$1" -q "$image" >/dev/null
+	[ "$1" != ext4 ] || tune2fs -O encrypt "$image" >/dev/null
 	device=$(losetup --find --show "$image")
 	# The kernel defers the detachment until the last close, which is the end of this shell.
 	# shellcheck disable=SC2034

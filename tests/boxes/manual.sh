@@ -67,14 +67,14 @@ start_line() {
 }
 
 step_coverage() {
-	say "no line of the five pages was left out"
+	say "no line of the six pages was left out"
 	local page
 	{
 		command_lines README.md dfs                  # needs a checkout and Go; tests/dev runs the demo
 		find_line docs/guides/shares.md 'sudo mount -t 9p ' # needs a kernel module; make test-vm has it
 		command_lines docs/guides/pool.md 'When a box is missing' # needs a box that is gone; tests/pool has them
 	} >>"$out/run/covered"
-	for page in README.md docs/guides/{pool,backup,shares,household}.md; do
+	for page in README.md docs/guides/{pool,backup,shares,household,encryption}.md; do
 		if command_lines "$page" | grep -vxF -f "$out/run/covered"; then
 			echo "no step types these lines of $page"
 			return 1

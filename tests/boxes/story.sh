@@ -4,7 +4,7 @@ set -Eeuo pipefail
 [ $$ = 1 ] || { echo "run this with: make test-boxes" >&2; exit 2; }
 out=$1
 shift
-for part in machines manual notify backup shares household recipes pool disaster; do
+for part in machines manual notify backup shares household recipes pool disaster encryption; do
 	# shellcheck disable=SC1090
 	. "tests/boxes/$part.sh"
 done
@@ -20,16 +20,20 @@ check_cluster() {
 	[ "$(on box1 'dfs node ls' | awk '$3 == "yes" { print $1 }' | xargs)" = "$voters" ]
 	on box1 'dfs compare && dfs fsck'
 	on desk 'cmp large /mnt/dfs/large && date >>/mnt/dfs/log && sync /mnt/dfs'
-	[[ $voters != *box3* ]] || on box3 'mountpoint /srv/dfs && test -d /srv/dfs/blocks'
+	[[ $voters != *box3* ]] || on box3 'mountpoint /srv/dfs && test -d /srv/dfs/blocks -o -d /srv/dfs/encrypted/blocks'
 }
 
-# join_boxes installs three boxes and a desktop, and makes a cluster of the boxes.
-join_boxes() {
+# install_boxes starts three new boxes with their data disks, and a new desktop.
+install_boxes() {
 	local name
 	for name in box1 box2 box3 desk; do install_system $name; done
 	for name in box1 box2 box3; do add_disk $name; done
 	power_on box1 box2 box3 desk
 	for name in box1 box2 box3; do on $name 'systemctl start srv-dfs.mount'; done
+}
+
+join_boxes() {
+	install_boxes
 	follow README.md 'Join the boxes'
 }
 
