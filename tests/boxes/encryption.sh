@@ -11,6 +11,7 @@ step_encryption() {
 	stay_locked_alone
 	encrypt_new_disks
 	change_keys
+	reinstall_lone_box
 }
 
 # is_unlocked NAME DIR looks for a name that the kernel shows only while it has the key.
@@ -124,4 +125,33 @@ change_keys() {
 	type_line $encryption 'box2# dfs unlock' box2 "$passphrase"
 	check_unlocked
 	enter box3 'dfs unlock --check /srv/disk1' "$recovery_key"
+}
+
+# on_lone_box TEXT [INPUT] types a line of the guide on box4, whatever its prompt.
+on_lone_box() {
+	local line
+	line=$(find_line $encryption "$1")
+	enter box4 "${line#box1# }" "${2:-}"
+}
+
+# A new system may give the user dfs another uid.
+reinstall_lone_box() {
+	say "a lone box loses its system disk, and keeps its store"
+	new_box box4
+	disk_in_fstab box4 /srv/dfs
+	enter box4 'dfs init --encrypt --data /srv/dfs && echo kept | dfs write /notes'
+	read_recovery_key
+	pull_plug box4
+	install_system box4
+	power_on box4
+	on box4 'useradd --system early && useradd --system second && apt install ./dfs_*.deb'
+	mount_pool_disk box4 /srv/dfs
+	stands_for=([OLD_ID]=box4)
+	on_lone_box 'dfs unlock /srv/dfs' "$recovery_key"
+	on_lone_box OLD_ID
+	read_recovery_key
+	stands_for=()
+	enter box4 'sed -i s,/srv/empty,/srv/dfs, /etc/dfs/dfs.yaml && dfs join --replace && dfs read /notes | grep kept'
+	eventually enter box4 'dfs unlock --check' "$recovery_key"
+	power_off box4
 }

@@ -3,6 +3,7 @@ package encryption
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -150,6 +151,17 @@ func (s *site) bootAtNewAddresses() {
 
 func (s *site) moveAll(on *box) {
 	on.run("dfs node move "+s.a.Address+","+s.b.Address+","+s.c.Address, "(?s)(is now at.*){3}")
+	s.awaitStoredAddresses()
+}
+
+// awaitStoredAddresses waits for the moment after a move from which locked members can find each other. A power cut
+// before it makes the operator repeat dfs node move.
+func (s *site) awaitStoredAddresses() {
+	for _, b := range s.nodes {
+		for _, other := range s.nodes {
+			b.Await(s.t, "cat /etc/dfs/credentials/members && sync -f /var/lib", regexp.QuoteMeta(other.Address))
+		}
+	}
 }
 
 func (s *site) allNewAddresses() {
@@ -212,4 +224,30 @@ func (s *site) restore() {
 	fresh.a.run(inBackupDir+"dfs restore --identity key ./repository && dfs pool status", "MiB as 2 data")
 	fresh.blackout()
 	fresh.checkFiles(fresh.a)
+}
+
+// TestAllConfigurationsLost follows docs/guides/encryption.md after the loss of every system disk.
+func TestAllConfigurationsLost(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := newEncryptedSite(t, roomy)
+	for _, b := range s.nodes {
+		b.reinstall()
+	}
+	s.a.run(typed(s.key)+"dfs unlock "+store, "")
+	s.a.run("dfs node recover --yes"+withStore, "one member of the new cluster")
+	key := keyIn(t, s.a.run("dfs init --encrypt --allow-unencrypted --no-start --id a --data /var/lib/empty", ""))
+	s.a.run("sed -i 's|/var/lib/empty|"+store+"|' /etc/dfs/dfs.yaml && dfs join --replace", "node a votes")
+	for _, b := range []*box{s.b, s.c} {
+		b.run("rm -r "+store+"/* && dfs join"+withStore+" "+s.a.token("node"), "votes")
+		b.Await(t, "dfs disk add "+poolDisk, "keeps its data|is a disk of this node already")
+	}
+	s.a.run("dfs fsck", "")
+	s.blackoutAfterRepairOf(s.a, s.b)
+	for _, b := range s.nodes {
+		for dir := range b.Disks {
+			b.Await(t, typed(key)+"dfs unlock --check "+dir, "key is right")
+		}
+	}
+	s.checkFiles(s.a)
 }
