@@ -85,6 +85,7 @@ func (s *site) storageNode() {
 	s.c.run("systemctl stop", "")
 	shelf.Plug(s.t, s.c.Unplug(s.t, poolDisk), poolDisk)
 	s.c.run("systemctl restart", "")
+	s.a.Await(s.t, "dfs disk ls", " c +missing ") // until then, the leader takes the disk for a clone
 	shelf.run("dfs disk add "+poolDisk, "keeps its data")
 	s.blackout()
 
