@@ -17,6 +17,8 @@ type (
 	PoolNode = poolreport.Node
 	// PoolDisk is a pool disk.
 	PoolDisk = poolreport.Disk
+	// DiskEncryption is "encrypted", "admitted" or "plain". It is empty in a cluster without encryption.
+	DiskEncryption = poolreport.Encryption
 	// PoolLayoutUsage is the data that has one layout.
 	PoolLayoutUsage = poolreport.Layout
 )

@@ -12,7 +12,6 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
-	poolreport "dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/wire/poolpb"
 )
@@ -27,7 +26,7 @@ type AddedDisk struct {
 	SharesStore    bool   // the node's store is on the same file system
 	Known          bool   // the directory was a disk of this cluster before, and keeps its data
 
-	Encryption poolreport.Encryption // as in PoolDisk
+	Encryption DiskEncryption
 }
 
 // AddDisk gives a directory to the pool. dir is an absolute path on the machine of the node at addr.
@@ -58,7 +57,7 @@ func (c *Client) addDisk(ctx context.Context, addr, dir string,
 		if err == nil {
 			added = AddedDisk{ID: slot.DiskID(r.GetId()).String(), Node: r.GetNode(), Path: r.GetPath(),
 				FreeBytes: r.GetFreeBytes(), SharesStore: r.GetSharesStore(), Known: r.GetKnown(),
-				Encryption: poolreport.Encryption(r.GetEncryption())}
+				Encryption: DiskEncryption(r.GetEncryption())}
 		}
 		return err
 	})
