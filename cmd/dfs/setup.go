@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"dfs/admin"
 	"dfs/internal/auth/pki"
@@ -319,8 +317,7 @@ const tokenBytesMax = 64 << 10
 // takeToken reads the token from the arguments, which a pasted space may have split, or from standard input.
 func takeToken(c *cobra.Command, args []string) (token.Token, error) {
 	text := strings.Join(args, " ")
-	file, isFile := c.InOrStdin().(*os.File)
-	typed := isFile && term.IsTerminal(int(file.Fd()))
+	_, typed := terminalOf(c)
 	if text == "-" || text == "" && !typed {
 		in := bufio.NewReader(io.LimitReader(c.InOrStdin(), tokenBytesMax))
 		var read []byte

@@ -2,15 +2,11 @@ package main
 
 import (
 	"context"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
@@ -136,21 +132,14 @@ func checkTyped(c *cobra.Command, dir vault.Dir, state vault.State, settings *ro
 	return say(c, "The recovery key is right.\n")
 }
 
-// terminalOf returns the descriptor of standard input, if that is a terminal.
-func terminalOf(c *cobra.Command) (descriptor int, isTerminal bool) {
-	in, isFile := c.InOrStdin().(*os.File)
-	if !isFile {
-		return 0, false
-	}
-	return int(in.Fd()), term.IsTerminal(int(in.Fd()))
-}
-
 // readTyped reads a passphrase, or a recovery key, which may have several lines.
 func readTyped(c *cobra.Command, prompt string) (typed string, err error) {
 	if terminal, isTerminal := terminalOf(c); isTerminal {
 		typed, err = askTyped(c.Context(), &passwordSource{command: c}, terminal, prompt)
 	} else {
-		typed, err = readPipedText(c)
+		var piped []byte
+		piped, err = readPipedText(c.Context(), c, typedBytesMax)
+		typed = string(piped)
 	}
 	if err == nil && strings.TrimSpace(typed) == "" {
 		err = usageError{errors.New(errors.KindInvalid, "nothing was typed, and nothing was changed")}
@@ -167,16 +156,4 @@ func askTyped(ctx context.Context, source *passwordSource, terminal int, prompt 
 		}
 		prompt = "The rest of the key: "
 	}
-}
-
-func readPipedText(c *cobra.Command) (string, error) {
-	var text []byte
-	in := transform.NewReader(c.InOrStdin(), unicode.BOMOverride(transform.Nop))
-	if err := untilStopped(c.Context(), func() (err error) {
-		text, err = io.ReadAll(io.LimitReader(in, typedBytesMax))
-		return err
-	}); err != nil {
-		return "", err
-	}
-	return string(text), nil
 }

@@ -5,13 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"dfs/internal/auth/account"
 )
@@ -32,10 +28,9 @@ func (p *passwordSource) addFlag(c *cobra.Command) {
 
 // read returns nil if the password is optional and none is given.
 func (p *passwordSource) read(ctx context.Context, name string, isOptional bool) ([]byte, error) {
-	in, isFile := p.command.InOrStdin().(*os.File)
-	switch {
-	case isFile && term.IsTerminal(int(in.Fd())):
-		return p.ask(ctx, int(in.Fd()), name, isOptional)
+	switch terminal, isTerminal := terminalOf(p.command); {
+	case isTerminal:
+		return p.ask(ctx, terminal, name, isOptional)
 	case p.fromStdin:
 		return p.readPiped(ctx)
 	case isOptional:
@@ -46,12 +41,8 @@ func (p *passwordSource) read(ctx context.Context, name string, isOptional bool)
 
 // readPiped drops what an editor or echo adds: a byte order mark and line ends. Spaces belong to the password.
 func (p *passwordSource) readPiped(ctx context.Context) ([]byte, error) {
-	var password []byte
-	text := transform.NewReader(p.command.InOrStdin(), unicode.BOMOverride(transform.Nop))
-	if err := untilStopped(ctx, func() (err error) {
-		password, err = io.ReadAll(io.LimitReader(text, 4*account.PasswordBytesMax))
-		return err
-	}); err != nil {
+	password, err := readPipedText(ctx, p.command, 4*account.PasswordBytesMax)
+	if err != nil {
 		return nil, err
 	}
 	password = bytes.TrimRight(password, "\r\n")
