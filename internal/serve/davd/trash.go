@@ -206,10 +206,13 @@ func (q *request) emptyTrash() error {
 	return nil
 }
 
+func lacksRoom(err error) bool {
+	return errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.ENOSPC)
+}
+
 // explainFull adds to a lack of space how much the trash holds, which the account can free.
 func (q *request) explainFull(err error) error {
-	isFull := errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.ENOSPC)
-	if !isFull || !q.user.IsAccount() {
+	if !lacksRoom(err) || !q.user.IsAccount() {
 		return err
 	}
 	top, _, _ := strings.Cut(strings.TrimPrefix(q.changedPath(), "/"), "/")

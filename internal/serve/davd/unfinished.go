@@ -174,8 +174,7 @@ func (q *request) isPageUpload() bool {
 // freeRoomAfter removes the account's idle uploads if another of its uploads has failed for lack of room. It returns
 // the error for the client.
 func (q *request) freeRoomAfter(failure error, idle time.Duration) error {
-	isFull := errors.Is(failure, syscall.EDQUOT) || errors.Is(failure, syscall.ENOSPC)
-	if !isFull || !q.isPageUpload() {
+	if !lacksRoom(failure) || !q.isPageUpload() {
 		return failure
 	}
 	top, err := q.topOf(q.sentPath)
