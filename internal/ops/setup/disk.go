@@ -39,7 +39,7 @@ func (n *Node) checkSuccessor(opt NodeOptions) error {
 	case !n.matches(opt):
 		return errors.New(errors.KindInvalid, "the flags differ from the settings of node %s, and nothing was changed: "+
 			"edit %s, and run dfs join --replace without them", n.ID, n.Config.File())
-	case isVault(n.Data), holdsNode(n.Data, n.ID): // the node checks whose the vault is
+	case isVault(n.Data), holdsNode(n.Data, n.ID): // the node checks a vault's identity once that is unlocked
 		return nil
 	}
 	return checkUnused(n.Data, true)

@@ -27,7 +27,7 @@ const diskLabelFile = "label.json"
 // storeSentinel has a version above that of any identity file.
 var storeSentinel = vault.Sentinel{File: identityFile, Magic: "dfs-node", Version: 3}
 
-// isVault needs no key.
+// isVault reports whether a data directory is encrypted, whether it is locked or not.
 func isVault(data string) bool { return exists(vault.At(data).Inner()) }
 
 // isLeftOfVault reports whether an interrupted EncryptNewStore may have left an entry.

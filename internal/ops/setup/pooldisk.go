@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
@@ -182,8 +181,8 @@ func addressOf(ctx context.Context, client *admin.Client, given []string, id str
 // encryptNewDisks waits for the listed disks that the node is to encrypt. The node does that by itself, but would only
 // log what prevents it, such as members that are still plain.
 func (n *Node) encryptNewDisks(ctx context.Context, client *admin.Client) error {
-	if r, err := roster.Load(n.Config.CredentialsDir()); err != nil || r.Encryption == nil {
-		return nil // a node without a roster has no encryption
+	if !IsEncrypted(n.Config) {
+		return nil
 	}
 	for _, dir := range n.Config.Disks() {
 		if state, _ := vault.At(dir).State(); state != vault.Plain || exists(filepath.Join(dir, diskLabelFile)) {

@@ -45,8 +45,11 @@ func Introduce(ctx context.Context, target *config.Target) error {
 
 // AwaitWraps returns when the running members of an encrypted cluster can unlock this node, and this node them.
 func (n *Node) AwaitWraps(ctx context.Context) error {
+	if !IsEncrypted(n.Config) {
+		return nil
+	}
 	target, err := n.Config.Target(nil)
-	if err == nil && IsEncrypted(n.Config) {
+	if err == nil {
 		encryptionrpc.AwaitWraps(ctx, target.Dial, target.Addrs, 0) // dfs status names the members that are behind
 	}
 	return err

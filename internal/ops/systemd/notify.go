@@ -37,7 +37,7 @@ func Supervise(ctx context.Context, probe func() Health, log *slog.Logger) {
 	superviseWith(ctx, probe, log, func(lines ...string) { notify(log, lines...) })
 }
 
-// SuperviseWait is Supervise for a wait that comes before the node's start. So the end of ctx is no stop.
+// SuperviseWait is Supervise for a wait that comes before the node's start. It reports no stop when ctx ends.
 func SuperviseWait(ctx context.Context, probe func() Health, log *slog.Logger) {
 	superviseWith(ctx, probe, log, func(lines ...string) {
 		if ctx.Err() == nil {

@@ -29,7 +29,7 @@ func ExtendStart(log *slog.Logger) (stop func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	go extendStart(ctx, workDone, func(line string) {
 		notify(log, line)
-		notify(log, daemon.SdNotifyWatchdog) // a node that was locked is ready already, and so has a watchdog instead
+		notify(log, daemon.SdNotifyWatchdog) // after a wait for its key, a node runs under the watchdog already
 	})
 	return stop
 }
