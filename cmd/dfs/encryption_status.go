@@ -72,7 +72,28 @@ func encryptionReportOf(s *admin.Status) encryptionReport {
 			r.Warnings = append(r.Warnings, w)
 		}
 	}
+	r.Warnings = append(r.Warnings, unconfirmedWraps(s.Encryption)...)
 	return r
+}
+
+// unconfirmedWraps warns of each absent or locked directory that may have missed a change of the recovery key.
+// dfs status omits these warnings, because it reports the node or disk already.
+func unconfirmedWraps(e *admin.Encryption) (warnings []admin.Warning) {
+	for _, d := range e.Directories {
+		needsNoKey := d.Encryption == string(vault.Plain) || d.Encryption == string(vault.Admitted)
+		hasCurrentKey := d.Recovery != "" && d.Recovery == e.Recovery
+		if needsNoKey || hasCurrentKey || d.State == string(vault.Unlocked) {
+			continue
+		}
+		name := "the store"
+		if d.Disk != "" {
+			name = "disk " + d.Disk
+		}
+		warnings = append(warnings, admin.Warning{Kind: admin.WarnWrap, Node: d.Node, Subject: d.Disk,
+			Cause: "the current recovery key is not known to open " + name + " of node " + cmp.Or(d.Node, d.Address),
+			Next:  "keep any earlier recovery key until that directory is back and unlocked"})
+	}
+	return warnings
 }
 
 // isAboutLocked reports whether d is locked, and the fault says so.
