@@ -2,6 +2,7 @@ package encryption
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
 	"net"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
+	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/encryptionpb"
 )
 
@@ -39,6 +41,17 @@ func (m *member) ChangeRoster(_ context.Context, edit func(*roster.Roster) error
 	return next, nil
 }
 
+// replica reports the incarnation of a member's data directory.
+type replica struct {
+	blockpb.UnimplementedAdminServer
+	self *raftstore.Member
+}
+
+func (r replica) Status(context.Context, *blockpb.StatusRequest) (*blockpb.StatusResponse, error) {
+	status, err := json.Marshal(raftstore.Status{Incarnation: r.self.Incarnation})
+	return &blockpb.StatusResponse{Json: status}, err
+}
+
 func newMember(t *testing.T) *member {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -47,6 +60,7 @@ func newMember(t *testing.T) *member {
 	m := &member{store: vault.Plain, self: raftstore.Member{ID: "a", Incarnation: "1", Address: listener.Addr().String()}}
 	_, m.recovery, _ = vault.NewRecoveryKey()
 	server := grpc.NewServer(cluster.ServerOptions(nil)...)
+	blockpb.RegisterAdminServer(server, replica{self: &m.self})
 	m.Service = Register(server, Options{Rosters: m, Dial: transport.Dial, Log: slog.New(slog.DiscardHandler),
 		State: func() (*encryptionpb.MemberState, error) {
 			return &encryptionpb.MemberState{Store: string(m.store)}, nil
@@ -115,4 +129,14 @@ func TestNoPlainStoreGetsKeys(t *testing.T) {
 	m.store = vault.Admitted
 	says(t, m.CheckMembers(t.Context()), "")
 	says(t, m.AddMember(t.Context(), "b", m.self.Address, add), "added")
+}
+
+func TestPlainSuccessorIsRefused(t *testing.T) {
+	m, successor := newMember(t), newMember(t)
+	successor.self.Incarnation = "2"
+	add := func() error { return errors.New(errors.KindIO, "added") }
+	m.change(t, &encryptionpb.ChangeRequest{Enable: true, Recovery: m.recovery}, "")
+	says(t, m.AddMember(t.Context(), "a", successor.self.Address, add), "that node's store is not")
+	successor.store = vault.Unlocked
+	says(t, m.AddMember(t.Context(), "a", successor.self.Address, add), "added")
 }

@@ -5,6 +5,7 @@ package encryption
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"log/slog"
 	"slices"
 	"strings"
@@ -20,12 +21,17 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/client/encryptionrpc"
+	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
+	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/encryptionpb"
 )
 
 // activateEvery is the pause between attempts to activate the feature in a new cluster.
 const activateEvery = time.Second
+
+// statusWait bounds the query for a node's incarnation.
+const statusWait = 3 * time.Second
 
 // Rosters reads and changes the roster, as an issuer.Issuer does.
 type Rosters interface {
@@ -87,8 +93,11 @@ func (s *Service) AddMember(ctx context.Context, id blockstore.NodeID, addr stri
 		return err
 	}
 	defer s.admitting.Release(1)
-	isMember := slices.ContainsFunc(s.opt.Members(), func(m raftstore.Member) bool { return m.ID == id })
-	if isMember || s.settings() == nil {
+	// A successor has a member's id too, but another store. This node runs, so it has no successor.
+	isAtAddr := func(m raftstore.Member) bool {
+		return m.ID == id && (m.Self || m.Incarnation == s.incarnationAt(ctx, addr))
+	}
+	if s.settings() == nil || slices.ContainsFunc(s.opt.Members(), isAtAddr) {
 		return add()
 	}
 	node := encryptionrpc.Ask(ctx, s.opt.Dial, addr)
@@ -102,6 +111,23 @@ func (s *Service) AddMember(ctx context.Context, id blockstore.NodeID, addr stri
 			"stop the node, empty its data directory, and run dfs join --force with a new token", node.State.Node)
 	}
 	return add()
+}
+
+// incarnationAt returns "" unless the node at addr reports its incarnation.
+func (s *Service) incarnationAt(ctx context.Context, addr string) string {
+	ctx, cancel := context.WithTimeout(ctx, statusWait)
+	defer cancel()
+	conn, err := grpc.NewClient(cluster.DialTarget(addr), cluster.DialOptions(nil, s.opt.Dial)...)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = conn.Close() }() // the call has ended
+	reply, err := blockpb.NewAdminClient(conn).Status(ctx, &blockpb.StatusRequest{})
+	var status raftstore.Status
+	if err != nil || json.Unmarshal(reply.GetJson(), &status) != nil {
+		return ""
+	}
+	return status.Incarnation
 }
 
 // CheckMembers fails while members have the plain stores with which encryption was enabled.
