@@ -55,7 +55,8 @@ func (u *Unlocker) pathOf(p place) (string, error) {
 	return filepath.Join(dir, secretsFile), err
 }
 
-// readSecrets takes a damaged file for an empty one. The next meetings then replace its secrets.
+// readSecrets takes a damaged file for an empty one. The next meetings then replace its secrets. A read error is
+// no damage: it may pass, and a member that is off still needs its secret.
 func (u *Unlocker) readSecrets(p place) ([]secret, error) {
 	path, err := u.pathOf(p)
 	if err != nil {

@@ -105,15 +105,16 @@ func testCertificates(s *site) {
 	s.pairsUnlock(s.a, s.b)
 }
 
+func flipBit(path string) error {
+	content, err := os.ReadFile(path)
+	content[len(content)/2] ^= 1
+	return stderrors.Join(err, os.WriteFile(path, content, 0o600))
+}
+
 func testDamage(s *site) {
 	files := []string{filepath.Join(s.b.creds.Dir(), secretsFile),
 		filepath.Join(s.a.store.Path, "wraps", s.a.roster.Load().Named("b").Key),
 		filepath.Join(s.a.store.Path, "wraps", vault.RecoveryWrap)}
-	flipBit := func(path string) error {
-		content, err := os.ReadFile(path)
-		content[len(content)/2] ^= 1
-		return stderrors.Join(err, os.WriteFile(path, content, 0o600))
-	}
 	for _, file := range files {
 		for _, damage := range []func(string) error{os.Remove, flipBit} {
 			must(s.t, damage(file))

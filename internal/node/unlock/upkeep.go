@@ -41,9 +41,14 @@ func (u *Unlocker) keepWraps(s situation) error {
 		return nil
 	}
 	err := u.keepTypedWraps(s)
+	// A node that is no member gets no roster, so its secrets stay outside in manual mode. Its wrap goes only once the
+	// recovery key and the passphrase open the store.
+	membersOnly := s.roster.Encryption.Manual && err == nil
 	for _, name := range u.opt.Store.WrapNames() {
 		isForMember := name != vault.RecoveryWrap && name != vault.PassphraseWrap
-		if isForMember && nodeWithKey(s.roster, name) == "" {
+		holder := nodeWithKey(s.roster, name)
+		isObsolete := holder == "" || membersOnly && !s.roster.Named(holder).Member
+		if isForMember && isObsolete {
 			err = stderrors.Join(err, u.opt.Store.RemoveWrap(name))
 		}
 	}
