@@ -188,13 +188,19 @@ func (d HiddenDir) Link(from, to string) error {
 	return files.Link(paths[0], paths[1])
 }
 
-// MkdirAll makes the directories of a destination for Move.
+// MkdirAll makes the directories of a destination for Move. A missing one may have kept others out, so it becomes
+// private. The nodes open it in the shared folder, so a home's hidden directory makes none where others could enter it.
 func (d HiddenDir) MkdirAll(dir string) error {
 	files, paths, err := d.confine(dir)
 	if err != nil {
 		return err
 	}
-	return files.MkdirAll(paths[0], 0o777)
+	if d.Top != SharedTop {
+		if err := d.user.checkClosedIfMissing(path.Clean(dir)); err != nil {
+			return err
+		}
+	}
+	return files.MkdirAll(paths[0], 0o700)
 }
 
 // hides reports whether an account's listing of dir leaves out a name. A trash with another number, such as that of a

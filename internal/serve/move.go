@@ -23,6 +23,9 @@ import (
 // some files, so the caller must keep it.
 var ErrSourceRemains = errors.New("the copy is complete, but a part of the source remains")
 
+// MovingPrefix begins the name of the directory in which a move makes its copy. It stays if the share dies.
+const MovingPrefix = ".dfs-move-"
+
 // Mover renames for the clients of a share, which cannot copy after EXDEV as mv does. The zero value is ready for use.
 type Mover struct {
 	copying sync.Mutex          // one copy runs at a time, because each takes about 30 MiB of buffers
@@ -93,7 +96,7 @@ func copyWhole(ctx context.Context, source, destination pinnedName, flags uint32
 	if err != nil {
 		return nil, err
 	}
-	private := ".dfs-move-" + rand.Text()
+	private := MovingPrefix + rand.Text()
 	if err := destination.dir.Mkdir(private, 0o700); err != nil {
 		return nil, err
 	}

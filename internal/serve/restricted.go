@@ -51,6 +51,21 @@ func (u *User) othersMayEnter(dir string) (bool, error) {
 	return true, nil
 }
 
+// checkClosedIfMissing returns EACCES if dir is missing, and others may enter its deepest existing ancestor.
+func (u *User) checkClosedIfMissing(dir string) error {
+	if _, err := u.Files.Stat(dir); !errors.Is(err, os.ErrNotExist) || dir == "/" {
+		return err
+	}
+	isReachable, err := u.othersMayEnter(path.Dir(dir))
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return u.checkClosedIfMissing(path.Dir(dir))
+	case isReachable:
+		return syscall.EACCES
+	}
+	return err
+}
+
 // checkUnrestricted returns ErrWouldOpen unless the whole household can read a name and all below it.
 func checkUnrestricted(files *posixclient.Client, name string) error {
 	info, err := files.Lstat(name)

@@ -50,6 +50,7 @@ func (h *household) testRestoresStayPrivate(t *testing.T, v visitor) {
 	v.wantRestored(a, closed+"/a")
 	h.visit(t, "ben").send(http.StatusForbidden, "GET "+closed+"/a", "")
 	must(t, v.Files.Rmdir(closed+"/sub"))
+	must(t, h.Homes.Chmod(closed, 0o700))
 	v.wantRestored(b, closed+"/sub/b")
 	must(t, h.Homes.RemoveAll(closed))
 	v.wantRestored(c, "/private1/c")
@@ -189,4 +190,58 @@ func (h *household) testAnEntryKeepsItsOrigin(t *testing.T, v visitor) {
 		t.Errorf("the refusal is %q", text)
 	}
 	v.wantTrash("/origin1", dir+"/folder")
+}
+
+// The expiry may run as the owner of a folder that the deleting account could not empty.
+func (h *household) testProtectedFolders(t *testing.T, v visitor) {
+	const trip = "/shared/journey"
+	ben := h.visit(t, "ben")
+	must(t, v.Files.MkdirAll(v.trashDir("/shared")+"/info", 0o700))
+	for _, mode := range []os.FileMode{0o700, 0o750, os.ModeSticky | 0o770} {
+		accounttest.Write(t, v.Files, trip+"/day/private/a")
+		must(t, h.Homes.Chmod(trip+"/day/private", mode))
+		ben.send(http.StatusForbidden, "POST "+trip+"?trash", "")
+		h.ageTrash(t, v.trashDir("/shared"))
+		h.share.expire(t.Context(), v.User, time.Now().AddDate(1, 0, 0))
+		v.wantContent(trip+"/day/private/a", trip+"/day/private/a")
+		v.trash(trip)
+	}
+	accounttest.Write(t, v.Files, trip+"/open/a")
+	accounttest.Write(t, ben.Files, trip+"/read-only/a")
+	must(t, h.Homes.Chmod(trip+"/read-only", 0o500))
+	ben.send(http.StatusNoContent, "POST /shared/?purge="+ben.trash(trip).ID, "")
+	must(t, h.Homes.RemoveAll(v.trashDir("/shared")))
+}
+
+// A missing folder may have been all that kept others from a file.
+func (h *household) testRemadeFolders(t *testing.T, v visitor) {
+	for dir, restored := range map[string]string{"/shared/readable": "/remade1/b", "/remade1": "/remade1/sub/deep/b"} {
+		name := dir + "/sub/deep/b"
+		accounttest.Write(t, v.Files, name)
+		must(t, h.Homes.Chmod(dir, 0o755))
+		must(t, h.Homes.Chmod(dir+"/sub", 0o700))
+		must(t, h.Homes.Chmod(name, 0o664))
+		entry := v.trash(name)
+		v.trash(dir + "/sub")
+		v.wantRestored(entry, restored)
+		if _, err := h.visit(t, "ben").Files.ReadFile(name); err == nil {
+			t.Errorf("ben can read %s", name)
+		}
+		must(t, h.Homes.Chmod(dir, 0o700))
+	}
+	must(t, h.Homes.RemoveAll("/shared/readable"))
+}
+
+// A share that dies while it copies a folder into the trash leaves the move's temporary directory.
+func (h *household) testAPartialCopy(t *testing.T, v visitor) {
+	files := v.trashDir("/partial1") + "/files"
+	accounttest.Write(t, v.Files, files+"/.dfs-move-DEAD/folder/a", files+"/.dfs-move-RUNNING/folder/a")
+	then := time.Now().Add(-25 * time.Hour)
+	must(t, h.Homes.Chtimes(files+"/.dfs-move-DEAD", then, then))
+	v.wantTrash("/partial1")
+	h.share.expire(t.Context(), v.User, time.Now().AddDate(1, 0, 0)) // only the share's clock is ahead
+	h.WantNames(t, files, ".dfs-move-RUNNING")
+	v.send(http.StatusBadRequest, "POST /partial1/?restore="+idOfKey(".dfs-move-RUNNING"), "")
+	v.send(http.StatusNoContent, "POST /partial1/?empty", "")
+	h.WantNames(t, files, "")
 }

@@ -23,7 +23,8 @@ func (h *household) testTrash(t *testing.T) {
 		"clock": h.testAShareWithAWrongClock, "private": h.testRestoresStayPrivate, "entries": h.testRestoresTakeOnlyEntries,
 		"stuck": h.testWhatCannotBePurged, "chmod": h.testATrashAfterChmod, "others": h.testOtherTrashesAreListed,
 		"effect": h.testUndoAfterAReplacement, "copies": h.testCopiesStayPrivate, "mark": h.testThePurgeMark,
-		"origin": h.testAnEntryKeepsItsOrigin,
+		"origin": h.testAnEntryKeepsItsOrigin, "protected": h.testProtectedFolders, "remade": h.testRemadeFolders,
+		"partial": h.testAPartialCopy,
 	} {
 		t.Run(name, func(t *testing.T) {
 			h.Add(t, name+"1")

@@ -17,6 +17,10 @@ import (
 // purgingPrefix marks a folder whose removal has begun, so that nobody restores a part of it.
 const purgingPrefix = ".dfs-purging-"
 
+// partialCopyLife is how long the temporary directory of a move stays, because another share may still be copying.
+// Its source is whole, so an early purge only makes that move fail.
+const partialCopyLife = 24 * time.Hour
+
 // Purge deletes an entry for good.
 func (t Trash) Purge(ctx context.Context, key string) error {
 	entry, err := t.Files.Lstat(entryPath(key))
@@ -115,11 +119,16 @@ func (t Trash) Empty(ctx context.Context) error {
 	return cmp.Or(unlessMissing(err), first)
 }
 
-// Expire purges the entries whose time is over, and finishes interrupted purges.
+// Expire purges the entries whose time is over, and what interrupted purges and moves have left.
 func (t Trash) Expire(ctx context.Context, now time.Time) error {
 	unfinished := t.eachName(filesDir, func(entry os.FileInfo) error {
-		if !strings.HasPrefix(entry.Name(), purgingPrefix) {
+		if IsKey(entry.Name()) {
 			return nil
+		}
+		if strings.HasPrefix(entry.Name(), serve.MovingPrefix) {
+			if nodeNow, err := t.user.NodeTime(); err != nil || nodeNow.Sub(entry.ModTime()) < partialCopyLife {
+				return err
+			}
 		}
 		return t.Purge(ctx, entry.Name())
 	})
@@ -149,5 +158,5 @@ func (t Trash) expireOne(ctx context.Context, infoFile os.FileInfo, now time.Tim
 // IsKey reports whether an entry can have this key.
 func IsKey(key string) bool {
 	isName := key != "" && key != "." && key != ".." && !strings.ContainsAny(key, "/\x00")
-	return isName && !strings.HasPrefix(key, purgingPrefix)
+	return isName && !strings.HasPrefix(key, purgingPrefix) && !strings.HasPrefix(key, serve.MovingPrefix)
 }

@@ -23,7 +23,7 @@ const (
 // Restore moves an entry back, and returns its path. It never overwrites: it takes a free name, and makes missing
 // folders. If a file has the name of such a folder, or the account may not write there, it uses the top folder.
 // It does so too if the entry comes from a restricted part of the shared folder, which is now gone or open to all,
-// or if the way back needs a copy that would have new readers.
+// or if the way back needs a copy or a new folder that would have new readers.
 func (t Trash) Restore(ctx context.Context, key string) (string, error) {
 	entries, err := t.Files.WithRoot(filesDir) // refuses a symbolic link, which Move would follow out of the trash
 	if err != nil {

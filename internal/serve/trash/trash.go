@@ -70,6 +70,11 @@ type Added struct {
 // Put moves a file or a folder into the trash. If a copy in the shared folder's trash would have new readers, the home's
 // trash takes it instead. After serve.ErrSourceRemains, the trash has a whole copy.
 func (t Trash) Put(ctx context.Context, name string) (Added, error) {
+	if t.Top == serve.SharedTop {
+		if err := t.checkPurgeable(ctx, name); err != nil {
+			return Added{}, err
+		}
+	}
 	added, err := t.add(name, func(to string) error { return t.MoveWithoutOpening(ctx, name, to) })
 	if !errors.Is(err, serve.ErrWouldOpen) || t.Top != serve.SharedTop {
 		return added, err
@@ -79,6 +84,37 @@ func (t Trash) Put(ctx context.Context, name string) (Added, error) {
 		return Added{}, err
 	}
 	return Trash{HiddenDir: own, user: t.user}.Put(ctx, name)
+}
+
+// checkPurgeable refuses a folder that the account could rename, but not empty. The shared folder's trash expires as any
+// account, so the owner of a protected folder in there would otherwise remove it without having chosen to.
+func (t Trash) checkPurgeable(ctx context.Context, name string) error {
+	files := t.user.Files.WithContext(ctx)
+	dir, err := files.Lstat(name)
+	if err != nil || !dir.IsDir() {
+		return err
+	}
+	isForeign := !t.user.Owns(dir) // removeTree makes the account's own directories writable
+	protectsOwners := isForeign && dir.Mode()&os.ModeSticky != 0
+	return serve.OneIdentity(files).ReadPages(files, name, pageEntries, func(page []os.FileInfo) error {
+		if isForeign {
+			if err := files.Access(name, unix.W_OK|unix.X_OK); err != nil {
+				return err
+			}
+		}
+		for _, entry := range page {
+			if protectsOwners && !t.user.Owns(entry) {
+				return syscall.EACCES
+			}
+			if !entry.IsDir() {
+				continue
+			}
+			if err := unlessMissing(t.checkPurgeable(ctx, path.Join(name, entry.Name()))); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // Keep is Put for a file that is about to be replaced. A hard link lets the name stay until then, if the file can be
