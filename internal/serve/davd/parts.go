@@ -284,35 +284,23 @@ func copyPermissions(from, to *posixclient.File) error {
 	return to.Chmod(info.Mode().Perm())
 }
 
-// nameUnfinished goes on if the browser hangs up, because a move into another quota copies the file, and may take long.
+// nameUnfinished needs no copy, because a rename takes a file with one name across the border of a quota.
 func (q *request) nameUnfinished(u unfinished, replaces bool) error {
 	name, err := resolveParent(q.Files, q.path)
 	if err != nil {
 		return inDirectory(err)
 	}
-	flags, undo := posixclient.RenameNoReplace, func() {}
-	if replaces {
-		old, err := ifExists(q.Files.Lstat(name))
-		if err != nil {
-			return err
+	rename := func(flags uint32) error {
+		err := u.dir.Move(q.user.WhileLoggedIn(), u.path(), name, flags)
+		if errors.Is(err, serve.ErrSourceRemains) { // somebody has linked the file, so it was copied; it expires
+			return nil
 		}
-		if undo, err = q.trashReplaced(q.path); err != nil {
-			return err
-		}
-		// The old file may have moved to the trash. Whatever takes its name must then stay.
-		if now, err := q.Files.Lstat(name); err == nil && old != nil && inode(now) == inode(old) {
-			flags = 0
-		}
+		return changedIfTaken(err)
 	}
-	err = u.dir.Move(q.user.WhileLoggedIn(), u.path(), name, flags)
-	if err == nil || errors.Is(err, serve.ErrSourceRemains) { // such a source expires
-		return nil
+	if !replaces {
+		return rename(posixclient.RenameNoReplace)
 	}
-	undo()
-	if errors.Is(err, os.ErrExist) {
-		return errChanged
-	}
-	return err
+	return q.replaceFile(name, rename)
 }
 
 func (q *request) discardUpload() error {

@@ -1,6 +1,7 @@
 package davd
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -163,8 +164,21 @@ func (r hookedReply) Header() http.Header {
 	return r.ResponseRecorder.Header()
 }
 
+// sendHooked is send without a body, and with a hookedReply.
+func (v visitor) sendHooked(status int, line string, hook func()) {
+	v.Helper()
+	method, target, _ := strings.Cut(line, " ")
+	request := httptest.NewRequestWithContext(v.Context(), method, target, nil)
+	request.SetBasicAuth(v.Account, accounttest.Password)
+	reply := hookedReply{ResponseRecorder: httptest.NewRecorder(), hook: hook}
+	v.share.ServeHTTP(reply, request)
+	if reply.Code != status {
+		v.Errorf("%s: got %d, want %d", line, reply.Code, status)
+	}
+}
+
 // No link crosses the border of a quota, so the replaced file leaves its name before the upload takes it.
-func (h *household) testAFinishSparesANewcomer(t *testing.T) {
+func (h *household) testAnUploadSparesANewcomer(t *testing.T) {
 	h.Add(t, "rita")
 	rita := h.visit(t, "rita")
 	const name = "/rita/limited/film"
@@ -172,19 +186,45 @@ func (h *household) testAFinishSparesANewcomer(t *testing.T) {
 	h.limit(t, "/rita/limited")
 	u := rita.parted(name, 12)
 	u.sendAll("new")
-	reply := hookedReply{ResponseRecorder: httptest.NewRecorder(), hook: func() {
-		if _, err := rita.Files.Lstat(name); isMissing(err) {
-			must(t, rita.Files.WriteFile(name, []byte("from a mount"), 0o600))
-		}
-	}}
-	finish := httptest.NewRequestWithContext(t.Context(), http.MethodPost, name+"?finish="+u.id+"&size=3&trash", nil)
-	finish.SetBasicAuth("rita", accounttest.Password)
-	h.share.ServeHTTP(reply, finish)
-	if reply.Code != http.StatusPreconditionFailed {
-		t.Errorf("the status is %d", reply.Code)
+	for _, line := range []string{"POST " + name + "?finish=" + u.id + "&size=3&trash", "PUT " + name + "?trash"} {
+		rita.sendHooked(http.StatusPreconditionFailed, line, func() {
+			if _, err := rita.Files.Lstat(name); isMissing(err) {
+				must(t, rita.Files.WriteFile(name, []byte("from a mount"), 0o600))
+			}
+		})
+		rita.wantContent(name, "from a mount")
+		h.WantNames(t, "/rita/limited", "film")
 	}
-	rita.wantContent(name, "from a mount")
-	rita.wantTrash("/rita", name)
+	rita.wantTrash("/rita", name, name)
+}
+
+// A rename without a reply may take effect later, so the old file must stay in the trash. A refused one cannot.
+func (h *household) testAFinishWhoseRenameFails(t *testing.T) {
+	h.Add(t, "sven")
+	sven := h.visit(t, "sven")
+	const name = "/sven/films/film"
+	files, entries := sven.Files, sven.trashDir("/sven")+"/files"
+	accounttest.Write(t, files, name)
+	u := sven.parted(name, 13)
+	u.sendAll("new")
+	finish := func(status int, beforeRename func()) {
+		sven.sendHooked(status, "POST "+name+"?finish="+u.id+"&size=3&trash", func() {
+			sven.Files = files
+			if kept, _ := files.ReadDir(entries); len(kept) > 0 && beforeRename != nil {
+				beforeRename()
+				beforeRename = nil
+			}
+		})
+	}
+	finish(http.StatusForbidden, func() { must(t, files.Chmod("/sven/films", 0o500)) })
+	sven.wantTrash("/sven")
+	must(t, files.Chmod("/sven/films", 0o700))
+
+	timedOut, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	finish(http.StatusServiceUnavailable, func() { sven.Files = files.WithContext(timedOut) })
+	sven.wantTrash("/sven", name)
+	u.wantStored("begin&size=3", 3)
 }
 
 func (h *household) testPartsArePrivate(t *testing.T) {

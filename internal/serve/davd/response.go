@@ -49,6 +49,20 @@ func isMissing(err error) bool {
 	return status == http.StatusNotFound
 }
 
+// hasUnknownOutcome tells a failure of the cluster from a refusal.
+func hasUnknownOutcome(err error) bool {
+	status, _ := explain(err)
+	return status == http.StatusServiceUnavailable
+}
+
+// changedIfTaken translates the error of a rename that may replace nothing.
+func changedIfTaken(err error) error {
+	if errors.Is(err, os.ErrExist) {
+		return errChanged
+	}
+	return err
+}
+
 // unlessHidden drops the error of an entry that has vanished, or that the share may not read.
 func unlessHidden(err error) error {
 	if isMissing(err) || errors.Is(err, os.ErrPermission) {

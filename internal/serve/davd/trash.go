@@ -18,6 +18,7 @@ import (
 	"dfs/internal/base/parse"
 	"dfs/internal/serve"
 	"dfs/internal/serve/trash"
+	"dfs/posixclient"
 )
 
 // trashedHeader names the entry of the trash that a replaced file has become, as TOP/ID.
@@ -104,31 +105,46 @@ func explainTrash(err error) error {
 	return err
 }
 
-// trashReplaced keeps the file that an upload is about to replace, if the request asks for that.
-func (q *request) trashReplaced(name string) (undo func(), _ error) {
-	nothing := func() {}
+// replaceFile calls rename, which gives an upload a name. It first keeps the old file in the trash, if the request asks
+// for that.
+func (q *request) replaceFile(name string, rename func(flags uint32) error) error {
 	if !q.user.IsAccount() || !q.http.URL.Query().Has("trash") {
-		return nothing, nil
+		return rename(0)
 	}
-	if old, err := ifExists(q.Files.Lstat(name)); err != nil || old == nil || old.IsDir() { // no file replaces a directory
-		return nothing, err
+	old, err := ifExists(q.Files.Lstat(name))
+	switch {
+	case err != nil:
+		return err
+	case old == nil:
+		return rename(posixclient.RenameNoReplace)
+	case old.IsDir():
+		return syscall.EISDIR
 	}
 	name, bin, err := q.trashFor(name)
 	if err != nil {
-		return nothing, err
+		return err
 	}
 	added, unkeep, err := bin.Keep(q.http.Context(), name)
 	if err != nil {
-		return nothing, explainTrash(err)
+		return explainTrash(err)
+	}
+	flags := posixclient.RenameNoReplace // if the old file has moved to the trash, whatever takes its name must stay
+	if now, err := q.Files.Lstat(name); err == nil && inode(now) == inode(old) {
+		flags = 0
 	}
 	entry := trashedOf(added)
 	q.out.Header().Set(trashedHeader, entry.Top+"/"+entry.ID)
-	return func() {
-		q.out.Header().Del(trashedHeader)
-		if err := unkeep(); err != nil {
-			q.Log.Warn("an upload has failed, and the old file is in the trash", "path", name, "error", err)
-		}
-	}, nil
+	if err = rename(flags); err == nil {
+		return nil
+	}
+	q.out.Header().Del(trashedHeader)
+	if flags == 0 && hasUnknownOutcome(err) { // the rename may yet take effect, and leave only the link in the trash
+		return err
+	}
+	if err := unkeep(); err != nil {
+		q.Log.Warn("an upload has failed, and the old file is in the trash", "path", name, "error", err)
+	}
+	return err
 }
 
 // openTrash opens the trash of the request's path.

@@ -198,15 +198,11 @@ func (u *upload) publish() error {
 	if err := u.file.Link(temporary); err != nil {
 		return err
 	}
-	untrash, err := u.q.trashReplaced(u.path)
-	if err == nil {
-		err = u.q.Files.Rename(temporary, u.path)
-	}
+	err := u.q.replaceFile(u.path, func(flags uint32) error { return u.q.Files.Rename2(temporary, u.path, flags) })
 	if err != nil {
-		_ = u.q.Files.Unlink(temporary) // first, so that a rename without a reply cannot take effect later
-		untrash()
+		_ = u.q.Files.Unlink(temporary) // the failure of the upload matters more
 	}
-	return err
+	return changedIfTaken(err)
 }
 
 // inherit copies the old file's permissions and user attributes, and its owner and group where that is allowed.
