@@ -71,6 +71,7 @@ func TestHousehold(t *testing.T) {
 	t.Run("parts are private", h.testPartsArePrivate)
 	t.Run("parts end as a PUT does", h.testPartsEndAsAPutDoes)
 	t.Run("parts expire", h.testPartsExpire)
+	t.Run("a running share expires", h.testARunningShareExpires)
 }
 
 // visitor sends the requests of an account.

@@ -15,19 +15,16 @@ const (
 	expiryPoll = 10 * time.Second
 )
 
-// expiries remove what has outlived its time in an account's hidden directories.
-var expiries = map[string]func(ctx context.Context, user *serve.User, now time.Time) error{
-	"the trash":          expireTrash,
-	"unfinished uploads": expireUnfinished,
-}
+// expiryTimes are the constants that a test shortens, because it cannot age a file's ctime.
+type expiryTimes struct{ poll, unfinishedLife time.Duration }
 
-// startExpiry runs the expiries for each account that is logged in. A share cannot act as any other account.
+// startExpiry runs expire for each account that is logged in. A share cannot act as any other account.
 func (s *Server) startExpiry(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
 		last := map[string]time.Time{} // by account
-		for retry.Sleep(ctx, expiryPoll) == nil {
+		for retry.Sleep(ctx, s.expiry.poll) == nil {
 			for _, user := range s.Accounts.LoggedIn() {
 				if time.Since(last[user.Account]) >= expiryEvery {
 					last[user.Account] = time.Now()
@@ -42,9 +39,14 @@ func (s *Server) startExpiry(ctx context.Context) (stop func()) {
 	}
 }
 
+// expire removes what has outlived its time in an account's hidden directories.
 func (s *Server) expire(ctx context.Context, user *serve.User, now time.Time) {
-	for what, expire := range expiries {
-		if err := expire(ctx, user, now); err != nil && ctx.Err() == nil {
+	failures := map[string]error{
+		"the trash":          expireTrash(ctx, user, now),
+		"unfinished uploads": expireUnfinished(ctx, user, s.expiry.unfinishedLife),
+	}
+	for what, err := range failures {
+		if err != nil && ctx.Err() == nil {
 			s.Log.Warn("expired files remain", "of", what, "account", user.Account, "error", err)
 		}
 	}

@@ -57,13 +57,15 @@ type Server struct {
 
 	thumbnails *thumbnail.Maker
 	selections selections
+	expiry     expiryTimes
 }
 
 // New returns a share that does not listen yet.
 func New(opt Options) *Server {
 	return &Server{Options: opt, passwords: newPasswords(opt.Htpasswd), locks: newLockTable(), buffers: serve.NewBuffers(),
 		only: serve.OneIdentity(opt.Files), cookies: loadCookies(opt),
-		sorting: semaphore.NewWeighted(sortBytesMax), thumbnails: thumbnail.NewMaker()}
+		sorting: semaphore.NewWeighted(sortBytesMax), thumbnails: thumbnail.NewMaker(),
+		expiry: expiryTimes{poll: expiryPoll, unfinishedLife: unfinishedLife}}
 }
 
 // Serve runs until ctx ends. It speaks only HTTP/1, so the limit on connections also bounds the requests.

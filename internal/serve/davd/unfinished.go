@@ -156,9 +156,9 @@ func (a abandoned) matches(entry os.DirEntry, user *serve.User, now time.Time) b
 	return now.Sub(stat.Ctime) >= a.idle && (!a.onlyOwn || user.Owns(info))
 }
 
-func expireUnfinished(ctx context.Context, user *serve.User, _ time.Time) (failures error) {
+func expireUnfinished(ctx context.Context, user *serve.User, life time.Duration) (failures error) {
 	for _, top := range user.Tops() {
-		_, err := abandoned{idle: unfinishedLife}.remove(ctx, user, top)
+		_, err := abandoned{idle: life}.remove(ctx, user, top)
 		failures = errors.Join(failures, err)
 	}
 	return failures

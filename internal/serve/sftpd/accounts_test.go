@@ -19,6 +19,7 @@ import (
 	"dfs/internal/client/accountrpc"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/serve"
+	"dfs/internal/serve/trash"
 	"dfs/internal/testing/accounttest"
 )
 
@@ -42,6 +43,7 @@ func TestHousehold(t *testing.T) {
 	t.Run("a missing home keeps nobody out", h.testAMissingHomeKeepsNobodyOut)
 	t.Run("keyboard-interactive", h.testKeyboardInteractive)
 	t.Run("old devices", h.testOldDevices)
+	t.Run("the trash is hidden and unused", h.testTheTrashIsHiddenAndUnused)
 }
 
 func (h *household) makeKey(t *testing.T) {
@@ -194,6 +196,29 @@ func (h *household) testOldDevices(t *testing.T) {
 		strict.wantLogged(t, "--legacy-ssh")
 		if _, err := lenient.logIn(t, device); err != nil {
 			t.Errorf("an old %s is refused in spite of the flag: %v", name, err)
+		}
+	}
+}
+
+func (h *household) testTheTrashIsHiddenAndUnused(t *testing.T) {
+	anna, err := h.accounts.ByPassword(t.Context(), serve.Peer(""), "anna", accounttest.Password)
+	must(t, err)
+	client, err := h.share(t, false).logIn(t, ssh.ClientConfig{})
+	must(t, err)
+	for _, top := range anna.Tops() {
+		accounttest.Write(t, anna.Files, top+"/trashed", top+"/deleted/file")
+		bin, err := trash.For(anna, top+"/trashed")
+		must(t, err)
+		added, err := bin.Put(t.Context(), top+"/trashed")
+		must(t, err)
+		must(t, client.RemoveAll(top+"/deleted"))
+		h.WantNames(t, bin.Path()+"/files", added.Key)
+		entries, err := client.ReadDir(top)
+		must(t, err)
+		for _, entry := range entries {
+			if name := top + "/" + entry.Name(); name == bin.Path() || entry.Name() == "deleted" {
+				t.Errorf("%s is listed", name)
+			}
 		}
 	}
 }
