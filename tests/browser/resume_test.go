@@ -123,9 +123,7 @@ func testReload(u user) {
 		u.Choose(files...)
 		u.Await("#sending", waiting)
 		u.Await("#uploads h2", fmt.Sprintf("Uploading %d of", len(files)))
-		chromium.Evaluate[bool](u.Browser, // the user confirms that the page is to be left
-			`(BeforeUnloadEvent.prototype.preventDefault = () => {}, true)`)
-		u.visit("/anna/reload")
+		u.leaveUploads("/anna/reload")
 		canFinish.Store(true)
 		sentBytes.Store(0)
 	}
@@ -155,6 +153,95 @@ func testReload(u user) {
 	u.press("Cancel")
 	u.uploaded("Uploaded 0 of 1 file", "cancelled")
 	u.hasNoUnfinishedUploads()
+}
+
+// leaveUploads visits a folder as a user who confirms that the page is to be left.
+func (u user) leaveUploads(folder string) {
+	chromium.Evaluate[bool](u.Browser, `(BeforeUnloadEvent.prototype.preventDefault = () => {}, true)`)
+	u.visit(folder)
+}
+
+// firstParts is a proxy that passes only the first part of each file, unless it is open.
+type firstParts struct {
+	isOpen      atomic.Bool
+	passedBytes atomic.Int64
+}
+
+func (p *firstParts) handle(w http.ResponseWriter, r *http.Request, share http.Handler) {
+	if query := r.URL.Query(); query.Has("part") && query.Get("at") != "0" && !p.isOpen.Load() {
+		refuse(w, r, http.StatusBadGateway)
+		return
+	}
+	p.passedBytes.Add(r.ContentLength)
+	share.ServeHTTP(w, r)
+}
+
+func testReloadHalfway(u user) {
+	t := u.T
+	u.write(t, "anna/halfway/", "")
+	var proxy firstParts
+	u = u.behind(proxy.handle)
+	u.visit("/anna/halfway")
+	film := local(t, "film.bin", large)
+	u.Choose(film)
+	u.Await("#sending", waiting)
+	u.leaveUploads("/anna/halfway")
+	proxy.isOpen.Store(true)
+	u.Choose(film)
+	u.uploaded("Uploaded 1 file")
+	u.holds(t, "anna/halfway/film.bin", large)
+	equal(t, proxy.passedBytes.Load(), int64(len(large)))
+}
+
+// testEditWhileWaiting keeps the file's size and time. Chromium then reads the new bytes, as Firefox always does.
+func testEditWhileWaiting(u user) {
+	t := u.T
+	u.write(t, "anna/edited/", "")
+	var proxy firstParts
+	u = u.behind(proxy.handle)
+	u.visit("/anna/edited")
+	edited := strings.ToUpper(large)
+	film, editedFilm := local(t, "film.bin", large), local(t, "film.bin", edited)
+	for _, version := range []string{film, editedFilm} {
+		must(t, os.Chtimes(version, time.Unix(1e9, 0), time.Unix(1e9, 0)))
+	}
+	u.Choose(film)
+	u.Await("#sending", waiting)
+	must(t, os.Rename(editedFilm, film))
+	proxy.isOpen.Store(true)
+	u.Await("#uploads h2", "Uploaded")
+	u.lists(t, "anna/edited")
+	u.press("Try again") // the browser may still have the old size
+	u.uploaded("Uploaded 0 of 1 file", "changed or removed on your device")
+
+	u.Choose(film)
+	u.uploaded("Uploaded 1 file")
+	u.holds(t, "anna/edited/film.bin", edited)
+	u.hasNoUnfinishedUploads()
+}
+
+// testAddedUploads chooses more files while a film waits. They pass the film, and get neither its answer nor its listing.
+func testAddedUploads(u user) {
+	t := u.T
+	u.write(t, "anna/added/film.bin", "old")
+	u.write(t, "anna/added/letter.txt", "old")
+	var proxy firstParts
+	u = u.behind(proxy.handle)
+	u.visit("/anna/added")
+	note := local(t, "note.txt", "note")
+	u.Choose(local(t, "film.bin", large), note)
+	u.press("Do the same for the other files", "Replace")
+	u.Await("#uploads h2", "Uploading 2 of 2")
+	must(t, os.Remove(u.path("anna/added/note.txt")))
+
+	u.Choose(note)
+	u.Await("#uploads h2", "Uploading 3 of 3")
+	u.holds(t, "anna/added/note.txt", "note")
+	u.Choose(local(t, "letter.txt", "the new one"))
+	u.press("Skip")
+	proxy.isOpen.Store(true)
+	u.uploaded("Uploaded 3 of 4 files")
+	u.holds(t, "anna/added/letter.txt", "old")
 }
 
 func testVanishedFile(u user) {

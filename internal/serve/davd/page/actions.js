@@ -1,7 +1,7 @@
 // New folder, rename, move, copy and zip, and the menu of an entry.
 import { checkedName, extensionOf, folderURL, isSamePath, titleOf, visible } from "./names.js";
 import { button, el, fill, fillInBatches, icon, quoted } from "./text.js";
-import { copyUnderFreeName, list, makeFolder, prepareZip, transfer } from "./server.js";
+import { copyUnderFreeName, entryPath, list, makeFolder, prepareZip, transfer } from "./server.js";
 import { openMenu, report } from "./dialog.js";
 import { download, downloadEntry } from "./viewer.js";
 import { keyOf } from "./selection.js";
@@ -24,7 +24,7 @@ export function newFolder() {
   return askAndChange({ title: "New folder", body: [el("label", {}, "Name", input)], choices: ["Create"] }, async () => {
     const name = checkedName(input.value);
     await makeFolder([...path, name]);
-    return { notice: `Created ${quoted(name)}.`, focusName: name };
+    return { notice: `Created ${quoted(name)}.`, focusPath: [...path, name] };
   });
 }
 
@@ -38,7 +38,7 @@ function rename(entry) {
     const name = input.value === old ? entry.name : checkedName(input.value);
     if (name === entry.name) return { notice: "" };
     await transfer("MOVE", entry, [...entry.folder, name]);
-    return { notice: `Renamed to ${quoted(name)}.`, focusName: name };
+    return { notice: `Renamed to ${quoted(name)}.`, focusPath: [...entry.folder, name] };
   });
 }
 
@@ -80,7 +80,8 @@ function askForFolder(verb, entries, change) {
 async function moveBack(moved) {
   const results = await changeEach("Moving back", moved, (entry) =>
     transfer("MOVE", entry, [...entry.origin, entry.name]).then(() => entry));
-  return { ...outcomeOf(results, "moved back"), focusName: results.done[0]?.name };
+  const [first] = results.done;
+  return { ...outcomeOf(results, "moved back"), focusPath: first && [...first.origin, first.name] };
 }
 
 /** @param {Entry[]} chosen */
@@ -126,7 +127,7 @@ export function showEntryMenu(entry) {
     writable && ["Move", () => moveEntries([entry])],
     ["Copy", () => copyEntries([entry])],
     !entry.isFolder && ["Earlier versions", () => showVersions(entry)],
-    shown.screen === "search" && ["Show in its folder", () => navigate(folderURL(entry.folder), entry.name)],
+    shown.screen === "search" && ["Show in its folder", () => navigate(folderURL(entry.folder), entryPath(entry))],
     writable && ["Delete", () => confirmDelete([entry])],
   ]);
 }

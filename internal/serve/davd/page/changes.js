@@ -1,21 +1,22 @@
 // Runs a change of several entries, and reports what has become of each.
-import { button, count, el, fill, messageOf, quoted } from "./text.js";
-import { statusOf } from "./server.js";
+import { button, count, el, fill, messageOf, quoted, sentences } from "./text.js";
+import { leavesDoubt, statusOf } from "./server.js";
 import { ask, notify, openDialog } from "./dialog.js";
 import { selectOnly } from "./selection.js";
 import { load, shown } from "./folder.js";
 
 /**
+ * @import { Path } from "./names.js"
  * @import { Entry } from "./server.js"
  * @typedef {object} Outcome
  * @property {string} notice what has been done, or ""
  * @property {string} [problem] what is left, and why
  * @property {Entry[]} [left] replaces the selection
- * @property {string} [focusName]
+ * @property {Path} [focusPath]
  * @property {() => Promise<void>} [undo]
  */
 
-/** @template {Entry} [E=Entry] @typedef {{entry: E, error: unknown}} Unchanged */
+/** @template {Entry} [E=Entry] @typedef {{entry: E, error: unknown, isInDoubt: boolean}} Unchanged */
 
 const changesAtOnce = 4;
 const progressAfterMillis = 700;
@@ -62,12 +63,13 @@ export async function changeEach(title, entries, change, atOnce = changesAtOnce)
   let ended = 0;
   const work = async () => {
     for (const [index, entry] of queue) {
+      const isSent = !stopper.signal.aborted;
       try {
         stopper.signal.throwIfAborted();
         done[index] = await change(entry);
         progress.draw(++ended);
       } catch (error) {
-        unchanged[index] = { entry, error };
+        unchanged[index] = { entry, error, isInDoubt: isSent && leavesDoubt(error) };
         if (fatalStatuses.includes(statusOf(error))) stopper.abort(error);
       }
     }
@@ -85,11 +87,11 @@ export function describeEntries(entries) {
   return [folders && count(folders, "folder"), files && count(files, "file")].filter(Boolean).join(" and ");
 }
 
-/** @param {Unchanged[]} unchanged @param {string} participle such as "moved" */
-function explainUnchanged(unchanged, participle) {
+/** @param {Unchanged[]} unchanged @param {string} predicate such as "were not moved" */
+function explainUnchanged(unchanged, predicate) {
   if (unchanged.length === 0) return "";
   const what = describeEntries(unchanged.map(({ entry }) => entry));
-  if (unchanged.length === 1) return `${what} was not ${participle}. ${messageOf(unchanged[0].error)}`;
+  if (unchanged.length === 1) return `${what} ${predicate}. ${messageOf(unchanged[0].error)}`;
   /** @type {Map<string, string[]>} */
   const namesByReason = new Map();
   for (const { entry, error } of unchanged) {
@@ -101,7 +103,7 @@ function explainUnchanged(unchanged, participle) {
     const others = names.length > namesPerReason ? ` and ${(names.length - namesPerReason).toLocaleString("en")} more` : "";
     return `${names.slice(0, namesPerReason).join(", ")}${others}: ${reason}`;
   });
-  return `${what} were not ${participle}. ${reasons.join(" ")}`;
+  return `${what} ${predicate}. ${reasons.join(" ")}`;
 }
 
 /**
@@ -110,19 +112,22 @@ function explainUnchanged(unchanged, participle) {
  */
 export function outcomeOf({ done, unchanged }, participle, ending = "") {
   const verb = participle[0].toUpperCase() + participle.slice(1);
+  const inDoubt = unchanged.filter(({ isInDoubt }) => isInDoubt);
+  const failed = unchanged.filter(({ isInDoubt }) => !isInDoubt);
   return {
     notice: done.length > 0 ? `${verb} ${describeEntries(done)}${ending}.` : "",
-    problem: explainUnchanged(unchanged, participle),
+    problem: sentences(explainUnchanged(failed, `${failed.length === 1 ? "was" : "were"} not ${participle}`),
+      explainUnchanged(inDoubt, `may have been ${participle}`)),
     left: unchanged.map(({ entry }) => entry),
   };
 }
 
 /** Shows an outcome, and reloads the folder. @param {Outcome} outcome */
-export async function showOutcome({ notice, problem, left, focusName, undo }) {
+export async function showOutcome({ notice, problem, left, focusPath, undo }) {
   if (!shown.user) return;
-  if (notice || problem) notify([notice, problem].filter(Boolean).join(" "), Boolean(problem), undo);
+  if (notice || problem) notify(sentences(notice, problem), Boolean(problem), undo);
   if (left) selectOnly(left);
-  await load(focusName);
+  await load(focusPath);
 }
 
 /**

@@ -1,7 +1,7 @@
 // Deletes entries, and restores or purges those in the trash.
-import { titleOf } from "./names.js";
-import { el, messageOf, quoted } from "./text.js";
-import { remove, statusOf } from "./server.js";
+import { isSamePath, titleOf } from "./names.js";
+import { count, el, messageOf, quoted, sentences } from "./text.js";
+import { entryPath, remove, stateOf, statusOf } from "./server.js";
 import { emptyTrash, moveToTrash, purgeTrashed, restoreTrashed } from "./trash.js";
 import { ask } from "./dialog.js";
 import { shown } from "./folder.js";
@@ -10,6 +10,7 @@ import { askAndChange, changeEach, describeEntries, outcomeOf, outermost, showOu
 /** @import { Entry } from "./server.js" */
 /** @import { Trashed } from "./trash.js" */
 /** @import { Outcome, Unchanged } from "./changes.js" */
+/** @typedef {Entry & {old: Trashed}} Replacement an uploaded file, and the one that it has replaced */
 
 const forGood = "Delete for good";
 
@@ -20,14 +21,44 @@ const trashedOf = (entry) => /** @type {Trashed} */ (entry.trashed);
 async function restoreEntries(entries) {
   const outerFirst = [...entries].sort((a, b) => a.folder.length - b.folder.length);
   const atOnce = entries.some((entry) => entry.isFolder) ? 1 : undefined;
-  const results = await changeEach("Restoring", outerFirst, async (entry) =>
-    ({ ...entry, newName: titleOf(await restoreTrashed(trashedOf(entry))) }), atOnce);
+  const results = await changeEach("Restoring", outerFirst, async (entry) => {
+    const path = await restoreTrashed(trashedOf(entry));
+    return { ...entry, path, newName: titleOf(path), newFolder: path.slice(0, -1) };
+  }, atOnce);
   const { done } = results;
   const renamed = done.filter(({ name, newName }) => name !== newName);
   let ending = "";
   if (renamed.length > 0 && done.length === 1) ending = ` as ${quoted(renamed[0].newName)}`;
   else if (renamed.length > 0) ending = `, ${renamed.length} with a new name such as ${quoted(renamed[0].newName)}`;
-  return { ...outcomeOf(results, "restored", ending), focusName: shown.screen === "trash" ? undefined : done[0]?.newName };
+  const outcome = outcomeOf(results, "restored", ending);
+  const displaced = done.filter(({ folder, newFolder }) => !isSamePath(folder, newFolder));
+  const places = [...new Set(displaced.map(({ newFolder }) => quoted(titleOf(newFolder))))].join(" and ");
+  const where = places && `${describeEntries(displaced)} went to ${places}, because the old folder cannot be used.`;
+  const focusPath = shown.screen === "trash" ? undefined : done[0]?.path;
+  return { ...outcome, notice: sentences(outcome.notice, where), focusPath };
+}
+
+/** Moves the uploaded file to the trash, and restores the old one. It may be repeated. @param {Replacement} uploaded */
+async function revertReplacement(uploaded) {
+  const path = entryPath(uploaded);
+  const state = await stateOf(path);
+  const hasChanged = state && (state.size !== uploaded.size || state.modified !== uploaded.modified);
+  if (hasChanged) throw new Error("It has changed since the upload. Look for the old file in the trash.");
+  const trashed = state && (await moveToTrash(path, { "If-Match": state.etag }));
+  try {
+    await restoreTrashed(uploaded.old);
+  } catch (error) {
+    if (trashed) await restoreTrashed(trashed);
+    throw error;
+  }
+  return uploaded;
+}
+
+/** Takes one at a time, because a name may have been replaced twice. @param {Replacement[]} newestFirst */
+export async function revertReplacements(newestFirst) {
+  const results = await changeEach("Restoring", newestFirst, revertReplacement, 1);
+  const notice = results.done.length > 0 ? `Restored ${count(results.done.length, "replaced file")}.` : "";
+  return { ...outcomeOf(results, "restored"), notice };
 }
 
 /** Offers the final deletion of what the trash had no room for. @param {Unchanged[]} unchanged */
@@ -49,10 +80,12 @@ async function deleteUnfit(unchanged) {
 /** @param {Entry[]} entries @returns {Promise<Outcome>} */
 async function trashEntries(entries) {
   const { done, unchanged } = await changeEach("Deleting", entries, async (entry) =>
-    ({ ...entry, trashed: await moveToTrash([...entry.folder, entry.name]) }));
+    ({ ...entry, trashed: await moveToTrash(entryPath(entry)) }));
   const final = outcomeOf(await deleteUnfit(unchanged), "deleted", " for good");
-  const notice = [outcomeOf({ done, unchanged: [] }, "deleted").notice, final.notice].filter(Boolean).join(" ");
-  return { ...final, notice, undo: undoFor(/** @type {Entry[]} */ (done), restoreEntries) };
+  const notice = sentences(outcomeOf({ done, unchanged: [] }, "deleted").notice, final.notice);
+  const hint = unchanged.some(({ isInDoubt }) => isInDoubt) && "Look in the trash for what is missing.";
+  const problem = sentences(final.problem, hint);
+  return { ...final, notice, problem, undo: undoFor(/** @type {Entry[]} */ (done), restoreEntries) };
 }
 
 /** The viewer does not ask, because the user sees the file and has Undo. @param {Entry} file */

@@ -2,7 +2,7 @@
 // by "#search" or "#trash" on those screens.
 import { folded, folderURL, isSamePath, titleOf, visible } from "./names.js";
 import { button, bytes, count, el, fill, find, findOf, icon, messageOf, quoted } from "./text.js";
-import { statusOf, urlOf } from "./server.js";
+import { entryPath, statusOf, urlOf } from "./server.js";
 import { listTrash } from "./trash.js";
 import { closeDialogs, notify, report } from "./dialog.js";
 import { downloadEntry, isViewable, isViewerOpen, updateViewer, view, viewedURL } from "./viewer.js";
@@ -129,16 +129,16 @@ function explainBlank(filter) {
 
 /**
  * Draws the entries that pass the filter, in the chosen order and layout.
- * @param {{atLeast?: number, focusName?: string}} wanted the rows that must be drawn at once
- * @returns {number} the index of focusName, or -1
+ * @param {{atLeast?: number, focusPath?: Path}} wanted the rows that must be drawn at once
+ * @returns {number} the index of focusPath, or -1
  */
-export function drawListed({ atLeast = 0, focusName } = {}) {
+export function drawListed({ atLeast = 0, focusPath } = {}) {
   const { screen, searched, hasPhotos } = shown;
   const typed = filterField.value.trim();
   const filter = typed === searched ? "" : folded(typed);
   const matches = filter ? shown.entries.filter(({ name }) => folded(name).includes(filter)) : shown.entries;
   const entries = inChosenOrder(matches, screen);
-  const namedIndex = entries.findIndex((entry) => entry.name === focusName);
+  const namedIndex = focusPath ? entries.findIndex((entry) => isSamePath(entryPath(entry), focusPath)) : -1;
   const isGrid = prefersGrid(hasPhotos);
   const layout = screen === "folder" ? (isGrid ? "grid" : "list") : "results";
   drawEntries(entries, { layout, open: openEntry, openMenu: entryActions.openMenu }, Math.max(atLeast, namedIndex + 1));
@@ -157,14 +157,14 @@ export function drawListed({ atLeast = 0, focusName } = {}) {
   return namedIndex;
 }
 
-/** @param {boolean} isRefresh @param {string} [focusName] the entry that gets the focus */
-function drawFolder(isRefresh, focusName) {
+/** @param {boolean} isRefresh @param {Path} [focusPath] the entry that gets the focus */
+function drawFolder(isRefresh, focusPath) {
   const rows = find("#entries").children;
   const focused = /** @type {HTMLElement} */ (document.activeElement);
   const focusedIndex = isRefresh ? rowIndexOf(focused) : -1;
   drawFrame();
-  const namedIndex = drawListed({ atLeast: isRefresh ? rows.length : 0, focusName });
-  if (isViewerOpen()) updateViewer(focusName);
+  const namedIndex = drawListed({ atLeast: isRefresh ? rows.length : 0, focusPath });
+  if (isViewerOpen()) updateViewer(listed()[namedIndex]);
   else if (namedIndex >= 0) focusRow(namedIndex);
   else if (focusedIndex >= 0 && focused.isConnected) focused.focus({ preventScroll: true });
   else if (focusedIndex >= 0) focusRow(Math.min(focusedIndex, rows.length - 1));
@@ -173,9 +173,9 @@ function drawFolder(isRefresh, focusName) {
 
 /**
  * Reads the URL's place and shows it. If the URL names a file, it opens that in its folder.
- * @param {string} [focusName] the entry that gets the focus
+ * @param {Path} [focusPath] the entry that gets the focus
  */
-export async function load(focusName) {
+export async function load(focusPath) {
   lastLoad.abort();
   lastLoad = new AbortController();
   const { signal } = lastLoad;
@@ -193,7 +193,7 @@ export async function load(focusName) {
   const status = statusOf(error);
   if (status === 409 && place.path.length > 0) return loadFile(place.path);
   const keepsRows = isRefresh && (status === 0 || status === 429 || status >= 500);
-  if (keepsRows) return report(error);
+  if (keepsRows) return fill(find("#remark"), `This list may be out of date. ${messageOf(error)}`); // Undo stays
 
   Object.assign(shown, place, content);
   shown.user = content.listing.user || shown.user;
@@ -205,7 +205,7 @@ export async function load(focusName) {
     fill(find("#quota div"));
     scrollTo(0, 0);
   }
-  drawFolder(isRefresh, focusName);
+  drawFolder(isRefresh, focusPath);
   if (!isRefresh) reopenViewer();
   const suffix = place.screen === "folder" ? "" : `#${place.screen}`;
   if (!error) document.body.dataset.ready = `/${place.path.map(visible).join("/")}${suffix}`;
@@ -215,7 +215,7 @@ export async function load(focusName) {
 async function loadFile(path) {
   const name = titleOf(path);
   history.replaceState(null, "", folderURL(path.slice(0, -1)));
-  await load(name);
+  await load(path);
   const file = shown.entries.find((entry) => entry.name === name);
   if (file && isViewable(file)) viewListed(file);
 }
@@ -231,20 +231,20 @@ function reopenViewer() {
 
 /**
  * Shows the URL's place after the URL has changed. If that is the parent, the folder that was left gets the focus.
- * @param {string} [focusName]
+ * @param {Path} [focusPath]
  */
-function arrive(focusName) {
+function arrive(focusPath) {
   const isParent = isSamePath(placeOfURL().path, shown.path.slice(0, -1));
   closeDialogs();
   notify("");
   selectOnly([]);
-  load(focusName ?? (isParent ? shown.path.at(-1) : undefined));
+  load(focusPath ?? (isParent ? shown.path : undefined));
 }
 
-/** @param {string} url @param {string} [focusName] the entry that gets the focus */
-export function navigate(url, focusName) {
+/** @param {string} url @param {Path} [focusPath] the entry that gets the focus */
+export function navigate(url, focusPath) {
   if (url !== location.pathname + location.hash) history.pushState(null, "", url);
-  arrive(focusName);
+  arrive(focusPath);
 }
 
 /** Removes the user's names from the page. */

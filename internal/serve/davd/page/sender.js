@@ -2,16 +2,18 @@
 //
 // The browser's storage has the id of each unfinished upload, so that the page can continue it after a reload. The key
 // is a digest of the user, the path and the size. Those prove nothing, so the stored bytes are compared first.
+//
+// Firefox goes on reading a file that was edited after it was chosen. So an upload that has continued after a failure is
+// compared once more before it gets its name.
 import { fileURL } from "./names.js";
-import { awaitIdle, Failure, modifiedOf, request, statusOf } from "./server.js";
+import { awaitIdle, Failure, modifiedOf, request, stateOf, statusOf } from "./server.js";
 import { mayPass, mebibyte } from "./uplink.js";
 
 /**
  * @import { Path } from "./names.js"
+ * @import { FileLook, FileState } from "./server.js"
  * @import { Trashed } from "./trash.js"
  * @import { Uplink } from "./uplink.js"
- * @typedef {{size: number, modified: number, isFolder: boolean}} FileLook
- * @typedef {FileLook & {etag: string}} FileState as in parts.go
  */
 
 const wholeBytesMax = 4 * mebibyte;
@@ -50,9 +52,14 @@ export const forgetOldUploadIDs = () => withIDStorage((storage) => {
 export const looksLike = (entry, file) =>
   entry?.isFolder === false && entry.size === file.size && entry.modified === modifiedOf(file);
 
+const changedLocally = () => new Error("This file was changed or removed on your device, or cannot be read. Choose it again.");
+
+/** These must be chosen again, because a File keeps its old size. @type {WeakSet<File>} */
+const editedFiles = new WeakSet();
+
 /** @param {Blob} slice of a local file */
 const readLocal = (slice) => slice.arrayBuffer().catch(() => {
-  throw new Error("This file was changed or removed on your device, or cannot be read. Choose it again.");
+  throw changedLocally();
 });
 
 /** An upload may have succeeded in spite of this error. */
@@ -77,7 +84,8 @@ export class Sender {
   #id = ""; // "" unless the file goes in parts
   #idKey = "";
   #earlierID = ""; // until its bytes have been compared
-  #matchingBytes = 0;
+  #hasContinued = false; // after a failure
+  #matchingBytes = 0; // compared since the last part
   /** @type {number | undefined} what the share has, if that is known */ #storedBytes;
 
   /** @param {Uplink} link @param {File} file @param {string[]} place the user and the path @param {() => void} onprogress */
@@ -94,6 +102,7 @@ export class Sender {
    * @param {Path} path @param {boolean} replaces
    */
   async store(path, replaces) {
+    if (editedFiles.has(this.#file)) throw changedLocally();
     this.#path = path;
     const old = replaces ? await this.#link.persist(() => this.#readState()) : null;
     this.#conditions = old ? { "If-Match": old.etag } : { "If-None-Match": "*" }; // so a repeated request changes nothing
@@ -136,8 +145,7 @@ export class Sender {
   async #arrivesAnyway() {
     const unconfirmed = new Unconfirmed("The upload was cancelled. Check whether the file has arrived.");
     if (!(await awaitIdle(this.#path))) throw unconfirmed;
-    const options = { signal: AbortSignal.timeout(cleanUpMillis) };
-    const state = await request("GET", `${fileURL(this.#path)}?state`, options).then((reply) => reply.json()).catch(() => {
+    const state = await stateOf(this.#path, AbortSignal.timeout(cleanUpMillis)).catch(() => {
       throw unconfirmed;
     });
     if (looksLike(state, this.#file)) return true;
@@ -189,8 +197,9 @@ export class Sender {
       return this.#publish("PUT", `${fileURL(this.#path)}?trash`, this.#file);
     }
     const stored = this.#storedBytes ?? (await this.#begin());
-    if (this.#earlierID) await this.#compare(stored);
+    if (this.#earlierID) await this.#checkEarlier(stored);
     else if (stored < size) await this.#sendPart(stored);
+    else if (this.#hasContinued && this.#matchingBytes < size) await this.#checkUnedited();
     else return this.#publish("POST", `${this.#url("finish")}&size=${size}&trash`);
     return false;
   }
@@ -218,7 +227,8 @@ export class Sender {
 
   /** Returns the length of the unfinished file. */
   async #begin() {
-    if (!this.#id) {
+    const isFirst = !this.#id;
+    if (isFirst) {
       this.#idKey = idKeyPrefix + (await sha256Of(new TextEncoder().encode(this.#identity)));
       this.#earlierID = withIDStorage((storage) => storage.getItem(this.#idKey))?.split(" ")[0] ?? "";
       this.#id = newUploadID();
@@ -228,22 +238,37 @@ export class Sender {
     withIDStorage((storage) => storage.setItem(this.#idKey, `${this.#id} ${Date.now()}`));
     if (stored > this.#file.size && !this.#earlierID) throw new Failure(409, "Another program has changed this upload.");
     this.#storedBytes = stored;
+    const isHalfway = stored > 0 && stored < this.#file.size;
+    this.#hasContinued ||= isHalfway && !isFirst;
     return stored;
   }
 
-  /** Compares the next range of an earlier upload, and starts over if that was another file. @param {number} stored */
-  async #compare(stored) {
+  /** Compares the next range of the unfinished file with the local one. @param {number} stored */
+  async #nextRangeMatches(stored) {
     const at = this.#matchingBytes;
     const size = Math.min(comparedBytes, stored - at);
-    if (size <= 0) {
+    const [theirs, ours] = await Promise.all([this.#link.askJSON("GET", `${this.#url("digest")}&at=${at}&size=${size}`),
+      readLocal(this.#file.slice(at, at + size)).then(sha256Of)]);
+    if (theirs !== ours) return false;
+    this.#matchingBytes = at + size;
+    return true;
+  }
+
+  async #checkUnedited() {
+    if (await this.#nextRangeMatches(this.#file.size)) return;
+    editedFiles.add(this.#file);
+    await this.discard();
+    throw changedLocally();
+  }
+
+  /** Checks one range of an earlier upload, and starts over if that was another file. @param {number} stored */
+  async #checkEarlier(stored) {
+    if (this.#matchingBytes >= stored) {
       this.#earlierID = "";
       return;
     }
-    const [theirs, ours] = await Promise.all([this.#link.askJSON("GET", `${this.#url("digest")}&at=${at}&size=${size}`),
-      readLocal(this.#file.slice(at, at + size)).then(sha256Of)]);
-    if (theirs === ours) {
-      this.#matchingBytes = at + size;
-      this.#report(at + size);
+    if (await this.#nextRangeMatches(stored)) {
+      this.#report(this.#matchingBytes);
       return;
     }
     await this.#link.send("POST", this.#url("discard"));
@@ -258,6 +283,7 @@ export class Sender {
     const misalignment = at % Math.min(partBytes, mebibyte); // after a cut; whole mebibytes cost the cluster less
     const body = this.#file.slice(at, at + partBytes - misalignment);
     this.#bodyBytes = body.size;
+    this.#matchingBytes = 0;
     await this.#link.send("POST", `${this.#url("part")}&at=${at}`, { body, onprogress: (sent) => this.#report(at + sent) });
     this.#storedBytes = at + body.size;
   }

@@ -6,6 +6,8 @@ import { decodeName, encodeName, fileURL, folderURL, freeName, pathOf } from "./
  * @typedef {{name: string, folder: Path, isFolder: boolean, size: number, modified: number,
  *   trashed?: {top: string, id: string, expires?: number}}} Entry times are in seconds
  * @typedef {{user: string, writable: boolean, total: number, used: number, available: number, entries: Entry[]}} Listing
+ * @typedef {{size: number, modified: number, isFolder: boolean}} FileLook
+ * @typedef {FileLook & {etag: string}} FileState as in parts.go
  * @typedef {Entry & {snapshot: number}} Version
  * @typedef {{snapshots: number, more: boolean, versions: Version[]}} Versions
  * @typedef {[name: string, size: number, modified: number, isFolder: boolean]} SentEntry
@@ -24,6 +26,9 @@ export class Failure extends Error {
 
 /** Returns NaN for an error that is no Failure. @param {unknown} error */
 export const statusOf = (error) => (error instanceof Failure ? error.status : NaN);
+
+/** Returns whether a request may have taken effect in spite of this error. @param {unknown} error */
+export const leavesDoubt = (error) => [0, 502, 503, 504].includes(statusOf(error));
 
 /** @type {Record<number, string>} */
 const explanations = {
@@ -75,7 +80,10 @@ export const logOut = () => post("logout", {});
 export const setPassword = (old, wanted) => post("password", { old, new: wanted }, { 403: "The current password is wrong." });
 
 /** @param {Entry} entry */
-export const urlOf = ({ folder, name, isFolder }) => (isFolder ? folderURL : fileURL)([...folder, name]);
+export const entryPath = ({ folder, name }) => [...folder, name];
+
+/** @param {Entry} entry */
+export const urlOf = (entry) => (entry.isFolder ? folderURL : fileURL)(entryPath(entry));
 
 /** @param {Path} folder @returns {Promise<Listing>} */
 export async function list(folder) {
@@ -102,6 +110,9 @@ export async function prepareZip(folder, entries) {
   const reply = await request("POST", `${folderURL(folder)}?select`, { body });
   return (await reply.json().catch(unreachable)).href;
 }
+
+/** Returns null if the name is free. @param {Path} path @param {AbortSignal} [signal] */
+export const stateOf = (path, signal) => /** @type {Promise<FileState | null>} */ (getJSON(`${fileURL(path)}?state`, signal));
 
 const idleWaitMillis = 10000;
 const idlePollMillis = 200;

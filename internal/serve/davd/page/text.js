@@ -34,10 +34,10 @@ export function el(selector, properties = {}, ...children) {
   return element;
 }
 
-/** @param {Selector<"button">} selector @param {() => unknown} onclick @param {Child[]} children */
+/** @param {Selector<"button">} selector @param {(event: MouseEvent) => unknown} onclick @param {Child[]} children */
 export const button = (selector, onclick, ...children) => el(selector, { type: "button", onclick }, ...children);
 
-/** @param {keyof typeof shapes} shape @param {string} label @param {() => unknown} onclick */
+/** @param {keyof typeof shapes} shape @param {string} label @param {(event: MouseEvent) => unknown} onclick */
 export function iconButton(shape, label, onclick) {
   const element = button("button.quiet.square", onclick, icon(shape));
   element.setAttribute("aria-label", visible(label));
@@ -134,3 +134,6 @@ export function icon(shape) {
   svg.append(path);
   return svg;
 }
+
+/** Joins those that are present. @param {(string | false | undefined)[]} texts */
+export const sentences = (...texts) => texts.filter(Boolean).join(" ");

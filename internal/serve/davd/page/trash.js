@@ -10,12 +10,18 @@ import { getJSON, request, unreachable } from "./server.js";
  * @typedef {{id: string, name: string, folder: string, dir: boolean, size: number, deleted: number, expires: number}} SentTrashed
  */
 
-/** Fails with the status 507 if the trash has no room. @param {Path} path @returns {Promise<Trashed>} */
-export const moveToTrash = async (path) => (await request("POST", `${fileURL(path)}?trash`)).json().catch(unreachable);
+/**
+ * Fails with the status 507 if the trash has no room.
+ * @param {Path} path @param {Record<string, string>} [conditions] @returns {Promise<Trashed>}
+ */
+export async function moveToTrash(path, conditions) {
+  const reply = await request("POST", `${fileURL(path)}?trash`, { headers: conditions }, { 412: "This file has just changed." });
+  return reply.json().catch(unreachable);
+}
 
 /** Never overwrites. @param {Trashed} trashed @returns {Promise<Path>} where the entry is now */
 export async function restoreTrashed({ top, id }) {
-  const reply = await request("POST", `${folderURL([top])}?restore=${id}`);
+  const reply = await request("POST", `${folderURL([top])}?restore=${id}`, {}, { 404: "This is no longer in the trash." });
   return pathOf((await reply.json().catch(unreachable)).href);
 }
 

@@ -2,18 +2,18 @@
 import { freeName, titleOf } from "./names.js";
 import { bytes, count, el, fill, find, findOf, messageOf, moment, quoted } from "./text.js";
 import { Failure, list, makeFolder, modifiedOf, statusOf } from "./server.js";
-import { moveToTrash, restoreTrashed } from "./trash.js";
-import { ask, notify, report, whileBusy } from "./dialog.js";
+import { ask, notify, report } from "./dialog.js";
 import { load, shown } from "./folder.js";
+import { undoFor } from "./changes.js";
+import { revertReplacements } from "./deletion.js";
 import { Uplink } from "./uplink.js";
 import { forgetOldUploadIDs, looksLike, Sender, Unconfirmed } from "./sender.js";
 
 /**
  * @import { Path } from "./names.js"
  * @import { Entry } from "./server.js"
- * @import { Trashed } from "./trash.js"
+ * @import { Replacement } from "./deletion.js"
  * @typedef {{path: Path, file?: File}} Upload without a file, it makes a folder
- * @typedef {{path: Path, old: Trashed, isNewTrashed: boolean}} Replacement
  */
 
 const refreshMillis = 3000;
@@ -24,7 +24,7 @@ const parallelUploads = 4; // a browser has six connections, and the page needs 
 class Batch {
   /** @type {Upload[]} */ uploads = [];
   /** @type {Upload[]} */ failed = [];
-  /** @type {Replacement[]} */ replacements = [];
+  /** @type {Replacement[]} the newest first */ replacements = [];
   /** @type {Map<Sender, string>} the files under way, with their names */ senders = new Map();
   /** @type {Map<string, Promise<Entries>>} by path */ listings = new Map();
   /** @type {Map<string, Promise<boolean>>} whether each folder of the batch was made, by path */ folders = new Map();
@@ -126,7 +126,7 @@ async function storeFile(file, path, sender) {
     return false;
   }
   const replaces = choice === "Replace";
-  const name = replaces ? wanted.name : freeOrOwnName;
+  const name = old && replaces ? old.name : freeOrOwnName;
   const isStored = await sender.store([...folder, name], replaces).catch((error) => {
     throw explainUploadFailure(error, file, Boolean(old));
   });
@@ -137,9 +137,9 @@ async function storeFile(file, path, sender) {
   }
   entries.set(name, { ...wanted, name });
   batch.files.stored++;
-  if (sender.trashed) batch.replacements.push({ path, old: sender.trashed, isNewTrashed: false });
+  if (sender.trashed) batch.replacements.unshift({ ...wanted, name, old: sender.trashed });
   else if (replaces) note(path, "Undo cannot bring the old file back. Look for it in the trash.");
-  if (name !== wanted.name) note(path, `Uploaded as ${quoted(name)}.`);
+  if (!replaces && name !== wanted.name) note(path, `Uploaded as ${quoted(name)}.`);
   return true;
 }
 
@@ -262,6 +262,8 @@ export function upload(uploads) {
   if (uploads.length === 0) return;
   notify("");
   if (!batch.isRunning) closePanel();
+  batch.choiceForAll = ""; // that answer was about other files
+  batch.listings.clear();
   for (const next of uploads) {
     batch.uploads.push(next);
     if (next.file) batch.files.total++;
@@ -279,22 +281,10 @@ function retryUploads() {
   batch.replacements = replacements;
 }
 
-/** Moves the new files to the trash, and restores the old ones. After a failure, a further call does the rest. */
-async function undoReplacements() {
-  const undone = batch;
-  const total = undone.replacements.length;
-  try {
-    for (const replacement of [...undone.replacements].reverse()) {
-      if (!replacement.isNewTrashed) await moveToTrash(replacement.path);
-      replacement.isNewTrashed = true;
-      await restoreTrashed(replacement.old);
-      undone.replacements.pop();
-    }
-  } finally {
-    await load();
-  }
-  if (batch === undone) closePanel();
-  notify(`Restored ${count(total, "replaced file")}.`);
+function undoReplacements() {
+  const undo = undoFor(batch.replacements, revertReplacements);
+  closePanel();
+  undo?.().catch(report);
 }
 
 function closePanel() {
@@ -341,7 +331,7 @@ export function startUploads() {
   }
   find("#stop").onclick = () => (batch.isRunning ? cancelUploads() : closePanel());
   find("#retry").onclick = retryUploads;
-  find("#undo-upload").onclick = () => whileBusy(find("#undo-upload"), undoReplacements).catch(report);
+  find("#undo-upload").onclick = undoReplacements;
   addEventListener("beforeunload", (event) => {
     if (batch.isRunning) event.preventDefault();
   });

@@ -27,7 +27,7 @@ async function showSearch({ title, folder, search, none, hint, describe }) {
     const name = await copyUnderFreeName(version, folder, "restored", new Set(entries.map((entry) => entry.name)));
     dialog.close();
     notify(`Restored as ${quoted(name)}.`);
-    await load(name);
+    await load([...folder, name]);
   };
   const drawRow = (/** @type {Version} */ version) => {
     const [label, details] = describe(version);

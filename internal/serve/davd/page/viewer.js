@@ -127,7 +127,8 @@ class Viewer {
     this.leave = closeByBack(dialog, urlOf(first));
     const deleteFile = () => whileBusy(this.title, () => remove?.(this.file)).catch(report);
     this.title.after(iconButton("download", "Download", () => downloadEntry(this.file).catch(report)));
-    if (remove) this.title.after(iconButton("trash", "Delete", deleteFile));
+    // The second click of a double click would delete the next file.
+    if (remove) this.title.after(iconButton("trash", "Delete", ({ detail: clicks }) => clicks < 2 && deleteFile()));
     dialog.append(noticeArea);
     dialog.onkeydown = (event) => {
       const by = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
@@ -139,13 +140,12 @@ class Viewer {
     this.update();
   }
 
-  /** Stays at the current file. If that is gone, the next one takes its place. @param {string} [wantedName] */
-  update(wantedName) {
+  /** Shows the wanted file. If that is gone, the next one takes the current one's place. @param {Entry} wanted */
+  update(wanted = this.file) {
     this.files = this.currentFiles();
     if (this.files.length === 0) return this.leave();
-    const url = urlOf(this.file);
-    const wanted = this.files.findIndex((file) => file.name === wantedName);
-    const current = wanted >= 0 ? wanted : this.files.findIndex((file) => file.name === this.file.name && urlOf(file) === url);
+    const url = urlOf(wanted);
+    const current = this.files.findIndex((file) => file.name === wanted.name && urlOf(file) === url);
     this.index = current >= 0 ? current : Math.min(this.index, this.files.length - 1);
     this.step(0);
   }
@@ -181,8 +181,8 @@ let lastViewer;
 
 export const isViewerOpen = () => Boolean(lastViewer?.dialog.open);
 
-/** Follows a change of the viewer's files. @param {string} [wantedName] the file to show */
-export const updateViewer = (wantedName) => lastViewer?.update(wantedName);
+/** Follows a change of the viewer's files. @param {Entry} [wanted] the file to show */
+export const updateViewer = (wanted) => lastViewer?.update(wanted);
 
 /** @param {Entry} first @param {ViewerOptions} options @returns {Promise<Entry>} the file at which the viewer was closed */
 export async function view(first, options = {}) {
