@@ -59,6 +59,7 @@ func TestFileManager(t *testing.T) {
 	u.scenario("folder and undo", testFolderAndUndo)
 	u.scenario("undo of replacements", testUndoOfReplacements)
 	u.scenario("lost reply", testLostReply)
+	u.scenario("lost reply of undo", testLostReplyOfUndo)
 	u.scenario("viewed namesakes", testViewedNamesakes)
 	u.scenario("restore elsewhere", testRestoreElsewhere)
 	u.scenario("quota", testQuota)

@@ -162,17 +162,19 @@ func (u user) leaveUploads(folder string) {
 }
 
 // firstParts is a proxy that passes only the first part of each file, unless it is open.
-type firstParts struct {
-	isOpen      atomic.Bool
-	passedBytes atomic.Int64
-}
+type firstParts struct{ isOpen, hasRefused, hasStartedOver atomic.Bool }
 
 func (p *firstParts) handle(w http.ResponseWriter, r *http.Request, share http.Handler) {
-	if query := r.URL.Query(); query.Has("part") && query.Get("at") != "0" && !p.isOpen.Load() {
+	query := r.URL.Query()
+	switch isFirst := query.Get("at") == "0"; {
+	case !query.Has("part"):
+	case isFirst:
+		p.hasStartedOver.Store(p.hasRefused.Load())
+	case !p.isOpen.Load():
+		p.hasRefused.Store(true)
 		refuse(w, r, http.StatusBadGateway)
 		return
 	}
-	p.passedBytes.Add(r.ContentLength)
 	share.ServeHTTP(w, r)
 }
 
@@ -184,13 +186,13 @@ func testReloadHalfway(u user) {
 	u.visit("/anna/halfway")
 	film := local(t, "film.bin", large)
 	u.Choose(film)
-	u.Await("#sending", waiting)
+	u.Until("the second part is refused", proxy.hasRefused.Load)
 	u.leaveUploads("/anna/halfway")
 	proxy.isOpen.Store(true)
 	u.Choose(film)
 	u.uploaded("Uploaded 1 file")
 	u.holds(t, "anna/halfway/film.bin", large)
-	equal(t, proxy.passedBytes.Load(), int64(len(large)))
+	equal(t, proxy.hasStartedOver.Load(), false)
 }
 
 // testEditWhileWaiting keeps the file's size and time. Chromium then reads the new bytes, as Firefox always does.
@@ -206,7 +208,7 @@ func testEditWhileWaiting(u user) {
 		must(t, os.Chtimes(version, time.Unix(1e9, 0), time.Unix(1e9, 0)))
 	}
 	u.Choose(film)
-	u.Await("#sending", waiting)
+	u.Until("the second part is refused", proxy.hasRefused.Load)
 	must(t, os.Rename(editedFilm, film))
 	proxy.isOpen.Store(true)
 	u.Await("#uploads h2", "Uploaded")
@@ -239,6 +241,7 @@ func testAddedUploads(u user) {
 	u.holds(t, "anna/added/note.txt", "note")
 	u.Choose(local(t, "letter.txt", "the new one"))
 	u.press("Skip")
+	u.write(t, "anna/added/film.bin", "a second conflict, for which the film's answer still holds")
 	proxy.isOpen.Store(true)
 	u.uploaded("Uploaded 3 of 4 files")
 	u.holds(t, "anna/added/letter.txt", "old")

@@ -85,6 +85,26 @@ func testUndoOfReplacements(u user) {
 	u.holds(t, "anna/replaced/purged.txt", "new")
 }
 
+// testLostReplyOfUndo must not bring the uploaded file back beside the restored one.
+func testLostReplyOfUndo(u user) {
+	t := u.T
+	u.write(t, "anna/doubt/a.txt", "old")
+	u = u.behind(func(w http.ResponseWriter, r *http.Request, share http.Handler) {
+		if r.URL.Query().Has("restore") {
+			share.ServeHTTP(httptest.NewRecorder(), r)
+			w.WriteHeader(http.StatusBadGateway)
+		} else {
+			share.ServeHTTP(w, r)
+		}
+	})
+	u.visit("/anna/doubt")
+	u.Choose(local(t, "a.txt", "the new one"))
+	u.press("Replace", "Undo the replacements")
+	u.Await("#notice", "“a.txt” may have been restored")
+	u.lists(t, "anna/doubt", "a.txt")
+	u.holds(t, "anna/doubt/a.txt", "old")
+}
+
 // removeFromTrash removes the files with this content from Anna's trash.
 func (u user) removeFromTrash(content string) {
 	dir := u.path(fmt.Sprint("anna/", serve.Trash, u.uids["anna"], "/files"))

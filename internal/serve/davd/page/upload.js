@@ -14,6 +14,7 @@ import { forgetOldUploadIDs, looksLike, Sender, Unconfirmed } from "./sender.js"
  * @import { Entry } from "./server.js"
  * @import { Replacement } from "./deletion.js"
  * @typedef {{path: Path, file?: File}} Upload without a file, it makes a folder
+ * @typedef {{choiceForAll: string}} Group the files that were chosen together
  */
 
 const refreshMillis = 3000;
@@ -28,12 +29,12 @@ class Batch {
   /** @type {Map<Sender, string>} the files under way, with their names */ senders = new Map();
   /** @type {Map<string, Promise<Entries>>} by path */ listings = new Map();
   /** @type {Map<string, Promise<boolean>>} whether each folder of the batch was made, by path */ folders = new Map();
+  /** @type {Map<File, Group>} */ groups = new Map();
   /** @type {Set<Promise<void>>} */ workers = new Set();
   /** @type {Promise<unknown>} */ lastQuestion = Promise.resolve();
   link = new Uplink(drawPanel);
   user = shown.user;
   isLoggedOut = false;
-  choiceForAll = "";
   refreshedAt = Date.now();
   files = { total: 0, ended: 0, stored: 0, present: 0 };
   bytes = { total: 0, ended: 0 };
@@ -79,7 +80,8 @@ function entriesAtDestination(folder, mustBeFresh) {
 async function askAboutConflict(file, old) {
   if (batch.isStopped) throw new Failure(0, "The upload was cancelled.");
   const choices = old.isFolder ? ["Keep both"] : ["Keep both", "Replace"];
-  if ([...choices, "Skip"].includes(batch.choiceForAll)) return batch.choiceForAll;
+  const group = /** @type {Group} */ (batch.groups.get(file));
+  if ([...choices, "Skip"].includes(group.choiceForAll)) return group.choiceForAll;
   const comparison = el("dl", {},
     el("dt", {}, "Existing"), el("dd", {}, old.isFolder ? "A folder" : bytes(old.size), el("small", {}, moment(old.modified))),
     el("dt", {}, "New"), el("dd", {}, bytes(file.size), el("small", {}, moment(modifiedOf(file)))));
@@ -87,7 +89,7 @@ async function askAboutConflict(file, old) {
   const hasMore = batch.files.ended + 1 < batch.files.total;
   const body = [comparison, hasMore && el("label.check", {}, forAll, "Do the same for the other files")];
   const choice = (await ask({ title: `${quoted(old.name)} exists already`, body, choices, cancel: "Skip" })) || "Skip";
-  if (forAll.checked) batch.choiceForAll = choice;
+  if (forAll.checked) group.choiceForAll = choice;
   return choice;
 }
 
@@ -262,12 +264,14 @@ export function upload(uploads) {
   if (uploads.length === 0) return;
   notify("");
   if (!batch.isRunning) closePanel();
-  batch.choiceForAll = ""; // that answer was about other files
-  batch.listings.clear();
+  batch.listings.clear(); // the folders may have changed
+  const group = { choiceForAll: "" };
   for (const next of uploads) {
     batch.uploads.push(next);
-    if (next.file) batch.files.total++;
-    batch.bytes.total += next.file?.size ?? 0;
+    if (!next.file) continue;
+    batch.groups.set(next.file, group);
+    batch.files.total++;
+    batch.bytes.total += next.file.size;
   }
   while (batch.workers.size < parallelUploads && batch.uploads.length > 0 && !batch.isStopped) startUploadWorker();
   drawPanel();
