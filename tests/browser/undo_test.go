@@ -128,6 +128,6 @@ func testRestoreElsewhere(u user) {
 	must(t, os.Remove(u.path("anna/elsewhere/gone")))
 	u.write(t, "anna/elsewhere/gone", "a file")
 	u.press("Undo")
-	u.Await("#notice", "Restored “stray.txt”. “stray.txt” went to “anna”, because the old folder cannot be used.")
+	u.Await("#notice", "Restored “stray.txt”. “stray.txt” went to “anna”.")
 	u.holds(t, "anna/stray.txt", "stray")
 }

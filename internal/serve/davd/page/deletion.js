@@ -33,7 +33,7 @@ async function restoreEntries(entries) {
   const outcome = outcomeOf(results, "restored", ending);
   const displaced = done.filter(({ folder, newFolder }) => !isSamePath(folder, newFolder));
   const places = [...new Set(displaced.map(({ newFolder }) => quoted(titleOf(newFolder))))].join(" and ");
-  const where = places && `${describeEntries(displaced)} went to ${places}, because the old folder cannot be used.`;
+  const where = places && `${describeEntries(displaced)} went to ${places}.`;
   const focusPath = shown.screen === "trash" ? undefined : done[0]?.path;
   return { ...outcome, notice: sentences(outcome.notice, where), focusPath };
 }
