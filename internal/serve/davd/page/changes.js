@@ -1,6 +1,6 @@
 // Runs a change of several entries, and reports what has become of each.
 import { button, count, el, fill, messageOf, quoted, sentences } from "./text.js";
-import { leavesDoubt, statusOf } from "./server.js";
+import { entryPath, hasUnknownOutcome, statusOf } from "./server.js";
 import { ask, notify, openDialog } from "./dialog.js";
 import { selectOnly } from "./selection.js";
 import { load, shown } from "./folder.js";
@@ -69,7 +69,7 @@ export async function changeEach(title, entries, change, atOnce = changesAtOnce)
         done[index] = await change(entry);
         progress.draw(++ended);
       } catch (error) {
-        unchanged[index] = { entry, error, isInDoubt: isSent && leavesDoubt(error) };
+        unchanged[index] = { entry, error, isInDoubt: isSent && hasUnknownOutcome(error) };
         if (fatalStatuses.includes(statusOf(error))) stopper.abort(error);
       }
     }
@@ -164,6 +164,6 @@ export async function askAndChange(form, change) {
 
 /** Leaves out what lies in one of the folders, and so goes along with it. @param {Entry[]} entries */
 export function outermost(entries) {
-  const folders = new Set(entries.filter((entry) => entry.isFolder).map(({ folder, name }) => [...folder, name].join("/")));
+  const folders = new Set(entries.filter((entry) => entry.isFolder).map((entry) => entryPath(entry).join("/")));
   return entries.filter(({ folder }) => !folder.some((_, depth) => folders.has(folder.slice(0, depth + 1).join("/"))));
 }

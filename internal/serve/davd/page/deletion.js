@@ -1,7 +1,7 @@
 // Deletes entries, and restores or purges those in the trash.
 import { isSamePath, titleOf } from "./names.js";
 import { count, el, messageOf, quoted, sentences } from "./text.js";
-import { entryPath, leavesDoubt, remove, stateOf, statusOf } from "./server.js";
+import { entryPath, hasUnknownOutcome, remove, stateOf, statusOf } from "./server.js";
 import { emptyTrash, moveToTrash, purgeTrashed, restoreTrashed } from "./trash.js";
 import { ask } from "./dialog.js";
 import { shown } from "./folder.js";
@@ -48,7 +48,7 @@ async function revertReplacement(uploaded) {
   try {
     await restoreTrashed(uploaded.old);
   } catch (error) {
-    if (trashed && !leavesDoubt(error)) await restoreTrashed(trashed);
+    if (trashed && !hasUnknownOutcome(error)) await restoreTrashed(trashed);
     throw error;
   }
   return uploaded;

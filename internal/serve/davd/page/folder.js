@@ -193,7 +193,8 @@ export async function load(focusPath) {
   const status = statusOf(error);
   if (status === 409 && place.path.length > 0) return loadFile(place.path);
   const keepsRows = isRefresh && (status === 0 || status === 429 || status >= 500);
-  if (keepsRows) return fill(find("#remark"), `This list may be out of date. ${messageOf(error)}`); // Undo stays
+  // An error notice would replace the notice that offers Undo.
+  if (keepsRows) return fill(find("#remark"), `This list may be out of date. ${messageOf(error)}`);
 
   Object.assign(shown, place, content);
   shown.user = content.listing.user || shown.user;

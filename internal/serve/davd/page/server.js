@@ -28,7 +28,7 @@ export class Failure extends Error {
 export const statusOf = (error) => (error instanceof Failure ? error.status : NaN);
 
 /** Returns whether a request may have taken effect in spite of this error. @param {unknown} error */
-export const leavesDoubt = (error) => [0, 502, 503, 504].includes(statusOf(error));
+export const hasUnknownOutcome = (error) => [0, 502, 503, 504].includes(statusOf(error));
 
 /** @type {Record<number, string>} */
 const explanations = {

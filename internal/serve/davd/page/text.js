@@ -135,5 +135,5 @@ export function icon(shape) {
   return svg;
 }
 
-/** Joins those that are present. @param {(string | false | undefined)[]} texts */
+/** Joins sentences, and skips the empty ones. @param {(string | false | undefined)[]} texts */
 export const sentences = (...texts) => texts.filter(Boolean).join(" ");
