@@ -64,7 +64,7 @@ type Options struct {
 
 // Client is a connection to a cluster.
 type Client struct {
-	port //nolint:unused // fileconn.Inside uses it through an interface
+	port //nolint:unused // compat.Inside uses it through an interface
 
 	conn     *fileconn.Conn
 	opt      Options

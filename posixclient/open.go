@@ -5,6 +5,7 @@ import (
 	"os"
 	"syscall"
 
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/oflag"
 	"dfs/internal/client/fileconn"
@@ -35,7 +36,7 @@ func (c *Client) Open(path string, flags int, perm os.FileMode) (*File, error) {
 func (c *Client) fileOf(path string, flags uint32, ino uint64, dir bool) *File {
 	o := c.conn.NewOpen(ino, flags, dir, c.caller())
 	f := &File{c: c, path: path, open: o, flags: o.Flags(), dir: dir, position: fileconn.NewGate(), owner: o.Wanted()}
-	f.streamPort = fileconn.NewPort[fileconn.StreamTarget](streamTarget{f})
+	f.streamPort = compat.NewPort[fileconn.StreamTarget](streamTarget{f})
 	return f
 }
 

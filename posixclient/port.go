@@ -6,13 +6,14 @@ import (
 	"sync"
 	"time"
 
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
 )
 
 // port gives Client's embedded field an unexported name.
-type port = fileconn.Port[internals] //nolint:unused // embedded in Client
+type port = compat.Port[internals] //nolint:unused // embedded in Client
 
 // internals has the functions that are only for dfs itself.
 type internals struct{}

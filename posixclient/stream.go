@@ -4,13 +4,14 @@ import (
 	"context"
 	"syscall"
 
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 
 // streamPort gives File's embedded field an unexported name.
-type streamPort = fileconn.Port[fileconn.StreamTarget]
+type streamPort = compat.Port[fileconn.StreamTarget]
 
 var _ fileconn.Streamable = (*File)(nil)
 

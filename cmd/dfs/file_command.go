@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/auth/pki"
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
@@ -146,7 +147,7 @@ func dialFiles(ctx context.Context, target *config.Target, wait time.Duration, a
 			stop()
 		}
 	}()
-	client, err := fileconn.Inside(new(posixclient.Client)).Dial(dialing, target, opt, connOpt)
+	client, err := compat.Inside(new(posixclient.Client)).Dial(dialing, target, opt, connOpt)
 	if err == nil {
 		return client.WithContext(ctx), nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/net/cluster"
@@ -24,7 +25,7 @@ import (
 // What was open on a node that died is open on the next: a file that lost its name meanwhile, if somebody has it open in
 // time. A descriptor with a file lock fails then (EIO), because the lock is lost.
 type Remote struct {
-	dialPort //nolint:unused // fileconn.Inside uses it through an interface
+	dialPort //nolint:unused // compat.Inside uses it through an interface
 
 	conn *fileconn.Conn
 	view blockstore.View
@@ -50,7 +51,7 @@ func DialRemoteWith(ctx context.Context, addrs []string, wait time.Duration,
 }
 
 // dialPort gives Remote's embedded field an unexported name.
-type dialPort = fileconn.Port[dialer] //nolint:unused // embedded in Remote
+type dialPort = compat.Port[dialer] //nolint:unused // embedded in Remote
 
 type dialer struct{}
 

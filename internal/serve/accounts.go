@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"dfs/internal/auth/account"
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/base/throttle"
@@ -226,7 +227,7 @@ func (a *Accounts) connect(ctx context.Context, grant *accountpb.Login) (*login,
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	target := &config.Target{Addrs: a.addresses(), Dial: a.target.Dial} // without Config: the share renews the certificate
-	files, err := fileconn.Inside(new(posixclient.Client)).Dial(dialing, target,
+	files, err := compat.Inside(new(posixclient.Client)).Dial(dialing, target,
 		posixclient.Options{Umask: accountUmask, Wait: a.leader.Wait},
 		fileconn.Options{Ticket: grant.GetTicket(), Allow: a.allow, Name: "share of " + grant.GetName()})
 	if err != nil {

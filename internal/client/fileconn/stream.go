@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
+	"dfs/internal/base/compat"
 )
 
 const (
@@ -28,7 +29,7 @@ type StreamTarget interface {
 }
 
 // Streamable is a file with a Port to its StreamTarget, such as a *posixclient.File.
-type Streamable interface{ inside() StreamTarget }
+type Streamable = compat.Outside[StreamTarget]
 
 // Stream gathers consecutive writes into chunks, and keeps several in flight. Whatever fails, the process included, the
 // file gains a prefix of the stream, unless somebody else extends it between two calls of Flush.
@@ -70,7 +71,7 @@ func NewStream(file Streamable, off int64) *Stream { return new(Buffers).NewStre
 
 // NewStream starts a stream that shares b with others.
 func (b *Buffers) NewStream(file Streamable, off int64) *Stream {
-	return &Stream{target: file.inside(), buffers: b, next: off, orderedAfter: notProbed}
+	return &Stream{target: compat.Inside(file), buffers: b, next: off, orderedAfter: notProbed}
 }
 
 // Buffered returns the number of bytes that wait for the rest of their chunk.

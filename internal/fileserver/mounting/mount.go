@@ -14,6 +14,7 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/fuse"
 	"dfs/internal/base/activity"
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/client/config"
@@ -137,7 +138,7 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 		opt := fileconn.Unrestricted()
 		opt.Name = name
 		opt.MembersChanged = c.Target.RememberMembers
-		remote, err := fileconn.Inside(new(filerpc.Remote)).Dial(ctx, c.Target.Addrs, c.QuorumWait, c.Target.Dial, opt)
+		remote, err := compat.Inside(new(filerpc.Remote)).Dial(ctx, c.Target.Addrs, c.QuorumWait, c.Target.Dial, opt)
 		return thinClient{remote}, err
 	}
 	cl, err := cluster.Dial(c.Target.Addrs, cluster.Options{Log: log, Dialer: c.Target.Dial})

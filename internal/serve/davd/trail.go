@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall"
 
-	"dfs/internal/client/fileconn"
+	"dfs/internal/base/compat"
 	"dfs/posixclient"
 )
 
@@ -101,7 +101,7 @@ func (t *trail) ascend(snapshot string, ino uint64) (steps []step, _ error) {
 			return nil, syscall.ELOOP
 		}
 		steps = append(steps, step{ino: ino})
-		if ino, err = fileconn.Inside(t.Files).ParentIn(root, ino); err != nil {
+		if ino, err = compat.Inside(t.Files).ParentIn(root, ino); err != nil {
 			return nil, err
 		}
 	}
