@@ -12,7 +12,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/boottime"
+	"dfs/internal/base/chans"
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 )
 
@@ -94,6 +97,7 @@ func (o *ClerkOptions) Validate() error {
 // Lock order: mu alone. Holder, OnEpoch, transport are never called with it.
 type SessionClerk struct {
 	discardPort
+	outboxPort
 
 	o    ClerkOptions
 	t    Transport
@@ -165,6 +169,7 @@ func NewClerk(t Transport, o ClerkOptions) (*SessionClerk, error) {
 	c.table.locks, c.table.early, c.table.habits = map[LockID]*clerkLock{}, map[LockID]struct{}{}, map[LockID]habit{}
 	c.files.init()
 	c.discardPort = lockstate.NewDiscardPort(c.discard)
+	c.outboxPort = compat.NewPort(feed.NewOutbox(func() { chans.Wake(c.wake) }))
 	c.report = clerkReport{opened: time.Now(), waits: map[LockID]*lockWait{}}
 	return c, nil
 }

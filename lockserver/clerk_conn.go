@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 	"dfs/internal/base/retry"
 )
 
@@ -128,7 +130,9 @@ func ctxFree(err error) bool {
 func (c *SessionClerk) attach(k *connection) error {
 	h := newHello(c.Session())
 	h.Name, h.TTL = c.o.Name, c.o.TTL
-	if err := k.stream.Send(&ClientMsg{Hello: h}); err != nil {
+	c.outbox().Obey(0) // until this leader demands notices; it publishes a gap for the time between
+	announces := compat.NewPort(feed.Announcement{Supported: true})
+	if err := k.stream.Send(&ClientMsg{Hello: h, announcementPort: announces}); err != nil {
 		return err
 	}
 	m, err := k.stream.Recv()
@@ -335,6 +339,7 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 		c.mu.Unlock()
 		return
 	}
+	c.obeyLocked(m)
 	unnoticed := m.Renewed != 0 && c.renewedLocked(m.Renewed)
 	if m.Renewed != 0 {
 		k.renewed.Store(k.heard.Load())
@@ -389,6 +394,9 @@ func (c *SessionClerk) sender(ctx context.Context, k *connection) error {
 		m := c.collect(now.Sub(kept) >= every)
 		if m.KeepAlive != 0 {
 			kept, m.Report = now, c.nextReport(now)
+		}
+		if err := c.announce(k.stream, m); err != nil {
+			return err
 		}
 		if err := sendClientPieces(k.stream.ClientStream, m); err != nil {
 			return err

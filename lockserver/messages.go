@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
 )
@@ -105,6 +106,8 @@ type ClientMsg struct {
 	Report    *lockstate.Report // for operators; only beside a KeepAlive
 
 	Prefetches []Prefetch // only to a leader whose Welcome offers them
+
+	announcementPort
 }
 
 // Prefetch asks for those of the locks that can be granted without a revoke or a wait.
@@ -169,6 +172,8 @@ type ServerMsg struct {
 	Blockers []lockstate.Blocker // in reply to a Report
 
 	Prefetched uint64 // the newest Prefetch whose grants have all been sent, 0 none
+
+	demandPort
 }
 
 // Limits of one message; a stream that sends more is refused.
@@ -179,6 +184,7 @@ const (
 
 func (m *ClientMsg) validate() error {
 	items := len(m.Releases) + len(m.Acquires) + len(m.Files) + len(m.Reads)
+	items += len(compat.Inside(m.announcementPort).Notices)
 	if c := m.Claims; c != nil {
 		items += len(c.Locks) + len(c.Given) + len(c.Files)
 	}

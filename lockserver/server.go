@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 )
@@ -63,6 +64,8 @@ func (o *Options) lease(asked time.Duration) time.Duration {
 // Lock order: mu, then whatever Proposer.View takes. Nothing is proposed, sent or
 // waited for with mu held.
 type Server struct {
+	publisherPort
+
 	p blockstore.Proposer
 	o Options
 
@@ -76,7 +79,9 @@ func NewServer(p blockstore.Proposer, o Options) (*Server, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	return &Server{p: p, o: o}, nil
+	s := &Server{p: p, o: o}
+	s.publisherPort = compat.NewPort(publisher{s})
+	return s, nil
 }
 
 // Run follows the leadership of this node until ctx ends, and returns when

@@ -32,6 +32,7 @@ type reign struct {
 	fences     sync.WaitGroup
 
 	lastBarrier uint64
+	feed        reignFeed
 }
 
 // keepAlive is one that arrived and waits for a proof of leadership that
@@ -66,7 +67,7 @@ func (r *reign) refresh(now time.Time, begins bool) bool {
 		}
 	})
 	for _, id := range gone {
-		r.table.Ended(now, id, r.applied, false)
+		r.ended(now, id, r.applied, false)
 	}
 	return epoch == r.epoch
 }
@@ -118,7 +119,7 @@ func (r *reign) fence(id blockstore.WriterID, name string) {
 	for {
 		res, err := r.s.p.Propose(r.ctx, blockstore.Command{Kind: blockstore.CmdFenceWriter, Writer: id})
 		if err == nil {
-			r.do(func(now time.Time) { r.table.Ended(now, id, res.Index, false) })
+			r.do(func(now time.Time) { r.ended(now, id, res.Index, false) })
 			r.log.Warn("fenced a session and released its locks", "session", id, "name", name, "index", res.Index)
 			return
 		}

@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/chans"
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 )
 
@@ -120,10 +121,11 @@ func (s *Server) Serve(ctx context.Context, stream ServerStream) error {
 // admit takes the hello, opens or checks the writer, attaches it to the
 // reign's epoch in the log, and makes the stream the session's only one.
 func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream, *ServerMsg, error) {
-	h, err := hello(ctx, stream)
+	first, err := hello(ctx, stream)
 	if err != nil {
 		return nil, nil, err
 	}
+	h := first.Hello
 	received := time.Now()
 	s.mu.Lock()
 	r := s.reign
@@ -160,7 +162,7 @@ func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream,
 	if err := r.table.Attach(received, writer, r.lastStream); err != nil {
 		return nil, nil, err
 	}
-	r.table.announced(writer, h)
+	r.table.announced(writer, first)
 	if old := r.streams[writer]; old != nil {
 		old.close(errors.New(errors.KindUnavailable, "session %d has reconnected", writer))
 	}
@@ -173,7 +175,7 @@ func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream,
 }
 
 // hello waits for a stream's first message, not for ever.
-func hello(ctx context.Context, stream ServerStream) (*Hello, error) {
+func hello(ctx context.Context, stream ServerStream) (*ClientMsg, error) {
 	type result struct {
 		m   *ClientMsg
 		err error
@@ -194,7 +196,7 @@ func hello(ctx context.Context, stream ServerStream) (*Hello, error) {
 		if h == nil || h.Token == (blockstore.Token{}) || len(h.Name) > nameBytesMax || len(h.Version) > versionBytesMax {
 			return nil, errors.New(errors.KindInvalid, "the stream does not begin with a proper hello: the client is defective")
 		}
-		return h, nil
+		return g.m, nil
 	case <-t.C:
 		return nil, errors.New(errors.KindTimeout, "the client sent no hello within 10s")
 	case <-ctx.Done():
@@ -270,7 +272,9 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 		}
 		st.out.Claimed = answer
 		st.requestSync()
+		st.sendDemand()
 	}
+	st.takeAnnouncement(compat.Inside(m.announcementPort))
 	if m.Synced != 0 {
 		st.noteSynced(m.Synced)
 	}
@@ -329,6 +333,7 @@ func (r *reign) suspicious(now time.Time, m *ClientMsg) string {
 
 // endSession closes the writer; the session answers nothing any more by its own word.
 func (s *Server) endSession(ctx context.Context, st *serverStream, e *End) error {
+	st.r.do(func(time.Time) { st.noteEnd() })
 	cmd := blockstore.Command{Kind: blockstore.CmdCloseWriter, Writer: st.writer, Token: st.token}
 	if e.Clean {
 		cmd.Count = 1
@@ -338,7 +343,7 @@ func (s *Server) endSession(ctx context.Context, st *serverStream, e *End) error
 	if err != nil {
 		return err
 	}
-	st.r.do(func(now time.Time) { st.r.table.Ended(now, st.writer, res.Index, true) })
+	st.r.do(func(now time.Time) { st.r.ended(now, st.writer, res.Index, true) })
 	return errors.New(errors.KindSessionEnded, "session %d is closed", st.writer)
 }
 
@@ -379,7 +384,8 @@ func sendPieces(stream ServerStream, m *ServerMsg) error {
 			piece.Files, m.Files = split(m.Files)
 			more = len(m.Revokes)+len(m.Files) > 0
 		}
-		if piece.Claimed != nil || piece.Seen+piece.Renewed+piece.Sync+piece.Prefetched > 0 || len(piece.Grants)+len(piece.Revokes)+len(piece.Files) > 0 {
+		hasNumber := piece.Seen+piece.Renewed+piece.Sync+piece.Prefetched > 0 || compat.Inside(piece.demandPort) != 0
+		if piece.Claimed != nil || hasNumber || len(piece.Grants)+len(piece.Revokes)+len(piece.Files) > 0 {
 			if err := stream.Send(&piece); err != nil {
 				return err
 			}

@@ -107,6 +107,7 @@ type session struct {
 
 	delegated map[LockID]struct{} // the files whose delegation it has
 	label     sessionLabel
+	feed      sessionFeed
 
 	version            string // as announced; "" before the first attach in this reign
 	features           blockstore.Features

@@ -124,6 +124,7 @@ func (g *group) register(opt *Options, server *host) error {
 	cluster.Register(server, blockrpc.NewInfoSource(options, g.replica.ClusterID, g.members))
 	lockrpc.Register(server, g.locks, g.replica.Leadership)
 	sessions.Register(server, g.locks.Inspector(), g.replica.ReadLocal)
+	sessions.RegisterFeed(server, g.locks, g.replica.ReadLocal)
 	g.openWatcher(opt, server)
 	g.jobs = jobs.New(jobs.Options{Node: string(opt.ID), Dir: filepath.Join(opt.Data, "backup-jobs"), Replica: g.replica,
 		AtLeader: maintenance.BackupJobs{Cluster: g.peers}.AtLeader, Worker: opt.Jobs, Log: g.log})

@@ -158,6 +158,11 @@ var table = map[string]rule{
 
 	lockpb.Lock_Session_FullMethodName: blocks,
 
+	// The feed has the names of all files, as the blocks do.
+	lockpb.Feed_Subscribe_FullMethodName: blocks,
+	lockpb.Feed_Resolve_FullMethodName:   blocks,
+	lockpb.Feed_Locate_FullMethodName:    blocks,
+
 	blockpb.Peer_FetchChunks_FullMethodName:  nodesOnly,
 	blockpb.Peer_FetchChunk_FullMethodName:   nodesOnly,
 	blockpb.Peer_FetchBlock_FullMethodName:   nodesOnly,

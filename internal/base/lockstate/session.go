@@ -55,6 +55,8 @@ type Session struct {
 	Usage *Usage `json:"usage"`
 	// UsageAge is the time since Usage arrived.
 	UsageAge time.Duration `json:"usage_age_ns"`
+	// CannotAnnounce says that the session is too old for the feed, so no watcher learns of its changes.
+	CannotAnnounce bool `json:"cannot_announce,omitempty"`
 }
 
 // Usage is what a file server reports about itself.

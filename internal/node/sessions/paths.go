@@ -56,14 +56,19 @@ func DirectoryPath(ctx context.Context, read lockserver.BlockReader, dir uint64)
 }
 
 func (f *pathFinder) viaEntry(ino uint64, e lockstate.Entry) string {
-	dir := f.openDir(e.Dir)
-	if dir == nil {
-		return ""
-	}
-	if found, err := dir.Lookup(e.Name); err != nil || found.Ino != ino {
+	if found, ok := f.lookup(e.Dir, e.Name); !ok || found.Ino != ino {
 		return ""
 	}
 	return join(f.ofDir(e.Dir, 0), e.Name)
+}
+
+func (f *pathFinder) lookup(ino uint64, name string) (layout.Entry, bool) {
+	dir := f.openDir(ino)
+	if dir == nil {
+		return layout.Entry{}, false
+	}
+	found, err := dir.Lookup(name)
+	return found, err == nil
 }
 
 // ofDir returns the path of a directory, for which it scans each ancestor.
@@ -72,25 +77,29 @@ func (f *pathFinder) ofDir(ino uint64, depth int) string {
 		return found
 	}
 	f.dirs[ino] = ""
+	if parent, name := f.nameOf(ino); name != "" {
+		f.dirs[ino] = join(f.ofDir(parent, depth+1), name)
+	}
+	return f.dirs[ino]
+}
+
+// nameOf scans the parent of a directory. The name is "" if the search fails.
+func (f *pathFinder) nameOf(ino uint64) (parentIno uint64, name string) {
 	dir := f.openDir(ino)
 	if dir == nil {
-		return ""
+		return 0, ""
 	}
 	parent := f.openDir(dir.In.Parent)
 	if parent == nil {
-		return ""
+		return 0, ""
 	}
-	var name string
-	err := parent.Iterate(0, func(e layout.Entry) bool {
+	_ = parent.Iterate(0, func(e layout.Entry) bool { // after an error, name is still empty
 		if e.Ino == ino && e.Name != "." && e.Name != ".." {
 			name = e.Name
 		}
 		return name == ""
 	})
-	if err == nil && name != "" {
-		f.dirs[ino] = join(f.ofDir(dir.In.Parent, depth+1), name)
-	}
-	return f.dirs[ino]
+	return dir.In.Parent, name
 }
 
 func join(dir, name string) string {

@@ -1,4 +1,4 @@
-// Package sessions is the leader's side of dfs session and dfs lock, and each node's list of its thin clients.
+// Package sessions is the leader's side of dfs session, dfs lock and the feed, and each node's list of its thin clients.
 package sessions
 
 import (

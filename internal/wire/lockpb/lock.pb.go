@@ -192,10 +192,11 @@ type ClientMessage struct {
 	Acquires      []*Acquire             `protobuf:"bytes,5,rep,name=acquires,proto3" json:"acquires,omitempty"`
 	Files         []*FileRequest         `protobuf:"bytes,6,rep,name=files,proto3" json:"files,omitempty"`
 	End           *End                   `protobuf:"bytes,7,opt,name=end,proto3" json:"end,omitempty"`
-	Reads         []*FirstRead           `protobuf:"bytes,8,rep,name=reads,proto3" json:"reads,omitempty"`            // beside the acquires of the same locks
-	Synced        uint64                 `protobuf:"varint,9,opt,name=synced,proto3" json:"synced,omitempty"`         // the newest sync that was served, 0: none
-	Report        *Report                `protobuf:"bytes,10,opt,name=report,proto3" json:"report,omitempty"`         // beside a keep-alive; the first release neither sends nor reads it
-	Prefetches    []*Prefetch            `protobuf:"bytes,11,rep,name=prefetches,proto3" json:"prefetches,omitempty"` // only to a leader whose welcome offers them
+	Reads         []*FirstRead           `protobuf:"bytes,8,rep,name=reads,proto3" json:"reads,omitempty"`                // beside the acquires of the same locks
+	Synced        uint64                 `protobuf:"varint,9,opt,name=synced,proto3" json:"synced,omitempty"`             // the newest sync that was served, 0: none
+	Report        *Report                `protobuf:"bytes,10,opt,name=report,proto3" json:"report,omitempty"`             // beside a keep-alive; the first release neither sends nor reads it
+	Prefetches    []*Prefetch            `protobuf:"bytes,11,rep,name=prefetches,proto3" json:"prefetches,omitempty"`     // only to a leader whose welcome offers them
+	Announcement  *Announcement          `protobuf:"bytes,12,opt,name=announcement,proto3" json:"announcement,omitempty"` // beside the hello, or in a message of its own
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -303,6 +304,13 @@ func (x *ClientMessage) GetReport() *Report {
 func (x *ClientMessage) GetPrefetches() []*Prefetch {
 	if x != nil {
 		return x.Prefetches
+	}
+	return nil
+}
+
+func (x *ClientMessage) GetAnnouncement() *Announcement {
+	if x != nil {
+		return x.Announcement
 	}
 	return nil
 }
@@ -1481,6 +1489,7 @@ type ServerMessage struct {
 	Prefetched    uint64                 `protobuf:"varint,12,opt,name=prefetched,proto3" json:"prefetched,omitempty"`                // the newest prefetch whose grants have all been sent, 0: none
 	Recall        bool                   `protobuf:"varint,13,opt,name=recall,proto3" json:"recall,omitempty"`                        // with sync: also return the reserved blocks that are not in use
 	EndGrants     bool                   `protobuf:"varint,14,opt,name=end_grants,json=endGrants,proto3" json:"end_grants,omitempty"` // with sync: also end all grants of pool slots
+	Demand        uint64                 `protobuf:"varint,15,opt,name=demand,proto3" json:"demand,omitempty"`                        // odd: announce changes; even: stop; 0: no news
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1611,6 +1620,13 @@ func (x *ServerMessage) GetEndGrants() bool {
 		return x.EndGrants
 	}
 	return false
+}
+
+func (x *ServerMessage) GetDemand() uint64 {
+	if x != nil {
+		return x.Demand
+	}
+	return 0
 }
 
 type Welcome struct {
@@ -2019,7 +2035,8 @@ var File_lock_proto protoreflect.FileDescriptor
 const file_lock_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"lock.proto\x12\vdfs.lock.v1\"\xe7\x03\n" +
+	"lock.proto\x12\vdfs.lock.v1\x1a\n" +
+	"feed.proto\"\xa6\x04\n" +
 	"\rClientMessage\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.dfs.lock.v1.HelloR\x05hello\x12+\n" +
 	"\x06claims\x18\x02 \x01(\v2\x13.dfs.lock.v1.ClaimsR\x06claims\x12\x1d\n" +
@@ -2035,7 +2052,8 @@ const file_lock_proto_rawDesc = "" +
 	" \x01(\v2\x13.dfs.lock.v1.ReportR\x06report\x125\n" +
 	"\n" +
 	"prefetches\x18\v \x03(\v2\x15.dfs.lock.v1.PrefetchR\n" +
-	"prefetches\"[\n" +
+	"prefetches\x12=\n" +
+	"\fannouncement\x18\f \x01(\v2\x19.dfs.lock.v1.AnnouncementR\fannouncement\"[\n" +
 	"\bPrefetch\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.dfs.lock.v1.ModeR\x04mode\x12\x10\n" +
@@ -2118,7 +2136,7 @@ const file_lock_proto_rawDesc = "" +
 	"\x02op\x18\x02 \x01(\x0e2\x13.dfs.lock.v1.FileOpR\x02op\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12)\n" +
 	"\x04lock\x18\x04 \x01(\v2\x15.dfs.lock.v1.FileLockR\x04lock\x12\x12\n" +
-	"\x04wait\x18\x05 \x01(\bR\x04wait\"\x89\x04\n" +
+	"\x04wait\x18\x05 \x01(\bR\x04wait\"\xa1\x04\n" +
 	"\rServerMessage\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12.\n" +
 	"\awelcome\x18\x02 \x01(\v2\x14.dfs.lock.v1.WelcomeR\awelcome\x12.\n" +
@@ -2137,7 +2155,8 @@ const file_lock_proto_rawDesc = "" +
 	"prefetched\x12\x16\n" +
 	"\x06recall\x18\r \x01(\bR\x06recall\x12\x1d\n" +
 	"\n" +
-	"end_grants\x18\x0e \x01(\bR\tendGrants\"Z\n" +
+	"end_grants\x18\x0e \x01(\bR\tendGrants\x12\x16\n" +
+	"\x06demand\x18\x0f \x01(\x04R\x06demand\"Z\n" +
 	"\aWelcome\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x1b\n" +
 	"\tttl_milli\x18\x02 \x01(\x04R\bttlMilli\x12\x1a\n" +
@@ -2231,6 +2250,7 @@ var file_lock_proto_goTypes = []any{
 	(*Brought)(nil),       // 26: dfs.lock.v1.Brought
 	(*Revoke)(nil),        // 27: dfs.lock.v1.Revoke
 	(*FileReply)(nil),     // 28: dfs.lock.v1.FileReply
+	(*Announcement)(nil),  // 29: dfs.lock.v1.Announcement
 }
 var file_lock_proto_depIdxs = []int32{
 	10, // 0: dfs.lock.v1.ClientMessage.hello:type_name -> dfs.lock.v1.Hello
@@ -2242,39 +2262,40 @@ var file_lock_proto_depIdxs = []int32{
 	16, // 6: dfs.lock.v1.ClientMessage.reads:type_name -> dfs.lock.v1.FirstRead
 	5,  // 7: dfs.lock.v1.ClientMessage.report:type_name -> dfs.lock.v1.Report
 	4,  // 8: dfs.lock.v1.ClientMessage.prefetches:type_name -> dfs.lock.v1.Prefetch
-	0,  // 9: dfs.lock.v1.Prefetch.mode:type_name -> dfs.lock.v1.Mode
-	6,  // 10: dfs.lock.v1.Report.usage:type_name -> dfs.lock.v1.Usage
-	8,  // 11: dfs.lock.v1.Report.wants:type_name -> dfs.lock.v1.Want
-	7,  // 12: dfs.lock.v1.Usage.counters:type_name -> dfs.lock.v1.Counters
-	12, // 13: dfs.lock.v1.Claims.locks:type_name -> dfs.lock.v1.Claim
-	13, // 14: dfs.lock.v1.Claims.given:type_name -> dfs.lock.v1.Run
-	20, // 15: dfs.lock.v1.Claims.files:type_name -> dfs.lock.v1.FileClaim
-	0,  // 16: dfs.lock.v1.Claim.mode:type_name -> dfs.lock.v1.Mode
-	0,  // 17: dfs.lock.v1.Release.to:type_name -> dfs.lock.v1.Mode
-	0,  // 18: dfs.lock.v1.Acquire.mode:type_name -> dfs.lock.v1.Mode
-	17, // 19: dfs.lock.v1.FirstRead.spans:type_name -> dfs.lock.v1.Span
-	1,  // 20: dfs.lock.v1.FileLock.type:type_name -> dfs.lock.v1.FileLockType
-	19, // 21: dfs.lock.v1.FileClaim.lock:type_name -> dfs.lock.v1.FileLock
-	2,  // 22: dfs.lock.v1.FileRequest.op:type_name -> dfs.lock.v1.FileOp
-	19, // 23: dfs.lock.v1.FileRequest.lock:type_name -> dfs.lock.v1.FileLock
-	23, // 24: dfs.lock.v1.ServerMessage.welcome:type_name -> dfs.lock.v1.Welcome
-	24, // 25: dfs.lock.v1.ServerMessage.claimed:type_name -> dfs.lock.v1.Claimed
-	25, // 26: dfs.lock.v1.ServerMessage.grants:type_name -> dfs.lock.v1.Grant
-	27, // 27: dfs.lock.v1.ServerMessage.revokes:type_name -> dfs.lock.v1.Revoke
-	28, // 28: dfs.lock.v1.ServerMessage.files:type_name -> dfs.lock.v1.FileReply
-	26, // 29: dfs.lock.v1.ServerMessage.brought:type_name -> dfs.lock.v1.Brought
-	9,  // 30: dfs.lock.v1.ServerMessage.blockers:type_name -> dfs.lock.v1.Blocker
-	0,  // 31: dfs.lock.v1.Grant.mode:type_name -> dfs.lock.v1.Mode
-	17, // 32: dfs.lock.v1.Brought.spans:type_name -> dfs.lock.v1.Span
-	0,  // 33: dfs.lock.v1.Revoke.to:type_name -> dfs.lock.v1.Mode
-	19, // 34: dfs.lock.v1.FileReply.lock:type_name -> dfs.lock.v1.FileLock
-	3,  // 35: dfs.lock.v1.Lock.Session:input_type -> dfs.lock.v1.ClientMessage
-	22, // 36: dfs.lock.v1.Lock.Session:output_type -> dfs.lock.v1.ServerMessage
-	36, // [36:37] is the sub-list for method output_type
-	35, // [35:36] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	29, // 9: dfs.lock.v1.ClientMessage.announcement:type_name -> dfs.lock.v1.Announcement
+	0,  // 10: dfs.lock.v1.Prefetch.mode:type_name -> dfs.lock.v1.Mode
+	6,  // 11: dfs.lock.v1.Report.usage:type_name -> dfs.lock.v1.Usage
+	8,  // 12: dfs.lock.v1.Report.wants:type_name -> dfs.lock.v1.Want
+	7,  // 13: dfs.lock.v1.Usage.counters:type_name -> dfs.lock.v1.Counters
+	12, // 14: dfs.lock.v1.Claims.locks:type_name -> dfs.lock.v1.Claim
+	13, // 15: dfs.lock.v1.Claims.given:type_name -> dfs.lock.v1.Run
+	20, // 16: dfs.lock.v1.Claims.files:type_name -> dfs.lock.v1.FileClaim
+	0,  // 17: dfs.lock.v1.Claim.mode:type_name -> dfs.lock.v1.Mode
+	0,  // 18: dfs.lock.v1.Release.to:type_name -> dfs.lock.v1.Mode
+	0,  // 19: dfs.lock.v1.Acquire.mode:type_name -> dfs.lock.v1.Mode
+	17, // 20: dfs.lock.v1.FirstRead.spans:type_name -> dfs.lock.v1.Span
+	1,  // 21: dfs.lock.v1.FileLock.type:type_name -> dfs.lock.v1.FileLockType
+	19, // 22: dfs.lock.v1.FileClaim.lock:type_name -> dfs.lock.v1.FileLock
+	2,  // 23: dfs.lock.v1.FileRequest.op:type_name -> dfs.lock.v1.FileOp
+	19, // 24: dfs.lock.v1.FileRequest.lock:type_name -> dfs.lock.v1.FileLock
+	23, // 25: dfs.lock.v1.ServerMessage.welcome:type_name -> dfs.lock.v1.Welcome
+	24, // 26: dfs.lock.v1.ServerMessage.claimed:type_name -> dfs.lock.v1.Claimed
+	25, // 27: dfs.lock.v1.ServerMessage.grants:type_name -> dfs.lock.v1.Grant
+	27, // 28: dfs.lock.v1.ServerMessage.revokes:type_name -> dfs.lock.v1.Revoke
+	28, // 29: dfs.lock.v1.ServerMessage.files:type_name -> dfs.lock.v1.FileReply
+	26, // 30: dfs.lock.v1.ServerMessage.brought:type_name -> dfs.lock.v1.Brought
+	9,  // 31: dfs.lock.v1.ServerMessage.blockers:type_name -> dfs.lock.v1.Blocker
+	0,  // 32: dfs.lock.v1.Grant.mode:type_name -> dfs.lock.v1.Mode
+	17, // 33: dfs.lock.v1.Brought.spans:type_name -> dfs.lock.v1.Span
+	0,  // 34: dfs.lock.v1.Revoke.to:type_name -> dfs.lock.v1.Mode
+	19, // 35: dfs.lock.v1.FileReply.lock:type_name -> dfs.lock.v1.FileLock
+	3,  // 36: dfs.lock.v1.Lock.Session:input_type -> dfs.lock.v1.ClientMessage
+	22, // 37: dfs.lock.v1.Lock.Session:output_type -> dfs.lock.v1.ServerMessage
+	37, // [37:38] is the sub-list for method output_type
+	36, // [36:37] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_lock_proto_init() }
@@ -2282,6 +2303,7 @@ func file_lock_proto_init() {
 	if File_lock_proto != nil {
 		return
 	}
+	file_feed_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
