@@ -209,6 +209,7 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 		if err := ss.setAttr(ctx, c, n, a); err != nil {
 			return err
 		}
+		ss.announceSetAttr(n, a)
 		e = ss.entryOf(&p, n, n.in.Load())
 		return ss.answer(ctx, true)
 	})

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 )
 
 // closeReapWait bounds how long Close goes on freeing unlinked files. The leader frees the rest, see Collector.
@@ -70,7 +71,7 @@ func (s *Server) markClosed(ss *session) {
 func (s *Server) releaseKernelFiles() {
 	s.handles.each(func(h *handle) {
 		if h.kernel {
-			_ = s.Release(context.Background(), h.id) // nobody is left to hear of lost data
+			_ = s.Release(feed.Abandoned(context.Background()), h.id) // nobody is left to hear of lost data
 		}
 	})
 	for _, ino := range s.known.all() {

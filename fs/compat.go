@@ -5,17 +5,20 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/compat"
+	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/lockserver"
 	"dfs/wal"
 )
 
-// completeBackend is all that a session calls. No field is nil.
+// completeBackend is all that a session calls. No interface is nil.
 type completeBackend struct {
 	Store blockstore.Store
 	Room  blockstore.HeadroomSource
 	Clerk *completeClerk
 	Log   wal.Log
+
+	Outbox *feed.Outbox // nil if the clerk announces nothing
 }
 
 type completeClerk struct {
@@ -31,7 +34,8 @@ func adaptBackend(be Backend) completeBackend {
 	c, b := be.Clerk, basicBackend{be.Clerk}
 	clerk := &completeClerk{c, compat.Or[lockserver.ReadingClerk](c, b), compat.Or[lockserver.FileLockKnower](c, b),
 		compat.Or[lockPrefetcher](c, b), compat.Or[lockstate.Discarder](c, lockstate.DiscardPort{})}
-	return completeBackend{be.Store, compat.Or[blockstore.HeadroomSource](be.Store, b), clerk, be.Log}
+	outbox := compat.Inside(compat.Or[compat.Outside[*feed.Outbox]](c, compat.Port[*feed.Outbox]{}))
+	return completeBackend{be.Store, compat.Or[blockstore.HeadroomSource](be.Store, b), clerk, be.Log, outbox}
 }
 
 // basicBackend has no snapshots and prefetches nothing. An owner holds its file lock until it closes the file.

@@ -7,6 +7,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 )
 
 // making is what a creating operation wants.
@@ -162,6 +163,7 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 		n := p.of(ino)
 		if !k.tmpfile {
 			n.met(entryAt{k.dir, k.name})
+			ss.announceName(feed.Create, ino, in.Mode, entryAt{k.dir, k.name})
 		}
 		n.kernel.Created()
 		m.e = ss.entryOf(&p, n, in)
@@ -328,6 +330,8 @@ func (s *Server) Link(ctx context.Context, c *Caller, ino, dir Ino, name string)
 			return err
 		}
 		e = ss.entryOf(&p, n, n.in.Load())
+		n.linked(entryAt{dn.ino, name})
+		ss.announceName(feed.Create, n.ino, e.Attr.Mode, entryAt{dn.ino, name})
 		e.NameCacheable = ss.nameCacheable(&p, dn)
 		return ss.answer(ctx, true)
 	})

@@ -40,6 +40,7 @@
 //	Collector                the same for ended sessions, without a mount
 //	prefetcher               read-ahead
 //	siblings                 prefetch of nearby inodes and small files, chosen by internal/locality
+//	announce.go, probe       notices of changes, and the reads of a mount that replays them
 //	replyCache               exactly-once changes of thin clients
 //	handOver, handOverHints  fewer round trips when a lock moves between servers
 //

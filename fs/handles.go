@@ -339,6 +339,9 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 		if h.mayWrite() {
 			ss.queue.Closed(h.ino)
 		}
+		if h.mayWrite() && lost == lossNone {
+			ss.announceClose(ctx, n)
+		}
 	}
 	if cur := s.cur.Load(); last && cur != nil {
 		if cur != ss { // not used since the session before: this one has told the others that it is open, too

@@ -49,7 +49,9 @@ type node struct {
 
 	brought atomic.Pointer[lockserver.Brought] // see loadBrought
 
-	at atomic.Pointer[entryAt] // the name under which it was met last, for messages
+	at       atomic.Pointer[entryAt] // the name under which it was met last, for messages and notices
+	formerAt atomic.Pointer[entryAt] // see linked
+	owesGap  atomic.Bool             // it has changed without a known name, so its close announces a second gap
 }
 
 func (n *node) id() lockserver.LockID { return lockserver.LockID(n.ino) }

@@ -169,6 +169,7 @@ func (ss *session) plusEntry(ctx context.Context, at entryAt, ino, dirIndex uint
 	if e, ok, err := ss.childHeld(ctx, at, ino); ok || err != nil {
 		return e, err
 	}
+	ss.noteEntry(ino, at)
 	if strict {
 		err = ss.withInode(ctx, shared(ino), func(_ *node, in *layout.Inode) error {
 			e = Entry{Attr: attrOf(in)}

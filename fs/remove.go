@@ -5,6 +5,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 )
 
 // Unlink removes a name of an inode that is no directory. With the last name the inode goes, or
@@ -83,6 +84,8 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 	if err := t.commit(ctx); err != nil {
 		return false, err
 	}
+	n.unlinked(entryAt{dir, name})
+	ss.announceName(feed.Delete, child, now.Type, entryAt{dir, name})
 	ss.s.known.note(t, child)
 	if later {
 		ss.reaper.reapLater(child)

@@ -124,10 +124,7 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 	r.whiteout = 0
 	r.dn.kernel.NoteRename()
 	r.ndn.kernel.NoteRename()
-	r.cn.met(entryAt{r.newDir, r.newName})
-	if r.exch {
-		r.vn.met(entryAt{r.dir, r.name})
-	}
+	ss.announceRename(r)
 	ss.s.known.note(t, r.victim)
 	if later {
 		ss.reaper.reapLater(r.victim)

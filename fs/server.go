@@ -11,6 +11,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/internal/stock"
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
 	"dfs/lockserver"
@@ -41,6 +42,8 @@ type Backend struct {
 //	commit      reserve space, hand the operation to the log, swap the copies into the caches
 //	answer      the lease is looked at now; unlock; reply
 type Server struct {
+	probePort
+
 	opts  Options
 	calls kernelCalls
 	log   *slog.Logger
@@ -68,6 +71,7 @@ func New(opts Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{opts: opts, calls: adaptInvalidator(opts.Invalidator), log: opts.Logger, changed: make(chan struct{})}
+	s.probePort = compat.NewPort(probe{s})
 	s.handles.init()
 	s.initKernel()
 	return s, nil

@@ -11,6 +11,7 @@ import (
 	"dfs/fs/internal/stock"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 	"dfs/internal/pool/grants"
 	"dfs/wal"
 )
@@ -40,6 +41,7 @@ type tx struct {
 	adopts     *grants.Run     // the slots of a move, which changes nothing that programs see
 	stream     direct.Write
 	bill       allowance.Bill
+	modified   *node // the file whose contents it changes, if any
 }
 
 type txInode struct {
@@ -110,6 +112,7 @@ func (t *tx) vdisk(ctx context.Context, n *node) layout.Blocks {
 
 // modify opens n's contents for a change. It sets the times, and clears file capabilities and, if asked, set-id bits.
 func (t *tx) modify(ctx context.Context, n *node, killPriv bool) (e contents.Edit, err error) {
+	t.modified = n
 	in := t.edit(n)
 	if killPriv {
 		in.Mode = clearSetIDOnWrite(ctx, in)
@@ -176,6 +179,9 @@ func (t *tx) commit(ctx context.Context) error {
 	}
 	t.swap()
 	t.tellModes()
+	if t.modified != nil {
+		ss.announceChange(feed.Modify, t.modified)
+	}
 	return nil
 }
 

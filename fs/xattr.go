@@ -7,6 +7,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 )
 
 // xattrAllowed refuses names that this inode cannot have, as Linux does.
@@ -135,6 +136,7 @@ func (s *Server) changeXattr(ctx context.Context, c *Caller, ino Ino, name strin
 			if err := t.commit(ctx); err != nil {
 				return err
 			}
+			ss.announceChange(feed.Attrib, n)
 			return ss.answer(ctx, true)
 		})
 	})

@@ -24,7 +24,7 @@ func (s *Server) CreateFile(ctx context.Context, r *filepb.CreateFileRequest) (*
 			return err
 		}
 		open := &handle{files: f, h: h, opener: who}
-		defer s.release([]*handle{open})
+		defer func() { _ = s.closeHandle(ctx, open) }() // the flush that follows reports lost data
 		if _, err := s.fs.Write(open.asWriter(ctx), h, r.GetData(), 0, who.KillPriv); err != nil {
 			return err
 		}

@@ -29,6 +29,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fair"
+	"dfs/internal/base/feed"
 	"dfs/internal/net/answers"
 	"dfs/internal/wire/filepb"
 )
@@ -386,7 +387,7 @@ func (s *Server) release(open []*handle) {
 	if len(open) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), releaseWait)
+	ctx, cancel := context.WithTimeout(feed.Abandoned(context.Background()), releaseWait)
 	defer cancel()
 	for _, h := range open {
 		if err := s.closeHandle(ctx, h); err != nil {

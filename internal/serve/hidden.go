@@ -13,6 +13,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/auth/account"
+	"dfs/internal/base/feed"
 	"dfs/posixclient"
 )
 
@@ -28,7 +29,7 @@ const (
 
 // UnfinishedPrefix begins the name of an unfinished upload. ReadDir shows such a name nowhere, because all accounts can
 // open the hidden directories of the shared folder.
-const UnfinishedPrefix = ".dfs-unfinished-"
+const UnfinishedPrefix = feed.UnfinishedPrefix
 
 // SharedTop is the path of the shared folder.
 const SharedTop = "/" + account.Shared

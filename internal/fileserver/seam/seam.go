@@ -7,6 +7,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/base/compat"
+	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -28,6 +30,7 @@ type Clerk interface {
 	lockserver.ReadingClerk
 	lockserver.FileLockKnower
 	lockstate.Discarder
+	compat.Outside[*feed.Outbox]
 	Prefetch(ctx context.Context, mode lockserver.Mode, ids []lockserver.LockID)
 }
 

@@ -6,6 +6,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/base/compat"
+	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/fileserver/seam"
 	"dfs/lockserver"
@@ -45,7 +47,10 @@ func (refusingLog) Durable() wal.Gen                     { return 0 }
 func (refusingLog) LastIndex() uint64                    { return 0 }
 
 // grantingClerk holds every lock for ever. Nobody changes a snapshot, so nothing has to be revoked.
-type grantingClerk struct{ lockstate.DiscardPort }
+type grantingClerk struct {
+	lockstate.DiscardPort
+	compat.Port[*feed.Outbox]
+}
 
 func (grantingClerk) Acquire(context.Context, ...lockserver.Request) error { return nil }
 func (grantingClerk) TryAcquire(lockserver.Request) bool                   { return true }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/base/feed"
 	"dfs/posixclient"
 )
 
@@ -239,6 +240,6 @@ func (u *upload) inherit() error {
 // nameBeside returns an unused name in the directory of name. It ends with the old name, for whoever finds it after
 // a crash.
 func nameBeside(name string) string {
-	beside := ".dfs-webdav-" + rand.Text() + "-" + path.Base(name)
+	beside := feed.BesidePrefix + rand.Text() + "-" + path.Base(name)
 	return path.Join(path.Dir(name), beside[:min(len(beside), nameBytesMax)])
 }
