@@ -42,7 +42,7 @@ space of overwritten and removed files that snapshots still hold. Neither counts
 	depth := c.Flags().Uint("depth", 2, "show directories down to `N` levels below PATH")
 	top := c.Flags().Uint("top", 20, "show the `N` largest directories below PATH; 0 shows all")
 	asJSON := c.Flags().Bool("json", false, "print the directories as JSON")
-	withPath := operate(c, 1, nil, func(ctx context.Context, o *operator) error {
+	return withOptionalPath(operate(c, 1, nil, func(ctx context.Context, o *operator) error {
 		source, err := o.cluster().OpenSnapshots(ctx)
 		if err != nil {
 			return err
@@ -60,7 +60,12 @@ space of overwritten and removed files that snapshots still hold. Neither counts
 			table("SIZE\tSNAPSHOTS\tFILES\tPATH", duRow.text)(o, rows)
 			return nil
 		})
-	}).RunE
+	}))
+}
+
+// withOptionalPath lets a command from operate leave out its one operand, which is then the root.
+func withOptionalPath(c *cobra.Command) *cobra.Command {
+	withPath := c.RunE
 	c.Args = rangeArgs(0, 2)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		switch {

@@ -25,6 +25,6 @@ func addCommands(root *cobra.Command) {
 	group("Check and repair data:", newFsckCommand(), newScrubCommand(), newCompareCommand())
 	group("Find the cause of a problem:",
 		newDoctorCommand(), newSessionCommand(), newLockCommand(), newBenchCommand(), newDebugCommand())
-	group("Use files without a mount:", fileCommands()...)
+	group("Use files without a mount:", append(fileCommands(), newWatchCommand())...)
 	root.AddCommand(newVersionCommand(), newManPagesCommand())
 }
