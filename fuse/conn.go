@@ -16,6 +16,7 @@ import (
 	"dfs/fuse/internal/renamerace"
 	"dfs/internal/base/activity"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 )
 
 // watchTick is how often the watcher looks for a jump of the clock, for interrupts and for stuck requests.
@@ -33,6 +34,7 @@ type conn struct {
 	opt     Options
 	log     *slog.Logger
 
+	replay   replaying
 	plus     plusPolicy
 	vanished vanished
 	releases releaseOrder
@@ -75,7 +77,8 @@ type inflight struct {
 	parked bool   // it waits at a gate; guarded by conn.mu
 	since  time.Time
 
-	checked *checkedTask // the caller's task with Options.IDMap, and otherwise nil
+	checked   *checkedTask // the caller's task with Options.IDMap, and otherwise nil
+	isCounted bool         // by the replay
 }
 
 func newConn(fsys fs.FileSystem, n *notifier, opt Options) *conn {
@@ -112,6 +115,7 @@ func (c *conn) begin(cancel <-chan struct{}, h *gofuse.InHeader, op string) *inf
 	if c.opt.IDMap {
 		c.trustKernel(r, h)
 	}
+	c.replay.began(r)
 	c.mu.Lock()
 	c.inflight[r] = struct{}{}
 	if c.ended {
@@ -143,6 +147,7 @@ func (c *conn) end(r *inflight) {
 	delete(c.inflight, r)
 	c.mu.Unlock()
 	c.cache.End(r.mark)
+	c.replay.ended(r)
 }
 
 // status maps err to the errno the caller sees, and logs what it hides.
@@ -194,6 +199,7 @@ func (c *conn) fillAttrOut(r *inflight, e *fs.Entry, out *gofuse.AttrOut) {
 func (c *conn) fillEntry(r *inflight, dir uint64, name string, e *fs.Entry, out *gofuse.EntryOut) {
 	out.NodeId, out.Generation = uint64(e.Attr.Ino), 1
 	c.cache.Referenced(out.NodeId)
+	c.replay.named(r, feed.Place{Dir: dir, Name: name}, &e.Attr)
 	fillAttr(&e.Attr, &out.Attr)
 	c.noteOwner(out.NodeId, &e.Attr)
 	ttl := c.ttl()

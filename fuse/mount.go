@@ -13,7 +13,7 @@
 //   - Requests are read in requests.go. sync.go lists the ways in which a whole mount is flushed.
 //   - A request is interrupted (EINTR) only where a program expects it: a
 //     blocking lock request, a read of the access log, or a caller that is being killed (interrupt.go).
-//   - The daemon never touches its own mount.
+//   - The daemon never touches its own mount. To raise inotify's events, a helper process does (replay.go).
 package fuse
 
 import (
@@ -83,6 +83,8 @@ type Options struct {
 	tracker func(*dcache.Registry) *renamerace.Tracker
 
 	Logger *slog.Logger
+
+	replayPort
 }
 
 // maxWrite is the size of the largest READ and WRITE, in bytes.
@@ -150,6 +152,7 @@ func New(dir string, fsys fs.FileSystem, opt Options) (*Mount, error) {
 	}
 	m.conn.adapt(offerOf(kernel, opt.without))
 	m.protect(opt)
+	m.startReplay(ctx)
 	go m.serve()
 	go m.conn.watch(ctx, func() { m.abort() })
 	return m, nil
@@ -225,6 +228,7 @@ func (m *Mount) Unmount(lazy bool) error {
 		return errors.New(errors.KindInvalid, "%s is not mounted, or another mount covers it", m.dir)
 	}
 	m.conn.opt.Monitor.Log.EndReaders(logReaderWait)
+	m.conn.prepareUnmount()
 	return unmount(m.dir, lazy)
 }
 

@@ -10,6 +10,7 @@ import (
 	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/renamerace"
 	"dfs/internal/base/errors"
+	"dfs/internal/replay"
 )
 
 // Requests about names: lookup, creation, removal, directories.
@@ -21,7 +22,11 @@ func (c *conn) OnUnmount()          {}
 
 // Forget comes once for an inode, when the kernel lets go of it: the counts add up to all there were.
 func (c *conn) Forget(nodeid, nlookup uint64) {
+	if c.replay.isOn() && replay.IsPhantom(nodeid) {
+		return
+	}
 	c.cache.Forgotten(nodeid, nlookup)
+	c.replay.forgotten(nodeid)
 	c.fs.Forgotten(fs.Ino(nodeid))
 	if c.opt.IDMap && !c.cache.MayKnow(nodeid) {
 		c.owners.Delete(nodeid)
@@ -42,6 +47,8 @@ func (c *conn) Lookup(cancel <-chan struct{}, h *gofuse.InHeader, name string, o
 	c.plus.lookedUp(h.NodeId)
 	lease := c.fs.LeaseLeft()
 	at := dcache.Name{Dir: h.NodeId, Name: name}
+	c.replay.countLookup(at, 1)
+	defer c.replay.countLookup(at, -1)
 	var e fs.Entry
 	held, err := c.guards.BeforeLookup(r, h.Pid, at)
 	r.caller.Holds = held
@@ -195,6 +202,7 @@ func (c *conn) OpenDir(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse.Op
 	defer c.end(r)
 	h, err := c.fs.OpenDir(r, &r.caller, fs.Ino(in.NodeId))
 	out.Fh = uint64(h)
+	c.replay.countOpen(in.NodeId, out.Fh, 1)
 	if err == nil && c.cache.OpenListing(in.NodeId, out.Fh) {
 		out.OpenFlags = gofuse.FOPEN_CACHE_DIR | gofuse.FOPEN_KEEP_CACHE
 	}
@@ -243,6 +251,7 @@ func (c *conn) ReleaseDir(in *gofuse.ReleaseIn) {
 	r := c.begin(nil, &in.InHeader, "releasedir")
 	defer c.end(r)
 	c.cache.CloseListing(in.Fh)
+	c.replay.countOpen(in.NodeId, in.Fh, -1)
 	c.status(r, c.fs.ReleaseDir(r, fs.Handle(in.Fh)))
 }
 

@@ -53,7 +53,8 @@ type requestLoop struct {
 	protocol   *gofuse.ProtocolServer
 	log        *slog.Logger
 	monitor    *activity.Monitor
-	disconnect func() // cancels all requests; called at least once when the connection has ended
+	disconnect func()                              // cancels all requests; called at least once when the connection has ended
+	stage      func(request []byte) (reply []byte) // nil without a replay
 
 	pool     workerPool
 	releases *releaseOrder
@@ -146,6 +147,12 @@ func (l *requestLoop) readOnce(buffer []byte) (int, error) {
 // answer serves a request, writes the reply if there is one, and frees the request's buffer.
 func (l *requestLoop) answer(request *[]byte) error {
 	defer l.buffers.put(request)
+	if l.stage != nil {
+		if reply := l.stage(*request); reply != nil {
+			l.releases.served(headerOf(*request))
+			return l.write(reply)
+		}
+	}
 	reply := l.buffers.get(replyPayload(*request))
 	defer l.buffers.put(reply)
 	start := l.monitor.Uptime()
@@ -162,8 +169,12 @@ func (l *requestLoop) answer(request *[]byte) error {
 	took := l.monitor.Uptime() - start
 	record(l.monitor, *request, (*reply)[:n], took)
 	l.pool.beforeReply(*request, took, l.hasRequest)
+	return l.write((*reply)[:n])
+}
+
+func (l *requestLoop) write(reply []byte) error {
 	for {
-		if _, err := syscall.Write(l.fd, (*reply)[:n]); err != syscall.EINTR {
+		if _, err := syscall.Write(l.fd, reply); err != syscall.EINTR {
 			return err
 		}
 	}

@@ -69,6 +69,7 @@ func (c syncingConn) GetXAttr(cancel <-chan struct{}, h *gofuse.InHeader, attr s
 	if c.opt.Uncached {
 		return 0, gofuse.OK
 	}
+	defer c.prepareUnmount()
 	r := c.begin(cancel, h, "sync")
 	defer c.end(r)
 	return 0, c.status(r, c.fs.SyncMount(r))
@@ -85,6 +86,7 @@ func (c syncingConn) StatFs(cancel <-chan struct{}, h *gofuse.InHeader, out *gof
 	}
 	if uid, _ := idsOf(h); uid == 0 {
 		c.opt.Monitor.Log.EndReaders(logReaderWait)
+		defer c.prepareUnmount()
 	}
 	r := c.begin(cancel, h, "umount")
 	defer c.end(r)

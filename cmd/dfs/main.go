@@ -44,6 +44,10 @@ func main() {
 		runGuard()
 		return
 	}
+	if len(os.Args) == 3 && os.Args[1] == replayCommand {
+		runReplayHelper(os.Args[2])
+		return
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := commandFor(filepath.Base(os.Args[0])).ExecuteContext(ctx); err != nil {

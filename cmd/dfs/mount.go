@@ -98,6 +98,7 @@ func (f *mountFlags) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&c.OnlyMe, "only-me", false, "deny access to other users, root included")
 	flags.BoolVar(&c.BlockDevice, "blkdev", false, "mount as fuseblk.dfs on a loop device, so that sync(2) waits until everything is durable (root, Linux 6.18)")
 	flags.BoolVar(&c.IDMap, "idmap", false, "allow views with mapped ids, as containers make them (full mounts, Linux 6.12)")
+	flags.BoolVar(&c.Notify, "notify", false, "make inotify report the changes of other mounts and of shares too (full mounts)")
 	flags.BoolVar(&f.sloppy, "sloppy", false, "ignore unknown mount options, as mount -s does")
 	_ = flags.MarkHidden("sloppy")
 	flags.BoolVar(&c.Trace, "trace", false, "log every request of the kernel")
@@ -128,6 +129,10 @@ func (f *mountFlags) resolve(cmd *cobra.Command, args []string) (err error) {
 	}
 	c.Dir, err = mounting.ResolvePoint(dir)
 	c.Guard = guardOf(c.Dir, f.logFormat)
+	c.ReplayHelper = replayHelperOf(c.Dir)
+	if refusal := c.CheckNotify(); err == nil && refusal != nil && !f.remount { // a shutdown remounts read-only
+		return usageError{refusal}
+	}
 	return err
 }
 

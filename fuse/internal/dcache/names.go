@@ -244,6 +244,14 @@ func (r *Registry) BeginMove(from, to Name, exchange bool) {
 	}
 }
 
+// BeginUncached gives two names the timeout 0 until EndMove, for a replay.
+func (r *Registry) BeginUncached(a, b Name) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.moving[a]++
+	r.moving[b]++
+}
+
 // EndMove records that the RENAME has succeeded or failed.
 func (r *Registry) EndMove(from, to Name) {
 	r.mu.Lock()

@@ -18,6 +18,7 @@ type Mount struct {
 	ID, ParentID string
 	// Device is the kernel's internal form of the device number. For a FUSE mount it names the connection in fusectl.
 	Device int
+	Root   string // the directory of the file system that is mounted
 	Point  string
 	Type   string
 }
@@ -49,7 +50,7 @@ func parseMounts(table string) (mounts []Mount) {
 		if len(fields) < 5 {
 			continue
 		}
-		m := Mount{ID: fields[0], ParentID: fields[1], Point: unescaper.Replace(fields[4])}
+		m := Mount{ID: fields[0], ParentID: fields[1], Root: unescaper.Replace(fields[3]), Point: unescaper.Replace(fields[4])}
 		m.Type, _, _ = strings.Cut(right, " ")
 		var major, minor int
 		if _, err := fmt.Sscanf(fields[2], "%d:%d", &major, &minor); err == nil {

@@ -84,6 +84,14 @@ func (t Task) Progress() (cpuTime string, runnable bool) {
 	return f[utime] + " " + f[stime], f[state] == "R"
 }
 
+// IsIdle reports whether the task has ended, or sleeps for another reason than a FUSE request or an inode's lock. It is
+// false if /proc does not show where the task sleeps.
+func (t Task) IsIdle() bool {
+	function := t.file("wchan") // "0" while the task runs
+	waitsForReply := strings.Contains(function, "request_wait_answer") || strings.Contains(function, "fuse")
+	return function != "0" && !waitsForReply && !strings.HasPrefix(statusField(t.file("status"), "State"), "D")
+}
+
 // HasMountsBelow reports whether the task sees a mount on, or below, a file of that name in a dfs mount. The kernel would
 // unmount it if a LOOKUP of the name failed. If the task's mounts cannot be read, the result is true.
 func (t Task) HasMountsBelow(name string) bool {

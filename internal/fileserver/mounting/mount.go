@@ -45,6 +45,9 @@ type Config struct {
 	Trace       bool
 	Guard       []string // see fuse.Options
 
+	Notify       bool     // raise inotify's events for the changes of other file servers; see CheckNotify
+	ReplayHelper []string // see replay.Options
+
 	CacheBytes  int64
 	CacheBlocks int
 	Wait        time.Duration // for the cluster, at the start
@@ -60,6 +63,7 @@ type Mount struct {
 
 	kernel  *fuse.Mount
 	fs      fileSystem
+	notify  notifying
 	monitor *activity.Monitor
 	log     *slog.Logger
 }
@@ -75,6 +79,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 		return nil, c.explain(ctx, err)
 	}
 	var kernel *fuse.Mount
+	var notify notifying
 	monitor := activity.NewMonitor()
 	monitor.LogNode = uint64(router.AccessLogNode)
 	fsys.setMonitor(monitor)
@@ -82,20 +87,25 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 	if err != nil {
 		err = c.explain(ctx, err)
 	} else {
-		kernel, err = fuse.New(c.Dir, routes, fuse.Options{
+		opt := fuse.Options{
 			Source: c.Source, MountFlags: c.Flags, OnlyMe: c.OnlyMe, Uncached: c.Thin, BlockDevice: c.BlockDevice,
 			DefaultPermissions: c.TrueIDs && !c.OnlyMe, IDMap: c.IDMap,
 			StuckAfter: c.StuckAfter, Guard: c.Guard, Trace: c.Trace, Monitor: monitor, Logger: log,
-		})
+		}
+		notify = fsys.subscribe(ctx, c, routes.Node, log)
+		compat.SetInside(&opt, notify.replay)
+		kernel, err = fuse.New(c.Dir, routes, opt)
 	}
 	if err != nil {
+		notify.close()
 		closing, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		return nil, cmp.Or(err, fsys.Close(closing))
 	}
 	routes.SetKernel(seam.KernelOf(kernel.Invalidator()))
 	fsys.SetKernel(kernel, routes.Node)
-	return &Mount{Warnings: fsys.warnings(c), kernel: kernel, fs: fsys, monitor: monitor, log: log}, nil
+	warnings := append(fsys.warnings(c), notify.warnings...)
+	return &Mount{Warnings: warnings, kernel: kernel, fs: fsys, notify: notify, monitor: monitor, log: log}, nil
 }
 
 // Connected reports whether the mount has a valid lease. A thin mount has no lease, and asks a node instead.
@@ -180,6 +190,7 @@ func (s localServer) warnings(c Config) (list []string) {
 // Wait returns when the mount has ended and everything is flushed. When ctx ends, Wait ends the mount itself.
 func (m *Mount) Wait(ctx context.Context) error {
 	defer m.kernel.Discharge()
+	defer m.notify.close()
 	select {
 	case <-m.kernel.Done():
 		if m.kernel.Aborted() {
@@ -196,6 +207,7 @@ func (m *Mount) Wait(ctx context.Context) error {
 			return unflushed
 		}
 	}
+	m.notify.close() // before its connection, whose end it would report
 	closing, cancel := context.WithTimeout(context.Background(), stopWait)
 	defer cancel()
 	if err := m.fs.Close(closing); err != nil {

@@ -2,6 +2,7 @@ package mounting
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"dfs/fs"
@@ -24,6 +25,7 @@ type fileSystem interface {
 	Close(ctx context.Context) error
 	SetKernel(m *fuse.Mount, node func(fs.Ino) fs.Ino)
 	setMonitor(m *activity.Monitor)
+	subscribe(ctx context.Context, c Config, node func(fs.Ino) fs.Ino, log *slog.Logger) notifying
 	connected() bool
 	warnings(c Config) []string
 }

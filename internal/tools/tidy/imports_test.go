@@ -22,7 +22,8 @@ type direction struct {
 var levels = [][]string{
 	{"dfs/cmd", "dfs/tests", "dfs/bench", "dfs/internal/tools", "dfs/internal/testing"},
 	internal("cli"), internal("ops"), internal("node"), internal("observe"), internal("serve"), internal("fileserver"),
-	internal("copytree"), {"dfs/admin"}, {"dfs/posixclient"}, {"dfs/fuse"}, {"dfs/fs"}, {"dfs/lockserver"}, {"dfs/blockstore"},
+	internal("copytree"), {"dfs/admin"}, {"dfs/posixclient"}, {"dfs/fuse"}, internal("replay"), {"dfs/fs"},
+	{"dfs/lockserver"}, {"dfs/blockstore"},
 	internal("pool"), {"dfs/wal"}, internal("client"), internal("net"), internal("auth"), internal("wire"),
 	internal("space"), internal("base"),
 }
@@ -61,8 +62,9 @@ var directions = []direction{
 	{from: []string{"dfs/blockstore/raftstore"}, deny: []string{"dfs/blockstore/device", "dfs/blockstore/blockrpc"}, why: "raftstore works on interfaces"},
 	{from: []string{"dfs/lockserver"}, deny: []string{"dfs/fs", "dfs/wal", "dfs/blockstore/"}, why: "lockserver imports blockstore's contract alone"},
 	{from: []string{"dfs/fs"}, deny: []string{"dfs/blockstore/", "dfs/lockserver/", "dfs/wal/seglog"}, why: "the file server works on interfaces"},
-	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, why: "fuse knows the FileSystem interface alone, and the clock",
-		allow: append(internal("base/activity", "base/boottime", "base/compat", "base/errors", "base/escape", "base/retry"), "dfs/fs$", "dfs/fuse/internal")},
+	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, why: "fuse knows the FileSystem interface alone, the clock and the replay",
+		allow: append(internal("base/activity", "base/boottime", "base/compat", "base/errors", "base/escape", "base/feed",
+			"base/retry", "replay"), "dfs/fs$", "dfs/fuse/internal")},
 	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, why: "posixclient imports the wire API only",
 		allow: internal("net/cluster", "client/config", "base/compat", "base/errors", "base/bytime",
 			"client/fileconn", "base/oflag", "base/parse", "wire")},

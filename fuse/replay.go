@@ -1,0 +1,98 @@
+package fuse
+
+import (
+	"context"
+
+	"dfs/fs"
+	"dfs/fuse/internal/dcache"
+	"dfs/fuse/internal/procfs"
+	"dfs/internal/base/compat"
+	"dfs/internal/base/feed"
+	"dfs/internal/replay"
+)
+
+// This file tells package replay what the kernel has. replay_requests.go answers the helper.
+
+// replayPort turns the replay on. It is part of Options.
+type replayPort = compat.Port[*replay.Options]
+
+// replaying is a connection's replay. Its zero value is off, and does nothing.
+type replaying struct{ *replay.Replayer }
+
+func (p replaying) isOn() bool { return p.Replayer != nil }
+
+// startReplay must precede the first request.
+func (m *Mount) startReplay(ctx context.Context) {
+	if opt := compat.Inside(m.conn.opt.replayPort); opt != nil {
+		m.conn.replay.Replayer = replay.New(*opt, replayKernel{m.conn.cache, m.notify, m.id})
+		m.loop.stage = m.conn.stage
+		go m.conn.replay.Run(ctx)
+	}
+}
+
+func (p replaying) began(r *inflight) {
+	r.isCounted = p.isOn() && !p.IsHelper(r.pid)
+	if r.isCounted {
+		p.Nodes.CountRequest(r.ino, r.pid, 1)
+	}
+}
+
+func (p replaying) ended(r *inflight) {
+	if r.isCounted {
+		p.Nodes.CountRequest(r.ino, r.pid, -1)
+	}
+}
+
+func (p replaying) countLookup(at dcache.Name, delta int) {
+	if p.isOn() {
+		p.Nodes.CountLookup(feed.Place(at), delta)
+	}
+}
+
+// countOpen counts a handle, unless it is that of a failed open.
+func (p replaying) countOpen(node, handle uint64, delta int) {
+	if p.isOn() && handle != 0 {
+		p.Nodes.CountOpen(node, delta)
+	}
+}
+
+func (p replaying) named(r *inflight, at feed.Place, a *fs.Attr) {
+	if p.isOn() && p.Nodes.Named(at, uint64(a.Ino), a.Mode, r.pid) && r.op == opLookup {
+		p.Yield(r, at.Dir)
+	}
+}
+
+func (p replaying) forgotten(node uint64) {
+	if p.isOn() {
+		p.Nodes.Forgotten(node)
+	}
+}
+
+// prepareUnmount ends what dfs itself does to keep the mount busy.
+func (c *conn) prepareUnmount() {
+	if c.replay.isOn() {
+		c.beforeWait()
+		c.replay.PrepareUnmount()
+	}
+}
+
+// replayKernel implements replay.Kernel.
+type replayKernel struct {
+	*dcache.Cache
+	*notifier
+	device int
+}
+
+func (k replayKernel) Uncache(a, b feed.Place) (undo func()) {
+	k.BeginUncached(dcache.Name(a), dcache.Name(b))
+	return func() { k.EndMove(dcache.Name(a), dcache.Name(b)) }
+}
+
+func (replayKernel) IsRunnable(thread uint32) bool {
+	_, isRunnable := procfs.Task{PID: thread}.Progress()
+	return isRunnable
+}
+
+func (replayKernel) IsIdle(thread uint32) bool { return procfs.Task{PID: thread}.IsIdle() }
+
+func (k replayKernel) OccupiedNames() map[string]bool { return procfs.OccupiedNames(k.device) }

@@ -1,0 +1,135 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"syscall"
+
+	"dfs/fs"
+	"dfs/internal/base/feed"
+)
+
+// Files reads the file system. Like the notices, it has the kernel's node ids for inode numbers.
+type Files interface {
+	// Find returns the node behind a name, or 0 if the name or its directory is gone.
+	Find(ctx context.Context, at feed.Place) (uint64, error)
+	// Pin returns attributes that no other mount can change until unpin is called. KindStale: the inode is gone.
+	Pin(ctx context.Context, node uint64) (a fs.Attr, unpin func(), err error)
+	// GetXattr returns an extended attribute. Errors: KindNoAttr, KindStale.
+	GetXattr(ctx context.Context, node uint64, name string) ([]byte, error)
+	// Locate returns a directory's place, or the zero place if the directory has none.
+	Locate(ctx context.Context, dir uint64) (feed.Place, error)
+}
+
+// Kernel is the mount's connection.
+type Kernel interface {
+	Processes
+	// MayKnow reports whether the kernel has a node, or will get it from a reply that is on its way.
+	MayKnow(node uint64) bool
+	// Referenced counts a reply that names a node.
+	Referenced(node uint64)
+	// Uncache gives the timeout 0 to later replies about two names, until undo is called.
+	Uncache(a, b feed.Place) (undo func())
+	// AwaitsReply reports whether the kernel still waits for the reply to a request.
+	AwaitsReply(unique uint64) bool
+}
+
+// Processes is what /proc shows.
+type Processes interface {
+	// IsIdle reports whether a thread has ended, or sleeps outside the file system.
+	IsIdle(thread uint32) bool
+	// IsRunnable reports whether a thread runs or waits for a CPU.
+	IsRunnable(thread uint32) bool
+	// OccupiedNames returns the names in the paths of working directories, mount points and sources of bind mounts.
+	OccupiedNames() map[string]bool
+}
+
+// Options says what to replay.
+type Options struct {
+	Notices *feed.Queue
+	Files   Files
+	Helper  []string // the arguments with which this program calls helper.Main for the mount
+	Logger  *slog.Logger
+}
+
+// Replayer replays the notices for one mount. The adapter reports other tasks' requests to Nodes, and has Stage answer
+// those of the helper.
+type Replayer struct {
+	Nodes *Nodes
+	Stage *Stage
+	*runner
+
+	opt     Options
+	kernel  Kernel
+	newDirs newDirs
+}
+
+// New returns a Replayer. Run starts it.
+func New(opt Options, kernel Kernel) *Replayer {
+	nodes := newNodes(kernel)
+	stage := &Stage{files: opt.Files, kernel: kernel, nodes: nodes}
+	return &Replayer{Nodes: nodes, Stage: stage, opt: opt, kernel: kernel, newDirs: newDirs{nodes: nodes},
+		runner: &runner{args: opt.Helper, stage: stage, log: opt.Logger}}
+}
+
+// Run replays until ctx ends.
+func (r *Replayer) Run(ctx context.Context) {
+	defer r.kill()
+	go r.killWhenHung(ctx)
+	if err := r.ensureHelper(ctx); err != nil && ctx.Err() == nil {
+		r.warn(err.Error())
+	}
+	for ctx.Err() == nil {
+		if n, ok := r.opt.Notices.Pop(); ok {
+			r.replay(ctx, n)
+			continue
+		}
+		r.leave(ctx)
+		select {
+		case <-r.opt.Notices.Filled():
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (r *Replayer) replay(ctx context.Context, n feed.Queued) {
+	if n.Kind == feed.Gap {
+		r.warn(n.Reason)
+		return
+	}
+	r.newDirs.await(ctx, n.At.Dir)
+	r.newDirs.await(ctx, n.To.Dir)
+	// A watch keeps its inode in the kernel.
+	if !r.Nodes.knows(n.At.Dir, n.To.Dir, n.Ino, n.Victim) {
+		return
+	}
+	defer r.kernel.Uncache(n.At, n.To)()
+	var err error
+	for _, care := range []caution{direct, evicting, phantomsOnly, attribOnly, attribOnly} {
+		if err = (&attempt{Replayer: r, n: n, care: care}).run(ctx); err == nil || ctx.Err() != nil {
+			return
+		}
+		r.log.Debug("a replay has failed", "kind", n.Kind, "name", n.At.Name, "caution", care, "error", err)
+		r.leave(ctx)
+	}
+	r.warn(fmt.Sprintf("no event was raised for %q: %s", n.At.Name, explain(err)))
+}
+
+func (r *Replayer) warn(cause string) {
+	r.log.Warn("inotify has missed changes of other mounts; programs find them at their next scan", "cause", cause)
+}
+
+func explain(err error) string {
+	switch errno, _ := errors.AsType[syscall.Errno](err); errno {
+	case syscall.EROFS:
+		return "the mount is read-only; remount it with rw"
+	case syscall.ENODEV:
+		return "the mount was moved, detached or covered by another one"
+	case syscall.EXDEV:
+		return "another mount covers the file"
+	default:
+		return err.Error()
+	}
+}

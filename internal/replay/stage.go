@@ -1,0 +1,255 @@
+package replay
+
+import (
+	"context"
+	stderrors "errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"dfs/fs"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
+	"dfs/internal/replay/helper"
+)
+
+const (
+	// arrivalPoll is the interval at which a silent helper is checked for having taken its last reply.
+	arrivalPoll = 2 * time.Millisecond
+	// pinMax bounds a pin, so that a helper without a CPU does not stall other mounts.
+	pinMax = 2 * time.Second
+)
+
+var (
+	errUnscripted = stderrors.New("the kernel has sent a request that the replay did not expect")
+	errInUse      = stderrors.New("the name is in use")
+	errChanged    = stderrors.New("the name has changed during the replay")
+)
+
+// binding is what the helper finds at a name.
+type binding struct {
+	at     feed.Place
+	node   uint64 // 0: nothing
+	isGone bool   // the node has lost its last name
+	// from is the old name of a move to this name. If the kernel has the file only there, it has no entry here to lose.
+	from  feed.Place
+	isSet bool // the kernel has asked, so its entry has the timeout 0
+}
+
+// script says how the requests of one call are answered.
+type script struct {
+	op       helper.Op // the one change that may be confirmed; 0: none
+	bindings []binding
+	node     uint64 // what the call creates or touches
+
+	hiddenDirs []uint64 // the directories whose entries the kernel has lost
+	refusal    error    // why a request was refused
+}
+
+// Request is a request of the helper.
+type Request struct {
+	Thread uint32
+	Unique uint64
+}
+
+// Stage answers the helper's requests. The adapter gives each reply the timeout 0.
+type Stage struct {
+	files   Files
+	kernel  Kernel
+	nodes   *Nodes
+	serving atomic.Int32
+
+	mu     sync.Mutex // held during a request; the helper makes one at a time
+	script *script
+	unpin  func() // for the attributes in the last reply
+}
+
+func (s *Stage) begin(next *script) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.release()
+	s.script = next
+}
+
+func (s *Stage) end() { s.begin(nil) }
+
+func (s *Stage) isServing() bool { return s.serving.Load() > 0 }
+
+func (s *Stage) release() {
+	if s.unpin != nil {
+		s.unpin()
+		s.unpin = nil
+	}
+}
+
+// serve runs the handler of a request. A new request proves that the kernel has taken the last reply.
+func (s *Stage) serve(handle func() (fs.Attr, error)) (fs.Attr, error) {
+	s.serving.Add(1)
+	defer s.serving.Add(-1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.release()
+	if s.script == nil {
+		return fs.Attr{}, errUnscripted
+	}
+	a, err := handle()
+	if err != nil {
+		s.script.refusal = err
+	}
+	return a, err
+}
+
+// Lookup answers a LOOKUP. The inode number 0 stands for a missing name. After an error the kernel must keep its entry.
+func (s *Stage) Lookup(ctx context.Context, r Request, at feed.Place) (fs.Attr, error) {
+	return s.serve(func() (a fs.Attr, err error) {
+		i := slices.IndexFunc(s.script.bindings, func(b binding) bool { return b.at == at })
+		if i < 0 {
+			return a, errUnscripted
+		}
+		b := &s.script.bindings[i]
+		live, err := s.find(ctx, at)
+		if err == nil && b.node != 0 {
+			a, err = s.attrOf(ctx, r, b.node)
+		}
+		if err == nil && live != b.node {
+			err = s.checkPretence(*b, live, a)
+		}
+		if err != nil {
+			return a, err
+		}
+		b.isSet = true
+		if b.node != 0 && !IsPhantom(b.node) {
+			s.kernel.Referenced(b.node)
+			s.nodes.staged(at, b.node, a.Mode)
+		}
+		return a, nil
+	})
+}
+
+// checkPretence refuses a binding that differs from the live node, if another task would notice.
+func (s *Stage) checkPretence(b binding, live uint64, shown fs.Attr) error {
+	// The kernel has one entry for a directory, and would move it here with its mounts and working directories.
+	isRealDir := shown.Mode&syscall.S_IFMT == syscall.S_IFDIR && !IsPhantom(b.node)
+	if isRealDir && !b.isGone && !s.nodes.isOnlyAt(b.node, b.at) {
+		return errChanged
+	}
+	if !s.mayHide(b, live) {
+		return errInUse
+	}
+	if n, _ := s.nodes.get(live); n.isDir() && n.at != b.from && !slices.Contains(s.script.hiddenDirs, live) {
+		s.script.hiddenDirs = append(s.script.hiddenDirs, live)
+	}
+	return nil
+}
+
+func (s *Stage) mayHide(b binding, live uint64) bool {
+	return b.from.IsValid() && s.nodes.isOnlyAt(live, b.from) || !s.nodes.isInUse(b.at, live)
+}
+
+func (s *Stage) find(ctx context.Context, at feed.Place) (uint64, error) {
+	if IsPhantom(at.Dir) {
+		return 0, nil
+	}
+	return s.files.Find(ctx, at)
+}
+
+// GetAttr answers a GETATTR.
+func (s *Stage) GetAttr(ctx context.Context, r Request, node uint64) (fs.Attr, error) {
+	return s.serve(func() (fs.Attr, error) { return s.attrOf(ctx, r, node) })
+}
+
+// GetXattr answers a GETXATTR, with nil if there is no such attribute. A real node has its true ACL, because the kernel
+// caches that for all tasks.
+func (s *Stage) GetXattr(ctx context.Context, node uint64, name string) (value []byte, err error) {
+	_, err = s.serve(func() (_ fs.Attr, err error) {
+		if !IsPhantom(node) {
+			value, err = s.files.GetXattr(ctx, node, name)
+		}
+		if errors.Is(err, errors.KindNoAttr) || errors.Is(err, errors.KindStale) {
+			err = nil
+		}
+		return fs.Attr{}, err
+	})
+	return value, err
+}
+
+// attrOf gives a removed inode one link. The kernel raises IN_DELETE_SELF for an inode without links, and that event must
+// wait for the replay of the removal.
+func (s *Stage) attrOf(ctx context.Context, r Request, id uint64) (fs.Attr, error) {
+	if IsPhantom(id) {
+		return phantomAttr(id), nil
+	}
+	a, unpin, err := s.files.Pin(ctx, id)
+	n, _ := s.nodes.get(id)
+	if errors.Is(err, errors.KindStale) && n.canBeStagedWhenGone() {
+		return inventedAttr(id, n.fileType), nil
+	} else if err != nil {
+		return a, err
+	}
+	s.keepPinned(r, unpin)
+	if a.Nlink == 0 && n.canBeStagedWhenGone() {
+		a.Nlink = 1
+	}
+	return a, nil
+}
+
+func (n node) canBeStagedWhenGone() bool {
+	return n.isDir() || n.fileType == syscall.S_IFREG && n.opens == 0
+}
+
+// keepPinned calls unpin once the kernel has stored the attributes of a reply. Without the pin:
+//
+//  1. The helper gets a reply, but waits for a CPU.
+//  2. Another mount extends the file. A task here reads it, and sends a GETATTR.
+//  3. The helper's thread stores the old size. That makes the kernel discard the task's reply, and the read ends early.
+//
+// A helper that sleeps has stored them too. It may wait for a task that waits for this very pin.
+func (s *Stage) keepPinned(r Request, unpin func()) {
+	var isReleased atomic.Bool
+	release := func() {
+		if !isReleased.Swap(true) {
+			unpin()
+		}
+	}
+	timer := time.AfterFunc(arrivalPoll, func() {
+		poll(context.Background(), pinMax, func() bool {
+			return isReleased.Load() || !s.kernel.AwaitsReply(r.Unique) && !s.kernel.IsRunnable(r.Thread)
+		})
+		release()
+	})
+	s.unpin = func() {
+		timer.Stop()
+		release()
+	}
+}
+
+// Change confirms a request that would change names. It returns the attributes of what a creation has made.
+//
+// Each name must have been staged. An entry from the kernel's cache is a true one, which the kernel would now remove or move.
+func (s *Stage) Change(op helper.Op, places ...feed.Place) (fs.Attr, error) {
+	return s.serve(func() (fs.Attr, error) {
+		isStaged := func(b binding, at feed.Place) bool { return b.at == at && b.isSet }
+		if op != s.script.op || !slices.EqualFunc(s.script.bindings, places, isStaged) {
+			return fs.Attr{}, errUnscripted
+		}
+		if op == helper.Rename {
+			s.nodes.moved(s.script.bindings[0].node, places[1])
+		}
+		return phantomAttr(s.script.node), nil
+	})
+}
+
+// Touch confirms a request that would change a node. For Modify it returns the node's attributes.
+func (s *Stage) Touch(ctx context.Context, r Request, op helper.Op, node uint64) (fs.Attr, error) {
+	return s.serve(func() (fs.Attr, error) {
+		switch {
+		case op != s.script.op || node != s.script.node:
+			return fs.Attr{}, errUnscripted
+		case op == helper.Modify:
+			return s.attrOf(ctx, r, node)
+		}
+		return fs.Attr{}, nil
+	})
+}
