@@ -23,22 +23,9 @@ type (
 // Sessions lists the sessions by ascending id. The error is of KindNotSupported if the leader is of the first release.
 func (c *Client) Sessions(ctx context.Context) ([]Session, error) {
 	var list []Session
-	err := c.sessionService(requestTimeout).call(ctx, func(ctx context.Context, leader sessionpb.SessionsClient) error {
-		list = []Session{}
-		for request := new(sessionpb.ListRequest); ; request.After = list[len(list)-1].ID {
-			reply, err := leader.List(ctx, request)
-			if err != nil {
-				return err
-			}
-			page, err := decode[[]Session](reply.GetJson(), "the leader's list of sessions")
-			if err != nil {
-				return err
-			}
-			list = append(list, *page...)
-			if !reply.GetMore() || len(*page) == 0 {
-				return nil
-			}
-		}
+	err := c.sessionService(requestTimeout).call(ctx, func(ctx context.Context, leader sessionpb.SessionsClient) (err error) {
+		list, err = listSessions(ctx, leader)
+		return err
 	})
 	if err != nil {
 		return nil, err
@@ -47,6 +34,36 @@ func (c *Client) Sessions(ctx context.Context) ([]Session, error) {
 		list[i].ParseName()
 	}
 	return list, nil
+}
+
+// listSessions reads all pages of one leader's list.
+func listSessions(ctx context.Context, leader sessionpb.SessionsClient) ([]Session, error) {
+	list := []Session{}
+	for request := new(sessionpb.ListRequest); ; request.After = list[len(list)-1].ID {
+		reply, err := leader.List(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		page, err := decode[[]Session](reply.GetJson(), "the leader's list of sessions")
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, *page...)
+		if !reply.GetMore() || len(*page) == 0 {
+			return list, nil
+		}
+	}
+}
+
+// tooOldToAnnounce returns the names for Status.CannotAnnounce.
+func tooOldToAnnounce(ctx context.Context, leader sessionpb.SessionsClient) (names []string) {
+	list, _ := listSessions(ctx, leader) // see askLeader
+	for _, s := range list {
+		if s.CannotAnnounce {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }
 
 // EvictSession ends a session. The leader stops renewing its lease, waits for the lease to expire, and fences it. The

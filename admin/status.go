@@ -70,6 +70,9 @@ type Status struct {
 	Quotas []Quota `json:"quotas,omitempty"`
 	// Encryption is nil unless the cluster is known to be encrypted.
 	Encryption *Encryption `json:"encryption,omitempty"`
+	// CannotAnnounce names the sessions that are too old to report their changes to watchers. It does not affect Verdict,
+	// and is empty if the leader is that old too.
+	CannotAnnounce []string `json:"cannot_announce,omitempty"`
 	// Leader is the leader's own report, or nil.
 	Leader *raftstore.Status `json:"-"`
 
@@ -125,7 +128,8 @@ func (c *Client) status(ctx context.Context, withEncryption bool) (*Status, erro
 		Faults: j.Faults, Shortages: j.Shortages, Warnings: j.Warnings,
 		Nodes: nodesOf(f.Members), Others: nodesOf(f.Others), Leader: f.Leader,
 		Snapshots: snapshotStatusOf(f.Snapshots), BackupJobs: f.BackupJobs, Pool: f.Pool, Quotas: f.Quotas,
-		Encryption: j.Encryption, members: f.Members, others: f.Others, commands: f.Commands}, nil
+		Encryption: j.Encryption, CannotAnnounce: f.CannotAnnounce,
+		members: f.Members, others: f.Others, commands: f.Commands}, nil
 }
 
 func nodesOf(list verdict.Nodes) (nodes []Node) {

@@ -17,6 +17,7 @@ import (
 	"dfs/internal/wire/jobpb"
 	"dfs/internal/wire/poolpb"
 	"dfs/internal/wire/quotapb"
+	"dfs/internal/wire/sessionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/watchpb"
 )
@@ -89,6 +90,7 @@ func (c *Client) askLeader(ctx context.Context, f *verdict.Figures) {
 	defer cancel()
 	snapshots := snapshotpb.NewSnapshotsClient(conn)
 	var asks sync.WaitGroup
+	asks.Go(func() { f.CannotAnnounce = tooOldToAnnounce(ctx, sessionpb.NewSessionsClient(conn)) })
 	if f.Leader.ActiveFeatures.Has(blockstore.FeatureSnapshots) {
 		asks.Go(func() { f.Snapshots, _ = snapshots.Overview(ctx, &snapshotpb.OverviewRequest{}) })
 	}

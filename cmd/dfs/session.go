@@ -33,8 +33,20 @@ session's last report. A dash means that the session has reported nothing, as ol
 		Example: "  dfs session ls 127.0.0.1:7470\n  dfs session ls --json | jq '.[] | select(.state != \"active\")'",
 	}
 	asJSON := c.Flags().Bool("json", false, "print the list as JSON")
-	show := table("SESSION\tHOST\tMOUNT POINT\tPID\tVERSION\tSTATE\tLEASE\tLOCKS\tDIRTY", sessionRow)
-	return operate(c, 0, wait, query(asJSON, (*admin.Client).Sessions, show))
+	return operate(c, 0, wait, query(asJSON, (*admin.Client).Sessions, (*operator).printSessions))
+}
+
+func (o *operator) printSessions(list []admin.Session) {
+	table("SESSION\tHOST\tMOUNT POINT\tPID\tVERSION\tSTATE\tLEASE\tLOCKS\tDIRTY", sessionRow)(o, list)
+	for _, s := range list {
+		if s.CannotAnnounce {
+			o.notice(cannotAnnounceLine(s.Name)) // a script would take it for a row on the standard output
+		}
+	}
+}
+
+func cannotAnnounceLine(session string) string {
+	return escape.Line(session) + " runs an older dfs, so dfs watch and mounts with -o notify miss its changes"
 }
 
 func sessionRow(s admin.Session) string {

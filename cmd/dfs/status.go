@@ -131,6 +131,9 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	}
 	o.printSnapshotStatus(s.Snapshots)
 	o.printJobStatus(s)
+	for _, name := range s.CannotAnnounce {
+		o.printf("%s\n", cannotAnnounceLine(name))
+	}
 	if advises := s.Next != "" || len(s.Warnings) > 0; advises && f.namesConfig && o.usesTLS() {
 		o.printf("before the commands below, run: export %s=%s\n", config.Variable, escape.ShellWord(o.target.Config.Dir))
 	}

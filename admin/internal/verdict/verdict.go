@@ -41,6 +41,8 @@ type Figures struct {
 	Watch      *watchpb.OverviewResponse
 	BackupJobs []backupjob.Job // see SetBackupJobs
 	Quotas     []quota.Report
+	// CannotAnnounce is passed on to admin.Status. Judge ignores it.
+	CannotAnnounce []string
 
 	MemberStates []*encryptionpb.MemberState // of the members that were asked, and have replied
 	PoolNodes    []report.Node               // from the leader, also before the pool is enabled
