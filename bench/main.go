@@ -76,6 +76,8 @@ var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"resta
 	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"quota", benchQuota}, {"repochange", benchRepoChange},
 	{"space", benchFill}, {"scatter", benchScatter}, {"recorder", benchRecorder}, {"nodememory", benchNodeMemory},
 	{"encryption", benchEncryption},
+	{"watchdelay", benchWatchDelay}, {"watchtree", benchWatchTree}, {"watchcost", benchWatchCost},
+	{"watchmemory", benchWatchMemory},
 }
 
 func main() {

@@ -23,6 +23,7 @@ const (
 	setTools     = "tools"     // rows that only dfs has
 	setScale     = "scale"     // rows of dfs with many files; they take minutes and run once
 	setScenarios = "scenarios" // not rows; see scenario
+	setWatch     = "watch"     // the scenarios whose names begin with it
 )
 
 // The units that only the benchmark's own rows have.
@@ -122,15 +123,15 @@ func setMembers(set string) (names []string) {
 			names = append(names, spec.name)
 		}
 	}
-	if set == setScenarios {
-		for _, s := range scenarios {
+	for _, s := range scenarios {
+		if set == setScenarios || set == setWatch && strings.HasPrefix(s.name, setWatch) {
 			names = append(names, s.name)
 		}
 	}
 	return names
 }
 
-var allSets = []string{setSpeed, setSharing, setCPU, setTools, setScale, setScenarios}
+var allSets = []string{setSpeed, setSharing, setCPU, setTools, setScale, setScenarios, setWatch}
 
 func describeSets() string {
 	var lines []string
