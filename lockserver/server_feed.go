@@ -23,7 +23,7 @@ const (
 type reignFeed struct {
 	demand feed.Demand
 	queues map[*feed.Queue]bool // false until the subscriber's wait for the sessions has ended
-	moves  *feed.Moves
+	moves  feed.Moves
 }
 
 // sessionFeed is what the leader knows of a session's notices, since the session's last hello.
@@ -92,7 +92,7 @@ func (r *reign) updateDemand() {
 		return
 	}
 	r.feed.demand++
-	r.feed.moves = new(feed.Moves)
+	r.feed.moves = feed.Moves{}
 	for _, st := range r.streams {
 		st.sendDemand()
 	}
@@ -108,15 +108,20 @@ func (r *reign) allObey() bool {
 }
 
 func (r *reign) publish(notices ...feed.Notice) {
+	corrected := notices[:0]
+	for _, n := range notices {
+		if r.feed.moves.Correct(&n) {
+			corrected = append(corrected, n)
+		}
+	}
 	for q, isReady := range r.feed.queues {
 		if isReady {
-			q.Push(notices...)
+			q.Push(corrected...)
 		}
 	}
 }
 
 func (r *reign) publishGap(s *session, what string) {
-	r.feed.moves = new(feed.Moves) // a lost move would make the others wrong
 	r.publish(feed.NewGap(fmt.Sprintf("session %d of %s %s", s.id, s.label.name, what)))
 }
 
@@ -157,7 +162,6 @@ func (st *serverStream) takeAnnouncement(a feed.Announcement) {
 	}
 	for i := range a.Notices {
 		a.Notices[i].Session = uint64(s.id)
-		r.feed.moves.Correct(&a.Notices[i])
 	}
 	if len(a.Notices) > 0 {
 		r.publish(a.Notices...)

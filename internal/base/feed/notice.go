@@ -7,7 +7,7 @@
 //   - A notice is queued after its operation has committed, so every mount can read the change by then. The change need
 //     not be durable.
 //   - A session's notices keep their order. They also precede its next release of a lock, so the changes of two sessions
-//     to one directory keep theirs.
+//     to one directory keep theirs. Only a merged Modify and a CloseWrite may come later; see Moves.
 //   - Nobody waits for a queue. A full one drops notices, and has a Gap in their place.
 //   - A Gap follows the changes that it stands for. A scan that begins after a Gap misses nothing.
 //   - Nothing is stored. Without a subscriber, nothing is queued or sent.
@@ -80,8 +80,10 @@ func (n *Notice) IsValid() bool {
 	fits := func(p Place, isNeeded bool) bool { return isNeeded && p.IsValid() || !isNeeded && p == Place{} }
 	switch {
 	case n.Kind == Gap:
-		return len(n.Reason) <= reasonBytesMax && fits(n.At, false) && fits(n.To, false)
-	case n.Kind > Move || n.Ino == 0 || n.Reason != "":
+		return len(n.Reason) <= reasonBytesMax && *n == Notice{Reason: n.Reason, Session: n.Session}
+	case n.Kind > Move, n.Ino == 0, n.Reason != "", n.Type&^syscall.S_IFMT != 0:
+		return false
+	case n.Victim != 0 && n.Kind != Move, n.Kind == CloseWrite && n.IsDir():
 		return false
 	}
 	isByInode := n.IsDir() && !n.Kind.ChangesName() && n.At == Place{}
