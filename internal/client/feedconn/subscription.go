@@ -43,6 +43,7 @@ type Subscription struct {
 
 	begun   chan struct{} // closed at the first reply
 	refused chan error
+	isLate  atomic.Bool // Await has given up, so its caller may have missed changes
 
 	// These belong to run.
 	isBegun, isBroken, hasWarned bool
@@ -57,7 +58,8 @@ func Subscribe(cl *cluster.Cluster, opt Options) *Subscription {
 	return s
 }
 
-// Await returns nil once each later change will have a notice or a gap. After an error the subscription keeps trying.
+// Await returns nil once each later change will have a notice or a gap. After an error the subscription keeps trying,
+// and begins with a gap.
 func (s *Subscription) Await(ctx context.Context) error {
 	select {
 	case <-s.begun:
@@ -65,6 +67,7 @@ func (s *Subscription) Await(ctx context.Context) error {
 	case err := <-s.refused:
 		return err
 	case <-ctx.Done():
+		s.isLate.Store(true)
 		return errors.New(errors.KindOf(ctx.Err()), "no leader has replied: see dfs status")
 	}
 }
@@ -82,10 +85,9 @@ func (s *Subscription) run(ctx context.Context) {
 			return
 		}
 		pause := 100 * time.Millisecond
-		switch errors.KindOf(err) {
-		case errors.KindNotLeader, errors.KindUnavailable, errors.KindTimeout, errors.KindInterrupted:
+		if isLeaderLost(err) {
 			s.isBroken = s.isBroken || s.isBegun
-		default:
+		} else {
 			s.noteRefusal(err)
 			pause = 2 * time.Second
 		}
@@ -95,8 +97,17 @@ func (s *Subscription) run(ctx context.Context) {
 	}
 }
 
+// isLeaderLost reports whether to look for another leader. Any other error is the leader's refusal.
+func isLeaderLost(err error) bool {
+	switch errors.KindOf(err) {
+	case errors.KindNotLeader, errors.KindUnavailable, errors.KindTimeout, errors.KindInterrupted:
+		return true
+	}
+	return false
+}
+
 func (s *Subscription) noteRefusal(err error) {
-	if errors.Is(err, errors.KindNotSupported) {
+	if errors.Is(err, errors.KindNotImpl) {
 		err = errors.New(errors.KindNotSupported, "the leader runs a version that has no feed of changes: upgrade all nodes")
 	}
 	if !s.isBegun && !s.isBroken {
@@ -114,7 +125,7 @@ func (s *Subscription) warnOnce(cause error) {
 }
 
 // follow receives from one leader until the stream breaks.
-func (s *Subscription) follow(ctx context.Context) error {
+func (s *Subscription) follow(ctx context.Context) (err error) {
 	searching, endSearch := context.WithTimeout(ctx, callWait)
 	defer endSearch()
 	conn, leader, err := s.cluster.Leader(searching)
@@ -124,7 +135,11 @@ func (s *Subscription) follow(ctx context.Context) error {
 		}
 		return err
 	}
-	defer s.cluster.InvalidateLeader(leader.Address)
+	defer func() {
+		if isLeaderLost(err) { // the cluster's other users wait for each search
+			s.cluster.InvalidateLeader(leader.Address)
+		}
+	}()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var missed atomic.Int32
@@ -152,7 +167,7 @@ func (s *Subscription) take(reply *lockpb.SubscribeResponse) {
 	for _, name := range reply.GetTooOld() {
 		s.opt.Warn("the changes of " + string(name) + " are not reported, because its version of dfs is too old: upgrade it")
 	}
-	if s.isBroken {
+	if s.isBroken || !s.isBegun && s.isLate.Load() {
 		s.Push(feed.NewGap("the leader has changed, or the connection to it was lost"))
 	}
 	s.isBroken, s.hasWarned = false, false
