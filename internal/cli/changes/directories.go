@@ -16,6 +16,8 @@ import (
 const (
 	// placeAge is how long a directory's place is trusted. A session that is too old to announce may have moved it.
 	placeAge = time.Minute
+	// doubtfulAge replaces placeAge for what the store says within flushWait of a gap, when it may still lack a move.
+	doubtfulAge = 100 * time.Millisecond
 	// placesMax bounds each of the two generations of places.
 	placesMax = 1 << 15
 	// flushWait is how long after its notice a change may be missing in the store.
@@ -32,11 +34,12 @@ type directories struct {
 	watch         Watch
 	recent, older map[uint64]knownPlace
 	arrived       time.Time // of the current notice
+	lastGap       time.Time // its arrival
 }
 
 type knownPlace struct {
 	feed.Place
-	since time.Time
+	expires time.Time
 }
 
 func newDirectories(w Watch) *directories {
@@ -50,23 +53,24 @@ func (d *directories) before(n feed.Queued) {
 	case n.Kind == feed.Gap:
 		clear(d.recent)
 		d.older = nil
+		d.lastGap = n.Since
 	case n.IsDir() && n.Kind.ChangesName():
-		d.remember(n.Ino, n.At)
+		d.remember(n.Ino, n.At, placeAge)
 	}
 }
 
 func (d *directories) after(n feed.Notice) {
 	if n.IsDir() && n.Kind == feed.Move {
-		d.remember(n.Ino, n.To)
+		d.remember(n.Ino, n.To, placeAge)
 	}
 }
 
-func (d *directories) remember(dir uint64, at feed.Place) {
+func (d *directories) remember(dir uint64, at feed.Place, age time.Duration) {
 	if len(d.recent) >= placesMax {
 		d.older = d.recent
 		d.recent = map[uint64]knownPlace{}
 	}
-	d.recent[dir] = knownPlace{at, time.Now()}
+	d.recent[dir] = knownPlace{at, time.Now().Add(age)}
 }
 
 // way leads from the root to a directory.
@@ -98,12 +102,16 @@ func (d *directories) placeOf(ctx context.Context, dir uint64) (feed.Place, erro
 	if !isRecent {
 		known = d.older[dir]
 	}
-	if dir == layout.RootIno || time.Since(known.since) < placeAge {
+	if dir == layout.RootIno || time.Now().Before(known.expires) {
 		return known.Place, nil
+	}
+	age := placeAge
+	if time.Since(d.lastGap) < flushWait {
+		age = doubtfulAge
 	}
 	at, err := d.search(ctx, dir)
 	if err == nil {
-		d.remember(dir, at)
+		d.remember(dir, at, age)
 	}
 	return at, err
 }
