@@ -102,6 +102,8 @@ func (s *feedService) Resolve(ctx context.Context, request *lockpb.ResolveReques
 		walked += "/" + name
 		e, isFound := f.lookup(at, name)
 		switch {
+		case f.readErr != nil:
+			return nil, f.readErr
 		case !isFound:
 			return nil, errors.New(errors.KindNotExist, "the file system has no directory %q", walked)
 		case e.Type&syscall.S_IFMT == syscall.S_IFLNK:
@@ -116,7 +118,11 @@ func (s *feedService) Resolve(ctx context.Context, request *lockpb.ResolveReques
 
 // Locate implements lockpb.FeedServer.
 func (s *feedService) Locate(ctx context.Context, dir *lockpb.Directory) (*lockpb.Place, error) {
-	parent, name := (&pathFinder{ctx: ctx, read: s.read}).nameOf(dir.GetIno())
+	f := &pathFinder{ctx: ctx, read: s.read}
+	parent, name := f.nameOf(dir.GetIno())
+	if errors.Is(f.readErr, errors.KindUnavailable) { // the client asks again; damage must not end or block its watch
+		return nil, f.readErr
+	}
 	if name == "" {
 		return nil, errors.New(errors.KindNotExist, "directory %d was not found", dir.GetIno())
 	}

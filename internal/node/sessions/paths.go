@@ -28,6 +28,8 @@ type pathFinder struct {
 	read  lockserver.BlockReader
 	reads int
 	dirs  map[uint64]string // paths found so far; "" if the search has failed
+
+	readErr error // of the last read that has failed
 }
 
 // findPaths returns the paths that it can find. A directory records its parent, but a file does not. So a file has a
@@ -131,6 +133,7 @@ func (f *pathFinder) block(a wal.Addr) ([]byte, error) {
 	}
 	results, _, err := f.read(f.ctx, []blockstore.ReadSpan{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, 0)
 	if err != nil {
+		f.readErr = err
 		return nil, err
 	}
 	return results[0].Data, nil
