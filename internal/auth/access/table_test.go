@@ -11,6 +11,7 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/wire/accountpb"
+	"dfs/internal/wire/lockpb"
 	"dfs/internal/wire/poolpb"
 )
 
@@ -65,6 +66,19 @@ func TestOnlyNodesHandleDiskKeys(t *testing.T) {
 		}
 		if !table[name].secret {
 			t.Errorf("the request of %s may be logged", name)
+		}
+	}
+}
+
+func TestFeedIsForRolesThatReadAllFiles(t *testing.T) {
+	for _, method := range []string{
+		lockpb.Feed_Subscribe_FullMethodName, lockpb.Feed_Resolve_FullMethodName, lockpb.Feed_Locate_FullMethodName,
+	} {
+		for _, role := range everyone.roles {
+			readsAll := role == pki.RoleAdmin || role == pki.RoleMount
+			if err := Check(pki.Identity{Role: role}, method); (err == nil) != readsAll {
+				t.Errorf("%s by the role %s: %v", method, role, err)
+			}
 		}
 	}
 }
