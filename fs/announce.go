@@ -29,8 +29,13 @@ func (ss *session) announceRename(r *renaming) {
 	r.cn.met(to)
 	if r.exch {
 		r.vn.met(from)
-		ss.announceMove(r.cn, from, to, 0)
-		ss.announceMove(r.vn, to, from, 0)
+		first, second := r.cn, r.vn
+		if from.place().IsTemporary() { // the old file's Delete must precede the upload's Create
+			first, second = second, first
+			from, to = to, from
+		}
+		ss.announceMove(first, from, to, 0)
+		ss.announceMove(second, to, from, 0)
 		return
 	}
 	if r.vn != nil {
@@ -91,16 +96,25 @@ func (ss *session) announceSetAttr(n *node, a SetAttr) {
 
 // announceClose announces the release of a handle that was open for writing. The caller holds no lock.
 func (ss *session) announceClose(ctx context.Context, n *node) {
-	if !ss.be.Outbox.IsOn() {
-		return
-	}
-	if n.owesGap.Swap(false) {
-		ss.announce(namelessGap)
-	}
+	owesGap := n.owesGap.Swap(false)
 	in, at := n.in.Load(), n.at.Load()
 	isRemoved := in != nil && in.Nlink == 0
-	if at != nil && !isRemoved && !feed.IsAbandoned(ctx) {
+	isComplete := !isRemoved && !feed.IsAbandoned(ctx)
+	if owesGap || isComplete && at == nil {
+		ss.announce(namelessGap)
+	}
+	if isComplete && at != nil {
 		ss.announceName(feed.CloseWrite, n.ino, syscall.S_IFREG, *at)
+	}
+}
+
+// seen notes a name from a lookup or a listing. A listing has unlocked its directory by then, so an upload may have its
+// final name already. The temporary one must not return, because it would hide the upload's close.
+func (n *node) seen(at entryAt) {
+	if at.place().IsTemporary() {
+		n.at.CompareAndSwap(nil, &entryAt{at.dir, at.name})
+	} else {
+		n.met(at)
 	}
 }
 

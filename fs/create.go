@@ -90,7 +90,7 @@ func (s *Server) Create(ctx context.Context, c *Caller, dir Ino, name string, mo
 		}
 		if err == nil && flags&syscall.O_TRUNC != 0 {
 			if e, err = s.GetAttr(ctx, c, e.Attr.Ino); err != nil {
-				_ = s.Release(ctx, id)
+				_ = s.Release(feed.Abandoned(ctx), id)
 				id = 0
 			}
 		}
@@ -174,7 +174,7 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 		return ss.answer(ctx, true)
 	})
 	if err != nil && m.id != 0 {
-		_ = s.Release(ctx, m.id)
+		_ = s.Release(feed.Abandoned(ctx), m.id)
 		m.id = 0
 	}
 	return m, err

@@ -329,6 +329,9 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 	if h == nil {
 		return errors.Of(errors.KindBadHandle)
 	}
+	if cur := s.cur.Load(); cur != nil && h.mayWrite() && cur.be.Outbox.IsOn() {
+		h.hold(cur) // its last use may have been in an earlier session
+	}
 	s.dropLocks(h)
 	h.mu.Lock()
 	ss, n, lost := h.ss, h.n, h.lost

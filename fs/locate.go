@@ -22,6 +22,6 @@ func (s *Server) LastEntry(ino uint64) (dir uint64, name string) {
 // noteEntry records the name of an inode whose lock may have to be waited for.
 func (ss *session) noteEntry(ino uint64, at entryAt) {
 	n := ss.node(ino)
-	n.met(at)
+	n.seen(at)
 	ss.put(n)
 }

@@ -176,7 +176,7 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 	defer ss.be.Clerk.Unpin(id)
 	n := ss.node(ino)
 	defer ss.put(n)
-	n.met(at)
+	n.seen(at)
 	n.kernel.Pinned(lockserver.Shared)
 	// The ilock of a child below the directory is out of order: it is not waited for.
 	if !n.lk.tryLock(false) {

@@ -20,7 +20,9 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/filerpc"
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 	"dfs/internal/net/answers"
 	"dfs/internal/net/cluster"
 	"dfs/internal/testing/fstest"
@@ -39,6 +41,7 @@ type service struct {
 	rpc   *filerpc.Server
 	conn  *grpc.ClientConn
 	filepb.FilesClient
+	outbox *feed.Outbox
 }
 
 func start(t *testing.T, opt filerpc.Options) *service {
@@ -68,7 +71,11 @@ func serve(t *testing.T, opt filerpc.Options) *service {
 	s.files, err = fs.New(fs.Options{OrphanInterval: -1})
 	must(t, err)
 	store := s.disk.Open()
-	clerk := s.locks.NewClerk(store, s.files)
+	s.outbox = feed.NewOutbox(func() {})
+	clerk := struct {
+		*fstest.Clerk
+		compat.Port[*feed.Outbox]
+	}{s.locks.NewClerk(store, s.files), compat.NewPort(s.outbox)}
 	log, err := wal.NewWriter(store, wal.Options{})
 	must(t, err)
 	must(t, s.files.Attach(ctx, fs.Backend{Store: store, Clerk: clerk, Log: log}))
