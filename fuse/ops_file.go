@@ -9,6 +9,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 )
 
 // Requests about open files: data, sync, locks.
@@ -19,7 +20,7 @@ func (c *conn) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenO
 	r.caller.KillPriv = in.Mode&gofuse.OPEN_KILL_SUIDGID != 0
 	h, info, err := c.fs.Open(r, &r.caller, fs.Ino(in.NodeId), in.Flags)
 	out.Fh, out.OpenFlags = uint64(h), c.openFlags(info)
-	c.replay.countOpen(in.NodeId, out.Fh, 1)
+	c.replay.countOpen(in.NodeId, out.Fh, in.Flags, 1)
 	return c.status(r, err)
 }
 
@@ -36,13 +37,13 @@ func (c *conn) Create(cancel <-chan struct{}, in *gofuse.CreateIn, name string, 
 	})
 	if err != nil {
 		if h != 0 {
-			_ = c.fs.Release(r, h)
+			_ = c.fs.Release(feed.Abandoned(r), h)
 		}
 		return c.status(r, err)
 	}
 	out.Fh, out.OpenFlags = uint64(h), c.openFlags(info)
 	c.fillEntry(r, in.NodeId, name, &e, &out.EntryOut)
-	c.replay.countOpen(out.NodeId, out.Fh, 1)
+	c.replay.countOpen(out.NodeId, out.Fh, in.Flags, 1)
 	return gofuse.OK
 }
 
@@ -59,7 +60,7 @@ func (c *conn) Tmpfile(cancel <-chan struct{}, in *gofuse.CreateIn, out *gofuse.
 	e.NameCacheable = false // it has no name
 	out.Fh, out.OpenFlags = uint64(h), c.openFlags(info)
 	c.fillEntry(r, in.NodeId, "", &e, &out.EntryOut)
-	c.replay.countOpen(out.NodeId, out.Fh, 1)
+	c.replay.countOpen(out.NodeId, out.Fh, in.Flags, 1)
 	return gofuse.OK
 }
 
@@ -201,7 +202,7 @@ func (c *conn) Release(cancel <-chan struct{}, in *gofuse.ReleaseIn) {
 	r := c.begin(cancel, &in.InHeader, "release")
 	defer c.end(r)
 	c.failed.Delete(in.Fh)
-	c.replay.countOpen(in.NodeId, in.Fh, -1)
+	c.replay.countOpen(in.NodeId, in.Fh, in.Flags, -1)
 	c.status(r, c.fs.Release(r, fs.Handle(in.Fh)))
 }
 

@@ -58,6 +58,7 @@ func (c *conn) Lookup(cancel <-chan struct{}, h *gofuse.InHeader, name string, o
 	if err == nil {
 		err = c.checkLocalUse(r, name, &e.Attr)
 	}
+	c.replay.removedIf(errors.Is(err, errors.KindNotExist), at)
 	defer c.guards.AfterLookup(h.Pid, at, err == nil)
 	switch c.renames.Judge(h.Pid, c.lookedUp(r, name, &e, err, lease)) {
 	case renamerace.Restart:
@@ -138,7 +139,9 @@ func (c *conn) Unlink(cancel <-chan struct{}, h *gofuse.InHeader, name string) g
 	r := c.begin(cancel, h, "unlink")
 	defer c.end(r)
 	c.releases.removed.Store(true)
-	return c.status(r, c.lasting(r, func() error { return c.fs.Unlink(r, &r.caller, fs.Ino(h.NodeId), name) }))
+	err := c.lasting(r, func() error { return c.fs.Unlink(r, &r.caller, fs.Ino(h.NodeId), name) })
+	c.replay.removedIf(err == nil, dcache.Name{Dir: h.NodeId, Name: name})
+	return c.status(r, err)
 }
 
 func (c *conn) Rmdir(cancel <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
@@ -151,6 +154,7 @@ func (c *conn) Rmdir(cancel <-chan struct{}, h *gofuse.InHeader, name string) go
 	if r.caller.Takes != 0 && errors.Is(err, errors.KindStale) {
 		c.renames.RmdirRefused(h.Pid)
 	}
+	c.replay.removedIf(err == nil, at)
 	return c.status(r, err)
 }
 
@@ -186,6 +190,7 @@ func (c *conn) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, oldName, newN
 		c.renames.RenameRefused(in.Pid, to)
 	}
 	if err == nil {
+		c.replay.renamed(from, to, in.Flags&unix.RENAME_EXCHANGE != 0)
 		c.cache.Moved(from, to)
 		if in.Flags&unix.RENAME_EXCHANGE != 0 {
 			c.cache.Moved(to, from)
@@ -202,7 +207,7 @@ func (c *conn) OpenDir(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse.Op
 	defer c.end(r)
 	h, err := c.fs.OpenDir(r, &r.caller, fs.Ino(in.NodeId))
 	out.Fh = uint64(h)
-	c.replay.countOpen(in.NodeId, out.Fh, 1)
+	c.replay.countOpen(in.NodeId, out.Fh, in.Flags, 1)
 	if err == nil && c.cache.OpenListing(in.NodeId, out.Fh) {
 		out.OpenFlags = gofuse.FOPEN_CACHE_DIR | gofuse.FOPEN_KEEP_CACHE
 	}
@@ -251,7 +256,7 @@ func (c *conn) ReleaseDir(in *gofuse.ReleaseIn) {
 	r := c.begin(nil, &in.InHeader, "releasedir")
 	defer c.end(r)
 	c.cache.CloseListing(in.Fh)
-	c.replay.countOpen(in.NodeId, in.Fh, -1)
+	c.replay.countOpen(in.NodeId, in.Fh, in.Flags, -1)
 	c.status(r, c.fs.ReleaseDir(r, fs.Handle(in.Fh)))
 }
 

@@ -50,15 +50,33 @@ func (p replaying) countLookup(at dcache.Name, delta int) {
 }
 
 // countOpen counts a handle, unless it is that of a failed open.
-func (p replaying) countOpen(node, handle uint64, delta int) {
+func (p replaying) countOpen(node, handle uint64, flags uint32, delta int32) {
 	if p.isOn() && handle != 0 {
-		p.Nodes.CountOpen(node, delta)
+		p.Nodes.CountOpen(node, flags, delta)
 	}
 }
 
 func (p replaying) named(r *inflight, at feed.Place, a *fs.Attr) {
-	if p.isOn() && p.Nodes.Named(at, uint64(a.Ino), a.Mode, r.pid) && r.op == opLookup {
+	if !p.isOn() {
+		return
+	}
+	movesDir := p.Nodes.Named(at, uint64(a.Ino), a.Mode, r.pid)
+	if r.op == opLookup && movesDir {
 		p.Yield(r, at.Dir)
+	} else if r.op != opLookup && r.op != "readdirplus" {
+		p.Nodes.Created(uint64(a.Ino))
+	}
+}
+
+func (p replaying) removedIf(isRemoved bool, at dcache.Name) {
+	if p.isOn() && isRemoved {
+		p.Nodes.Removed(feed.Place(at))
+	}
+}
+
+func (p replaying) renamed(from, to dcache.Name, isExchange bool) {
+	if p.isOn() {
+		p.Nodes.Renamed(feed.Place(from), feed.Place(to), isExchange, true)
 	}
 }
 

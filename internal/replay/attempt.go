@@ -6,6 +6,7 @@ import (
 	stderrors "errors"
 	"time"
 
+	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 	"dfs/internal/replay/helper"
@@ -29,6 +30,7 @@ type attempt struct {
 	*Replayer
 	n      feed.Queued
 	care   caution
+	isWeak bool     // it raises IN_ATTRIB instead of the exact event
 	hidden []uint64 // directories that have lost their entry
 }
 
@@ -44,6 +46,7 @@ func (a *attempt) run(ctx context.Context) error {
 	if !stderrors.Is(err, errInUse) {
 		return err
 	}
+	a.isWeak = true
 	if a.n.Kind == feed.Move {
 		return cmp.Or(a.raiseAttrib(ctx, a.n.At), a.raiseAttrib(ctx, a.n.To))
 	}
@@ -63,6 +66,9 @@ func (a *attempt) raiseExact(ctx context.Context) error {
 		return a.move(ctx)
 	}
 	op := opOf(&a.n.Notice)
+	if op == helper.Rmdir && a.entered[1] != 0 {
+		a.leave(ctx) // a descriptor in or below the directory would delay its IN_DELETE_SELF
+	}
 	if isWithoutParent := a.n.At.Dir == 0 || a.n.Ino == root; isWithoutParent && !a.n.Kind.ChangesName() {
 		return a.touchDir(ctx, op)
 	}
@@ -102,9 +108,9 @@ func (a *attempt) phantom() uint64 { return phantomOf(a.n.Ino, a.n.IsDir()) }
 // any other node for dead from then on, so that gets the substitute.
 func (a *attempt) bindGone(ctx context.Context, at feed.Place, id, substitute uint64) binding {
 	if a.care < phantomsOnly && a.isGone(ctx, id) {
-		return binding{at: at, node: id, isGone: true}
+		return binding{at: at, node: id, isGone: true, removed: id}
 	}
-	return binding{at: at, node: substitute}
+	return binding{at: at, node: substitute, removed: id}
 }
 
 // isGone reports whether the kernel has a node that has lost its last name, and that can be staged.
@@ -112,12 +118,16 @@ func (a *attempt) isGone(ctx context.Context, id uint64) bool {
 	if n, _ := a.Nodes.get(id); id == root || !n.canBeStagedWhenGone() {
 		return false
 	}
+	attr, err := a.stat(ctx, id)
+	return errors.Is(err, errors.KindStale) || err == nil && attr.Nlink == 0
+}
+
+func (a *attempt) stat(ctx context.Context, id uint64) (fs.Attr, error) {
 	attr, unpin, err := a.opt.Files.Pin(ctx, id)
-	if err != nil {
-		return errors.Is(err, errors.KindStale)
+	if err == nil {
+		unpin()
 	}
-	unpin()
-	return attr.Nlink == 0
+	return attr, err
 }
 
 // move uses the real node if the kernel still has it under the old name. Its watchers then get IN_MOVE_SELF, and
@@ -136,7 +146,7 @@ func (a *attempt) move(ctx context.Context) error {
 		return err
 	}
 	source := binding{at: from, node: a.phantom()}
-	hasLeft := live != a.n.Ino && a.Nodes.isOnlyAt(a.n.Ino, from)
+	hasLeft := live != a.n.Ino && (a.Nodes.isOnlyAt(a.n.Ino, from) || a.Nodes.entryAt(from) == a.n.Ino)
 	if hasLeft && to.Dir != outside && a.care < phantomsOnly {
 		source.node = a.n.Ino
 	}
@@ -163,6 +173,9 @@ func (a *attempt) change(ctx context.Context, op helper.Op, names ...binding) er
 // awaitUnused returns errInUse if a name cannot be hidden soon. The Stage decides again, under the kernel's locks.
 func (a *attempt) awaitUnused(ctx context.Context, b binding) error {
 	live, err := a.Stage.find(ctx, b.at)
+	if n, _ := a.Nodes.get(live); n.isLocal && n.at == b.at && live != a.n.Ino {
+		return errInUse // a later change on this mount has had its events, which this one would contradict
+	}
 	patience := max(time.Until(a.n.Since.Add(useWait)), 2*quiet)
 	if err == nil && !poll(ctx, patience, func() bool { return a.Stage.mayHide(b, live) }) {
 		return errInUse
@@ -173,77 +186,19 @@ func (a *attempt) awaitUnused(ctx context.Context, b binding) error {
 // evict removes the kernel's entry for a name. A creation never trusts the cache, and the Stage refuses its second step.
 func (a *attempt) evict(ctx context.Context, b binding) {
 	if a.care >= evicting && b.node != 0 {
-		_ = a.perform(ctx, helper.Call{Op: helper.Create, Name: b.at.Name}, &script{bindings: []binding{{at: b.at}}})
+		absent := binding{at: b.at, removed: b.removed}
+		_ = a.perform(ctx, helper.Call{Op: helper.Create, Name: b.at.Name}, &script{bindings: []binding{absent}})
 	}
-}
-
-// touchName raises an event about the file that the notice names.
-func (a *attempt) touchName(ctx context.Context, op helper.Op, at feed.Place) error {
-	live, err := a.Stage.find(ctx, at)
-	if isReplaced := live != 0 && live != a.n.Ino; err != nil || isReplaced {
-		return err // the event would be taken for the new file's, which may be incomplete
-	}
-	b := binding{at: at, node: a.n.Ino}
-	if !a.touchesRealNode(ctx, op, live) {
-		b.node = a.phantom()
-		if err := a.awaitUnused(ctx, b); err != nil {
-			return err
-		}
-	}
-	return a.touch(ctx, op, b, live)
-}
-
-func (a *attempt) touchesRealNode(ctx context.Context, op helper.Op, live uint64) bool {
-	switch {
-	case !a.Nodes.knows(a.n.Ino) || a.care >= phantomsOnly:
-		return false
-	case a.n.IsDir():
-		return live != 0
-	case op != helper.CloseWrite:
-		return true
-	}
-	attr, unpin, err := a.opt.Files.Pin(ctx, a.n.Ino)
-	if err != nil {
-		return true // it is gone, or the call fails too
-	}
-	unpin()
-	return attr.Mode&0o111 == 0 // while the helper has a program open for writing, execve fails with ETXTBSY
-}
-
-func (a *attempt) touch(ctx context.Context, op helper.Op, b binding, live uint64) error {
-	if b.node != live {
-		a.evict(ctx, b)
-	}
-	return a.perform(ctx, helper.Call{Op: op, Name: b.at.Name, Node: b.node}, &script{op: op, bindings: []binding{b}, node: b.node})
-}
-
-// touchDir raises an event about the notice's directory, wherever that is.
-func (a *attempt) touchDir(ctx context.Context, op helper.Op) error {
-	if isReached, err := a.enter(ctx, 0, a.n.Ino); err != nil || !isReached {
-		return err
-	}
-	return a.perform(ctx, helper.Call{Op: op, Node: a.n.Ino}, &script{op: op, node: a.n.Ino})
-}
-
-// raiseAttrib raises the one event that hides nothing.
-func (a *attempt) raiseAttrib(ctx context.Context, at feed.Place) error {
-	if at.Dir == 0 {
-		return a.touchDir(ctx, helper.Attrib)
-	}
-	at, err := a.reach(ctx, 0, at)
-	if err != nil || at.Dir == outside {
-		return err
-	}
-	live, err := a.Stage.find(ctx, at)
-	if err != nil {
-		return err
-	}
-	return a.touch(ctx, helper.Attrib, binding{at: at, node: cmp.Or(live, a.phantom())}, live)
 }
 
 // perform returns why the Stage has refused a call, in place of the errno. The reason is only text: a name that came into
 // use at the last moment deserves another exact attempt.
 func (a *attempt) perform(ctx context.Context, call helper.Call, s *script) error {
+	for _, b := range s.bindings {
+		if isReal(b.node) {
+			_, _ = a.stat(ctx, b.node) // this waits for the lock while the helper holds none of the kernel's
+		}
+	}
 	err := a.call(ctx, call, s)
 	a.hidden = append(a.hidden, s.hiddenDirs...)
 	if err != nil && s.refusal != nil {

@@ -62,12 +62,14 @@ func (d *newDirs) forget(dir uint64) {
 	delete(d.nodes.visitors, dir)
 }
 
-// await returns when events in dir may be raised.
+func (d *newDirs) has(dir uint64) bool {
+	_, isNew := d.raised[dir]
+	return isNew
+}
+
+// await returns when events in a new directory may be raised.
 func (d *newDirs) await(ctx context.Context, dir uint64) {
-	times, isNew := d.raised[dir]
-	if !isNew {
-		return
-	}
+	times := d.raised[dir]
 	defer d.forget(dir)
 	began := time.Now()
 	credit := vainMax - max(0, time.Until(d.repaid))/vainShare

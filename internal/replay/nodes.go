@@ -12,11 +12,9 @@ import (
 
 const (
 	root = uint64(fs.RootIno)
-	// nodesMax bounds the nodes that are described, at about 200 bytes each. The kernel spends five times that on an inode.
+	// nodesMax bounds the nodes that are described, at about 250 bytes each. The kernel spends four times that on an inode.
 	// A further node counts as in use.
 	nodesMax = 1 << 20
-	// quiet is how long after a task's last request its call may still open, enter or mount what it has looked up.
-	quiet = 10 * time.Millisecond
 )
 
 // Nodes describes the nodes that the kernel has, and what the tasks other than the helper do with them. It is safe for
@@ -27,24 +25,26 @@ type Nodes struct {
 
 	mu       sync.Mutex
 	table    map[uint64]*node
-	lookups  map[feed.Place]int  // in flight
-	visitors map[uint64][]uint32 // the threads that have looked at a new directory; see newDirs
+	entries  map[feed.Place]uint64 // the node whose last place this is, until the kernel loses that entry
+	lookups  map[feed.Place]int    // in flight
+	visitors map[uint64][]uint32   // the threads that have looked at a new directory; see newDirs
 }
 
 type node struct {
-	fileType      uint32
-	at            feed.Place // where the kernel was last given the node
-	hasOtherNames bool       // the kernel may have the file at other places too
-	opens         int32
-	requests      int32 // in flight
-	lastUse       time.Time
+	fileType       uint32
+	at             feed.Place // where the kernel was last given the node
+	hasOtherNames  bool       // the kernel may have the file at other places too
+	isLocal        bool       // a call on this mount has put it there
+	opens, writers int32
+	requests       int32 // in flight
+	lastUse        time.Time
 }
 
 func (n node) isDir() bool { return n.fileType == syscall.S_IFDIR }
 
 func newNodes(kernel Kernel) *Nodes {
 	return &Nodes{kernel: kernel, table: map[uint64]*node{root: {fileType: syscall.S_IFDIR}},
-		lookups: map[feed.Place]int{}, visitors: map[uint64][]uint32{}}
+		entries: map[feed.Place]uint64{}, lookups: map[feed.Place]int{}, visitors: map[uint64][]uint32{}}
 }
 
 // CountRequest notes the beginning (1) or the end (-1) of a request about a node.
@@ -67,12 +67,15 @@ func (t *Nodes) CountLookup(at feed.Place, delta int) {
 	}
 }
 
-// CountOpen notes an open (1) or a release (-1).
-func (t *Nodes) CountOpen(id uint64, delta int) {
+// CountOpen notes an open (1) or a release (-1) with these O_* flags.
+func (t *Nodes) CountOpen(id uint64, flags uint32, delta int32) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n := t.table[id]; n != nil {
-		n.opens = max(0, n.opens+int32(delta))
+		n.opens = max(0, n.opens+delta)
+		if flags&syscall.O_ACCMODE != syscall.O_RDONLY {
+			n.writers = max(0, n.writers+delta)
+		}
 	}
 }
 
@@ -90,6 +93,40 @@ func (t *Nodes) Named(at feed.Place, id uint64, mode, thread uint32) (movesDir b
 	return movesDir
 }
 
+// Created follows Named if the reply is to a creation.
+func (t *Nodes) Created(id uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := t.table[id]; n != nil {
+		n.isLocal = true
+	}
+}
+
+// Removed notes that the kernel loses its entry at a place.
+func (t *Nodes) Removed(at feed.Place) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.entries, at)
+}
+
+// Renamed notes that the kernel moves an entry, or exchanges two. isLocal is false for a replay.
+func (t *Nodes) Renamed(from, to feed.Place, isExchange, isLocal bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	moving := map[feed.Place]uint64{to: t.entries[from]}
+	if isExchange {
+		moving[from] = t.entries[to]
+	}
+	delete(t.entries, from)
+	delete(t.entries, to)
+	for at, id := range moving {
+		if n := t.table[id]; n != nil {
+			n.at, n.isLocal = at, isLocal
+			t.entries[at] = id
+		}
+	}
+}
+
 // staged is Named for a reply to the helper.
 func (t *Nodes) staged(at feed.Place, id uint64, mode uint32) {
 	t.mu.Lock()
@@ -103,20 +140,31 @@ func (t *Nodes) place(at feed.Place, id uint64, mode uint32) *node {
 		n = &node{fileType: mode & syscall.S_IFMT}
 		t.table[id] = n
 	}
-	if n != nil && at.IsValid() {
-		n.hasOtherNames = n.hasOtherNames || !n.isDir() && n.at.IsValid() && n.at != at
-		n.at = at
+	if n == nil || !at.IsValid() {
+		return n
 	}
+	if n.at != at {
+		hasEntry := t.unindex(id, n)
+		n.hasOtherNames = n.hasOtherNames || hasEntry && !n.isDir()
+		n.at, n.isLocal = at, false
+	}
+	t.entries[at] = id
 	return n
 }
 
-// moved notes that the kernel moves its entry of a node.
-func (t *Nodes) moved(id uint64, to feed.Place) {
+func (t *Nodes) unindex(id uint64, n *node) (hadEntry bool) {
+	hadEntry = t.entries[n.at] == id
+	if hadEntry {
+		delete(t.entries, n.at)
+	}
+	return hadEntry
+}
+
+// entryAt returns the node that the kernel has at a place, which another mount may have moved or removed since.
+func (t *Nodes) entryAt(at feed.Place) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n := t.table[id]; n != nil {
-		n.at = to
-	}
+	return t.entries[at]
 }
 
 func (t *Nodes) used(id uint64, n *node, thread uint32) {
@@ -131,7 +179,8 @@ func (t *Nodes) used(id uint64, n *node, thread uint32) {
 func (t *Nodes) Forgotten(id uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.knows(id) {
+	if n := t.table[id]; n != nil && !t.knows(id) {
+		t.unindex(id, n)
 		delete(t.table, id)
 	}
 }
@@ -154,52 +203,4 @@ func (t *Nodes) get(id uint64) (node, bool) {
 func (t *Nodes) isOnlyAt(id uint64, at feed.Place) bool {
 	n, isKnown := t.get(id)
 	return isKnown && n.at == at && !n.hasOtherNames
-}
-
-func (t *Nodes) isBeingLookedUp(at feed.Place) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.lookups[at] > 0
-}
-
-// isInUse reports whether a task would notice if the kernel lost its entry for the node at a place.
-func (t *Nodes) isInUse(at feed.Place, id uint64) bool {
-	if !t.knows(id) {
-		return false
-	}
-	before, isQuiet := t.quietSince(at, id)
-	if !isQuiet || t.occupied.has(t.kernel, at.Name, before) {
-		return true
-	}
-	after, isQuiet := t.quietSince(at, id) // the scan has taken time
-	return !isQuiet || after.After(before)
-}
-
-// quietSince returns the time since which the tasks have left a node alone. An open directory does not count, because it
-// gets its old entry back at the next LOOKUP.
-func (t *Nodes) quietSince(at feed.Place, id uint64) (since time.Time, isQuiet bool) {
-	isLookedUp := t.isBeingLookedUp(at)
-	n, isDescribed := t.get(id)
-	isBusy := isLookedUp || n.requests > 0 || n.opens > 0 && !n.isDir()
-	since = n.lastUse.Add(quiet)
-	return since, isDescribed && !isBusy && !time.Now().Before(since)
-}
-
-// occupiedNames caches Kernel.OccupiedNames, which reads files of every process.
-type occupiedNames struct {
-	mu             sync.Mutex
-	names          map[string]bool
-	began, expires time.Time
-}
-
-// has uses no scan that began before a time. Otherwise scans take at most a fifth of the time.
-func (o *occupiedNames) has(kernel Kernel, name string, notBefore time.Time) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if now := time.Now(); o.began.Before(notBefore) || now.After(o.expires) {
-		o.began = now
-		o.names = kernel.OccupiedNames()
-		o.expires = now.Add(max(quiet, 5*time.Since(now)))
-	}
-	return o.names[name]
 }

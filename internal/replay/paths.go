@@ -17,7 +17,7 @@ const (
 
 // reach makes the helper open the directory of a place. It returns the place, or one outside if no watch can be there.
 func (a *attempt) reach(ctx context.Context, slot int, at feed.Place) (feed.Place, error) {
-	if a.Nodes.knows(at.Dir, a.n.Ino) {
+	if a.Nodes.knows(at.Dir, a.n.Ino, a.n.Victim) {
 		if isReached, err := a.enter(ctx, slot, at.Dir); err != nil || isReached {
 			return at, err
 		}

@@ -1,11 +1,13 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"syscall"
+	"time"
 
 	"dfs/fs"
 	"dfs/internal/base/feed"
@@ -64,6 +66,7 @@ type Replayer struct {
 	opt     Options
 	kernel  Kernel
 	newDirs newDirs
+	turnEnd time.Time // see giveWay
 }
 
 // New returns a Replayer. Run starts it.
@@ -99,22 +102,58 @@ func (r *Replayer) replay(ctx context.Context, n feed.Queued) {
 		r.warn(n.Reason)
 		return
 	}
-	r.newDirs.await(ctx, n.At.Dir)
-	r.newDirs.await(ctx, n.To.Dir)
+	for _, dir := range []uint64{n.At.Dir, n.To.Dir} {
+		if r.newDirs.has(dir) {
+			r.leave(ctx)
+			r.newDirs.await(ctx, dir)
+		}
+	}
 	// A watch keeps its inode in the kernel.
 	if !r.Nodes.knows(n.At.Dir, n.To.Dir, n.Ino, n.Victim) {
 		return
 	}
+	r.giveWay(ctx, n.At.Dir)
 	defer r.kernel.Uncache(n.At, n.To)()
 	var err error
-	for _, care := range []caution{direct, evicting, phantomsOnly, attribOnly, attribOnly} {
-		if err = (&attempt{Replayer: r, n: n, care: care}).run(ctx); err == nil || ctx.Err() != nil {
+	for _, care := range []caution{direct, evicting, evicting, phantomsOnly, attribOnly, attribOnly} {
+		a := attempt{Replayer: r, n: n, care: care}
+		cause := cmp.Or(err, errInUse)
+		err = a.run(ctx)
+		if err == nil && a.isWeak && n.Kind != feed.Attrib {
+			r.log.Warn("inotify has reported a change of another mount only as IN_ATTRIB",
+				"change", n.Kind.String(), "cause", explain(cause))
+		}
+		if err == nil || ctx.Err() != nil {
 			return
 		}
 		r.log.Debug("a replay has failed", "kind", n.Kind, "name", n.At.Name, "caution", care, "error", err)
 		r.leave(ctx)
 	}
 	r.warn(fmt.Sprintf("no event was raised for %q: %s", n.At.Name, explain(err)))
+}
+
+const (
+	// burstBytes is the backlog from which a writer counts as being in a burst: a few hundred notices.
+	burstBytes = 32 << 10
+	// A burst has ended after burstPause without a notice. Until then, the writer and the replay take turns.
+	burstPause = 100 * time.Millisecond
+	writerTurn = 500 * time.Millisecond
+	replayTurn = 50 * time.Millisecond
+)
+
+// giveWay waits while another mount is in a burst of changes to dir. Each replay there would take the directory's lock
+// from that writer. A queue that is filling up ends the wait.
+func (r *Replayer) giveWay(ctx context.Context, dir uint64) {
+	isOver := func() bool {
+		newest, bytes := r.opt.Notices.Backlog()
+		isBurst := bytes > burstBytes && newest.At.Dir == dir && time.Since(newest.Since) < burstPause
+		return !isBurst || bytes > feed.QueueBytesMax/2
+	}
+	if time.Now().After(r.turnEnd) && !isOver() {
+		r.leave(ctx)
+		poll(ctx, writerTurn, isOver)
+		r.turnEnd = time.Now().Add(replayTurn)
+	}
 }
 
 func (r *Replayer) warn(cause string) {

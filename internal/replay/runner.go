@@ -72,8 +72,12 @@ func (r *runner) ensureHelper(ctx context.Context) error {
 // call makes a call whose requests are answered from s.
 func (r *runner) call(ctx context.Context, call helper.Call, s *script) error {
 	running := &runningCall{done: make(chan struct{})}
-	if call.Op == helper.Rename {
+	switch call.Op {
+	case helper.Rename:
 		running.dirs = slices.Clone(r.entered[:])
+	case helper.Create, helper.Mkdir, helper.Unlink, helper.Rmdir:
+		running.dirs = []uint64{r.entered[0]}
+	default:
 	}
 	for pause := r.begin(running); pause > 0; pause = r.begin(running) {
 		if err := retry.Sleep(ctx, pause); err != nil {
@@ -128,7 +132,7 @@ func (r *runner) pause(d time.Duration) *runningCall {
 //  2. __d_unalias only tries to take the old parent's lock and the rename lock. A replay may hold either.
 //  3. The program's call would fail with ESTALE.
 //
-// A replayed rename into dir waits for the LOOKUP. The kernel's one retry then comes after that rename.
+// A call that changes dir waits for the LOOKUP. The kernel's one retry then comes after that call.
 func (r *runner) Yield(ctx context.Context, dir uint64) {
 	defer r.pause(yieldPause)
 	for range yieldWait / (yieldPause / 2) {

@@ -20,12 +20,14 @@ const (
 	arrivalPoll = 2 * time.Millisecond
 	// pinMax bounds a pin, so that a helper without a CPU does not stall other mounts.
 	pinMax = 2 * time.Second
+	// childWait bounds a LOOKUP's wait for the lock of what it finds. The helper may have whole directories locked meanwhile.
+	childWait = 500 * time.Millisecond
 )
 
 var (
 	errUnscripted = stderrors.New("the kernel has sent a request that the replay did not expect")
 	errInUse      = stderrors.New("the name is in use")
-	errChanged    = stderrors.New("the name has changed during the replay")
+	errChanged    = stderrors.New("the file has changed during the replay")
 )
 
 // binding is what the helper finds at a name.
@@ -34,9 +36,15 @@ type binding struct {
 	node   uint64 // 0: nothing
 	isGone bool   // the node has lost its last name
 	// from is the old name of a move to this name. If the kernel has the file only there, it has no entry here to lose.
-	from  feed.Place
-	isSet bool // the kernel has asked, so its entry has the timeout 0
+	from feed.Place
+	// removed has lost this name in the replayed change, so the kernel may lose its entry even while that is in use.
+	removed uint64
+	// subject is the only node that may live under the name, unless it is 0.
+	subject uint64
+	isSet   bool // the kernel has asked, so its entry has the timeout 0
 }
+
+func isReal(node uint64) bool { return node != 0 && !IsPhantom(node) }
 
 // script says how the requests of one call are answered.
 type script struct {
@@ -63,7 +71,8 @@ type Stage struct {
 
 	mu     sync.Mutex // held during a request; the helper makes one at a time
 	script *script
-	unpin  func() // for the attributes in the last reply
+	last   fs.Attr // in the last reply that had any
+	unpin  func()  // for those attributes
 }
 
 func (s *Stage) begin(next *script) {
@@ -71,6 +80,7 @@ func (s *Stage) begin(next *script) {
 	defer s.mu.Unlock()
 	s.release()
 	s.script = next
+	s.last = fs.Attr{}
 }
 
 func (s *Stage) end() { s.begin(nil) }
@@ -84,13 +94,16 @@ func (s *Stage) release() {
 	}
 }
 
-// serve runs the handler of a request. A new request proves that the kernel has taken the last reply.
-func (s *Stage) serve(handle func() (fs.Attr, error)) (fs.Attr, error) {
+// serve runs the handler of a request about a node. A new request proves that the kernel has taken the last reply. The
+// pin of that reply stays for the same node, or a busy writer would change its size before each Touch.
+func (s *Stage) serve(node uint64, handle func() (fs.Attr, error)) (fs.Attr, error) {
 	s.serving.Add(1)
 	defer s.serving.Add(-1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.release()
+	if node != uint64(s.last.Ino) {
+		s.release()
+	}
 	if s.script == nil {
 		return fs.Attr{}, errUnscripted
 	}
@@ -103,15 +116,18 @@ func (s *Stage) serve(handle func() (fs.Attr, error)) (fs.Attr, error) {
 
 // Lookup answers a LOOKUP. The inode number 0 stands for a missing name. After an error the kernel must keep its entry.
 func (s *Stage) Lookup(ctx context.Context, r Request, at feed.Place) (fs.Attr, error) {
-	return s.serve(func() (a fs.Attr, err error) {
+	return s.serve(at.Dir, func() (a fs.Attr, err error) {
 		i := slices.IndexFunc(s.script.bindings, func(b binding) bool { return b.at == at })
 		if i < 0 {
 			return a, errUnscripted
 		}
 		b := &s.script.bindings[i]
 		live, err := s.find(ctx, at)
+		s.release()
 		if err == nil && b.node != 0 {
-			a, err = s.attrOf(ctx, r, b.node)
+			bounded, cancel := context.WithTimeout(ctx, childWait)
+			defer cancel()
+			a, err = s.attrOf(bounded, r, b.node)
 		}
 		if err == nil && live != b.node {
 			err = s.checkPretence(*b, live, a)
@@ -120,7 +136,8 @@ func (s *Stage) Lookup(ctx context.Context, r Request, at feed.Place) (fs.Attr, 
 			return a, err
 		}
 		b.isSet = true
-		if b.node != 0 && !IsPhantom(b.node) {
+		s.nodes.Removed(at)
+		if isReal(b.node) {
 			s.kernel.Referenced(b.node)
 			s.nodes.staged(at, b.node, a.Mode)
 		}
@@ -135,6 +152,9 @@ func (s *Stage) checkPretence(b binding, live uint64, shown fs.Attr) error {
 	if isRealDir && !b.isGone && !s.nodes.isOnlyAt(b.node, b.at) {
 		return errChanged
 	}
+	if isReplaced := b.subject != 0 && live != 0 && live != b.subject; isReplaced {
+		return errChanged
+	}
 	if !s.mayHide(b, live) {
 		return errInUse
 	}
@@ -144,7 +164,12 @@ func (s *Stage) checkPretence(b binding, live uint64, shown fs.Attr) error {
 	return nil
 }
 
+// mayHide reports whether the kernel may lose its entry at a name. That entry has the live node, or one that has left.
 func (s *Stage) mayHide(b binding, live uint64) bool {
+	former := s.nodes.entryAt(b.at)
+	if !slices.Contains([]uint64{live, b.node, b.removed}, former) && s.nodes.isInUse(b.at, former) {
+		return false
+	}
 	return b.from.IsValid() && s.nodes.isOnlyAt(live, b.from) || !s.nodes.isInUse(b.at, live)
 }
 
@@ -157,13 +182,13 @@ func (s *Stage) find(ctx context.Context, at feed.Place) (uint64, error) {
 
 // GetAttr answers a GETATTR.
 func (s *Stage) GetAttr(ctx context.Context, r Request, node uint64) (fs.Attr, error) {
-	return s.serve(func() (fs.Attr, error) { return s.attrOf(ctx, r, node) })
+	return s.serve(node, func() (fs.Attr, error) { return s.attrOf(ctx, r, node) })
 }
 
 // GetXattr answers a GETXATTR, with nil if there is no such attribute. A real node has its true ACL, because the kernel
 // caches that for all tasks.
 func (s *Stage) GetXattr(ctx context.Context, node uint64, name string) (value []byte, err error) {
-	_, err = s.serve(func() (_ fs.Attr, err error) {
+	_, err = s.serve(node, func() (_ fs.Attr, err error) {
 		if !IsPhantom(node) {
 			value, err = s.files.GetXattr(ctx, node, name)
 		}
@@ -177,7 +202,8 @@ func (s *Stage) GetXattr(ctx context.Context, node uint64, name string) (value [
 
 // attrOf gives a removed inode one link. The kernel raises IN_DELETE_SELF for an inode without links, and that event must
 // wait for the replay of the removal.
-func (s *Stage) attrOf(ctx context.Context, r Request, id uint64) (fs.Attr, error) {
+func (s *Stage) attrOf(ctx context.Context, r Request, id uint64) (a fs.Attr, err error) {
+	defer func() { s.last = a }()
 	if IsPhantom(id) {
 		return phantomAttr(id), nil
 	}
@@ -188,6 +214,7 @@ func (s *Stage) attrOf(ctx context.Context, r Request, id uint64) (fs.Attr, erro
 	} else if err != nil {
 		return a, err
 	}
+	s.release()
 	s.keepPinned(r, unpin)
 	if a.Nlink == 0 && n.canBeStagedWhenGone() {
 		a.Nlink = 1
@@ -229,27 +256,37 @@ func (s *Stage) keepPinned(r Request, unpin func()) {
 //
 // Each name must have been staged. An entry from the kernel's cache is a true one, which the kernel would now remove or move.
 func (s *Stage) Change(op helper.Op, places ...feed.Place) (fs.Attr, error) {
-	return s.serve(func() (fs.Attr, error) {
+	return s.serve(0, func() (fs.Attr, error) {
 		isStaged := func(b binding, at feed.Place) bool { return b.at == at && b.isSet }
 		if op != s.script.op || !slices.EqualFunc(s.script.bindings, places, isStaged) {
 			return fs.Attr{}, errUnscripted
 		}
 		if op == helper.Rename {
-			s.nodes.moved(s.script.bindings[0].node, places[1])
+			s.nodes.Renamed(places[0], places[1], false, false)
+		} else {
+			s.nodes.Removed(places[0])
 		}
 		return phantomAttr(s.script.node), nil
 	})
 }
 
 // Touch confirms a request that would change a node. For Modify it returns the node's attributes.
+//
+// Their size must be that of the last reply, which the helper has seen the kernel take. fuse_do_setattr would take another
+// size for a truncation, and put zeros into cached pages.
 func (s *Stage) Touch(ctx context.Context, r Request, op helper.Op, node uint64) (fs.Attr, error) {
-	return s.serve(func() (fs.Attr, error) {
+	return s.serve(node, func() (fs.Attr, error) {
 		switch {
 		case op != s.script.op || node != s.script.node:
 			return fs.Attr{}, errUnscripted
-		case op == helper.Modify:
-			return s.attrOf(ctx, r, node)
+		case op != helper.Modify:
+			return fs.Attr{}, nil
 		}
-		return fs.Attr{}, nil
+		before := s.last
+		a, err := s.attrOf(ctx, r, node)
+		if err == nil && a.Mode&syscall.S_IFMT == syscall.S_IFREG && a.Size != before.Size {
+			err = errChanged
+		}
+		return a, err
 	})
 }

@@ -27,7 +27,7 @@ func OccupiedNames(device int) map[string]bool {
 		view := link("ns/mnt") + root
 		if !isRead[view] {
 			table := Task{PID: uint32(pid)}.file("mountinfo")
-			isRead[view] = table != ""
+			isRead[view] = table != "" && view != ""
 			points = append(points, names.addMounts(parseMounts(table), device)...)
 		}
 		dirs = append(dirs, root, link("cwd"))

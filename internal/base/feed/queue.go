@@ -108,6 +108,16 @@ func (q *Queue) Take(limit int) (notices []Notice) {
 	return notices
 }
 
+// Backlog returns the newest notice, and the size of all.
+func (q *Queue) Backlog() (newest Queued, bytes int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.tail != nil {
+		newest = q.tail.Queued
+	}
+	return newest, q.bytes
+}
+
 // Leaves returns the place that an inode has until its next queued move, removal or replacement.
 func (q *Queue) Leaves(ino uint64) (Place, bool) {
 	q.mu.Lock()

@@ -6,6 +6,7 @@
 package helper
 
 import (
+	"cmp"
 	"encoding/gob"
 	"errors"
 	"io"
@@ -150,8 +151,8 @@ func touch(fd int, call Call) (err error) {
 		return err
 	case call.Op == Attrib:
 		return unix.Removexattr(pathOf(fd), Greeting)
-	case call.Op == Modify: // a write would need a descriptor, whose close would raise CLOSE_WRITE
-		return unix.UtimesNanoAt(unix.AT_FDCWD, pathOf(fd), []unix.Timespec{{Nsec: unix.UTIME_OMIT}, {Nsec: unix.UTIME_NOW}}, 0)
+	case call.Op == Modify:
+		return setMtime(fd)
 	case fileType != unix.S_IFREG:
 		return unix.EINVAL
 	}
@@ -160,6 +161,20 @@ func touch(fd int, call Call) (err error) {
 		closeFD(writable)
 	}
 	return err
+}
+
+// setMtime raises IN_MODIFY. A write would need a descriptor, whose close would raise IN_CLOSE_WRITE. The kernel must have
+// the file's true size first, and it discards a reply that an invalidation overtakes.
+func setMtime(fd int) error {
+	var replied, stored unix.Statx_t
+	if err := cmp.Or(unix.Statx(fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_FORCE_SYNC, unix.STATX_SIZE, &replied),
+		unix.Statx(fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_SIZE, &stored)); err != nil {
+		return err
+	}
+	if replied.Size != stored.Size {
+		return unix.EAGAIN
+	}
+	return unix.UtimesNanoAt(unix.AT_FDCWD, pathOf(fd), []unix.Timespec{{Nsec: unix.UTIME_OMIT}, {Nsec: unix.UTIME_NOW}}, 0)
 }
 
 func openBelow(dir int, name string) (int, error) {

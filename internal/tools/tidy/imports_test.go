@@ -79,7 +79,8 @@ var directions = []direction{
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore"}, deny: []string{"go.etcd.io/bbolt"}, tests: true,
 		why: "only tests of the block store open its bbolt files"},
 	{from: []string{"dfs"}, except: []string{"dfs/fuse", "dfs/bench", "dfs/tests"}, deny: []string{"github.com/hanwen/go-fuse"}, tests: true, why: "go-fuse belongs to fuse"},
-	{from: []string{"dfs"}, except: []string{"dfs/blockstore/blockrpc", "dfs/lockserver/lockrpc", "dfs/fs/filerpc", "dfs/posixclient", "dfs/admin", "dfs/internal"},
+	{from: []string{"dfs"}, except: []string{"dfs/blockstore/blockrpc", "dfs/lockserver/lockrpc", "dfs/fs/filerpc", "dfs/posixclient", "dfs/admin", "dfs/internal",
+		"dfs/bench$"}, // for a subscriber that never reads
 		deny: []string{"google.golang.org/grpc", "google.golang.org/protobuf", "dfs/internal/wire"}, why: "gRPC belongs to the *rpc packages"},
 	{from: []string{"dfs"}, except: []string{"dfs/cmd"}, deny: []string{"github.com/spf13/cobra"}, tests: true, why: "flags belong to cmd"},
 }

@@ -1,0 +1,59 @@
+package replay
+
+import (
+	"sync"
+	"time"
+
+	"dfs/internal/base/feed"
+)
+
+// quiet is how long after a task's last request its call may still open, enter or mount what it has looked up.
+const quiet = 10 * time.Millisecond
+
+func (t *Nodes) isBeingLookedUp(at feed.Place) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.lookups[at] > 0
+}
+
+// isInUse reports whether a task would notice if the kernel lost its entry for the node at a place.
+func (t *Nodes) isInUse(at feed.Place, id uint64) bool {
+	if !t.knows(id) {
+		return false
+	}
+	before, isQuiet := t.quietSince(at, id)
+	if !isQuiet || t.occupied.has(t.kernel, at.Name, before) {
+		return true
+	}
+	after, isQuiet := t.quietSince(at, id) // the scan has taken time
+	return !isQuiet || after.After(before)
+}
+
+// quietSince returns the time since which the tasks have left a node alone. An open directory does not count, because it
+// gets its old entry back at the next LOOKUP.
+func (t *Nodes) quietSince(at feed.Place, id uint64) (since time.Time, isQuiet bool) {
+	isLookedUp := t.isBeingLookedUp(at)
+	n, isDescribed := t.get(id)
+	isBusy := isLookedUp || n.requests > 0 || n.opens > 0 && !n.isDir()
+	since = n.lastUse.Add(quiet)
+	return since, isDescribed && !isBusy && !time.Now().Before(since)
+}
+
+// occupiedNames caches Kernel.OccupiedNames, which reads files of every process.
+type occupiedNames struct {
+	mu             sync.Mutex
+	names          map[string]bool
+	began, expires time.Time
+}
+
+// has uses no scan that began before a time. Otherwise scans take at most a fifth of the time.
+func (o *occupiedNames) has(kernel Kernel, name string, notBefore time.Time) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if now := time.Now(); o.began.Before(notBefore) || now.After(o.expires) {
+		o.began = now
+		o.names = kernel.OccupiedNames()
+		o.expires = now.Add(max(quiet, 5*time.Since(now)))
+	}
+	return o.names[name]
+}
