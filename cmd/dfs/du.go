@@ -71,12 +71,17 @@ func withOptionalPath(c *cobra.Command) *cobra.Command {
 		switch {
 		case len(args) > 0 && args[len(args)-1] == "":
 			return usage(c, stderrors.New("PATH is empty"))
-		case len(args) == 0, len(args) == 1 && !strings.Contains(args[0], "/") && namesCluster(c, args[0]):
+		case len(args) == 0, len(args) == 1 && !hasPathSlash(args[0]) && namesCluster(c, args[0]):
 			args = append(args, "/")
 		}
 		return withPath(c, args)
 	}
 	return c
+}
+
+// hasPathSlash ignores the slashes of an address such as dfs://boxa.
+func hasPathSlash(arg string) bool {
+	return strings.Contains(strings.ReplaceAll(arg, "dfs://", ""), "/")
 }
 
 // largestDirs keeps dirs[0] in front.

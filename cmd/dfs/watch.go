@@ -15,6 +15,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/feed"
+	"dfs/internal/base/parse"
 	"dfs/internal/cli/changes"
 	"dfs/internal/client/feedconn"
 	"dfs/internal/net/cluster"
@@ -27,8 +28,9 @@ func newWatchCommand() *cobra.Command {
 file system, which is the default. The changes are create, modify, attrib, close-write, delete and move.
 A file is complete at its close-write, or when it is moved into place. Directories end with a slash.
 
-The line "gap" says that changes were lost, for example with a leader: scan PATH again. Nothing is stored,
-so use dfs snapshot diff for the past. The command follows PATH when that is moved, and fails when it is removed.`,
+The line "gap" says that some changes may be unreported, as after a change of leader: scan PATH again.
+Nothing is stored, so use dfs snapshot diff for the past. The command follows PATH when that is moved,
+and fails when it is removed. With TLS, it needs a certificate of the role mount or admin.`,
 		Example: "  dfs watch /shared/scans\n  dfs watch --json | jq --unbuffered 'select(.change == \"close-write\").path'",
 	}
 	asJSON := c.Flags().Bool("json", false, "print each change as a line of JSON")
@@ -36,10 +38,11 @@ so use dfs snapshot diff for the past. The command follows PATH when that is mov
 	durationVar(c.Flags(), wait, "wait", 30*time.Second, "how long to wait for a leader at the start")
 	return withOptionalPath(operate(c, 1, wait, func(ctx context.Context, o *operator) error {
 		w := watching{operator: o, messages: c.ErrOrStderr(), wait: *wait, asJSON: *asJSON}
-		if err := w.run(ctx, path.Join("/", o.operands[0])); ctx.Err() == nil {
-			return err
+		dir, err := parse.Path(o.operands[0])
+		if err != nil {
+			return usageError{err}
 		}
-		return nil
+		return w.runUntilSignal(ctx, path.Join("/", dir))
 	}))
 }
 
@@ -54,6 +57,20 @@ type watching struct {
 // subscribeWait is the time that a leader may take to subscribe and to resolve the path.
 const subscribeWait = 5 * time.Second
 
+// runUntilSignal does not wait for run, because no signal interrupts a write to a full pipe.
+func (w watching) runUntilSignal(ctx context.Context, dir string) error {
+	ended := make(chan error, 1)
+	go func() { ended <- w.run(ctx, dir) }()
+	select {
+	case <-ctx.Done():
+	case err := <-ended:
+		if ctx.Err() == nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (w watching) run(ctx context.Context, dir string) error {
 	nodes, err := cluster.Dial(w.target.Addrs, cluster.Options{Dialer: w.target.Dial})
 	if err != nil {
@@ -64,7 +81,9 @@ func (w watching) run(ctx context.Context, dir string) error {
 	defer subscription.Close()
 	starting, cancel := context.WithTimeout(ctx, max(w.wait, subscribeWait))
 	defer cancel()
-	if err := subscription.Await(starting); err != nil {
+	if err := subscription.Await(starting); errors.Is(err, errors.KindAccess) {
+		return fmt.Errorf("dfs watch shows the names of all files, and %w", err)
+	} else if err != nil {
 		return err
 	}
 	top, err := subscription.Resolve(starting, dir)
