@@ -203,6 +203,7 @@ if [ "$purpose" = long ]; then
 	need litmus litmus
 	need mount.davfs davfs2
 	need cadaver cadaver
+	need inotifywait inotify-tools
 	have_browser || missing+=(chromium chromium-driver)
 	[ -d /usr/share/fonts/truetype/dejavu ] || missing+=(fonts-dejavu-core)
 fi
@@ -257,6 +258,9 @@ fi
 if [ "$purpose" = long ]; then # tests/shares; the 9P clients come with a server
 	install_peer nginx nginx nginx.service
 	install_peer diodcat diod diod.service
+fi
+if [ "$purpose" = long ]; then # tests/watch; Syncthing's other units are per user, and the package enables none of them
+	install_peer syncthing syncthing syncthing-resume.service
 fi
 if [ "$purpose" = long ] && ! have promtool; then
 	unpack_promtool || die "promtool could not be fetched, and tests/monitoring needs it: install Prometheus"
