@@ -13,7 +13,7 @@
 //
 // A phantom is a node that only the helper gets. An event in a directory's watch has a name and no inode, so a phantom
 // raises the same event as the file would. It needs no lock, and the file need not exist any more. The real node is used
-// only if the kernel has it, because a program may then watch the file itself.
+// for a close, and if the kernel has it, because a program may then watch the file itself.
 //
 // # Contract
 //
@@ -24,7 +24,7 @@
 //   - A LOOKUP that differs from the kernel's entry removes that entry (d_invalidate). That unmounts what is mounted below,
 //     marks open descriptors as deleted, and makes getcwd fail. So a name that is in use is never hidden. The change then
 //     raises IN_ATTRIB for the name.
-//   - A change that raises no event causes a warning.
+//   - A change that raises only that event, or none, causes a warning.
 //
 // # Parts
 //

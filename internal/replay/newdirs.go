@@ -52,14 +52,14 @@ func (d *newDirs) expect(dir uint64, arrived time.Time) {
 	d.raised[dir] = newDir{arrived: arrived, raised: time.Now()}
 	d.nodes.mu.Lock()
 	defer d.nodes.mu.Unlock()
-	d.nodes.visitors[dir] = nil
+	d.nodes.visits[dir] = &visits{}
 }
 
 func (d *newDirs) forget(dir uint64) {
 	delete(d.raised, dir)
 	d.nodes.mu.Lock()
 	defer d.nodes.mu.Unlock()
-	delete(d.nodes.visitors, dir)
+	delete(d.nodes.visits, dir)
 }
 
 func (d *newDirs) has(dir uint64) bool {
@@ -72,21 +72,22 @@ func (d *newDirs) await(ctx context.Context, dir uint64) {
 	times := d.raised[dir]
 	defer d.forget(dir)
 	began := time.Now()
-	credit := vainMax - max(0, time.Until(d.repaid))/vainShare
+	credit := (vainMax - max(0, time.Until(d.repaid))/vainShare).Truncate(time.Millisecond) // whole polls
 	patience := max(min(time.Until(times.raised.Add(reactionWait)), credit), time.Until(times.arrived.Add(noticeWait)))
-	if !poll(ctx, patience, func() bool { return len(d.visitorsOf(dir)) > 0 }) {
+	if !poll(ctx, patience, func() bool { return len(d.visitsOf(dir).threads) > 0 }) {
 		d.charge(min(time.Since(began), credit))
 		return
 	}
 	asleep := 0
 	isBusy := func(thread uint32) bool { return !d.nodes.kernel.IsIdle(thread) }
 	poll(ctx, time.Until(times.raised.Add(walkWait)), func() bool {
+		v := d.visitsOf(dir)
 		asleep++
-		if slices.ContainsFunc(d.visitorsOf(dir), isBusy) {
+		if slices.ContainsFunc(v.threads, isBusy) {
 			asleep = 0
 		}
 		n, _ := d.nodes.get(dir)
-		hasMovedOn := n.opens == 0 && n.requests == 0 && time.Since(n.lastUse) > busyWait
+		hasMovedOn := n.opens == 0 && n.requests == 0 && time.Since(v.last) > busyWait
 		return asleep >= idlePolls || hasMovedOn
 	})
 }
@@ -95,11 +96,24 @@ func (d *newDirs) charge(wait time.Duration) {
 	d.repaid = time.Now().Add(max(0, time.Until(d.repaid)) + vainShare*wait)
 }
 
-// visitorsOf returns the threads that have looked at dir.
-func (d *newDirs) visitorsOf(dir uint64) []uint32 {
+// visits are the looks of other tasks at a new directory. They outlast its node: the first LOOKUP meets the phantom's
+// entry, so the kernel forgets the node at once, and asks again. Nodes.mu guards them.
+type visits struct {
+	threads []uint32
+	last    time.Time
+}
+
+func (v *visits) add(thread uint32, now time.Time) {
+	v.last = now
+	if thread != 0 && len(v.threads) < visitorsMax && !slices.Contains(v.threads, thread) {
+		v.threads = append(v.threads, thread)
+	}
+}
+
+func (d *newDirs) visitsOf(dir uint64) visits {
 	d.nodes.mu.Lock()
 	defer d.nodes.mu.Unlock()
-	return slices.Clone(d.nodes.visitors[dir])
+	return *d.nodes.visits[dir]
 }
 
 // poll reports whether a condition has come true within a time. It looks at least once.

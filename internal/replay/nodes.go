@@ -23,11 +23,11 @@ type Nodes struct {
 	kernel   Kernel
 	occupied occupiedNames
 
-	mu       sync.Mutex
-	table    map[uint64]*node
-	entries  map[feed.Place]uint64 // the node whose last place this is, until the kernel loses that entry
-	lookups  map[feed.Place]int    // in flight
-	visitors map[uint64][]uint32   // the threads that have looked at a new directory; see newDirs
+	mu      sync.Mutex
+	table   map[uint64]*node
+	entries map[feed.Place]uint64 // the node whose last place this is, until the kernel loses that entry
+	lookups map[feed.Place]int    // in flight
+	visits  map[uint64]*visits    // of the new directories
 }
 
 type node struct {
@@ -44,7 +44,7 @@ func (n node) isDir() bool { return n.fileType == syscall.S_IFDIR }
 
 func newNodes(kernel Kernel) *Nodes {
 	return &Nodes{kernel: kernel, table: map[uint64]*node{root: {fileType: syscall.S_IFDIR}},
-		entries: map[feed.Place]uint64{}, lookups: map[feed.Place]int{}, visitors: map[uint64][]uint32{}}
+		entries: map[feed.Place]uint64{}, lookups: map[feed.Place]int{}, visits: map[uint64]*visits{}}
 }
 
 // CountRequest notes the beginning (1) or the end (-1) of a request about a node.
@@ -169,9 +169,8 @@ func (t *Nodes) entryAt(at feed.Place) uint64 {
 
 func (t *Nodes) used(id uint64, n *node, thread uint32) {
 	n.lastUse = time.Now()
-	threads, isNew := t.visitors[id]
-	if isNew && thread != 0 && len(threads) < visitorsMax && !slices.Contains(threads, thread) {
-		t.visitors[id] = append(threads, thread)
+	if v := t.visits[id]; v != nil {
+		v.add(thread, n.lastUse)
 	}
 }
 

@@ -10,8 +10,8 @@ func TestParseMounts(t *testing.T) {
 41 22 7:3 / /mnt rw - fuseblk.dfs 10.0.0.1:7470 rw
 `)
 	want := []Mount{
-		{ID: "40", ParentID: "22", Device: 50, Point: "/a b\tc\\d", Type: TypePlain},
-		{ID: "41", ParentID: "22", Device: 7340035, Point: "/mnt", Type: TypeBlock},
+		{ID: "40", ParentID: "22", Device: 50, Root: "/", Point: "/a b\tc\\d", Type: TypePlain},
+		{ID: "41", ParentID: "22", Device: 7340035, Root: "/", Point: "/mnt", Type: TypeBlock},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("%+v, want %+v", got, want)

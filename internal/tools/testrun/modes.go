@@ -109,7 +109,7 @@ var concurrent = strings.Fields(`
 	./internal/net/... ./internal/client/enrol/... ./internal/client/fileconn ./internal/auth/roster ./internal/auth/token
 	./internal/base/fair ./internal/fileserver/router ./internal/node/issuer ./internal/node/storage
 	./internal/node/poolleader ./internal/pool/disk ./internal/pool/poolrpc ./internal/ops/backup/target
-	./internal/serve/...`)
+	./internal/serve/... ./internal/base/feed ./internal/client/feedconn ./internal/replay`)
 
 func planRace([]testPackage, bool) []stage {
 	// When a member's address changes, hashicorp/raft rewrites the peer while updateLastAppended reads its unchanged id.
