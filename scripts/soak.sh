@@ -23,6 +23,7 @@ tests/enumerate TestParityDiskErrors 1
 tests/coherence TestMounts 5
 tests/coherence TestManyMounts 3
 tests/coherence TestRaces 1
+tests/watch TestEventsAsOnExt4Further 1
 tests/coherence TestPausedMountWithoutCut 1
 tests/conformance TestLargeDirectory 3
 tests/conformance TestThinMount 2

@@ -18,11 +18,7 @@ import (
 // TestMounts runs every test of live sharing. Of those with many cases or rounds it runs a quarter, unless a soak or
 // -short sets the amounts.
 func TestMounts(t *testing.T) {
-	share := firstQuarter
-	if soak.Time() > 0 || testing.Short() {
-		share = whole
-	}
-	w := startSharing(t, share, steadyLease()...)
+	w := startSharing(t, usualShare(), steadyLease()...)
 	w.run(t, "locks", 0.02, 3*time.Minute, testLocks)
 	w.run(t, "handover", 0.02, 3*time.Minute, testHandOver)
 	w.run(t, "unlinked", 0.04, 3*time.Minute, testUnlinked)
@@ -36,6 +32,13 @@ func TestMounts(t *testing.T) {
 	w.run(t, "signals", 0.01, 3*time.Minute, testSignals)
 	w.runDivided(t)
 	w.finish()
+}
+
+func usualShare() portion {
+	if soak.Time() > 0 || testing.Short() || os.Getenv("DFS_COHERENCE_WHOLE") != "" {
+		return whole
+	}
+	return firstQuarter
 }
 
 // TestMountsFurther runs the cases and rounds that TestMounts leaves.

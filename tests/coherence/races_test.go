@@ -27,7 +27,7 @@ func TestRaces(t *testing.T) {
 		m := c.Mount(steadyLease()...)
 		w.mounts, w.dirs = append(w.mounts, m), append(w.dirs, m.Dir)
 	}
-	w.run(t, "races", 1, 3*time.Minute, testRaces)
+	w.run(t, "races", 1, 3*time.Minute, w.testRaces)
 	for _, m := range w.mounts {
 		m.Unmount()
 	}
@@ -40,11 +40,11 @@ const (
 	raceRounds = 48
 )
 
-func testRaces(t *testing.T, dirs []string) {
+func (w *world) testRaces(t *testing.T, dirs []string) {
 	defer unix.Umask(unix.Umask(0))
 	seed := drawnSeed(t)
 	n, ops, wrong := 0, 0, 0
-	for ; n < rounds(raceRounds) && wrong < 20; n++ {
+	for ; n < w.share.of(rounds(raceRounds)) && wrong < 20; n++ {
 		r := &race{seed: seed + int64(n), key: fmt.Sprint("r", n)}
 		got := r.run(t, dirs)
 		ops += got.Operations

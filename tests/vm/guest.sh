@@ -30,10 +30,11 @@ failed() {
 }
 trap 'failed $LINENO "$BASH_COMMAND"' ERR
 
-coherence_tests() {
-	say "coherence tests on Linux $(uname -r)"
+# suite NAME PATTERN runs these tests of tests/NAME.
+suite() {
+	say "$1 tests $2 on Linux $(uname -r)"
 	DFS_BINARY=/usr/bin/dfs DFS_COHERENCE_ALL=1 DFS_LOGS=/var/log/coherence \
-		/payload/coherence.test -test.short -test.v -test.run "$coherence" | grep --line-buffered -vE '^ *(===|--- PASS).*/.*/'
+		"/payload/$1.test" -test.short -test.v -test.run "$2" | grep --line-buffered -vE '^ *(===|--- PASS).*/.*/'
 }
 
 # The step 9p has a cluster of its own, with three nodes in transient units.
@@ -218,7 +219,12 @@ if [ ! -e $state ]; then
 	say "install"
 	install_package 1
 	dfs version
-	if [[ $steps = *coherence* ]]; then coherence_tests; fi
+	if [[ $steps = *coherence* ]]; then suite coherence "$coherence"; fi
+	if [[ $steps = *notify* ]]; then
+		modprobe loop
+		suite watch '^(TestEventsAsOnExt4|TestReplayDisturbsNobody)$'
+		suite coherence '^TestNotify$'
+	fi
 	if [[ $steps = *9p* ]]; then kernel_9p; fi
 	if [[ $steps = *encryption* ]]; then encrypted_disks; fi
 	if [[ $steps = *service* ]]; then

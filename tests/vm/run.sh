@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests the Debian package in an emulated machine without a network: tests/vm/run.sh GO
 #
-#   STEPS       what runs: some of "coherence", "9p", "encryption" and "service" (default all)
+#   STEPS       what runs: some of "coherence", "notify", "9p", "encryption" and "service" (default all)
 #   COHERENCE   the -run pattern of the coherence tests (default: TestMounts and TestRaces)
 #   MINUTES     the limit for the guest (default: 25)
 #   MIRROR      the Debian mirror of the base image
@@ -11,10 +11,10 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 go=$1
-steps=${STEPS:-coherence 9p encryption service}
+steps=${STEPS:-coherence notify 9p encryption service}
 for step in $steps; do
-	[[ $step =~ ^(coherence|9p|encryption|service)$ ]] ||
-		{ echo "STEPS: unknown step $step; known are coherence, 9p, encryption and service" >&2; exit 2; }
+	[[ $step =~ ^(coherence|notify|9p|encryption|service)$ ]] ||
+		{ echo "STEPS: unknown step $step; known are coherence, notify, 9p, encryption and service" >&2; exit 2; }
 done
 [ "$(uname -m)" = x86_64 ] || { echo "make test-vm needs an amd64 machine, on which debootstrap can build the guest" >&2; exit 1; }
 out=out/vm base=out/vm/base payload=out/vm/payload
@@ -34,6 +34,7 @@ for version in 1 2; do
 	DEB_VERSION=$version DEB_COMPRESSION=none make --no-print-directory deb ARCHS=amd64 DIST=$payload >/dev/null
 done
 "$go" test -c -o $payload/coherence.test ./tests/coherence
+"$go" test -c -o $payload/watch.test ./tests/watch
 "$go" test -c -o $payload/encryption/ ./internal/base/hostfile/directio ./blockstore/device ./wal/seglog ./internal/pool/disk
 cp tests/vm/guest.sh $payload/start
 cp tests/vm/encryption.sh $payload/
