@@ -3,6 +3,7 @@ package fuse
 import (
 	"strings"
 	"syscall"
+	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
@@ -19,6 +20,10 @@ const stagedHandle = ^uint64(0)
 // refused is the error of each request that the stage refuses. After any other error of a LOOKUP, the kernel would remove
 // its entry; see lookupFailed.
 const refused = syscall.ENOMEM
+
+// stagedWait bounds a request of the helper, which may hold the kernel's locks of directories meanwhile. The replay then
+// waits for the cluster without those locks, and tries again.
+const stagedWait = 2 * time.Second
 
 // stage answers a request that belongs to the replay. It returns nil for one that the file system is to answer.
 func (c *conn) stage(request []byte) (reply []byte) {
@@ -44,6 +49,7 @@ func (c *conn) stage(request []byte) (reply []byte) {
 	close(interrupted) // so the request ends when the helper is being killed
 	r := c.begin(interrupted, h, "replay")
 	defer c.end(r)
+	defer time.AfterFunc(stagedWait, r.stop).Stop()
 	q := stagedRequest{conn: c, r: r, bytes: request, id: replay.Request{Thread: h.Pid, Unique: h.Unique}}
 	q.names = strings.Split(string(request[inHeaderSize+format.namesAt:]), "\x00")
 	body, errno := q.answer(format.op)

@@ -12,8 +12,12 @@ import (
 	"dfs/internal/replay/helper"
 )
 
-// useWait is how long after its arrival a notice waits for a name that is in use.
-const useWait = 300 * time.Millisecond
+const (
+	// useWait is how long after its arrival a notice waits for a name that is in use. An older one waits briefly.
+	useWait = 300 * time.Millisecond
+	// useLagMax is how far the waits for one busy name may delay the replay.
+	useLagMax = 2 * time.Second
+)
 
 // caution rises with each failed attempt.
 type caution uint8
@@ -77,7 +81,11 @@ func (a *attempt) raiseExact(ctx context.Context) error {
 	case err != nil:
 		return err
 	case a.n.Kind == feed.Create:
-		return a.change(ctx, op, binding{at: at})
+		absent := binding{at: at}
+		if former := a.Nodes.entryAt(at); former != a.n.Ino {
+			absent.removed = former // an upload has replaced it
+		}
+		return a.change(ctx, op, absent)
 	case a.n.Kind == feed.Delete:
 		return a.change(ctx, op, a.bindGone(ctx, at, a.n.Ino, a.phantom()))
 	}
@@ -150,9 +158,7 @@ func (a *attempt) move(ctx context.Context) error {
 	if hasLeft && to.Dir != outside && a.care < phantomsOnly {
 		source.node = a.n.Ino
 	}
-	target := a.bindGone(ctx, to, a.n.Victim, 0)
-	target.from = from
-	return a.change(ctx, helper.Rename, source, target)
+	return a.change(ctx, helper.Rename, source, a.bindGone(ctx, to, a.n.Victim, 0))
 }
 
 // change raises the event of a creation, a removal or a rename.
@@ -164,7 +170,7 @@ func (a *attempt) change(ctx context.Context, op helper.Op, names ...binding) er
 	}
 	a.evict(ctx, names[0])
 	if a.n.IsDir() && op != helper.Rmdir {
-		a.newDirs.expect(a.n.Ino, a.n.Since)
+		a.newDirs.expect(a.n.Ino, names[len(names)-1].at.Dir, a.n.Since)
 	}
 	call := helper.Call{Op: op, Name: names[0].at.Name, NewName: names[len(names)-1].at.Name}
 	return a.perform(ctx, call, &script{op: op, bindings: names, node: a.phantom()})
@@ -176,11 +182,19 @@ func (a *attempt) awaitUnused(ctx context.Context, b binding) error {
 	if n, _ := a.Nodes.get(live); n.isLocal && n.at == b.at && live != a.n.Ino {
 		return errInUse // a later change on this mount has had its events, which this one would contradict
 	}
+	mayHide := func() bool { return a.Stage.mayHide(b, live) }
+	if err != nil || mayHide() {
+		return err
+	}
 	patience := max(time.Until(a.n.Since.Add(useWait)), 2*quiet)
-	if err == nil && !poll(ctx, patience, func() bool { return a.Stage.mayHide(b, live) }) {
+	if isFallingBehind := a.awaited == b.at && time.Since(a.n.Since) > useLagMax; isFallingBehind {
 		return errInUse
 	}
-	return err
+	a.awaited = b.at
+	if !poll(ctx, patience, mayHide) {
+		return errInUse
+	}
+	return nil
 }
 
 // evict removes the kernel's entry for a name. A creation never trusts the cache, and the Stage refuses its second step.

@@ -11,11 +11,13 @@ import (
 const (
 	// reactionWait is how long a watcher may take to look at a new directory.
 	reactionWait = 500 * time.Millisecond
-	// Waits in vain may take one part in vainShare of the time, and vainMax in a row. Beyond that, a wait lasts until
-	// noticeWait after the directory's notice has arrived. Such waits overlap, so they do not add up.
-	vainShare  = 10
-	vainMax    = time.Second
+	// Where no watcher is known, that wait comes from a budget. Beyond the budget, it lasts until noticeWait after the
+	// directory's notice has arrived, and at least leastWait.
 	noticeWait = 100 * time.Millisecond
+	leastWait  = 5 * time.Millisecond
+	// A budget allows waits in vain for one part in vainShare of the time, and for vainMax in a row.
+	vainShare = 10
+	vainMax   = time.Second
 	// busyWait is how long a watcher that stays busy may take from its last look at the directory to its watch.
 	busyWait = 250 * time.Millisecond
 	// walkWait bounds a watcher's walk through the directory.
@@ -36,20 +38,33 @@ type newDirs struct {
 	raised map[uint64]newDir
 	order  [newDirsMax]uint64 // a ring
 	next   int
-	repaid time.Time // when the waits in vain will have fallen to their share
+
+	forReactions, forBusy budget
 }
 
-type newDir struct{ arrived, raised time.Time }
+type newDir struct {
+	parent          uint64
+	arrived, raised time.Time
+}
+
+// budget keeps waits in vain from adding up.
+type budget struct{ repaid time.Time }
+
+func (b *budget) left() time.Duration { return vainMax - max(0, time.Until(b.repaid))/vainShare }
+
+func (b *budget) charge(wait time.Duration) {
+	b.repaid = time.Now().Add(vainShare * min(vainMax, vainMax-b.left()+wait))
+}
 
 // expect is called just before the event that shows a directory.
-func (d *newDirs) expect(dir uint64, arrived time.Time) {
+func (d *newDirs) expect(dir, parent uint64, arrived time.Time) {
 	if d.raised == nil {
 		d.raised = map[uint64]newDir{}
 	}
 	d.forget(d.order[d.next])
 	d.order[d.next] = dir
 	d.next = (d.next + 1) % newDirsMax
-	d.raised[dir] = newDir{arrived: arrived, raised: time.Now()}
+	d.raised[dir] = newDir{parent: parent, arrived: arrived, raised: time.Now()}
 	d.nodes.mu.Lock()
 	defer d.nodes.mu.Unlock()
 	d.nodes.visits[dir] = &visits{}
@@ -69,31 +84,50 @@ func (d *newDirs) has(dir uint64) bool {
 
 // await returns when events in a new directory may be raised.
 func (d *newDirs) await(ctx context.Context, dir uint64) {
-	times := d.raised[dir]
 	defer d.forget(dir)
-	began := time.Now()
-	credit := (vainMax - max(0, time.Until(d.repaid))/vainShare).Truncate(time.Millisecond) // whole polls
-	patience := max(min(time.Until(times.raised.Add(reactionWait)), credit), time.Until(times.arrived.Add(noticeWait)))
-	if !poll(ctx, patience, func() bool { return len(d.visitsOf(dir).threads) > 0 }) {
-		d.charge(min(time.Since(began), credit))
-		return
+	isVisited := d.awaitVisit(ctx, dir)
+	if isVisited {
+		d.awaitSleep(ctx, dir)
 	}
-	asleep := 0
+	d.nodes.mu.Lock()
+	defer d.nodes.mu.Unlock()
+	for _, id := range []uint64{dir, d.raised[dir].parent} {
+		if n := d.nodes.table[id]; n != nil {
+			n.isFollowed = isVisited
+		}
+	}
+}
+
+func (d *newDirs) awaitVisit(ctx context.Context, dir uint64) bool {
+	shown := d.raised[dir]
+	patience := time.Until(shown.raised.Add(reactionWait))
+	if parent, _ := d.nodes.get(shown.parent); !parent.isFollowed {
+		patience = min(patience, max(d.forReactions.left(), time.Until(shown.arrived.Add(noticeWait)), leastWait))
+	}
+	isVisited := poll(ctx, patience, func() bool { return len(d.visitsOf(dir).threads) > 0 })
+	if !isVisited {
+		d.forReactions.charge(max(0, patience))
+	}
+	return isVisited
+}
+
+func (d *newDirs) awaitSleep(ctx context.Context, dir uint64) {
+	began, asleep := time.Now(), 0
+	patience := min(busyWait, max(d.forBusy.left(), quiet))
 	isBusy := func(thread uint32) bool { return !d.nodes.kernel.IsIdle(thread) }
-	poll(ctx, time.Until(times.raised.Add(walkWait)), func() bool {
+	poll(ctx, time.Until(d.raised[dir].raised.Add(walkWait)), func() bool {
 		v := d.visitsOf(dir)
 		asleep++
 		if slices.ContainsFunc(v.threads, isBusy) {
 			asleep = 0
 		}
 		n, _ := d.nodes.get(dir)
-		hasMovedOn := n.opens == 0 && n.requests == 0 && time.Since(v.last) > busyWait
+		hasMovedOn := n.opens == 0 && n.requests == 0 && time.Since(v.last) > patience
 		return asleep >= idlePolls || hasMovedOn
 	})
-}
-
-func (d *newDirs) charge(wait time.Duration) {
-	d.repaid = time.Now().Add(max(0, time.Until(d.repaid)) + vainShare*wait)
+	if asleep < idlePolls {
+		d.forBusy.charge(min(patience, time.Since(began)))
+	}
 }
 
 // visits are the looks of other tasks at a new directory. They outlast its node: the first LOOKUP meets the phantom's

@@ -35,6 +35,7 @@ type node struct {
 	at             feed.Place // where the kernel was last given the node
 	hasOtherNames  bool       // the kernel may have the file at other places too
 	isLocal        bool       // a call on this mount has put it there
+	isFollowed     bool       // of a directory: a task has looked at it, or at its last new subdirectory, right after that appeared
 	opens, writers int32
 	requests       int32 // in flight
 	lastUse        time.Time

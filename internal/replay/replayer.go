@@ -66,7 +66,8 @@ type Replayer struct {
 	opt     Options
 	kernel  Kernel
 	newDirs newDirs
-	turnEnd time.Time // see giveWay
+	turnEnd time.Time  // see giveWay
+	awaited feed.Place // the last name that was in use
 }
 
 // New returns a Replayer. Run starts it.

@@ -20,8 +20,6 @@ const (
 	arrivalPoll = 2 * time.Millisecond
 	// pinMax bounds a pin, so that a helper without a CPU does not stall other mounts.
 	pinMax = 2 * time.Second
-	// childWait bounds a LOOKUP's wait for the lock of what it finds. The helper may have whole directories locked meanwhile.
-	childWait = 500 * time.Millisecond
 )
 
 var (
@@ -35,8 +33,6 @@ type binding struct {
 	at     feed.Place
 	node   uint64 // 0: nothing
 	isGone bool   // the node has lost its last name
-	// from is the old name of a move to this name. If the kernel has the file only there, it has no entry here to lose.
-	from feed.Place
 	// removed has lost this name in the replayed change, so the kernel may lose its entry even while that is in use.
 	removed uint64
 	// subject is the only node that may live under the name, unless it is 0.
@@ -95,7 +91,7 @@ func (s *Stage) release() {
 }
 
 // serve runs the handler of a request about a node. A new request proves that the kernel has taken the last reply. The
-// pin of that reply stays for the same node, or a busy writer would change its size before each Touch.
+// pin of that reply stays for the same node, so that a busy writer seldom changes its size before a Touch.
 func (s *Stage) serve(node uint64, handle func() (fs.Attr, error)) (fs.Attr, error) {
 	s.serving.Add(1)
 	defer s.serving.Add(-1)
@@ -125,9 +121,7 @@ func (s *Stage) Lookup(ctx context.Context, r Request, at feed.Place) (fs.Attr, 
 		live, err := s.find(ctx, at)
 		s.release()
 		if err == nil && b.node != 0 {
-			bounded, cancel := context.WithTimeout(ctx, childWait)
-			defer cancel()
-			a, err = s.attrOf(bounded, r, b.node)
+			a, err = s.attrOf(ctx, r, b.node)
 		}
 		if err == nil && live != b.node {
 			err = s.checkPretence(*b, live, a)
@@ -158,7 +152,7 @@ func (s *Stage) checkPretence(b binding, live uint64, shown fs.Attr) error {
 	if !s.mayHide(b, live) {
 		return errInUse
 	}
-	if n, _ := s.nodes.get(live); n.isDir() && n.at != b.from && !slices.Contains(s.script.hiddenDirs, live) {
+	if n, _ := s.nodes.get(live); n.isDir() && n.at == b.at && !slices.Contains(s.script.hiddenDirs, live) {
 		s.script.hiddenDirs = append(s.script.hiddenDirs, live)
 	}
 	return nil
@@ -170,7 +164,9 @@ func (s *Stage) mayHide(b binding, live uint64) bool {
 	if !slices.Contains([]uint64{live, b.node, b.removed}, former) && s.nodes.isInUse(b.at, former) {
 		return false
 	}
-	return b.from.IsValid() && s.nodes.isOnlyAt(live, b.from) || !s.nodes.isInUse(b.at, live)
+	n, isDescribed := s.nodes.get(live)
+	isElsewhere := isDescribed && n.at != b.at && !n.hasOtherNames
+	return isElsewhere || !s.nodes.isInUse(b.at, live)
 }
 
 func (s *Stage) find(ctx context.Context, at feed.Place) (uint64, error) {

@@ -35,10 +35,10 @@ func (a *attempt) touchesRealNode(ctx context.Context, op helper.Op, at feed.Pla
 	switch {
 	case a.care >= phantomsOnly:
 		return false
-	case live == 0:
-		return a.Nodes.entryAt(at) == a.n.Ino && (op != helper.CloseWrite || !a.isProgram(ctx))
+	case live == 0 && a.n.IsDir():
+		return a.Nodes.entryAt(at) == a.n.Ino
 	case op == helper.CloseWrite:
-		return !a.isProgram(ctx)
+		return (live != 0 || a.Nodes.knows(a.n.Ino)) && !a.isProgram(ctx)
 	}
 	return a.Nodes.knows(a.n.Ino)
 }
@@ -61,10 +61,11 @@ func (a *attempt) touchDir(ctx context.Context, op helper.Op) error {
 	if isReached, err := a.enter(ctx, 0, a.n.Ino); err != nil || !isReached {
 		return err
 	}
+	_, _ = a.stat(ctx, a.n.Ino) // as in perform
 	return a.perform(ctx, helper.Call{Op: op, Node: a.n.Ino}, &script{op: op, node: a.n.Ino})
 }
 
-// raiseAttrib raises the one event that hides nothing.
+// raiseAttrib raises its event through the entry that the kernel has, if that is in use.
 func (a *attempt) raiseAttrib(ctx context.Context, at feed.Place) error {
 	if at.Dir == 0 {
 		return a.touchDir(ctx, helper.Attrib)
@@ -77,5 +78,12 @@ func (a *attempt) raiseAttrib(ctx context.Context, at feed.Place) error {
 	if err != nil {
 		return err
 	}
-	return a.touch(ctx, helper.Attrib, binding{at: at, node: cmp.Or(live, a.Nodes.entryAt(at), a.phantom())}, live)
+	b := binding{at: at, node: a.Nodes.entryAt(at)}
+	if n, _ := a.Nodes.get(a.n.Ino); b.node == 0 && n.hasOtherNames {
+		b.node = a.n.Ino
+	}
+	if isKept := a.Nodes.isInUse(at, b.node) && a.Stage.mayHide(b, live); !isKept {
+		b.node = cmp.Or(live, a.phantom())
+	}
+	return a.touch(ctx, helper.Attrib, b, live)
 }

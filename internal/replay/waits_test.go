@@ -36,7 +36,7 @@ func TestNewDirectoryWaitsForItsWatcher(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld()
-			w.newDirs.expect(dir, time.Now())
+			w.newDirs.expect(dir, root, time.Now())
 			w.lookUp(atDir)
 			c.then(w)
 			defer w.busyFor(c.busy).Stop()
@@ -45,16 +45,34 @@ func TestNewDirectoryWaitsForItsWatcher(t *testing.T) {
 	}
 }
 
-func TestUnwatchedDirectoriesCostLittleTime(t *testing.T) {
+func TestWaitsInVainDoNotAddUp(t *testing.T) {
+	for _, hasBusyVisitor := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w, arrived := newWorld(), time.Now()
+			w.threadsAreBusy.Store(true)
+			for range 100 {
+				w.newDirs.expect(dir, root, arrived)
+				if hasBusyVisitor {
+					w.lookUp(atDir)
+				}
+				w.newDirs.await(t.Context(), dir)
+			}
+			if took := time.Since(arrived); took < vainMax || took > 3*vainMax || len(w.Nodes.visits) > 0 {
+				t.Errorf("100 directories took %v, and %d are left", took, len(w.Nodes.visits))
+			}
+		})
+	}
+}
+
+func TestKnownWatcherNeedsNoBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, arrived := newWorld(), time.Now()
-		for id := range uint64(1000) {
-			w.newDirs.expect(100+id, arrived)
-			w.newDirs.await(t.Context(), 100+id)
-		}
-		if took := time.Since(arrived); took < reactionWait || took > 2*vainMax || len(w.Nodes.visits) > 0 {
-			t.Errorf("1,000 directories took %v, and %d are left", took, len(w.Nodes.visits))
-		}
+		w := newWorld()
+		w.newDirs.expect(dir, root, time.Now())
+		w.lookUp(atDir)
+		w.newDirs.await(t.Context(), dir)
+		w.newDirs.forReactions.charge(vainMax)
+		w.newDirs.expect(100, dir, time.Time{})
+		expectDuration(t, "the wait", reactionWait, func() { w.newDirs.await(t.Context(), 100) })
 	})
 }
 

@@ -27,6 +27,7 @@ func TestReplayDisturbsNobody(t *testing.T) {
 	t.Run("known", p.testKnownNames)
 	t.Run("again", p.testCreatedAgain)
 	t.Run("left", p.testEntriesThatHaveLeft)
+	t.Run("rotated", p.testRotation)
 	t.Run("overtaken", p.testOvertakenByLocalChange)
 	t.Run("reader", p.testRacingReader)
 	t.Run("file", p.testWatchedFile)
@@ -123,6 +124,15 @@ func (p pair) testEntriesThatHaveLeft(t *testing.T) {
 	s.expectLink(proc+"cwd", "e")
 	s.expectLink(proc+"fd/3", "g")
 	must(t, unix.Access(proc+"cwd/point/kept", unix.F_OK))
+}
+
+// testRotation: at the time of its replay, each new name already leads to the next file.
+func (p pair) testRotation(t *testing.T) {
+	s := p.newStory(t, "touch log log.1 photo")
+	proc := s.occupy("exec 3<log 4<photo")
+	s.beforeReplay(func() { s.run("mv log.1 log.2; mv log log.1", ": >.dfs-webdav-x", "mv .dfs-webdav-x photo") })
+	s.expect("MOVED_FROM log.1", "MOVED_TO log.2", "MOVED_FROM log", "MOVED_TO log.1", "CREATE photo", "CLOSE_WRITE photo")
+	s.expectLink(proc+"fd/3", "log.1")
 }
 
 func (p pair) testOvertakenByLocalChange(t *testing.T) {

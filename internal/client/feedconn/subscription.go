@@ -3,6 +3,7 @@ package feedconn
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,7 +69,8 @@ func (s *Subscription) Await(ctx context.Context) error {
 		return err
 	case <-ctx.Done():
 		s.isLate.Store(true)
-		return errors.New(errors.KindOf(ctx.Err()), "no leader has replied: see dfs status")
+		return errors.New(errors.KindOf(ctx.Err()), "no leader has replied among %s: see dfs status",
+			strings.Join(cluster.Addresses(s.cluster.Members()), ","))
 	}
 }
 
