@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 
@@ -194,7 +195,7 @@ func (s commandSite) testNames(t *testing.T) {
 		}
 		line := asJSON.until(t, "")[0]
 		must(t, json.Unmarshal([]byte(line), &row))
-		if string(row.Exact) != "/n\xfe/"+name || strings.ContainsAny(line, "\x1b\u202e\xff") {
+		if string(row.Exact) != "/n\xfe/"+name || strings.ContainsAny(line, "\x1b\u202e") || !utf8.ValidString(line) {
 			t.Errorf("the name %q has the line %q", name, line)
 		}
 	}

@@ -76,7 +76,7 @@ func (l *fakeLeader) create(t *testing.T, s *Subscription, want string) {
 	for _, n := range s.Take(10) {
 		kinds = append(kinds, n.Kind)
 	}
-	if fmt.Sprint(kinds) != want {
+	if fmt.Sprintf("%v", kinds) != want {
 		t.Errorf("got %v, want %s", kinds, want)
 	}
 }

@@ -97,7 +97,7 @@ func (s *feedService) Resolve(ctx context.Context, request *lockpb.ResolveReques
 		return nil, err
 	}
 	f := &pathFinder{ctx: ctx, read: s.read}
-	at, walked := uint64(layout.RootIno), ""
+	at, walked := layout.RootIno, ""
 	for name := range strings.FieldsFuncSeq(string(request.GetPath()), func(r rune) bool { return r == '/' }) {
 		walked += "/" + name
 		e, isFound := f.lookup(at, name)
