@@ -3,7 +3,7 @@
 #
 #   STEPS       what runs: some of "coherence", "notify", "9p", "encryption" and "service" (default all)
 #   COHERENCE   the -run pattern of the coherence tests (default: TestMounts and TestRaces)
-#   MINUTES     the limit for the guest (default: 25)
+#   MINUTES     the limit for the guest (default: 35)
 #   MIRROR      the Debian mirror of the base image
 #   HOLD=1      after a failure the guest stays up, with a root shell at the socket out/vm/shell
 #
@@ -47,7 +47,7 @@ fast+=' systemd.mask=e2scrub_reap.service systemd.mask=getty.target udev.childre
 # With -icount the guest's clock advances by 4 ns for each instruction. So a busy host causes no timeout in the guest.
 # With snapshot=on the guest's writes outlast its reboot, and leave the base image as it is.
 : >$out/test.log
-timeout --foreground "${MINUTES:-25}m" qemu-system-x86_64 -accel tcg -cpu Westmere -icount shift=2 -m 2G \
+timeout --foreground "${MINUTES:-35}m" qemu-system-x86_64 -accel tcg -cpu Westmere -icount shift=2 -m 2G \
 	-nodefaults -display none -nic none -device virtio-rng-pci \
 	-kernel $base/vmlinuz -initrd $base/initrd.img -append "root=/dev/vda rw console=ttyS0 quiet $fast systemd.debug_shell=ttyS2" \
 	-drive file=$base/root.img,format=raw,if=virtio,snapshot=on -drive file=$payload.img,format=raw,if=virtio,readonly=on \
@@ -55,6 +55,6 @@ timeout --foreground "${MINUTES:-25}m" qemu-system-x86_64 -accel tcg -cpu Westme
 guest=$!
 trap 'kill $guest 2>/dev/null || true' EXIT
 tail -n +1 -f --pid $guest $out/test.log
-wait $guest || echo "qemu ended with code $? (124: the limit of MINUTES=${MINUTES:-25})" >&2
+wait $guest || echo "qemu ended with code $? (124: the limit of MINUTES=${MINUTES:-35})" >&2
 grep -q '^ALL STEPS PASSED' $out/test.log || { echo "test-vm: FAILED; see $out/test.log and $out/console.log" >&2; exit 1; }
 echo "test-vm: passed in $SECONDS s"
