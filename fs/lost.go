@@ -13,8 +13,9 @@ import (
 	"dfs/internal/base/loglimit"
 )
 
-// What a session that ended has lost is told by the name under which this server met the file last. Names are kept only for that and for
-// notices, and another server may have renamed the file since: the inode's number is told, too.
+// What a session that ended has lost is told by the name under which this server met the file last.
+// Names are kept only for that and for notices, and another server may have renamed the file since:
+// the inode's number is told, too.
 
 // lostLogMax bounds the lines about lost files of one session's end.
 const lostLogMax = 1000

@@ -28,7 +28,11 @@ const (
 	reader    = 77 // a thread
 )
 
-var atFile, atDir, atNothing = feed.Place{Dir: root, Name: "f"}, feed.Place{Dir: root, Name: "d"}, feed.Place{Dir: root, Name: "n"}
+var (
+	atFile    = feed.Place{Dir: root, Name: "f"}
+	atDir     = feed.Place{Dir: root, Name: "d"}
+	atNothing = feed.Place{Dir: root, Name: "n"}
+)
 
 func newWorld() *world {
 	w := &world{names: map[feed.Place]uint64{atFile: file, atDir: dir}, known: map[uint64]bool{}, occupied: map[string]bool{},

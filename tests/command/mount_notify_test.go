@@ -3,6 +3,7 @@ package command
 import (
 	"fmt"
 	"os"
+	"path"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,7 +20,8 @@ func TestNotifyForUsers(t *testing.T) {
 	r := newMountRoom(t)
 	r.must(fmt.Sprintf("cd %s && mkdir home own shared photos && chown %d home own", r.dir, uid))
 	r.must("cd " + r.dir + " && mknod -m 666 fuse c 10 229 && mount --bind fuse /dev/fuse && " + r.bin + " install-helpers")
-	folder := r.mnt + "/home/shared/Photos"
+	photos := path.Join("/home/shared", "Photos")
+	folder := r.mnt + photos
 	r.must(r.mount + " && mkdir -p -m 777 " + folder)
 	defer r.must("umount " + r.mnt)
 	expectEvent := func(dir, event string) {
@@ -40,6 +42,6 @@ func TestNotifyForUsers(t *testing.T) {
 	r.must("umount " + r.dir + "/photos " + r.dir + "/shared")
 
 	want(t, "a user's mount", r.as(uid, "", "dfs mount -o notify "+r.cluster.Addresses()+" "+r.dir+"/own"), 0, "mounted at")
-	expectEvent(r.dir+"/own/home/shared/Photos", "create")
+	expectEvent(r.dir+"/own"+photos, "create")
 	want(t, "a user's unmount", r.as(uid, "", "dfs umount "+r.dir+"/own"), 0, "")
 }
