@@ -56,11 +56,6 @@ func (c *conn) stage(request []byte) (reply []byte) {
 	return replyTo(h, body, errno)
 }
 
-func replyTo(h *gofuse.InHeader, body []byte, errno syscall.Errno) []byte {
-	header := gofuse.OutHeader{Length: uint32(outHeaderSize + len(body)), Status: -int32(errno), Unique: h.Unique}
-	return append(bytesOf(&header), body...)
-}
-
 // stagedRequest is a request of the helper. No reply to it has a timeout.
 type stagedRequest struct {
 	*conn

@@ -159,9 +159,7 @@ func (l *requestLoop) answer(request *[]byte) error {
 	n, status := l.protocol.HandleRequest([][]byte{redirect(*request)}, [][]byte{*reply})
 	l.releases.served(headerOf(*request))
 	if !status.Ok() {
-		header := gofuse.OutHeader{Status: -int32(status), Unique: headerOf(*request).Unique}
-		header.Length = uint32(unsafe.Sizeof(header))
-		n = copy(*reply, bytesOf(&header))
+		n = copy(*reply, replyTo(headerOf(*request), nil, syscall.Errno(status)))
 	}
 	if n == 0 {
 		return nil
@@ -170,6 +168,11 @@ func (l *requestLoop) answer(request *[]byte) error {
 	record(l.monitor, *request, (*reply)[:n], took)
 	l.pool.beforeReply(*request, took, l.hasRequest)
 	return l.write((*reply)[:n])
+}
+
+func replyTo(h *gofuse.InHeader, body []byte, errno syscall.Errno) []byte {
+	header := gofuse.OutHeader{Length: uint32(outHeaderSize + len(body)), Status: -int32(errno), Unique: h.Unique}
+	return append(bytesOf(&header), body...)
 }
 
 func (l *requestLoop) write(reply []byte) error {

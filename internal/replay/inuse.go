@@ -46,7 +46,8 @@ type occupiedNames struct {
 	began, expires time.Time
 }
 
-// has uses no scan that began before a time. Otherwise scans take at most a fifth of the time.
+// has reports whether a name is occupied. It reuses the last scan for five times that scan's duration, unless the scan
+// began before notBefore.
 func (o *occupiedNames) has(kernel Kernel, name string, notBefore time.Time) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

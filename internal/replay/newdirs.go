@@ -15,7 +15,7 @@ const (
 	// directory's notice has arrived, and at least leastWait.
 	noticeWait = 100 * time.Millisecond
 	leastWait  = 5 * time.Millisecond
-	// A budget allows waits in vain for one part in vainShare of the time, and for vainMax in a row.
+	// A budget holds at most vainMax, and gains a second every vainShare seconds.
 	vainShare = 10
 	vainMax   = time.Second
 	// busyWait is how long a watcher that stays busy may take from its last look at the directory to its watch.
@@ -29,8 +29,8 @@ const (
 	visitorsMax = 8
 )
 
-// newDirs delays the first event in a new directory until recursive watchers have added their watch. A replay is faster
-// than the writer was, so it would otherwise lose events that a watcher on a local disk gets.
+// newDirs delays the first event in a new directory until recursive watchers have added their watch. A replay skips
+// the writer's pauses, so it would otherwise lose events that a watcher on a local disk gets.
 //
 // FUSE does not show a watch. But a watcher must look the directory up, and goes back to sleep when it is done.
 type newDirs struct {
@@ -47,7 +47,7 @@ type newDir struct {
 	arrived, raised time.Time
 }
 
-// budget keeps waits in vain from adding up.
+// budget is a token bucket for waits that time out, so that those do not add up. It is full again at repaid.
 type budget struct{ repaid time.Time }
 
 func (b *budget) left() time.Duration { return vainMax - max(0, time.Until(b.repaid))/vainShare }

@@ -109,7 +109,7 @@ func (r *Replayer) replay(ctx context.Context, n feed.Queued) {
 			r.newDirs.await(ctx, dir)
 		}
 	}
-	// A watch keeps its inode in the kernel.
+	// A watch keeps its inode in the kernel, so nobody watches a node that the kernel lacks.
 	if !r.Nodes.knows(n.At.Dir, n.To.Dir, n.Ino, n.Victim) {
 		return
 	}

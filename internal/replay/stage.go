@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// arrivalPoll is the interval at which a silent helper is checked for having taken its last reply.
+	// arrivalPoll is the time after a reply at which keepPinned begins to check the helper's thread.
 	arrivalPoll = 2 * time.Millisecond
 	// pinMax bounds a pin, so that a helper without a CPU does not stall other mounts.
 	pinMax = 2 * time.Second
@@ -33,7 +33,7 @@ type binding struct {
 	at     feed.Place
 	node   uint64 // 0: nothing
 	isGone bool   // the node has lost its last name
-	// removed has lost this name in the replayed change, so the kernel may lose its entry even while that is in use.
+	// removed is the node that the replayed change unlinks from this name. Its entry may be dropped even while in use.
 	removed uint64
 	// subject is the only node that may live under the name, unless it is 0.
 	subject uint64
@@ -158,7 +158,8 @@ func (s *Stage) checkPretence(b binding, live uint64, shown fs.Attr) error {
 	return nil
 }
 
-// mayHide reports whether the kernel may lose its entry at a name. That entry has the live node, or one that has left.
+// mayHide reports whether the kernel may lose its entry at a name. The entry leads to live, which has the name now,
+// or to a node that another mount has moved away.
 func (s *Stage) mayHide(b binding, live uint64) bool {
 	former := s.nodes.entryAt(b.at)
 	if !slices.Contains([]uint64{live, b.node, b.removed}, former) && s.nodes.isInUse(b.at, former) {
