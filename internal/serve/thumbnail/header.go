@@ -174,7 +174,7 @@ func readWebPHeader(in io.Reader, content *io.SectionReader) (p picture, _ error
 		at += length + length%2
 	}
 	config, err := webp.DecodeConfig(in)
-	p.decode = webp.Decode
+	p.decode = decodeWebP
 	p.width, p.height = int64(config.Width), int64(config.Height)
 	p.decodeBytes = pixelBytes*p.pixels() + dataBytes
 	if pixelBytes >= losslessPixelBytes {

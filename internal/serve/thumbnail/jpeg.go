@@ -22,6 +22,12 @@ const (
 	markerAdobe        = 0xee
 )
 
+// endsScan reports whether the byte after 0xff is a marker that cannot occur within a scan.
+func endsScan(marker byte) bool {
+	isRestart := marker >= markerFirstRestart && marker <= markerLastRestart
+	return marker != 0 && marker != 0xff && !isRestart
+}
+
 // jpegSegments splits a header exactly as image/jpeg does. Otherwise a file could show each a different size.
 type jpegSegments struct {
 	in     *bufio.Reader
@@ -35,8 +41,7 @@ func (s *jpegSegments) next() (marker byte, err error) {
 			return 0, err
 		}
 		s.offset++
-		isRestart := marker >= markerFirstRestart && marker <= markerLastRestart
-		if previous == 0xff && marker != 0 && marker != 0xff && !isRestart {
+		if previous == 0xff && endsScan(marker) {
 			break
 		}
 	}
@@ -75,12 +80,25 @@ func readJPEGHeader(in *bufio.Reader) (p picture, _ error) {
 			const transformAt = 11
 			mayBeRGB = mayBeRGB || len(data) > transformAt && data[transformAt] == 0
 		case markerScan:
-			p.decode = func(content io.Reader) (image.Image, error) {
-				return jpeg.Decode(io.MultiReader(io.LimitReader(content, segments.offset), &jpegScans{content: content}))
-			}
+			p.decode = jpegDecoder(segments.offset, !isProgressive && hasAllComponents(data, frame))
 			err := p.measureJPEG(frame, isProgressive, mayBeRGB)
 			return p, err
 		}
+	}
+}
+
+// hasAllComponents compares the counts in the headers of a scan and of its frame.
+func hasAllComponents(scan, frame []byte) bool {
+	const frameCountAt = 5
+	return len(scan) > 0 && len(frame) > frameCountAt && scan[0] == frame[frameCountAt]
+}
+
+// jpegDecoder supplies the end marker, which image/jpeg requires and some panoramas lack. A file that is cut within a
+// scan still fails.
+func jpegDecoder(headerBytes int64, hasOneScan bool) func(io.Reader) (image.Image, error) {
+	return func(content io.Reader) (image.Image, error) {
+		scans := &jpegScans{content: content, hasOneScan: hasOneScan}
+		return jpeg.Decode(io.MultiReader(io.LimitReader(content, headerBytes), scans, bytes.NewReader([]byte{0xff, markerEnd})))
 	}
 }
 
@@ -116,12 +134,16 @@ func (p *picture) measureJPEG(frame []byte, isProgressive, mayBeRGB bool) error 
 	return nil
 }
 
-// jpegScans reads what follows the header, and ends at an Adobe segment. That segment could declare the picture RGB,
-// and the decoder would then allocate a copy that the header did not announce.
+// jpegScans reads what follows the header. It ends with the 0xff of the first marker that the decoder must not see:
+//
+//   - An Adobe segment could declare the picture RGB, and the decoder would then allocate a copy that the header did not
+//     announce.
+//   - After a picture's only scan, a phone may append other data without an end marker, such as a panorama's video.
 type jpegScans struct {
-	content  io.Reader
-	last     byte
-	hasEnded bool
+	content    io.Reader
+	hasOneScan bool
+	last       byte
+	hasEnded   bool
 }
 
 func (s *jpegScans) Read(p []byte) (int, error) {
@@ -129,17 +151,16 @@ func (s *jpegScans) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := s.content.Read(p)
-	if n == 0 {
-		return 0, err
-	}
-	at := bytes.Index(p[:n], []byte{0xff, markerAdobe})
-	if s.last == 0xff && p[0] == markerAdobe {
-		at = 0
-	}
-	s.last = p[n-1]
-	if at >= 0 {
-		s.hasEnded = true
-		return at, io.EOF
+	for at, next := range p[:n] {
+		if s.last == 0xff && s.endsAt(next) {
+			s.hasEnded = true
+			return at, io.EOF
+		}
+		s.last = next
 	}
 	return n, err
+}
+
+func (s *jpegScans) endsAt(marker byte) bool {
+	return marker == markerAdobe || s.hasOneScan && endsScan(marker)
 }

@@ -138,7 +138,7 @@ func losslessHeader(width, height uint32) []byte {
 	return webpOf(webpChunk("VP8L", binary.LittleEndian.AppendUint32([]byte{0x2f}, (width-1)|(height-1)<<14)))
 }
 
-// stored returns a picture of 48 by 32 pixels in a form that Go cannot write. cwebp and cjpeg have made these.
+// stored returns a picture of 48 by 32 pixels in a form that Go cannot write. cwebp, cjpeg and jpegtran have made these.
 func stored(t testing.TB, name string) []byte {
 	data, err := os.ReadFile("testdata/" + name)
 	must(t, err)

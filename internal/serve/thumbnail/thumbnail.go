@@ -23,8 +23,8 @@ const (
 
 	fileBytesMax   = 64 << 20
 	pixelsMax      = 65_000_000
-	edgePixelsMax  = 65_535 // bounds a decoder's buffers for rows
-	decodeBytesMax = 112 << 20
+	edgePixelsMax  = 65_535    // bounds a decoder's buffers for rows
+	decodeBytesMax = 120 << 20 // fits a progressive 4:4:4 JPEG of 3840 by 2160 pixels, at 15 bytes each
 	cacheBytesMax  = 32 << 20
 
 	// headerReadBytes gets most headers in one read, with their previews.
@@ -45,7 +45,7 @@ const (
 	errAnimated      Refusal = "an animated WebP picture gets no thumbnail"
 	errFileTooLarge  Refusal = "a file of more than 64 MiB gets no thumbnail"
 	errTooManyPixels Refusal = "a picture of more than 65 megapixels, or with an edge of more than 65,535, gets no thumbnail"
-	errTooMuchMemory Refusal = "decoding this picture would take more than 112 MiB"
+	errTooMuchMemory Refusal = "decoding this picture would take more than 120 MiB"
 	errTooSlow       Refusal = "decoding this picture takes more than 20 seconds"
 )
 

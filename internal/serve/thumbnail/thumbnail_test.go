@@ -84,6 +84,40 @@ func TestFormats(t *testing.T) {
 	wantQuarters(t, "GIF whose later frames are cut", animation[:len(animation)-8], "r-bw", 32)
 }
 
+func TestAJPEGNeedsNoEndMarker(t *testing.T) {
+	unended := func(data []byte) []byte { return bytes.TrimSuffix(data, []byte{0xff, markerEnd}) }
+	baseline, progressive := unended(jpegOf(t, quarters(48, 32, "rgbw"), nil)), unended(stored(t, "progressive.jpg"))
+	video := []byte("\x00\x00\x01\x0aftypmp42\xff\x47\x00\x02\xff\xc0\x00\x02SEFT") // has bytes that look like markers
+	for what, data := range map[string][]byte{
+		"baseline": baseline, "progressive": progressive, "half a marker": slices.Concat(baseline, []byte{0xff}),
+		"a panorama with its video": slices.Concat(baseline, video),
+		"restart markers":           slices.Concat(unended(stored(t, "restarts.jpg")), video),
+		"a scan for each component": unended(stored(t, "scans.jpg")),
+		// A decoder that saw this segment would allocate a copy, and show other colours.
+		"late RGB":              slices.Concat(baseline, adobeRGB, []byte{0xff, markerEnd}),
+		"late RGB, progressive": slices.Concat(progressive, adobeRGB, []byte{0xff, markerEnd}),
+	} {
+		wantQuarters(t, what, data, "rgbw", 32)
+	}
+}
+
+func TestALossyWebPHasItsFullRange(t *testing.T) {
+	const tolerance = 6 // of 255. The range of video is off by 16 or more
+	for name, want := range map[string]string{"lossy.webp": "rgbw", "alpha.webp": "r-bw"} {
+		p, err := headerOf(stored(t, name))
+		must(t, err)
+		decoded, err := p.decode(bytes.NewReader(stored(t, name)))
+		must(t, err)
+		small := shrink(decoded, 1)
+		for i := range 4 {
+			got, want := small.RGBAAt(8+i%2*16, 8+i/2*16), color.RGBAModel.Convert(colors[want[i]]).(color.RGBA)
+			if max(got.R^want.R, got.G^want.G, got.B^want.B, got.A^want.A) > tolerance {
+				t.Errorf("%s shows %v as %v", name, want, got)
+			}
+		}
+	}
+}
+
 func TestShrinkAveragesWithoutHiddenColors(t *testing.T) {
 	striped := image.NewNRGBA(image.Rect(0, 0, 2*sidePixels, 2*sidePixels))
 	for i := range len(striped.Pix) / 4 {
@@ -128,7 +162,7 @@ func TestRefusalsAreCheapAndRemembered(t *testing.T) {
 		"cut GIF":          {data: cut(gifOf(t, small)), want: errDamaged},
 		"cut WebP":         {data: cut(stored(t, "lossy.webp")), want: errDamaged},
 		"no sampling":      {data: jpegHeader(markerBaseline, 8, 8, 0), want: errDamaged},
-		"late RGB":         {data: slices.Concat(whole[:len(whole)-2], adobeRGB, whole[len(whole)-2:]), want: errDamaged},
+		"cut progressive":  {data: cut(stored(t, "progressive.jpg")), want: errDamaged},
 		"animated WebP":    {data: webpOf(webpChunk("ANIM", nil)), want: errAnimated},
 		"108 megapixels":   {data: jpegHeader(markerBaseline, 12000, 9000, 0x22), want: errTooManyPixels},
 		"long PNG":         {data: pngHeader(1<<24, 1, 8, 0), want: errTooManyPixels},
@@ -167,10 +201,12 @@ func headerOf(data []byte) (picture, error) {
 
 func TestPhotosOfPhonesFit(t *testing.T) {
 	for what, data := range map[string][]byte{
-		"48 megapixels":              jpegHeader(markerBaseline, 8064, 6048, 0x22),
-		"50 megapixels at 4:2:2":     jpegHeader(markerBaseline, 8192, 6144, 0x21),
-		"64 megapixels":              jpegHeader(markerBaseline, 9248, 6936, 0x22),
-		"12 megapixels, progressive": jpegHeader(markerProgressive, 4032, 3024, 0x22),
+		"48 megapixels":                      jpegHeader(markerBaseline, 8064, 6048, 0x22),
+		"50 megapixels at 4:2:2":             jpegHeader(markerBaseline, 8192, 6144, 0x21),
+		"64 megapixels":                      jpegHeader(markerBaseline, 9248, 6936, 0x22),
+		"12 megapixels, progressive":         jpegHeader(markerProgressive, 4032, 3024, 0x22),
+		"8 megapixels, progressive at 4:4:4": jpegHeader(markerProgressive, 3264, 2448, 0x11),
+		"4K, progressive at 4:4:4":           jpegHeader(markerProgressive, 3840, 2160, 0x11),
 	} {
 		if p, err := headerOf(data); err != nil || p.decodeBytes > decodeBytesMax || p.decodeBytes < p.pixels()*3/2 {
 			t.Errorf("%s takes %d bytes: %v", what, p.decodeBytes, err)
