@@ -54,6 +54,8 @@ func TestHousehold(t *testing.T) {
 	t.Run("a zip of a selection", h.testZipOfASelection)
 	t.Run("bad selections", h.testBadSelections)
 	t.Run("a search by name", h.testSearchByName)
+	t.Run("a search by words", h.testSearchByWords)
+	t.Run("a streamed search", h.testAStreamedSearch)
 	t.Run("searches are limited", h.testSearchesAreLimited)
 	t.Run("thumbnails", h.testThumbnails)
 	t.Run("snapshots", h.testSnapshots)

@@ -17,106 +17,184 @@ type searchLimits struct {
 	time       time.Duration
 	results    int
 	queueBytes int // for the folders that wait to be read
+	nesting    int // of folders that find the queue full, and are read at once. Each holds a page of its parent's entries
 }
 
-var nameSearchLimits = searchLimits{time: 5 * time.Second, results: 1000, queueBytes: 8 << 20}
+var (
+	// singleReplyLimits suit a client that sees nothing until the search has ended.
+	singleReplyLimits = searchLimits{time: 5 * time.Second, results: 1000, queueBytes: 8 << 20, nesting: 16}
+	streamLimits      = searchLimits{time: time.Hour, results: 10_000, queueBytes: 8 << 20, nesting: 16}
+)
 
-// queuedBytes is what a waiting folder takes beside its path.
-const queuedBytes = 32
+const (
+	// queuedBytes is what a waiting folder takes beside its path.
+	queuedBytes = 32
+	// progressInterval is the time between two lines of a stream that finds nothing. They also keep a proxy from timing out.
+	progressInterval = 500 * time.Millisecond
+)
 
-// matches is the reply to a search by name. Each entry is [relative path, size, seconds, isDir].
+// matches is the reply to "?search=TEXT". Each entry is [relative path, size, seconds, isDir].
+//
+// The reply to "?search=TEXT&stream" has one such object on each line, with the entries that were found since the line
+// before. All but the last line have Progress.
 type matches struct {
-	More    bool     `json:"more"` // a limit has left names unsearched
-	Entries [][4]any `json:"entries"`
+	More     bool            `json:"more"` // a limit has left names unsearched
+	Entries  [][4]any        `json:"entries"`
+	Progress *searchProgress `json:"progress,omitempty"`
 }
 
-// nameSearch goes breadth first, so a limit cuts off the deepest names. It follows no symbolic link.
+type searchProgress struct {
+	Folders int `json:"folders"` // whose reading has begun
+}
+
+// nameSearch goes breadth first, so the nearest names come first. It reads one folder at a time, follows no symbolic
+// link, and ends with its request.
 type nameSearch struct {
 	*request
-	text     string       // folded
-	left     searchLimits // only queueBytes is counted down
+	words    searchWords
+	left     searchLimits // all but the time are counted down
 	deadline time.Time
 	queue    []string // relative paths
-	found    matches
+	progress searchProgress
+	unsent   matches
+
+	isStream bool
+	lastSent time.Time
 }
 
 func (q *request) searchNames() error {
-	text := foldedName(q.http.URL.Query().Get("search"))
-	if text == "" {
+	query := q.http.URL.Query()
+	if foldedName(query.Get("search")) == "" {
 		return refusal{http.StatusBadRequest, "the text to search for is empty, or not percent-encoded"}
 	}
 	if _, err := q.statFolder(); err != nil {
 		return err
 	}
-	found, err := q.findNames(text, nameSearchLimits)
-	if err != nil {
+	s := &nameSearch{request: q, words: wordsOf(query.Get("search")), left: singleReplyLimits}
+	if query.Has("stream") && q.http.Method == http.MethodGet {
+		s.isStream = true
+		s.left = streamLimits
+	}
+	if err := s.run(); err != nil {
 		return q.unlessAborted(err)
 	}
-	q.beginJSON()
-	return json.NewEncoder(q.out).Encode(found)
+	return q.unlessAborted(s.send(nil))
 }
 
-func (q *request) findNames(text string, limits searchLimits) (matches, error) {
-	s := nameSearch{request: q, text: text, left: limits, deadline: time.Now().Add(limits.time),
-		found: matches{Entries: [][4]any{}}}
+// run leaves the last matches unsent.
+func (s *nameSearch) run() error {
+	s.lastSent = time.Now()
+	s.deadline = s.lastSent.Add(s.left.time)
+	s.unsent.Entries = [][4]any{}
 	err := s.read("")
 	for err == nil && len(s.queue) > 0 {
 		dir := s.queue[0]
 		s.queue[0] = ""
 		s.queue = s.queue[1:]
 		s.left.queueBytes += queuedBytes + len(dir)
-		switch err = s.read(dir); {
-		case errors.Is(err, syscall.EACCES), isMissing(err): // EPERM means that the login has ended
-			err = nil
-		case errors.Is(err, syscall.ENAMETOOLONG):
-			s.found.More = true
-			err = nil
-		}
+		err = s.readIfPossible(dir)
 	}
 	if errors.Is(err, errEnough) {
-		s.found.More = true
-		return s.found, nil
+		s.unsent.More = true
+		return nil
 	}
-	return s.found, err
+	return err
 }
 
-func (s *nameSearch) checkTime() error {
-	if !time.Now().Before(s.deadline) {
-		return errEnough
+func (s *nameSearch) readIfPossible(dir string) error {
+	err := s.read(dir)
+	switch {
+	case errors.Is(err, syscall.EACCES), isMissing(err): // EPERM means that the login has ended
+		return nil
+	case errors.Is(err, syscall.ENAMETOOLONG):
+		s.unsent.More = true
+		return nil
 	}
-	return s.http.Context().Err()
+	return err
 }
 
 func (s *nameSearch) read(dir string) error {
-	if err := s.checkTime(); err != nil {
+	if err := s.beforeRead(); err != nil {
 		return err
 	}
-	return s.eachEntry(path.Join(s.path, dir), func(stat os.FileInfo) error {
-		if isTemporary(stat.Name()) || !stat.IsDir() && !stat.Mode().IsRegular() {
-			return s.checkTime()
-		}
-		name := path.Join(dir, stat.Name())
-		if stat.IsDir() {
-			s.enqueue(name)
-		}
-		if strings.Contains(foldedName(stat.Name()), s.text) {
-			if len(s.found.Entries) == s.left.results {
-				return errEnough
+	s.progress.Folders++
+	return s.user.ReadPages(s.Files, path.Join(s.path, dir), pageEntries, func(page []os.FileInfo) error {
+		for _, stat := range page {
+			if err := s.visit(dir, stat); err != nil {
+				return err
 			}
-			s.found.Entries = append(s.found.Entries, [4]any{escapeNames(name), stat.Size(), stat.ModTime().Unix(), stat.IsDir()})
 		}
-		return s.checkTime()
+		return s.beforeRead()
 	})
 }
 
-func (s *nameSearch) enqueue(dir string) {
-	bytes := queuedBytes + len(dir)
-	if bytes > s.left.queueBytes {
-		s.found.More = true
-		return
+// beforeRead ends a search that has no time or no client left. Else it sends a stream's matches, because the next read
+// may wait for a lock.
+func (s *nameSearch) beforeRead() error {
+	if !time.Now().Before(s.deadline) {
+		return errEnough
 	}
-	s.left.queueBytes -= bytes
-	s.queue = append(s.queue, dir)
+	if err := s.http.Context().Err(); err != nil {
+		return err
+	}
+	hasNews := len(s.unsent.Entries) > 0 || time.Since(s.lastSent) >= progressInterval
+	if !s.isStream || !hasNews {
+		return nil
+	}
+	if err := s.send(&s.progress); err != nil {
+		return err
+	}
+	return s.out.control.Flush()
+}
+
+func (s *nameSearch) visit(dir string, stat os.FileInfo) error {
+	if isTemporary(stat.Name()) || !stat.IsDir() && !stat.Mode().IsRegular() {
+		return nil
+	}
+	name := path.Join(dir, stat.Name())
+	if s.words.areIn(stat.Name()) {
+		if s.left.results == 0 {
+			return errEnough
+		}
+		s.left.results--
+		s.unsent.Entries = append(s.unsent.Entries, [4]any{escapeNames(name), stat.Size(), stat.ModTime().Unix(), stat.IsDir()})
+	}
+	if stat.IsDir() {
+		return s.enqueueOrRead(name)
+	}
+	return nil
+}
+
+// enqueueOrRead goes depth first while the queue is full, so a wide tree loses no folder.
+func (s *nameSearch) enqueueOrRead(dir string) error {
+	if bytes := queuedBytes + len(dir); bytes <= s.left.queueBytes {
+		s.left.queueBytes -= bytes
+		s.queue = append(s.queue, dir)
+		return nil
+	}
+	if s.left.nesting == 0 {
+		s.unsent.More = true
+		return nil
+	}
+	s.left.nesting--
+	defer func() { s.left.nesting++ }()
+	return s.readIfPossible(dir)
+}
+
+// send writes one line. progress is nil for the last.
+func (s *nameSearch) send(progress *searchProgress) error {
+	if !s.out.started {
+		s.beginJSON()
+	}
+	if !s.out.started && s.isStream {
+		s.out.Header().Set("Content-Type", "application/x-ndjson")
+		s.out.Header().Set("X-Accel-Buffering", "no") // or nginx would hold the lines back
+	}
+	s.unsent.Progress = progress
+	err := json.NewEncoder(s.out).Encode(s.unsent)
+	s.unsent.Entries = [][4]any{}
+	s.lastSent = time.Now()
+	return err
 }
 
 // escapeNames encodes each name of a path as a listing does.

@@ -7,7 +7,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
+	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -57,23 +61,99 @@ func (h *household) testSearchByName(t *testing.T) {
 	ben.send(http.StatusTooManyRequests, "GET /ben/?search=a", "")
 }
 
+func (h *household) testSearchByWords(t *testing.T) {
+	ben := h.visit(t, "ben")
+	const tax, city, cloud = "M\u00fcller tax_2024.pdf", "\u0141o\u0301dz\u0301 Stra\u00dfe S\u00f8ren", "\u304f\u3082"
+	accounttest.Write(t, ben.Files, "/ben/words/"+tax, "/ben/words/"+city, "/ben/words/"+cloud)
+	for text, want := range map[string]string{
+		"tax 2024": tax, "muller": tax, " 2024\u3000M\u00dcLLER  t\u00e1x ": tax, "tax 2025": "", "tax lodz": "",
+		"soren STRASSE lodz": city, "\u304f": cloud, "\u3050": "", "\u0301": "",
+	} {
+		var found matches
+		must(t, json.Unmarshal(ben.send(http.StatusOK, "GET /ben/words/?search="+url.QueryEscape(text), "").Body.Bytes(), &found))
+		if got := found.summary(); got != escapeNames(want) {
+			t.Errorf("%q gives %q", text, got)
+		}
+	}
+}
+
+// watchedReply calls onFlush with each part of a reply that is sent on its own.
+type watchedReply struct {
+	*httptest.ResponseRecorder
+	onFlush func(part string)
+}
+
+func (r watchedReply) Flush() { r.onFlush(string(r.Body.Next(r.Body.Len()))) }
+
+// streamSearch returns the parts of the reply, and whether the share has aborted it.
+func (v visitor) streamSearch(ctx context.Context, target string, onFlush func()) (parts []string, isAborted bool) {
+	request := httptest.NewRequestWithContext(ctx, "GET", target+"&stream", nil)
+	request.SetBasicAuth(v.Account, accounttest.Password)
+	reply := watchedReply{httptest.NewRecorder(), func(part string) {
+		var found matches
+		must(v.T, json.Unmarshal([]byte(part), &found))
+		if len(found.Entries) > 0 { // a slow machine also sends progress alone
+			parts = append(parts, found.summary())
+			onFlush()
+		}
+	}}
+	defer func() { isAborted = recover() == http.ErrAbortHandler }()
+	v.share.ServeHTTP(reply, request)
+	return append(parts, reply.Body.String()), false
+}
+
+func (h *household) testAStreamedSearch(t *testing.T) {
+	ben := h.visit(t, "ben")
+	accounttest.Write(t, ben.Files, "/ben/stream/x1", "/ben/stream/a/x2", "/ben/stream/a/b/c/other")
+	// The search finds x3 only if it has sent x1 before it reads the deepest folder.
+	parts, _ := ben.streamSearch(t.Context(), "/ben/stream/?search=x", sync.OnceFunc(func() {
+		accounttest.Write(t, ben.Files, "/ben/stream/a/b/c/x3")
+	}))
+	if want := []string{"x1", "a/x2", "a/b/c/x3", `{"more":false,"entries":[]}` + "\n"}; !slices.Equal(parts, want) {
+		t.Errorf("the reply has the parts %q", parts)
+	}
+	ctx, leave := context.WithCancel(t.Context())
+	if parts, isAborted := ben.streamSearch(ctx, "/ben/stream/?search=x", leave); len(parts) != 1 || !isAborted {
+		t.Errorf("after its client has left, the search sends %q; aborted: %t", parts, isAborted)
+	}
+	if !ben.Walks.TryAcquire(serve.WalksMax) {
+		t.Fatal("the search still counts against the account")
+	}
+	ben.Walks.Release(serve.WalksMax)
+	ben.send(http.StatusNotFound, "GET /ben/missing/?search=a&stream", "")
+	plain := ben.send(http.StatusOK, "GET /ben/stream/?search=x2", "").Body.String()
+	if !regexp.MustCompile(`^{"more":false,"entries":\[\["a/x2",\d+,\d+,false]]}\n$`).MatchString(plain) {
+		t.Errorf("a search without a stream gives %s", plain)
+	}
+}
+
 func (h *household) testSearchesAreLimited(t *testing.T) {
 	ben := h.visit(t, "ben")
 	accounttest.Write(t, ben.Files, "/ben/limits/x/xx/xxx")
 	ctx, abort := context.WithCancel(t.Context())
 	q := &request{user: ben.User, Files: ben.Files, path: "/ben/limits", http: httptest.NewRequestWithContext(ctx, "GET", "/", nil)}
-	for want, limits := range map[string]searchLimits{
-		"x/ x/xx/ x/xx/xxx": {time: time.Hour, results: 3, queueBytes: queuedBytes + len("x/xx")},
-		"x/ x/xx/ ...":      {time: time.Hour, results: 2, queueBytes: 1000},
-		"x/ ...":            {time: time.Hour, results: 3, queueBytes: queuedBytes},
-		"...":               {results: 3, queueBytes: 1000},
+	search := func(limits searchLimits) (string, error) {
+		s := nameSearch{request: q, words: wordsOf("x"), left: limits}
+		err := s.run()
+		return s.unsent.summary(), err
+	}
+	for _, c := range []struct {
+		want   string
+		limits searchLimits
+	}{
+		{"x/ x/xx/ x/xx/xxx", searchLimits{time: time.Hour, results: 3, queueBytes: queuedBytes + len("x/xx")}},
+		{"x/ x/xx/ ...", searchLimits{time: time.Hour, results: 2, queueBytes: 1000}},
+		{"x/ ...", searchLimits{time: time.Hour, results: 3, queueBytes: queuedBytes}},
+		{"x/ x/xx/ x/xx/xxx", searchLimits{time: time.Hour, results: 3, nesting: 2}},
+		{"x/ x/xx/ ...", searchLimits{time: time.Hour, results: 3, nesting: 1}},
+		{"...", searchLimits{results: 3, queueBytes: 1000}},
 	} {
-		if found, err := q.findNames("x", limits); err != nil || found.summary() != want {
-			t.Errorf("%+v gives %q, %v", limits, found.summary(), err)
+		if got, err := search(c.limits); err != nil || got != c.want {
+			t.Errorf("%+v gives %q, %v", c.limits, got, err)
 		}
 	}
 	abort()
-	if _, err := q.findNames("x", nameSearchLimits); !errors.Is(err, context.Canceled) {
+	if _, err := search(singleReplyLimits); !errors.Is(err, context.Canceled) {
 		t.Errorf("an aborted search gives %v", err)
 	}
 }
