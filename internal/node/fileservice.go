@@ -32,7 +32,7 @@ func newFileService(opt *Options, cl *cluster.Cluster) *fileService {
 		Name:        lockstate.FileServiceName(string(opt.ID)),
 		Node:        string(opt.ID),
 		SessionFile: filepath.Join(opt.Data, "session.json"),
-		FS:          fs.Options{CacheBytes: opt.CacheBytes},
+		FS:          fs.Options{CacheBytes: opt.CacheBytes, Now: opt.Host.Now},
 		Logger:      opt.Logger,
 	}}
 	s.rpc = filerpc.NewServer(filerpc.Options{Node: string(opt.ID), Open: s.open, Identity: opt.Identity,

@@ -82,14 +82,15 @@ func (opt *Options) complete() {
 	}
 }
 
-// Host is the network and the disk of a node. A nil field is the machine's; tests simulate them.
+// Host is the network, the disk and the clock of a node. A nil field is the machine's; tests simulate them.
 type Host struct {
 	Listen func(addr string) (net.Listener, error)
 	Dial   func(ctx context.Context, addr string) (net.Conn, error)
-	Volume device.Volume   // the data files
-	Seg    seglog.Options  // the Raft log
-	Power  raftstore.Power // of the small files that stay on the machine
-	Disks  disk.Machine    // the pool disks
+	Volume device.Volume    // the data files
+	Seg    seglog.Options   // the Raft log
+	Power  raftstore.Power  // of the small files that stay on the machine
+	Disks  disk.Machine     // the pool disks
+	Now    func() time.Time // stamps the files of thin clients
 }
 
 func (h *Host) listen(addr string) (net.Listener, error) {

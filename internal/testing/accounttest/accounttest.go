@@ -5,9 +5,13 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"os"
 	"path"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"dfs/admin"
 	"dfs/blockstore"
@@ -31,6 +35,8 @@ type Cluster struct {
 	Accounts *accountrpc.Client
 	Admin    *admin.Client
 	Homes    *posixclient.Client // acts as root, and has the paths of a share
+
+	clockLagNanos atomic.Int64
 }
 
 func must(t testing.TB, err error) {
@@ -43,7 +49,8 @@ func must(t testing.TB, err error) {
 // Start starts a cluster with one or more accounts.
 func Start(t testing.TB, names ...string) *Cluster {
 	t.Helper()
-	c := &Cluster{Target: &config.Target{Addrs: []string{startNode(t)}}}
+	c := &Cluster{}
+	c.Target = &config.Target{Addrs: []string{c.startNode(t)}}
 	var err error
 	c.Accounts, err = accountrpc.Dial(c.Target)
 	must(t, err)
@@ -62,7 +69,7 @@ func Start(t testing.TB, names ...string) *Cluster {
 	return c
 }
 
-func startNode(t testing.TB) (address string) {
+func (c *Cluster) startNode(t testing.TB) (address string) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	address = listener.Addr().String()
@@ -70,12 +77,45 @@ func startNode(t testing.TB) (address string) {
 		ID: "a", Listen: address, Bootstrap: map[blockstore.NodeID]string{"a": address},
 		Data: t.TempDir(), LogKind: raftstore.LogSeg, CapacityBlocks: 1 << 16, CacheBytes: 16 << 20,
 		Identity: func(_, _ uint32) bool { return true },
-		Host:     node.Host{Listen: func(string) (net.Listener, error) { return listener, nil }},
+		Host:     node.Host{Listen: func(string) (net.Listener, error) { return listener, nil }, Now: c.now},
 		Logger:   slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) },
 	})
 	must(t, err)
 	t.Cleanup(func() { _ = n.Close(context.Background()) })
 	return address
+}
+
+func (c *Cluster) now() time.Time { return time.Now().Add(-time.Duration(c.clockLagNanos.Load())) }
+
+// Age makes a tree look as if its last change was age ago. No call sets a ctime, so it turns the node's clock back
+// meanwhile. age must exceed a minute.
+func (c *Cluster) Age(t testing.TB, name string, age time.Duration) {
+	t.Helper()
+	c.clockLagNanos.Store(int64(age))
+	defer c.clockLagNanos.Store(0)
+	c.touchTree(t, name)
+}
+
+func (c *Cluster) touchTree(t testing.TB, name string) {
+	t.Helper()
+	must(t, c.Homes.Lchtimes(name, c.now(), c.now()))
+	info, err := c.Homes.Lstat(name)
+	must(t, err)
+	if !info.IsDir() {
+		return
+	}
+	entries, err := c.Homes.ReadDir(name)
+	must(t, err)
+	ctime := func(entry os.DirEntry) time.Time {
+		info, err := entry.Info()
+		must(t, err)
+		stat, _ := posixclient.StatOf(info)
+		return stat.Ctime
+	}
+	slices.SortFunc(entries, func(a, b os.DirEntry) int { return ctime(a).Compare(ctime(b)) }) // which keeps their order
+	for _, entry := range entries {
+		c.touchTree(t, path.Join(name, entry.Name()))
+	}
 }
 
 // Add adds an account with a quota of 16 MiB.
