@@ -15,7 +15,7 @@ const (
 	expiryPoll = 10 * time.Second
 )
 
-// expiryTimes are the constants that a test shortens, because it cannot age a file's ctime.
+// expiryTimes are the constants that a test shortens.
 type expiryTimes struct{ poll, unfinishedLife time.Duration }
 
 // startExpiry runs expire for each account that is logged in. A share cannot act as any other account.

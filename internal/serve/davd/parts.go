@@ -32,7 +32,7 @@ import (
 // from, which renames the file. No part for the old id can arrive after that. The page then compares the digests.
 //
 // The page would not notice a part that another share is still writing. So a part holds a shared flock, and a takeover
-// needs the exclusive one. If a node's failure ends the flock, the part's writes fail too.
+// or an expiry needs the exclusive one. If a node's failure ends the flock, the part's writes fail too.
 
 // digestBytesMax bounds the range of one digest.
 const digestBytesMax = 16 << 20

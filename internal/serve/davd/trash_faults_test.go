@@ -16,15 +16,10 @@ import (
 	"dfs/internal/testing/accounttest"
 )
 
-// ageTrash lets the node's times of the info files say that their entries are due.
+// ageTrash lets the node's times say that all entries of a trash are due.
 func (h *household) ageTrash(t *testing.T, dir string) {
 	t.Helper()
-	files, err := h.Homes.ReadDir(dir + "/info")
-	must(t, err)
-	then := time.Now().Add(-trash.Life - time.Minute)
-	for _, file := range files {
-		must(t, h.Homes.Chtimes(dir+"/info/"+file.Name(), then, then))
-	}
+	h.Age(t, dir, trash.Life+time.Minute)
 }
 
 func (h *household) testAShareWithAWrongClock(t *testing.T, v visitor) {
@@ -236,8 +231,8 @@ func (h *household) testRemadeFolders(t *testing.T, v visitor) {
 func (h *household) testAPartialCopy(t *testing.T, v visitor) {
 	files := v.trashDir("/partial1") + "/files"
 	accounttest.Write(t, v.Files, files+"/.dfs-move-DEAD/folder/a", files+"/.dfs-move-RUNNING/folder/a")
-	then := time.Now().Add(-25 * time.Hour)
-	must(t, h.Homes.Chtimes(files+"/.dfs-move-DEAD", then, then))
+	h.Age(t, files, 25*time.Hour)
+	accounttest.Write(t, v.Files, files+"/.dfs-move-RUNNING/folder/b") // the copy began 25 hours ago
 	v.wantTrash("/partial1")
 	h.share.expire(t.Context(), v.User, time.Now().AddDate(1, 0, 0)) // only the share's clock is ahead
 	h.WantNames(t, files, ".dfs-move-RUNNING")

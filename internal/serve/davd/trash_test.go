@@ -24,7 +24,9 @@ func (h *household) testTrash(t *testing.T) {
 		"stuck": h.testWhatCannotBePurged, "chmod": h.testATrashAfterChmod, "others": h.testOtherTrashesAreListed,
 		"effect": h.testUndoAfterAReplacement, "copies": h.testCopiesStayPrivate, "mark": h.testThePurgeMark,
 		"origin": h.testAnEntryKeepsItsOrigin, "protected": h.testProtectedFolders, "remade": h.testRemadeFolders,
-		"partial": h.testAPartialCopy,
+		"partial": h.testAPartialCopy, "recent": h.testARecentChangeKeepsAnEntry, "during": h.testChangesDuringAnExpiry,
+		"resumed": h.testChangesAfterAnInterruptedPurge, "links": h.testLinksAndClosedFoldersExpire,
+		"beside": h.testAnExpiryBesideAPurge, "arriving": h.testAnUploadThatContinuesDuringItsExpiry,
 	} {
 		t.Run(name, func(t *testing.T) {
 			h.Add(t, name+"1")

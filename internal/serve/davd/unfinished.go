@@ -117,7 +117,6 @@ type abandoned struct {
 	onlyOwn bool
 }
 
-// remove takes the time from the nodes, because the share's clock may be ahead of theirs.
 func (a abandoned) remove(ctx context.Context, user *serve.User, top string) (removed int, _ error) {
 	dir, err := user.OpenHidden(top, serve.Uploads)
 	if holdsNoUpload(err) {
@@ -129,15 +128,22 @@ func (a abandoned) remove(ctx context.Context, user *serve.User, top string) (re
 	if err != nil || len(entries) == 0 {
 		return 0, err
 	}
+	return a.removeListed(user, dir, entries)
+}
+
+// removeListed takes the time from the nodes, because the share's clock may be ahead of theirs.
+func (a abandoned) removeListed(user *serve.User, dir serve.HiddenDir, entries []os.DirEntry) (removed int, _ error) {
 	now, err := user.NodeTime()
 	if err != nil {
 		return 0, err
 	}
 	for _, entry := range entries {
-		if !a.matches(entry, user, now) {
+		if info, err := entry.Info(); err != nil || !a.matches(info, user, now) {
 			continue
 		}
-		if err := dir.Files.Unlink(entry.Name()); err == nil {
+		u := unfinished{dir: dir, name: entry.Name()}
+		isRemoved, err := u.removeIf(func(info os.FileInfo) bool { return a.matches(info, user, now) })
+		if isRemoved {
 			removed++
 		} else if unlessHidden(err) != nil {
 			return removed, err
@@ -146,10 +152,29 @@ func (a abandoned) remove(ctx context.Context, user *serve.User, top string) (re
 	return removed, nil
 }
 
+// removeIf holds the exclusive flock, so that no part arrives between the check and the removal. A file that the account
+// may not open is past its last part: it has the permissions of an attempt to finish it.
+func (u unfinished) removeIf(isAbandoned func(os.FileInfo) bool) (isRemoved bool, _ error) {
+	f, err := u.open(os.O_RDONLY)
+	if err == nil {
+		defer func() { _ = f.Close() }()
+		err = u.lock(f, posixclient.LockExclusive)
+	}
+	if err == errBusy || err == errUploadGone {
+		return false, nil
+	} else if err != nil && !errors.Is(err, syscall.EACCES) {
+		return false, err
+	}
+	if info, err := u.dir.Files.Lstat(u.name); err != nil || !isAbandoned(info) {
+		return false, err
+	}
+	err = u.dir.Files.Unlink(u.name)
+	return err == nil, err
+}
+
 // matches uses the ctime, because an attempt to finish an upload sets the mtime.
-func (a abandoned) matches(entry os.DirEntry, user *serve.User, now time.Time) bool {
-	info, err := entry.Info()
-	if err != nil || !info.Mode().IsRegular() || !strings.HasPrefix(entry.Name(), serve.UnfinishedPrefix) {
+func (a abandoned) matches(info os.FileInfo, user *serve.User, now time.Time) bool {
+	if !info.Mode().IsRegular() || !strings.HasPrefix(info.Name(), serve.UnfinishedPrefix) {
 		return false
 	}
 	stat, _ := posixclient.StatOf(info)

@@ -22,6 +22,8 @@ const (
 	pageEntries = 1000
 	// readsMax is the number of info files that a listing reads at once.
 	readsMax = 16
+	// arrivalSlack keeps the rename into the trash from counting as a later change.
+	arrivalSlack = time.Minute
 )
 
 // Entry is a file or a folder in the trash.
@@ -31,6 +33,8 @@ type Entry struct {
 	IsDir            bool
 	Bytes            int64
 	Deleted, Expires time.Time // zero if unknown, and if it never expires
+
+	changed time.Time // the newest ctime in it
 }
 
 // Listing has the newest entries first.
@@ -63,14 +67,14 @@ func (t Trash) Count(ctx context.Context) (l Listing, _ error) {
 	keepNewest()
 	counting, cancel := context.WithTimeout(ctx, countWait)
 	defer cancel()
-	for _, entry := range newest {
-		bytes, err := t.bytesOf(counting, entryPath(entry.Name()), entry)
+	for _, top := range newest {
+		entry, err := t.measure(counting, top)
 		if err != nil && !concernsOneName(err) && !errors.Is(err, context.DeadlineExceeded) {
 			return l, err
 		}
 		l.IsIncomplete = l.IsIncomplete || err != nil
-		l.Bytes += bytes
-		l.Entries = append(l.Entries, Entry{Key: entry.Name(), IsDir: entry.IsDir(), Bytes: bytes})
+		l.Bytes += entry.Bytes
+		l.Entries = append(l.Entries, entry)
 	}
 	return l, nil
 }
@@ -80,20 +84,32 @@ func ctime(info os.FileInfo) time.Time {
 	return stat.Ctime
 }
 
-// bytesOf returns what it has counted, also with an error.
-func (t Trash) bytesOf(ctx context.Context, name string, entry os.FileInfo) (sum int64, _ error) {
-	if !entry.IsDir() {
-		return entry.Size(), nil
+// measure returns what it has counted, also with an error.
+func (t Trash) measure(ctx context.Context, top os.FileInfo) (Entry, error) {
+	entry := Entry{Key: top.Name(), IsDir: top.IsDir()}
+	err := t.walk(ctx, entryPath(entry.Key), top, func(file os.FileInfo) error {
+		if !file.IsDir() {
+			entry.Bytes += file.Size()
+		}
+		if ctime(file).After(entry.changed) {
+			entry.changed = ctime(file)
+		}
+		return nil
+	})
+	return entry, err
+}
+
+// walk visits a file, or a directory and all below it.
+func (t Trash) walk(ctx context.Context, name string, entry os.FileInfo, visit func(os.FileInfo) error) error {
+	if err := visit(entry); err != nil || !entry.IsDir() {
+		return err
 	}
 	if err := ctx.Err(); err != nil {
-		return 0, err
+		return err
 	}
-	err := t.eachName(name, func(child os.FileInfo) error {
-		bytes, err := t.bytesOf(ctx, path.Join(name, child.Name()), child)
-		sum += bytes
-		return cmp.Or(err, ctx.Err())
+	return t.eachName(name, func(child os.FileInfo) error {
+		return cmp.Or(t.walk(ctx, path.Join(name, child.Name()), child, visit), ctx.Err())
 	})
-	return sum, err
 }
 
 // List is Count with the entries' origins and times.
@@ -113,9 +129,17 @@ func (t Trash) List(ctx context.Context) (Listing, error) {
 			i, err := t.readInfo(entry.Key)
 			entry.Origin = i.origin
 			entry.Deleted = i.deleted
-			entry.Expires = i.expires
+			entry.Expires = postponed(i.expires, entry.changed)
 			return err
 		})
 	}
 	return l, reads.Wait()
+}
+
+// postponed returns when an entry expires that may have changed since its deletion.
+func postponed(expires, changed time.Time) time.Time {
+	if later := changed.Add(Life); !expires.IsZero() && later.Sub(expires) > arrivalSlack {
+		return later
+	}
+	return expires
 }

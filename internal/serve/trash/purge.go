@@ -4,71 +4,44 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path"
 	"strings"
 	"syscall"
-	"time"
 
 	"dfs/internal/serve"
 	"dfs/posixclient"
 )
 
-// purgingPrefix marks a folder whose removal has begun, so that nobody restores a part of it.
-const purgingPrefix = ".dfs-purging-"
-
-// partialCopyLife is how long the temporary directory of a move stays, because another share may still be copying.
-// Its source is whole, so an early purge only makes that move fail.
-const partialCopyLife = 24 * time.Hour
-
-// Purge deletes an entry for good.
-func (t Trash) Purge(ctx context.Context, key string) error {
-	entry, err := t.Files.Lstat(entryPath(key))
+// Purge deletes an entry for good, however new its files are.
+func (t Trash) Purge(ctx context.Context, name string) error {
+	entry, err := t.Files.Lstat(entryPath(name))
 	if err != nil {
 		return err
 	}
-	key, isMarked := strings.CutPrefix(key, purgingPrefix)
-	switch {
-	case isMarked:
-		err = t.finishPurge(ctx, entryPath(purgingPrefix+key), key)
-	case entry.IsDir():
-		err = t.purgeFolder(ctx, key)
-	default:
-		err = t.removeTree(ctx, entryPath(key), entry)
+	m, _ := parseMark(name)
+	if entry.IsDir() {
+		err = t.purgeFolder(ctx, name, entry, m)
+	} else {
+		err = t.removeTree(ctx, entryPath(name), entry)
 	}
 	if err != nil {
 		return err
 	}
-	return t.forgetIfGone(key)
+	return t.forgetIfGone(m.key)
 }
 
-// purgeFolder removes the folder in place if there is no room for the mark.
-func (t Trash) purgeFolder(ctx context.Context, key string) error {
-	name := entryPath(purgingPrefix + key)
-	switch err := t.Files.Rename2(entryPath(key), name, posixclient.RenameNoReplace); {
-	case errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.ENAMETOOLONG):
-		name = entryPath(key)
-	case err != nil:
-		return err
-	}
-	return t.finishPurge(ctx, name, key)
-}
-
-// finishPurge shows again, under its key, what a further attempt could not remove either.
-func (t Trash) finishPurge(ctx context.Context, name, key string) error {
-	entry, err := t.Files.Lstat(name)
-	if err == nil {
-		err = t.removeTree(ctx, name, entry)
-	}
-	if unlessMissing(err) != nil && leavesOthersRemovable(err) {
-		_ = t.Files.Rename2(name, entryPath(key), posixclient.RenameNoReplace) // else Expire goes on trying
-	}
-	return unlessMissing(err)
+func (t Trash) purgeFolder(ctx context.Context, name string, entry os.FileInfo, m mark) error {
+	unlock, _ := t.lockPurge(m.key, posixclient.LockShared) // the user's purge waits for no expiry
+	defer unlock()
+	m.cutoff, _ = t.user.NodeTime() // without it, the rest of an interrupted purge expires as an entry does
+	return t.whileMarked(name, m, func(marked string) error { return t.removeTree(ctx, marked, entry) })
 }
 
 // leavesOthersRemovable includes the EPERM of a sticky directory. After that of an ended login, further calls just fail.
 func leavesOthersRemovable(err error) bool {
-	return concernsOneName(err) || errors.Is(err, syscall.EPERM)
+	return concernsOneName(err) || errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.ENOTEMPTY)
 }
 
 // removeTree also empties the account's read-only directories, and goes on after a name that it may not remove.
@@ -79,9 +52,7 @@ func (t Trash) removeTree(ctx context.Context, name string, entry os.FileInfo) e
 	if !entry.IsDir() {
 		return unlessMissing(t.Files.Unlink(name))
 	}
-	if entry.Mode().Perm()&0o700 != 0o700 {
-		_ = t.Files.Chmod(name, entry.Mode()|0o700) // the removals report a lack of permission
-	}
+	t.openToOwner(name, entry)
 	err := t.eachName(name, func(child os.FileInfo) error { return t.removeTree(ctx, path.Join(name, child.Name()), child) })
 	if err != nil {
 		return err
@@ -89,10 +60,31 @@ func (t Trash) removeTree(ctx context.Context, name string, entry os.FileInfo) e
 	return unlessMissing(t.Files.Rmdir(name))
 }
 
+func (t Trash) openToOwner(name string, dir os.FileInfo) {
+	if dir.Mode().Perm()&0o700 != 0o700 {
+		_ = t.Files.Chmod(name, dir.Mode()|0o700) // the removals report a lack of permission
+	}
+}
+
 // eachName calls use for all names of a directory, even hidden ones. It goes on after an error of one name.
-func (t Trash) eachName(dir string, use func(os.FileInfo) error) error {
+func (t Trash) eachName(name string, use func(os.FileInfo) error) error {
+	dir, err := t.Files.Open(name, os.O_RDONLY|posixclient.OpenDirectory, 0)
+	if err != nil {
+		return unlessMissing(err)
+	}
+	defer func() { _ = dir.Close() }()
+	return t.eachNameOf(dir, use)
+}
+
+func (t Trash) eachNameOf(dir *posixclient.File, use func(os.FileInfo) error) error {
 	var first error
-	err := serve.OneIdentity(t.Files).ReadPages(t.Files, dir, pageEntries, func(page []os.FileInfo) error {
+	for {
+		page, err := serve.OneIdentity(t.Files).ReadDir(dir, pageEntries)
+		if err == io.EOF {
+			return first
+		} else if err != nil {
+			return cmp.Or(unlessMissing(err), first)
+		}
 		for _, entry := range page {
 			err := unlessMissing(use(entry))
 			if err != nil && !leavesOthersRemovable(err) {
@@ -100,9 +92,7 @@ func (t Trash) eachName(dir string, use func(os.FileInfo) error) error {
 			}
 			first = cmp.Or(first, err)
 		}
-		return nil
-	})
-	return cmp.Or(unlessMissing(err), first)
+	}
 }
 
 // Empty deletes all entries for good. One that arrives meanwhile stays.
@@ -117,42 +107,6 @@ func (t Trash) Empty(ctx context.Context) error {
 		first = cmp.Or(first, err)
 	}
 	return cmp.Or(unlessMissing(err), first)
-}
-
-// Expire purges the entries whose time is over, and what interrupted purges and moves have left.
-func (t Trash) Expire(ctx context.Context, now time.Time) error {
-	unfinished := t.eachName(filesDir, func(entry os.FileInfo) error {
-		if IsKey(entry.Name()) {
-			return nil
-		}
-		if strings.HasPrefix(entry.Name(), serve.MovingPrefix) {
-			if nodeNow, err := t.user.NodeTime(); err != nil || nodeNow.Sub(entry.ModTime()) < partialCopyLife {
-				return err
-			}
-		}
-		return t.Purge(ctx, entry.Name())
-	})
-	return cmp.Or(t.eachName(infoDir, func(file os.FileInfo) error { return t.expireOne(ctx, file, now) }), unfinished)
-}
-
-// expireOne needs two clocks to agree that the time is over: the share's with the date in the info file, and the node's
-// with that file's mtime.
-func (t Trash) expireOne(ctx context.Context, infoFile os.FileInfo, now time.Time) error {
-	key, isInfo := strings.CutSuffix(infoFile.Name(), infoSuffix)
-	if !isInfo || !IsKey(key) || now.Sub(infoFile.ModTime()) < Life {
-		return nil
-	}
-	i, err := t.readInfo(key)
-	if err != nil || i.expires.IsZero() || now.Before(i.expires) {
-		return err
-	}
-	if nodeNow, err := t.user.NodeTime(); err != nil || nodeNow.Sub(infoFile.ModTime()) < Life {
-		return err
-	}
-	if err := t.Purge(ctx, key); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return t.forgetIfGone(key)
 }
 
 // IsKey reports whether an entry can have this key.

@@ -5,6 +5,7 @@
 //
 // The info file is made first and removed last. So a crash can leave an info file without an entry, which expires, but
 // no entry without its origin. Each step is one rename or link, so several shares can use a trash at once.
+// Nothing expires within Life of its last change, wherever it lies in an entry.
 // All calls run as the account, and the nodes check its permissions.
 package trash
 
@@ -23,7 +24,7 @@ import (
 	"dfs/posixclient"
 )
 
-// Life is how long an entry stays in the trash.
+// Life is how long an entry stays in the trash after its deletion, and after the last change of anything in it.
 const Life = 30 * 24 * time.Hour
 
 const (
