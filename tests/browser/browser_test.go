@@ -39,6 +39,7 @@ func TestFileManager(t *testing.T) {
 	u.scenario("select by keyboard", testSelectByKeyboard)
 	u.scenario("select all", testSelectAll)
 	u.scenario("filter, search and sort", testFilterSearchAndSort)
+	u.scenario("slow search", testSlowSearch)
 	u.scenario("grid", testGrid)
 	u.scenario("left grid", testLeftGrid)
 	u.scenario("touch", testTouch)

@@ -178,7 +178,7 @@ func testFilterSearchAndSort(u user) {
 
 	// The server's limits are too high for a quick test, so its reply is changed on the way.
 	chromium.Evaluate[any](u.Browser, `((send) => { window.fetch = async (...request) =>
-		new Response((await (await send(...request)).text()).replace('"more":false', '"more":true')); })(fetch)`)
+		new Response((await (await send(...request)).text()).replaceAll('"more":false', '"more":true')); })(fetch)`)
 	u.Navigate("back")
 	u.Await("#remark", "This result is not complete")
 }

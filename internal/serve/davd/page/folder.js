@@ -1,6 +1,6 @@
 // Shows the place that the URL names. While its rows can be used, the body's attribute data-ready has its path, followed
 // by "#search" or "#trash" on those screens.
-import { folded, folderURL, isSamePath, titleOf, visible } from "./names.js";
+import { folderURL, isSamePath, titleOf, visible } from "./names.js";
 import { button, bytes, count, el, fill, find, findOf, icon, messageOf, quoted } from "./text.js";
 import { entryPath, statusOf, urlOf } from "./server.js";
 import { listTrash } from "./trash.js";
@@ -9,15 +9,18 @@ import { downloadEntry, isViewable, isViewerOpen, updateViewer, view, viewedURL 
 import { focusRow, listed, rowIndexOf, selectOnly } from "./selection.js";
 import { inChosenOrder, isMostlyPhotos, prefersGrid, sortEntries } from "./order.js";
 import { drawEntries, link } from "./rows.js";
+import { withWords } from "./search.js";
 import { placeOfURL, readPlace, sizeOfTrash, trashURL } from "./screens.js";
 
 /** @import { Path } from "./names.js" */
 /** @import { Entry } from "./server.js" */
+/** @import { Search } from "./search.js" */
 /** @import { Content, Place } from "./screens.js" */
 
 /** @type {Content} */
 const noContent = {
   listing: { user: "", writable: false, total: 0, used: 0, available: 0, entries: [] }, entries: [], remark: "",
+  search: undefined,
 };
 
 /** What the page shows. A problem says why there is no content. */
@@ -97,9 +100,14 @@ function drawControls() {
   }
 }
 
+function drawRemark() {
+  find("#remark").setAttribute("aria-live", shown.search?.isRunning ? "off" : "polite"); // a count changes too often to be read out
+  fill(find("#remark"), shown.remark);
+}
+
 /** Draws all that does not depend on the filter. */
 function drawFrame() {
-  const { screen, path, searched, user, remark } = shown;
+  const { screen, path, searched, user } = shown;
   const title = { folder: titleOf(path), search: `Search for ${quoted(searched)}`, trash: "Trash" }[screen];
   document.title = `${visible(title)} · dfs`;
   fill(find("#account"), icon("user"), el("span", {}, user));
@@ -108,7 +116,7 @@ function drawFrame() {
   const above = path.map((_, depth) => path.slice(0, depth)).concat(screen === "folder" ? [] : [path]);
   fill(find("#trail"),
     ...above.map((to) => link(folderURL(to), () => navigate(folderURL(to)), el("span.name", {}, titleOf(to)))));
-  fill(find("#remark"), remark);
+  drawRemark();
   filterField.placeholder = screen === "trash" ? "Filter" : "Filter or search";
   drawQuota();
   drawControls();
@@ -122,7 +130,7 @@ function explainBlank(filter) {
   const blank = (/** @type {string} */ title, text = "") => [el("h2", {}, title), text && el("p", {}, text)];
   if (problem) return [el("p", {}, problem), button("button", () => load(), "Try again")];
   if (entries.length > 0) return blank(`No name here contains ${quoted(filter)}`);
-  if (screen === "search") return blank("Nothing was found");
+  if (screen === "search") return blank(shown.search?.isRunning ? "Nothing yet" : "Nothing was found");
   if (screen === "trash") return blank("The trash is empty", "What you delete or replace on this page stays here for 30 days.");
   return blank("This folder is empty", listing.writable ? "Choose Upload, or drop files here." : "");
 }
@@ -135,8 +143,8 @@ function explainBlank(filter) {
 export function drawListed({ atLeast = 0, focusPath } = {}) {
   const { screen, searched, hasPhotos } = shown;
   const typed = filterField.value.trim();
-  const filter = typed === searched ? "" : folded(typed);
-  const matches = filter ? shown.entries.filter(({ name }) => folded(name).includes(filter)) : shown.entries;
+  const filter = typed === searched ? "" : typed;
+  const matches = filter ? withWords(shown.entries, filter) : shown.entries;
   const entries = inChosenOrder(matches, screen);
   const namedIndex = focusPath ? entries.findIndex((entry) => isSamePath(entryPath(entry), focusPath)) : -1;
   const isGrid = prefersGrid(hasPhotos);
@@ -157,12 +165,15 @@ export function drawListed({ atLeast = 0, focusPath } = {}) {
   return namedIndex;
 }
 
-/** @param {boolean} isRefresh @param {Path} [focusPath] the entry that gets the focus */
-function drawFolder(isRefresh, focusPath) {
+/**
+ * @param {boolean} isRefresh @param {Path} [focusPath] the entry that gets the focus
+ * @param {() => void} drawAround draws what has changed outside the list
+ */
+function drawFolder(isRefresh, focusPath, drawAround = drawFrame) {
   const rows = find("#entries").children;
   const focused = /** @type {HTMLElement} */ (document.activeElement);
   const focusedIndex = isRefresh ? rowIndexOf(focused) : -1;
-  drawFrame();
+  drawAround();
   const namedIndex = drawListed({ atLeast: isRefresh ? rows.length : 0, focusPath });
   if (isViewerOpen()) updateViewer(listed()[namedIndex]);
   else if (namedIndex >= 0) focusRow(namedIndex);
@@ -171,8 +182,22 @@ function drawFolder(isRefresh, focusPath) {
   else if (!focused.isConnected || focused.closest("[hidden]")) focusRow(-1, { preventScroll: true });
 }
 
+/** Draws what a search finds, until it ends. @param {Search} search @param {AbortSignal} signal */
+async function followSearch(search, signal) {
+  while (search.isRunning) {
+    await search.nextDraw();
+    if (signal.aborted) return;
+    shown.entries = search.entries();
+    shown.remark = search.remark;
+    drawFolder(true, undefined, () => {
+      drawRemark();
+      drawControls();
+    });
+  }
+}
+
 /**
- * Reads the URL's place and shows it. If the URL names a file, it opens that in its folder.
+ * Reads the URL's place and shows it. If the URL names a file, it opens that in its folder. A search may go on afterwards.
  * @param {Path} [focusPath] the entry that gets the focus
  */
 export async function load(focusPath) {
@@ -186,7 +211,7 @@ export async function load(focusPath) {
   lastLoadURL = location.href;
   delete document.body.dataset.ready;
   find("#folder").setAttribute("aria-busy", String(!isRefresh));
-  const { content, error } = await readPlace(place, signal).then(
+  const { content, error } = await readPlace(place, signal, isRefresh ? shown.search : undefined).then(
     (content) => ({ content, error: undefined }), (/** @type {unknown} */ error) => ({ content: noContent, error }));
   if (signal.aborted) return;
   find("#folder").removeAttribute("aria-busy");
@@ -196,11 +221,11 @@ export async function load(focusPath) {
   // An error notice would replace the notice that offers Undo.
   if (keepsRows) return fill(find("#remark"), `This list may be out of date. ${messageOf(error)}`);
 
-  Object.assign(shown, place, content);
+  Object.assign(shown, place, noContent, content);
   shown.user = content.listing.user || shown.user;
   shown.problem = error ? messageOf(error) : "";
   shown.hasPhotos = (isRefresh && shown.hasPhotos) || isMostlyPhotos(content.entries); // a deletion keeps the layout
-  sortEntries(content.entries);
+  if (!content.search) sortEntries(content.entries);
   if (!isRefresh) {
     selectOnly([]);
     fill(find("#quota div"));
@@ -208,6 +233,7 @@ export async function load(focusPath) {
   }
   drawFolder(isRefresh, focusPath);
   if (!isRefresh) reopenViewer();
+  if (content.search) followSearch(content.search, signal);
   const suffix = place.screen === "folder" ? "" : `#${place.screen}`;
   if (!error) document.body.dataset.ready = `/${place.path.map(visible).join("/")}${suffix}`;
 }
@@ -264,6 +290,8 @@ export function hideFolder() {
 export function startFolder(actions) {
   entryActions = actions;
   addEventListener("popstate", () => (location.href === lastLoadURL ? reopenViewer() : arrive()));
+  addEventListener("removed", (event) => shown.search?.forget(/** @type {CustomEvent<Path>} */ (event).detail));
+  addEventListener("pagehide", () => lastLoad.abort()); // a page that is kept for the back button would go on searching
   addEventListener("pageshow", (event) => event.persisted && load());
   load();
 }

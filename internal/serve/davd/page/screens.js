@@ -1,16 +1,19 @@
 // What a URL shows: a folder, the results of a search below it ("#search=TEXT"), or the trash ("/#trash").
 import { decodeName, folderURL, pathOf } from "./names.js";
-import { bytes, messageOf, quoted } from "./text.js";
-import { list, searchBelow } from "./server.js";
+import { bytes, messageOf } from "./text.js";
+import { list } from "./server.js";
 import { listTrash } from "./trash.js";
+import { searchBelow } from "./search.js";
 
 /**
  * @import { Path } from "./names.js"
  * @import { Entry, Listing } from "./server.js"
  * @import { Screen } from "./order.js"
+ * @import { Search } from "./search.js"
  * @import { TrashListing } from "./trash.js"
  * @typedef {{screen: Screen, path: Path, searched: string}} Place
- * @typedef {{listing: Listing, entries: Entry[], remark: string}} Content the listing is that of the place's path
+ * @typedef {{listing: Listing, entries: Entry[], remark: string, search?: Search}} Content
+ *   the listing is that of the place's path
  */
 
 const searchFragment = "#search=";
@@ -47,12 +50,14 @@ async function readTrashes(root) {
   return { listing: root, entries: trashes.flatMap((trash) => trash.entries), remark: sentences.filter(Boolean).join(" ") };
 }
 
-/** @param {Place} place @param {AbortSignal} signal ends a search @returns {Promise<Content>} */
-export async function readPlace({ screen, path, searched }, signal) {
+/**
+ * @param {Place} place @param {AbortSignal} signal ends a search @param {Search} [repeated] as for searchBelow
+ * @returns {Promise<Content>}
+ */
+export async function readPlace({ screen, path, searched }, signal, repeated) {
   const listing = await list(path);
   if (screen === "trash") return readTrashes(listing);
   if (screen === "folder") return { listing, entries: listing.entries, remark: "" };
-  const { entries, more } = await searchBelow(path, searched, signal);
-  const remark = `This result is not complete. Search a smaller folder, or for more than ${quoted(searched)}.`;
-  return { listing, entries, remark: more ? remark : "" };
+  const search = await searchBelow(path, searched, signal, repeated);
+  return { listing, entries: search.entries(), remark: search.remark, search };
 }

@@ -93,17 +93,6 @@ export async function list(folder) {
   return { ...listing, entries };
 }
 
-/** @param {Path} folder @param {string} text @param {AbortSignal} signal @returns {Promise<{more: boolean, entries: Entry[]}>} */
-export async function searchBelow(folder, text, signal) {
-  const url = `${folderURL(folder)}?search=${encodeName(text)}`;
-  const found = /** @type {{more: boolean, entries: SentEntry[] | null}} */ (await getJSON(url, signal));
-  const entries = (found.entries ?? []).map(([relative, size, modified, isFolder]) => {
-    const path = [...folder, ...relative.split("/").map(decodeName)];
-    return { name: path[path.length - 1], folder: path.slice(0, -1), isFolder, size, modified };
-  });
-  return { more: found.more, entries };
-}
-
 /** @param {Path} folder @param {Entry[]} entries below it @returns {Promise<string>} the zip's URL */
 export async function prepareZip(folder, entries) {
   const body = entries.map((entry) => [...entry.folder.slice(folder.length), entry.name].map(encodeName).join("/")).join("\n");
@@ -146,12 +135,20 @@ export const deletedEntries = (folder) => searchSnapshots(`${folderURL(folder)}?
 /** @param {Path} path */
 export const makeFolder = (path) => request("MKCOL", folderURL(path), {}, { 405: explanations[412] });
 
+/** Sends the event "removed", for a name that the page has moved or deleted. @param {Path} path */
+export const announceRemoval = (path) => dispatchEvent(new CustomEvent("removed", { detail: path }));
+
 /** @param {Entry} entry */
-export const remove = (entry) => request("DELETE", urlOf(entry));
+export async function remove(entry) {
+  await request("DELETE", urlOf(entry));
+  announceRemoval(entryPath(entry));
+}
 
 /** Never overwrites. @param {"MOVE" | "COPY"} method @param {Entry} entry @param {Path} to */
-export const transfer = (method, entry, to) =>
-  request(method, urlOf(entry), { headers: { Destination: fileURL(to), Overwrite: "F" } });
+export async function transfer(method, entry, to) {
+  await request(method, urlOf(entry), { headers: { Destination: fileURL(to), Overwrite: "F" } });
+  if (method === "MOVE") announceRemoval(entryPath(entry));
+}
 
 /**
  * @param {Entry} entry @param {Path} folder @param {string} label as for freeName

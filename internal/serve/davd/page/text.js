@@ -50,18 +50,23 @@ export function iconButton(shape, label, onclick) {
  */
 export function fillInBatches(list, items, drawRow, atLeast = 0) {
   const observer = new IntersectionObserver((changes) => {
-    if (changes.some((change) => change.isIntersecting && change.target.isConnected)) extend(batchRows);
-  }, { rootMargin: "800px" });
-  const extend = (/** @type {number} */ rows) => {
     const drawn = list.childElementCount;
-    list.append(...items.slice(drawn, drawn + rows).map(drawRow));
+    const isEndNear = changes.some((change) => change.isIntersecting && change.target.isConnected);
+    if (isEndNear) extend(items.slice(drawn, drawn + batchRows).map(drawRow));
+  }, { rootMargin: "800px" });
+  const extend = (/** @type {Element[]} */ rows) => {
+    list.append(...rows);
     observer.disconnect();
     if (list.lastElementChild && list.childElementCount < items.length) observer.observe(list.lastElementChild);
   };
   observers.get(list)?.disconnect();
   observers.set(list, observer);
-  list.replaceChildren();
-  extend(Math.max(batchRows, atLeast));
+  const first = items.slice(0, Math.max(batchRows, atLeast)).map(drawRow);
+  const old = [...list.children];
+  const changedAt = old.findIndex((row, index) => row !== first[index]);
+  const kept = changedAt < 0 ? old.length : changedAt; // a row that left the page for a moment would lose a click
+  for (const row of old.slice(kept)) row.remove();
+  extend(first.slice(kept));
 }
 
 /** @type {WeakMap<Element, IntersectionObserver>} */

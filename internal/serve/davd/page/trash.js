@@ -1,6 +1,6 @@
 // The requests for the trash. A home and the shared folder each have one.
 import { decodeName, fileURL, folderURL, pathOf } from "./names.js";
-import { getJSON, request, unreachable } from "./server.js";
+import { announceRemoval, getJSON, request, unreachable } from "./server.js";
 
 /**
  * @import { Path } from "./names.js"
@@ -16,6 +16,7 @@ import { getJSON, request, unreachable } from "./server.js";
  */
 export async function moveToTrash(path, conditions) {
   const reply = await request("POST", `${fileURL(path)}?trash`, { headers: conditions }, { 412: "This file has just changed." });
+  announceRemoval(path);
   return reply.json().catch(unreachable);
 }
 
