@@ -127,7 +127,7 @@ func (t *term) configure(ctx context.Context, in *poolpb.ArrangeRequest, out *po
 		return err
 	}
 	forecast(tab, disks, next, out)
-	out.Notes = append(t.settingsNotes(next, enabling), parityNotes(tab, disks, next)...)
+	out.Notes = append(t.settingsNotes(next, enabling), layoutNotes(tab, disks, next)...)
 	if in.DryRun {
 		_, err := t.checkSessions(features)
 		return err

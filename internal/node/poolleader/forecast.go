@@ -25,6 +25,9 @@ func checkFit(tab *table.Table, disks conditions, next table.Settings, widening 
 	needsMoreSpace := next.Copies > tab.Copies || tab.Parity && !next.Parity
 	if nodes := countNodes(tab, disks); nodes < next.Copies && (needsMoreSpace || next.Parity && !tab.Parity) {
 		advice := "run dfs disk add DIR on more nodes"
+		if countListedNodes(tab, nil) >= next.Copies {
+			advice = "bring back the disks that are out of use (see: dfs disk ls)"
+		}
 		if nodes >= table.CopiesMin {
 			advice += ", or use " + flagFor(table.Settings{Copies: nodes, Parity: next.Parity})
 		}
@@ -64,13 +67,23 @@ func forecast(tab *table.Table, disks conditions, next table.Settings, out *pool
 	}
 }
 
-func parityNotes(tab *table.Table, disks conditions, next table.Settings) []string {
-	if nodes := countNodes(tab, disks); next.Parity && healing.SchemeOf(next).Widest(nodes) == 1 {
-		return []string{fmt.Sprintf("%s saves space only if %d or more nodes have disks; until then the pool keeps %d copies",
-			redundancyOf(next), next.Copies+1, next.Copies)}
+// layoutNotes tells a node that is lacking, which the operator must add, from one that is merely down.
+func layoutNotes(tab *table.Table, disks conditions, next table.Settings) (notes []string) {
+	working, listed := countNodes(tab, disks), countListedNodes(tab, nil)
+	isTooNarrow := func(nodes int) bool { return next.Parity && healing.SchemeOf(next).Widest(nodes) == 1 }
+	if isTooNarrow(listed) {
+		notes = append(notes, fmt.Sprintf("%s saves space only if %d or more nodes have disks; until then the pool keeps %d copies",
+			redundancyOf(next), next.Copies+1, next.Copies))
+	}
+	if working < listed {
+		note := fmt.Sprintf("only %d of the %d nodes with disks work now, and the pool's size counts only those", working, listed)
+		if isTooNarrow(working) && !isTooNarrow(listed) {
+			note += fmt.Sprintf("; until %d work, %s saves no space on new data", next.Copies+1, redundancyOf(next))
+		}
+		notes = append(notes, note)
 	}
 	if tab.Parity && !next.Parity && len(tab.Segments) > 0 {
-		return []string{"data with parity becomes whole copies in the background, which takes more space"}
+		notes = append(notes, "data with parity becomes whole copies in the background, which takes more space")
 	}
-	return nil
+	return notes
 }

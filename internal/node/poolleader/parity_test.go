@@ -165,3 +165,24 @@ func TestOneShardIsNotEnough(t *testing.T) {
 		s.verify()
 	})
 }
+
+func TestTheNotesTellABoxThatIsDownFromOneThatIsLacking(t *testing.T) {
+	run(t, []int{30, 30, 30}, func(s *site, _ map[string]*simdisk.Disk) {
+		s.idle()
+		_, err := s.arrange(&poolpb.ArrangeRequest{Parity: 1})
+		s.must(err)
+		s.stop("c")
+		s.awaitDisk("c", report.Offline)
+
+		const want = "only 2 of the 3 nodes with disks work now, and the pool's size counts only those; " +
+			"until 3 work, parity 1 saves no space on new data"
+		for _, in := range []*poolpb.ArrangeRequest{{Parity: 1}, {Settings: &poolpb.ConfigureRequest{HealAfterSeconds: 86400}}} {
+			out, err := s.arrange(in)
+			if got := strings.Join(out.GetNotes(), "\n"); !strings.HasSuffix(got, want) || strings.Contains(got, "or more nodes") {
+				s.t.Errorf("%v: the notes are %q (%v), want %q", in, got, err, want)
+			}
+		}
+		_, err = s.arrange(&poolpb.ArrangeRequest{Parity: 2})
+		s.fails(err, errors.KindInvalid, "the cluster has 2: bring back the disks that are out of use")
+	})
+}
