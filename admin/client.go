@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"dfs/blockstore/raftstore"
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/wire/blockpb"
@@ -79,7 +79,7 @@ func (c *Client) checkHosts(ctx context.Context) error {
 }
 
 // seedList is the cluster as a command line names it.
-func (c *Client) seedList() string { return strings.Join(c.seeds, ",") }
+func (c *Client) seedList() string { return advice.Addresses(c.seeds) }
 
 func (c *Client) adminAt(addr string) (blockpb.AdminClient, error) {
 	conn, err := c.cluster.Conn(addr)

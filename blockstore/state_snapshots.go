@@ -131,7 +131,7 @@ func (t *snapshotTable) create(snap Snapshot) Result {
 		res.Err = errors.New(errors.KindExist, "there is a snapshot named %q already", snap.Name)
 	case len(t.list) >= SnapshotsMax:
 		res.Err = errors.New(errors.KindTooManyFiles, "there are %d snapshots already, which is the limit: remove one "+
-			"with \"dfs snapshot rm\"", len(t.list))
+			"with dfs snapshot rm", len(t.list))
 	default:
 		t.list = append(t.list, snap)
 	}

@@ -34,10 +34,10 @@ func offline(c *cobra.Command, operands int, run action) *cobra.Command {
 	return c
 }
 
-// notice writes a line to standard error.
+// notice writes a line to standard error. The commands that it suggests get -c.
 func (o *operator) notice(text string) {
 	o.progress.end()
-	_, _ = fmt.Fprintln(o.progress.out, escape.Text(text))
+	_, _ = fmt.Fprintln(o.progress.out, escape.Text(o.plain.Complete(text)))
 }
 
 func (o *operator) observer() backupset.Observer {

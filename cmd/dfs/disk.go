@@ -49,24 +49,16 @@ An encrypted cluster encrypts each new disk. That needs ext4 with the feature en
 		if d.Known {
 			o.printf("the disk belonged to this cluster already, and keeps its data\n")
 		}
-		o.printLines(encryptionNote(d.Encryption))
+		o.printLines(o.plain.Complete(encryptionNote(d.Encryption)))
 		if d.SharesStore {
 			o.printf("it shares a file system with the node's data directory; if you meant another disk, that disk is "+
-				"not mounted: run dfs disk forget %s\n", d.ID+o.clusterArguments(c))
+				"not mounted: run dfs disk forget %s\n", d.ID+configArgument(c))
 		} else if d.OnSystemDisk {
-			o.printLines(systemDiskWarning(d.Path, d.ID+o.clusterArguments(c)))
+			o.printLines(o.plain.Complete(systemDiskWarning(d.Path, d.ID+configArgument(c))))
 		}
 		o.adviseOnPool(ctx, c, d.ID)
 		return nil
 	})
-}
-
-// clusterArguments returns the flags that point a suggested command at the same cluster, each after a space.
-func (o *operator) clusterArguments(c *cobra.Command) string {
-	if o.usesTLS() {
-		return configArgument(c)
-	}
-	return configArgument(c) + " -c " + escape.ShellWord(strings.Join(o.target.Addrs, ","))
 }
 
 // diskRow is a disk as dfs disk ls prints it.
@@ -110,7 +102,7 @@ func showDisks(o *operator, disks []diskRow) {
 			o.printf("disk %s: %s\n", d.ID, hardware)
 		}
 		if d.Problem != "" {
-			o.printf("node %s: %s\n", d.Node, d.Problem)
+			o.printf("node %s: %s\n", d.Node, o.plain.Complete(d.Problem))
 		}
 	}
 }
@@ -123,8 +115,7 @@ func newDiskDrainCommand(wait *time.Duration) *cobra.Command {
 	undo := c.Flags().Bool("undo", false, "stop draining, and use the disk again")
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
 		disk := escape.ShellWord(o.operands[0])
-		result := "disk " + disk + " is draining; when dfs disk ls shows it as drained, run: dfs disk forget " + disk +
-			o.clusterArguments(c)
+		result := "disk " + disk + " is draining; when dfs disk ls shows it as drained, run: dfs disk forget " + disk + configArgument(c)
 		if *undo {
 			result = "disk " + disk + " takes data again"
 		}
@@ -148,7 +139,7 @@ func (o *operator) changed(result string) func(notes []string, err error) error 
 	return func(notes []string, err error) error {
 		if err == nil {
 			for _, line := range append([]string{result}, notes...) {
-				o.printf("%s\n", line)
+				o.printf("%s\n", o.plain.Complete(line))
 			}
 		}
 		return err

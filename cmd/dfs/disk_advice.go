@@ -44,10 +44,10 @@ func (o *operator) adviseOnPool(ctx context.Context, c *cobra.Command, diskID st
 	if status, err := o.client.Status(ctx); err == nil && len(status.Nodes) == 1 {
 		o.printf("the disk stays unused while the cluster has one member, because the pool keeps copies on different boxes\n"+
 			"to protect one box against a dead disk, put --data on a mirror instead (see \"One box\" in docs/guides/pool.md)\n"+
-			"to free this disk for the mirror, run: dfs disk forget %s\n", diskID+o.clusterArguments(c))
+			"to free this disk for the mirror, run: dfs disk forget %s\n", diskID+configArgument(c))
 		return
 	}
-	o.printf("when each box has its disks, run: dfs pool enable --parity 1%s\n", o.clusterArguments(c))
+	o.printf("when each box has its disks, run: dfs pool enable --parity 1%s\n", configArgument(c))
 }
 
 // returnDisks ends dfs join --replace. A disk that stays away is no failure of the join.

@@ -36,7 +36,8 @@ func examine(c *cobra.Command, run func(*cobra.Command, examined) error) *cobra.
 		if err != nil {
 			return err
 		}
-		target, err := config.Resolve(configDir(c), addrs)
+		target, err := resolveTarget(c, addrs)
+		e.Plain = plainCluster(c)
 		if err == nil {
 			e.client, err = admin.Dial(c.Context(), target.Addrs, admin.Options{Dial: target.Dial, LeaderWait: 3 * time.Second})
 		}

@@ -54,7 +54,7 @@ func targetCommand(use, short, example string, want operands,
 			if err != nil {
 				return err
 			}
-			target, err := config.Resolve(configDir(c), addrs)
+			target, err := resolveTarget(c, addrs)
 			if err != nil {
 				return err
 			}

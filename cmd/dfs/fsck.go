@@ -50,7 +50,7 @@ The file system may stay in use.`,
 			o.notice("the node was held for the check, because no snapshot could be taken: " + report.HeldBecause.Error())
 		}
 		o.printf("checked %s at index %d\n", report.Address, report.Index)
-		o.printLines(report.Text)
+		o.printLines(o.plain.Complete(report.Text))
 		if len(report.Repairs) > 0 && !*repairing && *snapshot == "" {
 			o.notice("dfs fsck --repair can repair some or all of this")
 		}

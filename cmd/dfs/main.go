@@ -19,9 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/auth/token"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/escape"
 	"dfs/internal/base/version"
 )
 
@@ -50,8 +48,8 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := commandFor(filepath.Base(os.Args[0])).ExecuteContext(ctx); err != nil {
-		fmt.Fprintf(os.Stderr, "dfs: %s\n", token.Redact(escape.Error(err)))
+	if c, err := commandFor(filepath.Base(os.Args[0])).ExecuteContextC(ctx); err != nil {
+		fmt.Fprintf(os.Stderr, "dfs: %s\n", errorText(c, err))
 		os.Exit(exitCode(err))
 	}
 }

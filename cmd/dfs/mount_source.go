@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/auth/pki"
-	"dfs/internal/client/config"
 )
 
 // defaultSource stands for the cluster that a command without addresses uses. A line of fstab cannot leave its source out.
@@ -77,7 +76,7 @@ func (f *mountFlags) resolveTarget(cmd *cobra.Command, args []string) (typed str
 	}
 	addrs, err := clusterAddrs(f.via)
 	if err == nil {
-		f.config.Target, err = config.Resolve(configDir(cmd), addrs)
+		f.config.Target, err = resolveTarget(cmd, addrs)
 	}
 	return f.via, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/internal/base/advice"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
 	"dfs/internal/ops/setup"
@@ -24,7 +25,8 @@ import (
 type operator struct {
 	client   *admin.Client
 	target   *config.Target
-	operands []string // the arguments after CLUSTER
+	plain    advice.Cluster // completes suggested commands
+	operands []string       // the arguments after CLUSTER
 	out      io.Writer
 	progress *stepLine
 	printErr error // of the first failed printf
@@ -34,7 +36,7 @@ type operator struct {
 type action func(context.Context, *operator) error
 
 func newOperator(c *cobra.Command) *operator {
-	return &operator{out: c.OutOrStdout(), progress: newStepLine(c.ErrOrStderr())}
+	return &operator{out: c.OutOrStdout(), progress: newStepLine(c.ErrOrStderr()), plain: plainCluster(c)}
 }
 
 func (o *operator) run(ctx context.Context, operands []string, body action) error {
@@ -77,7 +79,13 @@ func operate(c *cobra.Command, n int, leaderWait *time.Duration, run action) *co
 func (o *operator) usesTLS() bool { return o.target != nil && o.target.Config != nil }
 
 // printf writes a result. Names and the nodes' texts are escaped, so only the format can begin a line.
-func (o *operator) printf(format string, args ...any) { o.printLines(escape.Sprintf(format, args...)) }
+// The commands that the format suggests get -c. Arguments may be users' text, so pass advice in one through o.plain.
+func (o *operator) printf(format string, args ...any) {
+	if false {
+		_ = fmt.Sprintf(format, args...) // makes go vet check the callers' formats
+	}
+	o.printLines(escape.Sprintf(o.plain.CompleteFormat(format), args...))
+}
 
 // printLines writes a text whose newlines are meant, and escapes the other control characters.
 func (o *operator) printLines(text string) {

@@ -107,11 +107,11 @@ func (o *operator) showPool(p *admin.Pool) {
 			redundancy = fmt.Sprintf("parity  %d", p.Parity)
 		}
 		o.printf("%s, healed after %v of silence\nspace   %s\n",
-			redundancy, time.Duration(p.HealAfterSeconds)*time.Second, space)
+			redundancy, time.Duration(p.HealAfterSeconds)*time.Second, o.plain.Complete(space))
 		if len(p.Layouts) > 0 {
 			o.printf("layout  %s\n", poolLayoutText(p))
 		}
-		o.printf("safety  %s\nwork    %s\n", poolSafetyText(p), poolWorkText(p))
+		o.printf("safety  %s\nwork    %s\n", o.plain.Complete(poolSafetyText(p)), o.plain.Complete(poolWorkText(p)))
 	}
 	if disks := diskRows(p); len(disks) > 0 {
 		o.printf("\n")

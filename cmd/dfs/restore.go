@@ -73,7 +73,7 @@ func (o *operator) printRestored(r backupset.Restored, asJSON bool) error {
 
 // listRoutines says what a restore does not bring back.
 func (o *operator) listRoutines(ctx context.Context, c *cobra.Command) {
-	o.notice("a backup holds only the file system. Check it with dfs fsck" + o.clusterArguments(c) +
+	o.notice("a backup holds only the file system. Check it with dfs fsck" + configArgument(c) +
 		", and set up again:")
 	status, err := o.client.Status(ctx)
 	if err != nil {
@@ -81,8 +81,8 @@ func (o *operator) listRoutines(ctx context.Context, c *cobra.Command) {
 	}
 	targets, _ := o.client.NotifyTargets(ctx) // in doubt, the list is longer
 	for _, r := range doctor.MissingRoutines(status, targets) {
-		o.notice("  " + r.Name + ": " + r.Command + o.clusterArguments(c))
+		o.notice("  " + r.Name + ": " + r.Command + configArgument(c))
 	}
-	o.notice("  the accounts of the homes in /home, if any: dfs user add NAME --adopt" + o.clusterArguments(c))
+	o.notice("  the accounts of the homes in /home, if any: dfs user add NAME --adopt" + configArgument(c))
 	o.notice("  the logins of other machines, and shares: dfs token create --help; dfs serve --help")
 }

@@ -106,7 +106,7 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	for _, n := range slices.Concat(s.Nodes, s.Others) {
 		rows = append(rows, statusRow(n))
 	}
-	o.printTable(append(rows, storageRows(s)...))
+	o.printTable(append(rows, o.storageRows(s)...))
 	o.printf("\n")
 	if leader := s.Leader; leader != nil {
 		capacity := "unmeasured capacity"
@@ -170,7 +170,7 @@ func statusRow(n admin.Node) string {
 }
 
 // storageRows lists the pool's nodes that are no members. The verdict counts them too.
-func storageRows(s *admin.Status) (rows []string) {
+func (o *operator) storageRows(s *admin.Status) (rows []string) {
 	if s.Pool == nil {
 		return nil
 	}
@@ -178,7 +178,7 @@ func storageRows(s *admin.Status) (rows []string) {
 		if slices.ContainsFunc(s.Nodes, func(member admin.Node) bool { return member.ID == n.ID }) {
 			continue
 		}
-		note := "see dfs disk ls"
+		note := o.plain.Complete("see dfs disk ls")
 		if !n.Up {
 			note = "does not report to the leader"
 		}

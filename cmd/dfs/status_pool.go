@@ -36,7 +36,7 @@ func (o *operator) printPoolSummary(s *admin.Status) {
 		for _, d := range n.Disks {
 			if (d.State != report.OK || d.Slow) && !p.Settling {
 				o.printf("disk %s of node %s, at %s: %s\n", d.ID, n.ID, escape.Name(d.Path),
-					cmp.Or(escape.FirstLine(d.Problem), d.StateText()))
+					cmp.Or(o.plain.Complete(escape.FirstLine(d.Problem)), d.StateText()))
 			}
 		}
 	}

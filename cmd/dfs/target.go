@@ -26,7 +26,7 @@ func takeTarget(c *cobra.Command, args []string, n int) (*config.Target, []strin
 	if err != nil {
 		return nil, nil, err
 	}
-	target, err := config.Resolve(configDir(c), addrs)
+	target, err := resolveTarget(c, addrs)
 	return target, operands, err
 }
 

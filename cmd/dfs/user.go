@@ -144,7 +144,7 @@ func sharedQuotaWarnings(c *cobra.Command, o *operator, quotas []admin.Quota) []
 	if command == "" {
 		return nil
 	}
-	return []string{household.UnlimitedShared + "; to limit it, run: " + command + o.clusterArguments(c)}
+	return []string{household.UnlimitedShared + "; to limit it, run: " + o.plain.Complete(command) + configArgument(c)}
 }
 
 func printWarnings(c *cobra.Command, warnings []string) {

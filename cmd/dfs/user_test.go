@@ -45,7 +45,7 @@ func TestAnOperatorLearnsOfTheSharedFoldersQuota(t *testing.T) {
 	wantOutput(t, add+"1,5T", "a comma")
 	added := wantOutput(t, add+"2M", "quota is 2.0 MiB", "address with anna/", unlimited)
 	wantOutput(t, "user ls", `\(shared\) +- +- +none`, unlimited)
-	wantOutput(t, "doctor", unlimited+".*\n *Next: dfs quota set /home/shared --size 2M")
+	wantOutput(t, "doctor", unlimited+".*\n *Next: dfs quota set -c "+address+" /home/shared --size 2M")
 
 	_, advice, _ := strings.Cut(added, "run: dfs ")
 	replyTo(t, strings.ReplaceAll(advice, "'", ""))

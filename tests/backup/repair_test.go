@@ -60,7 +60,7 @@ func TestRepairAndTemporarySnapshots(t *testing.T) {
 
 	wantText(t, c.Run("fsck", "--repair"), " 0 problems")
 	destroyInode(t, c, m.Path("lost"))
-	wantFailure(t, c, "dfs fsck --repair can", "fsck", "--node", c.WaitLeader().ID) // a leader cannot be held
+	wantFailure(t, c, "dfs fsck -c "+c.Addresses()+" --repair can", "fsck", "--node", c.WaitLeader().ID) // a leader cannot be held
 	out := c.Run("fsck", "--repair")
 	wantText(t, out, `removed the name "lost"`)
 	wantText(t, out, " 0 problems")

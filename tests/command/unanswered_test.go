@@ -56,7 +56,7 @@ func TestReplaceOfNobody(t *testing.T) {
 	replace := func(old, id string) result {
 		return dfs(t, "", nil, "node", "replace", "-c", c.Nodes[0].Address, old, id, d.Address)
 	}
-	want(t, "replace of nobody", replace("z", "d"), 1, `^dfs: there is no node "z" to replace, and nothing was changed: the members are a \(see: dfs node ls\)\n$`)
+	want(t, "replace of nobody", replace("z", "d"), 1, `^dfs: there is no node "z" to replace, and nothing was changed: the members are a \(see: dfs node ls -c \S+\)\n$`)
 	want(t, "replace of the new one", replace("d", "d"), 2, `node d cannot replace itself`)
 	if members := c.StatusOf(d); members.Error == "" {
 		t.Errorf("the new node is a member: %+v", members)

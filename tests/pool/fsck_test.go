@@ -92,7 +92,7 @@ func TestFsckGivesUpNoDataThatARefusedCloneMayHave(t *testing.T) {
 	b.Disks[0].Rot()      // the same blocks
 	_, _ = s.Try("scrub") // it cannot repair them
 	s.WaitPool("the loss", func(p report.Pool) bool { return p.Safety.LostBytes > 0 })
-	s.refuses("is refused.*dfs disk forget "+s.id(clone), "fsck", "--repair")
+	s.refuses("is refused.*dfs disk forget -c "+s.Addresses()+" "+s.id(clone), "fsck", "--repair")
 	s.Run("disk", "forget", s.id(clone))
 	s.WaitPool("the clone to go", func(p report.Pool) bool { return clone.In(p).ID == "" })
 	s.says("/film.*lost bytes", "fsck", "--repair")

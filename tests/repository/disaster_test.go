@@ -89,7 +89,7 @@ func routines(d desk) {
 		out, _ := d.command("doctor").Output() // the exit code depends on the machine
 		return string(out)
 	}
-	const schedule = "snapshot schedule --hourly 24 --daily 7 --weekly 4"
+	schedule := "snapshot schedule -c " + d.cluster.Addresses() + " --hourly 24 --daily 7 --weekly 4"
 	for _, out := range []string{d.dfs(0, "restored", "restore", "-i", "backup.key", "r"), doctor()} {
 		for _, command := range []string{"backup job add", schedule, "notify add"} {
 			if !strings.Contains(out, "dfs "+command) {
@@ -112,7 +112,7 @@ func secondJob(d desk) {
 	d.job(0, "", addNightly())
 	defer d.job(0, "", "rm nightly")
 	for _, alias := range []string{"link", s.URL("r"), strings.Replace(s.URL("r"), d.dir, "/~", 1)} {
-		d.job(1, "dfs backup job rm nightly", "add second "+alias+" --keep 1 --at "+laterToday())
+		d.job(1, "dfs backup job rm -c "+d.cluster.Addresses()+" nightly", "add second "+alias+" --keep 1 --at "+laterToday())
 	}
 }
 

@@ -90,8 +90,8 @@ func jobRefusals(d desk) {
 	d.job(1, "nothing was changed", "add j "+readOnly.URL("r"))
 	d.job(0, "[]", "ls --json")
 	d.job(0, "keeps every backup", "add j r --at "+laterToday())
-	d.job(1, "dfs backup job rm j", "add j other")
-	d.job(1, "dfs backup job rm j", "add other r")
+	d.job(1, "dfs backup job rm -c "+d.cluster.Addresses()+" j", "add j other")
+	d.job(1, "dfs backup job rm -c "+d.cluster.Addresses()+" j", "add other r")
 }
 
 func twoDisks(d desk, web string) {

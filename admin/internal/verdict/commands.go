@@ -3,6 +3,7 @@ package verdict
 import (
 	"strings"
 
+	"dfs/internal/base/advice"
 	"dfs/internal/base/escape"
 )
 
@@ -30,14 +31,7 @@ func (c Commands) memberLine(command string, operands ...string) string {
 	return Commands{Seeds: c.Seeds}.Line(command, operands...)
 }
 
-// addresses returns the seeds as one shell word. Colons and commas need no quotes, but the brackets of IPv6 do.
-func (c Commands) addresses() string {
-	list := strings.Join(c.Seeds, ",")
-	if rest := strings.NewReplacer(":", "", ",", "").Replace(list); escape.ShellWord(rest) == rest {
-		return list
-	}
-	return escape.ShellWord(list)
-}
+func (c Commands) addresses() string { return advice.Addresses(c.Seeds) }
 
 // Move returns the command that records the seeds as the members' new addresses.
 func (c Commands) Move() string { return "dfs node move " + c.addresses() }

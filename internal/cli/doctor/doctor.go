@@ -11,6 +11,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/auth/vault"
+	"dfs/internal/base/advice"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
 	"dfs/internal/ops/household"
@@ -58,6 +59,7 @@ type Subject struct {
 	ClusterErr error  // why there is no connection to a cluster that was named
 	Data       string // a directory on the data disk; the default is that of a configured node
 	Share      *household.Health
+	Plain      advice.Cluster // completes the suggested commands
 }
 
 // Run makes all checks.
@@ -80,6 +82,11 @@ func Run(ctx context.Context, s Subject) *Report {
 	checkConfig(r, s, time.Now())
 	checkShare(r.check("share"), s.Share, time.Now())
 	checkCluster(ctx, r, s)
+	for i := range r.Findings {
+		f := &r.Findings[i]
+		f.Text = s.Plain.Complete(f.Text)
+		f.Next = s.Plain.Complete(f.Next)
+	}
 	return r
 }
 
