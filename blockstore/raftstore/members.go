@@ -106,7 +106,7 @@ func (ms *membership) AddNonvoter(ctx context.Context, id blockstore.NodeID, add
 	for _, m := range members {
 		switch {
 		case m.ID == id && m.Incarnation != c.Incarnation.String():
-			return errors.New(errors.KindExist, "cannot add node %s: there is a member %s with another data directory; remove it first", id, id)
+			return errors.New(errors.KindExist, "cannot add node %s: there is a member %s with another data directory; remove that member first", id, id)
 		case m.ID == id:
 			voter = m.Voter
 		case parse.SameAddress(m.Address, addr) && !moves:

@@ -143,7 +143,8 @@ func (o *operator) showEvent(e admin.Event) {
 	case admin.StepVacated:
 		o.printf("the lost node %s is removed\n", e.Node)
 		if o.usesTLS() {
-			o.printf("if its old disk held the configuration, that disk has the CA's key: wipe it, or run dfs cert rotate-ca\n")
+			o.printf("if its old disk held the configuration, that disk has the CA's key: run dfs cert rotate-ca, " +
+				"or wipe the disk once the cluster is healthy\n")
 		}
 	case admin.StepDraining:
 		if left := parse.SizeText(e.LeftBytes); e.Err == nil {

@@ -12,6 +12,7 @@ import (
 
 	"dfs/internal/auth/account"
 	"dfs/internal/auth/pki"
+	"dfs/internal/base/advice"
 	"dfs/internal/ops/household"
 	"dfs/internal/ops/systemd"
 	"dfs/internal/serve"
@@ -147,7 +148,8 @@ func (f *webdavFlags) useOwnCertificate() error {
 	}
 	cert, err := f.Certificate(nil)
 	if err != nil {
-		return fmt.Errorf("the certificate %s: %w; remove the file to get a new one", f.ownCertificate, err)
+		return fmt.Errorf("the certificate %s: %w; to get a new one, which each device must accept again, run: %s",
+			f.ownCertificate, err, advice.MoveAside(f.ownCertificate))
 	}
 	f.share.log.Info("certificate", "file", f.ownCertificate, "sha256", davd.Fingerprint(cert.Certificate[0]))
 	return nil

@@ -122,7 +122,8 @@ func runInstall(c *cobra.Command, from string, opt setup.NodeOptions) error {
 	if err != nil {
 		return err
 	}
-	return say(c, "This node uses TLS from now on.\n"+nodeText(node)+"Delete "+escape.Line(from)+", which holds the cluster's keys.\n")
+	return say(c, "This node uses TLS from now on.\n"+nodeText(node)+
+		"Once the cluster is healthy, delete "+escape.Line(from)+", which holds a copy of its keys.\n")
 }
 
 func newJoinCommand() *cobra.Command {
@@ -304,7 +305,7 @@ nothing in the cluster. The output lists the remaining steps, which need a short
   2. unmount everywhere, and stop every node
   3. on each node:                                dfs init --from %[3]s --data DATA
   4. on each machine that mounts:                 dfs login TOKEN    (from dfs token create --role mount)
-  5. delete %[2]s and its copies
+  5. once the cluster is healthy, delete %[2]s and its copies
 A storage node then enrols by itself: dfs join --id ID --data DATA TOKEN    (from dfs token create --role storage)
 `, strings.Join(ids, ", "), escape.ShellWord(dir), ids[0])
 		return nil

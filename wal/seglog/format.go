@@ -84,7 +84,7 @@ func (h *header) encode(dst []byte) uint32 {
 func decodeHeader(name string, src []byte) (header, uint32, error) {
 	var h header
 	if len(src) < headerBytes || !bytes.Equal(src[:8], segMagic[:]) {
-		return h, 0, errors.New(errors.KindForeign, "%s is not a log segment of dfs (wrong magic): remove it from the log's directory if it is not a damaged segment", name)
+		return h, 0, errors.New(errors.KindForeign, "%s is not a log segment of dfs (wrong magic): if it is not a damaged segment, move it out of the log's directory", name)
 	}
 	sum := crc.Checksum(src[:headerBytes-4])
 	if sum != le.Uint32(src[headerBytes-4:]) {

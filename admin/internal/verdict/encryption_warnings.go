@@ -134,7 +134,7 @@ func encryptionNotes(f *Figures, e *Encryption) (notes []Warning) {
 			notes = append(notes, Warning{Kind: NoteBackup, Node: j.Node, Subject: j.Name,
 				Cause: "the repository of backup job " + j.Name + " is not encrypted, so its disk shows every file",
 				Next: "make a key with dfs backup keygen and a new repository with dfs backup init --recipient KEY; " +
-					"then remove the job, add it for that repository, and wipe the old one"})
+					"then remove the job, and add it for that repository; wipe the old one once you can do without its backups"})
 		}
 	}
 	return notes

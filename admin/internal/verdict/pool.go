@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"dfs/blockstore"
+	"dfs/internal/base/advice"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/pool/report"
@@ -58,7 +59,8 @@ func (p pool) lostDataRemedy() string {
 			return "a refused disk of node " + n.ID + " may have that data, so do not erase it; see " + p.dfs.Line("disk ls")
 		}
 	}
-	return p.dfs.Line("pool status --lost") + " names the files; restore them from a backup, or remove them"
+	return p.dfs.Line("pool status --lost") + " names the files; if a forgotten disk has their data, add it again; " +
+		"otherwise " + advice.ForDamagedFiles
 }
 
 func (p pool) unreachableRemedy() string {

@@ -15,6 +15,7 @@ const (
 	attemptFile    = "enrolment.json"
 	attemptMagic   = "dfs-enrolment-attempt"
 	attemptVersion = 1
+	attemptRemedy  = "it holds only the keys of an unfinished enrolment, so delete it; you may then need a new token"
 )
 
 // attempt makes a repeated enrolment send the same keys, by which the cluster recognises it.
@@ -63,7 +64,7 @@ func earlierKeys(t token.Token, dir string) (keys []crypto.Signer, err error) {
 	}
 	var a attempt
 	if err := jsonfile.Decode(data, attemptMagic, attemptVersion, &a); err != nil {
-		return nil, errors.New(errors.KindOf(err), "the file %s: %w; delete it", file, err)
+		return nil, errors.New(errors.KindOf(err), "the file %s: %w; %s", file, err, attemptRemedy)
 	}
 	switch {
 	case a.Token != t.Secret.Hash():
@@ -75,7 +76,7 @@ func earlierKeys(t token.Token, dir string) (keys []crypto.Signer, err error) {
 		parsed, err := x509.ParsePKCS8PrivateKey(der)
 		key, ok := parsed.(crypto.Signer)
 		if err != nil || !ok {
-			return nil, errors.New(errors.KindCorrupt, "the file %s has a damaged key; delete it", file)
+			return nil, errors.New(errors.KindCorrupt, "the file %s has a damaged key; %s", file, attemptRemedy)
 		}
 		keys = append(keys, key)
 	}

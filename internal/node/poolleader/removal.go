@@ -160,7 +160,8 @@ func checkForget(tab *table.Table, disks conditions, change table.Forget) (notes
 			return []string{fmt.Sprintf("up to %s have %s (see: dfs pool status --lost)", size, loss)}, nil
 		}
 		return nil, errors.New(errors.KindBusy, "that may %s of up to %s: bring the missing disks back, or run "+
-			"dfs disk drain first; to give the data up, run dfs disk forget --accept-loss %v", risk, size, change.Disks[0])
+			"dfs disk drain first; only if they are gone for good, give the data up with dfs disk forget --accept-loss %v",
+			risk, size, change.Disks[0])
 	}
 	var blocks uint64
 	var working []slot.DiskID

@@ -156,12 +156,13 @@ func (r *reportSet) refusal(tab *table.Table, node string, d *poolpb.DiskReport,
 	case id == 0:
 		return "the disk has no id", false
 	case (healthy || d.Cluster != "") && d.Cluster != cluster && !slices.Contains(tab.Clusters, d.Cluster):
-		return fmt.Sprintf("the disk belongs to another cluster (%s): use an empty directory", d.Cluster), false
+		return fmt.Sprintf("the disk belongs to another cluster (%s), which may need its data: check that the right disk "+
+			"is mounted, or choose another one", d.Cluster), false
 	case !known && len(tab.Disks) >= table.DisksMax:
 		return fmt.Sprintf("the pool has its limit of %d disks", table.DisksMax), false
 	case !known && isNewAndPlain(d):
 		return fmt.Sprintf("the cluster encrypts its new disks, and this one is plain; upgrade node %s if its dfs is older, "+
-			"empty the directory, and add it again; or to use it as it is, on that node run: dfs disk add %s %s",
+			"move the directory's contents aside, and add it again; or to use it as it is, on that node run: dfs disk add %s %s",
 			node, vault.AdmitFlag, escape.ShellWord(d.Path)), false
 	case !known || old.Node == node:
 		return "", false

@@ -3,7 +3,9 @@ package storage_test
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,6 +79,23 @@ func TestBadDirectoriesAreRefused(t *testing.T) {
 			r.Error("a refused start has labelled a directory")
 		}
 		r.ok(r.add(r.nodeOn("b", nil), own+"/2")) // different nodes may share a file system
+	})
+}
+
+func TestFollowingTheAdviceOnADiskWithoutALabelLosesNothing(t *testing.T) {
+	const name, content = "/0000000000000001-0-5.copy", "the last copy"
+	point := smalldisk.New(t, "8m")
+	run(t, func(r rig) {
+		r.ok(os.WriteFile(point+name, []byte(content), 0o600))
+		a := r.nodeOn("a", nil)
+		refusal := r.add(a, point)
+		r.fails(refusal, errors.KindCorrupt, "lost+found")
+		_, command, _ := strings.Cut(refusal.Error(), "has healed: ")
+		r.ok(exec.Command("sh", "-c", command).Run())
+		r.ok(r.add(a, point))
+		if kept, err := os.ReadFile(point + "/aside-1" + name); string(kept) != content {
+			r.Errorf("the old copy has %q: %v", kept, err)
+		}
 	})
 }
 

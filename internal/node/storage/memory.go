@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/jsonfile"
@@ -47,7 +48,8 @@ func loadMemory(dir string) (*memory, error) {
 	}
 	if err != nil && !os.IsNotExist(err) {
 		return nil, errors.New(errors.KindOf(err),
-			"the file %s: %w; mount all pool disks, remove the file, and add the disks again", path, err)
+			"the file %s: %w; to list the disks anew, mount them all, and add them again after you have run: %s",
+			path, err, advice.MoveAside(path))
 	}
 	return m, nil
 }

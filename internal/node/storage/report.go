@@ -270,7 +270,8 @@ func refusalOf(d record, reply *poolpb.ReportResponse) (reason string, forgotten
 		}
 	}
 	if len(reply.Clusters) > 0 && !slices.Contains(reply.Clusters, d.Cluster) {
-		return fmt.Sprintf("it belongs to another cluster, %q; empty it to use it here", d.Cluster), false
+		return fmt.Sprintf("it belongs to another cluster, %q, which may need its data; check that the right disk is mounted, "+
+			"or choose another one", d.Cluster), false
 	}
 	return "", false
 }

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/parse"
@@ -130,13 +131,14 @@ func decodeSettings(text []byte) (*Settings, error) {
 	rest, marked := bytes.CutPrefix(text, []byte(settingsMark))
 	if !marked {
 		return nil, errors.New(errors.KindForeign, "dfs share enable did not write %s, and nothing was changed: "+
-			"give that share another name than %s, or remove the file", Service.SettingsFile(), Service)
+			"give that share another name than %s, or run: %s", Service.SettingsFile(), Service,
+			advice.MoveAside(Service.SettingsFile()))
 	}
 	line, _, _ := bytes.Cut(rest, []byte("\n"))
 	s := new(Settings)
 	if json.Unmarshal(line, s) != nil || !bytes.Equal(s.encode(), text) {
 		return nil, errors.New(errors.KindCorrupt, "%s was edited, or a newer dfs wrote it, and nothing was changed: "+
-			"remove the file, and give its settings as flags", Service.SettingsFile())
+			"give its settings as flags, after you have run: %s", Service.SettingsFile(), advice.MoveAside(Service.SettingsFile()))
 	}
 	return s, nil
 }

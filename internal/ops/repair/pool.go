@@ -106,12 +106,13 @@ func allDisksWork(status *report.Pool) error {
 		for _, d := range n.Disks {
 			if !d.State.Readable() {
 				return errors.New(errors.KindBusy, "pool disk %s of node %s is %s, and may have data that seems lost; "+
-					"bring it back before a repair (see: dfs disk ls), or run: dfs disk forget %[1]s", d.ID, n.ID, d.State)
+					"bring it back before a repair (see: dfs disk ls); only if it is gone for good, run: dfs disk forget %[1]s",
+					d.ID, n.ID, d.State)
 			}
 		}
 		if n.Storage && !n.Up { // only a running node's refused disks are listed
 			return errors.New(errors.KindBusy, "storage node %s is silent, and may have data that seems lost; "+
-				"start it before a repair, or run: dfs node remove %[1]s", n.ID)
+				"start it before a repair; only if it is gone for good, run: dfs node remove %[1]s", n.ID)
 		}
 	}
 	return nil

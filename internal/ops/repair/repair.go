@@ -107,7 +107,7 @@ func (r *run) requireAllNodes(ctx context.Context) error {
 	for _, n := range status.Nodes {
 		if n.State != admin.StateUp && (n.State != admin.StateBehind || !n.Details.Ready) {
 			return errors.New(errors.KindBusy, "node %s is %s, and may have good copies of damaged blocks; "+
-				"bring it back or remove it before a repair", n.ID, n.State)
+				"bring it back before a repair, or remove that node if it is gone for good", n.ID, n.State)
 		}
 	}
 	return nil

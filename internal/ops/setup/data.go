@@ -12,6 +12,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/lockfile"
@@ -56,24 +57,29 @@ func checkUnused(data string, resumed bool) error {
 	if resumed {
 		allowed = append(allowed, founderMark, founderMark+".tmp", identityFile, identityFile+".tmp")
 	}
-	isOther := func(e os.DirEntry) bool { return !slices.Contains(allowed, e.Name()) && !isLeftOfVault(e.Name()) }
+	isOther := func(e os.DirEntry) bool {
+		return !slices.Contains(allowed, e.Name()) && !isLeftOfVault(e.Name()) && !advice.IsAside(e.Name())
+	}
 	i := slices.IndexFunc(entries, isOther)
 	if i < 0 {
 		return nil
 	}
 	if isVault(data) {
 		return errors.New(errors.KindExist, "the data directory %s has an encrypted store, and nothing was changed: give "+
-			"another with --data. This may be the last copy of the data: empty it for dfs join --replace "+
-			"only if dfs status shows that another node leads", data)
+			"another with --data. %s", data, reuseAdvice(data))
 	}
 	if node, _, err := raftstore.Identity(data); err == nil {
 		return errors.New(errors.KindExist, "the data directory %s is in use by node %s, and nothing was changed: give another "+
-			"with --data. This may be the last copy of the data: empty it for dfs join --replace "+
-			"only if dfs status shows that another node leads; "+
-			"to move a plain cluster to TLS, see dfs secure --help", data, node)
+			"with --data; to move a plain cluster to TLS, see dfs secure --help. %s", data, node, reuseAdvice(data))
 	}
 	return errors.New(errors.KindExist, "the data directory %s holds other files, such as %q, and nothing was changed: "+
 		"give the node a directory of its own, such as --data %s", data, entries[i].Name(), filepath.Join(data, "dfs"))
+}
+
+// reuseAdvice says how to free a data directory for a new node. The old node's cluster may not be the one that is joined.
+func reuseAdvice(data string) string {
+	return "This may be the last copy of the data. To use the directory anyway, stop its node, and move the contents " +
+		"aside, where they still take their space: " + advice.MoveContentsAside(data)
 }
 
 // makeDataDir creates the data directory, so that a path that cannot be written is found before a token is used.

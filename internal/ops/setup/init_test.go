@@ -1,9 +1,11 @@
 package setup
 
 import (
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/lockfile"
 	dfsnode "dfs/internal/node"
+	"dfs/internal/ops/systemd"
 	"dfs/tests/harness"
 )
 
@@ -61,6 +64,39 @@ func clusterName(t *testing.T, n *Node) string {
 func TestEachInitMakesItsOwnCluster(t *testing.T) {
 	if a, b := mustInit(t, newOptions(t)), mustInit(t, newOptions(t)); clusterName(t, a) == clusterName(t, b) {
 		t.Error("two clusters have one name")
+	}
+}
+
+// The directory is another cluster's, as after a typo.
+func TestFollowingTheAdviceOnAUsedDataDirectoryLosesNothing(t *testing.T) {
+	for name, prepare := range map[string]func(NodeOptions){
+		"a node's": func(opt NodeOptions) { mustInit(t, opt) },
+		"encrypted": func(opt NodeOptions) {
+			must(t, os.MkdirAll(filepath.Join(opt.Data, "encrypted"), 0o700))
+			must(t, os.MkdirAll(filepath.Join(opt.Data, "wraps"), 0o700))
+			must(t, os.WriteFile(filepath.Join(opt.Data, "wraps", "recovery"), []byte("the only key"), 0o600))
+			must(t, os.WriteFile(filepath.Join(opt.Data, identityFile), []byte("a sentinel"), 0o600))
+		},
+	} {
+		opt := newOptions(t)
+		opt.Data += " of (anna)"
+		prepare(opt)
+		before := filesBelow(t, opt.Data)
+		opt.ConfigDir += "2"
+		_, _, refusal := Init(t.Context(), opt)
+		_, command, found := strings.Cut(fmt.Sprint(refusal), "their space: ")
+		if !found {
+			t.Fatalf("%s: no command in: %v", name, refusal)
+		}
+		must(t, exec.Command("sh", "-c", command).Run())
+		must(t, systemd.CheckDataDir(opt.Data))
+		mustInit(t, opt)
+		after := filesBelow(t, opt.Data)
+		for path, content := range before {
+			if kept, ok := after[filepath.Join(opt.Data, "aside-1", strings.TrimPrefix(path, opt.Data))]; !ok || kept != content {
+				t.Errorf("%s: %s is lost", name, path)
+			}
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"dfs/internal/auth/vault"
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
 )
@@ -53,7 +54,7 @@ func CheckDataDir(dir string) error {
 		return nil
 	}
 	for _, entry := range entries {
-		if entry.Name() != "lost+found" && !vault.IsOwn(entry.Name()) {
+		if entry.Name() != "lost+found" && !vault.IsOwn(entry.Name()) && !advice.IsAside(entry.Name()) {
 			return errors.New(errors.KindExist, "the data directory %s holds other files, such as %q: give the node a "+
 				"directory of its own, such as %s", dir, entry.Name(), filepath.Join(dir, "dfs"))
 		}

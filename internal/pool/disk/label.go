@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"dfs/internal/auth/vault"
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/jsonfile"
@@ -58,8 +59,8 @@ func (d *Disk) checkUsable() error {
 	case status.Failure != nil || d.Label().ID != 0:
 		return status.Failure
 	case len(d.Copies()) > 0:
-		return errors.New(errors.KindCorrupt,
-			"it has pool data but no %s; restore that file, or empty the directory once the pool has healed", labelName)
+		return errors.New(errors.KindCorrupt, "it has pool data but no %s; look for that file in lost+found, and put it back; "+
+			"or move the data aside, and keep it until the pool has healed: %s", labelName, advice.MoveContentsAside(d.path))
 	case status.FreeBytes < newDiskBytesMin && d.SharesStore:
 		return errors.New(errors.KindNoSpace, "it is full, apart from the tenth of its file system that is left to "+
 			"the node's store; free some space, or choose another disk")
@@ -72,6 +73,7 @@ func (d *Disk) checkUsable() error {
 	delete(names, temporaryName)
 	delete(names, probeName)
 	maps.DeleteFunc(names, d.isVaultLeftover)
+	maps.DeleteFunc(names, func(name string, _ uint64) bool { return advice.IsAside(name) })
 	if len(names) > 0 || d.Protection().State.IsEncrypted() {
 		return errors.New(errors.KindNotEmpty, "it is not empty; use a new directory, such as %s",
 			escape.ShellWord(d.path+"/dfs-pool"))

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"dfs/internal/base/advice"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/parse"
@@ -54,7 +55,8 @@ func (s *Server) addHostKeys() error {
 		}
 		key, err := file.load(path, s.opt.Legacy)
 		if err != nil && s.opt.Accounts != nil { // dfs serve accounts has no --host-key
-			return fmt.Errorf("the host key %s: %w; repair the file, or remove it", path, err)
+			return fmt.Errorf("the host key %s: %w; repair the file; or to give up that key, so that its clients warn, run: %s",
+				path, err, advice.MoveAside(path))
 		} else if err != nil {
 			return fmt.Errorf("the host key %s: %w; name another file with --host-key", path, err)
 		}

@@ -19,7 +19,8 @@ import (
 const StableFile = "stable.db"
 
 // RebuildAdvice is the cure for a node that has lost part of its state.
-const RebuildAdvice = "remove it from the cluster, empty its data directory and add it anew"
+const RebuildAdvice = "keep its data, which may be the last copy, and rebuild the node from the others " +
+	`(see "Put a new disk in the same machine" in docs/guides/repair.md)`
 
 // Config describes a node's stores and connects them to the node.
 type Config struct {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/wal"
@@ -34,7 +35,7 @@ func removeMark(path string) error {
 // ErrIncomplete is the error of a command that has made or found an incomplete backup in a chain.
 func ErrIncomplete(number int) error {
 	return errors.New(errors.KindCorrupt, "backup %d is incomplete: it has zeros in place of data that the cluster "+
-		"could not read. Replace or remove the damaged files, and back up again", number)
+		"could not read. dfs fsck names the files: %s. Then back up again", number, advice.ForDamagedFiles)
 }
 
 // skipLog collects a span of each file that one backup skips. It is safe for concurrent use.

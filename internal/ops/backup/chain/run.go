@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"dfs/blockstore"
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/ops/backup"
@@ -321,8 +322,8 @@ func (r *run) complete(ctx context.Context, number int, h archive.Header, p *par
 		return errors.New(errors.KindTimeout,
 			"%w. The same command continues this backup; to start afresh instead, remove snapshot %q", err, h.Name)
 	} else if errors.Is(err, errors.KindCorrupt) {
-		return errors.New(errors.KindCorrupt, "%w. Replace or remove the files that dfs fsck names, "+
-			"then remove snapshot %q and run the backup again", err, h.Name)
+		return errors.New(errors.KindCorrupt, "%w. dfs fsck names the files: %s. "+
+			"Then remove snapshot %q and run the backup again", err, advice.ForDamagedFiles, h.Name)
 	} else if err != nil {
 		return err
 	}

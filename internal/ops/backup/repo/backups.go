@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo/format"
@@ -23,7 +24,7 @@ type Backup struct {
 // ErrIncomplete returns the error for a backup that lacks blocks that the cluster could not read.
 func ErrIncomplete(n format.Name) error {
 	return errors.New(errors.KindCorrupt, "backup %d is incomplete: it has all but some data that the cluster could not "+
-		"read. Replace or remove the files that dfs fsck names, and back up again", n.Number)
+		"read. dfs fsck names the files: %s. Then back up again", n.Number, advice.ForDamagedFiles)
 }
 
 // Backups reads every root, oldest first.
