@@ -9,6 +9,7 @@
 //   - Every package has a package comment, and every exported name of code that is neither generated nor a
 //     test has a comment.
 //   - No note of work left undone stands in the code.
+//   - A message or a guide that advises to delete files has a listed reason (advice_test.go).
 //   - Imports point down (the rules are the table in imports_test.go).
 //   - Only an adapter in a compat.go asks by type assertion what a part of dfs can do.
 //   - Neither code nor documents name directories of the machine they were written on, and what a document
