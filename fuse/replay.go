@@ -114,3 +114,5 @@ func (replayKernel) IsRunnable(thread uint32) bool {
 func (replayKernel) IsIdle(thread uint32) bool { return procfs.Task{PID: thread}.IsIdle() }
 
 func (k replayKernel) OccupiedNames() map[string]bool { return procfs.OccupiedNames(k.device) }
+
+func (k replayKernel) WatchedNodes() (map[uint64]bool, error) { return procfs.WatchedInodes(k.device) }

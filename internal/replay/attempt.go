@@ -34,7 +34,6 @@ type attempt struct {
 	*Replayer
 	n      feed.Queued
 	care   caution
-	isWeak bool     // it raises IN_ATTRIB instead of the exact event
 	hidden []uint64 // directories that have lost their entry
 }
 
@@ -43,14 +42,9 @@ func (a *attempt) run(ctx context.Context) error {
 		return err
 	}
 	defer a.restoreHidden(ctx)
-	err := errInUse
 	if a.care < attribOnly {
-		err = a.raiseExact(ctx)
+		return a.repeatChange(ctx)
 	}
-	if !stderrors.Is(err, errInUse) {
-		return err
-	}
-	a.isWeak = true
 	if a.n.Kind == feed.Move {
 		return cmp.Or(a.raiseAttrib(ctx, a.n.At), a.raiseAttrib(ctx, a.n.To))
 	}
@@ -65,7 +59,7 @@ func (a *attempt) restoreHidden(ctx context.Context) {
 	}
 }
 
-func (a *attempt) raiseExact(ctx context.Context) error {
+func (a *attempt) repeatChange(ctx context.Context) error {
 	if a.n.Kind == feed.Move {
 		return a.move(ctx)
 	}
@@ -205,8 +199,14 @@ func (a *attempt) evict(ctx context.Context, b binding) {
 	}
 }
 
-// perform returns why the Stage has refused a call, in place of the errno. The reason is only text: a name that came into
-// use at the last moment deserves another exact attempt.
+// errCameIntoUse is errInUse at the last moment, which deserves another exact attempt.
+var errCameIntoUse = stderrors.New("the name has just come into use")
+
+func wasInUse(err error) bool {
+	return stderrors.Is(err, errInUse) || stderrors.Is(err, errCameIntoUse)
+}
+
+// perform returns why the Stage has refused a call, in place of the errno.
 func (a *attempt) perform(ctx context.Context, call helper.Call, s *script) error {
 	for _, b := range s.bindings {
 		if isReal(b.node) {
@@ -215,8 +215,11 @@ func (a *attempt) perform(ctx context.Context, call helper.Call, s *script) erro
 	}
 	err := a.call(ctx, call, s)
 	a.hidden = append(a.hidden, s.hiddenDirs...)
-	if err != nil && s.refusal != nil {
-		return stderrors.New(s.refusal.Error())
+	switch {
+	case err == nil || s.refusal == nil:
+		return err
+	case stderrors.Is(s.refusal, errInUse):
+		return errCameIntoUse
 	}
-	return err
+	return s.refusal
 }

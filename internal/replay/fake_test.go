@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
@@ -18,6 +19,10 @@ type world struct {
 	attrs    map[uint64]fs.Attr
 	known    map[uint64]bool
 	occupied map[string]bool
+
+	watched  atomic.Pointer[map[uint64]bool] // nil: /proc hides the watches
+	scanTime time.Duration
+	scans    atomic.Int32
 
 	pins           atomic.Int32
 	threadsAreBusy atomic.Bool
@@ -76,3 +81,14 @@ func (*world) AwaitsReply(uint64) bool          { return false }
 func (w *world) IsIdle(uint32) bool             { return !w.threadsAreBusy.Load() }
 func (w *world) IsRunnable(uint32) bool         { return w.threadsAreBusy.Load() }
 func (w *world) OccupiedNames() map[string]bool { return w.occupied }
+
+// WatchedNodes misses a watch that is added during the scan.
+func (w *world) WatchedNodes() (map[uint64]bool, error) {
+	w.scans.Add(1)
+	nodes := w.watched.Load()
+	time.Sleep(w.scanTime)
+	if nodes == nil {
+		return nil, syscall.EACCES
+	}
+	return *nodes, nil
+}

@@ -23,7 +23,7 @@ func (a *attempt) reach(ctx context.Context, slot int, at feed.Place) (feed.Plac
 		}
 	}
 	_, err := a.enter(ctx, slot, outside)
-	return feed.Place{Dir: outside, Name: "file"}, err
+	return outsidePlace, err
 }
 
 // enter makes the helper open a directory, unless that lies beyond the mount's root or is gone without a trace.

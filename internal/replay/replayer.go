@@ -1,7 +1,6 @@
 package replay
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +45,8 @@ type Processes interface {
 	IsRunnable(thread uint32) bool
 	// OccupiedNames returns the names in the paths of working directories, mount points and sources of bind mounts.
 	OccupiedNames() map[string]bool
+	// WatchedNodes returns the nodes that have an inotify watch. An error says why /proc may hide one.
+	WatchedNodes() (map[uint64]bool, error)
 }
 
 // Options says what to replay.
@@ -66,6 +67,8 @@ type Replayer struct {
 	opt     Options
 	kernel  Kernel
 	newDirs newDirs
+	watches watches
+	owed    owedEvents
 	turnEnd time.Time  // see giveWay
 	awaited feed.Place // the last name that was in use
 }
@@ -75,7 +78,8 @@ func New(opt Options, kernel Kernel) *Replayer {
 	nodes := newNodes(kernel)
 	stage := &Stage{files: opt.Files, kernel: kernel, nodes: nodes}
 	return &Replayer{Nodes: nodes, Stage: stage, opt: opt, kernel: kernel, newDirs: newDirs{nodes: nodes},
-		runner: &runner{args: opt.Helper, stage: stage, log: opt.Logger}}
+		watches: watches{nodes: nodes, log: opt.Logger, assumed: map[uint64]time.Time{}},
+		runner:  &runner{args: opt.Helper, stage: stage, log: opt.Logger}}
 }
 
 // Run replays until ctx ends.
@@ -86,6 +90,9 @@ func (r *Replayer) Run(ctx context.Context) {
 		r.warn(err.Error())
 	}
 	for ctx.Err() == nil {
+		if r.owed.isDue() {
+			r.raiseOwed(ctx, r.raiseExact)
+		}
 		if n, ok := r.opt.Notices.Pop(); ok {
 			r.replay(ctx, n)
 			continue
@@ -93,6 +100,7 @@ func (r *Replayer) Run(ctx context.Context) {
 		r.leave(ctx)
 		select {
 		case <-r.opt.Notices.Filled():
+		case <-r.owed.alarm():
 		case <-ctx.Done():
 		}
 	}
@@ -103,34 +111,67 @@ func (r *Replayer) replay(ctx context.Context, n feed.Queued) {
 		r.warn(n.Reason)
 		return
 	}
+	r.owed.follow(n)
 	for _, dir := range []uint64{n.At.Dir, n.To.Dir} {
 		if r.newDirs.has(dir) {
 			r.leave(ctx)
 			r.newDirs.await(ctx, dir)
+			r.watches.assume(dir)
 		}
 	}
-	// A watch keeps its inode in the kernel, so nobody watches a node that the kernel lacks.
-	if !r.Nodes.knows(n.At.Dir, n.To.Dir, n.Ino, n.Victim) {
+	if !r.isWatched(ctx, &n) {
 		return
 	}
 	r.giveWay(ctx, n.At.Dir)
-	defer r.kernel.Uncache(n.At, n.To)()
-	var err error
-	for _, care := range []caution{direct, evicting, evicting, phantomsOnly, attribOnly, attribOnly} {
-		a := attempt{Replayer: r, n: n, care: care}
-		cause := cmp.Or(err, errInUse)
-		err = a.run(ctx)
-		if err == nil && a.isWeak && n.Kind != feed.Attrib {
-			r.log.Warn("inotify has reported a change of another mount only as IN_ATTRIB",
-				"change", n.Kind.String(), "cause", explain(cause))
-		}
-		if err == nil || ctx.Err() != nil {
-			return
-		}
-		r.log.Debug("a replay has failed", "kind", n.Kind, "name", n.At.Name, "caution", care, "error", err)
-		r.leave(ctx)
+	cause := r.raiseExact(ctx, n)
+	if cause == nil || ctx.Err() != nil {
+		return
 	}
-	r.warn(fmt.Sprintf("no event was raised for %q: %s", n.At.Name, explain(err)))
+	willFollow := wasInUse(cause) && r.owed.add(n)
+	switch err := r.try(ctx, n, weakSteps); {
+	case ctx.Err() != nil:
+	case err != nil:
+		r.warn(fmt.Sprintf("no event was raised for %q: %s", n.At.Name, explain(err)))
+	case n.Kind != feed.Attrib:
+		r.log.Warn("inotify has reported a change of another mount only as IN_ATTRIB",
+			"change", n.Kind.String(), "cause", explain(cause), "exact_event_follows", willFollow)
+	}
+}
+
+// step is a number of attempts with the same caution.
+type step struct {
+	care  caution
+	tries int
+}
+
+var (
+	exactSteps = []step{
+		{care: direct, tries: 1},
+		{care: evicting, tries: 2}, // another task can cache the entry again before the call
+		{care: phantomsOnly, tries: 1},
+	}
+	weakSteps = []step{{care: attribOnly, tries: 4}} // a busy name can get another node during each
+)
+
+func (r *Replayer) raiseExact(ctx context.Context, n feed.Queued) error {
+	return r.try(ctx, n, exactSteps)
+}
+
+// try returns the error of its last attempt. A name that has stayed in use for an attempt's whole wait ends the steps.
+func (r *Replayer) try(ctx context.Context, n feed.Queued, steps []step) (err error) {
+	defer r.kernel.Uncache(n.At, n.To)()
+	for _, s := range steps {
+		for range s.tries {
+			a := attempt{Replayer: r, n: n, care: s.care}
+			err = a.run(ctx)
+			if err == nil || errors.Is(err, errInUse) || ctx.Err() != nil {
+				return err
+			}
+			r.log.Debug("a replay has failed", "kind", n.Kind, "name", n.At.Name, "caution", s.care, "error", err)
+			r.leave(ctx)
+		}
+	}
+	return err
 }
 
 const (

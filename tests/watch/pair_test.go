@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -24,9 +25,25 @@ type pair struct {
 
 func startPair(t *testing.T, opt harness.Options) pair {
 	machine.Need(t, machine.FUSE)
+	must(t, maskProtectedProcesses())
 	c := harness.Start(t, opt)
 	c.WaitReady()
 	return pair{c, c.Mount(), c.Mount("-o", "notify")}
+}
+
+// maskProtectedProcesses shows no threads for a process that even root may not inspect, such as the init of a sandbox. It
+// watches no mount of these tests, but a mount cannot know that, and would count every directory as watched. The masks
+// exist only in the tests' mount namespace.
+func maskProtectedProcesses() error {
+	processes, err := filepath.Glob("/proc/[0-9]*")
+	for _, dir := range processes {
+		_, refusal := os.Readlink(dir + "/cwd")
+		threads, _ := os.ReadDir(dir + "/task") // none once it is masked
+		if os.IsPermission(refusal) && len(threads) > 0 {
+			err = errors.Join(err, syscall.Mount("none", dir+"/task", "tmpfs", syscall.MS_RDONLY, ""))
+		}
+	}
+	return err
 }
 
 // missedWarning is in the log of a mount that has lost events.

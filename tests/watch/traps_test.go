@@ -24,6 +24,7 @@ func TestReplayDisturbsNobody(t *testing.T) {
 	tier.Long(t)
 	p := startPair(t, harness.Options{Nodes: 1})
 	t.Run("inuse", p.testNamesInUse)
+	t.Run("freed", p.testNamesThatComeFree)
 	t.Run("known", p.testKnownNames)
 	t.Run("again", p.testCreatedAgain)
 	t.Run("left", p.testEntriesThatHaveLeft)
@@ -46,15 +47,22 @@ func TestReplayDisturbsNobody(t *testing.T) {
 
 // occupy runs a script in a mount namespace of its own, and keeps its process.
 func (s story) occupy(script string) (proc string) {
+	proc, _ = s.occupyUntil(script)
+	return proc
+}
+
+// occupyUntil is occupy with a function that ends the process.
+func (s story) occupyUntil(script string) (proc string, leave func()) {
 	cmd := exec.Command("unshare", "--mount", "sh", "-ec", `cd "$0"; `+script+"; echo; read line", s.here)
 	in, err := cmd.StdinPipe()
 	must(s.t, err)
 	out, err := cmd.StdoutPipe()
 	must(s.t, errors.Join(err, cmd.Start()))
-	s.t.Cleanup(func() { _ = errors.Join(in.Close(), cmd.Wait()) })
+	leave = sync.OnceFunc(func() { _ = errors.Join(in.Close(), cmd.Wait()) })
+	s.t.Cleanup(leave)
 	_, err = bufio.NewReader(out).ReadString('\n')
 	must(s.t, err)
-	return fmt.Sprintf("/proc/%d/", cmd.Process.Pid)
+	return fmt.Sprintf("/proc/%d/", cmd.Process.Pid), leave
 }
 
 func (s story) expectLink(link, name string) {
@@ -80,6 +88,35 @@ func (p pair) testNamesInUse(t *testing.T) {
 	s.expect("MOVED_FROM open", "MOVED_TO open2", "MOVED_FROM cwd/", "MOVED_TO cwd2/")
 	s.expectLink(proc+"fd/3", "open2")
 	s.expectLink(proc+"cwd", "cwd2")
+}
+
+// testNamesThatComeFree: a media server lists a directory only after its CREATE or MOVED_TO, and a file after its CLOSE_WRITE.
+func (p pair) testNamesThatComeFree(t *testing.T) {
+	for _, c := range []struct {
+		name, change, use string
+		weak, exact       []string
+	}{
+		{"newdir", "mkdir album", "cd album", []string{"ATTRIB album/"}, []string{"CREATE album/"}},
+		{"movedin", "mv old moved", "cd moved", []string{"ATTRIB old/", "ATTRIB moved/"},
+			[]string{"MOVED_FROM old/", "MOVED_TO moved/"}},
+		{"newfile", ": >song", "exec 3<song", []string{"ATTRIB song", "CLOSE_WRITE song"}, []string{"CREATE song", "CLOSE_WRITE song"}},
+		{"remade", "rmdir old; mkdir old", "cd old", []string{"ATTRIB old/"}, []string{"DELETE old/", "CREATE old/"}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := p.newStory(t, "mkdir old")
+			var leave func()
+			s.beforeReplay(func() {
+				s.run(c.change)
+				_, leave = s.occupyUntil(c.use)
+			})
+			s.expect(c.weak...)
+			leave()
+			if got := texts(s.Until(t, c.exact[len(c.exact)-1], patience)); !slices.Equal(got, c.exact) {
+				t.Errorf("events once the name is free:\n got %q\nwant %q", got, c.exact)
+			}
+			s.expect()
+		})
+	}
 }
 
 // testKnownNames: a name that a program has only looked at still gets its exact event.

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"context"
 	"sync"
 	"time"
 	"unsafe"
@@ -25,7 +26,7 @@ type Queue struct {
 	bytes      int
 }
 
-// Queued is a notice with the time at which it entered a queue.
+// Queued is a notice with the time at which it entered a queue. Of merged notices, that is the last one's time.
 type Queued struct {
 	Notice
 	Since time.Time
@@ -60,7 +61,9 @@ func (q *Queue) Push(notices ...Notice) {
 			n = NewGap(q.overflow)
 		}
 		isRepeated := n.Kind == Gap && endsWithGap || q.tail != nil && q.tail.Notice == n
-		if !isRepeated {
+		if isRepeated {
+			q.tail.Since = now
+		} else {
 			q.append(&item{Queued: Queued{n, now}})
 		}
 	}
@@ -79,6 +82,39 @@ func (q *Queue) append(last *item) {
 
 // Filled has a value after a Push. A reader waits for it when it has found the queue empty.
 func (q *Queue) Filled() <-chan struct{} { return q.filled }
+
+// Await returns when a notice matches, or when ctx ends. It shows each queued or arriving notice to matches once, and
+// removes none. Only the queue's one reader may call it.
+func (q *Queue) Await(ctx context.Context, matches func(Queued) bool) {
+	var shown *item
+	for ctx.Err() == nil {
+		if next, n := q.after(shown); next != nil {
+			if matches(n) {
+				return
+			}
+			shown = next
+			continue
+		}
+		select {
+		case <-q.filled:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// after returns the item that follows another, or the first one for nil, with a copy of its content.
+func (q *Queue) after(previous *item) (next *item, n Queued) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	next = q.head
+	if previous != nil {
+		next = previous.next
+	}
+	if next != nil {
+		n = next.Queued
+	}
+	return next, n
+}
 
 // Pop removes the oldest notice, if there is one.
 func (q *Queue) Pop() (Queued, bool) {
