@@ -125,11 +125,19 @@ func checkTyped(c *cobra.Command, dir vault.Dir, state vault.State, settings *ro
 	if err != nil {
 		return err
 	}
-	if settings != nil && identity.Recipient().String() != settings.Recovery {
-		return errors.New(errors.KindAccess, "that is not the cluster's current recovery key, whose public half is %s",
-			settings.Recovery)
+	status := "dfs encryption status" + configArgument(c)
+	switch {
+	case settings == nil || identity.Recipient().String() == settings.Recovery:
+		return say(c, "The recovery key is right.\n")
+	case !state.IsEncrypted():
+		return errors.New(errors.KindAccess, "that is not the recovery key that this machine's configuration names, whose "+
+			"public half is %s; keep it until you have compared that with: %s", settings.Recovery, status)
+	case dir.IsBehind(vault.RecoveryWrap, vault.Recipient{Made: settings.RecoveryMade}):
+		return errors.New(errors.KindAccess, "that is not the cluster's current recovery key, whose public half is %s; "+
+			"keep it for now, because only it opens this store (see: %s)", settings.Recovery, status)
 	}
-	return say(c, "The recovery key is right.\n")
+	return say(c, "The recovery key is right for this store, so keep it. This machine's configuration names another key, "+
+		"and may be an old copy (see: "+status+").\n")
 }
 
 // readTyped reads a passphrase, or a recovery key, which may have several lines.

@@ -169,6 +169,9 @@ func (g *group) start(fatal func(error)) error {
 	if g.issuer != nil {
 		g.wg.Go(func() { g.issuer.Run(ctx) })
 	}
+	if g.encryption != nil {
+		g.wg.Go(func() { g.encryption.ConfirmRoster(ctx) })
+	}
 	return g.replica.Start(ctx)
 }
 

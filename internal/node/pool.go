@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver"
 	"dfs/internal/node/poolleader"
@@ -31,14 +32,14 @@ func (g *group) openPool(opt *Options, h *host) {
 // poolEncryption implements poolleader.Encryption.
 type poolEncryption struct{ group *group }
 
-func (p poolEncryption) Recovery() string {
+func (p poolEncryption) Recovery() vault.Recipient {
 	if p.group.issuer == nil {
-		return ""
+		return vault.Recipient{}
 	}
 	if settings := p.group.issuer.Roster().Encryption; settings != nil {
-		return settings.Recovery
+		return vault.Recipient{Public: settings.Recovery, Made: settings.RecoveryMade}
 	}
-	return ""
+	return vault.Recipient{}
 }
 
 func (p poolEncryption) CheckMembers(ctx context.Context) error {

@@ -3,6 +3,7 @@ package encryption
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"dfs/internal/auth/vault"
 	"dfs/internal/testing/tier"
@@ -16,7 +17,9 @@ func TestWaysToUnlock(t *testing.T) {
 	t.Parallel()
 	s := newEncryptedSite(t, roomy)
 	s.step("damaged wraps and secrets", s.damagedFiles)
+	s.a.run("cp /etc/dfs/credentials/roster.json /var/lib/old-roster.json", "")
 	s.step("a new recovery key", s.newRecoveryKey)
+	s.step("a lone survivor with an old /etc/dfs", s.oldConfiguration)
 	s.step("the recovery key without a cluster, and an older release", s.disksOnADesk)
 	s.step("the manual mode", s.manualMode)
 	s.step("new addresses in the manual mode", s.newAddressesInManualMode)
@@ -61,6 +64,21 @@ func (s *site) newRecoveryKey() {
 		b.Await(s.t, typed(s.key)+"dfs unlock --check "+poolDisk+" && echo passed", "passed")
 		b.fails(typed(old)+"dfs unlock --check "+poolDisk, "not the recovery key")
 	}
+}
+
+// oldConfiguration needs a checkpoint that is older than the new recovery key.
+func (s *site) oldConfiguration() {
+	s.a.run("cp /var/lib/old-roster.json /etc/dfs/credentials/roster.json && sync -f /var/lib", "")
+	cutPower(s.nodes...)
+	s.a.PowerOn(s.t)
+	s.a.run(typed(s.key)+"dfs unlock", "")
+	s.a.Await(s.t, "dfs encryption status", "a +store +encrypted, unlocked .*another recovery key")
+	time.Sleep(unlockTime)
+	s.a.run(typed(s.key)+"dfs unlock --check", "right for this store")
+	powerOn(s.b, s.c)
+	s.checkHealthy()
+	s.awaitNothingLeft()
+	s.a.run(typed(s.key)+"dfs unlock --check", "key is right\\.")
 }
 
 // disksOnADesk takes the disks of a to a machine that has no configuration, and reaches no member.

@@ -91,7 +91,7 @@ func (e *Encryption) Openers(d Directory) string {
 	case e.Recovery:
 		openers = append(openers, "the recovery key")
 	default:
-		openers = append(openers, "an earlier recovery key")
+		openers = append(openers, "another recovery key")
 	}
 	return cmp.Or(strings.Join(openers, ", "), "unknown")
 }

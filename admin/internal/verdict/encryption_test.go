@@ -108,7 +108,7 @@ var encryptionCases = map[string]struct {
 		c.states["c"] = &encryptionpb.MemberState{Node: "c", Settings: &encryptionpb.Settings{Recovery: "age1old"}, Sequence: 4,
 			Store: "unlocked", Recovery: "age1old", UnlockedBy: []string{"a"}}
 		c.Nodes[3].Disks[0].Recovery = ""
-	}, `^healthy.*\nwrap c: .* an earlier recovery key\. keep that key.*\nwrap s: .*does not open disk ds.*\n$`},
+	}, `^healthy.*\nwrap c: .* another recovery key, .* age1old\. keep that key.*--new-recovery-key\nwrap s: .*does not open disk ds.*\n$`},
 	"a new passphrase": {func(c *encryptedCluster) {
 		c.settings.HasPassphrase, c.states["a"].Passphrase, c.states["b"].Passphrase = true, true, true
 	}, `^healthy.*\nwrap c: the current passphrase does not open.*\n$`},
@@ -158,7 +158,7 @@ func TestDirectories(t *testing.T) {
 	const want = `the store of node a: encrypted, unlocked: b, c, the passphrase, the recovery key
 the store of node b: encrypted, locked: unknown
 the store of node c: unknown: 
-disk da of node a: encrypted, unlocked: the leader, an earlier recovery key
+disk da of node a: encrypted, unlocked: the leader, another recovery key
 disk db of node b: encrypted: the leader, the recovery key
 disk dc of node c: not encrypted: 
 disk ds of node s: encrypted, locked: the leader, the recovery key

@@ -82,7 +82,9 @@ func lackingWraps(f *Figures, e *Encryption, d Directory) (warnings []Warning) {
 	case d.Recovery == "":
 		warn(WarnWrap, "the recovery key does not open "+d.name()+", whose wrap is missing or damaged", readLog)
 	case d.Recovery != e.Recovery:
-		warn(WarnWrap, d.name()+" still opens only with an earlier recovery key", "keep that key for now; "+readLog)
+		warn(WarnWrap, d.name()+" opens only with another recovery key, whose public half is "+escape.Name(d.Recovery),
+			"keep that key; if this lasts while a node leads, read the log of node "+d.Node+
+				", and run dfs encryption set --new-recovery-key")
 	case isStore && e.Passphrase && !d.Passphrase:
 		warn(WarnWrap, "the current passphrase does not open "+d.name(), readLog)
 	}

@@ -13,6 +13,23 @@
 //
 // Each change of a file is atomic and durable. The bytes that it replaces are then overwritten. That is a best effort: a
 // crash may come first, and an SSD may keep the old bytes.
+//
+// # A wrap never goes back
+//
+// The owner may have discarded an earlier recovery key or passphrase, or a thief may have it. So only Advance changes
+// their wraps, and its callers name only what a sitting leader has confirmed. Even that may be old: after dfs node
+// recover, the survivor may have missed a change that a pool disk has seen. Advance therefore decides by the first
+// rule that applies:
+//
+//  1. A wrap that is missing or damaged opens nothing, and is replaced. One of a newer dfs stays. After a recovery, so
+//     does one that gives a read error.
+//  2. If both recipients have a date, the later one wins. The cluster dates each recovery key after the one before,
+//     whatever the clocks say. Passphrases have no date. Release 0.5 sets none, and drops those that it finds.
+//  3. A recipient that the wrap has had before is refused.
+//  4. After a recovery, the recipient must have a date, later than the last write of the wrap.
+//  5. Otherwise one log has ordered both recipients, and the leader's is the later one.
+//
+// A refusal loses nothing: the wrap's own key still opens the vault, and a new recovery key is accepted.
 package vault
 
 import (
@@ -165,7 +182,7 @@ func (d Dir) Create(recoveryRecipient string, fill func(draft string, key fscryp
 	}
 	err := d.makeDraft(draft, key)
 	if err == nil {
-		err = d.Wrap(RecoveryWrap, key, Recipient{Public: recoveryRecipient})
+		err = d.writeWrap(RecoveryWrap, key, wrap{Recipient: Recipient{Public: recoveryRecipient}})
 	}
 	if err == nil {
 		err = fill(draft, key)

@@ -34,6 +34,8 @@ type Recipient struct {
 	Public string `json:"recipient"`
 	// Identity is set for a passphrase: the private half, encrypted with that passphrase.
 	Identity []byte `json:"identity,omitempty"`
+	// Made orders recovery keys: a later one has a higher value. It is a Unix time in nanoseconds, or 0 if unknown.
+	Made int64 `json:"made,omitempty"`
 }
 
 // wrap is the body of a file in wraps/.
@@ -41,21 +43,23 @@ type wrap struct {
 	Recipient
 	KeyID string `json:"key_id"`
 	Key   []byte `json:"key"` // in age's format
+	// Replaced has the public keys that this wrap was for earlier, the oldest first.
+	Replaced []string `json:"replaced,omitempty"`
 }
 
 func (d Dir) wrapPath(name string) string { return filepath.Join(d.Path, wrapsName, name) }
 
-// Wrap stores a key for a recipient, in place of the wrap with that name.
-func (d Dir) Wrap(name string, key fscrypt.Key, to Recipient) error {
-	recipient, err := ParseRecipient(to.Public)
+// writeWrap completes w with the key, and stores it in place of the wrap with that name.
+func (d Dir) writeWrap(name string, key fscrypt.Key, w wrap) error {
+	recipient, err := ParseRecipient(w.Public)
 	if err != nil {
 		return err
 	}
-	encrypted, err := encrypt(key[:], recipient)
-	if err != nil {
+	w.KeyID = key.ID().String()
+	if w.Key, err = encrypt(key[:], recipient); err != nil {
 		return err
 	}
-	content, err := jsonfile.Encode(wrapMagic, wrapVersion, wrap{Recipient: to, KeyID: key.ID().String(), Key: encrypted})
+	content, err := jsonfile.Encode(wrapMagic, wrapVersion, w)
 	if err != nil {
 		return err
 	}
@@ -65,7 +69,7 @@ func (d Dir) Wrap(name string, key fscrypt.Key, to Recipient) error {
 	return d.Replace(d.wrapPath(name), content)
 }
 
-// KeepWrap rewraps the key of an unlocked vault, unless the wrap is intact and for that recipient.
+// KeepWrap rewraps the key of an unlocked vault for a member, unless the wrap is intact and for that recipient.
 func (d Dir) KeepWrap(name string, to Recipient) (changed bool, _ error) {
 	if d.RecipientOf(name) == to.Public {
 		return false, nil
@@ -74,7 +78,7 @@ func (d Dir) KeepWrap(name string, to Recipient) (changed bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	return true, d.Wrap(name, key, to)
+	return true, d.writeWrap(name, key, wrap{Recipient: to})
 }
 
 // RemoveWrap succeeds if the wrap is gone already.

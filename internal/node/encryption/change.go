@@ -3,6 +3,7 @@ package encryption
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
@@ -91,7 +92,7 @@ func (s *Service) apply(old *roster.Encryption, in *encryptionpb.ChangeRequest) 
 	default:
 		next = *old
 	}
-	next.Recovery = cmp.Or(in.Recovery, next.Recovery)
+	next.SetRecovery(cmp.Or(in.Recovery, next.Recovery), time.Now())
 	if in.Passphrase != "" {
 		next.Passphrase, next.PassphraseIdentity = in.Passphrase, in.PassphraseIdentity
 	}

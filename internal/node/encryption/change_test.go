@@ -3,10 +3,12 @@ package encryption
 import (
 	"context"
 	"encoding/json"
+	stderrors "errors"
 	"log/slog"
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -16,6 +18,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
+	"dfs/internal/node/unlock"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/encryptionpb"
 )
@@ -139,4 +142,33 @@ func TestPlainSuccessorIsRefused(t *testing.T) {
 	says(t, m.AddMember(t.Context(), "a", successor.self.Address, add), "that node's store is not")
 	successor.store = vault.Unlocked
 	says(t, m.AddMember(t.Context(), "a", successor.self.Address, add), "added")
+}
+
+func TestRecoveryKeysAreDatedInOrder(t *testing.T) {
+	m := newMember(t)
+	ahead := time.Now().AddDate(50, 0, 0).UnixNano()
+	m.roster.Encryption = &roster.Encryption{Recovery: m.recovery, RecoveryMade: ahead}
+	_, next, _ := vault.NewRecoveryKey()
+	for _, recovery := range []string{next, next, ""} {
+		m.change(t, &encryptionpb.ChangeRequest{Recovery: recovery}, "")
+		if got := m.roster.Encryption; got.Recovery != next || got.RecoveryMade != ahead+1 {
+			t.Errorf("the settings are %+v", got)
+		}
+	}
+}
+
+func TestRosterIsUnconfirmedUntilItIsAsNewAsTheLeaders(t *testing.T) {
+	m := newMember(t)
+	m.roster.Head = roster.Head{Sequence: 4, Encryption: &roster.Encryption{Recovery: m.recovery}}
+	wantRoster := func(want error, when string) {
+		if r, err := m.Roster(); r != &m.roster || !stderrors.Is(err, want) {
+			t.Errorf("%s, the error is %v", when, err)
+		}
+	}
+	wantRoster(unlock.ErrUnconfirmed, "without a leader")
+	m.opt.LeaderSequence = func(context.Context) (uint64, error) { return 5, nil }
+	m.ConfirmRoster(t.Context())
+	wantRoster(unlock.ErrUnconfirmed, "while the log is replayed")
+	m.roster.Sequence++
+	wantRoster(nil, "at the end")
 }

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -30,6 +31,12 @@ import (
 // activateEvery is the pause between attempts to activate the feature in a new cluster.
 const activateEvery = time.Second
 
+// The pauses of ConfirmRoster: while there is no leader, and in a cluster without encryption.
+const (
+	confirmPause  = 200 * time.Millisecond
+	disabledPause = time.Second
+)
+
 // statusWait bounds the query for a node's incarnation.
 const statusWait = 3 * time.Second
 
@@ -45,6 +52,8 @@ type Options struct {
 	State   func() (*encryptionpb.MemberState, error)
 	Members func() []raftstore.Member
 	Dial    transport.DialFunc
+	// LeaderSequence returns the sequence of the roster of the leader that this member's replica follows.
+	LeaderSequence func(context.Context) (uint64, error)
 	// Activate activates blockstore.FeatureEncryption, or names the member or mount that is too old.
 	Activate func(context.Context) error
 	// CheckStorageNodes, if set, names a storage node that may be too old.
@@ -58,6 +67,8 @@ type Service struct {
 	opt Options
 	// admitting keeps a member from being added while encryption is enabled.
 	admitting *semaphore.Weighted
+	// leaderSequence is 0 until ConfirmRoster has ended.
+	leaderSequence atomic.Uint64
 }
 
 // Register adds the service to a node's server.

@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/auth/access"
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/node/catalog"
@@ -24,8 +25,8 @@ const spareKeysMax = 256
 
 // Encryption is what the pool needs to know of the cluster's encryption.
 type Encryption interface {
-	// Recovery returns the public half of the recovery key, or "" in a cluster without encryption. It does not block.
-	Recovery() string
+	// Recovery returns the recovery key's recipient, which is zero in a cluster without encryption. It does not block.
+	Recovery() vault.Recipient
 	// CheckMembers fails while a member's store, and so its catalog, is plain.
 	CheckMembers(ctx context.Context) error
 }
@@ -63,7 +64,7 @@ func (s keyService) Prepare(ctx context.Context, _ *poolpb.PrepareKeyRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	out := &poolpb.PrepareKeyResponse{Recovery: t.Encryption.Recovery()}
+	out := &poolpb.PrepareKeyResponse{Recovery: t.Encryption.Recovery().Public}
 	if out.Recovery == "" {
 		return out, nil
 	}
@@ -83,7 +84,7 @@ func (s keyService) Store(ctx context.Context, in *poolpb.StoreKeyRequest) (*poo
 	if err := value.validate(); err != nil {
 		return nil, err
 	}
-	if t.Encryption.Recovery() == "" {
+	if t.Encryption.Recovery().Public == "" {
 		return nil, errors.New(errors.KindInvalid, "this cluster is not encrypted, so it stores no key")
 	}
 	if err := t.Encryption.CheckMembers(ctx); err != nil {

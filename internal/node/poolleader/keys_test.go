@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/node/catalog"
@@ -23,7 +24,7 @@ type encryption struct {
 	plainMembers error
 }
 
-func (e *encryption) Recovery() string                   { return e.recovery }
+func (e *encryption) Recovery() vault.Recipient          { return vault.Recipient{Public: e.recovery, Made: 7} }
 func (e *encryption) CheckMembers(context.Context) error { return e.plainMembers }
 
 // keySite calls a second set of the leader's services, which takes the cluster for encrypted.
@@ -72,7 +73,7 @@ func (s *keySite) report(node string, features blockstore.Features, d *poolpb.Di
 	d.Path, d.Cluster = "/d", s.nodes[s.leader()].Replica().ClusterID()
 	reply, err := s.Pool.Report(s.t.Context(), &poolpb.ReportRequest{Node: node, Address: node + ":1", Storage: true,
 		Version: "0.4", Features: uint64(features), Disks: []*poolpb.DiskReport{d}})
-	if s.must(err); reply.Recovery != s.recovery {
+	if s.must(err); reply.Recovery != s.recovery || reply.RecoveryMade != 7 {
 		s.t.Errorf("the reply has the recovery key %q", reply.Recovery)
 	}
 	for _, r := range reply.Refusals {

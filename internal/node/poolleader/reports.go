@@ -39,7 +39,7 @@ func (s poolService) Report(ctx context.Context, in *poolpb.ReportRequest) (*poo
 	}
 	t.holdBackShards(in)
 	recovery := t.Encryption.Recovery()
-	completeEncryption(in, recovery != "")
+	completeEncryption(in, recovery.Public != "")
 	n, cluster := &nodeReport{ReportRequest: in, refusals: map[slot.DiskID]*poolpb.Refusal{}}, t.Replica.ClusterID()
 	var changes []table.Change
 	t.view(func(tab *table.Table, index uint64) {
@@ -64,7 +64,7 @@ func (s poolService) Report(ctx context.Context, in *poolpb.ReportRequest) (*poo
 			chans.Wake(t.wake)
 		}
 	})
-	out.Recovery = recovery
+	out.Recovery, out.RecoveryMade = recovery.Public, recovery.Made
 	if len(out.Clusters) == 0 {
 		out.Clusters = []string{cluster}
 	}

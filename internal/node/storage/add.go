@@ -293,7 +293,7 @@ func (s *Service) describe(c candidate, known bool) *poolpb.AddDiskResponse {
 		FreeBytes: c.Status().FreeBytes, SharesStore: c.SharesStore, Known: known}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.reporter.leader.recovery != "" {
+	if s.reporter.leader.recovery.public != "" {
 		out.Encryption = string(encryptionOf(c.Protection()))
 	}
 	return out

@@ -28,6 +28,8 @@ type keyLeader struct {
 
 	mu          sync.Mutex
 	recovery    string
+	made        int64
+	recovered   string // the cluster's id after a recovery
 	obstacle    string
 	term        uint64
 	keys        map[fscrypt.KeyID]fscrypt.Key
@@ -45,7 +47,10 @@ func (l *keyLeader) Report(ctx context.Context, req *poolpb.ReportRequest) (*poo
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err == nil {
-		reply.Recovery = l.recovery
+		reply.Recovery, reply.RecoveryMade = l.recovery, l.made
+	}
+	if err == nil && l.recovered != "" {
+		reply.Clusters = append(reply.Clusters, l.recovered)
 	}
 	return reply, l.term, err
 }

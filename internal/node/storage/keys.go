@@ -19,6 +19,10 @@ import (
 // upkeepPauseMax lies between two attempts to write a wrap or to store a key, once several have failed.
 const upkeepPauseMax = time.Minute
 
+// undatedKeyWait is how long leaders must name a recovery key without a date, before it replaces another. A leader of
+// release 0.5 may name an old key for a moment: when it was deposed, or before it has read its roster from the log.
+const undatedKeyWait = 5 * time.Second
+
 // lockedError is the problem of a drive whose own disk is mounted, but locked.
 type lockedError struct {
 	error
@@ -107,9 +111,24 @@ func (s *Service) recoveryFor(ctx context.Context, c candidate, mayAdmit bool) (
 	return reply.Recovery, err
 }
 
+// recoveryKey is the recovery key that a leader names.
+type recoveryKey struct {
+	public  string // "" without encryption
+	made    int64  // see vault.Recipient
+	cluster string // the id that the cluster has had since its last recovery
+}
+
+func recoveryOf(reply *poolpb.ReportResponse) recoveryKey {
+	key := recoveryKey{public: reply.Recovery, made: reply.RecoveryMade}
+	if len(reply.Clusters) > 0 {
+		key.cluster = reply.Clusters[len(reply.Clusters)-1]
+	}
+	return key
+}
+
 // leaderState is what a reply says about the keys.
 type leaderState struct {
-	recovery string // the public half of the recovery key; "" without encryption
+	recovery recoveryKey
 	// The catalog loses a key only by dfs node recover, which changes one of these.
 	term     uint64
 	timeline slot.Timeline
@@ -123,22 +142,26 @@ func (k *keeper) runKeyUpkeep(ctx context.Context) {
 	if s.opt.Keys == nil || !k.disk.Protection().State.IsEncrypted() {
 		return
 	}
-	var wrapped string
+	var wrapped, named recoveryKey
+	var namedSince time.Time
 	var stored leaderState
 	for backoff := (retry.Backoff{Min: pollEvery, Max: upkeepPauseMax}); ctx.Err() == nil; {
 		s.mu.Lock()
-		now, replied := s.reporter.leader, s.reporter.replied
+		now, replied, contact := s.reporter.leader, s.reporter.replied, s.reporter.contact
 		s.mu.Unlock()
-		isDue := k.isListed() && now.recovery != ""
+		if now.recovery != named {
+			named, namedSince = now.recovery, time.Now()
+		}
+		isDue := k.isListed() && now.recovery.public != ""
 		var wrapErr, storeErr error
 		if isDue && stored != now {
 			if storeErr = k.keepStored(ctx); storeErr == nil {
 				stored = now
 			}
 		}
-		if isDue && wrapped != now.recovery {
-			if wrapErr = k.keepWrapped(ctx, now.recovery); wrapErr == nil {
-				wrapped = now.recovery
+		if isDue && wrapped != named && k.mayTry(named, contact.Sub(namedSince)) {
+			if wrapErr = k.keepWrapped(ctx, named); wrapErr == nil {
+				wrapped = named
 			}
 		}
 		if err := stderrors.Join(storeErr, wrapErr); err != nil && ctx.Err() == nil {
@@ -170,11 +193,26 @@ func (k *keeper) keepStored(ctx context.Context) error {
 	return s.storeKey(ctx, k.id, key)
 }
 
-func (k *keeper) keepWrapped(ctx context.Context, recovery string) error {
+// mayTry reports whether leaders have named a key for long enough.
+func (k *keeper) mayTry(key recoveryKey, namedFor time.Duration) bool {
+	current := k.disk.Protection().Recovery
+	replacesAnother := current != "" && current != key.public
+	return !replacesAnother || key.made != 0 || namedFor >= undatedKeyWait
+}
+
+// keepWrapped succeeds if the wrap refuses the key, because another attempt would only wake the disk. Status warns.
+func (k *keeper) keepWrapped(ctx context.Context, key recoveryKey) error {
 	s := k.drive.service
+	recovery := vault.Successor{Recipient: vault.Recipient{Public: key.public, Made: key.made},
+		MayHaveForked: k.disk.Label().Cluster != key.cluster}
 	err := k.disk.KeepVault(ctx, recovery)
 	if errors.Is(err, errors.KindCorrupt) && s.unlock(ctx, k.drive.path, k.disk.Protection().KeyID) == nil {
 		err = k.disk.KeepVault(ctx, recovery) // the unlock has repaired the key's file
+	}
+	if stderrors.Is(err, vault.ErrNotNewer) {
+		k.log.Warn("a pool disk keeps another recovery key than the cluster's", "cause", err,
+			"next", "keep that key, and run dfs encryption set --new-recovery-key")
+		return nil
 	}
 	if err == nil {
 		s.reporter.notify()

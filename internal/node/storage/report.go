@@ -155,7 +155,7 @@ func (r *reporter) round(ctx context.Context) error {
 	}
 	stamp := stampFromWire(reply.Stamp)
 	r.service.mu.Lock()
-	r.leader = leaderState{recovery: reply.Recovery, term: term, timeline: stamp.Timeline}
+	r.leader = leaderState{recovery: recoveryOf(reply), term: term, timeline: stamp.Timeline}
 	r.service.mu.Unlock()
 	whole := req.Since == nil || stamp.Timeline != r.stamp.Timeline
 	for {

@@ -23,5 +23,12 @@
 // A holder hands out each secret that it can read. With peers, secrets lie among the credentials. With manual, they lie
 // in the store. A change of mode makes new secrets, because the old ones may survive in free blocks.
 //
-// A locked member changes no file. Its roster may be outdated, so it may still unlock a member that was removed.
+// # An old roster changes nothing
+//
+// A member may start with an old roster: its /etc/dfs may come from a backup, and its checkpoint may be older than its
+// wraps. Following that roster would bring back a discarded recovery key, passphrase or mode, and delete the secrets of
+// newer members. So a member changes no wrap and no secret until it is unlocked, and its roster is as new as that of a
+// leader; see ErrUnconfirmed. Even then, package vault refuses an older recovery key or passphrase.
+//
+// Until then, the member hands out the secrets that it has. So it may still unlock a member that was removed.
 package unlock

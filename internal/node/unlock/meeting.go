@@ -171,7 +171,7 @@ func (m *meeting) take(r reply) {
 			m.problem = errors.New(errors.KindOf(err), "the secret from %s does not unlock the store: %w", m.peer, err)
 		}
 	case r.Recipient != "" && m.store == vault.Unlocked && m.mayAdd && isMember:
-		m.problem = cmp.Or(m.keepWrap(m.peerKey, m.peer, vault.Recipient{Public: r.Recipient}), m.problem)
+		m.problem = cmp.Or(m.keepMemberWrap(m.peerKey, m.peer, r.Recipient), m.problem)
 	}
 }
 

@@ -53,7 +53,7 @@ func (u *Unlocker) State() (*encryptionpb.MemberState, error) {
 	state.Passphrase = settings.Passphrase != "" && u.opt.Store.RecipientOf(vault.PassphraseWrap) == settings.Passphrase
 	if len(u.problems) > 0 {
 		state.Problem = u.problems[slices.Min(slices.Collect(maps.Keys(u.problems)))].Error()
-	} else if settings.Passphrase == "" && u.opt.Store.RecipientOf(vault.PassphraseWrap) != "" {
+	} else if s.mayDelete && settings.Passphrase == "" && u.opt.Store.RecipientOf(vault.PassphraseWrap) != "" {
 		// The wrap is not removed, because the roster may be an old copy whose recovery key nobody has any more.
 		state.Problem = "an earlier passphrase still opens its store; replace it with dfs encryption set --passphrase"
 	}

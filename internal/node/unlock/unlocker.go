@@ -2,6 +2,7 @@ package unlock
 
 import (
 	"context"
+	stderrors "errors"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -32,8 +33,12 @@ type Options struct {
 	Log         *slog.Logger
 }
 
-// RosterSource returns the newest roster. With an error, that roster is valid but not durable yet.
+// RosterSource returns the newest roster that the node has. With ErrUnconfirmed, that roster may be an old copy. With
+// another error, it is not durable yet.
 type RosterSource func() (*roster.Roster, error)
+
+// ErrUnconfirmed says that the node has not caught up with a leader since its start.
+var ErrUnconfirmed = stderrors.New("no leader has confirmed the roster")
 
 // Unlocker is one member's part in unlocking. It is safe for concurrent use.
 type Unlocker struct {
@@ -71,7 +76,7 @@ func (u *Unlocker) Attach(source RosterSource) {
 type situation struct {
 	roster *roster.Roster
 	store  vault.State
-	// mayDelete is set on a running member of an encrypted cluster.
+	// mayDelete is set on a running member of an encrypted cluster, once its roster is confirmed.
 	mayDelete bool
 	// mayAdd also needs a durable roster. After a crash, an older one would make a new member's wrap look abandoned,
 	// or bring back an old recovery key.
@@ -88,7 +93,8 @@ func (u *Unlocker) observe() (s situation, err error) {
 	if s.store, err = u.opt.Store.State(); err != nil {
 		return s, err
 	}
-	s.mayDelete = u.source != nil && s.store != vault.Locked && s.roster.Encryption != nil
+	isConfirmed := u.source != nil && !stderrors.Is(unsaved, ErrUnconfirmed)
+	s.mayDelete = isConfirmed && s.store != vault.Locked && s.roster.Encryption != nil
 	s.mayAdd = s.mayDelete && unsaved == nil
 	return s, nil
 }

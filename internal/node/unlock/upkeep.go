@@ -61,19 +61,36 @@ func (u *Unlocker) keepTypedWraps(s situation) error {
 		return errors.New(errors.KindIO, "cannot update %s in %s (see the node's log)", roster.File, u.opt.Credentials.Dir())
 	}
 	settings := s.roster.Encryption
-	err := u.keepWrap(vault.RecoveryWrap, "the recovery key", vault.Recipient{Public: settings.Recovery})
+	err := u.advance(vault.RecoveryWrap, "the recovery key", "--new-recovery-key",
+		vault.Recipient{Public: settings.Recovery, Made: settings.RecoveryMade})
 	if settings.Passphrase != "" {
 		to := vault.Recipient{Public: settings.Passphrase, Identity: settings.PassphraseIdentity}
-		err = stderrors.Join(err, u.keepWrap(vault.PassphraseWrap, "the passphrase", to))
+		err = stderrors.Join(err, u.advance(vault.PassphraseWrap, "the passphrase", "--passphrase", to))
 	}
 	return err
 }
 
-func (u *Unlocker) keepWrap(name, forWhom string, to vault.Recipient) error {
-	changed, err := u.opt.Store.KeepWrap(name, to)
+// advance takes the flag of dfs encryption set that ends a refusal.
+func (u *Unlocker) advance(name, forWhom, flag string, to vault.Recipient) error {
+	changed, err := u.opt.Store.Advance(name, vault.Successor{Recipient: to})
+	if stderrors.Is(err, vault.ErrNotNewer) {
+		return errors.New(errors.KindOf(err), "%s: %w; run: dfs encryption set %s", forWhom, err, flag)
+	}
 	if changed && err == nil {
-		u.opt.Log.Info("wrapped the store's key", "for", forWhom)
-		u.rewrapped.Store(true)
+		u.noteWrapped(forWhom)
 	}
 	return err
+}
+
+func (u *Unlocker) keepMemberWrap(key, member, recipient string) error {
+	changed, err := u.opt.Store.KeepWrap(key, vault.Recipient{Public: recipient})
+	if changed && err == nil {
+		u.noteWrapped(member)
+	}
+	return err
+}
+
+func (u *Unlocker) noteWrapped(forWhom string) {
+	u.opt.Log.Info("wrapped the store's key", "for", forWhom)
+	u.rewrapped.Store(true)
 }

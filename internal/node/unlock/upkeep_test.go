@@ -3,6 +3,7 @@ package unlock
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,6 +20,8 @@ func TestUpkeep(t *testing.T) {
 		"a damaged passphrase wrap":       testDamagedPassphraseWrap,
 		"damaged secrets in the store":    testDamagedSecretsInside,
 		"secrets that cannot be read":     testUnreadableSecrets,
+		"an older roster":                 testOlderRoster,
+		"an unconfirmed roster":           testUnconfirmedRoster,
 	} {
 		t.Run(name, func(t *testing.T) { test(newSite(t, disk, false)) })
 	}
@@ -120,4 +123,45 @@ func testUnreadableSecrets(s *site) {
 	}
 	must(s.t, os.Rename(path+".intact", path))
 	s.pairsUnlock(s.boxes()...)
+}
+
+// The settings have no dates, as with a leader of release 0.5.
+func testOlderRoster(s *site) {
+	s.change(s.boxes(), s.setManual)
+	older := s.a.roster.Load()
+	s.recovery, s.passphrase = newIdentity(s.t), newIdentity(s.t)
+	s.change(s.boxes(), func(r *roster.Roster) {
+		s.setManual(r)
+		r.Encryption.Recovery = s.recovery.Recipient().String()
+	})
+	must(s.t, older.Save(s.a.creds.Dir()))
+	s.a.boot()
+	s.a.meets(s.b)
+	if !s.a.opensWith(vault.RecoveryWrap, s.recovery) || !s.a.opensWith(vault.PassphraseWrap, s.passphrase) {
+		s.t.Error("a wrap has gone back")
+	}
+	if problem := s.a.reportedProblem(); !strings.Contains(problem, "--new-recovery-key") {
+		s.t.Errorf("nothing reports the older key: %q", problem)
+	}
+}
+
+// The old copy has keys that a's wraps do not remember, as with wraps of release 0.5. It lacks c, and the manual mode.
+func testUnconfirmedRoster(s *site) {
+	s.change(s.boxes(), s.setManual)
+	old := s.a.roster.Load().Clone()
+	old.Remove("c")
+	old.Encryption = &roster.Encryption{Recovery: newIdentity(s.t).Recipient().String()}
+	wraps := s.a.store.WrapNames()
+	s.a.Attach(func() (*roster.Roster, error) { return old, ErrUnconfirmed })
+	s.a.meets(s.b)
+	if problem := s.a.reportedProblem(); problem != "" || !slices.Equal(wraps, s.a.store.WrapNames()) {
+		s.t.Errorf("a wrap is gone, or there is a problem: %q", problem)
+	}
+	if !s.a.opensWith(vault.RecoveryWrap, s.recovery) {
+		s.t.Error("the wrap has gone back")
+	}
+	s.reboot()
+	meetAll(s.boxes()...)
+	s.wantLocked(true, "in manual mode", s.boxes()...)
+	s.eachOpensAll()
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/roster"
@@ -117,7 +118,8 @@ func (s *staging) foundEncrypted(unsupported []string, showKey func(string) erro
 	if err != nil {
 		return err
 	}
-	r.Encryption = &roster.Encryption{Recovery: recipient}
+	r.Encryption = new(roster.Encryption)
+	r.Encryption.SetRecovery(recipient, time.Now())
 	if err := cmp.Or(r.Save(s.keysDir()), admit(unsupported)); err != nil {
 		return err
 	}

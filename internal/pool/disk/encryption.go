@@ -189,16 +189,16 @@ func (d *Disk) Encrypt(ctx context.Context, n NewVault) error {
 }
 
 // KeepVault rewrites the wrap for the recovery key and the sentinel, if they are damaged or out of date. The disk must
-// be the caller's. An error does not fail the disk.
-func (d *Disk) KeepVault(ctx context.Context, recovery string) error {
+// be the caller's. An error does not fail the disk. It has vault.ErrNotNewer if only the recovery key was refused.
+func (d *Disk) KeepVault(ctx context.Context, recovery vault.Successor) error {
 	return d.atPath(ctx, func(v vault.Dir) error {
-		if _, err := v.KeepWrap(vault.RecoveryWrap, vault.Recipient{Public: recovery}); err != nil {
-			return err
+		_, err := v.Advance(vault.RecoveryWrap, recovery)
+		if err == nil {
+			d.mu.Lock()
+			d.protection.Recovery = recovery.Public
+			d.mu.Unlock()
 		}
-		d.mu.Lock()
-		d.protection.Recovery = recovery
-		d.mu.Unlock()
-		return v.KeepSentinel(sentinel(d.Label()))
+		return cmp.Or(v.KeepSentinel(sentinel(d.Label())), err)
 	})
 }
 

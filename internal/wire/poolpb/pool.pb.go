@@ -1317,9 +1317,10 @@ type ReportResponse struct {
 	Disks         []*Location `protobuf:"bytes,5,rep,name=disks,proto3" json:"disks,omitempty"`       // all disks of the pool
 	Discards      []*CopyName `protobuf:"bytes,6,rep,name=discards,proto3" json:"discards,omitempty"` // delete the copy unless its id on the disk is newer; repeated until reported as done
 	Refusals      []*Refusal  `protobuf:"bytes,7,rep,name=refusals,proto3" json:"refusals,omitempty"`
-	Clusters      []string    `protobuf:"bytes,8,rep,name=clusters,proto3" json:"clusters,omitempty"`                     // the ids that this cluster has had; a label may name any of them
-	UnixNanos     int64       `protobuf:"varint,9,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"` // the leader's time of day, by which all nodes pace background work; 0 from an older leader
-	Recovery      string      `protobuf:"bytes,10,opt,name=recovery,proto3" json:"recovery,omitempty"`                    // the public half of the recovery key; empty in a cluster without encryption
+	Clusters      []string    `protobuf:"bytes,8,rep,name=clusters,proto3" json:"clusters,omitempty"`                               // the ids that this cluster has had; a label may name any of them
+	UnixNanos     int64       `protobuf:"varint,9,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`           // the leader's time of day, by which all nodes pace background work; 0 from an older leader
+	Recovery      string      `protobuf:"bytes,10,opt,name=recovery,proto3" json:"recovery,omitempty"`                              // the public half of the recovery key; empty in a cluster without encryption
+	RecoveryMade  int64       `protobuf:"varint,11,opt,name=recovery_made,json=recoveryMade,proto3" json:"recovery_made,omitempty"` // the vault.Recipient.Made of that key; 0 from an older leader
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1422,6 +1423,13 @@ func (x *ReportResponse) GetRecovery() string {
 		return x.Recovery
 	}
 	return ""
+}
+
+func (x *ReportResponse) GetRecoveryMade() int64 {
+	if x != nil {
+		return x.RecoveryMade
+	}
+	return 0
 }
 
 var File_pool_proto protoreflect.FileDescriptor
@@ -1543,7 +1551,7 @@ const file_pool_proto_rawDesc = "" +
 	"\aRefusal\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
-	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\xed\x02\n" +
+	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\x92\x03\n" +
 	"\x0eReportResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.dfs.pool.v1.StampR\x05stamp\x12\x1a\n" +
@@ -1556,7 +1564,8 @@ const file_pool_proto_rawDesc = "" +
 	"\n" +
 	"unix_nanos\x18\t \x01(\x03R\tunixNanos\x12\x1a\n" +
 	"\brecovery\x18\n" +
-	" \x01(\tR\brecovery*e\n" +
+	" \x01(\tR\brecovery\x12#\n" +
+	"\rrecovery_made\x18\v \x01(\x03R\frecoveryMade*e\n" +
 	"\x06Health\x12\r\n" +
 	"\tHEALTH_OK\x10\x00\x12\x12\n" +
 	"\x0eHEALTH_MISSING\x10\x01\x12\x11\n" +

@@ -1,0 +1,62 @@
+package storage_test
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"dfs/internal/auth/vault"
+)
+
+func (r *encryptedRig) isWrappedFor(dir, recipient, when string) {
+	r.Helper()
+	if settle(); vault.At(dir).RecipientOf(vault.RecoveryWrap) != recipient {
+		r.Fatalf("%s, the disk has the wrong recovery key", when)
+	}
+}
+
+func TestWrapOfADiskNeverGoesBack(t *testing.T) {
+	e := newExt4(t)
+	runEncrypted(t, func(r *encryptedRig) {
+		a := r.startWith(r.options("a", e.dir))
+		first := r.leader.recovery
+		second := r.replaceRecoveryKey()
+		r.isWrappedFor(e.dir, second, "after a change")
+		a.Close()
+		r.leader.change(func() { r.leader.recovery = first })
+		r.start(a)
+		r.isWrappedFor(e.dir, second, "with a leader that has missed the change")
+	})
+}
+
+// The disk has seen a change of release 0.5, which the survivor has missed. So neither key has a date.
+func TestDiskKeepsItsKeyAfterARecovery(t *testing.T) {
+	e := newExt4(t)
+	runEncrypted(t, func(r *encryptedRig) {
+		a := r.startWith(r.options("a", e.dir))
+		own := r.leader.recovery
+		r.leader.change(func() { r.leader.recovered = "survivor" })
+		r.replaceRecoveryKey()
+		r.isWrappedFor(e.dir, own, "after a recovery")
+		if got := r.reports(a, healthOK, ""); got.Recovery != own {
+			r.Errorf("the report is %v", got)
+		}
+		r.leader.change(func() { r.leader.made = math.MaxInt64 }) // the wrap's file has the real time
+		r.isWrappedFor(e.dir, r.leader.recovery, "after a new key")
+	})
+}
+
+func TestDiskIgnoresAKeyThatIsNamedForAMoment(t *testing.T) {
+	e := newExt4(t)
+	runEncrypted(t, func(r *encryptedRig) {
+		r.startWith(r.options("a", e.dir))
+		own := r.leader.recovery
+		r.replaceRecoveryKey()
+		time.Sleep(2 * time.Second)
+		r.Silent.Store(true)
+		r.isWrappedFor(e.dir, own, "after a deposed leader")
+		r.leader.change(func() { r.leader.recovery = own })
+		r.Silent.Store(false)
+		r.isWrappedFor(e.dir, own, "with the next leader")
+	})
+}
