@@ -134,6 +134,11 @@ func (d Dir) KeyFor(typed string) (fscrypt.Key, error) {
 		name, what, identityOf = RecoveryWrap, "recovery key", d.recoveryIdentity
 	}
 	w, err := d.readWrap(name)
+	if os.IsNotExist(err) && !isPresent(d.wrapPath("")) {
+		return fscrypt.Key{}, errors.New(errors.KindAccess, "%s has lost its directory %s, which has its keys; if e2fsck "+
+			"has put that into lost+found, move it back; or let the leader or another member unlock it, if one can",
+			escape.ShellWord(d.Path), wrapsName)
+	}
 	if os.IsNotExist(err) && name == PassphraseWrap {
 		return fscrypt.Key{}, errors.New(errors.KindAccess, "%s has no passphrase, and that is no recovery key, which "+
 			"begins with %s", escape.ShellWord(d.Path), recoveryPrefix)

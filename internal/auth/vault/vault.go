@@ -9,7 +9,8 @@
 //
 // A directory is a vault once it has the entry "encrypted". Create gives it that name last, after the wrap for the
 // recovery key is durable. So nothing is stored under a key that the recovery key cannot get. Nothing here removes or
-// replaces that entry.
+// replaces that entry. If it is gone, as after e2fsck, the wraps are its only keys: State and Create then fail, and
+// nothing may delete the wraps or advise that.
 //
 // Each change of a file is atomic and durable. The bytes that it replaces are then overwritten. That is a best effort: a
 // crash may come first, and an SSD may keep the old bytes.
@@ -96,18 +97,32 @@ func (d Dir) Inner() string { return filepath.Join(d.Path, innerName) }
 func (d Dir) ID() (fscrypt.KeyID, error) {
 	id, err := fscrypt.PolicyOf(d.Inner())
 	if stderrors.Is(err, unix.ENODATA) || isUnsupported(err) {
-		err = errors.New(errors.KindInvalid, "%s is not encrypted, so it is probably a file-by-file copy; copy the "+
-			"whole device instead, or to use this copy without encryption, run: mv %[1]s/* %[2]s && rmdir %[1]s",
-			escape.ShellWord(d.Inner()), escape.ShellWord(d.Path))
+		err = d.noPolicyError()
 	}
 	return id, err
 }
 
-// State inspects the directory. It fails for a copy that has lost its encryption.
+// noPolicyError advises a change only if the key's file shows that the names are in the clear.
+func (d Dir) noPolicyError() error {
+	inner := escape.ShellWord(d.Inner())
+	if !isPresent(filepath.Join(d.Inner(), keyName)) {
+		return errors.New(errors.KindInvalid, "the kernel finds no encryption on %s: either it lacks "+
+			"CONFIG_FS_ENCRYPTION, or this is an incomplete file-by-file copy; change nothing here, and try another kernel, "+
+			"or copy the whole device", inner)
+	}
+	return errors.New(errors.KindInvalid, "%s is not encrypted, so it is probably a file-by-file copy, and shows the "+
+		"original's data and key; keep the original, and copy its whole device instead, or to use this copy without "+
+		"encryption, run: mv %[1]s/* %[2]s && rmdir %[1]s", inner, escape.ShellWord(d.Path))
+}
+
+// State inspects the directory. It fails for a copy that has lost its encryption, and with ErrInnerMissing.
 func (d Dir) State() (State, error) {
 	if _, err := os.Lstat(d.Inner()); os.IsNotExist(err) || stderrors.Is(err, unix.ENOTDIR) {
 		if _, err := os.Stat(filepath.Join(d.Path, admittedName)); err == nil {
 			return Admitted, nil
+		}
+		if d.hasLostInner() {
+			return "", d.InnerMissingError()
 		}
 		return Plain, nil
 	}
@@ -149,13 +164,14 @@ type Sentinel struct {
 	Label       any // nil, or what must be readable while the vault is locked
 }
 
+type sentinelBody struct {
+	Data  string `json:"data"`
+	Label any    `json:"label,omitempty"`
+}
+
 // KeepSentinel writes the sentinel, unless it is intact.
 func (d Dir) KeepSentinel(s Sentinel) error {
-	type body struct {
-		Data  string `json:"data"`
-		Label any    `json:"label,omitempty"`
-	}
-	content, err := jsonfile.Encode(s.Magic, s.Version, body{Data: innerName, Label: s.Label})
+	content, err := jsonfile.Encode(s.Magic, s.Version, sentinelBody{Data: innerName, Label: s.Label})
 	if err != nil {
 		return err
 	}
@@ -205,10 +221,14 @@ func (d Dir) removeDraft(draft string) error {
 		return os.RemoveAll(draft)
 	}
 	_ = unix.Rmdir(draft) // a draft without a policy is empty
+	if d.hasLostInner() {
+		return d.InnerMissingError()
+	}
 	for _, path := range []string{draft, wraps} {
 		if isPresent(path) {
-			return errors.New(errors.KindNotEmpty, "%s is not empty: it has %s, which may be part of an earlier "+
-				"encrypted directory; remove that, or choose another directory", escape.ShellWord(d.Path), filepath.Base(path))
+			return errors.New(errors.KindNotEmpty, "%s is not empty: it has %s, which may belong to an encrypted directory "+
+				"that e2fsck has put into lost+found; choose another directory, or move that entry aside and keep it",
+				escape.ShellWord(d.Path), filepath.Base(path))
 		}
 	}
 	return nil

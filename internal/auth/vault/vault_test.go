@@ -117,7 +117,7 @@ func TestVault(t *testing.T) {
 	t.Run("wraps of a vault that was moved away", func(t *testing.T) {
 		d := create(t)
 		must(t, os.Rename(d.Inner(), d.Path+".kept"))
-		says(t, d.Create(recipient, writeLetter), "is not empty")
+		says(t, d.Create(recipient, writeLetter), "keep wraps")
 		must(t, os.Rename(d.Path+".kept", d.Inner()))
 		lock(t, d)
 		opensWith(t, d, recovery)

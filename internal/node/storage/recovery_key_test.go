@@ -2,10 +2,14 @@ package storage_test
 
 import (
 	"math"
+	"os"
+	"strings"
 	"testing"
 	"time"
 
 	"dfs/internal/auth/vault"
+	"dfs/internal/base/errors"
+	"dfs/internal/node/storage"
 )
 
 func (r *encryptedRig) isWrappedFor(dir, recipient, when string) {
@@ -58,5 +62,26 @@ func TestDiskIgnoresAKeyThatIsNamedForAMoment(t *testing.T) {
 		r.leader.change(func() { r.leader.recovery = own })
 		r.Silent.Store(false)
 		r.isWrappedFor(e.dir, own, "with the next leader")
+	})
+}
+
+func TestDiskWhoseDataIsInLostAndFound(t *testing.T) {
+	e := newExt4(t)
+	runEncrypted(t, func(r *encryptedRig) {
+		a, segment := r.filled(e.dir)
+		a.Close()
+		inner, lost := vault.At(e.dir).Inner(), e.dir+"/lost+found/#12"
+		r.ok(os.Rename(inner, lost))
+		r.start(a)
+		settle()
+		if got := a.Reports()[0].Problem; !strings.Contains(got, "keep wraps") || !strings.Contains(got, lost) {
+			r.Errorf("the problem is %q", got)
+		}
+		r.ok(os.Rename(e.dir+"/wraps", e.dir+"/lost+found/#13"))
+		r.fails(storage.Check("", []string{e.dir}), errors.KindInvalid, "lost+found")
+		r.ok(os.Rename(e.dir+"/lost+found/#13", e.dir+"/wraps"))
+		r.ok(os.Rename(lost, inner))
+		r.reports(a, healthOK, "")
+		r.lacks(a, segment)
 	})
 }

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"cmp"
+	stderrors "errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
@@ -52,6 +54,9 @@ func checkUnused(data string, resumed bool) error {
 	entries, err := os.ReadDir(data)
 	if err != nil && !os.IsNotExist(err) {
 		return errors.New(errors.KindOf(err), "the data directory: %w", err)
+	}
+	if _, err := vault.At(data).State(); stderrors.Is(err, vault.ErrInnerMissing) {
+		return err
 	}
 	allowed := []string{"lost+found"}
 	if resumed {

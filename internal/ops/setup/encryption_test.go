@@ -47,6 +47,16 @@ func TestEncryptNewStore(t *testing.T) {
 			t.Errorf("it is a founder, or %v", err)
 		}
 	})
+	t.Run("a store that was moved away", func(t *testing.T) {
+		store := newFounder()
+		must(t, EncryptNewStore(store, settings))
+		must(t, os.Rename(store.Inner(), filepath.Join(disk, "lost+found", "#12")))
+		for _, err := range []error{EncryptNewStore(store, settings), checkUnused(store.Path, true)} {
+			if err == nil || !strings.Contains(err.Error(), "keep wraps") {
+				t.Errorf("got %v", err)
+			}
+		}
+	})
 	t.Run("a plain store with data", func(t *testing.T) { testPlainStore(t, newFounder(), *settings) })
 	t.Run("no support", func(t *testing.T) {
 		err := EncryptNewStore(vault.At(smalldisk.New(t, "1m")), settings)

@@ -52,12 +52,7 @@ func (d *Disk) findData(names map[string]uint64) (map[string]uint64, error) {
 	v := vault.At(d.path)
 	err := d.readLabel(names)
 	if _, hasInner := names[filepath.Base(v.Inner())]; !hasInner || d.label.ID != 0 {
-		if slices.ContainsFunc(slices.Collect(maps.Keys(names)), vault.IsOwn) {
-			if state, _ := v.State(); state == vault.Admitted { // a stray entry does not make a plain disk unusable
-				d.protection.State = state
-			}
-		}
-		return names, err
+		return names, d.inspectPlain(names, err)
 	}
 	if err := d.enterVault(); err != nil {
 		return nil, err
@@ -72,6 +67,25 @@ func (d *Disk) findData(names map[string]uint64) (map[string]uint64, error) {
 		return nil, err
 	}
 	return names, d.readLabel(names)
+}
+
+// inspectPlain is findData for a directory that is no vault, or no longer one. It takes the error of readLabel.
+func (d *Disk) inspectPlain(names map[string]uint64, labelErr error) error {
+	v := vault.At(d.path)
+	if slices.ContainsFunc(slices.Collect(maps.Keys(names)), vault.IsOwn) {
+		switch state, err := v.State(); { // a stray entry does not make a plain disk unusable
+		case stderrors.Is(err, vault.ErrInnerMissing):
+			return err
+		case state == vault.Admitted:
+			d.protection.State = state
+		}
+	}
+	if errors.Is(labelErr, errors.KindTooNew) {
+		if content, _ := d.readFile(labelName); decodeSentinel(content).ID != 0 {
+			return v.InnerMissingError()
+		}
+	}
+	return labelErr
 }
 
 // enterVault makes the encrypted directory the disk's Dir, unless the vault is locked. No other call may be under way.

@@ -153,7 +153,7 @@ func (d *Disk) readJSON(name, magic string, body any) error {
 
 // explain words an error of opening or formatting for the operator.
 func explain(path string, err error) error {
-	if err == nil || stderrors.Is(err, vault.ErrLocked) {
+	if err == nil || stderrors.Is(err, vault.ErrLocked) || stderrors.Is(err, vault.ErrInnerMissing) {
 		return err
 	}
 	kind, word, cause := errors.KindOf(err), escape.ShellWord(path), err.Error()

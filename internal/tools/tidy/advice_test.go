@@ -28,7 +28,6 @@ var reasonsToDelete = map[string]string{
 	"docs/guides/installing.md: erase a":                      "the reader wants that, and is told what to check first",
 	"docs/guides/pool.md: wipe it":                            "old plaintext must go",
 	"docs/guides/snapshots.md: rm -r":                         "the mistake that the example undoes",
-	"internal/auth/vault/vault.go: remove that,":              "a draft of an encrypted directory",
 	"internal/cli/doctor/encryption.go: wipe it":              "swap holds nothing that lasts",
 	"internal/cli/workload/tree.go: rm -rf":                   "the name of a benchmark",
 	"internal/client/enrol/attempt.go: delete it;":            "its keys were never used",

@@ -1,0 +1,102 @@
+package vault
+
+import (
+	"encoding/json"
+	stderrors "errors"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/internal/base/advice"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/fscrypt"
+	"dfs/internal/base/hostfile/jsonfile"
+)
+
+// A vault that has lost its entry "encrypted", as when e2fsck has repaired the directory.
+
+// ErrInnerMissing is part of the error for a directory that was a vault, and lacks Inner.
+var ErrInnerMissing = stderrors.New("has lost its directory " + innerName)
+
+// sentinelFiles are the values of Sentinel.File.
+var sentinelFiles = []string{"node.json", "label.json"}
+
+// hasLostInner tells such a directory from one that Create works on, and from a copy that is used without encryption.
+// It looks at the entries in the order in which a concurrent Create cannot mislead it.
+func (d Dir) hasLostInner() bool {
+	return len(d.wrappedKeyIDs()) > 0 && !isPresent(filepath.Join(d.Path, draftName)) && !isPresent(d.Inner()) &&
+		!slices.ContainsFunc(sentinelFiles, d.isPlainIdentity)
+}
+
+// isPlainIdentity reports whether a file exists, and is no Sentinel.
+func (d Dir) isPlainIdentity(name string) bool {
+	content, err := os.ReadFile(filepath.Join(d.Path, name))
+	var frame struct {
+		Body sentinelBody `json:"body"`
+	}
+	return err == nil && json.Unmarshal(content, &frame) == nil && frame.Body.Data != innerName
+}
+
+// wrappedKeyIDs returns the identifier of the key in each intact wrap.
+func (d Dir) wrappedKeyIDs() (ids []string) {
+	for _, name := range d.WrapNames() {
+		var w wrap
+		content, err := os.ReadFile(d.wrapPath(name))
+		if err == nil && jsonfile.Decode(content, wrapMagic, wrapVersion, &w) == nil {
+			ids = append(ids, w.KeyID)
+		}
+	}
+	return ids
+}
+
+// InnerMissingError says how to get Inner back. It has ErrInnerMissing.
+func (d Dir) InnerMissingError() error {
+	dir := escape.ShellWord(d.Path)
+	next := "look for it in lost+found at the top of that file system, where e2fsck may have put it"
+	switch found := d.findLost(); {
+	case len(found) == 1:
+		next = "it is in lost+found; to put it back, run: mv -T " + escape.ShellWord(found[0]) + " " + escape.ShellWord(d.Inner())
+	case os.Geteuid() != 0:
+		next += "; to search there, run as root: dfs unlock " + dir
+	default:
+		next += "; only if it is gone for good, run: " + advice.MoveContentsAside(d.Path)
+	}
+	return errors.New(errors.KindInvalid, "%s %w; keep %s, which has its only keys; %s", dir, ErrInnerMissing, wrapsName, next)
+}
+
+// findLost returns the directories in this file system's lost+found that have the key of a wrap. There are several if
+// Inner was destroyed, and e2fsck has saved its subdirectories.
+func (d Dir) findLost() (found []string) {
+	ids, lost := d.wrappedKeyIDs(), filepath.Join(topOf(d.Path), "lost+found")
+	entries, _ := os.ReadDir(lost) // only root may read it
+	for _, entry := range entries {
+		if !entry.IsDir() {
+			continue
+		}
+		path := filepath.Join(lost, entry.Name())
+		if id, err := fscrypt.PolicyOf(path); err == nil && slices.Contains(ids, id.String()) {
+			found = append(found, path)
+		}
+	}
+	return found
+}
+
+// topOf returns the top directory of the file system that has dir.
+func topOf(dir string) string {
+	if absolute, err := filepath.Abs(dir); err == nil {
+		dir = absolute
+	}
+	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
+		dir = resolved
+	}
+	for ; dir != "/"; dir = filepath.Dir(dir) {
+		var self, parent unix.Stat_t
+		if unix.Stat(dir, &self) != nil || unix.Stat(filepath.Dir(dir), &parent) != nil || self.Dev != parent.Dev {
+			break
+		}
+	}
+	return dir
+}
