@@ -101,14 +101,14 @@ func (s *site) disksOnADesk() {
 	s.checkHealthy()
 }
 
-// refuseOlderRelease checks that the newest release neither uses nor changes the box's encrypted disks. It may
-// leave an empty lock file, and an empty directory for its blocks.
+// refuseOlderRelease checks that the last release without encryption neither uses nor changes the box's encrypted disks.
+// It may leave an empty lock file, and an empty directory for its blocks.
 func (b *box) refuseOlderRelease() {
 	b.t.Helper()
 	const list = "find " + store + " " + poolDisk + " -mindepth 1 ! -path " + store + "/lock ! -path " + store + "/blocks " +
 		"-printf '%p %s %T@ %U\\n' | sort"
 	const at = "127.0.0.1:7480"
-	old := harness.Releases[len(harness.Releases)-1].Binary(b.t)
+	old := harness.Release04.Binary(b.t)
 	server := old + " server --id a --listen " + at + " --bootstrap a=" + at
 	b.run(list+" >before", "")
 	b.fails(server+withStore, "newer dfs")

@@ -139,7 +139,7 @@ func TestReleasesBesideAccounts(t *testing.T) {
 	if list := s.run("cert ls"); !strings.Contains(list, "share@box") {
 		t.Errorf("the release lists:\n%s", list)
 	}
-	for _, r := range []harness.Release{harness.Release02, harness.Release03, harness.Release04} { // 0.1 has no TLS
+	for _, r := range harness.Releases[1:] { // 0.1 has no TLS
 		s.binary = r.Binary(t)
 		s.run("cp --config guest file dfs:" + home + "/" + r.Version)
 	}

@@ -15,21 +15,28 @@ import (
 // archivedDir stands for a site's directory in an archive of openSite.
 const archivedDir = "/archived-site"
 
-// The numbers for the storedAddresses of the archives of 0.4. The lower ones belong to older archives.
+// The numbers for the storedAddresses of the archives of 0.4 and 0.5. The lower ones belong to older archives.
 const (
 	paritySite = 6 + iota
 	conversionSite
 	householdSite
+	pageSite
+	encryptedSite
 )
 
-// openSite unpacks a site of release 0.4 for this build. With -record, fill first makes that site with the release.
+// lifetimeFiles has the files for longLivedRelease, by the release's version.
+var lifetimeFiles = map[string][]string{
+	"0.4": {"internal/auth/pki/ca.go", "internal/cli/serve/davd/certificate.go"},
+	"0.5": {"internal/auth/pki/ca.go", "internal/serve/davd/certificate.go", "internal/serve/davd/cookies.go"},
+}
+
+// openSite unpacks a site of a release for this build. With -record, fill first makes that site with the release.
 // It must end all processes.
-func openSite(t *testing.T, name string, fill func(s *site)) *site {
+func openSite(t *testing.T, r harness.Release, name string, fill func(s *site)) *site {
 	t.Helper()
-	archive := filepath.Join("testdata", harness.Release04.Version, name+".tar.xz")
+	archive := filepath.Join("testdata", r.Version, name+".tar.xz")
 	if recording(archive) {
-		lifetimes := []string{"internal/auth/pki/ca.go", "internal/cli/serve/davd/certificate.go"}
-		s := newSite(t, longLivedRelease(t, harness.Release04, lifetimes...))
+		s := newSite(t, longLivedRelease(t, r, lifetimeFiles[r.Version]...))
 		fill(s)
 		s.changePaths(s.dir, archivedDir)
 		_, err := output(".", "tar", "--sparse", "--numeric-owner", "--exclude=data/ballast", "-cJf", archive,

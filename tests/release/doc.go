@@ -13,6 +13,7 @@
 // The archive of 0.2 adds snapshots, TLS configurations, and a plain and an encrypted backup chain. That of 0.3
 // has a pool with its disks, a storage node, quotas, jobs, notifications, and a plain and an encrypted repository.
 // Release 0.4 has three: a pool with parity, a pool in mid-conversion, and accounts with a share's state.
+// Release 0.5 has two: the images of encrypted stores and pool disks with their keys, and what the page leaves behind.
 //
 // # The wire
 //

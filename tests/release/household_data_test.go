@@ -56,6 +56,7 @@ type share struct {
 	sftp, webdav string
 	hostKeys     map[string]ssh.PublicKey // by algorithm
 	certificate  *x509.Certificate
+	cookie       string // of a browser's login; without it, requests have anna's password
 }
 
 func (s *site) startShare() *share {
@@ -97,18 +98,26 @@ func (sh *share) logIn(name string, auth ssh.AuthMethod, algorithm string) (*sft
 	return sftp.NewClient(conn)
 }
 
-// request sends a WebDAV request as anna, and returns the reply's body. It accepts only the expected certificate.
+// client accepts only the expected certificate.
+func (sh *share) client() *http.Client {
+	trust := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost"}
+	trust.RootCAs.AddCert(sh.certificate)
+	return &http.Client{Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}, Timeout: time.Minute}
+}
+
+// request sends a request as anna, and returns the reply's body.
 func (sh *share) request(method, path string, body []byte, wantStatus int) []byte {
 	t := sh.t
 	t.Helper()
-	trust := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost"}
-	trust.RootCAs.AddCert(sh.certificate)
-	client := http.Client{Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}, Timeout: time.Minute}
 	request, err := http.NewRequest(method, "https://"+sh.webdav+path, bytes.NewReader(body))
 	must(t, err)
-	request.SetBasicAuth("anna", password)
+	if sh.cookie != "" {
+		request.Header.Set("Cookie", sh.cookie)
+	} else {
+		request.SetBasicAuth("anna", password)
+	}
 	request.Header.Set("Depth", "0")
-	reply, err := client.Do(request)
+	reply, err := sh.client().Do(request)
 	must(t, err)
 	text, err := io.ReadAll(reply.Body)
 	must(t, err)
@@ -129,18 +138,25 @@ func (s *site) addAccounts() {
 	s.run("user rm carl")
 }
 
-// fillHousehold makes the accounts, uploads through a share, and backs up.
-func (s *site) fillHousehold(address string) {
+// addShare enrols the site's share, and starts it for the first time.
+func (s *site) addShare() *share {
 	s.t.Helper()
-	s.found(address)
-	s.addAccounts()
-	s.run("rm -r /home/carl") // so only the catalog remembers the uid
 	s.run("login --config " + shareConfig + " --name box " + s.run("token create --role share"))
 	sh := s.startShare()
 	harness.Eventually(s.t, time.Minute, "the share's keys", func() bool {
 		return s.glob(hostKeyFiles[ssh.KeyAlgoED25519]) != nil && s.glob(shareCertificate) != nil
 	})
 	sh.hostKeys, sh.certificate = s.shareKeys()
+	return sh
+}
+
+// fillHousehold makes the accounts, uploads through a share, and backs up.
+func (s *site) fillHousehold(address string) {
+	s.t.Helper()
+	s.found(address)
+	s.addAccounts()
+	s.run("rm -r /home/carl") // so only the catalog remembers the uid
+	sh := s.addShare()
 	for path, size := range homeFiles {
 		sh.request("PUT", path, pattern(path, size), http.StatusCreated)
 	}
@@ -156,7 +172,7 @@ func (s *site) fillHousehold(address string) {
 func TestOpensReleasedHousehold(t *testing.T) {
 	t.Parallel()
 	address := storedAddresses(t, householdSite)[0]
-	s := openSite(t, "household", func(s *site) { s.fillHousehold(address) })
+	s := openSite(t, harness.Release04, "household", func(s *site) { s.fillHousehold(address) })
 	hostKeys, certificate := s.shareKeys() // before the share could replace them
 	if certificate.NotAfter.Year() < 2200 {
 		t.Errorf("the archive stops working on %v, when the share's certificate expires", certificate.NotAfter)

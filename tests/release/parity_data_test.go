@@ -9,6 +9,7 @@ import (
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/machine"
+	"dfs/tests/harness"
 )
 
 // storageProcess is the index of the storage node among the processes of a site with three members.
@@ -75,7 +76,7 @@ func TestOpensReleasedParity(t *testing.T) {
 	tree := expectedTree(t)
 	t.Parallel()
 	addresses := storedAddresses(t, paritySite)
-	s := openSite(t, "parity", func(s *site) {
+	s := openSite(t, harness.Release04, "parity", func(s *site) {
 		s.found(addresses...)
 		s.addMemberDisks(siteNodes...)
 		s.addStorageNode(withPort(addresses[0], "17471"))
@@ -137,7 +138,7 @@ func TestOpensReleasedConversion(t *testing.T) {
 	tree := expectedTree(t)
 	t.Parallel()
 	addresses := storedAddresses(t, conversionSite)
-	s := openSite(t, "conversion", func(s *site) { s.convertHalfway(addresses) })
+	s := openSite(t, harness.Release04, "conversion", func(s *site) { s.convertHalfway(addresses) })
 	if s.glob("disk-*/*.copy") == nil || s.glob("disk-*/*.shard") == nil || s.glob("disk-store/*.shard") != nil {
 		t.Fatalf("the archive is not in mid-conversion: %v", s.glob("disk-*/*"))
 	}

@@ -17,12 +17,12 @@ import (
 // poolSiteDir is where the archive of 0.3 was made. It cannot move, because disks and jobs have absolute paths.
 const poolSiteDir = "/tmp/dfs-test-site-0.3"
 
-// newPoolSite returns an empty site in poolSiteDir. The caller has a /tmp of its own.
-func newPoolSite(t *testing.T, binary string) *site {
+// newSiteIn returns an empty site in a fixed directory. The caller has a /tmp of its own.
+func newSiteIn(t *testing.T, dir, binary string) *site {
 	t.Helper()
-	must(t, os.RemoveAll(poolSiteDir))
-	must(t, os.Mkdir(poolSiteDir, 0o700))
-	return &site{t: t, binary: binary, dir: poolSiteDir}
+	must(t, os.RemoveAll(dir))
+	must(t, os.Mkdir(dir, 0o700))
+	return &site{t: t, binary: binary, dir: dir}
 }
 
 // withPort returns another address on the same host.
@@ -33,7 +33,7 @@ func withPort(address, port string) string {
 
 func recordPoolSite(t *testing.T, archive string, addresses []string, in *inbox) {
 	t.Helper()
-	s := newPoolSite(t, longLivedRelease(t, harness.Release03, "internal/auth/pki/ca.go"))
+	s := newSiteIn(t, poolSiteDir, longLivedRelease(t, harness.Release03, "internal/auth/pki/ca.go"))
 	s.found(addresses...)
 	s.enablePool(withPort(addresses[0], "17471"))
 	s.fillPool()
@@ -62,7 +62,7 @@ func checkReleasedPool(t *testing.T) {
 	if recording(archive) {
 		recordPoolSite(t, archive, addresses, in)
 	}
-	s := newPoolSite(t, harness.Binary(t))
+	s := newSiteIn(t, poolSiteDir, harness.Binary(t))
 	_, err := output(".", "tar", "-xJf", archive, "-C", s.dir)
 	must(t, err)
 	releasedPacks := map[string][]string{}

@@ -12,12 +12,13 @@ import (
 	"dfs/tests/harness"
 )
 
-// longerLifetimes changes the constants for the certificates of a cluster and of a share.
+// longerLifetimes changes the constants for the certificates of a cluster and of a share, and for a browser's login.
 var longerLifetimes = strings.NewReplacer(
-	"Lifetime = 365 *", "Lifetime = 200 * 365 *", "ownCertificateYears = 20\n", "ownCertificateYears = 200\n")
+	"Lifetime = 365 *", "Lifetime = 200 * 365 *", "ownCertificateYears = 20\n", "ownCertificateYears = 200\n",
+	"cookieLife = 30 *", "cookieLife = 200 * 365 *")
 
-// longLivedRelease builds a release with one change: its certificates last 200 years, so the archive does not expire.
-// The named files of its source tree have their lifetimes.
+// longLivedRelease builds a release with one change: its certificates and logins last 200 years, so the archive does not
+// expire. The named files of its source tree have their lifetimes.
 func longLivedRelease(t *testing.T, r harness.Release, files ...string) string {
 	t.Helper()
 	source, dir := r.Source(t), t.TempDir()
@@ -33,7 +34,7 @@ func longLivedRelease(t *testing.T, r harness.Release, files ...string) string {
 	must(t, err)
 	overlay, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "dfs")
 	must(t, os.WriteFile(overlay, text, 0o644))
-	_, err = output(source, "go", "build", "-buildvcs=false", "-overlay", overlay, "-o", binary, "./cmd/dfs")
+	_, err = output(source, "go", "build", "-buildvcs=false", "-ldflags=-w", "-overlay", overlay, "-o", binary, "./cmd/dfs")
 	must(t, err)
 	return binary
 }

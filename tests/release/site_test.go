@@ -23,6 +23,7 @@ type site struct {
 	t           *testing.T
 	binary, dir string
 	env         []string // further variables for commands
+	input       string   // their standard input
 	processes   []*harness.Process
 }
 
@@ -38,11 +39,18 @@ const password = "correct horse"
 
 // try runs a command line, which is split at spaces.
 func (s *site) try(line string) (string, error) {
+	if strings.Contains(line, "--password-stdin") {
+		return s.tryWithInput(line, password+"\n")
+	}
+	return s.tryWithInput(line, s.input)
+}
+
+func (s *site) tryWithInput(line, input string) (string, error) {
 	args := []string{"DFS_CONFIG=" + s.path(siteNodes[0]), "timeout", "2m", s.binary}
 	cmd := exec.Command("env", slices.Concat(s.env, args, strings.Fields(line))...)
 	cmd.Dir = s.dir
-	if strings.Contains(line, "--password-stdin") {
-		cmd.Stdin = strings.NewReader(password + "\n")
+	if input != "" {
+		cmd.Stdin = strings.NewReader(input)
 	}
 	return outputOf(cmd)
 }
@@ -61,9 +69,10 @@ func query[T any](s *site, line string) (result T) {
 	return result
 }
 
-func (s *site) start(args ...string) {
+// start returns the path of the file with the output of the process.
+func (s *site) start(args ...string) (log string) {
 	s.t.Helper()
-	log := filepath.Join(s.t.TempDir(), "log")
+	log = filepath.Join(s.t.TempDir(), "log")
 	process := harness.StartProcess(s.t, log, s.binary, args...)
 	s.processes = append(s.processes, process)
 	s.t.Cleanup(process.Kill)
@@ -72,6 +81,7 @@ func (s *site) start(args ...string) {
 			s.t.Logf("the log of dfs %s ends with:\n%s", strings.Join(args, " "), harness.Tail(log, 20))
 		}
 	})
+	return log
 }
 
 func (s *site) startNode(name string) {
@@ -97,12 +107,17 @@ func (s *site) found(addresses ...string) {
 		}
 		s.run(fmt.Sprintf("%s --no-start --config %s --id %s --listen %s", command, name, name, address))
 		s.startNode(name)
-		s.poll("node "+name+" to vote", func() bool {
-			out, _ := s.try("status --json") // fails until there is a leader
-			return strings.Count(out, `"voter": true`) == i+1
-		})
+		s.waitVoters(i + 1)
 	}
 	s.waitHealthy()
+}
+
+func (s *site) waitVoters(count int) {
+	s.t.Helper()
+	s.poll(fmt.Sprint(count, " nodes to vote"), func() bool {
+		out, _ := s.try("status --json") // fails until there is a leader
+		return strings.Count(out, `"voter": true`) == count
+	})
 }
 
 // poll waits for a condition that runs a command. It pauses between the tries, because each one starts a process.

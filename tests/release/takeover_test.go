@@ -17,7 +17,7 @@ import (
 func TestMountTakesOver(t *testing.T) {
 	tier.Long(t)
 	var oneAtATime sync.Mutex // a parallel mountWithHighNumber could get the killed mount's number
-	bothWays(t, func(t *testing.T, b builds) {
+	bothWays(t, harness.Releases, func(t *testing.T, b builds) {
 		c := b.start(t, 1)
 		oneAtATime.Lock()
 		defer oneAtATime.Unlock()

@@ -28,12 +28,14 @@ func (b builds) start(t *testing.T, nodes int, args ...string) *harness.Cluster 
 }
 
 // bothWays runs a test with each release as its first binary and this build as its second, and the other way round.
-func bothWays(t *testing.T, test func(t *testing.T, b builds)) {
+func bothWays(t *testing.T, releases []harness.Release, test func(t *testing.T, b builds)) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, r harness.Release) {
-		t.Parallel()
-		bothWaysWith(t, r, test)
-	})
+	for _, r := range releases {
+		t.Run(r.Version, func(t *testing.T) {
+			t.Parallel()
+			bothWaysWith(t, r, test)
+		})
+	}
 }
 
 // bothWaysWith is bothWays for one release.
@@ -66,7 +68,7 @@ func checkSharing(t *testing.T, name string, mounts ...*harness.Mount) {
 func TestClients(t *testing.T) {
 	tier.Long(t)
 	tree := expectedTree(t)
-	bothWays(t, func(t *testing.T, b builds) {
+	bothWays(t, harness.Releases, func(t *testing.T, b builds) {
 		c := b.start(t, 1)
 		native := c.Mount()
 		c.UseBinary(b.second)
@@ -128,9 +130,11 @@ func checkFileLocks(t *testing.T, name string, mounts ...*harness.Mount) {
 
 // TestMixedCluster takes a cluster from the first build to the second, with a mount of each build attached.
 // Each build has to vote for the other, and each has to acknowledge the other's writes.
+// The test is slow, so release 0.5 has the shorter TestMixedUnlock instead.
 func TestMixedCluster(t *testing.T) {
 	tier.Long(t)
-	bothWays(t, func(t *testing.T, b builds) {
+	releases := []harness.Release{harness.Release01, harness.Release02, harness.Release03, harness.Release04}
+	bothWays(t, releases, func(t *testing.T, b builds) {
 		c := b.start(t, 3, smallLog...)
 		startAs := func(binary string, n *harness.Node) {
 			c.UseBinary(binary)
