@@ -83,9 +83,14 @@ func (a *allocation) allocateSteps(ctx context.Context, ss *session, h *handle) 
 		}
 		err := ss.do1(ctx, exclusive(h.ino), func(n *node) error {
 			defer n.kernel.InodeUnlocks()
+			before, err := ss.load(ctx, n)
+			if err != nil {
+				return err
+			}
 			if err := a.allocateNext(ctx, ss, n, h.killPriv); err != nil || !a.done {
 				return err
 			}
+			n.replyResized(ctx, n.in.Load(), pagecoherence.Zeroing, before.Size)
 			return ss.answer(ctx, true)
 		})
 		if err == errAwaitRoom {

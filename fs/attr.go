@@ -29,16 +29,26 @@ func sectors(in *layout.Inode) uint64 {
 	return n * (blockSize / 512)
 }
 
-// replyAttr returns the attributes for a reply, and notes that the kernel may take their permissions.
-func (n *node) replyAttr(in *layout.Inode) Attr {
+// replyAttr returns the attributes for a reply, and prepares the kernel for them.
+func (n *node) replyAttr(ctx context.Context, in *layout.Inode, kind pagecoherence.ReplyKind) Attr {
+	return n.replyResized(ctx, in, kind, in.Size)
+}
+
+// replyResized is replyAttr for a request that may have changed the size from before.
+func (n *node) replyResized(ctx context.Context, in *layout.Inode, kind pagecoherence.ReplyKind, before uint64) Attr {
+	reply := pagecoherence.Reply{Kind: kind}
+	if in.IsRegular() {
+		reply.Size, reply.Added = in.Size, in.Size-min(before, in.Size)
+	}
 	n.kernel.NotePermissions(permissionsOf(in))
+	n.kernel.BeforeReply(ctx, reply)
 	return attrOf(in)
 }
 
-// entryOf is the answer about an inode locked by the operation.
-func (ss *session) entryOf(p *pins, n *node, in *layout.Inode) Entry {
-	n.kernel.Replying(permissionsOf(in), in.Size)
-	return Entry{Attr: n.replyAttr(in), AttrCacheable: p.cacheable(n.ino) && n.kernel.CacheAttrs()}
+// entryOf is the answer about an inode locked by the operation; a is from replyAttr.
+func (ss *session) entryOf(p *pins, n *node, a Attr) Entry {
+	n.kernel.Replying(pagecoherence.Permissions{Mode: a.Mode, UID: a.UID, GID: a.GID}, a.Size)
+	return Entry{Attr: a, AttrCacheable: p.cacheable(n.ino) && n.kernel.CacheAttrs()}
 }
 
 func (ss *session) now() layout.Time { return layout.TimeOf(ss.s.opts.Now()) }
@@ -100,31 +110,51 @@ func (s *Server) GetAttr(ctx context.Context, c *Caller, ino Ino) (e Entry, err 
 	err = s.query(ctx, func(ss *session) error {
 		n := ss.node(uint64(ino))
 		defer ss.put(n)
-		var reply pagecoherence.SizeReply
-		if e, reply, err = ss.getAttr(ctx, n); err != nil {
+		if e, err = ss.getAttr(ctx, c, n); err != nil {
 			return err
-		}
-		if c != nil && (c.UsesSize || c.Kernel && reply.MayRaise && s.handles.isOpen(n.ino)) {
-			n.kernel.SyncSize(reply)
 		}
 		return ss.answer(ctx, false)
 	})
 	return e, err
 }
 
-func (ss *session) getAttr(ctx context.Context, n *node) (e Entry, reply pagecoherence.SizeReply, err error) {
+func (ss *session) getAttr(ctx context.Context, c *Caller, n *node) (e Entry, err error) {
 	began := n.kernel.AttrStamp()
 	var p pins
 	if err := ss.lock(ctx, &p, ss.statUse(n.ino)); err != nil {
-		return e, reply, err
+		return e, err
 	}
 	defer p.unlock()
 	in, err := ss.handOver.loadLikely(ctx, n)
 	if err != nil {
-		return e, reply, err
+		return e, err
 	}
-	e = ss.entryOf(&p, n, in)
-	return e, n.kernel.AttrsReplied(began, in.Size), nil
+	if applied := n.kernel.Overdue(); applied != nil && in.IsRegular() {
+		p.unlock()
+		if err := ss.waitForKernel(ctx, applied); err != nil {
+			return e, err
+		}
+		return ss.getAttr(ctx, c, n)
+	}
+	n.kernel.NotePermissions(permissionsOf(in))
+	kind := pagecoherence.Needed
+	if c != nil && (c.UsesSize || c.Kernel && !n.kernel.NeedsReply()) {
+		kind = pagecoherence.Checked
+	}
+	e = ss.entryOf(&p, n, n.replyAttr(ctx, in, kind))
+	n.kernel.AttrsReplied(began, in.Size)
+	return e, nil
+}
+
+// uncachedAttr returns the attributes for a reply without a timeout.
+func (s *Server) uncachedAttr(ctx context.Context, ino Ino, kind pagecoherence.ReplyKind) (a Attr, err error) {
+	err = s.query(ctx, func(ss *session) error {
+		return ss.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
+			a = n.replyAttr(ctx, in, kind)
+			return ss.answer(ctx, false)
+		})
+	})
+	return a, err
 }
 
 // Access checks as access(2) does, always.
@@ -210,7 +240,9 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 			return err
 		}
 		ss.announceSetAttr(n, a)
-		e = ss.entryOf(&p, n, n.in.Load())
+		changed := n.in.Load()
+		n.kernel.ChangedPermissions(permissionsOf(in), permissionsOf(changed))
+		e = ss.entryOf(&p, n, n.replyResized(ctx, changed, pagecoherence.Forced, in.Size))
 		return ss.answer(ctx, true)
 	})
 	return e, err

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/pagecoherence"
 	"dfs/internal/base/compat"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
@@ -70,11 +71,27 @@ func adaptInvalidator(inv Invalidator) kernelCalls {
 	if knower, ok := inv.(Knower); ok {
 		k.knows, k.discardReplies = knower.Knows, knower.Knows
 	}
-	if raiser, ok := inv.(SizeRaiser); ok {
-		k.raiseSize = func(ino, size uint64) bool { raiser.RaiseSize(Ino(ino), size); return true }
+	switch raiser := inv.(type) {
+	case promptRaiser:
+		k.raiseSize = func(ino, size uint64) bool { raiser.RaiseSizeNoWait(Ino(ino), size); return true }
+	case SizeRaiser:
+		k.raiseSize = func(ino, size uint64) bool { raiseInBackground(raiser, Ino(ino), size); return true }
 	}
 	if mapper, ok := inv.(DirectMapper); ok {
 		k.mapsDirect = mapper.MapsDirect
 	}
 	return k
+}
+
+// promptRaiser is a SizeRaiser that returns as soon as the size is raised, even while the file's last page is locked.
+type promptRaiser interface{ RaiseSizeNoWait(ino Ino, size uint64) }
+
+// raiseInBackground stops waiting for a SizeRaiser that may be waiting for the caller's own page.
+func raiseInBackground(raiser SizeRaiser, ino Ino, size uint64) {
+	raised := make(chan struct{})
+	go func() {
+		defer close(raised)
+		raiser.RaiseSize(ino, size)
+	}()
+	pagecoherence.Invalidation(raised).Await()
 }

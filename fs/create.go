@@ -5,6 +5,7 @@ import (
 	"strings"
 	"syscall"
 
+	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
@@ -88,13 +89,15 @@ func (s *Server) Create(ctx context.Context, c *Caller, dir Ino, name string, mo
 		if errors.Is(err, errors.KindStale) {
 			continue
 		}
-		if err == nil && flags&syscall.O_TRUNC != 0 {
-			if e, err = s.GetAttr(ctx, c, e.Attr.Ino); err != nil {
-				_ = s.Release(feed.Abandoned(ctx), id)
-				id = 0
-			}
+		if err != nil {
+			return e, 0, info, err
 		}
-		e.AttrCacheable = false // a kernel takes those of a CREATE without a look at their age, even if it knows the inode
+		// A kernel takes the attributes of a CREATE without a look at their age, even if it knows the inode.
+		e.AttrCacheable = false
+		if e.Attr, err = s.uncachedAttr(ctx, e.Attr.Ino, pagecoherence.Forced); err != nil {
+			_ = s.Release(feed.Abandoned(ctx), id)
+			id = 0
+		}
 		return e, id, info, err
 	}
 }
@@ -166,7 +169,7 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 			ss.announceName(feed.Create, ino, in.Mode, entryAt{k.dir, k.name})
 		}
 		n.kernel.Created()
-		m.e = ss.entryOf(&p, n, in)
+		m.e = ss.entryOf(&p, n, n.replyAttr(ctx, in, pagecoherence.Checked))
 		m.e.NameCacheable = ss.nameCacheable(&p, p.of(k.dir))
 		if k.open {
 			m.id, m.in = s.openMade(ss, n, k)
@@ -329,7 +332,7 @@ func (s *Server) Link(ctx context.Context, c *Caller, ino, dir Ino, name string)
 		if err := t.commit(ctx); err != nil {
 			return err
 		}
-		e = ss.entryOf(&p, n, n.in.Load())
+		e = ss.entryOf(&p, n, n.replyAttr(ctx, n.in.Load(), pagecoherence.Forced))
 		n.linked(entryAt{dn.ino, name})
 		ss.announceName(feed.Create, n.ino, e.Attr.Mode, entryAt{dn.ino, name})
 		e.NameCacheable = ss.nameCacheable(&p, dn)

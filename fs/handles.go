@@ -7,6 +7,7 @@ import (
 	"sync"
 	"syscall"
 
+	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 )
@@ -130,7 +131,7 @@ func (t *handleTable) add(ss *session, c *Caller, ino uint64, flags uint32, dir,
 	}
 	n := h.hold(ss)
 	if in := n.in.Load(); in != nil && h.kernel && !dir {
-		n.kernel.Opened(permissionsOf(in))
+		n.kernel.Opened(permissionsOf(in), in.Size)
 		if h.mayWrite() && !t.writable(ino) {
 			n.kernel.FirstWriter(permissionsOf(in), in.Size)
 		}
@@ -276,6 +277,7 @@ func (s *Server) Open(ctx context.Context, c *Caller, ino Ino, flags uint32) (id
 			if err != nil {
 				return err
 			}
+			n.kernel.BeforeReply(ctx, pagecoherence.Reply{Kind: pagecoherence.Forced})
 		}
 		if err := ss.answer(ctx, flags&syscall.O_TRUNC != 0); err != nil {
 			return err

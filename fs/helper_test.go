@@ -211,6 +211,6 @@ func (m *mount) decorate(be Backend) {
 // usualKernel completes a fake Invalidator, so that the Server takes the paths of a mount.
 type usualKernel struct{}
 
-func (usualKernel) Knows(Ino) bool        { return true }
-func (usualKernel) MapsDirect() bool      { return true }
-func (usualKernel) RaiseSize(Ino, uint64) {}
+func (usualKernel) Knows(Ino) bool              { return true }
+func (usualKernel) MapsDirect() bool            { return true }
+func (usualKernel) RaiseSizeNoWait(Ino, uint64) {}

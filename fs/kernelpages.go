@@ -23,7 +23,7 @@ func (s *Server) initKernel() {
 	if inv := s.opts.Invalidator; inv != nil {
 		s.kernel.Invalidator = kernelInvalidator{inv}
 	}
-	s.kernel.RaiseSize = s.calls.raiseSize
+	s.kernel.RaiseSize, s.kernel.IsOpen = s.calls.raiseSize, s.handles.isOpen
 	// Without a lease the request may be repeated in the next session, and the kernel must accept that reply.
 	s.kernel.DiscardReplies = func(ino uint64) bool { return s.LeaseLeft() > 0 && s.calls.discardReplies(Ino(ino)) }
 }
@@ -65,13 +65,13 @@ func (ss *session) lockFill(ctx context.Context, h *handle, r pagecoherence.Span
 			ss.unlockSingle(l) // the file was opened for writing meanwhile
 			continue
 		}
-		w := l.n.kernel.BeginFill(r, ss.s.handles.writable(h.ino))
-		if w == nil {
+		ready := l.n.kernel.BeginFill(r, ss.s.handles.writable(h.ino))
+		if ready == nil {
 			return l, nil
 		}
 		l.n.kernel.Park(u.io, func() {
 			ss.unlockSingle(l)
-			err = ss.waitWrite(ctx, w)
+			err = ss.waitForKernel(ctx, ready)
 		})
 		if err != nil {
 			return pin{}, err
@@ -79,14 +79,15 @@ func (ss *session) lockFill(ctx context.Context, h *handle, r pagecoherence.Span
 	}
 }
 
-func (ss *session) waitWrite(ctx context.Context, w *pagecoherence.Write) error {
+// waitForKernel waits until another request of the kernel has ended.
+func (ss *session) waitForKernel(ctx context.Context, ended <-chan struct{}) error {
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
 	select {
-	case <-w.Done():
+	case <-ended:
 		return nil
 	case <-bctx.Done():
-		return ss.waited(ctx, bctx.Err(), "waiting for a write to the same page")
+		return ss.waited(ctx, bctx.Err(), "waiting for another task's call on the file")
 	}
 }
 

@@ -3,6 +3,7 @@ package fs
 import (
 	"context"
 
+	"dfs/fs/internal/pagecoherence"
 	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 )
@@ -32,30 +33,11 @@ func (p probe) Find(ctx context.Context, dir Ino, name string) (ino Ino, err err
 	return ino, err
 }
 
-// Pin returns an inode's attributes, which no other file server can change until unpin is called. That must be soon, and
-// once. The kernel may take the attributes meanwhile, without a timeout. Errors: KindStale.
-func (p probe) Pin(ctx context.Context, ino Ino) (a Attr, unpin func(), err error) {
-	err = p.s.query(ctx, func(ss *session) error {
-		l, err := ss.lockSingle(ctx, shared(uint64(ino)))
-		if err != nil {
-			return err
-		}
-		in, err := ss.load(ctx, l.n)
-		if err == nil {
-			err = ss.answer(ctx, false)
-		}
-		if err != nil {
-			ss.unlockSingle(l)
-			return err
-		}
-		a = l.n.replyAttr(in)
-		l.n.kernel.NoteSize(in.Size)
-		l.n.lk.unlock(l.exclusive)
-		unpin = func() {
-			ss.unpin(l)
-			ss.put(l.n)
-		}
-		return nil
-	})
-	return a, unpin, err
+// Stat returns an inode's attributes. The kernel may take them from the reply to the request of ctx, without a timeout.
+// isSetAttr says that this request is a SETATTR. Errors: KindStale.
+func (p probe) Stat(ctx context.Context, ino Ino, isSetAttr bool) (Attr, error) {
+	if isSetAttr {
+		return p.s.uncachedAttr(ctx, ino, pagecoherence.Forced)
+	}
+	return p.s.uncachedAttr(ctx, ino, pagecoherence.Watched)
 }

@@ -25,21 +25,21 @@ func TestProbeFindLeavesTheLockWithTheWriter(t *testing.T) {
 	})
 }
 
-func TestProbePinDelaysOtherServers(t *testing.T) {
+func TestProbeStatDelaysOtherServersUntilItsReplyIsApplied(t *testing.T) {
 	withNotices(t, func(w *world, m *mount, ino Ino, h Handle) {
 		m.write(h, "data", 0)
-		p := compat.Inside(w.mount(Options{}).Server)
-		a, unpin, err := p.Pin(ctx, ino)
+		p := compat.Inside(w.mount(Options{Invalidator: &sizeKernel{}}).Server)
+		const starved = 500 * time.Millisecond
+		a, err := p.Stat(starvedFor(starved), ino, false)
 		m.must(err)
 		start := time.Now()
-		time.AfterFunc(time.Second, unpin)
 		m.write(h, "more", 4)
-		if a.Size != 4 || time.Since(start) < time.Second {
+		if a.Size != 4 || time.Since(start) < starved {
 			m.t.Errorf("the size was %d, and the writer has waited for %v", a.Size, time.Since(start))
 		}
 		m.must(m.Release(ctx, h))
 		m.must(m.Unlink(ctx, root, RootIno, "f"))
-		_, _, err = p.Pin(ctx, ino)
+		_, err = p.Stat(ctx, ino, false)
 		want(m.t, "a removed file", err, syscall.ESTALE)
 	})
 }

@@ -76,6 +76,9 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 	if err != nil {
 		return 0, err
 	}
+	if kind == IOPages && ss.s.opts.Invalidator != nil {
+		n.kernel.BeforeFill(pagecoherence.Span{From: off, To: off + uint64(len(dst))}, in.Size)
+	}
 	n.hints.noteRead(first, end-min(first, end))
 	streaming := ss.prefetch.beforeRead(ctx, h, n, in, off, off+uint64(len(dst)))
 	got, err := n.data.ReadAt(ctx, in, dst, off)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/fs/internal/locality"
+	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 )
@@ -181,5 +182,7 @@ func (ss *session) plusEntry(ctx context.Context, at entryAt, ino, dirIndex uint
 	if err != nil {
 		return Entry{}, err
 	}
-	return Entry{Attr: attrOf(in)}, nil
+	n := ss.node(ino)
+	defer ss.put(n)
+	return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Checked)}, nil
 }

@@ -79,7 +79,7 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 	ss.stampChange(d.In, true)
 	// What is left to the kernel costs a second record. The unlink of a file that is not open does not pay it: an open that
 	// it overtakes finds no name, rightly.
-	later := ss.dropLink(t, n, d.In, c, rmdir)
+	later := ss.dropLink(ctx, t, n, d.In, c, rmdir)
 	t.completes(completion{})
 	if err := t.commit(ctx); err != nil {
 		return false, err
@@ -119,7 +119,7 @@ func (ss *session) checkRemove(ctx context.Context, c *Caller, dn, n *node, rmdi
 }
 
 // dropLink takes one link of n, whose entry the tx removed from the directory din.
-func (ss *session) dropLink(t *tx, n *node, din *layout.Inode, c *Caller, keep bool) (later bool) {
+func (ss *session) dropLink(ctx context.Context, t *tx, n *node, din *layout.Inode, c *Caller, keep bool) (later bool) {
 	in := t.edit(n)
 	ss.stampChange(in, false)
 	if in.IsDir() {
@@ -127,6 +127,7 @@ func (ss *session) dropLink(t *tx, n *node, din *layout.Inode, c *Caller, keep b
 		return t.dropInode(n, c, keep)
 	}
 	if in.Nlink--; in.Nlink > 0 {
+		n.kernel.BeforeUnlink(ctx)
 		return false
 	}
 	return t.dropInode(n, c, keep)

@@ -324,7 +324,7 @@ func (ss *session) renameChange(ctx context.Context, t *tx, r *renaming) (later 
 		if err := nd.Replace(r.newName, r.child, typ); err != nil {
 			return false, err
 		}
-		later = ss.dropLink(t, r.vn, nd.In, r.c, true)
+		later = ss.dropLink(ctx, t, r.vn, nd.In, r.c, true)
 	default:
 		if err := nd.Insert(r.newName, r.child, typ); err != nil {
 			return false, err

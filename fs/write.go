@@ -56,6 +56,8 @@ type writing struct {
 	copied   uint64 // of a copy: bytes done with this
 	before   []byte // the part of the piece that was written before a wait for room
 	room     admission
+
+	stalePages pagecoherence.Invalidation // of pages that lack the write
 }
 
 func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, w writing) (at uint64, err error) {
@@ -149,6 +151,7 @@ func (ss *session) writePiece(ctx context.Context, h *handle, data []byte, off u
 		resumable := !w.atEnd || Written(err) == 0 // an append must stay contiguous
 		switch {
 		case err == nil:
+			w.stalePages.Await()
 			return at - uint64(done), nil
 		case err == errAwaitRoom, resumable && w.room.asksAgain(ctx, ss, err):
 			done += Written(err)
@@ -181,6 +184,7 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 		return 0, err
 	}
 	defer ss.unlockSingle(l)
+	sentFor := off
 	n := l.n
 	if w.kind == IOPages {
 		n.kernel.NotePages() // they stay there, without a read
@@ -226,6 +230,9 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 	n.hints.tail.Store(off + written)
 	if err != nil {
 		return 0, ss.afterSteps(ctx, off, resumed, written, err)
+	}
+	if h.kernel && w.kind != IOWriteBack {
+		w.stalePages = n.kernel.Written(sentFor, pagecoherence.Span{From: off, To: off + written})
 	}
 	ss.expectRevoke(n)
 	return off - resumed, ss.answer(ctx, true)

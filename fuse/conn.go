@@ -38,6 +38,7 @@ type conn struct {
 	plus     plusPolicy
 	vanished vanished
 	releases releaseOrder
+	receipts receiptTable
 	failed   sync.Map // handles through which a write has failed, until the next truncation
 	owners   sync.Map // with Options.IDMap: the gofuse.Owner that the kernel was last given for each node
 
@@ -77,6 +78,7 @@ type inflight struct {
 	parked bool   // it waits at a gate; guarded by conn.mu
 	since  time.Time
 
+	receipts  *receiptTable
 	checked   *checkedTask // the caller's task with Options.IDMap, and otherwise nil
 	isCounted bool         // by the replay
 }
@@ -109,7 +111,7 @@ func (c *conn) begin(cancel <-chan struct{}, h *gofuse.InHeader, op string) *inf
 	}
 	r := &inflight{task: procfs.Task{PID: h.Pid, UID: h.Uid}, unique: h.Unique, op: op, ino: h.NodeId, since: now, mark: c.cache.Begin()}
 	r.request.Context, r.request.cancel, r.request.pid = backgroundContext, cancel, h.Pid
-	r.beforeWait = c.beforeWait
+	r.beforeWait, r.receipts = c.beforeWait, &c.receipts
 	r.anySignal = op == opLockWait || isLog(c.opt.Monitor, h)
 	r.caller = fs.Caller{UID: h.Uid, GID: h.Gid, Task: &r.task, Kernel: true}
 	if c.opt.IDMap {

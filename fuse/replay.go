@@ -24,7 +24,7 @@ func (p replaying) isOn() bool { return p.Replayer != nil }
 // startReplay must precede the first request.
 func (m *Mount) startReplay(ctx context.Context) {
 	if opt := compat.Inside(m.conn.opt.replayPort); opt != nil {
-		m.conn.replay.Replayer = replay.New(*opt, replayKernel{m.conn.cache, m.notify, m.id})
+		m.conn.replay.Replayer = replay.New(*opt, replayKernel{m.conn.cache, m.id})
 		m.loop.stage = m.conn.stage
 		go m.conn.replay.Run(ctx)
 	}
@@ -97,18 +97,12 @@ func (c *conn) prepareUnmount() {
 // replayKernel implements replay.Kernel.
 type replayKernel struct {
 	*dcache.Cache
-	*notifier
 	device int
 }
 
 func (k replayKernel) Uncache(a, b feed.Place) (undo func()) {
 	k.BeginUncached(dcache.Name(a), dcache.Name(b))
 	return func() { k.EndMove(dcache.Name(a), dcache.Name(b)) }
-}
-
-func (replayKernel) IsRunnable(thread uint32) bool {
-	_, isRunnable := procfs.Task{PID: thread}.Progress()
-	return isRunnable
 }
 
 func (replayKernel) IsIdle(thread uint32) bool { return procfs.Task{PID: thread}.IsIdle() }

@@ -50,7 +50,7 @@ func (c *conn) stage(request []byte) (reply []byte) {
 	r := c.begin(interrupted, h, "replay")
 	defer c.end(r)
 	defer time.AfterFunc(stagedWait, r.stop).Stop()
-	q := stagedRequest{conn: c, r: r, bytes: request, id: replay.Request{Thread: h.Pid, Unique: h.Unique}}
+	q := stagedRequest{conn: c, r: r, bytes: request}
 	q.names = strings.Split(string(request[inHeaderSize+format.namesAt:]), "\x00")
 	body, errno := q.answer(format.op)
 	return replyTo(h, body, errno)
@@ -60,7 +60,6 @@ func (c *conn) stage(request []byte) (reply []byte) {
 type stagedRequest struct {
 	*conn
 	r     *inflight
-	id    replay.Request
 	bytes []byte
 	names []string
 }
@@ -70,9 +69,9 @@ func (q stagedRequest) answer(op activity.Op) ([]byte, syscall.Errno) {
 	at := feed.Place{Dir: node, Name: q.names[0]}
 	switch op {
 	case activity.Lookup:
-		return q.entry(stage.Lookup(q.r, q.id, at))
+		return q.entry(stage.Lookup(q.r, at))
 	case activity.GetAttr:
-		return q.attr(stage.GetAttr(q.r, q.id, node))
+		return q.attr(stage.GetAttr(q.r, node))
 	case activity.GetXattr:
 		return q.getXattr(at.Name)
 	case activity.Mknod:
@@ -88,11 +87,11 @@ func (q stagedRequest) answer(op activity.Op) ([]byte, syscall.Errno) {
 		q.concerns(q.r, to.Dir)
 		return q.empty(stage.Change(helper.Rename, at, to))
 	case activity.SetAttr:
-		return q.attr(stage.Touch(q.r, q.id, helper.Modify, node))
+		return q.attr(stage.Touch(q.r, helper.Modify, node))
 	case activity.RemoveXattr:
-		return q.empty(stage.Touch(q.r, q.id, helper.Attrib, node))
+		return q.empty(stage.Touch(q.r, helper.Attrib, node))
 	case activity.Open:
-		if _, err := stage.Touch(q.r, q.id, helper.CloseWrite, node); err != nil {
+		if _, err := stage.Touch(q.r, helper.CloseWrite, node); err != nil {
 			return nil, refused
 		}
 		return bytesOf(&gofuse.OpenOut{Fh: stagedHandle, OpenFlags: gofuse.FOPEN_KEEP_CACHE | gofuse.FOPEN_NOFLUSH}), 0

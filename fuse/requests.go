@@ -58,6 +58,7 @@ type requestLoop struct {
 
 	pool     workerPool
 	releases *releaseOrder
+	receipts *receiptTable
 	buffers  bufferPool
 	aborted  atomic.Bool // the connection was ended through fusectl, not by an unmount
 }
@@ -65,7 +66,7 @@ type requestLoop struct {
 func newRequestLoop(fd int, c *conn) *requestLoop {
 	l := &requestLoop{fd: fd, protocol: newProtocolServer(c), log: c.log, monitor: c.opt.Monitor, disconnect: c.disconnect}
 	l.pool.work, l.pool.processors = l.work, int32(runtime.GOMAXPROCS(0))
-	l.releases = &c.releases
+	l.releases, l.receipts = &c.releases, &c.receipts
 	c.beforeWait, c.readers = l.pool.share, l.pool.readers.Load
 	return l
 }
@@ -147,6 +148,8 @@ func (l *requestLoop) readOnce(buffer []byte) (int, error) {
 // answer serves a request, writes the reply if there is one, and frees the request's buffer.
 func (l *requestLoop) answer(request *[]byte) error {
 	defer l.buffers.put(request)
+	l.receipts.requested(headerOf(*request))
+	defer l.receipts.replied(headerOf(*request).Unique)
 	if l.stage != nil {
 		if reply := l.stage(*request); reply != nil {
 			l.releases.served(headerOf(*request))

@@ -1,19 +1,53 @@
 package fuse
 
 import (
+	"runtime"
 	"syscall"
+	"time"
 	"unsafe"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
+	"dfs/fuse/internal/procfs"
+)
+
+const (
+	// raisePoll is the interval at which the thread that raises a size is checked.
+	raisePoll = 20 * time.Microsecond
+	// unseenRaiseWait is how long that thread is given if /proc does not show it.
+	unseenRaiseWait = 20 * time.Millisecond
 )
 
 // RaiseSize implements fs.SizeRaiser.
-func (c *conn) RaiseSize(ino fs.Ino, size uint64) {
-	c.beforeWait()
-	c.notify.raiseSize(uint64(ino), size)
+func (c *conn) RaiseSize(ino fs.Ino, size uint64) { c.RaiseSizeNoWait(ino, size) }
+
+// RaiseSizeNoWait returns as soon as the kernel's size of a file is at least size. The notification may go on to wait for
+// the file's last page, which the caller's own READ may have locked. So a thread of its own sends it. That thread blocks
+// only after the size has been raised.
+func (c *conn) RaiseSizeNoWait(ino fs.Ino, size uint64) {
+	started, ended := make(chan procfs.Task, 1), make(chan struct{})
+	go func() {
+		defer close(ended)
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		started <- procfs.Task{PID: uint32(unix.Gettid())}
+		c.notify.raiseSize(uint64(ino), size)
+	}()
+	thread, began := <-started, time.Now()
+	for {
+		state := thread.State()
+		if state == procfs.Blocked || state == procfs.Unknown && time.Since(began) > unseenRaiseWait {
+			return
+		}
+		select {
+		case <-ended:
+			return
+		default: // time.Sleep takes at least a millisecond in an idle process
+			_ = unix.Nanosleep(new(unix.NsecToTimespec(int64(raisePoll))), nil)
+		}
+	}
 }
 
 // raiseSize sends FUSE_NOTIFY_STORE for the last byte of the file. fuse_notify_store first extends the inode to cover

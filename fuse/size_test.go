@@ -32,3 +32,33 @@ func TestRaiseSize(t *testing.T) {
 		t.Errorf("the kernel's size is %d (%v), want 20000", st.Size, err)
 	}
 }
+
+// TestRaiseSizeDuringARead: the size is raised on return, although a READ has the last page locked.
+func TestRaiseSizeDuringARead(t *testing.T) {
+	f := &shrinkingFS{reading: make(chan struct{}), free: make(chan struct{})}
+	f.version = 10
+	m := mountFakeWith(t, f, Options{})
+	fd, err := unix.Open(filepath.Join(m.Dir(), "7"), unix.O_RDONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(fd)
+	read := make(chan string)
+	go func() {
+		got, _ := readFirst(fd)
+		read <- got
+	}()
+	<-f.reading
+	f.mu.Lock()
+	f.version = 15
+	f.mu.Unlock()
+	m.conn.RaiseSizeNoWait(1007, 15)
+	var st unix.Statx_t
+	if err := unix.Statx(fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_SIZE, &st); err != nil || st.Size != 15 {
+		t.Errorf("the kernel's size is %d (%v), want 15", st.Size, err)
+	}
+	close(f.free)
+	if got := <-read; len(got) != 15 {
+		t.Errorf("the read has returned %q", got)
+	}
+}

@@ -1,11 +1,18 @@
 package fuse
 
-import "dfs/fs"
+import (
+	"dfs/fs"
+	"dfs/internal/base/receipt"
+)
 
-// Value implements context.Context. It names the caller of a request to the calls that take none, see fs.WriterKey.
+// Value implements context.Context. It names the caller of a request to the calls that take none, see fs.WriterKey. It
+// also issues the request's receipt.
 func (r *inflight) Value(key any) any {
-	if _, ok := key.(fs.WriterKey); ok {
+	switch key.(type) {
+	case fs.WriterKey:
 		return &r.caller
+	case receipt.Key:
+		return r.receipts.issue(r.pid, r.unique)
 	}
 	return r.request.Value(key)
 }

@@ -401,9 +401,9 @@ func (l *lateInvalidator) MapsDirect() bool {
 	return to == nil || to.MapsDirect()
 }
 
-func (l *lateInvalidator) RaiseSize(ino fs.Ino, size uint64) {
+func (l *lateInvalidator) RaiseSizeNoWait(ino fs.Ino, size uint64) {
 	if to := l.to.Load(); to != nil {
-		to.RaiseSize(to.node(ino), size)
+		to.RaiseSizeNoWait(to.node(ino), size)
 	}
 }
 

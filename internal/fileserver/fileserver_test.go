@@ -31,15 +31,15 @@ type sizeRecorder struct {
 	sizes map[fs.Ino]uint64
 }
 
-func (r sizeRecorder) RaiseSize(ino fs.Ino, size uint64) { r.sizes[ino] = size }
+func (r sizeRecorder) RaiseSizeNoWait(ino fs.Ino, size uint64) { r.sizes[ino] = size }
 
 // TestLateInvalidatorRaisesSize: RaiseSize reaches the kernel's adapter. Without it, reads end early.
 func TestLateInvalidatorRaisesSize(t *testing.T) {
 	var l lateInvalidator
-	l.RaiseSize(1, 10)
+	l.RaiseSizeNoWait(1, 10)
 	r := sizeRecorder{sizes: map[fs.Ino]uint64{}}
 	l.to.Store(&kernel{r, nextNode})
-	l.RaiseSize(3, 30)
+	l.RaiseSizeNoWait(3, 30)
 	if len(r.sizes) != 1 || r.sizes[4] != 30 {
 		t.Errorf("the adapter was asked for %v", r.sizes)
 	}

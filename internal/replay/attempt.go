@@ -125,11 +125,7 @@ func (a *attempt) isGone(ctx context.Context, id uint64) bool {
 }
 
 func (a *attempt) stat(ctx context.Context, id uint64) (fs.Attr, error) {
-	attr, unpin, err := a.opt.Files.Pin(ctx, id)
-	if err == nil {
-		unpin()
-	}
-	return attr, err
+	return a.opt.Files.Stat(ctx, id, false)
 }
 
 // move uses the real node if the kernel still has it under the old name. Its watchers then get IN_MOVE_SELF, and

@@ -21,8 +21,8 @@
 //   - A change that nobody watches is skipped, so it takes no lock from its writer. If /proc may hide watches, each node
 //     that the kernel has counts as watched.
 //   - Every reply to the helper has the timeout 0. Any other task that meets a staged name asks again, and gets the truth.
-//   - The kernel keeps a real node's attributes in one place for all tasks. So the helper gets the true ones, and the
-//     inode's lock stays pinned until the kernel has stored them.
+//   - The kernel keeps a real node's attributes in one place for all tasks. So the helper gets the true ones, and a revoke
+//     waits until the kernel has stored them (fs/internal/pagecoherence).
 //   - A LOOKUP that differs from the kernel's entry removes that entry (d_invalidate). That unmounts what is mounted below,
 //     marks open descriptors as deleted, and makes getcwd fail. So a name that is in use is never hidden. The change then
 //     raises IN_ATTRIB for the name, and its exact event follows once the name is free.

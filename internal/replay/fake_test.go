@@ -24,7 +24,7 @@ type world struct {
 	scanTime time.Duration
 	scans    atomic.Int32
 
-	pins           atomic.Int32
+	setAttrs       int // calls of Stat for a SETATTR
 	threadsAreBusy atomic.Bool
 }
 
@@ -65,21 +65,21 @@ func (w *world) Find(_ context.Context, at feed.Place) (uint64, error)  { return
 func (*world) Locate(context.Context, uint64) (feed.Place, error)       { return feed.Place{}, nil }
 func (*world) GetXattr(context.Context, uint64, string) ([]byte, error) { return nil, nil }
 
-func (w *world) Pin(_ context.Context, id uint64) (fs.Attr, func(), error) {
+func (w *world) Stat(_ context.Context, id uint64, isSetAttr bool) (fs.Attr, error) {
 	a, exists := w.attrs[id]
 	if !exists {
-		return a, nil, errors.Of(errors.KindStale)
+		return a, errors.Of(errors.KindStale)
 	}
-	w.pins.Add(1)
-	return a, func() { w.pins.Add(-1) }, nil
+	if isSetAttr {
+		w.setAttrs++
+	}
+	return a, nil
 }
 
 func (w *world) MayKnow(id uint64) bool         { return w.known[id] }
 func (w *world) Referenced(id uint64)           { w.known[id] = true }
 func (*world) Uncache(_, _ feed.Place) func()   { return func() {} }
-func (*world) AwaitsReply(uint64) bool          { return false }
 func (w *world) IsIdle(uint32) bool             { return !w.threadsAreBusy.Load() }
-func (w *world) IsRunnable(uint32) bool         { return w.threadsAreBusy.Load() }
 func (w *world) OccupiedNames() map[string]bool { return w.occupied }
 
 // WatchedNodes misses a watch that is added during the scan.

@@ -16,8 +16,9 @@ import (
 type Files interface {
 	// Find returns the node behind a name, or 0 if the name or its directory is gone.
 	Find(ctx context.Context, at feed.Place) (uint64, error)
-	// Pin returns attributes that no other mount can change until unpin is called. KindStale: the inode is gone.
-	Pin(ctx context.Context, node uint64) (a fs.Attr, unpin func(), err error)
+	// Stat returns attributes, and prepares the kernel for them. isSetAttr says that they are for the reply to a SETATTR.
+	// KindStale: the inode is gone.
+	Stat(ctx context.Context, node uint64, isSetAttr bool) (fs.Attr, error)
 	// GetXattr returns an extended attribute. Errors: KindNoAttr, KindStale.
 	GetXattr(ctx context.Context, node uint64, name string) ([]byte, error)
 	// Locate returns a directory's place, or the zero place if the directory has none.
@@ -33,16 +34,12 @@ type Kernel interface {
 	Referenced(node uint64)
 	// Uncache gives the timeout 0 to later replies about two names, until undo is called.
 	Uncache(a, b feed.Place) (undo func())
-	// AwaitsReply reports whether the kernel still waits for the reply to a request.
-	AwaitsReply(unique uint64) bool
 }
 
 // Processes is what /proc shows.
 type Processes interface {
 	// IsIdle reports whether a thread has ended, or sleeps outside the file system.
 	IsIdle(thread uint32) bool
-	// IsRunnable reports whether a thread runs or waits for a CPU.
-	IsRunnable(thread uint32) bool
 	// OccupiedNames returns the names in the paths of working directories, mount points and sources of bind mounts.
 	OccupiedNames() map[string]bool
 	// WatchedNodes returns the nodes that have an inotify watch. An error says why /proc may hide one.

@@ -7,19 +7,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 	"dfs/internal/replay/helper"
-)
-
-const (
-	// arrivalPoll is the time after a reply at which keepPinned begins to check the helper's thread.
-	arrivalPoll = 2 * time.Millisecond
-	// pinMax bounds a pin, so that a helper without a CPU does not stall other mounts.
-	pinMax = 2 * time.Second
 )
 
 var (
@@ -52,12 +44,6 @@ type script struct {
 	refusal    error    // why a request was refused
 }
 
-// Request is a request of the helper.
-type Request struct {
-	Thread uint32
-	Unique uint64
-}
-
 // Stage answers the helper's requests. The adapter gives each reply the timeout 0.
 type Stage struct {
 	files   Files
@@ -67,39 +53,24 @@ type Stage struct {
 
 	mu     sync.Mutex // held during a request; the helper makes one at a time
 	script *script
-	last   fs.Attr // in the last reply that had any
-	unpin  func()  // for those attributes
 }
 
 func (s *Stage) begin(next *script) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.release()
 	s.script = next
-	s.last = fs.Attr{}
 }
 
 func (s *Stage) end() { s.begin(nil) }
 
 func (s *Stage) isServing() bool { return s.serving.Load() > 0 }
 
-func (s *Stage) release() {
-	if s.unpin != nil {
-		s.unpin()
-		s.unpin = nil
-	}
-}
-
-// serve runs the handler of a request about a node. A new request proves that the kernel has taken the last reply. The
-// pin of that reply stays for the same node, so that a busy writer seldom changes its size before a Touch.
-func (s *Stage) serve(node uint64, handle func() (fs.Attr, error)) (fs.Attr, error) {
+// serve runs the handler of a request.
+func (s *Stage) serve(handle func() (fs.Attr, error)) (fs.Attr, error) {
 	s.serving.Add(1)
 	defer s.serving.Add(-1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if node != uint64(s.last.Ino) {
-		s.release()
-	}
 	if s.script == nil {
 		return fs.Attr{}, errUnscripted
 	}
@@ -111,17 +82,16 @@ func (s *Stage) serve(node uint64, handle func() (fs.Attr, error)) (fs.Attr, err
 }
 
 // Lookup answers a LOOKUP. The inode number 0 stands for a missing name. After an error the kernel must keep its entry.
-func (s *Stage) Lookup(ctx context.Context, r Request, at feed.Place) (fs.Attr, error) {
-	return s.serve(at.Dir, func() (a fs.Attr, err error) {
+func (s *Stage) Lookup(ctx context.Context, at feed.Place) (fs.Attr, error) {
+	return s.serve(func() (a fs.Attr, err error) {
 		i := slices.IndexFunc(s.script.bindings, func(b binding) bool { return b.at == at })
 		if i < 0 {
 			return a, errUnscripted
 		}
 		b := &s.script.bindings[i]
 		live, err := s.find(ctx, at)
-		s.release()
 		if err == nil && b.node != 0 {
-			a, err = s.attrOf(ctx, r, b.node)
+			a, err = s.attrOf(ctx, b.node, false)
 		}
 		if err == nil && live != b.node {
 			err = s.checkPretence(*b, live, a)
@@ -178,14 +148,14 @@ func (s *Stage) find(ctx context.Context, at feed.Place) (uint64, error) {
 }
 
 // GetAttr answers a GETATTR.
-func (s *Stage) GetAttr(ctx context.Context, r Request, node uint64) (fs.Attr, error) {
-	return s.serve(node, func() (fs.Attr, error) { return s.attrOf(ctx, r, node) })
+func (s *Stage) GetAttr(ctx context.Context, node uint64) (fs.Attr, error) {
+	return s.serve(func() (fs.Attr, error) { return s.attrOf(ctx, node, false) })
 }
 
 // GetXattr answers a GETXATTR, with nil if there is no such attribute. A real node has its true ACL, because the kernel
 // caches that for all tasks.
 func (s *Stage) GetXattr(ctx context.Context, node uint64, name string) (value []byte, err error) {
-	_, err = s.serve(node, func() (_ fs.Attr, err error) {
+	_, err = s.serve(func() (_ fs.Attr, err error) {
 		if !IsPhantom(node) {
 			value, err = s.files.GetXattr(ctx, node, name)
 		}
@@ -199,20 +169,17 @@ func (s *Stage) GetXattr(ctx context.Context, node uint64, name string) (value [
 
 // attrOf gives a removed inode one link. The kernel raises IN_DELETE_SELF for an inode without links, and that event must
 // wait for the replay of the removal.
-func (s *Stage) attrOf(ctx context.Context, r Request, id uint64) (a fs.Attr, err error) {
-	defer func() { s.last = a }()
+func (s *Stage) attrOf(ctx context.Context, id uint64, isSetAttr bool) (fs.Attr, error) {
 	if IsPhantom(id) {
 		return phantomAttr(id), nil
 	}
-	a, unpin, err := s.files.Pin(ctx, id)
+	a, err := s.files.Stat(ctx, id, isSetAttr)
 	n, _ := s.nodes.get(id)
 	if errors.Is(err, errors.KindStale) && n.canBeStagedWhenGone() {
 		return inventedAttr(id, n.fileType), nil
 	} else if err != nil {
 		return a, err
 	}
-	s.release()
-	s.keepPinned(r, unpin)
 	if a.Nlink == 0 && n.canBeStagedWhenGone() {
 		a.Nlink = 1
 	}
@@ -223,37 +190,11 @@ func (n node) canBeStagedWhenGone() bool {
 	return n.isDir() || n.fileType == syscall.S_IFREG && n.opens == 0
 }
 
-// keepPinned calls unpin once the kernel has stored the attributes of a reply. Without the pin:
-//
-//  1. The helper gets a reply, but waits for a CPU.
-//  2. Another mount extends the file. A task here reads it, and sends a GETATTR.
-//  3. The helper's thread stores the old size. That makes the kernel discard the task's reply, and the read ends early.
-//
-// A helper that sleeps has stored them too. It may wait for a task that waits for this very pin.
-func (s *Stage) keepPinned(r Request, unpin func()) {
-	var isReleased atomic.Bool
-	release := func() {
-		if !isReleased.Swap(true) {
-			unpin()
-		}
-	}
-	timer := time.AfterFunc(arrivalPoll, func() {
-		poll(context.Background(), pinMax, func() bool {
-			return isReleased.Load() || !s.kernel.AwaitsReply(r.Unique) && !s.kernel.IsRunnable(r.Thread)
-		})
-		release()
-	})
-	s.unpin = func() {
-		timer.Stop()
-		release()
-	}
-}
-
 // Change confirms a request that would change names. It returns the attributes of what a creation has made.
 //
 // Each name must have been staged. An entry from the kernel's cache is a true one, which the kernel would now remove or move.
 func (s *Stage) Change(op helper.Op, places ...feed.Place) (fs.Attr, error) {
-	return s.serve(0, func() (fs.Attr, error) {
+	return s.serve(func() (fs.Attr, error) {
 		isStaged := func(b binding, at feed.Place) bool { return b.at == at && b.isSet }
 		if op != s.script.op || !slices.EqualFunc(s.script.bindings, places, isStaged) {
 			return fs.Attr{}, errUnscripted
@@ -268,22 +209,14 @@ func (s *Stage) Change(op helper.Op, places ...feed.Place) (fs.Attr, error) {
 }
 
 // Touch confirms a request that would change a node. For Modify it returns the node's attributes.
-//
-// Their size must be that of the last reply, which the helper has seen the kernel take. fuse_do_setattr would take another
-// size for a truncation, and put zeros into cached pages.
-func (s *Stage) Touch(ctx context.Context, r Request, op helper.Op, node uint64) (fs.Attr, error) {
-	return s.serve(node, func() (fs.Attr, error) {
+func (s *Stage) Touch(ctx context.Context, op helper.Op, node uint64) (fs.Attr, error) {
+	return s.serve(func() (fs.Attr, error) {
 		switch {
 		case op != s.script.op || node != s.script.node:
 			return fs.Attr{}, errUnscripted
 		case op != helper.Modify:
 			return fs.Attr{}, nil
 		}
-		before := s.last
-		a, err := s.attrOf(ctx, r, node)
-		if err == nil && a.Mode&syscall.S_IFMT == syscall.S_IFREG && a.Size != before.Size {
-			err = errChanged
-		}
-		return a, err
+		return s.attrOf(ctx, node, true)
 	})
 }

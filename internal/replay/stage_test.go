@@ -39,10 +39,10 @@ func TestNamesInUseAreNotHidden(t *testing.T) {
 			time.Sleep(quiet)
 			c.prepare(w)
 			w.Stage.begin(&script{bindings: []binding{c.shown}})
-			_, err := w.Stage.Lookup(t.Context(), Request{}, c.shown.at)
+			_, err := w.Stage.Lookup(t.Context(), c.shown.at)
 			w.Stage.end()
-			if !errors.Is(err, c.want) || w.pins.Load() != 0 {
-				t.Errorf("%s: %v with %d pins left, want %v", name, err, w.pins.Load(), c.want)
+			if !errors.Is(err, c.want) {
+				t.Errorf("%s: %v, want %v", name, err, c.want)
 			}
 		})
 	}
@@ -58,7 +58,7 @@ func TestOnlyStagedChangesAreConfirmed(t *testing.T) {
 	expect("without a call", helper.Rmdir, atDir, errUnscripted)
 	w.Stage.begin(&script{op: helper.Rmdir, bindings: []binding{{at: atDir, node: phantomOf(5, true)}}})
 	expect("with the kernel's cached entry", helper.Rmdir, atDir, errUnscripted)
-	if a, err := w.Stage.Lookup(t.Context(), Request{}, atDir); err != nil || !IsPhantom(uint64(a.Ino)) {
+	if a, err := w.Stage.Lookup(t.Context(), atDir); err != nil || !IsPhantom(uint64(a.Ino)) {
 		t.Fatal(a, err)
 	}
 	expect("another change", helper.Unlink, atDir, errUnscripted)
@@ -66,29 +66,16 @@ func TestOnlyStagedChangesAreConfirmed(t *testing.T) {
 	expect("as staged", helper.Rmdir, atDir, nil)
 }
 
-func TestModifyNeverBringsANewSize(t *testing.T) {
+// The file server raises the kernel's size before the reply to a SETATTR, so it must know which reply that is.
+func TestModifyAsksForTheAttributesOfASetAttr(t *testing.T) {
 	w := newWorld()
 	defer w.Stage.end()
-	for growth, want := range []error{nil, errChanged} {
-		w.Stage.begin(&script{op: helper.Modify, node: file})
-		a, _ := w.Stage.GetAttr(t.Context(), Request{}, file)
-		a.Size += uint64(growth)
-		w.attrs[file] = a
-		if _, err := w.Stage.Touch(t.Context(), Request{}, helper.Modify, file); !errors.Is(err, want) {
-			t.Errorf("after a growth by %d: %v, want %v", growth, err, want)
-		}
+	w.Stage.begin(&script{op: helper.Modify, node: file})
+	if _, err := w.Stage.GetAttr(t.Context(), file); err != nil || w.setAttrs != 0 {
+		t.Errorf("a GETATTR: %v, and %d calls for a SETATTR", err, w.setAttrs)
 	}
-}
-
-func TestPinLastsUntilTheHelperHasRun(t *testing.T) {
-	for starved, want := range map[time.Duration]time.Duration{time.Second: time.Second, time.Hour: pinMax} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newWorld()
-			defer w.busyFor(starved).Stop()
-			w.Stage.begin(&script{})
-			_, _ = w.Stage.GetAttr(t.Context(), Request{}, file)
-			expectDuration(t, "the pin", want, func() { poll(t.Context(), time.Minute, func() bool { return w.pins.Load() == 0 }) })
-		})
+	if a, err := w.Stage.Touch(t.Context(), helper.Modify, file); err != nil || a != w.attrs[file] || w.setAttrs != 1 {
+		t.Errorf("a SETATTR: %+v, %v, and %d calls for a SETATTR", a, err, w.setAttrs)
 	}
 }
 

@@ -9,7 +9,7 @@ import "sync"
 //  3. The reply arrives. fuse_change_attributes discards it, and the call continues with the size and mode from before 1.
 //
 // No notification sets attributes, and the kernel never repeats the request. But one notification raises the size, and
-// that one cannot be discarded. So a file that grew is always right (SyncSize). For the other attributes, revokes avoid
+// that one cannot be discarded. So a file that grew is always right (size.go). For the other attributes, revokes avoid
 // step 2: the attributes stay uncached, and need no invalidation, until the kernel has accepted a reply (CacheAttrs).
 
 // uncachedReplies is the number of consecutive GETATTR replies without a timeout after a revoke. The first request may
@@ -22,11 +22,8 @@ const doubtfulReplies = 8
 
 // attrState tracks how far the kernel's attributes of a file may be out of date.
 type attrState struct {
-	mu       sync.Mutex
-	stamp    AttrStamp
-	synced   uint64 // value of stamp.revokes at the last SyncSize
-	sizeMax  uint64 // the largest size that the kernel may have taken since then
-	tooLarge bool   // the file has shrunk, and the kernel may not have accepted a reply since
+	mu    sync.Mutex
+	stamp AttrStamp
 
 	permissions Permissions // the newest that the kernel was sent; zero until the kernel opens the file
 	doubtful    int         // replies left of doubtfulReplies
@@ -36,15 +33,6 @@ type attrState struct {
 type AttrStamp struct {
 	revokes  uint64
 	uncached int // replies that must still go without a timeout
-}
-
-// SizeReply is the size in one GETATTR reply.
-type SizeReply struct {
-	size, revokes uint64
-	shrunk        bool
-	// MayRaise reports that the kernel's size may be too small, and that the kernel can do without this reply. A stat
-	// needs the raise, because a sendfile(2) may follow. But its GETATTR looks like that of a permission check.
-	MayRaise bool
 }
 
 // AttrStamp returns the stamp that a GETATTR takes before it waits for the lock.
@@ -64,49 +52,35 @@ func (f *File) CacheAttrs() bool {
 	return true
 }
 
-// AttrsReplied notes a GETATTR reply, under the file's lock. Parallel requests count once: after the first reply, a
-// request counts only if it began later.
-func (f *File) AttrsReplied(began AttrStamp, size uint64) SizeReply {
+// NeedsReply reports whether the kernel may lack the file's permissions, so that no raise may make it discard the reply
+// to a GETATTR. A stat needs the raise, because a sendfile(2) may follow. But its GETATTR looks like that of a
+// permission check.
+func (f *File) NeedsReply() bool {
 	a := &f.attrState
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.noteSizeLocked(size)
-	reply := SizeReply{size: size, revokes: a.stamp.revokes, shrunk: size < a.sizeMax}
-	reply.MayRaise = a.stamp.uncached > 0 && !reply.shrunk && a.permissions != Permissions{} && a.doubtful == 0
+	return a.permissions == Permissions{} || a.doubtful > 0
+}
+
+// AttrsReplied notes a GETATTR reply, under the file's lock. Parallel requests count once: after the first reply, a
+// request counts only if it began later.
+func (f *File) AttrsReplied(began AttrStamp, size uint64) {
+	a := &f.attrState
+	a.mu.Lock()
 	a.doubtful = max(0, a.doubtful-1)
 	if a.stamp.uncached == uncachedReplies || a.stamp.uncached > 0 && began == a.stamp {
 		a.stamp.uncached--
 	}
-	if a.stamp.uncached == 0 {
-		a.sizeMax, a.tooLarge = size, false
-	}
-	return reply
-}
-
-// SyncSize makes the kernel's size at least that of the reply, once after each revoke. The caller holds no lock, because
-// the kernel waits for the requests on the file's last page.
-func (f *File) SyncSize(reply SizeReply) {
-	a := &f.attrState
-	a.mu.Lock()
-	synced := a.synced >= reply.revokes
+	isAccepted := a.stamp.uncached == 0
 	a.mu.Unlock()
-	if synced || reply.size > 0 && !f.kernel.RaiseSize(f.ino, reply.size) {
-		return
-	}
-	// A raise makes the kernel discard the reply, so do what the reply would have done. This also removes the empty
-	// page that the raise leaves. After a shrink only the reply can set the size, and an invalidation would discard it.
-	if reply.size > 0 && !reply.shrunk {
-		f.InvalidatePages(WholeFile, LockedWait)
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.stamp.revokes == reply.revokes {
-		a.synced, a.sizeMax = reply.revokes, reply.size
+	if isAccepted {
+		f.size.accepted(size, func() bool { return f.kernel.IsOpen(f.ino) })
 	}
 }
 
-// Opened notes the permissions that the kernel has just checked for an open.
-func (f *File) Opened(p Permissions) {
+// Opened notes the attributes that the kernel has just checked for an open.
+func (f *File) Opened(p Permissions, size uint64) {
+	f.size.assume(size)
 	a := &f.attrState
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -125,25 +99,14 @@ func (f *File) NotePermissions(p Permissions) {
 	}
 }
 
-// NoteSize notes the file's size, which the kernel may take.
-func (f *File) NoteSize(size uint64) {
+// ChangedPermissions notes a change by this mount. It raises no doubt, because the kernel never discards that reply.
+func (f *File) ChangedPermissions(from, to Permissions) {
 	a := &f.attrState
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.noteSizeLocked(size)
-}
-
-// Shrunk reports whether the kernel's size may exceed the last size that was noted.
-func (f *File) Shrunk() bool {
-	a := &f.attrState
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.tooLarge
-}
-
-func (a *attrState) noteSizeLocked(size uint64) {
-	a.tooLarge = a.tooLarge || size < a.sizeMax
-	a.sizeMax = max(a.sizeMax, size)
+	if a.permissions == from {
+		a.permissions = to
+	}
 }
 
 // revoked notes that other mounts may change the file from now on.
@@ -157,5 +120,5 @@ func (a *attrState) revoked() {
 func (a *attrState) reset() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.stamp.uncached, a.synced, a.sizeMax = 0, a.stamp.revokes, 0
+	a.stamp.uncached = 0
 }

@@ -10,6 +10,7 @@
 //     lock (gate.go), or its pages are left out because they are not up to date (invalidate.go).
 //   - A page is never filled with bytes older than a write that the kernel had sent (fills.go).
 //   - A read or a seek never ends before data whose write has returned on another mount (attrs.go).
+//   - The kernel never zeroes or cuts a file's pages by an old size (size.go), not even for a late reply (receipts.go).
 //   - A large file keeps its pages across this mount's own writes (ownwrites.go).
 //
 // A File is safe for concurrent use. Its mutexes are leaves of the file server's lock order: none is held during a call
@@ -25,7 +26,8 @@
 //	  │ Revoke (no pins)  │               │                              │
 //	  ├──────────────────►├─ Drain ──────►├─ invalidate noted ranges ───►│
 //	  │                   │               │ close the gate, wait for the │
-//	  │                   │               │ admitted, repeat until quiet │
+//	  │                   │               │ admitted and their replies,  │
+//	  │                   │               │ repeat until quiet           │
 //	  │                   │ flush the log │                              │
 //	  │                   ├─ EndRevoke ──►├─ invalidate attributes ─────►│
 //	  │◄── release ───────┤               │                              │
@@ -36,5 +38,6 @@
 //	fillGrace     0.4 ms  lets a task use the page that it just asked for     filemap_fault, filemap_read
 //	fillRecent    100 ms  longest assumed delay of a buffered WRITE           fuse_perform_write
 //	LockedWait    20 ms   bounds a wait for a page that the caller may lock   invalidate_inode_pages2_range
+//	replyWait     1 s     bounds a revoke's wait for a task to apply a reply  fuse_do_setattr
 //	sharingQuiet  5 s     a file stays in direct I/O after a hand-over        fuse_open (FOPEN_DIRECT_IO)
 package pagecoherence

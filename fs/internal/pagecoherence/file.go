@@ -13,7 +13,8 @@ type Invalidator interface {
 type Kernel struct {
 	// Invalidator is nil if the file server has no kernel, as when it serves thin clients.
 	Invalidator Invalidator
-	// RaiseSize makes the kernel's size of a file at least size, and reports whether it has done so.
+	// RaiseSize makes the kernel's size of a file at least size, and reports whether it has done so. It waits for
+	// no request.
 	RaiseSize func(ino, size uint64) bool
 	// DiscardReplies makes the kernel discard the attributes of a file in the replies in flight. It never waits, and reports
 	// whether it has done so.
@@ -21,6 +22,8 @@ type Kernel struct {
 	PageSize       PageSize
 	// MayDirty reports whether the file has a descriptor through which its pages can turn dirty.
 	MayDirty func(ino uint64) bool
+	// IsOpen reports whether the file has a descriptor or a mapping.
+	IsOpen func(ino uint64) bool
 
 	void voidFiles
 }
@@ -35,6 +38,8 @@ type File struct {
 	tails     zeroedTails
 	handOvers handOvers
 	attrState attrState
+	size      sizeState
+	receipts  receiptList
 	ownWrites ownWrites
 
 	// The kernel may have cached these since the last revoke.
@@ -51,7 +56,7 @@ func (f *File) Init(k *Kernel, ino uint64, locked bool) {
 	f.kernel, f.ino, f.gate.pageSize = k, ino, k.PageSize
 	if k.void.wasOpen(ino) { // the kernel has the attributes from a session that ended
 		f.attrState.revoked()
-		f.attrState.sizeMax = WholeFile.To
+		f.size.set(WholeFile)
 	}
 	if locked {
 		f.pages.Store(true)
@@ -66,6 +71,7 @@ func (f *File) Created() {
 	f.pages.Store(false)
 	f.names.Store(false)
 	f.attrState.reset()
+	f.size.set(Span{})
 }
 
 // NotePages notes that the kernel keeps pages of the file.

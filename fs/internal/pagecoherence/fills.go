@@ -45,13 +45,11 @@ func (f *fill) merge(other fill) {
 // Write is a buffered or direct write that has arrived and is not finished.
 type Write struct {
 	pages  Span
+	offset uint64
 	direct bool
 	sent   time.Time // a buffered write was not sent before this time
 	done   chan struct{}
 }
-
-// Done is closed by EndWrite.
-func (w *Write) Done() <-chan struct{} { return w.done }
 
 // fillLog holds the unfinished writes and the recent fills of a file.
 type fillLog struct {
@@ -74,7 +72,10 @@ func (f *File) InodeUnlocks() {
 
 // BeginWrite makes fills of the pages of io wait until EndWrite.
 func (f *File) BeginWrite(io IO) *Write {
-	w := &Write{f.kernel.PageSize.Pages(io.Bytes), io.Kind == DirectWrite, time.Now().Add(-fillRecent), make(chan struct{})}
+	w := &Write{
+		pages: f.kernel.PageSize.Pages(io.Bytes), offset: io.Bytes.From, direct: io.Kind == DirectWrite,
+		sent: time.Now().Add(-fillRecent), done: make(chan struct{}),
+	}
 	if io.Kind == BufferedWrite {
 		f.ownWrites.written(io.Bytes.To)
 	}
@@ -97,11 +98,14 @@ func (f *File) EndWrite(w *Write) {
 	close(w.done)
 }
 
-// BeginFill notes that a READ fills the pages of r, or returns a write that the READ must wait for first. A fill is
+// BeginFill notes that a READ fills the pages of r, or returns a channel that the READ must wait for first. A fill is
 // remembered only if the file is open for writing: an earlier READ was sent before any write.
-func (f *File) BeginFill(r Span, writable bool) *Write {
+func (f *File) BeginFill(r Span, writable bool) <-chan struct{} {
+	if applied := f.Overdue(); applied != nil {
+		return applied
+	}
 	if w := f.fills.add(f.kernel.PageSize.Pages(r), writable); w != nil {
-		return w
+		return w.done
 	}
 	f.pages.Store(true)
 	f.tails.filled(r)
@@ -109,13 +113,17 @@ func (f *File) BeginFill(r Span, writable bool) *Write {
 	return nil
 }
 
-// Overtaken returns the smallest range that covers the pages of w which a READ may have filled after w was sent. If the
-// range is not empty, the caller releases its locks and calls InvalidateOvertaken.
+// Overtaken returns the smallest range that covers the pages which a READ may have filled after w began, and which are
+// wrong for that reason. If the range is not empty, the caller releases its locks and calls InvalidateOvertaken.
 func (f *File) Overtaken(w *Write) Span {
+	wrong := fill{Span: f.zeroedBefore(w)}
 	if !w.direct && !f.handOvers.recent() {
-		return Span{} // no revoke has removed the page that the write changed
+		return wrong.Span // no revoke has removed the page that the write changed
 	}
-	return f.fills.filledSince(w)
+	if old := f.fills.filledSince(w); !old.Empty() {
+		wrong.merge(fill{Span: old})
+	}
+	return wrong.Span
 }
 
 // InvalidateOvertaken invalidates the result of Overtaken.

@@ -10,6 +10,20 @@ import (
 // not up to date, so it can stay.
 const LockedWait = 20 * time.Millisecond
 
+// Invalidation is closed when an invalidation in the background has ended. It is nil if there is none.
+type Invalidation <-chan struct{}
+
+// Await waits for the invalidation, but at most for LockedWait.
+func (i Invalidation) Await() {
+	if i == nil {
+		return
+	}
+	select {
+	case <-i:
+	case <-time.After(LockedWait):
+	}
+}
+
 // InvalidatePages removes the pages of r from the kernel, which first writes the dirty ones back. If limit is not 0, the
 // call waits at most that long for each part of r, and the invalidation continues in the background.
 //
@@ -56,7 +70,7 @@ func (f *File) invalidatePart(r Span, limit time.Duration) bool {
 }
 
 // startInvalidation invalidates r on a goroutine, which ends after the replies to all requests on those pages.
-func (f *File) startInvalidation(r Span) <-chan struct{} {
+func (f *File) startInvalidation(r Span) Invalidation {
 	done := make(chan struct{})
 	length := r.To - r.From
 	if r.To == WholeFile.To {

@@ -42,7 +42,7 @@ func (f *File) Invalidate(to lockserver.Mode) {
 }
 
 // Drain runs when no pin is left. It invalidates what requests have left in the kernel since BeginRevoke, until no
-// request runs any more. BeginRevoke is optional.
+// request runs any more and the kernel has applied their replies. BeginRevoke is optional.
 func (f *File) Drain(to lockserver.Mode) {
 	g := &f.gate
 	g.revoking.Store(true)
@@ -58,8 +58,12 @@ func (f *File) Drain(to lockserver.Mode) {
 		}
 		f.invalidateServed(to, served)
 	}
+	deadline := time.Now().Add(replyWait)
 	for round := 0; ; round++ {
 		g.closeAndDrain()
+		if to == lockserver.None {
+			f.drainReplies(deadline)
+		}
 		served := g.reopenForServed()
 		if len(served) == 0 {
 			break
@@ -70,7 +74,9 @@ func (f *File) Drain(to lockserver.Mode) {
 		}
 	}
 	if to == lockserver.None {
+		f.markOverdue()
 		f.fills.forget()
+		f.size.revoked()
 		f.invalidateNames(false) // renames may have moved names here since Invalidate
 	}
 }

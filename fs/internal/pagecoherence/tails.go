@@ -6,10 +6,10 @@ import (
 	"sync"
 )
 
-// This file protects the end of a mapped file. The race that it closes:
+// This file protects the end of a mapped file while the kernel's size lags behind a write of this mount:
 //
-//  1. Another mount extends the file. A page fault here fills the last page, but does not update the kernel's size.
-//  2. The kernel writes the page back up to its old size. Since Linux 6.17 it zeroes the rest (iomap_writeback_handle_eof).
+//  1. A write extends the file. The kernel raises its size only after the reply.
+//  2. The kernel writes the last page back up to its old size. Since Linux 6.17 it zeroes the rest (iomap_writeback_handle_eof).
 //  3. The kernel learns the new size, and the next write-back stores those zeros.
 //
 // So a page whose write-back ends before the file does is invalidated. Until then, zeros in its tail change nothing.
@@ -37,15 +37,21 @@ func (f *File) RestoreTails(data []byte, off, size uint64, read func(dst []byte,
 			}
 		}
 	}
-	pageSize := f.kernel.PageSize
-	if tail := (&Span{written.To, min(size, pageSize.Pages(written).To)}); !tail.Empty() {
-		f.tails.add(tail)
-		go func() {
-			<-f.startInvalidation(pageSize.Pages(*tail)) // ends after the reply to this write-back
-			f.tails.forget(func(other *Span) bool { return other == tail })
-		}()
+	if tail := (Span{written.To, min(size, f.kernel.PageSize.Pages(written).To)}); !tail.Empty() {
+		f.distrustZeros(tail) // the invalidation ends after the reply to this write-back
 	}
 	return data, nil
+}
+
+// distrustZeros invalidates the pages of tail in the background. Until then, zeros in tail are not written back.
+func (f *File) distrustZeros(tail Span) Invalidation {
+	f.tails.add(&tail)
+	invalidated := f.startInvalidation(f.kernel.PageSize.Pages(tail))
+	go func() {
+		<-invalidated
+		f.tails.forget(func(other *Span) bool { return other == &tail })
+	}()
+	return invalidated
 }
 
 func (z *zeroedTails) add(tail *Span) {

@@ -38,14 +38,14 @@ type Lookups interface {
 // arrival is a reply to a LOOKUP that may be on its way.
 type arrival struct {
 	Lookup
-	cpuTime string // of the task, when the reply was first seen to be written; "" until then
+	wakeup procfs.Wakeup
 }
 
 // awaitArrivals waits for the replies about names of dir.
 func (c *Cache) awaitArrivals(dir uint64) {
 	var left []*arrival
 	for _, lookup := range c.lookups.LastIn(dir, lostAfter) {
-		left = append(left, &arrival{Lookup: lookup})
+		left = append(left, &arrival{Lookup: lookup, wakeup: procfs.Wakeup{Task: procfs.Task{PID: lookup.PID}}})
 	}
 	for end := time.Now().Add(arrivalWait); time.Now().Before(end); time.Sleep(arrivalPoll) {
 		if left = slices.DeleteFunc(left, c.arrived); len(left) == 0 {
@@ -61,9 +61,6 @@ func (c *Cache) arrived(a *arrival) bool {
 	if c.kernel.AwaitsReply(a.Unique) {
 		return false
 	}
-	cpuTime, runnable := procfs.Task{PID: a.PID}.Progress()
-	if a.cpuTime == "" {
-		a.cpuTime = cpuTime
-	}
-	return !runnable || cpuTime != a.cpuTime
+	_, hasRun := a.wakeup.Poll()
+	return hasRun
 }

@@ -72,18 +72,6 @@ func (t Task) Name() string { return strings.TrimSuffix(t.file("comm"), "\n") }
 // IsRingWorker reports whether the task is a thread that the kernel runs for io_uring.
 func (t Task) IsRingWorker() bool { return strings.HasPrefix(t.Name(), "iou-") }
 
-// Progress returns the task's CPU time, in a form that is only good for comparing, and whether the task is runnable. A task
-// that cannot be read is not runnable. See proc_pid_stat(5).
-func (t Task) Progress() (cpuTime string, runnable bool) {
-	const state, utime, stime = 0, 11, 12 // counted from the field after the name
-	stat := t.file(fmt.Sprintf("task/%d/stat", t.PID))
-	f := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
-	if len(f) <= stime {
-		return "", false
-	}
-	return f[utime] + " " + f[stime], f[state] == "R"
-}
-
 // IsIdle reports whether the task has ended, or sleeps for another reason than a FUSE request or an inode's lock. It is
 // false if /proc does not show where the task sleeps.
 func (t Task) IsIdle() bool {

@@ -88,10 +88,10 @@ func (f replayFiles) Find(ctx context.Context, at feed.Place) (uint64, error) {
 	return f.node(ino), err
 }
 
-func (f replayFiles) Pin(ctx context.Context, node uint64) (fs.Attr, func(), error) {
-	a, unpin, err := compat.Inside(f.server.Server).Pin(ctx, f.ino(node))
+func (f replayFiles) Stat(ctx context.Context, node uint64, isSetAttr bool) (fs.Attr, error) {
+	a, err := compat.Inside(f.server.Server).Stat(ctx, f.ino(node), isSetAttr)
 	a.Ino = fs.Ino(node)
-	return a, unpin, err
+	return a, err
 }
 
 func (f replayFiles) GetXattr(ctx context.Context, node uint64, name string) ([]byte, error) {

@@ -50,7 +50,7 @@ type Kernel interface {
 	fs.Invalidator
 	fs.Knower
 	fs.DirectMapper
-	fs.SizeRaiser
+	RaiseSizeNoWait(ino fs.Ino, size uint64)
 }
 
 // FileSystem is all that package fuse calls.

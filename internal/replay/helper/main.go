@@ -6,7 +6,6 @@
 package helper
 
 import (
-	"cmp"
 	"encoding/gob"
 	"errors"
 	"io"
@@ -163,17 +162,8 @@ func touch(fd int, call Call) (err error) {
 	return err
 }
 
-// setMtime raises IN_MODIFY. A write would need a descriptor, whose close would raise IN_CLOSE_WRITE. The kernel must have
-// the file's true size first, and it discards a reply that an invalidation overtakes.
+// setMtime raises IN_MODIFY. A write would need a descriptor, whose close would raise IN_CLOSE_WRITE.
 func setMtime(fd int) error {
-	var replied, stored unix.Statx_t
-	if err := cmp.Or(unix.Statx(fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_FORCE_SYNC, unix.STATX_SIZE, &replied),
-		unix.Statx(fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_SIZE, &stored)); err != nil {
-		return err
-	}
-	if replied.Size != stored.Size {
-		return unix.EAGAIN
-	}
 	return unix.UtimesNanoAt(unix.AT_FDCWD, pathOf(fd), []unix.Timespec{{Nsec: unix.UTIME_OMIT}, {Nsec: unix.UTIME_NOW}}, 0)
 }
 

@@ -1,0 +1,292 @@
+package fs
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"dfs/fs/internal/pagecoherence"
+	"dfs/internal/base/receipt"
+)
+
+// lateReceipt is in its state until a time, and applied from then on.
+type lateReceipt struct {
+	state receipt.State
+	until time.Time
+}
+
+func (r lateReceipt) State() receipt.State {
+	if time.Now().Before(r.until) {
+		return r.state
+	}
+	return receipt.Applied
+}
+
+// starvedFor returns the context of a request whose task gets no CPU for d.
+func starvedFor(d time.Duration) context.Context {
+	return context.WithValue(ctx, receipt.Key{}, lateReceipt{receipt.Pending, time.Now().Add(d)})
+}
+
+// replyKernel records the notifications about one file.
+type replyKernel struct {
+	usualKernel
+	mu       sync.Mutex
+	raised   []uint64
+	dropped  []pagecoherence.Span // without those of the whole file
+	discards int
+}
+
+func (*replyKernel) DropAttr(Ino)  {}
+func (*replyKernel) DropNames(Ino) {}
+
+func (k *replyKernel) RaiseSizeNoWait(_ Ino, size uint64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.raised = append(k.raised, size)
+}
+
+func (k *replyKernel) DropData(_ Ino, off, length uint64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if length > 0 {
+		k.dropped = append(k.dropped, pagecoherence.Span{From: off, To: off + length})
+	}
+}
+
+func (k *replyKernel) Knows(Ino) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.discards++
+	return true
+}
+
+var byKernel = &Caller{Kernel: true}
+
+// openFile is a file of 10 bytes that a kernel has open, and that another mount writes.
+type openFile struct {
+	*mount
+	kernel      replyKernel
+	other       *mount
+	ino         Ino
+	here, there Handle
+}
+
+func withOpenFile(t *testing.T, test func(t *testing.T, f *openFile)) {
+	synctest.Test(t, func(t *testing.T) {
+		w, f := newWorld(t, 1<<16), &openFile{}
+		f.mount, f.other = w.mount(Options{Invalidator: &f.kernel}), w.mount(Options{})
+		f.ino, f.there = f.other.create(RootIno, "f")
+		f.other.write(f.there, "0123456789", 0)
+		var err error
+		f.here, _, err = f.Open(ctx, byKernel, f.ino, syscall.O_RDWR)
+		f.must(err)
+		test(t, f)
+	})
+}
+
+// grow makes the other mount extend the file to size, and returns how long that took.
+func (f *openFile) grow(size uint64) time.Duration {
+	began := time.Now()
+	f.other.write(f.there, "x", size-1)
+	return time.Since(began)
+}
+
+func (f *openFile) expectRaised(want ...uint64) {
+	f.t.Helper()
+	if !slices.Equal(f.kernel.raised, want) {
+		f.t.Errorf("raised the size to %v, want %v", f.kernel.raised, want)
+	}
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+// forcedCalls are the requests whose replies the kernel applies however old they are.
+var forcedCalls = map[string]func(ctx context.Context, f *openFile) error{
+	"chmod": func(ctx context.Context, f *openFile) error {
+		return errorOf(f.SetAttr(ctx, byKernel, f.ino, 0, SetAttr{Mode: new(uint32(0o600))}))
+	},
+	"growing truncation": func(ctx context.Context, f *openFile) error {
+		return errorOf(f.SetAttr(ctx, byKernel, f.ino, f.here, SetAttr{Size: new(uint64(30))}))
+	},
+	"fallocate": func(ctx context.Context, f *openFile) error { return f.Allocate(ctx, f.here, 0, 30, 0) },
+	"link": func(ctx context.Context, f *openFile) error {
+		return errorOf(f.Link(ctx, byKernel, f.ino, RootIno, "g"))
+	},
+	"create of an existing name": func(ctx context.Context, f *openFile) error {
+		_, _, _, err := f.Create(ctx, byKernel, RootIno, "f", 0o600, syscall.O_RDWR)
+		return err
+	},
+}
+
+func TestRepliesRaiseTheSizeFirst(t *testing.T) {
+	calls := map[string]func(ctx context.Context, f *openFile) error{
+		"fill": func(ctx context.Context, f *openFile) error {
+			return errorOf(f.Read(ctx, f.here, make([]byte, 4096), 0))
+		},
+		"lookup":  func(ctx context.Context, f *openFile) error { return errorOf(f.Lookup(ctx, byKernel, RootIno, "f")) },
+		"getattr": func(ctx context.Context, f *openFile) error { return errorOf(f.GetAttr(ctx, byKernel, f.ino)) },
+	}
+	for name, call := range forcedCalls {
+		calls[name] = call
+	}
+	for name, call := range calls {
+		for size, want := range map[uint64][]uint64{10: nil, 20: {20}} {
+			t.Run(name, func(t *testing.T) {
+				withOpenFile(t, func(_ *testing.T, f *openFile) {
+					f.grow(size)
+					f.must(call(ctx, f))
+					f.read(f.here, 4096, 0)
+					f.expectRaised(want...)
+				})
+			})
+		}
+	}
+}
+
+func TestOwnChangesRaiseNothing(t *testing.T) {
+	withOpenFile(t, func(_ *testing.T, f *openFile) {
+		f.write(f.here, "more", 10)
+		f.must(forcedCalls["chmod"](ctx, f))
+		f.read(f.here, 4096, 0)
+		f.expectRaised()
+
+		f.grow(20) // a stat raises the size although this mount has just changed the mode
+		f.must(errorOf(f.GetAttr(ctx, byKernel, f.ino)))
+		f.expectRaised(20)
+	})
+}
+
+func TestRevokeWaitsForAForcedReply(t *testing.T) {
+	calls := map[string]func(ctx context.Context, f *openFile) error{
+		"O_TRUNC": func(ctx context.Context, f *openFile) error {
+			_, _, err := f.Open(ctx, byKernel, f.ino, syscall.O_RDWR|syscall.O_TRUNC)
+			return err
+		},
+	}
+	for name, call := range forcedCalls {
+		calls[name] = call
+	}
+	const starved = 500 * time.Millisecond
+	for name, call := range calls {
+		t.Run(name, func(t *testing.T) {
+			withOpenFile(t, func(t *testing.T, f *openFile) {
+				f.must(call(starvedFor(starved), f))
+				if took := f.grow(100); took < starved || took > starved+100*time.Millisecond {
+					t.Errorf("the other mount has waited for %v, want %v", took, starved)
+				}
+			})
+		})
+	}
+}
+
+// A task that never gets a CPU delays another mount once, for a second. The reads of its own mount wait for it.
+func TestOverdueReplyDelaysOnlyItsOwnMount(t *testing.T) {
+	const starved = 20 * time.Second
+	for name, read := range map[string]func(f *openFile){
+		"fill":    func(f *openFile) { f.read(f.here, 4096, 0) },
+		"getattr": func(f *openFile) { f.must(errorOf(f.GetAttr(ctx, &Caller{Kernel: true, UsesSize: true}, f.ino))) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withOpenFile(t, func(t *testing.T, f *openFile) {
+				began := time.Now()
+				f.must(forcedCalls["chmod"](starvedFor(starved), f))
+				first := f.grow(20)
+				f.lookup(RootIno, "f") // raises the size, but the late reply will lower it again
+				var reader sync.WaitGroup
+				reader.Go(func() { read(f) })
+				synctest.Wait()
+				if second := f.grow(20); first > 1100*time.Millisecond || second > 100*time.Millisecond {
+					t.Errorf("the other mount has waited for %v, and then for %v", first, second)
+				}
+				reader.Wait()
+				if took := time.Since(began); took < starved {
+					t.Errorf("the read has ended after %v, before the reply was applied", took)
+				}
+				f.expectRaised(20, 20)
+			})
+		})
+	}
+}
+
+// A truncating task may wait for the page of a READ that waits for the revoke. That READ must not get newer bytes.
+func TestRevokeServesTheReadThatBlocksATruncation(t *testing.T) {
+	withOpenFile(t, func(t *testing.T, f *openFile) {
+		blocked := context.WithValue(ctx, receipt.Key{}, lateReceipt{receipt.Blocked, time.Now().Add(time.Hour)})
+		f.must(forcedCalls["growing truncation"](blocked, f))
+		var writer sync.WaitGroup
+		defer writer.Wait()
+		writer.Go(func() { f.grow(100) })
+		for !f.nodeOf(f.ino).kernel.Revoking() {
+			time.Sleep(100 * time.Microsecond)
+		}
+		time.Sleep(5 * time.Millisecond) // the gate has closed by now
+		if got := f.read(f.here, 4096, 0); len(got) != 30 {
+			t.Errorf("the READ has got %d bytes, want the 30 of the truncation", len(got))
+		}
+	})
+}
+
+func TestRepliesAreDiscardedDuringAnUnlink(t *testing.T) {
+	withOpenFile(t, func(t *testing.T, f *openFile) {
+		discardsOfStat := func() int {
+			before := f.kernel.discards
+			f.must(errorOf(f.GetAttr(ctx, byKernel, f.ino)))
+			return f.kernel.discards - before
+		}
+		f.must(forcedCalls["link"](ctx, f))
+		f.must(f.Unlink(starvedFor(time.Second), byKernel, RootIno, "g"))
+		if discardsOfStat() != 1 {
+			t.Error("the kernel may take the new link count before it has applied the unlink")
+		}
+		time.Sleep(time.Second)
+		if discardsOfStat() != 0 {
+			t.Error("replies are still discarded after the unlink")
+		}
+	})
+}
+
+// The kernel sends a write by its old size, and a fill raises that size before the write arrives.
+func TestFillOvertakesAWriteBeyondTheEnd(t *testing.T) {
+	for name, c := range map[string]struct {
+		off   uint64
+		kind  IOKind
+		atEnd bool
+		want  pagecoherence.Span
+	}{
+		"an append lands in a cached page": {10, IODirect, true, pagecoherence.Span{From: 4096, To: 8192}},
+		"the kernel zeroes the gap":        {9000, IOPages, false, pagecoherence.Span{From: 0, To: 8192}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withOpenFile(t, func(t *testing.T, f *openFile) {
+				f.grow(5000)
+				f.read(f.here, 8192, 0)
+				f.must(errorOf(f.WriteIO(ctx, f.here, []byte("new"), c.off, c.kind, false, c.atEnd)))
+				if !slices.Equal(f.kernel.dropped, []pagecoherence.Span{c.want}) {
+					t.Errorf("invalidated %v, want %v", f.kernel.dropped, c.want)
+				}
+			})
+		})
+	}
+}
+
+// waitingRaiser is a SizeRaiser as it was released: it waits for the READ that has the last page locked.
+type waitingRaiser struct {
+	Invalidator
+	unlocked chan struct{}
+}
+
+func (k waitingRaiser) RaiseSize(Ino, uint64) { <-k.unlocked }
+
+func TestReleasedSizeRaiserCannotBlockAFill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := waitingRaiser{unlocked: make(chan struct{})}
+		defer close(k.unlocked)
+		if !adaptInvalidator(k).raiseSize(1, 10) {
+			t.Error("the size does not count as raised")
+		}
+	})
+}
