@@ -28,6 +28,7 @@ func TestMounts(t *testing.T) {
 	w.run(t, "efault", 0.005, 3*time.Minute, testUnreadableMemory)
 	w.run(t, "mappedend", 0.005, 3*time.Minute, testMappedEnd)
 	w.run(t, "mappedappend", 0.005, 3*time.Minute, testAppendBesideMapping)
+	w.runSizes(t)
 	w.run(t, "tmpfs", 0.01, 3*time.Minute, testMountBelow)
 	w.run(t, "signals", 0.01, 3*time.Minute, testSignals)
 	w.runDivided(t)
@@ -61,6 +62,15 @@ func startSharing(t *testing.T, share portion, flags ...string) *world {
 		w.dirs = append(w.dirs, m.Dir)
 	}
 	return w
+}
+
+// runSizes runs the tests of what the kernel does by its own size and link count of a file.
+func (w *world) runSizes(t *testing.T) {
+	w.run(t, "size-calls", 0.005, 3*time.Minute, testCallsAfterGrowth)
+	w.run(t, "size-stores", 0.01, 3*time.Minute, testStoresBesideAppends)
+	w.run(t, "size-reads", 0.01, 3*time.Minute, testReadsBesideAppends)
+	w.run(t, "size-starved", 0.01, 3*time.Minute, testStarvedChmod)
+	w.run(t, "links", 0.005, 3*time.Minute, testLinkBesideStat)
 }
 
 // runDivided runs the world's share of the tests that have many cases or rounds.

@@ -17,5 +17,12 @@ func TestMain(m *testing.M) {
 		fmt.Println("DONE")
 		return
 	}
+	if path := os.Getenv(starvedVariable); path != "" {
+		if err := chmodWhileStarved(path); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
 	harness.Main(m)
 }

@@ -166,7 +166,7 @@ var observations = []observation{
 	{name: "O_DIRECT read", look: func(v *view) string { return content(readFile(v.path("f"), unix.O_DIRECT)) }},
 	{name: "sendfile", look: func(v *view) string {
 		_ = unix.Fstat(v.fd, new(unix.Stat_t)) // or the kernel sends what it knows to be there
-		return content(sent(v.fd))
+		return content(sent(v.fd, 0))
 	}},
 	{name: "seek to the end", look: func(v *view) string {
 		n, err := unix.Seek(v.fd, 0, unix.SEEK_END)
@@ -215,14 +215,14 @@ var observations = []observation{
 	{name: "access", look: func(v *view) string { return fmt.Sprint(unix.Access(v.path("f"), unix.X_OK)) }},
 }
 
-// sent is what sendfile sends of a file.
-func sent(fd int) ([]byte, error) {
+// sent is what sendfile sends of a file, from off on.
+func sent(fd int, off int64) ([]byte, error) {
 	to, err := unix.MemfdCreate("sent", unix.MFD_CLOEXEC)
 	if err != nil {
 		return nil, err
 	}
 	defer unix.Close(to)
-	if _, err := unix.Sendfile(to, fd, new(int64), 64<<10); err != nil {
+	if _, err := unix.Sendfile(to, fd, &off, 64<<10); err != nil {
 		return nil, err
 	}
 	buf := make([]byte, 64<<10)
@@ -423,7 +423,7 @@ func (w *world) testThinMatrix(t *testing.T, dirs []string) {
 
 func allChanges() []change { return append(changes[:len(changes):len(changes)], lockChanges...) }
 func allObservations() []observation {
-	return append(observations[:len(observations):len(observations)], lockObservations...)
+	return slices.Concat(observations, lockObservations, observationsAfterSetAttr())
 }
 
 // draw makes one case in its own directory on two of the mounts: which of them does what, how large the file is, whether B can write,

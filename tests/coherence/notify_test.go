@@ -21,6 +21,7 @@ func TestNotify(t *testing.T) {
 	w.run(t, "tmpfs", 0.01, 3*time.Minute, testMountBelow)
 	w.run(t, "unlinked", 0.04, 3*time.Minute, testUnlinked)
 	w.run(t, "mappedappend", 0.005, 3*time.Minute, testAppendBesideMapping)
+	w.runSizes(t)
 	w.run(t, "matrix", 0.4, 3*time.Minute, w.testMatrix)
 	w.run(t, "racing", 0.4, 3*time.Minute, w.testRacingMatrix)
 	for i, watcher := range watchers {

@@ -1,9 +1,11 @@
 package coherence
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -68,4 +70,56 @@ func testMappedEnd(t *testing.T, dirs []string) {
 	must(t, unix.Fstat(fd, new(unix.Stat_t)))
 	must(t, unix.Msync(page, unix.MS_SYNC))
 	wantContent(t, there, "OL"+oldPart[2:]+addedPart)
+}
+
+// attrCall is a call whose reply brings the kernel a size, or makes it compute one. It leaves a file of the given size
+// as it is.
+type attrCall struct {
+	name string
+	do   func(fd int, size int64) error
+}
+
+var attrCalls = []attrCall{
+	{"fchmod", func(fd int, _ int64) error { return unix.Fchmod(fd, 0o644) }},
+	{"futimens", func(fd int, _ int64) error { return unix.Futimes(fd, nil) }},
+	{"fchown", func(fd int, _ int64) error { return unix.Fchown(fd, os.Getuid(), os.Getgid()) }},
+	{"fallocate", func(fd int, size int64) error { return unix.Fallocate(fd, 0, size-1, 1) }},
+	{"fstat", func(fd int, _ int64) error { return unix.Fstat(fd, new(unix.Stat_t)) }},
+}
+
+// growingCalls extend the file to the given size.
+var growingCalls = []attrCall{
+	{"growing ftruncate", unix.Ftruncate},
+	{"growing fallocate", func(fd int, size int64) error { return unix.Fallocate(fd, 0, 0, size) }},
+	{"write beyond the end", func(fd int, size int64) error { return pwrite(fd, "\x00", size-1) }},
+}
+
+// testCallsAfterGrowth: a page holds bytes that another mount has added. No call may turn them into zeros, as current
+// kernels do from their own old size on.
+func testCallsAfterGrowth(t *testing.T, dirs []string) {
+	for padding, calls := range map[int][]attrCall{0: attrCalls, 10: growingCalls} {
+		for _, call := range calls {
+			t.Run(call.name, func(t *testing.T) { testCallAfterGrowth(t, dirs, call, padding) })
+		}
+	}
+}
+
+func testCallAfterGrowth(t *testing.T, dirs []string, call attrCall, padding int) {
+	fd, there := grownElsewhere(t, dirs, 0)
+	defer func() { must(t, errors.Join(unix.Close(fd), os.Remove(there))) }()
+	page, err := unix.Mmap(fd, 0, 4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	must(t, err)
+	defer func() { must(t, unix.Munmap(page)) }()
+	want := "O" + oldPart[1:] + addedPart + strings.Repeat("\x00", padding)
+
+	page[0] = 'O'
+	must(t, call.do(fd, int64(len(want))))
+	if got := string(page[:len(want)]); got != want {
+		t.Errorf("the mapping shows %q, want %q", got, want)
+	}
+	if got, err := sent(fd, 0); string(got) != want {
+		t.Errorf("sendfile sends %q, %v; want %q", got, err, want)
+	}
+	must(t, unix.Msync(page, unix.MS_SYNC))
+	wantContent(t, there, want)
 }

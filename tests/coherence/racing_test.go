@@ -34,13 +34,17 @@ type racingPair struct {
 	// localWriter: another task of the reading mount keeps overwriting the first byte. Each of its writes makes the
 	// kernel discard the attribute replies that are under way.
 	localWriter bool
+	// localSetAttr: another task of the reading mount keeps setting the access time. Each of its replies sets the
+	// kernel's size.
+	localSetAttr bool
 
 	history history
 	done    atomic.Bool
 }
 
 func (p *racingPair) String() string {
-	return fmt.Sprintf("%s against %s (local writer: %v)", p.probe.name, p.change.name, p.localWriter)
+	return fmt.Sprintf("%s against %s (local writer: %v, local setattr: %v)",
+		p.probe.name, p.change.name, p.localWriter, p.localSetAttr)
 }
 
 var racingStart = fileState{size: racingBytes, to: racingBytes, fill: 'f', probe: 100, mode: 0o600, links: 1, xattr: 'a'}
@@ -54,6 +58,9 @@ func racingPairs() (pairs []*racingPair) {
 			pairs = append(pairs, &racingPair{change: change, probe: probe})
 			if change.grows && (probe.name == "read" || probe.name == "seek to the end") {
 				pairs = append(pairs, &racingPair{change: change, probe: probe, localWriter: true})
+			}
+			if change.grows && (probe.readsData || probe.name == "seek to the end") {
+				pairs = append(pairs, &racingPair{change: change, probe: probe, localSetAttr: true})
 			}
 		}
 	}
@@ -99,7 +106,10 @@ func (p *racingPair) run(t *testing.T, writerDir, readerDir string, seed int64) 
 	defer p.done.Store(true)
 	if p.localWriter {
 		fd := openUntilEnd(t, r.path("f"), unix.O_WRONLY)
-		wg.Go(func() { p.overwriteLocally(t, fd) })
+		wg.Go(func() { p.repeat(t, func() error { return pwrite(fd, string(racingStart.fill), 0) }) })
+	}
+	if p.localSetAttr {
+		wg.Go(func() { p.repeat(t, func() error { return setAtime(r.fd) }) })
 	}
 	wg.Go(func() { p.write(t, w, rand.New(rand.NewSource(seed))) })
 	pace := rand.New(rand.NewSource(-seed))
@@ -124,9 +134,9 @@ func (p *racingPair) write(t *testing.T, w *racingWriter, pace *rand.Rand) {
 	}
 }
 
-func (p *racingPair) overwriteLocally(t *testing.T, fd int) {
+func (p *racingPair) repeat(t *testing.T, step func() error) {
 	for !p.done.Load() {
-		if err := pwrite(fd, string(racingStart.fill), 0); err != nil {
+		if err := step(); err != nil {
 			t.Error(err)
 			return
 		}
