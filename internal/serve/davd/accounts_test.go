@@ -58,6 +58,8 @@ func TestHousehold(t *testing.T) {
 	t.Run("a streamed search", h.testAStreamedSearch)
 	t.Run("searches are limited", h.testSearchesAreLimited)
 	t.Run("thumbnails", h.testThumbnails)
+	t.Run("copies keep dates", h.testCopiesKeepDates)
+	t.Run("dates outside a format's range", h.testDatesOutsideAFormatsRange)
 	t.Run("snapshots", h.testSnapshots)
 	t.Run("renamed folders", h.testRenamedFolders)
 	t.Run("a folder's private past", h.testAFoldersPrivatePast)

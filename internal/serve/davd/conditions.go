@@ -155,7 +155,7 @@ func (q *request) checkConditions() error {
 			return tag == "*" || tag == etag(current)
 		})
 	}
-	modified := err == nil && !since.IsZero() && current.ModTime().Truncate(time.Second).After(since)
+	modified := err == nil && !since.IsZero() && httpModTime(current).Truncate(time.Second).After(since)
 	if match != "" && !matches(match) || match == "" && modified || matches(strings.ReplaceAll(noneMatch, "W/", "")) {
 		return errChanged
 	}

@@ -1,9 +1,11 @@
 package davd
 
 import (
+	"cmp"
 	"os"
 	"path"
 	"syscall"
+	"time"
 
 	"dfs/posixclient"
 )
@@ -34,11 +36,11 @@ func (r *replacement) publishStaged() error {
 	return nil
 }
 
-// copy makes the new name to. It copies symbolic links as links, and skips devices.
+// copy makes the new name to, with the date of its source. It copies symbolic links as links, and skips devices.
 func (r *replacement) copy(from, to string, source os.FileInfo) error {
 	switch source.Mode().Type() {
 	case 0:
-		return r.copyFile(from, &upload{path: to, mode: source.Mode().Perm(), mtime: r.restoredTime(source)})
+		return r.copyFile(from, &upload{path: to, mode: source.Mode().Perm()})
 	case os.ModeDir:
 		return r.copyDir(from, to, source)
 	case os.ModeSymlink:
@@ -46,11 +48,15 @@ func (r *replacement) copy(from, to string, source os.FileInfo) error {
 		if err != nil {
 			return err
 		}
-		return r.Files.Symlink(target, to)
+		if err := r.Files.Symlink(target, to); err != nil {
+			return err
+		}
+		return r.Files.Lchtimes(to, time.Now(), source.ModTime())
 	}
 	return nil
 }
 
+// copyFile keeps the date, unless u has one.
 func (t *transfer) copyFile(from string, u *upload) error {
 	f, err := t.Files.Open(from, os.O_RDONLY, 0)
 	if err != nil {
@@ -60,6 +66,11 @@ func (t *transfer) copyFile(from string, u *upload) error {
 	if u.properties, err = readProperties(t.Files, from); err != nil {
 		return err
 	}
+	source, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	u.mtime = cmp.Or(u.mtime, new(source.ModTime()))
 	u.q = t.request
 	u.isCopy = true
 	_, err = u.run(f)
@@ -73,16 +84,16 @@ func (r *replacement) copyDir(from, to string, source os.FileInfo) error {
 	if err := r.Files.Mkdir(to, source.Mode().Perm()|0o700); err != nil {
 		return err
 	}
-	if err := r.copyProperties(from, to); err != nil || !r.deep {
+	err := r.copyProperties(from, to)
+	if err == nil && r.deep {
+		err = r.eachEntry(from, func(entry os.FileInfo) error {
+			return r.copy(path.Join(from, entry.Name()), path.Join(to, entry.Name()), entry)
+		})
+	}
+	if err != nil {
 		return err
 	}
-	err := r.eachEntry(from, func(entry os.FileInfo) error {
-		return r.copy(path.Join(from, entry.Name()), path.Join(to, entry.Name()), entry)
-	})
-	if mtime := r.restoredTime(source); mtime != nil && err == nil {
-		return r.Files.Chtimes(to, *mtime, *mtime)
-	}
-	return err
+	return r.Files.Chtimes(to, time.Now(), source.ModTime())
 }
 
 func (t *transfer) copyProperties(from, to string) error {

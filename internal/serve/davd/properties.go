@@ -125,7 +125,7 @@ func textProperty(name xml.Name, text string) *node {
 	return &node{name: name, children: []*node{{text: text}}}
 }
 
-func modified(stat os.FileInfo) string { return stat.ModTime().UTC().Format(http.TimeFormat) }
+func modified(stat os.FileInfo) string { return httpModTime(stat).UTC().Format(http.TimeFormat) }
 
 func inode(i os.FileInfo) uint64 {
 	stat, _ := posixclient.StatOf(i)

@@ -41,8 +41,7 @@ func (t *transfer) run() error {
 	case t.source.IsDir() || oldIsDir:
 		return (&replacement{transfer: t, kept: map[string]bool{}, staged: map[string]string{}}).run()
 	case !t.isMove:
-		mtime := cmp.Or(t.mtime, t.restoredTime(t.source))
-		return t.copyFile(t.from, &upload{path: t.to, mode: t.source.Mode().Perm(), mtime: mtime, replace: t.overwrite})
+		return t.copyFile(t.from, &upload{path: t.to, mode: t.source.Mode().Perm(), mtime: t.mtime, replace: t.overwrite})
 	case t.overwrite:
 		return t.move(t.from, t.to, 0)
 	}

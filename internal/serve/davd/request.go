@@ -185,6 +185,6 @@ func (q *request) get() error {
 	q.out.Header().Set("ETag", etag(stat))
 	q.out.Header().Set("Content-Type", contentType(q.path))
 	q.out.Header().Set("Content-Disposition", "attachment")
-	http.ServeContent(q.out, q.http, "", stat.ModTime(), io.NewSectionReader(content, 0, stat.Size()))
+	http.ServeContent(q.out, q.http, "", httpModTime(stat), io.NewSectionReader(content, 0, stat.Size()))
 	return nil
 }

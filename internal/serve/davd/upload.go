@@ -142,7 +142,7 @@ func (u *upload) run(content io.Reader) (os.FileInfo, error) {
 	if err := u.publish(); err != nil {
 		return nil, err
 	}
-	if u.mtime != nil {
+	if u.mtime != nil && u.q.http.Header.Get(mtimeHeader) != "" {
 		u.q.out.Header().Set(mtimeHeader, "accepted")
 	}
 	return stat, nil

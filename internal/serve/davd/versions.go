@@ -190,11 +190,3 @@ func hasSameEntries(a, b os.FileInfo) bool {
 
 // isTemporary recognises the names that a share uses during an upload or a move.
 func isTemporary(name string) bool { return strings.HasPrefix(name, ".dfs-") }
-
-// restoredTime returns the time for a copy of source. What an account restores from a snapshot keeps its time.
-func (t *transfer) restoredTime(source os.FileInfo) *time.Time {
-	if !t.user.IsAccount() || !contains(virtualTree, t.from) {
-		return nil
-	}
-	return new(source.ModTime())
-}

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 )
 
 const (
@@ -185,7 +186,7 @@ type zipWriter struct {
 }
 
 func (z zipWriter) create(name string, stat os.FileInfo) (io.Writer, error) {
-	header := &zip.FileHeader{Name: name, Modified: stat.ModTime(), Method: zip.Deflate}
+	header := zipHeader(name, stat.ModTime())
 	header.SetMode(stat.Mode() & (os.ModeDir | os.ModePerm))
 	return z.archive.CreateHeader(header)
 }
@@ -220,7 +221,7 @@ func (z zipWriter) addOmissions(names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	to, err := z.archive.Create(omissionsName)
+	to, err := z.archive.CreateHeader(zipHeader(omissionsName, time.Now()))
 	if err != nil {
 		return err
 	}

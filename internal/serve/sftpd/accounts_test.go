@@ -42,6 +42,7 @@ func TestHousehold(t *testing.T) {
 	t.Run("relative paths begin in the home", h.testRelativePathsBeginInTheHome)
 	t.Run("a missing home keeps nobody out", h.testAMissingHomeKeepsNobodyOut)
 	t.Run("keyboard-interactive", h.testKeyboardInteractive)
+	t.Run("dates outside the range", h.testDatesOutsideTheRange)
 	t.Run("old devices", h.testOldDevices)
 	t.Run("the trash is hidden and unused", h.testTheTrashIsHiddenAndUnused)
 }
@@ -221,4 +222,30 @@ func (h *household) testTheTrashIsHiddenAndUnused(t *testing.T) {
 			}
 		}
 	}
+}
+
+func (h *household) testDatesOutsideTheRange(t *testing.T) {
+	client, err := h.share(t, false).logIn(t, ssh.ClientConfig{})
+	must(t, err)
+	const name = "/anna/ages/file"
+	must(t, client.Mkdir("/anna/ages"))
+	f, err := client.Create(name)
+	must(t, err)
+	for seconds, want := range map[int64]int64{-1: 0, 1e9: 1e9, 1 << 31: 1 << 31, 1 << 32: 1<<32 - 1} {
+		must(t, h.Homes.Chtimes(name, time.Unix(seconds, 0), time.Unix(seconds, 0)))
+		infos, err := client.ReadDir("/anna/ages")
+		must(t, err)
+		for _, stat := range []func(string) (os.FileInfo, error){client.Stat, client.Lstat,
+			func(string) (os.FileInfo, error) { return f.Stat() }} {
+			info, err := stat(name)
+			must(t, err)
+			infos = append(infos, info)
+		}
+		for i, info := range infos {
+			if got := info.ModTime().Unix(); got != want || info.Sys().(*sftp.FileStat).UID == 0 {
+				t.Errorf("call %d turns the time %d into %+v, want %d", i, seconds, info.Sys(), want)
+			}
+		}
+	}
+	must(t, f.Close())
 }

@@ -8,8 +8,14 @@ import (
 
 	"github.com/pkg/sftp"
 
+	"dfs/internal/serve"
 	"dfs/posixclient"
 )
+
+// sentInfo has a time that SFTP can hold.
+type sentInfo struct{ os.FileInfo }
+
+func (i sentInfo) ModTime() time.Time { return serve.Unix32.Nearest(i.FileInfo.ModTime()) }
 
 // attrSetter is an open file or a namedFile.
 type attrSetter interface {

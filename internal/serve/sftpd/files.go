@@ -56,6 +56,9 @@ func (f *file) Close() error {
 // ListAt ignores the offset, because SFTP reads a directory only in order.
 func (f *file) ListAt(list []os.FileInfo, _ int64) (int, error) {
 	page, err := f.user.ReadDir(f.File, len(list))
+	for i, info := range page {
+		page[i] = sentInfo{info}
+	}
 	return copy(list, page), err
 }
 
@@ -198,7 +201,7 @@ func (s *session) Lstat(*sftp.Request) (sftp.ListerAt, error) {
 type statResult []os.FileInfo
 
 func listOne(info os.FileInfo, err error) (sftp.ListerAt, error) {
-	return statResult{info}, refusal(err)
+	return statResult{sentInfo{info}}, refusal(err)
 }
 
 func (r statResult) ListAt(list []os.FileInfo, _ int64) (int, error) { return copy(list, r), io.EOF }
