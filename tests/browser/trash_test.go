@@ -77,3 +77,28 @@ func testTrashWithoutRoom(u user) {
 	}
 	u.lists(t, "shared/private")
 }
+
+func testPhotosInTheTrash(u user) {
+	t := u.T
+	defer u.become("anna")
+	u.addUser(t, "finn", "8M")
+	names := []string{"Album", "IMG_2.jpg", "IMG_9.jpg", "IMG_10.jpg", "img_11.jpg", "Zoo.jpg"}
+	u.write(t, "finn/Album/", "")
+	for i, name := range names[1:] {
+		u.write(t, "finn/"+name, landscape(t, i))
+	}
+	u.mount.Sync()
+	u.Run("snapshot", "create", "photos")
+	u.become("finn")
+	u.press("Select Album", "Select all", "Delete", "Delete")
+	u.Await("#notice", "Deleted")
+	u.press("More", "Restore from snapshots")
+	u.awaitNames(dialog+" li .name", names)
+	u.inspect("deleted-sorted")
+	u.press("Close", "Trash")
+	u.in("/#trash")
+	for _, name := range names[1:] {
+		u.awaitThumbnail(name)
+	}
+	u.inspect("trash-photos")
+}

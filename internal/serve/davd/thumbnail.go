@@ -1,6 +1,7 @@
 package davd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"dfs/internal/serve/thumbnail"
+	"dfs/internal/serve/trash"
 	"dfs/posixclient"
 )
 
@@ -29,9 +31,21 @@ func (f pictureFile) Version() (thumbnail.Version, error) {
 	return thumbnail.Version{Inode: liveInode(info), Size: info.Size(), CtimeNanos: stat.Ctime.UnixNano()}, nil
 }
 
+// openPicture opens the request's path, or the entry of its trash whose id the query has.
+func (q *request) openPicture() (f *posixclient.File, err error) {
+	if q.http.URL.Query().Get("thumbnail") == "" {
+		return q.Files.Open(q.path, os.O_RDONLY, 0)
+	}
+	err = q.withEntry("thumbnail", func(_ context.Context, bin trash.Trash, key string) (err error) {
+		f, err = bin.OpenEntry(key)
+		return err
+	})
+	return f, err
+}
+
 // thumbnail opens the picture first, because only that checks the user's permission.
 func (q *request) thumbnail() error {
-	f, err := q.Files.Open(q.path, os.O_RDONLY, 0)
+	f, err := q.openPicture()
 	if err != nil {
 		return err
 	}

@@ -68,3 +68,34 @@ func (h *household) testThumbnails(t *testing.T) {
 	anna.send(http.StatusConflict, "GET /anna/?thumbnail", "")
 	anna.send(http.StatusNotFound, "GET /anna/missing.jpg?thumbnail", "")
 }
+
+func (h *household) testThumbnailsInTheTrash(t *testing.T, v visitor) {
+	ben := h.visit(t, "ben")
+	trashPicture := func(name string, mode os.FileMode) string {
+		must(t, v.Files.WriteFile(name, greyGIF(t, 8), mode))
+		must(t, h.Homes.Chmod(name, mode))
+		entry := v.trash(name)
+		line := "GET /" + entry.Top + "/?thumbnail=" + entry.ID
+		if config, _, err := image.DecodeConfig(v.send(http.StatusOK, line, "").Body); err != nil || config.Width != 8 {
+			t.Errorf("%s has a thumbnail of %d pixels: %v", name, config.Width, err)
+		}
+		return line
+	}
+	ben.send(http.StatusOK, trashPicture("/shared/open.gif", 0o660), "")
+	private := trashPicture("/shared/private.gif", 0o600)
+	ben.send(http.StatusForbidden, private, "")
+	ben.send(http.StatusForbidden, private, "", "If-None-Match: "+v.send(http.StatusOK, private, "").Header().Get("ETag"))
+	own := trashPicture("/pictures1/own.gif", 0o644)
+	ben.send(http.StatusNotFound, own, "")
+	ben.send(http.StatusNotFound, strings.Replace(own, "pictures1", "shared", 1), "")
+	must(t, v.Files.Mkdir("/shared/restricted", 0o700))
+	must(t, h.Homes.Chmod("/shared/restricted", 0o700))
+	ben.send(http.StatusNotFound, trashPicture("/shared/restricted/readable.gif", 0o664), "")
+
+	must(t, v.Files.WriteFile("/pictures1/live.gif", greyGIF(t, 8), 0o600))
+	must(t, v.Files.Symlink("/pictures1/live.gif", "/shared/link.gif"))
+	v.send(http.StatusNotFound, "GET /shared/?thumbnail="+v.trash("/shared/link.gif").ID, "")
+	v.send(http.StatusBadRequest, "GET /pictures1/?thumbnail="+idOfKey("../../live.gif"), "")
+	v.send(http.StatusConflict, "GET /shared/?thumbnail="+v.trash("/shared/restricted").ID, "")
+	must(t, h.Homes.RemoveAll(v.trashDir("/shared")))
+}

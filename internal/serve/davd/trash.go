@@ -175,15 +175,15 @@ func (q *request) listTrash() error {
 	return json.NewEncoder(q.out).Encode(reply)
 }
 
-// withEntry calls change with the entry whose id is the value of a key of the query.
-func (q *request) withEntry(action string, change func(ctx context.Context, bin trash.Trash, key string) error) error {
+// withEntry calls use with the entry whose id is the value of a key of the query.
+func (q *request) withEntry(action string, use func(ctx context.Context, bin trash.Trash, key string) error) error {
 	key, err := base64.RawURLEncoding.DecodeString(q.http.URL.Query().Get(action))
 	if err != nil || !trash.IsKey(string(key)) {
 		return refusal{http.StatusBadRequest, "this is not the id of an entry of the trash"}
 	}
 	bin, err := q.openTrash()
 	if err == nil {
-		err = change(context.WithoutCancel(q.http.Context()), bin, string(key))
+		err = use(context.WithoutCancel(q.http.Context()), bin, string(key))
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		return errNotInTrash

@@ -27,6 +27,7 @@ func (h *household) testTrash(t *testing.T) {
 		"partial": h.testAPartialCopy, "recent": h.testARecentChangeKeepsAnEntry, "during": h.testChangesDuringAnExpiry,
 		"resumed": h.testChangesAfterAnInterruptedPurge, "links": h.testLinksAndClosedFoldersExpire,
 		"beside": h.testAnExpiryBesideAPurge, "arriving": h.testAnUploadThatContinuesDuringItsExpiry,
+		"pictures": h.testThumbnailsInTheTrash,
 	} {
 		t.Run(name, func(t *testing.T) {
 			h.Add(t, name+"1")

@@ -62,6 +62,11 @@ func entryPath(key string) string { return path.Join(filesDir, key) }
 // sharePath returns an entry's path in the share.
 func (t Trash) sharePath(key string) string { return t.Path() + entryPath(key) }
 
+// OpenEntry opens an entry for reading, if its own permissions let the account. It follows no symbolic link.
+func (t Trash) OpenEntry(key string) (*posixclient.File, error) {
+	return t.Files.Open(entryPath(key), os.O_RDONLY|posixclient.OpenNoFollow, 0)
+}
+
 // Added is a new entry, with the trash that has it.
 type Added struct {
 	In  Trash

@@ -35,7 +35,7 @@ function rename(entry) {
   input.setSelectionRange(0, old.length - (entry.isFolder ? 0 : extensionOf(old).length));
   const form = { title: `Rename ${quoted(entry.name)}`, body: [el("label", {}, "New name", input)], choices: ["Rename"] };
   return askAndChange(form, async () => {
-    const name = input.value === old ? entry.name : checkedName(input.value);
+    const name = input.value === old ? entry.name : checkedName(input.value, entry.name);
     if (name === entry.name) return { notice: "" };
     await transfer("MOVE", entry, [...entry.folder, name]);
     return { notice: `Renamed to ${quoted(name)}.`, focusPath: [...entry.folder, name] };

@@ -77,13 +77,31 @@ export function freeName({ name, isFolder }, label, taken) {
   return name;
 }
 
-/** Returns a typed name without the spaces around it, or throws. @param {string} typed */
-export function checkedName(typed) {
-  const name = typed.trim();
-  if (!name) throw new Error("Type a name.");
-  if (name.includes("/")) throw new Error("A name cannot contain a slash (/).");
-  if (name === "." || name === "..") throw new Error("A name cannot be “.” or “..”.");
-  if (visible(name) !== name) throw new Error("A name cannot contain control characters.");
+/**
+ * Reverses visible for an edited name. Only the escapes that stood for a character of the old name become one again.
+ * @param {string} edited @param {string} old
+ */
+function withCharactersOf(edited, old) {
+  const escapes = /\\u[\da-f]{4}|\\x[\dA-F]{2}/g;
+  const escapeOrCharacter = new RegExp(`${escapes.source}|.`, "gsu"); // the old name may have an escape as its text
+  const unused = [...old.match(escapeOrCharacter) ?? []];
+  return edited.replace(escapes, (text) => {
+    const index = unused.findIndex((part) => visible(part) === text);
+    return index < 0 ? text : unused.splice(index, 1)[0];
+  });
+}
+
+/**
+ * Returns a typed name without the spaces around it, or throws.
+ * @param {string} typed @param {string} old the name with which the field began, before visible
+ */
+export function checkedName(typed, old = "") {
+  const text = typed.trim();
+  if (!text) throw new Error("Type a name.");
+  if (text.includes("/")) throw new Error("A name cannot contain a slash (/).");
+  if (text === "." || text === "..") throw new Error("A name cannot be “.” or “..”.");
+  if (visible(text) !== text) throw new Error("A name cannot contain control characters.");
+  const name = withCharactersOf(text, old);
   if (byteLength(name) > nameBytesMax) throw new Error(`This name is too long. The limit is ${nameBytesMax} bytes.`);
   return name;
 }

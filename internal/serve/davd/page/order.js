@@ -29,7 +29,7 @@ function setPreference(key, value) {
 
 const collator = new Intl.Collator(undefined, { numeric: true });
 
-/** Sorts in place: folders first, and "2" before "10". @param {Entry[]} entries */
+/** Sorts in place: folders first, and "2" before "10". @template {Entry} E @param {E[]} entries */
 export function sortEntries(entries) {
   const { compare } = collator;
   entries.sort((a, b) => (a.name < b.name ? -1 : 1)); // nearly the right order, which saves most calls of the slow collator

@@ -46,7 +46,7 @@ function drawEntry(entry, { layout, open, openMenu }) {
   const box = el("input.pick", { type: "checkbox", tabIndex: -1 }); // the keyboard selects with Space on the link
   box.setAttribute("aria-label", visible(`Select ${entry.name}`));
   const tile = el("span.tile", {}, icon(kindOf(entry)));
-  if (layout !== "list" && !entry.trashed) showThumbnail(tile, entry);
+  if (layout !== "list") showThumbnail(tile, entry);
   const content = [tile, drawLabel(entry, layout)];
   return el("li", {}, box,
     entry.trashed ? el("a", { tabIndex: 0 }, ...content) : link(urlOf(entry), () => open(entry), ...content),

@@ -1,4 +1,5 @@
 // Loads the thumbnails on the screen, and then those near it. A tile keeps its icon until its thumbnail has come.
+import { folderURL } from "./names.js";
 import { urlOf } from "./server.js";
 
 /** @import { Entry } from "./server.js" */
@@ -82,6 +83,8 @@ addEventListener("pageshow", loadNearestThumbnails);
 /** Replaces a tile's content by the entry's thumbnail, if it has one. @param {Element} tile @param {Entry} entry */
 export function showThumbnail(tile, entry) {
   if (!isPhoto(entry) || entry.size === 0) return;
-  thumbnailURLs.set(tile, `${urlOf(entry)}?thumbnail&v=${entry.modified}-${entry.size}`);
+  const { trashed } = entry;
+  const url = trashed ? `${folderURL([trashed.top])}?thumbnail=${trashed.id}` : `${urlOf(entry)}?thumbnail`;
+  thumbnailURLs.set(tile, `${url}&v=${entry.modified}-${entry.size}`);
   tileObserver.observe(tile);
 }

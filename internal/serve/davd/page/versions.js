@@ -4,6 +4,7 @@ import { button, bytes, el, fill, fillInBatches, icon, messageOf, moment, quoted
 import { copyUnderFreeName, deletedEntries, earlierVersions, list } from "./server.js";
 import { alertLine, notify, openDialog, report, whileBusy } from "./dialog.js";
 import { downloadEntry, isViewable, kindOf, view } from "./viewer.js";
+import { sortEntries } from "./order.js";
 import { canChange, load, shown } from "./folder.js";
 
 /** @import { Path } from "./names.js" */
@@ -65,7 +66,7 @@ export const showVersions = (file) => showSearch({
 export const showDeleted = () => showSearch({
   title: `Restore from snapshots of ${quoted(titleOf(shown.path))}`,
   folder: shown.path,
-  search: deletedEntries(shown.path),
+  search: deletedEntries(shown.path).then((found) => ({ ...found, versions: sortEntries(found.versions) })),
   none: "No snapshot has a file that is missing from this folder.",
   hint: "These were deleted or moved away. Restore copies one back from a snapshot.",
   describe: ({ name, isFolder, size }) => [name, `${isFolder ? "Folder" : bytes(size)} · last seen `],
