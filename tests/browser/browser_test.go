@@ -54,6 +54,8 @@ func TestFileManager(t *testing.T) {
 	u.scenario("interrupted upload", testInterruptedUpload)
 	u.scenario("late cancellation", testLateCancellation)
 	u.scenario("unreliable proxy", testUnreliableProxy)
+	u.scenario("cloudflare errors", testCloudflareErrors)
+	u.scenario("implausible times", testImplausibleTimes)
 	u.scenario("reload", testReload)
 	u.scenario("reload halfway", testReloadHalfway)
 	u.scenario("edit while waiting", testEditWhileWaiting)

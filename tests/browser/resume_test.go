@@ -284,3 +284,27 @@ func testFolderAndUndo(u user) {
 	u.holds(t, "anna/folder/trip/a.txt", "old")
 	u.holds(t, "anna/folder/trip/film.bin", "old film")
 }
+
+// testCloudflareErrors has a proxy that replies with one of its own statuses to each upload's first request.
+func testCloudflareErrors(u user) {
+	t := u.T
+	u.write(t, "anna/cloudflare/", "")
+	var status atomic.Int64
+	u = u.behind(func(w http.ResponseWriter, r *http.Request, share http.Handler) {
+		if r.Method == http.MethodGet || status.Load() == 0 {
+			share.ServeHTTP(w, r)
+		} else {
+			refuse(w, r, int(status.Swap(0)))
+		}
+	})
+	u.visit("/anna/cloudflare")
+	for name, code := range map[string]int64{"a.txt": 520, "b.txt": 524, "c.txt": 530} {
+		status.Store(code)
+		u.Choose(local(t, name, name))
+		u.uploaded("Uploaded 1 file")
+		u.holds(t, "anna/cloudflare/"+name, name)
+	}
+	status.Store(524)
+	u.press("Actions for a.txt", "Delete", "Delete")
+	u.Await(dialog, "may have been deleted")
+}

@@ -60,6 +60,7 @@ func TestHousehold(t *testing.T) {
 	t.Run("thumbnails", h.testThumbnails)
 	t.Run("copies keep dates", h.testCopiesKeepDates)
 	t.Run("dates outside a format's range", h.testDatesOutsideAFormatsRange)
+	t.Run("the digest of a file", h.testDigestOfAFile)
 	t.Run("snapshots", h.testSnapshots)
 	t.Run("renamed folders", h.testRenamedFolders)
 	t.Run("a folder's private past", h.testAFoldersPrivatePast)

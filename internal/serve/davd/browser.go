@@ -20,6 +20,7 @@ var views = map[string]func(*request) error{
 	"busy":     (*request).busy,
 	"state":    (*request).fileState,
 	"digest":   (*request).digestOfUpload,
+	"sha256":   (*request).digestOfFile,
 	"versions": asWalk((*request).versions),
 	"deleted":  asWalk((*request).deleted),
 	"trash":    (*request).listTrash,

@@ -139,20 +139,35 @@ func (q *request) makeUnfinished(name string, size int64) (_ unfinished, err err
 }
 
 func (q *request) digestOfUpload() error {
-	name, nameErr := q.unfinishedName("digest")
+	return q.sendDigest(func() (*posixclient.File, error) {
+		name, err := q.unfinishedName("digest")
+		if err != nil {
+			return nil, err
+		}
+		u, err := q.findUnfinished(name)
+		if err != nil {
+			return nil, err
+		}
+		return u.open(os.O_RDONLY)
+	})
+}
+
+// digestOfFile lets the page find out whether a file is there already, if its time does not tell.
+func (q *request) digestOfFile() error {
+	return q.sendDigest(func() (*posixclient.File, error) { return q.Files.Open(q.path, os.O_RDONLY, 0) })
+}
+
+// sendDigest replies with the SHA-256 of the range that the query names.
+func (q *request) sendDigest(open func() (*posixclient.File, error)) error {
 	at, atErr := q.byteCount("at")
 	size, sizeErr := q.byteCount("size")
-	if err := cmp.Or(nameErr, atErr, sizeErr); err != nil {
+	if err := cmp.Or(atErr, sizeErr); err != nil {
 		return err
 	}
 	if size > digestBytesMax {
 		return refusal{http.StatusBadRequest, "a digest covers at most 16 MiB"}
 	}
-	u, err := q.findUnfinished(name)
-	if err != nil {
-		return err
-	}
-	f, err := u.open(os.O_RDONLY)
+	f, err := open()
 	if err != nil {
 		return err
 	}

@@ -339,3 +339,16 @@ func (h *household) testPartsExpire(t *testing.T) {
 	bens.post(http.StatusNoContent, "discard", "")
 	wantNames(1)
 }
+
+func (h *household) testDigestOfAFile(t *testing.T) {
+	anna, ben := h.visit(t, "anna"), h.visit(t, "ben")
+	must(t, anna.Files.WriteFile("/anna/digested", []byte("0abc4"), 0o600))
+	const line = "GET /anna/digested?sha256&at=1&size=3"
+	if got, want := decode[string](anna, http.StatusOK, line), fmt.Sprintf("%x", sha256.Sum256([]byte("abc"))); got != want {
+		t.Errorf("the digest is %s, want %s", got, want)
+	}
+	ben.send(http.StatusForbidden, line, "")
+	anna.send(http.StatusBadRequest, "GET /anna/digested?sha256&at=-1&size=3", "")
+	anna.send(http.StatusBadRequest, "GET /anna/digested?sha256&at=0&size=99999999", "")
+	anna.send(http.StatusNotFound, "GET /anna/missing?sha256&at=0&size=3", "")
+}

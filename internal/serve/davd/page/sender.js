@@ -6,7 +6,8 @@
 // Firefox goes on reading a file that was edited after it was chosen. So an upload that has continued after a failure is
 // compared once more before it gets its name.
 import { fileURL } from "./names.js";
-import { awaitIdle, Failure, modifiedOf, request, stateOf, statusOf } from "./server.js";
+import { awaitIdle, Failure, getJSON, request, stateOf, statusOf } from "./server.js";
+import { dateOf } from "./dates.js";
 import { mayPass, mebibyte } from "./uplink.js";
 
 /**
@@ -48,10 +49,6 @@ export const forgetOldUploadIDs = () => withIDStorage((storage) => {
   }
 });
 
-/** @param {FileLook | null | undefined} entry @param {File} file */
-export const looksLike = (entry, file) =>
-  entry?.isFolder === false && entry.size === file.size && entry.modified === modifiedOf(file);
-
 const changedLocally = () => new Error("This file was changed or removed on your device, or cannot be read. Choose it again.");
 
 /** These must be chosen again, because a File keeps its old size. @type {WeakSet<File>} */
@@ -61,6 +58,34 @@ const editedFiles = new WeakSet();
 const readLocal = (slice) => slice.arrayBuffer().catch(() => {
   throw changedLocally();
 });
+
+/**
+ * Compares a range of a stored file with the local one.
+ * @param {File} file @param {number} at @param {number} size @param {(range: string) => Promise<unknown>} askForDigest
+ */
+async function rangeMatches(file, at, size, askForDigest) {
+  const ours = readLocal(file.slice(at, at + size)).then(sha256Of);
+  const digests = await Promise.all([askForDigest(`at=${at}&size=${size}`), ours]);
+  return digests[0] === digests[1];
+}
+
+/**
+ * Returns whether a path has the local file. Unless their times show that, it compares the bytes of files of one size.
+ * @param {File} file @param {Path} path @param {FileLook | null} stored @param {(url: string) => Promise<unknown>} get
+ */
+export async function isStoredAt(file, path, stored, get) {
+  if (!stored || stored.isFolder || stored.size !== file.size) return false;
+  const { seconds, tellsVersions } = dateOf(file);
+  if (tellsVersions && stored.modified === seconds) return true;
+  const askForDigest = (/** @type {string} */ range) => get(`${fileURL(path)}?sha256&${range}`).catch((error) => {
+    const isUnreadable = [403, 404, 409].includes(statusOf(error));
+    if (!isUnreadable) throw error;
+  });
+  for (let at = 0; at < file.size; at += comparedBytes) {
+    if (!(await rangeMatches(file, at, Math.min(comparedBytes, file.size - at), askForDigest))) return false;
+  }
+  return true;
+}
 
 /** An upload may have succeeded in spite of this error. */
 export class Unconfirmed extends Error {}
@@ -141,21 +166,30 @@ export class Sender {
     return /** @type {FileState | null} */ (await this.#link.askJSON("GET", `${fileURL(this.#path)}?state`));
   }
 
+  /** @param {FileState | null} state of the path @param {(url: string) => Promise<unknown>} get */
+  async #isOurs(state, get) {
+    const isToBeReplaced = state?.etag === this.#conditions["If-Match"];
+    return !isToBeReplaced && isStoredAt(this.#file, this.#path, state, get);
+  }
+
   /** The bytes in transit can complete an upload that was cancelled. */
   async #arrivesAnyway() {
     const unconfirmed = new Unconfirmed("The upload was cancelled. Check whether the file has arrived.");
     if (!(await awaitIdle(this.#path))) throw unconfirmed;
-    const state = await stateOf(this.#path, AbortSignal.timeout(cleanUpMillis)).catch(() => {
-      throw unconfirmed;
-    });
-    if (looksLike(state, this.#file)) return true;
+    const signal = AbortSignal.timeout(cleanUpMillis);
+    const hasArrived = await stateOf(this.#path, signal)
+      .then((state) => this.#isOurs(state, (url) => getJSON(url, signal)))
+      .catch(() => {
+        throw unconfirmed;
+      });
+    if (hasArrived) return true;
     if (this.sentBytes === this.#file.size) throw unconfirmed; // a proxy may still forward the request
     return false;
   }
 
   /** A reply may have been lost. The request also shows that the share is back, before any bytes are sent again. */
   async #hasArrived() {
-    const hasArrived = looksLike(await this.#readState(), this.#file);
+    const hasArrived = await this.#isOurs(await this.#readState(), (url) => this.#link.askJSON("GET", url));
     if (hasArrived) await this.discard(); // another tab may have been faster
     return hasArrived;
   }
@@ -212,7 +246,7 @@ export class Sender {
 
   /** Gives the file its name. @param {string} method @param {string} url @param {File} [body] */
   async #publish(method, url, body) {
-    const headers = { ...this.#conditions, "X-OC-Mtime": String(modifiedOf(this.#file)) };
+    const headers = { ...this.#conditions, "X-OC-Mtime": String(dateOf(this.#file).seconds) };
     this.#bodyBytes = body?.size ?? 0;
     try {
       const reply = await this.#link.send(method, url, { body, headers, onprogress: (sent) => this.#report(sent) });
@@ -247,9 +281,8 @@ export class Sender {
   async #nextRangeMatches(stored) {
     const at = this.#matchingBytes;
     const size = Math.min(comparedBytes, stored - at);
-    const [theirs, ours] = await Promise.all([this.#link.askJSON("GET", `${this.#url("digest")}&at=${at}&size=${size}`),
-      readLocal(this.#file.slice(at, at + size)).then(sha256Of)]);
-    if (theirs !== ours) return false;
+    const askForDigest = (/** @type {string} */ range) => this.#link.askJSON("GET", `${this.#url("digest")}&${range}`);
+    if (!(await rangeMatches(this.#file, at, size, askForDigest))) return false;
     this.#matchingBytes = at + size;
     return true;
   }

@@ -28,7 +28,11 @@ export class Failure extends Error {
 export const statusOf = (error) => (error instanceof Failure ? error.status : NaN);
 
 /** Returns whether a request may have taken effect in spite of this error. @param {unknown} error */
-export const hasUnknownOutcome = (error) => [0, 502, 503, 504].includes(statusOf(error));
+export function hasUnknownOutcome(error) {
+  const status = statusOf(error);
+  const isCloudflares = status >= 520 && status <= 530; // where other proxies reply with 502 or 504
+  return isCloudflares || [0, 502, 503, 504].includes(status);
+}
 
 /** @type {Record<number, string>} */
 const explanations = {
@@ -181,6 +185,3 @@ export const probe = (url) => request("HEAD", url, {}, {
   413: "This folder has too many files for one zip. Download its subfolders one by one.",
   429: "Two of your zips or searches are running. Try again when one has finished.",
 });
-
-/** @param {File} file @returns {number} seconds since 1970 */
-export const modifiedOf = (file) => Math.max(0, Math.floor(file.lastModified / 1000));

@@ -1,5 +1,5 @@
 // Carries the requests of uploads. It bounds the bytes in flight, aborts a request that stalls, and repeats what may pass later.
-import { Failure, failureOf, statusOf } from "./server.js";
+import { Failure, failureOf, hasUnknownOutcome, statusOf } from "./server.js";
 
 /** @typedef {{body?: Blob, headers?: Record<string, string>, onprogress?: (sentBytes: number) => void}} UplinkOptions */
 
@@ -10,11 +10,11 @@ const pauseMillisMax = 5000;
 const firstStallMillis = 20000;
 const stallMillisMax = 80000;
 
-// 0 is a lost link. With 410 and 416, the share has another state of an unfinished upload than the page expects.
-const passingStatuses = [0, 408, 410, 416, 502, 503, 504];
+// With 410 and 416, the share has another state of an unfinished upload than the page expects.
+const passingRefusals = [408, 410, 416];
 
 /** @param {unknown} error */
-export const mayPass = (error) => passingStatuses.includes(statusOf(error));
+export const mayPass = (error) => hasUnknownOutcome(error) || passingRefusals.includes(statusOf(error));
 
 /** @param {XMLHttpRequest} xhr */
 function failureOfReply(xhr) {

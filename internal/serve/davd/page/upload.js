@@ -1,13 +1,14 @@
 // Uploads several files at once, asks about names that are taken, and shows the progress and the problems.
 import { freeName, titleOf } from "./names.js";
 import { bytes, count, el, fill, find, findOf, messageOf, moment, quoted } from "./text.js";
-import { Failure, list, makeFolder, modifiedOf, statusOf } from "./server.js";
+import { Failure, list, makeFolder, statusOf } from "./server.js";
 import { ask, notify, report } from "./dialog.js";
 import { load, shown } from "./folder.js";
 import { undoFor } from "./changes.js";
 import { revertReplacements } from "./deletion.js";
 import { Uplink } from "./uplink.js";
-import { forgetOldUploadIDs, looksLike, Sender, Unconfirmed } from "./sender.js";
+import { dateOf } from "./dates.js";
+import { forgetOldUploadIDs, isStoredAt, Sender, Unconfirmed } from "./sender.js";
 
 /**
  * @import { Path } from "./names.js"
@@ -82,9 +83,10 @@ async function askAboutConflict(file, old) {
   const choices = old.isFolder ? ["Keep both"] : ["Keep both", "Replace"];
   const group = /** @type {Group} */ (batch.groups.get(file));
   if ([...choices, "Skip"].includes(group.choiceForAll)) return group.choiceForAll;
+  const date = dateOf(file);
   const comparison = el("dl", {},
     el("dt", {}, "Existing"), el("dd", {}, old.isFolder ? "A folder" : bytes(old.size), el("small", {}, moment(old.modified))),
-    el("dt", {}, "New"), el("dd", {}, bytes(file.size), el("small", {}, moment(modifiedOf(file)))));
+    el("dt", {}, "New"), el("dd", {}, bytes(file.size), el("small", {}, date.isOwn ? moment(date.seconds) : "Date unknown")));
   const forAll = el("input", { type: "checkbox" });
   const hasMore = batch.files.ended + 1 < batch.files.total;
   const body = [comparison, hasMore && el("label.check", {}, forAll, "Do the same for the other files")];
@@ -108,16 +110,31 @@ function explainUploadFailure(error, file, isNameTaken) {
 }
 
 /**
+ * Returns "" if the folder has the file already, under its name or one that "Keep both" has given it.
+ * @param {File} file @param {Entry} wanted @param {Entries} entries
+ */
+async function freeNameUnlessStored(file, wanted, entries) {
+  const get = (/** @type {string} */ url) => batch.link.persist(() => batch.link.askJSON("GET", url));
+  const namesOfOthers = new Set();
+  for (;;) {
+    const name = freeName(wanted, "new", namesOfOthers);
+    const stored = entries.get(name);
+    if (!stored) return name;
+    if (await isStoredAt(file, [...wanted.folder, stored.name], stored, get)) return "";
+    namesOfOthers.add(name);
+  }
+}
+
+/**
  * Chooses the name, and sends the file.
  * @param {File} file @param {Path} path @param {Sender} sender @returns {Promise<boolean>} whether it was sent
  */
 async function storeFile(file, path, sender) {
   const folder = path.slice(0, -1);
-  const wanted = { name: titleOf(path), folder, isFolder: false, size: file.size, modified: modifiedOf(file) };
+  const wanted = { name: titleOf(path), folder, isFolder: false, size: file.size, modified: dateOf(file).seconds };
   const entries = await entriesAtDestination(folder, false);
-  const otherFiles = { has: (/** @type {string} */ name) => entries.has(name) && !looksLike(entries.get(name), file) };
-  const freeOrOwnName = freeName(wanted, "new", otherFiles);
-  if (entries.has(freeOrOwnName)) {
+  const unusedName = await freeNameUnlessStored(file, wanted, entries);
+  if (!unusedName) {
     batch.files.present++;
     return false;
   }
@@ -128,7 +145,7 @@ async function storeFile(file, path, sender) {
     return false;
   }
   const replaces = choice === "Replace";
-  const name = old && replaces ? old.name : freeOrOwnName;
+  const name = old && replaces ? old.name : unusedName;
   const isStored = await sender.store([...folder, name], replaces).catch((error) => {
     throw explainUploadFailure(error, file, Boolean(old));
   });
@@ -269,6 +286,7 @@ export function upload(uploads) {
   for (const next of uploads) {
     batch.uploads.push(next);
     if (!next.file) continue;
+    dateOf(next.file); // its turn may come hours later
     batch.groups.set(next.file, group);
     batch.files.total++;
     batch.bytes.total += next.file.size;
