@@ -13,6 +13,7 @@ import (
 	"dfs/internal/serve"
 	"dfs/internal/serve/trash"
 	"dfs/internal/testing/accounttest"
+	"dfs/internal/testing/tier"
 	"dfs/posixclient"
 )
 
@@ -136,6 +137,7 @@ func (c *hookedContext) Err() error {
 }
 
 func (h *household) testChangesDuringAnExpiry(t *testing.T, v visitor) {
+	tier.Slow(t)
 	for what, change := range scannerChanges {
 		for step := 1; ; step++ {
 			s := h.trashScans(v)
