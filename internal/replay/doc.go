@@ -39,8 +39,7 @@
 //     milliseconds before the event. Such a descriptor then shows "(deleted)" in /proc, getcwd fails for a moment, or a
 //     mount there is detached.
 //   - A change gets only IN_ATTRIB if this mount has made the name again since, or if owedMax exact events are waiting.
-//   - An executable in use gets its IN_CLOSE_WRITE late. A file in use whose size changes all the time may get IN_ATTRIB
-//     instead of IN_MODIFY.
+//   - An executable in use gets its IN_CLOSE_WRITE late.
 //   - IN_CLOSE_WRITE is left out while this mount is writing the file. IN_OPEN comes just before it.
 //   - A file with several names has its events under the one that its writer has looked up or made last.
 //   - Names that begin with .dfs-webdav- or .dfs-unfinished- have no events, except for directories and special files.
