@@ -40,6 +40,9 @@ edit fs/revoke.go 'n.data.Invalidate()' 'if !PLANTED { @ }'
 plant revoke-keeps-kernel-pages fs TestRevokeDropsWrittenPages
 edit fs/internal/pagecoherence/revoke.go 'if f.pages.Load() && f.losesPages(to)' '@ && !PLANTED'
 
+plant size-not-raised fs TestRepliesRaiseTheSizeFirst
+edit fs/internal/pagecoherence/size.go 'if matters && r.Kind != Needed' '@ && !PLANTED'
+
 # Late lock grants and releases are ignored.
 plant late-grant-obeyed lockserver TestLateGrantAndRevokeIgnored
 edit lockserver/clerk_revoke.go 'if g.Number <= c.newest' '@ && !PLANTED'

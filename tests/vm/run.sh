@@ -3,6 +3,8 @@
 #
 #   STEPS       what runs: some of "coherence", "notify", "9p", "encryption" and "service" (default all)
 #   COHERENCE   the -run pattern of the coherence tests (default: TestMounts and TestRaces)
+#   RACE_SECONDS  the duration of each race on sizes and links
+#   KERNEL      a directory with another vmlinuz, and an initrd.img that loads its modules for virtio, ext4 and FUSE
 #   MINUTES     the limit for the guest (default: 35)
 #   MIRROR      the Debian mirror of the base image
 #   HOLD=1      after a failure the guest stays up, with a root shell at the socket out/vm/shell
@@ -39,6 +41,7 @@ done
 cp tests/vm/guest.sh $payload/start
 cp tests/vm/encryption.sh $payload/
 printf 'steps=%q\ncoherence=%q\nhold=%q\n' "$steps" "${COHERENCE:-^(TestMounts|TestRaces)\$}" "${HOLD:-}" >$payload/settings
+printf 'export DFS_RACE_SECONDS=%q\n' "${RACE_SECONDS:-}" >>$payload/settings
 mkfs.ext4 -q -d $payload $payload.img 512M >/dev/null
 
 # Without the TSC, each reading of the clock is a system call and an access to an emulated device.
@@ -49,7 +52,8 @@ fast+=' systemd.mask=e2scrub_reap.service systemd.mask=getty.target udev.childre
 : >$out/test.log
 timeout --foreground "${MINUTES:-35}m" qemu-system-x86_64 -accel tcg -cpu Westmere -icount shift=2 -m 2G \
 	-nodefaults -display none -nic none -device virtio-rng-pci \
-	-kernel $base/vmlinuz -initrd $base/initrd.img -append "root=/dev/vda rw console=ttyS0 quiet $fast systemd.debug_shell=ttyS2" \
+	-kernel "${KERNEL:-$base}/vmlinuz" -initrd "${KERNEL:-$base}/initrd.img" \
+	-append "root=/dev/vda rw console=ttyS0 quiet $fast systemd.debug_shell=ttyS2" \
 	-drive file=$base/root.img,format=raw,if=virtio,snapshot=on -drive file=$payload.img,format=raw,if=virtio,readonly=on \
 	-serial file:$out/console.log -serial file:$out/test.log -serial unix:$out/shell,server=on,wait=off </dev/null &
 guest=$!
