@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The step of story.sh for Samba and NFS on top of a mount. They run on box4, which is only a client.
+# The steps of story.sh for servers on top of a mount. They run on box4, which is only a client.
 
 servers_reply() {
 	on box4 "smbclient //127.0.0.1/shared -U root%$password -c 'get note -' | grep hello" &&
@@ -26,4 +26,41 @@ step_recipes() {
 	power_on box1 box2 box3
 	eventually servers_reply
 	power_off box4
+}
+
+# add_media_server installs a service that lists its folder once, at its start.
+add_media_server() {
+	cat >"$out/run/box4/etc/systemd/system/minidlna.service" <<-'UNIT'
+		[Service]
+		User=media
+		RuntimeDirectory=minidlna
+		ExecStart=sh -c 'ls /srv/photos >/run/minidlna/listed; exec sleep infinity'
+		[Install]
+		WantedBy=multi-user.target
+	UNIT
+	on box4 'useradd --system media'
+}
+
+photos_are_served() { on box4 'mountpoint /mnt/shared && mountpoint /srv/photos && grep beach /run/minidlna/listed'; }
+
+step_watching() {
+	say "the recipe for a media server"
+	local page=docs/guides/watching.md text
+	on desk 'mkdir -p /mnt/dfs/home/shared/Photos && touch /mnt/dfs/home/shared/Photos/beach && sync /mnt/dfs'
+	install_system box4
+	power_on box4
+	on box4 "apt install ./dfs_*.deb && dfs login $(on box1 'dfs token create --role mount')"
+	add_media_server
+	command_lines $page | grep _netdev >>"$out/run/box4/etc/fstab"
+	for text in 'sudo mount' groupadd 'sed ' 'sudo install' 'systemctl enable'; do type_line $page "$text" box4; done
+	eventually photos_are_served
+
+	say "after a power cut, its machine boots long before the nodes"
+	pull_plug box4 box1 box2 box3
+	power_on box4
+	eventually on box4 'journalctl --boot --unit mnt-shared.mount | grep "Failed to mount"'
+	power_on box1 box2 box3
+	eventually photos_are_served
+	power_off box4
+	on desk 'rm -r /mnt/dfs/home'
 }
