@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
 	"dfs/internal/node"
+	"dfs/internal/node/issuer"
 	"dfs/internal/node/unlock"
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
@@ -44,7 +46,7 @@ func openStore(ctx context.Context, opt *node.Options, configured *config.Config
 		if err != nil {
 			return err
 		}
-		err = awaitUnlock(ctx, *opt)
+		err = awaitUnlock(ctx, *opt, configured)
 		stopHTTP()
 		if err != nil {
 			return err
@@ -57,11 +59,17 @@ func openStore(ctx context.Context, opt *node.Options, configured *config.Config
 }
 
 // awaitUnlock counts as ready for systemd, like a node without a majority. So it holds up no boot, and is not killed.
-func awaitUnlock(ctx context.Context, opt node.Options) error {
-	const next = "start another member, or run dfs unlock"
+func awaitUnlock(ctx context.Context, opt node.Options, configured *config.Config) error {
+	next := "start another member, or run dfs unlock"
+	if len(configured.FormerAddresses()) > 0 {
+		next += "; if the other members have new addresses too, see: dfs node move --help"
+	}
 	opt.Logger.Warn("the store is locked", "data", opt.Data, "next", next)
+	var renewing sync.WaitGroup
+	defer renewing.Wait()
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
+	renewing.Go(func() { issuer.RenewWhileLocked(waiting, opt.Credentials, opt.Logger) })
 	health := systemd.Health{Summary: fmt.Sprintf("node %s is locked: %s", opt.ID, next)}
 	go systemd.SuperviseWait(waiting, func() systemd.Health { return health }, opt.Logger)
 	if err := opt.Unlocker.Await(ctx, opt.Listen); err != nil {

@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/auth/pki"
 	"dfs/internal/auth/vault"
+	"dfs/internal/client/enrol"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -68,9 +70,13 @@ func (s *site) newRecoveryKey() {
 
 // oldConfiguration needs a checkpoint that is older than the new recovery key.
 func (s *site) oldConfiguration() {
+	s.a.run("kill -STOP $(cat /run/dfs.pid)", "")
+	s.a.expireCertificates()
 	s.a.run("cp /var/lib/old-roster.json /etc/dfs/credentials/roster.json && sync -f /var/lib", "")
 	cutPower(s.nodes...)
 	s.a.PowerOn(s.t)
+	stayLocked(s.a)
+	s.a.fails("dfs status", "is locked.*dfs unlock")
 	s.a.run(typed(s.key)+"dfs unlock", "")
 	s.a.Await(s.t, "dfs encryption status", "a +store +encrypted, unlocked .*another recovery key")
 	time.Sleep(unlockTime)
@@ -79,6 +85,22 @@ func (s *site) oldConfiguration() {
 	s.checkHealthy()
 	s.awaitNothingLeft()
 	s.a.run(typed(s.key)+"dfs unlock --check", "key is right\\.")
+}
+
+// expireCertificates gives a member the certificates that it would have had two years ago.
+func (b *box) expireCertificates() {
+	dir := b.Path("/etc/dfs/credentials")
+	ca, err := pki.LoadCA(dir)
+	must(b.t, err)
+	for _, dir := range []string{dir, enrol.AdminDir(dir)} {
+		creds, err := pki.LoadCredentials(dir)
+		must(b.t, err)
+		m := creds.Material()
+		m.Certificate, err = ca.Issue(creds.Identity(), m.Key.Public(),
+			pki.IssueOptions{Now: time.Now().AddDate(-2, 0, 0), Voucher: pki.VoucherOf(m.Certificate)})
+		must(b.t, err)
+		must(b.t, creds.Replace(m))
+	}
 }
 
 // disksOnADesk takes the disks of a to a machine that has no configuration, and reaches no member.
@@ -147,6 +169,7 @@ func (s *site) manualMode() {
 
 func (s *site) newAddressesInManualMode() {
 	s.bootAtNewAddresses()
+	s.b.fails("dfs status", "1 of 3 nodes.*run dfs unlock.*dfs node move "+s.b.Address)
 	s.b.run(typed(s.key)+"dfs unlock", "")
 	s.moveAll(s.b)
 	s.checkHealthy()

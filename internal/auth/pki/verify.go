@@ -101,7 +101,8 @@ func (p Peer) CheckDates(now time.Time) error {
 		return nil
 	case p.Role == RoleNode:
 		return errors.New(errors.KindPermission, "the certificate of %s expired at %s, and the clock says %s: "+
-			"%w here or there (see timedatectl); if not, restart that node, which renews its own certificate",
+			"%w here or there (see timedatectl); if not, restart that node, which renews its own certificate; "+
+			"if its log says that it is locked, run dfs unlock there",
 			p.Identity, format(cert.NotAfter), format(now), ErrClock)
 	}
 	return errors.New(errors.KindPermission,

@@ -51,6 +51,16 @@ func (c *Config) ownAddress() []string {
 	return nil
 }
 
+// FormerAddresses returns the members' addresses as this machine has last seen them, if its own member has another
+// address by now. Otherwise it returns nil.
+func (c *Config) FormerAddresses() []string {
+	own, members := c.ownAddress(), c.rememberedMembers()
+	if len(own) == 0 || containsAddress(members, own[0]) {
+		return nil
+	}
+	return members
+}
+
 // rememberedMembers reads the cache. A missing or damaged one counts as empty.
 func (c *Config) rememberedMembers() []string {
 	text, err := readFile(filepath.Join(c.CredentialsDir(), membersFile))

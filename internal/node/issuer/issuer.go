@@ -82,9 +82,8 @@ func Open(opt Options) (*Issuer, error) {
 	if i.keys, err = openKeyring(opt.Credentials, known, opt.Log); err != nil {
 		return nil, err
 	}
-	if own := i.keys.authority().Cluster(); own != known.Cluster || own != opt.Credentials.Identity().Cluster {
-		return nil, errors.New(errors.KindForeign, "the files in %s belong to different clusters: "+
-			"repeat the dfs init or dfs join that was interrupted", opt.Credentials.Dir())
+	if err := i.keys.checkCluster(known); err != nil {
+		return nil, err
 	}
 	if err := i.keys.reissue(known.Trust, time.Now()); err != nil {
 		i.log.Error("cannot renew this node's certificates", "error", err)

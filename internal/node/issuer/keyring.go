@@ -49,6 +49,15 @@ func openKeyring(node *pki.Credentials, known *roster.Roster, log *slog.Logger) 
 // authority returns the newest CA whose key this node has.
 func (k *keyring) authority() *pki.CA { return k.ca.Load() }
 
+// checkCluster fails unless the CA, the node's certificate and the roster are of one cluster.
+func (k *keyring) checkCluster(known *roster.Roster) error {
+	if own := k.authority().Cluster(); own != known.Cluster || own != k.node.Identity().Cluster {
+		return errors.New(errors.KindForeign, "the files in %s belong to different clusters: "+
+			"repeat the dfs init or dfs join that was interrupted", k.node.Dir())
+	}
+	return nil
+}
+
 // reissue renews the node's certificates that are due, or that an earlier CA has signed.
 func (k *keyring) reissue(trust roster.Trust, now time.Time) error {
 	k.mu.Lock()

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"fmt"
 	"slices"
 
 	"dfs/admin"
@@ -38,8 +39,28 @@ func AddLocalEncryption(s *admin.Status, c *config.Config) {
 	if r.Encryption.Manual {
 		e.Mode = admin.ModeManual
 	}
-	if s.Verdict == admin.Down && i >= 0 && e.Mode == admin.ModeManual {
+	if s.Verdict == admin.Down && i >= 0 {
+		adviseLocked(s, s.Nodes[i], c.FormerAddresses())
+	}
+}
+
+// adviseLocked corrects the verdict for a cluster without a running member, with what only the machine of a locked
+// member knows. former is empty unless that member has a new address. The verdict has then counted it twice.
+func adviseLocked(s *admin.Status, own admin.Node, former []string) {
+	isManual := s.Encryption.Mode == admin.ModeManual
+	if isManual {
 		s.Next = "run dfs unlock on this machine; the other members follow once they run"
+	}
+	mayAllHaveMoved := len(former) > 1 && !slices.ContainsFunc(s.Nodes, func(n admin.Node) bool {
+		return n.State != admin.StateSilent && n.Address != own.Address
+	})
+	if !mayAllHaveMoved {
+		return
+	}
+	s.Cause = fmt.Sprintf("no leader: 1 of %d nodes answer; node %s is locked, and has a new address", len(former), own.ID)
+	s.Next = "with the other members running, run here: dfs node move " + own.Address + ",… with their present addresses added"
+	if isManual {
+		s.Next = "run dfs unlock on this machine; then, " + s.Next
 	}
 }
 

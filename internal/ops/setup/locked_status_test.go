@@ -28,3 +28,27 @@ func TestLockedMemberSuppliesItsNameAndTheMode(t *testing.T) {
 		}
 	}
 }
+
+func TestLockedMemberAtANewAddress(t *testing.T) {
+	node := mustInit(t, newOptions(t))
+	old := []string{"10.0.0.1:7470", "10.0.0.2:7470", "10.0.0.3:7470"}
+	must(t, node.Config.RememberMembers(old))
+	r, err := roster.Load(node.Config.CredentialsDir())
+	must(t, err)
+	for _, isManual := range []bool{false, true} {
+		r.Encryption = &roster.Encryption{Recovery: "age1x", Manual: isManual}
+		must(t, r.Save(node.Config.CredentialsDir()))
+		s := &admin.Status{Verdict: admin.Down, Cause: "no leader: 1 of 4 nodes answer", Next: "start another member",
+			Encryption: &admin.Encryption{Directories: make([]admin.Directory, 4)},
+			Nodes:      []admin.Node{{Address: node.Address, State: admin.StateLocked}}}
+		for _, addr := range old {
+			s.Nodes = append(s.Nodes, admin.Node{Address: addr, State: admin.StateSilent})
+		}
+		AddLocalEncryption(s, node.Config)
+		isRight := strings.Contains(s.Cause, "1 of 3 nodes") && strings.Contains(s.Next, "dfs node move "+node.Address) &&
+			strings.HasPrefix(s.Next, "run dfs unlock") == isManual
+		if !isRight {
+			t.Errorf("manual is %t: %s", isManual, s.Summary())
+		}
+	}
+}
