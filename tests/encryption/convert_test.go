@@ -2,6 +2,7 @@ package encryption
 
 import (
 	"bytes"
+	"regexp"
 	"testing"
 
 	"dfs/internal/auth/vault"
@@ -32,7 +33,9 @@ func TestConversion(t *testing.T) {
 	desk.run("dfs login "+s.a.token("mount")+" && dfs mount /mnt/dfs && mkdir /mnt/dfs/written", "")
 	desk.run(writer, "")
 
+	s.b.run(addJob, "")
 	s.step("the members", s.convertMembers)
+	s.step("the backup job", s.restoreJob)
 	s.step("the pool disks", s.convertPoolDisks)
 	s.awaitNothingLeft()
 	desk.run("cat writer.log && test ! -s writer.log && rm writing", "")
@@ -51,6 +54,16 @@ func TestConversion(t *testing.T) {
 	s.checkHealthy()
 	s.checkFiles(s.a)
 	desk.run("dfs mount /mnt/dfs && "+checkWritten+" && dfs umount /mnt/dfs", "")
+}
+
+const addJob = "dfs backup init --recipient $(dfs backup keygen key) /var/lib/backups && " +
+	"dfs backup job add night /var/lib/backups --keep-daily 7 && dfs backup job run night"
+
+// restoreJob pastes the command that status names. The job's credentials have gone with the old store.
+func (s *site) restoreJob() {
+	s.b.Await(s.t, "dfs status", "lost the job's credentials")
+	command := regexp.MustCompile(`dfs backup job add --.*`).FindString(s.b.run("dfs status", "--keep-daily 7"))
+	s.b.run(command+" && dfs backup job run night", "")
 }
 
 const newPoolDisk = "/mnt/disk2"

@@ -65,6 +65,9 @@ func jobWarnings(f *Figures, now time.Time) (warnings []Warning) {
 				Cause: "backup job " + j.Name + " " + cause, Next: next})
 		}
 		switch {
+		case j.HasLostCredentials():
+			warn(WarnJobFailed, fmt.Sprintf("cannot run (%s): node %s %s", good, j.Node, backupjob.LostCredentials),
+				"on node "+j.Node+", with the target's credentials at hand, run: "+f.Commands.addJob(j))
 		case j.Error != "":
 			warn(WarnJobFailed, fmt.Sprintf("has failed (%s): %s", good, j.Error), "remove that cause, and "+next)
 		case j.Overdue(now) && j.Running:

@@ -1,10 +1,13 @@
 package verdict
 
 import (
+	"fmt"
 	"strings"
+	"time"
 
 	"dfs/internal/base/advice"
 	"dfs/internal/base/escape"
+	"dfs/internal/client/backupjob"
 )
 
 const joinWithToken = "dfs join TOKEN, after dfs token create --role node"
@@ -59,6 +62,37 @@ func (c Commands) resumePool() string { return c.Line("fsck") + ", and then " + 
 
 func (c Commands) runJob(name string) string {
 	return c.Line("backup job run " + escape.ShellWord(name))
+}
+
+// addJob returns the command that adds a job again, with the settings that it has.
+func (c Commands) addJob(j backupjob.Job) string {
+	words := []string{"backup job add", "--node", j.Node, "--every", everyText(j.Every())}
+	for _, flag := range [][2]string{
+		{"--at", j.At},
+		{"--keep", fmt.Sprint(j.Keep.Last)},
+		{"--keep-daily", fmt.Sprint(j.Keep.Daily)},
+		{"--keep-weekly", fmt.Sprint(j.Keep.Weekly)},
+		{"--keep-monthly", fmt.Sprint(j.Keep.Monthly)},
+		{"--keep-yearly", fmt.Sprint(j.Keep.Yearly)},
+		{"--limit-rate", fmt.Sprint(j.BytesPerSecond)},
+		{"--read-back", string(j.ReadBack)},
+	} {
+		if value := flag[1]; value != "" && value != "0" {
+			words = append(words, flag[0], value)
+		}
+	}
+	if j.AllowForeign {
+		words = append(words, "--allow-foreign")
+	}
+	return c.Line(strings.Join(words, " "), escape.ShellWord(j.Name), escape.ShellWord(j.Target))
+}
+
+// everyText is the value of --every.
+func everyText(every time.Duration) string {
+	if every%day == 0 {
+		return fmt.Sprintf("%dd", every/day)
+	}
+	return every.String()
 }
 
 // removeSnapshots gives a command of its own to each name that might be taken for a flag or for the cluster.

@@ -141,6 +141,19 @@ func TestEncryptionVerdict(t *testing.T) {
 	}
 }
 
+func TestJobWithoutCredentialsGetsItsCommand(t *testing.T) {
+	c := newEncryptedCluster()
+	c.jobs = jobWithDigest("0a")
+	c.jobs[0].Error = "node a has lost the job's credentials, so repeat dfs backup job add: no such file"
+	c.jobs[0].Settings = backupjob.Settings{Name: "night", Target: "/my backups", EverySeconds: 2 * 24 * 60 * 60, At: "03:00",
+		Keep: backupjob.Retention{Last: 2, Monthly: 6}, BytesPerSecond: 1 << 20, ReadBack: "new", AllowForeign: true}
+	const want = "dfs backup job add --node a --every 2d --at 03:00 --keep 2 --keep-monthly 6 --limit-rate 1048576 " +
+		"--read-back new --allow-foreign night '/my backups'"
+	if got := c.judge().Warnings; len(got) != 1 || !strings.HasSuffix(got[0].Next, want) {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestDirectories(t *testing.T) {
 	c := newEncryptedCluster()
 	c.lock("b")

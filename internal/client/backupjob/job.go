@@ -22,6 +22,9 @@ const (
 
 const targetBytesMax = 1024
 
+// LostCredentials is part of the Error of a job whose node lacks the credentials, as after it has got a new store.
+const LostCredentials = "has lost the job's credentials"
+
 // Retention has the numbers of backups to keep. The zero value keeps all.
 type Retention struct {
 	Last    int `json:"last,omitempty"`
@@ -149,3 +152,6 @@ func DecodeList(list *jobpb.ListResponse) ([]Job, error) {
 	}
 	return jobs, nil
 }
+
+// HasLostCredentials reports whether the last run has failed for that reason.
+func (j Job) HasLostCredentials() bool { return strings.Contains(j.Error, LostCredentials) }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -77,5 +78,25 @@ func TestAnUnreadableJobKeepsItsEntryAndItsCredentials(t *testing.T) {
 	r.poll()
 	if ids := r.credentialIDs(); len(ids) > 0 {
 		t.Errorf("after the removal, the node has the credentials %q", ids)
+	}
+}
+
+// A member that has got a new store finds its jobs in the catalog, but not their credentials.
+func TestLostCredentialsAreReportedAtOnce(t *testing.T) {
+	r, _ := saved(t)
+	r.Node, r.Worker = "a", struct{ Worker }{}
+	job := backupjob.Job{Settings: nightly, ID: "id", Node: "a", Due: time.Now().Add(time.Hour)}
+	lost := job
+	lost.ID = "lost"
+	_, err := r.loadCredentials(lost.ID)
+	reported := lost
+	reported.Error, reported.Setbacks, reported.Attempted = err.Error(), 1, time.Now()
+	for i, test := range []struct {
+		jobs []backupjob.Job
+		runs int
+	}{{[]backupjob.Job{job}, 0}, {[]backupjob.Job{job, lost}, 1}, {[]backupjob.Job{job, reported}, 0}} {
+		if got := len(r.plan(test.jobs)); got != test.runs {
+			t.Errorf("case %d: %d runs start, want %d", i, got, test.runs)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/client/backupjob"
 )
 
 const (
@@ -42,7 +43,7 @@ func (r *Runner) loadCredentials(id string) ([]byte, error) {
 	}
 	if err != nil {
 		return nil, errors.New(errors.KindAccess,
-			"node %s has lost the job's credentials, so repeat dfs backup job add: %w", r.Node, err)
+			"node %s %s, so repeat dfs backup job add: %w", r.Node, backupjob.LostCredentials, err)
 	}
 	return file.Credentials, nil
 }

@@ -126,13 +126,17 @@ func (r *Runner) plan(jobs []backupjob.Job) (steps []func()) {
 			steps = append(steps, active.cancel)
 		}
 	}
-	for _, id := range r.credentialIDs() {
+	credentialIDs := r.credentialIDs()
+	for _, id := range credentialIDs {
 		if gone(id) {
 			steps = append(steps, func() { r.removeCredentials(id) })
 		}
 	}
 	for _, j := range jobs {
-		if j.Node == r.Node && r.Worker != nil && r.runs[j.Name] == nil && j.ShouldRun(time.Now()) {
+		// Such a run fails at once. So status warns now, and not after a missed backup.
+		hasUnreportedLoss := !slices.Contains(credentialIDs, j.ID) && !j.HasLostCredentials()
+		mayStart := j.Node == r.Node && r.Worker != nil && r.runs[j.Name] == nil
+		if mayStart && (j.ShouldRun(time.Now()) || hasUnreportedLoss) {
 			steps = append(steps, func() { r.start(newTask(j, jobs)) })
 		}
 	}
