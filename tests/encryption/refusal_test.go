@@ -1,6 +1,8 @@
 package encryption
 
 import (
+	"fmt"
+	"path/filepath"
 	"testing"
 
 	"dfs/internal/auth/vault"
@@ -44,6 +46,7 @@ func TestDirectoriesThatCannotBeEncrypted(t *testing.T) {
 	t.Parallel()
 	network := harness.NewNetwork(t, 1)
 	a, b := newBoxWithBadDisks(t, network, "a"), newBoxWithBadDisks(t, network, "b")
+	a.fails("dfs init --encrypt", "tune2fs.*add --data ")
 	a.refuseBadDisks("dfs init --encrypt --data")
 	a.refuseBadDisks("dfs init --encrypt" + withStore + " --disk")
 	a.run("test ! -e /etc/dfs/dfs.yaml && dfs init --encrypt "+vault.AdmitFlag+withStore, "")
@@ -67,4 +70,19 @@ func TestDirectoriesThatCannotBeEncrypted(t *testing.T) {
 	powerOn(a, b)
 	a.awaitUnlocked(store)
 	a.awaitUnlocked(oldExt4)
+
+	a.moveStoreToLargerDevice()
+	a.awaitUnlocked(store)
+	a.run("dfs status --wait-healthy", "")
+}
+
+// moveStoreToLargerDevice follows "Move a store" in docs/guides/encryption.md.
+func (b *box) moveStoreToLargerDevice() {
+	b.run("systemctl stop", "")
+	old, larger := b.Unplug(b.t, store), harness.Image(filepath.Join(b.t.TempDir(), "image"))
+	b.run(fmt.Sprintf("truncate -s 1200M '%s'", larger), "")
+	b.run(fmt.Sprintf("dd if='%s' of='%s' bs=4M conv=fsync,notrunc,sparse && e2fsck -fp '%[2]s' && resize2fs '%[2]s'", old, larger), "")
+	b.Plug(b.t, larger, store)
+	b.wantState(store, vault.Locked)
+	b.run("systemctl restart", "")
 }

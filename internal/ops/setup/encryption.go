@@ -53,6 +53,10 @@ func IsEncrypted(c *config.Config) bool { return EncryptionOf(c) != nil }
 
 // checkEncryption returns the new directories that dfs cannot encrypt. Unless those are allowed, it says why.
 func (p plan) checkEncryption(allowUnencrypted bool) (unsupported []string, _ error) {
+	otherDisk := "mount it at /srv/dfs, and add --data /srv/dfs"
+	if p.isConfigured {
+		otherDisk = "mount it at " + escape.ShellWord(p.data)
+	}
 	dirs := slices.DeleteFunc(slices.Clone(p.disks), func(dir string) bool { return exists(filepath.Join(dir, diskLabelFile)) })
 	if !p.storage { // a storage node's data directory has only the list of its disks
 		dirs = append([]string{p.data}, dirs...)
@@ -61,6 +65,9 @@ func (p plan) checkEncryption(allowUnencrypted bool) (unsupported []string, _ er
 		switch err := vault.CheckSupport(dir); {
 		case errors.Is(err, errors.KindNotSupported) && (allowUnencrypted || isAdmitted(dir)):
 			unsupported = append(unsupported, dir)
+		case errors.Is(err, errors.KindNotSupported) && dir == p.data:
+			return nil, errors.New(errors.KindNotSupported, "%w; or put the store on another disk, whose ext4 has the "+
+				"feature encrypt: %s", err, otherDisk)
 		case err != nil:
 			return nil, err
 		}
@@ -104,7 +111,7 @@ func (n *Node) checkEncryption(allowUnencrypted bool) error {
 	if err := makeDataDir(n.Data); err != nil {
 		return err
 	}
-	unsupported, err := plan{data: n.Data}.checkEncryption(allowUnencrypted)
+	unsupported, err := plan{data: n.Data, isConfigured: true}.checkEncryption(allowUnencrypted)
 	return cmp.Or(err, admit(unsupported))
 }
 

@@ -119,3 +119,14 @@ func TestRunningMemberIsAdmitted(t *testing.T) {
 		t.Errorf("the store is not admitted: %v", err)
 	}
 }
+
+func TestNewStoreIsOfferedAnotherDisk(t *testing.T) {
+	disk, _ := smalldisk.Ext4(t, "16M", "^encrypt")
+	opt := newOptions(t)
+	opt.Data = filepath.Join(disk, "node")
+	opt.ShowRecoveryKey = func(string) error { return nil }
+	_, _, err := Init(t.Context(), opt)
+	if err == nil || !strings.Contains(err.Error(), "add --data ") || !strings.Contains(err.Error(), "tune2fs") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -90,6 +90,8 @@ type plan struct {
 	id, data string
 	disks    []string
 	storage  bool
+	// isConfigured is set for a node that keeps its configuration, and so takes no --data.
+	isConfigured bool
 }
 
 // makePlan fills in the defaults of opt, and checks what it can without the data directory's content.
