@@ -116,10 +116,11 @@ func (c *Client) status(ctx context.Context, withEncryption bool) (*Status, erro
 	}
 	f := replies.Figures(c.seeds)
 	var asks sync.WaitGroup
-	if withEncryption || f.MayBeEncrypted() {
+	withEncryption = withEncryption || f.MayBeEncrypted()
+	if withEncryption {
 		asks.Go(func() { f.MemberStates = c.memberStates(ctx, f) })
 	}
-	c.askLeader(ctx, f)
+	c.askLeader(ctx, f, withEncryption)
 	asks.Wait()
 	f.HostsErr = c.checkHosts(ctx)
 	j := verdict.Judge(f, time.Now())

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -61,5 +62,13 @@ func TestNewClusterIsEncryptedBeforeItHasTheFeature(t *testing.T) {
 		services: func(s *grpc.Server) { encryptionpb.RegisterEncryptionServer(s, new(askedMembers)) }}
 	if s, err := f.dial(t).StatusWithEncryption(t.Context()); err != nil || s.Encryption == nil {
 		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+// The fake has no pool service.
+func TestFailedQuestionAboutPoolDisksIsShown(t *testing.T) {
+	s, _ := statusOfLocked(t, blockstore.FeatureEncryption)
+	if shown, err := json.Marshal(s.Encryption); !strings.Contains(string(shown), `"disks_unknown":true`) {
+		t.Errorf("got %s, %v", shown, err)
 	}
 }

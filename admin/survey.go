@@ -77,7 +77,7 @@ func denial(s verdict.Survey) (err error) {
 
 // askLeader adds the reports of the leader's services to f. It asks once and leaves out what gets no reply, because a
 // status has to work on a cluster in trouble, and with older nodes.
-func (c *Client) askLeader(ctx context.Context, f *verdict.Figures) {
+func (c *Client) askLeader(ctx context.Context, f *verdict.Figures, withEncryption bool) {
 	leader := f.Members.Find(func(n verdict.Node) bool { return n.Replies() && n.Details == f.Leader })
 	if leader == nil {
 		return
@@ -103,14 +103,14 @@ func (c *Client) askLeader(ctx context.Context, f *verdict.Figures) {
 			}
 		})
 	}
-	if f.Leader.ActiveFeatures.Has(blockstore.FeaturePool) || f.MayBeEncrypted() {
+	if f.Leader.ActiveFeatures.Has(blockstore.FeaturePool) || withEncryption {
 		asks.Go(func() {
 			reply, _ := poolpb.NewPoolAdminClient(conn).Status(ctx, &poolpb.StatusRequest{})
 			pool, err := poolOf(reply)
 			if err != nil {
 				return
 			}
-			f.PoolNodes = pool.Nodes
+			f.PoolNodes, f.HasPoolReport = pool.Nodes, true
 			if pool.Enabled {
 				f.Pool = pool
 			}

@@ -93,6 +93,7 @@ const (
 	WarnNoUnlocker   = verdict.WarnNoUnlocker
 	WarnKeyChange    = verdict.WarnKeyChange // its Node is the member that the others wait for
 	WarnKeyUpkeep    = verdict.WarnKeyUpkeep
+	WarnNonMember    = verdict.WarnNonMember // its Subject is the id of a node that has not finished its join
 )
 
 // The kinds of Encryption.Notes.

@@ -17,6 +17,7 @@ import (
 // encryptionWarningKinds are the warnings of dfs status that dfs encryption status repeats.
 var encryptionWarningKinds = []admin.WarningKind{
 	admin.WarnUnencrypted, admin.WarnWrap, admin.WarnNoUnlocker, admin.WarnKeyChange, admin.WarnKeyUpkeep,
+	admin.WarnNonMember,
 }
 
 // encryptionReport is the output of dfs encryption status.
@@ -79,6 +80,10 @@ func encryptionReportOf(s *admin.Status) encryptionReport {
 // unconfirmedWraps warns of each absent or locked directory that may have missed a change of the recovery key.
 // dfs status omits these warnings, because it reports the node or disk already.
 func unconfirmedWraps(e *admin.Encryption) (warnings []admin.Warning) {
+	if e.DisksUnknown {
+		warnings = append(warnings, admin.Warning{Kind: admin.WarnWrap, Cause: "the leader has not reported the pool disks, " +
+			"so they are not listed", Next: "repeat this command, and keep any earlier recovery key until it lists them"})
+	}
 	for _, d := range e.Directories {
 		needsNoKey := d.Encryption == string(vault.Plain) || d.Encryption == string(vault.Admitted)
 		hasCurrentKey := d.Recovery != "" && d.Recovery == e.Recovery
@@ -142,7 +147,7 @@ func encryptionSummary(e *admin.Encryption) string {
 	switch {
 	case has(vault.Plain):
 		return "encryption is enabled, but the conversion is not finished"
-	case has(""): // a directory that is not reported may be plain
+	case has(""), e.DisksUnknown: // a directory that is not reported may be plain
 		text = "encryption is enabled"
 	case has(vault.Admitted):
 		text += ", in part not by dfs"

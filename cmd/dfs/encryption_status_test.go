@@ -61,3 +61,11 @@ func TestEncryptionStatusWarnsOfUnconfirmedRecoveryKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestEncryptionStatusWarnsOfUnlistedDisks(t *testing.T) {
+	e := &admin.Encryption{DisksUnknown: true}
+	got := encryptionReportOf(&admin.Status{Verdict: admin.Healthy, Encryption: e}).Warnings
+	if len(got) != 1 || !strings.Contains(got[0].Cause, "pool disks") || encryptionSummary(e) != "encryption is enabled" {
+		t.Errorf("got %v, and %q", got, encryptionSummary(e))
+	}
+}

@@ -30,6 +30,8 @@ type Encryption struct {
 	Passphrase bool   `json:"passphrase,omitempty"`
 	// Directories lists the members' stores and then, if the leader has reported them, the pool disks.
 	Directories []Directory `json:"directories"`
+	// DisksUnknown says that there is a leader, but that it has not reported the pool disks.
+	DisksUnknown bool `json:"disks_unknown,omitempty"`
 	// Notes lists the limits that the operator may have chosen, and that are therefore no warnings.
 	Notes []Warning `json:"notes,omitempty"`
 	// Unlocks has the latest for each two members, as far as the giver has run since, and replies. The newest is first.
@@ -127,6 +129,7 @@ func encryptionOf(f *Figures) *Encryption {
 		return nil
 	}
 	e := &Encryption{Recovery: settings.GetRecovery(), Passphrase: settings.GetHasPassphrase(), Unlocks: unlocksOf(f)}
+	e.DisksUnknown = f.Leader != nil && !f.HasPoolReport
 	switch {
 	case settings.GetManual():
 		e.Mode = ModeManual

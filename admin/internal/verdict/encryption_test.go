@@ -117,7 +117,10 @@ var encryptionCases = map[string]struct {
 		c.settings.Manual, c.states["a"].Awaits, c.states["b"].Awaits = true, []string{"c"}, []string{"c"}
 	}, `\nkey_change c: a change of keys on a, b waits for node c, which may unlock without the passphrase.*\. start node c\n$`},
 	"a member's problem": {func(c *encryptedCluster) { c.states["a"].Problem = "no space\nmore" }, `\nkey_upkeep a: .*: no space\. .*\n$`},
-	"a slow processor":   {func(c *encryptedCluster) { c.states["a"].SlowCipher = true }, `^healthy.*\nnote: .*node a has no AES.*\n$`},
+	"an abandoned replacement": {func(c *encryptedCluster) {
+		c.states["a"].NonMembers, c.states["b"].NonMembers = []string{"c", "d"}, []string{"d"} // c has just been added
+	}, `^healthy.*\nunlocks_non_member : node d is no member.*run: dfs cert revoke d\n$`},
+	"a slow processor": {func(c *encryptedCluster) { c.states["a"].SlowCipher = true }, `^healthy.*\nnote: .*node a has no AES.*\n$`},
 	"an open repository": {func(c *encryptedCluster) { c.jobs = jobWithDigest("0000") },
 		`^healthy.*\nnote: the repository of backup job night is not encrypted.*\n$`},
 }

@@ -31,6 +31,23 @@ func encryptionWarnings(f *Figures, e *Encryption) []Warning {
 		}
 		warnings = append(warnings, awaitedMember(f, e, n)...)
 	}
+	return append(warnings, unlockedNonMembers(f)...)
+}
+
+// unlockedNonMembers reports the nodes whose join has not ended, and whose stores the members would unlock.
+func unlockedNonMembers(f *Figures) (warnings []Warning) {
+	var ids []string
+	for _, s := range f.MemberStates {
+		ids = append(ids, s.GetNonMembers()...)
+	}
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		if f.Members.WithID(id) == nil {
+			warnings = append(warnings, Warning{Kind: WarnNonMember, Subject: id,
+				Cause: "node " + id + " is no member, but the members still unlock its store",
+				Next:  "finish dfs join on that machine; if you have given that up, run: " + f.Commands.Line("cert revoke", id)})
+		}
+	}
 	return warnings
 }
 

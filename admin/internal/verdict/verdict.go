@@ -44,8 +44,9 @@ type Figures struct {
 	// CannotAnnounce is passed on to admin.Status. Judge ignores it.
 	CannotAnnounce []string
 
-	MemberStates []*encryptionpb.MemberState // of the members that were asked, and have replied
-	PoolNodes    []report.Node               // from the leader, also before the pool is enabled
+	MemberStates  []*encryptionpb.MemberState // of the members that were asked, and have replied
+	PoolNodes     []report.Node               // from the leader, also before the pool is enabled
+	HasPoolReport bool                        // if not, an empty PoolNodes proves nothing
 }
 
 // Judgement is the result of Judge. admin.Status documents its fields.

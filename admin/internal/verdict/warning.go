@@ -61,6 +61,7 @@ const (
 	WarnNoUnlocker   WarningKind = "no_unlocker"
 	WarnKeyChange    WarningKind = "key_change"
 	WarnKeyUpkeep    WarningKind = "key_upkeep"
+	WarnNonMember    WarningKind = "unlocks_non_member"
 
 	NoteAdmitted   WarningKind = "admitted"
 	NoteOneMember  WarningKind = "one_member"

@@ -24,6 +24,7 @@ var warningChecks = map[admin.WarningKind]string{
 	admin.WarnSlowDisk: "disk", admin.WarnSlowLink: "network", admin.WarnCertificate: "certificate",
 	admin.WarnAccount: "accounts", admin.WarnUnencrypted: "encryption", admin.WarnWrap: "encryption",
 	admin.WarnNoUnlocker: "encryption", admin.WarnKeyChange: "encryption", admin.WarnKeyUpkeep: "encryption",
+	admin.WarnNonMember: "encryption",
 }
 
 func checkCluster(ctx context.Context, r *Report, s Subject) {

@@ -76,6 +76,9 @@ func (u *Unlocker) describePeer(state *encryptionpb.MemberState, s situation, pe
 		state.UnlockedBy = append(state.UnlockedBy, peer.Name)
 	}
 	secrets, _ := u.secretsOf(s, peer.Key) // Problem has such an error
+	if !peer.Member && len(secrets) > 0 {
+		state.NonMembers = append(state.NonMembers, peer.Name)
+	}
 	lacksWrap := peer.Member && s.store.IsEncrypted() && !hasWrap
 	hasOldSecret := len(secrets) > 1 || len(secrets) == 1 && secrets[0].place != placeFor(s)
 	if lacksWrap || hasOldSecret {

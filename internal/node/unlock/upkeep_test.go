@@ -56,6 +56,9 @@ func testEarlierPassphrase(s *site) {
 func testUnfinishedReplacement(s *site) {
 	members := []*box{s.a, s.b}
 	s.change(members, func(r *roster.Roster) { r.Named("c").Member = false })
+	if state, err := s.a.State(); !slices.Equal(state.GetNonMembers(), []string{"c"}) {
+		s.t.Errorf("nothing says that a still unlocks c: %v, %v", state, err)
+	}
 	s.pairsUnlock(s.a, s.c)
 	s.a.meets(s.b)
 	s.change(members, s.setManual)

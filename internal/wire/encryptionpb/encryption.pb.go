@@ -181,10 +181,12 @@ type MemberState struct {
 	UnlockedBy []string `protobuf:"bytes,7,rep,name=unlocked_by,json=unlockedBy,proto3" json:"unlocked_by,omitempty"` // members
 	// The members that this one has yet to meet for a new wrap, or to delete an old secret. In manual mode, an old
 	// secret still unlocks without the passphrase.
-	Awaits        []string   `protobuf:"bytes,8,rep,name=awaits,proto3" json:"awaits,omitempty"`
-	Problem       string     `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`                           // why the member cannot keep its wraps or secrets
-	Handouts      []*Handout `protobuf:"bytes,10,rep,name=handouts,proto3" json:"handouts,omitempty"`                        // the newest for each member, since this process started
-	SlowCipher    bool       `protobuf:"varint,11,opt,name=slow_cipher,json=slowCipher,proto3" json:"slow_cipher,omitempty"` // the processor has no AES instructions
+	Awaits     []string   `protobuf:"bytes,8,rep,name=awaits,proto3" json:"awaits,omitempty"`
+	Problem    string     `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`                           // why the member cannot keep its wraps or secrets
+	Handouts   []*Handout `protobuf:"bytes,10,rep,name=handouts,proto3" json:"handouts,omitempty"`                        // the newest for each member, since this process started
+	SlowCipher bool       `protobuf:"varint,11,opt,name=slow_cipher,json=slowCipher,proto3" json:"slow_cipher,omitempty"` // the processor has no AES instructions
+	// The enrolled nodes that are no members, and whose stores this member unlocks: they are joining, or have given up.
+	NonMembers    []string `protobuf:"bytes,12,rep,name=non_members,json=nonMembers,proto3" json:"non_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -294,6 +296,13 @@ func (x *MemberState) GetSlowCipher() bool {
 		return x.SlowCipher
 	}
 	return false
+}
+
+func (x *MemberState) GetNonMembers() []string {
+	if x != nil {
+		return x.NonMembers
+	}
+	return nil
 }
 
 // Handout says that the member has given a locked member its secret.
@@ -495,7 +504,7 @@ const file_encryption_proto_rawDesc = "" +
 	"\bSettings\x12\x1a\n" +
 	"\brecovery\x18\x01 \x01(\tR\brecovery\x12\x16\n" +
 	"\x06manual\x18\x02 \x01(\bR\x06manual\x12%\n" +
-	"\x0ehas_passphrase\x18\x03 \x01(\bR\rhasPassphrase\"\xf4\x02\n" +
+	"\x0ehas_passphrase\x18\x03 \x01(\bR\rhasPassphrase\"\x95\x03\n" +
 	"\vMemberState\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x127\n" +
 	"\bsettings\x18\x02 \x01(\v2\x1b.dfs.encryption.v1.SettingsR\bsettings\x12\x1a\n" +
@@ -512,7 +521,9 @@ const file_encryption_proto_rawDesc = "" +
 	"\bhandouts\x18\n" +
 	" \x03(\v2\x1a.dfs.encryption.v1.HandoutR\bhandouts\x12\x1f\n" +
 	"\vslow_cipher\x18\v \x01(\bR\n" +
-	"slowCipher\"Z\n" +
+	"slowCipher\x12\x1f\n" +
+	"\vnon_members\x18\f \x03(\tR\n" +
+	"nonMembers\"Z\n" +
 	"\aHandout\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
