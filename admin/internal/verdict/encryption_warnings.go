@@ -10,7 +10,8 @@ import (
 	"dfs/internal/client/backupjob"
 )
 
-const wipeOldDisks = "wipe the old disks, whose free blocks keep the data"
+const wipeOldDisks = "wipe the old disks, whose free blocks keep the data, but only once the cluster is healthy and " +
+	"dfs fsck passes"
 
 // encryptionWarnings lists what the operator has asked for, and what is not so yet. e may be nil.
 func encryptionWarnings(f *Figures, e *Encryption) []Warning {

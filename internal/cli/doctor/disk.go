@@ -86,7 +86,8 @@ func judgeSyncs(c check, dir string, times []time.Duration) {
 	median := times[len(times)/2]
 	text := fmt.Sprintf("a sync of 4 KiB in %s takes %v (median of %d, slowest %v)",
 		dir, rounded(median), len(times), rounded(times[len(times)-1]))
-	const next = "every commit waits for such a sync: look for other load (iostat -x), or move the data to an SSD"
+	const next = "every commit waits for such a sync: look for other load (iostat -x), or move the data to an SSD; " +
+		"if it is encrypted, see \"Move a store\" in docs/guides/encryption.md"
 	switch {
 	case median >= tooSlowSync:
 		c.add(Problem, text, next)

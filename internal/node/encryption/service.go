@@ -119,7 +119,7 @@ func (s *Service) AddMember(ctx context.Context, id blockstore.NodeID, addr stri
 		return errors.New(errors.KindUnavailable, "cannot ask the node at %s about its encryption: %w", addr, node.Err)
 	case vault.State(node.State.Store) == vault.Plain:
 		return errors.New(errors.KindInvalid, "cannot add node %s: the cluster is encrypted, and that node's store is not; "+
-			"stop the node, empty its data directory, and run dfs join --force with a new token", node.State.Node)
+			"stop the node, and run dfs join --force there, with a new token and --data at a new directory", node.State.Node)
 	}
 	return add()
 }

@@ -191,6 +191,6 @@ func checkKnownPlain(data string, settings *roster.Encryption) error {
 		return nil
 	}
 	return errors.New(errors.KindInvalid, "the cluster is encrypted, and the store in %s is not: if dfs status shows that "+
-		"another node leads, empty that directory and run dfs join --replace; to keep the store as it is, run: "+
-		"dfs join --replace %s", escape.ShellWord(data), vault.AdmitFlag)
+		"another node leads, mount an empty disk there, and run dfs join --replace; the old disk still shows its data; "+
+		"to keep the store as it is, run: dfs join --replace %s", escape.ShellWord(data), vault.AdmitFlag)
 }

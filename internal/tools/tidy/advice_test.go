@@ -23,7 +23,6 @@ var reasonsToDelete = map[string]string{
 	"docs/guides/accounts.md: remove that directory":          "it holds only logins, which are to end",
 	"docs/guides/browser.md: delete the file":                 "it describes a question of the page",
 	"docs/guides/cluster.md: wipe the":                        "the CA's key must go, once the cluster is healthy",
-	"docs/guides/encryption.md: delete that file":             "the members' secrets are to be replaced",
 	"docs/guides/encryption.md: wipe each":                    "old plaintext must go",
 	"docs/guides/installing.md: erase a":                      "the reader wants that, and is told what to check first",
 	"docs/guides/pool.md: wipe it":                            "old plaintext must go",
@@ -31,8 +30,6 @@ var reasonsToDelete = map[string]string{
 	"internal/cli/doctor/encryption.go: wipe it":              "swap holds nothing that lasts",
 	"internal/cli/workload/tree.go: rm -rf":                   "the name of a benchmark",
 	"internal/client/enrol/attempt.go: delete it;":            "its keys were never used",
-	"internal/node/encryption/service.go: empty its":          "old plaintext must go",
-	"internal/ops/setup/encryption.go: empty that":            "old plaintext must go",
 	"internal/serve/davd/cookies.go: remove the file":         "the login has ended, and must not come back",
 }
 
