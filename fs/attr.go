@@ -143,6 +143,10 @@ func (ss *session) getAttr(ctx context.Context, c *Caller, n *node) (e Entry, er
 	}
 	e = ss.entryOf(&p, n, n.replyAttr(ctx, in, kind))
 	n.kernel.AttrsReplied(began, in.Size)
+	p.unlock()
+	if kind == pagecoherence.Checked {
+		n.kernel.RemoveEmptyPage()
+	}
 	return e, nil
 }
 

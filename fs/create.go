@@ -9,6 +9,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
+	"dfs/internal/base/receipt"
 )
 
 // making is what a creating operation wants.
@@ -85,7 +86,7 @@ func (s *Server) Create(ctx context.Context, c *Caller, dir Ino, name string, mo
 		if err := s.mayOpenFound(ctx, c, &e.Attr, flags); err != nil {
 			return e, 0, OpenInfo{}, err
 		}
-		id, info, err := s.Open(ctx, c, e.Attr.Ino, flags)
+		id, info, err := s.Open(receipt.Without(ctx), c, e.Attr.Ino, flags)
 		if errors.Is(err, errors.KindStale) {
 			continue
 		}

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
-	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 )
@@ -25,7 +25,8 @@ type handle struct {
 	// killPriv: opened by one who may not keep set-id bits over a change of content. (A kernel tells with each write;
 	// with an allocation or a copy it leaves them to the server.)
 	killPriv bool
-	kernel   bool // a kernel has it open: else a thin client
+	kernel   bool        // a kernel has it open: else a thin client
+	isUsed   atomic.Bool // see noteUse
 
 	mu     sync.Mutex
 	ss     *session // whose node is n
@@ -50,6 +51,15 @@ func (h *handle) mayRead() bool  { return h.flags&syscall.O_ACCMODE != syscall.O
 func (h *handle) mayWrite() bool { return h.flags&syscall.O_ACCMODE != syscall.O_RDONLY }
 func (h *handle) sync() bool     { return h.flags&(syscall.O_SYNC|syscall.O_DSYNC) != 0 }
 
+// noteUse notes a request through the descriptor, which proves that its open has returned.
+func (h *handle) noteUse(ss *session) {
+	if h.flags&syscall.O_TRUNC != 0 && !h.isUsed.Swap(true) {
+		n := ss.node(h.ino)
+		defer ss.put(n)
+		n.kernel.OpenReturned()
+	}
+}
+
 // fail is the error of a descriptor whose file lock was lost.
 func (h *handle) fail() error {
 	h.mu.Lock()
@@ -68,6 +78,7 @@ func (s *Server) doThrough(ctx context.Context, h *handle, f func(*session) erro
 			if err := h.fail(); err != nil {
 				return err
 			}
+			h.noteUse(ss)
 		}
 		return f(ss)
 	})
@@ -277,7 +288,7 @@ func (s *Server) Open(ctx context.Context, c *Caller, ino Ino, flags uint32) (id
 			if err != nil {
 				return err
 			}
-			n.kernel.BeforeReply(ctx, pagecoherence.Reply{Kind: pagecoherence.Forced})
+			n.kernel.BeforeTruncatingOpen(ctx)
 		}
 		if err := ss.answer(ctx, flags&syscall.O_TRUNC != 0); err != nil {
 			return err
@@ -341,6 +352,7 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 	h.mu.Unlock()
 	if n != nil {
 		defer ss.put(n)
+		h.noteUse(ss)
 		if h.mayWrite() {
 			ss.queue.Closed(h.ino)
 		}

@@ -36,7 +36,7 @@ type replyKernel struct {
 	usualKernel
 	mu       sync.Mutex
 	raised   []uint64
-	dropped  []pagecoherence.Span // without those of the whole file
+	dropped  []pagecoherence.Span // To is 0 for a range that reaches to the end
 	discards int
 }
 
@@ -52,9 +52,11 @@ func (k *replyKernel) RaiseSizeNoWait(_ Ino, size uint64) {
 func (k *replyKernel) DropData(_ Ino, off, length uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	span := pagecoherence.Span{From: off}
 	if length > 0 {
-		k.dropped = append(k.dropped, pagecoherence.Span{From: off, To: off + length})
+		span.To = off + length
 	}
+	k.dropped = append(k.dropped, span)
 }
 
 func (k *replyKernel) Knows(Ino) bool {
@@ -102,6 +104,22 @@ func (f *openFile) expectRaised(want ...uint64) {
 	}
 }
 
+// expectDropped checks the pages that are invalidated during step.
+func (f *openFile) expectDropped(step func(), want ...pagecoherence.Span) {
+	f.t.Helper()
+	take := func() (dropped []pagecoherence.Span) {
+		f.kernel.mu.Lock()
+		defer f.kernel.mu.Unlock()
+		dropped, f.kernel.dropped = f.kernel.dropped, nil
+		return dropped
+	}
+	take()
+	step()
+	if got := take(); !slices.Equal(got, want) {
+		f.t.Errorf("invalidated %v, want %v", got, want)
+	}
+}
+
 func errorOf[T any](_ T, err error) error { return err }
 
 // forcedCalls are the requests whose replies the kernel applies however old they are.
@@ -127,7 +145,6 @@ func TestRepliesRaiseTheSizeFirst(t *testing.T) {
 		"fill": func(ctx context.Context, f *openFile) error {
 			return errorOf(f.Read(ctx, f.here, make([]byte, 4096), 0))
 		},
-		"lookup":  func(ctx context.Context, f *openFile) error { return errorOf(f.Lookup(ctx, byKernel, RootIno, "f")) },
 		"getattr": func(ctx context.Context, f *openFile) error { return errorOf(f.GetAttr(ctx, byKernel, f.ino)) },
 	}
 	for name, call := range forcedCalls {
@@ -145,6 +162,80 @@ func TestRepliesRaiseTheSizeFirst(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A LOOKUP may lack the lock, so its size may be too large for a raise.
+func TestLookupBringsNoNewSizeOfAnOpenFile(t *testing.T) {
+	for size, discards := range map[uint64]int{10: 0, 20: 1} {
+		withOpenFile(t, func(t *testing.T, f *openFile) {
+			f.grow(size)
+			f.kernel.discards = 0
+			f.lookup(RootIno, "f")
+			f.expectRaised()
+			if f.kernel.discards != discards {
+				t.Errorf("size %d: %d replies were discarded, want %d", size, f.kernel.discards, discards)
+			}
+		})
+	}
+}
+
+// The kernel takes the size of a long write at its end. A read meanwhile must get the other mount's bytes.
+func TestWriteAfterGrowthStillNeedsARaise(t *testing.T) {
+	withOpenFile(t, func(_ *testing.T, f *openFile) {
+		f.grow(20)
+		f.write(f.here, "first piece", 20)
+		f.read(f.here, 4096, 0)
+		f.expectRaised(31)
+	})
+}
+
+// The kernel sets the size to 0 once more before an open with O_TRUNC returns, whatever was written meanwhile.
+func TestTruncatingOpenKeepsTheSizeInDoubt(t *testing.T) {
+	withOpenFile(t, func(_ *testing.T, f *openFile) {
+		opening, _, err := f.Open(ctx, byKernel, f.ino, syscall.O_WRONLY|syscall.O_TRUNC)
+		f.must(err)
+		f.write(f.here, "early", 0)
+		f.read(f.here, 4096, 0)
+		f.read(f.here, 4096, 0)
+		f.expectRaised(5, 5)
+		f.must(f.Release(ctx, opening))
+		f.read(f.here, 4096, 0)
+		f.read(f.here, 4096, 0)
+		f.expectRaised(5, 5, 5)
+	})
+}
+
+func TestStatRemovesThePageOfItsRaise(t *testing.T) {
+	withOpenFile(t, func(_ *testing.T, f *openFile) {
+		stat := func() { f.must(errorOf(f.GetAttr(ctx, byKernel, f.ino))) }
+		f.grow(5000)
+		f.expectDropped(stat, pagecoherence.Span{From: 4999})
+		f.expectDropped(stat)
+	})
+}
+
+// countingReceipts counts the receipts that a request issues.
+type countingReceipts struct {
+	context.Context
+	issued int
+}
+
+func (c *countingReceipts) Value(key any) any {
+	if key == (receipt.Key{}) {
+		c.issued++
+	}
+	return c.Context.Value(key)
+}
+
+// A revoke would wait for an earlier receipt, while the request waits for that revoke.
+func TestCreateIssuesItsReceiptUnderItsLastLock(t *testing.T) {
+	withOpenFile(t, func(t *testing.T, f *openFile) {
+		request := &countingReceipts{Context: ctx}
+		_, _, _, err := f.Create(request, byKernel, RootIno, "f", 0o600, syscall.O_RDWR|syscall.O_TRUNC)
+		if err != nil || request.issued != 1 {
+			t.Errorf("%v, with %d receipts", err, request.issued)
+		}
+	})
 }
 
 func TestOwnChangesRaiseNothing(t *testing.T) {
@@ -195,7 +286,7 @@ func TestOverdueReplyDelaysOnlyItsOwnMount(t *testing.T) {
 				began := time.Now()
 				f.must(forcedCalls["chmod"](starvedFor(starved), f))
 				first := f.grow(20)
-				f.lookup(RootIno, "f") // raises the size, but the late reply will lower it again
+				f.must(forcedCalls["link"](ctx, f)) // raises the size, but the late reply will lower it again
 				var reader sync.WaitGroup
 				reader.Go(func() { read(f) })
 				synctest.Wait()
@@ -215,10 +306,9 @@ func TestOverdueReplyDelaysOnlyItsOwnMount(t *testing.T) {
 // A truncating task may wait for the page of a READ that waits for the revoke. That READ must not get newer bytes.
 func TestRevokeServesTheReadThatBlocksATruncation(t *testing.T) {
 	withOpenFile(t, func(t *testing.T, f *openFile) {
-		blocked := context.WithValue(ctx, receipt.Key{}, lateReceipt{receipt.Blocked, time.Now().Add(time.Hour)})
+		blocked := context.WithValue(ctx, receipt.Key{}, lateReceipt{receipt.Blocked, time.Now().Add(time.Second)})
 		f.must(forcedCalls["growing truncation"](blocked, f))
 		var writer sync.WaitGroup
-		defer writer.Wait()
 		writer.Go(func() { f.grow(100) })
 		for !f.nodeOf(f.ino).kernel.Revoking() {
 			time.Sleep(100 * time.Microsecond)
@@ -227,6 +317,9 @@ func TestRevokeServesTheReadThatBlocksATruncation(t *testing.T) {
 		if got := f.read(f.here, 4096, 0); len(got) != 30 {
 			t.Errorf("the READ has got %d bytes, want the 30 of the truncation", len(got))
 		}
+		writer.Wait()
+		// The task has outlasted the revoke, so it may have zeroed newer bytes.
+		f.expectDropped(func() { time.Sleep(2 * time.Second) }, pagecoherence.Span{})
 	})
 }
 
@@ -261,13 +354,11 @@ func TestFillOvertakesAWriteBeyondTheEnd(t *testing.T) {
 		"the kernel zeroes the gap":        {9000, IOPages, false, pagecoherence.Span{From: 0, To: 8192}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withOpenFile(t, func(t *testing.T, f *openFile) {
+			withOpenFile(t, func(_ *testing.T, f *openFile) {
 				f.grow(5000)
 				f.read(f.here, 8192, 0)
-				f.must(errorOf(f.WriteIO(ctx, f.here, []byte("new"), c.off, c.kind, false, c.atEnd)))
-				if !slices.Equal(f.kernel.dropped, []pagecoherence.Span{c.want}) {
-					t.Errorf("invalidated %v, want %v", f.kernel.dropped, c.want)
-				}
+				write := func() { f.must(errorOf(f.WriteIO(ctx, f.here, []byte("new"), c.off, c.kind, false, c.atEnd))) }
+				f.expectDropped(write, c.want)
 			})
 		})
 	}

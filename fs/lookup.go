@@ -98,7 +98,7 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 		return e, false, err
 	}
 	if child == dir {
-		return ss.entryOf(&p, n, n.replyAttr(ctx, n.in.Load(), pagecoherence.Checked)), false, ss.answer(ctx, false)
+		return ss.entryOf(&p, n, n.replyAttr(ctx, n.in.Load(), pagecoherence.Dispensable)), false, ss.answer(ctx, false)
 	}
 	if first {
 		if b := ss.siblings.access(placeOf(dir, found), locality.Attrs); b != nil {
@@ -183,7 +183,7 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 	if !n.lk.tryLock(false) {
 		// A committed inode never changes in place, so without the ilock its last committed state is right too.
 		if in := n.in.Load(); in != nil && in != freedInode {
-			return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Checked), AttrCacheable: n.kernel.CacheAttrs()}, true, nil
+			return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Dispensable), AttrCacheable: n.kernel.CacheAttrs()}, true, nil
 		}
 		return e, false, nil
 	}
@@ -192,7 +192,7 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 	if err != nil {
 		return e, false, err
 	}
-	return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Checked), AttrCacheable: n.kernel.CacheAttrs()}, true, nil
+	return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Dispensable), AttrCacheable: n.kernel.CacheAttrs()}, true, nil
 }
 
 // lookupBoth answers with both locks held.
@@ -210,7 +210,7 @@ func (ss *session) lookupBoth(ctx context.Context, c *Caller, dir, child uint64,
 	if err != nil {
 		return e, false, err
 	}
-	e = ss.entryOf(&p, p.of(child), p.of(child).replyAttr(ctx, in, pagecoherence.Checked))
+	e = ss.entryOf(&p, p.of(child), p.of(child).replyAttr(ctx, in, pagecoherence.Dispensable))
 	e.NameCacheable = ss.nameCacheable(&p, p.of(dir))
 	return e, false, ss.answer(ctx, false)
 }
@@ -243,7 +243,7 @@ func (ss *session) lookupLoose(ctx context.Context, dir, child uint64, name stri
 	if err != nil {
 		return e, false, err
 	}
-	return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Checked)}, false, ss.answer(ctx, false)
+	return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Dispensable)}, false, ss.answer(ctx, false)
 }
 
 // loadLoose returns an inode without its lock, at or after minIndex: from here while it is here, because the lock may only be on its way out, and the store

@@ -184,5 +184,5 @@ func (ss *session) plusEntry(ctx context.Context, at entryAt, ino, dirIndex uint
 	}
 	n := ss.node(ino)
 	defer ss.put(n)
-	return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Checked)}, nil
+	return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Dispensable)}, nil
 }

@@ -232,7 +232,7 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 		return 0, ss.afterSteps(ctx, off, resumed, written, err)
 	}
 	if h.kernel && w.kind != IOWriteBack {
-		w.stalePages = n.kernel.Written(sentFor, pagecoherence.Span{From: off, To: off + written})
+		w.stalePages = n.kernel.Written(in.Size, sentFor, pagecoherence.Span{From: off, To: off + written})
 	}
 	ss.expectRevoke(n)
 	return off - resumed, ss.answer(ctx, true)

@@ -65,6 +65,9 @@ func (f *File) NeedsReply() bool {
 // AttrsReplied notes a GETATTR reply, under the file's lock. Parallel requests count once: after the first reply, a
 // request counts only if it began later.
 func (f *File) AttrsReplied(began AttrStamp, size uint64) {
+	if f.receipts.mayUnlink.Load() {
+		return // the kernel discards this reply
+	}
 	a := &f.attrState
 	a.mu.Lock()
 	a.doubtful = max(0, a.doubtful-1)

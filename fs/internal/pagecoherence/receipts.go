@@ -44,7 +44,7 @@ func (a awaited) state() receipt.State {
 	return state
 }
 
-// receiptList has a file's awaited replies. There is at most one for each task.
+// receiptList has a file's awaited replies. Each addition removes the applied ones, so the waiting tasks bound its length.
 type receiptList struct {
 	mu        sync.Mutex
 	list      []awaited
@@ -108,31 +108,45 @@ func (f *File) drainReplies(deadline time.Time) {
 	}
 }
 
-// markOverdue makes Overdue report the replies that are still pending.
+// markOverdue makes Overdue report the replies that are not applied yet.
 func (f *File) markOverdue() {
 	l := &f.receipts
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pollLocked() != receipt.Pending {
-		l.list = nil
+	if l.pollLocked() == receipt.Applied {
 		return
 	}
 	late, earlier, applied := &receiptList{list: l.list}, l.overdue, make(chan struct{})
 	l.list = nil // later revokes do not wait for these again
 	l.overdue = applied
 	go func() {
-		late.await(func() bool { return false })
+		state := late.await(func() bool { return false })
 		if earlier != nil {
 			<-earlier
 		}
 		f.size.mayHaveFallen()
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if l.overdue == applied {
-			l.overdue = nil
+		l.endOverdue(applied)
+		if state == receipt.Blocked {
+			f.invalidateAfter(late)
 		}
-		close(applied)
 	}()
+}
+
+func (l *receiptList) endOverdue(applied chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.overdue == applied {
+		l.overdue = nil
+	}
+	close(applied)
+}
+
+// invalidateAfter removes the zeros of a blocked task. The READ that blocks it cannot wait for it, and gets newer bytes.
+func (f *File) invalidateAfter(late *receiptList) {
+	for late.poll() != receipt.Applied {
+		time.Sleep(receiptPollMax)
+	}
+	f.InvalidatePages(WholeFile, 0)
 }
 
 // Overdue returns nil, or a channel that is closed when the kernel has applied the replies from before the last revoke. A

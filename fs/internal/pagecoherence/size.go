@@ -2,7 +2,6 @@ package pagecoherence
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"dfs/internal/base/receipt"
@@ -27,8 +26,11 @@ const (
 	Checked ReplyKind = iota
 	// Needed is Checked for a reply that must not be discarded, because it may bring new permissions.
 	Needed
-	// Watched is Checked for a request that no program has made. Its reply must not outlive the lock, because a late
-	// one makes the kernel discard the newer reply to a program.
+	// Dispensable is Checked for a LOOKUP or READDIRPLUS, which may lack the file's lock. If such a reply could change
+	// the size, the kernel is made to discard it, and sends a GETATTR when it needs one.
+	Dispensable
+	// Watched is Checked for a request of the replay's helper. Its reply must not outlive the lock, because a late one
+	// makes the kernel discard the newer reply to a program.
 	Watched
 	// Forced: the kernel applies the reply however old it is. So it does for SETATTR, LINK, CREATE and O_TRUNC.
 	Forced
@@ -44,16 +46,7 @@ type Reply struct {
 	Added uint64
 }
 
-// sizeState has the bounds of the size that the kernel has, or will have once it has applied all replies.
-type sizeState struct {
-	mu       sync.Mutex
-	isKnown  bool // min is set: the kernel has been told a size
-	tooLarge bool // the file has shrunk, and the kernel may not have accepted a reply since
-	min, max uint64
-	lastFill *fill // the bytes by which a fill has last raised the size; nil after a revoke
-}
-
-// BeforeReply applies the rule to a reply. The caller holds the file's lock, except for a LOOKUP that cannot wait for it.
+// BeforeReply applies the rule to a reply. The caller holds the file's lock, unless the reply is Dispensable.
 func (f *File) BeforeReply(ctx context.Context, r Reply) {
 	if f.kernel.Invalidator == nil {
 		return
@@ -63,19 +56,38 @@ func (f *File) BeforeReply(ctx context.Context, r Reply) {
 		f.discardDuringUnlink()
 		f.size.assume(r.Size)
 	}
-	// Only an open file has pages that are being filled, so only its Checked replies can do harm.
+	// A reply that changes the size cuts the pages there, even one that a READ has just filled with newer bytes. Only an
+	// open file has such READs.
 	least, most := f.size.bounds()
 	isExact := least == r.Size && most == r.Size
 	matters := isForced || !isExact && f.kernel.IsOpen(f.ino)
-	if matters && r.Kind != Needed {
-		least = f.raise(r.Size - r.Added)
+	f.size.note(r.Size)
+	if matters && r.Kind == Dispensable {
+		f.kernel.DiscardReplies(f.ino)
+		return
 	}
-	resizes := matters && (least != r.Size || most > r.Size)
-	f.size.note(r.Size, isForced)
+	if matters && r.Kind != Needed && f.raise(r.Size-r.Added) {
+		f.size.leftEmptyPage()
+	}
+	least, most = f.size.bounds()
+	resizes := matters && (least != r.Size || most != r.Size)
+	if isForced {
+		f.size.grow(r.Size)
+	}
 	if resizes || isForced || r.Kind == Watched {
 		f.receipts.add(awaited{receipt: receipt.Of(ctx), zeroes: resizes || r.Kind == Zeroing})
 	}
 }
+
+// BeforeTruncatingOpen is BeforeReply for an open with O_TRUNC. The kernel sets the size to 0 at the reply, and once more
+// in fuse_do_setattr, which no receipt shows. So the lower bound stays 0 until OpenReturned.
+func (f *File) BeforeTruncatingOpen(ctx context.Context) {
+	f.BeforeReply(ctx, Reply{Kind: Forced})
+	f.size.setOpening(true)
+}
+
+// OpenReturned notes a use of a descriptor that was opened with O_TRUNC.
+func (f *File) OpenReturned() { f.size.setOpening(false) }
 
 // BeforeFill applies the rule to a READ that fills the pages of r. The caller holds the file's lock.
 func (f *File) BeforeFill(r Span, size uint64) {
@@ -89,26 +101,41 @@ func (f *File) BeforeFill(r Span, size uint64) {
 	f.size.lastFill = &fill{Span{least, size}, time.Now()}
 }
 
-// raise makes the kernel's size at least size, and returns the new lower bound.
-func (f *File) raise(size uint64) uint64 {
-	s := &f.size
-	least, _ := s.bounds()
-	if size <= least || !f.kernel.RaiseSize(f.ino, size) {
-		return least
+// raise makes the kernel's size at least size, and reports whether that took a notification.
+func (f *File) raise(size uint64) bool {
+	if least, _ := f.size.bounds(); size <= least || !f.kernel.RaiseSize(f.ino, size) {
+		return false
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.growLocked(size)
-	return s.min
+	f.size.grow(size)
+	return true
 }
 
-// Written notes a write that the kernel has sent for the offset sentFor. An append lands later if the kernel's size was
-// old. The caller holds the file's lock, and awaits the result after it has released that lock.
-func (f *File) Written(sentFor uint64, landed Span) Invalidation {
+// RemoveEmptyPage invalidates the page that a raise has left in the kernel. That page would be read without a
+// read-ahead, so a READ that the mount refuses after a truncation would get no second try. The caller holds no lock, and
+// can do without its reply.
+func (f *File) RemoveEmptyPage() {
+	s := &f.size
+	s.mu.Lock()
+	hasEmptyPage, size := s.hasEmptyPage, s.max
+	s.hasEmptyPage = false
+	s.mu.Unlock()
+	if hasEmptyPage {
+		f.InvalidatePages(Span{size - min(size, 1), WholeFile.To}, LockedWait)
+	}
+}
+
+// Written notes a write to a file whose size was before. The kernel has sent it for the offset sentFor, and an append
+// lands later if the kernel's size was old. The caller holds the file's lock, and awaits the result without that lock.
+func (f *File) Written(before, sentFor uint64, landed Span) Invalidation {
 	s := &f.size
 	s.mu.Lock()
 	isOvertaken := landed.From != sentFor && s.min > sentFor
-	s.growLocked(sentFor + landed.To - landed.From)
+	end := sentFor + landed.To - landed.From
+	s.max = max(s.max, end)
+	// The kernel takes the new size only when the whole call ends. Until then it may lack only the call's own bytes.
+	if s.min >= before {
+		s.growLocked(end)
+	}
 	s.mu.Unlock()
 	if !isOvertaken || !f.HasPages() {
 		return nil
@@ -133,77 +160,11 @@ func (f *File) zeroedBefore(w *Write) Span {
 }
 
 // NoteSize notes the file's size, which the kernel may take.
-func (f *File) NoteSize(size uint64) { f.size.note(size, false) }
+func (f *File) NoteSize(size uint64) { f.size.note(size) }
 
 // Shrunk reports whether the kernel's size may exceed the last size that was noted.
 func (f *File) Shrunk() bool {
 	f.size.mu.Lock()
 	defer f.size.mu.Unlock()
 	return f.size.tooLarge
-}
-
-func (s *sizeState) bounds() (least, most uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.min, s.max
-}
-
-// assume notes the first size that the kernel is told. No revoke has made the kernel discard that one.
-func (s *sizeState) assume(size uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.isKnown {
-		s.growLocked(size)
-	}
-}
-
-// note notes a size that the kernel may take, or certainly takes.
-func (s *sizeState) note(size uint64, isCertain bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.tooLarge = s.tooLarge || size < s.max
-	s.min, s.max = min(s.min, size), max(s.max, size)
-	if isCertain {
-		s.growLocked(size)
-	}
-}
-
-// accepted notes that the kernel has accepted a reply since the last revoke. While the file is open, a write can still
-// have made the kernel discard it, so the lower bound stays.
-func (s *sizeState) accepted(size uint64, isOpen func() bool) {
-	least, _ := s.bounds()
-	isCertain := least == size || !isOpen()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.max, s.tooLarge = size, false
-	if isCertain {
-		s.growLocked(size)
-	}
-}
-
-func (s *sizeState) growLocked(size uint64) {
-	s.isKnown = true
-	s.min, s.max = max(s.min, size), max(s.max, size)
-}
-
-// set replaces the bounds.
-func (s *sizeState) set(bounds Span) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.isKnown = true
-	s.min, s.max = bounds.From, bounds.To
-}
-
-// mayHaveFallen notes that a late reply may have set an old size.
-func (s *sizeState) mayHaveFallen() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.min = 0
-}
-
-// revoked notes that the kernel has no pages any more.
-func (s *sizeState) revoked() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.lastFill = nil
 }

@@ -34,3 +34,7 @@ func Of(ctx context.Context) Receipt {
 	r, _ := ctx.Value(Key{}).(Receipt)
 	return r
 }
+
+// Without returns ctx without its Receipt. A revoke waits for receipts, so a handler that may still wait for a lock
+// must not have issued one.
+func Without(ctx context.Context) context.Context { return context.WithValue(ctx, Key{}, nil) }
