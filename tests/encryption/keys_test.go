@@ -76,7 +76,7 @@ func (s *site) oldConfiguration() {
 	cutPower(s.nodes...)
 	s.a.PowerOn(s.t)
 	stayLocked(s.a)
-	s.a.fails("dfs status", "is locked.*dfs unlock")
+	s.a.fails("dfs status", "(?s)dfs unlock.*is locked")
 	s.a.run(typed(s.key)+"dfs unlock", "")
 	s.a.Await(s.t, "dfs encryption status", "a +store +encrypted, unlocked .*another recovery key")
 	time.Sleep(unlockTime)
@@ -169,7 +169,7 @@ func (s *site) manualMode() {
 
 func (s *site) newAddressesInManualMode() {
 	s.bootAtNewAddresses()
-	s.b.fails("dfs status", "1 of 3 nodes.*run dfs unlock.*dfs node move "+s.b.Address)
+	s.b.fails("dfs status", "(?s)run dfs unlock.*dfs node move "+s.b.Address+".*1 of 3 nodes")
 	s.b.run(typed(s.key)+"dfs unlock", "")
 	s.moveAll(s.b)
 	s.checkHealthy()

@@ -73,7 +73,7 @@ func TestDirectoriesThatCannotBeEncrypted(t *testing.T) {
 
 	a.moveStoreToLargerDevice()
 	a.awaitUnlocked(store)
-	a.run("dfs status --wait-healthy", "")
+	a.run("dfs mkdir /moved", "")
 }
 
 // moveStoreToLargerDevice follows "Move a store" in docs/guides/encryption.md.

@@ -206,5 +206,21 @@ func TestMixedUnlock(t *testing.T) {
 		s.startNode(encryptedMembers[1])
 		s.checkEncryptedData()
 		s.waitKeysSettled()
+		for range 3 { // each build leads, and follows a key of the other
+			s.replaceRecoveryKey()
+			s.run("node stepdown")
+		}
 	})
+}
+
+// replaceRecoveryKey waits until the new key opens each store and pool disk.
+func (s *site) replaceRecoveryKey() {
+	s.t.Helper()
+	key := recoveryKeyForm.FindString(s.run("encryption set --new-recovery-key"))
+	for _, name := range encryptedDirs {
+		s.poll("the new recovery key to open "+name, func() bool {
+			_, err := s.tryWithInput("unlock --check "+name, key)
+			return err == nil
+		})
+	}
 }
