@@ -90,6 +90,7 @@ func TestPoolSmallSyncedWritesDoNotWait(t *testing.T) {
 		if took := time.Since(start); took > 0 {
 			t.Errorf("they waited for %v", took)
 		}
+		f.elsewhere().verify()
 	})
 }
 
@@ -156,6 +157,7 @@ func TestPoolStreamsShareABoundedQueue(t *testing.T) {
 		if n := f.logged(writers.Wait); n > 100_000 {
 			t.Errorf("%d bytes went through the log", n)
 		}
+		f.wantPooled(24 << 20 / blockSize)
 	})
 }
 

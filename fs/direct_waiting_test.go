@@ -74,6 +74,7 @@ func TestPoolASaveWaitsForAShortQueue(t *testing.T) {
 		if took := time.Since(start); took > waitMax {
 			t.Errorf("the save took %v", took)
 		}
+		f.elsewhere().verify()
 	})
 }
 
@@ -82,7 +83,8 @@ func TestPoolStreamsOfSmallWritesSkipTheLogInAFullQueue(t *testing.T) {
 		before := f.DirectWrites()
 		time.Sleep(time.Second)
 		after := f.DirectWrites()
-		if logged, pooled := after.Logged-before.Logged, after.Pooled-before.Pooled; logged > pooled/50 {
+		logged, pooled := after.Logged-before.Logged, after.Pooled-before.Pooled
+		if pooled == 0 || logged > pooled/50 {
 			t.Errorf("%d writes have gone through the log, and %d to the pool", logged, pooled)
 		}
 	})

@@ -34,7 +34,7 @@ func TestIdleFlushSparesBusyWriter(t *testing.T) {
 		for began := time.Now(); time.Since(began) < 10*time.Second; time.Sleep(testIdleFlush/2 - time.Millisecond) {
 			put(t, w, 1, 10)
 		}
-		if s := w.Stats(); s.SealedIdle != 0 || s.Records > 10 {
+		if s := w.Stats(); s.SealedIdle != 0 || s.Records == 0 || s.Records > 10 {
 			t.Errorf("%d records in 10 s, %d of them sealed as idle", s.Records, s.SealedIdle)
 		}
 	})

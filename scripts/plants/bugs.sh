@@ -25,6 +25,13 @@ edit internal/node/poolleader/healing/layout.go 'if m.staying < p.Spare {' 'if P
 plant healing-narrows-only-sole-layout internal/node/poolleader/healing TestMoreParityAtTheEndOfADrain
 edit internal/node/poolleader/healing/narrowing.go '!l.isNarrowest()' '@ || PLANTED && !l.isOnly()'
 
+# Healing does nothing, and reports that nothing is left to do. That costs little, so a test of a cost must check the work.
+plant healing-replaces-no-disk internal/node/poolleader/healing TestReplacingADiskCostsOneRebuild
+edit internal/node/poolleader/healing/plan.go 'p.narrowing = narrowing' 'if PLANTED { return Plan{} }; @'
+
+plant healing-ignores-a-night internal/node/poolleader/healing TestANightsOutageConvertsNoOldData
+edit internal/node/poolleader/healing/plan.go 'p.narrowing = narrowing' 'if PLANTED { return Plan{} }; @'
+
 # A disk's size swings during a write: allocated bytes are neither free nor used, or a measurement miscounts them.
 plant disk-size-omits-allocation internal/pool/disk TestAWriteUnderWayLeavesTheSizeAlone
 edit internal/pool/disk/freespace.go 'switch l := d.room.limit; {' 'if PLANTED { r.FreeBytes = d.status.FreeBytes }; @'

@@ -215,6 +215,8 @@ func TestIdleScheduleWritesNothing(t *testing.T) {
 		if now := c.state.Applied(); now != applied {
 			t.Errorf("%d log entries without a snapshot", now-applied)
 		}
+		c.sleep(time.Minute)
+		c.wantNames("auto-daily-2000-01-01", "auto-daily-2000-01-02")
 	})
 }
 

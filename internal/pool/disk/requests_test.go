@@ -103,7 +103,7 @@ func TestABridgedRunReadsBack(t *testing.T) {
 
 // A simulated sync takes 10 ms.
 func TestOverlappingPutsLeaveTheDiskHalfOfItsTime(t *testing.T) {
-	simulated(t, func(r *rig, _ *simdisk.Disk, m *meter) {
+	simulated(t, func(r *rig, d *simdisk.Disk, m *meter) {
 		const puts, every = 50, 4 * time.Millisecond
 		var replies sync.WaitGroup
 		for n := range puts {
@@ -119,6 +119,8 @@ func TestOverlappingPutsLeaveTheDiskHalfOfItsTime(t *testing.T) {
 		if syncs := m.syncs.Load(); syncs > 12 {
 			r.t.Errorf("%d syncs in %v", syncs, puts*every)
 		}
+		r.crash(d, simdisk.Everything)
+		r.holds(slot.Range(0, puts))
 	})
 }
 

@@ -39,7 +39,7 @@ func TestTheWaitForTheLinkIsNoDiskTime(t *testing.T) {
 func TestOneSpinUpHardlyCounts(t *testing.T) {
 	var d diskTime
 	d.note(12 * time.Second)
-	if got := d.get(); got > 30*time.Millisecond {
+	if got := d.get(); got <= 0 || got > 30*time.Millisecond {
 		t.Errorf("the estimate is %v", got)
 	}
 }

@@ -47,6 +47,11 @@ func TestPutBeginsAtTheLocalCopy(t *testing.T) {
 		if w.traffic("n1").sent > slot.BlockSize {
 			t.Error("n1 is not the end of the chain")
 		}
+		for _, n := range w.nodes {
+			if n.synced != slot.SetOf(0) {
+				t.Errorf("%s has synced %d slots, want 1", n.Node, n.synced.Count())
+			}
+		}
 	})
 }
 

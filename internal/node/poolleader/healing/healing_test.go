@@ -167,6 +167,7 @@ func (w *world) finish() {
 			w.t.Fatalf("wrong copies: %+v", s)
 		}
 	}
+	w.wantRedundant()
 }
 
 func TestAllDisksHealADeadNode(t *testing.T) {

@@ -105,6 +105,12 @@ func TestNoSegmentKeepsSeveralLayouts(t *testing.T) {
 			if plan := w.run(); plan.Unfinished > 0 || plan.ConvertBlocks > 0 {
 				t.Errorf("with the settings %+v, work is left: %+v", w.Settings, plan)
 			}
+			w.wantRedundant()
+			for _, s := range w.Segments {
+				if widths := slices.Collect(s.Widths()); len(widths) > 1 {
+					t.Errorf("a segment keeps the widths %v", widths)
+				}
+			}
 		})
 	}
 }

@@ -36,12 +36,26 @@ func (w *world) dataOn(id slot.DiskID) (blocks uint64) {
 	return blocks
 }
 
+// wantRedundant checks the table itself, because a planner that does nothing also reports that nothing is left to do.
+func (w *world) wantRedundant() {
+	w.t.Helper()
+	if w.LiveBlocks == 0 {
+		w.t.Fatal("the pool has no data")
+	}
+	for _, s := range w.Segments {
+		if spare := w.SpareShards(s, w.isGood); spare < w.Spare() {
+			w.t.Fatalf("a segment has %d spare shards, want %d: %+v", spare, w.Spare(), s.Copies)
+		}
+	}
+}
+
 // household is a pool without a spare node. Each node has one disk, whose size is in slots.
 type household struct {
 	parity      int
 	sizes       []uint64
 	percentFull uint64
 	victim      slot.DiskID
+	mustWiden   bool // the data of the nights strands enough space for a widening
 }
 
 func households() []household {
@@ -49,7 +63,7 @@ func households() []household {
 		{parity: 1, sizes: []uint64{1600, 800, 160}, percentFull: 80, victim: 3},
 		{parity: 1, sizes: []uint64{3200, 1600, 1600}, percentFull: 60, victim: 2},
 		{parity: 1, sizes: []uint64{3200, 1600, 1600}, percentFull: 40, victim: 3},
-		{parity: 1, sizes: equal(3, 1000), percentFull: 30, victim: 1},
+		{parity: 1, sizes: equal(3, 1000), percentFull: 30, victim: 1, mustWiden: true},
 		{parity: 2, sizes: equal(6, 1000), percentFull: 50, victim: 1},
 	}
 	for seed := range uint64(60) {
@@ -82,7 +96,9 @@ func TestANightsOutageConvertsNoOldData(t *testing.T) {
 		for _, percent := range []uint64{1, 1, 1, 5, 1, 20, 1, 1} { // the large ones make the pool widen in the morning
 			w.broken[h.victim] = dead
 			conversions := w.conversions
-			w.run()
+			if plan := w.run(); plan.HealBlocks == 0 && w.dataOn(h.victim) > 0 {
+				t.Fatalf("the plan overlooks the outage: %+v", plan)
+			}
 			w.write(int(before / slot.PieceBlocks * percent / 100))
 			w.pass(night)
 			if w.conversions > conversions {
@@ -90,6 +106,11 @@ func TestANightsOutageConvertsNoOldData(t *testing.T) {
 			}
 			clear(w.broken)
 			w.pass(night)
+			w.wantRedundant()
+		}
+		percentWide := w.percentAs(len(h.sizes)-h.parity, h.parity)
+		if h.mustWiden && (w.conversions == 0 || percentWide < 95) {
+			t.Errorf("after %d conversions, %d%% of the data have the full width", w.conversions, percentWide)
 		}
 		limit := float64(3 + h.parity) // parity 2 may need three copies at night, and 2+2 later
 		written, cost := w.LiveBlocks-before, w.put+w.pulled
@@ -122,6 +143,7 @@ func TestReplacingADiskCostsOneRebuild(t *testing.T) {
 					step(w, old)
 				}
 				plan := w.run()
+				w.wantRedundant()
 				t.Logf("%d blocks for %d: %.2f", w.pulled, data, float64(w.pulled)/float64(data))
 				if w.pulled > data*13/10 || plan.Unfinished > 0 {
 					t.Errorf("the disks wrote %d blocks to replace %d: %+v", w.pulled, data, plan)

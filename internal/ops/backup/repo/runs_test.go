@@ -147,6 +147,10 @@ func TestUploadsOverlap(t *testing.T) {
 		if w.backup(); time.Since(start) > 6*time.Second {
 			t.Errorf("14 uploads of a second each took %v", time.Since(start))
 		}
+		if packs := len(w.stored.Names("packs/")); packs < 12 {
+			t.Errorf("only %d packs were uploaded", packs)
+		}
+		w.wantWhole(1)
 	})
 }
 
