@@ -9,6 +9,9 @@ import (
 )
 
 // fileLocks are the byte-range locks and flocks of one inode.
+//
+// F_GETLK reports the first conflicting lock, so held has the order of Linux's posix_lock_inode. It is grouped by owner,
+// and a new owner comes last. Each owner's locks ascend by their first byte.
 type fileLocks struct {
 	id    LockID
 	held  []fileHold
@@ -197,49 +200,50 @@ func (t *Table) setFile(f *fileLocks, o fileOwner, l FileLock) {
 	}
 }
 
+// setRange returns held with l as the owner's lock on its range. It does not change held.
 func setRange(held []fileHold, o fileOwner, l FileLock) []fileHold {
-	var out []fileHold
-	for _, h := range held {
-		if h.fileOwner != o || !h.overlaps(l) {
-			out = append(out, h)
+	isOwn := func(h fileHold) bool { return h.fileOwner == o && h.Flock == l.Flock }
+	first := 0
+	for first < len(held) && !isOwn(held[first]) {
+		first++
+	}
+	end := first
+	for end < len(held) && isOwn(held[end]) {
+		end++
+	}
+	return slices.Concat(held[:first], replaceRange(held[first:end], fileHold{o, l}), held[end:])
+}
+
+// replaceRange is setRange for the locks of one owner. It joins neighbouring ranges of one type, so that growing byte by
+// byte does not grow the table.
+func replaceRange(own []fileHold, l fileHold) []fileHold {
+	var below, above []fileHold
+	for _, h := range own {
+		if h.Type == l.Type && h.touches(l.FileLock) {
+			l.Start, l.End = min(l.Start, h.Start), max(l.End, h.End)
 			continue
 		}
 		if h.Start < l.Start {
 			left := h
-			left.End = l.Start - 1
-			out = append(out, left)
+			left.End = min(h.End, l.Start-1)
+			below = append(below, left)
 		}
 		if h.End > l.End {
 			right := h
-			right.Start = l.End + 1
-			out = append(out, right)
+			right.Start = max(h.Start, l.End+1)
+			above = append(above, right)
 		}
 	}
 	if l.Type != FileUnlock {
-		out = append(out, fileHold{o, l})
+		below = append(below, l)
 	}
-	return mergeRanges(out, o, l)
+	return append(below, above...)
 }
 
-// mergeRanges joins the owner's neighbouring ranges of l's type, so that
-// growing byte by byte does not grow the table.
-func mergeRanges(held []fileHold, o fileOwner, l FileLock) []fileHold {
-	if l.Type == FileUnlock || l.Flock {
-		return held
-	}
-	mine := len(held) - 1
-	for i := 0; i < mine; {
-		h, m := held[i], &held[mine]
-		adjacent := h.fileOwner == o && !h.Flock && h.Type == m.Type && (h.End < m.Start && h.End+1 == m.Start || m.End < h.Start && m.End+1 == h.Start)
-		if !adjacent {
-			i++
-			continue
-		}
-		m.Start, m.End = min(m.Start, h.Start), max(m.End, h.End)
-		held = append(held[:i], held[i+1:]...)
-		mine--
-	}
-	return held
+// touches reports whether no byte lies between two ranges.
+func (l FileLock) touches(o FileLock) bool {
+	start, end := max(l.Start, o.Start), min(l.End, o.End)
+	return start <= end || start-end == 1
 }
 
 // advanceFile answers those of f's waiting requests that fit by now, in order: again where one was answered, for that may have lowered a lock of its

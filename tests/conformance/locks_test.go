@@ -165,17 +165,21 @@ func (p *process) waits(command string) {
 	}
 }
 
-// TestFileLocks runs the same locking between two processes in a local directory, on one mount and on two.
+// TestFileLocks runs the same locking between two processes in a local directory, on one mount and on two,
+// full and thin.
 func TestFileLocks(t *testing.T) {
 	machine.Need(t, machine.FUSE)
-	c := harness.Start(t, harness.Options{})
-	one, two := c.Mount(), c.Mount()
+	c := harness.Start(t, harness.Options{Args: []string{"--allow-ids", "all"}})
+	one, two, thin := c.Mount(), c.Mount(), c.Mount("-o", "via")
 	local := localDir(t)
 	for _, where := range []struct{ name, first, second string }{
 		{"local", local, local}, {"one mount", one.Dir, one.Dir}, {"two mounts", one.Dir, two.Dir},
+		{"thin mount", thin.Dir, thin.Dir}, {"full and thin", one.Dir, thin.Dir},
 	} {
 		t.Run(where.name, func(t *testing.T) {
-			for name, f := range map[string]func(a, b *process){"posix": posixLocks, "descriptors": descriptorLocks, "waiting": waitingLocks} {
+			for name, f := range map[string]func(a, b *process){
+				"posix": posixLocks, "descriptors": descriptorLocks, "waiting": waitingLocks, "reported": reportedLocks,
+			} {
 				t.Run(name, func(t *testing.T) {
 					file := strings.ReplaceAll(where.name, " ", "-") + "-" + name
 					a, b := startLocker(t), startLocker(t)
@@ -216,6 +220,19 @@ func posixLocks(a, b *process) {
 	// The death of a process, too.
 	b.kill()
 	a.do("wposix write 0 0 0", "OK")
+}
+
+// reportedLocks checks which of several conflicting locks F_GETLK reports.
+func reportedLocks(a, b *process) {
+	a.do("posix write 10 5 0", "OK")
+	a.do("posix read 1 5 0", "OK")
+	b.do("posix test 0 0 0", fmt.Sprintf("%d:1-5", unix.F_RDLCK))
+	b.do("posix test 6 0 0", fmt.Sprintf("%d:10-5", unix.F_WRLCK))
+	a.do("posix read 10 2 0", "OK") // splits the write lock
+	b.do("posix test 6 0 0", fmt.Sprintf("%d:10-2", unix.F_RDLCK))
+	b.do("ofd write 0 1 0", "OK") // the lowest lock, but of a later owner
+	a.do("posix write 1 20 0", "OK")
+	b.do("posix test 0 0 0", fmt.Sprintf("%d:1-20", unix.F_WRLCK))
 }
 
 func descriptorLocks(a, b *process) {
