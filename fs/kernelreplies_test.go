@@ -13,23 +13,19 @@ import (
 	"dfs/internal/base/receipt"
 )
 
-// lateReceipt is in its state until a time, and applied from then on.
-type lateReceipt struct {
-	state receipt.State
-	until time.Time
-}
-
-func (r lateReceipt) State() receipt.State {
-	if time.Now().Before(r.until) {
-		return r.state
-	}
-	return receipt.Applied
+// inStateFor returns the context of a request whose reply is in a state for d, and applied from then on.
+func inStateFor(state receipt.State, d time.Duration) context.Context {
+	until := time.Now().Add(d)
+	return context.WithValue(ctx, receipt.Key{}, receipt.Receipt(func() receipt.State {
+		if time.Now().Before(until) {
+			return state
+		}
+		return receipt.Applied
+	}))
 }
 
 // starvedFor returns the context of a request whose task gets no CPU for d.
-func starvedFor(d time.Duration) context.Context {
-	return context.WithValue(ctx, receipt.Key{}, lateReceipt{receipt.Pending, time.Now().Add(d)})
-}
+func starvedFor(d time.Duration) context.Context { return inStateFor(receipt.Pending, d) }
 
 // replyKernel records the notifications about one file.
 type replyKernel struct {
@@ -306,8 +302,7 @@ func TestOverdueReplyDelaysOnlyItsOwnMount(t *testing.T) {
 // A truncating task may wait for the page of a READ that waits for the revoke. That READ must not get newer bytes.
 func TestRevokeServesTheReadThatBlocksATruncation(t *testing.T) {
 	withOpenFile(t, func(t *testing.T, f *openFile) {
-		blocked := context.WithValue(ctx, receipt.Key{}, lateReceipt{receipt.Blocked, time.Now().Add(time.Second)})
-		f.must(forcedCalls["growing truncation"](blocked, f))
+		f.must(forcedCalls["growing truncation"](inStateFor(receipt.Blocked, time.Second), f))
 		var writer sync.WaitGroup
 		writer.Go(func() { f.grow(100) })
 		for !f.nodeOf(f.ino).kernel.Revoking() {

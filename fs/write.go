@@ -231,11 +231,16 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 	if err != nil {
 		return 0, ss.afterSteps(ctx, off, resumed, written, err)
 	}
-	if h.kernel && w.kind != IOWriteBack {
-		w.stalePages = n.kernel.Written(in.Size, sentFor, pagecoherence.Span{From: off, To: off + written})
-	}
+	w.noteWritten(h, n, in.Size, sentFor, pagecoherence.Span{From: off, To: off + written})
 	ss.expectRevoke(n)
 	return off - resumed, ss.answer(ctx, true)
+}
+
+// noteWritten is pagecoherence.File.Written for a write by which the kernel raises its size.
+func (w *writing) noteWritten(h *handle, n *node, before, sentFor uint64, landed pagecoherence.Span) {
+	if h.kernel && w.kind != IOWriteBack {
+		w.stalePages = n.kernel.Written(before, sentFor, landed)
+	}
 }
 
 // checkBefore lets a write go on at off only if its first part has survived the wait for room, during which the file was

@@ -15,7 +15,7 @@ import (
 // latestMax bounds the tasks whose next request is waited for. The receipts of other tasks rely on /proc alone.
 const latestMax = 1024
 
-// taskReceipt implements receipt.Receipt.
+// taskReceipt watches the task of one request.
 type taskReceipt struct {
 	unique    uint64
 	isWritten atomic.Bool
@@ -25,7 +25,7 @@ type taskReceipt struct {
 	wakeup procfs.Wakeup
 }
 
-// State implements receipt.Receipt. A task that /proc does not show counts as having applied a reply that is written.
+// State is a receipt.Receipt. A task that /proc does not show counts as having applied a reply that is written.
 func (t *taskReceipt) State() receipt.State {
 	if t.isApplied.Load() {
 		return receipt.Applied

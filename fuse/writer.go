@@ -12,7 +12,7 @@ func (r *inflight) Value(key any) any {
 	case fs.WriterKey:
 		return &r.caller
 	case receipt.Key:
-		return r.receipts.issue(r.pid, r.unique)
+		return receipt.Receipt(r.receipts.issue(r.pid, r.unique).State)
 	}
 	return r.request.Value(key)
 }

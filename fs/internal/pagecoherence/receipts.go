@@ -37,7 +37,7 @@ type awaited struct {
 }
 
 func (a awaited) state() receipt.State {
-	state := a.receipt.State()
+	state := a.receipt()
 	if state == receipt.Blocked && !a.zeroes {
 		return receipt.Applied
 	}

@@ -20,11 +20,9 @@ const (
 	Applied
 )
 
-// Receipt stands for the reply to one request. It is safe for concurrent use.
-type Receipt interface {
-	// State never waits, but may read a file in /proc.
-	State() State
-}
+// Receipt returns the state of the reply to one request. It never waits, but may read a file in /proc. It is safe for
+// concurrent use.
+type Receipt func() State
 
 // Key is the key under which the context of a kernel's request has its Receipt.
 type Key struct{}
