@@ -36,7 +36,32 @@ type Cluster struct {
 	Admin    *admin.Client
 	Homes    *posixclient.Client // acts as root, and has the paths of a share
 
+	SentBytes atomic.Int64 // by the node
+
 	clockLagNanos atomic.Int64
+}
+
+type countingListener struct {
+	net.Listener
+	sentBytes *atomic.Int64
+}
+
+func (l countingListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return countingConn{Conn: conn, sentBytes: l.sentBytes}, nil
+}
+
+type countingConn struct {
+	net.Conn
+	sentBytes *atomic.Int64
+}
+
+func (c countingConn) Write(p []byte) (int, error) {
+	c.sentBytes.Add(int64(len(p)))
+	return c.Conn.Write(p)
 }
 
 func must(t testing.TB, err error) {
@@ -73,6 +98,7 @@ func (c *Cluster) startNode(t testing.TB) (address string) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	address = listener.Addr().String()
+	listener = countingListener{Listener: listener, sentBytes: &c.SentBytes}
 	n, err := node.Start(node.Options{
 		ID: "a", Listen: address, Bootstrap: map[blockstore.NodeID]string{"a": address},
 		Data: t.TempDir(), LogKind: raftstore.LogSeg, CapacityBlocks: 1 << 16, CacheBytes: 16 << 20,
