@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"os"
 	"path"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -176,6 +178,127 @@ func (h *household) testChangesAfterAnInterruptedPurge(t *testing.T, v visitor) 
 			v.wantScanRestored(what, name)
 		}
 	}
+}
+
+// The unlinks of a removal raise the ctimes of the directories that it leaves half empty.
+func (h *household) testInterruptedRemovalsAreFinished(t *testing.T, v visitor) {
+	bin, err := trash.For(v.User, "/halfway1/Photos")
+	must(t, err)
+	for what, remove := range map[string]func(context.Context) error{
+		"a purge":   bin.Empty,
+		"an expiry": func(ctx context.Context) error { return bin.Expire(ctx, time.Now().Add(trash.Life+time.Hour)) },
+	} {
+		for step, isInterrupted := 1, true; isInterrupted; step++ {
+			accounttest.Write(t, v.Files, "/halfway1/Photos/2019/May/a", "/halfway1/Photos/2019/May/b", "/halfway1/Photos/2019/c")
+			v.trash("/halfway1/Photos")
+			h.ageTrash(t, bin.Path())
+			ctx, cancel := context.WithCancel(t.Context())
+			err := remove(&hookedContext{Context: ctx, at: step, hook: cancel})
+			cancel()
+			if isInterrupted = errors.Is(err, context.Canceled); !isInterrupted {
+				must(t, err)
+			}
+			v.expireLater(t.Context())
+			h.WantNames(t, bin.Path()+"/files", "")
+			h.WantNames(t, bin.Path()+"/info", "")
+			if t.Failed() {
+				t.Fatalf("%s that was interrupted at step %d is not finished", what, step)
+			}
+		}
+	}
+}
+
+// A purge was interrupted while the node's clock was ahead.
+func (h *household) testAMarkFromTheFuture(t *testing.T, v visitor) {
+	s := h.trashScans(v)
+	dir, key := path.Split(s.current())
+	must(t, s.home.Rename(dir+key, fmt.Sprintf("%s.dfs-purging-until-%d-%s", dir, time.Now().Add(time.Hour).UnixNano(), key)))
+	name, err := scannerChanges["a new file"](s)
+	must(t, err)
+	v.expireLater(t.Context())
+	v.wantScanRestored("a new file", name)
+}
+
+// Ben's expiry must neither remove a part of the entry, nor postpone its owner's expiry.
+func (h *household) testAnEntryWithAForeignFolder(t *testing.T, v visitor) {
+	ben, dir := h.visit(t, "ben"), v.trashDir("/shared")
+	for _, mode := range []os.FileMode{0o700, 0o750, os.ModeSticky | 0o770} {
+		accounttest.Write(t, v.Files, "/shared/Scans/old", "/shared/Scans/private/a")
+		must(t, h.Homes.Chmod("/shared/Scans/private", mode))
+		v.trash("/shared/Scans")
+		entries, err := v.Files.ReadDir(dir + "/files")
+		must(t, err)
+		h.ageTrash(t, dir)
+		if err := expireTrash(t.Context(), ben.User, time.Now().Add(trash.Life+time.Hour)); !errors.Is(err, syscall.EACCES) {
+			t.Errorf("mode %v: ben's expiry returns %v, want EACCES", mode, err)
+		}
+		h.WantNames(t, dir+"/files/"+entries[0].Name(), "old private")
+		v.expireLater(t.Context())
+		h.WantNames(t, dir+"/files", "")
+		must(t, h.Homes.RemoveAll(dir))
+	}
+
+	accounttest.Write(t, ben.Files, "/shared/Scans/old")
+	must(t, v.Files.Mkdir("/shared/Scans/empty", 0o700))
+	must(t, h.Homes.Chmod("/shared/Scans/empty", 0o750)) // its removal needs no permission to write in it
+	ben.trash("/shared/Scans")
+	h.ageTrash(t, dir)
+	ben.expireLater(t.Context())
+	h.WantNames(t, dir+"/files", "")
+	must(t, h.Homes.RemoveAll(dir))
+}
+
+func (h *household) testAChangeInAClosedFolder(t *testing.T, v visitor) {
+	s := h.trashScans(v)
+	accounttest.Write(t, s.folder, "/beside")
+	must(t, s.folder.Chmod("sub", 0o300))
+	h.ageTrash(t, v.Home())
+	name, err := scannerChanges["a rewritten file"](s)
+	must(t, err)
+	v.expireLater(t.Context())
+	v.wantScanRestored("a rewritten file", name, "beside")
+}
+
+// Each night, rsync --link-dest gives the files of a deleted backup a further name.
+func (h *household) testLinksOutsideTheTrash(t *testing.T, v visitor) {
+	accounttest.Write(t, v.Files, "/outside1/monday/a")
+	must(t, v.Files.Link("/outside1/monday/a", "/outside1/tuesday"))
+	v.trash("/outside1/monday")
+	h.ageTrash(t, v.Home())
+	must(t, v.Files.WriteFile("/outside1/tuesday", []byte("edited"), 0o600))
+	v.expireLater(t.Context())
+	v.wantTrash("/outside1", "/outside1/monday")
+
+	h.ageTrash(t, v.Home())
+	must(t, v.Files.Link("/outside1/tuesday", "/outside1/wednesday"))
+	v.expireLater(t.Context())
+	v.wantTrash("/outside1")
+	v.wantContent("/outside1/wednesday", "edited")
+}
+
+func (h *household) testOrphanedInfoFiles(t *testing.T, v visitor) {
+	const count, nameBytes = 40, 250
+	bin, err := trash.For(v.User, "/orphans1/a")
+	must(t, err)
+	accounttest.Write(t, bin.Files, "/files/.dfs-purging-running/a", "/info/running.trashinfo")
+	due := []byte("X-Dfs-Expires=2001-01-01T00:00:00Z")
+	must(t, bin.Files.WriteFile("/info/running.trashinfo", due, 0o600))
+	for n := range count {
+		must(t, bin.Files.CreateFile(fmt.Sprint("/files/", n, strings.Repeat("x", nameBytes)), nil, 0o600))
+		must(t, bin.Files.CreateFile(fmt.Sprintf("/info/%d.trashinfo", n), due, 0o600))
+	}
+	h.ageTrash(t, bin.Path()+"/info")
+	running, err := bin.Files.Open("/info/running.trashinfo", os.O_RDONLY, 0)
+	must(t, err)
+	must(t, running.Flock(posixclient.LockShared)) // as a purge does
+
+	before := h.SentBytes.Load()
+	must(t, bin.Expire(t.Context(), time.Now()))
+	if sent := h.SentBytes.Load() - before; sent >= count*count*nameBytes {
+		t.Errorf("the node has sent %d bytes, enough for a listing per info file", sent)
+	}
+	must(t, running.Close())
+	h.WantNames(t, bin.Path()+"/info", "running.trashinfo")
 }
 
 // The expiry raises ctimes itself: with a chmod, and by removing one of two hard links.

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -71,8 +72,12 @@ func (h *household) testWhatCannotBePurged(t *testing.T, v visitor) {
 	accounttest.Write(t, v.Files, dir+"/files/.dfs-purging-interrupted/a", dir+"/files/A/a", dir+"/files/z")
 	accounttest.Write(t, h.Homes, dir+"/files/.dfs-purging-interrupted/of root/b", dir+"/files/A/sticky/of root")
 	must(t, h.Homes.Chmod(dir+"/files/A/sticky", os.ModeSticky|os.ModePerm))
-	h.share.expire(t.Context(), v.User, time.Now())
+	h.ageTrash(t, dir)
+	if err := expireTrash(t.Context(), v.User, time.Now()); !errors.Is(err, syscall.EACCES) {
+		t.Errorf("the expiry returns %v, want EACCES", err)
+	}
 	h.WantNames(t, dir+"/files", "A interrupted z")
+	h.WantNames(t, dir+"/files/interrupted", "of root")
 	v.send(http.StatusForbidden, "POST /stuck1/?empty", "")
 	h.WantNames(t, dir+"/files", "A interrupted")
 }

@@ -7,8 +7,11 @@ import (
 	"os"
 	"path"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"dfs/internal/serve"
 	"dfs/posixclient"
@@ -24,27 +27,30 @@ var errChanged = errors.New("has changed lately")
 // date of the deletion does not prove that the folder's files are old. Nor do their mtimes, which a copy brings along.
 // An expiry goes by the ctime, which each write, creation and rename raises:
 //
-//  1. It leaves an entry whole if anything in it has changed after the cutoff.
+//  1. It leaves an entry whole if anything in it has changed after the cutoff, or if the account cannot remove all of it.
 //  2. It marks the entry, and checks each name again as it removes that.
 //  3. If something has changed by then, that stays, and the entry is listed again.
 type expiry struct {
 	Trash
 	shareNow time.Time
 	nodeNow  time.Time // zero until it is needed
-	// unlinked has the files that have further hard links, as they were before this run raised their ctimes. By inode.
-	unlinked map[uint64]os.FileInfo
+	// touched has the files whose ctimes this run has raised, as they were before. By inode.
+	touched map[uint64]os.FileInfo
+	// orphans has the keys of the due info files that have no entry.
+	orphans map[string]bool
 }
 
 // Expire purges the entries whose time is over, and what interrupted purges and moves have left.
 func (t Trash) Expire(ctx context.Context, now time.Time) error {
-	e := &expiry{Trash: t, shareNow: now, unlinked: map[uint64]os.FileInfo{}}
+	e := &expiry{Trash: t, shareNow: now, touched: map[uint64]os.FileInfo{}, orphans: map[string]bool{}}
 	leftovers := t.eachName(filesDir, func(entry os.FileInfo) error {
 		if IsKey(entry.Name()) {
 			return nil
 		}
 		return e.expire(ctx, entry.Name())
 	})
-	return cmp.Or(t.eachName(infoDir, func(file os.FileInfo) error { return e.expireIfDue(ctx, file) }), leftovers)
+	due := t.eachName(infoDir, func(file os.FileInfo) error { return e.expireIfDue(ctx, file) })
+	return cmp.Or(due, leftovers, e.forgetOrphans())
 }
 
 // cutoff returns the time that lies life back, on the slower of the share's clock and the node's.
@@ -77,21 +83,29 @@ func (e *expiry) expireIfDue(ctx context.Context, infoFile os.FileInfo) error {
 	if err := e.expire(ctx, key); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return e.forgetUnlessMarked(key)
+	e.orphans[key] = true
+	return nil
 }
 
-// forgetUnlessMarked keeps the info file for a purge elsewhere, which may yet list its entry again.
-func (e *expiry) forgetUnlessMarked(key string) error {
-	isMarked := false
+// forgetOrphans keeps the info file of a marked entry, because a purge elsewhere may yet list that again.
+func (e *expiry) forgetOrphans() error {
+	if len(e.orphans) == 0 {
+		return nil
+	}
 	err := e.eachName(filesDir, func(entry os.FileInfo) error {
 		m, _ := parseMark(entry.Name())
-		isMarked = isMarked || m.key == key
+		delete(e.orphans, m.key)
 		return nil
 	})
-	if err != nil || isMarked {
+	if err != nil {
 		return err
 	}
-	return e.forgetIfGone(key)
+	for key := range e.orphans {
+		if err := e.forgetIfGone(key); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // expire takes the name of an entry, of a marked one, or of a partial copy.
@@ -105,7 +119,7 @@ func (e *expiry) expire(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if cutoff.After(m.cutoff) {
+	if isFromWrongClock := m.cutoff.After(e.nodeNow); isFromWrongClock || cutoff.After(m.cutoff) {
 		m.cutoff = cutoff
 	}
 	entry, err := e.Files.Lstat(entryPath(name))
@@ -113,69 +127,97 @@ func (e *expiry) expire(ctx context.Context, name string) error {
 		return err
 	}
 	if !isMarked {
-		if isIdle, err := e.isIdle(ctx, entryPath(name), entry, m.cutoff); !isIdle {
-			return err
-		}
+		err = e.checkExpirable(ctx, entryPath(name), entry, m.cutoff)
 	}
-	if entry.IsDir() {
-		return e.expireFolder(ctx, name, entry, m)
+	if err == nil {
+		err = e.removeEntry(ctx, entryPath(name), entry, m)
 	}
-	return e.expireFile(ctx, name, entry, m)
-}
-
-// isIdle skips a directory that it may not read. The removal opens that one, and checks its files then.
-func (e *expiry) isIdle(ctx context.Context, name string, entry os.FileInfo, cutoff time.Time) (bool, error) {
-	err := e.walk(ctx, name, entry, func(file os.FileInfo) error {
-		if e.lastChange(file).After(cutoff) {
-			return errChanged
-		}
+	if hasChanged := errors.Is(err, errChanged) || errors.Is(err, syscall.ENOTEMPTY); hasChanged {
 		return nil
-	})
-	switch {
-	case errors.Is(err, errChanged):
-		return false, nil
-	case err != nil && !concernsOneName(err):
-		return false, err
 	}
-	return true, nil
+	return err
 }
 
-// lastChange overlooks that this run has removed another hard link of the file.
+// checkExpirable returns errChanged, or EACCES if the account could not remove everything. An attempt would raise the
+// entry's ctime, and so put off the expiry of an account that can.
+func (e *expiry) checkExpirable(ctx context.Context, name string, entry os.FileInfo, cutoff time.Time) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if e.lastChange(entry).After(cutoff) {
+		return errChanged
+	}
+	if !entry.IsDir() {
+		return nil
+	}
+	isForeign := !e.user.Owns(entry)
+	if isClosed := entry.Mode().Perm()&0o500 != 0o500; isClosed && !isForeign {
+		e.openToOwner(name, entry)
+		e.touched[inode(entry)] = entry
+	}
+	checkWritable := sync.OnceValue(func() error { return e.Files.Access(name, unix.W_OK|unix.X_OK) })
+	return e.eachName(name, func(child os.FileInfo) error {
+		if isForeign {
+			if entry.Mode()&os.ModeSticky != 0 && !e.user.Owns(child) {
+				return &os.PathError{Op: "expire", Path: name, Err: syscall.EACCES}
+			}
+			if err := checkWritable(); err != nil {
+				return err
+			}
+		}
+		return e.checkExpirable(ctx, path.Join(name, child.Name()), child, cutoff)
+	})
+}
+
+// lastChange is changeTime, but overlooks what this run has done to the file.
 func (e *expiry) lastChange(file os.FileInfo) time.Time {
-	if before, ok := e.unlinked[inode(file)]; ok && hasSameContent(before, file) {
+	if before, ok := e.touched[inode(file)]; ok && hasSameContent(before, file) && !hasOtherNames(file) {
 		return ctime(before)
 	}
+	return changeTime(file)
+}
+
+// changeTime is the ctime, or the older mtime of a file with other names. A nightly rsync --link-dest raises such a
+// file's ctime for ever, and the removal of one name loses no data.
+func changeTime(file os.FileInfo) time.Time {
+	if hasOtherNames(file) && file.ModTime().Before(ctime(file)) {
+		return file.ModTime()
+	}
 	return ctime(file)
+}
+
+func hasOtherNames(file os.FileInfo) bool {
+	stat, _ := posixclient.StatOf(file)
+	return !file.IsDir() && stat.Nlink > 1
 }
 
 func hasSameContent(a, b os.FileInfo) bool {
 	return inode(a) == inode(b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
-func (e *expiry) expireFile(ctx context.Context, name string, entry os.FileInfo, m mark) error {
-	if name != m.key { // a share has died in unlinkIfUnchanged, or is still in there
-		return unlessMissing(e.Files.Rename2(entryPath(name), entryPath(m.key), posixclient.RenameNoReplace))
-	}
-	if err := e.removeIfIdle(ctx, entryPath(name), entry, m.cutoff); err != nil {
-		return err
-	}
-	return e.forgetIfGone(m.key)
-}
-
-// expireFolder leaves a folder to a purge that is still running.
-func (e *expiry) expireFolder(ctx context.Context, name string, entry os.FileInfo, m mark) error {
+// removeEntry leaves an entry to a purge that is still running.
+func (e *expiry) removeEntry(ctx context.Context, name string, entry os.FileInfo, m mark) (err error) {
 	unlock, isBusy := e.lockPurge(m.key, posixclient.LockExclusive)
 	defer unlock()
 	if isBusy {
 		return nil
 	}
-	err := e.whileMarked(name, m, func(marked string) error { return e.removeFolder(ctx, marked, entry, m.cutoff) })
-	if errors.Is(err, syscall.ENOTEMPTY) { // something has changed, and stays
-		return nil
-	} else if err != nil {
+	if entry.IsDir() {
+		err = e.whileMarked(name, m, func(marked string) error { return e.removeIdleIn(ctx, marked, entry, m.cutoff) })
+	} else {
+		err = e.unlinkIfIdle(ctx, name, entry, m.cutoff)
+	}
+	if err != nil {
 		return err
 	}
 	return e.forgetIfGone(m.key)
+}
+
+// removeIdleIn removes what is idle in a directory, and then the directory if it is empty.
+func (e *expiry) removeIdleIn(ctx context.Context, name string, dir os.FileInfo, cutoff time.Time) error {
+	return e.removeFolder(ctx, name, dir, func(name string, listed os.FileInfo) error {
+		return e.removeIfIdle(ctx, name, listed, cutoff)
+	})
 }
 
 // removeIfIdle leaves a changed directory whole. It may have been moved in, which raises no ctime of the files in it.
@@ -184,68 +226,54 @@ func (e *expiry) removeIfIdle(ctx context.Context, name string, listed os.FileIn
 		return err
 	}
 	entry, err := e.Files.Lstat(name)
-	switch {
-	case err != nil:
-		return err
-	case inode(entry) != inode(listed), e.lastChange(entry).After(cutoff):
-		return nil
-	case entry.IsDir():
-		return e.removeFolder(ctx, name, entry, cutoff)
-	}
-	return e.unlinkIfUnchanged(ctx, name, entry, cutoff)
-}
-
-// removeFolder returns ENOTEMPTY if something in the directory has changed, or if another directory has taken its name.
-func (e *expiry) removeFolder(ctx context.Context, name string, checked os.FileInfo, cutoff time.Time) error {
-	if err := ctx.Err(); err != nil {
+	if err != nil || inode(entry) != inode(listed) {
 		return err
 	}
-	e.openToOwner(name, checked)
-	dir, err := e.Files.Open(name, os.O_RDONLY|posixclient.OpenDirectory|posixclient.OpenNoFollow, 0)
-	if err != nil {
-		return err
+	if !entry.IsDir() {
+		return e.unlinkIfIdle(ctx, name, entry, cutoff)
 	}
-	defer func() { _ = dir.Close() }()
-	if dir.Ino() != inode(checked) {
-		return syscall.ENOTEMPTY
-	}
-	err = e.eachNameOf(dir, func(child os.FileInfo) error {
-		return e.removeIfIdle(ctx, path.Join(name, child.Name()), child, cutoff)
-	})
-	if err != nil {
-		return err
-	}
-	return e.Files.Rmdir(name)
-}
-
-// unlinkIfUnchanged renames the file first. A program could otherwise save under its name between the check and the
-// unlink. Only if there is no room for the rename does it take that risk.
-func (e *expiry) unlinkIfUnchanged(ctx context.Context, name string, checked os.FileInfo, cutoff time.Time) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	marked, err := e.setMark(name, mark{key: path.Base(name), cutoff: cutoff})
-	if err != nil {
-		return err
-	}
-	now, err := e.Files.Lstat(marked)
-	if err == nil && hasSameContent(checked, now) {
-		if err = e.Files.Unlink(marked); err == nil {
-			e.noteUnlinked(checked)
+	if e.lastChange(entry).After(cutoff) {
+		if _, err := e.Files.Lgetxattr(name, emptyingAttr); errors.Is(err, syscall.ENODATA) {
 			return nil
+		} else if err != nil {
+			return err
 		}
 	}
-	if marked != name {
-		_ = e.Files.Rename2(marked, name, posixclient.RenameNoReplace) // else it keeps the mark, which ends with its name
-	}
-	return err
+	return e.removeIdleIn(ctx, name, entry, cutoff)
 }
 
-func (e *expiry) noteUnlinked(file os.FileInfo) {
-	stat, _ := posixclient.StatOf(file)
-	if stat.Nlink <= 1 {
-		delete(e.unlinked, stat.Ino)
-	} else if e.unlinked[stat.Ino] == nil {
-		e.unlinked[stat.Ino] = file
+// unlinkIfIdle marks the file first. A program could otherwise save under its name between the check and the unlink.
+// Only if there is no room for the mark does it take that risk.
+func (e *expiry) unlinkIfIdle(ctx context.Context, name string, checked os.FileInfo, cutoff time.Time) error {
+	m, wasMarked := parseMark(path.Base(name))
+	if !wasMarked && e.lastChange(checked).After(cutoff) {
+		return nil
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	m.cutoff = cutoff
+	return e.whileMarked(name, m, func(marked string) error {
+		now, err := e.Files.Lstat(marked)
+		if err != nil {
+			return err
+		}
+		isWrittenSinceMark := wasMarked && now.ModTime().After(cutoff) // the mark itself has raised the ctime
+		if isWrittenSinceMark || !hasSameContent(checked, now) {
+			return syscall.ENOTEMPTY // as for a directory that has changed
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		e.noteUnlink(checked)
+		return e.Files.Unlink(marked)
+	})
+}
+
+func (e *expiry) noteUnlink(file os.FileInfo) {
+	if !hasOtherNames(file) {
+		delete(e.touched, inode(file))
+	} else if e.touched[inode(file)] == nil {
+		e.touched[inode(file)] = file
 	}
 }

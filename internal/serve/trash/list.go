@@ -34,7 +34,7 @@ type Entry struct {
 	Bytes            int64
 	Deleted, Expires time.Time // zero if unknown, and if it never expires
 
-	changed time.Time // the newest ctime in it
+	changed time.Time // the newest changeTime in it
 }
 
 // Listing has the newest entries first.
@@ -91,8 +91,8 @@ func (t Trash) measure(ctx context.Context, top os.FileInfo) (Entry, error) {
 		if !file.IsDir() {
 			entry.Bytes += file.Size()
 		}
-		if ctime(file).After(entry.changed) {
-			entry.changed = ctime(file)
+		if changed := changeTime(file); changed.After(entry.changed) {
+			entry.changed = changed
 		}
 		return nil
 	})

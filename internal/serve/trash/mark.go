@@ -14,15 +14,21 @@ import (
 	"dfs/posixclient"
 )
 
-// purgingPrefix marks a folder whose removal has begun, so that nobody restores a part of it.
+// purgingPrefix marks an entry whose removal has begun, so that nobody restores a part of it. An expiry also marks each
+// file in an entry before its unlink.
 const purgingPrefix = ".dfs-purging-"
+
+// emptyingAttr is an empty extended attribute of each directory that a removal has entered. The unlinks raise the ctime
+// of such a directory. The attribute tells it from one that was moved in, so an expiry can finish an interrupted removal.
+const emptyingAttr = "user.dfs.emptying"
 
 var markedName = regexp.MustCompile(`(?s)^until-(\d+)-(.+)$`) // after purgingPrefix
 
 // mark is the name of what is being removed: ".dfs-purging-until-NANOSECONDS-KEY", or ".dfs-purging-KEY".
 type mark struct {
 	key string
-	// cutoff lets an expiry finish an interrupted purge, and spare what has changed later. It is zero if unknown.
+	// cutoff is the latest change that the removal covers. An expiry that finishes it spares what has changed later.
+	// It is zero if unknown.
 	cutoff time.Time
 }
 
@@ -54,18 +60,18 @@ func (t Trash) setMark(name string, m mark) (string, error) {
 	return marked, err
 }
 
-// whileMarked marks a folder in filesDir unless it has a mark, and calls remove with its path. It then lists again what a
-// further attempt could not remove either. A partial copy keeps its mark, or its move could go on with a part of it.
+// whileMarked marks a file or folder unless it has a mark, and calls remove with its path. It then unmarks what a further
+// attempt could not remove either. A partial copy keeps its mark, or its move could go on with a part of it.
 func (t Trash) whileMarked(name string, m mark, remove func(marked string) error) (err error) {
-	marked := entryPath(name)
-	if name == m.key {
-		if marked, err = t.setMark(marked, m); err != nil {
+	marked := name
+	if path.Base(name) == m.key {
+		if marked, err = t.setMark(name, m); err != nil {
 			return err
 		}
 	}
 	err = unlessMissing(remove(marked))
 	if leavesOthersRemovable(err) && IsKey(m.key) {
-		_ = t.Files.Rename2(marked, entryPath(m.key), posixclient.RenameNoReplace) // else Expire goes on trying
+		_ = t.Files.Rename2(marked, path.Join(path.Dir(name), m.key), posixclient.RenameNoReplace) // else it keeps the mark
 	}
 	return err
 }

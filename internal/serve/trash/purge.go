@@ -36,7 +36,7 @@ func (t Trash) purgeFolder(ctx context.Context, name string, entry os.FileInfo, 
 	unlock, _ := t.lockPurge(m.key, posixclient.LockShared) // the user's purge waits for no expiry
 	defer unlock()
 	m.cutoff, _ = t.user.NodeTime() // without it, the rest of an interrupted purge expires as an entry does
-	return t.whileMarked(name, m, func(marked string) error { return t.removeTree(ctx, marked, entry) })
+	return t.whileMarked(entryPath(name), m, func(marked string) error { return t.removeTree(ctx, marked, entry) })
 }
 
 // leavesOthersRemovable includes the EPERM of a sticky directory. After that of an ended login, further calls just fail.
@@ -44,20 +44,40 @@ func leavesOthersRemovable(err error) bool {
 	return concernsOneName(err) || errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.ENOTEMPTY)
 }
 
-// removeTree also empties the account's read-only directories, and goes on after a name that it may not remove.
 func (t Trash) removeTree(ctx context.Context, name string, entry os.FileInfo) error {
+	if entry.IsDir() {
+		return t.removeFolder(ctx, name, entry, func(name string, child os.FileInfo) error { return t.removeTree(ctx, name, child) })
+	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if !entry.IsDir() {
-		return unlessMissing(t.Files.Unlink(name))
+	return unlessMissing(t.Files.Unlink(name))
+}
+
+// removeFolder calls remove for each name in a directory, and then removes that. It also empties the account's read-only
+// directories. It returns ENOTEMPTY if something stays, or if another directory has taken the name.
+func (t Trash) removeFolder(ctx context.Context, name string, checked os.FileInfo, remove func(string, os.FileInfo) error) error {
+	if err := ctx.Err(); err != nil {
+		return err
 	}
-	t.openToOwner(name, entry)
-	err := t.eachName(name, func(child os.FileInfo) error { return t.removeTree(ctx, path.Join(name, child.Name()), child) })
+	t.openToOwner(name, checked)
+	dir, err := t.Files.Open(name, os.O_RDONLY|posixclient.OpenDirectory|posixclient.OpenNoFollow, 0)
 	if err != nil {
 		return err
 	}
-	return unlessMissing(t.Files.Rmdir(name))
+	defer func() { _ = dir.Close() }()
+	if dir.Ino() != inode(checked) {
+		return syscall.ENOTEMPTY
+	}
+	_ = dir.Setxattr(emptyingAttr, nil, 0) // without it, the rest of an interrupted removal is listed again
+	err = t.eachNameOf(dir, func(child os.FileInfo) error { return remove(path.Join(name, child.Name()), child) })
+	if err == nil {
+		err = t.Files.Rmdir(name)
+	}
+	if leavesOthersRemovable(err) {
+		_ = dir.Removexattr(emptyingAttr)
+	}
+	return err
 }
 
 func (t Trash) openToOwner(name string, dir os.FileInfo) {
