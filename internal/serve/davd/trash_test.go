@@ -28,7 +28,7 @@ func (h *household) testTrash(t *testing.T) {
 		"resumed": h.testChangesAfterAnInterruptedPurge, "links": h.testLinksAndClosedFoldersExpire,
 		"beside": h.testAnExpiryBesideAPurge, "arriving": h.testAnUploadThatContinuesDuringItsExpiry,
 		"pictures": h.testThumbnailsInTheTrash,
-		"foreign": h.testAnEntryWithAForeignFolder, "closed": h.testAChangeInAClosedFolder, "ahead": h.testAMarkFromTheFuture,
+		"foreign":  h.testAnEntryWithAForeignFolder, "closed": h.testAChangeInAClosedFolder, "ahead": h.testAMarkFromTheFuture,
 		"halfway": h.testInterruptedRemovalsAreFinished, "outside": h.testLinksOutsideTheTrash, "orphans": h.testOrphanedInfoFiles,
 	} {
 		t.Run(name, func(t *testing.T) {
