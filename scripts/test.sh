@@ -11,6 +11,9 @@ export CGO_ENABLED=0
 go=$(scripts/setup.sh "${run/short/test}" | tail -n 1)
 # Tests run the go command too, and programs that are not on the PATH of a user without root.
 export PATH=$(dirname "$go"):$PATH:/usr/sbin:/sbin:${XDG_CACHE_HOME:-$HOME/.cache}/dfs-tools
+# With -trimpath, another clone and `make build` use the same entries of Go's cache.
+GOFLAGS="$("$go" env GOFLAGS) -trimpath"
+export GOFLAGS
 
 case $run in
 check)
