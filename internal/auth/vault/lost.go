@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -57,8 +58,8 @@ func (d Dir) InnerMissingError() error {
 	dir := escape.ShellWord(d.Path)
 	next := "look for it in lost+found at the top of that file system, where e2fsck may have put it"
 	switch found := d.findLost(); {
-	case len(found) == 1:
-		next = "it is in lost+found; to put it back, run: mv -T " + escape.ShellWord(found[0]) + " " + escape.ShellWord(d.Inner())
+	case len(found) > 0:
+		next = d.adviceFor(found)
 	case os.Geteuid() != 0:
 		next += "; to search there, run as root: dfs unlock " + dir
 	default:
@@ -67,8 +68,34 @@ func (d Dir) InnerMissingError() error {
 	return errors.New(errors.KindInvalid, "%s %w; keep %s, which has its only keys; %s", dir, ErrInnerMissing, wrapsName, next)
 }
 
-// findLost returns the directories in this file system's lost+found that have the key of a wrap. There are several if
-// Inner was destroyed, and e2fsck has saved its subdirectories.
+// adviceFor takes the result of findLost. It prints a command only if one directory stands out as Inner.
+func (d Dir) adviceFor(found []string) string {
+	var names, likely []string
+	for _, path := range found {
+		names = append(names, escape.Name(filepath.Base(path)))
+		if mayHaveKeyFile(path) {
+			likely = append(likely, path)
+		}
+	}
+	list := "in " + escape.ShellWord(filepath.Dir(found[0])) + ", also keep " + strings.Join(names, ", ")
+	if len(likely) != 1 {
+		return list + "; each may be that directory, or only a subdirectory of it"
+	}
+	return list + "; it is probably " + escape.Name(filepath.Base(likely[0])) + "; to put it back, run: mv -T " +
+		escape.ShellWord(likely[0]) + " " + escape.ShellWord(d.Inner())
+}
+
+// mayHaveKeyFile goes by the size, because a locked directory hides its names.
+func mayHaveKeyFile(dir string) bool {
+	entries, _ := os.ReadDir(dir) // an unreadable directory shows no such file
+	return slices.ContainsFunc(entries, func(entry os.DirEntry) bool {
+		file, err := entry.Info()
+		return err == nil && file.Mode().IsRegular() && file.Size() == int64(len(fscrypt.Key{}))
+	})
+}
+
+// findLost returns the directories in this file system's lost+found that have the key of a wrap. The subdirectories of
+// Inner have that key too.
 func (d Dir) findLost() (found []string) {
 	ids, lost := d.wrappedKeyIDs(), filepath.Join(topOf(d.Path), "lost+found")
 	entries, _ := os.ReadDir(lost) // only root may read it

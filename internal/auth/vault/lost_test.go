@@ -41,7 +41,8 @@ func TestInnerInLostAndFound(t *testing.T) {
 
 	says(t, d.Create(recipient, writeLetter), "keep wraps")
 	_, err := d.Data()
-	says(t, err, "keep wraps, which has its only keys; it is in lost+found")
+	says(t, err, "keep wraps, which has its only keys; in ")
+	says(t, err, "it is probably #")
 	follow(t, err)
 	opensWith(t, d, recovery)
 
@@ -58,6 +59,31 @@ func TestInnerInLostAndFound(t *testing.T) {
 	}
 }
 
+func TestSubdirectoriesInLostAndFound(t *testing.T) {
+	disk, _ := smalldisk.Encryptable(t, "32M")
+	recovery, recipient := newKey(t)
+	d := newDir(t, disk)
+	must(t, d.Create(recipient, writeLetter))
+	orphan, inner := filepath.Join(disk, "lost+found", "#11"), filepath.Join(disk, "lost+found", "#12")
+	must(t, os.Mkdir(filepath.Join(d.Inner(), "blocks"), 0o700))
+	must(t, os.Rename(filepath.Join(d.Inner(), "blocks"), orphan))
+	lock(t, d)
+
+	hidden := filepath.Join(disk, "hidden")
+	must(t, os.Rename(d.Inner(), hidden))
+	_, err := d.State()
+	says(t, err, "#11")
+	if strings.Contains(err.Error(), "mv ") {
+		t.Errorf("a subdirectory alone gives %v", err)
+	}
+
+	must(t, os.Rename(hidden, inner))
+	_, err = d.State()
+	says(t, err, "#11, #12")
+	follow(t, err)
+	opensWith(t, d, recovery)
+}
+
 func TestAdviceForACopy(t *testing.T) {
 	disk, _ := smalldisk.Encryptable(t, "32M")
 	_, recipient := newKey(t)
@@ -66,8 +92,10 @@ func TestAdviceForACopy(t *testing.T) {
 		return os.WriteFile(filepath.Join(draft, "node.json"), []byte(`{"body": {"node": "a"}}`), 0o600)
 	}))
 	smalldisk.Run(t, "cp", "-aT", d.Path, copied.Path)
+	must(t, os.WriteFile(filepath.Join(copied.Path, keyName), []byte("the owner's file"), 0o600))
 	_, err := copied.State()
 	follow(t, err)
+	smalldisk.Run(t, "grep", "-rq", "the owner's file", copied.Path)
 	if state, err := copied.State(); state != Plain {
 		t.Errorf("beside its old wraps, the copy is %q, %v", state, err)
 	}

@@ -112,7 +112,7 @@ func (d Dir) noPolicyError() error {
 	}
 	return errors.New(errors.KindInvalid, "%s is not encrypted, so it is probably a file-by-file copy, and shows the "+
 		"original's data and key; keep the original, and copy its whole device instead, or to use this copy without "+
-		"encryption, run: mv %[1]s/* %[2]s && rmdir %[1]s", inner, escape.ShellWord(d.Path))
+		"encryption, run: mv --backup=numbered %[1]s/* %[2]s && rmdir %[1]s", inner, escape.ShellWord(d.Path))
 }
 
 // State inspects the directory. It fails for a copy that has lost its encryption, and with ErrInnerMissing.
