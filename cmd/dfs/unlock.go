@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -110,34 +111,42 @@ func runUnlock(c *cobra.Command, dir vault.Dir, own *config.Config, check bool) 
 
 // checkTyped tries the directory's wrap, and compares a recovery key with the cluster's. settings may be nil.
 func checkTyped(c *cobra.Command, dir vault.Dir, state vault.State, settings *roster.Encryption, typed string) error {
+	var wrapErr error
 	if state.IsEncrypted() {
-		if _, err := dir.KeyFor(typed); err != nil {
-			return err
-		}
+		_, wrapErr = dir.KeyFor(typed)
 	}
-	if state.IsEncrypted() && !vault.IsRecoveryKey(typed) {
-		return say(c, "The passphrase is right.\n")
-	}
-	if !vault.IsRecoveryKey(typed) {
+	switch {
+	case vault.IsRecoveryKey(typed):
+	case !state.IsEncrypted():
 		return errors.New(errors.KindInvalid, "that is no recovery key, and only an encrypted store can check a passphrase")
+	case wrapErr != nil:
+		return wrapErr
+	default:
+		return say(c, "The passphrase is right.\n")
 	}
 	identity, err := vault.ParseRecoveryKey(typed)
 	if err != nil {
-		return err
+		return cmp.Or(wrapErr, err)
 	}
 	status := "dfs encryption status" + configArgument(c)
+	isNamed := settings != nil && identity.Recipient().String() == settings.Recovery
 	switch {
-	case settings == nil || identity.Recipient().String() == settings.Recovery:
+	case wrapErr != nil && isNamed:
+		return errors.New(errors.KindOf(wrapErr), "%w; but this machine's configuration names the key that you typed, so "+
+			"keep both it and any other recovery key (see: %s)", wrapErr, status)
+	case wrapErr != nil:
+		return wrapErr
+	case settings == nil || isNamed:
 		return say(c, "The recovery key is right.\n")
 	case !state.IsEncrypted():
 		return errors.New(errors.KindAccess, "that is not the recovery key that this machine's configuration names, whose "+
 			"public half is %s; keep it until you have compared that with: %s", settings.Recovery, status)
-	case dir.IsBehind(vault.RecoveryWrap, vault.Recipient{Made: settings.RecoveryMade}):
-		return errors.New(errors.KindAccess, "that is not the cluster's current recovery key, whose public half is %s; "+
-			"keep it for now, because only it opens this store (see: %s)", settings.Recovery, status)
+	case dir.IsAhead(vault.RecoveryWrap, vault.Recipient{Made: settings.RecoveryMade}):
+		return say(c, "The recovery key is right for this store. This machine's configuration names another key, with an "+
+			"earlier date, so keep both (see: "+status+").\n")
 	}
-	return say(c, "The recovery key is right for this store, so keep it. This machine's configuration names another key, "+
-		"and may be an old copy (see: "+status+").\n")
+	return errors.New(errors.KindAccess, "that key opens this store, but this machine's configuration names another "+
+		"recovery key, which may be newer, and whose public half is %s; keep both (see: %s)", settings.Recovery, status)
 }
 
 // readTyped reads a passphrase, or a recovery key, which may have several lines.

@@ -35,23 +35,33 @@ func TestUnlockTakesTheInnerDirectory(t *testing.T) {
 func TestCheckBesideAnotherKeyInTheConfiguration(t *testing.T) {
 	disk, _ := smalldisk.Encryptable(t, "32M")
 	store := vault.At(disk)
-	key, recipient, err := vault.NewRecoveryKey()
+	own, recipient, err := vault.NewRecoveryKey()
 	if err == nil {
 		err = store.Create(recipient, func(string, fscrypt.Key) error { return nil })
 	}
-	if err == nil {
-		_, err = store.Advance(vault.RecoveryWrap, vault.Successor{Recipient: vault.Recipient{Public: recipient, Made: 2}})
+	named, other, otherErr := vault.NewRecoveryKey()
+	if err != nil || otherErr != nil {
+		t.Fatal(err, otherErr)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	for made, isOutdated := range map[int64]bool{0: false, 1: false, 3: true} {
+	for _, test := range []struct {
+		typed              string
+		ownMade, namedMade int64
+		passes             bool
+	}{
+		{typed: own}, {typed: own, namedMade: 3}, {typed: named, namedMade: 3},
+		{typed: own, ownMade: 2}, {typed: own, ownMade: 2, namedMade: 3}, {typed: named, ownMade: 2, namedMade: 1},
+		{typed: own, ownMade: 2, namedMade: 1, passes: true},
+	} {
+		dated := vault.Successor{Recipient: vault.Recipient{Public: recipient, Made: test.ownMade}}
+		if _, err := store.Advance(vault.RecoveryWrap, dated); err != nil {
+			t.Fatal(err)
+		}
 		var out strings.Builder
 		c := newUnlockCommand()
 		c.SetOut(&out)
-		err := checkTyped(c, store, vault.Unlocked, &roster.Encryption{Recovery: "age1other", RecoveryMade: made}, key)
-		if (err != nil) != isOutdated || !strings.Contains(fmt.Sprint(out.String(), err), "keep it") {
-			t.Errorf("beside a key of the date %d: got %q, %v", made, out.String(), err)
+		err := checkTyped(c, store, vault.Unlocked, &roster.Encryption{Recovery: other, RecoveryMade: test.namedMade}, test.typed)
+		if (err == nil) != test.passes || !strings.Contains(fmt.Sprint(out.String(), err), "keep both") {
+			t.Errorf("%+v: got %q, %v", test, out.String(), err)
 		}
 	}
 }

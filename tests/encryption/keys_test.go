@@ -80,7 +80,10 @@ func (s *site) oldConfiguration() {
 	s.a.run(typed(s.key)+"dfs unlock", "")
 	s.a.Await(s.t, "dfs encryption status", "a +store +encrypted, unlocked .*another recovery key")
 	time.Sleep(unlockTime)
-	s.a.run(typed(s.key)+"dfs unlock --check", "right for this store")
+	if status := s.a.run("dfs encryption status", ""); strings.Contains(status, "cannot keep its wraps") {
+		s.t.Fatal("without a leader, the member has offered the old key to its wrap")
+	}
+	s.a.run(typed(s.key)+"dfs unlock --check", "right for this store.*earlier date")
 	powerOn(s.b, s.c)
 	s.checkHealthy()
 	s.awaitNothingLeft()

@@ -1,10 +1,10 @@
 package vault
 
 import (
+	"cmp"
 	stderrors "errors"
 	"os"
 	"slices"
-	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
@@ -31,8 +31,11 @@ type Successor struct {
 func (d Dir) Advance(name string, to Successor) (changed bool, _ error) {
 	next := wrap{Recipient: to.Recipient}
 	switch old, err := d.readWrap(name); {
-	case errors.Is(err, errors.KindTooNew), err != nil && !isDamage(err) && to.MayHaveForked:
+	case errors.Is(err, errors.KindTooNew):
 		return false, err
+	case err != nil && !isDamage(err) && !d.mayReplace(name, wrap{}, to):
+		return false, errors.New(errors.KindOf(err), "%w; if that lasts, upgrade all nodes, and run: dfs encryption set "+
+			"--new-recovery-key", err)
 	case err != nil:
 	case old.Public == to.Public && old.Made >= to.Made:
 		return false, nil
@@ -63,15 +66,30 @@ func (d Dir) mayReplace(name string, old wrap, to Successor) bool {
 		return to.Made > old.Made
 	case slices.Contains(old.Replaced, to.Public):
 		return false
-	case to.MayHaveForked: // the old key was made before its wrap was written
-		file, err := os.Stat(d.wrapPath(name))
-		return err == nil && to.Made != 0 && time.Unix(0, to.Made).After(file.ModTime())
+	case to.MayHaveForked:
+		written := d.lastWrite(name)
+		return written != 0 && to.Made > written
 	}
 	return true
 }
 
-// IsBehind reports whether the dates prove that a wrap is for an older recipient than other.
-func (d Dir) IsBehind(name string, other Recipient) bool {
+// DateOf returns the date that a new recipient must exceed to be sure to replace a wrap, or 0 if there is no wrap.
+func (d Dir) DateOf(name string) int64 {
 	w, _ := d.readWrap(name) // zero after an error
-	return w.Made != 0 && w.Made < other.Made
+	return cmp.Or(w.Made, d.lastWrite(name))
+}
+
+// lastWrite stands in for an unknown date, because a key is made before its wrap is written. It is 0 after an error.
+func (d Dir) lastWrite(name string) int64 {
+	file, err := os.Lstat(d.wrapPath(name))
+	if err != nil {
+		return 0
+	}
+	return file.ModTime().UnixNano()
+}
+
+// IsAhead reports whether the dates prove that a wrap is for a newer recipient than other.
+func (d Dir) IsAhead(name string, other Recipient) bool {
+	w, _ := d.readWrap(name) // zero after an error
+	return other.Made != 0 && w.Made > other.Made
 }

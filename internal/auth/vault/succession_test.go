@@ -69,6 +69,13 @@ func testUnreadableWrap(t *testing.T, d Dir, to Successor) {
 	must(t, os.Symlink(RecoveryWrap, path)) // a read fails with ELOOP
 	_, err = d.Advance(RecoveryWrap, to)
 	says(t, err, "symbolic links")
+	later := Successor{Recipient{Public: to.Public, Made: time.Now().AddDate(0, 0, 1).UnixNano()}, true}
+	if _, err := d.Advance(RecoveryWrap, later); err != nil || d.RecipientOf(RecoveryWrap) != to.Public {
+		t.Errorf("after a recovery, a new key does not repair the wrap: %v", err)
+	}
+
+	must(t, os.Remove(path))
+	must(t, os.Symlink(RecoveryWrap, path))
 	to.MayHaveForked = false
 	if _, err := d.Advance(RecoveryWrap, to); err != nil || d.RecipientOf(RecoveryWrap) != to.Public {
 		t.Errorf("without a recovery, the wrap is not repaired: %v", err)

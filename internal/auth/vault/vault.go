@@ -22,15 +22,17 @@
 // recover, the survivor may have missed a change that a pool disk has seen. Advance therefore decides by the first
 // rule that applies:
 //
-//  1. A wrap that is missing or damaged opens nothing, and is replaced. One of a newer dfs stays. After a recovery, so
-//     does one that gives a read error.
-//  2. If both recipients have a date, the later one wins. The cluster dates each recovery key after the one before,
-//     whatever the clocks say. Passphrases have no date. Release 0.5 sets none, and drops those that it finds.
+//  1. A wrap that is missing or damaged opens nothing, and is replaced. One of a newer dfs stays. A read error may
+//     pass, so such a wrap counts as one without a date.
+//  2. If both recipients have a date, the later one wins. Passphrases have no date. Release 0.5 sets none, and drops
+//     those that it finds.
 //  3. A recipient that the wrap has had before is refused.
 //  4. After a recovery, the recipient must have a date, later than the last write of the wrap.
 //  5. Otherwise one log has ordered both recipients, and the leader's is the later one.
 //
-// A refusal loses nothing: the wrap's own key still opens the vault, and a new recovery key is accepted.
+// A refusal loses nothing, because the wrap's own key still opens the vault. Each running node reports the DateOf its
+// wraps. The leader dates a new recovery key after all of those, and after the key before, whatever the clocks say. So
+// the next new key ends a refusal, unless the leader or the vault's node is of release 0.5.
 package vault
 
 import (

@@ -3,16 +3,24 @@ package encryption
 import (
 	"cmp"
 	"context"
+	"math"
 	"time"
 
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
+	"dfs/internal/client/encryptionrpc"
 	"dfs/internal/wire/encryptionpb"
 )
 
 // identityBytesMax bounds a passphrase's encrypted identity, which has about 300 bytes.
 const identityBytesMax = 1 << 10
+
+// wrapDatesWait is what a silent member adds to a change of the recovery key. A client waits for at least 3 seconds.
+const wrapDatesWait = 2 * time.Second
+
+// wrapDateMax leaves room for later keys, whatever date a node reports.
+const wrapDateMax = math.MaxInt64 - 1<<32
 
 // Change implements encryptionpb.EncryptionServer.
 func (s *Service) Change(ctx context.Context, in *encryptionpb.ChangeRequest) (*encryptionpb.ChangeResponse, error) {
@@ -24,7 +32,7 @@ func (s *Service) Change(ctx context.Context, in *encryptionpb.ChangeRequest) (*
 		return nil, err
 	}
 	_, err := s.opt.Rosters.ChangeRoster(ctx, func(r *roster.Roster) error { // proves that this node leads
-		_, err := s.apply(r.Encryption, in)
+		_, err := s.apply(r.Encryption, in, time.Now())
 		return err
 	})
 	if err == nil {
@@ -33,8 +41,12 @@ func (s *Service) Change(ctx context.Context, in *encryptionpb.ChangeRequest) (*
 	if err != nil || in.CheckOnly {
 		return &encryptionpb.ChangeResponse{}, err
 	}
+	date, err := s.dateFor(ctx, in)
+	if err != nil {
+		return nil, err
+	}
 	r, err := s.opt.Rosters.ChangeRoster(ctx, func(r *roster.Roster) (err error) {
-		r.Encryption, err = s.apply(r.Encryption, in)
+		r.Encryption, err = s.apply(r.Encryption, in, date)
 		return err
 	})
 	if err != nil {
@@ -43,6 +55,30 @@ func (s *Service) Change(ctx context.Context, in *encryptionpb.ChangeRequest) (*
 	s.opt.Log.Info("changed the settings of encryption", "recovery_key", r.Encryption.Recovery, "manual", r.Encryption.Manual,
 		"new_passphrase", in.Passphrase != "")
 	return &encryptionpb.ChangeResponse{Sequence: r.Sequence}, nil
+}
+
+// dateFor returns a date for a new recovery key that the wraps of all running nodes accept. A wrap may be ahead of both
+// the clock and the roster, as when a box with a slow clock has got a new configuration.
+func (s *Service) dateFor(ctx context.Context, in *encryptionpb.ChangeRequest) (_ time.Time, err error) {
+	if in.Recovery == "" || in.Enable {
+		return time.Now(), nil
+	}
+	var latest int64
+	if s.opt.LatestDiskDate != nil {
+		if latest, err = s.opt.LatestDiskDate(ctx); err != nil {
+			return time.Time{}, err
+		}
+	}
+	var addrs []string
+	for _, m := range s.opt.Members() {
+		addrs = append(addrs, cmp.Or(m.MovedTo, m.Address))
+	}
+	ctx, cancel := context.WithTimeout(ctx, wrapDatesWait)
+	defer cancel()
+	for _, m := range encryptionrpc.Members(ctx, s.opt.Dial, addrs) {
+		latest = max(latest, m.State.GetRecoveryDate())
+	}
+	return time.Unix(0, max(time.Now().UnixNano(), min(latest, wrapDateMax)+1)), nil
 }
 
 func checkRecipients(in *encryptionpb.ChangeRequest) error {
@@ -76,8 +112,8 @@ func (s *Service) checkCluster(ctx context.Context, in *encryptionpb.ChangeReque
 	return nil
 }
 
-// apply returns the settings that follow from a request. old may be nil.
-func (s *Service) apply(old *roster.Encryption, in *encryptionpb.ChangeRequest) (*roster.Encryption, error) {
+// apply returns the settings that follow from a request. old may be nil. date is for a new recovery key.
+func (s *Service) apply(old *roster.Encryption, in *encryptionpb.ChangeRequest, date time.Time) (*roster.Encryption, error) {
 	var next roster.Encryption
 	switch {
 	case old == nil && !in.Enable:
@@ -92,7 +128,7 @@ func (s *Service) apply(old *roster.Encryption, in *encryptionpb.ChangeRequest) 
 	default:
 		next = *old
 	}
-	next.SetRecovery(cmp.Or(in.Recovery, next.Recovery), time.Now())
+	next.SetRecovery(cmp.Or(in.Recovery, next.Recovery), date)
 	if in.Passphrase != "" {
 		next.Passphrase, next.PassphraseIdentity = in.Passphrase, in.PassphraseIdentity
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	stderrors "errors"
 	"log/slog"
+	"math"
 	"net"
 	"strings"
 	"testing"
@@ -12,10 +13,12 @@ import (
 
 	"google.golang.org/grpc"
 
+	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/membership"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
 	"dfs/internal/node/unlock"
@@ -31,6 +34,7 @@ type member struct {
 	self     raftstore.Member
 	tooOld   error
 	recovery string
+	wrapDate int64
 }
 
 func (m *member) SaveRoster() (*roster.Roster, error) { return &m.roster, nil }
@@ -66,7 +70,8 @@ func newMember(t *testing.T) *member {
 	blockpb.RegisterAdminServer(server, replica{self: &m.self})
 	m.Service = Register(server, Options{Rosters: m, Dial: transport.Dial, Log: slog.New(slog.DiscardHandler),
 		State: func() (*encryptionpb.MemberState, error) {
-			return &encryptionpb.MemberState{Store: string(m.store)}, nil
+			return &encryptionpb.MemberState{Node: string(m.self.ID), Store: string(m.store), Sequence: m.roster.Sequence,
+				RecoveryDate: m.wrapDate}, nil
 		},
 		Members:  func() []raftstore.Member { return []raftstore.Member{m.self} },
 		Activate: func(context.Context) error { return m.tooOld }})
@@ -157,6 +162,46 @@ func TestRecoveryKeysAreDatedInOrder(t *testing.T) {
 	}
 }
 
+func TestNewKeyIsDatedAfterEveryWrap(t *testing.T) {
+	ahead := time.Now().AddDate(50, 0, 0).UnixNano()
+	for _, test := range []struct{ store, disk, want int64 }{
+		{store: ahead, disk: 1, want: ahead + 1},
+		{store: 1, disk: ahead, want: ahead + 1},
+		{disk: math.MaxInt64, want: wrapDateMax + 1},
+	} {
+		m := newMember(t)
+		m.roster.Encryption = &roster.Encryption{Recovery: m.recovery, RecoveryMade: 1}
+		m.wrapDate = test.store
+		m.opt.LatestDiskDate = func(context.Context) (int64, error) { return test.disk, nil }
+		_, next, _ := vault.NewRecoveryKey()
+		m.change(t, &encryptionpb.ChangeRequest{Recovery: next}, "")
+		if got := m.roster.Encryption.RecoveryMade; got != test.want {
+			t.Errorf("%+v: the date is %d", test, got)
+		}
+	}
+}
+
+// claimants all say that they lead. The first one is found until it has failed.
+type claimants struct {
+	t       *testing.T
+	members []*member
+}
+
+func (c *claimants) Leader(context.Context) (*grpc.ClientConn, membership.Leadership, error) {
+	addr := c.members[0].self.Address
+	conn, err := grpc.NewClient(cluster.DialTarget(addr), cluster.DialOptions(nil, transport.Dial)...)
+	if err == nil {
+		c.t.Cleanup(func() { _ = conn.Close() })
+	}
+	return conn, membership.Leadership{Address: addr}, err
+}
+
+func (c *claimants) Failed(_ string, err error) {
+	if errors.Is(err, errors.KindNotLeader) {
+		c.members = c.members[1:]
+	}
+}
+
 func TestRosterIsUnconfirmedUntilItIsAsNewAsTheLeaders(t *testing.T) {
 	m := newMember(t)
 	m.roster.Head = roster.Head{Sequence: 4, Encryption: &roster.Encryption{Recovery: m.recovery}}
@@ -166,7 +211,11 @@ func TestRosterIsUnconfirmedUntilItIsAsNewAsTheLeaders(t *testing.T) {
 		}
 	}
 	wantRoster(unlock.ErrUnconfirmed, "without a leader")
-	m.opt.LeaderSequence = func(context.Context) (uint64, error) { return 5, nil }
+	deposed, leader := newMember(t), newMember(t)
+	deposed.self.ID, deposed.roster.Sequence = "deposed", 4
+	leader.self.ID, leader.roster.Sequence = "leader", 5
+	m.opt.Peers = &claimants{t: t, members: []*member{deposed, leader}}
+	m.opt.Followed = func() blockstore.NodeID { return leader.self.ID }
 	m.ConfirmRoster(t.Context())
 	wantRoster(unlock.ErrUnconfirmed, "while the log is replayed")
 	m.roster.Sequence++

@@ -20,6 +20,7 @@ import (
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/membership"
 	"dfs/internal/base/retry"
 	"dfs/internal/client/encryptionrpc"
 	"dfs/internal/net/cluster"
@@ -46,14 +47,23 @@ type Rosters interface {
 	ChangeRoster(ctx context.Context, edit func(*roster.Roster) error) (*roster.Roster, error)
 }
 
+// Peers finds a member that says that it leads, as a cluster.Cluster does.
+type Peers interface {
+	Leader(ctx context.Context) (*grpc.ClientConn, membership.Leadership, error)
+	Failed(addr string, err error)
+}
+
 // Options connects a Service to its node.
 type Options struct {
 	Rosters Rosters
 	State   func() (*encryptionpb.MemberState, error)
 	Members func() []raftstore.Member
 	Dial    transport.DialFunc
-	// LeaderSequence returns the sequence of the roster of the leader that this member's replica follows.
-	LeaderSequence func(context.Context) (uint64, error)
+	Peers   Peers
+	// Followed returns the leader that this member's replica follows, or "".
+	Followed func() blockstore.NodeID
+	// LatestDiskDate, if set, returns the highest date that a pool disk has reported for its recovery key.
+	LatestDiskDate func(context.Context) (int64, error)
 	// Activate activates blockstore.FeatureEncryption, or names the member or mount that is too old.
 	Activate func(context.Context) error
 	// CheckStorageNodes, if set, names a storage node that may be too old.

@@ -174,6 +174,20 @@ func (l *Leader) CheckStorageNodes(ctx context.Context) error {
 	return err
 }
 
+// LatestWrapDate returns the highest date that a disk has reported for its recovery key. It needs the leader.
+func (l *Leader) LatestWrapDate(ctx context.Context) (latest int64, _ error) {
+	t, err := l.current(ctx)
+	if err != nil {
+		return 0, err
+	}
+	t.view(func(*table.Table, uint64) {
+		for _, d := range t.reports.disks {
+			latest = max(latest, d.GetRecoveryDate())
+		}
+	})
+	return latest, nil
+}
+
 // completeEncryption makes a report say how its disks are protected if the cluster is encrypted, and only then.
 func completeEncryption(in *poolpb.ReportRequest, isEncrypted bool) {
 	for _, d := range in.Disks {

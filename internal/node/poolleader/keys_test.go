@@ -237,3 +237,15 @@ func TestALockedDiskIsHealedOnlyAfterHealAfter(t *testing.T) {
 		}
 	})
 }
+
+func TestLatestWrapDate(t *testing.T) {
+	runEncrypted(t, func(s *keySite) {
+		for node, date := range map[string]int64{"x": 8, "y": 9} {
+			s.report(node, blockstore.AnnouncedFeatures(), &poolpb.DiskReport{Id: uint64(date), Health: poolpb.Health_HEALTH_OK,
+				Encryption: string(report.Encrypted), RecoveryDate: date})
+		}
+		if got, err := s.LatestWrapDate(s.t.Context()); got != 9 {
+			s.t.Errorf("got %d, %v", got, err)
+		}
+	})
+}

@@ -228,6 +228,7 @@ func (d *drive) report() *poolpb.DiskReport {
 		protection = d.keeper.disk.Protection()
 	}
 	r.Encryption, r.Recovery = string(encryptionOf(protection)), protection.Recovery
+	r.RecoveryDate = protection.RecoveryDate
 	if err != nil {
 		r.Problem = escape.Text(err.Error())
 	}

@@ -211,7 +211,7 @@ func (k *keeper) keepWrapped(ctx context.Context, key recoveryKey) error {
 	}
 	if stderrors.Is(err, vault.ErrNotNewer) {
 		k.log.Warn("a pool disk keeps another recovery key than the cluster's", "cause", err,
-			"next", "keep that key, and run dfs encryption set --new-recovery-key")
+			"next", "keep both keys, upgrade all nodes, and run dfs encryption set --new-recovery-key")
 		return nil
 	}
 	if err == nil {

@@ -85,3 +85,16 @@ func TestDiskWhoseDataIsInLostAndFound(t *testing.T) {
 		r.lacks(a, segment)
 	})
 }
+
+func TestDiskReportsTheDateThatANewKeyNeeds(t *testing.T) {
+	e := newExt4(t)
+	runEncrypted(t, func(r *encryptedRig) {
+		const ahead = math.MaxInt64 / 2
+		r.leader.made = ahead
+		a := r.startWith(r.options("a", e.dir))
+		r.isWrappedFor(e.dir, r.leader.recovery, "at the start")
+		if got := r.reports(a, healthOK, "").RecoveryDate; got != ahead {
+			r.Errorf("the disk reports the date %d", got)
+		}
+	})
+}

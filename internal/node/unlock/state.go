@@ -50,6 +50,7 @@ func (u *Unlocker) State() (*encryptionpb.MemberState, error) {
 	state.Settings = &encryptionpb.Settings{Recovery: settings.Recovery, Manual: settings.Manual,
 		HasPassphrase: settings.Passphrase != ""}
 	state.Recovery = u.opt.Store.RecipientOf(vault.RecoveryWrap)
+	state.RecoveryDate = u.opt.Store.DateOf(vault.RecoveryWrap)
 	state.Passphrase = settings.Passphrase != "" && u.opt.Store.RecipientOf(vault.PassphraseWrap) == settings.Passphrase
 	if len(u.problems) > 0 {
 		state.Problem = u.problems[slices.Min(slices.Collect(maps.Keys(u.problems)))].Error()

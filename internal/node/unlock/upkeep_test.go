@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
@@ -14,14 +15,15 @@ import (
 func TestUpkeep(t *testing.T) {
 	disk := newDisk(t)
 	for name, test := range map[string]func(*site){
-		"a roster without the passphrase": testEarlierPassphrase,
-		"an unfinished replacement":       testUnfinishedReplacement,
-		"a former member as the last way": testFormerMemberAsLastWay,
-		"a damaged passphrase wrap":       testDamagedPassphraseWrap,
-		"damaged secrets in the store":    testDamagedSecretsInside,
-		"secrets that cannot be read":     testUnreadableSecrets,
-		"an older roster":                 testOlderRoster,
-		"an unconfirmed roster":           testUnconfirmedRoster,
+		"a roster without the passphrase":    testEarlierPassphrase,
+		"an unfinished replacement":          testUnfinishedReplacement,
+		"a former member as the last way":    testFormerMemberAsLastWay,
+		"a damaged passphrase wrap":          testDamagedPassphraseWrap,
+		"damaged secrets in the store":       testDamagedSecretsInside,
+		"secrets that cannot be read":        testUnreadableSecrets,
+		"an older roster":                    testOlderRoster,
+		"a wrap from a clock that ran ahead": testWrapAheadOfTheClock,
+		"an unconfirmed roster":              testUnconfirmedRoster,
 	} {
 		t.Run(name, func(t *testing.T) { test(newSite(t, disk, false)) })
 	}
@@ -167,4 +169,27 @@ func testUnconfirmedRoster(s *site) {
 	meetAll(s.boxes()...)
 	s.wantLocked(true, "in manual mode", s.boxes()...)
 	s.eachOpensAll()
+}
+
+func testWrapAheadOfTheClock(s *site) {
+	setKey := func(date time.Time) {
+		s.recovery = newIdentity(s.t)
+		s.change([]*box{s.a}, func(r *roster.Roster) {
+			r.Encryption = new(roster.Encryption) // as after dfs init
+			r.Encryption.SetRecovery(s.recovery.Recipient().String(), date)
+		})
+		s.a.meets(s.b)
+	}
+	setKey(time.Now().AddDate(50, 0, 0))
+	old := s.recovery
+	setKey(time.Now())
+	state, err := s.a.State()
+	must(s.t, err)
+	if !s.a.opensWith(vault.RecoveryWrap, old) || !strings.Contains(state.Problem, "keep both") {
+		s.t.Errorf("the old key is gone, or nothing says to keep it: %q", state.Problem)
+	}
+	setKey(time.Unix(0, state.RecoveryDate+1))
+	if !s.a.opensWith(vault.RecoveryWrap, s.recovery) {
+		s.t.Error("the store refuses a key that is later than the date that it reports")
+	}
 }

@@ -25,6 +25,8 @@ type Protection struct {
 	State    vault.State
 	KeyID    fscrypt.KeyID // the leader gives the key to a node that knows this, so it must not be shown
 	Recovery string        // the public key that the wrap is for; "" if the wrap is damaged
+	// RecoveryDate is the vault.Dir.DateOf that wrap.
+	RecoveryDate int64
 }
 
 // Protection returns the disk's protection, from memory.
@@ -106,7 +108,8 @@ func (d *Disk) enterVault() error {
 		}
 		d.dir = innerDir{Dir: meteredDir{inner, d.meter}, outer: d.dir}
 	}
-	protection := Protection{State: state, KeyID: id, Recovery: v.RecipientOf(vault.RecoveryWrap)}
+	protection := Protection{State: state, KeyID: id, Recovery: v.RecipientOf(vault.RecoveryWrap),
+		RecoveryDate: v.DateOf(vault.RecoveryWrap)}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.protection = protection
@@ -207,11 +210,13 @@ func (d *Disk) Encrypt(ctx context.Context, n NewVault) error {
 func (d *Disk) KeepVault(ctx context.Context, recovery vault.Successor) error {
 	return d.atPath(ctx, func(v vault.Dir) error {
 		_, err := v.Advance(vault.RecoveryWrap, recovery)
+		date := v.DateOf(vault.RecoveryWrap)
+		d.mu.Lock()
+		d.protection.RecoveryDate = date
 		if err == nil {
-			d.mu.Lock()
 			d.protection.Recovery = recovery.Public
-			d.mu.Unlock()
 		}
+		d.mu.Unlock()
 		return cmp.Or(v.KeepSentinel(sentinel(d.Label())), err)
 	})
 }

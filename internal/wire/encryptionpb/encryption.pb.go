@@ -187,6 +187,7 @@ type MemberState struct {
 	SlowCipher bool       `protobuf:"varint,11,opt,name=slow_cipher,json=slowCipher,proto3" json:"slow_cipher,omitempty"` // the processor has no AES instructions
 	// The enrolled nodes that are no members, and whose stores this member unlocks: they are joining, or have given up.
 	NonMembers    []string `protobuf:"bytes,12,rep,name=non_members,json=nonMembers,proto3" json:"non_members,omitempty"`
+	RecoveryDate  int64    `protobuf:"varint,13,opt,name=recovery_date,json=recoveryDate,proto3" json:"recovery_date,omitempty"` // the vault.Dir.DateOf the store's wrap for the recovery key; 0 from an older member
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -303,6 +304,13 @@ func (x *MemberState) GetNonMembers() []string {
 		return x.NonMembers
 	}
 	return nil
+}
+
+func (x *MemberState) GetRecoveryDate() int64 {
+	if x != nil {
+		return x.RecoveryDate
+	}
+	return 0
 }
 
 // Handout says that the member has given a locked member its secret.
@@ -504,7 +512,7 @@ const file_encryption_proto_rawDesc = "" +
 	"\bSettings\x12\x1a\n" +
 	"\brecovery\x18\x01 \x01(\tR\brecovery\x12\x16\n" +
 	"\x06manual\x18\x02 \x01(\bR\x06manual\x12%\n" +
-	"\x0ehas_passphrase\x18\x03 \x01(\bR\rhasPassphrase\"\x95\x03\n" +
+	"\x0ehas_passphrase\x18\x03 \x01(\bR\rhasPassphrase\"\xba\x03\n" +
 	"\vMemberState\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x127\n" +
 	"\bsettings\x18\x02 \x01(\v2\x1b.dfs.encryption.v1.SettingsR\bsettings\x12\x1a\n" +
@@ -523,7 +531,8 @@ const file_encryption_proto_rawDesc = "" +
 	"\vslow_cipher\x18\v \x01(\bR\n" +
 	"slowCipher\x12\x1f\n" +
 	"\vnon_members\x18\f \x03(\tR\n" +
-	"nonMembers\"Z\n" +
+	"nonMembers\x12#\n" +
+	"\rrecovery_date\x18\r \x01(\x03R\frecoveryDate\"Z\n" +
 	"\aHandout\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +

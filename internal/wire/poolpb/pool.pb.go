@@ -808,8 +808,9 @@ type DiskReport struct {
 	// "encrypted", "admitted" or "plain", as of the last time that the node saw the disk. Empty from an older node, and
 	// if the node has not seen the disk since it started.
 	Encryption    string `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
-	Recovery      string `protobuf:"bytes,22,opt,name=recovery,proto3" json:"recovery,omitempty"`      // the public half of the key that opens an encrypted disk; empty if its wrap is damaged
-	Remembered    bool   `protobuf:"varint,23,opt,name=remembered,proto3" json:"remembered,omitempty"` // a leader has accepted the disk on this node before
+	Recovery      string `protobuf:"bytes,22,opt,name=recovery,proto3" json:"recovery,omitempty"`                              // the public half of the key that opens an encrypted disk; empty if its wrap is damaged
+	Remembered    bool   `protobuf:"varint,23,opt,name=remembered,proto3" json:"remembered,omitempty"`                         // a leader has accepted the disk on this node before
+	RecoveryDate  int64  `protobuf:"varint,24,opt,name=recovery_date,json=recoveryDate,proto3" json:"recovery_date,omitempty"` // the vault.Dir.DateOf the wrap for the recovery key; 0 from an older node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1003,6 +1004,13 @@ func (x *DiskReport) GetRemembered() bool {
 		return x.Remembered
 	}
 	return false
+}
+
+func (x *DiskReport) GetRecoveryDate() int64 {
+	if x != nil {
+		return x.RecoveryDate
+	}
+	return 0
 }
 
 // CopyReport says that a pull has ended, or that a copy's missing slots differ from the table's. A node repeats it
@@ -1491,7 +1499,7 @@ const file_pool_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x06R\asegment\x12\"\n" +
 	"\x02id\x18\x03 \x01(\v2\x12.dfs.pool.v1.StampR\x02id\x12\x14\n" +
-	"\x05shard\x18\x04 \x01(\rR\x05shard\"\xe4\x05\n" +
+	"\x05shard\x18\x04 \x01(\rR\x05shard\"\x89\x06\n" +
 	"\n" +
 	"DiskReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -1526,7 +1534,8 @@ const file_pool_proto_rawDesc = "" +
 	"\brecovery\x18\x16 \x01(\tR\brecovery\x12\x1e\n" +
 	"\n" +
 	"remembered\x18\x17 \x01(\bR\n" +
-	"remembered\"Q\n" +
+	"remembered\x12#\n" +
+	"\rrecovery_date\x18\x18 \x01(\x03R\frecoveryDate\"Q\n" +
 	"\n" +
 	"CopyReport\x12)\n" +
 	"\x04copy\x18\x01 \x01(\v2\x15.dfs.pool.v1.CopyNameR\x04copy\x12\x18\n" +
