@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"dfs/internal/auth/vault"
 	"dfs/internal/testing/smalldisk"
@@ -250,5 +251,20 @@ func TestAllConfigurationsLost(t *testing.T) {
 			b.Await(t, typed(key)+"dfs unlock --check "+dir, "key is right")
 		}
 	}
+	s.step("wraps from a clock that ran ahead", s.wrapsAheadOfTheClock)
 	s.checkFiles(s.a)
+}
+
+// wrapsAheadOfTheClock gives a store and a pool disk dates that the roster lacks, as after dfs init with a slow clock.
+func (s *site) wrapsAheadOfTheClock() {
+	for i, dir := range []string{store, poolDisk} {
+		v := vault.At(s.b.Path(dir))
+		ahead := vault.Recipient{Public: v.RecipientOf(vault.RecoveryWrap), Made: time.Now().AddDate(i+1, 0, 0).UnixNano()}
+		_, err := v.Advance(vault.RecoveryWrap, vault.Successor{Recipient: ahead})
+		must(s.t, err)
+		s.b.run("systemctl restart", "")
+		s.checkHealthy()
+		key := keyIn(s.t, s.a.run("dfs encryption set --new-recovery-key", ""))
+		s.b.Await(s.t, typed(key)+"dfs unlock --check "+dir, "key is right")
+	}
 }
