@@ -4,6 +4,7 @@
 #   STEPS       what runs: some of "coherence", "notify", "9p", "encryption" and "service" (default all)
 #   COHERENCE   the -run pattern of the coherence tests (default: TestMounts and TestRaces)
 #   RACE_SECONDS  the duration of each race on sizes and links
+#   CORES       that many processors and the real clock, for races; this needs an idle machine
 #   KERNEL      a directory with another vmlinuz, and an initrd.img that loads its modules for virtio, ext4 and FUSE
 #   MINUTES     the limit for the guest (default: 35)
 #   MIRROR      the Debian mirror of the base image
@@ -49,8 +50,10 @@ fast='mitigations=off tsc=reliable clocksource=tsc init_on_alloc=0'
 fast+=' systemd.mask=e2scrub_reap.service systemd.mask=getty.target udev.children_max=2'
 # With -icount the guest's clock advances by 4 ns for each instruction. So a busy host causes no timeout in the guest.
 # With snapshot=on the guest's writes outlast its reboot, and leave the base image as it is.
+processors=(-icount shift=2)
+[ -z "${CORES:-}" ] || processors=(-smp "$CORES")
 : >$out/test.log
-timeout --foreground "${MINUTES:-35}m" qemu-system-x86_64 -accel tcg -cpu Westmere -icount shift=2 -m 2G \
+timeout --foreground "${MINUTES:-35}m" qemu-system-x86_64 -accel tcg -cpu Westmere "${processors[@]}" -m 2G \
 	-nodefaults -display none -nic none -device virtio-rng-pci \
 	-kernel "${KERNEL:-$base}/vmlinuz" -initrd "${KERNEL:-$base}/initrd.img" \
 	-append "root=/dev/vda rw console=ttyS0 quiet $fast systemd.debug_shell=ttyS2" \
