@@ -32,7 +32,8 @@ const (
 // newDirs delays the first event in a new directory until recursive watchers have added their watch. A replay skips
 // the writer's pauses, so it would otherwise lose events that a watcher on a local disk gets.
 //
-// FUSE does not show a watch, and /proc may hide it. But a watcher must look the directory up, and goes back to sleep when it is done.
+// FUSE does not show a watch, and /proc may hide it. But a watcher must look the directory up, and goes back to
+// sleep when it is done.
 type newDirs struct {
 	nodes  *Nodes
 	raised map[uint64]newDir

@@ -147,7 +147,7 @@ var (
 		{care: evicting, tries: 2}, // another task can cache the entry again before the call
 		{care: phantomsOnly, tries: 1},
 	}
-	weakSteps = []step{{care: attribOnly, tries: 4}} // a busy name can get another node during each
+	weakSteps = []step{{care: attribOnly, tries: 4}} // a busy name can get another node during each try
 )
 
 func (r *Replayer) raiseExact(ctx context.Context, n feed.Queued) error {
