@@ -43,7 +43,9 @@ func TestRPCsAreServed(t *testing.T) {
 	t.Parallel()
 	t.Run("plain", func(t *testing.T) {
 		c := startWith(t, harness.Binary(t), 1)
-		needsTLS := func(fact string) bool { return strings.HasPrefix(fact, "/dfs.enrol.") }
+		needsTLS := func(fact string) bool {
+			return strings.HasPrefix(fact, "/dfs.enrol.") || strings.HasPrefix(fact, "/dfs.encryption.")
+		}
 		checkServed(t, slices.DeleteFunc(slices.Clone(released), needsTLS), c.Nodes[0].Process(), c.Addresses())
 	})
 	t.Run("TLS", func(t *testing.T) {
