@@ -74,6 +74,7 @@ step_coverage() {
 		find_line docs/guides/shares.md 'sudo mount -t 9p ' # needs a kernel module; make test-vm has it
 		command_lines docs/guides/pool.md 'When a box is missing' # needs a box that is gone; tests/pool has them
 		find_line docs/guides/encryption.md 'dfs node recover'    # needs a cluster that is lost; tests/encryption has it
+		command_lines docs/guides/encryption.md 'Move a store'    # needs a further device; tests/encryption copies one
 	} >>"$out/run/covered"
 	for page in README.md docs/guides/{pool,backup,shares,household,encryption}.md; do
 		if command_lines "$page" | grep -vxF -f "$out/run/covered"; then
