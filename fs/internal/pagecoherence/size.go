@@ -137,7 +137,7 @@ func (f *File) Written(before, sentFor uint64, landed Span) Invalidation {
 		s.growLocked(end)
 	}
 	s.mu.Unlock()
-	if !isOvertaken || !f.HasPages() {
+	if !isOvertaken || !f.HasPages() || f.kernel.Invalidator == nil {
 		return nil
 	}
 	// The size was raised after the kernel had sent the append, so a page may hold zeros where the append has landed.
