@@ -83,8 +83,9 @@ func checkUnused(data string, resumed bool) error {
 
 // reuseAdvice says how to free a data directory for a new node. The old node's cluster may not be the one that is joined.
 func reuseAdvice(data string) string {
-	return "This may be the last copy of the data. To use the directory anyway, stop its node, and move the contents " +
-		"aside, where they still take their space: " + advice.MoveContentsAside(data)
+	return "This may be the last copy of the data. A new node can replace it only if dfs status shows that another node " +
+		"leads. To use the directory anyway, stop its node, and move the contents aside, where they still take their " +
+		"space: " + advice.MoveContentsAside(data)
 }
 
 // makeDataDir creates the data directory, so that a path that cannot be written is found before a token is used.
