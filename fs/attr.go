@@ -36,10 +36,7 @@ func (n *node) replyAttr(ctx context.Context, in *layout.Inode, kind pagecoheren
 
 // replyResized is replyAttr for a request that may have changed the size from before.
 func (n *node) replyResized(ctx context.Context, in *layout.Inode, kind pagecoherence.ReplyKind, before uint64) Attr {
-	reply := pagecoherence.Reply{Kind: kind}
-	if in.IsRegular() {
-		reply.Size, reply.Added = in.Size, in.Size-min(before, in.Size)
-	}
+	reply := pagecoherence.Reply{Kind: kind, IsRegular: in.IsRegular(), Size: in.Size, Added: in.Size - min(before, in.Size)}
 	n.kernel.NotePermissions(permissionsOf(in))
 	n.kernel.BeforeReply(ctx, reply)
 	return attrOf(in)

@@ -175,6 +175,19 @@ func TestLookupBringsNoNewSizeOfAnOpenFile(t *testing.T) {
 	}
 }
 
+func TestLookupOfAnOpenDirectoryIsKept(t *testing.T) {
+	withOpenFile(t, func(t *testing.T, f *openFile) {
+		dir := f.mustEntry(f.Mkdir(ctx, byKernel, RootIno, "d", 0o755))
+		f.must(errorOf(f.OpenDir(ctx, byKernel, dir)))
+		f.must(errorOf(f.GetAttr(ctx, byKernel, dir)))
+		f.kernel.discards = 0
+		f.lookup(RootIno, "d")
+		if f.kernel.discards != 0 {
+			t.Error("the reply was discarded, although a directory has no pages to cut")
+		}
+	})
+}
+
 // The kernel takes the size of a long write at its end. A read meanwhile must get the other mount's bytes.
 func TestWriteAfterGrowthStillNeedsARaise(t *testing.T) {
 	withOpenFile(t, func(_ *testing.T, f *openFile) {

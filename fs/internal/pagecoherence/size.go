@@ -40,49 +40,58 @@ const (
 
 // Reply is a reply from which the kernel takes or computes the size of a file.
 type Reply struct {
-	Kind ReplyKind
-	Size uint64 // 0 for an inode that is no regular file
+	Kind      ReplyKind
+	IsRegular bool // the size of any other inode cuts no pages
+	Size      uint64
 	// Added is the number of bytes by which the request itself has extended the file. The kernel is right to zero them.
 	Added uint64
 }
+
+func (r Reply) isForced() bool { return r.Kind == Forced || r.Kind == Zeroing }
 
 // BeforeReply applies the rule to a reply. The caller holds the file's lock, unless the reply is Dispensable.
 func (f *File) BeforeReply(ctx context.Context, r Reply) {
 	if f.kernel.Invalidator == nil {
 		return
 	}
-	isForced := r.Kind == Forced || r.Kind == Zeroing
-	if !isForced {
+	if !r.isForced() {
 		f.discardDuringUnlink()
+	}
+	resizes := r.IsRegular && f.prepareSize(r)
+	if resizes || r.isForced() || r.Kind == Watched {
+		f.receipts.add(awaited{receipt: receipt.Of(ctx), zeroes: resizes || r.Kind == Zeroing})
+	}
+}
+
+// prepareSize raises the size for a reply, and reports whether that reply can still change the size.
+func (f *File) prepareSize(r Reply) (resizes bool) {
+	if !r.isForced() {
 		f.size.assume(r.Size)
 	}
 	// A reply that changes the size cuts the pages there, even one that a READ has just filled with newer bytes. Only an
 	// open file has such READs.
 	least, most := f.size.bounds()
 	isExact := least == r.Size && most == r.Size
-	matters := isForced || !isExact && f.kernel.IsOpen(f.ino)
+	matters := r.isForced() || !isExact && f.kernel.IsOpen(f.ino)
 	f.size.note(r.Size)
 	if matters && r.Kind == Dispensable {
 		f.kernel.DiscardReplies(f.ino)
-		return
+		return false
 	}
 	if matters && r.Kind != Needed && f.raise(r.Size-r.Added) {
 		f.size.leftEmptyPage()
 	}
 	least, most = f.size.bounds()
-	resizes := matters && (least != r.Size || most != r.Size)
-	if isForced {
+	if r.isForced() {
 		f.size.grow(r.Size)
 	}
-	if resizes || isForced || r.Kind == Watched {
-		f.receipts.add(awaited{receipt: receipt.Of(ctx), zeroes: resizes || r.Kind == Zeroing})
-	}
+	return matters && (least != r.Size || most != r.Size)
 }
 
 // BeforeTruncatingOpen is BeforeReply for an open with O_TRUNC. The kernel sets the size to 0 at the reply, and once more
 // in fuse_do_setattr, which no receipt shows. So the lower bound stays 0 until OpenReturned.
 func (f *File) BeforeTruncatingOpen(ctx context.Context) {
-	f.BeforeReply(ctx, Reply{Kind: Forced})
+	f.BeforeReply(ctx, Reply{Kind: Forced, IsRegular: true})
 	f.size.setOpening(true)
 }
 
