@@ -49,7 +49,7 @@ func (s *site) newStoreDisk() {
 func (s *site) reinstalledBox() {
 	token := s.a.token("node")
 	s.c.reinstall()
-	s.c.fails("dfs join --replace"+withStore+" "+token, "empty")
+	s.c.fails("dfs join --replace"+withStore+" "+token, "last copy of the data.*move the contents aside")
 	s.c.wantState(store, vault.Locked)
 	s.c.run("rm -r "+store+"/*", "")
 	s.c.run("dfs join --replace"+withStore+" "+token, "(?s)node c votes.*"+poolDisk+" is back")
