@@ -11,9 +11,11 @@ export CGO_ENABLED=0
 go=$(scripts/setup.sh "${run/short/test}" | tail -n 1)
 # Tests run the go command too, and programs that are not on the PATH of a user without root.
 export PATH=$(dirname "$go"):$PATH:/usr/sbin:/sbin:${XDG_CACHE_HOME:-$HOME/.cache}/dfs-tools
-# With -trimpath, another clone and `make build` use the same entries of Go's cache.
+# With -trimpath, another clone and `make build` use the same entries of Go's cache. Such a binary finds Go's
+# sources only through GOROOT.
 GOFLAGS="$("$go" env GOFLAGS) -trimpath"
-export GOFLAGS
+GOROOT=$("$go" env GOROOT)
+export GOFLAGS GOROOT
 
 case $run in
 check)
