@@ -16,31 +16,56 @@
 // bounded by Options.QuorumWait; then the call fails with EIO and what is dirty stays. From then on
 // lookups, stat and statfs fail at once until the cluster is back.
 //
-// # How it works
+// # Where to start
 //
-//	operation ──► locks (pin.go, ilock.go) ──► tx (tx.go): copies of inodes and blocks
-//	                                             │ commit: reserve space, wal.Log.Commit, swap the copies in
-//	                                             ▼
-//	          blockcache, nodes (node.go) ── answers, as long as the lease lives
+// Package fuse turns each request of the kernel into a call of Server. Read these functions, in this order:
 //
-// Inodes, directories and attributes are encoded by package layout.
-// The template of every operation is at Server, the order of locks in pin.go, and the steps of a revoke in revoke.go.
+//  1. server.go: the comment of Server has the steps of every operation. Server.do runs one in the current session, which
+//     holds the locks, the caches and the log. A node is the session's cached state of one inode.
+//  2. handles.go, from Server.Open on: Open is the shortest example of those steps. close(2) calls Flush, and the last
+//     close calls Release. Neither waits for the disks; Fsync does. (Server.Close ends the whole file server.)
+//  3. read.go: ReadIO, then readHandle, which locks the inode and calls contents.File.ReadAt.
+//  4. write.go: WriteIO, write, writePiece, writeLocked, then writeSteps, which makes one tx for each 256 KiB. Skip what
+//     concerns n.kernel and pagecoherence (the kernel's page cache), and w.room (a full store).
+//  5. tx.go: a tx holds private copies of inodes and blocks. commit reserves space, calls hand, and swaps the copies into
+//     the caches. hand calls submit (direct.go), where the write leaves this package.
+//
+// # From submit to the disks
+//
+// write(2) returns after step 1, and Fsync after step 4.
+//
+//  1. wal.Writer.Commit adds the operation to the running transaction, in memory.
+//  2. wal.Writer.step passes the sealed transaction, a record, to blockrpc.Client.Submit, which sends it to the leader.
+//  3. There, blockrpc's proposer.run calls raftstore's ProposeAsync, and Raft sends the record to the other replicas.
+//  4. On each replica, raftlog.Store.StoreLogs calls seglog.Log.Append, which writes the record to the disk and syncs it.
+//     The record is durable once a majority has done so.
+//  5. On each replica, applier.Applier.Apply then calls device.Device.Apply, which writes the blocks in place.
+//
+// The data of a bulk write skips the log if the cluster has a pool. submit then calls direct.Queue.Add. The mover sends
+// the data with grants.Run.Put, each disk stores it in disk.Disk.Write, and only pointers take the steps above.
+// docs/internals/architecture.md says where each of these packages is.
+//
+// # Parts
+//
+// Package layout encodes inodes, directories and attributes. pin.go has the order of locks, and revoke.go the steps that
+// give a lock to another file server.
 //
 //	internal/contents        a file's bytes: where they are stored, and how they are read and changed
 //	internal/blockcache      cached blocks and their replacement
 //	internal/pagecoherence   what the kernel may hold of a file
-//	internal/space           reserved blocks and unused inode numbers
+//	internal/stock           reserved blocks and unused inode numbers
+//	internal/allowance       what a session may still add to each quota tree
 //	internal/direct          the queue in which bulk writes wait for the pool; it describes their whole path
 //	internal/mover           moves pieces to the pool, through movingFiles
 //	blockReader              reads from the store and the pool
 //	reservation, admission   a session's room in the store; one large write's room in the store and the pool
-//	quotaClient, labelWalk   a session's allowances; passing a new quota on to all below
+//	quotaClient, labelWalk   asking for allowances; passing a new quota on to all below
 //	usage                    the figures of statfs
 //	orphans, reaper, sweeper the orphan list, freeing in steps, and finding what to free
 //	Collector                the same for ended sessions, without a mount
 //	prefetcher               read-ahead
 //	siblings                 prefetch of nearby inodes and small files, chosen by internal/locality
-//	announce.go, probe       notices of changes, and the reads of a mount that replays them
+//	announce.go, probe.go    notices of changes, and the reads of a mount that replays them
 //	replyCache               exactly-once changes of thin clients
 //	handOver, handOverHints  fewer round trips when a lock moves between servers
 //
