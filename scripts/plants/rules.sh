@@ -1,4 +1,4 @@
-# Violations of the main rules in docs/internals/testing.md. scripts/plant.sh reads this file.
+# Violations of the main rules in docs/internals/suites.md. scripts/plant.sh reads this file.
 
 # Every reply checks the lease.
 plant reply-without-lease fs TestLeaseAtAnswer
