@@ -19,12 +19,18 @@ type User struct {
 	UID            int
 }
 
-// TryInput is TryBoth for a command that reads its standard input. The cluster must be on loopback.
+// TryInput is TryBoth for a command that reads its standard input.
 func (c *Cluster) TryInput(input string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
+	env := append(c.env(), "DFS_CLUSTER="+c.Addresses())
+	if c.network != nil {
+		pipeline := []string{"-c", `printf %s "$0" | "$@" 2>&1`, input, c.bin}
+		out, _, err := c.network.launcher.run(ctx, c.admin, env, "/bin/sh", append(pipeline, args...)...)
+		return string(out), err
+	}
 	cmd := exec.CommandContext(ctx, c.bin, args...)
-	cmd.Env = append(append(os.Environ(), c.env()...), "DFS_CLUSTER="+c.Addresses())
+	cmd.Env = append(os.Environ(), env...)
 	cmd.Stdin = strings.NewReader(input)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
