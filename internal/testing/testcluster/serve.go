@@ -17,12 +17,16 @@ type Server struct {
 	Address, Log string
 }
 
-// Serve runs dfs serve with args and a free address for --listen, until the end of t. It returns once the process
-// serves. args must name the login, or the nodes of a plain cluster.
+// Serve runs dfs serve with args, until the end of t. It returns once the process serves. args must name the login, or
+// the nodes of a plain cluster. Unless they have a --listen, the process listens on Address.
 func (c *Cluster) Serve(t testing.TB, args ...string) *Server {
 	t.Helper()
 	s := &Server{Address: harness.FreeAddress(t), Log: filepath.Join(t.TempDir(), "serve.log")}
-	s.Process = harness.StartProcess(t, s.Log, c.binary, slices.Concat([]string{"serve"}, args, []string{"--listen", s.Address})...)
+	args = append([]string{"serve"}, args...)
+	if !slices.Contains(args, "--listen") {
+		args = append(args, "--listen", s.Address)
+	}
+	s.Process = harness.StartProcess(t, s.Log, c.binary, args...)
 	t.Cleanup(func() {
 		s.Stop()
 		if tier.Unsuccessful(t) {
