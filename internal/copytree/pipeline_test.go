@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 )
 
 // hookedFS is the local file system with a hook before each open.
@@ -36,12 +37,7 @@ func (h *hookedFS) CreateFile(name string, data []byte, perm os.FileMode) error 
 	return h.localFS.CreateFile(name, data, perm)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 // numberedTree makes files 000, 001, … with five in each directory. Each file holds its name.
 func numberedTree(t *testing.T, files int) string {

@@ -1,16 +1,9 @@
 package fileserver
 
-import "testing"
+import "dfs/internal/testing/expect"
 
 // For the tests that start a node, which imports this package.
 
 const OrphanGrace, RetiredPoll = orphanGrace, retiredPoll
 
-var NoError = noError
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var NoError, noError = expect.NoError, expect.NoError

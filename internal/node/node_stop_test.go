@@ -11,6 +11,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 )
 
 // soloOptions describes the only node of a cluster. Its errors go to fatal.
@@ -68,9 +69,4 @@ func TestEndOfAListenerIsFatal(t *testing.T) {
 	}
 }
 
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var noError = expect.NoError

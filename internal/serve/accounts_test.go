@@ -19,6 +19,7 @@ import (
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/testing/accounttest"
+	"dfs/internal/testing/expect"
 	"dfs/internal/wire/accountpb"
 )
 
@@ -30,12 +31,7 @@ type household struct {
 	accounts *Accounts
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func startHousehold(t *testing.T) *household {
 	h := &household{Cluster: accounttest.Start(t, "anna", "ben")}

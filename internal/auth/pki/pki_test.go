@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 )
 
 func must[T any](value T, err error) T {
@@ -23,12 +24,7 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var check = expect.NoError
 
 func wantError(t *testing.T, err error, kind errors.Kind, text string) {
 	t.Helper()

@@ -10,15 +10,11 @@ import (
 	"testing"
 
 	"dfs/internal/base/hostfile/fscrypt"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/smalldisk"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func says(t *testing.T, err error, want string) {
 	t.Helper()

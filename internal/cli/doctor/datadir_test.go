@@ -10,6 +10,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/hostfile/lockfile"
 	"dfs/internal/client/config"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/smalldisk"
 )
 
@@ -23,12 +24,7 @@ func diskFinding(t *testing.T, s Subject, words string) *Finding {
 	return nil
 }
 
-func mustSucceed(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var mustSucceed = expect.NoError
 
 func TestUnmountedDataDiskIsNotMeasured(t *testing.T) {
 	dir, data := t.TempDir(), t.TempDir()

@@ -13,18 +13,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
 	"dfs/internal/testing/smalldisk"
 )
 
 var tiny = Sizes{LargeBytes: 2 << 20, Files: 120, Duration: time.Millisecond}
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func expectEmpty(t *testing.T, dir string) {
 	t.Helper()

@@ -14,6 +14,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver/snapview"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/fstest"
 	"dfs/wal"
 )
@@ -38,12 +39,7 @@ func (w *world) Snapshots(ctx context.Context) ([]blockstore.Snapshot, error) {
 }
 func (w *world) At(v blockstore.View) fs.FileSystem { return w.views.At(v) }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func wantKind(t *testing.T, what string, err error, k errors.Kind) {
 	t.Helper()

@@ -21,6 +21,7 @@ import (
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
 	"dfs/internal/node"
+	"dfs/internal/testing/expect"
 )
 
 const patience = time.Minute
@@ -32,12 +33,7 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var noError = expect.NoError
 
 func wantError(t *testing.T, err error, kind errors.Kind, text string) {
 	t.Helper()

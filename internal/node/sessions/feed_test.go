@@ -15,6 +15,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/feedconn"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/wire/lockpb"
 	"dfs/lockserver"
@@ -54,12 +55,7 @@ func (l *soleLeader) View(f func(*blockstore.State, uint64)) {
 	f(l.state, l.index)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 // lead returns a service whose node leads until ctx ends.
 func lead(ctx context.Context, t *testing.T) *feedService {

@@ -18,15 +18,11 @@ import (
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/client/enrol"
 	"dfs/internal/net/transport"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/smalldisk"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func newIdentity(t testing.TB) *age.X25519Identity {
 	identity, err := age.GenerateX25519Identity()

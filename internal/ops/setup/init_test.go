@@ -15,6 +15,7 @@ import (
 	"dfs/internal/base/hostfile/lockfile"
 	dfsnode "dfs/internal/node"
 	"dfs/internal/ops/systemd"
+	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
 )
 
@@ -32,12 +33,7 @@ func mustInit(t *testing.T, opt NodeOptions) *Node {
 	return node
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 // filesBelow returns the content of every file below dir, by path.
 func filesBelow(t *testing.T, dir string) map[string]string {

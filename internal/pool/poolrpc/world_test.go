@@ -25,6 +25,7 @@ import (
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
+	"dfs/internal/testing/expect"
 	"dfs/internal/wire/poolpb"
 )
 
@@ -337,12 +338,7 @@ func (n *testNode) Damaged(_ slot.DiskID, _ slot.Part, i int) {
 	n.w.locked(func() { n.damaged = n.damaged.Union(slot.SetOf(i)) })
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func wantKind(t *testing.T, err error, kind errors.Kind) {
 	t.Helper()

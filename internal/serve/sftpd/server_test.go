@@ -13,14 +13,11 @@ import (
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
 	"google.golang.org/grpc/test/bufconn"
+
+	"dfs/internal/testing/expect"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 // silentClient logs in to a share without files, and replies to no probe.
 func silentClient(t *testing.T) *ssh.Client {

@@ -13,6 +13,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"dfs/internal/testing/expect"
 )
 
 // colors names the colours of the test pictures. A dash is transparent.
@@ -20,12 +22,7 @@ var colors = map[byte]color.NRGBA{
 	'r': {R: 255, A: 255}, 'g': {G: 255, A: 255}, 'b': {B: 255, A: 255}, 'w': {R: 255, G: 255, B: 255, A: 255}, '-': {G: 255},
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 // quarters paints four colours in reading order.
 func quarters(width, height int, names string) *image.NRGBA {

@@ -20,6 +20,7 @@ import (
 	"dfs/internal/client/accountrpc"
 	"dfs/internal/client/config"
 	"dfs/internal/node"
+	"dfs/internal/testing/expect"
 	"dfs/posixclient"
 )
 
@@ -64,12 +65,7 @@ func (c countingConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 // Start starts a cluster with one or more accounts.
 func Start(t testing.TB, names ...string) *Cluster {

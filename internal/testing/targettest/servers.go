@@ -20,6 +20,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 
 	"dfs/internal/ops/backup/target"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 )
 
@@ -54,12 +55,7 @@ func (s *Server) Options(name string) (target.Address, target.Options) {
 	return a, target.Options{Credentials: c, Create: true}
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 // Directory presents a directory like the servers. It has no connections to cut.
 func Directory(t testing.TB, dir string) *Server { return &Server{Dir: dir, url: dir, t: t} }

@@ -8,14 +8,10 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/lockfile"
+	"dfs/internal/testing/expect"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 // TestTermCutShort: a damaged term is refused, and the file's lock is released.
 func TestTermCutShort(t *testing.T) {

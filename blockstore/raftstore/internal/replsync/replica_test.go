@@ -17,16 +17,12 @@ import (
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/internal/testing/expect"
 	"dfs/wal"
 	"dfs/wal/seglog"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 // fixedSource is a source that has applied an index, and whose chunks all changed last at that index.
 type fixedSource struct {

@@ -10,15 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/pagemem"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/smalldisk"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 // onBothKernels runs a test on an encrypted file, as this kernel serves it and as one that ignores O_DIRECT does.
 func onBothKernels(t *testing.T, test func(*testing.T, *smalldisk.Encrypted, *File)) {

@@ -11,16 +11,12 @@ import (
 
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/golden"
 	"dfs/wal"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 var sampleHeader = Header{Cluster: "0123456789abcdef", Name: "monday", Snapshot: Point{900, 1.7e18 + 1},
 	Base: Point{400, 1.6e18}, UsedBlocks: 77, NextInode: 4112}

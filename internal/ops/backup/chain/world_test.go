@@ -22,6 +22,7 @@ import (
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/restore"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -32,12 +33,7 @@ var (
 	root = &fs.Caller{}
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func wantError(t testing.TB, err error, kind errors.Kind, text string) {
 	t.Helper()

@@ -26,6 +26,7 @@ import (
 	"dfs/internal/ops/backup/repo/verify"
 	"dfs/internal/ops/backup/restore"
 	"dfs/internal/ops/backup/target"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/targettest"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/wal"
@@ -33,12 +34,7 @@ import (
 
 var ctx = context.Background()
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func wantError(t testing.TB, err error, kind errors.Kind, text string) {
 	t.Helper()
