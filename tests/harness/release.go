@@ -1,12 +1,14 @@
 package harness
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -71,8 +73,13 @@ func cachedRelease(commit string) (string, error) {
 	if _, err := os.Stat(dir); err == nil {
 		return dir, nil
 	}
-	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
+	lock, err := lockBuilds(filepath.Dir(dir))
+	if err != nil {
 		return "", err
+	}
+	defer lock.Close()
+	if _, err := os.Stat(dir); err == nil {
+		return dir, nil
 	}
 	work, err := os.MkdirTemp(filepath.Dir(dir), "building-")
 	if err != nil {
@@ -82,10 +89,23 @@ func cachedRelease(commit string) (string, error) {
 	if err := buildRelease(work, commit); err != nil {
 		return "", err
 	}
-	if err := os.Rename(work, dir); err != nil && !os.IsExist(err) { // another test process may have been faster
-		return "", err
+	return dir, os.Rename(work, dir)
+}
+
+// lockBuilds waits until no other test builds a release in the cache directory. Go's cache has a package only once it
+// is compiled, so builds that overlap would each compile the packages that they have in common.
+func lockBuilds(cache string) (*os.File, error) {
+	if err := os.MkdirAll(cache, 0o755); err != nil {
+		return nil, err
 	}
-	return dir, nil
+	lock, err := os.Open(cache)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return lock, nil
 }
 
 // buildRelease must be called from a package two levels below the top of the source tree.
