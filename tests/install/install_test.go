@@ -14,7 +14,7 @@ import (
 	"dfs/internal/testing/tier"
 )
 
-// maker runs make with a binary of its own. Without -trimpath the build finds the other tests' packages in the cache.
+// maker runs make with a binary of its own. It builds with GOFLAGS alone, so Go's cache has the other tests' packages.
 type maker struct{ binary string }
 
 func (m maker) words(args ...string) []string {

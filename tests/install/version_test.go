@@ -23,7 +23,8 @@ func TestVersion(t *testing.T) {
 	write(t, repo+"/go.mod", "module dfs\n\ngo 1.26.0\n")
 	write(t, repo+"/main.go", versionProgram)
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
-	t.Setenv("GOFLAGS", "-buildvcs=auto") // the default, which a machine may have changed
+	// A machine may have changed this default. The other flags stay, so that the builds use Go's cache.
+	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -buildvcs=auto")
 	git := func(args ...string) string {
 		return run(t, repo, append([]string{"git", "-c", "user.name=test", "-c", "user.email=test@localhost"}, args...)...)
 	}
