@@ -16,7 +16,9 @@ import (
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/wal"
@@ -28,7 +30,7 @@ const filmBytes = 2 * mib
 func TestFollowingTheAdviceOnStuckWork(t *testing.T) {
 	tier.Long(t)
 	machine.Need(t, machine.LoopDevices)
-	s := newSite(t, harness.Options{})
+	s := newSite(t, testcluster.Options{Plain: true, NoPool: true})
 	s.Nodes[0].AddDisk(s.NewDisk(128 * mib))
 	s.Nodes[1].AddDisk(s.NewDisk(128 * mib))
 	s.Run("pool", "enable", "--copies", "2")
@@ -50,24 +52,24 @@ func (s *site) followAdviceOnADrainToAHangingDisk() {
 	resume := spare.Hang()
 	s.Run("disk", "drain", s.id(leaving))
 	hanging := s.advice(admin.FaultDisk)
-	s.match("hangs", "", hanging.Cause)
+	expect.Match(s.t, "hangs", hanging.Cause)
 	s.paste(hanging, "dfs disk forget")
-	s.match("dfs disk add DIR", "", s.advice(admin.WarnDrain).Next)
+	expect.Match(s.t, "dfs disk add DIR", s.advice(admin.WarnDrain).Next)
 	resume() // pulling a disk ends its requests
 	spare.Replace(harness.Ext4, adviceDiskBytes)
 	s.paste(hanging, "dfs disk add")
-	s.waitState(leaving, report.Drained)
+	s.WaitDiskState(leaving, report.Drained)
 	s.Run("disk", "forget", s.id(leaving))
 }
 
 // followAdviceOnADamagedSnapshot lets a punched block rot, and then loses the other copy.
 func (s *site) followAdviceOnADamagedSnapshot() {
 	film, err := os.OpenFile(s.mount.Path("film"), os.O_RDWR, 0)
-	s.must(err)
+	must(s.t, err)
 	for at := int64(0); at < filmBytes; at += slot.PieceBytes { // Rot strikes 64 KiB into some slot
-		s.must(unix.Fallocate(int(film.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, at+48<<10, 32<<10))
+		must(s.t, unix.Fallocate(int(film.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, at+48<<10, 32<<10))
 	}
-	s.must(cmp.Or(film.Sync(), film.Close()))
+	must(s.t, cmp.Or(film.Sync(), film.Close()))
 	s.want = harness.Hashes(s.t, s.mount.Dir)
 	s.Run("snapshot", "create", "monday")
 	if s.Nodes[0].Disks[0].Rot() == 0 {
@@ -84,12 +86,12 @@ func (s *site) followAdviceOnAStoppedCollector() {
 	s.dropFirstSlot("film")
 	advice := s.advice(admin.FaultCollector)
 	out, _ := s.tryPaste(advice, "dfs fsck") // exits with 1
-	s.match(`bad pointer.*/film`, "", out)
-	s.match("replace each file that it names by a copy", "", advice.Next)
+	expect.Match(s.t, `bad pointer.*/film`, out)
+	expect.Match(s.t, "replace each file that it names by a copy", advice.Next)
 	content, err := os.ReadFile(s.mount.Path("film"))
-	s.must(err)
-	s.must(os.WriteFile(s.mount.Path("copy"), content, 0o600))
-	s.must(os.Rename(s.mount.Path("copy"), s.mount.Path("film")))
+	must(s.t, err)
+	must(s.t, os.WriteFile(s.mount.Path("copy"), content, 0o600))
+	must(s.t, os.Rename(s.mount.Path("copy"), s.mount.Path("film")))
 	s.mount.Sync()
 	s.paste(advice, "dfs pool resume")
 }
@@ -97,26 +99,26 @@ func (s *site) followAdviceOnAStoppedCollector() {
 // dropFirstSlot acts as a defective file server, which drops a slot but keeps the file's pointer to it.
 func (s *site) dropFirstSlot(name string) {
 	var stat unix.Stat_t
-	s.must(unix.Stat(s.mount.Path(name), &stat))
+	must(s.t, unix.Stat(s.mount.Path(name), &stat))
 	connections, err := cluster.Dial(strings.Split(s.Addresses(), ","), cluster.Options{})
-	s.must(err)
+	must(s.t, err)
 	defer connections.Close()
 	session, err := maintenance.Open(s.t.Context(), connections, "a defective file server", nil)
-	s.must(err)
+	must(s.t, err)
 	defer session.Close()
 
 	s.WaitIdle()
 	s.WaitApplied()
 	piece := slot.Owner{Ino: stat.Ino}
 	pages, _, err := session.Store.Read(s.t.Context(), []blockstore.ReadSpan{filemap.PageOf(piece).Span()}, 1)
-	s.must(err)
+	must(s.t, err)
 	pointer, err := filemap.Get(pages[0].Data, piece)
-	s.must(err)
+	must(s.t, err)
 	var events table.Events
 	events.Drop(pointer.Ref, pointer.Stored)
 	var op wal.Op
 	op.Sections.Append(wal.SectionPool, events)
 	generation, err := session.Log.Commit(&op)
-	s.must(err)
-	s.must(session.Log.Flush(s.t.Context(), generation))
+	must(s.t, err)
+	must(s.t, session.Log.Flush(s.t.Context(), generation))
 }

@@ -7,7 +7,9 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -18,7 +20,7 @@ const adviceDiskBytes = 32 * mib
 // command must name the cluster itself. rebuildBytes is what replacing one disk may cost.
 func newAdvisedSite(t *testing.T) (s *site, rebuildBytes uint64) {
 	machine.Need(t, machine.LoopDevices)
-	s = newSite(t, harness.Options{})
+	s = newSite(t, testcluster.Options{Plain: true, NoPool: true})
 	s.Nodes[0].AddDisk(s.NewExt4Disk(adviceDiskBytes))
 	s.Nodes[1].AddDisk(s.NewExt4Disk(adviceDiskBytes))
 	s.AddStorage("s1").AddDisk(s.NewDisk(adviceDiskBytes))
@@ -37,8 +39,8 @@ func TestFollowingTheAdviceOnDisks(t *testing.T) {
 		a.Disks[0].Fail()
 		failed := s.advice(admin.FaultDisk)
 		s.paste(failed, "dfs disk forget")
-		s.match("starts to rewrite that data in 3 days", "", s.advice(admin.WarnNarrowing).Cause)
-		s.match("dfs disk add DIR", "", s.advice(admin.FaultCopies).Next)
+		expect.Match(t, "starts to rewrite that data in 3 days", s.advice(admin.WarnNarrowing).Cause)
+		expect.Match(t, "dfs disk add DIR", s.advice(admin.FaultCopies).Next)
 		a.Disks[0].Replace(harness.Ext4, adviceDiskBytes)
 		s.paste(failed, "dfs disk add")
 	})
@@ -47,27 +49,27 @@ func TestFollowingTheAdviceOnDisks(t *testing.T) {
 		b.Disks[0].Replace(harness.Ext4, adviceDiskBytes)
 		b.Start()
 		s.paste(s.advice(admin.FaultDisk), "dfs disk add")
-		s.waitHealed()
+		s.WaitHealed()
 		replaced := s.advice(admin.FaultDisk)
-		s.match("has been replaced", "", replaced.Cause)
+		expect.Match(t, "has been replaced", replaced.Cause)
 		s.paste(replaced, "dfs disk forget")
 	})
 	s.costs(0, func() { // a disk that is not mounted
 		box.Kill()
 		plug := box.Disks[0].Unplug()
 		box.Start()
-		s.match("^mount it again", "", s.advice(admin.FaultDisk).Next)
+		expect.Match(t, "^mount it again", s.advice(admin.FaultDisk).Next)
 		plug()
 	})
 	s.costs(0, func() { // a disk whose node has a new data directory
 		box.Kill()
-		s.must(os.RemoveAll(box.Data))
+		must(t, os.RemoveAll(box.Data))
 		box.Start()
 		s.paste(s.advice(admin.FaultDisk), "dfs disk add")
 	})
 	s.costs(0, func() { // a clone
 		clone := s.NewDisk(adviceDiskBytes)
-		s.must(os.CopyFS(clone.Dir, os.DirFS(box.Disks[0].Dir)))
+		must(t, os.CopyFS(clone.Dir, os.DirFS(box.Disks[0].Dir)))
 		s.AddStorage("s2", clone)
 		s.paste(s.advice(admin.FaultDisk), "dfs disk forget")
 	})
@@ -83,15 +85,15 @@ func TestFollowingTheAdviceOnBoxes(t *testing.T) {
 		s.kill(s.Storage[0])
 		s.paste(s.advice(admin.WarnNarrowing), "dfs pool narrow --in")
 		s.WaitPool("the leader to give up the box", func(p report.Pool) bool { return p.Work.Blocked != "" })
-		s.match("in 14 days", "", s.advice(admin.WarnNarrowing).Cause)
-		s.says("narrowing starts in 33[56]h.*now: dfs pool narrow", "pool", "status")
-		s.match("^start node s1", "", s.advice(admin.FaultNode).Next)
+		expect.Match(t, "in 14 days", s.advice(admin.WarnNarrowing).Cause)
+		s.Says(t, "narrowing starts in 33[56]h.*now: dfs pool narrow", "pool", "status")
+		expect.Match(t, "^start node s1", s.advice(admin.FaultNode).Next)
 		s.Storage[0].Start()
 	})
 	s.costs(rebuildBytes, func() { // a box that is gone, and gets a successor
 		s.kill(s.Storage[0])
 		gone := s.advice(admin.FaultNode)
-		s.match("add a node with a disk", "", gone.Next)
+		expect.Match(t, "add a node with a disk", gone.Next)
 		s.addBoxes(1, adviceDiskBytes)
 		s.paste(gone, "dfs node remove")
 	})
@@ -126,7 +128,7 @@ func (s *site) followAdviceOnLoss() {
 	s.mount.Sync()
 	s.Nodes[0].Disks[0].Fail()
 	s.Nodes[2].Kill()
-	s.match("^bring back.*erase none", "", s.advice(admin.FaultUnreachable).Next)
+	expect.Match(s.t, "^bring back.*erase none", s.advice(admin.FaultUnreachable).Next)
 	s.Nodes[2].Start()
 	s.WaitPool("the data to return", func(p report.Pool) bool { return p.Safety.UnreachableBytes == 0 })
 
@@ -137,7 +139,7 @@ func (s *site) followAdviceOnLoss() {
 	}
 	out, _ := s.tryPaste(s.advice(admin.FaultLost), "dfs pool status --lost") // exits with 1
 	for name := range s.want {
-		s.match(`"/`+name+`"`, "", out)
+		expect.Match(s.t, `"/`+name+`"`, out)
 		s.remove(name)
 	}
 	s.mount.Sync()

@@ -34,9 +34,7 @@ func TestDevPool(t *testing.T) {
 		t.Errorf("an idle pool lacks the file:\n%s", out)
 	}
 	dfs("dev", "stop", "--data", data)
-	if err := os.Rename(data, data+"2"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Rename(data, data+"2"))
 	data += "2"
 	dfs("dev", "--background", "--data", data, mnt)
 	harness.SameTree(t, "after a restart", want, harness.Hashes(t, mnt))

@@ -1,16 +1,15 @@
 package pool
 
 import (
-	"encoding/json"
 	"os"
-	"regexp"
-	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
 	"dfs/admin"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/expect"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -24,7 +23,7 @@ type box struct {
 }
 
 func newBox(t *testing.T, kind string) *box {
-	b := &box{site: newSite(t, harness.Options{Nodes: 2})}
+	b := &box{site: newSite(t, testcluster.Options{Plain: true, Nodes: 2, NoPool: true})}
 	b.disk = b.NewDisk(0)
 	b.drive = newDrive(t, kind, b.Dir+"/first").mount(b.disk.Dir)
 	b.node = b.AddStorage("box", b.disk)
@@ -43,7 +42,7 @@ func (b *box) restart(meanwhile func()) {
 }
 
 func (b *box) verifyAlone() {
-	b.waitHealed()
+	b.WaitHealed()
 	b.WaitIdle()
 	b.Nodes[0].Disks[0].Lose()
 	b.verify("from the box alone")
@@ -51,8 +50,7 @@ func (b *box) verifyAlone() {
 
 func (b *box) diskFault() admin.Warning {
 	b.t.Helper()
-	var status admin.Status
-	b.must(json.Unmarshal([]byte(b.Run("status", "--json")), &status))
+	status := testcluster.Query[admin.Status](b.t, b.Cluster, "status")
 	for _, f := range status.Faults {
 		if f.Kind == admin.FaultDisk {
 			return f
@@ -62,43 +60,31 @@ func (b *box) diskFault() admin.Warning {
 	return admin.Warning{}
 }
 
-// paste runs a command of a next step, without any help in finding the cluster.
-func (b *box) paste(next, command string) {
-	b.t.Helper()
-	found := regexp.MustCompile(`dfs (` + command + ` .*?)(, |; |$)`).FindStringSubmatch(next)
-	if found == nil {
-		b.t.Fatalf("%q lacks %q", next, command)
-	}
-	if out, err := b.TryBoth(strings.Fields(strings.ReplaceAll(found[1], "'", ""))...); err != nil {
-		b.t.Fatalf("%s: %v\n%s", found[1], err, out)
-	}
-}
-
 func TestAnIdleDiskDiesReturnsAndIsSwapped(t *testing.T) {
 	tier.Long(t)
 	onEachFileSystem(t, func(t *testing.T, kind string) {
 		b := newBox(t, kind)
 		b.restart(func() {}) // no write is pending, which could find the fault
-		b.waitState(b.disk, report.OK)
+		b.WaitDiskState(b.disk, report.OK)
 		b.WaitIdle()
 
 		b.drive.shutDown()
-		b.waitState(b.disk, report.Failed)
-		b.refuses("degraded.*has failed", "status", "--check")
-		b.refuses("not checked to the end", "scrub")
-		b.says(`scrub of the working pool disks: a [-\d :]+UTC\n.*scrub of the store: a \d{4}-`, "status")
-		b.must(unix.Unmount(b.disk.Dir, unix.MNT_DETACH))
-		b.waitState(b.disk, report.Missing)
+		b.WaitDiskState(b.disk, report.Failed)
+		b.Refuses(t, "degraded.*has failed", "status", "--check")
+		b.Refuses(t, "not checked to the end", "scrub")
+		b.Says(t, `scrub of the working pool disks: a [-\d :]+UTC\n.*scrub of the store: a \d{4}-`, "status")
+		must(t, unix.Unmount(b.disk.Dir, unix.MNT_DETACH))
+		b.WaitDiskState(b.disk, report.Missing)
 		b.drive.renew()
 		b.drive.mount(b.disk.Dir)
-		b.waitState(b.disk, report.OK)
+		b.WaitDiskState(b.disk, report.OK)
 		b.WaitIdle()
 
 		b.drive.unplug()
-		b.waitState(b.disk, report.Failed)
+		b.WaitDiskState(b.disk, report.Failed)
 		b.drive.unmount()
 		b.drive.mount(b.disk.Dir)
-		b.waitState(b.disk, report.OK)
+		b.WaitDiskState(b.disk, report.OK)
 		if d := b.disk.In(b.PoolStatus()); d.PulledBytes > 0 {
 			t.Errorf("the disk has not kept its data: %+v", d)
 		}
@@ -117,8 +103,8 @@ func (b *box) swapWithANewDisk() {
 		b.drive.mount(other.Dir)
 		second.mount(b.disk.Dir)
 	})
-	b.waitState(b.disk, report.OK)
-	b.waitState(other, report.OK)
+	b.WaitDiskState(b.disk, report.OK)
+	b.WaitDiskState(other, report.OK)
 	if d := other.In(b.PoolStatus()); d.ID != id || d.Serial != "first" {
 		b.t.Errorf("want disk %s, got %+v", id, d)
 	}
@@ -128,25 +114,25 @@ func TestADeadDiskIsReplacedAtItsMountPoint(t *testing.T) {
 	tier.Long(t)
 	b := newBox(t, "xfs")
 	b.restart(b.drive.shutDown) // even a stat of its mount point fails now
-	b.waitState(b.disk, report.Failed)
+	b.WaitDiskState(b.disk, report.Failed)
 	fault := b.diskFault()
-	b.match("model loop, serial first.*"+b.disk.Dir, "", fault.Cause+fault.Next)
-	b.says("model loop, serial first", "disk", "ls")
-	b.paste(fault.Next, "disk forget")
+	expect.Match(t, "model loop, serial first.*"+b.disk.Dir, fault.Cause+fault.Next)
+	b.Says(t, "model loop, serial first", "disk", "ls")
+	b.paste(fault, "dfs disk forget")
 	b.drive.unmount()
 	second := newDrive(t, "xfs", b.Dir+"/second").mount(b.disk.Dir)
-	b.paste(fault.Next, "disk add")
-	b.waitHealed()
+	b.paste(fault, "dfs disk add")
+	b.WaitHealed()
 
 	second.shutDown() // and now in the other order
-	b.waitState(b.disk, report.Failed)
+	b.WaitDiskState(b.disk, report.Failed)
 	fault = b.diskFault()
 	second.unmount()
 	b.refusesDisk("not mounted", b.node, b.disk.Dir)
 	newDrive(t, "xfs", b.Dir+"/third").mount(b.disk.Dir)
-	b.paste(fault.Next, "disk add")
-	b.match("has been replaced .*serial second", "", b.diskFault().Cause)
-	b.paste(fault.Next, "disk forget")
+	b.paste(fault, "dfs disk add")
+	expect.Match(t, "has been replaced .*serial second", b.diskFault().Cause)
+	b.paste(fault, "dfs disk forget")
 	b.verifyAlone()
 }
 
@@ -154,14 +140,14 @@ func TestStatusBringsBackADiskThatItsNodeDoesNotKnow(t *testing.T) {
 	tier.Long(t)
 	b := newBox(t, "xfs")
 	b.restart(func() {
-		b.must(os.RemoveAll(b.node.Data))
+		must(t, os.RemoveAll(b.node.Data))
 		b.drive.shutDown() // the node starts, although its flags name this disk
 	})
-	b.waitState(b.disk, report.Missing)
+	b.WaitDiskState(b.disk, report.Missing)
 	b.drive.unmount()
 	b.drive.mount(b.disk.Dir)
 	fault := b.diskFault()
-	b.match("not known to that node", "", fault.Cause)
-	b.paste(fault.Next, "disk add")
+	expect.Match(t, "not known to that node", fault.Cause)
+	b.paste(fault, "dfs disk add")
 	b.verifyAlone()
 }

@@ -9,42 +9,42 @@ import (
 	"testing"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
-	"dfs/tests/harness"
 )
 
 // TestFaultsInABulkWrite kills the mount, and later stops one of two boxes, each in the middle of a file.
 func TestFaultsInABulkWrite(t *testing.T) {
 	tier.Long(t)
-	s := newSite(t, harness.Options{TLS: true})
+	s := newSite(t, testcluster.Options{NoPool: true})
 	_, b := s.twoBoxes(s.NewDisk(128 * mib))
 	s.remove("film")
 	data := make([]byte, 24*mib+1000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 	stream := func(name string, midway func(*os.File)) *os.File {
 		f, err := os.Create(s.mount.Path(name))
-		s.must(err)
+		must(t, err)
 		for i, part := range slices.Collect(slices.Chunk(data, mib)) {
 			if _, err = f.Write(part); i == 8 {
 				midway(f)
 			}
-			s.must(err)
+			must(t, err)
 		}
 		return f
 	}
 	local := t.TempDir() + "/local"
-	s.must(os.WriteFile(local, data, 0o600))
+	must(t, os.WriteFile(local, data, 0o600))
 	s.Run("cp", local, "dfs:/copied")
 
-	f := stream("cut", func(f *os.File) { s.must(f.Sync()) })
+	f := stream("cut", func(f *os.File) { must(t, f.Sync()) })
 	s.mount.Process().Kill()
 	_ = f.Close() // the mount is gone
 	s.mount.Kill()
 	s.mount.Start()
 
 	f = stream("stalled", func(*os.File) { b.Process().Signal(syscall.SIGSTOP) })
-	s.must(f.Sync())
-	s.must(f.Close())
+	must(t, f.Sync())
+	must(t, f.Close())
 	b.Process().Signal(syscall.SIGCONT)
 
 	other := s.Mount()

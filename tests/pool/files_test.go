@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -18,16 +19,16 @@ const unit = mib / 2
 func TestPooledFileCalls(t *testing.T) {
 	tier.Long(t)
 	const size = 40 * unit
-	s := newSite(t, harness.Options{TLS: true, Args: []string{"--capacity", "16M"}, Pool: &harness.Pool{}})
+	s := newSite(t, testcluster.Options{NodeFlags: []string{"--capacity", "16M"}, Copies: 2})
 	data := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 	local, mounts := t.TempDir()+"/f", map[string]*harness.Mount{"full": s.mount, "thin": s.Mount("-o", "via")}
-	s.must(os.WriteFile(local, data, 0o600))
+	must(t, os.WriteFile(local, data, 0o600))
 	s.changeFile(local)
 	want, err := os.ReadFile(local)
-	s.must(err)
+	must(t, err)
 	for name, m := range mounts {
-		s.must(os.WriteFile(m.Path(name), data, 0o600))
+		must(t, os.WriteFile(m.Path(name), data, 0o600))
 	}
 	s.WaitIdle()
 	s.Run("snapshot", "create", "before")
@@ -49,26 +50,26 @@ func TestPooledFileCalls(t *testing.T) {
 // changeFile changes a file of 40 units by a mapping, a write, a copy, a hole, a truncation and an allocation.
 func (s *site) changeFile(path string) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	s.must(err)
+	must(s.t, err)
 	fd := int(f.Fd())
 	mapped, err := unix.Mmap(fd, 0, 2*unit, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
-	s.must(err)
+	must(s.t, err)
 	for at := 100; at < len(mapped); at += 5000 {
 		mapped[at]++
 	}
-	s.must(unix.Msync(mapped, unix.MS_SYNC))
-	s.must(unix.Munmap(mapped))
+	must(s.t, unix.Msync(mapped, unix.MS_SYNC))
+	must(s.t, unix.Munmap(mapped))
 	_, err = f.WriteAt([]byte("overwrite"), 39*unit-4)
-	s.must(err)
+	must(s.t, err)
 	for from, to := int64(20*unit+1), int64(4*unit); to < 7*unit; {
 		_, err := unix.CopyFileRange(fd, &from, fd, &to, int(7*unit-to), 0)
-		s.must(err)
+		must(s.t, err)
 	}
-	s.must(unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, 10*unit-7, 2*unit+14))
+	must(s.t, unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, 10*unit-7, 2*unit+14))
 	if at, err := f.Seek(0, unix.SEEK_HOLE); at != 10*unit {
 		s.t.Errorf("%s: the first hole is at %d: %v", path, at, err)
 	}
-	s.must(f.Truncate(39*unit + 5001))
-	s.must(unix.Fallocate(fd, 0, 30*unit, 40*unit))
-	s.must(f.Close())
+	must(s.t, f.Truncate(39*unit+5001))
+	must(s.t, unix.Fallocate(fd, 0, 30*unit, 40*unit))
+	must(s.t, f.Close())
 }

@@ -7,47 +7,41 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/chans"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
+	"dfs/internal/testing/expect"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
-// churn replaces a pooled file again and again, until stop is called.
+// churn replaces a pooled file up to 200 times, until stop is called.
 func (s *site) churn() (stop func()) {
-	stopping, result := make(chan struct{}), make(chan error, 1)
-	go func() {
-		var err error
-		for i := 0; i < 200 && err == nil && !chans.Closed(stopping); i++ {
-			err = os.WriteFile(s.mount.Path("busy"), bytes.Repeat([]byte{1}, 2*mib), 0o600)
-			time.Sleep(200 * time.Millisecond) // bounds the load
+	return s.repeat(200*time.Millisecond, func(number int) error {
+		if number >= 200 {
+			return nil
 		}
-		result <- err
-	}()
-	return func() {
-		close(stopping)
-		s.must(<-result)
-	}
+		return os.WriteFile(s.mount.Path("busy"), bytes.Repeat([]byte{1}, 2*mib), 0o600)
+	})
 }
 
 func TestFsckWithThePool(t *testing.T) {
 	tier.Long(t)
-	s := newSite(t, harness.Options{TLS: true})
+	s := newSite(t, testcluster.Options{NoPool: true})
 	a, b := s.twoBoxes(s.NewDisk(128 * mib))
 	before, err := os.ReadFile(s.mount.Path("film"))
-	s.must(err)
+	must(t, err)
 	s.WaitIdle()
 
 	rotten := a.Disks[0].Rot()
 	b.Disks[0].Rot()      // the same blocks
 	_, _ = s.Try("scrub") // it cannot repair them
 	s.WaitPool("the loss", func(p report.Pool) bool { return p.Safety.LostBytes > 0 })
-	s.refuses(`lost data: inode \d+ \(/film\)`, "fsck")
+	s.Refuses(t, `lost data: inode \d+ \(/film\)`, "fsck")
 	out := s.Run("fsck", "--repair")
-	s.match(`/film.*4096 lost bytes.* 0 problems`, "", out)
+	expect.Match(t, `/film.*4096 lost bytes.* 0 problems`, out)
 	after, err := os.ReadFile(s.mount.Path("film"))
-	s.must(err)
+	must(t, err)
 	holes := 0
 	for at := 0; at < len(after); at += slot.BlockSize {
 		if bytes.Equal(after[at:][:slot.BlockSize], make([]byte, slot.BlockSize)) {
@@ -60,18 +54,18 @@ func TestFsckWithThePool(t *testing.T) {
 	}
 	s.Run("snapshot", "rm", regexp.MustCompile(`before-repair-\S+`).FindString(out))
 	s.WaitPool("the damaged slots to be freed", func(p report.Pool) bool { return p.Safety.LostBytes == 0 })
-	s.waitHealed()
+	s.WaitHealed()
 
 	stop := s.churn()
 	for range 6 {
-		s.says(" 0 problems", "fsck")
+		s.Says(t, " 0 problems", "fsck")
 	}
 	stop()
 }
 
 func TestFsckGivesUpNoDataThatARefusedCloneMayHave(t *testing.T) {
 	tier.Long(t)
-	s := newSite(t, harness.Options{Nodes: 2})
+	s := newSite(t, testcluster.Options{Plain: true, Nodes: 2, NoPool: true})
 	a, b := s.AddStorage("first", s.NewDisk(128*mib)), s.Nodes[0]
 	b.AddDisk(s.NewDisk(128 * mib))
 	s.Run("pool", "enable", "--copies", "2")
@@ -79,28 +73,28 @@ func TestFsckGivesUpNoDataThatARefusedCloneMayHave(t *testing.T) {
 	s.WaitIdle()
 	s.kill(a)
 	clone := s.NewDisk(128 * mib)
-	s.must(os.CopyFS(clone.Dir, os.DirFS(a.Disks[0].Dir)))
+	must(t, os.CopyFS(clone.Dir, os.DirFS(a.Disks[0].Dir)))
 	s.AddStorage("second", clone)
 	if d := clone.In(s.PoolStatus()); d.State != report.Refused {
 		t.Fatalf("the clone has taken the place of a silent disk: %+v", d)
 	}
 	a.Start()
-	s.waitState(a.Disks[0], report.OK)
+	s.WaitDiskState(a.Disks[0], report.OK)
 	s.WaitIdle()
 
 	a.Disks[0].Rot()
 	b.Disks[0].Rot()      // the same blocks
 	_, _ = s.Try("scrub") // it cannot repair them
 	s.WaitPool("the loss", func(p report.Pool) bool { return p.Safety.LostBytes > 0 })
-	s.refuses("is refused.*dfs disk forget -c "+s.Addresses()+" "+s.id(clone), "fsck", "--repair")
+	s.Refuses(t, "is refused.*dfs disk forget -c "+s.Addresses()+" "+s.id(clone), "fsck", "--repair")
 	s.Run("disk", "forget", s.id(clone))
 	s.WaitPool("the clone to go", func(p report.Pool) bool { return clone.In(p).ID == "" })
-	s.says("/film.*lost bytes", "fsck", "--repair")
+	s.Says(t, "/film.*lost bytes", "fsck", "--repair")
 }
 
 func TestFsckResumesARecoveredPool(t *testing.T) {
 	tier.Long(t)
-	s := newSite(t, harness.Options{TLS: true})
+	s := newSite(t, testcluster.Options{NoPool: true})
 	a, b := s.twoBoxes(s.NewDisk(128 * mib))
 	s.mount.Unmount()
 	s.WaitApplied()
@@ -110,12 +104,12 @@ func TestFsckResumesARecoveredPool(t *testing.T) {
 	s.Run("node", "recover", "--config", a.Config, "--yes")
 	s.Nodes = []*harness.Node{a}
 	a.Start()
-	s.waitState(a.Disks[0], report.OK)
-	s.says("not checked: pool disk.* 0 problems", "fsck")
+	s.WaitDiskState(a.Disks[0], report.OK)
+	s.Says(t, "not checked: pool disk.* 0 problems", "fsck")
 	if !s.PoolStatus().Safety.Recovered {
 		t.Fatal("an incomplete check has resumed the pool")
 	}
 	s.Run("disk", "forget", s.id(b.Disks[0]))
-	s.says("frees space again", "fsck")
+	s.Says(t, "frees space again", "fsck")
 	s.WaitPool("the pool to resume", func(p report.Pool) bool { return !p.Safety.Recovered })
 }

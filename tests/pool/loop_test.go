@@ -39,13 +39,6 @@ func newDrive(t *testing.T, kind, image string) *drive {
 	return &drive{t: t, kind: kind, image: image}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func (d *drive) mount(dir string) *drive {
 	d.t.Helper()
 	smalldisk.Run(d.t, "mount", "-o", "loop", d.image, dir)

@@ -1,14 +1,16 @@
 package pool
 
 import (
+	"context"
 	"os"
-	"regexp"
-	"strings"
 	"testing"
 	"time"
 
+	"dfs/internal/base/retry"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
+	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
 )
 
@@ -17,30 +19,24 @@ const (
 	patience = time.Minute
 )
 
+var must = expect.NoError
+
 func TestMain(m *testing.M) { harness.MainInOwnNetworkAndMounts(m) }
 
 // site is a cluster with a mount, and the hashes of the files that the test has written.
 type site struct {
-	*harness.Cluster
+	*testcluster.Cluster
 	t     *testing.T
 	mount *harness.Mount
 	want  map[string]string
 }
 
 // newSite lets the test run beside the others, which mostly wait for timers.
-func newSite(t *testing.T, opt harness.Options) *site {
+func newSite(t *testing.T, opt testcluster.Options) *site {
 	machine.Need(t, machine.FUSE)
 	t.Parallel()
-	c := harness.Start(t, opt)
-	c.WaitReady()
+	c := testcluster.Start(t, opt)
 	return &site{Cluster: c, t: t, mount: c.Mount(), want: map[string]string{}}
-}
-
-func (s *site) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
 }
 
 func (s *site) write(name string, bytes int64) {
@@ -58,7 +54,7 @@ func (s *site) writePooled(name string, bytes int64) {
 
 func (s *site) remove(name string) {
 	s.t.Helper()
-	s.must(os.Remove(s.mount.Path(name)))
+	must(s.t, os.Remove(s.mount.Path(name)))
 	delete(s.want, name)
 }
 
@@ -70,42 +66,13 @@ func (s *site) verify(when string) {
 	m.Unmount()
 }
 
-// says runs a command that must succeed, and print something that matches pattern.
-func (s *site) says(pattern string, args ...string) {
-	s.t.Helper()
-	s.match(pattern, "dfs "+strings.Join(args, " ")+"\n", s.Run(args...))
-}
-
-// refuses runs a command that must fail, and print something that matches pattern.
-func (s *site) refuses(pattern string, args ...string) {
-	s.t.Helper()
-	out, err := s.Try(args...)
-	if err == nil {
-		s.t.Fatalf("dfs %v succeeded:\n%s", args, out)
-	}
-	command, stderr, _ := strings.Cut(err.Error(), "\n")
-	s.match(pattern, command+"\n", out+stderr)
-}
-
 func (s *site) refusesDisk(pattern string, n *harness.Node, dir string) {
 	s.t.Helper()
 	out, err := n.TryAddDisk(dir)
 	if err == nil {
 		s.t.Errorf("node %s accepted %s", n.ID, dir)
 	}
-	s.match(pattern, "", out)
-}
-
-func (s *site) match(pattern, command, out string) {
-	s.t.Helper()
-	if s.t.Log(command + out); !regexp.MustCompile("(?s)" + pattern).MatchString(out) {
-		s.t.Errorf("the output does not match %q", pattern)
-	}
-}
-
-func (s *site) waitState(d *harness.Disk, state report.DiskState) {
-	s.t.Helper()
-	s.WaitPool(d.Dir+" to be "+string(state), func(p report.Pool) bool { return !p.Settling && d.In(p).State == state })
+	expect.Match(s.t, pattern, out)
 }
 
 func (s *site) id(d *harness.Disk) string { return d.In(s.PoolStatus()).ID }
@@ -114,17 +81,29 @@ func (s *site) id(d *harness.Disk) string { return d.In(s.PoolStatus()).ID }
 func (s *site) kill(n *harness.Node) {
 	s.t.Helper()
 	n.Kill()
-	s.waitState(n.Disks[0], report.Offline)
-}
-
-func (s *site) waitHealed() {
-	s.t.Helper()
-	s.WaitPool("all copies", func(p report.Pool) bool { return !p.Settling && p.Safety.DegradedSegments == 0 })
+	s.WaitDiskState(n.Disks[0], report.Offline)
 }
 
 // reinstall wipes the system disk of a stopped node, and leaves its pool disks.
 func (s *site) reinstall(n *harness.Node) {
 	s.t.Helper()
-	s.must(os.RemoveAll(n.Data))
-	s.must(os.RemoveAll(n.Config))
+	must(s.t, os.RemoveAll(n.Data))
+	must(s.t, os.RemoveAll(n.Config))
+}
+
+// repeat calls round in the background until it fails or stop is called. The pause bounds the load.
+func (s *site) repeat(pause time.Duration, round func(number int) error) (stop func()) {
+	ctx, cancel := context.WithCancel(s.t.Context())
+	result := make(chan error, 1)
+	go func() {
+		err := round(0)
+		for number := 1; err == nil && retry.Sleep(ctx, pause) == nil; number++ {
+			err = round(number)
+		}
+		result <- err
+	}()
+	return func() {
+		cancel()
+		must(s.t, <-result)
+	}
 }

@@ -7,9 +7,11 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -23,14 +25,14 @@ func (s *site) convertHalfway(to layout, settings ...string) (resume func()) {
 	resume = s.Nodes[0].Disks[0].Hang()
 	s.Run(append([]string{"pool", "set"}, settings...)...)
 	harness.Eventually(s.t, patience, "the first new files", func() bool { return len(s.filesOf(to, s.Nodes...)) > 1 })
-	s.says("to convert", "pool", "status")
+	s.Says(s.t, "to convert", "pool", "status")
 	return resume
 }
 
 func TestInterruptedConversions(t *testing.T) {
 	tier.Long(t)
 	parity := layout{data: 2, spare: 1}
-	s := newSite(t, harness.Options{TLS: true})
+	s := newSite(t, testcluster.Options{NoPool: true})
 	s.Nodes[0].AddDisk(s.NewExt4Disk(128 * mib))
 	s.Nodes[1].AddDisk(s.NewDisk(96 * mib))
 	s.Nodes[2].AddDisk(s.NewDisk(96 * mib))
@@ -64,7 +66,7 @@ func TestInterruptedConversions(t *testing.T) {
 	s.verify("after the death of a box")
 	s.narrowSoon()
 	s.waitLayout(twoCopies)
-	s.says("removed", "node", "remove", "--force", dead.ID)
+	s.Says(t, "removed", "node", "remove", "--force", dead.ID)
 	s.Forget(dead)
 	s.addBoxes(1, 96*mib)
 	s.Run("pool", "set", "--parity", "1") // so little data does not widen by itself
@@ -87,9 +89,9 @@ func (s *site) narrowSoon() {
 
 func TestLossesWithParity(t *testing.T) {
 	widest := layout{data: 4, spare: 2}
-	s := newSite(t, harness.Options{TLS: true, Nodes: 2})
+	s := newSite(t, testcluster.Options{Nodes: 2, NoPool: true})
 	s.addBoxes(6, 48*mib)
-	s.says("enabled", "pool", "enable", "--parity", "2", "--heal-after", "1h")
+	s.Says(t, "enabled", "pool", "enable", "--parity", "2", "--heal-after", "1h")
 	s.writeFilms(3)
 	s.write("note", 2000)
 	s.waitLayout(widest)
@@ -100,17 +102,17 @@ func TestLossesWithParity(t *testing.T) {
 	s.verify("before the leader has noticed two losses")
 	harness.SameTree(t, "a thin client", s.want, harness.Hashes(t, s.Mount("-o", "via").Dir))
 	s.Run("backup", backup)
-	s.verifyBackup(backup)
-	s.waitState(down[1].Disks[0], report.Offline)
-	s.says("one more failed node or disk may lose data", "pool", "status")
-	s.says("no file", "pool", "status", "--lost")
-	s.says(" 0 problems", "fsck", "--repair")
-	s.refuses("too few shards.*--accept-loss", "disk", "forget", s.id(down[2].Disks[0]))
+	harness.SameTree(t, "the backup", s.want, s.BackupHashes(t, backup))
+	s.WaitDiskState(down[1].Disks[0], report.Offline)
+	s.Says(t, "one more failed node or disk may lose data", "pool", "status")
+	s.Says(t, "no file", "pool", "status", "--lost")
+	s.Says(t, " 0 problems", "fsck", "--repair")
+	s.Refuses(t, "too few shards.*--accept-loss", "disk", "forget", s.id(down[2].Disks[0]))
 
 	s.checkOneLossTooMany(down[2])
 	s.verify("after the disk has returned")
 	s.writePooled("written with two boxes down", 5*mib)
-	s.says("4 data \\+ 2 parity.*2 data \\+ 2 parity", "pool", "status")
+	s.Says(t, "4 data \\+ 2 parity.*2 data \\+ 2 parity", "pool", "status")
 	down[0].Start()
 	down[1].Start()
 	s.WaitDisks(down[0])
@@ -118,7 +120,7 @@ func TestLossesWithParity(t *testing.T) {
 	s.Run("pool", "set", "--parity", "2")
 	s.waitLayout(widest)
 
-	s.says("removed", "node", "remove", down[0].ID)
+	s.Says(t, "removed", "node", "remove", down[0].ID)
 	down[0].Kill()
 	s.waitLayout(layout{data: 3, spare: 2})
 	s.Check()
@@ -133,14 +135,14 @@ func TestLossesWithParity(t *testing.T) {
 // checkOneLossTooMany unplugs a node's disk for a while. All films need it.
 func (s *site) checkOneLossTooMany(n *harness.Node) {
 	want, err := os.ReadFile(s.mount.Path("film 0"))
-	s.must(err)
+	must(s.t, err)
 	n.Kill()
 	plug := n.Disks[0].Unplug()
 	n.Start()
-	s.waitState(n.Disks[0], report.Missing)
-	s.refuses(`"/film 0".*"/film 1".*"/film 2".*bring their disks back`, "pool", "status", "--lost")
-	s.refuses("CRITICAL.*of file data", "status", "--check")
-	s.refuses("film 0", "fsck", "--repair")
+	s.WaitDiskState(n.Disks[0], report.Missing)
+	s.Refuses(s.t, `"/film 0".*"/film 1".*"/film 2".*bring their disks back`, "pool", "status", "--lost")
+	s.Refuses(s.t, "CRITICAL.*of file data", "status", "--check")
+	s.Refuses(s.t, "film 0", "fsck", "--repair")
 
 	m := s.Mount("--quorum-wait", "3s")
 	got, err := os.ReadFile(m.Path("film 0"))
@@ -152,18 +154,15 @@ func (s *site) checkOneLossTooMany(n *harness.Node) {
 	}
 	m.Unmount()
 	plug()
-	s.waitState(n.Disks[0], report.OK)
-	s.says("no file", "pool", "status", "--lost")
+	s.WaitDiskState(n.Disks[0], report.OK)
+	s.Says(s.t, "no file", "pool", "status", "--lost")
 }
 
 // restoreWithParity goes on with a new cluster.
 func (s *site) restoreWithParity(backup string) {
-	s.Cluster = harness.Start(s.t, harness.Options{Args: []string{"--capacity", "4M"}})
-	s.WaitReady()
-	for _, n := range s.Nodes {
-		n.AddDisk(s.NewDisk(24 * mib))
-	}
-	s.Run("pool", "enable", "--parity", "1")
+	s.Cluster = testcluster.Start(s.t, testcluster.Options{
+		Plain: true, NodeFlags: []string{"--capacity", "4M"}, DiskBytes: 24 * mib, HealAfter: 10 * time.Minute,
+	})
 	s.Run("restore", backup)
 	s.waitLayout(layout{data: 2, spare: 1})
 	s.Check()
@@ -180,7 +179,7 @@ func TestRecoveryFromBeforeAConversion(t *testing.T) {
 }
 
 func recoverFromBeforeAConversion(t *testing.T, settings ...string) {
-	s := newSite(t, harness.Options{TLS: true})
+	s := newSite(t, testcluster.Options{NoPool: true})
 	s.addBoxes(2, 48*mib)
 	s.Run(append([]string{"pool", "enable", "--heal-after", "1h"}, settings...)...)
 	s.writeFilms(3)
@@ -202,10 +201,10 @@ func recoverFromBeforeAConversion(t *testing.T, settings ...string) {
 	for _, n := range s.allNodes() {
 		n.Kill()
 	}
-	s.must(os.RemoveAll(survivor.Data))
-	s.must(os.Rename(old, survivor.Data))
+	must(t, os.RemoveAll(survivor.Data))
+	must(t, os.Rename(old, survivor.Data))
 
-	s.says("restart each storage node", "node", "recover", "--config", survivor.Config, "--yes")
+	s.Says(t, "restart each storage node", "node", "recover", "--config", survivor.Config, "--yes")
 	s.Nodes = []*harness.Node{survivor}
 	for _, n := range s.allNodes() {
 		n.Start()
@@ -214,11 +213,11 @@ func recoverFromBeforeAConversion(t *testing.T, settings ...string) {
 	s.WaitPool("the shards to be taken in", func(p report.Pool) bool {
 		return !p.Settling && newest.In(p).Segments > 0 && p.Safety == report.Safety{Survives: 1, Recovered: true}
 	})
-	s.says("dfs pool resume", "pool", "status")
+	s.Says(t, "dfs pool resume", "pool", "status")
 	s.verify("after the recovery")
-	s.says("frees space again", "fsck")
+	s.Says(t, "frees space again", "fsck")
 	s.WaitIdle()
-	s.says("survives the loss of 1 more", "pool", "status")
+	s.Says(t, "survives the loss of 1 more", "pool", "status")
 	s.Check()
 	s.Storage[0].Kill()
 	s.verify("after the pool has resumed")

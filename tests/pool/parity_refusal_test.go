@@ -11,6 +11,7 @@ import (
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -18,38 +19,38 @@ import (
 func TestBadParityInput(t *testing.T) {
 	tier.Long(t)
 	const diskBytes = 24 * mib
-	s := newSite(t, harness.Options{TLS: true, Args: []string{"--capacity", "8M"}})
+	s := newSite(t, testcluster.Options{NodeFlags: []string{"--capacity", "8M"}, NoPool: true})
 	for _, command := range []string{"enable", "set"} {
-		s.refuses("--copies and --parity", "pool", command, "--parity", "1", "--copies", "2")
-		s.refuses("--parity 0: give 1 or 2", "pool", command, "--parity", "0")
-		s.refuses("--parity 3: give 1 or 2", "pool", command, "--parity", "3")
+		s.Refuses(t, "--copies and --parity", "pool", command, "--parity", "1", "--copies", "2")
+		s.Refuses(t, "--parity 0: give 1 or 2", "pool", command, "--parity", "0")
+		s.Refuses(t, "--parity 3: give 1 or 2", "pool", command, "--parity", "3")
 	}
-	s.refuses("dfs pool enable", "pool", "set", "--parity", "1")
-	s.refuses("parity 1 needs 2 nodes.*dfs disk add", "pool", "enable", "--parity", "1")
+	s.Refuses(t, "dfs pool enable", "pool", "set", "--parity", "1")
+	s.Refuses(t, "parity 1 needs 2 nodes.*dfs disk add", "pool", "enable", "--parity", "1")
 	s.Nodes[0].AddDisk(s.NewDisk(diskBytes))
 	s.Nodes[1].AddDisk(s.NewDisk(diskBytes))
-	s.refuses("parity 2 needs 3 nodes.*has 2.*--parity 1", "pool", "enable", "--parity", "2")
-	s.says("nothing was changed.*2 copies", "pool", "enable", "--parity", "1", "--dry-run")
-	s.says("not enabled", "pool", "status")
+	s.Refuses(t, "parity 2 needs 3 nodes.*has 2.*--parity 1", "pool", "enable", "--parity", "2")
+	s.Says(t, "nothing was changed.*2 copies", "pool", "enable", "--parity", "1", "--dry-run")
+	s.Says(t, "not enabled", "pool", "status")
 	s.Run("pool", "enable", "--copies", "2")
-	s.refuses("parity 2 needs 3 nodes", "pool", "set", "--parity", "2", "--dry-run")
-	s.refuses("dfs pool set --parity 1", "pool", "enable", "--parity", "1")
-	s.refuses("nothing to set", "pool", "set", "--dry-run")
+	s.Refuses(t, "parity 2 needs 3 nodes", "pool", "set", "--parity", "2", "--dry-run")
+	s.Refuses(t, "dfs pool set --parity 1", "pool", "enable", "--parity", "1")
+	s.Refuses(t, "nothing to set", "pool", "set", "--dry-run")
 	s.Nodes[2].AddDisk(s.NewDisk(diskBytes))
 
 	s.writeFilms(3)
 	s.checkDryRun()
 	free := s.crowdDisks()
-	s.refuses("too full to convert.*remove some files", "pool", "set", "--parity", "1")
+	s.Refuses(t, "too full to convert.*remove some files", "pool", "set", "--parity", "1")
 	free()
-	s.says("converting", "pool", "set", "--parity", "1")
+	s.Says(t, "converting", "pool", "set", "--parity", "1")
 	s.waitLayout(layout{data: 2, spare: 1})
-	s.says("in effect", "pool", "set", "--parity", "1")
+	s.Says(t, "in effect", "pool", "set", "--parity", "1")
 
 	s.fillUp()
-	s.refuses("with 2 copies the disks have room for.*dfs disk add", "pool", "set", "--copies", "2")
-	s.refuses("with parity 2 the disks have room for.*dfs disk add", "pool", "set", "--parity", "2")
-	s.refuses("no room.*dfs disk add", "disk", "drain", s.id(s.Nodes[0].Disks[0]))
+	s.Refuses(t, "with 2 copies the disks have room for.*dfs disk add", "pool", "set", "--copies", "2")
+	s.Refuses(t, "with parity 2 the disks have room for.*dfs disk add", "pool", "set", "--parity", "2")
+	s.Refuses(t, "no room.*dfs disk add", "disk", "drain", s.id(s.Nodes[0].Disks[0]))
 	if p := s.PoolStatus(); p.Parity != 1 || p.UsedBytes < 3*diskBytes*6/10 {
 		t.Errorf("after the refusals, the pool should be full and have parity 1: %+v", p)
 	}
@@ -68,14 +69,14 @@ func (s *site) crowdDisks() (free func()) {
 		n.Start()
 	}
 	for _, n := range s.Nodes {
-		s.waitState(n.Disks[0], report.Full)
+		s.WaitDiskState(n.Disks[0], report.Full)
 	}
 	return func() {
 		for _, n := range s.Nodes {
-			s.must(os.Remove(filepath.Join(n.Disks[0].Dir, "fill")))
+			must(s.t, os.Remove(filepath.Join(n.Disks[0].Dir, "fill")))
 		}
 		for _, n := range s.Nodes {
-			s.waitState(n.Disks[0], report.OK)
+			s.WaitDiskState(n.Disks[0], report.OK)
 		}
 	}
 }
@@ -89,11 +90,11 @@ func (s *site) fillUp() {
 		name := fmt.Sprint("clip ", len(s.want))
 		err := harness.CopyFile(source, s.mount.Path(name))
 		if errors.Is(err, syscall.ENOSPC) {
-			s.must(os.RemoveAll(s.mount.Path(name)))
+			must(s.t, os.RemoveAll(s.mount.Path(name)))
 			s.WaitPool("a full pool", func(p report.Pool) bool { return p.AvailableBytes < 2*mib })
 			return
 		}
-		s.must(err)
+		must(s.t, err)
 		s.want[name] = sum
 	}
 }
@@ -101,7 +102,7 @@ func (s *site) fillUp() {
 // checkDryRun needs a pool that has never had parity.
 func (s *site) checkDryRun() {
 	s.t.Helper()
-	s.says(`nothing was changed; the pool's size would be 4\d\.\d MiB.*would be converted`,
+	s.Says(s.t, `nothing was changed; the pool's size would be 4\d\.\d MiB.*would be converted`,
 		"pool", "set", "--parity", "1", "--heal-after", "1d", "--dry-run")
 	p := s.PoolStatus()
 	if p.Work.ConvertBytes > 0 || p.Parity != 0 || p.HealAfterSeconds != 600 || s.parityIsActive() {
@@ -112,21 +113,20 @@ func (s *site) checkDryRun() {
 func TestParityAndTheLastReleaseWithoutIt(t *testing.T) {
 	tier.Long(t)
 	release, current := harness.Release03.Binary(t), harness.Binary(t)
-	s := newSite(t, harness.Options{TLS: true, Pool: &harness.Pool{DiskBytes: 64 * mib, HealAfter: time.Hour},
-		Prepare: func(c *harness.Cluster) { c.UseBinary(release) }})
+	s := newSite(t, testcluster.Options{Release: harness.Release03, Copies: 2, DiskBytes: 64 * mib, HealAfter: time.Hour})
 	s.addBoxes(1, 64*mib)
 	s.writeFilms(2)
 	thin, backup := s.Mount("-o", "via"), filepath.Join(s.Dir, "backup")
 	s.upgradeForParity(backup)
 
-	s.says("converting", "pool", "set", "--parity", "1")
+	s.Says(t, "converting", "pool", "set", "--parity", "1")
 	s.waitLayout(layout{data: 3, spare: 1})
 	s.UseBinary(release)
-	s.refuses("upgrade", "mount", "--foreground", s.NewDisk(0).Dir)
-	s.refuses("too old for the parity.*upgrade", "backup", backup)
-	s.refuses("upgrade", "fsck", "--repair")
-	s.says("survives the loss of 1 more", "pool", "status")
-	s.says("in effect", "pool", "set", "--heal-after", "2h")
+	s.Refuses(t, "upgrade", "mount", "--foreground", s.NewDisk(0).Dir)
+	s.Refuses(t, "too old for the parity.*upgrade", "backup", backup)
+	s.Refuses(t, "upgrade", "fsck", "--repair")
+	s.Says(t, "survives the loss of 1 more", "pool", "status")
+	s.Says(t, "in effect", "pool", "set", "--heal-after", "2h")
 	s.want["from the thin client"] = harness.WriteRandom(t, thin.Path("from the thin client"), "thin", 1, 5*mib)
 	harness.SameTree(t, "through the released thin client", s.want, harness.Hashes(t, thin.Dir))
 
@@ -141,8 +141,8 @@ func TestParityAndTheLastReleaseWithoutIt(t *testing.T) {
 		t.Errorf("the settings after the released dfs pool set: %+v", p)
 	}
 	s.Run("backup", backup)
-	s.verifyBackup(backup)
-	s.says(" 0 bad slots", "scrub")
+	harness.SameTree(t, "the backup", s.want, s.BackupHashes(t, backup))
+	s.Says(t, " 0 bad slots", "scrub")
 	s.Check()
 }
 
@@ -151,9 +151,9 @@ func TestParityAndTheLastReleaseWithoutIt(t *testing.T) {
 func (s *site) upgradeForParity(backup string) {
 	parity := []string{"pool", "set", "--parity", "1"}
 	s.UseBinary(harness.Binary(s.t))
-	s.refuses("leader's release.*upgrade every node", parity...)
-	s.refuses("leader's release.*upgrade every node", "pool", "set", "--copies", "3", "--dry-run")
-	s.says("in effect", "pool", "set", "--copies", "2")
+	s.Refuses(s.t, "leader's release.*upgrade every node", parity...)
+	s.Refuses(s.t, "leader's release.*upgrade every node", "pool", "set", "--copies", "3", "--dry-run")
+	s.Says(s.t, "in effect", "pool", "set", "--copies", "2")
 
 	last := s.Nodes[2]
 	s.restart(s.Nodes[0])
@@ -163,14 +163,14 @@ func (s *site) upgradeForParity(backup string) {
 		s.restart(last)
 		s.UseBinary(harness.Binary(s.t))
 	}
-	s.refuses("node c runs dfs 57b2533, which has no parity: upgrade it", parity...)
+	s.Refuses(s.t, "node c runs dfs 57b2533, which has no parity: upgrade it", parity...)
 	s.restart(last)
-	s.refuses("node s1 runs dfs 57b2533, which has no parity: upgrade it", parity...)
+	s.Refuses(s.t, "node s1 runs dfs 57b2533, which has no parity: upgrade it", parity...)
 	s.kill(s.Storage[0])
-	s.refuses("node s1 does not reply", parity...)
+	s.Refuses(s.t, "node s1 does not reply", parity...)
 	s.restart(s.Storage[0])
-	s.refuses("mount.*has no parity: upgrade or unmount it", append(parity, "--dry-run")...)
-	s.refuses("mount.*has no parity: upgrade or unmount it", parity...)
+	s.Refuses(s.t, "mount.*has no parity: upgrade or unmount it", append(parity, "--dry-run")...)
+	s.Refuses(s.t, "mount.*has no parity: upgrade or unmount it", parity...)
 	s.Run("upgrade", "finish")
 	if s.parityIsActive() {
 		s.t.Fatal("parity is active, although every --parity was refused")
@@ -189,7 +189,7 @@ func (s *site) checkDowngradeIsRefused(n *harness.Node) {
 	s.t.Helper()
 	n.Process().Stop()
 	before := harness.Hashes(s.t, n.Disks[0].Dir)
-	s.must(os.Truncate(n.Log, 0))
+	must(s.t, os.Truncate(n.Log, 0))
 	n.Start()
 	s.waitLog(n, "upgrade it")
 	n.Process().Stop()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -20,9 +21,9 @@ import (
 func TestParityStory(t *testing.T) {
 	tier.Long(t)
 	const diskBytes = 48 * mib
-	s := newSite(t, harness.Options{TLS: true, Args: smallStore,
-		Pool:    &harness.Pool{DiskBytes: diskBytes, HealAfter: time.Hour},
-		Prepare: func(c *harness.Cluster) { c.UseBinary(harness.Release03.Binary(t)) }})
+	s := newSite(t, testcluster.Options{
+		Release: harness.Release03, NodeFlags: smallStore, Copies: 2, DiskBytes: diskBytes, HealAfter: time.Hour,
+	})
 	s.writeFilms(3)
 	s.Run("snapshot", "create", "before")
 	snapshot := maps.Clone(s.want)
@@ -40,11 +41,11 @@ func TestParityStory(t *testing.T) {
 	s.mount.Start()
 
 	stop := s.keepInUse()
-	s.says("converting", "pool", "set", "--parity", "1")
+	s.Says(t, "converting", "pool", "set", "--parity", "1")
 	s.WaitPool("the conversion", layout{data: 2, spare: 1}.holdsAll)
 	stop()
 	s.checkDiskUse(1.6)
-	s.says("parity  1.*parity saves.*2 data \\+ 1 parity.*survives the loss of 1 more", "pool", "status")
+	s.Says(t, "parity  1.*parity saves.*2 data \\+ 1 parity.*survives the loss of 1 more", "pool", "status")
 
 	s.addBoxes(1, diskBytes)
 	s.waitLayout(layout{data: 3, spare: 1})
@@ -53,17 +54,17 @@ func TestParityStory(t *testing.T) {
 	dead := s.WaitLeader()
 	s.kill(dead)
 	s.verify("without a box")
-	s.refuses("degraded", "status", "--check")
+	s.Refuses(t, "degraded", "status", "--check")
 	s.replaceBox(dead, s.NewDisk(diskBytes))
 	s.waitLayout(layout{data: 3, spare: 1})
-	s.says("with parity 1 on 4 disks.*healthy", "status", "--wait-healthy")
+	s.Says(t, "with parity 1 on 4 disks.*healthy", "status", "--wait-healthy")
 	s.Check()
 
 	s.kill(s.Storage[0]) // so the rebuilt shards are needed
 	s.verify("at the end")
 	harness.SameTree(t, "the snapshot", snapshot, harness.Hashes(t, s.Mount().Path(".dfs", "snapshots", "before")))
 	s.checkBackupSendsNoData(repository)
-	s.verifyBackup(repository)
+	harness.SameTree(t, "the backup", s.want, s.BackupHashes(t, repository))
 }
 
 // fillTo writes files until so many percent of the pool are used.
@@ -97,26 +98,11 @@ func (s *site) keepInUse() (stop func()) {
 		}
 		return nil
 	}
-	stopping, result := make(chan struct{}), make(chan error, 1)
-	go func() {
-		var err error
-		defer func() { result <- err }()
-		for number := 0; err == nil; number++ {
-			err = round(number)
-			select {
-			case <-stopping:
-				return
-			case <-s.t.Context().Done():
-				return
-			case <-time.After(300 * time.Millisecond): // bounds the load
-			}
-		}
-	}()
+	stopRounds := s.repeat(300*time.Millisecond, round)
 	return func() {
-		close(stopping)
-		s.must(<-result)
+		stopRounds()
 		reader.Unmount()
-		s.must(os.Remove(s.mount.Path("busy")))
+		must(s.t, os.Remove(s.mount.Path("busy")))
 		s.WaitIdle()
 	}
 }
@@ -141,12 +127,12 @@ func (s *site) replaceBox(dead *harness.Node, fresh *harness.Disk) {
 	s.reinstall(dead)
 	dead.Disks = []*harness.Disk{fresh}
 	dead.Join(append(dead.DiskFlags(), "--replace")...)
-	s.must(os.Truncate(dead.Log, 0))
+	must(s.t, os.Truncate(dead.Log, 0))
 	dead.Start()
 	s.waitLog(dead, "node is up")
-	s.says("votes.*gone for good.*dfs disk forget", "join", "--replace", "--config", dead.Config)
-	s.waitState(fresh, report.OK)
-	s.says("forgotten", "disk", "forget", lost)
+	s.Says(s.t, "votes.*gone for good.*dfs disk forget", "join", "--replace", "--config", dead.Config)
+	s.WaitDiskState(fresh, report.OK)
+	s.Says(s.t, "forgotten", "disk", "forget", lost)
 }
 
 func (s *site) checkBackupSendsNoData(target string) {
@@ -158,7 +144,7 @@ func (s *site) checkBackupSendsNoData(target string) {
 		Written uint64 `json:"bytes_written"`
 	}
 	out := s.Run("backup", "--json", target)
-	s.must(json.Unmarshal([]byte(out), &result))
+	must(s.t, json.Unmarshal([]byte(out), &result))
 	if s.t.Log(out); result.Full || max(result.Read, result.Written) > metadataBytesMax {
 		s.t.Errorf("the backup has sent file data: %+v", result)
 	}

@@ -1,7 +1,6 @@
 package pool
 
 import (
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -55,7 +55,7 @@ func (s *site) filesOf(l layout, nodes ...*harness.Node) (paths []string) {
 	for _, n := range nodes {
 		for _, d := range n.Disks {
 			found, err := filepath.Glob(filepath.Join(d.Dir, l.filePattern()))
-			s.must(err)
+			must(s.t, err)
 			paths = append(paths, found...)
 		}
 	}
@@ -84,8 +84,7 @@ func (s *site) writeFilms(count int) {
 // parityIsActive reports whether the cluster has activated the feature.
 func (s *site) parityIsActive() bool {
 	s.t.Helper()
-	var status admin.UpgradeStatus
-	s.must(json.Unmarshal([]byte(s.Run("upgrade", "status", "--json")), &status))
+	status := testcluster.Query[admin.UpgradeStatus](s.t, s.Cluster, "upgrade", "status")
 	return slices.Contains(status.Active, "parity")
 }
 
@@ -103,12 +102,4 @@ func (s *site) waitLog(n *harness.Node, text string) {
 	harness.Eventually(s.t, patience, fmt.Sprintf("node %s to log %q", n.ID, text), func() bool {
 		return strings.Contains(harness.Tail(n.Log, 100), text)
 	})
-}
-
-// verifyBackup compares the newest backup in a target with the site's files.
-func (s *site) verifyBackup(target string) {
-	s.t.Helper()
-	out := filepath.Join(s.t.TempDir(), "out")
-	s.Run("backup", "extract", target, "/", out)
-	harness.SameTree(s.t, "the backup", s.want, harness.Hashes(s.t, out))
 }

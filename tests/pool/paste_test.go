@@ -3,14 +3,11 @@ package pool
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
 
 	"dfs/admin"
-	"dfs/internal/client/config"
 	"dfs/tests/harness"
 )
 
@@ -20,7 +17,7 @@ func (s *site) advice(kinds ...admin.WarningKind) (found admin.Warning) {
 	harness.Eventually(s.t, patience, fmt.Sprint("status to report ", kinds), func() bool {
 		var status admin.Status
 		out, _ := s.Try("status", "--json") // a cluster without a leader is tried again
-		s.must(json.Unmarshal([]byte(out), &status))
+		must(s.t, json.Unmarshal([]byte(out), &status))
 		for _, found = range slices.Concat(status.Faults, status.Shortages, status.Warnings) {
 			if slices.Contains(kinds, found.Kind) {
 				return true
@@ -42,21 +39,16 @@ func (s *site) paste(advice admin.Warning, prefix string) string {
 	return out
 }
 
-// tryPaste uses a shell on a machine that knows a plain cluster only from the command.
+// tryPaste is paste for a command that may fail.
 func (s *site) tryPaste(advice admin.Warning, prefix string) (string, error) {
 	s.t.Helper()
 	command := regexp.MustCompile("(" + prefix + `.*?)(; |, | names |$)`).FindStringSubmatch(advice.Next)
 	if command == nil {
 		s.t.Fatalf("the advice has no %q: %s", prefix, advice.Next)
 	}
-	shell := exec.Command("bash", "-c", `dfs() { "$0" "$@"; }; `+command[1], harness.Binary(s.t))
-	shell.Env = os.Environ()
-	if s.Config != "" {
-		shell.Env = append(shell.Env, config.Variable+"="+s.Config)
-	}
-	out, err := shell.CombinedOutput()
+	out, err := s.Paste(command[1])
 	s.t.Logf("$ %s\n%s", command[1], out)
-	return string(out), err
+	return out, err
 }
 
 // pasteNewDisk follows the advice to run dfs disk add DIR, as on the node's own machine.

@@ -10,35 +10,36 @@ import (
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestBadPoolInput(t *testing.T) {
 	tier.Long(t)
-	s := newSite(t, harness.Options{TLS: true, Args: smallStore})
+	s := newSite(t, testcluster.Options{NodeFlags: smallStore, NoPool: true})
 	a, b, c := s.Nodes[0], s.Nodes[1], s.Nodes[2]
-	s.refuses("dfs disk add", "pool", "enable")
-	s.refuses("dfs pool enable", "pool", "set", "--copies", "2")
+	s.Refuses(t, "dfs disk add", "pool", "enable")
+	s.Refuses(t, "dfs pool enable", "pool", "set", "--copies", "2")
 	a.AddDisk(s.NewDisk(64 * mib))
 	b.AddDisk(s.NewDisk(64 * mib))
-	s.refuses("3 copies", "pool", "enable")
-	s.refuses("2 or more", "pool", "enable", "--copies", "1")
-	s.refuses("whole seconds", "pool", "enable", "--heal-after", "0")
-	s.says("enabled", "pool", "enable", "--copies", "2")
-	s.refuses("3 copies", "pool", "set", "--copies", "3")
-	s.refuses("nothing to set", "pool", "set")
-	s.refuses("nothing to narrow", "pool", "narrow")
-	s.refuses("whole seconds", "pool", "narrow", "--in", "-5m")
-	s.refuses("at most 365 days", "pool", "narrow", "--in", "400d")
+	s.Refuses(t, "3 copies", "pool", "enable")
+	s.Refuses(t, "2 or more", "pool", "enable", "--copies", "1")
+	s.Refuses(t, "whole seconds", "pool", "enable", "--heal-after", "0")
+	s.Says(t, "enabled", "pool", "enable", "--copies", "2")
+	s.Refuses(t, "3 copies", "pool", "set", "--copies", "3")
+	s.Refuses(t, "nothing to set", "pool", "set")
+	s.Refuses(t, "nothing to narrow", "pool", "narrow")
+	s.Refuses(t, "whole seconds", "pool", "narrow", "--in", "-5m")
+	s.Refuses(t, "at most 365 days", "pool", "narrow", "--in", "400d")
 	s.writePooled("film", 4*mib)
 
 	s.tryBadDisks(a, c)
-	s.refuses("name one of a, b, c with --node", "disk", "add", s.Dir)
-	s.refuses("no disk.*dfs disk ls", "disk", "forget", a.Disks[0].Dir)
-	s.refuses("dfs disk add", "disk", "drain", s.id(a.Disks[0]))
-	s.refuses("holds pool data", "node", "remove", "--force", a.ID)
-	s.says("healthy", "status", "--wait-healthy")
+	s.Refuses(t, "name one of a, b, c with --node", "disk", "add", s.Dir)
+	s.Refuses(t, "no disk.*dfs disk ls", "disk", "forget", a.Disks[0].Dir)
+	s.Refuses(t, "dfs disk add", "disk", "drain", s.id(a.Disks[0]))
+	s.Refuses(t, "holds pool data", "node", "remove", "--force", a.ID)
+	s.Says(t, "healthy", "status", "--wait-healthy")
 	s.fillAndGrow(c)
 	s.verify("after all refusals")
 	s.Check()
@@ -49,21 +50,21 @@ func (s *site) tryBadDisks(owner, other *harness.Node) {
 	s.refusesDisk("does not exist", other, filepath.Join(s.Dir, "absent"))
 	s.refusesDisk("already", owner, owner.Disks[0].Dir)
 	s.refusesDisk("uses it already", other, owner.Disks[0].Dir)
-	s.must(os.Mkdir(s.mount.Path("inside"), 0o700))
+	must(s.t, os.Mkdir(s.mount.Path("inside"), 0o700))
 	s.refusesDisk("inside dfs", other, s.mount.Path("inside"))
 
 	readOnly := s.NewDisk(64 * mib).Dir
-	s.must(syscall.Mount("", readOnly, "", syscall.MS_REMOUNT|syscall.MS_RDONLY, ""))
+	must(s.t, syscall.Mount("", readOnly, "", syscall.MS_REMOUNT|syscall.MS_RDONLY, ""))
 	s.refusesDisk("read-only", other, readOnly)
 
 	full := s.NewDisk(mib).Dir
-	s.must(os.Mkdir(filepath.Join(full, "pool"), 0o700))
+	must(s.t, os.Mkdir(filepath.Join(full, "pool"), 0o700))
 	smalldisk.Fill(s.t, full)
 	s.refusesDisk("other files|not empty", other, s.Dir)
 	s.refusesDisk("is full", other, filepath.Join(full, "pool"))
 
 	clone := s.NewDisk(0).Dir
-	s.must(os.CopyFS(clone, os.DirFS(owner.Disks[0].Dir)))
+	must(s.t, os.CopyFS(clone, os.DirFS(owner.Disks[0].Dir)))
 	s.refusesDisk("clone of", owner, clone)
 	s.refusesDisk("clone of", other, clone)
 
@@ -90,7 +91,7 @@ func (s *site) fillAndGrow(spare *harness.Node) {
 	if !errors.Is(err, syscall.ENOSPC) || len(s.want)*len(content) < storeBytes+16*mib {
 		s.t.Fatalf("after %d files: %v\n%s", len(s.want), err, s.Run("pool", "status"))
 	}
-	s.says("pool is full", "pool", "status")
+	s.Says(s.t, "pool is full", "pool", "status")
 	s.remove(name)
 	s.write("small", 100)
 	s.verify("on a full pool")

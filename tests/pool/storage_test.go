@@ -12,36 +12,37 @@ import (
 	"dfs/internal/client/config"
 	"dfs/internal/net/transport"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestStorageNodeWithTLS(t *testing.T) {
 	tier.Long(t)
-	s := newSite(t, harness.Options{TLS: true, Nodes: 2})
+	s := newSite(t, testcluster.Options{Nodes: 2, NoPool: true})
 	first, second := s.AddStorage("s1", s.NewDisk(64*mib)), s.AddStorage("s2")
 	second.AddDisk(s.NewDisk(64 * mib))
 	s.Run("pool", "enable", "--copies", "2")
 	s.writePooled("film", 4*mib)
 	s.checkConfined(first, second)
 
-	s.says("", "cert", "rotate-ca")
+	s.Says(t, "", "cert", "rotate-ca")
 	s.verify("through a mount that trusts only the new CA")
 	s.checkRevocation(first)
 
 	token := strings.TrimSpace(s.Run("token", "create", "--role", "storage"))
 	join := []string{"join", token, "--config", filepath.Join(s.Dir, "new"),
 		"--listen", harness.FreeAddress(t), "--no-start"}
-	s.refuses("dfs join", "login", token, "--config", join[3])
-	s.refuses("taken by a member", append(join, "--id", "a", "--replace")...)
-	s.refuses("taken by a storage node", append(join, "--id", "s1")...)
-	s.refuses("still runs", append(join, "--id", "s1", "--replace")...)
-	s.refuses("would hold the data", append(join, "--disk", s.Dir)...)
-	s.refuses("does not exist", append(join, "--disk", filepath.Join(s.Dir, "absent"))...)
+	s.Refuses(t, "dfs join", "login", token, "--config", join[3])
+	s.Refuses(t, "taken by a member", append(join, "--id", "a", "--replace")...)
+	s.Refuses(t, "taken by a storage node", append(join, "--id", "s1")...)
+	s.Refuses(t, "still runs", append(join, "--id", "s1", "--replace")...)
+	s.Refuses(t, "would hold the data", append(join, "--disk", s.Dir)...)
+	s.Refuses(t, "does not exist", append(join, "--disk", filepath.Join(s.Dir, "absent"))...)
 
 	second.Kill()
 	s.kill(first)
-	s.waitState(second.Disks[0], report.Offline)
+	s.WaitDiskState(second.Disks[0], report.Offline)
 	s.reinstall(first)
 	first.JoinStorage(append(first.DiskFlags(), "--replace")...)
 	first.Start()
@@ -51,9 +52,9 @@ func TestStorageNodeWithTLS(t *testing.T) {
 	second.Start()
 	s.WaitDisks(second)
 
-	s.refuses("holds pool data", "node", "remove", first.ID)
+	s.Refuses(t, "holds pool data", "node", "remove", first.ID)
 	s.Nodes[0].AddDisk(s.NewDisk(64 * mib))
-	s.says("removed", "node", "remove", first.ID)
+	s.Says(t, "removed", "node", "remove", first.ID)
 	harness.Eventually(t, patience, "the revocation of the removed node", func() bool {
 		out, _ := s.TryBoth("disk", "ls", "--config", first.Config)
 		return strings.Contains(out, "revoked")
@@ -74,23 +75,21 @@ func (s *site) checkConfined(n, other *harness.Node) {
 		}
 	}
 	own := "--config=" + n.Config
-	s.says("s1.*s2", "disk", "ls", own)
-	s.says("disk:\n +- "+n.Disks[0].Dir, "config", "print", own)
-	s.refuses("does not allow", "ls", "/", own)
-	s.refuses("does not allow", "disk", "forget", s.id(other.Disks[0]), own)
-	s.refuses("does not allow", "disk", "add", "--node", other.ID, s.NewDisk(0).Dir, own)
-	s.refuses("no access to files", "mount", s.NewDisk(0).Dir, own)
-	s.refuses("not a node", "status", n.Address)
-	s.refuses("is a storage node", "node", "add", n.ID, n.Address)
-	s.refuses("certificate of storage", "server", own, "--storage=false", "--data", s.NewDisk(0).Dir)
-	s.says("disk s1:.* 0 bad slots", "scrub", "--node", n.ID)
+	s.Says(s.t, "s1.*s2", "disk", "ls", own)
+	s.Says(s.t, "disk:\n +- "+n.Disks[0].Dir, "config", "print", own)
+	s.Refuses(s.t, "does not allow", "ls", "/", own)
+	s.Refuses(s.t, "does not allow", "disk", "forget", s.id(other.Disks[0]), own)
+	s.Refuses(s.t, "does not allow", "disk", "add", "--node", other.ID, s.NewDisk(0).Dir, own)
+	s.Refuses(s.t, "no access to files", "mount", s.NewDisk(0).Dir, own)
+	s.Refuses(s.t, "not a node", "status", n.Address)
+	s.Refuses(s.t, "is a storage node", "node", "add", n.ID, n.Address)
+	s.Refuses(s.t, "certificate of storage", "server", own, "--storage=false", "--data", s.NewDisk(0).Dir)
+	s.Says(s.t, "disk s1:.* 0 bad slots", "scrub", "--node", n.ID)
 }
 
 func (s *site) checkRevocation(n *harness.Node) {
-	dir := filepath.Join(s.Dir, "laptop")
-	s.Run("login", s.Run("token", "create", "--role", "mount"), "--name", "laptop", "--config", dir)
-	target, err := config.Resolve(dir, nil)
-	s.must(err)
+	target, err := config.Resolve(s.Login(s.t, "laptop", "--role", "mount"), nil)
+	must(s.t, err)
 	connect := func() error {
 		conn, err := transport.ForDisks(target.Dial)(context.Background(), n.Address)
 		if err != nil {
@@ -98,7 +97,7 @@ func (s *site) checkRevocation(n *harness.Node) {
 		}
 		return conn.Close()
 	}
-	s.must(connect())
+	must(s.t, connect())
 	s.Run("cert", "revoke", "mount@laptop")
 	revoked := func() bool { err := connect(); return err != nil && strings.Contains(err.Error(), "revoked") }
 	harness.Eventually(s.t, patience, "the storage node to refuse the key", revoked)
@@ -106,25 +105,25 @@ func (s *site) checkRevocation(n *harness.Node) {
 
 func TestPlainStorageNode(t *testing.T) {
 	tier.Long(t)
-	s := newSite(t, harness.Options{Nodes: 2})
+	s := newSite(t, testcluster.Options{Plain: true, Nodes: 2, NoPool: true})
 	old, n := s.Nodes[0], s.AddStorage("s1")
-	s.says("s1 .* no +storage", "node", "ls")
+	s.Says(t, "s1 .* no +storage", "node", "ls")
 	n.Disks = []*harness.Disk{s.NewDisk(64 * mib)}
-	s.says("node s1 has the disk", "disk", "add", n.Address, n.Disks[0].Dir)
+	s.Says(t, "node s1 has the disk", "disk", "add", n.Address, n.Disks[0].Dir)
 	old.AddDisk(s.NewDisk(64 * mib))
 	s.Run("pool", "enable", "--copies", "2")
 	s.writePooled("film", 4*mib)
 	s.mount.Unmount()
 	server := []string{"server", "--listen", harness.FreeAddress(t), "--id"}
-	s.refuses("--join", append(server, "s2", "--storage", "--data", s.NewDisk(0).Dir)...)
-	s.refuses("of a member", append(server, "a", "--storage", "--data", old.Data)...)
-	s.refuses("in use", append(server, "s1", "--storage", "--data", n.Data)...)
-	s.refuses("of a storage node", append(server, "s1", "--data", n.Data)...)
-	s.refuses("is a storage node", "pool", "status", "--wait", "1s", n.Address)
+	s.Refuses(t, "--join", append(server, "s2", "--storage", "--data", s.NewDisk(0).Dir)...)
+	s.Refuses(t, "of a member", append(server, "a", "--storage", "--data", old.Data)...)
+	s.Refuses(t, "in use", append(server, "s1", "--storage", "--data", n.Data)...)
+	s.Refuses(t, "of a storage node", append(server, "s1", "--data", n.Data)...)
+	s.Refuses(t, "is a storage node", "pool", "status", "--wait", "1s", n.Address)
 
 	// The only member that --join will name is replaced, and its disk is drained on the way.
 	next := s.Add("c", "--disk", s.NewDisk(64*mib).Dir)
-	s.says("node a is removed", "node", "replace", old.ID, next.ID, next.Address)
+	s.Says(t, "node a is removed", "node", "replace", old.ID, next.ID, next.Address)
 	harness.Eventually(t, patience, "the storage node to learn of the new member", func() bool {
 		return strings.Contains(harness.Tail(filepath.Join(n.Data, "members"), 9), next.Address)
 	})
