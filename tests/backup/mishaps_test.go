@@ -2,7 +2,6 @@ package backup
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -17,7 +17,7 @@ import (
 // desk runs commands in an empty directory, against a cluster that holds 2 MiB.
 type desk struct {
 	*testing.T
-	cluster *harness.Cluster
+	cluster *testcluster.Cluster
 	mount   *harness.Mount
 	dir     string
 }
@@ -54,17 +54,10 @@ func (d desk) wantAbsent(got, text string) {
 	}
 }
 
-func (d desk) tool(name string, args ...string) {
-	d.Helper()
-	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
-		d.Fatalf("%s: %v: %s", name, err, out)
-	}
-}
-
 func TestMishaps(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1})
+	c := testcluster.Start(t, testcluster.Options{Plain: true, Nodes: 1, NoPool: true})
 	m := c.Mount()
 	harness.WriteRandom(t, m.Path("data"), "data", 1, 2<<20)
 	for _, step := range []struct {
@@ -177,10 +170,10 @@ func firstBackupFails(d desk) {
 // newDisk mounts a new file system of 16 MiB.
 func (d desk) newDisk(mkfs, kind string) string {
 	image, dir := filepath.Join(d.dir, kind), d.TempDir()
-	d.tool("truncate", "--size=16M", image)
-	d.tool(mkfs, image)
-	d.tool("mount", "-t", kind, "-o", "loop", image, dir)
-	d.Cleanup(func() { d.tool("umount", dir) })
+	smalldisk.Run(d.T, "truncate", "--size=16M", image)
+	smalldisk.Run(d.T, mkfs, image)
+	smalldisk.Run(d.T, "mount", "-t", kind, "-o", "loop", image, dir)
+	d.Cleanup(func() { smalldisk.Run(d.T, "umount", dir) })
 	return dir
 }
 

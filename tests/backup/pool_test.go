@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -17,8 +18,7 @@ import (
 func TestBackupsWithAPool(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	released := harness.Release02.Binary(t)
-	old := harness.Start(t, harness.Options{Nodes: 1, TLS: true, Prepare: func(c *harness.Cluster) { c.UseBinary(released) }})
+	old := testcluster.Start(t, testcluster.Options{Release: harness.Release02, Nodes: 1, NoPool: true})
 	m, dir := old.Mount(), filepath.Join(t.TempDir(), "old")
 	harness.WriteRandom(t, m.Path("film"), "film", 1, 48<<20)
 	files := []string{backUp(t, old, dir).File}
@@ -27,8 +27,8 @@ func TestBackupsWithAPool(t *testing.T) {
 	files = append(files, backUp(t, old, dir).File)
 	want := harness.Hashes(t, m.Dir)
 
-	c := harness.Start(t, harness.Options{TLS: true, Args: []string{"--capacity", "32M"}})
-	wantFailure(t, c, "too small", "restore", dir)
+	c := testcluster.Start(t, testcluster.Options{NodeFlags: []string{"--capacity", "32M"}, NoPool: true})
+	c.Refuses(t, "too small", "restore", dir)
 	c.EnablePool(harness.Pool{})
 	restoreDuringHealing(t, c, files)
 	m = c.Mount()
@@ -38,9 +38,9 @@ func TestBackupsWithAPool(t *testing.T) {
 	dir = filepath.Join(t.TempDir(), "new")
 	c.WaitIdle()
 	first := backUp(t, c, dir)
-	c.UseBinary(released)
-	wantFailure(t, c, "too old for the cluster's pool", "backup", dir)
-	wantFailure(t, c, "too old for the cluster's pool", "snapshot", "diff", first.Snapshot)
+	c.UseBinary(harness.Release02.Binary(t))
+	c.Refuses(t, "too old for the cluster's pool", "backup", dir)
+	c.Refuses(t, "too old for the cluster's pool", "snapshot", "diff", first.Snapshot)
 	c.UseBinary(harness.Binary(t))
 	drained := c.PoolStatus().Nodes[0].Disks[0].ID
 	c.Nodes[0].AddDisk(c.NewDisk(512 << 20))
@@ -51,18 +51,16 @@ func TestBackupsWithAPool(t *testing.T) {
 		t.Errorf("after the drain: %+v", second)
 	}
 	must(t, os.Truncate(m.Path("film"), 8<<20))
-	if got := runJSON[freedSpace](t, c, "snapshot", "space", second.Snapshot); got.Pool != 40<<20 {
+	if got := testcluster.Query[freedSpace](t, c, "snapshot", "space", second.Snapshot); got.Pool != 40<<20 {
 		t.Errorf("the snapshot would free %+v", got)
 	}
 	wantDu(t, c, []duRow{{"/", 12, 32, 40, false}}, "--depth", "0")
 	backUp(t, c, dir)
-	out := filepath.Join(t.TempDir(), "out")
-	c.Run("backup", "extract", dir, "/", out)
-	harness.SameTree(t, "extracted", harness.Hashes(t, m.Dir), harness.Hashes(t, out))
+	harness.SameTree(t, "extracted", harness.Hashes(t, m.Dir), c.BackupHashes(t, dir))
 }
 
 // restoreDuringHealing stalls the pipe of a restore while copies are added, so the leader recalls the open grant.
-func restoreDuringHealing(t *testing.T, c *harness.Cluster, files []string) {
+func restoreDuringHealing(t *testing.T, c *testcluster.Cluster, files []string) {
 	var chain []byte
 	for _, file := range files {
 		data, err := os.ReadFile(file)

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/maintenance"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/lockserver"
 	"dfs/tests/harness"
@@ -17,7 +19,7 @@ import (
 )
 
 // destroyInode overwrites the start of an inode on every replica, as a defective writer would.
-func destroyInode(t *testing.T, c *harness.Cluster, path string) {
+func destroyInode(t *testing.T, c *testcluster.Cluster, path string) {
 	info, err := os.Stat(path)
 	must(t, err)
 	ino := info.Sys().(*syscall.Stat_t).Ino
@@ -39,7 +41,7 @@ func destroyInode(t *testing.T, c *harness.Cluster, path string) {
 func TestRepairAndTemporarySnapshots(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	c := harness.Start(t, harness.Options{})
+	c := testcluster.Start(t, testcluster.Options{Plain: true, NoPool: true})
 	m := c.Mount()
 	must(t, os.MkdirAll(m.Path("lost/child"), 0o755))
 	sum := harness.WriteRandom(t, m.Path("lost/child/file"), "file", 1, 2<<20)
@@ -60,7 +62,8 @@ func TestRepairAndTemporarySnapshots(t *testing.T) {
 
 	wantText(t, c.Run("fsck", "--repair"), " 0 problems")
 	destroyInode(t, c, m.Path("lost"))
-	wantFailure(t, c, "dfs fsck -c "+c.Addresses()+" --repair can", "fsck", "--node", c.WaitLeader().ID) // a leader cannot be held
+	advice := regexp.QuoteMeta("dfs fsck -c " + c.Addresses() + " --repair can")
+	c.Refuses(t, advice, "fsck", "--node", c.WaitLeader().ID) // a leader cannot be held
 	out := c.Run("fsck", "--repair")
 	wantText(t, out, `removed the name "lost"`)
 	wantText(t, out, " 0 problems")
@@ -74,9 +77,9 @@ func TestRepairAndTemporarySnapshots(t *testing.T) {
 	if len(found) != 1 || len(snapshots) != 2 {
 		t.Fatalf("files %v, snapshots %q", found, snapshots)
 	}
-	wantFailure(t, c, "bad inode", "fsck", "--snapshot", strings.Fields(snapshots[1])[0])
+	c.Refuses(t, "bad inode", "fsck", "--snapshot", strings.Fields(snapshots[1])[0])
 	c.Check()
 
 	c.Followers()[0].Kill()
-	wantFailure(t, c, "may have good copies", "fsck", "--repair")
+	c.Refuses(t, "may have good copies", "fsck", "--repair")
 }

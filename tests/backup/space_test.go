@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 
 	"dfs/admin"
 	"dfs/blockstore"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -28,16 +28,10 @@ type freedSpace struct {
 	Pool  int64 `json:"pool_bytes"`
 }
 
-func runJSON[T any](t *testing.T, c *harness.Cluster, args ...string) (result T) {
-	t.Helper()
-	must(t, json.Unmarshal([]byte(c.Run(append(args, "--json")...)), &result))
-	return result
-}
-
 // wantDu compares the rows, with their sizes in whole MiB.
-func wantDu(t *testing.T, c *harness.Cluster, want []duRow, args ...string) {
+func wantDu(t *testing.T, c *testcluster.Cluster, want []duRow, args ...string) {
 	t.Helper()
-	rows := runJSON[[]duRow](t, c, append([]string{"du"}, args...)...)
+	rows := testcluster.Query[[]duRow](t, c, append([]string{"du"}, args...)...)
 	for i := range rows {
 		rows[i].Bytes >>= 20
 		rows[i].Held >>= 20
@@ -50,7 +44,7 @@ func wantDu(t *testing.T, c *harness.Cluster, want []duRow, args ...string) {
 func TestWhereTheSpaceWent(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1})
+	c := testcluster.Start(t, testcluster.Options{Plain: true, Nodes: 1, NoPool: true})
 	m := c.Mount()
 	write := func(name string, mebibytes int) {
 		must(t, os.MkdirAll(filepath.Dir(m.Path(name)), 0o755))
@@ -68,7 +62,7 @@ func TestWhereTheSpaceWent(t *testing.T) {
 	must(t, os.Link(m.Path("odd\x1b\n/linked"), m.Path("odd\x1b\n/again")))
 	must(t, os.Rename(m.Path("home/moved"), m.Path("odd\x1b\n/moved")))
 	harness.Eventually(t, time.Minute, "the film to be freed", func() bool {
-		return runJSON[freedSpace](t, c, "snapshot", "space", "a", "b").Store>>20 == 5
+		return testcluster.Query[freedSpace](t, c, "snapshot", "space", "a", "b").Store>>20 == 5
 	})
 	c.Run("snapshot", "create", "c")
 
@@ -77,15 +71,16 @@ func TestWhereTheSpaceWent(t *testing.T) {
 	wantDu(t, c, all)
 	wantDu(t, c, []duRow{home, old}, "--top", "1", "home/")
 	wantText(t, c.Run("du", c.Addresses()), `/odd\x1b\n`)
-	for _, s := range runJSON[[]admin.Snapshot](t, c, "snapshot", "ls")[:2] {
-		if got := runJSON[freedSpace](t, c, "snapshot", "space", s.Name); got != (freedSpace{Store: int64(s.HeldBytes)}) {
+	for _, s := range testcluster.Query[[]admin.Snapshot](t, c, "snapshot", "ls")[:2] {
+		got := testcluster.Query[freedSpace](t, c, "snapshot", "space", s.Name)
+		if got != (freedSpace{Store: int64(s.HeldBytes)}) {
 			t.Errorf("%+v would free %+v", s, got)
 		}
 	}
 	wantText(t, c.Run("snapshot", "space", "c", "a", "a"), "removing a, c would free 1.0 MiB")
-	wantFailure(t, c, `there is no snapshot "d"`, "snapshot", "space", "a", "d")
-	wantFailure(t, c, "without the mount point", "du", m.Dir)
-	wantFailure(t, c, "not a directory", "du", "/home/edited")
+	c.Refuses(t, `there is no snapshot "d"`, "snapshot", "space", "a", "d")
+	c.Refuses(t, "without the mount point", "du", m.Dir)
+	c.Refuses(t, "not a directory", "du", "/home/edited")
 
 	client, err := admin.Dial(t.Context(), []string{c.Addresses()}, admin.Options{})
 	must(t, err)

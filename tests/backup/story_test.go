@@ -11,18 +11,16 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
+	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func wantText(t *testing.T, got, want string) {
 	t.Helper()
@@ -31,17 +29,8 @@ func wantText(t *testing.T, got, want string) {
 	}
 }
 
-func wantFailure(t *testing.T, c *harness.Cluster, want string, args ...string) {
-	t.Helper()
-	out, err := c.Try(args...)
-	if err == nil {
-		t.Fatalf("dfs %v succeeded:\n%s", args, out)
-	}
-	wantText(t, out+err.Error(), want)
-}
-
 // command prepares a dfs process whose input or output the test connects.
-func command(t *testing.T, c *harness.Cluster, args ...string) *exec.Cmd {
+func command(t *testing.T, c *testcluster.Cluster, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), harness.Binary(t), args...)
 	cmd.Env = append(os.Environ(), "DFS_CLUSTER="+c.Addresses())
 	return cmd
@@ -55,10 +44,9 @@ type backupReport struct {
 	Snapshot string `json:"snapshot"`
 }
 
-func backUp(t *testing.T, c *harness.Cluster, args ...string) (r backupReport) {
+func backUp(t *testing.T, c *testcluster.Cluster, args ...string) backupReport {
 	t.Helper()
-	must(t, json.Unmarshal([]byte(c.Run(append([]string{"backup", "--json"}, args...)...)), &r))
-	return r
+	return testcluster.Query[backupReport](t, c, append([]string{"backup"}, args...)...)
 }
 
 // work fills a directory of each mount, without syncing the small files.
@@ -73,7 +61,7 @@ func work(t *testing.T, mounts []*harness.Mount) {
 	}
 }
 
-func undelete(t *testing.T, c *harness.Cluster, mounts []*harness.Mount) {
+func undelete(t *testing.T, c *testcluster.Cluster, mounts []*harness.Mount) {
 	c.Run("snapshot", "create", "before")
 	want := harness.Hashes(t, mounts[0].Dir)
 	must(t, os.RemoveAll(mounts[1].Path("user2")))
@@ -89,17 +77,15 @@ func undelete(t *testing.T, c *harness.Cluster, mounts []*harness.Mount) {
 		t.Fatalf("the diff has %d rows: %+v", len(rows), rows)
 	}
 	must(t, os.Remove(mounts[2].Path("odd\x1b[2J\n\xff")))
-	if out, err := exec.Command("cp", "-a", mounts[0].Path(".dfs/snapshots/before/user2"), mounts[0].Dir).CombinedOutput(); err != nil {
-		t.Fatalf("cp: %v: %s", err, out)
-	}
+	smalldisk.Run(t, "cp", "-a", mounts[0].Path(".dfs/snapshots/before/user2"), mounts[0].Dir)
 	harness.SameTree(t, "after the copy", want, harness.Hashes(t, mounts[2].Dir))
 }
 
 func TestStory(t *testing.T) {
 	machine.Need(t, machine.FUSE)
 	t.Parallel()
-	old := harness.Start(t, harness.Options{})
-	mounts := []*harness.Mount{old.Mount(), old.Mount(), old.Mount()}
+	old := testcluster.Start(t, testcluster.Options{Plain: true, NoPool: true, Mounts: 3})
+	mounts := old.Mounts
 	work(t, mounts)
 	undelete(t, old, mounts)
 
@@ -124,7 +110,7 @@ func TestStory(t *testing.T) {
 	}
 	want := harness.Hashes(t, mounts[0].Dir)
 	old.CheckNoErrorLogged()
-	wantFailure(t, old, "the cluster is not empty", "restore", "-i", key, dir)
+	old.Refuses(t, "the cluster is not empty", "restore", "-i", key, dir)
 	for _, m := range mounts {
 		m.Unmount()
 	}
@@ -133,11 +119,9 @@ func TestStory(t *testing.T) {
 		must(t, os.RemoveAll(n.Data))
 	}
 
-	fresh := harness.Start(t, harness.Options{})
+	fresh := testcluster.Start(t, testcluster.Options{Plain: true, NoPool: true})
 	wantText(t, fresh.Run("backup", "verify", "-i", key, dir), "000003.dfsb: the incremental backup of snapshot "+third.Snapshot+" is intact")
-	out := filepath.Join(t.TempDir(), "out")
-	fresh.Run("backup", "extract", "-i", key, "--at", "1", dir, "/", out)
-	harness.SameTree(t, "extracted from the first backup", first, harness.Hashes(t, out))
+	harness.SameTree(t, "extracted from the first backup", first, fresh.BackupHashes(t, "-i", key, "--at", "1", dir))
 	interruptRestore(t, fresh, key, full.File)
 	fresh.Run("restore", "-i", key, dir)
 	wantText(t, fresh.Run("ls", "/"), "renamed")
@@ -148,7 +132,7 @@ func TestStory(t *testing.T) {
 }
 
 // interruptRestore lets a node's file service make and cache a file system, then feeds a restore half a backup.
-func interruptRestore(t *testing.T, c *harness.Cluster, key, file string) {
+func interruptRestore(t *testing.T, c *testcluster.Cluster, key, file string) {
 	c.Run("ls", "/")
 	whole, err := os.ReadFile(file)
 	must(t, err)
@@ -169,5 +153,5 @@ func interruptRestore(t *testing.T, c *harness.Cluster, key, file string) {
 		t.Fatal("half a backup was restored")
 	}
 	wantText(t, messages.String(), "truncated")
-	wantFailure(t, c, "unfinished restore", "mount", c.Addresses(), t.TempDir())
+	c.Refuses(t, "unfinished restore", "mount", c.Addresses(), t.TempDir())
 }

@@ -107,7 +107,7 @@ func TestACopyTakesOnlyTheSpaceOfItsSlots(t *testing.T) {
 func TestAPoolDiskWithoutAFreeBytePunchesAndDeletes(t *testing.T) {
 	tier.Long(t)
 	onEachPoolFileSystem(t, func(t *testing.T, kind harness.FileSystem) {
-		d := newPoolDisk(t, harness.Start(t, harness.Options{Nodes: 1}), kind, 16<<20)
+		d := leaveRoom(t, harness.Start(t, harness.Options{Nodes: 1}).NewLoopDisk(kind, 300<<20), 16<<20)
 		c := newLoneCopy(t, d.Dir, slot.Full)
 		smalldisk.Fill(t, filepath.Dir(d.Dir))
 		c.punchEveryOther()

@@ -17,6 +17,7 @@ import (
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -34,8 +35,8 @@ func onEachPoolFileSystem(t *testing.T, test func(*testing.T, harness.FileSystem
 }
 
 // newPoolDisk returns a directory with so many free bytes. A file beside it takes the rest, since no XFS is that small.
-func newPoolDisk(t *testing.T, c *harness.Cluster, kind harness.FileSystem, freeBytes int64) *harness.Disk {
-	return leaveRoom(t, c.NewLoopDisk(kind, 300<<20), freeBytes)
+func (s *diskSite) newPoolDisk(kind harness.FileSystem, freeBytes int64) *harness.Disk {
+	return leaveRoom(s.t, s.NewLoopDisk(kind, 300<<20), freeBytes)
 }
 
 func leaveRoom(t *testing.T, d *harness.Disk, freeBytes int64) *harness.Disk {
@@ -49,14 +50,13 @@ func leaveRoom(t *testing.T, d *harness.Disk, freeBytes int64) *harness.Disk {
 
 // diskSite is a cluster with a small store, and a pool of two copies.
 type diskSite struct {
-	*harness.Cluster
+	*testcluster.Cluster
 	t     *testing.T
 	mount *harness.Mount
 }
 
 func newDiskSite(t *testing.T) *diskSite {
-	c := harness.Start(t, harness.Options{Args: []string{"--capacity", "16M"}})
-	c.WaitReady()
+	c := testcluster.Start(t, testcluster.Options{Plain: true, NodeFlags: []string{"--capacity", "16M"}, NoPool: true})
 	return &diskSite{Cluster: c, t: t}
 }
 
@@ -68,11 +68,6 @@ func (s *diskSite) enable(disks ...*harness.Disk) {
 	s.Run("pool", "enable", "--copies", "2")
 	s.mount = s.Mount()
 	s.WaitIdle()
-}
-
-func (s *diskSite) waitState(d *harness.Disk, state report.DiskState) {
-	s.t.Helper()
-	s.WaitPool(d.Dir+" to be "+string(state), func(p report.Pool) bool { return d.In(p).State == state })
 }
 
 func (s *diskSite) waitDF(what string, ok func(harness.Usage) bool) (last harness.Usage) {
@@ -115,9 +110,8 @@ type fillCase struct {
 func (c fillCase) run(t *testing.T) {
 	t.Parallel()
 	s := newDiskSite(t)
-	largest := newPoolDisk(t, s.Cluster, c.kinds[0], poolDiskBytes)
-	s.enable(largest, newPoolDisk(t, s.Cluster, c.kinds[1], poolDiskBytes*2/3),
-		newPoolDisk(t, s.Cluster, c.kinds[2], poolDiskBytes/2))
+	largest := s.newPoolDisk(c.kinds[0], poolDiskBytes)
+	s.enable(largest, s.newPoolDisk(c.kinds[1], poolDiskBytes*2/3), s.newPoolDisk(c.kinds[2], poolDiskBytes/2))
 	empty := s.waitDF("df to show the pool", func(u harness.Usage) bool { return u.Avail > poolDiskBytes })
 	written := s.fill(s.mount.Path("files"), c.sizeMin, c.sizeMax)
 	t.Logf("%d bytes fit, and df promised %d", written, empty.Avail)
@@ -208,9 +202,9 @@ func TestHealingPassesOverADiskWithoutInodes(t *testing.T) {
 	dying.Resize(0)
 	s.WaitPool("healing to lack a disk", func(p report.Pool) bool { return p.Work.Blocked != "" })
 	s.Nodes[2].AddDisk(s.NewDisk(16 << 20))
-	s.WaitPool("all copies", func(p report.Pool) bool { return !p.Settling && p.Safety.DegradedSegments == 0 })
+	s.WaitHealed()
 	must(t, os.RemoveAll(others.Dir))
-	s.waitState(full, report.OK)
+	s.WaitDiskState(full, report.OK)
 }
 
 func TestDFFollowsAPoolDiskThatIsFilledEmptiedAndGrown(t *testing.T) {
@@ -229,12 +223,12 @@ func TestDFFollowsAPoolDiskThatIsFilledEmptiedAndGrown(t *testing.T) {
 
 	smalldisk.Fill(t, shared.Dir)
 	write("during", 2<<20)
-	s.waitState(small, report.Full)
+	s.WaitDiskState(small, report.Full)
 	s.WaitPool("no room", func(p report.Pool) bool { return p.AvailableBytes == 0 })
 	s.waitDF("df to show only the store", func(u harness.Usage) bool { return u.Avail < 16<<20 })
 
 	must(t, os.Remove(filepath.Join(shared.Dir, "fill")))
-	s.waitState(small, report.OK)
+	s.WaitDiskState(small, report.OK)
 	emptied := s.waitDF("df to show the pool", func(u harness.Usage) bool { return u.Avail > 28<<20 })
 
 	shared.Resize(340 << 20)

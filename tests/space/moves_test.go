@@ -2,7 +2,6 @@ package space
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -14,16 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
-
-func mustSucceed(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // fillToTheLastBlock writes files of 1 MiB, which are named by their numbers, and then empty ones.
 func fillToTheLastBlock(t *testing.T, m *harness.Mount) {
@@ -44,11 +37,11 @@ func fillToTheLastBlock(t *testing.T, m *harness.Mount) {
 // bothBackups is a chain and a repository.
 type bothBackups struct {
 	t   *testing.T
-	c   *harness.Cluster
+	c   *testcluster.Cluster
 	dir string
 }
 
-func newBothBackups(t *testing.T, c *harness.Cluster) bothBackups {
+func newBothBackups(t *testing.T, c *testcluster.Cluster) bothBackups {
 	b := bothBackups{t, c, t.TempDir()}
 	c.Run("backup", "init", filepath.Join(b.dir, "repository"))
 	return b
@@ -65,7 +58,7 @@ func (b bothBackups) run() (growth int64) {
 }
 
 func (b bothBackups) size() (total int64) {
-	mustSucceed(b.t, filepath.Walk(b.dir, func(_ string, info os.FileInfo, err error) error {
+	must(b.t, filepath.Walk(b.dir, func(_ string, info os.FileInfo, err error) error {
 		if err == nil && !info.IsDir() {
 			total += info.Size()
 		}
@@ -76,16 +69,14 @@ func (b bothBackups) size() (total int64) {
 
 func (b bothBackups) verify(want map[string]string) {
 	for _, name := range []string{"chain", "repository"} {
-		out := filepath.Join(b.t.TempDir(), "out")
-		b.c.Run("backup", "extract", filepath.Join(b.dir, name), "/", out)
-		harness.SameTree(b.t, name, want, harness.Hashes(b.t, out))
+		harness.SameTree(b.t, name, want, b.c.BackupHashes(b.t, filepath.Join(b.dir, name)))
 	}
 }
 
 func TestFullStoreWithBackupsMovesToANewPool(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	c := harness.Start(t, harness.Options{TLS: true, Args: []string{"--capacity", "16M"}})
+	c := testcluster.Start(t, testcluster.Options{NodeFlags: []string{"--capacity", "16M"}, NoPool: true})
 	m, backups := c.Mount(), newBothBackups(t, c)
 	harness.WriteRandom(t, m.Path("film"), "film", 1, 8<<20)
 	fillToTheLastBlock(t, m)
@@ -111,12 +102,12 @@ func TestFullStoreWithBackupsMovesToANewPool(t *testing.T) {
 func TestRemovalsFromAHeldStoreAboveItsCapacityFlag(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1, TLS: true, Args: []string{"--capacity", "300M"}})
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, NodeFlags: []string{"--capacity", "300M"}, NoPool: true})
 	m := c.Mount()
 	large, err := os.Create(m.Path("large")) // is freed in steps
-	mustSucceed(t, err)
-	mustSucceed(t, unix.Fallocate(int(large.Fd()), 0, 0, 295<<20))
-	mustSucceed(t, large.Close())
+	must(t, err)
+	must(t, unix.Fallocate(int(large.Fd()), 0, 0, 295<<20))
+	must(t, large.Close())
 	fillToTheLastBlock(t, m)
 	c.Run("snapshot", "create", "all")
 	m.Unmount()
@@ -125,16 +116,15 @@ func TestRemovalsFromAHeldStoreAboveItsCapacityFlag(t *testing.T) {
 	c.WaitReady()
 
 	full, thin := c.Mount(), c.Mount("-o", "via")
-	mustSucceed(t, os.Remove(full.Path("0")))
-	mustSucceed(t, os.Remove(thin.Path("1")))
-	mustSucceed(t, os.Truncate(thin.Path("2"), 0))
-	mustSucceed(t, os.Remove(full.Path("large")))
+	must(t, os.Remove(full.Path("0")))
+	must(t, os.Remove(thin.Path("1")))
+	must(t, os.Truncate(thin.Path("2"), 0))
+	must(t, os.Remove(full.Path("large")))
 	harness.Eventually(t, time.Minute, "the snapshot alone to hold the large file", func() bool {
-		var freed struct {
+		type freed struct {
 			Bytes int64 `json:"store_bytes"`
 		}
-		mustSucceed(t, json.Unmarshal([]byte(c.Run("snapshot", "space", "all", "--json")), &freed))
-		return freed.Bytes >= 295<<20
+		return testcluster.Query[freed](t, c, "snapshot", "space", "all").Bytes >= 295<<20
 	})
 }
 
@@ -142,15 +132,15 @@ func TestSmallChangesCostLittleInThePoolAndInBackups(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	const pieces, pieceBytes = 128, 256 << 10
-	c := harness.Start(t, harness.Options{TLS: true, Pool: &harness.Pool{}})
+	c := testcluster.Start(t, testcluster.Options{Copies: 2})
 	m, backups := c.Mount(), newBothBackups(t, c)
 	eachPiece := func(name string, change func(f *os.File, at int64) error) {
 		f, err := os.OpenFile(m.Path(name), os.O_RDWR, 0)
-		mustSucceed(t, err)
+		must(t, err)
 		for piece := range int64(pieces) {
-			mustSucceed(t, change(f, piece*pieceBytes))
+			must(t, change(f, piece*pieceBytes))
 		}
-		mustSucceed(t, errors.Join(f.Sync(), f.Close()))
+		must(t, errors.Join(f.Sync(), f.Close()))
 	}
 	harness.WriteRandom(t, m.Path("image"), "image", 1, pieces*pieceBytes)
 	c.WaitIdle()

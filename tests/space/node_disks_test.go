@@ -3,7 +3,6 @@ package space
 import (
 	"cmp"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -20,13 +19,14 @@ import (
 	"dfs/internal/space"
 	"dfs/internal/testing/machine"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // smallBoxes is a cluster in which each member has its data directory on a small disk of its own.
 type smallBoxes struct {
-	*harness.Cluster
+	*testcluster.Cluster
 	t     *testing.T
 	disks []*harness.Disk
 	m     *harness.Mount
@@ -44,12 +44,15 @@ var oneBoxOfEachKind = []harness.FileSystem{harness.Ext4, harness.XFS, harness.B
 
 func startSmallBoxes(t *testing.T, o smallBoxOptions) *smallBoxes {
 	b := &smallBoxes{t: t}
-	b.Cluster = harness.Start(t, harness.Options{Nodes: len(o.kinds), Args: o.args, Prepare: func(c *harness.Cluster) {
+	placeStores := func(c *harness.Cluster) {
 		for i, n := range c.Nodes {
 			b.disks = append(b.disks, c.NewLoopDisk(o.kinds[i], cmp.Or(o.bytes, 300<<20)))
 			n.StoreOn(b.disks[i])
 		}
-	}})
+	}
+	b.Cluster = testcluster.Start(t, testcluster.Options{
+		Plain: true, Nodes: len(o.kinds), NodeFlags: o.args, NoPool: true, Prepare: placeStores,
+	})
 	if o.shared {
 		for i, n := range b.Nodes {
 			n.AddDisk(b.disks[i].Sub("pool"))
@@ -57,21 +60,14 @@ func startSmallBoxes(t *testing.T, o smallBoxOptions) *smallBoxes {
 		b.Run("pool", "enable", b.Addresses())
 	}
 	b.m = b.Mount()
-	b.must(b.write("kept", 2<<20))
+	must(t, b.write("kept", 2<<20))
 	b.kept = b.hash()
 	return b
 }
 
-func (b *smallBoxes) must(err error) {
-	b.t.Helper()
-	if err != nil {
-		b.t.Fatal(err)
-	}
-}
-
 func (b *smallBoxes) hash() string {
 	sum, err := harness.HashFile(b.m.Path("kept"))
-	b.must(err)
+	must(b.t, err)
 	return sum
 }
 
@@ -105,7 +101,7 @@ func (b *smallBoxes) awaitRefusal() {
 	harness.Eventually(b.t, time.Minute, "ENOSPC", func() bool {
 		err := b.write(rand.Text(), 16<<10)
 		if !errors.Is(err, unix.ENOSPC) {
-			b.must(err)
+			must(b.t, err)
 		}
 		return err != nil
 	})
@@ -140,9 +136,7 @@ func (b *smallBoxes) checkAlive() {
 func fillAsAnotherProgram(t *testing.T, d *harness.Disk) string {
 	t.Helper()
 	f, err := os.CreateTemp(d.Dir, "other")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer f.Close()
 	for at, size := int64(0), int64(64<<20); size >= 4096; size /= 2 {
 		for unix.Fallocate(int(f.Fd()), 0, at, size) == nil {
@@ -165,12 +159,12 @@ func TestOwnWritesStopNoNode(t *testing.T) {
 			b := startSmallBoxes(t, o)
 			b.writeUntilFull("dd")
 			info, err := os.Stat(b.m.Path("dd"))
-			b.must(err)
+			must(t, err)
 			t.Logf("%d MiB fit", info.Size()>>20)
 			if info.Size() < 70<<20 {
 				t.Error("that is too little")
 			}
-			b.must(os.Remove(b.m.Path("dd")))
+			must(t, os.Remove(b.m.Path("dd")))
 			b.awaitRoom(70 << 20)
 			b.checkAlive()
 		})
@@ -184,8 +178,8 @@ func TestAnotherProgramFillsEveryDisk(t *testing.T) {
 		t.Run(fmt.Sprint("shared=", shared), func(t *testing.T) {
 			t.Parallel()
 			b := startSmallBoxes(t, smallBoxOptions{kinds: oneBoxOfEachKind, shared: shared})
-			b.must(b.write("first", 1<<20))
-			b.must(b.write("second", 20<<20))
+			must(t, b.write("first", 1<<20))
+			must(t, b.write("second", 20<<20))
 			b.Run("snapshot", "create", b.Addresses(), "before")
 			b.awaitBallast(6)
 			var others []string
@@ -193,7 +187,7 @@ func TestAnotherProgramFillsEveryDisk(t *testing.T) {
 				others = append(others, fillAsAnotherProgram(t, d))
 			}
 			b.awaitRefusal()
-			b.must(os.Remove(b.m.Path("first")))
+			must(t, os.Remove(b.m.Path("first")))
 			b.m.Unmount()
 			b.checkAlive()
 			b.m.Unmount()
@@ -201,20 +195,20 @@ func TestAnotherProgramFillsEveryDisk(t *testing.T) {
 			for i, n := range b.Nodes {
 				n.Kill()
 				f, err := os.OpenFile(others[i], os.O_WRONLY|os.O_APPEND, 0)
-				b.must(err)
+				must(t, err)
 				_, _ = io.CopyN(f, rand.Reader, 300<<20) // ends with ENOSPC
-				b.must(f.Close())
+				must(t, f.Close())
 			}
 			for _, n := range b.Nodes {
 				n.Start()
 			}
 			b.WaitReady()
 			b.m = b.Mount()
-			b.must(os.Remove(b.m.Path("second")))
+			must(t, os.Remove(b.m.Path("second")))
 			b.m.Sync()
 
 			for _, other := range others {
-				b.must(os.Remove(other))
+				must(t, os.Remove(other))
 			}
 			b.awaitRoom(40 << 20)
 			b.awaitBallast(6)
@@ -229,20 +223,19 @@ func TestTheLastRoomIsKeptForRemovingASnapshot(t *testing.T) {
 	t.Parallel()
 	b := startSmallBoxes(t, smallBoxOptions{kinds: []harness.FileSystem{harness.XFS}, bytes: 1 << 30})
 	n, disk := b.Nodes[0], b.disks[0]
-	b.must(b.write("large", 40<<20))
+	must(t, b.write("large", 40<<20))
 	b.Run("snapshot", "create", b.Addresses(), "before")
 	b.m.Unmount()
 	n.Kill()
 	ballast := filepath.Join(n.Data, "ballast")
-	b.must(os.RemoveAll(ballast))
-	b.must(os.WriteFile(ballast, nil, 0o600)) // in place of the directory, so the ballast stays spent
+	must(t, os.RemoveAll(ballast))
+	must(t, os.WriteFile(ballast, nil, 0o600)) // in place of the directory, so the ballast stays spent
 	n.Start()
 	b.WaitReady()
 
 	harness.Eventually(t, time.Minute, "the end of the allowance for removals", func() bool {
 		leaveFree(t, disk, 6<<20)
-		var status admin.Status
-		b.must(json.Unmarshal([]byte(b.Run("status", "--json", b.Addresses())), &status))
+		status := testcluster.Query[admin.Status](t, b.Cluster, "status", b.Addresses())
 		if status.Nodes[0].Details == nil {
 			return false
 		}
@@ -251,7 +244,7 @@ func TestTheLastRoomIsKeptForRemovingASnapshot(t *testing.T) {
 	})
 	b.Run("snapshot", "rm", b.Addresses(), "before")
 	b.m = b.Mount()
-	b.must(os.Remove(b.m.Path("large")))
+	must(t, os.Remove(b.m.Path("large")))
 	b.m.Sync()
 	b.checkAlive()
 }
@@ -260,15 +253,11 @@ func TestTheLastRoomIsKeptForRemovingASnapshot(t *testing.T) {
 func leaveFree(t *testing.T, d *harness.Disk, bytes int64) {
 	t.Helper()
 	f, err := os.CreateTemp(d.Dir, "other")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer f.Close()
 	const stepBytes = 256 << 10
 	for at := int64(0); harness.DF(t, d.Dir).Avail > bytes; at += stepBytes {
-		if err := unix.Fallocate(int(f.Fd()), 0, at, stepBytes); err != nil {
-			t.Fatal(err)
-		}
+		must(t, unix.Fallocate(int(f.Fd()), 0, at, stepBytes))
 	}
 }
 
@@ -280,16 +269,16 @@ func TestDiskIsFilledUnderAWriter(t *testing.T) {
 	b.awaitBallast(16)
 	fillAsAnotherProgram(t, b.disks[0])
 	b.writeUntilFull("dd")
-	b.must(os.Remove(b.m.Path("dd")))
+	must(t, os.Remove(b.m.Path("dd")))
 	data, err := os.ReadFile(b.m.Path("kept"))
-	b.must(err)
+	must(t, err)
 	f, err := os.OpenFile(b.m.Path("kept"), os.O_WRONLY, 0)
-	b.must(err)
+	must(t, err)
 	for range 80 {
 		_, err := f.WriteAt(data, 0)
-		b.must(errors.Join(err, f.Sync()))
+		must(t, errors.Join(err, f.Sync()))
 	}
-	b.must(f.Close())
+	must(t, f.Close())
 	b.checkAlive()
 }
 
@@ -316,7 +305,7 @@ func TestLargeStoreMovesToThePoolOnItsDisk(t *testing.T) {
 	t.Parallel()
 	b := startSmallBoxes(t, smallBoxOptions{kinds: []harness.FileSystem{harness.Ext4, harness.Ext4}})
 	const large = 130 << 20 // three quarters of the capacity
-	b.must(b.write("large", large))
+	must(t, b.write("large", large))
 	for i, n := range b.Nodes {
 		n.AddDisk(b.disks[i].Sub("pool"))
 	}

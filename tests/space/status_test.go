@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,20 +18,21 @@ import (
 	"dfs/admin"
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 // advisedSite is two boxes and a witness with a store of 32 MiB, and an operator who does what status says.
 type advisedSite struct {
-	*harness.Cluster
+	*testcluster.Cluster
 	t     *testing.T
 	mount *harness.Mount
 }
 
 func newAdvisedSite(t *testing.T, tls bool, diskBytes int64) advisedSite {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{TLS: tls, Args: []string{"--capacity", "32M"}})
+	c := testcluster.Start(t, testcluster.Options{Plain: !tls, NodeFlags: []string{"--capacity", "32M"}, NoPool: true})
 	for _, n := range c.Nodes[:2] {
 		n.AddDisk(c.NewDisk(diskBytes))
 	}
@@ -98,11 +98,7 @@ func (s advisedSite) obey() (command string) {
 		}
 		return command != ""
 	})
-	shell := exec.Command("sh", "-c", `dfs() { "$0" "$@"; }; `+command, harness.Binary(s.t))
-	if s.Config != "" {
-		shell.Env = append(os.Environ(), "DFS_CONFIG="+s.Config)
-	}
-	if out, err := shell.CombinedOutput(); err != nil {
+	if out, err := s.Paste(command); err != nil {
 		s.t.Fatalf("%s: %v\n%s", command, err, out)
 	}
 	return command
@@ -241,7 +237,7 @@ func TestADiskThatAnotherProgramFillsIsNamed(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	var disk *harness.Disk
-	c := harness.Start(t, harness.Options{Nodes: 1, Prepare: func(c *harness.Cluster) {
+	c := testcluster.Start(t, testcluster.Options{Plain: true, Nodes: 1, NoPool: true, Prepare: func(c *harness.Cluster) {
 		disk = c.NewLoopDisk(harness.Ext4, 200<<20)
 		c.Nodes[0].StoreOn(disk)
 	}})

@@ -1,7 +1,6 @@
 package year
 
 import (
-	"encoding/json"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -10,6 +9,7 @@ import (
 	"slices"
 	"syscall"
 
+	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
 	"dfs/wal"
 )
@@ -32,16 +32,13 @@ func (y *year) checkData() {
 }
 
 func (y *year) checkBackups() {
-	var listed []backup
-	must(y.t, json.Unmarshal([]byte(y.Run("backup", "ls", "--json", y.nights.repository)), &listed))
+	listed := testcluster.Query[[]backup](y.t, y.Cluster, "backup", "ls", y.nights.repository)
 	if len(listed) != backupsKept {
 		y.t.Fatalf("prune should keep %d backups, and has kept %v", backupsKept, listed)
 	}
 	for number, want := range y.nights.backups {
-		dir := filepath.Join(y.Dir, "extracted")
-		y.Run("backup", "extract", "--at", fmt.Sprint(number), y.nights.repository, "/", dir)
-		harness.SameTree(y.t, fmt.Sprint("backup ", number), want, harness.Hashes(y.t, dir))
-		must(y.t, os.RemoveAll(dir))
+		got := y.BackupHashes(y.t, "--at", fmt.Sprint(number), y.nights.repository)
+		harness.SameTree(y.t, fmt.Sprint("backup ", number), want, got)
 	}
 }
 

@@ -31,7 +31,7 @@ func (s *site) measure(took time.Duration) sample {
 		storeMiB: float64(status.Leader.Space.UsedBlocks*wal.BlockSize) / mib,
 		seconds:  took.Seconds(),
 	}
-	for _, p := range []*harness.Process{s.boxes[0].Process(), s.desk.Process(), s.server.Process(), s.share} {
+	for _, p := range []*harness.Process{s.boxes[0].Process(), s.desk.Process(), s.server.Process(), s.share.Process} {
 		day.lastingMemoryMiB += s.memoryMiB(p)
 	}
 	day.memoryMiB = day.lastingMemoryMiB

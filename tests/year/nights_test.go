@@ -1,10 +1,10 @@
 package year
 
 import (
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 
+	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
 )
 
@@ -64,8 +64,7 @@ func (n *nights) removeSnapshots(names ...string) {
 }
 
 func (n *nights) backUp() {
-	var made backup
-	must(n.t, json.Unmarshal([]byte(n.Run("backup", "--json", n.repository)), &made))
+	made := testcluster.Query[backup](n.t, n.Cluster, "backup", n.repository)
 	n.backups[made.Number] = n.tree()
 	delete(n.snapshots, n.lastSnapshot)
 	n.snapshots[made.Snapshot] = n.tree()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
 )
@@ -77,11 +78,7 @@ func (y *year) checkLayouts() error {
 
 // restoreElsewhere is the end of the site: three new boxes with parity get the last backup.
 func (y *year) restoreElsewhere() {
-	c := harness.Start(y.t, harness.Options{})
-	for _, n := range c.Nodes {
-		n.AddDisk(c.NewDisk(0))
-	}
-	c.Run("pool", "enable", "--parity", "1")
+	c := testcluster.Start(y.t, testcluster.Options{Plain: true, HealAfter: 10 * time.Minute})
 	c.Run("restore", y.nights.repository)
 	c.Nodes[0].Kill() // so that the check decodes
 	last := slices.Max(slices.Collect(maps.Keys(y.nights.backups)))

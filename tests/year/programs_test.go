@@ -216,7 +216,7 @@ func (u *uploader) work(day int) error {
 }
 
 func (u *uploader) put(name string, data []byte) error {
-	request, err := http.NewRequest(http.MethodPut, u.shareURL+"/"+name, bytes.NewReader(data))
+	request, err := http.NewRequest(http.MethodPut, "http://"+u.share.Address+"/"+name, bytes.NewReader(data))
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"dfs/admin"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/wal"
@@ -45,14 +45,13 @@ const shareUser, sharePassword = "phone", "secret"
 
 // site is the cluster, with its hardware and its clients.
 type site struct {
-	*harness.Cluster
+	*testcluster.Cluster
 	calendar
 	t              testing.TB
 	boxes          []*box
 	drives         []*drive
 	desk, server   *harness.Mount
-	share          *harness.Process
-	shareURL       string
+	share          *testcluster.Server
 	empty          harness.Usage // df before the first file, plus the room that parity has added
 	emptyPoolBytes int64         // with two copies
 	// Programs read these two counts while faults strike.
@@ -74,7 +73,7 @@ type drive struct {
 }
 
 func newSite(t testing.TB, days calendar) *site {
-	c := harness.Start(t, harness.Options{TLS: true, Prepare: func(c *harness.Cluster) {
+	c := testcluster.Start(t, testcluster.Options{NoPool: true, Prepare: func(c *harness.Cluster) {
 		for _, n := range c.Nodes {
 			m := storeMedia[n.ID]
 			n.StoreOn(c.NewLoopDisk(m.kind, m.bytes))
@@ -129,27 +128,14 @@ func (s *site) checkProportion() {
 func (s *site) startShare() {
 	must(s.t, os.Mkdir(s.desk.Path(uploadsDir), 0o755))
 	must(s.t, os.Chown(s.desk.Path(uploadsDir), 1000, 1000))
-	config := filepath.Join(s.Dir, "config-share")
-	token := s.Run("token", "create", "--role", "client", "--uid", "1000", "--gid", "1000")
-	s.Run("login", strings.TrimSpace(token), "--name", "share", "--config", config)
+	config := s.Login(s.t, "share", "--role", "client", "--uid", "1000", "--gid", "1000")
 
 	hash, err := bcrypt.GenerateFromPassword([]byte(sharePassword), bcrypt.MinCost)
 	must(s.t, err)
 	users := filepath.Join(s.Dir, "htpasswd")
 	must(s.t, os.WriteFile(users, fmt.Appendf(nil, "%s:%s\n", shareUser, hash), 0o600))
-
-	address := harness.FreeAddress(s.t)
-	s.shareURL = "http://" + address
-	s.share = harness.StartProcess(s.t, s.shareLog(), harness.Binary(s.t),
-		"serve", "webdav", "/"+uploadsDir, "--listen", address, "--htpasswd", users, "--config", config)
-	s.t.Cleanup(s.share.Kill)
-	harness.Eventually(s.t, patience, "the share's start", func() bool {
-		s.checkProcesses()
-		return strings.Contains(harness.Tail(s.shareLog(), 20), "serving")
-	})
+	s.share = s.Serve(s.t, "webdav", "/"+uploadsDir, "--htpasswd", users, "--config", config)
 }
-
-func (s *site) shareLog() string { return filepath.Join(s.Dir, "share.log") }
 
 // checkProcesses fails if a process has exited by itself.
 func (s *site) checkProcesses() {
@@ -165,7 +151,7 @@ func (s *site) checkProcesses() {
 	}
 	check(s.desk.Process(), s.desk.Log)
 	check(s.server.Process(), s.server.Log)
-	check(s.share, s.shareLog())
+	check(s.share.Process, s.share.Log)
 }
 
 // status runs dfs status --json until a leader has reported on the pool. Any goroutine may call it.
