@@ -31,6 +31,12 @@ type desk struct {
 	wrapper []string
 }
 
+// newDesk starts a cluster with one mount.
+func newDesk(t *testing.T, opt harness.Options) desk {
+	c := harness.Start(t, opt)
+	return desk{T: t, cluster: c, mount: c.Mount(), dir: t.TempDir()}
+}
+
 func (d desk) command(args ...string) *exec.Cmd {
 	args = slices.Concat(d.wrapper, []string{harness.Binary(d.T)}, args)
 	cmd := exec.CommandContext(d.Context(), args[0], args[1:]...)
@@ -54,13 +60,6 @@ func (d desk) dfs(code int, text string, args ...string) string {
 	return strings.TrimSpace(out)
 }
 
-func (d desk) tool(name string, args ...string) {
-	d.Helper()
-	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
-		d.Fatalf("%s: %v: %s", name, err, out)
-	}
-}
-
 func (d desk) glob(pattern string) []string {
 	paths, err := filepath.Glob(pattern)
 	must(d.T, err)
@@ -69,11 +68,7 @@ func (d desk) glob(pattern string) []string {
 
 func (d desk) await(what string, done func() bool) {
 	d.Helper()
-	for start := time.Now(); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(start) > time.Minute {
-			tier.Inconclusive(d.T, "timed out waiting for %s", what)
-		}
-	}
+	harness.Eventually(d.T, time.Minute, what, done)
 }
 
 func (d desk) wantTree(dir string) {
@@ -177,7 +172,7 @@ func browse(d desk, url string) {
 	d.await("the mount", func() bool { return len(d.glob(dir+"/0*")) == 2 })
 	backups := d.glob(dir + "/*")
 	d.wantTree(backups[1])
-	d.tool("sync", dir)
+	smalldisk.Run(d.T, "sync", dir)
 	if _, err := os.ReadFile(backups[0] + "/data"); err == nil || !strings.Contains(err.Error(), "input/output") {
 		d.Errorf("reading a damaged file: %v", err)
 	}
@@ -263,10 +258,10 @@ func insideTheCluster(d desk) {
 
 func exFAT(d desk) {
 	image, dir := d.dir+"/image", d.TempDir()
-	d.tool("truncate", "--size=32M", image)
-	d.tool("mkfs.exfat", image)
-	d.tool("mount", "-t", "exfat-fuse", "-o", "loop", image, dir)
-	defer d.tool("umount", dir)
+	smalldisk.Run(d.T, "truncate", "--size=32M", image)
+	smalldisk.Run(d.T, "mkfs.exfat", image)
+	smalldisk.Run(d.T, "mount", "-t", "exfat-fuse", "-o", "loop", image, dir)
+	defer smalldisk.Run(d.T, "umount", dir)
 	for _, words := range []string{"init", "", "--full", "prune --keep 1", "verify"} {
 		d.dfs(0, "", append(strings.Fields("backup "+words), dir)...)
 	}

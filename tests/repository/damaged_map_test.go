@@ -13,6 +13,7 @@ import (
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
+	"dfs/internal/testing/smalldisk"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -86,9 +87,7 @@ func TestDamagedMapCostsOnlyItsFile(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	const size = 2 << 20
-	options := harness.Options{Pool: &harness.Pool{}, Args: []string{"--checkpoint", "1M"}}
-	d := desk{T: t, cluster: harness.Start(t, options), dir: t.TempDir()}
-	d.mount = d.cluster.Mount()
+	d := newDesk(t, harness.Options{Pool: &harness.Pool{}, Args: []string{"--checkpoint", "1M"}})
 	targets := []string{"repository", "chain"}
 	d.dfs(0, "", "backup", "init", "repository")
 	for _, target := range targets {
@@ -110,7 +109,7 @@ func TestDamagedMapCostsOnlyItsFile(t *testing.T) {
 		d.dfs(1, "incomplete", "backup", "verify", target)
 		d.dfs(1, "incomplete", "backup", "extract", target, "/repaired", target+".lost")
 		d.dfs(0, "", "backup", "extract", "--at", "3", target, "/sound", target+".sound")
-		d.tool("cmp", d.mount.Path("sound"), filepath.Join(d.dir, target+".sound"))
+		smalldisk.Run(d.T, "cmp", d.mount.Path("sound"), filepath.Join(d.dir, target+".sound"))
 		d.dfs(0, "", "backup", "prune", "--keep", "1", target)
 		d.dfs(0, "", "backup", "extract", "--at", "1", target, "/", target+".first")
 	}

@@ -3,6 +3,8 @@ package repository
 import (
 	"os"
 	"os/exec"
+
+	"dfs/internal/testing/smalldisk"
 )
 
 func unmountedEarly(d desk) {
@@ -19,7 +21,7 @@ func unmountedEarly(d desk) {
 // anotherUsers has root work on a repository that belongs to a node's service.
 func anotherUsers(d desk) {
 	d.dfs(0, "", "backup", "init", "r")
-	d.tool("chown", "-R", "1234", d.dir+"/r")
+	smalldisk.Run(d.T, "chown", "-R", "1234", d.dir+"/r")
 	d.dfs(0, "", "backup", "r")
 	d.dfs(0, "", "backup", "verify", "r")
 	if out, err := exec.Command("find", d.dir+"/r", "!", "-uid", "1234").Output(); err != nil || len(out) > 0 {

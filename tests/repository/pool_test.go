@@ -12,13 +12,8 @@ import (
 func TestPooledRepository(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	start := func() *harness.Cluster {
-		c := harness.Start(t, harness.Options{})
-		c.EnablePool(harness.Pool{})
-		return c
-	}
-	d := desk{T: t, cluster: start(), dir: t.TempDir()}
-	d.mount = d.cluster.Mount()
+	pooled := harness.Options{Pool: &harness.Pool{}}
+	d := newDesk(t, pooled)
 	harness.WriteRandom(t, d.mount.Path("data"), "data", 1, 20<<20)
 	d.cluster.WaitPool("pooled data", func(p report.Pool) bool { return p.UsedBytes > 0 })
 	d.dfs(0, "", "backup", "init", "r")
@@ -32,7 +27,7 @@ func TestPooledRepository(t *testing.T) {
 	d.dfs(0, "incremental", "backup", "r")
 	d.dfs(0, "bytes_refreshed", "backup", "--json", "r")
 	d.dfs(0, "removed backup 2", "backup", "prune", "--keep", "1", "r")
-	d.cluster = start()
+	d.cluster = harness.Start(t, pooled)
 	d.dfs(0, "restored", "restore", "r")
 	d.wantTree(d.cluster.Mount().Dir)
 	d.cluster.Check()

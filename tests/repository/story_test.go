@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/smalldisk"
 	"dfs/internal/testing/targettest"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
@@ -106,7 +107,7 @@ func checkCredentials(d desk, s *targettest.Server, owner *harness.Node) {
 	shown := d.job(0, "", "ls") + d.job(0, "", "ls --json") + d.dfs(0, "backup_jobs", "status", "--json")
 	must(d.T, os.WriteFile(d.dir+"/shown", []byte(shown), 0o600))
 	d.dfs(0, "", "debug", "--output", "report.tar.gz", "--log", owner.Log)
-	d.tool("tar", "-C", d.dir, "-xzf", d.dir+"/report.tar.gz")
+	smalldisk.Run(d.T, "tar", "-C", d.dir, "-xzf", d.dir+"/report.tar.gz")
 	for _, n := range d.cluster.Nodes {
 		patterns = append(patterns, n.Log, n.Data)
 	}

@@ -23,8 +23,7 @@ func TestCommandsOnFailingTargets(t *testing.T) {
 		"failed listings": failedListings, "capped bucket": cappedBucket, "archived packs": archivedPacks,
 		"one connection": oneConnection, "mistyped targets": mistypedTargets,
 	}, func(t *testing.T, run func(desk)) {
-		c := harness.Start(t, harness.Options{Nodes: 1})
-		d := desk{T: t, cluster: c, mount: c.Mount(), dir: t.TempDir()}
+		d := newDesk(t, harness.Options{Nodes: 1})
 		harness.WriteRandom(t, d.mount.Path("data"), "data", 1, 3<<20)
 		run(d)
 	})

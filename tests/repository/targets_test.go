@@ -16,6 +16,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/target"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/smalldisk"
 	"dfs/internal/testing/targettest"
 	"dfs/internal/testing/tier"
@@ -24,12 +25,7 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func wantError(t *testing.T, err error, kind errors.Kind, text string) {
 	t.Helper()
