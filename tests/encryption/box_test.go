@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"dfs/internal/auth/vault"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
@@ -150,9 +151,4 @@ func readFile(t *testing.T, path string) []byte {
 	return content
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError

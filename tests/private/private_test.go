@@ -8,6 +8,7 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/client/enrol"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -120,22 +121,15 @@ func (s *site) dates(t *testing.T) {
 	s.box1.Must(t, "cp -a /etc/dfs/. "+dir, "")
 	credentials := filepath.Join(dir, "credentials")
 	ca, err := pki.LoadCA(credentials)
-	must(t, err)
+	expect.NoError(t, err)
 	admin, err := enrol.Open(credentials)
-	must(t, err)
+	expect.NoError(t, err)
 	for want, years := range map[string]int{"expired": -5, "clock": 2} {
 		m := admin.Material()
 		m.Certificate, err = ca.Issue(admin.Identity(), m.Key.Public(), pki.IssueOptions{Now: time.Now().AddDate(years, 0, 0)})
-		must(t, err)
-		must(t, admin.Replace(m))
+		expect.NoError(t, err)
+		expect.NoError(t, admin.Replace(m))
 		s.desk.fails(t, "dfs read --wait 1s --config "+dir+" /diary", want)
-	}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }
 

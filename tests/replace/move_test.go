@@ -1,10 +1,10 @@
 package replace
 
 import (
-	"os/exec"
 	"path/filepath"
 	"testing"
 
+	"dfs/internal/testing/smalldisk"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -76,9 +76,7 @@ func TestCloneIsNotMoved(t *testing.T) {
 	original.Process().Stop()
 	clone := *original
 	clone.Data, clone.Address = filepath.Join(o.Dir, "clone"), harness.FreeAddress(t)
-	if out, err := exec.CommandContext(t.Context(), "cp", "-a", original.Data, clone.Data).CombinedOutput(); err != nil { // keeps holes
-		t.Fatalf("%v: %s", err, out)
-	}
+	smalldisk.Run(t, "cp", "-a", original.Data, clone.Data) // keeps holes
 	original.Start()
 	clone.StartWith("--data", clone.Data, "--listen", clone.Address, "--advertise", clone.Address)
 	defer clone.Kill()

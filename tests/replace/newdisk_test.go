@@ -5,6 +5,7 @@ import (
 	"os"
 	"testing"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
@@ -45,9 +46,7 @@ func TestNewDiskAtTheSameAddress(t *testing.T) {
 			o.refuse(1, "name a new node", fmt.Sprintf("node replace %s c b %s", cluster, o.Nodes[1].Address))
 
 			o.follow(v, "(?s)the lost node c is removed\n.*node "+id+" votes\n")
-			if err := os.WriteFile(m.Path("meanwhile"), []byte(content), 0o644); err != nil {
-				t.Fatal(err)
-			}
+			expect.NoError(t, os.WriteFile(m.Path("meanwhile"), []byte(content), 0o644))
 			m.Unmount()
 			o.checkRedundant(o.Nodes[1])
 		})
@@ -62,16 +61,12 @@ func TestReinstalledBox(t *testing.T) {
 	box := o.Nodes[0]
 	m := o.Mount() // stays mounted through the repair
 	loseDisk(t, box)
-	if err := os.RemoveAll(box.Config); err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, os.RemoveAll(box.Config))
 	box.Join("--replace")
 	box.Start()
 	o.waitCause("node a is lost")
 	o.expect(0, "votes", "join --replace --config "+box.Config)
-	if err := os.WriteFile(m.Path("meanwhile"), []byte(content), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, os.WriteFile(m.Path("meanwhile"), []byte(content), 0o644))
 	m.Unmount()
 	o.checkRedundant(o.Nodes[1])
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
 )
 
@@ -44,9 +45,7 @@ func (o operator) expect(code int, pattern, line string) string {
 func (o operator) write(name string) {
 	o.t.Helper()
 	m := o.Mount()
-	if err := os.WriteFile(m.Path(name), []byte(content), 0o644); err != nil {
-		o.t.Fatal(err)
-	}
+	expect.NoError(o.t, os.WriteFile(m.Path(name), []byte(content), 0o644))
 	m.Unmount()
 }
 

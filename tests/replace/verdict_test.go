@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -47,9 +48,7 @@ func TestRollingRestart(t *testing.T) {
 	m := o.Mount()
 	for _, n := range o.Nodes {
 		n.Process().Stop()
-		if err := os.WriteFile(m.Path(n.ID), []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		expect.NoError(t, os.WriteFile(m.Path(n.ID), []byte(content), 0o644))
 		m.Sync()
 		written := o.StatusOf(o.WaitLeader()).Applied
 		n.Start()
@@ -67,9 +66,7 @@ func TestFullStoreIsReported(t *testing.T) {
 	cluster := o.Addresses()
 	o.expect(0, `"full": false`, "status --check --json "+cluster)
 	large := filepath.Join(t.TempDir(), "large")
-	if err := os.WriteFile(large, []byte(strings.Repeat("x", 20<<20)), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, os.WriteFile(large, []byte(strings.Repeat("x", 20<<20)), 0o644))
 	o.expect(1, "no space left", "cp -c "+cluster+" "+large+" dfs:/large")
 	o.expect(0, `\nhealthy but full: the store is full, so writes fail with ENOSPC.*Next: remove files`, "status "+cluster)
 	o.expect(4, `"full": true`, "status --check --json "+cluster)

@@ -1,26 +1,18 @@
 package rot
 
 import (
-	"regexp"
 	"testing"
 
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
-	"dfs/tests/harness"
 )
 
 func TestStatusShowsTheLastScrubAfterARestart(t *testing.T) {
 	tier.Long(t)
-	c := harness.Start(t, harness.Options{Nodes: 1})
-	want := func(when string) {
-		t.Helper()
-		out := c.Run("status", "--wait-healthy", c.Addresses())
-		if !regexp.MustCompile(`last full scrub of the store: ` + c.Nodes[0].ID + ` ` + when).MatchString(out) {
-			t.Errorf("want a last scrub of %s in:\n%s", when, out)
-		}
-	}
-	want("none yet")
+	c := testcluster.Start(t, testcluster.Options{Plain: true, Nodes: 1, NoPool: true})
+	lastScrub := "last full scrub of the store: " + c.Nodes[0].ID
+	c.Says(t, lastScrub+" none yet", "status", "--wait-healthy", c.Addresses())
 	c.Run("scrub", c.Addresses())
-	c.Nodes[0].Kill()
-	c.Nodes[0].Start()
-	want(`\d{4}-\d\d-\d\d`)
+	c.Nodes[0].Restart()
+	c.Says(t, lastScrub+` \d{4}-\d\d-\d\d`, "status", "--wait-healthy", c.Addresses())
 }

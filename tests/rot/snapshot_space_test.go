@@ -20,16 +20,10 @@ func TestSnapshotsFillTheStore(t *testing.T) {
 	const mebibytes, roundsMax = 48, 10
 	c := harness.Start(t, harness.Options{Args: smallLog, Prepare: func(c *harness.Cluster) { smallDisk(t, c.Nodes[2], 330) }})
 	m := c.Mount()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	must(os.WriteFile(m.Path("small"), []byte("x"), 0o644))
+	must(t, os.WriteFile(m.Path("small"), []byte("x"), 0o644))
 	f, err := os.Create(m.Path("big"))
-	must(err)
-	defer func() { must(f.Close()) }()
+	must(t, err)
+	defer func() { must(t, f.Close()) }()
 	overwrite := func(tag int) error {
 		data := bytes.Repeat([]byte{byte(tag)}, 1<<20)
 		for i := range int64(mebibytes) {
@@ -49,20 +43,20 @@ func TestSnapshotsFillTheStore(t *testing.T) {
 	if !errors.Is(err, syscall.ENOSPC) || rounds < 2 {
 		t.Fatalf("round %d of overwriting ended with %v, want ENOSPC in a later round", rounds, err)
 	}
-	must(f.Sync())
+	must(t, f.Sync())
 	var full syscall.Statfs_t
-	must(syscall.Statfs(m.Path(), &full))
+	must(t, syscall.Statfs(m.Path(), &full))
 	if full.Bfree > full.Blocks/20 {
 		t.Errorf("df shows %d of %d blocks as free on a full store", full.Bfree, full.Blocks)
 	}
-	must(os.Remove(m.Path("small")))
+	must(t, os.Remove(m.Path("small")))
 
 	for i := range rounds {
 		c.Run("snapshot", "rm", c.Addresses(), fmt.Sprint("s", i))
 	}
 	c.Run("snapshot", "create", c.Addresses(), "after")
 	harness.Eventually(t, time.Minute, "overwrites succeed again", func() bool { return overwrite(0xff) == nil })
-	must(f.Sync())
+	must(t, f.Sync())
 	for _, n := range c.Nodes {
 		if n.Process().Exited() {
 			t.Fatalf("node %s ended:\n%s", n.ID, harness.Tail(n.Log, 5))
