@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 go=$1
 release=0978fdd # tests/harness names it too
 scripts/history.sh
-PATH=$(dirname "$go"):$PATH # golangci-lint runs the go command
+source scripts/goenv.sh
 export GOGC=${GOGC:-200} # the compiler and the linter run faster with fewer garbage collections
 scripts/gofmt.sh "$go"
 scripts/plant.sh --anchors
@@ -15,13 +15,31 @@ golangci=$("$go" tool -n -modfile=lint/go.mod golangci-lint)
 failed=0
 scripts/lint-js.sh || failed=1
 check_only=-gcflags='all=-l -dwarf=false' # no inlining or debug information; make test-arm64 reuses these packages
-lint() { (cd "$module" && "$golangci" run --allow-serial-runners --show-stats=false "$@" ./...) || failed=1; }
+
+# without_old_unchecked_errors passes findings on, and fails if there is one. The release's tests leave errors unchecked,
+# so it drops what errcheck finds in the lines of tests that have not changed since.
+without_old_unchecked_errors() {
+	awk -F: '
+		FILENAME != "-" {
+			if (/^\+\+\+ /) file = substr($0, 5)
+			if (/^@@ /) {
+				split($0, hunk, " ")
+				count = split(substr(hunk[3], 2), added, ",") == 1 ? 1 : added[2]
+				for (i = 0; i < count; i++) changed[file, added[1] + i] = 1
+			}
+			if (/^tracked /) tracked[substr($0, 9)] = 1
+			next
+		}
+		/ \(errcheck\)$/ && $1 ~ /_test\.go$/ && $1 in tracked && !(($1, $2) in changed) { next }
+		{ print; found = 1 }
+		END { exit found }
+	' <(git diff --no-ext-diff --no-color --no-prefix -U0 -M $release -- '*_test.go' && git ls-files | sed 's/^/tracked /') -
+}
+
 for module in . bench; do
 	GOARCH=arm64 "$go" -C $module vet "$check_only" ./... || failed=1
-	lint --disable errcheck
-	# The release's tests leave errors unchecked, so errcheck reads only the newer lines of tests.
-	lint --enable-only errcheck --tests=false
-	lint --enable-only errcheck --new-from-rev $release
+	(cd $module && "$golangci" run --allow-serial-runners --show-stats=false --issues-exit-code=0 --uniq-by-line=false \
+		--output.text.path=stdout --output.text.print-issued-lines=false ./...) | without_old_unchecked_errors || failed=1
 done
 GOARCH=arm64 "$go" build "$check_only" -ldflags=-w -o /dev/null ./cmd/dfs
 GOOS=darwin GOARCH=arm64 "$go" build "$check_only" ./posixclient
