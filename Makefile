@@ -59,7 +59,7 @@ demo-clean: demo-stop ## and remove its data
 test: ## the short run: every unit test, and real processes for each part of dfs (PKG=./wal/... for some packages)
 	@exec scripts/test.sh short $(PKG)
 
-test-long: ## the rest: lint, the race detector, arm64, real servers, the releases and further seeds (PKG= for some packages)
+test-long: ## the rest: lint, the race detector, arm64, real servers, the releases and further seeds (long tests take turns; ALL=1 for all, PKG= for all of some packages)
 	@exec scripts/test.sh long $(PKG)
 
 test-arm64: ## the tests of golden files and of parity for arm64, under qemu

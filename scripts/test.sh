@@ -9,23 +9,17 @@ export CGO_ENABLED=0
 
 [ "$run" != long ] || scripts/history.sh
 go=$(scripts/setup.sh "${run/short/test}" | tail -n 1)
-# Tests run the go command too, and programs that are not on the PATH of a user without root.
-export PATH=$(dirname "$go"):$PATH:/usr/sbin:/sbin:${XDG_CACHE_HOME:-$HOME/.cache}/dfs-tools
-# With -trimpath, another clone and `make build` use the same entries of Go's cache. Such a binary finds Go's
-# sources only through GOROOT.
-GOFLAGS="$("$go" env GOFLAGS) -trimpath"
-GOROOT=$("$go" env GOROOT)
-export GOFLAGS GOROOT
+# Tests run programs that are not on the PATH of a user without root.
+export PATH=$PATH:/usr/sbin:/sbin:${XDG_CACHE_HOME:-$HOME/.cache}/dfs-tools
+source scripts/goenv.sh
 
 case $run in
 check)
 	scripts/gofmt.sh "$go"
 	;;
 long)
-	if [ $# -eq 0 ]; then
-		scripts/setup.sh lint >/dev/null
-		scripts/lint.sh "$go"
-	fi
+	[ $# -gt 0 ] || scripts/setup.sh lint >/dev/null
+	[ "${ALL:-0}" = 0 ] || run=all
 	export DFS_SEED=${DFS_SEED:-$(packaging/version.sh time)}
 	echo "---- DFS_SEED=$DFS_SEED"
 	;;

@@ -1,7 +1,7 @@
 // Package tier decides in which run a test takes part, and with which seed.
 //
 //	make test        every test without the marker Long; fixed seeds; any failure fails the run
-//	make test-long   the tests with the marker Long; seeds from the commit; an Inconclusive test gets a second run
+//	make test-long   the tests with the marker Long, in turns; seeds from the commit; Inconclusive gets a second run
 //	go test          the tests that its flags select, of both tiers; any failure fails the run
 package tier
 

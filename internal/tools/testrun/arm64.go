@@ -19,7 +19,7 @@ var wholeOnArm64 = []string{"dfs/internal/pool/stripe", "dfs/internal/base/pagem
 const tooSlowUnderQemu = "-skip=^TestTheParityOfEverySlotDecodes$"
 
 func planArm64(packages []testPackage, _ bool) []stage {
-	return []stage{{"the golden files and parity on arm64", arm64Jobs(packages)}}
+	return []stage{{title: "the golden files and parity on arm64", jobs: arm64Jobs(packages)}}
 }
 
 // arm64Jobs returns the jobs that check under qemu that arm64 writes and reads the same bytes as this machine.

@@ -3,7 +3,9 @@
 //
 //	testrun check               the unit tests with -short, from Go's cache where nothing has changed
 //	testrun short [PACKAGES…]   every test without the marker tier.Long
-//	testrun long [PACKAGES…]    the tests with that marker; without PACKAGES, also the next two runs
+//	testrun long PACKAGES…      the tests with that marker
+//	testrun long                those whose turn it is, lint, and the runs race and arm64
+//	testrun all                 the same without turns
 //	testrun race                the concurrent packages under the race detector
 //	testrun arm64               the tests of golden files and of parity, under qemu
 //
@@ -39,7 +41,7 @@ func main() {
 	flag.Parse()
 	chosen, known := modes[flag.Arg(0)]
 	if !known {
-		fmt.Fprintln(os.Stderr, "usage: testrun check|short|long|race|arm64 [PACKAGES…]")
+		fmt.Fprintln(os.Stderr, "usage: testrun check|short|long|all|race|arm64 [PACKAGES…]")
 		os.Exit(2)
 	}
 

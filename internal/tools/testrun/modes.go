@@ -16,6 +16,7 @@ type mode struct {
 	target      string        // of make
 	budget      time.Duration // on 2 cores with empty Go caches; 0 means none
 	usesMachine bool          // its tests start dfs, mount it, and use loop devices
+	takesTurns  bool          // see takeTurn; if the user has chosen the packages, all their tests run
 	// plan returns the stages, which run one after the other. wholeTree is false if the user has chosen the packages.
 	plan func(packages []testPackage, wholeTree bool) []stage
 }
@@ -23,7 +24,8 @@ type mode struct {
 var modes = map[string]mode{
 	"check": {target: "check", plan: planCheck},
 	"short": {target: "test", budget: 15 * time.Minute, usesMachine: true, plan: planShort},
-	"long":  {target: "test-long", budget: 40 * time.Minute, usesMachine: true, plan: planLong},
+	"long":  {target: "test-long", budget: 30 * time.Minute, usesMachine: true, takesTurns: true, plan: planLong},
+	"all":   {target: "test-long", usesMachine: true, plan: planLong},
 	"race":  {target: "race", plan: planRace},
 	"arm64": {target: "test-arm64", plan: planArm64},
 }
@@ -32,6 +34,8 @@ var modes = map[string]mode{
 type stage struct {
 	title string
 	jobs  []job
+	// beside is a command that runs meanwhile, on the processor time that the jobs leave.
+	beside []string
 }
 
 // job is one go test command.
@@ -61,8 +65,8 @@ func planCheck(packages []testPackage, _ bool) []stage {
 	units := importPaths(packages, rootModule, func(p testPackage) bool { return p.hasShort && !p.isSuite() })
 	api := []string{only("TestGoAPI", "TestRPCs")}
 	return []stage{
-		{"the quick unit tests", []job{{module: rootModule, packages: units, flags: []string{"-short"}, env: env}}},
-		{"the released API", []job{{module: rootModule, packages: []string{"./tests/release"}, flags: api, env: env}}},
+		{title: "the quick unit tests", jobs: []job{{module: rootModule, packages: units, flags: []string{"-short"}, env: env}}},
+		{title: "the released API", jobs: []job{{module: rootModule, packages: []string{"./tests/release"}, flags: api, env: env}}},
 	}
 }
 
@@ -71,27 +75,26 @@ func planShort(packages []testPackage, _ bool) (stages []stage) {
 		paths := importPaths(slowestFirst(packages), module, func(p testPackage) bool { return p.hasShort })
 		if len(paths) > 0 {
 			all := job{module: module, packages: paths, flags: uncached(shortPackagesAtOnce), env: []string{inTier(tier.ShortRun)}}
-			stages = append(stages, stage{"the short tests of " + path.Join("dfs", module), []job{all}})
+			stages = append(stages, stage{title: "the short tests of " + path.Join("dfs", module), jobs: []job{all}})
 		}
 	}
 	return stages
 }
 
 // planLong has one job for each package, because a test's name can be long in one package and short in another.
-func planLong(packages []testPackage, wholeTree bool) (stages []stage) {
-	if wholeTree {
-		stages = planRace(packages, wholeTree)
-	}
-	var jobs []job
+func planLong(packages []testPackage, wholeTree bool) []stage {
+	long := stage{title: "the long tests"}
 	for _, p := range slowestFirst(packages) {
 		if len(p.long) > 0 {
-			jobs = append(jobs, p.job(tier.LongRun, p.long...))
+			long.jobs = append(long.jobs, p.job(tier.LongRun, p.long...))
 		}
 	}
-	if wholeTree { // the last long tests leave processors idle
-		jobs = append(jobs, arm64Jobs(packages)...)
+	if !wholeTree {
+		return []stage{long}
 	}
-	return append(stages, stage{"the long tests", jobs})
+	long.jobs = append(long.jobs, arm64Jobs(packages)...) // the last long tests leave processors idle
+	long.beside = []string{"scripts/lint.sh", "go"}
+	return append([]stage{long}, planRace(packages, wholeTree)...)
 }
 
 // job returns the job that runs these top-level tests of the package.
@@ -120,7 +123,7 @@ func planRace([]testPackage, bool) []stage {
 		flags = append(flags, "-cpu=1")
 	}
 	env := []string{inTier(tier.ShortRun), "CGO_ENABLED=1"}
-	return []stage{{"the race detector", []job{{module: rootModule, packages: concurrent, flags: flags, env: env}}}}
+	return []stage{{title: "the race detector", jobs: []job{{module: rootModule, packages: concurrent, flags: flags, env: env}}}}
 }
 
 // slowPackages take the most time. A run that started one of them last would end with an idle core.

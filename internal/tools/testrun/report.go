@@ -71,6 +71,7 @@ type report struct {
 	failures      []string            // each failed test or package, with its last lines
 	hasFailedPart map[testID]bool     // the packages and tests in which a test or subtest has failed
 	leftOut       map[string][]testID // by reason
+	waiting       []testID            // the long tests of other turns
 	inconclusive  []inconclusiveRun
 	flaky         []string
 }
@@ -138,6 +139,16 @@ func (r *report) take(e event) {
 		if test != nil && id == id.topLevel() {
 			r.finish(id, test, e)
 		}
+	}
+}
+
+// noteCommand takes the outcome of a command that is no test.
+func (r *report) noteCommand(name, output string, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.printf("---- %s\n%s", name, output)
+	if err != nil {
+		r.failures = append(r.failures, fmt.Sprintf("%s: %v\n%s", name, err, lastLines([]string{output})))
 	}
 }
 

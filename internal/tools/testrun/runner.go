@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sync/errgroup"
@@ -34,12 +35,16 @@ func (r *runner) run(ctx context.Context, m mode, patterns []string) error {
 	if err != nil {
 		return err
 	}
+	wholeTree := len(patterns) == 0
+	if m.takesTurns && wholeTree {
+		packages, r.report.waiting = takeTurn(packages, seedOfRun())
+	}
 	if m.usesMachine && slices.ContainsFunc(packages, testPackage.isSuite) {
 		if err := r.buildBinary(ctx); err != nil {
 			return err
 		}
 	}
-	for _, s := range m.plan(packages, len(patterns) == 0) {
+	for _, s := range m.plan(packages, wholeTree) {
 		if err := r.runStage(ctx, s); err != nil {
 			return err
 		}
@@ -55,7 +60,7 @@ func (r *runner) buildBinary(ctx context.Context) error {
 	r.report.printf("---- building dfs\n")
 	binary := filepath.Join(r.scratch.dir, "bin", "dfs")
 	r.env = append(r.env, "DFS_BINARY="+binary)
-	build := r.goCommand(ctx, "build", "-o", binary, "./cmd/dfs")
+	build := r.command(ctx, "go", "build", "-o", binary, "./cmd/dfs")
 	build.Stdout = os.Stdout
 	if err := build.Run(); err != nil {
 		return fmt.Errorf("building dfs: %w", err)
@@ -63,10 +68,10 @@ func (r *runner) buildBinary(ctx context.Context) error {
 	return nil
 }
 
-// goCommand returns a command in a process group of its own. So Ctrl-C reaches only this process, and the tests'
+// command returns a command in a process group of its own. So Ctrl-C reaches only this process, and the tests'
 // processes still have their parents when killProcesses looks for them.
-func (r *runner) goCommand(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "go", args...)
+func (r *runner) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = r.env
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -79,6 +84,11 @@ func (r *runner) goCommand(ctx context.Context, args ...string) *exec.Cmd {
 
 func (r *runner) runStage(ctx context.Context, s stage) error {
 	r.report.printf("---- %s\n", s.title)
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	if s.beside != nil {
+		beside.Go(func() { r.runBeside(ctx, s.beside) })
+	}
 	var running errgroup.Group
 	running.SetLimit(packagesAtOnce)
 	for _, j := range s.jobs {
@@ -87,9 +97,19 @@ func (r *runner) runStage(ctx context.Context, s stage) error {
 	return running.Wait()
 }
 
+// runBeside runs a command at the lowest priority, and reports its outcome.
+func (r *runner) runBeside(ctx context.Context, command []string) {
+	cmd := r.command(ctx, "nice", append([]string{"-n", "19"}, command...)...)
+	cmd.Stderr = nil
+	output, err := cmd.CombinedOutput()
+	if ctx.Err() == nil {
+		r.report.noteCommand(command[0], string(output), err)
+	}
+}
+
 // runJob returns no error for a failed test, because the report has that.
 func (r *runner) runJob(ctx context.Context, j job) error {
-	cmd := r.goCommand(ctx, slices.Concat([]string{"-C", j.module, "test", "-json"}, j.flags, j.packages)...)
+	cmd := r.command(ctx, "go", slices.Concat([]string{"-C", j.module, "test", "-json"}, j.flags, j.packages)...)
 	cmd.Env = slices.Concat(cmd.Env, j.env)
 	events, err := cmd.StdoutPipe()
 	if err != nil {
@@ -133,8 +153,13 @@ func (r *runner) repeatInconclusive(ctx context.Context, packages []testPackage)
 	return nil
 }
 
+// seedOfRun returns the seed that scripts/test.sh has taken from the commit, or that the user has chosen.
+func seedOfRun() uint64 {
+	seed, _ := strconv.ParseUint(os.Getenv(tier.SeedVariable), 10, 64) // tier.Seed refuses a bad one
+	return seed
+}
+
 // otherSeed returns the variable for a seed that lies far behind this run's, because a test may use consecutive seeds.
 func otherSeed() string {
-	seed, _ := strconv.ParseUint(os.Getenv(tier.SeedVariable), 10, 64)
-	return fmt.Sprintf("%s=%d", tier.SeedVariable, seed+1000)
+	return fmt.Sprintf("%s=%d", tier.SeedVariable, seedOfRun()+1000)
 }

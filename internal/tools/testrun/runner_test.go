@@ -7,17 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 )
 
 const samplePackage = "dfs/internal/tools/testrun/testdata/sample"
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func read(t *testing.T, path string) string {
 	t.Helper()
@@ -75,6 +71,14 @@ func TestLongRunRepeatsOnlyInconclusiveTests(t *testing.T) {
 	log, _ := lineAfter(r.report.flaky[0], "its log: ")
 	if kept := read(t, log); !strings.Contains(kept, "the state of the first run") {
 		t.Errorf("the kept log lacks the first run's output: %q", kept)
+	}
+}
+
+func TestCommandBesideAStageCanFailTheRun(t *testing.T) {
+	r := &runner{report: newReport(new(strings.Builder))}
+	must(t, r.runStage(t.Context(), stage{beside: []string{"sh", "-c", "echo a finding >&2; exit 1"}}))
+	if failures := r.report.failures; len(failures) != 1 || !strings.Contains(failures[0], "a finding") {
+		t.Errorf("failures: %q, want the command's", failures)
 	}
 }
 

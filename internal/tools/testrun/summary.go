@@ -22,7 +22,11 @@ type summaryOptions struct {
 // summarize ends the report, and returns whether the run has passed. The failures come last, because a cut log keeps
 // its end.
 func (r *report) summarize(o summaryOptions) (passed bool) {
-	if o.mode.budget > 0 {
+	if len(r.waiting) > 0 {
+		r.printf("---- %d long tests wait for their turn; make test-long ALL=1 runs them too\n", len(r.waiting))
+		r.printByPackage(r.waiting, len(r.waiting))
+	}
+	if o.mode.usesMachine {
 		r.printTimes(o.mode, o.took)
 	}
 	for _, line := range r.flaky {
@@ -60,7 +64,7 @@ func (r *report) printTimes(m mode, took time.Duration) {
 		r.printf("%6.0f s  %s\n", test.took.Seconds(), test.testID)
 	}
 	r.printf("---- make %s took %s\n", m.target, took.Round(time.Second))
-	if took > m.budget {
+	if m.budget > 0 && took > m.budget {
 		r.printf("WARNING: that is over its budget of %.0f minutes\n", m.budget.Minutes())
 	}
 }
@@ -69,21 +73,24 @@ func (r *report) printTimes(m mode, took time.Duration) {
 func (r *report) printLeftOut() (count int) {
 	for _, reason := range slices.Sorted(maps.Keys(r.leftOut)) {
 		r.printf("---- left out, because each %s\n", reason)
-		byPackage := map[string][]string{}
-		for _, id := range r.leftOut[reason] {
-			byPackage[id.pkg] = append(byPackage[id.pkg], cmp.Or(id.test, "all tests"))
-			count++
-		}
-		for _, pkg := range slices.Sorted(maps.Keys(byPackage)) {
-			r.printf("    %s: %s\n", pkg, abbreviate(byPackage[pkg]))
-		}
+		r.printByPackage(r.leftOut[reason], 3) // about one line
+		count += len(r.leftOut[reason])
 	}
 	return count
 }
 
-// abbreviate keeps a package's list of tests within about one line.
-func abbreviate(tests []string) string {
-	const namesShown = 3
+// printByPackage prints a line for each package, with at most namesShown of its tests.
+func (r *report) printByPackage(tests []testID, namesShown int) {
+	byPackage := map[string][]string{}
+	for _, id := range tests {
+		byPackage[id.pkg] = append(byPackage[id.pkg], cmp.Or(id.test, "all tests"))
+	}
+	for _, pkg := range slices.Sorted(maps.Keys(byPackage)) {
+		r.printf("    %s: %s\n", pkg, abbreviate(byPackage[pkg], namesShown))
+	}
+}
+
+func abbreviate(tests []string, namesShown int) string {
 	if len(tests) <= namesShown {
 		return strings.Join(tests, ", ")
 	}
