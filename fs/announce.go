@@ -94,12 +94,28 @@ func (ss *session) announceSetAttr(n *node, a SetAttr) {
 	}
 }
 
+// For dfs's own packages: SetEnding says why the handle will be released. The default is feed.Closed. It is a call of
+// its own, so that another program's wrapper of Release still sees each release.
+func (s *Server) SetEnding(id Handle, ending feed.Ending) {
+	if h, err := s.handles.get(id); err == nil {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.ending = ending
+	}
+}
+
+// abandon releases a handle that its writer has not closed. Nobody is left to hear of lost data.
+func (s *Server) abandon(ctx context.Context, id Handle) {
+	s.SetEnding(id, feed.Abandoned)
+	_ = s.Release(ctx, id)
+}
+
 // announceClose announces the release of a handle that was open for writing. The caller holds no lock.
-func (ss *session) announceClose(ctx context.Context, n *node) {
+func (ss *session) announceClose(n *node, ending feed.Ending) {
 	owesGap := n.owesGap.Swap(false)
 	in, at := n.in.Load(), n.at.Load()
 	isRemoved := in != nil && in.Nlink == 0
-	isComplete := !isRemoved && !feed.IsAbandoned(ctx)
+	isComplete := !isRemoved && ending == feed.Closed
 	if owesGap || isComplete && at == nil {
 		ss.announce(namelessGap)
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
 )
 
 // closeReapWait bounds how long Close goes on freeing unlinked files. The leader frees the rest, see Collector.
@@ -71,7 +70,7 @@ func (s *Server) markClosed(ss *session) {
 func (s *Server) releaseKernelFiles() {
 	s.handles.each(func(h *handle) {
 		if h.kernel {
-			_ = s.Release(feed.Abandoned(context.Background()), h.id) // nobody is left to hear of lost data
+			s.abandon(context.Background(), h.id)
 		}
 	})
 	for _, ino := range s.known.all() {

@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/fs/internal/pagecoherence"
@@ -27,25 +28,34 @@ type completeClerk struct {
 	lockserver.ReadingClerk
 	lockserver.FileLockKnower
 	lockPrefetcher
-	lockstate.Discarder
+	lockDiscarder
 }
 
-// adaptBackend adds a fallback for each method that the store or the clerk lacks.
+type (
+	lockDiscarder interface{ Discard(lockstate.FreedInode) }
+	announcer     interface{ Outbox() *feed.Outbox }
+)
+
+// adaptBackend adds a fallback for each method that the store or the clerk lacks. Only the parts of other
+// programs can lack one, because dfs passes its own through seam.Backend.
 func adaptBackend(be Backend) completeBackend {
 	c, b := be.Clerk, basicBackend{be.Clerk}
 	clerk := &completeClerk{c, compat.Or[lockserver.ReadingClerk](c, b), compat.Or[lockserver.FileLockKnower](c, b),
-		compat.Or[lockPrefetcher](c, b), compat.Or[lockstate.Discarder](c, lockstate.DiscardPort{})}
-	outbox := compat.Inside(compat.Or[compat.Outside[*feed.Outbox]](c, compat.Port[*feed.Outbox]{}))
+		compat.Or[lockPrefetcher](c, b), compat.Or[lockDiscarder](c, b)}
+	outbox := compat.Or[announcer](c, b).Outbox()
 	return completeBackend{be.Store, compat.Or[blockstore.HeadroomSource](be.Store, b), clerk, be.Log, outbox}
 }
 
-// basicBackend has no snapshots and prefetches nothing. An owner holds its file lock until it closes the file.
+// basicBackend has no snapshots. It prefetches, discards and announces nothing. An owner holds its file lock until it
+// closes the file.
 type basicBackend struct{ clerk lockserver.Clerk }
 
 func (basicBackend) Headroom() blockstore.Headroom                                  { return blockstore.Unlimited }
 func (basicBackend) SettleHeadroom(context.Context) error                           { return nil }
 func (basicBackend) HoldsFileLock(lockserver.LockID, uint64, bool) bool             { return true }
 func (basicBackend) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}
+func (basicBackend) Discard(lockstate.FreedInode)                                   {}
+func (basicBackend) Outbox() *feed.Outbox                                           { return nil }
 
 func (b basicBackend) AcquireReading(ctx context.Context, r lockserver.Request,
 	_ ...blockstore.ReadSpan) (*lockserver.Brought, error) {
@@ -93,5 +103,8 @@ func raiseInBackground(raiser SizeRaiser, ino Ino, size uint64) {
 		defer close(raised)
 		raiser.RaiseSize(ino, size)
 	}()
-	pagecoherence.Invalidation(raised).Await()
+	select {
+	case <-raised:
+	case <-time.After(pagecoherence.LockedWait):
+	}
 }

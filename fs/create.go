@@ -96,7 +96,7 @@ func (s *Server) Create(ctx context.Context, c *Caller, dir Ino, name string, mo
 		// A kernel takes the attributes of a CREATE without a look at their age, even if it knows the inode.
 		e.AttrCacheable = false
 		if e.Attr, err = s.uncachedAttr(ctx, e.Attr.Ino, pagecoherence.Forced); err != nil {
-			_ = s.Release(feed.Abandoned(ctx), id)
+			s.abandon(ctx, id)
 			id = 0
 		}
 		return e, id, info, err
@@ -178,7 +178,7 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 		return ss.answer(ctx, true)
 	})
 	if err != nil && m.id != 0 {
-		_ = s.Release(feed.Abandoned(ctx), m.id)
+		s.abandon(ctx, m.id)
 		m.id = 0
 	}
 	return m, err

@@ -10,6 +10,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 )
 
 // handle is an open file or directory.
@@ -33,6 +34,7 @@ type handle struct {
 	n      *node    // referenced while ss is the session
 	over   bool     // it was released: nothing is referenced or locked any more
 	lost   loss
+	ending feed.Ending
 	at     *entryAt // of the node of a session that ended
 	window readWindow
 	// owners are those that set a lock through it and may hold it still: flocks and open file description locks
@@ -347,7 +349,7 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 	}
 	s.dropLocks(h)
 	h.mu.Lock()
-	ss, n, lost := h.ss, h.n, h.lost
+	ss, n, lost, ending := h.ss, h.n, h.lost, h.ending
 	h.ss, h.n = nil, nil // the loss stays, for an fsync under way
 	h.mu.Unlock()
 	if n != nil {
@@ -357,7 +359,7 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 			ss.queue.Closed(h.ino)
 		}
 		if h.mayWrite() && lost == lossNone {
-			ss.announceClose(ctx, n)
+			ss.announceClose(n, ending)
 		}
 	}
 	if cur := s.cur.Load(); last && cur != nil {

@@ -154,7 +154,7 @@ func (ss *session) put(n *node) {
 			}
 			if in := v.in.Load(); in == freedInode {
 				// Inode numbers are never reused. The lock would only displace that of a file which still exists.
-				lockstate.Discard(ss.be.Clerk, v.ino, t.floor)
+				ss.be.Clerk.Discard(lockstate.FreedInode{Ino: v.ino, Index: t.floor})
 			} else if in != nil && v.kernel.AttrsOnly() {
 				t.attrsOnly.add(v.ino)
 			}

@@ -6,7 +6,6 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
 )
 
 // The calls through which a thin client's changes are done exactly once. replyCache has the protocol.
@@ -100,7 +99,7 @@ func (s *Server) OpenSession(ctx context.Context, who [16]byte, old Ino) (ino In
 		return ss.replies.retryIfEnded(ss.flushNode(ctx, n))
 	})
 	if err != nil && h != 0 {
-		_ = s.Release(feed.Abandoned(ctx), h)
+		s.abandon(ctx, h)
 		h = 0
 	}
 	return ino, generation, h, err

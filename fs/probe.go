@@ -4,22 +4,19 @@ import (
 	"context"
 
 	"dfs/fs/internal/pagecoherence"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 )
 
-type probePort = compat.Port[probe]
+// This file has the reads of a mount's replay. They check no permission and prefetch nothing.
 
-// probe has the reads of a mount's replay, which are no part of the API. They check no permission and prefetch nothing.
-type probe struct{ s *Server }
-
-// Find returns the inode behind a name, or 0 if the name or its directory is gone. Unlike Lookup, it leaves that inode's
-// lock with its writer.
-func (p probe) Find(ctx context.Context, dir Ino, name string) (ino Ino, err error) {
-	err = p.s.query(ctx, func(ss *session) error {
-		return ss.do1(ctx, shared(uint64(dir)), func(n *node) error {
+// For dfs's own packages: ProbeName returns the inode behind a name, or 0 if the name or its directory is gone. Unlike
+// Lookup, it leaves that inode's lock with its writer.
+func (s *Server) ProbeName(ctx context.Context, at feed.Place) (ino Ino, err error) {
+	err = s.query(ctx, func(ss *session) error {
+		return ss.do1(ctx, shared(at.Dir), func(n *node) error {
 			n.kernel.NoteNames()
-			e, err := ss.find(ctx, n, name)
+			e, err := ss.find(ctx, n, at.Name)
 			if err != nil {
 				return err
 			}
@@ -33,11 +30,11 @@ func (p probe) Find(ctx context.Context, dir Ino, name string) (ino Ino, err err
 	return ino, err
 }
 
-// Stat returns an inode's attributes. The kernel may take them from the reply to the request of ctx, without a timeout.
-// isSetAttr says that this request is a SETATTR. Errors: KindStale.
-func (p probe) Stat(ctx context.Context, ino Ino, isSetAttr bool) (Attr, error) {
-	if isSetAttr {
-		return p.s.uncachedAttr(ctx, ino, pagecoherence.Forced)
+// For dfs's own packages: ProbeAttr returns an inode's attributes. The kernel may take them from the reply to the
+// request of ctx, without a timeout. Errors: KindStale.
+func (s *Server) ProbeAttr(ctx context.Context, q feed.AttrQuery) (Attr, error) {
+	if q.IsSetAttr {
+		return s.uncachedAttr(ctx, Ino(q.Ino), pagecoherence.Forced)
 	}
-	return p.s.uncachedAttr(ctx, ino, pagecoherence.Watched)
+	return s.uncachedAttr(ctx, Ino(q.Ino), pagecoherence.Watched)
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/compat"
+	"dfs/internal/base/feed"
 	"dfs/lockserver"
 )
 
@@ -13,9 +13,9 @@ func TestProbeFindLeavesTheLockWithTheWriter(t *testing.T) {
 	withNotices(t, func(w *world, m *mount, ino Ino, _ Handle) {
 		gone := m.mustEntry(m.Mkdir(ctx, root, RootIno, "d", 0o755))
 		m.must(m.Rmdir(ctx, root, RootIno, "d"))
-		p := compat.Inside(w.mount(Options{}).Server)
+		p := w.mount(Options{})
 		for at, want := range map[entryAt]Ino{{1, "f"}: ino, {1, "d"}: 0, {uint64(gone), "f"}: 0} {
-			if got, err := p.Find(ctx, Ino(at.dir), at.name); got != want || err != nil {
+			if got, err := p.ProbeName(ctx, at.place()); got != want || err != nil {
 				m.t.Errorf("%v: got %d, %v, want %d", at, got, err, want)
 			}
 		}
@@ -28,9 +28,9 @@ func TestProbeFindLeavesTheLockWithTheWriter(t *testing.T) {
 func TestProbeStatDelaysOtherServersUntilItsReplyIsApplied(t *testing.T) {
 	withNotices(t, func(w *world, m *mount, ino Ino, h Handle) {
 		m.write(h, "data", 0)
-		p := compat.Inside(w.mount(Options{Invalidator: &sizeKernel{}}).Server)
+		p := w.mount(Options{Invalidator: &sizeKernel{}})
 		const starved = 500 * time.Millisecond
-		a, err := p.Stat(starvedFor(starved), ino, false)
+		a, err := p.ProbeAttr(starvedFor(starved), feed.AttrQuery{Ino: uint64(ino)})
 		m.must(err)
 		start := time.Now()
 		m.write(h, "more", 4)
@@ -39,7 +39,7 @@ func TestProbeStatDelaysOtherServersUntilItsReplyIsApplied(t *testing.T) {
 		}
 		m.must(m.Release(ctx, h))
 		m.must(m.Unlink(ctx, root, RootIno, "f"))
-		_, err = p.Stat(ctx, ino, false)
+		_, err = p.ProbeAttr(ctx, feed.AttrQuery{Ino: uint64(ino)})
 		want(m.t, "a removed file", err, syscall.ESTALE)
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"dfs/fs"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/feed"
 	"dfs/internal/fileserver/seam"
 	"dfs/internal/testing/fstest"
@@ -13,18 +12,12 @@ import (
 
 var (
 	_ seam.Store = (*fstest.Store)(nil)
-	_ seam.Clerk = announcingClerk{}
+	_ seam.Clerk = (*fstest.Clerk)(nil)
 )
-
-// announcingClerk adds an outbox to the fake clerk.
-type announcingClerk struct {
-	*fstest.Clerk
-	compat.Port[*feed.Outbox]
-}
 
 func TestCompleteBackendGetsNoFallback(t *testing.T) {
 	outbox := feed.NewOutbox(nil)
-	store, clerk := &struct{ seam.Store }{}, &struct{ seam.Clerk }{announcingClerk{Port: compat.NewPort(outbox)}}
+	store, clerk := &struct{ seam.Store }{}, &struct{ seam.Clerk }{&fstest.Clerk{Notices: outbox}}
 	be := fs.AdaptBackend(seam.Backend(store, clerk, nil))
 	if be.Room != store {
 		t.Error("the store's headroom is ignored")

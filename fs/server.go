@@ -11,7 +11,6 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/internal/stock"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
 	"dfs/lockserver"
@@ -42,8 +41,6 @@ type Backend struct {
 //	commit      reserve space, hand the operation to the log, swap the copies into the caches
 //	answer      the lease is looked at now; unlock; reply
 type Server struct {
-	probePort
-
 	opts  Options
 	calls kernelCalls
 	log   *slog.Logger
@@ -71,7 +68,6 @@ func New(opts Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{opts: opts, calls: adaptInvalidator(opts.Invalidator), log: opts.Logger, changed: make(chan struct{})}
-	s.probePort = compat.NewPort(probe{s})
 	s.handles.init()
 	s.initKernel()
 	return s, nil

@@ -369,11 +369,11 @@ func TestLocksOfFreedInodesAreDiscarded(t *testing.T) {
 	m := w.mount(Options{CacheInodes: 4})
 	var mu sync.Mutex
 	discarded := map[Ino]uint64{}
-	m.clerk.DiscardPort = lockstate.NewDiscardPort(func(ino, index uint64) {
+	m.clerk.OnDiscard = func(freed lockstate.FreedInode) {
 		mu.Lock()
 		defer mu.Unlock()
-		discarded[Ino(ino)] = index
-	})
+		discarded[Ino(freed.Ino)] = freed.Index
+	}
 	removed := files[0]
 	m.must(m.Unlink(ctx, root, removed.dir, removed.name))
 	m.must(m.SyncAll(ctx))

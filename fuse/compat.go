@@ -6,6 +6,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 )
 
 // completeFS is all that a mount calls. No field is nil.
@@ -18,6 +19,7 @@ type completeFS struct {
 	inodeChecker
 	mountSyncer
 	quotaReporter
+	endingSetter
 }
 
 // adaptFS adds a fallback for each method that f lacks.
@@ -26,7 +28,7 @@ func adaptFS(f fs.FileSystem) completeFS {
 	return completeFS{
 		f, compat.Or[fs.KernelIO](f, b), compat.Or[fs.NameHolder](f, b), compat.Or[fs.KernelVoider](f, b),
 		compat.Or[fs.ShrinkWatcher](f, b), compat.Or[inodeChecker](f, b), compat.Or[mountSyncer](f, b),
-		compat.Or[quotaReporter](f, b),
+		compat.Or[quotaReporter](f, b), compat.Or[endingSetter](f, b),
 	}
 }
 
@@ -37,6 +39,7 @@ func (basicFS) HoldNames(context.Context, fs.Ino, fs.Ino) (func(), error) { retu
 func (basicFS) VoidKernel()                                               {}
 func (basicFS) Shrunk(fs.Ino) bool                                        { return true }
 func (basicFS) Given(context.Context, fs.Ino) error                       { return nil }
+func (basicFS) SetEnding(fs.Handle, feed.Ending)                          {}
 
 // SyncMount makes Sync use an fsync of the root.
 func (basicFS) SyncMount(context.Context) error { return errors.Of(errors.KindNotSupported) }
@@ -49,6 +52,8 @@ func (b basicFS) WriteIO(ctx context.Context, h fs.Handle, data []byte, off uint
 	killPriv, atEnd bool) (uint64, error) {
 	return b.WriteAs(ctx, h, data, off, killPriv, atEnd)
 }
+
+type endingSetter interface{ SetEnding(fs.Handle, feed.Ending) }
 
 // quotaReporter reports space within the quotas around an inode.
 type quotaReporter interface {

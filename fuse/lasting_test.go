@@ -11,6 +11,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 )
 
 // namingFS is fakeFS whose names can be changed, with a directory "dir". It notes what is asked of it.
@@ -72,6 +73,7 @@ func (f *namingFS) Rename(context.Context, *fs.Caller, fs.Ino, string, fs.Ino, s
 	return f.did("change")
 }
 func (f *namingFS) Flush(context.Context, fs.Handle, uint64) error { return nil }
+func (f *namingFS) SetEnding(fs.Handle, feed.Ending)               {}
 func (f *namingFS) Release(context.Context, fs.Handle) error       { return nil }
 func (f *namingFS) OpenDir(context.Context, *fs.Caller, fs.Ino) (fs.Handle, error) {
 	return 8, f.did("open")

@@ -40,6 +40,7 @@ import (
 	"dfs/internal/base/boottime"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/replay"
 )
 
 // Options configures a mount.
@@ -75,6 +76,7 @@ type Options struct {
 	Trace bool
 	// Monitor records the requests for the dfs command. Other programs leave it nil.
 	Monitor *activity.Monitor
+	replay  *replay.Options // see SetReplay
 	// clock tells CLOCK_BOOTTIME; nil is the kernel's.
 	clock func() time.Duration
 	// without are gofuse.CAP_* flags that the kernel is taken not to offer, for tests.
@@ -83,8 +85,6 @@ type Options struct {
 	tracker func(*dcache.Registry) *renamerace.Tracker
 
 	Logger *slog.Logger
-
-	replayPort
 }
 
 // maxWrite is the size of the largest READ and WRITE, in bytes.

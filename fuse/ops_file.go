@@ -37,7 +37,8 @@ func (c *conn) Create(cancel <-chan struct{}, in *gofuse.CreateIn, name string, 
 	})
 	if err != nil {
 		if h != 0 {
-			_ = c.fs.Release(feed.Abandoned(r), h)
+			c.fs.SetEnding(h, feed.Abandoned)
+			_ = c.fs.Release(r, h)
 		}
 		return c.status(r, err)
 	}

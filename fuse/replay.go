@@ -6,15 +6,14 @@ import (
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/procfs"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/feed"
 	"dfs/internal/replay"
 )
 
 // This file tells package replay what the kernel has. replay_requests.go answers the helper.
 
-// replayPort turns the replay on. It is part of Options.
-type replayPort = compat.Port[*replay.Options]
+// For dfs's own packages: SetReplay turns the replay on, unless opt is nil.
+func (o *Options) SetReplay(opt *replay.Options) { o.replay = opt }
 
 // replaying is a connection's replay. Its zero value is off, and does nothing.
 type replaying struct{ *replay.Replayer }
@@ -23,7 +22,7 @@ func (p replaying) isOn() bool { return p.Replayer != nil }
 
 // startReplay must precede the first request.
 func (m *Mount) startReplay(ctx context.Context) {
-	if opt := compat.Inside(m.conn.opt.replayPort); opt != nil {
+	if opt := m.conn.opt.replay; opt != nil {
 		m.conn.replay.Replayer = replay.New(*opt, replayKernel{m.conn.cache, m.id})
 		m.loop.stage = m.conn.stage
 		go m.conn.replay.Run(ctx)

@@ -13,10 +13,8 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/boottime"
 	"dfs/internal/base/chans"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
-	"dfs/internal/base/lockstate"
 )
 
 // Transport finds the leader and opens a stream to it. The stream ends with
@@ -96,15 +94,14 @@ func (o *ClerkOptions) Validate() error {
 //
 // Lock order: mu alone. Holder, OnEpoch, transport are never called with it.
 type SessionClerk struct {
-	discardPort
-	outboxPort
-
 	o    ClerkOptions
 	t    Transport
 	stop context.CancelFunc
 	ctx  context.Context // ends with Close or the session
 	wg   sync.WaitGroup
 	wake chan struct{} // to the sender: out has something
+
+	outbox *feed.Outbox
 
 	leaseEnd atomic.Int64 // by Clock; 0: none
 
@@ -168,8 +165,7 @@ func NewClerk(t Transport, o ClerkOptions) (*SessionClerk, error) {
 	c.lease = leaseState{sent: map[uint64]time.Duration{}, changed: make(chan struct{})}
 	c.table.locks, c.table.early, c.table.habits = map[LockID]*clerkLock{}, map[LockID]struct{}{}, map[LockID]habit{}
 	c.files.init()
-	c.discardPort = lockstate.NewDiscardPort(c.discard)
-	c.outboxPort = compat.NewPort(feed.NewOutbox(func() { chans.Wake(c.wake) }))
+	c.outbox = feed.NewOutbox(func() { chans.Wake(c.wake) })
 	c.report = clerkReport{opened: time.Now(), waits: map[LockID]*lockWait{}}
 	return c, nil
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/retry"
@@ -130,9 +129,8 @@ func ctxFree(err error) bool {
 func (c *SessionClerk) attach(k *connection) error {
 	h := newHello(c.Session())
 	h.Name, h.TTL = c.o.Name, c.o.TTL
-	c.outbox().Obey(0) // until this leader demands notices; it publishes a gap for the time between
-	announces := compat.NewPort(feed.Announcement{Supported: true})
-	if err := k.stream.Send(&ClientMsg{Hello: h, announcementPort: announces}); err != nil {
+	c.outbox.Obey(0) // until this leader demands notices; it publishes a gap for the time between
+	if err := k.stream.Send(&ClientMsg{Hello: h, announcement: feed.Announcement{Supported: true}}); err != nil {
 		return err
 	}
 	m, err := k.stream.Recv()

@@ -92,7 +92,7 @@ func TestDiscardReleasesIdleLocksWithoutRevoke(t *testing.T) {
 		}
 		index := c.bump()
 		for _, ino := range []uint64{idle, pinned, unheld} {
-			lockstate.Discard(a, ino, index)
+			a.Discard(lockstate.FreedInode{Ino: ino, Index: index})
 		}
 		if a.Held(idle) != None || a.Held(pinned) != Exclusive {
 			t.Errorf("the idle lock has mode %d, the pinned one mode %d", a.Held(idle), a.Held(pinned))

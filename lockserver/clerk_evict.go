@@ -50,19 +50,18 @@ func (c *SessionClerk) evictExcess() {
 	chans.Wake(c.wake)
 }
 
-// discardPort gives SessionClerk's embedded field an unexported name.
-type discardPort = lockstate.DiscardPort
-
-// discard is the clerk's lockstate.DiscardFunc. It keeps a lock of an own range, which takes no memory.
-func (c *SessionClerk) discard(ino, index uint64) {
+// For dfs's own packages: Discard releases the lock of a freed inode without a revoke. The caller caches nothing of the
+// inode that could change, and does not have it open. A lock that is in use stays held. So does one of an own range,
+// which takes no memory.
+func (c *SessionClerk) Discard(freed lockstate.FreedInode) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := c.table.find(LockID(ino))
+	l := c.table.find(LockID(freed.Ino))
 	if l == nil || l.number == 0 || l.mode == None || l.inUse() || c.refusedLocked() != nil {
 		return
 	}
 	l.evicted = true
-	c.releasedLocked(l, None, index, false)
+	c.releasedLocked(l, None, freed.Index, false)
 }
 
 // inUse reports whether the lock is pinned, awaited or being revoked.

@@ -3,42 +3,34 @@ package lockserver
 import (
 	"slices"
 
-	"dfs/internal/base/compat"
 	"dfs/internal/base/feed"
 )
 
-// The feed is no part of the API, so the released types have it behind ports.
-type (
-	announcementPort = compat.Port[feed.Announcement] // of ClientMsg
-	demandPort       = compat.Port[feed.Demand]       // of ServerMsg
-	outboxPort       = compat.Port[*feed.Outbox]      // of SessionClerk
-	publisherPort    = compat.Port[publisher]         // of Server
-)
-
-func (c *SessionClerk) outbox() *feed.Outbox { return compat.Inside(c.outboxPort) }
+// For dfs's own packages: Outbox returns the queue into which the session's file server puts its notices.
+func (c *SessionClerk) Outbox() *feed.Outbox { return c.outbox }
 
 // obeyLocked takes the leader's demand, if its message has one.
 func (c *SessionClerk) obeyLocked(m *ServerMsg) {
-	if demand := compat.Inside(m.demandPort); demand != 0 {
-		c.outbox().Obey(demand)
-		c.out.announcementPort = compat.NewPort(feed.Announcement{Obeyed: demand})
+	if m.demand != 0 {
+		c.outbox.Obey(m.demand)
+		c.out.announcement = feed.Announcement{Obeyed: m.demand}
 	}
 }
 
 // announce sends the notices. The caller has collected m, and sends it next. So the leader has the notice of a change
 // before the release that lets another session build on that change.
 func (c *SessionClerk) announce(stream ClientStream, m *ClientMsg) error {
-	if compat.Inside(m.announcementPort).Obeyed != 0 {
-		if err := stream.Send(&ClientMsg{announcementPort: m.announcementPort}); err != nil {
+	if m.announcement.Obeyed != 0 {
+		if err := stream.Send(&ClientMsg{announcement: m.announcement}); err != nil {
 			return err
 		}
 	}
-	take := c.outbox().Take
+	take := c.outbox.Take
 	if m.End != nil {
-		take = c.outbox().TakeAll
+		take = c.outbox.TakeAll
 	}
 	for notices := range slices.Chunk(take(), feed.BatchMax) {
-		if err := stream.Send(&ClientMsg{announcementPort: compat.NewPort(feed.Announcement{Notices: notices})}); err != nil {
+		if err := stream.Send(&ClientMsg{announcement: feed.Announcement{Notices: notices}}); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 )
@@ -26,7 +25,7 @@ func subscribe(t *testing.T, s *Server) subscriber {
 	t.Helper()
 	ctx, leave := context.WithCancel(t.Context())
 	queue := feed.NewQueue("full")
-	ctx, err := compat.Inside(s).Subscribe(ctx, queue)
+	ctx, err := s.Subscribe(ctx, queue)
 	if err != nil {
 		t.Error(err)
 	}
@@ -47,7 +46,7 @@ func (s subscriber) want(want ...string) {
 }
 
 func (k *client) change(kind feed.Kind, name string) {
-	k.outbox().Add(feed.Notice{Kind: kind, Ino: 2, At: feed.Place{Dir: 1, Name: name}})
+	k.outbox.Add(feed.Notice{Kind: kind, Ino: 2, At: feed.Place{Dir: 1, Name: name}})
 }
 
 // withFeed starts with a session and a subscriber at the first of two nodes.
@@ -63,7 +62,7 @@ func TestFeedSendsOnlyForSubscribers(t *testing.T) {
 		a := c.client(ClerkOptions{})
 		var sent atomic.Int32
 		count := func(m *ClientMsg) bool {
-			sent.Add(int32(len(compat.Inside(m).Notices)))
+			sent.Add(int32(len(m.announcement.Notices)))
 			return true
 		}
 		a.link.set(func(k *link) { k.onUp = count })
@@ -115,7 +114,7 @@ func TestFeedHasNoGapForANewOrClosedSession(t *testing.T) {
 func TestFeedCorrectsNames(t *testing.T) {
 	withFeed(t, func(_ *testing.T, _ *fakeCluster, a *client, s subscriber) {
 		from, to := feed.Place{Dir: 1, Name: "a"}, feed.Place{Dir: 1, Name: "b"}
-		a.outbox().Add(feed.Notice{Kind: feed.Move, Ino: 2, At: from, To: to})
+		a.outbox.Add(feed.Notice{Kind: feed.Move, Ino: 2, At: from, To: to})
 		a.change(feed.CloseWrite, "a")
 		a.change(feed.Delete, "b")
 		a.change(feed.CloseWrite, "a")
@@ -166,14 +165,14 @@ func TestFeedGapFollowsALateSession(t *testing.T) {
 func TestFeedEndsWithItsLeader(t *testing.T) {
 	withFeed(t, func(t *testing.T, c *fakeCluster, a *client, s subscriber) {
 		next := c.nodes[1].server
-		if _, err := compat.Inside(next).Subscribe(t.Context(), s.queue); !errors.Is(err, errors.KindNotLeader) {
+		if _, err := next.Subscribe(t.Context(), s.queue); !errors.Is(err, errors.KindNotLeader) {
 			t.Errorf("a follower: %v", err)
 		}
 		c.elect(c.nodes[1])
 		synctest.Wait()
 		a.must(1, Shared)
-		if s.ctx.Err() == nil || a.outbox().IsOn() {
-			t.Errorf("the subscription: %v; the outbox is on: %v", s.ctx.Err(), a.outbox().IsOn())
+		if s.ctx.Err() == nil || a.outbox.IsOn() {
+			t.Errorf("the subscription: %v; the outbox is on: %v", s.ctx.Err(), a.outbox.IsOn())
 		}
 		s = subscribe(t, next)
 		a.change(feed.Create, "a")
@@ -185,7 +184,7 @@ func TestFeedNamesAnOldSessionAndDoesNotWait(t *testing.T) {
 	sim(t, 1, func(t *testing.T, c *fakeCluster) {
 		old, _ := c.client(ClerkOptions{}), c.client(ClerkOptions{})
 		withoutFeed := func(m *ClientMsg) bool {
-			m.announcementPort = announcementPort{}
+			m.announcement = feed.Announcement{}
 			return true
 		}
 		old.link.set(func(k *link) { k.onUp = withoutFeed })
@@ -211,7 +210,7 @@ func TestFeedLimitsItsSubscribers(t *testing.T) {
 		for range subscribersMax - 1 {
 			subscribe(t, server)
 		}
-		if _, err := compat.Inside(server).Subscribe(t.Context(), feed.NewQueue("")); !errors.Is(err, errors.KindBusy) {
+		if _, err := server.Subscribe(t.Context(), feed.NewQueue("")); !errors.Is(err, errors.KindBusy) {
 			t.Errorf("beyond the limit: %v", err)
 		}
 		s.leave()

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 )
 
@@ -107,8 +107,14 @@ type ClientMsg struct {
 
 	Prefetches []Prefetch // only to a leader whose Welcome offers them
 
-	announcementPort
+	announcement feed.Announcement
 }
+
+// For dfs's own packages: Announcement returns what m says about the feed.
+func (m *ClientMsg) Announcement() feed.Announcement { return m.announcement }
+
+// For dfs's own packages: SetAnnouncement sets what m says about the feed.
+func (m *ClientMsg) SetAnnouncement(a feed.Announcement) { m.announcement = a }
 
 // Prefetch asks for those of the locks that can be granted without a revoke or a wait.
 type Prefetch struct {
@@ -173,8 +179,14 @@ type ServerMsg struct {
 
 	Prefetched uint64 // the newest Prefetch whose grants have all been sent, 0 none
 
-	demandPort
+	demand feed.Demand
 }
+
+// For dfs's own packages: Demand returns the leader's demand for notices, or 0 if m has none.
+func (m *ServerMsg) Demand() feed.Demand { return m.demand }
+
+// For dfs's own packages: SetDemand sets the leader's demand for notices.
+func (m *ServerMsg) SetDemand(d feed.Demand) { m.demand = d }
 
 // Limits of one message; a stream that sends more is refused.
 const (
@@ -184,7 +196,7 @@ const (
 
 func (m *ClientMsg) validate() error {
 	items := len(m.Releases) + len(m.Acquires) + len(m.Files) + len(m.Reads)
-	items += len(compat.Inside(m.announcementPort).Notices)
+	items += len(m.announcement.Notices)
 	if c := m.Claims; c != nil {
 		items += len(c.Locks) + len(c.Given) + len(c.Files)
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 )
@@ -64,8 +63,6 @@ func (o *Options) lease(asked time.Duration) time.Duration {
 // Lock order: mu, then whatever Proposer.View takes. Nothing is proposed, sent or
 // waited for with mu held.
 type Server struct {
-	publisherPort
-
 	p blockstore.Proposer
 	o Options
 
@@ -79,9 +76,7 @@ func NewServer(p blockstore.Proposer, o Options) (*Server, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{p: p, o: o}
-	s.publisherPort = compat.NewPort(publisher{s})
-	return s, nil
+	return &Server{p: p, o: o}, nil
 }
 
 // Run follows the leadership of this node until ctx ends, and returns when

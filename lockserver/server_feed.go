@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/retry"
@@ -34,13 +33,10 @@ type sessionFeed struct {
 	isComplete bool        // the session has sent its last notice, or its gap is published
 }
 
-// publisher is the subscribers' access to a Server.
-type publisher struct{ s *Server }
-
-// Subscribe fills q until ctx or the reign ends, which ends the returned context. It returns once each later change will
-// have a notice or a gap.
-func (p publisher) Subscribe(ctx context.Context, q *feed.Queue) (context.Context, error) {
-	r, err := p.add(q)
+// For dfs's own packages: Subscribe fills q until ctx or the reign ends, which ends the returned context. It returns
+// once each later change will have a notice or a gap.
+func (s *Server) Subscribe(ctx context.Context, q *feed.Queue) (context.Context, error) {
+	r, err := s.addSubscriber(q)
 	if err != nil {
 		return nil, err
 	}
@@ -68,10 +64,10 @@ func (p publisher) Subscribe(ctx context.Context, q *feed.Queue) (context.Contex
 	return subscribed, nil
 }
 
-func (p publisher) add(q *feed.Queue) (*reign, error) {
-	p.s.mu.Lock()
-	defer p.s.mu.Unlock()
-	r := p.s.reign
+func (s *Server) addSubscriber(q *feed.Queue) (*reign, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.reign
 	switch {
 	case r == nil:
 		return nil, errNotLeader()
@@ -142,7 +138,7 @@ func (st *serverStream) sendDemand() {
 		s.feed.isNew = false
 		s.feed.obeyed = st.r.feed.demand
 	}
-	st.out.demandPort = compat.NewPort(st.r.feed.demand)
+	st.out.demand = st.r.feed.demand
 	st.queued()
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/chans"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 )
 
@@ -274,7 +273,7 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 		st.requestSync()
 		st.sendDemand()
 	}
-	st.takeAnnouncement(compat.Inside(m.announcementPort))
+	st.takeAnnouncement(m.announcement)
 	if m.Synced != 0 {
 		st.noteSynced(m.Synced)
 	}
@@ -384,7 +383,7 @@ func sendPieces(stream ServerStream, m *ServerMsg) error {
 			piece.Files, m.Files = split(m.Files)
 			more = len(m.Revokes)+len(m.Files) > 0
 		}
-		hasNumber := piece.Seen+piece.Renewed+piece.Sync+piece.Prefetched > 0 || compat.Inside(piece.demandPort) != 0
+		hasNumber := piece.Seen+piece.Renewed+piece.Sync+piece.Prefetched > 0 || piece.demand != 0
 		if piece.Claimed != nil || hasNumber || len(piece.Grants)+len(piece.Revokes)+len(piece.Files) > 0 {
 			if err := stream.Send(&piece); err != nil {
 				return err

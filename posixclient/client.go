@@ -28,9 +28,11 @@
 package posixclient
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
 	"os"
+	"sync"
 	"syscall"
 	"time"
 
@@ -64,8 +66,6 @@ type Options struct {
 
 // Client is a connection to a cluster.
 type Client struct {
-	port //nolint:unused // compat.Inside uses it through an interface
-
 	conn     *fileconn.Conn
 	opt      Options
 	ctx      context.Context
@@ -83,7 +83,19 @@ func Dial(ctx context.Context, addrs []string, opt Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return internals{}.Dial(ctx, target, opt, fileconn.Unrestricted())
+	return opt.Dial(ctx, target, fileconn.Unrestricted())
+}
+
+// For dfs's own packages: Dial connects to a resolved target, so it ignores opt.Config. Until Close, the client keeps
+// the target's certificate and member list current.
+func (opt Options) Dial(ctx context.Context, target *config.Target, connOpt fileconn.Options) (*Client, error) {
+	opt.Wait = cmp.Or(opt.Wait, 30*time.Second)
+	connOpt.MembersChanged = target.RememberMembers
+	conn, err := fileconn.DialWith(ctx, target.Addrs, opt.Wait, target.Dial, connOpt)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{conn: conn, opt: opt, ctx: context.Background(), unfollow: sync.OnceFunc(target.Follow())}, nil
 }
 
 // ParseAddrs splits a CLUSTER argument.

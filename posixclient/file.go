@@ -15,8 +15,6 @@ import (
 // File is an open file or directory. It survives the failure of the node it
 // was opened on: it is opened again on another, by inode number.
 type File struct {
-	streamPort
-
 	c     *Client
 	path  string
 	open  *fileconn.Open

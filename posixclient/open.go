@@ -5,7 +5,6 @@ import (
 	"os"
 	"syscall"
 
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/oflag"
 	"dfs/internal/client/fileconn"
@@ -35,9 +34,7 @@ func (c *Client) Open(path string, flags int, perm os.FileMode) (*File, error) {
 // fileOf is a File of an inode, open nowhere yet.
 func (c *Client) fileOf(path string, flags uint32, ino uint64, dir bool) *File {
 	o := c.conn.NewOpen(ino, flags, dir, c.caller())
-	f := &File{c: c, path: path, open: o, flags: o.Flags(), dir: dir, position: fileconn.NewGate(), owner: o.Wanted()}
-	f.streamPort = compat.NewPort[fileconn.StreamTarget](streamTarget{f})
-	return f
+	return &File{c: c, path: path, open: o, flags: o.Flags(), dir: dir, position: fileconn.NewGate(), owner: o.Wanted()}
 }
 
 func (c *Client) open(path string, flags uint32, perm os.FileMode) (*File, error) {

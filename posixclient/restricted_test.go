@@ -14,7 +14,7 @@ func TestRestrictedRootMakesNoPrivilegedFile(t *testing.T) {
 	const setUID = 0o755 | os.ModeSetuid
 	w := newWorld(t, 2, filerpc.Options{})
 	root := w.client()
-	c, err := internals{}.Dial(t.Context(), &config.Target{Addrs: w.addrs()}, Options{}, fileconn.Options{Ticket: fileconn.NoTicket})
+	c, err := Options{}.Dial(t.Context(), &config.Target{Addrs: w.addrs()}, fileconn.Options{Ticket: fileconn.NoTicket})
 	must(t, err)
 	defer func() { _ = c.Close() }()
 	c.conn.Leave() // the restrictions hold on the next node

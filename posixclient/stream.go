@@ -4,18 +4,14 @@ import (
 	"context"
 	"syscall"
 
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 
-// streamPort gives File's embedded field an unexported name.
-type streamPort = compat.Port[fileconn.StreamTarget]
+// For dfs's own packages: StreamTarget returns f as a fileconn.Stream writes it.
+func (f *File) StreamTarget() fileconn.StreamTarget { return streamTarget{f} }
 
-var _ fileconn.Streamable = (*File)(nil)
-
-// streamTarget is a File as a fileconn.StreamTarget.
 type streamTarget struct{ *File }
 
 func (f streamTarget) Size() (int64, error) {

@@ -122,7 +122,7 @@ func TestStreamLeavesAPrefix(t *testing.T) {
 				client = w.client()
 			}
 
-			stream := fileconn.NewStream(open(t, client.WithContext(ctx), "/f", os.O_WRONLY|os.O_CREATE), 0)
+			stream := fileconn.NewStream(open(t, client.WithContext(ctx), "/f", os.O_WRONLY|os.O_CREATE).StreamTarget(), 0)
 			_, _ = stream.Write(data) // Flush repeats the error
 			want(t, "the stream", stream.Flush(), c.errno)
 			got := []byte(content(t, reader, "/f"))

@@ -167,3 +167,13 @@ func (f *File) readVirtualDir(n int) ([]os.DirEntry, error) {
 	}
 	return list, nil
 }
+
+// For dfs's own packages: ParentOf returns the attributes of a directory's parent, in the view of f. It needs the
+// permission to search dir.
+func (f *File) ParentOf(dir uint64) (*filepb.Attr, error) {
+	if f.c.view == virtualView {
+		return nil, pathError("lookup", f.path, errors.Of(errors.KindInvalid))
+	}
+	attr, err := f.c.lookup(dir, "..")
+	return attr, pathError("lookup", f.path, err)
+}

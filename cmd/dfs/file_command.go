@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/auth/pki"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
@@ -147,7 +146,7 @@ func dialFiles(ctx context.Context, target *config.Target, wait time.Duration, a
 			stop()
 		}
 	}()
-	client, err := compat.Inside(new(posixclient.Client)).Dial(dialing, target, opt, connOpt)
+	client, err := opt.Dial(dialing, target, connOpt)
 	if err == nil {
 		return client.WithContext(ctx), nil
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/fs/filerpc"
-	"dfs/internal/base/compat"
 	"dfs/internal/fileserver/mounting"
 	"dfs/internal/ops/household"
 	"dfs/internal/serve/p9d"
@@ -84,7 +83,7 @@ func newServe9PCommand() *cobra.Command {
 		return nil
 	}
 	run := func(ctx context.Context) (err error) {
-		remote, err := compat.Inside(new(filerpc.Remote)).Dial(ctx, s.target.Addrs, s.wait, s.target.Dial, s.connOptions())
+		remote, err := new(filerpc.Remote).Dial(ctx, s.target.Addrs, s.wait, s.target.Dial, s.connOptions())
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 )
 
 // snapshotSource is the snapshots of the served file system. No field is nil.
@@ -53,4 +54,15 @@ func statFSAt(ctx context.Context, f FileSystem, c *fs.Caller, ino fs.Ino) (fs.S
 		return q.StatFSAt(ctx, c, ino)
 	}
 	return f.StatFS(ctx)
+}
+
+type endingSetter interface{ SetEnding(fs.Handle, feed.Ending) }
+
+var _ endingSetter = (*fs.Server)(nil)
+
+// markAbandoned precedes the release of a handle that its client has not closed.
+func markAbandoned(f FileSystem, h fs.Handle) {
+	if e, ok := f.(endingSetter); ok {
+		e.SetEnding(h, feed.Abandoned)
+	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/net/cluster"
@@ -25,8 +24,6 @@ import (
 // What was open on a node that died is open on the next: a file that lost its name meanwhile, if somebody has it open in
 // time. A descriptor with a file lock fails then (EIO), because the lock is lost.
 type Remote struct {
-	dialPort //nolint:unused // compat.Inside uses it through an interface
-
 	conn *fileconn.Conn
 	view blockstore.View
 
@@ -47,22 +44,18 @@ func DialRemote(ctx context.Context, addrs []string, wait time.Duration) (*Remot
 func DialRemoteWith(ctx context.Context, addrs []string, wait time.Duration,
 	dial func(ctx context.Context, addr string) (net.Conn, error),
 ) (*Remote, error) {
-	return dialer{}.Dial(ctx, addrs, wait, dial, fileconn.Unrestricted())
+	return new(Remote).Dial(ctx, addrs, wait, dial, fileconn.Unrestricted())
 }
 
-// dialPort gives Remote's embedded field an unexported name.
-type dialPort = compat.Port[dialer] //nolint:unused // embedded in Remote
-
-type dialer struct{}
-
-// Dial is DialRemoteWith with options.
-func (dialer) Dial(ctx context.Context, addrs []string, wait time.Duration, dial cluster.Dialer, opt fileconn.Options,
-) (*Remote, error) {
+// For dfs's own packages: Dial is DialRemoteWith with options. It connects r, which must be new, and returns it.
+func (r *Remote) Dial(ctx context.Context, addrs []string, wait time.Duration, dial cluster.Dialer,
+	opt fileconn.Options) (*Remote, error) {
 	conn, err := fileconn.DialWith(ctx, addrs, wait, dial, opt)
 	if err != nil {
 		return nil, err
 	}
-	return &Remote{conn: conn, table: map[fs.Handle]*fileconn.Open{}}, nil
+	r.conn, r.table = conn, map[fs.Handle]*fileconn.Open{}
+	return r, nil
 }
 
 // Close gives the connection up. There is nothing to flush, so it does not fail.

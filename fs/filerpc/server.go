@@ -29,7 +29,6 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fair"
-	"dfs/internal/base/feed"
 	"dfs/internal/net/answers"
 	"dfs/internal/wire/filepb"
 )
@@ -387,9 +386,12 @@ func (s *Server) release(open []*handle) {
 	if len(open) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(feed.Abandoned(context.Background()), releaseWait)
+	ctx, cancel := context.WithTimeout(context.Background(), releaseWait)
 	defer cancel()
 	for _, h := range open {
+		if h.live() {
+			markAbandoned(s.fs, h.h)
+		}
 		if err := s.closeHandle(ctx, h); err != nil {
 			s.opt.Logger.Warn("filerpc: closing a file of a client that is gone", "error", err)
 		}

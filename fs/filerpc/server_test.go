@@ -20,7 +20,6 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 	"dfs/internal/net/answers"
@@ -72,10 +71,8 @@ func serve(t *testing.T, opt filerpc.Options) *service {
 	must(t, err)
 	store := s.disk.Open()
 	s.outbox = feed.NewOutbox(func() {})
-	clerk := struct {
-		*fstest.Clerk
-		compat.Port[*feed.Outbox]
-	}{s.locks.NewClerk(store, s.files), compat.NewPort(s.outbox)}
+	clerk := s.locks.NewClerk(store, s.files)
+	clerk.Notices = s.outbox
 	log, err := wal.NewWriter(store, wal.Options{})
 	must(t, err)
 	must(t, s.files.Attach(ctx, fs.Backend{Store: store, Clerk: clerk, Log: log}))

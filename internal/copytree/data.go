@@ -42,7 +42,7 @@ func (c *copier) copyFile(from, to Path, info os.FileInfo) error {
 	case holdsHoles && isSparse(info):
 		err = t.copySparse()
 	case holdsHoles && streams && info.Size() > 2*fileconn.ChunkBytes:
-		err = t.copyStream(fileconn.NewStream(remote, 0))
+		err = t.copyStream(fileconn.NewStream(remote.StreamTarget(), 0))
 	default:
 		_, err = t.copyUpTo(math.MaxInt64)
 	}

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"dfs/internal/auth/account"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/base/throttle"
@@ -227,8 +226,7 @@ func (a *Accounts) connect(ctx context.Context, grant *accountpb.Login) (*login,
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	target := &config.Target{Addrs: a.addresses(), Dial: a.target.Dial} // without Config: the share renews the certificate
-	files, err := compat.Inside(new(posixclient.Client)).Dial(dialing, target,
-		posixclient.Options{Umask: accountUmask, Wait: a.leader.Wait},
+	files, err := posixclient.Options{Umask: accountUmask, Wait: a.leader.Wait}.Dial(dialing, target,
 		fileconn.Options{Ticket: grant.GetTicket(), Allow: a.allow, Name: "share of " + grant.GetName()})
 	if err != nil {
 		return nil, loginError(err) // the account may have changed since the grant

@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/compat"
 	"dfs/internal/client/fileconn"
 )
 
@@ -28,7 +27,7 @@ type slowFile struct {
 }
 
 func (f *slowFile) writer(buffers *Buffers) *Writer {
-	return buffers.NewWriter(compat.NewPort[fileconn.StreamTarget](f))
+	return buffers.NewWriter(f)
 }
 
 func (f *slowFile) WriteAt(p []byte, off int64) (int, error) {
@@ -206,7 +205,7 @@ func TestFastWritersLeaveBuffersToOthers(t *testing.T) {
 			buffers, file := NewBuffers(), discardingFile{make(chan struct{})}
 			var uploads sync.WaitGroup
 			for range writers {
-				uploads.Go(func() { _ = upload(buffers.NewWriter(compat.NewPort[fileconn.StreamTarget](file)), data, 0) })
+				uploads.Go(func() { _ = upload(buffers.NewWriter(file), data, 0) })
 			}
 			for range 12 * writers { // the queues grow with each commit
 				synctest.Wait()

@@ -19,7 +19,7 @@ type Writer struct {
 }
 
 // NewWriter returns a Writer. The caller must call Flush at the end.
-func (b *Buffers) NewWriter(file fileconn.Streamable) *Writer {
+func (b *Buffers) NewWriter(file fileconn.StreamTarget) *Writer {
 	return &Writer{stream: b.chunks.NewStream(file, 0)}
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 	"dfs/internal/client/feedconn"
@@ -71,7 +70,7 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 			Floor: c.Floor, Done: c.Done,
 		}
 	}
-	if a := compat.Inside(m); a.Supported || a.Obeyed != 0 || len(a.Notices) > 0 {
+	if a := m.Announcement(); a.Supported || a.Obeyed != 0 || len(a.Notices) > 0 {
 		w.Announcement = &lockpb.Announcement{Supported: a.Supported, Obeyed: uint64(a.Obeyed), Notices: feedconn.ToWire(a.Notices)}
 	}
 	if m.End != nil {
@@ -121,7 +120,7 @@ func clientFromWire(w *lockpb.ClientMessage) (*ls.ClientMsg, error) {
 		}
 	}
 	if a := w.Announcement; a != nil {
-		compat.SetInside(m, feed.Announcement{Supported: a.Supported, Obeyed: feed.Demand(a.Obeyed),
+		m.SetAnnouncement(feed.Announcement{Supported: a.Supported, Obeyed: feed.Demand(a.Obeyed),
 			Notices: feedconn.FromWire(a.Notices)})
 	}
 	if w.End != nil {
@@ -147,7 +146,7 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 		Recall:     m.Recall,
 		EndGrants:  m.EndGrants,
 		Prefetched: m.Prefetched,
-		Demand:     uint64(compat.Inside(m)),
+		Demand:     uint64(m.Demand()),
 		Grants: each(m.Grants, func(g ls.Grant) *lockpb.Grant {
 			return &lockpb.Grant{Id: uint64(g.ID), Number: g.Number, Mode: lockpb.Mode(g.Mode), MinIndex: g.MinIndex, Open: g.Open}
 		}),
@@ -197,7 +196,7 @@ func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 		}
 		return out
 	})
-	compat.SetInside(m, feed.Demand(w.Demand))
+	m.SetDemand(feed.Demand(w.Demand))
 	if w.Welcome != nil {
 		m.Welcome = &ls.Welcome{Writer: blockstore.WriterID(w.Welcome.Writer), TTL: duration(w.Welcome.TtlMilli), Prefetch: w.Welcome.Prefetch}
 	}

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"dfs/blockstore"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/base/stats"
@@ -110,14 +109,14 @@ func FuzzClientMessage(f *testing.F) {
 func TestFeedSurvivesTheWire(t *testing.T) {
 	for _, a := range []feed.Announcement{{Supported: true}, {Obeyed: 3}, {Notices: []feed.Notice{feed.NewGap("full")}}} {
 		m := &ls.ClientMsg{}
-		compat.SetInside(m, a)
+		m.SetAnnouncement(a)
 		if got, err := clientFromWire(clientToWire(m)); err != nil || !reflect.DeepEqual(got, m) {
 			t.Errorf("%+v came back as %+v, %v", m, got, err)
 		}
 	}
 	m := &ls.ServerMsg{}
-	compat.SetInside(m, feed.Demand(3))
-	if got := compat.Inside(serverFromWire(serverToWire(m))); got != 3 {
+	m.SetDemand(3)
+	if got := serverFromWire(serverToWire(m)).Demand(); got != 3 {
 		t.Errorf("the demand came back as %d", got)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"dfs/internal/auth/account"
-	"dfs/internal/base/compat"
 	"dfs/internal/client/accountrpc"
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
@@ -58,7 +57,7 @@ func (c certificate) files(t *testing.T, ticket string) *posixclient.Client {
 	opt := fileconn.Unrestricted()
 	opt.Ticket = cmp.Or(ticket, fileconn.NoTicket)
 	target := &config.Target{Addrs: c.target.Addrs, Dial: c.target.Dial}
-	files, err := compat.Inside(new(posixclient.Client)).Dial(t.Context(), target, posixclient.Options{}, opt)
+	files, err := posixclient.Options{}.Dial(t.Context(), target, opt)
 	must(t, err)
 	t.Cleanup(func() { _ = files.Close() })
 	return files

@@ -1,5 +1,4 @@
-// Package compat keeps the released API small. It serves the files named compat.go, which adapt a released interface to
-// all that a layer calls, and it hides the internal parts of released types.
+// Package compat serves the files named compat.go, which adapt a released interface to all that a layer calls.
 package compat
 
 // Or returns v if it implements the interface T, and otherwise fallback.

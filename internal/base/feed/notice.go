@@ -114,3 +114,9 @@ const (
 func (p Place) IsTemporary() bool {
 	return strings.HasPrefix(p.Name, BesidePrefix) || strings.HasPrefix(p.Name, UnfinishedPrefix)
 }
+
+// AttrQuery asks for the attributes with which a mount replies to its kernel while it replays a notice.
+type AttrQuery struct {
+	Ino       uint64
+	IsSetAttr bool // the kernel's request is a SETATTR
+}

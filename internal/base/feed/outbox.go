@@ -1,7 +1,6 @@
 package feed
 
 import (
-	"context"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -123,13 +122,13 @@ func (o *Outbox) TakeAll() []Notice {
 	return o.Take()
 }
 
-type abandonedKey struct{}
+// Ending says why a file's handle is released.
+type Ending int
 
-// Abandoned marks the context of a release for which the file's writer has not asked. Such a release announces no
-// CloseWrite, because the file may be incomplete: a thin client, for one, continues to write through another node.
-func Abandoned(ctx context.Context) context.Context {
-	return context.WithValue(ctx, abandonedKey{}, true)
-}
-
-// IsAbandoned reports whether ctx comes from Abandoned.
-func IsAbandoned(ctx context.Context) bool { return ctx.Value(abandonedKey{}) != nil }
+const (
+	// Closed means that the file's writer has asked for the release.
+	Closed Ending = iota
+	// Abandoned means that the writer has not asked. Such a release announces no CloseWrite, because the file may be
+	// incomplete: a thin client, for one, continues to write through another node.
+	Abandoned
+)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
-	"dfs/internal/base/compat"
 )
 
 const (
@@ -27,9 +26,6 @@ type StreamTarget interface {
 	// Size returns the file's length.
 	Size() (int64, error)
 }
-
-// Streamable is a file with a Port to its StreamTarget, such as a *posixclient.File.
-type Streamable = compat.Outside[StreamTarget]
 
 // Stream gathers consecutive writes into chunks, and keeps several in flight. Whatever fails, the process included, the
 // file gains a prefix of the stream, unless somebody else extends it between two calls of Flush.
@@ -67,11 +63,11 @@ type chunk struct {
 }
 
 // NewStream starts a stream at off, with buffers of its own. It does not use or move the file's offset.
-func NewStream(file Streamable, off int64) *Stream { return new(Buffers).NewStream(file, off) }
+func NewStream(file StreamTarget, off int64) *Stream { return new(Buffers).NewStream(file, off) }
 
 // NewStream starts a stream that shares b with others.
-func (b *Buffers) NewStream(file Streamable, off int64) *Stream {
-	return &Stream{target: compat.Inside(file), buffers: b, next: off, orderedAfter: notProbed}
+func (b *Buffers) NewStream(file StreamTarget, off int64) *Stream {
+	return &Stream{target: file, buffers: b, next: off, orderedAfter: notProbed}
 }
 
 // Buffered returns the number of bytes that wait for the rest of their chunk.

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"dfs/internal/base/compat"
 )
 
 // slowFile takes a second to make a write durable, and has room for a given number of bytes.
@@ -53,7 +51,7 @@ func TestStreamOverlapsWrites(t *testing.T) {
 	for room, want := range map[int]error{len(data): nil, 3 * ChunkBytes: syscall.ENOSPC, len(data) - 1: syscall.ENOSPC} {
 		synctest.Test(t, func(t *testing.T) {
 			file := &slowFile{data: slices.Clone(data[:7]), room: room}
-			stream, start := NewStream(compat.NewPort[StreamTarget](file), 7), time.Now()
+			stream, start := NewStream(file, 7), time.Now()
 			for part := range slices.Chunk(data[7:], 100_000) {
 				_, _ = stream.Write(part) // Flush repeats the error
 			}

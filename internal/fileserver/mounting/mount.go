@@ -14,7 +14,6 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/fuse"
 	"dfs/internal/base/activity"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/client/config"
@@ -93,7 +92,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 			StuckAfter: c.StuckAfter, Guard: c.Guard, Trace: c.Trace, Monitor: monitor, Logger: log,
 		}
 		notify = fsys.subscribe(ctx, c, routes.Node, log)
-		compat.SetInside(&opt, notify.replay)
+		opt.SetReplay(notify.replay)
 		kernel, err = fuse.New(c.Dir, routes, opt)
 	}
 	if err != nil {
@@ -148,7 +147,7 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 		opt := fileconn.Unrestricted()
 		opt.Name = name
 		opt.MembersChanged = c.Target.RememberMembers
-		remote, err := compat.Inside(new(filerpc.Remote)).Dial(ctx, c.Target.Addrs, c.QuorumWait, c.Target.Dial, opt)
+		remote, err := new(filerpc.Remote).Dial(ctx, c.Target.Addrs, c.QuorumWait, c.Target.Dial, opt)
 		return thinClient{remote}, err
 	}
 	cl, err := cluster.Dial(c.Target.Addrs, cluster.Options{Log: log, Dialer: c.Target.Dial})

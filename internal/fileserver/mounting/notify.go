@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/feed"
@@ -84,12 +83,12 @@ func (f replayFiles) translate(n *feed.Notice) bool {
 }
 
 func (f replayFiles) Find(ctx context.Context, at feed.Place) (uint64, error) {
-	ino, err := compat.Inside(f.server.Server).Find(ctx, f.ino(at.Dir), at.Name)
+	ino, err := f.server.ProbeName(ctx, feed.Place{Dir: uint64(f.ino(at.Dir)), Name: at.Name})
 	return f.node(ino), err
 }
 
 func (f replayFiles) Stat(ctx context.Context, node uint64, isSetAttr bool) (fs.Attr, error) {
-	a, err := compat.Inside(f.server.Server).Stat(ctx, f.ino(node), isSetAttr)
+	a, err := f.server.ProbeAttr(ctx, feed.AttrQuery{Ino: uint64(f.ino(node)), IsSetAttr: isSetAttr})
 	a.Ino = fs.Ino(node)
 	return a, err
 }

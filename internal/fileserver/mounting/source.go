@@ -9,6 +9,7 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/fuse"
 	"dfs/internal/base/activity"
+	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/fileserver"
 	"dfs/internal/fileserver/router"
@@ -57,6 +58,7 @@ func (s localServer) setMonitor(m *activity.Monitor) {
 type thinClient struct{ *filerpc.Remote }
 
 func (thinClient) HoldNames(context.Context, fs.Ino, fs.Ino) (func(), error) { return nil, nil }
+func (thinClient) SetEnding(fs.Handle, feed.Ending)                          {}
 func (thinClient) VoidKernel()                                               {}
 func (thinClient) Shrunk(fs.Ino) bool                                        { return true }
 func (thinClient) Given(context.Context, fs.Ino) error                       { return nil }

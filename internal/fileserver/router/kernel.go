@@ -5,6 +5,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 )
 
 // The calls of seam.FileSystem that only a kernel makes.
@@ -32,6 +33,13 @@ func (r *Router) WriteIO(ctx context.Context, h fs.Handle, data []byte, off uint
 		return r.WriteAs(ctx, h, data, off, killPriv, atEnd)
 	}
 	return r.source.WriteIO(ctx, h, data, off, kind, killPriv, atEnd)
+}
+
+// SetEnding implements seam.FileSystem. Only live files announce their close.
+func (r *Router) SetEnding(h fs.Handle, ending feed.Ending) {
+	if h <= innerMask {
+		r.source.SetEnding(h, ending)
+	}
 }
 
 // HoldNames implements seam.FileSystem.

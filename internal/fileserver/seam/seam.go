@@ -7,7 +7,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/lockserver"
@@ -29,8 +28,8 @@ type Clerk interface {
 	lockserver.Clerk
 	lockserver.ReadingClerk
 	lockserver.FileLockKnower
-	lockstate.Discarder
-	compat.Outside[*feed.Outbox]
+	Discard(freed lockstate.FreedInode)
+	Outbox() *feed.Outbox
 	Prefetch(ctx context.Context, mode lockserver.Mode, ids []lockserver.LockID)
 }
 
@@ -40,7 +39,8 @@ type Store interface {
 	blockstore.HeadroomSource
 }
 
-// Backend returns a backend whose parts are complete.
+// Backend returns a backend whose parts are complete. dfs builds no other, so a wrapper that drops a method of its
+// clerk or store does not compile.
 func Backend(s Store, c Clerk, log wal.Log) fs.Backend {
 	return fs.Backend{Store: s, Clerk: c, Log: log}
 }
@@ -61,6 +61,7 @@ type FileSystem interface {
 	fs.KernelVoider
 	fs.ShrinkWatcher
 	Given(ctx context.Context, ino fs.Ino) error
+	SetEnding(h fs.Handle, ending feed.Ending)
 	SyncMount(ctx context.Context) error
 	StatFSAt(ctx context.Context, c *fs.Caller, ino fs.Ino) (fs.StatFS, error)
 }

@@ -6,7 +6,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/fileserver/seam"
@@ -47,10 +46,7 @@ func (refusingLog) Durable() wal.Gen                     { return 0 }
 func (refusingLog) LastIndex() uint64                    { return 0 }
 
 // grantingClerk holds every lock for ever. Nobody changes a snapshot, so nothing has to be revoked.
-type grantingClerk struct {
-	lockstate.DiscardPort
-	compat.Port[*feed.Outbox]
-}
+type grantingClerk struct{}
 
 func (grantingClerk) Acquire(context.Context, ...lockserver.Request) error { return nil }
 func (grantingClerk) TryAcquire(lockserver.Request) bool                   { return true }
@@ -66,6 +62,8 @@ func (grantingClerk) Session() blockstore.Session                          { ret
 func (grantingClerk) Epoch() (none blockstore.Epoch)                       { return none }
 func (grantingClerk) ReleaseFileLocks(lockserver.LockID, uint64, bool)     {}
 func (grantingClerk) HoldsFileLock(lockserver.LockID, uint64, bool) bool   { return false }
+func (grantingClerk) Discard(lockstate.FreedInode)                         {}
+func (grantingClerk) Outbox() *feed.Outbox                                 { return nil }
 func (grantingClerk) Close(context.Context) error                          { return nil }
 
 func (grantingClerk) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 	"dfs/internal/client/feedconn"
@@ -38,7 +37,7 @@ func RegisterFeed(r grpc.ServiceRegistrar, locks *lockserver.Server, read lockse
 // Subscribe implements lockpb.FeedServer.
 func (s *feedService) Subscribe(_ *lockpb.SubscribeRequest, stream lockpb.Feed_SubscribeServer) error {
 	queue := feed.NewQueue("changes came faster than this subscriber received them")
-	subscribed, err := compat.Inside(s.locks).Subscribe(stream.Context(), queue)
+	subscribed, err := s.locks.Subscribe(stream.Context(), queue)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
+	"dfs/internal/fileserver/seam"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/pool"
@@ -142,7 +143,7 @@ func (r *run) prepare(ctx context.Context) error {
 	r.Log(fmt.Sprintf("snapshot %s keeps the state before the repair; remove it with dfs snapshot rm", stamp))
 	r.attached = true
 	r.session.OnRecall(func() error { return cmp.Or(r.server.EndGrants(), r.server.SyncAll(ctx)) })
-	return r.server.Attach(ctx, fs.Backend{Store: r.session.Store, Clerk: r.session.Clerk, Log: r.session.Log})
+	return r.server.Attach(ctx, seam.Backend(r.session.Store, r.session.Clerk, r.session.Log))
 }
 
 func describe(r fsck.Repair) string {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"syscall"
 
-	"dfs/internal/base/compat"
 	"dfs/posixclient"
 )
 
@@ -101,9 +100,11 @@ func (t *trail) ascend(snapshot string, ino uint64) (steps []step, _ error) {
 			return nil, syscall.ELOOP
 		}
 		steps = append(steps, step{ino: ino})
-		if ino, err = compat.Inside(t.Files).ParentIn(root, ino); err != nil {
+		parent, err := root.ParentOf(ino)
+		if err != nil {
 			return nil, err
 		}
+		ino = parent.GetIno()
 	}
 	slices.Reverse(steps)
 	return steps, nil

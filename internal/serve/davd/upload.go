@@ -110,7 +110,7 @@ func (u *upload) open() (err error) {
 
 // receive writes content into a file, from an offset on. After an error, the file has gained a prefix of the content.
 func (q *request) receive(file *posixclient.File, at int64, content io.Reader) error {
-	w := q.buffers.NewWriter(file)
+	w := q.buffers.NewWriter(file.StreamTarget())
 	_, err := io.CopyBuffer(io.NewOffsetWriter(w, at), struct{ io.Reader }{content}, make([]byte, copyBytes))
 	return cmp.Or(err, w.Flush())
 }

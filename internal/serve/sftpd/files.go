@@ -94,7 +94,7 @@ func (s *session) open(path string, flags int, mode os.FileMode) (*file, error) 
 	case err != nil:
 		return nil, refusal(err)
 	}
-	s.opened = &file{File: f, user: s.user, writer: s.buffers.NewWriter(f), log: s.Log,
+	s.opened = &file{File: f, user: s.user, writer: s.buffers.NewWriter(f.StreamTarget()), log: s.Log,
 		readable: flags&os.O_WRONLY == 0, writable: flags&(os.O_WRONLY|os.O_RDWR) != 0}
 	return s.opened, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/base/retry"
 	"dfs/lockserver"
@@ -62,7 +63,8 @@ func (t *Locks) Revokes() int {
 
 // Clerk is one file server's lockserver.Clerk.
 type Clerk struct {
-	lockstate.DiscardPort
+	Notices   *feed.Outbox               // nil: the file server announces nothing
+	OnDiscard func(lockstate.FreedInode) // may be nil
 
 	t      *Locks
 	store  *Store
@@ -71,6 +73,16 @@ type Clerk struct {
 	given  map[lockserver.LockID]bool // of the ranges: not implicit any more
 	ended  bool
 	lease  func() time.Duration
+}
+
+// Outbox returns c.Notices.
+func (c *Clerk) Outbox() *feed.Outbox { return c.Notices }
+
+// Discard calls c.OnDiscard. The lock stays held.
+func (c *Clerk) Discard(freed lockstate.FreedInode) {
+	if c.OnDiscard != nil {
+		c.OnDiscard(freed)
+	}
 }
 
 // Holder is what a Clerk calls.
