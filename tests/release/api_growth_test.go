@@ -1,8 +1,10 @@
 package release
 
 import (
-	"os"
-	"path/filepath"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,20 +13,47 @@ import (
 	"dfs/tests/harness"
 )
 
+// ownMark begins the comment of an exported method that is not offered to other programs.
+const ownMark = "For dfs's own packages"
+
 // internalType matches a type that programs outside dfs cannot name, as api.name spells it.
 var internalType = regexp.MustCompile(`\binternal\.\w`)
 
 // TestNewAPIHasNoInternalTypes keeps the public API from growing by accident. A name with an internal type in its
-// signature is of no use outside dfs, but a release would promise that name for ever.
+// signature is of no use outside dfs, but a release would promise that name for ever. A method without such a type
+// looks like any other to its callers, so a comment alone does not withdraw it.
 func TestNewAPIHasNoInternalTypes(t *testing.T) {
 	var released []string
 	for _, r := range harness.Releases {
 		facts := recorded(t, r.Version+"/api.txt", func() []string { return apiFacts(t, r.Source(t), nil) })
 		released = append(released, facts...)
 	}
-	for _, fact := range newWithInternalType(released, apiFacts(t, root, nil)) {
-		t.Errorf("a new exported name has an internal type; unexport the name, or move it below internal:\n%s", fact)
+	current := exportsOf(t, root).describe(nil)
+	for _, fact := range newWithInternalType(released, current.facts) {
+		t.Errorf("a new exported name has an internal type; unexport the name, move it below internal, "+
+			"or begin a method's comment with %q:\n%s", ownMark, fact)
 	}
+	for _, fact := range withoutInternalType(current.own) {
+		t.Errorf("a method's comment begins with %q, but its signature has no internal type:\n%s", ownMark, fact)
+	}
+}
+
+// ownMethodsIn returns a file's methods whose comment begins with ownMark, by their types.Func.FullName.
+func ownMethodsIn(t *testing.T, importPath, path string) map[string]bool {
+	file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments|parser.SkipObjectResolution)
+	must(t, err)
+	methods := map[string]bool{}
+	for _, decl := range file.Decls {
+		if f, ok := decl.(*ast.FuncDecl); ok && f.Recv != nil && strings.HasPrefix(f.Doc.Text(), ownMark) {
+			receiver, isPointer := strings.CutPrefix(types.ExprString(f.Recv.List[0].Type), "*")
+			receiver = importPath + "." + receiver
+			if isPointer {
+				receiver = "*" + receiver
+			}
+			methods["("+receiver+")."+f.Name.Name] = true
+		}
+	}
+	return methods
 }
 
 // newWithInternalType returns the current facts that mention an internal type, and whose subject no release has.
@@ -44,23 +73,18 @@ func newWithInternalType(released, current []string) []string {
 	return found
 }
 
+func withoutInternalType(facts []string) []string {
+	return slices.DeleteFunc(slices.Clone(facts), internalType.MatchString)
+}
+
 // TestNewWithInternalType adds names to a small module.
 func TestNewWithInternalType(t *testing.T) {
-	const releasedText = "package p\nimport \"m/internal/q\"\ntype Server struct{}\nfunc Old(q.Table) {}\n"
-	facts := func(t *testing.T, added string) []string {
-		dir := t.TempDir()
-		for name, text := range map[string]string{
-			"go.mod":          "module m\ngo 1.26\n",
-			"p/p.go":          releasedText + added,
-			"internal/q/q.go": "package q\ntype Table struct{}\n",
-		} {
-			must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
-			must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
-		}
-		return apiFacts(t, dir, nil)
-	}
-	released := facts(t, "")
-	current := facts(t, `
+	const (
+		public   = "import \"m/internal/q\"\ntype Server struct{ q.Part }\nfunc Old(q.Table) {}\n"
+		internal = "type Table struct{}\ntype Part struct{}\n"
+	)
+	released := apiFacts(t, smallModule(t, public, internal), nil)
+	current := exportsOf(t, smallModule(t, public+`
 func Public(*Server) int { return 0 }
 func unexported(q.Table) {}
 func Parameter(map[int][]q.Table) {}
@@ -68,14 +92,30 @@ func (*Server) Result() *q.Table { return nil }
 type Options struct{ Size int; Field func() q.Table }
 type Source interface{ Get() q.Table }
 var Variable q.Table
-`)
-	var got []string
-	for _, fact := range newWithInternalType(released, current) {
-		subject, _, _ := strings.Cut(fact, ": ")
-		got = append(got, strings.TrimPrefix(subject, "m/p."))
+// For dfs's own packages: a pointer receiver.
+func (*Server) Own(q.Table) {}
+// For dfs's own packages: a value receiver.
+func (Options) Result() *q.Table { return nil }
+// For dfs's own packages: no internal type.
+func (*Server) Plain(int) {}
+// Late has the mark too late. For dfs's own packages.
+func (*Server) Late(q.Table) {}
+// For dfs's own packages: no method.
+func Function(q.Table) {}
+`, internal+"// For dfs's own packages.\nfunc (*Part) Promoted(Table) {}\n")).describe(nil)
+	check := func(what string, facts []string, want string) {
+		var got []string
+		for _, fact := range facts {
+			subject, _, _ := strings.Cut(fact, ": ")
+			got = append(got, strings.TrimPrefix(subject, "m/p."))
+		}
+		slices.Sort(got)
+		if strings.Join(slices.Compact(got), " ") != want {
+			t.Errorf("%s: %q, want %s", what, got, want)
+		}
 	}
-	want := []string{"Options.Field", "Parameter", "Server.Result", "Source", "Variable"}
-	if !slices.Equal(got, want) {
-		t.Errorf("reported %q, want %q", got, want)
-	}
+	check("refused for an internal type", newWithInternalType(released, current.facts),
+		"Function Options.Field Parameter Server.Late Server.Result Source Variable")
+	check("refused for the comment", withoutInternalType(current.own), "Server.Plain")
+	check("not offered", current.own, "Options.Result Server.Own Server.Plain Server.Promoted")
 }

@@ -18,30 +18,40 @@ import (
 )
 
 func TestGoAPI(t *testing.T) {
-	current := publicObjects(t, root)
+	current := exportsOf(t, root)
 	eachRelease(t, func(t *testing.T, r harness.Release) {
 		released := recorded(t, r.Version+"/api.txt", func() []string { return apiFacts(t, r.Source(t), nil) })
-		checkKept(t, released, objectFacts(current, released))
+		checkKept(t, released, current.describe(released).facts)
 	})
 }
 
-// publicObjects returns the exported names of the importable packages of the module in dir, such as "dfs/fs.Attr".
-func publicObjects(t *testing.T, dir string) map[string]types.Object {
+// exports is what the importable packages of a module export.
+type exports struct {
+	objects    map[string]types.Object // by names such as "dfs/fs.Attr"
+	ownMethods map[string]bool         // see ownMethodsIn
+}
+
+// exportsOf compiles the module in dir.
+func exportsOf(t *testing.T, dir string) exports {
 	t.Helper()
 	const format = "{{if and .GoFiles (ne .Name `main`)}}{{.ImportPath}}{{end}}"
 	all, err := output(dir, "go", "list", "-buildvcs=false", "-f", format, "./...")
 	must(t, err)
 	public := slices.DeleteFunc(strings.Fields(all), isInternal)
-	args := []string{"list", "-buildvcs=false", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}\t{{.Dir}}"}
+	const columns = "{{.ImportPath}}\t{{.Export}}\t{{.Dir}}\t{{if and .Module .Module.Main}}{{join .GoFiles ` `}}{{end}}"
+	args := []string{"list", "-buildvcs=false", "-export", "-deps", "-f", columns}
 	list, err := output(dir, "go", append(args, public...)...)
 	must(t, err)
-	exportFiles := map[string]string{}
+	exportFiles, ownMethods := map[string]string{}, map[string]bool{}
 	for line := range strings.Lines(list) {
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		exportFiles[fields[0]] = fields[1]
 		// Go's test cache does not see what go list reads. It does watch the files of a directory that the test lists.
 		_, err := os.ReadDir(fields[2])
 		must(t, err)
+		for file := range strings.FieldsSeq(fields[3]) {
+			maps.Copy(ownMethods, ownMethodsIn(t, fields[0], filepath.Join(fields[2], file)))
+		}
 	}
 	compiled := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(exportFiles[path])
@@ -56,7 +66,7 @@ func publicObjects(t *testing.T, dir string) map[string]types.Object {
 			}
 		}
 	}
-	return objects
+	return exports{objects, ownMethods}
 }
 
 func isInternal(path string) bool { return strings.Contains(path+"/", "/internal/") }
@@ -67,19 +77,21 @@ func isInternal(path string) bool { return strings.Contains(path+"/", "/internal
 // internal package and stays by alias therefore has the same facts. golang.org/x/exp/apidiff does not compare the
 // members of such a type.
 type api struct {
+	exports
 	names map[*types.TypeName]string
-	facts []string
+	facts []string // what other programs are offered
+	own   []string // the facts of the methods for dfs's own packages
 }
 
-// apiFacts describes the module in dir. If released is not nil, names that it does not mention are left out.
+// apiFacts returns what the module in dir offers. See describe for released.
 func apiFacts(t *testing.T, dir string, released []string) []string {
 	t.Helper()
-	return objectFacts(publicObjects(t, dir), released)
+	return exportsOf(t, dir).describe(released).facts
 }
 
-// objectFacts is apiFacts for the result of publicObjects.
-func objectFacts(objects map[string]types.Object, released []string) []string {
-	objects = maps.Clone(objects)
+// describe derives the facts. If released is not nil, names that it does not mention are left out.
+func (e exports) describe(released []string) api {
+	objects := maps.Clone(e.objects)
 	if released != nil {
 		subjects := map[string]bool{}
 		for _, fact := range released {
@@ -88,7 +100,7 @@ func objectFacts(objects map[string]types.Object, released []string) []string {
 		}
 		maps.DeleteFunc(objects, func(name string, _ types.Object) bool { return !subjects[name] })
 	}
-	a := api{names: map[*types.TypeName]string{}}
+	a := api{exports: e, names: map[*types.TypeName]string{}}
 	names := slices.Sorted(maps.Keys(objects))
 	for _, name := range names {
 		_, isType := objects[name].(*types.TypeName)
@@ -112,7 +124,7 @@ func objectFacts(objects map[string]types.Object, released []string) []string {
 			}
 		}
 	}
-	return a.facts
+	return a
 }
 
 func (a *api) add(subject, format string, args ...any) {
@@ -136,8 +148,14 @@ func (a *api) addType(name string, named *types.Named) {
 	}
 	for receiver, typ := range map[string]types.Type{"value": named, "pointer": types.NewPointer(named)} {
 		for m := range types.NewMethodSet(typ).Methods() {
-			if m.Obj().Exported() && !types.IsInterface(named) {
-				a.add(name+"."+m.Obj().Name(), "%s method %s", receiver, a.text(m.Type()))
+			if !m.Obj().Exported() || types.IsInterface(named) {
+				continue
+			}
+			fact := fmt.Sprintf("%s.%s: %s method %s", name, m.Obj().Name(), receiver, a.text(m.Type()))
+			if a.ownMethods[m.Obj().(*types.Func).Origin().FullName()] {
+				a.own = append(a.own, fact)
+			} else {
+				a.facts = append(a.facts, fact)
 			}
 		}
 	}
@@ -244,6 +262,18 @@ func (a *api) list(opening string, list []types.Type, closing string) string {
 	return opening + strings.Join(texts, ", ") + closing
 }
 
+// smallModule writes a module with the packages m/p and m/internal/q, and returns its directory.
+func smallModule(t *testing.T, public, internal string) string {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"go.mod": "module m\ngo 1.26\n", "p/p.go": "package p\n" + public, "internal/q/q.go": "package q\n" + internal,
+	} {
+		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	return dir
+}
+
 // TestAPIComparison applies compatible and incompatible changes to a small module.
 func TestAPIComparison(t *testing.T) {
 	const (
@@ -251,17 +281,7 @@ func TestAPIComparison(t *testing.T) {
 		others = "type Store interface{ Get(name string) Attr }\nconst Limit = 8\nfunc Open(s Store) *Attr { return nil }\n"
 		alias  = "import \"m/internal/q\"\ntype Attr = q.Moved\n"
 	)
-	facts := func(t *testing.T, public, internal string, released []string) []string {
-		dir := t.TempDir()
-		for name, text := range map[string]string{
-			"go.mod": "module m\ngo 1.26\n", "p/p.go": "package p\n" + public, "internal/q/q.go": "package q\n" + internal,
-		} {
-			must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
-			must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
-		}
-		return apiFacts(t, dir, released)
-	}
-	released := facts(t, attr+others, "", nil)
+	released := apiFacts(t, smallModule(t, attr+others, ""), nil)
 	moved := strings.ReplaceAll(attr, "Attr", "Moved")
 	edit := func(text, from, to string) string { return strings.Replace(text, from, to, 1) }
 	for _, c := range []struct{ name, public, internal, broken string }{
@@ -269,6 +289,7 @@ func TestAPIComparison(t *testing.T) {
 		{"additions", edit(attr, "int64", "int64; Mode int") + edit(others, "name", "path") + "type A = Attr", "", ""},
 		{"field changed behind an alias", alias + others, edit(moved, "int64", "int32"), "m/p.Attr.Size"},
 		{"method lost behind an alias", alias + others, edit(moved, "Empty", "empty"), "m/p.Attr.Empty"},
+		{"method no longer offered", edit(attr, "func", "// "+ownMark+"\nfunc") + others, "", "m/p.Attr.Empty"},
 		{"receiver became a pointer", edit(attr, "(Attr)", "(*Attr)") + others, "", "m/p.Attr.Empty"},
 		{"JSON name changed", edit(attr, "int64", "int64 `json:\"size\"`") + others, "", "m/p.Attr.Size"},
 		{"no longer comparable", edit(attr, "int64", "int64; x []int") + others, "", "m/p.Attr"},
@@ -277,7 +298,7 @@ func TestAPIComparison(t *testing.T) {
 		{"parameter added", attr + edit(others, "s Store", "s Store, more ...int"), "", "m/p.Open"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			changes := broken(released, facts(t, c.public, c.internal, released))
+			changes := broken(released, apiFacts(t, smallModule(t, c.public, c.internal), released))
 			if (len(changes) == 0) != (c.broken == "") {
 				t.Fatalf("want a break of %q, got %q", c.broken, changes)
 			}
