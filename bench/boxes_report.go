@@ -109,18 +109,13 @@ var boxParts = []struct {
 	layouts, rows []string
 }{
 	{"three boxes", table, []string{"parity1-3", "pool-3", "store-3", "moosefs-3"},
-		[]string{"link", "write1", "read1", "write3", "read3", "syncbeside", "syncworst", "bulkbeside", "ends", "memory"}},
-	{"waiting", table, []string{"parity1-3", "pool-3", "moosefs-3"},
-		[]string{"lsbeside", "lsuploads", "savebeside", "saveuploads"}},
-	{"many files", table, []string{"pool-3", "moosefs-3"},
-		[]string{"photos", "small", "write8", "write16", "dfscp", "diskbytes"}},
+		[]string{"link", "write1", "read1", "write3", "read3", "syncbeside", "syncworst"}},
+	{"waiting", table, []string{"parity1-3", "pool-3", "moosefs-3"}, []string{"lsbeside", "savebeside"}},
 	{"seeks", table, []string{"parity1-3-hdd", "pool-3-hdd", "moosefs-3-hdd"},
-		[]string{"write1", "read1", "write3", "read3", "small", "smallread", "syncbeside", "memory"}},
-	{"six boxes", table, []string{"parity2-6", "pool-6", "moosefs-6"},
-		[]string{"write1", "read1", "write3", "writefair", "read3", "readfair", "slowdisk"}},
+		[]string{"write1", "read1", "write3", "read3", "small", "smallread", "syncbeside"}},
+	{"six boxes", table, []string{"parity2-6", "pool-6", "moosefs-6"}, []string{"write1", "read1", "write3", "read3"}},
 	{"failures", figureList, []string{"parity1-3", "pool-3", "parity2-6", "pool-6"},
 		[]string{"pausedisk", "pausebox", "pauseleader", "heal", "healread", "readdown", "rebuild", "convertread"}},
-	{"footprint", figureList, []string{"parity1-3", "parity2-6"}, []string{"diskspace", "nodememory"}},
 	{"encryption", table, []string{"encrypted-3", "unencrypted-3"}, []string{"write1", "read1", "powercut"}},
 }
 

@@ -42,7 +42,6 @@ func writeReport(resultsPath, pagePath string) error {
 	plot := fmt.Sprintf("![Speed of dfs against each peer](%s)\n\n", peersPlotFile)
 	for _, part := range [][2]string{
 		{"speed", plot + table(r.rowsOf(setSpeed, setSharing), reportedSystems...) + r.failures()},
-		{"other", figureList(r.rowsOf(setCPU, setTools, setScale), systemPool, systemTLS, systemDFS)},
 		{"machine", r.caption()},
 	} {
 		if page, err = replacePart(page, part[0], part[1]); err != nil {
