@@ -21,6 +21,10 @@
 //	size  = the store's capacity + the pool's size; a pool that is down counts only with its use and its zeros
 //	avail = the store's room below its limit + the pool's size - its use - fallocate's zeros, and at least 0
 //
+// fallocate may overbook the pool, because it can take all of avail. So may the loss of a disk. The zeros for which the
+// pool has no room (Pool.Owed) then count against the store's room. With a pool of 8,000 GB that holds 1,000, zeros of
+// 7,100 GB take 100 GB of the store's part of avail. If they exceed the store's free space too, size rises to used.
+//
 // While the pool is down, avail is only the store's room below its limit. If the store has no more than 4 MiB free,
 // avail is 0, because large files pass through the store, and keep their pointers to the pool there.
 //
