@@ -161,7 +161,7 @@ func (p *racingPair) observe(t *testing.T, r *racingReader) {
 		valid = append(valid, p.probe.expect(states[:i+1], off))
 	}
 	if p.change.shrinks && p.probe.readsData && first < len(states)-1 {
-		valid = append(valid, 0) // the kernel can miss a truncation that overlaps the read, see docs/reference/differences.md
+		valid = append(valid, 0) // the kernel can miss a truncation that overlaps the read, see docs/internals/fuse-limits.md
 	}
 	if !slices.Contains(valid, got) {
 		t.Fatalf("observed %d (offset %d); the steps from %d on give %v", got, off, first, valid)

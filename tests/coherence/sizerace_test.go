@@ -116,7 +116,7 @@ func noZeros(data []byte, off int64) error {
 	return nil
 }
 
-// touchMapping runs access. A page beyond the kernel's size faults, as docs/reference/differences.md says.
+// touchMapping runs access. A page beyond the kernel's size faults, as docs/internals/fuse-limits.md says.
 func touchMapping(access func() error) error {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() { _ = recover() }()
