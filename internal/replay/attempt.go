@@ -159,6 +159,9 @@ func (a *attempt) change(ctx context.Context, op helper.Op, names ...binding) er
 		}
 	}
 	a.evict(ctx, names[0])
+	if op == helper.Rename {
+		a.bringBack(ctx, names[1])
+	}
 	if a.n.IsDir() && op != helper.Rmdir {
 		a.newDirs.expect(a.n.Ino, names[len(names)-1].at.Dir, a.n.Since)
 	}
@@ -192,6 +195,19 @@ func (a *attempt) evict(ctx context.Context, b binding) {
 	if a.care >= evicting && b.node != 0 {
 		absent := binding{at: b.at, removed: b.removed}
 		_ = a.perform(ctx, helper.Call{Op: helper.Create, Name: b.at.Name}, &script{bindings: []binding{absent}})
+	}
+}
+
+// bringBack moves the kernel's entry of a replaced directory to the name at which a rename is to find it. The rename's own
+// LOOKUP cannot do that:
+//
+//  1. The replay of an earlier change in that directory has found its name taken, and has shown it outside (wayTo).
+//  2. A rename between two directories holds the kernel's rename lock during its LOOKUPs.
+//  3. __d_unalias needs that lock to give the entry another parent, so the rename fails with ESTALE.
+func (a *attempt) bringBack(ctx context.Context, b binding) {
+	if n, _ := a.Nodes.get(b.node); n.isDir() && n.at != b.at {
+		call := helper.Call{Op: helper.LookUp, NewName: b.at.Name}
+		_ = a.perform(ctx, call, &script{bindings: []binding{b}}) // after an error, the rename fails too
 	}
 }
 

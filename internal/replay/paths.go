@@ -70,21 +70,22 @@ func (a *attempt) wayTo(ctx context.Context, dir uint64, depth int) (way []bindi
 	return append(way, last), isReached, err
 }
 
-// bindDir chooses a directory's name. The directory stays where the kernel has it until its move or removal is replayed.
+// bindDir chooses a directory's name. It prefers the name that the kernel knows, also if another mount has moved or removed
+// the directory since. The replay of a move raises IN_MOVE_SELF only if it finds the directory under its old name.
 func (a *attempt) bindDir(ctx context.Context, dir uint64) (b binding, err error) {
 	n, _ := a.Nodes.get(dir)
 	b = binding{at: n.at, node: dir}
-	mayStay := false
+	isNameFree := false
 	if n.at.IsValid() {
 		live, err := a.Stage.find(ctx, n.at)
 		if err != nil || live == dir {
 			return b, err
 		}
-		mayStay = live == 0 && a.care == direct
+		isNameFree = live == 0
 	}
 	b.isGone = a.isGone(ctx, dir)
 	switch {
-	case mayStay && (b.isGone || a.isAboutToLeave(dir, n.at)):
+	case a.care == direct && a.mayStay(b, isNameFree):
 	case b.isGone:
 		b.at = feed.Place{}
 	default:
@@ -93,7 +94,15 @@ func (a *attempt) bindDir(ctx context.Context, dir uint64) (b binding, err error
 	return b, err
 }
 
-func (a *attempt) isAboutToLeave(dir uint64, at feed.Place) bool {
-	from, _ := a.opt.Notices.Leaves(dir)
-	return from == at
+// mayStay reports whether a directory may be shown under a name that it has lost.
+//
+// While the kernel has that entry, the move need not be in the queue: the file system can show a move before its notice
+// arrives. But an event about the directory itself carries the name, and so needs a name that is still to be given up.
+func (a *attempt) mayStay(b binding, isNameFree bool) bool {
+	from, isQueued := a.opt.Notices.Leaves(b.node)
+	isAboutToLeave := b.isGone || isQueued && from == b.at
+	if hasEntry := a.Nodes.entryAt(b.at) == b.node; hasEntry {
+		return b.node != a.n.Ino || isAboutToLeave
+	}
+	return isNameFree && isAboutToLeave
 }

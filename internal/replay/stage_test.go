@@ -93,3 +93,20 @@ func TestForgottenNodesTakeNoMemory(t *testing.T) {
 		t.Error(w.Nodes.table, w.Nodes.entries)
 	}
 }
+
+// The notice of a move and the lock of the moved directory's parent come over different streams.
+func TestMovedDirectoryStaysUntilItsNoticeArrives(t *testing.T) {
+	w := newWorld()
+	w.lookUp(atDir)
+	delete(w.names, atDir)
+	expect := func(what string, subject uint64, want feed.Place) {
+		a := attempt{Replayer: w.Replayer, n: feed.Queued{Notice: feed.Notice{Ino: subject}}}
+		if b, err := a.bindDir(t.Context(), dir); err != nil || b.at != want {
+			t.Errorf("%s: the directory is shown at %v, want %v: %v", what, b.at, want, err)
+		}
+	}
+	expect("a change in it", file, atDir)
+	expect("a change of itself", dir, feed.Place{})
+	w.Nodes.Removed(atDir)
+	expect("without the kernel's entry", file, feed.Place{})
+}

@@ -28,6 +28,7 @@ func TestReplayDisturbsNobody(t *testing.T) {
 	t.Run("known", p.testKnownNames)
 	t.Run("again", p.testCreatedAgain)
 	t.Run("left", p.testEntriesThatHaveLeft)
+	t.Run("replaced", p.testReplacedDirectory)
 	t.Run("rotated", p.testRotation)
 	t.Run("overtaken", p.testOvertakenByLocalChange)
 	t.Run("reader", p.testRacingReader)
@@ -161,6 +162,35 @@ func (p pair) testEntriesThatHaveLeft(t *testing.T) {
 	s.expectLink(proc+"cwd", "e")
 	s.expectLink(proc+"fd/3", "g")
 	must(t, unix.Access(proc+"cwd/point/kept", unix.F_OK))
+}
+
+// testReplacedDirectory: a directory has changes, and loses its name to another one before those are replayed. The watches
+// on both directories still get their own events. TestEventsAsOnExt4Further found this with the seed 1798728195.
+func (p pair) testReplacedDirectory(t *testing.T) {
+	for _, c := range []struct {
+		name, change string
+		isLookedUp   bool // a program finds the new directory under the name before the replay
+		want         []string
+	}{
+		{name: "overwritten", change: "mv -T from/new old",
+			want: []string{"MOVED_TO old/", "ATTRIB old/", "MOVE_SELF from/new", "DELETE_SELF old"}},
+		{name: "looked", change: "mv -T from/new old", isLookedUp: true,
+			want: []string{"MOVED_TO old/", "ATTRIB old/", "DELETE_SELF old"}},
+		{name: "shifted", change: "mv old older; mv from/new old",
+			want: []string{"MOVED_FROM old/", "MOVED_TO older/", "MOVE_SELF old", "MOVED_TO old/", "MOVE_SELF from/new"}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := p.newStory(t, "mkdir -p old from/new; : >old/f")
+			s.watch("old", "from/new")
+			s.beforeReplay(func() {
+				s.run("mkfifo first", "rm old/f", c.change) // the replay stops at the first notice
+				if c.isLookedUp {
+					must(t, unix.Access(s.path("old"), unix.F_OK))
+				}
+			})
+			s.expect(append([]string{"CREATE first", "DELETE old/f"}, c.want...)...)
+		})
+	}
 }
 
 // testRotation: at the time of its replay, each new name already leads to the next file.

@@ -33,6 +33,7 @@ const (
 	Unlink
 	Rmdir
 	Rename // from the first directory to the second
+	LookUp // NewName in the second directory; it raises no event
 	Modify
 	Attrib
 	CloseWrite
@@ -99,6 +100,12 @@ func (c *caller) do(call Call) error {
 		return unix.Unlinkat(dir, call.Name, unix.AT_REMOVEDIR)
 	case Rename:
 		return unix.Renameat(dir, call.Name, c.dirs[1], call.NewName)
+	case LookUp:
+		fd, err := openBelow(c.dirs[1], call.NewName)
+		if err == nil {
+			closeFD(fd)
+		}
+		return err
 	default:
 		return touch(dir, call)
 	}
