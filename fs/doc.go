@@ -18,31 +18,37 @@
 //
 // # Where to start
 //
-// Package fuse turns each request of the kernel into a call of Server. Read these functions, in this order:
+// Package fuse turns each request of the kernel into a call of Server. docs/reference/glossary.md and
+// docs/internals/terms.md explain the words. Read these functions, in this order:
 //
 //  1. server.go: the comment of Server has the steps of every operation. Server.do runs one in the current session, which
-//     holds the locks, the caches and the log. A node is the session's cached state of one inode.
+//     holds the locks, the caches and the log. The type node is the session's cached state of one inode, and a pin is an
+//     operation's use of a cluster lock.
 //  2. handles.go, from Server.Open on: Open is the shortest example of those steps. close(2) calls Flush, and the last
 //     close calls Release. Neither waits for the disks; Fsync does. (Server.Close ends the whole file server.)
 //  3. read.go: ReadIO, then readHandle, which locks the inode and calls contents.File.ReadAt.
-//  4. write.go: WriteIO, write, writePiece, writeLocked, then writeSteps, which makes one tx for each 256 KiB. Skip what
-//     concerns n.kernel and pagecoherence (the kernel's page cache), and w.room (a full store).
-//  5. tx.go: a tx holds private copies of inodes and blocks. commit reserves space, calls hand, and swaps the copies into
-//     the caches. hand calls submit (direct.go), where the write leaves this package.
+//  4. write.go: WriteIO, write, writePiece (up to 4 MiB), writeLocked, writeSteps. At first follow only these calls:
+//     lockWrite locks the inode, and loadForWrite reads it. w.room.take decides whether the file may use the pool; one
+//     under 64 KiB does not. For each 256 KiB, e.Write puts the bytes into a tx, and t.commit ends that tx.
+//  5. tx.go: a tx holds private copies of inodes and blocks. commit reserves space, calls hand through handWithinQuota,
+//     and swaps the copies into the caches. hand calls submit (direct.go), where the write leaves this package.
 //
 // # From submit to the disks
 //
-// write(2) returns after step 1, and Fsync after step 4.
+// The session's Log is a direct.Queue. While that is empty, it passes a small write on at once:
 //
-//  1. wal.Writer.Commit adds the operation to the running transaction, in memory.
-//  2. wal.Writer.step passes the sealed transaction, a record, to blockrpc.Client.Submit, which sends it to the leader.
+//  1. wal.Writer.Commit adds the operation to the running transaction, in memory. write(2) returns.
+//  2. wal.Writer.step passes the sealed transaction, a record, to blockrpc.Client.Submit. runWrites sends it to the leader.
 //  3. There, blockrpc's proposer.run calls raftstore's ProposeAsync, and Raft sends the record to the other replicas.
 //  4. On each replica, raftlog.Store.StoreLogs calls seglog.Log.Append, which writes the record to the disk and syncs it.
 //     The record is durable once a majority has done so.
-//  5. On each replica, applier.Applier.Apply then calls device.Device.Apply, which writes the blocks in place.
+//  5. On each replica, applier.Applier.Apply calls device.Device.Apply, which changes the blocks in place; a checkpoint
+//     syncs them. Fsync returns once the leader has applied the record.
 //
-// The data of a bulk write skips the log if the cluster has a pool. submit then calls direct.Queue.Add. The mover sends
-// the data with grants.Run.Put, each disk stores it in disk.Disk.Write, and only pointers take the steps above.
+// With a pool, the data of a bulk write skips the log. Such a write is part of at least 64 KiB of consecutive new bytes
+// (direct.Queue.Streams). It waits in the queue, as do all later operations, and write(2) returns at once. The mover
+// sends the data with grants.Run.Put, through poolrpc's writer.go and served_put.go. On each node, storage.Service calls
+// disk.Disk.WriteRun and Sync. Then only pointers take the steps above. Read the package comment of internal/direct next.
 // docs/internals/architecture.md says where each of these packages is.
 //
 // # Parts
@@ -55,7 +61,7 @@
 //	internal/pagecoherence   what the kernel may hold of a file
 //	internal/stock           reserved blocks and unused inode numbers
 //	internal/allowance       what a session may still add to each quota tree
-//	internal/direct          the queue in which bulk writes wait for the pool; it describes their whole path
+//	internal/direct          the queue in which bulk writes wait for the pool
 //	internal/mover           moves pieces to the pool, through movingFiles
 //	blockReader              reads from the store and the pool
 //	reservation, admission   a session's room in the store; one large write's room in the store and the pool

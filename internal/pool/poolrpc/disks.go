@@ -33,6 +33,7 @@ type Supply struct {
 
 // Disks are a node's pool disks. They are safe for concurrent use, and each method returns when ctx ends, except as
 // Slot.MayBlock says. A Slot is not reused after an error, so a hanging system call may keep its buffer.
+// storage.Service, below internal/node, implements it.
 type Disks interface {
 	RunDisks
 	// Copies waits for a table that is as new as index, and returns the copies of the part's segment in that table.
