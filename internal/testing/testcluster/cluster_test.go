@@ -27,7 +27,7 @@ func TestDefaultIsTheClusterOfTheREADME(t *testing.T) {
 	if len(c.Nodes) != 3 || c.Config == "" {
 		t.Errorf("the cluster has %d nodes, and the login %q", len(c.Nodes), c.Config)
 	}
-	c.Says(t, "parity 1", "pool", "status")
+	c.Says(t, "parity +1", "pool", "status")
 	c.Says(t, "anna", "user", "ls")
 	c.Refuses(t, "anna", "user", "add", "anna")
 }
