@@ -65,9 +65,15 @@ func (s *Session) touch(event string, when time.Time, at ...Point) error {
 		Object{"type": event, "touchPoints": points, "timestamp": float64(when.UnixMicro()) / 1e6})
 }
 
-// Tap touches the screen briefly.
+// Tap touches the screen briefly. A touch event of DevTools waits for the page, so on a busy machine two of them make a
+// long press. A gesture without a duration sends both at once. It ends in a click only if the browser derives it from
+// the mouse.
 func (s *Session) Tap(at Point) error {
-	return errors.Join(s.touch("touchStart", time.Now(), at), s.touch("touchEnd", time.Now()))
+	const mouseAsFinger = "Emulation.setEmitTouchEventsForMouse"
+	gesture := Object{"x": at.X, "y": at.Y, "duration": 0, "gestureSourceType": "mouse"}
+	return errors.Join(s.DevTools(mouseAsFinger, Object{"enabled": true}),
+		s.DevTools("Input.synthesizeTapGesture", gesture),
+		s.DevTools(mouseAsFinger, Object{"enabled": false}))
 }
 
 // Hold rests a finger on the screen until a JavaScript expression is true.
